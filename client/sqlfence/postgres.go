@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/rand"
 	"database/sql"
+	"errors"
 	"strings"
+	"time"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
@@ -88,13 +90,24 @@ func (p *postgres) write(ctx context.Context, in client.Intents, fn func(Conn) e
 	return runTx(ctx, p.o, begin, p.rolledBack, func(tx *sql.Tx) error {
 		err := p.schema.Check(ctx, pgSession{tx}, in)
 		if err == nil {
-			err = fn(tx)
+			if err = fn(tx); err != nil && endedByWrite(ctx, tx) {
+				return errors.Join(errors.New("sqlfence: the transaction was over before COMMIT"), err) // a mark on err must not count
+			}
 		}
 		if err == nil {
 			err = rules.Announced(ctx, in, func(in client.Intents) error { return p.checkNow(ctx, tx, in) })
 		}
 		return client.RolledBack(err)
 	})
+}
+
+// endedByWrite reports whether a write has sent COMMIT or ROLLBACK itself. Its error then proves no rollback, after which the
+// cache would show the old value again.
+func endedByWrite(ctx context.Context, tx *sql.Tx) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	_, err := tx.ExecContext(ctx, "SAVEPOINT leasecache_open")
+	return pgsql.State(err) == "25P01" || errors.Is(err, sql.ErrTxDone)
 }
 
 func (p *postgres) checkFirst(ctx context.Context, tx ExecQuerier, in client.Intents) error {

@@ -16,7 +16,7 @@ const maxPrepared = 8
 
 // begin begins a writer's transaction, and checks the fence in it. After an error, no transaction is open.
 func (f *Fence) begin(ctx context.Context, conn *pgx.Conn, in client.Intents) (pgx.Tx, error) {
-	if n := len(in.Guards()); n > 0 && n <= maxPrepared && !f.unprepared.Load() && stateOf(conn).prepares {
+	if f.prepares(conn, in) {
 		tx, err := f.beginPrepared(ctx, conn, in)
 		if !pgsql.OtherSession(err) {
 			return tx, err
@@ -30,12 +30,25 @@ func (f *Fence) begin(ctx context.Context, conn *pgx.Conn, in client.Intents) (p
 	return checked(tx, f.schema.Check(ctx, through(tx), in))
 }
 
+// prepares reports whether the check can use prepared statements.
+func (f *Fence) prepares(conn *pgx.Conn, in client.Intents) bool {
+	n := len(in.Guards())
+	return n > 0 && n <= maxPrepared && !f.unprepared.Load() && stateOf(conn).prepares
+}
+
 // beginPrepared sends BEGIN and the check together, so that the fence adds no round trip.
 func (f *Fence) beginPrepared(ctx context.Context, conn *pgx.Conn, in client.Intents) (pgx.Tx, error) {
 	tx, err := stateOf(conn).nextTx(ctx, conn)
 	if err != nil {
 		return nil, beginError(err)
 	}
+	var good int64
+	err = conn.SendBatch(ctx, f.checkBatch(in, f.check.Good, &good)).Close()
+	return checked(tx, f.schema.Checked(ctx, through(tx), in, good, err))
+}
+
+// checkBatch returns BEGIN and the statement check for each guard. Their rows are added to good.
+func (f *Fence) checkBatch(in client.Intents, check string, good *int64) *pgx.Batch {
 	begin := "BEGIN READ WRITE"
 	if l := level(f.o.Isolation); l != "" {
 		begin += ", ISOLATION LEVEL " + string(l)
@@ -48,16 +61,14 @@ func (f *Fence) beginPrepared(ctx context.Context, conn *pgx.Conn, in client.Int
 			batch.Queue(f.check.Lock, in.Cluster(), int64(g.Shard))
 		}
 	}
-	var good int64
 	count := func(tag pgconn.CommandTag) error {
-		good += tag.RowsAffected()
+		*good += tag.RowsAffected()
 		return nil
 	}
 	for _, g := range guards {
-		batch.Queue(f.check.Good, in.Cluster(), int64(g.Shard), int64(g.Token)).Exec(count)
+		batch.Queue(check, in.Cluster(), int64(g.Shard), int64(g.Token)).Exec(count)
 	}
-	err = conn.SendBatch(ctx, &batch).Close()
-	return checked(tx, f.schema.Checked(ctx, through(tx), in, good, err))
+	return &batch
 }
 
 // checked returns tx, or rolls it back if its check has failed.

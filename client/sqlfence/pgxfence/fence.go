@@ -126,19 +126,26 @@ func (f *Fence) Identity(ctx context.Context) (id string, err error) {
 // The errors are those of sqlfence.Fence.InTx, meant for client.Update. A panic of fn rolls back and
 // continues.
 func (f *Fence) InTx(ctx context.Context, in client.Intents, fn func(tx pgx.Tx) error) error {
+	return f.write(ctx, in, f.begin, fn)
+}
+
+// beginFunc is Fence.begin, or a function with the same promise.
+type beginFunc func(context.Context, *pgx.Conn, client.Intents) (pgx.Tx, error)
+
+func (f *Fence) write(ctx context.Context, in client.Intents, begin beginFunc, fn func(pgx.Tx) error) error {
 	if err := rules.Writer(ctx, in); err != nil {
 		return err
 	}
-	return rules.Outcome(in, rules.Ended(ctx, pgsql.WriteError(f.inTx(ctx, in, fn))))
+	return rules.Outcome(in, rules.Ended(ctx, pgsql.WriteError(f.inTx(ctx, in, begin, fn))))
 }
 
-func (f *Fence) inTx(ctx context.Context, in client.Intents, fn func(pgx.Tx) error) error {
+func (f *Fence) inTx(ctx context.Context, in client.Intents, begin beginFunc, fn func(pgx.Tx) error) error {
 	conn, err := f.pool.Acquire(ctx)
 	if err != nil {
 		return client.RolledBack(beginError(err))
 	}
 	defer conn.Release()
-	tx, err := f.begin(ctx, conn.Conn(), in)
+	tx, err := begin(ctx, conn.Conn(), in)
 	if err != nil {
 		return client.RolledBack(err)
 	}

@@ -14,15 +14,14 @@ import (
 type Prepared struct {
 	Lock string // takes the advisory lock of cluster $1 and shard $2
 	Good string // locks and returns the row of that shard, unless it is above token $3
+	Must string // is Good, but fails without a row, so that the server skips the rest of a batch
 }
 
 // Prepared returns the statements for the schema.
 func (s Schema) Prepared() Prepared {
 	lock := `SELECT pg_advisory_xact_lock_shared(` + lockKeyOf("$1::text", "$2::integer") + `)`
-	return Prepared{
-		Lock: lock,
-		Good: `SELECT FROM ` + s.Table() + ` WHERE cluster = $1 AND shard = $2 AND token <= $3 AND (` + lock + `) IS NOT NULL FOR SHARE`,
-	}
+	good := `SELECT FROM ` + s.Table() + ` WHERE cluster = $1 AND shard = $2 AND token <= $3 AND (` + lock + `) IS NOT NULL FOR SHARE`
+	return Prepared{Lock: lock, Good: good, Must: `SELECT 1 / (EXISTS (` + good + `))::integer AS zero_if_fenced`}
 }
 
 // Checked returns the result of a check whose statements have locked good rows, or have failed with err.

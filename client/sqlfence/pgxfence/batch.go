@@ -1,0 +1,54 @@
+package pgxfence
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasecache/leasecache/client"
+)
+
+// Batch is Write for statements that are known before the transaction begins. They are sent together with BEGIN and the check
+// of the fence, so the write takes two round trips, whatever their number:
+//
+//	err := c.Update(ctx, keys, fence.Batch(func(b *pgx.Batch) {
+//		b.Queue("UPDATE stock SET n = n - 1 WHERE id = $1", id)
+//	}))
+//
+// queue may be called more than once, and must only queue statements. Their callbacks run before COMMIT, and an error of one
+// rolls back. The errors are those of InTx.
+func (f *Fence) Batch(queue func(*pgx.Batch)) client.WriteFunc {
+	return func(ctx context.Context, in client.Intents) error {
+		var sent bool
+		var result error
+		begin := func(ctx context.Context, conn *pgx.Conn, in client.Intents) (pgx.Tx, error) {
+			if !f.prepares(conn, in) || len(in.Without()) > 0 {
+				return f.begin(ctx, conn, in)
+			}
+			tx, err := stateOf(conn).nextTx(ctx, conn)
+			if err != nil {
+				return nil, beginError(err)
+			}
+			var good int64
+			batch := f.checkBatch(in, f.check.Must, &good)
+			queue(batch)
+			result = conn.SendBatch(ctx, batch).Close()
+			if sent = good == int64(len(in.Guards())); sent {
+				return tx, nil
+			}
+			// The server has skipped the statements behind the check. The usual way finds the reason.
+			if rollback(tx); conn.IsClosed() {
+				return nil, beginError(result)
+			}
+			return f.begin(ctx, conn, in)
+		}
+		return f.write(ctx, in, begin, func(tx pgx.Tx) error {
+			if sent {
+				return result
+			}
+			var batch pgx.Batch
+			queue(&batch)
+			return tx.SendBatch(ctx, &batch).Close()
+		})
+	}
+}
