@@ -32,6 +32,7 @@ type Client struct {
 	installed     installation
 	ownership     ownership
 	lost          atomic.Pointer[time.Time] // when the first request got no reply, if none has got one since; see awayFor
+	denied        atomic.Pointer[time.Time] // when logDenied last logged
 	forwarded     atomic.Bool               // the log says that a configured address forwards the requests
 	reads         sharedReads
 	parked        parkedConns

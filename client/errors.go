@@ -41,8 +41,20 @@ var (
 	// key, a tag with blanks, client flags with the reserved bit. Nothing was sent.
 	ErrInvalid = errors.New("leasecache: invalid argument")
 
-	errGarbage = errors.New("the server violated the protocol")
+	// ErrDenied means that the user lacks the right to a request. [*RequestError] with such a reply
+	// matches it. The request had no effect, and is not retried.
+	ErrDenied = errors.New("leasecache: access denied")
+
+	// ErrTLS means that only one of client and server uses TLS, or that one rejected the other's
+	// certificate. It is wrapped in a [*TransportError]. Package clienttls adds TLS to a client.
+	ErrTLS = errors.New("TLS failed")
+
+	errGarbage   = errors.New("the server violated the protocol")
+	errPlaintext = fmt.Errorf("%w: the server requires it: set Options.Dial with package clienttls", ErrTLS)
 )
+
+// tlsRequired begins the error text of a server that requires TLS.
+const tlsRequired = "TLS required"
 
 // TransportError means that a request got no reply.
 type TransportError struct {
@@ -52,7 +64,7 @@ type TransportError struct {
 	Sent bool
 	// Err is the reason: a network error, the end of the context,
 	// os.ErrDeadlineExceeded for a request whose context had no deadline, ErrClosed,
-	// ErrLogin, ErrOtherCluster, or a reply that violated the protocol.
+	// ErrLogin, ErrTLS, ErrOtherCluster, or a reply that violated the protocol.
 	Err error
 }
 
@@ -76,16 +88,25 @@ func isContextEnd(err error) bool {
 }
 
 // ServerError is a SERVER_ERROR reply: the server understood the request and could not
-// carry it out. It matches ErrUnavailable if the message begins with "unavailable".
+// carry it out. It matches ErrUnavailable if the message begins with "unavailable" or "overloaded".
 type ServerError struct {
 	Message string // the line after SERVER_ERROR
 }
 
 func (e *ServerError) Error() string { return "leasecache: server error: " + e.Message }
 
-// Is matches ErrUnavailable if the server replied that it is unavailable.
+// Is matches ErrUnavailable if the server replied that it is unavailable or overloaded.
 func (e *ServerError) Is(target error) bool {
-	return target == ErrUnavailable && strings.HasPrefix(e.Message, "unavailable")
+	return target == ErrUnavailable && (strings.HasPrefix(e.Message, "unavailable") || e.overloaded())
+}
+
+func (e *ServerError) overloaded() bool { return strings.HasPrefix(e.Message, "overloaded") }
+
+// notServed is ErrUnavailable without overload. An overloaded owner still serves its keys to others, and
+// a repeated request would add to its load.
+func notServed(err error) bool {
+	se, ok := errors.AsType[*ServerError](err)
+	return errors.Is(err, ErrUnavailable) && !(ok && se.overloaded())
 }
 
 // RequestError is a CLIENT_ERROR or ERROR reply: the server rejected the request as
@@ -95,6 +116,11 @@ type RequestError struct {
 }
 
 func (e *RequestError) Error() string { return "leasecache: request refused: " + e.Message }
+
+// Is matches ErrDenied if the server replied that a right is missing.
+func (e *RequestError) Is(target error) bool {
+	return target == ErrDenied && strings.HasPrefix(e.Message, "access denied")
+}
 
 // Reason is the reason why a fill was rejected.
 type Reason byte

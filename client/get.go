@@ -16,7 +16,7 @@ import (
 //	another reader is loading     wait for its value, at most Options.MaxWait; then load without a fill
 //	quarantined, in doubt         load without a fill
 //	lease in doubt                fence the database, load, fill (only with Options.Fencer)
-//	cache unreachable             load without a fill (unless Options.RequireCache)
+//	cache unreachable, denied     load without a fill (unless Options.RequireCache)
 //	fill rejected                 the loaded value, which is correct for this read
 //
 // Calls for the same key share their loads: one that misses may get the result of another call's
@@ -30,7 +30,7 @@ import (
 //
 // Errors: ErrNotFound if the database has no such value, or the cache has a negative
 // entry; any other error of load, which is not cached; the error of ctx; ErrInvalid;
-// ErrClosed; with Options.RequireCache also ErrUnavailable.
+// ErrClosed; with Options.RequireCache also ErrUnavailable and ErrDenied.
 func (c *Client) Get(ctx context.Context, key string, load Loader, opts ...GetOption) (Value, error) {
 	o := c.getOptions(opts)
 	came := time.Now()
@@ -179,6 +179,7 @@ func (c *Client) bypassAllowed(ctx context.Context, err error) error {
 	if c.o.RequireCache {
 		return err
 	}
+	c.logDenied(err)
 	return nil
 }
 
@@ -284,7 +285,7 @@ func (c *Client) fill(ctx context.Context, lease Lease, data []byte, o FillOptio
 	if err == nil {
 		err = c.fillError(on, r, &rep)
 	}
-	return c.countFill(err), ifInvalid(err)
+	return c.filled(r, err), ifInvalid(err)
 }
 
 // end sends a request that ends a lease. If ctx ends before it was sent, it is sent all the same, but
@@ -306,8 +307,8 @@ func unsent(err error) bool {
 	return err != nil && !(errors.As(err, &te) && te.Sent)
 }
 
-// countFill counts the outcome of a fill.
-func (c *Client) countFill(err error) bool {
+// filled handles the outcome of a fill, and reports whether the value was stored.
+func (c *Client) filled(r *protocol.Request, err error) bool {
 	var rejected *RefusedError
 	switch {
 	case err == nil:
@@ -315,6 +316,10 @@ func (c *Client) countFill(err error) bool {
 		return true
 	case errors.As(err, &rejected):
 		c.stats.refused[rejected.Reason].Add(1)
+	case errors.Is(err, ErrDenied): // the lease is still open, and other readers wait for it
+		c.stats.errors.Add(1)
+		c.logDenied(err)
+		c.post(releaseRequest(string(r.Key), r.Token))
 	default:
 		c.stats.errors.Add(1)
 	}

@@ -63,7 +63,7 @@ func (c *Client) heard(n *node) {
 
 // unanswered is called for each request without a reply. err says why.
 func (c *Client) unanswered(n *node, err error) {
-	for _, other := range []error{errSilent, errNodeRemoved, errGarbage, context.Canceled, ErrClosed, ErrLogin, ErrOtherCluster} {
+	for _, other := range []error{errSilent, errNodeRemoved, errGarbage, context.Canceled, ErrClosed, ErrLogin, ErrTLS, ErrOtherCluster} {
 		if errors.Is(err, other) {
 			return
 		}

@@ -54,6 +54,12 @@ func (o *Options) logIn(ctx context.Context, nc net.Conn) error {
 	if err != nil {
 		return fmt.Errorf("log in: %w", err)
 	}
+	if strings.HasPrefix(line, "HTTP/") {
+		return fmt.Errorf("%w: this is an HTTP port; use the port for clients", ErrLogin)
+	}
+	if strings.Contains(line, tlsRequired) {
+		return errPlaintext
+	}
 	if line != protocol.LineStored {
 		return fmt.Errorf("%w: %s", ErrLogin, strings.TrimSpace(line))
 	}

@@ -378,7 +378,7 @@ func (e *endings) send(ctx context.Context) {
 			err = end.outcome(e.c, items[i].on, &items[i].rep)
 		}
 		if end.fill {
-			e.c.countFill(err)
+			e.c.filled(end.req, err)
 		} else if err != nil {
 			e.c.stats.errors.Add(1)
 		}

@@ -31,8 +31,8 @@ type Options struct {
 	// forward its requests].
 	MapEvery time.Duration
 
-	// Username and Password authenticate every new connection to a server that runs with
-	// --auth-file [none]. They are sent without encryption, unless Dial adds it.
+	// Username and Password authenticate every new connection to a server that has
+	// users [none]. They are sent without encryption, unless Dial adds it.
 	Username, Password string
 
 	// PoolSize is the maximum number of connections to each node for requests that get their
@@ -45,7 +45,7 @@ type Options struct {
 
 	// DialTimeout limits the time to open a connection [1 s].
 	DialTimeout time.Duration
-	// Dial opens the connections, for example with TLS [TCP].
+	// Dial opens the connections [TCP]. Package clienttls has functions for TLS.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// RequestTimeout limits a request whose context has no deadline [1 s]. Get, GetMulti
 	// and Update apply it to each of their requests, so that a cache that does not reply

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/protocol"
@@ -112,6 +113,9 @@ func (c *conn) match(arrived []arrival) (n int, err error) {
 // checkLocked returns an error if a reply does not belong to the first request in flight. That stays in
 // inflight, so that fail also reports the error to its caller.
 func (c *conn) checkLocked(a *arrival) error {
+	if a.code.Failed() && strings.HasPrefix(a.text, tlsRequired) {
+		return errPlaintext
+	}
 	if a.code == protocol.CodeError && a.text != "" {
 		// An ERROR with a text concerns the connection, not a request: there are too many.
 		return fmt.Errorf("the server rejected the connection: %s", a.text)

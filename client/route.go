@@ -210,7 +210,7 @@ func (c *Client) shouldResend(ctx context.Context, w *route, r *protocol.Request
 		return c.shouldRetry(ctx, w, idempotent(r), on, err)
 	case rep.code == protocol.CodeMV:
 		return c.followMove(w, rep)
-	case c.table.Load().owners != nil && errors.Is(rep.err(), ErrUnavailable):
+	case c.table.Load().owners != nil && notServed(rep.err()):
 		limit := maxSearchRefusals
 		if w.direct || r.Wait > 0 {
 			limit = maxOwnerRefusals

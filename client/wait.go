@@ -97,5 +97,5 @@ func (c *Client) parkedRead(ctx context.Context, key string, o LeaseOptions, fla
 // for example because the node is stopping.
 func cutShort(err error) bool {
 	var se *ServerError
-	return errors.Is(err, os.ErrDeadlineExceeded) || errors.As(err, &se) && errors.Is(err, ErrUnavailable)
+	return errors.Is(err, os.ErrDeadlineExceeded) || errors.As(err, &se) && notServed(err)
 }

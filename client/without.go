@@ -153,7 +153,7 @@ func (c *Client) unreachable(ctx context.Context, all []pendingIntent, limit tim
 		if err == nil {
 			err = items[i].rep.err()
 		}
-		if !errors.Is(err, ErrUnavailable) || wrongServer(err) {
+		if !notServed(err) || wrongServer(err) {
 			return false
 		}
 	}
@@ -162,7 +162,7 @@ func (c *Client) unreachable(ctx context.Context, all []pendingIntent, limit tim
 
 // wrongServer reports whether the client reached something, but not its cache.
 func wrongServer(err error) bool {
-	for _, why := range []error{errGarbage, errNoFence, ErrOtherCluster, ErrLogin, ErrClosed} {
+	for _, why := range []error{errGarbage, errNoFence, ErrOtherCluster, ErrLogin, ErrTLS, ErrClosed} {
 		if errors.Is(err, why) {
 			return true
 		}

@@ -1,6 +1,9 @@
 package lease
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // inDoubt reports whether a writer of the key may still commit outside its
 // intent.
@@ -35,6 +38,7 @@ func (t *Table) Fence(now int64, token Token) (shardCleared bool) {
 		clear(e.doubts[len(left):])
 		e.doubts = left
 		if len(left) == 0 {
+			t.observer.Happened(now, e.key, EventFenced, token)
 			t.removeDoubted(i)
 			t.tidy(now, e)
 		}
@@ -54,6 +58,9 @@ func (t *Table) addDoubt(now int64, e *entry, in intent) {
 		return // the tag stays in doubt
 	}
 	if t.doubts >= t.limits.Doubts {
+		if !t.inDoubt(nil) {
+			t.foldedDoubt = t.DoubtSince(now, now)
+		}
 		t.fold(now, e)
 		t.doubtBelow = max(t.doubtBelow, in.token+1)
 		return
@@ -107,4 +114,20 @@ func (t *Table) removeDoubted(i int) {
 	t.doubted[i] = t.doubted[last]
 	t.doubted[last] = nil
 	t.doubted = t.doubted[:last]
+}
+
+// DoubtSince returns when the oldest doubt of a key, a tag or the shard began; now if there is none. opened is when the
+// shard was opened.
+func (t *Table) DoubtSince(now, opened int64) int64 {
+	since := now
+	if t.doubtBelow != 0 {
+		since = min(since, cmp.Or(t.foldedDoubt, opened))
+	}
+	for _, e := range t.doubted {
+		since = min(since, e.doubts[0].deadline)
+	}
+	for i := range t.tagIntents {
+		since = min(since, t.tagIntents[i].deadline)
+	}
+	return since
 }

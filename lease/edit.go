@@ -21,6 +21,17 @@ const (
 	Remove          // remove the value
 )
 
+// event returns what an action that voids the lease does to the key.
+func (a Action) event(barred bool) EventKind {
+	switch {
+	case a == Remove:
+		return EventDeleted
+	case a == SetHead, barred:
+		return EventInvalidated
+	}
+	return EventStored
+}
+
 // Edit is an Editor's decision with its item. Edit sets Item.Version and the times; the
 // Editor sets Item.CAS if the client chose one. For all but SetHead the Item must not alias
 // the Store.
@@ -66,6 +77,7 @@ func (t *Table) Edit(now int64, hash uint64, key []byte, by Editor) (shown uint6
 		return 0, nil
 	case cur.Barred || edit.Action == Remove:
 		t.store.Delete(hash, key)
+		t.observer.Happened(now, key, edit.Action.event(cur.Barred), 0)
 		t.void(now, e)
 		return 0, nil
 	case edit.Action == FillStub:
@@ -73,6 +85,7 @@ func (t *Table) Edit(now int64, hash uint64, key []byte, by Editor) (shown uint6
 		it.Version, it.LastBump, it.Stored = token, e.lease.lastBump, now
 		err = t.store.Put(hash, key, *it)
 		t.stats.Filled++
+		t.observer.Filled(now, key, token, nil, now-e.lease.granted)
 		t.endLease(now, e, token)
 		return it.Shown(), err
 	case edit.Action == PutStale:
@@ -80,6 +93,7 @@ func (t *Table) Edit(now int64, hash uint64, key []byte, by Editor) (shown uint6
 		// still fill it. (memcached changes it here, which leaves a value that is always
 		// stale: its issue 1067.)
 		it.Version, it.CAS, it.LastBump, it.Stored = cur.Item.Version, cur.Item.CAS, cur.Item.LastBump, now
+		t.observer.Happened(now, key, EventStored, 0)
 		return it.Shown(), t.store.Put(hash, key, *it)
 	}
 	token := t.tokens.Next()
@@ -91,6 +105,7 @@ func (t *Table) Edit(now int64, hash uint64, key []byte, by Editor) (shown uint6
 		it.Stored = now
 		err = t.store.Put(hash, key, *it)
 	}
+	t.observer.Happened(now, key, edit.Action.event(false), 0)
 	if e != nil {
 		t.voidLease(now, e, token)
 		t.reconsider(now, e)

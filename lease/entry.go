@@ -30,6 +30,9 @@ type entry struct {
 	listed     bool
 }
 
+// leasedBy reports whether the token is that of the key's lease. e may be nil.
+func (e *entry) leasedBy(token Token) bool { return e != nil && token != 0 && e.lease.token == token }
+
 func (e *entry) newestDoubt() Token {
 	var newest Token
 	for i := range e.doubts {

@@ -35,8 +35,10 @@ func (t *Table) Fill(now int64, hash uint64, key []byte, token Token, item Item,
 		item.Version, item.LastBump, item.Stored = token, e.lease.lastBump, now
 		err = t.store.Put(hash, key, item)
 		t.stats.Filled++
+		t.observer.Filled(now, key, token, item.Tags, now-e.lease.granted)
 	} else {
 		t.stats.count(reason)
+		t.observer.Rejected(now, key, token, item.Tags, reason)
 		if (reason == Quarantine || reason == NotFenced) && e != nil && e.lease.token == token {
 			t.joinTag(now, e, item.Tags)
 		}
@@ -88,7 +90,11 @@ func (t *Table) bumpedSince(e *entry, token Token, tags []byte) bool {
 // lease. It invalidates nothing.
 func (t *Table) GiveBack(now int64, hash uint64, key []byte, token Token) bool {
 	t.tick(now)
-	return t.endLease(now, t.settled(now, key), token)
+	e := t.settled(now, key)
+	if e.leasedBy(token) {
+		t.observer.Happened(now, key, EventReleased, token)
+	}
+	return t.endLease(now, e, token)
 }
 
 // Extend is for a load that takes longer than its lease. The lease then ends length nanoseconds from now
@@ -111,7 +117,7 @@ func (t *Table) Extend(now int64, key []byte, token Token, length int64) (left i
 // endLease ends the key's lease if it has this token, and reconsiders the waiting
 // readers.
 func (t *Table) endLease(now int64, e *entry, token Token) bool {
-	if e == nil || token == 0 || e.lease.token != token {
+	if !e.leasedBy(token) {
 		return false
 	}
 	t.dropLease(e)

@@ -72,6 +72,7 @@ func (t *Table) Begin(now int64, hash uint64, key []byte, kind IntentKind, lengt
 	e.intents = append(e.intents, intent{token: token, kind: kind, length: length, deadline: now + length, nonce: string(nonce)})
 	t.countIntent(kind, 1)
 	t.stats.IntentsBegun++
+	t.observer.Happened(now, key, EventIntent, token)
 	t.voidLease(now, e, token)
 	t.hide(now, e)
 	t.reconsider(now, e)
@@ -123,6 +124,14 @@ type Ends struct {
 	Token   Token // 0: by the nonce
 	Nonce   []byte
 	Restore bool
+	Aborted bool // only for the Observer
+}
+
+func (by *Ends) event() EventKind {
+	if by.Aborted {
+		return EventAborted
+	}
+	return EventCommitted
 }
 
 // End ends a write intent, committed or rolled back. The key opens when no intent and no doubt is left.
@@ -142,6 +151,7 @@ func (t *Table) End(now int64, hash uint64, key []byte, by Ends) Outcome {
 					t.dropHidden(e)
 				}
 				e.hidden = 0
+				t.observer.Happened(now, key, by.event(), e.intents[i].token)
 				t.countIntent(e.intents[i].kind, -1)
 				e.intents = append(e.intents[:i], e.intents[i+1:]...)
 				t.tidy(now, e)
@@ -149,6 +159,7 @@ func (t *Table) End(now int64, hash uint64, key []byte, by Ends) Outcome {
 			}
 		}
 		if t.dropDoubt(e, same) {
+			t.observer.Happened(now, key, by.event(), by.Token)
 			t.voidLease(now, e, t.tokens.Next())
 			t.reconsider(now, e)
 			t.tidy(now, e)
@@ -156,6 +167,7 @@ func (t *Table) End(now int64, hash uint64, key []byte, by Ends) Outcome {
 		}
 	}
 	t.store.Delete(hash, key)
+	t.observer.Happened(now, key, EventInvalidated, 0)
 	t.void(now, e)
 	return NotKnown
 }
@@ -180,7 +192,10 @@ func (t *Table) expireIntents(now int64, e *entry) {
 		t.countIntent(in.kind, -1)
 		t.stats.IntentsRunOut++
 		if in.kind == Fenced {
+			t.observer.Happened(now, e.key, EventDoubt, in.token)
 			t.addDoubt(now, e, in)
+		} else {
+			t.observer.Happened(now, e.key, EventExpired, in.token)
 		}
 	}
 	clear(e.intents[len(open):])

@@ -24,7 +24,8 @@ type Meta struct {
 	TouchFirst   bool   // T comes before R
 	Touch        bool   // T: a new time to live
 	Expires      int64
-	Unmarked     bool // u: the read leaves no trace
+	Unmarked     bool   // u: the read leaves no trace
+	By           string // the reader, for the Observer
 }
 
 // MetaView is the result of a meta read, shown under the key's lock. The viewer must not
@@ -51,7 +52,7 @@ func (t *Table) Meta(now int64, hash uint64, key []byte, q Meta, v MetaViewer) b
 	}
 	view := &t.view
 	*view = MetaView{Taken: t.leaseLive(e, now)}
-	read := Read{}
+	read := Read{By: q.By}
 	switch it, ok := t.lookup(now, hash, key, !q.Unmarked); {
 	case ok && it.StaleUntil == 0:
 		view.Item, view.Stale = it, it.Marked

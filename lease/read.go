@@ -52,8 +52,9 @@ type Read struct {
 	Wait         int64 // how long to wait for another reader's fill; 0 is not at all
 	RefreshBelow int64 // refresh early when less time to live is left; 0 is never
 	StaleOK      bool
-	Peek         bool // no lease, no waiting
-	CanFence     bool // this reader can fence the source
+	Peek         bool   // no lease, no waiting
+	CanFence     bool   // this reader can fence the source
+	By           string // the reader, for the Observer
 }
 
 // Get returns the value that plain commands see: present, fresh, and neither
@@ -65,6 +66,12 @@ func (t *Table) Get(now int64, hash uint64, key []byte) (Item, bool) {
 	}
 	it, ok := t.lookup(now, hash, key, true)
 	return it, ok && it.StaleUntil == 0
+}
+
+// Plain reports that no rule concerns the key. Then Get and Lease return its item if that has a version of at least since, no
+// tags, and is not stale; so the caller may read such an item from the store itself.
+func (t *Table) Plain(now int64, key []byte) (since Token, ok bool) {
+	return t.flushed, t.doubtBelow == 0 && now >= t.closedUntil && t.flushAt == 0 && t.find(key) == nil
 }
 
 // Lease replies to a read: at once, or later if another reader holds the lease and q
@@ -193,6 +200,7 @@ func (t *Table) grant(now int64, e *entry, hash uint64, key []byte, q *Read, dou
 	t.stats.Leases++
 	t.leased.pushBack(e)
 	t.stats.Granted++
+	t.observer.Granted(now, key, token, q.By)
 	t.makeRoom(now, e)
 	t.tidy(now, e)
 	return Answer{Kind: Granted, Token: token, For: length, Doubt: doubt}

@@ -54,9 +54,18 @@ type Start struct {
 //	I3 A reader waits only for a live lease.
 //	I4 A key without lease state has no entry, so the rules cost a hit nothing.
 type Table struct {
-	tokens *Sequence
-	store  Store
-	limits Limits
+	// What every read needs comes first, in one cache line.
+
+	doubtBelow  Token // shard doubt: an intent below it may still commit; 0 is none
+	closedUntil int64 // the shard is closed after bounded intents of a former owner
+	flushed     Token // newest flush; items with older versions are void
+	flushAt     int64 // when a delayed flush takes place; 0 is none
+	entryCount  int   // len(entries), which is in another line
+
+	tokens   *Sequence
+	store    Store
+	observer Observer
+	limits   Limits
 
 	entries map[string]*entry // keyed by the bytes of entry.key, see addEntry
 	due     dueHeap           // entries by the time at which something of theirs expires
@@ -64,15 +73,13 @@ type Table struct {
 	doubted []*entry          // entries with doubts, in no order that matters
 	free    []*entry          // entries to reuse
 
-	doubtBelow  Token // shard doubt: an intent below it may still commit; 0 is none
-	closedUntil int64 // the shard is closed after bounded intents of a former owner
-	since       Token // items with older versions belong to a former tenure
-	flushed     Token // newest flush; items with older versions are void
-	flushAt     int64 // when a delayed flush takes place; 0 is none
-	intents     int
-	doubts      int
-	tagIntents  []tagIntent
-	tagsFenced  Token // the newest one when a fence ended the doubt of a tag
+	since      Token // items with older versions belong to a former tenure
+	intents    int
+	doubts     int
+	tagIntents []tagIntent
+	tagsFenced Token // the newest one when a fence ended the doubt of a tag
+
+	foldedDoubt int64 // when the oldest doubt began that was folded into doubtBelow; 0 if the shard opened in doubt
 
 	tags  *TagTable
 	stats Stats
@@ -90,6 +97,7 @@ func New(tokens *Sequence, store Store, tags *TagTable, limits Limits, start Sta
 	return &Table{
 		tokens:      tokens,
 		store:       store,
+		observer:    noObserver{},
 		limits:      limits,
 		entries:     make(map[string]*entry),
 		doubtBelow:  start.DoubtBelow,
@@ -155,9 +163,9 @@ func (t *Table) Close(kind Kind) {
 // Forget drops everything of a closed table except its counters and its epoch.
 // Afterwards only listing and Restart are allowed.
 func (t *Table) Forget() {
-	stats := t.stats
+	stats, observer := t.stats, t.observer
 	*t = *New(t.tokens, t.store, t.tags, t.limits, Start{})
-	t.stats = stats.counted()
+	t.stats, t.observer = stats.counted(), observer
 }
 
 // Restart begins a higher epoch of the shard in a table after Forget.
@@ -187,7 +195,7 @@ func (t *Table) tick(now int64) {
 
 // find returns the entry of a key, or nil.
 func (t *Table) find(key []byte) *entry {
-	if len(t.entries) == 0 {
+	if t.entryCount == 0 {
 		return nil
 	}
 	return t.entries[string(key)]
@@ -217,12 +225,14 @@ func (t *Table) addEntry(hash uint64, key []byte) *entry {
 	// The map's key aliases the entry's own bytes, which spares a copy for every
 	// miss. They change only here, and removeEntry deletes the map's entry first.
 	t.entries[unsafe.String(unsafe.SliceData(e.key), len(e.key))] = e
+	t.entryCount = len(t.entries)
 	return e
 }
 
 // removeEntry removes an entry without any state.
 func (t *Table) removeEntry(e *entry) {
 	delete(t.entries, string(e.key))
+	t.entryCount = len(t.entries)
 	t.leased.remove(e)
 	t.due.remove(e)
 	if e.waiters != nil && cap(e.waiters.due) > 16 {

@@ -8,6 +8,7 @@ func (t *Table) Invalidate(now int64, hash uint64, key []byte, keepStale int64) 
 	e := t.settled(now, key)
 	t.dropValue(now, e, hash, key, keepStale)
 	t.stats.Invalidated++
+	t.observer.Happened(now, key, EventInvalidated, 0)
 	return t.void(now, e)
 }
 
@@ -46,6 +47,9 @@ func (t *Table) voidLease(now int64, e *entry, token Token) {
 	if e.lease.token == 0 && e.void == 0 {
 		return
 	}
+	if e.lease.token != 0 {
+		t.observer.Happened(now, e.key, EventVoided, e.lease.token)
+	}
 	e.void, e.voidUntil = token, now+t.limits.Linger
 	t.dropLease(e)
 }
@@ -75,6 +79,7 @@ func (t *Table) Put(now int64, hash uint64, key []byte, mode Mode, item Item) (T
 		//	3 A plain writer writes v1 and sets k: not stored.
 		//	4 The shard is fenced: v0 is visible again.
 		t.store.Delete(hash, key)
+		t.observer.Happened(now, key, EventInvalidated, 0)
 		t.void(now, e)
 		return 0, nil
 	}
@@ -86,6 +91,7 @@ func (t *Table) Put(now int64, hash uint64, key []byte, mode Mode, item Item) (T
 	}
 	item.Version, item.LastBump, item.Stored = t.tokens.Next(), t.tags.Last(), now
 	err := t.store.Put(hash, key, item)
+	t.observer.Happened(now, key, EventStored, 0)
 	if e != nil {
 		t.voidLease(now, e, item.Version)
 		t.reconsider(now, e)
@@ -102,6 +108,7 @@ func (t *Table) Delete(now int64, hash uint64, key []byte) bool {
 	it, ok := t.lookup(now, hash, key, false)
 	found := ok && it.StaleUntil == 0 && !t.barred(e, now)
 	t.store.Delete(hash, key)
+	t.observer.Happened(now, key, EventDeleted, 0)
 	t.void(now, e)
 	return found
 }

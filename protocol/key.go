@@ -1,6 +1,9 @@
 package protocol
 
-import "encoding/base64"
+import (
+	"encoding/base64"
+	"encoding/binary"
+)
 
 // keyEncoding is strict, so that a key has exactly one base64 text and a reply can return
 // the text of the request.
@@ -17,12 +20,26 @@ func PlainKey(key []byte) bool {
 
 // printable reports whether b has no blanks or control bytes.
 func printable(b []byte) bool {
+	if len(b) >= 8 {
+		bad := unprintable(b[len(b)-8:])
+		for ; len(b) > 8; b = b[8:] {
+			bad |= unprintable(b)
+		}
+		return bad == 0
+	}
 	for _, c := range b {
 		if c <= ' ' || c == 0x7f {
 			return false
 		}
 	}
 	return true
+}
+
+// unprintable tests the first eight bytes at once. A subtraction sets the top bit of a byte that was below the subtrahend.
+func unprintable(b []byte) uint64 {
+	const each = 0x0101010101010101
+	x := binary.LittleEndian.Uint64(b)
+	return ((x - (' '+1)*each) | ((x ^ 0x7f*each) - each)) &^ x & (0x80 * each)
 }
 
 func wordBytes(b []byte) bool {

@@ -1,10 +1,12 @@
 package protocol
 
+import "bytes"
+
 // parseGet parses get, gets and lease-get: <key>+. One bad key makes the whole line an
 // error.
 func (p *Parser) parseGet() {
 	keys := p.req.Keys
-	if len(p.words.rest) > 2*cap(keys) {
+	if len(p.words.rest) > 2*cap(keys) && bytes.Count(p.words.rest, blank) > cap(keys) {
 		// Counting first allocates once, for exactly as many keys as there are.
 		if n := p.words.count(); n > cap(keys) {
 			keys = make([][]byte, 0, n)

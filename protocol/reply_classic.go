@@ -32,8 +32,20 @@ func AppendValueCAS(dst, key []byte, clientFlags uint32, value []byte, cas uint6
 
 func appendValueHead(dst, key []byte, clientFlags uint32, size int) []byte {
 	dst = append(append(dst, "VALUE "...), key...)
-	dst = strconv.AppendUint(append(dst, ' '), uint64(clientFlags), 10)
-	return strconv.AppendInt(append(dst, ' '), int64(size), 10)
+	return appendField(appendField(dst, uint64(clientFlags)), uint64(size))
+}
+
+// appendField appends a blank and a number. Most flags and lengths are short, and need no call of strconv.
+func appendField(dst []byte, n uint64) []byte {
+	switch {
+	case n < 10:
+		return append(dst, ' ', '0'+byte(n))
+	case n < 100:
+		return append(dst, ' ', '0'+byte(n/10), '0'+byte(n%10))
+	case n < 1000:
+		return append(dst, ' ', '0'+byte(n/100), '0'+byte(n/10%10), '0'+byte(n%10))
+	}
+	return strconv.AppendUint(append(dst, ' '), n, 10)
 }
 
 func appendData(dst, value []byte) []byte {

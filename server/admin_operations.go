@@ -35,15 +35,19 @@ func (s *Server) Invalidate(ctx context.Context, key []byte) (lease.Token, error
 	if err != nil {
 		return 0, err
 	}
-	deadline := time.Now().Add(s.cfg.forwardTimeout)
+	by, deadline := s.caller(ctx), time.Now().Add(s.cfg.forwardTimeout)
 	for pause := firstPause; ; pause *= 2 {
-		token, err := s.owner.Invalidate(s.readClock().now, hash, key, 0)
+		token, err := by.Invalidate(s.readClock().now, hash, key, 0)
 		if !errors.Is(err, owner.ErrNotOwner) || s.cfg.Peers == nil {
 			return token, err
 		}
 		at, known := s.routes.RouteHash(hash)
 		if known && !at.Local && at.Node.ID != "" {
-			if token, err = s.askOwner(ctx, at, raw, deadline); err == nil {
+			call := raw
+			if s.peer(at.Node.ID).knowsOrigins() {
+				call = append(originHead(by.By), raw...)
+			}
+			if token, err = s.askOwner(ctx, at, call, deadline); err == nil {
 				return token, nil
 			}
 		}
@@ -110,6 +114,7 @@ func (s *Server) runOnAllShards(ctx context.Context, req *protocol.Request, loca
 	if err != nil {
 		return 0, err
 	}
+	recordForAll(s.caller(ctx), s.clock.now(), req)
 	r, err := s.newAllShardsRequest(req.Verb, s.readClock().now, local)
 	if !r.othersOwn(err) {
 		return r.token, err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
@@ -31,6 +30,7 @@ func (e *executor) onAllShards(req *protocol.Request, local shardOperation) {
 		e.count(req.Verb, outcomeOK)
 		return
 	}
+	recordForAll(&e.owner, e.at.now, req)
 	r, err := e.srv.newAllShardsRequest(req.Verb, e.at.now, local)
 	switch {
 	case err == nil:
@@ -160,7 +160,7 @@ func (r *allShardsRequest) send() {
 func (r *allShardsRequest) addReply(a ownerReply) {
 	err := a.err
 	switch {
-	case err != nil && (strings.Contains(err.Error(), notForwarded) || strings.Contains(err.Error(), firstNotForwarded)):
+	case unknownCall(err):
 		r.addOlderRelease(a.node)
 		return
 	case err == nil:

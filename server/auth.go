@@ -1,174 +1,204 @@
 package server
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
-	"errors"
-	"fmt"
-	"io"
-	"io/fs"
-	"log/slog"
-	"os"
-	"strings"
+	"crypto/tls"
 	"sync/atomic"
-	"unicode/utf8"
 
-	"github.com/leasecache/leasecache/internal/textfile"
+	"github.com/leasecache/leasecache/internal/access"
+	"github.com/leasecache/leasecache/internal/certs"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/transport"
 )
 
-// users are the entries of the file for memcached's ASCII authentication. Passwords are kept as
-// digests, which all have the same length.
-type users struct {
-	path string
-	list atomic.Pointer[[]digest]
+// authState is what a connection knows about its client. It is zero for the requests of another node, which has checked
+// them.
+type authState struct {
+	client     *client
+	table      *access.Table    // by which the fields below were decided
+	user       *access.Identity // nil without a login
+	login      *protocol.Login  // nil after the login, or if the client needs none
+	pending    *pendingLogin
+	failures   int
+	restricted bool // each request must be checked: see auth_rights.go
+	certified  bool // a certificate has identified the client, and no request has arrived yet
 }
 
-type digest [sha256.Size]byte
-
-const (
-	maxUsers    = 8
-	maxUserLine = 254 // without the line end
-	maxUserFile = 64 << 10
-)
-
-// loadUsers reads the file at the start. Without a path clients need no login.
-func loadUsers(path string, log *slog.Logger) (*users, error) {
-	if path == "" {
-		return nil, nil
-	}
-	u := &users{path: path}
-	return u, u.load(log)
+// pendingLogin is a login that another goroutine decides, while the connection pauses.
+type pendingLogin struct {
+	user *access.Identity
+	done atomic.Bool
 }
 
-// load reads the file. After an error the previous users remain valid.
-func (u *users) load(log *slog.Logger) error {
-	text, err := readLimited(u.path)
-	if err != nil {
-		var of *fs.PathError
-		if errors.As(err, &of) {
-			err = of.Err // the message below already has the path
-		}
-		return fmt.Errorf("cannot read the authentication file %s: %w", u.path, err)
-	}
-	list, err := parseUsers(text, log.With("file", u.path))
-	if err != nil {
-		return fmt.Errorf("authentication file %s: %w", u.path, err)
-	}
-	u.list.Store(&list)
-	return nil
-}
+// maxFailedLogins is the number of wrong passwords after which a connection is closed.
+const maxFailedLogins = 10
 
-// parseUsers parses lines user:password, of which memcached reads eight. Blank lines and comments do
-// not count.
-func parseUsers(text string, log *slog.Logger) (list []digest, err error) {
-	for i, line := range strings.Split(text, "\n") {
-		if trimmed := strings.TrimSpace(line); trimmed == "" || trimmed[0] == '#' {
-			continue
-		}
-		if len(list) == maxUsers {
-			log.Warn("the authentication file has too many users; ignoring the others", "read", maxUsers, "ignored_from_line", i+1)
-			break
-		}
-		user, password, ok := strings.Cut(line, ":")
-		switch {
-		case len(line) > maxUserLine:
-			return nil, fmt.Errorf("line %d is longer than %d bytes", i+1, maxUserLine)
-		case !ok || strings.IndexByte(line, 0) >= 0:
-			return nil, fmt.Errorf("line %d is not user:password", i+1)
-		case strings.TrimSpace(user) != user || strings.TrimSpace(password) != password:
-			log.Warn("a user name or password in the authentication file begins or ends with a blank, which clients must send", "line", i+1)
-		case !utf8.ValidString(line):
-			log.Warn("a line of the authentication file is not in UTF-8; clients must send the same bytes", "line", i+1)
-		}
-		list = append(list, digestOf([]byte(user), []byte(password)))
-	}
-	if len(list) == 0 {
-		return nil, errors.New("it has no line user:password")
-	}
-	return list, nil
-}
-
-// readLimited returns the text of a file.
-func readLimited(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxUserFile+1))
-	if err == nil && len(text) > maxUserFile {
-		err = errors.New("it is too large")
-	}
-	return textfile.Decode(text), err
-}
-
-// digestOf separates user and password by a line end, which no password in the file contains,
-// so that different pairs have different digests.
-func digestOf(user, password []byte) (d digest) {
-	h := sha256.New()
-	h.Write(user)
-	h.Write([]byte{'\n'})
-	h.Write(password)
-	h.Sum(d[:0])
-	return d
-}
-
-// valid reports whether the password is that of the user. Its time depends neither on which
-// users exist nor on how much of the password is right.
-func (u *users) valid(user, password []byte) bool {
-	d, found := digestOf(user, password), 0
-	for _, known := range *u.list.Load() {
-		found |= subtle.ConstantTimeCompare(d[:], known[:])
-	}
-	return found == 1
-}
+// Users returns the users of this node, for its admin port and its cluster.
+func (s *Server) Users() *access.Directory { return s.users }
 
 // ReloadUsers reads the authentication file again, if there is one. Open connections stay
 // logged in. After an error the previous users remain valid.
 func (s *Server) ReloadUsers() error {
-	if s.users == nil {
-		return nil
-	}
-	err := s.users.load(s.log)
-	if err == nil {
-		s.log.Info("reloaded the authentication file", "file", s.users.path)
+	err := s.users.Reload()
+	if err == nil && s.cfg.AuthFile != "" {
+		s.log.Info("reloaded the authentication file", "file", s.cfg.AuthFile)
 	}
 	return err
 }
 
-// maxFailedLogins is the number of wrong passwords after which a connection is closed and
-// logged, so that guessing is slow and visible. memcached has no such limit. A delay would not
-// stop an attacker with many connections, and would cost memory here.
-const maxFailedLogins = 10
+func (c *client) beginAuth() {
+	c.auth = authState{client: c, table: c.srv.users.Table()}
+	c.auth.setUser(nil)
+}
+
+func (a *authState) setUser(user *access.Identity) {
+	a.user = user
+	a.client.identify()
+	if user != nil || !a.table.Required() {
+		a.login = nil
+	} else if a.login == nil {
+		a.login = new(protocol.Login)
+	}
+	a.restricted = a.certified || a.table.Lags() || user != nil && user.Grants.On(nil)&access.Administer == 0
+}
+
+// waits reports whether the connection pauses for a login.
+func (a *authState) waits() bool { return a.pending != nil && !a.pending.done.Load() }
+
+func (a *authState) from() string {
+	if a.client.remote == nil || a.client.remote.Network() == "unix" {
+		return "unix"
+	}
+	return a.client.remote.String()
+}
+
+// userName returns the name of the client's user, or "".
+func (e *executor) userName() string {
+	if e.auth.user == nil {
+		return ""
+	}
+	return e.auth.user.Name
+}
+
+func (c *client) LoggedIn() bool { return c.auth.login == nil }
+
+// Secured logs the client in by its certificate, if that names a user.
+func (c *client) Secured(state tls.ConnectionState) {
+	c.beginAuth()
+	name, role := certs.Identity(state)
+	var user *access.Identity
+	switch role {
+	case certs.RoleAdmin:
+		user = access.Administrator(name)
+	case certs.RoleClient:
+		user = c.auth.table.Named(name)
+	}
+	c.auth.certified = user != nil
+	c.auth.setUser(user)
+}
+
+// followUsers applies a change of the users to an open connection. It returns false if the client has lost its login, or
+// needs one now. The connection must then be closed, because clients log in only when they connect.
+func (e *executor) followUsers() bool {
+	a, t := &e.auth, e.srv.users.Table()
+	if a.table == t || a.table == nil {
+		return true
+	}
+	was, name, user := a.login, e.userName(), a.user
+	if a.table = t; user != nil {
+		user = t.Renew(user)
+	}
+	a.setUser(user)
+	switch {
+	case was == nil && a.login != nil:
+		e.srv.users.Audit.Refusal("connection closed", name, a.from(), "reason", "the users have changed")
+		return false
+	case was != nil && a.login == nil:
+		return false // it may be inside a login, whose rest is no command
+	}
+	return true
+}
 
 // logIn executes the login attempts at the beginning of buf, up to the first valid one.
 func (e *executor) logIn(buf []byte) (used int, state transport.State) {
-	for {
-		n, status := e.login.Next(buf[used:])
+	a := &e.auth
+	if a.waits() {
+		return 0, transport.Blocked
+	}
+	if p := a.pending; p != nil {
+		a.pending = nil
+		if e.endLogin(p.user); a.failures == maxFailedLogins {
+			e.refuse(protocol.CloseNoLogin)
+			return 0, transport.Close
+		}
+	}
+	for a.login != nil {
+		n, status := a.login.Next(buf[used:])
 		used += n
 		switch status {
 		case protocol.NeedMore:
 			return used, transport.ReadMore
 		case protocol.Close:
-			e.refuse(e.login.Reason)
+			e.srv.users.Audit.Refusal("connection closed", "", a.from(), "reason", "no login")
+			e.refuse(a.login.Reason)
 			return used, transport.Close
 		case protocol.Bad:
-			e.out = protocol.AppendError(e.out, e.login.Err)
+			e.srv.users.Audit.Refusal("access denied", "", a.from(), "reason", "no login")
+			e.out = protocol.AppendError(e.out, a.login.Err)
 		case protocol.Ready:
-			e.srv.stats.authCmds.Add(1)
-			if e.srv.users.valid(e.login.User, e.login.Password) {
-				e.login = nil
-				e.out = append(e.out, protocol.LineStored...)
-				return used, transport.ReadMore
-			}
-			e.srv.stats.authFails.Add(1)
-			e.out = protocol.AppendClientError(e.out, "authentication failure")
-			if e.failedLogins++; e.failedLogins == maxFailedLogins {
-				e.refuse(protocol.CloseNoLogin)
-				return used, transport.Close
+			if !e.beginLogin(access.Attempt{From: a.from(), Name: string(a.login.User), Secret: string(a.login.Password)}) {
+				return used, transport.Blocked
 			}
 		}
 	}
+	return used, transport.ReadMore
+}
+
+// beginLogin returns false if the connection must pause for the result.
+func (e *executor) beginLogin(attempt access.Attempt) bool {
+	srv := e.srv
+	if user := srv.users.Recognize(attempt); user != nil {
+		srv.stats.authCmds.Add(1)
+		e.endLogin(user)
+		return true
+	}
+	p := new(pendingLogin)
+	e.auth.pending = p
+	srv.background.Go(func() {
+		p.user = srv.users.LogIn(srv.ctx, attempt)
+		if srv.stats.authCmds.Add(1); p.user == nil {
+			srv.stats.authFails.Add(1)
+		}
+		p.done.Store(true)
+		e.queue.Notify()
+	})
+	return false
+}
+
+func (e *executor) endLogin(user *access.Identity) {
+	t := e.srv.users.Table()
+	if user != nil {
+		user = t.Renew(user) // it may have been removed during the hash
+	}
+	if user == nil {
+		e.auth.failures++
+		e.out = protocol.AppendClientError(e.out, "authentication failure")
+		return
+	}
+	e.auth.table = t
+	e.auth.setUser(user)
+	e.out = append(e.out, protocol.LineStored...)
+}
+
+// loginKey is the key of the set by which the Go client logs in.
+const loginKey = "auth"
+
+// logsInAgain reports whether the first request of a client with a certificate is a login. That then replaces the
+// certificate's user; as a plain set it would store the password.
+func (a *authState) logsInAgain(req *protocol.Request) bool {
+	a.certified = false
+	if req.Verb == protocol.VerbSet && string(req.Key) == loginKey {
+		a.user = nil
+	}
+	a.setUser(a.user)
+	return a.login != nil
 }

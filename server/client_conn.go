@@ -46,6 +46,7 @@ func (w *worker) Flush() { w.calls.Flush() }
 func (w *worker) NewHandler(remote, local net.Addr, queue *reply.Queue) transport.Handler {
 	c := &client{remote: remote, local: local}
 	c.init(w.srv, queue)
+	c.beginAuth()
 	c.activity.Store(-w.srv.clock.now())
 	c.onRefused = c.refused
 	c.number = w.srv.lastConnNumber.Add(1)
@@ -103,7 +104,7 @@ func (c *client) Feed(buf, room []byte) transport.Batch {
 }
 
 func (c *client) Blocked() bool {
-	return c.disk.reading.Load() || c.outstanding != nil && c.outstanding.full()
+	return c.disk.reading.Load() || c.auth.waits() || c.outstanding != nil && c.outstanding.full()
 }
 
 func (c *client) HungUp(rest []byte) { c.disconnected(rest, c.srv.readClock()) }
@@ -144,7 +145,7 @@ func (c *client) refused(reason protocol.CloseReason) {
 	case protocol.CloseHTTP:
 		kind, text = foreignHTTP, "connection closed: the client speaks HTTP; this port is for memcached clients; use the admin port instead"
 	case protocol.CloseNoLogin:
-		kind, text = foreignLogin, "connection closed: the client does not log in; configure memcached's ASCII authentication in the client, with a user of the authentication file"
+		kind, text = foreignLogin, "connection closed: the client does not log in; configure memcached's ASCII authentication in the client, with a user of the cluster or of the authentication file"
 	}
 	c.srv.foreign[kind].Log(c.srv.log, c.srv.clock.now(), c.remote, slog.LevelWarn, text, "reason", reason)
 }

@@ -76,7 +76,11 @@ func (e *executor) getKey(req *protocol.Request, key []byte) error {
 // getOne uses the viewer of the reader of lg, which is there already: a get allocates nothing.
 func (e *executor) getOne(key []byte, cas bool) (found bool, err error) {
 	e.reader.viewer = viewer{executor: e, key: key, cas: cas}
-	return e.owner.Get(e.at.now, shard.Hash(key), key, &e.reader.viewer)
+	hash := shard.Hash(key)
+	if !cas && e.owner.PlainHit(e.at.now, hash, key, &e.reader.viewer) {
+		return true, nil
+	}
+	return e.owner.Get(e.at.now, hash, key, &e.reader.viewer)
 }
 
 // answer appends a one-line reply, unless the request has noreply.
@@ -156,6 +160,7 @@ func (s *Server) flushing(at int64) shardOperation {
 	return func(now int64, done func(shard.ID)) (lease.Token, error) {
 		err := s.owner.Flush(now, max(at, now), done)
 		if err == nil || errors.Is(err, owner.ErrPartial) {
+			s.stats.flushes.Add(1)
 			s.logFlush(s.flushedAt.Swap(max(at, now)), now, at)
 		}
 		return 0, err

@@ -21,6 +21,7 @@ func (e *executor) leaseGet(req *protocol.Request) {
 		StaleOK:  req.StaleOK,
 		Peek:     req.Peek,
 		CanFence: req.CanFence,
+		By:       e.owner.By,
 	}
 	if e.srv.budget.Spent() {
 		q.Wait = 0 // the reply says how long to wait
@@ -57,7 +58,8 @@ func (r *reader) Answer(a *lease.Answer) {
 // Park reserves the place of the reply, and copies what it needs of the request.
 func (r *reader) Park() lease.Reader {
 	e := r.executor
-	p := &parked{executor: e, delayed: e.delayed, echo: r.echo.Clone(), key: append([]byte(nil), r.key...), hash: r.hash}
+	p := &parked{executor: e, delayed: e.delayed, echo: r.echo.Clone(), key: append([]byte(nil), r.key...), hash: r.hash, since: e.at.now}
+	e.takeTiming() // the wait shows a slow load, not a slow node
 	p.slot = e.reserveSlot(p.cancel)
 	return p
 }
@@ -70,6 +72,7 @@ type parked struct {
 	echo     protocol.Echo
 	key      []byte
 	hash     uint64
+	since    int64
 }
 
 func (p *parked) Park() lease.Reader { return p }
@@ -94,7 +97,9 @@ func (p *parked) Answer(a *lease.Answer) {
 		srv.countRemoteRejection(owner.ErrNotOwner)
 	}
 	p.notifyWatchers(a)
-	p.slot.Fill(appendAnswer(nil, &p.echo, a, srv.clock.read()))
+	at := srv.clock.read()
+	srv.latencies.waits.Add(time.Duration(at.now-p.since), 1)
+	p.slot.Fill(appendAnswer(nil, &p.echo, a, at))
 }
 
 func (p *parked) cancel() {

@@ -12,9 +12,14 @@ import (
 // mcrouter's lease-get and lease-set, with this server's leases.
 
 func (e *executor) leaseGetMcrouter(key []byte) (hit bool, err error) {
+	e.reader.viewer = viewer{executor: e, key: key}
+	hash := shard.Hash(key)
+	if e.owner.PlainHit(e.at.now, hash, key, &e.reader.viewer) {
+		return true, nil
+	}
 	r := &e.mcrouter
 	*r = mcrouterReader{executor: e, key: key}
-	err = e.owner.Lease(e.at.now, shard.Hash(key), key, lease.Read{}, r)
+	err = e.owner.Lease(e.at.now, hash, key, lease.Read{By: e.owner.By}, r)
 	return r.hit, err
 }
 

@@ -15,6 +15,7 @@ func (e *executor) metaGet(req *protocol.Request) {
 		Unmarked:   req.NoBump,
 		Touch:      req.HasTTL,
 		TouchFirst: req.Echo.Before('T', 'R'),
+		By:         e.owner.By,
 	}
 	if req.HasVivify {
 		q.VivifyUntil = e.at.expiresAt(req, req.Echo.Flags, 0, true)

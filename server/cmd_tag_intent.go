@@ -38,6 +38,8 @@ func (e *executor) tagIntentBegin(req *protocol.Request) {
 	echo, open := req.Echo.Clone(), in.open
 	if e.peerResult != nil {
 		open = in.openHere
+	} else {
+		recordForAll(&e.owner, e.at.now, req)
 	}
 	e.inBackground(func(ctx context.Context) []byte {
 		if err := open(ctx); err != nil {

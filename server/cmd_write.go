@@ -55,10 +55,10 @@ func (e *executor) intentBegin(req *protocol.Request) {
 		e.out = e.srv.appendIntent(e.out, &req.Echo, token, left, err)
 		return
 	}
-	key, echo := append([]byte(nil), req.Key...), req.Echo.Clone()
+	key, echo, by := append([]byte(nil), req.Key...), req.Echo.Clone(), e.owner
 	in.Nonce = append([]byte(nil), req.Nonce...)
 	e.inBackground(func(ctx context.Context) []byte {
-		token, left, err := e.srv.beginNoted(ctx, hash, key, in)
+		token, left, err := e.srv.beginNoted(ctx, by, hash, key, in)
 		return e.srv.appendIntent(nil, &echo, token, left, err)
 	})
 }
@@ -66,12 +66,12 @@ func (e *executor) intentBegin(req *protocol.Request) {
 // defaultIntent is the length of an intent if the request has none.
 const defaultIntent = 5 * time.Second
 
-func (s *Server) beginNoted(ctx context.Context, hash uint64, key []byte, in owner.Intent) (lease.Token, time.Duration, error) {
+func (s *Server) beginNoted(ctx context.Context, by owner.Caller, hash uint64, key []byte, in owner.Intent) (lease.Token, time.Duration, error) {
 	for {
 		if err := s.owner.Note(ctx, hash, in); err != nil {
 			return 0, 0, err
 		}
-		token, left, err := s.owner.Begin(s.readClock().now, hash, key, in)
+		token, left, err := by.Begin(s.readClock().now, hash, key, in)
 		if !errors.Is(err, owner.ErrNotNoted) {
 			return token, left, err
 		}
@@ -96,13 +96,15 @@ func (s *Server) appendIntent(dst []byte, e *protocol.Echo, token lease.Token, l
 // executed.
 func (e *executor) inBackground(work func(context.Context) []byte) {
 	slot := e.reserveSlot(nil)
-	srv := e.srv
+	srv, timing := e.srv, e.takeTiming()
 	srv.background.Add(1)
 	go func() {
 		defer srv.background.Done()
 		ctx, cancel := context.WithTimeoutCause(srv.ctx, keeperTimeout, errKeeperSilent)
 		defer cancel()
-		slot.Fill(work(ctx))
+		reply := work(ctx)
+		srv.replied(timing)
+		slot.Fill(reply)
 	}()
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leasecache/leasecache/internal/access"
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
@@ -19,14 +20,14 @@ import (
 // replies.
 type executor struct {
 	srv       *Server
-	owner     *owner.Owner
+	owner     owner.Caller
 	parser    protocol.Parser
 	queue     *reply.Queue
 	number    int64 // number of the connection, for logs and stats
 	onRefused func(protocol.CloseReason)
-	login     *protocol.Login // nil after the login, or if clients need none
+	auth      authState
 
-	failedLogins int
+	overdue int // see overload.go
 
 	out           []byte  // replies of this batch that need not wait
 	at            reading // time of this batch
@@ -59,6 +60,10 @@ type executor struct {
 	disk     diskRead
 	outcomes outcomeRun
 
+	countdown  countdown
+	timing     timing // of the current request
+	originHead []byte // see originFor
+
 	watcher *watcher // set after the command watch
 	watched watchedRequest
 }
@@ -84,18 +89,16 @@ func newExecutor(srv *Server, queue *reply.Queue) *executor {
 }
 
 func (e *executor) init(srv *Server, queue *reply.Queue) {
-	e.srv, e.owner, e.queue, e.batchBytes = srv, srv.owner, queue, reply.FullBatch
+	e.srv, e.owner.Owner, e.queue, e.batchBytes = srv, srv.owner, queue, reply.FullBatch
+	e.countdown = srv.sampler.next()
 	e.parser.Limits = srv.limits
 	e.reader.executor = e
-	if srv.users != nil {
-		e.login = new(protocol.Login)
-	}
 }
 
 // Want returns how many more bytes are useful to read.
 func (e *executor) Want() int {
-	if e.login != nil {
-		return e.login.Want()
+	if e.auth.login != nil {
+		return e.auth.login.Want()
 	}
 	return e.parser.Want()
 }
@@ -137,6 +140,9 @@ func (e *executor) feed(buf []byte, at reading) (used int, state transport.State
 }
 
 func (e *executor) executeAll(buf []byte, at reading) (used int, state transport.State) {
+	if !e.followUsers() {
+		return 0, transport.Close
+	}
 	if e.resume {
 		e.findAgain(buf)
 	}
@@ -146,10 +152,11 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 		if !e.continueRequest() {
 			return 0, e.unfinished()
 		}
+		e.srv.replied(e.takeTiming())
 		used = e.raw.to
 	}
-	if e.login != nil {
-		if used, state = e.logIn(buf); e.login != nil {
+	if e.auth.login != nil {
+		if used, state = e.logIn(buf); e.auth.login != nil {
 			return used, state
 		}
 	}
@@ -174,6 +181,9 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 			e.refuse(e.parser.Reason())
 			return used + n, transport.Close
 		case protocol.Bad:
+			if e.auth.restricted && e.deny(req) {
+				break
+			}
 			if e.watched.kinds != 0 {
 				e.rejectMalformedWatched(req)
 			} else {
@@ -183,6 +193,16 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 			if req.Verb == protocol.VerbQuit {
 				e.count(req.Verb, outcomeOK)
 				return used + n, transport.Close
+			}
+			if e.auth.certified && e.auth.logsInAgain(req) {
+				return used + e.parser.Skipped(), transport.FeedMore
+			}
+			if e.auth.restricted && e.deny(req) || used < e.overdue && e.shed(req) {
+				n = e.raw.to - used
+				break
+			}
+			if len(req.Key) == 0 {
+				e.auditAct(req)
 			}
 			if !e.executeNext(req) {
 				return used + e.parser.Skipped(), e.unfinished()
@@ -256,6 +276,9 @@ func (e *executor) refuse(why protocol.CloseReason) {
 // executeNext executes a request, and notifies the watchers. It returns false if the request is not
 // complete; see continueRequest.
 func (e *executor) executeNext(req *protocol.Request) (whole bool) {
+	if e.countdown.skip--; e.countdown.skip < 0 {
+		return e.executeSampled(req)
+	}
 	if len(req.Body) >= memory.LargeValue {
 		if e.resume = e.stage(req); e.resume {
 			return false
@@ -300,7 +323,7 @@ func (e *executor) continueRequest() bool {
 	switch {
 	case e.staged != nil, e.disk.needed:
 		e.resume, e.disk.needed = false, false
-		return e.executeNext(e.parser.Request())
+		return e.executeAgain(e.parser.Request())
 	case e.dump.running:
 		return e.continueDump(e.parser.Request())
 	case e.sizes.counts != nil:
@@ -322,13 +345,13 @@ func (e *executor) pipelined() bool {
 // did not use.
 func (e *executor) disconnected(rest []byte, at reading) {
 	e.unstage()
-	if e.login != nil {
-		return
-	}
 	e.endDump()
 	e.endSizes()
 	if e.watcher != nil {
 		e.srv.watchers.leave(e.watcher)
+	}
+	if e.auth.login != nil {
+		return
 	}
 	// The remaining requests are not executed, but their fills release their leases. Otherwise
 	// readers would wait for those keys until the leases expire.
@@ -352,15 +375,22 @@ func (e *executor) disconnected(rest []byte, at reading) {
 // releaseLease releases the lease of a fill that is not executed.
 func (e *executor) releaseLease(req *protocol.Request, at reading) {
 	malformed := req.Err.Kind != protocol.NoError && req.Err.Cause == protocol.CauseLine
-	if malformed || req.Verb != protocol.VerbLS && req.Verb != protocol.VerbLeaseSet {
-		return
+	if !malformed && (req.Verb == protocol.VerbLS || req.Verb == protocol.VerbLeaseSet) {
+		e.giveBack(req, at)
+	}
+}
+
+// giveBack releases the lease that a request names. It returns false if the client cannot have one for the key.
+func (e *executor) giveBack(req *protocol.Request, at reading) bool {
+	if e.auth.rightsOn(req.Key)&access.Read == 0 {
+		return false
 	}
 	hash := shard.Hash(req.Key)
 	_, err := e.owner.GiveBack(at.now, hash, req.Key, lease.Token(req.Token))
 	if place, ok := e.srv.routes.RouteHash(hash); ok && errors.Is(err, owner.ErrNotOwner) {
 		e.srv.sendToOwner(place, e.lane, voidFill(req.Key, req.Token))
 	}
-	// On any other error the owner is stopping, which ends all leases.
+	return true // on any other error the owner is stopping, which ends all leases
 }
 
 // reserveSlot reserves the place of a late reply, behind the replies of the batch.
@@ -508,6 +538,11 @@ func (e *executor) fail(req *protocol.Request, err error) {
 	if e.disk.needed = errors.Is(err, owner.ErrOnDisk); e.disk.needed || e.forwardToOwner(req, err) {
 		return
 	}
+	e.reject(req, err)
+}
+
+// reject is fail for a request that is neither repeated nor forwarded.
+func (e *executor) reject(req *protocol.Request, err error) {
 	e.count(req.Verb, outcomeUnavailable)
 	e.srv.countLocalRejection(err)
 	if !req.NoReply {

@@ -101,7 +101,9 @@ type forwardedRequest struct {
 	number      uint32
 	lane        int
 	deadline    time.Time
-	payload     [1][]byte
+	request     []byte
+	payload     [2][]byte // of the call: the origin, if it has one, and request
+	timing      timing
 	done        internode.Done
 
 	place     route.Place
@@ -167,7 +169,8 @@ func (e *executor) forward(req *protocol.Request, place route.Place, raw, instea
 	f.repeatable, f.ordered, f.noReply = route.Repeatable(req) || instead != nil, route.InOrder(req) && instead == nil, req.NoReply
 	f.key, f.hash = f.buf[len(raw):], shard.Hash(req.Key)
 	f.deadline = e.deadline(req)
-	f.payload[0] = f.buf[:len(raw):len(raw)]
+	f.request = f.buf[:len(raw):len(raw)]
+	f.payload[0], f.timing = e.originFor(place.Node.ID), e.takeTiming()
 	if f.ordered {
 		outstanding.ordered.Add(1)
 	}
@@ -228,6 +231,7 @@ func (f *forwardedRequest) send(with *internode.Batch) error {
 	case f.place.Local:
 		return internode.ErrMoved // retry executes it on this node
 	}
+	f.payload[1] = f.request
 	return f.srv.cfg.Peers.Call(internode.Call{
 		Node: f.place.Node.ID, Lane: f.lane, Kind: internode.KindRequest,
 		Deadline: f.deadline, Payload: f.payload[:], Done: f.done, Batch: with,
@@ -271,6 +275,10 @@ const (
 // the same node would give the same answer.
 func (f *forwardedRequest) retryLater(err error) {
 	f.tries++
+	f.payload[0] = nil // the next owner may run an older release
+	if p := f.srv.peer(f.place.Node.ID); p != nil && unknownCall(err) {
+		p.current.Store(false)
+	}
 	was := f.place
 	f.place, _ = f.srv.routes.RouteHash(f.hash)
 	pause := time.Duration(0)
@@ -295,7 +303,7 @@ func (f *forwardedRequest) retry() {
 	// The reply may lead to another retry, which needs the locks that are held here.
 	local := replyTarget{local: func(reply []byte, sent bool, err error) { go f.done(reply, sent, err) }}
 	if f.place.Local && !f.ordered {
-		f.srv.selfConn.serve(f.payload[0], 0, local)
+		f.srv.selfConn.serve(f.request, 0, local)
 		return
 	}
 	o := f.outstanding
@@ -305,7 +313,7 @@ func (f *forwardedRequest) retry() {
 	switch {
 	case late:
 	case f.place.Local:
-		f.srv.selfConn.serve(f.payload[0], 0, local)
+		f.srv.selfConn.serve(f.request, 0, local)
 	default:
 		err = f.send(nil)
 	}
@@ -340,7 +348,13 @@ func (f *forwardedRequest) complete(reply []byte) {
 const noRoomForReply = "SERVER_ERROR out of memory: replies wait that are not read\r\n"
 
 func (f *forwardedRequest) finish() {
-	f.srv.budget.Add(-len(f.payload[0]) - len(f.key))
+	if f.timing.weight > 0 && !f.waits {
+		took := f.srv.replied(f.timing)
+		if p := f.srv.peer(f.place.Node.ID); p != nil {
+			p.requests.Add(took, int(f.timing.weight))
+		}
+	}
+	f.srv.budget.Add(-len(f.request) - len(f.key))
 	if f.ordered {
 		f.outstanding.ordered.Add(-1)
 	}

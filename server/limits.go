@@ -5,21 +5,30 @@ import (
 	"fmt"
 
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/internal/hotkeys"
 )
 
 // leaseShareOf: lease state may take a sixteenth of the memory.
 const leaseShareOf = 16
 
 // processBytes is the resident memory of an idle server, most of it the program itself.
-const processBytes = 13 << 20
+const processBytes = 19 << 20
+
+// leastHeap is the part of the heap's limit for the process itself.
+const leastHeap = 13 << 20
 
 // nonValueMemory returns the part of the memory that the store does not get, so that the whole
 // process stays within the limit. It is half of what lease state may take, which is rarely
 // used, or the memory of the process itself if that is more, but at most a quarter. So the
-// process is within a twentieth of the limit, with or without lease state.
+// process is within a twentieth of the limit, with or without lease state. Events and hot keys are added to it.
 func nonValueMemory(memory int64) int64 {
-	return max(memory/leaseShareOf/2, min(processBytes, memory/4))
+	return max(memory/leaseShareOf/2, min(processBytes, memory/4)) + eventMemory(memory) + hotKeyMemory(memory)
 }
+
+// eventMemory is a larger part below 10 MiB, because the ring of each bucket has a least size.
+func eventMemory(memory int64) int64 { return min(max(memory/256, min(memory/128, 40<<10)), 32<<20) }
+
+func hotKeyMemory(memory int64) int64 { return min(memory/1024, hotkeys.MaxBytes) }
 
 // heapLimit limits Go's heap. Near the limit, Go collects more often and returns memory. So the
 // process stays within the memory, plus a thirty-second of it, plus what connections may take:
@@ -29,14 +38,14 @@ func nonValueMemory(memory int64) int64 {
 //	leases   memory/32, the other half
 //	conns    connShare
 //
-// The program itself, of 7 MiB, is not in the heap. As much of Go's count is never written to,
+// The program itself, of 13 MiB, is not in the heap. Some 7 MiB of Go's count is never written to,
 // and so is not resident. Idle connections are not included. With thousands of them, or with
 // more than a sixteenth of lease state, the limit is raised (resident.LimitHeap).
 //
 // The disk tier has its memory in the heap. Its garbage would always fill the part of the connections, so that is added
 // only when they use it, by such a raise.
 func heapLimit(cfg *Config) int64 {
-	return max(processBytes, nonValueMemory(cfg.Memory)) + cfg.Memory/leaseShareOf/2 + max(connShare(cfg), cfg.Disk.Memory())
+	return max(leastHeap, nonValueMemory(cfg.Memory)-(processBytes-leastHeap)) + cfg.Memory/leaseShareOf/2 + max(connShare(cfg), cfg.Disk.Memory())
 }
 
 const (

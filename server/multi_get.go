@@ -66,11 +66,12 @@ func (e *executor) getFromOwners(req *protocol.Request, err error) bool {
 	outstanding, slot := e.countOutstanding(), e.reserveSlot(nil)
 	g.lookUpLocal(e, req)
 	g.send()
-	srv := e.srv
+	srv, timing := e.srv, e.takeTiming()
 	srv.background.Add(1)
 	go func() {
 		defer srv.background.Done()
 		got := g.finish()
+		srv.replied(timing)
 		if slot.Crowded(len(got)) {
 			got = []byte(noRoomForReply)
 		}

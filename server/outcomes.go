@@ -45,6 +45,8 @@ type counters struct {
 
 	unavailable [reasonCount]atomic.Uint64
 
+	flushes atomic.Uint64
+
 	closedAsOther [protocol.CloseReasons]atomic.Uint64
 
 	// Only memcached's stats distinguish these.

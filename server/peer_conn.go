@@ -88,7 +88,7 @@ func (s *Server) newPeerConn() *peerConn {
 	c := &peerConn{srv: s}
 	c.delayed.replies = make(map[*delayedReply]struct{})
 	c.executor = newExecutor(s, nil)
-	c.executor.login, c.executor.peerResult, c.executor.batchBytes = nil, new(peerResult), peerBatchBytes
+	c.executor.peerResult, c.executor.batchBytes = new(peerResult), peerBatchBytes
 	c.prepareDelayed()
 	return c
 }
@@ -140,7 +140,14 @@ func (c *peerConn) Serve(q internode.Request, r internode.Reply) {
 		r.Fail("this connection accepts only requests of clients")
 		return
 	}
-	c.serve(q.Payload, q.Read, replyTarget{peer: r})
+	switch {
+	case len(q.Payload) > 0 && q.Payload[0] == markQuery:
+		c.srv.serveQuery(string(q.Payload[1:]), r)
+	case len(q.Payload) == 1 && q.Payload[0] == markProbe:
+		r.Send()
+	default:
+		c.serve(q.Payload, q.Read, replyTarget{peer: r})
+	}
 }
 
 // replyTarget receives the reply: another node, or this one.
@@ -195,7 +202,7 @@ func (c *peerConn) serve(payload []byte, read uint64, from replyTarget) {
 	if read == 0 || read != c.read {
 		c.at, c.read = c.srv.readClock(), read
 	}
-	whole, ok := c.execute(e, payload)
+	whole, ok := c.execute(e, e.takeOrigin(payload))
 	if !ok {
 		from.fail(notForwarded)
 		return
@@ -237,7 +244,7 @@ func (c *peerConn) execute(e *executor, payload []byte) (whole, ok bool) {
 		}
 		e.batch, e.raw = payload, span{0, n}
 		for whole = e.executeNext(req); e.staged != nil; { // this connection has its own goroutine
-			whole = e.executeNext(req)
+			whole = e.executeAgain(req)
 		}
 		payload = payload[n:]
 		switch {

@@ -41,6 +41,10 @@ func (e *executor) addToReadBatch(req *protocol.Request, place route.Place, raw 
 		o.mu.Unlock()
 		e.readBatch = f
 	}
+	if t := e.takeTiming(); t.weight > 0 {
+		t.weight += f.timing.weight
+		f.timing = t
+	}
 	f.buf = append(f.buf, raw...)
 	f.ends = append(f.ends, int32(len(f.buf)))
 	f.outstanding.setNewest(shard.Hash(req.Key), f.number)
@@ -54,7 +58,7 @@ func (e *executor) sendReadBatch() {
 		return
 	}
 	e.readBatch = nil
-	f.payload[0] = f.buf
+	f.request = f.buf
 	e.srv.budget.Add(len(f.buf))
 	o := f.outstanding
 	o.mu.Lock()
@@ -100,7 +104,7 @@ func (f *forwardedRequest) singleRead(raw []byte) *forwardedRequest {
 	single := newForwardedRequest()
 	single.srv, single.outstanding, single.repeatable, single.place, single.lane, single.number, single.deadline, single.split = f.srv, f.outstanding, true, f.place, f.lane, f.number, f.deadline, true
 	single.buf = append(single.buf, raw...)
-	single.payload[0] = single.buf
+	single.request = single.buf
 	parser := protocol.Parser{Limits: f.srv.limits}
 	parser.Next(single.buf)
 	req := parser.Request()

@@ -5,6 +5,7 @@
 //	executor.go           parses requests and selects the command
 //	cmd_*.go              the commands
 //	forwarded_request.go  requests for other nodes; peer_conn.go is the other side
+//	sampler.go            latencies and hot keys; monitor.go finds slow nodes
 //	host.go               what this node serves, for package shard/consensus
 package server
 
@@ -22,9 +23,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/access"
 	"github.com/leasecache/leasecache/internal/storage/disk"
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/hotkeys"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/route"
@@ -33,20 +36,23 @@ import (
 
 // Config has the settings of a Server. The defaults of zero fields are in brackets.
 type Config struct {
-	Listen       string        // address of the client port; port 0 is a free one, NoPort is none [127.0.0.1:11211]
-	MoreListen   []string      // more addresses for clients
-	Listener     net.Listener  // for clients, instead of all addresses; with Loops it must have a socket. Stop closes it
-	UnixSocket   string        // path of a Unix socket for clients; none if empty
-	UnixMode     fs.FileMode   // permissions of the Unix socket [0700]
-	Memory       int64         // bytes for values, index, lease state and the process [1 GiB]
-	MaxItem      int           // largest value in bytes [1 MiB]
-	MaxConns     int           // maximum number of client connections [1024]
-	StallTimeout time.Duration // how long a client may stall inside a request or a reply [30 s]
-	IdleTimeout  time.Duration // how long a client may send no request; 0 is unlimited
-	Turn         int           // requests of a connection that are executed before other connections have their turn [1000]
-	LeaseOnly    []string      // prefixes of keys that plain commands may not store
-	AuthFile     string        // file of memcached's ASCII authentication; without it clients need no login
-	Denied       Denied        // commands that clients may not use
+	Listen       string         // address of the client port; port 0 is a free one, NoPort is none [127.0.0.1:11211]
+	MoreListen   []string       // more addresses for clients
+	Listener     net.Listener   // for clients, instead of all addresses; with Loops it must have a socket. Stop closes it
+	UnixSocket   string         // path of a Unix socket for clients; none if empty
+	UnixMode     fs.FileMode    // permissions of the Unix socket [0700]
+	Memory       int64          // bytes for values, index, lease state and the process [1 GiB]
+	MaxItem      int            // largest value in bytes [1 MiB]
+	MaxConns     int            // maximum number of client connections [1024]
+	StallTimeout time.Duration  // how long a client may stall inside a request or a reply [30 s]
+	IdleTimeout  time.Duration  // how long a client may send no request; 0 is unlimited
+	Turn         int            // requests of a connection that are executed before other connections have their turn [1000]
+	LeaseOnly    []string       // prefixes of keys that plain commands may not store
+	AuthFile     string         // file of memcached's ASCII authentication; may be empty
+	Access       access.Options // the users of a cluster, and the audit log
+	Denied       Denied         // commands that clients may not use
+
+	Admission transport.Admission // TLS, and limits for addresses, handshakes and overload
 
 	Loops         int  // number of event loops; 0 gives each connection a goroutine
 	Ring          bool // the loops use io_uring where the kernel allows it
@@ -141,7 +147,7 @@ type Server struct {
 	stats          counters
 	budget         *reply.Budget
 	trimmer        heapTrimmer
-	users          *users // nil if clients need no login
+	users          *access.Directory
 	foreign        [foreignKinds]transport.LogLimit
 	watchers       *watchers
 	traced         <-chan struct{} // closed after the last line for Config.Trace
@@ -159,6 +165,10 @@ type Server struct {
 
 	shutdown     chan struct{} // closed by the command shutdown
 	shutdownOnce sync.Once
+
+	queries   queries
+	sampler   sampler
+	latencies latencies
 
 	dumping atomic.Bool // one dump at a time, as in memcached
 
@@ -181,7 +191,7 @@ type Server struct {
 // in use is an error here. The caller closes the keeper after Stop.
 func New(cfg Config) (*Server, error) {
 	cfg.fill()
-	users, err := loadUsers(cfg.AuthFile, cfg.Logger)
+	users, err := access.Open(cfg.AuthFile, cfg.Access, cfg.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -223,7 +233,7 @@ func New(cfg Config) (*Server, error) {
 	s.transport, err = transport.New(s.ctx, transportHost{s}, listeners, transport.Options{
 		MaxConns: cfg.MaxConns, MaxWaiting: maxWaitingReplies, MaxHeld: s.heldLimit(),
 		StallTimeout: cfg.StallTimeout, IdleTimeout: cfg.IdleTimeout,
-		Loops: cfg.Loops, Ring: cfg.Ring, Budget: s.budget, Logger: cfg.Logger,
+		Loops: cfg.Loops, Ring: cfg.Ring, Budget: s.budget, Logger: cfg.Logger, Admission: cfg.Admission,
 	})
 	if err != nil {
 		s.cancel()
@@ -239,12 +249,14 @@ func New(cfg Config) (*Server, error) {
 	s.started = s.clock.now()
 	s.lastConnNumber.Store(int64(len(listeners) - 1)) // stats conns gives the listeners the numbers before
 	s.memory.Store(cfg.Memory)
+	s.sampler.hot = hotkeys.New(hotKeyMemory(cfg.Memory), s.started)
 	s.validity.Store(&sessionValidity{})
 	s.owner = owner.New(owner.Options{
 		Keeper:  cfg.Keeper,
 		Cache:   cache,
 		Tier:    cfg.Disk,
 		Limits:  limits,
+		Events:  int(eventMemory(cfg.Memory)),
 		Clock:   s.clock.now,
 		Reading: func() int64 { return s.readClock().now },
 	})

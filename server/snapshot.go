@@ -42,6 +42,13 @@ type Snapshot struct {
 	Disk      *disk.Stats // nil without a tier
 	Values    owner.Counts
 
+	// As in transport.Counters.
+	RejectedByAddress, Handshakes, HandshakeFailures, HandshakeTimeouts uint64
+	PlaintextAccepted, PlaintextRejected, LoginOverflows, Shed          uint64
+
+	MemoryLimit int64 // Config.Memory, or the value of cache_memlimit
+	Flushes     uint64
+
 	Forwards struct{ Done, Refused, Unknown uint64 } // forwarded requests: executed, not executed, unknown
 
 	Unavailable map[string]uint64 // replies `unavailable`, by reason
@@ -73,6 +80,18 @@ func (s *Server) Snapshot() Snapshot {
 		Leases:      s.owner.Stats(),
 		Disk:        s.diskStats(),
 		Values:      s.owner.Counts(),
+
+		RejectedByAddress: conns.RejectedByAddress.Load(),
+		Handshakes:        conns.Handshakes.Load(),
+		HandshakeFailures: conns.HandshakeFailures.Load(),
+		HandshakeTimeouts: conns.HandshakeTimeouts.Load(),
+		PlaintextAccepted: conns.PlaintextAccepted.Load(),
+		PlaintextRejected: conns.PlaintextRejected.Load(),
+		LoginOverflows:    conns.LoginOverflows.Load(),
+		Shed:              conns.Shed.Load(),
+
+		MemoryLimit: s.memory.Load(),
+		Flushes:     c.flushes.Load(),
 
 		Watchers:     s.watchers.count(),
 		WatchSent:    s.watchers.sent.Load(),

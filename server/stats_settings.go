@@ -32,7 +32,7 @@ func (e *executor) statsSettings() {
 	e.statText("cas_enabled", "yes")
 	e.statText("binding_protocol", "ascii")
 	e.statText("auth_enabled_sasl", "no")
-	e.statText("auth_enabled_ascii", cmp.Or(cfg.AuthFile, "no"))
+	e.statText("auth_enabled_ascii", cmp.Or(cfg.AuthFile, yesOrNo(srv.users.Table().Required())))
 	e.stat("item_size_max", int64(cfg.MaxItem))
 	e.statText("maxconns_fast", "yes")
 	e.statText("flush_enabled", yesOrNo(!cfg.Denied.Flush))

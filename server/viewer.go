@@ -27,6 +27,12 @@ func (v *viewer) View(it *lease.Item) {
 	}
 }
 
+func (v *viewer) ViewValue(flags uint32, value []byte) {
+	e := v.executor
+	e.watched.valueSize = len(value)
+	e.out = protocol.AppendValue(e.out, v.key, flags, value)
+}
+
 // metaViewer composes the reply to a hit of mg, under the key's lock.
 type metaViewer struct {
 	executor *executor

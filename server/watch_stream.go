@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/access"
 )
 
 // lastLinesTimeout is how long a watcher may take to read its last lines.
@@ -33,6 +35,9 @@ func (c *client) writeLines(nc net.Conn) error {
 	for more := true; more; {
 		if lines, more = c.watcher.next(lines); len(lines) == 0 {
 			continue
+		}
+		if !c.followUsers() || c.auth.rightsOn(nil)&access.Administer == 0 {
+			return nil
 		}
 		n, err := nc.Write(lines)
 		c.srv.transport.Counters.BytesWritten.Add(uint64(n))

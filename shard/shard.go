@@ -22,4 +22,9 @@ func Of(key []byte, count uint32) ID {
 func Hash(key []byte) uint64 { return xxhash.Sum64(key) }
 
 // OfHash is Of for a key whose Hash is known already.
-func OfHash(hash uint64, count uint32) ID { return ID(hash % uint64(count)) }
+func OfHash(hash uint64, count uint32) ID {
+	if count != 0 && count&(count-1) == 0 { // the usual counts need no division
+		return ID(uint32(hash) & (count - 1))
+	}
+	return ID(hash % uint64(count))
+}

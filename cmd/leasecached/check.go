@@ -22,6 +22,11 @@ func (c *Command) checkStart() error {
 	if err := server.Check(server.Config{AuthFile: cfg.AuthFile, Memory: cfg.Memory, Logger: c.log}, cfg.Shards); err != nil {
 		wrong = append(wrong, err)
 	}
+	if cfg.hasTLS() && !cfg.needsCertificate() {
+		if _, err := c.openCerts(); err != nil {
+			wrong = append(wrong, err)
+		}
+	}
 	directory := func(setting, path string) {
 		info, err := os.Stat(path)
 		switch {
@@ -41,6 +46,9 @@ func (c *Command) checkStart() error {
 	if cfg.UnixSocket != "" {
 		directory("unix-socket", filepath.Dir(cfg.UnixSocket))
 	}
+	if cfg.AuditLog != "" {
+		directory("audit-log", filepath.Dir(cfg.AuditLog))
+	}
 	return wrong.err()
 }
 
@@ -51,12 +59,13 @@ func (c *Command) applyLimits() {
 	c.warnStopDelay()
 }
 
-// printWarnings prints the warnings of applyLimits as comments.
+// printWarnings prints the warnings of a start as comments.
 func (c *Command) printWarnings() {
 	var lines strings.Builder
 	log := c.log
 	c.log = slog.New(slog.NewTextHandler(&lines, nil))
 	c.applyLimits()
+	c.warnReadableSecrets()
 	c.log = log
 	for line := range strings.Lines(lines.String()) {
 		_, text, _ := strings.Cut(line, " msg=")
@@ -89,6 +98,10 @@ func (c *Config) settingsInForce() string {
 // toml formats the texts of a setting as the value of its key.
 func (s *setting) toml(texts []string) string {
 	switch s.kind {
+	case secret:
+		if texts[0] != "" {
+			return `"(hidden)"`
+		}
 	case bare:
 		return strings.ToLower(strings.TrimSpace(texts[0]))
 	case repeated:

@@ -31,7 +31,7 @@ type Command struct {
 	available   func() (bytes int64, source string, err error) // see resident.Available
 	beforeServe func(node) error                               // called when the ports are open and nothing is served yet; nil for none
 
-	reload chan os.Signal // SIGHUP: reload the authentication file
+	reload chan os.Signal // SIGHUP: reload the certificates and the authentication file
 
 	ready  chan struct{}
 	keeper keeper
@@ -111,7 +111,18 @@ func (c *Command) Run(ctx context.Context) (err error) {
 	if len(c.unknownVars) > 0 {
 		c.log.Warn("ignoring unknown environment variables", "names", c.unknownVars)
 	}
+	if err := c.openAudit(); err != nil {
+		return err
+	}
 	c.applyLimits()
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	if err := c.startTLS(running); err != nil {
+		if ctx.Err() != nil {
+			return nil // stopped while it waited for its certificate
+		}
+		return err
+	}
 	// Open the directory first. Its lock proves that no other process serves it, and
 	// clients must not reach a node before it knows its cluster.
 	if err := c.openKeeper(ctx); err != nil {
@@ -135,11 +146,13 @@ func (c *Command) Run(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	c.warnReadableSecrets()
 	c.served = make(chan error, 1)
 	go func() { c.served <- c.node.Serve() }()
 	c.log.Info("serving", "listen", c.listening(), "admin", c.node.AdminAddr(), "peers", c.member.peerAddr(), "unix", c.Config.UnixSocket,
 		"node", c.keeper.Node(), "cluster", c.keeper.Cluster(), "shards", c.keeper.Shards(), "version", build.Version())
 	close(c.ready)
+	c.notifySystemd("READY=1\nSTATUS=serving")
 	if _, err := resident.DropProgram(); err != nil {
 		c.log.Debug("cannot release the memory of the program's start-up code", "error", err)
 	}
@@ -158,6 +171,7 @@ func (c *Command) Run(ctx context.Context) (err error) {
 			}
 			return err
 		case <-c.reload:
+			c.Config.Certs.Reload()
 			if err := c.node.Reload(); err != nil {
 				c.log.Error("cannot reload the authentication file; keeping the previous users", "error", err)
 			}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/certs"
 	"github.com/leasecache/leasecache/server"
 )
 
@@ -27,6 +28,9 @@ type Config struct {
 	UnixSocket       string // path, or empty
 	UnixMode         fs.FileMode
 	Admin            string // host:port, or server.NoPort
+	AdminLogin       bool
+	Health           string // host:port, or server.NoPort
+	HealthPlaintext  bool
 	Cluster          string // host:port
 	Join             []string
 	BootstrapExpect  int    // number of nodes that form a cluster; 0: the one without Join
@@ -35,12 +39,21 @@ type Config struct {
 	AllowShutdown    bool
 	AuthFile         string // path, or empty
 	MaxConnections   int
+	MaxPerAddress    int           // see admission
+	HandshakeTimeout time.Duration // see admission
+	OverloadDelay    time.Duration // 0: never
 	RequestsPerEvent int
 	IdleTimeout      time.Duration // 0: never
 	StallTimeout     time.Duration
 	LeaveOnStop      bool
 	StopDelay        time.Duration
 	DrainTimeout     time.Duration
+
+	TLSDir, TLSCert, TLSKey, TLSCA string       // paths, or empty; see tlsFiles
+	TLSMode                        string       // accept or require
+	TLSClientCerts                 string       // optional or require
+	JoinToken                      *certs.Token // nil for none
+	Certs                          *certs.Store // set by Run; nil without TLS
 
 	Memory      int64 // bytes
 	MaxItemSize int   // bytes
@@ -57,9 +70,11 @@ type Config struct {
 
 	// Set by `leasecached memcached` only; see standin.go.
 	Denied     server.Denied
-	MoreListen []string  // host:port
-	trace      io.Writer // gets the requests and replies of clients; nil for none
+	MoreListen []string     // host:port
+	trace      io.Writer    // gets the requests and replies of clients; nil for none
+	audit      *slog.Logger // of AuditLog, once it is open
 
+	AuditLog  string // path, or empty
 	LogLevel  slog.Level
 	LogFormat string // text or json
 

@@ -30,6 +30,10 @@ func help() string {
 		for i := range g.settings {
 			s := &g.settings[i]
 			left := strings.TrimSpace(fmt.Sprintf("--%s %s", s.name, s.arg))
+			if len(left) >= helpIndent-2 {
+				fmt.Fprintf(&b, "  %s\n", left)
+				left = ""
+			}
 			for j, line := range wrap(append(strings.Fields(s.help), s.remark()...), helpWidth-helpIndent) {
 				if j > 0 {
 					left = ""

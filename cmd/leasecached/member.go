@@ -4,8 +4,10 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/build"
 	"github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin"
@@ -26,13 +28,20 @@ type member struct {
 	log       *slog.Logger
 	srv       *server.Server // nil until setServer
 	adminAddr string
+
+	hasAuthFile bool
+	fileChanged chan struct{} // see shareAuthFile
 }
+
+// joinPatience is how long systemd waits for a node that joins.
+const joinPatience = 2 * time.Second
 
 // openMember locks the directory and enters the cluster. It may wait for other nodes
 // until ctx ends.
 func (c *Command) openMember(ctx context.Context) (*member, error) {
 	cfg := &c.Config
-	m := &member{dir: cfg.DataDir, warmFor: cfg.WarmRestart, advertise: cfg.Advertise, log: c.log}
+	m := &member{dir: cfg.DataDir, warmFor: cfg.WarmRestart, advertise: cfg.Advertise, log: c.log, hasAuthFile: cfg.AuthFile != "", fileChanged: make(chan struct{}, 1)}
+	var warned sync.Once
 	var err error
 	m.Node, err = consensus.Open(consensus.Config{
 		Dir:             cfg.DataDir,
@@ -40,16 +49,28 @@ func (c *Command) openMember(ctx context.Context) (*member, error) {
 		Advertise:       cfg.Advertise,
 		Join:            cfg.Join,
 		BootstrapExpect: cfg.BootstrapExpect,
+		TLS:             cfg.nodeTLS(),
 		LeaveOnStop:     cfg.LeaveOnStop,
-		ClientAddr:      m.clientAddr,
-		AdminAddr: func() string {
-			if isWildcard(m.adminAddr) {
-				return reachableAddr(m.adminAddr, m.Addr().String(), m.advertise)
+		ClientAddr: func() string {
+			addr, ok := cfg.certifiedAddr(m.clientAddr(), cfg.Listen)
+			if !ok {
+				warned.Do(func() {
+					c.log.Warn("the certificate lacks the host of this node in the shard map, so clients will reject it there; add the host, or name one that it has with --advertise", "address", addr)
+				})
 			}
-			return m.adminAddr
+			return addr
+		},
+		AdminAddr: func() string {
+			addr := m.adminAddr
+			if isWildcard(addr) {
+				addr = reachableAddr(addr, m.Addr().String(), m.advertise)
+			}
+			addr, _ = cfg.certifiedAddr(addr, cfg.Admin)
+			return addr
 		},
 		Takeover:   func() (*consensus.Takeover, error) { return readLegacy(cfg.DataDir) },
 		Memory:     cfg.Memory,
+		Release:    build.Version(),
 		MoveRate:   cfg.MoveRate,
 		MaxItem:    cfg.MaxItemSize,
 		ClusterID:  cfg.ClusterID,
@@ -63,7 +84,9 @@ func (c *Command) openMember(ctx context.Context) (*member, error) {
 		return nil, suggestFlag(err, "cluster")
 	}
 	if len(cfg.Join) > 0 {
-		defer answerWhileWaiting(cfg.Admin, m.Waiting)()
+		defer admin.ServeWaiting(cfg.adminOptions(), m.Waiting, c.log)()
+		// The other nodes may be started only when this start has returned.
+		defer time.AfterFunc(joinPatience, func() { c.notifySystemd("READY=1\nSTATUS=waiting for other nodes") }).Stop()
 	}
 	return m, m.Enter(ctx)
 }
@@ -74,7 +97,12 @@ func (m *member) setServer(srv *server.Server, adminAddr string) {
 	srv.Host().OnStop(m.saveValues)
 }
 
-func (m *member) serve() error { return m.Run(shardHost{m.srv.Host(), m.log}) }
+func (m *member) serve() error {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go m.shareAuthFile(ctx)
+	return m.Run(shardHost{m.srv.Host(), m})
+}
 
 // peers returns the connections to other nodes; nil without a cluster.
 func (m *member) peers() server.Peers {
@@ -142,12 +170,16 @@ func reachableAddr(addr, peers, advertise string) string {
 // shardHost adapts a server to consensus.Host.
 type shardHost struct {
 	server.Host
-	log *slog.Logger
+	member *member
 }
 
 var _ consensus.Host = shardHost{}
 
 func (p shardHost) Extend(s shard.Session, until control.Deadline) bool {
+	if p.member.srv.Users().Table().Lags() { // the entry of the first session is newer than this process
+		p.member.followUsers(true)
+		p.member.authFileChanged()
+	}
 	return p.Host.Extend(s, int64(until.Mono), int64(until.Wall))
 }
 
@@ -167,8 +199,9 @@ func (p shardHost) Copy(id shard.ID, at shard.Epoch) consensus.Values {
 }
 
 func (p shardHost) Route(m shard.Map) {
+	p.member.followUsers(false)
 	if err := p.Host.Route(m); err != nil {
-		p.log.Error("rejected the new shard map; still routing by the previous one", "error", err)
+		p.member.log.Error("rejected the new shard map; still routing by the previous one", "error", err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"syscall"
 
+	"github.com/leasecache/leasecache/internal/access"
 	"github.com/leasecache/leasecache/internal/build"
 	"github.com/leasecache/leasecache/internal/resident"
 	"github.com/leasecache/leasecache/server"
@@ -39,6 +40,10 @@ type ports struct {
 }
 
 func listen(cfg Config, log *slog.Logger, k server.Keeper, m *member) (node, error) {
+	users := access.Options{Required: len(cfg.exposedPorts()) > 0, Audit: cfg.audit}
+	if m != nil {
+		users.Member = m.ID()
+	}
 	tier, unlockDisk, err := openDisk(&cfg, log)
 	if err != nil {
 		return nil, err
@@ -56,8 +61,10 @@ func listen(cfg Config, log *slog.Logger, k server.Keeper, m *member) (node, err
 		Turn:          cfg.RequestsPerEvent,
 		LeaseOnly:     cfg.LeaseOnly,
 		AuthFile:      cfg.AuthFile,
+		Access:        users,
 		AllowShutdown: cfg.AllowShutdown,
 		Denied:        cfg.Denied,
+		Admission:     cfg.admission(),
 		Loops:         cfg.loops(),
 		Ring:          cfg.IO == "uring" || cfg.IO == "auto",
 		Version:       build.Version(),
@@ -72,9 +79,16 @@ func listen(cfg Config, log *slog.Logger, k server.Keeper, m *member) (node, err
 	}
 	resident.LimitHeap(clients.HeapLimit())
 	p := ports{clients: clients, member: m, stop: cfg.stopTimes(), unlockDisk: unlockDisk}
-	if cfg.Admin != server.NoPort {
-		if p.admin, err = admin.New(cfg.Admin, clients, m.admin(), log); err != nil {
-			return nil, errors.Join(suggestFlag(err, "admin"), clients.Stop(context.Background()), unlockDisk())
+	if cfg.Admin != server.NoPort || cfg.Health != server.NoPort || m != nil { // other nodes ask it for their dashboards
+		if p.admin, err = admin.New(cfg.adminOptions(), clients, m.admin(), log); err != nil {
+			flag := "admin"
+			if errors.Is(err, admin.ErrHealthPort) {
+				flag = "health"
+			}
+			return nil, errors.Join(suggestFlag(err, flag), clients.Stop(context.Background()), unlockDisk())
+		}
+		if addr := p.admin.HealthAddr(); addr != nil {
+			log.Info("opened the port for health and metrics", "health", addr.String())
 		}
 		if h, ok := log.Handler().(logHandler); ok {
 			p.admin.CountDroppedLogLines(&h.writer.dropped)
@@ -139,13 +153,16 @@ func (p ports) Serve() error {
 	return nil
 }
 
-func (p ports) Reload() error { return p.clients.ReloadUsers() }
+func (p ports) Reload() error {
+	defer p.member.authFileChanged()
+	return p.clients.ReloadUsers()
+}
 
 func (p ports) Addr() string      { return p.clients.Addr().String() }
 func (p ports) Addrs() []net.Addr { return p.clients.Addrs() }
 
 func (p ports) AdminAddr() string {
-	if p.admin == nil {
+	if p.admin == nil || p.admin.Addr() == nil {
 		return server.NoPort
 	}
 	return p.admin.Addr().String()

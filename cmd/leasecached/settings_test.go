@@ -37,11 +37,12 @@ func TestDefaults(t *testing.T) {
 	c.sources = nil
 	require.Equal(t, Config{
 		NodeID: "n1", DataDir: "./leasecached.data", Shards: 1024, SessionTTL: 3 * time.Second,
-		Listen: "127.0.0.1:11211", Admin: "127.0.0.1:11212", Cluster: "127.0.0.1:11213", MaxConnections: 10000,
+		Listen: "127.0.0.1:11211", Admin: "127.0.0.1:11212", Health: "none", Cluster: "127.0.0.1:11213", MaxConnections: 10000,
 		UnixMode: 0o700, RequestsPerEvent: 1000, StopDelay: 2 * time.Second,
 		StallTimeout: 30 * time.Second, DrainTimeout: 10 * time.Second,
 		Memory: 1 << 30, MaxItemSize: 1 << 20, LogFormat: "text", IO: "auto",
 		WarmRestart: 15 * time.Minute, MoveRate: 256 << 20,
+		TLSMode: "require", TLSClientCerts: "optional", OverloadDelay: 100 * time.Millisecond,
 	}, c)
 }
 
@@ -75,12 +76,16 @@ func TestFlagOverEnvironmentOverFile(t *testing.T) {
 func TestSources(t *testing.T) {
 	examples := map[string]string{
 		"node-id": "n7", "data-dir": "/d", "cluster-id": "c", "shards": "7", "session-ttl": "7s",
-		"listen": "[::1]:7", "admin": "localhost:7", "max-connections": "7", "stall-timeout": "7s",
+		"listen": "[::1]:7", "admin": "localhost:7", "admin-login": "true", "health": "localhost:8", "health-plaintext": "true", "audit-log": "/a",
+		"max-connections": "7", "stall-timeout": "7s",
 		"cluster": "[::1]:7", "join": "[::1]:8", "advertise": "h",
 		"unix-socket": "/s", "unix-mode": "0777", "auth-file": "/a", "idle-timeout": "7s", "requests-per-event": "7",
 		"drain-timeout": "7s", "stop-delay": "7s", "bootstrap-expect": "7", "memory": "7MiB", "max-item-size": "7KiB", "lease-only": "p:",
 		"disk": "/t", "disk-size": "7GiB", "disk-memory": "7MiB", "warm-restart": "7s", "move-rate": "7MiB",
-		"threads": "7", "io": "goroutines", "log-level": "debug", "log-format": "json",
+		"max-connections-per-address": "7", "handshake-timeout": "7s", "overload-delay": "7s",
+		"tls-dir": "/d", "tls-cert": "/c", "tls-key": "/k", "tls-ca": "/a", "tls-mode": "accept", "tls-client-certs": "require",
+		"join-token": "lcjoin1.0.e30." + strings.Repeat("A", 43),
+		"threads":    "7", "io": "goroutines", "log-level": "debug", "log-format": "json",
 		"ephemeral": "true", "volatile-intents": "true", "insecure": "true", "leave-on-stop": "true", "allow-shutdown": "true",
 	}
 	for s := range allSettings {
@@ -194,7 +199,7 @@ func TestBadValues(t *testing.T) {
 		{args: []string{"--volatile-intents"}, want: `--volatile-intents has an effect only with --ephemeral: with a data directory intents are durable`},
 		{args: []string{"--ephemeral", "--volatile-intents"}, want: `--volatile-intents needs --cluster-id: without a fixed id the fence rows in the database match no writer`},
 		{args: []string{"--memory", "8M"}, want: `--memory 8MiB is too small for values of up to 1MiB: use at least 16 times as much, or a smaller --max-item-size`},
-		{args: []string{"--listen", "0.0.0.0:11211"}, want: `--listen 0.0.0.0:11211 can be reached from other machines, and nothing is encrypted: use a loopback address, or --insecure if you trust the network`},
+		{args: []string{"--listen", "0.0.0.0:11211"}, want: `--listen 0.0.0.0:11211 can be reached from other machines, and nothing is encrypted: use a loopback address, --tls-dir (docs/tls.md), or --insecure if you trust the network`},
 	} {
 		args := c.args
 		path := ""
@@ -321,7 +326,7 @@ func sample() string {
 			title = ""
 			value := s.def
 			switch s.kind {
-			case quoted:
+			case quoted, secret:
 				value = fmt.Sprintf("%q", s.def)
 			case repeated:
 				value = "[]"

@@ -35,6 +35,7 @@ type standIn struct {
 	socket           string
 	mode             fs.FileMode
 	authFile         string
+	tls              standInTLS
 	pidFile          string
 	wrotePID         bool // this process wrote pidFile
 	detach           bool

@@ -20,6 +20,9 @@ func (s *standIn) extended(value string) error {
 
 func (s *standIn) suboption(one string) error {
 	name, value, given := strings.Cut(one, "=")
+	if strings.HasPrefix(name, "ssl_") {
+		return s.tlsSuboption(one, name, value)
+	}
 	switch name {
 	case "idle_timeout":
 		if !given {
@@ -37,7 +40,7 @@ func (s *standIn) suboption(one string) error {
 	}
 	i := slices.IndexFunc(valueSuboptions, func(o valueSuboption) bool { return o.name == name })
 	if i < 0 && !slices.Contains(strings.Fields(plainSuboptions), name) {
-		// Options of extstore, TLS and the proxy are unknown here, as they are in a memcached
+		// Options of extstore and the proxy are unknown here, as they are in a memcached
 		// that was built without them.
 		return refuse(1, "Illegal suboption \"%s\"", one)
 	}

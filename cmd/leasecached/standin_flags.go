@@ -76,7 +76,9 @@ func (s *standIn) set(letter byte, value string) error {
 		s.maxItem = itemSize(value)
 	case 'o':
 		return s.extended(value)
-	case 'B', 'M', 'S', 'Z':
+	case 'Z':
+		s.tls.on = true
+	case 'B', 'M', 'S':
 		return s.unsupported(letter, value)
 	case 'c':
 		s.conns = atoi(value)
@@ -102,8 +104,6 @@ func (s *standIn) unsupported(letter byte, value string) error {
 		return refuse(exitUsage, "-M is not supported: when it is full, this cache evicts items and does not reject stores; leave -M out")
 	case letter == 'S':
 		return refuse(exitUsage, "This server is not built with SASL support. Its clients speak the text protocol: leave -S out, and see -Y for passwords there.")
-	case letter == 'Z':
-		return refuse(exitUsage, "This server is not built with TLS support. Leave -Z out, and put a TLS proxy in front of it.")
 	case value == "binary":
 		return refuse(exitUsage, "The binary protocol is not supported: leave -B out, and switch the clients to the text (ASCII) protocol.")
 	case value != "auto" && value != "ascii":

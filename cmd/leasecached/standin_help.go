@@ -31,16 +31,21 @@ memory only, there is no admin port, and without -l it accepts clients from ever
 -X, --disable-dumping     refuse stats cachedump, stats detail and lru_crawler metadump
 -W, --disable-watch       refuse watch
 -Y, --auth-file=<file>    require authentication; user:password, one on each line
+-Z                        require TLS 1.3 on TCP ports
 -v, --verbose             log important events; -vv logs for debugging
 -h, --help                print this and exit
 -i, --license             print the license and exit
 -V, --version             print the version and exit
 -o, --extended            options separated by commas:
    - idle_timeout:        seconds after which an idle connection is closed (default: 0, never)
+   - ssl_chain_cert:      with -Z: PEM file of the certificate and its intermediates
+   - ssl_key:             PEM file of its key (default: the same file)
+   - ssl_verify_mode:     client certificates: 0 none (default), 1 optional, 2 or 3 required
+   - ssl_ca_cert:         PEM file of their authorities
 
 Accepted without effect, and logged: -C -D -L -N -U -b -e -f -k -n -r, and the options of
 -o for memcached's allocator, LRU, hash table and log.
-Refused: -M, -S, -Z and -B binary.
+Refused: -M, -S and -B binary.
 `
 
 const standInLicense = `This is leasecached, under the license in its LICENSE file. It contains no code of

@@ -33,7 +33,11 @@ func (s *standIn) addresses() ([]string, error) {
 // port.
 func (s *standIn) address(text string) (string, error) {
 	for _, tls := range []string{"notls", "btls", "mtls"} {
-		if strings.HasPrefix(text, tls) {
+		switch {
+		case !strings.HasPrefix(text, tls):
+		case s.tls.on:
+			return "", refuse(exitUsage, "'%s' is not supported: -Z and ssl_verify_mode apply to all addresses", tls)
+		default:
 			return "", refuse(exitOS, "'%s' option is valid only when SSL is enabled", tls)
 		}
 	}

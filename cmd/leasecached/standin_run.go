@@ -64,7 +64,7 @@ func standInMain(args []string, stdout, stderr io.Writer) error {
 	context.AfterFunc(ctx, restore)
 
 	c := NewCommand(nil, stdout, stderr, listen)
-	signal.Notify(c.reload, syscall.SIGHUP) // reload the file of -Y, as memcached does
+	signal.Notify(c.reload, syscall.SIGHUP) // reload the file of -Y, as memcached does, and the certificates
 	c.configure(cfg)
 	c.beforeServe = func(n node) error { return s.beforeServe(c, n, me) }
 	err = s.memcachedError(c.serve(ctx))
@@ -76,7 +76,7 @@ func standInMain(args []string, stdout, stderr io.Writer) error {
 
 // makePathsAbsolute keeps the paths valid after -d has changed the directory.
 func (s *standIn) makePathsAbsolute() (err error) {
-	for _, path := range []*string{&s.socket, &s.pidFile, &s.authFile} {
+	for _, path := range []*string{&s.socket, &s.pidFile, &s.authFile, &s.tls.cert, &s.tls.key, &s.tls.ca} {
 		if *path != "" && s.detach && err == nil {
 			*path, err = filepath.Abs(*path)
 		}
@@ -115,7 +115,8 @@ func (s *standIn) config(stderr io.Writer) (Config, error) {
 	default:
 		cfg.LogLevel, cfg.trace = slog.LevelDebug, stderr
 	}
-	return cfg, nil
+	err = s.tls.apply(&cfg)
+	return cfg, err
 }
 
 // beforeServe runs when the ports are open and no client is served yet. The order matters:

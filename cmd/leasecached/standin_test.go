@@ -133,7 +133,10 @@ func TestStandInRefusals(t *testing.T) {
 		"-B nonsense":                          {64, "Invalid value for binding protocol: nonsense\n -- should be one of auto, binary, or ascii"},
 		"-B binary":                            {64, "The binary protocol is not supported: leave -B out, and switch the clients to the text (ASCII) protocol."},
 		"-S":                                   {64, "This server is not built with SASL support. Its clients speak the text protocol: leave -S out, and see -Y for passwords there."},
-		"-Z":                                   {64, "This server is not built with TLS support. Leave -Z out, and put a TLS proxy in front of it."},
+		"-Z":                                   {64, "-Z needs a certificate: add -o ssl_chain_cert=FILE,ssl_key=FILE"},
+		"-o ssl_chain_cert=c":                  {64, "the ssl_ options need -Z: without it nothing is encrypted"},
+		"-Z -l notls:a":                        {64, "'notls' is not supported: -Z and ssl_verify_mode apply to all addresses"},
+		"-Z -o ssl_verify_mode=yes":            {1, "ssl_verify_mode must be 0 (no client certificates), 1 (optional), or 2 or 3 (required)"},
 		"-M":                                   {64, "-M is not supported: when it is full, this cache evicts items and does not reject stores; leave -M out"},
 		"-Y /f -B auto":                        {64, "ERROR: You cannot allow the BINARY protocol while using ascii authentication tokens."},
 		"-Y /f -U 1":                           {64, "Cannot use UDP with ascii authentication enabled (-U 0 to disable)"},
@@ -195,8 +198,8 @@ func TestStandInOutput(t *testing.T) {
 // The help names every option except the rejected ones.
 func TestStandInHelp(t *testing.T) {
 	for _, o := range memcachedOptions {
-		if o.long == "" || o.letter == 'Z' {
-			continue // memcached's tests assume TLS if they find the long name of -Z
+		if o.long == "" {
+			continue
 		}
 		require.Regexp(t, `(^|[\s])-`+string(o.letter)+`[\s,.]`, standInHelp())
 	}

@@ -75,6 +75,7 @@ func (c *Command) stop(ctx context.Context) error {
 	if c.node != nil && !c.closed {
 		c.closed = true // keep c.node: Addr may be called meanwhile
 		c.log.Info("stopping")
+		c.notifySystemd("STOPPING=1")
 		// The server asks the keeper to clear the notes of shards without open intents, so the
 		// keeper must stay open until the server has stopped.
 		if err := c.node.Stop(ctx); err != nil {

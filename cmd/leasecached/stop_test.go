@@ -25,6 +25,7 @@ func startPorts(t *testing.T, cfg Config, log io.Writer) (p ports, served <-chan
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, keeper.Close()) })
 	cfg.Listen, cfg.Admin, cfg.Threads = "127.0.0.1:0", "127.0.0.1:0", 2
+	cfg.Ephemeral = true
 	n, err := listen(cfg, slog.New(slog.NewTextHandler(log, nil)), keeper, nil)
 	require.NoError(t, err)
 	end := make(chan error, 1)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 
 	"github.com/leasecache/leasecache/internal/bytesize"
 	"github.com/leasecache/leasecache/server"
@@ -73,32 +72,18 @@ func (c *Config) conflicts() (wrong mistakes) {
 	if a := c.Advertise; a != "" && len(c.Join) > 0 && (isWildcard(a) || isWildcard(net.JoinHostPort(a, "0"))) {
 		wrong.add("%s %s is not an address that other nodes can connect to: use the address of this machine", c.source("advertise"), a)
 	}
-	return slices.Concat(wrong, c.diskConflicts(), c.portConflicts())
+	return slices.Concat(wrong, c.diskConflicts(), c.tlsConflicts(), c.portConflicts(), c.exposureConflicts())
 }
 
 // portConflicts checks the addresses on which the node listens.
 func (c *Config) portConflicts() (wrong mistakes) {
-	ports := []struct{ name, address string }{{"--listen", c.Listen}, {"--admin", c.Admin}}
-	if !c.Ephemeral {
-		ports = append(ports, struct{ name, address string }{"--cluster", c.Cluster})
-	}
-	var open []string
+	ports := c.ports()
 	for i, p := range ports {
-		if p.address == server.NoPort {
-			continue
-		}
-		if !isLoopback(p.address) {
-			open = append(open, p.name+" "+p.address)
-		}
 		for _, other := range ports[:i] {
 			if samePort(p.address, other.address) {
-				wrong.add("%s %s and %s %s are the same port: give each its own", other.name, other.address, p.name, p.address)
+				wrong.add("%s %s and %s %s are the same port: give each its own", other.flag, other.address, p.flag, p.address)
 			}
 		}
-	}
-	if len(open) > 0 && !c.Insecure {
-		wrong.add("%s can be reached from other machines, and nothing is encrypted: "+
-			"use a loopback address, or --insecure if you trust the network", strings.Join(open, " and "))
 	}
 	return wrong
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/internal/certs"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -47,8 +50,7 @@ func (o *options) requestWithin(ctx context.Context, limit time.Duration, method
 		}
 		body = bytes.NewReader(b)
 	}
-	u := url.URL{Scheme: "http", Host: o.server, Path: path, RawQuery: query.Encode()}
-	req, err := http.NewRequestWithContext(ctx, method, u.String(), body)
+	req, err := http.NewRequestWithContext(ctx, method, o.url(path, query), body)
 	if err != nil {
 		return nil, fmt.Errorf("--server %s: %w", o.server, err)
 	}
@@ -98,7 +100,7 @@ func (o *options) command(ctx context.Context, path string, in, out any) ([]byte
 
 // checkAlive returns an error if the node does not reply to a health check within --timeout. What it replies does not matter.
 func (o *options) checkAlive(ctx context.Context) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+o.server+"/healthz", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, o.url("/healthz", nil), nil)
 	if err != nil {
 		return fmt.Errorf("--server %s: %w", o.server, err)
 	}
@@ -109,13 +111,28 @@ func (o *options) checkAlive(ctx context.Context) error {
 	return res.Body.Close()
 }
 
-// send returns the reply if it begins in time.
+// send adds TLS and the token to a request, and returns the reply if it begins in time.
 func (o *options) send(req *http.Request, patience time.Duration) (*http.Response, error) {
+	config, errTLS := o.tlsConfig()
+	token, errToken := o.tokenFor(req.URL.Host)
+	if err := errors.Join(errTLS, errToken); err != nil {
+		return nil, err
+	}
+	if token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
 	// Ignore the proxies of the environment: they are meant for the Internet, not for an admin port.
-	t := &http.Transport{DialContext: (&net.Dialer{Timeout: o.timeout}).DialContext, ResponseHeaderTimeout: patience, DisableKeepAlives: true}
-	res, err := (&http.Client{Transport: t}).Do(req)
+	t := &http.Transport{
+		DialContext: (&net.Dialer{Timeout: o.timeout}).DialContext, ResponseHeaderTimeout: patience, DisableKeepAlives: true,
+		TLSClientConfig: config, TLSHandshakeTimeout: o.timeout,
+	}
+	res, err := t.RoundTrip(req) // follows no redirect, which could take the token elsewhere
 	if err != nil {
 		return nil, o.connectionError(err, patience)
+	}
+	if config == nil && res.StatusCode == http.StatusBadRequest && !res.ProtoAtLeast(1, 1) { // the reply of net/http to plaintext
+		_ = res.Body.Close()
+		return nil, fmt.Errorf("%s requires TLS: add --tls-dir DIR with an administrator's certificate, or --tls-ca FILE and a token", o.server)
 	}
 	return res, nil
 }
@@ -125,11 +142,20 @@ func (o *options) connectionError(err error, patience time.Duration) error {
 	var timeout net.Error
 	var dns *net.DNSError
 	var op *net.OpError
+	var invalid x509.CertificateInvalidError
 	switch {
 	case errors.Is(err, context.Canceled):
 		return errors.New("interrupted")
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("nothing listens on %s: start leasecached, or name the admin address of a running one with --server HOST:ADMINPORT; `leasecached memcached` and `--admin none` have no admin port", o.server)
+	case certs.IsPlaintext(err):
+		return fmt.Errorf("%s replied without TLS: omit --tls-dir and --tls-ca and their variables, or start the node with --tls-dir", o.server)
+	case certs.IsRejection(err):
+		return fmt.Errorf("%s rejected the TLS connection (%w): --server must be an admin port, and --tls-dir must have a certificate of its authority", o.server, err)
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		return fmt.Errorf("cannot trust %s (%w): check the clocks, or renew the certificate of %.64q (`leasectl ca renew DIR`) and copy it to the node", o.server, invalid, invalid.Cert.Subject.CommonName)
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return fmt.Errorf("cannot trust %s (%w): use the cluster's ca.crt, and a host of the node's certificate in --server", o.server, err)
 	case errors.As(err, &dns):
 		return fmt.Errorf("the host of %s is not known (%s): check --server", o.server, dns.Err)
 	case errors.As(err, &op) && op.Op == "dial":
@@ -148,8 +174,10 @@ func (o *options) unconfirmed(what string) error {
 	return fmt.Errorf("%s did not confirm the %s: --server must be the admin port of a leasecached of this version", o.server, what)
 }
 
+var errTooOld = errors.New("too old for this command")
+
 func (o *options) tooOld() error {
-	return fmt.Errorf("the leasecached at %s is too old for this command: `leasectl status` shows its version", o.server)
+	return fmt.Errorf("the leasecached at %s is %w: `leasectl status` shows its version", o.server, errTooOld)
 }
 
 // show prints the reply: with -o json as it is, indented; otherwise as text does.

@@ -66,7 +66,12 @@ func watchCluster(ctx context.Context, nodes *trial.Cluster, out io.Writer) erro
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	reported := make(map[string]bool) // by node id: its exit was printed
-	printLogs := sync.OnceFunc(func() { fmt.Fprintf(out, "logs: %s and so on; ctrl-C stops all\n", nodes.Nodes[0].Log) })
+	printHints := sync.OnceFunc(func() {
+		first := nodes.Nodes[0]
+		fmt.Fprintf(out, "dashboard: http://%s/ and on each other admin port\n", first.Admin)
+		fmt.Fprintf(out, "in a terminal: leasectl --server %s top, or doctor\n", first.Admin)
+		fmt.Fprintf(out, "logs: %s and so on; ctrl-C stops all\n", first.Log)
+	})
 	var shown, last string
 	for {
 		for _, n := range nodes.Nodes {
@@ -87,7 +92,7 @@ func watchCluster(ctx context.Context, nodes *trial.Cluster, out io.Writer) erro
 			shown = text
 			fmt.Fprintf(out, "%s\n%s\n", time.Now().Format("15:04:05"), text)
 			if ok {
-				printLogs()
+				printHints()
 			}
 		}
 		last = text

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // completeNode completes the argument at an index with the names of the cluster's nodes. `leasectl completion` installs the
@@ -20,7 +21,10 @@ func (o *options) completeNode(index int) cobra.CompletionFunc {
 			return nil, cobra.ShellCompDirectiveError
 		}
 		for _, m := range n.Nodes {
-			names = append(names, m.ID)
+			// Shells expand what they complete, so a reply must not bring anything but a name.
+			if shard.CheckName(m.ID) == nil {
+				names = append(names, m.ID)
+			}
 		}
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"net/http"
 
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/spf13/cobra"
@@ -28,8 +27,7 @@ func newGet(o *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var g api.Get
-			reply, err := o.request(c.Context(), http.MethodGet, api.PathGet, query(name), nil, &g)
+			g, reply, err := askOwner(c.Context(), o, api.PathGet, name, o.relayGet)
 			if err != nil {
 				return err
 			}

@@ -33,7 +33,11 @@ last void  the token of the newest invalidation, store or intent that is remembe
 			if err != nil {
 				return err
 			}
-			return get(c, o, api.PathInspect, query(name), inspectText)
+			state, reply, err := askOwner(c.Context(), o, api.PathInspect, name, o.relayInspect)
+			if err != nil {
+				return err
+			}
+			return o.show(c.OutOrStdout(), reply, func(w io.Writer) error { return inspectText(w, state) })
 		},
 	}
 	keys.register(c)

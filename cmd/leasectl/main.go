@@ -2,7 +2,7 @@
 // a database, recover changes the data directory of a stopped node, and demo and cluster start servers of their own.
 //
 // Exit codes: 0 success; 1 failure, or a promise broken in the demo, with the reason in one sentence on standard error; 2 an error in
-// the command line.
+// the command line; 3 and 4 findings of verify and bench.
 //
 // [api]: https://pkg.go.dev/github.com/leasecache/leasecache/server/admin/api
 package main
@@ -35,6 +35,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return 0
+	}
+	if code := exitCode(0); errors.As(err, &code) {
+		return int(code)
 	}
 	if !errors.Is(err, errSilent) {
 		fmt.Fprintf(stderr, "leasectl: %s\n", oneLine(err))
@@ -69,3 +72,8 @@ var errSilent = errors.New("exit code 1")
 
 // errUsage marks an error in the command line that a command found.
 var errUsage = errors.New("bad usage")
+
+// exitCode is a finding that the output has already reported, and that scripts must tell from a failure.
+type exitCode int
+
+func (c exitCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }

@@ -31,7 +31,7 @@ func nodesText(w io.Writer, n *api.Nodes) error {
 	if err := facts(w, about...); err != nil {
 		return err
 	}
-	t := newTable("NODE", "STATE", "VOTES", "SHARDS#", "MEMORY#", "HEARD#", "CLIENTS", "ADMIN", "PEERS")
+	t := newTable("NODE", "STATE", "VOTES", "SHARDS#", "MEMORY#", "HEARD#", "CLIENTS", "ADMIN", "PEERS", "VERSION")
 	for _, m := range n.Nodes {
 		state := []string{"unknown"} // without a leader
 		if m.Alive != nil {
@@ -54,7 +54,7 @@ func nodesText(w io.Writer, n *api.Nodes) error {
 		if m.HeardMS >= 0 {
 			heard = millis(m.HeardMS) + " ago"
 		}
-		t.add(m.ID, strings.Join(state, ", "), votes, m.Shards, size(m.MemoryBytes), heard, cmp.Or(m.Clients, "-"), cmp.Or(m.Admin, "-"), cmp.Or(m.Peers, "-"))
+		t.add(m.ID, strings.Join(state, ", "), votes, m.Shards, size(m.MemoryBytes), heard, cmp.Or(m.Clients, "-"), cmp.Or(m.Admin, "-"), cmp.Or(m.Peers, "-"), cmp.Or(m.Version, "-"))
 	}
 	return t.write(w, "no nodes are known yet")
 }

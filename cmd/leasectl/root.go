@@ -20,6 +20,7 @@ type options struct {
 	server  string
 	output  string
 	timeout time.Duration
+	credentials
 }
 
 // serverVariable is the environment variable with the default of --server.
@@ -65,10 +66,20 @@ Most other commands ask the server that --server names.`,
 	root.PersistentFlags().StringVar(&o.server, "server", cmp.Or(os.Getenv(serverVariable), "127.0.0.1:11212"), "admin address of a leasecached, HOST:ADMINPORT; or set "+serverVariable)
 	root.PersistentFlags().DurationVar(&o.timeout, "timeout", 5*time.Second, "how long to wait for a node that does not reply; some commands then wait for the rest of the cluster")
 	root.PersistentFlags().StringVarP(&o.output, "output", "o", "text", "text, or json for the server's reply as it is")
-	root.AddCommand(
-		newStatus(o), newDisk(o), newShards(o), newLeases(o), newIntents(o), newDoubts(o),
-		newInspect(o), newGet(o), newInvalidate(o), newFlush(o), newFence(o), newNodes(o), newMove(o), newMoves(o), newDrain(o), newSet(o), newForget(o), newDemo(o), newCluster(), newRecover(o), newVersion(),
-	)
+	o.credentials.addFlags(root.PersistentFlags())
+	group := func(title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title})
+		for _, c := range commands {
+			c.GroupID = title
+		}
+		root.AddCommand(commands...)
+	}
+	group("Find what is wrong:", newDoctor(o), newTop(o), newStatus(o), newHotKeys(o), newLeases(o), newIntents(o), newDoubts(o), newVerify(o))
+	group("Keys:", newKeys(o), newGet(o), newInspect(o), newTrace(o), newWatch(o), newInvalidate(o), newFlush(o), newFence(o))
+	group("Nodes and shards:", newNodes(o), newShards(o), newDisk(o), newMove(o), newMoves(o), newDrain(o), newSet(o), newForget(o), newRecover(o))
+	group("Access:", newCA(o), newUser(o))
+	group("Try it:", newDemo(o), newCluster(), newBench(o))
+	root.AddCommand(newVersion())
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return fmt.Errorf("%w (%s --help lists the flags)", err, c.CommandPath())
 	})

@@ -108,9 +108,9 @@ open and idle: 1 more; --all lists them
 		}},
 		text: `cluster  6f1c
 leader   n1, term 7
-NODE  STATE                      VOTES  SHARDS   MEMORY     HEARD  CLIENTS         ADMIN           PEERS
-n1    alive                      yes       512  1.0 GiB  0.1s ago  10.0.0.1:11211  10.0.0.1:11212  10.0.0.1:11213
-n2    down, draining, forgotten  no          0      0 B         -  -               -               10.0.0.2:11213
+NODE  STATE                      VOTES  SHARDS   MEMORY     HEARD  CLIENTS         ADMIN           PEERS           VERSION
+n1    alive                      yes       512  1.0 GiB  0.1s ago  10.0.0.1:11211  10.0.0.1:11212  10.0.0.1:11213  -
+n2    down, draining, forgotten  no          0      0 B         -  -               -               10.0.0.2:11213  -
 `,
 	},
 	{
@@ -147,8 +147,8 @@ n2       324         0        0        16            -           -
 		reply: api.Nodes{Cluster: "6f1c", NoLeader: "1 of 3 voters can be reached", Term: 7, Nodes: []api.Node{{ID: "n1", Votes: true, HeardMS: -1}}},
 		text: `cluster  6f1c
 leader   NONE: 1 of 3 voters can be reached, term 7
-NODE  STATE    VOTES  SHARDS  MEMORY  HEARD  CLIENTS  ADMIN  PEERS
-n1    unknown  yes         0     0 B      -  -        -      -
+NODE  STATE    VOTES  SHARDS  MEMORY  HEARD  CLIENTS  ADMIN  PEERS  VERSION
+n1    unknown  yes         0     0 B      -  -        -      -      -
 `,
 	},
 	{

@@ -7,9 +7,14 @@ import (
 	"runtime/debug"
 )
 
-// Version is the module's as the build recorded it: a tag, or a commit's time
-// and id.
+// stamped is set by the linker in `make package`.
+var stamped string
+
+// Version is that of the package, or else the module's as the build recorded it: a tag, or a commit's time and id.
 func Version() string {
+	if stamped != "" {
+		return stamped
+	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok || info.Main.Version == "" {
 		return "(devel)"

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"net"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/certs"
 )
 
 // Config is common to a node's Listener, Pool, Exchange and DialRaft.
@@ -32,6 +34,8 @@ type Config struct {
 	Address func(node string) (addr string, ok bool)
 	// Dial makes connections; nil is TCP. The Listener's net.Listener must match it.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// TLS secures all connections; nil: none.
+	TLS *certs.Nodes
 	// MaxPayload is the longest payload of a frame, 1 MiB + 64 KiB if 0. It must be the same on
 	// all nodes.
 	MaxPayload int
@@ -97,6 +101,13 @@ func (cfg Config) withDefaults() Config {
 }
 
 func (cfg *Config) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if cfg.TLS != nil {
+		return cfg.TLS.Dial(ctx, addr, cfg.dialPlain)
+	}
+	return cfg.dialPlain(ctx, addr)
+}
+
+func (cfg *Config) dialPlain(ctx context.Context, addr string) (net.Conn, error) {
 	if cfg.Dial != nil {
 		return cfg.Dial(ctx, addr)
 	}

@@ -28,6 +28,6 @@
 // This package does not look into payloads, and knows nothing of Raft, shards or the client
 // protocol.
 //
-// The connections are plain TCP: a program that reaches the port and knows the cluster's id is
-// trusted. So the port belongs on a private network.
+// With Config.TLS all of this is inside mutual TLS. Without it a program that reaches the port is
+// trusted, so the port then belongs on a private network.
 package peer

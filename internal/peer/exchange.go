@@ -4,9 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"time"
 )
+
+// thisProcess is the number of the connection of each Exchange, which is alone in its lane. By it a
+// listener tells its own node from a copy of the data directory; addresses do not show that behind NAT.
+var thisProcess = rand.Uint64()
 
 // Exchange sends one request to an address, over a connection of its own, and returns the reply
 // and which node sent it. A joining node needs it, as it knows only addresses. A refusal by
@@ -16,7 +21,7 @@ func Exchange(ctx context.Context, cfg Config, addr string, kind Kind, payload [
 	if len(payload) > cfg.MaxPayload {
 		return nil, Hello{}, fmt.Errorf("%w: %d bytes, at most %d", ErrTooLong, len(payload), cfg.MaxPayload)
 	}
-	nc, from, err := cfg.connect(ctx, addr, peerFrames, "", connID{})
+	nc, from, err := cfg.connect(ctx, addr, peerFrames, "", connID{lane: rand.Uint64(), number: thisProcess})
 	if err != nil {
 		return nil, from, err
 	}

@@ -76,7 +76,7 @@ var refusalCases = map[string]struct {
 	"joins under raft": {n1: Hello{Node: "n1", Birth: "b"}, n2: member("n2"), stream: raftStream, reason: NoCluster, text: "n1 has not joined the cluster yet: start it with --join and the address of a member"},
 	"both join":        {n1: Hello{Node: "n1", Birth: "b"}, n2: Hello{Node: "n2", Birth: "b"}, stream: peerFrames},
 	"both join, raft":  {n1: Hello{Node: "n1", Birth: "b"}, n2: Hello{Node: "n2", Birth: "b"}, stream: raftStream, reason: NoCluster, text: "has not joined the cluster yet"},
-	"itself":           {n1: member("n1"), n2: member("n1"), stream: peerFrames, reason: SameNode, text: "n1 reached itself, or a copy of its data directory: leave its own address out of the list, or start the copy on an empty directory under another --node-id"},
+	"itself":           {n1: member("n1"), n2: member("n1"), stream: peerFrames, reason: SameNode, text: "n1 reached itself, or a copy of its data directory: name another node in --join, or start the copy on an empty directory under another --node-id"},
 	"same id": {n1: member("n1"), n2: Hello{Cluster: "6f1c", Incarnation: 1, Node: "n1", Birth: "another"}, stream: peerFrames,
 		reason: SameID, text: "two nodes are called n1: start one of them under another --node-id"},
 	"other cluster": {n1: member("n1"), n2: Hello{Cluster: "77aa", Incarnation: 1, Node: "n2", Birth: "b"}, stream: peerFrames,

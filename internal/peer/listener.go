@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/certs"
 )
 
 // Listener is a node's cluster port.
@@ -149,13 +151,40 @@ var errTooManyConns = errors.New("too many connections to the cluster port")
 // wrongPort is the reply to a cache client that connects to the cluster port.
 const wrongPort = "CLIENT_ERROR this is the port between nodes: clients use the address of --listen\r\n"
 
-// rejectClient replies with wrongPort and reads on for a moment: closing a connection with
+// needsTLS is the reply to a connection without TLS, if the port requires it.
+const needsTLS = "CLIENT_ERROR TLS required on the port between nodes\r\n"
+
+// reject replies with a line, if there is one, and reads on for a moment: closing a connection with
 // unread bytes resets it, and the reply would be lost.
-func rejectClient(nc net.Conn) {
+func reject(nc net.Conn, line string) {
 	_ = nc.SetDeadline(time.Now().Add(200 * time.Millisecond))
-	if _, err := io.WriteString(nc, wrongPort); err == nil {
+	if _, err := io.WriteString(nc, line); err == nil {
 		_, _ = io.CopyN(io.Discard, nc, 4<<10)
 	}
+}
+
+// secure returns the connection that takes the place of an accepted one, and whether to serve it.
+func (l *Listener) secure(raw net.Conn) (net.Conn, bool) {
+	if l.cfg.TLS == nil {
+		return raw, true
+	}
+	nc, err := l.cfg.TLS.Accept(raw)
+	switch {
+	case err == nil:
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.mu.conns, raw)
+		l.mu.conns[nc] = nil
+		return nc, true
+	case errors.Is(err, certs.ErrDone):
+	case errors.Is(err, certs.ErrPlaintext):
+		l.refused(raw, err)
+		reject(raw, needsTLS)
+	default:
+		l.refused(raw, err)
+		reject(raw, "") // the reply was an alert
+	}
+	return raw, false
 }
 
 // serve handles one connection.
@@ -170,13 +199,17 @@ func (l *Listener) serve(nc net.Conn, h Handler) {
 	if nc.SetDeadline(time.Now().Add(l.cfg.times.handshake)) != nil {
 		return
 	}
+	nc, ok := l.secure(nc)
+	if !ok {
+		return
+	}
 	var first [1]byte
 	if _, err := io.ReadFull(nc, first[:]); err != nil {
 		return
 	}
 	stream := first[0]
 	if stream != raftStream && stream != peerFrames {
-		rejectClient(nc)
+		reject(nc, wrongPort)
 		return
 	}
 	if stream == raftStream && l.cfg.BeforeRaft != nil {
@@ -191,10 +224,10 @@ func (l *Listener) serve(nc net.Conn, h Handler) {
 		defer t.finish()
 	}
 	if errors.Is(err, errForeign) {
-		rejectClient(nc)
+		reject(nc, wrongPort)
 	}
 	if err != nil {
-		if !errors.Is(err, errNewerConn) {
+		if !errors.Is(err, errNewerConn) && !reachedItself(from, err) {
 			l.refused(nc, err)
 		}
 		return
@@ -206,11 +239,17 @@ func (l *Listener) serve(nc net.Conn, h Handler) {
 	newInbound(l, nc, from).run(h, t)
 }
 
+// reachedItself reports whether this node has dialled its own address, which --join may have.
+func reachedItself(from Hello, err error) bool {
+	r, ok := errors.AsType[*Refusal](err)
+	return ok && r.Reason == SameNode && from.conn.number == thisProcess
+}
+
 // refused logs a refusal at most once a minute for each host, as a refused node retries every
 // second.
 func (l *Listener) refused(nc net.Conn, err error) {
-	if r := (*Refusal)(nil); l.isClosed() || errors.As(err, &r) && r.Reason == SameNode && l.cfg.Hello().Joining() {
-		return // a joining node may have its own address in its list
+	if l.isClosed() {
+		return
 	}
 	host, _, e := net.SplitHostPort(nc.RemoteAddr().String())
 	if e != nil {

@@ -318,3 +318,18 @@ func TestAnotherNodeAtTheAddress(t *testing.T) {
 	require.Equal(t, OtherNode, no.Reason)
 	require.False(t, o.sent)
 }
+
+// A copy of its directory is logged: TestBothSidesGetTheRefusal.
+func TestAMemberThatReachesItselfLogsNothing(t *testing.T) {
+	log := &logBuffer{}
+	cfg := Config{Hello: hello("n1"), Log: log.logger()}
+	l := serve(t, cfg, serveWith(echo))
+	_, _, err := Exchange(t.Context(), cfg, l.Addr().String(), KindFind, nil)
+	require.ErrorContains(t, err, "reached itself")
+	require.Eventually(t, func() bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return len(l.mu.conns) == 0
+	}, time.Minute, time.Millisecond)
+	require.Empty(t, log.String())
+}

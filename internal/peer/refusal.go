@@ -43,7 +43,7 @@ func refuse(ours, theirs Hello, stream byte, want string, cfg *Config) *Refusal 
 	oneCluster := ours.Joining() || theirs.Joining() || ours.Cluster == theirs.Cluster
 	if oneCluster && ours.Node == theirs.Node {
 		if ours.Birth == theirs.Birth {
-			return no(SameNode, "%s reached itself, or a copy of its data directory: leave its own address out of the list, "+
+			return no(SameNode, "%s reached itself, or a copy of its data directory: name another node in --join, "+
 				"or start the copy on an empty directory under another --node-id", ours.Node)
 		}
 		return no(SameID, "two nodes are called %s: start one of them under another --node-id", ours.Node)

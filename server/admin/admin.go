@@ -4,6 +4,7 @@ package admin
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,97 +16,95 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/owner"
 )
 
-// Server is the HTTP server of the admin port.
-type Server struct {
-	srv     *server.Server
-	cluster Cluster // nil without a cluster
-	log     *slog.Logger
-	ln      net.Listener
-	http    *http.Server
-	metrics *prometheus.Registry
-	asked   atomic.Pointer[time.Time] // when /readyz was last requested
+// Options are the settings of a Server.
+type Options struct {
+	Admin    Port // has all routes
+	Health   Port // has only health and metrics
+	Login    bool // the API needs an administrator's certificate or token
+	Insecure bool // without Login: browsers may call the admin port by any name
+
+	Certificates func() []*x509.Certificate // of this node, then of its authorities; nil without TLS
+	DataDir      string                     // its free space is reported; empty without one
 }
 
-// New opens the port addr (host:port; port 0 picks a free one) and serves nothing yet. cluster is
-// nil for a node without a cluster.
-func New(addr string, srv *server.Server, cluster Cluster, log *slog.Logger) (*Server, error) {
-	ln, err := net.Listen("tcp", addr)
-	if err != nil {
-		return nil, fmt.Errorf("cannot listen for the admin interface: %w", err)
+// ErrHealthPort marks an error of New that concerns the health port.
+var ErrHealthPort = errors.New("cannot listen for health checks")
+
+// Server is the HTTP server of the admin port and the health port.
+type Server struct {
+	srv             *server.Server
+	cluster         Cluster // nil without a cluster
+	log             *slog.Logger
+	admin, health   *openPort
+	login, insecure bool
+	metrics         *prometheus.Registry
+	certificates    func() []*x509.Certificate
+	dataDir         string
+	asked           atomic.Pointer[time.Time] // when /readyz was last requested
+
+	ctx    context.Context // ends with Stop
+	cancel context.CancelFunc
+}
+
+// New opens the ports and serves nothing yet. cluster is nil for a node without a cluster.
+func New(o Options, srv *server.Server, cluster Cluster, log *slog.Logger) (_ *Server, err error) {
+	s := &Server{srv: srv, cluster: cluster, log: log, login: o.Login, insecure: o.Insecure, certificates: o.Certificates, dataDir: o.DataDir, metrics: prometheus.NewRegistry()}
+	if s.certificates == nil {
+		s.certificates = func() []*x509.Certificate { return nil }
 	}
-	s := &Server{srv: srv, cluster: cluster, log: log, ln: ln, metrics: prometheus.NewRegistry()}
-	s.http = &http.Server{
-		Handler: crashOnPanic(s.routes()),
-		// An incomplete request must not keep a connection open forever.
-		ReadHeaderTimeout: 5 * time.Second,
-		ReadTimeout:       30 * time.Second,
-		WriteTimeout:      60 * time.Second,
-		IdleTimeout:       2 * time.Minute,
-		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	all := s.healthRoutes()
+	all.Handle("/", s.guard(s.routes()))
+	if s.admin, err = o.Admin.open(all, log); err != nil {
+		return nil, errors.Join(fmt.Errorf("cannot listen for the admin interface: %w", err), s.Stop(context.Background()))
 	}
+	s.admin.auditHandshakes(&srv.Users().Audit)
+	if s.health, err = o.Health.open(s.healthRoutes(), log); err != nil {
+		return nil, errors.Join(fmt.Errorf("%w: %w", ErrHealthPort, err), s.Stop(context.Background()))
+	}
+	go srv.Monitor(s.ctx)
 	return s, nil
 }
 
-// Addr returns the address of the admin port.
-func (s *Server) Addr() net.Addr { return s.ln.Addr() }
+// Addr returns the address of the admin port, or nil.
+func (s *Server) Addr() net.Addr { return s.admin.addr() }
+
+// HealthAddr returns the address of the health port, or nil.
+func (s *Server) HealthAddr() net.Addr { return s.health.addr() }
 
 // Serve handles requests until Stop, and then returns nil.
 func (s *Server) Serve() error {
-	if err := s.http.Serve(s.ln); !errors.Is(err, http.ErrServerClosed) {
+	ends := make(chan error, 2)
+	go func() { ends <- s.admin.serve() }()
+	go func() { ends <- s.health.serve() }()
+	if err := <-ends; err != nil {
 		return err
 	}
-	return nil
-}
-
-// watchedFor is how long after a request for /readyz something counts as watching it.
-const watchedFor = time.Minute
-
-// Watched reports whether something watches /readyz, such as a load balancer.
-func (s *Server) Watched() bool {
-	asked := s.asked.Load()
-	return asked != nil && time.Since(*asked) <= watchedFor
+	return <-ends
 }
 
 // stopTimeout is how long Stop waits for requests in progress.
 const stopTimeout = time.Second
 
-// Stop closes the port when the requests in progress are done, or after stopTimeout. The limit is
+// Stop closes the ports when the requests in progress are done, or after stopTimeout. The limit is
 // short, because net/http also waits for new connections without a request, and browsers and health
 // checks keep such connections open.
 func (s *Server) Stop(ctx context.Context) error {
+	s.cancel()
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
-	err := s.http.Shutdown(ctx)
-	if errors.Is(err, context.DeadlineExceeded) {
-		return s.http.Close()
-	}
-	return err
+	return errors.Join(s.admin.stop(ctx), s.health.stop(ctx))
 }
 
 func (s *Server) routes() http.Handler {
-	s.metrics.MustRegister(collector{s.srv, s.cluster}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	s.metrics.MustRegister(collector{s.srv, s.cluster}, signalCollector{s}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	mux := http.NewServeMux()
-	// Any method will do: HAProxy's `option httpchk` sends OPTIONS, and others HEAD.
-	mux.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = fmt.Fprintln(w, "ok")
-	})
-	mux.HandleFunc("/readyz", func(w http.ResponseWriter, _ *http.Request) {
-		now := time.Now()
-		s.asked.Store(&now)
-		if err := s.ready(); err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-			return
-		}
-		_, _ = fmt.Fprintln(w, "ready")
-	})
-	mux.Handle("GET /metrics", promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET "+api.PathStatus, s.json(s.status))
 	mux.HandleFunc("GET "+api.PathShards, s.json(s.shards))
 	mux.HandleFunc("GET "+api.PathLeases, s.json(s.leases))
@@ -124,9 +123,20 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("POST "+api.PathFence, s.json(s.fence))
 	mux.HandleFunc("GET "+api.PathDisk, s.json(s.disk))
 	mux.HandleFunc("POST "+api.PathDisk, s.json(s.resizeDisk))
+	mux.HandleFunc("GET "+api.PathUsers, s.json(s.users))
+	mux.HandleFunc("POST "+api.PathUsers, s.json(s.changeUser))
+	mux.HandleFunc("GET "+api.PathSignals, s.json(func(*http.Request) (any, error) { return s.signals(), nil }))
+	mux.HandleFunc("GET "+api.PathHotKeys, s.json(s.hotKeys))
+	mux.HandleFunc("GET "+api.PathKeys, s.json(s.keys))
+	mux.HandleFunc("GET "+api.PathEvents, s.json(s.events))
+	mux.HandleFunc("GET "+api.PathPeek, s.json(s.peek))
+	mux.HandleFunc("GET "+pathValuePart, s.json(s.valuePart))
+	s.countVerified(mux)
+	s.serveDashboard(mux)
 	mux.HandleFunc("/", s.json(func(r *http.Request) (any, error) {
 		return nil, httpError{http.StatusNotFound, "not found: " + r.URL.Path}
 	}))
+	s.serveNodes(mux)
 	return mux
 }
 
@@ -137,6 +147,12 @@ type httpError struct {
 }
 
 func (p httpError) Error() string { return p.text }
+
+func writeError(w http.ResponseWriter, e httpError) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(e.status)
+	_ = json.NewEncoder(w).Encode(api.Error{Error: e.text}) // the client may be gone
+}
 
 func badRequest(format string, args ...any) error {
 	return httpError{http.StatusBadRequest, fmt.Sprintf(format, args...)}

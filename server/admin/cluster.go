@@ -26,6 +26,8 @@ type Cluster interface {
 	SetTTL(ctx context.Context, ttl time.Duration) error
 	// Forget removes a node. It returns a note for people about the remaining cluster.
 	Forget(ctx context.Context, node string) (left string, err error)
+	// ChangeUsers replaces the text of the users by the result of change, which may be called several times.
+	ChangeUsers(ctx context.Context, change func(text string, members []string) (string, error)) (control.Users, error)
 	// HoldRollout returns why no other node should be stopped yet, or nil.
 	HoldRollout() error
 	// Doubt gives every shard a new epoch in doubt. It returns the new epochs by shard, with a 0
@@ -62,7 +64,7 @@ func (s *Server) nodes(r *http.Request) (any, error) {
 	out := api.Nodes{Node: v.Node, Cluster: v.Cluster, Leader: v.Leader, NoLeader: v.Why, Term: v.Term, Nodes: []api.Node{}, DiskError: s.cluster.Gauges().Disk}
 	for _, m := range v.Nodes {
 		n := api.Node{
-			ID: m.ID, Clients: m.Client, Admin: m.Admin, Peers: m.Peer,
+			ID: m.ID, Clients: m.Client, Admin: m.Admin, Peers: m.Peer, Version: m.Release,
 			Leads: m.ID == v.Leader, Votes: m.Votes, Draining: m.Draining, Forgotten: m.Removed,
 			Shards: int64(m.Shards), MemoryBytes: int64(m.Weight), HeardMS: -1,
 		}
@@ -121,14 +123,19 @@ func operatorCommand[T any](s *Server, limit time.Duration, do func(context.Cont
 		ctx, cancel := context.WithTimeout(r.Context(), limit)
 		defer cancel()
 		says, err := do(ctx, s.cluster, req)
-		switch {
-		case errors.As(err, new(*control.Refusal)):
-			return nil, httpError{http.StatusConflict, err.Error()}
-		case err != nil:
-			return nil, httpError{http.StatusServiceUnavailable, err.Error()}
+		if err != nil {
+			return nil, agreementError(err)
 		}
 		return api.Done{OK: true, Says: says}, nil
 	}
+}
+
+// agreementError gives an error of the Cluster its status.
+func agreementError(err error) error {
+	if errors.As(err, new(*control.Refusal)) {
+		return httpError{http.StatusConflict, err.Error()}
+	}
+	return httpError{http.StatusServiceUnavailable, err.Error()}
 }
 
 // move waits as long as the client does, if that asks for it. Other clients have a timeout, and get a reply before it.

@@ -29,6 +29,15 @@ type fakeCluster struct {
 	epochs []shard.Epoch // the result of Doubt
 	hold   error         // the result of HoldRollout
 	disk   string        // why it cannot write
+	users  control.Users
+}
+
+func (f *fakeCluster) ChangeUsers(_ context.Context, change func(string, []string) (string, error)) (control.Users, error) {
+	text, err := change(f.users.Document, []string{"n1"})
+	if err == nil {
+		f.users = control.Users{Changes: f.users.Changes + 1, Document: text}
+	}
+	return f.users, err
 }
 
 func (f *fakeCluster) HoldRollout() error { return f.hold }

@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"slices"
 	"sort"
-	"strconv"
 
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -14,11 +13,9 @@ import (
 // list calls pick for each key with lease state. It returns the results up to the request's limit,
 // their total number, and whether some were cut.
 func list[T any](s *Server, r *http.Request, pick func(shard.ID, *lease.KeyState) []T) (kept []T, total int64, cut bool, err error) {
-	limit := api.DefaultLimit
-	if text := r.URL.Query().Get("limit"); text != "" {
-		if limit, err = strconv.Atoi(text); err != nil || limit < 1 || limit > api.MaxLimit {
-			return nil, 0, false, badRequest("limit must be a number from 1 to %d", api.MaxLimit)
-		}
+	limit, err := limitOf(r, api.DefaultLimit, api.MaxLimit)
+	if err != nil {
+		return nil, 0, false, err
 	}
 	kept = []T{}
 	s.srv.Keys(func(id shard.ID, k lease.KeyState) bool {

@@ -183,7 +183,7 @@ func (w *Owner) Open(id shard.ID, st Start) error {
 		s.table.TakeOver(now, st.Moved)
 		w.wake(b, s.table.NextDue())
 	}
-	s.tenure, s.noted, s.open = st.Epoch, st.Noted, true
+	s.tenure, s.noted, s.open, s.opened = st.Epoch, st.Noted, true, now
 	return nil
 }
 

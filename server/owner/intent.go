@@ -40,11 +40,11 @@ func covers(have, want shard.Note) bool {
 //	  written, the next epoch would not know that W2 may still commit.
 //
 // Errors: ErrNotNoted, lease.ErrNonce, or one that wraps ErrUnavailable.
-func (w *Owner) Begin(now int64, hash uint64, key []byte, in Intent) (lease.Token, time.Duration, error) {
+func (w *Caller) Begin(now int64, hash uint64, key []byte, in Intent) (lease.Token, time.Duration, error) {
 	if err := w.keeper.Intents(); err != nil {
 		return 0, 0, unavailable("%w", err)
 	}
-	s, err := w.lock(now, hash)
+	s, err := w.lockToChange(false, now, hash, key)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -68,8 +68,8 @@ func (w *Owner) Cancel(now int64, hash uint64, key []byte, r lease.Reader) {
 
 // Fill stores a value if the lease is valid; see lease.Table.Fill. The error may also be the
 // store's: no room for the value.
-func (w *Owner) Fill(now int64, hash uint64, key []byte, token lease.Token, it lease.Item, fenced bool) (lease.Reason, error) {
-	s, err := w.lock(now, hash)
+func (w *Caller) Fill(now int64, hash uint64, key []byte, token lease.Token, it lease.Item, fenced bool) (lease.Reason, error) {
+	s, err := w.lockToChange(false, now, hash, key)
 	if err != nil {
 		return 0, err
 	}
@@ -83,8 +83,8 @@ func (w *Owner) Fill(now int64, hash uint64, key []byte, token lease.Token, it l
 
 // GiveBack releases a lease whose holder will not fill the key. It reports whether the token was
 // the key's lease.
-func (w *Owner) GiveBack(now int64, hash uint64, key []byte, token lease.Token) (bool, error) {
-	s, err := w.lock(now, hash)
+func (w *Caller) GiveBack(now int64, hash uint64, key []byte, token lease.Token) (bool, error) {
+	s, err := w.lockToChange(false, now, hash, key)
 	if err != nil {
 		return false, err
 	}
@@ -95,8 +95,8 @@ func (w *Owner) GiveBack(now int64, hash uint64, key []byte, token lease.Token) 
 
 // Invalidate voids the key's value and its lease. For keepStale nanoseconds the value remains
 // available to readers that accept stale values.
-func (w *Owner) Invalidate(now int64, hash uint64, key []byte, keepStale int64) (lease.Token, error) {
-	s, err := w.lockIf(keepStale > 0, now, hash, key)
+func (w *Caller) Invalidate(now int64, hash uint64, key []byte, keepStale int64) (lease.Token, error) {
+	s, err := w.lockToChange(keepStale > 0, now, hash, key)
 	if err != nil {
 		return 0, err
 	}
@@ -107,8 +107,8 @@ func (w *Owner) Invalidate(now int64, hash uint64, key []byte, keepStale int64) 
 
 // Put is a plain store. The version is 0 if nothing was stored. The error may also be the
 // store's: there is no room for the value, and the old value is gone.
-func (w *Owner) Put(now int64, hash uint64, key []byte, mode lease.Mode, it lease.Item) (lease.Token, error) {
-	s, err := w.lockIf(mode != lease.Set, now, hash, key)
+func (w *Caller) Put(now int64, hash uint64, key []byte, mode lease.Mode, it lease.Item) (lease.Token, error) {
+	s, err := w.lockToChange(mode != lease.Set, now, hash, key)
 	if err != nil {
 		return 0, err
 	}
@@ -119,8 +119,8 @@ func (w *Owner) Put(now int64, hash uint64, key []byte, mode lease.Mode, it leas
 
 // Delete is a plain delete. It reports whether there was a value. One on disk counts without a read, though
 // it may have expired.
-func (w *Owner) Delete(now int64, hash uint64, key []byte) (bool, error) {
-	s, err := w.lock(now, hash)
+func (w *Caller) Delete(now int64, hash uint64, key []byte) (bool, error) {
+	s, err := w.lockToChange(false, now, hash, key)
 	if err != nil {
 		return false, err
 	}
@@ -142,8 +142,8 @@ func (w *Owner) Touch(now int64, hash uint64, key []byte, expires int64) (bool, 
 }
 
 // End ends a write intent by its token.
-func (w *Owner) End(now int64, hash uint64, key []byte, token lease.Token) (lease.Outcome, error) {
-	s, err := w.lock(now, hash)
+func (w *Caller) End(now int64, hash uint64, key []byte, token lease.Token) (lease.Outcome, error) {
+	s, err := w.lockToChange(false, now, hash, key)
 	if err != nil {
 		return 0, err
 	}
@@ -165,12 +165,13 @@ func (w *Owner) ExtendLease(now int64, hash uint64, key []byte, token lease.Toke
 
 // Abort ends a write intent that was rolled back. If the token is that of the key's lease, it releases
 // the lease instead, and gaveBack is true.
-func (w *Owner) Abort(now int64, hash uint64, key []byte, by lease.Ends) (out lease.Outcome, gaveBack bool, err error) {
-	s, err := w.lock(now, hash)
+func (w *Caller) Abort(now int64, hash uint64, key []byte, by lease.Ends) (out lease.Outcome, gaveBack bool, err error) {
+	s, err := w.lockToChange(false, now, hash, key)
 	if err != nil {
 		return 0, false, err
 	}
 	if gaveBack = s.table.GiveBack(now, hash, key, by.Token); !gaveBack {
+		by.Aborted = true
 		out = s.table.End(now, hash, key, by)
 	}
 	w.unlock(s)
@@ -179,17 +180,17 @@ func (w *Owner) Abort(now int64, hash uint64, key []byte, by lease.Ends) (out le
 
 // Edit lets an Editor read and change a key; see lease.Table.Edit. The error may also be the
 // store's.
-func (w *Owner) Edit(now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
+func (w *Caller) Edit(now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
 	return w.edit(true, now, hash, key, by)
 }
 
 // Overwrite is Edit for an Editor that ignores the current value, which need not come from disk.
-func (w *Owner) Overwrite(now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
+func (w *Caller) Overwrite(now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
 	return w.edit(false, now, hash, key, by)
 }
 
-func (w *Owner) edit(needsValue bool, now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
-	s, err := w.lockIf(needsValue, now, hash, key)
+func (w *Caller) edit(needsValue bool, now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
+	s, err := w.lockToChange(needsValue, now, hash, key)
 	if err != nil {
 		return 0, err
 	}

@@ -55,6 +55,9 @@ func unavailable(format string, args ...any) error {
 
 // Owner serves the shards that are open, as long as its session lasts.
 type Owner struct {
+	Caller // for commands that name no client
+
+	events       *nodeEvents
 	keeper       Keeper
 	cache        *memory.Cache
 	tier         *disk.Tier // nil is none
@@ -81,6 +84,7 @@ type bucket struct {
 		timer   *time.Timer
 		wakeAt  int64 // when the timer fires; 0 for never
 	}
+	events  recorder
 	shards  []*localShard
 	listing listing
 	_       [64]byte // keeps the locks of two buckets out of one cache line
@@ -107,6 +111,7 @@ type localShard struct {
 	noted   shard.Note  // what the keeper has recorded for this tenure
 	raising bool        // a call to the keeper for a higher epoch is in progress
 	item    lease.Item  // the item for a Viewer, kept here to save an allocation for each hit
+	opened  int64       // when this tenure began
 }
 
 // Options of an Owner. Limits are those of one shard, except that all shards share the tags.
@@ -115,6 +120,7 @@ type Options struct {
 	Cache  *memory.Cache
 	Tier   *disk.Tier // nil is none. Load starts it, and the caller closes it
 	Limits lease.Limits
+	Events int          // bytes for recent events
 	Clock  func() int64 // monotonic nanoseconds; the clock of all arguments named now
 	// Reading is a stricter Clock, for methods without the argument now. It first calls Suspend if
 	// another clock says that the session has ended. It is called without a lock. Nil means Clock.
@@ -134,6 +140,8 @@ func New(o Options) *Owner {
 		buckets:      make([]bucket, o.Cache.Partitions()),
 		tags:         lease.NewTagTable(o.Limits.Tags),
 	}
+	w.Caller.Owner = w
+	w.initEvents(o.Events)
 	if w.checkedClock == nil {
 		w.checkedClock = w.clock
 	}
@@ -154,6 +162,7 @@ func New(o Options) *Owner {
 		s.tokens = lease.NewSequence(0)
 		s.store.part, s.store.rows = s.bucket.mu.part, o.Tier.NewIndex()
 		s.table = lease.New(s.tokens, &s.store, w.tags, o.Limits, lease.Start{})
+		s.table.Observe(&s.bucket.events)
 	}
 	return w
 }

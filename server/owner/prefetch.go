@@ -14,13 +14,19 @@ const PrefetchKeys = 16
 // read. It only saves time, so it does not wait for a bucket that is locked.
 func (w *Owner) Prefetch(keys [][]byte) {
 	var hashes [PrefetchKeys]uint64
+	var shards [PrefetchKeys]*localShard
 	for i, key := range keys {
 		hashes[i] = shard.Hash(key)
-		prefetch.Line(unsafe.Pointer(w.shardOf(hashes[i])))
+		shards[i] = w.shardOf(hashes[i])
+		prefetch.Line(unsafe.Pointer(shards[i]))
 	}
 	for i := range keys {
-		s := w.shardOf(hashes[i])
-		prefetch.Line(unsafe.Pointer(s.table))
+		prefetch.Line(unsafe.Pointer(shards[i].table))
+	}
+	if len(keys) == 0 || w.fitsProcessorCache(shards[0].bucket) {
+		return
+	}
+	for i, s := range shards[:len(keys)] {
 		prefetch.Line(unsafe.Pointer(s.tokens))
 		if s.bucket.mu.TryLock() {
 			s.bucket.mu.part.PrefetchIndex(hashes[i])
@@ -28,9 +34,21 @@ func (w *Owner) Prefetch(keys [][]byte) {
 		}
 	}
 	for i := range keys {
-		if b := w.shardOf(hashes[i]).bucket; b.mu.TryLock() {
+		if b := shards[i].bucket; b.mu.TryLock() {
 			b.mu.part.PrefetchRecord(hashes[i])
 			b.mu.Unlock()
 		}
 	}
+}
+
+// processorCache is the number of bytes of items up to which a prefetch costs more than it saves.
+const processorCache = 2 << 20
+
+// fitsProcessorCache estimates the size of all items from one bucket.
+func (w *Owner) fitsProcessorCache(b *bucket) bool {
+	if !b.mu.TryLock() {
+		return false
+	}
+	defer b.mu.Unlock()
+	return b.mu.part.Live()*len(w.buckets) < processorCache
 }

@@ -32,14 +32,6 @@ func (w *Owner) lockValue(now int64, hash uint64, key []byte) (*localShard, erro
 	return s, err
 }
 
-// lockIf is lockValue if the command needs the value, and otherwise lock.
-func (w *Owner) lockIf(needsValue bool, now int64, hash uint64, key []byte) (*localShard, error) {
-	if needsValue {
-		return w.lockValue(now, hash, key)
-	}
-	return w.lock(now, hash)
-}
-
 // demote offers an item that is being evicted to the tier. Its bucket is locked.
 func (w *Owner) demote(key []byte, it memory.Item) {
 	hash := shard.Hash(key)

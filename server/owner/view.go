@@ -2,6 +2,7 @@ package owner
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
@@ -28,6 +29,20 @@ func (w *Owner) Shards(now int64) []ShardView {
 		s.bucket.mu.Unlock()
 	}
 	return views
+}
+
+// OldestDoubt returns the age of the oldest doubt in the open shards; 0 if there is none.
+func (w *Owner) OldestDoubt(now int64) time.Duration {
+	since := now
+	for i := range w.shards {
+		s := &w.shards[i]
+		s.bucket.mu.Lock()
+		if s.open {
+			since = min(since, s.table.DoubtSince(now, s.opened))
+		}
+		s.bucket.mu.Unlock()
+	}
+	return time.Duration(now - since)
 }
 
 // Serving returns the number of open shards.

@@ -81,7 +81,8 @@ func (w *ConnWriter) put(batch []byte) error {
 			out, batch = batch, nil
 		}
 		w.mu.Unlock()
-		err := w.send(out)
+		n, err := Send(w.conn, out, w.timeout)
+		w.sent.Add(uint64(n))
 		w.budget.Add(-kept)
 		w.mu.Lock()
 		if err != nil {
@@ -99,38 +100,38 @@ func (w *ConnWriter) put(batch []byte) error {
 	return w.err
 }
 
-// send writes bytes in pieces. It fails if the client reads nothing for a whole timeout; a slow but
+// Send writes bytes in pieces. It fails if the client reads nothing for a whole timeout; a slow but
 // steady client may take any time. As the socket takes more only in large steps, a timeout without
 // a write is not enough: the client must not have read since the previous one either.
-func (w *ConnWriter) send(b []byte) error {
+func Send(conn net.Conn, b []byte, timeout time.Duration) (sent int, err error) {
 	const piece = 64 << 10
 	unread := math.MaxInt // at the last timeout since the last write
 	for len(b) > 0 {
-		if err := w.conn.SetWriteDeadline(time.Now().Add(w.timeout)); err != nil {
-			return err
+		if err := conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
+			return sent, err
 		}
-		n, err := w.conn.Write(b[:min(len(b), piece)])
-		w.sent.Add(uint64(n))
+		n, err := conn.Write(b[:min(len(b), piece)])
+		sent += n
 		b = b[n:]
 		switch {
 		case err != nil && !errors.Is(err, os.ErrDeadlineExceeded):
-			return err
+			return sent, err
 		case n > 0:
 			unread = math.MaxInt
 		default:
-			left := w.unread()
+			left := unreadOf(conn)
 			if left >= unread {
-				return NotRead(w.timeout)
+				return sent, NotRead(timeout)
 			}
 			unread = left
 		}
 	}
-	return nil
+	return sent, nil
 }
 
-func (w *ConnWriter) unread() int {
+func unreadOf(conn net.Conn) int {
 	n := math.MaxInt
-	if c, ok := w.conn.(syscall.Conn); ok {
+	if c, ok := conn.(syscall.Conn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
 			_ = raw.Control(func(fd uintptr) { n = Unread(int(fd)) }) // fails if it is closed, like the next write
 		}

@@ -41,16 +41,26 @@ func (t *Transport) accept(ln net.Listener) error {
 	if err != nil {
 		return err
 	}
-	c := newGoroutineConn(t, nc)
-	if !t.admit(c) {
-		if why := t.rejection(); why != "" {
+	var c interface {
+		conn
+		serve()
+	}
+	if t.secures(ln) {
+		c = newHandshake(t, nc)
+	} else {
+		c = newGoroutineConn(t, nc)
+	}
+	if why, ok := t.admit(c); !ok {
+		if why != "" {
 			_ = nc.SetWriteDeadline(time.Now().Add(time.Second))
 			_, _ = io.WriteString(nc, why)
 		}
 		_ = nc.Close()
 		return nil
 	}
-	c.handler.Opened()
+	if handler := c.common().handler; handler != nil {
+		handler.Opened()
+	}
 	go c.serve()
 	return nil
 }

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"sync"
@@ -27,22 +28,24 @@ type acceptor struct {
 const acceptTurn = 64
 
 func newAcceptor(t *Transport, ln net.Listener) (*acceptor, error) {
-	sc, ok := ln.(syscall.Conn)
+	fd, err := duplicate(ln) // the listener may be closed while a loop uses it
+	return &acceptor{t: t, addr: ln.Addr(), fd: fd}, err
+}
+
+// duplicate returns another descriptor for the socket of a listener or a connection.
+func duplicate(socket io.Closer) (fd int, err error) {
+	sc, ok := socket.(syscall.Conn)
 	if !ok {
-		return nil, fmt.Errorf("event loops need a socket to listen on, not %T", ln)
+		return -1, fmt.Errorf("event loops need a socket, not %T", socket)
 	}
 	raw, err := sc.SyscallConn()
 	if err != nil {
-		return nil, err
+		return -1, err
 	}
-	a := &acceptor{t: t, addr: ln.Addr(), fd: -1}
-	// A duplicate: the listener may be closed while a loop uses it.
-	var failed error
-	err = raw.Control(func(fd uintptr) { a.fd, failed = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) })
-	if err == nil {
-		err = os.NewSyscallError("fcntl", failed)
+	if closed := raw.Control(func(old uintptr) { fd, err = unix.FcntlInt(old, unix.F_DUPFD_CLOEXEC, 0) }); closed != nil {
+		return -1, closed
 	}
-	return a, err
+	return fd, os.NewSyscallError("fcntl", err)
 }
 
 // watch adds the listener to the events of the first loop.
@@ -101,15 +104,10 @@ func (a *acceptor) accept() {
 // serve gives a connection to the loop with the fewest, or rejects it.
 func (a *acceptor) serve(fd int, addr net.Addr) {
 	tune(fd, addr)
-	l := a.loops[0]
-	for _, other := range a.loops[1:] {
-		if other.open.Load() < l.open.Load() {
-			l = other
-		}
-	}
+	l := leastBusy(a.loops)
 	c := newLoopConn(l, fd, addr, a.addr)
-	if !a.t.admit(c) {
-		if why := a.t.rejection(); why != "" {
+	if why, ok := a.t.admit(c); !ok {
+		if why != "" {
 			_, _ = rawWrite(fd, []byte(why)) // if the socket takes it without blocking
 		}
 		_ = unix.Close(fd)
@@ -118,6 +116,17 @@ func (a *acceptor) serve(fd int, addr net.Addr) {
 	l.open.Add(1)
 	c.handler.Opened()
 	l.post(c)
+}
+
+// leastBusy returns the loop with the fewest connections.
+func leastBusy(loops []*loop) *loop {
+	l := loops[0]
+	for _, other := range loops[1:] {
+		if other.open.Load() < l.open.Load() {
+			l = other
+		}
+	}
+	return l
 }
 
 func addrOf(sa unix.Sockaddr) net.Addr {

@@ -22,6 +22,13 @@ type connState struct {
 	partial bool     // see Batch.Partial
 	reason  string   // why the connection ended
 	stream  bool     // see Handler.Stream; guarded by the transport's lock
+
+	tls       *tlsConn   // nil without TLS
+	probation *probation // nil when it has ended
+}
+
+func newConnState(t *Transport, addr net.Addr) connState {
+	return connState{t: t, addr: addr, reason: closedNormally, probation: &probation{accepted: time.Now()}}
 }
 
 // Reasons for the end of a connection, in memcached's words.
@@ -44,8 +51,13 @@ const maxGrowth = 256 << 10
 
 func (c *connState) common() *connState { return c }
 
-// executed records the result of a batch.
-func (c *connState) executed(b *Batch) {
+// feedHandler calls Handler.Feed, and stores the result in b.
+func (c *connState) feedHandler(b *Batch, buf, room []byte) {
+	if c.probation == nil {
+		*b = c.handler.Feed(buf, room)
+	} else {
+		*b = c.feedOnProbation(buf, room)
+	}
 	c.partial = b.Partial
 	if b.Refused {
 		c.reason = closedByError
@@ -116,6 +128,7 @@ func (c *connState) exceeds(waiting, held int) bool {
 
 // reportClosed notifies the handler.
 func (c *connState) reportClosed() {
+	c.endProbation()
 	if c.reason == closedNormally && c.t.ctx.Err() != nil {
 		c.reason = closedByStop
 	}

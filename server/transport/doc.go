@@ -16,4 +16,7 @@
 //	loop_write_linux.go  the replies of all of them are written
 //
 // If only one connection sent something, loop_conn_linux.go writes its replies at once.
+//
+// On a port with TLS a connection begins in tls_handshake.go, and continues in either transport. The
+// limits are in admission.go (connections), probation.go (before the login) and loop_overload_linux.go.
 package transport

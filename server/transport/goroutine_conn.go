@@ -16,6 +16,7 @@ import (
 type goroutineConn struct {
 	connState
 	nc     net.Conn
+	wire   *wire // below nc, if the port has TLS
 	queue  *reply.ConnWriter
 	worker Worker
 	bound  boundary // of the next read
@@ -36,7 +37,7 @@ const (
 func newGoroutineConn(t *Transport, nc net.Conn) *goroutineConn {
 	c := &goroutineConn{nc: nc, worker: t.host.NewWorker(OwnGoroutine)}
 	c.queue = reply.NewConnWriter(nc, t.StallTimeout, &t.Counters.BytesWritten, t.MaxHeld, t.Budget)
-	c.connState = connState{t: t, addr: nc.RemoteAddr(), reason: closedNormally}
+	c.connState = newConnState(t, nc.RemoteAddr())
 	c.handler = c.worker.NewHandler(c.addr, nc.LocalAddr(), &c.queue.Queue)
 	return c
 }
@@ -55,6 +56,7 @@ func (c *goroutineConn) serve() {
 		c.end(buf[:have])
 		release(buf)
 	}()
+	c.awaitLogin(c.kill)
 	for {
 		if err := c.limit(have > 0 || c.partial); err != nil || c.t.ctx.Err() != nil {
 			return
@@ -107,8 +109,8 @@ func (c *goroutineConn) serve() {
 // when there is much to write.
 func (c *goroutineConn) execute(buf []byte) (used int, state State) {
 	for {
-		b := c.handler.Feed(buf[used:], c.out)
-		c.executed(&b)
+		var b Batch
+		c.feedHandler(&b, buf[used:], c.out)
 		c.worker.Flush()
 		used += b.Used
 		c.out = b.Replies[:0]
@@ -193,6 +195,9 @@ func (c *goroutineConn) runStream() {
 		c.failed(err)
 		return
 	}
+	if c.wire != nil {
+		c.wire.patience = 0 // the handler sets its own deadlines
+	}
 	c.t.streaming(&c.connState)
 	if err := c.handler.Stream(c.nc); err != nil {
 		c.failed(err)
@@ -204,6 +209,10 @@ func (c *goroutineConn) end(rest []byte) {
 	c.queue.Finish(lastWords)
 	c.reportClosed()
 	c.t.Budget.Add(-c.counted)
+	if c.tls != nil {
+		c.wire.patience = lingerTime
+		_ = c.tls.CloseWrite() // the client may be gone
+	}
 	_ = c.nc.Close() // an error has no effect any more
 	c.t.forget(c)
 }

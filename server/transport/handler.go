@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"crypto/tls"
 	"net"
 
 	"github.com/leasecache/leasecache/server/reply"
@@ -42,9 +43,16 @@ type Worker interface {
 type Handler interface {
 	// Opened is called once, when the connection was accepted.
 	Opened()
+	// Secured is called after the TLS handshake, before the first Feed.
+	Secured(tls.ConnectionState)
+	// Overdue lets the next calls of Feed reject reads that begin within so many bytes of their buffer,
+	// because the thread is overloaded and they have waited for too long.
+	Overdue(bytes int)
 	// Feed executes the complete requests at the beginning of buf, in order. It composes the
 	// replies in room, or in new memory if room is too small.
 	Feed(buf, room []byte) Batch
+	// LoggedIn reports whether the client has logged in, or need not.
+	LoggedIn() bool
 	// Want returns how many more bytes are useful to read.
 	Want() int
 	// Rest releases the memory of the last request, because a connection may be idle for hours.

@@ -17,6 +17,14 @@ const (
 	logStalled
 	logSessionOver
 	logAccept
+	logFull
+	logAddress
+	logHandshake
+	logHandshakeTimeout
+	logPlaintext
+	logUnwantedTLS
+	logLoginOverflow
+	logOverload
 	logKinds
 )
 

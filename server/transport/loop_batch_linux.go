@@ -36,6 +36,9 @@ func (l *loop) serve(events []unix.EpollEvent) {
 		events = events[l.gather(events):]
 		l.receive()
 		l.execute()
+		if len(events) > 0 && l.overload.level > 0 { // a round can take longer than the time between two surveys
+			l.yield(l.t.host.Now())
+		}
 	}
 }
 
@@ -43,10 +46,11 @@ func (l *loop) serve(events []unix.EpollEvent) {
 // events. It returns the number of handled events.
 //
 // If the budget is tight the batch is smaller, so that each connection can read as much as
-// possible at once, and less of a large request has to be kept.
+// possible at once, and less of a large request has to be kept. So it is under overload, where the
+// system calls would be most of the cost of a rejection.
 func (l *loop) gather(events []unix.EpollEvent) int {
 	most := batchConns
-	if l.t.Budget.Tight() {
+	if l.t.Budget.Tight() || l.overload.rejects() {
 		most = len(l.in) / loopInput
 	}
 	for i := range events {
@@ -75,6 +79,9 @@ func (l *loop) receive() {
 	for i := range l.arrived {
 		a := &l.arrived[i]
 		a.buf, a.have = a.c.place(l.in[i*each : (i+1)*each])
+		if l.overload.rejects() {
+			a.buf = a.buf[:min(len(a.buf), a.have+a.c.backlog.nextRead())]
+		}
 	}
 	if l.ring != nil && len(l.arrived) > 1 {
 		for i := range l.arrived {
@@ -85,14 +92,14 @@ func (l *loop) receive() {
 		for i := range l.arrived {
 			a := &l.arrived[i]
 			n, errno := ring.Result(i)
-			a.data = a.c.received(a.buf, a.have, n, errno)
+			a.c.received(a, n, errno)
 		}
 		return
 	}
 	for i := range l.arrived {
 		a := &l.arrived[i]
 		n, errno := rawReceive(a.c.fd, a.buf[a.have:])
-		a.data = a.c.received(a.buf, a.have, n, errno)
+		a.c.received(a, n, errno)
 	}
 }
 

@@ -42,6 +42,9 @@ func (c *loopConn) finish() {
 		return
 	}
 	if waiting, held := c.queue.Load(); waiting == 0 && held == 0 && len(c.unsent) == 0 {
+		if c.tls != nil {
+			c.sendClosingAlert()
+		}
 		c.close()
 		return
 	}

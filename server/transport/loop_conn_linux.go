@@ -19,6 +19,7 @@ type loopConn struct {
 	loop  *loop
 	fd    int
 
+	early  []byte       // what the handshake read beyond its end
 	in     []byte       // holds rest between batches; grows as requests arrive
 	rest   []byte       // requests that were not executed yet
 	more   bool         // rest may have complete requests, to be executed before reading
@@ -31,6 +32,8 @@ type loopConn struct {
 	placed bool   // replies of the last batch had to wait
 	waits  bool   // replies may wait in the queue
 	armed  uint32 // events that epoll watches for
+
+	backlog positions
 
 	deadline int64 // when the client has stalled for too long; 0 for never
 	last     int64 // when the client last sent something or got a late reply
@@ -54,7 +57,7 @@ const turn = 4
 func newLoopConn(l *loop, fd int, addr, local net.Addr) *loopConn {
 	c := &loopConn{loop: l, fd: fd}
 	c.queue.Init(c, l.t.MaxHeld, l.t.Budget)
-	c.connState = connState{t: l.t, addr: addr, reason: closedNormally}
+	c.connState = newConnState(l.t, addr)
 	c.handler = l.worker.NewHandler(addr, local, &c.queue)
 	return c
 }
@@ -128,6 +131,9 @@ func (c *loopConn) begin() {
 		c.close()
 	} else if c.stopped.Load() {
 		c.end()
+	} else {
+		c.awaitLogin(c.kill)
+		c.feedEarly()
 	}
 }
 
@@ -152,34 +158,36 @@ func (c *loopConn) event(events uint32) {
 	}
 }
 
-// place returns the buffer for the next read: room, or the buffer with the have bytes of an
+// place returns the buffer for the next read: room, or the connection's own. It begins with the have bytes of an
 // incomplete request.
 func (c *loopConn) place(room []byte) (buf []byte, have int) {
-	if have := len(c.rest); have > 0 {
+	// Reads of a long pipeline mostly end inside a request. In the connection's small buffer, all further ones would be short.
+	if have := len(c.rest); have > 0 && (len(c.in) >= len(room) || have > reply.FirstBuffer/2) {
 		return c.in[:min(len(c.in), have+maxRead)], have
 	}
-	return room, 0
+	return room, copy(room, c.rest)
 }
 
 // maxRead is how much is read at once of a large request.
 const maxRead = 128 << 10
 
-// received handles the result of a read behind the first have bytes of buf. It returns all
-// bytes to be executed, or nil.
-func (c *loopConn) received(buf []byte, have, n int, errno syscall.Errno) (data []byte) {
+// received handles the result of a read, and sets the data of the arrival if there is something to execute.
+func (c *loopConn) received(a *arrival, n int, errno syscall.Errno) {
 	switch {
 	case errno == unix.EAGAIN || errno == unix.EINTR:
-		return nil
 	case errno != 0:
 		c.failed(os.NewSyscallError("recv", errno))
 		c.end()
-		return nil
 	case n == 0:
 		c.end()
-		return nil
+	default:
+		c.t.Counters.BytesRead.Add(uint64(n))
+		c.backlog.read += int64(n)
+		a.data = a.buf[:a.have+n]
+		if c.tls != nil {
+			c.decrypt(a)
+		}
 	}
-	c.t.Counters.BytesRead.Add(uint64(n))
-	return buf[:have+n]
 }
 
 // resume continues with requests that have arrived, after earlier replies were written or other
@@ -198,8 +206,11 @@ func (c *loopConn) feed(data, buf []byte) (requests int) {
 	c.more, c.paused = false, false
 	l := c.loop
 	for round := 1; ; round++ {
-		b := c.handler.Feed(data[used:], l.out[len(l.out):])
-		c.executed(&b)
+		if c.backlog.overdue != 0 {
+			c.reportOverdue(len(data) - used)
+		}
+		var b Batch
+		c.feedHandler(&b, data[used:], l.out[len(l.out):])
 		requests, used = b.Requests, used+b.Used
 		c.last, c.placed, c.rest = b.Now, b.Waits, data[used:]
 		if c.postpone(&b) {
@@ -245,14 +256,19 @@ func (c *loopConn) feed(data, buf []byte) (requests int) {
 		}
 	}
 	if !c.keep(buf) {
-		c.crowded("arriving", len(c.rest))
 		l.deliver()
-		c.flush([]byte(noRoom))
-		c.end()
+		c.outOfRoom()
 		return requests
 	}
 	c.watch()
 	return requests
+}
+
+// outOfRoom ends a connection whose request does not fit into the budget.
+func (c *loopConn) outOfRoom() {
+	c.crowded("arriving", len(c.rest))
+	c.flush([]byte(noRoom))
+	c.end()
 }
 
 // keep keeps the remaining requests in buf, with room for more. It returns false if the budget
@@ -264,7 +280,9 @@ func (c *loopConn) keep(buf []byte) bool {
 		c.dropInput()
 		return true
 	}
-	if own := len(c.in) > 0 && &buf[0] == &c.in[0]; !own {
+	if own := len(c.in) > 0 && &buf[0] == &c.in[0]; !own && len(c.in) < len(c.rest) {
+		c.loop.keepInput(c.in)
+		release(c.in)
 		c.in = c.loop.input(len(c.rest))
 	}
 	have := len(c.rest)

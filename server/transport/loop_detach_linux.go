@@ -20,9 +20,13 @@ func (c *loopConn) detach() {
 		return
 	}
 	s := &goroutineConn{nc: nc}
-	s.connState = connState{t: c.t, handler: c.handler, addr: c.addr, reason: c.reason}
+	s.connState = connState{t: c.t, handler: c.handler, addr: c.addr, reason: c.reason, tls: c.tls}
 	s.queue = reply.NewConnWriter(nc, c.t.StallTimeout, &c.t.Counters.BytesWritten, c.t.MaxHeld, c.t.Budget)
-	s.queue.Resume(c.unsent[c.sent:])
+	s.queue.Resume(c.unsent[c.sent:]) // with TLS these are records, and the queue writes nothing else
+	if c.tls != nil {
+		c.tls.wire = wire{Conn: nc}
+		s.nc, s.wire = c.tls, &c.tls.wire
+	}
 	c.t.Budget.Add(-c.sent)
 	c.t.replace(c, s)
 	if c.killed.Load() {

@@ -30,6 +30,8 @@ type loop struct {
 	again   []*loopConn // connections with requests left after their turn
 	events  []unix.EpollEvent
 
+	overload overload
+
 	// The current batch of several connections.
 	ring      *uring.Ring // nil if there is none
 	in        []byte
@@ -41,6 +43,8 @@ type loop struct {
 	late      []late
 	buffers   [][]byte // empty buffers for late replies
 	inputs    [][]byte // and for requests that wait
+	opened    []byte   // scratch for decrypt
+	sealed    []byte   // and for encrypt
 
 	accept   atomic.Pointer[[]*acceptor] // watched by this loop
 	open     atomic.Int64                // connections; new ones go to the loop with the fewest
@@ -130,6 +134,7 @@ func (l *loop) wait() int {
 		l.sleeping.Store(false)
 		return 0
 	}
+	l.overload.slept = true
 	timeout := -1
 	if l.ticks() {
 		timeout = int(l.tick / time.Millisecond)
@@ -259,9 +264,10 @@ const yieldEvery = int64(5 * time.Millisecond)
 
 // yield calls Go's scheduler from time to time. Otherwise Go's monitor thinks that the thread
 // runs for too long: after 10 ms it takes away the thread's right to run Go code at every
-// sleep, and wakes up thousands of times a second to check.
+// sleep, and wakes up thousands of times a second to check. It also checks for overload.
 func (l *loop) yield(now int64) {
 	if now-l.yielded >= yieldEvery {
+		l.checkOverload(now, now-l.yielded)
 		l.yielded = now
 		runtime.Gosched()
 	}

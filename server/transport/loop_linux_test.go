@@ -38,7 +38,8 @@ func manualConnOn(t *testing.T, s *realServer, l *loop) (*loopConn, *client) {
 	t.Cleanup(func() { _ = nc.Close() })
 
 	c := newLoopConn(l, pair[0], nc.RemoteAddr(), nc.LocalAddr())
-	require.True(t, s.admit(c))
+	_, admitted := s.admit(c)
+	require.True(t, admitted)
 	l.open.Add(1)
 	t.Cleanup(c.close)
 	c.begin()

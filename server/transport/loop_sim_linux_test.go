@@ -2,7 +2,9 @@ package transport
 
 import (
 	"bytes"
+	"crypto/tls"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"runtime"
@@ -37,6 +39,7 @@ type simulation struct {
 	rng     *rand.Rand
 	clients []*simClient
 	serial  int
+	tls     *tls.Config
 
 	ring     bool
 	breaking bool // the ring fails during the next turn
@@ -47,6 +50,7 @@ type simClient struct {
 	sim        *simulation
 	c          *loopConn
 	fd         int
+	tls        *tlsConn // nil without TLS
 	name       string
 	unsent     []byte
 	received   []byte
@@ -67,7 +71,7 @@ func simulate(t *testing.T, ring bool, seed uint64, steps int) {
 		require.NotNil(t, l.ring)
 		defer l.leaveRing()
 	}
-	sim := &simulation{t: t, s: s, l: l, ring: ring, rng: rand.New(rand.NewPCG(seed, 0))}
+	sim := &simulation{t: t, s: s, l: l, ring: ring, tls: bothSides(t), rng: rand.New(rand.NewPCG(seed, 0))}
 	for range 40 {
 		sim.clients = append(sim.clients, sim.connect())
 	}
@@ -86,7 +90,11 @@ func (sim *simulation) connect() *simClient {
 	sim.serial++
 	addr := &net.UnixAddr{Net: "unix", Name: "@"}
 	client := &simClient{sim: sim, c: newLoopConn(sim.l, pair[0], addr, addr), fd: pair[1], name: fmt.Sprintf("<%d>", sim.serial)}
-	require.True(sim.t, sim.s.admit(client.c))
+	if sim.rng.IntN(3) == 0 {
+		client.c.tls, client.tls = secured(sim.t, sim.tls)
+	}
+	_, admitted := sim.s.admit(client.c)
+	require.True(sim.t, admitted)
 	sim.t.Cleanup(client.c.close)
 	sim.l.open.Add(1)
 	sim.l.post(client.c)
@@ -126,6 +134,7 @@ func (sim *simulation) step() {
 	case n < 986:
 		if len(client.unsent) == 0 && !client.halfClosed {
 			client.unsent = []byte("watch mutations\r\n")
+			client.encrypt()
 			client.expected = append(client.expected, "")
 			client.halfClosed, client.cut = true, true
 		}
@@ -210,10 +219,20 @@ func (c *simClient) compose() {
 	}
 }
 
+// encrypt replaces new requests with their records, if the client speaks TLS.
+func (c *simClient) encrypt() {
+	if c.tls != nil {
+		_, err := c.tls.Write(c.unsent)
+		require.NoError(c.sim.t, err)
+		c.unsent, c.tls.wire.out = c.tls.wire.out, nil
+	}
+}
+
 // send sends up to n bytes, and reports whether any were sent.
 func (c *simClient) send(n int) bool {
 	if len(c.unsent) == 0 && !c.halfClosed {
 		c.compose()
+		c.encrypt()
 	}
 	k, errno := rawWrite(c.fd, c.unsent[:min(n, len(c.unsent))])
 	if errno != 0 && errno != unix.EAGAIN {
@@ -231,7 +250,12 @@ func (c *simClient) receive(n int) bool {
 	if errno != 0 || k == 0 {
 		return false
 	}
-	c.received = append(c.received, buf[:k]...)
+	var err error
+	if c.tls == nil {
+		c.received = append(c.received, buf[:k]...)
+	} else if c.received, err = c.tls.open(c.received, buf[:k]); err != nil {
+		require.ErrorIs(c.sim.t, err, io.EOF)
+	}
 	c.check(false)
 	return true
 }

@@ -42,9 +42,18 @@ func (c *loopConn) ready(batch []byte) (ready, rest []byte) {
 	return ready, rest
 }
 
-// send writes b, and keeps what the socket does not take: in b itself if may is set, otherwise
-// in a copy.
+// send is write for replies that are not encrypted yet.
 func (c *loopConn) send(b []byte, may bool) {
+	if c.tls != nil {
+		b = c.encrypt(b)
+		may = !reused(b)
+	}
+	c.write(b, may)
+}
+
+// write writes b, and keeps what the socket does not take: in b itself if may is set, otherwise
+// in a copy.
+func (c *loopConn) write(b []byte, may bool) {
 	if c.closed {
 		return
 	}
@@ -139,6 +148,11 @@ func (l *loop) collect(c *loopConn) bool {
 		return true
 	}
 	c.t.Budget.Add(-len(ready)) // took counts what remains
+	if c.tls != nil {
+		if ready = append(ready[:0], c.encrypt(ready)...); c.closed {
+			return true
+		}
+	}
 	l.late = append(l.late, late{c, ready})
 	if len(l.late) == batchConns {
 		l.sendLate()
@@ -162,7 +176,7 @@ func (l *loop) sendLate() {
 		}
 	} else {
 		for _, d := range list {
-			d.c.send(d.ready, true)
+			d.c.write(d.ready, true)
 		}
 	}
 	for _, d := range list {
@@ -194,7 +208,14 @@ func (c *loopConn) postpone(b *Batch) bool {
 	if c.waits || c.placed || len(c.unsent) > 0 || c.stopped.Load() {
 		return false
 	}
-	l.out = l.out[:have+len(out)]
+	switch {
+	case c.tls == nil:
+		l.out = l.out[:have+len(out)]
+	case sealedSize(len(out)) <= cap(l.out)-have:
+		l.out = append(l.out, c.encrypt(out)...)
+	default:
+		return false
+	}
 	l.leaving = append(l.leaving, departure{c, len(l.out), b.Session})
 	return true
 }
@@ -238,7 +259,7 @@ func (l *loop) deliver() {
 			n, errno := ring.Result(i)
 			d.c.took(b, n, errno, false)
 		} else {
-			d.c.send(b, false)
+			d.c.write(b, false)
 		}
 		if len(d.c.unsent) > 0 {
 			d.c.watch()

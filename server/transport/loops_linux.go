@@ -4,7 +4,7 @@ import "sync"
 
 // loops are the event loops of a transport, with their acceptors.
 type loops struct {
-	acceptors []*acceptor // one for each listener
+	acceptors []*acceptor // one for each listener without TLS
 	all       []*loop
 	running   sync.WaitGroup
 }
@@ -13,6 +13,9 @@ type loops struct {
 func startLoops(t *Transport, n int) (*loops, error) {
 	ls := &loops{}
 	for _, ln := range t.listeners {
+		if t.secures(ln) {
+			continue // see handshake
+		}
 		a, err := newAcceptor(t, ln)
 		if err != nil {
 			ls.stop()

@@ -11,6 +11,8 @@ func startLoops(*Transport, int) (*loops, error) {
 	return nil, errors.New("event loops need Linux")
 }
 
+func (*loops) adopt(*handshake, *tlsConn) error { return errors.ErrUnsupported }
+
 func (*loops) serve()  {}
 func (*loops) refuse() {}
 func (*loops) stop()   {}

@@ -3,10 +3,12 @@ package transport_test
 import (
 	"context"
 	"flag"
-	"io"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"reflect"
+	"runtime"
 	"testing"
 	"time"
 
@@ -28,15 +30,29 @@ var (
 )
 
 // The tests inside the package cannot import package server, which imports it.
-func init() { transport.StartServer = startServer }
+func init() { transport.StartServer, transport.StartAdmitting = startServer, startAdmitting }
 
 func startServer(t testing.TB, turn int, stall time.Duration, memory int64) (*transport.Transport, net.Addr) {
+	return serve(t, server.Config{Memory: memory, StallTimeout: stall, Turn: turn, Loops: *loops})
+}
+
+func startAdmitting(t testing.TB, a transport.Admission, loops int, login bool) (*transport.Transport, net.Addr) {
+	if loops > 0 && runtime.GOOS != "linux" {
+		t.Skip("event loops need Linux")
+	}
+	c := server.Config{Memory: 256 << 20, Admission: a, Loops: loops}
+	if login {
+		c.AuthFile = filepath.Join(t.TempDir(), "users")
+		require.NoError(t, os.WriteFile(c.AuthFile, []byte("ann:secret\n"), 0o600))
+	}
+	return serve(t, c)
+}
+
+func serve(t testing.TB, c server.Config) (*transport.Transport, net.Addr) {
 	keeper, err := single.Ephemeral(single.Options{Shards: 16, ClusterID: "test"}, true)
 	require.NoError(t, err)
-	s, err := server.New(server.Config{
-		Listen: "127.0.0.1:0", Memory: memory, StallTimeout: stall, Turn: turn, Loops: *loops, Ring: *ring,
-		Version: "test", Keeper: keeper, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
-	})
+	c.Listen, c.Ring, c.Version, c.Keeper, c.Logger = "127.0.0.1:0", *ring, "test", keeper, slog.New(slog.DiscardHandler)
+	s, err := server.New(c)
 	require.NoError(t, err)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve() }()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,7 @@ type Options struct {
 	Ring         bool          // the loops use io_uring where the kernel allows it
 	Budget       *reply.Budget // limits the memory that all connections keep
 	Logger       *slog.Logger
+	Admission
 }
 
 // Transport serves the connections that clients open to some listeners.
@@ -35,11 +37,13 @@ type Transport struct {
 	loops     *loops // nil if each connection has a goroutine
 	noRing    sync.Once
 	logs      [logKinds]LogLimit
+	computing chan struct{} // an element for each handshake that has a turn
 
 	serving sync.WaitGroup // connections
 
 	mu      sync.Mutex // see Host.Connected for calls under this lock
 	conns   map[conn]struct{}
+	origins map[netip.Addr]int // see Admission.origin
 	streams int
 	refuses bool // no new connections are accepted
 }
@@ -55,6 +59,15 @@ type Counters struct {
 	Yields       atomic.Uint64 // turns that ended before the connection's requests did
 	BytesRead    atomic.Uint64
 	BytesWritten atomic.Uint64
+
+	RejectedByAddress atomic.Uint64 // above MaxPerAddress
+	Handshakes        atomic.Uint64 // TLS handshakes that succeeded
+	HandshakeFailures atomic.Uint64 // and that failed, also because the port has no TLS
+	HandshakeTimeouts atomic.Uint64 // closed because handshake and login took too long
+	PlaintextAccepted atomic.Uint64 // clients without TLS on a port that allows both
+	PlaintextRejected atomic.Uint64 // and on a port that requires TLS
+	LoginOverflows    atomic.Uint64 // closed for too many replies before the login
+	Shed              atomic.Uint64 // overdue reads that handlers rejected
 }
 
 // conn is a connection of either transport. Any thread may call its methods.
@@ -70,6 +83,7 @@ type conn interface {
 // stops; after that, the end of a connection is not logged.
 func New(ctx context.Context, host Host, listeners []net.Listener, o Options) (*Transport, error) {
 	t := &Transport{Options: o, Counters: new(Counters), ctx: ctx, host: host, listeners: listeners, conns: make(map[conn]struct{})}
+	t.origins, t.computing = make(map[netip.Addr]int), make(chan struct{}, handshakeTurns())
 	if o.Loops > 0 {
 		var err error
 		if t.loops, err = startLoops(t, o.Loops); err != nil {
@@ -84,14 +98,17 @@ func New(ctx context.Context, host Host, listeners []net.Listener, o Options) (*
 func (t *Transport) Serve() {
 	if t.loops != nil {
 		t.loops.serve()
-		<-t.ctx.Done()
-		return
 	}
 	var accepting sync.WaitGroup
 	for _, ln := range t.listeners {
-		accepting.Go(func() { t.acceptAll(ln) })
+		if t.loops == nil || t.secures(ln) {
+			accepting.Go(func() { t.acceptAll(ln) })
+		}
 	}
 	accepting.Wait()
+	if t.loops != nil {
+		<-t.ctx.Done()
+	}
 }
 
 // Refuse stops listening and accepts no more connections.
@@ -154,6 +171,9 @@ func (t *Transport) Conns() []Info {
 	conns := make([]conn, 0, len(t.conns))
 	list := make([]Info, 0, len(t.conns))
 	for c := range t.conns {
+		if c.common().handler == nil {
+			continue // in its handshake
+		}
 		conns = append(conns, c)
 		list = append(list, Info{Handler: c.common().handler, Stream: c.common().stream})
 	}
@@ -171,33 +191,6 @@ func (t *Transport) Open() int {
 	return len(t.conns)
 }
 
-// admit adds a connection, until forget is called. It returns false if there are too many
-// connections, or the server stops.
-func (t *Transport) admit(c conn) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.refuses {
-		return false
-	}
-	if len(t.conns) >= t.MaxConns {
-		t.Counters.Rejected.Add(1)
-		return false
-	}
-	t.conns[c] = struct{}{}
-	t.changed()
-	t.serving.Add(1)
-	t.Counters.Accepted.Add(1)
-	return true
-}
-
-// rejection is the reply to a client that was not admitted.
-func (t *Transport) rejection() string {
-	if t.ctx.Err() != nil {
-		return ""
-	}
-	return "ERROR Too many open connections\r\n"
-}
-
 // replace replaces a connection that changes its transport.
 func (t *Transport) replace(old, now conn) {
 	t.mu.Lock()
@@ -213,17 +206,6 @@ func (t *Transport) streaming(c *connState) {
 	c.stream = true
 	t.streams++
 	t.changed()
-}
-
-func (t *Transport) forget(c conn) {
-	t.mu.Lock()
-	delete(t.conns, c)
-	if c.common().stream {
-		t.streams--
-	}
-	t.changed()
-	t.mu.Unlock()
-	t.serving.Done()
 }
 
 func (t *Transport) changed() { t.host.Connected(len(t.conns), t.streams) }

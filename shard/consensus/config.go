@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasecache/leasecache/internal/certs"
 	"github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
@@ -23,6 +24,9 @@ type Config struct {
 	// 0: all of Join if it has this node's too; otherwise this node only joins.
 	BootstrapExpect int
 
+	// TLS secures all connections between nodes; nil: none.
+	TLS *certs.Nodes
+
 	// LeaveOnStop makes a clean stop remove the node from its cluster, for a directory that does
 	// not survive a restart.
 	LeaveOnStop bool
@@ -37,6 +41,9 @@ type Config struct {
 	Shards                uint32        // of a new cluster, 0 is 1024; must match an existing one
 	SessionTTL            time.Duration // of a new cluster, 0 is the default
 	ClusterID             string        // of a new cluster, "" creates one; must match an existing one
+
+	// Release is the version of this program, for other nodes. Without one they take it for an older release.
+	Release string
 
 	// MoveRate limits the values that planned moves send from this node, in bytes a second. With 0 they send none.
 	MoveRate int64

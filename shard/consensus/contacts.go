@@ -51,7 +51,8 @@ type locations struct {
 	// Removed tells the receiver that it was removed, if the connection is older than that.
 	Removed bool `json:"Forgotten,omitempty"`
 	// Asker is what the sender knows about the receiver, in a reply.
-	Asker *presence `json:",omitempty"`
+	Asker   *presence `json:",omitempty"`
+	Release string    `json:",omitempty"` // of the sender
 }
 
 // findNodes asks other nodes while there is no leader. It always asks the addresses of --join
@@ -163,7 +164,7 @@ func (n *Node) replyFind(from peer.Hello, data []byte) locations {
 }
 
 func (n *Node) locations() locations {
-	w := locations{At: n.advertisedAddr(), Found: make(map[string]string)}
+	w := locations{At: n.advertisedAddr(), Release: n.cfg.Release, Found: make(map[string]string)}
 	for id, said := range n.raftAddresses() {
 		if addr, ok := n.contacts.address(id, said); ok {
 			w.Found[id] = addr

@@ -58,6 +58,7 @@ func (p Operator) Gauges() control.Gauges {
 	n := p.n
 	g := control.Gauges{Moved: n.gauges.moved.Load(), Stayed: n.gauges.stayed.Load()}
 	n.fsm.view(func(st *control.State) {
+		g.Applied = st.Index
 		session := st.Members[n.id.Node].Session
 		if session == 0 {
 			return
@@ -77,6 +78,7 @@ func (p Operator) Gauges() control.Gauges {
 	select {
 	case <-n.started:
 		g.Term, g.Leads = n.raft.CurrentTerm(), n.leaderID() == n.id.Node
+		g.Committed = max(n.raft.CommitIndex(), g.Applied) // after a start from a snapshot, Raft has 0 until it hears a leader
 	default:
 	}
 	return g

@@ -26,6 +26,7 @@ type joinRequest struct {
 	Weight              uint64
 	Shards              uint32 `json:",omitempty"`
 	Cluster             string `json:",omitempty"`
+	Release             string `json:",omitempty"`
 }
 
 type joinReply struct {
@@ -161,7 +162,7 @@ type joinResult struct {
 // joinVia asks at one address, and then the leader that is named there.
 func (n *Node) joinVia(ctx context.Context, addr string) joinResult {
 	m := n.self()
-	ask, err := json.Marshal(joinRequest{Peer: m.Peer, Client: m.Client, Admin: m.Admin, Weight: m.Weight, Shards: n.cfg.Shards, Cluster: n.cfg.ClusterID})
+	ask, err := json.Marshal(joinRequest{Peer: m.Peer, Client: m.Client, Admin: m.Admin, Weight: m.Weight, Shards: n.cfg.Shards, Cluster: n.cfg.ClusterID, Release: n.cfg.Release})
 	if err != nil {
 		return joinResult{done: true, err: err}
 	}
@@ -210,13 +211,13 @@ func (n *Node) admit(from peer.Hello, data []byte) joinReply {
 	a := joinReply{Cluster: n.id.Cluster, Incarnation: n.id.Incarnation}
 	// The vote of a removed directory must not pass to the new one of that name, which does not
 	// know for which node it was.
-	leaving := false
+	leaving, hasUsers := false, false
 	n.fsm.view(func(st *control.State) {
 		if st.Cluster != "" {
 			a.Incarnation, a.Shards = st.Incarnation, uint32(len(st.Shards))
 		}
 		m, there := st.Members[from.Node]
-		leaving = m.Removed || !there
+		leaving, hasUsers = m.Removed || !there, st.Users.Changes > 0
 	})
 	switch {
 	case a.Shards == 0:
@@ -226,6 +227,8 @@ func (n *Node) admit(from peer.Hello, data []byte) joinReply {
 	case ask.Shards != 0 && ask.Shards != a.Shards:
 		return joinReply{Refused: fmt.Sprintf("cluster %s has %d shards, which cannot change: start %s with --shards %d, or omit it",
 			a.Cluster, a.Shards, from.Node, a.Shards)}
+	case hasUsers && ask.Release == "":
+		return joinReply{Refused: fmt.Sprintf("cluster %s has users, which the release of %s does not know: upgrade it", a.Cluster, from.Node)}
 	case leaving && n.inRaft(from.Node):
 		return joinReply{Why: fmt.Sprintf("the removal of the former %s is not complete: wait a moment", from.Node)}
 	}

@@ -48,6 +48,7 @@ type Node struct {
 	health   memberHealth
 	renewals renewalTimes
 	contacts contacts
+	releases releases
 	gauges   gauges
 	// imports has what other nodes have handed over to this node.
 	imports imports
@@ -121,7 +122,7 @@ func Open(cfg Config) (*Node, error) {
 		cfg: cfg, id: id, lock: lock,
 		agentWake: make(chan struct{}, 1), leaderWake: make(chan struct{}, 1), membersWake: make(chan struct{}, 1), commitWake: make(chan struct{}, 1),
 		claimed: make(chan claim, 1), entered: make(chan struct{}), started: make(chan struct{}), ended: make(chan struct{}), drain: make(chan struct{}), drained: make(chan struct{}), stop: make(chan struct{}), done: make(chan struct{}),
-		removal: newRemoval(), pacer: pacer{turn: make(chan struct{}, 1)},
+		removal: newRemoval(), releases: releases{of: make(map[string]release)}, pacer: pacer{turn: make(chan struct{}, 1)},
 	}
 	if err := n.beginWith(former); err != nil {
 		return nil, errors.Join(err, lock.Close())
@@ -133,7 +134,7 @@ func Open(cfg Config) (*Node, error) {
 	n.fsm = newFSM(func() { wake(n.agentWake); wake(n.leaderWake); n.beats.committed() }, n.end)
 	n.writes = diskWrites{log: cfg.Logger, ended: n.ended, changed: func() { wake(n.agentWake); wake(n.leaderWake) }}
 	n.leader = &leader{n: n}
-	n.peers = peer.Config{MaxPayload: max(cfg.MaxItem, 1<<20) + requestOverhead, Hello: n.hello, Known: n.known, Removed: n.wasRemoved, OnRemoved: func(peer.Hello) { n.markRemoved(true) }, OnSuperseded: n.markSuperseded, OnStranger: n.claimAddress, BeforeRaft: n.waitUntilEntered, Address: n.address, Dial: cfg.dial, Log: cfg.Logger}
+	n.peers = peer.Config{MaxPayload: max(cfg.MaxItem, 1<<20) + requestOverhead, Hello: n.hello, Known: n.known, Removed: n.wasRemoved, OnRemoved: func(peer.Hello) { n.markRemoved(true) }, OnSuperseded: n.markSuperseded, OnStranger: n.claimAddress, BeforeRaft: n.waitUntilEntered, Address: n.address, Dial: cfg.dial, TLS: cfg.TLS, Log: cfg.Logger}
 	n.port = peer.Listen(n.ln, n.peers)
 	return n, nil
 }

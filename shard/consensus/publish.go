@@ -38,6 +38,7 @@ func (n *Node) publish() {
 		if err := n.publishSelf(ctx); err != nil {
 			n.cfg.Logger.Warn("cannot publish this node's address; retrying", "err", err)
 		}
+		n.askReleases()
 		_ = n.Operator().HoldRollout() // it notices the end also if nothing asks
 		select {
 		case <-time.After(tick.Next(membersEvery)):

@@ -42,6 +42,8 @@ func (st *State) Apply(index uint64, e Entry) Result {
 		r = st.applyRemoveMember(e)
 	case Set:
 		r = st.applySet(e)
+	case Users:
+		r = st.applyUsers(e)
 	case Register:
 		r = st.applyRegister(index, e)
 	case Renew:

@@ -35,6 +35,7 @@ func oneOfEach() []Entry {
 		Set{DefaultSettings()},
 		DrainSession{2},
 		Init{"c", 7, DefaultSettings(), []InitialShard{{Epoch: 6}}, 99},
+		Users{1, "{}"},
 	}
 }
 
@@ -165,7 +166,7 @@ func FuzzRestore(f *testing.F) {
 // the logs and snapshots of clusters that run.
 func TestReleasedBytes(t *testing.T) {
 	var all []byte
-	for _, e := range oneOfEach() {
+	for _, e := range oneOfEach()[:kindInitAfter] {
 		all = append(all, Encode(e)...)
 	}
 	all = append(all, full(t).Snapshot()...)

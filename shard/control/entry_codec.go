@@ -28,6 +28,7 @@ const (
 	kindSet
 	kindDrainSession
 	kindInitAfter // an Init with a Version
+	kindUsers
 	kindEnd
 )
 
@@ -97,6 +98,8 @@ func (d *decoder) entry(kind uint64) Entry {
 		return Set{d.settings()}
 	case kindDrainSession:
 		return DrainSession{d.session()}
+	case kindUsers:
+		return d.users()
 	case kindInitAfter:
 		version := d.number()
 		if version == 0 {

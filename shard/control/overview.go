@@ -25,10 +25,11 @@ type Overview struct {
 type NodeStatus struct {
 	ID string
 	Member
-	Votes  bool
-	Stops  bool          // it is in a clean stop
-	Shards int           // how many it owns
-	TTL    time.Duration // of its session
+	Release string // version of its program; "" if it is not known
+	Votes   bool
+	Stops   bool          // it is in a clean stop
+	Shards  int           // how many it owns
+	TTL     time.Duration // of its session
 	// Heard is the time since the showing node applied a renewal of the member; negative: it
 	// has not yet.
 	Heard time.Duration
@@ -98,6 +99,8 @@ func (o *Overview) Moves() (leaving, arriving, left map[string]int) {
 type Gauges struct {
 	Leads         bool
 	Term          uint64
+	Committed     uint64        // index of the last Raft entry that it knows as committed
+	Applied       uint64        // index of the last entry in its State
 	SessionLeft   time.Duration // by its own monotonic clock; 0: no session
 	Owned         int
 	Moved, Stayed uint64 // planned moves of its shards: completed, cancelled

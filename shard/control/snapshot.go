@@ -12,18 +12,21 @@ import (
 )
 
 // A snapshot is its magic, the xxhash64 of the rest, the format version, and the state with its
-// maps in ascending order. Version 2 ends with the removed nodes; without any, version 1 is
-// written.
+// maps in ascending order. Version 2 ends with the removed nodes, version 3 with those and the
+// users. The lowest version that holds the state is written.
 const (
 	snapshotMagic      = "leasecache-ctl\n"
-	maxSnapshotVersion = 2
+	maxSnapshotVersion = 3
 )
 
 func (st *State) snapshotVersion() uint64 {
-	if len(st.Removed) == 0 {
-		return 1
+	switch {
+	case st.Users.Changes > 0:
+		return 3
+	case len(st.Removed) > 0:
+		return 2
 	}
-	return maxSnapshotVersion
+	return 1
 }
 
 // Snapshot encodes the whole state. Equal states have equal bytes.
@@ -75,6 +78,9 @@ func (st *State) Snapshot() []byte {
 	})
 	if st.snapshotVersion() > 1 {
 		writeList(&e, st.Removed, func(d RemovedNode) { e.text(d.Node); e.text(d.Birth) })
+	}
+	if st.snapshotVersion() > 2 {
+		e.users(st.Users)
 	}
 	binary.BigEndian.PutUint64(e.b[len(snapshotMagic):], xxhash.Sum64(e.b[len(snapshotMagic)+8:]))
 	return e.b
@@ -134,6 +140,9 @@ func restore(body []byte) (*State, error) {
 	})
 	if version > 1 {
 		st.Removed = readList(&d, 2, func() RemovedNode { return RemovedNode{Node: d.text(), Birth: d.text()} })
+	}
+	if version > 2 {
+		st.Users = d.users()
 	}
 	if version != st.snapshotVersion() {
 		d.fail("format %d with %d removed nodes", version, len(st.Removed))

@@ -30,6 +30,7 @@ type State struct {
 	Sessions map[shard.Session]Session
 	Shards   []Shard
 	Removed  []RemovedNode // the newest last
+	Users    Users
 }
 
 // Member is a node. Birth is the random id of its data directory: another directory under the

@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"encoding/binary"
 	"sync/atomic"
 
 	"github.com/leasecache/leasecache/shard"
@@ -69,6 +70,25 @@ func (p *Partition) Get(hash uint64, key []byte, now int64) (Item, bool) {
 	it := p.item(r)
 	r.touch(p.now)
 	return it, true
+}
+
+// GetPlain is Get for an item with a version of at least since, and without tags, StaleUntil or Bits. It leaves all others
+// alone, and reads no more of the header than it must.
+func (p *Partition) GetPlain(hash uint64, key []byte, now int64, since uint64) (value []byte, flags uint32, ok bool) {
+	p.now = max(p.now, now)
+	_, at, ok := p.index.find(p.index.part(hash), key)
+	if !ok {
+		return nil, 0, false
+	}
+	r := record(p.mem[at:])
+	if r[0]&(hasTags|hasStale) != 0 || r[offMarks]>>itemBits != 0 || r[0]&hasExpires != 0 && r.expired(p.now) || p.versions.of(r) < since {
+		return nil, 0, false
+	}
+	if r[0]&hasFlags != 0 {
+		flags = binary.LittleEndian.Uint32(r[r.field(hasFlags):])
+	}
+	r.touch(p.now)
+	return r[r.headerLen()+len(key):][:r.valueLen()], flags, true
 }
 
 // Peek is Get without the marks.

@@ -29,3 +29,6 @@ func (p *Partition) PrefetchRecord(hash uint64) {
 		}
 	}
 }
+
+// Live returns the bytes of all items.
+func (p *Partition) Live() int { return p.live }

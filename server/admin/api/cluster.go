@@ -18,7 +18,8 @@ type Node struct {
 	Clients     string `json:"clients"` // addresses: host:port, or empty
 	Admin       string `json:"admin"`
 	Peers       string `json:"peers"`
-	Alive       *bool  `json:"alive"` // whether it has a session; null if unknown, because there is no leader
+	Version     string `json:"version"` // of its program; empty if unknown
+	Alive       *bool  `json:"alive"`   // whether it has a session; null if unknown, because there is no leader
 	Leads       bool   `json:"leads"`
 	Votes       bool   `json:"votes"`
 	Draining    bool   `json:"draining"` // its shards move to other nodes

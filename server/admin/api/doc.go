@@ -43,7 +43,8 @@ const (
 	MaxLimit     = 100000
 )
 
-// Error is the body of every reply with a status other than 200: 400 for an invalid request, 404 for an unknown path, 409 for a
+// Error is the body of every reply with a status other than 200: 400 for an invalid request, 401 without a login, 403 without the right,
+// 404 for an unknown path, 409 for a
 // command that is impossible in the present state, 503 if the node cannot do it now, 500 for the rest.
 type Error struct {
 	Error string `json:"error"` // one sentence for a person

@@ -1,4 +1,4 @@
-package main
+package admin
 
 import (
 	"net/http"
@@ -10,7 +10,7 @@ import (
 
 // A node that waits for others has a value for the alert on leasecache_ready, and a reason for leasectl.
 func TestAdminPortOfAWaitingNode(t *testing.T) {
-	admin := waitingAdmin(func() string { return "2 of the 3 nodes found" })
+	admin := waitingRoutes(func() string { return "2 of the 3 nodes found" })
 	for path, want := range map[string]struct {
 		status int
 		body   string

@@ -1,0 +1,18 @@
+package client
+
+import (
+	"errors"
+	"time"
+)
+
+// logDenied logs a missing right at most once a minute. Reads go on without the cache, so their
+// callers do not learn of it.
+func (c *Client) logDenied(err error) {
+	if !errors.Is(err, ErrDenied) {
+		return
+	}
+	now, last := time.Now(), c.denied.Load()
+	if (last == nil || now.Sub(*last) >= time.Minute) && c.denied.CompareAndSwap(last, &now) {
+		c.o.Logger.Warn("leasecache: the user lacks a right; such keys are read from the database", "err", err)
+	}
+}

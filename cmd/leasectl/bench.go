@@ -1,0 +1,161 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/load"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// exitMissedGoal is the exit code of a benchmark with failed or slow requests.
+const exitMissedGoal = exitCode(3)
+
+// benchmark has the flags of leasectl bench.
+type benchmark struct {
+	plan        load.Plan
+	work        load.Workload
+	addr        string
+	maxP99      time.Duration
+	cold, evict bool
+}
+
+func newBench(o *options) *cobra.Command {
+	b := &benchmark{}
+	c := &cobra.Command{
+		Use:   "bench",
+		Short: "Measure the latency of the cluster at a fixed rate of requests",
+		Long: `Measure the latency of the cluster at a fixed rate of requests, with the Go client.
+
+A request is a read of one key, which a miss fills under a lease, or an invalidation. Each has its time, whether or not the earlier ones
+have returned, and its latency counts from then. So a stall shows in all requests that it delays.
+
+It can run beside real data: its keys have a random prefix and a time to live, it removes them at its end, and it takes no intents. Its
+requests do count in the metrics, and take processor time from other clients.
+
+The exit code is 3 if a request failed, or if the 99th percentile is not below --max-p99.`,
+		Example: `  leasectl bench
+  leasectl bench --rate 100000 --duration 30s --max-p99 100ms
+  leasectl bench --cold --load-time 20ms --hot 0.5`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if err := b.validate(); err != nil {
+				return fmt.Errorf("%w: %w", errUsage, err)
+			}
+			r, err := b.run(c.Context(), o)
+			if err != nil {
+				return err
+			}
+			if o.json() {
+				err = writeJSON(c.OutOrStdout(), r)
+			} else {
+				err = r.text(c.OutOrStdout())
+			}
+			switch {
+			case c.Context().Err() != nil:
+				return errors.New("interrupted")
+			case err == nil && r.Missed != "":
+				return exitMissedGoal
+			}
+			return err
+		},
+	}
+	f := c.Flags()
+	f.IntVar(&b.plan.Rate, "rate", 1000, "requests in a second")
+	f.DurationVar(&b.plan.Duration, "duration", 10*time.Second, "how long to measure")
+	f.IntVar(&b.plan.Workers, "concurrency", 512, "requests under way, at most; the wait for a turn counts as latency")
+	f.IntVar(&b.work.Keys, "keys", 2000, "number of keys")
+	f.IntVar(&b.work.Size, "size", 100, "bytes of a value")
+	f.Float64Var(&b.work.Invalidations, "invalidations", 0.01, "share of the requests that invalidate their key, from 0 to 1")
+	f.Float64Var(&b.work.Hot, "hot", 0, "share of the requests for one hot key, from 0 to 1")
+	f.DurationVar(&b.work.LoadTime, "load-time", 0, "how long a miss takes, as if it read a database")
+	f.StringVar(&b.work.Prefix, "prefix", "leasectl-bench:", "beginning of the keys; a random part follows")
+	f.BoolVar(&b.cold, "cold", false, "do not fill the keys before the measurement")
+	f.BoolVar(&b.evict, "evict", false, "run even if the keys would evict more than 1 % of the cache")
+	f.DurationVar(&b.maxP99, "max-p99", 0, "goal for the 99th percentile; default: none")
+	f.StringVar(&b.addr, "addr", "", "client address of a node, HOST:PORT; default: ask --server")
+	return c
+}
+
+func (b *benchmark) validate() error {
+	return errors.Join(
+		flagInRange("--rate", b.plan.Rate, 1, 10_000_000),
+		flagInRange("--duration", b.plan.Duration, time.Millisecond, 24*time.Hour),
+		flagInRange("--concurrency", b.plan.Workers, 1, 100_000),
+		flagInRange("--keys", b.work.Keys, 1, 100_000_000),
+		flagInRange("--size", b.work.Size, 0, 64<<20),
+		flagInRange("--invalidations", b.work.Invalidations, 0, 1),
+		flagInRange("--hot", b.work.Hot, 0, 1),
+		flagInRange("--load-time", b.work.LoadTime, 0, time.Minute),
+		flagInRange("--max-p99", b.maxP99, 0, time.Hour),
+		flagInRange("the length of --prefix", len(b.work.Prefix), 0, 200),
+	)
+}
+
+func flagInRange[T cmp.Ordered](name string, value, least, most T) error {
+	if value >= least && value <= most {
+		return nil
+	}
+	return fmt.Errorf("%s must be from %v to %v", name, least, most)
+}
+
+func (b *benchmark) run(ctx context.Context, o *options) (*benchResult, error) {
+	var status api.Status
+	if _, err := o.request(ctx, http.MethodGet, api.PathStatus, nil, nil, &status); err != nil {
+		return nil, err
+	}
+	// As if this node got all keys. A cache in use is often full, so a hundredth is always allowed.
+	if m := status.Memory; !b.evict && b.work.Bytes() > max(m.LimitBytes-m.UsedBytes, m.LimitBytes/100) {
+		return nil, fmt.Errorf("the keys take %s and would evict other values: lower --keys or --size, or allow it with --evict", size(b.work.Bytes()))
+	}
+	c, err := b.connect(o, status.Listen)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	b.plan.Timeout, b.work.TTL = o.timeout, b.plan.Duration+5*time.Minute
+	traffic := b.work.On(c)
+	defer traffic.Remove(o.timeout)
+	if !b.cold {
+		if err := traffic.Fill(ctx); err != nil {
+			return nil, fmt.Errorf("cannot fill the keys: %w", err)
+		}
+	}
+	before := c.Stats()
+	measured := b.plan.Run(ctx, traffic.Request)
+	r := b.judge(measured)
+	r.Reads, r.Hits, r.Loads = traffic.Reads(), c.Stats().Hits-before.Hits, c.Stats().Loads-before.Loads
+	return r, nil
+}
+
+// connect takes the host from --server, because a node may listen on all of its addresses, and its certificate has that name.
+func (b *benchmark) connect(o *options, listen string) (*client.Client, error) {
+	addr := b.addr
+	if addr == "" {
+		host, port, err := net.SplitHostPort(listen)
+		if err != nil {
+			return nil, fmt.Errorf("%s has no TCP port for clients: name another node with --addr", o.server)
+		}
+		if net.ParseIP(host).IsUnspecified() || loopback(listen) == loopback(o.server) {
+			host, _, _ = net.SplitHostPort(o.server)
+		} else if loopback(listen) {
+			return nil, fmt.Errorf("%s serves only clients on its own machine: run the command there, or give --addr", o.server)
+		}
+		addr = net.JoinHostPort(host, port)
+	}
+	with, err := o.clientOptions(addr)
+	if err != nil {
+		return nil, err
+	}
+	with.RequireCache = true // otherwise a cache that is down would be very fast
+	with.DialTimeout, with.RequestTimeout, with.StallTimeout, with.RetryFor = o.timeout, o.timeout, o.timeout, o.timeout
+	return client.New(with)
+}

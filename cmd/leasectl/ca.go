@@ -1,0 +1,248 @@
+package main
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/internal/certs"
+)
+
+const maxCertificateDays = 3650
+
+// caCommand has the flags of the subcommands of ca.
+type caCommand struct {
+	*options
+	nodes, clients, admins []string
+	days                   int
+	ttl                    time.Duration
+}
+
+func newCA(o *options) *cobra.Command {
+	ca := &caCommand{options: o}
+	create := &cobra.Command{
+		Use:   "init DIR",
+		Short: "Make an authority, and the certificates of a cluster",
+		Long: `Make an authority, and the certificates of a cluster.
+
+DIR gets ca.crt and ca.key, and a directory for --tls-dir for each certificate: DIR/admin, and one for each name.
+Keep ca.key secret: it can make every certificate, and no node needs it to run.`,
+		Example: "  leasectl ca init certs --node n1=10.0.0.1 --node n2=10.0.0.2 --node n3=10.0.0.3,n3.example.com",
+		Args:    exactly(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			ca.admins = append([]string{"admin"}, ca.admins...)
+			return ca.issue(c, args[0], certs.NewAuthority)
+		},
+	}
+	issue := &cobra.Command{
+		Use:     "issue DIR",
+		Short:   "Make more certificates with the authority in DIR",
+		Example: "  leasectl ca issue certs --node n4=10.0.0.4 --client shop",
+		Args:    exactly(1),
+		RunE:    func(c *cobra.Command, args []string) error { return ca.issue(c, args[0], openAuthority) },
+	}
+	renew := &cobra.Command{
+		Use:     "renew DIR [NAME]...",
+		Short:   "Replace DIR/NAME/tls.crt by a new certificate for the same key; all without a name",
+		Example: "  leasectl ca renew certs n1",
+		Args:    cobra.MinimumNArgs(1),
+		RunE:    ca.renew,
+	}
+	token := &cobra.Command{
+		Use:   "token DIR",
+		Short: "Print a join token, with which a new node gets its certificate",
+		Long: `Print a join token, with which a new node gets its certificate.
+
+Start the new node with --join-token, an empty --tls-dir, and --join with a node that has ca.key beside its ca.crt.
+Until the token expires, it lets its holder become a node.`,
+		Example: "  leasectl ca token certs --node n4=10.0.0.4",
+		Args:    exactly(1),
+		RunE:    ca.token,
+	}
+	token.Flags().DurationVar(&ca.ttl, "ttl", 15*time.Minute, "how long the token can be used, at most 24h")
+	for _, c := range []*cobra.Command{create, issue, token} {
+		c.Flags().StringArrayVar(&ca.nodes, "node", nil, "a node, and the hosts at which clients reach it besides loopback: `NAME=HOST[,HOST]`")
+	}
+	for _, c := range []*cobra.Command{create, issue} {
+		c.Flags().StringArrayVar(&ca.clients, "client", nil, "a client that logs in as the user `NAME`")
+		c.Flags().StringArrayVar(&ca.admins, "admin", nil, "another administrator `NAME`, with all rights")
+	}
+	group := &cobra.Command{
+		Use: "ca", Short: "Make and renew certificates for TLS; needs no server", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	group.PersistentFlags().IntVar(&ca.days, "days", 365, "how long the certificates are valid")
+	for _, c := range []*cobra.Command{create, issue, renew, token} {
+		c.PreRunE, c.RunE = ca.checkDays, markFailure(c.RunE)
+		group.AddCommand(c)
+	}
+	return group
+}
+
+func (ca *caCommand) checkDays(*cobra.Command, []string) error {
+	if ca.days < 1 || ca.days > maxCertificateDays {
+		return fmt.Errorf("--days %d: use 1 to %d", ca.days, maxCertificateDays)
+	}
+	return nil
+}
+
+func (ca *caCommand) life() time.Duration { return time.Duration(ca.days) * 24 * time.Hour }
+
+func openAuthority(dir string) (*certs.Authority, error) {
+	a, err := certs.OpenAuthority(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w: name the directory that `leasectl ca init` has made", err)
+	}
+	return a, err
+}
+
+// subjects returns those of the flags, at least one.
+func (ca *caCommand) subjects() (all []certs.Subject, err error) {
+	for _, name := range ca.admins {
+		all = append(all, certs.Subject{Role: certs.RoleAdmin, Name: name})
+	}
+	for _, node := range ca.nodes {
+		name, hosts, ok := strings.Cut(node, "=")
+		if !ok {
+			return nil, fmt.Errorf("%w: --node %.80q: use NAME=HOST, such as n1=10.0.0.1", errUsage, node)
+		}
+		all = append(all, certs.Subject{Role: certs.RoleNode, Name: name, Hosts: strings.Split(hosts, ",")})
+	}
+	for _, name := range ca.clients {
+		all = append(all, certs.Subject{Role: certs.RoleClient, Name: name})
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("%w: give --node, --client or --admin", errUsage)
+	}
+	taken := map[string]bool{"ca.crt": true, "ca.key": true}
+	for _, s := range all {
+		if err := s.Check(); err != nil {
+			return nil, fmt.Errorf("%w: --%s: %w", errUsage, s.Role, err)
+		}
+		name := strings.ToLower(s.Name) // as some file systems do
+		if taken[name] {
+			return nil, fmt.Errorf("%w: the name %s is taken: each certificate needs its own", errUsage, s.Name)
+		}
+		taken[name] = true
+	}
+	return all, nil
+}
+
+// issue checks all names first, so that a mistake leaves nothing behind.
+func (ca *caCommand) issue(c *cobra.Command, dir string, open func(string) (*certs.Authority, error)) error {
+	subjects, err := ca.subjects()
+	if err != nil {
+		return err
+	}
+	for _, s := range subjects {
+		if to := filepath.Join(dir, s.Name); certs.InDir(to).HasCert() {
+			return fmt.Errorf("%s has a certificate already: `leasectl ca renew` extends it, and `leasectl ca issue` makes those of other names", to)
+		}
+	}
+	a, err := open(dir)
+	if err != nil {
+		return err
+	}
+	var made []issuedCertificate
+	for _, s := range subjects {
+		to := filepath.Join(dir, s.Name)
+		cert, err := a.Issue(to, s, ca.life())
+		if err != nil {
+			return err
+		}
+		made = append(made, issuedTo(to, cert))
+	}
+	return ca.report(c, made)
+}
+
+func (ca *caCommand) renew(c *cobra.Command, args []string) error {
+	dir, names := args[0], args[1:]
+	a, err := openAuthority(dir)
+	if err != nil {
+		return err
+	}
+	if len(names) == 0 {
+		entries, err := os.ReadDir(dir)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			if certs.InDir(filepath.Join(dir, e.Name())).HasCert() {
+				names = append(names, e.Name())
+			}
+		}
+	}
+	if len(names) == 0 {
+		return fmt.Errorf("%s has no directory with a tls.crt: copy the certificate to %s", dir, filepath.Join(dir, "NAME", "tls.crt"))
+	}
+	var made []issuedCertificate
+	for _, name := range names {
+		to := filepath.Join(dir, name)
+		cert, err := a.Renew(to, ca.life())
+		if err != nil {
+			return err
+		}
+		made = append(made, issuedTo(to, cert))
+	}
+	return ca.report(c, made)
+}
+
+func (ca *caCommand) token(c *cobra.Command, args []string) error {
+	switch {
+	case len(ca.nodes) != 1:
+		return fmt.Errorf("%w: give one --node NAME=HOST", errUsage)
+	case ca.ttl < time.Second || ca.ttl > 24*time.Hour:
+		return fmt.Errorf("%w: --ttl %v: use 1s to 24h", errUsage, ca.ttl)
+	}
+	subjects, err := ca.subjects()
+	if err != nil {
+		return err
+	}
+	a, err := openAuthority(args[0])
+	if err != nil {
+		return err
+	}
+	token, err := a.Token(subjects[0], ca.life(), ca.ttl)
+	if err != nil {
+		return err
+	}
+	if ca.json() {
+		return writeJSON(c.OutOrStdout(), map[string]string{"token": token})
+	}
+	_, err = fmt.Fprintln(c.OutOrStdout(), token)
+	return err
+}
+
+// issuedCertificate is a line of the output.
+type issuedCertificate struct {
+	Dir     string    `json:"dir"`
+	Name    string    `json:"name"`
+	Role    string    `json:"role"`
+	Expires time.Time `json:"expires"`
+	Hosts   []string  `json:"hosts,omitempty"`
+}
+
+func issuedTo(dir string, c *x509.Certificate) issuedCertificate {
+	s := certs.SubjectOf(c)
+	return issuedCertificate{dir, s.Name, s.Role.String(), c.NotAfter, s.Hosts}
+}
+
+func (ca *caCommand) report(c *cobra.Command, made []issuedCertificate) error {
+	if ca.json() {
+		return writeJSON(c.OutOrStdout(), map[string]any{"certificates": made})
+	}
+	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "TLS-DIR\tROLE\tEXPIRES\tHOSTS")
+	for _, m := range made {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", m.Dir, m.Role, m.Expires.Format(time.DateOnly), strings.Join(m.Hosts, ","))
+	}
+	return w.Flush()
+}

@@ -1,0 +1,152 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/internal/diagnosis"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+func newDoctor(o *options) *cobra.Command {
+	var db databaseFlags
+	var failOn string
+	c := &cobra.Command{
+		Use:   "doctor",
+		Short: "Say what is wrong with the cluster, and which command mends it",
+		Long: `Say what is wrong with the cluster, and which command mends it. The command changes nothing.
+
+It checks quorum, lost and slow nodes, the network, clocks, limits, memory, disks, versions, certificates, logins, intents,
+doubts, the hit rate, stampedes and hot keys. With a database it also checks the table of the fence.
+
+The exit code is 0 without findings, 1 with findings or without a reply, and 2 for a wrong command line.`,
+		Example: `  leasectl doctor
+  leasectl doctor --postgres postgres://app@db/shop
+  leasectl doctor --fail-on critical -o json`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			if failOn != api.Warning && failOn != api.Critical {
+				return fmt.Errorf("%w: --fail-on %s: use warning or critical", errUsage, failOn)
+			}
+			var fence *fenceSource
+			if db != (databaseFlags{}) {
+				if fence, err = db.open(); err != nil {
+					return err
+				}
+				defer fence.close()
+			}
+			e := examine(c.Context(), o, fence)
+			if o.json() {
+				err = writeJSON(c.OutOrStdout(), e)
+			} else {
+				err = e.text(c.OutOrStdout())
+			}
+			fails := func(f api.Finding) bool { return failOn == api.Warning || f.Severity == api.Critical }
+			if err == nil && slices.ContainsFunc(e.Findings, fails) {
+				return errSilent
+			}
+			return err
+		},
+	}
+	db.register(c)
+	c.Flags().StringVar(&failOn, "fail-on", api.Warning, "the lowest severity that makes the exit code 1: warning or critical")
+	return c
+}
+
+// examination is the result of doctor, in the form of -o json.
+type examination struct {
+	Cluster  string        `json:"cluster"`
+	Nodes    int           `json:"nodes"`
+	Examined int           `json:"examined"`           // nodes with a report
+	Database string        `json:"database,omitempty"` // whose fence was checked
+	Findings []api.Finding `json:"findings"`
+}
+
+// examine checks the cluster, and the fence unless that is nil.
+func examine(ctx context.Context, o *options, fence *fenceSource) *examination {
+	var outside diagnosis.Outside
+	sent := time.Now()
+	v, err := o.overview(ctx)
+	if err != nil {
+		v, outside.NoReply = &api.Overview{}, err
+	} else {
+		outside.Clock = diagnosis.ClockOffset(v.Time, sent, time.Now())
+		if fence != nil {
+			ctx, cancel := context.WithTimeout(ctx, o.timeout)
+			defer cancel()
+			fence.examine(ctx, v, &outside)
+		}
+	}
+	diagnosis.ExamineOutside(v, &outside)
+	e := &examination{Cluster: v.Cluster, Nodes: len(v.Nodes), Database: outside.Database, Findings: v.Findings}
+	for _, m := range v.Nodes {
+		if m.Report != nil {
+			e.Examined++
+		}
+	}
+	return e
+}
+
+func (s *fenceSource) examine(ctx context.Context, v *api.Overview, out *diagnosis.Outside) {
+	out.Database, out.DatabaseFlag = s.name, s.flag+" DSN"
+	if s.flag == "--sqlite" {
+		out.DatabaseFlag = "--sqlite FILE"
+	}
+	switch out.FenceError = s.Installed(ctx, v.Cluster, uint32(v.Shards)); {
+	case errors.Is(out.FenceError, sqlfence.ErrNotInstalled):
+		out.Fence = diagnosis.FenceMissing
+	case errors.Is(out.FenceError, client.ErrMustNotFill):
+		out.Fence = diagnosis.FenceForbids
+	case out.FenceError != nil:
+		out.Fence = diagnosis.FenceUnreadable
+	}
+}
+
+func (e *examination) text(w io.Writer) error {
+	s := newScreen(w)
+	for _, f := range e.Findings {
+		s.headline(&f)
+		s.paragraph(plainStyle, findingIndent, f.Detail)
+		s.paragraph(plainStyle, findingIndent, f.Cure)
+		s.line(boldStyle, findingIndent+"$ "+f.Command)
+		s.line(plainStyle, "")
+	}
+	if e.Nodes > 0 {
+		fence := "To check the fence's table too, give --postgres, --mysql or --sqlite."
+		if e.Database != "" {
+			fence = "Checked the fence in " + e.Database + "."
+		}
+		s.line(boldStyle, problemCount(e.Findings)+".")
+		s.paragraph(plainStyle, "", fmt.Sprintf("Examined %d of %d nodes of cluster %s. %s", e.Examined, e.Nodes, e.Cluster, fence))
+	}
+	return s.print()
+}
+
+const findingIndent = "          "
+
+func (s *screen) headline(f *api.Finding) {
+	colour := yellowStyle
+	if f.Severity == api.Critical {
+		colour = redStyle
+	}
+	s.paragraph(colour, fmt.Sprintf("%-*s", len(findingIndent), strings.ToUpper(f.Severity)), f.Problem)
+}
+
+func problemCount(findings []api.Finding) string {
+	switch len(findings) {
+	case 0:
+		return "No problems found"
+	case 1:
+		return "1 problem found"
+	}
+	return fmt.Sprintf("%d problems found", len(findings))
+}

@@ -1,0 +1,187 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// followEvery is the pause between two requests for new events.
+const followEvery = 250 * time.Millisecond
+
+func newWatch(o *options) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "watch [PREFIX]",
+		Short: "Leases, fills, stores, invalidations and intents of the whole cluster as they happen",
+		Long: `Leases, fills, stores, invalidations and intents of the whole cluster as they happen, until ctrl-C.
+
+PREFIX selects keys and tags. Hits are no events: see hotkeys. With -o json, each event is one line.`,
+	}
+	var format keyFlags
+	format.register(c)
+	past := c.Flags().Bool("past", false, "begin with the recent events that the nodes remember")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		q, err := format.prefix(c, args)
+		if err != nil {
+			return err
+		}
+		if !*past {
+			q.Set("cursor", api.CursorNow)
+		}
+		return newEventPrinter(c, o, q).run(api.DefaultLimit, true)
+	}
+	return c
+}
+
+func newTrace(o *options) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "trace KEY",
+		Short: "The recent history of a key: granted, filled and voided, by whom and when",
+		Long: `The recent history of a key: granted, filled and voided, by whom and when.
+
+It includes flushes, and the tags of the key's fills. Nodes remember a bounded number of events, until they stop.
+With -o json, each event is one line.`,
+		Args: oneKey,
+	}
+	var format keyFlags
+	format.register(c)
+	follow := c.Flags().BoolP("follow", "f", false, "then show new events, until ctrl-C")
+	limit := c.Flags().Int("limit", 100, fmt.Sprintf("maximum number of past events to show, up to %d", api.MaxEvents))
+	c.RunE = func(c *cobra.Command, args []string) error {
+		name, err := format.name(args[0])
+		if err != nil {
+			return err
+		}
+		if *limit < 1 || *limit > api.MaxEvents {
+			return fmt.Errorf("%w: --limit must be from 1 to %d", errUsage, api.MaxEvents)
+		}
+		return newEventPrinter(c, o, query(name)).run(*limit, *follow)
+	}
+	return c
+}
+
+// eventPrinter prints events, and remarks about them to standard error.
+type eventPrinter struct {
+	c     *cobra.Command
+	o     *options
+	query url.Values
+	table *streamTable
+}
+
+func newEventPrinter(c *cobra.Command, o *options, q url.Values) *eventPrinter {
+	return &eventPrinter{c, o, q, newStreamTable("TIME", "NODE", "EVENT", "KEY", "BY", "DETAILS")}
+}
+
+// run prints up to limit past events, and then maybe the new ones.
+func (p *eventPrinter) run(limit int, follow bool) error {
+	past, err := p.next(limit)
+	if err != nil {
+		return err
+	}
+	switch {
+	case len(past.Events) == 0 && len(past.Missing) == 0 && !follow:
+		p.c.PrintErrln("no event of this key is remembered; --follow shows new ones, and `leasectl inspect` its state")
+	case past.Truncated:
+		p.c.PrintErrln("earlier events may be missing: the nodes have forgotten them, or they are beyond the limit")
+	}
+	if err := p.print(past.Events); err != nil || !follow {
+		return cmp.Or(err, missingError(past.Missing))
+	}
+	p.c.PrintErrln("waiting for events; ctrl-C ends")
+	return p.follow()
+}
+
+// follow goes on while nodes fail, because that is when people watch. It reports each failure when it begins.
+func (p *eventPrinter) follow() error {
+	var last api.Events
+	for ctx := p.c.Context(); ; {
+		select {
+		case <-ctx.Done():
+		case <-time.After(followEvery):
+		}
+		got, err := p.next(api.MaxEvents)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err != nil {
+			got.Missing = []api.NodeError{{Node: p.o.server, Error: err.Error()}}
+		}
+		for _, m := range got.Missing {
+			if !slices.ContainsFunc(last.Missing, func(was api.NodeError) bool { return was.Node == m.Node }) {
+				p.c.PrintErrln(oneLine(fmt.Errorf("no events from %s: %s; retrying", m.Node, m.Error)))
+			}
+		}
+		if got.Truncated && !last.Truncated {
+			p.c.PrintErrln("events come faster than they are shown, so some may be skipped")
+		}
+		if err := p.print(got.Events); err != nil {
+			return err
+		}
+		last = got
+	}
+}
+
+func (p *eventPrinter) next(limit int) (got api.Events, err error) {
+	p.query.Set("limit", strconv.Itoa(limit))
+	if _, err = p.o.request(p.c.Context(), http.MethodGet, api.PathEvents, p.query, nil, &got); err != nil {
+		return api.Events{}, err
+	}
+	p.query.Set("cursor", got.Cursor)
+	return got, nil
+}
+
+func (p *eventPrinter) print(events []api.Event) error {
+	w := p.c.OutOrStdout()
+	for _, e := range events {
+		if p.o.json() {
+			if err := json.NewEncoder(w).Encode(e); err != nil {
+				return err
+			}
+			continue
+		}
+		key := "-"
+		if e.Name != (api.Name{}) {
+			key = e.Name.String()
+		}
+		p.table.add(e.Time.Local().Format(time.StampMilli), quoteOdd(e.Node), fmt.Sprintf("%-11s", e.Kind), key, quoteOdd(eventOrigin(&e)), eventDetails(&e))
+	}
+	return p.table.flush(w)
+}
+
+func eventOrigin(e *api.Event) string {
+	by := e.Client
+	if e.User != "" {
+		by = e.User + "@" + by
+	}
+	if e.Via != "" {
+		by += " via " + e.Via
+	}
+	return cmp.Or(strings.TrimSpace(by), "-")
+}
+
+func eventDetails(e *api.Event) string {
+	var parts []string
+	if e.Token != 0 {
+		parts = append(parts, fmt.Sprintf("L%d", e.Token))
+	}
+	if e.Reason != "" {
+		parts = append(parts, "reason: "+e.Reason)
+	}
+	if e.LoadMS > 0 {
+		parts = append(parts, fmt.Sprint("loaded in ", time.Duration(e.LoadMS)*time.Millisecond))
+	}
+	for _, tag := range e.Tags {
+		parts = append(parts, "tag "+tag.String())
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+func newHotKeys(o *options) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "hotkeys",
+		Short: "The cluster's most requested keys of the last 10 to 20 seconds",
+		Args:  cobra.NoArgs,
+	}
+	limit := c.Flags().Int("limit", api.DefaultHotKeys, fmt.Sprintf("maximum number of keys to show, up to %d", api.MaxHotKeys))
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		if *limit < 1 || *limit > api.MaxHotKeys {
+			return fmt.Errorf("%w: --limit must be from 1 to %d", errUsage, api.MaxHotKeys)
+		}
+		var hot api.HotKeys
+		reply, err := o.request(c.Context(), http.MethodGet, api.PathHotKeys, url.Values{"limit": {strconv.Itoa(*limit)}}, nil, &hot)
+		if err != nil {
+			return err
+		}
+		return cmp.Or(o.show(c.OutOrStdout(), reply, func(w io.Writer) error { return hotKeysTable(w, &hot) }), missingError(hot.Missing))
+	}
+	return c
+}
+
+func hotKeysTable(w io.Writer, hot *api.HotKeys) error {
+	rate := func(n float64) string {
+		if n > 0 && n < 10 {
+			return fmt.Sprintf("%.1f", n)
+		}
+		return fmt.Sprintf("%.0f", n)
+	}
+	t := newTable("REQUESTS/S#", "SHARE#", "WRITES/S#", "NODE", "SHARD#", "KEY")
+	for _, k := range hot.Keys {
+		t.add(rate(k.PerSecond), fmt.Sprintf("%.1f%%", 100*k.Share), rate(k.WritesPerSecond), quoteOdd(k.Node), k.Shard, k.Name)
+	}
+	return t.write(w, "no key stands out among "+rate(hot.PerSecond)+" requests a second")
+}
+
+// missingError names the nodes whose parts a reply lacks; nil if there are none.
+func missingError(missing []api.NodeError) (err error) {
+	for _, m := range missing {
+		err = errors.Join(err, fmt.Errorf("%s is not included: %s", m.Node, m.Error))
+	}
+	return err
+}

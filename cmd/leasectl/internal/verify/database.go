@@ -1,0 +1,174 @@
+package verify
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Dialect is a kind of database.
+type Dialect int
+
+// The dialects. MySQL includes MariaDB.
+const (
+	Postgres Dialect = iota
+	MySQL
+	SQLite
+)
+
+// Database is the primary.
+type Database struct {
+	DB      *sql.DB
+	Dialect Dialect
+	Timeout time.Duration // of one query
+}
+
+var errReplica = errors.New("the server is a replica or read-only, and may be older than the cache: connect to the primary")
+
+// snapshot is a transaction that cannot write. It begins with its first query, and again after a failed one.
+//
+// sqlfence.Fence.Read would not do: for the sake of proxies, it leaves transactions of MySQL able to write.
+type snapshot struct {
+	Database
+	tx     *sql.Tx
+	cancel context.CancelFunc // ends tx, and any wait for the database
+}
+
+// query runs the query of a rule. If the database works and only this query fails, the error is a *skip.
+func (s *snapshot) query(ctx context.Context, r *rule, parts map[string]any) (*result, error) {
+	if s.tx == nil {
+		if err := s.begin(ctx); err != nil {
+			return nil, err
+		}
+	}
+	var args []any
+	text := replaceParameters(r.Query, func(name string) string {
+		if args = append(args, parts[name]); s.Dialect == Postgres {
+			return "$" + strconv.Itoa(len(args))
+		}
+		return "?"
+	})
+	limited, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	res, err := readResult(s.tx.QueryContext(limited, text, args...))
+	if err != nil {
+		s.end()
+		if err := s.begin(ctx); err != nil {
+			return nil, err
+		}
+		return nil, &skip{queryFailed, err.Error()}
+	}
+	return res, nil
+}
+
+func (s *snapshot) begin(ctx context.Context) (err error) {
+	ctx, s.cancel = context.WithCancel(ctx)
+	limit := time.AfterFunc(s.Timeout, s.cancel)
+	if s.tx, err = s.DB.BeginTx(ctx, &sql.TxOptions{ReadOnly: true, Isolation: sql.LevelRepeatableRead}); err == nil {
+		err = s.guard(ctx)
+	}
+	if !limit.Stop() {
+		err = fmt.Errorf("no reply within %v", s.Timeout)
+	}
+	if err != nil {
+		s.end()
+		return fmt.Errorf("cannot read the database: %w", err)
+	}
+	return nil
+}
+
+// guard rejects a replica. It runs in each transaction, because a proxy or a failover may change the server.
+func (s *snapshot) guard(ctx context.Context) error {
+	question := "SELECT pg_is_in_recovery()"
+	switch s.Dialect {
+	case SQLite: // it has no replicas, but its driver ignores ReadOnly
+		_, err := s.tx.ExecContext(ctx, "PRAGMA query_only = ON")
+		return err
+	case MySQL: // numbers or words, depending on the version
+		question = "SELECT CONCAT(@@read_only) NOT IN ('0', 'OFF') OR CONCAT(@@innodb_read_only) NOT IN ('0', 'OFF')"
+	}
+	var replica bool
+	if err := s.tx.QueryRowContext(ctx, question).Scan(&replica); err != nil || !replica {
+		return err
+	}
+	return errReplica
+}
+
+func (s *snapshot) end() {
+	if s.tx != nil {
+		defer time.AfterFunc(s.Timeout, s.cancel).Stop()
+		_ = s.tx.Rollback() // nothing was written
+		s.tx = nil
+	}
+	if s.cancel != nil {
+		s.cancel()
+	}
+}
+
+// result has the rows of a query. A cell is nil, a bool, a json.Number, a float64, a time.Time or a string.
+type result struct {
+	columns []string
+	rows    [][]any
+}
+
+// maxRows limits the harm of a query that lacks a condition.
+const maxRows = 100_000
+
+func readResult(rows *sql.Rows, err error) (*result, error) {
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	types, err := rows.ColumnTypes()
+	if err != nil {
+		return nil, err
+	}
+	res := &result{}
+	for _, t := range types {
+		res.columns = append(res.columns, t.Name())
+	}
+	for rows.Next() {
+		if len(res.rows) == maxRows {
+			return nil, fmt.Errorf("more than %d rows", maxRows)
+		}
+		row, into := make([]any, len(types)), make([]any, len(types))
+		for i := range row {
+			into[i] = &row[i]
+		}
+		if err := rows.Scan(into...); err != nil {
+			return nil, err
+		}
+		for i := range row {
+			row[i] = cellOf(row[i], strings.ToUpper(types[i].DatabaseTypeName()))
+		}
+		res.rows = append(res.rows, row)
+	}
+	return res, rows.Err()
+}
+
+// cellOf hides the differences between drivers.
+func cellOf(value any, sqlType string) any {
+	switch v := value.(type) {
+	case int64, uint64:
+		return json.Number(fmt.Sprint(v))
+	case float32:
+		return float64(v)
+	case []byte:
+		return cellOf(string(v), sqlType)
+	case string:
+		switch sqlType {
+		case "NUMERIC", "DECIMAL":
+			return json.Number(v)
+		case "DATE", "DATETIME", "TIMESTAMP":
+			if t, ok := parseTime(v); ok {
+				return t
+			}
+		}
+	}
+	return value
+}

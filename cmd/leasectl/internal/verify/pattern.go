@@ -1,0 +1,88 @@
+package verify
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// placeholder is {name} or {name:type}.
+var placeholder = regexp.MustCompile(`\{([A-Za-z_]\w*)(?::(\w+))?\}`)
+
+// partType says what a placeholder matches, and turns that into a parameter of a query.
+type partType struct {
+	expr   string
+	parse  func(string) (any, error)
+	sample any // to try a query. NULL fits every column, but not every LIMIT
+}
+
+var partTypes = map[string]partType{
+	"":    {`.*?`, unescape, nil},
+	"raw": {`.*?`, func(s string) (any, error) { return s, nil }, nil},
+	"int": {`-?[0-9]+`, func(s string) (any, error) { return strconv.ParseInt(s, 10, 64) }, int64(1)},
+	"hex": {`(?:[0-9a-fA-F]{2})+`, func(s string) (any, error) { return hex.DecodeString(s) }, nil},
+}
+
+// unescape undoes what package client/cache does to an id.
+func unescape(s string) (any, error) {
+	if strings.HasPrefix(s, "%h") {
+		return nil, errors.New("the id was too long, and the key has only its hash")
+	}
+	return url.PathUnescape(s)
+}
+
+// pattern takes keys apart.
+type pattern struct {
+	expr  *regexp.Regexp
+	names []string
+	types []partType
+}
+
+func newPattern(namespace, text string) (*pattern, error) {
+	literals := placeholder.Split(text, -1)
+	p := &pattern{}
+	expr := `(?s)^` + regexp.QuoteMeta(namespace+literals[0])
+	for i, m := range placeholder.FindAllStringSubmatch(text, -1) {
+		kind, known := partTypes[m[2]]
+		switch {
+		case !known:
+			return nil, fmt.Errorf("%s has an unknown type: use int, hex, raw or none", m[0])
+		case slices.Contains(p.names, m[1]):
+			return nil, fmt.Errorf("{%s} is in the key twice", m[1])
+		case i > 0 && literals[i] == "":
+			return nil, fmt.Errorf("%s needs a separator before it", m[0])
+		}
+		p.names, p.types = append(p.names, m[1]), append(p.types, kind)
+		expr += "(" + kind.expr + ")" + regexp.QuoteMeta(literals[i+1])
+	}
+	var err error
+	p.expr, err = regexp.Compile(expr + "$")
+	return p, err
+}
+
+// samples is parts without a key.
+func (p *pattern) samples() map[string]any {
+	parts := make(map[string]any)
+	for i, name := range p.names {
+		parts[name] = p.types[i].sample
+	}
+	return parts
+}
+
+// parts returns the parameters in a key that matches, by name.
+func (p *pattern) parts(key []byte) (map[string]any, error) {
+	parts := make(map[string]any)
+	for i, text := range p.expr.FindSubmatch(key)[1:] {
+		part, err := p.types[i].parse(string(text))
+		if err != nil {
+			return nil, fmt.Errorf("{%s}: %w", p.names[i], err)
+		}
+		parts[p.names[i]] = part
+	}
+	return parts, nil
+}

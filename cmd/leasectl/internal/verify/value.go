@@ -1,0 +1,60 @@
+package verify
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+)
+
+// Value is what the cache serves for a key.
+type Value struct {
+	Data    []byte
+	Flags   uint32
+	Version uint64 // never the same for two stores of a key
+	Age     time.Duration
+	Err     error // why Data is missing
+}
+
+// The client flags of packages client and client/cache. They are a stored format, and do not change.
+const (
+	flagsNotFound  = 1<<31 | 1<<30 // each package has its own
+	flagCompressed = 1 << 29
+	flagVersion    = 1 << 28
+	maskVersion    = 1<<16 - 1
+)
+
+// maxInflated is the limit of client/cache.
+const maxInflated = 64 << 20
+
+func (v *Value) notFound() bool { return v.Flags&flagsNotFound != 0 && len(v.Data) == 0 }
+
+// layout returns the cache.Version with which the value was stored.
+func (v *Value) layout() uint16 {
+	if v.Flags&flagVersion == 0 {
+		return 0
+	}
+	return uint16(v.Flags & maskVersion)
+}
+
+// plain returns the data without compression.
+func (v *Value) plain() ([]byte, error) {
+	if v.Flags&flagCompressed == 0 {
+		return v.Data, nil
+	}
+	data, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(v.Data)), maxInflated+1))
+	if err == nil && len(data) > maxInflated {
+		err = fmt.Errorf("more than %d bytes after decompression", maxInflated)
+	}
+	return data, err
+}
+
+// parseJSON keeps all digits of numbers.
+func parseJSON(data []byte) (value any, ok bool) {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	ok = json.Valid(data) && d.Decode(&value) == nil
+	return value, ok
+}

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+func newKeys(o *options) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "keys [PREFIX]",
+		Short: "The cluster's keys that have a value, in memory or on disk, with their ages",
+		Long: `The cluster's keys that have a value, in memory or on disk, with their ages.
+
+The keys are not sorted, and listing them is no read. A list that ends early names the --cursor that continues it, on any node.
+With -o json, each page is one line.`,
+	}
+	var format keyFlags
+	format.register(c)
+	limit := c.Flags().Int("limit", api.DefaultLimit, "stop after so many keys; 0 lists all")
+	cursor := c.Flags().String("cursor", "", "continue an earlier list")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		q, err := format.prefix(c, args)
+		if err != nil {
+			return err
+		}
+		if *limit < 0 {
+			return fmt.Errorf("%w: --limit must be 0 or more", errUsage)
+		}
+		q.Set("cursor", *cursor)
+		return o.listKeys(c, q, *limit)
+	}
+	return c
+}
+
+// prefix returns the URL parameters for an optional prefix.
+func (k *keyFlags) prefix(c *cobra.Command, args []string) (url.Values, error) {
+	switch {
+	case len(args) > 1:
+		return nil, fmt.Errorf("%w: give one prefix or none, not %d", errUsage, len(args))
+	case len(args) == 0 || args[0] == "":
+		return url.Values{}, nil
+	}
+	name, err := k.name(args[0])
+	if err != nil {
+		return nil, err
+	}
+	if strings.Contains(args[0], "*") {
+		c.PrintErrln("a prefix is no pattern: * matches only itself")
+	}
+	prefix, err := name.Bytes()
+	return url.Values{"prefix": {string(prefix)}}, err
+}
+
+// listKeys prints each page when it arrives, so its memory does not grow with the list.
+func (o *options) listKeys(c *cobra.Command, q url.Values, limit int) error {
+	t := newStreamTable("AGE#", "TTL#", "SIZE#", "TIER", "NODE", "KEY")
+	q.Set("limit", strconv.Itoa(api.MaxLimit))
+	for shown, pages := 0, 0; ; pages++ {
+		if limit > 0 {
+			q.Set("limit", strconv.Itoa(min(limit-shown, api.MaxLimit)))
+		}
+		var page api.Keys
+		if _, err := o.request(c.Context(), http.MethodGet, api.PathKeys, q, nil, &page); err != nil {
+			if pages > 0 {
+				err = fmt.Errorf("%w; continue with --cursor %s", err, q.Get("cursor"))
+			}
+			return err
+		}
+		if err := o.showKeys(c.OutOrStdout(), t, &page); err != nil {
+			return err
+		}
+		q.Set("cursor", page.Cursor)
+		switch shown += len(page.Keys); {
+		case page.Cursor == "" && shown == 0:
+			c.PrintErrln("no such key has a value")
+			return nil
+		case page.Cursor == "":
+			return nil
+		case limit > 0 && shown >= limit:
+			c.PrintErrf("stopped after %d keys, at %.1f%% of the cache; continue with --cursor %s, or list all with --limit 0\n", shown, 100*page.Progress, quoteOdd(page.Cursor))
+			return nil
+		}
+	}
+}
+
+func (o *options) showKeys(w io.Writer, t *streamTable, page *api.Keys) error {
+	if o.json() {
+		return json.NewEncoder(w).Encode(page)
+	}
+	for _, k := range page.Keys {
+		ttl := "none"
+		if k.TTLMS >= 0 {
+			ttl = millis(k.TTLMS)
+		}
+		t.add(millis(k.AgeMS), ttl, size(int64(k.Size)), k.Tier, quoteOdd(k.Node), k.Name)
+	}
+	return t.flush(w)
+}

@@ -1,0 +1,26 @@
+package main
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A person on call pastes these commands.
+func TestCommandsOfTheRunbookExist(t *testing.T) {
+	page, err := os.ReadFile("../../docs/runbook.md")
+	require.NoError(t, err)
+	lines := regexp.MustCompile("leasectl [^`#\n]+").FindAllString(strings.ReplaceAll(string(page), "PEAK", "1"), -1)
+	require.NotEmpty(t, lines)
+	for _, line := range lines {
+		c, rest, err := newRoot().Find(strings.Fields(line)[1:])
+		require.NoError(t, err, line)
+		require.NoError(t, c.ParseFlags(rest), line)
+		if len(rest) > 0 { // otherwise the page only names the command
+			require.NoError(t, c.ValidateArgs(c.Flags().Args()), line)
+		}
+	}
+}

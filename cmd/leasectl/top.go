@@ -1,0 +1,99 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+func newTop(o *options) *cobra.Command {
+	var every time.Duration
+	var count uint
+	c := &cobra.Command{
+		Use:   "top",
+		Short: "Show the cluster live: problems, traffic, nodes and hot keys",
+		Long: `Show the cluster live: problems, traffic, nodes and hot keys. Rates are those of the last ten seconds.
+
+A terminal is redrawn until ctrl-C. A pipe gets one view, or as many as --count says. With -o json each view is one line.
+
+P99  the time of commands on the node, including the wait for other nodes
+RTT  the round trip from other nodes to this one: it tells a slow node from those that wait for it`,
+		Example: `  leasectl top
+  leasectl top --count 0 --every 10s -o json >> cluster.jsonl`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if every < 100*time.Millisecond {
+				return fmt.Errorf("%w: --every must be at least 100ms", errUsage)
+			}
+			t := topView{o: o, out: c.OutOrStdout(), errs: c.ErrOrStderr()}
+			t.live = newScreen(t.out).terminal && !o.json() && count != 1
+			if !t.live && !c.Flags().Changed("count") {
+				count = 1
+			}
+			return t.run(c.Context(), every, count)
+		},
+	}
+	c.Flags().DurationVar(&every, "every", 2*time.Second, "time between two views")
+	c.Flags().UintVarP(&count, "count", "n", 0, "number of views, 0 for no end; default: no end on a terminal, else 1")
+	return c
+}
+
+// topView shows one overview after the other.
+type topView struct {
+	o         *options
+	out, errs io.Writer
+	live      bool          // each view replaces the one before
+	last      *api.Overview // that was received
+}
+
+// run ends with an error only if the first or the last request fails, so it outlives a restart of the node.
+func (t *topView) run(ctx context.Context, every time.Duration, count uint) error {
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	for n := uint(1); ; n++ {
+		v, failed := t.o.overview(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case failed == nil:
+			t.last = v
+		case n == 1, n == count:
+			return failed
+		}
+		if err := t.show(failed, n == 1); err != nil || n == count {
+			return err
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (t *topView) show(failed error, first bool) error {
+	s := newScreen(t.out) // the terminal may have another size by now
+	switch {
+	case t.live && s.terminal:
+		if failed != nil {
+			s.paragraph(redStyle, "OLD DATA  ", failed.Error())
+		}
+		s.overview(t.last)
+		return s.redraw()
+	case failed != nil:
+		_, err := fmt.Fprintf(t.errs, "leasectl: %s; retrying\n", oneLine(failed))
+		return err
+	case t.o.json():
+		return json.NewEncoder(t.out).Encode(t.last)
+	case !first:
+		s.line(plainStyle, "")
+	}
+	s.overview(t.last)
+	return s.print()
+}

@@ -1,0 +1,53 @@
+import { byId, html, show, state, svg, table, term } from "./dom.js";
+import { bytes, count, duration, hitRate, micros, percent } from "./format.js";
+
+const tones = { ok: "ok", unknown: "neutral", drained: "neutral", slow: "warning" };
+const toneOf = (node) => tones[node.state] ?? "critical";
+
+// reported makes a column that is empty for a node without a report.
+const reported = (label, cell, hint) => ({ label, hint, number: true, cell: (node) => node.report && cell(node.report, node) });
+
+const columns = [
+  { label: "Node", cell: (n) => html("strong", { title: n.clients }, n.id) },
+  { label: "State", cell: (n) => (n.state === "ok" && n.finding ? state(n.finding.severity, "has a problem") : state(toneOf(n), n.state)) },
+  { label: "Role", cell: (n) => (n.leads ? "leader" : n.votes ? "voter" : "–") },
+  reported("Requests/s", (r) => count(r.recent.requests)),
+  reported("Hit rate", (r) => percent(hitRate(r.recent))),
+  reported("p99", (r) => micros(r.recent.p99_us), "Of commands, including the wait for other nodes"),
+  reported("Round trip", (_, n) => micros(n.round_trip_us), "How long other nodes wait for this one"),
+  reported("Memory", ({ status: { memory } }) => `${percent(memory.used_bytes / memory.limit_bytes)} of ${bytes(memory.limit_bytes)}`),
+  reported("Evictions/s", (r) => count(r.recent.evictions)),
+  reported("Clients", (r) => count(r.status.connections.current)),
+  reported("Up", (r) => duration(r.status.uptime_ms)),
+  { label: "Version", cell: (n) => n.version },
+];
+
+export function showNodes({ nodes, findings }) {
+  const rows = nodes.map((n) => ({ ...n, finding: findings.find((f) => f.nodes?.includes(n.id)) }));
+  show(byId("nodes"), table(columns, rows, (n) => ({ class: toneOf(n), "data-node": n.id })));
+}
+
+export function showShards({ nodes, shards, unowned }) {
+  const rows = nodes.map((n) => [n.id, bar(shardsOf(n), shards)]);
+  if (unowned > 0) rows.push(["none", bar([[unowned, "without an owner", "critical"]], shards)]);
+  show(byId("shards"), html("dl", { class: "pairs" }, rows.map(term)));
+}
+
+// shardsOf returns [number, state, tone] for each state of a node's shards.
+function shardsOf(node) {
+  if (!node.report || toneOf(node) === "critical") return [[node.shards, "assigned", toneOf(node)]];
+  const { open, doubt, closed } = node.report.status.shards;
+  return [[open, "open", "accent"], [doubt, "in doubt", "warning"], [closed, "closed", "neutral"]];
+}
+
+function bar(parts, total) {
+  let end = 0;
+  const rectangles = parts.map(([width, , tone]) => {
+    end += width;
+    return svg("rect", { class: tone, x: end - width, width, height: 1 });
+  });
+  return [
+    parts.filter(([n]) => n > 0).map(([n, name]) => `${count(n)} ${name}`).join(", ") || "no shards",
+    svg("svg", { viewBox: `0 0 ${total} 1`, preserveAspectRatio: "none", "aria-hidden": true }, rectangles),
+  ];
+}

@@ -1,0 +1,168 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+const (
+	oldDoubtMS    = 30_000
+	stuckIntentMS = 10_000
+	repeated      = 3  // events in a step; fewer are accidents
+	crowd         = 50 // waiting readers
+	hotShare      = 0.2
+	hotRate       = 200 // requests a second
+)
+
+// repeatedOn returns the nodes on which something has happened repeatedly in the last minute, and how often at least.
+// Events count together, as a client spreads them over the nodes.
+func repeatedOn(o *api.Overview, rate func(api.Activity) float64) (nodes []string, events float64) {
+	for _, m := range reporting(o) {
+		if n := peak(m.Report, rate); n > 0 {
+			nodes, events = append(nodes, m.ID), events+n
+		}
+	}
+	if events < repeated {
+		return nil, 0
+	}
+	return nodes, events
+}
+
+func doubts(o *api.Overview) findings {
+	var oldest int64
+	for _, m := range reporting(o) {
+		oldest = max(oldest, m.Report.DoubtMS)
+	}
+	if oldest < oldDoubtMS {
+		return nil
+	}
+	return findings{{
+		Problem: fmt.Sprintf("Doubts have waited %s for a fence", millis(oldest)),
+		Detail: fmt.Sprintf("A writer or a node was lost during an update, and no client has fenced the database. What is in doubt is not cached (keys: %d, whole shards: %d).",
+			o.Pending.DoubtedKeys, o.Pending.DoubtedShards),
+		Cure:    "Fence now. For the future, give the clients a Fencer, or keep `leasectl fence watch` running.",
+		Command: "leasectl fence run --all --postgres DSN",
+	}}
+}
+
+func intents(o *api.Overview) findings {
+	f := api.Finding{Cure: "Look for writers that hang or crash, and for long transactions in the database.", Command: "leasectl intents"}
+	if i := slices.IndexFunc(o.Blocked, func(k api.Blocked) bool { return k.By == api.ByIntent && k.ForMS >= stuckIntentMS }); i >= 0 {
+		k := o.Blocked[i]
+		f.Problem = fmt.Sprintf("A writer has held an intent on %s for %s", k.Name, millis(k.ForMS))
+		f.Detail = fmt.Sprintf("Until it ends, each read of the key goes to the database. Open intents: %d.", o.Pending.Intents)
+		return findings{f}
+	}
+	if _, n := repeatedOn(o, func(a api.Activity) float64 { return a.ExpiredIntents }); n > 0 {
+		f.Problem = "Writers do not end their intents"
+		f.Detail = fmt.Sprintf("At least %.0f expired in the last minute. Each fenced one leaves its key in doubt.", n)
+		return findings{f}
+	}
+	return nil
+}
+
+func stampede(o *api.Overview) findings {
+	parked, waits, loadUS := o.Pending.Parked, 0.0, int64(0)
+	for _, a := range lastMinute(o.History) {
+		parked, loadUS = max(parked, a.MostParked), max(loadUS, a.LoadP99US)
+		// Under load some readers always wait. In a stampede they are most of the misses, and a noticeable part of the reads.
+		if a.Waits >= 0.8*a.Misses && a.Waits >= 0.05*reads(a) && !unfilled(a) {
+			waits = max(waits, a.Waits)
+		}
+	}
+	f := api.Finding{
+		Problem: "Stampede: many readers wait for the same load",
+		Cure:    "Leases protect the database, but the readers are delayed. Speed up the load, refresh the key before it expires, or invalidate it less often.",
+		Command: "leasectl hotkeys",
+	}
+	switch {
+	case parked >= crowd:
+		f.Detail = fmt.Sprintf("In the last minute up to %d waited at once.", parked)
+	case waits >= crowd:
+		f.Detail = fmt.Sprintf("In the last minute up to %.0f a second were told to wait.", waits)
+	default:
+		return nil
+	}
+	if loadUS > 0 {
+		f.Detail += " The slowest loads took up to " + micros(loadUS) + "."
+	}
+	if len(o.HotKeys) > 0 && o.HotKeys[0].Share >= hotShare { // readers that ask again, and do not park, make their key hot
+		k := o.HotKeys[0].Name
+		f.Problem, f.Command = f.Problem+", likely that of "+k.String(), onKey("trace", k)
+	}
+	var most int64
+	for _, m := range reporting(o) {
+		if k := m.Report.Crowded; k != nil && k.Parked > most {
+			most, f.Problem, f.Command = k.Parked, "Stampede: many readers wait for the load of "+k.Name.String(), onKey("trace", k.Name)
+		}
+	}
+	return findings{f}
+}
+
+func hotKey(o *api.Overview) (all findings) {
+	for _, k := range o.HotKeys {
+		if k.Share >= hotShare && k.PerSecond >= hotRate {
+			all = append(all, api.Finding{
+				Problem: fmt.Sprintf("Hot key: %s gets %s of all requests", k.Name, percent(k.Share)),
+				Detail:  fmt.Sprintf("%s alone serves these %.0f a second, so more nodes do not help.", k.Node, k.PerSecond),
+				Cure:    "Split the key, or read it less often. A client in a loop or a stampede can also make a key hot.",
+				Command: "leasectl hotkeys",
+			})
+		}
+	}
+	return all
+}
+
+func logins(o *api.Overview) findings {
+	nodes, n := repeatedOn(o, func(a api.Activity) float64 { return a.FailedLogins })
+	if n == 0 {
+		return nil
+	}
+	return findings{{
+		Problem: "Logins fail on " + list(nodes),
+		Detail:  fmt.Sprintf("At least %.0f failed in the last minute: a client has an old secret, or somebody guesses.", n),
+		Cure:    "The audit log has the addresses. Give that client a valid user and secret, or block it.",
+		Command: "leasectl user list",
+	}}
+}
+
+func denied(o *api.Overview) findings {
+	nodes, n := repeatedOn(o, func(a api.Activity) float64 { return a.Denied - a.FailedLogins })
+	if n < 2*repeated || found(o, "logins") { // each browser is refused before it asks for the secret
+		return nil
+	}
+	return findings{{
+		Problem: "Access is denied on " + list(nodes),
+		Detail:  fmt.Sprintf("At least %.0f requests in the last minute lacked a login or a right. A denied invalidation leaves the old value.", n),
+		Cure:    "The audit log has users and requests. Compare them with the rights.",
+		Command: "leasectl user list",
+	}}
+}
+
+func handshakes(o *api.Overview) findings {
+	nodes, n := repeatedOn(o, func(a api.Activity) float64 { return a.FailedTLS })
+	if n == 0 {
+		return nil
+	}
+	return findings{{
+		Problem: "TLS handshakes of clients fail on " + list(nodes),
+		Detail:  fmt.Sprintf("At least %.0f failed in the last minute: only one side speaks TLS, or one rejects the other's certificate.", n),
+		Cure:    "Correct the client's settings. The node's log has its address and the reason.",
+		Command: "journalctl -u leasecached --grep TLS",
+	}}
+}
+
+func binaryClients(o *api.Overview) findings {
+	nodes, n := repeatedOn(o, func(a api.Activity) float64 { return a.BinaryConns })
+	if n == 0 {
+		return nil
+	}
+	return findings{{
+		Problem: "A client speaks memcached's binary protocol to " + list(nodes),
+		Detail:  fmt.Sprintf("At least %.0f connections were closed for that in the last minute.", n),
+		Cure:    "Switch the client to the text protocol. The node's log has its address.",
+		Command: "journalctl -u leasecached --grep binary",
+	}}
+}

@@ -1,0 +1,122 @@
+// Package diagnosis turns the reports of nodes into findings: what is wrong, and what mends it.
+// The dashboard, leasectl top and leasectl doctor all show its results.
+//
+// It is pure: the overview has all that it knows, the time included. A check names the cause and
+// not its victims, and is silent about a healthy cluster, however idle or busy.
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// checks lists causes before their effects, which is the order of findings of the same severity.
+var checks = []struct {
+	name string
+	run  check
+}{
+	{"quorum", quorum},
+	{"data-disk", eachReport(dataDisk)},
+	{"certificate", certificates},
+	{"partition", partitions},
+	{"node", eachMember(lostNode)},
+	{"slow-node", slowNodes},
+	{"slow-network", slowNetwork},
+	{"clock", eachReport(clock)},
+	{"files", eachReport(files)},
+	{"connections", eachReport(connections)},
+	{"overload", eachReport(overload)},
+	{"memory", eachReport(memory)},
+	{"disk-tier", eachReport(diskTier)},
+	{"evictions", evictions},
+	{"intents", intents},
+	{"fence", doubts},
+	{"stampede", stampede},
+	{"hot-key", hotKey},
+	{"hit-rate", hitRate},
+	{"flush", flush},
+	{"logins", logins},
+	{"access", denied},
+	{"tls", handshakes},
+	{"protocol", binaryClients},
+	{"unavailable", unavailable},
+	{"drained", eachMember(drained)},
+	{"versions", versions},
+}
+
+// Examine completes an overview that has its members and hot keys: it adds the sums, the states and the findings.
+func Examine(o *api.Overview) {
+	sum(o)
+	for i := range o.Nodes {
+		m := &o.Nodes[i]
+		m.RoundTripUS = shortestRoundTrip(o, func(_, to string) bool { return to == m.ID })
+		m.State = stateOf(o, m)
+	}
+	o.Findings = []api.Finding{}
+	for _, c := range checks {
+		add(o, c.name, c.run(o))
+	}
+}
+
+func add(o *api.Overview, check string, more findings) {
+	for _, f := range more {
+		f.Check, f.Severity = check, cmp.Or(f.Severity, api.Warning)
+		o.Findings = append(o.Findings, f)
+	}
+	rank := map[string]int{api.Critical: 0, api.Warning: 1}
+	slices.SortStableFunc(o.Findings, func(a, b api.Finding) int { return rank[a.Severity] - rank[b.Severity] })
+}
+
+// found reports whether one of some earlier checks has a finding.
+func found(o *api.Overview, checks ...string) bool {
+	return slices.ContainsFunc(o.Findings, func(f api.Finding) bool { return slices.Contains(checks, f.Check) })
+}
+
+type (
+	findings    []api.Finding // warnings, unless they say otherwise
+	check       func(*api.Overview) findings
+	memberCheck func(*api.Overview, *api.Member) findings
+)
+
+func eachMember(run memberCheck) check {
+	return func(o *api.Overview) (all findings) {
+		for i := range o.Nodes {
+			for _, f := range run(o, &o.Nodes[i]) {
+				f.Nodes = []string{o.Nodes[i].ID}
+				all = append(all, f)
+			}
+		}
+		return all
+	}
+}
+
+func eachReport(run memberCheck) check {
+	return eachMember(func(o *api.Overview, m *api.Member) findings {
+		if m.Report == nil {
+			return nil
+		}
+		return run(o, m)
+	})
+}
+
+// reporting returns the members that have a report.
+func reporting(o *api.Overview) (members []*api.Member) {
+	for i := range o.Nodes {
+		if o.Nodes[i].Report != nil {
+			members = append(members, &o.Nodes[i])
+		}
+	}
+	return members
+}
+
+// nodesWith returns the ids of the members whose reports match.
+func nodesWith(o *api.Overview, match func(*api.Report) bool) (ids []string) {
+	for _, m := range reporting(o) {
+		if match(m.Report) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}

@@ -1,0 +1,173 @@
+package diagnosis
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+const (
+	minReads   = 20 // a second; the hit rate of fewer is noise
+	minFall    = 0.1
+	lowHitRate = 0.5
+	lowSteps   = 4
+	warming    = 0.02 // rise of the hit rate within lowSteps
+)
+
+func reads(a api.Activity) float64 { return a.Hits + a.Misses }
+
+// loads counts the misses after which a reader should fill.
+func loads(a api.Activity) float64 { return a.Misses - a.Waits - a.Bypasses }
+
+func unfilled(a api.Activity) bool { return a.Stores <= loads(a)/4 }
+
+func hitShare(a api.Activity) float64 { return a.Hits / reads(a) }
+
+// fallen asks for more than minFall unless the misses, and so the database's reads, have doubled.
+func fallen(from, to float64) bool { return from-to >= min(max(minFall, 1-from), 2*minFall) }
+
+func hitRate(o *api.Overview) findings {
+	if reads(o.Recent) < minReads {
+		return nil
+	}
+	now, usual := hitShare(o.Recent), usualHitRate(o.History)
+	var f api.Finding
+	switch {
+	case fallen(usual, now):
+		good := slices.IndexFunc(o.History, func(a api.Activity) bool { return reads(a) >= minReads && !fallen(usual, hitShare(a)) })
+		f = causeOfMisses(o, good)
+		f.Problem = fmt.Sprintf("The hit rate fell from %s to %s, likely because %s", percent(usual), percent(now), f.Problem)
+	case staysLow(o.History):
+		f = causeOfMisses(o, lowSteps-1)
+		f.Problem = fmt.Sprintf("The hit rate stays at %s, likely because %s", percent(now), f.Problem)
+	default:
+		return nil
+	}
+	f.Detail = fmt.Sprintf("%.0f reads a second miss. %s", o.Recent.Misses, f.Detail)
+	return findings{f}
+}
+
+const afterFlush = "It fills again by itself; watch the database meanwhile. If it repeats, find the client that sends flush_all."
+
+// listFlushes shows who has flushed: the history of a key that nobody uses has nothing else.
+const listFlushes = "leasectl trace no-such-key"
+
+// lastFlush returns the age of a step, or -1.
+func lastFlush(history []api.Activity) int {
+	return slices.IndexFunc(history, func(a api.Activity) bool { return a.Flushes > 0 })
+}
+
+// flushRepeats reports whether some node has counted several flushes in the last minute.
+func flushRepeats(o *api.Overview) bool {
+	return nodesWith(o, func(r *api.Report) bool {
+		rate := r.Recent.Flushes
+		for age, a := range lastMinute(r.History) {
+			if age > 0 { // the newest step overlaps with Recent
+				rate += a.Flushes
+			}
+		}
+		return math.Round(rate*Step.Seconds()) > 1
+	}) != nil
+}
+
+// flush explains a burst of loads that was over before anybody looked.
+func flush(o *api.Overview) findings {
+	age := lastFlush(lastMinute(o.History))
+	if age < 0 || reads(o.History[age]) < minReads || found(o, "hit-rate") {
+		return nil
+	}
+	return findings{{
+		Problem: "The cache was flushed within the last " + span(time.Duration(age+1)*Step),
+		Detail:  "Readers had to load every value from the database again.",
+		Cure:    afterFlush,
+		Command: listFlushes,
+	}}
+}
+
+// usualHitRate is the rate that the best tenth of the steps reach. Unlike the mean, it does not follow a long fault.
+func usualHitRate(history []api.Activity) float64 {
+	var rates []float64
+	for _, a := range history {
+		if reads(a) >= minReads {
+			rates = append(rates, hitShare(a))
+		}
+	}
+	slices.Sort(rates)
+	return rates[len(rates)*9/10]
+}
+
+// staysLow finds a cache that never was warm, and does not become so.
+func staysLow(history []api.Activity) bool {
+	fine := func(a api.Activity) bool { return reads(a) < minReads || hitShare(a) >= lowHitRate }
+	return len(history) >= lowSteps && !slices.ContainsFunc(history[:lowSteps], fine) &&
+		hitShare(history[0])-hitShare(history[lowSteps-1]) < warming
+}
+
+// causeOfMisses looks for what accounts for the misses, which began at most so many steps ago. Its Problem is a clause.
+func causeOfMisses(o *api.Overview, began int) api.Finding {
+	a, since := o.Recent, o.History[:began+1]
+	removed := max(a.Evictions, a.Invalidations, a.Expiries)
+	explains := func(rate float64) bool { return rate > 0 && rate >= loads(a)/3 }
+	flushed := lastFlush(since)
+	lost := lostValues(o, time.Duration(began+1)*Step)
+	cause := func(problem, cure, command, detail string, args ...any) api.Finding {
+		return api.Finding{Problem: problem, Detail: fmt.Sprintf(detail, args...), Cure: cure, Command: command}
+	}
+	switch {
+	case a.Bypasses >= a.Misses/2 && o.Pending.DoubtedKeys+o.Pending.DoubtedShards > 0:
+		return cause("keys are in doubt", "Fence the database.", "leasectl fence run --all --postgres DSN",
+			"%.0f of them may not fill.", a.Bypasses)
+	case a.Bypasses >= a.Misses/2:
+		return cause("write intents keep keys out of the cache", "Look for slow writers. After a crash, closed shards open by themselves.", "leasectl intents",
+			"%.0f of them may not fill.", a.Bypasses)
+	case explains(a.TooLarge):
+		return cause("values are too large to be stored", "Store smaller values, or restart the nodes with a higher limit.", "leasecached --max-item-size SIZE OTHER-FLAGS",
+			"%.0f stores a second are rejected.", a.TooLarge)
+	case flushed >= 0 && flushRepeats(o):
+		return cause("the cache is flushed again and again", "Find the client that sends flush_all, such as a scheduled job, and stop it.", listFlushes,
+			"The last flush was within %s.", span(time.Duration(flushed+1)*Step))
+	case flushed >= 0 && (flushed <= 2 || hitShare(a) > hitShare(since[flushed-1])): // later only while the cache recovers
+		return cause("the cache was flushed", afterFlush, listFlushes,
+			"The last flush was within %s.", span(time.Duration(flushed+1)*Step))
+	case explains(a.LateFills) && !explains(a.Invalidations):
+		return cause("loads take longer than their leases", "Speed up the loads, or let the clients ask for longer leases.", "leasectl leases",
+			"%.0f fills a second come too late.", a.LateFills)
+	case unfilled(a) && !explains(a.Invalidations):
+		return cause("readers do not fill what they miss", "Check the application for loads that fail or hang, and for reads of rows that do not exist.", "leasectl leases",
+			"Clients store %.0f values a second.", a.Stores)
+	case explains(removed) && removed == a.Invalidations:
+		return cause("keys are invalidated", "Find the writer, such as a batch job, and slow it down.", "leasectl watch",
+			"Clients invalidate or delete %.0f keys a second.", removed)
+	case explains(removed) && removed == a.Expiries:
+		return cause("values expire", "Give them longer times to live, with some jitter.", "leasectl keys",
+			"%.0f values a second expire.", removed)
+	case explains(removed):
+		return cause("values are evicted", moreMemory, doubleMemory(o),
+			"Memory is full, and %.0f values a second are evicted.", removed)
+	case len(lost) > 0:
+		return cause("the values of "+list(lost)+" were lost", "The cache fills again by itself; watch the database meanwhile.", "leasectl nodes",
+			"The shards of a node that has failed start empty.")
+	case slices.ContainsFunc(since, func(a api.Activity) bool { return a.TagBumps > 0 }):
+		return cause("tags were invalidated", "Find the writer, and use narrower tags.", "leasectl watch",
+			"One invalidation of a tag voids all its values.")
+	case a.Waits >= a.Misses/2:
+		return cause("loads are slow", "Check the database.", "leasectl leases",
+			"%.0f of them wait for another reader.", a.Waits)
+	}
+	return cause("clients ask for new keys", "Look for a scan, or a release that has changed the names of keys.", "leasectl watch",
+		"Few values are evicted, invalidated or expire.")
+}
+
+// lostValues returns the nodes that have failed or started again within a time, while others ran.
+func lostValues(o *api.Overview, within time.Duration) (nodes []string) {
+	for _, m := range o.Nodes {
+		if m.State == api.StateDown && m.HeardMS < (within+Step).Milliseconds() ||
+			m.Report != nil && m.Report.Status.UptimeMS < within.Milliseconds() && len(steps(m.Report))+1 < len(o.History) {
+			nodes = append(nodes, m.ID)
+		}
+	}
+	return nodes
+}

@@ -1,0 +1,168 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+func stateOf(o *api.Overview, m *api.Member) string {
+	expired := m.Alive != nil && !*m.Alive
+	switch r := m.Report; {
+	case r == nil && expired:
+		return api.StateDown
+	case m.Error != "":
+		return api.StateUnreachable
+	case r == nil:
+		return api.StateUnknown
+	case expired, r.Status.SessionMS <= 0 && !r.Status.Ready:
+		return api.StateNoSession
+	case stalls(o, m), repliesLate(o, m), losesPackets(o, m):
+		return api.StateSlow
+	case m.Draining:
+		return api.StateDrained
+	}
+	return api.StateOK
+}
+
+func silent(m *api.Member) bool { return m.State == api.StateDown || m.State == api.StateUnreachable }
+
+// portClosed tells a process that has ended from one that hangs or is cut off.
+func portClosed(m *api.Member) bool { return strings.Contains(m.Error, "connection refused") }
+
+func quorum(o *api.Overview) findings {
+	var voters int
+	var missing []string
+	var mayRun []*api.Member
+	for i := range o.Nodes {
+		m := &o.Nodes[i]
+		if !m.Votes {
+			continue
+		}
+		voters++
+		if silent(m) {
+			missing = append(missing, m.ID)
+			if !portClosed(m) {
+				mayRun = append(mayRun, m)
+			}
+		}
+	}
+	reached, majority := voters-len(missing), voters/2+1
+	led := nodesWith(o, func(r *api.Report) bool { return r.Status.Leader != "" })
+	switch {
+	case o.NoLeader != "" && len(led) > 0:
+		return findings{{
+			Severity: api.Critical, Nodes: []string{o.Node},
+			Problem: o.Node + " is cut off from the leader",
+			Detail:  fmt.Sprintf("There is a leader for %s, but its messages do not arrive here, so this node serves nothing.", list(led)),
+			Cure:    "Check firewall and routes to this node's cluster port, and that --advertise is the address at which others reach it.",
+			Command: "leasectl nodes",
+		}}
+	case o.NoLeader != "" && len(mayRun) >= majority:
+		return findings{{
+			Severity: api.Critical, Nodes: []string{o.Node},
+			Problem: fmt.Sprintf("%s is cut off from the majority: it reaches %d of %d voters", o.Node, reached, voters),
+			Detail: fmt.Sprintf("It has no leader and serves nothing. There is no reply from %s: the network is partitioned, or they hang or are down. %s: %s.",
+				list(missing), mayRun[0].ID, mayRun[0].Error),
+			Cure:    fmt.Sprintf("Ask the other side. If that has a leader, mend the network of %s; otherwise bring the voters back.", o.Node),
+			Command: onNode(mayRun[0], "doctor"),
+		}}
+	case o.NoLeader != "" && reached < majority && len(missing) > 0:
+		return findings{{
+			Severity: api.Critical, Nodes: missing,
+			Problem: fmt.Sprintf("The cluster has lost its quorum: %d of %d voters reply", reached, voters),
+			Detail:  "Without a leader no node may serve. Readers go to the database, and updates fail.",
+			Cure:    fmt.Sprintf("Start or reconnect %s. Only if their data is lost for good, see `leasectl recover --help`.", list(missing)),
+			Command: "systemctl start leasecached",
+		}}
+	case o.NoLeader != "":
+		return findings{{
+			Severity: api.Critical,
+			Problem:  o.Node + " knows no leader",
+			Detail:   o.NoLeader + ".",
+			Cure:     "An election takes seconds. If this lasts, check the disks of the voters and the network between them.",
+			Command:  "leasectl nodes",
+		}}
+	case len(missing) > 0 && reached == majority:
+		return findings{{
+			Nodes:   missing,
+			Problem: "The loss of one more voter stops the cluster",
+			Detail:  fmt.Sprintf("%d of %d voters reply, which is just a majority.", reached, voters),
+			Cure:    fmt.Sprintf("Bring back or replace %s before you restart any other node.", list(missing)),
+			Command: "leasectl nodes",
+		}}
+	}
+	return nil
+}
+
+func lostNode(o *api.Overview, m *api.Member) findings {
+	shards := "It owns no shards now."
+	if m.Shards > 0 {
+		shards = fmt.Sprintf("Requests for its %d shards may fail until other nodes own them.", m.Shards)
+	}
+	f := api.Finding{Severity: api.Critical, Detail: fmt.Sprintf("%s Seen from %s: %s.", shards, o.Node, cmp.Or(strings.TrimPrefix(m.Error, m.ID+": "), "its session has ended"))}
+	switch {
+	case o.NoLeader != "" && !portClosed(m): // quorum explains it, and this node may be the lost one
+		return nil
+	case m.State == api.StateNoSession && m.Report.Status.DiskError == "":
+		f.Problem = m.ID + " runs, but has no session and serves nothing"
+		f.Detail = cmp.Or(m.Report.Status.NotReady, "The leader gets no renewals from it") + "."
+		f.Cure = "Unless it is starting or stopping, check the network between it and the leader, " + o.Leader + "."
+		f.Command = onNode(m, "status")
+	case !silent(m), seenByOthers(o, m):
+		return nil
+	case portClosed(m):
+		f.Problem = m.ID + " is down: nothing listens on its port"
+		f.Detail = fmt.Sprintf("%s refuses connections. %s", m.Peers, shards)
+		f.Cure = fmt.Sprintf("If it is gone for good, run `leasectl forget %s`. Otherwise read its log, and start it on its machine.", quote(m.ID))
+		f.Command = "systemctl start leasecached"
+	default:
+		f.Problem = m.ID + " does not reply: it hangs, is cut off, or its machine is down"
+		f.Cure = fmt.Sprintf("Ask it directly. If it replies, the network is partitioned: open the way to and from %s. If not, restart it.", m.Peers)
+		f.Command = onNode(m, "doctor")
+	}
+	return findings{f}
+}
+
+func drained(_ *api.Overview, m *api.Member) findings {
+	if !m.Draining || m.Shards > 0 || silent(m) {
+		return nil
+	}
+	return findings{{
+		Problem: m.ID + " is drained and still a member",
+		Detail:  "It owns no shards, also after a restart. Its memory is unused, and the other nodes do its work.",
+		Cure:    fmt.Sprintf("Remove it by `leasectl forget %s`, or let it own shards again.", quote(m.ID)),
+		Command: "leasectl drain --undo " + quote(m.ID),
+	}}
+}
+
+func versions(o *api.Overview) findings {
+	var older, groups []string
+	byVersion := make(map[string][]string)
+	for _, m := range o.Nodes {
+		if m.Older {
+			older = append(older, m.ID)
+		} else if m.Report != nil {
+			byVersion[m.Version] = append(byVersion[m.Version], m.ID)
+		}
+	}
+	for _, version := range slices.Sorted(maps.Keys(byVersion)) {
+		groups = append(groups, version+" on "+list(byVersion[version]))
+	}
+	f := api.Finding{Nodes: older, Cure: "Finish the upgrade, one node at a time.", Command: "leasectl nodes"}
+	switch {
+	case len(older) > 0:
+		f.Problem = "An older release runs on " + list(older)
+		f.Detail = "It neither makes nor collects reports, so numbers are missing here, and most checks cannot see its faults."
+	case len(groups) > 1:
+		f.Problem = "The nodes run different versions"
+		f.Detail = strings.Join(groups, "; ") + "."
+	default:
+		return nil
+	}
+	return findings{f}
+}

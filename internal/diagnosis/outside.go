@@ -1,0 +1,68 @@
+package diagnosis
+
+import (
+	"time"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// Outside is what leasectl can see and no node can.
+type Outside struct {
+	NoReply error         // why there is no overview
+	Clock   time.Duration // how far the requested node's clock is ahead of leasectl's
+
+	Database     string // its name, if its fence was checked
+	DatabaseFlag string // the flag of leasectl that selects it, with a placeholder
+	Fence        FenceState
+	FenceError   error
+}
+
+// FenceState is the state of the fence's table.
+type FenceState int
+
+// States of the fence.
+const (
+	FenceOK FenceState = iota
+	FenceUnreadable
+	FenceMissing // the table, or rows of this cluster
+	FenceForbids // this cluster is retired, or an earlier one is not
+)
+
+// ExamineOutside adds findings to an overview that has been examined.
+func ExamineOutside(o *api.Overview, out *Outside) {
+	if out.NoReply != nil {
+		add(o, "admin-port", findings{{
+			Severity: api.Critical,
+			Problem:  "The cluster cannot be examined",
+			Detail:   out.NoReply.Error() + ".",
+			Cure:     "If this node is down or hangs, ask another one.",
+			Command:  "leasectl --server HOST:ADMINPORT doctor",
+		}})
+	}
+	if !found(o, "clock") {
+		add(o, "clock", wrongClock(o.Node, "this machine", out.Clock.Milliseconds()))
+	}
+	add(o, "fence", fenceTable(out))
+}
+
+func fenceTable(out *Outside) findings {
+	f := api.Finding{Severity: api.Critical}
+	switch out.Fence {
+	case FenceOK:
+		return nil
+	case FenceUnreadable:
+		f.Problem = "The fence in " + out.Database + " cannot be checked"
+		f.Cure = "Check that the database runs and is the primary, and that the user may read leasecache_fence."
+		f.Command = "leasectl doctor " + out.DatabaseFlag
+	case FenceMissing:
+		f.Problem = "The fence of this cluster is missing in " + out.Database + ": updates fail"
+		f.Cure = "Install it. That changes no existing row."
+		f.Command = "leasectl fence install " + out.DatabaseFlag
+	case FenceForbids:
+		f.Problem = "The fence in " + out.Database + " forbids clients to fill the cache"
+		f.Cure = "If an earlier cluster is gone for good, retire it. A cluster that is retired itself must start again with empty directories."
+		f.Command = "leasectl fence install --retire OLD-ID " + out.DatabaseFlag
+	}
+	f.Detail = out.FenceError.Error() + "."
+	return findings{f}
+}

@@ -1,0 +1,58 @@
+package lease
+
+// EventKind says what has happened to a key. Reads that grant no lease are no events.
+type EventKind uint8
+
+const (
+	EventGranted     EventKind = iota // a lease
+	EventFilled                       // by the holder of the lease
+	EventRejected                     // a fill
+	EventReleased                     // a lease, without a fill
+	EventVoided                       // a lease, by the event before this one
+	EventInvalidated                  // also by a command that could not do what it asked for
+	EventStored                       // by a plain command
+	EventDeleted                      // by a plain command
+	EventIntent                       // has begun
+	EventCommitted                    // an intent
+	EventAborted                      // an intent
+	EventExpired                      // a bounded intent
+	EventDoubt                        // a fenced intent has expired
+	EventFenced                       // the key's last doubt has ended by a fence
+
+	// These concern all shards, so no Table reports them.
+	EventTagInvalidated
+	EventTagIntent
+	EventTagIntentEnded
+	EventFlushed
+)
+
+var eventNames = [...]string{
+	"granted", "filled", "rejected", "released", "voided", "invalidated", "stored", "deleted",
+	"intent", "committed", "aborted", "intent_expired", "doubt", "fenced",
+	"tag_invalidated", "tag_intent", "tag_intent_ended", "flushed",
+}
+
+func (k EventKind) String() string { return eventNames[k] }
+
+// Observer gets the events of a Table in their order, for people. No rule depends on it. It must neither block
+// nor call the Table, and must not keep the slices.
+type Observer interface {
+	// Granted reports EventGranted. by is that of the read, which may have waited.
+	Granted(now int64, key []byte, lease Token, by string)
+	// Filled reports EventFilled, took nanoseconds after the grant.
+	Filled(now int64, key []byte, lease Token, tags []byte, took int64)
+	// Rejected reports EventRejected.
+	Rejected(now int64, key []byte, lease Token, tags []byte, why Reason)
+	// Happened reports the other kinds. token is that of the lease or intent concerned, or 0.
+	Happened(now int64, key []byte, kind EventKind, token Token)
+}
+
+// Observe sets the table's Observer.
+func (t *Table) Observe(o Observer) { t.observer = o }
+
+type noObserver struct{}
+
+func (noObserver) Granted(int64, []byte, Token, string)          {}
+func (noObserver) Filled(int64, []byte, Token, []byte, int64)    {}
+func (noObserver) Rejected(int64, []byte, Token, []byte, Reason) {}
+func (noObserver) Happened(int64, []byte, EventKind, Token)      {}

@@ -1,0 +1,85 @@
+package api
+
+import "time"
+
+// Paths of the dashboard, leasectl top and leasectl doctor. All are GET.
+const (
+	PathOverview = "/api/v1/overview" // with ?history=1 also [Overview.History]
+	PathReport   = "/api/v1/report"
+	PathKey      = "/api/v1/key" // like [PathInspect], but any node replies
+)
+
+// Overview is the reply to [PathOverview]: the whole cluster, as far as the requested node reaches it. The sums lack
+// the members without a report.
+type Overview struct {
+	Node     string    `json:"node"` // the requested node
+	Cluster  string    `json:"cluster"`
+	Time     time.Time `json:"time"` // by its clock
+	Leader   string    `json:"leader,omitempty"`
+	NoLeader string    `json:"no_leader,omitempty"` // why it knows none; empty also without a cluster
+	Shards   int64     `json:"shards"`
+	Unowned  int64     `json:"unowned"` // shards without an owner
+	Nodes    []Member  `json:"nodes"`
+
+	Findings []Finding  `json:"findings"` // the worst first
+	Recent   Activity   `json:"recent"`   // of the last step
+	Pending  Pending    `json:"pending"`
+	HotKeys  []HotKey   `json:"hot_keys"` // the hottest first
+	Blocked  []Blocked  `json:"blocked"`  // a few of each kind, the worst first
+	StepMS   int64      `json:"step_ms"`
+	History  []Activity `json:"history,omitempty"` // one for each step, the newest first
+}
+
+// Member is a node in an [Overview].
+type Member struct {
+	Node
+	State       string  `json:"state"`           // one of the State… constants
+	Report      *Report `json:"report"`          // without its history; null: see Error and Older
+	Error       string  `json:"error,omitempty"` // why it did not reply
+	Older       bool    `json:"older,omitempty"` // its release makes no reports
+	ClockMS     int64   `json:"clock_ms"`        // its clock is at least so far ahead of the requested node's; negative: behind
+	RoundTripUS int64   `json:"round_trip_us"`   // the shortest that another node has to it; 0: not measured
+}
+
+// States of a [Member].
+const (
+	StateOK          = "ok"
+	StateUnknown     = "unknown" // it has no report, and no sign of a fault
+	StateDrained     = "drained"
+	StateSlow        = "slow"
+	StateNoSession   = "no session"  // it replies, but may not serve
+	StateUnreachable = "unreachable" // it does not reply, but may still have a session
+	StateDown        = "down"        // it does not reply, and its session has ended
+)
+
+// Finding is something that is wrong. Programs can rely on Check, Severity and Nodes; the sentences may change.
+type Finding struct {
+	Check    string   `json:"check"`
+	Severity string   `json:"severity"`        // Warning or Critical
+	Nodes    []string `json:"nodes,omitempty"` // at fault; none: the cluster or its clients
+	Problem  string   `json:"problem"`
+	Detail   string   `json:"detail"` // evidence and consequence
+	Cure     string   `json:"cure"`
+	Command  string   `json:"command"` // for a shell; words in capitals must be replaced
+}
+
+// Severities of a [Finding].
+const (
+	Warning  = "warning"
+	Critical = "critical" // requests fail, or soon will
+)
+
+// Pending counts what readers and writers have begun and not ended.
+type Pending struct {
+	Leases        int64 `json:"leases"`
+	Parked        int64 `json:"parked"`
+	Intents       int64 `json:"intents"`
+	DoubtedKeys   int64 `json:"doubted_keys"`
+	DoubtedShards int64 `json:"doubted_shards"`
+}
+
+// OwnedKey is the reply to [PathKey].
+type OwnedKey struct {
+	Inspect
+	Node string `json:"node"` // the owner
+}

@@ -1,0 +1,94 @@
+package api
+
+import "time"
+
+// Report is the reply to [PathReport]: what one node contributes to an [Overview].
+type Report struct {
+	Time         time.Time     `json:"time"`
+	Status       Status        `json:"status"`
+	Host         Host          `json:"host"`
+	MemoryBytes  int64         `json:"memory_bytes"` // --memory, or the value of cache_memlimit
+	Certificates []Certificate `json:"certificates,omitempty"`
+
+	Recent  Activity   `json:"recent"` // of the last step, as are the next two
+	Links   []Link     `json:"links,omitempty"`
+	StallUS int64      `json:"stall_us"` // how late its timers ran on average: the wait for a processor
+	Blocked []Blocked  `json:"blocked,omitempty"`
+	Crowded *Blocked   `json:"crowded,omitempty"` // the load with the most waiting readers in the last minute
+	DoubtMS int64      `json:"doubt_ms"`          // age of the oldest doubt of a key, tag or shard
+	History []Activity `json:"history,omitempty"` // whole steps, the newest first
+}
+
+// Host has the limits that the system sets for a node. 0 means unknown.
+type Host struct {
+	Files       int64 `json:"files"`
+	MemoryBytes int64 `json:"memory_bytes"` // of the machine or container
+
+	DataFreeBytes *int64 `json:"data_free_bytes,omitempty"` // on the disk of the data directory; here 0 means full, and nil unknown
+}
+
+// Certificate is that of a node, or of an authority that it trusts.
+type Certificate struct {
+	Subject   string    `json:"subject"`
+	Authority bool      `json:"authority"`
+	NotAfter  time.Time `json:"not_after"`
+}
+
+// Link describes how one node reaches another.
+type Link struct {
+	To          string  `json:"to"`
+	RoundTripUS int64   `json:"round_trip_us"` // the mean, without rare delays; 0 if Broken
+	P95US       int64   `json:"p95_us"`        // of the round trips; 0 if Broken
+	Lost        float64 `json:"lost"`          // share of the probes without a reply
+	Broken      bool    `json:"broken"`        // no probe has had a reply for seconds
+}
+
+// Blocked is a key whose readers get no value.
+type Blocked struct {
+	Name
+	Node   string `json:"node"`
+	By     string `json:"by"`               // ByLoad, ByIntent or ByDoubt
+	ForMS  int64  `json:"for_ms"`           // at least
+	Parked int64  `json:"parked,omitempty"` // readers that wait
+}
+
+// What blocks a key.
+const (
+	ByLoad   = "load"
+	ByIntent = "intent"
+	ByDoubt  = "doubt"
+)
+
+// Activity is what happened in a span of time. The floats are events a second. Zeros are left out.
+type Activity struct {
+	Requests    float64 `json:"requests,omitempty"`
+	Unavailable float64 `json:"unavailable,omitempty"`
+	Shed        float64 `json:"shed,omitempty"` // of Unavailable: rejected in overload
+	Hits        float64 `json:"hits,omitempty"`
+	Misses      float64 `json:"misses,omitempty"`   // all reads without a value
+	Waits       float64 `json:"waits,omitempty"`    // of Misses: another reader had the lease
+	Bypasses    float64 `json:"bypasses,omitempty"` // of Misses: the key was quarantined or in doubt
+
+	Stores        float64 `json:"stores,omitempty"` // fills and plain stores
+	TooLarge      float64 `json:"too_large,omitempty"`
+	LateFills     float64 `json:"late_fills,omitempty"` // rejected, because the lease had expired
+	Invalidations float64 `json:"invalidations,omitempty"`
+	TagBumps      float64 `json:"tag_bumps,omitempty"`
+	Flushes       float64 `json:"flushes,omitempty"`
+	Evictions     float64 `json:"evictions,omitempty"`
+	Expiries      float64 `json:"expiries,omitempty"`
+
+	ExpiredIntents float64 `json:"expired_intents,omitempty"`
+	OutOfMemory    float64 `json:"out_of_memory,omitempty"` // leases dropped and connections closed
+	RefusedConns   float64 `json:"refused_connections,omitempty"`
+	BinaryConns    float64 `json:"binary_connections,omitempty"` // closed for memcached's binary protocol
+	FailedLogins   float64 `json:"failed_logins,omitempty"`
+	Denied         float64 `json:"denied,omitempty"`     // logins and requests, on any port
+	FailedTLS      float64 `json:"failed_tls,omitempty"` // handshakes, and connections with TLS on one side only
+
+	// A sum has the largest of each of these.
+	P50US      int64 `json:"p50_us,omitempty"` // of commands, in microseconds
+	P99US      int64 `json:"p99_us,omitempty"`
+	LoadP99US  int64 `json:"load_p99_us,omitempty"` // from lease to fill
+	MostParked int64 `json:"most_parked,omitempty"` // readers that waited at once
+}

@@ -1,0 +1,171 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/leasecache/leasecache/internal/access"
+	"github.com/leasecache/leasecache/internal/certs"
+	"github.com/leasecache/leasecache/server"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// guard lets the requests of administrators through to the API, and records refusals and acts in the audit log.
+func (s *Server) guard(routes http.Handler) http.Handler {
+	audit := &s.srv.Users().Audit
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		w.Header().Set("Cache-Control", "no-store")
+		user, refusal := s.identify(r)
+		var body []byte
+		if refusal == nil && administers(user) { // others get no memory for a body
+			body, _ = io.ReadAll(io.LimitReader(r.Body, maxBody+1)) // the route reports a body that is cut off or too long
+			r.Body = io.NopCloser(bytes.NewReader(body))
+		}
+		names := namesOf(r, body)
+		if refusal == nil {
+			refusal = authorize(user, names)
+		}
+		request := shortened(r.Method+" "+r.URL.RequestURI(), maxAuditedText)
+		if refusal != nil {
+			audit.Refusal("access denied", user.Name, r.RemoteAddr, "request", request, "status", refusal.status)
+			if refusal.status == http.StatusUnauthorized {
+				w.Header().Set("WWW-Authenticate", `Basic realm="Leasecache", charset="UTF-8"`)
+			}
+			writeError(w, *refusal)
+			return
+		}
+		ctx := server.WithOrigin(r.Context(), server.Origin{Client: r.RemoteAddr, Via: "admin", User: user.Name})
+		if audited(r) {
+			w = &statusWriter{ResponseWriter: w, record: func(status int) {
+				record := audit.Act
+				if status == http.StatusOK && changesCluster(r) {
+					record = audit.Change
+				}
+				record("administrative request", user.Name, r.RemoteAddr, "request", request, "body", auditedBody(body), "keys", auditedNames(names), "status", status)
+			}}
+		}
+		routes.ServeHTTP(w, r.WithContext(context.WithValue(ctx, userKey{}, user)))
+	})
+}
+
+type userKey struct{}
+
+// maySee reports whether the sender of a request administers a key or tag; with the zero name, all of them.
+func maySee(r *http.Request, name api.Name) bool {
+	user, ok := r.Context().Value(userKey{}).(*access.Identity)
+	return ok && authorize(user, []api.Name{name}) == nil
+}
+
+// identify returns the sender of a request: by its token, or else by its certificate. With a refusal the identity has no rights.
+func (s *Server) identify(r *http.Request) (*access.Identity, *httpError) {
+	refuse := func(status int, text string) (*access.Identity, *httpError) {
+		return new(access.Identity), &httpError{status, text}
+	}
+	certified, role := "", certs.RoleNone
+	if r.TLS != nil {
+		certified, role = certs.Identity(*r.TLS)
+	}
+	name, secret, hasToken := r.BasicAuth()
+	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		name, secret, _ = strings.Cut(token, ":")
+		hasToken = true
+	}
+	switch users := s.srv.Users(); {
+	case !s.login && !s.insecure && rebound(r):
+		return refuse(http.StatusForbidden, "a browser must call this port by its address or as localhost; for other names start the node with --admin-login")
+	case !s.login, role == certs.RoleAdmin && !hasToken:
+		return access.Administrator(certified), nil
+	case users.Table().Lags():
+		return refuse(http.StatusServiceUnavailable, "this node has had no session yet, so it does not know the users: ask another node, or use an administrator's certificate")
+	case hasToken:
+		if user := users.LogIn(r.Context(), access.Attempt{From: r.RemoteAddr, Name: name, Secret: secret}); user != nil {
+			return user, nil
+		}
+		return refuse(http.StatusUnauthorized, "wrong user or secret: a token is USER:SECRET")
+	case role == certs.RoleClient:
+		if user := users.Table().Named(certified); user != nil {
+			return user, nil
+		}
+	}
+	return refuse(http.StatusUnauthorized, "this port needs an administrator's certificate (leasectl --tls-dir CA-DIR/admin) or token (--token-file, LEASECTL_TOKEN)")
+}
+
+// rebound reports whether a browser sends the request for a page of another site. Its owner can point the site's name at
+// 127.0.0.1, and the browser then lets the page read this port.
+func rebound(r *http.Request) bool {
+	host := (&url.URL{Host: r.Host}).Hostname()
+	return r.TLS == nil && strings.HasPrefix(r.UserAgent(), "Mozilla/") && host != "localhost" && net.ParseIP(host) == nil
+}
+
+// keyRoutes show or change only what a request names, so an administrator of a prefix may use them. The function returns
+// those keys, tags or prefixes. Other routes need the right for all keys.
+var keyRoutes = map[string]func(query url.Values, body []byte) []api.Name{
+	api.PathInspect: queriedKey,
+	api.PathGet:     queriedKey,
+	api.PathKey:     queriedKey,
+	pathValuePart:   queriedKey,
+	api.PathPeek:    peekedKeys,
+	api.PathKeys:    queriedPrefix,
+	api.PathEvents: func(q url.Values, _ []byte) []api.Name {
+		if q.Has("prefix") {
+			return queriedPrefix(q, nil)
+		}
+		return queriedKey(q, nil)
+	},
+	api.PathInvalidate: func(_ url.Values, body []byte) []api.Name {
+		var req api.InvalidateRequest
+		if json.Unmarshal(body, &req) != nil {
+			return nil
+		}
+		if req.Tag != "" {
+			return append(req.Names(), api.Name{Key: req.Tag})
+		}
+		return req.Names()
+	},
+}
+
+func queriedKey(q url.Values, _ []byte) []api.Name {
+	return []api.Name{{Key: q.Get("key"), Key64: q.Get("key64")}}
+}
+
+func queriedPrefix(q url.Values, _ []byte) []api.Name { return []api.Name{{Key: q.Get("prefix")}} }
+
+// namesOf returns the keys, tags or prefixes to which a request is confined, if it is.
+func namesOf(r *http.Request, body []byte) []api.Name {
+	if named := keyRoutes[r.URL.Path]; named != nil {
+		return named(r.URL.Query(), body)
+	}
+	return nil
+}
+
+// administers reports whether the user may make any request.
+func administers(user *access.Identity) bool {
+	return !user.OfFile && slices.ContainsFunc(user.Grants, func(g access.Grant) bool { return g.Rights&access.Administer != 0 })
+}
+
+func authorize(user *access.Identity, names []api.Name) *httpError {
+	if user.OfFile {
+		return &httpError{http.StatusForbidden, "access denied: the users of --auth-file are for the client port"}
+	}
+	if len(names) == 0 {
+		names = []api.Name{{}}
+	}
+	for _, name := range names {
+		key, err := name.Bytes()
+		if err != nil {
+			key = nil // stands for all keys
+		}
+		if user.Grants.On(key)&access.Administer == 0 {
+			return &httpError{http.StatusForbidden, "access denied: user " + user.Name + " lacks the right administer for this request"}
+		}
+	}
+	return nil
+}

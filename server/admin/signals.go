@@ -1,0 +1,65 @@
+package admin
+
+import (
+	"time"
+
+	"github.com/leasecache/leasecache/server"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+func (s *Server) signals() api.Signals {
+	n := s.srv.Snapshot()
+	return s.signalsOf(&n)
+}
+
+func (s *Server) signalsOf(n *server.Snapshot) api.Signals {
+	l, m := &n.Leases, &n.Memory
+	out := api.Signals{
+		UnixMS: time.Now().UnixMilli(), UptimeMS: n.Uptime.Milliseconds(),
+		Reads: allReads(n.Commands), Forwarded: int64(n.Forwards.Done), Flushes: int64(n.Flushes),
+		Granted: int64(l.Granted), Filled: int64(l.Filled), Invalidations: int64(l.Invalidated),
+		Evictions: map[string]int64{
+			"memory":  int64(m.Evictions),
+			"expired": int64(m.Expired + m.Reclaimed),
+			"flushed": int64(l.Flushed),
+		},
+		EvictedUnread: int64(m.EvictedUnfetched),
+		Memory: api.Memory{
+			LimitBytes: m.Limit, UsedBytes: m.Used, LiveBytes: m.Bytes, Items: m.Items,
+			Evictions: int64(m.Evictions), Expired: int64(m.Expired + m.Reclaimed),
+		},
+		MemoryLimitBytes: n.MemoryLimit, Connections: int64(n.Conns),
+		Leases: int64(l.Leases), Parked: int64(l.Parked), Intents: int64(l.Intents), Doubts: int64(l.Doubts),
+		Shards: shardCounts(s.srv.Shards()), OldestDoubtMS: millis(int64(s.srv.OldestDoubt())),
+		Refusals:  int64(s.srv.Users().Audit.Refusals()),
+		Latencies: s.srv.Latencies(),
+	}
+	out.Node, out.Cluster, out.Version = s.srv.Node()
+	for _, c := range n.Commands {
+		out.Requests += int64(c.N)
+	}
+	for _, count := range n.Unavailable {
+		out.Unavailable += int64(count)
+	}
+	for _, count := range refusals(l) {
+		out.Rejected += int64(count)
+	}
+	return out
+}
+
+// allReads counts the keys of all reading commands.
+func allReads(commands []server.Count) (r api.Reads) {
+	byOutcome := map[string]*int64{
+		"hit": &r.Hits, "touched": &r.Hits, "stale": &r.Stale, "quarantined": &r.Quarantined, "doubt": &r.InDoubt,
+		"miss": &r.Misses, "granted": &r.Misses, "busy": &r.Misses,
+	}
+	for _, c := range commands {
+		switch c.Verb {
+		case "get", "gets", "gat", "gats", "mg", "lg", "lease-get":
+			if sum := byOutcome[c.Outcome]; sum != nil {
+				*sum += int64(c.N)
+			}
+		}
+	}
+	return r
+}

@@ -1,0 +1,169 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/access"
+	"github.com/leasecache/leasecache/protocol"
+)
+
+var (
+	usersVersion           atomic.Uint64
+	testSecret, secretHash = access.NewSecret()
+)
+
+// setUsers replaces the users by root and those given, each as its name and grants.
+func setUsers(t *testing.T, s *Server, users ...string) {
+	text, err := access.Edit("", func(d *access.Document) error {
+		for _, user := range append(users, "root administer") {
+			words := strings.Fields(user)
+			grants := make(access.Grants, len(words)-1)
+			for i := range grants {
+				require.NoError(t, grants[i].UnmarshalText([]byte(words[i+1])))
+			}
+			d.Users[words[0]] = access.User{Grants: grants, Secrets: []access.Hash{secretHash}}
+		}
+		return nil
+	})
+	require.NoError(t, err)
+	s.users.Follow(usersVersion.Add(1), text, true)
+}
+
+func dialAs(t *testing.T, s *Server, user string) *testClient {
+	p := dial(t, s)
+	p.send(login(user, testSecret))
+	p.expect("STORED")
+	return p
+}
+
+// rightsOfRequests has a request of every verb, with K for its key or tag.
+var rightsOfRequests = map[string][]string{
+	"":                 {"version", "mn", "lm", "ln id e100", "stats", "stats settings", "nonsense"},
+	"read":             {"get K", "gets a:0 K", "mg K v", "me K", "lg K v", "lease-get a:0 K"},
+	"read,write":       {"gat 1 K", "gats 1 a:0 K", "mg K T1", "mg K N1", "mg K R9", "lg K R9", "incr K 1", "decr K 1", "ma K"},
+	"write,fence":      {"ls K 1 L1 D\nx"},
+	"invalidate":       {"delete K", "md K", "ld K", "lt K"},
+	"write,invalidate": {"md K x", "md K I T9", "md K I E9"},
+	"intend":           {"lw K F", "lw K F G Un", "lc K L1", "lc K G Un", "la K Un", "la K G Un"},
+	"fence":            {"lf any L1"},
+	"write": {
+		"set K 0 0 1\nx", "add K 0 0 1\nx", "replace K 0 0 1\nx", "append K 0 0 1\nx", "prepend K 0 0 1\nx", "cas K 0 0 1 1\nx",
+		"touch K 1", "ms K 1\nx", "lease-set K 1 0 0 1\nx", "ls K 1 L1\nx", "ls a:0 1 L1 GK\nx", "le K L1",
+	},
+	"administer": {
+		"flush_all", "verbosity 1", "cache_memlimit 64", "lru mode flat", "lru_crawler metadump all", "slabs automove 1", "extstore a 1",
+		"watch", "shutdown", "stats cachedump 1 0", "stats ca 1 0", "stats detail dump", "stats conns", "stats reset", "stats sizes",
+	},
+}
+
+func TestEachRequestNeedsItsRights(t *testing.T) {
+	s := start(t, nil)
+	denied := func(request, key string, rights ...string) bool {
+		user := "ann"
+		for _, right := range rights {
+			if user += " " + right; right != "fence" {
+				user += "=a:"
+			}
+		}
+		setUsers(t, s, user)
+		p := dialAs(t, s, "ann")
+		defer p.nc.Close()
+		p.send(strings.ReplaceAll(request, "K", key) + "\n")
+		return strings.HasPrefix(p.line(), "CLIENT_ERROR access denied")
+	}
+	verbs := map[string]bool{"quit": true}
+	for rights, requests := range rightsOfRequests {
+		needed := strings.Fields(strings.ReplaceAll(rights, ",", " "))
+		for _, request := range requests {
+			verbs[strings.Fields(request)[0]] = true
+			require.Equal(t, rights == "administer", denied(request, "a:1", needed...), request)
+			for _, without := range needed {
+				others := slices.DeleteFunc([]string{"read", "write", "invalidate", "intend", "fence"}, func(r string) bool { return r == without })
+				require.True(t, denied(request, "a:1", others...), "%s without %s", request, without)
+			}
+			if strings.Contains(request, "K") {
+				require.True(t, denied(request, "b:1", "administer", "fence"), "%s of another tenant", request)
+			}
+		}
+	}
+	require.Len(t, verbs, protocol.VerbCount)
+	require.True(t, denied("mg K b v", "Yjox", "read"), "b:1 in base64")
+	require.False(t, denied("mg K b v", "YTox", "read"), "a:1 in base64")
+	require.False(t, denied("lg K v", databaseKey))
+	require.True(t, denied("ls K 1 L1\nx", databaseKey, "administer"))
+	require.False(t, denied("ls K 1 L1\nx", databaseKey, "fence"))
+}
+
+// Some requests that fail have an effect: they remove the old value, or release a lease.
+func TestFailedRequestsLeaveOtherTenantsAlone(t *testing.T) {
+	s := start(t, func(c *Config) { c.MaxItem = 1024 })
+	setUsers(t, s, "ann administer=a:")
+	root, ann := dialAs(t, s, "root"), dialAs(t, s, "ann")
+	root.send("set b:1 0 0 1\nx\n")
+	root.expect("STORED")
+	token, large := root.lease("b:2"), strings.Repeat("x", 2000)
+	ann.send("delete b:1 noreply\nset b:1 0 0 2000 noreply\n" + large + "\nget b:1\nget b:missing\n")
+	require.Equal(t, ann.line(), ann.line(), "a refusal does not show whether a key exists")
+	for _, request := range []string{"set b:1 0 0 2000\n" + large, "ms b:1 2000\n" + large, "ls b:2 2000 L" + token + "\n" + large, "la b:2 L" + token} {
+		ann.send(request + "\n")
+		require.Contains(t, ann.line(), "access denied")
+	}
+	ann.send("ls b:2 9 L" + token + "\nhalf")
+	require.NoError(t, ann.nc.(interface{ CloseWrite() error }).CloseWrite())
+	ann.expectClose()
+	root.send("get b:1\nls b:2 1 L" + token + "\nx\n")
+	root.expect("VALUE b:1 0 1", "x", "END", "HD")
+}
+
+func TestReaderReleasesLeasesButEndsNoIntent(t *testing.T) {
+	s := start(t, nil)
+	setUsers(t, s, "ann read")
+	root, ann := dialAs(t, s, "root"), dialAs(t, s, "ann")
+	for _, release := range []string{"la k L%s\n", "ls k 1 L%s\nx\n", "la k L%s\n"} {
+		ann.send(fmt.Sprintf(release, ann.lease("k")))
+		ann.line()
+	}
+	root.send("lw k F\n")
+	ann.send("la k " + strings.Fields(root.line())[1] + "\nlg k\n")
+	ann.expect("HD")
+	require.Regexp(t, "^QU", ann.line())
+}
+
+func TestOpenConnectionsFollowTheUsers(t *testing.T) {
+	s := start(t, nil)
+	anonymous := dial(t, s)
+	anonymous.send("get k\n")
+	anonymous.expect("END")
+	setUsers(t, s, "ann administer")
+	anonymous.send("get k\n")
+	anonymous.expectClose()
+
+	ann, watcher := dialAs(t, s, "ann"), dialAs(t, s, "ann")
+	watcher.send("watch fetchers\n")
+	watcher.expect("OK")
+	setUsers(t, s, "ann read=a:")
+	ann.send("get a:1\nget b:1\n")
+	ann.expect("END", "CLIENT_ERROR access denied: user ann lacks the right read for this request; it has read=a:")
+	watcher.expectClose()
+	setUsers(t, s)
+	ann.send("get a:1\n")
+	ann.expectClose()
+}
+
+func TestNoKeysBeforeTheUsersAreKnown(t *testing.T) {
+	s := start(t, func(c *Config) { c.Access.Member = "n1" })
+	p := dial(t, s)
+	for _, request := range []string{"get k\n", login("ann", "secret"), "watch\n"} {
+		p.send(request)
+		require.Contains(t, p.line(), "SERVER_ERROR unavailable")
+	}
+	s.users.Follow(0, "", true)
+	p.send("get k auth\n")
+	p.expect("END")
+}

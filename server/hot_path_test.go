@@ -1,0 +1,36 @@
+package server
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+)
+
+// BenchmarkHotPath executes 16 pipelined requests of a connection, without the network. internal/bench/instructions also
+// builds this file with older commits.
+func BenchmarkHotPath(b *testing.B) {
+	addr := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 50000}
+	conn := transportHost{start(b, nil)}.NewWorker(0).NewHandler(addr, addr, newDiscardingQueue())
+	room := make([]byte, 64<<10)
+	batches := func(format string) (all [64][]byte) {
+		for i := range 16 * len(all) {
+			all[i/16] = fmt.Appendf(all[i/16], format, fmt.Sprintf("product:%08d", i))
+		}
+		return all
+	}
+	set := "set %s 0 0 100\r\n" + strings.Repeat("v", 100) + "\r\n"
+	for _, batch := range batches(set) {
+		conn.Feed(batch, room)
+	}
+	for _, format := range []string{"get %s\r\n", "lg %s v f t c\r\n", set} {
+		b.Run(strings.Fields(format)[0], func(b *testing.B) {
+			all := batches(format)
+			for i := 0; b.Loop(); i++ {
+				if batch := all[i%len(all)]; conn.Feed(batch, room).Used != len(batch) {
+					b.Fatal("the batch was not executed")
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,108 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	internode "github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/server/internal/latency"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// A node that is paused, starved or behind a slow link does not see that in its commands: their time begins when it
+// reads them. And clients that know the map make no node forward anything. So each node measures how late its own timer
+// runs, and sends probes along the path of forwarded requests.
+const (
+	monitorEvery  = 200 * time.Millisecond // on average; a fixed time could keep in step with a quota of the processor
+	probesPerTick = 4                      // in a larger cluster the nodes take turns
+
+	// probeRest is the time without probes after one that found no connection. Each failure to connect doubles the
+	// pause before the next attempt, during which forwarded requests fail, too.
+	probeRest = 2 * second
+)
+
+// peerSignals is another node as this one sees it.
+type peerSignals struct {
+	probes, requests latency.Histogram
+	failures         atomic.Int64
+	restsUntil       atomic.Int64
+	current          atomic.Bool // it has understood the last probe, so it knows markOrigin
+}
+
+func (p *peerSignals) knowsOrigins() bool { return p != nil && p.current.Load() }
+
+// peer returns nil for a node that Monitor has not seen in the map.
+func (s *Server) peer(node string) *peerSignals { return s.peers()[node] }
+
+func (s *Server) peers() map[string]*peerSignals {
+	if all := s.latencies.peers.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// Monitor measures the stalls of this node and the round trips to the others, until the context ends or the server stops.
+func (s *Server) Monitor(ctx context.Context) {
+	var known *shard.Map
+	var alive []string
+	for turn := 0; ; turn += probesPerTick {
+		pause := monitorEvery/2 + rand.N(monitorEvery)
+		due := time.Now().Add(pause)
+		if !wait(ctx, pause) || s.ctx.Err() != nil {
+			return
+		}
+		s.latencies.stalls.Add(time.Since(due), 1)
+		if m := s.routes.Map(); m != known && s.cfg.Peers != nil {
+			known, alive = m, s.followPeers(m)
+		}
+		for i := range min(probesPerTick, len(alive)) {
+			s.probe(alive[(turn+i)%len(alive)])
+		}
+	}
+}
+
+// followPeers keeps signals for exactly the other nodes of a map, and returns those with a session.
+func (s *Server) followPeers(m *shard.Map) (alive []string) {
+	all := map[string]*peerSignals{}
+	for _, n := range m.Nodes {
+		if n.ID == s.cfg.Keeper.Node() {
+			continue
+		}
+		if all[n.ID] = s.peer(n.ID); all[n.ID] == nil {
+			all[n.ID] = new(peerSignals)
+		}
+		if n.State == shard.Alive {
+			alive = append(alive, n.ID)
+		} else {
+			all[n.ID].current.Store(false) // it may return with another release
+		}
+	}
+	s.latencies.peers.Store(&all)
+	return alive
+}
+
+// probe does not block. The refusal of an older release is a round trip, too.
+func (s *Server) probe(node string) {
+	p, sent := s.peer(node), time.Now()
+	if s.clock.of(sent) < p.restsUntil.Load() {
+		return
+	}
+	done := func(_ []byte, _ bool, err error) {
+		p.current.Store(err == nil)
+		replied := err == nil || unknownCall(err)
+		if replied || errors.Is(err, internode.ErrDeadline) {
+			p.probes.Add(time.Since(sent), 1)
+		} else {
+			p.restsUntil.Store(s.clock.now() + probeRest)
+		}
+		if !replied {
+			p.failures.Add(1)
+		}
+	}
+	if err := s.callNode(node, 0, sent.Add(s.cfg.forwardTimeout), []byte{markProbe}, done); err != nil {
+		done(nil, false, err)
+	}
+}

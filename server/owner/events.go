@@ -1,0 +1,130 @@
+package owner
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/internal/journal"
+	"github.com/leasecache/leasecache/server/internal/latency"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// Caller is the Owner for one client. It has the commands that change a key, whose events name the client.
+type Caller struct {
+	*Owner
+	By string // opaque; may be empty
+}
+
+// lockToChange is lock for a command with events, or lockValue if it needs the value.
+func (w *Caller) lockToChange(needsValue bool, now int64, hash uint64, key []byte) (s *localShard, err error) {
+	if needsValue {
+		s, err = w.lockValue(now, hash, key)
+	} else {
+		s, err = w.lock(now, hash)
+	}
+	if err == nil {
+		s.bucket.events.by = w.By
+	}
+	return s, err
+}
+
+// recorder is the lease.Observer of a bucket's shards. The bucket's lock guards it.
+type recorder struct {
+	by    string // of the last lockToChange
+	ring  journal.Ring
+	loads latency.Histogram
+}
+
+func (r *recorder) Granted(now int64, key []byte, token lease.Token, by string) {
+	r.ring.Add(&journal.Event{Kind: lease.EventGranted, At: now, Key: key, Token: token, By: by})
+}
+
+func (r *recorder) Filled(now int64, key []byte, token lease.Token, tags []byte, took int64) {
+	r.loads.Add(time.Duration(took), 1)
+	r.ring.Add(&journal.Event{Kind: lease.EventFilled, At: now, Key: key, Token: token, Tags: tags, Took: took, By: r.by})
+}
+
+func (r *recorder) Rejected(now int64, key []byte, token lease.Token, tags []byte, why lease.Reason) {
+	r.ring.Add(&journal.Event{Kind: lease.EventRejected, At: now, Key: key, Token: token, Tags: tags, Reason: why, By: r.by})
+}
+
+func (r *recorder) Happened(now int64, key []byte, kind lease.EventKind, token lease.Token) {
+	by := r.by
+	if kind == lease.EventExpired || kind == lease.EventDoubt || kind == lease.EventFenced {
+		by = "" // no command on this key caused it
+	}
+	r.ring.Add(&journal.Event{Kind: kind, At: now, Key: key, Token: token, By: by})
+}
+
+// nodeEvents has the events that belong to no bucket. Flushes have their own ring, so that tags do not displace them.
+type nodeEvents struct {
+	round *atomic.Uint64
+
+	sync.Mutex
+	tags, flushes journal.Ring
+}
+
+// initEvents divides the memory for events.
+func (w *Owner) initEvents(bytes int) {
+	round := new(atomic.Uint64)
+	round.Store(uint64(time.Now().UnixMicro())) // above those of a former process
+	w.events = &nodeEvents{round: round, tags: journal.NewRing(bytes/16, round), flushes: journal.NewRing(0, round)}
+	for i := range w.buckets {
+		w.buckets[i].events.ring = journal.NewRing(bytes/8*7/len(w.buckets), round)
+	}
+}
+
+// RecordForAll records a request for all shards: a flush, or one for a tag.
+func (w *Caller) RecordForAll(now int64, kind lease.EventKind, tag []byte) {
+	ring := &w.events.tags
+	if kind == lease.EventFlushed {
+		ring = &w.events.flushes
+	}
+	w.events.Lock()
+	defer w.events.Unlock()
+	ring.Add(&journal.Event{Kind: kind, At: now, Key: tag, By: w.By})
+}
+
+// EventFilter selects the events of Key and Tags, or without a Key those of keys and tags with Prefix. It always
+// selects flushes.
+type EventFilter struct {
+	Key, Prefix []byte
+	Tags        []string
+}
+
+// Events calls f for the events since a cursor, which is 0 for all. Those of one key come in their order. f must
+// not keep the slices. lost reports that some may have been forgotten.
+func (w *Owner) Events(cursor uint64, of EventFilter, f func(journal.Event)) (next uint64, lost bool) {
+	next = w.events.round.Add(1)
+	read := func(ring *journal.Ring, lock sync.Locker, match func([]byte) bool) {
+		lost = ring.Read(lock, journal.Query{From: cursor, To: next, Match: match}, f) || lost
+	}
+	read(&w.events.flushes, w.events, func([]byte) bool { return true })
+	if len(of.Key) > 0 {
+		b := w.shardOf(shard.Hash(of.Key)).bucket
+		read(&b.events.ring, &b.mu, func(key []byte) bool { return bytes.Equal(key, of.Key) })
+		if len(of.Tags) > 0 {
+			read(&w.events.tags, w.events, func(tag []byte) bool { return slices.Contains(of.Tags, string(tag)) })
+		}
+		return next, lost
+	}
+	hasPrefix := func(name []byte) bool { return bytes.HasPrefix(name, of.Prefix) }
+	read(&w.events.tags, w.events, hasPrefix)
+	for i := range w.buckets {
+		read(&w.buckets[i].events.ring, &w.buckets[i].mu, hasPrefix)
+	}
+	return next, lost
+}
+
+// Loads returns the times from the grants of leases to their fills.
+func (w *Owner) Loads() (sum api.Histogram) {
+	for i := range w.buckets {
+		sum = sum.Add(w.buckets[i].events.loads.Read())
+	}
+	return sum
+}

@@ -1,0 +1,149 @@
+package transport
+
+import (
+	"log/slog"
+
+	"golang.org/x/sys/unix"
+)
+
+// overload detects that a loop gets more requests than it can execute. They then wait in the sockets,
+// longer and longer, until every reply comes after its client's timeout.
+//
+// Requests carry no time. So the loop surveys its connections from time to time, and marks how many bytes
+// have arrived on each. Requests before a mark that is OverloadDelay old are overdue. While the loop is
+// overloaded, handlers may reject those, and only those: there is always work left that is worth doing.
+//
+// These are no overload:
+//
+//   - a pause of the process, or other programs on its processor: the age of a mark is the processor
+//     time that the loop has used since
+//   - a few deep pipelines, which delay only themselves: see overloadConns
+//   - a burst: see overloadSurveys
+//   - clients that do not read, or wait for the disk or for other nodes: see loopConn.behind
+type overload struct {
+	level   int             // rises with each survey that finds overload, and falls with each other one
+	used    int64           // processor time of the thread at the last survey
+	surveys [markAges]int64 // when the last surveys were, oldest first
+	queued  int             // connections with leastQueue at the last survey
+	slept   bool            // since the last check
+	rested  int64           // time with sleeps that has not lowered the level yet
+}
+
+const (
+	// markAges is the number of surveys in OverloadDelay.
+	markAges = 4
+	// overloadConns is how many connections a survey must find behind.
+	overloadConns = 8
+	// overloadSurveys is the level at which rejections begin. It rises to twice that, so that they
+	// continue if a few surveys find nothing.
+	overloadSurveys = 5 * markAges
+	// surveySample limits the system calls of a survey while there is no sign of overload.
+	surveySample = 256
+
+	// leastQueue is the number of unread bytes from which on a socket may be full.
+	leastQueue = 16 << 10
+	// queueRoom is the room that the full sockets of a loop get together.
+	queueRoom = 32 << 20
+)
+
+// positions are offsets in the bytes that a client has sent.
+type positions struct {
+	read    int64           // taken from the socket
+	marks   [markAges]int64 // arrived at the last surveys, oldest first
+	overdue int64           // requests before it may be rejected; 0 for none
+}
+
+func (o *overload) rejects() bool { return o.level >= overloadSurveys }
+
+// freshRead limits the requests of a read that are not overdue. With more, a round over all connections would take so long
+// that rejections come late.
+const freshRead = 8 << 10
+
+// nextRead returns how many bytes an overloaded loop reads.
+func (p *positions) nextRead() int { return int(max(0, p.overdue-p.read)) + freshRead }
+
+// checkOverload surveys the connections if it is time. elapsed is the time since the last call.
+func (l *loop) checkOverload(now, elapsed int64) {
+	o, period := &l.overload, int64(l.t.OverloadDelay/markAges)
+	if period <= 0 {
+		return
+	}
+	if o.slept {
+		o.rested += elapsed
+		o.level = int(max(0, int64(o.level)-o.rested/period))
+		o.slept, o.rested = false, o.rested%period
+		return
+	}
+	var used unix.Timespec
+	if unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &used) == nil && used.Nano()-o.used >= period {
+		o.used = used.Nano()
+		l.survey(now)
+	}
+}
+
+func (l *loop) survey(now int64) {
+	o := &l.overload
+	behind, marked, queued := 0, 0, 0
+	for _, c := range l.conns {
+		if c == nil || c.last < o.surveys[0] {
+			continue // it is idle, or its next turn may be enough
+		}
+		if c.behind() {
+			behind++
+		}
+		if o.rejects() {
+			c.backlog.overdue = c.backlog.marks[0]
+		}
+		unread, _ := unix.IoctlGetInt(c.fd, unix.SIOCINQ) // after an error, less is overdue
+		push(&c.backlog.marks, c.backlog.read+int64(unread))
+		if unread >= leastQueue && !c.paused && len(c.unsent) == 0 {
+			if queued++; o.queued >= overloadConns {
+				widen(c.fd, min(4*unread, queueRoom/o.queued))
+			}
+		}
+		if marked++; marked == surveySample && o.level == 0 {
+			break
+		}
+	}
+	o.queued = queued
+	push(&o.surveys, now)
+	if behind < overloadConns {
+		o.level = max(0, o.level-1)
+		return
+	}
+	if o.level = min(o.level+1, 2*overloadSurveys); o.level > overloadSurveys {
+		l.t.logs[logOverload].Log(l.t.Logger, now, nil, slog.LevelWarn,
+			"overloaded: rejecting reads that have waited for --overload-delay; add threads or nodes", "delay", l.t.OverloadDelay, "connections", behind)
+	}
+}
+
+// widen lets a socket hold at least so many bytes. Otherwise TCP would keep most of a queue in the
+// client, where no mark shows its age. Linux grows the buffer to fit a low-water mark. SO_RCVBUF would
+// end the kernel's own tuning, and often has a limit of 200 KiB.
+func widen(fd, bytes int) {
+	if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, bytes) == nil {
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, 1) // it has just succeeded
+	}
+}
+
+// push appends v, and drops the oldest element.
+func push(list *[markAges]int64, v int64) { list[copy(list[:], list[1:])] = v }
+
+// behind reports whether the connection has overdue requests that wait for nothing but the loop.
+func (c *loopConn) behind() bool {
+	executed := c.backlog.read
+	if c.more {
+		executed -= int64(len(c.rest))
+	}
+	return executed < c.backlog.marks[0] && !c.paused && !c.ending && len(c.unsent) == 0
+}
+
+// reportOverdue passes to the handler how much is overdue of the last bytes that were read. With TLS that
+// is too little rather than too much, as positions include the headers of records.
+func (c *loopConn) reportOverdue(last int) {
+	n := max(0, int64(last)-(c.backlog.read-c.backlog.overdue))
+	if n == 0 {
+		c.backlog.overdue = 0
+	}
+	c.handler.Overdue(int(n))
+}

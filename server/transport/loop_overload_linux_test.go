@@ -1,0 +1,88 @@
+package transport
+
+import (
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+const shedLine = "SERVER_ERROR overloaded; nothing was done"
+
+// backlogged returns a loop with so many connections whose requests wait.
+func backlogged(t *testing.T, n int, requests string) (*loop, []*loopConn, []*client) {
+	transport, addr := StartAdmitting(t, Admission{OverloadDelay: time.Minute}, 0, false)
+	l, conns, peers := manualConns(t, &realServer{transport, addr}, false, n)
+	for _, p := range peers {
+		p.send(requests)
+	}
+	return l, conns, peers
+}
+
+// surveyed surveys so often, at a time after which all connections had a turn.
+func surveyed(l *loop, times int) {
+	for range times {
+		l.survey(0)
+	}
+}
+
+func TestOverloadRejectsOnlyOverdueReads(t *testing.T) {
+	reads := []string{"get k", "get l", "get m n", "gets k l", "lg k v", "lg l", "lease-get k", "mg k v"}
+	others := []string{
+		"mg k T-1", "set k 0 0 1\nv", "ms k 1\nv", "delete k", "md k", "ld k", "lt tag", "touch k -1", "gat -1 k", "incr k 1",
+		"lc k L1", "la k L1", "ls k 1 L1\nv", "flush_all",
+	}
+	l, conns, peers := backlogged(t, overloadConns, strings.Join(append(reads, others...), "\n")+"\nget last\n")
+	surveyed(l, 2*overloadSurveys)
+	p := peers[0]
+	p.send("get fresh\n")
+	l.serve(sent(conns[0]))
+	for range reads {
+		p.expect(shedLine)
+	}
+	for _, request := range others {
+		require.NotContains(t, p.line(), "ERROR", request)
+	}
+	p.expect(shedLine, "END")
+	p.send("get later\n")
+	l.serve(sent(conns[0]))
+	p.expect("END")
+	require.EqualValues(t, len(reads)+1, l.t.Counters.Shed.Load())
+}
+
+func TestWhatIsNoOverload(t *testing.T) {
+	for name, c := range map[string]struct {
+		conns int
+		pass  func(*loop)
+	}{
+		"a few deep pipelines": {overloadConns - 1, func(l *loop) { surveyed(l, 100) }},
+		"bursts": {overloadConns, func(l *loop) {
+			for range 5 {
+				surveyed(l, overloadSurveys-1)
+				l.overload.slept = true
+				l.checkOverload(0, int64(time.Hour))
+			}
+		}},
+		"time without the processor": {overloadConns, func(l *loop) {
+			runtime.LockOSThread()
+			defer runtime.UnlockOSThread()
+			for range 100 {
+				l.checkOverload(0, int64(time.Hour))
+			}
+		}},
+		"connections that wait for their turn": {overloadConns, func(l *loop) {
+			for range 100 {
+				l.survey(l.t.host.Now())
+			}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, conns, peers := backlogged(t, c.conns, "get k\n")
+			c.pass(l)
+			l.serve(sent(conns...))
+			peers[0].expect("END")
+		})
+	}
+}
