@@ -10,7 +10,7 @@ BIN       := bin
 export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -tags=pebblegozstd)
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test mutants race transports one-loop goroutines goroutines-in-processes unraced fuzz bench microbench microdiff microbase lint check
+.PHONY: help build run demo cluster test mutants race transports one-loop goroutines goroutines-in-processes unraced fuzz bench microbench microdiff microbase lint short-fuzz demos check package manifests cleanroot installs
 
 help: ## say what there is to make
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -57,7 +57,7 @@ goroutines:
 	$(GO) test -race ./server ./server/transport -server.loops 0
 
 goroutines-in-processes:
-	LEASECACHE_TEST_IO=goroutines $(GO) test -count=1 -timeout 20m -skip "TestNodeFailure|TestPartition|TestLeasectlCluster|TestClient|TestLeaderWithoutShards|TestRolling|TestPlanned|TestSchedule_R13|TestHole_F5|TestRemovedNode|TestLostOwner|TestRandomAdminCommands|TestForwardedWire" ./internal/test/system # tests with several nodes do not depend on the transport
+	LEASECACHE_TEST_IO=goroutines $(GO) test -count=1 -timeout 20m -skip "TestNodeFailure|TestPartition|TestLeasectlCluster|TestClient|TestLeaderWithoutShards|TestRolling|TestPlanned|TestSchedule_R13|TestHole_F5|TestRemovedNode|TestLostOwner|TestRandomAdminCommands|TestForwardedWire|TestIncident|TestDashboard|TestDoctor|TestObserve|TestUsersOf|TestChangeToTLS" ./internal/test/system # tests with several nodes do not depend on the transport
 
 fuzz: ## fuzz every target for FUZZTIME each (10s), or those in the directories FUZZ
 	@grep -rn '^func Fuzz' --include='*_test.go' $(FUZZ) | sed -E 's,^(.*)/[^/]*:[0-9]+:func (Fuzz[A-Za-z0-9_]*)\(.*,\1 \2,' | sort | \
@@ -103,12 +103,34 @@ cluster: build ## run three nodes on this machine and show who owns what, until 
 unraced: ## run the tests that the race detector is no help for: simulations at full length, promised times
 	$(GO) test -count=1 -timeout 20m -run 'TestSimulation|TestAll(DieAtOnce|RestartAtNewAddresses)' ./lease ./shard/control ./shard/consensus
 	$(GO) test -count=1 ./internal/storage/memory
-	$(GO) test -count=1 -timeout 20m -run 'TestNodeFailure|TestPartition|TestLeaderWithoutShards|TestRolling|TestFastRestart' ./internal/test/system
+	$(GO) test -count=1 -timeout 20m -run 'TestNodeFailure|TestPartition|TestLeaderWithoutShards|TestRolling|TestFastRestart|TestIncident|TestHandshakeFlood' ./internal/test/system
+	$(GO) test -count=1 -run 'TestHit(Allocates|Costs)Only' ./client ./client/cache
 	$(GO) test -count=1 -run TestPlannedMove ./cmd/leasecached
 	$(GO) test -count=1 -timeout 20m ./internal/test/writercrash
 
-check: lint mutants transports unraced ## run lint, mutants, other transports, promised times, a short fuzz, the demo on SQLite and PostgreSQL
+check: lint mutants transports unraced short-fuzz demos ## run lint, mutants, other transports, promised times, a short fuzz, the demo on SQLite and PostgreSQL
+
+short-fuzz:
 	$(MAKE) fuzz FUZZTIME=3000x FUZZ="./protocol ./lease ./internal/peer ./shard/control" # a count: Go's fuzzer may take the end of a time for a failure
-	$(MAKE) build
+
+demos: build
 	$(GO) run ./internal/test/database/with $(BIN)/leasectl demo --check --duration 2s --postgres '{dsn}'
 	$(BIN)/leasectl demo --check --duration 2s
+
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+VERSION   :=
+
+package: ## build archives, Debian packages, images and the Helm chart into bin/dist; PLATFORMS=linux/amd64 builds fewer, VERSION=1.2.3 overrides git's
+	CGO_ENABLED=0 $(GO) run ./internal/packaging -version '$(VERSION)' $(PLATFORMS)
+
+manifests: ## write docs/install/kubernetes.yaml from the Helm chart
+	manifests=$$(helm template leasecache docs/install/chart) && printf '%s\n' "$$manifests" > docs/install/kubernetes.yaml
+
+# Not in the repository, where other tools would search it.
+CLEANROOT ?= /var/cache/leasecache-test/root-$(firstword $(shell cksum internal/test/install/cleanroot.sh))
+
+cleanroot:
+	internal/test/install/cleanroot.sh $(CLEANROOT)
+
+installs: cleanroot ## after make package, as root: follow the install pages on throw-away Debian machines
+	LEASECACHE_CLEANROOT=$(CLEANROOT) $(GO) test -count=1 -timeout 20m -parallel 4 $(TESTFLAGS) ./internal/test/install

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+const documents = "share/doc/leasecache"
+
+// sharedFiles returns what is the same for all platforms. It runs the programs for that, so it compiles them for this machine.
+func (r release) sharedFiles() (tree, error) {
+	dir, err := r.compile(runtime.GOOS, runtime.GOARCH)
+	if err != nil {
+		return nil, err
+	}
+	leasectl := filepath.Join(dir, "leasectl")
+	help, err := outputOf(filepath.Join(dir, "leasecached"), "--help")
+	if err != nil {
+		return nil, err
+	}
+	t, err := pages()
+	if err != nil {
+		return nil, err
+	}
+	if t[documents+"/copyright"], err = licences(); err != nil {
+		return nil, err
+	}
+	r.addManual(t, "leasecached", "Run a node of a Leasecache cluster", help, []string{"leasectl"})
+	if err := r.addCommandManuals(t, leasectl, nil, "Inspect and operate a running leasecached"); err != nil {
+		return nil, err
+	}
+	return t, addCompletions(t, leasectl, help)
+}
+
+// pages returns the documentation. What Prometheus and Grafana read is also outside share/doc, which some systems do not install.
+func pages() (tree, error) {
+	docs, err := readTree("docs")
+	t := tree{}
+	for name, content := range docs {
+		switch dir, _, _ := strings.Cut(name, "/"); dir {
+		case "examples", "benchmarks":
+			continue
+		case "monitoring":
+			t["share/leasecache/"+name] = content
+		}
+		t[documents+"/"+name] = content
+	}
+	return t, err
+}
+
+var licenceFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice)`)
+
+// licences returns ours, and those of all that is linked into the programs: most demand to be passed on with a binary.
+func licences() ([]byte, error) {
+	text, err := os.ReadFile("LICENSE")
+	if err != nil {
+		return nil, err
+	}
+	const format = `{{if .Standard}}Go={{.Root}}{{else if not .Module.Main}}{{.Module.Path}} {{.Module.Version}}={{.Module.Dir}}{{end}}`
+	list, err := outputOf("go", "list", "-deps", "-f", format, "./cmd/leasecached", "./cmd/leasectl")
+	if err != nil {
+		return nil, err
+	}
+	for _, line := range slices.Compact(slices.Sorted(strings.Lines(list))) {
+		module, dir, _ := strings.Cut(strings.TrimSpace(line), "=")
+		entries, err := os.ReadDir(dir)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			if e.IsDir() || !licenceFile.MatchString(e.Name()) {
+				continue
+			}
+			licence, err := os.ReadFile(filepath.Join(dir, e.Name()))
+			if err != nil {
+				return nil, err
+			}
+			text = fmt.Appendf(text, "\n==== %s: %s ====\n\n%s", module, e.Name(), licence)
+		}
+	}
+	return text, nil
+}

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// tree has the contents of files by their paths. A path that ends with a slash is a directory; parents are implied.
+type tree map[string][]byte
+
+func readTree(dir string) (tree, error) {
+	t, root := tree{}, os.DirFS(dir)
+	return t, fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			t[name], err = fs.ReadFile(root, name)
+		}
+		return err
+	})
+}
+
+func union(trees ...tree) tree {
+	all := tree{}
+	for _, t := range trees {
+		maps.Copy(all, t)
+	}
+	return all
+}
+
+func (t tree) under(dir string) tree {
+	moved := tree{}
+	for name, content := range t {
+		moved[dir+"/"+name] = content
+	}
+	return moved
+}
+
+// tar gives all files to root, and makes scripts and the files in a directory bin executable. adjust may change that.
+func (t tree) tar(modified time.Time, adjust ...func(*tar.Header)) []byte {
+	all := maps.Clone(t)
+	for name := range t {
+		for i, c := range name {
+			if c == '/' {
+				all[name[:i+1]] = nil
+			}
+		}
+	}
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		// dpkg does not read the format PAX.
+		h := &tar.Header{Name: name, Size: int64(len(all[name])), Mode: 0o644, ModTime: modified, Format: tar.FormatGNU}
+		if strings.HasSuffix(name, "/") || path.Base(path.Dir(name)) == "bin" || bytes.HasPrefix(all[name], []byte("#!")) {
+			h.Mode = 0o755
+		}
+		for _, f := range adjust {
+			f(h)
+		}
+		must(w.WriteHeader(h))
+		_, err := w.Write(all[name])
+		must(err)
+	}
+	must(w.Close())
+	return b.Bytes()
+}
+
+func compress(content []byte) []byte {
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	_, err := w.Write(content)
+	must(err)
+	must(w.Close())
+	return b.Bytes()
+}
+
+// must is for encoders that write to memory: only a bug makes them fail.
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}

@@ -1,0 +1,24 @@
+package install
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestContainer(t *testing.T) {
+	t.Parallel()
+	m := boot(t, []string{"cache1"})[0]
+	page := openPage(t, "install/container.md")
+	m.run(page("Load the image"))
+	require.Contains(t, m.run("sudo docker run --rm --network none localhost/leasecache --version"), version(t))
+	shop := m.addUser(page("Run a node"))
+	require.Contains(t, m.run("cat /proc/$(sudo docker inspect --format '{{.State.Pid}}' leasecache)/status"), "Uid:\t65532")
+	shop.writes(m, "cache1")
+	m.run("sudo docker restart leasecache")
+	shop.reads(m, "cache1")
+	m.run(page("Remove"))
+
+	// The archive is valid in both of its formats.
+	m.run("for format in oci docker; do sudo podman pull -q $format-archive:$(ls leasecache_*_image_$(dpkg --print-architecture).tar); done")
+}

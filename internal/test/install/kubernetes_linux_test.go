@@ -1,0 +1,170 @@
+package install
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestKubernetes has a real API server validate and store the objects, and then plays the kubelet and the DNS for them.
+func TestKubernetes(t *testing.T) {
+	t.Parallel()
+	machines := boot(t, []string{"worker0", "worker1", "worker2"}, "helm", "kubectl", "kube-apiserver", "etcd")
+	m, page := machines[0], openPage(t, "install/kubernetes.md")
+	m.run(read(t, "apiserver.sh"))
+	m.run("sudo dpkg --install leasecache_*_$(dpkg --print-architecture).deb")
+	m.await("curl -fsS --cacert .kube/apiserver.crt --oauth2-bearer test https://127.0.0.1:6443/readyz")
+	m.run(page("Certificates"))
+	checkChart(t, m)
+	m.run(page("With Helm"))
+
+	var set statefulSet
+	var headless service
+	m.get("statefulset/leasecache", &set)
+	m.get("service/"+set.Spec.ServiceName, &headless)
+	require.Len(t, machines, set.Spec.Replicas)
+	require.Equal(t, "Parallel", set.Spec.PodManagementPolicy)
+	require.Equal(t, "None", headless.Spec.ClusterIP)
+	require.True(t, headless.Spec.PublishNotReadyAddresses)
+	require.Equal(t, set.Spec.Template.Metadata.Labels, headless.Spec.Selector)
+
+	pod := set.Spec.Template.Spec
+	var secret struct{ Data map[string][]byte }
+	m.get("secret/"+pod.Volumes[0].Secret.SecretName, &secret)
+	domain, hosts := set.Spec.ServiceName+".cache.svc", "127.0.0.1 localhost\n"
+	for i, worker := range machines {
+		hosts += fmt.Sprintf("%s %s leasecache-%d.%s %[4]s\n", worker.addr, worker.name, i, domain)
+	}
+	c := pod.Containers[0]
+	for i, worker := range machines {
+		worker.write("/etc/hosts", hosts)
+		worker.runPod(pod, fmt.Sprint("leasecache-", i), secret.Data)
+		worker.await(c.probe(worker, c.StartupProbe))
+		if i == 0 { // it waits for the others, and must not be killed for that
+			worker.run(c.probe(worker, c.LivenessProbe))
+			worker.fails(c.probe(worker, c.ReadinessProbe), "503")
+		}
+	}
+	for _, worker := range machines {
+		worker.await(c.probe(worker, c.ReadinessProbe))
+	}
+	shop := m.addUser(page("The first user"))
+	cluster := m.awaitCluster("localhost")
+	shop.writes(m, "leasecache.cache.svc")
+	machines[2].run("sudo podman restart leasecache")
+	machines[2].await(c.probe(machines[2], c.ReadinessProbe))
+	for i, n := range cluster.Nodes {
+		require.Equal(t, n.ID+"."+domain+":11211", n.Clients)
+		shop.reads(machines[i], n.ID+"."+domain)
+	}
+
+	m.run(page("Remove"))
+	m.run(page("Without Helm"))
+	var plain statefulSet
+	m.get("statefulset/leasecache", &plain)
+	require.Equal(t, set, plain)
+}
+
+func checkChart(t *testing.T, m *machine) {
+	const template = "helm template leasecache leasecache-*.tgz "
+	const validate = " | kubectl -n cache create --dry-run=server --validate=strict --warnings-as-errors -f -"
+	m.run("helm lint --strict leasecache-*.tgz; cp /usr/share/doc/leasecache/install/kubernetes.yaml .")
+	_, err := m.try(template + "--set image.tag=0.0.0 | diff --ignore-blank-lines - kubernetes.yaml")
+	require.NoError(t, err, "run make manifests")
+
+	m.run("kubectl label namespace cache pod-security.kubernetes.io/warn=restricted")
+	m.run("cat kubernetes.yaml" + validate)
+	m.run(template + `--set-json 'affinity={"podAffinity":{}}' --set 'replicas=5,cpu=500m,storage.className=fast,tlsSecret=own,nodeSelector.a=b' \
+		--set 'image.pullSecrets={registry},extraArgs={--lease-only=product:},tolerations[0].operator=Exists'` + validate)
+	m.fails("sed s/publishNotReady/publishUnready/ kubernetes.yaml"+validate, "unknown field")
+	m.fails("sed /runAsNonRoot/d kubernetes.yaml"+validate, "would violate PodSecurity")
+	m.fails(template+"--set memory=4Gi", "not allowed")
+}
+
+func (m *machine) get(object string, into any) {
+	require.NoError(m.t, json.Unmarshal([]byte(m.run("kubectl -n cache get -o json "+object)), into))
+}
+
+// runPod gives the pod the machine's network, and volumes that belong to root and to the pod's fsGroup.
+func (m *machine) runPod(pod podSpec, name string, secret map[string][]byte) {
+	c, ids, volume := pod.Containers[0], pod.SecurityContext, pod.Volumes[0]
+	for file, content := range secret {
+		m.write("/srv/"+volume.Name+"/"+file, string(content))
+	}
+	m.run(fmt.Sprintf("sudo install -d -m 2775 /srv/data; sudo chgrp -R %d /srv; sudo chmod %o /srv/%s/*", ids.FSGroup, volume.Secret.DefaultMode, volume.Name))
+	m.run("sudo podman load -q -i leasecache_*_image_$(dpkg --print-architecture).tar; sudo podman tag {localhost,registry.example.com}/leasecache:" + version(m.t))
+
+	run := fmt.Sprintf("sudo podman run -d --name leasecache --pull never --network host --read-only --read-only-tmpfs=false --cap-drop ALL --user %d:%d",
+		ids.RunAsUser, ids.RunAsGroup)
+	for _, mount := range c.VolumeMounts {
+		run += " -v /srv/" + mount.Name + ":" + mount.MountPath
+	}
+	run += quote(c.Image) + quote(c.Args...)
+	fields := map[string]string{"metadata.name": name, "metadata.namespace": "cache"}
+	for _, v := range c.Env {
+		run = strings.ReplaceAll(run, "$("+v.Name+")", fields[v.ValueFrom.FieldRef.FieldPath])
+	}
+	m.run(run)
+}
+
+// probe returns a command that asks as the kubelet does: at the pod's address, without a check of the certificate.
+func (c container) probe(m *machine, p probe) string {
+	ports := map[string]int{}
+	for _, port := range c.Ports {
+		ports[port.Name] = port.ContainerPort
+	}
+	return fmt.Sprintf("curl -fsSk %s://%s:%d%s", p.HTTPGet.Scheme, m.addr, ports[p.HTTPGet.Port], p.HTTPGet.Path)
+}
+
+// The parts of Kubernetes' objects that the test reads.
+type (
+	service struct {
+		Spec struct {
+			ClusterIP                string
+			PublishNotReadyAddresses bool
+			Selector                 map[string]string
+		}
+	}
+	statefulSet struct {
+		Spec struct {
+			Replicas                         int
+			ServiceName, PodManagementPolicy string
+			Template                         struct {
+				Metadata struct{ Labels map[string]string }
+				Spec     podSpec
+			}
+		}
+	}
+	podSpec struct {
+		SecurityContext struct{ RunAsUser, RunAsGroup, FSGroup int }
+		Containers      []container
+		Volumes         []struct {
+			Name   string
+			Secret struct {
+				SecretName  string
+				DefaultMode int
+			}
+		}
+	}
+	container struct {
+		Image string
+		Args  []string
+		Env   []struct {
+			Name      string
+			ValueFrom struct{ FieldRef struct{ FieldPath string } }
+		}
+		Ports []struct {
+			Name          string
+			ContainerPort int
+		}
+		VolumeMounts []struct{ Name, MountPath string }
+
+		StartupProbe, LivenessProbe, ReadinessProbe probe
+	}
+	probe struct {
+		HTTPGet struct{ Scheme, Port, Path string }
+	}
+)
