@@ -18,7 +18,7 @@ import (
 //
 //   - The address comes from a variable, as another process may use memcached's port.
 //   - They wait longer for the server that they start as "memcached" on a Unix socket. The PATH begins with a program of
-//     that name.
+//     that name. They also wait longer than half a second for a reply, as the socket is there before the server has started.
 //   - They read the reply to flush_all, which may otherwise remove what they store next.
 //   - They touch an item every second that expires after four seconds, not two: memcached's clock ticks once a second.
 func TestGomemcachesOwnTests(t *testing.T) {
@@ -51,6 +51,7 @@ func compileGomemcachesTests(t *testing.T) string {
 		`const localhostTCPAddr = "localhost:11211"`: `var localhostTCPAddr = os.Getenv("TEST_SERVER")`,
 		`const secondsToExpiry = int32(2)`:           `const secondsToExpiry = int32(4)`,
 		`for s := 0; s < 3; s++`:                     `for s := 0; s < 5; s++`,
+		`mustSet := mustSetF(t, c)`:                  `mustSet := mustSetF(t, c); c.Timeout = time.Minute`,
 		`time.Duration(25*i)`:                        `time.Duration(100*i)`,
 		`io.WriteString(c, "flush_all\r\n")`:         `io.WriteString(c, "flush_all\r\n"); io.ReadFull(c, make([]byte, 4))`,
 	} {

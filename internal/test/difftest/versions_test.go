@@ -71,7 +71,7 @@ var Versions = []Difference{
 	},
 	{
 		Name: "`bget`, `refresh_certs`", Example: []Step{lines("bget ${k0}")}, Ref: "END", Ours: "ERROR",
-		Why:   "`bget` was removed, and `refresh_certs` needs TLS",
+		Why:   "`bget` was removed, and certificates reload without `refresh_certs`",
 		Match: func(f *Finding) bool { return f.Step.is("bget refresh_certs") && f.ours() == "ERROR" }, Harmless: true,
 	},
 	{

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -66,6 +65,9 @@ func (c *Cluster) Readdress(i int) {
 	c.with[i].Flags = flags
 }
 
+// Options returns those of a node, to change them for its next start.
+func (c *Cluster) Options(i int) *Options { return &c.with[i] }
+
 // flagIn returns the value of a flag that was given as two words.
 func flagIn(flags []string, name string) string {
 	if i := slices.Index(flags, name); i >= 0 && i+1 < len(flags) {
@@ -109,7 +111,7 @@ func (c *Cluster) Listen(i int) string { return flagIn(c.with[i].Flags, "--liste
 
 // Owned returns the shards of node i by the map of node by.
 func (c *Cluster) Owned(i, by int) ([]int, error) {
-	m, err := ReadMap(c.Listen(by))
+	m, err := readMap(c.with[by].TLS, c.Listen(by))
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +143,7 @@ func (c *Cluster) AwaitEven() {
 	c.t.Helper()
 	c.Await("all nodes own shards", func() error {
 		for by := range c.Nodes {
-			m, err := ReadMap(c.Listen(by))
+			m, err := readMap(c.with[by].TLS, c.Listen(by))
 			if err != nil {
 				return err
 			}
@@ -216,7 +218,7 @@ func (c *Cluster) SetSessionTTL(ttl time.Duration) {
 	c.t.Helper()
 	c.Await("the new session TTL is agreed on", func() error {
 		body := fmt.Sprintf(`{"session_ttl_ms":%d}`, ttl.Milliseconds())
-		resp, err := http.Post("http://"+c.Nodes[0].Admin+"/api/v1/set", "application/json", strings.NewReader(body))
+		resp, err := c.Nodes[0].HTTP().Post(c.Nodes[0].URL("/api/v1/set"), "application/json", strings.NewReader(body))
 		if err != nil {
 			return err
 		}
@@ -251,8 +253,10 @@ func (c *Cluster) Await(what string, done func() error) {
 const mapLimit = 5 * time.Second
 
 // ReadMap returns the shard map of a node.
-func ReadMap(addr string) (m OwnersMap, err error) {
-	nc, err := net.DialTimeout("tcp", addr, mapLimit)
+func ReadMap(addr string) (OwnersMap, error) { return readMap(nil, addr) }
+
+func readMap(ca *CA, addr string) (m OwnersMap, err error) {
+	nc, err := ca.Dial(addr)
 	if err != nil {
 		return m, err
 	}

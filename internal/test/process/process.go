@@ -32,6 +32,11 @@ type Options struct {
 	// Under is a command that executes the one behind it in its own place, such as Lab.Under of
 	// netlab.
 	Under []string
+	// TLS adds --tls-dir with the authority's node certificate, unless Flags have that flag. Process and
+	// Cluster then connect as its administrator.
+	TLS *CA
+	// Program is the path of another leasecached than that of this source tree.
+	Program string
 }
 
 // StartTimeout limits the start of a process, StopTimeout its end. Only a process that hangs
@@ -50,6 +55,7 @@ type Process struct {
 	Admin  string // address of the admin interface
 	Peers  string // address for other nodes, or none
 
+	ca     *CA // nil without TLS
 	cmd    *exec.Cmd
 	log    *Output
 	ended  chan struct{} // closed when the process is gone
@@ -91,8 +97,14 @@ func Spawn(t testing.TB, o Options) (*Process, error) {
 		}
 		flags = withDefaults(flags, o.DataDir)
 	}
-	p := &Process{log: &Output{}, ended: make(chan struct{})}
-	command := append(append(slices.Clone(o.Under), Binary(t, "leasecached")), flags...)
+	if o.TLS != nil && flagIn(flags, "--tls-dir") == "" && !o.Bare {
+		flags = append(flags, "--tls-dir", o.TLS.Node)
+	}
+	if o.Program == "" {
+		o.Program = Binary(t, "leasecached")
+	}
+	p := &Process{ca: o.TLS, log: &Output{}, ended: make(chan struct{})}
+	command := append(append(slices.Clone(o.Under), o.Program), flags...)
 	p.cmd = exec.Command(command[0], command[1:]...)
 	p.cmd.Dir = o.Dir
 	p.cmd.Env = append(CleanEnv(os.Environ()), "LEASECACHED_STOP_DELAY=0s") // the tests poll /readyz as load balancers do
@@ -177,7 +189,7 @@ func (p *Process) awaitReady() error {
 			}
 			p.Listen, p.Admin, p.Peers = at.Listen, at.Admin, at.Peers
 		}
-		resp, err := http.Get("http://" + p.Admin + "/readyz")
+		resp, err := p.HTTP().Get(p.URL("/readyz"))
 		if err != nil {
 			continue
 		}
@@ -208,8 +220,9 @@ const overviewLimit = 5 * time.Second
 
 // Overview returns the cluster's state by this node.
 func (p *Process) Overview() (o Overview, err error) {
-	client := http.Client{Timeout: overviewLimit}
-	resp, err := client.Get("http://" + p.Admin + "/api/v1/nodes")
+	client := p.HTTP()
+	client.Timeout = overviewLimit
+	resp, err := client.Get(p.URL("/api/v1/nodes"))
 	if err != nil {
 		return o, err
 	}

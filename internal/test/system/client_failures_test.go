@@ -141,7 +141,7 @@ func testBrokenConnection(t *testing.T, c *process.Cluster, db *source) {
 		writes++
 		a.source.commit(key, in.Guards()[0].Token, time.Time{})
 		return lost
-	}, client.WithIntent(200*time.Millisecond))
+	}, client.WithIntent(2*time.Second)) // a new connection, and the next read, must fit into it
 	var outcome *client.OutcomeUnknownError
 	require.ErrorAs(t, err, &outcome)
 	require.ErrorIs(t, err, lost)

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"database/sql"
 	"errors"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
@@ -35,4 +37,33 @@ func TestShop(t *testing.T) {
 	if _, err := s.products.Get(ctx, 2); !errors.Is(err, cache.ErrNotFound) {
 		t.Fatalf("a missing row: %v", err)
 	}
+}
+
+// An UPDATE in psql invalidates nothing.
+func TestChangePastTheCacheExpires(t *testing.T) {
+	ctx, path := t.Context(), filepath.Join(t.TempDir(), "shop.db")
+	fence, err := openFence(ctx, path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := clienttest.Start(t)
+	s := newShop(server.Client(client.Options{Fencer: fence}), fence)
+	costs := func(want int64) {
+		t.Helper()
+		if p, err := s.products.Get(ctx, 1); err != nil || p.Cents != want {
+			t.Fatalf("%+v, %v; want %d", p, err, want)
+		}
+	}
+	costs(120)
+	db, err := sql.Open("sqlite", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if _, err := db.Exec("UPDATE product SET cents = 130"); err != nil {
+		t.Fatal(err)
+	}
+	costs(120)
+	server.Advance(10*time.Minute + time.Second)
+	costs(130)
 }

@@ -1,0 +1,172 @@
+# Alerts for Leasecache. Each has a section in docs/runbook.md, and tests in alerts_test.yml.
+# The rules take one job as one cluster, and need a scrape interval of at most 30 s.
+groups:
+  - name: leasecache
+    rules:
+      - record: job:leasecache_hits:ratio_rate5m
+        expr: |
+          sum by (job) (rate(leasecache_reads_total{result=~"hit|stale"}[5m]))
+          / (sum by (job) (rate(leasecache_reads_total[5m])) > 0)
+
+      - alert: LeasecacheNoLeader
+        expr: max by (job) (leasecache_raft_leader) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "No node leads the cluster, so none may serve"
+          runbook: docs/runbook.md#leasecachenoleader
+
+      - alert: LeasecacheSeveralClusters
+        expr: count by (job) (count by (job, cluster) (leasecache_info{cluster!=""})) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The nodes have more than one cluster id, so invalidations do not reach all values"
+          runbook: docs/runbook.md#leasecacheseveralclusters
+
+      - alert: LeasecacheStaleReads
+        expr: |
+          sum by (job) (increase(leasecache_verify_values_total{result="different"}[1h])) > 0
+          or sum by (job) (increase(leasecache_client_freshness_checks_total{result="stale"}[1h])) > 0
+          or sum by (job) (increase(leasecache_client_left_stale_keys_total[1h])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The cache has served values that differ from the database"
+          runbook: docs/runbook.md#leasecachestalereads
+
+      - alert: LeasecacheNodeDown
+        expr: |
+          up{job=~".*leasecache.*"} == 0 or leasecache_ready == 0
+          # Service discovery drops the target of a deleted pod. Then the other nodes report it, unless they are gone too.
+          or on (job) max by (job) (leasecache_nodes{state="down"}) > 0
+          or (group by (job) (last_over_time(leasecache_ready[1h])) unless on (job) up)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ or $labels.instance `A node without a target` }} is down or not ready"
+          runbook: docs/runbook.md#leasecachenodedown
+
+      - alert: LeasecacheUnavailable
+        expr: sum by (job, reason) (rate(leasecache_unavailable_total[2m])) > 1
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Requests are rejected as unavailable: {{ $labels.reason }}"
+          runbook: docs/runbook.md#leasecacheunavailable
+
+      - alert: LeasecacheDiskFailing
+        expr: |
+          leasecache_disk_failing == 1
+          or (leasecache_disk_tier_on == 0 and leasecache_disk_tier_faults_total > 0)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its data directory or its disk tier"
+          runbook: docs/runbook.md#leasecachediskfailing
+
+      - alert: LeasecacheHitRateFalls
+        expr: |
+          (
+            job:leasecache_hits:ratio_rate5m < 0.8
+            or job:leasecache_hits:ratio_rate5m < avg_over_time(job:leasecache_hits:ratio_rate5m[1h] offset 10m) - 0.1
+          )
+          and sum by (job) (rate(leasecache_reads_total[5m])) > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The hit rate is below 80 %, or ten points below that of the last hour"
+          runbook: docs/runbook.md#leasecachehitratefalls
+
+      - alert: LeasecacheStampede
+        expr: |
+          sum by (job) (leasecache_parked_readers) > 100
+          # Seconds of waiting in a second: the mean number of waiting readers, also between two scrapes.
+          or sum by (job) (rate(leasecache_reader_wait_duration_seconds_sum[2m])) > 10
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Many readers wait for loads"
+          runbook: docs/runbook.md#leasecachestampede
+
+      - alert: LeasecacheEvictions
+        expr: |
+          sum by (job, instance) (rate(leasecache_evictions_total[5m])) > 10
+          and sum by (job, instance) (rate(leasecache_evictions_total[5m])) > 0.1 * sum by (job, instance) (rate(leasecache_reads_total[5m]))
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} evicts more than one value for ten reads"
+          runbook: docs/runbook.md#leasecacheevictions
+
+      - alert: LeasecacheOldDoubts
+        expr: leasecache_oldest_doubt_age_seconds > 60
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has doubts older than a minute"
+          runbook: docs/runbook.md#leasecacheolddoubts
+
+      - alert: LeasecacheHotKey
+        expr: leasecache_hot_key_share_ratio{rank="1"} > 0.3 and leasecache_hot_key_requests_per_second{rank="1"} > 1000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "One key gets more than 30 % of the requests of {{ $labels.instance }}"
+          runbook: docs/runbook.md#leasecachehotkey
+
+      - alert: LeasecacheSlowNode
+        expr: |
+          # To a slow node all others seem slow, so the fastest round trip to each node counts.
+          min by (job, node) (label_replace(
+            rate(leasecache_peer_probe_duration_seconds_sum[2m]) / rate(leasecache_peer_probe_duration_seconds_count[2m]),
+            "node", "$1", "peer", "(.*)"
+          )) > 0.02
+          or max by (job, node) (
+            rate(leasecache_stall_duration_seconds_sum[2m]) / rate(leasecache_stall_duration_seconds_count[2m])
+            * on (job, instance) group_right () leasecache_info
+          ) > 0.02
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node }} is slow"
+          runbook: docs/runbook.md#leasecacheslownode
+
+      - alert: LeasecacheOverload
+        expr: rate(leasecache_reads_shed_total[2m]) > 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded and rejects reads"
+          runbook: docs/runbook.md#leasecacheoverload
+
+      - alert: LeasecacheMemory
+        expr: |
+          sum by (job, instance) (process_resident_memory_bytes / leasecache_memory_limit_bytes) > 1.25
+          or sum by (job, instance) (rate(leasecache_connections_closed_total{reason="memory"}[2m])) > 0
+          or sum by (job, instance) (rate(leasecache_leases_dropped_total[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} exceeds its memory, or drops connections or leases for lack of it"
+          runbook: docs/runbook.md#leasecachememory
+
+      - alert: LeasecacheConnections
+        expr: leasecache_connections > 0.9 * (leasecache_connections_max > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 90 % of its connections"
+          runbook: docs/runbook.md#leasecacheconnections
+
+      - alert: LeasecacheCertificateExpires
+        expr: 2 * 86400 <= (leasecache_certificate_expiry_timestamp_seconds - time()) < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within two weeks"
+          runbook: docs/runbook.md#leasecachecertificateexpires
+
+      - alert: LeasecacheCertificateExpires
+        expr: leasecache_certificate_expiry_timestamp_seconds - time() < 2 * 86400
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within two days, or has expired"
+          runbook: docs/runbook.md#leasecachecertificateexpires
