@@ -43,6 +43,8 @@ var All = []Experiment{
 	{report.Latency, false, latency},
 	{report.HotKey, false, hotKey},
 	{report.Crowds, false, crowds},
+	{report.TLS, false, tlsCost},
+	{report.Overload, true, overload},
 	{report.Memory, false, memory},
 	{report.Full, true, full},
 	{report.Shift, false, shift},

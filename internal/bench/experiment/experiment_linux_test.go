@@ -23,7 +23,7 @@ import (
 // results, not what they find.
 func tiny() Scale {
 	large := demand{"large values", 0.7, func(_ *requests, _ int, rank uint32) load.Request {
-		return load.Request{Key: rank, Size: 16_000}
+		return load.Request{Key: rank, Size: 32_000}
 	}}
 	return Scale{
 		Items: 500, ValueSize: 100, Rounds: 1, Warm: time.Millisecond, Measure: 5 * time.Millisecond,

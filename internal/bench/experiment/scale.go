@@ -20,6 +20,7 @@ type Scale struct {
 	Loads []float64 // shares of the lowest peak, the same for all
 	Own   []float64 // shares of each server's own peak
 	Open  time.Duration
+	Surge time.Duration // of overload before it is measured
 
 	CrowdPart int // crowds are divided by it
 
@@ -56,7 +57,7 @@ func Quick() Scale {
 		Items: 200_000, ValueSize: 100, Rounds: 3, Warm: 100 * time.Millisecond, Measure: 250 * time.Millisecond,
 		CurveRounds: 1, CurveMeasure: 300 * time.Millisecond,
 		Conns: []int{1, 50, 1000}, Depths: []int{1, 8, 64}, Sizes: []uint32{10, 1024, 65536}, Mixes: []float64{0, 0.1, 1},
-		Loads: []float64{0.5, 0.8}, Own: []float64{0.5}, Open: 500 * time.Millisecond,
+		Loads: []float64{0.5, 0.8}, Own: []float64{0.5}, Open: 500 * time.Millisecond, Surge: 2 * time.Second,
 		CrowdPart:   1,
 		MemoryItems: 200_000, MemoryBytes: 128 * mib, MemorySizes: []uint32{10, 100, 1000},
 		FullItems:  []uint32{1_000_000},
@@ -76,7 +77,7 @@ func Full() Scale {
 		CurveRounds: 3, CurveMeasure: 500 * time.Millisecond,
 		Conns: []int{1, 5, 20, 50, 100, 200, 500, 1000}, Depths: []int{1, 2, 4, 8, 16, 32, 64},
 		Sizes: []uint32{10, 100, 1024, 4096, 16384, 65536}, Mixes: []float64{0, 0.05, 0.1, 0.5, 1},
-		Loads: []float64{0.2, 0.5, 0.65, 0.8, 0.9}, Own: []float64{0.5, 0.8}, Open: 3 * time.Second,
+		Loads: []float64{0.2, 0.5, 0.65, 0.8, 0.9}, Own: []float64{0.5, 0.8}, Open: 3 * time.Second, Surge: 2 * time.Second,
 		CrowdPart:   1,
 		MemoryItems: 1_000_000, MemoryBytes: 1024 * mib, MemorySizes: []uint32{10, 30, 100, 300, 1000, 4000, 16000, 64000},
 		FullItems:  []uint32{1_000_000, 10_000_000, 50_000_000},

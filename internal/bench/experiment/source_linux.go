@@ -130,8 +130,8 @@ func (s *source) levels() []level {
 	})
 }
 
-// pgxLevels write through pgx's own pool.
-func (s *source) pgxLevels(ctx context.Context, writers int) []level {
+// pgxLevels write through pgx's own pool. batched differs at the intent level only.
+func (s *source) pgxLevels(ctx context.Context, writers int) (levels, batched []level) {
 	config := must(pgxpool.ParseConfig(s.dsn))
 	config.MaxConns = int32(writers)
 	pool := must(pgxpool.NewWithConfig(ctx, config))
@@ -143,11 +143,13 @@ func (s *source) pgxLevels(ctx context.Context, writers int) []level {
 			return err
 		}
 	}
-	return s.levelsOf(
-		func(ctx context.Context, row uint32) error { return pgx.BeginFunc(ctx, pool, change(ctx, row)) },
-		func(ctx context.Context, in client.Intents, row uint32) error {
-			return fence.InTx(ctx, in, change(ctx, row))
-		})
+	bare := func(ctx context.Context, row uint32) error { return pgx.BeginFunc(ctx, pool, change(ctx, row)) }
+	levels = s.levelsOf(bare, func(ctx context.Context, in client.Intents, row uint32) error {
+		return fence.InTx(ctx, in, change(ctx, row))
+	})
+	return levels, s.levelsOf(bare, func(ctx context.Context, in client.Intents, row uint32) error {
+		return fence.Batch(func(b *pgx.Batch) { b.Queue(changeRow, int64(row)) })(ctx, in)
+	})
 }
 
 // levelsOf returns the levels for a transaction without and with the fence.

@@ -32,9 +32,12 @@ func updates(ctx context.Context, b *Bench) {
 	most := b.Scale.Writers[len(b.Scale.Writers)-1]
 	s.writing(ctx, s.levels(), report.OneShard, most, shard)
 	s.writing(ctx, s.levels(), report.OneRow, most, []uint32{0})
-	levels := s.pgxLevels(ctx, most)
+	levels, batched := s.pgxLevels(ctx, most)
 	for _, n := range b.Scale.Writers {
 		s.writing(ctx, levels, report.AnyRowPgx, n, all)
+	}
+	for _, n := range b.Scale.Writers {
+		s.writing(ctx, batched, report.AnyRowBatch, n, all)
 	}
 }
 

@@ -77,6 +77,7 @@ type sending struct{ conn, end int }
 // conn is one connection and the batch that is under way on it.
 type conn struct {
 	fd      int
+	tls     *records // nil without TLS
 	check   checker
 	since   time.Duration // when the batch was sent, or was due
 	unsent  []byte        // what the socket has not accepted yet
@@ -104,6 +105,9 @@ func New(addr string, w Workload) (*Generator, error) {
 			g.conns = append(g.conns, conn{fd: fd, check: checker{Counts: &g.result.Counts, older: w.Sets > 0, lenient: w.Lenient}})
 			g.idle = append(g.idle, i)
 			err = g.watch(unix.EPOLL_CTL_ADD, i, unix.EPOLLIN)
+		}
+		if err == nil && w.TLS != nil {
+			g.conns[i].tls, err = handshake(fd, w.TLS)
 		}
 		if err != nil {
 			g.Close()
@@ -151,6 +155,7 @@ func (g *Generator) compose(i int, since time.Duration) {
 	c := &g.conns[i]
 	c.check.begin()
 	c.since = since
+	from := len(g.out)
 	g.asked += g.w.Depth * g.w.Multi
 	for range g.w.Depth {
 		if g.w.Sets > 0 && g.random.Float64() < g.w.Sets {
@@ -161,6 +166,9 @@ func (g *Generator) compose(i int, since time.Duration) {
 			g.keys[k] = g.nextKey()
 		}
 		g.out, c.check.steps = appendGet(g.out, c.check.steps, g.w.Dialect, g.keys, g.w.Generation, g.w.Size)
+	}
+	if c.tls != nil {
+		g.out = c.tls.encrypt(g.out, from)
 	}
 	g.sent = append(g.sent, sending{i, len(g.out)})
 }
@@ -229,6 +237,15 @@ func (g *Generator) receive() error {
 		}
 		c := &g.conns[at]
 		data := g.in[i*batchRead:][:c.carried+n]
+		if c.tls != nil {
+			var err error
+			if data, err = c.tls.decrypt(data, c.carried); err != nil {
+				return err
+			}
+			if len(data) == c.carried {
+				continue // a part of a record, or a session ticket
+			}
+		}
 		used, err := c.check.consume(data)
 		if err != nil {
 			return err

@@ -32,6 +32,9 @@ func Probe(addr string, d Dialect, keys iter.Seq[Request]) (Replayed, error) {
 // CheckWritten reads the latest keys that were set, to detect a server that replies STORED and
 // stores nothing.
 func (g *Generator) CheckWritten(addr string) error {
+	if g.written == 0 {
+		return nil
+	}
 	keys := g.wrote[:min(g.written, remembered)]
 	r, err := replay(addr, g.w.Dialect, func(yield func(Request) bool) {
 		for _, k := range keys {

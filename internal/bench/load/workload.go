@@ -1,6 +1,7 @@
 package load
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -31,6 +32,7 @@ type Workload struct {
 	InTurn  bool     // choose the keys in order, not at random
 	Size    uint32   // of every value
 	Seed    uint64
+	TLS     *tls.Config // for the connections of a Generator; nil is none
 
 	MayMiss bool // the server may have evicted values
 	Lenient bool // the server may reject a set because it has no room

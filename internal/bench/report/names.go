@@ -7,6 +7,8 @@ const (
 	Latency  = "latency"
 	HotKey   = "hotkey"
 	Crowds   = "crowds"
+	TLS      = "tls"
+	Overload = "overload"
 	Memory   = "memory"
 	Full     = "full"
 	Shift    = "shift"
@@ -39,6 +41,12 @@ const (
 	Rate = "rate"    // requests a second that were due
 	Kept = "kept"    // 1 if the server kept up
 	Late = "late_us" // the generator's own delay, at its 99th percentile
+
+	// Of overload, in requests a second.
+	Capacity       = "capacity"
+	Goodput        = "goodput"
+	GoodputWithout = "goodput_without" // of a server that rejects nothing
+	InTime         = "in_time"         // values and rejections
 
 	RSS      = "rss"
 	Overhead = "overhead" // of an item, beyond key and value
@@ -104,6 +112,7 @@ const (
 	ManyKeys = "many keys"
 	NoCrowd  = "nobody else"
 	Idling   = "idle"
+	WithTLS  = "with TLS"
 
 	WithTier  = "with disk"
 	NoTier    = "memory alone"
@@ -119,10 +128,11 @@ const (
 	AtIntent  = "intent level"
 	NoWriters = "no writers"
 
-	AnyRow     = "any row"
-	AnyRowPgx  = "any row, pgxfence"
-	OneShard   = "rows of one shard"
-	OneRow     = "one row"
-	WithFencer = "with a Fencer"
-	NoFencer   = "without"
+	AnyRow      = "any row"
+	AnyRowBatch = "any row, pgxfence.Batch"
+	AnyRowPgx   = "any row, pgxfence"
+	OneShard    = "rows of one shard"
+	OneRow      = "one row"
+	WithFencer  = "with a Fencer"
+	NoFencer    = "without"
 )

@@ -49,6 +49,7 @@ func point(c string, x float64, server string, times float64) Point {
 		PauseMax, PauseP50, Hits, Postgres, WAL, Loads, Written,
 		Cached, Awaited, Fencing, Filling, Unfenced,
 		OnDisk, FromDevice, Stopping, Took, HitsBefore, HitsWorst, Failed, Moved, P99Before,
+		Capacity, Goodput, GoodputWithout, InTime,
 	} {
 		p.Add(m, times)
 		p.Add(m, 3*times)
@@ -80,11 +81,13 @@ func everything() []*Run {
 	}
 	tier := made(TierOn, nil, nil)
 	tier.Points = []Point{point(Get50, 0, NoTier, 1), point(Get50, 0, WithTier, 1.03)}
+	secure := made(TLS, []string{Pipelined}, zero)
+	secure.Points = append(secure.Points, point(Pipelined, 0, "leasecached, "+WithTLS, 1.6))
 	return []*Run{
 		head,
 		made(Curves, []string{ByConns, ByDepth, BySize, ByMix}, []float64{0.5, 16, 65536}),
 		made(Latency, []string{OwnLoad, SameLoad}, []float64{0.5, 0.8}),
-		hot, crowd,
+		hot, crowd, secure, made(Overload, []string{Overload}, zero),
 		made(Memory, []string{Memory}, []float64{100, 1000}),
 		made(Full, []string{Full}, []float64{1e6, 1e7}),
 		made(Shift, []string{"1. values of 100 B"}, []float64{1}),
@@ -131,6 +134,8 @@ func TestRatiosAndGoals(t *testing.T) {
 		"| leasecached | 2.0 ✓ ≤ 30 |",
 		"| **0.50** (0.50–0.50) ✗ ≥ 1 |",
 		"| 2.000 | 2.060 | **0.97** (0.97–0.97) ✗ ≥ 0.98 |",
+		"| 2.00 | 3.20 | **1.60** (1.60–1.60) ✗ ≤ 1.5 |",
+		"| 100 % ✓ ≥ 80 % |",
 		"| sender | 2 B | 1 ✗ ≥ 200 |",
 		"| -400.00 ✗ > 0 |",
 		"| 8, any row | 8 | ",

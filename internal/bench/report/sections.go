@@ -13,6 +13,8 @@ leasecached's. † marks where the load generator itself was late by more than a
 	{HotKey, "A hot key", `Is one popular key slower than many keys? 1000 connections send gets for one key, or for all, one at a time.`, hotKey},
 	{Crowds, "Misbehaving connections", `Do misbehaving connections slow down 50 others that send gets? Cells show the share of keys a second that the 50 keep,
 their p99 without → with the others, and the server's resident memory without → with them.`, crowds},
+	tlsSection,
+	overloadSection,
 	{Memory, "Memory for each item", `How many bytes does an item need beyond its key and value, index included? That is the growth of resident memory from
 100 items to one million (or 1 GiB of values), divided by their number, without evictions.`, memory},
 	{Full, "Memory limit of a full cache", `Does the whole process stay within ` + "`--memory`" + `? leasecached stores values of 100 bytes, a quarter more than fit.`, full},
