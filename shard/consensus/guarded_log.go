@@ -1,38 +1,10 @@
 package consensus
 
-import "github.com/hashicorp/raft"
+import (
+	"sync/atomic"
 
-// orderedTransport makes raft's main goroutine handle heartbeats like all other messages.
-//
-// With raft's own handler, the connection's goroutine handles a heartbeat, beside the main one
-// (hashicorp/raft#695):
-//
-//	1 The leader of term 5 appends an entry; its main goroutine is about to store it.
-//	2 A heartbeat of the leader of term 6 arrives: its goroutine raises the term.
-//	3 The main goroutine stores the entry under term 6: now two leaders of one term exist, and
-//	  logs that differ under the same index and term.
-//
-// It embeds the transport itself and not raft.Transport: raft looks for RequestPreVote, and
-// without it silently omits pre-votes.
-type orderedTransport struct {
-	*raft.NetworkTransport
-	writes *diskWrites
-	beats  *heartbeats
-}
-
-func (orderedTransport) SetHeartbeatHandler(func(raft.RPC)) {}
-
-// AppendEntries sends nothing while this node cannot write. Heartbeats do not need the disk, so a leader
-// whose disk hangs would lead for ever (hashicorp/raft#503).
-func (t orderedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	return t.beats.send(id, args, func(req *raft.AppendEntriesRequest) (bool, error) {
-		if err := t.writes.err(); err != nil {
-			return false, err
-		}
-		err := t.NetworkTransport.AppendEntries(id, to, req, resp)
-		return resp.Success, err
-	})
-}
+	"github.com/hashicorp/raft"
+)
 
 // guardedLog is a log store without gaps that repeats its writes: see diskWrites.
 //
@@ -42,15 +14,28 @@ func (t orderedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 type guardedLog struct {
 	raft.LogStore
 	writes *diskWrites
+	raft   atomic.Pointer[raft.Raft] // nil until it has started
 }
 
 func (g *guardedLog) IsMonotonic() bool { return true }
 
 func (g *guardedLog) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
 
+// DeleteRange keeps the entries above an installed snapshot, because raft still counts on them:
+//
+//	1 n2 has entries up to 124 that were never agreed on. 2 It installs a snapshot of 121, and clears its
+//	  log. 3 The leader sends 122. Raft looks for its own 122 to compare the terms, finds none, and rejects
+//	  the entry for ever.
+//
+// The leader's next entry replaces them.
 func (g *guardedLog) DeleteRange(from, to uint64) error {
 	if g.writes.abandoned.Load() {
 		return errEnding
+	}
+	if r := g.raft.Load(); r != nil {
+		if applied := r.AppliedIndex(); from <= applied {
+			to = min(to, applied)
+		}
 	}
 	return g.LogStore.DeleteRange(from, to)
 }

@@ -273,7 +273,7 @@ func (n *Node) start() error {
 	}
 	n.pool = peer.NewPool(n.peers)
 	self := raftAddress(n.id.Node, n.advertisedAddr())
-	n.trans = orderedTransport{writes: &n.writes, beats: n.beats, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	n.trans = orderedTransport{writes: &n.writes, beats: n.beats, requests: make(chan raft.RPC), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: &stream{Listener: n.port.Raft(), self: self, cfg: n.peers, found: n.foundAddress, conns: make(map[*accepted]struct{})}, MaxPool: 3, Timeout: requestLimit, Logger: log,
 		// No pipelines: one whose leader is deposed while requests are under way can wait for
 		// ever (raft 1.7.3: pipelineDecode has ended, and AppendEntries waits for it).
@@ -295,13 +295,15 @@ func (n *Node) start() error {
 			return err
 		}
 	}
-	guarded := &guardedLog{n.cfg.logStore(n.disk.log), &n.writes}
+	guarded := &guardedLog{LogStore: n.cfg.logStore(n.disk.log), writes: &n.writes}
 	votes := &guardedVotes{StableStore: n.cfg.voteStore(n.disk.bolt), writes: &n.writes}
 	snaps := &guardedSnaps{SnapshotStore: n.disk.snaps, log: n.disk.log}
 	if n.raft, err = newRaft(raftConfig(n.id.Node, log), n.fsm, guarded, votes, snaps, n.trans); err != nil {
 		return fmt.Errorf("data directory %s: %w", n.cfg.Dir, err)
 	}
+	guarded.raft.Store(n.raft)
 	n.beats.start(n.raft)
+	n.spawn(func() { n.trans.deliver(n.raft, n.ended) })
 	return electIfOnlyVoter(n.raft)
 }
 

@@ -50,6 +50,9 @@ func (n *Node) Propose(ctx context.Context, e control.Entry) (control.Result, er
 	case <-n.ended:
 		return control.Result{}, fmt.Errorf("%w: the node is stopping", ErrNoLeader)
 	case <-ctx.Done():
+		if isClosed(n.started) {
+			return control.Result{}, fmt.Errorf("%w: %w", ErrNoLeader, context.Cause(ctx))
+		}
 		return control.Result{}, fmt.Errorf("%w: this node has not joined yet", ErrNoLeader)
 	}
 	a, err := n.agreeOn(ctx, e)

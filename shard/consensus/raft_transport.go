@@ -1,0 +1,90 @@
+package consensus
+
+import (
+	"io"
+	"strings"
+
+	"github.com/hashicorp/raft"
+)
+
+// orderedTransport makes raft's main goroutine handle heartbeats like all other messages.
+//
+// With raft's own handler, the connection's goroutine handles a heartbeat, beside the main one
+// (hashicorp/raft#695):
+//
+//	1 The leader of term 5 appends an entry; its main goroutine is about to store it.
+//	2 A heartbeat of the leader of term 6 arrives: its goroutine raises the term.
+//	3 The main goroutine stores the entry under term 6: now two leaders of one term exist, and
+//	  logs that differ under the same index and term.
+//
+// It embeds the transport itself and not raft.Transport: raft looks for RequestPreVote, and
+// without it silently omits pre-votes.
+type orderedTransport struct {
+	*raft.NetworkTransport
+	writes *diskWrites
+	beats  *heartbeats
+	// requests has those of other nodes; see deliver.
+	requests chan raft.RPC
+}
+
+func (orderedTransport) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// AppendEntries sends nothing while this node cannot write. Heartbeats do not need the disk, so a leader
+// whose disk hangs would lead for ever (hashicorp/raft#503).
+func (t orderedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	return t.beats.send(id, args, func(req *raft.AppendEntriesRequest) (bool, error) {
+		if err := t.writes.err(); err != nil {
+			return false, err
+		}
+		err := t.NetworkTransport.AppendEntries(id, to, req, resp)
+		return resp.Success, err
+	})
+}
+
+// InstallSnapshot succeeds if the follower has the snapshot's entries already (guardedSnaps). After an error raft
+// would send the same snapshot again, and no entries.
+func (t orderedTransport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	err := t.NetworkTransport.InstallSnapshot(id, to, args, resp, data)
+	if err != nil && strings.Contains(err.Error(), errOldSnapshot.Error()) { // raft sends errors as text
+		resp.Success = true
+		return nil
+	}
+	return err
+}
+
+func (t orderedTransport) Consumer() <-chan raft.RPC { return t.requests }
+
+// deliver passes the requests of other nodes to raft, until ended is closed.
+func (t orderedTransport) deliver(r *raft.Raft, ended <-chan struct{}) {
+	for {
+		select {
+		case rpc := <-t.NetworkTransport.Consumer():
+			if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+				skipApplied(req, r.AppliedIndex())
+			}
+			select {
+			case t.requests <- rpc:
+			case <-ended:
+				return
+			}
+		case <-ended:
+			return
+		}
+	}
+}
+
+// skipApplied spares raft the comparison of entries that this node has applied. Every leader that raft accepts has
+// the same ones. Raft looks for them in the log alone:
+//
+//	1 n2 has a snapshot of 121, and after it 122 to 124, which were never agreed on. 2 A new leader sends its own
+//	  122, which follows 121. 3 Raft does not find 121 in the log, and rejects the entry. 4 The leader tries older
+//	  entries and then its snapshot, which is no newer: n2 never catches up.
+//
+// It also lowers the commit index to the request's last entry, as entries of an older leader may follow there.
+func skipApplied(req *raft.AppendEntriesRequest, applied uint64) {
+	req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
+	if req.PrevLogEntry <= applied {
+		req.Entries = req.Entries[min(applied-req.PrevLogEntry, uint64(len(req.Entries))):]
+		req.PrevLogEntry, req.PrevLogTerm = 0, 0 // raft does not check this one
+	}
+}
