@@ -47,7 +47,7 @@ func openDisk(cfg *Config, log *slog.Logger) (tier *disk.Tier, unlock func() err
 	if cfg.Disk == "" {
 		return nil, func() error { return nil }, nil
 	}
-	dir := pebbledir.New(pebbledir.Options{Path: cfg.Disk, CacheBytes: cfg.diskMemory() / disk.CacheShare, OpenFiles: cfg.diskFiles})
+	dir := pebbledir.New(pebbledir.Options{Path: cfg.Disk, OpenFiles: cfg.diskFiles})
 	if err := dir.Lock(); errors.Is(err, pebbledir.ErrLocked) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, nil, fmt.Errorf("--disk: %v: use a directory of this node alone, which this user can write", err)
 	}

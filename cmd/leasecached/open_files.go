@@ -9,7 +9,7 @@ const (
 	// For the admin port, the log, the disk and other nodes, with up to ten connections to each.
 	minOtherFiles, maxOtherFiles = 64, 1024
 
-	// The disk tier keeps a quarter of the limit open, within these bounds. Pebble uses no fewer.
+	// The disk tier keeps a quarter of the limit open, within these bounds.
 	minDiskFiles, maxDiskFiles = 74, 8192
 )
 

@@ -95,6 +95,7 @@ func (f *Fetch) Promote(now int64, key []byte) bool {
 		return false
 	}
 	number, row := f.numbers[i], f.rows[i]
+	defer w.tier.Recycle(row)
 	f.hashes, f.numbers, f.rows = slices.Delete(f.hashes, i, i+1), slices.Delete(f.numbers, i, i+1), slices.Delete(f.rows, i, i+1)
 	s, err := w.lock(now, hash)
 	if err != nil {

@@ -2,10 +2,9 @@ package disk
 
 // Dir is the directory of a tier. It has sets of files, by name.
 type Dir interface {
-	// Open returns the set that had the name former, under a new name; an empty set if former is "". All
-	// other sets are removed in the background. failed gets the errors that no call returns; after
-	// one of them, calls on the set may never return.
-	Open(former, name string, failed func(error)) (Files, error)
+	// Open returns the set of a clean stop under a new name; an empty set for the zero Contents. All
+	// other sets are removed in the background.
+	Open(former Contents, name string) (Files, error)
 	// Remove deletes a set.
 	Remove(name string) error
 }
@@ -15,14 +14,15 @@ type Dir interface {
 type Files interface {
 	// Write adds a file of rows with the numbers from first on, and syncs it. It returns its size in bytes.
 	Write(first uint64, rows [][]byte) (bytes int64, err error)
-	// Read returns a copy of a row, or nil if there is none. A damaged row is an error.
-	Read(number uint64) ([]byte, error)
-	// Scan calls f for the rows of a range. f must not keep them.
+	// Read returns a copy of a row, in room if it fits, or nil if there is none. A damaged row is an error.
+	Read(number uint64, room []byte) ([]byte, error)
+	// Scan calls f for the rows of one Write. f must not keep them.
 	Scan(from, to uint64, f func(number uint64, row []byte)) error
 	// Drop removes the rows of one Write.
 	Drop(from, to uint64) error
 	// Free returns how many more bytes fit on the disk, or false if that is not known.
 	Free() (bytes int64, ok bool)
+	// Close makes the set durable. All reads have ended.
 	Close() error
 }
 

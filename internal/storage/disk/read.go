@@ -78,6 +78,17 @@ func (t *Tier) Read(numbers []uint64, limit time.Duration) [][]byte {
 	return rows
 }
 
+// Recycle takes back a row of Read that is not used any more, so that the next read leaves no garbage.
+func (t *Tier) Recycle(row []byte) {
+	const longest = 16 << 10
+	if row != nil && cap(row) <= longest {
+		select {
+		case t.spare <- row:
+		default:
+		}
+	}
+}
+
 // RowsIn returns how many rows of the average size fit into so many bytes; at least one.
 func (t *Tier) RowsIn(bytes int) int {
 	t.mu.Lock()
@@ -111,9 +122,14 @@ func (v *volume) serveReads(stop <-chan struct{}) {
 }
 
 func (v *volume) read(number uint64) (row []byte) {
+	var room []byte
+	select {
+	case room = <-v.t.spare:
+	default:
+	}
 	began := time.Now()
 	if !v.do("read a row", func() (err error) {
-		if row, err = v.files.Read(number); row == nil && err == nil && number >= v.t.floor.Load() {
+		if row, err = v.files.Read(number, room); row == nil && err == nil && number >= v.t.floor.Load() {
 			return errMissing
 		}
 		return err

@@ -15,16 +15,15 @@ import (
 type Options struct {
 	Dir    Dir
 	Size   int64 // of all files
-	Memory int64 // for indexes, buffers and the cache of the files
+	Memory int64 // for indexes, buffers and open files
 	Logger *slog.Logger
 }
 
 const (
 	// MinSize and MaxSize limit the size of a tier that operators can set, in bytes.
 	MinSize, MaxSize = 16 << 20, 1 << 50
-	// CacheShare: one byte in so many of Options.Memory is left to the Dir.
-	CacheShare = 16
 
+	readShare   = 16 // this part of Memory is left for open files and the buffers of reads
 	fileShare   = 32 // a file is this part of Memory and of Size; the buffers hold four
 	bytesPerRow = 20 // in an index that is half full, and in the traces
 	mostRows    = 1 << 30
@@ -45,6 +44,7 @@ type Tier struct {
 	memory  int64
 	maxRows int64
 	user    User
+	spare   chan []byte // see Recycle
 
 	// The rows from floor up to next exist. Both only grow, under mu.
 	floor, next atomic.Uint64
@@ -61,8 +61,11 @@ type Tier struct {
 
 // New returns a tier that is off until Start.
 func New(o Options) *Tier {
-	forRows := o.Memory - o.Memory/CacheShare - 4*o.Memory/fileShare
-	return &Tier{dir: o.Dir, log: o.Logger, size: o.Size, memory: o.Memory, maxRows: min(forRows/bytesPerRow, mostRows)}
+	forRows := o.Memory - o.Memory/readShare - 4*o.Memory/fileShare
+	return &Tier{
+		dir: o.Dir, log: o.Logger, size: o.Size, memory: o.Memory, maxRows: min(forRows/bytesPerRow, mostRows),
+		spare: make(chan []byte, 2*readers),
+	}
 }
 
 // Memory returns Options.Memory; 0 for a nil Tier.
@@ -103,7 +106,7 @@ func (t *Tier) switchOn(former Contents, restore func()) error {
 	t.vol, t.stats.Fault = v, nil
 	t.mu.Unlock()
 	opened := make(chan struct{})
-	go v.run(former.Name, opened)
+	go v.run(former, opened)
 	select {
 	case <-opened:
 		if v.reopening.Store(false); isClosed(v.off) {

@@ -66,10 +66,10 @@ func (v *volume) do(what string, operation func() error) (ok bool) {
 }
 
 // run is the life of the volume.
-func (v *volume) run(former string, opened chan<- struct{}) {
+func (v *volume) run(former Contents, opened chan<- struct{}) {
 	defer close(v.done)
 	if v.do("open the files", func() (err error) {
-		v.files, err = v.t.dir.Open(former, v.name, v.fail)
+		v.files, err = v.t.dir.Open(former, v.name)
 		return err
 	}) {
 		close(opened)

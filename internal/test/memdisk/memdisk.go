@@ -62,11 +62,11 @@ func (d *Dir) do(operation string, f func()) error {
 	return nil
 }
 
-func (d *Dir) Open(former, name string, _ func(error)) (disk.Files, error) {
+func (d *Dir) Open(former disk.Contents, name string) (disk.Files, error) {
 	f := files{d, make(map[uint64][]byte)}
 	err := d.do("open", func() {
-		if former != "" {
-			f.rows = d.sets[former]
+		if former.Name != "" {
+			f.rows = d.sets[former.Name]
 		}
 		d.sets = map[string]map[uint64][]byte{name: f.rows}
 	})
@@ -98,8 +98,12 @@ func (f files) Write(first uint64, rows [][]byte) (size int64, err error) {
 	return size, err
 }
 
-func (f files) Read(number uint64) (row []byte, err error) {
-	err = f.d.do("read", func() { row = bytes.Clone(f.rows[number]) })
+func (f files) Read(number uint64, room []byte) (row []byte, err error) {
+	err = f.d.do("read", func() {
+		if found, ok := f.rows[number]; ok {
+			row = append(room[:0], found...)
+		}
+	})
 	return row, err
 }
 

@@ -1,4 +1,4 @@
-// Package pebbledir keeps the rows of a disk tier in Pebble.
+// Package pebbledir keeps the rows of a disk tier in Pebble's sorted tables.
 package pebbledir
 
 import (
@@ -16,13 +16,12 @@ import (
 
 // Options of a Dir.
 type Options struct {
-	Path       string // created if it is missing
-	CacheBytes int64
-	OpenFiles  int
-	FS         vfs.FS // nil is the operating system's
+	Path      string // created if it is missing
+	OpenFiles int    // that stay open between reads
+	FS        vfs.FS // nil is the operating system's
 }
 
-// Dir is a directory with a Pebble database for each set of files. It touches nothing else in there but its
+// Dir is a directory with a subdirectory for each set of files. It touches nothing else in there but its
 // lock.
 type Dir struct {
 	o    Options
@@ -79,7 +78,7 @@ func (d *Dir) Close() error {
 func (d *Dir) path(name string) string { return d.o.FS.PathJoin(d.o.Path, setPrefix+name) }
 
 // Open implements disk.Dir.
-func (d *Dir) Open(former, name string, failed func(error)) (disk.Files, error) {
+func (d *Dir) Open(former disk.Contents, name string) (disk.Files, error) {
 	fs := d.o.FS
 	if err := d.Lock(); err != nil {
 		return nil, err
@@ -92,7 +91,7 @@ func (d *Dir) Open(former, name string, failed func(error)) (disk.Files, error) 
 	go func() {
 		defer close(removed)
 		for _, other := range others {
-			if isSet(other) && other != setPrefix+former {
+			if isSet(other) && other != setPrefix+former.Name {
 				_ = fs.RemoveAll(fs.PathJoin(d.o.Path, other)) // the next start retries
 			}
 		}
@@ -101,8 +100,8 @@ func (d *Dir) Open(former, name string, failed func(error)) (disk.Files, error) 
 	if usage, err := fs.GetDiskUsage(d.o.Path); err == nil && usage.AvailBytes < disk.MinSize {
 		<-removed
 	}
-	if former != "" {
-		err = fs.Rename(d.path(former), d.path(name))
+	if former.Name != "" {
+		err = fs.Rename(d.path(former.Name), d.path(name))
 	} else {
 		err = fs.MkdirAll(d.path(name), 0o700)
 	}
@@ -111,11 +110,9 @@ func (d *Dir) Open(former, name string, failed func(error)) (disk.Files, error) 
 	}
 	// The new name must outlive a power failure after a clean stop. If it does not, the tier starts empty.
 	for _, path := range []string{d.o.Path, fs.PathDir(d.o.Path)} {
-		if dir, err := fs.OpenDir(path); err == nil {
-			_, _ = dir.Sync(), dir.Close()
-		}
+		_ = syncDir(fs, path)
 	}
-	return openFiles(d.path(name), d.o, former != "", failed)
+	return openFiles(d.path(name), d.o, former.Files)
 }
 
 // Remove implements disk.Dir.

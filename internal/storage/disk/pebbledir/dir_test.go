@@ -24,7 +24,7 @@ const keys = 48
 
 func valueOf(i int) string { return fmt.Sprint(i, strings.Repeat("v", 16<<10)) }
 
-func dirOn(fs vfs.FS) *Dir { return New(Options{Path: "tier", CacheBytes: 1, FS: fs}) }
+func dirOn(fs vfs.FS) *Dir { return New(Options{Path: "tier", OpenFiles: 2, FS: fs}) }
 
 // fill stores values of which some go to disk.
 func fill(n *ownerlab.Node) {
@@ -161,7 +161,7 @@ func TestStartRemovesOnlyItsOwnFiles(t *testing.T) {
 }
 
 func TestScanAndDropKeepToTheirFile(t *testing.T) {
-	f, err := dirOn(vfs.NewMem()).Open("", "A", func(err error) { t.Error(err) })
+	f, err := dirOn(vfs.NewMem()).Open(disk.Contents{}, "A")
 	require.NoError(t, err)
 	for first := uint64(0); first < 6; first += 2 {
 		_, err := f.Write(first, [][]byte{{'a'}, {'b'}})
@@ -169,7 +169,9 @@ func TestScanAndDropKeepToTheirFile(t *testing.T) {
 	}
 	require.NoError(t, f.Drop(0, 2))
 	got := ""
-	require.NoError(t, f.Scan(0, 4, func(number uint64, row []byte) { got += fmt.Sprintf("%d%s", number, row) }))
+	for first := uint64(0); first < 4; first += 2 {
+		require.NoError(t, f.Scan(first, first+2, func(number uint64, row []byte) { got += fmt.Sprintf("%d%s", number, row) }))
+	}
 	require.Equal(t, "2a3b", got)
 	require.NoError(t, f.Close())
 }

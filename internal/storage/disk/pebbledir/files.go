@@ -1,111 +1,200 @@
 package pebbledir
 
 import (
-	"bytes"
-	"context"
-	"encoding/binary"
 	"errors"
+	"fmt"
+	"slices"
+	"sort"
+	"sync"
 
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
-	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/sstable/block"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/leasecache/leasecache/internal/storage/disk"
 )
 
-// files is a database whose keys are the numbers of rows. Each Write ingests a table that overlaps no
-// other, and each Drop excises one. So Pebble needs no log, no memtable and no compaction, and a read looks into
-// one table.
+// files is a directory with a table for each Write. The tables do not overlap, and their names count up.
 type files struct {
-	db       *pebble.DB
-	fs       vfs.FS
-	incoming string // the path of the table that is being written
-	table    sstable.WriterOptions
+	fs        vfs.FS
+	path      string
+	openFiles int
+	last      int // the number in the newest name
+
+	// mu is taken after the lock of a table. Nothing waits for the disk under it.
+	mu     sync.Mutex
+	tables []*table            // the oldest first
+	opened []*table            // in the order in which their files were opened
+	blocks []*block.BufferPool // not in use. With cgo their memory is not Go's, so a sync.Pool would leak it
 }
 
-func openFiles(path string, o Options, exists bool, failed func(error)) (disk.Files, error) {
-	opts := &pebble.Options{
-		FS:                          &guardedFS{o.FS, failed},
-		Logger:                      logger{failed},
-		EventListener:               listener(failed),
-		FormatMajorVersion:          pebble.FormatVirtualSSTables,
-		ErrorIfNotExists:            exists,
-		CacheSize:                   o.CacheBytes,
-		MaxOpenFiles:                o.OpenFiles,
-		MemTableSize:                64 << 10,
-		MaxManifestFileSize:         1 << 20,
-		DisableWAL:                  true,
-		DisableAutomaticCompactions: true,
-		DisableTableStats:           true,
-	}
-	opts.EnsureDefaults()
-	db, err := pebble.Open(path, opts)
+const (
+	tableName = "%06d.sst"
+	// keptRowBytes is the longest row whose buffers are kept for the next read.
+	keptRowBytes = 32 << 10
+)
+
+// openFiles finds the tables that an earlier process has written, and checks their sizes.
+func openFiles(path string, o Options, written []disk.File) (disk.Files, error) {
+	names, err := o.FS.List(path)
 	if err != nil {
 		return nil, err
 	}
-	f := &files{db: db, fs: o.FS, incoming: o.FS.PathJoin(path, "incoming"), table: opts.MakeWriterOptions(0, db.TableFormat())}
-	f.table.Compression = sstable.NoCompression // clients compress what is worth it
-	// A read allocates a block of rows, and often one of the index. Without cgo they are garbage for Go's collector.
-	f.table.BlockSize, f.table.IndexBlockSize = 2<<10, 1<<10
+	var numbers []int
+	for _, name := range names {
+		var n int
+		if _, err := fmt.Sscanf(name, "%d.sst", &n); err == nil && name == fmt.Sprintf(tableName, n) {
+			numbers = append(numbers, n)
+		}
+	}
+	if len(numbers) != len(written) {
+		return nil, fmt.Errorf("%s has %d tables instead of %d", path, len(numbers), len(written))
+	}
+	slices.Sort(numbers)
+	f := &files{fs: o.FS, path: path, openFiles: o.OpenFiles}
+	for i, file := range written {
+		f.last = numbers[i]
+		t := &table{File: file, path: f.lastPath()}
+		info, err := f.fs.Stat(t.path)
+		if err != nil {
+			return nil, err
+		}
+		if info.Size() != t.Bytes {
+			return nil, fmt.Errorf("%s has %d bytes instead of %d", t.path, info.Size(), t.Bytes)
+		}
+		f.tables = append(f.tables, t)
+	}
 	return f, nil
 }
 
-func key(number uint64) []byte { return binary.BigEndian.AppendUint64(nil, number) }
+func (f *files) lastPath() string { return f.fs.PathJoin(f.path, fmt.Sprintf(tableName, f.last)) }
 
 func (f *files) Write(first uint64, rows [][]byte) (int64, error) {
-	file, err := f.fs.Create(f.incoming, vfs.WriteCategoryUnspecified)
+	f.last++
+	t, err := writeTable(f.fs, f.lastPath(), first, rows)
 	if err != nil {
 		return 0, err
 	}
-	// Small syncs on the way keep the last one, and those of the Raft log on the same disk, short.
-	file = vfs.NewSyncingFile(file, vfs.SyncingFileOptions{BytesPerSync: 1 << 20})
-	w := sstable.NewWriter(objstorageprovider.NewFileWritable(file), f.table)
-	k := key(0)
-	for i := 0; i < len(rows) && err == nil; i++ {
-		binary.BigEndian.PutUint64(k, first+uint64(i))
-		err = w.Set(k, rows[i])
-	}
-	if closed := w.Close(); err == nil {
-		err = closed
-	}
-	if err != nil {
-		return 0, err
-	}
-	stats, err := f.db.IngestWithStats(context.Background(), []string{f.incoming})
-	return int64(stats.Bytes), err
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.tables = append(f.tables, t)
+	return t.Bytes, nil
 }
 
-func (f *files) Read(number uint64) ([]byte, error) {
-	row, closer, err := f.db.Get(key(number))
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	row = bytes.Clone(row)
-	return row, closer.Close()
+func (f *files) Read(number uint64, room []byte) (row []byte, err error) {
+	err = f.Scan(number, number+1, func(_ uint64, found []byte) { row = append(room[:0], found...) })
+	return row, err
 }
 
 func (f *files) Scan(from, to uint64, visit func(uint64, []byte)) error {
-	it, err := f.db.NewIter(&pebble.IterOptions{LowerBound: key(from), UpperBound: key(to)})
-	if err != nil {
-		return err
+	t := f.find(from)
+	if t == nil {
+		return nil
 	}
-	for ok := it.First(); ok; ok = it.Next() {
-		visit(binary.BigEndian.Uint64(it.Key()), it.Value())
+	blocks, longest := f.takeBlocks(), 0
+	err := f.whileOpen(t, func() error {
+		return t.scan(from, to, blocks, func(number uint64, row []byte) {
+			longest = max(longest, len(row))
+			visit(number, row)
+		})
+	})
+	if longest > keptRowBytes {
+		blocks.Release()
 	}
-	return it.Close()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.blocks = append(f.blocks, blocks)
+	return err
 }
 
-func (f *files) Drop(from, to uint64) error {
-	return f.db.Excise(context.Background(), pebble.KeyRange{Start: key(from), End: key(to)})
+// find returns the table of a row, or nil.
+func (f *files) find(number uint64) *table {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	i := sort.Search(len(f.tables), func(i int) bool { return f.tables[i].To > number })
+	if i == len(f.tables) || f.tables[i].From > number {
+		return nil
+	}
+	return f.tables[i]
+}
+
+func (f *files) takeBlocks() (blocks *block.BufferPool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if n := len(f.blocks); n > 0 {
+		blocks, f.blocks = f.blocks[n-1], f.blocks[:n-1]
+		return blocks
+	}
+	blocks = new(block.BufferPool)
+	blocks.Init(4) // two levels of the index, and two blocks of rows
+	return blocks
+}
+
+// whileOpen calls read with the table locked and open, unless it was dropped.
+func (f *files) whileOpen(t *table, read func() error) error {
+	if t.mu.RLock(); t.reader != nil {
+		defer t.mu.RUnlock()
+		return read()
+	}
+	t.mu.RUnlock()
+	defer f.closeSurplus() // without the lock of another table
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.dropped {
+		return nil
+	}
+	if t.reader == nil {
+		if err := t.open(f.fs); err != nil {
+			return err
+		}
+		f.mu.Lock()
+		f.opened = append(f.opened, t)
+		f.mu.Unlock()
+	}
+	return read()
+}
+
+// closeSurplus closes the file that was opened first, if too many are open.
+func (f *files) closeSurplus() {
+	f.mu.Lock()
+	if len(f.opened) <= f.openFiles {
+		f.mu.Unlock()
+		return
+	}
+	t := f.opened[0]
+	f.opened = f.opened[1:]
+	f.mu.Unlock()
+	t.close(false)
+}
+
+func (f *files) Drop(from, _ uint64) error {
+	t := f.find(from)
+	t.close(true)
+	f.mu.Lock()
+	same := func(other *table) bool { return other == t }
+	f.tables, f.opened = slices.DeleteFunc(f.tables, same), slices.DeleteFunc(f.opened, same)
+	f.mu.Unlock()
+	return f.fs.Remove(t.path)
 }
 
 func (f *files) Free() (int64, bool) {
-	usage, err := f.fs.GetDiskUsage(f.fs.PathDir(f.incoming))
+	usage, err := f.fs.GetDiskUsage(f.path)
 	return int64(usage.AvailBytes), err == nil
 }
 
-func (f *files) Close() error { return f.db.Close() }
+func (f *files) Close() error {
+	for _, t := range f.opened {
+		t.close(false)
+	}
+	for _, blocks := range f.blocks {
+		blocks.Release()
+	}
+	return syncDir(f.fs, f.path)
+}
+
+func syncDir(fs vfs.FS, path string) error {
+	dir, err := fs.OpenDir(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
