@@ -11,7 +11,7 @@ import (
 func benchTable(b *testing.B, entries int) *Table {
 	limits := DefaultLimits()
 	limits.LeaseFor = 1000 * second
-	t := New(NewSequence(1), newMapStore(), NewTagTable(limits.Tags), limits, Start{})
+	t := New(NewSequence(1), newMapStore(), NewTagTable(limits.Tags, tagSecret), limits, Start{})
 	for i := range entries {
 		t.Lease(second, 0, key(1000+i), Read{}, new(idleReader))
 	}
@@ -106,7 +106,7 @@ func BenchmarkBeginAndEndWithNonce(b *testing.B) {
 }
 
 func TestNoAllocations(t *testing.T) {
-	table := New(NewSequence(1), newMapStore(), NewTagTable(DefaultLimits().Tags), DefaultLimits(), Start{})
+	table := New(NewSequence(1), newMapStore(), NewTagTable(DefaultLimits().Tags, tagSecret), DefaultLimits(), Start{})
 	k, other, r, waiting, now := key(1), key(2), new(lastAnswer), new(lastAnswer), second
 	item := Item{Value: make([]byte, 100)}
 	round := func() {

@@ -18,7 +18,7 @@ func (v *views) ViewMeta(m *MetaView) { v.last = *m }
 
 func newEdited() (*Table, *mapStore) {
 	store := newMapStore()
-	return New(NewSequence(5), store, NewTagTable(DefaultLimits().Tags), DefaultLimits(), Start{}), store
+	return New(NewSequence(5), store, NewTagTable(DefaultLimits().Tags, tagSecret), DefaultLimits(), Start{}), store
 }
 
 func appended(text string) editor {

@@ -104,7 +104,7 @@ func FuzzDecodeHandover(f *testing.F) {
 		back, err := DecodeHandover(h.Append(nil))
 		require.NoError(t, err)
 		require.Equal(t, h, back)
-		to := New(NewSequence(0), newMapStore(), NewTagTable(4), someLimits(4), Start{})
+		to := New(NewSequence(0), newMapStore(), NewTagTable(4, tagSecret), someLimits(4), Start{})
 		to.Restart(1<<22, Start{})
 		to.TakeOver(9*second, h)
 		to.Advance(9 * second)

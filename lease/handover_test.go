@@ -17,7 +17,7 @@ func handOver(t *testing.T, from *Table, now, there int64, limits Limits) *Table
 	h, err := DecodeHandover(wire)
 	require.NoError(t, err)
 	clear(wire) // the handover does not alias it
-	to := New(NewSequence(0), newMapStore(), NewTagTable(limits.Tags), limits, Start{})
+	to := New(NewSequence(0), newMapStore(), NewTagTable(limits.Tags, tagSecret), limits, Start{})
 	to.Restart(from.Epoch()+1, Start{})
 	to.TakeOver(there, h)
 	return to
@@ -27,7 +27,7 @@ func handOver(t *testing.T, from *Table, now, there int64, limits Limits) *Table
 // executed: nothing bars the key.
 func TestStoreWhileAShardArrives(t *testing.T) {
 	const there = 900 * second
-	l := New(NewSequence(3), newMapStore(), NewTagTable(10), someLimits(10), Start{})
+	l := New(NewSequence(3), newMapStore(), NewTagTable(10, tagSecret), someLimits(10), Start{})
 	to := handOver(t, l, 10*second, there, someLimits(10))
 	version, err := to.Put(there-second/10, 7, []byte("k"), Set, Item{})
 	require.NoError(t, err)
@@ -36,7 +36,7 @@ func TestStoreWhileAShardArrives(t *testing.T) {
 
 func TestHandoverKeepsWriters(t *testing.T) {
 	const there = 900 * second
-	l := New(NewSequence(3), newMapStore(), NewTagTable(10), someLimits(10), Start{})
+	l := New(NewSequence(3), newMapStore(), NewTagTable(10, tagSecret), someLimits(10), Start{})
 	now := 10 * second
 	dead, _, err := l.Begin(now, 7, []byte("dead"), Fenced, second, []byte("n0"))
 	require.NoError(t, err)
@@ -76,7 +76,7 @@ func TestHandoverKeepsWriters(t *testing.T) {
 
 func TestHandoverKeepsVoids(t *testing.T) {
 	const there = 5 * second
-	l := New(NewSequence(3), newMapStore(), NewTagTable(2), someLimits(2), Start{DoubtBelow: 4, ClosedUntil: 70 * second})
+	l := New(NewSequence(3), newMapStore(), NewTagTable(2, tagSecret), someLimits(2), Start{DoubtBelow: 4, ClosedUntil: 70 * second})
 	now := 60 * second
 	l.Flush(now, 61*second)
 
@@ -96,7 +96,7 @@ func TestRandomHandovers(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		store := newMapStore()
-		l := New(NewSequence(1), store, NewTagTable(6), someLimits(6), Start{})
+		l := New(NewSequence(1), store, NewTagTable(6, tagSecret), someLimits(6), Start{})
 		now := second
 		for range 60 {
 			now += r.Int64N(second)

@@ -37,24 +37,32 @@ func (g *TagTable) VoidOutside(it *Item) bool { return g.rejects(it.LastBump, it
 
 // Bumps is the content of a TagTable, for the next process.
 type Bumps struct {
+	Key  uint64 // of the hashes
 	Last uint64
 	Sets [2]BumpSet // the older one first
 }
 
-// BumpSet has the newest bump of each tag, by its hash, among some bumps after From.
+// BumpSet has the newest bump of each tag among some bumps after From.
+//
+// A process with another hash function would miss these bumps and serve void values. So change the type of Numbers with
+// that function: encoding/gob then rejects the saved state, in both directions.
 type BumpSet struct {
 	From    uint64
-	Numbers map[uint64]uint64
+	Numbers []TagBump
 }
+
+// TagBump is the number of a bump, and the hash of its tag.
+type TagBump struct{ Hash, Number uint64 }
 
 // Bumps returns the content. No Bump may run meanwhile.
 func (g *TagTable) Bumps() Bumps {
-	sets, b := g.sets.Load(), Bumps{Last: g.Last()}
+	sets := g.sets.Load()
+	b := Bumps{Key: uint64(sets.key), Last: g.Last()}
 	for i, s := range []*bumpSet{sets.older, sets.newer} {
-		b.Sets[i] = BumpSet{s.from, make(map[uint64]uint64, s.len.Load())}
+		b.Sets[i] = BumpSet{s.from, make([]TagBump, 0, s.len.Load())}
 		for j := range s.slots {
 			if n := s.slots[j].number.Load(); n > s.from {
-				b.Sets[i].Numbers[s.slots[j].tag.Load()] = n
+				b.Sets[i].Numbers = append(b.Sets[i].Numbers, TagBump{s.slots[j].tag.Load(), n})
 			}
 		}
 	}
@@ -72,10 +80,10 @@ func (g *TagTable) Restore(b Bumps) {
 		if len(from.Numbers) > 0 {
 			sets[i].slots = g.newSlots()
 		}
-		for hash, number := range from.Numbers {
-			sets[i].put(hash, number)
+		for _, bump := range from.Numbers {
+			sets[i].put(bump.Hash, bump.Number)
 		}
 	}
-	g.sets.Store(&bumpSets{older: sets[0], newer: sets[1], floor: sets[0].from})
+	g.sets.Store(&bumpSets{older: sets[0], newer: sets[1], floor: sets[0].from, key: tagKey(b.Key)})
 	g.last.Store(b.Last)
 }

@@ -21,7 +21,7 @@ func someLimits(n int) Limits {
 // The list begins with more keys with waiting readers than makeRoom looks at.
 func TestLeaseMemoryIsBounded(t *testing.T) {
 	const limit, crowd = 50, 40
-	table := New(NewSequence(1), newMapStore(), NewTagTable(limit), someLimits(limit), Start{})
+	table := New(NewSequence(1), newMapStore(), NewTagTable(limit, tagSecret), someLimits(limit), Start{})
 	long := Read{LeaseFor: 100 * second, Wait: 100 * second}
 	for i := range crowd {
 		table.Lease(second, 0, key(i), long, new(idleReader))
@@ -40,7 +40,7 @@ func TestLeaseMemoryIsBounded(t *testing.T) {
 func TestWaitersOfAKeyAreBounded(t *testing.T) {
 	limits := someLimits(10)
 	limits.Waiters = 3
-	table := New(NewSequence(1), newMapStore(), NewTagTable(limits.Tags), limits, Start{})
+	table := New(NewSequence(1), newMapStore(), NewTagTable(limits.Tags, tagSecret), limits, Start{})
 	long := Read{LeaseFor: 100 * second, Wait: 100 * second}
 	for range 10 {
 		table.Lease(second, 0, key(1), long, new(idleReader))
@@ -58,7 +58,7 @@ func TestWaitersOfAKeyAreBounded(t *testing.T) {
 // remembered.
 func TestZeroLimits(t *testing.T) {
 	store := newMapStore()
-	table := New(NewSequence(1), store, NewTagTable(0), someLimits(0), Start{})
+	table := New(NewSequence(1), store, NewTagTable(0, tagSecret), someLimits(0), Start{})
 	for i := range 3 {
 		table.Lease(second, 0, key(i), Read{}, new(idleReader))
 		require.Equal(t, 1, table.Stats().Leases)
@@ -82,7 +82,7 @@ func TestZeroLimits(t *testing.T) {
 
 // After everything has expired, no entry is left.
 func TestExpiredStateIsFreed(t *testing.T) {
-	table := New(NewSequence(1), newMapStore(), NewTagTable(DefaultLimits().Tags), DefaultLimits(), Start{})
+	table := New(NewSequence(1), newMapStore(), NewTagTable(DefaultLimits().Tags, tagSecret), DefaultLimits(), Start{})
 	now := second
 	for i := range 300 {
 		table.Lease(now, 0, key(i), Read{}, new(idleReader))

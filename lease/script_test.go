@@ -87,7 +87,7 @@ func newWorld() *world {
 }
 
 func (w *world) start(epoch uint32, s Start) {
-	w.store, w.tags = newMapStore(), NewTagTable(w.limits.Tags)
+	w.store, w.tags = newMapStore(), NewTagTable(w.limits.Tags, tagSecret)
 	w.table = New(NewSequence(epoch), w.store, w.tags, w.limits, s)
 	w.noted, w.bound = false, 0
 }

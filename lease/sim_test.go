@@ -155,7 +155,7 @@ func newSim(seed uint64) *sim {
 func (s *sim) open(epoch uint32, start Start) {
 	s.life++
 	s.store = newMapStore()
-	s.table = New(NewSequence(epoch), s.store, NewTagTable(s.limits.Tags), s.limits, start)
+	s.table = New(NewSequence(epoch), s.store, NewTagTable(s.limits.Tags, tagSecret), s.limits, start)
 }
 
 // one is true in one of n cases.

@@ -3,8 +3,6 @@ package lease
 import (
 	"math/bits"
 	"sync/atomic"
-
-	"github.com/leasecache/leasecache/shard"
 )
 
 // TagTable remembers when tags were bumped, for all shards of a node.
@@ -41,6 +39,7 @@ type TagTable struct {
 type bumpSets struct {
 	newer, older *bumpSet
 	floor        uint64 // bumps up to it are forgotten
+	key          tagKey
 }
 
 // bumpSet is a hash table with linear probing. A slot is free if its number is at most from.
@@ -54,10 +53,11 @@ type bumpSet struct {
 // both.
 type bump struct{ tag, number atomic.Uint64 }
 
-// NewTagTable returns a table for limit bumps. It takes their memory when tags are bumped.
-func NewTagTable(limit int) *TagTable {
+// NewTagTable returns a table for limit bumps. It takes their memory when tags are bumped. secret is a
+// random number that clients cannot learn: see tagKey.
+func NewTagTable(limit int, secret uint64) *TagTable {
 	g := &TagTable{limit: max(limit/2, 1)}
-	g.sets.Store(&bumpSets{newer: new(bumpSet), older: new(bumpSet)})
+	g.sets.Store(&bumpSets{newer: new(bumpSet), older: new(bumpSet), key: newTagKey(secret)})
 	return g
 }
 
@@ -98,7 +98,7 @@ func (s *bumpSets) bumped(tags []byte, after uint64) bool {
 	for len(tags) > 0 {
 		var tag []byte
 		tag, tags = nextTag(tags)
-		if hash := shard.Hash(tag); s.newer.number(hash) > after || s.older.number(hash) > after {
+		if hash := s.key.hash(tag); s.newer.number(hash) > after || s.older.number(hash) > after {
 			return true
 		}
 	}
@@ -123,14 +123,14 @@ func (g *TagTable) Bump(tag []byte) (began bool) {
 		sets = g.begin(sets)
 	}
 	number := g.last.Load() + 1
-	sets.newer.put(shard.Hash(tag), number)
+	sets.newer.put(sets.key.hash(tag), number)
 	g.last.Store(number)
 	return began
 }
 
 // begin forgets the older set and begins a new one in its memory.
 func (g *TagTable) begin(sets *bumpSets) *bumpSets {
-	next := &bumpSets{newer: &bumpSet{from: g.last.Load(), slots: sets.older.slots}, older: sets.newer, floor: sets.newer.from}
+	next := &bumpSets{newer: &bumpSet{from: g.last.Load(), slots: sets.older.slots}, older: sets.newer, floor: sets.newer.from, key: sets.key}
 	if next.newer.slots == nil {
 		next.newer.slots = g.newSlots()
 	}

@@ -8,7 +8,7 @@ import (
 
 func TestFlushedCounter(t *testing.T) {
 	store := newMapStore()
-	l := New(NewSequence(1), store, NewTagTable(10), someLimits(10), Start{})
+	l := New(NewSequence(1), store, NewTagTable(10, tagSecret), someLimits(10), Start{})
 	for i := range 4 {
 		_, err := l.Put(second, 0, key(i), Set, Item{})
 		require.NoError(t, err)

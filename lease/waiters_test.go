@@ -32,7 +32,7 @@ func TestHandingOnALeaseCostsTheSameForAnyNumberOfReaders(t *testing.T) {
 		"accepting stale":   {Wait: 60 * second, StaleOK: true},
 	} {
 		store := &countingStore{mapStore: newMapStore()}
-		table := New(NewSequence(1), store, NewTagTable(2), DefaultLimits(), Start{})
+		table := New(NewSequence(1), store, NewTagTable(2, tagSecret), DefaultLimits(), Start{})
 		k := key(1)
 		if name == "with a stale copy" {
 			_, err := table.Put(second, 0, k, Set, Item{Value: []byte("old")})
@@ -58,7 +58,7 @@ func TestHandingOnALeaseCostsTheSameForAnyNumberOfReaders(t *testing.T) {
 // Readers wait for different times, and some disconnect. Each of the others gets its answer when its
 // own time is over.
 func TestEachWaitingReaderHasItsOwnTime(t *testing.T) {
-	table := New(NewSequence(1), newMapStore(), NewTagTable(2), DefaultLimits(), Start{})
+	table := New(NewSequence(1), newMapStore(), NewTagTable(2, tagSecret), DefaultLimits(), Start{})
 	k := key(1)
 	table.Lease(second, 0, k, Read{LeaseFor: 100 * second}, new(lastAnswer))
 	const readers = 100
@@ -87,7 +87,7 @@ func TestStaleCopyReappearsForWaitingReaders(t *testing.T) {
 	limits := someLimits(10)
 	limits.Doubts = 0
 	store := newMapStore()
-	table := New(NewSequence(1), store, NewTagTable(2), limits, Start{})
+	table := New(NewSequence(1), store, NewTagTable(2, tagSecret), limits, Start{})
 	k := key(1)
 	_, err := table.Put(second, 0, k, Set, Item{Value: []byte("old")})
 	require.NoError(t, err)

@@ -38,7 +38,7 @@ func TestLeaseStateKeepsItsMemory(t *testing.T) {
 	limits, err := leaseLimits(share*leaseShareOf, shards)
 	require.NoError(t, err)
 	budget := func(part, of int) float64 { return float64(share / shards * part / of) }
-	tags := lease.NewTagTable(limits.Tags)
+	tags := lease.NewTagTable(limits.Tags, 1<<60)
 	key := func(i int) []byte { return fmt.Appendf(nil, "customer:%08d:orders", i) }
 	for name, fill := range map[string]struct {
 		n      int

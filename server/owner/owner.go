@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -138,7 +139,7 @@ func New(o Options) *Owner {
 		refillAt:     refillAt,
 		shards:       make([]localShard, o.Keeper.Shards()),
 		buckets:      make([]bucket, o.Cache.Partitions()),
-		tags:         lease.NewTagTable(o.Limits.Tags),
+		tags:         lease.NewTagTable(o.Limits.Tags, rand.Uint64()),
 	}
 	w.Caller.Owner = w
 	w.initEvents(o.Events)
