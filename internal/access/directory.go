@@ -24,7 +24,7 @@ type Directory struct {
 	changes sync.Mutex // held while the table is replaced
 	guesses guesses
 	checked checkedSecrets
-	hashing chan struct{} // one slow hash at a time, so that logins leave the other cores to requests
+	hashing Turns // for slow hashes, so that logins leave the other cores to requests
 }
 
 // Table has the users at one time. It never changes, so a connection notices new rights by comparing a pointer.
@@ -54,7 +54,7 @@ func ofFile(name string) *Identity { return &Identity{Name: name, Grants: everyt
 
 // Open returns a directory with the users of an authentication file; path may be empty. The error is the file's.
 func Open(path string, o Options, log *slog.Logger) (*Directory, error) {
-	d := &Directory{path: path, log: log, hashing: make(chan struct{}, 1)}
+	d := &Directory{path: path, log: log}
 	if d.Audit.log = o.Audit; o.Audit == nil {
 		d.Audit.log = log.With("log", "audit")
 	}
@@ -122,6 +122,15 @@ func (t *Table) Named(name string) *Identity {
 		return &Identity{Name: name, Grants: u.Grants, listed: true}
 	}
 	return nil
+}
+
+// Certified is Named for a connection, which outlasts the table. While the table lags, an unknown name is a user without
+// rights, until Renew decides.
+func (t *Table) Certified(name string) *Identity {
+	if id := t.Named(name); id != nil || !t.lags {
+		return id
+	}
+	return &Identity{Name: name, listed: true}
 }
 
 // Renew returns an identity of an older table with its present rights, or nil if its user or secret was removed. The users

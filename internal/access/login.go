@@ -44,6 +44,11 @@ func (d *Directory) LogIn(ctx context.Context, a Attempt) *Identity {
 		reason = "too many wrong passwords from this address"
 	case !listed && len(t.hashes(name))+len(t.passwords(name)) == 0:
 		name, reason = "", "no such user" // the name may be a secret in the wrong field
+	case ctx.Err() != nil:
+		reason = "the connection ended before the result"
+	}
+	if t.lags {
+		reason += "; the node may not know the current users yet"
 	}
 	d.Audit.Refusal("login failed", name, a.From, "reason", reason)
 	return nil
@@ -53,9 +58,8 @@ func (d *Directory) LogIn(ctx context.Context, a Attempt) *Identity {
 func (d *Directory) verify(ctx context.Context, t *Table, a Attempt) *Identity {
 	id, unchecked := d.check(t, a)
 	for _, h := range unchecked {
-		select {
-		case d.hashing <- struct{}{}:
-		case <-ctx.Done():
+		done, ok := d.hashing.Await(ctx, Source(a.From))
+		if !ok {
 			return nil
 		}
 		right, known := d.checked.get(h, a.Secret) // the connections of a client arrive together
@@ -63,7 +67,7 @@ func (d *Directory) verify(ctx context.Context, t *Table, a Attempt) *Identity {
 			right = h.matches(a.Secret)
 			d.checked.put(h, a.Secret, right)
 		}
-		<-d.hashing
+		done()
 		if right {
 			return t.identity(a.Name, h)
 		}

@@ -32,6 +32,14 @@ func InClientDir(dir string) Files {
 	return f
 }
 
+// AuthorityKey returns where a node looks for the key that signs for join tokens; "" without CA.
+func (f Files) AuthorityKey() string {
+	if f.CA == "" {
+		return ""
+	}
+	return keyBeside(f.CA)
+}
+
 // HasCert reports whether the file of the certificate exists.
 func (f Files) HasCert() bool { return exists(f.Cert) }
 

@@ -140,7 +140,7 @@ func (s *Store) serveJoin(nc net.Conn) error {
 		return errors.New("incomplete request for a certificate")
 	}
 	out := json.NewEncoder(nc)
-	a, err := openAuthority(s.current.Load().authorities, keyBeside(s.files.CA))
+	a, err := openAuthority(s.current.Load().authorities, s.files.AuthorityKey())
 	if err != nil {
 		_ = out.Encode(joinReply{Error: "the node cannot sign: it needs ca.key beside its CA file"}) // err is the cause to report
 		return fmt.Errorf("cannot sign for a join token: %w", err)

@@ -10,13 +10,13 @@ import (
 // firstByteTimeout limits how long a connection may leave open whether it uses TLS.
 const firstByteTimeout = 5 * time.Second
 
-// Listener adds TLS to a listener of net/http; none if c is nil. With plaintext, clients may also
-// connect without TLS.
+// Listener adds TLS to a listener of net/http; c is from Store.Server, or nil for none. With plaintext,
+// clients may also connect without TLS.
 func Listener(ln net.Listener, c *tls.Config, plaintext bool) net.Listener {
-	switch {
-	case c == nil:
+	if c == nil {
 		return ln
-	case !plaintext:
+	}
+	if c = paced(c); !plaintext {
 		return tls.NewListener(ln, c)
 	}
 	l := &mixedListener{Listener: ln, config: c, conns: make(chan net.Conn), errs: make(chan error)}

@@ -67,6 +67,9 @@ func (n *Nodes) Accept(raw net.Conn) (net.Conn, error) {
 	}
 	m, joining := n.Store.current.Load(), false
 	tc := tls.Server(nc, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if err := n.Store.nodePace.await(raw); err != nil {
+			return nil, err
+		}
 		if joining = slices.Contains(hello.SupportedProtos, joinProtocol); joining {
 			return m.joinServer(), nil
 		}

@@ -20,6 +20,8 @@ type Store struct {
 	current atomic.Pointer[material]
 	notNode error // of the first certificate
 
+	nodePace *pace // of the cluster port
+
 	reloading sync.Mutex
 }
 
@@ -29,7 +31,7 @@ func Open(f Files, log *slog.Logger) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{files: f, log: log, notNode: m.checkNode()}
+	s := &Store{files: f, log: log, notNode: m.checkNode(), nodePace: newPace()}
 	s.current.Store(m)
 	return s, nil
 }

@@ -115,6 +115,30 @@ func TestRotationOfTheAuthority(t *testing.T) {
 	require.Error(t, err, "a session has outlived its authority")
 }
 
+// The steps that replace an authority also bring back running nodes whose authority has expired.
+func TestRecoveryFromAnExpiredAuthority(t *testing.T) {
+	old, next := authority(t), authority(t)
+	nodes := []*Nodes{node(t, old), node(t, old)}
+	expired := *old.cert
+	expired.NotAfter = time.Now().Add(-time.Minute)
+	old.cert = must(create(&expired, &expired, old.key.Public(), old.key))
+	for _, n := range nodes {
+		n.Store.current.Load().roots = poolOf(old.cert)
+	}
+	dialer, _ := connect(t, nodes[0], nodes[1])
+	require.ErrorContains(t, dialer, "expired at")
+	_, err := old.sign(n1, old.key.Public(), time.Hour)
+	require.ErrorContains(t, err, "expired at")
+
+	next.bundle = append(next.bundle, old.cert)
+	for _, n := range nodes {
+		put(t, n.Store.files.CA, encodeCertificates(next.bundle...))
+		must(next.Renew(filepath.Dir(n.Store.files.Cert), time.Hour))
+		require.NoError(t, n.Store.reload())
+	}
+	require.NoError(t, errors.Join(connect(t, nodes[0], nodes[1])))
+}
+
 func TestWatchLogsExpiry(t *testing.T) {
 	out := must(os.Create(t.TempDir() + "/log"))
 	defer out.Close()

@@ -3,11 +3,13 @@ package peer
 import (
 	"errors"
 	"io"
+	"math"
 	"net"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/access"
 	"github.com/leasecache/leasecache/internal/certs"
 )
 
@@ -26,14 +28,20 @@ type Listener struct {
 		closed bool
 		conns  map[net.Conn]*inbound // nil until the handshake is done
 	}
-	refusals refusalLog
+	strangers access.Crowd // connections before the end of their handshake
+	refusals  refusalLog
 }
+
+// maxStrangers limits the connections that have not shown yet that they are from a node. Otherwise anybody who reaches the
+// port could take all of MaxConns, or the files of the process. One address may have all, as the nodes of one machine do.
+const maxStrangers = 256
 
 // Listen returns the cluster port on a net.Listener. It accepts nothing before Serve.
 func Listen(ln net.Listener, cfg Config) *Listener {
 	l := &Listener{ln: ln, cfg: cfg.withDefaults(), born: time.Now(), done: make(chan struct{})}
 	l.raft = &raftListener{l: l, conns: make(chan net.Conn), done: make(chan struct{})}
 	l.mu.conns = map[net.Conn]*inbound{}
+	l.strangers.Max, l.strangers.MaxPerAddress = maxStrangers, math.MaxInt
 	return l
 }
 
@@ -64,7 +72,7 @@ func (l *Listener) Serve(h Handler) error {
 			}
 			// Probably out of file descriptors: retry when others have closed.
 			pause = min(max(2*pause, 5*time.Millisecond), time.Second)
-			if !l.refusals.loggedRecently(err.Error(), time.Now()) {
+			if l.refusals.admits("", err.Error(), time.Now()) {
 				l.cfg.Log.Warn("cannot accept a connection on the cluster port; retrying", "err", err)
 			}
 			select {
@@ -79,6 +87,11 @@ func (l *Listener) Serve(h Handler) error {
 			l.refused(nc, errTooManyConns)
 			_ = nc.Close()
 			continue
+		}
+		if excess := l.strangers.Add(nc); excess != nil {
+			l.refused(excess, errTooManyStrangers)
+			_ = excess.Close()
+			l.untrack(excess) // its goroutine may not run for a while
 		}
 		if !l.spawn(func() { l.serve(nc, h) }) {
 			_ = nc.Close()
@@ -146,7 +159,10 @@ func (l *Listener) Close() error {
 	return err
 }
 
-var errTooManyConns = errors.New("too many connections to the cluster port")
+var (
+	errTooManyConns     = errors.New("too many connections to the cluster port")
+	errTooManyStrangers = errors.New("too many connections to the cluster port have not finished their handshake")
+)
 
 // wrongPort is the reply to a cache client that connects to the cluster port.
 const wrongPort = "CLIENT_ERROR this is the port between nodes: clients use the address of --listen\r\n"
@@ -176,7 +192,7 @@ func (l *Listener) secure(raw net.Conn) (net.Conn, bool) {
 		delete(l.mu.conns, raw)
 		l.mu.conns[nc] = nil
 		return nc, true
-	case errors.Is(err, certs.ErrDone):
+	case errors.Is(err, certs.ErrDone), errors.Is(err, net.ErrClosed):
 	case errors.Is(err, certs.ErrPlaintext):
 		l.refused(raw, err)
 		reject(raw, needsTLS)
@@ -189,8 +205,9 @@ func (l *Listener) secure(raw net.Conn) (net.Conn, bool) {
 
 // serve handles one connection.
 func (l *Listener) serve(nc net.Conn, h Handler) {
-	delivered := false
+	raw, delivered := nc, false
 	defer func() {
+		l.strangers.Remove(raw)
 		l.untrack(nc)
 		if !delivered {
 			_ = nc.Close()
@@ -232,6 +249,7 @@ func (l *Listener) serve(nc net.Conn, h Handler) {
 		}
 		return
 	}
+	l.strangers.Remove(raw)
 	if stream == raftStream {
 		delivered = l.raft.deliver(nc)
 		return
@@ -245,8 +263,8 @@ func reachedItself(from Hello, err error) bool {
 	return ok && r.Reason == SameNode && from.conn.number == thisProcess
 }
 
-// refused logs a refusal at most once a minute for each host, as a refused node retries every
-// second.
+// refused logs a refusal at most once a minute for each host and reason, as a refused node retries
+// every second.
 func (l *Listener) refused(nc net.Conn, err error) {
 	if l.isClosed() {
 		return
@@ -257,29 +275,10 @@ func (l *Listener) refused(nc net.Conn, err error) {
 	}
 	// Without the port, which is another one for each connection.
 	text := strings.ReplaceAll(err.Error(), nc.RemoteAddr().String(), host)
-	if l.refusals.loggedRecently(host+" "+text, time.Now()) {
-		return
+	text = text[:min(len(text), maxRefusalText)]
+	if l.refusals.admits(host, text, time.Now()) {
+		l.cfg.Log.Warn("rejected a connection from another node", "from", host, "err", text)
 	}
-	l.cfg.Log.Warn("rejected a connection from another node", "from", host, "err", text)
-}
-
-// refusalLog remembers the refusals and errors that were logged within the last minute, up to a limit.
-type refusalLog struct {
-	mu   sync.Mutex
-	last map[string]time.Time
-}
-
-func (r *refusalLog) loggedRecently(what string, now time.Time) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if t, ok := r.last[what]; ok && now.Sub(t) < time.Minute {
-		return true
-	}
-	if r.last == nil || len(r.last) >= 256 {
-		r.last = map[string]time.Time{}
-	}
-	r.last[what] = now
-	return false
 }
 
 // raftListener is a net.Listener whose connections come from a Listener.

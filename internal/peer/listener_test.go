@@ -308,6 +308,28 @@ func TestMaxConns(t *testing.T) {
 	}, time.Minute, 10*time.Millisecond)
 }
 
+// Connections that say nothing neither keep out a node, nor end its connection.
+func TestStrangersLeaveRoomForNodes(t *testing.T) {
+	log, slow := &logBuffer{}, times{dial: time.Minute, handshake: time.Minute}
+	l := serve(t, Config{Hello: hello("n2"), MaxConns: maxStrangers + 10, Log: log.logger(), times: slow}, serveWith(echo))
+	connected := pool(t, Config{Hello: hello("n1"), Address: at(l), times: slow})
+	require.NoError(t, ask(t, connected, "a").err)
+	before := connected.lane("n2", 0)
+	var strangers []net.Conn
+	for range maxStrangers + 20 {
+		nc, err := net.Dial("tcp", l.Addr().String())
+		require.NoError(t, err)
+		defer nc.Close()
+		strangers = append(strangers, nc)
+	}
+	require.NoError(t, ask(t, pool(t, Config{Hello: hello("n3"), Address: at(l), times: slow}), "b").err)
+	require.NoError(t, ask(t, connected, "c").err)
+	require.Same(t, before, connected.lane("n2", 0))
+	_, err := strangers[0].Read(make([]byte, 1))
+	require.ErrorIs(t, err, io.EOF)
+	require.Contains(t, log.String(), errTooManyStrangers.Error())
+}
+
 // The address belongs to another node now.
 func TestAnotherNodeAtTheAddress(t *testing.T) {
 	l := serve(t, Config{Hello: hello("n5")}, serveWith(echo))

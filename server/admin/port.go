@@ -7,9 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/access"
@@ -44,7 +41,7 @@ func (p Port) open(h http.Handler, log *slog.Logger) (*openPort, error) {
 	if err != nil {
 		return nil, err
 	}
-	ln = &limitedListener{Listener: ln, open: make(map[netip.Addr]int)}
+	ln = limited(ln)
 	if p.TLS != nil {
 		ln = certs.Listener(ln, p.TLS, p.Plaintext)
 	}
@@ -91,68 +88,38 @@ func (p *openPort) stop(ctx context.Context) error {
 }
 
 // limitedListener closes the connections beyond the limits. Those from loopback have no limit, so that an operator on the
-// machine gets through a flood.
+// machine gets through a flood. Health checks get through, too, or Kubernetes would restart the node: see access.Crowd.
 type limitedListener struct {
 	net.Listener
-	mu    sync.Mutex
-	conns []*countedConn // the oldest first
-	open  map[netip.Addr]int
+	crowd access.Crowd
+}
+
+func limited(ln net.Listener) *limitedListener {
+	return &limitedListener{ln, access.Crowd{Max: maxConns, MaxPerAddress: maxConnsPerAddress}}
 }
 
 func (l *limitedListener) Accept() (net.Conn, error) {
 	for {
 		nc, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
+		if err != nil || access.Source(nc.RemoteAddr().String()).IsLoopback() {
+			return nc, err
 		}
-		from := access.Source(nc.RemoteAddr().String())
-		if from.IsLoopback() {
-			return nc, nil
-		}
-		c := &countedConn{nc, l, from}
-		excess := l.add(c)
+		excess := l.crowd.Add(nc)
 		if excess != nil {
 			_ = excess.Close() // the client gets no reply either way
 		}
-		if excess != c {
-			return c, nil
-		}
-	}
-}
-
-// add returns the connection to close, or nil. At a full port that is the oldest of the address with the most. Otherwise four
-// addresses could keep out the health checks, and Kubernetes would restart the node.
-func (l *limitedListener) add(c *countedConn) *countedConn {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.conns = append(l.conns, c)
-	switch l.open[c.from]++; {
-	case l.open[c.from] > maxConnsPerAddress:
-		return c
-	case len(l.conns) > maxConns:
-		return slices.MaxFunc(l.conns, func(a, b *countedConn) int { return l.open[a.from] - l.open[b.from] })
-	}
-	return nil
-}
-
-func (l *limitedListener) remove(c *countedConn) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if i := slices.Index(l.conns, c); i >= 0 {
-		l.conns = slices.Delete(l.conns, i, i+1)
-		if l.open[c.from]--; l.open[c.from] == 0 {
-			delete(l.open, c.from)
+		if excess != nc {
+			return countedConn{nc, &l.crowd}, nil
 		}
 	}
 }
 
 type countedConn struct {
 	net.Conn
-	listener *limitedListener
-	from     netip.Addr
+	crowd *access.Crowd
 }
 
-func (c *countedConn) Close() error {
-	c.listener.remove(c)
+func (c countedConn) Close() error {
+	c.crowd.Remove(c.Conn)
 	return c.Conn.Close()
 }
