@@ -60,6 +60,9 @@ func (o *Options) logIn(ctx context.Context, nc net.Conn) error {
 	if strings.Contains(line, tlsRequired) {
 		return errPlaintext
 	}
+	if strings.HasPrefix(line, "SERVER_ERROR ") { // the node cannot decide at present, which is an outage and no wrong setting
+		return fmt.Errorf("log in: %s", strings.TrimSpace(line))
+	}
 	if line != protocol.LineStored {
 		return fmt.Errorf("%w: %s", ErrLogin, strings.TrimSpace(line))
 	}

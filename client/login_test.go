@@ -41,6 +41,19 @@ func TestLogin(t *testing.T) {
 	require.ErrorContains(t, err, "unauthenticated")
 }
 
+// TestLoginAtAStartingNode: a node that does not know the users yet is down, and the password is not wrong.
+func TestLoginAtAStartingNode(t *testing.T) {
+	for _, required := range []bool{false, true} {
+		n := newNode(t, func(c *server.Config) { c.Access.Member, c.Access.Required = "n1", required })
+		c := n.client(t, func(o *client.Options) {
+			o.Username, o.Password, o.RequireCache, o.DialTimeout, o.RetryFor = "ann", "secret", true, time.Minute, time.Millisecond
+		})
+		_, err := c.Get(testCtx(t), "k", constant("v"))
+		require.ErrorIs(t, err, client.ErrUnavailable)
+		require.NotErrorIs(t, err, client.ErrLogin)
+	}
+}
+
 // TestLoginAtServerWithoutUsers: the server must not keep the password as a value.
 func TestLoginAtServerWithoutUsers(t *testing.T) {
 	n := newNode(t)

@@ -1,12 +1,14 @@
 package server
 
 import (
+	"context"
 	"crypto/tls"
 	"sync/atomic"
 
 	"github.com/leasecache/leasecache/internal/access"
 	"github.com/leasecache/leasecache/internal/certs"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/transport"
 )
 
@@ -25,8 +27,10 @@ type authState struct {
 
 // pendingLogin is a login that another goroutine decides, while the connection pauses.
 type pendingLogin struct {
-	user *access.Identity
-	done atomic.Bool
+	user   *access.Identity
+	early  bool               // it began before the node knew the cluster's users
+	cancel context.CancelFunc // ends its wait for a slow hash
+	done   atomic.Bool
 }
 
 // maxFailedLogins is the number of wrong passwords after which a connection is closed.
@@ -51,7 +55,7 @@ func (c *client) beginAuth() {
 }
 
 func (a *authState) setUser(user *access.Identity) {
-	a.user = user
+	a.user, a.certified = user, a.certified && user != nil
 	a.client.identify()
 	if user != nil || !a.table.Required() {
 		a.login = nil
@@ -90,7 +94,7 @@ func (c *client) Secured(state tls.ConnectionState) {
 	case certs.RoleAdmin:
 		user = access.Administrator(name)
 	case certs.RoleClient:
-		user = c.auth.table.Named(name)
+		user = c.auth.table.Certified(name)
 	}
 	c.auth.certified = user != nil
 	c.auth.setUser(user)
@@ -126,7 +130,7 @@ func (e *executor) logIn(buf []byte) (used int, state transport.State) {
 	}
 	if p := a.pending; p != nil {
 		a.pending = nil
-		if e.endLogin(p.user); a.failures == maxFailedLogins {
+		if e.endLogin(p.user, p.early); a.failures == maxFailedLogins {
 			e.refuse(protocol.CloseNoLogin)
 			return 0, transport.Close
 		}
@@ -158,13 +162,15 @@ func (e *executor) beginLogin(attempt access.Attempt) bool {
 	srv := e.srv
 	if user := srv.users.Recognize(attempt); user != nil {
 		srv.stats.authCmds.Add(1)
-		e.endLogin(user)
+		e.endLogin(user, false)
 		return true
 	}
-	p := new(pendingLogin)
+	ctx, cancel := context.WithCancel(srv.ctx)
+	p := &pendingLogin{early: srv.users.Table().Lags(), cancel: cancel}
 	e.auth.pending = p
 	srv.background.Go(func() {
-		p.user = srv.users.LogIn(srv.ctx, attempt)
+		defer cancel()
+		p.user = srv.users.LogIn(ctx, attempt)
 		if srv.stats.authCmds.Add(1); p.user == nil {
 			srv.stats.authFails.Add(1)
 		}
@@ -174,14 +180,25 @@ func (e *executor) beginLogin(attempt access.Attempt) bool {
 	return false
 }
 
-func (e *executor) endLogin(user *access.Identity) {
+// abandonLogin is called for a closed connection, so that no more logins wait than there are connections.
+func (a *authState) abandonLogin() {
+	if a.pending != nil {
+		a.pending.cancel()
+	}
+}
+
+func (e *executor) endLogin(user *access.Identity, early bool) {
 	t := e.srv.users.Table()
 	if user != nil {
 		user = t.Renew(user) // it may have been removed during the hash
 	}
 	if user == nil {
 		e.auth.failures++
-		e.out = protocol.AppendClientError(e.out, "authentication failure")
+		if early { // the secret may be right, and clients do not retry a wrong one
+			e.out = appendFailure(e.out, owner.ErrNoSession)
+		} else {
+			e.out = protocol.AppendClientError(e.out, "authentication failure")
+		}
 		return
 	}
 	e.auth.table = t

@@ -1,6 +1,10 @@
 package server
 
 import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +15,9 @@ import (
 
 	"github.com/leasecache/leasecache/internal/access"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/reply"
+	"github.com/leasecache/leasecache/server/transport"
+	"github.com/leasecache/leasecache/shard"
 )
 
 var (
@@ -121,6 +128,30 @@ func TestFailedRequestsLeaveOtherTenantsAlone(t *testing.T) {
 	root.expect("VALUE b:1 0 1", "x", "END", "HD")
 }
 
+// The hash that places keys is public, so a tenant can compute a name in its prefix with the hash of any other.
+func TestNamesWithOneHashStayApart(t *testing.T) {
+	const theirs, twin = "b:product:123456", "a:ozgfmgwBFAon6i"
+	require.Equal(t, shard.Hash([]byte(theirs)), shard.Hash([]byte(twin)))
+	s := start(t, nil)
+	setUsers(t, s, "ann administer=a:")
+	root, ann := dialAs(t, s, "root"), dialAs(t, s, "ann")
+	root.send("ls " + theirs + " 1 L" + root.lease(theirs) + " G" + theirs + "\nb\n")
+	root.expect("HD")
+
+	ann.send("get " + twin + "\nadd " + twin + " 0 0 1\na\ndelete " + twin + "\nlt " + twin + "\n")
+	ann.expect("END", "STORED", "DELETED")
+	require.Regexp(t, "^HD", ann.line())
+	root.send("mg " + theirs + " v\n")
+	root.expect("VA 1", "b")
+
+	ann.send("ls a:probe 1 L" + ann.lease("a:probe") + " G" + twin + "\na\n")
+	ann.expect("HD")
+	root.send("lt " + theirs + "\n")
+	require.Regexp(t, "^HD", root.line())
+	ann.send("mg a:probe\n")
+	ann.expect("HD") // a miss would show when the other tenant invalidates its tag
+}
+
 func TestReaderReleasesLeasesButEndsNoIntent(t *testing.T) {
 	s := start(t, nil)
 	setUsers(t, s, "ann read")
@@ -166,4 +197,56 @@ func TestNoKeysBeforeTheUsersAreKnown(t *testing.T) {
 	s.users.Follow(0, "", true)
 	p.send("get k auth\n")
 	p.expect("END")
+}
+
+// certifiedAs returns the handler of a connection with a client's certificate, and a function that sends it requests.
+func certifiedAs(s *Server, name string) (*client, func(string) (replies string, closed bool)) {
+	c := (&worker{srv: s}).NewHandler(nil, nil, new(reply.Queue)).(*client)
+	c.Secured(tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{
+		{Subject: pkix.Name{CommonName: name, OrganizationalUnit: []string{"leasecache-client"}}},
+	}}})
+	return c, func(requests string) (string, bool) {
+		b := c.Feed([]byte(requests), nil)
+		return string(b.Replies), b.State == transport.Close
+	}
+}
+
+// A client does not retry after a wrong password, so a node that starts must not call a right one wrong.
+func TestLoginsBeforeTheUsersAreKnown(t *testing.T) {
+	s := start(t, func(c *Config) { c.Access.Member, c.Access.Required = "n1", true })
+	p := dial(t, s)
+	p.send(login("ann", testSecret))
+	require.Contains(t, p.line(), "SERVER_ERROR unavailable")
+	_, ann := certifiedAs(s, "ann")
+	_, stranger := certifiedAs(s, "eve")
+	for _, ask := range []func(string) (string, bool){ann, stranger} {
+		replies, _ := ask("get a:1\r\n")
+		require.Contains(t, replies, "SERVER_ERROR unavailable")
+	}
+
+	setUsers(t, s, "ann read=a:")
+	p.send(login("ann", "wrong") + login("ann", testSecret))
+	p.expect("CLIENT_ERROR authentication failure", "STORED")
+	replies, _ := ann("get a:1\r\nget b:1\r\n")
+	require.Regexp(t, "^END\r\nCLIENT_ERROR access denied", replies)
+	replies, closed := stranger("get a:1\r\n")
+	require.True(t, closed)
+	require.Empty(t, replies)
+}
+
+func TestMalformedRequestAfterTheLastUserIsRemoved(t *testing.T) {
+	s := start(t, nil)
+	setUsers(t, s, "ann read=a:")
+	_, ann := certifiedAs(s, "ann")
+	s.users.Follow(usersVersion.Add(1), "", true)
+	replies, _ := ann("set k 0 0 1\r\nxyz")
+	require.Equal(t, "CLIENT_ERROR bad data chunk\r\n", replies)
+}
+
+func TestClosedConnectionCancelsItsLogin(t *testing.T) {
+	c, _ := certifiedAs(start(t, nil), "ann")
+	ctx, cancel := context.WithCancel(t.Context())
+	c.auth.pending = &pendingLogin{cancel: cancel}
+	c.Closed("")
+	require.Error(t, ctx.Err())
 }

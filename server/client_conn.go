@@ -111,7 +111,10 @@ func (c *client) HungUp(rest []byte) { c.disconnected(rest, c.srv.readClock()) }
 
 func (c *client) Opened() { c.notifyConnection(protocol.WatchConnNew, "") }
 
-func (c *client) Closed(reason string) { c.notifyConnection(protocol.WatchConnClose, reason) }
+func (c *client) Closed(reason string) {
+	c.auth.abandonLogin()
+	c.notifyConnection(protocol.WatchConnClose, reason)
+}
 
 func (c *client) notifyConnection(kind protocol.WatchKind, reason string) {
 	if c.srv.watchers.wanted()&watchConns == 0 {
