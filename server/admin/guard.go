@@ -102,7 +102,13 @@ func (s *Server) identify(r *http.Request) (*access.Identity, *httpError) {
 // 127.0.0.1, and the browser then lets the page read this port.
 func rebound(r *http.Request) bool {
 	host := (&url.URL{Host: r.Host}).Hostname()
-	return r.TLS == nil && strings.HasPrefix(r.UserAgent(), "Mozilla/") && host != "localhost" && net.ParseIP(host) == nil
+	return r.TLS == nil && fromBrowser(r) && host != "localhost" && net.ParseIP(host) == nil
+}
+
+// fromBrowser tells browsers from programs, which may call the port by any name. A page may replace User-Agent. But it cannot
+// remove Accept-Language, nor the Origin of a POST.
+func fromBrowser(r *http.Request) bool {
+	return r.Header["Accept-Language"] != nil || r.Header["Origin"] != nil || strings.HasPrefix(r.UserAgent(), "Mozilla/")
 }
 
 // keyRoutes show or change only what a request names, so an administrator of a prefix may use them. The function returns

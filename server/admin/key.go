@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -53,7 +54,7 @@ func (s *Server) inspect(r *http.Request) (any, error) {
 	}
 	return api.Inspect{
 		Name: api.NameOf(key), Shard: uint32(v.Shard.ID), Epoch: uint64(v.Shard.State.Epoch),
-		Answer: answerOf(&v), Value: valueJSON(&v, now), Lease: leaseJSON(v.Shard.ID, &v.Lease, v.Found),
+		Answer: answerOf(&v), Value: hideTags(r, valueJSON(&v, now)), Lease: leaseJSON(v.Shard.ID, &v.Lease, v.Found),
 		Parked: int64(v.Lease.Waiting), Intents: intentsJSON(v.Shard.ID, &v.Lease), Doubts: tokensJSON(v.Lease.Doubts),
 		LastVoid: api.Token(v.Lease.Void), ShardState: stateOf(&v.Shard.State),
 		DoubtBelow: api.Token(v.Shard.State.DoubtBelow), ClosedForMS: millis(v.Shard.State.ClosedFor),
@@ -100,6 +101,14 @@ func valueJSON(v *owner.KeyView, now int64) *api.Value {
 	return out
 }
 
+// hideTags removes the tags of other tenants from a value, which may be nil. A node that asks does that itself, for its user.
+func hideTags(r *http.Request, v *api.Value) *api.Value {
+	if v != nil && !fromNode(r.Context()) {
+		v.Tags = slices.DeleteFunc(v.Tags, func(tag string) bool { return !maySee(r, api.Name{Key: tag}) })
+	}
+	return v
+}
+
 func (s *Server) get(r *http.Request) (any, error) {
 	key, v, now, err := s.keyState(r)
 	if err != nil {
@@ -107,7 +116,7 @@ func (s *Server) get(r *http.Request) (any, error) {
 	}
 	out := api.Get{Name: api.NameOf(key), Answer: answerOf(&v), Found: v.Found && !v.Answer.Stale, Data: []byte{}}
 	if out.Found {
-		out.Meta, out.Data = valueJSON(&v, now), v.Item.Value
+		out.Meta, out.Data = hideTags(r, valueJSON(&v, now)), v.Item.Value
 	}
 	return out, nil
 }

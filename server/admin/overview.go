@@ -131,5 +131,6 @@ func (s *Server) inspectOnOwner(r *http.Request) (any, error) {
 	if len(missing) > 0 {
 		return nil, httpError{http.StatusServiceUnavailable, fmt.Sprintf("the key's owner %s: %s", node, missing[0].Error)}
 	}
+	found[0].Value = hideTags(r, found[0].Value)
 	return api.OwnedKey{Inspect: found[0], Node: node}, nil
 }

@@ -37,6 +37,7 @@ func (s *Server) peek(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
+		value.Meta = hideTags(r, value.Meta)
 		out.Values = append(out.Values, *value)
 		if size += len(value.Data); size >= enoughPeeked {
 			break

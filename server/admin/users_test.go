@@ -1,12 +1,15 @@
 package admin
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/access"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/shard/control"
 )
@@ -40,15 +43,47 @@ func TestUserCommands(t *testing.T) {
 	try(`"remove","name":"bob"`, "--auth-file of n1")
 }
 
+func TestTenantSeesOnlyItsOwnTagsOfAValue(t *testing.T) {
+	n := start(t)
+	require.Equal(t, "HD", n.do(fmt.Sprintf("ls a:1 1 L%d Gb:theirs Ga:own\nx\n", token(t, n.do("lg a:1\n")))))
+	secret, hash := access.NewSecret()
+	users, err := access.Edit("", func(d *access.Document) error {
+		for name, prefix := range map[string]string{"tenant": "a:", "root": ""} {
+			d.Users[name] = access.User{Grants: access.Grants{{Rights: access.Administer, Prefix: prefix}}, Secrets: []access.Hash{hash}}
+		}
+		return nil
+	})
+	require.NoError(t, err)
+	n.srv.Users().Follow(1, users, true)
+	n.admin.login = true
+	for path := range keyRoutes {
+		if path == api.PathKeys || path == api.PathInvalidate { // they show no tags
+			continue
+		}
+		for _, user := range []string{"tenant", "root"} {
+			w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path+"?key64=YTox&offset=0", nil)
+			r.SetBasicAuth(user, secret)
+			n.admin.admin.http.Handler.ServeHTTP(w, r)
+			require.Contains(t, w.Body.String(), "a:own", path)
+			require.Equal(t, user == "root", strings.Contains(w.Body.String(), "b:theirs"), "%s for %s", path, user)
+		}
+	}
+}
+
 func TestPagesOfOtherSitesCannotReadTheLoopbackPort(t *testing.T) {
 	n := start(t)
-	status := func(host, agent string) int {
+	status := func(host, agent string, headers ...string) int {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "http://"+host+api.PathStatus, nil)
 		r.Header.Set("User-Agent", agent)
+		for _, name := range headers {
+			r.Header.Set(name, "")
+		}
 		n.admin.admin.http.Handler.ServeHTTP(w, r)
 		return w.Code
 	}
 	require.Equal(t, 403, status("site.example:11212", "Mozilla/5.0"))
+	require.Equal(t, 403, status("site.example:11212", "curl/8", "Accept-Language"), "a page may choose its User-Agent")
+	require.Equal(t, 403, status("site.example:11212", "curl/8", "Origin"))
 	require.Equal(t, 200, status("site.example:11212", "curl/8"))
 	require.Equal(t, 200, status("localhost:11212", "Mozilla/5.0"))
 	require.Equal(t, 200, status("[::1]:11212", "Mozilla/5.0"))
