@@ -22,6 +22,9 @@ type snapshotFiles struct {
 }
 
 func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
+	// Raft makes its files readable by all, and the operator may have made the data directory so. Snapshots have the
+	// hashes of secrets. A file system without modes must not stop them.
+	_ = os.Chmod(s.dir, 0o700)
 	sink, err := s.FileSnapshotStore.Create(v, index, term, c, at, t)
 	if err != nil {
 		return nil, s.cleanUp(fmt.Sprintf("%d-%d-*", term, index), err)
