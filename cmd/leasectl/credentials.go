@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -99,6 +100,13 @@ func (o *options) clientOptions(addr string) (client.Options, error) {
 	opts.Username, opts.Password, _ = strings.Cut(token, ":")
 	if config != nil {
 		opts.Dial = clienttls.FromConfig(config)
+	} else {
+		opts.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			if _, err := o.tokenFor(addr); err != nil { // the client also logs in at the other nodes of the map
+				return nil, err
+			}
+			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		}
 	}
 	return opts, errors.Join(errTLS, errToken)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"os"
@@ -17,6 +18,18 @@ func TestTokenFilesFromWindows(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "a:b", token)
 	}
+}
+
+func TestTokenStaysOnLoopbackForAllNodes(t *testing.T) {
+	t.Setenv(tokenVariable, "ann:secret")
+	with, err := new(options).clientOptions("127.0.0.1:1")
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // nothing is dialled
+	_, err = with.Dial(ctx, "10.0.0.2:11211")
+	require.ErrorContains(t, err, "without encryption")
+	_, err = with.Dial(ctx, "127.0.0.1:1")
+	require.ErrorIs(t, err, context.Canceled)
 }
 
 func TestAdviceForAnExpiredNode(t *testing.T) {

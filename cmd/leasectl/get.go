@@ -3,9 +3,15 @@ package main
 import (
 	"fmt"
 	"io"
+	"os"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/leasecache/leasecache/server/admin/api"
-	"github.com/spf13/cobra"
 )
 
 // missReasons explain a miss, if there is a special reason.
@@ -21,7 +27,10 @@ func newGet(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "get KEY",
 		Short: "Print a cached value, byte for byte; exit code 1 if there is none",
-		Args:  oneKey,
+		Long: `Print a cached value, byte for byte; exit code 1 if there is none.
+
+On a terminal, a value with control characters is shown in quotes, with escapes. A file or a pipe always gets its bytes.`,
+		Args: oneKey,
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := keys.name(args[0])
 			if err != nil {
@@ -32,6 +41,9 @@ func newGet(o *options) *cobra.Command {
 				return err
 			}
 			err = o.show(c.OutOrStdout(), reply, func(w io.Writer) error {
+				if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+					g.Data = forTerminal(g.Data)
+				}
 				_, err := w.Write(g.Data)
 				return err
 			})
@@ -47,4 +59,13 @@ func newGet(o *options) *cobra.Command {
 	}
 	keys.register(c)
 	return c
+}
+
+// forTerminal quotes a value that could control a terminal, as any client may have stored it.
+func forTerminal(value []byte) []byte {
+	controls := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
+	if utf8.Valid(value) && !strings.ContainsFunc(strings.ReplaceAll(string(value), "\r\n", "\n"), controls) {
+		return value
+	}
+	return fmt.Appendf(nil, "%q\n", value)
 }
