@@ -95,12 +95,15 @@ func (c *Config) settingsInForce() string {
 	return b.String()
 }
 
+// hiddenValue stands for a secret.
+const hiddenValue = `"(hidden)"`
+
 // toml formats the texts of a setting as the value of its key.
 func (s *setting) toml(texts []string) string {
 	switch s.kind {
 	case secret:
 		if texts[0] != "" {
-			return `"(hidden)"`
+			return hiddenValue
 		}
 	case bare:
 		return strings.ToLower(strings.TrimSpace(texts[0]))

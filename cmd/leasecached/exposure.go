@@ -70,11 +70,20 @@ func (c *Config) adminOptions() admin.Options {
 	return o
 }
 
-// warnReadableSecrets warns of files with secrets whose mode lets every user of the machine read them.
+// warnReadableSecrets warns of secrets that every user of the machine can read.
 func (c *Command) warnReadableSecrets() {
-	paths := []string{c.Config.tlsFiles().Key}
-	if c.Config.isGiven("auth-file") { // not for -Y, where memcached prints nothing
-		paths = append(paths, c.Config.AuthFile)
+	cfg := &c.Config
+	paths := []string{cfg.tlsFiles().Key, cfg.tlsFiles().AuthorityKey()}
+	if cfg.isGiven("auth-file") { // not for -Y, where memcached prints nothing
+		paths = append(paths, cfg.AuthFile)
+	}
+	switch token, _ := lookUp(cfg.sources, "join-token"); {
+	case cfg.JoinToken == nil, strings.HasPrefix(token.where, variablePrefix):
+	case token.where == "--join-token":
+		c.log.Warn("all users of the machine can read --join-token in the list of processes; use " + variablePrefix + "JOIN_TOKEN")
+	default:
+		file, _ := lookUp(cfg.sources, "config")
+		paths = append(paths, file.texts...)
 	}
 	for _, path := range paths {
 		if info, err := os.Stat(path); err == nil && info.Mode()&0o004 != 0 {

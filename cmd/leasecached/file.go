@@ -116,7 +116,7 @@ func (f *configFile) decode() map[string]any {
 		}
 		if meant := asTOML(f.lines[line]); meant != "" && meant != strings.TrimSpace(f.lines[line]) {
 			f.reject(line, "write %s", meant)
-			f.lines[line] = meant // its value is checked, too
+			f.lines[line] = strings.Replace(meant, hiddenValue, `""`, 1) // its value is checked, too, unless it is a secret
 		} else {
 			f.reject(line, "%s", at.Message)
 			f.lines[line] = ""
