@@ -1,6 +1,7 @@
 package system
 
 import (
+	"bufio"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -97,6 +98,7 @@ var badInputs = []struct{ class, input, replies string }{
 	{"CR in a key", "get a\rflush_all\r\n", anError},
 	{"key of 251 bytes", "get " + strings.Repeat("k", 251) + "\r\n", anError},
 	{"HTTP", "POST / HTTP/1.1\r\nHost: cache\r\n\r\n" + smuggledSet, `^$`},
+	{"HTTP with a command as its method", "gets / HTTP/1.1\r\nHost: cache\r\n\r\n" + smuggledSet, `^(END\r\n)?$`},
 	{"pattern", "delete kep*\r\n", `^NOT_FOUND`},
 	{"script", "eval return 0\r\n", `^ERROR`},
 }
@@ -197,4 +199,51 @@ func TestBadInput_SlowHandshakesOfOneAddress(t *testing.T) {
 	}
 	p.awaitLog(t, "did not complete its TLS handshake within --handshake-timeout")
 	require.Equal(t, "MN\r\n", repliesTo(t, p.connect(t), "mn\r\n"))
+}
+
+// Probes of load balancers leave no line in the log. Connections that are reset in the handshake or the login leave no trace
+// in the count of their address.
+func TestBadInput_ProbesAndResets(t *testing.T) {
+	t.Parallel()
+	const perAddress = 4
+	p := clientPort{login: true}
+	ca, health := process.NewCA(t), process.ReserveAddr(t)
+	p.tls = ca.Config("")
+	p.tls.ServerName = "127.0.0.1"
+	p.Process = process.Start(t, process.Options{TLS: ca, Flags: []string{
+		"--health", health, "--auth-file", users(t, "ann:secret\n"), "--max-connections-per-address", fmt.Sprint(perAddress), "--handshake-timeout", "1m",
+	}})
+	for _, addr := range []string{p.Listen, p.Admin, p.Peers, health} {
+		require.Empty(t, repliesTo(t, dial(t, addr), ""))
+	}
+	observer := p.connect(t)
+	require.NotRegexp(t, "rejected|connection closed|handshake", p.Log())
+
+	stats := bufio.NewScanner(observer)
+	onlyTheObserver := func() (only bool) {
+		_, _ = io.WriteString(observer, "stats\r\n") // if it fails, there is no reply
+		for stats.Scan() && stats.Text() != "END" {
+			only = only || stats.Text() == "STAT curr_connections 1"
+		}
+		return only
+	}
+	for range perAddress {
+		for _, login := range []string{"", "set auth 0 0 10\r\nann", "set auth 0 0 9\r\nann wrong\r\n"} {
+			require.Eventually(t, onlyTheObserver, patience, time.Millisecond)
+			c := dial(t, p.Listen)
+			if login == "" {
+				send(t, c, string(clientHello(t, p.tls)), 0)
+				_, err := c.Read(make([]byte, 1))
+				require.NoError(t, err)
+			} else {
+				send(t, tls.Client(c, p.tls), login, 0)
+			}
+			require.NoError(t, c.(*net.TCPConn).SetLinger(0))
+			require.NoError(t, c.Close())
+		}
+	}
+	require.Eventually(t, onlyTheObserver, patience, time.Millisecond)
+	for range perAddress - 1 {
+		p.connect(t)
+	}
 }

@@ -105,9 +105,12 @@ func TestMemcachedFlags(t *testing.T) {
 	})
 	t.Run("users", func(t *testing.T) {
 		path := users(t, "ann:secret\n")
-		p, ports := startStandin(t, "-l", "127.0.0.1", "-p", "-1", "-Y", path, "-v")
-		at := readPorts(t, ports, p, 1)[0]
-		require.Equal(t, []string{"CLIENT_ERROR unauthenticated"}, send(t, dial(t, at), "get foo\r\n", 1))
+		p, ports := startStandin(t, "-l", "127.0.0.1,proto[negotiating]:127.0.0.1", "-p", "-1", "-Y", path, "-v")
+		all := readPorts(t, ports, p, 2)
+		for _, at := range all { // the protocol of one address is no way around the login
+			require.Equal(t, []string{"CLIENT_ERROR unauthenticated"}, send(t, dial(t, at), "get foo\r\n", 1))
+		}
+		at := all[0]
 		require.NoError(t, p.Signal(syscall.SIGHUP))
 		require.Eventually(t, func() bool { return strings.Contains(p.Log(), "reloaded the authentication file") }, patience, 5*time.Millisecond)
 		require.Equal(t, []string{"STORED"}, send(t, dial(t, at), "set a 0 0 10\r\nann secret\r\n", 1))

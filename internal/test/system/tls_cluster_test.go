@@ -148,6 +148,10 @@ func TestTLSReload(t *testing.T) {
 			nc, err := tls.Dial("tcp", addr, config)
 			require.NoError(t, err)
 			_ = nc.Close()
+			nc, err = tls.Dial("tcp", addr, ca.Config(ca.Admin)) // to an IP address, so without a server name
+			require.NoError(t, err)
+			require.Contains(t, nc.ConnectionState().PeerCertificates[0].DNSNames, host)
+			_ = nc.Close()
 		}
 	}
 	require.NoError(t, os.WriteFile(certs.InDir(ca.Node).Key, []byte("-----BEGIN PRIV"), 0o600))
