@@ -37,7 +37,7 @@ func (g *TagTable) VoidOutside(it *Item) bool { return g.rejects(it.LastBump, it
 
 // Bumps is the content of a TagTable, for the next process.
 type Bumps struct {
-	Key  uint64 // of the hashes
+	Key  uint64 // of the hashes; 0 if Sets is not known
 	Last uint64
 	Sets [2]BumpSet // the older one first
 }
@@ -45,7 +45,7 @@ type Bumps struct {
 // BumpSet has the newest bump of each tag among some bumps after From.
 //
 // A process with another hash function would miss these bumps and serve void values. So change the type of Numbers with
-// that function: encoding/gob then rejects the saved state, in both directions.
+// that function: encoding/gob then cannot read the bumps of the other one.
 type BumpSet struct {
 	From    uint64
 	Numbers []TagBump
@@ -69,10 +69,10 @@ func (g *TagTable) Bumps() Bumps {
 	return b
 }
 
-// Restore fills a new table. If the bumps do not fit, it forgets them all.
+// Restore fills a new table. If the bumps are not known or do not fit, it forgets them all.
 func (g *TagTable) Restore(b Bumps) {
-	if max(len(b.Sets[0].Numbers), len(b.Sets[1].Numbers)) > g.limit {
-		b.Sets = [2]BumpSet{{From: b.Last}, {From: b.Last}}
+	if b.Key == 0 || max(len(b.Sets[0].Numbers), len(b.Sets[1].Numbers)) > g.limit {
+		b.Key, b.Sets = uint64(g.sets.Load().key), [2]BumpSet{{From: b.Last}, {From: b.Last}}
 	}
 	var sets [2]*bumpSet
 	for i, from := range b.Sets {

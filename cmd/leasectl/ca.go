@@ -61,7 +61,7 @@ Keep ca.key secret: it can make every certificate, and no node needs it to run.`
 		Short: "Print a join token, with which a new node gets its certificate",
 		Long: `Print a join token, with which a new node gets its certificate.
 
-Start the new node with --join-token, an empty --tls-dir, and --join with a node that has ca.key beside its ca.crt.
+Start the new node with the token in LEASECACHED_JOIN_TOKEN, an empty --tls-dir, and --join with a node that has ca.key beside its ca.crt.
 Until the token expires, it lets its holder become a node.`,
 		Example: "  leasectl ca token certs --node n4=10.0.0.4",
 		Args:    exactly(1),

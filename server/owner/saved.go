@@ -168,8 +168,27 @@ func (w *Owner) Load(read func() ([]byte, error), age time.Duration) (values int
 	return values, err
 }
 
+// decodeState also reads the first format, which has the hashes of tags without a key. Its bumps count as forgotten, which voids the
+// tagged rows that are older than the last bump.
+func decodeState(frame []byte) (state savedState, err error) {
+	if err = gob.NewDecoder(bytes.NewReader(frame)).Decode(&state); err == nil {
+		return state, nil
+	}
+	var first struct {
+		Now     int64
+		Shards  []savedShard
+		Bumps   struct{ Last uint64 }
+		Written [][]byte
+		Disk    disk.Contents
+	}
+	if gob.NewDecoder(bytes.NewReader(frame)).Decode(&first) != nil {
+		return savedState{}, err
+	}
+	return savedState{first.Now, first.Shards, lease.Bumps{Last: first.Bumps.Last}, first.Written, first.Disk}, nil
+}
+
 func (w *Owner) loadState(frame []byte, age time.Duration) (state savedState, err error) {
-	if err := gob.NewDecoder(bytes.NewReader(frame)).Decode(&state); err != nil {
+	if state, err = decodeState(frame); err != nil {
 		return savedState{}, err
 	}
 	for _, saved := range state.Shards {

@@ -2,6 +2,7 @@ package owner_test
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -88,6 +89,28 @@ func TestSchedule_H14d_TagsOverARestart(t *testing.T) {
 	for _, tags := range []int{0, 2} {
 		restartAfter(t, tags, "", func(n *ownerlab.Node) { n.Bump("x"); n.Bump("y") })
 	}
+}
+
+// The first format hashed tags without a key. Its node had a value without tags, one with y, and one with x, which it had bumped.
+func TestValuesSavedInTheFirstFormat(t *testing.T) {
+	var saved ownerlab.Frames
+	for i := range 2 {
+		frame, err := os.ReadFile(fmt.Sprintf("testdata/unkeyed-%d.frame", i))
+		require.NoError(t, err)
+		saved = append(saved, frame)
+	}
+	n := ownerlab.Start(t, ownerlab.Options{Saved: saved}).Serve(6, nil)
+	require.Equal(t, []string{"v0", "v0", ""}, []string{n.Value("plain"), n.Value("tagged"), n.Value("void")})
+	n.Bump("y")
+	require.Empty(t, n.Value("tagged"))
+}
+
+// 1 A tagged row is on disk, and its tag is bumped. 2 Clean stop, in the first format. 3 The next process cannot look up that bump.
+func TestBumpsOfTheFirstFormatAreForgotten(t *testing.T) {
+	g := lease.NewTagTable(100, 1)
+	g.Restore(lease.Bumps{Last: 7})
+	require.True(t, g.VoidOutside(&lease.Item{LastBump: 6, Tags: []byte("\x01x")}))
+	require.False(t, g.VoidOutside(&lease.Item{LastBump: 7, Tags: []byte("\x01x")}))
 }
 
 // startsAgain stops a node that has values in both tiers, lets something happen in epoch 6, and starts from the same saved
