@@ -156,6 +156,74 @@ func (w *fencedWorld) testVerifyCannotWrite() {
 	require.Regexp(w.t, `(?i)the query for k fails: .*read.?only`, w.verify(1, fmt.Sprintf(`rule = [{key = "k", query = %q}]`, query)))
 }
 
+// Each value is what a loader in some language makes of the first expression. The second one is a real change.
+func TestVerifyColumnTypes(t *testing.T) {
+	type column struct{ cached, same, changed string }
+	columns := map[string][]column{
+		"--sqlite": {
+			{`0.36640625`, "0.36640625", "0.3664063"},
+			{`-0.0`, "0.00", "-0.19"},
+		},
+		"--postgres": {
+			{`0.36640625`, "0.36640625::float8", "0.3664063::float8"},
+			{`-0.0`, "0.00", "-0.19"},
+			{`3.3333333333333335e-7`, "1 / 3000000.0000000000000000000000000000", "1 / 3000001.0"},
+			{`"NaN"`, "'NaN'::float8", "1::float8"},
+			{`"NaN"`, "'NaN'::numeric", "1::numeric"},
+			{`"-Infinity"`, "'-Infinity'::float8", "'NaN'::float8"},
+			{`"dark"`, `'"dark"'::jsonb`, `'"light"'::jsonb`},
+			{`{"a":{"c":1,"b":2}}`, `'{"b":2, "c":1.0}'::json AS a`, `'{"b":2}'::json AS a`},
+			{`"2024-05-01T12:00:00.123Z"`, "timestamptz '2024-05-01 14:00:00.123756+02'", "timestamptz '2024-05-01 14:00:00.124+02'"},
+			{`"2024-05-01 14:00:00+02"`, "timestamptz '2024-05-01 12:00:00.5Z'", "timestamptz '2024-05-01 14:00:00Z'"},
+		},
+		"--mysql": {
+			{`1.234567`, "CAST(1.234567 AS FLOAT)", "CAST(1.23457 AS FLOAT)"},
+			{`-0.0`, "0.00", "-0.19"},
+			{`"2024-05-01T12:00:00.123Z"`, "TIMESTAMP '2024-05-01 12:00:00.123756'", "TIMESTAMP '2024-05-01 12:00:00.122999'"},
+		},
+	}
+	onDatabases(t, func(t *testing.T, w *fencedWorld) {
+		var same, changed string
+		all := columns[w.flags[0]]
+		for i, c := range all {
+			require.Equal(t, "STORED", w.send(fmt.Sprintf("set k%d:1 0 0 %d\r\n%s", i, len(c.cached), c.cached)))
+			rule := func(column string) string {
+				return fmt.Sprintf("[[rule]]\nkey = 'k%d:{n:int}'\nquery = %q\n", i, "SELECT "+column+" FROM (SELECT 1 AS n) one WHERE n = {n}")
+			}
+			same, changed = same+rule(c.same), changed+rule(c.changed)
+		}
+		require.Equal(t, fmt.Sprintf("%d same, 0 different, 0 not compared\n", len(all)), w.verify(0, same))
+		require.Contains(t, w.verify(3, changed), fmt.Sprintf("0 same, %d different, 0 not compared", len(all)))
+	})
+}
+
+// MySQL does not notice that the client of a query has left. Without a limit there, each key would add a running query.
+func TestVerifyLeavesNoQueryRunning(t *testing.T) {
+	onDatabases(t, func(t *testing.T, w *fencedWorld) {
+		flags, running := databaseFlags{postgres: w.flags[1]}, "SELECT COUNT(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'SELECT SUM(a.n%'"
+		switch w.flags[0] {
+		case "--sqlite": // it has no server
+			return
+		case "--mysql":
+			flags, running = databaseFlags{mysql: w.flags[1]}, "SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SUM(a.n%'"
+		}
+		w.exec("CREATE TABLE t (n INT)", "INSERT INTO t VALUES (1)"+strings.Repeat(", (1)", 999))
+		src, err := flags.open()
+		require.NoError(t, err)
+		defer src.close()
+		mapping, err := verify.ParseMapping(`rule = [{key = "k", query = "SELECT SUM(a.n + b.n + c.n + d.n) FROM t a, t b, t c, t d"}]`)
+		require.NoError(t, err)
+		job := verify.Job{Mapping: mapping, Database: verify.Database{DB: src.db, Dialect: verifyDialects[src.flag], Timeout: 200 * time.Millisecond}}
+		require.Eventually(t, func() bool { // on a busy machine the time may be over before the query begins
+			return strings.Contains(job.Run(t.Context(), verify.NewState()).Error(), "the query for k fails")
+		}, time.Minute, time.Millisecond)
+		require.Eventually(t, func() bool {
+			var n int
+			return w.db.QueryRow(running).Scan(&n) == nil && n == 0
+		}, time.Minute, 20*time.Millisecond)
+	})
+}
+
 const echoMapping = `rule = [{key = "session:{id}", ignore = true}, {key = "k:{id}", query = "SELECT json({id})"}]`
 
 func TestVerifyFailsWithAPrefixThatNoKeyHas(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -82,14 +83,28 @@ func (s *snapshot) begin(ctx context.Context) (err error) {
 	return nil
 }
 
-// guard rejects a replica. It runs in each transaction, because a proxy or a failover may change the server.
-func (s *snapshot) guard(ctx context.Context) error {
-	question := "SELECT pg_is_in_recovery()"
+// restriction returns a statement that limits what the following queries can do.
+//
+// At a timeout, MySQL's driver only closes the connection, and PostgreSQL may miss the request to cancel. The query would then go on
+// beside the next ones, so the server must end it.
+func (s *snapshot) restriction() string {
+	limit := s.Timeout + time.Millisecond // 0 would be none
 	switch s.Dialect {
-	case SQLite: // it has no replicas, but its driver ignores ReadOnly
-		_, err := s.tx.ExecContext(ctx, "PRAGMA query_only = ON")
+	case SQLite: // its driver ignores ReadOnly
+		return "PRAGMA query_only = ON"
+	case MySQL: // MariaDB and MySQL each skip the other's comment
+		return fmt.Sprintf("SET /*M! SESSION max_statement_time = %.3f */ /*!50708 SESSION max_execution_time = %d */", limit.Seconds(), limit.Milliseconds())
+	}
+	return fmt.Sprintf("SET LOCAL statement_timeout = %d", min(limit.Milliseconds(), math.MaxInt32))
+}
+
+// guard restricts the transaction, and rejects a replica. It runs in each one, because a proxy or a failover may change the server.
+func (s *snapshot) guard(ctx context.Context) error {
+	if _, err := s.tx.ExecContext(ctx, s.restriction()); err != nil || s.Dialect == SQLite { // it has no replicas
 		return err
-	case MySQL: // numbers or words, depending on the version
+	}
+	question := "SELECT pg_is_in_recovery()"
+	if s.Dialect == MySQL { // numbers or words, depending on the version
 		question = "SELECT CONCAT(@@read_only) NOT IN ('0', 'OFF') OR CONCAT(@@innodb_read_only) NOT IN ('0', 'OFF')"
 	}
 	var replica bool
@@ -110,11 +125,14 @@ func (s *snapshot) end() {
 	}
 }
 
-// result has the rows of a query. A cell is nil, a bool, a json.Number, a float64, a time.Time or a string.
+// result has the rows of a query. A cell is nil, a bool, a json.Number, a float64, a time.Time, a jsonText or a string.
 type result struct {
 	columns []string
 	rows    [][]any
 }
+
+// jsonText is a cell of a column whose type is JSON.
+type jsonText string
 
 // maxRows limits the harm of a query that lacks a condition.
 const maxRows = 100_000
@@ -164,6 +182,8 @@ func cellOf(value any, sqlType string) any {
 		switch sqlType {
 		case "NUMERIC", "DECIMAL":
 			return json.Number(v)
+		case "JSON", "JSONB":
+			return jsonText(v)
 		case "DATE", "DATETIME", "TIMESTAMP":
 			if t, ok := parseTime(v); ok {
 				return t

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -19,6 +20,12 @@ type (
 
 // equal compares a part of a cached value with a cell of a result. ok is false if their types have nothing in common.
 func equal(cached, cell any) (same, ok bool) {
+	if stored, isJSON := cell.(jsonText); isJSON { // a loader may decode it, or keep its text
+		if equalText(cached, string(stored)) {
+			return true, true
+		}
+		cell = string(stored)
+	}
 	text, isText := cell.(string)
 	switch c := cached.(type) {
 	case nil:
@@ -62,12 +69,11 @@ func equalScalar(cached, cell any) (same, ok bool) {
 	}
 	switch c := cell.(type) {
 	case time.Time:
-		t, ok := parseTime(left)
-		return t.Equal(c), ok
+		return equalTimes(left, c)
 	case float64: // drivers widen a column of 32 bits, and JSON has its shortest text
 		f, err := strconv.ParseFloat(left, 64)
 		short, _ := equalNumbers(left, strconv.FormatFloat(c, 'g', -1, 32))
-		return f == c || short && float64(float32(c)) == c, err == nil
+		return cmp.Compare(f, c) == 0 || short && float64(float32(c)) == c, err == nil
 	case string:
 		if _, isText := cached.(string); isText { // JSON has a []byte in base64, and replaces invalid UTF-8
 			return left == string([]rune(c)) || left == base64.StdEncoding.EncodeToString([]byte(c)), true
@@ -80,11 +86,29 @@ func equalScalar(cached, cell any) (same, ok bool) {
 func equalNumbers(cached, stored string) (same, ok bool) {
 	a, okA := new(big.Rat).SetString(cached)
 	b, okB := new(big.Rat).SetString(stored)
-	if !okA || !okB {
-		return false, false
+	if !okA || !okB { // perhaps NaN or an infinity
+		x, errX := strconv.ParseFloat(cached, 64)
+		y, errY := strconv.ParseFloat(stored, 64)
+		return cmp.Compare(x, y) == 0, errX == nil && errY == nil
+	}
+	if a.Cmp(b) == 0 || b.IsInt() {
+		return a.Cmp(b) == 0, true
 	}
 	rounded, _ := b.Float64()
-	return a.Cmp(b) == 0 || !b.IsInt() && cached == strconv.FormatFloat(rounded, 'f', -1, 64), true
+	shortest, finite := new(big.Rat).SetString(strconv.FormatFloat(rounded, 'g', -1, 64))
+	return finite && a.Cmp(shortest) == 0, true
+}
+
+// equalTimes ignores the digits that a loader has cut off. JavaScript keeps milliseconds, and many formats only seconds.
+func equalTimes(cached string, stored time.Time) (same, ok bool) {
+	t, ok := parseTime(cached)
+	switch {
+	case !strings.ContainsAny(cached, ".,"):
+		stored = stored.Truncate(time.Second)
+	case t.Equal(t.Truncate(time.Millisecond)):
+		stored = stored.Truncate(time.Millisecond)
+	}
+	return t.Equal(stored), ok
 }
 
 func equalJSON(cached, stored any) bool {
@@ -117,7 +141,8 @@ func nullable(value any) (inner any, ok bool) {
 
 // parseTime takes a time without a zone as UTC, as the drivers do.
 func parseTime(text string) (time.Time, bool) {
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateOnly} {
+	const local = "2006-01-02T15:04:05"
+	for _, layout := range []string{time.RFC3339, local, time.DateOnly, local + "Z07", local + "Z0700"} {
 		if t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil {
 			return t, true
 		}
@@ -131,7 +156,7 @@ func isEmpty(cell any) bool {
 		zero, _ := equalNumbers("0", string(n))
 		return zero
 	}
-	return slices.Contains([]any{nil, false, 0.0, "", "[]", "{}"}, cell)
+	return slices.Contains([]any{nil, false, 0.0, "", "[]", "{}", jsonText("[]"), jsonText("{}")}, cell)
 }
 
 // maxExcerpt is in characters.
