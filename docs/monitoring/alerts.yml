@@ -8,8 +8,23 @@ groups:
           sum by (job) (rate(leasecache_reads_total{result=~"hit|stale"}[5m]))
           / (sum by (job) (rate(leasecache_reads_total[5m])) > 0)
 
+      # If the targets have a label "node" or "cluster", Prometheus renames those of the metric.
+      - record: instance:leasecache_info:group
+        expr: |
+          group by (job, instance, node, cluster) (label_replace(
+            label_replace(leasecache_info, "node", "$1", "exported_node", "(.+)"),
+            "cluster", "$1", "exported_cluster", "(.+)"
+          ))
+
+      # Summed, because a target whose labels change has two series for a while.
+      - record: instance:leasecache_stall_duration_seconds:mean2m
+        expr: |
+          sum by (job, instance) (rate(leasecache_stall_duration_seconds_sum[2m]))
+          / sum by (job, instance) (rate(leasecache_stall_duration_seconds_count[2m]))
+
       - alert: LeasecacheNoLeader
-        expr: max by (job) (leasecache_raft_leader) == 0
+        # A ready node has a leader, even if Prometheus cannot reach that one.
+        expr: max by (job) (leasecache_raft_leader) == 0 unless max by (job) (leasecache_ready) == 1
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -17,7 +32,11 @@ groups:
           runbook: docs/runbook.md#leasecachenoleader
 
       - alert: LeasecacheSeveralClusters
-        expr: count by (job) (count by (job, cluster) (leasecache_info{cluster!=""})) > 1
+        # A node that waits to join has no id, but may have the label of its target.
+        expr: |
+          count by (job) (count by (job, cluster) (
+            instance:leasecache_info:group{cluster!=""} unless on (job, instance) leasecache_ready == 0
+          )) > 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -115,14 +134,14 @@ groups:
 
       - alert: LeasecacheSlowNode
         expr: |
-          # To a slow node all others seem slow, so the fastest round trip to each node counts.
+          # To a slow node all others seem slow, so the fastest round trip to each node counts, and none of a node that stalls.
           min by (job, node) (label_replace(
-            rate(leasecache_peer_probe_duration_seconds_sum[2m]) / rate(leasecache_peer_probe_duration_seconds_count[2m]),
+            rate(leasecache_peer_probe_duration_seconds_sum[2m]) / rate(leasecache_peer_probe_duration_seconds_count[2m])
+            unless on (job, instance) instance:leasecache_stall_duration_seconds:mean2m > 0.02,
             "node", "$1", "peer", "(.*)"
           )) > 0.02
           or max by (job, node) (
-            rate(leasecache_stall_duration_seconds_sum[2m]) / rate(leasecache_stall_duration_seconds_count[2m])
-            * on (job, instance) group_right () leasecache_info
+            instance:leasecache_stall_duration_seconds:mean2m * on (job, instance) group_right () instance:leasecache_info:group
           ) > 0.02
         for: 3m
         labels: {severity: warning}

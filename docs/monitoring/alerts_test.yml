@@ -18,6 +18,21 @@ tests:
               summary: "No node leads the cluster, so none may serve"
               runbook: docs/runbook.md#leasecachenoleader
 
+  - name: a leader that only Prometheus cannot reach is no alert
+    interval: 1m
+    input_series:
+      - {series: 'leasecache_raft_leader{job="leasecache", instance="a"}', values: 0x20}
+      - {series: 'leasecache_ready{job="leasecache", instance="a"}', values: 1x9 0x10}
+    alert_rule_test:
+      - {alertname: LeasecacheNoLeader, eval_time: 9m, exp_alerts: []}
+      - alertname: LeasecacheNoLeader
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: leasecache}
+            exp_annotations:
+              summary: "No node leads the cluster, so none may serve"
+              runbook: docs/runbook.md#leasecachenoleader
+
   - name: a node forms its own cluster; another job may have another one
     interval: 1m
     input_series:
@@ -25,6 +40,23 @@ tests:
       - {series: 'leasecache_info{job="leasecache", instance="b", cluster="c1"}', values: 1x20}
       - {series: 'leasecache_info{job="leasecache", instance="c", cluster="c2"}', values: _x10 1x10}
       - {series: 'leasecache_info{job="leasecache-test", instance="d", cluster="c3"}', values: 1x20}
+    alert_rule_test:
+      - {alertname: LeasecacheSeveralClusters, eval_time: 9m, exp_alerts: []}
+      - alertname: LeasecacheSeveralClusters
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: leasecache}
+            exp_annotations:
+              summary: "The nodes have more than one cluster id, so invalidations do not reach all values"
+              runbook: docs/runbook.md#leasecacheseveralclusters
+
+  - name: the targets have their own label cluster; a node that waits to join has no id
+    interval: 1m
+    input_series:
+      - {series: 'leasecache_info{job="leasecache", instance="a", cluster="prod", exported_cluster="c1"}', values: 1x20}
+      - {series: 'leasecache_info{job="leasecache", instance="b", cluster="prod"}', values: 1x9 stale}
+      - {series: 'leasecache_info{job="leasecache", instance="b", cluster="prod", exported_cluster="c2"}', values: _x10 1x10}
+      - {series: 'leasecache_ready{job="leasecache", instance="b", cluster="prod"}', values: 0x9 1x10}
     alert_rule_test:
       - {alertname: LeasecacheSeveralClusters, eval_time: 9m, exp_alerts: []}
       - alertname: LeasecacheSeveralClusters
@@ -278,6 +310,45 @@ tests:
       - {series: 'leasecache_stall_duration_seconds_sum{job="leasecache", instance="a"}', values: 0+0.3x9 3+30x10}
       - {series: 'leasecache_stall_duration_seconds_count{job="leasecache", instance="a"}', values: 0+300x20}
       - {series: 'leasecache_info{job="leasecache", instance="a", node="n1"}', values: 1x20}
+    alert_rule_test:
+      - {alertname: LeasecacheSlowNode, eval_time: 9m, exp_alerts: []}
+      - alertname: LeasecacheSlowNode
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: leasecache, node: n1}
+            exp_annotations:
+              summary: "Node n1 is slow"
+              runbook: docs/runbook.md#leasecacheslownode
+
+  - name: of two nodes, only the one that stalls is named
+    interval: 1m
+    input_series:
+      - {series: 'leasecache_peer_probe_duration_seconds_sum{job="leasecache", instance="a", peer="n2"}', values: 0+0.3x9 3+30x10}
+      - {series: 'leasecache_peer_probe_duration_seconds_count{job="leasecache", instance="a", peer="n2"}', values: 0+300x20}
+      - {series: 'leasecache_peer_probe_duration_seconds_sum{job="leasecache", instance="b", peer="n1"}', values: 0+0.3x9 3+30x10}
+      - {series: 'leasecache_peer_probe_duration_seconds_count{job="leasecache", instance="b", peer="n1"}', values: 0+300x20}
+      - {series: 'leasecache_stall_duration_seconds_sum{job="leasecache", instance="b"}', values: 0+0.3x9 3+30x10}
+      - {series: 'leasecache_stall_duration_seconds_count{job="leasecache", instance="b"}', values: 0+300x20}
+      - {series: 'leasecache_info{job="leasecache", instance="b", node="n2"}', values: 1x20}
+    alert_rule_test:
+      - {alertname: LeasecacheSlowNode, eval_time: 9m, exp_alerts: []}
+      - alertname: LeasecacheSlowNode
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: leasecache, node: n2}
+            exp_annotations:
+              summary: "Node n2 is slow"
+              runbook: docs/runbook.md#leasecacheslownode
+
+  - name: the labels of a target change, so for a while it has two series; one of its labels is node
+    interval: 1m
+    input_series:
+      - {series: 'leasecache_stall_duration_seconds_sum{job="leasecache", instance="a", pod="old"}', values: 0+0.3x9 3+30x4 stale}
+      - {series: 'leasecache_stall_duration_seconds_count{job="leasecache", instance="a", pod="old"}', values: 0+300x14 stale}
+      - {series: 'leasecache_stall_duration_seconds_sum{job="leasecache", instance="a", pod="new"}', values: _x13 0+30x10}
+      - {series: 'leasecache_stall_duration_seconds_count{job="leasecache", instance="a", pod="new"}', values: _x13 0+300x10}
+      - {series: 'leasecache_info{job="leasecache", instance="a", pod="old", node="host7", exported_node="n1"}', values: 1x14 stale}
+      - {series: 'leasecache_info{job="leasecache", instance="a", pod="new", node="host7", exported_node="n1"}', values: _x13 1x10}
     alert_rule_test:
       - {alertname: LeasecacheSlowNode, eval_time: 9m, exp_alerts: []}
       - alertname: LeasecacheSlowNode
