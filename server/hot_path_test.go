@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// BenchmarkHotPath executes 16 pipelined requests of a connection, without the network. internal/bench/instructions also
-// builds this file with older commits.
+// BenchmarkHotPath executes 16 pipelined requests of a connection, without the network. internal/bench/instructions
+// counts its instructions.
 func BenchmarkHotPath(b *testing.B) {
 	addr := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 50000}
 	conn := transportHost{start(b, nil)}.NewWorker(0).NewHandler(addr, addr, newDiscardingQueue())
