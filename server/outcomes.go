@@ -47,6 +47,8 @@ type counters struct {
 
 	flushes atomic.Uint64
 
+	metaFound [metaKinds]atomic.Uint64
+
 	closedAsOther [protocol.CloseReasons]atomic.Uint64
 
 	// Only memcached's stats distinguish these.
@@ -56,6 +58,14 @@ type counters struct {
 	authCmds  atomic.Uint64
 	authFails atomic.Uint64
 }
+
+// What an mg has found. Its outcome is a hit for each, as in memcached, but the hit rate must tell them apart.
+const (
+	metaValue = iota
+	metaStale
+	metaStub // no value: this reader or another one loads it
+	metaKinds
+)
 
 // Results of a store that compares versions.
 const (
@@ -109,13 +119,27 @@ type outcomeRun struct {
 	verb    protocol.Verb
 	outcome outcome
 	n       uint64
+
+	metaFound [metaKinds]uint32 // since the last run of mg was counted
 }
 
 func (e *executor) flushOutcomes() {
 	if e.outcomes.n > 0 {
 		e.srv.stats.commands[e.outcomes.verb][e.outcomes.outcome].Add(e.outcomes.n)
 		e.outcomes.n = 0
+		if e.outcomes.verb == protocol.VerbMG {
+			e.flushMetaFound()
+		}
 	}
+}
+
+func (e *executor) flushMetaFound() {
+	for kind, n := range e.outcomes.metaFound {
+		if n > 0 {
+			e.srv.stats.metaFound[kind].Add(uint64(n))
+		}
+	}
+	e.outcomes.metaFound = [metaKinds]uint32{}
 }
 
 // countEdit counts a meta command by the editor's result.

@@ -13,6 +13,7 @@ import (
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/server/owner"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // otherRelease gives the marks of calls values that the receiver does not know, while older is set.
@@ -85,6 +86,16 @@ func TestOwnerReturnsToAnOlderRelease(t *testing.T) {
 	before := n1.Latencies().Peers["n2"].Probes.Count()
 	require.Eventually(t, func() bool { return n1.Latencies().Peers["n2"].Probes.Count() > before+1 }, time.Minute, 5*time.Millisecond)
 	require.Zero(t, n1.Latencies().Peers["n2"].ProbeFailures)
+}
+
+func TestRemovedNodeHasNoSignals(t *testing.T) {
+	t.Parallel()
+	n1, _, _ := monitoredPair(t)
+	m := *n1.routes.Map()
+	m.Version++
+	m.Nodes, m.Owners = m.Nodes[:1], make([]shard.Owner, len(m.Owners))
+	require.NoError(t, n1.Host().Route(m))
+	require.Eventually(t, func() bool { return len(n1.Latencies().Peers) == 0 }, time.Minute, 5*time.Millisecond)
 }
 
 func TestClientsCannotQueryNodes(t *testing.T) {

@@ -49,6 +49,8 @@ type Snapshot struct {
 	MemoryLimit int64 // Config.Memory, or the value of cache_memlimit
 	Flushes     uint64
 
+	MetaFound struct{ Values, Stale, Stubs uint64 } // the outcomes hit and touched of mg, by what it found
+
 	Forwards struct{ Done, Refused, Unknown uint64 } // forwarded requests: executed, not executed, unknown
 
 	Unavailable map[string]uint64 // replies `unavailable`, by reason
@@ -98,6 +100,7 @@ func (s *Server) Snapshot() Snapshot {
 		WatchSkipped: s.watchers.skipped.Load(),
 	}
 	out.Forwards.Done, out.Forwards.Refused, out.Forwards.Unknown = c.forwarded.Load(), c.forwardsRefused.Load(), c.forwardsUnknown.Load()
+	out.MetaFound.Values, out.MetaFound.Stale, out.MetaFound.Stubs = c.metaFound[metaValue].Load(), c.metaFound[metaStale].Load(), c.metaFound[metaStub].Load()
 	for v := range c.commands {
 		for o := range c.commands[v] {
 			if n := c.commands[v][o].Load(); n > 0 {

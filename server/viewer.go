@@ -41,6 +41,14 @@ type metaViewer struct {
 
 func (v *metaViewer) ViewMeta(m *lease.MetaView) {
 	e, req, it := v.executor, v.req, &m.Item
+	switch {
+	case m.Stub:
+		e.outcomes.metaFound[metaStub]++
+	case m.Stale:
+		e.outcomes.metaFound[metaStale]++
+	default:
+		e.outcomes.metaFound[metaValue]++
+	}
 	if !m.Stub || !m.Won {
 		e.watched.valueSize = len(it.Value)
 	}

@@ -20,7 +20,7 @@ type sample struct {
 // sample runs every second, so unlike signals it makes no list of the shards.
 func (s *Server) sample() sample {
 	n, times := s.srv.Snapshot(), s.srv.Latencies()
-	reads := allReads(n.Commands)
+	reads := allReads(&n)
 	bypasses := reads.Quarantined + reads.InDoubt
 	out := sample{
 		at: n.Uptime, loads: times.Load, stalls: times.Stalls, peers: times.Peers,

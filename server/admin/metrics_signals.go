@@ -25,7 +25,7 @@ var (
 	probeFailures    = desc("peer_probe_failures_total", "Probes without a reply.", "peer")
 	forwardTime      = desc("peer_request_duration_seconds", "Duration of requests for one key that were forwarded to another node. Estimated from a sample.", "peer")
 
-	readResults    = desc("reads_total", "Keys read by any command, by result: hit, miss, stale (for a reader that accepts it), quarantined or doubt.", "result")
+	readResults    = desc("reads_total", "Keys read by any command, on their owner, by result: hit, miss, stale (for a reader that accepts it), quarantined or doubt (for commands other than lg, these two are a miss). Rejected reads do not count.", "result")
 	evictionCauses = desc("evictions_by_cause_total", "Items removed from memory, by cause: memory (to make room), expired, or flushed (counted when a command finds it).", "cause")
 	evictedUnread  = desc("evictions_unread_total", "Items evicted to make room that no client had read.")
 	accessRefusals = desc("access_refusals_total", "Refused logins and requests, on any port. The audit log has the details.")

@@ -16,7 +16,7 @@ func (s *Server) signalsOf(n *server.Snapshot) api.Signals {
 	l, m := &n.Leases, &n.Memory
 	out := api.Signals{
 		UnixMS: time.Now().UnixMilli(), UptimeMS: n.Uptime.Milliseconds(),
-		Reads: allReads(n.Commands), Forwarded: int64(n.Forwards.Done), Flushes: int64(n.Flushes),
+		Reads: allReads(n), Forwarded: int64(n.Forwards.Done), Flushes: int64(n.Flushes),
 		Granted: int64(l.Granted), Filled: int64(l.Filled), Invalidations: int64(l.Invalidated),
 		Evictions: map[string]int64{
 			"memory":  int64(m.Evictions),
@@ -48,14 +48,19 @@ func (s *Server) signalsOf(n *server.Snapshot) api.Signals {
 }
 
 // allReads counts the keys of all reading commands.
-func allReads(commands []server.Count) (r api.Reads) {
+func allReads(n *server.Snapshot) api.Reads {
+	r := api.Reads{Hits: int64(n.MetaFound.Values), Stale: int64(n.MetaFound.Stale), Misses: int64(n.MetaFound.Stubs)}
 	byOutcome := map[string]*int64{
-		"hit": &r.Hits, "touched": &r.Hits, "stale": &r.Stale, "quarantined": &r.Quarantined, "doubt": &r.InDoubt,
+		"hit": &r.Hits, "stale": &r.Stale, "quarantined": &r.Quarantined, "doubt": &r.InDoubt,
 		"miss": &r.Misses, "granted": &r.Misses, "busy": &r.Misses,
 	}
-	for _, c := range commands {
+	for _, c := range n.Commands {
 		switch c.Verb {
-		case "get", "gets", "gat", "gats", "mg", "lg", "lease-get":
+		case "mg":
+			if c.Outcome == "miss" {
+				r.Misses += int64(c.N)
+			}
+		case "get", "gets", "gat", "gats", "lg", "lease-get":
 			if sum := byOutcome[c.Outcome]; sum != nil {
 				*sum += int64(c.N)
 			}

@@ -44,6 +44,19 @@ func TestSignalsAndTheirMetrics(t *testing.T) {
 	require.Zero(t, get[api.Signals](n, api.PathSignals).OldestDoubtMS)
 }
 
+// To mg, a key that is being loaded looks like an empty value. memcached's stats count that as a hit.
+func TestHitRateOfMetaClients(t *testing.T) {
+	n := start(t)
+	for _, request := range []string{
+		"mg k N30\n", "mg k N30 T30\n", "mg k\n", "mg absent\n", "ms k 1\nx\n", "mg k\n", "mg k T30\n", "md k I\n", "mg k\n",
+	} {
+		n.do(request)
+	}
+	want := api.Reads{Hits: 2, Misses: 4, Stale: 1}
+	require.Equal(t, want, get[api.Signals](n, api.PathSignals).Reads)
+	require.Equal(t, want, get[api.Status](n, api.PathStatus).Reads)
+}
+
 func kindsOf(events api.Events) string {
 	var kinds []string
 	for _, e := range events.Events {

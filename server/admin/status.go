@@ -45,6 +45,7 @@ func (s *Server) status(*http.Request) (any, error) {
 		Intents:     api.IntentStats{Begun: int64(n.Leases.IntentsBegun), RanOut: int64(n.Leases.IntentsRunOut), LiveFenced: int64(n.Leases.Intents - n.Leases.Bounded), LiveBounded: int64(n.Leases.Bounded)},
 		Doubts:      api.DoubtStats{Tokens: int64(n.Leases.Doubts), Cleared: int64(n.Leases.DoubtsCleared)},
 		Shards:      shardCounts(views),
+		Reads:       allReads(&n),
 		Commands:    map[string]int64{},
 	}
 	if s.cluster != nil {
@@ -72,19 +73,6 @@ func (s *Server) status(*http.Request) (any, error) {
 	for _, c := range n.Commands {
 		out.Commands[c.Verb] += int64(c.N)
 		switch c.Verb {
-		case "get", "gets", "lg":
-			switch c.Outcome {
-			case "hit":
-				out.Reads.Hits += int64(c.N)
-			case "stale":
-				out.Reads.Stale += int64(c.N)
-			case "quarantined":
-				out.Reads.Quarantined += int64(c.N)
-			case "doubt":
-				out.Reads.InDoubt += int64(c.N)
-			case "miss", "granted", "busy":
-				out.Reads.Misses += int64(c.N)
-			}
 		case "lw":
 			if c.Outcome == "unavailable" {
 				out.Intents.Refused += int64(c.N)

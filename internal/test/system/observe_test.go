@@ -1,11 +1,13 @@
 package system
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"os/exec"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -36,6 +38,17 @@ func TestObserveACluster(t *testing.T) {
 		invalidateValues(t, n2, numbered("other", 20))
 		require.NotContains(t, watch(" invalidated ", 20), "stored")
 		require.Regexp(t, `stored +other3 .*\n.* invalidated +other3 `, leasectl(t, n1, "trace", "other3"))
+	})
+	t.Run("a key with any bytes", func(t *testing.T) {
+		const key = "b\x00\xff\x1b[2J\n"
+		name := base64.StdEncoding.EncodeToString([]byte(key))
+		replies(t, n1.Listen, "ms "+name+" 1 b\r\nx\r\n"+strings.Repeat("mg "+name+" b\r\n", 500))
+		require.Contains(t, leasectl(t, n2, "hotkeys"), strconv.Quote(key))
+		require.Contains(t, leasectl(t, n2, "trace", "--base64", name), strconv.Quote(key))
+		require.Contains(t, leasectl(t, n2, "keys", "--base64", name[:4]), strconv.Quote(key))
+		for _, p := range c.Nodes {
+			require.Positive(t, metric(t, p, "leasecache_raft_term"), "a scrape works")
+		}
 	})
 	t.Run("get and inspect through any node", func(t *testing.T) {
 		asJSON := func(p *process.Process, verb string) string {
