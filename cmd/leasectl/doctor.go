@@ -26,7 +26,8 @@ func newDoctor(o *options) *cobra.Command {
 		Long: `Say what is wrong with the cluster, and which command mends it. The command changes nothing.
 
 It checks quorum, lost and slow nodes, the network, clocks, limits, memory, disks, versions, certificates, logins, intents,
-doubts, the hit rate, stampedes and hot keys. With a database it also checks the table of the fence.
+doubts, the hit rate, keys that are never cached, flushes, stampedes and hot keys. With a database it also checks the
+table of the fence.
 
 The exit code is 0 without findings, 1 with findings or without a reply, and 2 for a wrong command line.`,
 		Example: `  leasectl doctor
@@ -44,7 +45,7 @@ The exit code is 0 without findings, 1 with findings or without a reply, and 2 f
 				}
 				defer fence.close()
 			}
-			e := examine(c.Context(), o, fence)
+			e := examine(c.Context(), o, fence, givenFlags(c, &db))
 			if o.json() {
 				err = writeJSON(c.OutOrStdout(), e)
 			} else {
@@ -71,9 +72,31 @@ type examination struct {
 	Findings []api.Finding `json:"findings"`
 }
 
+// givenFlags returns the flags that the commands of findings must repeat. Variables of the environment apply to those anyway.
+func givenFlags(c *cobra.Command, db *databaseFlags) (out diagnosis.Outside) {
+	given := func(name string) string {
+		if f := c.Flag(name); f.Changed {
+			return diagnosis.Flag(name, f.Value.String())
+		}
+		return ""
+	}
+	out.Server, out.Login = given("server"), given("tls-dir")+given("tls-ca")+given("token-file")
+	if c.Flag("insecure").Value.String() == "true" {
+		out.Login += " --insecure"
+	}
+	switch {
+	case db.sqlite != "":
+		out.DatabaseFlag = strings.TrimSpace(given("sqlite"))
+	case db.mysql != "":
+		out.DatabaseFlag = "--mysql DSN"
+	case db.postgres != "":
+		out.DatabaseFlag = "--postgres DSN" + given("schema")
+	}
+	return out
+}
+
 // examine checks the cluster, and the fence unless that is nil.
-func examine(ctx context.Context, o *options, fence *fenceSource) *examination {
-	var outside diagnosis.Outside
+func examine(ctx context.Context, o *options, fence *fenceSource, outside diagnosis.Outside) *examination {
 	sent := time.Now()
 	v, err := o.overview(ctx)
 	if err != nil {
@@ -97,10 +120,7 @@ func examine(ctx context.Context, o *options, fence *fenceSource) *examination {
 }
 
 func (s *fenceSource) examine(ctx context.Context, v *api.Overview, out *diagnosis.Outside) {
-	out.Database, out.DatabaseFlag = s.name, s.flag+" DSN"
-	if s.flag == "--sqlite" {
-		out.DatabaseFlag = "--sqlite FILE"
-	}
+	out.Database = s.name
 	switch out.FenceError = s.Installed(ctx, v.Cluster, uint32(v.Shards)); {
 	case errors.Is(out.FenceError, sqlfence.ErrNotInstalled):
 		out.Fence = diagnosis.FenceMissing

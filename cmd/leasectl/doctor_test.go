@@ -73,12 +73,12 @@ func TestDoctorChecksTheFence(t *testing.T) {
 		ctl(0, append([]string{"fence", "install", "--sqlite", db, "--shards", "4"}, args...)...)
 	}
 	require.NoError(t, os.WriteFile(db, []byte("this is no database"), 0o600))
-	require.Contains(t, doctor(1), "$ leasectl doctor --sqlite FILE")
+	require.Regexp(t, `\$ leasectl --server \S+ doctor --sqlite \S+shop.db`, doctor(1))
 	require.NoError(t, os.Truncate(db, 0))
-	require.Contains(t, doctor(1), "$ leasectl fence install --sqlite FILE")
+	require.Regexp(t, `(?s)fail\n +the fence is not installed.*\$ leasectl --server \S+ fence install --sqlite \S+shop.db`, doctor(1))
 	install("--cluster", "c0")
 	install("--cluster", "c1")
-	require.Contains(t, doctor(1), "$ leasectl fence install --retire OLD-ID")
+	require.Regexp(t, `\$ leasectl --server \S+ fence install --retire OLD-ID`, doctor(1))
 	install("--cluster", "c1", "--retire", "c0")
 	require.Contains(t, doctor(0), "Checked the fence")
 }
@@ -110,6 +110,14 @@ func TestTopInAPipe(t *testing.T) {
 	require.Regexp(t, `n1 +ok +4 +1200 +90.0% +2.5ms`, out)
 	require.NotContains(t, out, "\x1b")
 	ctl(2, "top", "--every", "0s")
+}
+
+func TestTopShowsProblemsOfNodesAndLoads(t *testing.T) {
+	v := overviewWith(api.Finding{Severity: api.Critical, Nodes: []string{"n1"}})
+	v.Loads = []api.Loads{{Prefix: api.Name{Key: "report:"}, Granted: 40, Filled: 10, Ended: 20, TookUS: 50_000}, {Granted: 3}}
+	out := replying(t, func(string) any { return v })(0, "top")
+	require.Regexp(t, `n1 +problem`, out)
+	require.Regexp(t, `40 +25.0% +2.5ms +report:\n +3 +0.0% +- +\(other keys\)`, out)
 }
 
 func TestTopFitsTheTerminal(t *testing.T) {

@@ -17,13 +17,14 @@ func newTop(o *options) *cobra.Command {
 	var count uint
 	c := &cobra.Command{
 		Use:   "top",
-		Short: "Show the cluster live: problems, traffic, nodes and hot keys",
-		Long: `Show the cluster live: problems, traffic, nodes and hot keys. Rates are those of the last ten seconds.
+		Short: "Show the cluster live: problems, traffic, nodes, hot keys and loads",
+		Long: `Show the cluster live: problems, traffic, nodes, hot keys and loads. Rates are those of the last ten seconds.
 
 A terminal is redrawn until ctrl-C. A pipe gets one view, or as many as --count says. With -o json each view is one line.
 
-P99  the time of commands on the node, including the wait for other nodes
-RTT  the round trip from other nodes to this one: it tells a slow node from those that wait for it`,
+P99    the time of commands on the node, including the wait for other nodes
+RTT    the round trip from other nodes to this one: it tells a slow node from those that wait for it
+LOADS  leases for keys with the prefix in the last minute, the share that was stored, and the mean time of a load`,
 		Example: `  leasectl top
   leasectl top --count 0 --every 10s -o json >> cluster.jsonl`,
 		Args: cobra.NoArgs,

@@ -31,7 +31,7 @@ func (s *screen) overview(v *api.Overview) {
 	for _, f := range v.Findings[:min(len(v.Findings), topFindings)] {
 		s.headline(&f)
 	}
-	s.table(membersTable(v.Nodes))
+	s.table(membersTable(v))
 
 	blocked := newTable("BLOCKED BY", "FOR#", "WAITING#", "OWNER", "KEY")
 	for _, k := range v.Blocked {
@@ -43,11 +43,27 @@ func (s *screen) overview(v *api.Overview) {
 	}
 	s.table(hot)
 	s.table(blocked)
+	s.table(loadsTable(v.Loads))
 }
 
-func membersTable(members []api.Member) *table {
+func loadsTable(loads []api.Loads) *table {
+	t := newTable("LOADS#", "STORED#", "TIME#", "PREFIX")
+	for _, l := range loads {
+		prefix := "(other keys)"
+		if l.Prefix != (api.Name{}) {
+			prefix = l.Prefix.String()
+		}
+		t.add(l.Granted, shareText(float64(l.Filled), float64(l.Granted)), microsText(l.TookUS/max(1, l.Ended)), prefix)
+	}
+	return t
+}
+
+func membersTable(v *api.Overview) *table {
 	t := newTable("NODE", "STATE", "SHARDS#", "REQ/S#", "HITS#", "P99#", "RTT#", "MEMORY#", "CONNS#", "UP#")
-	for _, m := range members {
+	for _, m := range v.Nodes {
+		if m.State == api.StateOK && slices.ContainsFunc(v.Findings, func(f api.Finding) bool { return slices.Contains(f.Nodes, m.ID) }) {
+			m.State = "problem"
+		}
 		if m.Report == nil {
 			t.add(m.ID, m.State, m.Shards)
 			continue

@@ -30,20 +30,37 @@ func repeatedOn(o *api.Overview, rate func(api.Activity) float64) (nodes []strin
 	return nodes, events
 }
 
-func doubts(o *api.Overview) findings {
-	var oldest int64
+// anyDatabase stands for the database in a command, until leasectl knows better.
+const (
+	anyDatabase = "--postgres DSN"
+	fenceAll    = "leasectl fence run --all " + anyDatabase
+)
+
+func oldestDoubtMS(o *api.Overview) (oldest int64) {
 	for _, m := range reporting(o) {
 		oldest = max(oldest, m.Report.DoubtMS)
 	}
+	return oldest
+}
+
+func inDoubt(o *api.Overview) string {
+	text := fmt.Sprintf("What is in doubt is not cached (keys: %d, whole shards: %d)", o.Pending.DoubtedKeys, o.Pending.DoubtedShards)
+	if i := slices.IndexFunc(o.Blocked, func(k api.Blocked) bool { return k.By == api.ByDoubt }); i >= 0 {
+		text += ", such as " + o.Blocked[i].Name.String()
+	}
+	return text + "."
+}
+
+func doubts(o *api.Overview) findings {
+	oldest := oldestDoubtMS(o)
 	if oldest < oldDoubtMS {
 		return nil
 	}
 	return findings{{
 		Problem: fmt.Sprintf("Doubts have waited %s for a fence", millis(oldest)),
-		Detail: fmt.Sprintf("A writer or a node was lost during an update, and no client has fenced the database. What is in doubt is not cached (keys: %d, whole shards: %d).",
-			o.Pending.DoubtedKeys, o.Pending.DoubtedShards),
+		Detail:  "A writer or a node was lost during an update, and no client has fenced the database. " + inDoubt(o),
 		Cure:    "Fence now. For the future, give the clients a Fencer, or keep `leasectl fence watch` running.",
-		Command: "leasectl fence run --all --postgres DSN",
+		Command: fenceAll,
 	}}
 }
 
@@ -55,12 +72,24 @@ func intents(o *api.Overview) findings {
 		f.Detail = fmt.Sprintf("Until it ends, each read of the key goes to the database. Open intents: %d.", o.Pending.Intents)
 		return findings{f}
 	}
-	if _, n := repeatedOn(o, func(a api.Activity) float64 { return a.ExpiredIntents }); n > 0 {
-		f.Problem = "Writers do not end their intents"
-		f.Detail = fmt.Sprintf("At least %.0f expired in the last minute. Each fenced one leaves its key in doubt.", n)
-		return findings{f}
+	_, n := repeatedOn(o, func(a api.Activity) float64 { return a.ExpiredIntents })
+	if n == 0 {
+		return nil
 	}
-	return nil
+	f.Problem = "Writers do not end their intents"
+	f.Detail = fmt.Sprintf("At least %.0f expired in the last minute.", n)
+	if i := slices.IndexFunc(reporting(o), func(m *api.Member) bool { return m.Report.Abandoned.By != "" }); i >= 0 {
+		last := reporting(o)[i].Report.Abandoned
+		f.Detail += fmt.Sprintf(" The one on %s came from %s.", last.Name, last.By)
+		f.Command = onKey("trace", last.Name) // an expired intent is in no list of intents
+	}
+	if o.Pending.DoubtedKeys > 0 && oldestDoubtMS(o) < oldDoubtMS { // later the check of the fence says so
+		f.Problem += ", and leave keys in doubt"
+		f.Detail += " " + inDoubt(o)
+		f.Cure += " Unless the clients have a Fencer, fence the database."
+		f.Command = fenceAll
+	}
+	return findings{f}
 }
 
 func stampede(o *api.Overview) findings {

@@ -35,7 +35,9 @@ var checks = []struct {
 	{"fence", doubts},
 	{"stampede", stampede},
 	{"hot-key", hotKey},
+	{"uncached", uncached},
 	{"hit-rate", hitRate},
+	{"too-large", tooLarge},
 	{"flush", flush},
 	{"logins", logins},
 	{"access", denied},
@@ -72,6 +74,11 @@ func add(o *api.Overview, check string, more findings) {
 // found reports whether one of some earlier checks has a finding.
 func found(o *api.Overview, checks ...string) bool {
 	return slices.ContainsFunc(o.Findings, func(f api.Finding) bool { return slices.Contains(checks, f.Check) })
+}
+
+// advised reports whether an earlier finding has a command.
+func advised(o *api.Overview, command string) bool {
+	return slices.ContainsFunc(o.Findings, func(f api.Finding) bool { return f.Command == command })
 }
 
 type (

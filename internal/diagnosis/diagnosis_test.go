@@ -93,21 +93,34 @@ func (c *cluster) always(a api.Activity) {
 	c.all(func(r *api.Report) { r.Recent, r.History = a, slices.Repeat([]api.Activity{a}, 30) })
 }
 
+// uncache lets each node report some loads of one key that stored nothing, beside many that did.
+func (c *cluster) uncache(loads int64, rejected map[string]int64, voidedBy string) {
+	c.all(func(r *api.Report) {
+		r.Loads = []api.Loads{
+			{Prefix: api.Name{Key: "product:"}, Granted: 9000, Filled: 9000},
+			{Prefix: api.Name{Key: "report:"}, Granted: loads, Uncached: api.Uncached{Keys: 1, Loads: loads, Rejected: rejected, Example: api.Name{Key: "report:3"}, VoidedBy: voidedBy}},
+		}
+	})
+}
+
 func TestHealthyClustersHaveNoFindings(t *testing.T) {
 	for name, change := range map[string]func(*cluster){
-		"busy":                     func(*cluster) {},
-		"idle":                     func(c *cluster) { c.always(api.Activity{}) },
-		"a few misses at night":    func(c *cluster) { c.all(func(r *api.Report) { r.Recent = api.Activity{Misses: 2} }) },
-		"a modest hit rate":        func(c *cluster) { c.always(api.Activity{Hits: 600, Misses: 400, Stores: 400}) },
-		"one key, rarely read":     func(c *cluster) { c.HotKeys[0].Share, c.HotKeys[0].PerSecond = 1, 20 },
-		"one mistyped secret":      func(c *cluster) { c.of(n1).Recent.FailedLogins = 0.1 },
-		"a new doubt":              func(c *cluster) { c.of(n1).DoubtMS = 4000 },
-		"a drain under way":        func(c *cluster) { c.Nodes[n2].Draining = true },
-		"all share a busy machine": func(c *cluster) { c.all(func(r *api.Report) { r.StallUS = 15_000 }) },
-		"another zone":             func(c *cluster) { c.links(api.Link{RoundTripUS: 3000}, n3, n1, n2) },
-		"evictions to disk":        func(c *cluster) { c.of(n1).Recent.Evictions, c.of(n1).Status.Disk = 9000, &api.Disk{On: true} },
-		"emptied after evictions":  func(c *cluster) { c.of(n1).Status.Memory.Items = 0 },
-		"one short pause":          func(c *cluster) { c.of(n1).Links[1].P95US, c.of(n2).Links[1].P95US = 200_000, 200_000 },
+		"busy":                      func(*cluster) {},
+		"idle":                      func(c *cluster) { c.always(api.Activity{}) },
+		"a few misses at night":     func(c *cluster) { c.all(func(r *api.Report) { r.Recent = api.Activity{Misses: 2} }) },
+		"a modest hit rate":         func(c *cluster) { c.always(api.Activity{Hits: 600, Misses: 400, Stores: 400}) },
+		"one key, rarely read":      func(c *cluster) { c.HotKeys[0].Share, c.HotKeys[0].PerSecond = 1, 20 },
+		"one mistyped secret":       func(c *cluster) { c.of(n1).Recent.FailedLogins = 0.1 },
+		"a new doubt":               func(c *cluster) { c.of(n1).DoubtMS = 4000 },
+		"a drain under way":         func(c *cluster) { c.Nodes[n2].Draining = true },
+		"all share a busy machine":  func(c *cluster) { c.all(func(r *api.Report) { r.StallUS = 15_000 }) },
+		"another zone":              func(c *cluster) { c.links(api.Link{RoundTripUS: 3000}, n3, n1, n2) },
+		"evictions to disk":         func(c *cluster) { c.of(n1).Recent.Evictions, c.of(n1).Status.Disk = 9000, &api.Disk{On: true} },
+		"emptied after evictions":   func(c *cluster) { c.of(n1).Status.Memory.Items = 0 },
+		"one short pause":           func(c *cluster) { c.of(n1).Links[1].P95US, c.of(n2).Links[1].P95US = 200_000, 200_000 },
+		"a row that does not exist": func(c *cluster) { c.uncache(30, nil, "") },
+		"a few lost races":          func(c *cluster) { c.uncache(5, map[string]int64{"invalidated": 5}, "job") },
+		"two flushes while idle":    func(c *cluster) { c.always(api.Activity{}); c.of(n1).Recent.Flushes, c.of(n1).Flushed.Count = 0.2, 2 },
 		"warming": func(c *cluster) {
 			c.all(func(r *api.Report) {
 				r.Recent, r.History = api.Activity{Hits: 40, Misses: 60}, []api.Activity{{Hits: 30, Misses: 70}, {Hits: 20, Misses: 80}, {Misses: 100}}
@@ -183,12 +196,34 @@ var faults = []struct {
 	{"quorum", "n1 is cut off from the leader", func(c *cluster) { c.NoLeader, c.of(n2).Status.Leader = "why", "n2" }},
 	{"access", "denied on n1", func(c *cluster) { c.of(n1).Recent.Denied = 2 }},
 	{"protocol", "binary", func(c *cluster) { c.of(n3).Recent.BinaryConns = 2 }},
+	{"flush", "again and again: 4 times", func(c *cluster) {
+		c.always(api.Activity{Hits: 70, Misses: 30, Stores: 30, Flushes: 0.1})
+		c.of(n1).Flushed.Count, c.of(n3).Flushed.Count = 1, 3
+	}},
+	{"intents", "fence run --all", func(c *cluster) { c.of(n2).Recent.ExpiredIntents, c.of(n2).Status.Doubts.Keys = 1, 10 }},
+	{"intents fence", "trace k", func(c *cluster) {
+		r := c.of(n2)
+		r.History[3].ExpiredIntents, r.Status.Doubts.Keys, r.DoubtMS, r.Abandoned = 1, 10, 45_000, api.Culprit{Count: 10, Name: api.Name{Key: "k"}, By: "job"}
+	}},
+	{"too-large", "--max-item-size", func(c *cluster) { c.of(n2).Recent.TooLarge = 1 }},
+
+	{"uncached", "3 keys such as report:3 are loaded again and again, but not cached: writers", func(c *cluster) { c.uncache(9, map[string]int64{"invalidated": 8}, "job") }},
+	{"uncached", "writers invalidate", func(c *cluster) { c.uncache(9, map[string]int64{"unknown": 8}, "job") }},
+	{"uncached", "longer than their leases", func(c *cluster) { c.uncache(9, map[string]int64{"superseded": 7, "tag": 1}, "") }},
+	{"uncached", "a tag is invalidated", func(c *cluster) { c.uncache(9, map[string]int64{"tag": 8}, "") }},
+	{"uncached", "not fenced", func(c *cluster) { c.uncache(9, map[string]int64{"doubt": 8}, "") }},
+	{"uncached", "change their owner", func(c *cluster) { c.uncache(9, map[string]int64{"owner": 8}, "") }},
+	{"uncached", "readers send no value", func(c *cluster) { c.uncache(90, nil, "") }},
+	{"uncached too-large", "may be too large", func(c *cluster) { c.uncache(9, nil, ""); c.of(n2).Recent.TooLarge = 1 }},
 
 	{"hit-rate", "flushed", func(c *cluster) {
 		c.misses(api.Activity{Stores: 1000, Evictions: 900})
 		c.of(n1).History[1].Flushes = 0.1
 	}},
-	{"hit-rate", "flushed again and again", func(c *cluster) { c.misses(api.Activity{Stores: 1000, Flushes: 0.3}) }},
+	{"hit-rate", "flushed again and again", func(c *cluster) {
+		c.misses(api.Activity{Stores: 1000, Flushes: 0.3})
+		c.of(n2).Flushed.Count = 6
+	}},
 	{"hit-rate", "new keys", func(c *cluster) {
 		c.misses(api.Activity{Stores: 1000, Expiries: 90})
 		c.of(n1).History[9].Flushes = 0.1
@@ -230,6 +265,32 @@ func TestFaults(t *testing.T) {
 			require.Equal(t, fault.checks, strings.Join(found, " "))
 			require.Contains(t, c.Findings[0].Problem+"\n"+c.Findings[0].Command, fault.words)
 		})
+	}
+}
+
+func TestLostQuorumTellsHungFromEnded(t *testing.T) {
+	c := healthy()
+	c.lose("timeout", n2)
+	c.lose(refused, n3)
+	c.NoLeader, c.Nodes[n2].Alive, c.Nodes[n3].Alive = "why", nil, nil
+	Examine(&c.Overview)
+	require.Contains(t, c.Findings[0].Detail, "n2 may still run")
+	require.NotContains(t, c.Findings[0].Detail, "n3")
+	require.Equal(t, []string{api.StateUnreachable, api.StateDown}, []string{c.Nodes[n2].State, c.Nodes[n3].State})
+}
+
+func TestCommandsReachTheExaminedCluster(t *testing.T) {
+	out := &Outside{Server: Flag("server", "n1:1"), Login: Flag("tls-dir", "my ca"), DatabaseFlag: "--mysql DSN"}
+	for command, want := range map[string]string{
+		"leasectl drain n2":          "leasectl --server n1:1 --tls-dir 'my ca' drain n2",
+		"leasectl --server n2:1 top": "leasectl --tls-dir 'my ca' --server n2:1 top",
+		fenceAll:                     "leasectl --server n1:1 --tls-dir 'my ca' fence run --all --mysql DSN",
+		"leasectl ca renew CA-DIR":   "leasectl ca renew CA-DIR",
+		"leasecached --memory 1GiB":  "leasecached --memory 1GiB",
+	} {
+		o := api.Overview{Findings: []api.Finding{{Command: command, Cure: "Run `" + command + "` now."}}}
+		ExamineOutside(&o, out)
+		require.Equal(t, []api.Finding{{Command: want, Cure: "Run `" + want + "` now."}}, o.Findings)
 	}
 }
 

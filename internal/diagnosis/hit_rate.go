@@ -2,7 +2,6 @@ package diagnosis
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -50,43 +49,6 @@ func hitRate(o *api.Overview) findings {
 	return findings{f}
 }
 
-const afterFlush = "It fills again by itself; watch the database meanwhile. If it repeats, find the client that sends flush_all."
-
-// listFlushes shows who has flushed: the history of a key that nobody uses has nothing else.
-const listFlushes = "leasectl trace no-such-key"
-
-// lastFlush returns the age of a step, or -1.
-func lastFlush(history []api.Activity) int {
-	return slices.IndexFunc(history, func(a api.Activity) bool { return a.Flushes > 0 })
-}
-
-// flushRepeats reports whether some node has counted several flushes in the last minute.
-func flushRepeats(o *api.Overview) bool {
-	return nodesWith(o, func(r *api.Report) bool {
-		rate := r.Recent.Flushes
-		for age, a := range lastMinute(r.History) {
-			if age > 0 { // the newest step overlaps with Recent
-				rate += a.Flushes
-			}
-		}
-		return math.Round(rate*Step.Seconds()) > 1
-	}) != nil
-}
-
-// flush explains a burst of loads that was over before anybody looked.
-func flush(o *api.Overview) findings {
-	age := lastFlush(lastMinute(o.History))
-	if age < 0 || reads(o.History[age]) < minReads || found(o, "hit-rate") {
-		return nil
-	}
-	return findings{{
-		Problem: "The cache was flushed within the last " + span(time.Duration(age+1)*Step),
-		Detail:  "Readers had to load every value from the database again.",
-		Cure:    afterFlush,
-		Command: listFlushes,
-	}}
-}
-
 // usualHitRate is the rate that the best tenth of the steps reach. Unlike the mean, it does not follow a long fault.
 func usualHitRate(history []api.Activity) float64 {
 	var rates []float64
@@ -112,26 +74,27 @@ func causeOfMisses(o *api.Overview, began int) api.Finding {
 	removed := max(a.Evictions, a.Invalidations, a.Expiries)
 	explains := func(rate float64) bool { return rate > 0 && rate >= loads(a)/3 }
 	flushed := lastFlush(since)
+	repeats, sender := flushes(o)
 	lost := lostValues(o, time.Duration(began+1)*Step)
 	cause := func(problem, cure, command, detail string, args ...any) api.Finding {
 		return api.Finding{Problem: problem, Detail: fmt.Sprintf(detail, args...), Cure: cure, Command: command}
 	}
 	switch {
 	case a.Bypasses >= a.Misses/2 && o.Pending.DoubtedKeys+o.Pending.DoubtedShards > 0:
-		return cause("keys are in doubt", "Fence the database.", "leasectl fence run --all --postgres DSN",
+		return cause("keys are in doubt", "Fence the database.", fenceAll,
 			"%.0f of them may not fill.", a.Bypasses)
 	case a.Bypasses >= a.Misses/2:
 		return cause("write intents keep keys out of the cache", "Look for slow writers. After a crash, closed shards open by themselves.", "leasectl intents",
 			"%.0f of them may not fill.", a.Bypasses)
 	case explains(a.TooLarge):
-		return cause("values are too large to be stored", "Store smaller values, or restart the nodes with a higher limit.", "leasecached --max-item-size SIZE OTHER-FLAGS",
+		return cause("values are too large to be stored", smallerValues, largerItems,
 			"%.0f stores a second are rejected.", a.TooLarge)
-	case flushed >= 0 && flushRepeats(o):
-		return cause("the cache is flushed again and again", "Find the client that sends flush_all, such as a scheduled job, and stop it.", listFlushes,
-			"The last flush was within %s.", span(time.Duration(flushed+1)*Step))
+	case flushed >= 0 && repeats > 1:
+		return cause("the cache is flushed again and again", stopFlushes, listFlushes,
+			"There were %d flushes in the last minute.%s", repeats, sender)
 	case flushed >= 0 && (flushed <= 2 || hitShare(a) > hitShare(since[flushed-1])): // later only while the cache recovers
 		return cause("the cache was flushed", afterFlush, listFlushes,
-			"The last flush was within %s.", span(time.Duration(flushed+1)*Step))
+			"The last flush was within %s.%s", span(time.Duration(flushed+1)*Step), sender)
 	case explains(a.LateFills) && !explains(a.Invalidations):
 		return cause("loads take longer than their leases", "Speed up the loads, or let the clients ask for longer leases.", "leasectl leases",
 			"%.0f fills a second come too late.", a.LateFills)

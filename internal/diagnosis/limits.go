@@ -43,8 +43,11 @@ func connections(o *api.Overview, m *api.Member) findings {
 	f := api.Finding{
 		Problem: m.ID + " is near its limit of connections",
 		Detail:  fmt.Sprintf("%d of %d are open.", c.Current, c.Max),
-		Cure:    "Look for a client that leaks connections: `ss -tn` on the node's machine lists them. Or restart the node with a higher limit.",
+		Cure:    "Restart a client that leaks connections; `ss -tnp` on its machine names the process. Or restart the node with --idle-timeout, or a higher limit.",
 		Command: fmt.Sprintf("leasecached --max-connections %d OTHER-FLAGS", max(2*c.Max, 10000)),
+	}
+	if h := m.Report.BusiestHost; h.Open > 0 {
+		f.Detail += fmt.Sprintf(" %d come from %s, and %d of those are idle.", h.Open, h.Address, h.Idle)
 	}
 	if refused > 0 {
 		f.Problem = m.ID + " has refused connections over its limit"

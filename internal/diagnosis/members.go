@@ -13,7 +13,7 @@ import (
 func stateOf(o *api.Overview, m *api.Member) string {
 	expired := m.Alive != nil && !*m.Alive
 	switch r := m.Report; {
-	case r == nil && expired:
+	case r == nil && expired, portClosed(m) && !seenByOthers(o, m):
 		return api.StateDown
 	case m.Error != "":
 		return api.StateUnreachable
@@ -72,10 +72,14 @@ func quorum(o *api.Overview) findings {
 			Command: onNode(mayRun[0], "doctor"),
 		}}
 	case o.NoLeader != "" && reached < majority && len(missing) > 0:
+		detail := "Without a leader no node may serve. Readers go to the database, and updates fail."
+		for _, m := range mayRun { // lostNode names the others
+			detail += fmt.Sprintf(" %s may still run: it hangs, is cut off, or its machine is down.", m.ID)
+		}
 		return findings{{
 			Severity: api.Critical, Nodes: missing,
 			Problem: fmt.Sprintf("The cluster has lost its quorum: %d of %d voters reply", reached, voters),
-			Detail:  "Without a leader no node may serve. Readers go to the database, and updates fail.",
+			Detail:  detail,
 			Cure:    fmt.Sprintf("Start or reconnect %s. Only if their data is lost for good, see `leasectl recover --help`.", list(missing)),
 			Command: "systemctl start leasecached",
 		}}

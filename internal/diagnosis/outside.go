@@ -1,6 +1,8 @@
 package diagnosis
 
 import (
+	"cmp"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -11,8 +13,11 @@ type Outside struct {
 	NoReply error         // why there is no overview
 	Clock   time.Duration // how far the requested node's clock is ahead of leasectl's
 
+	Server string // the flag --server, if leasectl was given one; see [Flag]
+	Login  string // likewise its flags for TLS and the token
+
 	Database     string // its name, if its fence was checked
-	DatabaseFlag string // the flag of leasectl that selects it, with a placeholder
+	DatabaseFlag string // the flags of leasectl that select it; a DSN is a placeholder, as it may have a password
 	Fence        FenceState
 	FenceError   error
 }
@@ -28,7 +33,7 @@ const (
 	FenceForbids // this cluster is retired, or an earlier one is not
 )
 
-// ExamineOutside adds findings to an overview that has been examined.
+// ExamineOutside adds findings to an overview that has been examined, and completes the commands of all.
 func ExamineOutside(o *api.Overview, out *Outside) {
 	if out.NoReply != nil {
 		add(o, "admin-port", findings{{
@@ -43,6 +48,32 @@ func ExamineOutside(o *api.Overview, out *Outside) {
 		add(o, "clock", wrongClock(o.Node, "this machine", out.Clock.Milliseconds()))
 	}
 	add(o, "fence", fenceTable(out))
+	for i := range o.Findings {
+		f := &o.Findings[i]
+		parts := strings.Split(f.Cure, "`")
+		for j := 1; j < len(parts); j += 2 {
+			parts[j] = out.complete(parts[j])
+		}
+		f.Cure, f.Command = strings.Join(parts, "`"), out.complete(f.Command)
+	}
+}
+
+// Flag returns a flag and its value for a shell, after a space.
+func Flag(name, value string) string { return " --" + name + " " + quote(value) }
+
+// complete makes a command of leasectl reach the examined cluster. Without the flags it would go to the default address,
+// where another cluster may have a node of the same name.
+func (out *Outside) complete(command string) string {
+	rest, ok := strings.CutPrefix(command, "leasectl ")
+	switch {
+	case !ok, strings.HasPrefix(rest, "ca "), strings.HasPrefix(rest, "recover "): // these need no server
+		return command
+	case strings.HasPrefix(rest, "--server "):
+		return "leasectl" + out.Login + " " + rest
+	case command == fenceAll:
+		rest = strings.TrimSuffix(rest, anyDatabase) + cmp.Or(out.DatabaseFlag, anyDatabase)
+	}
+	return "leasectl" + out.Server + out.Login + " " + rest
 }
 
 func fenceTable(out *Outside) findings {
@@ -63,6 +94,6 @@ func fenceTable(out *Outside) findings {
 		f.Cure = "If an earlier cluster is gone for good, retire it. A cluster that is retired itself must start again with empty directories."
 		f.Command = "leasectl fence install --retire OLD-ID " + out.DatabaseFlag
 	}
-	f.Detail = out.FenceError.Error() + "."
+	f.Detail = strings.NewReplacer("sqlfence: installed: ", "", "sqlfence: ", "").Replace(out.FenceError.Error()) + "."
 	return findings{f}
 }

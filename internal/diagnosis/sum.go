@@ -35,8 +35,9 @@ func sum(o *api.Overview) {
 		o.Pending.DoubtedKeys += r.Status.Doubts.Keys
 		o.Pending.DoubtedShards += r.Status.Doubts.Shards
 		o.Blocked = append(o.Blocked, r.Blocked...)
+		o.Loads = append(o.Loads, r.Loads...)
 	}
-	o.Blocked = WorstBlocked(o.Blocked)
+	o.Blocked, o.Loads = WorstBlocked(o.Blocked), WorstLoads(o.Loads, maxLoads)
 }
 
 // steps returns the activity of a node, the newest first. The first two overlap.

@@ -30,6 +30,7 @@ func (s *Server) serveDashboard(mux *http.ServeMux) {
 const (
 	overviewHotKeys = 6
 	minHotShare     = 0.01
+	minHotRate      = 10 // a second; in light traffic any key reaches the share by chance
 )
 
 // overviews makes one overview at a time, and gives it to all requests that have waited for it.
@@ -64,7 +65,7 @@ func (s *Server) overview(ctx context.Context) api.Overview {
 
 	c := s.members()
 	o := api.Overview{Node: c.Node, Cluster: c.Cluster, Leader: c.Leader, NoLeader: c.NoLeader, Shards: int64(s.srv.ShardCount())}
-	o.HotKeys = slices.DeleteFunc((<-hot).Keys, func(k api.HotKey) bool { return k.Share < minHotShare })
+	o.HotKeys = slices.DeleteFunc((<-hot).Keys, func(k api.HotKey) bool { return k.Share < minHotShare || k.PerSecond < minHotRate })
 	o.Unowned = o.Shards
 	for _, reply := range replies {
 		m := memberOf(c.Nodes, reply)
@@ -76,7 +77,7 @@ func (s *Server) overview(ctx context.Context) api.Overview {
 	diagnosis.Examine(&o)
 	for _, m := range o.Nodes {
 		if m.Report != nil {
-			m.Report.History = nil
+			m.Report.History, m.Report.Loads = nil, nil
 		}
 	}
 	o.Time = time.Now()

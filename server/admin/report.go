@@ -15,7 +15,8 @@ const sampleEvery = time.Second
 
 // reporter watches this node, and makes its part of an overview.
 type reporter struct {
-	s *Server
+	s      *Server
+	events eventSummary
 
 	mu      sync.Mutex
 	history history
@@ -48,6 +49,8 @@ func (p *reporter) report(r *http.Request) (any, error) {
 	for i, c := range p.s.certificates() {
 		out.Certificates = append(out.Certificates, api.Certificate{Subject: c.Subject.CommonName, Authority: i > 0, NotAfter: c.NotAfter})
 	}
+	out.BusiestHost = p.s.srv.BusiestHost()
+	p.events.describe(p.s.srv.RecentEvents, eventsWait, &out)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.history.describe(p.s.sample(), &out)

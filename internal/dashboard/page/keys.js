@@ -16,8 +16,32 @@ const blockedColumns = [
   { label: "For", number: true, cell: (k) => duration(k.for_ms) },
 ];
 
+const loadColumns = [
+  { label: "Prefix", cell: ({ prefix }) => (prefix.key || prefix.key64 ? html("code", {}, prefix.key ?? `${prefix.key64} (base64)`) : "other keys") },
+  { label: "Loads", number: true, hint: "Leases granted, as far as the nodes remember them", cell: (l) => count(l.granted) },
+  { label: "Stored", number: true, hint: "The other loads were rejected, or sent no value", cell: (l) => percent(l.filled / l.granted) },
+  { label: "Mean time", number: true, cell: (l) => micros(l.took_us / l.ended) },
+];
+
+const counters = (pairs) => html("dl", { class: "counts" }, pairs.map((pair) => html("div", {}, term(pair))));
+
+export function showLoads({ loads }) {
+  show(byId("loads"), loads.length > 0 ? table(loadColumns, loads) : muted("No reader has taken a lease."));
+}
+
+export function showValues({ recent }) {
+  show(byId("values"), counters([
+    ["Stored", count(recent.stores)],
+    ["Invalidated", count(recent.invalidations)],
+    ["Tags invalidated", count(recent.tag_bumps)],
+    ["Expired", count(recent.expiries)],
+    ["Evicted", count(recent.evictions)],
+    ["Too large", count(recent.too_large)],
+  ]));
+}
+
 export function showHotKeys({ hot_keys: keys }) {
-  show(byId("hot-keys"), keys.length > 0 ? table(hotColumns, keys) : muted("No key gets 1 % of the requests."));
+  show(byId("hot-keys"), keys.length > 0 ? table(hotColumns, keys) : muted("No key gets 1 % of the requests, and 10 a second."));
 }
 
 export function showPending({ pending, recent, blocked }) {
@@ -29,7 +53,5 @@ export function showPending({ pending, recent, blocked }) {
     ["Keys in doubt", count(pending.doubted_keys)],
     ["Shards in doubt", count(pending.doubted_shards)],
   ];
-  show(byId("pending"),
-    html("dl", { class: "counts" }, counts.map((pair) => html("div", {}, term(pair)))),
-    blocked.length > 0 && table(blockedColumns, blocked));
+  show(byId("pending"), counters(counts), blocked.length > 0 && table(blockedColumns, blocked));
 }

@@ -8,7 +8,7 @@ const toneOf = (node) => tones[node.state] ?? "critical";
 const reported = (label, cell, hint) => ({ label, hint, number: true, cell: (node) => node.report && cell(node.report, node) });
 
 const columns = [
-  { label: "Node", cell: (n) => html("strong", { title: n.clients }, n.id) },
+  { label: "Node", cell: (n) => [html("strong", {}, n.id), html("small", { class: "muted" }, n.clients)] },
   { label: "State", cell: (n) => (n.state === "ok" && n.finding ? state(n.finding.severity, "has a problem") : state(toneOf(n), n.state)) },
   { label: "Role", cell: (n) => (n.leads ? "leader" : n.votes ? "voter" : "–") },
   reported("Requests/s", (r) => count(r.recent.requests)),

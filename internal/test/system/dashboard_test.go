@@ -51,9 +51,15 @@ func TestDashboard(t *testing.T) {
 	t.Log("a key stays text")
 	shows("#hot-keys", hostile)
 	shows("#findings", hostile)
+	shows("#findings", "leasectl --server "+c.Nodes[0].Admin+" hotkeys")
+	tokenOf(t, sendTo(t, c.Nodes[0], "lg <img/src=x>:1"))
+	shows("#loads", "<img/src=x>:")
 
-	t.Log("the keyboard reaches charts, hot keys and the form")
-	b.Press(strings.Repeat(browser.Tab, 3) + browser.Left)
+	t.Log("the keyboard reaches commands, charts, hot keys and the form")
+	b.Press(strings.Repeat(browser.Tab, 2))
+	b.Await("document.activeElement.matches('.command') && getSelection().containsNode(document.activeElement.firstChild)")
+	b.Eval("$('#range').focus()") // a busy machine adds findings, and so commands
+	b.Press(browser.Tab + browser.Left)
 	shows("#requests", "Requests a second at ")
 	b.Press(strings.Repeat(browser.Tab, 3))
 	b.Await(fmt.Sprintf("$('#source').textContent != %q", b.Eval("$('#source').textContent"))) // a refresh keeps the focus

@@ -26,6 +26,7 @@ type Overview struct {
 	Pending  Pending    `json:"pending"`
 	HotKeys  []HotKey   `json:"hot_keys"` // the hottest first
 	Blocked  []Blocked  `json:"blocked"`  // a few of each kind, the worst first
+	Loads    []Loads    `json:"loads"`    // a few prefixes: those with uncached keys, then those with the most loads
 	StepMS   int64      `json:"step_ms"`
 	History  []Activity `json:"history,omitempty"` // one for each step, the newest first
 }
@@ -49,7 +50,7 @@ const (
 	StateSlow        = "slow"
 	StateNoSession   = "no session"  // it replies, but may not serve
 	StateUnreachable = "unreachable" // it does not reply, but may still have a session
-	StateDown        = "down"        // it does not reply, and its session has ended
+	StateDown        = "down"        // it does not reply, and its session has ended or its port is closed
 )
 
 // Finding is something that is wrong. Programs can rely on Check, Severity and Nodes; the sentences may change.

@@ -17,6 +17,11 @@ type Report struct {
 	Crowded *Blocked   `json:"crowded,omitempty"` // the load with the most waiting readers in the last minute
 	DoubtMS int64      `json:"doubt_ms"`          // age of the oldest doubt of a key, tag or shard
 	History []Activity `json:"history,omitempty"` // whole steps, the newest first
+
+	BusiestHost ClientHost `json:"busiest_host,omitzero"` // with the most connections
+	Loads       []Loads    `json:"loads,omitempty"`
+	Flushed     Culprit    `json:"flushed,omitzero"`   // flushes that this node received
+	Abandoned   Culprit    `json:"abandoned,omitzero"` // intents that expired
 }
 
 // Host has the limits that the system sets for a node. 0 means unknown.
