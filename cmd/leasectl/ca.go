@@ -50,10 +50,13 @@ Keep ca.key secret: it can make every certificate, and no node needs it to run.`
 		RunE:    func(c *cobra.Command, args []string) error { return ca.issue(c, args[0], openAuthority) },
 	}
 	renew := &cobra.Command{
-		Use:     "renew DIR [NAME]...",
-		Short:   "Replace DIR/NAME/tls.crt by a new certificate for the same key; all without a name",
+		Use:   "renew DIR [NAME]...",
+		Short: "Replace DIR/NAME/tls.crt by a new certificate for the same key; all without a name",
+		Long: `Replace DIR/NAME/tls.crt by a new certificate for the same key; all without a name.
+
+Then copy each tls.crt to its holder. A node loads it without a restart.`,
 		Example: "  leasectl ca renew certs n1",
-		Args:    cobra.MinimumNArgs(1),
+		Args:    func(c *cobra.Command, args []string) error { return exactly(max(len(args), 1))(c, args) },
 		RunE:    ca.renew,
 	}
 	token := &cobra.Command{
@@ -81,9 +84,10 @@ Until the token expires, it lets its holder become a node.`,
 	}
 	group.PersistentFlags().IntVar(&ca.days, "days", 365, "how long the certificates are valid")
 	for _, c := range []*cobra.Command{create, issue, renew, token} {
-		c.PreRunE, c.RunE = ca.checkDays, markFailure(c.RunE)
+		c.PreRunE, c.RunE, c.ValidArgsFunction = ca.checkDays, markFailure(c.RunE), completeDirectory
 		group.AddCommand(c)
 	}
+	renew.ValidArgsFunction = completeCertificate
 	return group
 }
 
@@ -169,30 +173,44 @@ func (ca *caCommand) renew(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	if len(names) == 0 {
-		entries, err := os.ReadDir(dir)
-		if err != nil {
-			return err
-		}
-		for _, e := range entries {
-			if certs.InDir(filepath.Join(dir, e.Name())).HasCert() {
-				names = append(names, e.Name())
-			}
-		}
+	present, err := certificateNames(dir)
+	if err != nil {
+		return err
 	}
-	if len(names) == 0 {
+	if len(present) == 0 && len(names) == 0 {
 		return fmt.Errorf("%s has no directory with a tls.crt: copy the certificate to %s", dir, filepath.Join(dir, "NAME", "tls.crt"))
 	}
+	if len(names) == 0 {
+		names = present
+	}
+	// One bad directory must not let the certificates after it expire.
 	var made []issuedCertificate
+	var failed error
 	for _, name := range names {
 		to := filepath.Join(dir, name)
 		cert, err := a.Renew(to, ca.life())
-		if err != nil {
-			return err
+		if errors.Is(err, fs.ErrNotExist) {
+			err = fmt.Errorf("%w; the names in %s are %q", err, dir, present)
 		}
-		made = append(made, issuedTo(to, cert))
+		if failed = errors.Join(failed, err); err == nil {
+			made = append(made, issuedTo(to, cert))
+		}
 	}
-	return ca.report(c, made)
+	if len(made) == 0 {
+		return failed
+	}
+	return errors.Join(failed, ca.report(c, made))
+}
+
+// certificateNames returns the directories in dir that have a certificate.
+func certificateNames(dir string) (names []string, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if certs.InDir(filepath.Join(dir, e.Name())).HasCert() {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
 }
 
 func (ca *caCommand) token(c *cobra.Command, args []string) error {

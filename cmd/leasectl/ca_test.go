@@ -56,6 +56,21 @@ func TestCA(t *testing.T) {
 	exits(t, 1, "ca renew c ../other/admin", "another authority")
 }
 
+func TestRenewalContinuesAfterAFailure(t *testing.T) {
+	t.Chdir(t.TempDir())
+	exits(t, 0, "ca init c --node n1=192.0.2.1 --days 1", "")
+	exits(t, 2, "ca renew", "use `leasectl ca renew DIR [NAME]...`")
+	exits(t, 1, "ca renew c c/n1", `the names in c are ["admin" "n1"]`)
+
+	require.NoError(t, os.WriteFile("c/admin/tls.crt", []byte("damaged"), 0o644))
+	code, stdout, stderr := leasectl(t, "ca", "renew", "c", "--days", "30")
+	require.Equal(t, 1, code)
+	require.Contains(t, stderr, "c/admin/tls.crt")
+	require.Contains(t, stdout, "c/n1")
+	require.NotContains(t, stdout, "c/admin")
+	require.WithinDuration(t, time.Now().Add(30*24*time.Hour), openCerts(t, "c/n1").Certificates()[0].NotAfter, time.Hour)
+}
+
 func TestCredentials(t *testing.T) {
 	t.Chdir(t.TempDir())
 	exits(t, 0, "ca init c --node n1=127.0.0.1", "")

@@ -67,6 +67,7 @@ Most other commands ask the server that --server names.`,
 	root.PersistentFlags().DurationVar(&o.timeout, "timeout", 5*time.Second, "how long to wait for a node that does not reply; some commands then wait for the rest of the cluster")
 	root.PersistentFlags().StringVarP(&o.output, "output", "o", "text", "text, or json for the server's reply as it is")
 	o.credentials.addFlags(root.PersistentFlags())
+	completeGlobalFlags(root)
 	group := func(title string, commands ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: title, Title: title})
 		for _, c := range commands {

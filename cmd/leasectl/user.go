@@ -17,7 +17,7 @@ func newUser(o *options) *cobra.Command {
 	var secretFile string
 	change := func(action, short, done string) *cobra.Command {
 		return &cobra.Command{
-			Use: action + " NAME", Short: short, Args: exactly(1), ValidArgsFunction: cobra.NoFileCompletions,
+			Use: action + " NAME", Short: short, Args: exactly(1), ValidArgsFunction: o.completeUser,
 			RunE: markFailure(func(c *cobra.Command, args []string) (err error) {
 				req.Action, req.Name = action, args[0]
 				if c.Flags().Changed("secret-file") {
@@ -31,6 +31,7 @@ func newUser(o *options) *cobra.Command {
 	}
 	add := change(api.UserAdd, "Add a user, and print its secret once", "added user %s")
 	add.Example = "  leasectl user add shop --allow read,write,invalidate,intend=shop: --allow fence\n  leasectl user add ann --allow administer"
+	add.ValidArgsFunction = cobra.NoFileCompletions
 	set := change(api.UserSet, "Replace the rights of a user, also on its open connections", "user %s has the new rights")
 	rotate := change(api.UserRotate, "Give a user a second secret, and print it once", "the old secret of %[1]s is valid until `leasectl user retire %[1]s`")
 	retire := change(api.UserRetire, "End the older of a user's two secrets, and its connections", "user %s has only its newest secret")
