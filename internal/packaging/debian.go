@@ -65,7 +65,7 @@ func (r release) deployManual() tree {
 	_, help, _ := strings.Cut(string(deploy), "<<'END'\n")
 	help, _, _ = strings.Cut(help, "\nEND\n")
 	t := tree{}
-	r.addManual(t, "leasecache-deploy", "Set up a new Leasecache cluster over ssh", help, []string{"leasecached", "leasectl-ca-init"})
+	r.addManual(t, "leasecache-deploy", "Set up a Leasecache cluster over ssh, add nodes, or renew their certificates", help, []string{"leasecached", "leasectl-ca-init"})
 	return t
 }
 

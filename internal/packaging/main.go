@@ -1,5 +1,5 @@
 // Command packaging is `make package`. It writes an archive for each platform, for Linux also a Debian package and a container
-// image, the Helm chart, and their checksums. It runs in the root of the repository.
+// image, the Helm chart and its manifests, and their checksums. It runs in the root of the repository.
 //
 // All of these formats are tar files with some metadata, so it needs only Go and git, on any system. The same programs give
 // the same packages, byte for byte.
@@ -42,6 +42,9 @@ func run(version string, platforms []string) error {
 	}
 	packages := tree{}
 	if packages["leasecache-"+r.version+".tgz"], err = r.chart(); err != nil {
+		return err
+	}
+	if packages["leasecache_"+r.version+"_kubernetes.yaml"], err = r.manifests(); err != nil {
 		return err
 	}
 	for _, platform := range platforms {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -40,7 +41,12 @@ func (r release) sharedFiles() (tree, error) {
 // pages returns the documentation. What Prometheus and Grafana read is also outside share/doc, which some systems do not install.
 func pages() (tree, error) {
 	docs, err := readTree("docs")
-	t := tree{}
+	if err != nil {
+		return nil, err
+	}
+	// In a package the threat model is beside the other pages, so the links between them change.
+	security, err := os.ReadFile("SECURITY.md")
+	t := tree{documents + "/SECURITY.md": bytes.ReplaceAll(security, []byte("](docs/"), []byte("]("))}
 	for name, content := range docs {
 		switch dir, _, _ := strings.Cut(name, "/"); dir {
 		case "examples", "benchmarks":
@@ -48,7 +54,7 @@ func pages() (tree, error) {
 		case "monitoring":
 			t["share/leasecache/"+name] = content
 		}
-		t[documents+"/"+name] = content
+		t[documents+"/"+name] = bytes.ReplaceAll(content, []byte("../SECURITY.md"), []byte("SECURITY.md"))
 	}
 	return t, err
 }

@@ -15,6 +15,7 @@ func TestBinaryAndSystemd(t *testing.T) {
 	require.Contains(t, m.run(page("Install")), "leasecached v"+version(t)+" ")
 	m.run(page("Try it"))
 	checkManuals(t, m)
+	m.run("cd /usr/local/share/doc/leasecache; grep -F '](tls.md)' SECURITY.md; grep -F '](SECURITY.md)' operations.md")
 	checkUnit(t, m)
 	m.run(page("Remove"))
 	require.Empty(t, m.run("find /usr/local -name '*leasec*'"))
@@ -59,6 +60,11 @@ func checkUnit(t *testing.T, m *machine) {
 	}
 	require.NotEmpty(t, m.run("sudo ls /srv/leasecache"))
 	require.False(t, m.usesRing())
+
+	process := m.service("InvocationID")
+	m.run("ln -s /mnt new\n" + upgrade(t, "Binary"))
+	require.NotEqual(t, process, m.service("InvocationID"))
+	require.Contains(t, m.talk("get k"), "kept")
 
 	// A wrong setting fails the start, and systemd does not try again.
 	m.write("/etc/leasecache/leasecached.toml", "memory = 'much'\n")

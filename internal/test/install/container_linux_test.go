@@ -12,10 +12,16 @@ func TestContainer(t *testing.T) {
 	page := openPage(t, "install/container.md")
 	m.run(page("Load the image"))
 	require.Contains(t, m.run("sudo docker run --rm --network none localhost/leasecache --version"), version(t))
-	shop := m.addUser(page("Run a node"))
+	shop := m.addUser(page("Certificates") + page("Run a node") + page("The first user"))
 	require.Contains(t, m.run("cat /proc/$(sudo docker inspect --format '{{.State.Pid}}' leasecache)/status"), "Uid:\t65532")
 	shop.writes(m, "cache1")
-	m.run("sudo docker restart leasecache")
+
+	first := m.run("cat ca/n1/tls.crt")
+	m.run(page("Renew the certificates"))
+	require.NotEqual(t, first, m.run("cat ca/n1/tls.crt"))
+	shop.awaitCertificate(m, "cache1", m.run("cat ca/n1/tls.crt"))
+
+	m.run("ln -s /mnt new\n" + upgrade(t, "Container") + page("Run a node"))
 	shop.reads(m, "cache1")
 	m.run(page("Remove"))
 

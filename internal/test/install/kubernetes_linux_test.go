@@ -61,6 +61,18 @@ func TestKubernetes(t *testing.T) {
 		shop.reads(machines[i], n.ID+"."+domain)
 	}
 
+	old := secret.Data["tls.crt"]
+	m.run(page("Renew the certificates"))
+	m.get("secret/"+pod.Volumes[0].Secret.SecretName, &secret)
+	require.NotEqual(t, old, secret.Data["tls.crt"])
+	require.Equal(t, m.run("cat ca/pods/tls.crt"), strings.TrimSpace(string(secret.Data["tls.crt"])))
+
+	// The new chart brings its version, and the registry stays.
+	m.run("helm package --version 99.0.0 --app-version 99.0.0 -d new /usr/share/doc/leasecache/install/chart\n" + upgrade(t, "Kubernetes"))
+	var upgraded statefulSet
+	m.get("statefulset/leasecache", &upgraded)
+	require.Equal(t, "registry.example.com/leasecache:99.0.0", upgraded.Spec.Template.Spec.Containers[0].Image)
+
 	m.run(page("Remove"))
 	m.run(page("Without Helm"))
 	var plain statefulSet

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"net"
@@ -67,6 +68,19 @@ func (a application) expect(m *machine, name, request, reply string) {
 		require.NoError(c, err)
 		got, err := io.ReadAll(io.LimitReader(conn, int64(len(reply))))
 		require.Equal(c, reply, string(got), err)
+	}, patience, 300*time.Millisecond)
+}
+
+// awaitCertificate waits until a node shows this certificate, which is in PEM.
+func (a application) awaitCertificate(m *machine, name, text string) {
+	m.t.Helper()
+	want, _ := pem.Decode([]byte(text))
+	require.NotNil(m.t, want, text)
+	require.EventuallyWithT(m.t, func(c *assert.CollectT) {
+		conn, err := tls.DialWithDialer(&net.Dialer{Timeout: 10 * time.Second}, "tcp", m.addr+":11211", &tls.Config{RootCAs: a.roots, ServerName: name})
+		require.NoError(c, err)
+		defer conn.Close()
+		require.Equal(c, want.Bytes, conn.ConnectionState().PeerCertificates[0].Raw)
 	}, patience, 300*time.Millisecond)
 }
 

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,8 +14,8 @@ import (
 var headingOrCommands = regexp.MustCompile("(?m)^#+ (.*)|^```sh\n((?s:.*?))^```")
 
 // openPage returns a function that gives the blocks marked sh under a heading of a page in docs. The test fails if it leaves
-// some out.
-func openPage(t *testing.T, name string) func(heading string) string {
+// some out, except for those under the headings that other tests run.
+func openPage(t *testing.T, name string, elsewhere ...string) func(heading string) string {
 	scripts, heading := map[string]string{}, ""
 	for _, m := range headingOrCommands.FindAllStringSubmatch(read(t, repository+"docs/"+name), -1) {
 		if m[1] != "" {
@@ -24,6 +25,9 @@ func openPage(t *testing.T, name string) func(heading string) string {
 		}
 	}
 	unused := maps.Clone(scripts)
+	for _, heading := range elsewhere {
+		delete(unused, heading)
+	}
 	t.Cleanup(func() {
 		if !t.Failed() && !t.Skipped() {
 			require.Empty(t, unused, "commands of %s were not run", name)
@@ -35,4 +39,10 @@ func openPage(t *testing.T, name string) func(heading string) string {
 		delete(unused, heading)
 		return scripts[heading]
 	}
+}
+
+// upgrade returns the commands of upgrade.md for one kind of installation. Each kind has its test.
+func upgrade(t *testing.T, kind string) string {
+	others := slices.DeleteFunc([]string{"Debian", "Binary", "Container", "Kubernetes"}, func(k string) bool { return k == kind })
+	return openPage(t, "upgrade.md", others...)(kind)
 }

@@ -1,6 +1,9 @@
 package main
 
-import "bytes"
+import (
+	"bytes"
+	"os"
+)
 
 // chart returns the Helm chart, with this version for itself and for its image.
 func (r release) chart() ([]byte, error) {
@@ -10,4 +13,10 @@ func (r release) chart() ([]byte, error) {
 	}
 	t["Chart.yaml"] = bytes.ReplaceAll(t["Chart.yaml"], []byte("0.0.0"), []byte(r.version))
 	return compress(t.under("leasecache").tar(r.time)), nil
+}
+
+// manifests returns the output of `make manifests`, with this version for the image.
+func (r release) manifests() ([]byte, error) {
+	text, err := os.ReadFile("docs/install/kubernetes.yaml")
+	return bytes.ReplaceAll(text, []byte("leasecache:0.0.0"), []byte("leasecache:"+r.version)), err
 }
