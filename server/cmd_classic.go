@@ -19,13 +19,15 @@ import (
 func (e *executor) get() bool {
 	req := e.parser.Request()
 	e.resume = false
-	for ; e.next < len(req.Keys); e.next++ {
+	for prepared := e.next; e.next < len(req.Keys); {
 		if len(e.out) >= e.batchBytes {
 			e.resume = true
 			return false
 		}
-		if left := len(req.Keys) - e.next; e.next%owner.PrefetchKeys == 0 && left > 1 {
-			e.owner.Prefetch(req.Keys[e.next : e.next+min(left, owner.PrefetchKeys)])
+		if left := len(req.Keys) - e.next; e.next >= prepared && left > 1 {
+			prepared = e.next + min(left, owner.PrefetchKeys)
+			e.next += e.beginKeys(req, req.Keys[e.next:prepared])
+			continue
 		}
 		err := e.getKey(req, req.Keys[e.next])
 		for err == owner.ErrOnDisk && e.promote(req.Keys[e.next:]...) {
@@ -41,9 +43,25 @@ func (e *executor) get() bool {
 			e.failAfter(req, e.next, err)
 			return true
 		}
+		e.next++
 	}
 	e.out = append(e.out, protocol.LineEnd...)
 	return true
+}
+
+// beginKeys prefetches some keys of a get, and replies to the plain hits at their beginning, unless getKey has more to do for
+// a hit than to count it. It returns the number of these hits.
+func (e *executor) beginKeys(req *protocol.Request, keys [][]byte) (hits int) {
+	if req.Verb != protocol.VerbGet && req.Verb != protocol.VerbLeaseGet || e.watched.kinds != 0 || e.srv.prefixes.on() {
+		e.owner.Prefetch(keys)
+		return 0
+	}
+	e.reader.viewer.executor = e
+	if hits = e.owner.PlainHits(e.at.now, keys, &e.reader.viewer); hits > 0 {
+		e.count(req.Verb, outcomeHit)
+		e.outcomes.n += uint64(hits - 1)
+	}
+	return hits
 }
 
 func (e *executor) getKey(req *protocol.Request, key []byte) error {

@@ -3,11 +3,13 @@ package server
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -44,4 +46,39 @@ func TestPlainHitsFollowTheRules(t *testing.T) {
 		}
 	}
 	require.Greater(t, hits, 500)
+}
+
+// A get of several keys has the replies and the counts of one get for each key, wherever its plain hits are.
+func TestListHasTheRepliesOfItsKeys(t *testing.T) {
+	s := start(t, nil)
+	p, r := dial(t, s), rand.New(rand.NewPCG(1, 2))
+	var keys []string
+	for i := range 200 {
+		key := fmt.Sprint("k", i)
+		keys = append(keys, key)
+		size := 1 + r.IntN(2)*r.IntN(30_000) // the replies fill several batches
+		p.send(fmt.Sprintf("set %s %d 0 %d\n%s\n", key, i, size, strings.Repeat("v", size)))
+		p.expect("STORED")
+		if others := []string{"delete #", "md # I", "ld # S100", "lw # F Un e30000"}; r.IntN(8) == 0 {
+			p.send(strings.ReplaceAll(others[r.IntN(len(others))], "#", key) + "\n")
+			p.line()
+		}
+	}
+	get := func(lists ...[]string) (replies []string, hits uint64) {
+		before := s.stats.of(protocol.VerbGet, outcomeHit)
+		for _, list := range lists {
+			p.send("get " + strings.Join(list, " ") + "\n")
+			for line := p.line(); line != "END"; line = p.line() {
+				replies = append(replies, line)
+			}
+		}
+		return replies, s.stats.of(protocol.VerbGet, outcomeHit) - before
+	}
+	want, wantHits := get(slices.Collect(slices.Chunk(keys, 1))...)
+	require.Less(t, wantHits, uint64(len(keys)))
+	for _, length := range []int{2, 17, len(keys)} {
+		got, hits := get(slices.Collect(slices.Chunk(keys, length))...)
+		require.True(t, slices.Equal(want, got), "lists of %d keys", length)
+		require.Equal(t, wantHits, hits, "lists of %d keys", length)
+	}
 }

@@ -33,6 +33,12 @@ func (v *viewer) ViewValue(flags uint32, value []byte) {
 	e.out = protocol.AppendValue(e.out, v.key, flags, value)
 }
 
+func (v *viewer) ViewHit(key []byte, flags uint32, value []byte) (more bool) {
+	e := v.executor
+	e.out = protocol.AppendValue(e.out, key, flags, value)
+	return len(e.out) < e.batchBytes
+}
+
 // metaViewer composes the reply to a hit of mg, under the key's lock.
 type metaViewer struct {
 	executor *executor

@@ -1,5 +1,12 @@
 package owner
 
+import (
+	"unsafe"
+
+	"github.com/leasecache/leasecache/internal/prefetch"
+	"github.com/leasecache/leasecache/shard"
+)
+
 // ValueViewer receives a value under the key's lock. It must not keep any part of it.
 type ValueViewer interface {
 	ViewValue(flags uint32, value []byte)
@@ -12,13 +19,53 @@ func (w *Owner) PlainHit(now int64, hash uint64, key []byte, v ValueViewer) bool
 	s := w.shardOf(hash)
 	s.bucket.mu.Lock()
 	defer s.bucket.mu.Unlock()
-	since, plain := s.table.Plain(now, key)
-	if !plain || s.checkGate(now) != nil {
-		return false
-	}
-	value, flags, ok := s.bucket.mu.part.GetPlain(hash, key, now, uint64(since))
+	value, flags, ok := s.plainValue(now, hash, key)
 	if ok {
 		v.ViewValue(flags, value)
 	}
 	return ok
+}
+
+// plainValue decides a plain hit. The bucket is locked.
+func (s *localShard) plainValue(now int64, hash uint64, key []byte) (value []byte, flags uint32, ok bool) {
+	since, plain := s.table.Plain(now, key)
+	if !plain || s.checkGate(now) != nil {
+		return nil, 0, false
+	}
+	return s.bucket.mu.part.GetPlain(hash, key, now, uint64(since))
+}
+
+// HitViewer is a ValueViewer for several keys. It returns false if it has no room for another value.
+type HitViewer interface {
+	ViewHit(key []byte, flags uint32, value []byte) (more bool)
+}
+
+// PlainHits is Prefetch for 1 to PrefetchKeys keys, and then PlainHit for each, up to the first that is none. It returns the
+// number of hits.
+func (w *Owner) PlainHits(now int64, keys [][]byte, v HitViewer) (hits int) {
+	var hashes [PrefetchKeys]uint64
+	var shards [PrefetchKeys]*localShard
+	for i, key := range keys {
+		hashes[i] = shard.Hash(key)
+		shards[i] = w.shardOf(hashes[i])
+	}
+	// Even few items have their entries on many pages, because an index has a minimum size.
+	for i, s := range shards[:len(keys)] {
+		prefetch.Line(unsafe.Pointer(s.table))
+		s.prefetchIndex(hashes[i])
+	}
+	if !w.fitsProcessorCache(shards[0].bucket) {
+		prefetchRecords(shards[:len(keys)], hashes[:])
+	}
+	for more := true; more && hits < len(keys); hits++ {
+		s, key := shards[hits], keys[hits]
+		s.bucket.mu.Lock()
+		value, flags, ok := s.plainValue(now, hashes[hits], key)
+		more = ok && v.ViewHit(key, flags, value)
+		s.bucket.mu.Unlock()
+		if !ok {
+			break
+		}
+	}
+	return hits
 }

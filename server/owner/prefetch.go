@@ -28,13 +28,17 @@ func (w *Owner) Prefetch(keys [][]byte) {
 	}
 	for i, s := range shards[:len(keys)] {
 		prefetch.Line(unsafe.Pointer(s.tokens))
-		if s.bucket.mu.TryLock() {
-			s.bucket.mu.part.PrefetchIndex(hashes[i])
-			s.bucket.mu.Unlock()
-		}
+		s.prefetchIndex(hashes[i])
 	}
-	for i := range keys {
-		if b := shards[i].bucket; b.mu.TryLock() {
+	prefetchRecords(shards[:len(keys)], hashes[:])
+}
+
+// prefetchIndex needs no lock, because a bucket keeps its partition.
+func (s *localShard) prefetchIndex(hash uint64) { s.bucket.mu.part.PrefetchIndex(hash) }
+
+func prefetchRecords(shards []*localShard, hashes []uint64) {
+	for i, s := range shards {
+		if b := s.bucket; b.mu.TryLock() {
 			b.mu.part.PrefetchRecord(hashes[i])
 			b.mu.Unlock()
 		}

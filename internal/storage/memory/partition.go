@@ -15,6 +15,7 @@ import (
 type Partition struct {
 	mem   []byte
 	index index
+	homes homes
 	seg   segments
 
 	versions versions
@@ -49,6 +50,7 @@ func (p *Partition) init(mem, slots, ghosts []byte, l layout, maxItem int, out *
 	p.out = out
 	p.seg.init(l.segments, l.segment)
 	p.index.init(mem, slots, l.segments*l.segment)
+	p.homes.init(&p.index)
 	p.ghosts.space = ghosts
 	p.seg.ofIndex = p.segmentsFor(p.index.bytes())
 	if err := commitMemory(slots[:p.index.bytes()]); err != nil {

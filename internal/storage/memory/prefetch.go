@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/leasecache/leasecache/internal/prefetch"
@@ -10,10 +11,37 @@ import (
 // record. For many keys, first prefetch all entries, then all records, and then look up
 // the keys, so that the misses overlap.
 
-// PrefetchIndex prefetches the index entry of a key.
-func (p *Partition) PrefetchIndex(hash uint64) {
-	x := &p.index
-	prefetch.Line(unsafe.Add(x.base, x.home(x.part(hash))*int(x.width)))
+// PrefetchIndex prefetches the index entry of a key. It needs no lock: a processor does not overlap misses that have a lock
+// between them.
+func (p *Partition) PrefetchIndex(hash uint64) { prefetch.Line(p.homes.of(hash)) }
+
+// homes is a copy of what index.home needs, for callers without the lock. While a put changes the size of the table, a
+// caller may see old and new fields together. Then it prefetches another slot, which does no harm.
+type homes struct {
+	base                unsafe.Pointer
+	width, bits         uint8
+	frontier, low, high atomic.Uint64
+}
+
+func (h *homes) init(x *index) {
+	h.base, h.width, h.bits = x.base, x.width, x.bits
+	h.follow(x)
+}
+
+// follow is called after the size of the table has changed.
+func (h *homes) follow(x *index) {
+	h.frontier.Store(x.frontier)
+	h.low.Store(uint64(x.low))
+	h.high.Store(uint64(x.high))
+}
+
+// of returns the address of the home of a hash.
+func (h *homes) of(hash uint64) unsafe.Pointer {
+	part, slots := hash>>((64-h.bits)&63), &h.low
+	if part >= h.frontier.Load() {
+		slots = &h.high
+	}
+	return unsafe.Add(h.base, part*slots.Load()>>(h.bits&63)*uint64(h.width))
 }
 
 // PrefetchRecord prefetches the beginning of a key's record, if there is one. Call it

@@ -17,9 +17,12 @@ func (p *Partition) resizeIndex() {
 	if slots := x.wanted(); slots < before || slots > before && p.growIndex(slots) {
 		x.change(slots)
 	}
-	for _, at := range x.step(stepsPerPut) {
-		p.evict(p.mem[at:])
-		p.markDead(at)
+	if x.changing() {
+		for _, at := range x.step(stepsPerPut) {
+			p.evict(p.mem[at:])
+			p.markDead(at)
+		}
+		p.homes.follow(x)
 	}
 	if x.high < before {
 		// It has no entries any more. A failure only costs memory.
