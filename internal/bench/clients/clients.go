@@ -19,6 +19,8 @@ type reader struct {
 	get   func(ctx context.Context, key string) ([]byte, error)
 	multi func(ctx context.Context, keys []string) (found int, err error) // counts the values of the right length
 	close func()
+
+	server int // process id
 }
 
 // timeout only ends a client that hangs. On a busy machine, the shorter defaults would end the comparison.

@@ -1,5 +1,5 @@
 // Command clients compares the Go client with gomemcache and rueidis, each with its own server, in
-// wall time, processor time of the client, and allocations, for each key that is read. Every read is a
+// wall time, processor time of client and server, and allocations, for each key that is read. Every read is a
 // hit of 100 bytes.
 //
 //	go -C internal/bench/clients run .
@@ -46,7 +46,7 @@ var loads = []load{
 }
 
 // cost is what one key took.
-type cost struct{ wall, processor, allocs float64 } // times in µs
+type cost struct{ wall, client, server, allocs float64 } // times in µs
 
 func main() {
 	turns := flag.Int("turns", 15, "rounds of each client and load")
@@ -92,7 +92,7 @@ func run(ctx context.Context, server, only string, turns int, round time.Duratio
 	for _, r := range readers[1:] {
 		fmt.Fprintf(out, "ratio to %s\t", r.name)
 	}
-	fmt.Fprintln(out, "processor µs\tallocations\t")
+	fmt.Fprintln(out, "processor µs of client\tof server\tallocations\t")
 	for _, l := range loads {
 		if !strings.Contains(l.name, only) {
 			continue
@@ -131,7 +131,7 @@ func connect(ctx context.Context, servers *sync.WaitGroup, leasecached string) (
 		{memcached, gomemcacheReader},
 		{[]string{"redis-server", "--bind", "127.0.0.1", "--port", "$PORT", "--save", "", "--loglevel", "warning"}, rueidisReader},
 	} {
-		addr, err := startServer(ctx, servers, s.command[0], s.command[1:]...)
+		addr, pid, err := startServer(ctx, servers, s.command[0], s.command[1:]...)
 		if err != nil {
 			return nil, err
 		}
@@ -139,6 +139,7 @@ func connect(ctx context.Context, servers *sync.WaitGroup, leasecached string) (
 		if err != nil {
 			return nil, err
 		}
+		r.server = pid
 		readers = append(readers, r)
 	}
 	return readers, nil
@@ -198,6 +199,7 @@ func measure(r *reader, keys []string, l load, round time.Duration) (cost, error
 	}
 	warm.Wait()
 	runtime.GC()
+	served := serverTime(r.server)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	began, used := time.Now(), processorTime()
@@ -207,12 +209,14 @@ func measure(r *reader, keys []string, l load, round time.Duration) (cost, error
 	readers.Wait()
 	wall, processor := time.Since(began), processorTime()-used
 	runtime.ReadMemStats(&after)
+	served = serverTime(r.server) - served
 	if err := failed.Load(); err != nil {
 		return cost{}, *err
 	}
 	n := float64(done.Load())
 	return cost{
-		wall: float64(wall) / n / 1e3, processor: float64(processor) / n / 1e3, allocs: float64(after.Mallocs-before.Mallocs) / n,
+		wall: float64(wall) / n / 1e3, client: float64(processor) / n / 1e3, server: float64(served) / n / 1e3,
+		allocs: float64(after.Mallocs-before.Mallocs) / n,
 	}, nil
 }
 
@@ -249,7 +253,9 @@ func writeRow(out *tabwriter.Writer, name string, costs [][]cost) {
 		fmt.Fprintf(out, "%.2f\t", median(costs[0], func(turn int, c cost) float64 { return c.wall / other[turn].wall }))
 	}
 	for _, value := range []func(int, cost) float64{
-		func(_ int, c cost) float64 { return c.processor }, func(_ int, c cost) float64 { return c.allocs },
+		func(_ int, c cost) float64 { return c.client },
+		func(_ int, c cost) float64 { return c.server },
+		func(_ int, c cost) float64 { return c.allocs },
 	} {
 		for i, list := range costs {
 			fmt.Fprintf(out, "%s%.2f", strings.Repeat(" / ", min(i, 1)), median(list, value))
