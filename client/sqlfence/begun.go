@@ -46,7 +46,7 @@ func WriteTx[T Transaction](f *Fence, begin func(context.Context, *sql.TxOptions
 		var used ExecQuerier
 		err := runTx(ctx, *f.o, begin, f.d.rolledBack, func(tx T) error {
 			used = bare(tx)
-			return f.within(ctx, in, used, func() error { return fn(ctx, tx) })
+			return f.within(ctx, in, used, false, func() error { return fn(ctx, tx) })
 		})
 		switch {
 		case err == nil:
@@ -105,7 +105,7 @@ func (b *begun) check(ctx context.Context, tx ExecQuerier, write func() error) e
 		return errors.New("sqlfence: the outcome of an earlier transaction under these intents is unknown; leave retries to client.Update")
 	}
 	tx = bare(tx)
-	err := b.f.within(ctx, b.in, tx, write)
+	err := b.f.within(ctx, b.in, tx, true, write)
 	if err == nil {
 		b.tx = tx
 	} else if !client.IsRolledBack(err) {
@@ -132,6 +132,11 @@ func (b *begun) outcome(ctx context.Context, err error) error {
 }
 
 var errUnknown = errors.New("sqlfence: the outcome of the transaction is unknown")
+
+// errEndedByWrite means that the write has committed or rolled back itself. Its error then proves no rollback:
+//
+//	1: W commits v1 itself, and then fails. 2: W reports a rollback, so the cache shows v0 again. 3: R gets v0.
+var errEndedByWrite = errors.New("sqlfence: the transaction was over before COMMIT")
 
 // bare returns the sql.Tx inside a transaction of another package, if it has one in a field named Tx, as in GORM, sqlx, bun and
 // ent. Such packages may log or prepare each statement, and GORM would keep those of the fence, which are never the same.
@@ -162,8 +167,9 @@ func hasEnded(ctx context.Context, tx ExecQuerier) error {
 }
 
 // within checks the fence in a transaction that the program has begun, and runs write. After nil, COMMIT may be sent. The
-// error is marked by client.RolledBack unless a part of the transaction may have been committed.
-func (f *Fence) within(ctx context.Context, in client.Intents, tx ExecQuerier, write func() error) error {
+// error is marked by client.RolledBack unless a part of the transaction may have been committed. endsWithContext says that
+// database/sql may roll the transaction back when ctx ends.
+func (f *Fence) within(ctx context.Context, in client.Intents, tx ExecQuerier, endsWithContext bool, write func() error) error {
 	if err := f.d.checkFirst(ctx, tx, in); err != nil {
 		return f.d.mark(err)
 	}
@@ -181,6 +187,16 @@ func (f *Fence) within(ctx context.Context, in client.Intents, tx ExecQuerier, w
 	}
 	if err == nil {
 		err = rules.Announced(ctx, in, func(in client.Intents) error { return f.d.checkNow(ctx, tx, in) })
+	}
+	if err == nil {
+		err = ctx.Err()
+	}
+	if err != nil && ended == nil {
+		ended = f.d.openAfterError(ctx, tx)
+	}
+	cancelled := endsWithContext && ctx.Err() != nil
+	if errors.Is(ended, errEndedByWrite) || errors.Is(ended, sql.ErrTxDone) && !cancelled {
+		return errors.Join(errEndedByWrite, err)
 	}
 	return f.d.mark(err)
 }

@@ -218,6 +218,9 @@ func (m *mysql) checkNow(ctx context.Context, tx ExecQuerier, in client.Intents)
 
 func (m *mysql) stillOpen(ctx context.Context, tx ExecQuerier) error { return m.isOpen(ctx, tx) }
 
+// openAfterError: stillOpen has asked.
+func (m *mysql) openAfterError(context.Context, ExecQuerier) error { return nil }
+
 func (m *mysql) mark(err error) error { return marked(err, m.conflict(err, false)) }
 
 // check locks the rows of the guards in ascending order. lock is myWait or myNow.

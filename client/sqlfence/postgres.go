@@ -88,26 +88,24 @@ func (p *postgres) write(ctx context.Context, in client.Intents, fn func(Conn) e
 		return p.db.BeginTx(ctx, &sql.TxOptions{Isolation: p.o.Isolation})
 	}
 	return runTx(ctx, p.o, begin, p.rolledBack, func(tx *sql.Tx) error {
-		err := p.schema.Check(ctx, pgSession{tx}, in)
-		if err == nil {
-			if err = fn(tx); err != nil && endedByWrite(ctx, tx) {
-				return errors.Join(errors.New("sqlfence: the transaction was over before COMMIT"), err) // a mark on err must not count
-			}
+		if err := p.schema.Check(ctx, pgSession{tx}, in); err != nil {
+			return client.RolledBack(err)
 		}
+		err := fn(tx)
 		if err == nil {
 			err = rules.Announced(ctx, in, func(in client.Intents) error { return p.checkNow(ctx, tx, in) })
 		}
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err == nil {
+			return nil
+		}
+		if ended := p.openAfterError(ctx, tx); errors.Is(ended, errEndedByWrite) || errors.Is(ended, sql.ErrTxDone) {
+			return errors.Join(errEndedByWrite, err) // a mark on err must not count
+		}
 		return client.RolledBack(err)
 	})
-}
-
-// endedByWrite reports whether a write has sent COMMIT or ROLLBACK itself. Its error then proves no rollback, after which the
-// cache would show the old value again.
-func endedByWrite(ctx context.Context, tx *sql.Tx) bool {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-	defer cancel()
-	_, err := tx.ExecContext(ctx, "SAVEPOINT leasecache_open")
-	return pgsql.State(err) == "25P01" || errors.Is(err, sql.ErrTxDone)
 }
 
 func (p *postgres) checkFirst(ctx context.Context, tx ExecQuerier, in client.Intents) error {
@@ -120,6 +118,17 @@ func (p *postgres) checkNow(ctx context.Context, tx ExecQuerier, in client.Inten
 
 // stillOpen: after an error, PostgreSQL rejects all statements until the end of the transaction.
 func (p *postgres) stillOpen(context.Context, ExecQuerier) error { return nil }
+
+// openAfterError costs a round trip, so a write that succeeds is not asked.
+func (p *postgres) openAfterError(ctx context.Context, tx ExecQuerier) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	_, err := tx.ExecContext(ctx, "SAVEPOINT leasecache_open")
+	if pgsql.State(err) == "25P01" { // there is no transaction
+		return errEndedByWrite
+	}
+	return err
+}
 
 func (p *postgres) mark(err error) error { return pgsql.WriteError(client.RolledBack(err)) }
 

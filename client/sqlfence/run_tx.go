@@ -10,8 +10,8 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 )
 
-// runTx begins a transaction, runs fn, and commits. fn marks its errors, because not all of them mean a rollback. See the
-// package comment for the contexts.
+// runTx begins a transaction, runs fn, and commits. fn fails if ctx has ended, and marks its errors, because not all of
+// them mean a rollback. See the package comment for the contexts.
 func runTx[T Transaction](ctx context.Context, o Options, begin func(context.Context) (T, error), rolledBack func(error) bool, fn func(T) error) error {
 	tctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // ends only when COMMIT takes too long
 	defer cancel()
@@ -27,9 +27,6 @@ func runTx[T Transaction](ctx context.Context, o Options, begin func(context.Con
 	}()
 	if err := fn(tx); err != nil {
 		return err
-	}
-	if err := ctx.Err(); err != nil {
-		return client.RolledBack(err)
 	}
 	done = true
 	stop := time.AfterFunc(o.CommitTimeout, cancel)

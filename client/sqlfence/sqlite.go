@@ -123,6 +123,9 @@ func (s *sqlite) checkFirst(ctx context.Context, tx ExecQuerier, in client.Inten
 
 func (s *sqlite) stillOpen(ctx context.Context, tx ExecQuerier) error { return s.isOpen(ctx, tx) }
 
+// openAfterError: stillOpen has asked.
+func (s *sqlite) openAfterError(context.Context, ExecQuerier) error { return nil }
+
 func (s *sqlite) mark(err error) error { return marked(err, s.conflict(err, false)) }
 
 func (s *sqlite) rolledBack(err error) bool { return s.o.RolledBack != nil && s.o.RolledBack(err) }

@@ -35,6 +35,7 @@ func TestBatchOutcomes(t *testing.T) {
 				require.True(t, client.IsRolledBack(w.batch(t, "c", nothing, "SELECT 1/0")))
 				require.ErrorContains(t, w.batch(t, "c", nothing, "nonsense"), "syntax error")
 				require.ErrorIs(t, w.batch(t, "other", nothing), sqlfence.ErrNotInstalled)
+				require.True(t, client.IsRolledBack(w.batch(t, "c", nothing, "SELECT pg_terminate_backend(pg_backend_pid())")))
 				require.Equal(t, 1, w.count(t, "things"))
 
 				err := w.batch(t, "c", nothing, "COMMIT", "SELECT 1/0")

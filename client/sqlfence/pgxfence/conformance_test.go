@@ -147,6 +147,12 @@ func TestCommitByWriteIsUnknownOutcome(t *testing.T) {
 	require.NoError(t, f.Install(t.Context(), "c", 4))
 	for _, end := range []func(tx pgx.Tx) error{
 		func(tx pgx.Tx) error { _, err := tx.Exec(t.Context(), "COMMIT"); return err },
+		func(tx pgx.Tx) error {
+			_, err := tx.Exec(t.Context(), "COMMIT")
+			require.NoError(t, err)
+			_, err = tx.Exec(t.Context(), "SELECT pg_terminate_backend(pg_backend_pid())")
+			return err
+		},
 		func(tx pgx.Tx) error { return tx.Commit(t.Context()) },
 		func(tx pgx.Tx) error { return tx.Rollback(t.Context()) },
 	} {

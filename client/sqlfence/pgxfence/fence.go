@@ -155,8 +155,11 @@ func (f *Fence) inTx(ctx context.Context, in client.Intents, begin beginFunc, fn
 			rollback(tx) // COMMIT was not sent, so the transaction is not committed even after an error
 		}
 	}()
+	// A connection that was lost keeps its last status, which is from before BEGIN if that was in the same batch.
+	c := tx.Conn().PgConn()
+	seenOpen := c.TxStatus() != 'I'
 	err = fn(tx)
-	if c := tx.Conn(); !c.IsClosed() && c.PgConn().TxStatus() == 'I' { // fn has sent COMMIT or ROLLBACK
+	if c.TxStatus() == 'I' && (seenOpen || !c.IsClosed()) { // fn has sent COMMIT or ROLLBACK
 		return errors.Join(errors.New("sqlfence: the transaction was over before COMMIT"), err) // a mark on err must not count
 	}
 	if err != nil {
