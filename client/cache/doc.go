@@ -29,7 +29,7 @@
 // A value lives for ten minutes, see [TTL], and the knowledge that a row is missing for ten seconds, see [MissingTTL]. The
 // cache shortens each time by up to a tenth, at random, so that values that were stored together do not expire together.
 // Times of a second or more count in whole seconds. Shortly before the end, one caller of Get loads the value again, while others still get the
-// old one, which is still right.
+// old one, which is still right. The time to live limits how long a write past the cache, such as an UPDATE in psql, stays unseen.
 //
 // # Names
 //

@@ -3,7 +3,7 @@
 //
 //	fence := sqlfence.Postgres(db, sqlfence.Options{})
 //	err = fence.Install(ctx, cluster.ID, cluster.Shards)   // once, or leasectl fence install
-//	c, err := client.New(client.Options{Fencer: fence, TTL: time.Hour})
+//	c, err := client.New(client.Options{Fencer: fence, TTL: time.Hour}) // the TTL is for writes past the client
 //	v, err := c.Get(ctx, key, fence.Loader(func(ctx context.Context, tx sqlfence.Tx, key string) (client.Value, error) {
 //		…
 //	}))

@@ -2,7 +2,7 @@
 // without database/sql. It differs from package sqlfence only in the types, and uses the same rows.
 //
 //	fence := pgxfence.New(pool, sqlfence.Options{})
-//	c, err := client.New(client.Options{Fencer: fence, TTL: time.Hour})
+//	c, err := client.New(client.Options{Fencer: fence, TTL: time.Hour}) // the TTL is for writes past the client
 //	err = c.Update(ctx, keys, func(ctx context.Context, in client.Intents) error {
 //		return fence.InTx(ctx, in, func(tx pgx.Tx) error {
 //			_, err := tx.Exec(ctx, "UPDATE …")

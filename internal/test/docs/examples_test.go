@@ -1,0 +1,68 @@
+package docs
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	goBlock         = regexp.MustCompile("(?s)```go\n.*?```")
+	codeInComment   = regexp.MustCompile(`(?m)(^//\t.*\n)+`)
+	exampleFunction = regexp.MustCompile(`(?ms)^func Example.*?^}`)
+
+	makesClient = regexp.MustCompile(`\bclient\.New\(`)
+	makesTyped  = regexp.MustCompile(`\bcache\.New(Batch)?\(`)
+	setsTTL     = regexp.MustCompile(`\bTTL: [^0]`)
+	givesReason = regexp.MustCompile(`psql|past the (client|cache)`)
+)
+
+// TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy: a write past the client invalidates nothing, and Options.TTL is no limit
+// by default. So a program that was copied from an example would serve the old value for ever.
+//
+// A typed cache has a time to live by default, as TestChangePastTheCacheExpires of the guide's program shows. A file with
+// such examples gives the reason once.
+func TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy(t *testing.T) {
+	found := make(map[*regexp.Regexp]int)
+	const root = "../../.."
+	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		var form *regexp.Regexp
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && path != root && strings.HasPrefix(entry.Name(), "."):
+			return fs.SkipDir
+		case strings.HasSuffix(path, ".md"):
+			form = goBlock
+		case strings.HasSuffix(path, "_test.go"):
+			form = exampleFunction
+		case strings.HasSuffix(path, ".go"):
+			form = codeInComment
+		default:
+			return nil
+		}
+		text, err := os.ReadFile(path)
+		require.NoError(t, err)
+		for _, example := range form.FindAllString(string(text), -1) {
+			switch {
+			case makesTyped.MatchString(example):
+				if !givesReason.Match(text) {
+					t.Errorf("%s does not say why values have a time to live:\n%s", path, example)
+				}
+			case !makesClient.MatchString(example):
+				continue
+			case !setsTTL.MatchString(example) || !givesReason.MatchString(example):
+				t.Errorf("an example in %s sets no time to live, or does not say why:\n%s", path, example)
+			}
+			found[form]++
+		}
+		return nil
+	})
+	require.NoError(t, err)
+	require.Len(t, found, 3, "pages, comments and functions all have examples")
+}
