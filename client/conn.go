@@ -65,7 +65,7 @@ type conn struct {
 	timer *time.Timer // runs checkTimes
 
 	hasReplied atomic.Bool  // whether any reply has arrived
-	together   atomic.Int32 // how many calls the last replies ended at once
+	crowdLimit atomic.Int32 // the load up to which the pool prefers this connection; see noteCrowd
 
 	info atomic.Pointer[ClusterInfo] // the cluster of the server process at the other end
 }

@@ -48,18 +48,18 @@ type lists struct {
 	sent []*list
 	rest []string // the keys that lg must read
 	hits uint64
+
+	name [protocol.MaxKey]byte // memory for a key with its namespace
 }
 
 // read reads keys, and notes their results in m or adds them to rest.
 func (s *lists) read(keys []string) {
 	t := s.m.c.table.Load()
 	first := rand.IntN(len(keys))
-	var room [maxNamespace + protocol.MaxKey]byte
-	prefix := append(room[:0], t.namespace...)
+	longest := protocol.MaxKey - len(t.namespace) // Options.Namespace is plain
 	for _, part := range [][]string{keys[first:], keys[:first]} {
 		for _, key := range part {
-			name := append(prefix, key...)
-			if key == "" || !protocol.PlainKey(name) || !s.add(t, key, name) {
+			if len(key) > longest || !protocol.PlainKey([]byte(key)) || !s.add(t, key) {
 				s.rest = append(s.rest, key)
 			}
 		}
@@ -74,11 +74,11 @@ func (s *lists) read(keys []string) {
 	s.m.c.stats.hits.Add(s.hits)
 }
 
-// add adds a key to the list of its owner. name is the key with the namespace.
-func (s *lists) add(t *table, key string, name []byte) bool {
+// add adds a key to the list of its owner.
+func (s *lists) add(t *table, key string) bool {
 	n := t.nodes[0]
 	if t.owners != nil {
-		n = t.owners[shard.Of(name, t.shards)]
+		n = t.owners[shard.Of(append(append(s.name[:0], t.namespace...), key...), t.shards)]
 	}
 	if n == nil {
 		return false
@@ -96,7 +96,7 @@ func (s *lists) add(t *table, key string, name []byte) bool {
 		}
 		l.call, k.prefix = k, len(t.namespace)
 	} else {
-		l.call.addKey(name)
+		l.call.addKey(t.namespace, key)
 	}
 	l.call.names = append(l.call.names, key)
 	if len(l.call.names) == maxList || len(l.call.req) >= writeBuffer/2 {
@@ -196,12 +196,16 @@ func (s *lists) take(l *list, key string, rep *reply, sent time.Time) {
 }
 
 // addKey adds a key to the lease-get at the end of a call. The first request of the call is another one.
-func (k *call) addKey(name []byte) {
+func (k *call) addKey(ns namespace, key string) {
 	if k.want == 1 {
 		k.list = len(k.req)
 		k.req = append(k.req, protocol.VerbLeaseGet.String()...)
 	}
-	k.req = append(append(k.req, ' '), name...)
+	req := append(k.req, ' ')
+	if ns != "" {
+		req = append(req, ns...)
+	}
+	k.req = append(req, key...)
 	k.want++
 }
 

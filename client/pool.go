@@ -87,8 +87,9 @@ func (p *pool) get(ctx context.Context, patient bool) (*conn, error) {
 }
 
 const (
-	crowd    = 4   // callers whose replies arrive together
-	maxCrowd = 512 // unfinished requests
+	crowd        = 4            // callers whose replies arrive together
+	maxCrowd     = 512          // unfinished requests
+	maxListCrowd = 4 * maxCrowd // the same if the callers send lists, whose keys cost a fraction of a request
 )
 
 // crowded returns a connection that serves many callers at a time, and has room for one more, or nil. One
@@ -98,7 +99,7 @@ func (p *pool) crowded() *conn {
 		return nil
 	}
 	for i := range p.places {
-		if c := p.places[i].live(); c != nil && c.together.Load() >= crowd && c.load() < maxCrowd {
+		if c := p.places[i].live(); c != nil && c.load() < int(c.crowdLimit.Load()) {
 			return c
 		}
 	}

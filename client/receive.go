@@ -15,6 +15,8 @@ type receiver struct {
 	in      *replyReader
 	arrived []arrival
 	list    *call // the first call in flight, if the next reply is to its lease-get
+	ended   int   // how many calls the replies of the last read have ended so far
+	lists   int   // how many of them are lists
 	calm    int   // how many calls came one at a time since the last that did not
 }
 
@@ -39,6 +41,7 @@ func (c *conn) receive(src io.Reader, own *call) error {
 		var err error
 		if r.arrived, err = r.in.next(r.arrived[:0]); len(r.arrived) == 0 {
 			if err == nil {
+				c.noteCrowd()
 				err = r.in.fill(src)
 			}
 			if err != nil {
@@ -62,6 +65,22 @@ func (c *conn) receive(src io.Reader, own *call) error {
 	}
 }
 
+// noteCrowd is called when all replies of a read are delivered, and notes whether they were for many callers. One call of
+// match cannot tell, because receiveHits interrupts it in each list.
+func (c *conn) noteCrowd() {
+	r := &c.receiver
+	switch {
+	case r.ended == 0:
+	case r.ended < crowd:
+		c.crowdLimit.Store(0)
+	case 2*r.lists > r.ended:
+		c.crowdLimit.Store(maxListCrowd)
+	default:
+		c.crowdLimit.Store(maxCrowd)
+	}
+	r.ended, r.lists = 0, 0
+}
+
 // match finds the requests to which replies belong. After an error, only the first n have one.
 func (c *conn) match(arrived []arrival) (n int, err error) {
 	c.receiver.list = nil
@@ -82,6 +101,9 @@ func (c *conn) match(arrived []arrival) (n int, err error) {
 		if k.matched += a.n; k.matched == k.want {
 			c.mu.inflight.pop()
 			ended++
+			if k.keys != nil {
+				c.receiver.lists++
+			}
 		}
 	}
 	if err == nil {
@@ -89,9 +111,7 @@ func (c *conn) match(arrived []arrival) (n int, err error) {
 		c.hasReplied.Store(true)
 	}
 	c.finishLocked(replies)
-	if ended > 0 {
-		c.together.Store(int32(ended))
-	}
+	c.receiver.ended += ended
 	more := c.mu.inflight.len()
 	if more > 0 {
 		k := c.mu.inflight.head()
