@@ -182,9 +182,12 @@ func (f *Fence) inTx(ctx context.Context, in client.Intents, begin beginFunc, fn
 	cctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.o.CommitTimeout)
 	defer cancel()
 	err = pgsql.GivenUp(tx.Commit(cctx), cctx.Err())
-	return rules.Commit(err, func(err error) bool {
-		return f.o.RolledBack != nil && f.o.RolledBack(err) || pgsql.RolledBack(err)
-	})
+	return rules.Commit(err, f.rolledBack)
+}
+
+// rolledBack reports whether an error of COMMIT means a rollback.
+func (f *Fence) rolledBack(err error) bool {
+	return f.o.RolledBack != nil && f.o.RolledBack(err) || pgsql.RolledBack(err)
 }
 
 // Write returns a write function for client.Update that calls fn in a transaction, as InTx does. The queries that sqlc
@@ -270,7 +273,7 @@ func Load[K, V any](f *Fence, fn func(ctx context.Context, tx pgx.Tx, id K) (V, 
 
 // rollback has its own timeout, because an open transaction blocks every fence of its shards. If it
 // fails, pgx closes the connection, which also rolls back.
-func rollback(tx pgx.Tx) {
+func rollback(tx interface{ Rollback(context.Context) error }) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	_ = tx.Rollback(ctx)

@@ -130,8 +130,8 @@ func (s *source) levels() []level {
 	})
 }
 
-// pgxLevels write through pgx's own pool. batched differs at the intent level only.
-func (s *source) pgxLevels(ctx context.Context, writers int) (levels, batched []level) {
+// pgxLevels returns the levels of each case that writes through pgx's own pool.
+func (s *source) pgxLevels(ctx context.Context, writers int) map[string][]level {
 	config := must(pgxpool.ParseConfig(s.dsn))
 	config.MaxConns = int32(writers)
 	pool := must(pgxpool.NewWithConfig(ctx, config))
@@ -144,12 +144,23 @@ func (s *source) pgxLevels(ctx context.Context, writers int) (levels, batched []
 		}
 	}
 	bare := func(ctx context.Context, row uint32) error { return pgx.BeginFunc(ctx, pool, change(ctx, row)) }
-	levels = s.levelsOf(bare, func(ctx context.Context, in client.Intents, row uint32) error {
-		return fence.InTx(ctx, in, change(ctx, row))
-	})
-	return levels, s.levelsOf(bare, func(ctx context.Context, in client.Intents, row uint32) error {
-		return fence.Batch(func(b *pgx.Batch) { b.Queue(changeRow, int64(row)) })(ctx, in)
-	})
+	autocommit := func(ctx context.Context, row uint32) error {
+		_, err := pool.Exec(ctx, changeRow, int64(row))
+		return err
+	}
+	exec := func(ctx context.Context, in client.Intents, row uint32) error {
+		return fence.Exec(changeRow, int64(row))(ctx, in)
+	}
+	return map[string][]level{
+		report.AnyRowPgx: s.levelsOf(bare, func(ctx context.Context, in client.Intents, row uint32) error {
+			return fence.InTx(ctx, in, change(ctx, row))
+		}),
+		report.AnyRowBatch: s.levelsOf(bare, func(ctx context.Context, in client.Intents, row uint32) error {
+			return fence.Batch(func(b *pgx.Batch) { b.Queue(changeRow, int64(row)) })(ctx, in)
+		}),
+		report.AnyRowExec: s.levelsOf(bare, exec),
+		report.AnyRowAuto: s.levelsOf(autocommit, exec),
+	}
 }
 
 // levelsOf returns the levels for a transaction without and with the fence.

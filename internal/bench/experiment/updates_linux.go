@@ -32,13 +32,13 @@ func updates(ctx context.Context, b *Bench) {
 	most := b.Scale.Writers[len(b.Scale.Writers)-1]
 	s.writing(ctx, s.levels(), report.OneShard, most, shard)
 	s.writing(ctx, s.levels(), report.OneRow, most, []uint32{0})
-	levels, batched := s.pgxLevels(ctx, most)
-	for _, n := range b.Scale.Writers {
-		s.writing(ctx, levels, report.AnyRowPgx, n, all)
+	levels := s.pgxLevels(ctx, most)
+	for _, name := range []string{report.AnyRowPgx, report.AnyRowBatch, report.AnyRowExec} {
+		for _, n := range b.Scale.Writers {
+			s.writing(ctx, levels[name], name, n, all)
+		}
 	}
-	for _, n := range b.Scale.Writers {
-		s.writing(ctx, batched, report.AnyRowBatch, n, all)
-	}
+	s.writing(ctx, levels[report.AnyRowAuto], report.AnyRowAuto, b.Scale.Writers[len(b.Scale.Writers)/2], all)
 }
 
 // writing measures the levels in turn.

@@ -130,6 +130,8 @@ const (
 
 	AnyRow      = "any row"
 	AnyRowBatch = "any row, pgxfence.Batch"
+	AnyRowExec  = "any row, pgxfence.Exec"
+	AnyRowAuto  = "any row, pgxfence.Exec beside autocommit"
 	AnyRowPgx   = "any row, pgxfence"
 	OneShard    = "rows of one shard"
 	OneRow      = "one row"

@@ -35,8 +35,8 @@ before the transaction and one after it, and two statements within it: a shared 
 ` + "`SELECT … FOR SHARE`" + ` of the shard's row in the fence. PostgreSQL writes that row lock to the WAL, and more if several
 writers hold it at once. Between machines that is three more round trips with ` + "`database/sql`" + `, and the database plans the
 statements each time. ` + "`pgxfence`" + ` prepares them and sends them with BEGIN, so it adds only the two round trips to the cache; in its
-rows, all three columns use pgx's own pool. Its Batch also sends the UPDATE with BEGIN, which the first two columns do not.
-The slower the database's
+rows, all three columns use pgx's own pool. Its Batch also sends the UPDATE with BEGIN, and its Exec COMMIT, too. The first two
+columns send BEGIN, UPDATE and COMMIT one by one, except in the last row, where they send only the UPDATE. The slower the database's
 disk, the smaller the difference. Not included are the first intent of a shard after a server's start, which waits for the
 server's disk, and the first change of a page after a checkpoint, which adds up to 8 KiB of WAL.
 

@@ -1,0 +1,81 @@
+package pgxfence
+
+import (
+	"context"
+	"errors"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
+)
+
+// Exec is Write for one statement whose result is not needed. It is sent together with BEGIN, the check of the fence and COMMIT,
+// so the write takes one round trip:
+//
+//	err := c.Update(ctx, keys, fence.Exec("UPDATE product SET price = $1 WHERE id = $2", price, id))
+//
+// The errors are those of InTx. But COMMIT is under way from the start, as without an explicit transaction. So if the context ends or
+// the connection is lost while the statement runs, the outcome is unknown, and the keys are not cached until their intents have
+// expired and are fenced. For a statement that may wait long for a lock, use Batch, or set PostgreSQL's lock_timeout.
+func (f *Fence) Exec(sql string, args ...any) client.WriteFunc {
+	return func(ctx context.Context, in client.Intents) error {
+		if err := rules.Writer(ctx, in); err != nil {
+			return err
+		}
+		err := f.execAtOnce(ctx, in, sql, args)
+		if errors.Is(err, errNotAtOnce) {
+			return f.Batch(func(b *pgx.Batch) { b.Queue(sql, args...) })(ctx, in)
+		}
+		return rules.Outcome(in, rules.Ended(ctx, pgsql.WriteError(err)))
+	}
+}
+
+// errNotAtOnce means that the statement has not run, and needs a transaction in several steps.
+var errNotAtOnce = errors.New("sqlfence: the write needs more than one round trip")
+
+func (f *Fence) execAtOnce(ctx context.Context, in client.Intents, sql string, args []any) error {
+	switch announced, err := in.OpenAnnounced(ctx); {
+	case err != nil:
+		return err
+	case len(announced.Guards()) > 0 || len(in.Without()) > 0:
+		return errNotAtOnce
+	}
+	conn, err := f.pool.Acquire(ctx)
+	if err != nil {
+		return client.RolledBack(beginError(err))
+	}
+	defer conn.Release()
+	if !f.prepares(conn.Conn(), in) {
+		return errNotAtOnce
+	}
+	var good int64
+	executed := false
+	batch := f.checkBatch(in, f.check.Must, &good)
+	batch.Queue(sql, args...).Exec(func(pgconn.CommandTag) error {
+		executed = true
+		return nil
+	})
+	batch.Queue("COMMIT")
+	err = conn.SendBatch(ctx, batch).Close()
+	switch c := conn.Conn().PgConn(); {
+	case executed:
+		return rules.Commit(pgsql.GivenUp(err, ctx.Err()), f.rolledBack)
+	case c.IsClosed() || pgsql.State(err) == "":
+		// Replies may have been lost, and a proxy may have put its own error in their place.
+		return rules.Commit(err, func(error) bool { return false })
+	case c.TxStatus() != 'I': // the server has skipped all statements after the error
+		rollback(bareTx{c})
+	}
+	if good < int64(len(in.Guards())) {
+		return errNotAtOnce // the usual way finds the reason
+	}
+	return client.RolledBack(err)
+}
+
+// bareTx is a transaction without a pgx.Tx.
+type bareTx struct{ conn *pgconn.PgConn }
+
+func (t bareTx) Rollback(ctx context.Context) error { return t.conn.Exec(ctx, "ROLLBACK").Close() }
