@@ -78,7 +78,7 @@ func TestDeniedPlaintextIsNoOutage(t *testing.T) {
 // An overloaded cache is not away either, and more requests would not help it.
 func TestOverloadIsNoOutage(t *testing.T) {
 	f := newFake(t)
-	f.on("lg", "SERVER_ERROR overloaded; nothing was done")
+	f.on("lg", "SERVER_ERROR overloaded")
 	c := f.client(func(o *Options) { o.RequireCache = true })
 	_, err := c.Get(testCtx(t), "k", new(loads).load)
 	require.ErrorIs(t, err, ErrUnavailable)

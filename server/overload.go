@@ -7,8 +7,8 @@ import (
 )
 
 // overloaded is the reply to a rejected read. It does not begin with "unavailable": clients would repeat
-// the read through other nodes, which forward it to this one.
-const overloaded = "SERVER_ERROR overloaded; nothing was done\r\n"
+// the read through other nodes, which forward it to this one. It is short, because sending it is most of the cost of a rejection.
+const overloaded = "SERVER_ERROR overloaded\r\n"
 
 func (c *client) Overdue(n int) { c.overdue = n }
 
@@ -19,21 +19,18 @@ func (e *executor) shed(req *protocol.Request) bool {
 	if !mereRead(req) {
 		return false
 	}
-	e.out = append(e.out, overloaded...)
-	e.count(req.Verb, outcomeUnavailable)
-	rejected := uint64(1)
-	start := []byte(req.Verb.String() + " ")
-	for req.Verb != protocol.VerbMG && e.raw.to < e.overdue && len(e.out) < e.batchBytes {
-		next := e.batch[e.raw.to:]
+	out, at, rejected := append(e.out, overloaded...), e.raw.to, uint64(1)
+	for start := req.Verb.String() + " "; req.Verb != protocol.VerbMG && at < e.overdue && len(out) < e.batchBytes; rejected++ {
+		next := e.batch[at:]
 		end := bytes.IndexByte(next, '\n')
-		if end < 0 || !bytes.HasPrefix(next, start) {
+		if end < len(start) || string(next[:len(start)]) != start {
 			break
 		}
-		e.raw.to += end + 1
-		e.out = append(e.out, overloaded...)
-		e.count(req.Verb, outcomeUnavailable)
-		rejected++
+		out, at = append(out, overloaded...), at+end+1
 	}
+	e.out, e.raw.to = out, at
+	e.count(req.Verb, outcomeUnavailable)
+	e.outcomes.n += rejected - 1
 	e.srv.transport.Counters.Shed.Add(rejected)
 	return true
 }

@@ -88,13 +88,14 @@ func (l *loop) survey(now int64) {
 		if c == nil || c.last < o.surveys[0] {
 			continue // it is idle, or its next turn may be enough
 		}
-		if c.behind() {
+		unread, _ := unix.IoctlGetInt(c.fd, unix.SIOCINQ) // after an error, less is overdue
+		mark := c.backlog.marks[o.overdueMark(unread)]
+		if c.behind(mark) {
 			behind++
 		}
 		if o.rejects() {
-			c.backlog.overdue = c.backlog.marks[0]
+			c.backlog.overdue = mark
 		}
-		unread, _ := unix.IoctlGetInt(c.fd, unix.SIOCINQ) // after an error, less is overdue
 		push(&c.backlog.marks, c.backlog.read+int64(unread))
 		if unread >= leastQueue && !c.paused && len(c.unsent) == 0 {
 			if queued++; o.queued >= overloadConns {
@@ -117,6 +118,16 @@ func (l *loop) survey(now int64) {
 	}
 }
 
+// overdueMark returns the mark before which the requests of a socket are overdue. If the socket has used up its room, they have
+// also waited in the client. With the whole delay, the loop would take no more than queueRoom in each, and that queue would grow
+// without end.
+func (o *overload) overdueMark(unread int) int {
+	if o.rejects() && o.queued >= overloadConns && unread >= queueRoom/o.queued*3/4 {
+		return markAges / 2
+	}
+	return 0
+}
+
 // widen lets a socket hold at least so many bytes. Otherwise TCP would keep most of a queue in the
 // client, where no mark shows its age. Linux grows the buffer to fit a low-water mark. SO_RCVBUF would
 // end the kernel's own tuning, and often has a limit of 200 KiB.
@@ -129,13 +140,13 @@ func widen(fd, bytes int) {
 // push appends v, and drops the oldest element.
 func push(list *[markAges]int64, v int64) { list[copy(list[:], list[1:])] = v }
 
-// behind reports whether the connection has overdue requests that wait for nothing but the loop.
-func (c *loopConn) behind() bool {
+// behind reports whether the connection has requests before a mark that wait for nothing but the loop.
+func (c *loopConn) behind(mark int64) bool {
 	executed := c.backlog.read
 	if c.more {
 		executed -= int64(len(c.rest))
 	}
-	return executed < c.backlog.marks[0] && !c.paused && !c.ending && len(c.unsent) == 0
+	return executed < mark && !c.paused && !c.ending && len(c.unsent) == 0
 }
 
 // reportOverdue passes to the handler how much is overdue of the last bytes that were read. With TLS that

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const shedLine = "SERVER_ERROR overloaded; nothing was done"
+const shedLine = "SERVER_ERROR overloaded"
 
 // backlogged returns a loop with so many connections whose requests wait.
 func backlogged(t *testing.T, n int, requests string) (*loop, []*loopConn, []*client) {
@@ -50,6 +50,19 @@ func TestOverloadRejectsOnlyOverdueReads(t *testing.T) {
 	l.serve(sent(conns[0]))
 	p.expect("END")
 	require.EqualValues(t, len(reads)+1, l.t.Counters.Shed.Load())
+}
+
+func TestFullSocketsGetHalfTheDelay(t *testing.T) {
+	for queued, want := range map[int]string{overloadConns: "END", queueRoom: shedLine} { // the second leaves each socket one byte
+		l, conns, peers := backlogged(t, overloadConns, "get old\n")
+		surveyed(l, 2*overloadSurveys)
+		peers[0].send("get younger\n")
+		surveyed(l, markAges/2)
+		l.overload.queued = queued
+		surveyed(l, 1)
+		l.serve(sent(conns[0]))
+		peers[0].expect(shedLine, want)
+	}
 }
 
 func TestWhatIsNoOverload(t *testing.T) {

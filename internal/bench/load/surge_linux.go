@@ -27,7 +27,7 @@ type Surged struct {
 	Rejected float64 // errors that name the overload, within the deadline
 }
 
-const overloadedLine = "SERVER_ERROR overloaded; nothing was done\r\n"
+const overloadedLine = "SERVER_ERROR overloaded\r\n"
 
 // surge is a running Surge.
 type surge struct {
