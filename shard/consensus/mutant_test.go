@@ -5,7 +5,7 @@ import (
 	"github.com/leasecache/leasecache/shard/control"
 )
 
-// The mutants that only a simulation of whole nodes can show, with the faults that it takes;
+// The mutants that only raft or a simulation of whole nodes can show, with the faults that it takes;
 // `make mutants` runs them. The rules of shard/control have mutants of their own. Some do no
 // harm here, because another rule guards the same promise: DESIGN.md names them, and they
 // are planted together.
@@ -22,7 +22,6 @@ func _(a *agent, m *move, j shardTask, now control.Reading, past bool, err error
 		In((*agent).closeGate).
 		After(func() { m.enter(sending, now.Mono) }, func() { m.enter(delivered, now.Mono) })
 	mutant.New("a node returns to an older snapshot that arrives late").
-		Args("-faults=compacted,stalled,healed").
 		In((*guardedSnaps).Open).
 		Never(err == nil && past)
 	mutant.New("a shard is opened again at an epoch that is spent").

@@ -119,6 +119,11 @@ func controlGroup(t *testing.T) *os.File {
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		_ = group.Close()
+		// The machine's systemd outlives the killed parent for a moment, and makes and removes groups until then.
+		require.Eventually(t, func() bool {
+			events, _ := os.ReadFile(dir + "/cgroup.events")
+			return bytes.Contains(events, []byte("populated 0"))
+		}, patience, 10*time.Millisecond, dir)
 		var dirs []string
 		require.NoError(t, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 			if err == nil && e.IsDir() {

@@ -35,7 +35,7 @@ type suite struct {
 // The longest runs come first, so that no core is idle at the end.
 var suites = []suite{
 	{
-		dir: "shard/consensus", tests: "^TestSimulation$",
+		dir: "shard/consensus", tests: "^(TestFollowerCatchesUp|TestSimulation$)",
 		args: []string{"-runs=4000", "-one"}, sound: []string{"-runs=3"},
 	},
 	{
