@@ -325,7 +325,10 @@ func (c *client) invalidate(id shard.ID, key string) {
 func (c *client) update(id shard.ID, key string) {
 	hash, k := hashOf(key)
 	in := owner.Intent{Kind: lease.Fenced, Length: time.Duration(100+c.r.IntN(900)) * time.Millisecond, Nonce: strconv.AppendUint(nil, c.r.Uint64()|1<<63, 16)}
-	if c.r.IntN(4) == 0 {
+	switch {
+	case *simBounded != 0:
+		in.Kind, in.Length = lease.Bounded, *simBounded
+	case c.r.IntN(4) == 0:
 		in.Kind, in.Length = lease.Bounded, 4*in.Length
 	}
 	begin := time.Now() // the timeout in the source starts

@@ -25,7 +25,7 @@ func _(t *testing.T, seed uint64, dir string, b bug) {
 		Args("-faults=killed,zombie,healed"). // a clean stop leaves no doubt
 		In(simulate).Replace(newSim(t, seed, dir, b), newSim(t, seed, dir, bugNoDoubt))
 	mutant.New("a host opens a shard that has to stay closed").
-		Args("-faults=killed,zombie,stopped,stepped,healed").
+		Args("-faults=killed,zombie,healed", "-bounded=8s"). // the write must outlast the change of owner
 		In(simulate).Replace(newSim(t, seed, dir, b), newSim(t, seed, dir, bugNoClosure))
 	mutant.New("a host serves a shard again that it has handed over").
 		Args("-faults=drained").

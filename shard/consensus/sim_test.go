@@ -29,6 +29,8 @@ var (
 	simOf    = flag.String("faults", "", "only these faults of TestSimulation, by name, with commas; see allFaults")
 	simOne   = flag.Bool("one", false, "TestSimulation stops after the first seed that fails")
 	simRuns  = flag.Uint64("runs", 0, "how many seeds TestSimulation tries; 0 is 1000 if -run names it, and otherwise 40")
+
+	simBounded = flag.Duration("bounded", 0, "all intents of TestSimulation are bounded, with this length")
 )
 
 const simShards = 4

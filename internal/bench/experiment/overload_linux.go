@@ -23,7 +23,11 @@ func overload(ctx context.Context, b *Bench) {
 		fill(queues, w)
 		w.Conns, w.Depth, w.Multi = 32, 64, c.multi
 		p := report.Point{Case: c.name, Server: rejects.Name}
-		for range b.Scale.Rounds {
+		rounds := b.Scale.Rounds
+		if c.multi == 1 && c.size == 100 { // such gets mostly wait for memory, whose speed varies on a shared machine
+			rounds *= 3
+		}
+		for range rounds {
 			ok(ctx.Err())
 			b.overloadRound(&p, w, rejects, queues)
 		}
