@@ -28,7 +28,9 @@ func onePartition(t testing.TB) (*Cache, *Partition) {
 }
 
 func put(t testing.TB, p *Partition, key string, it Item) {
-	require.NoError(t, p.Put(p.hashOf([]byte(key)), []byte(key), it))
+	if err := p.Put(p.hashOf([]byte(key)), []byte(key), it); err != nil { // require.NoError costs more than a put
+		t.Fatal(err)
+	}
 }
 
 func get(p *Partition, key string, now int64) (Item, bool) {

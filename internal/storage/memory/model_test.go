@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -40,7 +41,7 @@ func sameItem(a, b Item) bool {
 	for _, at := range []*int64{&a.Expires, &b.Expires, &a.StaleUntil, &b.StaleUntil} {
 		*at &^= ExpiryStep - 1
 	}
-	return fmt.Sprint(a) == fmt.Sprint(b) && bytes.Equal(at, bt) && bytes.Equal(av, bv)
+	return reflect.DeepEqual(a, b) && bytes.Equal(at, bt) && bytes.Equal(av, bv)
 }
 
 // expect compares what the store returned for a key with the model.

@@ -176,13 +176,18 @@ func testPausedOwner(t *testing.T, c *process.Cluster, db *source) {
 	shards := all(faultShards)
 	// Only the caller's deadline ends a request.
 	waits := func(o *client.Options) { o.RequestTimeout, o.StallTimeout = longSession, longSession }
-	a := newApp(t, db, waits, c.Listen(0))
 	keys := keysOf("f", 1, shards...)
-	a.awaitMap(t, c, keys)
-	for _, key := range keys {
-		_, err := a.read(t.Context(), key)
-		require.NoError(t, err)
+	connected := func() *app {
+		a := newApp(t, db, waits, c.Listen(0))
+		a.awaitMap(t, c, keys)
+		for _, key := range keys {
+			_, err := a.read(t.Context(), key)
+			require.NoError(t, err)
+		}
+		return a
 	}
+	// leaser and lister have their own connections, so that their requests wait behind no others.
+	a, leaser, lister := connected(), connected(), connected()
 	fresh := newApp(t, db, waits, c.Listen(2), c.Listen(0))
 	owned, err := c.Owned(2, 2)
 	require.NoError(t, err)
@@ -206,7 +211,10 @@ func testPausedOwner(t *testing.T, c *process.Cluster, db *source) {
 	var many map[string]client.Result
 	var calls sync.WaitGroup // in parallel, to save time
 	for what, do := range map[string]func(ctx context.Context) error{
-		"lease": func(ctx context.Context) error { _, err := a.GetWithLease(ctx, key, client.LeaseOptions{}); return err },
+		"lease": func(ctx context.Context) error {
+			_, err := leaser.GetWithLease(ctx, key, client.LeaseOptions{})
+			return err
+		},
 		"parked": func(ctx context.Context) error {
 			_, err := a.GetWithLease(ctx, key, client.LeaseOptions{Wait: 10 * time.Second})
 			return err
@@ -214,9 +222,9 @@ func testPausedOwner(t *testing.T, c *process.Cluster, db *source) {
 		"read":   func(ctx context.Context) error { _, err := a.read(ctx, key); return err },
 		"fresh":  func(ctx context.Context) error { _, err := fresh.read(ctx, key); return err },
 		"drop":   func(ctx context.Context) error { return a.Invalidate(ctx, key) },
-		"tag":    func(ctx context.Context) error { return a.InvalidateTag(ctx, "all") },
+		"tag":    func(ctx context.Context) error { return a.InvalidateTag(ctx, "nothing") }, // "many" needs its hits
 		"update": func(ctx context.Context) error { return a.update(ctx, key) },
-		"many":   func(ctx context.Context) (err error) { many, err = a.GetMulti(ctx, keys, a.loadMany); return err },
+		"many":   func(ctx context.Context) (err error) { many, err = lister.GetMulti(ctx, keys, a.loadMany); return err },
 	} {
 		o := new(outcome)
 		outcomes[what] = o
