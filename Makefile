@@ -8,18 +8,20 @@ BIN       := bin
 
 # The disk tier compresses nothing, so Pebble's C library for that need not be compiled.
 export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -tags=pebblegozstd)
+# All targets build as the release does, and so share the build cache. Only the race detector needs cgo.
+export CGO_ENABLED = $(if $(filter -race,$(TESTFLAGS)),1,0)
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test mutants race transports one-loop goroutines goroutines-in-processes unraced fuzz bench microbench microdiff microbase lint short-fuzz demos check package manifests cleanroot installs
+.PHONY: help build run demo cluster test mutants race transports one-loop goroutines goroutines-in-processes unraced timed fuzz bench microbench microdiff microbase lint short-fuzz demos check package manifests cleanroot installs
 
 help: ## say what there is to make
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build leasecached and leasectl into bin/
-	CGO_ENABLED=0 $(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl
+	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl
 
 run: ## build and run a one-node server on loopback, ports 11211 to 11213, or with ARGS="--listen 127.0.0.1:21211 --admin 127.0.0.1:21212 --cluster 127.0.0.1:21213"; ctrl-C stops it
-	CGO_ENABLED=0 $(GO) build -o $(BIN)/ ./cmd/leasecached
+	$(GO) build -o $(BIN)/ ./cmd/leasecached
 	$(BIN)/leasecached $(ARGS)
 
 demo: build ## show stale reads without leases, and none with them, in front of SQLite
@@ -33,13 +35,14 @@ export LEASECACHE_NO_POSTGRES ?= $(shell command -v initdb >/dev/null || ls /usr
 # syncs of all others.
 IN_MEMORY := $(shell test "$$(df -k --output=avail /dev/shm 2>/dev/null | tail -1)" -ge 8000000 && ! grep -q '/dev/shm .*noexec' /proc/mounts && echo TMPDIR=/dev/shm)
 
-# Many tests wait, so more packages than cores run at a time, and the longest begins. Not from the cache: it does
+# Many tests wait, so more packages than cores run at a time, and the longest ones begin. Not from the cache: it does
 # not know of the binaries that some tests build.
-PACKAGES  := $(shell expr $$(getconf _NPROCESSORS_ONLN) \* 3 / 2)
+PACKAGES  := $(shell expr $$(getconf _NPROCESSORS_ONLN) \* 2)
+LONGEST   := ./internal/test/system ./cmd/leasectl ./server ./client ./client/sqlfence ./shard/consensus ./server/transport
 
 test: ## run all tests
 	$(if $(filter 1,$(LEASECACHE_NO_POSTGRES)),@echo "no PostgreSQL here: the tests against it are left out")
-	$(IN_MEMORY) $(GO) test -p $(PACKAGES) -count=1 -timeout 20m $(TESTFLAGS) ./internal/test/system ./...
+	$(IN_MEMORY) $(GO) test -p $(PACKAGES) -count=1 -timeout 20m $(TESTFLAGS) $(LONGEST) ./...
 
 mutants: ## plant known bugs one at a time, and see that a test catches each
 	$(GO) run ./internal/test/mutants
@@ -54,7 +57,7 @@ one-loop:
 	$(GO) test -count=1 -cpu 1 ./server ./server/transport -server.ring=false # GOMAXPROCS=1
 
 goroutines:
-	$(GO) test -race ./server ./server/transport -server.loops 0
+	CGO_ENABLED=1 $(GO) test -race ./server ./server/transport -server.loops 0
 
 goroutines-in-processes:
 	LEASECACHE_TEST_IO=goroutines $(GO) test -count=1 -timeout 20m -skip "TestNodeFailure|TestPartition|TestLeasectlCluster|TestClient|TestLeaderWithoutShards|TestRolling|TestPlanned|TestSchedule_R13|TestHole_F5|TestRemovedNode|TestLostOwner|TestRandomAdminCommands|TestForwardedWire|TestIncident|TestDashboard|TestDoctor|TestObserve|TestUsersOf|TestChangeToTLS" ./internal/test/system # tests with several nodes do not depend on the transport
@@ -98,17 +101,19 @@ lint: ## check format, vet and staticcheck
 cluster: build ## run three nodes on this machine and show who owns what, until ctrl-C; ARGS="--port 21211" takes other ports than 11211 to 11233
 	$(BIN)/leasectl cluster $(ARGS)
 
-# What the race detector would only slow down: one goroutine, or times that are promised. Processes that are
-# killed, cut off and measured have the machine to themselves.
-unraced: ## run the tests that the race detector is no help for: simulations at full length, promised times
+unraced: ## run the tests that `make race` leaves out or shortens, except those of `make timed`
 	$(GO) test -count=1 -timeout 20m -run 'TestSimulation|TestAll(DieAtOnce|RestartAtNewAddresses)' ./lease ./shard/control ./shard/consensus
 	$(GO) test -count=1 ./internal/storage/memory
-	$(GO) test -count=1 -timeout 20m -run 'TestNodeFailure|TestPartition|TestLeaderWithoutShards|TestRolling|TestFastRestart|TestIncident|TestHandshakeFlood' ./internal/test/system
+	$(GO) test -count=1 -timeout 20m -run TestIncident ./internal/test/system
 	$(GO) test -count=1 -run 'TestHit(Allocates|Costs)Only' ./client ./client/cache
 	$(GO) test -count=1 -run TestPlannedMove ./cmd/leasecached
+
+timed: export LEASECACHE_QUIET_MACHINE = 1
+timed: ## on a machine that does nothing else: check the promised times of failover and restart, and crash writers at full length
+	$(GO) test -count=1 -timeout 20m -run 'TestNodeFailure|TestPartition|TestLeaderWithoutShards|TestLostOwner|TestRollingRestart|TestFastRestart|TestClientInCluster|TestMemoryUnderLargeRequests|TestHandshakeFlood' ./internal/test/system
 	$(GO) test -count=1 -timeout 20m ./internal/test/writercrash
 
-check: lint mutants transports unraced short-fuzz demos ## run lint, mutants, other transports, promised times, a short fuzz, the demo on SQLite and PostgreSQL
+check: lint mutants transports unraced timed short-fuzz demos ## run lint, mutants, other transports, promised times, a short fuzz, the demo on SQLite and PostgreSQL
 
 short-fuzz:
 	$(MAKE) fuzz FUZZTIME=3000x FUZZ="./protocol ./lease ./internal/peer ./shard/control" # a count: Go's fuzzer may take the end of a time for a failure
@@ -121,7 +126,7 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VERSION   :=
 
 package: ## build archives, Debian packages, images and the Helm chart into bin/dist; PLATFORMS=linux/amd64 builds fewer, VERSION=1.2.3 overrides git's
-	CGO_ENABLED=0 $(GO) run ./internal/packaging -version '$(VERSION)' $(PLATFORMS)
+	$(GO) run ./internal/packaging -version '$(VERSION)' $(PLATFORMS)
 
 manifests: ## write docs/install/kubernetes.yaml from the Helm chart
 	manifests=$$(helm template leasecache docs/install/chart) && printf '%s\n' "$$manifests" > docs/install/kubernetes.yaml

@@ -2,7 +2,7 @@ package process
 
 import "os"
 
-// QuietMachine says whether the machine does nothing but this test. `make unraced` promises that by
+// QuietMachine says whether the machine does nothing but this test. `make timed` promises that by
 // LEASECACHE_QUIET_MACHINE=1.
 //
 // On a quiet machine a test checks the times that the documentation promises, and random runs are

@@ -32,11 +32,11 @@ func TestMain(m *testing.M) {
 }
 
 // parallelTests is the number of tests that run at a time. It does not depend on the number of cores, because
-// most tests mostly wait. On a quiet machine only one test runs, so that it can measure times.
+// most tests mostly wait. On a quiet machine they leave a core free, so that they can measure times.
 func parallelTests() int {
 	switch {
 	case process.QuietMachine():
-		return 1
+		return 3
 	case process.RaceEnabled: // the race detector takes several times the CPU time
 		return 4
 	}
