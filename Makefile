@@ -29,7 +29,7 @@ demo: build ## show stale reads without leases, and none with them, in front of 
 
 # Without PostgreSQL's binaries the tests against it are left out, and that is
 # said; CI refuses to run without them.
-export LEASECACHE_NO_POSTGRES ?= $(shell command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || echo 1)
+export LEASECACHE_NO_POSTGRES ?= $(if $(LEASECACHE_PG_BIN)$(shell command -v initdb)$(wildcard /usr/lib/postgresql/*/bin/initdb /usr/pgsql-*/bin/initdb /opt/homebrew/opt/postgresql@*/bin/initdb),,1)
 
 # The files of the tests are in memory if there is plenty of it: on a disk, databases that are set up delay the
 # syncs of all others.
@@ -76,7 +76,7 @@ bench: ## measure beside memcached and Redis, into docs/benchmarks.md; BENCH=qui
 
 # As many runs of each as benchstat wants, and short ones.
 MICRO     := $(GO) test -run '^$$' -bench . -benchmem -count 6 -benchtime 200ms ./protocol ./lease ./internal/storage/memory ./server
-BASELINE  := docs/benchmarks/micro-baseline.txt
+BASELINE  := $(BIN)/micro-baseline.txt
 
 microbench: ## run the microbenchmarks of parser, rules, store and server, into bin/micro.txt
 	@mkdir -p $(BIN)
@@ -86,7 +86,7 @@ microbench: ## run the microbenchmarks of parser, rules, store and server, into 
 $(BASELINE):
 	@echo "there is no $@: \`make microbase\`, on the commit to compare with, writes it"; exit 1
 
-microdiff: $(BASELINE) microbench ## run them and compare with the baseline in docs/benchmarks, of make microbase (benchstat)
+microdiff: $(BASELINE) microbench ## run them and compare with the baseline of make microbase (benchstat)
 	$(GO) run golang.org/x/perf/cmd/benchstat@latest $(BASELINE) $(BIN)/micro.txt
 
 microbase: microbench ## run them and make that the baseline

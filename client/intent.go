@@ -92,16 +92,16 @@ func (c *Client) settling() bool { return c.awayFor() < c.o.SettleTimeout }
 func (c *Client) endAll(ctx context.Context, more func() bool, reqs []*protocol.Request) []error {
 	accept := func(on *conn, _ int, rep *reply) error { return endError(on, rep) }
 	errs := c.retryWhile(ctx, more, reqs, accept)
-	var plain []*protocol.Request // a server of the first release rejects the flag R
+	var withoutRestore []*protocol.Request // a server of the first release rejects the flag R
 	var at []int
 	for i, err := range errs {
 		if reqs[i].Restore && isRejected(err) {
 			reqs[i].Restore = false
-			plain, at = append(plain, reqs[i]), append(at, i)
+			withoutRestore, at = append(withoutRestore, reqs[i]), append(at, i)
 		}
 	}
-	if len(plain) > 0 {
-		for n, err := range c.retryWhile(ctx, more, plain, accept) {
+	if len(withoutRestore) > 0 {
+		for n, err := range c.retryWhile(ctx, more, withoutRestore, accept) {
 			errs[at[n]] = err
 		}
 	}
@@ -236,7 +236,7 @@ func (c *Client) beginRounds(ctx context.Context, all []pendingIntent, p patienc
 		began := time.Now()
 		c.beginRound(ctx, all, p.round)
 		c.awaySince(began)
-		var open error
+		var lastErr error
 		for i := range all {
 			err := all[i].err
 			if all[i].got != nil || err == nil {
@@ -245,14 +245,14 @@ func (c *Client) beginRounds(ctx context.Context, all []pendingIntent, p patienc
 			if !c.mayBegin(err) {
 				return err // rejected, or the caller's context ended
 			}
-			open = err
+			lastErr = err
 		}
-		if open == nil {
+		if lastErr == nil {
 			return sameCluster(all)
 		}
 		left := c.left(p)
 		if left <= 0 || !sleep(ctx, jitter(min(pause, 2*left))) {
-			return open
+			return lastErr
 		}
 	}
 }

@@ -20,8 +20,8 @@ import (
 //	Conflict(err)          the same, because of another transaction: Update retries
 //	anything else, a panic unknown
 //
-// The marks count only on the error itself, or if it is wrapped by single %w: an
-// errors.Join with a mark inside is unknown, because its other part may come from another
+// ErrFenced, RolledBack and Conflict count only on the error itself, or if it is wrapped by single %w: an
+// errors.Join with one of them inside is unknown, because its other part may come from another
 // transaction. After an unknown outcome a WriteFunc must return, and not retry by itself.
 type WriteFunc func(ctx context.Context, in Intents) error
 
@@ -59,7 +59,7 @@ func WithRetryFor(d time.Duration) UpdateOption {
 // Update writes to the database so that no reader ever gets a value older than the
 // committed one: it opens an intent on every key, calls write, and ends the intents
 // according to its outcome. keys must have all keys whose values the write changes, derived
-// ones too; Announce adds those that only the transaction tells. Their order and repetitions
+// ones too; Announce adds those that are known only inside the transaction. Their order and repetitions
 // do not matter.
 //
 // Errors:
@@ -248,7 +248,7 @@ func (c *Client) outcomeUnknown(ctx context.Context, in Intents, err error) erro
 	if len(keys) > 0 {
 		first = keys[0]
 	}
-	c.o.Logger.Warn("leasecache: the outcome of an update is unknown; its keys are read from the database until it is fenced",
+	c.o.Logger.Warn("leasecache: the outcome of an update is unknown; its keys are read from the database until the fence is raised",
 		"keys", len(keys), "key", first, "err", err)
 	return &OutcomeUnknownError{Keys: keys, Err: err}
 }
@@ -287,7 +287,7 @@ func (c *Client) settle(ctx context.Context, o writeOutcome, in Intents) {
 		case err == nil:
 		case i < len(in.list):
 			c.stats.unsettled.Add(1)
-			c.o.Logger.Warn("leasecache: cannot end an intent; its key is read from the database until it is fenced",
+			c.o.Logger.Warn("leasecache: cannot end an intent; its key is read from the database until the fence is raised",
 				"key", in.list[i].Key, "committed", o == committed, "err", err)
 		case o == committed:
 			b := &in.missed.all[i-len(in.list)]

@@ -32,7 +32,7 @@ type Answer struct {
 	Taken       bool // with Hit: another reader holds that lease
 	Stale       bool // with Hit: the value was invalidated
 	Doubt       bool // the lease was granted in doubt: fence the source at Token first
-	Quarantined bool // with UseSource: a writer's intent is open, or the shard is closed
+	Quarantined bool // with UseSource: a writer's intent is open, or the whole shard is quarantined
 	InDoubt     bool // with UseSource: a former writer may still commit
 }
 

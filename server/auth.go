@@ -15,7 +15,7 @@ import (
 // authState is what a connection knows about its client. It is zero for the requests of another node, which has checked
 // them.
 type authState struct {
-	client     *client
+	client     *clientConn
 	table      *access.Table    // by which the fields below were decided
 	user       *access.Identity // nil without a login
 	login      *protocol.Login  // nil after the login, or if the client needs none
@@ -49,7 +49,7 @@ func (s *Server) ReloadUsers() error {
 	return err
 }
 
-func (c *client) beginAuth() {
+func (c *clientConn) beginAuth() {
 	c.auth = authState{client: c, table: c.srv.users.Table()}
 	c.auth.setUser(nil)
 }
@@ -83,10 +83,10 @@ func (e *executor) userName() string {
 	return e.auth.user.Name
 }
 
-func (c *client) LoggedIn() bool { return c.auth.login == nil }
+func (c *clientConn) LoggedIn() bool { return c.auth.login == nil }
 
 // Secured logs the client in by its certificate, if that names a user.
-func (c *client) Secured(state tls.ConnectionState) {
+func (c *clientConn) Secured(state tls.ConnectionState) {
 	c.beginAuth()
 	name, role := certs.Identity(state)
 	var user *access.Identity

@@ -200,8 +200,8 @@ func TestNoKeysBeforeTheUsersAreKnown(t *testing.T) {
 }
 
 // certifiedAs returns the handler of a connection with a client's certificate, and a function that sends it requests.
-func certifiedAs(s *Server, name string) (*client, func(string) (replies string, closed bool)) {
-	c := (&worker{srv: s}).NewHandler(nil, nil, new(reply.Queue)).(*client)
+func certifiedAs(s *Server, name string) (*clientConn, func(string) (replies string, closed bool)) {
+	c := (&worker{srv: s}).NewHandler(nil, nil, new(reply.Queue)).(*clientConn)
 	c.Secured(tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{
 		{Subject: pkix.Name{CommonName: name, OrganizationalUnit: []string{"leasecache-client"}}},
 	}}})

@@ -13,7 +13,7 @@ const idleAfter = 10 * second
 func (s *Server) BusiestHost() (most api.ClientHost) {
 	now, hosts := s.clock.now(), make(map[string]api.ClientHost)
 	for _, info := range s.transport.Conns() {
-		c, address := info.Handler.(*client), "the Unix socket"
+		c, address := info.Handler.(*clientConn), "the Unix socket"
 		if tcp, ok := c.remote.(*net.TCPAddr); ok {
 			address = tcp.IP.String()
 		}

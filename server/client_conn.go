@@ -44,7 +44,7 @@ type worker struct {
 func (w *worker) Flush() { w.calls.Flush() }
 
 func (w *worker) NewHandler(remote, local net.Addr, queue *reply.Queue) transport.Handler {
-	c := &client{remote: remote, local: local}
+	c := &clientConn{remote: remote, local: local}
 	c.init(w.srv, queue)
 	c.beginAuth()
 	c.activity.Store(-w.srv.clock.now())
@@ -74,7 +74,7 @@ func (w *worker) Prefetch(requests [][]byte) {
 
 // client executes the requests of a client's connection, and describes the connection for logs,
 // watchers and stats conns.
-type client struct {
+type clientConn struct {
 	executor
 	remote, local net.Addr
 	foreign       bool
@@ -84,12 +84,12 @@ type client struct {
 	activity atomic.Int64
 }
 
-var _ transport.Handler = (*client)(nil)
+var _ transport.Handler = (*clientConn)(nil)
 
 // Feed reads the clock for each batch, because the transport may have waited for the client
 // since the previous one. With the old time, an intent could expire before its writer gets the
 // reply.
-func (c *client) Feed(buf, room []byte) transport.Batch {
+func (c *clientConn) Feed(buf, room []byte) transport.Batch {
 	at := c.srv.readClock()
 	c.activity.Store(at.now)
 	c.out = room[:0]
@@ -103,20 +103,20 @@ func (c *client) Feed(buf, room []byte) transport.Batch {
 	return b
 }
 
-func (c *client) Blocked() bool {
+func (c *clientConn) Blocked() bool {
 	return c.disk.reading.Load() || c.auth.waits() || c.outstanding != nil && c.outstanding.full()
 }
 
-func (c *client) HungUp(rest []byte) { c.disconnected(rest, c.srv.readClock()) }
+func (c *clientConn) HungUp(rest []byte) { c.disconnected(rest, c.srv.readClock()) }
 
-func (c *client) Opened() { c.notifyConnection(protocol.WatchConnNew, "") }
+func (c *clientConn) Opened() { c.notifyConnection(protocol.WatchConnNew, "") }
 
-func (c *client) Closed(reason string) {
+func (c *clientConn) Closed(reason string) {
 	c.auth.abandonLogin()
 	c.notifyConnection(protocol.WatchConnClose, reason)
 }
 
-func (c *client) notifyConnection(kind protocol.WatchKind, reason string) {
+func (c *clientConn) notifyConnection(kind protocol.WatchKind, reason string) {
 	if c.srv.watchers.wanted()&watchConns == 0 {
 		return
 	}
@@ -139,7 +139,7 @@ const (
 )
 
 // refused logs why the connection is closed, and how to fix the client.
-func (c *client) refused(reason protocol.CloseReason) {
+func (c *clientConn) refused(reason protocol.CloseReason) {
 	c.foreign = true
 	kind, text := foreignOther, "connection closed: the client does not send memcached requests"
 	switch reason {

@@ -17,7 +17,7 @@ func (e *executor) reply(req *protocol.Request, text string) {
 	if text == "OK" {
 		o = outcomeOK
 	}
-	e.answer(req, text+"\r\n", o)
+	e.replyLine(req, text+"\r\n", o)
 }
 
 // replyOK replies OK or, if the arguments are wrong, with an error.

@@ -14,7 +14,7 @@ import (
 func (e *executor) change(req *protocol.Request) {
 	e.srv.prefixes.set(req.Key)
 	if e.srv.leaseOnly(req.Key) {
-		e.answer(req, protocol.LineNotStored, outcomeNotStored)
+		e.replyLine(req, protocol.LineNotStored, outcomeNotStored)
 		return
 	}
 	_, err := e.edit(req, (*editor).store)
@@ -23,23 +23,23 @@ func (e *executor) change(req *protocol.Request) {
 	}
 	switch {
 	case errors.Is(err, memory.ErrTooLarge):
-		e.answer(req, "SERVER_ERROR "+tooLarge+"\r\n", outcomeTooLarge)
+		e.replyLine(req, "SERVER_ERROR "+tooLarge+"\r\n", outcomeTooLarge)
 	case err != nil:
 		e.fail(req, err)
 	case e.editor.result == editStored:
-		e.answer(req, protocol.LineStored, outcomeStored)
+		e.replyLine(req, protocol.LineStored, outcomeStored)
 	case e.editor.result == editExists:
-		e.answer(req, protocol.LineExists, outcomeNotStored)
+		e.replyLine(req, protocol.LineExists, outcomeNotStored)
 	case e.editor.result == editNotFound:
-		e.answer(req, protocol.LineNotFound, outcomeMiss)
+		e.replyLine(req, protocol.LineNotFound, outcomeMiss)
 	default:
-		e.answer(req, protocol.LineNotStored, outcomeNotStored)
+		e.replyLine(req, protocol.LineNotStored, outcomeNotStored)
 	}
 }
 
 func (e *executor) incr(req *protocol.Request) {
 	if e.srv.leaseOnly(req.Key) {
-		e.answer(req, protocol.LineNotFound, outcomeMiss)
+		e.replyLine(req, protocol.LineNotFound, outcomeMiss)
 		return
 	}
 	_, err := e.edit(req, (*editor).count)
@@ -53,9 +53,9 @@ func (e *executor) incr(req *protocol.Request) {
 			e.out = protocol.AppendNumber(e.out, e.editor.number)
 		}
 	case e.editor.result == editNonNumeric:
-		e.answer(req, "CLIENT_ERROR "+protocol.TextNonNumeric+"\r\n", outcomeError)
+		e.replyLine(req, "CLIENT_ERROR "+protocol.TextNonNumeric+"\r\n", outcomeError)
 	default:
-		e.answer(req, protocol.LineNotFound, outcomeMiss)
+		e.replyLine(req, protocol.LineNotFound, outcomeMiss)
 	}
 }
 

@@ -49,8 +49,8 @@ func (e *executor) get() bool {
 	return true
 }
 
-// beginKeys prefetches some keys of a get, and replies to the plain hits at their beginning, unless getKey has more to do for
-// a hit than to count it. It returns the number of these hits.
+// beginKeys prefetches some keys of a get, replies to the plain hits at their beginning, and returns their number. It only
+// prefetches for gets, gat and gats, and while watchers or prefix statistics are on.
 func (e *executor) beginKeys(req *protocol.Request, keys [][]byte) (hits int) {
 	if req.Verb != protocol.VerbGet && req.Verb != protocol.VerbLeaseGet || e.watched.kinds != 0 || e.srv.prefixes.on() {
 		e.owner.Prefetch(keys)
@@ -91,7 +91,7 @@ func (e *executor) getKey(req *protocol.Request, key []byte) error {
 	return nil
 }
 
-// getOne uses the viewer of the reader of lg, which is there already: a get allocates nothing.
+// getOne reads one key. It reuses e.reader.viewer, so that a get allocates nothing.
 func (e *executor) getOne(key []byte, cas bool) (found bool, err error) {
 	e.reader.viewer = viewer{executor: e, key: key, cas: cas}
 	hash := shard.Hash(key)
@@ -101,8 +101,8 @@ func (e *executor) getOne(key []byte, cas bool) (found bool, err error) {
 	return e.owner.Get(e.at.now, hash, key, &e.reader.viewer)
 }
 
-// answer appends a one-line reply, unless the request has noreply.
-func (e *executor) answer(req *protocol.Request, line string, o outcome) {
+// replyLine appends a one-line reply, unless the request has noreply.
+func (e *executor) replyLine(req *protocol.Request, line string, o outcome) {
 	e.count(req.Verb, o)
 	if !req.NoReply {
 		e.out = append(e.out, line...)
@@ -113,20 +113,20 @@ func (e *executor) store(req *protocol.Request, mode lease.Mode) {
 	hash := shard.Hash(req.Key)
 	e.srv.prefixes.set(req.Key)
 	if e.srv.leaseOnly(req.Key) {
-		e.answer(req, protocol.LineNotStored, outcomeNotStored)
+		e.replyLine(req, protocol.LineNotStored, outcomeNotStored)
 		return
 	}
 	it := lease.Item{Flags: req.ClientFlags, Expires: e.at.expiry(req.Exptime), Value: req.Body}
 	version, err := e.owner.Put(e.at.now, hash, req.Key, mode, it)
 	switch {
 	case errors.Is(err, memory.ErrTooLarge):
-		e.answer(req, "SERVER_ERROR "+tooLarge+"\r\n", outcomeTooLarge)
+		e.replyLine(req, "SERVER_ERROR "+tooLarge+"\r\n", outcomeTooLarge)
 	case err != nil:
 		e.fail(req, err)
 	case version == 0:
-		e.answer(req, protocol.LineNotStored, outcomeNotStored)
+		e.replyLine(req, protocol.LineNotStored, outcomeNotStored)
 	default:
-		e.answer(req, protocol.LineStored, outcomeStored)
+		e.replyLine(req, protocol.LineStored, outcomeStored)
 	}
 }
 
@@ -139,9 +139,9 @@ func (e *executor) delete(req *protocol.Request) {
 	case err != nil:
 		e.fail(req, err)
 	case found:
-		e.answer(req, protocol.LineDeleted, outcomeHit)
+		e.replyLine(req, protocol.LineDeleted, outcomeHit)
 	default:
-		e.answer(req, protocol.LineNotFound, outcomeMiss)
+		e.replyLine(req, protocol.LineNotFound, outcomeMiss)
 	}
 }
 
@@ -151,9 +151,9 @@ func (e *executor) touch(req *protocol.Request) {
 	case err != nil:
 		e.fail(req, err)
 	case found:
-		e.answer(req, protocol.LineTouched, outcomeHit)
+		e.replyLine(req, protocol.LineTouched, outcomeHit)
 	default:
-		e.answer(req, protocol.LineNotFound, outcomeMiss)
+		e.replyLine(req, protocol.LineNotFound, outcomeMiss)
 	}
 }
 
@@ -170,7 +170,7 @@ func (e *executor) admin(req *protocol.Request) {
 		return
 	}
 	// verbosity has no effect; the settings of this server have the log level.
-	e.answer(req, protocol.LineOK, outcomeOK)
+	e.replyLine(req, protocol.LineOK, outcomeOK)
 }
 
 // flushing executes flush_all on this node, at the given time, or now if that has passed.

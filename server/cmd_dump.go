@@ -46,19 +46,19 @@ func (e *executor) startDump(req *protocol.Request, name string) bool {
 		return true
 	}
 	if e.pipelined() {
-		e.answer(req, "ERROR cannot pipeline other commands before "+name+"\r\n", outcomeError)
+		e.replyLine(req, "ERROR cannot pipeline other commands before "+name+"\r\n", outcomeError)
 		return true
 	}
 	classes, any, ok := parseSlabClasses(req.Args[1])
 	switch {
 	case !ok:
-		e.answer(req, "BADCLASS invalid class id\r\n", outcomeError)
+		e.replyLine(req, "BADCLASS invalid class id\r\n", outcomeError)
 		return true
 	case !any:
-		e.answer(req, "NOTSTARTED no items to crawl\r\n", outcomeMiss)
+		e.replyLine(req, "NOTSTARTED no items to crawl\r\n", outcomeMiss)
 		return true
 	case !e.srv.dumping.CompareAndSwap(false, true):
-		e.answer(req, "BUSY currently processing crawler request\r\n", outcomeBusy)
+		e.replyLine(req, "BUSY currently processing crawler request\r\n", outcomeBusy)
 		return true
 	}
 	e.dump = dumpProgress{running: true, keys: name == "mgdump"}

@@ -53,12 +53,12 @@ func (e *executor) leaseSetMcrouter(req *protocol.Request) {
 	reason, err := e.owner.Fill(e.at.now, shard.Hash(req.Key), req.Key, lease.Token(req.Token), it, false)
 	switch {
 	case errors.Is(err, memory.ErrTooLarge):
-		e.answer(req, "SERVER_ERROR "+tooLarge+"\r\n", outcomeTooLarge)
+		e.replyLine(req, "SERVER_ERROR "+tooLarge+"\r\n", outcomeTooLarge)
 	case err != nil:
 		e.fail(req, err)
 	case reason == lease.Stored:
-		e.answer(req, protocol.LineStored, outcomeStored)
+		e.replyLine(req, protocol.LineStored, outcomeStored)
 	default:
-		e.answer(req, protocol.LineNotStored, outcomeNotStored)
+		e.replyLine(req, protocol.LineNotStored, outcomeNotStored)
 	}
 }

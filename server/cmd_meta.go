@@ -58,7 +58,7 @@ func (r reading) expiresAt(req *protocol.Request, flags []byte, was int64, creat
 	return was
 }
 
-// edit executes one step of the editor under the key's lock.
+// edit executes one step of the editor under the bucket's lock.
 func (e *executor) edit(req *protocol.Request, step func(*editor, *lease.Current) lease.Edit) (shown uint64, err error) {
 	ed := &e.editor
 	ed.req, ed.at, ed.step, ed.maxItem = req, e.at, step, e.srv.cfg.MaxItem

@@ -19,7 +19,7 @@ func (e *executor) stats(req *protocol.Request) bool {
 	switch what := req.Args[0]; {
 	case protocol.IsWord(what, "reset"):
 		e.srv.resetStats()
-		e.answer(req, protocol.LineReset, outcomeOK)
+		e.replyLine(req, protocol.LineReset, outcomeOK)
 		return true
 	case protocol.IsWord(what, "detail"):
 		if !e.denied(req, e.srv.cfg.Denied.Dump, "CLIENT_ERROR stats detail not allowed") {
@@ -44,7 +44,7 @@ func (e *executor) stats(req *protocol.Request) bool {
 	case string(what) == "sizes":
 		return e.statsSizes(req)
 	default:
-		e.answer(req, "ERROR\r\n", outcomeError)
+		e.replyLine(req, "ERROR\r\n", outcomeError)
 		return true
 	}
 	if err != nil {

@@ -16,21 +16,21 @@ func (e *executor) watch(req *protocol.Request) {
 		return
 	}
 	if e.pipelined() {
-		e.answer(req, "ERROR cannot pipeline other commands before watch\r\n", outcomeError)
+		e.replyLine(req, "ERROR cannot pipeline other commands before watch\r\n", outcomeError)
 		return
 	}
 	kinds, ok := watchKindsOf(req.Args)
 	if !ok {
-		e.answer(req, "ERROR\r\n", outcomeError)
+		e.replyLine(req, "ERROR\r\n", outcomeError)
 		return
 	}
 	w, refusal := e.srv.watchers.join(kinds)
 	if w == nil {
-		e.answer(req, refusal, outcomeUnavailable)
+		e.replyLine(req, refusal, outcomeUnavailable)
 		return
 	}
 	e.watcher = w
-	e.answer(req, protocol.LineOK, outcomeOK)
+	e.replyLine(req, protocol.LineOK, outcomeOK)
 }
 
 // watchedRequest has what watchers want to know about a request.

@@ -32,7 +32,7 @@ func (e *executor) invalidate(req *protocol.Request) {
 	e.out = protocol.AppendInvalidated(e.out, &req.Echo, uint64(token))
 }
 
-// intentBegin opens a write intent. The first intent of its kind in an epoch waits for the
+// intentBegin opens a write intent. The first intent of its kind in a tenure waits for the
 // keeper's disk; the connection's later requests do not.
 func (e *executor) intentBegin(req *protocol.Request) {
 	if req.OnTag {
@@ -169,7 +169,7 @@ func (s *Server) bumpTag(now int64, tag []byte, done func(shard.ID)) (lease.Toke
 // the keeper's disk.
 func (e *executor) fence(req *protocol.Request) {
 	hash, token := shard.Hash(req.Key), lease.Token(req.Token)
-	if !e.owner.NeedsLift(hash, token) {
+	if !e.owner.NeedsRaise(hash, token) {
 		err := e.owner.Fence(e.srv.ctx, hash, token)
 		if !e.forwardToOwner(req, err) {
 			e.out = e.srv.appendFenced(e.out, &req.Echo, err)

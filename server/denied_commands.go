@@ -12,7 +12,7 @@ type Denied struct {
 // denied rejects the command if is is set.
 func (e *executor) denied(req *protocol.Request, is bool, text string) bool {
 	if is {
-		e.answer(req, text+"\r\n", outcomeError)
+		e.replyLine(req, text+"\r\n", outcomeError)
 	}
 	return is
 }

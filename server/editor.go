@@ -8,7 +8,7 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// editor executes memcached's conditional commands under the key's lock. It is used again for
+// editor executes memcached's conditional commands under the bucket's lock. It is used again for
 // each command.
 type editor struct {
 	req     *protocol.Request

@@ -103,8 +103,8 @@ func (e *executor) Want() int {
 	return e.parser.Want()
 }
 
-// Rest releases the memory of the last request, because a connection may be idle for hours.
-func (e *executor) Rest() {
+// ReleaseMemory releases the memory of the last request, because a connection may be idle for hours.
+func (e *executor) ReleaseMemory() {
 	e.parser.Forget()
 	e.batch = nil
 	e.reader.key, e.reader.viewer.key, e.mcrouter.key = nil, nil, nil

@@ -10,7 +10,7 @@ import (
 // the read through other nodes, which forward it to this one. It is short, because sending it is most of the cost of a rejection.
 const overloaded = "SERVER_ERROR overloaded\r\n"
 
-func (c *client) Overdue(n int) { c.overdue = n }
+func (c *clientConn) Overdue(n int) { c.overdue = n }
 
 // shed rejects an overdue request of an overloaded node if it is a mere read, and reports whether it did.
 // It extends e.raw over the overdue reads of the same verb that follow, and rejects them without parsing:

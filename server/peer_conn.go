@@ -224,7 +224,7 @@ func (c *peerConn) serve(payload []byte, read uint64, from replyTarget) {
 		from.send(headDone, out)
 	}
 	if len(payload) > reply.KeepBuffer {
-		e.Rest() // only now, because this may release the memory of out
+		e.ReleaseMemory() // only now, because this may release the memory of out
 	}
 }
 

@@ -23,17 +23,17 @@ type cachedumpProgress struct {
 // connections have their turns.
 func (e *executor) statsCachedump(req *protocol.Request) bool {
 	if len(req.Args) < 3 {
-		e.answer(req, "CLIENT_ERROR bad command line\r\n", outcomeError)
+		e.replyLine(req, "CLIENT_ERROR bad command line\r\n", outcomeError)
 		return true
 	}
 	class, ok := protocol.Uint32(req.Args[1])
 	limit, okLimit := protocol.Uint32(req.Args[2])
 	switch {
 	case !ok || !okLimit:
-		e.answer(req, badFormat, outcomeError)
+		e.replyLine(req, badFormat, outcomeError)
 		return true
 	case class >= slabClassCount:
-		e.answer(req, "CLIENT_ERROR Illegal slab id\r\n", outcomeError)
+		e.replyLine(req, "CLIENT_ERROR Illegal slab id\r\n", outcomeError)
 		return true
 	case class != slabClass:
 		e.statsEnd(req)

@@ -29,7 +29,7 @@ func (e *executor) statsConns() {
 // listConns lists connections, the oldest first.
 func (e *executor) listConns(now int64, conns []transport.Info) {
 	slices.SortFunc(conns, func(a, b transport.Info) int {
-		return cmp.Compare(a.Handler.(*client).number, b.Handler.(*client).number)
+		return cmp.Compare(a.Handler.(*clientConn).number, b.Handler.(*clientConn).number)
 	})
 	begin := len(e.out)
 	for i, info := range conns {
@@ -37,7 +37,7 @@ func (e *executor) listConns(now int64, conns []transport.Info) {
 			e.stat("conns_not_shown", int64(len(conns)-i))
 			return
 		}
-		c := info.Handler.(*client)
+		c := info.Handler.(*clientConn)
 		at, state := c.activity.Load(), "conn_parse_cmd"
 		if at < 0 {
 			at, state = -at, "conn_read"

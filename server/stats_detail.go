@@ -122,14 +122,14 @@ func (e *executor) statsDetail(req *protocol.Request) {
 	switch p := &e.srv.prefixes; {
 	case protocol.IsWord(what, "on"):
 		p.counting.Store(true)
-		e.answer(req, protocol.LineOK, outcomeOK)
+		e.replyLine(req, protocol.LineOK, outcomeOK)
 	case protocol.IsWord(what, "off"):
 		p.counting.Store(false)
-		e.answer(req, protocol.LineOK, outcomeOK)
+		e.replyLine(req, protocol.LineOK, outcomeOK)
 	case protocol.IsWord(what, "dump"):
 		e.out = p.append(e.out)
 		e.statsEnd(req)
 	default:
-		e.answer(req, "CLIENT_ERROR usage: stats detail on|off|dump\r\n", outcomeError)
+		e.replyLine(req, "CLIENT_ERROR usage: stats detail on|off|dump\r\n", outcomeError)
 	}
 }

@@ -40,7 +40,7 @@ const walkTurn = 32
 // turns, and runs for one connection at a time. It returns false if more replies follow.
 func (e *executor) statsSizes(req *protocol.Request) bool {
 	if !e.srv.countingSizes.CompareAndSwap(false, true) {
-		e.answer(req, "SERVER_ERROR busy: sizes are being counted for another connection\r\n", outcomeBusy)
+		e.replyLine(req, "SERVER_ERROR busy: sizes are being counted for another connection\r\n", outcomeBusy)
 		return true
 	}
 	e.sizes.counts = map[int]int{}

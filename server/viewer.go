@@ -8,7 +8,7 @@ import (
 	"github.com/leasecache/leasecache/server/owner"
 )
 
-// viewer composes the reply to a hit, under the key's lock.
+// viewer composes the reply to a hit, under the bucket's lock.
 type viewer struct {
 	executor *executor
 	key      []byte
@@ -39,7 +39,7 @@ func (v *viewer) ViewHit(key []byte, flags uint32, value []byte) (more bool) {
 	return len(e.out) < e.batchBytes
 }
 
-// metaViewer composes the reply to a hit of mg, under the key's lock.
+// metaViewer composes the reply to a hit of mg, under the bucket's lock.
 type metaViewer struct {
 	executor *executor
 	req      *protocol.Request

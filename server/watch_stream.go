@@ -13,7 +13,7 @@ const lastLinesTimeout = time.Second
 
 // Stream writes events to a watcher until it disconnects or the server stops. A watcher that
 // does not read misses lines, and delays only itself. As in memcached, its input is ignored.
-func (c *client) Stream(nc net.Conn) error {
+func (c *clientConn) Stream(nc net.Conn) error {
 	c.calls = nil // they belong to a thread that serves other connections
 	c.srv.log.Info("connection is a watcher now", "peer", c.remote, "kinds", c.watcher.kinds.String())
 	if err := nc.SetDeadline(time.Time{}); err != nil {
@@ -30,7 +30,7 @@ func (c *client) Stream(nc net.Conn) error {
 	return err
 }
 
-func (c *client) writeLines(nc net.Conn) error {
+func (c *clientConn) writeLines(nc net.Conn) error {
 	var lines []byte
 	for more := true; more; {
 		if lines, more = c.watcher.next(lines); len(lines) == 0 {
@@ -52,7 +52,7 @@ func (c *client) writeLines(nc net.Conn) error {
 //
 // A stop ends the input of all connections at once. A watcher stays until the other connections
 // are closed, to report that.
-func (c *client) ignore(nc net.Conn) {
+func (c *clientConn) ignore(nc net.Conn) {
 	if c.srv.ctx.Err() != nil {
 		// Stop set its deadline before Stream removed it.
 		_ = nc.SetReadDeadline(time.Now()) // if this fails, the next read fails as well

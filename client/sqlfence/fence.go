@@ -87,8 +87,8 @@ type dialect interface {
 	checkNow(ctx context.Context, tx ExecQuerier, in client.Intents) error
 	// stillOpen returns errEnded if the database has ended the transaction, nil if not, or another error.
 	stillOpen(ctx context.Context, tx ExecQuerier) error
-	// openAfterError is asked before a rollback is reported, if stillOpen has returned nil. It returns errEndedByWrite if the
-	// write has ended the transaction, or any other error of its question.
+	// openAfterError is called before a rollback is reported, if stillOpen has returned nil. It returns errEndedByWrite if the
+	// write has ended the transaction, or any other error of its query.
 	openAfterError(ctx context.Context, tx ExecQuerier) error
 	// mark marks the error of a transaction that was rolled back.
 	mark(err error) error

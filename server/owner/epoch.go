@@ -34,7 +34,7 @@ var ErrFuture = errors.New("token is of an epoch too far above the current one: 
 
 // Fence records that a client has fenced the source at token for the key's shard. It ends
 // the doubts below the token. If the token is above the shard's next one, it first raises
-// the epoch above the token, which waits for the disk; see NeedsLift. The next token itself
+// the epoch above the token, which waits for the disk; see NeedsRaise. The next token itself
 // needs no new epoch: recoverers fence an expired intent at its token plus one, and a later
 // writer that gets this token passes the fence.
 //
@@ -65,8 +65,8 @@ func (w *Owner) Fence(ctx context.Context, hash uint64, token lease.Token) error
 	return unavailable("the shard's epoch does not settle")
 }
 
-// NeedsLift reports whether Fence would have to wait for the disk for this token.
-func (w *Owner) NeedsLift(hash uint64, token lease.Token) bool {
+// NeedsRaise reports whether Fence would have to wait for the disk for this token.
+func (w *Owner) NeedsRaise(hash uint64, token lease.Token) bool {
 	s, err := w.lock(w.clock(), hash)
 	if err != nil {
 		return false

@@ -9,7 +9,7 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// ErrNotNoted means that the keeper has no note of such intents for this epoch yet. The caller
+// ErrNotNoted means that no note of this tenure covers such intents yet. The caller
 // must call Note and repeat the request. Nothing was done.
 var ErrNotNoted = errors.New("intents of this kind are not noted")
 
@@ -31,8 +31,8 @@ func covers(have, want shard.Note) bool {
 	return (have.Fenced || !want.Fenced) && have.Bounded >= want.Bounded
 }
 
-// Begin opens a write intent on a key, if the keeper has a note for the shard. Every intent of
-// the epoch checks the note, under the lock under which it is added, and not only the first
+// Begin opens a write intent on a key, if the keeper has a note for the shard. Every intent
+// checks the note, under the lock under which it is added, not only the first of the tenure
 // (H6, R17):
 //
 //	1 Writer W1 requests the shard's first intent; the note is on its way to the disk.

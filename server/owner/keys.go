@@ -10,7 +10,7 @@ import (
 // may serve a whole batch. Unless a method says otherwise, every error wraps ErrUnavailable, or is
 // ErrOnDisk, and means that nothing was done.
 
-// Viewer receives an item under the key's lock. It must not keep any part of it.
+// Viewer receives an item under the bucket's lock. It must not keep any part of it.
 type Viewer interface {
 	View(*lease.Item)
 }

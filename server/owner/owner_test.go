@@ -306,9 +306,9 @@ func TestSchedule_R12_FenceOfAFormerClusterRaisesTheEpoch(t *testing.T) {
 	require.Equal(t, lease.Granted, a.Kind)
 
 	old := lease.FirstToken(9) + 77
-	require.True(t, w.NeedsLift(hash, old))
+	require.True(t, w.NeedsRaise(hash, old))
 	require.NoError(t, w.Fence(context.Background(), hash, old))
-	require.False(t, w.NeedsLift(hash, old))
+	require.False(t, w.NeedsRaise(hash, old))
 	require.Equal(t, shard.Epoch(10), k.State(0).Epoch)
 
 	reason, err := w.Fill(realTime(), other, otherKey, a.Token, lease.Item{Value: []byte("v")}, false)

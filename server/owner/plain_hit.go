@@ -7,14 +7,14 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// ValueViewer receives a value under the key's lock. It must not keep any part of it.
+// ValueViewer receives a value under the bucket's lock. It must not keep any part of it.
 type ValueViewer interface {
 	ViewValue(flags uint32, value []byte)
 }
 
-// PlainHit is the short way for most reads. If no rule concerns the key, and its value is in memory without tags or marks,
-// Get and Lease would both return that value: PlainHit shows it to v, and returns true. Otherwise it has done nothing, and
-// they must decide.
+// PlainHit is the short way for most reads. If no rule concerns the key, and its value is in memory, has no tags and is neither
+// stale nor Marked, Get and Lease would both return that value: PlainHit shows it to v, and returns true. Otherwise it has done
+// nothing, and they must decide.
 func (w *Owner) PlainHit(now int64, hash uint64, key []byte, v ValueViewer) bool {
 	s := w.shardOf(hash)
 	s.bucket.mu.Lock()

@@ -66,7 +66,7 @@ func (c *connState) feedHandler(b *Batch, buf, room []byte) {
 
 // trim releases the memory that an idle connection does not need.
 func (c *connState) trim() {
-	c.handler.Rest()
+	c.handler.ReleaseMemory()
 	if cap(c.out) > c.t.Budget.Keep() {
 		c.out = nil
 	}
@@ -168,9 +168,9 @@ func (c *connState) idled() {
 	c.t.Logger.Debug("connection closed: it was idle", "peer", c.addr)
 }
 
-// sessionOver records that the connection is closed because the node's session ended while its
+// sessionEnded records that the connection is closed because the node's session ended while its
 // requests were executed.
-func (c *connState) sessionOver() {
+func (c *connState) sessionEnded() {
 	c.reason = closedByError
 	c.limited(logSessionOver, slog.LevelInfo, "connection closed: the node's session ended before the replies were sent; their outcome is unknown to the client")
 }

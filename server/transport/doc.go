@@ -5,13 +5,13 @@
 // There are two transports, with the same Handler:
 //
 //   - event loops (loop*.go, Linux only): a thread reads, executes and writes for many
-//     connections, in batches
+//     connections, in groups
 //   - a goroutine for each connection (goroutine_conn.go)
 //
 // The path of a request through an event loop:
 //
 //	loop_linux.go        epoll names the connections that sent something
-//	loop_batch_linux.go  all of them are read, then executed
+//	loop_group_linux.go  all of them are read, then executed
 //	loop_conn_linux.go   Handler.Feed executes what one connection sent
 //	loop_write_linux.go  the replies of all of them are written
 //

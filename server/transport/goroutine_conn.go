@@ -118,7 +118,7 @@ func (c *goroutineConn) execute(buf []byte) (used int, state State) {
 			c.out = nil
 		}
 		if c.t.host.Session() != b.Session {
-			c.sessionOver()
+			c.sessionEnded()
 			c.kill()
 			return used, Close
 		}

@@ -55,8 +55,8 @@ type Handler interface {
 	LoggedIn() bool
 	// Want returns how many more bytes are useful to read.
 	Want() int
-	// Rest releases the memory of the last request, because a connection may be idle for hours.
-	Rest()
+	// ReleaseMemory releases the memory of the last request, because a connection may be idle for hours.
+	ReleaseMemory()
 	// Blocked reports whether Feed has to wait for replies of other nodes, or for the disk.
 	Blocked() bool
 	// Stream takes over the connection after a batch that ended with Stream, and writes
@@ -73,7 +73,7 @@ type Handler interface {
 type Batch struct {
 	Used     int    // bytes of requests that are done
 	State    State  // how to continue
-	Requests int    // number of requests before the last one
+	Requests int    // executed; one less if the batch ended early
 	Replies  []byte // replies that need not wait
 	Waits    bool   // late replies will go through the queue
 	Partial  bool   // the rest of a rejected request is still to arrive

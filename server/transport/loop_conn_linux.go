@@ -19,19 +19,19 @@ type loopConn struct {
 	loop  *loop
 	fd    int
 
-	early  []byte       // what the handshake read beyond its end
-	in     []byte       // holds rest between batches; grows as requests arrive
-	rest   []byte       // requests that were not executed yet
-	more   bool         // rest may have complete requests, to be executed before reading
-	unsent []byte       // replies that the socket did not take
-	sent   int          // bytes of unsent that were written since
-	unread int          // see reply.Unread; at the last deadline since the last write, otherwise 0
-	kept   atomic.Int64 // len(unsent), for other threads
-	paused bool         // until other nodes have replied, or the disk
-	begun  bool
-	placed bool   // replies of the last batch had to wait
-	waits  bool   // replies may wait in the queue
-	armed  uint32 // events that epoll watches for
+	early      []byte       // what the handshake read beyond its end
+	in         []byte       // holds rest between batches; grows as requests arrive
+	rest       []byte       // requests that were not executed yet
+	more       bool         // rest may have complete requests, to be executed before reading
+	unsent     []byte       // replies that the socket did not take
+	sent       int          // bytes of unsent that were written since
+	unread     int          // see reply.Unread; at the last deadline since the last write, otherwise 0
+	kept       atomic.Int64 // len(unsent), for other threads
+	paused     bool         // until other nodes have replied, or the disk
+	begun      bool
+	batchWaits bool   // replies of the last batch had to wait
+	waits      bool   // replies may wait in the queue
+	armed      uint32 // events that epoll watches for
 
 	backlog positions
 
@@ -200,7 +200,7 @@ func (c *loopConn) resume() {
 
 // feed executes the requests in data, which are at the beginning of buf: the connection's own
 // buffer, or the loop's. It stops when the client does not take the replies, and when other
-// connections have to get their turn. It returns the number of executed requests, without the last one.
+// connections have to get their turn. It returns Batch.Requests of the last batch, as an estimate of the work done.
 func (c *loopConn) feed(data, buf []byte) (requests int) {
 	used := 0
 	c.more, c.paused = false, false
@@ -212,12 +212,12 @@ func (c *loopConn) feed(data, buf []byte) (requests int) {
 		var b Batch
 		c.feedHandler(&b, data[used:], l.out[len(l.out):])
 		requests, used = b.Requests, used+b.Used
-		c.last, c.placed, c.rest = b.Now, b.Waits, data[used:]
+		c.last, c.batchWaits, c.rest = b.Now, b.Waits, data[used:]
 		if c.postpone(&b) {
 			break
 		}
 		if c.t.host.Session() != b.Session {
-			c.sessionOver()
+			c.sessionEnded()
 			c.close()
 			return requests
 		}

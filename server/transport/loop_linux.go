@@ -32,7 +32,7 @@ type loop struct {
 
 	overload overload
 
-	// The current batch of several connections.
+	// The current group of connections.
 	ring      *uring.Ring // nil if there is none
 	in        []byte
 	arrived   []arrival
@@ -68,7 +68,7 @@ func newLoop(t *Transport, number int) (*loop, error) {
 	l := &loop{
 		t: t, worker: t.host.NewWorker(number), epoll: -1, wakeup: -1,
 		events: make([]unix.EpollEvent, loopEvents),
-		in:     make([]byte, 4*loopInput), out: make([]byte, 0, 2*batchBytes),
+		in:     make([]byte, 4*loopInput), out: make([]byte, 0, 2*groupBytes),
 		// Stalls are noticed at most a quarter late.
 		tick: min(time.Second, max(10*time.Millisecond, shortest/4)),
 	}

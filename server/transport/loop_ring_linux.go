@@ -2,10 +2,10 @@ package transport
 
 import "github.com/leasecache/leasecache/internal/uring"
 
-// useRing lets the loop read and write a batch with one system call each. The loop's own
+// useRing lets the loop read and write a group with one system call each. The loop's own
 // thread calls it, because the ring belongs to that thread.
 func (l *loop) useRing() {
-	ring, err := uring.New(batchConns)
+	ring, err := uring.New(groupConns)
 	if err != nil {
 		// This is usual in containers, and logged once.
 		l.t.noRing.Do(func() {

@@ -10,9 +10,9 @@ import (
 	"github.com/leasecache/leasecache/server/reply"
 )
 
-// A loop reads and writes the sockets of TLS connections like all others, in batches. Package tls only
+// A loop reads and writes the sockets of TLS connections like all others, in groups. Package tls only
 // converts in memory: records to requests after a read, and replies to records before a write. With a
-// goroutine for each connection, the loss of the batches would cost more than the encryption.
+// goroutine for each connection, the loss of the groups would cost more than the encryption.
 //
 // INVARIANT: records are written in the order in which they were made, or the connection is closed.
 // INVARIANT: no complete record stays in package tls, where epoll would not report it.

@@ -17,7 +17,7 @@ func (c *loopConn) flush(batch []byte) {
 	if c.closed {
 		return
 	}
-	if c.placed {
+	if c.batchWaits {
 		c.waits = true
 	}
 	if c.waits { // otherwise no other thread can reach the replies
@@ -43,17 +43,17 @@ func (c *loopConn) ready(batch []byte) (ready, rest []byte) {
 }
 
 // send is write for replies that are not encrypted yet.
-func (c *loopConn) send(b []byte, may bool) {
+func (c *loopConn) send(b []byte, mayKeep bool) {
 	if c.tls != nil {
 		b = c.encrypt(b)
-		may = !reused(b)
+		mayKeep = !reused(b)
 	}
-	c.write(b, may)
+	c.write(b, mayKeep)
 }
 
-// write writes b, and keeps what the socket does not take: in b itself if may is set, otherwise
+// write writes b, and keeps what the socket does not take: in b itself if mayKeep is set, otherwise
 // in a copy.
-func (c *loopConn) write(b []byte, may bool) {
+func (c *loopConn) write(b []byte, mayKeep bool) {
 	if c.closed {
 		return
 	}
@@ -62,11 +62,11 @@ func (c *loopConn) write(b []byte, may bool) {
 	if len(c.unsent) == 0 {
 		n, errno = rawWrite(c.fd, b)
 	}
-	c.took(b, n, errno, may)
+	c.took(b, n, errno, mayKeep)
 }
 
 // took handles the result of a write of b, and keeps what the socket did not take.
-func (c *loopConn) took(b []byte, n int, errno syscall.Errno, may bool) {
+func (c *loopConn) took(b []byte, n int, errno syscall.Errno, mayKeep bool) {
 	if errno != 0 && errno != unix.EAGAIN && errno != unix.EINTR {
 		c.broken(os.NewSyscallError("write", errno))
 		return
@@ -83,7 +83,7 @@ func (c *loopConn) took(b []byte, n int, errno syscall.Errno, may bool) {
 		c.close()
 		return
 	}
-	if may && len(c.unsent) == 0 {
+	if mayKeep && len(c.unsent) == 0 {
 		c.unsent = b
 	} else {
 		c.unsent = append(c.unsent, b...)
@@ -125,7 +125,7 @@ func (c *loopConn) writable() {
 }
 
 // Late replies, most of them from other nodes, arrive in bursts. With a ring, the loop writes
-// the replies of all posted connections with one system call, like those of a batch.
+// the replies of all posted connections with one system call, like those of a group.
 //
 // A connection is posted only once at a time, and the loop handles the post before anything
 // else for that connection, so nothing is written to it between the two steps.
@@ -154,7 +154,7 @@ func (l *loop) collect(c *loopConn) bool {
 		}
 	}
 	l.late = append(l.late, late{c, ready})
-	if len(l.late) == batchConns {
+	if len(l.late) == groupConns {
 		l.sendLate()
 	}
 	return true
@@ -205,7 +205,7 @@ func (c *loopConn) postpone(b *Batch) bool {
 	if !l.postpones || b.State != ReadMore || len(out) == 0 || len(out) > cap(l.out)-have || &out[0] != &l.out[:have+1][have] {
 		return false
 	}
-	if c.waits || c.placed || len(c.unsent) > 0 || c.stopped.Load() {
+	if c.waits || c.batchWaits || len(c.unsent) > 0 || c.stopped.Load() {
 		return false
 	}
 	switch {
@@ -230,7 +230,7 @@ func (l *loop) deliver() {
 	live := l.t.host.Session()
 	for _, d := range l.leaving {
 		if d.session != live && !d.c.closed {
-			d.c.sessionOver()
+			d.c.sessionEnded()
 			d.c.close()
 		}
 	}

@@ -54,7 +54,7 @@ Linux and two cores are needed. Servers that are not installed are left out. ` +
 are taken from the path or ` + "`LEASECACHE_PG_BIN`" + `; its data is in ` + "`TMPDIR`" + `, whose disk the commits wait for.
 The disk tier's files are there too, and need 6 GiB. ` + "`-run tieron,diskhits`" + ` measures only those sections, and keeps the others.
 ` + "`make microbench`" + ` runs the microbenchmarks of parser, rules, store and server. ` + "`make microdiff`" + ` compares them with
-` + "`benchmarks/micro-baseline.txt`" + `, which ` + "`make microbase`" + ` writes for this machine.
+` + "`bin/micro-baseline.txt`" + `, which ` + "`make microbase`" + ` writes for this machine.
 `
 
 // Render writes the page and its plots from the results beside it.

@@ -93,7 +93,7 @@ func (p *Partition) GetPlain(hash uint64, key []byte, now int64, since uint64) (
 	return r[r.headerLen()+len(key):][:r.valueLen()], flags, true
 }
 
-// Peek is Get without the marks.
+// Peek is Get, but does not mark the item as used.
 func (p *Partition) Peek(hash uint64, key []byte, now int64) (Item, bool) {
 	at, ok := p.lookup(hash, key, now)
 	if !ok {

@@ -2,21 +2,21 @@ package transport
 
 import "golang.org/x/sys/unix"
 
-// A loop handles what has arrived on several connections in three steps: it reads from all of
+// A loop handles what has arrived on a group of connections in three steps: it reads from all of
 // them, executes what it read, and writes all replies. If it handled one connection after the
 // other, the kernel's code and this program's would evict each other from the processor's
 // caches at every turn. And the memory for all keys can be loaded at the same time.
 //
 // Between its execution and its writing nothing touches a connection: other threads only post,
-// and posts are handled between batches. So the replies in the loop's buffer need no lock, and
+// and posts are handled between groups. So the replies in the loop's buffer need no lock, and
 // are not counted in the budget.
 
 const (
-	// batchConns, batchRequests and batchBytes limit a batch, because its first reply waits for
+	// groupConns, groupRequests and groupBytes limit a group, because its first reply waits for
 	// its last.
-	batchConns    = 32
-	batchRequests = 128
-	batchBytes    = 32 << 10
+	groupConns    = 32
+	groupRequests = 128
+	groupBytes    = 32 << 10
 
 	// leastOutput is enough room for the replies of another connection.
 	leastOutput = 16 << 10
@@ -42,14 +42,14 @@ func (l *loop) serve(events []unix.EpollEvent) {
 	}
 }
 
-// gather lists the connections that sent something, up to a full batch, and handles the other
+// gather lists the connections that sent something, up to a full group, and handles the other
 // events. It returns the number of handled events.
 //
-// If the budget is tight the batch is smaller, so that each connection can read as much as
+// If the budget is tight the group is smaller, so that each connection can read as much as
 // possible at once, and less of a large request has to be kept. So it is under overload, where the
 // system calls would be most of the cost of a rejection.
 func (l *loop) gather(events []unix.EpollEvent) int {
-	most := batchConns
+	most := groupConns
 	if l.t.Budget.Tight() || l.overload.rejects() {
 		most = len(l.in) / loopInput
 	}
@@ -116,7 +116,7 @@ func (l *loop) execute() {
 			done += 1 + a.c.feed(a.data, a.buf)
 		}
 		*a = arrival{}
-		if done >= batchRequests || len(l.out) >= batchBytes || cap(l.out)-len(l.out) < leastOutput {
+		if done >= groupRequests || len(l.out) >= groupBytes || cap(l.out)-len(l.out) < leastOutput {
 			l.deliver()
 			done = 0
 		}

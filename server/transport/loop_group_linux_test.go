@@ -48,7 +48,7 @@ func TestRepliesGoToTheirClients(t *testing.T) { withAndWithoutRing(t, repliesGo
 
 func repliesGoToTheirClients(t *testing.T, ring bool) {
 	s := start(t, 2*time.Second)
-	l, conns, peers := manualConns(t, s, ring, 3*batchConns)
+	l, conns, peers := manualConns(t, s, ring, 3*groupConns)
 	for i, p := range peers {
 		p.send(fmt.Sprintf("set k%d %d 0 2\nv%d\nget k%d\nbad\n", i, i, i%10, i))
 	}
