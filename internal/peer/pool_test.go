@@ -163,11 +163,12 @@ func TestLostConnectionBeforeSending(t *testing.T) {
 	stuck, err := call(p, "n2", strings.Repeat("x", 1000), 5*time.Second)
 	require.NoError(t, err)
 	c := p.lane("n2", 0)
-	require.Eventually(t, func() bool {
+	writesAll := func() bool { // the former write may still be under way when its bytes have been read
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return c.mu.out.writing > 0
-	}, time.Minute, time.Millisecond)
+		return c.mu.out.writing > 0 && len(c.mu.out.buf) == 0
+	}
+	require.Eventually(t, writesAll, time.Minute, time.Millisecond)
 
 	short, err := call(p, "n2", "short", 20*time.Millisecond)
 	require.NoError(t, err)
@@ -191,11 +192,7 @@ func TestLostConnectionBeforeSending(t *testing.T) {
 
 	next, err := call(p, "n2", strings.Repeat("y", 1000), 5*time.Second)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		return c.mu.out.writing > 0
-	}, time.Minute, time.Millisecond)
+	require.Eventually(t, writesAll, time.Minute, time.Millisecond)
 	last, err := call(p, "n2", "last", 5*time.Second)
 	require.NoError(t, err)
 	_ = second.Close()
