@@ -57,8 +57,7 @@ func (e *executor) fetch(keys [][]byte) (done bool) {
 	}
 	for rest := e.batch[e.raw.to:min(len(e.batch), e.raw.to+prefetchBytes)]; more; {
 		key, n := protocol.GuessKey(rest)
-		// Reads are get, gat, lg and mg.
-		more = n > 0 && (len(key) == 0 || rest[0] != 'g' && rest[1] != 'g' || f.Add(e.at.now, key))
+		more = n > 0 && (len(key) == 0 || !looksLikeRead(rest) || f.Add(e.at.now, key))
 		rest = rest[n:]
 	}
 	e.disk.fetch = f

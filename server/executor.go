@@ -168,7 +168,7 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 		if e.outstanding != nil && e.outstanding.full() && used < len(buf) {
 			return used, transport.Blocked
 		}
-		if used >= ahead {
+		if used >= ahead && !(used < e.overdue && looksLikeRead(buf[used:])) { // that one will be shed
 			ahead = used + e.prefetch(buf[used:])
 		}
 		n, status := e.parser.Next(buf[used:])
@@ -264,6 +264,9 @@ func (e *executor) prefetch(buf []byte) (looked int) {
 	}
 	return max(looked, 1)
 }
+
+// looksLikeRead reports whether a request begins as get, gat, lg and mg do.
+func looksLikeRead(b []byte) bool { return len(b) > 1 && (b[0] == 'g' || b[1] == 'g') }
 
 // refuse records that the connection is closed because the client does not speak the protocol.
 func (e *executor) refuse(why protocol.CloseReason) {

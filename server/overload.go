@@ -2,6 +2,9 @@ package server
 
 import (
 	"bytes"
+	"encoding/binary"
+	"math/bits"
+	"strings"
 
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -9,6 +12,8 @@ import (
 // overloaded is the reply to a rejected read. It does not begin with "unavailable": clients would repeat
 // the read through other nodes, which forward it to this one. It is short, because sending it is most of the cost of a rejection.
 const overloaded = "SERVER_ERROR overloaded\r\n"
+
+var manyOverloaded = strings.Repeat(overloaded, 128)
 
 func (c *clientConn) Overdue(n int) { c.overdue = n }
 
@@ -19,20 +24,46 @@ func (e *executor) shed(req *protocol.Request) bool {
 	if !mereRead(req) {
 		return false
 	}
-	out, at, rejected := append(e.out, overloaded...), e.raw.to, uint64(1)
-	for start := req.Verb.String() + " "; req.Verb != protocol.VerbMG && at < e.overdue && len(out) < e.batchBytes; rejected++ {
-		next := e.batch[at:]
-		end := bytes.IndexByte(next, '\n')
-		if end < len(start) || string(next[:len(start)]) != start {
+	more := 0
+	if req.Verb != protocol.VerbMG {
+		var size int
+		more, size = leadingLines(e.batch[e.raw.to:], req.Verb.String()+" ", e.overdue-e.raw.to, (e.batchBytes-len(e.out))/len(overloaded))
+		e.raw.to += size
+	}
+	for left := (1 + more) * len(overloaded); left > 0; left -= len(manyOverloaded) {
+		e.out = append(e.out, manyOverloaded[:min(left, len(manyOverloaded))]...)
+	}
+	e.count(req.Verb, outcomeUnavailable)
+	e.outcomes.n += uint64(more)
+	e.srv.transport.Counters.Shed.Add(uint64(1 + more))
+	return true
+}
+
+// leadingLines returns the number and the size of the whole lines at the beginning of b that begin with prefix, before the offset
+// end. It counts at most so many, and may leave out the last line of b.
+//
+// It searches eight bytes at a time. For short lines that is faster than a call of bytes.IndexByte.
+func leadingLines(b []byte, prefix string, end, most int) (lines, size int) {
+	const ones = 0x0101010101010101
+	var padded [8]byte
+	shift := 64 - 8*copy(padded[:], prefix)
+	head := binary.LittleEndian.Uint64(padded[:])
+	for ; lines < most && size < end && size+8 <= len(b); lines++ {
+		if (binary.LittleEndian.Uint64(b[size:])^head)<<shift != 0 || len(prefix) > 8 && !bytes.HasPrefix(b[size:], []byte(prefix)) {
 			break
 		}
-		out, at = append(out, overloaded...), at+end+1
+		for at := size; ; at += 8 {
+			if at+8 > len(b) {
+				return lines, size
+			}
+			word := binary.LittleEndian.Uint64(b[at:]) ^ '\n'*ones
+			if zeros := (word - ones) &^ word & (0x80 * ones); zeros != 0 {
+				size = at + bits.TrailingZeros64(zeros)/8 + 1
+				break
+			}
+		}
 	}
-	e.out, e.raw.to = out, at
-	e.count(req.Verb, outcomeUnavailable)
-	e.outcomes.n += rejected - 1
-	e.srv.transport.Counters.Shed.Add(rejected)
-	return true
+	return lines, size
 }
 
 // mereRead reports whether a request can be left out without keeping any value for longer. Many clients

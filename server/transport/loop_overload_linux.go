@@ -10,8 +10,10 @@ import (
 // longer and longer, until every reply comes after its client's timeout.
 //
 // Requests carry no time. So the loop surveys its connections from time to time, and marks how many bytes
-// have arrived on each. Requests before a mark that is OverloadDelay old are overdue. While the loop is
-// overloaded, handlers may reject those, and only those: there is always work left that is worth doing.
+// have arrived on each. Connections that stay behind a mark that is OverloadDelay old mean overload.
+// From then on the requests before the newest mark are overdue. Handlers may reject those, and only those: there is always
+// work left that is worth doing. A longer queue would serve no more requests. It would push the items out of the processor's
+// cache, and extend into the clients, where no mark shows its age.
 //
 // These are no overload:
 //
@@ -89,12 +91,13 @@ func (l *loop) survey(now int64) {
 			continue // it is idle, or its next turn may be enough
 		}
 		unread, _ := unix.IoctlGetInt(c.fd, unix.SIOCINQ) // after an error, less is overdue
-		mark := c.backlog.marks[o.overdueMark(unread)]
+		mark := c.backlog.marks[0]
+		if o.rejects() {
+			mark = c.backlog.marks[markAges-1]
+			c.backlog.overdue = mark
+		}
 		if c.behind(mark) {
 			behind++
-		}
-		if o.rejects() {
-			c.backlog.overdue = mark
 		}
 		push(&c.backlog.marks, c.backlog.read+int64(unread))
 		if unread >= leastQueue && !c.paused && len(c.unsent) == 0 {
@@ -114,18 +117,8 @@ func (l *loop) survey(now int64) {
 	}
 	if o.level = min(o.level+1, 2*overloadSurveys); o.level > overloadSurveys {
 		l.t.logs[logOverload].Log(l.t.Logger, now, nil, slog.LevelWarn,
-			"overloaded: rejecting reads that have waited for --overload-delay; add threads or nodes", "delay", l.t.OverloadDelay, "connections", behind)
+			"overloaded: requests have waited for --overload-delay, so reads are rejected; add threads or nodes", "delay", l.t.OverloadDelay, "connections", behind)
 	}
-}
-
-// overdueMark returns the mark before which the requests of a socket are overdue. If the socket has used up its room, they have
-// also waited in the client. With the whole delay, the loop would take no more than queueRoom in each, and that queue would grow
-// without end.
-func (o *overload) overdueMark(unread int) int {
-	if o.rejects() && o.queued >= overloadConns && unread >= queueRoom/o.queued*3/4 {
-		return markAges / 2
-	}
-	return 0
 }
 
 // widen lets a socket hold at least so many bytes. Otherwise TCP would keep most of a queue in the

@@ -52,14 +52,12 @@ func TestOverloadRejectsOnlyOverdueReads(t *testing.T) {
 	require.EqualValues(t, len(reads)+1, l.t.Counters.Shed.Load())
 }
 
-func TestFullSocketsGetHalfTheDelay(t *testing.T) {
-	for queued, want := range map[int]string{overloadConns: "END", queueRoom: shedLine} { // the second leaves each socket one byte
+func TestOverloadKeepsTheQueueShort(t *testing.T) {
+	for surveys, want := range map[int]string{1: "END", 2: shedLine} {
 		l, conns, peers := backlogged(t, overloadConns, "get old\n")
 		surveyed(l, 2*overloadSurveys)
 		peers[0].send("get younger\n")
-		surveyed(l, markAges/2)
-		l.overload.queued = queued
-		surveyed(l, 1)
+		surveyed(l, surveys)
 		l.serve(sent(conns[0]))
 		peers[0].expect(shedLine, want)
 	}
