@@ -31,7 +31,17 @@ func (t *Tier) bufferBytes() int { return max(2*t.fileBytes(), int(min(t.size/8,
 
 // full reports whether new rows will soon replace valid ones.
 func (t *Tier) full() bool {
-	return t.vol.bytes >= t.size/8*7 && !t.mostlyVoid() || t.indexed.Load() >= t.maxRows/8*7
+	return t.vol.bytes >= t.size/8*7 && !t.mostlyVoid() || t.indexed.Load() >= t.rowLimit()/8*7
+}
+
+// rowLimit is how many rows the indexes have memory for, beside the places of the blocks in the files.
+func (t *Tier) rowLimit() int64 {
+	if t.vol == nil {
+		return t.maxRows
+	}
+	const leastBlock, bytesPerBlock = BlockBytes / 8 * 7, 8
+	blocks := min(int64(t.next.Load()-t.floor.Load()), t.vol.bytes/leastBlock)
+	return max(0, t.maxRows-blocks*bytesPerBlock/bytesPerRow)
 }
 
 // mostlyVoid reports whether a compaction makes room.

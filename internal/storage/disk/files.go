@@ -9,6 +9,9 @@ type Dir interface {
 	Remove(name string) error
 }
 
+// BlockBytes is about how much Files read and check for one short row. They may keep 8 bytes in memory for each such block.
+const BlockBytes = 2 << 10
+
 // Files keep rows by number. Any goroutine calls Read, and one calls the other methods. Ranges include
 // from, and exclude to.
 type Files interface {

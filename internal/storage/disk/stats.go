@@ -22,7 +22,7 @@ func (t *Tier) Stats() Stats {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.stats
-	s.Size, s.MaxRows = t.size, t.maxRows
+	s.Size, s.MaxRows = t.size, t.rowLimit()
 	if t.vol != nil {
 		s.On, s.Bytes, s.Rows = true, t.vol.bytes, t.indexed.Load()
 	}

@@ -7,7 +7,6 @@ import (
 	"sort"
 	"sync"
 
-	"github.com/cockroachdb/pebble/v2/sstable/block"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/leasecache/leasecache/internal/storage/disk"
@@ -22,16 +21,11 @@ type files struct {
 
 	// mu is taken after the lock of a table. Nothing waits for the disk under it.
 	mu     sync.Mutex
-	tables []*table            // the oldest first
-	opened []*table            // in the order in which their files were opened
-	blocks []*block.BufferPool // not in use. With cgo their memory is not Go's, so a sync.Pool would leak it
+	tables []*table // the oldest first
+	opened []*table // in the order in which their files were opened
 }
 
-const (
-	tableName = "%06d.sst"
-	// keptRowBytes is the longest row whose buffers are kept for the next read.
-	keptRowBytes = 32 << 10
-)
+const tableName = "%06d.sst"
 
 // openFiles finds the tables that an earlier process has written, and checks their sizes.
 func openFiles(path string, o Options, written []disk.File) (disk.Files, error) {
@@ -81,29 +75,32 @@ func (f *files) Write(first uint64, rows [][]byte) (int64, error) {
 }
 
 func (f *files) Read(number uint64, room []byte) (row []byte, err error) {
-	err = f.Scan(number, number+1, func(_ uint64, found []byte) { row = append(room[:0], found...) })
-	return row, err
+	room, err = f.scan(number, number+1, room, func(_ uint64, found []byte) { row = found })
+	if row == nil || err != nil {
+		return nil, err
+	}
+	return room[:copy(room, row)], nil
 }
 
 func (f *files) Scan(from, to uint64, visit func(uint64, []byte)) error {
+	_, err := f.scan(from, to, nil, visit)
+	return err
+}
+
+// scan is table.scan in the table that has the first row of the range.
+func (f *files) scan(from, to uint64, room []byte, visit func(uint64, []byte)) ([]byte, error) {
 	t := f.find(from)
 	if t == nil {
-		return nil
+		return room, nil
 	}
-	blocks, longest := f.takeBlocks(), 0
-	err := f.whileOpen(t, func() error {
-		return t.scan(from, to, blocks, func(number uint64, row []byte) {
-			longest = max(longest, len(row))
-			visit(number, row)
-		})
+	err := f.whileOpen(t, func() (err error) {
+		room, err = t.scan(from, to, room, visit)
+		return err
 	})
-	if longest > keptRowBytes {
-		blocks.Release()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", t.path, err)
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.blocks = append(f.blocks, blocks)
-	return err
+	return room, nil
 }
 
 // find returns the table of a row, or nil.
@@ -117,21 +114,9 @@ func (f *files) find(number uint64) *table {
 	return f.tables[i]
 }
 
-func (f *files) takeBlocks() (blocks *block.BufferPool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if n := len(f.blocks); n > 0 {
-		blocks, f.blocks = f.blocks[n-1], f.blocks[:n-1]
-		return blocks
-	}
-	blocks = new(block.BufferPool)
-	blocks.Init(4) // two levels of the index, and two blocks of rows
-	return blocks
-}
-
 // whileOpen calls read with the table locked and open, unless it was dropped.
 func (f *files) whileOpen(t *table, read func() error) error {
-	if t.mu.RLock(); t.reader != nil {
+	if t.mu.RLock(); t.file != nil {
 		defer t.mu.RUnlock()
 		return read()
 	}
@@ -142,7 +127,7 @@ func (f *files) whileOpen(t *table, read func() error) error {
 	if t.dropped {
 		return nil
 	}
-	if t.reader == nil {
+	if t.file == nil {
 		if err := t.open(f.fs); err != nil {
 			return err
 		}
@@ -184,9 +169,6 @@ func (f *files) Free() (int64, bool) {
 func (f *files) Close() error {
 	for _, t := range f.opened {
 		t.close(false)
-	}
-	for _, blocks := range f.blocks {
-		blocks.Release()
 	}
 	return syncDir(f.fs, f.path)
 }

@@ -3,6 +3,7 @@ package pebbledir
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -54,7 +55,7 @@ func (f countedFile) Close() error {
 }
 
 func TestReadsWhileFilesAreClosedAndDropped(t *testing.T) {
-	const tables, each, readers = 12, 400, 4 // with an index of two levels
+	const tables, each, readers = 12, 400, 4
 	rowOf := func(number uint64) []byte { return fmt.Append(nil, number, strings.Repeat("v", 2000)) }
 	fs := &countingFS{FS: vfs.NewMem()}
 	dir := dirOn(fs)
@@ -93,6 +94,29 @@ func TestReadsWhileFilesAreClosedAndDropped(t *testing.T) {
 	require.Zero(t, fs.open.Load())
 }
 
+// Blocks have one row or many, and Pebble shortens the keys of its index where a byte of the number changes.
+func TestEveryRowIsFound(t *testing.T) {
+	const first, count = 1<<32 - 3000, 6000 // with an index of two levels
+	f, err := New(Options{Path: t.TempDir(), OpenFiles: 1}).Open(disk.Contents{}, "A")
+	require.NoError(t, err)
+	rows := make([][]byte, count)
+	for i := range rows {
+		rows[i] = fmt.Append(nil, i, strings.Repeat("v", []int{0, 300, 2000, 5000}[i/7%4]))
+	}
+	_, err = f.Write(first, rows)
+	require.NoError(t, err)
+	var row []byte
+	for i, want := range rows {
+		row, err = f.Read(first+uint64(i), row)
+		require.NoError(t, err)
+		require.Equal(t, want, row, "row %d", i)
+	}
+	var scanned [][]byte
+	require.NoError(t, f.Scan(first, first+count, func(_ uint64, row []byte) { scanned = append(scanned, slices.Clone(row)) }))
+	require.Equal(t, rows, scanned)
+	require.NoError(t, f.Close())
+}
+
 // Whichever byte of a table is damaged, a read returns the right row or none.
 func TestDamageAtEveryByte(t *testing.T) {
 	dir := New(Options{Path: t.TempDir()}) // each read opens the file
@@ -111,6 +135,7 @@ func TestDamageAtEveryByte(t *testing.T) {
 		for _, now := range []byte{b ^ 1, b ^ 0x80, b} {
 			_, err := file.WriteAt([]byte{now}, int64(i))
 			require.NoError(t, err)
+			f.(*files).tables[0].blocks = nil // and its index
 			if row, err := f.Read(1, nil); now != b && (err != nil || row == nil) {
 				noticed++
 			} else {

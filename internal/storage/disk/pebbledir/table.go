@@ -1,15 +1,12 @@
 package pebbledir
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
-	"github.com/cockroachdb/pebble/v2/sstable/block"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/leasecache/leasecache/internal/storage/disk"
@@ -20,10 +17,13 @@ type table struct {
 	disk.File
 	path string
 
-	mu      sync.RWMutex    // shared during a read
-	reader  *sstable.Reader // nil while the file is closed
+	mu      sync.RWMutex // shared during a read
+	file    vfs.File     // nil while it is closed
+	blocks  blocks       // nil until the first read
 	dropped bool
 }
+
+const tableFormat = sstable.TableFormatPebblev4
 
 // writeTable writes and syncs a table.
 func writeTable(fs vfs.FS, path string, first uint64, rows [][]byte) (*table, error) {
@@ -34,10 +34,9 @@ func writeTable(fs vfs.FS, path string, first uint64, rows [][]byte) (*table, er
 	// Small syncs on the way keep the last one, and those of the Raft log on the same disk, short.
 	file = vfs.NewSyncingFile(file, vfs.SyncingFileOptions{BytesPerSync: 1 << 20})
 	w := sstable.NewWriter(objstorageprovider.NewFileWritable(file), sstable.WriterOptions{
-		TableFormat: sstable.TableFormatPebblev4,
+		TableFormat: tableFormat,
 		Compression: sstable.NoCompression, // clients compress what is worth it
-		// A read copies and checks one block of rows, and one or two of the index.
-		BlockSize: 2 << 10, IndexBlockSize: 4 << 10,
+		BlockSize:   disk.BlockBytes, IndexBlockSize: 32 << 10,
 	})
 	var key [8]byte
 	for i := 0; i < len(rows) && err == nil; i++ {
@@ -57,62 +56,40 @@ func writeTable(fs vfs.FS, path string, first uint64, rows [][]byte) (*table, er
 	return &table{File: disk.File{From: first, To: first + uint64(len(rows)), Bytes: int64(written.Size)}, path: path}, nil
 }
 
-// open opens the file. mu is held exclusively.
+// open opens the file, and reads its index the first time. mu is held exclusively.
 func (t *table) open(fs vfs.FS) error {
 	file, err := fs.Open(t.path, vfs.RandomReadsOption)
 	if err != nil {
 		return err
 	}
-	if t.reader, err = newReader(file); err != nil {
-		return fmt.Errorf("%s: %w", t.path, errors.Join(err, file.Close()))
-	}
-	return nil
-}
-
-// newReader reads the footer of a table. That has no checksum, and Pebble panics if damage makes it name another format.
-func newReader(file vfs.File) (_ *sstable.Reader, err error) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("damaged footer: %v", cause)
+	if t.blocks == nil {
+		if t.blocks, err = readBlocks(file, t.File); err != nil {
+			return errors.Join(err, file.Close())
 		}
-	}()
-	readable, err := sstable.NewSimpleReadable(file)
-	if err != nil {
-		return nil, err
 	}
-	return sstable.NewReader(context.Background(), readable, sstable.ReaderOptions{})
+	t.file = overlapReads(file)
+	return nil
 }
 
 // close closes the file when its reads have ended.
 func (t *table) close(drop bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.dropped = t.dropped || drop; t.reader != nil {
-		_ = t.reader.Close() // it has only read
-		t.reader = nil
+	if t.dropped = t.dropped || drop; t.file != nil {
+		_ = t.file.Close() // it has only read
+		t.file = nil
 	}
 }
 
-// scan visits the rows of a range. mu is held, and the file is open.
-func (t *table) scan(from, to uint64, blocks *block.BufferPool, visit func(number uint64, row []byte)) error {
-	it, err := t.reader.NewPointIter(context.Background(), sstable.IterOptions{
-		Env:            sstable.ReadEnv{Block: block.ReadEnv{BufferPool: blocks}},
-		ReaderProvider: sstable.MakeTrivialReaderProvider(t.reader),
-	})
-	if err != nil {
-		return fmt.Errorf("%s: %w", t.path, err)
-	}
-	for kv := it.SeekGE(binary.BigEndian.AppendUint64(nil, from), 0); kv != nil; kv = it.Next() {
-		number := binary.BigEndian.Uint64(kv.K.UserKey)
-		if number < to {
-			visit(number, kv.InPlaceValue())
+// scan visits the rows of a range, and returns the buffer of the last block: room if that fits. mu is held, and the file is open.
+func (t *table) scan(from, to uint64, room []byte, visit func(number uint64, row []byte)) (_ []byte, err error) {
+	for i, last := t.blocks.find(from-t.From), t.blocks.find(to-1-t.From); i <= last && i < len(t.blocks); i++ {
+		if room, err = readBlock(t.file, t.blocks.handle(i), room); err != nil {
+			return nil, err
 		}
-		if number+1 >= to {
-			break // Next might read another block
+		if err := eachRow(room, from, to, visit); err != nil {
+			return nil, err
 		}
 	}
-	if err := it.Close(); err != nil {
-		return fmt.Errorf("%s: %w", t.path, err)
-	}
-	return nil
+	return room, nil
 }
