@@ -108,8 +108,9 @@ func (c *Copy) Next() (batch []byte, more bool) {
 // nextRows returns the rows for one batch, the newest first.
 func (c *Copy) nextRows() []uint64 {
 	if b := c.s.bucket; !c.listedRows {
+		var work chore
 		b.mu.Lock()
-		c.numbers, c.listedRows = c.s.store.rows.Numbers(b.pause), true
+		c.numbers, c.listedRows = c.s.store.rows.Numbers(func() { work.pause(b) }), true
 		b.mu.Unlock()
 		slices.Sort(c.numbers)
 		slices.Reverse(c.numbers)
@@ -194,14 +195,15 @@ func (c *Copy) purge() {
 	s, now := c.s, c.w.clock()
 	s.bucket.mu.Lock()
 	defer s.bucket.mu.Unlock()
+	var work chore
 	for i := 0; i < len(c.all) && !s.bucket.mu.stopped; i++ {
 		key := c.all[i].key
 		hash := shard.Hash(key)
 		if it, ok, _ := s.store.part.Look(hash, key, now); ok && lease.Token(it.Version) < s.floor() {
 			s.store.part.Delete(hash, key)
 		}
-		if (i+1)%batchRecords == 0 {
-			s.bucket.pause()
+		if i%64 == 0 {
+			work.pause(s.bucket)
 		}
 	}
 }

@@ -21,9 +21,43 @@ type listing struct {
 // listingLife is how long a listing is kept.
 const listingLife = 2 * time.Second
 
+// listedShard collects keys in pieces. To enlarge one long slice would hold the bucket's lock for milliseconds.
 type listedShard struct {
-	keys []listedKey
-	puts int // store.puts before the walk
+	pieces [][]listedKey
+	text   []byte // of the latest keys
+	keys   int
+	puts   int // store.puts before the walk
+}
+
+const mostPieceKeys = 1024
+
+func (l *listedShard) add(key []byte, heat int64) {
+	if n := len(l.pieces); n == 0 || len(l.pieces[n-1]) == cap(l.pieces[n-1]) {
+		room := min(l.keys+8, mostPieceKeys)
+		l.pieces, l.text = append(l.pieces, make([]listedKey, 0, room)), make([]byte, 0, room*len(key))
+	}
+	l.text = append(l.text, key...)
+	last := &l.pieces[len(l.pieces)-1]
+	*last = append(*last, listedKey{slices.Clip(l.text[len(l.text)-len(key):]), heat})
+	l.keys++
+}
+
+// sorted returns the keys, the hottest first.
+func (l *listedShard) sorted() []listedKey {
+	var work chore
+	keys := make([]listedKey, 0, l.keys)
+	for _, piece := range l.pieces {
+		keys = append(keys, piece...)
+		work.yield()
+	}
+	compared := 0
+	slices.SortFunc(keys, func(x, y listedKey) int {
+		if compared++; compared%1024 == 0 {
+			work.yield()
+		}
+		return cmp.Compare(y.heat, x.heat)
+	})
+	return keys
 }
 
 type listedKey struct {
@@ -54,16 +88,14 @@ func (w *Owner) list(s *localShard) []listedKey {
 	if puts == 0 {
 		return nil
 	}
-	if l := b.listing.shards[s]; l == nil || puts-l.puts > len(l.keys)/100 {
+	if l := b.listing.shards[s]; l == nil || puts-l.puts > l.keys/100 {
 		if b.listing.shards == nil {
 			time.AfterFunc(listingLife, b.listing.drop)
 		}
 		b.listing.shards = w.listBucket(b)
 	}
-	keys := b.listing.shards[s].keys
-	delete(b.listing.shards, s)
-	slices.SortFunc(keys, func(x, y listedKey) int { return cmp.Compare(y.heat, x.heat) })
-	return keys
+	defer delete(b.listing.shards, s)
+	return b.listing.shards[s].sorted()
 }
 
 func (l *listing) drop() {
@@ -81,17 +113,14 @@ func (w *Owner) listBucket(b *bucket) map[*localShard]*listedShard {
 		shards[s] = &listedShard{puts: s.store.puts}
 	}
 	var at memory.Place
-	for step, more := 1, true; more && !b.mu.stopped; step++ {
+	var work chore
+	for more := true; more && !b.mu.stopped; work.pause(b) {
 		at, more = b.mu.part.Walk(at, now, func(key []byte, it memory.Item) {
 			hash := shard.Hash(key)
 			if s := w.shardOf(hash); lease.Token(it.Version) >= s.floor() {
-				l := shards[s]
-				l.keys = append(l.keys, listedKey{slices.Clone(key), heat(hash, &it)})
+				shards[s].add(key, heat(hash, &it))
 			}
 		})
-		if step%4 == 0 {
-			b.pause()
-		}
 	}
 	return shards
 }

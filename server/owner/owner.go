@@ -91,7 +91,7 @@ type bucket struct {
 	_       [64]byte // keeps the locks of two buckets out of one cache line
 }
 
-// pause lets commands have the lock during a long task.
+// pause offers the lock to commands during a long task that must not sleep, as a chore does.
 func (b *bucket) pause() {
 	b.mu.Unlock()
 	runtime.Gosched()

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package owner
+
+import "runtime"
+
+func sleepBriefly() { runtime.Gosched() }
