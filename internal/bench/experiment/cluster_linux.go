@@ -122,10 +122,17 @@ func move(ctx context.Context, b *Bench) {
 		return w
 	}
 	moving, others := store(moves, uint32(b.Scale.NodeBytes/rowSize), rowSize), store(stays, b.Scale.Items/10, usualSize)
-	moving.InTurn = true
-	used := func() usage { return b.usage(must(nodes[0].CPU()) + must(nodes[1].CPU()) + must(nodes[2].CPU())) }
+	moving.InTurn, moving.Sleeps, others.Sleeps = true, true, true
+	var peers []*target.Server // as on other machines, they do not share the core of the measured node
+	for _, n := range nodes {
+		if n != s {
+			ok(n.RunInBackground(b.Cores.Load))
+			peers = append(peers, n)
+		}
+	}
+	used := func() usage { return b.usage(must(s.CPU()), peers...) }
 	points := []report.Point{{Case: report.Sender, Server: s.Name}, {Case: report.Receiver, Server: s.Name}}
-	for round := range 2 * b.Scale.CurveRounds {
+	for round := range 2 * b.Scale.Rounds {
 		p, to := &points[round%2], (home+1-round%2)%3
 		before := must(b.connect(s, others).RunOpen(rate, b.Scale.Warm, b.Scale.Measure, func() {}))
 		p.Add(report.P99Before, micros(before.Latency.Percentile(99)))

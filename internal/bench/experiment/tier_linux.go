@@ -65,18 +65,20 @@ func tierOn(ctx context.Context, b *Bench) {
 
 // diskHits measures the latency of values on disk.
 func diskHits(ctx context.Context, b *Bench) {
-	const rate = 10_000
+	// The host of a virtual machine may count the work of its disk against the machine's cores, and stop the machine for
+	// milliseconds if both are busy. A core counts as busy until it has been idle for 200 µs.
+	const rate, step = 10_000, 400 * time.Microsecond
 	memory := b.Scale.TierMemory
 	keys := uint32(10 * memory / rowSize)
 	s := b.start(ctx, b.Kinds[0], target.Options{Memory: memory, Disk: 20 * memory})
 	hold(ctx, s, keys, rowSize)
 	onDisk := 1 - float64(must(s.Items()))/float64(keys)
-	points := []report.Point{{Case: report.PageCache, Server: s.Name}, {Case: report.Device, Server: s.Name}}
-	for round := range 2 * b.Scale.Rounds {
+	seed := uint64(0)
+	round := func(p *report.Point) {
 		ok(ctx.Err())
-		p := &points[round%2]
 		ok(s.CacheFiles(p.Case == report.PageCache))
-		g := b.connect(s, load.Workload{Conns: 50, Keys: keys, Size: rowSize, Seed: uint64(round)})
+		seed++
+		g := b.connect(s, load.Workload{Conns: 50, Keys: keys, Size: rowSize, Seed: seed, Step: step})
 		var read int64
 		var from usage
 		r := must(g.RunOpen(rate/onDisk, b.Scale.Warm, 2*b.Scale.Measure, func() { from, read = b.usage(must(s.CPU())), must(s.FromDevice()) }))
@@ -89,7 +91,16 @@ func diskHits(ctx context.Context, b *Bench) {
 		p.Add(report.P50, micros(r.Latency.Percentile(100-50*onDisk)))
 		p.Add(report.P99, micros(r.Latency.Percentile(100-onDisk)))
 	}
-	b.add(points...)
+	// The cases do not alternate, and their first rounds do not count: after the page cache has freed all files, a virtual
+	// machine is busy for seconds returning that memory to its host.
+	for _, name := range []string{report.PageCache, report.Device} {
+		round(&report.Point{Case: name})
+		p := report.Point{Case: name, Server: s.Name}
+		for range b.Scale.Rounds {
+			round(&p)
+		}
+		b.add(p)
+	}
 }
 
 // connect returns a generator that ends with the experiment.

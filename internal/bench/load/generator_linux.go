@@ -275,7 +275,10 @@ func (g *Generator) complete(i int) {
 
 // round serves all sockets that are ready.
 func (g *Generator) round() error {
-	n, err := poll(g.epfd, g.events[:])
+	if g.w.Step > 0 {
+		_ = unix.Nanosleep(new(unix.NsecToTimespec(int64(g.w.Step))), nil) // a signal only makes it shorter
+	}
+	n, err := poll(g.epfd, g.events[:], g.longestWait())
 	if err != nil {
 		return err
 	}
@@ -313,6 +316,17 @@ func (g *Generator) round() error {
 		}
 	}
 	return nil
+}
+
+// longestWait is how long a round may wait for a reply.
+func (g *Generator) longestWait() time.Duration {
+	switch {
+	case !g.w.Sleeps:
+		return 0
+	case g.mean > 0 && len(g.idle) > 0:
+		return min(time.Millisecond, g.due-clock())
+	}
+	return time.Millisecond
 }
 
 // Counts are the replies for single keys.
@@ -441,6 +455,9 @@ var newRing = uring.New
 // begin prepares a run, which calls done at its end.
 func (g *Generator) begin() (done func()) {
 	runtime.LockOSThread() // a ring belongs to its thread
+	if g.w.Sleeps || g.w.Step > 0 {
+		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0) // otherwise requests are up to 50 µs late, which counts as latency
+	}
 	g.transfers = &single{}
 	if ring, err := newRing(batchConns); err == nil {
 		g.transfers = ring

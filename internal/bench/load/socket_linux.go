@@ -95,10 +95,14 @@ func (s *single) Do() error {
 
 func (s *single) Result(i int) (int, syscall.Errno) { return s.done[i].n, s.done[i].errno }
 
-// poll returns the number of ready sockets, and does not wait.
-func poll(epfd int, events []unix.EpollEvent) (int, error) {
-	n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epfd),
-		uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
+// poll returns the number of ready sockets, after waiting for one at most so long. To wait, it needs Linux 5.11.
+func poll(epfd int, events []unix.EpollEvent, wait time.Duration) (int, error) {
+	call, limit := uintptr(unix.SYS_EPOLL_PWAIT), (*unix.Timespec)(nil) // nil is the timeout 0 of that call
+	if wait > 0 {
+		call, limit = unix.SYS_EPOLL_PWAIT2, new(unix.NsecToTimespec(int64(wait)))
+	}
+	n, _, errno := syscall.RawSyscall6(call, uintptr(epfd),
+		uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), uintptr(unsafe.Pointer(limit)), 0, 0)
 	switch errno {
 	case 0:
 		return int(n), nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"time"
 )
 
 // Dialect is the protocol, and its command for reads.
@@ -33,6 +34,10 @@ type Workload struct {
 	Size    uint32   // of every value
 	Seed    uint64
 	TLS     *tls.Config // for the connections of a Generator; nil is none
+
+	// A Generator never leaves its core, unless one of these is set.
+	Sleeps bool          // it sleeps until a reply arrives or a request is due
+	Step   time.Duration // it sleeps so long between two rounds, whatever happens; that delay counts as latency
 
 	MayMiss bool // the server may have evicted values
 	Lenient bool // the server may reject a set because it has no room

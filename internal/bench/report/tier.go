@@ -7,7 +7,9 @@ evicted to disk. The ratio is the time without the tier divided by that with it.
 	diskHitsSection = section{DiskHits, "Hits on disk", `How long does a get take whose value is on disk? Values have 2000 bytes, ten times the memory in all, and each is equally
 likely. An open loop over 50 connections causes 10,000 disk hits a second. The fastest replies are left out, as many as hit
 in memory. Before each round the files are read into the page cache, or removed from it; the host of a virtual machine
-may still cache them.`, diskHits}
+may still cache them. The first round of each case does not count.
+The generator sleeps 400 µs between its rounds, which adds up to twice that to each latency. With both
+cores busy and the disk at work, the host would stop this virtual machine for milliseconds, ten times a second.`, diskHits}
 	tenfoldSection = section{Tenfold, "Ten times as much data as memory", `Does the disk keep what memory cannot? A client sends a get, and a set of 2000 bytes after a miss: once for each key, and
 then as often by Zipf's law with exponent 0.9, of which the last three quarters count. The disk has room for twice the
 data, so the bound is 100 %. Servers with a disk get at most 50,000 gets a second. memcached uses extstore with its
@@ -19,8 +21,9 @@ after a kill until the first miss. Hits are those of 5000 keys, of all that were
 All share the server core, and the values of 2000 bytes take a third of their memory. Through a node that is not stopping,
 a client reads 10,000 keys a second, all equally often, and stores 1000 new ones. It does not store what it misses, so
 losses add up. An error, or a delay of a second, counts as a miss for all 100 reads of its batch.`, rolling}
-	moveSection = section{Move, "Moving a shard", `How fast does a shard move with its values of 2000 bytes, at the default limit of 256 MiB/s? Sender and receiver share the
-server core. An open loop sends 10,000 gets a second for another shard to one of them. The time counts from the command
+	moveSection = section{Move, "Moving a shard", `How fast does a shard move with its values of 2000 bytes, at the default limit of 256 MiB/s? An open loop sends 10,000
+gets a second for another shard to the sender or the receiver. That node has the server core. The other two have what the generator
+leaves of the load core; it sleeps between requests. The time counts from the command
 until the shard has its new owner. Then all values are read there.`, move}
 )
 

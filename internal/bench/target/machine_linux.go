@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"strconv"
 	"strings"
 	"time"
 
@@ -32,22 +31,24 @@ func Pin() (Cores, error) {
 		return Cores{}, errors.New("the bench needs two cores: one for the load, one for the server")
 	}
 	runtime.GOMAXPROCS(1)
-	for range 2 { // a thread that an unpinned one starts meanwhile is in the second list
-		threads, err := os.ReadDir("/proc/self/task")
+	err := eachThread(os.Getpid(), func(thread int) error { return pin(thread, cores[0]) })
+	return Cores{Load: cores[0], Server: cores[1]}, err
+}
+
+// eachThread calls f for the threads of a process, for most of them twice.
+func eachThread(pid int, f func(thread int) error) error {
+	for range 2 { // a thread that was started meanwhile is in the second list
+		threads, err := procfs.AllThreads(pid)
 		if err != nil {
-			return Cores{}, err
+			return err
 		}
 		for _, t := range threads {
-			id, err := strconv.Atoi(t.Name())
-			if err != nil {
-				return Cores{}, err
-			}
-			if err := pin(id, cores[0]); err != nil && !errors.Is(err, unix.ESRCH) {
-				return Cores{}, err
+			if err := f(t.PID); err != nil && !errors.Is(err, unix.ESRCH) {
+				return err
 			}
 		}
 	}
-	return Cores{Load: cores[0], Server: cores[1]}, nil
+	return nil
 }
 
 // pin moves a thread to a core; 0 is the calling thread.
@@ -58,6 +59,13 @@ func pin(thread, core int) error {
 		return fmt.Errorf("pin to core %d: %w", core, err)
 	}
 	return nil
+}
+
+// RunInBackground moves the server to a core, where it runs only while no other process wants to.
+func (s *Server) RunInBackground(core int) error {
+	return eachThread(s.cmd.Process.Pid, func(thread int) error {
+		return errors.Join(pin(thread, core), unix.SchedSetAttr(thread, &unix.SchedAttr{Policy: unix.SCHED_IDLE}, 0))
+	})
 }
 
 // On starts processes on a core: a child inherits the core of the thread that starts it.
