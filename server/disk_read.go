@@ -16,7 +16,7 @@ import (
 // meanwhile.
 type diskRead struct {
 	fetch   *owner.Fetch // nil is none
-	reading atomic.Bool  // another goroutine has the fetch
+	reading atomic.Bool  // the tier has the fetch
 	started bool         // by the current request
 	needed  bool         // the current request, which is no get, must be repeated
 	listed  bool         // the fetch is for all keys of the current get
@@ -70,8 +70,9 @@ func (e *executor) fetch(keys [][]byte) (done bool) {
 	}
 	e.disk.started = true
 	e.disk.reading.Store(true)
-	e.srv.background.Go(func() {
-		f.Read(diskReadLimit)
+	e.srv.background.Add(1)
+	f.BeginRead(diskReadLimit, func() {
+		defer e.srv.background.Done()
 		e.disk.reading.Store(false)
 		e.queue.Notify()
 	})

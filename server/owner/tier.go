@@ -79,6 +79,14 @@ func (f *Fetch) Len() int { return len(f.hashes) }
 // Read waits for the disk, at most for limit. A value that does not come in time is lost.
 func (f *Fetch) Read(limit time.Duration) { f.rows = f.w.tier.Read(f.numbers, limit) }
 
+// BeginRead is Read without waiting. It calls done at the end, perhaps before it returns; done must not block.
+func (f *Fetch) BeginRead(limit time.Duration, done func()) {
+	f.w.tier.BeginRead(f.numbers, limit, func(rows [][]byte) {
+		f.rows = rows
+		done()
+	})
+}
+
 // Promote puts the value of a key back into memory, or makes its row void if that is of no use. It returns false
 // if the key is not part of the Fetch, which may be nil.
 //

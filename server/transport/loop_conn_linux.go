@@ -148,6 +148,8 @@ func (c *loopConn) event(events uint32) {
 	}
 	switch {
 	case c.closed:
+	case c.paused && c.armed == unix.EPOLLIN:
+		c.arm(unix.EPOLLET)
 	case events&unix.EPOLLIN != 0 && c.armed&unix.EPOLLIN != 0:
 		// It is read after the earlier requests are executed.
 	case c.armed == unix.EPOLLET:
@@ -312,18 +314,14 @@ func (c *loopConn) watch() {
 	switch {
 	case len(c.unsent) > 0:
 		want = unix.EPOLLOUT // and the next requests are not read
-	case !c.ending && !c.paused:
-		want = unix.EPOLLIN
+	case !c.ending && (!c.paused || c.armed == unix.EPOLLIN):
+		want = unix.EPOLLIN // most clients send nothing during a pause, so only an event changes that
 	case !c.ending:
 		want = unix.EPOLLET // a hang-up is reported anyway, and so only once
 	}
 	changed := want != c.armed
-	if changed {
-		c.armed = want
-		if err := unix.EpollCtl(c.loop.epoll, unix.EPOLL_CTL_MOD, c.fd, &unix.EpollEvent{Events: want, Fd: int32(c.fd)}); err != nil {
-			c.broken(os.NewSyscallError("epoll_ctl", err))
-			return
-		}
+	if changed && !c.arm(want) {
+		return
 	}
 	if c.ending {
 		if changed && len(c.unsent) > 0 { // the client gets the full time to read a late reply
@@ -338,6 +336,16 @@ func (c *loopConn) watch() {
 	case c.deadline != 0:
 		c.expire(0)
 	}
+}
+
+// arm changes the events that epoll watches for. It returns false if that has broken the connection.
+func (c *loopConn) arm(events uint32) bool {
+	c.armed = events
+	err := unix.EpollCtl(c.loop.epoll, unix.EPOLL_CTL_MOD, c.fd, &unix.EpollEvent{Events: events, Fd: int32(c.fd)})
+	if err != nil {
+		c.broken(os.NewSyscallError("epoll_ctl", err))
+	}
+	return err == nil
 }
 
 // expire sets the deadline; 0 removes it.

@@ -22,60 +22,65 @@ var (
 	errMissing   = errors.New("it is missing from the files")
 )
 
-// read is the request for one row, and its result.
-type read struct {
-	place  int
-	number uint64
-	row    []byte
-	done   chan<- read
+// request is one call of BeginRead. Tier.mu guards it.
+type request struct {
+	numbers []uint64
+	rows    [][]byte
+	next    int // the first place that no reader has taken
+	missing int // rows to wait for; 0 once the request has ended
+	timer   *time.Timer
+	done    func(rows [][]byte)
 }
 
 // Read returns copies of rows, by the place of their numbers. It waits for the disk, at most for limit. A row is nil if
 // it was dropped, or could not be read in time.
 func (t *Tier) Read(numbers []uint64, limit time.Duration) [][]byte {
-	rows := make([][]byte, len(numbers))
-	done := make(chan read, len(numbers))
-	var unsent []read
+	result := make(chan [][]byte, 1)
+	t.BeginRead(numbers, limit, func(rows [][]byte) { result <- rows })
+	return <-result
+}
+
+// BeginRead is Read without waiting. It calls done once, perhaps before it returns. done must not block, and numbers must not change
+// until then.
+func (t *Tier) BeginRead(numbers []uint64, limit time.Duration, done func(rows [][]byte)) {
+	r := &request{numbers: numbers, rows: make([][]byte, len(numbers)), done: done}
+	if !t.enqueue(r, limit) {
+		done(r.rows)
+	}
+}
+
+// enqueue copies the rows that are not in a file yet. It returns true if the readers have to get others.
+func (t *Tier) enqueue(r *request, limit time.Duration) bool {
 	t.mu.Lock()
+	defer t.mu.Unlock()
 	v := t.vol
 	if v == nil || t.closed {
-		t.mu.Unlock()
-		return rows
+		return false
 	}
-	t.stats.Reads += uint64(len(numbers))
-	for i, number := range numbers {
-		if rows[i] = bytes.Clone(v.buffered(number)); rows[i] == nil {
-			unsent = append(unsent, read{place: i, number: number, done: done})
+	t.stats.Reads += uint64(len(r.numbers))
+	for i, number := range r.numbers {
+		if r.rows[i] = bytes.Clone(v.buffered(number)); r.rows[i] == nil {
+			r.missing++
 		}
 	}
-	t.mu.Unlock()
+	if r.missing == 0 {
+		return false
+	}
+	r.timer = time.AfterFunc(limit, func() { t.expire(r) })
+	v.queue = append(v.queue, r)
+	v.queued.Signal()
+	return true
+}
 
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	for missing := len(unsent); missing > 0; {
-		var queue chan<- read
-		var next read
-		if len(unsent) > 0 {
-			queue, next = v.reads, unsent[0]
-		}
-		select {
-		case queue <- next:
-			unsent = unsent[1:]
-		case r := <-done:
-			rows[r.place] = r.row
-			missing--
-		case <-v.off:
-			return rows
-		case <-v.done:
-			return rows
-		case <-timer.C:
-			t.mu.Lock()
-			t.stats.Timeouts += uint64(missing)
-			t.mu.Unlock()
-			return rows
-		}
+func (t *Tier) expire(r *request) {
+	t.mu.Lock()
+	missing := r.missing
+	t.stats.Timeouts += uint64(missing)
+	r.missing = 0
+	t.mu.Unlock()
+	if missing > 0 {
+		r.done(r.rows)
 	}
-	return rows
 }
 
 // Recycle takes back a row of Read that is not used any more, so that the next read leaves no garbage.
@@ -109,16 +114,67 @@ func (v *volume) buffered(number uint64) []byte {
 	return v.writing.row(number)
 }
 
-func (v *volume) serveReads(stop <-chan struct{}) {
+// serveReads is the life of a reader.
+func (v *volume) serveReads() {
 	for {
-		select {
-		case r := <-v.reads:
-			r.row = v.read(r.number)
-			r.done <- r
-		case <-stop:
+		r, place, number := v.nextRead()
+		if r == nil {
 			return
 		}
+		var row []byte
+		if !isClosed(v.off) {
+			row = v.read(number)
+		}
+		v.t.mu.Lock()
+		last := r.missing == 1
+		if r.missing > 0 {
+			r.rows[place] = row
+			r.missing--
+		}
+		v.t.mu.Unlock()
+		if last {
+			r.timer.Stop()
+			r.done(r.rows)
+		}
 	}
+}
+
+// nextRead waits for a row to read, and returns nil after the last one. Requests take turns, so that a long one does
+// not delay the others.
+func (v *volume) nextRead() (r *request, place int, number uint64) {
+	v.t.mu.Lock()
+	defer v.t.mu.Unlock()
+	for {
+		for len(v.queue) == 0 {
+			if v.readsEnded {
+				return nil, 0, 0
+			}
+			v.queued.Wait()
+		}
+		r, v.queue[0] = v.queue[0], nil
+		if v.queue = v.queue[1:]; r.missing == 0 {
+			continue // it has expired
+		}
+		for r.next < len(r.rows) && r.rows[r.next] != nil {
+			r.next++
+		}
+		if place = r.next; place == len(r.rows) {
+			continue // the others were in the buffer
+		}
+		if r.next++; r.next < len(r.rows) {
+			v.queue = append(v.queue, r)
+			v.queued.Signal()
+		}
+		return r, place, r.numbers[place]
+	}
+}
+
+// endReads lets the readers end when no request is left.
+func (v *volume) endReads() {
+	v.t.mu.Lock()
+	defer v.t.mu.Unlock()
+	v.readsEnded = true
+	v.queued.Broadcast()
 }
 
 func (v *volume) read(number uint64) (row []byte) {

@@ -19,7 +19,6 @@ type volume struct {
 	name  string
 	files Files
 	wake  chan struct{}
-	reads chan read
 	off   chan struct{}
 	fault error         // set before off is closed
 	done  chan struct{} // closed after the files
@@ -33,13 +32,19 @@ type volume struct {
 	written          []File
 	bytes            int64
 	writing, filling buffer
+
+	// Guarded by Tier.mu.
+	queue      []*request // with rows that no reader has taken
+	queued     sync.Cond
+	readsEnded bool
 }
 
 func newVolume(t *Tier, name string, written []File) *volume {
 	v := &volume{
 		t: t, name: name, written: written, filling: buffer{first: t.next.Load()},
-		wake: make(chan struct{}, 1), reads: make(chan read, readers), off: make(chan struct{}), done: make(chan struct{}),
+		wake: make(chan struct{}, 1), off: make(chan struct{}), done: make(chan struct{}),
 	}
+	v.queued.L = &t.mu
 	for _, f := range written {
 		v.bytes += f.Bytes
 	}
@@ -74,12 +79,11 @@ func (v *volume) run(former Contents, opened chan<- struct{}) {
 	}) {
 		close(opened)
 		var reading sync.WaitGroup
-		stop := make(chan struct{})
 		for range readers {
-			reading.Go(func() { v.serveReads(stop) })
+			reading.Go(v.serveReads)
 		}
 		v.writeUntilEnd()
-		close(stop)
+		v.endReads()
 		reading.Wait()
 		v.do("close the files", v.files.Close)
 	}
