@@ -270,7 +270,7 @@ func IsConflict(err error) bool {
 
 // OutcomeUnknownError means that the outcome of the write function's transaction is
 // unknown: it may have been committed, may still be, or not. The intents stay open on
-// purpose, so the keys are read from the database until it is fenced. The caller decides
+// purpose, so the keys are read from the database until the fence is raised. The caller decides
 // whether to retry; a new Update opens new intents.
 type OutcomeUnknownError struct {
 	Keys []string

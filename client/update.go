@@ -66,7 +66,7 @@ func WithRetryFor(d time.Duration) UpdateOption {
 //
 //	nil                     the write is committed, even if the intents could not be
 //	                        ended (counted in Stats.Unsettled). Those keys are read
-//	                        from the database until it is fenced; the caller need not
+//	                        from the database until the fence is raised; the caller need not
 //	                        do anything
 //	ErrIntentUnavailable    nothing was written, write was not called. If writing matters
 //	                        more than fresh reads, use AllowWithoutCache

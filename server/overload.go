@@ -40,7 +40,7 @@ func (e *executor) shed(req *protocol.Request) bool {
 }
 
 // leadingLines returns the number and the size of the whole lines at the beginning of b that begin with prefix, before the offset
-// end. It counts at most so many, and may leave out the last line of b.
+// end. It stops after most lines, and may leave out the last line of b.
 //
 // It searches eight bytes at a time. For short lines that is faster than a call of bytes.IndexByte.
 func leadingLines(b []byte, prefix string, end, most int) (lines, size int) {

@@ -1,22 +1,30 @@
 package owner
 
-import "time"
+import (
+	"runtime"
+	"slices"
+	"time"
+)
 
 // chore is a long task that must not delay commands, such as listing the keys of a shard that moves.
 //
 // To unlock and lock again is not enough for that: the chore has the lock back before a waiting thread runs. And an event loop
 // that wakes on the chore's core waits for the end of the kernel's time slice, a millisecond or more. So a chore sleeps.
-type chore struct{ woke time.Time }
+type chore struct {
+	urgent bool // it does not sleep
+	woke   time.Time
+}
 
-// choreTurn is how long a chore works between two sleeps, and so how long it may delay a command.
+// choreTurn is how long a chore works between two sleeps, and so about how long it may delay a command.
 const choreTurn = 80 * time.Microsecond
 
-// yield sleeps if the turn is over. Call it often, without a bucket's lock.
+// yield lets other goroutines run, and sleeps if the turn is over. Call it often, without a bucket's lock.
 func (c *chore) yield() {
-	if time.Since(c.woke) >= choreTurn {
+	if !c.urgent && time.Since(c.woke) >= choreTurn {
 		sleepBriefly()
 		c.woke = time.Now()
 	}
+	runtime.Gosched()
 }
 
 // pause is yield for a chore that has the lock of a bucket.
@@ -24,4 +32,15 @@ func (c *chore) pause(b *bucket) {
 	b.mu.Unlock()
 	c.yield()
 	b.mu.Lock()
+}
+
+// sortAsChore is slices.SortFunc that yields.
+func sortAsChore[T any](c *chore, list []T, compare func(x, y T) int) {
+	compared := 0
+	slices.SortFunc(list, func(x, y T) int {
+		if compared++; compared%2048 == 0 {
+			c.yield()
+		}
+		return compare(x, y)
+	})
 }

@@ -2,6 +2,4 @@
 
 package owner
 
-import "runtime"
-
-func sleepBriefly() { runtime.Gosched() }
+func sleepBriefly() {}

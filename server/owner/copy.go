@@ -1,6 +1,7 @@
 package owner
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -29,6 +30,7 @@ type Copy struct {
 	w *Owner
 	s *localShard
 
+	work               chore
 	listed, listedRows bool
 	keys               []listedKey // to be sent
 	numbers            []uint64    // rows to be sent
@@ -61,11 +63,14 @@ func (w *Owner) Copy(id shard.ID, at shard.Epoch) *Copy {
 	return s.store.copy
 }
 
+// Hurry makes the copy list its keys without regard for the latency of commands. Call it before Next.
+func (c *Copy) Hurry() { c.work.urgent = true }
+
 // Next returns the next batch for Receive, which may be empty, and whether more follow. It is valid until the next
 // call. Next may wait for the disk.
 func (c *Copy) Next() (batch []byte, more bool) {
 	if !c.listed {
-		c.keys = c.w.list(c.s)
+		c.keys = c.w.list(c.s, &c.work)
 	}
 	var numbers []uint64
 	var rows [][]byte
@@ -108,12 +113,10 @@ func (c *Copy) Next() (batch []byte, more bool) {
 // nextRows returns the rows for one batch, the newest first.
 func (c *Copy) nextRows() []uint64 {
 	if b := c.s.bucket; !c.listedRows {
-		var work chore
 		b.mu.Lock()
-		c.numbers, c.listedRows = c.s.store.rows.Numbers(func() { work.pause(b) }), true
+		c.numbers, c.listedRows = c.s.store.rows.Numbers(func() { c.work.pause(b) }), true
 		b.mu.Unlock()
-		slices.Sort(c.numbers)
-		slices.Reverse(c.numbers)
+		sortAsChore(&c.work, c.numbers, func(x, y uint64) int { return cmp.Compare(y, x) })
 	}
 	return c.numbers[:min(len(c.numbers), c.w.tier.RowsIn(batchBytes*3/4), batchRecords)]
 }
@@ -202,7 +205,7 @@ func (c *Copy) purge() {
 		if it, ok, _ := s.store.part.Look(hash, key, now); ok && lease.Token(it.Version) < s.floor() {
 			s.store.part.Delete(hash, key)
 		}
-		if i%64 == 0 {
+		if (i+1)%128 == 0 {
 			work.pause(s.bucket)
 		}
 	}

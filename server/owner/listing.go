@@ -43,20 +43,13 @@ func (l *listedShard) add(key []byte, heat int64) {
 }
 
 // sorted returns the keys, the hottest first.
-func (l *listedShard) sorted() []listedKey {
-	var work chore
+func (l *listedShard) sorted(work *chore) []listedKey {
 	keys := make([]listedKey, 0, l.keys)
 	for _, piece := range l.pieces {
 		keys = append(keys, piece...)
 		work.yield()
 	}
-	compared := 0
-	slices.SortFunc(keys, func(x, y listedKey) int {
-		if compared++; compared%1024 == 0 {
-			work.yield()
-		}
-		return cmp.Compare(y.heat, x.heat)
-	})
+	sortAsChore(work, keys, func(x, y listedKey) int { return cmp.Compare(y.heat, x.heat) })
 	return keys
 }
 
@@ -78,7 +71,7 @@ func heat(hash uint64, it *memory.Item) int64 {
 }
 
 // list returns the keys of a shard in memory, the hottest first. One in a hundred may be missing, if it is new.
-func (w *Owner) list(s *localShard) []listedKey {
+func (w *Owner) list(s *localShard, work *chore) []listedKey {
 	b := s.bucket
 	b.listing.Lock()
 	defer b.listing.Unlock()
@@ -90,12 +83,12 @@ func (w *Owner) list(s *localShard) []listedKey {
 	}
 	if l := b.listing.shards[s]; l == nil || puts-l.puts > l.keys/100 {
 		if b.listing.shards == nil {
-			time.AfterFunc(listingLife, b.listing.drop)
+			defer func() { time.AfterFunc(listingLife, b.listing.drop) }() // the walk may take longer than that
 		}
-		b.listing.shards = w.listBucket(b)
+		b.listing.shards = w.listBucket(b, work)
 	}
 	defer delete(b.listing.shards, s)
-	return b.listing.shards[s].sorted()
+	return b.listing.shards[s].sorted(work)
 }
 
 func (l *listing) drop() {
@@ -104,7 +97,7 @@ func (l *listing) drop() {
 	l.shards = nil
 }
 
-func (w *Owner) listBucket(b *bucket) map[*localShard]*listedShard {
+func (w *Owner) listBucket(b *bucket, work *chore) map[*localShard]*listedShard {
 	now := w.clock()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -113,14 +106,16 @@ func (w *Owner) listBucket(b *bucket) map[*localShard]*listedShard {
 		shards[s] = &listedShard{puts: s.store.puts}
 	}
 	var at memory.Place
-	var work chore
-	for more := true; more && !b.mu.stopped; work.pause(b) {
+	for step, more := 1, true; more && !b.mu.stopped; step++ {
 		at, more = b.mu.part.Walk(at, now, func(key []byte, it memory.Item) {
 			hash := shard.Hash(key)
 			if s := w.shardOf(hash); lease.Token(it.Version) >= s.floor() {
 				shards[s].add(key, heat(hash, &it))
 			}
 		})
+		if step%2 == 0 {
+			work.pause(b)
+		}
 	}
 	return shards
 }

@@ -17,7 +17,7 @@ func TestEquallyHotKeysAreListedScattered(t *testing.T) {
 		put(t, w, now, strconv.Itoa(i))
 	}
 	eighths := map[uint64]bool{}
-	for _, k := range w.list(&w.shards[0])[:100] {
+	for _, k := range w.list(&w.shards[0], new(chore))[:100] {
 		eighths[shard.Hash(k.key)>>61] = true
 	}
 	require.Len(t, eighths, 8)

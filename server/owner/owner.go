@@ -91,7 +91,7 @@ type bucket struct {
 	_       [64]byte // keeps the locks of two buckets out of one cache line
 }
 
-// pause offers the lock to commands during a long task that must not sleep, as a chore does.
+// pause offers the lock to commands during a long task. Unlike chore.pause, it never sleeps.
 func (b *bucket) pause() {
 	b.mu.Unlock()
 	runtime.Gosched()

@@ -63,6 +63,19 @@ func TestOverloadKeepsTheQueueShort(t *testing.T) {
 	}
 }
 
+func TestOverloadEnds(t *testing.T) {
+	l, conns, peers := backlogged(t, overloadConns, "get k\n")
+	surveyed(l, 3*overloadSurveys)
+	l.serve(sent(conns...))
+	peers[0].expect(shedLine)
+	surveyed(l, overloadSurveys)
+	require.True(t, l.overload.rejects())
+	peers[0].send("get k\n")
+	surveyed(l, markAges)
+	l.serve(sent(conns[0]))
+	peers[0].expect("END")
+}
+
 func TestWhatIsNoOverload(t *testing.T) {
 	for name, c := range map[string]struct {
 		conns int

@@ -107,6 +107,8 @@ type Host interface {
 type Values interface {
 	// Next returns a batch, which may be empty and is valid until the next call. It may wait for a disk.
 	Next() (batch []byte, more bool)
+	// Hurry comes before Next if the node stops: then its time counts more than the latency of its commands.
+	Hurry()
 }
 
 func (c Config) withDefaults() Config {

@@ -39,6 +39,9 @@ const paceSlack = 2 * time.Millisecond
 
 // startStream starts the stream of a move. Its end is the reply to a call.
 func (a *agent) startStream(m *move, values Values) {
+	if a.draining {
+		values.Hurry()
+	}
 	ctx, cancel := a.n.untilEnded()
 	a.calls++
 	s := &valueStream{n: a.n, of: m.of, to: m.to, node: m.node, cancel: cancel}

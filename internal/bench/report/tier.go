@@ -8,7 +8,7 @@ evicted to disk. The ratio is the time without the tier divided by that with it.
 likely. An open loop over 50 connections causes 10,000 disk hits a second. The fastest replies are left out, as many as hit
 in memory. Before each round the files are read into the page cache, or removed from it; the host of a virtual machine
 may still cache them. The first round of each case does not count.
-The generator sleeps 400 µs between its rounds, which adds up to twice that to each latency. With both
+The generator sleeps 400 µs between two polls, which adds up to twice that to each latency. With both
 cores busy and the disk at work, the host would stop this virtual machine for milliseconds, ten times a second.`, diskHits}
 	tenfoldSection = section{Tenfold, "Ten times as much data as memory", `Does the disk keep what memory cannot? A client sends a get, and a set of 2000 bytes after a miss: once for each key, and
 then as often by Zipf's law with exponent 0.9, of which the last three quarters count. The disk has room for twice the

@@ -31,7 +31,8 @@ func (t *Tier) bufferBytes() int { return max(2*t.fileBytes(), int(min(t.size/8,
 
 // full reports whether new rows will soon replace valid ones.
 func (t *Tier) full() bool {
-	return t.vol.bytes >= t.size/8*7 && !t.mostlyVoid() || t.indexed.Load() >= t.rowLimit()/8*7
+	indexed := t.indexed.Load()
+	return (t.vol.bytes >= t.size/8*7 || indexed >= t.rowLimit()/8*7) && !t.mostlyVoid() || indexed >= t.maxRows/8*7
 }
 
 // rowLimit is how many rows the indexes have memory for, beside the places of the blocks in the files.

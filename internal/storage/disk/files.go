@@ -12,11 +12,13 @@ type Dir interface {
 // BlockBytes is about how much Files read and check for one short row. They may keep 8 bytes in memory for each such block.
 const BlockBytes = 2 << 10
 
-// Files keep rows by number. Any goroutine calls Read, and one calls the other methods. Ranges include
+// Files keep rows by number. Any goroutine calls Prepare and Read, and one calls the other methods. Ranges include
 // from, and exclude to.
 type Files interface {
 	// Write adds a file of rows with the numbers from first on, and syncs it. It returns its size in bytes.
 	Write(first uint64, rows [][]byte) (bytes int64, err error)
+	// Prepare makes the Read of a row short. It may take long, once for each file.
+	Prepare(number uint64) error
 	// Read returns a copy of a row, in room if it fits, or nil if there is none. A damaged row is an error.
 	Read(number uint64, room []byte) ([]byte, error)
 	// Scan calls f for the rows of one Write. f must not keep them.

@@ -134,7 +134,8 @@ func (x *Index) Prune(pause func()) {
 }
 
 // Numbers returns the numbers of the rows, in no order. pause is as for Prune.
-func (x *Index) Numbers(pause func()) (numbers []uint64) {
+func (x *Index) Numbers(pause func()) []uint64 {
+	numbers := make([]uint64, 0, len(x.rows))
 	for _, low := range x.rows {
 		if number, exists := x.tier.number(low); exists {
 			if numbers = append(numbers, number); len(numbers)%entriesPerPause == 0 {

@@ -183,8 +183,12 @@ func (v *volume) read(number uint64) (row []byte) {
 	case room = <-v.t.spare:
 	default:
 	}
-	began := time.Now()
+	var began time.Time
 	if !v.do("read a row", func() (err error) {
+		if err := v.files.Prepare(number); err != nil {
+			return err
+		}
+		began = time.Now() // after a restart, nearly every read is the first of its file
 		if row, err = v.files.Read(number, room); row == nil && err == nil && number >= v.t.floor.Load() {
 			return errMissing
 		}

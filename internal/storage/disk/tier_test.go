@@ -38,7 +38,11 @@ func withLab(t *testing.T, memory int64, test func(*testing.T, *lab)) {
 	})
 }
 
-func (l *lab) Compact(uint64, []byte) {}
+func (l *lab) Compact(number uint64, row []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.index.Rewrite(shard.Hash(row), number, row)
+}
 
 func (l *lab) Prune() {
 	l.mu.Lock()
@@ -91,6 +95,52 @@ func TestIndexKeepsItsMemory(t *testing.T) {
 		l.admit(0, 2000, true)
 		require.InDelta(t, l.Stats().MaxRows, l.index.Len(), 33, "within one file")
 		require.Equal(t, 250, l.found(1750, 2000))
+	})
+}
+
+// The blocks of void rows take memory. That must lead to compactions, as a full disk does, and not to the loss of the oldest rows.
+func TestVoidRowsBeyondTheMemoryAreCompacted(t *testing.T) {
+	withLab(t, 2<<10, func(t *testing.T, l *lab) {
+		l.admit(0, 10, false)
+		for i := 10; i < 700; i++ { // less than the size
+			l.admit(i, i+1, false)
+			l.mu.Lock()
+			l.index.Delete(shard.Hash(row(i)))
+			l.mu.Unlock()
+		}
+		require.Positive(t, l.Stats().Compactions)
+		require.Equal(t, 10, l.found(0, 10))
+	})
+}
+
+func TestFirstReadsOfFilesMayBeSlow(t *testing.T) {
+	withLab(t, 4<<20, func(t *testing.T, l *lab) {
+		l.admit(0, 500, false)
+		l.dir.Before(func(operation string) error {
+			if operation == "prepare" {
+				time.Sleep(time.Second / 2)
+			}
+			return nil
+		})
+		require.Equal(t, 500, l.found(0, 500))
+	})
+}
+
+func TestLongReadDoesNotDelayOthers(t *testing.T) {
+	withLab(t, 4<<20, func(t *testing.T, l *lab) {
+		l.admit(0, 500, false)
+		l.dir.Before(func(operation string) error {
+			if operation == "read" {
+				time.Sleep(time.Millisecond)
+			}
+			return nil
+		})
+		long := make(chan [][]byte, 1)
+		l.BeginRead(l.index.Numbers(func() {}), time.Second, func(rows [][]byte) { long <- rows })
+		began := time.Now()
+		require.Equal(t, 1, l.found(0, 1))
+		require.LessOrEqual(t, time.Since(began), 2*time.Millisecond)
+		require.NotContains(t, <-long, []byte(nil))
 	})
 }
 

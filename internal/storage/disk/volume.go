@@ -160,7 +160,8 @@ func (v *volume) dropFile() (dropped bool) {
 	t := v.t
 	t.mu.Lock()
 	indexed, rows := t.indexed.Load(), int64(t.next.Load()-t.floor.Load())
-	tooLarge, tooMany := v.bytes+int64(t.fileBytes()) > t.size, indexed > t.rowLimit() || rows > 2*mostRows
+	tooLarge, tooMany := v.bytes+int64(t.fileBytes()) > t.size, indexed > t.maxRows || rows > 2*mostRows
+	tooLarge = tooLarge || indexed > t.rowLimit() // the blocks take too much memory, those of void rows too
 	if t.closed || len(v.written) == 0 || !tooLarge && !tooMany && indexed > 0 {
 		t.mu.Unlock()
 		return false

@@ -17,7 +17,7 @@ type Dir struct {
 	before func(operation string) error
 }
 
-// Before sets a function that is called before each "open", "write", "read", "scan" and "drop". It may block, and its error is
+// Before sets a function that is called before each "open", "write", "prepare", "read", "scan" and "drop". It may block, and its error is
 // that of the operation.
 func (d *Dir) Before(f func(operation string) error) {
 	d.mu.Lock()
@@ -97,6 +97,8 @@ func (f files) Write(first uint64, rows [][]byte) (size int64, err error) {
 	})
 	return size, err
 }
+
+func (f files) Prepare(uint64) error { return f.d.do("prepare", func() {}) }
 
 func (f files) Read(number uint64, room []byte) (row []byte, err error) {
 	err = f.d.do("read", func() {

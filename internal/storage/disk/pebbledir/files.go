@@ -74,6 +74,11 @@ func (f *files) Write(first uint64, rows [][]byte) (int64, error) {
 	return t.Bytes, nil
 }
 
+func (f *files) Prepare(number uint64) error {
+	_, err := f.scan(number, number, nil, nil)
+	return err
+}
+
 func (f *files) Read(number uint64, room []byte) (row []byte, err error) {
 	room, err = f.scan(number, number+1, room, func(_ uint64, found []byte) { row = found })
 	if row == nil || err != nil {

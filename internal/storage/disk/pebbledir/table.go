@@ -83,7 +83,7 @@ func (t *table) close(drop bool) {
 
 // scan visits the rows of a range, and returns the buffer of the last block: room if that fits. mu is held, and the file is open.
 func (t *table) scan(from, to uint64, room []byte, visit func(number uint64, row []byte)) (_ []byte, err error) {
-	for i, last := t.blocks.find(from-t.From), t.blocks.find(to-1-t.From); i <= last && i < len(t.blocks); i++ {
+	for i, last := t.blocks.find(from-t.From), t.blocks.find(to-1-t.From); from < to && i <= last && i < len(t.blocks); i++ {
 		if room, err = readBlock(t.file, t.blocks.handle(i), room); err != nil {
 			return nil, err
 		}
