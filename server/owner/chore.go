@@ -16,7 +16,7 @@ type chore struct {
 }
 
 // choreTurn is how long a chore works between two sleeps, and so about how long it may delay a command.
-const choreTurn = 80 * time.Microsecond
+const choreTurn = 130 * time.Microsecond
 
 // yield lets other goroutines run, and sleeps if the turn is over. Call it often, without a bucket's lock.
 func (c *chore) yield() {

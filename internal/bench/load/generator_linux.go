@@ -458,6 +458,10 @@ func (g *Generator) begin() (done func()) {
 	if g.w.Sleeps || g.w.Step > 0 {
 		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0) // otherwise requests are up to 50 µs late, which counts as latency
 	}
+	if g.w.Sleeps {
+		// Linux may let even an idle-priority process finish its time slice first. Without the right to this, that counts as latency.
+		_ = unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}, 0)
+	}
 	g.transfers = &single{}
 	if ring, err := newRing(batchConns); err == nil {
 		g.transfers = ring
@@ -466,6 +470,9 @@ func (g *Generator) begin() (done func()) {
 	g.reset()
 	return func() {
 		g.transfers.Close()
+		if g.w.Sleeps {
+			_ = unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_NORMAL, Flags: unix.SCHED_FLAG_RESET_ON_FORK}, 0) // that needs no right
+		}
 		runtime.UnlockOSThread()
 	}
 }

@@ -36,7 +36,7 @@ type Workload struct {
 	TLS     *tls.Config // for the connections of a Generator; nil is none
 
 	// A Generator never leaves its core, unless one of these is set.
-	Sleeps bool          // it sleeps until a reply arrives or a request is due
+	Sleeps bool          // it sleeps until a reply arrives or a request is due, and then runs before other processes
 	Step   time.Duration // it sleeps so long between two rounds, whatever happens; that delay counts as latency
 
 	MayMiss bool // the server may have evicted values

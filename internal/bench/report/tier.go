@@ -23,7 +23,7 @@ a client reads 10,000 keys a second, all equally often, and stores 1000 new ones
 losses add up. An error, or a delay of a second, counts as a miss for all 100 reads of its batch.`, rolling}
 	moveSection = section{Move, "Moving a shard", `How fast does a shard move with its values of 2000 bytes, at the default limit of 256 MiB/s? An open loop sends 10,000
 gets a second for another shard to the sender or the receiver. That node has the server core. The other two have what the generator
-leaves of the load core; it sleeps between requests. The time counts from the command
+leaves of the load core; it sleeps between requests, and has real-time priority if the bench runs as root. The time counts from the command
 until the shard has its new owner. Then all values are read there.`, move}
 )
 
