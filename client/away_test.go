@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -76,6 +77,23 @@ func TestRetryForMayBeLongerThanAnIntent(t *testing.T) {
 		nonces[nonceOf(t, q)] = true
 	}
 	require.Greater(t, len(nonces), 1)
+}
+
+// TestRetryForOutlastsLateIntents: the cache is back when the first intents are about to expire.
+func TestRetryForOutlastsLateIntents(t *testing.T) {
+	t.Parallel()
+	f := newFake(t)
+	var late sync.Once
+	f.handle(func(q query) (string, bool) {
+		if q.verb != "lw" {
+			return "", false
+		}
+		late.Do(func() { time.Sleep(1600 * time.Millisecond) })
+		return "HD L5 e2000", true
+	})
+	c := f.client(func(o *Options) { o.Intent, o.RequestTimeout = 2*time.Second, time.Minute })
+	require.NoError(t, c.Update(testCtx(t), []string{"k"}, func(context.Context, Intents) error { return nil }, WithRetryFor(time.Minute)))
+	require.Greater(t, len(f.seen("lw")), 1)
 }
 
 // TestOwedInvalidationsAreRepeated: what the cache must know of a write without it reaches it when it is back,

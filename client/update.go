@@ -128,16 +128,21 @@ func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opt
 	}
 }
 
-// begin opens the intents of one attempt, and checks that there is time left to write.
+// begin opens the intents of one attempt. If that uses up their time and the caller has more, it begins new ones. An earlier error is final.
 func (c *Client) begin(ctx context.Context, keys []string, o *updateOptions) (Intents, error) {
-	began := time.Now()
-	list, missed, err := c.beginAll(ctx, keys, IntentOptions{Length: o.length}, o)
-	for err != nil && ctx.Err() == nil && time.Since(began) >= o.length && time.Since(began) < o.retryFor {
-		// The time of one intent was too short for the caller's patience. An earlier error is final.
-		rest := *o
-		rest.retryFor -= time.Since(began)
-		list, missed, err = c.beginAll(ctx, keys, IntentOptions{Length: o.length}, &rest)
+	for rest := *o; ; {
+		began := time.Now()
+		in, err := c.beginOnce(ctx, keys, &rest)
+		took := time.Since(began)
+		if rest.retryFor -= took; err == nil || ctx.Err() != nil || took < o.length-margin(o.length) || rest.retryFor <= 0 {
+			return in, err
+		}
 	}
+}
+
+// beginOnce opens intents, and checks that there is time left to write.
+func (c *Client) beginOnce(ctx context.Context, keys []string, o *updateOptions) (Intents, error) {
+	list, missed, err := c.beginAll(ctx, keys, IntentOptions{Length: o.length}, o)
 	if errors.Is(err, errNoFence) {
 		err = RolledBack(err) // as when the transaction finds no fence row
 	}
