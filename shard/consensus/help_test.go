@@ -290,6 +290,11 @@ func (o *observer) start(cfg Config) *running {
 	o.t.Helper()
 	n, err := Open(cfg)
 	require.NoError(o.t, err)
+	return o.run(n, cfg)
+}
+
+// run runs a node that was opened with cfg.
+func (o *observer) run(n *Node, cfg Config) *running {
 	r := &running{Node: n, host: o.host(n.ID()), cfg: cfg, ended: make(chan error, 1)}
 	go func() { r.ended <- n.Run(r.host) }()
 	o.t.Cleanup(func() { _ = r.stopClean() })

@@ -62,14 +62,11 @@ func (n *Node) compareTTL() bool {
 // publishSelf proposes this node's data if the State has something else.
 func (n *Node) publishSelf(ctx context.Context) error {
 	want := n.self()
-	empty, there, same, other, removed := false, false, false, false, false
-	term := n.raft.CurrentTerm()
+	empty, there, same, removed := false, false, false, false
 	n.fsm.view(func(st *control.State) {
 		var m control.Member
 		empty = st.Cluster == ""
 		m, there = st.Members[want.Node]
-		// While the State lags behind, it may have this name's node of an earlier directory.
-		other = there && m.Birth != want.Birth && st.Term == term
 		removed = st.WasRemoved(want.Node, want.Birth)
 		same = m.Birth == want.Birth && m.Peer == want.Peer && m.Client == want.Client && m.Admin == want.Admin && m.Weight == want.Weight
 	})
@@ -95,14 +92,32 @@ func (n *Node) publishSelf(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinLimit)
 	defer cancel()
-	r, err := n.Propose(ctx, want)
-	switch {
-	case err != nil || r.Code != control.Refused:
-	case other:
-		err = mismatchf("the cluster knows %s with another data directory: start this one on an empty directory under another --node-id, with --join", want.Node)
+	a, err := n.agreeOn(ctx, want)
+	if err != nil {
+		return err
+	}
+	if !a.Refused { // the entry is in the log
+		if err := n.fsm.waitFor(ctx, a.Index); err != nil || a.Result.Code != control.Refused {
+			return err
+		}
+		if err := n.endIfReplaced(); err != nil {
+			return err
+		}
+	}
+	// It was probably removed, and will learn it soon; see removal.
+	return fmt.Errorf("the leader does not know %s as a member", want.Node)
+}
+
+// endIfReplaced ends the node if another data directory has its id. The State must have the entry
+// that the cluster refused: an older one may have a former directory under this id.
+func (n *Node) endIfReplaced() (err error) {
+	n.fsm.view(func(st *control.State) {
+		if m, there := st.Members[n.id.Node]; there && m.Birth != n.id.Birth && !st.WasRemoved(n.id.Node, n.id.Birth) {
+			err = mismatchf("the cluster knows %s with another data directory: start this one on an empty directory under another --node-id, with --join", n.id.Node)
+		}
+	})
+	if err != nil {
 		n.end(err)
-	default: // it was probably removed, and will learn it soon; see removal
-		err = fmt.Errorf("the leader does not know %s as a member", want.Node)
 	}
 	return err
 }

@@ -95,6 +95,35 @@ func TestANodeRemovedWhileItRestartsEnds(t *testing.T) {
 	})
 }
 
+// A node that restarts applies its log again, and so passes a State in which its id belongs to a
+// former directory. That is not why the leader refuses its address.
+func TestANodeRemovedWhileItAppliesItsLogEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newObserver(t)
+		leader, others := leaderOf(t, o.three())
+		former := others[0]
+		former.cfg.Join = []string{leader.Addr().String()}
+		require.NoError(t, former.stopClean())
+		removeNode(t, leader, former.ID())
+		o.waitRemoved(leader, former.ID())
+		gone := former.restartEmpty()
+		o.eventually("it owns shards", 20*time.Second, func() bool { _, by := o.served(); return by[gone.ID()] >= 10 })
+		gone.kill()
+		removeNode(t, leader, gone.ID())
+
+		gone.cfg.Cluster = gone.Addr().String()
+		n, err := Open(gone.cfg)
+		require.NoError(t, err)
+		pause := sync.OnceFunc(func() { time.Sleep(2 * membersEvery) })
+		n.AfterApplies(func() {
+			if birth, _ := n.known(n.ID()); birth == former.id.Birth {
+				pause()
+			}
+		})
+		o.run(n, gone.cfg).endsRemoved(t)
+	})
+}
+
 func TestARemovedNodeEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newObserver(t)
