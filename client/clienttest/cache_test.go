@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/clienttest"
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 // installed is a fence that knows for which cluster it is installed.
@@ -27,7 +27,7 @@ func (f *installed) Install(_ context.Context, cluster string, shards uint32) er
 }
 
 func TestTimeToLiveBelowSecond(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		db, c := newDatabase("1"), clienttest.Start(t)
 		reader := c.Client(client.Options{TTL: 200 * time.Millisecond})
 		db.reads(t, reader, "1", true)
@@ -162,7 +162,7 @@ func TestBubble(t *testing.T) {
 	db, outside := newDatabase("10"), clienttest.New(t)
 	for range 3 {
 		db.reads(t, outside, "10", true)
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			db := newDatabase("10")
 			c := clienttest.Start(t).Client(client.Options{TTL: time.Hour})
 			for range 3 {

@@ -3,19 +3,19 @@ package clienttest_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/clienttest"
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 // inBubble runs a test in which clients retry for seconds, and that takes no time.
 func inBubble(t *testing.T, test func(*testing.T)) {
 	t.Parallel()
-	synctest.Test(t, test)
+	bubble.Test(t, test)
 }
 
 func TestAway(t *testing.T) {

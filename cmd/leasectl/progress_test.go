@@ -6,11 +6,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -27,7 +27,7 @@ func TestProgress(t *testing.T) {
 		"no reply":       {func(*api.Node) error { return errors.New("gone") }, 6 * time.Minute, "for 1m0s: gone"},
 		"undone":         {func(n *api.Node) error { n.Draining = false; return nil }, 5 * time.Minute, "was undone"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			var out strings.Builder
 			began := time.Now()
 			p := progress{out: &out, last: map[string]api.Sent{"n1": {}}, fetch: func(_ context.Context, all *api.Nodes) error {

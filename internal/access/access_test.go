@@ -5,10 +5,11 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 func TestGrants(t *testing.T) {
@@ -78,7 +79,7 @@ func TestOnlyTheFirstLoginNeedsASlowHash(t *testing.T) {
 }
 
 func TestFailedLoginsLookAlike(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		d, log := directory(t, "")
 		follow(t, d, reader(cheap("right")))
 		for _, a := range []Attempt{ann("10.0.0.1", "hunter2"), ann("10.0.0.1", ""), {"10.0.0.1:1", "hunter2", "ann"}} {
@@ -92,7 +93,7 @@ func TestFailedLoginsLookAlike(t *testing.T) {
 }
 
 func TestGuessesAreLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		d, _ := directory(t, "ann:right\nbob:right")
 		for range 100 {
 			require.Nil(t, d.Recognize(ann("[2001:db8::1]", "old")))
@@ -140,7 +141,7 @@ func TestOldAndUnreadableDocumentsOpenNothing(t *testing.T) {
 }
 
 func TestFloodOfRefusalsHidesNothingElse(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		d, log := directory(t, "")
 		for range 100 {
 			d.Audit.Refusal("flood", "ann", "10.0.0.1:1", "key", "a\nb")

@@ -7,10 +7,12 @@ import (
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 func TestGuessesOfOneAddressDoNotDelayAnother(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		d, _ := directory(t, "")
 		follow(t, d, reader(cheap("right")))
 		guesser := Source("10.0.0.1:1")

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 type connFrom struct {
@@ -20,7 +22,7 @@ type connFrom struct {
 func (c connFrom) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, c.host)} }
 
 func TestFloodOfHandshakesIsPacedAndAdmitsOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p, began := newPace(), time.Now()
 		require.NoError(t, p.await(connFrom{host: 1}))
 		var flood sync.WaitGroup
@@ -50,7 +52,7 @@ type pipes struct {
 func (l *pipes) Accept() (net.Conn, error) { return l.next, nil }
 
 func TestClusterAndHTTPPortsHaveAPace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		n, ln := node(t, authority(t)), new(pipes)
 		https := Listener(ln, n.Store.Server(tls.NoClientCert), false)
 		config := n.Store.current.Load().client()

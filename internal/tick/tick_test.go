@@ -2,14 +2,15 @@ package tick
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 func TestPeriodsCoincide(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		time.Sleep(123 * time.Millisecond)
 		time.Sleep(Next(500 * time.Millisecond))
 		for _, every := range []time.Duration{50, 125, 250, 500} {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/memdisk"
 	"github.com/leasecache/leasecache/internal/test/ownerlab"
 	"github.com/leasecache/leasecache/lease"
@@ -58,7 +59,7 @@ func (m *move) finish() {
 
 // withTwo runs a test with a node that has k=v0 with the tag x, and other=v0, and a node without the shard.
 func withTwo(t *testing.T, test func(t *testing.T, a, b *ownerlab.Node)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := ownerlab.Start(t, ownerlab.Options{}).Serve(5, nil)
 		a.Set("k", "v0", "x")
 		a.Set("other", "v0", "y")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/memdisk"
 	"github.com/leasecache/leasecache/internal/test/ownerlab"
 	"github.com/leasecache/leasecache/lease"
@@ -17,7 +18,7 @@ import (
 
 // withTier runs a test in virtual time, with a node that has a tier and serves in epoch 5.
 func withTier(t *testing.T, test func(t *testing.T, n *ownerlab.Node, dir *memdisk.Dir)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		dir := new(memdisk.Dir)
 		test(t, ownerlab.Start(t, ownerlab.Options{Dir: dir}).Serve(5, nil), dir)
 	})

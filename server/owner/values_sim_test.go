@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/memdisk"
 	"github.com/leasecache/leasecache/internal/test/ownerlab"
 )
@@ -21,7 +22,7 @@ func TestValuesSimulation(t *testing.T) {
 	seen := make(map[string]int)
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				s := valuesSim{t: t, r: rand.New(rand.NewPCG(seed, 1)), seen: seen, want: make(map[string]string)}
 				for i := range s.nodes {
 					s.dirs[i] = new(memdisk.Dir)

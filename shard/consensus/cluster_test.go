@@ -2,12 +2,12 @@ package consensus
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -75,7 +75,7 @@ func TestThreeNodes(t *testing.T) {
 }
 
 func TestAnOwnerThatDiesIsReplaced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		_, others := leaderOf(t, nodes)
@@ -87,7 +87,7 @@ func TestAnOwnerThatDiesIsReplaced(t *testing.T) {
 }
 
 func TestALeaderThatDiesIsReplaced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		leader, others := leaderOf(t, nodes)
@@ -108,7 +108,7 @@ func TestALeaderThatDiesIsReplaced(t *testing.T) {
 }
 
 func TestACleanStopReleasesTheShards(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		leader, _ := leaderOf(t, nodes)
@@ -120,7 +120,7 @@ func TestACleanStopReleasesTheShards(t *testing.T) {
 }
 
 func TestRemoveNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		leader, others := leaderOf(t, nodes)

@@ -3,11 +3,11 @@ package consensus
 import (
 	"os"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
 )
@@ -15,7 +15,7 @@ import (
 // A copy of a node's directory is started at another address while the node runs. It ends, and
 // the node keeps its entry, its session and its shards.
 func TestCopyOfARunningNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		n3 := nodes[2]
@@ -44,7 +44,7 @@ func TestCopyOfARunningNode(t *testing.T) {
 // A node is killed and starts at another address. The last renewals of its former process arrive after that, and do not
 // make it a copy.
 func TestLateRenewalsOfFormerProcess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		leader, others := leaderOf(t, nodes)
@@ -70,7 +70,7 @@ func TestLateRenewalsOfFormerProcess(t *testing.T) {
 // Two of five voters run, and a copy of one of them starts. It does not vote as long as the other
 // one hears from the original.
 func TestACopyDoesNotVote(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		join := nodes[0].Addr().String()

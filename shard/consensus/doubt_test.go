@@ -3,18 +3,18 @@ package consensus
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
 // Any node can put all shards in doubt, even without notes.
 func TestSchedule_R13_DoubtOfAllShards(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		_, others := leaderOf(t, nodes)

@@ -3,15 +3,16 @@ package consensus
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 // The log of the leader says what happened to other nodes.
 func TestEventsOfNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		var log logBuffer
 		nodes := o.threeWith(func(c *Config) { c.Logger = log.logger() })
@@ -47,7 +48,7 @@ func TestEventsOfNodes(t *testing.T) {
 // All nodes of a cluster are stopped. The last one cannot release its session, and gives no advice for
 // the loss of the others.
 func TestTheLastNodeStops(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		var log logBuffer
 		nodes := o.threeWith(func(c *Config) { c.Logger = log.logger() })
@@ -65,7 +66,7 @@ func TestTheLastNodeStops(t *testing.T) {
 // Each node has all addresses in --join. Two are lost, and the reason for the missing leader has one error
 // for each.
 func TestLostNodesAreExplainedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		var nodes []*running
 		for _, host := range []string{"a", "b", "c"} {

@@ -7,12 +7,12 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -101,7 +101,7 @@ func TestSchedule_FailingDisk(t *testing.T) {
 				name = disk.name + " at the leader"
 			}
 			t.Run(name, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				bubble.Test(t, func(t *testing.T) {
 					o := newObserver(t)
 					var disks [3]failingDisk
 					n1 := o.start(disks[0].under(o.config("n1")))
@@ -141,7 +141,7 @@ func TestSchedule_FailingDisk(t *testing.T) {
 func TestTheOnlyMemberServesWithoutItsDisk(t *testing.T) {
 	for _, disk := range disksFail {
 		t.Run(disk.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				o := newObserver(t)
 				var d failingDisk
 				n := o.start(d.under(o.config("n1")))
@@ -171,7 +171,7 @@ func TestTheOnlyMemberServesWithoutItsDisk(t *testing.T) {
 
 // A node that starts on a full disk waits for space, and can be stopped meanwhile.
 func TestStartOnAFullDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		var d failingDisk
 		c := d.under(o.config("n1"))
@@ -191,7 +191,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 }
 
 func TestDiskWrites(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ended := make(chan struct{})
 		changes := 0
 		d := diskWrites{log: slog.New(slog.DiscardHandler), ended: ended, changed: func() { changes++ }}

@@ -6,11 +6,11 @@ import (
 	"os"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -24,7 +24,7 @@ func (c Config) at(host string) Config {
 func TestOneCommandLineForAll(t *testing.T) {
 	hosts := []string{"a", "b", "c"}
 	for seed := range uint64(8) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			o := newObserver(t)
 			var nodes []*running
@@ -53,7 +53,7 @@ func TestOneCommandLineForAll(t *testing.T) {
 // Of three nodes that formed a cluster together, one is away, and two return with empty
 // directories. They wait for it: the other one has the cluster's data.
 func TestEmptyNodesWaitForTheThird(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		var nodes []*running
 		for _, host := range []string{"a", "b", "c"} {
@@ -88,7 +88,7 @@ func TestEmptyNodesWaitForTheThird(t *testing.T) {
 // never serves, whether the others run or return later.
 func TestReplacedDisk(t *testing.T) {
 	for _, late := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			o := newObserver(t)
 			n1 := o.start(o.config("n1").at("a"))
 			o.allServed(5 * time.Second)

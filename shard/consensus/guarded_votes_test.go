@@ -2,16 +2,17 @@ package consensus
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 // A node that cannot write its vote casts none, and the others continue. It continues with free space.
 func TestAVoteWaitsForTheDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		var disk failingDisk
 		nodes := o.threeWith(func(c *Config) {

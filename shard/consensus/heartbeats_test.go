@@ -4,12 +4,12 @@ import (
 	"io"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/tick"
 	"github.com/leasecache/leasecache/shard/control"
 )
@@ -57,7 +57,7 @@ func TestHeartbeats(t *testing.T) {
 		{"lost entry", func(l *pacedLeader) { l.entry(9, true, io.EOF); l.commit.Store(9); l.committed() }, soon, 8, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				l, begin := newPacedLeader(), time.Now()
 				time.AfterFunc(soon, func() { c.event(l) })
 				var got raft.AppendEntriesRequest
@@ -75,7 +75,7 @@ func TestHeartbeats(t *testing.T) {
 
 // An idle cluster writes one entry for all renewals. Followers get few messages, and still learn of each commit soon.
 func TestIdleCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		leader, followers := leaderOf(t, o.three())
 		var every time.Duration

@@ -5,16 +5,17 @@ import (
 	"fmt"
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 // A name of --join does not resolve yet, and may be this node's own. The advice to start a node without
 // --join would make two clusters.
 func TestWaitingForItsOwnName(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		o.start(o.config("n1", "a:1", "b:1").at("a"))
 		c := o.config("n2", "a:1", "b:1").at("b")
@@ -34,7 +35,7 @@ func TestWaitingForItsOwnName(t *testing.T) {
 
 // While a name server does not reply, each error has another local port. The log has it once.
 func TestWaitingForANameIsLoggedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		var log logBuffer
 		port := 50000
@@ -62,7 +63,7 @@ func TestWaitingForAServiceWithoutAllNodes(t *testing.T) {
 			return []string{"a"}, nil
 		},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			o := newObserver(t)
 			var n *running
 			for _, host := range []string{"a", "b"} {

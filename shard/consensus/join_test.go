@@ -6,12 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -26,7 +26,7 @@ func (r *running) ends() error {
 }
 
 func TestRefusals(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n1 := o.start(o.config("n1"))
 		o.allServed(5 * time.Second)
@@ -68,7 +68,7 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestDirectoryRefusals(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n := o.start(o.config("n1"))
 		o.allServed(5 * time.Second)
@@ -100,7 +100,7 @@ func TestDirectoryRefusals(t *testing.T) {
 
 // A start that fails before it serves does not decide what the next one does.
 func TestFailedFirstStart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n1 := o.start(o.config("n1"))
 		o.allServed(5 * time.Second)
@@ -126,7 +126,7 @@ func TestFailedFirstStart(t *testing.T) {
 // --join has no effect on a node with a cluster of its own. The log says so, even if the first
 // nodes of both clusters have the same name, or no node is at the address.
 func TestJoinWithAClusterOfItsOwn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o, other := newObserver(t), newObserver(t)
 		other.net = o.net
 		n1 := o.start(o.config("n1"))
@@ -161,7 +161,7 @@ func TestJoinWithAClusterOfItsOwn(t *testing.T) {
 
 // TestDamagedLog: an entry that the disk has changed is not applied.
 func TestDamagedLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n := o.start(o.config("n1"))
 		o.allServed(5 * time.Second)
@@ -182,7 +182,7 @@ func TestDamagedLog(t *testing.T) {
 
 // A joining node waits until a member can be reached, and skips its own address.
 func TestJoinWaitsForMembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		c1 := o.config("n1")
 		n1, err := Open(c1)
@@ -209,7 +209,7 @@ func TestJoinWaitsForMembers(t *testing.T) {
 }
 
 func TestStopDuringJoin(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n := o.start(o.config("n1", "127.0.0.1:1"))
 		time.Sleep(100 * time.Millisecond)
@@ -223,7 +223,7 @@ func TestStopDuringJoin(t *testing.T) {
 
 // A node that was away gets a snapshot and continues from there.
 func TestALaggingNodeGetsASnapshot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		leader, others := leaderOf(t, nodes)
@@ -252,7 +252,7 @@ func TestALaggingNodeGetsASnapshot(t *testing.T) {
 }
 
 func TestAnotherTTLIsIgnoredWithAWarning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n1 := o.start(o.config("n1"))
 		o.allServed(5 * time.Second)

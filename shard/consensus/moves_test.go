@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
 )
@@ -66,7 +66,7 @@ func (o *observer) hasHandover(id shard.ID, at shard.Epoch) bool {
 
 // The handover reaches the next owner through any number of moves, and nothing is in doubt.
 func TestPlannedMovesKeepState(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		from := nodes[0]
@@ -100,7 +100,7 @@ func TestPlannedMovesKeepState(t *testing.T) {
 
 // A drain moves all shards away while they are served, and the node stays a member.
 func TestDrain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		leader, _ := leaderOf(t, nodes)
@@ -122,7 +122,7 @@ func TestDrain(t *testing.T) {
 
 // A stopping node gets no shards, because they would soon have no owner.
 func TestAStoppingNodeGetsNoShards(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		stops, stays := nodes[2], nodes[1]
@@ -153,7 +153,7 @@ func TestAStopWaitsForIncomingShards(t *testing.T) {
 // R17: a clean stop reports shards without outstanding writers before it releases the session.
 // Only the others are in doubt afterwards.
 func TestSchedule_R17_OnlyShardsWithWritersAreInDoubtAfterAStop(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n := o.start(o.config("n1"))
 		o.allServed(5 * time.Second)
@@ -177,7 +177,7 @@ func TestSchedule_R17_OnlyShardsWithWritersAreInDoubtAfterAStop(t *testing.T) {
 
 // If all nodes stop at once, none waits for others to take its shards.
 func TestStopAllNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		id := nodes[0].anyShard(t)
@@ -225,7 +225,7 @@ func trio(t testing.TB, nodes []*running) (leader, source, target *running) {
 // R15: the receiver cannot be reached when the move begins. The gate never closes, and the
 // owner continues at a higher epoch after Cancel.
 func TestSchedule_R15_TheReceiverIsUnreachable(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o, w := newObserver(t), newNetwork()
 		nodes := o.threeOn(w)
 		leader, source, target := trio(t, nodes)
@@ -245,7 +245,7 @@ func TestSchedule_R15_TheReceiverIsUnreachable(t *testing.T) {
 
 // R15: the receiver dies after the gate has closed.
 func TestSchedule_R15_TheReceiverDiesWhileTheGateIsClosed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o, w := newObserver(t), newNetwork()
 		nodes := o.threeOn(w)
 		leader, source, target := trio(t, nodes)
@@ -267,7 +267,7 @@ func TestSchedule_R15_TheReceiverDiesWhileTheGateIsClosed(t *testing.T) {
 // R15: the receiver has the whole handover, but Moved does not reach the leader. No node serves
 // the shard until it does; then the receiver does, with the handover.
 func TestSchedule_R15_MovedIsLost(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o, w := newObserver(t), newNetwork()
 		nodes := o.threeOn(w)
 		leader, source, target := trio(t, nodes)
@@ -297,7 +297,7 @@ func TestSchedule_R15_MovedIsLost(t *testing.T) {
 // R15: the receiver dies with the whole handover. If the move is agreed on, it owns the shard
 // until its session expires; then another node does, in doubt.
 func TestSchedule_R15_TheReceiverDiesWithTheHandover(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o, w := newObserver(t), newNetwork()
 		nodes := o.threeOn(w)
 		leader, source, target := trio(t, nodes)
@@ -321,7 +321,7 @@ func TestSchedule_R15_TheReceiverDiesWithTheHandover(t *testing.T) {
 // The receiver's session ends when it has the whole handover, before the move is agreed on: the
 // handover is dropped, and the shard reset, in doubt.
 func TestSchedule_R6_TheReceiversSessionEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o, w := newObserver(t), newNetwork()
 		nodes := o.threeOn(w)
 		leader, source, target := trio(t, nodes)

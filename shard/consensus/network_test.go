@@ -5,11 +5,11 @@ import (
 	"net"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -150,7 +150,7 @@ func (o *observer) even() bool {
 // The isolated node leads and owns shards. It must stop serving by itself before the others
 // take over, and rejoins when it can.
 func TestIsolatedNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o, w := newObserver(t), newNetwork()
 		nodes := o.threeOn(w)
 		n1 := nodes[0]
@@ -170,7 +170,7 @@ func TestIsolatedNode(t *testing.T) {
 // The wall clock is set forward by an hour. The node serves nothing until its session is confirmed,
 // and then goes on with everything it had.
 func TestAStepOfTheWallClock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		c := o.config("n1")
 		var log logBuffer

@@ -10,16 +10,17 @@ package consensus
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 // All nodes die and restart, two of them at other addresses, which the leader learns only
 // through the third node, or they from each other.
 func TestAllDieAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		for _, n := range nodes {
@@ -40,7 +41,7 @@ func TestAllDieAtOnce(t *testing.T) {
 // No node is at the address in the logs. The nodes report what is missing, and find each other
 // through --join.
 func TestAllRestartAtNewAddresses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		for _, n := range nodes {

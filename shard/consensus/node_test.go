@@ -2,18 +2,18 @@ package consensus
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
 func TestOneNodeFormsACluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n := o.start(o.config(""))
 		t.Log("served after", o.allServed(5*time.Second))
@@ -33,7 +33,7 @@ func TestOneNodeFormsACluster(t *testing.T) {
 }
 
 func TestRestart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n := o.start(o.config("n1"))
 		o.allServed(5 * time.Second)
@@ -59,7 +59,7 @@ func TestRestart(t *testing.T) {
 }
 
 func TestAShardThatCannotBeOpenedGetsAnotherEpoch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n, err := Open(o.config("n1"))
 		require.NoError(t, err)
@@ -76,7 +76,7 @@ func TestAShardThatCannotBeOpenedGetsAnotherEpoch(t *testing.T) {
 // A host that finds its session expired before the agent does has dropped everything: the
 // session is released, and another begins.
 func TestAHostWhoseSessionExpiredFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n := o.start(o.config("n1"))
 		o.allServed(5 * time.Second)
@@ -119,7 +119,7 @@ func TestAJoinLogsNoWarnings(t *testing.T) {
 }
 
 func TestStopBeforeRun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n, err := Open(o.config("n1"))
 		require.NoError(t, err)

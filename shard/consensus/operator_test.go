@@ -3,11 +3,11 @@ package consensus
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
 )
@@ -26,7 +26,7 @@ func refusal(t *testing.T, err error, sentence string) {
 }
 
 func TestOperatorOnAnyNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		_, others := leaderOf(t, nodes)
@@ -78,7 +78,7 @@ func TestOperatorOnAnyNode(t *testing.T) {
 
 // A node keeps its session (R3); its next one has the new length.
 func TestOperatorChangesTheTTL(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		cfg := o.config("n1")
 		n := o.start(cfg)
@@ -99,7 +99,7 @@ func TestOperatorChangesTheTTL(t *testing.T) {
 }
 
 func TestOperatorMovesAShard(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		asked := nodes[0].Operator()
@@ -128,7 +128,7 @@ func TestOperatorMovesAShard(t *testing.T) {
 }
 
 func TestOperatorRemovesANode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		leader, others := leaderOf(t, nodes)
@@ -171,7 +171,7 @@ func removeBy(t *testing.T, asked Operator, node *running) error {
 
 // The operator's view does not depend on a State that lags behind.
 func TestOperatorOnANodeThatLags(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		leader, others := leaderOf(t, nodes)
@@ -188,7 +188,7 @@ func TestOperatorOnANodeThatLags(t *testing.T) {
 }
 
 func TestOperatorWithoutAMajority(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		nodes[0].kill()

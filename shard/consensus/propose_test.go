@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
 )
@@ -20,7 +20,7 @@ func within3s(t testing.TB) context.Context {
 }
 
 func TestAnyNodeProposes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o, w := newObserver(t), newNetwork()
 		n1 := o.startOn(w, o.config("n1"))
 		o.allServed(5 * time.Second)
@@ -63,7 +63,7 @@ func TestAnyNodeProposes(t *testing.T) {
 }
 
 func TestAnInvalidEntryEndsTheNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n := o.start(o.config("n1"))
 		o.allServed(5 * time.Second)
@@ -80,7 +80,7 @@ func TestAnInvalidEntryEndsTheNode(t *testing.T) {
 // An entry that cannot be decoded must not come into the log in any way, because it would end
 // every node.
 func TestAnInvalidEntryIsNotProposed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n := o.start(o.config("n1"))
 		o.allServed(5 * time.Second)

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
 )
@@ -71,7 +71,7 @@ func (s *logBuffer) reset() {
 func (s *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(s, nil)) }
 
 func TestRecoverFromALostMajority(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		clock := &testClock{read: o.clock}
 		o.clock = clock.now
@@ -155,7 +155,7 @@ func TestRecoverFromALostMajority(t *testing.T) {
 // mark that it began, or the new snapshot beside the old log, or everything but the end of the
 // mark.
 func TestRecoveryAfterACrash(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		for _, n := range nodes {
@@ -209,7 +209,7 @@ func TestRecoveryAfterACrash(t *testing.T) {
 }
 
 func TestRecoverRefuses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		refused := func(dir, sentence string) {
 			t.Helper()
 			_, err := Recover(dir, true)

@@ -6,12 +6,12 @@ import (
 	"net"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -64,7 +64,7 @@ func (o *observer) waitRemoved(by *running, node string) {
 }
 
 func TestANodeRemovedWhileDownEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		leader, others := leaderOf(t, nodes)
@@ -81,7 +81,7 @@ func TestANodeRemovedWhileDownEnds(t *testing.T) {
 }
 
 func TestANodeRemovedWhileItRestartsEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		leader, others := leaderOf(t, nodes)
@@ -98,7 +98,7 @@ func TestANodeRemovedWhileItRestartsEnds(t *testing.T) {
 // A node that restarts applies its log again, and so passes a State in which its id belongs to a
 // former directory. That is not why the leader refuses its address.
 func TestANodeRemovedWhileItAppliesItsLogEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		leader, others := leaderOf(t, o.three())
 		former := others[0]
@@ -125,7 +125,7 @@ func TestANodeRemovedWhileItAppliesItsLogEnds(t *testing.T) {
 }
 
 func TestARemovedNodeEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		leader, others := leaderOf(t, nodes)
@@ -144,7 +144,7 @@ func TestARemovedNodeEnds(t *testing.T) {
 }
 
 func TestARemovedLeaderEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		leader, others := leaderOf(t, nodes)
@@ -156,7 +156,7 @@ func TestARemovedLeaderEnds(t *testing.T) {
 }
 
 func TestARemovedNodeJoinsWithAnEmptyDirectory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
 		leader, others := leaderOf(t, nodes)
@@ -227,7 +227,7 @@ func (w *wires) except(addr string) {
 // the member has applied the removal of the old one or not.
 func TestAMemberThatLagsAcceptsANewDirectory(t *testing.T) {
 	for _, knows := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			o := newObserver(t)
 			var w wires
 			start := func(node string, join ...string) *running {
@@ -281,7 +281,7 @@ func TestAMemberThatLagsAcceptsANewDirectory(t *testing.T) {
 
 // Of two nodes one votes. When that one is removed, the other gets a vote first.
 func TestTheRemovedOnlyVoterEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		n1 := o.start(o.config("n1"))
 		o.allServed(5 * time.Second)

@@ -2,16 +2,17 @@ package consensus
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 // Platforms reuse addresses: a node of one cluster gets the address of a dead node of another. The
 // clusters stay apart, and the log says so, but not at each of many connections.
 func TestAddressOfADeadNodeOfAnotherCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o, other := newObserver(t), newObserver(t)
 		other.net = o.net
 		var dead, moved *running

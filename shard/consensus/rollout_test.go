@@ -4,17 +4,18 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 // Three nodes are replaced on empty directories one after the other, as soon as the new one
 // allows it. The old ones die, or stop cleanly and leave.
 func TestRolloutWithoutLastingDisks(t *testing.T) {
 	for _, clean := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			o := newObserver(t)
 			var nodes []*running
 			for _, host := range []string{"a", "b", "c"} {
@@ -53,7 +54,7 @@ func TestRolloutWithoutLastingDisks(t *testing.T) {
 
 // The only voter of two nodes leaves, and the other one goes on alone.
 func TestTheOnlyVoterLeaves(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		c := o.config("n1")
 		c.LeaveOnStop = true

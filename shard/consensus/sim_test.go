@@ -13,11 +13,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/consensus"
@@ -227,7 +227,7 @@ func simDir(t *testing.T) string {
 // simulate plays a seed in its own bubble.
 func simulate(t *testing.T, seed uint64, b bug, play func(*sim) func()) (broken string, s *sim) {
 	dir := simDir(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s = newSim(t, seed, dir, b)
 		broken = s.run(play(s))
 	})

@@ -4,11 +4,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
 )
@@ -56,7 +56,7 @@ func (o *observer) checkTakeover(n *running, file string) {
 }
 
 func TestTakeover(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		c, file := o.legacyDir()
 		n := o.start(c)
@@ -73,7 +73,7 @@ func TestTakeover(t *testing.T) {
 // After a crash at any point the next start continues the takeover.
 func TestTakeoverAfterACrash(t *testing.T) {
 	t.Run("before the directory has an identity", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			o := newObserver(t)
 			c, file := o.legacyDir()
 			wrong := c
@@ -84,7 +84,7 @@ func TestTakeoverAfterACrash(t *testing.T) {
 		})
 	})
 	t.Run("before it knows its cluster", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			o := newObserver(t)
 			c, file := o.legacyDir()
 			n, err := Open(c)
@@ -95,7 +95,7 @@ func TestTakeoverAfterACrash(t *testing.T) {
 		})
 	})
 	t.Run("before the first entry", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			o := newObserver(t)
 			c, file := o.legacyDir()
 			n, err := Open(c)
@@ -108,7 +108,7 @@ func TestTakeoverAfterACrash(t *testing.T) {
 		})
 	})
 	t.Run("before the directory knows of the first entry", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			o := newObserver(t)
 			c, file := o.legacyDir()
 			n := o.start(c)
@@ -127,7 +127,7 @@ func TestTakeoverAfterACrash(t *testing.T) {
 		})
 	})
 	t.Run("before Finish", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			o := newObserver(t)
 			c, file := o.legacyDir()
 			n := o.start(c)
@@ -140,7 +140,7 @@ func TestTakeoverAfterACrash(t *testing.T) {
 }
 
 func TestTakeoverRefusesOtherFlags(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		c, _ := o.legacyDir()
 		refused := func(sentence string, change func(*Config)) {

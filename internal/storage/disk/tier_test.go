@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/storage/disk"
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/memdisk"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -28,7 +29,7 @@ type lab struct {
 }
 
 func withLab(t *testing.T, memory int64, test func(*testing.T, *lab)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		l := new(lab)
 		l.Tier = disk.New(disk.Options{Dir: &l.dir, Size: 1 << 20, Memory: memory, Logger: slog.New(slog.NewTextHandler(&l.log, nil))})
 		l.index = l.NewIndex()

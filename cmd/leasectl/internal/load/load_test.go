@@ -3,17 +3,18 @@ package load
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 var plan = Plan{Rate: 1000, Duration: 10 * time.Second, Workers: 1, Timeout: 5 * time.Second}
 
 // Only one call is slow, but a tenth of the requests were due meanwhile.
 func TestStallCountsForAllRequestsThatWereDue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		calls := 0
 		r := plan.Run(t.Context(), func() error {
 			if calls++; calls == 100 {
@@ -30,7 +31,7 @@ func TestStallCountsForAllRequestsThatWereDue(t *testing.T) {
 }
 
 func TestOverloadEndsInTimeAndOmitsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		r := plan.Run(t.Context(), func() error { time.Sleep(10 * time.Millisecond); return nil })
 		require.EqualValues(t, 10_000, r.Requests)
 		require.InDelta(t, 8500, r.Failed, 2)
@@ -40,7 +41,7 @@ func TestOverloadEndsInTimeAndOmitsNothing(t *testing.T) {
 }
 
 func TestInterrupt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		many := plan

@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	_ "modernc.org/sqlite"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -37,7 +37,7 @@ type world struct {
 
 // inWorld runs a test with so many rows, all cached with the price 100.
 func inWorld(t *testing.T, rows int, test func(t *testing.T, w *world)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		db, err := sql.Open("sqlite", filepath.Join(t.TempDir(), "db")+"?_pragma=synchronous(off)")
 		require.NoError(t, err)
 		defer db.Close()

@@ -1,0 +1,5 @@
+//go:build !race
+
+package bubble
+
+func protect() (release func()) { return func() {} }
