@@ -10,6 +10,11 @@ BIN       := bin
 export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -tags=pebblegozstd)
 # All targets build as the release does, and so share the build cache. Only the race detector needs cgo.
 export CGO_ENABLED = $(if $(filter -race,$(TESTFLAGS)),1,0)
+# Compiler, linker and tests take a sixth less processor time if they collect garbage less often. The daemons that
+# tests start do not inherit it.
+test mutants transports unraced short-fuzz lint package: export GOGC = 400
+# `make lint` vets.
+GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
 .PHONY: help build run demo cluster test mutants race transports one-loop goroutines goroutines-in-processes unraced timed fuzz bench microbench microdiff microbase lint short-fuzz demos check package manifests cleanroot installs
@@ -42,7 +47,7 @@ LONGEST   := ./internal/test/system ./cmd/leasectl ./server ./client ./client/sq
 
 test: ## run all tests
 	$(if $(filter 1,$(LEASECACHE_NO_POSTGRES)),@echo "no PostgreSQL here: the tests against it are left out")
-	$(IN_MEMORY) $(GO) test -p $(PACKAGES) -count=1 -timeout 20m $(TESTFLAGS) $(LONGEST) ./...
+	$(IN_MEMORY) $(GOTEST) -p $(PACKAGES) -count=1 -timeout 20m $(TESTFLAGS) $(LONGEST) ./...
 
 mutants: ## plant known bugs one at a time, and see that a test catches each
 	$(GO) run ./internal/test/mutants
@@ -54,19 +59,19 @@ transports: ## run the tests of the server on its other transports: a goroutine 
 	@$(MAKE) --jobs=3 --output-sync one-loop goroutines goroutines-in-processes # they mostly wait
 
 one-loop:
-	$(GO) test -count=1 -cpu 1 ./server ./server/transport -server.ring=false # GOMAXPROCS=1
+	$(GOTEST) -count=1 -cpu 1 ./server ./server/transport -server.ring=false # GOMAXPROCS=1
 
 goroutines:
-	CGO_ENABLED=1 $(GO) test -race ./server ./server/transport -server.loops 0
+	CGO_ENABLED=1 $(GOTEST) -race ./server ./server/transport -server.loops 0
 
 goroutines-in-processes:
-	LEASECACHE_TEST_IO=goroutines $(GO) test -count=1 -timeout 20m -skip "TestNodeFailure|TestPartition|TestLeasectlCluster|TestClient|TestLeaderWithoutShards|TestRolling|TestPlanned|TestSchedule_R13|TestHole_F5|TestRemovedNode|TestLostOwner|TestRandomAdminCommands|TestForwardedWire|TestIncident|TestDashboard|TestDoctor|TestObserve|TestUsersOf|TestChangeToTLS" ./internal/test/system # tests with several nodes do not depend on the transport
+	LEASECACHE_TEST_IO=goroutines $(GOTEST) -count=1 -timeout 20m -skip "TestNodeFailure|TestPartition|TestLeasectlCluster|TestClient|TestLeaderWithoutShards|TestRolling|TestPlanned|TestSchedule_R13|TestHole_F5|TestRemovedNode|TestLostOwner|TestRandomAdminCommands|TestForwardedWire|TestIncident|TestDashboard|TestDoctor|TestObserve|TestUsersOf|TestChangeToTLS" ./internal/test/system # tests with several nodes do not depend on the transport
 
 fuzz: ## fuzz every target for FUZZTIME each (10s), or those in the directories FUZZ
 	@grep -rn '^func Fuzz' --include='*_test.go' $(FUZZ) | sed -E 's,^(.*)/[^/]*:[0-9]+:func (Fuzz[A-Za-z0-9_]*)\(.*,\1 \2,' | sort | \
 	while read -r pkg target; do \
 	  echo "fuzz $$pkg $$target"; \
-	  $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) $$pkg </dev/null || exit 1; \
+	  $(GOTEST) -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) $$pkg </dev/null || exit 1; \
 	done
 
 # The page in docs/ is made by a full run alone; a quick one writes to bin/bench.
@@ -75,7 +80,7 @@ bench: ## measure beside memcached and Redis, into docs/benchmarks.md; BENCH=qui
 	$(GO) run ./internal/bench -mode $(BENCH)
 
 # As many runs of each as benchstat wants, and short ones.
-MICRO     := $(GO) test -run '^$$' -bench . -benchmem -count 6 -benchtime 200ms ./protocol ./lease ./internal/storage/memory ./server
+MICRO     := $(GOTEST) -run '^$$' -bench . -benchmem -count 6 -benchtime 200ms ./protocol ./lease ./internal/storage/memory ./server
 BASELINE  := $(BIN)/micro-baseline.txt
 
 microbench: ## run the microbenchmarks of parser, rules, store and server, into bin/micro.txt
@@ -95,6 +100,7 @@ microbase: microbench ## run them and make that the baseline
 lint: ## check format, vet and staticcheck
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "not gofmt-ed: $$unformatted"; exit 1; fi
 	$(GO) vet ./...
+	$(GO) -C docs/examples/frameworks vet ./...
 	$(STATIC) ./...
 	$(GO) mod tidy -diff
 
@@ -102,16 +108,16 @@ cluster: build ## run three nodes on this machine and show who owns what, until 
 	$(BIN)/leasectl cluster $(ARGS)
 
 unraced: ## run the tests that `make race` leaves out or shortens, except those of `make timed`
-	$(GO) test -count=1 -timeout 20m -run 'TestSimulation|TestAll(DieAtOnce|RestartAtNewAddresses)' ./lease ./shard/control ./shard/consensus
-	$(GO) test -count=1 ./internal/storage/memory
-	$(GO) test -count=1 -timeout 20m -run TestIncident ./internal/test/system
-	$(GO) test -count=1 -run 'TestHit(Allocates|Costs)Only' ./client ./client/cache
-	$(GO) test -count=1 -run TestPlannedMove ./cmd/leasecached
+	$(GOTEST) -count=1 -timeout 20m -run 'TestSimulation|TestAll(DieAtOnce|RestartAtNewAddresses)' ./lease ./shard/control ./shard/consensus
+	$(GOTEST) -count=1 ./internal/storage/memory
+	$(GOTEST) -count=1 -timeout 20m -run TestIncident ./internal/test/system
+	$(GOTEST) -count=1 -run 'TestHit(Allocates|Costs)Only' ./client ./client/cache
+	$(GOTEST) -count=1 -run TestPlannedMove ./cmd/leasecached
 
 timed: export LEASECACHE_QUIET_MACHINE = 1
 timed: ## on a machine that does nothing else: check the promised times of failover and restart, and crash writers at full length
-	$(GO) test -count=1 -timeout 20m -run 'TestNodeFailure|TestPartition|TestLeaderWithoutShards|TestLostOwner|TestRollingRestart|TestFastRestart|TestClientInCluster|TestMemoryUnderLargeRequests|TestHandshakeFlood' ./internal/test/system
-	$(GO) test -count=1 -timeout 20m ./internal/test/writercrash
+	$(GOTEST) -count=1 -timeout 20m -run 'TestNodeFailure|TestPartition|TestLeaderWithoutShards|TestLostOwner|TestRollingRestart|TestFastRestart|TestClientInCluster|TestMemoryUnderLargeRequests|TestHandshakeFlood' ./internal/test/system
+	$(GOTEST) -count=1 -timeout 20m ./internal/test/writercrash
 
 check: lint mutants transports unraced timed short-fuzz demos ## run lint, mutants, other transports, promised times, a short fuzz, the demo on SQLite and PostgreSQL
 
@@ -138,4 +144,4 @@ cleanroot:
 	internal/test/install/cleanroot.sh $(CLEANROOT)
 
 installs: cleanroot ## after make package, as root: follow the install pages on throw-away Debian machines
-	LEASECACHE_CLEANROOT=$(CLEANROOT) $(GO) test -count=1 -timeout 20m -parallel 4 $(TESTFLAGS) ./internal/test/install
+	LEASECACHE_CLEANROOT=$(CLEANROOT) $(GOTEST) -count=1 -timeout 20m -parallel 4 $(TESTFLAGS) ./internal/test/install

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -18,6 +19,7 @@ func TestManyTagsVoidOnlyTheirValues(t *testing.T) {
 		p.send(fmt.Sprintf("ls k%d 1 L%s Gmine Gtag%d\nx\n", i, token, 2*tags*(i%2)+i))
 		p.expect("HD")
 	}
+	bumped := regexp.MustCompile("^HD L")
 	for i := 0; i < tags; i += batch {
 		var lines strings.Builder
 		for n := range batch {
@@ -25,7 +27,7 @@ func TestManyTagsVoidOnlyTheirValues(t *testing.T) {
 		}
 		p.send(lines.String())
 		for range batch {
-			require.Regexp(t, "^HD L", p.line())
+			require.Regexp(t, bumped, p.line())
 		}
 	}
 	for i := range values {

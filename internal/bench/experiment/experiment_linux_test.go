@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -17,7 +16,10 @@ import (
 	"github.com/leasecache/leasecache/internal/bench/report"
 	"github.com/leasecache/leasecache/internal/bench/target"
 	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
+
+func TestMain(m *testing.M) { os.Exit(process.Main(m)) }
 
 // tiny is all experiments in some seconds: it shows that they run and give complete
 // results, not what they find.
@@ -39,9 +41,7 @@ func tiny() Scale {
 }
 
 func TestEveryExperimentRuns(t *testing.T) {
-	program := t.TempDir() + "/leasecached"
-	out, err := exec.Command("go", "build", "-o", program, "github.com/leasecache/leasecache/cmd/leasecached").CombinedOutput()
-	require.NoError(t, err, string(out))
+	program := process.Binary(t, "leasecached")
 	ours, err := target.Find(target.Leasecached, program)
 	require.NoError(t, err)
 	kinds := []*target.Kind{ours}

@@ -3,14 +3,16 @@ package target
 import (
 	"context"
 	"os"
-	"os/exec"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/bench/load"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
+
+func TestMain(m *testing.M) { os.Exit(process.Main(m)) }
 
 func TestMachine(t *testing.T) {
 	busy, err := Busy(0)
@@ -40,9 +42,7 @@ func TestCPUOfAProcess(t *testing.T) {
 
 // Whatever of the rivals is installed can be started, asked and stopped.
 func TestServersStartAndStop(t *testing.T) {
-	leasecached := t.TempDir() + "/leasecached"
-	out, err := exec.Command("go", "build", "-o", leasecached, "github.com/leasecache/leasecache/cmd/leasecached").CombinedOutput()
-	require.NoError(t, err, string(out))
+	leasecached := process.Binary(t, "leasecached")
 	for f, path := range map[Family]string{Leasecached: leasecached, Memcached: "memcached", Redis: "redis-server"} {
 		k, err := Find(f, path)
 		if err != nil {

@@ -21,6 +21,6 @@ func TestFrameworks(t *testing.T) {
 		absent(t, "one of the Go frameworks", "it with access to a Go module proxy ("+string(bytes.TrimSpace(said))+")")
 		return
 	}
-	said, err := command(t, 10*time.Minute, "go", "-C", dir, "test", "-count=1", "./...").CombinedOutput()
+	said, err := command(t, 10*time.Minute, "go", "-C", dir, "test", "-vet=off", "-count=1", "./...").CombinedOutput()
 	require.NoError(t, err, "%s", said)
 }

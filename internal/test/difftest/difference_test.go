@@ -66,8 +66,8 @@ func (f *Finding) kind() string {
 func (f *Finding) after(commands string, flags ...string) bool {
 	return slices.ContainsFunc(f.recent, func(s Step) bool {
 		return slices.ContainsFunc(singly(&s), func(line Step) bool {
-			missing := slices.ContainsFunc(flags, func(flag string) bool { return !line.has(flag) })
-			return line.is(commands) && !missing && meet(line.keys(), f.Step.keys())
+			lacks := func(flag string) bool { return !line.has(flag) }
+			return line.is(commands) && !slices.ContainsFunc(flags, lacks) && meet(line.keys(), f.Step.keys())
 		})
 	})
 }

@@ -52,13 +52,17 @@ func (s *Step) text() string {
 	return b.String()
 }
 
-// word returns the i-th word of the step's first line, as a template; empty if there is none.
-func (s *Step) word(i int) string {
+// words returns the words of the step's first line, as templates.
+func (s *Step) words() []string {
 	if len(s.Lines) == 0 {
-		return ""
+		return nil
 	}
-	words := strings.FieldsFunc(s.Lines[0].line(), func(r rune) bool { return r == ' ' })
-	if i < len(words) {
+	return strings.FieldsFunc(s.Lines[0].line(), func(r rune) bool { return r == ' ' })
+}
+
+// word returns the i-th of them; empty if there is none.
+func (s *Step) word(i int) string {
+	if words := s.words(); i < len(words) {
 		return words[i]
 	}
 	return ""
@@ -66,17 +70,13 @@ func (s *Step) word(i int) string {
 
 // is reports whether the step's command is one of these.
 func (s *Step) is(commands string) bool {
-	return s.word(0) != "" && slices.Contains(strings.Fields(commands), s.word(0))
+	return slices.Contains(strings.Fields(commands), s.word(0))
 }
 
 // has reports whether a word after the key begins with flag.
 func (s *Step) has(flag string) bool {
-	for i := 2; s.word(i) != ""; i++ {
-		if strings.HasPrefix(s.word(i), flag) {
-			return true
-		}
-	}
-	return false
+	words := s.words()
+	return slices.ContainsFunc(words[min(2, len(words)):], func(w string) bool { return strings.HasPrefix(w, flag) })
 }
 
 // keys returns the keys that a step names: the numbers of usual ones, and the templates of others.

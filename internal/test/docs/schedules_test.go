@@ -106,9 +106,11 @@ func packagesOf(tests map[string][]string, id string) (dirs []string) {
 	return slices.Compact(dirs)
 }
 
+var rowInName = regexp.MustCompile(`^(?:Hole|Schedule|Trace)_([A-Z]\d+)[a-l]?_`)
+
 // rowOf returns the row that a test is named after, or "".
 func rowOf(test string) string {
-	if m := regexp.MustCompile(`^(?:Hole|Schedule|Trace)_([A-Z]\d+)[a-l]?_`).FindStringSubmatch(test); m != nil {
+	if m := rowInName.FindStringSubmatch(test); m != nil {
 		return m[1]
 	}
 	return ""

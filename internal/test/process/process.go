@@ -171,7 +171,9 @@ func withDefaults(flags []string, dataDir string) []string {
 
 // CleanEnv removes the settings of leasecached.
 func CleanEnv(env []string) []string {
-	return slices.DeleteFunc(slices.Clone(env), func(kv string) bool { return strings.HasPrefix(kv, "LEASECACHED_") })
+	return slices.DeleteFunc(slices.Clone(env), func(kv string) bool {
+		return strings.HasPrefix(kv, "LEASECACHED_") || strings.HasPrefix(kv, "GOGC=")
+	})
 }
 
 // awaitReady waits for the addresses in the log, then for /readyz.
