@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -16,10 +17,7 @@ import (
 	"github.com/leasecache/leasecache/internal/bench/report"
 	"github.com/leasecache/leasecache/internal/bench/target"
 	"github.com/leasecache/leasecache/internal/test/database"
-	"github.com/leasecache/leasecache/internal/test/process"
 )
-
-func TestMain(m *testing.M) { os.Exit(process.Main(m)) }
 
 // tiny is all experiments in some seconds: it shows that they run and give complete
 // results, not what they find.
@@ -41,7 +39,9 @@ func tiny() Scale {
 }
 
 func TestEveryExperimentRuns(t *testing.T) {
-	program := process.Binary(t, "leasecached")
+	program := t.TempDir() + "/leasecached"
+	out, err := exec.Command("go", "build", "-o", program, "github.com/leasecache/leasecache/cmd/leasecached").CombinedOutput()
+	require.NoError(t, err, string(out))
 	ours, err := target.Find(target.Leasecached, program)
 	require.NoError(t, err)
 	kinds := []*target.Kind{ours}
