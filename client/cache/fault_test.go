@@ -162,6 +162,7 @@ func (s *steps) Done() <-chan struct{} { s.step(); return s.Context.Done() }
 func TestContextEndsAtEachStep(t *testing.T) {
 	addr := node(t)
 	c, other := connect(t, addr), connect(t, addr)
+	failed := 0
 	for name, read := range map[string]func(ctx context.Context, from *cache.Cache[int, string]) error{
 		"Get": func(ctx context.Context, from *cache.Cache[int, string]) error {
 			_, err := from.Get(ctx, 1)
@@ -173,8 +174,9 @@ func TestContextEndsAtEachStep(t *testing.T) {
 		},
 	} {
 		for _, outdated := range []bool{false, true} {
-			succeeded, failed := 0, 0
-			for n := int64(1); succeeded < 5; n++ {
+			// The number of steps varies, so several reads have to take fewer than n.
+			shorter, ended := 0, 0
+			for n := int64(1); shorter < 5; n++ {
 				kind := fmt.Sprint(name, outdated, n)
 				values := cache.New(c, kind, func(context.Context, int) (string, error) { return "right", nil })
 				if outdated {
@@ -183,10 +185,15 @@ func TestContextEndsAtEachStep(t *testing.T) {
 				inner, cancel := context.WithCancel(testCtx(t))
 				ctx := &steps{Context: inner, cancel: cancel}
 				ctx.left.Store(n)
-				if err := read(ctx, values); err == nil {
-					succeeded++ // several times, as a step may come too late to matter
+				err := read(ctx, values)
+				if inner.Err() == nil {
+					shorter++
+					require.NoError(t, err)
 				} else {
-					succeeded, failed = 0, failed+1
+					shorter, ended = 0, ended+1
+				}
+				if err != nil { // a read whose reply is there may succeed although its context has ended
+					failed++
 					require.ErrorIs(t, err, context.Canceled)
 				}
 				cancel()
@@ -194,7 +201,8 @@ func TestContextEndsAtEachStep(t *testing.T) {
 				require.NoError(t, err, "step %d of %s", n, name)
 				require.Equal(t, "right", got)
 			}
-			require.Greater(t, failed, 3, "the context did end at some steps")
+			require.GreaterOrEqual(t, ended, 3, "a read uses its context for the reply, for the load and after it")
 		}
 	}
+	require.Greater(t, failed, 3, "that ended some reads")
 }
