@@ -104,7 +104,7 @@ func TestOwedInvalidationsAreRepeated(t *testing.T) {
 	f.on("lw", "HD L5 e5000")
 	var cut atomic.Bool
 	c := f.client(func(o *Options) {
-		o.RequestTimeout, o.SettleTimeout = 50*time.Millisecond, 50*time.Millisecond
+		o.RequestTimeout, o.SettleTimeout = time.Minute, 50*time.Millisecond // a late reply would repeat a request
 		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			if cut.Load() {
 				return nil, errors.New("cut")

@@ -176,9 +176,10 @@ func TestClosedIdleConnectionIsReplaced(t *testing.T) {
 }
 
 func TestSilentServer(t *testing.T) {
+	t.Parallel()
 	f := newFake(t)
 	f.on("lg", silent)
-	c := f.client(func(o *Options) { o.RequestTimeout = 20 * time.Millisecond; o.StallTimeout = 150 * time.Millisecond })
+	c := f.client(func(o *Options) { o.RequestTimeout = 20 * time.Millisecond; o.StallTimeout = 2 * time.Second })
 	_, err := c.GetWithLease(t.Context(), "k", LeaseOptions{})
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	require.NotNil(t, only(c).shared.leastLoaded(), "a late reply does not end the connection")
@@ -400,13 +401,10 @@ func TestCloseWhileDialling(t *testing.T) {
 // machine was busy, does not wait for a silent server for ever.
 func TestSilenceAfterLateWrite(t *testing.T) {
 	f := newFake(t)
-	f.handle(echo)
 	f.on("lg", silent)
 	c := f.client(func(o *Options) { o.StallTimeout = 20 * time.Millisecond })
-	_, err := c.GetWithLease(testCtx(t), "first", LeaseOptions{})
+	on, err := only(c).shared.get(testCtx(t), true)
 	require.NoError(t, err)
-	f.handle(nil)
-	on := only(c).shared.leastLoaded()
 	on.writer.Lock()
 	got := make(chan error)
 	go func() {

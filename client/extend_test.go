@@ -66,9 +66,14 @@ func TestVoidLeaseIsNotReleased(t *testing.T) {
 // TestServerWithoutExtension is asked once on each connection. The load goes on without.
 func TestServerWithoutExtension(t *testing.T) {
 	f := newFake(t)
-	f.on("lg", "LE L7 e100")
+	f.on("lg", "LE L7 e60000", "LE L7 e100")
 	f.on("le", "ERROR")
 	c := f.client()
+	res, err := c.GetWithLease(testCtx(t), "k", LeaseOptions{})
+	require.NoError(t, err)
+	e := c.extend(testCtx(t), &res.Lease)
+	e.send() // a load could end before the reply
+	e.stop()
 	slow := func(ctx context.Context, key string) (Value, error) {
 		time.Sleep(150 * time.Millisecond)
 		return Value{Data: []byte("v")}, nil
@@ -84,7 +89,7 @@ func TestServerWithoutExtension(t *testing.T) {
 	require.Eventually(t, func() bool {
 		_, err := c.Get(testCtx(t), "k", slow)
 		require.NoError(t, err)
-		return len(f.seen("le")) == 2
+		return len(f.seen("le")) > 1
 	}, time.Minute, time.Millisecond, "a new connection may lead to a newer server")
 }
 

@@ -39,7 +39,11 @@ func TestGarbage(t *testing.T) {
 			f := newFake(t)
 			f.on("lg", raw+reply)
 			f.on("la", "HD")
-			c := f.client(func(o *Options) { o.StallTimeout = 100 * time.Millisecond })
+			c := f.client(func(o *Options) {
+				if name != "http" { // its error must come from the reply
+					o.StallTimeout = 100 * time.Millisecond
+				}
+			})
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			res, err := c.GetWithLease(ctx, "k", LeaseOptions{})

@@ -205,6 +205,7 @@ func TestHole_B1_NoOldValueAfterCommit(t *testing.T) {
 // TestHole_B6_PausedWriterIsFenced: the writer's intent expires, a reader that can fence caches
 // the key again, and only then the writer continues.
 func TestHole_B6_PausedWriterIsFenced(t *testing.T) {
+	t.Parallel()
 	n := newNode(t)
 	s := newShop(t, 1)
 	slow := n.client(t)
@@ -212,12 +213,15 @@ func TestHole_B6_PausedWriterIsFenced(t *testing.T) {
 	reader := n.client(t, func(o *client.Options) { o.Fencer = s.fence })
 	plain := n.client(t)
 	ctx := testCtx(t)
-	in, err := slow.BeginIntent(ctx, product(0), client.IntentOptions{Length: 400 * time.Millisecond})
+	in, err := slow.BeginIntent(ctx, product(0), client.IntentOptions{Length: 3 * time.Second})
 	require.NoError(t, err)
 	v, err := reader.Get(ctx, product(0), s.load)
 	require.NoError(t, err)
 	require.False(t, v.Cached, "quarantined")
-	time.Sleep(time.Until(in.Deadline) + 100*time.Millisecond)
+	require.Eventually(t, func() bool {
+		res, err := plain.Peek(ctx, product(0))
+		return err == nil && res.InDoubt && !res.Quarantined
+	}, time.Minute, 10*time.Millisecond)
 	v, err = plain.Get(ctx, product(0), s.load)
 	require.NoError(t, err)
 	require.False(t, v.Cached, "in doubt, and this client cannot fence")

@@ -124,7 +124,7 @@ func TestIntentEndedInsideTransaction(t *testing.T) {
 					return RolledBack(driver)
 				}
 				return driver
-			}, WithIntent(200*time.Millisecond))
+			}, WithIntent(200*time.Millisecond), WithRetryFor(time.Minute)) // an intent may come too late
 			require.ErrorIs(t, err, ErrIntentEnding, name)
 			require.ErrorIs(t, err, driver)
 			require.ErrorContains(t, err, "longer than its intents")

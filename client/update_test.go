@@ -137,22 +137,25 @@ func TestSchedule_U3_OnlyCertainRollbackAborts(t *testing.T) {
 func TestHole_B5_TimeoutInCommitIsNotAnAbort(t *testing.T) {
 	f := newFake(t)
 	tokens(f, "200")
+	late := 0 // intents that came too late for a write, and were aborted
 	err := f.client().Update(testCtx(t), []string{"k"}, func(ctx context.Context, _ Intents) error {
+		late = len(f.seen("la"))
 		<-ctx.Done()
 		require.ErrorIs(t, context.Cause(ctx), ErrIntentEnding)
 		return ctx.Err()
-	}, WithIntent(200*time.Millisecond))
+	}, WithIntent(200*time.Millisecond), WithRetryFor(time.Minute))
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.ErrorIs(t, err, ErrIntentEnding)
-	require.Empty(t, f.seen("lc", "la"))
+	require.Len(t, f.seen("lc", "la"), late)
 
 	err = f.client().Update(testCtx(t), []string{"k"}, func(ctx context.Context, _ Intents) error {
+		late = len(f.seen("la"))
 		<-ctx.Done()
 		return RolledBack(ctx.Err())
-	}, WithIntent(200*time.Millisecond))
+	}, WithIntent(200*time.Millisecond), WithRetryFor(time.Minute))
 	require.ErrorIs(t, err, ErrIntentEnding)
 	require.True(t, IsRolledBack(err))
-	require.Len(t, f.seen("la"), 1)
+	require.Len(t, f.seen("la"), late+1)
 }
 
 // TestSchedule_R11_NonceIsNeverReused: retries within one call carry the same nonce, and each

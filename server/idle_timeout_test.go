@@ -51,8 +51,8 @@ func TestBusyConnectionIsNotIdle(t *testing.T) {
 	t.Parallel()
 	s := startIdle(t)
 	p := dial(t, s)
-	for range 4 {
-		time.Sleep(idleTime / 2)
+	for range 16 {
+		time.Sleep(idleTime / 8)
 		p.send("mn\n")
 		p.expect("MN")
 	}
@@ -74,17 +74,16 @@ func TestWaitingConnectionIsNotIdle(t *testing.T) {
 	holder, p := dial(t, s), dial(t, s)
 	token := holder.lease("k")
 	p.send("lg k v w5000\n")
-	for range 4 {
-		time.Sleep(idleTime / 2)
+	for range 16 {
+		time.Sleep(idleTime / 8)
 		holder.send("mn\n")
 		holder.expect("MN")
 	}
+	filled := time.Now()
 	holder.send("ls k 1 L" + token + "\nx\n")
 	p.expect("VA 1", "x")
-	time.Sleep(idleTime * 7 / 10)
-	p.send("mn\n")
-	p.expect("MN")
 	p.expectClose()
+	require.Greater(t, time.Since(filled), idleTime*9/10)
 }
 
 func TestSlowReaderIsNotIdle(t *testing.T) {

@@ -224,7 +224,7 @@ func TestFreshness(t *testing.T) {
 		_, err := s.c.Get(t.Context(), "k", newer)
 		return err == nil && s.metrics(t)["leasecache.client.freshness.checks leasecache.result=stale"] > 0
 	}, time.Minute, time.Millisecond)
-	require.Positive(t, s.metrics(t)["leasecache.client.old_value.age "])
+	require.Eventually(t, func() bool { return s.metrics(t)["leasecache.client.old_value.age "] > 0 }, time.Minute, time.Millisecond)
 }
 
 // TestTextThatIsNotUTF8: an exporter would drop all spans or metrics that it was to send with it.

@@ -142,7 +142,7 @@ func TestFreshness(t *testing.T) {
 		_, err := c.Get(t.Context(), "k", newer)
 		return err == nil && series(t, reg)["leasecache_client_freshness_checks_total{result=stale,}"] > 0
 	}, time.Minute, time.Millisecond)
-	require.Positive(t, series(t, reg)["leasecache_client_old_value_age_seconds{}"])
+	require.Eventually(t, has("old_value_age_seconds{}"), time.Minute, time.Millisecond)
 }
 
 // TestPageHasAllMetrics: docs/client.md names each metric.

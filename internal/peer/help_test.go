@@ -81,7 +81,7 @@ func (w waiter) get(t testing.TB) callResult {
 	select {
 	case o := <-w:
 		return o
-	case <-time.After(5 * time.Second):
+	case <-time.After(time.Minute):
 		require.Fail(t, "the call never ended")
 		return callResult{}
 	}

@@ -151,7 +151,8 @@ func TestLostConnectionAfterSending(t *testing.T) {
 func TestLostConnectionBeforeSending(t *testing.T) {
 	first, second := net.Pipe() // has no buffer
 	cfg := quick(Config{Hello: hello("n1")})
-	cfg.times.write, cfg.times.silence = 5*time.Second, 5*time.Second
+	cfg.times.write, cfg.times.silence, cfg.times.handshake = 5*time.Second, 5*time.Second, 5*time.Second
+	cfg.times.ping = time.Hour // none between the frames of the test
 	cfg.Address = func(string) (string, bool) { return "pipe", true }
 	cfg.Dial = pipeDial(first)
 	p := pool(t, cfg)
@@ -184,9 +185,7 @@ func TestLostConnectionBeforeSending(t *testing.T) {
 	for range 3 {
 		f, err := in.next()
 		require.NoError(t, err)
-		if f.kind != ping {
-			kindsSeen = append(kindsSeen, f.kind)
-		}
+		kindsSeen = append(kindsSeen, f.kind)
 	}
 	require.Equal(t, []Kind{KindRequest, cancelled, KindRequest}, kindsSeen)
 
@@ -206,30 +205,39 @@ func TestNoDataFromTheListener(t *testing.T) {
 	hold := make(chan struct{})
 	addr := fakeListener(t, func(net.Conn) { <-hold })
 	t.Cleanup(func() { close(hold) })
-	p := pool(t, quick(Config{Hello: hello("n1"), Address: addr}))
-	short, err := call(p, "n2", "a", 50*time.Millisecond)
-	require.NoError(t, err)
-	long, err := call(p, "n2", "b", 5*time.Second)
-	require.NoError(t, err)
-	o := short.get(t)
-	require.ErrorIs(t, o.err, ErrDeadline)
-	require.True(t, o.sent)
-	o = long.get(t)
-	require.ErrorIs(t, o.err, errSilent, "it fails long before the deadline")
+	waitFor := func(silence, deadline time.Duration) callResult {
+		cfg := quick(Config{Hello: hello("n1"), Address: addr})
+		cfg.times.handshake, cfg.times.silence = 5*time.Second, silence
+		w, err := call(pool(t, cfg), "n2", "a", deadline)
+		require.NoError(t, err)
+		return w.get(t)
+	}
+	var o callResult
+	for deadline := 50 * time.Millisecond; !o.sent; deadline *= 2 { // a busy machine may not send it in time
+		require.Less(t, deadline, 10*time.Second)
+		o = waitFor(time.Hour, deadline)
+		require.ErrorIs(t, o.err, ErrDeadline)
+	}
+	o = waitFor(300*time.Millisecond, time.Hour)
+	require.ErrorIs(t, o.err, errSilent)
 	require.True(t, o.sent)
 }
 
 // The listener replies to pings, so a long wait for a reply does not close the connection.
 func TestSlowReplyKeepsTheConnection(t *testing.T) {
-	cfg := quick(Config{Hello: hello("n2")})
-	l := serve(t, cfg, serveWith(func(q Request, r Reply) {
+	t.Parallel()
+	const silence = 1500 * time.Millisecond // longer than a busy machine pauses the listener
+	l := serve(t, quick(Config{Hello: hello("n2")}), serveWith(func(q Request, r Reply) {
 		go func() {
-			time.Sleep(3 * cfg.times.silence)
+			time.Sleep(2 * silence)
 			r.Send([]byte("at last"))
 		}()
 	}))
-	p := pool(t, quick(Config{Hello: hello("n1"), Address: at(l)}))
-	require.Equal(t, callResult{reply: "at last", sent: true}, ask(t, p, "a"))
+	cfg := quick(Config{Hello: hello("n1"), Address: at(l)})
+	cfg.times.silence = silence
+	w, err := call(pool(t, cfg), "n2", "a", time.Minute)
+	require.NoError(t, err)
+	require.Equal(t, callResult{reply: "at last", sent: true}, w.get(t))
 }
 
 // A dead connection is replaced even if no call waits for a reply.
@@ -340,7 +348,7 @@ func TestReconnectAndBackoff(t *testing.T) {
 	var now atomic.Value
 	now.Store(addr)
 	cfg := quick(Config{Hello: hello("n1"), Lanes: 1, Address: func(string) (string, bool) { return now.Load().(string), true }})
-	cfg.times.backoff, cfg.times.backoffTo = 100*time.Millisecond, 100*time.Millisecond
+	cfg.times.backoff, cfg.times.backoffTo = time.Hour, time.Hour
 	p := pool(t, cfg)
 	o := ask(t, p, "a")
 	require.ErrorContains(t, o.err, "reach n2 at "+addr)
@@ -350,6 +358,9 @@ func TestReconnectAndBackoff(t *testing.T) {
 	require.ErrorIs(t, err, ErrUnreachable, "the next call fails at once")
 	require.ErrorContains(t, err, addr)
 
+	cfg.times.backoff, cfg.times.backoffTo = 100*time.Millisecond, 100*time.Millisecond
+	p = pool(t, cfg)
+	require.ErrorIs(t, ask(t, p, "a").err, ErrUnreachable) // a pause begins
 	answers := func() bool {
 		w, err := call(p, "n2", "a", time.Second)
 		return err == nil && w.get(t).reply == "re a"

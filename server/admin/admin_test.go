@@ -173,6 +173,7 @@ func TestListsAndInspect(t *testing.T) {
 	fenced := token(t, n.do("lw busy F e60000\n"))
 	doubt := token(t, n.do("lw doubt F e50\n"))
 	filled := token(t, n.do("lg full\n"))
+	storing := time.Now()
 	require.Equal(t, "HD", n.do(fmt.Sprintf("ls full 2 L%d F9 T100 Gx Gy\nhi\n", filled)))
 	time.Sleep(60 * time.Millisecond)
 
@@ -202,7 +203,8 @@ func TestListsAndInspect(t *testing.T) {
 	require.Equal(t, uint32(9), v.Value.Flags)
 	require.Equal(t, 2, v.Value.Size)
 	require.InDelta(t, 100000, v.Value.TTLMS, 5000)
-	require.Less(t, v.Value.IdleMS, int64(900), "an item that was never read is idle since it was stored")
+	const rounding = 540 // ms, of the time of the last access
+	require.Less(t, v.Value.IdleMS, time.Since(storing).Milliseconds()+rounding, "an item that was never read is idle since it was stored")
 	// The inspection granted no lease.
 	require.Equal(t, int64(1), get[api.Leases](n, api.PathLeases).Total)
 

@@ -294,8 +294,10 @@ func TestSchedule_R6_RaiseOfAFormerTenure(t *testing.T) {
 func TestWaitEndsBeforeTheSessionIsExtended(t *testing.T) {
 	w := newOwner(t, newKeeper(1))
 	require.Equal(t, lease.Granted, read(t, w, "k", lease.Read{}).now(t).Kind)
-	waits := read(t, w, "k", lease.Read{Wait: int64(30 * time.Millisecond)})
-	require.True(t, w.Extend(1, realTime()+int64(time.Millisecond)))
+	now, waits := realTime(), newReader()
+	require.True(t, w.Extend(1, now+int64(time.Millisecond)))
+	hash, key := hashOf("k")
+	require.NoError(t, w.Lease(now, hash, key, lease.Read{Wait: int64(30 * time.Millisecond)}, waits))
 	time.Sleep(60 * time.Millisecond) // the timer fires, and the session has expired
 	require.Empty(t, waits.got)
 	require.True(t, w.Extend(1, math.MaxInt64))

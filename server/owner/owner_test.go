@@ -375,14 +375,16 @@ func TestOneFenceEndsTheShardsDoubt(t *testing.T) {
 // is opened, also for readers that can fence.
 func TestSchedule_R14_ClosureAfterBoundedIntents(t *testing.T) {
 	k := newKeeper(1)
-	k.states[0].Closed = 60 * time.Millisecond
+	k.states[0].Closed = time.Minute
 	w := newOwner(t, k)
 	a := read(t, w, "a", lease.Read{CanFence: true}).now(t)
 	require.Equal(t, lease.UseSource, a.Kind)
 	require.True(t, a.Quarantined)
-	require.LessOrEqual(t, a.For, int64(60*time.Millisecond))
-	time.Sleep(70 * time.Millisecond)
-	require.Equal(t, lease.Granted, read(t, w, "a", lease.Read{}).now(t).Kind)
+	require.LessOrEqual(t, a.For, int64(time.Minute))
+	hash, key := hashOf("a")
+	later := newReader()
+	require.NoError(t, w.Lease(realTime()+int64(time.Minute), hash, key, lease.Read{}, later))
+	require.Equal(t, lease.Granted, later.now(t).Kind)
 }
 
 func TestTagsReachEveryShard(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 func useCache(t *testing.T, s server) {
 	t.Helper()
 	c := memcache.New(s.address())
+	c.Timeout = time.Minute
 	defer c.Close()
 	require.NoError(t, c.Set(&memcache.Item{Key: "there", Value: []byte("value")}))
 	_, err := c.Get("there")

@@ -40,6 +40,7 @@ func TestBinaryClientsInLog(t *testing.T) {
 		require.Error(t, err)
 		require.NoError(t, c.Close())
 	}
+	requireLogs(t, p, "binary protocol")
 	require.Equal(t, 1, strings.Count(p.Log(), "binary protocol"))
 	require.Contains(t, p.Log(), "switch it to the text (ascii) or meta protocol")
 }

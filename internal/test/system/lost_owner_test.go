@@ -46,7 +46,7 @@ func TestLostOwner(t *testing.T) {
 	require.Equal(t, "3 3", lines["nodes"]+" "+lines["nodes_answered"])
 	require.NotContains(t, lines, "not_answered")
 
-	require.NoError(t, c.Nodes[lost].Signal(syscall.SIGSTOP))
+	pauseProcess(t, c.Nodes[lost])
 	times := timeRequests(t, c, lost)
 	for request, took := range times {
 		require.GreaterOrEqual(t, took, silentLimit-replySlack, request)

@@ -67,8 +67,8 @@ func TestMemcachedFlags(t *testing.T) {
 			require.Equal(t, []string{[]string{"NOT_FOUND", "DELETED"}[i], "STORED"}, send(t, c, "delete k\r\nset k 0 0 1\r\nv\r\n", 2))
 			require.Regexp(t, `^VERSION 1\.6\.45 `, send(t, c, "version\r\n", 1)[0])
 		}
-		require.Contains(t, p.Log(), `options="-n 48"`)
-		require.Contains(t, p.Log(), "admin=none")
+		requireLogs(t, p, `options="-n 48"`)
+		requireLogs(t, p, "admin=none")
 		require.NoError(t, p.Signal(syscall.SIGUSR1))
 		requireExit(t, p, 0)
 	})
