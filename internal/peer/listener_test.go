@@ -118,11 +118,11 @@ func TestRaftStreams(t *testing.T) {
 
 	// A stream that raft does not accept is closed, also after raft has closed its listener.
 	for range 2 {
-		nc, err = DialRaft(t.Context(), Config{Hello: hello("n1")}, l.Addr().String(), "n2")
+		unwanted, err := DialRaft(t.Context(), Config{Hello: hello("n1")}, l.Addr().String(), "n2")
 		require.NoError(t, err)
-		_, err = nc.Read(make([]byte, 1))
+		_, err = unwanted.Read(make([]byte, 1))
 		require.Equal(t, io.EOF, err)
-		_ = nc.Close()
+		_ = unwanted.Close()
 		require.NoError(t, l.Raft().Close())
 	}
 	_, err = l.Raft().Accept()
