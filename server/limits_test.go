@@ -27,6 +27,7 @@ func (d ignoringReader) Park() lease.Reader { return d }
 
 func heapBytes() uint64 {
 	runtime.GC()
+	runtime.GC() // a sync.Pool keeps what earlier tests left for one more cycle
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
