@@ -82,7 +82,7 @@ func TestStatsClusterAddsUpAllNodes(t *testing.T) {
 // n2 cannot be reached, and n4 does not reply. Later n3 rejects the request.
 func TestStatsClusterNamesSilentNodes(t *testing.T) {
 	t.Parallel()
-	nodes, m := startIntercepted(t, 4, 2, forwardTimeout/4)
+	nodes, m := startIntercepted(t, 4, 2, forwardTimeout)
 	act := func(c internode.Call) (bool, error) {
 		switch c.Node {
 		case "n2":
@@ -99,8 +99,8 @@ func TestStatsClusterNamesSilentNodes(t *testing.T) {
 	require.Equal(t, "STORED\n", p.exchange("set "+key+" 0 0 1\nv\n"))
 	began := time.Now()
 	got := clusterStats(t, p)
-	require.Greater(t, time.Since(began), forwardTimeout/5)
-	require.Less(t, time.Since(began), forwardTimeout)
+	require.Greater(t, time.Since(began), forwardTimeout*4/5)
+	require.Less(t, time.Since(began), 2*forwardTimeout)
 	require.Equal(t, []string{"4", "2", "n2,n4", "1"}, []string{got["nodes"], got["nodes_answered"], got["not_answered"], got["curr_items"]})
 
 	nodes[2].stopPeerConns()
