@@ -124,6 +124,9 @@ func TestVerify(t *testing.T) {
 		before := fetched[api.Status](w, api.PathStatus)
 		require.Equal(t, "6 same, 0 different, 0 not compared\n", w.verify(0, shopMapping))
 		after := fetched[api.Status](w, api.PathStatus)
+		// The client of fillShop asks for the map in the background, and that request may arrive after its end.
+		delete(before.Commands, "lm")
+		delete(after.Commands, "lm")
 		require.Equal(t, []any{before.Reads, before.Leases, before.Commands}, []any{after.Reads, after.Leases, after.Commands})
 		require.False(t, fetched[api.Inspect](w, api.PathInspect+"?key=shop/sku:1").Value.Fetched)
 
