@@ -106,7 +106,10 @@ func TestClientInCluster(t *testing.T) {
 
 	c.AwaitVoters()
 	step("all addresses change", func(t *testing.T) {
-		a := newApp(t, db, patient, c.Listen(1))
+		a := newApp(t, db, func(o *client.Options) {
+			patient(o)
+			o.MaxWait = patience // a node that stops may lose a lease or a fill that it forwards, and that lease has to expire
+		}, c.Listen(1))
 		w := startTraffic(a)
 		for i := range c.Nodes {
 			require.NoError(t, c.Nodes[i].Stop())
@@ -145,9 +148,13 @@ func testAllCommands(t *testing.T, a *app, keys []string) {
 	t.Helper()
 	ctx := t.Context()
 	for _, key := range keys {
+		began := time.Now()
 		v, err := a.read(ctx, key)
 		require.NoError(t, err)
-		require.True(t, v.Cached, "the key was cached or is filled now")
+		if !v.Cached {
+			state, err := a.Peek(ctx, key)
+			t.Fatalf("%s was neither cached nor filled, after %v\nkey: %+v, %v\nclient: %+v", key, time.Since(began), state, err, a.Stats())
+		}
 		require.NoError(t, a.update(ctx, key))
 		v, err = a.read(ctx, key)
 		require.NoError(t, err)
