@@ -122,10 +122,11 @@ func (t *Transport) Refuse() {
 	}
 }
 
-// Drain closes all connections, and returns when they are closed. They first write their
-// replies, until ctx ends. Drain returns how many clients had not read theirs then.
+// Drain closes all connections, admits no new ones, and returns when they are closed. They first
+// write their replies, until ctx ends. Drain returns how many clients had not read theirs then.
 func (t *Transport) Drain(ctx context.Context) (unread int) {
 	t.mu.Lock()
+	t.refuses = true
 	for c := range t.conns {
 		c.stop()
 	}
