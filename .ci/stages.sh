@@ -1,4 +1,4 @@
-# Stages of .ci/run, for bash. The times of all are printed at the end.
+# Stages of .ci/run, for bash. The times of all, and the tests that failed, are printed at the end.
 
 logs=$(mktemp -d)
 declare -A running
@@ -8,9 +8,15 @@ stage() {
   local name=$1 start=$SECONDS status=0 result=ok
   shift
   echo "==== $name"
-  "$@" || { status=$? result=FAILED; }
+  "$@" > >(tee "$logs/$name.out") 2>&1 || { status=$? result=FAILED; }
+  [ $status = 0 ] || failures "$logs/$name.out" >>"$logs/failures"
   printf '==== %-10s began at %4d s, took %4d s: %s\n' "$name" $start $((SECONDS - start)) $result | tee -a "$logs/times"
   return $status
+}
+
+# failures FILE prints the lines of `go test` that name the tests that failed or did not end.
+failures() {
+  grep -E -m 12 '^ *--- FAIL|^FAIL\s|^panic:|^fatal error:|^\s+(Test|Fuzz)\S+ \([0-9hms.]+\)$|Error Trace:' "$1" || true
 }
 
 # begin NAME COMMAND... runs a stage in the background, as a process group.
@@ -32,7 +38,7 @@ await() {
 
 finish() {
   echo "==== all stages: $SECONDS s"
-  cat "$logs/times" || true
+  cat "$logs/times" "$logs/failures" 2>/dev/null || true
   for group in "${running[@]}"; do
     kill -- "-$group" 2>/dev/null || true
   done
