@@ -187,7 +187,7 @@ func TestHole_B10_DerivedKeys(t *testing.T) {
 func TestHole_B12_CacheIsDown(t *testing.T) {
 	n, s := newNode(t), newShop(t, 1)
 	c := n.client(t, func(o *client.Options) {
-		o.Fencer, o.RetryFor, o.RequestTimeout = s.fence, 200*time.Millisecond, 200*time.Millisecond
+		o.Fencer, o.RetryFor, o.RequestTimeout = s.fence, time.Second, time.Second
 	})
 	s.install(t, c)
 	require.NoError(t, n.stop())

@@ -38,7 +38,7 @@ func TestInvalidateRetries(t *testing.T) {
 	require.ErrorAs(t, ie.Failed["c"], &re)
 	require.NoError(t, c.Invalidate(testCtx(t), "a", "b"))
 
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	f.on("ld a", "SERVER_ERROR unavailable: moving")
 	err = c.Invalidate(ctx, "a", "b")

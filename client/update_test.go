@@ -43,7 +43,7 @@ func TestUpdateCommits(t *testing.T) {
 		require.Equal(t, []string{"a", "b"}, []string{in.All()[0].Key, in.All()[1].Key})
 		end, ok := ctx.Deadline()
 		require.True(t, ok)
-		require.WithinDuration(t, before.Add(4500*time.Millisecond), end, 200*time.Millisecond)
+		require.WithinRange(t, end, before.Add(4500*time.Millisecond), time.Now().Add(4500*time.Millisecond))
 		require.True(t, end.Before(in.Deadline()))
 		return nil
 	})
