@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 // fake is a cache and a database in memory, whose faults are chosen by the test. A fill is rejected if the key was invalidated since the
@@ -84,16 +86,19 @@ func (f *fake) workload(o Options) *workload {
 	}
 }
 
-func (f *fake) run(t *testing.T) Result {
+// run uses simulated time, so that a busy machine makes as many requests as an idle one.
+func (f *fake) run(t *testing.T) (got Result) {
 	t.Helper()
-	t.Parallel()
-	w := f.workload(Options{Products: 3, Readers: 4, Writers: 2, Duration: 150 * time.Millisecond, Seed: 1, Delays: Delays{
-		Think: Delay{ToUS: 200}, WriterThink: Delay{FromUS: 1000, ToUS: 2000},
-	}})
-	require.NoError(t, w.run(t.Context()))
-	require.Equal(t, w.tally.result.Reads, w.tally.readTime.TotalCount())
-	require.Equal(t, w.tally.result.Writes, w.tally.writeTime.TotalCount())
-	return w.tally.finish()
+	bubble.Test(t, func(t *testing.T) {
+		w := f.workload(Options{Products: 3, Readers: 4, Writers: 2, Duration: 150 * time.Millisecond, Seed: 1, Delays: Delays{
+			Think: Delay{ToUS: 200}, WriterThink: Delay{FromUS: 1000, ToUS: 2000},
+		}})
+		require.NoError(t, w.run(t.Context()))
+		require.Equal(t, w.tally.result.Reads, w.tally.readTime.TotalCount())
+		require.Equal(t, w.tally.result.Writes, w.tally.writeTime.TotalCount())
+		got = w.tally.finish()
+	})
+	return got
 }
 
 func TestCacheThatKeepsOldValues(t *testing.T) {
