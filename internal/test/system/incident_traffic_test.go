@@ -21,8 +21,9 @@ import (
 )
 
 // A key expires, and 1000 clients with their own connections want it. One of them loads it.
+//
+// It runs alone: goroutines of other tests would wait for a second behind those of its clients.
 func TestIncidentStampede(t *testing.T) {
-	t.Parallel()
 	const clients, key = 1000, "front-page"
 	in := newIncident(t, onLoopback(3)...)
 	require.Contains(t, sendTo(t, in.Nodes[0], "set "+key+" 0 1 3\r\nold"), "STORED")

@@ -18,8 +18,9 @@ import (
 
 // TestNoMixedReplies checks that no client gets bytes of another one. Connections share and reuse
 // buffers. Each client expects exact replies that are full of its own mark.
+//
+// It runs alone: its clients compute so much that goroutines of other tests would wait for a second.
 func TestNoMixedReplies(t *testing.T) {
-	t.Parallel()
 	seed, length := randomRun(t, 1500*time.Millisecond, 3*time.Second)
 	for _, transport := range []string{"uring", "epoll", "goroutines"} {
 		t.Run(transport, func(t *testing.T) {
@@ -129,15 +130,15 @@ func (m *marked) round() error {
 	if truncated && len(got) <= len(want) {
 		want = want[:len(got)]
 	}
+	if got == want {
+		return nil
+	}
 	for i := range min(len(got), len(want)) {
 		if got[i] != want[i] {
 			return fmt.Errorf("byte %d of %d: got %.80q, want %.80q", i, len(want), got[max(0, i-10):], want[max(0, i-10):])
 		}
 	}
-	if len(got) != len(want) {
-		return fmt.Errorf("%d bytes of replies, not %d", len(got), len(want))
-	}
-	return nil
+	return fmt.Errorf("%d bytes of replies, not %d", len(got), len(want))
 }
 
 func (m *marked) value() string {
