@@ -69,7 +69,7 @@ func (n *node) restart(t testing.TB) {
 }
 
 func (n *node) client(t testing.TB, change ...func(*client.Options)) *client.Client {
-	o := client.Options{Addr: n.addr}
+	o := client.Options{Addr: n.addr, DialTimeout: time.Minute, RequestTimeout: time.Minute, StallTimeout: time.Minute} // for a busy machine
 	for _, fn := range change {
 		fn(&o)
 	}

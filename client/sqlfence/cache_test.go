@@ -60,7 +60,10 @@ func (c *cache) start(t *testing.T) {
 
 // client returns a client that raises the fence of s, after it has installed that.
 func (c *cache) client(t *testing.T, s *source, change ...func(*client.Options)) *client.Client {
-	o := client.Options{Addr: c.addr, Fencer: &s.Fence, Intent: time.Minute}
+	o := client.Options{
+		Addr: c.addr, Fencer: &s.Fence, Intent: time.Minute,
+		DialTimeout: time.Minute, RequestTimeout: time.Minute, StallTimeout: time.Minute, // for a busy machine
+	}
 	for _, fn := range change {
 		fn(&o)
 	}

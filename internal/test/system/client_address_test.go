@@ -15,7 +15,7 @@ import (
 // testBadAddresses has clients whose address list contains a wrong server.
 func testBadAddresses(t *testing.T, c *process.Cluster, db *source) {
 	keys := keysOf("f", 1, all(faultShards)...)
-	fewRetries := func(o *client.Options) { o.RequestTimeout, o.RetryFor = 5*time.Second, time.Second }
+	fewRetries := func(o *client.Options) { o.RetryFor = time.Second }
 	type badAddress struct{ addr, message string }
 	tests := map[string]badAddress{
 		"no server": {process.ReserveAddr(t), "connection refused"},

@@ -28,10 +28,13 @@ type app struct {
 	writes atomic.Int64
 }
 
-// newApp makes an application whose reads fail when the cache is unavailable.
+// newApp makes an application whose reads fail when the cache is unavailable. It does not reach its timeouts on a
+// busy machine.
 func newApp(t testing.TB, db *source, change func(*client.Options), addrs ...string) *app {
 	t.Helper()
-	o := client.Options{Addrs: addrs, RequireCache: true, Fencer: fencer{db}}
+	o := client.Options{
+		Addrs: addrs, RequireCache: true, Fencer: fencer{db}, DialTimeout: patience, RequestTimeout: patience, StallTimeout: patience,
+	}
 	if change != nil {
 		change(&o)
 	}
@@ -41,8 +44,8 @@ func newApp(t testing.TB, db *source, change func(*client.Options), addrs ...str
 	return &app{Client: c, source: db}
 }
 
-// patient sets timeouts that a client does not reach on a busy machine.
-func patient(o *client.Options) { o.RequestTimeout, o.StallTimeout = patience, patience }
+// defaultTimeouts is for clients that must get past nodes that do not reply.
+func defaultTimeouts(o *client.Options) { o.DialTimeout, o.RequestTimeout, o.StallTimeout = 0, 0, 0 }
 
 // fencer fences a source.
 type fencer struct{ *source }

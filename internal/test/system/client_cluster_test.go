@@ -45,11 +45,10 @@ func TestClientInCluster(t *testing.T) {
 	// It sends no request for a key meanwhile, so no reply tells it about a new map.
 	mapRequests := new(connBreaker) // only counts them
 	idler := newApp(t, db, func(o *client.Options) {
-		patient(o)
 		o.MapEvery, o.Dial = 200*time.Millisecond, mapRequests.dial
 	}, c.Listen(0))
 	idler.awaitMap(t, c, keysOf("f", 1, shards...))
-	busy := newApp(t, db, patient, c.Listen(0))
+	busy := newApp(t, db, nil, c.Listen(0))
 	busy.awaitMap(t, c, keysOf("f", 1, shards...))
 
 	step("a node joins", func(t *testing.T) {
@@ -107,7 +106,6 @@ func TestClientInCluster(t *testing.T) {
 	c.AwaitVoters()
 	step("all addresses change", func(t *testing.T) {
 		a := newApp(t, db, func(o *client.Options) {
-			patient(o)
 			o.MaxWait = patience // a node that stops may lose a lease or a fill that it forwards, and that lease has to expire
 		}, c.Listen(1))
 		w := startTraffic(a)

@@ -59,7 +59,7 @@ type coherenceRun struct {
 func newCoherenceRun(t *testing.T, c *process.Cluster) *coherenceRun {
 	r := &coherenceRun{scenario: &scenario{Cluster: c, t: t}, db: newSource(faultShards)}
 	for i := range r.users {
-		r.users[i] = newApp(t, r.db, func(o *client.Options) { o.RequireCache = false }, c.Listen(i), c.Listen(i+1))
+		r.users[i] = newApp(t, r.db, func(o *client.Options) { defaultTimeouts(o); o.RequireCache = false }, c.Listen(i), c.Listen(i+1))
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	r.cancel = cancel

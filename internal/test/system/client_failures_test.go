@@ -81,7 +81,7 @@ func (c *breakableConn) Read(data []byte) (int, error) {
 // an unknown outcome.
 func testBrokenConnection(t *testing.T, c *process.Cluster, db *source) {
 	breaker := new(connBreaker)
-	a := newApp(t, db, func(o *client.Options) { patient(o); o.Dial = breaker.dial }, c.Listen(0))
+	a := newApp(t, db, func(o *client.Options) { o.Dial = breaker.dial }, c.Listen(0))
 	keys := keysOf("f", 1, all(faultShards)...)
 	a.awaitMap(t, c, keys)
 	ctx := t.Context()
@@ -199,7 +199,7 @@ func testPausedOwner(t *testing.T, c *process.Cluster, db *source) {
 		require.NoError(t, c.Nodes[2].Signal(syscall.SIGCONT))
 		c.AwaitEven()
 		for i := range c.Nodes {
-			through := newApp(t, db, patient, c.Listen(i))
+			through := newApp(t, db, nil, c.Listen(i))
 			c.Await("the nodes reach each other again", func() error { return through.InvalidateTag(t.Context(), "nothing") })
 		}
 	}()
@@ -260,9 +260,12 @@ func testPausedOwner(t *testing.T, c *process.Cluster, db *source) {
 	}
 
 	// Without a deadline a reader waits for RequestTimeout and then reads the source.
-	patient := newApp(t, db, func(o *client.Options) { o.RequireCache, o.RequestTimeout = false, 300*time.Millisecond }, c.Listen(0))
+	hasty := newApp(t, db, func(o *client.Options) {
+		defaultTimeouts(o)
+		o.RequireCache, o.RequestTimeout = false, 300*time.Millisecond
+	}, c.Listen(0))
 	begun := time.Now()
-	v, err := patient.read(t.Context(), key)
+	v, err := hasty.read(t.Context(), key)
 	require.NoError(t, err)
 	require.False(t, v.Cached)
 	t.Logf("without a deadline the source was read after %v", time.Since(begun).Round(time.Millisecond))

@@ -23,11 +23,11 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-// viaTLS makes a patient client with the files of a directory.
+// viaTLS makes a client with the files of a directory.
 func viaTLS(t *testing.T, dir string) func(*client.Options) {
 	dial, err := clienttls.FromDir(dir)
 	require.NoError(t, err)
-	return func(o *client.Options) { patient(o); o.Dial, o.DialTimeout = dial, patience }
+	return func(o *client.Options) { o.Dial = dial }
 }
 
 func requireLogs(t *testing.T, p *process.Process, text string) {
@@ -82,7 +82,7 @@ func TestChangeToTLS(t *testing.T) {
 		require.Less(t, failed.Load(), done.Load()/10)
 		return a
 	}
-	roll("accept", patient)
+	roll("accept", nil)
 	kept := storeValues(t, c.Nodes[0], numbered("k", 50))
 	a := roll("require", viaTLS(t, ca.Admin))
 	for _, key := range kept {
@@ -121,8 +121,8 @@ func TestTLSRefusals(t *testing.T) {
 			why, addr string
 			options   func(*client.Options)
 		}{
-			{"the server requires it", p.Listen, patient},
-			{"the server requires it", p.Listen, func(o *client.Options) { o.Username, o.DialTimeout = "ann", patience }},
+			{"the server requires it", p.Listen, nil},
+			{"the server requires it", p.Listen, func(o *client.Options) { o.Username = "ann" }},
 			{"unknown authority", p.Listen, viaTLS(t, foreign.Admin)},
 			{"valid client certificate", p.Listen, viaTLS(t, ca.Dir)},
 			{"replied without TLS", plain.Listen, viaTLS(t, ca.Admin)},
