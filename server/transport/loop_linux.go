@@ -125,6 +125,12 @@ func (l *loop) run() {
 //
 // So the loop sets sleeping before it checks for posts, and P posts before it checks sleeping:
 // one of the two sees the other.
+//
+// It sleeps for at most a tick, also without deadlines, because of a race in Go 1.26:
+//
+//	1 On its way into the system call, the thread sees that no goroutine is stopping the world, and is
+//	preempted. 2 A goroutine begins to stop it, and finds the thread in no system call. 3 The thread
+//	sleeps. All goroutines stand still until it wakes or a timer is due, for a minute or more.
 func (l *loop) wait() int {
 	if n := rawPoll(l.epoll, l.events); n > 0 || len(l.again) > 0 {
 		return n
@@ -135,11 +141,7 @@ func (l *loop) wait() int {
 		return 0
 	}
 	l.overload.slept = true
-	timeout := -1
-	if l.ticks() {
-		timeout = int(l.tick / time.Millisecond)
-	}
-	n, err := unix.EpollWait(l.epoll, l.events, timeout)
+	n, err := unix.EpollWait(l.epoll, l.events, int(l.tick/time.Millisecond))
 	l.sleeping.Store(false)
 	if err != nil {
 		return 0 // interrupted

@@ -64,8 +64,18 @@ func storeBig(t *testing.T, s *realServer, key string) (size int) {
 	return size
 }
 
-// A connection that is closed while it writes leaves no deadline behind, for which its loop
-// would wake for ever.
+// The schedule is at wait.
+func TestIdleLoopWakes(t *testing.T) {
+	l, err := newLoop(start(t, 40*time.Millisecond).Transport, 0)
+	require.NoError(t, err)
+	defer l.close()
+	rescue := time.AfterFunc(20*time.Second, l.wake)
+	defer rescue.Stop()
+	require.Zero(t, l.wait(), "it slept until it was woken")
+}
+
+// A connection that is closed while it writes leaves no deadline behind, which its loop
+// would look for at every tick.
 func TestClosedConnectionHasNoDeadline(t *testing.T) {
 	s := start(t, 2*time.Second)
 	storeBig(t, s, "big")
