@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/leasecache/leasecache/internal/filelock"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -84,20 +84,16 @@ func newID() string { return strings.ToLower(rand.Text()[:16]) }
 
 // lockDir creates the directory if it is missing, and locks it for this process until the file
 // is closed. The operating system releases the lock when the process ends.
-func lockDir(dir string) (*os.File, error) {
+func lockDir(dir string) (*filelock.File, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
-	// The file is never removed: otherwise two processes could lock two files of that name.
-	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := filelock.Lock(filepath.Join(dir, "LOCK"))
+	if errors.Is(err, filelock.ErrHeld) {
+		return nil, fmt.Errorf("data directory %s is %w", dir, ErrLocked)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
-	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		if errors.Is(err, syscall.EWOULDBLOCK) {
-			err = ErrLocked
-		}
-		return nil, errors.Join(fmt.Errorf("data directory %s is %w", dir, err), f.Close())
 	}
 	return f, nil
 }

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasecache/leasecache/internal/filelock"
 	"github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
@@ -23,7 +23,7 @@ type server = raft.Server
 type Node struct {
 	cfg     Config
 	id      identity // changed by enter, until entered is closed; then Phase, only by publish
-	lock    *os.File
+	lock    *filelock.File
 	ln      net.Listener
 	peers   peer.Config
 	founder bool // it forms the cluster, and the nodes of Join will join it

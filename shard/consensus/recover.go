@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasecache/leasecache/internal/filelock"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -75,7 +76,7 @@ func Recover(dir string, sure bool) (Recovery, error) {
 
 // lockStopped locks an existing directory of the same user; another user's files would be
 // unusable for the node.
-func lockStopped(dir string) (*os.File, error) {
+func lockStopped(dir string) (*filelock.File, error) {
 	info, err := os.Stat(filepath.Join(dir, identityName))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%s is not the data directory of a node (it has no %s): give --data-dir the one that leasecached was started with", dir, identityName)

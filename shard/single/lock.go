@@ -7,25 +7,22 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"syscall"
+
+	"github.com/leasecache/leasecache/internal/filelock"
 )
 
 const lockName = "LOCK"
 
 // lockDir locks the directory for this process until the file is closed or the process
-// ends. The file is never removed: otherwise a process that opened it before and one that
-// created it again would both hold the lock.
-func lockDir(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, lockName), os.O_RDWR|os.O_CREATE, 0o600)
+// ends.
+func lockDir(dir string) (*filelock.File, error) {
+	path := filepath.Join(dir, lockName)
+	f, err := filelock.Lock(path)
+	if errors.Is(err, filelock.ErrHeld) {
+		return nil, fmt.Errorf("data directory %s is %w%s", dir, ErrLocked, holder(path))
+	}
 	if err != nil {
 		return nil, err
-	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		defer f.Close()
-		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, fmt.Errorf("data directory %s is %w%s", dir, ErrLocked, holder(f))
-		}
-		return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
 	}
 	// The process id is for the error message; the lock does not depend on it.
 	if err := f.Truncate(0); err == nil {
@@ -35,10 +32,9 @@ func lockDir(dir string) (*os.File, error) {
 }
 
 // holder returns the process id in the lock file for an error message, "" if there is none.
-func holder(f *os.File) string {
-	var text [20]byte
-	n, _ := f.ReadAt(text[:], 0)
-	pid, err := strconv.Atoi(string(bytes.TrimSpace(text[:n])))
+func holder(path string) string {
+	text, _ := os.ReadFile(path)
+	pid, err := strconv.Atoi(string(bytes.TrimSpace(text)))
 	if err != nil {
 		return ""
 	}
@@ -48,7 +44,7 @@ func holder(f *os.File) string {
 // stillLocked returns nil if the directory at that path is the one that this process locked.
 // If it was moved or removed and created again, it belongs to another process, whose epochs
 // a write would replace.
-func stillLocked(dir string, lock *os.File) error {
+func stillLocked(dir string, lock *filelock.File) error {
 	locked, err := lock.Stat()
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotWritten, err)
