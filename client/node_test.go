@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -46,11 +47,11 @@ func startNode(dir, addr string, change ...func(*server.Config)) (*node, error) 
 	}
 	served := make(chan error, 1)
 	go func() { served <- s.Serve() }()
-	return &node{dir: dir, addr: s.Addr().String(), stop: func() error {
+	return &node{dir: dir, addr: s.Addr().String(), stop: sync.OnceValue(func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
 		return errors.Join(s.Stop(ctx), <-served, keeper.Close())
-	}}, nil
+	})}, nil
 }
 
 func newNode(t testing.TB, change ...func(*server.Config)) *node {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -49,13 +50,13 @@ func (c *cache) start(t *testing.T) {
 	served := make(chan error, 1)
 	go func() { served <- s.Serve() }()
 	c.addr = s.Addr().String()
-	c.stop = func() {
+	c.stop = sync.OnceFunc(func() { // it is called again if the next start fails
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := errors.Join(s.Stop(ctx), <-served, keeper.Close()); err != nil {
 			t.Error(err)
 		}
-	}
+	})
 }
 
 // client returns a client that raises the fence of s, after it has installed that.
