@@ -200,6 +200,8 @@ func (p *Process) awaitReady() error {
 			return nil
 		}
 	}
+	_ = p.Signal(syscall.SIGQUIT) // its log gets the stacks of its goroutines
+	_, _ = p.Wait(10 * time.Second)
 	return fmt.Errorf("leasecached was not ready within %v", StartTimeout)
 }
 
