@@ -199,6 +199,11 @@ func (n *Node) joinVia(ctx context.Context, addr string) joinResult {
 
 // admit is the leader's side of join: first the State gets the member, then raft sends it the
 // log. Both steps can be repeated, when a node lost the reply or changed its address.
+//
+// It admits no node before the founder is a member:
+//
+//	1 n1 has created the cluster. 2 n2 is admitted. 3 The entry that makes n1 a member is refused, as it is
+//	  not the first (addsMember). 4 n1 is removed from raft, and never serves.
 func (n *Node) admit(from peer.Hello, data []byte) joinReply {
 	var ask joinRequest
 	if err := json.Unmarshal(data, &ask); err != nil {
@@ -213,7 +218,7 @@ func (n *Node) admit(from peer.Hello, data []byte) joinReply {
 	// know for which node it was.
 	leaving, hasUsers := false, false
 	n.fsm.view(func(st *control.State) {
-		if st.Cluster != "" {
+		if len(st.Members) > 0 {
 			a.Incarnation, a.Shards = st.Incarnation, uint32(len(st.Shards))
 		}
 		m, there := st.Members[from.Node]

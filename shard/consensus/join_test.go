@@ -208,6 +208,24 @@ func TestJoinWaitsForMembers(t *testing.T) {
 	})
 }
 
+// The schedule is at admit.
+func TestNoNodeJoinsBeforeTheFounder(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		o := newObserver(t)
+		c1, late := o.config("n1"), time.Now().Add(5*time.Second)
+		c1.ClientAddr = func() string { // it is asked between the first entry and the founder's own
+			time.Sleep(time.Until(late))
+			return ""
+		}
+		n1 := o.start(c1)
+		o.start(o.config("n2", n1.Addr().String()))
+		o.eventually("both nodes own shards", time.Minute, func() bool {
+			_, by := o.served()
+			return by["n1"] == 16 && by["n2"] == 16
+		})
+	})
+}
+
 func TestStopDuringJoin(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
