@@ -40,6 +40,7 @@ type simulation struct {
 	clients []*simClient
 	serial  int
 	tls     *tls.Config
+	buf     [1 << 20]byte // for what clients receive
 
 	ring     bool
 	breaking bool // the ring fails during the next turn
@@ -245,7 +246,7 @@ func (c *simClient) send(n int) bool {
 
 // receive reads up to n bytes, and reports whether any arrived.
 func (c *simClient) receive(n int) bool {
-	buf := make([]byte, n)
+	buf := c.sim.buf[:min(n, len(c.sim.buf))]
 	k, errno := rawReceive(c.fd, buf)
 	if errno != 0 || k == 0 {
 		return false
