@@ -140,6 +140,9 @@ func (in *incident) keepReading(size int, next func() int) *client.Client {
 		}
 		ended <- err
 	}()
-	in.t.Cleanup(func() { require.NoError(in.t, <-ended) })
+	in.t.Cleanup(func() {
+		require.NoError(in.t, <-ended)
+		in.t.Logf("the reader: %+v", c.Stats())
+	})
 	return c
 }
