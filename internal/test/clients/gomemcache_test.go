@@ -17,8 +17,9 @@ import (
 // TestGomemcachesOwnTests runs the tests of gomemcache from a copy with these changes:
 //
 //   - The address comes from a variable, as another process may use memcached's port.
-//   - They wait longer for the server that they start as "memcached" on a Unix socket. The PATH begins with a program of
+//   - They wait longer for the server that they start as "memcached" on a Unix socket, until it accepts. The PATH begins with a program of
 //     that name. They also wait longer than half a second for a reply, as the socket is there before the server has started.
+//   - That socket has a new name each time, and is removed. A former one with the same process id would pass for the server's.
 //   - They read the reply to flush_all, which may otherwise remove what they store next.
 //   - They touch an item every second that expires after four seconds, not two: memcached's clock ticks once a second.
 func TestGomemcachesOwnTests(t *testing.T) {
@@ -52,6 +53,8 @@ func compileGomemcachesTests(t *testing.T) string {
 		`const secondsToExpiry = int32(2)`:           `const secondsToExpiry = int32(4)`,
 		`for s := 0; s < 3; s++`:                     `for s := 0; s < 5; s++`,
 		`mustSet := mustSetF(t, c)`:                  `mustSet := mustSetF(t, c); c.Timeout = time.Minute`,
+		`%d.sock", os.Getpid())`:                     `%d-%d.sock", os.Getpid(), time.Now().UnixNano()); defer os.Remove(sock)`,
+		`_, err := os.Stat(sock); err == nil {`:      `nc, err := net.Dial("unix", sock); err == nil { nc.Close()`,
 		`time.Duration(25*i)`:                        `time.Duration(100*i)`,
 		`io.WriteString(c, "flush_all\r\n")`:         `io.WriteString(c, "flush_all\r\n"); io.ReadFull(c, make([]byte, 4))`,
 	} {
