@@ -108,7 +108,12 @@ cluster: build ## run three nodes on this machine and show who owns what, until 
 	$(BIN)/leasectl cluster $(ARGS)
 
 unraced: ## run the tests that `make race` leaves out or shortens, except those of `make timed`
-	$(GOTEST) -count=1 -timeout 20m -run 'TestSimulation|TestAll(DieAtOnce|RestartAtNewAddresses)' ./lease ./shard/control ./shard/consensus
+	@$(MAKE) --jobs=2 --output-sync simulations other-unraced
+
+simulations:
+	$(GOTEST) -count=1 -timeout 20m -run 'TestSimulation|TestAll(DieAtOnce|RestartAtNewAddresses)' ./shard/consensus ./shard/control ./lease
+
+other-unraced:
 	$(GOTEST) -count=1 ./internal/storage/memory
 	$(GOTEST) -count=1 -timeout 20m -run TestIncident ./internal/test/system
 	$(GOTEST) -count=1 -run 'TestHit(Allocates|Costs)Only' ./client ./client/cache
