@@ -17,7 +17,7 @@ test mutants transports unraced short-fuzz lint package: export GOGC = 400
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test mutants race transports one-loop goroutines goroutines-in-processes unraced timed fuzz bench microbench microdiff microbase lint short-fuzz demos check package manifests cleanroot installs
+.PHONY: help build run demo cluster test mutants race transports one-loop goroutines goroutines-in-processes unraced simulations other-unraced timed fuzz bench microbench microdiff microbase lint short-fuzz demos check package manifests cleanroot installs
 
 help: ## say what there is to make
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
