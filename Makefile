@@ -6,8 +6,9 @@ FUZZTIME  ?= 10s
 FUZZ      ?= .
 BIN       := bin
 
-# The disk tier compresses nothing, so Pebble's C library for that need not be compiled.
-export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -tags=pebblegozstd)
+# The disk tier compresses nothing, so Pebble's C library for that need not be compiled. Nor need the
+# debug information, which the release strips.
+export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -tags=pebblegozstd -gcflags=all=-dwarf=false -ldflags=-w)
 # All targets build as the release does, and so share the build cache. Only the race detector needs cgo.
 export CGO_ENABLED = $(if $(filter -race,$(TESTFLAGS)),1,0)
 # Compiler, linker and tests take a sixth less processor time if they collect garbage less often. The daemons that
@@ -26,7 +27,7 @@ build: ## build leasecached and leasectl into bin/
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl
 
 run: ## build and run a one-node server on loopback, ports 11211 to 11213, or with ARGS="--listen 127.0.0.1:21211 --admin 127.0.0.1:21212 --cluster 127.0.0.1:21213"; ctrl-C stops it
-	$(GO) build -o $(BIN)/ ./cmd/leasecached
+	GOGC=400 $(GO) build -o $(BIN)/ ./cmd/leasecached
 	$(BIN)/leasecached $(ARGS)
 
 demo: build ## show stale reads without leases, and none with them, in front of SQLite
