@@ -238,9 +238,11 @@ func TestAMemberThatLagsAcceptsANewDirectory(t *testing.T) {
 			n1 := start("n1")
 			o.allServed(5 * time.Second)
 			at := n1.Addr().String()
-			n2, gone, late := start("n2", at), start("n3", at), start("n4", at)
+			n2, gone := start("n2", at), start("n3", at)
+			o.eventually("three vote", 20*time.Second, func() bool { return n1.Voters() == 3 })
+			late := start("n4", at) // it must not vote: a majority has to do without it and n3
 			nodes := []*running{n1, n2, gone, late}
-			o.eventually("three vote", 20*time.Second, func() bool { _, by := o.served(); return n1.Voters() == 3 && by["n4"] >= 7 })
+			o.eventually("it owns shards", 20*time.Second, func() bool { _, by := o.served(); return by["n4"] >= 7 })
 			require.NoError(t, gone.stopClean())
 			if !knows {
 				w.cut("n4", late.Addr().String())
