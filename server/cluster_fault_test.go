@@ -34,16 +34,17 @@ func (m *callInterceptor) Call(c internode.Call) error {
 	return m.Peers.Call(c)
 }
 
+// install takes the place of the Peers of the first Config that it gets.
+func (m *callInterceptor) install(c *Config) {
+	if m.Peers == nil {
+		m.Peers, c.Peers = c.Peers, m
+	}
+}
+
 // startIntercepted is startNodes with the calls of the first node intercepted.
-func startIntercepted(t *testing.T, count, loops int, timeout time.Duration) ([]*node, *callInterceptor) {
+func startIntercepted(t *testing.T, count, loops int) ([]*node, *callInterceptor) {
 	m := &callInterceptor{}
-	nodes := startNodes(t, count, loops, func(c *Config) {
-		c.forwardTimeout = timeout
-		if m.Peers == nil {
-			m.Peers, c.Peers = c.Peers, m
-		}
-	})
-	return nodes, m
+	return startNodes(t, count, loops, m.install), m
 }
 
 var errLost = errors.New("connection to n2 lost")
@@ -51,7 +52,7 @@ var errLost = errors.New("connection to n2 lost")
 // A request that may have been executed is repeated only if that is safe.
 func TestLostRequestsAreRepeatedIfThatIsSafe(t *testing.T) {
 	eachTransport(t, 2, func(t *testing.T, loops int) {
-		nodes, m := startIntercepted(t, 2, loops, forwardTimeout)
+		nodes, m := startIntercepted(t, 2, loops)
 		p := dial(t, nodes[0].Server)
 		key := keysOf("k", 1, 2, 1)[0]
 		for cmd, repeated := range map[string]bool{
@@ -97,7 +98,7 @@ func TestLostRequestsAreRepeatedIfThatIsSafe(t *testing.T) {
 // The schedule is at type outstanding.
 func TestRetriedStoreDoesNotReplaceALaterOne(t *testing.T) {
 	t.Parallel()
-	nodes, m := startIntercepted(t, 2, 2, forwardTimeout)
+	nodes, m := startIntercepted(t, 2, 2)
 	p := dial(t, nodes[0].Server)
 	key := keysOf("k", 1, 2, 1)[0]
 	n := 0
@@ -318,7 +319,7 @@ func (w *cutWriter) read() bool {
 // connection. The earlier store must not replace it, wherever the shard is.
 func TestRetriedStoreDoesNotReplaceALocalOne(t *testing.T) {
 	eachTransport(t, 2, func(t *testing.T, loops int) {
-		nodes, m := startIntercepted(t, 3, loops, forwardTimeout)
+		nodes, m := startIntercepted(t, 3, loops)
 		p, other := dial(t, nodes[0].Server), dial(t, nodes[0].Server)
 		key := keysOf("k", 1, 3, 1)[0]
 		id := shard.Of([]byte(key), 16)
@@ -390,7 +391,7 @@ func TestStoreWaitsForThisNodesShard(t *testing.T) {
 func TestInvalidationIsNotRetriedAfterALaterRead(t *testing.T) {
 	eachTransport(t, 2, func(t *testing.T, loops int) {
 		for _, read := range []string{"get %s\n", "gets %s\n", "mg %s v\n", "lg %s v\n", "get other %s\n"} {
-			nodes, m := startIntercepted(t, 3, loops, forwardTimeout)
+			nodes, m := startIntercepted(t, 3, loops)
 			p, other := dial(t, nodes[0].Server), dial(t, nodes[2].Server)
 			key := keysOf("k", 2, 3, 1)[0]
 			require.Equal(t, "STORED\n", other.exchange("set "+key+" 0 0 3\nold\n"))

@@ -35,7 +35,7 @@ func TestDrainedNodeForwardsWhileItStops(t *testing.T) {
 		var p *testClient
 		var got string
 		s, stop := startStoppable(t, func(c *Config) {
-			c.Loops, c.Peers, c.forwardTimeout = loops, pool, time.Minute
+			c.Loops, c.Peers = loops, pool
 			c.Keeper = stoppingKeeper{namedKeeper{c.Keeper, "n3"}, func() {
 				got = p.exchange("set a 0 0 1\n1\nincr a 1\nget a b c\nflush_all\nget a\n")
 			}}

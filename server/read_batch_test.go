@@ -45,7 +45,7 @@ func valueOf(key string) string { return "value of " + key }
 
 func TestReadsAreSentInBatches(t *testing.T) {
 	eachTransport(t, 2, func(t *testing.T, loops int) {
-		nodes, m := startIntercepted(t, 2, loops, forwardTimeout)
+		nodes, m := startIntercepted(t, 2, loops)
 		p := dial(t, nodes[0].Server)
 		keys := keysOf("k", 1, 2, 300)
 		for _, value := range []func(string) string{
@@ -72,7 +72,7 @@ func TestReadsAreSentInBatches(t *testing.T) {
 // own reply.
 func TestFailedReadBatchIsSplit(t *testing.T) {
 	eachTransport(t, 2, func(t *testing.T, loops int) {
-		nodes, m := startIntercepted(t, 3, loops, forwardTimeout)
+		nodes, m := startIntercepted(t, 3, loops)
 		p := dial(t, nodes[0].Server)
 		keys := keysOf("k", 1, 3, 120)
 		storeAll(t, p, keys, valueOf)
@@ -140,7 +140,7 @@ func TestFailedReadBatchIsSplit(t *testing.T) {
 // If the replies to a batch are too large for one frame, the remaining requests are sent at once,
 // before the reply has been handled.
 func TestRepliesInPartsCostNoPause(t *testing.T) {
-	nodes, m := startIntercepted(t, 2, 2, forwardTimeout)
+	nodes, m := startIntercepted(t, 2, 2)
 	p := dial(t, nodes[0].Server)
 	keys := keysOf("k", 1, 2, 5)
 	storeAll(t, p, keys, valueOf)

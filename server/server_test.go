@@ -68,6 +68,8 @@ func startStoppable(t testing.TB, change func(*Config)) (s *Server, stop func(pa
 		Version:      "test",
 		Keeper:       keeper,
 		Logger:       slog.New(slog.DiscardHandler),
+
+		forwardTimeout: time.Minute,
 	}
 	if change != nil {
 		change(&cfg)

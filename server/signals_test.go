@@ -33,7 +33,7 @@ func (p otherRelease) Call(c internode.Call) error {
 // monitoredPair returns two nodes, of which the first has probed the second.
 func monitoredPair(t *testing.T) (n1, n2 *node, older *atomic.Bool) {
 	older = new(atomic.Bool)
-	nodes := startNodes(t, 2, *loops, func(c *Config) { c.Peers, c.forwardTimeout = otherRelease{c.Peers, older}, time.Minute })
+	nodes := startNodes(t, 2, *loops, func(c *Config) { c.Peers = otherRelease{c.Peers, older} })
 	go nodes[0].Monitor(t.Context())
 	require.Eventually(t, func() bool { return nodes[0].peer("n2").knowsOrigins() }, time.Minute, 5*time.Millisecond)
 	return nodes[0], nodes[1], older

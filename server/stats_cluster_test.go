@@ -82,7 +82,8 @@ func TestStatsClusterAddsUpAllNodes(t *testing.T) {
 // n2 cannot be reached, and n4 does not reply. Later n3 rejects the request.
 func TestStatsClusterNamesSilentNodes(t *testing.T) {
 	t.Parallel()
-	nodes, m := startIntercepted(t, 4, 2, forwardTimeout)
+	m := &callInterceptor{}
+	nodes := startNodes(t, 4, 2, func(c *Config) { m.install(c); c.forwardTimeout = forwardTimeout })
 	act := func(c internode.Call) (bool, error) {
 		switch c.Node {
 		case "n2":

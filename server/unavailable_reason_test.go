@@ -36,7 +36,12 @@ func TestUnavailableText(t *testing.T) {
 // Each rejected request counts once, with its reason.
 func TestUnavailableReasons(t *testing.T) {
 	t.Parallel()
-	nodes, m := startIntercepted(t, 2, 2, forwardTimeout/4)
+	m := &callInterceptor{}
+	nodes := startNodes(t, 2, 2, func(c *Config) {
+		if m.install(c); c.Peers == m { // none of its calls reaches n2, and some are retried until the deadline
+			c.forwardTimeout = forwardTimeout / 4
+		}
+	})
 	p := dial(t, nodes[0].Server)
 	keys := keysOf("k", 1, 2, 6)
 	rejected := 0
@@ -107,7 +112,7 @@ func TestUnavailableReasons(t *testing.T) {
 // wait longer for a shard that is being moved.
 func TestOwnerLookupIsShort(t *testing.T) {
 	t.Parallel()
-	nodes, m := startIntercepted(t, 2, 2, forwardTimeout)
+	nodes, m := startIntercepted(t, 2, 2)
 	p := dial(t, nodes[0].Server)
 	keys := keysOf("k", 1, 2, 2)
 	gone := func(internode.Call) (bool, error) {
@@ -137,7 +142,7 @@ func TestOwnerLookupIsShort(t *testing.T) {
 // A stopping node closes its port before all other nodes have the newest map.
 func TestMapThatArrivesAfterAPortClosed(t *testing.T) {
 	t.Parallel()
-	nodes, m := startIntercepted(t, 2, 2, forwardTimeout)
+	nodes, m := startIntercepted(t, 2, 2)
 	p := dial(t, nodes[0].Server)
 	key := keysOf("k", 1, 2, 1)[0]
 	id := shard.Of([]byte(key), 16)
