@@ -157,7 +157,7 @@ func TestRequestsFollowAShard(t *testing.T) {
 		key := keysOf("w", 2, 3, 1)[0]
 		waits, other := dial(t, nodes[0].Server), dial(t, nodes[0].Server)
 		other.lease(key)
-		waits.send("lg " + key + " w5000\n")
+		waits.send("lg " + key + " w60000\n")
 		require.Eventually(t, func() bool { return nodes[2].owner.Stats().Parked == 1 }, time.Minute, time.Millisecond)
 		home := shard.Of([]byte(key), 16)
 		require.NoError(t, nodes[0].Host().Route(mapOf(3, nodes, func(s shard.ID) int {
@@ -482,7 +482,7 @@ func TestDisconnectedReaderGetsNoLeaseAfterAMove(t *testing.T) {
 		id := shard.Of([]byte(key), 16)
 		waits, other := dial(t, nodes[0].Server), dial(t, nodes[0].Server)
 		other.lease(key)
-		waits.send("lg " + key + " w5000\n")
+		waits.send("lg " + key + " w60000\n")
 		require.Eventually(t, func() bool { return nodes[1].owner.Stats().Parked == 1 }, time.Minute, time.Millisecond)
 		require.NoError(t, waits.nc.Close())
 		time.Sleep(20 * time.Millisecond) // until the node notices

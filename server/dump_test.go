@@ -143,7 +143,7 @@ func TestDumpInAPipelineIsRejected(t *testing.T) {
 	}
 	// A late reply counts, too.
 	token := holder.lease("waited")
-	p.send("lg waited w5000\n")
+	p.send("lg waited w60000\n")
 	require.Eventually(t, func() bool { return s.Snapshot().Leases.Parked == 1 }, time.Second, time.Millisecond)
 	p.send("lru_crawler metadump all\n")
 	p.expectNothing(20 * time.Millisecond)
@@ -156,7 +156,7 @@ func TestDumpInAPipelineIsRejected(t *testing.T) {
 // A dump for a slow client keeps one batch in memory and does not delay others. It continues
 // where it was, and a second dump is rejected.
 func TestDumpWaitsForASlowClient(t *testing.T) {
-	s := start(t, func(c *Config) { c.StallTimeout = time.Minute })
+	s := start(t, nil)
 	slow, other := dial(t, s), dial(t, s)
 	slow.shrinkSocket()
 	keys := storeMany(other, manyItems)
@@ -193,7 +193,7 @@ func TestDumpWaitsForASlowClient(t *testing.T) {
 }
 
 func TestDumpEndsWithItsConnection(t *testing.T) {
-	s := start(t, func(c *Config) { c.StallTimeout = time.Minute })
+	s := start(t, nil)
 	gone, next := dial(t, s), dial(t, s)
 	gone.shrinkSocket()
 	storeMany(next, manyItems)

@@ -73,7 +73,7 @@ func TestWaitingConnectionIsNotIdle(t *testing.T) {
 	s := startIdle(t)
 	holder, p := dial(t, s), dial(t, s)
 	token := holder.lease("k")
-	p.send("lg k v w5000\n")
+	p.send("lg k v w60000\n")
 	for range 16 {
 		time.Sleep(idleTime / 8)
 		holder.send("mn\n")

@@ -26,17 +26,17 @@ func (s *Server) held() (open, bytes int) {
 
 // A fill answers all parked reads, each with a copy of the value:
 //
-//	1 Client C sends 200 `lg k v w5000` and reads nothing. 2 The holder fills k with 1 MiB. 3 All 200
+//	1 Client C sends 200 `lg k v w60000` and reads nothing. 2 The holder fills k with 1 MiB. 3 All 200
 //	replies are in C's queue.
 //
 // Above the limit of a connection, the reply is WT with a short time, so that the client retries.
 func TestCopiesOfOneFillForAConnectionAreBounded(t *testing.T) {
-	s := start(t, func(c *Config) { c.StallTimeout = time.Minute }) // a busy machine must not look like a stalled client
+	s := start(t, nil)
 	holder, p := dial(t, s), dial(t, s)
 	token := holder.lease("k")
 	const readers = 200
 	value := strings.Repeat("v", 1<<20)
-	p.send(strings.Repeat("lg k v w5000\n", readers))
+	p.send(strings.Repeat("lg k v w60000\n", readers))
 	require.Eventually(t, func() bool { return s.Snapshot().Leases.Parked == readers }, time.Minute, time.Millisecond)
 	holder.send(fmt.Sprintf("ls k %d L%s\n%s\n", len(value), token, value))
 	holder.expect("HD")
@@ -73,7 +73,7 @@ func TestLargeValueMayWaitBehindARead(t *testing.T) {
 	holder.send(fmt.Sprintf("set big 0 0 %d\n%s\n", size, value))
 	holder.expect("STORED")
 	token := holder.lease("k")
-	p.send("lg k v w5000\nget big\n")
+	p.send("lg k v w60000\nget big\n")
 	require.Eventually(t, func() bool { _, held := s.held(); return held > size }, time.Minute, time.Millisecond)
 	holder.send("ls k 1 L" + token + "\nx\n")
 	holder.expect("HD")

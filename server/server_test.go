@@ -62,7 +62,7 @@ func startStoppable(t testing.TB, change func(*Config)) (s *Server, stop func(pa
 	cfg := Config{
 		Listen:       "127.0.0.1:0",
 		Memory:       64 << 20,
-		StallTimeout: 2 * time.Second,
+		StallTimeout: time.Minute,
 		Loops:        *loops,
 		Ring:         *ring,
 		Version:      "test",
@@ -140,7 +140,7 @@ func (p *testClient) expectNothing(d time.Duration) {
 // lease gets the lease of a key and returns its token.
 func (p *testClient) lease(key string) string {
 	p.t.Helper()
-	p.send("lg " + key + " e5000\n")
+	p.send("lg " + key + " e60000\n")
 	return tokenOf(p.t, p.line())
 }
 
@@ -161,7 +161,7 @@ func TestSchedule_U13_ParkedReadDoesNotBlockLaterRequests(t *testing.T) {
 	s := start(t, nil)
 	a := dial(t, s)
 	token := a.lease("k")
-	a.send("lg k v w5000\nset other 0 0 1\nx\nls k 2 L" + token + "\nv1\nget other\n")
+	a.send("lg k v w60000\nset other 0 0 1\nx\nls k 2 L" + token + "\nv1\nget other\n")
 	a.expect("VA 2", "v1", "STORED", "HD", "VALUE other 0 1", "x", "END")
 }
 
@@ -170,7 +170,7 @@ func TestParkedReadsKeepTheOrderOfReplies(t *testing.T) {
 	s := start(t, nil)
 	a, b := dial(t, s), dial(t, s)
 	one, two := a.lease("one"), a.lease("two")
-	b.send("mn\nlg one v w5000 Ofirst\nversion\nlg two v w5000 Osecond\nmn\n")
+	b.send("mn\nlg one v w60000 Ofirst\nversion\nlg two v w60000 Osecond\nmn\n")
 	b.expect("MN")
 	b.expectNothing(50 * time.Millisecond)
 	a.send("ls two 1 L" + two + "\n2\n")

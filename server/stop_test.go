@@ -131,7 +131,7 @@ func TestStopAnswersReceivedRequests(t *testing.T) {
 // them, and the replies behind it still arrive.
 func TestStopInterruptsAGet(t *testing.T) {
 	eachTransport(t, 2, func(t *testing.T, loops int) {
-		s, stop := startStoppable(t, func(c *Config) { c.Loops, c.StallTimeout = loops, time.Minute })
+		s, stop := startStoppable(t, func(c *Config) { c.Loops = loops })
 		p := dial(t, s)
 		value := strings.Repeat("v", 1<<20)
 		p.send(fmt.Sprintf("set big 0 0 %d\n%s\n", len(value), value))

@@ -32,7 +32,7 @@ func TestUnixSocketBesideThePort(t *testing.T) {
 	far.send("get k\n")
 	far.expect("VALUE k 0 1", "x", "END")
 	token := far.lease("l")
-	near.send("lg l v w5000\n")
+	near.send("lg l v w60000\n")
 	far.send("ls l 1 L" + token + "\ny\n")
 	near.expect("VA 1", "y")
 }

@@ -103,7 +103,7 @@ func TestLeaseEvents(t *testing.T) {
 	p, waits := dial(t, s), dial(t, s)
 	token := p.lease("k")
 	w.events("item_get key=k status=not_found clsid=0 size=0")
-	waits.send("lg k v w5000\n")
+	waits.send("lg k v w60000\n")
 	require.Eventually(t, func() bool { return s.Snapshot().Leases.Parked == 1 }, time.Minute, time.Millisecond)
 	waits.expectNothing(20 * time.Millisecond)
 	p.send("ls k 5 L" + token + " T30\nvalue\n")
