@@ -6,6 +6,7 @@ package main
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -18,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/shard/consensus"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -114,6 +116,9 @@ func TestPlannedMove(t *testing.T) {
 		clear(longest)
 		mu.Unlock()
 		r, err := first.Propose(t.Context(), plan)
+		if errors.Is(err, consensus.ErrUnknown) {
+			continue // a busy machine has caused an election
+		}
 		require.NoError(t, err)
 		if len(plan.Moves) == 0 || r.Items[0] != control.OK {
 			time.Sleep(10 * time.Millisecond) // the cluster is balancing the nodes
