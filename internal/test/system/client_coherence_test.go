@@ -135,8 +135,7 @@ func (r *coherenceRun) dropper(a *app, key string) {
 // fault causes a fault and waits until keys of all shards are cached again. That must take less than a
 // long session.
 func (r *coherenceRun) fault(what string, limit time.Duration, do func()) {
-	r.stalled.Store(0)
-	r.term = r.newestTerm()
+	r.resetStep()
 	begun := time.Now()
 	do()
 	// One key of each shard that no writer changes.

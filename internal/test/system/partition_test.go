@@ -38,14 +38,7 @@ func TestPartition(t *testing.T) {
 		s.step("R5 outgoing", func(t *testing.T) { s.partition(t, lab, owner(), ownerLost, cut(lab)) })
 		// The leader receives its renewals until the node itself finds that its session expired.
 		s.step("R5 incoming", func(t *testing.T) { s.partition(t, lab, owner(), sessionTTL+ownerLost, cutIncoming(lab)) })
-		// The third node reaches both.
-		s.step("from the leader alone", func(t *testing.T) {
-			s.partition(t, lab, owner(), ownerLost, func(me, other int) {
-				if other == s.Leader() {
-					lab.CutBoth(me, other)
-				}
-			})
-		})
+		s.step("from the leader alone", func(t *testing.T) { s.partitionFromLeader(t, lab) })
 	})
 	t.Run("the leader", func(t *testing.T) {
 		t.Parallel()
@@ -73,9 +66,47 @@ func inLab(lab *netlab.Lab) (nodes []process.Options) {
 	return nodes
 }
 
-// partition cuts a node off from each of the others. It calls cut again if another node is elected meanwhile.
+// partition cuts a node off from each of the others, checks who served its shards, and heals the network.
 func (s *scenario) partition(t *testing.T, lab *netlab.Lab, victim int, limit time.Duration, cut func(me, other int)) {
 	defer lab.Heal()
+	s.checkPartition(t, s.watchPartition(t, victim, cut), limit)
+	s.heal(t, lab, victim)
+}
+
+// partitionFromLeader is partition for an owner that still reaches the third node. It starts again after an
+// election: an owner that reaches the new leader may renew its session, and forward to the next owners.
+func (s *scenario) partitionFromLeader(t *testing.T, lab *netlab.Lab) {
+	defer lab.Heal()
+	for range 10 {
+		s.resetStep()
+		victim := s.others(s.Leader())[0]
+		p := s.watchPartition(t, victim, func(me, other int) {
+			if other == s.Leader() {
+				lab.CutBoth(me, other)
+			}
+		})
+		undisturbed := s.newestTerm() == s.term
+		if undisturbed {
+			s.checkPartition(t, p, ownerLost)
+		}
+		s.heal(t, lab, victim)
+		if undisturbed {
+			return
+		}
+	}
+	t.Fatal("there was an election during each partition")
+}
+
+// watchedPartition has the replies for the shards of a partitioned node: its own, and those of another node.
+type watchedPartition struct {
+	shards      []int
+	here, there *shardWatch
+	took        time.Duration // until the other node had replied for all shards
+}
+
+// watchPartition calls cut for each other node, and again after an election. It returns when other nodes serve the
+// victim's shards and its session is over.
+func (s *scenario) watchPartition(t *testing.T, victim int, cut func(me, other int)) watchedPartition {
 	shards, others := s.owns(t, victim), s.others(victim)
 	cutOff := func() {
 		for _, other := range others {
@@ -95,18 +126,26 @@ func (s *scenario) partition(t *testing.T, lab *netlab.Lab, victim int, limit ti
 	time.Sleep(time.Until(there.begun.Add(sessionTTL + 500*time.Millisecond)))
 	there.end()
 	here.end()
-	s.inTime(t, "its shards were served again after", took, limit)
+	return watchedPartition{shards, here, there, took}
+}
+
+func (s *scenario) checkPartition(t *testing.T, p watchedPartition, limit time.Duration) {
+	s.inTime(t, "its shards were served again after", p.took, limit)
 	ended := time.Duration(0)
-	for _, id := range shards {
-		last, ok := here.last[id]
+	for _, id := range p.shards {
+		last, ok := p.here.last[id]
 		require.True(t, ok, "the partitioned node never served shard %d", id)
-		ended = max(ended, last.sent.Sub(here.begun))
-		require.False(t, last.sent.After(there.first[id].received), "two nodes served shard %d", id)
-		require.Contains(t, here.errors[id], "SERVER_ERROR unavailable: ", "the partitioned node, of shard %d", id)
+		ended = max(ended, last.sent.Sub(p.here.begun))
+		require.False(t, last.sent.After(p.there.first[id].received), "two nodes served shard %d", id)
+		require.Contains(t, p.here.errors[id], "SERVER_ERROR unavailable: ", "the partitioned node, of shard %d", id)
 	}
 	t.Logf("the partitioned node served its shards for %v; its slowest error took %v, the others' %v",
-		ended.Round(time.Millisecond), here.slowest.Round(time.Millisecond), there.slowest.Round(time.Millisecond))
+		ended.Round(time.Millisecond), p.here.slowest.Round(time.Millisecond), p.there.slowest.Round(time.Millisecond))
 	require.LessOrEqual(t, ended, sessionTTL, "it served without a session")
+}
+
+// heal ends a partition, and waits until the victim owns its part of the shards again.
+func (s *scenario) heal(t *testing.T, lab *netlab.Lab, victim int) {
 	lab.Heal()
 	begun := time.Now()
 	back := watchShards(s.Listen(victim), all(faultShards), faultShards)

@@ -92,13 +92,18 @@ func newScenario(t *testing.T, nodes ...process.Options) *scenario {
 // step runs a subtest. The test ends after one that failed, because the next ones build on it.
 func (s *scenario) step(name string, f func(t *testing.T)) {
 	if !s.t.Run(name, func(t *testing.T) {
-		s.stalled.Store(0)
-		s.term = s.newestTerm()
+		s.resetStep()
 		f(t)
 		require.False(t, s.t.Failed(), "an actor failed")
 	}) {
 		s.t.FailNow()
 	}
+}
+
+// resetStep makes inTime count stalls and elections from now.
+func (s *scenario) resetStep() {
+	s.stalled.Store(0)
+	s.term = s.newestTerm()
 }
 
 // owns returns the shards that a node owns by its own map.
