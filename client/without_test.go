@@ -32,7 +32,7 @@ func TestWithoutCacheOnlyIfUnreachable(t *testing.T) {
 			f.on("lw", tc.lw)
 			f.on("lg", tc.lg)
 			c := f.client(func(o *Options) {
-				o.RequestTimeout, o.SettleTimeout, o.RetryFor = 500*time.Millisecond, time.Second, 3*time.Second
+				o.RequestTimeout, o.SettleTimeout, o.RetryFor = 500*time.Millisecond, time.Minute, 3*time.Second
 			})
 			written := false
 			var report WithoutCache

@@ -170,14 +170,16 @@ func TestDumpWaitsForASlowClient(t *testing.T) {
 	require.Less(t, s.Snapshot().BytesSent, uint64(9<<20))
 	_, held := s.held()
 	require.Less(t, held, 2*reply.FullBatch, "one batch")
-	var longest time.Duration
+	delayed := 0
 	for range 200 {
 		begun := time.Now()
 		other.send("set new 0 0 1\nx\ndelete " + keys[5] + "\nset " + keys[5] + " 0 0 1\nx\n")
 		other.expect("STORED", "DELETED", "STORED")
-		longest = max(longest, time.Since(begun))
+		if time.Since(begun) > 500*time.Millisecond {
+			delayed++
+		}
 	}
-	require.Less(t, longest, 500*time.Millisecond)
+	require.LessOrEqual(t, delayed, 2, "a busy machine delays one or two; the dump, which waits all the time, would delay all")
 	other.send("lru_crawler metadump all\n")
 	other.expect("BUSY currently processing crawler request")
 

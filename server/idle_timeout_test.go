@@ -71,16 +71,12 @@ func TestBusyConnectionIsNotIdle(t *testing.T) {
 func TestWaitingConnectionIsNotIdle(t *testing.T) {
 	t.Parallel()
 	s := startIdle(t)
-	holder, p := dial(t, s), dial(t, s)
-	token := holder.lease("k")
+	token := dial(t, s).lease("k")
+	p := dial(t, s)
 	p.send("lg k v w60000\n")
-	for range 16 {
-		time.Sleep(idleTime / 8)
-		holder.send("mn\n")
-		holder.expect("MN")
-	}
+	time.Sleep(2 * idleTime)
 	filled := time.Now()
-	holder.send("ls k 1 L" + token + "\nx\n")
+	dial(t, s).send("ls k 1 L" + token + "\nx\n")
 	p.expect("VA 1", "x")
 	p.expectClose()
 	require.Greater(t, time.Since(filled), idleTime*9/10)

@@ -57,7 +57,7 @@ func TestPlannedMove(t *testing.T) {
 	for i := range 3 {
 		h := newRealHarness()
 		args := []string{"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--cluster", "127.0.0.1:0", "--memory", "32MiB",
-			"--data-dir", t.TempDir(), "--node-id", fmt.Sprintf("n%d", i+1)}
+			"--data-dir", t.TempDir(), "--node-id", fmt.Sprintf("n%d", i+1), "--session-ttl", "30s"}
 		if i == 0 {
 			args = append(args, "--shards", "64")
 		} else {

@@ -266,7 +266,7 @@ func TestOpenLoopSaysWhenTheServerDoesNotKeepUp(t *testing.T) {
 	r, err := g.RunOpen(5000, 0, 200*time.Millisecond, func() {})
 	require.NoError(t, err)
 	require.False(t, r.Kept)
-	require.Greater(t, r.Latency.Percentile(100), 100*time.Millisecond)
+	require.Greater(t, r.Latency.Percentile(100), time.Duration(r.Keys)*4*time.Millisecond, "the last request waited for all the others")
 }
 
 func TestReplayFillsWhatItMisses(t *testing.T) {
