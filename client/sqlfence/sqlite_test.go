@@ -2,16 +2,28 @@ package sqlfence_test
 
 import (
 	"context"
+	"database/sql/driver"
 	"errors"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"modernc.org/sqlite"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
 )
+
+// interrupt is called by the SQL function of that name. A timeout instead could end before the statement begins.
+var interrupt context.CancelFunc
+
+func init() {
+	sqlite.MustRegisterScalarFunction("interrupt", 0, func(*sqlite.FunctionContext, []driver.Value) (driver.Value, error) {
+		interrupt()
+		return nil, nil
+	})
+}
 
 // TestInterruptedStatementEndsWrite: SQLite rolls back the transaction, and later statements would be committed
 // without the fence.
@@ -20,11 +32,12 @@ func TestInterruptedStatementEndsWrite(t *testing.T) {
 	in := intents(t, 3, 10)
 	err := s.InTx(ctx(t), in, func(tx sqlfence.Tx) error {
 		require.NoError(t, set(ctx(t), 1)(tx))
-		short, cancel := context.WithTimeout(ctx(t), 50*time.Millisecond)
-		defer cancel()
-		_, err := tx.ExecContext(short, `INSERT INTO value
-			WITH RECURSIVE c (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 1000000000) SELECT 'k' || n, n FROM c`)
-		require.Error(t, err)
+		var interrupted context.Context
+		interrupted, interrupt = context.WithCancel(ctx(t))
+		_, err := tx.ExecContext(interrupted, `INSERT INTO value
+			WITH RECURSIVE c (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 1000000000)
+			SELECT 'k' || n, n FROM c WHERE n < 10 OR interrupt() IS NULL`)
+		require.ErrorIs(t, err, context.Canceled)
 		_, err = tx.ExecContext(ctx(t), "UPDATE value SET n = 2")
 		require.ErrorContains(t, err, "ended the transaction")
 		_, err = tx.QueryContext(ctx(t), "SELECT 1")
