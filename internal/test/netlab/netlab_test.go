@@ -162,3 +162,17 @@ func spaces(t *testing.T, name string) (found []string) {
 	}
 	return found
 }
+
+func TestIsolatedTestSeesOnlyLoopback(t *testing.T) {
+	if os.Getenv(isolated) == "" {
+		New(t, 1) // adds an interface, or skips
+	}
+	if RanIsolated(t) {
+		return
+	}
+	addrs, err := net.InterfaceAddrs()
+	require.NoError(t, err)
+	for _, addr := range addrs {
+		require.True(t, addr.(*net.IPNet).IP.IsLoopback(), "%v", addr)
+	}
+}

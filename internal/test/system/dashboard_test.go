@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/browser"
+	"github.com/leasecache/leasecache/internal/test/netlab"
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/shard"
@@ -25,6 +26,9 @@ import (
 
 func TestDashboard(t *testing.T) {
 	t.Parallel()
+	if netlab.RanIsolated(t) { // Chromium aborts requests when another test adds or removes a network interface
+		return
+	}
 	b := browser.Start(t)
 	few := process.Options{Flags: []string{"--shards", "12"}}
 	c := process.StartCluster(t, few, few)
