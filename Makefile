@@ -13,7 +13,7 @@ export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -tags=pebblegozstd -gcflags=
 export CGO_ENABLED = $(if $(filter -race,$(TESTFLAGS)),1,0)
 # Compiler, linker and tests take a sixth less processor time if they collect garbage less often. The daemons that
 # tests start do not inherit it.
-test mutants transports unraced short-fuzz lint package: export GOGC = 400
+test mutants transports simulations other-unraced short-fuzz lint package: export GOGC = 400
 # `make lint` vets.
 GOTEST    := $(GO) test -vet=off
 
@@ -51,7 +51,7 @@ test: ## run all tests
 	$(IN_MEMORY) $(GOTEST) -p $(PACKAGES) -count=1 -timeout 20m $(TESTFLAGS) $(LONGEST) ./...
 
 mutants: ## plant known bugs one at a time, and see that a test catches each
-	$(GO) run ./internal/test/mutants
+	$(IN_MEMORY) $(GO) run ./internal/test/mutants
 
 race: ## run all tests under the race detector
 	@$(MAKE) test TESTFLAGS=-race
@@ -112,7 +112,7 @@ unraced: ## run the tests that `make race` leaves out or shortens, except those 
 	@$(MAKE) --jobs=2 --output-sync simulations other-unraced
 
 simulations:
-	$(GOTEST) -count=1 -timeout 20m -run 'TestSimulation|TestAll(DieAtOnce|RestartAtNewAddresses)' ./shard/consensus ./shard/control ./lease
+	$(IN_MEMORY) $(GOTEST) -count=1 -timeout 20m -run 'TestSimulation|TestAll(DieAtOnce|RestartAtNewAddresses)' ./shard/consensus ./shard/control ./lease
 
 other-unraced:
 	$(GOTEST) -count=1 ./internal/storage/memory

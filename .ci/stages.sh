@@ -8,9 +8,9 @@ stage() {
   local name=$1 start=$SECONDS status=0 result=ok
   shift
   echo "==== $name"
-  "$@" > >(tee "$logs/$name.out") 2>&1 || { status=$? result=FAILED; }
+  (TIMEFORMAT='%0U s in programs, %0S s in the kernel' && time "$@" 2>&1) > >(tee "$logs/$name.out") 2>"$logs/$name.cpu" || { status=$? result=FAILED; }
   [ $status = 0 ] || failures "$logs/$name.out" >>"$logs/failures"
-  printf '==== %-10s began at %4d s, took %4d s: %s\n' "$name" $start $((SECONDS - start)) $result | tee -a "$logs/times"
+  printf '==== %-11s began at %4d s, took %4d s (%s): %s\n' "$name" $start $((SECONDS - start)) "$(<"$logs/$name.cpu")" $result | tee -a "$logs/times"
   return $status
 }
 

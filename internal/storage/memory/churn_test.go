@@ -1,3 +1,7 @@
+//go:build !race
+
+// One goroutine: the race detector would see nothing, slowly.
+
 package memory
 
 import (
