@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 func TestMain(m *testing.M) {
@@ -75,7 +76,7 @@ const (
 const mapJSON = `{"version":1,"cluster":"c1","shards":16,"hash":"xxh64","nodes":[],"owners":[],"epochs":[]}`
 
 func newFake(t testing.TB) *fake {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := net.Listen("tcp", process.ReserveAddr(t))
 	require.NoError(t, err)
 	f := &fake{t: t, ln: ln, conns: make(map[int]net.Conn), replies: map[string][]string{
 		"lm": {fmt.Sprintf("VA %d m1\r\n%s", len(mapJSON), mapJSON)},

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/shard/single"
 )
@@ -55,7 +56,7 @@ func startNode(dir, addr string, change ...func(*server.Config)) (*node, error) 
 }
 
 func newNode(t testing.TB, change ...func(*server.Config)) *node {
-	n, err := startNode(filepath.Join(t.TempDir(), "data"), "127.0.0.1:0", change...)
+	n, err := startNode(filepath.Join(t.TempDir(), "data"), process.ReserveAddr(t), change...)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, n.stop()) })
 	return n

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -92,7 +93,7 @@ func startNodes(t testing.TB, count, loops int, change func(*Config)) []*node {
 		return "", false
 	}
 	for i := range count {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		ln, err := net.Listen("tcp", process.ReserveAddr(t))
 		require.NoError(t, err)
 		nodes = append(nodes, &node{id: fmt.Sprintf("n%d", i+1), listener: &cuttableListener{Listener: ln}})
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/shard/single"
 )
@@ -60,7 +61,7 @@ func startStoppable(t testing.TB, change func(*Config)) (s *Server, stop func(pa
 	keeper, err := single.Ephemeral(single.Options{Shards: 16, ClusterID: "test"}, true)
 	require.NoError(t, err)
 	cfg := Config{
-		Listen:       "127.0.0.1:0",
+		Listen:       process.ReserveAddr(t),
 		Memory:       64 << 20,
 		StallTimeout: time.Minute,
 		Loops:        *loops,

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/single"
@@ -31,7 +32,7 @@ type cache struct {
 func newCache(t *testing.T) *cache { return newCluster(t, "clienttest-"+rand.Text()) }
 
 func newCluster(t *testing.T, id string) *cache {
-	c := &cache{id: id, dir: filepath.Join(t.TempDir(), "data"), addr: "127.0.0.1:0"}
+	c := &cache{id: id, dir: filepath.Join(t.TempDir(), "data"), addr: process.ReserveAddr(t)}
 	c.start(t)
 	t.Cleanup(func() { c.stop() })
 	return c

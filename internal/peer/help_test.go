@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -39,7 +41,7 @@ func quick(cfg Config) Config {
 }
 
 func listenTCP(t testing.TB) net.Listener {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := net.Listen("tcp", process.ReserveAddr(t))
 	require.NoError(t, err)
 	return ln
 }

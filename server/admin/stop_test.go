@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/shard"
@@ -33,9 +34,9 @@ func TestStopUnderLoad(t *testing.T) {
 	for round := range 6 {
 		keeper, err := single.Open(dir, single.Options{Shards: shards})
 		require.NoError(t, err)
-		srv, err := server.New(server.Config{Listen: "127.0.0.1:0", Memory: 64 << 20, Keeper: keeper, Logger: quiet})
+		srv, err := server.New(server.Config{Listen: process.ReserveAddr(t), Memory: 64 << 20, Keeper: keeper, Logger: quiet})
 		require.NoError(t, err)
-		a, err := New(Options{Admin: Port{Addr: "127.0.0.1:0"}}, srv, nil, quiet)
+		a, err := New(Options{Admin: Port{Addr: process.ReserveAddr(t)}}, srv, nil, quiet)
 		require.NoError(t, err)
 		served := make(chan error, 2)
 		go func() { served <- srv.Serve() }()

@@ -23,10 +23,11 @@ func TestServing(t *testing.T) {
 }
 
 func TestWithDefaults(t *testing.T) {
+	addr := func() string { return "127.0.0.1:7" }
 	require.Equal(t,
-		[]string{"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--memory", "64MiB", "--data-dir", "d", "--cluster", "127.0.0.1:0"},
-		withDefaults(nil, "d"))
+		[]string{"--listen", "127.0.0.1:7", "--admin", "127.0.0.1:7", "--memory", "64MiB", "--data-dir", "d", "--cluster", "127.0.0.1:7"},
+		withDefaults(nil, "d", addr))
 	require.Equal(t,
-		[]string{"--listen=:1", "--ephemeral", "--admin", "127.0.0.1:0", "--memory", "64MiB"},
-		withDefaults([]string{"--listen=:1", "--ephemeral"}, "d"))
+		[]string{"--listen=:1", "--ephemeral", "--admin", "127.0.0.1:7", "--memory", "64MiB"},
+		withDefaults([]string{"--listen=:1", "--ephemeral"}, "d", addr))
 }

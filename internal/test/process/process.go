@@ -95,7 +95,7 @@ func Spawn(t testing.TB, o Options) (*Process, error) {
 		if o.DataDir == "" {
 			o.DataDir = DataDir(t)
 		}
-		flags = withDefaults(flags, o.DataDir)
+		flags = withDefaults(flags, o.DataDir, func() string { return ReserveAddr(t) })
 	}
 	if o.TLS != nil && flagIn(flags, "--tls-dir") == "" && !o.Bare {
 		flags = append(flags, "--tls-dir", o.TLS.Node)
@@ -146,16 +146,17 @@ func DataDir(t testing.TB) string {
 	return dir
 }
 
-func withDefaults(flags []string, dataDir string) []string {
+// withDefaults reserves the ports: clients of a process that has ended must not reach the server of another test.
+func withDefaults(flags []string, dataDir string, reserveAddr func() string) []string {
 	named := func(name string) bool {
 		return slices.ContainsFunc(flags, func(f string) bool { return f == name || strings.HasPrefix(f, name+"=") })
 	}
 	out := slices.Clone(flags)
 	if !named("--listen") {
-		out = append(out, "--listen", "127.0.0.1:0")
+		out = append(out, "--listen", reserveAddr())
 	}
 	if !named("--admin") {
-		out = append(out, "--admin", "127.0.0.1:0")
+		out = append(out, "--admin", reserveAddr())
 	}
 	if !named("--memory") {
 		out = append(out, "--memory", "64MiB")
@@ -164,7 +165,7 @@ func withDefaults(flags []string, dataDir string) []string {
 		out = append(out, "--data-dir", dataDir)
 	}
 	if !named("--cluster") && !named("--ephemeral") {
-		out = append(out, "--cluster", "127.0.0.1:0")
+		out = append(out, "--cluster", reserveAddr())
 	}
 	return out
 }
