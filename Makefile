@@ -14,6 +14,9 @@ export CGO_ENABLED = $(if $(filter -race,$(TESTFLAGS)),1,0)
 # Compiler, linker and tests take a sixth less processor time if they collect garbage less often. The daemons that
 # tests start do not inherit it.
 test mutants transports simulations other-unraced short-fuzz lint package: export GOGC = 400
+# The first build of the daemon is a tenth faster if each compiler has one thread and collects garbage only at a limit.
+# The binary is the same.
+TOOLEXEC  := env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB
 # `make lint` vets.
 GOTEST    := $(GO) test -vet=off
 
@@ -27,7 +30,7 @@ build: ## build leasecached and leasectl into bin/
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl
 
 run: ## build and run a one-node server on loopback, ports 11211 to 11213, or with ARGS="--listen 127.0.0.1:21211 --admin 127.0.0.1:21212 --cluster 127.0.0.1:21213"; ctrl-C stops it
-	GOGC=400 $(GO) build -o $(BIN)/ ./cmd/leasecached
+	GOGC=400 $(GO) build -toolexec '$(TOOLEXEC)' -o $(BIN)/ ./cmd/leasecached
 	$(BIN)/leasecached $(ARGS)
 
 demo: build ## show stale reads without leases, and none with them, in front of SQLite
@@ -121,7 +124,7 @@ other-unraced:
 	$(GOTEST) -count=1 -run TestPlannedMove ./cmd/leasecached
 
 timed: export LEASECACHE_QUIET_MACHINE = 1
-timed: ## on a machine that does nothing else: check the promised times of failover and restart, and crash writers at full length
+timed: ## on a machine that is not busy: check the promised times of failover and restart, and crash writers at full length
 	$(GOTEST) -count=1 -timeout 20m -run 'TestNodeFailure|TestPartition|TestLeaderWithoutShards|TestLostOwner|TestRollingRestart|TestFastRestart|TestClientInCluster|TestMemoryUnderLargeRequests|TestHandshakeFlood' ./internal/test/system
 	$(GOTEST) -count=1 -timeout 20m ./internal/test/writercrash
 
