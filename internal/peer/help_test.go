@@ -61,7 +61,17 @@ func serveOn(t testing.TB, ln net.Listener, cfg Config, h Handler) *Listener {
 	return l
 }
 
+// submitting is held while call submits a request, and pool's connections wait for it before they dial. Otherwise
+// a connection could fail first, and Call would return the error that the tests expect in Done.
+var submitting sync.Mutex
+
 func pool(t testing.TB, cfg Config) *Pool {
+	address := cfg.Address
+	cfg.Address = func(node string) (string, bool) {
+		submitting.Lock()
+		submitting.Unlock() //lint:ignore SA2001 only waits
+		return address(node)
+	}
 	p := NewPool(cfg)
 	t.Cleanup(p.Close)
 	return p
@@ -90,6 +100,8 @@ func (w waiter) get(t testing.TB) callResult {
 }
 
 func call(p *Pool, node, payload string, timeout time.Duration) (waiter, error) {
+	submitting.Lock()
+	defer submitting.Unlock()
 	w := make(waiter, 1)
 	err := p.Call(Call{Node: node, Kind: KindRequest, Deadline: time.Now().Add(timeout), Payload: [][]byte{[]byte(payload)}, Done: w.done})
 	return w, err
