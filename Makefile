@@ -30,6 +30,7 @@ build: ## build leasecached and leasectl into bin/
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl
 
 run: ## build and run a one-node server on loopback, ports 11211 to 11213, or with ARGS="--listen 127.0.0.1:21211 --admin 127.0.0.1:21212 --cluster 127.0.0.1:21213"; ctrl-C stops it
+	@GOGC=400 $(GO) build runtime # with all threads: the other packages wait for it
 	GOGC=400 $(GO) build -toolexec '$(TOOLEXEC)' -o $(BIN)/ ./cmd/leasecached
 	$(BIN)/leasecached $(ARGS)
 
