@@ -45,7 +45,7 @@ func TestRandomAdminCommands(t *testing.T) {
 			require.NoError(t, s.Nodes[victim].Kill())
 			s.Start(victim)
 		case 1:
-			require.NoError(t, s.Nodes[victim].Stop())
+			s.stopAfterFault(t, victim)
 			s.Start(victim)
 		case 2:
 			s.pause(t, victim)

@@ -32,7 +32,7 @@ func (s *scenario) randomFaults(t *testing.T, lab *netlab.Lab) {
 			s.Start(victim)
 		case 1:
 			s.w.count("stop")
-			require.NoError(t, s.Nodes[victim].Stop())
+			s.stopAfterFault(t, victim)
 			time.Sleep(between(0, 500))
 			s.Start(victim)
 		case 2:
@@ -81,5 +81,20 @@ func (s *scenario) randomFaults(t *testing.T, lab *netlab.Lab) {
 		w := watchShards(s.Listen(i), all(faultShards), faultShards)
 		w.awaitAll(t, all(faultShards), patience)
 		w.end()
+	}
+}
+
+// stopAfterFault stops a node that may not reach a leader yet. Such a node cannot clear its notes, says so, and ends
+// with exit code 1. No other failure is allowed.
+func (s *scenario) stopAfterFault(t *testing.T, i int) {
+	p := s.Nodes[i]
+	require.NoError(t, p.Signal(syscall.SIGTERM))
+	code, err := p.Wait(process.StopTimeout)
+	require.NoError(t, err)
+	if code != 0 {
+		s.w.count("stop without a leader")
+		require.Equal(t, 1, code, p.Log())
+		require.Regexp(t, `msg=stopped\nleasecached: stop: clear the notes of shards without writers: `+
+			`(no leader|the result is unknown|it was agreed on).*\s*$`, p.Log())
 	}
 }
