@@ -14,6 +14,9 @@ export CGO_ENABLED = $(if $(filter -race,$(TESTFLAGS)),1,0)
 # Compiler, linker and tests take a sixth less processor time if they collect garbage less often. The daemons that
 # tests start do not inherit it.
 test mutants transports simulations other-unraced short-fuzz lint package: export GOGC = 400
+# The race detector clears its memory for a large allocation instead of mapping it again, which costs page faults, and
+# does not sleep for a second when a process exits.
+export GORACE ?= clear_shadow_mmap_threshold=1073741824 atexit_sleep_ms=0
 # The first build of the daemon is a tenth faster if each compiler has one thread and collects garbage only at a limit.
 # The binary is the same.
 TOOLEXEC  := env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB
