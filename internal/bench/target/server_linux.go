@@ -9,12 +9,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 const startTimeout = time.Minute
@@ -25,11 +28,12 @@ type Server struct {
 	Addr  string
 	Peers string // the address for --join
 
-	admin   string
-	options Options
-	cmd     *exec.Cmd
-	dir     string
-	ended   chan struct{}
+	admin    string
+	options  Options
+	cmd      *exec.Cmd
+	dir      string
+	ended    chan struct{}
+	releases []func() // of the reserved ports
 }
 
 // Options say how a server is started.
@@ -44,34 +48,41 @@ type Options struct {
 }
 
 // Start starts a server and waits until it accepts connections.
-func (k *Kind) Start(ctx context.Context, o Options) (s *Server, err error) {
-	for range 3 { // another process may take the free port first
-		if s, err = k.start(ctx, o); err == nil || ctx.Err() != nil {
-			break
-		}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("start %s: %w", k.Name, err)
+func (k *Kind) Start(ctx context.Context, o Options) (*Server, error) {
+	s := &Server{Kind: k, options: o}
+	if err := s.start(ctx); err != nil {
+		return nil, fmt.Errorf("start %s: %w", k.Name, errors.Join(err, s.Stop()))
 	}
 	return s, nil
 }
 
-func (k *Kind) start(ctx context.Context, o Options) (*Server, error) {
-	port, err1 := freePort()
-	admin, err2 := freePort()
-	peers, err3 := freePort()
-	dir, err4 := os.MkdirTemp("", "leasecache-bench-")
-	if err := errors.Join(err1, err2, err3, err4); err != nil {
-		return nil, err
+func (s *Server) start(ctx context.Context) (err error) {
+	port, err1 := s.reservePort()
+	admin, err2 := s.reservePort()
+	peers, err3 := s.reservePort()
+	s.dir, err = os.MkdirTemp("", "leasecache-bench-")
+	if err := errors.Join(err1, err2, err3, err); err != nil {
+		return err
 	}
-	s := &Server{Kind: k, Addr: "127.0.0.1:" + port, Peers: "127.0.0.1:" + peers, admin: "127.0.0.1:" + admin, dir: dir, options: o}
-	if err := s.launch(k.args(o, port, admin, peers)); err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
+	s.Addr, s.Peers, s.admin = "127.0.0.1:"+port, "127.0.0.1:"+peers, "127.0.0.1:"+admin
+	if err := s.launch(s.args(s.options, port, admin, peers)); err != nil {
+		return err
 	}
 	if err := s.await(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("%w\n%s", err, s.Log()), s.Stop())
+		return fmt.Errorf("%w\n%s", err, s.Log())
 	}
-	return s, nil
+	return nil
+}
+
+// reservePort returns a port that no other program gets until Stop. Otherwise another server could take it while this
+// one starts, and be measured in its place.
+func (s *Server) reservePort() (string, error) {
+	port, release, err := process.Reserve()
+	if err != nil {
+		return "", err
+	}
+	s.releases = append(s.releases, release)
+	return strconv.Itoa(port), nil
 }
 
 func (s *Server) launch(args []string) error {
@@ -139,8 +150,14 @@ func (s *Server) await(ctx context.Context) error {
 // Stop kills the server: it holds nothing that is worth an orderly end, for which memcached needs a
 // second. A second call does nothing.
 func (s *Server) Stop() error {
-	_ = s.cmd.Process.Kill() // it may have ended
-	<-s.ended
+	if s.cmd != nil {
+		_ = s.cmd.Process.Kill() // it may have ended
+		<-s.ended
+	}
+	for _, release := range s.releases {
+		release()
+	}
+	s.releases = nil
 	return os.RemoveAll(s.dir)
 }
 
@@ -210,12 +227,3 @@ func (s *Server) Log() string {
 }
 
 func (s *Server) logFile() string { return filepath.Join(s.dir, "log") }
-
-func freePort() (string, error) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	_, port, err := net.SplitHostPort(ln.Addr().String())
-	return port, errors.Join(err, ln.Close())
-}

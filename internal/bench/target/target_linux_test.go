@@ -2,11 +2,13 @@ package target
 
 import (
 	"context"
+	"net/netip"
 	"os"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"github.com/leasecache/leasecache/internal/bench/load"
 	"github.com/leasecache/leasecache/internal/test/process"
@@ -71,6 +73,21 @@ func TestServersStartAndStop(t *testing.T) {
 		_, err = s.CPU()
 		require.Error(t, err, "it is gone")
 	}
+}
+
+// A port that the server has not bound, or not yet, is not free for other programs.
+func TestPortsAreReserved(t *testing.T) {
+	k, err := Find(Leasecached, process.Binary(t, "leasecached"))
+	require.NoError(t, err)
+	s, err := k.Start(t.Context(), Options{Memory: 64 << 20, Conns: 100}) // without notes, it does not listen on Peers
+	require.NoError(t, err)
+	defer func() { require.NoError(t, s.Stop()) }()
+
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	require.NoError(t, err)
+	defer unix.Close(fd)
+	peers := netip.MustParseAddrPort(s.Peers)
+	require.ErrorIs(t, unix.Bind(fd, &unix.SockaddrInet4{Addr: peers.Addr().As4(), Port: int(peers.Port())}), unix.EADDRINUSE)
 }
 
 func TestProgramThatIsNoServer(t *testing.T) {

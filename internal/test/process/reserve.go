@@ -10,6 +10,9 @@ import (
 	"testing"
 )
 
+// Reserve is ReserveAddr for a caller that is not a test. The port belongs to it until it calls release, once.
+func Reserve() (port int, release func(), err error) { return reserve(0) }
+
 // ReserveAddr returns a loopback address that belongs to the test until it ends. A server that the
 // test starts can listen there, end, and listen there again. While none does, connections are refused.
 func ReserveAddr(t testing.TB) string {
