@@ -22,10 +22,20 @@ func createSchema(ctx context.Context, dsn string, made *removals) (cfg *pgx.Con
 	if cfg, err = pgdsn.Parse(dsn); err != nil {
 		return nil, "", fmt.Errorf("--postgres: %w", err)
 	}
+	version, err = createSchemaWith(ctx, cfg, made)
+	return cfg, version, err
+}
+
+// createSchemaWith creates the schema, and makes it the search path of cfg.
+func createSchemaWith(ctx context.Context, cfg *pgx.ConnConfig, made *removals) (version string, err error) {
 	name := "leasectl_demo_" + strings.ToLower(rand.Text()[:12])
 	cfg.RuntimeParams["search_path"] = name
 	exec := func(ctx context.Context, query string) error {
 		conn, err := pgx.ConnectConfig(ctx, cfg)
+		if err == nil && ctx.Err() != nil {
+			// The driver may have kept the interruption as the result of its next read. The query would run, and seem to fail.
+			err = errors.Join(ctx.Err(), conn.Close(ctx))
+		}
 		if err != nil {
 			return fmt.Errorf("reach PostgreSQL: %w", err)
 		}
@@ -38,9 +48,9 @@ func createSchema(ctx context.Context, dsn string, made *removals) (cfg *pgx.Con
 	}
 	if err := exec(ctx, `CREATE SCHEMA `+name); err != nil {
 		if version == "" { // not connected
-			return nil, "", err
+			return "", err
 		}
-		return nil, "", fmt.Errorf("create the temporary schema %s (the user needs CREATE on the database): %w", name, err)
+		return "", fmt.Errorf("create the temporary schema %s (the user needs CREATE on the database): %w", name, err)
 	}
 	made.add(func(ctx context.Context) error {
 		if err := exec(ctx, `DROP SCHEMA `+name+` CASCADE`); err != nil {
@@ -48,7 +58,7 @@ func createSchema(ctx context.Context, dsn string, made *removals) (cfg *pgx.Con
 		}
 		return nil
 	})
-	return cfg, version, nil
+	return version, nil
 }
 
 // openPostgres uses the server behind the DSN, in a temporary schema.
