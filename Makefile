@@ -48,10 +48,10 @@ export LEASECACHE_NO_POSTGRES ?= $(if $(LEASECACHE_PG_BIN)$(shell command -v ini
 # syncs of all others.
 IN_MEMORY := $(shell test "$$(df -k --output=avail /dev/shm 2>/dev/null | tail -1)" -ge 8000000 && ! grep -q '/dev/shm .*noexec' /proc/mounts && echo TMPDIR=/dev/shm)
 
-# Many tests wait, so more packages than cores run at a time, and the longest ones begin, with one that computes
-# meanwhile. Not from the cache: it does not know of the binaries that some tests build.
+# Many tests wait, so more packages than cores run at a time, and the longest ones begin. Not from the cache: it does
+# not know of the binaries that some tests build.
 PACKAGES  := $(shell expr $$(getconf _NPROCESSORS_ONLN) \* $(if $(filter -race,$(TESTFLAGS)),3,4) / 2)
-LONGEST   := ./internal/test/system ./cmd/leasectl ./internal/storage/memory ./server ./client ./client/sqlfence ./shard/consensus ./server/transport
+LONGEST   := ./internal/test/system ./cmd/leasectl ./server ./client ./client/sqlfence ./shard/consensus ./server/transport
 
 test: ## run all tests
 	$(if $(filter 1,$(LEASECACHE_NO_POSTGRES)),@echo "no PostgreSQL here: the tests against it are left out")
