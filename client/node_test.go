@@ -95,6 +95,7 @@ func newShop(t testing.TB, products int) *shop {
 }
 
 func stockShop(t testing.TB, db *sql.DB, fence *sqlfence.Fence, products int) *shop {
+	db.SetMaxIdleConns(20) // opening a session costs more than a read
 	_, err := db.Exec("CREATE TABLE product (id integer PRIMARY KEY, version integer NOT NULL)")
 	require.NoError(t, err)
 	for id := range products {

@@ -38,7 +38,6 @@ func TestNoReadIsOlderThanDatabase(t *testing.T) {
 		}
 		db, err := sql.Open("pgx", dsn)
 		require.NoError(t, err)
-		db.SetMaxOpenConns(40)
 		t.Cleanup(func() { require.NoError(t, db.Close()) })
 		s := stockShop(t, db, sqlfence.Postgres(db, sqlfence.Options{}), 8)
 		require.Zero(t, storm(t, s, s.fence))
@@ -50,7 +49,6 @@ func TestNoReadIsOlderThanDatabase(t *testing.T) {
 		}
 		db, err := sql.Open("mysql", database.MariaDB.New(t).DSN(""))
 		require.NoError(t, err)
-		db.SetMaxOpenConns(40)
 		t.Cleanup(func() { require.NoError(t, db.Close()) })
 		s := stockShop(t, db, sqlfence.MySQL(db, sqlfence.Options{}), 8)
 		require.Zero(t, storm(t, s, s.fence))
@@ -75,31 +73,35 @@ func storm(t *testing.T, s *shop, fencer client.Fencer) (stale int64) {
 	readers := []*client.Client{n.client(t, func(o *client.Options) { o.Fencer = fencer }), n.client(t)}
 
 	r := &run{shop: s}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
 	for i := range 8 {
-		wg.Go(func() { r.read(ctx, t, readers[i%2]) })
+		wg.Go(func() {
+			for ctx.Err() == nil {
+				r.read(ctx, t, readers[i%2], rand.IntN(len(r.floor)))
+				time.Sleep(200 * time.Microsecond) // leave the processor to the writers, which have the faults
+			}
+		})
 	}
 	for i := range 4 {
-		wg.Go(func() { r.write(ctx, t, writer, i) })
+		wg.Go(func() { r.write(ctx, t, writer, readers[0], i) })
 	}
 	// The run ends after a number of updates, not after a time, so a busy machine does the same
 	// work. Each writer goes through all its faults twice before the restart, and twice after it.
-	_, fenced := fencer.(noFence)
-	fenced = !fenced
-	for _, updates := range []uint64{100, 200} {
-		for ctx.Err() == nil && (writer.Stats().Updates < updates || r.cached.Load() == 0 || !fenced && r.stale.Load() == 0) {
-			time.Sleep(10 * time.Millisecond)
-		}
-		if updates == 100 {
-			n.restart(t)
-		}
+	_, unfenced := fencer.(noFence)
+	await := func(updates uint64) {
+		require.Eventually(t, func() bool {
+			return t.Failed() || writer.Stats().Updates >= updates && r.cached.Load() > 0 && (!unfenced || r.stale.Load() > 0)
+		}, 5*time.Minute, 10*time.Millisecond, "%d updates, a cached read and, without a fence, a stale one", updates)
 	}
+	await(100)
+	n.restart(t)
+	await(200)
 	cancel()
 	wg.Wait()
 	t.Logf("%d reads, %d of them cached, %d stale; updates: %+v", r.reads.Load(), r.cached.Load(), r.stale.Load(), writer.Stats())
-	require.NotZero(t, r.cached.Load())
 	require.NotZero(t, writer.Stats().Committed)
 	return r.stale.Load()
 }
@@ -111,37 +113,40 @@ type run struct {
 	reads, cached, stale atomic.Int64
 }
 
-func (r *run) read(ctx context.Context, t *testing.T, c *client.Client) {
-	for ctx.Err() == nil {
-		id := rand.IntN(len(r.floor))
-		known := r.floor[id].Load()
-		v, err := c.Get(ctx, product(id), r.shop.load)
-		if ctx.Err() != nil {
-			return
-		}
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		version, err := strconv.ParseInt(string(v.Data), 10, 64)
-		if err != nil {
-			t.Error(err)
-		}
-		if version < known {
-			r.stale.Add(1)
-		}
-		raise(&r.floor[id], version)
-		r.reads.Add(1)
-		if v.Cached {
-			r.cached.Add(1)
-		}
-		time.Sleep(200 * time.Microsecond) // leave the processor to the writers, which have the faults
+// read reads a product once, and reports whether the cache has it.
+func (r *run) read(ctx context.Context, t *testing.T, c *client.Client, id int) (cached bool) {
+	known := r.floor[id].Load()
+	v, err := c.Get(ctx, product(id), r.shop.load)
+	if ctx.Err() != nil {
+		return false
 	}
+	if err != nil {
+		t.Error(err)
+		return false
+	}
+	version, err := strconv.ParseInt(string(v.Data), 10, 64)
+	if err != nil {
+		t.Error(err)
+	}
+	if version < known {
+		r.stale.Add(1)
+	}
+	raise(&r.floor[id], version)
+	r.reads.Add(1)
+	if v.Cached {
+		r.cached.Add(1)
+	}
+	return v.Cached
 }
 
-func (r *run) write(ctx context.Context, t *testing.T, c *client.Client, w int) {
+// write updates products with c until ctx ends. The reader can fence.
+func (r *run) write(ctx context.Context, t *testing.T, c, reader *client.Client, w int) {
 	for i := w; ctx.Err() == nil; i++ {
 		id := rand.IntN(len(r.floor))
+		intent := 100 * time.Millisecond
+		if i%6 == 0 { // commits on a busy machine, too
+			intent = 5 * time.Second
+		}
 		err := c.Update(ctx, []string{product(id)}, func(wctx context.Context, in client.Intents) error {
 			var before func() error
 			switch i % 6 {
@@ -150,6 +155,13 @@ func (r *run) write(ctx context.Context, t *testing.T, c *client.Client, w int) 
 				wctx = ctx
 			case 2:
 				before = func() error { return errors.New("the application rolls back") }
+			case 4: // stalls until the old version is cached again: only the fence prevents a stale read
+				time.Sleep(intent)
+				for ctx.Err() == nil && !r.read(ctx, t, reader, id) {
+					time.Sleep(time.Millisecond)
+				}
+				wctx = ctx
+				defer r.read(ctx, t, reader, id)
 			}
 			version, err := r.shop.bump(wctx, in, id, before)
 			if err != nil {
@@ -160,7 +172,7 @@ func (r *run) write(ctx context.Context, t *testing.T, c *client.Client, w int) 
 				return errors.New("the reply to COMMIT was lost")
 			}
 			return nil
-		}, client.WithIntent(100*time.Millisecond))
+		}, client.WithIntent(intent))
 		var unknown *client.OutcomeUnknownError
 		if err != nil && ctx.Err() == nil && !client.IsRolledBack(err) && !errors.As(err, &unknown) &&
 			!errors.Is(err, client.ErrIntentUnavailable) {

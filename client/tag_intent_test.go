@@ -86,7 +86,7 @@ func (c *catalogue) run(t *testing.T, write func(ctx context.Context, c *client.
 	n := newNode(t)
 	writer := n.client(t)
 	c.install(t, writer)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // for a run that hangs; a busy machine takes minutes
 	defer cancel()
 	var readers sync.WaitGroup
 	for range 4 {
