@@ -50,7 +50,7 @@ IN_MEMORY := $(shell test "$$(df -k --output=avail /dev/shm 2>/dev/null | tail -
 
 # Many tests wait, so more packages than cores run at a time, and the longest ones begin. Not from the cache: it does
 # not know of the binaries that some tests build.
-PACKAGES  := $(shell expr $$(getconf _NPROCESSORS_ONLN) \* $(if $(filter -race,$(TESTFLAGS)),3,4) / 2)
+PACKAGES  := $(shell expr $$(getconf _NPROCESSORS_ONLN) + $(if $(filter -race,$(TESTFLAGS)),1,4))
 LONGEST   := ./internal/test/system ./cmd/leasectl ./server ./client ./client/sqlfence ./shard/consensus ./server/transport
 
 test: ## run all tests
