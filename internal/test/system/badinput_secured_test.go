@@ -238,7 +238,7 @@ func TestBadInput_ProbesAndResets(t *testing.T) {
 			} else {
 				send(t, tls.Client(c, p.tls), login, 0)
 			}
-			require.NoError(t, c.(*net.TCPConn).SetLinger(0))
+			require.NoError(t, c.(socket).SetLinger(0))
 			require.NoError(t, c.Close())
 		}
 	}

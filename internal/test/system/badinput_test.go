@@ -36,8 +36,7 @@ func firstLine(t *testing.T, addr, input string) string {
 	c := dial(t, addr)
 	defer c.Close()
 	_, _ = io.WriteString(c, input) // may fail where the server has closed
-	_ = c.(*net.TCPConn).CloseWrite()
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(patience)))
+	_ = c.(socket).CloseWrite()
 	line, err := bufio.NewReader(c).ReadString('\n')
 	if ne, ok := err.(net.Error); ok {
 		require.False(t, ne.Timeout(), "no reply, and the connection stays open: %.100q", input)
@@ -203,7 +202,7 @@ func TestBadInput_Floods(t *testing.T) {
 	}
 	for range 100 { // unread replies: 30 MB each
 		deaf := dial(t, p.Listen)
-		require.NoError(t, deaf.(*net.TCPConn).SetReadBuffer(4<<10))
+		require.NoError(t, deaf.(socket).SetReadBuffer(4<<10))
 		_, err := io.WriteString(deaf, strings.Repeat("get big\r\n", 100))
 		require.NoError(t, err)
 	}

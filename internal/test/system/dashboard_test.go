@@ -109,7 +109,6 @@ func TestDashboard(t *testing.T) {
 func keepReading(t *testing.T, addr, key string) {
 	conn := dial(t, addr)
 	require.Equal(t, []string{"STORED"}, send(t, conn, "set "+key+" 0 0 5\r\nhello\r\n", 1))
-	require.NoError(t, conn.SetDeadline(time.Time{}))
 	go func() { _, _ = io.Copy(io.Discard, conn) }()
 	go func() {
 		for range time.Tick(20 * time.Millisecond) {

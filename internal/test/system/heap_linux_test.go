@@ -34,7 +34,6 @@ func TestMemoryUnderLargeRequests(t *testing.T) {
 	for i := range 600_000 {
 		fmt.Fprintf(&fill, "set key-%010d 0 0 100 noreply\r\n%s\r\n", i, small)
 	}
-	require.NoError(t, c.SetDeadline(time.Now().Add(time.Minute)))
 	_, err := c.Write(fill.Bytes())
 	require.NoError(t, err)
 	require.Equal(t, []string{"MN"}, send(t, c, "mn\r\n", 1))
@@ -46,7 +45,6 @@ func TestMemoryUnderLargeRequests(t *testing.T) {
 		all := make([]net.Conn, conns)
 		for i := range all {
 			all[i] = dial(t, p.Listen)
-			require.NoError(t, all[i].SetDeadline(time.Now().Add(time.Minute)))
 		}
 		for range 3 {
 			// Half of each request first, so that the server has to buffer it.

@@ -5,10 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -81,29 +79,4 @@ func readMap(t *testing.T, addr string) (clusterMap, string) {
 	var m clusterMap
 	require.NoError(t, json.Unmarshal(body[:size], &m))
 	return m, strings.TrimSpace(line)
-}
-
-// dial opens a connection with a deadline, so that a test fails instead of hanging.
-func dial(t testing.TB, addr string) net.Conn {
-	t.Helper()
-	c, err := net.DialTimeout("tcp", addr, patience)
-	require.NoError(t, err)
-	t.Cleanup(func() { c.Close() })
-	require.NoError(t, c.SetDeadline(time.Now().Add(patience)))
-	return c
-}
-
-// send sends requests and returns that many reply lines.
-func send(t testing.TB, c net.Conn, request string, replies int) []string {
-	t.Helper()
-	_, err := io.WriteString(c, request)
-	require.NoError(t, err)
-	r := bufio.NewReader(c)
-	var out []string
-	for range replies {
-		line, err := r.ReadString('\n')
-		require.NoError(t, err, "so far: %q", out)
-		out = append(out, strings.TrimRight(line, "\r\n"))
-	}
-	return out
 }
