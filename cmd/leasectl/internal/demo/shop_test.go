@@ -2,10 +2,10 @@ package demo
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -42,6 +42,21 @@ func openShop(t *testing.T, fencer client.Fencer) (m *market, next chan fate, re
 	return m, next, release
 }
 
+// topUp returns the result of a deposit whose COMMIT has the fate f. On a busy machine the shop's short intent may
+// expire before the COMMIT. Such an attempt has written nothing, and is repeated.
+func topUp(t *testing.T, m *market, d shop.Deposit, next chan<- fate, f fate) error {
+	t.Helper()
+	next <- f
+	for end := time.Now().Add(time.Minute); ; {
+		err := m.shop.TopUp(t.Context(), d)
+		if len(next) == 0 {
+			return err
+		}
+		require.Error(t, err, "a deposit without a COMMIT")
+		require.True(t, time.Now().Before(end), "no attempt gets to its COMMIT: %v", err)
+	}
+}
+
 // requireOlder checks whether the pages of customer and product 7 are older than the database.
 func requireOlder(t *testing.T, m *market, want bool, pages int) {
 	t.Helper()
@@ -72,14 +87,9 @@ func TestLateCommit(t *testing.T) {
 			if m == nil {
 				return
 			}
-			next <- late
 			deposit := shop.Deposit{Customer: 7, ID: "a", Cents: 5}
 			var unknown *client.OutcomeUnknownError
-			err := m.shop.TopUp(t.Context(), deposit)
-			for errors.Is(err, client.ErrIntentUnavailable) { // the machine was too busy for the short intents; nothing was written
-				err = m.shop.TopUp(t.Context(), deposit)
-			}
-			require.ErrorAs(t, err, &unknown)
+			require.ErrorAs(t, topUp(t, m, deposit, next, late), &unknown)
 			for fences := uint64(0); fences == 0; { // until a reader has tried to end the doubt
 				requireOlder(t, m, false, 1) // the database also has the old balance
 				s := m.cache.Stats()
@@ -88,7 +98,7 @@ func TestLateCommit(t *testing.T) {
 			release()
 			requireOlder(t, m, c.older, 1)
 
-			require.NoError(t, m.shop.TopUp(t.Context(), deposit), "a retry is the same deposit")
+			require.NoError(t, topUp(t, m, deposit, next, arrives), "a retry is the same deposit")
 			m.auditor.accounts[7] += 5
 			cents, pieces, err := m.auditor.missing(t.Context())
 			require.NoError(t, err)
@@ -139,9 +149,8 @@ func TestFates(t *testing.T) {
 	}
 	release()
 	for f, added := range map[fate]bool{arrives: true, stalls: true, unanswered: true, late: true, lost: false} {
-		next <- f
 		d := shop.Deposit{Customer: int64(f), ID: "a", Cents: 5}
-		err := m.shop.TopUp(t.Context(), d)
+		err := topUp(t, m, d, next, f)
 		m.commits.underWay.Wait()
 		require.Equal(t, f <= stalls, err == nil, f)
 		balance := func() int64 {
@@ -150,7 +159,7 @@ func TestFates(t *testing.T) {
 			return rows[0].amount - shopCents
 		}
 		require.Equal(t, added, balance() == 5, f)
-		require.NoError(t, m.shop.TopUp(t.Context(), d))
+		require.NoError(t, topUp(t, m, d, next, arrives))
 		require.EqualValues(t, 5, balance(), f)
 	}
 }
