@@ -39,7 +39,12 @@ func TestClientCoherence(t *testing.T) {
 	r.pauseOwner()
 	faults := []func(){r.drainNode, r.killOwner, r.stopNode, r.killLeader, r.pauseOwner}
 	rng := rand.New(rand.NewPCG(seed, 5))
-	for begun := time.Now(); time.Since(begun) < length && !t.Failed(); {
+	// A busy machine needs more faults for the same number of requests.
+	for begun := time.Now(); (time.Since(begun) < length || !r.enough()) && !t.Failed(); {
+		if time.Since(begun) > length+5*patience {
+			t.Error("too few requests succeed")
+			break
+		}
 		faults[rng.IntN(len(faults))]()
 	}
 	r.end()
@@ -187,6 +192,11 @@ func (r *coherenceRun) stopNode() {
 	r.AwaitEven()
 }
 
+// enough reports whether requests of each kind have succeeded often enough for a verdict.
+func (r *coherenceRun) enough() bool {
+	return r.cached.Load() > 1000 && r.updates.Load() > 100 && r.tagUpdates.Load() > 20 && r.drops.Load() > 100
+}
+
 func (r *coherenceRun) end() {
 	r.cancel()
 	r.all.Wait()
@@ -198,8 +208,4 @@ func (r *coherenceRun) end() {
 	for i, n := range r.Nodes {
 		require.NotContains(r.t, n.Log(), "panic", "n%d", i+1)
 	}
-	require.Greater(r.t, r.cached.Load(), int64(1000))
-	require.Greater(r.t, r.updates.Load(), int64(100))
-	require.Greater(r.t, r.tagUpdates.Load(), int64(20))
-	require.Greater(r.t, r.drops.Load(), int64(100))
 }
