@@ -36,23 +36,26 @@ func startPorts(t *testing.T, cfg Config, log io.Writer) (p ports, served <-chan
 // Clients that do not read are cut off in time for the rest of the stop, which is clean.
 func TestStopCutsClientsThatDoNotRead(t *testing.T) {
 	for _, transport := range []string{"epoll", "goroutines"} {
-		var log lockedBuffer
-		p, served := startPorts(t, Config{IO: transport, MaxItemSize: 32 << 20, Memory: 1 << 30, DrainTimeout: time.Hour}, &log)
-		nc, err := net.Dial("tcp", p.Addr())
-		require.NoError(t, err)
-		defer nc.Close()
-		const size = 20_000_000 // more than sockets hold
-		_, err = fmt.Fprintf(nc, "set k 0 0 %d\r\n%s\r\nget k\r\n", size, strings.Repeat("v", size))
-		require.NoError(t, err)
-		_, err = io.ReadFull(nc, make([]byte, len("STORED\r\nVALUE")))
-		require.NoError(t, err)
+		t.Run(transport, func(t *testing.T) {
+			t.Parallel()
+			var log lockedBuffer
+			p, served := startPorts(t, Config{IO: transport, MaxItemSize: 32 << 20, Memory: 1 << 30, DrainTimeout: time.Hour}, &log)
+			nc, err := net.Dial("tcp", p.Addr())
+			require.NoError(t, err)
+			defer nc.Close()
+			const size = 20_000_000 // more than sockets hold
+			_, err = fmt.Fprintf(nc, "set k 0 0 %d\r\n%s\r\nget k\r\n", size, strings.Repeat("v", size))
+			require.NoError(t, err)
+			_, err = io.ReadFull(nc, make([]byte, len("STORED\r\nVALUE")))
+			require.NoError(t, err)
 
-		p.stop.reserve = time.Hour - 100*time.Millisecond
-		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-		defer cancel()
-		require.NoError(t, p.Stop(ctx))
-		require.NoError(t, <-served)
-		require.Contains(t, log.String(), `msg="closed connections whose clients had not read their replies" clients=1 cause="not finished within --drain-timeout 1h0m0s"`)
+			p.stop.reserve = time.Hour - 3*time.Second // which the steps before the wait need on a busy machine
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			defer cancel()
+			require.NoError(t, p.Stop(ctx))
+			require.NoError(t, <-served)
+			require.Contains(t, log.String(), `msg="closed connections whose clients had not read their replies" clients=1 cause="not finished within --drain-timeout 1h0m0s"`)
+		})
 	}
 }
 
