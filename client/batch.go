@@ -26,7 +26,7 @@ type item struct {
 // retried, are sent again in the next round, until limit has passed. ready, which may be
 // nil, checks each connection before the requests are sent.
 func (c *Client) doAll(ctx context.Context, parked bool, items []item, limit time.Duration, ready func(*conn) error) {
-	var first route
+	first := route{batched: !parked && len(items) > 1 && c.table.Load().owners != nil}
 	if len(items) > 0 {
 		limit = c.leaveTime(ctx, items[0].req, limit, &first)
 	}

@@ -169,6 +169,11 @@ func (c *Client) connectTo(ctx context.Context, parked bool, w *route, patient b
 		return nil, &TransportError{Addr: w.node.shared.addr, Err: errSilent}
 	}
 	p := w.node.pool(parked)
+	if w.batched {
+		if on := p.getAtOnce(); on != nil {
+			return on, nil
+		}
+	}
 	if w.until.IsZero() || p.complete() {
 		return p.get(ctx, patient)
 	}

@@ -112,7 +112,7 @@ func (s *lists) of(n *node, direct bool) *list {
 			return l
 		}
 	}
-	l := &list{route: route{node: n, direct: direct, until: s.until}}
+	l := &list{route: route{node: n, direct: direct, batched: direct, until: s.until}}
 	s.open = append(s.open, l)
 	if c := s.m.c; n.health.is(stateReplying) {
 		on, err := c.connectTo(s.ctx, false, &l.route, false)

@@ -68,7 +68,7 @@ func (p *pool) get(ctx context.Context, patient bool) (*conn, error) {
 	if c := p.idle(); c != nil {
 		return c, nil
 	}
-	pl := &p.places[p.next.Add(1)%uint32(len(p.places))]
+	pl := p.nextPlace()
 	if p.spread {
 		if pl = p.empty(); pl == nil {
 			if c := p.leastLoaded(); c != nil {
@@ -85,6 +85,24 @@ func (p *pool) get(ctx context.Context, patient bool) (*conn, error) {
 	}
 	return c, err
 }
+
+// getAtOnce is get without the wait for a dial: it returns a busy connection while the place dials for
+// later requests, and nil if there is no connection.
+func (p *pool) getAtOnce() *conn {
+	if c := p.crowded(); c != nil {
+		return c
+	}
+	least := p.leastLoaded()
+	if least == nil || least.load() == 0 {
+		return least
+	}
+	if c, _, _ := p.nextPlace().open(p, true); c != nil {
+		return c
+	}
+	return least
+}
+
+func (p *pool) nextPlace() *place { return &p.places[p.next.Add(1)%uint32(len(p.places))] }
 
 const (
 	crowd        = 4            // callers whose replies arrive together
@@ -151,41 +169,10 @@ func (pl *place) live() *conn {
 
 // get returns the place's connection, and dials if necessary and allowed.
 func (pl *place) get(ctx context.Context, p *pool, patient bool) (*conn, error) {
-	if c := pl.live(); c != nil {
-		return c, nil
+	c, dial, err := pl.open(p, patient)
+	if dial == nil {
+		return c, err
 	}
-	pl.mu.Lock()
-	if c := pl.live(); c != nil { // meanwhile
-		defer pl.mu.Unlock()
-		return c, nil
-	}
-	if old := pl.conn.Swap(nil); old != nil {
-		pl.mu.err = old.cause()
-		if old.hasReplied.Load() {
-			pl.mu.fails = 0
-		} else { // it ended without a single reply: do not dial again at once
-			pl.backOffLocked(pl.mu.err)
-		}
-	}
-	if time.Now().Before(pl.mu.until) {
-		defer pl.mu.Unlock()
-		return nil, &TransportError{Addr: p.addr, Err: fmt.Errorf("no connection; the last attempt failed: %w", pl.mu.err)}
-	}
-	if pl.mu.dial == nil {
-		if !p.start() {
-			pl.mu.Unlock()
-			return nil, &TransportError{Addr: p.addr, Err: context.Cause(p.ctx)}
-		}
-		pl.mu.dial = make(chan struct{})
-		go pl.dial(p)
-	}
-	if !patient && pl.mu.fails > 0 {
-		defer pl.mu.Unlock()
-		return nil, &TransportError{Addr: p.addr, Err: fmt.Errorf("still connecting; the last attempt failed: %w", pl.mu.err)}
-	}
-	dial := pl.mu.dial
-	pl.mu.Unlock()
-
 	select {
 	case <-dial:
 	case <-ctx.Done():
@@ -196,11 +183,46 @@ func (pl *place) get(ctx context.Context, p *pool, patient bool) (*conn, error) 
 	if c := pl.live(); c != nil {
 		return c, nil
 	}
-	err := pl.mu.err
+	err = pl.mu.err
 	if c := pl.conn.Load(); c != nil { // it has ended already
 		err = c.cause()
 	}
 	return nil, &TransportError{Addr: p.addr, Err: err}
+}
+
+// open returns one of three: the place's connection; a channel that is closed when the dial under way
+// has ended, which open starts if necessary; or the reason not to wait for a dial.
+func (pl *place) open(p *pool, patient bool) (*conn, <-chan struct{}, error) {
+	if c := pl.live(); c != nil {
+		return c, nil, nil
+	}
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	if c := pl.live(); c != nil { // meanwhile
+		return c, nil, nil
+	}
+	if old := pl.conn.Swap(nil); old != nil {
+		pl.mu.err = old.cause()
+		if old.hasReplied.Load() {
+			pl.mu.fails = 0
+		} else { // it ended without a single reply: do not dial again at once
+			pl.backOffLocked(pl.mu.err)
+		}
+	}
+	if time.Now().Before(pl.mu.until) {
+		return nil, nil, &TransportError{Addr: p.addr, Err: fmt.Errorf("no connection; the last attempt failed: %w", pl.mu.err)}
+	}
+	if pl.mu.dial == nil {
+		if !p.start() {
+			return nil, nil, &TransportError{Addr: p.addr, Err: context.Cause(p.ctx)}
+		}
+		pl.mu.dial = make(chan struct{})
+		go pl.dial(p)
+	}
+	if !patient && pl.mu.fails > 0 {
+		return nil, nil, &TransportError{Addr: p.addr, Err: fmt.Errorf("still connecting; the last attempt failed: %w", pl.mu.err)}
+	}
+	return nil, pl.mu.dial, nil
 }
 
 // dial connects the place. It does not end with the caller that started it, because

@@ -16,6 +16,7 @@ import (
 type route struct {
 	node     *node // the current node, or the last one
 	direct   bool  // node is the presumed owner, so it must not forward
+	batched  bool  // requests for other nodes are sent after it, so it prefers a busy connection to a dial
 	next     *node // the owner according to the last node
 	forward  bool  // the owner could not be reached, so any other node shall forward
 	moves    int   // how often a node named another owner
