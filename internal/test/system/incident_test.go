@@ -109,6 +109,14 @@ func (in *incident) awaitHitRate(least, most float64) {
 	})
 }
 
+// awaitFills waits until a client has filled n values. A busy machine may take long, as long as the number rises.
+func (in *incident) awaitFills(c *client.Client, n uint64) {
+	in.t.Helper()
+	for fills := c.Stats().Fills; fills < n; fills = c.Stats().Fills {
+		require.Eventually(in.t, func() bool { return c.Stats().Fills > fills }, patience, 20*time.Millisecond, "%d of %d fills", fills, n)
+	}
+}
+
 // keepReading reads up to 4000 keys a second until the test ends. No read may fail or return the value of another key.
 func (in *incident) keepReading(size int, next func() int) *client.Client {
 	c, ended := in.client(), make(chan error, 1)

@@ -81,13 +81,14 @@ func TestIncidentFlushUnderLoad(t *testing.T) {
 	in := newIncident(t, onLoopback(3)...)
 	n := 0
 	c := in.keepReading(100, func() int { n++; return n % keys })
-	require.Eventually(t, func() bool { return c.Stats().Fills == keys }, patience, 20*time.Millisecond)
+	in.awaitFills(c, keys)
 	in.awaitHitRate(1, 1)
+	require.EqualValues(t, keys, c.Stats().Fills)
 
 	require.Zero(t, in.sum("flushes_total"))
 	leasectl(t, in.Nodes[1], "flush", "--yes")
 	require.Positive(t, in.sum("flushes_total"))
-	require.Eventually(t, func() bool { return c.Stats().Fills >= 2*keys }, patience, 20*time.Millisecond)
+	in.awaitFills(c, 2*keys)
 	in.awaitHitRate(1, 1)
 	require.EqualValues(t, 2*keys, in.sum("leases_filled_total"))
 	require.GreaterOrEqual(t, in.sum(`reads_total{result="miss"}`), 2.0*keys)
@@ -98,7 +99,9 @@ func TestIncidentFlushUnderLoad(t *testing.T) {
 func TestIncidentEvictionPressure(t *testing.T) {
 	t.Parallel()
 	in := newIncident(t, onLoopback(1, "--memory", "64MiB")...)
-	in.keepReading(16<<10, func() int { return rand.IntN(16 << 10) })
+	const size, fit = 16 << 10, 64 << 20 / (16 << 10)
+	c := in.keepReading(size, func() int { return rand.IntN(4 * fit) })
+	in.awaitFills(c, fit+1000)
 	awaitMetric(t, in.Nodes[0], `evictions_by_cause_total{cause="memory"}`, 1000)
 	in.awaitHitRate(0.05, 0.5)
 	in.awaitFinding(0, "evictions", "n1")
