@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -93,6 +94,20 @@ func (c *conn) exchange(payload string, s *Step) (Reply, error) {
 	}
 	<-sent
 	return r, nil
+}
+
+var memcachedTime = regexp.MustCompile(`(?s)STAT time (\d+)\r\n.*STAT libevent `)
+
+// now returns the time from which the server counts to a Unix time. For a memcached that is its own clock, which on a
+// busy machine may be two seconds behind. Every other server must follow the machine's clock.
+func (c *conn) now() time.Time {
+	if c.addr != "" {
+		r, _ := c.exchange("stats\r\n", &Step{}) // the step that follows reports a failure to connect
+		if m := memcachedTime.FindSubmatch(r.Bytes); m != nil {
+			return time.Unix(int64(atoi(string(m[1]))), 0)
+		}
+	}
+	return time.Now()
 }
 
 // read reads up to the reply to the barrier.

@@ -87,7 +87,7 @@ var Deliberate = []Difference{
 		Match: func(f *Finding) bool { return f.afterMatch(longGat) },
 	},
 	{
-		Name: "the time left of an expired item", Example: []Step{data("set ${k0} 0 0 1", "1"), lines("mg ${k0} T-1 t")}, Ref: "HD t…", Ours: "HD t0",
+		Name: leftOfExpired, Example: []Step{data("set ${k0} 0 0 1", "1"), lines("mg ${k0} T-1 t")}, Ref: "HD t…", Ours: "HD t0",
 		Why:   "is 0. memcached shows the negative number of seconds as an unsigned one",
 		Match: func(f *Finding) bool { return f.Step.has("t") && strings.HasPrefix(f.How, "t42949") }, Harmless: true,
 	},
@@ -162,7 +162,10 @@ var Deliberate = []Difference{
 	},
 }
 
-const flushedBack = "`flush_all` with a time in the past"
+const (
+	flushedBack   = "`flush_all` with a time in the past"
+	leftOfExpired = "the time left of an expired item"
+)
 
 // contract is the 1.6 version whose replies are the contract.
 const contract = 45
@@ -178,7 +181,9 @@ func expectedFrom(patch int) []Difference {
 // hidden are the differences that also exist between two equal servers: what is not compared, and what depends on
 // the second in which each was started.
 func hidden() []Difference {
-	return slices.DeleteFunc(slices.Clone(Deliberate), func(d Difference) bool { return d.Hide == nil && d.Name != flushedBack })
+	return slices.DeleteFunc(slices.Clone(Deliberate), func(d Difference) bool {
+		return d.Hide == nil && d.Name != flushedBack && d.Name != leftOfExpired
+	})
 }
 
 // sameBut reports whether two lines differ only in the key.

@@ -37,7 +37,7 @@ func keyName(prefix string, i int) string {
 //	${c3}            the version of key 3 that this server showed last
 //	${c3+1} ${c3-1}  its neighbours, if the previous step showed it: later, the server may have
 //	                 given these numbers to other versions
-//	${now+100}       a Unix time
+//	${now+100}       a Unix time, by this server's clock
 //	${x*1000}        a thousand times x
 //
 // A version that was not shown is unknownVersion.

@@ -177,12 +177,21 @@ func compareUnit(ref, ours unit, v *versions, key int) error {
 		case seconds:
 			// -1 means never, which is no time.
 			a, b := int64(r.n), int64(o.n)
-			if age := r.head == "l" || r.head == "la="; a != b && !(v.anyAge && age) && (a == -1 || b == -1 || a-b > 1 || b-a > 1) {
+			if age := r.head == "l" || r.head == "la="; a != b && !(v.anyAge && age) && (a == -1 || b == -1 || max(a-b, b-a) > tolerance(a)) {
 				return fmt.Errorf("%s%d and %s%d are too far apart", r.head, a, o.head, b)
 			}
 		}
 	}
 	return nil
+}
+
+// tolerance returns by how many seconds a time may differ from that of the reference. More than 30 days are left only
+// until a fixed date, and then the error of memcached's clock adds to its tick.
+func tolerance(ref int64) int64 {
+	if max(ref, -ref) > 30*24*3600 { // 1.6.18 inverts the sign in the reply to me
+		return 3
+	}
+	return 1
 }
 
 // short quotes text for people.

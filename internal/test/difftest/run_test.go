@@ -123,8 +123,9 @@ func (p *Pair) play(steps []Step) (*Finding, *run, error) {
 
 func (r *run) step(s *Step) (*Finding, error) {
 	time.Sleep(s.Sleep)
-	r.ref.now = time.Now()
-	r.ours.now = r.ref.now
+	if strings.Contains(s.text(), "${now") {
+		r.ref.now, r.ours.now = r.p.ref.now(), r.p.ours.now()
+	}
 	x := exchanged{step: s, sent: r.ref.render(s.text())}
 	var err1, err2 error
 	var other sync.WaitGroup

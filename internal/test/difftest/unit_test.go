@@ -29,6 +29,8 @@ func TestCompare(t *testing.T) {
 	require.False(t, agree("END\r\n", "END\r\nEND\r\n"))
 	require.True(t, agree("HD c5 t100 l0\r\n", "HD c777 t99 l1\r\n"))
 	require.False(t, agree("HD t100\r\n", "HD t98\r\n"))
+	require.True(t, agree("HD t349137303\r\n", "HD t349137300\r\n"), "a date, by a clock that is behind")
+	require.False(t, agree("HD t349137304\r\n", "HD t349137300\r\n"))
 	require.False(t, agree("HD t-1\r\n", "HD t0\r\n"), "-1 means never")
 	require.False(t, agree("HD O1\r\n", "HD O2\r\n"))
 	require.True(t, agree("HD c5\r\nHD c6\r\nHD c5\r\n", "HD c7\r\nHD c3\r\nHD c7\r\n"))
