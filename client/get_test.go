@@ -298,6 +298,7 @@ func TestMaxWait(t *testing.T) {
 }
 
 func TestWaitEndsWithContext(t *testing.T) {
+	t.Parallel()
 	f := newFake(t)
 	f.handle(func(q query) (string, bool) {
 		if q.has("w") {
@@ -306,11 +307,12 @@ func TestWaitEndsWithContext(t *testing.T) {
 		return "", false
 	})
 	f.on("lg", "WT e9000")
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second) // the first request has half of it
 	defer cancel()
 	l := &loads{}
-	_, err := f.client().Get(ctx, "k", l.load)
+	_, err := f.client(func(o *Options) { o.MaxWait = time.Minute }).Get(ctx, "k", l.load)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
+	require.Len(t, f.seen("lg"), 2, "the second request waited")
 	require.Zero(t, l.count())
 }
 
