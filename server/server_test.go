@@ -39,6 +39,9 @@ var (
 
 // eachTransport runs a test with event loops and with a goroutine for each connection.
 func eachTransport(t *testing.T, eventLoops int, test func(t *testing.T, loops int)) {
+	if *loops == 0 {
+		t.Skip("a run without -server.loops has this test on both transports")
+	}
 	for _, loops := range []int{0, eventLoops} {
 		t.Run(fmt.Sprintf("loops=%d", loops), func(t *testing.T) {
 			t.Parallel()
