@@ -17,6 +17,8 @@ test mutants transports simulations other-unraced short-fuzz lint package: expor
 # The race detector clears its memory for a large allocation instead of mapping it again, which costs page faults, and
 # does not sleep for a second when a process exits.
 export GORACE ?= clear_shadow_mmap_threshold=1073741824 atexit_sleep_ms=0
+# Its runtime for processors with AVX2 takes a tenth less time.
+RACE_CPU  := $(shell /lib64/ld-linux-x86-64.so.2 --help 2>/dev/null | grep -q 'x86-64-v3 .supported' && echo GOAMD64=v3)
 # The first build of the daemon is a tenth faster if each compiler has one thread and collects garbage only at a limit.
 # The binary is the same.
 TOOLEXEC  := env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB
@@ -24,7 +26,7 @@ TOOLEXEC  := env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test mutants race transports one-loop goroutines goroutines-in-processes unraced simulations other-unraced timed fuzz bench microbench microdiff microbase lint short-fuzz demos check package manifests cleanroot installs
+.PHONY: help build run demo cluster test mutants race race-build transports one-loop goroutines goroutines-in-processes unraced simulations other-unraced timed fuzz bench microbench microdiff microbase lint short-fuzz demos check package manifests cleanroot installs
 
 help: ## say what there is to make
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -61,7 +63,10 @@ mutants: ## plant known bugs one at a time, and see that a test catches each
 	$(IN_MEMORY) $(GO) run ./internal/test/mutants
 
 race: ## run all tests under the race detector
-	@$(MAKE) test TESTFLAGS=-race
+	@$(RACE_CPU) $(MAKE) test TESTFLAGS=-race
+
+race-build: # fills the build cache while CI installs the tools of the tests
+	$(RACE_CPU) CGO_ENABLED=1 $(GO) build -race ./...
 
 transports: ## run the tests of the server on its other transports: a goroutine for each connection, one loop without io_uring
 	@$(MAKE) --jobs=3 --output-sync one-loop goroutines goroutines-in-processes # they mostly wait
@@ -70,7 +75,7 @@ one-loop:
 	$(GOTEST) -count=1 -cpu 1 ./server ./server/transport -server.ring=false # GOMAXPROCS=1
 
 goroutines:
-	CGO_ENABLED=1 $(GOTEST) -race ./server ./server/transport -server.loops 0
+	$(RACE_CPU) CGO_ENABLED=1 $(GOTEST) -race ./server ./server/transport -server.loops 0
 
 goroutines-in-processes:
 	LEASECACHE_TEST_IO=goroutines $(GOTEST) -count=1 -timeout 20m -skip "TestNodeFailure|TestPartition|TestLeasectlCluster|TestClient|TestLeaderWithoutShards|TestRolling|TestPlanned|TestSchedule_R13|TestHole_F5|TestRemovedNode|TestLostOwner|TestRandomAdminCommands|TestForwardedWire|TestIncident|TestDashboard|TestDoctor|TestObserve|TestUsersOf|TestChangeToTLS" ./internal/test/system # tests with several nodes do not depend on the transport
