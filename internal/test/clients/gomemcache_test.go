@@ -62,9 +62,8 @@ func compileGomemcachesTests(t *testing.T) string {
 		text = strings.ReplaceAll(text, old, instead)
 	}
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-	cmd := command(t, 2*time.Minute, "go", "test", "-vet=off", "-c", "-o", "gomemcache.test", "./memcache")
+	cmd := command(t, 2*time.Minute, "go", "test", "-mod=mod", "-vet=off", "-c", "-o", "gomemcache.test", "./memcache")
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "GOFLAGS=-mod=mod")
 	said, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", said)
 	return filepath.Join(dir, "gomemcache.test")

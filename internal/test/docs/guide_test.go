@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // testHeader makes a file of the guide's test.
@@ -62,6 +64,8 @@ func TestProgramsOfTheGuide(t *testing.T) {
 		require.NoError(t, err)
 		add(name, string(text))
 	}
-	out, err := exec.Command("go", args...).CombinedOutput()
+	cmd := exec.Command("go", args...)
+	cmd.Env = process.PlainBuildEnv()
+	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 }
