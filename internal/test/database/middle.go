@@ -11,15 +11,18 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // CleanupTB is a TB that runs functions after the test.
 type CleanupTB interface {
 	TB
 	Cleanup(func())
+	Failed() bool
 }
 
-// Middle is a running program between PostgreSQL and its clients. It ends with the test.
+// Middle is a running program between PostgreSQL and its clients. It ends with the test. A failed test shows its log.
 type Middle struct {
 	Addr string // where it listens
 	dir  string
@@ -47,8 +50,8 @@ ignore_startup_parameters = extra_float_digits
 	})
 }
 
-// Pgpool starts a Pgpool-II that sends all reads to the replica, if a transaction does not need the primary. It returns
-// nil if the program is not installed.
+// Pgpool starts a Pgpool-II that sends all reads to the replica, if a transaction does not need the primary. It keeps
+// the replica after a connection error. It returns nil if the program is not installed.
 func Pgpool(t CleanupTB, primary, replica string) *Middle {
 	t.Helper()
 	_, port0, _ := net.SplitHostPort(primary)
@@ -69,6 +72,8 @@ backend_weight0 = 0
 backend_hostname1 = '127.0.0.1'
 backend_port1 = %[4]s
 backend_weight1 = 1
+backend_flag1 = 'DISALLOW_TO_FAILOVER'
+failover_on_backend_error = off
 load_balance_mode = on
 delay_threshold = 0
 sr_check_user = 'postgres'
@@ -101,27 +106,16 @@ func startMiddle(t CleanupTB, name, kill string, configure func(m *Middle, liste
 		t.Logf("skipping the test with %s: it is not installed", name)
 		return nil
 	}
-	for range 20 { // another process may take the port
-		if m := tryMiddle(t, program, kill, configure); m != nil {
-			return m
-		}
-	}
-	t.Fatalf("%s does not start", name)
-	return nil
-}
-
-// tryMiddle returns nil if the program ends at once.
-func tryMiddle(t CleanupTB, program, kill string, configure func(m *Middle, listen int) (args []string, config string)) *Middle {
-	t.Helper()
 	dir, err := os.MkdirTemp("", "leasecache-middle-")
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	listen, err := freePort()
+	listen, release, err := process.Reserve()
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
+	t.Cleanup(release)
 	m := &Middle{Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(listen)), dir: dir}
 	args, config := configure(m, listen)
 	for name, text := range map[string]string{"config": config, "users": `"postgres" ""` + "\n"} {
@@ -134,6 +128,12 @@ func tryMiddle(t CleanupTB, program, kill string, configure func(m *Middle, list
 		t.Fatalf("%v", err)
 	}
 	defer log.Close()
+	t.Cleanup(func() {
+		if t.Failed() {
+			text, _ := os.ReadFile(log.Name())
+			t.Logf("log of %s:\n%s", name, text)
+		}
+	})
 	if err := chown(dir, Postgres.user); err != nil {
 		t.Fatalf("%v", err)
 	}
@@ -150,7 +150,7 @@ func tryMiddle(t CleanupTB, program, kill string, configure func(m *Middle, list
 	go func() { _ = cmd.Wait(); close(ended) }()
 	t.Cleanup(func() { _ = stdin.Close(); <-ended })
 	if !replies(Postgres.dsn(m.Addr, Postgres.admin), ended) {
-		return nil
+		t.Fatalf("%s does not start", name)
 	}
 	return m
 }
