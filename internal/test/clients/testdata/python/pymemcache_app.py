@@ -173,9 +173,10 @@ def flushing(c):
     c.flush_all(noreply=True)
     eventually("flushed without an answer", lambda: c.get("k") is None)
     c.set("k", "v")
-    check("flush_all in two seconds", c.flush_all(delay=2))
+    # The flush of memcached comes up to two seconds early: it subtracts one, and its clock counts whole seconds.
+    check("flush_all in four seconds", c.flush_all(delay=4))
     check("not yet", c.get("k"), b"v")
-    eventually("then", lambda: c.get("k") is None, within=5)
+    eventually("then", lambda: c.get("k") is None, within=7)
 
 
 def kinds():
