@@ -15,7 +15,7 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence"
 )
 
-// Rows of docs/schedules.md that depend on the loader or the writer, with a real server and a
+// Rows of docs/design/schedules.md that depend on the loader or the writer, with a real server and a
 // real database. Where the application has to obey a rule, the test also shows what goes wrong
 // without it.
 

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The programs of docs/client.md are parts of the examples, which the tests compile and run, and as short as promised.
+// The programs of docs/client/README.md are parts of the examples, which the tests compile and run, and as short as promised.
 func TestProgramsOfTheDocumentation(t *testing.T) {
-	page, err := os.ReadFile("../../docs/client.md")
+	page, err := os.ReadFile("../../docs/client/README.md")
 	require.NoError(t, err)
 	_, section, found := strings.Cut(string(page), "\n## Typed caches\n")
 	require.True(t, found)

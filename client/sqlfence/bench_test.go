@@ -14,7 +14,7 @@ import (
 )
 
 // BenchmarkWrite writes a row in its own transaction, without and with the fence, on each database. The server runs on
-// this machine, and PostgreSQL does not wait for the disk. docs/benchmarks.md has the cost of a durable update with the
+// this machine, and PostgreSQL does not wait for the disk. docs/reference/benchmarks.md has the cost of a durable update with the
 // cache (H10j).
 func BenchmarkWrite(b *testing.B) {
 	b.Run("sqlite", func(b *testing.B) {

@@ -6,5 +6,5 @@
 // codes, is in main.go only.
 //
 // settings.go is the only source of flags, environment variables and keys of the
-// configuration file, of --help and of docs/leasecached.toml.
+// configuration file, of --help and of docs/reference/leasecached.toml.
 package main

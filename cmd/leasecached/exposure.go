@@ -44,7 +44,7 @@ func (c *Config) exposureConflicts() (wrong mistakes) {
 			"keep --insecure until all nodes require TLS", open)
 	default:
 		wrong.add("%s can be reached from other machines, and nothing is encrypted: "+
-			"use a loopback address, --tls-dir (docs/tls.md), or --insecure if you trust the network", open)
+			"use a loopback address, --tls-dir (docs/operate/tls.md), or --insecure if you trust the network", open)
 	}
 	if c.exposed(c.Health) && !c.requiresTLS() && !c.HealthPlaintext {
 		wrong.add("--health %s can be reached from other machines without TLS: it shows no keys, so add --health-plaintext if they may read the metrics", c.Health)

@@ -172,7 +172,7 @@ var groups = []group{
 			"how long a clean stop may take: it moves the shards, ends unfinished requests with an error, and waits until clients have read their replies",
 			duration(func(c *Config) *time.Duration { return &c.DrainTimeout }, 0, time.Hour)},
 	}},
-	{"TLS (docs/tls.md)", []setting{
+	{"TLS (docs/operate/tls.md)", []setting{
 		{"tls-dir", "DIR", "", quoted,
 			"use TLS 1.3 on all ports, with ca.crt, tls.crt and tls.key in this directory; leasectl ca init makes them; changed files are reloaded",
 			optional(path, func(c *Config) *string { return &c.TLSDir })},
@@ -242,7 +242,7 @@ var groups = []group{
 	}},
 	{"Other", []setting{
 		{"config", "FILE", "", flagAndVariable,
-			"read settings from this TOML file; docs/leasecached.toml shows every key",
+			"read settings from this TOML file; docs/reference/leasecached.toml shows every key",
 			path(func(c *Config) *string { return &c.File })},
 		{"check-config", "", "false", flagOnly,
 			"check the settings, print those in force with their sources, and exit: 0 if a start would accept them, else 2",

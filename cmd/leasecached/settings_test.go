@@ -199,7 +199,7 @@ func TestBadValues(t *testing.T) {
 		{args: []string{"--volatile-intents"}, want: `--volatile-intents has an effect only with --ephemeral: with a data directory intents are durable`},
 		{args: []string{"--ephemeral", "--volatile-intents"}, want: `--volatile-intents needs --cluster-id: without a fixed id the fence rows in the database match no writer`},
 		{args: []string{"--memory", "8M"}, want: `--memory 8MiB is too small for values of up to 1MiB: use at least 16 times as much, or a smaller --max-item-size`},
-		{args: []string{"--listen", "0.0.0.0:11211"}, want: `--listen 0.0.0.0:11211 can be reached from other machines, and nothing is encrypted: use a loopback address, --tls-dir (docs/tls.md), or --insecure if you trust the network`},
+		{args: []string{"--listen", "0.0.0.0:11211"}, want: `--listen 0.0.0.0:11211 can be reached from other machines, and nothing is encrypted: use a loopback address, --tls-dir (docs/operate/tls.md), or --insecure if you trust the network`},
 	} {
 		args := c.args
 		path := ""
@@ -304,13 +304,13 @@ func TestHelpText(t *testing.T) {
 	}
 }
 
-const samplePath = "../../docs/leasecached.toml"
+const samplePath = "../../docs/reference/leasecached.toml"
 
 const sampleHead = `# All settings of leasecached that the configuration file can have, with their defaults. Use
 # the file with --config. Flags take precedence over the environment, and that over the file.
 `
 
-// sample generates docs/leasecached.toml from the settings. The keys are commented
+// sample generates docs/reference/leasecached.toml from the settings. The keys are commented
 // out, because a key that is set is compared with the settings of an existing cluster.
 func sample() string {
 	var b strings.Builder

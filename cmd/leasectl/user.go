@@ -54,7 +54,7 @@ func newUser(o *options) *cobra.Command {
 	user := &cobra.Command{
 		Use:   "user",
 		Short: "Manage the users of the cluster, and their rights",
-		Long:  "Manage the users of the cluster, and their rights. Once there is a user, all clients must log in. See docs/access.md.",
+		Long:  "Manage the users of the cluster, and their rights. Once there is a user, all clients must log in. See docs/operate/access.md.",
 		Args:  cobra.NoArgs,
 		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
 	}

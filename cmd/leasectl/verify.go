@@ -42,7 +42,7 @@ MAPPING is a TOML file with a rule for each kind of key. Columns are compared wi
   query = "SELECT name, cents FROM product WHERE id = {id}"
 
 It can run while the application does. A value is reported only if it differs from the primary in two snapshots, --grace apart, and the
-cache has kept the same version all the while. The command never writes to the database. docs/verify.md has more.
+cache has kept the same version all the while. The command never writes to the database. docs/operate/verify.md has more.
 
 Exit codes: 0 no difference; 1 not finished; 2 wrong command line or mapping; 3 differences, also if they were invalidated; 4 none
 found, but the mapping does not fit some values, or none was compared.`,

@@ -1,6 +1,6 @@
 // Command bench measures leasecached beside memcached and Redis with one load generator, and what it
 // costs to keep the cache right in front of PostgreSQL. One processor core is for the load, another one
-// for the server. It writes docs/benchmarks.md, its charts, and the figures behind them.
+// for the server. It writes docs/reference/benchmarks.md, its charts, and the figures behind them.
 //
 // It runs on Linux. `make bench` runs everything; -help lists the options.
 package main
@@ -50,7 +50,7 @@ func parse(args []string, log io.Writer) (*options, error) {
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	fs.SetOutput(log)
 	fs.Usage = func() {
-		fmt.Fprint(log, `Measures leasecached beside memcached and Redis, and in front of PostgreSQL, and writes docs/benchmarks.md.
+		fmt.Fprint(log, `Measures leasecached beside memcached and Redis, and in front of PostgreSQL, and writes docs/reference/benchmarks.md.
 
   make bench               everything, in some 45 minutes
   make bench BENCH=quick   everything in short, in some minutes; written to bin/bench
@@ -73,7 +73,7 @@ MEMCACHED and REDIS name the rivals to compare with, several with commas; withou
 		return nil, fmt.Errorf("-mode %s: it is full or quick", o.mode)
 	}
 	o.scale = scales[o.mode]()
-	o.out = cmp.Or(o.out, map[string]string{"full": "docs", "quick": "bin/bench"}[o.mode])
+	o.out = cmp.Or(o.out, map[string]string{"full": "docs/reference", "quick": "bin/bench"}[o.mode])
 	for name := range strings.SplitSeq(o.only, ",") {
 		if !slices.Contains(report.Order(), name) {
 			return nil, fmt.Errorf("-run %s: no such experiment; the experiments are %s", name, strings.Join(report.Order(), ", "))

@@ -22,7 +22,7 @@ func TestOptions(t *testing.T) {
 	require.Equal(t, "bin/bench", o.out, "a quick run does not change the page in docs")
 	o, err = parse(nil, &log)
 	require.NoError(t, err)
-	require.Equal(t, "docs", o.out)
+	require.Equal(t, "docs/reference", o.out)
 	require.EqualValues(t, experiment.Full(), o.scale)
 	for _, args := range [][]string{{"-mode", "slow"}, {"-run", "headlines"}, {"-nothing"}} {
 		_, err := parse(args, &log)

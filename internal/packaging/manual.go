@@ -13,7 +13,7 @@ const manualFiles = `.TP
 The settings of leasecached.service.
 .TP
 /usr/` + documents + `
-The pages that the programs name as docs/NAME; begin with install.md. An archive has them below the directory where it was unpacked.
+The pages that the programs name as docs/NAME; begin with README.md. An archive has them below the directory where it was unpacked.
 `
 
 // addCommandManuals adds the man pages of a command of leasectl and of all commands below it.

@@ -48,10 +48,10 @@ func pages() (tree, error) {
 	security, err := os.ReadFile("SECURITY.md")
 	t := tree{documents + "/SECURITY.md": bytes.ReplaceAll(security, []byte("](docs/"), []byte("]("))}
 	for name, content := range docs {
-		switch dir, _, _ := strings.Cut(name, "/"); dir {
-		case "examples", "benchmarks":
+		switch {
+		case strings.HasPrefix(name, "examples/"), strings.HasPrefix(name, "reference/benchmarks/"):
 			continue
-		case "monitoring":
+		case strings.HasPrefix(name, "monitoring/"):
 			t["share/leasecache/"+name] = content
 		}
 		t[documents+"/"+name] = bytes.ReplaceAll(content, []byte("../SECURITY.md"), []byte("SECURITY.md"))

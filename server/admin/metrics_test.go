@@ -27,14 +27,14 @@ import (
 	"github.com/leasecache/leasecache/shard/single"
 )
 
-var writeMetricsPage = flag.Bool("write-metrics", false, "write docs/metrics.md")
+var writeMetricsPage = flag.Bool("write-metrics", false, "write docs/reference/metrics.md")
 
 const metricsPageHead = `# Metrics
 
 <!-- Generated: go test ./server/admin -run TestMetricsPage -write-metrics -->
 
 'GET /metrics' of the admin port and of the health port has these for Prometheus, beside those of Go ('go_') and of the
-process ('process_'). [observe.md](observe.md) says how latencies and hot keys are measured, and has queries.
+process ('process_'). [observe.md](../operate/observe.md) says how latencies and hot keys are measured, and has queries.
 
 - Released names, labels and units do not change. Counters begin with the process; 'stats reset' does not affect them.
 - No label has a key or a client. 'peer' has a value for each other member, and all other labels have a fixed set of values.
@@ -109,7 +109,7 @@ func TestMetricsPage(t *testing.T) {
 		return string(text)
 	}
 	t.Run("is current", func(t *testing.T) {
-		const path = "../../docs/metrics.md"
+		const path = "../../docs/reference/metrics.md"
 		if *writeMetricsPage {
 			require.NoError(t, os.WriteFile(path, []byte(page), 0o644))
 		}

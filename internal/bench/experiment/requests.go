@@ -26,7 +26,7 @@ type requests struct {
 	random *rand.Rand
 }
 
-// docs/benchmarks.md describes the demands.
+// docs/reference/benchmarks.md describes the demands.
 var (
 	zipf09 = demand{"Zipf 0.9", 0.9, nil}
 

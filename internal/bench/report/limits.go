@@ -8,7 +8,7 @@ without, so less is better.`, tlsCost}
 	overloadSection = section{Overload, "Overload", `What is left at three times the capacity? *Capacity* is the highest rate of values that the server reached without
 rejecting any, with 64 requests under way on each of 32 connections or with any number. Then gets come due at three times
 that rate, whether or not earlier ones have a reply. *Goodput* is the rate of values that arrive within 250 ms of when they
-were due, as a share of the capacity, after two seconds of overload. [limits.md](limits.md#overload) has the rules.`, overload}
+were due, as a share of the capacity, after two seconds of overload. [limits.md](../operate/limits.md#overload) has the rules.`, overload}
 )
 
 func tlsCost(w *writer, r *Run) {

@@ -182,7 +182,7 @@ func TestPlotsFollowTheScheme(t *testing.T) {
 
 // The page that is in the repository is made of the results that are.
 func TestCommittedPageIsThatOfItsResults(t *testing.T) {
-	const docs = "../../../docs"
+	const docs = "../../../docs/reference"
 	runs, err := Read(filepath.Join(docs, Dir))
 	require.NoError(t, err)
 	if len(runs) == 0 {
@@ -192,6 +192,6 @@ func TestCommittedPageIsThatOfItsResults(t *testing.T) {
 	for name, want := range rendered(t, runs) {
 		got, err := os.ReadFile(filepath.Join(docs, name))
 		require.NoError(t, err)
-		require.Equal(t, string(want), string(got), fmt.Sprintf("docs/%s: go run ./internal/bench -render", name))
+		require.Equal(t, string(want), string(got), fmt.Sprintf("docs/reference/%s: go run ./internal/bench -render", name))
 	}
 }

@@ -1,4 +1,4 @@
-// Package report stores what experiments measured, and writes docs/benchmarks.md and its plots from
+// Package report stores what experiments measured, and writes docs/reference/benchmarks.md and its plots from
 // it. So the page can change without a new measurement.
 package report
 

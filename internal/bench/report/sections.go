@@ -36,7 +36,7 @@ tenth of the requests has other popular keys; *sizes mixed*: 0.9, and log-normal
 	restartSection,
 	rollingSection,
 	moveSection,
-	{Updates, "What an update costs", `How much slower are writes to PostgreSQL at the two [levels](guarantees.md#the-levels) that keep the cache right? Each
+	{Updates, "What an update costs", `How much slower are writes to PostgreSQL at the two [levels](../guarantees.md#the-levels) that keep the cache right? Each
 transaction changes one row, and commits are durable. The database has its own core; writers and leasecached share the
 other. Columns are updates a second with their ratio to UPDATE alone, latency as p50 / p99, and for each update the bytes
 of WAL and the database's processor time.`, updates},

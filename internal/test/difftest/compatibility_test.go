@@ -10,11 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var update = flag.Bool("update", false, "write the tables into docs/compatibility.md")
+var update = flag.Bool("update", false, "write the tables into docs/reference/compatibility.md")
 
-const compatibility = "../../../docs/compatibility.md"
+const compatibility = "../../../docs/reference/compatibility.md"
 
-// TestCompatibilityPage keeps the tables of docs/compatibility.md equal to those of this package.
+// TestCompatibilityPage keeps the tables of docs/reference/compatibility.md equal to those of this package.
 func TestCompatibilityPage(t *testing.T) {
 	was, err := os.ReadFile(compatibility)
 	require.NoError(t, err)

@@ -15,7 +15,7 @@ func TestBinaryAndSystemd(t *testing.T) {
 	require.Contains(t, m.run(page("Install")), "leasecached v"+version(t)+" ")
 	m.run(page("Try it"))
 	checkManuals(t, m)
-	m.run("cd /usr/local/share/doc/leasecache; grep -F '](tls.md)' SECURITY.md; grep -F '](SECURITY.md)' operations.md")
+	m.run("cd /usr/local/share/doc/leasecache; grep -F '](operate/tls.md)' SECURITY.md; grep -F '](../SECURITY.md)' operate/tls.md")
 	checkUnit(t, m)
 	m.run(page("Remove"))
 	require.Empty(t, m.run("find /usr/local -name '*leasec*'"))
@@ -28,7 +28,7 @@ func checkManuals(t *testing.T, m *machine) {
 	const completion = "set +e; . /usr/share/bash-completion/bash_completion; __load_completion leasectl; __load_completion leasecached; "
 	require.Contains(t, m.run(completion+"complete -p leasectl"), "__start_leasectl")
 	completed, manual := m.run(completion+`_leasecached leasecached --; echo "${COMPREPLY[@]}" .`), m.run("man leasecached")
-	keys := regexp.MustCompile(`(?m)^#(\S+) = `).FindAllStringSubmatch(read(t, repository+"docs/leasecached.toml"), -1)
+	keys := regexp.MustCompile(`(?m)^#(\S+) = `).FindAllStringSubmatch(read(t, repository+"docs/reference/leasecached.toml"), -1)
 	require.NotEmpty(t, keys)
 	for _, key := range keys {
 		require.Contains(t, completed, "--"+key[1]+" ")

@@ -44,5 +44,5 @@ func openPage(t *testing.T, name string, elsewhere ...string) func(heading strin
 // upgrade returns the commands of upgrade.md for one kind of installation. Each kind has its test.
 func upgrade(t *testing.T, kind string) string {
 	others := slices.DeleteFunc([]string{"Debian", "Binary", "Container", "Kubernetes"}, func(k string) bool { return k == kind })
-	return openPage(t, "upgrade.md", others...)(kind)
+	return openPage(t, "install/upgrade.md", others...)(kind)
 }

@@ -35,7 +35,7 @@ func requireLogs(t *testing.T, p *process.Process, text string) {
 	require.Eventually(t, func() bool { return strings.Contains(p.Log(), text) }, patience, 5*time.Millisecond, text)
 }
 
-// TestChangeToTLS follows docs/tls.md under traffic. The cluster begins with the leasecached that
+// TestChangeToTLS follows docs/operate/tls.md under traffic. The cluster begins with the leasecached that
 // LEASECACHE_RELEASED names, if it is set.
 func TestChangeToTLS(t *testing.T) {
 	t.Parallel()

@@ -40,7 +40,7 @@ type strategy struct {
 // ttl of the cached products, in seconds: longer than any run.
 const ttl = 3600
 
-// plain is cache-aside with an ordinary memcached client. It becomes stale like this (A1 in docs/schedules.md):
+// plain is cache-aside with an ordinary memcached client. It becomes stale like this (A1 in docs/design/schedules.md):
 //
 //	1: a reader gets a miss. 2: it reads version 1 from the database. 3: a writer commits version 2 and deletes the key.
 //	4: the reader sets the key to version 1, which stays until its TTL ends or the next write.

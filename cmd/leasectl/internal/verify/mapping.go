@@ -17,7 +17,7 @@ type Mapping struct {
 	rules     []*rule
 }
 
-// rule is an entry of the mapping's file; docs/verify.md has the fields.
+// rule is an entry of the mapping's file; docs/operate/verify.md has the fields.
 type rule struct {
 	Key       string
 	Query     string

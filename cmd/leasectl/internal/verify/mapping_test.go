@@ -38,7 +38,7 @@ func TestPartsOfKeys(t *testing.T) {
 }
 
 func TestMappingsOfTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/verify.md")
+	page, err := os.ReadFile("../../../../docs/operate/verify.md")
 	require.NoError(t, err)
 	samples := regexp.MustCompile("(?s)```toml\n(.*?)```").FindAllSubmatch(page, -1)
 	require.NotEmpty(t, samples)
