@@ -1,4 +1,4 @@
-# One door for people and for CI. `make` alone says what there is.
+# Run `make` to list the targets. CI uses the same ones.
 
 GO        ?= go
 STATIC    := $(GO) tool -modfile=.ci/tools/go.mod staticcheck
@@ -6,22 +6,9 @@ FUZZTIME  ?= 10s
 FUZZ      ?= .
 BIN       := bin
 
-# The disk tier compresses nothing, so Pebble's C library for that need not be compiled. Nor need the
-# debug information, which the release strips.
-export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -tags=pebblegozstd -gcflags=all=-dwarf=false -ldflags=-w)
-# All targets build as the release does, and so share the build cache. Only the race detector needs cgo.
-export CGO_ENABLED = $(if $(filter -race,$(TESTFLAGS)),1,0)
-# Compiler, linker and tests take a sixth less processor time if they collect garbage less often. The daemons that
-# tests start do not inherit it.
-test mutants transports simulations other-unraced short-fuzz lint package: export GOGC = 400
 # The race detector clears its memory for a large allocation instead of mapping it again, which costs page faults, and
 # does not sleep for a second when a process exits.
 export GORACE ?= clear_shadow_mmap_threshold=1073741824 atexit_sleep_ms=0
-# Its runtime for processors with AVX2 takes a tenth less time.
-RACE_CPU  := $(shell /lib64/ld-linux-x86-64.so.2 --help 2>/dev/null | grep -q 'x86-64-v3 .supported' && echo GOAMD64=v3)
-# The first build of the daemon is a tenth faster if each compiler has one thread and collects garbage only at a limit.
-# The binary is the same.
-TOOLEXEC  := env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB
 # `make lint` vets.
 GOTEST    := $(GO) test -vet=off
 
@@ -35,8 +22,7 @@ build: ## build leasecached and leasectl into bin/
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl
 
 run: ## build and run a one-node server on loopback, ports 11211 to 11213, or with ARGS="--listen 127.0.0.1:21211 --admin 127.0.0.1:21212 --cluster 127.0.0.1:21213"; ctrl-C stops it
-	@GOGC=400 $(GO) build runtime # with all threads: the other packages wait for it
-	GOGC=400 $(GO) build -toolexec '$(TOOLEXEC)' -o $(BIN)/ ./cmd/leasecached
+	$(GO) build -o $(BIN)/ ./cmd/leasecached
 	$(BIN)/leasecached $(ARGS)
 
 demo: build ## show stale reads without leases, and none with them, in front of SQLite
@@ -63,10 +49,10 @@ mutants: ## plant known bugs one at a time, and see that a test catches each
 	$(IN_MEMORY) $(GO) run ./internal/test/mutants
 
 race: ## run all tests under the race detector
-	@$(RACE_CPU) $(MAKE) test TESTFLAGS=-race
+	@$(MAKE) test TESTFLAGS=-race
 
 race-build: # fills the build cache while CI installs the tools of the tests
-	$(RACE_CPU) CGO_ENABLED=1 $(GO) build -race ./...
+	$(GO) build -race ./...
 
 transports: ## run the tests of the server on its other transports: a goroutine for each connection, one loop without io_uring
 	@$(MAKE) --jobs=3 --output-sync one-loop goroutines goroutines-in-processes # they mostly wait
@@ -75,7 +61,7 @@ one-loop:
 	$(GOTEST) -count=1 -cpu 1 ./server ./server/transport -server.ring=false # GOMAXPROCS=1
 
 goroutines:
-	$(RACE_CPU) CGO_ENABLED=1 $(GOTEST) -race ./server ./server/transport -server.loops 0
+	$(GOTEST) -race ./server ./server/transport -server.loops 0
 
 goroutines-in-processes:
 	LEASECACHE_TEST_IO=goroutines $(GOTEST) -count=1 -timeout 20m -skip "TestNodeFailure|TestPartition|TestLeasectlCluster|TestClient|TestLeaderWithoutShards|TestRolling|TestPlanned|TestSchedule_R13|TestHole_F5|TestRemovedNode|TestLostOwner|TestRandomAdminCommands|TestForwardedWire|TestIncident|TestDashboard|TestDoctor|TestObserve|TestUsersOf|TestChangeToTLS" ./internal/test/system # tests with several nodes do not depend on the transport

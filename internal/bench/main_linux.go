@@ -103,7 +103,7 @@ func run(args []string, log io.Writer) error {
 	}
 	defer os.RemoveAll(dir)
 	compile := exec.CommandContext(ctx, "go", "build", "-o", dir, "github.com/leasecache/leasecache/cmd/leasecached")
-	compile.Env = append(os.Environ(), "CGO_ENABLED=0") // as in make build
+	compile.Env = append(os.Environ(), "CGO_ENABLED=0") // as in make package
 	if out, err := compile.CombinedOutput(); err != nil {
 		return fmt.Errorf("build leasecached: %w\n%s", err, out)
 	}

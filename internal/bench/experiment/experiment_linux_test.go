@@ -17,7 +17,6 @@ import (
 	"github.com/leasecache/leasecache/internal/bench/report"
 	"github.com/leasecache/leasecache/internal/bench/target"
 	"github.com/leasecache/leasecache/internal/test/database"
-	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // tiny is all experiments in some seconds: it shows that they run and give complete
@@ -42,7 +41,6 @@ func tiny() Scale {
 func TestEveryExperimentRuns(t *testing.T) {
 	program := t.TempDir() + "/leasecached"
 	build := exec.Command("go", "build", "-o", program, "github.com/leasecache/leasecache/cmd/leasecached")
-	build.Env = process.PlainBuildEnv()
 	out, err := build.CombinedOutput()
 	require.NoError(t, err, string(out))
 	ours, err := target.Find(target.Leasecached, program)

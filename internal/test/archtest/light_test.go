@@ -9,8 +9,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // A small program that uses the client, in a module with versions of 2025. It requires Go 1.26, the older one of the two
@@ -57,7 +55,7 @@ func TestClientIsLight(t *testing.T) {
 	dir := t.TempDir()
 	run := func(dir string, env []string, args ...string) string {
 		cmd := exec.Command("go", args...)
-		cmd.Dir, cmd.Env = dir, append(process.PlainBuildEnv(), env...)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "go %v: %s", args, out)
 		return string(out)

@@ -132,9 +132,6 @@ func command(t *testing.T, limit time.Duration, name string, args ...string) *ex
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, name, args...)
-	if name == "go" {
-		cmd.Env = process.PlainBuildEnv()
-	}
 	cmd.WaitDelay = time.Second // its child processes may keep its output open
 	return cmd
 }

@@ -9,8 +9,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // testHeader makes a file of the guide's test.
@@ -65,7 +63,6 @@ func TestProgramsOfTheGuide(t *testing.T) {
 		add(name, string(text))
 	}
 	cmd := exec.Command("go", args...)
-	cmd.Env = process.PlainBuildEnv()
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 }

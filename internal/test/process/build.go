@@ -70,9 +70,3 @@ func build(command string) (string, error) {
 	built.paths[command] = path
 	return path, nil
 }
-
-// PlainBuildEnv returns the environment for a go command that builds without the race detector. It undoes what
-// `make race` sets, so that the command shares the build cache with `make build`.
-func PlainBuildEnv() []string {
-	return append(os.Environ(), "CGO_ENABLED=0", "GOAMD64=")
-}
