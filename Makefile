@@ -76,7 +76,7 @@ fuzz: ## fuzz every target for FUZZTIME each (10s), or those in the directories 
 # The page in docs/ is made by a full run alone; a quick one writes to bin/bench.
 BENCH     ?= full
 bench: ## measure beside memcached and Redis, into docs/reference/benchmarks.md; BENCH=quick is a look
-	$(GO) run ./internal/bench -mode $(BENCH)
+	$(GO) run ./internal/test/bench -mode $(BENCH)
 
 # As many runs of each as benchstat wants, and short ones.
 MICRO     := $(GOTEST) -run '^$$' -bench . -benchmem -count 6 -benchtime 200ms ./protocol ./lease ./internal/storage/memory ./server

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// BenchmarkHotPath executes 16 pipelined requests of a connection, without the network. internal/bench/instructions
+// BenchmarkHotPath executes 16 pipelined requests of a connection, without the network. internal/test/bench/instructions
 // counts its instructions.
 func BenchmarkHotPath(b *testing.B) {
 	addr := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 50000}

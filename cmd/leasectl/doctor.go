@@ -13,8 +13,8 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
-	"github.com/leasecache/leasecache/internal/diagnosis"
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
 
 func newDoctor(o *options) *cobra.Command {

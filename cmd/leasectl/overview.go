@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasecache/leasecache/internal/diagnosis"
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
 
 // overview returns the examined cluster, for top and doctor.

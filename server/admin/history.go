@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasecache/leasecache/internal/diagnosis"
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
 
 const (

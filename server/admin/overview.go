@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/internal/dashboard"
-	"github.com/leasecache/leasecache/internal/diagnosis"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
 
 // serveDashboard adds the page and its routes, and records this node's history until Stop.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasecache/leasecache/internal/diagnosis"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/admin/diagnosis"
 	"github.com/leasecache/leasecache/shard"
 )
 

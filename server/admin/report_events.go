@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasecache/leasecache/internal/diagnosis"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
 
 const (

@@ -12,7 +12,7 @@ const module = "github.com/leasecache/leasecache"
 
 // pure are the packages whose rules must be the same in a test, in a model and in a server: the caller passes time and
 // random numbers, and they read and write nothing.
-var pure = []string{module + "/protocol", module + "/lease", module + "/shard", module + "/shard/control", module + "/shard/placement", module + "/internal/diagnosis"}
+var pure = []string{module + "/protocol", module + "/lease", module + "/shard", module + "/shard/control", module + "/shard/placement", module + "/server/admin/diagnosis"}
 
 var sqlDrivers = []string{"modernc.org/sqlite", "github.com/jackc/pgx", "github.com/lib/pq", "github.com/go-sql-driver/mysql"}
 
@@ -132,7 +132,7 @@ var rules = []rule{
 		why: "only clients read the database, never the server",
 	},
 	{
-		from: module + "/...", except: []string{module + "/cmd/leasectl/...", module + "/internal/test/database/...", module + "/client/sqlfence/pgxfence", module + "/internal/bench/experiment"},
+		from: module + "/...", except: []string{module + "/cmd/leasectl/...", module + "/internal/test/database/...", module + "/client/sqlfence/pgxfence", module + "/internal/test/bench/experiment"},
 		never: sqlDrivers, direct: true,
 		why: "only leasectl, pgxfence, the benchmarks and the test databases contain a database driver. All other packages get a connection from their caller",
 	},
@@ -142,12 +142,12 @@ var rules = []rule{
 	},
 	{
 		from: module + "/...", never: []string{"testing", module + "/internal/test"}, direct: true,
-		except: []string{module + "/internal/test/...", module + "/internal/bench/...", module + "/client/clienttest/...", module + "/client/sqlfence/fencetest"},
-		why:    "released programs must not contain test helpers. Only the benchmarks share the test databases",
+		except: []string{module + "/internal/test/...", module + "/client/clienttest/...", module + "/client/sqlfence/fencetest"},
+		why:    "released programs must not contain test helpers",
 	},
 	{
-		from: module + "/...", except: []string{module + "/internal/bench/..."},
-		never: []string{module + "/internal/bench"}, direct: true,
+		from: module + "/...", except: []string{module + "/internal/test/bench/..."},
+		never: []string{module + "/internal/test/bench"}, direct: true,
 		why: "the program must not depend on its benchmarks",
 	},
 }

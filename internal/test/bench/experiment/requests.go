@@ -1,0 +1,87 @@
+package experiment
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/leasecache/leasecache/internal/test/bench/load"
+)
+
+// demand is a way in which clients ask for keys. Popularity follows Zipf's law; at
+// turns the rank that was drawn for request i into a request, nil: the key of that
+// rank with a value of usualSize bytes. A key always has the same size.
+type demand struct {
+	name  string
+	alpha float64 // exponent of Zipf's law
+	at    func(g *requests, i int, rank uint32) load.Request
+}
+
+const usualSize = 100
+
+// requests are n requests for keys popular keys, the same in every run.
+type requests struct {
+	keys   uint32
+	n      int
+	random *rand.Rand
+}
+
+// docs/reference/benchmarks.md describes the demands.
+var (
+	zipf09 = demand{"Zipf 0.9", 0.9, nil}
+
+	scans = demand{"scans", 0.9, func(g *requests, i int, rank uint32) load.Request {
+		if at := uint32(i % (g.n / 8)); at%2 == 1 && at/2 < g.keys/16 {
+			rank = g.keys + at/2
+		}
+		return load.Request{Key: rank, Size: usualSize}
+	}}
+
+	oneHitWonders = demand{"one-hit wonders", 1.0, func(g *requests, i int, rank uint32) load.Request {
+		if g.random.Float64() < 0.4 {
+			rank = g.keys + uint32(i)
+		}
+		return load.Request{Key: rank, Size: usualSize}
+	}}
+
+	popularityShifts = demand{"popularity shifts", 1.0, func(g *requests, i int, rank uint32) load.Request {
+		phase := uint32(i * 10 / g.n)
+		return load.Request{Key: (rank + phase*(g.keys/10)) % g.keys, Size: usualSize}
+	}}
+
+	sizesMixed = demand{"sizes mixed", 0.9, func(_ *requests, _ int, rank uint32) load.Request {
+		size := 200 * math.Exp(1.2*rand.New(rand.NewPCG(uint64(rank), 0)).NormFloat64())
+		return load.Request{Key: rank, Size: uint32(min(max(size, 10), 16<<10))}
+	}}
+
+	sizesShift = demand{"sizes shift", 0.9, func(g *requests, i int, rank uint32) load.Request {
+		set := uint32(min(max(3*float64(i)/float64(g.n)-1+g.random.Float64(), 0), 2))
+		least := [...]uint32{64, 600, 200}[set]
+		return load.Request{Key: set*g.keys + rank, Size: least + rank%least}
+	}}
+
+	demands = []demand{
+		{"Zipf 0.7", 0.7, nil}, zipf09, {"Zipf 1.0", 1.0, nil}, {"Zipf 1.2", 1.2, nil},
+		scans, oneHitWonders, popularityShifts, sizesMixed, sizesShift,
+	}
+)
+
+// requests draws n requests. The standard library's Zipf takes no exponent up to 1,
+// so ranks are looked up in the sums of their weights.
+func (d *demand) requests(keys uint32, n int) []load.Request {
+	g := &requests{keys, n, rand.New(rand.NewPCG(20, 26))}
+	sums := make([]float64, keys)
+	sum := 0.0
+	for i := range sums {
+		sum += math.Pow(float64(i+1), -d.alpha)
+		sums[i] = sum
+	}
+	out := make([]load.Request, n)
+	for i := range out {
+		rank, _ := slices.BinarySearch(sums, g.random.Float64()*sum)
+		if out[i] = (load.Request{Key: uint32(rank), Size: usualSize}); d.at != nil {
+			out[i] = d.at(g, i, uint32(rank))
+		}
+	}
+	return out
+}

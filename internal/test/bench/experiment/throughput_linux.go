@@ -1,0 +1,166 @@
+package experiment
+
+import (
+	"context"
+	"time"
+
+	"github.com/leasecache/leasecache/internal/test/bench/load"
+	"github.com/leasecache/leasecache/internal/test/bench/report"
+	"github.com/leasecache/leasecache/internal/test/bench/target"
+)
+
+// on makes an entry of a workload for every server that has its commands.
+func (b *Bench) on(servers []*target.Server, w load.Workload) []entry {
+	var out []entry
+	for _, s := range servers {
+		own := b.with(w)
+		if s.Family == target.Redis {
+			if w.Dialect != load.Classic {
+				continue
+			}
+			own.Dialect = load.RESP
+		}
+		out = append(out, entry{label: s.Name, s: s, w: own})
+	}
+	return out
+}
+
+// with fills in what a workload leaves open. Sets store another generation than fill does, so that
+// the difference is visible.
+func (b *Bench) with(w load.Workload) load.Workload {
+	if w.Keys == 0 {
+		w.Keys = b.Scale.Items
+	}
+	if w.Size == 0 {
+		w.Size = b.Scale.ValueSize
+	}
+	if w.Sets > 0 {
+		w.Generation = 1
+	}
+	return w
+}
+
+// headline measures the figures that have goals.
+func headline(ctx context.Context, b *Bench) {
+	servers := b.startAll(ctx, b.Scale.Items, b.Scale.ValueSize)
+	leases := func(depth int) (out []entry) {
+		for _, s := range servers {
+			if s.Family == target.Leasecached {
+				for _, d := range []load.Dialect{load.Classic, load.Lease} {
+					out = append(out, entry{label: s.Name + " " + d.String(), s: s, w: b.with(load.Workload{Conns: 50, Depth: depth, Dialect: d})})
+				}
+			}
+		}
+		return out
+	}
+	for _, c := range []struct {
+		name    string
+		entries []entry
+	}{
+		{report.Get50, b.on(servers, load.Workload{Conns: 50})},
+		{report.Get1000, b.on(servers, load.Workload{Conns: 1000})},
+		{report.Pipelined, b.on(servers, load.Workload{Conns: 50, Depth: 16})},
+		{report.Multiget, b.on(servers, load.Workload{Conns: 50, Multi: 32})},
+		{report.MetaPiped, b.on(servers, load.Workload{Conns: 50, Depth: 16, Dialect: load.Meta})},
+		{report.Lease50, leases(1)},
+		{report.LeasePipe, leases(16)},
+		// The sets come last, as they change the values.
+		{report.Set50, b.on(servers, load.Workload{Conns: 50, Sets: 1})},
+		{report.SetPiped, b.on(servers, load.Workload{Conns: 50, Depth: 16, Sets: 1})},
+	} {
+		b.rounds(ctx, c.name, 0, b.Scale.Rounds, b.Scale.Measure, c.entries)
+	}
+}
+
+// curves changes one property of the load at a time.
+func curves(ctx context.Context, b *Bench) {
+	servers := b.startAll(ctx, b.Scale.Items, b.Scale.ValueSize)
+	along := func(name string, x float64, w load.Workload) {
+		b.rounds(ctx, name, x, b.Scale.CurveRounds, b.Scale.CurveMeasure, b.on(servers, w))
+	}
+	for _, n := range b.Scale.Conns {
+		along(report.ByConns, float64(n), load.Workload{Conns: n})
+	}
+	for _, n := range b.Scale.Depths {
+		along(report.ByDepth, float64(n), load.Workload{Conns: 50, Depth: n})
+	}
+	for _, share := range b.Scale.Mixes {
+		along(report.ByMix, share, load.Workload{Conns: 50, Sets: share})
+	}
+	for _, size := range b.Scale.Sizes {
+		ok(b.end()) // new servers: another experiment shows the effect of a change of sizes
+		keys := min(b.Scale.Items, uint32(256*mib/int64(size)))
+		servers = b.startAll(ctx, keys, size)
+		along(report.BySize, float64(size), load.Workload{Conns: 50, Keys: keys, Size: size})
+	}
+}
+
+// latency measures percentiles in an open loop, at shares of the lowest peak and of each server's own.
+func latency(ctx context.Context, b *Bench) {
+	servers := b.startAll(ctx, b.Scale.Items, b.Scale.ValueSize)
+	entries := b.on(servers, load.Workload{Conns: 50})
+	peaks := b.rounds(ctx, report.Peak, 0, b.Scale.Rounds, b.Scale.Measure, entries)
+	lowest := peaks[0].Median(report.KeysPerSecond)
+	for _, p := range peaks {
+		lowest = min(lowest, p.Median(report.KeysPerSecond))
+	}
+	at := func(name string, share float64, peak func(i int) float64) {
+		for i := range entries {
+			entries[i].rate = share * peak(i)
+		}
+		b.rounds(ctx, name, share, min(b.Scale.Rounds, 3), b.Scale.Open, entries)
+	}
+	for _, share := range b.Scale.Loads {
+		at(report.SameLoad, share, func(int) float64 { return lowest })
+	}
+	for _, share := range b.Scale.Own {
+		at(report.OwnLoad, share, func(i int) float64 { return peaks[i].Median(report.KeysPerSecond) })
+	}
+}
+
+// hotKey compares 1000 connections on one key with as many on all of them.
+func hotKey(ctx context.Context, b *Bench) {
+	servers := b.startAll(ctx, b.Scale.Items, b.Scale.ValueSize)
+	for _, many := range b.on(servers, load.Workload{Conns: 1000}) {
+		one := many
+		one.w.Keys = 1
+		one.label, many.label = one.label+", "+report.OneKey, many.label+", "+report.ManyKeys
+		b.rounds(ctx, report.HotKey, 0, b.Scale.Rounds, b.Scale.Measure, []entry{one, many})
+	}
+}
+
+var crowdsTried = []crowd{{load.Idle, 10_000}, {load.HalfAsked, 1000}, {load.OneByte, 500}, {load.SlowReader, 100}}
+
+// crowds measures 50 connections alone, and beside many that do not behave; then each server without
+// requests.
+func crowds(ctx context.Context, b *Bench) {
+	servers := b.startAll(ctx, b.Scale.Items, b.Scale.ValueSize)
+	for _, beside := range b.on(servers, load.Workload{Conns: 50, MayMiss: true}) {
+		// Slow readers request a large value.
+		fill(beside.s, load.Workload{First: b.Scale.Items, Keys: 1, Size: 64 << 10})
+		alone := beside
+		alone.label += ", " + report.NoCrowd
+		for _, c := range crowdsTried {
+			c.size /= b.Scale.CrowdPart
+			beside.crowd = c
+			b.rounds(ctx, c.String(), 0, min(b.Scale.Rounds, 3), b.Scale.Measure, []entry{alone, beside})
+		}
+	}
+	for _, s := range servers {
+		before, began := must(s.CPU()), time.Now()
+		pause(ctx, 2*b.Scale.Measure)
+		p := report.Point{Case: report.Idling, Server: s.Name}
+		p.Add(report.Busy, share(must(s.CPU())-before, time.Since(began)))
+		b.add(p)
+	}
+}
+
+// pause returns false if ctx ended it.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
