@@ -45,6 +45,14 @@ type MetaViewer interface {
 
 // Meta performs a meta read, and reports whether it found anything.
 func (t *Table) Meta(now int64, hash uint64, key []byte, q Meta, v MetaViewer) bool {
+	found := t.readMeta(now, hash, key, &q, v)
+	if q.Touch && !(found && t.view.Won) { // a lease that this read has granted is newer than the touch
+		t.afterTouch(now, hash, key, q.Expires, found && !t.view.Stub)
+	}
+	return found
+}
+
+func (t *Table) readMeta(now int64, hash uint64, key []byte, q *Meta, v MetaViewer) bool {
 	t.tick(now)
 	e := t.settled(now, key)
 	if t.barred(e, now) {

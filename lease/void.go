@@ -113,15 +113,31 @@ func (t *Table) Delete(now int64, hash uint64, key []byte) bool {
 	return found
 }
 
-// Touch gives a value a new time to live (0 is for ever). It voids no lease, and counts as a
-// read.
+// Touch gives a value a new expiry (0 is never), and counts as a read. It voids the key's lease only if
+// the expiry is in the past.
 func (t *Table) Touch(now int64, hash uint64, key []byte, expires int64) bool {
 	it, ok := t.Get(now, hash, key)
-	if !ok {
-		return false
+	if ok {
+		it.Expires, it.Fetched = expires, true
+		ok = t.store.Update(hash, key, it)
 	}
-	it.Expires, it.Fetched = expires, true
-	return t.store.Update(hash, key, it)
+	t.afterTouch(now, hash, key, expires, ok)
+	return ok
+}
+
+// afterTouch makes sure that no value outlives a new expiry because the command could not see it. found says whether
+// the command has changed a value. Clients use an expiry in the past to delete a key, so that also voids the lease and
+// a stale copy. Schedule, without this:
+//
+//	1 W1's intent hides v0. 2 W2 commits v1 and sends `touch k -1`: not found. 3 W1 rolls back and restores v0.
+func (t *Table) afterTouch(now int64, hash uint64, key []byte, expires int64, found bool) {
+	e, deletes := t.find(key), expires != 0 && expires <= now
+	if !found && (deletes || t.barred(e, now)) {
+		t.store.Delete(hash, key)
+	}
+	if deletes && e != nil {
+		t.void(now, e)
+	}
 }
 
 // Flush voids every item of the shard, now or at a later time. Intents and doubts stay.

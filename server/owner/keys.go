@@ -39,8 +39,8 @@ func (w *Owner) GetAndTouch(now int64, hash uint64, key []byte, expires int64, v
 	var ok bool
 	if s.item, ok = s.table.Get(now, hash, key); ok {
 		v.View(&s.item)
-		s.table.Touch(now, hash, key, expires)
 	}
+	s.table.Touch(now, hash, key, expires)
 	w.unlock(s)
 	return ok, nil
 }
