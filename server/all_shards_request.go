@@ -16,7 +16,7 @@ import (
 
 // lt, flush_all, and lw, lc and la for a tag concern every shard. The node that received the
 // request sends it to all owners, and each owner returns the shards in which it did it. A shard is
-// done after that, even if it moves: its next owner starts without values, and with the intents.
+// done after that, even if it moves: the handover names the values that are void, and has the intents.
 
 // shardOperation executes a request in the shards that this node owns, and calls done for each.
 type shardOperation func(now int64, done func(shard.ID)) (lease.Token, error)

@@ -130,9 +130,14 @@ func (h Host) Open(id shard.ID, st owner.Start) error { return h.srv.owner.Open(
 func (h Host) Raise(id shard.ID, to shard.Epoch)      { h.srv.owner.Raise(id, to) }
 func (h Host) Close(id shard.ID)                      { h.srv.owner.Close(id) }
 
-// Copy and Receive are those of owner.Owner. Any goroutine may call Receive.
+// Copy begins to copy the values of a shard that is about to move to another node. It returns nil
+// unless the shard is served at that epoch.
 func (h Host) Copy(id shard.ID, at shard.Epoch) *owner.Copy { return h.srv.owner.Copy(id, at) }
 
+// Expect is called, by any goroutine, before this node replies that it is ready to take over a shard.
+func (h Host) Expect(id shard.ID, at shard.Epoch) { h.srv.owner.Expect(id, at) }
+
+// Receive is called, by any goroutine, with each batch of another node's Copy; see owner.Owner.Receive.
 func (h Host) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte) (bool, error) {
 	return h.srv.owner.Receive(id, at, number, batch)
 }

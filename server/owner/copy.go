@@ -67,7 +67,7 @@ func (w *Owner) Copy(id shard.ID, at shard.Epoch) *Copy {
 func (c *Copy) Hurry() { c.work.urgent = true }
 
 // Next returns the next batch for Receive, which may be empty, and whether more follow. It is valid until the next
-// call. Next may wait for the disk.
+// call, which must not come before the receiver has taken the batch. Next may wait for the disk.
 func (c *Copy) Next() (batch []byte, more bool) {
 	if !c.listed {
 		c.keys = c.w.list(c.s, &c.work)
@@ -184,7 +184,8 @@ func (c *Copy) finish(h *lease.Handover) {
 			c.change(t.key)
 		}
 	}
-	if c.broken || c.batches == 0 || c.s.floor() != c.floor {
+	// A delayed flush comes later at the next owner, by the time that the handover takes. The values must not last that long.
+	if c.broken || c.batches == 0 || c.s.floor() != c.floor || h.FlushIn != 0 {
 		return
 	}
 	h.Batches = c.batches

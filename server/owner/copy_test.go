@@ -24,6 +24,7 @@ type move struct {
 }
 
 func beginMove(t *testing.T, from, to *ownerlab.Node) *move {
+	to.Expect(0, from.Epoch)
 	return &move{t: t, from: from, to: to, values: from.Copy(0, from.Epoch)}
 }
 
@@ -234,5 +235,52 @@ func TestSchedule_R6_ValuesThereAndBack(t *testing.T) {
 		_, err := a.Receive(0, 6, 2, batch)
 		require.Error(t, err)
 		require.Empty(t, a.Value("k"))
+	})
+}
+
+// 1 A makes a batch in which k has 8 s left. 2 B is paused for 2 s. 3 B takes the batch.
+func TestSchedule_H14f_ABatchIsDelayed(t *testing.T) {
+	const ttl = 8 * time.Second
+	withTwo(t, func(t *testing.T, a, b *ownerlab.Node) {
+		time.Sleep(time.Hour)
+		end := time.Now().Add(ttl)
+		store := func(key string) {
+			a.Store(key, lease.Set, lease.Item{Value: []byte("v0"), Expires: a.Now() + int64(time.Until(end))})
+		}
+		values := beginMove(t, a, b).values
+		keys := []string{"in the first batch", "in the second"}
+		for i, key := range keys {
+			store(key)
+			batch, _ := values.Next()
+			time.Sleep(2 * time.Second)
+			b.Expect(0, a.Epoch) // a copy of the question whether B is ready, which was delayed too
+			taken, err := b.Receive(0, a.Epoch, uint64(i+1), batch)
+			require.NoError(t, err)
+			require.True(t, taken)
+		}
+		(&move{t: t, from: a, to: b}).finish()
+
+		time.Sleep(time.Until(end) - time.Millisecond)
+		for _, key := range keys {
+			require.Equal(t, "v0", b.Value(key), key)
+		}
+		time.Sleep(time.Millisecond)
+		for _, key := range keys {
+			require.Empty(t, b.Value(key), key)
+		}
+	})
+}
+
+// 1 A has a flush that is due in 8 s. 2 The handover takes 2 s, so B flushes after 10 s.
+func TestSchedule_H14f_AHandoverDelaysAFlush(t *testing.T) {
+	withTwo(t, func(t *testing.T, a, b *ownerlab.Node) {
+		beginMove(t, a, b).copyAll()
+		require.NoError(t, a.Flush(a.Now(), a.Now()+int64(8*time.Second), nil))
+		h, ok := a.Leave(0, a.Epoch)
+		require.True(t, ok)
+		time.Sleep(2 * time.Second)
+		b.Serve(a.Epoch+1, &h)
+		time.Sleep(6 * time.Second)
+		require.Empty(t, b.Value("k"))
 	})
 }

@@ -184,6 +184,7 @@ func (w *Owner) Open(id shard.ID, st Start) error {
 		w.wake(b, s.table.NextDue())
 	}
 	s.tenure, s.noted, s.open, s.opened = st.Epoch, st.Noted, true, now
+	s.opening = w.openings.Add(1)
 	return nil
 }
 

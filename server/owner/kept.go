@@ -15,6 +15,13 @@ type kept struct {
 	floor   lease.Token // older versions are void
 	moved   bool
 	batches uint64 // of the move
+	asked   int64  // the sender makes the next batch after this time
+}
+
+// coming is the newest move of a shard to this node that its owner has announced.
+type coming struct {
+	epoch shard.Epoch // in which the owner serves the shard
+	at    int64       // when it first asked whether this node is ready
 }
 
 // floor returns the version below which the shard's items are void. The bucket is locked.
@@ -57,11 +64,29 @@ var (
 	errBadBatch     = errors.New("a batch of values is malformed")
 )
 
+// Expect prepares for the values of a shard that its owner serves in the given epoch. Call it before that owner
+// learns that this node is ready. Without it, the times to live in the first batch count from the start of the clock.
+func (w *Owner) Expect(id shard.ID, at shard.Epoch) {
+	now := w.clock()
+	s := &w.shards[id]
+	s.bucket.mu.Lock()
+	defer s.bucket.mu.Unlock()
+	if at > s.coming.epoch {
+		s.coming = coming{at, now}
+	}
+}
+
 // Receive stores a batch of a Copy that the shard's owner makes in the given epoch. Batches have the numbers from 1 on, and
 // one that is repeated is ignored. Without an error, false means that the batch should be sent again in a moment.
 //
 // The items get the last token of that epoch as their version, and clients see the former one. So they are above all that
 // this node has of earlier tenures and failed moves (C5, R6), and below the next epoch.
+//
+// The times in a batch count from the moment when the sender made it, which this node does not know. It counts them from
+// the last moment that was certainly earlier: when it took the batch before, or from Expect. So a value may expire early by
+// the pause between two batches, and never expires late. Schedule (H14f), if the times counted from the arrival:
+//
+//	1 A makes a batch in which k has 8 s left. 2 B is paused for 2 s. 3 B takes the batch, and serves k for 8 s more.
 func (w *Owner) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte) (taken bool, err error) {
 	if w.tier.Busy() {
 		return false, nil
@@ -80,6 +105,9 @@ func (w *Owner) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte
 	case at > s.kept.epoch:
 		s.store.rows.Clear()
 		s.kept = kept{epoch: at, floor: lease.FirstToken(uint32(at)+1) - 1, moved: true}
+		if s.coming.epoch == at {
+			s.kept.asked = s.coming.at
+		}
 	}
 	switch {
 	case number <= s.kept.batches:
@@ -91,17 +119,17 @@ func (w *Owner) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte
 	for len(batch) > 0 {
 		var r record
 		var ok bool
-		batch, ok = r.read(batch, now)
+		batch, ok = r.read(batch, s.kept.asked)
 		hash := shard.Hash(r.key)
 		if !ok || w.shardOf(hash) != s {
 			return false, errBadBatch
 		}
 		s.store.Delete(hash, r.key)
 		r.CAS, r.Version, r.LastBump = r.Shown(), s.kept.floor, w.tags.Last()
-		if !r.deleted && s.store.restore(hash, &r, now, r.Fetched) {
+		if !r.deleted && !r.expired(now) && s.store.restore(hash, &r, now, r.Fetched) {
 			w.counts.received.Add(1)
 		}
 	}
-	s.kept.batches = number
+	s.kept.batches, s.kept.asked = number, now
 	return true, nil
 }

@@ -3,11 +3,12 @@ package owner
 import (
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // The mutants of values outside of memory; `make mutants` runs them.
 func _(w *Owner, c *Copy, k kept, st *Start, r *record, h *lease.Handover, own *store,
-	state savedState, writer lease.Writer, current, number uint64, ok, complete bool) {
+	state savedState, writer lease.Writer, current, number uint64, ok, complete bool, s *localShard, openings uint64, now int64, tag []byte, id shard.ID) {
 	mutant.New("a change leaves the row").In((*store).changed).Never(own.rows.Len() > 0)
 	mutant.New("a change is not sent to the next owner").In((*store).changed).Never(own.copy != nil)
 	mutant.New("a writer's miss leaves the copies").In((*store).Peek).Never(!ok && !own.looking)
@@ -20,6 +21,17 @@ func _(w *Owner, c *Copy, k kept, st *Start, r *record, h *lease.Handover, own *
 	mutant.New("C11: a value moves under its intent").In((*Copy).finish).Skip(h.Writers[number].Key)
 	mutant.New("H14b: a value moves after a bump").In((*Copy).finish).Skip(c.tagged)
 	mutant.New("H14b: a value moves after a flush").In((*Copy).finish).Never(c.s.floor() != c.floor)
+	mutant.New("H14e: a shard that arrives after the bump counts as done").In((*Owner).bumpInShards).Never(s.opening > openings).
+		Args("-test.run=H14e/^lt$")
+	mutant.New("H14e: a second bump stands in for the check of the tenure").With("H14e: a shard that arrives after the bump counts as done").
+		In((*Owner).bumpInShards).Before(w.openings.Load(), func() {
+		defer func() {
+			w.betweenSteps()
+			w.bumpTag(now, tag)
+		}()
+	}).Args("-test.run=H14e/^lt$")
+	mutant.New("H14f: times to live count from the arrival").In((*Owner).Receive).Before(w.counts.receivedBytes, func() { w.shards[id].kept.asked = w.clock() })
+	mutant.New("H14f: values move before a delayed flush").In((*Copy).finish).Never(h.FlushIn != 0)
 	mutant.New("H14d: a restart forgets the bumps").In((*Owner).loadState).Skip(state.Bumps)
 	mutant.New("a value is saved under its intent").In((*localShard).addTo).Skip(writer.Hash)
 	mutant.New("a restart forgets a delayed flush").In((*localShard).addTo).Never(h.FlushIn != 0)

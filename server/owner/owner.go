@@ -72,7 +72,12 @@ type Owner struct {
 	tags         *lease.TagTable
 	sweep        tagSweep
 	lastStaged   atomic.Uint64
-	refillAt     uint64 // tokens left in an epoch at which the next one is requested
+	openings     atomic.Uint64 // counts the tenures that have begun, in all shards
+	refillAt     uint64        // tokens left in an epoch at which the next one is requested
+
+	// betweenSteps is called, without a lock, between the steps of a command on several shards. It does
+	// nothing, except in the tests that try every order of these steps.
+	betweenSteps func()
 }
 
 // bucket has the lock for the keys of its shards, and what the lock guards.
@@ -108,11 +113,13 @@ type localShard struct {
 	table   *lease.Table
 	store   store
 	kept    kept
+	coming  coming
 	tenure  shard.Epoch // the first epoch of this tenure
 	noted   shard.Note  // what the keeper has recorded for this tenure
 	raising bool        // a call to the keeper for a higher epoch is in progress
 	item    lease.Item  // the item for a Viewer, kept here to save an allocation for each hit
 	opened  int64       // when this tenure began
+	opening uint64      // Owner.openings when this tenure began
 }
 
 // Options of an Owner. Limits are those of one shard, except that all shards share the tags.
@@ -137,6 +144,7 @@ func New(o Options) *Owner {
 		clock:        o.Clock,
 		checkedClock: o.Reading,
 		refillAt:     refillAt,
+		betweenSteps: func() {},
 		shards:       make([]localShard, o.Keeper.Shards()),
 		buckets:      make([]bucket, o.Cache.Partitions()),
 		tags:         lease.NewTagTable(o.Limits.Tags, rand.Uint64()),

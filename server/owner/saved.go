@@ -129,6 +129,7 @@ func (s *localShard) addTo(state *savedState, now int64) {
 //
 // Whether the values of a shard are used is decided when it opens: see adoptKept.
 func (w *Owner) Load(read func() ([]byte, error), age time.Duration) (values int, err error) {
+	savedAt := w.clock() - int64(age) // first: the time that reading takes must not be added to the values' lives
 	next := func() (frame []byte) {
 		if err == nil {
 			frame, err = read()
@@ -140,7 +141,7 @@ func (w *Owner) Load(read func() ([]byte, error), age time.Duration) (values int
 	}
 	var state savedState
 	if head := next(); err == nil {
-		state, err = w.loadState(head, age)
+		state, err = w.loadState(head, savedAt)
 	}
 	indexes := state.Shards
 	if len(state.Disk.Files) == 0 {
@@ -187,7 +188,7 @@ func decodeState(frame []byte) (state savedState, err error) {
 	return savedState{first.Now, first.Shards, lease.Bumps{Last: first.Bumps.Last}, first.Written, first.Disk}, nil
 }
 
-func (w *Owner) loadState(frame []byte, age time.Duration) (state savedState, err error) {
+func (w *Owner) loadState(frame []byte, savedAt int64) (state savedState, err error) {
 	if state, err = decodeState(frame); err != nil {
 		return savedState{}, err
 	}
@@ -197,7 +198,9 @@ func (w *Owner) loadState(frame []byte, age time.Duration) (state savedState, er
 		}
 		w.shards[saved.ID].kept = kept{epoch: saved.Epoch, floor: saved.Floor}
 	}
-	w.origin = w.clock() - int64(age) - state.Now
+	w.origin = savedAt - state.Now
+	w.sweep.Lock() // another node may already send `lt`
+	defer w.sweep.Unlock()
 	w.tags.Restore(state.Bumps)
 	for _, tag := range state.Written {
 		w.tags.Bump(tag)

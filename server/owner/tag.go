@@ -13,14 +13,11 @@ import (
 var ErrPartial = errors.New("done in part, repeat it")
 
 // BumpTag voids all items with the tag, in every shard. The token is that of the tag's own shard.
-// done is called for each shard that is served here, and may be nil. Errors wrap ErrUnavailable,
-// and also ErrPartial if some shards are served here.
-//
-// The bump comes before the look at the gates, so it holds in each shard that is reported as done.
+// done is called for each shard in which the items are void, and may be nil. Errors wrap ErrUnavailable,
+// and also ErrPartial if some shards are done.
 func (w *Owner) BumpTag(now int64, tag []byte, done func(shard.ID)) (own lease.Token, err error) {
-	w.bumpTag(now, tag)
 	home := shard.Of(tag, uint32(len(w.shards)))
-	err = w.forEachShard(now, done, func(s *localShard) (err error) {
+	err = w.bumpInShards(now, tag, done, func(s *localShard) (err error) {
 		if s.id == home {
 			if err = w.checkTokens(s); err == nil {
 				own = s.tokens.Next()
@@ -29,6 +26,28 @@ func (w *Owner) BumpTag(now int64, tag []byte, done func(shard.ID)) (own lease.T
 		return err
 	})
 	return own, err
+}
+
+// bumpInShards bumps a tag, and then is forEachShard for the shards that the bump has reached: those
+// that this node served both before and after it, in one tenure. The caller repeats the command for the others.
+//
+// A shard must be served after the bump, or its values may have left before it (H14b). It must also have been
+// served before the bump, because values that arrive count as newer than all bumps of this node. Schedule (H14e):
+//
+//	1 B bumps x. 2 Shard S moves from A to B, with an old value that has the tag x.
+//	3 B finds the gate of S open and counts S as done. 4 The client gets its reply, and the old value stays.
+//
+// A second bump at the end would not do: by then S may have moved on to C, which has replied already.
+func (w *Owner) bumpInShards(now int64, tag []byte, done func(shard.ID), f func(*localShard) error) error {
+	openings := w.openings.Load()
+	w.betweenSteps()
+	w.bumpTag(now, tag)
+	return w.forEachShard(now, done, func(s *localShard) error {
+		if s.opening > openings {
+			return errMoving
+		}
+		return f(s)
+	})
 }
 
 // Flush voids all values in every shard, now or at the time at. done and the errors are as for
@@ -53,6 +72,7 @@ func (w *Owner) forEachShard(now int64, notify func(shard.ID), f func(*localShar
 	var refused error
 	done := 0
 	for i := range w.buckets {
+		w.betweenSteps()
 		b := &w.buckets[i]
 		b.mu.Lock()
 		for _, s := range b.shards {

@@ -48,6 +48,7 @@ func (w *Owner) BeginTag(ctx context.Context, in TagIntent, opened func(shard.ID
 		opened(s.id, token)
 		return nil
 	})
+	w.betweenSteps()
 	w.bumpTag(now, []byte(in.Tag))
 	switch {
 	case errors.Is(rejected, lease.ErrNonce):
@@ -60,8 +61,7 @@ func (w *Owner) BeginTag(ctx context.Context, in TagIntent, opened func(shard.ID
 
 // EndTag ends an intent on a tag in every shard that this node serves. done and the errors are as for BumpTag.
 func (w *Owner) EndTag(now int64, tag, nonce string, done func(shard.ID)) error {
-	w.bumpTag(now, []byte(tag))
-	return w.forEachShard(now, done, func(s *localShard) error {
+	return w.bumpInShards(now, []byte(tag), done, func(s *localShard) error {
 		s.table.EndTag(now, tag, nonce)
 		return nil
 	})

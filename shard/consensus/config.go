@@ -64,7 +64,7 @@ type Config struct {
 }
 
 // Host is the data plane of a node: it serves the shards that it is given. One goroutine calls
-// it, without a lock; only Conversation and Receive may be called by any.
+// it, without a lock; only Conversation, Expect and Receive may be called by any.
 type Host interface {
 	// Route gives the Host a map by which it forwards requests. The map is newer than all
 	// before, and does not change.
@@ -89,6 +89,9 @@ type Host interface {
 	// Copy returns the values of a shard that is about to move, while it is served; nil if it is not
 	// served at that epoch.
 	Copy(id shard.ID, at shard.Epoch) Values
+	// Expect is called before the owner of a shard learns that this node is ready for it, and so before
+	// that owner makes the first batch. It may be called several times for one move.
+	Expect(id shard.ID, at shard.Epoch)
 	// Receive keeps a batch of another node's Copy for Open. Batches that are not empty have the numbers
 	// from 1 on, and may be repeated. False without an error asks for a repetition.
 	Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte) (taken bool, err error)

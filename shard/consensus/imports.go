@@ -115,12 +115,24 @@ func (n *Node) receivePart(payload []byte) (verdict, string) {
 	if err != nil {
 		return refused, err.Error()
 	}
-	v, why := partAccepted, ""
-	n.fsm.view(func(st *control.State) { v, why = n.checkPart(st, &p) })
+	epoch, v, why := n.movingEpoch(&p)
 	if v != partAccepted {
 		return v, why
 	}
+	if p.total == 0 {
+		n.host.Expect(p.of.shard, epoch)
+	}
 	return n.imports.add(&p)
+}
+
+// movingEpoch returns the epoch in which the sender of a part serves its shard, if checkPart accepts the part.
+func (n *Node) movingEpoch(p *part) (epoch shard.Epoch, v verdict, why string) {
+	n.fsm.view(func(st *control.State) {
+		if v, why = n.checkPart(st, p); v == partAccepted {
+			epoch = st.Shards[p.of.shard].Epoch
+		}
+	})
+	return epoch, v, why
 }
 
 // checkPart reports whether the part belongs to a current transfer to this node. Others are

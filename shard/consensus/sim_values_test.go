@@ -63,6 +63,8 @@ func (w *plane) Copy(id shard.ID, at shard.Epoch) consensus.Values {
 	return nil
 }
 
+func (w *plane) Expect(id shard.ID, at shard.Epoch) { w.owner.Expect(id, at) }
+
 func (w *plane) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte) (bool, error) {
 	return w.owner.Receive(id, at, number, batch)
 }

@@ -17,7 +17,8 @@ import (
 const acceptsValues = "values"
 
 // valueStream sends the values of a planned move from its own goroutine, one batch at a time. Nothing depends on its
-// success: the receiver uses the values only if it has as many batches as the handover says.
+// success: the receiver uses the values only if it has as many batches as the handover says. A batch is made only
+// after the receiver has taken the one before, because the receiver counts its times to live from then.
 type valueStream struct {
 	n      *Node
 	of     transfer
@@ -128,12 +129,7 @@ func (n *Node) receiveValues(payload []byte) (verdict, string) {
 	if err != nil {
 		return refused, err.Error()
 	}
-	v, why, epoch := refused, "", shard.Epoch(0)
-	n.fsm.view(func(st *control.State) {
-		if v, why = n.checkPart(st, &p); v == partAccepted {
-			epoch = st.Shards[p.of.shard].Epoch
-		}
-	})
+	epoch, v, why := n.movingEpoch(&p)
 	if v != partAccepted {
 		return v, why
 	}

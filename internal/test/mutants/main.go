@@ -48,7 +48,7 @@ var suites = []suite{
 		dir: "lease", tests: "^(TestSchedule_|TestHole_|TestRule_|TestSimulation$|Test.*Memory)",
 		args: []string{"-promises"},
 	},
-	{dir: "server/owner", tests: "^Test(Schedule_(H14|H15|R8)|Hole_C)"},
+	{dir: "server/owner", tests: "^Test(Schedule_(H14[^e]|H15|R8)|Hole_C)"},
 }
 
 func main() {
