@@ -7,7 +7,7 @@ import (
 	"github.com/leasecache/leasecache/server/owner"
 )
 
-// reason is why the reply was `unavailable`. docs/operate/operations.md says what to check for each.
+// reason is why the reply was `unavailable`. docs/operate/monitoring.md says what to check for each.
 type reason uint8
 
 const (

@@ -13,6 +13,9 @@ import (
 func TestCommandsOfTheRunbookExist(t *testing.T) {
 	page, err := os.ReadFile("../../docs/runbook.md")
 	require.NoError(t, err)
+	loadTests, err := os.ReadFile("../../docs/operate/load-tests.md")
+	require.NoError(t, err)
+	page = append(page, loadTests...)
 	lines := regexp.MustCompile("leasectl [^`#\n]+").FindAllString(strings.ReplaceAll(string(page), "PEAK", "1"), -1)
 	require.NotEmpty(t, lines)
 	for _, line := range lines {

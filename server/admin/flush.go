@@ -31,7 +31,7 @@ func (s *Server) flush(r *http.Request) (any, error) {
 	}
 	if s.cluster == nil {
 		return nil, httpError{http.StatusConflict, "this node stores nothing on disk, so it cannot record doubts: " +
-			"stop it, shut out its writers in the fence table (docs/guarantees.md, \"After a lost directory, or lost commits\"), and start it with another --cluster-id"}
+			"stop it, start it with another --cluster-id, and retire the old id in the fence table (docs/operate/recovery.md, \"Start a new cluster\")"}
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), time.Duration(req.WaitMS)*time.Millisecond)
 	defer cancel()

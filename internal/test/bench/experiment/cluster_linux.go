@@ -43,7 +43,7 @@ func awaitBalance(ctx context.Context, s *target.Server, shards int) {
 	})
 }
 
-// rolling restarts three nodes in turn, as docs/operate/cluster.md says, while keys are read and written.
+// rolling restarts three nodes in turn, as docs/operate/maintenance.md says, while keys are read and written.
 func rolling(ctx context.Context, b *Bench) {
 	const shards = 1024
 	nodes := b.cluster(ctx, shards, 3*b.Scale.NodeBytes)

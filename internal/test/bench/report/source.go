@@ -84,11 +84,11 @@ func deaths(w *writer, r *Run) {
 	w.WriteString(`Until the intent expires, the writer may still commit, and reads go to the database. Then the first reader with a ` + "`Fencer`" + `
 shuts the writer out, loads the value and stores it. The default length is 5 s, ` + "`client.Options.Intent`" + `; ` + "`WithIntent`" + ` sets a
 shorter one, after which a slower transaction is given up. A writer that rolls back ends its intent itself. If the writer's
-machine disappears, the fence waits until the database closes the connections ([settings](../operate/operations.md#the-fence)).
+machine disappears, the fence waits until the database closes the connections ([settings](../operate/fence.md#configure-the-database)).
 `)
 	for _, x := range axis(r, NoFencer) {
 		w.printf(`Without a `+"`Fencer`"+` the key stays uncached: after an intent of %g s, every read in %s s went to the database. That ends when
-another client fences, or [`+"`leasectl fence run` or `watch`"+`](../operate/operations.md#fencing-without-a-client).
+another client fences, or [`+"`leasectl fence run` or `watch`"+`](../operate/fence.md#fencing-without-a-client).
 `, x, trim(r.find(NoFencer, x, AtIntent).Median(Unfenced)/1e3))
 	}
 	w.WriteString("\n")
