@@ -10,7 +10,7 @@ import (
 )
 
 // statsGeneral executes stats without an argument: memcached's names in its order, if they have
-// the same meaning here, then this server's own. docs/reference/protocol.md describes them.
+// the same meaning here, then this server's own. docs/reference/protocol-stats.md describes them.
 func (e *executor) statsGeneral() {
 	srv, g := e.srv, e.srv.readStats()
 	e.stat("pid", int64(os.Getpid()))

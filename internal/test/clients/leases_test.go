@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLeases runs the programs of docs/reference/protocol.md that use leases without a client library.
+// TestLeases runs the programs of docs/reference/protocol-examples.md that use leases without a client library.
 func TestLeases(t *testing.T) {
 	for name, args := range map[string][]string{
 		"Python": {python, "-B", "../../../docs/examples/leases.py"},

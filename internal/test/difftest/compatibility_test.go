@@ -10,21 +10,26 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var update = flag.Bool("update", false, "write the tables into docs/reference/compatibility.md")
+var update = flag.Bool("update", false, "write the lists of differences into their pages in docs/reference")
 
-const compatibility = "../../../docs/reference/compatibility.md"
-
-// TestCompatibilityPage keeps the tables of docs/reference/compatibility.md equal to those of this package.
+// TestCompatibilityPage keeps the lists of differences in docs/reference equal to the tables of this package.
 func TestCompatibilityPage(t *testing.T) {
-	was, err := os.ReadFile(compatibility)
-	require.NoError(t, err)
-	page := between(t, string(was), "deliberate", Table(Deliberate, "memcached 1.6.45", "leasecached"))
-	page = between(t, page, "versions", Table(Versions, "memcached 1.6.18", "memcached 1.6.45"))
-	if *update {
-		require.NoError(t, os.WriteFile(compatibility, []byte(page), 0o644))
-		return
+	for _, list := range []struct{ file, mark, text string }{
+		{"memcached-differences.md", "deliberate", Sections(Deliberate, "memcached 1.6.45", "leasecached")},
+		{"memcached-versions.md", "versions", Sections(Versions, "memcached 1.6.18", "memcached 1.6.45")},
+	} {
+		t.Run(list.file, func(t *testing.T) {
+			path := "../../../docs/reference/" + list.file
+			was, err := os.ReadFile(path)
+			require.NoError(t, err)
+			page := between(t, string(was), list.mark, list.text)
+			if *update {
+				require.NoError(t, os.WriteFile(path, []byte(page), 0o644))
+				return
+			}
+			require.Equal(t, page, string(was), "run: go test ./internal/test/difftest -run TestCompatibilityPage -update")
+		})
 	}
-	require.Equal(t, page, string(was), "run: go test ./internal/test/difftest -run TestCompatibilityPage -update")
 }
 
 // between replaces the text between the marks of a name.

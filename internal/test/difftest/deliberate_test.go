@@ -11,22 +11,22 @@ import (
 var Deliberate = []Difference{
 	{
 		Name: "`stats`", Example: []Step{lines("stats")}, Ref: "STAT …", Ours: "STAT …",
-		Why:  "has the names that exporters read, but not those about slabs, threads and sockets of memcached",
+		Why:  "leasecached reports the names that exporters read, but not those that describe memcached's slabs, threads and sockets.",
 		Hide: func(u []unit) []unit { return without(u, "STAT ") }, Harmless: true,
 	},
 	{
 		Name: "`version`", Example: []Step{lines("version")}, Ref: "VERSION …", Ours: "VERSION …",
-		Why:  "is that of leasecached. It begins with digits, as clients expect",
+		Why:  "leasecached reports its own version. The text begins with digits, as clients expect.",
 		Hide: func(u []unit) []unit { return rewritten(u, versionLine, "VERSION") }, Harmless: true,
 	},
 	{
-		Name: "class and size in `me`", Example: []Step{data("set ${k0} 0 0 1", "1"), lines("me ${k0}")}, Ref: "ME k exp=-1 la=… cas=… fetch=no cls=1 size=…", Ours: "ME k exp=-1 la=… cas=… fetch=no cls=1 size=…",
-		Why:  "belong to memcached's allocator",
+		Name: "Class and size in `me`", Example: []Step{data("set ${k0} 0 0 1", "1"), lines("me ${k0}")}, Ref: "ME k exp=-1 la=… cas=… fetch=no cls=1 size=…", Ours: "ME k exp=-1 la=… cas=… fetch=no cls=1 size=…",
+		Why:  "These two fields describe memcached's allocator, so their values differ.",
 		Hide: func(u []unit) []unit { return rewritten(u, classAndSize, "") }, Harmless: true,
 	},
 	{
-		Name: "stubs", Example: []Step{lines("mg ${k0} N30"), lines("get ${k0}")}, Ref: "VALUE k 0 0\n\nEND", Ours: "END",
-		Why: "are visible to meta reads only. `mg` with `N` makes a stub for its winner to fill. To other commands the key is missing, so no client reads an empty value, and `add`, `set` and `delete` do what they should",
+		Name: "Stubs", Example: []Step{lines("mg ${k0} N30"), lines("get ${k0}")}, Ref: "VALUE k 0 0\n\nEND", Ours: "END",
+		Why: "`mg` with `N` creates a stub, an empty placeholder for the winner to fill. In leasecached, only meta reads see the stub. Other commands treat the key as missing, so no client reads an empty value, and `add`, `set` and `delete` work as usual.",
 		Match: func(f *Finding) bool {
 			if !f.after("mg ma", "N") {
 				return false
@@ -39,98 +39,98 @@ var Deliberate = []Difference{
 		},
 	},
 	{
-		Name: "a stub that expires at once", Example: []Step{lines("mg ${k0} N-1")}, Ref: "HD W", Ours: "EN",
-		Why: "is not made, and there is no winner. In memcached every reader wins",
+		Name: "A stub that expires immediately", Example: []Step{lines("mg ${k0} N-1")}, Ref: "HD W", Ours: "EN",
+		Why: "leasecached does not create such a stub, and no client wins. In memcached, every reader wins.",
 		Match: func(f *Finding) bool {
 			return f.Step.is("mg") && f.Step.has("N") && (missed.MatchString(f.ours()) || f.ours() == "")
 		},
 	},
 	{
-		Name: "the version after a fill", Example: []Step{lines("mg ${k0} N30 c"), data("ms ${k0} 1 C${c0} c", "1")}, Ref: "HD c…", Ours: "HD c…",
-		Why: "is the token of the winner's lease, which the winner knows. A late fill with `I` keeps the newest version. In memcached the version grows, the winner is rejected, and the value is stale until it expires",
+		Name: "The version after a fill", Example: []Step{lines("mg ${k0} N30 c"), data("ms ${k0} 1 C${c0} c", "1")}, Ref: "HD c…", Ours: "HD c…",
+		Why: "The filled value gets the token of the winner's lease as its version, which the winner already knows. A late fill with `I` keeps the newest version. In memcached such a fill increases the version, so the winner is rejected and the value stays stale until it expires.",
 		Match: func(f *Finding) bool {
 			return f.versions() && (f.after("mg ma", "N") || f.after("md", "I") || f.Step.has("I")) || f.after("ms", "I", "C")
 		},
 	},
 	{
 		Name: "`E0`", Example: []Step{data("set ${k0} 0 0 1", "1"), lines("ma ${k0} c E0")}, Ref: "HD c0", Ours: "HD c…",
-		Why:   "chooses no version, and the item shows its own. In memcached no version equals it then",
+		Why:   "leasecached treats `E0` as choosing no version, so the item shows its own. In memcached, no version matches the item afterwards.",
 		Match: func(f *Finding) bool { return f.Step.has("E0") || f.after("mg ms ma md", "E0") },
 		Shows: func(s *Step) bool { return meta(s) && s.has("E0") },
 	},
 	{
-		Name: "`mn` and a bare line feed", Example: []Step{{Lines: []Line{{Words: []string{"mn"}, End: "\n"}}}}, Ref: "CLIENT_ERROR bad command line format", Ours: "MN",
-		Why:   "make a line. memcached 1.6.45 accepts no line below four bytes (1.6.18 does)",
+		Name: "`mn` with a bare line feed", Example: []Step{{Lines: []Line{{Words: []string{"mn"}, End: "\n"}}}}, Ref: "CLIENT_ERROR bad command line format", Ours: "MN",
+		Why:   "leasecached accepts this line, as memcached 1.6.18 does. memcached 1.6.45 rejects any line shorter than four bytes.",
 		Match: func(f *Finding) bool { return f.ref() == "CLIENT_ERROR bad command line format" && f.Step.is("mn") }, Harmless: true,
 	},
 	{
 		Name: "`T` and `E` of `ma`", Example: []Step{data("set ${k0} 0 0 1", "9"), lines("ma ${k0} T-1"), lines("get ${k0}")}, Ref: "VALUE k 0 2\n10\nEND", Ours: "END",
-		Why:   "always apply. memcached ignores them when the number gets another digit",
+		Why:   "leasecached always applies these flags. memcached ignores them when the number gains a digit.",
 		Match: func(f *Finding) bool { return f.after("ma", "T") || f.after("ma", "E") },
 	},
 	{
-		Name: "control bytes", Example: []Step{lines("get a\tb")}, Ref: "END", Ours: "CLIENT_ERROR bad command line format",
-		Why: "are rejected in keys, opaques and all other words. So no key that an application passes on can end a line or a word",
+		Name: "Control bytes", Example: []Step{lines("get a\tb")}, Ref: "END", Ours: "CLIENT_ERROR bad command line format",
+		Why: "leasecached rejects control bytes in keys, opaques and all other words. A key that an application takes from its input therefore cannot end a line or a word.",
 		Match: func(f *Finding) bool {
 			return strings.HasPrefix(f.ours(), "CLIENT_ERROR ") && hasControl(f.Step)
 		},
 		Shows: hasControl,
 	},
 	{
-		Name: "an opaque that is too long", Example: []Step{data("set ${k0} 0 0 1", "a"), lines("ma ${k0} O${o*32}")}, Ref: "CLIENT_ERROR cannot increment or decrement non-numeric value", Ours: "CLIENT_ERROR opaque token too long",
-		Why:   "is rejected before the command has an effect. memcached first counts, touches and makes stubs",
+		Name: "An opaque that is too long", Example: []Step{data("set ${k0} 0 0 1", "a"), lines("ma ${k0} O${o*32}")}, Ref: "CLIENT_ERROR cannot increment or decrement non-numeric value", Ours: "CLIENT_ERROR opaque token too long",
+		Why:   "leasecached rejects the command before it has any effect. memcached first changes the counter, touches the item or creates the stub.",
 		Match: func(f *Finding) bool { return longOpaque.MatchString(f.Step.text()) || f.afterMatch(longOpaque) },
 	},
 	{
 		Name: "`gat` with a key that is too long", Example: []Step{data("set ${k0} 0 0 1", "1"), lines("gat -1 ${k0} ${x*251}"), lines("get ${k0}")}, Ref: "END", Ours: "VALUE k 0 1\n1\nEND",
-		Why:   "is rejected before it has an effect. memcached first touches the keys before it",
+		Why:   "leasecached rejects the command before it has any effect. memcached first touches the keys that precede the long one.",
 		Match: func(f *Finding) bool { return f.afterMatch(longGat) },
 	},
 	{
 		Name: leftOfExpired, Example: []Step{data("set ${k0} 0 0 1", "1"), lines("mg ${k0} T-1 t")}, Ref: "HD t…", Ours: "HD t0",
-		Why:   "is 0. memcached shows the negative number of seconds as an unsigned one",
+		Why:   "leasecached reports 0. memcached prints the negative number of seconds as an unsigned number.",
 		Match: func(f *Finding) bool { return f.Step.has("t") && strings.HasPrefix(f.How, "t42949") }, Harmless: true,
 	},
 	{
-		Name: "dates after 2038", Example: []Step{data("set ${k0} 0 4102444800 1", "1"), lines("get ${k0}")}, Ref: "END", Ours: "VALUE k 0 1\n1\nEND",
-		Why:   "are in the future: expiry times have 64 bits. memcached uses 32, so the item expires at once or on another day, or rejects the number",
+		Name: "Dates after 2038", Example: []Step{data("set ${k0} 0 4102444800 1", "1"), lines("get ${k0}")}, Ref: "END", Ours: "VALUE k 0 1\n1\nEND",
+		Why:   "leasecached has 64-bit expiry times, so these dates work. memcached has 32 bits: it rejects the number, or the item expires immediately or on the wrong day.",
 		Match: func(f *Finding) bool { return distant.MatchString(f.Step.text()) || f.afterMatch(distant) },
 		Shows: func(s *Step) bool { return distant.MatchString(s.text()) },
 	},
 	{
 		Name: "`delete` with too many words", Example: []Step{lines("delete ${k0} 0 0 0")}, Ref: "NOT_FOUND", Ours: "CLIENT_ERROR bad command line format",
-		Why:   "is an error, as in older memcacheds. 1.6.45 ignores them",
+		Why:   "leasecached replies with an error, as older versions of memcached do. memcached 1.6.45 ignores the extra words.",
 		Shows: func(s *Step) bool { return s.is("delete") && s.word(4) != "" },
 	},
 	{
-		Name: "a key with a blank", Example: []Step{data("set my ${k0} 0 300 9", "flush_all")}, Ref: "CLIENT_ERROR bad command line format\n…", Ours: "CLIENT_ERROR bad command line format",
-		Why:   "gets one error, and its value is skipped, because the length is read from the right end of the line. In memcached the key sets the length, and the value may be read as commands. So a store with a number too many is an error, too",
+		Name: "A key with a space", Example: []Step{data("set my ${k0} 0 300 9", "flush_all")}, Ref: "CLIENT_ERROR bad command line format\n…", Ours: "CLIENT_ERROR bad command line format",
+		Why:   "leasecached reads the length of the value from the end of the line, so it replies with one error and skips the value. In memcached, the extra word shifts the length, and the value may be executed as commands. As a consequence, leasecached also rejects a store that has one number too many.",
 		Shows: movedLength,
 	},
 	{
-		Name: "long lines", Example: []Step{lines("delete ${x*3000}")}, Ref: "CLIENT_ERROR bad command line format", Ours: "CLIENT_ERROR line too long",
-		Why: "are rejected: a line has at most 2048 bytes, one of `get` and `gets` at most 1 MiB. memcached accepts a longer one or closes the connection, depending on how its bytes arrive",
+		Name: "Long lines", Example: []Step{lines("delete ${x*3000}")}, Ref: "CLIENT_ERROR bad command line format", Ours: "CLIENT_ERROR line too long",
+		Why: "leasecached rejects a line above 2048 bytes, or above 1 MiB for `get` and `gets`. memcached either accepts such a line or closes the connection, depending on how the bytes arrive.",
 		Match: func(f *Finding) bool {
 			return strings.Contains(string(f.Ours.Bytes), "CLIENT_ERROR line too long") || len(f.Step.Lines[0].text())-len(f.Step.Lines[0].Data) > 2048
 		},
 	},
 	{
-		Name: "a change voids the lease", Example: []Step{data("set ${k0} 0 0 1", "1"), lines("md ${k0} I"), lines("mg ${k0}"), lines("incr ${k0} 1"), lines("mg ${k0}")}, Ref: "HD Z X", Ours: "HD X W",
-		Why: "to refresh the value, also a change by `incr`, and the next reader gets a new one. memcached keeps the previous winner when it changes a value in place",
+		Name: "A change voids the lease", Example: []Step{data("set ${k0} 0 0 1", "1"), lines("md ${k0} I"), lines("mg ${k0}"), lines("incr ${k0} 1"), lines("mg ${k0}")}, Ref: "HD Z X", Ours: "HD X W",
+		Why: "Any change of a value, even by `incr`, voids the lease to refresh it, and the next reader gets a new lease. memcached keeps the previous winner when it changes a value in place.",
 		Match: func(f *Finding) bool {
 			return f.after("incr decr ma touch gat gats append prepend mg", "") && strings.HasSuffix(f.ref(), " Z X") && strings.HasSuffix(f.ours(), " X W")
 		},
 	},
 	{
-		Name: "the key in a reply", Example: []Step{data("ms ${b0} 1 b", "1"), lines("mg ${k0} k")}, Ref: "HD kaw== b", Ours: "HD kk",
-		Why: "has the form of the request. memcached returns the form in which it was stored, and the key of a stub that was requested in base64 in plain, with line ends if it has any",
+		Name: "The key in a reply", Example: []Step{data("ms ${b0} 1 b", "1"), lines("mg ${k0} k")}, Ref: "HD kaw== b", Ours: "HD kk",
+		Why: "leasecached returns the key in the form that the request used. memcached returns it in the form in which it was stored. If a stub was requested in base64, memcached returns its key unencoded, including any line ends.",
 		Match: func(f *Finding) bool {
 			return f.Step.is("me mg ms md ma") && (f.Step.is("me") || f.Step.has("k")) && sameBut(f.ref(), f.ours())
 		}, Harmless: true,
 	},
 	{
-		Name: "the largest value", Example: []Step{data("set ${k0} 0 0 1048576", "${v*1048576}")}, Ref: "SERVER_ERROR object too large for cache", Ours: "STORED",
-		Why: "has 1 MiB. memcached includes the header and the key in that, so its largest value is a little smaller",
+		Name: "The largest value", Example: []Step{data("set ${k0} 0 0 1048576", "${v*1048576}")}, Ref: "SERVER_ERROR object too large for cache", Ours: "STORED",
+		Why: "leasecached stores values of up to 1 MiB. memcached counts the header and the key against that limit, so its largest value is slightly smaller.",
 		Match: func(f *Finding) bool {
 			quiet := func(s Step) bool { return announcedBelow(&s) && meet(s.keys(), f.Step.keys()) }
 			return f.ref() == "SERVER_ERROR object too large for cache" && f.ours() != "" && announcedBelow(f.Step) || slices.ContainsFunc(f.recent, quiet)
@@ -138,33 +138,33 @@ var Deliberate = []Difference{
 	},
 	{
 		Name: flushedBack, Example: []Step{data("set ${k0} 0 0 1", "1"), lines("flush_all ${now-100000}"), lines("get ${k0}")}, Ref: "VALUE k 0 1\n1\nEND", Ours: "END",
-		Why: "removes everything that is stored. memcached removes nothing if it started after that time",
+		Why: "leasecached removes everything. memcached removes nothing if it was started after that time.",
 		Match: func(f *Finding) bool {
 			return slices.ContainsFunc(f.recent, func(s Step) bool { return strings.Contains(s.text(), "flush_all ${now-") })
 		},
 	},
 	{
 		Name: "HTTP", Example: []Step{lines("HEAD /")}, Ref: "ERROR", Ours: "closes",
-		Why:   "a line that begins with an HTTP method closes the connection, whatever follows, and is logged. memcached looks at the end of the line",
+		Why:   "If a line begins with an HTTP method, leasecached closes the connection and logs it, whatever follows the method. memcached looks at the end of the line instead.",
 		Match: func(f *Finding) bool { return f.Step.is("GET POST PUT HEAD DELETE OPTIONS PATCH") && f.Ours.Closed },
 	},
 	{
-		Name: "an empty line after an error of `get`", Example: []Step{lines("get ${x*251}")}, Ref: "CLIENT_ERROR bad command line format\n", Ours: "CLIENT_ERROR bad command line format",
-		Why: "comes from memcached 1.6.45 only (not from 1.6.18)",
+		Name: "An empty line after an error of `get`", Example: []Step{lines("get ${x*251}")}, Ref: "CLIENT_ERROR bad command line format\n", Ours: "CLIENT_ERROR bad command line format",
+		Why: "memcached 1.6.45 sends an empty line after the error. leasecached and memcached 1.6.18 do not.",
 		Match: func(f *Finding) bool {
 			return f.Step.is("get gets gat gats") && f.At > 0 && f.At < len(f.RefUnits) && f.ref() == "" && strings.HasPrefix(lineAt(f.RefUnits, f.At-1), "CLIENT_ERROR ")
 		}, Harmless: true,
 	},
 	{
 		Name: "`me` with `b`", Example: []Step{data("set ${k0} 0 0 1", "1"), lines("me ${b0} b")}, Ref: "EN", Ours: "ME …",
-		Why:   "memcached 1.6.45 ignores a `b` at the end of the line (1.6.18 does not)",
+		Why:   "memcached 1.6.45 ignores a `b` at the end of the line. leasecached and memcached 1.6.18 decode the key.",
 		Match: func(f *Finding) bool { return f.Step.is("me") && f.Step.word(2) == "b" && f.Step.word(3) == "" }, Harmless: true,
 	},
 }
 
 const (
 	flushedBack   = "`flush_all` with a time in the past"
-	leftOfExpired = "the time left of an expired item"
+	leftOfExpired = "The remaining TTL of an expired item"
 )
 
 // contract is the 1.6 version whose replies are the contract.

@@ -7,14 +7,16 @@ import (
 	"strings"
 )
 
-// Difference is an expected one.
+// Difference is an expected difference between the replies of two servers.
 type Difference struct {
+	// Name is its heading in the docs.
 	Name string
 	// Example shows it: the replies to its last step differ. Ref and Ours are these replies, with … for
 	// any text.
 	Example   []Step
 	Ref, Ours string
-	Why       string
+	// Why explains it in the docs, in whole sentences.
+	Why string
 	// Match reports whether a finding is this difference; without it, Shows does. Hide removes what is
 	// expected to differ from both replies before they are compared.
 	Match func(f *Finding) bool
@@ -105,10 +107,9 @@ func expect(expected []Difference, f *Finding) *Difference {
 	return &expected[i]
 }
 
-// Table formats differences as a Markdown table.
-func Table(differences []Difference, ref, ours string) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "| | for example | %s | %s |\n|---|---|---|---|\n", ref, ours)
+// Sections formats differences as Markdown: for each a heading, the explanation, and a table with the example.
+func Sections(differences []Difference, ref, ours string) string {
+	var sections []string
 	replied := func(text string) string {
 		switch text {
 		case "":
@@ -126,9 +127,11 @@ func Table(differences []Difference, ref, ours string) string {
 			}
 			sent += s.text()
 		}
-		fmt.Fprintf(&b, "| **%s**: %s | %s | %s | %s |\n", d.Name, d.Why, code(strings.TrimSuffix(strings.ReplaceAll(sent, "\r\n", "\n"), "\n")), replied(d.Ref), replied(d.Ours))
+		requests := code(strings.TrimSuffix(strings.ReplaceAll(sent, "\r\n", "\n"), "\n"))
+		sections = append(sections, fmt.Sprintf("### %s\n\n%s\n\n| requests | %s | %s |\n|---|---|---|\n| %s | %s | %s |\n",
+			d.Name, d.Why, ref, ours, requests, replied(d.Ref), replied(d.Ours)))
 	}
-	return b.String()
+	return strings.Join(sections, "\n")
 }
 
 var (

@@ -1,4 +1,3 @@
 // Package docs compares pages with the code: it runs the programs in docs/guide.md, and checks that those in
-// docs/reference/protocol.md are the tested ones and that the tests in docs/design/schedules.md exist. It also
-// checks that the links between pages resolve.
+// docs/reference/protocol-examples.md are the tested ones and that the tests in docs/design/schedules.md exist.
 package docs

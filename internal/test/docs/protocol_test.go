@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The programs in docs/reference/protocol.md are the files that internal/test/clients runs.
+// The programs in docs/reference/protocol-examples.md are the files that internal/test/clients runs.
 func TestProgramsOfTheProtocol(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/protocol.md")
+	page, err := os.ReadFile("../../../docs/reference/protocol-examples.md")
 	require.NoError(t, err)
 	for file, language := range map[string]string{"leases.py": "python", "leases.mjs": "js"} {
 		program, err := os.ReadFile("../../../docs/examples/" + file)
