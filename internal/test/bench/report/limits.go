@@ -2,13 +2,15 @@ package report
 
 // The sections on TLS and overload.
 var (
-	tlsSection = section{TLS, "What TLS costs", `How much more processor time does a key cost the server with TLS 1.3? Each server runs twice, with and without TLS, and
-has 50 connections and values of 100 bytes. Handshakes do not count. Here the ratio is the time with TLS divided by that
-without, so less is better.`, tlsCost}
-	overloadSection = section{Overload, "Overload", `What is left at three times the capacity? *Capacity* is the highest rate of values that the server reached without
-rejecting any, with 64 requests under way on each of 32 connections or with any number. Then gets come due at three times
-that rate, whether or not earlier ones have a reply. *Goodput* is the rate of values that arrive within 250 ms of when they
-were due, as a share of the capacity, after two seconds of overload. [limits.md](../operate/limits.md#overload) has the rules.`, overload}
+	tlsSection = section{TLS, "What TLS costs", `This measures how much more processor time the server spends on one key with TLS 1.3. Each server runs once with TLS and once
+without, with 50 connections and values of 100 bytes. Handshakes are not included. In this section the ratio is the time with TLS
+divided by the time without it, so **lower is better**.`, tlsCost}
+	overloadSection = section{Overload, "Overload", `This measures how much useful work the server still does at three times its capacity.
+
+*Capacity* is the highest rate at which the server returned values without rejecting any request, either with 64 requests in flight
+on each of 32 connections or with an unlimited number. The generator then schedules gets at three times that rate, without waiting
+for earlier replies. *Goodput* is the rate of values that arrive within 250 ms of their scheduled time, as a percentage of the
+capacity. It is measured after two seconds of overload. [limits.md](../operate/limits.md#overload) explains how the server sheds load.`, overload}
 )
 
 func tlsCost(w *writer, r *Run) {
@@ -27,11 +29,11 @@ func tlsCost(w *writer, r *Run) {
 			rows = append(rows, []string{c + ", " + s.Name, number(plain.Median(CPU), 2), number(secure.Median(CPU), 2), cell})
 		}
 	}
-	w.table([]string{"", "µs a key: plain", WithTLS, "ratio"}, rows)
+	w.table([]string{"", "µs per key: without TLS", WithTLS, "ratio"}, rows)
 }
 
 func overload(w *writer, r *Run) {
-	header := []string{"", "capacity, requests/s", "core used for it", "goodput", "requests with a value or an error in time", "goodput with `--overload-delay 0`"}
+	header := []string{"", "capacity, requests/s", "core used at capacity", "goodput", "requests with a value or an error in time", "goodput with `--overload-delay 0`"}
 	w.byPoint(r, header, func(p *Point) []string {
 		good := ratio(p, Goodput, p, Capacity).median
 		return []string{p.Case, thousands(p.Median(Capacity)), percent(p.Median(Busy), 0),

@@ -33,27 +33,38 @@ func Order() []string {
 
 const intro = `# Benchmarks
 
-One load generator measures leasecached, memcached and Redis in turn (A B C A B C …). The server has one processor core and
-the load another. Figures are medians over the rounds. A ratio is computed for each round and printed in bold with its
-smallest and largest value; **above 1, leasecached is better**. A server that returns a wrong byte, or misses what it
-holds, fails the run. ✓ and ✗ mark the figures that have a goal.
+This page compares leasecached with memcached and Redis, and measures its cost in front of PostgreSQL. It is generated from the stored
+results; [How to run it](#how-to-run-it) shows how to repeat them.
+
+One load generator measures the servers in alternating rounds (A B C A B C …). The server runs on one processor core, and the generator
+on another. A run fails if a server returns a wrong byte, or misses a key that it should hold.
+
+Figures are medians over the rounds. Ratios are computed for each round, and printed in bold with the smallest and largest value in
+parentheses. Unless a section says otherwise, **a ratio above 1 means that leasecached is better**. Where the project has set a goal
+for a figure, ✓ or ✗ shows whether it was reached.
 
 `
 
 const footer = `## How to run it
 
 ` + "```" + `
-make bench                  # everything, in some 45 minutes, to this page
-make bench BENCH=quick      # everything in short, in some minutes, to bin/bench
+make bench                  # everything; takes about 45 minutes and rewrites this page
+make bench BENCH=quick      # short runs; takes a few minutes and writes to bin/bench
 MEMCACHED=path,path REDIS=path make bench
 go run ./internal/test/bench -help
 ` + "```" + `
 
-Linux and two cores are needed. Servers that are not installed are left out. ` + "`-base path`" + ` adds another build of leasecached.
-` + "`go run ./internal/test/bench -render`" + ` writes this page again from the results in [benchmarks/](benchmarks). PostgreSQL's programs
-are taken from the path or ` + "`LEASECACHE_PG_BIN`" + `; its data is in ` + "`TMPDIR`" + `, whose disk the commits wait for.
-The disk tier's files are there too, and need 6 GiB. ` + "`-run tieron,diskhits`" + ` measures only those sections, and keeps the others.
-` + "`make microbench`" + ` runs the microbenchmarks of parser, rules, store and server. ` + "`make microdiff`" + ` compares them with
+The benchmarks need Linux and two cores, and skip servers that are not installed. They look for PostgreSQL's programs in ` + "`PATH`" + ` or in
+` + "`LEASECACHE_PG_BIN`" + `. PostgreSQL's data goes to ` + "`TMPDIR`" + `, so its commits wait for that disk. The files of the disk tier also go there, and
+need 6 GiB.
+
+| option of ` + "`go run ./internal/test/bench`" + ` | effect |
+|---|---|
+| ` + "`-run tieron,diskhits`" + ` | measures only these sections, and keeps the others |
+| ` + "`-base path`" + ` | also measures another build of leasecached |
+| ` + "`-render`" + ` | regenerates this page from the results in [benchmarks/](benchmarks) |
+
+` + "`make microbench`" + ` runs the microbenchmarks of the parser, the rules, the store and the server. ` + "`make microdiff`" + ` compares them with
 ` + "`bin/micro-baseline.txt`" + `, which ` + "`make microbase`" + ` writes for this machine.
 `
 
@@ -81,7 +92,7 @@ func render(runs []*Run) (map[string][]byte, error) {
 	for _, s := range sections {
 		for _, r := range runs {
 			if r.Experiment == s.experiment {
-				w.printf("## %s\n\n%s\n%s\n\n", s.title, s.method, origin(r))
+				w.printf("## %s\n\n%s\n\n%s\n\n", s.title, s.method, origin(r))
 				s.write(w, r)
 			}
 		}
@@ -153,7 +164,7 @@ func (w *writer) summary(runs []*Run) string {
 		if r.Machine == runs[0].Machine {
 			add("Measured on: " + r.Machine + ".")
 		} else {
-			add("Some sections on: " + r.Machine + ".")
+			add("Some sections were measured on: " + r.Machine + ".")
 		}
 		for _, name := range r.Missing {
 			add("**" + name + " was not installed** for some of the measurements.")

@@ -30,19 +30,26 @@ func updates(w *writer, r *Run) {
 		header = append(header, way+": updates/s", "ms", "B / µs")
 	}
 	w.table(header, rows)
-	w.WriteString(`The lease level adds a request to the cache after the commit, and no work for the database. The intent level adds a request
-before the transaction and one after it, and two statements within it: a shared advisory lock for the shard, and a
-` + "`SELECT … FOR SHARE`" + ` of the shard's row in the fence. PostgreSQL writes that row lock to the WAL, and more if several
-writers hold it at once. Between machines that is three more round trips with ` + "`database/sql`" + `, and the database plans the
-statements each time. ` + "`pgxfence`" + ` prepares them and sends them with BEGIN, so it adds only the two round trips to the cache; in its
-rows, all three columns use pgx's own pool. Its Batch also sends the UPDATE with BEGIN, and its Exec COMMIT, too. The first two
-columns send BEGIN, UPDATE and COMMIT one by one, except in the last row, where they send only the UPDATE. The slower the database's
-disk, the smaller the difference. Not included are the first intent of a shard after a server's start, which waits for the
-server's disk, and the first change of a page after a checkpoint, which adds up to 8 KiB of WAL.
+	w.WriteString(`The lease level adds one request to the cache after the commit, and no work for the database.
 
-Use the intent level for data that must never be stale: balances, stock, permissions. Use the lease level where readers may
-see the old value until the writer's call returns, or until its time to live ends if the writer dies between commit and
-invalidation. A key has the level of its weakest writer.
+The intent level adds one request to the cache before the transaction and one after it. It also adds two statements to the
+transaction: a shared advisory lock for the shard, and a ` + "`SELECT … FOR SHARE`" + ` of the shard's fence row. PostgreSQL writes that row
+lock to the WAL, and writes more if several writers hold the lock at once.
+
+With ` + "`database/sql`" + `, the intent level takes three more round trips between machines, and the database plans the statements every
+time. ` + "`pgxfence`" + ` prepares the statements and sends them together with BEGIN, so it adds only the two round trips to the cache. Its
+` + "`Batch`" + ` also sends the UPDATE together with BEGIN, and its ` + "`Exec`" + ` sends the COMMIT as well.
+
+In the rows for ` + "`pgxfence`" + `, all three levels use pgx's own pool. "UPDATE alone" and the lease level send BEGIN, UPDATE and COMMIT
+one by one, except in the last row, where they send only the UPDATE.
+
+The slower the database's disk is, the smaller the difference between the levels. The figures leave out two occasional costs. The
+first intent of a shard after a server's start waits for the server's disk. And the first change of a page after a checkpoint adds up
+to 8 KiB of WAL.
+
+Use the intent level for data that must never be stale, such as balances, stock and permissions. Use the lease level if readers may
+see the old value until the writer's call returns, or, if the writer dies between the commit and the invalidation, until the value
+expires. A key has the level of its weakest writer.
 
 `)
 }
@@ -61,10 +68,10 @@ func storm(w *writer, r *Run) {
 		})
 	}
 	w.table([]string{"", "updates/s", "reads/s", "hits", "p50, µs", "p99", "loads/s", "loads for each update"}, rows)
-	w.WriteString(`Hits cost the same at every level. At the lease level, a written key is missed once: one reader loads it, and the others wait
-for that value. At the intent level the key is not cached during the transaction, and each reader loads it from the database.
-So the loads grow with the length of transactions and the popularity of what they write. Readers share their core with the
-writers, which also lowers the reads a second.
+	w.WriteString(`A hit costs the same at every level. At the lease level, each write causes one miss: one reader loads the key, and the others wait for
+that value. At the intent level, the key is not cached during the transaction, so every reader loads it from the database. The number
+of loads therefore grows with the length of the transactions and with the popularity of the keys that they write. In this test the
+readers share their core with the writers, which also lowers the read rate.
 
 `)
 }
@@ -81,14 +88,17 @@ func deaths(w *writer, r *Run) {
 		rows = append(rows, line)
 	}
 	w.table([]string{"length of the intent", "cached again after, ms", "until the intent expired", "fence", "load and fill"}, rows)
-	w.WriteString(`Until the intent expires, the writer may still commit, and reads go to the database. Then the first reader with a ` + "`Fencer`" + `
-shuts the writer out, loads the value and stores it. The default length is 5 s, ` + "`client.Options.Intent`" + `; ` + "`WithIntent`" + ` sets a
-shorter one, after which a slower transaction is given up. A writer that rolls back ends its intent itself. If the writer's
-machine disappears, the fence waits until the database closes the connections ([settings](../operate/fence.md#configure-the-database)).
+	w.WriteString(`Until the intent expires, the writer may still commit, so reads go to the database. After that, the first reader with a ` + "`Fencer`" + `
+fences the writer, loads the value and stores it. A writer that rolls back ends its intent itself, without this delay.
+
+An intent lasts 5 s by default (` + "`client.Options.Intent`" + `). ` + "`WithIntent`" + ` sets a shorter length, but a transaction that takes longer than
+its intent is abandoned. If the writer's whole machine disappears, the fence has to wait until the database closes the writer's
+connections ([settings](../operate/operations.md#the-fence)).
 `)
 	for _, x := range axis(r, NoFencer) {
-		w.printf(`Without a `+"`Fencer`"+` the key stays uncached: after an intent of %g s, every read in %s s went to the database. That ends when
-another client fences, or [`+"`leasectl fence run` or `watch`"+`](../operate/fence.md#fencing-without-a-client).
+		w.printf(`
+Without a `+"`Fencer`"+`, the key stays uncached. After an intent of %g s, every read in the %s s of the test went to the database. That lasts
+until another client fences, or until [`+"`leasectl fence run`"+` or `+"`watch`"+`](../operate/operations.md#fencing-without-a-client) does.
 `, x, trim(r.find(NoFencer, x, AtIntent).Median(Unfenced)/1e3))
 	}
 	w.WriteString("\n")

@@ -45,7 +45,7 @@ func headline(w *writer, r *Run) {
 	own := r.Servers[0].Name
 	least := math.Inf(1)
 	cases := []string{Get50, Get1000, Pipelined, Multiget, MetaPiped, Set50, SetPiped}
-	w.byServer(r, "µs a key, and ratio", cases, func(row int, s Server, mine bool) string {
+	w.byServer(r, "µs per key, and ratio", cases, func(row int, s Server, mine bool) string {
 		c := cases[row]
 		p := r.find(c, 0, s.Name)
 		if busy := p.Median(Busy); busy < least {
@@ -73,7 +73,7 @@ func headline(w *writer, r *Run) {
 				q.String() + w.goal(c, q.median >= 0.97, "≥ 0.97")})
 		}
 	}
-	w.table([]string{"a read with a lease, hits only", "get, µs", "lg, µs", "get / lg"}, leases)
+	w.table([]string{"lg compared with get, hits only", "get, µs", "lg, µs", "get / lg"}, leases)
 }
 
 func curves(w *writer, r *Run) {
@@ -136,7 +136,7 @@ func crowds(w *writer, r *Run) {
 	if i := slices.Index(labels, Idling); i >= 0 {
 		labels[i] = "no requests at all"
 	}
-	w.byServer(r, "beside", labels, func(row int, s Server, mine bool) string {
+	w.byServer(r, "misbehaving connections", labels, func(row int, s Server, mine bool) string {
 		c := labels[row]
 		beside, alone := r.find(c, 0, s.Name), r.find(c, 0, s.Name+", "+NoCrowd)
 		if beside == nil {
@@ -189,7 +189,7 @@ func full(w *writer, r *Run) {
 		limit := size(p.Median(Limit))
 		rows = append(rows, []string{limit, thousands(p.Median(Items)), w.ofLimit(p, "resident memory of a full cache, "+limit)})
 	}
-	w.table([]string{"`--memory`", "items held", "resident, of the limit"}, rows)
+	w.table([]string{"`--memory`", "items held", "resident memory / limit"}, rows)
 }
 
 func shift(w *writer, r *Run) {
@@ -218,7 +218,7 @@ func pauses(w *writer, r *Run) {
 		}
 		rows = append(rows, line)
 	}
-	w.table([]string{"held", "resident", "collections", "pause: median, µs", "longest", "latency: p50, µs", "p99", "p99.9", "max"}, rows)
+	w.table([]string{"data held", "resident", "collections", "pause: median, µs", "longest", "latency: p50, µs", "p99", "p99.9", "max"}, rows)
 }
 
 func equalRSS(w *writer, r *Run) {
@@ -245,5 +245,5 @@ func equalRSS(w *writer, r *Run) {
 		ahead := round(100*(own-best), 3)
 		rows = append(rows, append(line, fmt.Sprintf("%+.2f", ahead)+w.goal("hit ratio, "+c, ahead > 0, "> 0")))
 	}
-	w.table(append(header, "ahead by, points"), rows)
+	w.table(append(header, "lead, percentage points"), rows)
 }
