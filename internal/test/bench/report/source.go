@@ -93,12 +93,12 @@ fences the writer, loads the value and stores it. A writer that rolls back ends 
 
 An intent lasts 5 s by default (` + "`client.Options.Intent`" + `). ` + "`WithIntent`" + ` sets a shorter length, but a transaction that takes longer than
 its intent is abandoned. If the writer's whole machine disappears, the fence has to wait until the database closes the writer's
-connections ([settings](../operate/operations.md#the-fence)).
+connections ([settings](../operate/fence.md#configure-the-database)).
 `)
 	for _, x := range axis(r, NoFencer) {
 		w.printf(`
 Without a `+"`Fencer`"+`, the key stays uncached. After an intent of %g s, every read in the %s s of the test went to the database. That lasts
-until another client fences, or until [`+"`leasectl fence run`"+` or `+"`watch`"+`](../operate/operations.md#fencing-without-a-client) does.
+until another client fences, or until [`+"`leasectl fence run`"+` or `+"`watch`"+`](../operate/fence.md#fencing-without-a-client) does.
 `, x, trim(r.find(NoFencer, x, AtIntent).Median(Unfenced)/1e3))
 	}
 	w.WriteString("\n")
