@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"reflect"
 	"strconv"
+
+	"github.com/leasecache/leasecache/internal/keyformat"
 )
 
 // part appends the text of an id, or of a part of it.
@@ -27,11 +29,13 @@ func partOf(t reflect.Type, exported bool, separator string) (part, error) {
 	case kind == reflect.Interface:
 		return nil, fmt.Errorf("%v may hold values of several types", t)
 	case kind == reflect.String:
-		return func(dst []byte, v reflect.Value) ([]byte, error) { return escape(dst, v.String(), separator), nil }, nil
+		return func(dst []byte, v reflect.Value) ([]byte, error) {
+			return keyformat.Escape(dst, v.String(), separator), nil
+		}, nil
 	case exported && t.Implements(textMarshaler):
 		return func(dst []byte, v reflect.Value) ([]byte, error) {
 			text, err := v.Interface().(encoding.TextMarshaler).MarshalText()
-			return escape(dst, string(text), separator), err
+			return keyformat.Escape(dst, string(text), separator), err
 		}, nil
 	case kind == reflect.Bool:
 		return func(dst []byte, v reflect.Value) ([]byte, error) { return strconv.AppendBool(dst, v.Bool()), nil }, nil
@@ -45,7 +49,7 @@ func partOf(t reflect.Type, exported bool, separator string) (part, error) {
 	all, err := partsOf(t, exported)
 	if err != nil && exported && t.Implements(stringer) {
 		return func(dst []byte, v reflect.Value) ([]byte, error) {
-			return escape(dst, v.Interface().(fmt.Stringer).String(), separator), nil
+			return keyformat.Escape(dst, v.Interface().(fmt.Stringer).String(), separator), nil
 		}, nil
 	}
 	return all, err
@@ -65,7 +69,7 @@ func partsOf(t reflect.Type, exported bool) (part, error) {
 	var values func(v reflect.Value, i int) reflect.Value
 	switch t.Kind() {
 	case reflect.Array:
-		p, err := partOf(t.Elem(), exported, ",")
+		p, err := partOf(t.Elem(), exported, keyformat.FieldSeparator)
 		if err != nil {
 			return nil, err
 		}
@@ -80,7 +84,7 @@ func partsOf(t reflect.Type, exported bool) (part, error) {
 			if f.Name == "_" { // == ignores it, too
 				continue
 			}
-			p, err := partOf(f.Type, exported && f.IsExported(), ",")
+			p, err := partOf(f.Type, exported && f.IsExported(), keyformat.FieldSeparator)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", f.Name, err)
 			}
@@ -93,7 +97,7 @@ func partsOf(t reflect.Type, exported bool) (part, error) {
 	return func(dst []byte, v reflect.Value) (_ []byte, err error) {
 		for i, p := range parts {
 			if i > 0 {
-				dst = append(dst, ',')
+				dst = append(dst, keyformat.FieldSeparator...)
 			}
 			if dst, err = p(dst, values(v, i)); err != nil {
 				return nil, err

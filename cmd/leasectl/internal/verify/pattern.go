@@ -2,13 +2,12 @@ package verify
 
 import (
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
+
+	"github.com/leasecache/leasecache/internal/keyformat"
 )
 
 // placeholder is {name} or {name:type}.
@@ -22,18 +21,10 @@ type partType struct {
 }
 
 var partTypes = map[string]partType{
-	"":    {`.*?`, unescape, nil},
+	"":    {`.*?`, func(s string) (any, error) { return keyformat.Unescape(s) }, nil},
 	"raw": {`.*?`, func(s string) (any, error) { return s, nil }, nil},
 	"int": {`-?[0-9]+`, func(s string) (any, error) { return strconv.ParseInt(s, 10, 64) }, int64(1)},
 	"hex": {`(?:[0-9a-fA-F]{2})+`, func(s string) (any, error) { return hex.DecodeString(s) }, nil},
-}
-
-// unescape undoes what package client/cache does to an id.
-func unescape(s string) (any, error) {
-	if strings.HasPrefix(s, "%h") {
-		return nil, errors.New("the id was too long, and the key has only its hash")
-	}
-	return url.PathUnescape(s)
 }
 
 // pattern takes keys apart.

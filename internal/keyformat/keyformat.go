@@ -1,0 +1,96 @@
+// Package keyformat defines how the keys and tags of the typed cache (client/cache) are spelled. The cache writes them with this package,
+// and leasectl reads them with it.
+//
+//	KIND:ID           a key
+//	KIND@TENANT:ID    a key of a tenant
+//	KIND:%hHASH       a key that would be longer than MaxKey; HASH is the SHA-256 of the long key, in hexadecimal
+//	TAG               a tag
+//	TAG@TENANT        a tag of a tenant
+//	HASH              a tag that would be longer than MaxTag: the first 16 bytes of its SHA-256, in hexadecimal
+//
+// The id of a struct or an array consists of its fields, separated by commas. In all text, a space, a control character and % are
+// written as %XX. So are : and @ in the kind and the tenant of a key, and a comma in a field of an id. The client puts its namespace
+// before each key and tag.
+//
+// This is a stored format. Programs of different releases share a cache, and a writer that spells a key differently from a reader does
+// not invalidate the reader's value.
+package keyformat
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"net/url"
+	"strings"
+)
+
+// The longest key and tag, in bytes. Both leave 32 bytes of the protocol's limit for the client's namespace.
+const (
+	MaxKey = 218
+	MaxTag = 32
+)
+
+// FieldSeparator stands between the fields of an id.
+const FieldSeparator = ","
+
+// kindSeparators end the kind and the tenant in a key.
+const kindSeparators = ":@"
+
+// hashMark begins a hashed id. Escaped text never begins with it, because there two hexadecimal digits follow each %.
+const hashMark = "%h"
+
+// Kind returns the name of a kind as it is spelled in keys.
+func Kind(name string) string { return string(Escape(nil, name, kindSeparators)) }
+
+// Prefix returns the part of a key before the id. kind is a result of Kind. tenant is the plain name, or empty if there is no tenant.
+func Prefix(kind, tenant string) string {
+	if tenant == "" {
+		return kind + ":"
+	}
+	return string(append(Escape([]byte(kind+"@"), tenant, kindSeparators), ':'))
+}
+
+// Key returns the key for a prefix followed by an escaped id: those bytes, or their hash if they are too long. kind is a result of Kind.
+// Unless it hashes, it allocates only the result.
+func Key(kind string, prefixAndID []byte) string {
+	if len(prefixAndID) > MaxKey {
+		sum := sha256.Sum256(prefixAndID)
+		return kind + ":" + hashMark + hex.EncodeToString(sum[:])
+	}
+	return string(prefixAndID)
+}
+
+// Tag returns the name of a tag in the cache. tenant is empty if there is no tenant. Two tags may get the same name, which only
+// invalidates too much.
+func Tag(tag, tenant string) string {
+	name := Escape(nil, tag, "")
+	if tenant != "" {
+		name = Escape(append(name, '@'), tenant, "")
+	}
+	if len(name) > MaxTag {
+		sum := sha256.Sum256(name)
+		name = hex.AppendEncode(nil, sum[:MaxTag/2])
+	}
+	return string(name)
+}
+
+// Escape appends text to dst. It writes spaces, control characters, % and the bytes in separators as %XX.
+func Escape(dst []byte, text, separators string) []byte {
+	for i := range len(text) {
+		b := text[i]
+		if b <= ' ' || b == 0x7F || b == '%' || strings.IndexByte(separators, b) >= 0 {
+			dst = append(dst, '%', "0123456789ABCDEF"[b>>4], "0123456789ABCDEF"[b&15])
+		} else {
+			dst = append(dst, b)
+		}
+	}
+	return dst
+}
+
+// Unescape returns the text of an escaped part of a key. It fails for a malformed %XX, and for an id that Key has replaced by a hash.
+func Unescape(part string) (string, error) {
+	if strings.HasPrefix(part, hashMark) {
+		return "", errors.New("the id was too long, so the key contains only its hash")
+	}
+	return url.PathUnescape(part)
+}
