@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/load"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -55,7 +56,7 @@ The exit code is 3 if a request failed, or if the 99th percentile is not below -
 				return err
 			}
 			if o.json() {
-				err = writeJSON(c.OutOrStdout(), r)
+				err = render.JSON(c.OutOrStdout(), r)
 			} else {
 				err = r.text(c.OutOrStdout())
 			}
@@ -109,21 +110,21 @@ func flagInRange[T cmp.Ordered](name string, value, least, most T) error {
 
 func (b *benchmark) run(ctx context.Context, o *options) (*benchResult, error) {
 	var status api.Status
-	if _, err := o.request(ctx, http.MethodGet, api.PathStatus, nil, nil, &status); err != nil {
+	if _, err := o.Request(ctx, http.MethodGet, api.PathStatus, nil, nil, &status); err != nil {
 		return nil, err
 	}
 	// As if this node got all keys. A cache in use is often full, so a hundredth is always allowed.
 	if m := status.Memory; !b.evict && b.work.Bytes() > max(m.LimitBytes-m.UsedBytes, m.LimitBytes/100) {
-		return nil, fmt.Errorf("the keys take %s and would evict other values: lower --keys or --size, or allow it with --evict", size(b.work.Bytes()))
+		return nil, fmt.Errorf("the keys take %s and would evict other values: lower --keys or --size, or allow it with --evict", render.Size(b.work.Bytes()))
 	}
 	c, err := b.connect(o, status.Listen)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	b.plan.Timeout, b.work.TTL = o.timeout, b.plan.Duration+5*time.Minute
+	b.plan.Timeout, b.work.TTL = o.Timeout, b.plan.Duration+5*time.Minute
 	traffic := b.work.On(c)
-	defer traffic.Remove(o.timeout)
+	defer traffic.Remove(o.Timeout)
 	if !b.cold {
 		if err := traffic.Fill(ctx); err != nil {
 			return nil, fmt.Errorf("cannot fill the keys: %w", err)
@@ -142,20 +143,20 @@ func (b *benchmark) connect(o *options, listen string) (*client.Client, error) {
 	if addr == "" {
 		host, port, err := net.SplitHostPort(listen)
 		if err != nil {
-			return nil, fmt.Errorf("%s has no TCP port for clients: name another node with --addr", o.server)
+			return nil, fmt.Errorf("%s has no TCP port for clients: name another node with --addr", o.Server)
 		}
-		if net.ParseIP(host).IsUnspecified() || loopback(listen) == loopback(o.server) {
-			host, _, _ = net.SplitHostPort(o.server)
+		if net.ParseIP(host).IsUnspecified() || loopback(listen) == loopback(o.Server) {
+			host, _, _ = net.SplitHostPort(o.Server)
 		} else if loopback(listen) {
-			return nil, fmt.Errorf("%s serves only clients on its own machine: run the command there, or give --addr", o.server)
+			return nil, fmt.Errorf("%s serves only clients on its own machine: run the command there, or give --addr", o.Server)
 		}
 		addr = net.JoinHostPort(host, port)
 	}
-	with, err := o.clientOptions(addr)
+	with, err := o.ClientOptions(addr)
 	if err != nil {
 		return nil, err
 	}
 	with.RequireCache = true // otherwise a cache that is down would be very fast
-	with.DialTimeout, with.RequestTimeout, with.StallTimeout, with.RetryFor = o.timeout, o.timeout, o.timeout, o.timeout
+	with.DialTimeout, with.RequestTimeout, with.StallTimeout, with.RetryFor = o.Timeout, o.Timeout, o.Timeout, o.Timeout
 	return client.New(with)
 }

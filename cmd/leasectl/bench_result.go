@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/load"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 )
 
 // benchResult is the result of leasectl bench, in the form of -o json.
@@ -32,7 +33,7 @@ func (b *benchmark) judge(m *load.Result) *benchResult {
 	}
 	switch {
 	case m.Failed > 0:
-		r.Missed = "requests failed; the first: " + oneLine(m.FirstError)
+		r.Missed = "requests failed; the first: " + render.OneLine(m.FirstError)
 	case b.maxP99 > 0 && m.Latency(99) >= b.maxP99:
 		r.Missed = fmt.Sprintf("p99 is not below %v", b.maxP99)
 	}
@@ -49,5 +50,5 @@ func (r *benchResult) text(w io.Writer) error {
 	if r.Missed != "" {
 		lines = append(lines, "missed", r.Missed)
 	}
-	return facts(w, lines...)
+	return render.Facts(w, lines...)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/internal/certs"
 )
 
@@ -233,7 +234,7 @@ func (ca *caCommand) token(c *cobra.Command, args []string) error {
 		return err
 	}
 	if ca.json() {
-		return writeJSON(c.OutOrStdout(), map[string]string{"token": token})
+		return render.JSON(c.OutOrStdout(), map[string]string{"token": token})
 	}
 	_, err = fmt.Fprintln(c.OutOrStdout(), token)
 	return err
@@ -255,7 +256,7 @@ func issuedTo(dir string, c *x509.Certificate) issuedCertificate {
 
 func (ca *caCommand) report(c *cobra.Command, made []issuedCertificate) error {
 	if ca.json() {
-		return writeJSON(c.OutOrStdout(), map[string]any{"certificates": made})
+		return render.JSON(c.OutOrStdout(), map[string]any{"certificates": made})
 	}
 	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "TLS-DIR\tROLE\tEXPIRES\tHOSTS")

@@ -93,7 +93,4 @@ func TestCredentials(t *testing.T) {
 	plain := httptest.NewServer(http.NotFoundHandler())
 	defer plain.Close()
 	exits(t, 1, "status --tls-dir c/admin --server "+plain.Listener.Addr().String(), "TLS")
-
-	_, err := (&credentials{tokenFile: "token"}).tokenFor("cache.test:11212")
-	require.ErrorContains(t, err, "without encryption")
 }

@@ -12,9 +12,11 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/trial"
 	"github.com/leasecache/leasecache/shard"
-	"github.com/spf13/cobra"
 )
 
 func newCluster() *cobra.Command {
@@ -119,7 +121,7 @@ func ownersTable(nodes *trial.Cluster, m *shard.Map, ok bool) (string, error) {
 		}
 		owned[m.Nodes[o].ID]++
 	}
-	t := newTable("NODE", "CLIENTS", "ADMIN", "PID#", "STATE", "SHARDS#")
+	t := render.NewTable("NODE", "CLIENTS", "ADMIN", "PID#", "STATE", "SHARDS#")
 	for _, n := range nodes.Nodes {
 		s := string(state[n.ID])
 		if gone, _ := n.Exited(); gone {
@@ -127,12 +129,12 @@ func ownersTable(nodes *trial.Cluster, m *shard.Map, ok bool) (string, error) {
 		} else if s == "" {
 			s = "joining"
 		}
-		t.add(n.ID, n.Client, n.Admin, n.PID(), s, owned[n.ID])
+		t.Add(n.ID, n.Client, n.Admin, n.PID(), s, owned[n.ID])
 	}
 	if ok && unowned > 0 {
-		t.add("no owner", "", "", "", "", unowned)
+		t.Add("no owner", "", "", "", "", unowned)
 	}
 	var b strings.Builder
-	err := t.write(&b, "")
+	err := t.Write(&b, "")
 	return b.String(), err
 }

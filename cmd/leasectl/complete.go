@@ -19,7 +19,7 @@ func (o *options) completeNode(index int) cobra.CompletionFunc {
 		if len(args) != index || o.validate() != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		if _, err := o.request(c.Context(), http.MethodGet, api.PathNodes, nil, nil, &n); err != nil {
+		if _, err := o.Request(c.Context(), http.MethodGet, api.PathNodes, nil, nil, &n); err != nil {
 			return nil, cobra.ShellCompDirectiveError
 		}
 		for _, m := range n.Nodes {
@@ -38,7 +38,7 @@ func (o *options) completeUser(c *cobra.Command, args []string, _ string) (names
 	if len(args) != 0 || o.validate() != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	if _, err := o.request(c.Context(), http.MethodGet, api.PathUsers, nil, nil, &u); err != nil {
+	if _, err := o.Request(c.Context(), http.MethodGet, api.PathUsers, nil, nil, &u); err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
 	for _, user := range u.Users {

@@ -6,9 +6,10 @@ import (
 	"os"
 	"time"
 
-	"github.com/leasecache/leasecache/cmd/leasectl/internal/demo"
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/demo"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 )
 
 func newDemo(o *options) *cobra.Command {
@@ -30,7 +31,7 @@ connection and the server restarts. A page that is older than the database, or a
 			if !c.Flags().Changed("seed") {
 				d.Seed = uint64(time.Now().UnixNano() % 1_000_000)
 			}
-			if !o.json() && isTerminal(c.ErrOrStderr()) {
+			if !o.json() && render.IsTerminal(c.ErrOrStderr()) {
 				d.Progress = c.ErrOrStderr()
 			}
 			report, err := demo.Run(c.Context(), d)
@@ -43,7 +44,7 @@ connection and the server restarts. A page that is older than the database, or a
 			if o.json() {
 				err = report.WriteJSON(c.OutOrStdout())
 			} else {
-				color := !noColor && os.Getenv("NO_COLOR") == "" && isTerminal(c.OutOrStdout())
+				color := !noColor && os.Getenv("NO_COLOR") == "" && render.IsTerminal(c.OutOrStdout())
 				err = report.WriteText(c.OutOrStdout(), color)
 			}
 			switch {
@@ -67,10 +68,4 @@ connection and the server restarts. A page that is older than the database, or a
 	f.BoolVar(&check, "check", false, "also fail if plain cache-aside did not become stale (for CI)")
 	f.BoolVar(&noColor, "no-color", false, "print without colours, as with NO_COLOR or without a terminal")
 	return c
-}
-
-// isTerminal reports whether stream is a terminal, which can show colours and progress and ask questions.
-func isTerminal(stream any) bool {
-	f, ok := stream.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb"
 }

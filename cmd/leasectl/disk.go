@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/internal/bytesize"
 	"github.com/leasecache/leasecache/internal/storage/disk"
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -35,7 +36,7 @@ those in memory stay. A tier that is off, also after a fault, is switched on aga
 				return fmt.Errorf("%w: %s is not from %s to %s; `leasectl disk off` switches the tier off",
 					errUsage, bytesize.Format(n), bytesize.Format(disk.MinSize), bytesize.Format(disk.MaxSize))
 			}
-			return o.order(c, api.PathDisk, api.DiskRequest{LimitBytes: &n}, "the disk tier is on, with "+size(n)+"; the next start uses --disk-size again")
+			return o.order(c, api.PathDisk, api.DiskRequest{LimitBytes: &n}, "the disk tier is on, with "+render.Size(n)+"; the next start uses --disk-size again")
 		}),
 	}, &cobra.Command{
 		Use:   "off",
@@ -52,19 +53,19 @@ func diskSummary(d *api.Disk) string {
 	const hint = "; `leasectl disk resize SIZE` switches it on"
 	switch {
 	case d.On:
-		return fmt.Sprintf("%s of %s, %d values, %d hits", size(d.UsedBytes), size(d.LimitBytes), d.Rows, d.Hits)
+		return fmt.Sprintf("%s of %s, %d values, %d hits", render.Size(d.UsedBytes), render.Size(d.LimitBytes), d.Rows, d.Hits)
 	case d.Fault != "":
-		return "OFF after a fault: " + oneLine(errors.New(d.Fault)) + hint
+		return "OFF after a fault: " + render.OneLine(errors.New(d.Fault)) + hint
 	}
 	return "off" + hint
 }
 
 func diskText(w io.Writer, d *api.Disk) error {
-	return facts(w,
+	return render.Facts(w,
 		"disk tier", diskSummary(d),
 		"index", fmt.Sprintf("room for %d values", d.MaxRows),
 		"reads", fmt.Sprintf("%d, %d timed out", d.Reads, d.Timeouts),
-		"writes", fmt.Sprintf("%d values, %s, %d compactions", d.Writes, size(d.WrittenBytes), d.Compactions),
+		"writes", fmt.Sprintf("%d values, %s, %d compactions", d.Writes, render.Size(d.WrittenBytes), d.Compactions),
 		"not admitted", fmt.Sprintf("%d never read, %d faster than the disk", d.NotReused, d.Overflows),
 		"faults", fmt.Sprint(d.Faults),
 	)

@@ -13,6 +13,8 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
@@ -38,16 +40,16 @@ The exit code is 0 without findings, 1 with findings or without a reply, and 2 f
 			if failOn != api.Warning && failOn != api.Critical {
 				return fmt.Errorf("%w: --fail-on %s: use warning or critical", errUsage, failOn)
 			}
-			var fence *fenceSource
+			var fence *database.Source
 			if db != (databaseFlags{}) {
 				if fence, err = db.open(); err != nil {
 					return err
 				}
-				defer fence.close()
+				defer fence.Close()
 			}
 			e := examine(c.Context(), o, fence, givenFlags(c, &db))
 			if o.json() {
-				err = writeJSON(c.OutOrStdout(), e)
+				err = render.JSON(c.OutOrStdout(), e)
 			} else {
 				err = e.text(c.OutOrStdout())
 			}
@@ -85,18 +87,18 @@ func givenFlags(c *cobra.Command, db *databaseFlags) (out diagnosis.Outside) {
 		out.Login += " --insecure"
 	}
 	switch {
-	case db.sqlite != "":
+	case db.SQLite != "":
 		out.DatabaseFlag = strings.TrimSpace(given("sqlite"))
-	case db.mysql != "":
+	case db.MySQL != "":
 		out.DatabaseFlag = "--mysql DSN"
-	case db.postgres != "":
+	case db.Postgres != "":
 		out.DatabaseFlag = "--postgres DSN" + given("schema")
 	}
 	return out
 }
 
 // examine checks the cluster, and the fence unless that is nil.
-func examine(ctx context.Context, o *options, fence *fenceSource, outside diagnosis.Outside) *examination {
+func examine(ctx context.Context, o *options, fence *database.Source, outside diagnosis.Outside) *examination {
 	sent := time.Now()
 	v, err := o.overview(ctx)
 	if err != nil {
@@ -104,9 +106,9 @@ func examine(ctx context.Context, o *options, fence *fenceSource, outside diagno
 	} else {
 		outside.Clock = diagnosis.ClockOffset(v.Time, sent, time.Now())
 		if fence != nil {
-			ctx, cancel := context.WithTimeout(ctx, o.timeout)
+			ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 			defer cancel()
-			fence.examine(ctx, v, &outside)
+			examineFence(ctx, fence, v, &outside)
 		}
 	}
 	diagnosis.ExamineOutside(v, &outside)
@@ -119,9 +121,9 @@ func examine(ctx context.Context, o *options, fence *fenceSource, outside diagno
 	return e
 }
 
-func (s *fenceSource) examine(ctx context.Context, v *api.Overview, out *diagnosis.Outside) {
-	out.Database = s.name
-	switch out.FenceError = s.Installed(ctx, v.Cluster, uint32(v.Shards)); {
+func examineFence(ctx context.Context, src *database.Source, v *api.Overview, out *diagnosis.Outside) {
+	out.Database = src.Name
+	switch out.FenceError = src.Fence.Installed(ctx, v.Cluster, uint32(v.Shards)); {
 	case errors.Is(out.FenceError, sqlfence.ErrNotInstalled):
 		out.Fence = diagnosis.FenceMissing
 	case errors.Is(out.FenceError, client.ErrMustNotFill):
@@ -132,33 +134,33 @@ func (s *fenceSource) examine(ctx context.Context, v *api.Overview, out *diagnos
 }
 
 func (e *examination) text(w io.Writer) error {
-	s := newScreen(w)
+	s := render.NewScreen(w)
 	for _, f := range e.Findings {
-		s.headline(&f)
-		s.paragraph(plainStyle, findingIndent, f.Detail)
-		s.paragraph(plainStyle, findingIndent, f.Cure)
-		s.line(boldStyle, findingIndent+"$ "+f.Command)
-		s.line(plainStyle, "")
+		addHeadline(s, &f)
+		s.Paragraph(render.Plain, findingIndent, f.Detail)
+		s.Paragraph(render.Plain, findingIndent, f.Cure)
+		s.Line(render.Bold, findingIndent+"$ "+f.Command)
+		s.Line(render.Plain, "")
 	}
 	if e.Nodes > 0 {
 		fence := "To check the fence's table too, give --postgres, --mysql or --sqlite."
 		if e.Database != "" {
 			fence = "Checked the fence in " + e.Database + "."
 		}
-		s.line(boldStyle, problemCount(e.Findings)+".")
-		s.paragraph(plainStyle, "", fmt.Sprintf("Examined %d of %d nodes of cluster %s. %s", e.Examined, e.Nodes, e.Cluster, fence))
+		s.Line(render.Bold, problemCount(e.Findings)+".")
+		s.Paragraph(render.Plain, "", fmt.Sprintf("Examined %d of %d nodes of cluster %s. %s", e.Examined, e.Nodes, e.Cluster, fence))
 	}
-	return s.print()
+	return s.Print()
 }
 
 const findingIndent = "          "
 
-func (s *screen) headline(f *api.Finding) {
-	colour := yellowStyle
+func addHeadline(s *render.Screen, f *api.Finding) {
+	colour := render.Yellow
 	if f.Severity == api.Critical {
-		colour = redStyle
+		colour = render.Red
 	}
-	s.paragraph(colour, fmt.Sprintf("%-*s", len(findingIndent), strings.ToUpper(f.Severity)), f.Problem)
+	s.Paragraph(colour, fmt.Sprintf("%-*s", len(findingIndent), strings.ToUpper(f.Severity)), f.Problem)
 }
 
 func problemCount(findings []api.Finding) string {

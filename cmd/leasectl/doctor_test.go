@@ -119,11 +119,3 @@ func TestTopShowsProblemsOfNodesAndLoads(t *testing.T) {
 	require.Regexp(t, `n1 +problem`, out)
 	require.Regexp(t, `40 +25.0% +2.5ms +report:\n +3 +0.0% +- +\(other keys\)`, out)
 }
-
-func TestTopFitsTheTerminal(t *testing.T) {
-	var out strings.Builder
-	s := &screen{w: &out, terminal: true, width: 80, height: 5}
-	s.overview(new(overviewWith()))
-	require.NoError(t, s.redraw())
-	require.Equal(t, 4, strings.Count(out.String(), "\n"), "one more would scroll")
-}

@@ -5,8 +5,10 @@ import (
 	"io"
 	"strings"
 
-	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 func newDoubts(o *options) *cobra.Command {
@@ -32,11 +34,11 @@ func doubtsText(w io.Writer, d *api.Doubts) error {
 		return err
 	}
 	if len(d.Shards) > 0 {
-		t := newTable("SHARD IN DOUBT#", "EPOCH#", "CLEARED BY A FENCE AT#")
+		t := render.NewTable("SHARD IN DOUBT#", "EPOCH#", "CLEARED BY A FENCE AT#")
 		for _, s := range d.Shards {
-			t.add(s.Shard, s.Epoch, uint64(s.Below))
+			t.Add(s.Shard, s.Epoch, uint64(s.Below))
 		}
-		if err := t.write(w, ""); err != nil {
+		if err := t.Write(w, ""); err != nil {
 			return err
 		}
 	}
@@ -48,11 +50,11 @@ func doubtsText(w io.Writer, d *api.Doubts) error {
 			return err
 		}
 	}
-	t := newTable("SHARD#", "EXPIRED INTENTS", "KEY IN DOUBT")
+	t := render.NewTable("SHARD#", "EXPIRED INTENTS", "KEY IN DOUBT")
 	for _, k := range d.Keys {
-		t.add(k.Shard, tokens(k.Tokens), k.Name)
+		t.Add(k.Shard, tokens(k.Tokens), k.Name)
 	}
-	if err := t.write(w, ""); err != nil {
+	if err := t.Write(w, ""); err != nil {
 		return err
 	}
 	return noteTruncated(w, d.Truncated, len(d.Keys), d.Total)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -75,11 +76,11 @@ type eventPrinter struct {
 	c     *cobra.Command
 	o     *options
 	query url.Values
-	table *streamTable
+	table *render.StreamTable
 }
 
 func newEventPrinter(c *cobra.Command, o *options, q url.Values) *eventPrinter {
-	return &eventPrinter{c, o, q, newStreamTable("TIME", "NODE", "EVENT", "KEY", "BY", "DETAILS")}
+	return &eventPrinter{c, o, q, render.NewStreamTable("TIME", "NODE", "EVENT", "KEY", "BY", "DETAILS")}
 }
 
 // run prints up to limit past events, and then maybe the new ones.
@@ -114,11 +115,11 @@ func (p *eventPrinter) follow() error {
 			return nil
 		}
 		if err != nil {
-			got.Missing = []api.NodeError{{Node: p.o.server, Error: err.Error()}}
+			got.Missing = []api.NodeError{{Node: p.o.Server, Error: err.Error()}}
 		}
 		for _, m := range got.Missing {
 			if !slices.ContainsFunc(last.Missing, func(was api.NodeError) bool { return was.Node == m.Node }) {
-				p.c.PrintErrln(oneLine(fmt.Errorf("no events from %s: %s; retrying", m.Node, m.Error)))
+				p.c.PrintErrln(render.OneLine(fmt.Errorf("no events from %s: %s; retrying", m.Node, m.Error)))
 			}
 		}
 		if got.Truncated && !last.Truncated {
@@ -133,7 +134,7 @@ func (p *eventPrinter) follow() error {
 
 func (p *eventPrinter) next(limit int) (got api.Events, err error) {
 	p.query.Set("limit", strconv.Itoa(limit))
-	if _, err = p.o.request(p.c.Context(), http.MethodGet, api.PathEvents, p.query, nil, &got); err != nil {
+	if _, err = p.o.Request(p.c.Context(), http.MethodGet, api.PathEvents, p.query, nil, &got); err != nil {
 		return api.Events{}, err
 	}
 	p.query.Set("cursor", got.Cursor)
@@ -153,9 +154,9 @@ func (p *eventPrinter) print(events []api.Event) error {
 		if e.Name != (api.Name{}) {
 			key = e.Name.String()
 		}
-		p.table.add(e.Time.Local().Format(time.StampMilli), quoteOdd(e.Node), fmt.Sprintf("%-11s", e.Kind), key, quoteOdd(eventOrigin(&e)), eventDetails(&e))
+		p.table.Add(e.Time.Local().Format(time.StampMilli), render.Quote(e.Node), fmt.Sprintf("%-11s", e.Kind), key, render.Quote(eventOrigin(&e)), eventDetails(&e))
 	}
-	return p.table.flush(w)
+	return p.table.Flush(w)
 }
 
 func eventOrigin(e *api.Event) string {

@@ -35,13 +35,3 @@ func TestAPrefixIsNoPattern(t *testing.T) {
 	require.Contains(t, errs, "* matches only itself")
 	require.Equal(t, "product:*", seen.URL.Query().Get("prefix"))
 }
-
-func TestStreamTableKeepsItsColumns(t *testing.T) {
-	var out strings.Builder
-	table := newStreamTable("A", "B")
-	for _, cell := range []string{"wide", "x"} {
-		table.add(cell, 1)
-		require.NoError(t, table.flush(&out))
-	}
-	require.Equal(t, "A     B\nwide  1\nx     1\n", out.String())
-}

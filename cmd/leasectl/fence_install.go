@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence/migrations"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -55,7 +57,7 @@ The database user needs the right to create a table. Programs that read and writ
 				return err
 			}
 			if i.print != "" {
-				_, err := io.WriteString(c.OutOrStdout(), strings.ReplaceAll(migrations.File(i.print, i.cluster, i.shards), "leasecache_fence", i.db.table()))
+				_, err := io.WriteString(c.OutOrStdout(), strings.ReplaceAll(migrations.File(i.print, i.cluster, i.shards), "leasecache_fence", i.db.FenceTable()))
 				return err
 			}
 			done, err := i.install(c.Context())
@@ -63,7 +65,7 @@ The database user needs the right to create a table. Programs that read and writ
 				return err
 			}
 			if o.json() {
-				return writeJSON(c.OutOrStdout(), done)
+				return render.JSON(c.OutOrStdout(), done)
 			}
 			return done.text(c.OutOrStdout())
 		},
@@ -81,7 +83,7 @@ The database user needs the right to create a table. Programs that read and writ
 const maxPrintedShards = 100_000
 
 func (i *installation) validate() error {
-	given := i.db.given()
+	given := i.db.Given()
 	if i.print != "" {
 		given++
 	}
@@ -94,7 +96,7 @@ func (i *installation) validate() error {
 		return fmt.Errorf("--print %s: use postgres, mysql or sqlite", i.print)
 	case i.print != "" && i.retire != "":
 		return errors.New("--retire changes the database: it cannot be combined with --print")
-	case i.print != "" && i.print != migrations.Postgres && i.db.schema != "":
+	case i.print != "" && i.print != migrations.Postgres && i.db.Schema != "":
 		return errors.New("--schema needs --postgres or --print postgres")
 	case !isClusterID(i.cluster):
 		return fmt.Errorf("--cluster %q is not an id: use letters, digits, dots, dashes and underscores", i.cluster)
@@ -116,11 +118,11 @@ func isClusterID(id string) bool {
 func (i *installation) readCluster(ctx context.Context, o *options) error {
 	if i.cluster == "" {
 		var owners api.Owners
-		if _, err := o.request(ctx, http.MethodGet, api.PathOwners, nil, nil, &owners); err != nil {
+		if _, err := o.Request(ctx, http.MethodGet, api.PathOwners, nil, nil, &owners); err != nil {
 			return err
 		}
 		if owners.Cluster == "" || len(owners.Shards) == 0 {
-			return fmt.Errorf("%s knows nothing of its cluster yet: retry when it is ready, or give --cluster and --shards", o.server)
+			return fmt.Errorf("%s knows nothing of its cluster yet: retry when it is ready, or give --cluster and --shards", o.Server)
 		}
 		i.cluster, i.shards = owners.Cluster, uint32(len(owners.Shards))
 	}
@@ -149,40 +151,33 @@ func (i *installation) install(ctx context.Context) (*installed, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer src.close()
-	db, name := src.db, src.name
+	defer src.Close()
+	name := src.Name
 	for _, old := range i.retired() {
-		if err := src.Retire(ctx, old); err != nil {
+		if err := src.Fence.Retire(ctx, old); err != nil {
 			return nil, fmt.Errorf("%s: nothing was installed: %w", name, err)
 		}
 	}
-	if err := src.Install(ctx, i.cluster, i.shards); err != nil {
+	if err := src.Fence.Install(ctx, i.cluster, i.shards); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	done := &installed{Database: name, Cluster: i.cluster, Shards: i.shards, Retired: i.retire, Others: []string{}}
-	if err := src.Installed(ctx, i.cluster, i.shards); errors.Is(err, client.ErrMustNotFill) {
+	if err := src.Fence.Installed(ctx, i.cluster, i.shards); errors.Is(err, client.ErrMustNotFill) {
 		done.Warning = errors.Unwrap(err).Error()
 	} else if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	rows, err := db.QueryContext(ctx, "SELECT cluster, count(*) FROM "+src.table+" GROUP BY cluster ORDER BY cluster")
+	counts, err := src.RowCounts(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	defer rows.Close()
-	for rows.Next() {
-		var cluster string
-		var n int64
-		if err := rows.Scan(&cluster, &n); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-		if cluster == i.cluster {
-			done.Rows = n
-		} else if isCluster(cluster) && !slices.Contains(i.retired(), cluster) {
+	done.Rows = counts[i.cluster]
+	for _, cluster := range slices.Sorted(maps.Keys(counts)) {
+		if cluster != i.cluster && !slices.Contains(i.retired(), cluster) {
 			done.Others = append(done.Others, cluster)
 		}
 	}
-	return done, rows.Err()
+	return done, nil
 }
 
 func (d *installed) text(w io.Writer) error {
@@ -201,7 +196,7 @@ func (d *installed) text(w io.Writer) error {
 	if d.Warning != "" {
 		lines = append(lines, "warning", d.Warning)
 	}
-	return facts(w, append(lines,
+	return render.Facts(w, append(lines,
 		"others", others,
 		"rights", "programs that read and write need GRANT SELECT, UPDATE ON leasecache_fence",
 	)...)

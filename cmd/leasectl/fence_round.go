@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -27,7 +27,7 @@ type fenced struct {
 
 // fenceRound fences everything that is in doubt, or only the shards of some keys. A failure leaves its shard in doubt and does not
 // stop the others. unreachable names the nodes without a reachable admin port; err joins all other failures.
-func (o *options) fenceRound(ctx context.Context, src *fenceSource, keys [][]byte) (done []fenced, unreachable, err error) {
+func (o *options) fenceRound(ctx context.Context, src *database.Source, keys [][]byte) (done []fenced, unreachable, err error) {
 	servers, ids, err := o.adminPorts(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -35,7 +35,7 @@ func (o *options) fenceRound(ctx context.Context, src *fenceSource, keys [][]byt
 	var failed []error
 	for _, server := range servers {
 		node := *o
-		node.server = server
+		node.Server = server
 		some, err := node.fenceNode(ctx, src, keys)
 		done = append(done, some...)
 		if err != nil {
@@ -53,10 +53,10 @@ func (o *options) fenceRound(ctx context.Context, src *fenceSource, keys [][]byt
 // this machine.
 func (o *options) adminPorts(ctx context.Context) (servers, unreachable []string, err error) {
 	var n api.Nodes
-	if _, err := o.request(ctx, http.MethodGet, api.PathNodes, nil, nil, &n); err != nil {
+	if _, err := o.Request(ctx, http.MethodGet, api.PathNodes, nil, nil, &n); err != nil {
 		var d api.Doubts
-		if _, other := o.request(ctx, http.MethodGet, api.PathDoubts, url.Values{"limit": {"1"}}, nil, &d); other == nil {
-			return []string{o.server}, nil, nil // a node without a cluster
+		if _, other := o.Request(ctx, http.MethodGet, api.PathDoubts, url.Values{"limit": {"1"}}, nil, &d); other == nil {
+			return []string{o.Server}, nil, nil // a node without a cluster
 		}
 		return nil, nil, err
 	}
@@ -64,7 +64,7 @@ func (o *options) adminPorts(ctx context.Context) (servers, unreachable []string
 		switch {
 		case m.Alive != nil && !*m.Alive: // nil: unknown without a leader
 		case m.ID == n.Node:
-			servers = append(servers, o.server)
+			servers = append(servers, o.Server)
 		case m.Admin == "", loopback(m.Admin) && !loopback(m.Peers):
 			unreachable = append(unreachable, m.ID)
 		default:
@@ -81,13 +81,13 @@ func loopback(address string) bool {
 }
 
 // fenceNode fences what one node has in doubt.
-func (o *options) fenceNode(ctx context.Context, src *fenceSource, keys [][]byte) (done []fenced, err error) {
+func (o *options) fenceNode(ctx context.Context, src *database.Source, keys [][]byte) (done []fenced, err error) {
 	var d api.Doubts
-	if _, err := o.request(ctx, http.MethodGet, api.PathDoubts, url.Values{"limit": {strconv.Itoa(api.MaxLimit)}}, nil, &d); err != nil {
+	if _, err := o.Request(ctx, http.MethodGet, api.PathDoubts, url.Values{"limit": {strconv.Itoa(api.MaxLimit)}}, nil, &d); err != nil {
 		return nil, err
 	}
 	if d.Cluster == "" || d.ShardCount == 0 {
-		return nil, fmt.Errorf("%s did not name its cluster: --server must be the admin port of a leasecached of this version", o.server)
+		return nil, fmt.Errorf("%s did not name its cluster: --server must be the admin port of a leasecached of this version", o.Server)
 	}
 	return o.fenceShards(ctx, src, d.Cluster, fenceTokens(&d, keys))
 }
@@ -97,12 +97,12 @@ func (o *options) fenceNode(ctx context.Context, src *fenceSource, keys [][]byte
 const fencesAtOnce = 16
 
 // fenceShards fences the shards of a node.
-func (o *options) fenceShards(ctx context.Context, src *fenceSource, cluster string, tokens map[shard.ID]api.Token) (done []fenced, err error) {
+func (o *options) fenceShards(ctx context.Context, src *database.Source, cluster string, tokens map[shard.ID]api.Token) (done []fenced, err error) {
 	workers := min(fencesAtOnce, len(tokens))
-	defer src.keepConnections(workers)()
-	var rows map[shard.ID]api.Token
+	defer src.KeepConnections(workers)()
+	var rows map[shard.ID]uint64
 	if len(tokens) > workers {
-		rows = src.rows(ctx, cluster)
+		rows = src.Tokens(ctx, cluster)
 	}
 	var mu sync.Mutex // guards ids, done and failed
 	var failed []error
@@ -136,14 +136,6 @@ func (o *options) fenceShards(ctx context.Context, src *fenceSource, cluster str
 	return done, errors.Join(failed[:min(len(failed), maxFailures)]...)
 }
 
-// keepConnections lets so many goroutines use the database at once. The function that it returns closes the connections that are not
-// needed any more.
-func (s *fenceSource) keepConnections(n int) (close func()) {
-	s.db.SetMaxOpenConns(n + 1)
-	s.db.SetMaxIdleConns(n)
-	return func() { s.db.SetMaxIdleConns(1) }
-}
-
 // shardTimeout bounds the work on one shard, because a connection to a lost database may hang.
 const shardTimeout = 20 * time.Second
 
@@ -174,48 +166,19 @@ func fenceTokens(d *api.Doubts, keys [][]byte) map[shard.ID]api.Token {
 	return tokens
 }
 
-// rows returns the tokens of a cluster's rows. It returns none after an error, which the fence of a shard will explain.
-func (s *fenceSource) rows(ctx context.Context, cluster string) map[shard.ID]api.Token {
-	tokens := make(map[shard.ID]api.Token)
-	err := s.Read(ctx, func(tx sqlfence.Tx) error {
-		if err := shard.CheckName(cluster); err != nil { // it rejects all names that would need quoting
-			return err
-		}
-		rows, err := tx.QueryContext(ctx, fmt.Sprintf("SELECT shard, token FROM %s WHERE cluster = '%s'", s.table, cluster))
-		if err != nil {
-			return err
-		}
-		defer rows.Close()
-		for rows.Next() {
-			var id uint32
-			var token uint64
-			if err := rows.Scan(&id, &token); err != nil {
-				return err
-			}
-			tokens[shard.ID(id)] = api.Token(token)
-		}
-		return rows.Err()
-	})
-	if err != nil {
-		return nil
-	}
-	return tokens
-}
-
 // fenceShard raises the row in the database. After the commit it reports the fence to the owner. rows may have the tokens of the rows
 // before; then a row that is lower need not be read again.
 //
 // The row may already be higher. Another recoverer may have raised it, which does not matter. Or it is from a former life of the
 // cluster. Then it reports the row's own token, so that the owner raises its epoch above it, or rejects a token that is impossibly high.
-func (o *options) fenceShard(ctx context.Context, src *fenceSource, cluster string, id shard.ID, token api.Token, rows map[shard.ID]api.Token) (api.Token, error) {
+func (o *options) fenceShard(ctx context.Context, src *database.Source, cluster string, id shard.ID, token api.Token, rows map[shard.ID]uint64) (api.Token, error) {
 	ctx, cancel := context.WithTimeout(ctx, shardTimeout)
 	defer cancel()
-	if before, ok := rows[id]; ok && before <= token {
-		if err := src.Fence.Fence(ctx, cluster, uint32(id), uint64(token)); err != nil {
-			return 0, src.explain(ctx, cluster, id, err)
-		}
-	} else {
-		row, err := src.raise(ctx, cluster, id, uint64(token))
+	if err := src.Raise(ctx, cluster, id, uint64(token)); err != nil {
+		return 0, err
+	}
+	if before, ok := rows[id]; !ok || before > uint64(token) {
+		row, err := src.Token(ctx, cluster, id)
 		if err != nil {
 			return 0, err
 		}
@@ -224,11 +187,11 @@ func (o *options) fenceShard(ctx context.Context, src *fenceSource, cluster stri
 		}
 	}
 	var done api.Done
-	if _, err := o.request(ctx, http.MethodPost, api.PathFence, nil, api.FenceRequest{Cluster: cluster, Shard: uint32(id), Token: token}, &done); err != nil {
+	if _, err := o.Request(ctx, http.MethodPost, api.PathFence, nil, api.FenceRequest{Cluster: cluster, Shard: uint32(id), Token: token}, &done); err != nil {
 		return 0, err
 	}
 	if !done.OK {
-		return 0, o.unconfirmed(fmt.Sprintf("fence of shard %d", id))
+		return 0, o.Unconfirmed(fmt.Sprintf("fence of shard %d", id))
 	}
 	return token, nil
 }

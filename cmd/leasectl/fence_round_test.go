@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -56,16 +58,12 @@ func TestFenceWithKnownRows(t *testing.T) {
 		require.NoError(t, w.fence.Install(t.Context(), testCluster, 4))
 		former := api.Token(7) << 40
 		require.NoError(t, w.fence.Fence(t.Context(), testCluster, 2, uint64(former)))
-		db := databaseFlags{}
-		*map[string]*string{"--postgres": &db.postgres, "--mysql": &db.mysql, "--sqlite": &db.sqlite}[w.flags[0]] = w.flags[1]
-		src, err := db.open()
-		require.NoError(t, err)
-		defer src.close()
-		rows := src.rows(t.Context(), testCluster)
-		require.Equal(t, map[shard.ID]api.Token{0: 0, 1: 0, 2: former, 3: 0}, rows)
-		require.Empty(t, src.rows(t.Context(), "c'1"))
+		src := w.open()
+		rows := src.Tokens(t.Context(), testCluster)
+		require.Equal(t, map[shard.ID]uint64{0: 0, 1: 0, 2: uint64(former), 3: 0}, rows)
+		require.Empty(t, src.Tokens(t.Context(), "c'1"))
 
-		o := &options{server: w.Admin}
+		o := &options{Client: adminclient.Client{Server: w.Admin}}
 		for id, want := range map[shard.ID]api.Token{1: 100, 2: former} {
 			token, err := o.fenceShard(t.Context(), src, testCluster, id, 100, rows)
 			require.NoError(t, err)
@@ -73,4 +71,14 @@ func TestFenceWithKnownRows(t *testing.T) {
 			require.Equal(t, uint64(want), w.rows()[id])
 		}
 	})
+}
+
+// open opens the database that w.flags select, as a command does.
+func (w *fencedWorld) open() *database.Source {
+	var db databaseFlags
+	*map[string]*string{"--postgres": &db.Postgres, "--mysql": &db.MySQL, "--sqlite": &db.SQLite}[w.flags[0]] = w.flags[1]
+	src, err := db.open()
+	require.NoError(w.t, err)
+	w.t.Cleanup(src.Close)
+	return src
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/internal/neterror"
 )
 
@@ -46,7 +48,7 @@ func newFenceRun(o *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer src.close()
+			defer src.Close()
 			done, unreachable, err := o.fenceRound(c.Context(), src, wanted)
 			err = errors.Join(unreachable, err)
 			reportFenced(done, func(d fenced) {
@@ -58,8 +60,8 @@ func newFenceRun(o *options) *cobra.Command {
 				return err
 			}
 			fmt.Fprintln(c.OutOrStdout(), "nothing is in doubt")
-			if err := src.db.PingContext(c.Context()); err != nil { // report a wrong DSN before a fence is needed
-				return fmt.Errorf("the database cannot be reached: check %s and that it runs (%w)", src.flag, err)
+			if err := src.DB.PingContext(c.Context()); err != nil { // report a wrong DSN before a fence is needed
+				return fmt.Errorf("the database cannot be reached: check %s and that it runs (%w)", src.Flag, err)
 			}
 			return nil
 		},
@@ -104,7 +106,7 @@ many, the first of several equal failures, and the recovery.` + fenceExplanation
 			if err != nil {
 				return err
 			}
-			defer src.close()
+			defer src.Close()
 			o.watchFence(c.Context(), src, every, slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil)))
 			return nil
 		},
@@ -115,8 +117,8 @@ many, the first of several equal failures, and the recovery.` + fenceExplanation
 }
 
 // watchFence runs until ctx ends. It logs only the first of several equal failures.
-func (o *options) watchFence(ctx context.Context, src *fenceSource, every time.Duration, log *slog.Logger) {
-	log.Info("watching for doubt", "server", o.server, "every", every)
+func (o *options) watchFence(ctx context.Context, src *database.Source, every time.Duration, log *slog.Logger) {
+	log.Info("watching for doubt", "server", o.Server, "every", every)
 	logged := ""
 	failed := 0
 	for {
@@ -132,7 +134,7 @@ func (o *options) watchFence(ctx context.Context, src *fenceSource, every time.D
 			log.Info("stopped")
 			return
 		case unreachable != nil || err != nil:
-			if text := oneLine(errors.New(neterror.Text(errors.Join(unreachable, err)))); text != logged {
+			if text := render.OneLine(errors.New(neterror.Text(errors.Join(unreachable, err)))); text != logged {
 				log.Warn("cannot fence; shards stay in doubt; retrying", "error", text)
 				logged = text
 			}

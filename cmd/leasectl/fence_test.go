@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
 	"github.com/leasecache/leasecache/internal/test/database"
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -201,7 +202,7 @@ func TestAdminPorts(t *testing.T) {
 	}
 	adminPorts := func(nodes ...api.Node) (first string, servers, unreachable []string) {
 		first, _, _ = admin(t, api.PathNodes, http.StatusOK, api.Nodes{Node: "n1", Nodes: nodes})
-		o := options{server: first}
+		o := options{Client: adminclient.Client{Server: first}}
 		servers, unreachable, err := o.adminPorts(t.Context())
 		require.NoError(t, err)
 		return first, servers, unreachable

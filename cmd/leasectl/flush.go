@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 func newFlush(o *options) *cobra.Command {
@@ -32,18 +34,18 @@ repeat it.`,
 			if wait < time.Millisecond || wait > api.MaxFlushWaitMS*time.Millisecond {
 				return fmt.Errorf("%w: --wait must be from 1ms to %v", errUsage, api.MaxFlushWaitMS*time.Millisecond)
 			}
-			if !yes && !o.json() && isTerminal(c.InOrStdin()) {
-				if err := confirm(c, "Drop every value of the cluster of "+o.server+"?"); err != nil {
+			if !yes && !o.json() && render.IsTerminal(c.InOrStdin()) {
+				if err := confirm(c, "Drop every value of the cluster of "+o.Server+"?"); err != nil {
 					return err
 				}
 			}
 			var done api.Flushed
-			reply, err := o.command(c.Context(), api.PathFlush, api.FlushRequest{Doubt: doubt, WaitMS: wait.Milliseconds()}, &done)
+			reply, err := o.Command(c.Context(), api.PathFlush, api.FlushRequest{Doubt: doubt, WaitMS: wait.Milliseconds()}, &done)
 			if err != nil {
 				return err
 			}
 			if done.Shards == 0 || done.Doubt != doubt {
-				return o.unconfirmed("flush")
+				return o.Unconfirmed("flush")
 			}
 			return o.show(c.OutOrStdout(), reply, func(w io.Writer) error {
 				text := fmt.Sprintf("all %d shards are flushed", done.Shards)

@@ -4,13 +4,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -42,7 +40,7 @@ On a terminal, a value with control characters is shown in quotes, with escapes.
 			}
 			err = o.show(c.OutOrStdout(), reply, func(w io.Writer) error {
 				if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-					g.Data = forTerminal(g.Data)
+					g.Data = render.TerminalValue(g.Data)
 				}
 				_, err := w.Write(g.Data)
 				return err
@@ -59,13 +57,4 @@ On a terminal, a value with control characters is shown in quotes, with escapes.
 	}
 	keys.register(c)
 	return c
-}
-
-// forTerminal quotes a value that could control a terminal, as any client may have stored it.
-func forTerminal(value []byte) []byte {
-	controls := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
-	if utf8.Valid(value) && !strings.ContainsFunc(strings.ReplaceAll(string(value), "\r\n", "\n"), controls) {
-		return value
-	}
-	return fmt.Appendf(nil, "%q\n", value)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -26,7 +27,7 @@ func newHotKeys(o *options) *cobra.Command {
 			return fmt.Errorf("%w: --limit must be from 1 to %d", errUsage, api.MaxHotKeys)
 		}
 		var hot api.HotKeys
-		reply, err := o.request(c.Context(), http.MethodGet, api.PathHotKeys, url.Values{"limit": {strconv.Itoa(*limit)}}, nil, &hot)
+		reply, err := o.Request(c.Context(), http.MethodGet, api.PathHotKeys, url.Values{"limit": {strconv.Itoa(*limit)}}, nil, &hot)
 		if err != nil {
 			return err
 		}
@@ -42,11 +43,11 @@ func hotKeysTable(w io.Writer, hot *api.HotKeys) error {
 		}
 		return fmt.Sprintf("%.0f", n)
 	}
-	t := newTable("REQUESTS/S#", "SHARE#", "WRITES/S#", "NODE", "SHARD#", "KEY")
+	t := render.NewTable("REQUESTS/S#", "SHARE#", "WRITES/S#", "NODE", "SHARD#", "KEY")
 	for _, k := range hot.Keys {
-		t.add(rate(k.PerSecond), fmt.Sprintf("%.1f%%", 100*k.Share), rate(k.WritesPerSecond), quoteOdd(k.Node), k.Shard, k.Name)
+		t.Add(rate(k.PerSecond), fmt.Sprintf("%.1f%%", 100*k.Share), rate(k.WritesPerSecond), render.Quote(k.Node), k.Shard, k.Name)
 	}
-	return t.write(w, "no key stands out among "+rate(hot.PerSecond)+" requests a second")
+	return t.Write(w, "no key stands out among "+rate(hot.PerSecond)+" requests a second")
 }
 
 // missingError names the nodes whose parts a reply lacks; nil if there are none.

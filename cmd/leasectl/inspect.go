@@ -6,8 +6,10 @@ import (
 	"io"
 	"strings"
 
-	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 func newInspect(o *options) *cobra.Command {
@@ -60,7 +62,7 @@ func inspectText(w io.Writer, i *api.Inspect) error {
 		state += fmt.Sprintf(", cleared by a fence at %d", i.DoubtBelow)
 	}
 	if i.ClosedForMS > 0 {
-		state += " for " + millis(i.ClosedForMS)
+		state += " for " + render.Millis(i.ClosedForMS)
 	}
 	pairs := []string{
 		"key", i.Name.String(),
@@ -72,20 +74,20 @@ func inspectText(w io.Writer, i *api.Inspect) error {
 		pairs = append(pairs, "tier", v.Tier)
 	}
 	if l := i.Lease; l != nil {
-		pairs = append(pairs, "lease", fmt.Sprintf("%d to %s, %s left, %d parked", l.Token, purpose(*l), millis(l.LeftMS), l.Parked))
+		pairs = append(pairs, "lease", fmt.Sprintf("%d to %s, %s left, %d parked", l.Token, purpose(*l), render.Millis(l.LeftMS), l.Parked))
 	} else {
 		pairs = append(pairs, "lease", "none")
 	}
 	name := "intents"
 	for _, in := range i.Intents {
-		pairs = append(pairs, name, fmt.Sprintf("%d %s, %s left", in.Token, in.Kind, millis(in.LeftMS)))
+		pairs = append(pairs, name, fmt.Sprintf("%d %s, %s left", in.Token, in.Kind, render.Millis(in.LeftMS)))
 		name = ""
 	}
 	if len(i.Intents) == 0 {
 		pairs = append(pairs, "intents", "none")
 	}
 	pairs = append(pairs, "doubts", cmp.Or(tokens(i.Doubts), "none"), "last void", tokenOrDash(i.LastVoid))
-	return facts(w, pairs...)
+	return render.Facts(w, pairs...)
 }
 
 func valueText(v *api.Value) string {
@@ -96,16 +98,16 @@ func valueText(v *api.Value) string {
 	if v.CAS != 0 && v.CAS != uint64(v.Version) {
 		parts = append(parts, fmt.Sprintf("CAS %d chosen by a client", v.CAS))
 	}
-	parts = append(parts, "stored "+millis(v.AgeMS)+" ago")
+	parts = append(parts, "stored "+render.Millis(v.AgeMS)+" ago")
 	if v.Fetched {
-		parts = append(parts, "last used "+millis(v.IdleMS)+" ago")
+		parts = append(parts, "last used "+render.Millis(v.IdleMS)+" ago")
 	} else {
 		parts = append(parts, "never read")
 	}
 	if v.TTLMS < 0 {
 		parts = append(parts, "no TTL")
 	} else {
-		parts = append(parts, millis(v.TTLMS)+" to live")
+		parts = append(parts, render.Millis(v.TTLMS)+" to live")
 	}
 	if len(v.Tags) > 0 {
 		parts = append(parts, fmt.Sprintf("tags %q", v.Tags))

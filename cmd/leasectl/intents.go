@@ -3,8 +3,10 @@ package main
 import (
 	"io"
 
-	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 func newIntents(o *options) *cobra.Command {
@@ -12,11 +14,11 @@ func newIntents(o *options) *cobra.Command {
 }
 
 func intentsText(w io.Writer, i *api.Intents) error {
-	t := newTable("TOKEN#", "SHARD#", "KIND", "LEFT#", "KEY")
+	t := render.NewTable("TOKEN#", "SHARD#", "KIND", "LEFT#", "KEY")
 	for _, x := range i.Intents {
-		t.add(uint64(x.Token), x.Shard, x.Kind, millis(x.LeftMS), x.Name)
+		t.Add(uint64(x.Token), x.Shard, x.Kind, render.Millis(x.LeftMS), x.Name)
 	}
-	if err := t.write(w, "no intent is open"); err != nil {
+	if err := t.Write(w, "no intent is open"); err != nil {
 		return err
 	}
 	return noteTruncated(w, i.Truncated, len(i.Intents), i.Total)

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 func newInvalidate(o *options) *cobra.Command {
@@ -24,12 +26,12 @@ After it succeeds, no reader gets an older value from the cache. It is always sa
 				return err
 			}
 			var done api.Invalidated
-			reply, err := o.command(c.Context(), api.PathInvalidate, req, &done)
+			reply, err := o.Command(c.Context(), api.PathInvalidate, req, &done)
 			if err != nil {
 				return err
 			}
 			if len(done.Keys) != len(args) || (done.Tag == "") != (tag == "") {
-				return o.unconfirmed("invalidation")
+				return o.Unconfirmed("invalidation")
 			}
 			return o.show(c.OutOrStdout(), reply, func(w io.Writer) error { return invalidatedText(w, &done) })
 		},
@@ -71,9 +73,9 @@ func invalidatedText(w io.Writer, d *api.Invalidated) error {
 		_, err := fmt.Fprintf(w, "tag %q is invalidated in every shard\n", d.Tag)
 		return err
 	}
-	t := newTable("LEASES VOID BELOW#", "KEY")
+	t := render.NewTable("LEASES VOID BELOW#", "KEY")
 	for _, k := range d.Keys {
-		t.add(uint64(k.Token), k.Name)
+		t.Add(uint64(k.Token), k.Name)
 	}
-	return t.write(w, "no key was invalidated")
+	return t.Write(w, "no key was invalidated")
 }

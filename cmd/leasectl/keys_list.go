@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -62,14 +63,14 @@ func (k *keyFlags) prefix(c *cobra.Command, args []string) (url.Values, error) {
 
 // listKeys prints each page when it arrives, so its memory does not grow with the list.
 func (o *options) listKeys(c *cobra.Command, q url.Values, limit int) error {
-	t := newStreamTable("AGE#", "TTL#", "SIZE#", "TIER", "NODE", "KEY")
+	t := render.NewStreamTable("AGE#", "TTL#", "SIZE#", "TIER", "NODE", "KEY")
 	q.Set("limit", strconv.Itoa(api.MaxLimit))
 	for shown, pages := 0, 0; ; pages++ {
 		if limit > 0 {
 			q.Set("limit", strconv.Itoa(min(limit-shown, api.MaxLimit)))
 		}
 		var page api.Keys
-		if _, err := o.request(c.Context(), http.MethodGet, api.PathKeys, q, nil, &page); err != nil {
+		if _, err := o.Request(c.Context(), http.MethodGet, api.PathKeys, q, nil, &page); err != nil {
 			if pages > 0 {
 				err = fmt.Errorf("%w; continue with --cursor %s", err, q.Get("cursor"))
 			}
@@ -86,22 +87,22 @@ func (o *options) listKeys(c *cobra.Command, q url.Values, limit int) error {
 		case page.Cursor == "":
 			return nil
 		case limit > 0 && shown >= limit:
-			c.PrintErrf("stopped after %d keys, at %.1f%% of the cache; continue with --cursor %s, or list all with --limit 0\n", shown, 100*page.Progress, quoteOdd(page.Cursor))
+			c.PrintErrf("stopped after %d keys, at %.1f%% of the cache; continue with --cursor %s, or list all with --limit 0\n", shown, 100*page.Progress, render.Quote(page.Cursor))
 			return nil
 		}
 	}
 }
 
-func (o *options) showKeys(w io.Writer, t *streamTable, page *api.Keys) error {
+func (o *options) showKeys(w io.Writer, t *render.StreamTable, page *api.Keys) error {
 	if o.json() {
 		return json.NewEncoder(w).Encode(page)
 	}
 	for _, k := range page.Keys {
 		ttl := "none"
 		if k.TTLMS >= 0 {
-			ttl = millis(k.TTLMS)
+			ttl = render.Millis(k.TTLMS)
 		}
-		t.add(millis(k.AgeMS), ttl, size(int64(k.Size)), k.Tier, quoteOdd(k.Node), k.Name)
+		t.Add(render.Millis(k.AgeMS), ttl, render.Size(int64(k.Size)), k.Tier, render.Quote(k.Node), k.Name)
 	}
-	return t.flush(w)
+	return t.Flush(w)
 }

@@ -3,8 +3,10 @@ package main
 import (
 	"io"
 
-	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 func newLeases(o *options) *cobra.Command {
@@ -15,11 +17,11 @@ func newLeases(o *options) *cobra.Command {
 }
 
 func leasesText(w io.Writer, l *api.Leases) error {
-	t := newTable("TOKEN#", "SHARD#", "LEFT#", "PARKED#", "FOR", "KEY")
+	t := render.NewTable("TOKEN#", "SHARD#", "LEFT#", "PARKED#", "FOR", "KEY")
 	for _, x := range l.Leases {
-		t.add(uint64(x.Token), x.Shard, millis(x.LeftMS), x.Parked, purpose(x), x.Name)
+		t.Add(uint64(x.Token), x.Shard, render.Millis(x.LeftMS), x.Parked, purpose(x), x.Name)
 	}
-	if err := t.write(w, "no lease is live"); err != nil {
+	if err := t.Write(w, "no lease is live"); err != nil {
 		return err
 	}
 	return noteTruncated(w, l.Truncated, len(l.Leases), l.Total)

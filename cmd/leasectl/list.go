@@ -40,20 +40,20 @@ func newList[T any](o *options, c *cobra.Command, path string, add func(all, par
 
 // list asks all nodes for their parts of a list, and shows the parts that it got.
 func list[T any](c *cobra.Command, o *options, path string, q url.Values, add func(all, part *T), text func(io.Writer, *T) error) error {
-	if err := o.checkAlive(c.Context()); err != nil { // one timeout, not one for each request that follows
+	if err := o.CheckAlive(c.Context()); err != nil { // one timeout, not one for each request that follows
 		return err
 	}
 	servers, unreachable, err := o.adminPorts(c.Context())
 	if err != nil {
-		servers = []string{o.server} // the request for the list will fail with the reason
+		servers = []string{o.Server} // the request for the list will fail with the reason
 	}
 	failed := unreachableError(unreachable)
 	var all T
 	var reply []byte // of the only node, or the JSON of all parts
 	for _, server := range servers {
 		node, part := *o, *new(T)
-		node.server = server
-		one, err := node.request(c.Context(), http.MethodGet, path, q, nil, &part)
+		node.Server = server
+		one, err := node.Request(c.Context(), http.MethodGet, path, q, nil, &part)
 		switch {
 		case err != nil:
 			failed = errors.Join(failed, err)
@@ -87,4 +87,13 @@ func addDoubts(all, part *api.Doubts) {
 	slices.SortFunc(all.Shards, func(a, b api.ShardInDoubt) int { return cmp.Compare(a.Shard, b.Shard) })
 	all.Keys = append(all.Keys, part.Keys...)
 	all.Total, all.Truncated = all.Total+part.Total, all.Truncated || part.Truncated
+}
+
+// noteTruncated says how many entries are missing from a list.
+func noteTruncated(w io.Writer, truncated bool, shown int, total int64) error {
+	if !truncated {
+		return nil
+	}
+	_, err := fmt.Fprintf(w, "showing %d of %d; use --limit to see more\n", shown, total)
+	return err
 }

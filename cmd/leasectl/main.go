@@ -14,9 +14,9 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
-	"unicode"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 )
 
 func main() {
@@ -40,25 +40,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return int(code)
 	}
 	if !errors.Is(err, errSilent) {
-		fmt.Fprintf(stderr, "leasectl: %s\n", oneLine(err))
+		fmt.Fprintf(stderr, "leasectl: %s\n", render.OneLine(err))
 	}
 	if failed := (*failure)(nil); errors.As(err, &failed) {
 		return 1
 	}
 	return 2
-}
-
-// oneLine joins the lines of an error, as drivers and errors.Join make them. It replaces control characters, because the text may be
-// from a server and must not control the terminal.
-func oneLine(err error) string {
-	text := strings.TrimSpace(strings.ReplaceAll(err.Error(), "\n\nDid you mean this?\n\t", "; did you mean ")) // of cobra
-	line := strings.NewReplacer(":\n\t", ": ", "\n\t", "; ", "\n", "; ").Replace(text)
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return '?'
-		}
-		return r
-	}, line)
 }
 
 // failure marks errors of a command's work. All others, such as cobra's own, are errors in the command line.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -39,7 +40,7 @@ The shard does not stay there forever: the cluster may move it again to balance 
 
 // move takes the result from the node's reply, not from the progress: balancing may move the shard back between two readings.
 func (o *options) move(c *cobra.Command, req api.MoveRequest) error {
-	if err := o.checkAlive(c.Context()); err != nil {
+	if err := o.CheckAlive(c.Context()); err != nil {
 		return err
 	}
 	p := o.newProgress(c, "")
@@ -49,7 +50,7 @@ func (o *options) move(c *cobra.Command, req api.MoveRequest) error {
 		cancel(p.follow(ctx, func(*api.Nodes) (int64, error) { return 1, nil }))
 	})
 	var d api.Done
-	reply, err := o.requestWithin(ctx, math.MaxInt64, http.MethodPost, api.PathMove, url.Values{"wait": {"1"}}, req, &d)
+	reply, err := o.RequestWithin(ctx, math.MaxInt64, http.MethodPost, api.PathMove, url.Values{"wait": {"1"}}, req, &d)
 	cancel(nil)
 	following.Wait()
 	if err != nil {
@@ -76,7 +77,7 @@ A clean stop does this automatically, with the values that it has time for, and 
 		RunE: func(c *cobra.Command, args []string) error {
 			req := api.DrainRequest{Node: args[0], Undo: undo}
 			if !c.Flags().Changed("wait") {
-				wait = !undo && !o.json() && isTerminal(c.OutOrStdout())
+				wait = !undo && !o.json() && render.IsTerminal(c.OutOrStdout())
 			}
 			switch {
 			case undo && wait:
@@ -88,7 +89,7 @@ A clean stop does this automatically, with the values that it has time for, and 
 			}
 			p := o.newProgress(c, req.Node)
 			var d api.Done
-			reply, err := o.command(c.Context(), api.PathDrain, req, &d)
+			reply, err := o.Command(c.Context(), api.PathDrain, req, &d)
 			if err == nil && d.OK {
 				err = p.follow(c.Context(), leftToDrain(req.Node))
 			}
@@ -130,7 +131,7 @@ func newMoves(o *options) *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var all api.Nodes
-			reply, err := o.request(c.Context(), http.MethodGet, api.PathNodes, withMoves, nil, &all)
+			reply, err := o.Request(c.Context(), http.MethodGet, api.PathNodes, withMoves, nil, &all)
 			if err != nil {
 				return err
 			}
@@ -154,7 +155,7 @@ func newMoves(o *options) *cobra.Command {
 func (o *options) leftToBalance(all *api.Nodes) (left int64, err error) {
 	for _, n := range all.Nodes {
 		if n.Moves == nil {
-			return 0, o.tooOld()
+			return 0, o.TooOld()
 		}
 		left += n.Moves.Left
 	}
@@ -162,15 +163,15 @@ func (o *options) leftToBalance(all *api.Nodes) (left int64, err error) {
 }
 
 func movesText(w io.Writer, all *api.Nodes) error {
-	t := newTable("NODE", "SHARDS#", "TO LEAVE#", "LEAVING#", "ARRIVING#", "VALUES SENT#", "BYTES SENT#")
+	t := render.NewTable("NODE", "SHARDS#", "TO LEAVE#", "LEAVING#", "ARRIVING#", "VALUES SENT#", "BYTES SENT#")
 	for _, n := range all.Nodes {
 		switch m := n.Moves; {
 		case m == nil:
 		case m.Sent == nil:
-			t.add(n.ID, n.Shards, m.Left, m.Leaving, m.Arriving, "-", "-")
+			t.Add(n.ID, n.Shards, m.Left, m.Leaving, m.Arriving, "-", "-")
 		default:
-			t.add(n.ID, n.Shards, m.Left, m.Leaving, m.Arriving, m.Sent.Values, size(m.Sent.Bytes))
+			t.Add(n.ID, n.Shards, m.Left, m.Leaving, m.Arriving, m.Sent.Values, render.Size(m.Sent.Bytes))
 		}
 	}
-	return t.write(w, "no nodes are known yet")
+	return t.Write(w, "no nodes are known yet")
 }

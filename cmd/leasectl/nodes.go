@@ -7,8 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 func newNodes(o *options) *cobra.Command {
@@ -28,10 +30,10 @@ func nodesText(w io.Writer, n *api.Nodes) error {
 	if n.DiskError != "" {
 		about = append(about, "disk", n.Node+" FAILS: "+n.DiskError)
 	}
-	if err := facts(w, about...); err != nil {
+	if err := render.Facts(w, about...); err != nil {
 		return err
 	}
-	t := newTable("NODE", "STATE", "VOTES", "SHARDS#", "MEMORY#", "HEARD#", "CLIENTS", "ADMIN", "PEERS", "VERSION")
+	t := render.NewTable("NODE", "STATE", "VOTES", "SHARDS#", "MEMORY#", "HEARD#", "CLIENTS", "ADMIN", "PEERS", "VERSION")
 	for _, m := range n.Nodes {
 		state := []string{"unknown"} // without a leader
 		if m.Alive != nil {
@@ -52,11 +54,11 @@ func nodesText(w io.Writer, n *api.Nodes) error {
 		}
 		heard := "-"
 		if m.HeardMS >= 0 {
-			heard = millis(m.HeardMS) + " ago"
+			heard = render.Millis(m.HeardMS) + " ago"
 		}
-		t.add(m.ID, strings.Join(state, ", "), votes, m.Shards, size(m.MemoryBytes), heard, cmp.Or(m.Clients, "-"), cmp.Or(m.Admin, "-"), cmp.Or(m.Peers, "-"), cmp.Or(m.Version, "-"))
+		t.Add(m.ID, strings.Join(state, ", "), votes, m.Shards, render.Size(m.MemoryBytes), heard, cmp.Or(m.Clients, "-"), cmp.Or(m.Admin, "-"), cmp.Or(m.Peers, "-"), cmp.Or(m.Version, "-"))
 	}
-	return t.write(w, "no nodes are known yet")
+	return t.Write(w, "no nodes are known yet")
 }
 
 func newForget(o *options) *cobra.Command {
@@ -77,7 +79,7 @@ A new node with an empty data directory can use the name again. The command fail
 // order sends an operator's command, and prints done when the server confirms it.
 func (o *options) order(c *cobra.Command, path string, in any, done string) error {
 	var d api.Done
-	reply, err := o.command(c.Context(), path, in, &d)
+	reply, err := o.Command(c.Context(), path, in, &d)
 	if err != nil {
 		return err
 	}
@@ -86,7 +88,7 @@ func (o *options) order(c *cobra.Command, path string, in any, done string) erro
 
 func (o *options) showDone(c *cobra.Command, reply []byte, d api.Done, done string) error {
 	if !d.OK {
-		return o.unconfirmed("command")
+		return o.Unconfirmed("command")
 	}
 	return o.show(c.OutOrStdout(), reply, func(w io.Writer) error {
 		if d.Says != "" {
@@ -99,9 +101,9 @@ func (o *options) showDone(c *cobra.Command, reply []byte, d api.Done, done stri
 
 // ownersText prints the owner of each shard of the cluster.
 func ownersText(w io.Writer, s *api.Owners) error {
-	t := newTable("SHARD#", "NODE", "EPOCH#", "MOVES TO")
+	t := render.NewTable("SHARD#", "NODE", "EPOCH#", "MOVES TO")
 	for _, sh := range s.Shards {
-		t.add(sh.Shard, cmp.Or(sh.Node, "-"), sh.Epoch, cmp.Or(sh.MovesTo, "-"))
+		t.Add(sh.Shard, cmp.Or(sh.Node, "-"), sh.Epoch, cmp.Or(sh.MovesTo, "-"))
 	}
-	return t.write(w, "the node does not know the cluster yet")
+	return t.Write(w, "the node does not know the cluster yet")
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
@@ -14,14 +15,14 @@ import (
 // overview returns the examined cluster, for top and doctor.
 func (o *options) overview(ctx context.Context) (*api.Overview, error) {
 	var v api.Overview
-	_, err := o.request(ctx, http.MethodGet, api.PathOverview, nil, nil, &v)
+	_, err := o.Request(ctx, http.MethodGet, api.PathOverview, nil, nil, &v)
 	switch {
-	case errors.Is(err, errTooOld):
+	case errors.Is(err, adminclient.ErrTooOld):
 		return o.olderOverview(ctx)
 	case err != nil:
 		return nil, err
 	case v.Node == "": // an empty object must not pass for a healthy cluster
-		return nil, o.unconfirmed("overview")
+		return nil, o.Unconfirmed("overview")
 	}
 	return &v, nil
 }
@@ -29,12 +30,12 @@ func (o *options) overview(ctx context.Context) (*api.Overview, error) {
 // olderOverview examines what a node of a release without overviews can tell: members and leader.
 func (o *options) olderOverview(ctx context.Context) (*api.Overview, error) {
 	var s api.Status
-	if _, err := o.request(ctx, http.MethodGet, api.PathStatus, nil, nil, &s); err != nil {
+	if _, err := o.Request(ctx, http.MethodGet, api.PathStatus, nil, nil, &s); err != nil {
 		return nil, err
 	}
 	members := api.Nodes{Nodes: []api.Node{{ID: s.Node, Shards: s.Shards.Total}}}
 	if s.Leader != "" || s.NoLeader != "" {
-		if _, err := o.request(ctx, http.MethodGet, api.PathNodes, nil, nil, &members); err != nil {
+		if _, err := o.Request(ctx, http.MethodGet, api.PathNodes, nil, nil, &members); err != nil {
 			return nil, err
 		}
 	}

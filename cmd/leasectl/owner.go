@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -20,13 +22,13 @@ const otherOwner = "ask that node, --server "
 // port may be out of reach. If that fails too, as it does with older nodes, the error names the owner.
 func askOwner[T any](ctx context.Context, o *options, path string, name api.Name, relay func(context.Context, api.Name) (*T, error)) (*T, []byte, error) {
 	value := new(T)
-	reply, direct := o.request(ctx, http.MethodGet, path, query(name), nil, value)
+	reply, direct := o.Request(ctx, http.MethodGet, path, query(name), nil, value)
 	if direct == nil || !strings.Contains(direct.Error(), otherOwner) {
 		return value, reply, direct
 	}
 	value, err := relay(ctx, name)
 	switch {
-	case errors.Is(err, errTooOld):
+	case errors.Is(err, adminclient.ErrTooOld):
 		return nil, nil, direct
 	case err != nil:
 		return nil, nil, fmt.Errorf("%w; %w", err, direct)
@@ -37,7 +39,7 @@ func askOwner[T any](ctx context.Context, o *options, path string, name api.Name
 
 func (o *options) relayInspect(ctx context.Context, name api.Name) (*api.Inspect, error) {
 	var owned api.OwnedKey
-	_, err := o.request(ctx, http.MethodGet, api.PathKey, query(name), nil, &owned)
+	_, err := o.Request(ctx, http.MethodGet, api.PathKey, query(name), nil, &owned)
 	return &owned.Inspect, err
 }
 
@@ -47,15 +49,15 @@ func (o *options) relayGet(ctx context.Context, name api.Name) (*api.Get, error)
 		return nil, err
 	}
 	var peeked api.Peeked
-	if _, err := o.request(ctx, http.MethodGet, api.PathPeek, url.Values{"key64": {base64.StdEncoding.EncodeToString(key)}}, nil, &peeked); err != nil {
+	if _, err := o.Request(ctx, http.MethodGet, api.PathPeek, url.Values{"key64": {base64.StdEncoding.EncodeToString(key)}}, nil, &peeked); err != nil {
 		return nil, err
 	}
 	if len(peeked.Values) != 1 {
-		return nil, o.unconfirmed("read")
+		return nil, o.Unconfirmed("read")
 	}
 	switch g := &peeked.Values[0]; {
 	case g.Meta != nil && len(g.Data) < g.Meta.Size:
-		return nil, fmt.Errorf("only its owner returns a value above %s", size(api.MaxPeekValue))
+		return nil, fmt.Errorf("only its owner returns a value above %s", render.Size(api.MaxPeekValue))
 	case !g.Found && g.Answer == api.AnswerHit:
 		return nil, errors.New("the value changed while it was read in parts")
 	default:

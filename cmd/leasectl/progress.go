@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -38,7 +39,7 @@ type progress struct {
 func (o *options) newProgress(c *cobra.Command, sender string) *progress {
 	p := &progress{out: c.ErrOrStderr(), sender: sender, last: make(map[string]api.Sent)}
 	p.fetch = func(ctx context.Context, all *api.Nodes) error {
-		_, err := o.request(ctx, http.MethodGet, api.PathNodes, withMoves, nil, all)
+		_, err := o.Request(ctx, http.MethodGet, api.PathNodes, withMoves, nil, all)
 		return err
 	}
 	_, _ = p.read(c.Context()) // after an error, it counts from the next reading
@@ -76,7 +77,7 @@ func (p *progress) total() string {
 	if len(p.last) == 0 {
 		return "values not counted"
 	}
-	return fmt.Sprintf("%d values and %s sent", p.sent.Values, size(p.sent.Bytes))
+	return fmt.Sprintf("%d values and %s sent", p.sent.Values, render.Size(p.sent.Bytes))
 }
 
 // follow prints a line a second until no shard is left. It gives up only after stallLimit without progress.
@@ -103,9 +104,9 @@ func (p *progress) follow(ctx context.Context, shardsLeft func(*api.Nodes) (int6
 			return fmt.Errorf("%w: %w", errStalled, cmp.Or(err, errors.New("see `leasectl nodes` and the logs of the nodes")))
 		}
 		if took := time.Since(printed); took >= time.Second && ctx.Err() == nil {
-			line := fmt.Sprintf("shards left: %d; %s, %s/s", left, p.total(), size(int64(float64(p.sent.Bytes-printedBytes)/took.Seconds())))
+			line := fmt.Sprintf("shards left: %d; %s, %s/s", left, p.total(), render.Size(int64(float64(p.sent.Bytes-printedBytes)/took.Seconds())))
 			if err != nil {
-				line = "waiting: " + oneLine(err)
+				line = "waiting: " + render.OneLine(err)
 			}
 			fmt.Fprintln(p.out, line)
 			printed, printedBytes = time.Now(), p.sent.Bytes

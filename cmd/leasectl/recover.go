@@ -7,8 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasecache/leasecache/shard/consensus"
 	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/shard/consensus"
 )
 
 func newRecover(o *options) *cobra.Command {
@@ -60,7 +62,7 @@ func recoveryText(w io.Writer, r *consensus.Recovery, dir string, done bool) err
 	if done {
 		will, first = "are", "start leasecached on "+dir
 	}
-	return facts(w,
+	return render.Facts(w,
 		"node", fmt.Sprintf("%s, with %d entries in its log", r.Node, r.Entries),
 		"cluster", fmt.Sprintf("%s, %d shards, voters until now: %s", r.Cluster, r.Shards, strings.Join(r.Voters, ", ")),
 		"other nodes", others,
@@ -74,7 +76,7 @@ func seconds(d time.Duration) string { return fmt.Sprintf("%.0fs", d.Seconds()) 
 
 // recoveryJSON prints the same facts for programs.
 func recoveryJSON(w io.Writer, r *consensus.Recovery, done bool) error {
-	return writeJSON(w, struct {
+	return render.JSON(w, struct {
 		Done     bool     `json:"done"`
 		Node     string   `json:"node"`
 		Cluster  string   `json:"cluster"`

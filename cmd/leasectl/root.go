@@ -12,15 +12,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
 	"github.com/leasecache/leasecache/internal/build"
 )
 
 // options are the global flags.
 type options struct {
-	server  string
-	output  string
-	timeout time.Duration
-	credentials
+	adminclient.Client
+	output string
 }
 
 // serverVariable is the environment variable with the default of --server.
@@ -33,19 +32,19 @@ func (o *options) validate() error {
 	if o.output != "text" && o.output != "json" {
 		return fmt.Errorf("-o %s: use text or json", o.output)
 	}
-	_, port, err := net.SplitHostPort(o.server)
+	_, port, err := net.SplitHostPort(o.Server)
 	if err == nil {
 		_, err = strconv.ParseUint(port, 10, 16)
 	}
 	if err != nil {
 		name := "--server"
-		if o.server == os.Getenv(serverVariable) {
+		if o.Server == os.Getenv(serverVariable) {
 			name = serverVariable
 		}
-		return fmt.Errorf("%s %s: use HOST:ADMINPORT, such as 127.0.0.1:11212", name, o.server)
+		return fmt.Errorf("%s %s: use HOST:ADMINPORT, such as 127.0.0.1:11212", name, o.Server)
 	}
-	if o.timeout <= 0 {
-		return fmt.Errorf("--timeout %v: use a duration such as 5s", o.timeout)
+	if o.Timeout <= 0 {
+		return fmt.Errorf("--timeout %v: use a duration such as 5s", o.Timeout)
 	}
 	return nil
 }
@@ -63,10 +62,10 @@ Most other commands ask the server that --server names.`,
 		SilenceUsage:      true,
 		PersistentPreRunE: func(*cobra.Command, []string) error { return o.validate() },
 	}
-	root.PersistentFlags().StringVar(&o.server, "server", cmp.Or(os.Getenv(serverVariable), "127.0.0.1:11212"), "admin address of a leasecached, HOST:ADMINPORT; or set "+serverVariable)
-	root.PersistentFlags().DurationVar(&o.timeout, "timeout", 5*time.Second, "how long to wait for a node that does not reply; some commands then wait for the rest of the cluster")
+	root.PersistentFlags().StringVar(&o.Server, "server", cmp.Or(os.Getenv(serverVariable), "127.0.0.1:11212"), "admin address of a leasecached, HOST:ADMINPORT; or set "+serverVariable)
+	root.PersistentFlags().DurationVar(&o.Timeout, "timeout", 5*time.Second, "how long to wait for a node that does not reply; some commands then wait for the rest of the cluster")
 	root.PersistentFlags().StringVarP(&o.output, "output", "o", "text", "text, or json for the server's reply as it is")
-	o.credentials.addFlags(root.PersistentFlags())
+	o.AddFlags(root.PersistentFlags())
 	completeGlobalFlags(root)
 	group := func(title string, commands ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: title, Title: title})

@@ -6,8 +6,10 @@ import (
 	"io"
 	"strings"
 
-	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 func newShards(o *options) *cobra.Command {
@@ -29,7 +31,7 @@ func newShards(o *options) *cobra.Command {
 }
 
 func shardsText(w io.Writer, s *api.Shards, all bool) error {
-	t := newTable("SHARD#", "OWNER", "EPOCH#", "STATE", "LEASES#", "INTENTS#", "DOUBTS#", "NOTED", "DOUBT BELOW#", "TAG FLOOR#")
+	t := render.NewTable("SHARD#", "OWNER", "EPOCH#", "STATE", "LEASES#", "INTENTS#", "DOUBTS#", "NOTED", "DOUBT BELOW#", "TAG FLOOR#")
 	for _, sh := range s.Shards {
 		busy := sh.State != api.ShardOpen || sh.Leases > 0 || sh.Intents > 0 || sh.Doubts > 0
 		if !all && !busy {
@@ -37,14 +39,14 @@ func shardsText(w io.Writer, s *api.Shards, all bool) error {
 		}
 		state := sh.State
 		if sh.ClosedForMS > 0 {
-			state += " " + millis(sh.ClosedForMS)
+			state += " " + render.Millis(sh.ClosedForMS)
 		}
-		t.add(sh.Shard, sh.Owner, sh.Epoch, state, sh.Leases, sh.Intents, sh.Doubts, noted(sh), tokenOrDash(sh.DoubtBelow), tokenOrDash(sh.TagFloor))
+		t.Add(sh.Shard, sh.Owner, sh.Epoch, state, sh.Leases, sh.Intents, sh.Doubts, noted(sh), tokenOrDash(sh.DoubtBelow), tokenOrDash(sh.TagFloor))
 	}
-	if err := t.write(w, fmt.Sprintf("all %d shards are open and idle; --all lists them", len(s.Shards))); err != nil {
+	if err := t.Write(w, fmt.Sprintf("all %d shards are open and idle; --all lists them", len(s.Shards))); err != nil {
 		return err
 	}
-	if quiet := len(s.Shards) - len(t.rows); quiet > 0 && len(t.rows) > 0 {
+	if quiet := len(s.Shards) - t.Len(); quiet > 0 && t.Len() > 0 {
 		_, err := fmt.Fprintf(w, "open and idle: %d more; --all lists them\n", quiet)
 		return err
 	}
@@ -58,7 +60,7 @@ func noted(sh api.Shard) string {
 		kinds = append(kinds, api.KindFenced)
 	}
 	if sh.NotedBoundedMS > 0 {
-		kinds = append(kinds, api.KindBounded+" "+millis(sh.NotedBoundedMS))
+		kinds = append(kinds, api.KindBounded+" "+render.Millis(sh.NotedBoundedMS))
 	}
 	return cmp.Or(strings.Join(kinds, ", "), "-")
 }

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 func newStatus(o *options) *cobra.Command {
@@ -46,17 +48,17 @@ func statusText(w io.Writer, s *api.Status) error {
 		pairs = []string{"disk", "FAILS: " + s.DiskError}
 	}
 	pairs = append(pairs,
-		"node", fmt.Sprintf("%s, leasecached %s, up %s", s.Node, s.Version, millis(s.UptimeMS)),
+		"node", fmt.Sprintf("%s, leasecached %s, up %s", s.Node, s.Version, render.Millis(s.UptimeMS)),
 		"cluster", s.Cluster+leaderText(s),
 		"ready", ready,
 		"ports", fmt.Sprintf("clients %s, admin %s", s.Listen, s.Admin),
 		"connections", conns,
-		"memory", fmt.Sprintf("%s of %s%s, %d items, %d evicted, %d expired", size(s.Memory.UsedBytes), size(s.Memory.LimitBytes), used, s.Memory.Items, s.Memory.Evictions, s.Memory.Expired),
+		"memory", fmt.Sprintf("%s of %s%s, %d items, %d evicted, %d expired", render.Size(s.Memory.UsedBytes), render.Size(s.Memory.LimitBytes), used, s.Memory.Items, s.Memory.Evictions, s.Memory.Expired),
 	)
 	if s.Disk != nil {
 		pairs = append(pairs, "disk tier", diskSummary(s.Disk))
 	}
-	return facts(w, append(pairs,
+	return render.Facts(w, append(pairs,
 		"reads", fmt.Sprintf("%d hits%s, %d misses, %d stale, %d quarantined, %d in doubt", s.Reads.Hits, hitRate(s.Reads), s.Reads.Misses, s.Reads.Stale, s.Reads.Quarantined, s.Reads.InDoubt),
 		"leases", fmt.Sprintf("%d live, %d readers parked; %d granted, %d filled, %d dropped for lack of memory, refused: %s", s.Leases.Live, s.Leases.Parked, s.Leases.Granted, s.Leases.Filled, s.Leases.Dropped, reasons(s.Leases.Refused)),
 		"intents", intents,
@@ -71,9 +73,9 @@ func leaderText(s *api.Status) string {
 	switch {
 	case s.DiskError != "": // a node without others leads itself and serves on
 	case s.NoLeader != "":
-		return fmt.Sprintf(", NO LEADER: %s; this node's session ends in %s", s.NoLeader, millis(s.SessionMS))
+		return fmt.Sprintf(", NO LEADER: %s; this node's session ends in %s", s.NoLeader, render.Millis(s.SessionMS))
 	case s.Leader != "":
-		return fmt.Sprintf(", led by %s; this node's session has %s left and is being renewed", s.Leader, millis(s.SessionMS))
+		return fmt.Sprintf(", led by %s; this node's session has %s left and is being renewed", s.Leader, render.Millis(s.SessionMS))
 	}
 	return ""
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -33,7 +34,7 @@ LOADS  leases for keys with the prefix in the last minute, the share that was st
 				return fmt.Errorf("%w: --every must be at least 100ms", errUsage)
 			}
 			t := topView{o: o, out: c.OutOrStdout(), errs: c.ErrOrStderr()}
-			t.live = newScreen(t.out).terminal && !o.json() && count != 1
+			t.live = render.NewScreen(t.out).IsTerminal() && !o.json() && count != 1
 			if !t.live && !c.Flags().Changed("count") {
 				count = 1
 			}
@@ -79,22 +80,22 @@ func (t *topView) run(ctx context.Context, every time.Duration, count uint) erro
 }
 
 func (t *topView) show(failed error, first bool) error {
-	s := newScreen(t.out) // the terminal may have another size by now
+	s := render.NewScreen(t.out) // the terminal may have another size by now
 	switch {
-	case t.live && s.terminal:
+	case t.live && s.IsTerminal():
 		if failed != nil {
-			s.paragraph(redStyle, "OLD DATA  ", failed.Error())
+			s.Paragraph(render.Red, "OLD DATA  ", failed.Error())
 		}
-		s.overview(t.last)
-		return s.redraw()
+		addOverview(s, t.last)
+		return s.Redraw()
 	case failed != nil:
-		_, err := fmt.Fprintf(t.errs, "leasectl: %s; retrying\n", oneLine(failed))
+		_, err := fmt.Fprintf(t.errs, "leasectl: %s; retrying\n", render.OneLine(failed))
 		return err
 	case t.o.json():
 		return json.NewEncoder(t.out).Encode(t.last)
 	case !first:
-		s.line(plainStyle, "")
+		s.Line(render.Plain, "")
 	}
-	s.overview(t.last)
-	return s.print()
+	addOverview(s, t.last)
+	return s.Print()
 }

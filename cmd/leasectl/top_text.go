@@ -6,71 +6,72 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 // topFindings leaves room for the nodes on a small terminal.
 const topFindings = 4
 
-// overview adds one view of top. It fits 80 columns, if names are short.
-func (s *screen) overview(v *api.Overview) {
+// addOverview adds one view of top. It fits 80 columns, if names are short.
+func addOverview(s *render.Screen, v *api.Overview) {
 	a, p := &v.Recent, v.Pending
-	s.line(boldStyle, fmt.Sprintf("%s  cluster %s from %s, leader %s", v.Time.Local().Format(time.TimeOnly), v.Cluster, v.Node, cmp.Or(v.Leader, "none")))
+	s.Line(render.Bold, fmt.Sprintf("%s  cluster %s from %s, leader %s", v.Time.Local().Format(time.TimeOnly), v.Cluster, v.Node, cmp.Or(v.Leader, "none")))
 	if slices.ContainsFunc(v.Nodes, func(m api.Member) bool { return m.Report != nil }) {
-		s.line(plainStyle, fmt.Sprintf("requests  %.0f/s, %.0f/s rejected; hits %s; p99 %s, of loads %s",
+		s.Line(render.Plain, fmt.Sprintf("requests  %.0f/s, %.0f/s rejected; hits %s; p99 %s, of loads %s",
 			a.Requests, a.Unavailable, shareText(a.Hits, a.Hits+a.Misses), microsText(a.P99US), microsText(a.LoadP99US)))
-		s.line(plainStyle, fmt.Sprintf("values    %.0f/s stored, %.0f/s invalidated, %.0f/s expired, %.0f/s evicted", a.Stores, a.Invalidations, a.Expiries, a.Evictions))
-		s.line(plainStyle, fmt.Sprintf("now       %d leases, %d waiting, %d intents; in doubt: %d keys, %d shards", p.Leases, p.Parked, p.Intents, p.DoubtedKeys, p.DoubtedShards))
+		s.Line(render.Plain, fmt.Sprintf("values    %.0f/s stored, %.0f/s invalidated, %.0f/s expired, %.0f/s evicted", a.Stores, a.Invalidations, a.Expiries, a.Evictions))
+		s.Line(render.Plain, fmt.Sprintf("now       %d leases, %d waiting, %d intents; in doubt: %d keys, %d shards", p.Leases, p.Parked, p.Intents, p.DoubtedKeys, p.DoubtedShards))
 	}
-	s.line(plainStyle, "")
+	s.Line(render.Plain, "")
 	verdict := problemCount(v.Findings)
 	if len(v.Findings) > 0 {
 		verdict += "; `leasectl doctor` says what to do"
 	}
-	s.line(plainStyle, verdict+".")
+	s.Line(render.Plain, verdict+".")
 	for _, f := range v.Findings[:min(len(v.Findings), topFindings)] {
-		s.headline(&f)
+		addHeadline(s, &f)
 	}
-	s.table(membersTable(v))
+	s.Table(membersTable(v))
 
-	blocked := newTable("BLOCKED BY", "FOR#", "WAITING#", "OWNER", "KEY")
+	blocked := render.NewTable("BLOCKED BY", "FOR#", "WAITING#", "OWNER", "KEY")
 	for _, k := range v.Blocked {
-		blocked.add(k.By, millis(k.ForMS), k.Parked, k.Node, k.Name)
+		blocked.Add(k.By, render.Millis(k.ForMS), k.Parked, k.Node, k.Name)
 	}
-	hot := newTable("REQ/S#", "SHARE#", "OWNER", "HOT KEY")
+	hot := render.NewTable("REQ/S#", "SHARE#", "OWNER", "HOT KEY")
 	for _, k := range v.HotKeys {
-		hot.add(int64(k.PerSecond), shareText(k.Share, 1), k.Node, k.Name)
+		hot.Add(int64(k.PerSecond), shareText(k.Share, 1), k.Node, k.Name)
 	}
-	s.table(hot)
-	s.table(blocked)
-	s.table(loadsTable(v.Loads))
+	s.Table(hot)
+	s.Table(blocked)
+	s.Table(loadsTable(v.Loads))
 }
 
-func loadsTable(loads []api.Loads) *table {
-	t := newTable("LOADS#", "STORED#", "TIME#", "PREFIX")
+func loadsTable(loads []api.Loads) *render.Table {
+	t := render.NewTable("LOADS#", "STORED#", "TIME#", "PREFIX")
 	for _, l := range loads {
 		prefix := "(other keys)"
 		if l.Prefix != (api.Name{}) {
 			prefix = l.Prefix.String()
 		}
-		t.add(l.Granted, shareText(float64(l.Filled), float64(l.Granted)), microsText(l.TookUS/max(1, l.Ended)), prefix)
+		t.Add(l.Granted, shareText(float64(l.Filled), float64(l.Granted)), microsText(l.TookUS/max(1, l.Ended)), prefix)
 	}
 	return t
 }
 
-func membersTable(v *api.Overview) *table {
-	t := newTable("NODE", "STATE", "SHARDS#", "REQ/S#", "HITS#", "P99#", "RTT#", "MEMORY#", "CONNS#", "UP#")
+func membersTable(v *api.Overview) *render.Table {
+	t := render.NewTable("NODE", "STATE", "SHARDS#", "REQ/S#", "HITS#", "P99#", "RTT#", "MEMORY#", "CONNS#", "UP#")
 	for _, m := range v.Nodes {
 		if m.State == api.StateOK && slices.ContainsFunc(v.Findings, func(f api.Finding) bool { return slices.Contains(f.Nodes, m.ID) }) {
 			m.State = "problem"
 		}
 		if m.Report == nil {
-			t.add(m.ID, m.State, m.Shards)
+			t.Add(m.ID, m.State, m.Shards)
 			continue
 		}
 		a, s := &m.Report.Recent, &m.Report.Status
-		t.add(m.ID, m.State, m.Shards, int64(a.Requests), shareText(a.Hits, a.Hits+a.Misses), microsText(a.P99US), microsText(m.RoundTripUS),
-			shareText(float64(s.Memory.UsedBytes), float64(s.Memory.LimitBytes)), s.Connections.Current, millis(s.UptimeMS))
+		t.Add(m.ID, m.State, m.Shards, int64(a.Requests), shareText(a.Hits, a.Hits+a.Misses), microsText(a.P99US), microsText(m.RoundTripUS),
+			shareText(float64(s.Memory.UsedBytes), float64(s.Memory.LimitBytes)), s.Connections.Current, render.Millis(s.UptimeMS))
 	}
 	return t
 }
@@ -91,5 +92,5 @@ func microsText(us int64) string {
 	case us < 1000_000:
 		return fmt.Sprintf("%.1fms", float64(us)/1000)
 	}
-	return millis(us / 1000)
+	return render.Millis(us / 1000)
 }

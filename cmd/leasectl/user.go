@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/internal/textfile"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
@@ -81,7 +82,7 @@ func readSecret(c *cobra.Command, path string) (secret string, err error) {
 // changeUser prints nothing but a generated secret to stdout, so that a script can store it.
 func (o *options) changeUser(c *cobra.Command, req api.UserRequest, done string) error {
 	var d api.UserDone
-	reply, err := o.command(c.Context(), api.PathUsers, req, &d)
+	reply, err := o.Command(c.Context(), api.PathUsers, req, &d)
 	if err != nil {
 		return err
 	}
@@ -95,16 +96,16 @@ func (o *options) changeUser(c *cobra.Command, req api.UserRequest, done string)
 }
 
 func usersText(w io.Writer, u *api.Users) error {
-	t := newTable("USER", "RIGHTS", "LOGS IN BY")
+	t := render.NewTable("USER", "RIGHTS", "LOGS IN BY")
 	for _, user := range u.Users {
 		by := map[int64]string{0: "certificate", 1: "secret or certificate", 2: "two secrets or certificate"}[user.Secrets]
 		if user.FileOf != "" {
 			by = "--auth-file of " + user.FileOf + ", client port only"
 		}
-		t.add(api.NameOf([]byte(user.Name)).String(), strings.Join(user.Allow, " "), by)
+		t.Add(api.NameOf([]byte(user.Name)).String(), strings.Join(user.Allow, " "), by)
 	}
 	if u.LoginRequired {
-		return t.write(w, "no users, and clients must log in: `leasectl user add` adds one")
+		return t.Write(w, "no users, and clients must log in: `leasectl user add` adds one")
 	}
-	return t.write(w, "no users: clients need no login")
+	return t.Write(w, "no users: clients need no login")
 }

@@ -462,12 +462,3 @@ func TestHelp(t *testing.T) {
 		require.Contains(t, out, "\n  "+verb)
 	}
 }
-
-func TestUnits(t *testing.T) {
-	for ms, want := range map[int64]string{0: "0.0s", 9950: "9.9s", 60_000: "60s", 3_600_000: "1h0m", 200_000_000: "2d"} {
-		require.Equal(t, want, millis(ms))
-	}
-	for n, want := range map[int64]string{0: "0 B", 10239: "10239 B", 10240: "10.0 KiB", 3 << 40: "3.0 TiB"} {
-		require.Equal(t, want, size(n))
-	}
-}

@@ -65,8 +65,6 @@ found, but the mapping does not fit some values, or none was compared.`,
 	return c
 }
 
-var verifyDialects = map[string]verify.Dialect{"--postgres": verify.Postgres, "--mysql": verify.MySQL, "--sqlite": verify.SQLite}
-
 func (v *verification) run(c *cobra.Command, o *options, mappingFile string) error {
 	mapping, err := v.configure(mappingFile)
 	if err != nil {
@@ -76,13 +74,13 @@ func (v *verification) run(c *cobra.Command, o *options, mappingFile string) err
 	if err != nil {
 		return err
 	}
-	defer src.close()
-	v.job.Cache, v.job.Database = &v.cache, verify.Database{DB: src.db, Dialect: verifyDialects[src.flag], Timeout: o.timeout}
+	defer src.Close()
+	v.job.Cache, v.job.Database = &v.cache, verify.Database{DB: src.DB, Dialect: src.Dialect, Timeout: o.Timeout}
 	cluster, err := v.cache.cluster(c.Context())
 	if err != nil {
 		return err
 	}
-	state, err := v.file.load(cluster, src.name, mapping, v.cache.prefix, v.job.Invalidate, v.job.Disk)
+	state, err := v.file.load(cluster, src.Name, mapping, v.cache.prefix, v.job.Invalidate, v.job.Disk)
 	if err != nil {
 		return err
 	}
@@ -112,7 +110,7 @@ func (v *verification) configure(mappingFile string) (string, error) {
 	if err := errors.Join(flagInRange("--rate", v.job.Rate, 1, 1_000_000), flagInRange("--grace", v.job.Grace, 0, time.Hour)); err != nil {
 		return "", err
 	}
-	if v.db.schema != "" {
+	if v.db.Schema != "" {
 		return "", errors.New("--schema is for the fence: name schemas in the queries")
 	}
 	text, err := os.ReadFile(mappingFile)

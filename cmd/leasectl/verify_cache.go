@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/verify"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
@@ -24,16 +25,16 @@ type verifiedCache struct {
 // cluster returns the cluster's id. It does not retry, so a wrong address, a missing right or an old node shows at once.
 func (c *verifiedCache) cluster(ctx context.Context) (string, error) {
 	var status api.Status
-	_, err := c.o.request(ctx, http.MethodGet, api.PathStatus, nil, nil, &status)
+	_, err := c.o.Request(ctx, http.MethodGet, api.PathStatus, nil, nil, &status)
 	if err == nil {
-		_, err = c.o.request(ctx, http.MethodGet, api.PathPeek, nil, nil, &api.Peeked{})
+		_, err = c.o.Request(ctx, http.MethodGet, api.PathPeek, nil, nil, &api.Peeked{})
 	}
 	return status.Cluster, err
 }
 
 // retry repeats a request for three times --timeout. By default that outlasts a move, a restart and the loss of an owner.
 func (c *verifiedCache) retry(ctx context.Context, request func() ([]byte, error)) error {
-	for deadline := time.Now().Add(3 * c.o.timeout); ; time.Sleep(pollInterval) {
+	for deadline := time.Now().Add(3 * c.o.Timeout); ; time.Sleep(pollInterval) {
 		if _, err := request(); err == nil || ctx.Err() != nil || time.Now().After(deadline) {
 			return err
 		}
@@ -41,12 +42,12 @@ func (c *verifiedCache) retry(ctx context.Context, request func() ([]byte, error
 }
 
 func (c *verifiedCache) get(ctx context.Context, path string, query url.Values, out any) error {
-	return c.retry(ctx, func() ([]byte, error) { return c.o.request(ctx, http.MethodGet, path, query, nil, out) })
+	return c.retry(ctx, func() ([]byte, error) { return c.o.Request(ctx, http.MethodGet, path, query, nil, out) })
 }
 
 // post tries once even after an interrupt, which must neither lose a finding nor hide that a value was invalidated.
 func (c *verifiedCache) post(ctx context.Context, path string, in, out any) error {
-	return c.retry(ctx, func() ([]byte, error) { return c.o.command(context.WithoutCancel(ctx), path, in, out) })
+	return c.retry(ctx, func() ([]byte, error) { return c.o.Command(context.WithoutCancel(ctx), path, in, out) })
 }
 
 func (c *verifiedCache) Keys(ctx context.Context, cursor string) (*api.Keys, error) {
@@ -61,7 +62,7 @@ func (c *verifiedCache) Peek(ctx context.Context, keys [][]byte) (values []*veri
 			return nil, err
 		}
 		if len(reply.Values) == 0 || len(reply.Values) > len(keys) {
-			return nil, c.o.unconfirmed("read")
+			return nil, c.o.Unconfirmed("read")
 		}
 		for _, v := range reply.Values {
 			values = append(values, peekedValue(v))
@@ -77,7 +78,7 @@ func peekedValue(v api.Get) *verify.Value {
 	}
 	value := &verify.Value{Data: v.Data, Flags: v.Meta.Flags, Version: uint64(v.Meta.Version), Age: time.Duration(v.Meta.AgeMS) * time.Millisecond}
 	if len(v.Data) < v.Meta.Size {
-		value.Err = fmt.Errorf("larger than %s", size(api.MaxPeekValue))
+		value.Err = fmt.Errorf("larger than %s", render.Size(api.MaxPeekValue))
 	}
 	return value
 }
@@ -86,7 +87,7 @@ func (c *verifiedCache) Invalidate(ctx context.Context, keys [][]byte) error {
 	var done api.Invalidated
 	err := c.post(ctx, api.PathInvalidate, api.InvalidateRequest{Keys64: inBase64(keys)}, &done)
 	if err == nil && len(done.Keys) != len(keys) {
-		return c.o.unconfirmed("invalidation")
+		return c.o.Unconfirmed("invalidation")
 	}
 	return err
 }

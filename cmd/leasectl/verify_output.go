@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/verify"
 )
 
@@ -19,21 +20,21 @@ type verifyResult struct {
 
 func (r verifyResult) write(w io.Writer, o *options) error {
 	if o.json() {
-		return writeJSON(w, r)
+		return render.JSON(w, r)
 	}
-	cell := func(text string) string { return oneLine(errors.New(cmp.Or(text, "-"))) }
-	different, skipped := newTable("KEY", "AGE#", "FIELD", "CACHE", "DATABASE"), newTable("NOT COMPARED", "VALUES#", "RULE", "EXAMPLE", "")
+	cell := func(text string) string { return render.OneLine(errors.New(cmp.Or(text, "-"))) }
+	different, skipped := render.NewTable("KEY", "AGE#", "FIELD", "CACHE", "DATABASE"), render.NewTable("NOT COMPARED", "VALUES#", "RULE", "EXAMPLE", "")
 	for _, d := range r.Differences {
-		different.add(cell(d.Name.String()), millis(d.AgeMS), cell(d.Field), cell(d.Cache), cell(d.Database))
+		different.Add(cell(d.Name.String()), render.Millis(d.AgeMS), cell(d.Field), cell(d.Cache), cell(d.Database))
 	}
 	for _, s := range r.Reasons {
-		skipped.add(s.Reason, s.Count, cell(s.Rule), cell(s.Example.String()), oneLine(errors.New(s.Detail)))
+		skipped.Add(s.Reason, s.Count, cell(s.Rule), cell(s.Example.String()), render.OneLine(errors.New(s.Detail)))
 	}
-	for _, t := range []*table{different, skipped} {
-		if len(t.rows) == 0 {
+	for _, t := range []*render.Table{different, skipped} {
+		if t.Len() == 0 {
 			continue
 		}
-		if err := t.write(w, ""); err != nil {
+		if err := t.Write(w, ""); err != nil {
 			return err
 		}
 		fmt.Fprintln(w)
@@ -68,7 +69,7 @@ type verifyBar struct {
 }
 
 func newVerifyBar(w io.Writer, state *verify.State) *verifyBar {
-	return &verifyBar{w: w, terminal: isTerminal(w), state: state, resumedAt: state.Progress(), began: time.Now(), shown: time.Now()}
+	return &verifyBar{w: w, terminal: render.IsTerminal(w), state: state, resumedAt: state.Progress(), began: time.Now(), shown: time.Now()}
 }
 
 func (b *verifyBar) update() {
@@ -91,7 +92,7 @@ func (b *verifyBar) line() string {
 	case share == 1 && len(s.Suspects) > 0:
 		line += fmt.Sprintf(", %d to recheck", len(s.Suspects))
 	case share > b.resumedAt:
-		line += ", " + millis(int64(float64(time.Since(b.began).Milliseconds())*(1-share)/(share-b.resumedAt))) + " left"
+		line += ", " + render.Millis(int64(float64(time.Since(b.began).Milliseconds())*(1-share)/(share-b.resumedAt))) + " left"
 	}
 	return line
 }

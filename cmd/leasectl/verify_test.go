@@ -203,20 +203,18 @@ func TestVerifyColumnTypes(t *testing.T) {
 // MySQL does not notice that the client of a query has left. Without a limit there, each key would add a running query.
 func TestVerifyLeavesNoQueryRunning(t *testing.T) {
 	onDatabases(t, func(t *testing.T, w *fencedWorld) {
-		flags, running := databaseFlags{postgres: w.flags[1]}, "SELECT COUNT(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'SELECT SUM(a.n%'"
+		running := "SELECT COUNT(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'SELECT SUM(a.n%'"
 		switch w.flags[0] {
 		case "--sqlite": // it has no server
 			return
 		case "--mysql":
-			flags, running = databaseFlags{mysql: w.flags[1]}, "SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SUM(a.n%'"
+			running = "SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SUM(a.n%'"
 		}
 		w.exec("CREATE TABLE t (n INT)", "INSERT INTO t VALUES (1)"+strings.Repeat(", (1)", 999))
-		src, err := flags.open()
-		require.NoError(t, err)
-		defer src.close()
+		src := w.open()
 		mapping, err := verify.ParseMapping(`rule = [{key = "k", query = "SELECT SUM(a.n + b.n + c.n + d.n) FROM t a, t b, t c, t d"}]`)
 		require.NoError(t, err)
-		job := verify.Job{Mapping: mapping, Database: verify.Database{DB: src.db, Dialect: verifyDialects[src.flag], Timeout: 200 * time.Millisecond}}
+		job := verify.Job{Mapping: mapping, Database: verify.Database{DB: src.DB, Dialect: src.Dialect, Timeout: 200 * time.Millisecond}}
 		require.Eventually(t, func() bool { // on a busy machine the time may be over before the query begins
 			return strings.Contains(job.Run(t.Context(), verify.NewState()).Error(), "the query for k fails")
 		}, time.Minute, time.Millisecond)
@@ -246,10 +244,7 @@ func TestVerifyRefusesReplicas(t *testing.T) {
 	}
 	if database.MariaDB.Wanted(t) {
 		w.flags = []string{"--mysql", database.MariaDB.New(t).DSN("")}
-		src, err := (&databaseFlags{mysql: w.flags[1]}).open()
-		require.NoError(t, err)
-		defer src.close()
-		w.db = src.db
+		w.db = w.open().DB
 		w.exec("SET GLOBAL read_only = 1") // so this test must not be parallel
 		defer w.exec("SET GLOBAL read_only = 0")
 		require.Contains(t, w.verify(1, echoMapping), "connect to the primary")

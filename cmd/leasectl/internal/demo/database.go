@@ -28,8 +28,8 @@ func decode(b []byte) (p product, err error) {
 	return p, nil
 }
 
-// database is a temporary database with one table of products.
-type database struct {
+// productDB is a temporary database with one table of products.
+type productDB struct {
 	name        string // with the version, for the output
 	read, write *sql.DB
 	fence       *sqlfence.Fence
@@ -51,7 +51,7 @@ const (
 )
 
 // prepare creates the products, opens the connections and measures the round trip.
-func (d *database) prepare(ctx context.Context, products int, roundTrip time.Duration) error {
+func (d *productDB) prepare(ctx context.Context, products int, roundTrip time.Duration) error {
 	for _, q := range []string{createProducts, fmt.Sprintf(fillProducts, products)} {
 		if _, err := d.write.ExecContext(ctx, q); err != nil {
 			return fmt.Errorf("create %d products: %w", products, err)
@@ -89,7 +89,7 @@ func warmUp(ctx context.Context, db *sql.DB, query string, args ...any) error {
 }
 
 // load reads one product.
-func (d *database) load(ctx context.Context, id int) (product, error) {
+func (d *productDB) load(ctx context.Context, id int) (product, error) {
 	time.Sleep(d.delay / 2)
 	p := product{ID: id}
 	if err := d.read.QueryRowContext(ctx, selectProduct, id).Scan(&p.Name, &p.Cents, &p.Stock, &p.Version); err != nil {
@@ -100,7 +100,7 @@ func (d *database) load(ctx context.Context, id int) (product, error) {
 }
 
 // update changes one product. It calls committed as soon as COMMIT has returned.
-func (d *database) update(ctx context.Context, id int, committed func(version int64)) error {
+func (d *productDB) update(ctx context.Context, id int, committed func(version int64)) error {
 	d.wait(3) // BEGIN, UPDATE, COMMIT
 	tx, err := d.write.BeginTx(ctx, nil)
 	if err != nil {
@@ -118,7 +118,7 @@ func (d *database) update(ctx context.Context, id int, committed func(version in
 }
 
 // fencedUpdate is update with a check of the fence.
-func (d *database) fencedUpdate(ctx context.Context, in client.Intents, id int, committed func(version int64)) error {
+func (d *productDB) fencedUpdate(ctx context.Context, in client.Intents, id int, committed func(version int64)) error {
 	d.wait(3 + d.fenceCosts)
 	var version int64
 	err := d.fence.InTx(ctx, in, func(tx sqlfence.Tx) (err error) {
@@ -133,9 +133,9 @@ func (d *database) fencedUpdate(ctx context.Context, in client.Intents, id int, 
 
 // wait waits for the round trips of a transaction before it begins, except for the reply to COMMIT. SQLite has one writer at a time: if
 // the delays passed during the transaction, all other writers would wait too, as in no database with row locks.
-func (d *database) wait(statements int) { time.Sleep(d.delay*time.Duration(statements) - d.delay/2) }
+func (d *productDB) wait(statements int) { time.Sleep(d.delay*time.Duration(statements) - d.delay/2) }
 
-func (d *database) reply(version int64, committed func(version int64)) {
+func (d *productDB) reply(version int64, committed func(version int64)) {
 	committed(version)
 	time.Sleep(d.delay / 2)
 }
@@ -148,7 +148,7 @@ func increment(ctx context.Context, tx sqlfence.Tx, id int) (version int64, err 
 }
 
 // versions returns the version of every product.
-func (d *database) versions(ctx context.Context) (all []int64, err error) {
+func (d *productDB) versions(ctx context.Context) (all []int64, err error) {
 	rows, err := d.read.QueryContext(ctx, selectVersions)
 	if err != nil {
 		return nil, fmt.Errorf("read all versions: %w", err)

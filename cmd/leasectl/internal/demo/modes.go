@@ -44,7 +44,7 @@ const ttl = 3600
 //
 //	1: a reader gets a miss. 2: it reads version 1 from the database. 3: a writer commits version 2 and deletes the key.
 //	4: the reader sets the key to version 1, which stays until its TTL ends or the next write.
-func plain(mc *memcache.Client, db *database) strategy {
+func plain(mc *memcache.Client, db *productDB) strategy {
 	return strategy{Plain, func(ctx context.Context, key string, load loader) ([]byte, error) {
 		item, err := mc.Get(key)
 		if err == nil {
@@ -74,7 +74,7 @@ func plain(mc *memcache.Client, db *database) strategy {
 
 // newClient returns a Leasecache client that fails if the cache fails, instead of reading the database, because the demo is about the
 // cache. It also installs the fence for the server's cluster.
-func newClient(ctx context.Context, addr string, db *database, made *removals) (*client.Client, error) {
+func newClient(ctx context.Context, addr string, db *productDB, made *removals) (*client.Client, error) {
 	c, err := client.New(client.Options{
 		Addr: addr, RequestTimeout: 5 * time.Second, StallTimeout: 10 * time.Second, TTL: ttl * time.Second, RequireCache: true, Fencer: db.fence,
 	})
@@ -91,7 +91,7 @@ func newClient(ctx context.Context, addr string, db *database, made *removals) (
 
 // leases is cache-aside whose fills need a lease. In the schedule of plain, the writer's invalidation voids the lease, so the fill of
 // step 4 is rejected. Between the COMMIT and the invalidation, readers may still hit version 1 (B1).
-func leases(c *client.Client, db *database) strategy {
+func leases(c *client.Client, db *productDB) strategy {
 	return strategy{Leases, get(c), func(ctx context.Context, id int, key string, committed func(int64)) error {
 		if err := db.update(ctx, id, committed); err != nil {
 			return err
@@ -102,7 +102,7 @@ func leases(c *client.Client, db *database) strategy {
 
 // intents announces every write before the transaction begins. From then until the end of the write, the key is not cached and readers
 // use the database, so none hits version 1 after the COMMIT. This costs the statements of the fence, and more reads of the database.
-func intents(c *client.Client, db *database) strategy {
+func intents(c *client.Client, db *productDB) strategy {
 	return strategy{Intents, get(c), func(ctx context.Context, id int, key string, committed func(int64)) error {
 		return c.Update(ctx, []string{key}, func(ctx context.Context, in client.Intents) error {
 			return db.fencedUpdate(ctx, in, id, committed)

@@ -13,13 +13,13 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/leasecache/leasecache/client/sqlfence"
-	"github.com/leasecache/leasecache/cmd/leasectl/internal/pgdsn"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
 )
 
 // createSchema creates a temporary schema in the user's PostgreSQL, and returns a configuration that connects to it. The demo reads
 // and writes nothing else there.
 func createSchema(ctx context.Context, dsn string, made *removals) (cfg *pgx.ConnConfig, version string, err error) {
-	if cfg, err = pgdsn.Parse(dsn); err != nil {
+	if cfg, err = database.ParsePostgres(dsn); err != nil {
 		return nil, "", fmt.Errorf("--postgres: %w", err)
 	}
 	version, err = createSchemaWith(ctx, cfg, made)
@@ -62,13 +62,13 @@ func createSchemaWith(ctx context.Context, cfg *pgx.ConnConfig, made *removals) 
 }
 
 // openPostgres uses the server behind the DSN, in a temporary schema.
-func openPostgres(ctx context.Context, o Options, made *removals) (*database, error) {
+func openPostgres(ctx context.Context, o Options, made *removals) (*productDB, error) {
 	cfg, version, err := createSchema(ctx, o.Postgres, made)
 	if err != nil {
 		return nil, err
 	}
 	db := made.pool(sql.OpenDB(stdlib.GetConnector(*cfg)), min(o.Readers, 16)+o.Writers)
-	return &database{
+	return &productDB{
 		name:       "PostgreSQL " + version + " in schema " + cfg.RuntimeParams["search_path"],
 		read:       db,
 		write:      db,

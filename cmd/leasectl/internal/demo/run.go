@@ -139,7 +139,7 @@ func runModes(ctx context.Context, o Options, made *removals) (*Report, error) {
 	return report, nil
 }
 
-func runMode(ctx context.Context, o Options, s strategy, db *database, mc *memcache.Client) (Result, error) {
+func runMode(ctx context.Context, o Options, s strategy, db *productDB, mc *memcache.Client) (Result, error) {
 	before, err := db.versions(ctx)
 	if err != nil {
 		return Result{}, err

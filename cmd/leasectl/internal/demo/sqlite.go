@@ -14,7 +14,7 @@ import (
 
 // openSQLite creates a database in a temporary directory. In WAL mode readers do not wait for the writer. Writers share one
 // connection, so they queue in Go instead of polling SQLite's lock.
-func openSQLite(ctx context.Context, o Options, made *removals) (*database, error) {
+func openSQLite(ctx context.Context, o Options, made *removals) (*productDB, error) {
 	dir, err := made.tempDir(o.tempDir)
 	if err != nil {
 		return nil, err
@@ -29,7 +29,7 @@ func openSQLite(ctx context.Context, o Options, made *removals) (*database, erro
 	if err != nil {
 		return nil, fmt.Errorf("open SQLite: %w", err)
 	}
-	d := &database{
+	d := &productDB{
 		write: made.pool(write, 1), read: made.pool(read, min(o.Readers, 8)), // SQLite gains nothing from more connections than processors
 		fence:      sqlfence.SQLite(write, sqlfence.Options{}),
 		fenceCosts: 1, // a SELECT; BEGIN IMMEDIATE is the lock

@@ -10,22 +10,14 @@ import (
 	"strconv"
 	"strings"
 	"time"
-)
 
-// Dialect is a kind of database.
-type Dialect int
-
-// The dialects. MySQL includes MariaDB.
-const (
-	Postgres Dialect = iota
-	MySQL
-	SQLite
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
 )
 
 // Database is the primary.
 type Database struct {
 	DB      *sql.DB
-	Dialect Dialect
+	Dialect database.Dialect
 	Timeout time.Duration // of one query
 }
 
@@ -49,7 +41,7 @@ func (s *snapshot) query(ctx context.Context, r *rule, parts map[string]any) (*r
 	}
 	var args []any
 	text := replaceParameters(r.Query, func(name string) string {
-		if args = append(args, parts[name]); s.Dialect == Postgres {
+		if args = append(args, parts[name]); s.Dialect == database.Postgres {
 			return "$" + strconv.Itoa(len(args))
 		}
 		return "?"
@@ -90,9 +82,9 @@ func (s *snapshot) begin(ctx context.Context) (err error) {
 func (s *snapshot) restriction() string {
 	limit := s.Timeout + time.Millisecond // 0 would be none
 	switch s.Dialect {
-	case SQLite: // its driver ignores ReadOnly
+	case database.SQLite: // its driver ignores ReadOnly
 		return "PRAGMA query_only = ON"
-	case MySQL: // MariaDB and MySQL each skip the other's comment
+	case database.MySQL: // MariaDB and MySQL each skip the other's comment
 		return fmt.Sprintf("SET /*M! SESSION max_statement_time = %.3f */ /*!50708 SESSION max_execution_time = %d */", limit.Seconds(), limit.Milliseconds())
 	}
 	return fmt.Sprintf("SET LOCAL statement_timeout = %d", min(limit.Milliseconds(), math.MaxInt32))
@@ -100,11 +92,11 @@ func (s *snapshot) restriction() string {
 
 // guard restricts the transaction, and rejects a replica. It runs in each one, because a proxy or a failover may change the server.
 func (s *snapshot) guard(ctx context.Context) error {
-	if _, err := s.tx.ExecContext(ctx, s.restriction()); err != nil || s.Dialect == SQLite { // it has no replicas
+	if _, err := s.tx.ExecContext(ctx, s.restriction()); err != nil || s.Dialect == database.SQLite { // it has no replicas
 		return err
 	}
 	question := "SELECT pg_is_in_recovery()"
-	if s.Dialect == MySQL { // numbers or words, depending on the version
+	if s.Dialect == database.MySQL { // numbers or words, depending on the version
 		question = "SELECT CONCAT(@@read_only) NOT IN ('0', 'OFF') OR CONCAT(@@innodb_read_only) NOT IN ('0', 'OFF')"
 	}
 	var replica bool

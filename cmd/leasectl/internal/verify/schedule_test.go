@@ -16,13 +16,14 @@ import (
 	"github.com/stretchr/testify/require"
 	_ "modernc.org/sqlite"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 const grace = 10 * time.Second
 
-// world is a cache in memory in front of SQLite, with a simulated clock. Writers act when the job calls the cache.
+// world is a cache in memory in front of database.SQLite, with a simulated clock. Writers act when the job calls the cache.
 type world struct {
 	t       *testing.T
 	job     Job
@@ -47,7 +48,7 @@ func inWorld(t *testing.T, rows int, test func(t *testing.T, w *world)) {
 		m, err := ParseMapping(`rule = [{key = "price:{id:int}", query = "SELECT cents FROM price WHERE id = {id}"}]`)
 		require.NoError(t, err)
 		w := &world{t: t, values: map[string]*Value{}, afterPeek: map[int]func(){}, onCall: func() error { return nil }}
-		w.job = Job{Cache: w, Database: Database{db, SQLite, time.Minute}, Mapping: m, Rate: 20, Grace: grace, AfterStep: func() error { return nil }}
+		w.job = Job{Cache: w, Database: Database{db, database.SQLite, time.Minute}, Mapping: m, Rate: 20, Grace: grace, AfterStep: func() error { return nil }}
 		for id := range rows {
 			w.commit(id, 100)
 			w.fill(id, 100)

@@ -1,4 +1,4 @@
-package pgdsn
+package database
 
 import (
 	"testing"
@@ -14,7 +14,7 @@ func TestChannelBinding(t *testing.T) {
 		"channel_binding=require":                true,
 		"channel_binding=require&sslmode=prefer": true,
 	} {
-		cfg, err := Parse("postgres://u:secret@one.example,two.example/shop?application_name=x&" + query)
+		cfg, err := ParsePostgres("postgres://u:secret@one.example,two.example/shop?application_name=x&" + query)
 		require.NoError(t, err, query)
 		require.Equal(t, map[string]string{"application_name": "x"}, cfg.RuntimeParams, query)
 		require.Equal(t, !verified, cfg.TLSConfig.InsecureSkipVerify, query)
@@ -27,7 +27,7 @@ func TestChannelBinding(t *testing.T) {
 			}
 		}
 	}
-	_, err := Parse("postgres://u:secret@one.example/shop?sslmode=disable&channel_binding=require")
+	_, err := ParsePostgres("postgres://u:secret@one.example/shop?sslmode=disable&channel_binding=require")
 	require.ErrorContains(t, err, "TLS")
 }
 
@@ -38,7 +38,7 @@ func TestErrorsWithoutPassword(t *testing.T) {
 		"postgres://u:secret@host:port/shop",
 		"host=host password=secret sslmode=wrong",
 	} {
-		_, err := Parse(dsn)
+		_, err := ParsePostgres(dsn)
 		require.Error(t, err, dsn)
 		require.NotContains(t, err.Error(), "secret")
 	}

@@ -1,4 +1,4 @@
-package main
+package adminclient
 
 import (
 	"cmp"
@@ -34,7 +34,8 @@ type credentials struct {
 	insecure      bool
 }
 
-func (c *credentials) addFlags(f *pflag.FlagSet) {
+// AddFlags registers --tls-dir, --tls-ca, --token-file and --insecure.
+func (c *Client) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.tlsDir, "tls-dir", os.Getenv(tlsDirVariable), "use TLS with the ca.crt in `DIR`, and log in with its tls.crt and tls.key; or set "+tlsDirVariable)
 	f.StringVar(&c.tlsCA, "tls-ca", os.Getenv(tlsCAVariable), "use TLS, and trust the authorities in `FILE`; or set "+tlsCAVariable)
 	f.StringVar(&c.tokenFile, "token-file", "", "log in with the token USER:SECRET in `FILE`; or set "+tokenVariable+" to the token")
@@ -84,25 +85,25 @@ func (c *credentials) tokenFor(addr string) (string, error) {
 }
 
 // url returns the URL of a route of the admin port, for send.
-func (o *options) url(path string, query url.Values) string {
-	u := url.URL{Scheme: "http", Host: o.server, Path: path, RawQuery: query.Encode()}
-	if o.usesTLS() {
+func (c *Client) url(path string, query url.Values) string {
+	u := url.URL{Scheme: "http", Host: c.Server, Path: path, RawQuery: query.Encode()}
+	if c.usesTLS() {
 		u.Scheme = "https"
 	}
 	return u.String()
 }
 
-// clientOptions returns the options for a client port, with the TLS and the token of the global flags.
-func (o *options) clientOptions(addr string) (client.Options, error) {
-	config, errTLS := o.tlsConfig()
-	token, errToken := o.tokenFor(addr)
-	opts := client.Options{Addr: addr, DialTimeout: o.timeout}
+// ClientOptions returns the options for a client port, with the TLS and the token of the global flags.
+func (c *Client) ClientOptions(addr string) (client.Options, error) {
+	config, errTLS := c.tlsConfig()
+	token, errToken := c.tokenFor(addr)
+	opts := client.Options{Addr: addr, DialTimeout: c.Timeout}
 	opts.Username, opts.Password, _ = strings.Cut(token, ":")
 	if config != nil {
 		opts.Dial = clienttls.FromConfig(config)
 	} else {
 		opts.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			if _, err := o.tokenFor(addr); err != nil { // the client also logs in at the other nodes of the map
+			if _, err := c.tokenFor(addr); err != nil { // the client also logs in at the other nodes of the map
 				return nil, err
 			}
 			return new(net.Dialer).DialContext(ctx, "tcp", addr)

@@ -1,4 +1,4 @@
-package main
+package adminclient
 
 import (
 	"context"
@@ -22,7 +22,7 @@ func TestTokenFilesFromWindows(t *testing.T) {
 
 func TestTokenStaysOnLoopbackForAllNodes(t *testing.T) {
 	t.Setenv(tokenVariable, "ann:secret")
-	with, err := new(options).clientOptions("127.0.0.1:1")
+	with, err := new(Client).ClientOptions("127.0.0.1:1")
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // nothing is dialled
@@ -34,5 +34,11 @@ func TestTokenStaysOnLoopbackForAllNodes(t *testing.T) {
 
 func TestAdviceForAnExpiredNode(t *testing.T) {
 	err := &tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Cert: new(x509.Certificate), Reason: x509.Expired}}
-	require.ErrorContains(t, new(options).connectionError(err, 0), "leasectl ca renew")
+	require.ErrorContains(t, new(Client).connectionError(err, 0), "leasectl ca renew")
+}
+
+func TestTokenNeedsTLSForAHostName(t *testing.T) {
+	t.Setenv(tokenVariable, "ann:secret")
+	_, err := new(credentials).tokenFor("cache.test:11212")
+	require.ErrorContains(t, err, "without encryption")
 }

@@ -1,6 +1,4 @@
-// Package pgdsn reads the DSN of a PostgreSQL, as pgx does since 5.9. The module requires an older pgx, because programs that use
-// the client would get the newer one, too.
-package pgdsn
+package database
 
 import (
 	"crypto/tls"
@@ -14,11 +12,12 @@ import (
 
 var password = regexp.MustCompile(`password=[^&\s]*`)
 
-// Parse returns the configuration of a DSN. Its errors do not contain the password.
+// ParsePostgres returns the configuration of a DSN. Its errors do not contain the password. It accepts what pgx accepts since 5.9. The
+// module requires an older pgx, because programs that use the client would otherwise get the newer one too.
 //
 // With channel_binding=require, the server must have a certificate for its name. This prevents the same attack as a channel
 // binding, which the driver does not have: a server in between that forwards the login.
-func Parse(dsn string) (*pgx.ConnConfig, error) {
+func ParsePostgres(dsn string) (*pgx.ConnConfig, error) {
 	cfg, err := pgx.ParseConfig(dsn)
 	if err != nil {
 		return nil, errors.New(password.ReplaceAllString(err.Error(), "password=xxxxx"))
@@ -31,14 +30,14 @@ func Parse(dsn string) (*pgx.ConnConfig, error) {
 	if cfg.TLSConfig == nil {
 		return nil, errors.New("channel_binding=require needs TLS, such as sslmode=require")
 	}
-	verify(cfg.TLSConfig, cfg.Host)
+	verifyHost(cfg.TLSConfig, cfg.Host)
 	cfg.Fallbacks = slices.DeleteFunc(cfg.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
 	for _, f := range cfg.Fallbacks {
-		verify(f.TLSConfig, f.Host)
+		verifyHost(f.TLSConfig, f.Host)
 	}
 	return cfg, nil
 }
 
-func verify(c *tls.Config, host string) {
+func verifyHost(c *tls.Config, host string) {
 	c.InsecureSkipVerify, c.VerifyPeerCertificate, c.ServerName = false, nil, host
 }
