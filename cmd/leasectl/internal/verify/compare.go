@@ -2,6 +2,7 @@ package verify
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -38,16 +39,18 @@ func (r *rule) compare(v *Value, res *result) (*Mismatch, error) {
 	if err != nil {
 		return nil, &skip{unreadable, err.Error()}
 	}
-	var cached any = rawBytes(data)
+	var cached any = string(data)
 	if r.Format != formatBytes {
 		var ok bool
 		if cached, ok = parseJSON(data); !ok {
 			return nil, &skip{unreadable, `not JSON; plain text needs format = "bytes"`}
 		}
 	}
-	list, isList := cached.([]any)
+	list, _ := cached.([]any)
 	switch {
-	case r.Format == formatRows && isList:
+	case r.Format == formatRows && isList(cached) && len(res.rows) == 1 && len(res.columns) == 1:
+		return r.compareListOrCell(list, res)
+	case r.Format == formatRows && isList(cached):
 		return r.compareList(list, res)
 	case cached == nil && (len(res.rows) != 1 || len(res.columns) != 1): // a nil slice or pointer
 		return r.compareList(nil, res)
@@ -57,6 +60,26 @@ func (r *rule) compare(v *Value, res *result) (*Mismatch, error) {
 		return nil, &skip{otherShape, "the value is no list, and the query returns " + countRows(len(res.rows))}
 	}
 	return r.compareRow(cached, res.columns, res.rows[0])
+}
+
+// compareListOrCell compares a list with a result of one cell. The list may be the rows, or the cell itself: an array, or decoded JSON.
+func (r *rule) compareListOrCell(list []any, res *result) (*Mismatch, error) {
+	c := res.rows[0][0]
+	m, err := r.compareList(list, res)
+	whole := r.JSONKeys.equal(list, c)
+	switch {
+	case m == nil && err == nil, whole == same:
+		return nil, nil
+	case !c.holdsList():
+		return m, err
+	case len(list) > 0 && isObject(list[0]):
+		if _, isRow := field(list[0], res.columns[0]); isRow {
+			return m, err
+		}
+	case err != nil && isList(list[0]): // only a list of one element has an error
+		return nil, err
+	}
+	return outcome(whole, "", list, c)
 }
 
 func (r *rule) compareList(list []any, res *result) (_ *Mismatch, skipped error) {
@@ -75,39 +98,98 @@ func (r *rule) compareList(list []any, res *result) (_ *Mismatch, skipped error)
 }
 
 // compareRow reports a column that differs even if another one cannot be compared.
-func (r *rule) compareRow(cached any, columns []string, row []any) (_ *Mismatch, skipped error) {
-	if _, isObject := cached.(map[string]any); !isObject || r.Format != formatRows {
+func (r *rule) compareRow(cached any, columns []string, row []cell) (*Mismatch, error) {
+	if !isObject(cached) || r.Format != formatRows {
 		if len(row) != 1 {
 			return nil, &skip{otherShape, fmt.Sprintf("the value needs one column, and the query returns %d", len(row))}
 		}
-		if r.Format == formatDocument {
-			cached = document{cached}
-		}
-		return compareCell("", cached, row[0])
+		return outcome(r.equalWhole(cached, row[0]), "", cached, row[0])
 	}
+	m, err := r.compareFields(cached, columns, row)
+	if len(row) > 1 || m == nil && err == nil {
+		return m, err
+	}
+	// The object may not be a row, but the value of the only column: decoded JSON, or a type such as sql.NullString.
+	_, hasField := field(cached, columns[0])
+	whole, isCell := r.JSONKeys.equal(cached, row[0]), looksLike(cached.(map[string]any), row[0])
+	switch {
+	case whole == same && (isCell || !hasField):
+		return nil, nil
+	case isCell && (!hasField || whole == undecided && row[0].object() != nil):
+		return outcome(whole, "", cached, row[0])
+	}
+	return m, err
+}
+
+// looksLike reports whether a cached object has a field that it would have if it were the value of a cell.
+func looksLike(cached map[string]any, c cell) bool {
+	for name := range c.object() {
+		if _, ok := field(cached, name); ok {
+			return true
+		}
+	}
+	return cached["Valid"] != nil || c.kind == kindNetwork && cached["Mask"] != nil
+}
+
+func (r *rule) compareFields(cached any, columns []string, row []cell) (_ *Mismatch, skipped error) {
 	for i, column := range columns {
 		switch value, ok := field(cached, column); {
 		case ok:
-			m, err := compareCell(column, value, row[i])
+			m, err := outcome(r.JSONKeys.equal(value, row[i]), column, value, row[i])
 			if m != nil {
 				return m, nil
 			}
 			skipped = cmp.Or(skipped, err)
 		case !r.OmitEmpty:
 			skipped = &skip{otherShape, fmt.Sprintf("the value has no field %q: rename the column with AS, or set omitempty", column)}
-		case !isEmpty(row[i]):
-			return &Mismatch{column, "omitted", excerpt(row[i])}, nil
+		case !isOmitted(row[i]):
+			return &Mismatch{column, "omitted", row[i].String()}, nil
 		}
 	}
 	return nil, skipped
 }
 
-func compareCell(name string, cached, cell any) (*Mismatch, error) {
-	switch same, ok := equal(cached, cell); {
-	case !ok:
-		return nil, &skip{otherShape, fmt.Sprintf("%s: %s and %s are of different types", cmp.Or(name, "the value"), excerpt(cached), excerpt(cell))}
-	case !same:
-		return &Mismatch{name, excerpt(cached), excerpt(cell)}, nil
+// equalWhole compares a whole cached value with the only column.
+func (r *rule) equalWhole(cached any, c cell) verdict {
+	switch {
+	case r.Format == formatBytes:
+		return r.equalRaw(cached.(string), c)
+	case r.Format == formatDocument && (c.kind == kindText || c.kind == kindBytes) && json.Valid([]byte(c.text)):
+		c.kind = kindJSON
+	}
+	return r.JSONKeys.equal(cached, c)
+}
+
+// equalRaw compares a cached value of the format bytes with a cell.
+func (r *rule) equalRaw(cached string, c cell) verdict {
+	if cached == c.text {
+		return same
+	}
+	v := different
+	if value, ok := parseJSON([]byte(cached)); ok { // the typed cache has encoded a string, or compacted a json.RawMessage
+		stored, isJSON := parseJSON([]byte(c.text))
+		v = undecidedIf(value == c.text || isJSON && keysAll.equalJSON(value, stored) == same)
+	}
+	switch {
+	case c.null, c.kind == kindText, c.kind == kindBytes:
+		return v
+	case c.kind == kindUUID && len(cached) == 16:
+		cached = formatUUID(cached)
+	}
+	return max(v, r.JSONKeys.equal(cached, c))
+}
+
+// outcome turns a verdict into the results of compare. name is empty for the whole value.
+func outcome(v verdict, name string, cached any, c cell) (*Mismatch, error) {
+	switch v {
+	case different:
+		return &Mismatch{name, excerpt(cached), c.String()}, nil
+	case undecided:
+		detail := fmt.Sprintf("%s: cannot tell whether %s is a form of %s", cmp.Or(name, "the value"), excerpt(cached), c)
+		if stored, ok := parseJSON([]byte(c.text)); ok && keysSome.equalJSON(cached, stored) == same {
+			detail += `; the database has more keys: set json_keys = "all" or "some"`
+		}
+		return nil, &skip{otherShape, detail}
 	}
 	return nil, nil
 }
@@ -121,7 +203,7 @@ func field(value any, column string) (any, bool) {
 	}
 	first, rest, nested := strings.Cut(column, ".")
 	for _, name := range slices.Sorted(maps.Keys(object)) {
-		if !strings.EqualFold(strings.ReplaceAll(name, "_", ""), strings.ReplaceAll(first, "_", "")) {
+		if !similarNames(name, first) {
 			continue
 		}
 		if nested {

@@ -3,12 +3,10 @@ package verify
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
@@ -48,7 +46,7 @@ func (s *snapshot) query(ctx context.Context, r *rule, parts map[string]any) (*r
 	})
 	limited, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	res, err := readResult(s.tx.QueryContext(limited, text, args...))
+	res, err := s.read(limited, text, args)
 	if err != nil {
 		s.end()
 		if err := s.begin(ctx); err != nil {
@@ -117,19 +115,29 @@ func (s *snapshot) end() {
 	}
 }
 
-// result has the rows of a query. A cell is nil, a bool, a json.Number, a float64, a time.Time, a jsonText or a string.
+// result has the rows of a query.
 type result struct {
 	columns []string
-	rows    [][]any
+	rows    [][]cell
 }
-
-// jsonText is a cell of a column whose type is JSON.
-type jsonText string
 
 // maxRows limits the harm of a query that lacks a condition.
 const maxRows = 100_000
 
-func readResult(rows *sql.Rows, err error) (*result, error) {
+func (s *snapshot) read(ctx context.Context, query string, args []any) (*result, error) {
+	if s.Dialect != database.MySQL {
+		return s.scan(s.tx.QueryContext(ctx, query, args...))
+	}
+	// Without a prepared statement, MySQL and MariaDB send only six digits of a FLOAT.
+	statement, err := s.tx.PrepareContext(ctx, query)
+	if err != nil {
+		return nil, err
+	}
+	defer statement.Close()
+	return s.scan(statement.QueryContext(ctx, args...))
+}
+
+func (s *snapshot) scan(rows *sql.Rows, err error) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -153,34 +161,11 @@ func readResult(rows *sql.Rows, err error) (*result, error) {
 		if err := rows.Scan(into...); err != nil {
 			return nil, err
 		}
+		cells := make([]cell, len(row))
 		for i := range row {
-			row[i] = cellOf(row[i], strings.ToUpper(types[i].DatabaseTypeName()))
+			cells[i] = newCell(s.Dialect, types[i].DatabaseTypeName(), row[i])
 		}
-		res.rows = append(res.rows, row)
+		res.rows = append(res.rows, cells)
 	}
 	return res, rows.Err()
-}
-
-// cellOf hides the differences between drivers.
-func cellOf(value any, sqlType string) any {
-	switch v := value.(type) {
-	case int64, uint64:
-		return json.Number(fmt.Sprint(v))
-	case float32:
-		return float64(v)
-	case []byte:
-		return cellOf(string(v), sqlType)
-	case string:
-		switch sqlType {
-		case "NUMERIC", "DECIMAL":
-			return json.Number(v)
-		case "JSON", "JSONB":
-			return jsonText(v)
-		case "DATE", "DATETIME", "TIMESTAMP":
-			if t, ok := parseTime(v); ok {
-				return t
-			}
-		}
-	}
-	return value
 }

@@ -12,4 +12,7 @@
 // Versions never repeat, so by 5 nothing has invalidated the value since 1. Equal bytes would not prove that: the row may have
 // changed and changed back, with a fill in between. Step 3 is for a writer without an intent, which has committed before 2 and has
 // yet to invalidate. Step 4 is for a writer that stores in the cache before it commits. schedule_test.go has each of these orders.
+//
+// "Something else" must be certain too. A loader converts columns to the types of its program, so one value has many spellings. A cell
+// holds a column independently of the driver, and the files equal*.go compare it with the cached JSON by value; see verdict.
 package verify

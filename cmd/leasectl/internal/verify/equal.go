@@ -1,179 +1,180 @@
 package verify
 
 import (
-	"cmp"
 	"encoding/base64"
 	"encoding/json"
-	"fmt"
-	"maps"
-	"math/big"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
+	"unicode"
+	"unicode/utf8"
 )
 
-type (
-	rawBytes string              // a cached value that is not JSON
-	document struct{ value any } // cached JSON whose column has JSON as text
+// verdict is the result of a comparison.
+//
+// A loader converts each column to a type of its program, and the cache holds the JSON of that. The conversion is not known here, so a
+// comparison tries all ordinary ones. The order of the constants makes max the verdict of alternatives (one conversion that fits is
+// enough), and min the verdict of parts (one part that differs is enough).
+type verdict int
+
+const (
+	different verdict = iota // no ordinary conversion gives the cached value
+	undecided                // the cached value has an unknown form, or only a conversion that loses information gives it
+	same
 )
 
-// equal compares a part of a cached value with a cell of a result. ok is false if their types have nothing in common.
-func equal(cached, cell any) (same, ok bool) {
-	if stored, isJSON := cell.(jsonText); isJSON { // a loader may decode it, or keep its text
-		if equalText(cached, string(stored)) {
-			return true, true
-		}
-		cell = string(stored)
-	}
-	text, isText := cell.(string)
-	switch c := cached.(type) {
-	case nil:
-		return cell == nil || text == "null", true // the latter in a column of JSON
-	case rawBytes:
-		if isText || cell == nil {
-			return string(c) == text, true
-		}
-		return equal(string(c), cell)
-	case document:
-		if cell == nil {
-			return c.value == nil, true
-		}
-		stored, ok := parseJSON(fmt.Append(nil, cell))
-		return equalJSON(c.value, stored), ok
-	case map[string]any, []any:
-		if inner, ok := nullable(c); ok && !equalText(c, text) {
-			return equal(inner, cell)
-		}
-		return equal(document{c}, cell)
-	}
-	if cell == nil {
-		return false, true
-	}
-	return equalScalar(cached, cell)
-}
-
-// equalText reports whether a text is the JSON of a value.
-func equalText(value any, text string) bool {
-	stored, ok := parseJSON([]byte(text))
-	return ok && equalJSON(value, stored)
-}
-
-func equalScalar(cached, cell any) (same, ok bool) {
-	left, right := fmt.Sprint(cached), fmt.Sprint(cell)
-	_, leftBool := cached.(bool)
-	if _, rightBool := cell.(bool); leftBool || rightBool {
-		a, errA := strconv.ParseBool(left)
-		b, errB := strconv.ParseBool(right)
-		return a == b, errA == nil && errB == nil
-	}
-	switch c := cell.(type) {
-	case time.Time:
-		return equalTimes(left, c)
-	case float64: // drivers widen a column of 32 bits, and JSON has its shortest text
-		f, err := strconv.ParseFloat(left, 64)
-		short, _ := equalNumbers(left, strconv.FormatFloat(c, 'g', -1, 32))
-		return cmp.Compare(f, c) == 0 || short && float64(float32(c)) == c, err == nil
-	case string:
-		if _, isText := cached.(string); isText { // JSON has a []byte in base64, and replaces invalid UTF-8
-			return left == string([]rune(c)) || left == base64.StdEncoding.EncodeToString([]byte(c)), true
-		}
-	}
-	return equalNumbers(left, right)
-}
-
-// equalNumbers is exact, except that the cache may have a long fraction as a float64 holds it.
-func equalNumbers(cached, stored string) (same, ok bool) {
-	a, okA := new(big.Rat).SetString(cached)
-	b, okB := new(big.Rat).SetString(stored)
-	if !okA || !okB { // perhaps NaN or an infinity
-		x, errX := strconv.ParseFloat(cached, 64)
-		y, errY := strconv.ParseFloat(stored, 64)
-		return cmp.Compare(x, y) == 0, errX == nil && errY == nil
-	}
-	if a.Cmp(b) == 0 || b.IsInt() {
-		return a.Cmp(b) == 0, true
-	}
-	rounded, _ := b.Float64()
-	shortest, finite := new(big.Rat).SetString(strconv.FormatFloat(rounded, 'g', -1, 64))
-	return finite && a.Cmp(shortest) == 0, true
-}
-
-// equalTimes ignores the digits that a loader has cut off. JavaScript keeps milliseconds, and many formats only seconds.
-func equalTimes(cached string, stored time.Time) (same, ok bool) {
-	t, ok := parseTime(cached)
-	switch {
-	case !strings.ContainsAny(cached, ".,"):
-		stored = stored.Truncate(time.Second)
-	case t.Equal(t.Truncate(time.Millisecond)):
-		stored = stored.Truncate(time.Millisecond)
-	}
-	return t.Equal(stored), ok
-}
-
-func equalJSON(cached, stored any) bool {
-	switch a := cached.(type) {
-	case map[string]any:
-		b, ok := stored.(map[string]any)
-		return ok && maps.EqualFunc(a, b, equalJSON)
-	case []any:
-		b, ok := stored.([]any)
-		return ok && slices.EqualFunc(a, b, equalJSON)
-	case json.Number:
-		b, _ := stored.(json.Number)
-		same, _ := equalNumbers(string(a), string(b))
+func sameIf(equal bool) verdict {
+	if equal {
 		return same
 	}
-	return cached == stored
+	return different
 }
 
-// nullable returns what the JSON of an sql.NullString, or its like, stands for.
+func undecidedIf(possible bool) verdict {
+	if possible {
+		return undecided
+	}
+	return different
+}
+
+// equal compares a part of a cached value, as parseJSON returns it, with a cell.
+func (k jsonKeys) equal(cached any, c cell) verdict {
+	if inner, ok := nullable(cached); ok {
+		v := k.equal(inner, c)
+		if stored, isJSON := parseJSON([]byte(c.text)); isJSON && isObject(stored) { // a struct for it may have a field Valid too
+			v = max(v, k.equalJSON(cached, stored))
+		}
+		return v
+	}
+	text, isText := cached.(string)
+	switch {
+	case c.null:
+		return equalNull(cached, c.kind)
+	case cached == nil:
+		return equalNil(c)
+	case !isText:
+		return k.equalByKind(cached, c)
+	case text == c.text, text == base64.StdEncoding.EncodeToString([]byte(c.text)): // any column can be read as a string or a []byte
+		return same
+	}
+	v := k.equalByKind(text, c)
+	if decoded, ok := base64Text(text); ok && v == undecided {
+		return k.equalByKind(decoded, c)
+	}
+	return v
+}
+
+func (k jsonKeys) equalByKind(cached any, c cell) verdict {
+	switch c.kind {
+	case kindBytes:
+		return k.equalBytes(cached, c.text)
+	case kindJSON:
+		return k.equalDocument(cached, c.text)
+	case kindBool, kindInteger, kindDecimal, kindDouble, kindReal:
+		return equalNumber(cached, c)
+	case kindMoney:
+		return equalMoney(cached, c.text)
+	case kindInstant, kindWallClock:
+		return equalTimestamp(cached, c)
+	case kindClock:
+		return equalClock(cached, c.text)
+	case kindInterval:
+		return equalInterval(cached, c.text)
+	case kindUUID:
+		return equalUUID(cached, c.text)
+	case kindNetwork:
+		return equalNetwork(cached, c.text)
+	case kindMAC:
+		return equalMAC(cached, c.text)
+	case kindBitString:
+		return equalBitString(cached, c.text)
+	case kindBitField:
+		return k.equalBitField(cached, c.text)
+	case kindSet:
+		return equalSet(cached, c.text)
+	case kindGeometry:
+		return equalGeometry(cached, c.text)
+	case kindArray:
+		return k.equalArray(cached, c)
+	case kindRange:
+		return k.equalRange(cached, c)
+	case kindMultirange:
+		return k.equalMultirange(cached, c)
+	case kindPadded:
+		if text, ok := cached.(string); ok {
+			cached = strings.TrimRight(text, " ")
+		}
+		return k.equalText(cached, strings.TrimRight(c.text, " "))
+	}
+	return k.equalText(cached, c.text)
+}
+
+// The JSON of the zero values of time.Time and of the types for UUIDs.
+const (
+	zeroTime = "0001-01-01T00:00:00Z"
+	zeroUUID = "00000000-0000-0000-0000-000000000000"
+)
+
+// equalNull compares a cached value with NULL. Some types have no null, and become their zero value.
+func equalNull(cached any, of kind) verdict {
+	switch {
+	case cached == nil, cached == zeroTime, cached == zeroUUID, cached == "" && of == kindNetwork:
+		return same
+	case isObject(cached), of == kindJSON, of == kindUUID: // a struct, or a [16]byte
+		return undecidedIf(isZero(cached))
+	}
+	return different
+}
+
+// equalNil compares a cached null with a cell that is not NULL.
+func equalNil(c cell) verdict {
+	switch c.kind {
+	case kindJSON, kindText, kindBytes:
+		if strings.TrimSpace(c.text) == "null" {
+			return same
+		}
+		return undecidedIf(c.kind == kindBytes && c.text == "") // some drivers return an empty blob as nil
+	case kindSet:
+		return undecidedIf(c.text == "")
+	case kindWallClock:
+		return undecidedIf(isZeroDate(c.text)) // many drivers return it as null
+	}
+	return different
+}
+
+// nullable returns the value inside the JSON of an sql.NullString, a pgtype.Time or a similar type, or nil if that is not valid.
 func nullable(value any) (inner any, ok bool) {
 	object, _ := value.(map[string]any)
 	valid, ok := object["Valid"].(bool)
+	switch {
+	case !ok:
+		return nil, false
+	case !valid:
+		return nil, len(object) == 2 || isZero(object)
+	}
 	for name, v := range object {
-		if valid && name != "Valid" {
+		if name != "Valid" {
 			inner = v
 		}
 	}
-	return inner, ok && len(object) == 2
+	return inner, len(object) == 2
 }
 
-// parseTime takes a time without a zone as UTC, as the drivers do.
-func parseTime(text string) (time.Time, bool) {
-	const local = "2006-01-02T15:04:05"
-	for _, layout := range []string{time.RFC3339, local, time.DateOnly, local + "Z07", local + "Z0700"} {
-		if t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil {
-			return t, true
-		}
+// isOmitted reports whether the option omitempty or omitzero of encoding/json leaves out the field for a cell.
+func isOmitted(c cell) bool {
+	switch {
+	case c.null:
+		return true
+	case c.kind == kindText, c.kind == kindPadded, c.kind == kindBytes, c.kind == kindSet:
+		return slices.Contains([]string{"", "[]", "{}", "null", `""`, zeroUUID, string(make([]byte, 16))}, strings.TrimRight(c.text, " "))
 	}
-	return time.Time{}, false
+	zeros := []any{nil, false, json.Number("0"), "", []any{}, map[string]any{}, zeroTime, zeroUUID}
+	return slices.ContainsFunc(zeros, func(zero any) bool { return keysUnknown.equal(zero, c) == same })
 }
 
-// isEmpty reports whether the option omitempty of encoding/json leaves a cell out.
-func isEmpty(cell any) bool {
-	if n, ok := cell.(json.Number); ok {
-		zero, _ := equalNumbers("0", string(n))
-		return zero
-	}
-	return slices.Contains([]any{nil, false, 0.0, "", "[]", "{}", jsonText("[]"), jsonText("{}")}, cell)
-}
-
-// maxExcerpt is in characters.
-const maxExcerpt = 60
-
-// excerpt returns the beginning of a value as JSON.
-func excerpt(value any) string {
-	if d, ok := value.(document); ok {
-		value = d.value
-	}
-	data, err := json.Marshal(value)
-	if err != nil { // NaN
-		return fmt.Sprint(value)
-	}
-	text := fmt.Sprintf("%.*s", maxExcerpt, data)
-	if len(text) < len(data) {
-		text += "…"
-	}
-	return text
+// base64Text returns the text in the JSON of a []byte, if that has only printable characters.
+func base64Text(cached string) (string, bool) {
+	data, err := base64.StdEncoding.DecodeString(cached)
+	text := string(data)
+	unprintable := func(r rune) bool { return !unicode.IsPrint(r) && !unicode.IsSpace(r) }
+	return text, err == nil && text != "" && utf8.ValidString(text) && !strings.ContainsFunc(text, unprintable)
 }

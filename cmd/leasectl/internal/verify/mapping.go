@@ -24,6 +24,7 @@ type rule struct {
 	Format    string
 	Version   *uint16
 	OmitEmpty bool
+	JSONKeys  jsonKeys `toml:"json_keys"`
 	Ignore    bool
 
 	pattern *pattern
@@ -64,6 +65,9 @@ func (r *rule) compile(namespace string) (err error) {
 	}
 	if r.Format = cmp.Or(r.Format, formatRows); !slices.Contains([]string{formatRows, formatDocument, formatBytes}, r.Format) {
 		return fmt.Errorf("unknown format %q: use rows, document or bytes", r.Format)
+	}
+	if !slices.Contains([]jsonKeys{keysUnknown, keysAll, keysSome}, r.JSONKeys) {
+		return fmt.Errorf("unknown json_keys %q: use all or some", r.JSONKeys)
 	}
 	if r.Query = strings.TrimRight(r.Query, "; \t\r\n"); !oneSelect.MatchString(r.Query) {
 		return errors.New("the query must be one SELECT, without a semicolon")

@@ -16,6 +16,7 @@ func TestWrongMappings(t *testing.T) {
 		`key = "{a}{b}"`:                        "separator",
 		`key = "{a}:{a}"`:                       "twice",
 		`key = "{a:float}"`:                     "unknown type",
+		`key = "a", json_keys = "most"`:         "unknown json_keys",
 		`key = "a", format = "gob"`:             "unknown format",
 		`key = "a", query = "DROP TABLE t"`:     "one SELECT",
 		`key = "a", query = "SELECT 1; COMMIT"`: "one SELECT",
