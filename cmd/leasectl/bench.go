@@ -36,10 +36,10 @@ func newBench(o *options) *cobra.Command {
 		Short: "Measure the latency of the cluster at a fixed rate of requests",
 		Long: `Measure the latency of the cluster at a fixed rate of requests, with the Go client.
 
-A request is a read of one key, which a miss fills under a lease, or an invalidation. Each has its time, whether or not the earlier ones
-have returned, and its latency counts from then. So a stall shows in all requests that it delays.
+A request either reads one key, and fills it under a lease after a miss, or invalidates one key. Each request has a scheduled time,
+whether or not the earlier ones have returned, and its latency is measured from that time. So a stall shows in all requests that it delays.
 
-It can run beside real data: its keys have a random prefix and a time to live, it removes them at its end, and it takes no intents. Its
+It can run beside real data: its keys have a random prefix and a time to live, it removes them when it finishes, and it takes no intents. Its
 requests do count in the metrics, and take processor time from other clients.
 
 The exit code is 3 if a request failed, or if the 99th percentile is not below --max-p99.`,
@@ -70,15 +70,15 @@ The exit code is 3 if a request failed, or if the 99th percentile is not below -
 		},
 	}
 	f := c.Flags()
-	f.IntVar(&b.plan.Rate, "rate", 1000, "requests in a second")
+	f.IntVar(&b.plan.Rate, "rate", 1000, "requests per second")
 	f.DurationVar(&b.plan.Duration, "duration", 10*time.Second, "how long to measure")
-	f.IntVar(&b.plan.Workers, "concurrency", 512, "requests under way, at most; the wait for a turn counts as latency")
+	f.IntVar(&b.plan.Workers, "concurrency", 512, "maximum number of requests in flight; waiting for a free slot counts as latency")
 	f.IntVar(&b.work.Keys, "keys", 2000, "number of keys")
-	f.IntVar(&b.work.Size, "size", 100, "bytes of a value")
+	f.IntVar(&b.work.Size, "size", 100, "size of a value in bytes")
 	f.Float64Var(&b.work.Invalidations, "invalidations", 0.01, "share of the requests that invalidate their key, from 0 to 1")
 	f.Float64Var(&b.work.Hot, "hot", 0, "share of the requests for one hot key, from 0 to 1")
 	f.DurationVar(&b.work.LoadTime, "load-time", 0, "how long a miss takes, as if it read a database")
-	f.StringVar(&b.work.Prefix, "prefix", "leasectl-bench:", "beginning of the keys; a random part follows")
+	f.StringVar(&b.work.Prefix, "prefix", "leasectl-bench:", "prefix of the keys; a random part follows it")
 	f.BoolVar(&b.cold, "cold", false, "do not fill the keys before the measurement")
 	f.BoolVar(&b.evict, "evict", false, "run even if the keys would evict more than 1 % of the cache")
 	f.DurationVar(&b.maxP99, "max-p99", 0, "goal for the 99th percentile; default: none")
@@ -113,7 +113,7 @@ func (b *benchmark) run(ctx context.Context, o *options) (*benchResult, error) {
 	if _, err := o.Request(ctx, http.MethodGet, api.PathStatus, nil, nil, &status); err != nil {
 		return nil, err
 	}
-	// As if this node got all keys. A cache in use is often full, so a hundredth is always allowed.
+	// Assume that this node gets all keys. A cache in use is often full, so 1 % of its memory is always allowed.
 	if m := status.Memory; !b.evict && b.work.Bytes() > max(m.LimitBytes-m.UsedBytes, m.LimitBytes/100) {
 		return nil, fmt.Errorf("the keys take %s and would evict other values: lower --keys or --size, or allow it with --evict", render.Size(b.work.Bytes()))
 	}
@@ -143,7 +143,7 @@ func (b *benchmark) connect(o *options, listen string) (*client.Client, error) {
 	if addr == "" {
 		host, port, err := net.SplitHostPort(listen)
 		if err != nil {
-			return nil, fmt.Errorf("%s has no TCP port for clients: name another node with --addr", o.Server)
+			return nil, fmt.Errorf("%s has no TCP port for clients: give another node with --addr", o.Server)
 		}
 		if net.ParseIP(host).IsUnspecified() || loopback(listen) == loopback(o.Server) {
 			host, _, _ = net.SplitHostPort(o.Server)
@@ -156,7 +156,7 @@ func (b *benchmark) connect(o *options, listen string) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	with.RequireCache = true // otherwise a cache that is down would be very fast
+	with.RequireCache = true // otherwise a cache that is down would seem very fast
 	with.DialTimeout, with.RequestTimeout, with.StallTimeout, with.RetryFor = o.Timeout, o.Timeout, o.Timeout, o.Timeout
 	return client.New(with)
 }

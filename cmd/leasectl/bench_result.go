@@ -33,7 +33,7 @@ func (b *benchmark) judge(m *load.Result) *benchResult {
 	}
 	switch {
 	case m.Failed > 0:
-		r.Missed = "requests failed; the first: " + render.OneLine(m.FirstError)
+		r.Missed = "requests failed; the first error: " + render.OneLine(m.FirstError)
 	case b.maxP99 > 0 && m.Latency(99) >= b.maxP99:
 		r.Missed = fmt.Sprintf("p99 is not below %v", b.maxP99)
 	}

@@ -31,11 +31,11 @@ func newCA(o *options) *cobra.Command {
 	ca := &caCommand{options: o}
 	create := &cobra.Command{
 		Use:   "init DIR",
-		Short: "Make an authority, and the certificates of a cluster",
-		Long: `Make an authority, and the certificates of a cluster.
+		Short: "Create a certificate authority and the certificates of a cluster",
+		Long: `Create a certificate authority and the certificates of a cluster.
 
-DIR gets ca.crt and ca.key, and a directory for --tls-dir for each certificate: DIR/admin, and one for each name.
-Keep ca.key secret: it can make every certificate, and no node needs it to run.`,
+The command writes ca.crt and ca.key to DIR. Each certificate gets its own directory for --tls-dir: DIR/admin, and DIR/NAME for each name.
+Keep ca.key secret: it can sign any certificate, and no node needs it to run.`,
 		Example: "  leasectl ca init certs --node n1=10.0.0.1 --node n2=10.0.0.2 --node n3=10.0.0.3,n3.example.com",
 		Args:    exactly(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -45,17 +45,17 @@ Keep ca.key secret: it can make every certificate, and no node needs it to run.`
 	}
 	issue := &cobra.Command{
 		Use:     "issue DIR",
-		Short:   "Make more certificates with the authority in DIR",
+		Short:   "Issue more certificates with the authority in DIR",
 		Example: "  leasectl ca issue certs --node n4=10.0.0.4 --client shop",
 		Args:    exactly(1),
 		RunE:    func(c *cobra.Command, args []string) error { return ca.issue(c, args[0], openAuthority) },
 	}
 	renew := &cobra.Command{
 		Use:   "renew DIR [NAME]...",
-		Short: "Replace DIR/NAME/tls.crt by a new certificate for the same key; all without a name",
-		Long: `Replace DIR/NAME/tls.crt by a new certificate for the same key; all without a name.
+		Short: "Replace DIR/NAME/tls.crt with a new certificate for the same key; without a NAME, renew all",
+		Long: `Replace DIR/NAME/tls.crt with a new certificate for the same key; without a NAME, renew all.
 
-Then copy each tls.crt to its holder. A node loads it without a restart.`,
+Then copy each tls.crt to the node or client that uses it. A node loads it without a restart.`,
 		Example: "  leasectl ca renew certs n1",
 		Args:    func(c *cobra.Command, args []string) error { return exactly(max(len(args), 1))(c, args) },
 		RunE:    ca.renew,
@@ -66,7 +66,7 @@ Then copy each tls.crt to its holder. A node loads it without a restart.`,
 		Long: `Print a join token, with which a new node gets its certificate.
 
 Start the new node with the token in LEASECACHED_JOIN_TOKEN, an empty --tls-dir, and --join with a node that has ca.key beside its ca.crt.
-Until the token expires, it lets its holder become a node.`,
+Until the token expires, anyone who has it can join as that node.`,
 		Example: "  leasectl ca token certs --node n4=10.0.0.4",
 		Args:    exactly(1),
 		RunE:    ca.token,
@@ -80,7 +80,7 @@ Until the token expires, it lets its holder become a node.`,
 		c.Flags().StringArrayVar(&ca.admins, "admin", nil, "another administrator `NAME`, with all rights")
 	}
 	group := &cobra.Command{
-		Use: "ca", Short: "Make and renew certificates for TLS; needs no server", Args: cobra.NoArgs,
+		Use: "ca", Short: "Create and renew certificates for TLS; needs no server", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	group.PersistentFlags().IntVar(&ca.days, "days", 365, "how long the certificates are valid")
@@ -104,12 +104,12 @@ func (ca *caCommand) life() time.Duration { return time.Duration(ca.days) * 24 *
 func openAuthority(dir string) (*certs.Authority, error) {
 	a, err := certs.OpenAuthority(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w: name the directory that `leasectl ca init` has made", err)
+		err = fmt.Errorf("%w: give the directory that `leasectl ca init` created", err)
 	}
 	return a, err
 }
 
-// subjects returns those of the flags, at least one.
+// subjects returns the subjects that the flags name. There must be at least one.
 func (ca *caCommand) subjects() (all []certs.Subject, err error) {
 	for _, name := range ca.admins {
 		all = append(all, certs.Subject{Role: certs.RoleAdmin, Name: name})
@@ -149,7 +149,7 @@ func (ca *caCommand) issue(c *cobra.Command, dir string, open func(string) (*cer
 	}
 	for _, s := range subjects {
 		if to := filepath.Join(dir, s.Name); certs.InDir(to).HasCert() {
-			return fmt.Errorf("%s has a certificate already: `leasectl ca renew` extends it, and `leasectl ca issue` makes those of other names", to)
+			return fmt.Errorf("%s already has a certificate: `leasectl ca renew` extends it, and `leasectl ca issue` creates certificates for other names", to)
 		}
 	}
 	a, err := open(dir)

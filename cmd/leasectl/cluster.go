@@ -26,7 +26,7 @@ func newCluster() *cobra.Command {
 		Short: "Run a cluster of three nodes on this machine, to try it out",
 		Long: `Run a cluster of three nodes on this machine until ctrl-C, to try it out.
 
-Each node is a process of its own. A table shows which node owns how many shards, and is printed again after each change: stop a
+Each node is a separate process. A table shows which node owns how many shards, and is printed again after each change: stop a
 node, and its shards move to the others. The data is removed at the end, unless --dir is given.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -52,7 +52,7 @@ node, and its shards move to the others. The data is removed at the end, unless 
 	}
 	f := c.Flags()
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
-	f.IntVar(&o.Port, "port", 11211, "client port of the first node; its admin and cluster ports follow; each further node uses ports 10 higher")
+	f.IntVar(&o.Port, "port", 11211, "client port of the first node; the next two ports are its admin and cluster ports; each further node adds 10")
 	f.StringVar(&o.Dir, "dir", "", "store data and logs in this directory, created if missing, and keep them; default: a temporary directory")
 	f.StringVar(&o.Binary, "leasecached", "", "the leasecached to run; default: the one next to leasectl, or in the PATH")
 	f.StringArrayVar(&o.Flags, "flag", []string{"--memory=64MiB"}, "a flag for each leasecached, such as --flag=--memory=1GiB; may be repeated")
@@ -83,7 +83,7 @@ func watchCluster(ctx context.Context, nodes *trial.Cluster, out io.Writer) erro
 			}
 		}
 		if len(reported) == len(nodes.Nodes) {
-			return errors.New("all nodes have ended")
+			return errors.New("all nodes have exited")
 		}
 		m, ok := nodes.Map(ctx)
 		text, err := ownersTable(nodes, &m, ok)

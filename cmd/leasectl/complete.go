@@ -23,7 +23,7 @@ func (o *options) completeNode(index int) cobra.CompletionFunc {
 			return nil, cobra.ShellCompDirectiveError
 		}
 		for _, m := range n.Nodes {
-			// Shells expand what they complete, so a reply must not bring anything but a name.
+			// Shells expand what they complete, so only valid names from the reply are offered.
 			if shard.CheckName(m.ID) == nil {
 				names = append(names, m.ID)
 			}

@@ -66,6 +66,6 @@ connection and the server restarts. A page that is older than the database, or a
 	f.IntVar(&d.Writers, "writers", 8, "number of concurrent writers")
 	f.Uint64Var(&d.Seed, "seed", 0, "seed of the order of products; default: a new one for each run, which is printed")
 	f.BoolVar(&check, "check", false, "also fail if plain cache-aside did not become stale (for CI)")
-	f.BoolVar(&noColor, "no-color", false, "print without colours, as with NO_COLOR or without a terminal")
+	f.BoolVar(&noColor, "no-color", false, "print without colours; the default if NO_COLOR is set or the output is not a terminal")
 	return c
 }

@@ -25,7 +25,7 @@ func newDisk(o *options) *cobra.Command {
 		Aliases: []string{"on"},
 		Short:   "Change the size of the disk tier, and switch it on if it is off",
 		Long: `Change the size of the disk tier, such as to 50GiB, until the node's next start. The oldest values that do not fit are dropped;
-those in memory stay. A tier that is off, also after a fault, is switched on again, empty.`,
+those in memory stay. If the tier is off, for example after a fault, it is switched on again and starts empty.`,
 		Args: exactly(1),
 		RunE: markFailure(func(c *cobra.Command, args []string) error {
 			n, err := bytesize.Parse(args[0])
@@ -33,7 +33,7 @@ those in memory stay. A tier that is off, also after a fault, is switched on aga
 				return fmt.Errorf("%w: %w", errUsage, err)
 			}
 			if n < disk.MinSize || n > disk.MaxSize {
-				return fmt.Errorf("%w: %s is not from %s to %s; `leasectl disk off` switches the tier off",
+				return fmt.Errorf("%w: %s is not between %s and %s; `leasectl disk off` switches the tier off",
 					errUsage, bytesize.Format(n), bytesize.Format(disk.MinSize), bytesize.Format(disk.MaxSize))
 			}
 			return o.order(c, api.PathDisk, api.DiskRequest{LimitBytes: &n}, "the disk tier is on, with "+render.Size(n)+"; the next start uses --disk-size again")

@@ -24,14 +24,14 @@ func newDoctor(o *options) *cobra.Command {
 	var failOn string
 	c := &cobra.Command{
 		Use:   "doctor",
-		Short: "Say what is wrong with the cluster, and which command mends it",
-		Long: `Say what is wrong with the cluster, and which command mends it. The command changes nothing.
+		Short: "Report what is wrong with the cluster, and which command fixes it",
+		Long: `Report what is wrong with the cluster, and which command fixes it. The command changes nothing.
 
 It checks quorum, lost and slow nodes, the network, clocks, limits, memory, disks, versions, certificates, logins, intents,
 doubts, the hit rate, keys that are never cached, flushes, stampedes and hot keys. With a database it also checks the
 table of the fence.
 
-The exit code is 0 without findings, 1 with findings or without a reply, and 2 for a wrong command line.`,
+The exit code is 0 if there are no findings, 1 if there are findings or the node does not reply, and 2 for a wrong command line.`,
 		Example: `  leasectl doctor
   leasectl doctor --postgres postgres://app@db/shop
   leasectl doctor --fail-on critical -o json`,
@@ -74,7 +74,7 @@ type examination struct {
 	Findings []api.Finding `json:"findings"`
 }
 
-// givenFlags returns the flags that the commands of findings must repeat. Variables of the environment apply to those anyway.
+// givenFlags returns the flags that the commands of findings must repeat. Environment variables apply to those commands anyway.
 func givenFlags(c *cobra.Command, db *databaseFlags) (out diagnosis.Outside) {
 	given := func(name string) string {
 		if f := c.Flag(name); f.Changed {

@@ -14,17 +14,19 @@ import (
 func newDoubts(o *options) *cobra.Command {
 	return newList(o, &cobra.Command{
 		Use:   "doubts",
-		Short: "Keys and shards that are not cached until the database is fenced",
-		Long: `Keys and shards that are not cached until the database is fenced. The intent of a writer expired, or the server restarted before
-the writer was done, and the writer may still commit. Readers load from the database and fill nothing until a client with a fence has
-raised it, so that the writer cannot commit any more. Clients with a fence do that automatically.
+		Short: "List the keys and shards that are not cached until the database is fenced",
+		Long: `List the keys and shards that are not cached until the database is fenced.
+
+A doubt arises when a writer's intent expires, or when the server restarts before the writer has finished. That writer may still commit.
+Readers load from the database and cache nothing until the fence has been raised, which prevents the commit. Clients that have a fence
+raise it automatically.
 
 SHARD IN DOUBT         all keys of this shard are in doubt
-EPOCH                  of the shard: it grows with every start of the server, and is the upper part of each token
+EPOCH                  the shard's epoch; it grows with every start of the server, and is the upper part of each token
 CLEARED BY A FENCE AT  the shard is cached again after a fence at this token or above
 
 KEY IN DOUBT           only this key is in doubt
-EXPIRED INTENTS        the tokens of the writers; a fence at one more than the largest clears all of them`,
+EXPIRED INTENTS        the tokens of the writers; a fence above the largest token clears all of them`,
 	}, api.PathDoubts, addDoubts, doubtsText)
 }
 

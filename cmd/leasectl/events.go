@@ -23,10 +23,10 @@ const followEvery = 250 * time.Millisecond
 func newWatch(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "watch [PREFIX]",
-		Short: "Leases, fills, stores, invalidations and intents of the whole cluster as they happen",
-		Long: `Leases, fills, stores, invalidations and intents of the whole cluster as they happen, until ctrl-C.
+		Short: "Show the leases, fills, stores, invalidations and intents of the whole cluster as they happen",
+		Long: `Show the leases, fills, stores, invalidations and intents of the whole cluster as they happen, until ctrl-C.
 
-PREFIX selects keys and tags. Hits are no events: see hotkeys. With -o json, each event is one line.`,
+PREFIX selects keys and tags. Hits are not events; "leasectl hotkeys" shows the most requested keys. With -o json, each event is one line.`,
 	}
 	var format keyFlags
 	format.register(c)
@@ -47,8 +47,8 @@ PREFIX selects keys and tags. Hits are no events: see hotkeys. With -o json, eac
 func newTrace(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "trace KEY",
-		Short: "The recent history of a key: granted, filled and voided, by whom and when",
-		Long: `The recent history of a key: granted, filled and voided, by whom and when.
+		Short: "Show the recent history of a key: when it was leased, filled and invalidated, and by which client",
+		Long: `Show the recent history of a key: when it was leased, filled and invalidated, and by which client.
 
 It includes flushes, and the tags of the key's fills. Nodes remember a bounded number of events, until they stop.
 With -o json, each event is one line.`,
@@ -56,7 +56,7 @@ With -o json, each event is one line.`,
 	}
 	var format keyFlags
 	format.register(c)
-	follow := c.Flags().BoolP("follow", "f", false, "then show new events, until ctrl-C")
+	follow := c.Flags().BoolP("follow", "f", false, "keep showing new events until ctrl-C")
 	limit := c.Flags().Int("limit", 100, fmt.Sprintf("maximum number of past events to show, up to %d", api.MaxEvents))
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, err := format.name(args[0])
@@ -91,18 +91,18 @@ func (p *eventPrinter) run(limit int, follow bool) error {
 	}
 	switch {
 	case len(past.Events) == 0 && len(past.Missing) == 0 && !follow:
-		p.c.PrintErrln("no event of this key is remembered; --follow shows new ones, and `leasectl inspect` its state")
+		p.c.PrintErrln("the nodes remember no event of this key; --follow shows new events, and `leasectl inspect` shows its state")
 	case past.Truncated:
 		p.c.PrintErrln("earlier events may be missing: the nodes have forgotten them, or they are beyond the limit")
 	}
 	if err := p.print(past.Events); err != nil || !follow {
 		return cmp.Or(err, missingError(past.Missing))
 	}
-	p.c.PrintErrln("waiting for events; ctrl-C ends")
+	p.c.PrintErrln("waiting for events; press ctrl-C to stop")
 	return p.follow()
 }
 
-// follow goes on while nodes fail, because that is when people watch. It reports each failure when it begins.
+// follow continues while nodes fail, because that is when people watch. It reports each failure when it begins.
 func (p *eventPrinter) follow() error {
 	var last api.Events
 	for ctx := p.c.Context(); ; {

@@ -8,7 +8,7 @@ import (
 func newFence(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "fence",
-		Short: "Manage the fence: a table in your database that keeps late writers from committing",
+		Short: "Manage the fence: a table in your database that prevents late writers from committing",
 		Args:  cobra.NoArgs,
 		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
 	}

@@ -38,10 +38,10 @@ Writers with intents need it; without it their updates fail. The command never c
 time, also while writers are active. Without --cluster and --shards it asks --server for both.
 
 After the loss of its data directories, a cluster comes back empty and with a new id, and writers of the old one may still commit.
---retire OLD-ID first rejects those for good. It waits for their open transactions. Only then it creates the new rows.
-Without it, updates work, but clients fill nothing while an earlier cluster is not retired.
+--retire OLD-ID rejects those writers permanently. It waits for their open transactions, and only then creates the new rows.
+Until an earlier cluster is retired, updates work, but clients cache nothing.
 
---print postgres, mysql or sqlite touches no database: it prints the migration, for your own migrations.
+--print postgres, mysql or sqlite does not connect to a database. It prints the SQL, which you can add to your own migrations.
 The database user needs the right to create a table. Programs that read and write need SELECT and UPDATE on the table.`,
 		Example: `  leasectl fence install --postgres postgres://admin@db/shop
   leasectl fence install --mysql 'admin:secret@tcp(db:3306)/shop'
@@ -73,7 +73,7 @@ The database user needs the right to create a table. Programs that read and writ
 	i.db.register(c)
 	f := c.Flags()
 	f.StringVar(&i.print, "print", "", "print the migration for this kind of database: postgres, mysql or sqlite")
-	f.StringVar(&i.retire, "retire", "", "id of the cluster before it lost its data directories, or several with commas; its writers are rejected for good")
+	f.StringVar(&i.retire, "retire", "", "id of the cluster before it lost its data directories, or several ids separated by commas; their writers are rejected permanently")
 	f.StringVar(&i.cluster, "cluster", "", "id of the cluster; default: ask --server")
 	f.Uint32Var(&i.shards, "shards", 0, "number of shards of the cluster; default: ask --server")
 	return c
@@ -122,12 +122,12 @@ func (i *installation) readCluster(ctx context.Context, o *options) error {
 			return err
 		}
 		if owners.Cluster == "" || len(owners.Shards) == 0 {
-			return fmt.Errorf("%s knows nothing of its cluster yet: retry when it is ready, or give --cluster and --shards", o.Server)
+			return fmt.Errorf("%s has not joined a cluster yet: retry when it is ready, or give --cluster and --shards", o.Server)
 		}
 		i.cluster, i.shards = owners.Cluster, uint32(len(owners.Shards))
 	}
 	if slices.Contains(i.retired(), i.cluster) {
-		return fmt.Errorf("%w: %s is the id of the running cluster, whose writers would be rejected for good: --retire needs the id that it had before", errUsage, i.cluster)
+		return fmt.Errorf("%w: %s is the id of the running cluster, whose writers would be rejected permanently: --retire needs the id that it had before", errUsage, i.cluster)
 	}
 	if i.print != "" && i.shards > maxPrintedShards {
 		return fmt.Errorf("%d shards are too many for a migration; install the fence directly in the database", i.shards)
@@ -191,7 +191,7 @@ func (d *installed) text(w io.Writer) error {
 	}
 	lines := []string{"database", d.Database, "fence", fence}
 	if d.Retired != "" {
-		lines = append(lines, "retired", d.Retired+": its writers are rejected for good")
+		lines = append(lines, "retired", d.Retired+": its writers are rejected permanently")
 	}
 	if d.Warning != "" {
 		lines = append(lines, "warning", d.Warning)

@@ -127,7 +127,7 @@ func TestFenceInstallBadUsage(t *testing.T) {
 	empty, _, _ := admin(t, api.PathOwners, http.StatusOK, api.Owners{})
 	code, _, errs := leasectl(t, "fence", "install", "--print", "sqlite", "--server", empty)
 	require.Equal(t, 1, code)
-	require.Contains(t, errs, "nothing of its cluster yet")
+	require.Contains(t, errs, "has not joined a cluster yet")
 	code, out, _ := leasectl(t, "fence")
 	require.Zero(t, code)
 	require.Contains(t, out, "install")

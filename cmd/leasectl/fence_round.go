@@ -87,7 +87,7 @@ func (o *options) fenceNode(ctx context.Context, src *database.Source, keys [][]
 		return nil, err
 	}
 	if d.Cluster == "" || d.ShardCount == 0 {
-		return nil, fmt.Errorf("%s did not name its cluster: --server must be the admin port of a leasecached of this version", o.Server)
+		return nil, fmt.Errorf("%s did not report its cluster id: --server must be the admin port of a leasecached of this version", o.Server)
 	}
 	return o.fenceShards(ctx, src, d.Cluster, fenceTokens(&d, keys))
 }
@@ -166,11 +166,12 @@ func fenceTokens(d *api.Doubts, keys [][]byte) map[shard.ID]api.Token {
 	return tokens
 }
 
-// fenceShard raises the row in the database. After the commit it reports the fence to the owner. rows may have the tokens of the rows
-// before; then a row that is lower need not be read again.
+// fenceShard raises the row in the database. After the commit it reports the fence to the owner. rows may hold the tokens that
+// were read earlier. A row that was lower than token then need not be read again.
 //
-// The row may already be higher. Another recoverer may have raised it, which does not matter. Or it is from a former life of the
-// cluster. Then it reports the row's own token, so that the owner raises its epoch above it, or rejects a token that is impossibly high.
+// The row may already be higher. Another recoverer may have raised it, which does not matter. Or an earlier cluster with the
+// same id has left it. Then fenceShard reports the row's own token, so that the owner raises its epoch above it, or rejects a token that
+// is impossibly high.
 func (o *options) fenceShard(ctx context.Context, src *database.Source, cluster string, id shard.ID, token api.Token, rows map[shard.ID]uint64) (api.Token, error) {
 	ctx, cancel := context.WithTimeout(ctx, shardTimeout)
 	defer cancel()

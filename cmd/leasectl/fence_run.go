@@ -28,11 +28,11 @@ func newFenceRun(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "run KEY... | --all",
 		Short: "Fence what is in doubt now",
-		Long:  `Fence what is in doubt now: the shards of some keys, or --all.` + fenceExplanation,
+		Long:  `Fence what is in doubt now: the shards of the given keys, or all shards with --all.` + fenceExplanation,
 		Args:  cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			if all == (len(args) > 0) {
-				return fmt.Errorf("%w: name keys, or --all", errUsage)
+				return fmt.Errorf("%w: give either keys or --all", errUsage)
 			}
 			wanted := make([][]byte, len(args))
 			for i, arg := range args {
@@ -61,7 +61,7 @@ func newFenceRun(o *options) *cobra.Command {
 			}
 			fmt.Fprintln(c.OutOrStdout(), "nothing is in doubt")
 			if err := src.DB.PingContext(c.Context()); err != nil { // report a wrong DSN before a fence is needed
-				return fmt.Errorf("the database cannot be reached: check %s and that it runs (%w)", src.Flag, err)
+				return fmt.Errorf("the database cannot be reached: check %s and that the database is running (%w)", src.Flag, err)
 			}
 			return nil
 		},
@@ -72,7 +72,7 @@ func newFenceRun(o *options) *cobra.Command {
 	return c
 }
 
-// maxListedShards is the limit for one line each. After a crash, or `leasectl flush --doubt`, all shards may be in doubt.
+// maxListedShards is the largest number of shards that get a line each. After a crash, or `leasectl flush --doubt`, all shards may be in doubt.
 const maxListedShards = 16
 
 func reportFenced(done []fenced, one func(fenced), many func(int)) {
@@ -93,10 +93,10 @@ func newFenceWatch(o *options) *cobra.Command {
 	var every time.Duration
 	c := &cobra.Command{
 		Use:   "watch",
-		Short: "Keep fencing whatever is in doubt, until it is stopped",
-		Long: `Keep fencing whatever is in doubt, until it is stopped by SIGTERM or ctrl-C. The database, the nodes and this program may restart at
-any time: it retries after a failure, with pauses of up to 30 s. It logs each shard that it fenced, or only their number if there are
-many, the first of several equal failures, and the recovery.` + fenceExplanation,
+		Short: "Keep running, and fence whatever comes into doubt",
+		Long: `Keep running until SIGTERM or ctrl-C, and fence whatever comes into doubt. The database, the nodes and this program may restart at
+any time. After a failure the command retries, with pauses of up to 30 s. It logs each fenced shard, or only their number if there are
+many. A failure that repeats is logged once, and so is the recovery.` + fenceExplanation,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if every < 10*time.Millisecond || every > time.Hour {

@@ -84,7 +84,7 @@ func TestFenceInstallRetiresOldCluster(t *testing.T) {
 
 	code, out, errs := install("old")
 	require.Zero(t, code, errs)
-	require.Contains(t, out, "old: its writers are rejected for good")
+	require.Contains(t, out, "old: its writers are rejected permanently")
 	require.Contains(t, out, "others    none")
 	require.ErrorIs(t, write("old"), client.ErrFenced)
 	require.NoError(t, write("new"))

@@ -231,7 +231,7 @@ func TestFenceErrors(t *testing.T) {
 		all := []string{"run", "--all"}
 		closed(1, "there is no fence in this database: check "+w.flags[0]+", or install the fence", all...)
 		require.NoError(t, w.fence.Install(t.Context(), "c2", 4))
-		closed(1, "is of cluster c2, and --server is a node of c1", all...)
+		closed(1, "belongs to cluster c2, but --server is a node of c1", all...)
 		require.NoError(t, w.fence.Install(t.Context(), testCluster, 4))
 		_, err := w.db.Exec("DELETE FROM leasecache_fence WHERE cluster = 'c1'")
 		require.NoError(t, err)
@@ -243,8 +243,8 @@ func TestFenceErrors(t *testing.T) {
 		require.NoError(t, err)
 		closed(1, "too far above the current one: no token of this cluster can be so large", all...)
 
-		closed(2, "name keys, or --all", "run")
-		closed(2, "name keys, or --all", "run", "k1", "--all")
+		closed(2, "give either keys or --all", "run")
+		closed(2, "give either keys or --all", "run", "k1", "--all")
 		closed(2, "a key has 1 to 250 bytes", "run", strings.Repeat("k", 251))
 		good := w.flags
 		w.flags = nil

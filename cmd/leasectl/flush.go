@@ -20,10 +20,11 @@ func newFlush(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "flush",
 		Short: "Drop all values; --doubt is for a database that lost commits",
-		Long: `Drop all values of the whole cluster; any node will do for --server. Intents and doubts stay. At a terminal it asks for confirmation.
+		Long: `Drop all values of the whole cluster; --server can be any node. Intents and doubts remain. On a terminal the command asks for
+confirmation.
 
 --doubt is for a database that lost acknowledged commits, for example by a failover to a standby that lagged, or by restoring a backup.
-Its fence rows may be old too, so writers that were shut out could commit again. Every shard gets a new epoch, loses its values and is
+Its fence rows may be old too, so writers that were fenced off could commit again. Every shard gets a new epoch, loses its values and is
 in doubt: readers load from the database and fill nothing until a client with a fence, or "leasectl fence", has fenced the shard. Run it
 when the database is up again, and before you rely on its values.
 
@@ -58,7 +59,7 @@ repeat it.`,
 		},
 	}
 	c.Flags().BoolVar(&doubt, "doubt", false, "the database lost acknowledged commits: also put every shard in doubt")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask at a terminal")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().DurationVar(&wait, "wait", api.DefaultFlushWaitMS*time.Millisecond, "with --doubt, how long to wait for owners that do not reply")
 	return c
 }

@@ -27,7 +27,7 @@ func newGet(o *options) *cobra.Command {
 		Short: "Print a cached value, byte for byte; exit code 1 if there is none",
 		Long: `Print a cached value, byte for byte; exit code 1 if there is none.
 
-On a terminal, a value with control characters is shown in quotes, with escapes. A file or a pipe always gets its bytes.`,
+On a terminal, a value with control characters is shown in quotes, with escapes. A file or a pipe always gets the exact bytes.`,
 		Args: oneKey,
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := keys.name(args[0])

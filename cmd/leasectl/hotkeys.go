@@ -18,7 +18,7 @@ import (
 func newHotKeys(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "hotkeys",
-		Short: "The cluster's most requested keys of the last 10 to 20 seconds",
+		Short: "Show the cluster's most requested keys of the last 10 to 20 seconds",
 		Args:  cobra.NoArgs,
 	}
 	limit := c.Flags().Int("limit", api.DefaultHotKeys, fmt.Sprintf("maximum number of keys to show, up to %d", api.MaxHotKeys))
@@ -50,7 +50,7 @@ func hotKeysTable(w io.Writer, hot *api.HotKeys) error {
 	return t.Write(w, "no key stands out among "+rate(hot.PerSecond)+" requests a second")
 }
 
-// missingError names the nodes whose parts a reply lacks; nil if there are none.
+// missingError names the nodes that are missing from a reply. It returns nil if there are none.
 func missingError(missing []api.NodeError) (err error) {
 	for _, m := range missing {
 		err = errors.Join(err, fmt.Errorf("%s is not included: %s", m.Node, m.Error))

@@ -26,9 +26,9 @@ reader     the reply that a reader (lg) would get
 value      the stored value: its size, the client's flags, its version
 tier       where the value was found: memory or disk
 lease      the right to fill the key: its token, its remaining time, and the number of readers that wait for the value (parked)
-intents    writers that have announced a change and are not done; no reader can fill the key meanwhile
+intents    writers that have announced a change and have not finished; no reader can fill the key meanwhile
 doubts     expired intents whose writers may still commit; a fence in the database clears them
-last void  the token of the newest invalidation, store or intent that is remembered; fills with smaller lease tokens are rejected`,
+last void  the token of the newest invalidation, store or intent that the node remembers; fills with smaller lease tokens are rejected`,
 		Args: oneKey,
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := keys.name(args[0])

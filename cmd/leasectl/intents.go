@@ -10,7 +10,7 @@ import (
 )
 
 func newIntents(o *options) *cobra.Command {
-	return newList(o, &cobra.Command{Use: "intents", Short: "Open intents: writers that are changing keys now"}, api.PathIntents, addIntents, intentsText)
+	return newList(o, &cobra.Command{Use: "intents", Short: "List the open intents: writers that are changing keys now"}, api.PathIntents, addIntents, intentsText)
 }
 
 func intentsText(w io.Writer, i *api.Intents) error {

@@ -18,15 +18,16 @@ import (
 func newKeys(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "keys [PREFIX]",
-		Short: "The cluster's keys that have a value, in memory or on disk, with their ages",
-		Long: `The cluster's keys that have a value, in memory or on disk, with their ages.
+		Short: "List the cluster's keys that have a value, in memory or on disk, with their ages",
+		Long: `List the cluster's keys that have a value, in memory or on disk, with their ages.
 
-The keys are not sorted, and listing them is no read. A list that ends early names the --cursor that continues it, on any node.
+The keys are not sorted, and listing them does not count as a read. A list that ends early prints a --cursor, with which
+you can continue it on any node.
 With -o json, each page is one line.`,
 	}
 	var format keyFlags
 	format.register(c)
-	limit := c.Flags().Int("limit", api.DefaultLimit, "stop after so many keys; 0 lists all")
+	limit := c.Flags().Int("limit", api.DefaultLimit, "stop after this many keys; 0 lists all")
 	cursor := c.Flags().String("cursor", "", "continue an earlier list")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		q, err := format.prefix(c, args)
@@ -55,7 +56,7 @@ func (k *keyFlags) prefix(c *cobra.Command, args []string) (url.Values, error) {
 		return nil, err
 	}
 	if strings.Contains(args[0], "*") {
-		c.PrintErrln("a prefix is no pattern: * matches only itself")
+		c.PrintErrln("a prefix is not a pattern: * matches only itself")
 	}
 	prefix, err := name.Bytes()
 	return url.Values{"prefix": {string(prefix)}}, err
@@ -82,7 +83,7 @@ func (o *options) listKeys(c *cobra.Command, q url.Values, limit int) error {
 		q.Set("cursor", page.Cursor)
 		switch shown += len(page.Keys); {
 		case page.Cursor == "" && shown == 0:
-			c.PrintErrln("no such key has a value")
+			c.PrintErrln("no matching key has a value")
 			return nil
 		case page.Cursor == "":
 			return nil

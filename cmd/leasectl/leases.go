@@ -12,7 +12,7 @@ import (
 func newLeases(o *options) *cobra.Command {
 	return newList(o, &cobra.Command{
 		Use:   "leases",
-		Short: "Live leases: readers that are loading a value now, and how many others wait for it",
+		Short: "List the live leases: readers that are loading a value now, and how many others wait for it",
 	}, api.PathLeases, addLeases, leasesText)
 }
 

@@ -24,7 +24,7 @@ func unreachableError(unreachable []string) (err error) {
 	return err
 }
 
-// newList completes the command that shows a list of the whole cluster. add appends the part of one node to the whole.
+// newList makes c a command that shows a list of the whole cluster. add appends one node's part to the list.
 func newList[T any](o *options, c *cobra.Command, path string, add func(all, part *T), text func(io.Writer, *T) error) *cobra.Command {
 	var limit int
 	c.Flags().IntVar(&limit, "limit", api.DefaultLimit, fmt.Sprintf("maximum number of entries to show, up to %d", api.MaxLimit))

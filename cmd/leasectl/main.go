@@ -1,7 +1,7 @@
 // Command leasectl inspects and operates a running leasecached through its admin port ([api]). Some commands do more: fence connects to
 // a database, recover changes the data directory of a stopped node, and demo and cluster start servers of their own.
 //
-// Exit codes: 0 success; 1 failure, or a promise broken in the demo, with the reason in one sentence on standard error; 2 an error in
+// Exit codes: 0 success; 1 failure, or a broken promise in the demo, with the reason in one sentence on standard error; 2 an error in
 // the command line; 3 and 4 findings of verify and bench.
 //
 // [api]: https://pkg.go.dev/github.com/leasecache/leasecache/server/admin/api
@@ -60,7 +60,7 @@ var errSilent = errors.New("exit code 1")
 // errUsage marks an error in the command line that a command found.
 var errUsage = errors.New("bad usage")
 
-// exitCode is a finding that the output has already reported, and that scripts must tell from a failure.
+// exitCode is a finding that the output has already reported, and that scripts must distinguish from a failure.
 type exitCode int
 
 func (c exitCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }

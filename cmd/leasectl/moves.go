@@ -23,7 +23,7 @@ func newMove(o *options) *cobra.Command {
 		Use:   "move SHARD NODE",
 		Short: "Move one shard to another node, with its values, intents, doubts and tags",
 		Long: `Move one shard to another node, with its values, intents, doubts and tags. It returns when the move is complete, and shows the
-progress until then. Ctrl-C does not end the move.
+progress until then. Ctrl-C does not cancel the move.
 
 The shard does not stay there forever: the cluster may move it again to balance the nodes.`,
 		Args:              exactly(2),
@@ -69,9 +69,9 @@ func newDrain(o *options) *cobra.Command {
 		Short: "Move all shards of a node to the other nodes",
 		Long: `Move all shards of a node to the other nodes, with their values. The node gets no shards until --undo.
 
-On a terminal, or with --wait, the command shows the progress and returns when the node owns no shard. Ctrl-C does not end the drain.
+On a terminal, or with --wait, the command shows the progress and returns when the node owns no shard. Ctrl-C does not cancel the drain.
 
-A clean stop does this automatically, with the values that it has time for, and the node gets shards again after its next start.`,
+A clean stop drains the node automatically and sends as many values as time allows. The node then gets shards again after its next start.`,
 		Args:              exactly(1),
 		ValidArgsFunction: o.completeNode(0),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -81,7 +81,7 @@ A clean stop does this automatically, with the values that it has time for, and 
 			}
 			switch {
 			case undo && wait:
-				return fmt.Errorf("%w: --wait is not for --undo; `leasectl moves --wait` follows the shards that return", errUsage)
+				return fmt.Errorf("%w: --wait cannot be combined with --undo; `leasectl moves --wait` follows the shards that return", errUsage)
 			case undo:
 				return o.order(c, api.PathDrain, req, req.Node+" gets shards again")
 			case !wait:
@@ -127,7 +127,7 @@ func newMoves(o *options) *cobra.Command {
 	var wait bool
 	c := &cobra.Command{
 		Use:   "moves",
-		Short: "Shards that move after a join, drain or restart, and the values sent with them",
+		Short: "Show the shards that move after a join, drain or restart, and the values sent with them",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var all api.Nodes

@@ -16,7 +16,7 @@ import (
 func newNodes(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "nodes",
-		Short: "The nodes of the cluster: leader, voters, number of shards",
+		Short: "List the nodes of the cluster: leader, voters, number of shards",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return get(c, o, api.PathNodes, nil, nodesText)
@@ -28,7 +28,7 @@ func nodesText(w io.Writer, n *api.Nodes) error {
 	leader := cmp.Or(n.Leader, "NONE: "+n.NoLeader)
 	about := []string{"cluster", n.Cluster, "leader", leader + ", term " + strconv.FormatUint(n.Term, 10)}
 	if n.DiskError != "" {
-		about = append(about, "disk", n.Node+" FAILS: "+n.DiskError)
+		about = append(about, "disk", n.Node+" FAILING: "+n.DiskError)
 	}
 	if err := render.Facts(w, about...); err != nil {
 		return err
@@ -64,8 +64,8 @@ func nodesText(w io.Writer, n *api.Nodes) error {
 func newForget(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "forget NODE",
-		Short: "Remove a node for good",
-		Long: `Remove a node for good, because it will not return or its data directory is lost. If it still runs, it serves until its session ends.
+		Short: "Remove a node permanently",
+		Long: `Remove a node permanently, because it will not return or its data directory is lost. If it still runs, it serves until its session ends.
 
 A new node with an empty data directory can use the name again. The command fails if too few live voters would remain.`,
 		Args:              exactly(1),

@@ -27,7 +27,7 @@ func (o *options) overview(ctx context.Context) (*api.Overview, error) {
 	return &v, nil
 }
 
-// olderOverview examines what a node of a release without overviews can tell: members and leader.
+// olderOverview builds an overview from the members and the leader, for a node whose release has no overview route.
 func (o *options) olderOverview(ctx context.Context) (*api.Overview, error) {
 	var s api.Status
 	if _, err := o.Request(ctx, http.MethodGet, api.PathStatus, nil, nil, &s); err != nil {

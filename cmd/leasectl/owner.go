@@ -19,7 +19,7 @@ import (
 const otherOwner = "ask that node, --server "
 
 // askOwner requests a path that only the owner of a key serves. For a key of another node it calls relay, because the owner's admin
-// port may be out of reach. If that fails too, as it does with older nodes, the error names the owner.
+// port may be unreachable. If that fails too, as it does with older nodes, the error names the owner.
 func askOwner[T any](ctx context.Context, o *options, path string, name api.Name, relay func(context.Context, api.Name) (*T, error)) (*T, []byte, error) {
 	value := new(T)
 	reply, direct := o.Request(ctx, http.MethodGet, path, query(name), nil, value)
@@ -57,7 +57,7 @@ func (o *options) relayGet(ctx context.Context, name api.Name) (*api.Get, error)
 	}
 	switch g := &peeked.Values[0]; {
 	case g.Meta != nil && len(g.Data) < g.Meta.Size:
-		return nil, fmt.Errorf("only its owner returns a value above %s", render.Size(api.MaxPeekValue))
+		return nil, fmt.Errorf("only the key's owner can return a value larger than %s", render.Size(api.MaxPeekValue))
 	case !g.Found && g.Answer == api.AnswerHit:
 		return nil, errors.New("the value changed while it was read in parts")
 	default:

@@ -17,11 +17,11 @@ func TestGetNamesTheOwnerIfTheRelayFails(t *testing.T) {
 		status int
 		reply  any
 	}{
-		"leasectl: " + hint: {http.StatusNotFound, api.Error{Error: "no such path"}},
-		"n2: older release": {http.StatusServiceUnavailable, api.Error{Error: "n2: older release"}},
-		"did not confirm":   {http.StatusOK, api.Peeked{}},
-		"a value above":     {http.StatusOK, api.Peeked{Values: []api.Get{{Found: true, Meta: &api.Value{Size: 9 << 20}, Data: []byte("part")}}}},
-		"the value changed": {http.StatusOK, api.Peeked{Values: []api.Get{{Answer: api.AnswerHit}}}},
+		"leasectl: " + hint:   {http.StatusNotFound, api.Error{Error: "no such path"}},
+		"n2: older release":   {http.StatusServiceUnavailable, api.Error{Error: "n2: older release"}},
+		"did not confirm":     {http.StatusOK, api.Peeked{}},
+		"a value larger than": {http.StatusOK, api.Peeked{Values: []api.Get{{Found: true, Meta: &api.Value{Size: 9 << 20}, Data: []byte("part")}}}},
+		"the value changed":   {http.StatusOK, api.Peeked{Values: []api.Get{{Answer: api.AnswerHit}}}},
 	} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			status, reply := peek.status, peek.reply

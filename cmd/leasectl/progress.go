@@ -16,11 +16,11 @@ import (
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
-// stallLimit is how long moves may make no progress. None begins while a node is missing, so it is above the longest session.
+// stallLimit is how long moves may make no progress. No move begins while a node is missing, so the limit is longer than any session.
 const stallLimit = time.Minute
 
 var (
-	errStalled = fmt.Errorf("no shard and no value was seen to move for %v", stallLimit)
+	errStalled = fmt.Errorf("the moves have made no progress for %v", stallLimit)
 	withMoves  = url.Values{"moves": {"1"}}
 )
 
@@ -88,7 +88,7 @@ func (p *progress) follow(ctx context.Context, shardsLeft func(*api.Nodes) (int6
 		select {
 		case <-time.After(pollInterval):
 		case <-ctx.Done():
-			return errors.New("interrupted; the shards move on")
+			return errors.New("interrupted; the shards continue to move")
 		}
 		leftBefore, bytesBefore := left, p.allBytes
 		all, err := p.read(ctx)

@@ -18,23 +18,23 @@ func newRecover(o *options) *cobra.Command {
 	var sure bool
 	c := &cobra.Command{
 		Use:   "recover --data-dir DIR --i-lost-the-majority",
-		Short: "Restore the cluster from one node after most voters are lost for good",
-		Long: `Restore the cluster from one node after most voters are lost for good.
+		Short: "Restore the cluster from one node after most voters are permanently lost",
+		Long: `Restore the cluster from one node after most voters are permanently lost.
 
 It works on the data directory of a stopped node, on that node's machine, and contacts no server. Without --i-lost-the-majority it
 changes nothing and shows what it would do. If the other nodes can return, wait for them instead: then nothing is lost.
 
 Consequences:
-  - Everything is lost that the lost nodes agreed on and this node had not received yet: new or drained nodes, changed settings, and
+  - Changes that the lost nodes agreed on but this node had not received are lost: new or drained nodes, changed settings, and
     records of open intents. So every shard is in doubt: readers load from the database until it is fenced.
   - Nothing is served for about 36 seconds after the start, because a node that was cut off may still serve for that time.
-  - All other nodes are removed, also those that still run. Stop them all first. To return, a node needs an empty data directory and must
+  - All other nodes are removed, even those that still run. Stop them all first. To return, a node needs an empty data directory and must
     join again. To join under its old id, it needs "leasectl forget" for that id first.
   - Run it on one node only, the one with the longest log ("entries"). Two recovered nodes are two separate clusters.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if dir == "" {
-				return fmt.Errorf("%w: --data-dir is required: the one that leasecached uses", errUsage)
+				return fmt.Errorf("%w: --data-dir is required: give the directory that leasecached uses", errUsage)
 			}
 			r, err := consensus.Recover(dir, sure)
 			if err != nil {

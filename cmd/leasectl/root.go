@@ -57,14 +57,14 @@ func newRoot() *cobra.Command {
 		Long: `Inspect and operate a running leasecached, and run a demo.
 
 "leasectl demo" needs no server: it shows within seconds how a cache becomes stale, and how leases and intents prevent that.
-Most other commands ask the server that --server names.`,
+Most other commands connect to the node given by --server.`,
 		SilenceErrors:     true, // run prints them
 		SilenceUsage:      true,
 		PersistentPreRunE: func(*cobra.Command, []string) error { return o.validate() },
 	}
 	root.PersistentFlags().StringVar(&o.Server, "server", cmp.Or(os.Getenv(serverVariable), "127.0.0.1:11212"), "admin address of a leasecached, HOST:ADMINPORT; or set "+serverVariable)
 	root.PersistentFlags().DurationVar(&o.Timeout, "timeout", 5*time.Second, "how long to wait for a node that does not reply; some commands then wait for the rest of the cluster")
-	root.PersistentFlags().StringVarP(&o.output, "output", "o", "text", "text, or json for the server's reply as it is")
+	root.PersistentFlags().StringVarP(&o.output, "output", "o", "text", "output format: text, or json for the server's unchanged reply")
 	o.AddFlags(root.PersistentFlags())
 	completeGlobalFlags(root)
 	group := func(title string, commands ...*cobra.Command) {
@@ -93,7 +93,7 @@ Most other commands ask the server that --server names.`,
 	return root
 }
 
-// exactly rejects another number of arguments, with a message that names them.
+// exactly requires n arguments. Its error shows the command's usage.
 func exactly(n int) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) != n {
@@ -106,7 +106,7 @@ func exactly(n int) cobra.PositionalArgs {
 func newVersion() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
-		Short: "Print the version of leasectl; status shows the server's",
+		Short: "Print the version of leasectl; status shows the server's version",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			_, err := io.WriteString(c.OutOrStdout(), build.Line("leasectl"))

@@ -15,7 +15,7 @@ func newSet(o *options) *cobra.Command {
 		Short: "Change a setting of the cluster: how long a session lasts",
 		Long: `Change a setting of the cluster: how long a session lasts, from 1s to 30s. The shards of a lost node have no owner for that long.
 
-Each node uses the new value from its next start on, so restart the nodes one after the other.`,
+Each node uses the new value after its next start, so restart the nodes one after the other.`,
 		Args: exactly(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if args[0] != "session-ttl" {
@@ -26,7 +26,7 @@ Each node uses the new value from its next start on, so restart the nodes one af
 				return fmt.Errorf("%w: %q is not a duration such as 5s", errUsage, args[1])
 			}
 			return o.order(c, api.PathSet, api.SetRequest{SessionTTLMS: ttl.Milliseconds()},
-				fmt.Sprintf("sessions last %v; each node uses that from its next start on", ttl))
+				fmt.Sprintf("sessions last %v; each node applies this at its next start", ttl))
 		},
 	}
 }

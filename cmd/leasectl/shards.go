@@ -16,7 +16,7 @@ func newShards(o *options) *cobra.Command {
 	var all, cluster bool
 	c := &cobra.Command{
 		Use:   "shards",
-		Short: "Shards of a node that are closed, in doubt, or have leases or intents; --all shows the others too",
+		Short: "List the shards of a node that are closed, in doubt, or have leases or intents; --all shows the others too",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if cluster {

@@ -17,7 +17,7 @@ import (
 func newStatus(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Overview of one node: readiness, memory, requests, leases and intents",
+		Short: "Show an overview of one node: readiness, memory, requests, leases and intents",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return get(c, o, api.PathStatus, nil, statusText)
@@ -45,7 +45,7 @@ func statusText(w io.Writer, s *api.Status) error {
 	}
 	var pairs []string
 	if s.DiskError != "" {
-		pairs = []string{"disk", "FAILS: " + s.DiskError}
+		pairs = []string{"disk", "FAILING: " + s.DiskError}
 	}
 	pairs = append(pairs,
 		"node", fmt.Sprintf("%s, leasecached %s, up %s", s.Node, s.Version, render.Millis(s.UptimeMS)),
@@ -68,10 +68,10 @@ func statusText(w io.Writer, s *api.Status) error {
 	)...)
 }
 
-// leaderText names the leader and the rest of this node's session; it is empty for a node without a cluster.
+// leaderText names the leader and the remaining time of this node's session; it is empty for a node without a cluster.
 func leaderText(s *api.Status) string {
 	switch {
-	case s.DiskError != "": // a node without others leads itself and serves on
+	case s.DiskError != "": // a single node is its own leader and keeps serving
 	case s.NoLeader != "":
 		return fmt.Sprintf(", NO LEADER: %s; this node's session ends in %s", s.NoLeader, render.Millis(s.SessionMS))
 	case s.Leader != "":

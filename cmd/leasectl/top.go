@@ -21,10 +21,11 @@ func newTop(o *options) *cobra.Command {
 		Short: "Show the cluster live: problems, traffic, nodes, hot keys and loads",
 		Long: `Show the cluster live: problems, traffic, nodes, hot keys and loads. Rates are those of the last ten seconds.
 
-A terminal is redrawn until ctrl-C. A pipe gets one view, or as many as --count says. With -o json each view is one line.
+On a terminal, the view is refreshed until ctrl-C. In a pipe, the command prints one view, or --count views. With -o json each view is
+one line.
 
-P99    the time of commands on the node, including the wait for other nodes
-RTT    the round trip from other nodes to this one: it tells a slow node from those that wait for it
+P99    the 99th percentile of the time that commands take on the node, including the wait for other nodes
+RTT    the round-trip time from other nodes to this one; it distinguishes a slow node from the nodes that wait for it
 LOADS  leases for keys with the prefix in the last minute, the share that was stored, and the mean time of a load`,
 		Example: `  leasectl top
   leasectl top --count 0 --every 10s -o json >> cluster.jsonl`,
@@ -42,7 +43,7 @@ LOADS  leases for keys with the prefix in the last minute, the share that was st
 		},
 	}
 	c.Flags().DurationVar(&every, "every", 2*time.Second, "time between two views")
-	c.Flags().UintVarP(&count, "count", "n", 0, "number of views, 0 for no end; default: no end on a terminal, else 1")
+	c.Flags().UintVarP(&count, "count", "n", 0, "number of views, 0 for unlimited; default: unlimited on a terminal, otherwise 1")
 	return c
 }
 
@@ -51,10 +52,10 @@ type topView struct {
 	o         *options
 	out, errs io.Writer
 	live      bool          // each view replaces the one before
-	last      *api.Overview // that was received
+	last      *api.Overview // the newest one that was received
 }
 
-// run ends with an error only if the first or the last request fails, so it outlives a restart of the node.
+// run ends with an error only if the first or the last request fails, so it survives a restart of the node.
 func (t *topView) run(ctx context.Context, every time.Duration, count uint) error {
 	tick := time.NewTicker(every)
 	defer tick.Stop()

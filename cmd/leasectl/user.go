@@ -33,10 +33,10 @@ func newUser(o *options) *cobra.Command {
 	add := change(api.UserAdd, "Add a user, and print its secret once", "added user %s")
 	add.Example = "  leasectl user add shop --allow read,write,invalidate,intend=shop: --allow fence\n  leasectl user add ann --allow administer"
 	add.ValidArgsFunction = cobra.NoFileCompletions
-	set := change(api.UserSet, "Replace the rights of a user, also on its open connections", "user %s has the new rights")
+	set := change(api.UserSet, "Replace the rights of a user, including on its open connections", "user %s has the new rights")
 	rotate := change(api.UserRotate, "Give a user a second secret, and print it once", "the old secret of %[1]s is valid until `leasectl user retire %[1]s`")
-	retire := change(api.UserRetire, "End the older of a user's two secrets, and its connections", "user %s has only its newest secret")
-	remove := change(api.UserRemove, "Remove a user, and end its connections", "removed user %s")
+	retire := change(api.UserRetire, "Revoke the older of a user's two secrets, and close the connections that used it", "user %s has only its newest secret")
+	remove := change(api.UserRemove, "Remove a user, and close its connections", "removed user %s")
 	for _, c := range []*cobra.Command{add, set} {
 		c.Flags().StringArrayVar(&req.Allow, "allow", nil, "`RIGHTS=PREFIX`, or RIGHTS for all keys; may be repeated. RIGHTS are some of read,write,invalidate,intend,fence,administer")
 		_ = c.MarkFlagRequired("allow") // the flag exists
@@ -44,12 +44,12 @@ func newUser(o *options) *cobra.Command {
 	for _, c := range []*cobra.Command{add, rotate} {
 		c.Flags().StringVar(&secretFile, "secret-file", "", "take the secret from this `FILE`, or from stdin with -, instead of generating one")
 	}
-	add.Flags().BoolVar(&req.NoSecret, "no-secret", false, "only a client certificate with this name identifies the user")
+	add.Flags().BoolVar(&req.NoSecret, "no-secret", false, "create no secret; the user logs in with a client certificate for this name")
 	add.MarkFlagsMutuallyExclusive("secret-file", "no-secret")
 	rotate.Flags().BoolVar(&req.Force, "force", false, "replace the newer of two secrets")
-	remove.Flags().BoolVar(&req.Force, "force", false, "also remove the last user")
+	remove.Flags().BoolVar(&req.Force, "force", false, "remove the user even if it is the last one")
 	list := &cobra.Command{
-		Use: "list", Short: "The users and their rights", Args: cobra.NoArgs,
+		Use: "list", Short: "List the users and their rights", Args: cobra.NoArgs,
 		RunE: markFailure(func(c *cobra.Command, _ []string) error { return get(c, o, api.PathUsers, nil, usersText) }),
 	}
 	user := &cobra.Command{

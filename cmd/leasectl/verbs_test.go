@@ -156,7 +156,7 @@ n1    unknown  yes         0     0 B      -  -        -      -      -
 		reply: api.Nodes{Node: "n1", Cluster: "6f1c", Leader: "n2", Term: 7, DiskError: "no space left on device"},
 		text: `cluster  6f1c
 leader   n2, term 7
-disk     n1 FAILS: no space left on device
+disk     n1 FAILING: no space left on device
 no nodes are known yet
 `,
 	},
@@ -167,7 +167,7 @@ no nodes are known yet
 		name: "drain", args: []string{"drain", "n2"}, path: api.PathDrain, reply: api.Done{OK: true}, text: "n2 is being drained; `leasectl moves --wait` shows the progress\n",
 	},
 	{
-		name: "set", args: []string{"set", "session-ttl", "5s"}, path: api.PathSet, reply: api.Done{OK: true}, text: "sessions last 5s; each node uses that from its next start on\n",
+		name: "set", args: []string{"set", "session-ttl", "5s"}, path: api.PathSet, reply: api.Done{OK: true}, text: "sessions last 5s; each node applies this at its next start\n",
 	},
 	{
 		name: "forget", args: []string{"forget", "n2"}, path: api.PathForget, reply: api.Done{OK: true, Says: "n1 is left alone"}, text: "n2 is removed: n1 is left alone\n",
@@ -284,7 +284,7 @@ func TestVerbs(t *testing.T) {
 func TestLeaderInStatus(t *testing.T) {
 	for want, s := range map[string]api.Status{
 		"cluster      6f1c, led by n2; this node's session has 2.5s left and is being renewed\n":                          {Cluster: "6f1c", Leader: "n2", SessionMS: 2500},
-		"disk         FAILS: no space left on device\n":                                                                   {Cluster: "6f1c", NoLeader: "no space left on device", DiskError: "no space left on device"},
+		"disk         FAILING: no space left on device\n":                                                                 {Cluster: "6f1c", NoLeader: "no space left on device", DiskError: "no space left on device"},
 		"cluster      6f1c, NO LEADER: 1 of 3 voters reachable; waiting for n2 or n3; this node's session ends in 0.0s\n": {Cluster: "6f1c", NoLeader: "1 of 3 voters reachable; waiting for n2 or n3"},
 	} {
 		addr, _, _ := admin(t, api.PathStatus, http.StatusOK, s)
@@ -375,7 +375,7 @@ func TestWrongServers(t *testing.T) {
 	defer page.Close()
 
 	for name, c := range map[string]struct{ addr, message string }{
-		"nothing there":   {free, "nothing listens on " + free + ": start leasecached, or name the admin address of a running one with --server HOST:ADMINPORT; `leasecached memcached` and `--admin none` have no admin port"},
+		"nothing there":   {free, "nothing listens on " + free + ": start leasecached, or give the admin address of a running one with --server HOST:ADMINPORT; `leasecached memcached` and `--admin none` have no admin port"},
 		"no such host":    {"leasecache..invalid:1", "check --server"}, // an invalid name, so that no resolver gets it
 		"client port":     {clientPort(""), "does not speak HTTP: --server must be the admin port"},
 		"memcached":       {clientPort("ERROR\r\n"), "does not speak HTTP: --server must be the admin port"},

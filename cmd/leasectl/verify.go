@@ -33,7 +33,7 @@ func newVerify(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "verify MAPPING (--postgres DSN | --mysql DSN | --sqlite FILE)",
 		Short: "Compare the cached values with the database, and report those that differ",
-		Long: `Compare the cached values with the database, and report those that differ: what writers leave behind if they bypass the cache.
+		Long: `Compare the cached values with the database, and report those that differ. Writers that bypass the cache leave such values behind.
 
 MAPPING is a TOML file with a rule for each kind of key. Columns are compared with the fields of the value's JSON:
 
@@ -41,11 +41,11 @@ MAPPING is a TOML file with a rule for each kind of key. Columns are compared wi
   key   = "product:{id:int}"
   query = "SELECT name, cents FROM product WHERE id = {id}"
 
-It can run while the application does. A value is reported only if it differs from the primary in two snapshots, --grace apart, and the
-cache has kept the same version all the while. The command never writes to the database. docs/operate/verify.md has more.
+The application can keep running. A value is reported only if it differs from the primary in two snapshots, --grace apart, and the
+cache has kept the same version in between. The command never writes to the database. See docs/operate/verify.md.
 
-Exit codes: 0 no difference; 1 not finished; 2 wrong command line or mapping; 3 differences, also if they were invalidated; 4 none
-found, but the mapping does not fit some values, or none was compared.`,
+Exit codes: 0 no difference; 1 not finished; 2 wrong command line or mapping; 3 differences, even if they were invalidated;
+4 no difference, but the mapping does not fit some values, or no value was compared.`,
 		Example: `  leasectl verify verify.toml --postgres postgres://reader@db/shop
   leasectl verify verify.toml --sqlite shop.db --prefix product: --invalidate
   leasectl verify verify.toml --mysql 'reader@tcp(db:3306)/shop' --rate 2000 --state verify.state -o json`,
@@ -55,13 +55,13 @@ found, but the mapping does not fit some values, or none was compared.`,
 	v.db.register(c)
 	f := c.Flags()
 	f.Lookup("schema").Hidden = true // it is about the fence
-	f.IntVar(&v.job.Rate, "rate", 500, "queries in a second, at most")
+	f.IntVar(&v.job.Rate, "rate", 500, "maximum number of queries per second")
 	f.DurationVar(&v.job.Grace, "grace", 15*time.Second, "how long a writer without intents may take from its commit to its invalidation")
 	f.BoolVar(&v.job.Invalidate, "invalidate", false, "invalidate the values that differ")
 	f.BoolVar(&v.job.Disk, "disk", false, "also compare the values of the disk tier, which brings them into memory")
-	f.StringVar(&v.cache.prefix, "prefix", "", "only keys that begin so; default: the namespace of the mapping")
-	f.BoolVar(&v.cache.noMetrics, "no-metrics", false, "keep the results out of the node's metrics, so that a trial fires no alert")
-	f.StringVar(&v.file.path, "state", "", "file for the progress; the same command continues from it, and removes it at the end")
+	f.StringVar(&v.cache.prefix, "prefix", "", "check only keys with this prefix; default: the namespace of the mapping")
+	f.BoolVar(&v.cache.noMetrics, "no-metrics", false, "keep the results out of the node's metrics, so that a test run fires no alert")
+	f.StringVar(&v.file.path, "state", "", "save the progress in this file; the same command resumes from it, and removes it when finished")
 	return c
 }
 
@@ -111,7 +111,7 @@ func (v *verification) configure(mappingFile string) (string, error) {
 		return "", err
 	}
 	if v.db.Schema != "" {
-		return "", errors.New("--schema is for the fence: name schemas in the queries")
+		return "", errors.New("--schema applies only to the fence: put schema names in the queries")
 	}
 	text, err := os.ReadFile(mappingFile)
 	if err != nil {
@@ -124,7 +124,7 @@ func (v *verification) configure(mappingFile string) (string, error) {
 	return string(text), nil
 }
 
-// checkpointEvery is how much work a killed command loses, and how late an alert learns of a difference.
+// checkpointEvery limits how much work a killed command loses, and how long a difference takes to reach the metrics.
 const checkpointEvery = 5 * time.Second
 
 // walk runs the job, and shows, saves and publishes its progress.

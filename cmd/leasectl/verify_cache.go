@@ -45,7 +45,7 @@ func (c *verifiedCache) get(ctx context.Context, path string, query url.Values, 
 	return c.retry(ctx, func() ([]byte, error) { return c.o.Request(ctx, http.MethodGet, path, query, nil, out) })
 }
 
-// post tries once even after an interrupt, which must neither lose a finding nor hide that a value was invalidated.
+// post tries once even after an interrupt, because an interrupt must neither lose a finding nor hide that a value was invalidated.
 func (c *verifiedCache) post(ctx context.Context, path string, in, out any) error {
 	return c.retry(ctx, func() ([]byte, error) { return c.o.Command(context.WithoutCancel(ctx), path, in, out) })
 }

@@ -29,9 +29,9 @@ func (f *stateFile) load(job ...any) (*verify.State, error) {
 	case err != nil:
 		return nil, fmt.Errorf("--state: %w", err)
 	case json.Unmarshal(data, f) != nil || f.State == nil:
-		return nil, fmt.Errorf("%w: %s is not a state of leasectl verify: name another file", errUsage, f.path)
+		return nil, fmt.Errorf("%w: %s is not a state file of leasectl verify: name another file", errUsage, f.path)
 	case f.Job != hash:
-		return nil, fmt.Errorf("%w: %s is of another cluster, database, mapping, --prefix, --disk or --invalidate: remove it to start again", errUsage, f.path)
+		return nil, fmt.Errorf("%w: %s belongs to another cluster, database, mapping, --prefix, --disk or --invalidate: remove it to start again", errUsage, f.path)
 	}
 	return f.State, nil
 }

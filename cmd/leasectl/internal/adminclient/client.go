@@ -64,11 +64,11 @@ func (c *Client) RequestWithin(ctx context.Context, limit time.Duration, method,
 	if in != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	patience := limit
+	replyTimeout := limit
 	if method == http.MethodGet {
-		patience = c.Timeout
+		replyTimeout = c.Timeout
 	}
-	res, err := c.send(req, patience)
+	res, err := c.send(req, replyTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,8 @@ func (c *Client) RequestWithin(ctx context.Context, limit time.Duration, method,
 	return reply, nil
 }
 
-// Command sends a request that may wait for other nodes. A node that hangs does not get it.
+// Command sends a request that may wait for other nodes. It first checks that the node replies, so that a hung node
+// does not execute the command later.
 func (c *Client) Command(ctx context.Context, path string, in, out any) ([]byte, error) {
 	if err := c.CheckAlive(ctx); err != nil {
 		return nil, err
@@ -119,7 +120,7 @@ func (c *Client) CheckAlive(ctx context.Context) error {
 }
 
 // send adds TLS and the token to a request, and returns the reply if it begins in time.
-func (c *Client) send(req *http.Request, patience time.Duration) (*http.Response, error) {
+func (c *Client) send(req *http.Request, replyTimeout time.Duration) (*http.Response, error) {
 	config, errTLS := c.tlsConfig()
 	token, errToken := c.tokenFor(req.URL.Host)
 	if err := errors.Join(errTLS, errToken); err != nil {
@@ -128,14 +129,14 @@ func (c *Client) send(req *http.Request, patience time.Duration) (*http.Response
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
-	// Ignore the proxies of the environment: they are meant for the Internet, not for an admin port.
+	// Ignore proxies set in the environment: they are meant for the Internet, not for an admin port.
 	t := &http.Transport{
-		DialContext: (&net.Dialer{Timeout: c.Timeout}).DialContext, ResponseHeaderTimeout: patience, DisableKeepAlives: true,
+		DialContext: (&net.Dialer{Timeout: c.Timeout}).DialContext, ResponseHeaderTimeout: replyTimeout, DisableKeepAlives: true,
 		TLSClientConfig: config, TLSHandshakeTimeout: c.Timeout,
 	}
 	res, err := t.RoundTrip(req) // follows no redirect, which could take the token elsewhere
 	if err != nil {
-		return nil, c.connectionError(err, patience)
+		return nil, c.connectionError(err, replyTimeout)
 	}
 	if config == nil && res.StatusCode == http.StatusBadRequest && !res.ProtoAtLeast(1, 1) { // the reply of net/http to plaintext
 		_ = res.Body.Close()
@@ -145,7 +146,7 @@ func (c *Client) send(req *http.Request, patience time.Duration) (*http.Response
 }
 
 // connectionError explains in one sentence why there was no reply, and what to do about it.
-func (c *Client) connectionError(err error, patience time.Duration) error {
+func (c *Client) connectionError(err error, replyTimeout time.Duration) error {
 	var timeout net.Error
 	var dns *net.DNSError
 	var op *net.OpError
@@ -154,21 +155,21 @@ func (c *Client) connectionError(err error, patience time.Duration) error {
 	case errors.Is(err, context.Canceled):
 		return errors.New("interrupted")
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("nothing listens on %s: start leasecached, or name the admin address of a running one with --server HOST:ADMINPORT; `leasecached memcached` and `--admin none` have no admin port", c.Server)
+		return fmt.Errorf("nothing listens on %s: start leasecached, or give the admin address of a running one with --server HOST:ADMINPORT; `leasecached memcached` and `--admin none` have no admin port", c.Server)
 	case certs.IsPlaintext(err):
 		return fmt.Errorf("%s replied without TLS: omit --tls-dir and --tls-ca and their variables, or start the node with --tls-dir", c.Server)
 	case certs.IsRejection(err):
-		return fmt.Errorf("%s rejected the TLS connection (%w): --server must be an admin port, and --tls-dir must have a certificate of its authority", c.Server, err)
+		return fmt.Errorf("%s rejected the TLS connection (%w): --server must be an admin port, and --tls-dir must have a certificate from the node's authority", c.Server, err)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return fmt.Errorf("cannot trust %s (%w): check the clocks, or renew the certificate of %.64q (`leasectl ca renew DIR`) and copy it to the node", c.Server, invalid, invalid.Cert.Subject.CommonName)
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return fmt.Errorf("cannot trust %s (%w): use the cluster's ca.crt, and a host of the node's certificate in --server", c.Server, err)
+		return fmt.Errorf("cannot trust %s (%w): use the cluster's ca.crt, and give --server a host that the node's certificate lists", c.Server, err)
 	case errors.As(err, &dns):
-		return fmt.Errorf("the host of %s is not known (%s): check --server", c.Server, dns.Err)
+		return fmt.Errorf("cannot resolve the host of %s (%s): check --server", c.Server, dns.Err)
 	case errors.As(err, &op) && op.Op == "dial":
 		return fmt.Errorf("%s cannot be reached (%v): check --server and the network", c.Server, op.Err)
 	case errors.As(err, &timeout) && timeout.Timeout(), errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%s accepted the connection but did not reply within %v: check the server's log, or wait longer with --timeout", c.Server, patience)
+		return fmt.Errorf("%s accepted the connection but did not reply within %v: check the server's log, or wait longer with --timeout", c.Server, replyTimeout)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), strings.Contains(err.Error(), "malformed HTTP"):
 		return fmt.Errorf("%s does not speak HTTP: --server must be the admin port of a leasecached (11212), not the port for clients (11211) or for other nodes (11213)", c.Server)
 	default:

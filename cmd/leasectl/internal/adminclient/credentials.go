@@ -79,7 +79,7 @@ func (c *credentials) tokenFor(addr string) (string, error) {
 	}
 	host, _, _ := net.SplitHostPort(addr)
 	if !c.usesTLS() && !c.insecure && host != "localhost" && !net.ParseIP(host).IsLoopback() {
-		return "", fmt.Errorf("the token would go to %s without encryption: add --tls-ca FILE, or --insecure if you trust the network", addr)
+		return "", fmt.Errorf("the token would be sent to %s without encryption: add --tls-ca FILE, or --insecure if you trust the network", addr)
 	}
 	return token, nil
 }

@@ -92,19 +92,19 @@ func (s *Source) explain(ctx context.Context, cluster string, id shard.ID, err e
 		case len(others) == 0:
 			return fmt.Errorf("there is no fence in this database: check %s, or install the fence (`leasectl fence install`) for cluster %s", s.Flag, cluster)
 		case !slices.Contains(others, cluster):
-			return fmt.Errorf("the fence in this database is of cluster %s, and --server is a node of %s: check both, or install the fence (`leasectl fence install`) for %s",
+			return fmt.Errorf("the fence in this database belongs to cluster %s, but --server is a node of %s: check both, or install the fence (`leasectl fence install`) for %s",
 				strings.Join(others, ", "), cluster, cluster)
 		}
 		return fmt.Errorf("the fence has no row for shard %d of cluster %s: install it again (`leasectl fence install`), which does not change existing rows", id, cluster)
 	case errors.Is(err, sqlfence.ErrReplica):
-		return fmt.Errorf("%s leads to a standby, which is read-only: use the primary", s.Flag)
+		return fmt.Errorf("%s points to a standby, which is read-only: use the primary", s.Flag)
 	case errors.As(err, &state) && state.SQLState() == "42501":
 		return fmt.Errorf("the user of %s may not change leasecache_fence: GRANT SELECT, UPDATE ON leasecache_fence (%w)", s.Flag, err)
 	case errors.As(err, &connect):
-		return fmt.Errorf("the database cannot be reached: check %s and that it runs (%w)", s.Flag, err)
+		return fmt.Errorf("the database cannot be reached: check %s and that the database is running (%w)", s.Flag, err)
 	}
 	return fmt.Errorf("the database did not fence shard %d: %w", id, err)
 }
 
-// isCluster reports whether a row of the fence belongs to a cluster. One has the identity of the database.
+// isCluster reports whether a row of the fence belongs to a cluster. One row holds the identity of the database instead.
 func isCluster(name string) bool { return shard.CheckName(name) == nil }

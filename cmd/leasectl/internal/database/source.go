@@ -61,7 +61,7 @@ type Source struct {
 	Fence   *sqlfence.Fence
 	Flag    string // the flag that selected it, for messages
 	Name    string // for messages, without the password. The state files of verify depend on its spelling
-	table   string // the fence's, in statements
+	table   string // the name of the fence's table in statements
 }
 
 // Open checks the options and prepares a connection pool. It does not connect.
@@ -131,7 +131,7 @@ const connectTimeout = 5 * time.Second
 // Close closes all connections.
 func (s *Source) Close() { _ = s.DB.Close() } // all work is committed
 
-// KeepConnections lets so many goroutines use the database at once. The function that it returns closes the connections that are not
+// KeepConnections lets n goroutines use the database at once. The function that it returns closes the connections that are not
 // needed any more.
 func (s *Source) KeepConnections(n int) (close func()) {
 	s.DB.SetMaxOpenConns(n + 1)

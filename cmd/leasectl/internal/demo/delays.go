@@ -35,7 +35,7 @@ func (d Delay) draw() time.Duration {
 // UsualDelays returns the delays of the demo.
 func UsualDelays() Delays {
 	return Delays{
-		RoundTrip:   Delay{"database statement", 1000, 1000, "to another machine of the same data centre and back; what the database really takes is taken off"},
+		RoundTrip:   Delay{"database statement", 1000, 1000, "a round trip within a data centre; the real time of the statement is subtracted"},
 		Fill:        Delay{"reader: row to fill", 100, 2000, "scan the row, build and encode what is cached: a page's part, an object with its prices"},
 		Gap:         Delay{"writer: COMMIT to delete", 100, 500, "leave the transaction, run hooks, take a connection from the pool"},
 		Pause:       Delay{"1 in 50 of these two", 2000, 20_000, "garbage collection, a descheduled process, a lost packet, one more query"},

@@ -37,7 +37,7 @@ func createSchemaWith(ctx context.Context, cfg *pgx.ConnConfig, made *removals) 
 			err = errors.Join(ctx.Err(), conn.Close(ctx))
 		}
 		if err != nil {
-			return fmt.Errorf("reach PostgreSQL: %w", err)
+			return fmt.Errorf("connect to PostgreSQL: %w", err)
 		}
 		version, _, _ = strings.Cut(conn.PgConn().ParameterStatus("server_version"), " ") // without the packager's name
 		// An interruption would leave it open whether the schema exists.
@@ -54,7 +54,7 @@ func createSchemaWith(ctx context.Context, cfg *pgx.ConnConfig, made *removals) 
 	}
 	made.add(func(ctx context.Context) error {
 		if err := exec(ctx, `DROP SCHEMA `+name+` CASCADE`); err != nil {
-			return fmt.Errorf("drop the temporary schema; do it by hand with DROP SCHEMA %s CASCADE: %w", name, err)
+			return fmt.Errorf("drop the temporary schema; drop it manually with DROP SCHEMA %s CASCADE: %w", name, err)
 		}
 		return nil
 	})

@@ -37,9 +37,9 @@ type Count struct {
 var definitions = []Count{
 	{"stale after ack", "the read began after the writer's whole call (with its delete, invalidation or end of the intent) had returned, and still saw an older version"},
 	{"stale after commit", "the read began after the database had acknowledged the COMMIT of a newer version, and saw an older one (includes the line above)"},
-	{"worst age", "for how long the database had had a newer version when such a read began"},
+	{"worst age", "the longest time from the commit of a newer version to the start of such a read"},
 	{"left stale", "after the run, with all writers acknowledged and all readers gone: cached values whose version is not the database's"},
-	{"hit rate", "reads that asked the database nothing on their own account"},
+	{"hit rate", "the share of reads that did not query the database themselves"},
 }
 
 // Result is the result of one mode.
@@ -114,10 +114,10 @@ func (r *Report) conclude() {
 	r.Kept = (r.Shop == nil || r.Shop.Kept) && !slices.ContainsFunc(r.Modes, func(m Result) bool { return !m.Promise.Kept })
 	switch {
 	case !r.Kept:
-		r.Verdict = "A promise was broken: see the lines marked so. This is a bug of Leasecache; please report it with this output."
+		r.Verdict = "A promise was broken: see the lines marked BROKEN. This is a bug in Leasecache; please report it with this output."
 		return
 	case !r.PlainStale():
-		r.Verdict = "Leases and intents kept their promises. Plain cache-aside raced with nothing this time: run longer, or with more writers."
+		r.Verdict = "Leases and intents kept their promises. Plain cache-aside hit no race this time: run longer, or with more writers."
 	default:
 		left := ""
 		if n := r.plain().Left.Stale; n > 0 {

@@ -128,7 +128,7 @@ func TestPlainStale(t *testing.T) {
 	r.Modes[0].AfterAck.Reads = 0
 	r.conclude()
 	require.False(t, r.PlainStale())
-	require.Contains(t, r.Verdict, "raced with nothing")
+	require.Contains(t, r.Verdict, "hit no race")
 }
 
 func TestBrokenPromise(t *testing.T) {
@@ -158,7 +158,7 @@ The shop of docs/examples/shop: 16 customers, 4 cashiers, 8 readers, 5s
   deposits                    600
   what went wrong              34  8 COMMITs stalled beyond their intents, the connection broke in
                                    25, 1 restart of the server
-  sent again                   40  by customers whose request got neither a yes nor a no
+  sent again                   40  by customers whose request had an unknown outcome
   pages read               20,000  balances, products, lists of products; from the cache: 15,000
   older than database           0  than the rows in PostgreSQL before the page was requested
   cents missing                 0  or too many: compared with the replies to customers, by account

@@ -44,10 +44,10 @@ func (o Options) validate() error {
 }
 
 // ErrInterrupted means that the run was cancelled and everything was removed.
-var ErrInterrupted = errors.New("interrupted; everything the demo made is removed")
+var ErrInterrupted = errors.New("interrupted; everything that the demo created has been removed")
 
 // Run runs the modes one after the other and, with PostgreSQL, the shop. It removes everything that it has created, even if ctx ends:
-// then the error is ErrInterrupted, or names what could not be removed. A broken promise is no error, but part of the report.
+// then the error is ErrInterrupted, or names what could not be removed. A broken promise is not an error, but part of the report.
 func Run(ctx context.Context, o Options) (*Report, error) {
 	if err := o.validate(); err != nil {
 		return nil, err

@@ -120,7 +120,7 @@ func TestUnreachableDatabase(t *testing.T) {
 	o := shortRun(t)
 	o.Postgres = "postgres://demo:secret@127.0.0.1:1/none"
 	_, err := Run(t.Context(), o)
-	require.ErrorContains(t, err, "reach PostgreSQL")
+	require.ErrorContains(t, err, "connect to PostgreSQL")
 	o.Postgres = "no dsn"
 	_, err = Run(t.Context(), o)
 	require.ErrorContains(t, err, "--postgres")

@@ -310,7 +310,7 @@ func (s *Shop) text(b *strings.Builder, p painter) {
 		{"deposits", number(s.Deposits), ""},
 		{"what went wrong", number(s.Stalled + s.Broken + s.Restarts), fmt.Sprintf(
 			"%s COMMITs stalled beyond their intents, the connection broke in %s, %d restart of the server", thousands(s.Stalled), thousands(s.Broken), s.Restarts)},
-		{"sent again", number(s.SentAgain), "by customers whose request got neither a yes nor a no"},
+		{"sent again", number(s.SentAgain), "by customers whose request had an unknown outcome"},
 		{"pages read", number(s.Reads), "balances, products, lists of products; from the cache: " + thousands(s.Hits)},
 		{"older than database", count(s.Older, true), "than the rows in PostgreSQL before the page was requested"},
 		{"cents missing", count(s.CentsMissing, true), "or too many: compared with the replies to customers, by account"},

@@ -52,7 +52,7 @@ func (r *removals) tempDir(parent string) (string, error) {
 	return dir, nil
 }
 
-// pool keeps up to so many connections open, until they are closed by the removals.
+// pool keeps a limited number of connections open, until they are closed by the removals.
 func (r *removals) pool(db *sql.DB, conns int) *sql.DB {
 	db.SetMaxOpenConns(conns)
 	db.SetMaxIdleConns(conns)

@@ -1,4 +1,4 @@
-// Package load sends requests in an open loop: each has its time, whether or not the earlier ones have returned.
+// Package load sends requests in an open loop: each has a scheduled time, whether or not the earlier ones have returned.
 //
 // The latency of a request counts from that time, and not from when it was sent. Otherwise a server that stalls would hold back the
 // very requests that show the stall (coordinated omission).
@@ -17,10 +17,10 @@ import (
 
 // Plan says when requests are due.
 type Plan struct {
-	Rate     int // in a second
+	Rate     int // per second
 	Duration time.Duration
-	Workers  int           // requests under way, at most
-	Timeout  time.Duration // a request that is so late fails without being sent
+	Workers  int           // maximum number of requests in flight
+	Timeout  time.Duration // a request that is this late fails without being sent
 }
 
 // Result describes all requests that were due, also the failed ones.
@@ -41,7 +41,7 @@ const maxLatency = time.Hour
 
 var errBehind = errors.New("not sent in time: the rate is too high for the cache or for this machine")
 
-// Run calls request by the plan. If ctx ends, it waits for the calls under way, and returns the result so far.
+// Run calls request by the plan. If ctx ends, it waits for the calls in flight, and returns the result so far.
 func (p Plan) Run(ctx context.Context, request func() error) *Result {
 	var mu sync.Mutex // guards r
 	r := &Result{micros: hdrhistogram.New(1, maxLatency.Microseconds(), 3)}

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/term"
 )
 
-// Screen collects the lines of top and doctor. Only a terminal gets control sequences, and none
-// that came from a server.
+// Screen collects the lines of top and doctor. It sends control sequences only to a terminal, and never
+// those that came from a server.
 type Screen struct {
 	w             io.Writer
 	terminal      bool

@@ -37,7 +37,7 @@ func (t *Table) Add(cells ...any) {
 	t.rows = append(t.rows, row)
 }
 
-// Write prints the table, or the sentence empty if it has no rows.
+// Write prints the table, or the text in empty if the table has no rows.
 func (t *Table) Write(w io.Writer, empty string) error {
 	if len(t.rows) == 0 {
 		_, err := fmt.Fprintln(w, empty)
@@ -46,7 +46,7 @@ func (t *Table) Write(w io.Writer, empty string) error {
 	return writeRows(w, append([][]string{t.head}, t.rows...), t.right)
 }
 
-// writeRows aligns the columns, those with right set to the right.
+// writeRows aligns the columns. right marks those that are aligned to the right.
 func writeRows(w io.Writer, rows [][]string, right []bool) error {
 	width := make([]int, len(right))
 	for _, row := range rows {

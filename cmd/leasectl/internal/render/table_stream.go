@@ -18,7 +18,7 @@ func NewStreamTable(heads ...string) *StreamTable { return &StreamTable{table: N
 // Add appends a row.
 func (t *StreamTable) Add(cells ...any) { t.table.Add(cells...) }
 
-// Flush prints the rows since the last call; the first ones with the headings.
+// Flush prints the rows that were added since the last call. The first output includes the headings.
 func (t *StreamTable) Flush(w io.Writer) error {
 	if len(t.table.rows) == 0 {
 		return nil
@@ -29,7 +29,7 @@ func (t *StreamTable) Flush(w io.Writer) error {
 	if t.begun {
 		_, text, _ = strings.Cut(text, "\n")
 	}
-	// From now on the headings are not printed, and keep the widest cells.
+	// The headings are not printed again, so they can store the widest cell of each column.
 	for _, row := range t.table.rows {
 		for i, cell := range row {
 			if utf8.RuneCountInString(cell) > utf8.RuneCountInString(t.table.head[i]) {

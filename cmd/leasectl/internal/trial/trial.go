@@ -133,7 +133,7 @@ func findBinary(binary string) (string, error) {
 	}
 	path, err := exec.LookPath("leasecached")
 	if err != nil {
-		return "", errors.New("found no leasecached next to leasectl or in the PATH: use --leasecached PATH")
+		return "", errors.New("cannot find leasecached next to leasectl or in the PATH: use --leasecached PATH")
 	}
 	return path, nil
 }

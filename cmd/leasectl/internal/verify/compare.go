@@ -33,7 +33,7 @@ func (r *rule) compare(v *Value, res *result) (*Mismatch, error) {
 	case v.notFound():
 		return &Mismatch{Cache: "not found", Database: countRows(len(res.rows))}, nil
 	case r.Version != nil && *r.Version != v.layout():
-		return nil, &skip{otherVersion, fmt.Sprintf("the value has version %d, the rule %d", v.layout(), *r.Version)}
+		return nil, &skip{otherVersion, fmt.Sprintf("the value has version %d, but the rule has version %d", v.layout(), *r.Version)}
 	}
 	data, err := v.plain()
 	if err != nil {
@@ -57,7 +57,7 @@ func (r *rule) compare(v *Value, res *result) (*Mismatch, error) {
 	case len(res.rows) == 0:
 		return &Mismatch{Cache: excerpt(cached), Database: countRows(0)}, nil
 	case len(res.rows) > 1:
-		return nil, &skip{otherShape, "the value is no list, and the query returns " + countRows(len(res.rows))}
+		return nil, &skip{otherShape, "the value is not a list, but the query returns " + countRows(len(res.rows))}
 	}
 	return r.compareRow(cached, res.columns, res.rows[0])
 }
@@ -101,7 +101,7 @@ func (r *rule) compareList(list []any, res *result) (_ *Mismatch, skipped error)
 func (r *rule) compareRow(cached any, columns []string, row []cell) (*Mismatch, error) {
 	if !isObject(cached) || r.Format != formatRows {
 		if len(row) != 1 {
-			return nil, &skip{otherShape, fmt.Sprintf("the value needs one column, and the query returns %d", len(row))}
+			return nil, &skip{otherShape, fmt.Sprintf("the value needs one column, but the query returns %d", len(row))}
 		}
 		return outcome(r.equalWhole(cached, row[0]), "", cached, row[0])
 	}

@@ -23,7 +23,7 @@ var errReplica = errors.New("the server is a replica or read-only, and may be ol
 
 // snapshot is a transaction that cannot write. It begins with its first query, and again after a failed one.
 //
-// sqlfence.Fence.Read would not do: for the sake of proxies, it leaves transactions of MySQL able to write.
+// sqlfence.Fence.Read is not enough: to work behind proxies, it does not make MySQL's transactions read-only.
 type snapshot struct {
 	Database
 	tx     *sql.Tx

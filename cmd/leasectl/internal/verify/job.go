@@ -23,7 +23,7 @@ type Job struct {
 	Cache      Cache
 	Database   Database
 	Mapping    *Mapping
-	Rate       int           // queries in a second, at most
+	Rate       int           // maximum queries per second
 	Grace      time.Duration // how long a writer may take from its commit to its invalidation
 	Invalidate bool
 	Disk       bool         // also compare the values on disk, which brings them into memory

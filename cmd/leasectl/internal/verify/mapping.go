@@ -75,7 +75,7 @@ func (r *rule) compile(namespace string) (err error) {
 	used := false
 	replaceParameters(r.Query, func(name string) string {
 		if used = true; !slices.Contains(r.pattern.names, name) {
-			err = fmt.Errorf("the query has {%s}, and the key does not", name)
+			err = fmt.Errorf("the query has {%s}, but the key does not", name)
 		}
 		return ""
 	})

@@ -56,7 +56,7 @@ func newPattern(namespace, text string) (*pattern, error) {
 	return p, err
 }
 
-// samples is parts without a key.
+// samples returns a parameter for each placeholder, to try a query without a key.
 func (p *pattern) samples() map[string]any {
 	parts := make(map[string]any)
 	for i, name := range p.names {

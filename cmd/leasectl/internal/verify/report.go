@@ -22,7 +22,7 @@ const maxDifferences = 1000
 type Difference struct {
 	api.Name
 	Mismatch
-	AgeMS int64 `json:"age_ms"` // since the value was stored; it has been wrong for at most so long
+	AgeMS int64 `json:"age_ms"` // since the value was stored; it has been wrong for at most that long
 }
 
 // Reason counts the values of one rule that were not compared for one reason.
