@@ -116,7 +116,7 @@ other-unraced:
 	$(GOTEST) -count=1 ./internal/storage/memory
 	$(GOTEST) -count=1 -timeout 20m -run TestIncident ./internal/test/system
 	$(GOTEST) -count=1 -run 'TestHit(Allocates|Costs)Only' ./client ./client/cache
-	$(GOTEST) -count=1 -run TestPlannedMove ./cmd/leasecached
+	$(GOTEST) -count=1 -run TestPlannedMove ./cmd/leasecached/internal/node
 
 timed: export LEASECACHE_QUIET_MACHINE = 1
 timed: ## on a machine that is not busy: check the promised times of failover and restart, and crash writers at full length

@@ -2,10 +2,9 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"errors"
-	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"regexp"
@@ -16,8 +15,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/leasecache/leasecache/server"
 )
 
 // If this variable is set, the test binary runs the program, so that tests can check
@@ -25,44 +22,30 @@ import (
 const asProgram = "RUN_AS_LEASECACHED"
 
 func TestMain(m *testing.M) {
-	switch os.Getenv(asProgram) {
-	case "real":
+	if os.Getenv(asProgram) != "" {
 		main()
-	case "endless":
-		os.Exit(run(NewCommand(nil, os.Stdout, os.Stderr, listenEndless), os.Args[1:]))
 	}
 	os.Exit(m.Run())
 }
 
-func program(t *testing.T, as string, args ...string) *exec.Cmd {
+func program(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
-	cmd.Env = append(os.Environ(), asProgram+"="+as)
+	cmd.Env = append(os.Environ(), asProgram+"=1")
 	return cmd
 }
 
-// endlessNode never finishes its stop.
-type endlessNode struct{}
-
-func listenEndless(Config, *slog.Logger, server.Keeper, *member) (node, error) {
-	return endlessNode{}, nil
-}
-
-func (endlessNode) Serve() error               { select {} }
-func (endlessNode) Stop(context.Context) error { select {} }
-func (endlessNode) Reload() error              { return nil }
-func (endlessNode) Addr() string               { return "nowhere" }
-func (endlessNode) AdminAddr() string          { return "nowhere" }
-func (endlessNode) Addrs() []net.Addr          { return nil }
-
-func (endlessNode) ShutdownAsked() <-chan struct{} { return nil }
-
 var serving = regexp.MustCompile(`msg=serving listen=(\S+) admin=(\S+)`)
 
-// startProgram returns when the process serves. log waits for its end and returns its log.
-func startProgram(t *testing.T, as, dir string) (cmd *exec.Cmd, addr string, log func() string) {
+// nodeIn returns the command of a node with this data directory, on free ports.
+func nodeIn(t *testing.T, dir string, more ...string) *exec.Cmd {
 	t.Helper()
-	cmd = program(t, as, "--data-dir", dir, "--cluster", "127.0.0.1:0", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0")
+	return program(t, append(more, "--data-dir", dir, "--cluster", "127.0.0.1:0", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0")...)
+}
+
+// startProgram returns when the process serves. log waits for its end and returns its log.
+func startProgram(t *testing.T, cmd *exec.Cmd) (addr, admin string, log func() string) {
+	t.Helper()
 	stderr, err := cmd.StderrPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
@@ -70,7 +53,7 @@ func startProgram(t *testing.T, as, dir string) (cmd *exec.Cmd, addr string, log
 	for s := bufio.NewScanner(stderr); s.Scan(); {
 		lines = append(lines, s.Text())
 		if m := serving.FindStringSubmatch(s.Text()); m != nil {
-			return cmd, m[1], func() string {
+			return m[1], m[2], func() string {
 				for s.Scan() {
 					lines = append(lines, s.Text())
 				}
@@ -80,12 +63,13 @@ func startProgram(t *testing.T, as, dir string) (cmd *exec.Cmd, addr string, log
 	}
 	require.NoError(t, cmd.Wait(), strings.Join(lines, "\n"))
 	t.Fatal("the program ended at once")
-	return nil, "", nil
+	return "", "", nil
 }
 
 func TestSignal(t *testing.T) {
 	for _, signal := range []os.Signal{syscall.SIGTERM, os.Interrupt} {
-		cmd, addr, log := startProgram(t, "real", t.TempDir())
+		cmd := nodeIn(t, t.TempDir())
+		addr, _, log := startProgram(t, cmd)
 		conn, err := net.Dial("tcp", addr)
 		require.NoError(t, err)
 		_, err = conn.Write([]byte("version\r\n"))
@@ -104,7 +88,11 @@ func TestSignal(t *testing.T) {
 }
 
 func TestSecondSignal(t *testing.T) {
-	cmd, _, log := startProgram(t, "endless", t.TempDir())
+	cmd := nodeIn(t, t.TempDir(), "--stop-delay", "1h", "--drain-timeout", "1h")
+	_, admin, log := startProgram(t, cmd)
+	reply, err := http.Get("http://" + admin + "/readyz") // from now on, a stop waits for --stop-delay
+	require.NoError(t, err)
+	require.NoError(t, reply.Body.Close())
 	require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
 	// The first signal may not have arrived yet, so one more may not be enough.
 	go func() {
@@ -123,7 +111,8 @@ func TestSecondSignal(t *testing.T) {
 
 func TestExitCodes(t *testing.T) {
 	dir := t.TempDir()
-	cmd, addr, log := startProgram(t, "real", dir)
+	cmd := nodeIn(t, dir)
+	addr, _, log := startProgram(t, cmd)
 	ports := slices.Clip([]string{"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--cluster", "127.0.0.1:0"}) // the default ports may be in use
 	for name, c := range map[string]struct {
 		args []string
@@ -131,13 +120,14 @@ func TestExitCodes(t *testing.T) {
 		want string
 	}{
 		"a bad flag":         {[]string{"--memory", "x"}, 2, "--memory: "},
+		"memcached's flag":   {[]string{"-m", "64"}, 2, "unknown flag: -m (--help lists all flags; for memcached's flags use: leasecached memcached ...)"},
 		"too many shards":    {[]string{"--ephemeral", "--memory", "64MiB", "--shards", "65536", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"}, 2, "give 800 MiB, or create a new cluster with fewer shards"},
 		"a second process":   {append(ports, "--data-dir", dir), 1, "use another --data-dir"},
 		"a port in use":      {[]string{"--ephemeral", "--listen", addr, "--admin", "127.0.0.1:0"}, 1, "address already in use: use another port with --listen HOST:PORT"},
 		"beyond loopback":    {append(ports, "--listen", ":0"), 2, "--insecure"},
 		"an unusable folder": {append(ports, "--data-dir", dir+"/node.json"), 1, "not a directory"},
 	} {
-		out, err := program(t, "real", append(c.args, "--log-level", "error")...).CombinedOutput()
+		out, err := program(t, append(c.args, "--log-level", "error")...).CombinedOutput()
 		var exit *exec.ExitError
 		require.True(t, errors.As(err, &exit), "%s: %v", name, err)
 		require.Equal(t, c.code, exit.ExitCode(), "%s: %s", name, out)

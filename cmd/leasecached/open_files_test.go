@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"net/http"
 	"os"
@@ -17,12 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestConnectionsWithin(t *testing.T) {
-	for files, want := range map[uint64]uint64{0: 1, 27: 1, 28: 1, 64: 19, 1024: 870, 1 << 20: 1<<20 - 1050, math.MaxUint64: math.MaxUint64 - 1050} {
-		require.Equal(t, want, connectionsWithin(files, 2), files)
-	}
-}
-
 // With few open files, clients get fewer connections and the admin port still replies.
 func TestFewOpenFiles(t *testing.T) {
 	for name, args := range map[string][]string{
@@ -31,7 +24,7 @@ func TestFewOpenFiles(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), "sh", append([]string{"-c", `ulimit -n 64 && exec "$0" "$@"`, os.Args[0]}, args...)...)
-			cmd.Env = append(os.Environ(), asProgram+"=real")
+			cmd.Env = append(os.Environ(), asProgram+"=1")
 			stderr, err := cmd.StderrPipe()
 			require.NoError(t, err)
 			require.NoError(t, cmd.Start())

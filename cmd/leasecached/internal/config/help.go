@@ -1,0 +1,72 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+)
+
+const helpHead = `leasecached runs one node of a Leasecache cluster. Without flags it is a complete
+one-node cluster on loopback.
+
+Usage: leasecached [flags]
+       leasecached memcached [flags of memcached]   in place of memcached: docs/operate/standin.md
+
+Each flag is also an environment variable (--data-dir is LEASECACHED_DATA_DIR) and a key
+of the configuration file of --config (data-dir). Flags take precedence over the
+environment, and the environment over the file.
+`
+
+const (
+	helpIndent = 29
+	helpWidth  = 96
+)
+
+// Help generates the text of --help from the settings.
+func Help() string {
+	var b strings.Builder
+	b.WriteString(helpHead)
+	for _, g := range groups {
+		fmt.Fprintf(&b, "\n%s\n", g.title)
+		for i := range g.settings {
+			s := &g.settings[i]
+			left := strings.TrimSpace(fmt.Sprintf("--%s %s", s.name, s.arg))
+			if len(left) >= helpIndent-2 {
+				fmt.Fprintf(&b, "  %s\n", left)
+				left = ""
+			}
+			for j, line := range wrap(append(strings.Fields(s.help), s.remark()...), helpWidth-helpIndent) {
+				if j > 0 {
+					left = ""
+				}
+				fmt.Fprintf(&b, "  %-*s%s\n", helpIndent-2, left, line)
+			}
+		}
+	}
+	return b.String()
+}
+
+// remark ends the help of a setting: nothing, or one "word" that wrap does not break.
+func (s *setting) remark() []string {
+	switch {
+	case s.kind == repeated:
+		return []string{"(repeatable)"}
+	case s.arg == "" || s.def == "":
+		return nil
+	}
+	return []string{"(default " + s.def + ")"}
+}
+
+func wrap(words []string, width int) []string {
+	var lines []string
+	line := ""
+	for _, word := range words {
+		if line != "" && len(line)+1+len(word) > width {
+			lines, line = append(lines, line), ""
+		}
+		if line != "" {
+			line += " "
+		}
+		line += word
+	}
+	return append(lines, line)
+}

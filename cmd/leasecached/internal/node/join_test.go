@@ -1,0 +1,31 @@
+package node
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// With the real ports of a node: --join to its client port or admin port names that port.
+func TestJoinToTheWrongPort(t *testing.T) {
+	t.Parallel()
+	other := newRealHarness()
+	ctx, stop := context.WithCancel(t.Context())
+	ended := awaitReady(t, other.Command, func() error { return other.execute(ctx, freePorts) })
+	for addr, want := range map[string]string{other.Addr(): "is a port for clients", other.AdminAddr(): "is an HTTP port"} {
+		h := newRealHarness()
+		ctx, stop := context.WithCancel(t.Context())
+		result := make(chan error, 1)
+		go func() {
+			result <- h.execute(ctx, []string{"--data-dir", t.TempDir(), "--cluster", "127.0.0.1:0", "--listen", "127.0.0.1:0", "--admin", "none", "--join", addr})
+		}()
+		require.Eventually(t, func() bool { return strings.Contains(h.stderr.String(), addr+" "+want) }, time.Minute, 10*time.Millisecond)
+		stop()
+		require.NoError(t, <-result)
+	}
+	stop()
+	require.NoError(t, <-ended)
+}

@@ -1,0 +1,60 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/leasecache/leasecache/cmd/leasecached/internal/config"
+)
+
+// Main runs the node as the only one of this process: it reads the settings from args, serves
+// until SIGTERM or SIGINT, prints any error, and returns the exit code.
+func (c *Command) Main(args []string) int {
+	err := c.execute(c.handleSignals(), args)
+	c.printError(args, err)
+	return ExitCode(err)
+}
+
+// ServeUntilSignal is Main for a caller that has called Configure and reports the error itself.
+// The given signals stop the node, too.
+func (c *Command) ServeUntilSignal(more ...os.Signal) error {
+	return c.serve(c.handleSignals(more...))
+}
+
+// handleSignals returns a context that ends at SIGTERM, SIGINT or one of the given signals.
+func (c *Command) handleSignals(more ...os.Signal) context.Context {
+	// Without this, Go ends the process when it writes a log line after the reader of
+	// stderr has exited. Any client could cause such a line.
+	signal.Ignore(syscall.SIGPIPE)
+	// The first signal restores the default action, so that a second one ends a slow
+	// stop at once.
+	ctx, restore := signal.NotifyContext(context.Background(), append(more, syscall.SIGTERM, os.Interrupt)...)
+	context.AfterFunc(ctx, restore)
+
+	// As in memcached, a closed terminal does not stop the server.
+	signal.Notify(c.reload, syscall.SIGHUP)
+	return ctx
+}
+
+// printError writes why the program ends, as a log line if the log is in JSON.
+func (c *Command) printError(args []string, err error) {
+	text := ErrorLine(err)
+	if text == "" {
+		return
+	}
+	if c.Config.LogFormat == "" { // ParseFlags failed, but the format may be right
+		cfg, _, _ := config.Read(args, c.environ, c.FlagHint)
+		c.Configure(cfg)
+	}
+	for line := range strings.SplitSeq(text, "\n") {
+		if c.Config.LogFormat == "json" {
+			c.log.Error(line)
+		} else {
+			fmt.Fprintln(c.stderr, "leasecached: "+line)
+		}
+	}
+}
