@@ -9,7 +9,7 @@ const helpHead = `leasecached runs one node of a Leasecache cluster. Without fla
 one-node cluster on loopback.
 
 Usage: leasecached [flags]
-       leasecached memcached [flags of memcached]   in place of memcached: docs/operate/standin.md
+       leasecached memcached [memcached's flags]   replaces memcached: docs/operate/standin.md
 
 Each flag is also an environment variable (--data-dir is LEASECACHED_DATA_DIR) and a key
 of the configuration file of --config (data-dir). Flags take precedence over the
