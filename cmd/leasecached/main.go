@@ -8,6 +8,7 @@ import (
 )
 
 func main() {
+	abortOnCrash()
 	args := os.Args[1:]
 	if len(args) > 0 && args[0] == standin.Name {
 		os.Exit(standin.Main(args[1:], os.Stdout, os.Stderr))

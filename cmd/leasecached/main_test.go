@@ -23,6 +23,7 @@ const asProgram = "RUN_AS_LEASECACHED"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
+		go crashOnRequest(os.Stdin)
 		main()
 	}
 	os.Exit(m.Run())

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"testing"
@@ -50,8 +51,14 @@ func checkUnit(t *testing.T, m *machine) {
 	m.talk("version")
 	require.Equal(t, pid, m.service("MainPID"))
 
-	m.run("sudo systemctl kill --signal=KILL leasecached")
-	m.await("systemctl show leasecached | grep -x NRestarts=1")
+	// QUIT and ABRT crash the Go runtime in the same way as a panic does.
+	for i, signal := range []string{"KILL", "QUIT", "ABRT"} {
+		m.run("sudo systemctl kill --signal=" + signal + " leasecached")
+		m.await(fmt.Sprintf("systemctl is-failed leasecached || systemctl show leasecached | grep -x NRestarts=%d", i+1))
+		require.NotEqual(t, "failed", m.service("ActiveState"), "systemd must restart the node after SIG%s", signal)
+		m.talk("version")
+	}
+	require.Regexp(t, `(?s)SIGQUIT: quit.*goroutine \d+.*status=6/ABRT`, m.run("sudo journalctl -o cat -u leasecached"))
 	require.Equal(t, "STORED", m.talk("set k 0 0 4", "kept"))
 
 	for _, heading := range []string{"Change a setting", "Change the unit", "Forbid io_uring"} {
@@ -70,4 +77,5 @@ func checkUnit(t *testing.T, m *machine) {
 	m.write("/etc/leasecache/leasecached.toml", "memory = 'much'\n")
 	m.fails("sudo systemctl reset-failed leasecached; sudo systemctl restart leasecached", "exited with error code")
 	require.Equal(t, "failed", m.service("SubState"))
+	require.Equal(t, "2", m.service("ExecMainStatus"))
 }

@@ -111,7 +111,7 @@ func detach(args []string) error {
 	}
 	var exit *exec.ExitError
 	if err := child.Wait(); errors.As(err, &exit) {
-		return exitSilently(exit.ExitCode())
+		return exitSilently(max(exit.ExitCode(), 1)) // the code is -1 after a crash
 	}
 	return exitSilently(1)
 }
