@@ -32,6 +32,9 @@ type member struct {
 
 	hasAuthFile bool
 	fileChanged chan struct{} // see shareAuthFile
+
+	servedUntil      time.Time // set by a clean stop, for saveValues
+	unreachableSince time.Time // set by a warm start, until logOutage has logged it
 }
 
 // joinPatience is how long systemd waits for a node that joins.
@@ -181,7 +184,11 @@ func (p shardHost) Extend(s shard.Session, until control.Deadline) bool {
 		p.member.followUsers(true)
 		p.member.authFileChanged()
 	}
-	return p.Host.Extend(s, int64(until.Mono), int64(until.Wall))
+	extended := p.Host.Extend(s, int64(until.Mono), int64(until.Wall))
+	if extended {
+		p.member.logOutage()
+	}
+	return extended
 }
 
 func (p shardHost) Open(id shard.ID, st control.Start, moved []byte) error {

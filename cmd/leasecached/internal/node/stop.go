@@ -109,6 +109,9 @@ func (p ports) Stop(ctx context.Context) error {
 	p.retire(ctx, end.Add(-2*p.stop.reserve))
 	reading, cancel := context.WithDeadlineCause(ctx, end.Add(-p.stop.reserve), p.stop.exceeded())
 	defer cancel()
+	if p.member != nil {
+		p.member.servedUntil = time.Now()
+	}
 	err := errors.Join(p.clients.Stop(reading), p.unlockDisk())
 	if p.member != nil {
 		err = errors.Join(err, p.member.Stop(ctx))

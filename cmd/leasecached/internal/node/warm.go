@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,7 +18,11 @@ import (
 // warmHead is the first frame of the saved values.
 type warmHead struct {
 	Mark consensus.Mark
-	At   time.Time
+	At   time.Time // when the saving began; times to live count from here
+
+	// ServedUntil is when the node stopped accepting invalidations. The files of the first
+	// releases do not have it; At, which is usually milliseconds later, takes its place.
+	ServedUntil time.Time
 }
 
 // saveValues saves the values at a clean stop, if no other node takes the shards.
@@ -29,7 +34,7 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 	began := time.Now()
 	var saved owner.Saved
 	err := warmfile.Write(m.dir, func(write func([]byte) error) error {
-		head, err := json.Marshal(warmHead{mark, began})
+		head, err := json.Marshal(warmHead{mark, began, m.servedUntil})
 		if err == nil {
 			err = write(head)
 		}
@@ -52,7 +57,7 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 // loadValues starts the disk tier, and loads what the last stop has saved. m may be nil.
 func (m *member) loadValues(host server.Host) {
 	began := time.Now()
-	file, age, err := m.takeValues()
+	file, head, age, err := m.takeValues()
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			m.log.Warn("cannot use the saved values; starting cold", "error", err)
@@ -67,17 +72,37 @@ func (m *member) loadValues(host server.Host) {
 	}
 	m.log.Info("loaded the saved values; they are used in shards that no other node has owned since",
 		"in_memory", values, "age", age.Round(time.Millisecond), "took", time.Since(began).Round(time.Millisecond))
+	m.unreachableSince = cmp.Or(head.ServedUntil, head.At)
 }
 
-// takeValues opens the saved values, and returns how old they are.
-func (m *member) takeValues() (file *warmfile.Reader, age time.Duration, err error) {
+// logOutage tells the operator, once after a warm start, for how long invalidations could not
+// reach the node. The node cannot know whether a writer ignored an invalidation that failed:
+//
+//  1. The node stops and saves the value of k.
+//  2. A writer changes the row of k. Its invalidation fails, and it does not repeat it.
+//  3. The node starts, loads the old value of k, and serves it.
+//
+// Call it when the node has a session again. The outage lasts until then, which may be long after
+// the values were loaded if the node has to wait for a majority.
+func (m *member) logOutage() {
+	since := m.unreachableSince
+	if since.IsZero() {
+		return
+	}
+	m.unreachableSince = time.Time{}
+	m.log.Info("invalidations could not reach this node while it was down, and it has loaded values from before that time; "+
+		"if the database was changed meanwhile without a successful invalidation, run leasectl flush to drop the stale values",
+		"unreachable_for", time.Since(since).Round(time.Millisecond), "since", since)
+}
+
+// takeValues opens the saved values, and returns their head and how old they are.
+func (m *member) takeValues() (file *warmfile.Reader, head warmHead, age time.Duration, err error) {
 	if m == nil {
-		return nil, 0, fs.ErrNotExist
+		return nil, head, 0, fs.ErrNotExist
 	}
 	if file, err = warmfile.Take(m.dir); err != nil {
-		return nil, 0, err
+		return nil, head, 0, err
 	}
-	var head warmHead
 	frame, err := file.Read()
 	if err == nil {
 		err = json.Unmarshal(frame, &head)
@@ -94,7 +119,7 @@ func (m *member) takeValues() (file *warmfile.Reader, age time.Duration, err err
 	case age > m.warmFor:
 		err = fmt.Errorf("they are %v old, and --warm-restart allows %v", age.Round(time.Millisecond), m.warmFor)
 	default:
-		return file, age, nil
+		return file, head, age, nil
 	}
-	return nil, 0, errors.Join(err, file.Close())
+	return nil, head, 0, errors.Join(err, file.Close())
 }
