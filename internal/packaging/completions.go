@@ -15,7 +15,7 @@ var shells = []struct {
 	{"fish", "share/fish/vendor_completions.d/%s.fish", fishCompletion},
 }
 
-// addCompletions adds those that leasectl writes for itself, and those of the flags in the help of leasecached.
+// addCompletions adds the shell completions. leasectl generates its own; those of leasecached are derived from its help.
 func addCompletions(t tree, leasectl, daemonHelp string) error {
 	var all []option
 	for _, p := range paragraphs(daemonHelp) {

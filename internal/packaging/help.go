@@ -10,7 +10,7 @@ type option struct {
 	short, name, value, text string // "-o, ", "output", "string", "text, or json"
 }
 
-// optionLine also matches a flag that is so long that one blank, or none, follows its value.
+// optionLine matches the line of a flag in --help. After a long flag, only one space or none precedes the description.
 var optionLine = regexp.MustCompile(`^ {2,6}(-\w, )?--([a-z0-9-]+)(?: (\S+)(?:  +|$)| ([A-Z]+) ?| +|$)(.*)`)
 
 // parseOptions reads a paragraph of --help that has a title and then flags. For other paragraphs it returns no options.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// imageUser is a number, because Kubernetes cannot check runAsNonRoot for a name. The chart has it, too.
+// imageUser is a number, because Kubernetes cannot check runAsNonRoot for a name. The chart uses the same number.
 const imageUser = 65532
 
 type object = map[string]any

@@ -5,7 +5,7 @@ import (
 	"os"
 )
 
-// chart returns the Helm chart, with this version for itself and for its image.
+// chart returns the Helm chart, with the release's version as the version of the chart and of its image.
 func (r release) chart() ([]byte, error) {
 	t, err := readTree("docs/install/chart")
 	if err != nil {

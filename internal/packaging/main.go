@@ -1,8 +1,8 @@
-// Command packaging is `make package`. It writes an archive for each platform, for Linux also a Debian package and a container
-// image, the Helm chart and its manifests, and their checksums. It runs in the root of the repository.
+// Command packaging implements `make package`. It writes an archive for each platform, a Debian package and a container image
+// for each Linux platform, the Helm chart, the Kubernetes manifests, and a file of checksums. Run it in the root of the repository.
 //
-// All of these formats are tar files with some metadata, so it needs only Go and git, on any system. The same programs give
-// the same packages, byte for byte.
+// All of these formats are tar files with some metadata, so the command needs only Go and git, on any system. The output is
+// reproducible: the same binaries give the same packages, byte for byte.
 package main
 
 import (
@@ -19,11 +19,11 @@ import (
 
 const (
 	output    = "bin/dist"
-	workspace = "bin/platforms" // stays, so that Go links only what has changed
+	workspace = "bin/platforms" // kept between runs, so that Go links only what has changed
 )
 
 func main() {
-	version := flag.String("version", "", "such as 1.2.3; from git if empty")
+	version := flag.String("version", "", "version of the packages, such as 1.2.3; derived from git if empty")
 	flag.Parse()
 	if err := run(*version, flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "packaging:", err)

@@ -13,7 +13,7 @@ const manualFiles = `.TP
 The settings of leasecached.service.
 .TP
 /usr/` + documents + `
-The pages that the programs name as docs/NAME; begin with README.md. An archive has them below the directory where it was unpacked.
+The documentation, which the programs refer to as docs/NAME; begin with README.md. If you installed from an archive, it is below the directory where you unpacked that.
 `
 
 // addCommandManuals adds the man pages of a command of leasectl and of all commands below it.
@@ -22,7 +22,7 @@ func (r release) addCommandManuals(t tree, leasectl string, command []string, su
 	if err != nil {
 		return err
 	}
-	// The completions of help are the subcommands. Those of the command itself could ask a server.
+	// Completing "help COMMAND" lists the subcommands. Completing the command itself could contact a server.
 	below, err := outputOf(leasectl, slices.Concat([]string{"__complete", "help"}, command, []string{""})...)
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (r release) addManual(t tree, name, summary, help string, related []string)
 	t["share/man/man1/"+name+".1.gz"] = compress(page)
 }
 
-// roff escapes text, so that it has no requests, and a reader can copy it into a shell.
+// roff escapes text, so that roff does not interpret it and a reader can copy it into a shell.
 func roff(text string) string {
 	var b strings.Builder
 	for i, c := range text {

@@ -14,7 +14,7 @@ import (
 // release is what all packages of one run have in common.
 type release struct {
 	version string    // semantic, without the v
-	time    time.Time // of the commit, for all files
+	time    time.Time // time of the commit, used as the modification time of all files
 }
 
 // versionSyntax is what Helm, Debian and the tags of images all accept.

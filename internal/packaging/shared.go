@@ -13,7 +13,8 @@ import (
 
 const documents = "share/doc/leasecache"
 
-// sharedFiles returns what is the same for all platforms. It runs the programs for that, so it compiles them for this machine.
+// sharedFiles returns the files that are the same for all platforms. Man pages and completions come from the output of the
+// programs, so it compiles them for this machine.
 func (r release) sharedFiles() (tree, error) {
 	dir, err := r.compile(runtime.GOOS, runtime.GOARCH)
 	if err != nil {
@@ -38,7 +39,8 @@ func (r release) sharedFiles() (tree, error) {
 	return t, addCompletions(t, leasectl, help)
 }
 
-// pages returns the documentation. What Prometheus and Grafana read is also outside share/doc, which some systems do not install.
+// pages returns the documentation. The files for Prometheus and Grafana are also copied outside share/doc, because some
+// systems do not install that directory.
 func pages() (tree, error) {
 	docs, err := readTree("docs")
 	if err != nil {
@@ -61,7 +63,8 @@ func pages() (tree, error) {
 
 var licenceFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice)`)
 
-// licences returns ours, and those of all that is linked into the programs: most demand to be passed on with a binary.
+// licences returns the project's licence and those of all modules that are linked into the programs. Most of them must be
+// distributed with a binary.
 func licences() ([]byte, error) {
 	text, err := os.ReadFile("LICENSE")
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// tree has the contents of files by their paths. A path that ends with a slash is a directory; parents are implied.
+// tree maps the paths of files to their contents. A path that ends with a slash is a directory; parents are implied.
 type tree map[string][]byte
 
 func readTree(dir string) (tree, error) {
@@ -42,7 +42,8 @@ func (t tree) under(dir string) tree {
 	return moved
 }
 
-// tar gives all files to root, and makes scripts and the files in a directory bin executable. adjust may change that.
+// tar returns the tree as a tar archive. All files belong to root; scripts and files in a bin directory are executable. adjust
+// may change the headers.
 func (t tree) tar(modified time.Time, adjust ...func(*tar.Header)) []byte {
 	all := maps.Clone(t)
 	for name := range t {

@@ -1,29 +1,29 @@
 image:
   repository: localhost/leasecache
-  # The version of the chart if empty.
+  # Defaults to the version of the chart.
   tag: ""
   pullSecrets: []
 
-# Three nodes survive the loss of one, five that of two.
+# Three nodes survive the loss of one, and five survive the loss of two.
 replicas: 3
 
-# The secret with ca.crt, and tls.crt and tls.key of a node. RELEASE-tls if empty.
+# The secret with ca.crt, and tls.crt and tls.key of a node. Defaults to RELEASE-tls.
 tlsSecret: ""
 
 # --memory and --max-connections. The memory limit of the container follows from both.
 memoryMiB: 1024
 maxConnections: 10000
 
-# A request. There is no limit, because a throttled node delays all its clients.
+# The CPU request. There is no limit, because a throttled node delays all its clients.
 cpu: 1
 
 # --drain-timeout. Kubernetes waits ten seconds longer.
 drainSeconds: 30
 
-# For the data directory. A node that stops saves the values that no other takes: up to memoryMiB.
+# For the data directory. A stopping node saves up to memoryMiB of values here if no other node takes them over.
 storage:
   size: 2Gi
-  # The cluster's default if empty.
+  # Defaults to the cluster's default storage class.
   className: ""
 
 # More flags of leasecached, such as --lease-only=product:

@@ -1,8 +1,8 @@
-// Package warmfile is the file in which a clean stop leaves values for the next start. It can be read once, and a copy of it not
-// at all.
+// Package warmfile writes and reads the file in which a clean stop saves values for the next start. The file can be read only
+// once, and a copy of it is rejected, because its values may have been invalidated since.
 //
-// The file is a list of frames: length (u32), CRC-32C (u32), bytes. The first has the format and the identity of the
-// file.
+// The file is a list of frames: length (u32), CRC-32C (u32), bytes. The first frame contains the version of the format and the
+// identity of the file.
 package warmfile
 
 import (
@@ -34,10 +34,10 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 	errDamaged = errors.New("the file is damaged")
-	errForeign = errors.New("the file is a copy, or of another release")
+	errForeign = errors.New("the file is a copy, or was written in another format")
 )
 
-// Write makes the file in dir, of the frames that fill writes. After an error there is none.
+// Write creates the file in dir from the frames that fill writes. After an error it leaves no file.
 func Write(dir string, fill func(write func(frame []byte) error) error) error {
 	f, err := os.OpenFile(filepath.Join(dir, unfinished), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -67,7 +67,7 @@ func Write(dir string, fill func(write func(frame []byte) error) error) error {
 	if err := os.Rename(f.Name(), filepath.Join(dir, Name)); err != nil {
 		return err
 	}
-	_ = syncDir(dir) // a file that is lost costs a cold start
+	_ = syncDir(dir) // losing the file only causes a cold start
 	return nil
 }
 
@@ -78,9 +78,9 @@ type Reader struct {
 	frame []byte
 }
 
-// Take opens the file in dir and deletes it for good. The error wraps fs.ErrNotExist if there is none.
+// Take opens the file in dir and durably deletes it. The error wraps fs.ErrNotExist if there is none.
 func Take(dir string) (*Reader, error) {
-	_ = os.Remove(filepath.Join(dir, unfinished)) // of a stop that was killed
+	_ = os.Remove(filepath.Join(dir, unfinished)) // left by a process that was killed while saving
 	f, err := os.Open(filepath.Join(dir, Name))
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func (r *Reader) Read() ([]byte, error) {
 	}
 	n := int64(binary.BigEndian.Uint32(head[:]))
 	if r.left -= frameHead + n; r.left < 0 {
-		return nil, fmt.Errorf("%w: it ends too early", errDamaged)
+		return nil, fmt.Errorf("%w: it is truncated", errDamaged)
 	}
 	r.frame = slices.Grow(r.frame[:0], int(n))[:n]
 	if _, err := io.ReadFull(r.f, r.frame); err != nil {

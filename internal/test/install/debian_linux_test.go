@@ -113,7 +113,7 @@ func TestDebian(t *testing.T) {
 	for i, node := range machines {
 		node.run(page("On each machine"))
 		if i == 0 { // it waits for three nodes, so two would never form a cluster
-			m.fails(deploy+"ca cache1 cache2", "cache1 has other settings, and is in no cluster yet")
+			m.fails(deploy+"ca cache1 cache2", "cache1 has other settings, and has not joined a cluster")
 		}
 	}
 	shop := m.addUser(page("The first user"))

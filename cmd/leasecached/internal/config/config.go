@@ -67,7 +67,7 @@ type Config struct {
 	WarmRestart time.Duration // 0: never
 	MoveRate    int64         // bytes a second; 0: moves carry no values
 
-	// Set by `leasecached memcached` only; see package standin.
+	// Set only by `leasecached memcached`; see package standin.
 	Denied     server.Denied
 	MoreListen []string  // host:port
 	Trace      io.Writer // gets the requests and replies of clients; nil for none

@@ -12,7 +12,7 @@ import (
 // port is a flag with its address.
 type port struct{ flag, address string }
 
-// ports returns those that the node opens.
+// ports returns the ports that the node opens.
 func (c *Config) ports() []port {
 	all := []port{{"--listen", c.Listen}, {"--admin", c.Admin}, {"--cluster", c.Cluster}, {"--health", c.Health}}
 	return slices.DeleteFunc(all, func(p port) bool { return p.address == server.NoPort || p.flag == "--cluster" && c.Ephemeral })
@@ -23,7 +23,7 @@ func (c *Config) IsExposed(address string) bool {
 	return !c.Insecure && address != server.NoPort && !IsLoopback(address)
 }
 
-// ExposedPorts names the exposed ports that give power over the cache.
+// ExposedPorts returns the flag and address of each exposed port, except the read-only health port.
 func (c *Config) ExposedPorts() (names []string) {
 	for _, p := range c.ports() {
 		if p.flag != "--health" && c.IsExposed(p.address) {
@@ -45,7 +45,7 @@ func (c *Config) exposureConflicts() (wrong mistakes) {
 			"use a loopback address, --tls-dir (docs/operate/tls.md), or --insecure if you trust the network", open)
 	}
 	if c.IsExposed(c.Health) && !c.RequiresTLS() && !c.HealthPlaintext {
-		wrong.add("--health %s can be reached from other machines without TLS: it shows no keys, so add --health-plaintext if they may read the metrics", c.Health)
+		wrong.add("--health %s can be reached from other machines without TLS: add --health-plaintext if they may read the metrics, which contain no keys", c.Health)
 	}
 	return wrong
 }

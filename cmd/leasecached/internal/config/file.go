@@ -27,8 +27,8 @@ func readFile(path string) (values, error) {
 	return parseFile(path, textfile.Decode(data))
 }
 
-// configFile is a configuration file of which the wrong lines are removed one after the other, so
-// that all mistakes are found.
+// configFile is a configuration file that is being parsed. Each invalid line is recorded and
+// removed, and parsing is repeated, so that all mistakes are found.
 type configFile struct {
 	path  string
 	lines []string
@@ -42,7 +42,7 @@ type lineError struct {
 
 // parseFile returns the settings of the file, and an error with all mistakes.
 func parseFile(path, text string) (values, error) {
-	text = strings.ReplaceAll(text, "\u00A0", " ") // from web pages
+	text = strings.ReplaceAll(text, "\u00A0", " ") // non-breaking spaces, copied from web pages
 	f := configFile{path: path, lines: strings.Split(strings.ToValidUTF8(text, badBytes), "\n")}
 	f.removeSections()
 	found := make(values)
@@ -55,7 +55,7 @@ func parseFile(path, text string) (values, error) {
 		}
 		texts, err := tomlTexts(s, value)
 		if err == nil && strings.Contains(strings.Join(texts, ""), badBytes) {
-			err = errors.New("is not in UTF-8: save the file in this encoding")
+			err = errors.New("is not valid UTF-8: save the file as UTF-8")
 		}
 		if err != nil {
 			f.reject(at, "%s %w", name, err)
@@ -94,7 +94,7 @@ func (f *configFile) removeSections() {
 	}
 }
 
-// maxSyntaxErrors bounds the messages about a file that is something else.
+// maxSyntaxErrors limits the number of messages about a file that is not TOML at all.
 const maxSyntaxErrors = 20
 
 // decode returns the keys of the file. A line that is not TOML is rejected and replaced.

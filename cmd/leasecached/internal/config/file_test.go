@@ -67,7 +67,7 @@ FILE, line 7: the file has no sections; remove [cache]
 FILE, line 9: expected value but found '\n' instead
 FILE, line 10: unknown key "Threads"; did you mean threads?
 FILE, line 12: write admin = "none"
-FILE, line 13: advertise is not in UTF-8: save the file in this encoding
+FILE, line 13: advertise is not valid UTF-8: save the file as UTF-8
 FILE, line 14: unknown key "log"; did you mean log-level?
 FILE, line 16: Key 'shards' has already been defined.
 --unix-mode: "rwx" is not a mode in octal such as 0700

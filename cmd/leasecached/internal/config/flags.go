@@ -24,7 +24,7 @@ func readFlags(args []string, hint string) (values, error) {
 			return nil, ErrHelp
 		}
 		flag, text, inline := strings.Cut(arg, "=")
-		name := strings.TrimLeft(flag, "-–—") // a text processor makes one dash of two
+		name := strings.TrimLeft(flag, "-–—") // a word processor turns two hyphens into a dash
 		s := settingByName(name)
 		switch {
 		case name == flag:

@@ -11,8 +11,8 @@ one-node cluster on loopback.
 Usage: leasecached [flags]
        leasecached memcached [memcached's flags]   replaces memcached: docs/operate/standin.md
 
-Each flag is also an environment variable (--data-dir is LEASECACHED_DATA_DIR) and a key
-of the configuration file of --config (data-dir). Flags take precedence over the
+Each flag can also be set as an environment variable (LEASECACHED_DATA_DIR for --data-dir)
+or as a key (data-dir) in the file that --config names. Flags take precedence over the
 environment, and the environment over the file.
 `
 

@@ -77,7 +77,7 @@ func (c *Config) WarnReadableSecrets(log *slog.Logger) {
 	switch token, _ := lookUp(c.sources, "join-token"); {
 	case c.JoinToken == nil, strings.HasPrefix(token.where, variablePrefix):
 	case token.where == "--join-token":
-		log.Warn("all users of the machine can read --join-token in the list of processes; use " + variablePrefix + "JOIN_TOKEN")
+		log.Warn("all users of the machine can read --join-token in the process list; use " + variablePrefix + "JOIN_TOKEN")
 	default:
 		file, _ := lookUp(c.sources, "config")
 		paths = append(paths, file.texts...)

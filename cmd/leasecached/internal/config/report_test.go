@@ -26,7 +26,7 @@ func TestWarningsOfReadableSecrets(t *testing.T) {
 		return log.String()
 	}
 	require.Empty(t, warnings([]string{"LEASECACHED_JOIN_TOKEN=" + token}))
-	require.Contains(t, warnings(nil, "--join-token="+token), "list of processes")
+	require.Contains(t, warnings(nil, "--join-token="+token), "process list")
 	require.Empty(t, warnings(nil, "--config", config, "--tls-dir", dir))
 	for _, path := range []string{config, key} {
 		require.NoError(t, os.Chmod(path, 0o644))

@@ -130,10 +130,10 @@ func TestBadValues(t *testing.T) {
 		want      string
 	}{
 		{args: []string{"--memory", "12XB"}, want: `--memory: "12XB" is not a size such as 64MiB or 1GiB`},
-		{args: []string{"--memory", "1KiB"}, want: `--memory: "1KiB" is not from 1MiB to 1TiB`},
-		{args: []string{"--memory", "64"}, want: `--memory: "64" is not from 1MiB to 1TiB; a number alone is bytes`},
+		{args: []string{"--memory", "1KiB"}, want: `--memory: "1KiB" is not a size from 1MiB to 1TiB`},
+		{args: []string{"--memory", "64"}, want: `--memory: "64" is not a size from 1MiB to 1TiB; a number without a unit means bytes`},
 		{args: []string{"--memory", "-1"}, want: `--memory: "-1" is not a size such as 64MiB or 1GiB`},
-		{args: []string{"--max-item-size", "2GiB"}, want: `--max-item-size: "2GiB" is not from 1KiB to 1GiB`},
+		{args: []string{"--max-item-size", "2GiB"}, want: `--max-item-size: "2GiB" is not a size from 1KiB to 1GiB`},
 		{args: []string{"--shards", "0"}, want: `--shards: "0" is not a number from 1 to 65536`},
 		{args: []string{"--shards", "1e3"}, want: `--shards: "1e3" is not a number from 1 to 65536`},
 		{args: []string{"--threads", "-1"}, want: `--threads: "-1" is not a number from 0 to 32767`},
@@ -144,15 +144,15 @@ func TestBadValues(t *testing.T) {
 		{args: []string{"--stall-timeout", "x"}, want: `--stall-timeout: "x" is not a duration from 100ms to 1h0m0s`},
 		{args: []string{"--listen", "11211"}, want: `--listen: "11211" is not an address such as 127.0.0.1:11211`},
 		{args: []string{"--admin", "127.0.0.1:http"}, want: `--admin: "127.0.0.1:http" is not an address such as 127.0.0.1:11211`},
-		{args: []string{"--listen", "*:11211"}, want: `--listen: "*:11211" is not an address: write 0.0.0.0:11211 for all`},
+		{args: []string{"--listen", "*:11211"}, want: `--listen: "*:11211" is not an address: write 0.0.0.0:11211 to listen on all interfaces`},
 		{args: []string{"--join", "a:1,,b:2"}, want: `--join: "" is not an address such as 127.0.0.1:11211`},
 		{args: []string{"--unix-mode", "0888"}, want: `--unix-mode: "0888" is not a mode in octal such as 0700`},
 		{args: []string{"--unix-mode", "4755"}, want: `--unix-mode: "4755" is not a mode in octal such as 0700`},
 		{args: []string{"--idle-timeout", "5"}, want: `--idle-timeout: "5" is not a duration from 100ms to 10000h0m0s; it needs a unit, such as 5s`},
-		{args: []string{"--warm-restart", "false"}, want: `--warm-restart: "false" is not a duration from 1s to 1000h0m0s; 0 switches it off`},
+		{args: []string{"--warm-restart", "false"}, want: `--warm-restart: "false" is not a duration from 1s to 1000h0m0s; 0 disables it`},
 		{args: []string{"--idle-timeout", "5ms"}, want: `--idle-timeout: "5ms" is not a duration from 100ms to 10000h0m0s`},
 		{args: []string{"--requests-per-event", "0"}, want: `--requests-per-event: "0" is not a number from 1 to 2147483647`},
-		{args: []string{"--listen", "none"}, want: `with --listen none clients need --unix-socket`},
+		{args: []string{"--listen", "none"}, want: `--listen none needs --unix-socket, or no client could connect`},
 		{args: []string{"--node-id", "a b"}, want: `--node-id: "a b" is not an id: 1 to 64 letters, digits, dots, dashes and underscores make one`},
 		{args: []string{"--cluster-id", "a\nb"}, want: `--cluster-id: "a\nb" is not an id: 1 to 64 letters, digits, dots, dashes and underscores make one`},
 		{args: []string{"--data-dir", ""}, want: `--data-dir: is empty`},
@@ -181,15 +181,15 @@ func TestBadValues(t *testing.T) {
 		{file: "shards = 1\nshards = 2", want: `configuration file FILE, line 2: Key 'shards' has already been defined.`},
 		{args: []string{"--config", "/nowhere/at/all"}, want: `configuration file /nowhere/at/all: no such file or directory`},
 
-		{args: []string{"--ephemeral", "--bootstrap-expect", "3"}, want: `--ephemeral and --bootstrap-expect exclude each other: a member of a cluster must store its votes on disk`},
-		{args: []string{"--bootstrap-expect", "3"}, want: `--bootstrap-expect needs --join with the cluster addresses of the nodes: without it this node finds no other`},
-		{args: []string{"--admin", "localhost:11211"}, want: `--listen 127.0.0.1:11211 and --admin localhost:11211 are the same port: give each its own`},
+		{args: []string{"--ephemeral", "--bootstrap-expect", "3"}, want: `--ephemeral and --bootstrap-expect cannot be used together: a member of a cluster must store its votes on disk`},
+		{args: []string{"--bootstrap-expect", "3"}, want: `--bootstrap-expect needs --join with the cluster addresses of the nodes: without it this node cannot find them`},
+		{args: []string{"--admin", "localhost:11211"}, want: `--listen 127.0.0.1:11211 and --admin localhost:11211 are the same port: use a different port for each`},
 		{args: []string{"--data-dir", "--ephemeral"}, want: `--data-dir needs a value: --data-dir DIR`},
-		{args: []string{"--data-dir", "~/cache"}, want: `--data-dir: "~/cache" begins with a ~, which only a shell replaces: write the whole path`},
-		{file: `auth-file = "$HOME/users"`, want: `auth-file in FILE, line 1: "$HOME/users" begins with a $, which only a shell replaces: write the whole path`},
-		{args: []string{"--ephemeral", "--data-dir", "d"}, want: `--ephemeral and --data-dir exclude each other: the first stores nothing on disk, the second names a directory`},
+		{args: []string{"--data-dir", "~/cache"}, want: `--data-dir: "~/cache" begins with a ~, which only a shell expands: write the full path`},
+		{file: `auth-file = "$HOME/users"`, want: `auth-file in FILE, line 1: "$HOME/users" begins with a $, which only a shell expands: write the full path`},
+		{args: []string{"--ephemeral", "--data-dir", "d"}, want: `--ephemeral and --data-dir cannot be used together: an ephemeral node stores nothing on disk`},
 		{args: []string{"--volatile-intents"}, want: `--volatile-intents has an effect only with --ephemeral: with a data directory intents are durable`},
-		{args: []string{"--ephemeral", "--volatile-intents"}, want: `--volatile-intents needs --cluster-id: without a fixed id the fence rows in the database match no writer`},
+		{args: []string{"--ephemeral", "--volatile-intents"}, want: `--volatile-intents needs --cluster-id: without a fixed id, writers cannot find their fence rows in the database`},
 		{args: []string{"--memory", "8M"}, want: `--memory 8MiB is too small for values of up to 1MiB: use at least 16 times as much, or a smaller --max-item-size`},
 		{args: []string{"--listen", "0.0.0.0:11211"}, want: `--listen 0.0.0.0:11211 can be reached from other machines, and nothing is encrypted: use a loopback address, --tls-dir (docs/operate/tls.md), or --insecure if you trust the network`},
 	} {
@@ -292,8 +292,8 @@ func TestHelpText(t *testing.T) {
 
 const samplePath = "../../../../docs/reference/leasecached.toml"
 
-const sampleHead = `# All settings of leasecached that the configuration file can have, with their defaults. Use
-# the file with --config. Flags take precedence over the environment, and that over the file.
+const sampleHead = `# All keys of leasecached's configuration file, with their defaults. Pass the file with --config.
+# Flags take precedence over the environment, and the environment over the file.
 `
 
 // sample generates docs/reference/leasecached.toml from the settings. The keys are commented

@@ -68,7 +68,7 @@ func resolve(sources []values) (Config, error) {
 			g.texts = []string{s.def}
 		}
 		for _, text := range g.texts {
-			// Blanks around a value come from editors, and line ends from files with secrets.
+			// Editors leave spaces around a value, and files with secrets end with a newline.
 			text = strings.TrimSpace(text)
 			if err := s.set(&c, text); err != nil {
 				hint := ""
@@ -82,9 +82,9 @@ func resolve(sources []values) (Config, error) {
 	return c, wrong.err()
 }
 
-// readEnviron also returns the names of variables that have our prefix and are no
-// settings, with the name that was probably meant. They are not an error, because a container platform defines some for a
-// service of this name.
+// readEnviron reads the settings from the environment. It also returns the names of unknown
+// variables with our prefix, each with the name that was probably meant. These are not an error,
+// because Kubernetes defines such variables for a service named leasecached.
 func readEnviron(environ []string) (found values, unknown []string) {
 	known := make(map[string]*setting)
 	for s := range allSettings {

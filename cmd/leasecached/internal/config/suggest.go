@@ -2,9 +2,9 @@ package config
 
 import "strings"
 
-// didYouMean ends an error about an unknown name with the one that the user probably meant, if any. as
-// returns the name of a setting in that place, and "" if it has none there. Letter case and the
-// separators of words do not count.
+// didYouMean returns a suffix for an error about an unknown name, which suggests the name that the
+// user probably meant, or "". The function as spells a setting as a flag, variable or key, and
+// returns "" if it cannot be set that way. Letter case and word separators are ignored.
 func didYouMean(name string, as func(*setting) string) string {
 	if s := suggest(name, as); s != nil {
 		return "; did you mean " + as(s) + "?"
@@ -22,7 +22,7 @@ func suggest(name string, as func(*setting) string) (best *setting) {
 		known := plainName(s.name)
 		n := distance(name, known)
 		if len(name) > 2 && strings.HasPrefix(known, name) {
-			n = min(n, 1) // the first letters
+			n = min(n, 1) // the name is an abbreviation
 		}
 		if n < fewest {
 			best, fewest = s, n
@@ -35,7 +35,8 @@ func plainName(name string) string {
 	return strings.NewReplacer("-", "", "_", "", ".", "", " ", "").Replace(strings.ToLower(name))
 }
 
-// distance is the number of letters to insert, remove, replace or swap with the next one, that make b of a.
+// distance is the edit distance from a to b: the number of insertions, deletions, replacements and
+// swaps of adjacent letters.
 func distance(a, b string) int {
 	rows := [3][]int{make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)}
 	for j := range rows[1] {

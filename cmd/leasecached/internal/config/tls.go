@@ -6,7 +6,7 @@ import (
 	"github.com/leasecache/leasecache/internal/certs"
 )
 
-// TLSFiles returns the files of --tls-dir, except for those that are named by themselves.
+// TLSFiles returns the files in --tls-dir, unless --tls-cert, --tls-key or --tls-ca override them.
 func (c *Config) TLSFiles() (f certs.Files) {
 	if c.TLSDir != "" {
 		f = certs.InDir(c.TLSDir)
@@ -29,14 +29,14 @@ func (c *Config) tlsConflicts() (wrong mistakes) {
 	case c.HasTLS() && f.CA == "" && len(c.Join) > 0:
 		wrong.add("%s with TLS needs --tls-ca, to check the certificates of other nodes", c.Source("join"))
 	case !c.HasTLS() && c.TLSMode == "accept":
-		wrong.add("%s needs a certificate: give --tls-dir; `leasectl ca init` makes one", c.Source("tls-mode"))
+		wrong.add("%s needs a certificate: give --tls-dir; `leasectl ca init` creates one", c.Source("tls-mode"))
 	}
 	switch {
 	case c.TLSClientCerts != "require":
 	case f.CA == "":
 		wrong.add("%s needs --tls-dir or --tls-ca, to check the certificates", c.Source("tls-client-certs"))
 	case c.TLSMode == "accept":
-		wrong.add("--tls-client-certs require and --tls-mode accept exclude each other: a client without TLS shows no certificate")
+		wrong.add("--tls-client-certs require and --tls-mode accept cannot be used together: a client without TLS cannot present a certificate")
 	}
 	if c.JoinToken != nil && (!c.HasTLS() || len(c.Join) == 0) {
 		wrong.add("%s needs --join with a node that has ca.key, and --tls-dir to store the certificate", c.Source("join-token"))

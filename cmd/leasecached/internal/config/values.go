@@ -42,7 +42,7 @@ func path(field func(*Config) *string) setter {
 	set := text(field)
 	return func(c *Config, s string) error {
 		if strings.HasPrefix(s, "~") || strings.HasPrefix(s, "$") {
-			return fmt.Errorf("%.80q begins with a %c, which only a shell replaces: write the whole path", s, s[0])
+			return fmt.Errorf("%.80q begins with a %c, which only a shell expands: write the full path", s, s[0])
 		}
 		if inQuotes(s) {
 			// A node may have used such a directory for years.
@@ -77,7 +77,8 @@ func reachable(field func(*Config) *string) setter {
 	}
 }
 
-// notInHost finds URLs, lists and variables that nothing has replaced. It allows names in any alphabet.
+// notInHost reports whether a host name cannot contain r. This catches URLs, lists and unexpanded
+// variables, and allows names in any alphabet.
 func notInHost(r rune) bool {
 	return r < 0x80 && r != '.' && r != '-' && r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r)
 }
@@ -100,7 +101,7 @@ func name(field func(*Config) *string) setter {
 	}
 }
 
-// addresses parses a list of addresses, separated by commas, of which one may be the last character.
+// addresses parses a comma-separated list of addresses. A trailing comma is allowed.
 func addresses(field func(*Config) *[]string) setter {
 	return func(c *Config, s string) error {
 		for one := range strings.SplitSeq(strings.TrimSuffix(s, ","), ",") {
@@ -146,7 +147,7 @@ func orZero(set setter) setter {
 			return nil // the field is still 0
 		}
 		if err != nil && !strings.ContainsAny(s, "0123456789") { // off, false, never
-			return fmt.Errorf("%w; 0 switches it off", err)
+			return fmt.Errorf("%w; 0 disables it", err)
 		}
 		return err
 	}
@@ -228,9 +229,9 @@ func bytes[N int | int64](field func(*Config) *N, least, most N) setter {
 		if n < int64(least) || n > int64(most) {
 			hint := ""
 			if _, err := strconv.ParseUint(s, 10, 63); err == nil {
-				hint = "; a number alone is bytes" // unlike memcached's -m 64, which is MiB
+				hint = "; a number without a unit means bytes" // unlike memcached's -m 64, which is MiB
 			}
-			return fmt.Errorf("%.40q is not from %s to %s%s", s, bytesize.Format(int64(least)), bytesize.Format(int64(most)), hint)
+			return fmt.Errorf("%.40q is not a size from %s to %s%s", s, bytesize.Format(int64(least)), bytesize.Format(int64(most)), hint)
 		}
 		*field(c) = N(n)
 		return nil
@@ -247,7 +248,7 @@ func address(field func(*Config) *string) setter {
 		case err != nil:
 			return fmt.Errorf("%.80q is not an address such as 127.0.0.1:11211", s)
 		case host == "*":
-			return fmt.Errorf("%.80q is not an address: write 0.0.0.0:%s for all", s, port)
+			return fmt.Errorf("%.80q is not an address: write 0.0.0.0:%s to listen on all interfaces", s, port)
 		}
 		*field(c) = s
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/leasecache/leasecache/server/transport"
 )
 
-// What the value auto means where a limit applies.
+// The limits that the value auto selects, unless it selects no limit.
 const (
 	autoAddressShare     = 4 // one address gets a quarter of the connections
 	autoHandshakeTimeout = 5 * time.Second

@@ -21,7 +21,7 @@ func (path auditFile) Write(line []byte) (int, error) {
 	return f.Write(line)
 }
 
-// auditWriter writes to the audit file, and to the node's log what the file does not take.
+// auditWriter writes to the audit file. If that fails, it writes the record to the node's log.
 type auditWriter struct {
 	file auditFile
 	log  *slog.Logger
@@ -45,7 +45,7 @@ func (c *Command) openAudit() error {
 	}
 	audit := slog.NewJSONHandler(&logWriter{to: auditWriter{file, c.log}, gap: func(lines int) []byte {
 		var line strings.Builder
-		slog.New(slog.NewJSONHandler(&line, nil)).Warn("records are missing here: the disk was too slow", "lines", lines)
+		slog.New(slog.NewJSONHandler(&line, nil)).Warn("audit records are missing here: the disk was too slow", "lines", lines)
 		return []byte(line.String())
 	}}, nil)
 	c.audit = slog.New(audit)
@@ -53,7 +53,7 @@ func (c *Command) openAudit() error {
 	return nil
 }
 
-// auditedLines are the beginnings of the lines of the node's log that the audit log gets, too.
+// auditedLines are the prefixes of the log messages that are also written to the audit log.
 var auditedLines = []string{
 	"serving",
 	"reloaded the ",

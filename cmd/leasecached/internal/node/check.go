@@ -13,9 +13,9 @@ import (
 	"github.com/leasecache/leasecache/server"
 )
 
-// Validate checks the settings together; the setters have checked each by itself. The
-// error is a usage error with all mistakes. With --check-config Validate also prints the
-// settings, and returns errPrinted if a start would accept them.
+// Validate checks combinations of settings, and returns a config.UsageError with all mistakes.
+// With --check-config it also prints the settings. If a start would accept them, it then returns
+// an error for which ExitCode is 0, so that the node does not run.
 func (c *Command) Validate() error {
 	err := c.Config.Validate()
 	if !c.Config.CheckConfig {
@@ -36,8 +36,8 @@ func (c *Command) Validate() error {
 	return err
 }
 
-// checkStart returns the mistakes that a start would find in files and in the memory. It only
-// reads, and opens no port, because the node may be running.
+// checkStart returns the errors that a start would find in files and in the memory limit.
+// It only reads, and opens no port, because the node may be running.
 func (c *Command) checkStart() error {
 	cfg := &c.Config
 	var wrong []error

@@ -32,7 +32,7 @@ type Command struct {
 	environ     []string
 	stdout      io.Writer
 	stderr      *logWriter
-	unknownVars []string // environment variables with our prefix that are no settings
+	unknownVars []string // environment variables with our prefix that are not settings
 	log         *slog.Logger
 	listen      func(*Command) (service, error)
 	available   func() (bytes int64, source string, err error) // see resident.Available
@@ -79,7 +79,7 @@ func (c *Command) serve(ctx context.Context) error {
 	if c.Config.Threads == 0 {
 		c.Config.Threads = runtime.GOMAXPROCS(0)
 	}
-	runtime.GOMAXPROCS(processors(&c.Config)) // it belongs to the process, so Run must not set it
+	runtime.GOMAXPROCS(processors(&c.Config)) // this affects the whole process, so Run must not set it
 	err := c.Run(ctx)
 	if closed := c.Close(); err == nil {
 		err = closed
@@ -88,8 +88,8 @@ func (c *Command) serve(ctx context.Context) error {
 }
 
 // ParseFlags reads the settings from args (without the program's name), the
-// environment and the configuration file. It returns a usage error, one plain
-// sentence, or errPrinted after --help and --version.
+// environment and the configuration file. It returns a config.UsageError for mistakes.
+// After printing --help or --version it returns an error for which ExitCode is 0.
 func (c *Command) ParseFlags(args []string) error {
 	cfg, unknown, err := config.Read(args, c.environ, c.FlagHint)
 	if errors.Is(err, config.ErrHelp) {
@@ -141,7 +141,7 @@ func (c *Command) Run(ctx context.Context) (err error) {
 		}
 		return err
 	}
-	// Open the ports before anything is served, so that a port in use is an error of
+	// Open the ports before anything is served, so that a port in use fails
 	// the start, and the log shows the number that port 0 was given.
 	if c.service, err = c.listen(c); err != nil {
 		return err

@@ -27,8 +27,8 @@ func ExitCode(err error) int {
 	return 1
 }
 
-// ErrorLine is the text for stderr: nothing, or one line, or a line for each mistake in the
-// settings.
+// ErrorLine returns the text of an error for stderr. That is one line, except that each mistake
+// in the settings has its own. It is empty if ExitCode is 0.
 func ErrorLine(err error) string {
 	var usage config.UsageError
 	switch {

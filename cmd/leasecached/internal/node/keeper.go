@@ -44,13 +44,13 @@ func (c *Command) openKeeper(ctx context.Context) error {
 	return nil
 }
 
-// suggestDataDir says what to do if this user cannot write the data directory, or nobody can.
+// suggestDataDir adds the remedy to an error about a data directory that is read-only for this user.
 func (c *Command) suggestDataDir(err error) error {
 	var at *fs.PathError
 	if c.Config.Ephemeral || !errors.As(err, &at) || !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.EROFS) {
 		return err
 	}
-	// It concerns a file in the directory, or a directory above it; not that of --auth-file, for example.
+	// The error must concern a path in or above the data directory, and not, for example, --auth-file.
 	if !isWithin(at.Path, c.Config.DataDir) && !isWithin(c.Config.DataDir, at.Path) {
 		return err
 	}

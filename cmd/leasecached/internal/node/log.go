@@ -17,7 +17,7 @@ func (c *Command) openLog() {
 	c.stderr.gap = func(lines int) []byte {
 		var line strings.Builder
 		slog.New(c.formatLog(&line)).Log(context.Background(), max(slog.LevelWarn, c.Config.LogLevel),
-			"log lines are missing here: nothing read the log while they were written", "lines", lines)
+			"log lines are missing here: they were dropped because the log was not being read", "lines", lines)
 		return []byte(line.String())
 	}
 	c.log = slog.New(logHandler{c.formatLog(c.stderr), c.stderr})

@@ -10,15 +10,15 @@ import (
 
 const (
 	// logPatience is how long a log line may delay the code that logs it, such as an event loop. Usually
-	// the line is written before that: it is not lost if the process ends right after it.
+	// the line is written within that time, so it is not lost if the process ends right afterwards.
 	logPatience = 100 * time.Millisecond
-	// maxLogQueue is how many bytes of lines wait for a reader that stalls.
+	// maxLogQueue is how many bytes of lines are queued while the reader of the log stalls.
 	maxLogQueue = 256 << 10
 )
 
 // logWriter writes whole lines in order. If the other side does not read, as with a pipe whose reader
 // hangs, lines wait in a queue. When that is full, new lines are dropped and counted until the reader has
-// taken all that wait. So the gap has one place, where a line says how many are missing.
+// emptied the queue. The dropped lines thus form a single gap, where a line says how many are missing.
 type logWriter struct {
 	to      io.Writer
 	gap     func(lines int) []byte // makes the line for a gap
@@ -105,7 +105,7 @@ func (w *logWriter) next(done *logLine) *logLine {
 	return nil
 }
 
-// flush waits until all lines are written, but not for long.
+// flush waits until all lines are written, for at most patience.
 func (w *logWriter) flush(patience time.Duration) {
 	w.mu.Lock()
 	written := w.written

@@ -18,8 +18,8 @@ import (
 	"github.com/leasecache/leasecache/shard/control"
 )
 
-// member is a node with a data directory. It is always in a cluster, if only one of
-// its own. It connects shard/consensus, which knows what this node must serve, with
+// member is a node with a data directory. It is always in a cluster, which may have no
+// other node. It connects shard/consensus, which knows what this node must serve, with
 // server, which serves it; neither imports the other.
 type member struct {
 	*consensus.Node
@@ -37,7 +37,7 @@ type member struct {
 	unreachableSince time.Time // set by a warm start, until logOutage has logged it
 }
 
-// joinPatience is how long systemd waits for a node that joins.
+// joinPatience is how long a joining node waits for other nodes before it tells systemd that it has started.
 const joinPatience = 2 * time.Second
 
 // openMember locks the directory and enters the cluster. It may wait for other nodes
@@ -59,7 +59,7 @@ func (c *Command) openMember(ctx context.Context) (*member, error) {
 			addr, ok := certifiedAddr(c.certs, cfg.Advertise, m.clientAddr(), cfg.Listen)
 			if !ok {
 				warned.Do(func() {
-					c.log.Warn("the certificate lacks the host of this node in the shard map, so clients will reject it there; add the host, or name one that it has with --advertise", "address", addr)
+					c.log.Warn("the certificate does not cover this node's address in the shard map, so clients will reject it; add the host to the certificate, or set --advertise to a host that it covers", "address", addr)
 				})
 			}
 			return addr
@@ -89,7 +89,7 @@ func (c *Command) openMember(ctx context.Context) (*member, error) {
 	}
 	if len(cfg.Join) > 0 {
 		defer admin.ServeWaiting(adminOptions(cfg, c.certs), m.Waiting, c.log)()
-		// The other nodes may be started only when this start has returned.
+		// A script may start the other nodes only after `systemctl start` has returned for this one.
 		defer time.AfterFunc(joinPatience, func() { c.notifySystemd("READY=1\nSTATUS=waiting for other nodes") }).Stop()
 	}
 	return m, m.Enter(ctx)
@@ -148,7 +148,7 @@ func (m *member) clientAddr() string {
 	return reachableAddr(m.srv.Addr().String(), m.Addr().String(), m.advertise)
 }
 
-// reachableAddr is clientAddr for the addresses of the client port and the peer port.
+// reachableAddr implements clientAddr, given the addresses of the client port and the cluster port.
 func reachableAddr(addr, peers, advertise string) string {
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {

@@ -23,7 +23,7 @@ func (c *Command) limitMemory() {
 	switch {
 	case cfg.IsGiven("memory"):
 		if cfg.Memory+cfg.Memory/8 > available {
-			c.log.Warn("--memory is too large for this machine or container: when the cache is full, the system may end the process",
+			c.log.Warn("--memory is too large for this machine or container: when the cache is full, the system may kill the process",
 				"memory", bytesize.Format(cfg.Memory), "available", bytesize.Format(available), "by", source, "should_be", bytesize.Format(fit))
 		}
 	case cfg.Memory > fit:

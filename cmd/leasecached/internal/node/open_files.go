@@ -3,7 +3,7 @@ package node
 import "syscall"
 
 const (
-	idleFiles    = 20 // open in a node without connections, and some spare ones
+	idleFiles    = 20 // files that a node without connections has open, plus a few spare ones
 	filesPerLoop = 3
 
 	// For the admin port, the log, the disk and other nodes, with up to ten connections to each.
@@ -36,7 +36,7 @@ func (c *Command) limitConnections() {
 }
 
 // connectionsWithin returns how many client connections fit into a limit of open files.
-// An eighth is for other files, but if the limit is low, half of what the idle node leaves.
+// It reserves an eighth for other files, but at most half of what an idle node leaves unused.
 func connectionsWithin(files uint64, loops int) uint64 {
 	idle := uint64(idleFiles + filesPerLoop*loops)
 	if files < idle+2 {

@@ -78,7 +78,7 @@ func listen(c *Command) (service, error) {
 	}
 	resident.LimitHeap(clients.HeapLimit())
 	p := ports{clients: clients, member: m, stop: newStopTimes(cfg), unlockDisk: unlockDisk}
-	if cfg.Admin != server.NoPort || cfg.Health != server.NoPort || m != nil { // other nodes ask it for their dashboards
+	if cfg.Admin != server.NoPort || cfg.Health != server.NoPort || m != nil { // a member always needs it: the dashboards of other nodes query it
 		if p.admin, err = admin.New(adminOptions(cfg, c.certs), clients, m.admin(), log); err != nil {
 			flag := "admin"
 			if errors.Is(err, admin.ErrHealthPort) {
@@ -96,11 +96,11 @@ func listen(c *Command) (service, error) {
 	if m != nil {
 		m.setServer(clients, p.AdminAddr())
 	}
-	m.loadValues(clients.Host()) // last, as they can be read only once
+	m.loadValues(clients.Host()) // last, because the saved values can be read only once
 	return p, nil
 }
 
-// suggestFlag adds to the error of an address that cannot be used the flag that changes it.
+// suggestFlag extends an error about an unusable address with the flag that changes the address.
 func suggestFlag(err error, flag string) error {
 	var op *net.OpError
 	switch {
@@ -108,7 +108,7 @@ func suggestFlag(err error, flag string) error {
 	case errors.Is(op, syscall.EADDRINUSE):
 		return fmt.Errorf("%w: use another port with --%s HOST:PORT", err, flag)
 	case errors.Is(op, syscall.EADDRNOTAVAIL):
-		return fmt.Errorf("%w: this machine does not have the address of --%s; if it gets it late, start again when the network is up", err, flag)
+		return fmt.Errorf("%w: this machine does not have the address of --%s; if the address is assigned later during boot, start the node when the network is up", err, flag)
 	}
 	return err
 }
@@ -122,8 +122,8 @@ func loops(c *config.Config) int {
 }
 
 // processors is the GOMAXPROCS for the settings. It is one more than the number of
-// loops: without a spare processor Go's monitor takes a loop that sleeps in the kernel
-// for stuck, and interrupts it every few microseconds.
+// loops: without a spare processor Go's monitor thread considers a loop that sleeps in the
+// kernel to be stuck, and interrupts it every few microseconds.
 func processors(c *config.Config) int {
 	if n := loops(c); n > 0 {
 		return n + 1

@@ -78,7 +78,7 @@ func TestAdminPortInUse(t *testing.T) {
 // After a reboot a service may start before the network.
 func TestListenBeforeTheNetworkIsUp(t *testing.T) {
 	err := suggestFlag(&net.OpError{Op: "listen", Net: "tcp", Err: os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)}, "listen")
-	require.EqualError(t, err, "listen tcp: bind: "+syscall.EADDRNOTAVAIL.Error()+": this machine does not have the address of --listen; if it gets it late, start again when the network is up")
+	require.EqualError(t, err, "listen tcp: bind: "+syscall.EADDRNOTAVAIL.Error()+": this machine does not have the address of --listen; if the address is assigned later during boot, start the node when the network is up")
 }
 
 func TestReachableAddr(t *testing.T) {

@@ -46,7 +46,7 @@ func (c *Command) printError(args []string, err error) {
 	if text == "" {
 		return
 	}
-	if c.Config.LogFormat == "" { // ParseFlags failed, but the format may be right
+	if c.Config.LogFormat == "" { // ParseFlags failed, but --log-format may still be valid
 		cfg, _, _ := config.Read(args, c.environ, c.FlagHint)
 		c.Configure(cfg)
 	}

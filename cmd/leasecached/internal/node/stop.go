@@ -9,8 +9,8 @@ import (
 	"github.com/leasecache/leasecache/cmd/leasecached/internal/config"
 )
 
-// A clean stop fits into --drain-timeout, with the end of the process. With the default of 10 s, after
-// which `docker stop` kills the process:
+// A clean stop, including the exit of the process, fits into --drain-timeout. The default is 10 s, because
+// `docker stop` kills the process after that time. It is divided like this:
 //
 //	until 7 s  the node serves: load balancers notice that it stops, and its shards move to other nodes
 //	until 8 s  clients read their last replies, and the values of shards that stay are saved
@@ -19,7 +19,7 @@ import (
 // Usually each part ends much earlier.
 
 const (
-	// hangLimit is how much later than its context a step may end. Only a disk that hangs takes longer.
+	// hangLimit is how long a step may run after its context has ended. Only a disk that hangs takes longer.
 	hangLimit = 500 * time.Millisecond
 	// lastLinesLimit is how long the end of the process waits for a reader of the log.
 	lastLinesLimit = 250 * time.Millisecond
@@ -45,7 +45,7 @@ func (s *stopTimes) exceeded() error {
 func (c *Command) warnStopDelay() {
 	s := newStopTimes(&c.Config)
 	if longest := s.limit - 3*s.reserve; c.Config.IsGiven("stop-delay") && s.delay > longest {
-		c.log.Warn("the stop delay does not fit into --drain-timeout, which limits the whole stop; it will be shorter",
+		c.log.Warn("the stop delay does not fit into --drain-timeout, which limits the whole stop; using a shorter delay",
 			"wanted", s.delay, "stop_delay", longest, "drain_timeout", s.limit)
 	}
 }
@@ -122,8 +122,8 @@ func (p ports) Stop(ctx context.Context) error {
 	return err
 }
 
-// retire makes /readyz report the stop, while the node still serves: for the stop delay if something
-// watches /readyz, so that load balancers send no more clients, and until its shards have moved.
+// retire makes /readyz report the stop, and keeps the node serving until its shards have moved. If something
+// polls /readyz, it also waits for the stop delay, so that load balancers stop sending clients.
 func (p ports) retire(ctx context.Context, end time.Time) {
 	p.clients.AnnounceStop()
 	delay := time.Duration(0)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// notifySystemd sends a state to the service manager, if that has asked for it; see sd_notify(3).
+// notifySystemd sends a state to the service manager, if that has set NOTIFY_SOCKET; see sd_notify(3).
 func (c *Command) notifySystemd(state string) {
 	for _, variable := range c.environ {
 		socket, ok := strings.CutPrefix(variable, "NOTIFY_SOCKET=")
@@ -20,7 +20,7 @@ func (c *Command) notifySystemd(state string) {
 			nc.Close()
 		}
 		if err != nil {
-			c.log.Warn("cannot notify systemd; it may end this process", "error", err)
+			c.log.Warn("cannot notify systemd, which may therefore kill this process", "error", err)
 		}
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/leasecache/leasecache/internal/certs"
 )
 
-// watchCertsEvery is how often the files of the certificates are compared.
+// watchCertsEvery is how often the certificate files are checked for changes.
 const watchCertsEvery = time.Second
 
-// clientAuth is what the client and admin ports demand of certificates.
+// clientAuth returns the policy for client certificates on the client port and the admin port.
 func clientAuth(c *config.Config) tls.ClientAuthType {
 	if c.TLSClientCerts == "require" {
 		return tls.RequireAndVerifyClientCert
@@ -33,7 +33,7 @@ func nodeTLS(c *config.Config, store *certs.Store) *certs.Nodes {
 // needsCertificate reports whether the start must first redeem the join token.
 func needsCertificate(c *config.Config) bool { return c.JoinToken != nil && !c.TLSFiles().HasCert() }
 
-// startTLS sets c.certs, which follows its files until ctx ends.
+// startTLS sets c.certs, which reloads changed files until ctx ends.
 func (c *Command) startTLS(ctx context.Context) (err error) {
 	cfg := &c.Config
 	if !cfg.HasTLS() {
@@ -65,7 +65,7 @@ func (c *Command) openCerts() (*certs.Store, error) {
 	case len(c.Config.Join) > 0:
 		return nil, fmt.Errorf("other nodes would reject %s: %w", files.Cert, err)
 	default:
-		c.log.Warn("other nodes would reject this node's certificate; it can only serve alone", "error", err)
+		c.log.Warn("other nodes would reject this node's certificate; it can only run as a one-node cluster", "error", err)
 	}
 	return store, nil
 }

@@ -22,7 +22,7 @@ func TestTLSMistakes(t *testing.T) {
 		"--join-token lcjoin1.a.b.c": "not a join token",
 
 		"--tls-cert c --tls-key k --join 127.0.0.1:1":              "needs --tls-ca",
-		"--tls-dir d --tls-mode accept --tls-client-certs require": "exclude each other",
+		"--tls-dir d --tls-mode accept --tls-client-certs require": "cannot be used together",
 
 		"--tls-dir " + ca.Dir: "tls.crt: no such file",
 		"--tls-dir " + ca.Issue(certs.RoleNode, "old", -time.Minute): "expired at",

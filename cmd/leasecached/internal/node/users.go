@@ -56,7 +56,7 @@ func (m *member) shareOnce(ctx context.Context) error {
 		return nil
 	case !m.hasAuthFile:
 		return change(func(d *access.Document, _ []string) { delete(d.Files, m.ID()) })
-	case !shared: // other nodes demand a login at once, as the hashes take time
+	case !shared: // hashing takes time, so first make the other nodes require a login
 		if err := change(func(d *access.Document, _ []string) { d.Files[m.ID()] = nil }); err != nil {
 			return err
 		}

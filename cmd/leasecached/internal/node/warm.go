@@ -50,7 +50,7 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 	m.KeepSession(mark)
 	m.log.Info("saved the values for the next start", "in_memory", saved.Values, "on_disk", saved.Rows, "took", time.Since(began).Round(time.Millisecond))
 	if saved.Cut {
-		m.log.Warn("not all values were saved in time; the next start misses the rest; a longer --drain-timeout saves more")
+		m.log.Warn("not all values were saved in time; the rest will be misses after the next start; increase --drain-timeout to save more")
 	}
 }
 
@@ -62,7 +62,7 @@ func (m *member) loadValues(host server.Host) {
 		if !errors.Is(err, fs.ErrNotExist) {
 			m.log.Warn("cannot use the saved values; starting cold", "error", err)
 		}
-		_, _ = host.Load(nil, 0) // errors are those of saved values
+		_, _ = host.Load(nil, 0) // without saved values Load cannot fail
 		return
 	}
 	defer file.Close()
@@ -70,7 +70,7 @@ func (m *member) loadValues(host server.Host) {
 	if err != nil {
 		m.log.Warn("cannot load all saved values; the rest are misses", "error", err)
 	}
-	m.log.Info("loaded the saved values; they are used in shards that no other node has owned since",
+	m.log.Info("loaded the saved values; the node uses them only for shards that no other node has owned since the stop",
 		"in_memory", values, "age", age.Round(time.Millisecond), "took", time.Since(began).Round(time.Millisecond))
 	m.unreachableSince = cmp.Or(head.ServedUntil, head.At)
 }
@@ -115,7 +115,7 @@ func (m *member) takeValues() (file *warmfile.Reader, head warmHead, age time.Du
 	case m.warmFor == 0:
 		err = fs.ErrNotExist // the operator wants a cold start
 	case age < 0:
-		err = fmt.Errorf("their times to live are unknown, as the clock is %v before the stop", -age.Round(time.Millisecond))
+		err = fmt.Errorf("their remaining times to live are unknown, because the clock is %v earlier than at the stop", -age.Round(time.Millisecond))
 	case age > m.warmFor:
 		err = fmt.Errorf("they are %v old, and --warm-restart allows %v", age.Round(time.Millisecond), m.warmFor)
 	default:

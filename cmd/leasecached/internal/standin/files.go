@@ -34,13 +34,13 @@ func writePorts(path string, asked []string, addrs []net.Addr) error {
 	return replaceFile(path, path+".lck", text.String())
 }
 
-// writePID writes the process id. As memcached, it only warns if the file names a running
+// writePID writes the process id. Like memcached, it only warns if the file names a running
 // process, because the system may have given the old id to another program.
 func writePID(path string, log *slog.Logger) error {
 	if old, err := os.ReadFile(path); err == nil {
 		line, _, _ := strings.Cut(string(old), "\n")
 		if pid, err := strconv.Atoi(line); err == nil && pid > 0 && running(pid) {
-			log.Warn("the pid file names a process that runs; replacing the file", "file", path, "pid", pid)
+			log.Warn("the pid file names a running process; replacing the file", "file", path, "pid", pid)
 		}
 	}
 	return replaceFile(path, path+".tmp", pidLine())

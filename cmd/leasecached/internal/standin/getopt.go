@@ -23,7 +23,7 @@ const (
 // getopt parses args like GNU's getopt_long: short options may be grouped, a value may
 // follow its letter directly, a long name may be abbreviated if that is unambiguous, and
 // options may follow other arguments. It calls each for every option, in the order of
-// args, and returns the arguments that are no options.
+// args, and returns the arguments that are not options.
 func getopt(options []option, args []string, each func(letter byte, value string) error) (rest []string, err error) {
 	for len(args) > 0 {
 		arg := args[0]
@@ -87,7 +87,7 @@ func letters(options []option, group string, args []string, each func(byte, stri
 // "-m 64" as one word.
 func trimArg(value string) string { return strings.TrimLeft(value, " \t\r\n\v\f") }
 
-// getoptError has getopt's line and memcached's line below it.
+// getoptError returns getopt's message, followed by the line that memcached adds.
 func getoptError(format string, args ...any) error {
 	return refuse(1, Name+": "+format+"\nIllegal argument \"?\"", args...)
 }

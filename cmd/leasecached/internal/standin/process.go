@@ -41,14 +41,14 @@ func (s *flags) identity() (identity, error) {
 	return identity{true, uid, gid, s.user}, nil
 }
 
-// assume gives up root's rights in all threads. It drops the groups first, while the
-// process still has the right to do so.
+// assume drops root privileges in all threads. It drops the groups first, while the
+// process is still allowed to.
 func (me identity) assume(log *slog.Logger) error {
 	if !me.change {
 		return nil
 	}
 	switch err := syscall.Setgroups(nil); {
-	case errors.Is(err, syscall.EPERM): // the process already has few rights
+	case errors.Is(err, syscall.EPERM): // the process is already unprivileged
 		log.Warn("cannot drop the supplementary groups; keeping them", "error", err)
 	case err != nil:
 		return refuse(exitOS, "failed to drop supplementary groups: %v", err)
@@ -75,7 +75,7 @@ func (me identity) chown(path string) error {
 // so that a start script can connect when the first has ended:
 //
 //  1. the first makes a pipe, starts the second with the pipe's end, and reads;
-//  2. the second opens its ports, gives up its rights, writes its files;
+//  2. the second opens its ports, drops its privileges, writes its files;
 //  3. it detaches from terminal and directory, and writes a byte: the first exits
 //     with 0;
 //  4. or it fails, which closes the pipe: the first exits with the same code.

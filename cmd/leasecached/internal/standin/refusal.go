@@ -12,7 +12,7 @@ const (
 	exitOS     = 71
 )
 
-// refusal is an error with memcached's exit code and words, because scripts and test
+// refusal is an error with memcached's exit code and message, because scripts and test
 // suites check both.
 type refusal struct {
 	code int
@@ -29,7 +29,7 @@ func refuse(code int, format string, args ...any) error {
 func exitSilently(code int) error { return refusal{code: code} }
 
 // atoi parses a number like C's atoi, which memcached uses for its options: it stops at
-// the first byte that is no digit, and returns 0 if there is no number. Larger numbers
+// the first byte that is not a digit, and returns 0 if there is no number. Larger numbers
 // become the largest int32.
 func atoi(s string) int {
 	s = trimArg(s)

@@ -115,9 +115,9 @@ func (s *flags) toConfig(stderr io.Writer) (config.Config, error) {
 
 // beforeServe runs when the ports are open and no client is served yet. The order matters:
 //
-//  1. the ports are open, which may have required root's rights;
-//  2. give up the rights, before the first byte of a client is read;
-//  3. write the files, with the same rights that will remove them;
+//  1. the ports are open, which may have required root privileges;
+//  2. drop the privileges, before the first byte of a client is read;
+//  3. write the files, as the same user that will later remove them;
 //  4. release the process that started this one. It finds all of that done.
 func (s *flags) beforeServe(cfg *config.Config, log *slog.Logger, addrs []net.Addr, me identity) error {
 	if s.socket != "" {
@@ -163,7 +163,7 @@ func (s *flags) warn(log *slog.Logger, addrs []net.Addr) {
 			"m", bytesize.Format(s.memory), "I", bytesize.Format(s.maxItem), "memory", bytesize.Format(config.MinItemsInMemory*s.maxItem))
 	}
 	if s.threads > 64 {
-		log.Warn("more threads than 64 are rarely useful", "t", s.threads)
+		log.Warn("more than 64 threads are rarely useful", "t", s.threads)
 	}
 	for _, a := range addrs {
 		if tcp, ok := a.(*net.TCPAddr); ok && !tcp.IP.IsLoopback() {
@@ -172,7 +172,7 @@ func (s *flags) warn(log *slog.Logger, addrs []net.Addr) {
 	}
 }
 
-// memcachedError gives an error of the start memcached's words and exit code.
+// memcachedError translates a failure to listen into memcached's message and exit code.
 func (s *flags) memcachedError(err error) error {
 	if !errors.Is(err, server.ErrListen) {
 		return err

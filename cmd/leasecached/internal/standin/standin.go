@@ -13,7 +13,7 @@ const Name = "memcached"
 // memcachedVersion is the version whose flags and messages are reproduced.
 const memcachedVersion = "1.6.45"
 
-// flags holds the parsed flags of memcached.
+// flags holds memcached's command line after parsing.
 type flags struct {
 	port             int // -1: any free port
 	listen           string
@@ -69,7 +69,7 @@ func parseFlags(args []string) (*flags, error) {
 	return s, s.check()
 }
 
-// check makes memcached's checks of all options together, in its order.
+// check validates combinations of options, with memcached's checks in memcached's order.
 func (s *flags) check() error {
 	switch {
 	case s.napi > s.threads:

@@ -232,7 +232,7 @@ func TestPIDFileOfRunningProcess(t *testing.T) {
 	require.Equal(t, strconv.Itoa(os.Getpid())+"\n", string(text))
 	require.Empty(t, log.String())
 	require.NoError(t, writePID(path, logger))
-	require.Contains(t, log.String(), "names a process that runs")
+	require.Contains(t, log.String(), "names a running process")
 
 	require.NoError(t, removePID(path))
 	require.NoFileExists(t, path)

@@ -49,7 +49,7 @@ func (t tlsFlags) apply(cfg *config.Config) error {
 	case t.cert == "":
 		return refuse(exitUsage, "-Z needs a certificate: add -o ssl_chain_cert=FILE,ssl_key=FILE")
 	case t.verify > 0 && t.ca == "":
-		return refuse(exitUsage, "ssl_verify_mode needs the authorities of the clients: add -o ssl_ca_cert=FILE")
+		return refuse(exitUsage, "ssl_verify_mode needs a CA certificate to verify clients: add -o ssl_ca_cert=FILE")
 	}
 	cfg.TLSCert, cfg.TLSKey = t.cert, cmp.Or(t.key, t.cert)
 	if t.verify > 0 {
