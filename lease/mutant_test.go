@@ -5,6 +5,7 @@ import "github.com/leasecache/leasecache/internal/test/mutants/mutant"
 // The mutants of this package; `make mutants` runs them.
 func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *bumpSets, lastBump uint64, now, keepStale int64, i int,
 	token Token, reason Reason, kind IntentKind, length int64, hash uint64, key, nonce, tags []byte, fenced bool, start Start, by Ends, h Handover,
+	merged, one, other *tagIntent,
 ) {
 	// Intents.
 	mutant.New("H1: an intent hands the lease on, then it is added").
@@ -86,6 +87,10 @@ func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *
 	mutant.New("H17: a fence clears newer doubts of tags").In((*Table).fenceTags).Never(in.token >= token)
 	mutant.New("H17: a planned move forgets intents on tags").In((*Table).HandOver).Skip(h.TagWriters)
 	mutant.New("H17: a shard with intents on tags is quiet").In((*Table).Quiet).Always(len(t.tagIntents) == 0)
+	mutant.New("H17: a late writer ends the merged doubt of a tag").In((*Table).mergeTagDoubts).Skip(merged.nonce)
+	mutant.New("H17: the merged doubt of a tag has the oldest token").In((*Table).mergeTagDoubts).Replace(max(merged.token, in.token), merged.token)
+	mutant.New("H17: an open intent on a tag is merged into a doubt").In((*Table).mergeTagDoubts).Never(now < in.deadline)
+	mutant.New("H17: doubts of different tags are merged").In((*Table).mergeTagDoubts).Always(one.tag == other.tag)
 	mutant.New("a key does not join the intents on its tags").In((*Table).Fill).Skip(t.joinTag)
 	mutant.New("a key stays in the intent on a tag after its end").In((*Table).EndTag).Skip(t.leaveTag)
 	mutant.New("keys that joined an intent on a tag take all the room").In((*Table).joinTag).Always(t.intents < t.limits.Intents/2)

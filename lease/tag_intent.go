@@ -24,7 +24,7 @@ type tagIntent struct {
 // compared with all of them. The limit is lower if the shard has room for fewer intents on keys.
 const maxTagIntents = 16
 
-// ErrTagsFull: the shard has no room for another intent on a tag.
+// ErrTagsFull: the shard has no room for another intent on a tag. Clients recognize it by its text.
 var ErrTagsFull = errors.New("too many write intents on tags are open, or in doubt until the database is fenced")
 
 // BeginTag opens a fenced intent on a tag for length nanoseconds, and returns its token and the time left. With tag and
@@ -39,7 +39,7 @@ func (t *Table) BeginTag(now int64, tag, nonce string, length int64) (Token, int
 			return in.token, in.deadline - now, nil
 		}
 	}
-	if len(t.tagIntents) >= min(maxTagIntents, t.limits.Intents) {
+	if len(t.tagIntents) >= min(maxTagIntents, t.limits.Intents) && !t.mergeTagDoubts(now) {
 		return 0, 0, ErrTagsFull
 	}
 	in := tagIntent{intent{token: t.tokens.Next(), length: length, deadline: now + length, nonce: nonce}, tag}
@@ -47,7 +47,35 @@ func (t *Table) BeginTag(now int64, tag, nonce string, length int64) (Token, int
 	return in.token, length, nil
 }
 
-// EndTag ends an intent on a tag, committed or rolled back, also if it is in doubt. The caller has bumped the tag.
+// mergeTagDoubts replaces the doubts of each tag by one, and reports whether that has made room. Doubts pile up because readers
+// fence only the shards that have values with the tag.
+//
+// The merged doubt has the newest token and no nonce, so that only a fence above all its writers ends it. That is why doubts
+// are merged only when the room is needed. Schedule (H17), with the nonce of W2, or with the token of W1:
+//
+//	1 The intents of W1 and W2 on x expire, and are merged. 2 W2 ends its intent late. 3 R fills v0. 4 W1 commits v1.
+//
+//	1 The same. 2 The source is fenced between their tokens. 3 R fills v0. 4 W2 commits v1.
+func (t *Table) mergeTagDoubts(now int64) bool {
+	all := t.tagIntents
+	t.tagIntents = all[:0]
+	for _, in := range all {
+		i := slices.IndexFunc(t.tagIntents, func(d tagIntent) bool { return d.tag == in.tag && now >= d.deadline })
+		if i < 0 || now < in.deadline {
+			t.tagIntents = append(t.tagIntents, in)
+			continue
+		}
+		merged := &t.tagIntents[i]
+		merged.token = max(merged.token, in.token)
+		merged.deadline = min(merged.deadline, in.deadline)
+		merged.nonce = ""
+	}
+	clear(all[len(t.tagIntents):])
+	return len(t.tagIntents) < len(all)
+}
+
+// EndTag ends an intent on a tag, committed or rolled back, also if it is in doubt, unless that doubt was merged with others.
+// The caller has bumped the tag. The nonce is not empty.
 func (t *Table) EndTag(now int64, tag, nonce string) {
 	t.tick(now)
 	t.tagIntents = slices.DeleteFunc(t.tagIntents, func(in tagIntent) bool {
