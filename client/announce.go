@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/leasecache/leasecache/protocol"
 )
 
 // Announce adds keys to the update whose write function got ctx, or a context that ctx was made from. It is for keys that
@@ -47,6 +49,7 @@ func OnlyAnnounced() UpdateOption { return func(o *updateOptions) { o.onlyAnnoun
 type announcement struct {
 	c      *Client
 	length time.Duration // of the intents
+	marks  *marks        // of the attempt
 
 	mu      sync.Mutex
 	accepts bool     // the fence will open the intents of further keys
@@ -108,6 +111,9 @@ func (in Intents) OpenAnnounced(ctx context.Context) (Intents, error) {
 
 // unopened returns the announced keys that have no intent. Keys that the caller writes without the cache need none.
 func (a *announcement) unopened(in Intents) (rest []string) {
+	if len(a.keys) == 0 {
+		return nil
+	}
 	covered := in.keys()
 	for i := range a.list {
 		covered = append(covered, a.list[i].Key)
@@ -139,6 +145,21 @@ func (in Intents) allKeys(keys []string) []string {
 	keys = slices.Concat(keys, a.keys)
 	slices.Sort(keys)
 	return slices.Compact(keys)
+}
+
+// dropAnnounced returns the requests that invalidate the announced keys without an intent, after a write that failed before the
+// fence could open one. The server drops a value if it does not know the nonce.
+func (in Intents) dropAnnounced(o writeOutcome) (reqs []*protocol.Request) {
+	if !o.mayHaveWritten() {
+		return nil
+	}
+	a := in.announced
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, key := range a.unopened(in) {
+		reqs = append(reqs, debt{nonce: newNonce()}.request(key))
+	}
+	return reqs
 }
 
 // doubtAnnounced opens the missing intents on announced keys after a write of unknown outcome, and leaves them open. The

@@ -62,7 +62,7 @@ func TestConflictKeepsAnnouncedKeys(t *testing.T) {
 		return nil
 	})))
 	require.Equal(t, []string{"a", "b", "a", "b"}, keysOf(f.seen("lw")))
-	require.Equal(t, []string{"la R", "la R", "lc", "lc"}, endsSeen(f))
+	require.Equal(t, []string{"la", "la", "lc", "lc"}, endsSeen(f))
 }
 
 // TestUnavailableIntentOfAnnouncedKey: the write is rolled back, and the next attempt waits for the cache without locks in

@@ -113,13 +113,14 @@ func TestOwedInvalidationsAreRepeated(t *testing.T) {
 		}
 	})
 	cut.Store(true)
-	write := func(key string, outcome error) {
-		_ = c.Update(testCtx(t), []string{key}, func(context.Context, Intents) error { return outcome }, AllowWithoutCache(nil))
+	write := func(key string, outcome error, options ...UpdateOption) {
+		_ = c.Update(testCtx(t), []string{key}, func(context.Context, Intents) error { return outcome }, append(options, AllowWithoutCache(nil))...)
 	}
 	write("committed", nil)
 	write("unknown", errors.New("lost"))
 	write("unknown", nil) // the first write may still be committed
-	write("rolled back", RolledBack(errors.New("no")))
+	write("failed", RolledBack(errors.New("no")))
+	write("undone", RolledBack(errors.New("no")), RestoreAssumingAtomicWrite())
 	require.Empty(t, f.seen())
 	cut.Store(false)
 	require.Eventually(t, func() bool {
@@ -128,9 +129,9 @@ func TestOwedInvalidationsAreRepeated(t *testing.T) {
 		return len(c.owed.keys) == 0 && !c.owed.busy
 	}, time.Minute, time.Millisecond)
 	la, lw := f.seen("la"), f.seen("lw")
-	require.Len(t, la, 1)
-	require.Equal(t, "committed", la[0].key)
-	require.False(t, la[0].has("R"), "the value from before the write is old")
+	require.Len(t, la, 2)
+	require.ElementsMatch(t, []string{"committed", "failed"}, []string{la[0].key, la[1].key})
+	require.False(t, la[0].has("R") || la[1].has("R"), "the value from before the write may be old")
 	require.Len(t, lw, 1)
 	require.Equal(t, "unknown", lw[0].key)
 	require.True(t, lw[0].has("F"))

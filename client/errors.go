@@ -206,9 +206,9 @@ func (e *FencedError) Is(target error) bool { return target == ErrFenced }
 
 // RolledBack marks err as the error of a transaction that did not commit and never
 // will: COMMIT was not sent, or the database replied that it rolled back. If a write
-// function returns it, its intents are aborted, which opens the keys. Do not mark an
-// error when in doubt: an intent that stays open costs a reader one fence, but an
-// intent that ends too early can make the cache serve an old value.
+// function returns it, its intents are aborted, which drops the values and opens the
+// keys. Do not mark an error when in doubt: an intent that stays open costs a reader one
+// fence, but an intent that ends too early can make the cache serve an old value.
 //
 // RolledBack(nil) is nil.
 func RolledBack(err error) error {
@@ -220,7 +220,7 @@ func RolledBack(err error) error {
 
 // IsRolledBack reports whether err, or an error that it wraps with a single %w, was
 // marked by RolledBack. A mark inside an errors.Join or an OutcomeUnknownError does not
-// count.
+// count. Nor does any mark around the error of an Update that has committed a part of its write.
 func IsRolledBack(err error) bool {
 	return inChain(err, func(e error) bool { _, ok := e.(*rolledBackError); return ok })
 }
@@ -233,6 +233,9 @@ func isFenced(err error) bool {
 // inChain does not look into an OutcomeUnknownError, because a mark inside it does not
 // make the outcome certain.
 func inChain(err error, is func(error) bool) bool {
+	if _, partly := errors.AsType[*partlyCommittedError](err); partly {
+		return false
+	}
 	for ; err != nil; err = errors.Unwrap(err) {
 		if _, unknown := err.(*OutcomeUnknownError); unknown {
 			return false
@@ -268,13 +271,33 @@ func IsConflict(err error) bool {
 	return inChain(err, func(e error) bool { r, ok := e.(*rolledBackError); return ok && r.conflict })
 }
 
-// OutcomeUnknownError means that the outcome of the write function's transaction is
-// unknown: it may have been committed, may still be, or not. The intents stay open on
-// purpose, so the keys are read from the database until the fence is raised. The caller decides
-// whether to retry; a new Update opens new intents.
+// partlyCommittedError is the error of a write function that failed after a commit. It matches what the function's error
+// matches, except the errors that tell a caller that nothing was written. That is why it has no method Unwrap.
+type partlyCommittedError struct{ err error }
+
+func (e *partlyCommittedError) Error() string {
+	return "the write failed after a part of it was committed: " + e.err.Error()
+}
+
+func (e *partlyCommittedError) Is(target error) bool {
+	return target != ErrFenced && target != ErrIntentUnavailable && errors.Is(e.err, target)
+}
+
+func (e *partlyCommittedError) As(target any) bool {
+	_, fenced := target.(**FencedError)
+	return !fenced && errors.As(e.err, target)
+}
+
+// OutcomeUnknownError means that the write may have changed the database, so the caller must
+// not simply repeat it. A new Update opens new intents.
+//
+// Usually the outcome of a transaction is unknown: it may have been committed, may still be,
+// or not. The intents then stay open on purpose, so the keys are read from the database until the
+// fence is raised. It is also the error of a write function that has committed one transaction
+// and rolled back a later one. Then the intents have ended, and the values are dropped.
 type OutcomeUnknownError struct {
 	Keys []string
-	Err  error // what the write function returned
+	Err  error // what the write function returned, or an error that wraps it
 }
 
 func (e *OutcomeUnknownError) Error() string {

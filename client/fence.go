@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 )
 
 // fences lets readers of a shard share one fence. Each reader needs a fence at or above its
@@ -16,6 +17,8 @@ import (
 type fences struct {
 	mu     sync.Mutex
 	shards map[fencedShard]*fenceState
+
+	nextShard atomic.Uint32 // where fenceAllShards goes on
 }
 
 type fencedShard struct {
@@ -79,19 +82,23 @@ func (c *Client) fence(ctx context.Context, lease *Lease) error {
 	// reader at most until another reader may try. Then it reads without a fill.
 	ctx, cancel := context.WithDeadline(ctx, lease.Deadline)
 	defer cancel()
-	err = c.fences.raise(ctx, at, lease.Token, func(token uint64) error {
+	if err = c.raiseFence(ctx, at, lease.Token); err != nil {
+		c.stats.fenceErrors.Add(1)
+		c.o.Logger.Warn("leasecache: cannot fence the database; keys of this shard stay uncached",
+			"shard", at.shard, "token", lease.Token, "err", err)
+	}
+	return err
+}
+
+// raiseFence is fences.raise by Options.Fencer.
+func (c *Client) raiseFence(ctx context.Context, at fencedShard, token uint64) error {
+	return c.fences.raise(ctx, at, token, func(token uint64) error {
 		err := c.o.Fencer.Fence(ctx, at.cluster, at.shard, token)
 		if err == nil {
 			c.stats.fences.Add(1)
 		}
 		return err
 	})
-	if err != nil {
-		c.stats.fenceErrors.Add(1)
-		c.o.Logger.Warn("leasecache: cannot fence the database; keys of this shard stay uncached",
-			"shard", at.shard, "token", lease.Token, "err", err)
-	}
-	return err
 }
 
 // raise returns nil when the fence of a shard is committed at token or above.

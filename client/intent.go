@@ -60,8 +60,8 @@ func (c *Client) CommitIntent(ctx context.Context, in Intent) error {
 }
 
 // AbortIntent ends an intent whose transaction did not commit and never will: COMMIT was
-// not sent, or the database replied that it rolled back. Retries and errors are those of
-// CommitIntent.
+// not sent, or the database replied that it rolled back. The cached value is dropped. Retries
+// and errors are those of CommitIntent.
 func (c *Client) AbortIntent(ctx context.Context, in Intent) error {
 	return c.endIntent(ctx, protocol.VerbLA, in)
 }

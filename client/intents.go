@@ -23,10 +23,13 @@ type Intents struct {
 	cluster string
 	guards  []Guard // sorted by shard
 	until   time.Time
-	unknown *atomic.Bool
+	marks   *marks // nil in the zero value
 
 	announced *announcement // nil if the intents do not belong to an Update
 }
+
+// marks are what the transactions under some intents have reported.
+type marks struct{ unknown, committed atomic.Bool }
 
 // NewIntents combines intents that were opened by separate calls of BeginIntent. They must
 // be of one cluster and on different keys; otherwise the error is ErrInvalid.
@@ -54,7 +57,7 @@ func newIntents(list []Intent, m *unprotected) (Intents, error) {
 			smallest[in.Shard] = in.Token
 		}
 	}
-	in := Intents{list: list, missed: m, unknown: new(atomic.Bool)}
+	in := Intents{list: list, missed: m, marks: new(marks)}
 	if m != nil && m.info != nil {
 		in.cluster = m.info.ID
 		for i := range m.all {
@@ -131,10 +134,19 @@ func (in Intents) Deadline() time.Time {
 // then on nothing opens the keys, whatever the write function returns, because a second
 // transaction says nothing about the outcome of the first. It cannot be undone.
 func (in Intents) MarkUnknown() {
-	if in.unknown != nil {
-		in.unknown.Store(true)
+	if in.marks != nil {
+		in.marks.unknown.Store(true)
 	}
 }
 
 // OutcomeUnknown reports whether MarkUnknown was called.
-func (in Intents) OutcomeUnknown() bool { return in.unknown != nil && in.unknown.Load() }
+func (in Intents) OutcomeUnknown() bool { return in.marks != nil && in.marks.unknown.Load() }
+
+// MarkCommitted records that a transaction of this update was committed, or has left changes that its rollback did not undo.
+// If the write function fails afterwards, Update does not call it again, and returns an OutcomeUnknownError whatever the
+// function's error says. The fences of sqlfence and pgxfence call it. It cannot be undone.
+func (in Intents) MarkCommitted() {
+	if in.marks != nil {
+		in.marks.committed.Store(true)
+	}
+}

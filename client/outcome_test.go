@@ -11,7 +11,7 @@ import (
 )
 
 // TestRestoreOnlyAfterCertainRollback lists what the client sends at the end of an intent. Only la with R
-// keeps the value from before.
+// keeps the value from before, and only a call with the option sends it.
 func TestRestoreOnlyAfterCertainRollback(t *testing.T) {
 	for name, tc := range map[string]struct {
 		err  error
@@ -25,17 +25,23 @@ func TestRestoreOnlyAfterCertainRollback(t *testing.T) {
 		"one of two is unsure": {errors.Join(RolledBack(errors.New("no")), errors.New("lost")), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFake(t)
-			tokens(f, "5000")
-			err := f.client().Update(testCtx(t), []string{"k"}, func(context.Context, Intents) error { return tc.err }, WithAttempts(1))
-			require.ErrorIs(t, err, tc.err)
-			require.Equal(t, tc.ends, endsSeen(f))
+			ends := func(options ...UpdateOption) []string {
+				f := newFake(t)
+				tokens(f, "5000")
+				err := f.client().Update(testCtx(t), []string{"k"}, func(context.Context, Intents) error { return tc.err }, append(options, WithAttempts(1))...)
+				require.ErrorIs(t, err, tc.err)
+				return endsSeen(f)
+			}
+			require.Equal(t, tc.ends, ends(RestoreAssumingAtomicWrite()))
+			byDefault := ends()
+			require.Len(t, byDefault, len(tc.ends))
+			require.NotContains(t, byDefault, "la R")
 		})
 	}
 	t.Run("the write did not run", func(t *testing.T) {
 		f := newFake(t)
 		f.on("lw", "HD L5 e1")
-		require.ErrorIs(t, f.client().Update(testCtx(t), []string{"k"}, nil), ErrIntentUnavailable)
+		require.ErrorIs(t, f.client().Update(testCtx(t), []string{"k"}, nil, RestoreAssumingAtomicWrite()), ErrIntentUnavailable)
 		require.Equal(t, []string{"la"}, endsSeen(f))
 	})
 }
@@ -63,9 +69,73 @@ func TestRestoreWithOldServer(t *testing.T) {
 		})
 		c := f.client()
 		no := RolledBack(errors.New("no"))
-		require.ErrorIs(t, c.Update(testCtx(t), []string{"a", "b"}, func(context.Context, Intents) error { return no }), no)
+		require.ErrorIs(t, c.Update(testCtx(t), []string{"a", "b"}, func(context.Context, Intents) error { return no }, RestoreAssumingAtomicWrite()), no)
 		require.Equal(t, []string{"la R", "la R", "la", "la"}, endsSeen(f))
 		require.Zero(t, c.Stats().Unsettled)
+	}
+}
+
+// TestSchedule_U3_ErrorAfterCommit: no error of a function that has committed says that nothing was written, and the function
+// is not called again.
+func TestSchedule_U3_ErrorAfterCommit(t *testing.T) {
+	cause := &RequestError{Message: "the cause"}
+	for name, tc := range map[string]struct {
+		err  error
+		ends []string
+	}{
+		"rolled back": {RolledBack(cause), []string{"lc"}},
+		"wrapped":     {fmt.Errorf("audit: %w", RolledBack(cause)), []string{"lc"}},
+		"conflict":    {Conflict(cause), []string{"lc"}},
+		"fenced":      {RolledBack(errors.Join(&FencedError{}, cause)), []string{"lc"}},
+		"no intent":   {Conflict(errors.Join(ErrIntentUnavailable, cause)), []string{"lc"}},
+		"joined":      {errors.Join(RolledBack(cause), ErrFenced), nil},
+		"unmarked":    {cause, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFake(t)
+			tokens(f, "5000")
+			runs := 0
+			err := f.client().Update(testCtx(t), []string{"k"}, func(_ context.Context, in Intents) error {
+				runs++
+				in.MarkCommitted()
+				return tc.err
+			}, RestoreAssumingAtomicWrite())
+			require.Equal(t, 1, runs)
+			require.Equal(t, tc.ends, endsSeen(f))
+			for _, err := range []error{err, fmt.Errorf("order: %w", err), RolledBack(err), Conflict(errors.Join(err))} {
+				require.False(t, IsRolledBack(err))
+				require.False(t, IsConflict(err))
+				require.NotErrorIs(t, err, ErrFenced)
+				require.NotErrorAs(t, err, new(*FencedError))
+				require.NotErrorIs(t, err, ErrIntentUnavailable)
+				require.Equal(t, UpdateUnknown, OutcomeOf(err))
+				require.ErrorAs(t, err, new(*OutcomeUnknownError))
+				require.ErrorIs(t, err, cause)
+				require.ErrorAs(t, err, new(*RequestError))
+			}
+		})
+	}
+}
+
+// TestUpdateInsideWriteFunction: a function that has committed by another Update is not rolled back either.
+func TestUpdateInsideWriteFunction(t *testing.T) {
+	for name, tc := range map[string]struct {
+		inner      error
+		rolledBack bool
+	}{
+		"committed":   {nil, false},
+		"unknown":     {errors.New("lost"), false},
+		"rolled back": {RolledBack(errors.New("no")), true},
+	} {
+		f := newFake(t)
+		tokens(f, "5000")
+		c := f.client()
+		err := c.Update(testCtx(t), []string{"outer"}, func(ctx context.Context, _ Intents) error {
+			require.ErrorIs(t, c.Update(ctx, []string{"inner"}, func(context.Context, Intents) error { return tc.inner }), tc.inner)
+			return RolledBack(errors.New("sold out"))
+		})
+		require.ErrorContains(t, err, "sold out")
+		require.Equal(t, tc.rolledBack, IsRolledBack(err), name)
 	}
 }
 

@@ -22,7 +22,7 @@ type owed struct {
 type debt struct {
 	nonce string // of the intent that a lost request may have opened
 	// doubt is the length of the intent to open if the outcome of the write is unknown. It is left open, so
-	// that readers fence before they fill the key. Otherwise the write is committed, and the key is invalidated.
+	// that readers fence before they fill the key. Otherwise the write has ended, and the key is invalidated.
 	doubt time.Duration
 }
 

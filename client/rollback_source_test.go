@@ -11,8 +11,8 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence"
 )
 
-// TestRolledBackWriteKeepsValue: the writer's transaction was rolled back for certain, so readers need not
-// load the value again.
+// TestRolledBackWriteKeepsValue: the writer's transaction was rolled back for certain, and the caller has promised
+// that the write is atomic, so readers need not load the value again.
 func TestRolledBackWriteKeepsValue(t *testing.T) {
 	t.Parallel()
 	_, s, c := newSoldShop(t)
@@ -25,7 +25,7 @@ func TestRolledBackWriteKeepsValue(t *testing.T) {
 			require.NoError(t, err)
 			return soldOut
 		})
-	})
+	}, client.RestoreAssumingAtomicWrite())
 	require.ErrorIs(t, err, soldOut)
 	v, cached := get(t, c, product(0), fail)
 	require.Equal(t, "1", v)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/leasecache/leasecache/protocol"
@@ -36,6 +35,10 @@ func WithTags(tags ...string) UpdateOption {
 //
 // Options and errors are those of Update. AllowWithoutCache concerns the keys only: without an intent on each tag, nothing
 // is written, and the error is ErrIntentUnavailable. An OutcomeUnknownError names the keys, not the tags.
+//
+// A shard has room for 16 intents on tags, and the tag of a writer that has died takes one place until the shard is fenced. If
+// there is no room for a second, a client with Options.Fencer raises the fences of all shards, one transaction for each, and
+// goes on. Without a Fencer the error is ErrIntentUnavailable, and `leasectl fence run --all` makes room.
 func (c *Client) UpdateTags(ctx context.Context, tags, keys []string, write WriteFunc, opts ...UpdateOption) error {
 	return c.Update(ctx, keys, write, append(slices.Clip(opts), WithTags(tags...))...)
 }
@@ -50,12 +53,12 @@ type tagIntent struct {
 
 // underTags returns a write function that opens the intents on the tags, calls write, and ends them according to its
 // outcome.
-func (c *Client) underTags(tags []string, length time.Duration, write WriteFunc) WriteFunc {
+func (c *Client) underTags(tags []string, length time.Duration, room *tagRoom, write WriteFunc) WriteFunc {
 	if len(tags) == 0 {
 		return write
 	}
 	return func(ctx context.Context, in Intents) error {
-		open, err := c.beginTags(ctx, tags, length)
+		open, err := c.beginTags(ctx, tags, length, room)
 		if err == nil {
 			in, err = in.withTags(open)
 		}
@@ -80,7 +83,7 @@ func (c *Client) underTags(tags []string, length time.Duration, write WriteFunc)
 
 // beginTags opens an intent on each tag. It leaves half of their time for the write. After an error, the intents in the list
 // may be open.
-func (c *Client) beginTags(ctx context.Context, tags []string, length time.Duration) ([]tagIntent, error) {
+func (c *Client) beginTags(ctx context.Context, tags []string, length time.Duration, room *tagRoom) ([]tagIntent, error) {
 	ctx, cancel := context.WithTimeout(ctx, length/2)
 	defer cancel()
 	list, reqs := make([]tagIntent, len(tags)), make([]*protocol.Request, len(tags))
@@ -91,8 +94,12 @@ func (c *Client) beginTags(ctx context.Context, tags []string, length time.Durat
 			Verb: protocol.VerbLW, Key: []byte(tag), OnTag: true, FencedWriter: true, LeaseFor: length, Nonce: []byte(list[i].nonce),
 		}
 	}
-	errs := c.retry(ctx, reqs, func(on *conn, i int, rep *reply) error {
-		if rep.code != protocol.CodeVA {
+	full := make([]bool, len(tags)) // by the last reply for each tag
+	end, _ := ctx.Deadline()
+	fenceAt := began.Add(min(tagRoomWait, end.Sub(began)/2))
+	more := func() bool { return !room.mayFence || !slices.Contains(full, true) || time.Now().Before(fenceAt) }
+	errs := c.retryWhile(ctx, more, reqs, func(on *conn, i int, rep *reply) error {
+		if full[i] = isTagsFull(rep.err()); rep.code != protocol.CodeVA {
 			return unexpected(on, rep)
 		}
 		in := &list[i]
@@ -110,6 +117,9 @@ func (c *Client) beginTags(ctx context.Context, tags []string, length time.Durat
 		}
 		return nil
 	})
+	if room.full = slices.Contains(full, true); room.full {
+		return list, fmt.Errorf("%w; %s", errors.Join(errs...), c.tagsFullRemedy(len(tags)))
+	}
 	return list, errors.Join(errs...)
 }
 
@@ -165,9 +175,6 @@ func (c *Client) raiseShardAbove(ctx context.Context, err error) {
 	if !errors.As(err, &fe) || info == nil || fe.Shard >= info.Shards {
 		return
 	}
-	key := ""
-	for i := 0; key == "" || c.shard(info, key) != fe.Shard; i++ {
-		key = strconv.Itoa(i)
-	}
+	key := c.keyOfEachShard(info, "")[fe.Shard]
 	_ = c.raiseAbove(ctx, Intents{list: []Intent{{Key: key, Shard: fe.Shard}}}, err) // it logs the error
 }

@@ -23,6 +23,9 @@ import (
 // ErrFenced, RolledBack and Conflict count only on the error itself, or if it is wrapped by single %w: an
 // errors.Join with one of them inside is unknown, because its other part may come from another
 // transaction. After an unknown outcome a WriteFunc must return, and not retry by itself.
+//
+// They do not count either once the function has committed a transaction: through a fence, which calls
+// Intents.MarkCommitted, or by another Update with ctx.
 type WriteFunc func(ctx context.Context, in Intents) error
 
 // UpdateOption is an option of one call of Update.
@@ -36,6 +39,7 @@ type updateOptions struct {
 	tags     *[]string     // see UpdateTags; nil: none
 
 	onlyAnnounced bool // see OnlyAnnounced
+	restore       bool // see RestoreAssumingAtomicWrite
 }
 
 // WithIntent sets the requested length of the intents, instead of Options.Intent. The write
@@ -56,11 +60,23 @@ func WithRetryFor(d time.Duration) UpdateOption {
 	return func(o *updateOptions) { o.retryFor = max(d, 0) }
 }
 
+// RestoreAssumingAtomicWrite keeps the cached values of the keys if the write is rolled back, which saves one load of each. It
+// is for hot keys whose writes often fail, such as a product that is sold out. Without it, a failed write drops the values.
+//
+// The caller promises that a rollback undoes everything that the write function has done to these values: it writes only
+// through the fence's transaction, never through the pool or another connection; it does not commit by itself; and all its
+// tables have transactions, which those of MyISAM, Aria and MEMORY do not. The fence cannot notice every breach. After one,
+// readers get the old value until the key is written again, or its time to live ends.
+//
+// Values are dropped all the same if they have a tag of the update, or if anything else has happened to their key meanwhile.
+func RestoreAssumingAtomicWrite() UpdateOption { return func(o *updateOptions) { o.restore = true } }
+
 // Update writes to the database so that no reader ever gets a value older than the
 // committed one: it opens an intent on every key, calls write, and ends the intents
 // according to its outcome. keys must have all keys whose values the write changes, derived
 // ones too; Announce adds those that are known only inside the transaction. Their order and repetitions
-// do not matter.
+// do not matter. A write that fails drops the cached values too, unless the call has the option
+// RestoreAssumingAtomicWrite.
 //
 // Errors:
 //
@@ -73,7 +89,8 @@ func WithRetryFor(d time.Duration) UpdateOption {
 //	ErrFenced               the fence rejected every attempt, nothing was written
 //	RolledBack(err)         as returned by write, nothing was written. A Conflict of the
 //	                        last attempt, too
-//	*OutcomeUnknownError    any other error of write: it may have been committed
+//	*OutcomeUnknownError    any other error of write, and every error after one of its
+//	                        transactions was committed: the database may have changed
 //	ErrInvalid              no keys (but see OnlyAnnounced), or an intent longer than 60 s
 //
 // A panic of write counts as an unknown outcome, and continues.
@@ -103,7 +120,8 @@ func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opt
 		ctx, err = inner, errNotReturned
 		defer func() { end(err) }()
 	}
-	write = c.underTags(tags, o.length, write)
+	room := &tagRoom{mayFence: c.o.Fencer != nil && len(tags) <= maxTagIntents}
+	write = c.underTags(tags, o.length, room, write)
 	for attempt := 1; ; attempt++ {
 		if o.without != nil {
 			*o.without = WithoutCache{}
@@ -112,7 +130,16 @@ func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opt
 		if err != nil {
 			return err
 		}
-		err = c.write(ctx, in, write, o.length)
+		err = c.write(ctx, in, write, &o)
+		if room.full && room.mayFence && ctx.Err() == nil {
+			// The intents on the keys have ended. The fences would reject them, so the next attempt opens new ones.
+			if fenceErr := c.fenceAllShards(ctx, tags[0]); fenceErr != nil {
+				return fmt.Errorf("%w; cannot raise the fences: %v", err, fenceErr) // %v, because err alone decides the outcome of the write
+			}
+			*room = tagRoom{}
+			attempt-- // the write function was not called
+			continue
+		}
 		conflict := IsConflict(err)
 		if !conflict && !isFenced(err) || in.OutcomeUnknown() || attempt >= o.attempts || ctx.Err() != nil {
 			return err
@@ -163,7 +190,7 @@ func (c *Client) beginOnce(ctx context.Context, keys []string, o *updateOptions)
 		c.settle(ctx, notCalled, Intents{list: list, missed: missed})
 		return Intents{}, fmt.Errorf("%w: %w", ErrIntentUnavailable, err)
 	}
-	in.announced = &announcement{c: c, length: o.length}
+	in.announced = &announcement{c: c, length: o.length, marks: in.marks}
 	return in, nil
 }
 
@@ -172,13 +199,13 @@ func (c *Client) beginOnce(ctx context.Context, keys []string, o *updateOptions)
 func margin(length time.Duration) time.Duration { return min(500*time.Millisecond, length/4) }
 
 // write calls the write function once and ends the intents according to its outcome.
-func (c *Client) write(ctx context.Context, in Intents, write WriteFunc, length time.Duration) error {
+func (c *Client) write(ctx context.Context, in Intents, write WriteFunc, o *updateOptions) error {
 	c.stats.updates.Add(1)
 	if in.missed != nil {
 		c.stats.withoutCache.Add(1)
 		in.missed.report.Keys = in.Without()
 	}
-	wctx, cancel := context.WithDeadlineCause(ctx, in.Deadline().Add(-margin(length)), ErrIntentEnding)
+	wctx, cancel := context.WithDeadlineCause(ctx, in.Deadline().Add(-margin(o.length)), ErrIntentEnding)
 	defer cancel()
 	// A Get inside the write function may load uncommitted rows, which no other reader may share.
 	wctx = markLoading(wctx, c, in.keys()...)
@@ -191,12 +218,20 @@ func (c *Client) write(ctx context.Context, in Intents, write WriteFunc, length 
 		if !returned {
 			c.outcomeUnknown(ctx, in.withAnnounced(), errors.New("the write function did not return"))
 		}
+		// If this update is a part of another one's write function, that function is not rolled back either.
+		if outer, ok := ctx.Value(announcementKey{}).(*announcement); ok && (in.marks.committed.Load() || in.OutcomeUnknown()) {
+			outer.marks.committed.Store(true)
+		}
 	}()
 	err := write(wctx, in)
 	returned = true
 	in = in.withAnnounced()
 	if err != nil && outlived(ctx, wctx) {
 		err = &tooSlowError{err}
+	}
+	nothingPending := isFenced(err) || IsRolledBack(err)
+	if err != nil && in.marks.committed.Load() {
+		err = &partlyCommittedError{err}
 	}
 
 	switch {
@@ -207,20 +242,29 @@ func (c *Client) write(ctx context.Context, in Intents, write WriteFunc, length 
 		}
 		return c.outcomeUnknown(ctx, in, err)
 	case err == nil:
+		in.MarkCommitted()
 		c.stats.committed.Add(1)
 		c.settle(ctx, committed, in)
 		return nil
+	case !nothingPending:
+		return c.outcomeUnknown(ctx, in, err)
+	case in.marks.committed.Load():
+		// Schedule (U3), if this counted as a rollback: 1 W commits v1. 2 Its second transaction is rolled back. 3 The
+		// cache restores v0, or the caller repeats the first transaction.
+		c.stats.unknown.Add(1)
+		c.settle(ctx, committed, in)
+		return &OutcomeUnknownError{Keys: in.allKeys(in.keys()), Err: err}
 	case isFenced(err):
 		c.stats.fencedOff.Add(1)
-		c.settle(ctx, rolledBack, in)
-		return err
-	case IsRolledBack(err):
-		c.stats.aborted.Add(1)
-		c.settle(ctx, rolledBack, in)
-		return err
 	default:
-		return c.outcomeUnknown(ctx, in, err)
+		c.stats.aborted.Add(1)
 	}
+	if o.restore {
+		c.settle(ctx, undone, in)
+	} else {
+		c.settle(ctx, rolledBack, in)
+	}
+	return err
 }
 
 // outlived reports whether the write function has used up the time of its intents. Its error does not
@@ -245,6 +289,7 @@ func (e *tooSlowError) Unwrap() error        { return e.err }
 func (e *tooSlowError) Is(target error) bool { return target == ErrIntentEnding }
 
 func (c *Client) outcomeUnknown(ctx context.Context, in Intents, err error) error {
+	in.MarkUnknown()
 	c.stats.unknown.Add(1)
 	keys := in.allKeys(in.keys())
 	c.reopen(ctx, in.missed)
@@ -264,10 +309,17 @@ type writeOutcome int
 const (
 	notCalled  writeOutcome = iota // the write function did not run
 	committed                      // the database has acknowledged the commit
-	rolledBack                     // nothing was written, and the write function says so
+	rolledBack                     // the write function reports a rollback, but may have written outside its transaction
+	undone                         // the same, and the caller has promised that the write is atomic
 )
 
-// ends returns the requests that end intents after this outcome. After a rollback the value from before
+// mayHaveWritten reports whether the cached values must be dropped. Schedule (U3), if a rollback kept them:
+//
+//	1 W writes v1 through the pool, by mistake, and not through its transaction. 2 W fails, and the empty
+//	transaction is rolled back. 3 R gets v0.
+func (o writeOutcome) mayHaveWritten() bool { return o == committed || o == rolledBack }
+
+// ends returns the requests that end intents after this outcome. If the write is undone, the value from before
 // the intent is still right, and the server restores it if nothing else has happened to the key.
 func (o writeOutcome) ends(list []Intent) []*protocol.Request {
 	if o == committed {
@@ -275,32 +327,35 @@ func (o writeOutcome) ends(list []Intent) []*protocol.Request {
 	}
 	reqs := ends(protocol.VerbLA, list)
 	for _, r := range reqs {
-		r.Restore = o == rolledBack
+		r.Restore = o == undone
 	}
 	return reqs
 }
 
-// settle ends the intents, and after a commit invalidates the keys that had none. It is not
-// cancelled with the caller's context, because an open intent slows all readers down. It
-// takes at most Options.SettleTimeout.
+// settle ends the intents, and invalidates the keys that had none if they may have been written.
+// It is not cancelled with the caller's context, because an open intent slows all readers down.
+// It takes at most Options.SettleTimeout.
 func (c *Client) settle(ctx context.Context, o writeOutcome, in Intents) {
 	ctx, cancel := c.settleContext(ctx)
 	defer cancel()
 	var stale []string
-	for i, err := range c.endAll(ctx, c.settling, append(o.ends(in.list), in.missed.ends(o)...)) {
-		switch {
+	withoutCache := in.missed.ends(o)
+	reqs := slices.Concat(o.ends(in.list), withoutCache, in.dropAnnounced(o))
+	for i, err := range c.endAll(ctx, c.settling, reqs) {
+		switch key := string(reqs[i].Key); {
 		case err == nil:
 		case i < len(in.list):
 			c.stats.unsettled.Add(1)
 			c.o.Logger.Warn("leasecache: cannot end an intent; its key is read from the database until the fence is raised",
-				"key", in.list[i].Key, "committed", o == committed, "err", err)
-		case o == committed:
-			b := &in.missed.all[i-len(in.list)]
-			stale = append(stale, string(b.req.Key))
-			c.owe(string(b.req.Key), debt{nonce: b.nonce})
+				"key", key, "committed", o == committed, "err", err)
+		case o.mayHaveWritten():
+			if i < len(in.list)+len(withoutCache) {
+				stale = append(stale, key)
+			}
+			c.owe(key, debt{nonce: string(reqs[i].Nonce)})
 		}
 	}
-	if in.missed != nil && o == committed {
+	if in.missed != nil && o.mayHaveWritten() {
 		c.reportWithout(in.missed, stale)
 	}
 }

@@ -16,8 +16,9 @@ import (
 // guarantee of Invalidate. Readers that do reach the cache may get the old value from the
 // COMMIT until the cache has acknowledged the key's invalidation, which the client repeats
 // until then. If the process ends before, they may get the old value until its time to live
-// ends. This happens if only this client was cut off from the cache. A cache that was itself
-// down from before the write until after its commit restarts empty.
+// ends. This happens if only this client was cut off from the cache, and also if the cache itself
+// was down: after a clean stop it loads its saved values, and serves the old value until the
+// invalidation reaches it. Only a crash, or --warm-restart 0, makes it start empty.
 //
 // What still holds: other keys and other writers are as safe as ever, and so are the keys
 // of this update that have an intent. No value that was read before the acknowledged
@@ -88,18 +89,18 @@ func (m *unprotected) keys() []string {
 	return keys
 }
 
-// ends returns the requests that end the intents that may have been opened. After a commit
-// they also invalidate the keys, so they must not restore a value: the server drops it, whether it
-// knows the nonce or not.
+// ends returns the requests that end the intents that may have been opened. If the keys may
+// have been written they also invalidate them, so they must not restore a value: the server drops
+// it, whether it knows the nonce or not.
 func (m *unprotected) ends(o writeOutcome) (reqs []*protocol.Request) {
 	if m == nil {
 		return nil
 	}
 	m.failed()
 	for i := range m.all {
-		if b := &m.all[i]; o == committed || !b.sent.IsZero() {
+		if b := &m.all[i]; o.mayHaveWritten() || !b.sent.IsZero() {
 			reqs = append(reqs, &protocol.Request{
-				Verb: protocol.VerbLA, Key: b.req.Key, Nonce: []byte(b.nonce), Restore: o == rolledBack,
+				Verb: protocol.VerbLA, Key: b.req.Key, Nonce: []byte(b.nonce), Restore: o == undone,
 			})
 		}
 	}

@@ -114,7 +114,8 @@ func (c *Cache[K, V]) Get(ctx context.Context, id K) (none V, err error) {
 // Update changes a row in the database, so that no reader ever gets a value older than the committed one. Its write and its
 // errors are those of client.Client.Update, and ErrNotFound if write returns sql.ErrNoRows. An INSERT and a DELETE are updates, too.
 //
-// With the option Tag, all values with a tag are void as well, in all kinds.
+// With the option Tag, all values with a tag are void as well, in all kinds. A write that fails drops the value too, unless it
+// has the option client.RestoreAssumingAtomicWrite.
 func (c *Cache[K, V]) Update(ctx context.Context, id K, write client.WriteFunc, options ...client.UpdateOption) error {
 	key, err := c.key(id)
 	if err != nil {

@@ -68,6 +68,22 @@ func TestUpdateOfMissingRow(t *testing.T) {
 	require.True(t, client.IsRolledBack(err))
 }
 
+func TestFailedUpdateDropsValue(t *testing.T) {
+	c := connect(t, node(t))
+	products := cache.New(c, "product", newTable(sql.ErrNoRows, pencil).one)
+	after := func(options ...client.UpdateOption) client.Status {
+		_, err := products.Get(testCtx(t), 7)
+		require.NoError(t, err)
+		err = products.Update(testCtx(t), 7, func(context.Context, client.Intents) error { return client.RolledBack(sql.ErrTxDone) }, options...)
+		require.True(t, client.IsRolledBack(err))
+		res, err := c.Peek(testCtx(t), products.Key(7))
+		require.NoError(t, err)
+		return res.Status
+	}
+	require.Equal(t, client.Empty, after())
+	require.Equal(t, client.Hit, after(client.RestoreAssumingAtomicWrite()))
+}
+
 func TestReadsHaveTheirKind(t *testing.T) {
 	c := connect(t, node(t))
 	var kinds []string

@@ -44,9 +44,11 @@ func WriteTx[T Transaction](f *Fence, begin func(context.Context, *sql.TxOptions
 		}
 		begin := func(ctx context.Context) (T, error) { return begin(ctx, &sql.TxOptions{Isolation: f.o.Isolation}) }
 		var used ExecQuerier
-		err := runTx(ctx, *f.o, begin, f.d.rolledBack, func(tx T) error {
+		var u undo
+		err := runTx(ctx, *f.o, begin, f.d.rolledBack, func(tx T) (err error) {
 			used = bare(tx)
-			return f.within(ctx, in, used, false, func() error { return fn(ctx, tx) })
+			u, err = f.within(ctx, in, used, false, func() error { return fn(ctx, tx) })
+			return err
 		})
 		switch {
 		case err == nil:
@@ -54,7 +56,7 @@ func WriteTx[T Transaction](f *Fence, begin func(context.Context, *sql.TxOptions
 		case client.IsRolledBack(err):
 			err = f.d.mark(err) // the error of COMMIT may be a conflict
 		}
-		return rules.Outcome(in, rules.Ended(ctx, err))
+		return rules.Outcome(in, rules.Ended(ctx, f.d.verdict(ctx, in, u, err)))
 	}
 }
 
@@ -93,6 +95,8 @@ type begun struct {
 	f  *Fence
 	in client.Intents
 	tx ExecQuerier // the transaction that was left to be committed
+
+	undo undo // the worst of the transactions that have failed
 }
 
 func (b *begun) check(ctx context.Context, tx ExecQuerier, write func() error) error {
@@ -105,10 +109,12 @@ func (b *begun) check(ctx context.Context, tx ExecQuerier, write func() error) e
 		return errors.New("sqlfence: the outcome of an earlier transaction under these intents is unknown; leave retries to client.Update")
 	}
 	tx = bare(tx)
-	err := b.f.within(ctx, b.in, tx, true, write)
+	u, err := b.f.within(ctx, b.in, tx, true, write)
 	if err == nil {
 		b.tx = tx
-	} else if !client.IsRolledBack(err) {
+		return nil
+	}
+	if b.undo = max(b.undo, u); !client.IsRolledBack(err) {
 		b.in.MarkUnknown()
 	}
 	return err
@@ -127,7 +133,7 @@ func (b *begun) outcome(ctx context.Context, err error) error {
 	case unknown || b.tx != nil:
 		return fmt.Errorf("%w: %w", errUnknown, err) // two errors, because a mark on err must not count
 	default:
-		return client.RolledBack(err)
+		return b.f.d.verdict(ctx, b.in, b.undo, client.RolledBack(err))
 	}
 }
 
@@ -135,7 +141,7 @@ var errUnknown = errors.New("sqlfence: the outcome of the transaction is unknown
 
 // errEndedByWrite means that the write has committed or rolled back itself. Its error then proves no rollback:
 //
-//	1: W commits v1 itself, and then fails. 2: W reports a rollback, so the cache shows v0 again. 3: R gets v0.
+//	1: W commits v1 itself, and then fails. 2: W reports a rollback. 3: its caller repeats the write, or the cache restores v0.
 var errEndedByWrite = errors.New("sqlfence: the transaction was over before COMMIT")
 
 // bare returns the sql.Tx inside a transaction of another package, if it has one in a field named Tx, as in GORM, sqlx, bun and
@@ -168,19 +174,20 @@ func hasEnded(ctx context.Context, tx ExecQuerier) error {
 
 // within checks the fence in a transaction that the program has begun, and runs write. After nil, COMMIT may be sent. The
 // error is marked by client.RolledBack unless a part of the transaction may have been committed. endsWithContext says that
-// database/sql may roll the transaction back when ctx ends.
-func (f *Fence) within(ctx context.Context, in client.Intents, tx ExecQuerier, endsWithContext bool, write func() error) error {
+// database/sql may roll the transaction back when ctx ends. The caller passes the undo to verdict when the transaction has ended.
+func (f *Fence) within(ctx context.Context, in client.Intents, tx ExecQuerier, endsWithContext bool, write func() error) (undo, error) {
 	if err := f.d.checkFirst(ctx, tx, in); err != nil {
-		return f.d.mark(err)
+		return undone, f.d.mark(err)
 	}
 	in.AcceptAnnounced() // again, if this is not the first transaction under the intents
 	err := write()
 	if err == nil {
 		err = ctx.Err()
 	}
+	u := f.d.undoAfter(ctx, tx, err)
 	ended := f.stillOpen(ctx, tx)
-	if errors.Is(ended, errEnded) && !client.IsConflict(f.d.mark(err)) {
-		return errors.Join(ended, err) // a mark on err must not count
+	if errors.Is(ended, errEnded) && !f.d.conflict(err, false) { // only an error of the database explains the end
+		return u, errors.Join(ended, err) // a mark on err must not count
 	}
 	if err == nil {
 		err = ended
@@ -193,12 +200,13 @@ func (f *Fence) within(ctx context.Context, in client.Intents, tx ExecQuerier, e
 	}
 	if err != nil && ended == nil {
 		ended = f.d.openAfterError(ctx, tx)
+		u = f.d.undoOfOpen(ctx, tx)
 	}
 	cancelled := endsWithContext && ctx.Err() != nil
 	if errors.Is(ended, errEndedByWrite) || errors.Is(ended, sql.ErrTxDone) && !cancelled {
-		return errors.Join(errEndedByWrite, err)
+		return u, errors.Join(errEndedByWrite, err)
 	}
-	return f.d.mark(err)
+	return u, f.d.mark(err)
 }
 
 func (f *Fence) stillOpen(ctx context.Context, tx ExecQuerier) error {

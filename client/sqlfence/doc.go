@@ -47,5 +47,7 @@
 // ends only the statements before COMMIT. COMMIT has its own timeout, Options.CommitTimeout; after
 // it the outcome is unknown. Every error before COMMIT means a certain rollback, even if ROLLBACK
 // could not be sent, because a database does not commit without COMMIT. After COMMIT was sent, only
-// the reply of the database counts.
+// the reply of the database counts, and a FATAL error of PostgreSQL is no such reply.
+//
+// The exception are tables of MySQL and MariaDB that have no transactions; see MySQL.
 package sqlfence

@@ -25,7 +25,8 @@ type Options struct {
 	// finds]. All programs must use the same one.
 	Schema string
 	// RolledBack reports whether an error of COMMIT means that the transaction was rolled back.
-	// Set it for a driver whose errors this package does not recognize [none].
+	// Set it for a driver whose errors this package does not recognize [none]. It is not asked
+	// about a FATAL error of PostgreSQL, which may follow a commit.
 	RolledBack func(err error) bool
 }
 
@@ -66,6 +67,8 @@ var _ client.Fencer = (*Fence)(nil)
 
 // dialect is the implementation for one kind of database.
 type dialect interface {
+	undoRules
+
 	install(ctx context.Context, cluster string, shards uint32) error
 	// installed returns ErrNotInstalled if a shard has no row, else the result of rules.MayFill.
 	installed(ctx context.Context, cluster string, shards uint32) error
@@ -94,6 +97,8 @@ type dialect interface {
 	mark(err error) error
 	// rolledBack reports whether an error of COMMIT means a rollback.
 	rolledBack(err error) bool
+	// conflict is that of txRules.
+	conflict(err error, ended bool) bool
 }
 
 // Filled returns the options with their defaults.
@@ -155,7 +160,11 @@ func (f *Fence) Retire(ctx context.Context, cluster string) error {
 //	marked client.RolledBack    not committed: fn failed (its error is wrapped), the database
 //	                            rejected the transaction, ErrNotInstalled, or client.ErrFenced
 //	marked client.Conflict      the same, because of a deadlock or a serialization failure
-//	unmarked                    unknown; the intents record it
+//	unmarked                    unknown, or the rollback has left changes in a table without
+//	                            transactions; the intents record it
+//
+// The error describes this transaction alone. The intents also record a commit, so that Update does not
+// report a rollback if a later transaction of the same write function fails.
 //
 // If ctx has ended, the error matches ctx.Err() and wraps the driver's error.
 //

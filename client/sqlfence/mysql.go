@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
@@ -18,6 +19,10 @@ import (
 //
 // A write must not send statements that commit implicitly, such as DDL, TRUNCATE or LOCK TABLES. Its outcome is
 // then unknown. A deadlock ends the write. Later statements of it are rejected in both cases.
+//
+// A rollback does not undo changes to a table without transactions, such as one of MyISAM or Aria. If the server warns of
+// that (1196), the outcome is unknown. If the warning cannot be read, for example because the context has ended a statement and
+// with it the connection, the outcome is unknown if the connection's default database has such a table.
 func MySQL(db *sql.DB, o Options) *Fence {
 	o = o.Filled()
 	return &Fence{d: &mysql{db: db, o: o}, o: &o}
@@ -39,6 +44,8 @@ func MySQL(db *sql.DB, o Options) *Fence {
 type mysql struct {
 	db *sql.DB
 	o  Options
+
+	allTransactional atomic.Bool // the last answer of askEngines
 }
 
 const (
@@ -68,6 +75,7 @@ const (
 const (
 	myNoRight       = 1142
 	myNoSuchTable   = 1146
+	myNotUndone     = 1196 // a warning of ROLLBACK
 	myLockTimeout   = 1205
 	myDeadlock      = 1213
 	myChanged       = 1020 // MariaDB: changed after the snapshot
@@ -174,27 +182,43 @@ func (m *mysql) installed(ctx context.Context, cluster string, shards uint32) er
 	if err != nil {
 		return myMissing(err)
 	}
+	m.askEngines(ctx, tx.conn) // for a write that fails while the server is unreachable
 	return usable(ctx, tx.conn, cluster, shards, rows, myOthers)
 }
 
 func (m *mysql) inTx(ctx context.Context, in client.Intents, fn func(Conn) error) error {
+	u, err := m.transact(ctx, in, fn)
+	return m.verdict(ctx, in, u, err)
+}
+
+// transact is inTx up to the release of the connection.
+func (m *mysql) transact(ctx context.Context, in client.Intents, fn func(Conn) error) (undo, error) {
 	tx, err := m.begin(ctx, m.o.Isolation)
 	if err != nil {
-		return client.RolledBack(fmt.Errorf("sqlfence: begin: %w", err))
+		return undone, client.RolledBack(fmt.Errorf("sqlfence: begin: %w", err))
 	}
 	defer tx.release()
 	if err := m.check(ctx, tx.conn, in, myWait); err != nil {
-		return m.mark(err)
+		return undone, m.mark(err)
 	}
-	if err := tx.settle(ctx, fn(tx)); err != nil {
-		return err
+	err = fn(tx)
+	tx.closeOpen()
+	u := m.undoAfter(ctx, tx.conn, err)
+	if err = tx.settle(ctx, err); err == nil {
+		err = m.mark(rules.Announced(ctx, in, func(in client.Intents) error { return m.checkNow(ctx, tx.conn, in) }))
+		if err != nil && undoByWarnings(ctx, tx.conn) == kept { // the check may have made the server roll back
+			return kept, err
+		}
 	}
-	if err := rules.Announced(ctx, in, func(in client.Intents) error { return m.checkNow(ctx, tx.conn, in) }); err != nil {
-		return m.mark(err)
+	if err != nil {
+		if tx.open {
+			u = rollBackAndAsk(ctx, tx)
+		}
+		return u, err
 	}
 	err = tx.commit(ctx, m.o.CommitTimeout)
 	tx.discard = err != nil
-	return tx.outcome(err, m.rolledBack)
+	return m.undoAfter(ctx, tx.conn, err), tx.outcome(err, m.rolledBack)
 }
 
 // rolledBack reports whether the database has replied that COMMIT was rolled back. "Got error during

@@ -19,7 +19,7 @@ func exec(t *testing.T, tx sqlfence.Tx, query string) error {
 }
 
 // TestSchedule_U3_ErrorAfterImplicitCommit: 1. a write changes a value. 2. DDL commits that. 3. The write fails. Taken
-// for a rollback, the value from before would return to the cache.
+// for a rollback, the caller would repeat the write.
 func TestSchedule_U3_ErrorAfterImplicitCommit(t *testing.T) {
 	onMySQL(t, func(t *testing.T, s *source) {
 		run(t, s.db, "CREATE PROCEDURE pay() BEGIN COMMIT; START TRANSACTION; END")

@@ -22,6 +22,7 @@ func Postgres(db *sql.DB, o Options) *Fence {
 
 // postgres is the fence in PostgreSQL. Package pgsql has the statements, and explains the locks.
 type postgres struct {
+	transactional
 	db     *sql.DB
 	o      Options
 	schema pgsql.Schema
@@ -153,6 +154,6 @@ func (p *postgres) change(ctx context.Context, fn func(pgSession) error) error {
 	return pgsql.GivenUp(tx.Commit(), ctx.Err())
 }
 
-func (p *postgres) rolledBack(err error) bool {
-	return p.o.RolledBack != nil && p.o.RolledBack(err) || pgsql.RolledBack(err)
-}
+func (p *postgres) rolledBack(err error) bool { return pgsql.RolledBack(err, p.o.RolledBack) }
+
+func (p *postgres) conflict(err error, _ bool) bool { return pgsql.Conflict(err) }

@@ -12,7 +12,7 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence"
 )
 
-// TestErrorAfterOwnCommitIsNoRollback: after a rollback, the cache would show the old value again.
+// TestErrorAfterOwnCommitIsNoRollback: after a rollback, the caller would repeat the write.
 func TestErrorAfterOwnCommitIsNoRollback(t *testing.T) {
 	onPostgres(t, func(t *testing.T, s *source) {
 		require.NoError(t, s.Install(ctx(t), cluster, 4))

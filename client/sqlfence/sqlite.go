@@ -34,6 +34,7 @@ func SQLite(db *sql.DB, o Options) *Fence {
 // SQLite does not queue. A transaction that finds the database locked can only retry, and a writer that has
 // just finished usually wins. So turn is a queue within the process. Between processes there is none.
 type sqlite struct {
+	transactional
 	db   *sql.DB
 	o    Options
 	turn chan struct{} // holds a token while a transaction of this process writes

@@ -20,11 +20,11 @@ func (e stateError) SQLState() string { return string(e) }
 // TestSchedule_U3_RollbackErrorsOfPostgres checks errors of COMMIT, as drivers return them.
 func TestSchedule_U3_RollbackErrorsOfPostgres(t *testing.T) {
 	p := &postgres{}
-	for _, state := range []string{"40001", "40P01", "23503", "23505", "23514", "22012", "25P02", "25P03", "42501", "44000", "P0001"} {
+	for _, state := range []string{"40001", "40P01", "23503", "23505", "23514", "22012", "25P02", "42501", "44000", "P0001"} {
 		require.True(t, p.rolledBack(stateError(state)), state)
 		require.True(t, p.rolledBack(fmt.Errorf("commit: %w", stateError(state))), state)
 	}
-	for _, state := range []string{"", "4", "40003", "08000", "08003", "08006", "08007", "57P01", "57P02", "57P03", "57014", "53100", "53300", "58030", "XX000", "01000", "00000", "55P03"} {
+	for _, state := range []string{"", "4", "25P03", "25P04", "40003", "08000", "08003", "08006", "08007", "57P01", "57P02", "57P03", "57014", "53100", "53300", "58030", "XX000", "01000", "00000", "55P03"} {
 		require.False(t, p.rolledBack(stateError(state)), state)
 	}
 	for _, err := range []error{

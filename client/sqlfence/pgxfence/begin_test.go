@@ -174,7 +174,7 @@ func TestOutcomeOfBatch(t *testing.T) {
 		err := send(1, "COMMIT", "SELECT 1/0")
 		require.Equal(t, 1, w.count(t, "things"))
 		require.ErrorContains(t, err, "division by zero")
-		require.False(t, client.IsRolledBack(err), "the cache would restore the old value")
+		require.False(t, client.IsRolledBack(err), "the caller would repeat the write")
 
 		require.NoError(t, send(10_100))
 		require.Equal(t, 10_101, w.count(t, "things"))

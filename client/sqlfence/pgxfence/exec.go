@@ -3,6 +3,7 @@ package pgxfence
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -19,7 +20,8 @@ import (
 //
 // The errors are those of InTx. But COMMIT is under way from the start, as without an explicit transaction. So if the context ends or
 // the connection is lost while the statement runs, the outcome is unknown, and the keys are not cached until their intents have
-// expired and are fenced. For a statement that may wait long for a lock, use Batch, or set PostgreSQL's lock_timeout.
+// expired and are fenced. For a statement that may wait long for a lock, use Batch, or set PostgreSQL's lock_timeout. An argument
+// that pgx cannot encode is a rollback, because the statement is not sent.
 func (f *Fence) Exec(sql string, args ...any) client.WriteFunc {
 	return func(ctx context.Context, in client.Intents) error {
 		if err := rules.Writer(ctx, in); err != nil {
@@ -63,7 +65,10 @@ func (f *Fence) execAtOnce(ctx context.Context, in client.Intents, sql string, a
 	switch c := conn.Conn().PgConn(); {
 	case executed:
 		return rules.Commit(pgsql.GivenUp(err, ctx.Err()), f.rolledBack)
-	case c.IsClosed() || pgsql.State(err) == "":
+	case c.IsClosed() || pgsql.State(err) == "" || pgsql.Fatal(err):
+		if notSent(err) {
+			return client.RolledBack(err)
+		}
 		// Replies may have been lost, and a proxy may have put its own error in their place.
 		return rules.Commit(err, func(error) bool { return false })
 	case c.TxStatus() != 'I': // the server has skipped all statements after the error
@@ -73,6 +78,14 @@ func (f *Fence) execAtOnce(ctx context.Context, in client.Intents, sql string, a
 		return errNotAtOnce // the usual way finds the reason
 	}
 	return client.RolledBack(err)
+}
+
+// notSent reports whether pgx has given up a batch before it came to the statement's execution and to the COMMIT behind it:
+// it could not encode an argument, or resolve named ones. Old releases of pgx tell that only by the text.
+func notSent(err error) bool {
+	var preprocessing interface{ SQL() string } // pgx.ErrPreprocessingBatch
+	text := err.Error()
+	return errors.As(err, &preprocessing) || strings.HasPrefix(text, "error building query ") || strings.HasPrefix(text, "rewrite query failed: ")
 }
 
 // bareTx is a transaction without a pgx.Tx.

@@ -159,7 +159,9 @@ func (f *Fence) inTx(ctx context.Context, in client.Intents, begin beginFunc, fn
 	c := tx.Conn().PgConn()
 	seenOpen := c.TxStatus() != 'I'
 	err = fn(tx)
-	if c.TxStatus() == 'I' && (seenOpen || !c.IsClosed()) { // fn has sent COMMIT or ROLLBACK
+	sentEnd := c.TxStatus() == 'I' && (seenOpen || !c.IsClosed())             // fn has sent COMMIT or ROLLBACK
+	lostInEnd := c.IsClosed() && errors.Is(tx.Rollback(ctx), pgx.ErrTxClosed) // it has called Commit or Rollback, without a reply
+	if sentEnd || lostInEnd {
 		return errors.Join(errors.New("sqlfence: the transaction was over before COMMIT"), err) // a mark on err must not count
 	}
 	if err != nil {
@@ -186,9 +188,7 @@ func (f *Fence) inTx(ctx context.Context, in client.Intents, begin beginFunc, fn
 }
 
 // rolledBack reports whether an error of COMMIT means a rollback.
-func (f *Fence) rolledBack(err error) bool {
-	return f.o.RolledBack != nil && f.o.RolledBack(err) || pgsql.RolledBack(err)
-}
+func (f *Fence) rolledBack(err error) bool { return pgsql.RolledBack(err, f.o.RolledBack) }
 
 // Write returns a write function for client.Update that calls fn in a transaction, as InTx does. The queries that sqlc
 // generates for pgx take the transaction.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 
 	"github.com/leasecache/leasecache/client"
@@ -11,6 +12,8 @@ import (
 )
 
 const (
+	idleTimeout          = "25P03"
+	transactionTimeout   = "25P04"
 	serializationFailure = "40001"
 	deadlock             = "40P01"
 	noRight              = "42501"
@@ -69,10 +72,16 @@ func hidden(err error) error {
 // because of other transactions. It explains the error of a prepared statement that the session does not know.
 func WriteError(err error) error {
 	err = ExplainPool(err)
-	if state := State(err); client.IsRolledBack(err) && (state == serializationFailure || state == deadlock) {
+	if client.IsRolledBack(err) && Conflict(err) {
 		return client.Conflict(err)
 	}
 	return err
+}
+
+// Conflict reports whether the database has failed a transaction because of others.
+func Conflict(err error) bool {
+	state := State(err)
+	return state == serializationFailure || state == deadlock
 }
 
 // ExplainPool explains the error of an application's prepared statement behind a pool.
@@ -93,12 +102,42 @@ func GivenUp(err, ended error) error {
 	return fmt.Errorf("COMMIT was cancelled, perhaps while it waited for a standby: %w", ended)
 }
 
+// Fatal reports whether the server has ended the session with this error. That says nothing about a COMMIT. Schedule (U3):
+//
+//	1: the server commits v1. 2: transaction_timeout has expired meanwhile, so it sends FATAL 25P04 in place of the
+//	reply. 3: W takes that for a rollback, and repeats the write.
+//
+// The severity is read by reflection, because the drivers have it in fields and are not imported here. lib/pq has it only in
+// the server's language, so the states of the two timeouts count as well.
+func Fatal(err error) bool {
+	var se interface{ SQLState() string }
+	if !errors.As(err, &se) {
+		return false
+	}
+	if v := reflect.Indirect(reflect.ValueOf(se)); v.Kind() == reflect.Struct {
+		for _, name := range []string{"SeverityUnlocalized", "Severity"} {
+			if f := v.FieldByName(name); f.Kind() == reflect.String && (f.String() == "FATAL" || f.String() == "PANIC") {
+				return true
+			}
+		}
+	}
+	return se.SQLState() == idleTimeout || se.SQLState() == transactionTimeout
+}
+
 // RolledBack reports whether the database has replied that COMMIT was rolled back. All other
 // errors mean an unknown outcome: a lost connection, a context, driver.ErrBadConn,
 // sql.ErrTxDone, a shutdown (57P01 to 57P03, which also end the wait for a standby after the
 // commit), a cancelled or timed-out statement, and 40003 (statement completion unknown). So
 // does pgx's "conn closed", which claims to be safe to retry, but also follows a lost reply.
-func RolledBack(err error) bool {
+//
+// ofDriver, which may be nil, is sqlfence.Options.RolledBack. It is not asked about a Fatal error.
+func RolledBack(err error, ofDriver func(error) bool) bool {
+	if Fatal(err) {
+		return false
+	}
+	if ofDriver != nil && ofDriver(err) {
+		return true
+	}
 	if text := err.Error(); text == pgxCommitRollback || strings.EqualFold(text, pqFailedTransaction) {
 		return true
 	}
@@ -109,7 +148,7 @@ func RolledBack(err error) bool {
 	switch state[:2] {
 	case "22", // data: a deferred trigger
 		"23", // a deferred constraint
-		"25", // the state of the transaction; 25P03 and 25P04 ended it before the COMMIT
+		"25", // the state of the transaction
 		"40", // serialization, deadlock
 		"42", // a deferred trigger
 		"44", // a view's check

@@ -62,9 +62,12 @@ func Token(token uint64) error {
 	return nil
 }
 
-// Outcome records an unknown outcome in the intents.
+// Outcome records a commit or an unknown outcome in the intents.
 func Outcome(in client.Intents, err error) error {
-	if err != nil && !client.IsRolledBack(err) {
+	switch {
+	case err == nil:
+		in.MarkCommitted()
+	case !client.IsRolledBack(err):
 		in.MarkUnknown()
 	}
 	return err
