@@ -13,7 +13,7 @@ export GORACE ?= clear_shadow_mmap_threshold=1073741824 atexit_sleep_ms=0
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test mutants race race-build transports one-loop goroutines goroutines-in-processes unraced simulations other-unraced timed fuzz bench microbench microdiff microbase lint short-fuzz demos check package manifests cleanroot installs
+.PHONY: help build run demo cluster test mutants race race-build transports one-loop goroutines goroutines-in-processes unraced simulations other-unraced timed fuzz bench microbench microdiff microbase lint short-fuzz demos newest check package manifests cleanroot installs
 
 help: ## say what there is to make
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -131,6 +131,15 @@ short-fuzz:
 demos: build
 	$(GO) run ./internal/test/database/with $(BIN)/leasectl demo --check --duration 2s --postgres '{dsn}'
 	$(BIN)/leasectl demo --check --duration 2s
+
+# pgx is upgraded in a copy of go.mod, because programs that use the client get at least the version in the real one.
+newest: ## run the fence tests with the newest pgx, on the PostgreSQL whose programs are in NEWEST_PG_BIN
+	@test -x "$(NEWEST_PG_BIN)/initdb" || { echo "set NEWEST_PG_BIN to the directory of the programs of PostgreSQL 17 or newer"; exit 1; }
+	@mkdir -p $(BIN)
+	cp go.mod $(BIN)/newest.mod && cp go.sum $(BIN)/newest.sum
+	$(GO) get -modfile=$(BIN)/newest.mod github.com/jackc/pgx/v5@latest
+	$(IN_MEMORY) LEASECACHE_PG_BIN=$(NEWEST_PG_BIN) LEASECACHE_NO_POSTGRES= LEASECACHE_MYSQL_BIN= \
+	  $(GOTEST) -modfile=$(BIN)/newest.mod -count=1 -skip 'MariaDB|MySQL|SQLite|.*/(mariadb|sqlite)' $(TESTFLAGS) ./client/sqlfence/...
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VERSION   :=
