@@ -12,13 +12,14 @@ type FatalCommit struct {
 // FatalCommits are the known ways.
 var FatalCommits = []FatalCommit{
 	{
-		// The timeout expires during the hash, after which the server does not look for interrupts until it has committed.
+		// The timeout expires during the hash. The server next looks for interrupts after the commit, when it logs the duration.
 		Name: "transaction_timeout", Since: 170000,
 		Setup: []string{
 			"CREATE TABLE late (n integer)",
 			`CREATE FUNCTION late() RETURNS trigger LANGUAGE plpgsql AS $$
-			DECLARE data bytea := convert_to(repeat(repeat('x', 1000), 64000), 'UTF8');
-			BEGIN RETURN CASE WHEN set_config('transaction_timeout', '10', true) <> '' AND length(sha512(data)) > 0 THEN NEW END; END $$`,
+			DECLARE data bytea := convert_to(repeat(repeat('x', 1000), 16000), 'UTF8');
+			BEGIN SET log_duration = on;
+			RETURN CASE WHEN set_config('transaction_timeout', '5', false) <> '' AND length(sha512(data)) > 0 THEN NEW END; END $$`,
 			"CREATE CONSTRAINT TRIGGER late AFTER INSERT ON late DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION late()",
 		},
 		Write: "INSERT INTO late VALUES (1)",

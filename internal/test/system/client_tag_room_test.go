@@ -20,13 +20,10 @@ func TestClientMakesRoomForTags(t *testing.T) {
 	c.AwaitEven()
 	a := newApp(t, newSource(faultShards), nil, c.Listen(0))
 	a.awaitMap(t, c, keysOf("f", 1, all(faultShards)...))
-	raw, err := dialLine(c.Listen(0))
-	require.NoError(t, err)
-	defer raw.nc.Close()
 	ask := func(format string, args ...any) string {
-		reply, err := raw.send(fmt.Sprintf(format+"\r\n", args...))
-		require.NoError(t, err)
-		return reply
+		conn := dial(t, c.Listen(0)) // one for each request, because only the first line of the reply is read
+		defer conn.Close()
+		return send(t, conn, fmt.Sprintf(format+"\r\n", args...), 1)[0]
 	}
 	for fenced := range 2 {
 		for i := range 16 {
