@@ -98,8 +98,8 @@ func TestSchedule_H16_WithoutCache_OtherReadersAreStale(t *testing.T) {
 	require.Equal(t, "2", v)
 }
 
-// TestSchedule_H16_WithoutCache_RestartedServerIsEmpty: if the server itself was down, it has
-// no old values when it comes back.
+// TestSchedule_H16_WithoutCache_RestartedServerIsEmpty: if the server itself was down and makes no warm
+// restart, it has no old values when it comes back.
 func TestSchedule_H16_WithoutCache_RestartedServerIsEmpty(t *testing.T) {
 	t.Parallel()
 	n, s, reader := newSoldShop(t)
@@ -111,7 +111,7 @@ func TestSchedule_H16_WithoutCache_RestartedServerIsEmpty(t *testing.T) {
 		_, err := s.bump(ctx, in, 0, nil)
 		return err
 	}, client.AllowWithoutCache(nil)))
-	require.Equal(t, uint64(1), writer.Stats().LeftStale, "the client cannot know that the server restarts empty")
+	require.Equal(t, uint64(1), writer.Stats().LeftStale, "the client cannot know whether the server restarts empty")
 	again, err := startNode(n.dir, n.addr)
 	require.NoError(t, err)
 	n.stop = again.stop
