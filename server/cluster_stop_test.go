@@ -26,6 +26,7 @@ func TestDrainedNodeForwardsWhileItStops(t *testing.T) {
 	eachTransport(t, 2, func(t *testing.T, loops int) {
 		nodes := startNodes(t, 2, loops, nil)
 		pool := internode.NewPool(internode.Config{
+			CheckName: shard.CheckName,
 			Hello: func() internode.Hello {
 				return internode.Hello{Cluster: "test", Incarnation: 1, Node: "n3", Birth: "n3"}
 			},

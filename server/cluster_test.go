@@ -99,6 +99,7 @@ func startNodes(t testing.TB, count, loops int, change func(*Config)) []*node {
 	}
 	for _, n := range nodes {
 		cfg := internode.Config{
+			CheckName: shard.CheckName,
 			Hello: func() internode.Hello {
 				return internode.Hello{Cluster: "test", Incarnation: 1, Node: n.id, Birth: n.id}
 			},

@@ -32,6 +32,7 @@ import (
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/server/transport"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // Config has the settings of a Server. The defaults of zero fields are in brackets.
@@ -203,6 +204,7 @@ func New(cfg Config) (*Server, error) {
 		Bytes:         cfg.Memory - nonValueMemory(cfg.Memory) - cfg.Disk.Memory(),
 		Reserve:       reserveFactor * cfg.Memory,
 		MaxItem:       cfg.MaxItem,
+		Hash:          shard.Hash,
 		MaxPartitions: int(cfg.Keeper.Shards()), // each shard is in one partition
 	})
 	if err != nil {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/shard"
 )
 
 // The calls of a batch wait for its Flush and keep their order.
@@ -57,7 +59,7 @@ func TestLargeBatch(t *testing.T) {
 		next++
 		echo(q, r)
 	}))
-	cfg := Config{Hello: hello("n1"), Address: at(l), Lanes: 1, MaxWaiting: 1 << 30}
+	cfg := Config{CheckName: shard.CheckName, Hello: hello("n1"), Address: at(l), Lanes: 1, MaxWaiting: 1 << 30}
 	p := pool(t, cfg)
 	fill := bytes.Repeat([]byte(" x"), 20_000)
 	var b Batch

@@ -13,6 +13,10 @@ import (
 type Config struct {
 	// Hello returns this node's current hello. Required.
 	Hello func() Hello
+	// CheckName returns an error if a string is not a valid id of a cluster, a node or a birth.
+	// It is called for every hello that is sent or received, before the ids are logged or looked
+	// up. It must refuse ids of more than 64 bytes, so that a hello fits its format. Required.
+	CheckName func(id string) error
 	// Known returns the birth under which a node is known here; nil: none is known.
 	Known func(node string) (birth string, ok bool)
 	// Removed reports whether a node with this data directory was removed from the cluster;

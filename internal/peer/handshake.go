@@ -16,13 +16,13 @@ func dialHandshake(nc net.Conn, cfg *Config, stream byte, want string, of connID
 	}
 	ours := cfg.Hello()
 	ours.conn = of
-	if err := ours.check(); err != nil {
+	if err := ours.check(cfg.CheckName); err != nil {
 		return Hello{}, err
 	}
 	if _, err := nc.Write(ours.append([]byte{stream})); err != nil {
 		return Hello{}, fmt.Errorf("send hello: %w", err)
 	}
-	theirs, v, err := readHello(nc)
+	theirs, v, err := readHello(nc, cfg.CheckName)
 	if err != nil {
 		return Hello{}, noHello(cfg, nc.RemoteAddr().String(), ours.Joining(), unexpectedEOF(err))
 	}
@@ -48,12 +48,12 @@ func dialHandshake(nc net.Conn, cfg *Config, stream byte, want string, of connID
 // acceptHandshake is the listener's side, after the first byte. begin is called before the
 // reply to an accepted hello. The reply has the clock's time.
 func acceptHandshake(nc net.Conn, cfg *Config, stream byte, clock func() int64, begin func(connID) error) (Hello, error) {
-	theirs, v, err := readHello(nc)
+	theirs, v, err := readHello(nc, cfg.CheckName)
 	if err != nil {
 		return Hello{}, unexpectedEOF(err)
 	}
 	ours := cfg.Hello()
-	if err := ours.check(); err != nil {
+	if err := ours.check(cfg.CheckName); err != nil {
 		return Hello{}, err
 	}
 	no := checkHello(ours, theirs, v, nc, stream, "", cfg)

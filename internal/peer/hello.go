@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-
-	"github.com/leasecache/leasecache/shard"
 )
 
 // version changes with everything that an older node would misunderstand.
@@ -64,16 +62,16 @@ func (h Hello) append(b []byte) []byte {
 }
 
 // check reports whether the hello can be sent. Other nodes print these ids and look them up.
-func (h Hello) check() error {
+func (h Hello) check(checkName func(string) error) error {
 	if h.Cluster != "" {
-		if err := shard.CheckName(h.Cluster); err != nil {
+		if err := checkName(h.Cluster); err != nil {
 			return fmt.Errorf("cluster: %w", err)
 		}
 	}
-	if err := shard.CheckName(h.Node); err != nil {
+	if err := checkName(h.Node); err != nil {
 		return fmt.Errorf("node: %w", err)
 	}
-	if err := shard.CheckName(h.Birth); err != nil {
+	if err := checkName(h.Birth); err != nil {
 		return fmt.Errorf("birth: %w", err)
 	}
 	return nil
@@ -93,7 +91,7 @@ func parseHead(b []byte) (v uint16, rest int, err error) {
 }
 
 // parseHello reads what follows the head, in this version.
-func parseHello(b []byte) (Hello, error) {
+func parseHello(b []byte, checkName func(string) error) (Hello, error) {
 	var h Hello
 	for _, field := range [...]*string{&h.Cluster, &h.Node, &h.Birth} {
 		if len(b) < 1 || len(b) < 1+int(b[0]) {
@@ -110,7 +108,7 @@ func parseHello(b []byte) (Hello, error) {
 		*field = binary.BigEndian.Uint64(b[8*i:])
 	}
 	h.clock = int64(clock)
-	if err := h.check(); err != nil {
+	if err := h.check(checkName); err != nil {
 		return Hello{}, fmt.Errorf("%w: %w", errDamaged, err)
 	}
 	return h, nil
@@ -118,7 +116,7 @@ func parseHello(b []byte) (Hello, error) {
 
 // readHello reads a hello and not a byte more: the rest belongs to another reader. A hello of
 // another version is returned empty.
-func readHello(r io.Reader) (Hello, uint16, error) {
+func readHello(r io.Reader, checkName func(string) error) (Hello, uint16, error) {
 	var buf [headLen + maxHello]byte
 	if _, err := io.ReadFull(r, buf[:headLen]); err != nil {
 		return Hello{}, 0, err
@@ -134,7 +132,7 @@ func readHello(r io.Reader) (Hello, uint16, error) {
 	if v != version {
 		return Hello{}, v, nil
 	}
-	h, err := parseHello(body)
+	h, err := parseHello(body, checkName)
 	return h, v, err
 }
 

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/shard"
 )
 
 func TestHelloOverTheWire(t *testing.T) {
@@ -16,7 +18,7 @@ func TestHelloOverTheWire(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := bytes.NewReader(append(h.append(nil), "rest"...))
-			got, v, err := readHello(r)
+			got, v, err := readHello(r, shard.CheckName)
 			require.NoError(t, err)
 			require.Equal(t, uint16(version), v)
 			require.Equal(t, h, got)
@@ -28,7 +30,7 @@ func TestHelloOverTheWire(t *testing.T) {
 func TestDamagedHellos(t *testing.T) {
 	whole := member("n1").append(nil)
 	for n := range len(whole) {
-		_, _, err := readHello(bytes.NewReader(whole[:n]))
+		_, _, err := readHello(bytes.NewReader(whole[:n]), shard.CheckName)
 		require.Error(t, err, n)
 	}
 	for name, b := range map[string][]byte{
@@ -40,7 +42,7 @@ func TestDamagedHellos(t *testing.T) {
 		"odd node":     Hello{Node: "n\n1", Birth: "b"}.append(nil),
 		"odd cluster":  Hello{Cluster: "a b", Node: "n1", Birth: "b"}.append(nil),
 	} {
-		_, _, err := readHello(bytes.NewReader(b))
+		_, _, err := readHello(bytes.NewReader(b), shard.CheckName)
 		require.Error(t, err, name)
 	}
 }
@@ -134,9 +136,9 @@ func FuzzHello(f *testing.F) {
 	f.Add(appendVerdict(nil, &Refusal{SameID, "why"}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := bytes.NewReader(b)
-		h, v, err := readHello(r)
+		h, v, err := readHello(r, shard.CheckName)
 		if err == nil && v == version {
-			require.NoError(t, h.check())
+			require.NoError(t, h.check(shard.CheckName))
 			require.Equal(t, b[:len(b)-r.Len()], h.append(nil), "a hello has one encoding")
 		}
 		if no, err := readVerdict(bytes.NewReader(b)); err == nil && no != nil {

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/leasecache/leasecache/internal/test/process"
+	"github.com/leasecache/leasecache/shard"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -29,8 +30,9 @@ func at(l *Listener) func(string) (string, bool) {
 	return func(string) (string, bool) { return l.Addr().String(), true }
 }
 
-// quick shortens all times.
+// quick completes a Config, and shortens all times.
 func quick(cfg Config) Config {
+	cfg.CheckName = shard.CheckName
 	cfg.times = times{
 		dial: time.Second, handshake: 300 * time.Millisecond, write: 300 * time.Millisecond,
 		ping: 100 * time.Millisecond, silence: 300 * time.Millisecond, idle: 10 * time.Second,
@@ -51,6 +53,7 @@ func serve(t testing.TB, cfg Config, h Handler) *Listener {
 }
 
 func serveOn(t testing.TB, ln net.Listener, cfg Config, h Handler) *Listener {
+	cfg.CheckName = shard.CheckName
 	l := Listen(ln, cfg)
 	ended := make(chan error, 1)
 	go func() { ended <- l.Serve(h) }()
@@ -72,6 +75,7 @@ func pool(t testing.TB, cfg Config) *Pool {
 		submitting.Unlock() //lint:ignore SA2001 only waits
 		return address(node)
 	}
+	cfg.CheckName = shard.CheckName
 	p := NewPool(cfg)
 	t.Cleanup(p.Close)
 	return p
@@ -136,7 +140,7 @@ func echo(q Request, r Reply) { r.Send([]byte("re "), q.Payload) }
 // rawClient returns a connection after the handshake, for raw bytes.
 func rawClient(t testing.TB, l *Listener, h Hello) net.Conn {
 	t.Helper()
-	cfg := Config{Hello: func() Hello { return h }}.withDefaults()
+	cfg := Config{CheckName: shard.CheckName, Hello: func() Hello { return h }}.withDefaults()
 	nc, _, err := cfg.connect(t.Context(), l.Addr().String(), peerFrames, "", connID{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = nc.Close() })

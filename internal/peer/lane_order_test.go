@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/shard"
 )
 
 // laneConn opens a connection of a lane.
 func laneConn(t *testing.T, l *Listener, of connID) net.Conn {
 	t.Helper()
-	cfg := Config{Hello: hello("n1")}.withDefaults()
+	cfg := Config{CheckName: shard.CheckName, Hello: hello("n1")}.withDefaults()
 	nc, _, err := cfg.connect(t.Context(), l.Addr().String(), peerFrames, "", of)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = nc.Close() })
@@ -65,7 +67,7 @@ func TestConnectionsOfALaneAreServedInOrder(t *testing.T) {
 	}
 
 	// A hello that arrives after that of a newer connection closes nothing and is rejected.
-	cfg := Config{Hello: hello("n1")}.withDefaults()
+	cfg := Config{CheckName: shard.CheckName, Hello: hello("n1")}.withDefaults()
 	_, _, err = cfg.connect(t.Context(), l.Addr().String(), peerFrames, "", connID{7, 2})
 	require.Error(t, err)
 
@@ -95,7 +97,7 @@ func TestReconnectWaitsForThePreviousConnection(t *testing.T) {
 		echo(q, r)
 	}))
 	var last net.Conn
-	cfg := Config{Hello: hello("n1"), Address: at(l), Lanes: 1}
+	cfg := Config{CheckName: shard.CheckName, Hello: hello("n1"), Address: at(l), Lanes: 1}
 	cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 		var d net.Dialer
 		nc, err := d.DialContext(ctx, "tcp", addr)
@@ -142,7 +144,7 @@ func lateRequests(t *testing.T) (sent bool) {
 	}))
 	held := make(chan struct{})
 	holds := false
-	cfg := Config{Hello: hello("n1"), Address: at(l), Lanes: 1}
+	cfg := Config{CheckName: shard.CheckName, Hello: hello("n1"), Address: at(l), Lanes: 1}
 	cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 		var d net.Dialer
 		nc, err := d.DialContext(ctx, "tcp", addr)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/shard"
 )
 
 // The dialer's error and the listener's log have the same text.
@@ -18,7 +20,7 @@ func TestBothSidesGetTheRefusal(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			log := &logBuffer{}
 			l := serve(t, Config{Hello: func() Hello { return c.n2 }, Known: knows, Removed: removed, Log: log.logger()}, serveWith(echo))
-			cfg := Config{Hello: func() Hello { return c.n1 }, Known: knows, Removed: removed}.withDefaults()
+			cfg := Config{CheckName: shard.CheckName, Hello: func() Hello { return c.n1 }, Known: knows, Removed: removed}.withDefaults()
 			accepting := make(chan struct{})
 			go func() {
 				defer close(accepting)
@@ -51,7 +53,7 @@ func TestAnotherVersion(t *testing.T) {
 	defer func() { _ = nc.Close() }()
 	_, err = nc.Write([]byte("P" + magic + "\x00\x09\x00\x05later"))
 	require.NoError(t, err)
-	theirs, v, err := readHello(nc)
+	theirs, v, err := readHello(nc, shard.CheckName)
 	require.NoError(t, err)
 	require.Equal(t, uint16(version), v)
 	require.Equal(t, "n2", theirs.Node)
@@ -90,7 +92,7 @@ func TestClientAtTheClusterPort(t *testing.T) {
 			_ = nc.Close()
 		}
 	}()
-	_, err := DialRaft(t.Context(), Config{Hello: hello("n1")}, ln.Addr().String(), "n2")
+	_, err := DialRaft(t.Context(), Config{CheckName: shard.CheckName, Hello: hello("n1")}, ln.Addr().String(), "n2")
 	require.EqualError(t, err, ln.Addr().String()+" is not the cluster port of a node: give the address of its --cluster")
 }
 
@@ -103,7 +105,7 @@ func TestRaftStreams(t *testing.T) {
 			_ = nc.Close()
 		}
 	}()
-	nc, err := DialRaft(t.Context(), Config{Hello: hello("n1")}, l.Addr().String(), "n2")
+	nc, err := DialRaft(t.Context(), Config{CheckName: shard.CheckName, Hello: hello("n1")}, l.Addr().String(), "n2")
 	require.NoError(t, err)
 	defer func() { _ = nc.Close() }()
 	time.Sleep(400 * time.Millisecond) // longer than the handshake may last
@@ -118,7 +120,7 @@ func TestRaftStreams(t *testing.T) {
 
 	// A stream that raft does not accept is closed, also after raft has closed its listener.
 	for range 2 {
-		unwanted, err := DialRaft(t.Context(), Config{Hello: hello("n1")}, l.Addr().String(), "n2")
+		unwanted, err := DialRaft(t.Context(), Config{CheckName: shard.CheckName, Hello: hello("n1")}, l.Addr().String(), "n2")
 		require.NoError(t, err)
 		_, err = unwanted.Read(make([]byte, 1))
 		require.Equal(t, io.EOF, err)
@@ -144,7 +146,7 @@ func TestExchange(t *testing.T) {
 			}
 		}}
 	})
-	joining := Config{Hello: func() Hello { return Hello{Node: "n7", Birth: "b"} }}
+	joining := Config{CheckName: shard.CheckName, Hello: func() Hello { return Hello{Node: "n7", Birth: "b"} }}
 	addr := l.Addr().String()
 	reply, from, err := Exchange(t.Context(), joining, addr, KindJoin, []byte("who"))
 	require.NoError(t, err)
@@ -229,7 +231,7 @@ func TestUnreadRepliesAreLimited(t *testing.T) {
 func TestCloseWithRequestsOutstanding(t *testing.T) {
 	kept := make(chan Reply, 1)
 	gone := make(chan struct{})
-	l := Listen(listenTCP(t), Config{Hello: hello("n2")})
+	l := Listen(listenTCP(t), Config{CheckName: shard.CheckName, Hello: hello("n2")})
 	ended := make(chan error, 1)
 	go func() {
 		ended <- l.Serve(func(Hello) Conversation { return &script{func(_ Request, r Reply) { kept <- r }, gone} })
@@ -266,7 +268,7 @@ func TestAcceptErrorsAreLoggedOnce(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	said := &logBuffer{}
-	l := Listen(&exhausted{ln, 4}, Config{Hello: hello("n2"), Log: said.logger()})
+	l := Listen(&exhausted{ln, 4}, Config{CheckName: shard.CheckName, Hello: hello("n2"), Log: said.logger()})
 	require.ErrorIs(t, l.Serve(nil), net.ErrClosed)
 	require.NoError(t, l.Close())
 	require.Equal(t, 1, strings.Count(said.String(), "cannot accept a connection on the cluster port"), said.String())
@@ -294,7 +296,7 @@ func TestMaxConns(t *testing.T) {
 	log := &logBuffer{}
 	l := serve(t, Config{Hello: hello("n2"), MaxConns: 1, Log: log.logger()}, serveWith(echo))
 	first := rawClient(t, l, member("n1"))
-	cfg := Config{Hello: hello("n3")}.withDefaults()
+	cfg := Config{CheckName: shard.CheckName, Hello: hello("n3")}.withDefaults()
 	_, _, err := cfg.connect(t.Context(), l.Addr().String(), peerFrames, "", connID{})
 	require.Error(t, err)
 	require.Contains(t, log.String(), errTooManyConns.Error())
@@ -344,7 +346,7 @@ func TestAnotherNodeAtTheAddress(t *testing.T) {
 // A copy of its directory is logged: TestBothSidesGetTheRefusal.
 func TestAMemberThatReachesItselfLogsNothing(t *testing.T) {
 	log := &logBuffer{}
-	cfg := Config{Hello: hello("n1"), Log: log.logger()}
+	cfg := Config{CheckName: shard.CheckName, Hello: hello("n1"), Log: log.logger()}
 	l := serve(t, cfg, serveWith(echo))
 	_, _, err := Exchange(t.Context(), cfg, l.Addr().String(), KindFind, nil)
 	require.ErrorContains(t, err, "reached itself")

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/shard"
 )
 
 func TestCall(t *testing.T) {
@@ -395,7 +397,7 @@ func TestCloseFailsCalls(t *testing.T) {
 	hold := make(chan struct{})
 	addr := fakeListener(t, func(net.Conn) { <-hold })
 	t.Cleanup(func() { close(hold) })
-	p := NewPool(Config{Hello: hello("n1"), Address: addr})
+	p := NewPool(Config{CheckName: shard.CheckName, Hello: hello("n1"), Address: addr})
 	w, err := call(p, "n2", "a", 5*time.Second)
 	require.NoError(t, err)
 	p.Close()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // claimWait is how long a node that forms a cluster first listens for members of another one.
@@ -45,7 +46,7 @@ func (n *Node) claimAddress(member, addr string, there peer.Hello) {
 		defer cancel()
 		// Members of two clusters reject each other, so the claim comes from a node without one.
 		hello := peer.Hello{Node: newID(), Birth: n.id.Birth}
-		cfg := peer.Config{Hello: func() peer.Hello { return hello }, Dial: n.cfg.dial, TLS: n.cfg.TLS, MaxPayload: n.peers.MaxPayload}
+		cfg := peer.Config{Hello: func() peer.Hello { return hello }, CheckName: shard.CheckName, Dial: n.cfg.dial, TLS: n.cfg.TLS, MaxPayload: n.peers.MaxPayload}
 		_, _, _ = peer.Exchange(ctx, cfg, addr, peer.KindClaim, data) // the next connection repeats it
 	})
 }

@@ -134,7 +134,7 @@ func Open(cfg Config) (*Node, error) {
 	n.fsm = newFSM(func() { wake(n.agentWake); wake(n.leaderWake); n.beats.committed() }, n.end)
 	n.writes = diskWrites{log: cfg.Logger, ended: n.ended, changed: func() { wake(n.agentWake); wake(n.leaderWake) }}
 	n.leader = &leader{n: n}
-	n.peers = peer.Config{MaxPayload: max(cfg.MaxItem, 1<<20) + requestOverhead, Hello: n.hello, Known: n.known, Removed: n.wasRemoved, OnRemoved: func(peer.Hello) { n.markRemoved(true) }, OnSuperseded: n.markSuperseded, OnStranger: n.claimAddress, BeforeRaft: n.waitUntilEntered, Address: n.address, Dial: cfg.dial, TLS: cfg.TLS, Log: cfg.Logger}
+	n.peers = peer.Config{MaxPayload: max(cfg.MaxItem, 1<<20) + requestOverhead, Hello: n.hello, CheckName: shard.CheckName, Known: n.known, Removed: n.wasRemoved, OnRemoved: func(peer.Hello) { n.markRemoved(true) }, OnSuperseded: n.markSuperseded, OnStranger: n.claimAddress, BeforeRaft: n.waitUntilEntered, Address: n.address, Dial: cfg.dial, TLS: cfg.TLS, Log: cfg.Logger}
 	n.port = peer.Listen(n.ln, n.peers)
 	return n, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/shard"
 )
 
 func TestAStreamReachesTheRightNode(t *testing.T) {
@@ -17,13 +18,13 @@ func TestAStreamReachesTheRightNode(t *testing.T) {
 	}
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	port := peer.Listen(ln, peer.Config{Hello: hello("n3")})
+	port := peer.Listen(ln, peer.Config{CheckName: shard.CheckName, Hello: hello("n3")})
 	served := make(chan error, 1)
 	go func() { served <- port.Serve(nil) }()
 	theirs := &stream{Listener: port.Raft(), conns: make(map[*accepted]struct{})}
 	t.Cleanup(func() { require.NoError(t, port.Close()); require.NoError(t, <-served) })
 
-	ours := &stream{self: raftAddress("n1", "h:1"), cfg: peer.Config{Hello: hello("n1")}}
+	ours := &stream{self: raftAddress("n1", "h:1"), cfg: peer.Config{CheckName: shard.CheckName, Hello: hello("n1")}}
 	require.Equal(t, "n1@h:1", ours.Addr().String())
 	_, err = ours.Dial(raftAddress("n2", ln.Addr().String()), time.Second)
 	require.ErrorContains(t, err, "n3 is at the address of n2")

@@ -10,10 +10,15 @@ import (
 // DefaultMaxItem is the largest value in bytes unless Options.MaxItem is set.
 const DefaultMaxItem = 1 << 20
 
-// Options say how large a Cache is.
+// Options configure a Cache.
 type Options struct {
 	Bytes   int64 // budget of everything: records, index, directory
 	MaxItem int   // largest value in bytes; 0 = DefaultMaxItem
+
+	// Hash is required. It must return the hash that callers pass with the same key to the
+	// methods of Partition. Records do not store their hash, so the cache calls Hash when it
+	// moves or evicts one. Reads do not call it.
+	Hash func(key []byte) uint64
 
 	// MaxPartitions bounds the number of partitions, for a caller that has few groups of
 	// keys; 0 = as many as are useful. Partitions do not share memory, so that of a
@@ -42,6 +47,9 @@ type Cache struct {
 // New makes an empty cache. It reserves address space for the whole budget,
 // but memory is taken only as items come.
 func New(o Options) (*Cache, error) {
+	if o.Hash == nil {
+		return nil, errors.New("memory: Options.Hash is required")
+	}
 	if o.MaxItem == 0 {
 		o.MaxItem = DefaultMaxItem
 	}
@@ -66,7 +74,7 @@ func New(o Options) (*Cache, error) {
 	}
 	for i := range c.partitions {
 		records, index, ghosts := c.space(i)
-		if err := c.partitions[i].init(records, index, ghosts, l, o.MaxItem, &c.published[i]); err != nil {
+		if err := c.partitions[i].init(records, index, ghosts, l, o, &c.published[i]); err != nil {
 			_ = c.Close()
 			return nil, fmt.Errorf("cannot use %d bytes of memory: %w", o.Bytes, err)
 		}

@@ -3,12 +3,10 @@ package memory
 import (
 	"encoding/binary"
 	"sync/atomic"
-
-	"github.com/leasecache/leasecache/shard"
 )
 
 // Partition is one independent part of a Cache. The caller serializes all
-// calls on it. In every method hash is shard.Hash of the key.
+// calls on it. In every method hash is Options.Hash of the key.
 //
 // Time only moves forward: a partition uses the latest now of all calls, so an item that
 // has expired for one caller has expired for all.
@@ -39,14 +37,14 @@ type Partition struct {
 	onEvict atomic.Pointer[func(key []byte, it Item)]
 	demote  func(key []byte, it Item)
 
-	hashOf func(key []byte) uint64 // shard.Hash; tests replace it to make collisions
+	hashOf func(key []byte) uint64 // Options.Hash; tests replace it to make collisions
 	out    *published
 }
 
-func (p *Partition) init(mem, slots, ghosts []byte, l layout, maxItem int, out *published) error {
+func (p *Partition) init(mem, slots, ghosts []byte, l layout, o Options, out *published) error {
 	p.mem = mem
-	p.maxItem = maxItem
-	p.hashOf = shard.Hash
+	p.maxItem = o.MaxItem
+	p.hashOf = o.Hash
 	p.out = out
 	p.seg.init(l.segments, l.segment)
 	p.index.init(mem, slots, l.segments*l.segment)
