@@ -139,7 +139,7 @@ func (a *agent) wake() time.Duration {
 	}
 	a.route(a.n.cfg.Clock().Mono)
 	a.extend(now)
-	if a.n.writes.err() != nil {
+	if a.n.io.DiskError() != nil {
 		return a.waitForDisk(now, every)
 	}
 	if a.session != 0 && !a.suspended {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/internal/tick"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 )
 
 const (
@@ -178,7 +179,7 @@ func (n *Node) locations() locations {
 func (n *Node) raftAddresses() map[string]string {
 	at := make(map[string]string)
 	for _, s := range n.servers() {
-		if id, hostport, ok := splitAddress(s.Address); ok {
+		if id, hostport, ok := raftio.SplitAddress(s.Address); ok {
 			at[id] = hostport
 		}
 	}
@@ -256,7 +257,7 @@ func (n *Node) whyNoLeader() string {
 	if leader := n.leaderID(); leader != "" {
 		return leader + " leads, but was not reached: wait a moment"
 	}
-	if err := n.writes.err(); err != nil {
+	if err := n.io.DiskError(); err != nil {
 		return err.Error()
 	}
 	votes := n.voterIDs()

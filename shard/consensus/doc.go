@@ -14,5 +14,6 @@
 // here: a proposal names what it was decided on, and may arrive twice or late.
 //
 // The data directory has the node's name and birth (identity.go), raft's log, its vote and its
-// snapshots. It is locked while the process runs.
+// snapshots. It is locked while the process runs. Package internal/raftio adapts the Raft library to
+// that directory and to the cluster port.
 package consensus

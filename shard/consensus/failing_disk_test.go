@@ -1,8 +1,6 @@
 package consensus
 
 import (
-	"errors"
-	"log/slog"
 	"slices"
 	"sync"
 	"syscall"
@@ -158,7 +156,7 @@ func TestTheOnlyMemberServesWithoutItsDisk(t *testing.T) {
 				require.ErrorIs(t, err, ErrNoLeader)
 				require.Zero(t, time.Since(begun), "it does not wait for the disk")
 				d.repair()
-				o.eventually("it can write", 2*writeStep, func() bool { return n.writes.err() == nil })
+				o.eventually("it can write", 500*time.Millisecond, func() bool { return n.io.DiskError() == nil })
 				_, err = n.Propose(within3s(t), control.Drain{Node: "n1"})
 				require.NoError(t, err)
 				time.Sleep(10 * time.Second)
@@ -187,22 +185,5 @@ func TestStartOnAFullDisk(t *testing.T) {
 		time.Sleep(time.Second)
 		d.repair()
 		o.allServed(5 * time.Second)
-	})
-}
-
-func TestDiskWrites(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		ended := make(chan struct{})
-		changes := 0
-		d := diskWrites{log: slog.New(slog.DiscardHandler), ended: ended, changed: func() { changes++ }}
-
-		results := []error{errors.New("interrupted"), nil}
-		require.NoError(t, d.do(func() error { r := results[0]; results = results[1:]; return r }))
-		require.Zero(t, changes, "it was over at the next try")
-
-		go func() { time.Sleep(time.Minute); close(ended) }()
-		require.ErrorIs(t, d.do(func() error { return syscall.EIO }), errEnding)
-		require.ErrorIs(t, d.err(), syscall.EIO)
-		require.Equal(t, 1, changes)
 	})
 }

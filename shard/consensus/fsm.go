@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -146,7 +147,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.failed != nil {
 		return nil, f.failed
 	}
-	return snapshotBytes(f.st.Snapshot()), nil
+	return raftio.Snapshot(f.st.Snapshot()), nil
 }
 
 // Restore replaces the State by a snapshot from the disk or from the leader.
@@ -170,18 +171,3 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	f.applied()
 	return nil
 }
-
-// snapshotBytes is an encoded snapshot.
-type snapshotBytes []byte
-
-func (i snapshotBytes) Persist(sink raft.SnapshotSink) error {
-	if m, ok := sink.(receivedSink); ok {
-		m.markOwn()
-	}
-	if _, err := sink.Write(i); err != nil {
-		return errors.Join(err, sink.Cancel())
-	}
-	return sink.Close()
-}
-
-func (i snapshotBytes) Release() {}

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -84,16 +85,6 @@ func TestAnUnknownEntryEndsTheNode(t *testing.T) {
 	require.ErrorIs(t, err, died[0])
 }
 
-// Raft finds these interfaces by type assertions, and silently works without them.
-func TestGuardsAreInPlace(t *testing.T) {
-	var trans raft.Transport = orderedTransport{NetworkTransport: &raft.NetworkTransport{}}
-	_, ok := trans.(raft.WithPreVote)
-	require.True(t, ok, "without pre-votes a node that was cut off would depose the leader when it returns")
-	require.True(t, raft.MonotonicLogStore(&guardedLog{}).IsMonotonic())
-	_, ok = trans.(raft.WithClose)
-	require.True(t, ok)
-}
-
 // The agent looks at the shards that an entry has changed, and at all of them when that is not known.
 func TestChangedShards(t *testing.T) {
 	f := newFSM(func() {}, func(err error) { t.Error(err) })
@@ -119,6 +110,6 @@ func TestChangedShards(t *testing.T) {
 	log(control.Raise{Shard: 3, From: 2, Session: session})
 	snapshot, err := f.Snapshot()
 	require.NoError(t, err)
-	require.NoError(t, f.Restore(io.NopCloser(bytes.NewReader(snapshot.(snapshotBytes)))))
+	require.NoError(t, f.Restore(io.NopCloser(bytes.NewReader(snapshot.(raftio.Snapshot)))))
 	require.True(t, f.takeChanges().all)
 }

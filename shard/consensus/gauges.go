@@ -69,7 +69,7 @@ func (p Operator) Gauges() control.Gauges {
 			}
 		}
 	})
-	if err := n.writes.err(); err != nil {
+	if err := n.io.DiskError(); err != nil {
 		g.Disk = err.Error()
 	}
 	if until := control.Mono(n.gauges.until.Load()); until != 0 {

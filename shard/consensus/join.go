@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/neterror"
 	"github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -267,7 +268,7 @@ func (n *Node) isWiped(from peer.Hello) bool {
 func (n *Node) waitForServer(ctx context.Context, node, hostport string) error {
 	for {
 		for _, s := range n.servers() {
-			if string(s.ID) == node && s.Address == raftAddress(node, hostport) {
+			if string(s.ID) == node && s.Address == raftio.Address(node, hostport) {
 				return nil
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/bubble"
@@ -166,16 +167,16 @@ func TestDamagedLog(t *testing.T) {
 		n := o.start(o.config("n1"))
 		o.allServed(5 * time.Second)
 		require.NoError(t, n.stopClean())
-		d, err := openDisk(n.cfg.Dir, raftLog(n.cfg.Logger))
+		d, err := raftboltdb.NewBoltStore(filepath.Join(n.cfg.Dir, "raft.db")) // without the checksums
 		require.NoError(t, err)
 		var l raft.Log
-		last, err := d.bolt.LastIndex()
+		last, err := d.LastIndex()
 		require.NoError(t, err)
-		require.NoError(t, d.bolt.GetLog(last-1, &l))
+		require.NoError(t, d.GetLog(last-1, &l))
 		l.Data = append([]byte(nil), l.Data...)
 		l.Data[len(l.Data)/2] ^= 1
-		require.NoError(t, d.bolt.StoreLog(&l))
-		require.NoError(t, d.bolt.Close())
+		require.NoError(t, d.StoreLog(&l))
+		require.NoError(t, d.Close())
 		require.ErrorContains(t, o.start(n.cfg).ends(), fmt.Sprintf("entry %d of the log is damaged", last-1))
 	})
 }
@@ -260,10 +261,10 @@ func TestALaggingNodeGetsASnapshot(t *testing.T) {
 			sum, by := o.served()
 			return sum == 32 && by[late.ID()] >= 10
 		}))
-		snaps, err := late.disk.snaps.List()
+		snaps, err := late.disk.Snapshots().List()
 		require.NoError(t, err)
 		require.NotEmpty(t, snaps, "no snapshot was sent")
-		first, err := late.disk.bolt.FirstIndex()
+		first, err := late.disk.Log().FirstIndex()
 		require.NoError(t, err)
 		require.Greater(t, first, snaps[0].Index, "entries below the snapshot still exist")
 	})

@@ -222,12 +222,12 @@ func (l *leader) depose(term uint64) {
 }
 
 // leads reports whether raft elected this node and it can write, so that it can agree on something.
-func (n *Node) leads() bool { return n.raft.State() == raft.Leader && n.writes.err() == nil }
+func (n *Node) leads() bool { return n.raft.State() == raft.Leader && n.io.DiskError() == nil }
 
 // async proposes an entry without waiting for the result. A node that has ended proposes nothing:
 //
 //	1 The leader's disk hangs, and requests pile up. 2 The node ends; raft's main goroutine ends in a
-//	  write of its term (guardedVotes). 3 Each request would wait queueLimit for that goroutine, while
+//	  write of its term (see raftio). 3 Each request would wait queueLimit for that goroutine, while
 //	  the data directory stays locked.
 func (l *leader) async(e control.Entry) {
 	if l.n.isEnded() {

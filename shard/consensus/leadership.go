@@ -1,6 +1,10 @@
 package consensus
 
-import "github.com/hashicorp/raft"
+import (
+	"errors"
+
+	"github.com/hashicorp/raft"
+)
 
 // transferLeadership asks raft to transfer the leadership to the given voter, or to the one
 // with the longest log. It asks once in a term and reports whether it did, because a second
@@ -23,4 +27,18 @@ func (n *Node) transferLeadership(to ...raft.Server) (result raft.Future, asked 
 		return n.raft.LeadershipTransferToServer(to[0].ID, to[0].Address), true
 	}
 	return n.raft.LeadershipTransfer(), true
+}
+
+// electIfOnlyVoter spares the only voter the wait for a leader that cannot exist. Raft has no call for
+// that, but a follower looks for its leader at once when its timeout gets shorter.
+func electIfOnlyVoter(r *raft.Raft) error {
+	f := r.GetConfiguration()
+	if err := f.Error(); err != nil || voters(f.Configuration()) != 1 {
+		return err
+	}
+	usual := r.ReloadableConfig()
+	longer := usual
+	longer.HeartbeatTimeout++
+	longer.ElectionTimeout++
+	return errors.Join(r.ReloadConfig(longer), r.ReloadConfig(usual))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasecache/leasecache/internal/tick"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -129,7 +130,7 @@ func (n *Node) nextChange(c raft.Configuration, at uint64, members map[string]st
 			continue // another node must vote before this one can be removed; see nextVoterChange
 		case !member:
 			return n.removeServer(s, at)
-		case s.Address != raftAddress(id, hostport):
+		case s.Address != raftio.Address(id, hostport):
 			return n.addServer(id, hostport, s.Suffrage == raft.Voter, at)
 		}
 		if leaving[id] && s.Suffrage != raft.Voter {
@@ -157,9 +158,9 @@ func (n *Node) nextChange(c raft.Configuration, at uint64, members map[string]st
 func (n *Node) addServer(id, hostport string, votes bool, at uint64) func() raft.IndexFuture {
 	return func() raft.IndexFuture {
 		if votes {
-			return n.raft.AddVoter(raft.ServerID(id), raftAddress(id, hostport), at, 2*queueLimit)
+			return n.raft.AddVoter(raft.ServerID(id), raftio.Address(id, hostport), at, 2*queueLimit)
 		}
-		return n.raft.AddNonvoter(raft.ServerID(id), raftAddress(id, hostport), at, 2*queueLimit)
+		return n.raft.AddNonvoter(raft.ServerID(id), raftio.Address(id, hostport), at, 2*queueLimit)
 	}
 }
 

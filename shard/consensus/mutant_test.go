@@ -5,11 +5,11 @@ import (
 	"github.com/leasecache/leasecache/shard/control"
 )
 
-// The mutants that only raft or a simulation of whole nodes can show, with the faults that it takes;
+// The mutants that only a simulation of whole nodes can show, with the faults that it takes;
 // `make mutants` runs them. The rules of shard/control have mutants of their own. Some do no
 // harm here, because another rule guards the same promise: DESIGN.md names them, and they
 // are planted together.
-func _(a *agent, m *move, j shardTask, now control.Reading, past bool, err error) {
+func _(a *agent, m *move, j shardTask, now control.Reading) {
 	mutant.New("a node does not wait for sessions that others granted").
 		With("a new leader does not wait").
 		Args("-faults=cut off,healed")
@@ -21,9 +21,6 @@ func _(a *agent, m *move, j shardTask, now control.Reading, past bool, err error
 		Args("-faults=drained").
 		In((*agent).closeGate).
 		After(func() { m.enter(sending, now.Mono) }, func() { m.enter(delivered, now.Mono) })
-	mutant.New("a node returns to an older snapshot that arrives late").
-		In((*guardedSnaps).Open).
-		Never(err == nil && past)
 	mutant.New("a shard is opened again at an epoch that is spent").
 		Args("-faults=no memory,killed,healed").
 		In((*agent).do).

@@ -14,6 +14,7 @@ import (
 	"github.com/leasecache/leasecache/internal/filelock"
 	"github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -33,13 +34,11 @@ type Node struct {
 	takeover *Takeover
 
 	fsm    *fsm
-	disk   *disk
-	writes diskWrites
+	disk   *raftio.Disk
+	io     *raftio.Adapter
 	port   *peer.Listener
 	host   Host
 	pool   *peer.Pool
-	trans  orderedTransport
-	beats  *heartbeats
 	raft   *raft.Raft
 	leader *leader
 	// transferTerm is the term of the last leadership transfer; see transferLeadership.
@@ -130,9 +129,12 @@ func Open(cfg Config) (*Node, error) {
 	if n.ln, err = cfg.listen(cfg.Cluster); err != nil {
 		return nil, errors.Join(fmt.Errorf("--cluster: %w", err), lock.Close())
 	}
-	n.beats = newHeartbeats(n.ended, n.announceCommit)
-	n.fsm = newFSM(func() { wake(n.agentWake); wake(n.leaderWake); n.beats.committed() }, n.end)
-	n.writes = diskWrites{log: cfg.Logger, ended: n.ended, changed: func() { wake(n.agentWake); wake(n.leaderWake) }}
+	wakeLoops := func() { wake(n.agentWake); wake(n.leaderWake) }
+	n.io = raftio.New(raftio.Options{
+		Node: n.id.Node, Logger: cfg.Logger, Ended: n.ended, DiskChanged: wakeLoops, Resend: n.announceCommit,
+		WrapLog: cfg.logStore, WrapVotes: cfg.voteStore,
+	})
+	n.fsm = newFSM(func() { wakeLoops(); n.io.Committed() }, n.end)
 	n.leader = &leader{n: n}
 	n.peers = peer.Config{MaxPayload: max(cfg.MaxItem, 1<<20) + requestOverhead, Hello: n.hello, CheckName: shard.CheckName, Known: n.known, Removed: n.wasRemoved, OnRemoved: func(peer.Hello) { n.markRemoved(true) }, OnSuperseded: n.markSuperseded, OnStranger: n.claimAddress, BeforeRaft: n.waitUntilEntered, Address: n.address, Dial: cfg.dial, TLS: cfg.TLS, Log: cfg.Logger}
 	n.port = peer.Listen(n.ln, n.peers)
@@ -252,15 +254,14 @@ func (n *Node) start() error {
 	stopped, forget := n.untilStopped()
 	defer forget()
 	defer context.AfterFunc(stopped, func() { n.end(errStopped) })()
-	log := raftLog(n.cfg.Logger)
 	var err error
 	if err = n.SaveIdentity(); err != nil {
 		return err
 	}
-	if n.disk, err = openDisk(n.cfg.Dir, log); err != nil {
+	if n.disk, err = raftio.OpenDisk(n.cfg.Dir, n.cfg.Logger); err != nil {
 		return err
 	}
-	used, err := n.disk.used()
+	used, err := n.disk.Used()
 	if err != nil {
 		return fmt.Errorf("data directory %s: %w", n.cfg.Dir, err)
 	}
@@ -268,42 +269,29 @@ func (n *Node) start() error {
 		return fmt.Errorf("data directory %s has lost the log of %s, with its votes: start on an empty directory under another --node-id, with --join",
 			n.cfg.Dir, n.id.Node)
 	}
-	if err := n.disk.log.check(); err != nil {
+	if err := n.disk.Check(); err != nil {
 		return fmt.Errorf("data directory %s: %w: start on an empty directory under another --node-id, with --join", n.cfg.Dir, err)
 	}
 	n.pool = peer.NewPool(n.peers)
-	self := raftAddress(n.id.Node, n.advertisedAddr())
-	n.trans = orderedTransport{writes: &n.writes, beats: n.beats, requests: make(chan raft.RPC), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: &stream{Listener: n.port.Raft(), self: self, cfg: n.peers, found: n.foundAddress, conns: make(map[*accepted]struct{})}, MaxPool: 3, Timeout: requestLimit, Logger: log,
-		// No pipelines: one whose leader is deposed while requests are under way can wait for
-		// ever (raft 1.7.3: pipelineDecode has ended, and AppendEntries waits for it).
-		// Heartbeats of the old term and Shutdown then wait too. A log of some entries a second
-		// needs no pipelines.
-		MaxRPCsInFlight: 1,
-	})}
+	n.io.Connect(raftio.Network{Listener: n.port.Raft(), Addr: n.advertisedAddr(), Peers: n.peers, Timeout: requestLimit, Found: n.foundAddress})
 	if !used && n.id.Phase == forming {
-		if err := n.disk.bootstrap(n.id.Node, self, n.trans, log); err != nil {
+		if err := n.io.Bootstrap(n.disk); err != nil {
 			return fmt.Errorf("data directory %s: %w", n.cfg.Dir, err)
 		}
 	}
 	if n.id.Phase == member {
-		known, err := raft.GetConfiguration(raftConfig(n.id.Node, log), newFSM(func() {}, func(error) {}), n.disk.log, n.disk.bolt, n.disk.snaps, n.trans)
+		known, err := n.io.StoredServers(n.disk, newFSM(func() {}, func(error) {}))
 		if err != nil {
 			return fmt.Errorf("data directory %s: %w", n.cfg.Dir, err)
 		}
-		if err := n.waitForFormerProcess(known.Servers); err != nil {
+		if err := n.waitForFormerProcess(known); err != nil {
 			return err
 		}
 	}
-	guarded := &guardedLog{LogStore: n.cfg.logStore(n.disk.log), writes: &n.writes}
-	votes := &guardedVotes{StableStore: n.cfg.voteStore(n.disk.bolt), writes: &n.writes}
-	snaps := &guardedSnaps{SnapshotStore: n.disk.snaps, log: n.disk.log}
-	if n.raft, err = newRaft(raftConfig(n.id.Node, log), n.fsm, guarded, votes, snaps, n.trans); err != nil {
+	if n.raft, err = n.io.Start(n.disk, n.fsm); err != nil {
 		return fmt.Errorf("data directory %s: %w", n.cfg.Dir, err)
 	}
-	guarded.raft.Store(n.raft)
-	n.beats.start(n.raft)
-	n.spawn(func() { n.trans.deliver(n.raft, n.ended) })
+	n.spawn(n.io.Deliver)
 	return electIfOnlyVoter(n.raft)
 }
 
@@ -386,7 +374,7 @@ func (n *Node) address(node string) (addr string, ok bool) {
 		return addr, true
 	}
 	for _, s := range n.servers() {
-		if id, addr, ok := splitAddress(s.Address); ok && id == node {
+		if id, addr, ok := raftio.SplitAddress(s.Address); ok && id == node {
 			return addr, true
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/bubble"
@@ -106,16 +105,6 @@ func TestRenewalsWhileTheClockShowsZero(t *testing.T) {
 	o.allServed(10 * time.Second)
 	time.Sleep(200 * time.Millisecond)
 	n.fsm.view(func(st *control.State) { require.Less(t, st.Index, uint64(50)) })
-}
-
-func TestAJoinLogsNoWarnings(t *testing.T) {
-	var log logBuffer
-	raftLog(log.logger()).Warn("appendEntries rejected, sending older logs", "peer", "n2", "next", 1)
-	raftLog(log.logger()).Warn("heartbeat timeout reached, starting election", "last-leader-addr", raft.ServerAddress(""), "last-leader-id", raft.ServerID(""))
-	raftLog(log.logger()).Warn("failed to get previous log", "previous-index", 31, "last-index", 0, "error", "log not found")
-	require.False(t, log.has("WARN"))
-	raftLog(log.logger()).Warn("heartbeat timeout reached, starting election", "last-leader-addr", "n1@h", "last-leader-id", "n1")
-	require.True(t, log.has("heartbeat timeout reached"))
 }
 
 func TestStopBeforeRun(t *testing.T) {

@@ -85,7 +85,7 @@ func (n *Node) agreeOn(ctx context.Context, e control.Entry) (proposalReply, err
 		case a.Index != 0:
 			return a, nil
 		}
-		if n.writes.err() != nil && len(n.others()) == 0 {
+		if n.io.DiskError() != nil && len(n.others()) == 0 {
 			return proposalReply{}, fmt.Errorf("%w: %s", ErrNoLeader, a.Why)
 		}
 		select { // there is an election, or this node is cut off
@@ -261,7 +261,7 @@ func (n *Node) Leader() (id string, ok bool, why string) {
 // leaderID returns the leader as far as this node knows, or "". A node that cannot write does not lead.
 func (n *Node) leaderID() string {
 	_, id := n.raft.LeaderWithID()
-	if string(id) == n.id.Node && n.writes.err() != nil {
+	if string(id) == n.id.Node && n.io.DiskError() != nil {
 		return ""
 	}
 	return string(id)

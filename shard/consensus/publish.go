@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/internal/tick"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -126,6 +127,6 @@ func (n *Node) endIfReplaced() (err error) {
 // leader cannot reach it there, so the State does not arrive.
 func (n *Node) hasNewAddress() bool {
 	return slices.ContainsFunc(n.servers(), func(s server) bool {
-		return string(s.ID) == n.id.Node && s.Address != raftAddress(n.id.Node, n.advertisedAddr())
+		return string(s.ID) == n.id.Node && s.Address != raftio.Address(n.id.Node, n.advertisedAddr())
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasecache/leasecache/internal/filelock"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -55,15 +56,15 @@ func Recover(dir string, sure bool) (Recovery, error) {
 	if err != nil {
 		return Recovery{}, err
 	}
-	d, err := openDisk(dir, raftLog(slog.New(slog.DiscardHandler)))
+	d, err := raftio.OpenDisk(dir, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return Recovery{}, err
 	}
-	defer d.bolt.Close()
-	if err := d.log.check(); err != nil {
+	defer d.Close()
+	if err := d.Check(); err != nil {
 		return Recovery{}, fmt.Errorf("data directory %s: %w: recover another node", dir, err)
 	}
-	was, err := d.replay()
+	was, err := replay(d)
 	if err != nil {
 		return Recovery{}, fmt.Errorf("data directory %s: %w", dir, err)
 	}
@@ -103,14 +104,14 @@ type replayed struct {
 
 // replay reads the newest readable snapshot and the log after it. Entries count even if no
 // majority is known to have acknowledged them, because one may have.
-func (d *disk) replay() (*replayed, error) {
+func replay(d *raftio.Disk) (*replayed, error) {
 	k := &replayed{st: new(control.State)}
-	snaps, err := d.snaps.List()
+	snaps, err := d.Snapshots().List()
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range snaps {
-		if k.st, err = d.restore(s.ID); err == nil {
+		if k.st, err = restoreSnapshot(d, s.ID); err == nil {
 			k.voters, k.last = s.Configuration, s.Index
 			break
 		}
@@ -118,13 +119,13 @@ func (d *disk) replay() (*replayed, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read any snapshot: recover another node: %w", err)
 	}
-	end, err := d.log.LastIndex()
+	end, err := d.Log().LastIndex()
 	if err != nil {
 		return nil, err
 	}
 	for k.last < end {
 		var l raft.Log
-		if err := d.log.GetLog(k.last+1, &l); err != nil {
+		if err := d.Log().GetLog(k.last+1, &l); err != nil {
 			return nil, fmt.Errorf("recover another node: %w", err)
 		}
 		switch l.Type {
@@ -140,8 +141,8 @@ func (d *disk) replay() (*replayed, error) {
 	return k, nil
 }
 
-func (d *disk) restore(snapshot string) (*control.State, error) {
-	_, r, err := d.snaps.Open(snapshot)
+func restoreSnapshot(d *raftio.Disk, snapshot string) (*control.State, error) {
+	_, r, err := d.Snapshots().Open(snapshot)
 	if err != nil {
 		return nil, err
 	}
@@ -179,7 +180,7 @@ func (k *replayed) recovery(id *identity) (Recovery, error) {
 }
 
 // writeRecovery writes the new state to the disk.
-func (k *replayed) writeRecovery(d *disk, dir string, id identity) error {
+func (k *replayed) writeRecovery(d *raftio.Disk, dir string, id identity) error {
 	next := incarnationAfter(k.st.Incarnation)
 	at := k.st.Members[id.Node].Peer
 	if !k.st.Recover(next) {
@@ -192,15 +193,11 @@ func (k *replayed) writeRecovery(d *disk, dir string, id identity) error {
 	if err := id.save(dir); err != nil {
 		return err
 	}
-	log := raftLog(slog.New(slog.DiscardHandler))
-	_, trans := raft.NewInmemTransport("") // only encodes addresses
-	err := raft.RecoverCluster(raftConfig(id.Node, log), recoveryFSM(k.st.Snapshot()), d.log, d.bolt, d.snaps, trans,
-		raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(id.Node), Address: raftAddress(id.Node, at)}}})
-	if err != nil {
+	if err := d.Recover(id.Node, at, k.st.Snapshot()); err != nil {
 		return fmt.Errorf("data directory %s: %w", dir, err)
 	}
 	// The names of snapshots with the same index differ only in the time.
-	now, err := d.replay()
+	now, err := replay(d)
 	if err == nil && now.st.Incarnation != next {
 		err = errors.New("an older snapshot has a later time: correct the clock of this machine and run this again")
 	}
@@ -216,10 +213,3 @@ func (k *replayed) writeRecovery(d *disk, dir string, id identity) error {
 func incarnationAfter(now uint64) uint64 {
 	return (now>>32+1)<<32 | uint64(rand.Uint32())
 }
-
-// recoveryFSM has the snapshot that a recovery writes, and does nothing else.
-type recoveryFSM []byte
-
-func (recoveryFSM) Apply(*raft.Log) any                   { return nil }
-func (recoveryFSM) Restore(io.ReadCloser) error           { return nil }
-func (r recoveryFSM) Snapshot() (raft.FSMSnapshot, error) { return snapshotBytes(r), nil }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -89,12 +90,12 @@ func TestRecoverFromALostMajority(t *testing.T) {
 		require.Equal(t, "n3", r.Node)
 		require.Equal(t, []string{"n1", "n2", "n3"}, r.Voters)
 		require.Equal(t, 36*time.Second, r.Wait.Truncate(time.Second))
-		d, err := openDisk(left.cfg.Dir, raftLog(slog.New(slog.DiscardHandler)))
+		d, err := raftio.OpenDisk(left.cfg.Dir, slog.New(slog.DiscardHandler))
 		require.NoError(t, err)
-		was, err := d.replay()
+		was, err := replay(d)
 		require.NoError(t, err)
 		require.EqualValues(t, 1, was.st.Incarnation, "a trial run changes nothing")
-		require.NoError(t, d.bolt.Close())
+		require.NoError(t, d.Close())
 
 		_, err = Recover(left.cfg.Dir, true)
 		require.NoError(t, err)
@@ -192,15 +193,15 @@ func TestRecoveryAfterACrash(t *testing.T) {
 				time.Sleep(time.Second) // snapshots are named after the time
 				_, err = Recover(dir, true)
 				require.NoError(t, err)
-				d, err := openDisk(dir, raftLog(slog.New(slog.DiscardHandler)))
+				d, err := raftio.OpenDisk(dir, slog.New(slog.DiscardHandler))
 				require.NoError(t, err)
-				defer d.bolt.Close()
-				k, err := d.replay()
+				defer d.Close()
+				k, err := replay(d)
 				require.NoError(t, err)
 				require.NoError(t, k.st.Check())
 				require.Greater(t, k.st.Incarnation, uint64(1)<<32)
 				require.Len(t, k.voters.Servers, 1)
-				first, err := d.log.FirstIndex()
+				first, err := d.Log().FirstIndex()
 				require.NoError(t, err)
 				require.Zero(t, first, "a joining node would get the old log")
 			}()

@@ -132,8 +132,7 @@ func (n *Node) close() {
 			ends = n.raft.Shutdown()
 		}
 		if n.pool != nil { // before raft's goroutines end: some wait for a reply
-			_ = n.trans.Close()
-			n.trans.CloseStreams() // those it dialled; Close does not close them
+			n.io.Disconnect()
 		}
 		_ = n.port.Close()
 		if n.pool != nil {
@@ -145,7 +144,7 @@ func (n *Node) close() {
 		n.tasks.Wait()
 		n.saveLastPhase()
 		if n.disk != nil {
-			_ = n.disk.bolt.Close()
+			_ = n.disk.Close()
 		}
 		_ = n.lock.Close()
 	}()

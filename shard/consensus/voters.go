@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 const (
@@ -86,4 +88,14 @@ func nextVoterChange(self string, members []memberStatus) (voterChange, bool) {
 		return voterChange{}, false
 	}
 	return voterChange{longest(ready, func(m memberStatus) time.Duration { return m.well }), true}, true
+}
+
+func voters(c raft.Configuration) int {
+	n := 0
+	for _, s := range c.Servers {
+		if s.Suffrage == raft.Voter {
+			n++
+		}
+	}
+	return n
 }

@@ -35,7 +35,7 @@ type suite struct {
 // The longest runs come first, so that no core is idle at the end.
 var suites = []suite{
 	{
-		dir: "shard/consensus", tests: "^(TestFollowerCatchesUp|TestSimulation$)",
+		dir: "shard/consensus", tests: "^TestSimulation$",
 		args: []string{"-runs=4000", "-one"}, sound: []string{"-runs=3"},
 	},
 	{
@@ -48,6 +48,7 @@ var suites = []suite{
 		dir: "lease", tests: "^(TestSchedule_|TestHole_|TestRule_|TestSimulation$|Test.*Memory)",
 		args: []string{"-promises"},
 	},
+	{dir: "shard/consensus/internal/raftio", tests: "^TestFollowerCatchesUp"},
 	{dir: "server/owner", tests: "^Test(Schedule_(H14[^e]|H15|R8)|Hole_C)"},
 }
 

@@ -1,4 +1,4 @@
-package consensus
+package raftio
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 )
 
@@ -41,4 +42,15 @@ func TestRepeatedLinesAreLoggedOnceAMinute(t *testing.T) {
 	for range 2 { // other lines are always logged
 		require.Equal(t, 1, strings.Count(say(`[WARN]  raft: failed to contact quorum of nodes, stepping down`), "\n"))
 	}
+}
+
+func TestAJoinLogsNoWarnings(t *testing.T) {
+	var out bytes.Buffer
+	log := raftLog(slog.New(slog.NewTextHandler(&out, nil)))
+	log.Warn("appendEntries rejected, sending older logs", "peer", "n2", "next", 1)
+	log.Warn("heartbeat timeout reached, starting election", "last-leader-addr", raft.ServerAddress(""), "last-leader-id", raft.ServerID(""))
+	log.Warn("failed to get previous log", "previous-index", 31, "last-index", 0, "error", "log not found")
+	require.NotContains(t, out.String(), "WARN")
+	log.Warn("heartbeat timeout reached, starting election", "last-leader-addr", "n1@h", "last-leader-id", "n1")
+	require.Contains(t, out.String(), "heartbeat timeout reached")
 }

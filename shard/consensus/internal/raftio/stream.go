@@ -1,4 +1,4 @@
-package consensus
+package raftio
 
 import (
 	"context"
@@ -77,11 +77,13 @@ func (s *stream) Close() error {
 	return s.Listener.Close()
 }
 
-func raftAddress(node, hostport string) raft.ServerAddress {
+// Address returns raft's address of a node, "id@host:port". It is stored in the log and in snapshots.
+func Address(node, hostport string) raft.ServerAddress {
 	return raft.ServerAddress(node + "@" + hostport)
 }
 
-func splitAddress(a raft.ServerAddress) (node, hostport string, ok bool) {
+// SplitAddress is the inverse of Address. It returns false for another form of address.
+func SplitAddress(a raft.ServerAddress) (node, hostport string, ok bool) {
 	return strings.Cut(string(a), "@")
 }
 
@@ -90,7 +92,7 @@ func (s *stream) Addr() net.Addr { return named(s.self) }
 
 // Dial opens a raft stream to a node at an address.
 func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	node, hostport, ok := splitAddress(to)
+	node, hostport, ok := SplitAddress(to)
 	if !ok {
 		return nil, fmt.Errorf("%q is not an id and an address", to)
 	}

@@ -1,4 +1,4 @@
-package consensus
+package raftio
 
 import (
 	"errors"
@@ -105,3 +105,21 @@ func (g *guardedSnaps) isOld(meta *raft.SnapshotMeta) (bool, error) {
 	all, err := g.List()
 	return slices.ContainsFunc(all, func(m *raft.SnapshotMeta) bool { return m.Index > meta.Index }), err
 }
+
+// Snapshot is the encoded state of this node. An FSM must return its snapshots as this type, so that
+// they are not mistaken for snapshots from another node, which are refused if the log is newer.
+type Snapshot []byte
+
+// Persist implements raft.FSMSnapshot.
+func (s Snapshot) Persist(sink raft.SnapshotSink) error {
+	if m, ok := sink.(receivedSink); ok {
+		m.markOwn()
+	}
+	if _, err := sink.Write(s); err != nil {
+		return errors.Join(err, sink.Cancel())
+	}
+	return sink.Close()
+}
+
+// Release implements raft.FSMSnapshot.
+func (Snapshot) Release() {}

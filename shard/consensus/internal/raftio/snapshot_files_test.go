@@ -1,18 +1,18 @@
-package consensus
+package raftio
 
 import (
+	"log/slog"
 	"os"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 )
 
 func TestOtherUsersCannotReadSnapshots(t *testing.T) {
-	d, err := openDisk(t.TempDir(), hclog.NewNullLogger())
+	d, err := OpenDisk(t.TempDir(), slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
-	defer d.bolt.Close()
+	defer d.Close()
 	require.NoError(t, os.Chmod(d.snaps.dir, 0o755)) // as with the usual umask
 	_, transport := raft.NewInmemTransport("")
 	sink, err := d.snaps.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, transport)

@@ -1,4 +1,4 @@
-package consensus
+package raftio
 
 import (
 	"io"
@@ -22,7 +22,7 @@ type scriptedNode struct {
 type emptyFSM struct{}
 
 func (emptyFSM) Apply(*raft.Log) any                 { return nil }
-func (emptyFSM) Snapshot() (raft.FSMSnapshot, error) { return snapshotBytes("state"), nil }
+func (emptyFSM) Snapshot() (raft.FSMSnapshot, error) { return Snapshot("state"), nil }
 func (emptyFSM) Restore(r io.ReadCloser) error       { return r.Close() }
 
 func newScriptedNode(t *testing.T) *scriptedNode {
@@ -114,4 +114,14 @@ func TestFollowerCatchesUpAfterASnapshot(t *testing.T) {
 		require.False(t, n.accepts(3, 9, 3, 12, 12), "a deposed leader")
 		require.Equal(t, map[uint64]uint64{11: 4, 12: 4, 13: 4}, n.terms())
 	})
+}
+
+// Raft finds these interfaces by type assertions, and silently works without them.
+func TestGuardsAreInPlace(t *testing.T) {
+	var trans raft.Transport = orderedTransport{NetworkTransport: &raft.NetworkTransport{}}
+	_, ok := trans.(raft.WithPreVote)
+	require.True(t, ok, "without pre-votes a node that was cut off would depose the leader when it returns")
+	require.True(t, raft.MonotonicLogStore(&guardedLog{}).IsMonotonic())
+	_, ok = trans.(raft.WithClose)
+	require.True(t, ok)
 }

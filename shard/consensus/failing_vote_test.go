@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/bubble"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 )
 
 // A node that cannot write its vote casts none, and the others continue. It continues with free space.
@@ -31,8 +32,8 @@ func TestAVoteWaitsForTheDisk(t *testing.T) {
 		if leader.leaderID() != leader.ID() {
 			leader, next = next, leader
 		}
-		require.NoError(t, leader.raft.LeadershipTransferToServer(raft.ServerID(next.ID()), raftAddress(next.ID(), next.advertisedAddr())).Error())
-		o.eventually("its disk fails", 5*time.Second, func() bool { return lost.writes.err() != nil })
+		require.NoError(t, leader.raft.LeadershipTransferToServer(raft.ServerID(next.ID()), raftio.Address(next.ID(), next.advertisedAddr())).Error())
+		o.eventually("its disk fails", 5*time.Second, func() bool { return lost.io.DiskError() != nil })
 		term := lost.raft.CurrentTerm()
 		o.eventually("the others serve all", 20*time.Second, func() bool {
 			sum, by := o.served()

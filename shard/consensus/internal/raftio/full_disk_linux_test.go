@@ -1,11 +1,11 @@
-package consensus
+package raftio
 
 import (
+	"log/slog"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
@@ -18,9 +18,9 @@ import (
 // has its space from the start, and an old snapshot makes room for the next one.
 func TestALogOnAFullDiskGoesOn(t *testing.T) {
 	full := netlab.NewDisk(t, 16<<20)
-	d, err := openDisk(full.Dir, hclog.NewNullLogger())
+	d, err := OpenDisk(full.Dir, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
-	defer d.bolt.Close()
+	defer d.Close()
 	var renew control.Renew
 	for id := range shard.Session(5) {
 		renew.Renewals = append(renew.Renewals, control.Renewal{Session: 1_000_000 + id, Seq: 1_000_000})
@@ -32,7 +32,7 @@ func TestALogOnAFullDiskGoesOn(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return snapshotBytes(state).Persist(sink)
+		return Snapshot(state).Persist(sink)
 	}
 	require.NoError(t, snapshot(1))
 	require.NoError(t, snapshot(2))
@@ -64,7 +64,7 @@ func TestALogOnAFullDiskGoesOn(t *testing.T) {
 // could not be written can be repeated until there is space, and the log is whole.
 func TestALogIsWholeAfterAFullDisk(t *testing.T) {
 	small := netlab.NewDisk(t, 1<<20)
-	d, err := openDisk(small.Dir, hclog.NewNullLogger())
+	d, err := OpenDisk(small.Dir, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	small.Fill(0)
 	last := uint64(0)
@@ -85,10 +85,10 @@ func TestALogIsWholeAfterAFullDisk(t *testing.T) {
 	for range 100 {
 		require.NoError(t, store())
 	}
-	require.NoError(t, d.bolt.Close())
-	d, err = openDisk(small.Dir, hclog.NewNullLogger())
+	require.NoError(t, d.Close())
+	d, err = OpenDisk(small.Dir, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
-	defer d.bolt.Close()
+	defer d.Close()
 	require.NoError(t, d.log.check())
 	end, err := d.log.LastIndex()
 	require.NoError(t, err)

@@ -1,4 +1,4 @@
-package consensus
+package raftio
 
 import (
 	"errors"
@@ -76,9 +76,11 @@ func (d *diskWrites) do(write func() error) error {
 				d.setError(fmt.Errorf("cannot write to the data directory: %w", err))
 			}
 		case <-tick.C: // a write that works is complete by now, also while the node ends
-			if isClosed(d.ended) {
+			select {
+			case <-d.ended:
 				d.abandoned.Store(true)
 				return errEnding
+			default:
 			}
 			if !writing {
 				writing = true

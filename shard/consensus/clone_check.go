@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -39,7 +40,7 @@ const lateRenewals = 2 * requestLimit
 func (n *Node) waitForFormerProcess(members []server) error {
 	var others []string
 	for _, s := range members {
-		switch id, hostport, _ := splitAddress(s.Address); {
+		switch id, hostport, _ := raftio.SplitAddress(s.Address); {
 		case id != n.id.Node:
 			others = append(others, hostport)
 		case hostport == n.advertisedAddr():

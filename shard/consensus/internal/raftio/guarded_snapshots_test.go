@@ -1,4 +1,4 @@
-package consensus
+package raftio
 
 import (
 	"io"
@@ -39,7 +39,7 @@ func TestLateSnapshots(t *testing.T) {
 				sink, err := g.Create(1, index, term, raft.Configuration{}, 1, trans)
 				require.NoError(t, err)
 				if ours {
-					require.NoError(t, snapshotBytes("state").Persist(sink))
+					require.NoError(t, Snapshot("state").Persist(sink))
 					return sink.ID()
 				}
 				_, err = sink.Write([]byte("state"))

@@ -1,4 +1,4 @@
-package consensus
+package raftio
 
 import (
 	"net"
@@ -24,14 +24,14 @@ func TestAStreamReachesTheRightNode(t *testing.T) {
 	theirs := &stream{Listener: port.Raft(), conns: make(map[*accepted]struct{})}
 	t.Cleanup(func() { require.NoError(t, port.Close()); require.NoError(t, <-served) })
 
-	ours := &stream{self: raftAddress("n1", "h:1"), cfg: peer.Config{CheckName: shard.CheckName, Hello: hello("n1")}}
+	ours := &stream{self: Address("n1", "h:1"), cfg: peer.Config{CheckName: shard.CheckName, Hello: hello("n1")}}
 	require.Equal(t, "n1@h:1", ours.Addr().String())
-	_, err = ours.Dial(raftAddress("n2", ln.Addr().String()), time.Second)
+	_, err = ours.Dial(Address("n2", ln.Addr().String()), time.Second)
 	require.ErrorContains(t, err, "n3 is at the address of n2")
 	_, err = ours.Dial(raft.ServerAddress(ln.Addr().String()), time.Second)
 	require.Error(t, err)
 
-	nc, err := ours.Dial(raftAddress("n3", ln.Addr().String()), time.Second)
+	nc, err := ours.Dial(Address("n3", ln.Addr().String()), time.Second)
 	require.NoError(t, err)
 	_, err = theirs.Accept()
 	require.NoError(t, err)
