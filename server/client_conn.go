@@ -72,7 +72,7 @@ func (w *worker) Prefetch(requests [][]byte) {
 	w.srv.owner.Prefetch(keys)
 }
 
-// client executes the requests of a client's connection, and describes the connection for logs,
+// clientConn executes the requests of a client's connection, and describes the connection for logs,
 // watchers and stats conns.
 type clientConn struct {
 	executor

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/leasecache/leasecache/internal/access"
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
@@ -15,9 +14,36 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// executor executes the commands of one connection: bytes in, replies out. It does not know the
-// transport. One goroutine at a time feeds it. Other goroutines may fill the slots of late
-// replies.
+// executor executes the requests of one connection: it gets bytes and composes replies. clientConn
+// has one for a client, and peerConn has one for the requests that another node forwards.
+//
+// The problem is that a client may pipeline requests and expects the replies in order, while some
+// requests take long: a read waits for a fill, another node owns the key, a value is on disk. The
+// calling thread may be an event loop with many other connections, so the executor must not wait.
+//
+// Invariants:
+//
+//   - One goroutine at a time calls the executor, so it has no lock. Other goroutines reach it
+//     only through reply slots and through the synchronised parts of outstanding, disk and auth.
+//   - Replies leave in the order of the requests.
+//   - A request points into the buffer of feed. Code that needs it later must copy it.
+//   - All requests of a batch, which is one call of feed, use one reading of the clock.
+//   - A request from another node is never forwarded again.
+//
+// For each request, executeAll parses it and checks the client's rights, and execute selects the
+// command. The command then ends in one of three ways:
+//
+//  1. It appends its reply to out. This is the usual case; the transport writes out after the batch.
+//  2. Its reply comes later, as for a parked read or a forwarded request. reserveSlot moves out to
+//     the queue and reserves a slot behind it, which any goroutine may fill. The batch continues.
+//  3. It is unfinished, as for a large value, a value on disk or a long reply. It sets resume and
+//     leaves the request in the buffer. The next feed calls continueRequest before it goes on.
+//
+// A batch also ends when its replies are large or its turn is used up, which bounds the memory of a
+// connection and the delay of the others. The returned transport.State says how to continue.
+//
+// A parked read cannot simply block the connection: the fill that it waits for may be a later
+// request on the same connection. That is why the second way exists.
 type executor struct {
 	srv       *Server
 	owner     owner.Caller
@@ -375,27 +401,6 @@ func (e *executor) disconnected(rest []byte, at reading) {
 	}
 }
 
-// releaseLease releases the lease of a fill that is not executed.
-func (e *executor) releaseLease(req *protocol.Request, at reading) {
-	malformed := req.Err.Kind != protocol.NoError && req.Err.Cause == protocol.CauseLine
-	if !malformed && (req.Verb == protocol.VerbLS || req.Verb == protocol.VerbLeaseSet) {
-		e.giveBack(req, at)
-	}
-}
-
-// giveBack releases the lease that a request names. It returns false if the client cannot have one for the key.
-func (e *executor) giveBack(req *protocol.Request, at reading) bool {
-	if e.auth.rightsOn(req.Key)&access.Read == 0 {
-		return false
-	}
-	hash := shard.Hash(req.Key)
-	_, err := e.owner.GiveBack(at.now, hash, req.Key, lease.Token(req.Token))
-	if place, ok := e.srv.routes.RouteHash(hash); ok && errors.Is(err, owner.ErrNotOwner) {
-		e.srv.sendToOwner(place, e.lane, voidFill(req.Key, req.Token))
-	}
-	return true // on any other error the owner is stopping, which ends all leases
-}
-
 // reserveSlot reserves the place of a late reply, behind the replies of the batch.
 func (e *executor) reserveSlot(cancel func()) *reply.Slot {
 	at := &reply.Slot{Cancel: cancel}
@@ -533,9 +538,8 @@ func (e *executor) rejectMalformed(req *protocol.Request) {
 	}
 }
 
-// fail has the request repeated if its value is on disk, and forwards it if another node owns the shard.
-// Otherwise it replies with the
-// error, unless the request has noreply: as in memcached, such a client reads no reply, and
+// fail retries the request if its value is on disk, and forwards it if another node owns the shard. Otherwise it
+// replies with the error, unless the request has noreply: as in memcached, such a client reads no reply, and
 // would take the error for the reply to its next command.
 func (e *executor) fail(req *protocol.Request, err error) {
 	if e.disk.needed = errors.Is(err, owner.ErrOnDisk); e.disk.needed || e.forwardToOwner(req, err) {

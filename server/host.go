@@ -39,10 +39,10 @@ func (s *Server) openAllShards(k singleNodeKeeper) error {
 	return nil
 }
 
-// Host controls what a Server serves. Only one goroutine may use it.
+// Host lets the control plane decide what a Server serves. Only one goroutine may use it, except for Expect and Receive.
 type Host struct{ srv *Server }
 
-// Host returns the control of what s serves.
+// Host returns the handle through which the control plane opens and closes the shards of s.
 func (s *Server) Host() Host { return Host{s} }
 
 // Clock reads both clocks at the same time. Extend takes the end of a session by both.
@@ -125,19 +125,34 @@ func (h Host) Rest(id shard.Session) []shard.ID {
 	return quiet
 }
 
-// Open, Raise and Close are those of owner.Owner.
+// Open starts to serve a shard. The control plane calls it after Extend, when the cluster has
+// assigned the shard to this node's session; a node without a cluster opens all shards at its start.
+// Open returns an error, and opens nothing, if there is no session or if the epoch is not above all
+// epochs that the shard has had on this node.
 func (h Host) Open(id shard.ID, st owner.Start) error { return h.srv.owner.Open(id, st) }
-func (h Host) Raise(id shard.ID, to shard.Epoch)      { h.srv.owner.Raise(id, to) }
-func (h Host) Close(id shard.ID)                      { h.srv.owner.Close(id) }
 
-// Copy begins to copy the values of a shard that is about to move to another node. It returns nil
-// unless the shard is served at that epoch.
+// Raise moves a shard to a higher epoch. The control plane calls it when the cluster has agreed on
+// a new epoch and this node is still the owner, as after a cancelled move. The shard's leases end,
+// and everything else stays. A shard that Leave has closed is served again. Raise ignores an epoch
+// that is not higher.
+func (h Host) Raise(id shard.ID, to shard.Epoch) { h.srv.owner.Raise(id, to) }
+
+// Close stops serving a shard. The control plane calls it when another node has become the owner,
+// and before it opens an open shard for a new tenure. When Close returns, no command can affect the
+// shard, and its parked readers have been rejected.
+func (h Host) Close(id shard.ID) { h.srv.owner.Close(id) }
+
+// Copy begins to copy the values of a shard for its next owner. The control plane calls it in a
+// planned move, before Leave, while the shard is still served. Copy returns nil if the shard is
+// not open at that epoch, or is already being copied.
 func (h Host) Copy(id shard.ID, at shard.Epoch) *owner.Copy { return h.srv.owner.Copy(id, at) }
 
 // Expect is called, by any goroutine, before this node replies that it is ready to take over a shard.
 func (h Host) Expect(id shard.ID, at shard.Epoch) { h.srv.owner.Expect(id, at) }
 
-// Receive is called, by any goroutine, with each batch of another node's Copy; see owner.Owner.Receive.
+// Receive stores a batch of the current owner's Copy. The control plane calls it on the next owner,
+// before OpenMoved, from any goroutine. Batches are numbered from 1, and a repeated one is ignored.
+// False without an error means that the sender should retry the batch shortly.
 func (h Host) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte) (bool, error) {
 	return h.srv.owner.Receive(id, at, number, batch)
 }

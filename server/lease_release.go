@@ -2,15 +2,20 @@ package server
 
 import (
 	"bytes"
+	"errors"
 	"strconv"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/access"
+	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
 
-// Requests that this node sends to an owner itself, mostly to release a lease.
+// The release of leases whose fills are not executed, and the requests that this node itself sends to an
+// owner for that.
 
 // forwardRejected sends the follow-up of a malformed request to the owner: the lease of a fill
 // is released, or the old value is removed. It returns false if nothing was sent.
@@ -75,4 +80,25 @@ func grantedToken(reply []byte) (uint64, bool) {
 		}
 	}
 	return 0, false
+}
+
+// releaseLease releases the lease of a fill that is not executed.
+func (e *executor) releaseLease(req *protocol.Request, at reading) {
+	malformed := req.Err.Kind != protocol.NoError && req.Err.Cause == protocol.CauseLine
+	if !malformed && (req.Verb == protocol.VerbLS || req.Verb == protocol.VerbLeaseSet) {
+		e.giveBack(req, at)
+	}
+}
+
+// giveBack releases the lease that a request names. It returns false if the client cannot have one for the key.
+func (e *executor) giveBack(req *protocol.Request, at reading) bool {
+	if e.auth.rightsOn(req.Key)&access.Read == 0 {
+		return false
+	}
+	hash := shard.Hash(req.Key)
+	_, err := e.owner.GiveBack(at.now, hash, req.Key, lease.Token(req.Token))
+	if place, ok := e.srv.routes.RouteHash(hash); ok && errors.Is(err, owner.ErrNotOwner) {
+		e.srv.sendToOwner(place, e.lane, voidFill(req.Key, req.Token))
+	}
+	return true // on any other error the owner is stopping, which ends all leases
 }

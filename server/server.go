@@ -1,12 +1,3 @@
-// Package server executes the commands of clients, in the shards that this node owns, and
-// forwards the others to their owners.
-//
-//	client.go             requests and replies of one connection, for package transport
-//	executor.go           parses requests and selects the command
-//	cmd_*.go              the commands
-//	forwarded_request.go  requests for other nodes; peer_conn.go is the other side
-//	sampler.go            latencies and hot keys; monitor.go finds slow nodes
-//	host.go               what this node serves, for package shard/consensus
 package server
 
 import (

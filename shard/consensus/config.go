@@ -80,11 +80,12 @@ type Host interface {
 	// Lapse ends a session. When it returns the gates are closed, waiters were rejected, and
 	// nothing of the session is left.
 	Lapse(s shard.Session)
-	// Open starts to serve a shard, with no lease state except moved, which a former owner's
-	// Leave returned; nil: there is none. It may use values from the end of the epoch before.
+	// Open starts to serve a shard. It is called during a session, when the State has assigned the
+	// shard to it. The shard has no lease state except moved, which is what the former owner's Leave
+	// returned, or nil. The Host may use values from the end of the previous epoch.
 	Open(id shard.ID, st control.Start, moved []byte) error
-	// Raise continues with a shard at a higher epoch: leases end, everything else stays. It
-	// reopens a gate that Leave has closed.
+	// Raise is called when an open shard has got a higher epoch and this node still owns it. Leases
+	// end, and everything else stays. It reopens a gate that Leave has closed.
 	Raise(id shard.ID, to shard.Epoch)
 	// Copy returns the values of a shard that is about to move, while it is served; nil if it is not
 	// served at that epoch.
@@ -102,7 +103,8 @@ type Host interface {
 	// Rest is Lapse for a clean stop, before the session expires. It returns the shards that
 	// were open and had no outstanding writer when their gates closed.
 	Rest(s shard.Session) []shard.ID
-	// Close stops serving a shard and drops its contents.
+	// Close stops serving a shard and drops its contents. It is called when another node has become
+	// the owner, and before an open shard is opened for a new tenure.
 	Close(id shard.ID)
 }
 
