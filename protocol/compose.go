@@ -117,7 +117,7 @@ func (c *composer) exptime(b []byte) []byte { return strconv.AppendInt(append(b,
 
 func (c *composer) plainKey(b, key []byte) []byte {
 	if !PlainKey(key) {
-		c.fail("a key has 1 to %d bytes, none of them a blank or a control byte", MaxKey)
+		c.fail("a key has 1 to %d bytes, without spaces or control bytes", MaxKey)
 	}
 	return append(append(b, ' '), key...)
 }

@@ -22,7 +22,7 @@ func (c *composer) anyKey(b []byte) (_ []byte, base64 bool) {
 		return append(append(b, ' '), c.Key...), false
 	}
 	if len(c.Key) == 0 || keyEncoding.EncodedLen(len(c.Key)) > MaxKey {
-		c.fail("a key has 1 to %d bytes; with blanks or control bytes among them, 1 to %d", MaxKey, MaxKey/4*3)
+		c.fail("a key has 1 to %d bytes, or 1 to %d if it contains spaces or control bytes", MaxKey, MaxKey/4*3)
 	}
 	return keyEncoding.AppendEncode(append(b, ' '), c.Key), true
 }
@@ -146,7 +146,7 @@ func (c *composer) fill(b []byte) []byte {
 
 func (c *composer) checkTag(tag []byte) {
 	if !validTag(tag) {
-		c.fail("a tag has 1 to %d bytes, none of them a blank or a control byte", MaxTag)
+		c.fail("a tag has 1 to %d bytes, without spaces or control bytes", MaxTag)
 	}
 }
 

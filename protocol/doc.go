@@ -1,5 +1,5 @@
 // Package protocol parses and composes the requests and replies of the wire, for servers
-// and for clients. It has all limits of the wire, and no state but that of a request that
+// and for clients. It defines all limits of the protocol. Its only state is a request that
 // has not arrived completely. It does no I/O, reads no clock and imports only the
 // standard library.
 //

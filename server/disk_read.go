@@ -24,7 +24,7 @@ type diskRead struct {
 
 const (
 	fetchBytes = 256 << 10
-	// Rows beyond one reply to another node would be read in vain, and again for the next reply.
+	// Rows beyond one reply to another node would be read without being used, and read again for the next reply.
 	peerFetchBytes = peerBatchBytes * 3 / 2
 
 	// After these times a value counts as lost. Requests of another node have one limit for all that arrived together, because

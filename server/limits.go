@@ -97,7 +97,7 @@ var ErrMemory = errors.New("too little memory")
 func leaseLimits(memory int64, shards uint32) (lease.Limits, error) {
 	floor := max(memory/guaranteedShareOf, guaranteedMemory) / int64(shards) / perGuaranteed
 	if floor < minGuaranteed {
-		return lease.Limits{}, fmt.Errorf("%w for %d shards: their leases alone may take %d MiB, so give %d MiB, or create a new cluster with fewer shards",
+		return lease.Limits{}, fmt.Errorf("%w for %d shards: their leases alone may take %d MiB, so give the node %d MiB, or create a new cluster with fewer shards",
 			ErrMemory, shards, mib(minGuaranteed*perGuaranteed*int64(shards)), mib(guaranteedShareOf*minGuaranteed*perGuaranteed*int64(shards)))
 	}
 	n := int(min(floor, maxGuaranteed))

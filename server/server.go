@@ -340,7 +340,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	s.cancel()
 	// 4. Connections write their replies and close.
 	if unread := s.transport.Drain(ctx); unread > 0 {
-		s.log.Warn("closed connections whose clients had not read their replies", "clients", unread, "cause", context.Cause(ctx))
+		s.log.Warn("closed connections whose clients had not read their replies", "clients", unread, "error", context.Cause(ctx))
 	}
 	s.stopPeerConns()
 	s.background.Wait() // only connections start background commands

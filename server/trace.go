@@ -15,7 +15,7 @@ func (s *Server) trace(to io.Writer) <-chan struct{} {
 	}
 	w, refusal := s.watchers.join(traceKinds)
 	if w == nil {
-		s.log.Warn("cannot trace client commands", "reason", refusal)
+		s.log.Warn("cannot trace client commands", "error", refusal)
 		close(done)
 		return done
 	}

@@ -83,7 +83,7 @@ func TestUnixSocketReplacesNothingElse(t *testing.T) {
 	path := process.SocketPath(t)
 	start(t, func(c *Config) { c.UnixSocket = path })
 	_, err := tryServer(t, path)
-	require.ErrorContains(t, err, "another process listens there")
+	require.ErrorContains(t, err, "another process is listening on it")
 	p := dialUnix(t, path)
 	p.send("mn\n")
 	p.expect("MN")

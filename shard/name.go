@@ -13,7 +13,7 @@ const MaxName = 64
 
 // CheckName returns ErrName, wrapped in a sentence that quotes the name, unless
 // the name is 1 to MaxName letters, digits, dots, dashes or underscores. Ids
-// stand in log lines, file names and rows of the fence table, where anything
+// appear in log lines, file names and rows of the fence table, where anything
 // else would have to be quoted.
 func CheckName(name string) error {
 	ok := len(name) >= 1 && len(name) <= MaxName
@@ -23,7 +23,7 @@ func CheckName(name string) error {
 			c == '.' || c == '-' || c == '_'
 	}
 	if !ok {
-		return fmt.Errorf("%.80q %w: 1 to %d letters, digits, dots, dashes and underscores make one",
+		return fmt.Errorf("%.80q %w: use 1 to %d letters, digits, dots, dashes and underscores",
 			name, ErrName, MaxName)
 	}
 	return nil

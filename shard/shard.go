@@ -1,4 +1,4 @@
-// Package shard holds the pure facts of placement: which shard a key belongs
+// Package shard defines the basic types of sharding: which shard a key belongs
 // to, and which owner serves a shard at which epoch. It does no I/O and reads
 // no clock.
 package shard

@@ -122,7 +122,7 @@ func TestExitCodes(t *testing.T) {
 	}{
 		"a bad flag":         {[]string{"--memory", "x"}, 2, "--memory: "},
 		"memcached's flag":   {[]string{"-m", "64"}, 2, "unknown flag: -m (--help lists all flags; for memcached's flags use: leasecached memcached ...)"},
-		"too many shards":    {[]string{"--ephemeral", "--memory", "64MiB", "--shards", "65536", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"}, 2, "give 800 MiB, or create a new cluster with fewer shards"},
+		"too many shards":    {[]string{"--ephemeral", "--memory", "64MiB", "--shards", "65536", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"}, 2, "give the node 800 MiB, or create a new cluster with fewer shards"},
 		"a second process":   {append(ports, "--data-dir", dir), 1, "use another --data-dir"},
 		"a port in use":      {[]string{"--ephemeral", "--listen", addr, "--admin", "127.0.0.1:0"}, 1, "address already in use: use another port with --listen HOST:PORT"},
 		"beyond loopback":    {append(ports, "--listen", ":0"), 2, "--insecure"},

@@ -27,8 +27,8 @@ func TestGrants(t *testing.T) {
 		require.Equal(t, want, gs.On([]byte(key)).String(), key)
 	}
 	for text, want := range map[string]string{
-		"": "not a right", "read,=a": "not a right", "read=": "empty prefix", "read,fence=a": "by itself", "read=a:*": "no pattern",
-		"read=a b": "without blanks", "read=a\x1b": "without blanks", "read=\xff": "without blanks",
+		"": "not a right", "read,=a": "not a right", "read=": "empty prefix", "read,fence=a": "by itself", "read=a:*": "not a pattern",
+		"read=a b": "without spaces", "read=a\x1b": "without spaces", "read=\xff": "without spaces",
 	} {
 		require.ErrorContains(t, new(Grant).UnmarshalText([]byte(text)), want, text)
 	}

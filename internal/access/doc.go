@@ -1,12 +1,13 @@
-// Package access knows who a client is and what it may do.
+// Package access authenticates clients and holds their rights.
 //
 //	rights.go     rights, by key prefix
 //	document.go   the users that the nodes agree on
 //	file.go       the users of memcached's authentication file
-//	directory.go  both together, as one node applies them
+//	directory.go  combines both kinds of users on one node
 //	login.go      checks a secret; guesses.go slows down clients that guess
-//	crowd.go      limits the connections of clients that are not known yet; turns.go, their work
-//	audit.go      the record of refusals and administrative acts
+//	crowd.go      limits the connections of clients that have not logged in
+//	turns.go      limits the work that such clients cause
+//	audit.go      the audit log of refusals and administrative actions
 //
-// It knows neither commands nor routes: the server and the admin port decide which right a request needs.
+// The package does not know commands or routes: the server and the admin port decide which right a request needs.
 package access

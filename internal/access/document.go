@@ -64,7 +64,7 @@ func (d *Document) DropFiles(members []string) {
 // CheckName returns an error if a new user cannot have the name. A name fits a login, a token and a certificate.
 func CheckName(name string) error {
 	if !regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`).MatchString(name) {
-		return fmt.Errorf("%q is not a user's name: use up to 64 letters, digits and . _ @ -, with a letter or digit first", name)
+		return fmt.Errorf("%q is not a valid user name: use up to 64 letters, digits and . _ @ -, with a letter or digit first", name)
 	}
 	return nil
 }

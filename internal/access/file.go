@@ -56,14 +56,14 @@ func parseUsers(text string, log *slog.Logger) (list []fileLine, err error) {
 		case !ok || strings.IndexByte(line, 0) >= 0:
 			return nil, fmt.Errorf("line %d is not user:password", i+1)
 		case strings.TrimSpace(user) != user || strings.TrimSpace(password) != password:
-			log.Warn("a user name or password in the authentication file begins or ends with a blank, which clients must send", "line", i+1)
+			log.Warn("a user name or password in the authentication file begins or ends with a space; clients must send that space too", "line", i+1)
 		case !utf8.ValidString(line):
 			log.Warn("a line of the authentication file is not in UTF-8; clients must send the same bytes", "line", i+1)
 		}
 		list = append(list, fileLine{user, password})
 	}
 	if len(list) == 0 {
-		return nil, errors.New("it has no line user:password")
+		return nil, errors.New("it has no line of the form user:password")
 	}
 	return list, nil
 }

@@ -45,7 +45,7 @@ func TestUserFile(t *testing.T) {
 	require.Contains(t, log.String(), "ignored_from_line=9")
 
 	// What follows can be meant, and then locks nobody out.
-	for text, want := range map[string]string{"x:y\nann: secret\n": "which clients must send", "x:y\nann:gr\xfcn\n": "is not in UTF-8"} {
+	for text, want := range map[string]string{"x:y\nann: secret\n": "clients must send that space", "x:y\nann:gr\xfcn\n": "is not in UTF-8"} {
 		log.Reset()
 		_, err = readFile(writeUsers(t, text), slog.New(slog.NewTextHandler(&log, nil)))
 		require.NoError(t, err)
@@ -54,7 +54,7 @@ func TestUserFile(t *testing.T) {
 	}
 
 	for text, want := range map[string]string{
-		"": "it has no line user:password", "\n# ann:x\n": "it has no line user:password", "a:b\n\nann\n": "line 3 is not", "a:b\nann\n": "line 2 is not", "a\x00b:c": "line 1 is not",
+		"": "it has no line of the form user:password", "\n# ann:x\n": "it has no line of the form user:password", "a:b\n\nann\n": "line 3 is not", "a:b\nann\n": "line 2 is not", "a\x00b:c": "line 1 is not",
 		"a:" + strings.Repeat("x", 253): "longer than 254 bytes", strings.Repeat("a", 70<<10): "too large",
 	} {
 		_, err := readFile(writeUsers(t, text), quiet)

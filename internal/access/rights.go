@@ -68,11 +68,11 @@ func (g *Grant) UnmarshalText(text []byte) error {
 	case limited && prefix == "": // often a variable of a script that was not set
 		return fmt.Errorf("%q has an empty prefix: for all keys leave out the =", text)
 	case limited && g.Rights&Fence != 0:
-		return fmt.Errorf("%q: a fence counts for all keys of a shard, so give the right fence by itself, without a prefix", text)
+		return fmt.Errorf("%q: a fence applies to all keys of a shard, so give the right fence by itself, without a prefix", text)
 	case strings.HasSuffix(prefix, "*"):
-		return fmt.Errorf("%q: a prefix is no pattern, so leave out the *", text)
+		return fmt.Errorf("%q: a prefix is not a pattern, so leave out the *", text)
 	case len(prefix) > maxPrefix, !utf8.ValidString(prefix), strings.ContainsFunc(prefix, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }):
-		return fmt.Errorf("%q: a prefix has at most %d bytes of text without blanks", text, maxPrefix)
+		return fmt.Errorf("%q: a prefix has at most %d bytes of text without spaces", text, maxPrefix)
 	}
 	return nil
 }

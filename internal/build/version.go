@@ -1,4 +1,4 @@
-// Package build says what the program was built from.
+// Package build reports the version from which the program was built.
 package build
 
 import (

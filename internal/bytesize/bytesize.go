@@ -1,4 +1,4 @@
-// Package bytesize reads and writes sizes as the command lines have them.
+// Package bytesize parses and formats sizes such as 64MiB, as used in flags.
 package bytesize
 
 import (

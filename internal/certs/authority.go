@@ -33,7 +33,7 @@ func keyBeside(ca string) string { return filepath.Join(filepath.Dir(ca), "ca.ke
 func NewAuthority(dir string) (*Authority, error) {
 	path := InDir(dir).CA
 	if exists(path) || exists(keyBeside(path)) {
-		return nil, fmt.Errorf("%s has an authority already: `leasectl ca issue` makes more certificates with it", dir)
+		return nil, fmt.Errorf("%s already has an authority: `leasectl ca issue` makes more certificates with it", dir)
 	}
 	key, keyText, err := newKey()
 	if err != nil {

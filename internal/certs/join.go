@@ -57,7 +57,7 @@ func (t *Token) Join(ctx context.Context, addrs []string, f Files, log *slog.Log
 		}
 		if why := neterror.Text(err); why != logged && ctx.Err() == nil {
 			logged = why
-			log.Warn("got no certificate for the join token; retrying", "why", why)
+			log.Warn("cannot get a certificate for the join token; retrying", "error", why)
 		}
 		select {
 		case <-time.After(joinRetry):
@@ -118,7 +118,7 @@ func (t *Token) verifyCluster(s tls.ConnectionState) error {
 			return verifyNode(s.PeerCertificates, poolOf(c), x509.ExtKeyUsageServerAuth)
 		}
 	}
-	return errors.New("the node has another authority than the join token: check --join")
+	return errors.New("the node and the join token belong to different authorities: check --join")
 }
 
 // joinServer also shows the authorities, of which a new node knows only a hash.

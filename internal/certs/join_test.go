@@ -35,9 +35,9 @@ func TestJoin(t *testing.T) {
 	public := must(x509.MarshalPKIXPublicKey(authority(t).key.Public()))
 	other := must(a.Token(n1, time.Hour, time.Hour))
 	for why, text := range map[string]string{
-		"expired":           must(a.Token(n4, time.Hour, -time.Minute)),
-		"was not made with": other[:len(other)-len(secret)] + secret,
-		"another authority": must(authority(t).Token(n4, time.Hour, time.Hour)),
+		"expired":               must(a.Token(n4, time.Hour, -time.Minute)),
+		"was not made with":     other[:len(other)-len(secret)] + secret,
+		"different authorities": must(authority(t).Token(n4, time.Hour, time.Hour)),
 	} {
 		_, err := must(ParseToken(text)).ask(t.Context(), addr, public)
 		require.ErrorContains(t, err, why)

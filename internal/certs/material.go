@@ -97,7 +97,7 @@ func (m *material) checkNode() error {
 // logs can omit repetitions.
 func verifyNode(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) error {
 	if len(chain) == 0 {
-		return errors.New("no certificate was shown: the cluster port is for nodes")
+		return errors.New("no certificate was presented: the cluster port is for nodes")
 	}
 	leaf := chain[0]
 	name := leaf.Subject.CommonName
@@ -114,7 +114,7 @@ func verifyNode(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtK
 	case invalid.Reason == x509.IncompatibleUsage:
 		return fmt.Errorf("the certificate of %.64q lacks an extended key usage: a node needs serverAuth and clientAuth", name)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return fmt.Errorf("the certificate of %.64q is from an unknown authority, %.64q: all nodes need it in their CA file, and intermediates behind the certificate", name, leaf.Issuer.CommonName)
+		return fmt.Errorf("the certificate of %.64q is from an unknown authority, %.64q: all nodes need it in their CA file, and intermediates after the certificate", name, leaf.Issuer.CommonName)
 	}
 	return fmt.Errorf("the certificate of %.64q is invalid: %w", name, err)
 }

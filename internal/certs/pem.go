@@ -42,9 +42,9 @@ func parseCertificates(source string, text []byte) (all []*x509.Certificate, err
 	}
 	switch {
 	case begun > 0:
-		return nil, fmt.Errorf("%s is cut short or damaged", source)
+		return nil, fmt.Errorf("%s is truncated or damaged", source)
 	case len(all) == 0 && hasKey(text):
-		return nil, fmt.Errorf("%s has no certificate, but a key", source)
+		return nil, fmt.Errorf("%s contains a key, but no certificate", source)
 	case len(all) == 0:
 		return nil, fmt.Errorf("%s has no certificate in PEM form: openssl converts DER and PKCS#12", source)
 	}

@@ -34,7 +34,7 @@ func TestWrongFilesNameTheCause(t *testing.T) {
 	c := must(f.read())
 	for why, wrong := range map[string]contents{
 		"wrong order":        {c.ca + c.cert, c.key, c.ca},
-		"but a key":          {c.key, c.cert, c.ca},
+		"contains a key":     {c.key, c.cert, c.ca},
 		"has no private key": {c.cert, c.cert, c.ca},
 		"damaged":            {c.cert, c.key, "# " + c.ca},
 	} {

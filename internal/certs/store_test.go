@@ -26,8 +26,8 @@ func TestBadFilesKeepTheOldOnes(t *testing.T) {
 	must(a.Issue(expired, n1, -time.Minute))
 	for why, c := range map[string]contents{
 		"must be the key of":   {next.cert, old.key, old.ca},
-		"tls.crt is cut short": {next.cert[:200], next.key, old.ca},
-		"ca.crt is cut short":  {old.cert, old.key, old.ca + old.ca[:200]},
+		"tls.crt is truncated": {next.cert[:200], next.key, old.ca},
+		"ca.crt is truncated":  {old.cert, old.key, old.ca + old.ca[:200]},
 		"has no certificate":   {old.cert, old.key, ""},
 		"unknown authority":    {old.cert, old.key, string(encodeCertificates(authority(t).cert))},
 		"role client":          must(issue(t, a, Subject{Role: RoleClient, Name: "ann"}).read()),

@@ -1,5 +1,5 @@
-// Package neterror makes the texts of network errors comparable, for logs that omit what they have
-// logged before.
+// Package neterror normalises the texts of network errors, so that a caller can recognise a repeated
+// error and log it only once.
 package neterror
 
 import "regexp"

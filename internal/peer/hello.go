@@ -95,7 +95,7 @@ func parseHello(b []byte, checkName func(string) error) (Hello, error) {
 	var h Hello
 	for _, field := range [...]*string{&h.Cluster, &h.Node, &h.Birth} {
 		if len(b) < 1 || len(b) < 1+int(b[0]) {
-			return Hello{}, fmt.Errorf("%w: cut short", errDamaged)
+			return Hello{}, fmt.Errorf("%w: truncated", errDamaged)
 		}
 		*field = string(b[1 : 1+int(b[0])])
 		b = b[1+int(b[0]):]

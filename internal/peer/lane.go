@@ -97,7 +97,7 @@ func (l *lane) failed(c *conn, err error) {
 		}
 		if text := neterror.Text(err); text != l.mu.logged && !l.pool.closed() {
 			l.mu.logged = text
-			l.pool.cfg.Log.Warn("no connection to another node; the next request retries", "node", l.node, "err", text)
+			l.pool.cfg.Log.Warn("cannot connect to another node; the next request retries", "node", l.node, "error", text)
 		}
 	}
 	l.mu.Unlock()

@@ -73,7 +73,7 @@ func (l *Listener) Serve(h Handler) error {
 			// Probably out of file descriptors: retry when others have closed.
 			pause = min(max(2*pause, 5*time.Millisecond), time.Second)
 			if l.refusals.admits("", err.Error(), time.Now()) {
-				l.cfg.Log.Warn("cannot accept a connection on the cluster port; retrying", "err", err)
+				l.cfg.Log.Warn("cannot accept a connection on the cluster port; retrying", "error", err)
 			}
 			select {
 			case <-time.After(pause):
@@ -277,7 +277,7 @@ func (l *Listener) refused(nc net.Conn, err error) {
 	text := strings.ReplaceAll(err.Error(), nc.RemoteAddr().String(), host)
 	text = text[:min(len(text), maxRefusalText)]
 	if l.refusals.admits(host, text, time.Now()) {
-		l.cfg.Log.Warn("rejected a connection from another node", "from", host, "err", text)
+		l.cfg.Log.Warn("rejected a connection from another node", "from", host, "error", text)
 	}
 }
 

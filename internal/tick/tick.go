@@ -1,6 +1,6 @@
-// Package tick makes periodic work coincide, so that an idle process wakes up less often. Periods begin
-// at their multiples on the wall clock, so the work of several nodes coincides too. A clock that is set
-// makes one period shorter, and none longer.
+// Package tick aligns periodic work, so that an idle process wakes up less often. A period begins at a
+// multiple of its length on the wall clock, so the work of several nodes is aligned too. Setting the
+// clock can shorten one period, but never lengthens one.
 package tick
 
 import "time"

@@ -1,4 +1,4 @@
-// Package uring receives from and sends to many sockets with one system call. It is no event
+// Package uring receives from and sends to many sockets with one system call. It is not an event
 // loop: each operation has completed, or would block, when Do returns, and the kernel no longer
 // uses the buffers and descriptors. To learn when a socket is ready, use epoll.
 //

@@ -185,7 +185,7 @@ func TestMetricsOfACluster(t *testing.T) {
 	want, err := os.ReadFile("testdata/metrics.txt")
 	require.NoError(t, err)
 	require.Equal(t, string(want), series.String())
-	require.NoError(t, testutil.GatherAndCompare(registry, strings.NewReader("# HELP leasecache_disk_failing Whether this node cannot write to its data directory.\n"+
+	require.NoError(t, testutil.GatherAndCompare(registry, strings.NewReader("# HELP leasecache_disk_failing Whether writes to this node's data directory are failing.\n"+
 		"# TYPE leasecache_disk_failing gauge\nleasecache_disk_failing 1\n"), "leasecache_disk_failing"))
 }
 

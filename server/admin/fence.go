@@ -22,7 +22,7 @@ func (s *Server) fence(r *http.Request) (any, error) {
 	_, cluster, _ := s.srv.Node()
 	switch {
 	case req.Cluster != cluster:
-		return nil, httpError{http.StatusConflict, fmt.Sprintf("this node is in cluster %s, but the fence is of cluster %q: fence the rows of %s", cluster, req.Cluster, cluster)}
+		return nil, httpError{http.StatusConflict, fmt.Sprintf("this node is in cluster %s, but the fence belongs to cluster %q: fence the rows of %s", cluster, req.Cluster, cluster)}
 	case req.Shard >= s.srv.ShardCount():
 		return nil, badRequest("there is no shard %d: the shards are numbered from 0 to %d", req.Shard, s.srv.ShardCount()-1)
 	case req.Token == 0:

@@ -41,7 +41,7 @@ func (s *Server) flush(r *http.Request) (any, error) {
 // flushIntoDoubt gives every shard a new epoch in doubt. A shard is done when the epoch is agreed
 // on and its owner has applied it.
 func (s *Server) flushIntoDoubt(ctx context.Context) (any, error) {
-	s.log.Warn("an operator flushes all shards and puts them in doubt, because the database may have lost commits")
+	s.log.Warn("an operator is flushing all shards and putting them in doubt, because the database may have lost commits")
 	epochs, why := s.cluster.Doubt(ctx)
 	if len(epochs) == 0 {
 		return nil, httpError{http.StatusServiceUnavailable, fmt.Sprintf("nothing was done: %v", why)}

@@ -48,7 +48,7 @@ func (s *Server) Watched() bool {
 	return asked != nil && time.Since(*asked) <= watchedFor
 }
 
-// ServeWaiting serves both ports while the node waits for a cluster, which can take as long as other nodes are away. It
+// ServeWaiting serves both ports while the node waits for a cluster, which can take as long as other nodes are down. It
 // replies to health checks, to leasectl, and to Prometheus, whose alerts need a value. stop closes the ports for New, which
 // also reports a port that is in use.
 func ServeWaiting(o Options, why func() string, log *slog.Logger) (stop func()) {
@@ -67,7 +67,7 @@ func waitingRoutes(why func() string) http.Handler {
 	mux := healthRoutes(func() error { return fmt.Errorf("not in a cluster yet: %s", why()) },
 		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-			_, _ = fmt.Fprint(w, "# HELP leasecache_ready Whether this node may serve.\n# TYPE leasecache_ready gauge\nleasecache_ready 0\n")
+			_, _ = fmt.Fprint(w, "# HELP leasecache_ready Whether this node is ready to serve requests.\n# TYPE leasecache_ready gauge\nleasecache_ready 0\n")
 		}))
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		writeError(w, httpError{http.StatusServiceUnavailable, "the node is not in a cluster yet: " + why()})

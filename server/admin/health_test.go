@@ -17,7 +17,7 @@ func TestAdminPortOfAWaitingNode(t *testing.T) {
 	}{
 		"/healthz":       {200, "ok\n"},
 		"/readyz":        {503, "not in a cluster yet: 2 of the 3 nodes found\n"},
-		"/metrics":       {200, "# HELP leasecache_ready Whether this node may serve.\n# TYPE leasecache_ready gauge\nleasecache_ready 0\n"},
+		"/metrics":       {200, "# HELP leasecache_ready Whether this node is ready to serve requests.\n# TYPE leasecache_ready gauge\nleasecache_ready 0\n"},
 		"/api/v1/status": {503, `{"error":"the node is not in a cluster yet: 2 of the 3 nodes found"}` + "\n"},
 	} {
 		w := httptest.NewRecorder()

@@ -16,11 +16,11 @@ type signalCollector struct{ s *Server }
 const hotRanks = 5
 
 var (
-	commandTime      = desc("command_duration_seconds", "Time from the arrival of a client's request to its reply, forwarding included, without reads that wait for a fill. Estimated from a sample.", "verb")
+	commandTime      = desc("command_duration_seconds", "Time from the arrival of a client's request to its reply, including forwarding. Excludes reads that wait for a fill. Estimated from a sample.", "verb")
 	invalidationTime = desc("invalidation_duration_seconds", "Duration of the commands ld, lt, lw, delete, md and flush_all. Estimated from a sample.")
 	loadTime         = desc("load_duration_seconds", "Time from the grant of a lease to its stored fill: the client's read of the database.")
 	waitTime         = desc("reader_wait_duration_seconds", "Time that readers waited for the fill of another reader.")
-	stallTime        = desc("stall_duration_seconds", "How late a timer ran that is due about five times a second. It is late while the process is paused or lacks processor time.")
+	stallTime        = desc("stall_duration_seconds", "Delay of a timer that fires about five times a second. It grows while the process is paused or short of CPU time.")
 	probeTime        = desc("peer_probe_duration_seconds", "Round trips of probes to another node, along the path of forwarded requests. Probes that timed out count too.", "peer")
 	probeFailures    = desc("peer_probe_failures_total", "Probes without a reply.", "peer")
 	forwardTime      = desc("peer_request_duration_seconds", "Duration of requests for one key that were forwarded to another node. Estimated from a sample.", "peer")
@@ -30,14 +30,14 @@ var (
 	evictedUnread  = desc("evictions_unread_total", "Items evicted to make room that no client had read.")
 	accessRefusals = desc("access_refusals_total", "Refused logins and requests, on any port. The audit log has the details.")
 	flushCount     = desc("flushes_total", "Flushes of this node's values.")
-	oldestDoubtAge = desc("oldest_doubt_age_seconds", "Age of the oldest doubt of a key, a tag or a shard; 0 without one. That of a shard begins again with a new owner.")
+	oldestDoubtAge = desc("oldest_doubt_age_seconds", "Age of the oldest doubt of a key, a tag or a shard; 0 without one. The age of a shard's doubt restarts when the shard gets a new owner.")
 	hotKeyRate     = desc("hot_key_requests_per_second", "Requests for this node's hottest keys in the last 10 to 20 seconds, by rank from 1 to 5. leasectl hotkeys names them.", "rank")
-	hotKeyShare    = desc("hot_key_share_ratio", "Part of this node's requests that its hottest keys have, by rank from 1 to 5.", "rank")
+	hotKeyShare    = desc("hot_key_share_ratio", "Fraction of this node's requests that go to its hottest keys, by rank from 1 to 5.", "rank")
 	processLimit   = desc("memory_limit_bytes", "The setting --memory, or the value of cache_memlimit.")
-	certificateEnd = desc("certificate_expiry_timestamp_seconds", "When a certificate expires: node is this node's, ca the first of its authorities to expire. Only with TLS.", "certificate")
+	certificateEnd = desc("certificate_expiry_timestamp_seconds", "Expiry time of this node's certificate (node) and of the first of its authorities to expire (ca). Only with TLS.", "certificate")
 	raftHasLeader  = desc("raft_has_leader", "Whether this node knows a Raft leader.")
 	raftVoters     = desc("raft_voters", "Members that vote.")
-	memberStates   = desc("nodes", "Members as last agreed on, by state: alive (with a session) or down.", "state")
+	memberStates   = desc("nodes", "Members of the cluster as this node last knew them, by state: alive (with a session) or down.", "state")
 )
 
 // Describe sends nothing, like that of collector.

@@ -33,11 +33,11 @@ const metricsPageHead = `# Metrics
 
 <!-- Generated: go test ./server/admin -run TestMetricsPage -write-metrics -->
 
-'GET /metrics' of the admin port and of the health port has these for Prometheus, beside those of Go ('go_') and of the
+'GET /metrics' on the admin port and on the health port serves these Prometheus metrics, and those of Go ('go_') and of the
 process ('process_'). [observe.md](../operate/observe.md) says how latencies and hot keys are measured, and has queries.
 
-- Released names, labels and units do not change. Counters begin with the process; 'stats reset' does not affect them.
-- No label has a key or a client. 'peer' has a value for each other member, and all other labels have a fixed set of values.
+- Released names, labels and units do not change. Counters start at zero when the process starts; 'stats reset' does not affect them.
+- No label contains a key or a client. 'peer' has a value for each other member, and all other labels have a fixed set of values.
 - Histograms have 19 buckets from 10 µs to 10 s, in steps of 1, 2.5 and 5. A 'verb' appears with its first request.
 - Metrics of the disk tier need '--disk'. Those of Raft, sessions and moves need a data directory.
 

@@ -58,7 +58,7 @@ func (s *Server) ask(ctx context.Context, nodes []string, path string, query url
 		r := &replies[i]
 		r.Node = node
 		if fromNode(ctx) {
-			r.Err = errors.New("the request of a node is not passed on to others")
+			r.Err = errors.New("cannot forward another node's request")
 			continue
 		}
 		asking.Go(func() { r.Body, r.Err = s.srv.Query(ctx, node, path+"?"+query.Encode()) })

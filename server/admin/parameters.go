@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-var errCursor = badRequest("the cursor is not one that this cluster returned: begin again without it")
+var errCursor = badRequest("this cluster did not return that cursor: start again without it")
 
 // limitOf returns the parameter limit.
 func limitOf(r *http.Request, usual, most int) (int, error) {

@@ -148,7 +148,7 @@ func TestNodesOnlyGetAndDoNotPassOn(t *testing.T) {
 	n := start(t)
 	require.ErrorContains(t, n.admin.askNodes(t.Context(), api.PathFlush, nil)[0].Err, "not found")
 	asked := context.WithValue(t.Context(), askedByNode{}, true)
-	require.ErrorContains(t, n.admin.askNodes(asked, api.PathSignals, nil)[0].Err, "not passed on")
+	require.ErrorContains(t, n.admin.askNodes(asked, api.PathSignals, nil)[0].Err, "cannot forward another node's request")
 }
 
 func TestHotKeysAreSummed(t *testing.T) {

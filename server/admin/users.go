@@ -72,7 +72,7 @@ type userChange struct {
 
 func (c *userChange) prepare() (err error) {
 	if !slices.Contains([]string{api.UserAdd, api.UserSet, api.UserRotate, api.UserRetire, api.UserRemove}, c.Action) {
-		return fmt.Errorf("%q is no action: use add, set, rotate, retire or remove", c.Action)
+		return fmt.Errorf("%q is not an action: use add, set, rotate, retire or remove", c.Action)
 	}
 	if c.Action != api.UserRemove {
 		if err := access.CheckName(c.Name); err != nil {
@@ -122,7 +122,7 @@ func (c *userChange) apply(d *access.Document, members []string) error {
 		// The last rotation is not complete, or its reply was lost: clients still have the oldest secret.
 		u.Secrets = slices.Concat(c.secrets, u.Secrets[1:])
 		if !c.Force {
-			return refusef("%[1]s has two secrets: `leasectl user retire %[1]s` ends the older one, and --force replaces the newer one", c.Name)
+			return refusef("%[1]s has two secrets: `leasectl user retire %[1]s` revokes the older one, and --force replaces the newer one", c.Name)
 		}
 	default:
 		u.Secrets = slices.Concat(c.secrets, u.Secrets)

@@ -24,7 +24,7 @@ func TestUserCommands(t *testing.T) {
 		require.Equal(t, refusal == "", status == http.StatusOK, "%s: %s", fields, e.Error)
 		require.Contains(t, e.Error, refusal)
 	}
-	try(`"add","name":"a:b","allow":["read"]`, "not a user's name")
+	try(`"add","name":"a:b","allow":["read"]`, "not a valid user name")
 	try(`"add","name":"ann"`, "give ann rights")
 	try(`"add","name":"ann","allow":["read"],"secret":"short"`, "12 to 1024 bytes")
 	try(`"set","name":"ann","allow":["read"]`, "no user")

@@ -15,7 +15,7 @@ func (s *Server) countVerified(mux *http.ServeMux) {
 	}, []string{"result"})
 	same, different, skipped := values.WithLabelValues("same"), values.WithLabelValues("different"), values.WithLabelValues("skipped")
 	finished := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "leasecache_verify_finished_timestamp_seconds", Help: "When leasectl verify last finished a walk through this node; 0 before the first.",
+		Name: "leasecache_verify_finished_timestamp_seconds", Help: "When leasectl verify last finished a scan through this node; 0 before the first.",
 	})
 	s.metrics.MustRegister(values, finished)
 	mux.HandleFunc("POST "+api.PathVerified, s.json(func(r *http.Request) (any, error) {

@@ -1,3 +1,3 @@
-// Package route decides which node does a request and whether a request may be repeated, and
+// Package route decides which node executes a request and whether a request may be retried, and
 // encodes the replies between nodes. It does no I/O and reads no clock.
 package route

@@ -115,7 +115,7 @@ func (c *connState) recount(size int) bool {
 func (c *connState) exceeds(waiting, held int) bool {
 	if waiting > c.t.MaxWaiting || held > 2*c.t.MaxHeld {
 		c.reason = closedByError
-		c.limited(logWaiting, slog.LevelWarn, "connection closed: too many replies wait on it",
+		c.limited(logWaiting, slog.LevelWarn, "connection closed: it has too many pending replies",
 			"waiting", waiting, "bytes", held)
 		return true
 	}

@@ -1,5 +1,5 @@
 // Package transport carries the bytes of client connections: it listens, accepts, reads
-// requests, writes replies, and closes connections that stall, are idle or keep too much. A
+// requests, writes replies, and closes connections that stall, are idle or hold too much memory. A
 // Handler for each connection decides what the bytes mean.
 //
 // There are two transports, with the same Handler:
@@ -10,7 +10,7 @@
 //
 // The path of a request through an event loop:
 //
-//	loop_linux.go        epoll names the connections that sent something
+//	loop_linux.go        epoll reports the connections that sent something
 //	loop_group_linux.go  all of them are read, then executed
 //	loop_conn_linux.go   Handler.Feed executes what one connection sent
 //	loop_write_linux.go  the replies of all of them are written

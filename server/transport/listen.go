@@ -98,7 +98,7 @@ func clearStale(path string) error {
 	switch {
 	case err == nil:
 		_ = nc.Close()
-		return errors.New("another process listens there")
+		return errors.New("another process is listening on it")
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case !errors.Is(err, syscall.ECONNREFUSED):

@@ -74,14 +74,14 @@ func newLoop(t *Transport, number int) (*loop, error) {
 	}
 	var err error
 	if l.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
-		return nil, fmt.Errorf("cannot make an event loop: %w", err)
+		return nil, fmt.Errorf("cannot create an event loop: %w", err)
 	}
 	if l.wakeup, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err == nil {
 		err = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_ADD, l.wakeup, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(l.wakeup)})
 	}
 	if err != nil {
 		l.close()
-		return nil, fmt.Errorf("cannot make an event loop: %w", err)
+		return nil, fmt.Errorf("cannot create an event loop: %w", err)
 	}
 	return l, nil
 }

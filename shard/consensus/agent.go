@@ -218,7 +218,7 @@ func (a *agent) suspend(now control.Reading) {
 	a.host.Suspend(a.session)
 	a.suspended, a.sent = true, longAgo
 	if left := time.Duration(a.until.Mono - now.Mono); left > 0 {
-		a.n.cfg.Logger.Warn("the wall clock is ahead of the time that has passed: the machine was suspended, or its clock was set; "+
+		a.n.cfg.Logger.Warn("the wall clock has jumped ahead of the monotonic clock: the machine was suspended, or its clock was set; "+
 			"this node serves nothing until the cluster has confirmed its session", "ahead", (time.Duration(now.Wall-a.until.Wall) + left).Round(time.Millisecond))
 		return
 	}
@@ -300,7 +300,7 @@ func (a *agent) waitForDisk(now control.Reading, renewEvery time.Duration) time.
 	}
 	left := time.Duration(a.until.Mono - now.Mono)
 	if left <= renewEvery && slices.ContainsFunc(a.n.voterIDs(), func(id string) bool { return id != a.n.id.Node }) {
-		a.n.cfg.Logger.Warn("this node cannot write, so its session ends, and its values are dropped; other nodes take over its shards")
+		a.n.cfg.Logger.Warn("this node cannot write to its data directory, so its session ends, and its values are dropped; other nodes take over its shards")
 		a.yields = true
 		a.holder.Stop()
 		a.endSession()
@@ -396,7 +396,7 @@ func (a *agent) do(j shardTask) {
 		}
 		if err := a.openShard(j); err != nil {
 			if !a.draining && !a.stopping { // the host of a node that stops opens nothing
-				a.n.cfg.Logger.Error("cannot open shard; requesting a new epoch", "shard", j.id, "err", err)
+				a.n.cfg.Logger.Error("cannot open shard; requesting a new epoch", "shard", j.id, "error", err)
 			}
 			a.usedEpochs[j.id] = j.start.Epoch
 			// Request another epoch at once, but a shard that always fails must not fill the

@@ -92,7 +92,7 @@ func (t *portConversation) receive(payload []byte) {
 	}
 	e, err := control.Decode(payload[8:])
 	if err != nil {
-		t.n.cfg.Logger.Warn("ignored an invalid message from another node", "node", t.from.Node, "err", err)
+		t.n.cfg.Logger.Warn("ignored an invalid message from another node", "node", t.from.Node, "error", err)
 		return
 	}
 	t.n.health.heard(t.from.Node, binary.BigEndian.Uint64(payload), t.n.raft.CommitIndex())

@@ -117,7 +117,7 @@ func (n *Node) findVia(addr string, ask []byte) {
 			err = nil // its own address may be in the list
 		case peer.OtherCluster:
 			if n.contacts.isNewRefusal(addr) {
-				n.cfg.Logger.Warn("--join names another cluster; this node stays in its own", "addr", addr, "err", err)
+				n.cfg.Logger.Warn("--join names another cluster; this node stays in its own", "addr", addr, "error", err)
 			}
 		}
 	}

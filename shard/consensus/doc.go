@@ -10,10 +10,10 @@
 //	                       idle unless this node leads (leader.go)
 //	the cluster port       receives entries and renewals of other nodes (cluster_port.go)
 //
-// They share the State, under fsm.mu, and the log. Nothing that was agreed on is decided again
-// here: a proposal names what it was decided on, and may arrive twice or late.
+// They share the State, under fsm.mu, and the log. This package never overrides an agreed entry.
+// A proposal includes the state on which it is based, so it is harmless if it arrives twice or late.
 //
-// The data directory has the node's name and birth (identity.go), raft's log, its vote and its
-// snapshots. It is locked while the process runs. Package internal/raftio adapts the Raft library to
-// that directory and to the cluster port.
+// The data directory has the node's id and the directory's random id, called its birth
+// (identity.go), and raft's log, vote and snapshots. It is locked while the process runs. Package
+// internal/raftio adapts the Raft library to that directory and to the cluster port.
 package consensus

@@ -58,7 +58,7 @@ func TestTheLastNodeStops(t *testing.T) {
 		o.eventually("no node leads", 2*time.Second, func() bool { _, ok, _ := nodes[2].Leader(); return !ok })
 		require.NoError(t, nodes[2].stopClean())
 		// The node may have led until a moment ago; then the error is another one than "no leader".
-		require.True(t, log.has(`msg="cannot release the session; other nodes wait until it expires" err=`))
+		require.True(t, log.has(`msg="cannot release the session; other nodes wait until it expires" error=`))
 		require.False(t, log.has("leasectl recover"))
 	})
 }

@@ -69,7 +69,7 @@ func nextFounding(self candidate, others []candidate) foundingStep {
 		}
 	}
 	if found := len(others) + 1; found < self.Expect {
-		return stay("%d of the %d nodes found that form the cluster", found, self.Expect)
+		return stay("found %d of the %d nodes that form the cluster", found, self.Expect)
 	}
 	if !self.stands() {
 		return foundingStep{}

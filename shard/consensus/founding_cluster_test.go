@@ -50,7 +50,7 @@ func TestOneCommandLineForAll(t *testing.T) {
 	}
 }
 
-// Of three nodes that formed a cluster together, one is away, and two return with empty
+// Of three nodes that formed a cluster together, one is down, and two return with empty
 // directories. They wait for it: the other one has the cluster's data.
 func TestEmptyNodesWaitForTheThird(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestEmptyNodesWaitForTheThird(t *testing.T) {
 		time.Sleep(time.Minute)
 		for _, n := range back {
 			require.False(t, isClosed(n.entered))
-			require.Contains(t, n.Waiting(), "2 of the 3 nodes found that form the cluster")
+			require.Contains(t, n.Waiting(), "found 2 of the 3 nodes that form the cluster")
 		}
 		third := o.start(nodes[2].cfg)
 		time.Sleep(time.Minute)

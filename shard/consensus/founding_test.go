@@ -122,7 +122,7 @@ func TestFoundingFormsOneCluster(t *testing.T) {
 	}
 }
 
-// Schedule: of three nodes one is away, with its data, and the others return with empty directories.
+// Schedule: of three nodes one is down, with its data, and the others return with empty directories.
 func TestFoundingWaitsForAllNodes(t *testing.T) {
 	f := newFounders(t, 1, 3, 3)
 	f.nodes[2].up, f.nodes[2].joined = false, "old"

@@ -339,7 +339,7 @@ func (o *observer) allServed(limit time.Duration) time.Duration {
 }
 
 // A fakeHost has no values.
-func (h *fakeHost) Copy(shard.ID, shard.Epoch) Values                           { return nil }
-func (h *fakeHost) Expect(shard.ID, shard.Epoch) {}
+func (h *fakeHost) Copy(shard.ID, shard.Epoch) Values { return nil }
+func (h *fakeHost) Expect(shard.ID, shard.Epoch)      {}
 
 func (h *fakeHost) Receive(shard.ID, shard.Epoch, uint64, []byte) (bool, error) { return true, nil }

@@ -110,7 +110,7 @@ func readIdentity(dir string, c *Config) (identity, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		if _, err := os.Lstat(filepath.Join(dir, "raft.db")); err == nil {
-			return identity{}, fmt.Errorf("data directory %s has a log but no %s: put that file back, or start on an empty directory under another --node-id",
+			return identity{}, fmt.Errorf("data directory %s has a log but no %s: restore that file, or start on an empty directory under another --node-id",
 				dir, identityName)
 		}
 		return newIdentity(c)
@@ -123,7 +123,7 @@ func readIdentity(dir string, c *Config) (identity, error) {
 		err = errors.New("its checksum is wrong")
 	}
 	if err != nil {
-		return identity{}, fmt.Errorf("%s is damaged (%w): put back a copy of it, or start on an empty directory under another --node-id", path, err)
+		return identity{}, fmt.Errorf("%s is damaged (%w): restore a copy of it, or start on an empty directory under another --node-id", path, err)
 	}
 	switch {
 	case id.Format != identityFormat:

@@ -63,7 +63,7 @@ func (n *Node) join(ctx context.Context) error {
 			return err
 		}
 		if why := neterror.Text(err); n.setWaiting(why) {
-			n.cfg.Logger.Warn("in no cluster yet; retrying", "why", why)
+			n.cfg.Logger.Warn("this node has not joined a cluster; retrying", "error", why)
 		}
 		select {
 		case <-time.After(joinRetry):
@@ -108,7 +108,7 @@ func (n *Node) joinRound(ctx context.Context) (bool, error) {
 			return true, broken
 		}
 		if known := len(addrs); err == nil && (known < expect-1 || known < expect && itself) {
-			why += fmt.Sprintf("; too few for that: the number of addresses in --join is %d", known)
+			why += fmt.Sprintf("; --join has too few addresses for that (%d)", known)
 		}
 		if failed == nil {
 			failed = errors.New(why)

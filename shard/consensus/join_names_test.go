@@ -48,7 +48,7 @@ func TestWaitingForANameIsLoggedOnce(t *testing.T) {
 		n := o.start(c)
 		time.Sleep(time.Minute)
 		require.Contains(t, n.Waiting(), "lookup n2.cache on 10.0.0.9:53: read udp 10.0.0.9:53: i/o timeout")
-		require.Equal(t, 1, log.count("in no cluster yet"))
+		require.Equal(t, 1, log.count("has not joined a cluster"))
 	})
 }
 
@@ -56,10 +56,10 @@ func TestWaitingForANameIsLoggedOnce(t *testing.T) {
 // nodes that are not ready. A node that waits says what is wrong.
 func TestWaitingForAServiceWithoutAllNodes(t *testing.T) {
 	for want, lookup := range map[string]func(context.Context, string) ([]string, error){
-		"1 of the 3 nodes found that form the cluster; --join all:1: lookup all: no such host": func(context.Context, string) ([]string, error) {
+		"found 1 of the 3 nodes that form the cluster; --join all:1: lookup all: no such host": func(context.Context, string) ([]string, error) {
 			return nil, &net.DNSError{Name: "all", Err: "no such host", IsNotFound: true}
 		},
-		"2 of the 3 nodes found that form the cluster; too few for that: the number of addresses in --join is 1": func(context.Context, string) ([]string, error) {
+		"found 2 of the 3 nodes that form the cluster; --join has too few addresses for that (1)": func(context.Context, string) ([]string, error) {
 			return []string{"a"}, nil
 		},
 	} {

@@ -95,7 +95,7 @@ func TestDirectoryRefusals(t *testing.T) {
 		require.ErrorContains(t, o.start(n.cfg).ends(), "has lost the log of n1")
 		require.NoError(t, os.WriteFile(filepath.Join(n.cfg.Dir, "raft.db"), nil, 0o600))
 		require.NoError(t, os.Remove(filepath.Join(n.cfg.Dir, identityName)))
-		refused("put that file back", func(*Config) {})
+		refused("restore that file", func(*Config) {})
 	})
 }
 
@@ -240,7 +240,7 @@ func TestStopDuringJoin(t *testing.T) {
 	})
 }
 
-// A node that was away gets a snapshot and continues from there.
+// A node that was down gets a snapshot and continues from there.
 func TestALaggingNodeGetsASnapshot(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)

@@ -175,9 +175,9 @@ func (l *leader) logLeadership() {
 		return
 	}
 	if l.loggedLeads = l.leads; l.leads {
-		l.n.cfg.Logger.Info("this node leads", "term", l.term)
+		l.n.cfg.Logger.Info("this node is the leader", "term", l.term)
 	} else {
-		l.n.cfg.Logger.Info("this node does not lead any more")
+		l.n.cfg.Logger.Info("this node has stopped being the leader")
 	}
 }
 
@@ -235,7 +235,7 @@ func (l *leader) async(e control.Entry) {
 	}
 	data, err := encode(e)
 	if err != nil {
-		l.n.cfg.Logger.Error("dropped an invalid entry", "err", err)
+		l.n.cfg.Logger.Error("dropped an invalid entry", "error", err)
 		return
 	}
 	f := l.n.raft.Apply(data, queueLimit)

@@ -42,7 +42,7 @@ func (n *Node) leave(ctx context.Context) {
 		}
 	}
 	if err != nil {
-		n.cfg.Logger.Warn("cannot leave the cluster in time; `leasectl nodes` shows whether this node must be removed", "node", n.id.Node, "err", err)
+		n.cfg.Logger.Warn("cannot leave the cluster in time; `leasectl nodes` shows whether this node must be removed", "node", n.id.Node, "error", err)
 		return
 	}
 	n.mu.Lock()

@@ -110,7 +110,7 @@ func (n *Node) updateServers(before uint64) uint64 {
 	}
 	if change := n.nextChange(c, at, members, leaving); change != nil {
 		if err := change().Error(); err != nil {
-			n.cfg.Logger.Warn("cannot change raft's configuration; retrying", "err", err)
+			n.cfg.Logger.Warn("cannot change raft's configuration; retrying", "error", err)
 		} else {
 			wake(n.membersWake)
 		}

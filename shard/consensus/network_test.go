@@ -190,7 +190,7 @@ func TestAStepOfTheWallClock(t *testing.T) {
 		mu.Lock()
 		step = control.Wall(time.Hour)
 		mu.Unlock()
-		o.eventually("it is suspended", time.Second, func() bool { return log.has("the wall clock is ahead of the time that has passed") })
+		o.eventually("it is suspended", time.Second, func() bool { return log.has("the wall clock has jumped ahead of the monotonic clock") })
 		require.True(t, log.has("ahead=1h0m0s"))
 		o.eventually("it serves again", time.Second, func() bool { return log.has("the cluster has confirmed the session") })
 		o.allServed(time.Second)

@@ -130,7 +130,7 @@ func (p Operator) Move(ctx context.Context, id shard.ID, node string) error {
 	case to.Session == 0:
 		return refusef("%s has no session, so it cannot own a shard: start it first", node)
 	case to.Draining:
-		return refusef("%s is drained, and would move the shard on at once: `leasectl drain %s --undo` first", node, node)
+		return refusef("%s is drained, and would give the shard away at once: `leasectl drain %s --undo` first", node, node)
 	case to.Removed:
 		return refusef("%s was removed from the cluster: name another node", node)
 	}
@@ -314,7 +314,7 @@ func (n *Node) checkQuorum(o *control.Overview, node string) error {
 func (n *Node) proposeForOperator(ctx context.Context, e control.Entry) (control.Result, error) {
 	r, err := n.Propose(ctx, e)
 	if errors.Is(err, ErrUnknown) {
-		err = fmt.Errorf("%w: check `leasectl nodes`, and try again; a repetition does no harm", err)
+		err = fmt.Errorf("%w: check `leasectl nodes`, and try again; retrying is safe", err)
 	}
 	return r, err
 }

@@ -83,7 +83,7 @@ func TestOperatorChangesTheTTL(t *testing.T) {
 		cfg := o.config("n1")
 		n := o.start(cfg)
 		o.allServed(5 * time.Second)
-		refusal(t, n.Operator().SetTTL(within10s(t), time.Minute), "at most 30s can be")
+		refusal(t, n.Operator().SetTTL(within10s(t), time.Minute), "the maximum is 30s")
 		for range 2 { // a repetition changes nothing
 			require.NoError(t, n.Operator().SetTTL(within10s(t), 5*time.Second))
 			v := n.Operator().Overview()

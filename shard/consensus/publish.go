@@ -37,7 +37,7 @@ func (n *Node) publish() {
 			_, _ = n.Propose(ctx, n.firstEntry()) // it has no effect on an existing cluster
 		}
 		if err := n.publishSelf(ctx); err != nil {
-			n.cfg.Logger.Warn("cannot publish this node's address; retrying", "err", err)
+			n.cfg.Logger.Warn("cannot publish this node's address; retrying", "error", err)
 		}
 		n.askReleases()
 		_ = n.Operator().HoldRollout() // it notices the end also if nothing asks

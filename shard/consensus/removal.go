@@ -137,6 +137,6 @@ func (n *Node) saveLastPhase() {
 	}
 	n.id.Phase = last
 	if err := n.id.save(n.cfg.Dir); err != nil {
-		n.cfg.Logger.Error("cannot record why this node ended; delete the data directory before the next start", "err", err)
+		n.cfg.Logger.Error("cannot record why this node ended; delete the data directory before the next start", "error", err)
 	}
 }

@@ -188,12 +188,12 @@ func (n *Node) releaseSession(ctx context.Context, release *control.Release, qui
 	}
 	if len(quiet.Items) > 0 {
 		if err := agree(quiet); err != nil {
-			n.cfg.Logger.Warn("cannot report shards without writers; they will be in doubt", "err", err)
+			n.cfg.Logger.Warn("cannot report shards without writers; they will be in doubt", "error", err)
 		}
 	}
 	if release != nil && ctx.Err() == nil {
 		if err := agree(*release); err != nil {
-			n.cfg.Logger.Warn("cannot release the session; other nodes wait until it expires", "err", err)
+			n.cfg.Logger.Warn("cannot release the session; other nodes wait until it expires", "error", err)
 		}
 	}
 }

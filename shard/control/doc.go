@@ -1,5 +1,5 @@
-// Package control is the control plane of a cluster as plain data and arithmetic: the members,
-// their sessions, the owner and epoch of each shard, and what may be outstanding in the source.
+// Package control is the state machine of a cluster's control plane. It records the members, their
+// sessions, the owner and epoch of each shard, and which writes may still commit in the source.
 //
 // The package is pure. State changes only by Apply, one Entry of the agreed log after the
 // other, so all nodes that applied the same entries have the same State, to the byte of its

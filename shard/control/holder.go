@@ -25,7 +25,7 @@ import (
 //
 //	1 A sleeps, and its session ends. 2 B gets its shard and acknowledges an invalidation. 3 A
 //	  wakes and suspends. 4 The shard is moved back to A. 5 A's State shows 1 before 4: A drops
-//	  its values and registers anew, so it cannot return the value from before 2.
+//	  its values and registers again, so it cannot return the value from before 2.
 //
 // That may take as long as a session. Then the session is given up: a node that sends renewals,
 // and applies nothing, would keep its shards from other nodes.

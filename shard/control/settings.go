@@ -48,7 +48,7 @@ func (s *Settings) Check() error {
 	}
 	switch {
 	case s.TTL < 10*time.Millisecond || s.TTL > MaxTTL || s.Near > MaxTTL:
-		return fmt.Errorf("%w: a session TTL of %v, a near session of %v; at most %v can be", errSettings, s.TTL, s.Near, MaxTTL)
+		return fmt.Errorf("%w: a session TTL of %v, a near session of %v; the maximum is %v", errSettings, s.TTL, s.Near, MaxTTL)
 	case s.Drift > 100:
 		return fmt.Errorf("%w: clocks that drift by %d %%", errSettings, s.Drift)
 	case s.Lease < time.Millisecond || s.Intent < time.Millisecond || s.Intent > MaxIntent:

@@ -1,5 +1,5 @@
-// Package single is the smallest real keeper: it stores the epochs and notes of one
-// node in a data directory.
+// Package single is the keeper of a node without a cluster: it stores the node's epochs and
+// notes in a data directory.
 //
 // The nodes of a cluster agree through a log. A single node holds an exclusive lock
 // on its directory instead: it is then the only process of the cluster, and every

@@ -103,7 +103,7 @@ func kindOf(kind os.FileMode) string {
 	case os.ModeNamedPipe:
 		return "a pipe"
 	}
-	return "something of type " + kind.String()
+	return "a file of type " + kind.String()
 }
 
 func newCluster(o Options) (*state, error) {

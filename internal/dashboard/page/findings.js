@@ -19,7 +19,7 @@ byId("findings").addEventListener("focusin", ({ target }) => getSelection().sele
 const withCode = (text, overview) => text.split("`").map((part, i) => (i % 2 ? html("code", {}, withServer(part, overview)) : part));
 
 // withServer makes a command reach this cluster: at leasectl's default address, another may have a node of the same name.
-// Behind a proxy, the page's address is none for leasectl.
+// Behind a proxy, leasectl cannot use the page's address.
 function withServer(command, { node, nodes }) {
   const direct = location.pathname === "/" && location.port;
   const server = direct ? location.host : nodes.find((n) => n.id === node)?.admin || "HOST:ADMINPORT";

@@ -18,7 +18,7 @@ const blockedColumns = [
 
 const loadColumns = [
   { label: "Prefix", cell: ({ prefix }) => (prefix.key || prefix.key64 ? html("code", {}, prefix.key ?? `${prefix.key64} (base64)`) : "other keys") },
-  { label: "Loads", number: true, hint: "Leases granted, as far as the nodes remember them", cell: (l) => count(l.granted) },
+  { label: "Loads", number: true, hint: "Leases granted, as far as the nodes' recent events show", cell: (l) => count(l.granted) },
   { label: "Stored", number: true, hint: "The other loads were rejected, or sent no value", cell: (l) => percent(l.filled / l.granted) },
   { label: "Mean time", number: true, cell: (l) => micros(l.took_us / l.ended) },
 ];
@@ -41,7 +41,7 @@ export function showValues({ recent }) {
 }
 
 export function showHotKeys({ hot_keys: keys }) {
-  show(byId("hot-keys"), keys.length > 0 ? table(hotColumns, keys) : muted("No key gets 1 % of the requests, and 10 a second."));
+  show(byId("hot-keys"), keys.length > 0 ? table(hotColumns, keys) : muted("No key gets at least 1 % of the requests and 10 requests a second."));
 }
 
 export function showPending({ pending, recent, blocked }) {

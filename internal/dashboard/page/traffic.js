@@ -32,5 +32,5 @@ export function showTraffic(overview) {
   byId("range").onchange = () => showTraffic(overview);
 
   const missing = overview.nodes.filter((n) => !n.report).map((n) => n.id);
-  show(byId("left-out"), missing.length > 0 && `The charts and sums lack the numbers of ${missing.join(", ")}.`);
+  show(byId("left-out"), missing.length > 0 && `The charts and totals do not include ${missing.join(", ")}.`);
 }

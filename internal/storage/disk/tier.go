@@ -87,7 +87,7 @@ func (t *Tier) Start(user User, former Contents, restore func()) {
 		if err == nil {
 			return
 		}
-		t.log.Warn("cannot use the rows of the last stop; the disk tier starts empty", "error", err)
+		t.log.Warn("cannot use the rows saved at the last stop; the disk tier starts empty", "error", err)
 	}
 	_ = t.switchOn(Contents{}, nil) // switchOff has logged it
 }

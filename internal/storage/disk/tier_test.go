@@ -162,10 +162,10 @@ func TestResize(t *testing.T) {
 		synctest.Wait()
 		require.Zero(t, l.dir.Rows(), "files without valid rows are dropped")
 
-		require.NotContains(t, l.log.String(), "less room")
+		require.NotContains(t, l.log.String(), "less free space")
 		require.NoError(t, l.Resize(1<<40))
 		synctest.Wait()
-		require.Contains(t, l.log.String(), "less room")
+		require.Contains(t, l.log.String(), "less free space")
 	})
 }
 

@@ -116,7 +116,7 @@ func (v *volume) checkRoom() {
 	if size := v.t.Stats().Size; size != v.checkedSize {
 		v.checkedSize = size
 		if free, ok := v.files.Free(); ok && v.bytes+free < size {
-			v.t.log.Warn("the disk has less room than the size of the disk tier, which is switched off if the disk gets full", "size", size, "room", v.bytes+free)
+			v.t.log.Warn("the disk has less free space than the size of the disk tier; the tier will be switched off if the disk fills up", "size", size, "room", v.bytes+free)
 		}
 	}
 }

@@ -188,7 +188,7 @@ const (
 
 func layoutFor(budget int64, maxItem, most int) (layout, error) {
 	if maxItem < 0 || maxItem > maxMaxItem {
-		return layout{}, fmt.Errorf("items of up to %d bytes are not possible: the limit is %d", maxItem, maxMaxItem)
+		return layout{}, fmt.Errorf("the maximum item size of %d bytes is out of range: the limit is %d", maxItem, maxMaxItem)
 	}
 	largest := roundUp(stagedHead+maxItem, pageSize)
 	for n := most; n >= 1; n /= 2 {

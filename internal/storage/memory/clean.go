@@ -226,7 +226,7 @@ func (p *Partition) entryAt(hash uint64, at int) (part uint64, slot int) {
 	part = p.index.part(hash)
 	slot = p.index.slotOf(part, at)
 	if slot < 0 {
-		panic("memory: a record was stored with a hash that is not that of its key")
+		panic("memory: a record was stored with a hash that does not match its key")
 	}
 	return part, slot
 }

@@ -1,7 +1,7 @@
 // Package memory is the bounded store of values: keys, values and the header
 // of each item, off the Go heap, under one budget that covers the index too.
 //
-// It knows nothing of leases, intents, shards' owners or the wire; it reads no
+// The store does not know leases, intents, shards or the protocol; it reads no
 // clock and starts no goroutine. A value may vanish from it at any time
 // (eviction, expiry) without notice: that is a miss. It never returns an older value
 // than the last one put, or one that was deleted.

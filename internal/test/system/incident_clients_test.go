@@ -36,7 +36,7 @@ func TestIncidentFaultyClients(t *testing.T) {
 	t.Log("a script flushes, also without traffic")
 	script := dial(t, in.Listen(1))
 	require.Equal(t, []string{"OK", "OK", "OK"}, send(t, script, strings.Repeat("flush_all\r\n", 3), 3))
-	finds("flush", "again and again: 3 times.* n2 got its last flush from "+script.LocalAddr().String())
+	finds("flush", "repeatedly: 3 times.* n2 got its last flush from "+script.LocalAddr().String())
 
 	keepReading(t, in.Listen(0), "banner")
 

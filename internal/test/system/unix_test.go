@@ -32,7 +32,7 @@ func TestUnixSocket(t *testing.T) {
 	require.Equal(t, fs.FileMode(0o770), info.Mode().Perm())
 	require.Equal(t, []string{"STORED"}, send(t, dialUnix(t, path), "set k 0 0 1\r\nx\r\n", 1))
 	require.Equal(t, []string{"VALUE k 0 1", "x", "END"}, send(t, dial(t, p.Listen), "get k\r\n", 3))
-	requireStartError(t, process.Options{Flags: []string{"--unix-socket", path}}, path, "another process listens there")
+	requireStartError(t, process.Options{Flags: []string{"--unix-socket", path}}, path, "another process is listening on it")
 	require.NoError(t, p.Stop())
 	require.NoFileExists(t, path)
 

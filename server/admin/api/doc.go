@@ -6,7 +6,7 @@
 //   - Field names are lower_case; durations are whole milliseconds and end in _ms; sizes are bytes.
 //   - A [Token] is a decimal string, because it needs up to 63 bits and many JSON readers (jq, JavaScript) keep only 53.
 //   - A key is given by exactly one of "key" (text) and "key64" (base64, when it is not printable UTF-8): see [Name].
-//   - Every list has the number of entries ("total"), and says whether it was cut to the "limit" of the request ("truncated").
+//   - Every list has the number of entries ("total"), and says whether it was truncated to the "limit" of the request ("truncated").
 //   - Every reply with a status other than 200 has an [Error].
 //
 // New fields may be added. The meaning of a field never changes.

@@ -44,7 +44,7 @@ func oldestDoubtMS(o *api.Overview) (oldest int64) {
 }
 
 func inDoubt(o *api.Overview) string {
-	text := fmt.Sprintf("What is in doubt is not cached (keys: %d, whole shards: %d)", o.Pending.DoubtedKeys, o.Pending.DoubtedShards)
+	text := fmt.Sprintf("Keys in doubt are not cached (keys: %d, whole shards: %d)", o.Pending.DoubtedKeys, o.Pending.DoubtedShards)
 	if i := slices.IndexFunc(o.Blocked, func(k api.Blocked) bool { return k.By == api.ByDoubt }); i >= 0 {
 		text += ", such as " + o.Blocked[i].Name.String()
 	}
@@ -59,7 +59,7 @@ func doubts(o *api.Overview) findings {
 	return findings{{
 		Problem: fmt.Sprintf("Doubts have waited %s for a fence", millis(oldest)),
 		Detail:  "A writer or a node was lost during an update, and no client has fenced the database. " + inDoubt(o),
-		Cure:    "Fence now. For the future, give the clients a Fencer, or keep `leasectl fence watch` running.",
+		Cure:    "Fence the database now. To prevent this, give the clients a Fencer, or keep `leasectl fence watch` running.",
 		Command: fenceAll,
 	}}
 }
@@ -151,8 +151,8 @@ func logins(o *api.Overview) findings {
 	}
 	return findings{{
 		Problem: "Logins fail on " + list(nodes),
-		Detail:  fmt.Sprintf("At least %.0f failed in the last minute: a client has an old secret, or somebody guesses.", n),
-		Cure:    "The audit log has the addresses. Give that client a valid user and secret, or block it.",
+		Detail:  fmt.Sprintf("At least %.0f failed in the last minute: a client has an old secret, or somebody is guessing passwords.", n),
+		Cure:    "The audit log lists the addresses. Give that client a valid user and secret, or block it.",
 		Command: "leasectl user list",
 	}}
 }
@@ -165,7 +165,7 @@ func denied(o *api.Overview) findings {
 	return findings{{
 		Problem: "Access is denied on " + list(nodes),
 		Detail:  fmt.Sprintf("At least %.0f requests in the last minute lacked a login or a right. A denied invalidation leaves the old value.", n),
-		Cure:    "The audit log has users and requests. Compare them with the rights.",
+		Cure:    "The audit log lists the users and their requests. Compare them with the users' rights.",
 		Command: "leasectl user list",
 	}}
 }
@@ -190,7 +190,7 @@ func binaryClients(o *api.Overview) findings {
 	}
 	return findings{{
 		Problem: "A client speaks memcached's binary protocol to " + list(nodes),
-		Detail:  fmt.Sprintf("At least %.0f connections were closed for that in the last minute.", n),
+		Detail:  fmt.Sprintf("At least %.0f connections were closed for that reason in the last minute.", n),
 		Cure:    "Switch the client to the text protocol. The node's log has its address.",
 		Command: "journalctl -u leasecached --grep binary",
 	}}

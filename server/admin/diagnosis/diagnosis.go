@@ -1,8 +1,8 @@
-// Package diagnosis turns the reports of nodes into findings: what is wrong, and what mends it.
+// Package diagnosis turns the reports of nodes into findings: what is wrong, and how to fix it.
 // The dashboard, leasectl top and leasectl doctor all show its results.
 //
-// It is pure: the overview has all that it knows, the time included. A check names the cause and
-// not its victims, and is silent about a healthy cluster, however idle or busy.
+// The package is pure: its only input is the overview, which includes the time. A check reports the
+// cause of a problem and not its symptoms, and reports nothing for a healthy cluster, however idle or busy.
 package diagnosis
 
 import (

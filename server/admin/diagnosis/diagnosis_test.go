@@ -153,7 +153,7 @@ var faults = []struct {
 	{"slow-node", "drain n1", func(c *cluster) { c.links(api.Link{RoundTripUS: 20_000}, n1, n2, n3) }},
 	{"slow-node", "drain n3", func(c *cluster) { c.of(n3).StallUS = 20_000 }},
 	{"slow-node", "--server n1:11212 top", func(c *cluster) { c.of(n1).StallUS, c.Nodes = 90_000, c.Nodes[:1] }},
-	{"slow-node", "n1, n2 and n3 are short of processor time", func(c *cluster) {
+	{"slow-node", "n1, n2 and n3 are short of CPU time", func(c *cluster) {
 		c.of(n1).StallUS, c.of(n2).StallUS, c.of(n3).StallUS = 70_000, 50_000, 45_000
 	}},
 	{"slow-node", "n2 is slow", func(c *cluster) { c.links(api.Link{RoundTripUS: 900, P95US: 210_000}, n2, n1, n3) }},
@@ -196,7 +196,7 @@ var faults = []struct {
 	{"quorum", "n1 is cut off from the leader", func(c *cluster) { c.NoLeader, c.of(n2).Status.Leader = "why", "n2" }},
 	{"access", "denied on n1", func(c *cluster) { c.of(n1).Recent.Denied = 2 }},
 	{"protocol", "binary", func(c *cluster) { c.of(n3).Recent.BinaryConns = 2 }},
-	{"flush", "again and again: 4 times", func(c *cluster) {
+	{"flush", "repeatedly: 4 times", func(c *cluster) {
 		c.always(api.Activity{Hits: 70, Misses: 30, Stores: 30, Flushes: 0.1})
 		c.of(n1).Flushed.Count, c.of(n3).Flushed.Count = 1, 3
 	}},
@@ -207,7 +207,7 @@ var faults = []struct {
 	}},
 	{"too-large", "--max-item-size", func(c *cluster) { c.of(n2).Recent.TooLarge = 1 }},
 
-	{"uncached", "3 keys such as report:3 are loaded again and again, but not cached: writers", func(c *cluster) { c.uncache(9, map[string]int64{"invalidated": 8}, "job") }},
+	{"uncached", "3 keys such as report:3 are loaded repeatedly, but not cached: writers", func(c *cluster) { c.uncache(9, map[string]int64{"invalidated": 8}, "job") }},
 	{"uncached", "writers invalidate", func(c *cluster) { c.uncache(9, map[string]int64{"unknown": 8}, "job") }},
 	{"uncached", "longer than their leases", func(c *cluster) { c.uncache(9, map[string]int64{"superseded": 7, "tag": 1}, "") }},
 	{"uncached", "a tag is invalidated", func(c *cluster) { c.uncache(9, map[string]int64{"tag": 8}, "") }},
@@ -220,7 +220,7 @@ var faults = []struct {
 		c.misses(api.Activity{Stores: 1000, Evictions: 900})
 		c.of(n1).History[1].Flushes = 0.1
 	}},
-	{"hit-rate", "flushed again and again", func(c *cluster) {
+	{"hit-rate", "flushed repeatedly", func(c *cluster) {
 		c.misses(api.Activity{Stores: 1000, Flushes: 0.3})
 		c.of(n2).Flushed.Count = 6
 	}},
@@ -274,7 +274,7 @@ func TestLostQuorumTellsHungFromEnded(t *testing.T) {
 	c.lose(refused, n3)
 	c.NoLeader, c.Nodes[n2].Alive, c.Nodes[n3].Alive = "why", nil, nil
 	Examine(&c.Overview)
-	require.Contains(t, c.Findings[0].Detail, "n2 may still run")
+	require.Contains(t, c.Findings[0].Detail, "n2 may still be running")
 	require.NotContains(t, c.Findings[0].Detail, "n3")
 	require.Equal(t, []string{api.StateUnreachable, api.StateDown}, []string{c.Nodes[n2].State, c.Nodes[n3].State})
 }

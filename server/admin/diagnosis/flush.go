@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	afterFlush  = "It fills again by itself; watch the database meanwhile."
+	afterFlush  = "The cache refills by itself; watch the load on the database meanwhile."
 	stopFlushes = "Find the client that sends flush_all, such as a scheduled job, and stop it."
 
 	// The history of a key that nobody uses has nothing but the flushes.
@@ -43,7 +43,7 @@ func flush(o *api.Overview) findings {
 		return nil
 	case n > 1:
 		return findings{{
-			Problem: fmt.Sprintf("The cache is flushed again and again: %d times in the last minute", n),
+			Problem: fmt.Sprintf("The cache is flushed repeatedly: %d times in the last minute", n),
 			Detail:  "Each time, readers load every value from the database again." + sender,
 			Cure:    stopFlushes,
 			Command: listFlushes,

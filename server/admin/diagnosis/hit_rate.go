@@ -82,15 +82,15 @@ func causeOfMisses(o *api.Overview, began int) api.Finding {
 	switch {
 	case a.Bypasses >= a.Misses/2 && o.Pending.DoubtedKeys+o.Pending.DoubtedShards > 0:
 		return cause("keys are in doubt", "Fence the database.", fenceAll,
-			"%.0f of them may not fill.", a.Bypasses)
+			"%.0f of them are not allowed to fill the cache.", a.Bypasses)
 	case a.Bypasses >= a.Misses/2:
 		return cause("write intents keep keys out of the cache", "Look for slow writers. After a crash, closed shards open by themselves.", "leasectl intents",
-			"%.0f of them may not fill.", a.Bypasses)
+			"%.0f of them are not allowed to fill the cache.", a.Bypasses)
 	case explains(a.TooLarge):
 		return cause("values are too large to be stored", smallerValues, largerItems,
 			"%.0f stores a second are rejected.", a.TooLarge)
 	case flushed >= 0 && repeats > 1:
-		return cause("the cache is flushed again and again", stopFlushes, listFlushes,
+		return cause("the cache is flushed repeatedly", stopFlushes, listFlushes,
 			"There were %d flushes in the last minute.%s", repeats, sender)
 	case flushed >= 0 && (flushed <= 2 || hitShare(a) > hitShare(since[flushed-1])): // later only while the cache recovers
 		return cause("the cache was flushed", afterFlush, listFlushes,
@@ -105,13 +105,13 @@ func causeOfMisses(o *api.Overview, began int) api.Finding {
 		return cause("keys are invalidated", "Find the writer, such as a batch job, and slow it down.", "leasectl watch",
 			"Clients invalidate or delete %.0f keys a second.", removed)
 	case explains(removed) && removed == a.Expiries:
-		return cause("values expire", "Give them longer times to live, with some jitter.", "leasectl keys",
+		return cause("values expire", "Give them longer TTLs, with some jitter.", "leasectl keys",
 			"%.0f values a second expire.", removed)
 	case explains(removed):
 		return cause("values are evicted", moreMemory, doubleMemory(o),
 			"Memory is full, and %.0f values a second are evicted.", removed)
 	case len(lost) > 0:
-		return cause("the values of "+list(lost)+" were lost", "The cache fills again by itself; watch the database meanwhile.", "leasectl nodes",
+		return cause("the values of "+list(lost)+" were lost", "The cache refills by itself; watch the load on the database meanwhile.", "leasectl nodes",
 			"The shards of a node that has failed start empty.")
 	case slices.ContainsFunc(since, func(a api.Activity) bool { return a.TagBumps > 0 }):
 		return cause("tags were invalidated", "Find the writer, and use narrower tags.", "leasectl watch",

@@ -74,7 +74,7 @@ func overload(_ *api.Overview, m *api.Member) findings {
 		Severity: api.Critical,
 		Problem:  m.ID + " is overloaded",
 		Detail:   fmt.Sprintf("It rejects %.0f of %.0f requests a second, so that the rest stay fast.", rejected, m.Report.Recent.Requests),
-		Cure:     "Add a node, or give this one more processors and --threads. First see whether a few keys make the load.",
+		Cure:     "Add a node, or give this one more CPUs and --threads. First check whether a few hot keys cause the load.",
 		Command:  "leasectl hotkeys",
 	}}
 }
@@ -90,7 +90,7 @@ func unavailable(o *api.Overview) findings {
 	f := api.Finding{
 		Problem: fmt.Sprintf("%.0f requests a second are rejected as unavailable, most by %s", o.Recent.Unavailable, m.ID),
 		Detail:  "That is normal for some seconds after a node has stopped or returned.",
-		Cure:    "If it lasts, the clients' errors and the metric `leasecache_unavailable_total` have the reason.",
+		Cure:    "If it persists, the clients' errors and the metric `leasecache_unavailable_total` show the reason.",
 		Command: onNode(m, "status"),
 	}
 	if why := m.Report.Status.NoIntents; why != "" {
@@ -109,8 +109,8 @@ func memory(_ *api.Overview, m *api.Member) findings {
 	case available > 0 && wanted+wanted/8 > available: // connections take up to an eighth more
 		return findings{{
 			Problem: m.ID + " may use more memory than its machine or container has",
-			Detail:  fmt.Sprintf("--memory is %s of %s. When the cache is full, the system may end the process.", mebibytes(wanted), mebibytes(available)),
-			Cure:    "Restart it with three quarters of what there is.",
+			Detail:  fmt.Sprintf("--memory is %s of %s. When the cache is full, the system may kill the process.", mebibytes(wanted), mebibytes(available)),
+			Cure:    "Restart it with three quarters of the available memory.",
 			Command: withMemory(available / 4 * 3),
 		}}
 	case m.Report.MemoryBytes < m.MemoryBytes && m.Report.Recent.Evictions > 0:

@@ -75,9 +75,9 @@ func slowNodes(o *api.Overview) findings {
 	}
 	return findings{{
 		Nodes:   nodes,
-		Problem: list(nodes) + " are short of processor time",
+		Problem: list(nodes) + " are short of CPU time",
 		Detail:  fmt.Sprintf("Their processes run %s to %s late on average, so moving shards does not help.", micros(slices.Min(late)), micros(slices.Max(late))),
-		Cure:    "Look for what they share: a busy machine, or the same processor limit. On their machines:",
+		Cure:    "Look for what they share: a busy machine, or the same CPU limit. On their machines:",
 		Command: "vmstat 1 5",
 	}}
 }
@@ -90,13 +90,13 @@ func slowNode(o *api.Overview, m *api.Member) findings {
 	switch {
 	case stalls(o, m):
 		f.Detail = fmt.Sprintf("Its process stalls: it runs %s late on average.", micros(m.Report.StallUS))
-		f.Cure = "Look on its machine for a processor limit, swapping, or other busy programs."
+		f.Cure = "Look on its machine for a CPU limit, swapping, or other busy programs."
 	case repliesLate(o, m):
-		f.Detail = fmt.Sprintf("Other nodes wait %s for it, and %s for each other.", micros(m.RoundTripUS), micros(roundTripWithout(o, m)))
+		f.Detail = fmt.Sprintf("A round trip to it takes %s, compared with %s between the other nodes.", micros(m.RoundTripUS), micros(roundTripWithout(o, m)))
 		f.Cure = "Check its network, then the load of its machine."
 	default:
 		f.Detail = fmt.Sprintf("One in 20 round trips with it takes %s or more, as when packets are lost.", micros(resentUS))
-		f.Cure = "Look for dropped packets on its machine (`ip -s link`), and on the way to it."
+		f.Cure = "Look for dropped packets on its machine (`ip -s link`), and on the network path to it."
 	}
 	if m.Shards > 0 && slices.ContainsFunc(o.Nodes, func(other api.Member) bool { return other.State == api.StateOK }) {
 		f.Detail += fmt.Sprintf(" Requests for its %d shards are slow through every node.", m.Shards)
@@ -135,7 +135,7 @@ func partitions(o *api.Overview) findings {
 		f := api.Finding{
 			Severity: api.Critical,
 			Problem:  fmt.Sprintf("The network is partitioned between %s and %s", a.ID, b.ID),
-			Detail:   "Both run, but requests that one forwards to the other fail.",
+			Detail:   "Both are running, but requests that one forwards to the other fail.",
 			Cure:     fmt.Sprintf("Check firewall, routes and certificates between %s and %s, in both directions.", a.Peers, b.Peers),
 			Command:  "leasectl nodes",
 		}

@@ -56,7 +56,7 @@ func uncached(o *api.Overview) (all findings) {
 		}
 		because, cure := whyUncached(o, u)
 		f := api.Finding{
-			Problem: keys + " loaded again and again, but not cached: " + because,
+			Problem: keys + " loaded repeatedly, but not cached: " + because,
 			Detail:  fmt.Sprintf("At least %d loads of the last minute stored nothing.", u.Loads),
 			Cure:    cure,
 			Command: onKey("trace", u.Example),

@@ -40,7 +40,7 @@ func wrongClock(node, reference string, aheadMS int64) findings {
 	return findings{{
 		Nodes:   []string{node},
 		Problem: fmt.Sprintf("The clock of %s is %s %s that of %s", node, millis(aheadMS), way, reference),
-		Detail:  "Absolute expiry times and certificates end at the wrong moment. Leases and intents do not depend on it.",
+		Detail:  "Absolute expiry times and certificates take effect at the wrong moment. Leases and intents do not depend on it.",
 		Cure:    "Switch on time synchronisation on both machines.",
 		Command: "timedatectl set-ntp true",
 	}}
@@ -85,7 +85,7 @@ func diskTier(_ *api.Overview, m *api.Member) findings {
 		Command: onNode(m, "disk resize SIZE"),
 	}
 	if d.Fault != "" {
-		f.Detail, f.Cure = "Evicted values are lost since this fault: "+d.Fault+".", "Free or repair the disk, then switch the tier on."
+		f.Detail, f.Cure = "Evicted values have been lost since this fault: "+d.Fault+".", "Free or repair the disk, then switch the tier on."
 	}
 	if d.LimitBytes > 0 {
 		f.Command = onNode(m, "disk resize "+mebibytes(d.LimitBytes))
@@ -115,7 +115,7 @@ func expiring(c api.Certificate, nodes []string, left time.Duration) api.Finding
 	f := api.Finding{
 		Nodes:   nodes,
 		Problem: fmt.Sprintf("The certificate of %s %s", list(nodes), when),
-		Detail:  fmt.Sprintf("%q ends at %s UTC. After that, new connections of clients and nodes fail.", c.Subject, c.NotAfter.UTC().Format(time.DateTime)),
+		Detail:  fmt.Sprintf("%q expires at %s UTC. After that, new connections of clients and nodes fail.", c.Subject, c.NotAfter.UTC().Format(time.DateTime)),
 		Cure:    "Renew it, and replace tls.crt on each of these nodes. They load it without a restart.",
 		Command: "leasectl ca renew CA-DIR",
 	}

@@ -68,13 +68,13 @@ func quorum(o *api.Overview) findings {
 			Problem: fmt.Sprintf("%s is cut off from the majority: it reaches %d of %d voters", o.Node, reached, voters),
 			Detail: fmt.Sprintf("It has no leader and serves nothing. There is no reply from %s: the network is partitioned, or they hang or are down. %s: %s.",
 				list(missing), mayRun[0].ID, mayRun[0].Error),
-			Cure:    fmt.Sprintf("Ask the other side. If that has a leader, mend the network of %s; otherwise bring the voters back.", o.Node),
+			Cure:    fmt.Sprintf("Ask a node on the other side. If it has a leader, fix the network of %s; otherwise bring the voters back.", o.Node),
 			Command: onNode(mayRun[0], "doctor"),
 		}}
 	case o.NoLeader != "" && reached < majority && len(missing) > 0:
 		detail := "Without a leader no node may serve. Readers go to the database, and updates fail."
 		for _, m := range mayRun { // lostNode names the others
-			detail += fmt.Sprintf(" %s may still run: it hangs, is cut off, or its machine is down.", m.ID)
+			detail += fmt.Sprintf(" %s may still be running: it hangs, is cut off, or its machine is down.", m.ID)
 		}
 		return findings{{
 			Severity: api.Critical, Nodes: missing,
@@ -88,14 +88,14 @@ func quorum(o *api.Overview) findings {
 			Severity: api.Critical,
 			Problem:  o.Node + " knows no leader",
 			Detail:   o.NoLeader + ".",
-			Cure:     "An election takes seconds. If this lasts, check the disks of the voters and the network between them.",
+			Cure:     "An election takes seconds. If this persists, check the disks of the voters and the network between them.",
 			Command:  "leasectl nodes",
 		}}
 	case len(missing) > 0 && reached == majority:
 		return findings{{
 			Nodes:   missing,
 			Problem: "The loss of one more voter stops the cluster",
-			Detail:  fmt.Sprintf("%d of %d voters reply, which is just a majority.", reached, voters),
+			Detail:  fmt.Sprintf("%d of %d voters reply, which is the smallest possible majority.", reached, voters),
 			Cure:    fmt.Sprintf("Bring back or replace %s before you restart any other node.", list(missing)),
 			Command: "leasectl nodes",
 		}}
@@ -126,7 +126,7 @@ func lostNode(o *api.Overview, m *api.Member) findings {
 		f.Command = "systemctl start leasecached"
 	default:
 		f.Problem = m.ID + " does not reply: it hangs, is cut off, or its machine is down"
-		f.Cure = fmt.Sprintf("Ask it directly. If it replies, the network is partitioned: open the way to and from %s. If not, restart it.", m.Peers)
+		f.Cure = fmt.Sprintf("Ask it directly. If it replies, the network is partitioned: allow traffic to and from %s. If not, restart it.", m.Peers)
 		f.Command = onNode(m, "doctor")
 	}
 	return findings{f}
@@ -139,7 +139,7 @@ func drained(_ *api.Overview, m *api.Member) findings {
 	return findings{{
 		Problem: m.ID + " is drained and still a member",
 		Detail:  "It owns no shards, also after a restart. Its memory is unused, and the other nodes do its work.",
-		Cure:    fmt.Sprintf("Remove it by `leasectl forget %s`, or let it own shards again.", quote(m.ID)),
+		Cure:    fmt.Sprintf("Remove it with `leasectl forget %s`, or let it own shards again.", quote(m.ID)),
 		Command: "leasectl drain --undo " + quote(m.ID),
 	}}
 }
@@ -161,7 +161,7 @@ func versions(o *api.Overview) findings {
 	switch {
 	case len(older) > 0:
 		f.Problem = "An older release runs on " + list(older)
-		f.Detail = "It neither makes nor collects reports, so numbers are missing here, and most checks cannot see its faults."
+		f.Detail = "That release does not send or collect reports, so numbers are missing here, and most checks cannot detect its faults."
 	case len(groups) > 1:
 		f.Problem = "The nodes run different versions"
 		f.Detail = strings.Join(groups, "; ") + "."

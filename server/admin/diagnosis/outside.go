@@ -87,11 +87,11 @@ func fenceTable(out *Outside) findings {
 		f.Command = "leasectl doctor " + out.DatabaseFlag
 	case FenceMissing:
 		f.Problem = "The fence of this cluster is missing in " + out.Database + ": updates fail"
-		f.Cure = "Install it. That changes no existing row."
+		f.Cure = "Install the fence. That does not change any existing row."
 		f.Command = "leasectl fence install " + out.DatabaseFlag
 	case FenceForbids:
-		f.Problem = "The fence in " + out.Database + " forbids clients to fill the cache"
-		f.Cure = "If an earlier cluster is gone for good, retire it. A cluster that is retired itself must start again with empty directories."
+		f.Problem = "The fence in " + out.Database + " does not allow clients to fill the cache"
+		f.Cure = "If an earlier cluster is gone for good, retire it. If this cluster is the retired one, restart it with empty data directories."
 		f.Command = "leasectl fence install --retire OLD-ID " + out.DatabaseFlag
 	}
 	f.Detail = strings.NewReplacer("sqlfence: installed: ", "", "sqlfence: ", "").Replace(out.FenceError.Error()) + "."

@@ -2,7 +2,7 @@
 //
 // It is the Space-Saving algorithm: a key without a counter takes over the lowest one. The counters are divided into
 // small sets by the key's hash, so that a request looks at few of them. A key with more than an eighth of its set's
-// requests always has a counter. Only what a key has added itself is reported, so none looks hot by inheritance.
+// requests always has a counter. A key is reported without the count that it took over, so a rare key never looks hot.
 package hotkeys
 
 import (

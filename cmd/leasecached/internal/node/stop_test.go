@@ -54,7 +54,7 @@ func TestStopCutsClientsThatDoNotRead(t *testing.T) {
 			defer cancel()
 			require.NoError(t, p.Stop(ctx))
 			require.NoError(t, <-served)
-			require.Contains(t, log.String(), `msg="closed connections whose clients had not read their replies" clients=1 cause="not finished within --drain-timeout 1h0m0s"`)
+			require.Contains(t, log.String(), `msg="closed connections whose clients had not read their replies" clients=1 error="not finished within --drain-timeout 1h0m0s"`)
 		})
 	}
 }

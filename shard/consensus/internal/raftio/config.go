@@ -16,7 +16,7 @@ const (
 	commitTimeout = 500 * time.Millisecond
 
 	// retained is how many entries stay in the log below a snapshot, so that a node that was
-	// away for some minutes needs no snapshot, and the one before can replace a damaged one.
+	// down for some minutes needs no snapshot, and the one before can replace a damaged one.
 	snapshotEvery = 2048
 	retained      = 4096
 )

@@ -102,7 +102,7 @@ func (d *diskWrites) setError(err error) {
 	}
 	switch {
 	case before == nil && err != nil:
-		d.log.Error("the disk of the data directory fails; writes are repeated", "err", err)
+		d.log.Error("the disk of the data directory is failing; retrying the write", "error", err)
 	case before != nil && err == nil:
 		d.log.Info("the data directory can be written again")
 	default:

@@ -28,6 +28,7 @@ type guardedSnaps struct {
 	received map[string]bool // by id: from another node, and not opened yet
 }
 
+// errOldSnapshot reaches the leader as text, also in a cluster of mixed releases, so its text must not change.
 var errOldSnapshot = errors.New("the received snapshot is older than this node's log")
 
 func (g *guardedSnaps) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
