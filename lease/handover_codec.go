@@ -85,7 +85,7 @@ func appendText(b, text []byte) []byte {
 // and the handover does not alias data. The error wraps ErrHandover.
 func DecodeHandover(data []byte) (*Handover, error) {
 	if len(data) == 0 || data[0] < handoverForm || data[0] > handoverFormValues {
-		return nil, fmt.Errorf("%w: it is not of form %d to %d", ErrHandover, handoverForm, handoverFormValues)
+		return nil, fmt.Errorf("%w: its format is not one of %d to %d", ErrHandover, handoverForm, handoverFormValues)
 	}
 	d := handoverReader{b: data[1:]}
 	h := &Handover{DoubtBelow: d.token(), TagFloor: d.token(), Closed: d.time(), FlushIn: d.time()}
@@ -116,12 +116,12 @@ func DecodeHandover(data []byte) (*Handover, error) {
 			h.TagWriters = append(h.TagWriters, w)
 		}
 		if len(h.TagWriters) == 0 && data[0] == handoverFormTags {
-			d.fail("no intents on tags in a form that is for them")
+			d.fail("its format requires intents on tags, but it has none")
 		}
 	}
 	if data[0] == handoverFormValues {
 		if h.Batches = d.number(1 << 62); h.Batches == 0 {
-			d.fail("no values in a form that is for them")
+			d.fail("its format requires batches of values, but it has none")
 		}
 		for range d.count(2) {
 			h.Changed = append(h.Changed, d.text())
@@ -152,7 +152,7 @@ func (d *handoverReader) fail(format string, a ...any) {
 func (d *handoverReader) number(most uint64) uint64 {
 	n, size := binary.Uvarint(d.b)
 	if size <= 0 || n > most || size > 1 && d.b[size-1] == 0 { // the last: not the shortest form
-		d.fail("no number up to %d where one is expected", most)
+		d.fail("expected a number up to %d", most)
 		return 0
 	}
 	d.b = d.b[size:]
@@ -184,7 +184,7 @@ func (d *handoverReader) writer() Writer {
 
 func (d *handoverReader) hash() uint64 {
 	if len(d.b) < 8 {
-		d.fail("it ends too early")
+		d.fail("it is truncated")
 		return 0
 	}
 	h := binary.BigEndian.Uint64(d.b)
@@ -195,7 +195,7 @@ func (d *handoverReader) hash() uint64 {
 func (d *handoverReader) text() []byte {
 	n := d.number(uint64(len(d.b)))
 	if n > uint64(len(d.b)) {
-		d.fail("a text of %d bytes in %d", n, len(d.b))
+		d.fail("a string of %d bytes with %d bytes left", n, len(d.b))
 	}
 	if n == 0 || d.err != nil {
 		return nil

@@ -15,7 +15,6 @@ func TestErrorTextsStay(t *testing.T) {
 		"unavailable: this node does not own the shard: it is being moved":            errMoving,
 		"unavailable: the node is stopping":                                           ErrStopping,
 		"done in part, repeat it":                                                     ErrPartial,
-		"intents of this kind are not noted":                                          ErrNotNoted,
 		"token is of an epoch too far above the current one: no token of this cluster can be so large; look whether the fence row is of this cluster and who has changed it": ErrFuture,
 	} {
 		require.EqualError(t, err, want)

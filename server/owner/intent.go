@@ -11,7 +11,7 @@ import (
 
 // ErrNotNoted means that no note of this tenure covers such intents yet. The caller
 // must call Note and repeat the request. Nothing was done.
-var ErrNotNoted = errors.New("intents of this kind are not noted")
+var ErrNotNoted = errors.New("no durable note covers this intent")
 
 // Intent is a writer's request for a write intent.
 type Intent struct {

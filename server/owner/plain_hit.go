@@ -40,8 +40,8 @@ type HitViewer interface {
 	ViewHit(key []byte, flags uint32, value []byte) (more bool)
 }
 
-// PlainHits is Prefetch for 1 to PrefetchKeys keys, and then PlainHit for each, up to the first that is none. It returns the
-// number of hits.
+// PlainHits prefetches 1 to PrefetchKeys keys, and then calls PlainHit for each until a key is not a plain hit. It returns
+// the number of hits.
 func (w *Owner) PlainHits(now int64, keys [][]byte, v HitViewer) (hits int) {
 	var hashes [PrefetchKeys]uint64
 	var shards [PrefetchKeys]*localShard

@@ -135,11 +135,11 @@ func (a *agent) handleReply(m *move, r partReply, now control.Reading) {
 	case m.stage == copying && r.verdict == complete:
 		a.closeGate(m, now)
 	case m.stage == copying: // the receiver may have died, so it is asked again
-		a.n.cfg.Logger.Info("cannot copy the values; the shard moves without them, or stays", "shard", m.of.shard, "node", m.node, "why", r.reason)
+		a.n.cfg.Logger.Info("cannot copy the values; the shard moves without them, or stays", "shard", m.of.shard, "node", m.node, "error", r.reason)
 		m.enter(checking, now.Mono)
 	case m.stage != checking && m.stage != sending:
 	case r.verdict == refused:
-		a.n.cfg.Logger.Info("receiver refused the shard; cancelling the move", "shard", m.of.shard, "node", m.node, "why", r.reason)
+		a.n.cfg.Logger.Info("receiver refused the shard; cancelling the move", "shard", m.of.shard, "node", m.node, "error", r.reason)
 		m.enter(cancelling, now.Mono)
 	case r.verdict == later:
 		m.retryAt = now.Mono + control.Mono(retryAfter)
