@@ -8,7 +8,7 @@ import (
 
 // The mutants of values outside of memory; `make mutants` runs them.
 func _(w *Owner, c *Copy, k kept, st *Start, r *record, h *lease.Handover, own *store,
-	state savedState, writer lease.Writer, current, number uint64, ok, complete bool, s *localShard, openings uint64, now int64, tag []byte, id shard.ID) {
+	state savedState, writer lease.Writer, current, number uint64, ok, complete bool, s *localShard, openings uint64, now int64, tag, batch []byte, id shard.ID) {
 	mutant.New("a change leaves the row").In((*store).changed).Never(own.rows.Len() > 0)
 	mutant.New("a change is not sent to the next owner").In((*store).changed).Never(own.copy != nil)
 	mutant.New("a writer's miss leaves the copies").In((*store).Peek).Never(!ok && !own.looking)
@@ -30,7 +30,7 @@ func _(w *Owner, c *Copy, k kept, st *Start, r *record, h *lease.Handover, own *
 			w.bumpTag(now, tag)
 		}()
 	}).Args("-test.run=H14e/^lt$")
-	mutant.New("H14f: times to live count from the arrival").In((*Owner).Receive).Before(w.counts.receivedBytes, func() { w.shards[id].kept.asked = w.clock() })
+	mutant.New("H14f: times to live count from the arrival").In((*Owner).Receive).Before(w.counts.receivedBytes.Add(uint64(len(batch))), func() { w.shards[id].kept.asked = w.clock() })
 	mutant.New("H14f: values move before a delayed flush").In((*Copy).finish).Never(h.FlushIn != 0)
 	mutant.New("H14d: a restart forgets the bumps").In((*Owner).loadState).Skip(state.Bumps)
 	mutant.New("a value is saved under its intent").In((*localShard).addTo).Skip(writer.Hash)
