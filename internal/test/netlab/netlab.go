@@ -25,12 +25,20 @@ import (
 // Required names the variable that, if it is 1, makes tests fail without such a network. Otherwise they are skipped.
 const Required = "LEASECACHE_REQUIRE_NETNS"
 
+// TB is the part of testing.TB that a Lab needs. A program that is no test can implement it.
+type TB interface {
+	Helper()
+	Cleanup(func())
+	Fatal(args ...any)
+	Fatalf(format string, args ...any)
+}
+
 // Lab is a network.
 //
 // Each node shares a /30 with the router, and so does the test. All are in one /24 of 198.18.0.0/15, which is reserved for
 // network tests (RFC 2544).
 type Lab struct {
-	t      testing.TB
+	t      TB
 	number int    // in this process
 	name   string // prefix of all names
 	link   string // the test's end of its cable
@@ -45,6 +53,16 @@ var labs atomic.Int64 // of this process
 // New makes a network. It is removed when the test ends.
 func New(t testing.TB, nodes int) *Lab {
 	t.Helper()
+	l, err := Try(t, nodes)
+	if err != nil {
+		t.Skip(err)
+	}
+	return l
+}
+
+// Try is New, but returns an error where New skips the test.
+func Try(t TB, nodes int) (*Lab, error) {
+	t.Helper()
 	if nodes < 1 || nodes > 60 {
 		t.Fatalf("%d nodes do not fit into the network of a test", nodes)
 	}
@@ -58,9 +76,9 @@ func New(t testing.TB, nodes int) *Lab {
 		if os.Getenv(Required) == "1" {
 			t.Fatalf("cannot make a network: %v", err)
 		}
-		t.Skipf("cannot make a network: %v", err)
+		return nil, fmt.Errorf("cannot make a network: %w", err)
 	}
-	return l
+	return l, nil
 }
 
 // close removes what was made.

@@ -33,7 +33,7 @@ func Main(m *testing.M) int {
 
 // Binary builds the command of this module (such as "leasecached") once per test
 // run, with the race detector if the test has it, and returns the binary's path.
-func Binary(t testing.TB, command string) string {
+func Binary(t TB, command string) string {
 	t.Helper()
 	built.Lock()
 	defer built.Unlock()

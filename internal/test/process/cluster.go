@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 )
 
@@ -18,7 +17,7 @@ import (
 type Cluster struct {
 	Nodes []*Process // the current process of each
 
-	t    testing.TB
+	t    TB
 	with []Options
 }
 
@@ -27,7 +26,7 @@ const ClusterTimeout = 2 * time.Minute
 
 // StartCluster starts a node for each of the options, and waits until all serve. Missing flags
 // are added, also --node-id and --join. See AwaitEven and AwaitVoters.
-func StartCluster(t testing.TB, nodes ...Options) *Cluster {
+func StartCluster(t TB, nodes ...Options) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t}
 	for _, o := range nodes {
@@ -108,6 +107,9 @@ func (c *Cluster) DataDir(i int) string { return c.with[i].DataDir }
 
 // Listen returns the client address of a node, which need not run.
 func (c *Cluster) Listen(i int) string { return flagIn(c.with[i].Flags, "--listen") }
+
+// Admin returns the address of the admin interface of a node, which need not run.
+func (c *Cluster) Admin(i int) string { return flagIn(c.with[i].Flags, "--admin") }
 
 // Owned returns the shards of node i by the map of node by.
 func (c *Cluster) Owned(i, by int) ([]int, error) {

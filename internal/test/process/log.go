@@ -26,6 +26,14 @@ func (j *Output) String() string {
 	return j.text.String()
 }
 
+func (j *Output) take() string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	text := j.text.String()
+	j.text = bytes.Buffer{}
+	return text
+}
+
 var (
 	servingLine = regexp.MustCompile(`(?m)^.*\bmsg="?serving"?(?: .*)?$`)
 	listenAttr  = regexp.MustCompile(`\blisten="?([^ "]+)`)

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"testing"
 	"time"
 )
 
@@ -37,6 +36,8 @@ type Options struct {
 	TLS *CA
 	// Program is the path of another leasecached than that of this source tree.
 	Program string
+	// Attributes are those of the process, such as Detached; nil: none.
+	Attributes *syscall.SysProcAttr
 }
 
 // StartTimeout limits the start of a process, StopTimeout its end. Only a process that hangs
@@ -64,7 +65,7 @@ type Process struct {
 
 // Start starts a leasecached and waits until it is ready. Otherwise the test fails. The process
 // is killed when the test ends.
-func Start(t testing.TB, o Options) *Process {
+func Start(t TB, o Options) *Process {
 	t.Helper()
 	p, err := Launch(t, o)
 	if err != nil {
@@ -74,7 +75,7 @@ func Start(t testing.TB, o Options) *Process {
 }
 
 // Launch is like Start, but returns the error.
-func Launch(t testing.TB, o Options) (*Process, error) {
+func Launch(t TB, o Options) (*Process, error) {
 	t.Helper()
 	p, err := Spawn(t, o)
 	if err != nil {
@@ -88,7 +89,7 @@ func Launch(t testing.TB, o Options) (*Process, error) {
 }
 
 // Spawn starts a leasecached and does not wait, for processes that are expected to fail.
-func Spawn(t testing.TB, o Options) (*Process, error) {
+func Spawn(t TB, o Options) (*Process, error) {
 	t.Helper()
 	flags := o.Flags
 	if !o.Bare {
@@ -106,7 +107,7 @@ func Spawn(t testing.TB, o Options) (*Process, error) {
 	p := &Process{ca: o.TLS, log: &Output{}, ended: make(chan struct{})}
 	command := append(append(slices.Clone(o.Under), o.Program), flags...)
 	p.cmd = exec.Command(command[0], command[1:]...)
-	p.cmd.Dir = o.Dir
+	p.cmd.Dir, p.cmd.SysProcAttr = o.Dir, o.Attributes
 	p.cmd.Env = append(CleanEnv(os.Environ()), "LEASECACHED_STOP_DELAY=0s") // the tests poll /readyz as load balancers do
 	p.cmd.Env = append(p.cmd.Env, o.Env...)
 	if io := os.Getenv(transportVariable); io != "" && !o.Bare {
@@ -130,7 +131,7 @@ func Spawn(t testing.TB, o Options) (*Process, error) {
 }
 
 // DataDir makes a data directory for the test. It is kept if the test fails.
-func DataDir(t testing.TB) string {
+func DataDir(t TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "leasecache-data-")
 	if err != nil {
@@ -209,6 +210,9 @@ func (p *Process) awaitReady() error {
 // Log returns what the process has written so far.
 func (p *Process) Log() string { return p.log.String() }
 
+// TakeLog is Log, but also frees the memory of the text. It is for runs that start thousands of processes.
+func (p *Process) TakeLog() string { return p.log.take() }
+
 // Overview is a part of the JSON of /api/v1/nodes.
 type Overview struct {
 	Leader    string
@@ -247,6 +251,9 @@ func (p *Process) Alive() bool {
 		return true
 	}
 }
+
+// Ended returns a channel that is closed when the process is gone.
+func (p *Process) Ended() <-chan struct{} { return p.ended }
 
 // PID returns the process id.
 func (p *Process) PID() int { return p.cmd.Process.Pid }

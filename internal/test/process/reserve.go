@@ -7,7 +7,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"testing"
 )
 
 // Reserve is ReserveAddr for a caller that is not a test. The port belongs to it until it calls release, once.
@@ -15,7 +14,7 @@ func Reserve() (port int, release func(), err error) { return reserve(0) }
 
 // ReserveAddr returns a loopback address that belongs to the test until it ends. A server that the
 // test starts can listen there, end, and listen there again. While none does, connections are refused.
-func ReserveAddr(t testing.TB) string {
+func ReserveAddr(t TB) string {
 	t.Helper()
 	port, release, err := reserve(0)
 	if err != nil {
@@ -27,7 +26,7 @@ func ReserveAddr(t testing.TB) string {
 
 // ReservePorts is ReserveAddr for a program that derives its ports from one number: with 0, 1 and 10
 // it returns a port n, and reserves n, n+1 and n+10.
-func ReservePorts(t testing.TB, offsets ...int) int {
+func ReservePorts(t TB, offsets ...int) int {
 	t.Helper()
 	var errs []error
 	for range 100 {
@@ -43,7 +42,7 @@ func ReservePorts(t testing.TB, offsets ...int) int {
 	return 0
 }
 
-func reserveAll(t testing.TB, first int, offsets []int) error {
+func reserveAll(t TB, first int, offsets []int) error {
 	var releases []func()
 	for _, offset := range offsets {
 		_, release, err := reserve(first + offset)
