@@ -13,7 +13,7 @@ export GORACE ?= clear_shadow_mmap_threshold=1073741824 atexit_sleep_ms=0
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test mutants race race-build transports one-loop goroutines goroutines-in-processes unraced simulations other-unraced timed fuzz bench microbench microdiff microbase lint short-fuzz demos newest check package manifests cleanroot installs
+.PHONY: help build run demo cluster test mutants race race-build transports one-loop goroutines goroutines-in-processes unraced simulations other-unraced timed torture fuzz bench microbench microdiff microbase lint short-fuzz demos newest check package manifests cleanroot installs
 
 help: ## say what there is to make
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -122,6 +122,17 @@ timed: export LEASECACHE_QUIET_MACHINE = 1
 timed: ## on a machine that is not busy: check the promised times of failover and restart, and crash writers at full length
 	$(GOTEST) -count=1 -timeout 20m -run 'TestNodeFailure|TestPartition|TestLeaderWithoutShards|TestLostOwner|TestRollingRestart|TestFastRestart|TestClientInCluster|TestMemoryUnderLargeRequests|TestHandshakeFlood' ./internal/test/system
 	$(GOTEST) -count=1 -timeout 20m ./internal/test/writercrash
+
+MINUTES   := 1
+SEED      := 0
+SERVER    := $(BIN)/leasecached
+BYPASS    :=
+LOGS      :=
+ONLY      :=
+
+torture: ## search for stale reads under load and faults, for MINUTES (1); SEED= repeats the choices of a run. docs/design/torture.md
+	$(GO) build -o $(BIN)/ ./cmd/leasecached ./internal/test/torture
+	exec env $(IN_MEMORY) $(BIN)/torture -minutes $(MINUTES) -seed $(SEED) -server '$(SERVER)'$(if $(BYPASS), -bypass=$(BYPASS))$(if $(LOGS), -logs '$(LOGS)')$(if $(ONLY), -only '$(ONLY)')
 
 check: lint mutants transports unraced timed short-fuzz demos ## run lint, mutants, other transports, promised times, a short fuzz, the demo on SQLite and PostgreSQL
 

@@ -132,9 +132,9 @@ var rules = []rule{
 		why: "only clients read the database, never the server",
 	},
 	{
-		from: module + "/...", except: []string{module + "/cmd/leasectl/...", module + "/internal/test/database/...", module + "/client/sqlfence/pgxfence", module + "/internal/test/bench/experiment"},
+		from: module + "/...", except: []string{module + "/cmd/leasectl/...", module + "/internal/test/database/...", module + "/client/sqlfence/pgxfence", module + "/internal/test/bench/experiment", module + "/internal/test/torture"},
 		never: sqlDrivers, direct: true,
-		why: "only leasectl, pgxfence, the benchmarks and the test databases contain a database driver. All other packages get a connection from their caller",
+		why: "only leasectl, pgxfence, the benchmarks, the torture and the test databases contain a database driver. All other packages get a connection from their caller",
 	},
 	{
 		from: module + "/server/...", never: append([]string{module + "/client", module + "/cmd"}, sqlDrivers...),

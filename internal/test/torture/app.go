@@ -1,0 +1,92 @@
+package main
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/sqlfence"
+)
+
+// intentLength is short, so that intents expire during faults.
+const intentLength = 1500 * time.Millisecond
+
+// app is an instance of a program that uses the typed client.
+type app struct {
+	run    *run
+	caches map[*family]*cache.Cache[int64, []byte]
+}
+
+func clientOptions(addrs []string, fence *sqlfence.Fence) client.Options {
+	return client.Options{
+		Addrs: addrs, Fencer: fence, Intent: intentLength,
+		Lease: 2 * time.Second, MaxWait: 200 * time.Millisecond, RetryFor: 2 * time.Second,
+	}
+}
+
+// startApps installs the fence, and makes two instances: the writes of one must reach the readers of the other.
+func (r *run) startApps() {
+	for range 2 {
+		c, err := client.New(clientOptions(r.listen[:], r.fence))
+		r.must(err)
+		r.Cleanup(func() { _ = c.Close() }) // the nodes are killed next
+		if r.clusterID == "" {
+			r.installFence(c)
+		}
+		a := &app{run: r, caches: map[*family]*cache.Cache[int64, []byte]{}}
+		load := sqlfence.Load(r.fence, func(ctx context.Context, tx sqlfence.Conn, id int64) ([]byte, error) {
+			row := r.table.byID[id]
+			found, err := r.load(ctx, tx, row)
+			return row.value(found[id]), err
+		})
+		for _, f := range r.table.families {
+			a.caches[f] = cache.New(c, f.name, load).Tagged(func(id int64, _ []byte) []string {
+				if tag := r.table.byID[id].tag; tag != "" {
+					return []string{tag}
+				}
+				return nil
+			})
+		}
+		r.apps = append(r.apps, a)
+	}
+}
+
+func (r *run) installFence(c *client.Client) {
+	var info client.ClusterInfo
+	r.await(func() {
+		r.nodes.Await("the client learns the cluster's id", func() (err error) {
+			info, err = c.Cluster(r.ctx)
+			return err
+		})
+	})
+	r.must(r.fence.Install(r.ctx, info.ID, info.Shards))
+	r.clusterID = info.ID
+}
+
+// read reads a row, from the cache or the database.
+func (a *app) read(row *row) {
+	rd := beginRead(row)
+	value, err := a.caches[row.family].Get(a.run.ctx, row.id)
+	if err != nil {
+		a.run.figures.add("errors: Get", 1)
+		return
+	}
+	a.run.figures.add("reads by: the typed client", 1)
+	a.run.check(rd, value, "Get")
+}
+
+// readSome reads up to two of the rows of a write. Directly after the write, a stale value is most likely to be seen.
+func (r *run) readSome(rng *rand.Rand, rows []*row) {
+	for range min(len(rows), 2) {
+		pick(rng, r.apps...).read(pick(rng, rows...))
+	}
+}
+
+// follow reads the rows of a write until an intent that is open now has expired and its doubt can be resolved.
+func (r *run) follow(rng *rand.Rand, rows []*row) {
+	for end := time.Now().Add(intentLength + 500*time.Millisecond); time.Now().Before(end) && r.sleep(50*time.Millisecond); {
+		r.readSome(rng, rows)
+	}
+}

@@ -1,0 +1,98 @@
+package main
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// families are the rows of a run.
+type families struct {
+	intent, lease *family // few and small, so that readers and writers meet
+	// The large rows need more memory than their shards have.
+	largeIntent, largeLease *family
+	unfenced                *family // see writeOutsideTx
+	storm                   *family // see tagStorm
+}
+
+func addFamilies(t *table) families {
+	return families{
+		intent:      t.add(family{name: "intent", level: intentLevel, count: 256, size: 32, tagged: 128, perTag: 8}),
+		lease:       t.add(family{name: "lease", level: leaseLevel, count: 256, size: 32, tagged: 128, perTag: 8}),
+		largeIntent: t.add(family{name: "largeintent", level: intentLevel, count: 320, size: 16 << 10, tagged: 160, perTag: 4, shards: crowdedShards}),
+		largeLease:  t.add(family{name: "largelease", level: leaseLevel, count: 320, size: 16 << 10, tagged: 160, perTag: 4, shards: crowdedShards}),
+		unfenced:    t.add(family{name: "unfenced", level: leaseLevel, count: 32, size: 32}),
+		storm:       t.add(family{name: "storm", level: leaseLevel, count: stormRows, size: 16, tagged: stormRows, perTag: 1, shards: stormShards}),
+	}
+}
+
+// workload is something that goes on during the whole run. It must tolerate every error that a fault can cause.
+type workload struct {
+	name    string
+	workers int
+	pause   time.Duration // between two steps of a worker
+	// start returns the step of one worker.
+	start func(r *run, rng *rand.Rand) (step func())
+	// shows are prefixes of figures. A full run fails if one of them has counted nothing.
+	shows []string
+}
+
+func workloadsOf(o options) []workload {
+	const ms = time.Millisecond
+	list := []workload{
+		{"typed reader", 4, 10 * ms, typedReader, []string{"reads by: the typed client"}},
+		{"raw reader", 2, 10 * ms, rawReader, []string{"reads by: lg", "reads by: get"}},
+		{"reader of large rows", 1, 50 * ms, largeReader, nil},
+		{"auditor", 1, 50 * ms, auditor, []string{"audits"}},
+		{"intent writer", 3, 30 * ms, intentWriter, []string{"writes: " + updateKey, "writes: " + updateTag}},
+		{"lease writer", 2, 30 * ms, leaseWriter, leaseWrites()},
+		{"failing writer", 2, 50 * ms, failingWriter, []string{"failed writes: " + rollback, "failed writes: " + secondTx, "failed writes: " + outsideTx}},
+		{"writer with a cut connection", 2, 100 * ms, cutWriter, []string{"failed writes: " + cutAtCommit}},
+		{"tag storm", 1, 10 * ms, tagStorm, []string{tagBumps}},
+		{"mover", 1, 200 * ms, mover, []string{movesDone, movedValues}},
+		{"statistics", nodeCount, 500 * ms, statistics(), nil},
+	}
+	if o.bypass {
+		list = append(list, workload{"bypassing writer", 1, 100 * ms, bypassingWriter, nil})
+	}
+	return list
+}
+
+// fault is something that happens now and then.
+type fault struct {
+	name string
+	// cause returns when the fault is over. It returns false if the fault did not take place, and is then called again.
+	cause func(r *run, rng *rand.Rand) (happened bool)
+}
+
+// lane is a series of faults, in rounds that have each of them once, in random order. Faults of different lanes overlap.
+type lane struct {
+	name string
+	calm time.Duration // the average time before each fault
+	// progress is a figure, or empty. The calm goes on until it has grown by calmProgress: on a busy machine, faults would otherwise
+	// leave the cluster no time to work.
+	progress string
+	faults   []fault
+}
+
+func lanesOf(r *run) []lane {
+	// Only this lane may start and stop nodes.
+	nodes := lane{"nodes", 4 * time.Second, stormWaves, []fault{
+		{"kill of one node", killOne},
+		{"kill of all nodes", killAll},
+		{"pause of a node", pauseOne},
+		{"restart of one node", restartOne},
+		{"restart of all nodes", restartAll},
+	}}
+	if r.lab != nil {
+		nodes.faults = append(nodes.faults, fault{"partition", partition})
+	}
+	return []lane{
+		nodes,
+		{"data", 12 * time.Second, diskHits, []fault{
+			{"flush_all", flushAll},
+			{"flush --doubt", flushDoubt},
+			{"restart of the database", restartDatabase},
+		}},
+		{"writers", time.Second, "", writerKills()},
+	}
+}

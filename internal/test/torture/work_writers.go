@@ -1,0 +1,145 @@
+package main
+
+import (
+	"context"
+	"math/rand/v2"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/sqlfence"
+)
+
+// The writes of the intent level.
+const (
+	updateKey = "Update"
+	updateTag = "UpdateTag"
+)
+
+// target is what a write changes: one row, or all rows with a tag.
+type target struct {
+	rows  []*row
+	byTag bool
+}
+
+func oneRow(rng *rand.Rand, f *family) target { return target{rows: []*row{pick(rng, f.rows...)}} }
+
+func oneTag(rng *rand.Rand, f *family) target { return target{pick(rng, f.tags...), true} }
+
+// anyTarget is mostly a row, because a write by tag locks the fence of every shard.
+func anyTarget(rng *rand.Rand, f *family) target {
+	if rng.IntN(8) == 0 {
+		return oneTag(rng, f)
+	}
+	return oneRow(rng, f)
+}
+
+// update calls write under an intent on the target.
+func (a *app) update(t target, write client.WriteFunc) error {
+	first := t.rows[0]
+	if t.byTag {
+		return a.caches[first.family].UpdateTag(a.run.ctx, first.tag, write)
+	}
+	return a.caches[first.family].Update(a.run.ctx, first.id, write)
+}
+
+// incrementing returns a write function that increments rows in one fenced transaction. It tells the oracle of the commit
+// before it returns, and so before the client tells the cache.
+func (r *run) incrementing(fence *sqlfence.Fence, rows []*row, writer string) client.WriteFunc {
+	return func(ctx context.Context, in client.Intents) error {
+		var written versions
+		err := fence.Write(func(ctx context.Context, tx sqlfence.Conn) (err error) {
+			written, err = increment(ctx, tx, idsOf(rows))
+			return err
+		})(ctx, in)
+		if err == nil {
+			r.committed(written, writer)
+		}
+		return err
+	}
+}
+
+// intentWriter writes at the intent level. At times it reads between the COMMIT and the end of the intent.
+func intentWriter(r *run, rng *rand.Rand) func() {
+	a := pick(rng, r.apps...)
+	return func() {
+		t, name := anyTarget(rng, pick(rng, r.intent, r.largeIntent)), updateKey
+		if t.byTag {
+			name = updateTag
+		}
+		err := a.update(t, func(ctx context.Context, in client.Intents) error {
+			err := r.incrementing(r.fence, t.rows, name)(ctx, in)
+			if err == nil && rng.IntN(4) == 0 {
+				r.readSome(rng, t.rows)
+			}
+			return err
+		})
+		r.countWrite(name, err == nil)
+		r.readSome(rng, t.rows)
+	}
+}
+
+func (r *run) countWrite(name string, ok bool) {
+	if ok {
+		r.figures.add("writes: "+name, 1)
+	} else {
+		r.figures.add("errors: "+name, 1)
+	}
+}
+
+// invalidators are the ways in which a writer at the lease level tells the cache. They report whether it has acknowledged.
+var invalidators = []struct {
+	name   string
+	target func(*rand.Rand, *family) target
+	send   func(a *app, c *rawConn, rows []*row) bool
+}{
+	{"Invalidate of a key", oneRow, func(a *app, _ *rawConn, rows []*row) bool {
+		in := beginInvalidation(rows...)
+		return in.acknowledgedUnless(a.caches[rows[0].family].Invalidate(a.run.ctx, rows[0].id), "Invalidate")
+	}},
+	{"InvalidateTag", oneTag, func(a *app, _ *rawConn, rows []*row) bool {
+		in := beginInvalidation(rows...)
+		return in.acknowledgedUnless(a.caches[rows[0].family].InvalidateTag(a.run.ctx, rows[0].tag), "InvalidateTag")
+	}},
+	{"raw ld", oneRow, func(_ *app, c *rawConn, rows []*row) bool { return c.invalidate("ld", rows[0].key, rows, "HD") }},
+	{"raw lt", oneTag, func(_ *app, c *rawConn, rows []*row) bool { return c.invalidate("lt", rows[0].tag, rows, "HD") }},
+	{"raw delete", oneRow, func(_ *app, c *rawConn, rows []*row) bool {
+		return c.invalidate("delete", rows[0].key, rows, "DELETED", "NOT_FOUND")
+	}},
+}
+
+func (in invalidation) acknowledgedUnless(err error, reason string) bool {
+	if err == nil {
+		in.acknowledged(reason)
+	}
+	return err == nil
+}
+
+func leaseWrites() (figures []string) {
+	for _, way := range invalidators {
+		figures = append(figures, "writes: "+way.name)
+	}
+	return figures
+}
+
+// leaseWriter writes at the lease level: it commits, and then invalidates.
+func leaseWriter(r *run, rng *rand.Rand) func() {
+	a, conns := pick(rng, r.apps...), r.dialAll()
+	return func() {
+		way := pick(rng, invalidators...)
+		rows := way.target(rng, pick(rng, r.lease, r.largeLease)).rows
+		written, err := increment(r.ctx, r.db, idsOf(rows))
+		r.committed(written, "a writer that then sends "+way.name)
+		acknowledged := way.send(a, pick(rng, conns...), rows) // after an error too: the write may be committed
+		r.countWrite(way.name, err == nil && acknowledged)
+		r.readSome(rng, rows)
+	}
+}
+
+// bypassingWriter breaks the rules: it changes rows of the intent level, and tells the cache nothing.
+func bypassingWriter(r *run, rng *rand.Rand) func() {
+	return func() {
+		const name = "a writer that bypasses the cache"
+		written, err := increment(r.ctx, r.db, idsOf(oneRow(rng, r.intent).rows))
+		r.committed(written, name)
+		r.countWrite(name, err == nil)
+	}
+}
