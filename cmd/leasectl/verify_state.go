@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/verify"
+	"github.com/leasecache/leasecache/internal/atomicfile"
 )
 
 // stateFile keeps the progress of leasectl verify. Without a path it keeps nothing.
@@ -41,15 +41,13 @@ func (f *stateFile) save() error {
 	if f.path == "" {
 		return nil
 	}
-	next, err := os.CreateTemp(filepath.Dir(f.path), filepath.Base(f.path)+".*")
+	err := atomicfile.WriteFunc(f.path, atomicfile.Options{Durability: atomicfile.SyncContent}, func(next *os.File) error {
+		return json.NewEncoder(next).Encode(f)
+	})
 	if err != nil {
 		return fmt.Errorf("--state: %w", err)
 	}
-	defer os.Remove(next.Name())
-	if err := errors.Join(json.NewEncoder(next).Encode(f), next.Sync(), next.Close()); err != nil {
-		return fmt.Errorf("--state: %w", err)
-	}
-	return os.Rename(next.Name(), f.path)
+	return nil
 }
 
 func (f *stateFile) remove() error {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/leasecache/leasecache/internal/atomicfile"
 	"github.com/leasecache/leasecache/internal/filelock"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -182,28 +183,8 @@ func (id identity) save(dir string) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(dir, identityName)
-	if err := writeSynced(path+".tmp", data); err != nil {
+	if err := atomicfile.Write(filepath.Join(dir, identityName), data, atomicfile.Options{TempSuffix: ".tmp"}); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
-	if err := os.Rename(path+".tmp", path); err != nil {
-		return fmt.Errorf("data directory: %w", err)
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return fmt.Errorf("data directory: %w", err)
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
-
-func writeSynced(path string, data []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
+	return nil
 }

@@ -3,38 +3,24 @@ package single
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
+
+	"github.com/leasecache/leasecache/internal/atomicfile"
 )
 
 const (
-	stateName = "state"
-	tempName  = "state.tmp"
+	stateName  = "state"
+	tempSuffix = ".tmp"
 )
 
-// disk has the file operations of a write, so that tests can make them fail.
+// disk lets tests delay the steps of a write or make them fail.
 type disk struct {
-	create  func(name string) (writer, error)
-	rename  func(from, to string) error
-	syncDir func(dir string) error
+	writeData func(*os.File, []byte) (int, error)
+	before    func(atomicfile.Step) error // see atomicfile.Options
 }
 
-type writer interface {
-	io.WriteCloser
-	Sync() error
-}
-
-var realDisk = disk{
-	create: func(name string) (writer, error) {
-		// An existing file of that name is not opened: it may be a pipe, which would
-		// block, or a link to another file.
-		_ = os.Remove(name)
-		return os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	},
-	rename:  os.Rename,
-	syncDir: syncDir,
-}
+var realDisk = disk{writeData: (*os.File).Write}
 
 // write replaces the state file atomically: after a crash it has the old content or the
 // new one.
@@ -44,38 +30,18 @@ var realDisk = disk{
 // once its sync failed. After a failure of the rename or later, a crash may bring back
 // either content: ErrUnknown.
 func (d disk) write(dir string, data []byte) error {
-	temp := filepath.Join(dir, tempName)
-	if err := d.writeTemp(temp, data); err != nil {
-		_ = os.Remove(temp) // it may take space on a full disk
+	o := atomicfile.Options{TempSuffix: tempSuffix, Before: d.before}
+	err := atomicfile.WriteFunc(filepath.Join(dir, stateName), o, func(f *os.File) error {
+		_, err := d.writeData(f, data)
+		return err
+	})
+	switch {
+	case errors.Is(err, atomicfile.ErrUncertain):
+		return fmt.Errorf("%w: %w", ErrUnknown, err)
+	case err != nil:
 		return fmt.Errorf("%w: %w", ErrNotWritten, err)
 	}
-	if err := d.rename(temp, filepath.Join(dir, stateName)); err != nil {
-		return fmt.Errorf("%w: %w", ErrUnknown, err)
-	}
-	if err := d.syncDir(dir); err != nil {
-		return fmt.Errorf("%w: %w", ErrUnknown, err)
-	}
 	return nil
-}
-
-func (d disk) writeTemp(name string, data []byte) error {
-	f, err := d.create(name)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
-}
-
-func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }
 
 // makeDir creates the directory and its parents with mode 0700. It syncs each parent that
@@ -97,5 +63,5 @@ func makeDir(dir string) error {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
 		return err
 	}
-	return syncDir(parent)
+	return atomicfile.SyncDir(parent)
 }

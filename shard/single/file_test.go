@@ -10,8 +10,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/atomicfile"
 	"github.com/leasecache/leasecache/shard"
 )
+
+const tempName = "state.tmp"
 
 // failures has the errors of the steps of a write. Tests change it between writes: every
 // method of a Keeper except Fenced waits for its write.
@@ -22,47 +25,31 @@ type failures struct {
 func failing() (disk, *failures) {
 	f := new(failures)
 	return disk{
-		create: func(name string) (writer, error) {
-			if f.create != nil {
-				return nil, f.create
+		writeData: func(file *os.File, data []byte) (int, error) {
+			if f.write != nil { // like a full disk, it writes half of the data before it fails
+				n, _ := file.Write(data[:len(data)/2])
+				return n, f.write
 			}
-			w, err := realDisk.create(name)
-			return failingWriter{w, f}, err
+			return file.Write(data)
 		},
-		rename: func(from, to string) error {
-			if f.rename != nil {
-				return f.rename
-			}
-			return os.Rename(from, to)
-		},
-		syncDir: func(dir string) error {
-			if f.syncDir != nil {
-				return f.syncDir
-			}
-			return syncDir(dir)
+		before: func(s atomicfile.Step) error {
+			return map[atomicfile.Step]error{
+				atomicfile.StepCreate: f.create, atomicfile.StepSync: f.sync, atomicfile.StepRename: f.rename, atomicfile.StepSyncDir: f.syncDir,
+			}[s]
 		},
 	}, f
 }
 
-type failingWriter struct {
-	writer
-	f *failures
-}
-
-// Write writes half of the data before it fails, like a full disk.
-func (w failingWriter) Write(p []byte) (int, error) {
-	if w.f.write != nil {
-		n, _ := w.writer.Write(p[:len(p)/2])
-		return n, w.f.write
+// beforeRename returns a working disk that calls do before each rename.
+func beforeRename(do func()) disk {
+	d := realDisk
+	d.before = func(s atomicfile.Step) error {
+		if s == atomicfile.StepRename {
+			do()
+		}
+		return nil
 	}
-	return w.writer.Write(p)
-}
-
-func (w failingWriter) Sync() error {
-	if w.f.sync != nil {
-		return w.f.sync
-	}
-	return w.writer.Sync()
+	return d
 }
 
 func TestFailureBeforeRename(t *testing.T) {

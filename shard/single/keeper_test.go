@@ -175,8 +175,7 @@ func TestLockedDirectory(t *testing.T) {
 
 func TestConcurrentNotesShareSyncs(t *testing.T) {
 	var writes atomic.Int32
-	d := realDisk
-	d.rename = func(from, to string) error { writes.Add(1); return os.Rename(from, to) }
+	d := beforeRename(func() { writes.Add(1) })
 	dir := t.TempDir()
 	k := openOn(t, dir, Options{}, d)
 	writes.Store(0)
@@ -201,14 +200,12 @@ func TestConcurrentNotesShareSyncs(t *testing.T) {
 func TestNoteAfterRaiseInBatch(t *testing.T) {
 	hold, entered := make(chan struct{}), make(chan struct{}, 16)
 	var armed atomic.Bool
-	d := realDisk
-	d.rename = func(from, to string) error {
+	d := beforeRename(func() {
 		if armed.Load() {
 			entered <- struct{}{}
 			<-hold
 		}
-		return os.Rename(from, to)
-	}
+	})
 	k := openOn(t, t.TempDir(), few, d)
 	e := k.State(0).Epoch
 	armed.Store(true)
@@ -246,13 +243,11 @@ func TestNoteAfterRaiseInBatch(t *testing.T) {
 func TestCancelledNote(t *testing.T) {
 	hold := make(chan struct{})
 	var armed atomic.Bool
-	d := realDisk
-	d.rename = func(from, to string) error {
+	d := beforeRename(func() {
 		if armed.Load() {
 			<-hold
 		}
-		return os.Rename(from, to)
-	}
+	})
 	k := openOn(t, t.TempDir(), few, d)
 	armed.Store(true)
 	tooLong := errors.New("it took too long")

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/atomicfile"
 )
 
 // Legacy is the state that another keeper imports from a directory of this package: the
@@ -46,5 +48,5 @@ func EndLegacy(dir string) error {
 	if err != nil {
 		return err
 	}
-	return syncDir(dir)
+	return atomicfile.SyncDir(dir)
 }

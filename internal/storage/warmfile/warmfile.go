@@ -16,13 +16,15 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"github.com/leasecache/leasecache/internal/atomicfile"
 )
 
 const (
 	// Name is the file's name in its directory.
 	Name = "values"
 
-	unfinished = Name + ".tmp"
+	tempSuffix = ".tmp"
 	format     = "leasecache values 1 "
 	frameHead  = 8
 
@@ -39,11 +41,16 @@ var (
 
 // Write creates the file in dir from the frames that fill writes. After an error it leaves no file.
 func Write(dir string, fill func(write func(frame []byte) error) error) error {
-	f, err := os.OpenFile(filepath.Join(dir, unfinished), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
+	o := atomicfile.Options{Durability: atomicfile.SyncContent, TempSuffix: tempSuffix}
+	if err := atomicfile.WriteFunc(filepath.Join(dir, Name), o, func(f *os.File) error { return writeFrames(f, fill) }); err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
+	_ = atomicfile.SyncDir(dir) // losing the file only causes a cold start
+	return nil
+}
+
+// writeFrames writes the frame with the identity of f, and then the frames of fill.
+func writeFrames(f *os.File, fill func(write func(frame []byte) error) error) error {
 	var buf []byte
 	unsynced := 0
 	write := func(frame []byte) error {
@@ -55,20 +62,10 @@ func Write(dir string, fill func(write func(frame []byte) error) error) error {
 		}
 		return err
 	}
-	if err = write([]byte(format + identity(f))); err == nil {
-		err = fill(write)
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
+	if err := write([]byte(format + identity(f))); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), filepath.Join(dir, Name)); err != nil {
-		return err
-	}
-	_ = syncDir(dir) // losing the file only causes a cold start
-	return nil
+	return fill(write)
 }
 
 // Reader reads the frames of a file.
@@ -80,14 +77,14 @@ type Reader struct {
 
 // Take opens the file in dir and durably deletes it. The error wraps fs.ErrNotExist if there is none.
 func Take(dir string) (*Reader, error) {
-	_ = os.Remove(filepath.Join(dir, unfinished)) // left by a process that was killed while saving
+	_ = os.Remove(filepath.Join(dir, Name+tempSuffix)) // left by a process that was killed while saving
 	f, err := os.Open(filepath.Join(dir, Name))
 	if err != nil {
 		return nil, err
 	}
 	want := format + identity(f)
 	info, err := f.Stat()
-	if err := errors.Join(err, os.Remove(f.Name()), syncDir(dir)); err != nil {
+	if err := errors.Join(err, os.Remove(f.Name()), atomicfile.SyncDir(dir)); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	r := &Reader{f: f, left: info.Size()}
@@ -121,14 +118,6 @@ func (r *Reader) Read() ([]byte, error) {
 
 // Close frees the file's space on the disk.
 func (r *Reader) Close() error { return r.f.Close() }
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
 
 // inode returns the number of a file's inode. After an error it returns a text that matches no other.
 func inode(f *os.File) string {

@@ -7,6 +7,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
+
+	"github.com/leasecache/leasecache/internal/atomicfile"
 )
 
 // portFileVariable names a file for the port. Test suites that start memcached on any
@@ -31,7 +33,7 @@ func writePorts(path string, asked []string, addrs []net.Addr) error {
 			fmt.Fprintf(&text, "TCP INET6: %d\n", tcp.Port)
 		}
 	}
-	return replaceFile(path, path+".lck", text.String())
+	return replaceFile(path, ".lck", text.String())
 }
 
 // writePID writes the process id. Like memcached, it only warns if the file names a running
@@ -43,7 +45,7 @@ func writePID(path string, log *slog.Logger) error {
 			log.Warn("the pid file names a running process; replacing the file", "file", path, "pid", pid)
 		}
 	}
-	return replaceFile(path, path+".tmp", pidLine())
+	return replaceFile(path, ".tmp", pidLine())
 }
 
 func pidLine() string { return strconv.Itoa(os.Getpid()) + "\n" }
@@ -56,9 +58,7 @@ func removePID(path string) error {
 	return os.Remove(path)
 }
 
-func replaceFile(path, temporary, text string) error {
-	if err := os.WriteFile(temporary, []byte(text), 0o644); err != nil {
-		return err
-	}
-	return os.Rename(temporary, path)
+// replaceFile writes a file through a temporary one, whose suffix is the one that memcached uses.
+func replaceFile(path, tempSuffix, text string) error {
+	return atomicfile.Write(path, []byte(text), atomicfile.Options{Mode: 0o644, Durability: atomicfile.SyncNothing, TempSuffix: tempSuffix})
 }
