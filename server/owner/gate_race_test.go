@@ -34,7 +34,7 @@ func TestSchedule_H6_CommandsRaceWithGates(t *testing.T) {
 	var clock atomic.Int64
 	clock.Store(int64(time.Hour))
 	k := newKeeper(shards)
-	cache, err := memory.New(memory.Options{Bytes: 16 << 20, MaxItem: 4096, MaxPartitions: 4, Hash: shard.Hash})
+	cache, err := memory.New(memory.Options{Bytes: 16 << 20, MaxItem: 4096, MaxPartitions: 4})
 	require.NoError(t, err)
 	w := New(Options{Keeper: k, Cache: cache, Limits: lease.DefaultLimits(), Clock: clock.Load})
 	o := &observer{tenure: make([]atomic.Uint32, shards)}

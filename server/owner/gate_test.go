@@ -309,7 +309,7 @@ func TestWaitEndsBeforeTheSessionIsExtended(t *testing.T) {
 func BenchmarkDrop(b *testing.B) {
 	fill := func(b *testing.B) *Owner {
 		k := newKeeper(1024)
-		cache, err := memory.New(memory.Options{Bytes: 256 << 20, MaxItem: 64 << 10, MaxPartitions: 1024, Hash: shard.Hash})
+		cache, err := memory.New(memory.Options{Bytes: 256 << 20, MaxItem: 64 << 10, MaxPartitions: 1024})
 		require.NoError(b, err)
 		b.Cleanup(func() { require.NoError(b, cache.Close()) })
 		w := New(Options{Keeper: k, Cache: cache, Limits: lease.DefaultLimits(), Clock: realTime})

@@ -128,7 +128,7 @@ func versioned(version int, tag string) lease.Item {
 
 // launch starts a process without values or a session.
 func (w *world) launch(name nodeName, dir *memdisk.Dir) {
-	cache, err := memory.New(memory.Options{Bytes: 2 << 20, MaxItem: 1 << 10, MaxPartitions: modelShards, Hash: shard.Hash})
+	cache, err := memory.New(memory.Options{Bytes: 2 << 20, MaxItem: 1 << 10, MaxPartitions: modelShards})
 	w.must(err)
 	w.require(cache.Partitions() == modelShards, "the shards share a lock")
 	n := &modelNode{w: w, name: name, dir: dir, sessionID: 1}

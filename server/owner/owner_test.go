@@ -100,7 +100,7 @@ func realTime() int64 { return int64(time.Since(began)) + int64(time.Hour) }
 
 func newOwner(t testing.TB, k *keeper) *Owner {
 	t.Helper()
-	cache, err := memory.New(memory.Options{Bytes: 32 << 20, MaxItem: 64 << 10, Hash: shard.Hash})
+	cache, err := memory.New(memory.Options{Bytes: 32 << 20, MaxItem: 64 << 10})
 	require.NoError(t, err)
 	w := New(Options{Keeper: k, Cache: cache, Limits: lease.DefaultLimits(), Clock: realTime})
 	openAll(t, w, k)

@@ -14,7 +14,7 @@ import (
 
 // Prefetch does not wait for a locked bucket.
 func TestPrefetchDoesNotWait(t *testing.T) {
-	cache, err := memory.New(memory.Options{Bytes: 16 << 20, MaxItem: 4096, Hash: shard.Hash})
+	cache, err := memory.New(memory.Options{Bytes: 16 << 20, MaxItem: 4096})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, cache.Close()) }()
 	k := newKeeper(16)
@@ -59,7 +59,7 @@ func (r *room) ViewHit([]byte, uint32, []byte) bool {
 
 // PlainHits stops when the replies are full, so that a list of large values takes no more memory than one of them.
 func TestPlainHitsEndWithoutRoom(t *testing.T) {
-	cache, err := memory.New(memory.Options{Bytes: 16 << 20, MaxItem: 4096, Hash: shard.Hash})
+	cache, err := memory.New(memory.Options{Bytes: 16 << 20, MaxItem: 4096})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, cache.Close()) }()
 	k := newKeeper(16)

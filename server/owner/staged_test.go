@@ -8,7 +8,6 @@ import (
 
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
-	"github.com/leasecache/leasecache/shard"
 )
 
 // equalView compares a value with another one.
@@ -25,7 +24,7 @@ func (v *equalView) View(it *lease.Item) { v.same = bytes.Equal(v.want, it.Value
 //	command is executed. 3 Just before it takes the lock, the move is cancelled.
 //	4 If the command used the copy, readers would get half of the value.
 func TestHalfACopyIsNotUsed(t *testing.T) {
-	cache, err := memory.New(memory.Options{Bytes: 64 << 20, MaxItem: 2 * memory.LargeValue, Hash: shard.Hash})
+	cache, err := memory.New(memory.Options{Bytes: 64 << 20, MaxItem: 2 * memory.LargeValue})
 	require.NoError(t, err)
 	k := newKeeper(1)
 	w := New(Options{Keeper: k, Cache: cache, Limits: lease.DefaultLimits(), Clock: realTime})

@@ -12,12 +12,11 @@ import (
 
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
-	"github.com/leasecache/leasecache/shard"
 )
 
 // newTaggingOwner returns an owner that remembers so many tag bumps.
 func newTaggingOwner(t testing.TB, shards, tags int) *Owner {
-	cache, err := memory.New(memory.Options{Bytes: 32 << 20, MaxItem: 64 << 10, Hash: shard.Hash})
+	cache, err := memory.New(memory.Options{Bytes: 32 << 20, MaxItem: 64 << 10})
 	require.NoError(t, err)
 	limits := lease.DefaultLimits()
 	limits.Tags = tags

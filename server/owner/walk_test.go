@@ -44,7 +44,7 @@ func TestWalkShowsTheKeysOfPlainReads(t *testing.T) {
 		k := newKeeper(16)
 		k.states[3].DoubtBelow = uint64(lease.FirstToken(5))
 		k.states[4].Closed = 30 * time.Second
-		cache, err := memory.New(memory.Options{Bytes: 32 << 20, MaxItem: 64 << 10, Hash: shard.Hash})
+		cache, err := memory.New(memory.Options{Bytes: 32 << 20, MaxItem: 64 << 10})
 		require.NoError(t, err)
 		limits := lease.DefaultLimits()
 		limits.Doubts = 3 // more doubts fold into a doubt of the shard, which hides the values of its other keys

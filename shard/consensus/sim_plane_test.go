@@ -40,7 +40,7 @@ type plane struct {
 type epochs struct{ now shard.Epoch } // 0: closed
 
 func newPlane(p *simProc, k *consensus.Keeper) *plane {
-	cache, err := memory.New(memory.Options{Bytes: 1 << 20, MaxItem: len(filler), MaxPartitions: 2, Hash: shard.Hash})
+	cache, err := memory.New(memory.Options{Bytes: 1 << 20, MaxItem: len(filler), MaxPartitions: 2})
 	require.NoError(p.machine.s.t, err)
 	w := &plane{p: p, cache: cache, tier: p.machine.newTier()}
 	w.owner = owner.New(owner.Options{

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // DefaultMaxItem is the largest value in bytes unless Options.MaxItem is set.
@@ -15,9 +17,9 @@ type Options struct {
 	Bytes   int64 // budget of everything: records, index, directory
 	MaxItem int   // largest value in bytes; 0 = DefaultMaxItem
 
-	// Hash is required. It must return the hash that callers pass with the same key to the
-	// methods of Partition. Records do not store their hash, so the cache calls Hash when it
-	// moves or evicts one. Reads do not call it.
+	// Hash must return the hash that callers pass with the same key to the methods of
+	// Partition; nil = xxhash.Sum64. Records do not store their hash, so the cache calls Hash
+	// when it moves or evicts one. Reads do not call it.
 	Hash func(key []byte) uint64
 
 	// MaxPartitions bounds the number of partitions, for a caller that has few groups of
@@ -48,7 +50,7 @@ type Cache struct {
 // but memory is taken only as items come.
 func New(o Options) (*Cache, error) {
 	if o.Hash == nil {
-		return nil, errors.New("memory: Options.Hash is required")
+		o.Hash = xxhash.Sum64
 	}
 	if o.MaxItem == 0 {
 		o.MaxItem = DefaultMaxItem

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/shard"
@@ -14,7 +15,6 @@ import (
 const kib, mib = 1 << 10, 1 << 20
 
 func newCache(t testing.TB, o Options) *Cache {
-	o.Hash = shard.Hash
 	c, err := New(o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
@@ -213,19 +213,24 @@ func TestEach(t *testing.T) {
 	require.Equal(t, 5, calls)
 }
 
+func TestHashOption(t *testing.T) {
+	key := []byte("k")
+	byDefault := newCache(t, Options{Bytes: 16 * mib})
+	require.Equal(t, xxhash.Sum64(key), byDefault.partitions[0].hashOf(key))
+	custom := newCache(t, Options{Bytes: 16 * mib, Hash: func([]byte) uint64 { return 7 }})
+	require.EqualValues(t, 7, custom.partitions[0].hashOf(key))
+}
+
 func TestBudgets(t *testing.T) {
 	for _, o := range []Options{
 		{Bytes: 0}, {Bytes: -1}, {Bytes: mib}, {Bytes: 8 * mib}, {Bytes: 100 * kib, MaxItem: 1}, {Bytes: 1 << 40, MaxItem: -1},
 		{Bytes: 1 << 50, MaxItem: 1<<30 + 1}, {Bytes: 1 << 50},
 	} {
-		o.Hash = shard.Hash
 		c, err := New(o)
 		require.Nil(t, c, "%+v", o)
 		require.Error(t, err, "%+v", o)
 	}
-	_, err := New(Options{Bytes: 16 * mib})
-	require.EqualError(t, err, "memory: Options.Hash is required")
-	_, err = New(Options{Bytes: mib, Hash: shard.Hash})
+	_, err := New(Options{Bytes: mib})
 	require.EqualError(t, err, "a memory budget of 1048576 bytes is too small: with items of up to 1048576 bytes it takes at least 8421824")
 
 	for _, maxItem := range []int{1, 100, 64 * kib, mib, 5 * mib} {
@@ -247,7 +252,7 @@ func TestBudgets(t *testing.T) {
 }
 
 func TestClose(t *testing.T) {
-	c, err := New(Options{Bytes: 16 * mib, Hash: shard.Hash})
+	c, err := New(Options{Bytes: 16 * mib})
 	require.NoError(t, err)
 	put(t, c.Partition(0), "k", Item{})
 	require.NoError(t, c.Close())

@@ -153,7 +153,7 @@ var rules = []rule{
 }
 
 // storeMayUse are the packages outside the standard library that the memory store may import.
-var storeMayUse = []string{"golang.org/x/sys", module + "/internal/prefetch", module + "/internal/storage/memory"}
+var storeMayUse = []string{"golang.org/x/sys", "github.com/cespare/xxhash/v2", module + "/internal/prefetch", module + "/internal/storage/memory"}
 
 func TestImports(t *testing.T) {
 	g, err := load(module + "/...")

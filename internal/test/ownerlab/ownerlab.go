@@ -86,7 +86,7 @@ func (keeper) Quiet(context.Context, []shard.ID) error { return nil }
 
 // Start starts a node with a session. Its shard is closed.
 func Start(t testing.TB, o Options) *Node {
-	cache, err := memory.New(memory.Options{Bytes: 600 << 10, MaxItem: 32 << 10, MaxPartitions: 1, Hash: shard.Hash})
+	cache, err := memory.New(memory.Options{Bytes: 600 << 10, MaxItem: 32 << 10, MaxPartitions: 1})
 	require.NoError(t, err)
 	n := &Node{t: t, began: time.Now().Add(-time.Second)}
 	if o.Dir != nil {
