@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/loglimit"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -32,7 +33,7 @@ type Client struct {
 	installed     installation
 	ownership     ownership
 	lost          atomic.Pointer[time.Time] // when the first request got no reply, if none has got one since; see awayFor
-	denied        atomic.Pointer[time.Time] // when logDenied last logged
+	denied        loglimit.Limiter          // see logDenied
 	forwarded     atomic.Bool               // the log says that a configured address forwards the requests
 	reads         sharedReads
 	parked        parkedConns

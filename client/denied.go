@@ -11,8 +11,7 @@ func (c *Client) logDenied(err error) {
 	if !errors.Is(err, ErrDenied) {
 		return
 	}
-	now, last := time.Now(), c.denied.Load()
-	if (last == nil || now.Sub(*last) >= time.Minute) && c.denied.CompareAndSwap(last, &now) {
-		c.o.Logger.Warn("leasecache: the user lacks a right; such keys are read from the database", "err", err)
+	if omitted, ok := c.denied.Allow(time.Now()); ok {
+		c.o.Logger.Warn("leasecache: the user lacks a right; such keys are read from the database", "error", err, omitted)
 	}
 }

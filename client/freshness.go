@@ -6,6 +6,8 @@ import (
 	"context"
 	"math/rand/v2"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/loglimit"
 )
 
 // FreshnessOptions are the options of CheckFreshness. The default of each option is in brackets.
@@ -62,7 +64,7 @@ type freshness struct {
 
 	// Used by one comparison after the other.
 	old    map[string]oldValue // by key
-	logged time.Time
+	logged loglimit.Limiter
 }
 
 // sampledHit is a hit that is to be compared.
@@ -81,7 +83,6 @@ type oldValue struct {
 const (
 	maxOldValues   = 1000             // that are remembered
 	comparisonTime = 10 * time.Second // of the loader, at most
-	logOldEvery    = time.Minute
 )
 
 // sample is called for each hit of Get. Inside a write function, or another loader, the loader may use a transaction that
@@ -154,10 +155,9 @@ func (f *freshness) compare(h sampledHit) {
 	f.old[h.key] = known
 	staleFor := max(time.Since(known.since), 1)
 	c.observers.Load().freshness(h.ctx, h.key, staleFor)
-	if time.Since(f.logged) >= logOldEvery {
-		f.logged = time.Now()
+	if omitted, ok := f.logged.Allow(time.Now()); ok {
 		c.o.Logger.Warn("leasecache: the cache has an older value than the database; a write may have bypassed the client",
-			"key", h.key, "for at least", staleFor)
+			"key", h.key, "for at least", staleFor, omitted)
 	}
 }
 

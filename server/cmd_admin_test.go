@@ -93,12 +93,7 @@ func TestFlushIsLogged(t *testing.T) {
 	p.expect("OK", "OK", "OK", "OK", "OK")
 	require.Equal(t, 1, strings.Count(log.String(), "flushing all values"), log.String())
 
-	for _, c := range []struct {
-		previous, now int64
-		logged        int
-	}{{0, 5, 1}, {70, 110, 0}, {110, 130, 1}, {500, 200, 0}, {130, 250, 1}} {
-		before := strings.Count(log.String(), "flushing")
-		s.logFlush(c.previous*second, c.now*second, 0)
-		require.Equal(t, c.logged, strings.Count(log.String(), "flushing")-before, c)
-	}
+	later := s.clock.now() + 60*second
+	s.logFlush(later, later+5*second)
+	require.Contains(t, log.String(), "in=5s not_logged=4\n")
 }

@@ -179,17 +179,17 @@ func (s *Server) flushing(at int64) shardOperation {
 		err := s.owner.Flush(now, max(at, now), done)
 		if err == nil || errors.Is(err, owner.ErrPartial) {
 			s.stats.flushes.Add(1)
-			s.logFlush(s.flushedAt.Swap(max(at, now)), now, at)
+			s.flushedAt.Store(max(at, now))
+			s.logFlush(now, at)
 		}
 		return 0, err
 	}
 }
 
 // logFlush logs a flush for the given time, at most once a minute, because clients may flush in a
-// loop. previous is the time of the flush before it.
-func (s *Server) logFlush(previous, now, at int64) {
-	const minute = 60 * second
-	if previous == 0 || previous <= now && previous/minute != now/minute {
-		s.log.Info("flushing all values of this node: a client sent flush_all, or an operator leasectl flush", "in", time.Duration(max(0, at-now)))
+// loop.
+func (s *Server) logFlush(now, at int64) {
+	if omitted, ok := s.flushLog.Allow(time.Unix(0, now)); ok {
+		s.log.Info("flushing all values of this node: a client sent flush_all, or an operator leasectl flush", "in", time.Duration(max(0, at-now)), omitted)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/internal/access"
+	"github.com/leasecache/leasecache/internal/loglimit"
 	"github.com/leasecache/leasecache/internal/storage/disk"
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/protocol"
@@ -141,6 +142,7 @@ type Server struct {
 	trimmer        heapTrimmer
 	users          *access.Directory
 	foreign        [foreignKinds]transport.LogLimit
+	flushLog       loglimit.Limiter
 	watchers       *watchers
 	traced         <-chan struct{} // closed after the last line for Config.Trace
 	lastConnNumber atomic.Int64

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/access"
 	"github.com/leasecache/leasecache/internal/certs"
+	"github.com/leasecache/leasecache/internal/loglimit"
 )
 
 // Listener is a node's cluster port.
@@ -29,7 +30,7 @@ type Listener struct {
 		conns  map[net.Conn]*inbound // nil until the handshake is done
 	}
 	strangers access.Crowd // connections before the end of their handshake
-	refusals  refusalLog
+	refusals  *loglimit.Keyed
 }
 
 // maxStrangers limits the connections that have not shown yet that they are from a node. Otherwise anybody who reaches the
@@ -38,7 +39,7 @@ const maxStrangers = 256
 
 // Listen returns the cluster port on a net.Listener. It accepts nothing before Serve.
 func Listen(ln net.Listener, cfg Config) *Listener {
-	l := &Listener{ln: ln, cfg: cfg.withDefaults(), born: time.Now(), done: make(chan struct{})}
+	l := &Listener{ln: ln, cfg: cfg.withDefaults(), born: time.Now(), refusals: newRefusalLog(), done: make(chan struct{})}
 	l.raft = &raftListener{l: l, conns: make(chan net.Conn), done: make(chan struct{})}
 	l.mu.conns = map[net.Conn]*inbound{}
 	l.strangers.Max, l.strangers.MaxPerAddress = maxStrangers, math.MaxInt
@@ -72,8 +73,8 @@ func (l *Listener) Serve(h Handler) error {
 			}
 			// Probably out of file descriptors: retry when others have closed.
 			pause = min(max(2*pause, 5*time.Millisecond), time.Second)
-			if l.refusals.admits("", err.Error(), time.Now()) {
-				l.cfg.Log.Warn("cannot accept a connection on the cluster port; retrying", "error", err)
+			if omitted, ok := l.refusals.Allow("", err.Error(), time.Now()); ok {
+				l.cfg.Log.Warn("cannot accept a connection on the cluster port; retrying", "error", err, omitted)
 			}
 			select {
 			case <-time.After(pause):
@@ -276,8 +277,8 @@ func (l *Listener) refused(nc net.Conn, err error) {
 	// Without the port, which is another one for each connection.
 	text := strings.ReplaceAll(err.Error(), nc.RemoteAddr().String(), host)
 	text = text[:min(len(text), maxRefusalText)]
-	if l.refusals.admits(host, text, time.Now()) {
-		l.cfg.Log.Warn("rejected a connection from another node", "from", host, "error", text)
+	if omitted, ok := l.refusals.Allow(host, text, time.Now()); ok {
+		l.cfg.Log.Warn("rejected a connection from another node", "from", host, "error", text, omitted)
 	}
 }
 

@@ -9,11 +9,11 @@ import (
 )
 
 func TestChangingReasonsDoNotFloodTheLog(t *testing.T) {
-	var r refusalLog
+	r := newRefusalLog()
 	now := time.Now()
 	lines := func(hosts, texts int) (n int) {
 		for i := range 1000 {
-			if r.admits(strconv.Itoa(i%hosts), strconv.Itoa(i%texts), now) {
+			if _, ok := r.Allow(strconv.Itoa(i%hosts), strconv.Itoa(i%texts), now); ok {
 				n++
 			}
 		}

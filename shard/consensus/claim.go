@@ -88,25 +88,13 @@ func (n *Node) receiveClaim(data []byte) {
 	switch {
 	case !c.Serves:
 	case len(members) > 1:
-		if n.claimLoggedRecently() {
-			return
+		// The other cluster's nodes connect several times a second.
+		if omitted, ok := n.claimLog.Allow(time.Now()); ok {
+			n.cfg.Logger.Error("another cluster expects one of its nodes at this address: remove it there with `leasectl forget`", "cluster", c.Cluster, "node", c.Node, "by", c.At, omitted)
 		}
-		n.cfg.Logger.Error("another cluster expects one of its nodes at this address: remove it there with `leasectl forget`", "cluster", c.Cluster, "node", c.Node, "by", c.At)
 	default:
 		n.endIn(claimed, errClaimed(c))
 	}
-}
-
-// claimLoggedRecently reports whether a claim was logged within the last minute. The other cluster's
-// nodes connect several times a second.
-func (n *Node) claimLoggedRecently() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if !n.claimLogged.IsZero() && time.Since(n.claimLogged) < time.Minute {
-		return true
-	}
-	n.claimLogged = time.Now()
-	return false
 }
 
 // picksPort reports whether the port is another one at each start. Then a claim is for a node

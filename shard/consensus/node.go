@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasecache/leasecache/internal/filelock"
+	"github.com/leasecache/leasecache/internal/loglimit"
 	"github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
@@ -73,17 +74,18 @@ type Node struct {
 	tasks   sync.WaitGroup
 	leading sync.WaitGroup // the loop of the leader, which ends before raft
 
+	claimLog loglimit.Limiter // for claims of another cluster
+
 	// mu guards the fields below. It is held only to read or change them.
-	mu          sync.Mutex
-	serving     bool            // the cluster port
-	stands      candidate       // zero: this node does not join
-	waiting     string          // why this node is in no cluster yet
-	claims      map[string]bool // addresses that are claimed at present
-	claimLogged time.Time       // when a claim of another cluster was last logged
-	cause       error
-	hasEnded    bool  // ended is closed: no task may start
-	stopping    bool  // stop is closed
-	lastPhase   phase // of the directory after the end; "" does not change it
+	mu        sync.Mutex
+	serving   bool            // the cluster port
+	stands    candidate       // zero: this node does not join
+	waiting   string          // why this node is in no cluster yet
+	claims    map[string]bool // addresses that are claimed at present
+	cause     error
+	hasEnded  bool  // ended is closed: no task may start
+	stopping  bool  // stop is closed
+	lastPhase phase // of the directory after the end; "" does not change it
 	// drainBy ends the drain before a clean stop; zero: drain is open.
 	drainBy time.Time
 	running bool

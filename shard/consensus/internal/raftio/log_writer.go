@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/leasecache/leasecache/internal/loglimit"
 )
 
 // raftLog returns a logger for raft that writes to the node's log.
 func raftLog(log *slog.Logger) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Name: "raft", Level: hclog.Warn, DisableTime: true,
-		Output: &raftLogWriter{log: log, now: time.Now, recent: make(map[string]repeat)}})
+		Output: newRaftLogWriter(log, time.Now)})
 }
 
 // expectedLines are what raft logs when nodes start, join and stop normally: the first election,
@@ -42,18 +44,18 @@ var repeatedLines = []string{
 	"vote request since we have a leader: ", // of a node that can send, but not receive
 }
 
-const repeatPause = time.Minute
+// maxRepeatedLines limits the different repeated lines in a minute. An unreachable node causes a few.
+const maxRepeatedLines = 1024
 
 // raftLogWriter receives raft's log, line by line.
 type raftLogWriter struct {
-	log    *slog.Logger
-	now    func() time.Time
-	recent map[string]repeat // by text and node
+	log     *slog.Logger
+	now     func() time.Time
+	repeats *loglimit.Keyed // by text, which names the node
 }
 
-type repeat struct {
-	next time.Time // not logged before
-	left int       // omitted since the last line
+func newRaftLogWriter(log *slog.Logger, now func() time.Time) *raftLogWriter {
+	return &raftLogWriter{log: log, now: now, repeats: loglimit.NewKeyed(maxRepeatedLines, maxRepeatedLines)}
 }
 
 func (l *raftLogWriter) Write(b []byte) (int, error) {
@@ -70,18 +72,11 @@ func (l *raftLogWriter) Write(b []byte) (int, error) {
 			level = slog.LevelDebug
 		}
 	}
-	if level == slog.LevelError && isRepeated(text) {
-		level = slog.LevelWarn
+	if !isRepeated(text) {
+		l.log.Log(context.Background(), level, string(text))
+	} else if omitted, ok := l.repeats.Allow("", constantPart(text), l.now()); ok {
+		l.log.Log(context.Background(), min(level, slog.LevelWarn), string(text), omitted)
 	}
-	left, ok := l.allow(text)
-	if !ok {
-		return len(b), nil
-	}
-	var args []any
-	if left > 0 {
-		args = []any{"not_logged", left}
-	}
-	l.log.Log(context.Background(), level, string(text), args...)
 	return len(b), nil
 }
 
@@ -89,23 +84,10 @@ func isRepeated(text []byte) bool {
 	return slices.ContainsFunc(repeatedLines, func(s string) bool { return bytes.Contains(text, []byte(s)) })
 }
 
-// allow reports whether a line may be logged, and how many like it were omitted before.
-func (l *raftLogWriter) allow(text []byte) (left int, ok bool) {
-	for _, s := range repeatedLines {
-		if !bytes.Contains(text, []byte(s)) {
-			continue
-		}
-		for _, changing := range []string{" backoff time=", " error=", " time="} {
-			text, _, _ = bytes.Cut(text, []byte(changing))
-		}
-		r, now := l.recent[string(text)], l.now()
-		if now.Before(r.next) {
-			r.left++
-			l.recent[string(text)] = r
-			return 0, false
-		}
-		l.recent[string(text)] = repeat{next: now.Add(repeatPause)}
-		return r.left, true
+// constantPart returns a repeated line without the fields that change from one repetition to the next.
+func constantPart(text []byte) string {
+	for _, changing := range []string{" backoff time=", " error=", " time="} {
+		text, _, _ = bytes.Cut(text, []byte(changing))
 	}
-	return 0, true
+	return string(text)
 }

@@ -15,7 +15,7 @@ import (
 func TestRepeatedLinesAreLoggedOnceAMinute(t *testing.T) {
 	var out bytes.Buffer
 	now := time.Unix(1000, 0)
-	l := &raftLogWriter{log: slog.New(slog.NewTextHandler(&out, nil)), now: func() time.Time { return now }, recent: make(map[string]repeat)}
+	l := newRaftLogWriter(slog.New(slog.NewTextHandler(&out, nil)), func() time.Time { return now })
 	say := func(line string) (logged string) {
 		out.Reset()
 		_, err := l.Write([]byte(line + "\n"))
@@ -31,7 +31,7 @@ func TestRepeatedLinesAreLoggedOnceAMinute(t *testing.T) {
 	require.NotEmpty(t, say(`[WARN]  raft: failed to contact: server-id=n3 time=250ms`), "something else")
 	require.Empty(t, say(`[WARN]  raft: failed to contact: server-id=n3 time=301ms`))
 	require.Empty(t, down("n3@h:1", "40ms"))
-	now = now.Add(repeatPause)
+	now = now.Add(time.Minute)
 	require.Contains(t, down("n3@h:1", "250ms"), "not_logged=2")
 	const election = `[WARN]  raft: Election timeout reached, restarting election`
 	require.NotEmpty(t, say(election), "the majority is lost")
