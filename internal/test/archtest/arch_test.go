@@ -68,8 +68,17 @@ var rules = []rule{
 		why: "the user chooses the library for metrics and traces",
 	},
 	{
-		from: module + "/docs/examples/...", never: append([]string{module + "/server", module + "/lease", module + "/internal", module + "/cmd", module + "/shard/single"}, sqlDrivers...),
-		why: "users copy the examples into their own modules, which cannot import these packages and choose their own driver",
+		from: module + "/docs/examples/...", never: append([]string{module + "/server", module + "/lease", module + "/cmd", module + "/shard/single"}, sqlDrivers...),
+		why: "users copy the examples into their own modules, which need only the client and choose their own driver",
+	},
+	{
+		// Directly only: the client imports small internal packages.
+		from: module + "/docs/examples/...", never: []string{module + "/internal"}, direct: true,
+		why: "users copy the examples into their own modules, which cannot import internal packages",
+	},
+	{
+		from: module + "/internal/loglimit", never: []string{module, "github.com", "golang.org"},
+		why: "the client imports the log limiter, so it may use only the standard library",
 	},
 	{
 		from: module + "/...", except: []string{module + "/docs/examples/...", module + "/cmd/leasectl/internal/demo"},
