@@ -2,7 +2,7 @@
 //
 //	clientotel.Observe(c, clientotel.Options{})
 //
-// Requests follow the semantic conventions for database clients. The page docs/client/README.md has tables of the spans and
+// Requests follow the semantic conventions for database clients. The page docs/client/monitoring.md has tables of the spans and
 // the metrics.
 package clientotel
 

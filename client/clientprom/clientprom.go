@@ -7,7 +7,7 @@
 //	orders := prometheus.WrapRegistererWith(prometheus.Labels{"cache": "orders"}, prometheus.DefaultRegisterer)
 //	orders.MustRegister(clientprom.New(c))
 //
-// The page docs/client/README.md has a table of the metrics.
+// The page docs/client/monitoring.md has a table of the metrics.
 package clientprom
 
 import (

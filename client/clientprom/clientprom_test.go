@@ -145,9 +145,9 @@ func TestFreshness(t *testing.T) {
 	require.Eventually(t, has("old_value_age_seconds{}"), time.Minute, time.Millisecond)
 }
 
-// TestPageHasAllMetrics: docs/client/README.md names each metric.
+// TestPageHasAllMetrics: docs/client/monitoring.md names each metric.
 func TestPageHasAllMetrics(t *testing.T) {
-	page, err := os.ReadFile("../../docs/client/README.md")
+	page, err := os.ReadFile("../../docs/client/monitoring.md")
 	require.NoError(t, err)
 	c, err := client.New(client.Options{Addr: "127.0.0.1:0"}) // never connects
 	require.NoError(t, err)

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestPageOfTheClientHasItsLog: docs/client/README.md has each line that the client logs.
+// TestPageOfTheClientHasItsLog: docs/client/monitoring.md has each line that the client logs.
 func TestPageOfTheClientHasItsLog(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/client/README.md")
+	page, err := os.ReadFile("../../../docs/client/monitoring.md")
 	require.NoError(t, err)
 	files, err := filepath.Glob("../../../client/*.go")
 	require.NoError(t, err)

@@ -8,22 +8,23 @@ import (
 	"strings"
 	"testing"
 
+	_ "github.com/jackc/pgx/v5/stdlib"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/database"
 )
 
-// testHeader makes a file of the guide's test.
-const testHeader = `package main
+// guideImports are the imports that the guide tells its readers to add to the first program.
+const guideImports = `import (
+	"errors"
+	"net/http"
+	"os"
+	"strings"
 
-import (
-	"path/filepath"
-	"testing"
-
-	"github.com/leasecache/leasecache/client/clienttest"
-)
-
+	_ "github.com/jackc/pgx/v5/stdlib"
 `
 
-// afterHeader makes a file of the functions that replace those with another library.
+// afterHeader begins the file with the functions that replace those for another library.
 const afterHeader = `package main
 
 import (
@@ -32,37 +33,77 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/sqlfence"
 )
 `
 
-// TestProgramsOfTheGuide compiles the Go code of docs/guide.md as it is there, and runs the tests in testdata with it.
+// TestProgramsOfTheGuide compiles all Go code of docs/guide.md and the Leasecache code of docs/client/migrating.md, and runs
+// the tests in testdata with it. Without -short, the guide's code also runs on PostgreSQL.
 func TestProgramsOfTheGuide(t *testing.T) {
-	guide, err := os.ReadFile("../../../docs/guide.md")
-	require.NoError(t, err)
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(guide), -1)
-	libraries := []string{"gomemcache", "redisCache", "rueidisaside", "rockscache"}
-	require.Len(t, blocks, 2+2*len(libraries), "the program, its test, and for each library the code before and after")
-	after := afterHeader
-	for i, library := range libraries { // their functions have the same names, so they become methods
-		after += strings.ReplaceAll("\n"+blocks[3+2*i][1], "\nfunc ", "\nfunc ("+library+") ")
+	blocks := codeBlocks(t, "guide.md", "go")
+	require.Greater(t, len(blocks), 2, "the program, its extensions, and its test")
+	last := len(blocks) - 1
+	program := replaceOnce(t, strings.Join(blocks[:last], "\n"), "import (\n", guideImports)
+	files := map[string]string{
+		"main.go":      replaceOnce(t, program, `"127.0.0.1:11211"`, "cacheAddr"),
+		"main_test.go": blocks[last],
+		"after.go":     codeAfterMigration(t),
 	}
-
-	dir := t.TempDir()
-	args := []string{"test", "-count=1"}
-	add := func(name, text string) {
-		path := filepath.Join(dir, name)
-		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-		args = append(args, path)
-	}
-	add("main.go", blocks[0][1])
-	add("after.go", after)
-	add("price_test.go", testHeader+blocks[1][1])
 	for _, name := range []string{"shop_test.go", "after_test.go"} {
 		text, err := os.ReadFile("testdata/" + name)
 		require.NoError(t, err)
-		add(name, string(text))
+		files[name] = string(text)
 	}
-	cmd := exec.Command("go", args...)
+
+	dir := t.TempDir()
+	cmd := exec.Command("go", "test", "-count=1")
+	for name, text := range files {
+		path := filepath.Join(dir, name)
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+		cmd.Args = append(cmd.Args, path)
+	}
+	output := codeBlocks(t, "guide.md", "text")
+	require.Len(t, output, 1, "the output of the first program")
+	cmd.Env = append(os.Environ(), "GUIDE_OUTPUT="+output[0], "DATABASE_URL="+startPostgres(t))
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
+}
+
+// codeAfterMigration returns a file with the Leasecache code of each library. The functions all have the same name, so each
+// becomes a method of a type that is named after its library.
+func codeAfterMigration(t *testing.T) string {
+	blocks := codeBlocks(t, "client/migrating.md", "go")
+	libraries := []string{"gomemcache", "redisCache", "rueidisaside", "rockscache"}
+	require.Len(t, blocks, 2*len(libraries), "for each library, the code before and after")
+	file := afterHeader
+	for i, library := range libraries {
+		file += replaceOnce(t, "\n"+blocks[2*i+1], "\nfunc ", "\nfunc ("+library+") ")
+	}
+	return file
+}
+
+// startPostgres returns the address of an empty database, or "" if the tests run without PostgreSQL.
+func startPostgres(t *testing.T) string {
+	if testing.Short() || !database.Postgres.Wanted(t) {
+		return ""
+	}
+	server, err := database.Postgres.Start()
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, server.Stop()) })
+	return server.DSN("postgres")
+}
+
+// codeBlocks returns the code blocks in a language from a page below docs.
+func codeBlocks(t *testing.T, page, language string) (blocks []string) {
+	text, err := os.ReadFile("../../../docs/" + page)
+	require.NoError(t, err)
+	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+		blocks = append(blocks, match[1])
+	}
+	return blocks
+}
+
+func replaceOnce(t *testing.T, text, old, replacement string) string {
+	require.Equal(t, 1, strings.Count(text, old), "occurrences of %q", old)
+	return strings.Replace(text, old, replacement, 1)
 }

@@ -4,14 +4,16 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"path/filepath"
 	"testing"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/clienttest"
+	"github.com/leasecache/leasecache/client/sqlfence"
 )
 
-// What the functions of the section about other libraries use.
+// What the functions of the page about other libraries use.
 type (
 	gomemcache   struct{}
 	redisCache   struct{}
@@ -27,7 +29,7 @@ var (
 	queries int
 )
 
-func query(_ context.Context, id string) (string, error) {
+func loadPrice(_ context.Context, _ sqlfence.Conn, id string) (string, error) {
 	queries++
 	if price, ok := rows[id]; ok {
 		return price, nil
@@ -42,8 +44,13 @@ func TestAfter(t *testing.T) {
 	t.Run("rockscache", func(t *testing.T) { reads(t, rockscache{}.newPrices, "10", "11") })
 }
 
-func reads[V comparable](t *testing.T, newPrices func(*client.Client) *cache.Cache[string, V], before, after V) {
-	ctx, prices := t.Context(), newPrices(clienttest.New(t))
+func reads[V comparable](t *testing.T, newPrices func(*client.Client, *sqlfence.Fence) *cache.Cache[string, V], before, after V) {
+	ctx := t.Context()
+	fence, err := openSQLite(ctx, filepath.Join(t.TempDir(), "shop.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	prices := newPrices(clienttest.New(t, fence), fence)
 	rows, queries = map[string]string{"a": "10"}, 0
 	for range 2 {
 		if got, err := prices.Get(ctx, "a"); err != nil || got != before || queries != 1 {

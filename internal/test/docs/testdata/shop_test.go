@@ -1,69 +1,191 @@
 package main
 
 import (
+	"context"
 	"database/sql"
 	"errors"
+	"net/http"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/clienttest"
+	"github.com/leasecache/leasecache/client/sqlfence"
 )
 
-func TestShop(t *testing.T) {
-	ctx := t.Context()
-	fence, err := openFence(ctx, filepath.Join(t.TempDir(), "shop.db"))
-	if err != nil {
-		t.Fatal(err)
+// cacheAddr replaces the address in the guide's main function.
+var cacheAddr string
+
+func TestFirstProgramPrintsWhatTheGuideSays(t *testing.T) {
+	t.Chdir(t.TempDir())
+	server := clienttest.Start(t)
+	cacheAddr = server.Addr()
+	fence, err := openSQLite(t.Context(), "shop.db")
+	require.NoError(t, err)
+	c := server.Client(client.Options{Fencer: fence}) // installs the fence
+
+	out, err := os.Create("out")
+	require.NoError(t, err)
+	stdout := os.Stdout
+	os.Stdout = out
+	main()
+	os.Stdout = stdout
+	require.NoError(t, out.Close())
+	printed, err := os.ReadFile("out")
+	require.NoError(t, err)
+	require.Equal(t, os.Getenv("GUIDE_OUTPUT"), string(printed))
+
+	res, err := c.Peek(t.Context(), "product:1")
+	require.NoError(t, err)
+	require.Equal(t, client.Hit, res.Status)
+}
+
+// fixture is the guide's shop with a new cache and new tables.
+type fixture struct {
+	catalogue
+	*testing.T
+	server *clienttest.Cache
+	db     *sql.DB // for writes that bypass the cache
+}
+
+// onEachDatabase runs a test on SQLite, and on PostgreSQL if there is one.
+func onEachDatabase(t *testing.T, test func(ctx context.Context, f *fixture)) {
+	run := func(driver, dsn string, open func(context.Context) (*sqlfence.Fence, error)) {
+		t.Run(driver, func(t *testing.T) {
+			db, err := sql.Open(driver, dsn)
+			require.NoError(t, err)
+			defer db.Close()
+			f := &fixture{T: t, server: clienttest.Start(t), db: db}
+			f.exec("DROP TABLE IF EXISTS product; DROP TABLE IF EXISTS setting")
+			fence, err := open(t.Context())
+			require.NoError(t, err)
+			c := f.server.Client(client.Options{Fencer: fence, RequestTimeout: time.Minute, Intent: time.Minute})
+			f.catalogue = newCatalogue(newShop(c, fence))
+			test(t.Context(), f)
+		})
 	}
-	c := clienttest.New(t, fence)
-	s := newShop(c, fence)
-	costs := func(want int64) {
-		t.Helper()
-		if p, err := s.products.Get(ctx, 1); err != nil || p.Cents != want {
-			t.Fatalf("%+v, %v; want %d", p, err, want)
-		}
-	}
-	costs(120)
-	if err := s.setPrice(ctx, 1, 130); err != nil {
-		t.Fatal(err)
-	}
-	costs(130)
-	if res, err := c.Peek(ctx, "product:1"); err != nil || res.Status != client.Hit {
-		t.Fatalf("the second read did not fill the cache: %+v, %v", res, err)
-	}
-	if _, err := s.products.Get(ctx, 2); !errors.Is(err, cache.ErrNotFound) {
-		t.Fatalf("a missing row: %v", err)
+	file := filepath.Join(t.TempDir(), "shop.db")
+	run("sqlite", file, func(ctx context.Context) (*sqlfence.Fence, error) { return openSQLite(ctx, file) })
+	if dsn := os.Getenv("DATABASE_URL"); dsn != "" {
+		run("pgx", dsn, openPostgres)
 	}
 }
 
-// An UPDATE in psql invalidates nothing.
-func TestChangePastTheCacheExpires(t *testing.T) {
-	ctx, path := t.Context(), filepath.Join(t.TempDir(), "shop.db")
-	fence, err := openFence(ctx, path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := clienttest.Start(t)
-	s := newShop(server.Client(client.Options{Fencer: fence}), fence)
-	costs := func(want int64) {
-		t.Helper()
-		if p, err := s.products.Get(ctx, 1); err != nil || p.Cents != want {
-			t.Fatalf("%+v, %v; want %d", p, err, want)
+func (f *fixture) exec(statements string) {
+	f.Helper()
+	_, err := f.db.Exec(statements)
+	require.NoError(f, err)
+}
+
+func (f *fixture) requirePrice(id, cents int64) {
+	f.Helper()
+	p, err := f.products.Get(f.Context(), id)
+	require.NoError(f, err)
+	require.Equal(f, cents, p.Cents)
+}
+
+func (f *fixture) requireList(category string, want ...int64) {
+	f.Helper()
+	ids, err := f.lists.Get(f.Context(), category)
+	require.NoError(f, err)
+	require.Equal(f, want, ids)
+}
+
+func (f *fixture) requireExists(id int64, want bool) {
+	f.Helper()
+	exists, err := f.exists(f.Context(), id)
+	require.NoError(f, err)
+	require.Equal(f, want, exists)
+}
+
+func TestUpdateReplacesTheValue(t *testing.T) {
+	onEachDatabase(t, func(ctx context.Context, f *fixture) {
+		f.requirePrice(1, 120)
+		require.NoError(f, f.setPrice(ctx, 1, 130))
+		f.requirePrice(1, 130)
+	})
+}
+
+func TestRowAndItsList(t *testing.T) {
+	onEachDatabase(t, func(ctx context.Context, f *fixture) {
+		f.requireList("office", 1)
+		f.requireExists(2, false)
+		id, err := f.addProduct(ctx, Product{"ruler", "office", 90})
+		require.NoError(f, err)
+		require.EqualValues(f, 2, id)
+		f.requireList("office", 1, 2)
+		f.requireExists(2, true)
+
+		require.NoError(f, f.removeProduct(ctx, 2))
+		f.requireList("office", 1)
+		f.requireExists(2, false)
+	})
+}
+
+func TestManyRows(t *testing.T) {
+	onEachDatabase(t, func(ctx context.Context, f *fixture) {
+		f.exec("INSERT INTO product VALUES (5, 'rake', 'garden', 800)")
+		found, err := newBatchProducts(f.client, f.fence).GetMany(ctx, []int64{1, 4, 5})
+		require.NoError(f, err)
+		require.Equal(f, map[int64]Product{1: {"pencil", "office", 120}, 5: {"rake", "garden", 800}}, found)
+	})
+}
+
+func TestTags(t *testing.T) {
+	onEachDatabase(t, func(ctx context.Context, f *fixture) {
+		f.products = withTags(f.products)
+		f.requirePrice(1, 120)
+		require.NoError(f, f.doublePrices(ctx, "office"))
+		f.requirePrice(1, 240)
+	})
+}
+
+func TestTenants(t *testing.T) {
+	onEachDatabase(t, func(ctx context.Context, f *fixture) {
+		f.exec(`CREATE TABLE setting (tenant text, name text, value text);
+			INSERT INTO setting VALUES ('acme', 'currency', 'USD'), ('bolt', 'currency', 'EUR')`)
+		settings := newSettings(f.shop)
+		for tenant, want := range map[string]string{"acme": "USD", "bolt": "EUR"} {
+			currency, err := currencyOf(ctx, settings, tenant)
+			require.NoError(f, err)
+			require.Equal(f, want, currency)
 		}
-	}
-	costs(120)
-	db, err := sql.Open("sqlite", path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	if _, err := db.Exec("UPDATE product SET cents = 130"); err != nil {
-		t.Fatal(err)
-	}
-	costs(120)
-	server.Advance(10*time.Minute + time.Second)
-	costs(130)
+	})
+}
+
+func TestWriteByAnotherProgram(t *testing.T) {
+	onEachDatabase(t, func(ctx context.Context, f *fixture) {
+		f.requirePrice(1, 120)
+		f.exec("UPDATE product SET cents = 130")
+		f.requirePrice(1, 120)
+		require.NoError(f, f.afterImport(ctx, []int64{1}))
+		f.requirePrice(1, 130)
+
+		f.exec("UPDATE product SET cents = 140")
+		f.requirePrice(1, 130)
+		f.server.Advance(10*time.Minute + time.Second)
+		f.requirePrice(1, 140)
+	})
+}
+
+func TestStatusOfErrors(t *testing.T) {
+	onEachDatabase(t, func(ctx context.Context, f *fixture) {
+		require.Equal(f, http.StatusOK, statusOf(f.setPrice(ctx, 1, 130)))
+		require.Equal(f, http.StatusNotFound, statusOf(f.removeProduct(ctx, 9)))
+		failing := f.fence.Write(func(context.Context, sqlfence.Conn) error { return errors.New("sold out") })
+		require.Equal(f, http.StatusInternalServerError, statusOf(f.products.Update(ctx, 1, failing)))
+		unknown := func(context.Context, client.Intents) error { return cache.ErrNotFound }
+		require.Equal(f, http.StatusBadGateway, statusOf(f.products.Update(ctx, 9, unknown)))
+
+		impatient := newShop(f.server.Client(client.Options{Fencer: f.fence, RetryFor: 50 * time.Millisecond}), f.fence)
+		f.server.SetFaults(clienttest.Faults{Away: true})
+		require.Equal(f, http.StatusServiceUnavailable, statusOf(impatient.setPrice(ctx, 1, 140)))
+		f.shop = impatient
+		f.requirePrice(1, 130)
+	})
 }
