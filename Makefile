@@ -13,10 +13,10 @@ export GORACE ?= clear_shadow_mmap_threshold=1073741824 atexit_sleep_ms=0
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test mutants race race-build transports one-loop goroutines goroutines-in-processes unraced simulations other-unraced timed torture fuzz bench microbench microdiff microbase lint short-fuzz demos newest check package manifests cleanroot installs
+.PHONY: help build run demo cluster test test-all mutants race race-build transports one-loop goroutines goroutines-in-processes simulations timed torture fuzz bench microbench microdiff microbase lint short-fuzz demos newest check package manifests cleanroot installs
 
-help: ## say what there is to make
-	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+help: ## list the targets
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build leasecached and leasectl into bin/
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl
@@ -28,28 +28,31 @@ run: ## build and run a one-node server on loopback, ports 11211 to 11213, or wi
 demo: build ## show stale reads without leases, and none with them, in front of SQLite
 	$(BIN)/leasectl demo
 
-# Without PostgreSQL's binaries the tests against it are left out, and that is
-# said; CI refuses to run without them.
+# Without PostgreSQL, `make test-all` skips its tests and says so. CI requires it.
 export LEASECACHE_NO_POSTGRES ?= $(if $(LEASECACHE_PG_BIN)$(shell command -v initdb)$(wildcard /usr/lib/postgresql/*/bin/initdb /usr/pgsql-*/bin/initdb /opt/homebrew/opt/postgresql@*/bin/initdb),,1)
 
 # The files of the tests are in memory if there is plenty of it: on a disk, databases that are set up delay the
 # syncs of all others.
 IN_MEMORY := $(shell test "$$(df -k --output=avail /dev/shm 2>/dev/null | tail -1)" -ge 8000000 && ! grep -q '/dev/shm .*noexec' /proc/mounts && echo TMPDIR=/dev/shm)
 
-# Many tests wait, so more packages than cores run at a time, and the longest ones begin. Not from the cache: it does
-# not know of the binaries that some tests build.
+# Many tests wait, so more packages than cores run at a time, and the longest ones begin. Results are not taken from the
+# cache, which does not know about the programs that some tests build.
 PACKAGES  := $(shell expr $$(getconf _NPROCESSORS_ONLN) + $(if $(filter -race,$(TESTFLAGS)),1,4))
 LONGEST   := ./internal/test/system ./cmd/leasectl ./server ./client ./client/sqlfence ./shard/consensus ./server/transport
+ALLTESTS   = $(IN_MEMORY) $(GOTEST) -p $(PACKAGES) -count=1 -timeout 30m $(TESTFLAGS)
 
-test: ## run all tests
-	$(if $(filter 1,$(LEASECACHE_NO_POSTGRES)),@echo "no PostgreSQL here: the tests against it are left out")
-	$(IN_MEMORY) $(GOTEST) -p $(PACKAGES) -count=1 -timeout 20m $(TESTFLAGS) $(LONGEST) ./...
+test: ## run the quick tests, which need nothing installed
+	$(ALLTESTS) -short $(LONGEST) ./...
+
+test-all: ## run all tests, with the databases and clients that are installed
+	$(if $(filter 1,$(LEASECACHE_NO_POSTGRES)),@echo "PostgreSQL is not installed, so its tests are skipped")
+	$(ALLTESTS) $(LONGEST) ./...
 
 mutants: ## plant known bugs one at a time, and see that a test catches each
 	$(IN_MEMORY) $(GO) run ./internal/test/mutants
 
 race: ## run all tests under the race detector
-	@$(MAKE) test TESTFLAGS=-race
+	@$(MAKE) test-all TESTFLAGS=-race
 
 race-build: # fills the build cache while CI installs the tools of the tests
 	$(GO) build -race ./...
@@ -64,7 +67,7 @@ goroutines:
 	$(GOTEST) -race ./server ./server/transport -server.loops 0
 
 goroutines-in-processes:
-	LEASECACHE_TEST_IO=goroutines $(GOTEST) -count=1 -timeout 20m -skip "TestNodeFailure|TestPartition|TestLeasectlCluster|TestClient|TestLeaderWithoutShards|TestRolling|TestPlanned|TestSchedule_R13|TestHole_F5|TestRemovedNode|TestLostOwner|TestRandomAdminCommands|TestForwardedWire|TestIncident|TestDashboard|TestDoctor|TestObserve|TestUsersOf|TestChangeToTLS" ./internal/test/system # tests with several nodes do not depend on the transport
+	LEASECACHE_TEST_IO=goroutines $(GOTEST) -count=1 -timeout 20m ./internal/test/system
 
 fuzz: ## fuzz every target for FUZZTIME each (10s), or those in the directories FUZZ
 	@grep -rn '^func Fuzz' --include='*_test.go' $(FUZZ) | sed -E 's,^(.*)/[^/]*:[0-9]+:func (Fuzz[A-Za-z0-9_]*)\(.*,\1 \2,' | sort | \
@@ -73,9 +76,9 @@ fuzz: ## fuzz every target for FUZZTIME each (10s), or those in the directories 
 	  $(GOTEST) -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) $$pkg </dev/null || exit 1; \
 	done
 
-# The page in docs/ is made by a full run alone; a quick one writes to bin/bench.
+# Only a full run writes the page in docs/. A quick one writes to bin/bench.
 BENCH     ?= full
-bench: ## measure beside memcached and Redis, into docs/reference/benchmarks.md; BENCH=quick is a look
+bench: ## measure beside memcached and Redis, into docs/reference/benchmarks.md; BENCH=quick takes only minutes
 	$(GO) run ./internal/test/bench -mode $(BENCH)
 
 # As many runs of each as benchstat wants, and short ones.
@@ -106,22 +109,16 @@ lint: ## check format, vet and staticcheck
 cluster: build ## run three nodes on this machine and show who owns what, until ctrl-C; ARGS="--port 21211" takes other ports than 11211 to 11233
 	$(BIN)/leasectl cluster $(ARGS)
 
-unraced: ## run the tests that `make race` leaves out or shortens, except those of `make timed`
-	@$(MAKE) --jobs=2 --output-sync simulations other-unraced
+simulations: ## run the simulations of a cluster with all their seeds; other targets try only a few
+	$(IN_MEMORY) $(GOTEST) -count=1 -timeout 20m -run TestSimulation ./shard/consensus ./shard/control
 
-simulations:
-	$(IN_MEMORY) $(GOTEST) -count=1 -timeout 20m -run 'TestSimulation|TestAll(DieAtOnce|RestartAtNewAddresses)' ./shard/consensus ./shard/control ./lease
-
-other-unraced:
-	$(GOTEST) -count=1 ./internal/storage/memory
-	$(GOTEST) -count=1 -timeout 20m -run TestIncident ./internal/test/system
-	$(GOTEST) -count=1 -run 'TestHit(Allocates|Costs)Only' ./client ./client/cache
-	$(GOTEST) -count=1 -run TestPlannedMove ./cmd/leasecached/internal/node
+# The tests that call process.NeedsQuiet: their files, and a pattern for -run.
+QUIET_FILES = $(shell grep -rl --include='*_test.go' 'process.NeedsQuiet(t)' .)
+QUIET_TESTS = $(shell awk -F '[^A-Za-z0-9_]' '/^func /{name=$$2} /process.NeedsQuiet\(t\)/{printf "%s^%s$$", bar, name; bar="|"}' $(QUIET_FILES))
 
 timed: export LEASECACHE_QUIET_MACHINE = 1
 timed: ## on a machine that is not busy: check the promised times of failover and restart, and crash writers at full length
-	$(GOTEST) -count=1 -timeout 20m -run 'TestNodeFailure|TestPartition|TestLeaderWithoutShards|TestLostOwner|TestRollingRestart|TestFastRestart|TestClientInCluster|TestMemoryUnderLargeRequests|TestHandshakeFlood' ./internal/test/system
-	$(GOTEST) -count=1 -timeout 20m ./internal/test/writercrash
+	$(GOTEST) -p 1 -count=1 -timeout 20m -run '$(QUIET_TESTS)' $(sort $(dir $(QUIET_FILES)))
 
 MINUTES   := 1
 SEED      := 0
@@ -134,7 +131,7 @@ torture: ## search for stale reads under load and faults, for MINUTES (1); SEED=
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./internal/test/torture
 	exec env $(IN_MEMORY) $(BIN)/torture -minutes $(MINUTES) -seed $(SEED) -server '$(SERVER)'$(if $(BYPASS), -bypass=$(BYPASS))$(if $(LOGS), -logs '$(LOGS)')$(if $(ONLY), -only '$(ONLY)')
 
-check: lint mutants transports unraced timed short-fuzz demos ## run lint, mutants, other transports, promised times, a short fuzz, the demo on SQLite and PostgreSQL
+check: lint mutants transports simulations timed short-fuzz demos ## run lint, mutants, other transports, simulations, promised times, a short fuzz, the demo on SQLite and PostgreSQL
 
 short-fuzz:
 	$(MAKE) fuzz FUZZTIME=3000x FUZZ="./protocol ./lease ./internal/peer ./shard/control" # a count: Go's fuzzer may take the end of a time for a failure

@@ -36,7 +36,7 @@ var (
 const simShards = 4
 
 // simLength returns how many seeds to play. The full number takes minutes, so only runs that name
-// the simulation have it, such as `make unraced`.
+// the simulation have it, such as `make simulations`.
 func simLength() uint64 {
 	switch {
 	case *simRuns != 0:

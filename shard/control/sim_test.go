@@ -24,7 +24,7 @@ var (
 	simNotAll = flag.Bool("mutant", false, "do not require that each event of simMustSee has happened")
 )
 
-// maxSimRuns is the full length. `make unraced` plays it; other runs play a part.
+// maxSimRuns is the full length. `make simulations` plays it; other runs play a part.
 const maxSimRuns = 1200
 
 func simLength() uint64 {

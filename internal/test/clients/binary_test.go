@@ -15,6 +15,7 @@ import (
 // A client with memcached's binary protocol soon gets an error, not a timeout, and the log has the reason. Text clients
 // are not affected.
 func TestBinaryClientIsRejected(t *testing.T) {
+	process.NeedsInstalled(t, "other clients")
 	t.Parallel()
 	if command(t, time.Minute, "memccat", "--version").Run() != nil {
 		absent(t, "libmemcached-tools", "libmemcached-tools")

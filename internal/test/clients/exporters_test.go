@@ -32,6 +32,7 @@ func useCache(t *testing.T, s server) {
 
 // TestPrometheusExporter runs Prometheus' memcached_exporter of testdata/exporter/go.mod.
 func TestPrometheusExporter(t *testing.T) {
+	process.NeedsInstalled(t, "other clients")
 	t.Parallel()
 	exporter := filepath.Join(t.TempDir(), "memcached_exporter")
 	build := command(t, 2*time.Minute, "go", "build", "-C", "testdata/exporter", "-o", exporter, "github.com/prometheus/memcached_exporter/cmd/memcached_exporter")
@@ -61,6 +62,7 @@ func TestPrometheusExporter(t *testing.T) {
 
 // TestCollectd runs Debian's collectd with its plugin for memcached.
 func TestCollectd(t *testing.T) {
+	process.NeedsInstalled(t, "other clients")
 	t.Parallel()
 	if command(t, time.Minute, "collectd", "-h").Run() != nil {
 		absent(t, "collectd", "collectd-core")

@@ -8,10 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // TestFrameworks runs the tests of docs/examples/frameworks, which has a module of its own.
 func TestFrameworks(t *testing.T) {
+	process.NeedsInstalled(t, "other clients")
 	t.Parallel()
 	if !database.Postgres.Wanted(t) {
 		return

@@ -12,6 +12,8 @@ import (
 
 	"github.com/bradfitz/gomemcache/memcache"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // TestGomemcachesOwnTests runs the tests of gomemcache from a copy with these changes:
@@ -23,6 +25,7 @@ import (
 //   - They read the reply to flush_all, which may otherwise remove what they store next.
 //   - They touch an item every second that expires after four seconds, not two: memcached's clock ticks once a second.
 func TestGomemcachesOwnTests(t *testing.T) {
+	process.NeedsInstalled(t, "other clients")
 	t.Parallel()
 	tests := compileGomemcachesTests(t)
 	against(t, func(t *testing.T, s server) {

@@ -11,10 +11,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // TestLeases runs the programs of docs/reference/protocol-examples.md that use leases without a client library.
 func TestLeases(t *testing.T) {
+	process.NeedsInstalled(t, "other clients")
 	for name, args := range map[string][]string{
 		"Python": {python, "-B", "../../../docs/examples/leases.py"},
 		"Node":   {"node", "../../../docs/examples/leases.mjs"},

@@ -81,6 +81,7 @@ var programs = []program{
 }
 
 func TestPrograms(t *testing.T) {
+	process.NeedsInstalled(t, "other clients")
 	for _, p := range programs {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
@@ -95,6 +96,7 @@ func TestPrograms(t *testing.T) {
 
 // TestNodePrograms installs the npm packages once, outside the repository.
 func TestNodePrograms(t *testing.T) {
+	process.NeedsInstalled(t, "other clients")
 	t.Parallel()
 	dir := t.TempDir()
 	if said, err := command(t, 2*time.Minute, "sh", "testdata/node/install.sh", dir).CombinedOutput(); err != nil {

@@ -19,6 +19,7 @@ import (
 )
 
 func TestClientsWithTLS(t *testing.T) {
+	process.NeedsInstalled(t, "other clients")
 	t.Parallel()
 	ca, users := process.NewCA(t), filepath.Join(t.TempDir(), "users")
 	require.NoError(t, os.WriteFile(users, []byte("ann:secret\n"), 0o600))

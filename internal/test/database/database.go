@@ -13,6 +13,7 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"testing"
 	"time"
 )
 
@@ -92,12 +93,20 @@ type TB interface {
 // Wanted reports whether to test with this kind of server. If not, it logs the reason.
 func (k *Kind) Wanted(t TB) bool {
 	t.Helper()
-	if reason := k.optional(); reason != "" {
+	reason := k.optional()
+	if quickTier() {
+		reason = errQuickTier.Error()
+	}
+	if reason != "" {
 		t.Logf("skipping the tests with %s: %s", k.name, reason)
 		return false
 	}
 	return true
 }
+
+var errQuickTier = errors.New("the quick tier of the tests (-short) starts no database server")
+
+func quickTier() bool { return testing.Testing() && testing.Short() }
 
 // Database is an empty database.
 type Database struct {

@@ -46,6 +46,9 @@ func (k *Kind) Start(settings ...string) (*Server, error) { return k.create(k.in
 
 // create starts a server whose data directory is filled by the command that install returns.
 func (k *Kind) create(install func(bin, data string) []string, settings []string) (_ *Server, err error) {
+	if quickTier() {
+		return nil, fmt.Errorf("%w: ask Wanted first", errQuickTier)
+	}
 	bin, err := k.find()
 	if err != nil {
 		return nil, err

@@ -38,6 +38,7 @@ func seeds() []uint64 {
 
 // TestMemcached compares leasecached with the installed memcached, or the one that MEMCACHED names.
 func TestMemcached(t *testing.T) {
+	process.NeedsInstalled(t, "memcached")
 	path := findMemcached(t)
 	if path == "" {
 		return
@@ -58,6 +59,7 @@ func TestMemcached(t *testing.T) {
 // TestReferenceAgainstItself shows that the requests alone determine the compared replies: two equal memcacheds do not
 // differ.
 func TestReferenceAgainstItself(t *testing.T) {
+	process.NeedsInstalled(t, "memcached")
 	path := findMemcached(t)
 	if path == "" {
 		return
@@ -71,6 +73,7 @@ func TestReferenceAgainstItself(t *testing.T) {
 
 // The replies do not show which node owns a key.
 func TestSeveralNodes(t *testing.T) {
+	process.NeedsInstalled(t, "memcached")
 	t.Parallel()
 	node := process.Options{Flags: []string{"--memory", "512MiB", "--shards", "16"}}
 	c := process.StartCluster(t, node, node)
@@ -80,6 +83,7 @@ func TestSeveralNodes(t *testing.T) {
 
 // TestVersions compares the memcached that MEMCACHED_OLD names with the reference, to check the table Versions.
 func TestVersions(t *testing.T) {
+	process.NeedsInstalled(t, "memcached")
 	old := os.Getenv("MEMCACHED_OLD")
 	if old == "" {
 		t.Log("MEMCACHED_OLD is not set: skipping the comparison of two versions of memcached")

@@ -23,6 +23,7 @@ import (
 
 // A rule with a wrong name or label never fires, and its unit test may have the same mistake.
 func TestMetricsExist(t *testing.T) {
+	process.NeedsCluster(t)
 	ca := process.NewCA(t)
 	c := process.StartCluster(t,
 		process.Options{TLS: ca, Flags: []string{"--shards", "4", "--disk", t.TempDir(), "--disk-size", "64MiB"}},

@@ -56,11 +56,13 @@ func promtool(t *testing.T, args ...string) {
 }
 
 func TestAlerts(t *testing.T) {
+	process.NeedsInstalled(t, "promtool")
 	promtool(t, "check", "config", "--lint-fatal", docs+"monitoring/prometheus.yml")
 	promtool(t, "test", "rules", docs+"monitoring/alerts_test.yml")
 }
 
 func TestGrafanaQueriesParse(t *testing.T) {
+	process.NeedsInstalled(t, "promtool")
 	rules := []byte("groups:\n- name: grafana\n  rules:\n")
 	for i, query := range grafanaQueries(t) {
 		rules = fmt.Appendf(rules, "  - {record: query%d, expr: %q}\n", i, query)

@@ -20,6 +20,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // Required names the variable that, if it is 1, makes tests fail without such a network. Otherwise they are skipped.
@@ -53,6 +55,7 @@ var labs atomic.Int64 // of this process
 // New makes a network. It is removed when the test ends.
 func New(t testing.TB, nodes int) *Lab {
 	t.Helper()
+	process.NeedsInstalled(t, "the command ip, and root")
 	l, err := Try(t, nodes)
 	if err != nil {
 		t.Skip(err)

@@ -76,6 +76,7 @@ func TestHangupWithoutAuthFile(t *testing.T) {
 // TestAuthLikeMemcached sends the same logins to memcached, if 1.6.45 or later is installed or
 // named by MEMCACHED.
 func TestAuthLikeMemcached(t *testing.T) {
+	process.NeedsInstalled(t, "memcached")
 	t.Parallel()
 	path := users(t, "ann:secret\nbob:two words\n:\nc:\n")
 	p := process.Start(t, process.Options{Flags: []string{"--auth-file", path}})

@@ -19,6 +19,8 @@ import (
 // TestClientInCluster uses the Go client while real nodes join, have their shards moved, stop and
 // return at other addresses. Planned changes must not fail any request.
 func TestClientInCluster(t *testing.T) {
+	process.NeedsQuiet(t)
+	process.NeedsCluster(t)
 	t.Parallel()
 	with := process.Options{Flags: faultFlags("--session-ttl", longSession.String())}
 	c := process.StartCluster(t, with, with)

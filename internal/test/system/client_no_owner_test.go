@@ -14,6 +14,7 @@ import (
 // TestClientUpdateWithoutOwner updates two keys, one of them without an owner. The update waits for a
 // new owner, unless the caller allows it to go on. Then the other key still gets its intent.
 func TestClientUpdateWithoutOwner(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	with := process.Options{Flags: faultFlags("--session-ttl", "10s")} // until then the shards of a dead node have no owner
 	c := process.StartCluster(t, with, with, with)

@@ -14,6 +14,7 @@ import (
 // TestClientMakesRoomForTags: writers by tag have died, and only the shards of one node still have their doubts. The client
 // recovers, whether that is the node which gets its request or the other.
 func TestClientMakesRoomForTags(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	with := process.Options{Flags: faultFlags("--session-ttl", longSession.String())}
 	c := process.StartCluster(t, with, with)

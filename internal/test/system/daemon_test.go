@@ -184,6 +184,7 @@ func TestStopUnderLoad(t *testing.T) {
 // TestFastRestart measures the time from the end of one process to the first reply of the next. A node
 // that waited for the end of its former session would miss the limit.
 func TestFastRestart(t *testing.T) {
+	process.NeedsQuiet(t)
 	t.Parallel()
 	dir, flags := process.DataDir(t), []string{"--session-ttl", "30s"}
 	p := process.Start(t, process.Options{DataDir: dir, Flags: flags})

@@ -25,6 +25,7 @@ import (
 )
 
 func TestDashboard(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	if netlab.RanIsolated(t) { // Chromium aborts requests when another test adds or removes a network interface
 		return
@@ -121,6 +122,7 @@ func keepReading(t *testing.T, addr, key string) {
 
 // Of two nodes only the first votes, so its loss is that of the quorum.
 func TestDoctorWhileNodesFail(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	few := process.Options{Flags: []string{"--shards", "12"}}
 	c := process.StartCluster(t, few, few)

@@ -37,6 +37,7 @@ func dialBuffered(t *testing.T, p *process.Process) (net.Conn, *bufio.Reader) {
 
 // The dump of memcached-tool is a script of add commands. Sent to another server, it restores the items.
 func TestMemcachedToolDump(t *testing.T) {
+	process.NeedsInstalled(t, "perl")
 	t.Parallel()
 	if memcachedTool() == "" {
 		t.Log("no memcached-tool: only TestLargeDump tests dumps")

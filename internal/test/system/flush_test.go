@@ -61,6 +61,7 @@ func tokenOf(t *testing.T, reply string) uint64 {
 //
 // After flush --doubt no reader can fill in step 4 before a recoverer raises the fence above T1.
 func TestSchedule_R13_FlushDoubt(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	p := process.Start(t, process.Options{Flags: []string{"--shards", "4"}, DataDir: process.DataDir(t)})
 	w1 := tokenOf(t, sendTo(t, p, "lw k F e50"))
@@ -100,6 +101,7 @@ func TestSchedule_R13_FlushDoubt(t *testing.T) {
 // TestHole_F5_LostCommits flushes three nodes during a move, and again with one node dead: the error
 // names the shards that are not flushed, and a repeated flush completes.
 func TestHole_F5_LostCommits(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	with := process.Options{Flags: faultFlags("--session-ttl", "10s")} // until then the shards of a dead node have no owner
 	c := process.StartCluster(t, with, with, with)

@@ -18,6 +18,7 @@ import (
 // TestHandshakeFlood: slow handshakes and a flood of new ones do not delay a connected client, and
 // do not keep out a new one.
 func TestHandshakeFlood(t *testing.T) {
+	process.NeedsQuiet(t)
 	p := startClientPort(t, true, true, "--handshake-timeout", "1m")
 	c := p.connect(t)
 	alone := p99OfGets(t, c)

@@ -19,6 +19,7 @@ import (
 // in flight. The process stays within the limit of docs/operate/memory.md, and releases the memory when
 // the connections close.
 func TestMemoryUnderLargeRequests(t *testing.T) {
+	process.NeedsQuiet(t)
 	if process.RaceEnabled {
 		t.Skip("the race detector takes memory, too")
 	}

@@ -11,11 +11,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 // Five clients do harm at the same time, while nearly all reads hit. doctor names each cause, with its key or client.
 func TestIncidentFaultyClients(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	in := newIncident(t, onLoopback(2, "--max-connections", "40")...)
 	finds := func(check, pattern string) {

@@ -14,10 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/netlab"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // A node is cut off from the others. They take its keys, it never serves its old values, and both sides name it.
 func TestIncidentPartition(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	lab := netlab.New(t, 3)
 	in := newIncident(t, inLab(lab)...)
@@ -45,6 +47,7 @@ func TestIncidentPartition(t *testing.T) {
 
 // A node gets the processor for a tenth of the time, as under a container's quota. It keeps its shards and fails no request.
 func TestIncidentSlowNode(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	in := newIncident(t, onLoopback(3, "--session-ttl", "30s")...)
 	n1, n3 := in.Nodes[0], in.Nodes[2]

@@ -18,12 +18,14 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // A key expires, and 1000 clients with their own connections want it. One of them loads it.
 //
 // It runs alone: goroutines of other tests would wait for a second behind those of its clients.
 func TestIncidentStampede(t *testing.T) {
+	process.NeedsCluster(t)
 	const clients, key = 1000, "front-page"
 	in := newIncident(t, onLoopback(3)...)
 	require.Contains(t, sendTo(t, in.Nodes[0], "set "+key+" 0 1 3\r\nold"), "STORED")
@@ -62,6 +64,7 @@ func TestIncidentStampede(t *testing.T) {
 
 // Readers alone warm an empty cluster. They choose among 100,000 products, by Zipf's law.
 func TestIncidentColdStart(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	in := newIncident(t, onLoopback(3)...)
 	require.Contains(t, leasectl(t, in.Nodes[0], "status"), " 0 items")
@@ -76,6 +79,7 @@ func TestIncidentColdStart(t *testing.T) {
 
 // After a flush no read fails, each key is loaded once more, and the hit rate returns.
 func TestIncidentFlushUnderLoad(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	const keys = 4000
 	in := newIncident(t, onLoopback(3)...)
@@ -97,6 +101,7 @@ func TestIncidentFlushUnderLoad(t *testing.T) {
 
 // The values in use take four times the memory. The node stays within its limit, and all reads are right.
 func TestIncidentEvictionPressure(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	in := newIncident(t, onLoopback(1, "--memory", "64MiB")...)
 	const size, fit = 16 << 10, 64 << 20 / (16 << 10)
@@ -110,6 +115,7 @@ func TestIncidentEvictionPressure(t *testing.T) {
 
 // A writer changes a price and bypasses the cache. verify finds that one, while a correct writer changes the others.
 func TestIncidentOldPrice(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	const count = 100
 	in, ctx := newIncident(t, onLoopback(3)...), t.Context()

@@ -20,6 +20,8 @@ import (
 
 // TestLeaderWithoutShards kills a drained leader. Only the first intent of an epoch may notice (R16a).
 func TestLeaderWithoutShards(t *testing.T) {
+	process.NeedsQuiet(t)
+	process.NeedsCluster(t)
 	t.Parallel()
 	ttl := 10 * time.Second // longer than an election on a busy machine
 	if process.QuietMachine() {

@@ -20,6 +20,7 @@ import (
 // TestLeasectlCluster runs the command of `make cluster`. It shows a table with three nodes that share the
 // shards, and stops them when it is interrupted or its terminal closes.
 func TestLeasectlCluster(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	process.Binary(t, "leasecached")                // leasectl starts the one beside itself
 	ports := []int{0, 1, 2, 10, 11, 12, 20, 21, 22} // relative to --port: clients, admin and cluster of each node

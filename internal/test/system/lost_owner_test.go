@@ -37,6 +37,8 @@ func repliesWithin(t *testing.T, times map[string]time.Duration, limit, next tim
 
 // TestLostOwner checks what another node replies before the shards have a new owner.
 func TestLostOwner(t *testing.T) {
+	process.NeedsQuiet(t)
+	process.NeedsCluster(t)
 	t.Parallel()
 	with := process.Options{Flags: faultFlags("--session-ttl", longSession.String())}
 	c := process.StartCluster(t, with, with, with)

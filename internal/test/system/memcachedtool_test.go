@@ -12,6 +12,7 @@ import (
 
 // TestMemcachedTool runs memcached-tool, if it is installed, against leasecached.
 func TestMemcachedTool(t *testing.T) {
+	process.NeedsInstalled(t, "perl")
 	t.Parallel()
 	if memcachedTool() == "" {
 		t.Log("no memcached-tool: only the scripts of stats test what it reads")

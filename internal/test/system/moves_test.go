@@ -100,6 +100,7 @@ func (c *rollingCluster) epochs() []uint64 {
 // TestPlannedMovesKeepIntents restarts all nodes, one after the other. That moves every shard. Intents
 // and doubts must survive it, those on tags too, and no other key may come into doubt.
 func TestPlannedMovesKeepIntents(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	c := startRollingCluster(t, "--shards", "64", "--session-ttl", longSession.String()) // no session expires on a busy machine
 	keys := make(map[shard.ID]string)

@@ -19,6 +19,8 @@ import (
 
 // TestNodeFailure kills nodes, pauses them for longer than their sessions, and fills their disks.
 func TestNodeFailure(t *testing.T) {
+	process.NeedsQuiet(t)
+	process.NeedsCluster(t)
 	t.Parallel()
 	with := process.Options{Flags: faultFlags()}
 	t.Run("killed", func(t *testing.T) {

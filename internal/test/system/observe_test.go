@@ -20,6 +20,7 @@ import (
 )
 
 func TestObserveACluster(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	ctl := process.Binary(t, "leasectl") // now, because keys are hot for less time than a build may take
 	c := process.StartCluster(t, warmNode(), warmNode(), warmNode())

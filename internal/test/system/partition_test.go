@@ -25,6 +25,8 @@ import (
 //   - after the partition heals it owns its part of the shards again;
 //   - and clients never get a hit that is older than allowed.
 func TestPartition(t *testing.T) {
+	process.NeedsQuiet(t)
+	process.NeedsCluster(t)
 	t.Parallel()
 	cut := func(lab *netlab.Lab) func(me, other int) { return lab.Cut }
 	cutIncoming := func(lab *netlab.Lab) func(me, other int) { return func(me, other int) { lab.Cut(other, me) } }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // TestRandomAdminCommands runs random commands of operators, several at a time, while nodes are killed,
@@ -17,6 +19,7 @@ import (
 //
 // LEASECACHE_COHERENCE=2m makes it last longer.
 func TestRandomAdminCommands(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	seed, length := randomRun(t, 8*time.Second, 8*time.Second)
 	s := newTierScenario(t)

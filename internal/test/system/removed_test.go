@@ -16,6 +16,7 @@ import (
 
 // TestRemovedNode: a removed node exits and logs what to do. With an empty directory it can join again.
 func TestRemovedNode(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	options := make([]process.Options, 3)
 	for i := range options {

@@ -21,6 +21,8 @@ import (
 // long, so that none expires because of the load. A node that stopped without a handover would then leave
 // its shards without an owner for longer than the whole test takes.
 func TestRollingRestart(t *testing.T) {
+	process.NeedsQuiet(t)
+	process.NeedsCluster(t)
 	t.Parallel()
 	var flags []string
 	least := 0.9

@@ -38,6 +38,7 @@ func requireLogs(t *testing.T, p *process.Process, text string) {
 // TestChangeToTLS follows docs/operate/tls.md under traffic. The cluster begins with the leasecached that
 // LEASECACHE_RELEASED names, if it is set.
 func TestChangeToTLS(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	ca, db := process.NewCA(t), newSource(valueShards)
 	plain := process.Options{Flags: []string{"--shards", strconv.Itoa(valueShards), "--session-ttl", longSession.String(), "--drain-timeout", "50s"}}

@@ -51,6 +51,7 @@ const (
 )
 
 func TestUsersOfACluster(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	o := process.Options{Flags: []string{"--shards", "8"}}
 	c := process.StartCluster(t, o, o)

@@ -14,6 +14,7 @@ import (
 // lm, ln), scripts that restart the server, and lg-park-end: the owner grants the lease to a reader that has
 // closed its connection to the forwarding node, which releases it a moment later.
 func TestForwardedWire(t *testing.T) {
+	process.NeedsCluster(t)
 	process.Binary(t, "leasecached")
 	for _, pattern := range []string{
 		"classic-[cens]*e.txt", "keys-classic.txt", "ld.txt", "lf.txt", "lg-[dksv]*.txt", "lg-park.txt", "lg-p[ei]*.txt", "ls-*.txt", "lt.txt", "lw-*.txt",

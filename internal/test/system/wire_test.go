@@ -58,6 +58,7 @@ func TestWire(t *testing.T) {
 // is installed. A script that fails there is wrong. The scripts classic45-… need the documented
 // version or a later one; the others must pass on older ones, too.
 func TestWireAgainstMemcached(t *testing.T) {
+	process.NeedsInstalled(t, "memcached")
 	path, patch := memcached(t)
 	if path == "" {
 		t.Log("no memcached: the classic scripts only run against leasecached")
@@ -80,6 +81,7 @@ func TestWireAgainstMemcached(t *testing.T) {
 // TestMemcachedHoles checks that the scripts of the holes in memcached's leases find them: memcached
 // must fail them.
 func TestMemcachedHoles(t *testing.T) {
+	process.NeedsInstalled(t, "memcached")
 	path, patch := memcached(t)
 	if path == "" {
 		t.Log("no memcached: the scripts of the holes only run against leasecached")

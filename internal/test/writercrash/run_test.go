@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestNoReadIsStaleWhateverDies(t *testing.T) {
+	process.NeedsQuiet(t)
 	t.Parallel()
 	r := newRun(t, nil)
 	if r == nil {
@@ -44,6 +45,7 @@ func TestNoReadIsStaleWhateverDies(t *testing.T) {
 
 // The same run, with a fence that does nothing, ends when it has found a stale read.
 func TestWithoutAFenceReadsAreStale(t *testing.T) {
+	process.NeedsQuiet(t)
 	t.Parallel()
 	r := newRun(t, noFence{})
 	if r == nil {
