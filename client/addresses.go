@@ -37,7 +37,7 @@ func (c *Client) checkAddrs(on *conn, info *ClusterInfo) error {
 	asked.Wait()
 	for i, other := range found {
 		if other != nil && *other != *info {
-			err := fmt.Errorf("%w: %s belongs to %s with %d shards, %s to %s with %d", ErrOtherCluster,
+			err := fmt.Errorf("%w: %s belongs to %s with %d shards, but %s belongs to %s with %d", ErrOtherCluster,
 				c.o.Addrs[i], other.ID, other.Shards, on.addr, info.ID, info.Shards)
 			for _, addr := range c.o.Addrs { // none is used, also those without an attempt to connect
 				c.nodes.at(addr, 0).shared.outage.failed(err)

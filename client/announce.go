@@ -104,7 +104,7 @@ func (in Intents) OpenAnnounced(ctx context.Context) (Intents, error) {
 		return newIntents(slices.Clone(a.list), nil)
 	}
 	if len(in.guards) == 0 && in.missed == nil {
-		return Intents{}, RolledBack(fmt.Errorf("%w: an update without keys; its write function has announced none", ErrInvalid))
+		return Intents{}, RolledBack(fmt.Errorf("%w: the update has no keys, and its write function announced none", ErrInvalid))
 	}
 	return Intents{}, nil
 }

@@ -60,7 +60,7 @@ func (c *Client) checkDatabase(ctx context.Context, info *ClusterInfo) error {
 	case s.err == nil:
 		s.confirmed.Store(info)
 	case before == nil:
-		c.o.Logger.Error("leasecache: this client reads without the cache", "err", s.err)
+		c.o.Logger.Error("leasecache: this client reads from the database and bypasses the cache", "error", s.err)
 	}
 	return s.err
 }
@@ -81,7 +81,7 @@ func (c *Client) compareDatabase(ctx context.Context) error {
 	if stored == "" || stored == own {
 		return nil
 	}
-	return fmt.Errorf("%w, with the identity %s; this one has %s. Use a cluster for each database. If this database has replaced the other one, run `leasectl flush`",
+	return fmt.Errorf("%w, with the identity %s; this client's database has %s. Use a cluster for each database. If this database has replaced the other one, run `leasectl flush`",
 		ErrOtherDatabase, stored, own)
 }
 

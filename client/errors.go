@@ -26,7 +26,7 @@ var (
 
 	// ErrIntentUnavailable means that an update could not open its intents. The write
 	// function was not called, so nothing was written; the update may be retried.
-	ErrIntentUnavailable = errors.New("leasecache: no write intent to be had")
+	ErrIntentUnavailable = errors.New("leasecache: cannot open a write intent")
 
 	// ErrFenced means that the fence in the database is above the writer's token, so
 	// its transaction did not write. [*FencedError] matches it. A write function returns
@@ -35,7 +35,7 @@ var (
 
 	// ErrIntentEnding is the cause with which the context of a write function ends
 	// shortly before the intents expire.
-	ErrIntentEnding = errors.New("leasecache: the write intent is about to run out")
+	ErrIntentEnding = errors.New("leasecache: the write intent is about to expire")
 
 	// ErrInvalid means that the protocol cannot carry an argument: an empty or too long
 	// key, a tag with blanks, client flags with the reserved bit. Nothing was sent.
@@ -50,7 +50,7 @@ var (
 	ErrTLS = errors.New("TLS failed")
 
 	errGarbage   = errors.New("the server violated the protocol")
-	errPlaintext = fmt.Errorf("%w: the server requires it: set Options.Dial with package clienttls", ErrTLS)
+	errPlaintext = fmt.Errorf("%w: the server requires TLS: set Options.Dial with package clienttls", ErrTLS)
 )
 
 // tlsRequired begins the error text of a server that requires TLS.
@@ -176,7 +176,7 @@ type InvalidateError struct {
 
 func (e *InvalidateError) Error() string {
 	for key, err := range e.Failed {
-		return fmt.Sprintf("leasecache: %d keys not invalidated, one of them %q: %v", len(e.Failed), key, err)
+		return fmt.Sprintf("leasecache: %d keys were not invalidated, among them %q: %v", len(e.Failed), key, err)
 	}
 	return "leasecache: not invalidated"
 }
@@ -198,7 +198,7 @@ type FencedError struct {
 }
 
 func (e *FencedError) Error() string {
-	return fmt.Sprintf("leasecache: fenced off in shard %d: the fence is at %d, the intent at %d", e.Shard, e.Row, e.Token)
+	return fmt.Sprintf("leasecache: fenced off in shard %d: the fence is at token %d, and the intent has token %d", e.Shard, e.Row, e.Token)
 }
 
 // Is matches ErrFenced.
@@ -301,7 +301,7 @@ type OutcomeUnknownError struct {
 }
 
 func (e *OutcomeUnknownError) Error() string {
-	return fmt.Sprintf("leasecache: outcome of the update unknown: %v", e.Err)
+	return fmt.Sprintf("leasecache: the outcome of the update is unknown: %v", e.Err)
 }
 
 func (e *OutcomeUnknownError) Unwrap() error { return e.Err }

@@ -85,7 +85,7 @@ func (c *Client) fence(ctx context.Context, lease *Lease) error {
 	if err = c.raiseFence(ctx, at, lease.Token); err != nil {
 		c.stats.fenceErrors.Add(1)
 		c.o.Logger.Warn("leasecache: cannot fence the database; keys of this shard stay uncached",
-			"shard", at.shard, "token", lease.Token, "err", err)
+			"shard", at.shard, "token", lease.Token, "error", err)
 	}
 	return err
 }

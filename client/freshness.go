@@ -157,7 +157,7 @@ func (f *freshness) compare(h sampledHit) {
 	c.observers.Load().freshness(h.ctx, h.key, staleFor)
 	if omitted, ok := f.logged.Allow(time.Now()); ok {
 		c.o.Logger.Warn("leasecache: the cache has an older value than the database; a write may have bypassed the client",
-			"key", h.key, "for at least", staleFor, omitted)
+			"key", h.key, "stale_for", staleFor, omitted)
 	}
 }
 

@@ -39,7 +39,7 @@ const (
 )
 
 // errSilent is the reason why nothing was sent to a silent node.
-var errSilent = errors.New("the node stopped replying; a probe finds out when it is back")
+var errSilent = errors.New("the node stopped replying; the client probes it until it replies again")
 
 func (h *health) is(state int32) bool { return h.state.Load() == state }
 
@@ -57,7 +57,7 @@ func (c *Client) heard(n *node) {
 	c.lost.Store(nil)
 	n.health.replied.Store(true)
 	if n.health.state.Swap(stateReplying) == stateSilent {
-		c.o.Logger.Info("leasecache: the node replies again", "addr", n.shared.addr)
+		c.o.Logger.Info("leasecache: the node is replying again", "addr", n.shared.addr)
 	}
 }
 
@@ -111,7 +111,7 @@ func (c *Client) probe(n *node) {
 		case before == stateReplying || !n.health.state.CompareAndSwap(before, now):
 			// A request got a reply meanwhile.
 		case now == stateSilent && before != stateSilent:
-			c.o.Logger.Warn("leasecache: the node does not reply; nothing is sent to it until it does", "addr", n.shared.addr)
+			c.o.Logger.Warn("leasecache: the node is not replying; it gets no requests until a probe succeeds", "addr", n.shared.addr)
 		}
 	}
 }
@@ -181,7 +181,7 @@ func (c *Client) connectTo(ctx context.Context, parked bool, w *route, patient b
 	defer cancel()
 	on, err := p.get(within, patient)
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		err = &TransportError{Addr: p.addr, Err: fmt.Errorf("no connection in time: %w", os.ErrDeadlineExceeded)}
+		err = &TransportError{Addr: p.addr, Err: fmt.Errorf("timed out waiting for a connection: %w", os.ErrDeadlineExceeded)}
 	}
 	return on, err
 }

@@ -76,11 +76,11 @@ func TestSilentCacheLeavesTimeForSource(t *testing.T) {
 	require.False(t, te.Sent)
 	require.ErrorIs(t, err, ErrUnavailable)
 	require.ErrorContains(t, err, "stopped replying")
-	require.Equal(t, 1, log.count("does not reply"))
+	require.Equal(t, 1, log.count("is not replying"))
 
 	resume()
 	require.Eventually(t, func() bool { return read(time.Minute) == "cached" }, time.Minute, 10*time.Millisecond)
-	require.Equal(t, 1, log.count("replies again"))
+	require.Equal(t, 1, log.count("is replying again"))
 }
 
 // TestSilentCacheLeavesTimeForManyKeys: the same for GetMulti.

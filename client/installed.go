@@ -94,7 +94,7 @@ func (c *Client) checkFence(ctx context.Context, info *ClusterInfo, read bool) e
 	s.missing, s.at = *info, time.Now()
 	if errors.Is(err, ErrMustNotFill) {
 		if last := s.writable.Swap(info); last == nil || *last != *info {
-			c.o.Logger.Warn("leasecache: the fence is installed, but nothing is cached", "err", err)
+			c.o.Logger.Warn("leasecache: the fence is installed, but nothing is cached", "error", err)
 		}
 		if s.err = err; read {
 			return err
@@ -108,7 +108,7 @@ func (c *Client) checkFence(ctx context.Context, info *ClusterInfo, read bool) e
 			errNoFence, info.ID, err)
 	}
 	if !known {
-		c.o.Logger.Warn("leasecache: nothing is cached and no update is possible until the fence is installed", "err", s.err)
+		c.o.Logger.Warn("leasecache: nothing is cached and no update is possible until the fence is installed", "error", s.err)
 	}
 	return s.err
 }

@@ -185,7 +185,7 @@ func (c *Client) beginAll(ctx context.Context, keys []string, o IntentOptions, u
 // 1: the database ends the transaction after 89 s. 2: the writer requests an intent of 90 s
 // and gets one of 60 s. 3: it expires, and a reader fills v1. 4: the writer commits v2.
 func tooLong(d time.Duration) error {
-	return fmt.Errorf("%w: an intent of %v; the maximum is %v, so do the slow work before the update", ErrInvalid, d, maxLength)
+	return fmt.Errorf("%w: an intent of %v is too long; the maximum is %v, so do the slow work before the update", ErrInvalid, d, maxLength)
 }
 
 func newNonce() string {

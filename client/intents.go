@@ -48,7 +48,7 @@ func newIntents(list []Intent, m *unprotected) (Intents, error) {
 	smallest := make(map[uint32]uint64)
 	for i, in := range list {
 		if in.Cluster != list[0].Cluster {
-			return Intents{}, fmt.Errorf("%w: intents of clusters %s and %s", ErrInvalid, list[0].Cluster, in.Cluster)
+			return Intents{}, fmt.Errorf("%w: the intents belong to different clusters, %s and %s", ErrInvalid, list[0].Cluster, in.Cluster)
 		}
 		if i > 0 && in.Key == list[i-1].Key {
 			return Intents{}, fmt.Errorf("%w: two intents on key %q", ErrInvalid, in.Key)

@@ -14,7 +14,7 @@ import (
 
 // ErrLogin means that the server rejected Options.Username and Password. It is wrapped in
 // the TransportError of every request until the server accepts them.
-var ErrLogin = errors.New("the server refused user and password")
+var ErrLogin = errors.New("the server rejected the user name or password")
 
 // maxLogin is the maximum length of user name, blank and password together.
 const maxLogin = 16384
@@ -27,7 +27,7 @@ func checkLogin(user, password string) error {
 	case user == "":
 		return fmt.Errorf("%w: Password is set without Username", ErrInvalid)
 	case strings.ContainsAny(user, " :\r\n\x00"):
-		return fmt.Errorf("%w: Username contains a blank, a colon or a line break", ErrInvalid)
+		return fmt.Errorf("%w: Username contains a space, a colon or a line break", ErrInvalid)
 	case strings.ContainsAny(password, "\r\n\x00"):
 		return fmt.Errorf("%w: Password contains a line break", ErrInvalid)
 	case len(user)+1+len(password) > maxLogin:

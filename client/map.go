@@ -17,7 +17,7 @@ import (
 // client uses. It is wrapped in the TransportError of the requests that failed for
 // this reason. An invalidation in one cluster leaves the values of another unchanged, so
 // a client must not mix them.
-var ErrOtherCluster = errors.New("the server is of another cluster")
+var ErrOtherCluster = errors.New("the server belongs to another cluster")
 
 // table is the client's view of the cluster. It is never changed, only replaced.
 type table struct {
@@ -76,7 +76,7 @@ func (c *Client) other(t *table, not *node) *node {
 		if at := c.nodes.at(addr, t.version); at != not && !at.health.inTrouble() {
 			if at.health.replied.Load() && n.health.state.Load() >= stateUnreachable && !c.forwarded.Swap(true) {
 				c.o.Logger.Warn("leasecache: cannot reach any node at its address in the shard map; a configured address forwards the requests",
-					"addr", addr, "address in the map", n.shared.addr)
+					"addr", addr, "map_addr", n.shared.addr)
 			}
 			return at
 		}

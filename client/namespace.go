@@ -21,7 +21,7 @@ func (ns namespace) check() error {
 	}
 	_, err := protocol.AppendRequest(nil, &protocol.Request{Verb: protocol.VerbLT, Key: []byte(ns)})
 	if err != nil || len(ns) > maxNamespace {
-		return fmt.Errorf("%w: Namespace %q does not have 1 to %d bytes without blanks and control characters", ErrInvalid, string(ns), maxNamespace)
+		return fmt.Errorf("%w: Namespace %q must have 1 to %d bytes, without spaces or control characters", ErrInvalid, string(ns), maxNamespace)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func (o *outage) failed(err error) {
 	o.err = err
 	if !o.down {
 		o.down = true
-		o.log.Warn("leasecache: cannot connect", "addr", o.addr, "err", err)
+		o.log.Warn("leasecache: cannot connect", "addr", o.addr, "error", err)
 	}
 }
 

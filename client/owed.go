@@ -106,11 +106,11 @@ func (c *Client) payOwed() {
 			if errs[i] == nil {
 				c.stats.invalidations.Add(1)
 			} else {
-				c.o.Logger.Warn("leasecache: cannot invalidate a key that was written without the cache", "key", key, "err", errs[i])
+				c.o.Logger.Warn("leasecache: cannot invalidate a key that was written without the cache", "key", key, "error", errs[i])
 			}
 		}
 	}
 	if keys, _ := c.owed.some(); len(keys) > 0 {
-		c.o.Logger.Warn("leasecache: closed before the cache could be reached; keys that were written without it may be stale", "key", keys[0])
+		c.o.Logger.Warn("leasecache: the client was closed before it could reach the cache; keys that were written without it may be stale", "key", keys[0])
 	}
 }

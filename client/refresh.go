@@ -128,7 +128,7 @@ func (c *Client) refreshMap(ctx context.Context) {
 			return
 		}
 	}
-	c.o.Logger.Warn("leasecache: no node returned the shard map; keeping the current one", "err", err)
+	c.o.Logger.Warn("leasecache: no node returned the shard map; keeping the current one", "error", err)
 }
 
 func (c *Client) refreshMapFrom(ctx context.Context, n *node) error {

@@ -240,7 +240,7 @@ func (c *Client) retryElsewhere(ctx context.Context, w *route, repeats bool, tex
 // was only sent from node to node.
 func timeoutError(on *conn, err error) error {
 	if err == nil {
-		err = &TransportError{Addr: on.addr, Err: fmt.Errorf("looking for the owner: %w", os.ErrDeadlineExceeded)}
+		err = &TransportError{Addr: on.addr, Err: fmt.Errorf("cannot find the owner of the shard: %w", os.ErrDeadlineExceeded)}
 	}
 	return err
 }

@@ -64,7 +64,7 @@ func (c *Client) fenceAllShards(ctx context.Context, tag string) error {
 		return err
 	}
 	return c.fences.raise(ctx, fencedShard{cluster: info.ID, shard: allShards}, 1, func(uint64) error {
-		c.o.Logger.Warn("leasecache: no room for an intent on a tag; raising the fences of all shards", "tag", tag, "shards", info.Shards)
+		c.o.Logger.Warn("leasecache: a shard has too many intents on tags; raising the fences of all shards", "tag", tag, "shards", info.Shards)
 		keys := c.keyOfEachShard(&info, tag+":fence:") // a user that is limited to a prefix has it in its tags too
 		first := c.fences.nextShard.Load() % info.Shards
 		for round := range slices.Chunk(slices.Concat(keys[first:], keys[:first]), shardsPerRound) {

@@ -107,10 +107,10 @@ func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opt
 		tags = *o.tags
 	}
 	if len(keys)+len(tags) == 0 && !o.onlyAnnounced {
-		return fmt.Errorf("%w: an update without keys", ErrInvalid)
+		return fmt.Errorf("%w: the update has no keys", ErrInvalid)
 	}
 	if len(keys) > 0 && keys[0] == "" {
-		return fmt.Errorf("%w: an empty key", ErrInvalid)
+		return fmt.Errorf("%w: a key is empty", ErrInvalid)
 	}
 	if o.length <= 0 || o.length > maxLength {
 		return tooLong(o.length)
@@ -184,7 +184,7 @@ func (c *Client) beginOnce(ctx context.Context, keys []string, o *updateOptions)
 		err = ctx.Err()
 	}
 	if err == nil && !time.Now().Before(in.Deadline().Add(-margin(o.length))) {
-		err = errors.New("too slow: the intents are about to expire")
+		err = errors.New("opening the intents took so long that they are about to expire")
 	}
 	if err != nil {
 		c.settle(ctx, notCalled, Intents{list: list, missed: missed})
@@ -283,7 +283,7 @@ func outlived(ctx, wctx context.Context) bool {
 type tooSlowError struct{ err error }
 
 func (e *tooSlowError) Error() string {
-	return "the write took longer than its intents, waits for locks of the database included (Options.Intent, WithIntent): " + e.err.Error()
+	return "the write, including its waits for database locks, took longer than its intents last (see Options.Intent and WithIntent): " + e.err.Error()
 }
 func (e *tooSlowError) Unwrap() error        { return e.err }
 func (e *tooSlowError) Is(target error) bool { return target == ErrIntentEnding }
@@ -299,7 +299,7 @@ func (c *Client) outcomeUnknown(ctx context.Context, in Intents, err error) erro
 		first = keys[0]
 	}
 	c.o.Logger.Warn("leasecache: the outcome of an update is unknown; its keys are read from the database until the fence is raised",
-		"keys", len(keys), "key", first, "err", err)
+		"keys", len(keys), "key", first, "error", err)
 	return &OutcomeUnknownError{Keys: keys, Err: err}
 }
 
@@ -347,7 +347,7 @@ func (c *Client) settle(ctx context.Context, o writeOutcome, in Intents) {
 		case i < len(in.list):
 			c.stats.unsettled.Add(1)
 			c.o.Logger.Warn("leasecache: cannot end an intent; its key is read from the database until the fence is raised",
-				"key", key, "committed", o == committed, "err", err)
+				"key", key, "committed", o == committed, "error", err)
 		case o.mayHaveWritten():
 			if i < len(in.list)+len(withoutCache) {
 				stale = append(stale, key)
@@ -377,7 +377,7 @@ func (c *Client) raiseAbove(ctx context.Context, in Intents, err error) error {
 		err := c.ReportFence(ctx, in.list[i].Key, fe.Row)
 		if err != nil {
 			c.o.Logger.Warn("leasecache: cannot raise the shard's tokens above the fence; its writes will be rejected",
-				"shard", fe.Shard, "fence", fe.Row, "err", err)
+				"shard", fe.Shard, "fence", fe.Row, "error", err)
 		}
 		return err
 	}

@@ -41,7 +41,7 @@ func (p *parkedConns) release(list []*conn) {
 	}
 }
 
-var errNoIdleConn = errors.New("requests are parked on all connections")
+var errNoIdleConn = errors.New("all connections for waiting reads are busy")
 
 const (
 	minPause = 5 * time.Millisecond

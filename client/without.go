@@ -212,6 +212,6 @@ func (c *Client) reopen(ctx context.Context, m *unprotected) {
 func (c *Client) reportWithout(m *unprotected, stale []string) {
 	m.report.Stale = stale
 	c.stats.leftStale.Add(uint64(len(stale)))
-	c.o.Logger.Warn("leasecache: the cache cannot be reached; wrote to the database without it",
-		"keys", len(m.all), "key", string(m.all[0].req.Key), "left stale", len(stale))
+	c.o.Logger.Warn("leasecache: the cache is unreachable; the update wrote to the database without it",
+		"keys", len(m.all), "key", string(m.all[0].req.Key), "left_stale", len(stale))
 }

@@ -69,7 +69,7 @@ const (
 	current   layout = iota // this release can use the value
 	missing                 // there is no such row
 	outdated                // an earlier release has stored it, or nobody can read it
-	ahead                   // a later release has stored it
+	ahead                   // the cached value was stored by a later release
 	undecided               // the context ended first
 )
 
@@ -135,9 +135,9 @@ func decode[V any](s *settings, v client.Value) (value V, is layout, err error) 
 		return value, missing, nil
 	case flags == s.flags():
 	case s.isAhead(v):
-		return value, ahead, errors.New("a later release has stored it")
+		return value, ahead, errors.New("the cached value was stored by a later release")
 	default:
-		return value, outdated, errors.New("an earlier release or another program has stored it")
+		return value, outdated, errors.New("the cached value was stored by an earlier release or another program")
 	}
 	defer func() {
 		if p := recover(); p != nil {

@@ -15,7 +15,7 @@ var (
 	ErrNotFound = client.ErrNotFound
 
 	// ErrCodec means that a loaded value cannot be encoded, or not decoded afterwards.
-	ErrCodec = errors.New("leasecache: a value that the codec cannot keep")
+	ErrCodec = errors.New("leasecache: the codec cannot store this value")
 
 	// ErrPanic means that a loader or codec panicked. The text has the stack.
 	ErrPanic = errors.New("leasecache: panic")

@@ -27,7 +27,7 @@ type keys[K comparable] struct {
 func newKeys[K comparable](kind string) (keys[K], error) {
 	k := keys[K]{kind: keyformat.Kind(kind)}
 	if kind == "" || len(k.kind) > maxKind {
-		return k, fmt.Errorf("%w: the kind %q does not have 1 to %d bytes", client.ErrInvalid, kind, maxKind)
+		return k, fmt.Errorf("%w: the kind %q must have 1 to %d bytes", client.ErrInvalid, kind, maxKind)
 	}
 	k.prefix = keyformat.Prefix(k.kind, "")
 	t := reflect.TypeFor[K]()
@@ -36,7 +36,7 @@ func newKeys[K comparable](kind string) (keys[K], error) {
 	}
 	var err error
 	if k.part, err = partOf(t, true, ""); err != nil {
-		return k, fmt.Errorf("%w: no key for an id of a %s: %w", client.ErrInvalid, kind, err)
+		return k, fmt.Errorf("%w: cannot make keys from the id type of kind %s: %w", client.ErrInvalid, kind, err)
 	}
 	return k, nil
 }
@@ -44,7 +44,7 @@ func newKeys[K comparable](kind string) (keys[K], error) {
 // of returns the keys of a tenant.
 func (k keys[K]) of(tenant string) (keys[K], error) {
 	if tenant == "" {
-		return k, fmt.Errorf("%w: a %s of a tenant without a name", client.ErrInvalid, k.kind)
+		return k, fmt.Errorf("%w: the tenant name for kind %s is empty", client.ErrInvalid, k.kind)
 	}
 	k.tenant = tenant
 	k.prefix = keyformat.Prefix(k.kind, tenant)
@@ -60,7 +60,7 @@ func (k *keys[K]) key(id K) (string, error) {
 	case k.part != nil:
 		text, err := k.part(nil, reflect.ValueOf(id))
 		if err != nil {
-			return "", fmt.Errorf("%w: no key for a %s: %w", client.ErrInvalid, k.kind, err)
+			return "", fmt.Errorf("%w: cannot make a key of kind %s: %w", client.ErrInvalid, k.kind, err)
 		}
 		b = append(b, text...)
 	case t.Kind() == reflect.String:
@@ -71,7 +71,7 @@ func (k *keys[K]) key(id K) (string, error) {
 		b = strconv.AppendUint(b, reflect.ValueOf(id).Uint(), 10)
 	}
 	if len(b) == bare && reflect.TypeFor[K]().Size() > 0 {
-		return "", fmt.Errorf("%w: a %s without an id", client.ErrInvalid, k.kind)
+		return "", fmt.Errorf("%w: an id of kind %s is empty", client.ErrInvalid, k.kind)
 	}
 	return keyformat.Key(k.kind, b), nil
 }

@@ -50,7 +50,7 @@ func (s *settings) check() error {
 	case s.stale < 0:
 		return fmt.Errorf("%w: StaleFor is %v", client.ErrInvalid, s.stale)
 	case s.codec.marshal == nil || s.codec.unmarshal == nil:
-		return fmt.Errorf("%w: a codec without functions", client.ErrInvalid)
+		return fmt.Errorf("%w: Codec needs both a marshal and an unmarshal function", client.ErrInvalid)
 	}
 	return nil
 }

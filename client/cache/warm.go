@@ -13,7 +13,7 @@ import (
 // that are done. After an error, the rest can be warmed later: ids[done:].
 func (c *Cache[K, V]) Warm(ctx context.Context, ids []K, rate int, progress ...func(done int)) error {
 	if rate <= 0 {
-		return fmt.Errorf("%w: a rate of %d", client.ErrInvalid, rate)
+		return fmt.Errorf("%w: the rate must be positive, but is %d", client.ErrInvalid, rate)
 	}
 	done := 0
 	for part := range slices.Chunk(ids, max(rate/10, 1)) {

@@ -30,7 +30,7 @@ func newMeter(from metric.Meter, common []attribute.KeyValue) *meter {
 		requests:     histogram(from, "db.client.operation.duration", "Duration of database client operations.", metrics.Requests),
 		loads:        histogram(from, "leasecache.client.load.duration", "Calls of loaders.", metrics.Work),
 		updates:      histogram(from, "leasecache.client.update.duration", "Updates, with all their attempts.", metrics.Work),
-		oldValuesAge: histogram(from, "leasecache.client.old_value.age", "For how long the cache had kept a value that differed from the database.", metrics.Age),
+		oldValuesAge: histogram(from, "leasecache.client.old_value.age", "How long the cache had kept a value that differed from the database.", metrics.Age),
 		reads:        counter(from, "leasecache.client.reads", "Keys read by Get and GetMulti, by the source of the result.", "{key}"),
 		freshness:    counter(from, "leasecache.client.freshness.checks", "Hits compared with the database.", "{check}"),
 	}

@@ -32,7 +32,7 @@ func New(c *client.Client) prometheus.Collector {
 		requests:  histogram("request_duration_seconds", "Requests to the cache, by command.", metrics.Requests, "command"),
 		loads:     histogram("load_duration_seconds", "Calls of loaders.", metrics.Work, "result"),
 		updates:   histogram("update_duration_seconds", "Updates, with all their attempts.", metrics.Work, "outcome"),
-		age:       histogram("old_value_age_seconds", "For how long the cache had kept a value that differed from the database.", metrics.Age),
+		age:       histogram("old_value_age_seconds", "How long the cache had kept a value that differed from the database.", metrics.Age),
 		reads:     counter("reads_total", "Keys read by Get and GetMulti, by the source of the result.", "kind", "result"),
 		freshness: counter("freshness_checks_total", "Hits compared with the database.", "result"),
 		nodes: prometheus.NewSummaryVec(prometheus.SummaryOpts{

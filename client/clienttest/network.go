@@ -26,8 +26,8 @@ type network struct {
 var _ net.Listener = (*network)(nil)
 
 var (
-	errAway = errors.New("the cache is away")
-	errLost = errors.New("the reply is lost")
+	errAway = errors.New("the cache is unreachable")
+	errLost = errors.New("the reply was lost")
 )
 
 func newNetwork() *network {

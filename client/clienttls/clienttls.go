@@ -75,7 +75,7 @@ func explain(err error) error {
 	case certs.IsPlaintext(err):
 		return fmt.Errorf("%w: the server replied without TLS: it has no --tls-dir, or too many connections", client.ErrTLS)
 	case certs.IsRejection(err):
-		return fmt.Errorf("%w: the server wants a valid client certificate of its authority (%w)", client.ErrTLS, err)
+		return fmt.Errorf("%w: the server requires a valid client certificate, signed by its certificate authority (%w)", client.ErrTLS, err)
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return fmt.Errorf("%w: %w", client.ErrTLS, err)
 	}

@@ -101,7 +101,7 @@ type begun struct {
 
 func (b *begun) check(ctx context.Context, tx ExecQuerier, write func() error) error {
 	if _, ok := tx.(interface{ Commit() error }); !ok {
-		return fmt.Errorf("sqlfence: %T is no transaction, so it would release the locks of the fence at once", tx)
+		return fmt.Errorf("sqlfence: %T is not a transaction, so it would release the locks of the fence at once", tx)
 	}
 	if b.tx != nil {
 		// The program retries after an error of COMMIT. If the first transaction is committed late, nobody would know.
@@ -142,7 +142,7 @@ var errUnknown = errors.New("sqlfence: the outcome of the transaction is unknown
 // errEndedByWrite means that the write has committed or rolled back itself. Its error then proves no rollback:
 //
 //	1: W commits v1 itself, and then fails. 2: W reports a rollback. 3: its caller repeats the write, or the cache restores v0.
-var errEndedByWrite = errors.New("sqlfence: the transaction was over before COMMIT")
+var errEndedByWrite = errors.New("sqlfence: the transaction ended before COMMIT")
 
 // bare returns the sql.Tx inside a transaction of another package, if it has one in a field named Tx, as in GORM, sqlx, bun and
 // ent. Such packages may log or prepare each statement, and GORM would keep those of the fence, which are never the same.
@@ -167,7 +167,7 @@ func hasEnded(ctx context.Context, tx ExecQuerier) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
 	defer cancel()
 	if _, err := tx.ExecContext(ctx, "SELECT 1"); !errors.Is(err, sql.ErrTxDone) {
-		return errors.New("sqlfence: the transaction is still open after the write, as a part of another one; call client.Update around the outermost")
+		return errors.New("sqlfence: the transaction is still open after the write, as a part of another one; call client.Update around the outermost transaction")
 	}
 	return nil
 }

@@ -67,7 +67,7 @@ type txRules interface {
 	conflict(err error, ended bool) bool
 }
 
-var errEnded = errors.New("sqlfence: the transaction was over before COMMIT, because of a statement that commits implicitly, such as DDL, or an ignored error")
+var errEnded = errors.New("sqlfence: the transaction ended before COMMIT, because of a statement that commits implicitly, such as DDL, or an ignored error")
 
 // before returns an error if the statement must not be sent.
 func (t *connTx) before(ctx context.Context, query string, rows bool) error {

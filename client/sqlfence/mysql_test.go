@@ -130,7 +130,7 @@ func TestImplicitCommitIsUnknownOutcome(t *testing.T) {
 				_, err := tx.ExecContext(ctx(t), q)
 				return err
 			})
-			require.ErrorContains(t, err, "over before COMMIT", q)
+			require.ErrorContains(t, err, "ended before COMMIT", q)
 			require.False(t, client.IsRolledBack(err), q)
 			require.True(t, in.OutcomeUnknown(), q)
 		}

@@ -120,7 +120,7 @@ func TestPreparedStatementFollowsRules(t *testing.T) {
 			require.ErrorContains(t, exec(ctx, tx, "UPDATE things SET n = 1"), "ended the transaction")
 			return nil
 		})(ctx(t), in)
-		require.ErrorContains(t, err, "over before COMMIT")
+		require.ErrorContains(t, err, "ended before COMMIT")
 		require.False(t, client.IsRolledBack(err))
 		require.True(t, in.OutcomeUnknown())
 		require.Zero(t, number(t, s.db, "SELECT sum(n) FROM things"))

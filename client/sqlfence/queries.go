@@ -46,7 +46,7 @@ func (q *connQueries) Commit() error { return errNotYours }
 
 func (q *connQueries) Rollback() error { return errNotYours }
 
-var errNotYours = errors.New("sqlfence: the fence itself ends this transaction")
+var errNotYours = errors.New("sqlfence: do not call Commit or Rollback; the fence ends this transaction")
 
 func (q *connQueries) exec(ctx context.Context, query string, send func() (sql.Result, error)) (sql.Result, error) {
 	if err := q.rules.before(ctx, query, false); err != nil {

@@ -34,7 +34,7 @@ func text(database string) string {
 	case SQLite:
 		return sqlite
 	}
-	panic(fmt.Sprintf("migrations: no database %q", database))
+	panic(fmt.Sprintf("migrations: unknown database %q", database))
 }
 
 // File returns the migration that creates the fence of a cluster with at most 100,000 shards.

@@ -162,7 +162,7 @@ func (f *Fence) inTx(ctx context.Context, in client.Intents, begin beginFunc, fn
 	sentEnd := c.TxStatus() == 'I' && (seenOpen || !c.IsClosed())             // fn has sent COMMIT or ROLLBACK
 	lostInEnd := c.IsClosed() && errors.Is(tx.Rollback(ctx), pgx.ErrTxClosed) // it has called Commit or Rollback, without a reply
 	if sentEnd || lostInEnd {
-		return errors.Join(errors.New("sqlfence: the transaction was over before COMMIT"), err) // a mark on err must not count
+		return errors.Join(errors.New("sqlfence: the transaction ended before COMMIT"), err) // a mark on err must not count
 	}
 	if err != nil {
 		return client.RolledBack(err)

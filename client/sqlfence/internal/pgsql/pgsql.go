@@ -169,7 +169,7 @@ func (s Schema) CheckNow(ctx context.Context, run Session, in client.Intents) er
 			return fmt.Errorf("sqlfence: check: %w", explain(err))
 		}
 		if busy[0][0] != "0" {
-			return rules.Busy(errors.New("a recoverer waits for it"))
+			return rules.Busy(errors.New("a recoverer is waiting for the row"))
 		}
 	}
 	good, err := run.Exec(ctx, s.Good(in.Cluster(), guards)+now)

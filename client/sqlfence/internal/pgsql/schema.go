@@ -44,7 +44,7 @@ func (s Schema) alone(ctx context.Context, run Session, cluster string) error {
 			return err
 		}
 		if err != nil || rows[0][0] != "0" {
-			return fmt.Errorf("the schemas %s and %s both have a table leasecache_fence, so a writer may check another one than a recoverer raises; set Options.Schema (leasectl: --schema) to the same schema in all programs, and drop the other table", own, other)
+			return fmt.Errorf("the schemas %s and %s both have a table leasecache_fence, so a writer may check one table while a recoverer raises the other; set Options.Schema (leasectl: --schema) to the same schema in all programs, and drop the other table", own, other)
 		}
 	}
 	return nil

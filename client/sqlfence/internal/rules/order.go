@@ -78,7 +78,7 @@ func MayFill(cluster string, order [][]string) (err error) {
 		return nil
 	}
 	slices.Sort(earlier)
-	return fmt.Errorf("%w: writers of a cluster before %s may still commit; if that is gone for good, run `leasectl fence install --retire %s`, with --postgres, --mysql or --sqlite",
+	return fmt.Errorf("%w: writers of a cluster that was installed before %s may still commit; if that cluster is permanently gone, run `leasectl fence install --retire %s`, with --postgres, --mysql or --sqlite",
 		client.ErrMustNotFill, cluster, strings.Join(earlier, ","))
 }
 
@@ -86,6 +86,6 @@ func MayFill(cluster string, order [][]string) (err error) {
 // without client.Options.Logger would not learn why it has no hits.
 func WarnIfUnused(ctx context.Context, fence client.FenceChecker, cluster string, shards uint32) {
 	if err := fence.Installed(ctx, cluster, shards); errors.Is(err, client.ErrMustNotFill) {
-		slog.WarnContext(ctx, "leasecache: the fence is installed, but nothing is cached", "err", err)
+		slog.WarnContext(ctx, "leasecache: the fence is installed, but nothing is cached", "error", err)
 	}
 }

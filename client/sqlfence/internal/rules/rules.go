@@ -31,7 +31,7 @@ type Row struct {
 // Install returns an error if the arguments of Install are invalid.
 func Install(cluster string, shards uint32) error {
 	if cluster == "" || shards == 0 || shards > math.MaxInt32 {
-		return fmt.Errorf("sqlfence: install: cluster %q with %d shards", cluster, shards)
+		return fmt.Errorf("sqlfence: install: invalid cluster %q with %d shards", cluster, shards)
 	}
 	return nil
 }
@@ -174,5 +174,5 @@ func NoTable(err error) error {
 
 // NoRight is the error of a database user without rights on the fence's table.
 func NoRight(err error) error {
-	return fmt.Errorf("the database user has no rights on the fence; GRANT SELECT, UPDATE ON leasecache_fence to it: %w", err)
+	return fmt.Errorf("the database user lacks privileges on the fence table; GRANT SELECT, UPDATE ON leasecache_fence to it: %w", err)
 }
