@@ -10,12 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 func TestHitAllocatesOnlyItsValue(t *testing.T) {
-	n, load := newNode(t), constant("value")
+	n, load := testnode.Start(t), constant("value")
 	for _, namespace := range []string{"", "shop:"} {
-		c := n.client(t, func(o *client.Options) { o.Namespace = namespace })
+		c := n.Client(t, func(o *client.Options) { o.Namespace = namespace })
 		require.EqualValues(t, 1, testing.AllocsPerRun(1000, func() {
 			if _, err := c.Get(t.Context(), "key", load); err != nil {
 				t.Error(err)

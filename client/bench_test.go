@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // BenchmarkGetHit reads 100 bytes from a server in the same process, with 1 or 64 goroutines
@@ -16,7 +17,7 @@ import (
 func BenchmarkGetHit(b *testing.B) {
 	for name, each := range map[string]int{"1": 1, "64": 64} {
 		b.Run("goroutines="+name, func(b *testing.B) {
-			c := newNode(b).client(b)
+			c := testnode.Start(b).Client(b)
 			ctx := context.Background()
 			_, err := c.Get(ctx, "k", constant(string(make([]byte, 100))))
 			require.NoError(b, err)
@@ -35,7 +36,7 @@ func BenchmarkGetHit(b *testing.B) {
 
 // BenchmarkMiss is a miss, a load and a fill, each time of another key.
 func BenchmarkMiss(b *testing.B) {
-	c := newNode(b).client(b)
+	c := testnode.Start(b).Client(b)
 	ctx := context.Background()
 	load := constant(string(make([]byte, 100)))
 	b.ReportAllocs()
@@ -48,7 +49,7 @@ func BenchmarkMiss(b *testing.B) {
 
 // TestObserversNeedNoMemoryForAHit compares hits with and without observers.
 func TestObserversNeedNoMemoryForAHit(t *testing.T) {
-	c := newNode(t).client(t)
+	c := testnode.Start(t).Client(t)
 	ctx := context.Background()
 	_, err := c.Get(ctx, "k", constant("v"))
 	require.NoError(t, err)

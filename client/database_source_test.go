@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // TestSecondDatabaseIsNoticed: two applications with a database each share a cluster by mistake. The second one reads
@@ -25,7 +26,7 @@ func TestSecondDatabaseIsNoticed(t *testing.T) {
 
 			second := newShop(t, 2)
 			var log bytes.Buffer
-			other := n.client(t, func(o *client.Options) {
+			other := n.Client(t, func(o *client.Options) {
 				o.Fencer, o.Namespace, o.Logger = second.fence, namespace, slog.New(slog.NewTextHandler(&log, nil))
 			})
 			second.install(t, other)
@@ -65,11 +66,11 @@ func TestDatabaseMayBeReplaced(t *testing.T) {
 	replaced := newShop(t, 2)
 	_, err := replaced.db.Exec("UPDATE product SET version = 5")
 	require.NoError(t, err)
-	c = n.client(t, func(o *client.Options) { o.Fencer = replaced.fence })
+	c = n.Client(t, func(o *client.Options) { o.Fencer = replaced.fence })
 	replaced.install(t, c)
 	_, cached := get(t, c, product(0), replaced.load)
 	require.False(t, cached)
-	n.send(t, "flush_all\r\n")
+	send(t, n, "flush_all\r\n")
 	require.Eventually(t, func() bool {
 		version, cached := get(t, c, product(0), replaced.load)
 		require.Equal(t, "5", version)
@@ -80,10 +81,10 @@ func TestDatabaseMayBeReplaced(t *testing.T) {
 // TestDatabaseIsComparedAgain: the cache may lose the identity, and another application may be the next to store one.
 func TestDatabaseIsComparedAgain(t *testing.T) {
 	n, s, _ := newSoldShop(t)
-	c := n.client(t, func(o *client.Options) { o.Fencer, o.MapEvery = s.fence, 20*time.Millisecond })
+	c := n.Client(t, func(o *client.Options) { o.Fencer, o.MapEvery = s.fence, 20*time.Millisecond })
 	_, cached := get(t, c, product(0), s.load)
 	require.True(t, cached)
-	n.send(t, "set leasecache:database 0 0 7\r\nanother\r\n")
+	send(t, n, "set leasecache:database 0 0 7\r\nanother\r\n")
 	require.Eventually(t, func() bool {
 		_, cached := get(t, c, product(0), s.load)
 		return !cached
@@ -91,8 +92,8 @@ func TestDatabaseIsComparedAgain(t *testing.T) {
 }
 
 // send sends a request of which the reply does not matter.
-func (n *node) send(t *testing.T, request string) {
-	nc, err := net.Dial("tcp", n.addr)
+func send(t *testing.T, n *testnode.Node, request string) {
+	nc, err := net.Dial("tcp", n.Addr)
 	require.NoError(t, err)
 	defer nc.Close()
 	_, err = nc.Write([]byte(request))
@@ -108,7 +109,7 @@ func TestDatabaseWithoutIdentity(t *testing.T) {
 	require.NoError(t, err)
 	_, cached := get(t, c, product(0), s.load)
 	require.True(t, cached)
-	again := n.client(t, func(o *client.Options) { o.Fencer = s.fence })
+	again := n.Client(t, func(o *client.Options) { o.Fencer = s.fence })
 	_, cached = get(t, again, product(0), s.load)
 	require.True(t, cached)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // The examples use a temporary server and database. A real program has both already.
@@ -22,11 +23,11 @@ func exampleShop() (*sql.DB, func()) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	n, err := startNode(filepath.Join(dir, "data"), "127.0.0.1:0")
+	n, err := testnode.StartIn(dir)
 	if err != nil {
 		log.Fatal(err)
 	}
-	exampleAddr = n.addr
+	exampleAddr = n.Addr
 	db, err := sql.Open("sqlite", filepath.Join(dir, "shop.db"))
 	if err != nil {
 		log.Fatal(err)
@@ -36,7 +37,7 @@ func exampleShop() (*sql.DB, func()) {
 		log.Fatal(err)
 	}
 	return db, func() {
-		if err := errors.Join(db.Close(), n.stop(), os.RemoveAll(dir)); err != nil {
+		if err := errors.Join(db.Close(), n.Stop(), os.RemoveAll(dir)); err != nil {
 			log.Fatal(err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // row is a database with one row, whose changes are visible at once.
@@ -96,7 +97,7 @@ func TestFreshnessOfConcurrentChanges(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newNode(t).client(t)
+			c := testnode.Start(t).Client(t)
 			r := new(row)
 			for _, key := range []string{"k", "after"} {
 				_, err := c.Get(testCtx(t), key, r.load)
@@ -122,7 +123,7 @@ func TestFreshnessOfConcurrentChanges(t *testing.T) {
 
 // TestFreshnessWithManyUpdates: with updates at any moment, no hit is ever taken for old.
 func TestFreshnessWithManyUpdates(t *testing.T) {
-	c := newNode(t).client(t)
+	c := testnode.Start(t).Client(t)
 	r := new(row)
 	results := checkFreshness(c, client.FreshnessOptions{Grace: -1})
 	ctx, stop := context.WithCancel(testCtx(t))
@@ -148,7 +149,7 @@ func TestFreshnessWithManyUpdates(t *testing.T) {
 // the first comparison.
 func TestFreshnessGrace(t *testing.T) {
 	const grace = 100 * time.Millisecond
-	c := newNode(t).client(t)
+	c := testnode.Start(t).Client(t)
 	r := new(row)
 	_, err := c.Get(testCtx(t), "k", r.load)
 	require.NoError(t, err)
@@ -191,7 +192,7 @@ func TestFreshnessOfValues(t *testing.T) {
 		"different for the program as well": {cached: value("v", 1), loaded: value("long", 1), equal: sameLength, want: "stale"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newNode(t).client(t, func(o *client.Options) { o.NegativeTTL = time.Minute })
+			c := testnode.Start(t).Client(t, func(o *client.Options) { o.NegativeTTL = time.Minute })
 			ctx := testCtx(t)
 			_, _ = c.Get(ctx, "k", s.cached) // ErrNotFound is a result
 			results := checkFreshness(c, client.FreshnessOptions{Grace: -1, Equal: s.equal})
@@ -217,7 +218,7 @@ func TestFreshnessOfValues(t *testing.T) {
 // TestFreshnessSparesCallers: a comparison whose loader hangs or panics delays neither callers nor Close, and no
 // other comparison begins meanwhile.
 func TestFreshnessSparesCallers(t *testing.T) {
-	c := newNode(t).client(t)
+	c := testnode.Start(t).Client(t)
 	_, err := c.Get(testCtx(t), "k", constant("v"))
 	require.NoError(t, err)
 	results := checkFreshness(c, client.FreshnessOptions{})

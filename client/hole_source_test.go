@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // Rows of docs/design/schedules.md that depend on the loader or the writer, with a real server and a
@@ -20,9 +21,9 @@ import (
 // without it.
 
 // newSoldShop returns a shop with two products, and a client that can fence its database.
-func newSoldShop(t *testing.T, change ...func(*client.Options)) (*node, *shop, *client.Client) {
-	n, s := newNode(t), newShop(t, 2)
-	c := n.client(t, append(change, func(o *client.Options) { o.Fencer = s.fence })...)
+func newSoldShop(t *testing.T, change ...func(*client.Options)) (*testnode.Node, *shop, *client.Client) {
+	n, s := testnode.Start(t), newShop(t, 2)
+	c := n.Client(t, append(change, func(o *client.Options) { o.Fencer = s.fence })...)
 	s.install(t, c)
 	return n, s, c
 }
@@ -150,12 +151,10 @@ func TestHole_C3_RestartStartsEmpty(t *testing.T) {
 	n, s, c := newSoldShop(t)
 	_, cached := get(t, c, product(0), s.load)
 	require.True(t, cached)
-	require.NoError(t, n.stop())
+	require.NoError(t, n.Stop())
 	_, err := s.db.Exec("UPDATE product SET version = 2 WHERE id = 0")
 	require.NoError(t, err)
-	again, err := startNode(n.dir, n.addr)
-	require.NoError(t, err)
-	n.stop = again.stop
+	n.Restart(t)
 	v, _ := get(t, c, product(0), s.load)
 	require.Equal(t, "2", v)
 }
@@ -185,12 +184,12 @@ func TestHole_B10_DerivedKeys(t *testing.T) {
 
 // TestHole_B12_CacheIsDown: nothing is written, and everything can be read.
 func TestHole_B12_CacheIsDown(t *testing.T) {
-	n, s := newNode(t), newShop(t, 1)
-	c := n.client(t, func(o *client.Options) {
+	n, s := testnode.Start(t), newShop(t, 1)
+	c := n.Client(t, func(o *client.Options) {
 		o.Fencer, o.RetryFor, o.RequestTimeout = s.fence, time.Second, time.Second
 	})
 	s.install(t, c)
-	require.NoError(t, n.stop())
+	require.NoError(t, n.Stop())
 	err := c.Update(testCtx(t), []string{product(0)}, func(context.Context, client.Intents) error {
 		t.Error("called")
 		return nil
@@ -199,9 +198,7 @@ func TestHole_B12_CacheIsDown(t *testing.T) {
 	v, cached := get(t, c, product(0), s.load)
 	require.Equal(t, "1", v)
 	require.False(t, cached)
-	again, err := startNode(n.dir, n.addr)
-	require.NoError(t, err)
-	n.stop = again.stop
+	n.Restart(t)
 }
 
 // TestHole_B13_WriterReadsThroughCache: the writer gets the committed value, not its own write,

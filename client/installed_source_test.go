@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // checkedFence is a fence that knows whether it is installed.
@@ -39,15 +40,15 @@ func (f checkedFence) Installed(ctx context.Context, cluster string, shards uint
 //	3: R loads v1. 4: W commits v2, and its lc is lost. R must not get v1 from the cache.
 func TestHole_C15_OldWriterMeetsNewCache(t *testing.T) {
 	t.Parallel()
-	n, s := newNode(t), newShop(t, 1)
-	reader := n.client(t, func(o *client.Options) { o.Fencer = checkedFence{s.fence, s.db} })
+	n, s := testnode.Start(t), newShop(t, 1)
+	reader := n.Client(t, func(o *client.Options) { o.Fencer = checkedFence{s.fence, s.db} })
 	s.install(t, reader)
 	_, cached := get(t, reader, product(0), s.load)
 	require.True(t, cached)
 	old, err := reader.Cluster(testCtx(t))
 	require.NoError(t, err)
 
-	writer := n.client(t)
+	writer := n.Client(t)
 	intent, err := writer.BeginIntent(testCtx(t), product(0), client.IntentOptions{})
 	require.NoError(t, err)
 	in, err := client.NewIntents(intent)
@@ -63,16 +64,14 @@ func TestHole_C15_OldWriterMeetsNewCache(t *testing.T) {
 	}()
 	<-wrote
 
-	require.NoError(t, n.stop())
-	again, err := startNode(filepath.Join(t.TempDir(), "new"), n.addr)
-	require.NoError(t, err)
-	n.stop = again.stop
+	n.Dir = filepath.Join(filepath.Dir(n.Dir), "new")
+	n.Restart(t)
 	for range 20 { // the first reads may find no connection
 		v, cached := get(t, reader, product(0), s.load)
 		require.Equal(t, "1", v)
 		require.False(t, cached, "a writer of the old cluster may still commit")
 	}
-	fresh := n.client(t, func(o *client.Options) { o.Fencer = checkedFence{s.fence, s.db} })
+	fresh := n.Client(t, func(o *client.Options) { o.Fencer = checkedFence{s.fence, s.db} })
 	_, cached = get(t, fresh, product(0), s.load)
 	require.False(t, cached, "a new client does not know the old cluster")
 	close(commit)

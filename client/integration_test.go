@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 func testCtx(t testing.TB) context.Context {
@@ -28,7 +29,7 @@ func fail(context.Context, string) (client.Value, error) {
 }
 
 func TestServerReadsAndInvalidations(t *testing.T) {
-	c := newNode(t).client(t, func(o *client.Options) { o.NegativeTTL = time.Minute })
+	c := testnode.Start(t).Client(t, func(o *client.Options) { o.NegativeTTL = time.Minute })
 	ctx := testCtx(t)
 	v, err := c.Get(ctx, "k", func(context.Context, string) (client.Value, error) {
 		return client.Value{Data: []byte("v1"), Flags: 7, TTL: time.Minute, Tags: []string{"shoes"}}, nil
@@ -78,7 +79,7 @@ func TestServerReadsAndInvalidations(t *testing.T) {
 // TestHole_A1_FillAfterInvalidationIsRejected: the reader that began before the invalidation
 // still gets its value.
 func TestHole_A1_FillAfterInvalidationIsRejected(t *testing.T) {
-	c := newNode(t).client(t)
+	c := testnode.Start(t).Client(t)
 	ctx := testCtx(t)
 	v, err := c.Get(ctx, "k", func(context.Context, string) (client.Value, error) {
 		require.NoError(t, c.Invalidate(ctx, "k"))
@@ -94,7 +95,7 @@ func TestHole_A1_FillAfterInvalidationIsRejected(t *testing.T) {
 }
 
 func TestOneLoaderForManyClients(t *testing.T) {
-	n := newNode(t)
+	n := testnode.Start(t)
 	var loads atomic.Int32
 	load := func(context.Context, string) (client.Value, error) {
 		loads.Add(1)
@@ -103,7 +104,7 @@ func TestOneLoaderForManyClients(t *testing.T) {
 	}
 	var wg sync.WaitGroup
 	for range 4 {
-		c := n.client(t)
+		c := n.Client(t)
 		for range 50 {
 			wg.Go(func() {
 				v, err := c.Get(testCtx(t), "k", load)
@@ -118,7 +119,7 @@ func TestOneLoaderForManyClients(t *testing.T) {
 }
 
 func TestWaiterGetsReleasedLease(t *testing.T) {
-	c := newNode(t).client(t)
+	c := testnode.Start(t).Client(t)
 	ctx := testCtx(t)
 	first, err := c.GetWithLease(ctx, "k", client.LeaseOptions{})
 	require.NoError(t, err)
@@ -138,8 +139,8 @@ func TestWaiterGetsReleasedLease(t *testing.T) {
 
 // TestExpiredLeaseIsNotReleased: its release would drop the value that another reader filled.
 func TestExpiredLeaseIsNotReleased(t *testing.T) {
-	n := newNode(t)
-	slow, other := n.client(t), n.client(t, func(o *client.Options) { o.MaxWait = time.Minute })
+	n := testnode.Start(t)
+	slow, other := n.Client(t), n.Client(t, func(o *client.Options) { o.MaxWait = time.Minute })
 	res, err := slow.GetWithLease(testCtx(t), "k", client.LeaseOptions{Length: 50 * time.Millisecond})
 	require.NoError(t, err)
 	v, err := other.Get(testCtx(t), "k", constant("v")) // waits until the lease expires, and gets the next one
@@ -152,7 +153,7 @@ func TestExpiredLeaseIsNotReleased(t *testing.T) {
 }
 
 func TestServerGetMulti(t *testing.T) {
-	c := newNode(t).client(t)
+	c := testnode.Start(t).Client(t)
 	ctx := testCtx(t)
 	var keys []string
 	for i := range 200 {
@@ -180,9 +181,9 @@ func TestServerGetMulti(t *testing.T) {
 
 // TestHole_B1_NoOldValueAfterCommit, not even before the writer has ended its intent.
 func TestHole_B1_NoOldValueAfterCommit(t *testing.T) {
-	n := newNode(t)
+	n := testnode.Start(t)
 	s := newShop(t, 1)
-	c := n.client(t)
+	c := n.Client(t)
 	s.install(t, c)
 	ctx := testCtx(t)
 	_, err := c.Get(ctx, product(0), s.load)
@@ -206,12 +207,12 @@ func TestHole_B1_NoOldValueAfterCommit(t *testing.T) {
 // the key again, and only then the writer continues.
 func TestHole_B6_PausedWriterIsFenced(t *testing.T) {
 	t.Parallel()
-	n := newNode(t)
+	n := testnode.Start(t)
 	s := newShop(t, 1)
-	slow := n.client(t)
+	slow := n.Client(t)
 	s.install(t, slow)
-	reader := n.client(t, func(o *client.Options) { o.Fencer = s.fence })
-	plain := n.client(t)
+	reader := n.Client(t, func(o *client.Options) { o.Fencer = s.fence })
+	plain := n.Client(t)
 	ctx := testCtx(t)
 	in, err := slow.BeginIntent(ctx, product(0), client.IntentOptions{Length: 3 * time.Second})
 	require.NoError(t, err)
@@ -246,21 +247,21 @@ func TestHole_B6_PausedWriterIsFenced(t *testing.T) {
 
 // TestSchedule_H4_RestartKeepsDoubt: the doubt of an intent without an end survives restarts.
 func TestSchedule_H4_RestartKeepsDoubt(t *testing.T) {
-	n := newNode(t)
+	n := testnode.Start(t)
 	s := newShop(t, 1)
-	c := n.client(t)
+	c := n.Client(t)
 	s.install(t, c)
 	ctx := testCtx(t)
 	in, err := c.BeginIntent(ctx, product(0), client.IntentOptions{})
 	require.NoError(t, err)
 	for range 2 { // there is no intent between the restarts
-		n.restart(t)
+		n.Restart(t)
 		require.Eventually(t, func() bool {
 			res, err := c.Peek(ctx, product(0))
 			return err == nil && res.Status == client.UseSource && res.InDoubt
 		}, time.Minute, 10*time.Millisecond)
 	}
-	reader := n.client(t, func(o *client.Options) { o.Fencer = s.fence })
+	reader := n.Client(t, func(o *client.Options) { o.Fencer = s.fence })
 	v, err := reader.Get(ctx, product(0), s.load)
 	require.NoError(t, err)
 	require.True(t, v.Cached)
@@ -272,9 +273,9 @@ func TestSchedule_H4_RestartKeepsDoubt(t *testing.T) {
 
 // TestSchedule_R12_TokensRiseAboveOldFence: the row is above all tokens of the current epoch.
 func TestSchedule_R12_TokensRiseAboveOldFence(t *testing.T) {
-	n := newNode(t)
+	n := testnode.Start(t)
 	s := newShop(t, 1)
-	c := n.client(t)
+	c := n.Client(t)
 	s.install(t, c)
 	ctx := testCtx(t)
 	in, err := c.BeginIntent(ctx, product(0), client.IntentOptions{})
@@ -292,7 +293,7 @@ func TestSchedule_R12_TokensRiseAboveOldFence(t *testing.T) {
 
 // TestTagsOfNegativeEntry: a writer that inserts a row can invalidate negative entries by tag.
 func TestTagsOfNegativeEntry(t *testing.T) {
-	c := newNode(t).client(t, func(o *client.Options) { o.NegativeTTL = time.Minute })
+	c := testnode.Start(t).Client(t, func(o *client.Options) { o.NegativeTTL = time.Minute })
 	loads := 0
 	load := func(context.Context, string) (client.Value, error) {
 		loads++

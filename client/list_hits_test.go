@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // ownNames is a loader whose values are their keys.
@@ -26,7 +27,7 @@ func ownNames(_ context.Context, keys []string) (map[string]client.Value, error)
 
 // filled returns a client of a new server that has n keys of this length. The replies arrive in pieces of any size.
 func filled(t *testing.T, n, length int) (*client.Client, []string) {
-	c := newNode(t).client(t, func(o *client.Options) {
+	c := testnode.Start(t).Client(t, func(o *client.Options) {
 		o.Namespace, o.RequireCache, o.RequestTimeout, o.StallTimeout = "shop:", true, time.Minute, time.Minute
 		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			nc, err := new(net.Dialer).DialContext(ctx, "tcp", addr)

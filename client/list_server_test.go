@@ -15,11 +15,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // command sends one command that has a reply of one line, as any memcached client may.
-func (n *node) command(t *testing.T, line, reply string) {
-	nc, err := net.Dial("tcp", n.addr)
+func command(t *testing.T, n *testnode.Node, line, reply string) {
+	nc, err := net.Dial("tcp", n.Addr)
 	require.NoError(t, err)
 	defer nc.Close()
 	_, err = io.WriteString(nc, line+"\r\n")
@@ -45,11 +46,11 @@ func (c countingConn) Write(b []byte) (int, error) {
 
 // TestServerListHasTheRulesOfGet: GetMulti returns the same by a lease-get as Get by an lg, for keys in all states.
 func TestServerListHasTheRulesOfGet(t *testing.T) {
-	n := newNode(t)
+	n := testnode.Start(t)
 	ctx := testCtx(t)
-	other := n.client(t)
+	other := n.Client(t)
 	var lists atomic.Int64
-	c := n.client(t, func(o *client.Options) {
+	c := n.Client(t, func(o *client.Options) {
 		o.NegativeTTL = time.Minute
 		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			nc, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
@@ -68,7 +69,7 @@ func TestServerListHasTheRulesOfGet(t *testing.T) {
 	}
 	_, err := c.Get(ctx, "nothing", func(context.Context, string) (client.Value, error) { return client.Value{}, client.ErrNotFound })
 	require.ErrorIs(t, err, client.ErrNotFound)
-	n.command(t, "md marked I", "HD")
+	command(t, n, "md marked I", "HD")
 	require.NoError(t, other.InvalidateStale(ctx, time.Minute, "invalidated"))
 	require.NoError(t, other.InvalidateTag(ctx, "t-tagged"))
 	intent, err := other.BeginIntent(ctx, "written", client.IntentOptions{})
@@ -105,7 +106,7 @@ func TestServerListHasTheRulesOfGet(t *testing.T) {
 
 // TestServerListsAmongReads: every call gets its own replies, also while others leave theirs.
 func TestServerListsAmongReads(t *testing.T) {
-	c := newNode(t).client(t, func(o *client.Options) {
+	c := testnode.Start(t).Client(t, func(o *client.Options) {
 		o.PoolSize, o.RequireCache = 2, true
 		o.RequestTimeout, o.StallTimeout = time.Minute, time.Minute // a lost reply is an error
 	})
@@ -144,7 +145,7 @@ func TestServerListsAmongReads(t *testing.T) {
 
 // BenchmarkGetMultiHit reads 100 keys at once, with 8 goroutines for each processor.
 func BenchmarkGetMultiHit(b *testing.B) {
-	c := newNode(b).client(b)
+	c := testnode.Start(b).Client(b)
 	ctx := context.Background()
 	var keys []string
 	for i := range 100 {

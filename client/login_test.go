@@ -13,17 +13,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/server"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 func TestLogin(t *testing.T) {
 	users := filepath.Join(t.TempDir(), "users")
 	require.NoError(t, os.WriteFile(users, []byte("ann:two words\n"), 0o600))
-	n := newNode(t, func(c *server.Config) { c.AuthFile = users })
+	n := testnode.Start(t, func(o *testnode.Options) { o.Server.AuthFile = users })
 	as := func(user, password string) func(*client.Options) {
 		return func(o *client.Options) { o.Username, o.Password, o.RequireCache = user, password, true }
 	}
-	c := n.client(t, as("ann", "two words"))
+	c := n.Client(t, as("ann", "two words"))
 	v, err := c.Get(testCtx(t), "k", constant("v"))
 	require.NoError(t, err)
 	require.Equal(t, "v", string(v.Data))
@@ -31,21 +31,21 @@ func TestLogin(t *testing.T) {
 	require.NoError(t, err)
 
 	for _, other := range [][2]string{{"ann", "two"}, {"bob", "two words"}} {
-		_, err = n.client(t, as(other[0], other[1])).Get(testCtx(t), "k", constant("v"))
+		_, err = n.Client(t, as(other[0], other[1])).Get(testCtx(t), "k", constant("v"))
 		require.ErrorIs(t, err, client.ErrLogin)
 		require.ErrorIs(t, err, client.ErrUnavailable)
 		require.ErrorContains(t, err, "authentication failure")
 		require.NotContains(t, err.Error(), "two")
 	}
-	_, err = n.client(t, func(o *client.Options) { o.RequireCache = true }).Get(testCtx(t), "k", constant("v"))
+	_, err = n.Client(t, func(o *client.Options) { o.RequireCache = true }).Get(testCtx(t), "k", constant("v"))
 	require.ErrorContains(t, err, "unauthenticated")
 }
 
 // TestLoginAtAStartingNode: a node that does not know the users yet is down, and the password is not wrong.
 func TestLoginAtAStartingNode(t *testing.T) {
 	for _, required := range []bool{false, true} {
-		n := newNode(t, func(c *server.Config) { c.Access.Member, c.Access.Required = "n1", required })
-		c := n.client(t, func(o *client.Options) {
+		n := testnode.Start(t, func(o *testnode.Options) { o.Server.Access.Member, o.Server.Access.Required = "n1", required })
+		c := n.Client(t, func(o *client.Options) {
 			o.Username, o.Password, o.RequireCache, o.DialTimeout, o.RetryFor = "ann", "secret", true, time.Minute, time.Millisecond
 		})
 		_, err := c.Get(testCtx(t), "k", constant("v"))
@@ -56,11 +56,11 @@ func TestLoginAtAStartingNode(t *testing.T) {
 
 // TestLoginAtServerWithoutUsers: the server must not keep the password as a value.
 func TestLoginAtServerWithoutUsers(t *testing.T) {
-	n := newNode(t)
-	c := n.client(t, func(o *client.Options) { o.Username, o.Password = "ann", "secret" })
+	n := testnode.Start(t)
+	c := n.Client(t, func(o *client.Options) { o.Username, o.Password = "ann", "secret" })
 	_, err := c.Get(testCtx(t), "k", constant("v"))
 	require.NoError(t, err)
-	nc, err := net.Dial("tcp", n.addr)
+	nc, err := net.Dial("tcp", n.Addr)
 	require.NoError(t, err)
 	defer nc.Close()
 	_, err = io.WriteString(nc, "get auth\r\nquit\r\n")

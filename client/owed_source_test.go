@@ -22,7 +22,7 @@ func TestSchedule_H16_WithoutCache_OnlyThisClientIsCutOff(t *testing.T) {
 			t.Parallel()
 			n, s, reader := newSoldShop(t)
 			var link cable
-			writer := n.client(t, link.options)
+			writer := n.Client(t, link.options)
 			s.update(t, writer, "UPDATE product SET version = 1", product(0))
 			_, cached := get(t, reader, product(0), s.load)
 			require.True(t, cached)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 func waiting(t *testing.T, c *client.Client, readers int) {
@@ -54,7 +55,7 @@ func TestAnswersThatAreNotCachedAreShared(t *testing.T) {
 		"too large":        {v: client.Value{Data: make([]byte, 2<<20)}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newNode(t).client(t, patient)
+			c := testnode.Start(t).Client(t, patient)
 			g := newGate(func(context.Context, string) (client.Value, error) { return answer.v, answer.err })
 			var wg sync.WaitGroup
 			read := func() {
@@ -80,8 +81,8 @@ func TestAnswersThatAreNotCachedAreShared(t *testing.T) {
 // TestSlowKeysDoNotDelayOthers: many readers wait for more slow keys than there are connections for
 // parked requests. A key that is filled meanwhile arrives at once.
 func TestSlowKeysDoNotDelayOthers(t *testing.T) {
-	n := newNode(t)
-	loader := n.client(t)
+	n := testnode.Start(t)
+	loader := n.Client(t)
 	ctx := testCtx(t)
 	lease := func(key string) client.Lease {
 		res, err := loader.GetWithLease(ctx, key, client.LeaseOptions{Length: time.Minute})
@@ -97,7 +98,7 @@ func TestSlowKeysDoNotDelayOthers(t *testing.T) {
 	quick := lease("quick")
 	for name, gone := range map[string]bool{"waiting": false, "gone": true} {
 		t.Run(name, func(t *testing.T) {
-			c := n.client(t, patient, func(o *client.Options) { o.WaitConns = 4 })
+			c := n.Client(t, patient, func(o *client.Options) { o.WaitConns = 4 })
 			var wg sync.WaitGroup
 			stay, leave := context.WithCancel(ctx)
 			for i := range slow {
@@ -137,7 +138,7 @@ func TestSlowKeysDoNotDelayOthers(t *testing.T) {
 // TestSlowLoadIsCached although it takes several times as long as its lease, and other readers want the key
 // all the time. A busy machine may miss the time to extend the lease, hence the repetition.
 func TestSlowLoadIsCached(t *testing.T) {
-	n := newNode(t)
+	n := testnode.Start(t)
 	const length = 200 * time.Millisecond
 	slow := func(context.Context, string) (client.Value, error) {
 		time.Sleep(4 * length)
@@ -148,7 +149,7 @@ func TestSlowLoadIsCached(t *testing.T) {
 		return map[string]client.Value{keys[0]: v}, err
 	}
 	change := func(o *client.Options) { o.Lease, o.MaxWait = length, time.Minute }
-	c, other := n.client(t, change), n.client(t, change)
+	c, other := n.Client(t, change), n.Client(t, change)
 	for name, get := range map[string]func() bool{
 		"Get": func() bool {
 			v, err := c.Get(testCtx(t), "one", slow)
@@ -185,7 +186,7 @@ func TestSlowLoadIsCached(t *testing.T) {
 // TestReadersShareLoadsDuringWrite: a writer holds the intent of a hot key, so nothing is cached. At most two
 // loads run at a time, and each serves many of a hundred readers.
 func TestReadersShareLoadsDuringWrite(t *testing.T) {
-	c := newNode(t).client(t, patient)
+	c := testnode.Start(t).Client(t, patient)
 	in, err := c.BeginIntent(testCtx(t), "k", client.IntentOptions{Length: time.Minute})
 	require.NoError(t, err)
 	var running, loads, reads atomic.Int32
@@ -221,7 +222,7 @@ func TestReadersShareLoadsDuringWrite(t *testing.T) {
 //	1: R1 loads v0. 2: W commits v1, and is acknowledged. 3: R2 calls Get: it gets v1, and does not wait for
 //	R1's load.
 func TestHole_A9_LoadFromBeforeTheCallIsNotShared(t *testing.T) {
-	c := newNode(t).client(t, patient)
+	c := testnode.Start(t).Client(t, patient)
 	ctx := testCtx(t)
 	for _, quarantined := range []bool{false, true} {
 		t.Run(fmt.Sprint("quarantined=", quarantined), func(t *testing.T) {
@@ -287,7 +288,7 @@ func together(t *testing.T, c *client.Client, readers int, read func()) {
 
 // TestEachReaderHasItsOwnValue: a reader may change what it got.
 func TestEachReaderHasItsOwnValue(t *testing.T) {
-	c := newNode(t).client(t, patient)
+	c := testnode.Start(t).Client(t, patient)
 	together(t, c, 20, func() {
 		v, err := c.Get(testCtx(t), "k", func(context.Context, string) (client.Value, error) {
 			return client.Value{Data: []byte("value"), Tags: []string{"tag"}}, nil
@@ -305,7 +306,7 @@ func TestEachReaderHasItsOwnValue(t *testing.T) {
 func TestLoaderThatDoesNotReturn(t *testing.T) {
 	for name, stop := range map[string]func(){"panic": func() { panic("oops") }, "Goexit": runtime.Goexit} {
 		t.Run(name, func(t *testing.T) {
-			c := newNode(t).client(t, patient)
+			c := testnode.Start(t).Client(t, patient)
 			var calls, served, stopped atomic.Int32
 			together(t, c, 10, func() {
 				returned := false
@@ -336,7 +337,7 @@ type name struct{}
 func TestReaderThatLeavesDoesNotEndTheLoad(t *testing.T) {
 	for _, allLeave := range []bool{false, true} {
 		t.Run(fmt.Sprint("all=", allLeave), func(t *testing.T) {
-			c := newNode(t).client(t, patient)
+			c := testnode.Start(t).Client(t, patient)
 			last := time.Now().Add(time.Hour)
 			var mu sync.Mutex
 			cancels := make(map[int]context.CancelFunc)
@@ -391,7 +392,7 @@ func TestReaderThatLeavesDoesNotEndTheLoad(t *testing.T) {
 
 // TestLoadsThatHang stop nobody for longer than MaxWait.
 func TestLoadsThatHang(t *testing.T) {
-	c := newNode(t).client(t, func(o *client.Options) { o.MaxWait = 100 * time.Millisecond })
+	c := testnode.Start(t).Client(t, func(o *client.Options) { o.MaxWait = 100 * time.Millisecond })
 	in, err := c.BeginIntent(testCtx(t), "k", client.IntentOptions{Length: time.Minute})
 	require.NoError(t, err)
 	g := newGate(constant("late"))
@@ -411,7 +412,7 @@ func TestLoadsThatHang(t *testing.T) {
 // TestGetMultiSharesLoads: fifty calls want the same keys, whose values are not kept, while the first one
 // loads them. One of them loads all keys again, for all.
 func TestGetMultiSharesLoads(t *testing.T) {
-	c := newNode(t).client(t, patient)
+	c := testnode.Start(t).Client(t, patient)
 	keys := []string{"a", "b", "c"}
 	var loaded atomic.Int32
 	began, open := make(chan struct{}, 200), make(chan struct{})
@@ -445,7 +446,7 @@ func TestGetMultiSharesLoads(t *testing.T) {
 
 // TestGetAndGetMultiShareLoads: one load serves both.
 func TestGetAndGetMultiShareLoads(t *testing.T) {
-	c := newNode(t).client(t, patient)
+	c := testnode.Start(t).Client(t, patient)
 	var calls, loaded atomic.Int32
 	load := func(context.Context, string) (client.Value, error) {
 		loaded.Add(1)
@@ -472,9 +473,9 @@ func TestGetAndGetMultiShareLoads(t *testing.T) {
 
 // TestGetMultiIsCancelled while another client loads one of its keys: it returns the others.
 func TestGetMultiIsCancelled(t *testing.T) {
-	n := newNode(t)
-	c := n.client(t, patient)
-	res, err := n.client(t).GetWithLease(testCtx(t), "other", client.LeaseOptions{Length: time.Minute})
+	n := testnode.Start(t)
+	c := n.Client(t, patient)
+	res, err := n.Client(t).GetWithLease(testCtx(t), "other", client.LeaseOptions{Length: time.Minute})
 	require.NoError(t, err)
 	require.Equal(t, client.Leased, res.Status)
 	ctx, cancel := context.WithCancel(testCtx(t))
@@ -498,7 +499,7 @@ func TestGetMultiIsCancelled(t *testing.T) {
 
 // TestLoaderMayGet the same key, another one, or its own through another loader.
 func TestLoaderMayGet(t *testing.T) {
-	c := newNode(t).client(t, patient)
+	c := testnode.Start(t).Client(t, patient)
 	v, err := c.Get(testCtx(t), "a", func(ctx context.Context, key string) (client.Value, error) {
 		return c.Get(ctx, "b", func(ctx context.Context, _ string) (client.Value, error) {
 			out, err := c.GetMulti(ctx, []string{"a", "c"}, func(ctx context.Context, keys []string) (map[string]client.Value, error) {
@@ -514,7 +515,7 @@ func TestLoaderMayGet(t *testing.T) {
 
 // TestUncommittedRowsAreNotShared: a write function reads its own change through the cache, before COMMIT.
 func TestUncommittedRowsAreNotShared(t *testing.T) {
-	c := newNode(t).client(t)
+	c := testnode.Start(t).Client(t)
 	ctx := testCtx(t)
 	slow := func(v string) client.Loader {
 		return func(context.Context, string) (client.Value, error) {

@@ -18,6 +18,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // TestNoReadIsOlderThanDatabase runs readers and writers at the same time. Writers stall for
@@ -67,10 +68,10 @@ func (noFence) Fence(context.Context, string, uint32, uint64) error { return nil
 // storm returns the number of reads that were older than a version known to be committed when
 // they began.
 func storm(t *testing.T, s *shop, fencer client.Fencer) (stale int64) {
-	n := newNode(t)
-	writer := n.client(t)
+	n := testnode.Start(t)
+	writer := n.Client(t)
 	s.install(t, writer)
-	readers := []*client.Client{n.client(t, func(o *client.Options) { o.Fencer = fencer }), n.client(t)}
+	readers := []*client.Client{n.Client(t, func(o *client.Options) { o.Fencer = fencer }), n.Client(t)}
 
 	r := &run{shop: s}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -97,7 +98,7 @@ func storm(t *testing.T, s *shop, fencer client.Fencer) (stale int64) {
 		}, 5*time.Minute, 10*time.Millisecond, "%d updates, a cached read and, without a fence, a stale one", updates)
 	}
 	await(100)
-	n.restart(t)
+	n.Restart(t)
 	await(200)
 	cancel()
 	wg.Wait()

@@ -17,6 +17,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // catalogue is a shop whose products all change at once. Readers use a few of them.
@@ -83,14 +84,14 @@ func (c *catalogue) read(ctx context.Context, t *testing.T, from *client.Client)
 
 // run changes all products several times beside readers. It waits until they hit the cache again after each write.
 func (c *catalogue) run(t *testing.T, write func(ctx context.Context, c *client.Client, round int) error, enough func() bool) {
-	n := newNode(t)
-	writer := n.client(t)
+	n := testnode.Start(t)
+	writer := n.Client(t)
 	c.install(t, writer)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // for a run that hangs; a busy machine takes minutes
 	defer cancel()
 	var readers sync.WaitGroup
 	for range 4 {
-		from := n.client(t, func(o *client.Options) { o.Fencer = c.fence })
+		from := n.Client(t, func(o *client.Options) { o.Fencer = c.fence })
 		readers.Go(func() { c.read(ctx, t, from) })
 	}
 	for round := 0; !enough() && !t.Failed(); round++ {
@@ -169,9 +170,9 @@ func TestInvalidateTagIsTheLeaseLevel(t *testing.T) {
 
 // TestNamespaceSeparatesTags: two applications use the same key and tag in one cluster.
 func TestNamespaceSeparatesTags(t *testing.T) {
-	n := newNode(t)
-	shop := n.client(t, func(o *client.Options) { o.Namespace = "shop:" })
-	blog := n.client(t)
+	n := testnode.Start(t)
+	shop := n.Client(t, func(o *client.Options) { o.Namespace = "shop:" })
+	blog := n.Client(t)
 	tagged := func(context.Context, string) (client.Value, error) {
 		return client.Value{Data: []byte("v"), Tags: []string{"red"}}, nil
 	}

@@ -11,8 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/server"
-	"github.com/leasecache/leasecache/shard/single"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // abandonTags lets 16 writers with different tags die, and returns the intents of the last one when all have expired.
@@ -44,12 +43,12 @@ func TestSchedule_H17_DeadWritersFillTheRoomForTags(t *testing.T) {
 		return err
 	}
 
-	err := n.client(t).UpdateTags(testCtx(t), []string{"y"}, nil, write)
+	err := n.Client(t).UpdateTags(testCtx(t), []string{"y"}, nil, write)
 	require.ErrorIs(t, err, client.ErrIntentUnavailable)
 	require.ErrorContains(t, err, "leasectl fence run --all")
 
 	down := errors.New("the database is down")
-	broken := n.client(t, func(o *client.Options) { o.Fencer = fenceFunc(func() error { return down }) })
+	broken := n.Client(t, func(o *client.Options) { o.Fencer = fenceFunc(func() error { return down }) })
 	err = broken.UpdateTags(testCtx(t), []string{"y"}, nil, write)
 	require.ErrorIs(t, err, client.ErrIntentUnavailable)
 	require.ErrorContains(t, err, down.Error())
@@ -71,11 +70,8 @@ func (f fenceFunc) Fence(context.Context, string, uint32, uint64) error { return
 // TestInterruptedFencingGoesOn: no call has the time to fence all 128 shards, but each goes on where the last one has stopped.
 func TestInterruptedFencingGoesOn(t *testing.T) {
 	t.Parallel()
-	keeper, err := single.Open(t.TempDir(), single.Options{Shards: 128})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, keeper.Close()) })
 	var left atomic.Int32
-	c := newNode(t, func(cfg *server.Config) { cfg.Keeper = keeper }).client(t, func(o *client.Options) {
+	c := testnode.Start(t, func(o *testnode.Options) { o.Cluster.Shards = 128 }).Client(t, func(o *client.Options) {
 		o.Fencer = fenceFunc(func() error {
 			if left.Add(-1) < 0 {
 				return context.DeadlineExceeded

@@ -16,6 +16,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // cable is the network between one client and the cache. It can be cut, or lose all replies.
@@ -75,7 +76,7 @@ func TestSchedule_H16_WithoutCache_OtherReadersAreStale(t *testing.T) {
 	t.Parallel()
 	n, s, reader := newSoldShop(t)
 	var link cable
-	writer := n.client(t, link.options)
+	writer := n.Client(t, link.options)
 	s.update(t, writer, "UPDATE product SET version = 1", product(0)) // now it knows the cluster
 	_, cached := get(t, reader, product(0), s.load)
 	require.True(t, cached)
@@ -103,18 +104,16 @@ func TestSchedule_H16_WithoutCache_OtherReadersAreStale(t *testing.T) {
 func TestSchedule_H16_WithoutCache_RestartedServerIsEmpty(t *testing.T) {
 	t.Parallel()
 	n, s, reader := newSoldShop(t)
-	writer := n.client(t, new(cable).options)
+	writer := n.Client(t, new(cable).options)
 	_, cached := get(t, reader, product(0), s.load)
 	require.True(t, cached)
-	require.NoError(t, n.stop())
+	require.NoError(t, n.Stop())
 	require.NoError(t, writer.Update(testCtx(t), []string{product(0)}, func(ctx context.Context, in client.Intents) error {
 		_, err := s.bump(ctx, in, 0, nil)
 		return err
 	}, client.AllowWithoutCache(nil)))
 	require.Equal(t, uint64(1), writer.Stats().LeftStale, "the client cannot know whether the server restarts empty")
-	again, err := startNode(n.dir, n.addr)
-	require.NoError(t, err)
-	n.stop = again.stop
+	n.Restart(t)
 	v, _ := get(t, reader, product(0), s.load)
 	require.Equal(t, "2", v)
 }
@@ -148,11 +147,11 @@ func TestSchedule_H16_WithoutCache_FenceWaitsForUnknownCommit(t *testing.T) {
 }
 
 func unknownCommitIsWaitedFor(t *testing.T, s *shop) {
-	n := newNode(t)
-	reader := n.client(t, func(o *client.Options) { o.Fencer = s.fence })
+	n := testnode.Start(t)
+	reader := n.Client(t, func(o *client.Options) { o.Fencer = s.fence })
 	s.install(t, reader)
 	var link cable
-	writer := n.client(t, link.options)
+	writer := n.Client(t, link.options)
 	s.update(t, writer, "UPDATE product SET version = 1", product(0))
 	_, cached := get(t, reader, product(0), s.load)
 	require.True(t, cached)
@@ -204,7 +203,7 @@ func TestSchedule_H2_WithoutCache_OldFenceEndsNoDoubt(t *testing.T) {
 	t.Parallel()
 	n, s, reader := newSoldShop(t)
 	var link cable
-	writer := n.client(t, link.options)
+	writer := n.Client(t, link.options)
 	s.update(t, writer, "UPDATE product SET version = 1", product(0))
 	info, err := writer.Cluster(testCtx(t))
 	require.NoError(t, err)
@@ -249,7 +248,7 @@ func TestSchedule_H2_WithoutCache_OldFenceEndsNoDoubt(t *testing.T) {
 		return err == nil && res.InDoubt && !res.Quarantined
 	}, time.Minute, 10*time.Millisecond)
 	require.NoError(t, reader.SetIfLeaseValid(testCtx(t), other, []byte("v"), fenced, client.FillOptions{Fenced: true}))
-	plain := n.client(t) // cannot fence, so it does not wait for the transaction
+	plain := n.Client(t) // cannot fence, so it does not wait for the transaction
 	_, cached := get(t, plain, product(0), s.load)
 	require.False(t, cached, "the transaction may still commit")
 	close(commit)
@@ -266,7 +265,7 @@ func TestSchedule_R12_WithoutCache_RowOfFormerLife(t *testing.T) {
 	t.Parallel()
 	n, s, _ := newSoldShop(t)
 	var link cable
-	writer := n.client(t, link.options)
+	writer := n.Client(t, link.options)
 	in, err := writer.BeginIntent(testCtx(t), product(0), client.IntentOptions{})
 	require.NoError(t, err)
 	require.NoError(t, writer.AbortIntent(testCtx(t), in))

@@ -11,12 +11,13 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // hits returns functions that read the same product from the cache: by client.Get with JSON, as a program without this package
 // would, and by a typed cache.
 func hits(t testing.TB) map[string]func() {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	rows := newTable(sql.ErrNoRows, pencil)
 	products := cache.New(c, "product", rows.one)
 	_, err := products.Get(testCtx(t), 7)

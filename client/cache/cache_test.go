@@ -12,12 +12,13 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 var pencil = product{ID: 7, Category: "office", Cents: 120}
 
 func TestGet(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	rows := newTable(sql.ErrNoRows, pencil)
 	products := cache.New(c, "product", rows.one)
 	for range 3 {
@@ -37,7 +38,7 @@ func TestGet(t *testing.T) {
 
 func TestMissingRows(t *testing.T) {
 	for _, missing := range []error{sql.ErrNoRows, cache.ErrNotFound, fmt.Errorf("product: %w", sql.ErrNoRows)} {
-		c := connect(t, node(t))
+		c := connect(t, testnode.Start(t))
 		rows := newTable(missing)
 		products := cache.New(c, "product", rows.one)
 		for range 3 {
@@ -61,7 +62,7 @@ func TestMissingRows(t *testing.T) {
 
 // The write finds no row, in a transaction that was rolled back.
 func TestUpdateOfMissingRow(t *testing.T) {
-	products := cache.New(connect(t, node(t)), "product", newTable(sql.ErrNoRows).one)
+	products := cache.New(connect(t, testnode.Start(t)), "product", newTable(sql.ErrNoRows).one)
 	err := products.Update(testCtx(t), 7, func(context.Context, client.Intents) error { return client.RolledBack(sql.ErrNoRows) })
 	require.ErrorIs(t, err, cache.ErrNotFound)
 	require.ErrorIs(t, err, sql.ErrNoRows)
@@ -69,7 +70,7 @@ func TestUpdateOfMissingRow(t *testing.T) {
 }
 
 func TestFailedUpdateDropsValue(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	products := cache.New(c, "product", newTable(sql.ErrNoRows, pencil).one)
 	after := func(options ...client.UpdateOption) client.Status {
 		_, err := products.Get(testCtx(t), 7)
@@ -85,7 +86,7 @@ func TestFailedUpdateDropsValue(t *testing.T) {
 }
 
 func TestReadsHaveTheirKind(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	var kinds []string
 	c.Observe(client.Observer{Read: func(_ context.Context, e client.ReadEvent) { kinds = append(kinds, e.Kind) }})
 	products := cache.New(c, "product", newTable(sql.ErrNoRows, pencil).one)
@@ -106,7 +107,7 @@ func TestReadsHaveTheirKind(t *testing.T) {
 
 func TestMissingRowsNeedNotBeRemembered(t *testing.T) {
 	rows := newTable(sql.ErrNoRows)
-	products := cache.New(connect(t, node(t)), "product", rows.one, cache.MissingTTL(0))
+	products := cache.New(connect(t, testnode.Start(t)), "product", rows.one, cache.MissingTTL(0))
 	for range 3 {
 		_, err := products.Get(testCtx(t), 7)
 		require.ErrorIs(t, err, cache.ErrNotFound)
@@ -116,7 +117,7 @@ func TestMissingRowsNeedNotBeRemembered(t *testing.T) {
 
 func TestInvalidate(t *testing.T) {
 	rows := newTable(sql.ErrNoRows, pencil)
-	products := cache.New(connect(t, node(t)), "product", rows.one)
+	products := cache.New(connect(t, testnode.Start(t)), "product", rows.one)
 	_, err := products.Get(testCtx(t), 7)
 	require.NoError(t, err)
 	dearer := pencil
@@ -131,7 +132,7 @@ func TestInvalidate(t *testing.T) {
 
 func TestFailedUpdateKeepsTheValue(t *testing.T) {
 	rows := newTable(sql.ErrNoRows, pencil)
-	products := cache.New(connect(t, node(t)), "product", rows.one)
+	products := cache.New(connect(t, testnode.Start(t)), "product", rows.one)
 	_, err := products.Get(testCtx(t), 7)
 	require.NoError(t, err)
 	broken := errors.New("broken")
@@ -144,7 +145,7 @@ func TestFailedUpdateKeepsTheValue(t *testing.T) {
 
 // A change of one product invalidates the list of its category, and no other.
 func TestTags(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	rows := newTable(sql.ErrNoRows, pencil)
 	products := cache.New(c, "product", rows.one)
 	loads := 0
@@ -183,7 +184,7 @@ func TestTags(t *testing.T) {
 }
 
 func TestTenants(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	var loaded []string
 	settings := cache.New(c, "settings", func(ctx context.Context, page string) (string, error) {
 		loaded = append(loaded, cache.TenantOf(ctx))
@@ -216,7 +217,7 @@ func TestTenants(t *testing.T) {
 
 // The loader of one cache reads another cache, with its own context.
 func TestTenantEndsWithItsCache(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	common := cache.New(c, "common", func(ctx context.Context, _ string) (string, error) { return "tenant " + cache.TenantOf(ctx), nil })
 	pages := cache.New(c, "page", func(ctx context.Context, name string) (string, error) { return common.Get(ctx, name) })
 	text, err := pages.Tenant("acme").Get(testCtx(t), "home")
@@ -225,7 +226,7 @@ func TestTenantEndsWithItsCache(t *testing.T) {
 }
 
 func TestWrongArguments(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	load := func(context.Context, string) (int, error) { return 1, nil }
 	for name, wrong := range map[string]*cache.Cache[string, int]{
 		"no kind":         cache.New(c, "", load),

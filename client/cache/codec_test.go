@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // message is like a message of protobuf: only its pointer has the methods.
@@ -27,7 +28,7 @@ var messages = cache.Codec(
 // keeps checks that a value comes back from the cache, and returns what is stored.
 func keeps[V any](t *testing.T, value V, options ...cache.Option) client.LeaseResult {
 	t.Helper()
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	loads := 0
 	values := cache.New(c, "value", func(context.Context, int) (V, error) { loads++; return value, nil }, options...)
 	for range 2 {
@@ -72,7 +73,7 @@ func TestCompression(t *testing.T) {
 
 // A cache without the option reads compressed values, too.
 func TestCompressionIsNoVersion(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	text := strings.Repeat("text ", 1000)
 	load := func(context.Context, int) (string, error) { return text, nil }
 	fail := func(context.Context, int) (string, error) { return "", errors.New("must not be loaded") }
@@ -85,7 +86,7 @@ func TestCompressionIsNoVersion(t *testing.T) {
 
 // Each caller may change what it got.
 func TestCallersDoNotShareValues(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	values := cache.New(c, "value", func(context.Context, int) ([]byte, error) { return []byte("abc"), nil })
 	for range 3 {
 		got, err := values.Get(testCtx(t), 1)
@@ -98,7 +99,7 @@ func TestCallersDoNotShareValues(t *testing.T) {
 // A loader may return the same bytes each time, such as a default. A caller that changes its copy changes nobody else's.
 func TestCallersDoNotChangeTheValueOfTheLoader(t *testing.T) {
 	none := []byte("none")
-	pages := cache.New(connect(t, node(t)), "page", func(context.Context, int) ([]byte, error) { return none, nil })
+	pages := cache.New(connect(t, testnode.Start(t)), "page", func(context.Context, int) ([]byte, error) { return none, nil })
 	for id := range 3 {
 		page, err := pages.Get(testCtx(t), id)
 		require.NoError(t, err)

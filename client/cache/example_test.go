@@ -15,6 +15,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 type Product struct {
@@ -27,7 +28,7 @@ type Product struct {
 func openShop() (db *sql.DB, fence *sqlfence.Fence, c *client.Client, done func()) {
 	dir, err := os.MkdirTemp("", "leasecache-example-")
 	check(err)
-	addr, stop, err := startNode(filepath.Join(dir, "data"))
+	n, err := testnode.StartIn(dir)
 	check(err)
 	db, err = sql.Open("sqlite", filepath.Join(dir, "shop.db")+"?_pragma=journal_mode(WAL)&_pragma=busy_timeout(5000)")
 	check(err)
@@ -36,15 +37,13 @@ func openShop() (db *sql.DB, fence *sqlfence.Fence, c *client.Client, done func(
 		INSERT INTO product VALUES ('acme', 1000, 'music', 99)`)
 	check(err)
 	fence = sqlfence.SQLite(db, sqlfence.Options{})
-	c, err = client.New(client.Options{Addr: addr, Fencer: fence})
+	c, err = client.New(client.Options{Addr: n.Addr, Fencer: fence})
 	check(err)
 	cluster, err := c.Cluster(context.Background())
 	check(err)
 	check(fence.Install(context.Background(), cluster.ID, cluster.Shards))
 	return db, fence, c, func() {
-		check(errors.Join(c.Close(), db.Close()))
-		stop()
-		check(os.RemoveAll(dir))
+		check(errors.Join(c.Close(), db.Close(), n.Stop(), os.RemoveAll(dir)))
 	}
 }
 

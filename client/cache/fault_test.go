@@ -14,12 +14,13 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // recovers checks that a failed read has left nothing behind: another program reads the value, and caches it.
-func recovers(t *testing.T, addr, kind string) {
+func recovers(t *testing.T, node *testnode.Node, kind string) {
 	t.Helper()
-	c := connect(t, addr)
+	c := connect(t, node)
 	values := cache.New(c, kind, func(context.Context, int) (string, error) { return "right", nil })
 	for range 2 {
 		got, err := values.Get(prompt(t), 1)
@@ -53,13 +54,13 @@ func TestLoadersAndCodecsThatFail(t *testing.T) {
 		"unmarshal panics": {works, cache.Codec(encodes, func([]byte, any) error { panic(broken) }), cache.ErrCodec, "fault_test.go"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			addr := node(t)
+			node := testnode.Start(t)
 			var options []cache.Option
 			if test.codec != nil {
 				options = append(options, test.codec)
 			}
 			var loads atomic.Int64
-			values := cache.New(connect(t, addr), "value", func(ctx context.Context, id int) (string, error) {
+			values := cache.New(connect(t, node), "value", func(ctx context.Context, id int) (string, error) {
 				loads.Add(1)
 				return test.load(ctx, id)
 			}, options...)
@@ -71,7 +72,7 @@ func TestLoadersAndCodecsThatFail(t *testing.T) {
 				require.ErrorIs(t, err, test.want)
 			}
 			require.LessOrEqual(t, loads.Load(), int64(5), "one for each call, and one more after the first value that cannot be decoded")
-			recovers(t, addr, "value")
+			recovers(t, node, "value")
 		})
 	}
 }
@@ -80,11 +81,11 @@ func TestLoadersAndCodecsThatFail(t *testing.T) {
 func TestLoaderThatHangs(t *testing.T) {
 	for _, name := range []string{"Get", "GetMany"} {
 		t.Run(name, func(t *testing.T) {
-			addr := node(t)
+			node := testnode.Start(t)
 			end := make(chan struct{})
 			ended := make(chan struct{})
 			ctx, cancel := context.WithCancel(testCtx(t))
-			values := cache.New(connect(t, addr), "value", func(context.Context, int) (string, error) {
+			values := cache.New(connect(t, node), "value", func(context.Context, int) (string, error) {
 				defer close(ended)
 				cancel()
 				<-end
@@ -97,7 +98,7 @@ func TestLoaderThatHangs(t *testing.T) {
 				_, err = values.GetMany(ctx, []int{1})
 			}
 			require.ErrorIs(t, err, context.Canceled)
-			recovers(t, addr, "value")
+			recovers(t, node, "value")
 			close(end)
 			<-ended
 		})
@@ -105,7 +106,7 @@ func TestLoaderThatHangs(t *testing.T) {
 }
 
 func TestDecoderThatHangs(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	for _, many := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(testCtx(t))
 		values := cache.New(c, "value", func(context.Context, int) (string, error) { return "v", nil }, cache.Codec(
@@ -123,24 +124,24 @@ func TestDecoderThatHangs(t *testing.T) {
 }
 
 func TestValueThatIsTooLarge(t *testing.T) {
-	addr := node(t)
+	node := testnode.Start(t)
 	text := strings.Repeat("x", 2<<20)
-	large := cache.New(connect(t, addr), "value", func(context.Context, int) (string, error) { return text, nil })
+	large := cache.New(connect(t, node), "value", func(context.Context, int) (string, error) { return text, nil })
 	for range 2 {
 		got, err := large.Get(testCtx(t), 1)
 		require.NoError(t, err)
 		require.Equal(t, len(text), len(got))
 	}
-	recovers(t, addr, "value")
+	recovers(t, node, "value")
 }
 
 func TestTooManyTags(t *testing.T) {
-	addr := node(t)
+	node := testnode.Start(t)
 	load := func(context.Context, int) (string, error) { return "x", nil }
-	values := cache.New(connect(t, addr), "value", load).Tagged(func(int, string) []string { return make([]string, 9) })
+	values := cache.New(connect(t, node), "value", load).Tagged(func(int, string) []string { return make([]string, 9) })
 	_, err := values.Get(testCtx(t), 1)
 	require.ErrorIs(t, err, client.ErrInvalid)
-	recovers(t, addr, "value")
+	recovers(t, node, "value")
 }
 
 // steps is a context that ends when it is used for the n-th time.
@@ -160,8 +161,8 @@ func (s *steps) Err() error            { s.step(); return s.Context.Err() }
 func (s *steps) Done() <-chan struct{} { s.step(); return s.Context.Done() }
 
 func TestContextEndsAtEachStep(t *testing.T) {
-	addr := node(t)
-	c, other := connect(t, addr), connect(t, addr)
+	node := testnode.Start(t)
+	c, other := connect(t, node), connect(t, node)
 	failed := 0
 	for name, read := range map[string]func(ctx context.Context, from *cache.Cache[int, string]) error{
 		"Get": func(ctx context.Context, from *cache.Cache[int, string]) error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -135,7 +136,7 @@ func TestDifferentIDsHaveDifferentKeys(t *testing.T) {
 
 // The longest names fit, also behind the longest namespace.
 func TestLongNames(t *testing.T) {
-	c, err := client.New(client.Options{Addr: node(t), Namespace: strings.Repeat("n", 32)})
+	c, err := client.New(client.Options{Addr: testnode.Start(t).Addr, Namespace: strings.Repeat("n", 32)})
 	require.NoError(t, err)
 	defer c.Close()
 	loads := 0
@@ -159,7 +160,7 @@ func TestLongNames(t *testing.T) {
 
 // An id without a key does not reach the cache by package client either.
 func TestEmptyKey(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	names := cache.New(c, "name", func(context.Context, string) (int, error) { return 1, nil })
 	_, err := names.Get(testCtx(t), "")
 	require.ErrorIs(t, err, client.ErrInvalid)

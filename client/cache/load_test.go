@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // refreshing are options with which a value is refreshed early if it has less than five minutes left.
@@ -24,7 +25,7 @@ const almostExpired = 2 * time.Minute
 func TestLifetimesDiffer(t *testing.T) {
 	all, ids := numbered(200)
 	for _, ttl := range []time.Duration{2 * time.Second, 10 * time.Second, time.Hour} {
-		c := connect(t, node(t))
+		c := connect(t, testnode.Start(t))
 		products := cache.NewBatch(c, "product", newTable(sql.ErrNoRows, all...).many, cache.TTL(ttl))
 		_, err := products.GetMany(testCtx(t), ids)
 		require.NoError(t, err)
@@ -44,7 +45,7 @@ func TestLifetimesDiffer(t *testing.T) {
 
 // One reader loads a value again before it expires. The others get the old one meanwhile.
 func TestEarlyRefresh(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	rows := newTable(sql.ErrNoRows, pencil)
 	products := cache.New(c, "product", rows.one, refreshing...)
 	read := func(want product) {
@@ -77,7 +78,7 @@ func TestEarlyRefresh(t *testing.T) {
 // That a row is missing is remembered for less time than the default for an early refresh of a value allows.
 func TestMissingRowIsNotRefreshedAllTheTime(t *testing.T) {
 	rows := newTable(sql.ErrNoRows)
-	products := cache.New(connect(t, node(t)), "product", rows.one, cache.TTL(24*time.Hour), cache.MissingTTL(time.Hour))
+	products := cache.New(connect(t, testnode.Start(t)), "product", rows.one, cache.TTL(24*time.Hour), cache.MissingTTL(time.Hour))
 	for range 5 {
 		_, err := products.Get(testCtx(t), 7)
 		require.ErrorIs(t, err, cache.ErrNotFound)
@@ -86,11 +87,11 @@ func TestMissingRowIsNotRefreshedAllTheTime(t *testing.T) {
 }
 
 func TestStaleValuesAreForThoseThatWantThem(t *testing.T) {
-	addr := node(t)
-	c := connect(t, addr)
+	node := testnode.Start(t)
+	c := connect(t, node)
 	rows := newTable(sql.ErrNoRows, pencil)
 	products := cache.New(c, "product", rows.one)
-	patient := cache.New(connect(t, addr), "product", rows.one, cache.StaleFor(time.Minute))
+	patient := cache.New(connect(t, node), "product", rows.one, cache.StaleFor(time.Minute))
 	dearer := pencil
 	dearer.Cents++
 	read := func(from *cache.Cache[int64, product], want product) {
@@ -126,7 +127,7 @@ func TestStaleValuesAreForThoseThatWantThem(t *testing.T) {
 
 func TestWarm(t *testing.T) {
 	all, ids := numbered(100)
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	rows := newTable(sql.ErrNoRows, all...)
 	products := cache.NewBatch(c, "product", rows.many)
 	var steps []int
@@ -164,7 +165,7 @@ func TestStaleValueOutlivesFailureOfLoader(t *testing.T) {
 	broken := errors.New("broken")
 	rows := newTable(sql.ErrNoRows, pencil)
 	fails := false
-	products := cache.NewBatch(connect(t, node(t)), "product", func(ctx context.Context, ids []int64) (map[int64]product, error) {
+	products := cache.NewBatch(connect(t, testnode.Start(t)), "product", func(ctx context.Context, ids []int64) (map[int64]product, error) {
 		if fails {
 			return nil, broken
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 func numbered(n int) (rows []product, ids []int64) {
@@ -23,7 +24,7 @@ func numbered(n int) (rows []product, ids []int64) {
 func TestGetManyAsksOnceForAllMisses(t *testing.T) {
 	all, ids := numbered(100)
 	rows := newTable(sql.ErrNoRows, all...)
-	products := cache.NewBatch(connect(t, node(t)), "product", rows.many)
+	products := cache.NewBatch(connect(t, testnode.Start(t)), "product", rows.many)
 	_, err := products.Get(testCtx(t), 3)
 	require.NoError(t, err)
 	want := cache.ByID(all, func(p product) int64 { return p.ID })
@@ -44,7 +45,7 @@ func TestGetManyAsksOnceForAllMisses(t *testing.T) {
 func TestGetManyWithoutBatchLoader(t *testing.T) {
 	all, ids := numbered(5)
 	rows := newTable(sql.ErrNoRows, all...)
-	products := cache.New(connect(t, node(t)), "product", rows.one)
+	products := cache.New(connect(t, testnode.Start(t)), "product", rows.one)
 	for range 2 {
 		found, err := products.GetMany(testCtx(t), append(ids, 9))
 		require.NoError(t, err)
@@ -57,7 +58,7 @@ func TestGetManyWithoutBatchLoader(t *testing.T) {
 func TestGetManyFailsInPart(t *testing.T) {
 	broken := errors.New("broken")
 	fails := false
-	names := cache.NewBatch(connect(t, node(t)), "name", func(_ context.Context, ids []string) (map[string]string, error) {
+	names := cache.NewBatch(connect(t, testnode.Start(t)), "name", func(_ context.Context, ids []string) (map[string]string, error) {
 		if fails {
 			return nil, broken
 		}
@@ -115,7 +116,7 @@ func TestBadRowDoesNotFailTheOthers(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := connect(t, node(t))
+			c := connect(t, testnode.Start(t))
 			products := open(c, newTable(sql.ErrNoRows, all...))
 			want := cache.ByID(all, func(p product) int64 { return p.ID })
 			delete(want, 2)

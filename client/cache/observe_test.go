@@ -11,11 +11,12 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // TestObserversGetTheKind: the metrics of a client have a series for each cache.
 func TestObserversGetTheKind(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	var reads []client.ReadEvent
 	c.Observe(client.Observer{Read: func(_ context.Context, e client.ReadEvent) {
 		e.Duration = 0
@@ -35,7 +36,7 @@ func TestObserversGetTheKind(t *testing.T) {
 
 // TestFreshnessChecks finds a write past the cache, and takes no value of another release for old.
 func TestFreshnessChecks(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	rows := newTable(sql.ErrNoRows, pencil)
 	ctx := testCtx(t)
 	earlier, later := cache.New(c, "product", rows.one), cache.New(c, "product", rows.one, cache.Version(2))

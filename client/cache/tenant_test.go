@@ -9,10 +9,11 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 func TestWriteKnowsItsTenant(t *testing.T) {
-	acme := cache.New(connect(t, node(t)), "product", newTable(sql.ErrNoRows).one).Tenant("acme")
+	acme := cache.New(connect(t, testnode.Start(t)), "product", newTable(sql.ErrNoRows).one).Tenant("acme")
 	var got []string
 	write := func(ctx context.Context, _ client.Intents) error {
 		got = append(got, cache.TenantOf(ctx))
@@ -28,7 +29,7 @@ func TestWriteKnowsItsTenant(t *testing.T) {
 // In the cache, the tags of a tenant, long tags and those with blanks have other names.
 func TestUpdateTag(t *testing.T) {
 	db := newTable(sql.ErrNoRows)
-	products := cache.New(connect(t, node(t)), "product", db.one).Tagged(func(_ int64, p product) []string { return []string{p.Category} })
+	products := cache.New(connect(t, testnode.Start(t)), "product", db.one).Tagged(func(_ int64, p product) []string { return []string{p.Category} })
 	for _, products := range []*cache.Cache[int64, product]{products, products.Tenant("acme")} {
 		for id, tag := range []string{"office", "home office", "shop:0b9c7e0e-5a1d-4f43-9d58-6c1f0a7d2e11"} {
 			for cents := range int64(2) {

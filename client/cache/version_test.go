@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // priced is product in the next release, which counts in euros.
@@ -31,14 +32,14 @@ type releases struct {
 }
 
 func startReleases(t *testing.T, options ...cache.Option) *releases {
-	addr := node(t)
-	r := &releases{c: connect(t, addr), rows: newTable(sql.ErrNoRows, pencil)}
+	node := testnode.Start(t)
+	r := &releases{c: connect(t, node), rows: newTable(sql.ErrNoRows, pencil)}
 	var oldQueries atomic.Int64
-	r.old = cache.New(connect(t, addr), "product", func(ctx context.Context, id int64) (product, error) {
+	r.old = cache.New(connect(t, node), "product", func(ctx context.Context, id int64) (product, error) {
 		oldQueries.Add(1)
 		return r.rows.one(ctx, id)
 	}, options...)
-	r.next = cache.New(connect(t, addr), "product", func(ctx context.Context, id int64) (priced, error) {
+	r.next = cache.New(connect(t, node), "product", func(ctx context.Context, id int64) (priced, error) {
 		p, err := r.rows.one(ctx, id)
 		return priced{ID: p.ID, Euros: float64(p.Cents) / 100}, err
 	}, cache.Version(1))
@@ -114,7 +115,7 @@ func TestOlderReleaseDoesNotRefreshNewerLayout(t *testing.T) {
 // A new release finds a hundred older values: one query, not a hundred.
 func TestManyOutdatedValuesAreReplacedByOneQuery(t *testing.T) {
 	all, ids := numbered(100)
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	rows := newTable(sql.ErrNoRows, all...)
 	_, err := cache.NewBatch(c, "product", rows.many).GetMany(testCtx(t), ids)
 	require.NoError(t, err)
@@ -131,13 +132,13 @@ func TestManyOutdatedValuesAreReplacedByOneQuery(t *testing.T) {
 func TestUnreadableValueIsLoadedOnce(t *testing.T) {
 	for name, ttl := range map[string]time.Duration{"with a time to live": time.Minute, "without": 0} {
 		t.Run(name, func(t *testing.T) {
-			addr := node(t)
-			c := connect(t, addr)
+			node := testnode.Start(t)
+			c := connect(t, node)
 			rows := newTable(sql.ErrNoRows, pencil)
 			store(t, c, "product:7", "garbage", client.FillOptions{TTL: ttl})
 			var readers sync.WaitGroup
 			for range 4 {
-				products := cache.New(connect(t, addr), "product", rows.one)
+				products := cache.New(connect(t, node), "product", rows.one)
 				for range 5 {
 					readers.Go(func() {
 						p, err := products.Get(testCtx(t), 7)
@@ -179,7 +180,7 @@ func TestNewerLayoutIsNoStampede(t *testing.T) {
 
 // If the loader fails, the error is returned after one attempt, and the outdated value is not.
 func TestOutdatedValueAndLoaderThatFails(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	store(t, c, "value:1", "garbage", client.FillOptions{TTL: time.Minute})
 	broken := errors.New("broken")
 	loads, fails := 0, true
@@ -201,7 +202,7 @@ func TestOutdatedValueAndLoaderThatFails(t *testing.T) {
 
 // Flags of other programs are not taken for a later version.
 func TestForeignFlags(t *testing.T) {
-	c := connect(t, node(t))
+	c := connect(t, testnode.Start(t))
 	rows := newTable(sql.ErrNoRows, pencil)
 	store(t, c, "product:7", "a:1:{}", client.FillOptions{Flags: 4, TTL: time.Minute})
 	products := cache.New(c, "product", rows.one)

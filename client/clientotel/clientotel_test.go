@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"runtime"
 	"strconv"
@@ -22,8 +21,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/clientotel"
-	"github.com/leasecache/leasecache/server"
-	"github.com/leasecache/leasecache/shard/single"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 // setup is an observed client with its server.
@@ -36,19 +34,8 @@ type setup struct {
 }
 
 func newSetup(t *testing.T, o clientotel.Options) *setup {
-	keeper, err := single.Open(t.TempDir(), single.Options{Shards: 16})
-	require.NoError(t, err)
-	srv, err := server.New(server.Config{Listen: "127.0.0.1:0", Memory: 64 << 20, Keeper: keeper, Logger: slog.New(slog.DiscardHandler)})
-	require.NoError(t, err)
-	served := make(chan error, 1)
-	go func() { served <- srv.Serve() }()
-	s := &setup{addr: srv.Addr().String(), ended: tracetest.NewSpanRecorder(), reader: sdkmetric.NewManualReader()}
-	s.c, err = client.New(client.Options{Addr: s.addr})
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		require.NoError(t, s.c.Close())
-		require.NoError(t, errors.Join(srv.Stop(context.Background()), <-served, keeper.Close()))
-	})
+	n := testnode.Start(t)
+	s := &setup{c: n.Client(t), addr: n.Addr, ended: tracetest.NewSpanRecorder(), reader: sdkmetric.NewManualReader()}
 	spans := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(s.ended))
 	s.tracer = spans.Tracer("program")
 	o.TracerProvider, o.MeterProvider = spans, sdkmetric.NewMeterProvider(sdkmetric.WithReader(s.reader))

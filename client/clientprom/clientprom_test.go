@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"regexp"
 	"testing"
@@ -16,25 +15,8 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/clientprom"
-	"github.com/leasecache/leasecache/server"
-	"github.com/leasecache/leasecache/shard/single"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
-
-func newClient(t *testing.T) *client.Client {
-	keeper, err := single.Open(t.TempDir(), single.Options{Shards: 16})
-	require.NoError(t, err)
-	srv, err := server.New(server.Config{Listen: "127.0.0.1:0", Memory: 64 << 20, Keeper: keeper, Logger: slog.New(slog.DiscardHandler)})
-	require.NoError(t, err)
-	served := make(chan error, 1)
-	go func() { served <- srv.Serve() }()
-	c, err := client.New(client.Options{Addr: srv.Addr().String()})
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		require.NoError(t, c.Close())
-		require.NoError(t, errors.Join(srv.Stop(context.Background()), <-served, keeper.Close()))
-	})
-	return c
-}
 
 func load(context.Context, string) (client.Value, error) { return client.Value{Data: []byte("v")}, nil }
 
@@ -65,7 +47,7 @@ func series(t *testing.T, from prometheus.Gatherer) map[string]float64 {
 }
 
 func TestMetrics(t *testing.T) {
-	c := newClient(t)
+	c := testnode.Start(t).Client(t)
 	reg := prometheus.NewPedanticRegistry()
 	reg.MustRegister(clientprom.New(c))
 	ctx := t.Context()
@@ -111,7 +93,7 @@ func TestMetrics(t *testing.T) {
 func TestSeveralClients(t *testing.T) {
 	reg := prometheus.NewPedanticRegistry()
 	for _, name := range []string{"orders", "users"} {
-		c := newClient(t)
+		c := testnode.Start(t).Client(t)
 		prometheus.WrapRegistererWith(prometheus.Labels{"cache": name}, reg).MustRegister(clientprom.New(c))
 		_, err := c.Get(t.Context(), "k", load)
 		require.NoError(t, err)
@@ -124,7 +106,7 @@ func TestSeveralClients(t *testing.T) {
 }
 
 func TestFreshness(t *testing.T) {
-	c := newClient(t)
+	c := testnode.Start(t).Client(t)
 	reg := prometheus.NewPedanticRegistry()
 	reg.MustRegister(clientprom.New(c))
 	c.CheckFreshness(client.FreshnessOptions{Share: 1, Pause: time.Nanosecond, Grace: -1})
@@ -165,7 +147,7 @@ func TestPageHasAllMetrics(t *testing.T) {
 
 // TestKindsFromData: whatever a program takes as the name of a kind, reads go on, and the number of series has an end.
 func TestKindsFromData(t *testing.T) {
-	c := newClient(t)
+	c := testnode.Start(t).Client(t)
 	reg := prometheus.NewPedanticRegistry()
 	reg.MustRegister(clientprom.New(c))
 	read := func(kind string) {

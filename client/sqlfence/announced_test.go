@@ -83,8 +83,7 @@ func TestSchedule_H18a_IntentOfAnnouncedKeyExpires(t *testing.T) {
 					_, err := tx.ExecContext(ctx, "UPDATE things SET n = 1 WHERE k = 'a'")
 					require.NoError(t, err)
 					next <- func() {
-						cache.stop()
-						cache.start(t)
+						cache.Restart(t)
 						for { // until the reader's connections lead to the new server
 							v, err := r.Get(ctx, k, load(s))
 							if err == nil && v.Cached {

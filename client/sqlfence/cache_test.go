@@ -1,77 +1,33 @@
 package sqlfence_test
 
 import (
-	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"log/slog"
 	"net"
-	"path/filepath"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/internal/test/process"
-	"github.com/leasecache/leasecache/server"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 	"github.com/leasecache/leasecache/shard"
-	"github.com/leasecache/leasecache/shard/single"
 )
 
-// cache is a server with a data directory, which can be restarted.
-type cache struct {
-	id, dir, addr string
-	stop          func()
-}
+// cache is a node whose clients use the fence of a source.
+type cache struct{ *testnode.Node }
 
 // newCache returns a cache that may share its database with others, as those of clienttest.
 func newCache(t *testing.T) *cache { return newCluster(t, "clienttest-"+rand.Text()) }
 
 func newCluster(t *testing.T, id string) *cache {
-	c := &cache{id: id, dir: filepath.Join(t.TempDir(), "data"), addr: process.ReserveAddr(t)}
-	c.start(t)
-	t.Cleanup(func() { c.stop() })
-	return c
-}
-
-func (c *cache) start(t *testing.T) {
-	keeper, err := single.Open(c.dir, single.Options{Shards: shards, ClusterID: c.id})
-	require.NoError(t, err)
-	config := server.Config{Listen: c.addr, Memory: 64 << 20, Keeper: keeper, Logger: slog.New(slog.DiscardHandler)}
-	var s *server.Server
-	require.Eventually(t, func() bool {
-		s, err = server.New(config)
-		return !errors.Is(err, syscall.EADDRINUSE) // another process may use the port for a moment
-	}, time.Minute, 20*time.Millisecond)
-	require.NoError(t, err)
-	served := make(chan error, 1)
-	go func() { served <- s.Serve() }()
-	c.addr = s.Addr().String()
-	c.stop = sync.OnceFunc(func() { // it is called again if the next start fails
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		if err := errors.Join(s.Stop(ctx), <-served, keeper.Close()); err != nil {
-			t.Error(err)
-		}
-	})
+	return &cache{testnode.Start(t, func(o *testnode.Options) { o.Cluster.Shards, o.Cluster.ClusterID = shards, id })}
 }
 
 // client returns a client that raises the fence of s, after it has installed that.
 func (c *cache) client(t *testing.T, s *source, change ...func(*client.Options)) *client.Client {
-	o := client.Options{
-		Addr: c.addr, Fencer: &s.Fence, Intent: time.Minute,
-		DialTimeout: time.Minute, RequestTimeout: time.Minute, StallTimeout: time.Minute, // for a busy machine
-	}
-	for _, fn := range change {
-		fn(&o)
-	}
-	to, err := client.New(o)
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, to.Close()) })
+	fenced := func(o *client.Options) { o.Fencer, o.Intent = &s.Fence, time.Minute }
+	to := c.Client(t, append([]func(*client.Options){fenced}, change...)...)
 	info, err := to.Cluster(ctx(t))
 	require.NoError(t, err)
 	require.NoError(t, s.Install(ctx(t), info.ID, info.Shards))

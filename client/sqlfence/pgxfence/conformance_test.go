@@ -3,8 +3,6 @@ package pgxfence_test
 import (
 	"context"
 	"database/sql"
-	"errors"
-	"log/slog"
 	"net/url"
 	"os"
 	"strings"
@@ -21,8 +19,7 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence/fencetest"
 	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
 	"github.com/leasecache/leasecache/internal/test/database"
-	"github.com/leasecache/leasecache/server"
-	"github.com/leasecache/leasecache/shard/single"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 func TestMain(m *testing.M) {
@@ -272,16 +269,7 @@ func TestSchedule_H18b_FenceOfAnnouncedKeyIsLocked(t *testing.T) {
 
 // newCache returns a client of a new server, and installs the fence.
 func newCache(t *testing.T, f *pgxfence.Fence) *client.Client {
-	keeper, err := single.Open(t.TempDir(), single.Options{Shards: 16})
-	require.NoError(t, err)
-	s, err := server.New(server.Config{Listen: "127.0.0.1:0", Memory: 64 << 20, Keeper: keeper, Logger: slog.New(slog.DiscardHandler)})
-	require.NoError(t, err)
-	served := make(chan error, 1)
-	go func() { served <- s.Serve() }()
-	t.Cleanup(func() { require.NoError(t, errors.Join(s.Stop(context.Background()), <-served, keeper.Close())) })
-	c, err := client.New(client.Options{Addr: s.Addr().String(), Fencer: f, Intent: time.Minute})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, c.Close()) })
+	c := testnode.Start(t).Client(t, func(o *client.Options) { o.Fencer, o.Intent = f, time.Minute })
 	cluster, err := c.Cluster(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, f.Install(t.Context(), cluster.ID, cluster.Shards))

@@ -2,7 +2,6 @@ package cache_test
 
 import (
 	"context"
-	"log/slog"
 	"sync"
 	"testing"
 	"time"
@@ -11,46 +10,15 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/server"
-	"github.com/leasecache/leasecache/shard/single"
+	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// startNode starts a server for a test or an example.
-func startNode(dir string) (addr string, stop func(), err error) {
-	keeper, err := single.Open(dir, single.Options{Shards: 16})
-	if err != nil {
-		return "", nil, err
-	}
-	s, err := server.New(server.Config{Listen: "127.0.0.1:0", Memory: 64 << 20, Keeper: keeper, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		return "", nil, err
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- s.Serve() }()
-	return s.Addr().String(), func() {
-		_ = s.Stop(context.Background())
-		<-ended
-		_ = keeper.Close()
-	}, nil
-}
-
-// node returns the address of a server that the test stops.
-func node(t testing.TB) string {
-	addr, stop, err := startNode(t.TempDir())
-	require.NoError(t, err)
-	t.Cleanup(stop)
-	return addr
-}
-
 // connect returns a client that waits long enough for other readers on a busy machine. Its leases last longer than prompt, so
 // that a read under prompt fails if another reader has kept its lease.
-func connect(t testing.TB, addr string) *client.Client {
-	c, err := client.New(client.Options{Addr: addr, Lease: time.Minute, MaxWait: time.Minute, RequestTimeout: time.Minute, StallTimeout: time.Minute})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, c.Close()) })
-	return c
+func connect(t testing.TB, n *testnode.Node) *client.Client {
+	return n.Client(t, func(o *client.Options) { o.Lease, o.MaxWait = time.Minute, time.Minute })
 }
 
 func testCtx(t testing.TB) context.Context {

@@ -5,81 +5,15 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"log/slog"
 	"path/filepath"
-	"sync"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	_ "modernc.org/sqlite"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
-	"github.com/leasecache/leasecache/internal/test/process"
-	"github.com/leasecache/leasecache/server"
-	"github.com/leasecache/leasecache/shard/single"
 )
-
-// node is a real server with a data directory, which can be restarted.
-type node struct {
-	dir, addr string
-	stop      func() error
-}
-
-func startNode(dir, addr string, change ...func(*server.Config)) (*node, error) {
-	keeper, err := single.Open(dir, single.Options{Shards: 16})
-	if err != nil {
-		return nil, err
-	}
-	cfg := server.Config{Listen: addr, Memory: 64 << 20, Keeper: keeper, Logger: slog.New(slog.DiscardHandler)}
-	for _, fn := range change {
-		fn(&cfg)
-	}
-	s, err := server.New(cfg)
-	// Another process may use the port of a stopped server for a moment.
-	for end := time.Now().Add(20 * time.Second); errors.Is(err, syscall.EADDRINUSE) && time.Now().Before(end); {
-		time.Sleep(20 * time.Millisecond)
-		s, err = server.New(cfg)
-	}
-	if err != nil {
-		return nil, errors.Join(err, keeper.Close())
-	}
-	served := make(chan error, 1)
-	go func() { served <- s.Serve() }()
-	return &node{dir: dir, addr: s.Addr().String(), stop: sync.OnceValue(func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		return errors.Join(s.Stop(ctx), <-served, keeper.Close())
-	})}, nil
-}
-
-func newNode(t testing.TB, change ...func(*server.Config)) *node {
-	n, err := startNode(filepath.Join(t.TempDir(), "data"), process.ReserveAddr(t), change...)
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, n.stop()) })
-	return n
-}
-
-// restart stops the server and starts it again at the same address.
-func (n *node) restart(t testing.TB) {
-	require.NoError(t, n.stop())
-	again, err := startNode(n.dir, n.addr)
-	require.NoError(t, err)
-	n.stop = again.stop
-}
-
-func (n *node) client(t testing.TB, change ...func(*client.Options)) *client.Client {
-	o := client.Options{Addr: n.addr, DialTimeout: time.Minute, RequestTimeout: time.Minute, StallTimeout: time.Minute} // for a busy machine
-	for _, fn := range change {
-		fn(&o)
-	}
-	c, err := client.New(o)
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, c.Close()) })
-	return c
-}
 
 // shop is a database of products, each with a version that only grows.
 type shop struct {
