@@ -11,8 +11,8 @@ import (
 
 // Bun are products with bun.
 type Bun struct {
-	Cache
-	DB *bun.DB
+	shop
+	db *bun.DB
 }
 
 type bunProduct struct {
@@ -22,17 +22,19 @@ type bunProduct struct {
 	Price int64 `bun:"price"`
 }
 
-func (b Bun) Price(ctx context.Context, id int64) (int64, error) {
-	return b.price(ctx, id, func(ctx context.Context, tx sqlfence.Conn, id int64) (int64, error) {
+// NewBun returns the products in the database of the fence.
+func NewBun(c *client.Client, fence *sqlfence.Fence, db *bun.DB) Bun {
+	load := func(ctx context.Context, tx sqlfence.Conn, id int64) (int64, error) {
 		p := bunProduct{ID: id}
-		err := b.DB.NewSelect().Conn(tx).Model(&p).WherePK().Scan(ctx)
+		err := db.NewSelect().Conn(tx).Model(&p).WherePK().Scan(ctx)
 		return p.Price, err
-	})
+	}
+	return Bun{newShop(c, fence, load), db}
 }
 
 func (b Bun) SetPrice(ctx context.Context, id, price int64) error {
-	return b.Update(ctx, []string{key(id)}, b.Fence.WriteVia(func(ctx context.Context, check sqlfence.Check) error {
-		return b.DB.RunInTx(ctx, nil, func(ctx context.Context, tx bun.Tx) error {
+	return b.prices.Update(ctx, id, b.fence.WriteVia(func(ctx context.Context, check sqlfence.Check) error {
+		return b.db.RunInTx(ctx, nil, func(ctx context.Context, tx bun.Tx) error {
 			return check(tx, func() error {
 				_, err := tx.NewUpdate().Model(&bunProduct{ID: id, Price: price}).WherePK().Exec(ctx)
 				return err
@@ -43,12 +45,12 @@ func (b Bun) SetPrice(ctx context.Context, id, price int64) error {
 
 func (b Bun) Add(ctx context.Context, price int64) (int64, error) {
 	p := bunProduct{Price: price}
-	err := b.Update(ctx, nil, sqlfence.WriteTx(b.Fence, b.DB.BeginTx, func(ctx context.Context, tx bun.Tx) error {
+	err := b.client.Update(ctx, nil, sqlfence.WriteTx(b.fence, b.db.BeginTx, func(ctx context.Context, tx bun.Tx) error {
 		p.ID = 0 // of an earlier attempt
 		if _, err := tx.NewInsert().Model(&p).Exec(ctx); err != nil {
 			return err
 		}
-		return client.Announce(ctx, key(p.ID))
+		return client.Announce(ctx, b.prices.Key(p.ID))
 	}), client.OnlyAnnounced())
 	return p.ID, err
 }

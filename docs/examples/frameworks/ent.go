@@ -14,14 +14,14 @@ import (
 // Ent are products with ent's SQL driver, which the code that ent generates uses. With that code and the feature
 // sql/execquery:
 //
-//	err := c.Update(ctx, keys, sqlfence.WriteTx(fence, db.BeginTx, func(ctx context.Context, tx *ent.Tx) error {
+//	err := products.Update(ctx, id, sqlfence.WriteTx(fence, db.BeginTx, func(ctx context.Context, tx *ent.Tx) error {
 //		return tx.Product.UpdateOneID(id).SetPrice(price).Exec(ctx)
 //	}))
 //
 // A loader reads with ent.NewClient(ent.Driver(reader(tx))).
 type Ent struct {
-	Cache
-	DB *entsql.Driver
+	shop
+	db *entsql.Driver
 }
 
 func reader(tx sqlfence.Conn) *entsql.Driver {
@@ -30,8 +30,9 @@ func reader(tx sqlfence.Conn) *entsql.Driver {
 
 var build = entsql.Dialect(dialect.Postgres)
 
-func (e Ent) Price(ctx context.Context, id int64) (int64, error) {
-	return e.price(ctx, id, func(ctx context.Context, tx sqlfence.Conn, id int64) (int64, error) {
+// NewEnt returns the products in the database of the fence.
+func NewEnt(c *client.Client, fence *sqlfence.Fence, db *entsql.Driver) Ent {
+	load := func(ctx context.Context, tx sqlfence.Conn, id int64) (int64, error) {
 		query, args := build.Select("price").From(entsql.Table("product")).Where(entsql.EQ("id", id)).Query()
 		var rows entsql.Rows
 		if err := reader(tx).Query(ctx, query, args, &rows); err != nil {
@@ -39,12 +40,13 @@ func (e Ent) Price(ctx context.Context, id int64) (int64, error) {
 		}
 		defer rows.Close()
 		return entsql.ScanInt64(rows)
-	})
+	}
+	return Ent{newShop(c, fence, load), db}
 }
 
 // begin is the BeginTx of a generated client.
 func (e Ent) begin(ctx context.Context, o *sql.TxOptions) (*entsql.Tx, error) {
-	tx, err := e.DB.BeginTx(ctx, o)
+	tx, err := e.db.BeginTx(ctx, o)
 	if err != nil {
 		return nil, err
 	}
@@ -52,14 +54,14 @@ func (e Ent) begin(ctx context.Context, o *sql.TxOptions) (*entsql.Tx, error) {
 }
 
 func (e Ent) SetPrice(ctx context.Context, id, price int64) error {
-	return e.Update(ctx, []string{key(id)}, sqlfence.WriteTx(e.Fence, e.begin, func(ctx context.Context, tx *entsql.Tx) error {
+	return e.prices.Update(ctx, id, sqlfence.WriteTx(e.fence, e.begin, func(ctx context.Context, tx *entsql.Tx) error {
 		query, args := build.Update("product").Set("price", price).Where(entsql.EQ("id", id)).Query()
 		return tx.Exec(ctx, query, args, nil)
 	}))
 }
 
 func (e Ent) Add(ctx context.Context, price int64) (id int64, err error) {
-	err = e.Update(ctx, nil, sqlfence.WriteTx(e.Fence, e.begin, func(ctx context.Context, tx *entsql.Tx) error {
+	err = e.client.Update(ctx, nil, sqlfence.WriteTx(e.fence, e.begin, func(ctx context.Context, tx *entsql.Tx) error {
 		query, args := build.Insert("product").Columns("price").Values(price).Returning("id").Query()
 		var rows entsql.Rows
 		if err := tx.Query(ctx, query, args, &rows); err != nil {
@@ -69,7 +71,7 @@ func (e Ent) Add(ctx context.Context, price int64) (id int64, err error) {
 		if id, err = entsql.ScanInt64(rows); err != nil {
 			return err
 		}
-		return client.Announce(ctx, key(id))
+		return client.Announce(ctx, e.prices.Key(id))
 	}), client.OnlyAnnounced())
 	return id, err
 }

@@ -1,12 +1,10 @@
 package frameworks
 
 import (
-	"context"
 	"database/sql"
 	_ "embed"
 	"os"
 	"testing"
-	"time"
 
 	"entgo.io/ent/dialect"
 	entsql "entgo.io/ent/dialect/sql"
@@ -20,10 +18,9 @@ import (
 	"gorm.io/gorm/logger"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/clienttest"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/internal/test/database"
-	"github.com/leasecache/leasecache/server"
-	"github.com/leasecache/leasecache/shard/single"
 )
 
 func TestMain(m *testing.M) { os.Exit(database.Run(m)) }
@@ -32,7 +29,7 @@ func TestMain(m *testing.M) { os.Exit(database.Run(m)) }
 var schema string
 
 // open returns an empty shop on PostgreSQL, with a cache.
-func open(t *testing.T) (Cache, *sql.DB) {
+func open(t *testing.T) (*client.Client, *sqlfence.Fence, *sql.DB) {
 	dsn, ok := database.Postgres.DSN(t)
 	if !ok {
 		t.SkipNow()
@@ -43,40 +40,35 @@ func open(t *testing.T) (Cache, *sql.DB) {
 	_, err = db.Exec(schema)
 	require.NoError(t, err)
 
-	keeper, err := single.Open(t.TempDir(), single.Options{Shards: 16})
-	require.NoError(t, err)
-	s, err := server.New(server.Config{Listen: "127.0.0.1:0", Memory: 64 << 20, Keeper: keeper})
-	require.NoError(t, err)
-	go s.Serve()
-	t.Cleanup(func() {
-		require.NoError(t, s.Stop(context.Background()))
-		require.NoError(t, keeper.Close())
-	})
-
 	fence := sqlfence.Postgres(db, sqlfence.Options{})
-	c, err := client.New(client.Options{Addr: s.Addr().String(), Fencer: fence, NegativeTTL: time.Hour})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, c.Close()) })
-	cluster, err := c.Cluster(t.Context())
-	require.NoError(t, err)
-	require.NoError(t, fence.Install(t.Context(), cluster.ID, cluster.Shards))
-	return Cache{Client: c, Fence: fence}, db
+	return clienttest.New(t, fence), fence, db
 }
 
 // TestProducts: with each framework, a reader gets what was written last, from a cache that had the old value.
 func TestProducts(t *testing.T) {
-	for name, with := range map[string]func(t *testing.T, c Cache, db *sql.DB) Products{
-		"sqlc": func(_ *testing.T, c Cache, _ *sql.DB) Products { return SQLC{c} },
-		"sqlx": func(_ *testing.T, c Cache, db *sql.DB) Products { return SQLX{c, sqlx.NewDb(db, "pgx")} },
-		"bun":  func(_ *testing.T, c Cache, db *sql.DB) Products { return Bun{c, bun.NewDB(db, pgdialect.New())} },
-		"ent":  func(_ *testing.T, c Cache, db *sql.DB) Products { return Ent{c, entsql.OpenDB(dialect.Postgres, db)} },
-		"gorm": func(t *testing.T, c Cache, db *sql.DB) Products { return GORM{c, openGORM(t, db, false)} },
+	type fence = *sqlfence.Fence
+	for name, with := range map[string]func(t *testing.T, c *client.Client, f fence, db *sql.DB) Products{
+		"sqlc": func(_ *testing.T, c *client.Client, f fence, _ *sql.DB) Products { return NewSQLC(c, f) },
+		"sqlx": func(_ *testing.T, c *client.Client, f fence, db *sql.DB) Products {
+			return NewSQLX(c, f, sqlx.NewDb(db, "pgx"))
+		},
+		"bun": func(_ *testing.T, c *client.Client, f fence, db *sql.DB) Products {
+			return NewBun(c, f, bun.NewDB(db, pgdialect.New()))
+		},
+		"ent": func(_ *testing.T, c *client.Client, f fence, db *sql.DB) Products {
+			return NewEnt(c, f, entsql.OpenDB(dialect.Postgres, db))
+		},
+		"gorm": func(t *testing.T, c *client.Client, f fence, db *sql.DB) Products {
+			return NewGORM(c, f, openGORM(t, db, false))
+		},
 		// GORM then prepares all statements, also those of the fence.
-		"gorm with PrepareStmt": func(t *testing.T, c Cache, db *sql.DB) Products { return GORM{c, openGORM(t, db, true)} },
+		"gorm with PrepareStmt": func(t *testing.T, c *client.Client, f fence, db *sql.DB) Products {
+			return NewGORM(c, f, openGORM(t, db, true))
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, db := open(t)
-			p := with(t, c, db)
+			c, f, db := open(t)
+			p := with(t, c, f, db)
 			price := func(id, want int64) {
 				t.Helper()
 				got, err := p.Price(t.Context(), id)
@@ -113,7 +105,7 @@ func openGORM(t *testing.T, db *sql.DB, prepare bool) *gorm.DB {
 
 // TestModelOutsideOfUpdate: the hook of the model rejects a write without intents.
 func TestModelOutsideOfUpdate(t *testing.T) {
-	_, db := open(t)
+	_, _, db := open(t)
 	require.ErrorContains(t, openGORM(t, db, false).Create(&Product{Price: 10}).Error, "outside of an update")
 	var rows int
 	require.NoError(t, db.QueryRow("SELECT count(*) FROM product").Scan(&rows))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 
 	"gorm.io/gorm"
 
@@ -13,8 +14,8 @@ import (
 
 // GORM are products with GORM.
 type GORM struct {
-	Cache
-	DB *gorm.DB
+	shop
+	db *gorm.DB
 }
 
 // Product is a model of GORM.
@@ -30,27 +31,32 @@ func (p *Product) AfterSave(tx *gorm.DB) error {
 	return client.Announce(tx.Statement.Context, key(p.ID))
 }
 
+// key is what Key of the cache "product" returns. A hook has no access to the cache.
+func key(id int64) string { return fmt.Sprint("product:", id) }
+
 // on returns GORM in the fence's transaction.
-func (g GORM) on(ctx context.Context, conn sqlfence.Conn) *gorm.DB {
-	tx := g.DB.WithContext(ctx)
+func on(ctx context.Context, db *gorm.DB, conn sqlfence.Conn) *gorm.DB {
+	tx := db.WithContext(ctx)
 	tx.Statement.ConnPool = conn
 	return tx
 }
 
-func (g GORM) Price(ctx context.Context, id int64) (int64, error) {
-	return g.price(ctx, id, func(ctx context.Context, conn sqlfence.Conn, id int64) (int64, error) {
+// NewGORM returns the products in the database of the fence.
+func NewGORM(c *client.Client, fence *sqlfence.Fence, db *gorm.DB) GORM {
+	load := func(ctx context.Context, conn sqlfence.Conn, id int64) (int64, error) {
 		var p Product
-		err := g.on(ctx, conn).First(&p, id).Error
+		err := on(ctx, db, conn).First(&p, id).Error
 		if errors.Is(err, gorm.ErrRecordNotFound) {
 			err = sql.ErrNoRows
 		}
 		return p.Price, err
-	})
+	}
+	return GORM{newShop(c, fence, load), db}
 }
 
 func (g GORM) SetPrice(ctx context.Context, id, price int64) error {
-	return g.Update(ctx, []string{key(id)}, g.Fence.WriteVia(func(ctx context.Context, check sqlfence.Check) error {
-		return g.DB.WithContext(ctx).Transaction(func(tx *gorm.DB) error {
+	return g.prices.Update(ctx, id, g.fence.WriteVia(func(ctx context.Context, check sqlfence.Check) error {
+		return g.db.WithContext(ctx).Transaction(func(tx *gorm.DB) error {
 			return check(tx.Statement.ConnPool, func() error { return tx.Save(&Product{ID: id, Price: price}).Error })
 		})
 	}))
@@ -58,9 +64,9 @@ func (g GORM) SetPrice(ctx context.Context, id, price int64) error {
 
 func (g GORM) Add(ctx context.Context, price int64) (int64, error) {
 	p := Product{Price: price}
-	err := g.Update(ctx, nil, g.Fence.Write(func(ctx context.Context, conn sqlfence.Conn) error {
+	err := g.client.Update(ctx, nil, g.fence.Write(func(ctx context.Context, conn sqlfence.Conn) error {
 		p.ID = 0 // of an earlier attempt
-		return g.on(ctx, conn).Create(&p).Error
+		return on(ctx, g.db, conn).Create(&p).Error
 	}), client.OnlyAnnounced())
 	return p.ID, err
 }

@@ -11,8 +11,8 @@ import (
 
 // SQLX are products with sqlx.
 type SQLX struct {
-	Cache
-	DB *sqlx.DB
+	shop
+	db *sqlx.DB
 }
 
 type row struct {
@@ -20,8 +20,9 @@ type row struct {
 	Price int64 `db:"price"`
 }
 
-func (s SQLX) Price(ctx context.Context, id int64) (int64, error) {
-	return s.price(ctx, id, func(ctx context.Context, tx sqlfence.Conn, id int64) (int64, error) {
+// NewSQLX returns the products in the database of the fence.
+func NewSQLX(c *client.Client, fence *sqlfence.Fence, db *sqlx.DB) SQLX {
+	load := func(ctx context.Context, tx sqlfence.Conn, id int64) (int64, error) {
 		stmt, err := sqlx.PreparexContext(ctx, tx, "SELECT id, price FROM product WHERE id = $1")
 		if err != nil {
 			return 0, err
@@ -29,22 +30,23 @@ func (s SQLX) Price(ctx context.Context, id int64) (int64, error) {
 		var r row
 		err = stmt.GetContext(ctx, &r, id)
 		return r.Price, err
-	})
+	}
+	return SQLX{newShop(c, fence, load), db}
 }
 
 func (s SQLX) SetPrice(ctx context.Context, id, price int64) error {
-	return s.Update(ctx, []string{key(id)}, sqlfence.WriteTx(s.Fence, s.DB.BeginTxx, func(ctx context.Context, tx *sqlx.Tx) error {
+	return s.prices.Update(ctx, id, sqlfence.WriteTx(s.fence, s.db.BeginTxx, func(ctx context.Context, tx *sqlx.Tx) error {
 		_, err := tx.NamedExecContext(ctx, "UPDATE product SET price = :price WHERE id = :id", row{id, price})
 		return err
 	}))
 }
 
 func (s SQLX) Add(ctx context.Context, price int64) (id int64, err error) {
-	err = s.Update(ctx, nil, sqlfence.WriteTx(s.Fence, s.DB.BeginTxx, func(ctx context.Context, tx *sqlx.Tx) error {
+	err = s.client.Update(ctx, nil, sqlfence.WriteTx(s.fence, s.db.BeginTxx, func(ctx context.Context, tx *sqlx.Tx) error {
 		if err := tx.GetContext(ctx, &id, "INSERT INTO product (price) VALUES ($1) RETURNING id", price); err != nil {
 			return err
 		}
-		return client.Announce(ctx, key(id))
+		return client.Announce(ctx, s.prices.Key(id))
 	}), client.OnlyAnnounced())
 	return id, err
 }

@@ -2,7 +2,6 @@ package shop
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/leasecache/leasecache/client/sqlfence"
 )
@@ -21,22 +20,22 @@ type Deposit struct {
 	Cents    int64
 }
 
-func accountKey(customer int64) string { return fmt.Sprintf("account:%d", customer) }
-
-// Balance returns a customer's account, or client.ErrNotFound before the first deposit.
+// Balance returns a customer's account, or cache.ErrNotFound before the first deposit.
 func (s *Shop) Balance(ctx context.Context, customer int64) (Account, error) {
-	return read(ctx, s, accountKey(customer), func(ctx context.Context, tx sqlfence.Tx) (a Account, err error) {
-		err = tx.QueryRowContext(ctx, `SELECT customer, cents, version FROM account WHERE customer = $1`, customer).
-			Scan(&a.Customer, &a.Cents, &a.Version)
-		return a, err
-	})
+	return s.accounts.Get(ctx, customer)
+}
+
+func loadAccount(ctx context.Context, tx sqlfence.Conn, customer int64) (a Account, err error) {
+	err = tx.QueryRowContext(ctx, `SELECT customer, cents, version FROM account WHERE customer = $1`, customer).
+		Scan(&a.Customer, &a.Cents, &a.Version)
+	return a, err
 }
 
 // TopUp adds a deposit to the customer's account, and opens the account if necessary.
 // After an error, the deposit may have been added or not. Send it again with the same
 // id: it is added once.
 func (s *Shop) TopUp(ctx context.Context, d Deposit) error {
-	return s.write(ctx, []string{accountKey(d.Customer)}, func(ctx context.Context, tx sqlfence.Tx) error {
+	return s.accounts.Update(ctx, d.Customer, s.fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
 		result, err := tx.ExecContext(ctx, `INSERT INTO deposit (customer, id, cents) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`,
 			d.Customer, d.ID, d.Cents)
 		if err != nil {
@@ -49,5 +48,5 @@ func (s *Shop) TopUp(ctx context.Context, d Deposit) error {
 			ON CONFLICT (customer) DO UPDATE SET cents = account.cents + excluded.cents, version = account.version + 1`,
 			d.Customer, d.Cents)
 		return err
-	})
+	}))
 }

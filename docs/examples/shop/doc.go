@@ -1,24 +1,24 @@
 // Package shop is a small shop on PostgreSQL, to read and to copy. It shows how an
-// application uses the packages client and sqlfence, so that no page is ever older
+// application uses cache.New, sqlfence.Load and Fence.Write, so that no page is ever older
 // than what the database has committed.
 //
-//	db, err := sql.Open("pgx", dsn)                      // the primary; other drivers work too
+//	db, err := sql.Open("pgx", dsn) // the primary; other drivers work too
 //	fence := sqlfence.Postgres(db, sqlfence.Options{})
-//	cache, err := client.New(client.Options{Addr: "127.0.0.1:11211", Fencer: fence,
-//		TTL: time.Hour})                             // for changes in psql, which no intent announces
-//	s := shop.New(fence, cache)
-//	err = s.Install(ctx, db)                             // at every start, or by a migration
+//	c, err := client.New(client.Options{Addr: "127.0.0.1:11211", Fencer: fence})
+//	s := shop.New(fence, c)
+//	err = s.Install(ctx, db) // at every start, or by a migration
 //
 // Read schema.sql, then
 //
-//   - shop.go: read and write, which all other functions use to reach the data,
-//   - catalogue.go: a product, and a list of products: a key derived from many rows,
-//   - account.go: balances and deposits,
+//   - shop.go: the three caches,
+//   - account.go: balances and deposits, the simplest read and write,
+//   - catalogue.go: a product, and a list of products that is derived from many rows,
 //   - order.go: a purchase: three keys, one transaction, and a customer who retries.
 //
-// Keep three rules when you copy it. A writer names every key whose value it changes. A
-// loader reads only in the transaction that it is given. A request that may be sent
-// twice carries an id.
+// Keep four rules when you copy it. A writer names every key whose value it changes. A
+// write function may run more than once, each time in a new transaction. Loaders and write
+// functions use only the transaction and the context that they are given. A request that
+// may be sent twice carries an id.
 //
 // Do not copy shop_test.go: it starts PostgreSQL by a package that is internal to
 // Leasecache. The cache in it comes from package clienttest, which is for the tests of every

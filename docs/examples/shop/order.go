@@ -26,7 +26,7 @@ var (
 // Buy places an order: it takes the pieces from the stock and their price from the
 // customer's account, or changes nothing. It returns the order as placed.
 //
-// After ErrSoldOut, ErrNoMoney and client.ErrNotFound the order was not placed. After any
+// After ErrSoldOut, ErrNoMoney and cache.ErrNotFound the order was not placed. After any
 // other error the outcome is unknown, for example because the reply to COMMIT was lost.
 // Send the order again with the same id until the outcome is known: it is placed once.
 func (s *Shop) Buy(ctx context.Context, o Order) (Order, error) {
@@ -34,9 +34,9 @@ func (s *Shop) Buy(ctx context.Context, o Order) (Order, error) {
 	if err != nil {
 		return o, err
 	}
-	keys := []string{productKey(o.Product), categoryKey(p.Category), accountKey(o.Customer)}
+	keys := []string{s.products.Key(o.Product), s.categories.Key(p.Category), s.accounts.Key(o.Customer)}
 	placed := o
-	err = s.write(ctx, keys, func(ctx context.Context, tx sqlfence.Tx) error {
+	err = s.client.Update(ctx, keys, s.fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
 		// Insert the order before any check of stock and money:
 		//
 		//	1: a customer buys the last piece; the connection breaks while COMMIT is on its way
@@ -58,6 +58,6 @@ func (s *Shop) Buy(ctx context.Context, o Order) (Order, error) {
 		}
 		return exec(ctx, tx, ErrNoMoney, `UPDATE account SET cents = cents - $2, version = version + 1
 			WHERE customer = $1 AND cents >= $2`, o.Customer, placed.Cents)
-	})
+	}))
 	return placed, err
 }

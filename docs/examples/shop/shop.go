@@ -4,72 +4,56 @@ import (
 	"context"
 	"database/sql"
 	_ "embed"
-	"encoding/json"
-	"errors"
 	"fmt"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/sqlfence"
 )
 
 // Shop has the functions behind the pages of the shop. It is safe for concurrent use.
 type Shop struct {
-	fence *sqlfence.Fence
-	cache *client.Client
+	client *client.Client
+	fence  *sqlfence.Fence
+
+	products   *cache.Cache[int64, Product]
+	categories *cache.Cache[string, []Product]
+	accounts   *cache.Cache[int64, Account]
 }
 
-// New returns a shop on the fence's database and the cache in front of it. The cache must
-// have the fence as its Options.Fencer.
-func New(fence *sqlfence.Fence, cache *client.Client) *Shop { return &Shop{fence, cache} }
+// New returns a shop on the fence's database. The client must have the fence as its
+// Options.Fencer.
+//
+// Each kind of value has a cache. After a miss, sqlfence.Load calls the loader in a
+// transaction with a new snapshot. Values expire after ten minutes, which limits how long
+// the shop shows an old value after a write that bypasses it, such as an UPDATE in psql.
+func New(fence *sqlfence.Fence, c *client.Client) *Shop {
+	return &Shop{
+		client:     c,
+		fence:      fence,
+		products:   cache.New(c, "product", sqlfence.Load(fence, loadProduct)),
+		categories: cache.New(c, "category", sqlfence.Load(fence, loadCategory)),
+		accounts:   cache.New(c, "account", sqlfence.Load(fence, loadAccount)),
+	}
+}
 
 //go:embed schema.sql
 var schema string
 
-// Install makes the missing tables of the shop and of the fence.
+// Install creates the missing tables of the shop and of the fence.
 func (s *Shop) Install(ctx context.Context, db *sql.DB) error {
 	if _, err := db.ExecContext(ctx, schema); err != nil {
-		return fmt.Errorf("shop: make the tables: %w", err)
+		return fmt.Errorf("shop: create the tables: %w", err)
 	}
-	cluster, err := s.cache.Cluster(ctx)
+	cluster, err := s.client.Cluster(ctx)
 	if err != nil {
 		return err
 	}
 	return s.fence.Install(ctx, cluster.ID, cluster.Shards)
 }
 
-// read returns the value of key from the cache or, after a miss, from query, which runs
-// in a transaction with a new snapshot. If query finds no row, the error is
-// client.ErrNotFound.
-func read[T any](ctx context.Context, s *Shop, key string, query func(ctx context.Context, tx sqlfence.Tx) (T, error)) (T, error) {
-	var value T
-	v, err := s.cache.Get(ctx, key, s.fence.Loader(func(ctx context.Context, tx sqlfence.Tx, _ string) (client.Value, error) {
-		row, err := query(ctx, tx)
-		if errors.Is(err, sql.ErrNoRows) {
-			return client.Value{}, client.ErrNotFound
-		}
-		if err != nil {
-			return client.Value{}, err
-		}
-		data, err := json.Marshal(row)
-		return client.Value{Data: data}, err
-	}))
-	if err != nil {
-		return value, err
-	}
-	return value, json.Unmarshal(v.Data, &value)
-}
-
-// write runs change in one transaction, while none of the keys is cached. keys must have
-// all keys whose values change. change may run more than once, each time in a new
-// transaction. Its context ends before the write intents expire.
-func (s *Shop) write(ctx context.Context, keys []string, change func(ctx context.Context, tx sqlfence.Tx) error) error {
-	return s.cache.Update(ctx, keys, func(ctx context.Context, in client.Intents) error {
-		return s.fence.InTx(ctx, in, func(tx sqlfence.Tx) error { return change(ctx, tx) })
-	})
-}
-
 // exec runs a statement that must change a row, and returns missing if it changed none.
-func exec(ctx context.Context, tx sqlfence.Tx, missing error, query string, args ...any) error {
+func exec(ctx context.Context, tx sqlfence.Conn, missing error, query string, args ...any) error {
 	result, err := tx.ExecContext(ctx, query, args...)
 	if err != nil {
 		return err

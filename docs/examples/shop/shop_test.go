@@ -31,8 +31,7 @@ func open(t *testing.T) (*shop.Shop, *sql.DB) {
 	t.Cleanup(func() { require.NoError(t, db.Close()) })
 
 	fence := sqlfence.Postgres(db, sqlfence.Options{})
-	cache := clienttest.Start(t).Client(client.Options{Fencer: fence, TTL: time.Hour})
-	s := shop.New(fence, cache)
+	s := shop.New(fence, clienttest.New(t, fence))
 	for range 2 { // the second time finds all there
 		require.NoError(t, s.Install(t.Context(), db))
 	}
@@ -97,6 +96,37 @@ func TestEveryPageFollowsAPurchase(t *testing.T) {
 	require.ErrorIs(t, err, shop.ErrNoMoney)
 	dearer.Category = "garden"
 	require.ErrorIs(t, s.Offer(t.Context(), dearer), shop.ErrCategory)
+}
+
+// TestMissingRowsAppear: the cache remembers that a row is missing, but only until the row is inserted.
+func TestMissingRowsAppear(t *testing.T) {
+	s, _ := open(t)
+	if s == nil {
+		return
+	}
+	ctx := t.Context()
+	_, err := s.Balance(ctx, 8)
+	require.ErrorIs(t, err, client.ErrNotFound)
+	_, err = s.Product(ctx, 2)
+	require.ErrorIs(t, err, client.ErrNotFound)
+	for _, category := range []string{"garden", ""} {
+		list, err := s.Category(ctx, category)
+		require.NoError(t, err)
+		require.Empty(t, list)
+	}
+
+	rake := shop.Product{ID: 2, Category: "garden", Name: "rake", Cents: 900, Stock: 1, Version: 1}
+	require.NoError(t, s.Offer(ctx, rake))
+	require.NoError(t, s.TopUp(ctx, shop.Deposit{Customer: 8, ID: "first", Cents: 5}))
+	a, err := s.Balance(ctx, 8)
+	require.NoError(t, err)
+	require.EqualValues(t, 5, a.Cents)
+	p, err := s.Product(ctx, 2)
+	require.NoError(t, err)
+	require.Equal(t, rake, p)
+	list, err := s.Category(ctx, "garden")
+	require.NoError(t, err)
+	require.Equal(t, []shop.Product{rake}, list)
 }
 
 // TestASecondTryWaitsForTheFirst plays the schedule in Buy: a first attempt takes the last

@@ -96,7 +96,7 @@ func openMarket(ctx context.Context, o Options, conns int, c *commits, fencer cl
 	}
 	var caches [2]*client.Client
 	for i := range caches {
-		if caches[i], err = client.New(client.Options{Addr: m.addr, Fencer: fencer, Intent: shopIntent, TTL: ttl * time.Second}); err != nil {
+		if caches[i], err = client.New(client.Options{Addr: m.addr, Fencer: fencer, Intent: shopIntent}); err != nil {
 			return nil, err
 		}
 		made.add(func(context.Context) error { return caches[i].Close() })
