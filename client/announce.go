@@ -157,7 +157,7 @@ func (in Intents) dropAnnounced(o writeOutcome) (reqs []*protocol.Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, key := range a.unopened(in) {
-		reqs = append(reqs, debt{nonce: newNonce()}.request(key))
+		reqs = append(reqs, pendingKey{nonce: newNonce()}.request(key))
 	}
 	return reqs
 }
@@ -176,7 +176,7 @@ func (c *Client) doubtAnnounced(ctx context.Context, in Intents) {
 	defer cancel()
 	if _, _, err := c.beginAll(ctx, rest, IntentOptions{Length: a.length}, &updateOptions{}); err != nil {
 		for _, key := range rest {
-			c.owe(key, debt{nonce: newNonce(), doubt: a.length})
+			c.invalidateLater(key, pendingKey{nonce: newNonce(), doubt: a.length})
 		}
 	}
 }

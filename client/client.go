@@ -29,7 +29,7 @@ type Client struct {
 	opaques       atomic.Uint64
 	calls         *sync.Pool // see newCallPool
 	fences        fences
-	owed          owed
+	pending       pendingInvalidations
 	installed     installation
 	ownership     ownership
 	lost          atomic.Pointer[time.Time] // when the first request got no reply, if none has got one since; see awayFor

@@ -71,12 +71,12 @@ func (c *Client) unanswered(n *node, err error) {
 	now := time.Now()
 	c.lost.CompareAndSwap(nil, &now)
 	if !n.health.inTrouble() {
-		c.doubt(n, stateSuspect)
+		c.startProbe(n, stateSuspect)
 	}
 }
 
-// doubt starts the probe of a node.
-func (c *Client) doubt(n *node, state int32) {
+// startProbe puts a node into a state of trouble, and starts its probe.
+func (c *Client) startProbe(n *node, state int32) {
 	n.health.state.Store(state)
 	if n.health.probed.CompareAndSwap(false, true) && !c.nodes.start(func() { c.probe(n) }) {
 		n.health.probed.Store(false)

@@ -352,7 +352,7 @@ func (c *Client) settle(ctx context.Context, o writeOutcome, in Intents) {
 			if i < len(in.list)+len(withoutCache) {
 				stale = append(stale, key)
 			}
-			c.owe(key, debt{nonce: string(reqs[i].Nonce)})
+			c.invalidateLater(key, pendingKey{nonce: string(reqs[i].Nonce)})
 		}
 	}
 	if in.missed != nil && o.mayHaveWritten() {

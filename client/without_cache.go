@@ -202,7 +202,7 @@ func (c *Client) reopen(ctx context.Context, m *unprotected) {
 			stale = append(stale, key)
 		}
 		if b.got == nil {
-			c.owe(key, debt{nonce: b.nonce, doubt: b.req.LeaseFor})
+			c.invalidateLater(key, pendingKey{nonce: b.nonce, doubt: b.req.LeaseFor})
 		}
 	}
 	c.reportWithout(m, stale)

@@ -152,7 +152,7 @@ func (c *Client) adopt(info *ClusterInfo, m *shard.Map) error {
 		}
 		byIndex[i] = c.nodes.at(n.Addr, m.Version)
 		if mapped && byIndex[i].health.is(stateUntried) {
-			c.doubt(byIndex[i], stateUnproven)
+			c.startProbe(byIndex[i], stateUnproven)
 		}
 		if n.State != shard.Down {
 			next.nodes = append(next.nodes, byIndex[i])
