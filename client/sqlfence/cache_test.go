@@ -14,18 +14,18 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// cache is a node whose clients use the fence of a source.
-type cache struct{ *testnode.Node }
+// fencedNode is a node whose clients use the fence of a source.
+type fencedNode struct{ *testnode.Node }
 
 // newCache returns a cache that may share its database with others, as those of clienttest.
-func newCache(t *testing.T) *cache { return newCluster(t, "clienttest-"+rand.Text()) }
+func newCache(t *testing.T) *fencedNode { return newCluster(t, "clienttest-"+rand.Text()) }
 
-func newCluster(t *testing.T, id string) *cache {
-	return &cache{testnode.Start(t, func(o *testnode.Options) { o.Cluster.Shards, o.Cluster.ClusterID = shards, id })}
+func newCluster(t *testing.T, id string) *fencedNode {
+	return &fencedNode{testnode.Start(t, func(o *testnode.Options) { o.Cluster.Shards, o.Cluster.ClusterID = shards, id })}
 }
 
 // client returns a client that raises the fence of s, after it has installed that.
-func (c *cache) client(t *testing.T, s *source, change ...func(*client.Options)) *client.Client {
+func (c *fencedNode) client(t *testing.T, s *source, change ...func(*client.Options)) *client.Client {
 	fenced := func(o *client.Options) { o.Fencer, o.Intent = &s.Fence, time.Minute }
 	to := c.Client(t, append([]func(*client.Options){fenced}, change...)...)
 	info, err := to.Cluster(ctx(t))
