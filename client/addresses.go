@@ -10,7 +10,7 @@ import (
 // checkAddrs asks the other configured addresses which cluster they belong to, before the
 // client uses any of them. info is the cluster of on.
 //
-//	1: one address of three is of another cluster. 2: this client starts there, another
+//	1: one address of three belongs to another cluster. 2: this client starts there, another
 //	client elsewhere. 3: the other client invalidates a key, which this one still reads.
 //
 // While addresses contradict each other the client uses none, because it cannot know which

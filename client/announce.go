@@ -11,8 +11,8 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// Announce adds keys to the update whose write function got ctx, or a context that ctx was made from. It is for keys that
-// only the transaction tells, such as the number of a new row, or the category of a row that it changes:
+// Announce adds keys to a running update. ctx is the context of its write function, or is derived from it. It is for keys that
+// are known only inside the transaction, such as the id of a new row, or the category of a row that it changes:
 //
 //	err := c.Update(ctx, keys, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
 //		category, err := queries.New(tx).SetPrice(ctx, id, price)
@@ -23,10 +23,10 @@ import (
 //	}))
 //
 // The fence opens the intents between the end of the write and COMMIT. The transaction keeps its locks for that long, so
-// give Update the keys that are known before. If the fence cannot open or check an intent at once, it rolls back, and
+// give Update the keys that are known in advance. If the fence cannot open or check an intent at once, it rolls back, and
 // Update calls the write function again, with intents on all keys known so far.
 //
-// It returns an error if ctx belongs to no update, or if the write is over.
+// It returns an error if ctx belongs to no update, or if the write has ended.
 func Announce(ctx context.Context, keys ...string) error {
 	a, _ := ctx.Value(announcementKey{}).(*announcement)
 	if a == nil {

@@ -14,32 +14,76 @@ import (
 )
 
 // Client sends requests to a Leasecache server, or to all nodes of a cluster, over a
-// limited number of connections to each. It is safe for concurrent use. Create one
-// and share it.
+// limited number of connections to each. It is safe for concurrent use. Create one,
+// share it, and pass it to cache.New for each kind of value.
 type Client struct {
-	o             Options
-	nodes         nodes
-	table         atomic.Pointer[table]
+	// Overview
+	//
+	// Many goroutines share a few connections to nodes that may fail, restart or hand their shards to others. Through all
+	// of that, no caller may get a value older than the database holds, and a cache that is unreachable must not stop
+	// reads.
+	//
+	// A call passes through four layers. doc.go lists the files of each.
+	//
+	//   1. Get and Update follow the protocol of leases and intents, and call the program's loader or write function.
+	//   2. Routing (do, doAll) finds the owner of the key in table. It follows moved shards, and retries at other nodes.
+	//   3. Each node has two pools of connections: one for requests that the server answers at once, and one for reads
+	//      that it parks. A server replies in order, so a parked read would delay all requests behind it.
+	//   4. A conn pipelines the calls of many goroutines, and matches each reply with its request.
+	//
+	// The client keeps no values beyond the calls that want them, because no invalidation would reach such a copy. It keeps
+	// these invariants:
+	//
+	//   - A reader shares only a load that began after its own call (sharedReads).
+	//   - A fill that may have arrived is never repeated, because its lease is valid once (idempotent).
+	//   - Update ends an intent only if it knows the outcome of the write. Otherwise the intent expires, and readers must
+	//     raise the fence before they fill the key (Client.write).
+	//   - The client never mixes two clusters, because an invalidation in one does not reach the other (adopt).
+	//   - If the Fencer can tell, nothing is filled unless the fence is installed and the cluster caches this client's
+	//     database (checkFence, checkDatabase).
+	//
+	// An outdated table costs time but not correctness: a node that does not own a shard names the owner, or forwards the
+	// request. So requests read the table without a lock.
+	//
+	// There is no lock for the whole client; each group of fields below guards itself. checkingAddrs and adopting are never
+	// held together, and each is taken before nodes.mu.
+
+	o Options // with their defaults; never changed after New
+
+	// The cluster, and the way to its nodes.
+	nodes         nodes                       // the known nodes, with their pools
+	table         atomic.Pointer[table]       // the owner of each shard; replaced as a whole
 	adopting      sync.Mutex                  // serializes adopt
 	bound         atomic.Pointer[ClusterInfo] // the only cluster that the client accepts; nil until it is known, see adopt
 	last          atomic.Pointer[ClusterInfo] // the cluster that a server named last; see likelyCluster
 	checkingAddrs sync.Mutex                  // serializes checkAddrs
-	refresher     refresher
-	stats         counters
-	opaques       atomic.Uint64
-	calls         *sync.Pool // see newCallPool
-	fences        fences
-	pending       pendingInvalidations
-	installed     installation
-	ownership     ownership
-	lost          atomic.Pointer[time.Time] // when the first request got no reply, if none has got one since; see awayFor
-	denied        loglimit.Limiter          // see logDenied
-	forwarded     atomic.Bool               // the log says that a configured address forwards the requests
-	reads         sharedReads
-	parked        parkedConns
-	wholeSeconds  atomic.Bool // see fillError
-	noExtension   sync.Map    // the connections to servers that cannot extend a lease, as *conn
-	observers     atomic.Pointer[observers]
+	refresher     refresher                   // reads the shard map again
+
+	// Used by every request.
+	stats   counters
+	opaques atomic.Uint64 // numbers the requests
+	calls   *sync.Pool    // see newCallPool
+
+	// Keeping the cache consistent with the database.
+	fences    fences               // the fences that readers are raising
+	pending   pendingInvalidations // keys that were written without the cache
+	installed installation         // whether the fence is installed
+	ownership ownership            // whether the cluster caches this client's database
+
+	// Outages, and what the log has said about them.
+	lost      atomic.Pointer[time.Time] // when the first request got no reply, if none has got one since; see awayFor
+	denied    loglimit.Limiter          // see logDenied
+	forwarded atomic.Bool               // the log says that a configured address forwards the requests
+
+	// Readers that have missed.
+	reads  sharedReads // their loads
+	parked parkedConns // the connections on which they wait for other clients
+
+	// What servers of earlier releases cannot do.
+	wholeSeconds atomic.Bool // a time to live below a second; see fillError
+	noExtension  sync.Map    // the connections to servers that cannot extend a lease, as *conn
+
+	observers atomic.Pointer[observers] // nil if there are none
 }
 
 // New returns a client. It does not connect before the first request, so a program

@@ -20,8 +20,8 @@ type DatabaseIdentifier interface {
 	Identity(ctx context.Context) (string, error)
 }
 
-// ErrOtherDatabase means that the cluster caches the values of another database. Get and GetMulti then read their
-// own without the cache.
+// ErrOtherDatabase means that the cluster caches the values of another database. Get and GetMulti then bypass the
+// cache, and read the client's own database.
 var ErrOtherDatabase = errors.New("leasecache: the cluster caches another database")
 
 // databaseKey is the key under which the cluster has the identity of its database. It has no Namespace.

@@ -33,15 +33,15 @@ var (
 	// it if COMMIT was not sent, and [Client.Update] then retries with new intents.
 	ErrFenced = errors.New("leasecache: fenced off")
 
-	// ErrIntentEnding is the cause with which the context of a write function ends
-	// shortly before the intents expire.
+	// ErrIntentEnding is the cause (context.Cause) of a write function's context when that ends shortly before the intents
+	// expire.
 	ErrIntentEnding = errors.New("leasecache: the write intent is about to expire")
 
 	// ErrInvalid means that the protocol cannot carry an argument: an empty or too long
-	// key, a tag with blanks, client flags with the reserved bit. Nothing was sent.
+	// key, a tag with spaces, client flags with the reserved bit. Nothing was sent.
 	ErrInvalid = errors.New("leasecache: invalid argument")
 
-	// ErrDenied means that the user lacks the right to a request. [*RequestError] with such a reply
+	// ErrDenied means that the user lacks the permission for a request. [*RequestError] with such a reply
 	// matches it. The request had no effect, and is not retried.
 	ErrDenied = errors.New("leasecache: access denied")
 
@@ -117,7 +117,7 @@ type RequestError struct {
 
 func (e *RequestError) Error() string { return "leasecache: request refused: " + e.Message }
 
-// Is matches ErrDenied if the server replied that a right is missing.
+// Is matches ErrDenied if the server replied that a permission is missing.
 func (e *RequestError) Is(target error) bool {
 	return target == ErrDenied && strings.HasPrefix(e.Message, "access denied")
 }
@@ -211,6 +211,8 @@ func (e *FencedError) Is(target error) bool { return target == ErrFenced }
 // fence, but an intent that ends too early can make the cache serve an old value.
 //
 // RolledBack(nil) is nil.
+//
+// It is low level, for a WriteFunc written by hand. The recommended sqlfence.Fence.Write marks its errors itself.
 func RolledBack(err error) error {
 	if err == nil {
 		return nil
@@ -259,6 +261,8 @@ func (e *rolledBackError) Unwrap() error { return e.err }
 // serialization failure. Update then calls the write function again, with new intents.
 //
 // Conflict(nil) is nil.
+//
+// Like RolledBack, it is low level: sqlfence.Fence.Write recognizes conflicts itself.
 func Conflict(err error) error {
 	if err == nil {
 		return nil
@@ -266,7 +270,7 @@ func Conflict(err error) error {
 	return &rolledBackError{err: err, conflict: true}
 }
 
-// IsConflict is IsRolledBack for Conflict.
+// IsConflict reports whether err was marked by Conflict. It looks for the mark as IsRolledBack does.
 func IsConflict(err error) bool {
 	return inChain(err, func(e error) bool { r, ok := e.(*rolledBackError); return ok && r.conflict })
 }

@@ -13,7 +13,7 @@ func ExampleClient_Observe() {
 	_, done := exampleShop()
 	defer done()
 	ctx := context.Background()
-	c, err := client.New(client.Options{Addr: exampleAddr, TTL: time.Hour}) // for writes past the client
+	c, err := client.New(client.Options{Addr: exampleAddr, TTL: time.Hour}) // for writes that bypass the client
 	if err != nil {
 		log.Fatal(err)
 	}

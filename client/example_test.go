@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
@@ -28,12 +29,12 @@ func exampleShop() (*sql.DB, func()) {
 		log.Fatal(err)
 	}
 	exampleAddr = n.Addr
-	db, err := sql.Open("sqlite", filepath.Join(dir, "shop.db"))
+	db, err := sql.Open("sqlite", filepath.Join(dir, "shop.db")+"?_pragma=journal_mode(WAL)&_pragma=busy_timeout(5000)")
 	if err != nil {
 		log.Fatal(err)
 	}
-	if _, err := db.Exec(`CREATE TABLE product (id TEXT PRIMARY KEY, name TEXT, price INTEGER);
-		INSERT INTO product VALUES ('product:1', 'pencil', 120)`); err != nil {
+	if _, err := db.Exec(`CREATE TABLE product (id INTEGER PRIMARY KEY, name TEXT, price INTEGER);
+		INSERT INTO product VALUES (1, 'pencil', 120)`); err != nil {
 		log.Fatal(err)
 	}
 	return db, func() {
@@ -43,14 +44,14 @@ func exampleShop() (*sql.DB, func()) {
 	}
 }
 
+// The recommended way: cache.New with sqlfence.Load and Fence.Write.
 func Example() {
 	db, done := exampleShop()
 	defer done()
 	ctx := context.Background()
 
 	fence := sqlfence.SQLite(db, sqlfence.Options{})
-	// The time to live limits how long an UPDATE in psql, past the client, leaves the old price in the cache.
-	c, err := client.New(client.Options{Addr: exampleAddr, Fencer: fence, TTL: time.Hour, NegativeTTL: 10 * time.Second})
+	c, err := client.New(client.Options{Addr: exampleAddr, Fencer: fence})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -65,28 +66,21 @@ func Example() {
 		log.Fatal(err)
 	}
 
-	// This function loads the value after a miss.
-	price := func(ctx context.Context, key string) (v client.Value, err error) {
-		err = db.QueryRowContext(ctx, "SELECT price FROM product WHERE id = ?", key).Scan(&v.Data)
-		if errors.Is(err, sql.ErrNoRows) {
-			return v, client.ErrNotFound
-		}
-		return v, err
-	}
-	// This function writes. No reader gets a value older than the committed one.
-	raise := func(ctx context.Context, in client.Intents) error {
-		return fence.InTx(ctx, in, func(tx sqlfence.Tx) error {
-			_, err := tx.ExecContext(ctx, "UPDATE product SET price = price + 30 WHERE id = 'product:1'")
-			return err
-		})
-	}
+	// After a miss, the cache calls this loader in a transaction with a new snapshot.
+	prices := cache.New(c, "price", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (price int64, err error) {
+		err = tx.QueryRowContext(ctx, "SELECT price FROM product WHERE id = ?", id).Scan(&price)
+		return price, err
+	}))
+	fmt.Println(prices.Get(ctx, 1))
 
-	v, err := c.Get(ctx, "product:1", price)
-	fmt.Println(string(v.Data), err)
-	fmt.Println(c.Update(ctx, []string{"product:1"}, raise))
-	v, err = c.Get(ctx, "product:1", price)
-	fmt.Println(string(v.Data), err)
-	_, err = c.Get(ctx, "product:2", price)
+	// Once this write is committed, no reader gets the old price.
+	fmt.Println(prices.Update(ctx, 1, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
+		_, err := tx.ExecContext(ctx, "UPDATE product SET price = price + 30 WHERE id = 1")
+		return err
+	})))
+	fmt.Println(prices.Get(ctx, 1))
+
+	_, err = prices.Get(ctx, 2)
 	fmt.Println(err)
 	// Output:
 	// 120 <nil>
@@ -99,7 +93,7 @@ func ExampleClient_GetWithLease() {
 	_, done := exampleShop()
 	defer done()
 	ctx := context.Background()
-	c, err := client.New(client.Options{Addr: exampleAddr, TTL: time.Hour}) // for writes past the client
+	c, err := client.New(client.Options{Addr: exampleAddr, TTL: time.Hour}) // for writes that bypass the client
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -126,7 +120,7 @@ func ExampleClient_Invalidate() {
 	_, done := exampleShop()
 	defer done()
 	ctx := context.Background()
-	c, err := client.New(client.Options{Addr: exampleAddr, TTL: time.Hour}) // for writes past the client
+	c, err := client.New(client.Options{Addr: exampleAddr, TTL: time.Hour}) // for writes that bypass the client
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -150,7 +144,7 @@ func ExampleClient_GetMulti() {
 	_, done := exampleShop()
 	defer done()
 	ctx := context.Background()
-	c, err := client.New(client.Options{Addr: exampleAddr, TTL: time.Hour}) // for writes past the client
+	c, err := client.New(client.Options{Addr: exampleAddr, TTL: time.Hour}) // for writes that bypass the client
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -66,8 +66,10 @@ func (f *fences) highest(s *fenceState) uint64 {
 
 var errNoFencer = errors.New("leasecache: the lease is in doubt, and Options.Fencer is not set")
 
-// FenceSource raises the fence for a lease in doubt, by Options.Fencer. After nil the read
-// may begin, and its fill sets FillOptions.Fenced. It gives up at the lease's Deadline.
+// FenceSource raises the fence for a lease in doubt, with Options.Fencer. If it returns nil, the caller may read
+// the database, and sets FillOptions.Fenced in its fill. It gives up at the lease's Deadline.
+//
+// It is low level, a single step of a read. The recommended way to read is Get of a cache from cache.New.
 func (c *Client) FenceSource(ctx context.Context, lease Lease) error { return c.fence(ctx, &lease) }
 
 func (c *Client) fence(ctx context.Context, lease *Lease) error {
@@ -78,7 +80,7 @@ func (c *Client) fence(ctx context.Context, lease *Lease) error {
 	if err != nil {
 		return err
 	}
-	// A database that does not commit, for example because its standby is away, delays the
+	// A database that does not commit, for example because its standby is unreachable, delays the
 	// reader at most until another reader may try. Then it reads without a fill.
 	ctx, cancel := context.WithDeadline(ctx, lease.Deadline)
 	defer cancel()

@@ -15,18 +15,18 @@ import (
 // back as a new cluster:
 //
 //	1: W checks the fence row of the old cluster, and writes v2. 2: the cache comes back, new and empty, and
-//	knows no intents. 3: R loads v1. If it were cached, 4: W commits v2, and R gets v1 for good.
+//	knows no intents. 3: R loads v1. If it were cached, 4: W commits v2, and R keeps getting v1.
 //
 // No client can know whether a writer of the old cluster is left. `leasectl fence install --retire` waits for
 // them, and then installs the fence of the new one.
 type FenceChecker interface {
 	// Installed returns nil if the fence has a row for each shard of the cluster, and no writer of an earlier cluster can
-	// commit. If only the first holds, the error wraps ErrMustNotFill.
+	// commit. If the rows exist but such a writer may commit, the error wraps ErrMustNotFill.
 	Installed(ctx context.Context, cluster string, shards uint32) error
 }
 
 // ErrMustNotFill is an error of a FenceChecker: the cluster has its fence, but writers of another cluster may commit. The
-// client then fills nothing, and goes on with updates.
+// client then fills nothing, but updates still work.
 var ErrMustNotFill = errors.New("leasecache: the cache must not be filled")
 
 // installation remembers what the FenceChecker said.

@@ -12,12 +12,12 @@ import (
 
 // FreshnessOptions are the options of CheckFreshness. The default of each option is in brackets.
 type FreshnessOptions struct {
-	// Share is the share of the hits that may be compared [0.01].
+	// Share is the fraction of the hits that may be compared [0.01].
 	Share float64
 	// Pause is the shortest time between two comparisons, each of which calls a loader once [1 s].
 	Pause time.Duration
 	// Grace is how long after a commit the cache may keep the old value [1 s]. A writer without an intent
-	// invalidates only after its commit. If all writers use Update, no time is needed [negative: none].
+	// invalidates only after its commit. If all writers use Update, no grace period is needed [negative: none].
 	Grace time.Duration
 	// Equal reports whether a cached value and a loaded one are the same, for loaders that may return different bytes
 	// for the same rows [the same bytes; values with different Flags are not compared, as another release of the
@@ -52,7 +52,7 @@ func (c *Client) CheckFreshness(o FreshnessOptions) {
 //
 //	has ended before 1: then v1 was loaded after it, and has the change.
 //	is open at 1: the key is quarantined, and 1 finds no value.
-//	has begun after 1, and ended before 3: version 7 is gone for good.
+//	has begun after 1, and ended before 3: version 7 never returns.
 //	is open at 3: 3 finds no value.
 //
 // A writer without an intent invalidates the key after its commit, and until then the cache may return version 7. So 3

@@ -25,12 +25,15 @@ import (
 // options a call has. At most two run at a time in one client. More are possible if they take longer
 // than Options.MaxWait.
 //
-// When ctx ends, Get returns its error. load is only cancelled, and waited for, if no other call wants
-// its result; otherwise it goes on after Get has returned. Its context has the values of ctx.
+// When ctx ends, Get returns its error. If no other call needs the result, Get cancels load and waits
+// for it; otherwise load continues after Get has returned. Its context has the values of ctx.
 //
 // Errors: ErrNotFound if the database has no such value, or the cache has a negative
 // entry; any other error of load, which is not cached; the error of ctx; ErrInvalid;
 // ErrClosed; with Options.RequireCache also ErrUnavailable and ErrDenied.
+//
+// Get is low level: it is for raw bytes under your own keys. The recommended way to read is Get of a cache from
+// cache.New.
 func (c *Client) Get(ctx context.Context, key string, load Loader, opts ...GetOption) (Value, error) {
 	o := c.getOptions(opts)
 	came := time.Now()

@@ -15,10 +15,12 @@ import (
 // MultiLoader reads many keys from the database at once, in one snapshot. The rules of
 // Loader apply. A key that is missing in the map has no value. After an error the map is
 // ignored, unless the error is LoadErrors.
+//
+// It is low level, like GetMulti. The recommended form is cache.NewBatch with sqlfence.Load.
 type MultiLoader func(ctx context.Context, keys []string) (map[string]Value, error)
 
-// LoadErrors is the error of a MultiLoader that has failed for some keys only. They get their errors, and the
-// others what the map has. It must not be wrapped: that is a failure for all keys.
+// LoadErrors is the error of a MultiLoader that has failed for some keys only. Those keys get their errors, and the
+// others get their values from the loader's map. Do not wrap it: a wrapped LoadErrors counts as a failure for all keys.
 type LoadErrors map[string]error
 
 func (e LoadErrors) Error() string {
@@ -43,6 +45,9 @@ type Result struct {
 //
 // The map has a Result for every key. The error is nil if each key has a value or
 // ErrNotFound; otherwise it is one of the errors in the map.
+//
+// GetMulti is low level. The recommended way to read many values is GetMany of a cache from cache.New or
+// cache.NewBatch.
 func (c *Client) GetMulti(ctx context.Context, keys []string, load MultiLoader, opts ...GetOption) (map[string]Result, error) {
 	keys = distinct(keys)
 	m := multi{c: c, load: load, o: c.getOptions(opts), keys: len(keys)}

@@ -192,7 +192,7 @@ func TestMappedPortIsEnough(t *testing.T) {
 		require.Equal(t, fs.key(i%3, 0)+" of 0", get(t, c, fs.key(i%3, 0)))
 	}
 	require.Equal(t, 1, log.count("cannot reach any node at its address in the shard map"))
-	require.Less(t, int(failed.Load()), 60, "the client does not dial in vain for each request")
+	require.Less(t, int(failed.Load()), 60, "the client does not try to connect for each request")
 }
 
 // TestNamespaceIsOnlyOnTheWire: two applications with the same keys share a cluster.

@@ -43,6 +43,8 @@ type IntentOptions struct {
 //
 // The error is ErrIntentUnavailable, and wraps the reason. An intent that may have been
 // opened is aborted.
+//
+// It is low level, a single step of a write. The recommended way to write is Update with sqlfence.Fence.Write.
 func (c *Client) BeginIntent(ctx context.Context, key string, o IntentOptions) (Intent, error) {
 	list, _, err := c.beginAll(ctx, []string{key}, o, nil)
 	if err != nil {
@@ -55,6 +57,8 @@ func (c *Client) BeginIntent(ctx context.Context, key string, o IntentOptions) (
 // until the server replies. If the server no longer knows the intent it invalidates the key,
 // which is no error. After an error the update is still committed: the key is read from the
 // database until the intent has expired and the database was fenced.
+//
+// It is low level, a single step of a write. The recommended way to write is Update with sqlfence.Fence.Write.
 func (c *Client) CommitIntent(ctx context.Context, in Intent) error {
 	return c.endIntent(ctx, protocol.VerbLC, in)
 }
@@ -62,6 +66,8 @@ func (c *Client) CommitIntent(ctx context.Context, in Intent) error {
 // AbortIntent ends an intent whose transaction did not commit and never will: COMMIT was
 // not sent, or the database replied that it rolled back. The cached value is dropped. Retries
 // and errors are those of CommitIntent.
+//
+// It is low level, a single step of a write. The recommended way to write is Update with sqlfence.Fence.Write.
 func (c *Client) AbortIntent(ctx context.Context, in Intent) error {
 	return c.endIntent(ctx, protocol.VerbLA, in)
 }
@@ -200,7 +206,7 @@ type patience struct {
 	limit time.Duration
 	round time.Duration // the limit of each attempt
 	total time.Duration // the limit of everything, as the first intents must not expire meanwhile
-	fixed bool          // the limit counts from begun, even if the cache was away before
+	fixed bool          // the limit counts from begun, even if the cache was unreachable before
 }
 
 // patience returns how long to try to open intents of this length. Only the first updates of an outage wait
@@ -229,7 +235,7 @@ func (c *Client) left(p patience) time.Duration {
 	return p.limit - waited
 }
 
-// beginRounds sends requests until all intents are open, a request is rejected for good, or
+// beginRounds sends requests until all intents are open, a request is rejected permanently, or
 // the time is over.
 func (c *Client) beginRounds(ctx context.Context, all []pendingIntent, p patience) error {
 	for pause := minBackoff; ; pause = min(2*pause, time.Second) {

@@ -17,6 +17,9 @@ type Guard struct {
 
 // Intents are the open intents of one update, on keys of one cluster. Copies share their
 // state.
+//
+// They are low level: the methods are for code that implements a fence. An application that writes with
+// sqlfence.Fence.Write never sees them.
 type Intents struct {
 	list    []Intent     // sorted by key
 	missed  *unprotected // the keys without an intent; nil if there are none
@@ -32,7 +35,9 @@ type Intents struct {
 type marks struct{ unknown, committed atomic.Bool }
 
 // NewIntents combines intents that were opened by separate calls of BeginIntent. They must
-// be of one cluster and on different keys; otherwise the error is ErrInvalid.
+// belong to one cluster and be on different keys; otherwise the error is ErrInvalid.
+//
+// It is low level, a single step of a write. The recommended way to write is Update with sqlfence.Fence.Write.
 func NewIntents(list ...Intent) (Intents, error) {
 	if len(list) == 0 {
 		return Intents{}, fmt.Errorf("%w: no intents", ErrInvalid)
@@ -131,7 +136,7 @@ func (in Intents) Deadline() time.Time {
 }
 
 // MarkUnknown records that a transaction of this update ended with an unknown outcome. From
-// then on nothing opens the keys, whatever the write function returns, because a second
+// then on Update leaves the intents open, whatever the write function returns, because a second
 // transaction says nothing about the outcome of the first. It cannot be undone.
 func (in Intents) MarkUnknown() {
 	if in.marks != nil {

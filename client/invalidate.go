@@ -8,13 +8,16 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// Invalidate drops the values of keys and voids their leases. After nil, every key was
+// Invalidate drops the values of keys and voids their leases. If it returns nil, every key was
 // acknowledged: no reader gets an older value, and no load that began earlier is stored.
 // It retries failed keys until ctx ends, or for Options.RetryFor if ctx has no deadline. The
 // error is an *InvalidateError with the keys that were not acknowledged.
 //
 // A writer without an intent calls it after the database has acknowledged the commit. In
 // between, readers may still get the old value.
+//
+// Invalidate is low level; a cache from cache.New has a method Invalidate that takes ids. If your program makes the
+// write, prefer Update, which has no such interval.
 func (c *Client) Invalidate(ctx context.Context, keys ...string) error {
 	return c.invalidate(ctx, 0, keys)
 }
@@ -22,6 +25,8 @@ func (c *Client) Invalidate(ctx context.Context, keys ...string) error {
 // InvalidateStale is Invalidate, but keeps a copy of each value for keepStale (rounded up
 // to seconds, and never beyond the value's own TTL). Only readers that accept stale values
 // get it. A keepStale of 0 or less is ErrInvalid.
+//
+// It is low level. With cache.New, set the option cache.StaleFor.
 func (c *Client) InvalidateStale(ctx context.Context, keepStale time.Duration, keys ...string) error {
 	if keepStale <= 0 {
 		return fmt.Errorf("%w: keepStale is %v", ErrInvalid, keepStale)
@@ -58,8 +63,10 @@ func (c *Client) invalidate(ctx context.Context, staleFor uint32, keys []string)
 }
 
 // InvalidateTag drops all values that were filled with the tag, and rejects fills with the
-// tag that were loaded earlier. After nil, this holds for all shards. It retries as
+// tag that were loaded earlier. If it returns nil, this holds for all shards. It retries as
 // Invalidate does, and returns the last error.
+//
+// It is low level: it takes the tag as it is spelled in the cache. With cache.New, use Cache.InvalidateTag.
 func (c *Client) InvalidateTag(ctx context.Context, tag string) error {
 	ctx, cancel := c.retryContext(ctx)
 	defer cancel()
@@ -76,6 +83,8 @@ func (c *Client) InvalidateTag(ctx context.Context, tag string) error {
 // ReportFence reports that the fence of the key's shard was committed at token. The server
 // ends the shard's doubts below token, and raises the shard's tokens above it. The call is
 // safe to repeat, and is retried as Invalidate is.
+//
+// It is low level, for tools that raise fences themselves, as leasectl does. Applications only set Options.Fencer.
 func (c *Client) ReportFence(ctx context.Context, key string, token uint64) error {
 	ctx, cancel := c.retryContext(ctx)
 	defer cancel()

@@ -93,6 +93,8 @@ type LeaseOptions struct {
 // dropped, and a lease in it is released.
 //
 // Errors: ErrInvalid, ErrClosed, the error of ctx, *RequestError, ErrUnavailable.
+//
+// It is low level, a single step of a read. The recommended way to read is Get of a cache from cache.New.
 func (c *Client) GetWithLease(ctx context.Context, key string, o LeaseOptions) (LeaseResult, error) {
 	if o.Wait > 0 {
 		return c.waitRead(ctx, key, o, flagsAll, c.limit(ctx))
@@ -102,6 +104,8 @@ func (c *Client) GetWithLease(ctx context.Context, key string, o LeaseOptions) (
 
 // Peek reads a key without getting a lease and without waiting. The status is Hit,
 // UseSource or Empty. Errors are those of GetWithLease.
+//
+// It is low level, for tools and tests that inspect the cache. Applications read with Get of a cache from cache.New.
 func (c *Client) Peek(ctx context.Context, key string) (LeaseResult, error) {
 	r := protocol.Request{Verb: protocol.VerbLG, Key: []byte(key), Peek: true}
 	r.Echo.Flags = flagsAll
@@ -194,7 +198,7 @@ type FillOptions struct {
 	// 30 days counts as 30 days. If it is negative the value is not kept.
 	TTL   time.Duration
 	Flags uint32
-	Tags  []string // at most 8, each of 1 to 64 bytes without blanks or control characters
+	Tags  []string // at most 8, each of 1 to 64 bytes without spaces or control characters
 	// Fenced means that the fence of the key's shard was committed at the lease's token
 	// or above before the value was read. A lease in doubt requires it.
 	Fenced bool
@@ -204,6 +208,8 @@ type FillOptions struct {
 // lease was granted. Otherwise it is not, and the error is a *RefusedError. The lease
 // ends either way. After a *TransportError with Sent set the outcome is unknown; the fill
 // must not be repeated.
+//
+// It is low level, a single step of a read. The recommended way to read is Get of a cache from cache.New.
 func (c *Client) SetIfLeaseValid(ctx context.Context, key string, value []byte, lease Lease, o FillOptions) error {
 	r := c.fillRequest(key, value, &lease, &o)
 	rep, on, err := c.do(ctx, false, r, c.limit(ctx), nil)
@@ -251,6 +257,8 @@ func (c *Client) fillError(on *conn, r *protocol.Request, rep *reply) error {
 
 // GiveBack releases a lease without a fill: the next reader gets one at once. Nothing
 // is invalidated. A lease that has already ended is no error.
+//
+// It is low level, a single step of a read. The recommended way to read is Get of a cache from cache.New.
 func (c *Client) GiveBack(ctx context.Context, lease Lease) error {
 	if lease.expired() {
 		return nil

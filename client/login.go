@@ -16,7 +16,7 @@ import (
 // the TransportError of every request until the server accepts them.
 var ErrLogin = errors.New("the server rejected the user name or password")
 
-// maxLogin is the maximum length of user name, blank and password together.
+// maxLogin is the maximum length of user name, space and password together.
 const maxLogin = 16384
 
 // checkLogin returns an error if the protocol cannot carry the user name and password.

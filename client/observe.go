@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Observer gets what a client does, for metrics and traces. Any field may be nil. The client calls the
+// Observer is notified of what a client does, for metrics and traces. Any field may be nil. The client calls the
 // functions in the goroutines that do the work, many at the same time, so they must be quick.
 //
 // The packages clientprom and clientotel have observers for Prometheus and OpenTelemetry.
@@ -18,7 +18,7 @@ type Observer struct {
 	// Read is called when Get has a result, and at the end of GetMulti once for all keys with the same result.
 	Read func(ctx context.Context, e ReadEvent)
 	// Load is called before a loader, which gets the returned context. The returned function is called after
-	// the loader, with its error; ErrNotFound is none.
+	// the loader, with its error, or with nil for ErrNotFound.
 	Load func(ctx context.Context, keys []string) (context.Context, func(err error))
 	// Update is called in the same way around a call of Update or UpdateTags, with all its attempts. OutcomeOf says
 	// what the error means.
@@ -72,7 +72,7 @@ func (r ReadResult) String() string {
 	return [readResults]string{"hit", "stale", "loaded", "shared", "without cache", "failed"}[r]
 }
 
-// UpdateOutcome is what became of an update.
+// UpdateOutcome is the outcome of an update.
 type UpdateOutcome uint8
 
 // The outcomes of updates.
@@ -88,7 +88,7 @@ func (o UpdateOutcome) String() string {
 	return [...]string{"unknown", "committed", "rolled back", "fenced", "not begun"}[o]
 }
 
-// OutcomeOf returns what became of an update that has returned err.
+// OutcomeOf returns the outcome of an update that has returned err.
 func OutcomeOf(err error) UpdateOutcome {
 	var unknown *OutcomeUnknownError
 	switch rolledBack := IsRolledBack(err); {
@@ -108,7 +108,7 @@ func OutcomeOf(err error) UpdateOutcome {
 	return UpdateUnknown
 }
 
-// Observe adds an observer, which stays as long as the client. There may be several.
+// Observe adds an observer, which stays for the lifetime of the client. There may be several.
 func (c *Client) Observe(o Observer) {
 	for {
 		old := c.observers.Load()

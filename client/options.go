@@ -10,25 +10,24 @@ import (
 	"time"
 )
 
-// Options configure a Client. The zero value is a client of the server on this machine.
+// Options configure a Client. The zero value connects to the server on this machine.
 // The default of each option is in brackets.
 type Options struct {
 	// Addr is the server's address, HOST:PORT [127.0.0.1:11211]. In a cluster, the address
 	// of any node will do: the client learns the others from it.
 	Addr string
-	// Addrs are addresses of more nodes of the same cluster, for the case that Addr cannot
+	// Addrs are addresses of more nodes of the same cluster, in case Addr cannot
 	// be reached at the start [none]. They must not belong to separate servers. While the
 	// addresses belong to several clusters the client uses none of them, and later it
-	// rejects those of another cluster than the first, with ErrOtherCluster.
+	// rejects those that belong to a different cluster than the first, with ErrOtherCluster.
 	Addrs []string
 	// Namespace is a prefix that the client puts before every key and tag that it sends, so that several
-	// applications with the same database can share a cluster [none]. It has at most 32 bytes, without blanks and control
+	// applications with the same database can share a cluster [none]. It has at most 32 bytes, without spaces or control
 	// characters. Programs without this option, such as leasectl, name keys with the prefix.
 	Namespace string
-	// MapEvery is how often a client in use reads the shard map again, besides the times
-	// when a node names another owner or a connection fails [30 s; negative: never, and a
-	// client with one address then does not look for more nodes, but lets that node
-	// forward its requests].
+	// MapEvery is how often a client in use reads the shard map again [30 s]. It also does so when a node names another
+	// owner, or a connection fails. A negative value means never: a client with one address then does not look for more
+	// nodes, and lets that node forward its requests.
 	MapEvery time.Duration
 
 	// Username and Password authenticate every new connection to a server that has
@@ -40,7 +39,7 @@ type Options struct {
 	PoolSize int
 	// WaitConns is the maximum number of connections to each node for requests that the
 	// server parks [16]. They are opened when needed, one for each key that another client is
-	// loading. For more keys, the client asks again and again.
+	// loading. For more keys, the client polls.
 	WaitConns int
 
 	// DialTimeout limits the time to open a connection [1 s].
@@ -56,7 +55,7 @@ type Options struct {
 	StallTimeout time.Duration
 	// RetryFor limits how long requests that are safe to repeat (invalidations, the start
 	// and the end of intents) are retried when the context has no deadline [10 s]. WithRetryFor says what it means for
-	// Update while the cache is away.
+	// Update while the cache is unreachable.
 	RetryFor time.Duration
 	// SettleTimeout limits how long Update tries to end the intents after the write [2 s].
 	SettleTimeout time.Duration
@@ -70,14 +69,16 @@ type Options struct {
 	Lease time.Duration
 	// Intent is the requested length of a write intent [5 s, at most 60 s].
 	Intent time.Duration
-	// Attempts is how often Update runs its write function if the fence rejects it, or if it
+	// Attempts is how many times in all Update may run its write function if the fence rejects it, or if it
 	// returns a Conflict [3].
 	Attempts int
 
 	// TTL is the time to live of values whose loader sets none [0: no limit]. Set it: it also
 	// limits how long readers get an old value after a write that bypasses the cache.
+	// A cache from cache.New ignores it, and has the option cache.TTL.
 	TTL time.Duration
 	// NegativeTTL is how long the cache keeps "not found" [0: it does not].
+	// A cache from cache.New ignores it, and has the option cache.MissingTTL.
 	NegativeTTL time.Duration
 
 	// MaxValue is the largest value accepted from the server, in bytes [64 MiB; at least

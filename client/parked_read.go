@@ -49,7 +49,7 @@ const (
 )
 
 // waitRead reads a key, and waits while another reader loads it, at most for o.Wait. If no connection
-// is idle, or the server has no room to park the request, it asks again and again.
+// is idle, or the server has no room to park the request, it polls.
 func (c *Client) waitRead(ctx context.Context, key string, o LeaseOptions, flags []byte, limit time.Duration) (LeaseResult, error) {
 	end := time.Now().Add(o.Wait)
 	for pause := minPause; ; pause = min(pause+pause/4, maxPause) {

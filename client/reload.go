@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// FromSource reads the database, whatever the cache has, and gets no lease to fill. It is for a reader that cannot use the
-// cached value, for example because a later release of the program has written it. Calls share their loads as after a miss.
+// FromSource makes a read bypass the cache: it calls the loader and does not fill the key. It is for a reader that
+// cannot use the cached value, for example because a later release of the program has written it. Calls share their
+// loads as after a miss.
 func FromSource() GetOption { return func(o *getOptions) { o.source = true } }
 
 // sourceResult is the result of a read that sends no request, because of FromSource.

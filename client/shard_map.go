@@ -13,7 +13,7 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// ErrOtherCluster means that a server belongs to another cluster than the one the
+// ErrOtherCluster means that a server belongs to a different cluster than the one the
 // client uses. It is wrapped in the TransportError of the requests that failed for
 // this reason. An invalidation in one cluster leaves the values of another unchanged, so
 // a client must not mix them.

@@ -7,15 +7,15 @@ import (
 // Stats has the counters of a client since it was created.
 type Stats struct {
 	Hits          uint64            // reads with a value, or a negative entry, from the cache
-	NegativeHits  uint64            // of Hits: negative entries
-	StaleHits     uint64            // of Hits: stale values, with WithStale
+	NegativeHits  uint64            // the part of Hits that were negative entries
+	StaleHits     uint64            // the part of Hits that were stale values, with WithStale
 	Misses        uint64            // reads that got a lease and no value
 	Refreshes     uint64            // hits that won the lease to refresh
 	Waits         uint64            // reads that waited for another reader's load
 	Bypasses      uint64            // reads from the database without a fill
 	Shared        uint64            // reads that got the result of another call's load
 	Loads         uint64            // calls of loaders
-	LoadErrors    uint64            // of Loads: failed; ErrNotFound is no failure
+	LoadErrors    uint64            // the part of Loads that failed; ErrNotFound is no failure
 	Fills         uint64            // accepted fills
 	Refused       map[Reason]uint64 // rejected fills
 	GivenBack     uint64            // released leases
@@ -23,16 +23,16 @@ type Stats struct {
 	FenceErrors   uint64            // fences that failed or have an unknown outcome
 	Invalidations uint64            // keys and tags whose invalidation was acknowledged
 	Updates       uint64            // calls of write functions
-	Committed     uint64            // of Updates: committed
-	Aborted       uint64            // of Updates: rolled back
-	FencedOff     uint64            // of Updates: rejected by the fence
-	Unknown       uint64            // of Updates: outcome unknown, intents left open
-	WithoutCache  uint64            // of Updates: written without an intent, by AllowWithoutCache
-	LeftStale     uint64            // keys of these that could not be invalidated after the write either
+	Committed     uint64            // the part of Updates that committed
+	Aborted       uint64            // the part of Updates that rolled back
+	FencedOff     uint64            // the part of Updates that the fence rejected
+	Unknown       uint64            // the part of Updates with an unknown outcome; their intents stay open
+	WithoutCache  uint64            // the part of Updates written without an intent, by AllowWithoutCache
+	LeftStale     uint64            // keys of those updates that could not be invalidated after the write either
 	Unsettled     uint64            // intents whose end was not acknowledged
 	Errors        uint64            // requests of the above without a reply, or with an error such as a value that is too large
 	Dials         uint64            // attempts to connect
-	DialErrors    uint64            // of Dials: failed
+	DialErrors    uint64            // the part of Dials that failed
 	Moved         uint64            // requests that a node directed to another node
 	Maps          uint64            // shard maps received
 }

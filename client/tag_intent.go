@@ -12,7 +12,7 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// WithTags adds tags to an update. UpdateTags says what that means.
+// WithTags adds tags to an update; see UpdateTags. It is low level: with cache.New, use Cache.Tag.
 func WithTags(tags ...string) UpdateOption {
 	return func(o *updateOptions) {
 		all := slices.Clone(tags)
@@ -31,14 +31,17 @@ func WithTags(tags ...string) UpdateOption {
 // filled. Values without tags, such as those that GetMulti stores for missing rows, need their keys. keys may be empty.
 //
 // The Guards of its Intents are the fence rows of all shards, and the transaction locks them. So the write waits for every
-// recoverer, and every recoverer for the write: use it for rare writes. All nodes must know intents on tags.
+// recoverer, and every recoverer for the write: use it for rare writes. All nodes must support intents on tags.
 //
 // Options and errors are those of Update. AllowWithoutCache concerns the keys only: without an intent on each tag, nothing
 // is written, and the error is ErrIntentUnavailable. An OutcomeUnknownError names the keys, not the tags.
 //
 // A shard has room for 16 intents on tags, and the tag of a writer that has died takes one place until the shard is fenced. If
-// there is no room for a second, a client with Options.Fencer raises the fences of all shards, one transaction for each, and
-// goes on. Without a Fencer the error is ErrIntentUnavailable, and `leasectl fence run --all` makes room.
+// a shard stays full for one second, a client with Options.Fencer raises the fences of all shards, one transaction for each, and
+// continues. Without a Fencer the error is ErrIntentUnavailable, and `leasectl fence run --all` makes room.
+//
+// UpdateTags is low level: it takes tags as they are spelled in the cache. With cache.New, use Cache.UpdateTag or
+// Cache.Tag.
 func (c *Client) UpdateTags(ctx context.Context, tags, keys []string, write WriteFunc, opts ...UpdateOption) error {
 	return c.Update(ctx, keys, write, append(slices.Clip(opts), WithTags(tags...))...)
 }

@@ -24,8 +24,11 @@ import (
 // errors.Join with one of them inside is unknown, because its other part may come from another
 // transaction. After an unknown outcome a WriteFunc must return, and not retry by itself.
 //
-// They do not count either once the function has committed a transaction: through a fence, which calls
+// These three are also ignored once the function has committed a transaction, either through a fence, which calls
 // Intents.MarkCommitted, or by another Update with ctx.
+//
+// Writing such a function by hand is low level, and needed only for a database that package sqlfence does not support.
+// The recommended form is sqlfence.Fence.Write.
 type WriteFunc func(ctx context.Context, in Intents) error
 
 // UpdateOption is an option of one call of Update.
@@ -46,16 +49,16 @@ type updateOptions struct {
 // has a little less time than that.
 func WithIntent(d time.Duration) UpdateOption { return func(o *updateOptions) { o.length = d } }
 
-// WithAttempts sets how often the write function runs if the fence rejects it, or if it returns a
+// WithAttempts sets how many times in all the write function may run if the fence rejects it, or if it returns a
 // Conflict.
 func WithAttempts(n int) UpdateOption { return func(o *updateOptions) { o.attempts = n } }
 
-// WithRetryFor sets how long Update tries to get its intents while the cache is away, or a shard has no
+// WithRetryFor sets how long Update tries to open its intents while the cache is unreachable, or a shard has no
 // owner. With 0 it tries once.
 //
 // Without this option it tries for Options.RetryFor, at most for the length of the intents, and with
 // AllowWithoutCache for RequestTimeout. This time counts from the beginning of an outage, so that only the
-// first updates wait. The later ones are decided at once.
+// first updates wait. Later ones fail, or write without the cache, at once.
 func WithRetryFor(d time.Duration) UpdateOption {
 	return func(o *updateOptions) { o.retryFor = max(d, 0) }
 }
@@ -65,10 +68,10 @@ func WithRetryFor(d time.Duration) UpdateOption {
 //
 // The caller promises that a rollback undoes everything that the write function has done to these values: it writes only
 // through the fence's transaction, never through the pool or another connection; it does not commit by itself; and all its
-// tables have transactions, which those of MyISAM, Aria and MEMORY do not. The fence cannot notice every breach. After one,
+// tables have transactions, which those of MyISAM, Aria and MEMORY do not. The fence cannot notice every broken promise. After one,
 // readers get the old value until the key is written again, or its time to live ends.
 //
-// Values are dropped all the same if they have a tag of the update, or if anything else has happened to their key meanwhile.
+// Values are still dropped if they have a tag of the update, or if anything else has happened to their key meanwhile.
 func RestoreAssumingAtomicWrite() UpdateOption { return func(o *updateOptions) { o.restore = true } }
 
 // Update writes to the database so that no reader ever gets a value older than the
@@ -77,6 +80,9 @@ func RestoreAssumingAtomicWrite() UpdateOption { return func(o *updateOptions) {
 // ones too; Announce adds those that are known only inside the transaction. Their order and repetitions
 // do not matter. A write that fails drops the cached values too, unless the call has the option
 // RestoreAssumingAtomicWrite.
+//
+// For a write that changes one value, use Update of a cache from cache.New. Call this method for a write that changes
+// several, with the keys that Cache.Key returns. In both cases, make write with sqlfence.Fence.Write.
 //
 // Errors:
 //
@@ -93,7 +99,7 @@ func RestoreAssumingAtomicWrite() UpdateOption { return func(o *updateOptions) {
 //	                        transactions was committed: the database may have changed
 //	ErrInvalid              no keys (but see OnlyAnnounced), or an intent longer than 60 s
 //
-// A panic of write counts as an unknown outcome, and continues.
+// A panic of write counts as an unknown outcome, and reaches the caller.
 func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opts ...UpdateOption) (err error) {
 	o := updateOptions{length: c.o.Intent, attempts: c.o.Attempts, retryFor: -1}
 	for _, opt := range opts {

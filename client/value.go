@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Value is the result of a loader and of a read.
+// Value is the result of a [Loader] and of the low-level reads. A cache from cache.New encodes and decodes it for you.
 type Value struct {
 	Data  []byte // owned by the receiver of the Value
 	Flags uint32 // client flags, stored with the value; the highest bit is reserved
@@ -30,6 +30,8 @@ type Value struct {
 // replied, in a goroutine of its own; the package comment has its rules. It returns
 // ErrNotFound, possibly wrapped, if there is no such value. The Tags of the Value returned
 // with it are stored with the negative entry.
+//
+// It is low level, like Client.Get. The recommended form of a loader is sqlfence.Load, passed to cache.New.
 type Loader func(ctx context.Context, key string) (Value, error)
 
 // A negative entry ("not found") is an empty value with this client flag. Other clients
@@ -47,7 +49,7 @@ func checkValue(v *Value) error {
 	return nil
 }
 
-// GetOption is an option of one call of Get or GetMulti.
+// GetOption is an option of one call of the low-level Get or GetMulti. A cache from cache.New has options of its own.
 type GetOption func(*getOptions)
 
 type getOptions struct {

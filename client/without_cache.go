@@ -9,13 +9,13 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// AllowWithoutCache lets the write go on when the cache cannot be reached, instead of
+// AllowWithoutCache lets the write proceed when the cache cannot be reached, instead of
 // failing with ErrIntentUnavailable. report, which may be nil, gets the affected keys.
 //
 // What is lost: a key that is written without an intent has, for that write, only the
 // guarantee of Invalidate. Readers that do reach the cache may get the old value from the
 // COMMIT until the cache has acknowledged the key's invalidation, which the client repeats
-// until then. If the process ends before, they may get the old value until its time to live
+// until then. If the process ends first, they may get the old value until its time to live
 // ends. This happens if only this client was cut off from the cache, and also if the cache itself
 // was down: after a clean stop it loads its saved values, and serves the old value until the
 // invalidation reaches it. Only a crash, or --warm-restart 0, makes it start empty.
@@ -31,7 +31,7 @@ import (
 // or replied to both that the key has no owner. Later updates of the same outage do not wait:
 // see WithRetryFor. The update still fails if the server serves
 // reads but rejects intents (because it has no data directory, or its disk is broken), if it
-// is of another cluster, if it rejects the password, and when ctx ends.
+// belongs to another cluster, if it rejects the password, and when ctx ends.
 func AllowWithoutCache(report *WithoutCache) UpdateOption {
 	return func(o *updateOptions) {
 		if o.without = report; report == nil {
@@ -46,8 +46,8 @@ type WithoutCache struct {
 	// Keys are the keys that were written without an intent.
 	Keys []string
 	// Stale are those of Keys that were not invalidated yet when Update returned: the cache may
-	// still return their old values. The client goes on until the cache has acknowledged it, or
-	// until Close. A program that ends before can leave it to another one, which calls Invalidate;
+	// still return their old values. The client retries until the cache has acknowledged them, or
+	// until Close. A program that ends earlier can leave them to another one, which calls Invalidate;
 	// after an OutcomeUnknownError, only once the transaction has certainly ended.
 	Stale []string
 }

@@ -125,7 +125,7 @@ func TestSchedule_H16_WithoutCache_RestartedServerIsEmpty(t *testing.T) {
 //	the missing intent. 4: it expires. R gets a lease in doubt and fences: this waits for
 //	W's transaction, and R reads v2.
 //
-// If W had not locked the row, R would fill v1 for good. SQLite has only one writer at a time,
+// If W had not locked the row, R would fill v1, and it would stay. SQLite has only one writer at a time,
 // but PostgreSQL has many.
 func TestSchedule_H16_WithoutCache_FenceWaitsForUnknownCommit(t *testing.T) {
 	t.Parallel()

@@ -19,10 +19,11 @@ type Cache[K comparable, V any] struct {
 	err  error              // what was wrong with the arguments of New
 }
 
-// New returns a cache of the values that load reads from the database, one at a time. kind names them in the cache, and must
-// be theirs alone. An id is a string, an integer, an array such as a UUID, a struct of these, or has a method MarshalText.
+// New returns a cache of the values that load reads from the database, one at a time. Make load with sqlfence.Load.
+// kind is the prefix of their keys; no other type of value may use it. An id is a string, an integer, an array such as
+// a UUID, a struct of these, or a type with a method MarshalText.
 //
-// If the arguments are wrong, each call returns the error, which wraps client.ErrInvalid.
+// If the arguments are invalid, each call of the cache returns an error that wraps client.ErrInvalid.
 func New[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, id K) (V, error), options ...Option) *Cache[K, V] {
 	return NewBatch(c, kind, func(ctx context.Context, ids []K) (map[K]V, error) {
 		found, failed := make(map[K]V, len(ids)), make(idErrors[K])
@@ -45,8 +46,9 @@ func New[K comparable, V any](c *client.Client, kind string, load func(ctx conte
 	}, options...)
 }
 
-// NewBatch is New with a load that reads many rows by one query, for GetMany. It returns them under the ids that it was
-// given; one that is not in the map is missing in the database. See ByID.
+// NewBatch is New with a loader that reads many rows in one query. Use it if the program calls GetMany; sqlfence.Load
+// makes such a loader too. load returns the rows by their ids, for example with ByID. An id that is not in the map is
+// missing in the database.
 func NewBatch[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, ids []K) (map[K]V, error), options ...Option) *Cache[K, V] {
 	cache := &Cache[K, V]{client: c, query: load, settings: defaults()}
 	for _, option := range options {
@@ -68,7 +70,7 @@ func NewBatch[K comparable, V any](c *client.Client, kind string, load func(ctx 
 	return cache
 }
 
-// ByID makes the map that a load of NewBatch returns.
+// ByID returns rows as a map by id, which is what the loader of NewBatch returns.
 func ByID[K comparable, V any](rows []V, id func(row V) K) map[K]V {
 	found := make(map[K]V, len(rows))
 	for _, row := range rows {
@@ -77,16 +79,17 @@ func ByID[K comparable, V any](rows []V, id func(row V) K) map[K]V {
 	return found
 }
 
-// Tagged returns the cache with tags for its values: Update and InvalidateTag void all values with a tag, whatever their
-// kind. A value has at most eight tags. A missing row has none. All instances of a program must use the same function.
+// Tagged returns a copy of the cache that stores each value with tags. UpdateTag, InvalidateTag and Update with the
+// option Tag invalidate all values with a tag, whatever their kind. A value has at most eight tags. A missing row has
+// none. All instances of a program must use the same function.
 func (c *Cache[K, V]) Tagged(tags func(id K, value V) []string) *Cache[K, V] {
 	tagged := *c
 	tagged.tags = tags
 	return &tagged
 }
 
-// Get returns a row, from the cache or the database. The error is ErrNotFound if there is none, or that of the loader.
-// client.Client.Get has more.
+// Get returns a row, from the cache or the database. The error is ErrNotFound if there is no such row, or the error of
+// the loader. See [client.Client.Get] for shared loads and the other errors.
 func (c *Cache[K, V]) Get(ctx context.Context, id K) (none V, err error) {
 	key, err := c.key(id)
 	if err != nil {
@@ -111,11 +114,12 @@ func (c *Cache[K, V]) Get(ctx context.Context, id K) (none V, err error) {
 	return c.getUnusable(ctx, wanted[K]{key: key, id: id, why: err}, is)
 }
 
-// Update changes a row in the database, so that no reader ever gets a value older than the committed one. Its write and its
-// errors are those of client.Client.Update, and ErrNotFound if write returns sql.ErrNoRows. An INSERT and a DELETE are updates, too.
+// Update changes a row in the database, so that no reader ever gets a value older than the committed one. Make write
+// with sqlfence.Fence.Write. An INSERT and a DELETE are updates, too. The errors are those of [client.Client.Update],
+// and ErrNotFound if write returns sql.ErrNoRows.
 //
-// With the option Tag, all values with a tag are void as well, in all kinds. A write that fails drops the value too, unless it
-// has the option client.RestoreAssumingAtomicWrite.
+// The option Tag also invalidates all values with a tag, whatever their kind. A write that fails drops the value too,
+// unless it has the option client.RestoreAssumingAtomicWrite.
 func (c *Cache[K, V]) Update(ctx context.Context, id K, write client.WriteFunc, options ...client.UpdateOption) error {
 	key, err := c.key(id)
 	if err != nil {
@@ -143,7 +147,8 @@ func (c *Cache[K, V]) Tag(tags ...string) client.UpdateOption {
 	return client.WithTags(c.keys.tags(tags)...)
 }
 
-// Invalidate drops values. A writer without Update calls it after its commit. client.Client.Invalidate has more.
+// Invalidate drops values. A writer that does not use Update calls it after its commit. See [client.Client.Invalidate]
+// for retries and errors.
 func (c *Cache[K, V]) Invalidate(ctx context.Context, ids ...K) error {
 	var keys []string
 	var wrong error
@@ -169,7 +174,8 @@ func (c *Cache[K, V]) InvalidateTag(ctx context.Context, tag string) error {
 	return c.client.InvalidateTag(ctx, c.keys.tags([]string{tag})[0])
 }
 
-// Key returns the key of an id, for calls of package client. If the id has none, the key is empty, and these calls fail.
+// Key returns the key of an id, for calls of package client such as an Update of several values. If the id is invalid,
+// the key is empty, and those calls fail.
 func (c *Cache[K, V]) Key(id K) string {
 	key, _ := c.key(id) // an empty key is ErrInvalid everywhere
 	return key

@@ -41,7 +41,7 @@ func Gob() Option {
 }
 
 // Codec replaces JSON, for example by msgpack.Marshal and msgpack.Unmarshal. unmarshal gets a pointer to a value or, if
-// the values are pointers, such a pointer. So this is for all messages of protobuf:
+// the values are pointers, such a pointer. For example, for protobuf messages:
 //
 //	cache.Codec(
 //		func(m any) ([]byte, error) { return proto.Marshal(m.(proto.Message)) },
@@ -108,7 +108,7 @@ func (s *settings) isAhead(v client.Value) bool {
 	return flags&^maskVersion == flagVersion && flags > s.flags()
 }
 
-// decodeWithin is decode, but a codec of the program cannot keep it beyond the end of ctx. That costs a goroutine.
+// decodeWithin is decode, but runs a custom codec in a goroutine, so that it can return when ctx ends.
 func decodeWithin[V any](ctx context.Context, s *settings, v client.Value) (V, layout, error) {
 	if !s.codec.foreign || ctx.Done() == nil {
 		return decode[V](s, v)

@@ -14,10 +14,10 @@ var (
 	// ErrNotFound means that there is no such row. It is client.ErrNotFound.
 	ErrNotFound = client.ErrNotFound
 
-	// ErrCodec means that a loaded value cannot be encoded, or not decoded afterwards.
+	// ErrCodec means that a loaded value cannot be encoded, or cannot be decoded again.
 	ErrCodec = errors.New("leasecache: the codec cannot store this value")
 
-	// ErrPanic means that a loader or codec panicked. The text has the stack.
+	// ErrPanic means that a loader or codec panicked. The text includes the stack.
 	ErrPanic = errors.New("leasecache: panic")
 )
 

@@ -75,7 +75,7 @@ func selectProducts(ctx context.Context, db *sql.DB, where string, arg any) (lis
 	return list, rows.Err()
 }
 
-// Values live for ten minutes, so a write past the cache, such as an UPDATE in psql, is seen after that time at the latest.
+// Values live for ten minutes, so a write that bypasses the cache, such as an UPDATE in psql, is seen after that time at the latest.
 func ExampleNew() {
 	db, _, c, done := openShop()
 	defer done()

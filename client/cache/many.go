@@ -10,8 +10,9 @@ import (
 	"github.com/leasecache/leasecache/client"
 )
 
-// GetMany returns the rows of many ids, without those that do not exist. It calls the loader once for all that the cache does
-// not have. With an error, the map has the rows that could be read: one that cannot be loaded does not keep the others out.
+// GetMany returns the rows of many ids, and omits those that do not exist. With NewBatch, one call of the loader reads
+// all rows that are not cached. After an error, the map still has the rows that could be read: a row that cannot be
+// loaded does not affect the others.
 func (c *Cache[K, V]) GetMany(ctx context.Context, ids []K) (map[K]V, error) {
 	r := reading[K, V]{c: c, found: make(map[K]V, len(ids))}
 	want := make([]wanted[K], 0, len(ids))

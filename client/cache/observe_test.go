@@ -34,7 +34,7 @@ func TestObserversGetTheKind(t *testing.T) {
 	}, reads)
 }
 
-// TestFreshnessChecks finds a write past the cache, and takes no value of another release for old.
+// TestFreshnessChecks finds a write that bypasses the cache, and takes no value of another release for old.
 func TestFreshnessChecks(t *testing.T) {
 	c := connect(t, testnode.Start(t))
 	rows := newTable(sql.ErrNoRows, pencil)

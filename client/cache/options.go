@@ -23,22 +23,22 @@ func defaults() settings {
 	return settings{ttl: 10 * time.Minute, missing: 10 * time.Second, codec: jsonCodec}
 }
 
-// TTL sets how long a value lives, in whole seconds, or in milliseconds below one [10 min]. It also limits how long readers get an old value after a
-// write that bypasses the cache.
+// TTL sets the time to live of a value [10 min]. It counts in whole seconds, or in milliseconds below one second. It
+// also limits how long readers get an old value after a write that bypasses the cache.
 func TTL(d time.Duration) Option { return func(s *settings) { s.ttl = d } }
 
 // MissingTTL sets how long the cache remembers that a row is missing [10 s; 0: not at all].
 func MissingTTL(d time.Duration) Option { return func(s *settings) { s.missing = d } }
 
-// StaleFor lets readers have a value for so long after Invalidate, while one of them loads the new one [0: no reader gets
-// an invalidated value]. After Update, no reader ever gets the old value.
+// StaleFor lets readers get the old value for d after Invalidate, while one of them loads the new one [0: no reader
+// gets an invalidated value]. After Update, no reader ever gets the old value.
 func StaleFor(d time.Duration) Option { return func(s *settings) { s.stale = d } }
 
-// Version is the number of the layout of the values [0]. Raise it when the type or the codec changes so that older values
+// Version sets the version of the values' format [0]. Raise it when the type or the codec changes so that older values
 // would be misread.
 func Version(n uint16) Option { return func(s *settings) { s.version = n } }
 
-// Compress compresses encoded values of more than so many bytes, if that makes them smaller [never].
+// Compress compresses encoded values that are larger than above bytes, if that makes them smaller [never].
 func Compress(above int) Option { return func(s *settings) { s.compress = max(above, 1) } }
 
 func (s *settings) check() error {

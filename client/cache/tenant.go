@@ -2,7 +2,8 @@ package cache
 
 import "context"
 
-// Tenant returns the cache of one tenant, whose keys and tags are its own. Loaders and write functions get the name by TenantOf.
+// Tenant returns the cache of one tenant, which has its own keys and tags. Loaders and write functions get the tenant's
+// name from TenantOf.
 func (c *Cache[K, V]) Tenant(name string) *Cache[K, V] {
 	own := *c
 	if own.err == nil {

@@ -26,7 +26,7 @@ func TestWriteKnowsItsTenant(t *testing.T) {
 	require.Equal(t, []string{"acme", "acme"}, got)
 }
 
-// In the cache, the tags of a tenant, long tags and those with blanks have other names.
+// In the cache, the tags of a tenant, long tags and those with spaces have other names.
 func TestUpdateTag(t *testing.T) {
 	db := newTable(sql.ErrNoRows)
 	products := cache.New(connect(t, testnode.Start(t)), "product", db.one).Tagged(func(_ int64, p product) []string { return []string{p.Category} })

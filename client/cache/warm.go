@@ -9,8 +9,8 @@ import (
 	"github.com/leasecache/leasecache/client"
 )
 
-// Warm reads ids into the cache, at most rate of them in a second. It calls progress, if there is one, with the number of ids
-// that are done. After an error, the rest can be warmed later: ids[done:].
+// Warm reads ids into the cache, at most rate ids per second. It calls progress, if given, with the number of ids that
+// are done. After an error, call Warm with ids[done:] to continue.
 func (c *Cache[K, V]) Warm(ctx context.Context, ids []K, rate int, progress ...func(done int)) error {
 	if rate <= 0 {
 		return fmt.Errorf("%w: the rate must be positive, but is %d", client.ErrInvalid, rate)

@@ -1,4 +1,4 @@
-// Package clientotel has spans and metrics of a Leasecache client for OpenTelemetry:
+// Package clientotel exports the spans and metrics of a Leasecache client to OpenTelemetry:
 //
 //	clientotel.Observe(c, clientotel.Options{})
 //

@@ -88,7 +88,7 @@ type attributeSets struct {
 	all map[[3]string]metric.MeasurementOption
 }
 
-const maxSets = 1000 // the nodes of a cluster may get new addresses again and again
+const maxSets = 1000 // the nodes of a cluster may keep changing their addresses
 
 func (s *attributeSets) get(key [3]string, build func() metric.MeasurementOption) metric.MeasurementOption {
 	s.mu.RLock()

@@ -1,4 +1,4 @@
-// Package clientprom has the metrics of a Leasecache client for Prometheus:
+// Package clientprom exports the metrics of a Leasecache client to Prometheus:
 //
 //	prometheus.MustRegister(clientprom.New(c))
 //
@@ -134,8 +134,8 @@ func (m *collector) compared(_ context.Context, _ string, staleFor time.Duration
 	}
 }
 
-// knownLabels limits the values of a label, each of which has a series for good. The nodes of a cluster may get new
-// addresses again and again, and a program may make the names of its kinds from its data.
+// knownLabels limits the values of a label, each of which has a series forever. The nodes of a cluster may keep changing
+// their addresses, and a program may make the names of its kinds from its data.
 type knownLabels struct {
 	most int
 	mu   sync.RWMutex

@@ -17,7 +17,7 @@ import (
 	"github.com/leasecache/leasecache/shard/single"
 )
 
-// New returns a client of a new cache. With a fence, it is the client's, and is installed.
+// New returns a client of a new cache. If a fence is given, New installs it and sets it as the client's Fencer.
 func New(t testing.TB, fence ...client.Fencer) *client.Client {
 	t.Helper()
 	var o client.Options
@@ -79,8 +79,8 @@ func Start(t testing.TB) *Cache {
 	return c
 }
 
-// Client returns a new client. Its addresses and its Dial are those of the cache, whatever o has. If o.Fencer has a method
-// Install, as those of sqlfence have, the database gets the fence's rows for this cache.
+// Client returns a new client. It replaces the addresses and Dial in o with those of the cache. If o.Fencer has a method
+// Install, as the fences of sqlfence do, Client installs the fence's rows for this cache.
 func (c *Cache) Client(o client.Options) *client.Client {
 	c.t.Helper()
 	o.Addr, o.Addrs, o.Dial = "clienttest:11211", nil, c.network.dial
@@ -123,8 +123,8 @@ func (c *Cache) Addr() string {
 	return c.addr
 }
 
-// Advance moves the clock of the cache ahead, never back. When it returns, the values, leases and intents whose time has
-// come have expired. Clients do not notice that, like a process that was paused: they go on with an expired lease
+// Advance moves the clock of the cache ahead, never back. When it returns, the values, leases and intents that were due
+// have expired. Clients do not notice that: like a process that was paused, they continue with an expired lease
 // or intent.
 func (c *Cache) Advance(by time.Duration) { c.server.AdvanceClock(by) }
 

@@ -9,9 +9,9 @@ import (
 	"github.com/leasecache/leasecache/client"
 )
 
-// Faults are what goes wrong between clients and the cache. The zero value is nothing.
+// Faults are failures of the network between the clients and the cache. The zero value means no faults.
 type Faults struct {
-	// Away cuts all connections, and refuses new ones.
+	// Away makes the cache unreachable: it cuts all connections, and refuses new ones.
 	Away bool
 	// LoseReplies cuts a connection when its request has been executed. So the outcome is unknown to the client.
 	LoseReplies bool
@@ -19,7 +19,7 @@ type Faults struct {
 	Delay time.Duration
 }
 
-// SetFaults replaces the faults. If there are none any more, it returns when all clients from [Cache.Client] reach the
+// SetFaults replaces the faults. If f has none, it returns when all clients from [Cache.Client] reach the
 // cache again. After a long outage that can take two seconds, because clients then try less often.
 func (c *Cache) SetFaults(f Faults) {
 	changed := c.network.set(f)

@@ -1,7 +1,7 @@
 // Package clienttls connects a client to its servers with TLS:
 //
 //	dial, err := clienttls.FromDir("/etc/shop/leasecache")
-//	c, err := client.New(client.Options{Addr: "cache.example.com:11211", Dial: dial, TTL: time.Hour}) // the TTL is for writes past the client
+//	c, err := client.New(client.Options{Addr: "cache.example.com:11211", Dial: dial, TTL: time.Hour}) // the TTL is for writes that bypass the client
 //
 // It is a package of its own because TLS adds megabytes to a program. Errors that the settings of
 // client or server cause match [client.ErrTLS].

@@ -2,26 +2,36 @@
 // with which the database itself rejects a writer whose intent has expired.
 //
 //	fence := sqlfence.Postgres(db, sqlfence.Options{})
-//	err = fence.Install(ctx, cluster.ID, cluster.Shards)   // once, or leasectl fence install
-//	c, err := client.New(client.Options{Fencer: fence, TTL: time.Hour}) // the TTL is for writes past the client
-//	v, err := c.Get(ctx, key, fence.Loader(func(ctx context.Context, tx sqlfence.Tx, key string) (client.Value, error) {
+//	c, err := client.New(client.Options{Fencer: fence})
+//	cluster, err := c.Cluster(ctx)
+//	err = fence.Install(ctx, cluster.ID, cluster.Shards) // once, or by `leasectl fence install`
+//
+//	products := cache.New(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (Product, error) {
 //		…
 //	}))
-//	err = c.Update(ctx, keys, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
+//	p, err := products.Get(ctx, 7)
+//	err = products.Update(ctx, 7, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
 //		_, err := tx.ExecContext(ctx, "UPDATE …")
 //		return err
 //	}))
 //
-// It uses database/sql and imports no driver. It recognizes a driver's errors by their SQLSTATE
+// The package uses database/sql and imports no driver. It recognizes a driver's errors by their SQLSTATE
 // (a method SQLState() string), their SQLite code (a method Code() int) or their MySQL number (a
 // field Number). Package pgxfence does the same for pgx without database/sql. Package fencetest
 // tests a database and its driver.
 //
-// # Who begins the transaction
+// # Which form to use
 //
-//	Fence.Write     the fence. Its Conn is what the queries of sqlc, GORM and bun take
-//	WriteTx         the fence, by the BeginTx of sqlx, bun or ent, for a transaction of their type
-//	Fence.WriteVia  the program, which also commits
+// Read with [Load] and write with [Fence.Write]. The [Conn] that they pass works with plain SQL, and with the queries
+// of sqlc, GORM and bun. The other forms are for these cases:
+//
+//   - [WriteTx]: an ORM needs a transaction of its own type, as sqlx, bun and ent do.
+//   - [Fence.WriteVia]: an ORM or a middleware begins and commits the transaction itself.
+//   - Package pgxfence: the program uses pgx without database/sql. Its Fence.Batch and Fence.Exec are the fast path
+//     for PostgreSQL, with fewer round trips.
+//
+// [Fence.InTx], [Fence.Loader] and [Fence.Read] are low level, for programs that use package client without package
+// cache.
 //
 // Update must enclose the outermost transaction. Keys that become known inside it are added by client.Announce.
 //
@@ -43,11 +53,11 @@
 // for COMMIT too, and return its error while the server commits. Both cases may return
 // sql.ErrTxDone.
 //
-// So InTx begins the transaction with a context that does not end by itself. The caller's context
+// So the fence begins the transaction with a context that does not end by itself. The caller's context
 // ends only the statements before COMMIT. COMMIT has its own timeout, Options.CommitTimeout; after
 // it the outcome is unknown. Every error before COMMIT means a certain rollback, even if ROLLBACK
 // could not be sent, because a database does not commit without COMMIT. After COMMIT was sent, only
-// the reply of the database counts, and a FATAL error of PostgreSQL is no such reply.
+// the reply of the database counts, and a FATAL error of PostgreSQL does not count as a reply.
 //
-// The exception are tables of MySQL and MariaDB that have no transactions; see MySQL.
+// Tables of MySQL and MariaDB without transactions are the exception; see [MySQL].
 package sqlfence

@@ -15,10 +15,10 @@ type Options struct {
 	// LockTimeout limits how long Fence waits for the writers of a shard [4 s, less than the
 	// shortest lease in doubt].
 	LockTimeout time.Duration
-	// CommitTimeout limits the COMMIT of InTx; after it the outcome is unknown [10 s]. If a
+	// CommitTimeout limits the COMMIT of a write; after it the outcome is unknown [10 s]. If a
 	// driver cannot cancel a COMMIT, the network's timeouts apply.
 	CommitTimeout time.Duration
-	// Isolation is the isolation level of InTx on PostgreSQL, MySQL and MariaDB [the database's
+	// Isolation is the isolation level of writes on PostgreSQL, MySQL and MariaDB [the database's
 	// default]. The fence works with every level.
 	Isolation sql.IsolationLevel
 	// Schema is the schema of the table leasecache_fence on PostgreSQL [the one that search_path
@@ -32,7 +32,7 @@ type Options struct {
 
 // Tx is the transaction for a write or a load. Do not keep it, and do not send BEGIN, COMMIT,
 // ROLLBACK or PREPARE TRANSACTION through it. Rows that are still open at its end are closed. Until then,
-// only SQLite takes other statements.
+// only SQLite accepts other statements.
 type Tx interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
@@ -139,7 +139,7 @@ func (f *Fence) Installed(ctx context.Context, cluster string, shards uint32) er
 	return nil
 }
 
-// Retire rejects all writers of a cluster for good, after those that have checked the fence have ended.
+// Retire permanently rejects all writers of a cluster, after those that have checked the fence have ended.
 // It is for a cluster that has lost its data directories, and with them the knowledge of its writers: its
 // successor, which has another id, may fill values only after that. A person must decide this, and no
 // client does it by itself. It returns nil only if the database has acknowledged the commit.
@@ -169,7 +169,9 @@ func (f *Fence) Retire(ctx context.Context, cluster string) error {
 // If ctx has ended, the error matches ctx.Err() and wraps the driver's error.
 //
 // If an earlier transaction under the same intents had an unknown outcome, InTx does nothing and
-// returns an error. A panic of fn rolls back and continues.
+// returns an error. A panic of fn rolls back, and then reaches the caller.
+//
+// InTx is low level, for a client.WriteFunc that needs its Intents. The recommended form is [Fence.Write].
 func (f *Fence) InTx(ctx context.Context, in client.Intents, fn func(tx Tx) error) error {
 	return f.inTx(ctx, in, func(tx Conn) error { return fn(tx) })
 }
@@ -184,6 +186,8 @@ func (f *Fence) inTx(ctx context.Context, in client.Intents, fn func(tx Conn) er
 // Fence raises the row of a shard to at least token, after all writers that have checked the row have
 // ended. It returns nil only if the database has acknowledged the commit. Do not call it while the
 // caller has an open transaction on the shard: it would wait for that until LockTimeout.
+//
+// It is low level: a client calls it through Options.Fencer.
 func (f *Fence) Fence(ctx context.Context, cluster string, shard uint32, token uint64) error {
 	if err := rules.Token(token); err != nil {
 		return err
@@ -193,6 +197,9 @@ func (f *Fence) Fence(ctx context.Context, cluster string, shard uint32, token u
 
 // Read runs fn in a read-only transaction with a new snapshot, as a loader needs it. It returns ErrReplica,
 // and does not call fn, if the server is a replica.
+//
+// Read is low level, for a client.Loader or client.MultiLoader written by hand. The recommended form is [Load] with
+// cache.New.
 func (f *Fence) Read(ctx context.Context, fn func(tx Tx) error) error {
 	return f.d.read(ctx, func(tx Conn) error { return fn(tx) })
 }
@@ -200,6 +207,8 @@ func (f *Fence) Read(ctx context.Context, fn func(tx Tx) error) error {
 // Loader returns a loader for client.Get that calls fn with a transaction to read in. The transaction
 // has a new snapshot, opened after the server has replied and, for a lease in doubt, after the fence
 // was committed. ctx cancels the statements of fn.
+//
+// Loader is low level, for raw bytes under your own keys. The recommended form is [Load] with cache.New.
 func (f *Fence) Loader(fn func(ctx context.Context, tx Tx, key string) (client.Value, error)) client.Loader {
 	return func(ctx context.Context, key string) (v client.Value, err error) {
 		err = f.Read(ctx, func(tx Tx) error {

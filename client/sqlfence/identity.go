@@ -11,7 +11,7 @@ import (
 )
 
 // Identity returns a random number that Install has stored in the fence's table. Replicas, backups and copies of the
-// database have the same one. It is empty if the table was made by an older release: Install adds it.
+// database have the same one. It is empty if an older release created the table; Install then adds the number.
 func (f *Fence) Identity(ctx context.Context) (string, error) {
 	id, err := f.d.identity(ctx)
 	if err != nil {

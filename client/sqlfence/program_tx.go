@@ -25,15 +25,18 @@ type Transaction interface {
 	Rollback() error
 }
 
-// WriteTx returns a write function for client.Update that runs fn in a transaction of a package on top of database/sql, and
-// commits it. begin is the method of its database that returns such a transaction:
+// WriteTx is for an ORM or another package on top of database/sql that needs a transaction of its own type, as sqlx,
+// bun and ent do. Otherwise use [Fence.Write].
 //
-//	err := c.Update(ctx, keys, sqlfence.WriteTx(fence, db.BeginTxx, func(ctx context.Context, tx *sqlx.Tx) error {
+// It returns a write function for Update that runs fn in such a transaction, and commits it. begin is the package's
+// method that begins one:
+//
+//	err := products.Update(ctx, id, sqlfence.WriteTx(fence, db.BeginTxx, func(ctx context.Context, tx *sqlx.Tx) error {
 //		_, err := tx.NamedExecContext(ctx, "UPDATE product SET price = :price WHERE id = :id", product)
 //		return err
 //	}))
 //
-// With bun and ent it is BeginTx. A commit hook of ent must not return an error of another transaction.
+// With bun and ent, begin is BeginTx. A commit hook of ent must not return an error of another transaction.
 //
 // With MariaDB, MySQL and SQLite, fn must return the first error of a statement: the database may have rolled back, and
 // would commit later statements one by one. Fence.Write prevents that.
@@ -64,10 +67,12 @@ func WriteTx[T Transaction](f *Fence, begin func(context.Context, *sql.TxOptions
 // transaction must be rolled back; otherwise it must be committed next.
 type Check func(tx ExecQuerier, write func() error) error
 
-// WriteVia returns a write function for client.Update whose transaction begins and ends elsewhere, for example in the
-// middleware of a framework. fn calls check once, as the first statement of the outermost transaction:
+// WriteVia is for a transaction that an ORM or the middleware of a framework begins and commits itself. Otherwise use
+// [Fence.Write], which can tell the outcome in more cases.
 //
-//	err := c.Update(ctx, keys, fence.WriteVia(func(ctx context.Context, check sqlfence.Check) error {
+// It returns a write function for Update. fn calls check once, as the first statement of the outermost transaction:
+//
+//	err := products.Update(ctx, id, fence.WriteVia(func(ctx context.Context, check sqlfence.Check) error {
 //		return db.WithContext(ctx).Transaction(func(tx *gorm.DB) error {
 //			return check(tx.Statement.ConnPool, func() error { return tx.Save(&product).Error })
 //		})

@@ -6,24 +6,31 @@ import (
 	"github.com/leasecache/leasecache/client"
 )
 
-// Write returns a write function for client.Update that calls fn in a transaction, as InTx does:
+// Write is the recommended way to write. It returns a write function for Update, of a cache or of the client, that
+// begins a transaction, checks the fence, calls fn and commits:
 //
-//	err := c.Update(ctx, keys, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
+//	err := products.Update(ctx, id, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
 //		return queries.New(tx).SetPrice(ctx, id, price)
 //	}))
 //
-// ctx ends before the intents expire. Pass it to all statements.
+// If fn returns an error or panics, the transaction is rolled back. fn may run more than once, each time in a new
+// transaction: Update retries after a deadlock, a serialization failure or a rejection by the fence. ctx ends before
+// the intents expire; pass it to all statements. [Fence.InTx] lists the errors.
 func (f *Fence) Write(fn func(ctx context.Context, tx Conn) error) client.WriteFunc {
 	return func(ctx context.Context, in client.Intents) error {
 		return f.inTx(ctx, in, func(tx Conn) error { return fn(ctx, tx) })
 	}
 }
 
-// Load returns a function that calls fn in a transaction to read in, as Fence.Read does:
+// Load is the recommended way to read. It returns a loader for cache.New or cache.NewBatch that calls fn in a
+// transaction with a new snapshot:
 //
-//	load := sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (Product, error) {
+//	products := cache.New(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (Product, error) {
 //		return queries.New(tx).GetProduct(ctx, id)
-//	})
+//	}))
+//
+// fn must only read, and only through tx. If the server is a replica, the loader returns ErrReplica and does not call
+// fn.
 func Load[K, V any](f *Fence, fn func(ctx context.Context, tx Conn, id K) (V, error)) func(context.Context, K) (V, error) {
 	return func(ctx context.Context, id K) (v V, err error) {
 		err = f.d.read(ctx, func(tx Conn) error {

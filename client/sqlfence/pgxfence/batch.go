@@ -8,10 +8,11 @@ import (
 	"github.com/leasecache/leasecache/client"
 )
 
-// Batch is Write for statements that are known before the transaction begins. They are sent together with BEGIN and the check
-// of the fence, so the write takes two round trips, whatever their number:
+// Batch is a fast path for statements that are known before the transaction begins. Use it when round trips matter, and
+// otherwise [Fence.Write]. The statements are sent together with BEGIN and the check of the fence, so the write takes two round
+// trips, whatever their number:
 //
-//	err := c.Update(ctx, keys, fence.Batch(func(b *pgx.Batch) {
+//	err := stock.Update(ctx, id, fence.Batch(func(b *pgx.Batch) {
 //		b.Queue("UPDATE stock SET n = n - 1 WHERE id = $1", id)
 //	}))
 //

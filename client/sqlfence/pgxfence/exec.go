@@ -13,10 +13,10 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 )
 
-// Exec is Write for one statement whose result is not needed. It is sent together with BEGIN, the check of the fence and COMMIT,
-// so the write takes one round trip:
+// Exec is a fast path for one statement whose result is not needed. Use it when round trips matter, and otherwise [Fence.Write].
+// The statement is sent together with BEGIN, the check of the fence and COMMIT, so the write takes one round trip:
 //
-//	err := c.Update(ctx, keys, fence.Exec("UPDATE product SET price = $1 WHERE id = $2", price, id))
+//	err := products.Update(ctx, id, fence.Exec("UPDATE product SET price = $1 WHERE id = $2", price, id))
 //
 // The errors are those of InTx. But COMMIT is under way from the start, as without an explicit transaction. So if the context ends or
 // the connection is lost while the statement runs, the outcome is unknown, and the keys are not cached until their intents have

@@ -1,14 +1,19 @@
-// Package pgxfence keeps the fence of a Leasecache cluster in PostgreSQL, for programs that use pgx
-// without database/sql. It differs from package sqlfence only in the types, and uses the same rows.
+// Package pgxfence keeps the fence of a Leasecache cluster in PostgreSQL, for programs that use pgx without
+// database/sql. It has the types of pgx where package sqlfence has those of database/sql, and uses the same rows. As
+// there, the recommended way is cache.New with [Load] and [Fence.Write]:
 //
 //	fence := pgxfence.New(pool, sqlfence.Options{})
-//	c, err := client.New(client.Options{Fencer: fence, TTL: time.Hour}) // the TTL is for writes past the client
-//	err = c.Update(ctx, keys, func(ctx context.Context, in client.Intents) error {
-//		return fence.InTx(ctx, in, func(tx pgx.Tx) error {
-//			_, err := tx.Exec(ctx, "UPDATE …")
-//			return err
-//		})
-//	})
+//	c, err := client.New(client.Options{Fencer: fence})
+//	products := cache.New(c, "product", pgxfence.Load(fence, func(ctx context.Context, tx pgx.Tx, id int64) (Product, error) {
+//		…
+//	}))
+//	err = products.Update(ctx, 7, fence.Write(func(ctx context.Context, tx pgx.Tx) error {
+//		_, err := tx.Exec(ctx, "UPDATE …")
+//		return err
+//	}))
+//
+// [Fence.Batch] and [Fence.Exec] are the fast path: they save round trips if the statements are known in advance.
+// [Fence.InTx], [Fence.Loader] and [Fence.Read] are low level.
 package pgxfence
 
 import (
@@ -123,8 +128,10 @@ func (f *Fence) Identity(ctx context.Context) (id string, err error) {
 // be the context of the write function. fn must not commit, roll back or keep the transaction;
 // tx.Begin creates a savepoint, as usual.
 //
-// The errors are those of sqlfence.Fence.InTx, meant for client.Update. A panic of fn rolls back and
-// continues.
+// The errors are those of sqlfence.Fence.InTx, meant for client.Update. A panic of fn rolls back, and
+// then reaches the caller.
+//
+// InTx is low level, for a client.WriteFunc that needs its Intents. The recommended form is [Fence.Write].
 func (f *Fence) InTx(ctx context.Context, in client.Intents, fn func(tx pgx.Tx) error) error {
 	return f.write(ctx, in, f.begin, fn)
 }
@@ -190,8 +197,9 @@ func (f *Fence) inTx(ctx context.Context, in client.Intents, begin beginFunc, fn
 // rolledBack reports whether an error of COMMIT means a rollback.
 func (f *Fence) rolledBack(err error) bool { return pgsql.RolledBack(err, f.o.RolledBack) }
 
-// Write returns a write function for client.Update that calls fn in a transaction, as InTx does. The queries that sqlc
-// generates for pgx take the transaction.
+// Write is sqlfence.Fence.Write for pgx, and the recommended way to write with it. It returns a write function for
+// Update that calls fn in a transaction; [Fence.InTx] has the rules and the errors. The queries that sqlc generates for
+// pgx accept the transaction.
 func (f *Fence) Write(fn func(ctx context.Context, tx pgx.Tx) error) client.WriteFunc {
 	return func(ctx context.Context, in client.Intents) error {
 		return f.InTx(ctx, in, func(tx pgx.Tx) error { return fn(ctx, tx) })
@@ -208,7 +216,7 @@ func (f *Fence) Fence(ctx context.Context, cluster string, shard uint32, token u
 	}))
 }
 
-// Retire rejects all writers of a cluster for good, as sqlfence.Fence.Retire does.
+// Retire permanently rejects all writers of a cluster, as sqlfence.Fence.Retire does.
 func (f *Fence) Retire(ctx context.Context, cluster string) error {
 	err := f.change(ctx, func(s session) error { return f.schema.Retire(ctx, s, cluster) })
 	if err != nil {
@@ -232,6 +240,9 @@ func (f *Fence) change(ctx context.Context, fn func(session) error) error {
 
 // Read runs fn in a read-only transaction with a new snapshot, as a loader needs it. It returns
 // sqlfence.ErrReplica, and does not call fn, if the server is a replica.
+//
+// Read is low level, for a client.Loader or client.MultiLoader written by hand. The recommended form is [Load] with
+// cache.New.
 func (f *Fence) Read(ctx context.Context, fn func(tx pgx.Tx) error) error {
 	conn, err := f.pool.Acquire(ctx)
 	if err != nil {
@@ -250,6 +261,8 @@ func (f *Fence) Read(ctx context.Context, fn func(tx pgx.Tx) error) error {
 // Loader returns a loader for client.Get that calls fn with a transaction to read in. The transaction
 // has a new snapshot, opened after the server has replied and, for a lease in doubt, after the fence
 // was committed.
+//
+// Loader is low level, for raw bytes under your own keys. The recommended form is [Load] with cache.New.
 func (f *Fence) Loader(fn func(ctx context.Context, tx pgx.Tx, key string) (client.Value, error)) client.Loader {
 	return func(ctx context.Context, key string) (v client.Value, err error) {
 		err = f.Read(ctx, func(tx pgx.Tx) error {
@@ -260,7 +273,9 @@ func (f *Fence) Loader(fn func(ctx context.Context, tx pgx.Tx, key string) (clie
 	}
 }
 
-// Load returns a function that calls fn in a transaction to read in, as Fence.Read does.
+// Load is sqlfence.Load for pgx, and the recommended way to read with it. It returns a loader for cache.New or
+// cache.NewBatch that calls fn in a read-only transaction with a new snapshot. If the server is a replica, the loader
+// returns sqlfence.ErrReplica and does not call fn.
 func Load[K, V any](f *Fence, fn func(ctx context.Context, tx pgx.Tx, id K) (V, error)) func(context.Context, K) (V, error) {
 	return func(ctx context.Context, id K) (v V, err error) {
 		err = f.Read(ctx, func(tx pgx.Tx) error {
