@@ -25,12 +25,12 @@ type Product struct {
 }
 
 // openShop starts a server and opens a database for an example. A real program has both.
-func openShop() (db *sql.DB, fence *sqlfence.Fence, c *client.Client, done func()) {
+func openShop() (fence *sqlfence.Fence, c *client.Client, done func()) {
 	dir, err := os.MkdirTemp("", "leasecache-example-")
 	check(err)
 	n, err := testnode.StartIn(dir)
 	check(err)
-	db, err = sql.Open("sqlite", filepath.Join(dir, "shop.db")+"?_pragma=journal_mode(WAL)&_pragma=busy_timeout(5000)")
+	db, err := sql.Open("sqlite", filepath.Join(dir, "shop.db")+"?_pragma=journal_mode(WAL)&_pragma=busy_timeout(5000)")
 	check(err)
 	_, err = db.Exec(`CREATE TABLE product (tenant TEXT DEFAULT '', id INTEGER, category TEXT, cents INTEGER);
 		INSERT INTO product (id, category, cents) VALUES (7, 'office', 120), (8, 'office', 90), (9, 'garden', 800);
@@ -42,7 +42,7 @@ func openShop() (db *sql.DB, fence *sqlfence.Fence, c *client.Client, done func(
 	cluster, err := c.Cluster(context.Background())
 	check(err)
 	check(fence.Install(context.Background(), cluster.ID, cluster.Shards))
-	return db, fence, c, func() {
+	return fence, c, func() {
 		check(errors.Join(c.Close(), db.Close(), n.Stop(), os.RemoveAll(dir)))
 	}
 }
@@ -54,13 +54,13 @@ func check(err error) {
 }
 
 // selectProducts is what sqlx, GORM or pgx.CollectRows do for a real program.
-func selectProducts(ctx context.Context, db *sql.DB, where string, arg any) (list []Product, err error) {
+func selectProducts(ctx context.Context, tx sqlfence.Conn, where string, arg any) (list []Product, err error) {
 	if ids, ok := arg.([]int64); ok {
 		text, err := json.Marshal(ids)
 		check(err)
 		arg = string(text)
 	}
-	rows, err := db.QueryContext(ctx, "SELECT id, category, cents FROM product WHERE "+where, arg)
+	rows, err := tx.QueryContext(ctx, "SELECT id, category, cents FROM product WHERE "+where, arg)
 	if err != nil {
 		return nil, err
 	}
@@ -77,14 +77,14 @@ func selectProducts(ctx context.Context, db *sql.DB, where string, arg any) (lis
 
 // Values live for ten minutes, so a write that bypasses the cache, such as an UPDATE in psql, is seen after that time at the latest.
 func ExampleNew() {
-	db, _, c, done := openShop()
+	fence, c, done := openShop()
 	defer done()
 	ctx := context.Background()
 
-	products := cache.New(c, "product", func(ctx context.Context, id int64) (p Product, err error) {
-		err = db.QueryRowContext(ctx, "SELECT id, cents FROM product WHERE id = $1", id).Scan(&p.ID, &p.Cents)
+	products := cache.New(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (p Product, err error) {
+		err = tx.QueryRowContext(ctx, "SELECT id, cents FROM product WHERE id = $1", id).Scan(&p.ID, &p.Cents)
 		return p, err
-	})
+	}))
 	p, err := products.Get(ctx, 7)
 
 	fmt.Println(p.Cents, err)
@@ -96,14 +96,14 @@ func ExampleNew() {
 }
 
 func ExampleNewBatch() {
-	db, _, c, done := openShop()
+	fence, c, done := openShop()
 	defer done()
 	ctx := context.Background()
 
-	products := cache.NewBatch(c, "product", func(ctx context.Context, ids []int64) (map[int64]Product, error) {
-		list, err := selectProducts(ctx, db, "id IN (SELECT value FROM json_each($1))", ids)
+	products := cache.NewBatch(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, ids []int64) (map[int64]Product, error) {
+		list, err := selectProducts(ctx, tx, "id IN (SELECT value FROM json_each($1))", ids)
 		return cache.ByID(list, func(p Product) int64 { return p.ID }), err
-	})
+	}))
 	found, err := products.GetMany(ctx, []int64{7, 8, 9, 10})
 
 	fmt.Println(found, err)
@@ -112,14 +112,14 @@ func ExampleNewBatch() {
 }
 
 func ExampleCache_Tagged() {
-	db, fence, c, done := openShop()
+	fence, c, done := openShop()
 	defer done()
 	ctx := context.Background()
 	products := cache.New(c, "product", func(context.Context, int64) (p Product, err error) { return p, cache.ErrNotFound })
 
-	lists := cache.New(c, "list", func(ctx context.Context, category string) ([]Product, error) {
-		return selectProducts(ctx, db, "category = $1", category)
-	}).Tagged(func(category string, _ []Product) []string { return []string{"category:" + category} })
+	lists := cache.New(c, "list", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, category string) ([]Product, error) {
+		return selectProducts(ctx, tx, "category = $1", category)
+	})).Tagged(func(category string, _ []Product) []string { return []string{"category:" + category} })
 	list, err := lists.Get(ctx, "office")
 	fmt.Println(list, err)
 	err = products.Update(ctx, 7, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
@@ -141,14 +141,14 @@ func setPrice(ctx context.Context, tx sqlfence.Conn, id, cents int64) error {
 }
 
 func ExampleCache_Tenant() {
-	db, _, c, done := openShop()
+	fence, c, done := openShop()
 	defer done()
 	ctx := context.Background()
 
-	products := cache.New(c, "product", func(ctx context.Context, id int64) (p Product, err error) {
-		err = db.QueryRowContext(ctx, "SELECT cents FROM product WHERE tenant = $1 AND id = $2", cache.TenantOf(ctx), id).Scan(&p.Cents)
+	products := cache.New(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (p Product, err error) {
+		err = tx.QueryRowContext(ctx, "SELECT cents FROM product WHERE tenant = $1 AND id = $2", cache.TenantOf(ctx), id).Scan(&p.Cents)
 		return p, err
-	})
+	}))
 	p, err := products.Tenant("acme").Get(ctx, 1000)
 
 	fmt.Println(p.Cents, err)
