@@ -126,7 +126,7 @@ func TestWriteWithoutCheck(t *testing.T) {
 	for name, fn := range map[string]func(ctx context.Context, check sqlfence.Check) error{
 		"forgotten": func(context.Context, sqlfence.Check) error { return nil },
 		"not in a transaction": func(ctx context.Context, check sqlfence.Check) error {
-			require.ErrorContains(t, check(s.db, func() error { t.Error("the write ran"); return nil }), "no transaction")
+			require.ErrorContains(t, check(s.db, func() error { t.Error("the write ran"); return nil }), "is not a transaction")
 			return nil // ignores the error
 		},
 	} {
