@@ -8,7 +8,6 @@
 //	c, err := client.New(client.Options{Addr: "127.0.0.1:11211", Fencer: fence})
 //	cluster, err := c.Cluster(ctx)
 //	err = fence.Install(ctx, cluster.ID, cluster.Shards) // once, or by `leasectl fence install`
-//
 //	prices := cache.New(c, "price", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (cents int64, err error) {
 //		err = tx.QueryRowContext(ctx, "SELECT cents FROM product WHERE id = $1", id).Scan(&cents)
 //		return cents, err

@@ -5,7 +5,6 @@
 //	c, err := client.New(client.Options{Fencer: fence})
 //	cluster, err := c.Cluster(ctx)
 //	err = fence.Install(ctx, cluster.ID, cluster.Shards) // once, or by `leasectl fence install`
-//
 //	products := cache.New(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (Product, error) {
 //		…
 //	}))
@@ -14,6 +13,8 @@
 //		_, err := tx.ExecContext(ctx, "UPDATE …")
 //		return err
 //	}))
+//
+// Values expire after ten minutes, which limits how long readers miss a write that bypasses the client.
 //
 // The package uses database/sql and imports no driver. It recognizes a driver's errors by their SQLSTATE
 // (a method SQLState() string), their SQLite code (a method Code() int) or their MySQL number (a

@@ -19,6 +19,8 @@ import (
 )
 
 // The recommended way: cache.New with sqlfence.Load and Fence.Write.
+//
+// Values expire after ten minutes, which limits how long readers miss a write that bypasses the client.
 func Example() {
 	db, addr, done := startShop()
 	defer done()

@@ -31,6 +31,8 @@ func (f *Fence) Write(fn func(ctx context.Context, tx Conn) error) client.WriteF
 //
 // fn must only read, and only through tx. If the server is a replica, the loader returns ErrReplica and does not call
 // fn.
+//
+// The cache gives the values a time to live, because the fence cannot notice a write that bypasses the client.
 func Load[K, V any](f *Fence, fn func(ctx context.Context, tx Conn, id K) (V, error)) func(context.Context, K) (V, error) {
 	return func(ctx context.Context, id K) (v V, err error) {
 		err = f.d.read(ctx, func(tx Conn) error {

@@ -12,6 +12,8 @@
 //		return err
 //	}))
 //
+// Values expire after ten minutes, which limits how long readers miss a write that bypasses the client.
+//
 // [Fence.Batch] and [Fence.Exec] are the fast path: they save round trips if the statements are known in advance.
 // [Fence.InTx], [Fence.Loader] and [Fence.Read] are low level.
 package pgxfence

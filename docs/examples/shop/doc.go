@@ -5,8 +5,10 @@
 //	db, err := sql.Open("pgx", dsn) // the primary; other drivers work too
 //	fence := sqlfence.Postgres(db, sqlfence.Options{})
 //	c, err := client.New(client.Options{Addr: "127.0.0.1:11211", Fencer: fence})
-//	s := shop.New(fence, c)
+//	s := shop.New(fence, c) // calls cache.New(…) for each kind of value
 //	err = s.Install(ctx, db) // at every start, or by a migration
+//
+// Values expire after ten minutes, so the shop notices even an UPDATE in psql by then.
 //
 // Read schema.sql, then
 //

@@ -19,11 +19,11 @@ var (
 	makesClient = regexp.MustCompile(`\bclient\.New\(`)
 	makesTyped  = regexp.MustCompile(`\bcache\.New(Batch)?\(`)
 	setsTTL     = regexp.MustCompile(`\bTTL: [^0]`)
-	givesReason = regexp.MustCompile(`psql|past the (client|cache)`)
+	givesReason = regexp.MustCompile(`psql|bypass(es)? the (client|cache)`)
 )
 
-// TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy: a write past the client invalidates nothing, and Options.TTL is no limit
-// by default. So a program that was copied from an example would serve the old value for ever.
+// TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy: a write that bypasses the client invalidates nothing, and Options.TTL is no
+// limit by default. So a program that was copied from an example would serve the old value for ever.
 //
 // A typed cache has a time to live by default, as TestChangePastTheCacheExpires of the guide's program shows. A file with
 // such examples gives the reason once.
