@@ -20,6 +20,9 @@ var (
 	simOnly = flag.Bool("promises", false, "check only what clients can see, not the table's lists")
 )
 
+// quickSimRuns is the number of seeds in the quick tier of the tests.
+const quickSimRuns = 2_500
+
 // TestSimulation simulates clients, a database and faults on one shard, in many short runs.
 // After every step, no stored value may be older than clients must see; see sim.judge. A
 // failure prints its steps and its seed; -seed=N repeats that run.
@@ -31,7 +34,11 @@ func TestSimulation(t *testing.T) {
 		return
 	}
 	seen := make(map[string]int)
-	for seed := uint64(1); seed <= *simRuns; seed++ {
+	runs := *simRuns
+	if testing.Short() {
+		runs = min(runs, quickSimRuns)
+	}
+	for seed := uint64(1); seed <= runs; seed++ {
 		s := newSim(seed)
 		s.seen = seen
 		if err := s.run(); err != nil {

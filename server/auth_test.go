@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 func writeUsers(t testing.TB, text string) string {
@@ -50,6 +52,7 @@ func TestCommandsNeedALogin(t *testing.T) {
 }
 
 func TestFailedLoginsCloseTheConnection(t *testing.T) {
+	process.NeedsTime(t)
 	s := start(t, func(c *Config) { c.AuthFile = writeUsers(t, "ann:secret") })
 	p := dial(t, s)
 	p.send(strings.Repeat(login("ann", "guess"), maxFailedLogins-1) + login("ann", "secret") + "mn\n")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -16,6 +17,7 @@ import (
 var body = strings.Repeat("x", 4000)
 
 func TestMemLimit(t *testing.T) {
+	process.NeedsTime(t)
 	f := newTestExecutor(t)
 	fill := func(name string, n int) {
 		for i := range n {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/reply"
 )
 
@@ -229,6 +230,7 @@ func TestStopEndsADump(t *testing.T) {
 // While other clients store and delete, and the index grows, each permanent key is listed
 // exactly once, and no key twice.
 func TestDumpDuringWrites(t *testing.T) {
+	process.NeedsTime(t)
 	s := start(t, func(c *Config) { c.Memory = 128 << 20 })
 	p := dial(t, s)
 	stays := storeMany(p, 5000)

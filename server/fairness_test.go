@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/transport"
 )
 
@@ -49,6 +50,7 @@ func TestPipelineOverManyTurns(t *testing.T) {
 
 // More clients than loops send requests all the time.
 func TestFloodDoesNotStarveOthers(t *testing.T) {
+	process.NeedsTime(t)
 	s := start(t, nil)
 	pipeline := strings.Repeat("get k\r\n", 50_000)
 	for range 4 {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 const idleTime = 1200 * time.Millisecond
@@ -48,6 +50,7 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 }
 
 func TestBusyConnectionIsNotIdle(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	s := startIdle(t)
 	p := dial(t, s)
@@ -69,6 +72,7 @@ func TestBusyConnectionIsNotIdle(t *testing.T) {
 
 // The idle time begins when the client gets its reply.
 func TestWaitingConnectionIsNotIdle(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	s := startIdle(t)
 	token := dial(t, s).lease("k")
@@ -83,6 +87,7 @@ func TestWaitingConnectionIsNotIdle(t *testing.T) {
 }
 
 func TestSlowReaderIsNotIdle(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	s := startIdle(t)
 	p := dial(t, s)
@@ -104,6 +109,7 @@ func TestSlowReaderIsNotIdle(t *testing.T) {
 }
 
 func TestManyIdleConnectionsAreClosed(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	s := startIdle(t)
 	for range 100 {

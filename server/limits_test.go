@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -35,6 +36,7 @@ func heapBytes() uint64 {
 
 // Full tables take about the memory that leaseLimits assumes, with keys of a usual length.
 func TestLeaseStateKeepsItsMemory(t *testing.T) {
+	process.NeedsTime(t)
 	const share, shards = 64 << 20, 16
 	limits, err := leaseLimits(share*leaseShareOf, shards)
 	require.NoError(t, err)

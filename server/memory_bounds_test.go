@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/transport"
 	"github.com/leasecache/leasecache/shard"
@@ -121,6 +122,7 @@ func TestRejectedBlockBeforeManyReplies(t *testing.T) {
 
 // An idle connection keeps no memory of its large requests.
 func TestIdleConnectionKeepsNoLargeRequest(t *testing.T) {
+	process.NeedsTime(t)
 	s := start(t, nil)
 	live := func() int64 {
 		runtime.GC()

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // clusterStats returns the reply to stats cluster.
@@ -81,6 +83,7 @@ func TestStatsClusterAddsUpAllNodes(t *testing.T) {
 
 // n2 cannot be reached, and n4 does not reply. Later n3 rejects the request.
 func TestStatsClusterNamesSilentNodes(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	m := &callInterceptor{}
 	nodes := startNodes(t, 4, 2, func(c *Config) { m.install(c); c.forwardTimeout = forwardTimeout })

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/reply"
 )
@@ -147,6 +148,7 @@ func TestTooManyWatchers(t *testing.T) {
 // A slow watcher misses lines, learns how many, and does not delay others. Its queue has a
 // limit.
 func TestSlowWatcherMissesLines(t *testing.T) {
+	process.NeedsTime(t)
 	s := start(t, func(c *Config) { c.StallTimeout = 100 * time.Millisecond })
 	slow, fast := watching(t, s, "fetchers"), watching(t, s, "fetchers")
 	p := dial(t, s)

@@ -10,11 +10,13 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // The client uses a wrong fence, with the real server and real databases. The error says what
 // to do, nothing is written, and readers always get the value in the database.
 func TestBadInput_WrongFence(t *testing.T) {
+	process.NeedsTime(t)
 	onDatabases(t, func(t *testing.T, w *fencedWorld) {
 		exec := func(q string) {
 			t.Helper()

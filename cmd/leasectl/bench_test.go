@@ -14,6 +14,7 @@ import (
 )
 
 func TestBench(t *testing.T) {
+	process.NeedsTime(t)
 	w := emptySQLite(t)
 	bench := func(want int, args ...string) string {
 		t.Helper()

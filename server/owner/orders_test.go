@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // A command that visits shard after shard runs on one node of three, beside a change of the shards that the nodes serve.
@@ -19,8 +21,8 @@ func TestSchedule_H14e_EveryOrder(t *testing.T) {
 	for _, command := range orderedCommands {
 		for _, change := range orderedChanges {
 			t.Run(command.name+"/"+change.name, func(t *testing.T) {
-				if testing.Short() && change.twoMoves && command.name != "lt" {
-					t.Skip("two moves have thousands of orders")
+				if change.twoMoves {
+					process.NeedsTime(t)
 				}
 				var total outcome
 				for _, on := range change.nodes {

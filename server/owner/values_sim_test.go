@@ -14,11 +14,13 @@ import (
 	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/memdisk"
 	"github.com/leasecache/leasecache/internal/test/ownerlab"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // TestValuesSimulation mixes commands with evictions, late reads, moves, restarts and their failures. A read returns the
 // key's last value, or none; and after a miss there is none.
 func TestValuesSimulation(t *testing.T) {
+	process.NeedsTime(t)
 	seen := make(map[string]int)
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

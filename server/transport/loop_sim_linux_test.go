@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/reply"
 )
 
@@ -22,6 +23,7 @@ import (
 // requests in pieces, read slowly, disconnect, and are disconnected. All replies are known,
 // except those that depend on other clients.
 func TestLoopSimulation(t *testing.T) {
+	process.NeedsTime(t)
 	steps := 20_000
 	if underRace {
 		steps = 4_000

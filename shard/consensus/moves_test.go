@@ -355,7 +355,7 @@ func TestSchedule_R6_TheReceiversSessionEnds(t *testing.T) {
 // R15: a part of another transfer or session, or one that is not expected, is refused. Repeated
 // parts do no harm.
 func TestSchedule_R15_PartsOfOtherTransfers(t *testing.T) {
-	n := &Node{id: identity{Node: "n1"}}
+	n := &Node{id: identity{Node: "n1"}, host: new(fakeHost)}
 	n.fsm = newFSM(func() {}, func(err error) { t.Error(err) })
 	log := func(index uint64, e control.Entry) {
 		r := n.fsm.Apply(entry(index, e)).(control.Result)

@@ -15,11 +15,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/bubble"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // All nodes die and restart, two of them at other addresses, which the leader learns only
 // through the third node, or they from each other.
 func TestAllDieAtOnce(t *testing.T) {
+	process.NeedsTime(t)
 	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()
@@ -41,6 +43,7 @@ func TestAllDieAtOnce(t *testing.T) {
 // No node is at the address in the logs. The nodes report what is missing, and find each other
 // through --join.
 func TestAllRestartAtNewAddresses(t *testing.T) {
+	process.NeedsTime(t)
 	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)
 		nodes := o.three()

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/bubble"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/consensus"
@@ -252,6 +253,7 @@ func playFaults(s *sim) func() {
 // the true time checks every opening and every request, and clients check every value. A
 // failure prints its events and its seed; -seed=N plays that run again.
 func TestSimulation(t *testing.T) {
+	process.NeedsTime(t)
 	if *simSeed != 0 {
 		broken, _ := simulate(t, *simSeed, 0, playFaults)
 		require.Empty(t, broken)

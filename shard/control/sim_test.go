@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -43,6 +44,7 @@ func simLength() uint64 {
 // leaders. After each event an observer that knows the true time checks the cluster
 // (sim.check). A failure prints its events and its seed; -seed=N plays that run again.
 func TestSimulation(t *testing.T) {
+	process.NeedsTime(t)
 	if *simSeed != 0 {
 		s := newSim(*simSeed)
 		s.trace = func(line string) { fmt.Fprintln(os.Stdout, line) }

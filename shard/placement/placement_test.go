@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // Whatever the weights and the owners before: nobody is further than one shard
 // from his part, no fewer moves would do, a shard moves once, and then it is over.
 func TestEven(t *testing.T) {
+	process.NeedsTime(t)
 	for seed := range uint64(3000) {
 		r := rand.New(rand.NewPCG(seed, 7))
 		weights := make([]uint64, 1+r.IntN(12))

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 func TestStoredCountsEveryPut(t *testing.T) {
@@ -70,6 +72,7 @@ func TestEvictionCounters(t *testing.T) {
 
 // If all items are read often, some are still evicted, and count as active.
 func TestEvictedActive(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	c, p := onePartition(t)
 	for i := 0; c.Stats().EvictedActive == 0; i++ {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -49,6 +50,7 @@ func tiny(t *testing.T, p *Partition, hashes *int, from, to, readEvery int) (wor
 
 // The index and the traces grow into segments of tiny records; no put empties a whole one.
 func TestIndexGrowsInPieces(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	for _, readEvery := range []int{0, 1, 3} {
 		t.Run(fmt.Sprint("read every ", readEvery), func(t *testing.T) {
@@ -67,6 +69,7 @@ func TestIndexGrowsInPieces(t *testing.T) {
 // No call under the lock empties a whole segment. Puts between the calls work as usual,
 // and empty pieces, too.
 func TestResizeInPieces(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	for _, readEvery := range []int{0, 1, 3} {
 		t.Run(fmt.Sprint("read every ", readEvery), func(t *testing.T) {
@@ -101,6 +104,7 @@ func TestResizeInPieces(t *testing.T) {
 // The rest of a segment that is being emptied may be deleted, or the budget may grow: then
 // it is a normal segment again.
 func TestEmptyingIsInterrupted(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	start := func() (m *model, left []string) {
 		c, p, hashes := crowded(t)

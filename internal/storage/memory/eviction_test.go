@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 func requireAll(t testing.TB, p *Partition, n int, now int64) {
@@ -20,6 +22,7 @@ func requireAll(t testing.TB, p *Partition, n int, now int64) {
 }
 
 func TestHotOverwritesEvictNothing(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	for _, size := range []int{20, 100, 1000, 4000} {
 		for _, hot := range []int{10, 500, 4000} {
@@ -194,6 +197,7 @@ func TestCleaningIsBounded(t *testing.T) {
 }
 
 func TestUsedNeverAboveLimit(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	c := newCache(t, Options{Bytes: 3 * mib, MaxItem: 30 * kib})
 	r := rand.New(rand.NewPCG(7, 8))
@@ -243,6 +247,7 @@ func getOrPut(t *testing.T, p *Partition, key string) bool {
 // Keys that are read in a loop, and would all fit, replace proven items that are not read
 // any more, because their traces show that they return.
 func TestLoopReplacesIdleProvenItems(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	p := newCache(t, Options{Bytes: 16 * mib, MaxItem: 64 * kib, MaxPartitions: 1}).Partition(0)
 	n := fillTo(t, p, 0.9, 300, 0)
@@ -283,6 +288,7 @@ func TestOneTimeKeysKeepFrequentOnes(t *testing.T) {
 // A put into a full cache makes room for itself and a little more. With large segments
 // and many read items, too, no call sweeps a whole segment.
 func TestPutIsBounded(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	p := newCache(t, Options{Bytes: 20 * mib, MaxPartitions: 1}).Partition(0)
 	const size = 100

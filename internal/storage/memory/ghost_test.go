@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 func TestGhosts(t *testing.T) {
@@ -43,6 +45,7 @@ func TestGhosts(t *testing.T) {
 // Traces take memory only after the first eviction, and as much as suits the number of
 // items.
 func TestGhostsFollowTheItems(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	c := newCache(t, Options{Bytes: 16 * mib, MaxItem: 64 * kib, MaxPartitions: 1})
 	p := c.Partition(0)

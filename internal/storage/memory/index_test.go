@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -135,6 +136,7 @@ func TestIndexIsDense(t *testing.T) {
 // Keys whose hashes share long prefixes crowd in a few places of the index. Then records
 // are evicted there; no call returns a wrong item.
 func TestCollidingPrefixes(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	m := newModel(t, Options{Bytes: mib - 8*kib, MaxItem: 4 * kib})
 	m.p.hashOf = func(k []byte) uint64 {
@@ -160,6 +162,7 @@ func TestCollidingPrefixes(t *testing.T) {
 
 // Many small records, then few large ones: the index returns its memory.
 func TestIndexShrinks(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	m := newModel(t, Options{Bytes: 4 * mib, MaxItem: 8 * kib, MaxPartitions: 1})
 	for i := range 100_000 {
@@ -184,6 +187,7 @@ func TestIndexShrinks(t *testing.T) {
 // Where entries crowd, a step finds many that it need not move or cannot place. It still
 // makes progress, and no entry gets too far from its home.
 func TestCrowdedIndexChangesSize(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	r := rand.New(rand.NewPCG(5, 6))
 	for _, first := range []uint64{0, r.Uint64(), 1 << 58, 1 << 63, r.Uint64(), r.Uint64()} {

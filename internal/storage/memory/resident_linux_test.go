@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // resident returns how many bytes of the store's pages are in memory.
@@ -27,6 +29,7 @@ func resident(t testing.TB, c *Cache) int64 {
 
 // Stats.Used covers all resident pages, however full the cache is.
 func TestResidentPagesAreWithinUsed(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	c := newCache(t, Options{Bytes: 40 * mib, MaxItem: 64 * kib})
 	for n := range 200_000 {
@@ -43,6 +46,7 @@ func TestResidentPagesAreWithinUsed(t *testing.T) {
 
 // A smaller budget returns pages, and reserved address space takes none.
 func TestResidentPagesAfterAResize(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	c := newCache(t, Options{Bytes: 24 * mib, Reserve: 96 * mib, MaxItem: 64 * kib})
 	putMany(t, c, "a", 80_000, 300)

@@ -11,6 +11,8 @@ import (
 	"unsafe"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // resize is Resize without locks; it counts the calls of within.
@@ -35,6 +37,7 @@ func countMany(c *Cache, name string, n int) (found int) {
 }
 
 func TestGrownCacheHoldsMore(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	c := newCache(t, Options{Bytes: 4 * mib, Reserve: 32 * mib, MaxItem: 4 * kib})
 	putMany(t, c, "a", 20_000, 300) // 7 MB
@@ -52,6 +55,7 @@ func TestGrownCacheHoldsMore(t *testing.T) {
 }
 
 func TestShrunkCacheKeepsToItsBudget(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	c := newCache(t, Options{Bytes: 16 * mib, MaxItem: 4 * kib})
 	putMany(t, c, "old", 20_000, 300)

@@ -10,11 +10,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // Values are staged while other calls store, read, delete and evict. PutStaged finds the copy, or
 // does without it, and all sums stay right.
 func TestStagedValues(t *testing.T) {
+	process.NeedsTime(t)
 	const largest = 3 * LargeValue
 	r := rand.New(rand.NewPCG(1, 2))
 	m := newModel(t, Options{Bytes: 64 << 20, MaxItem: largest, MaxPartitions: 1})
@@ -72,6 +75,7 @@ func TestStagedValues(t *testing.T) {
 
 // However full the partition is, one step passes few records and copies few bytes.
 func TestStagingIsDoneInSteps(t *testing.T) {
+	process.NeedsTime(t)
 	const size = 16 << 20
 	m := newModel(t, Options{Bytes: 160 << 20, MaxItem: size, MaxPartitions: 1})
 	put := func(i int) {

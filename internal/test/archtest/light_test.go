@@ -33,6 +33,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/client"
 )
 
@@ -50,6 +51,7 @@ func main() {
 
 // The client raises no other module of a program, and adds one module and less than 5 MB to it.
 func TestClientIsLight(t *testing.T) {
+	process.NeedsTime(t)
 	root, err := filepath.Abs("../../..")
 	require.NoError(t, err)
 	dir := t.TempDir()

@@ -13,6 +13,7 @@ import (
 	"github.com/leasecache/leasecache/internal/test/bench/report"
 	"github.com/leasecache/leasecache/internal/test/bench/target"
 	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 func TestOptions(t *testing.T) {
@@ -66,6 +67,7 @@ func TestExperimentsAndSectionsAreTheSame(t *testing.T) {
 
 // Without PostgreSQL, the page keeps what was measured with one.
 func TestMissingDatabase(t *testing.T) {
+	process.NeedsInstalled(t, "a database server")
 	t.Setenv(database.PostgresBin, t.TempDir())
 	var log bytes.Buffer
 	dir := t.TempDir()

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 var record = flag.Bool("difftest.record", false, "record the replies of the memcached that MEMCACHED names; it must be 1.6.45")
@@ -21,6 +23,7 @@ const recordedRounds = 250
 // TestRecorded compares leasecached with recorded replies of memcached 1.6.45, the version of the contract, which may
 // not be installed.
 func TestRecorded(t *testing.T) {
+	process.NeedsTime(t)
 	if *record {
 		recordAgain(t)
 	}

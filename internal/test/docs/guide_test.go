@@ -84,7 +84,7 @@ func codeAfterMigration(t *testing.T) string {
 
 // startPostgres returns the address of an empty database, or "" if the tests run without PostgreSQL.
 func startPostgres(t *testing.T) string {
-	if testing.Short() || !database.Postgres.Wanted(t) {
+	if !database.Postgres.Wanted(t) {
 		return ""
 	}
 	server, err := database.Postgres.Start()

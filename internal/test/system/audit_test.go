@@ -50,6 +50,7 @@ func TestAuditLogHasHandshakesAndReloads(t *testing.T) {
 }
 
 func TestPaddingAndFloodsHideNoAct(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	audit := filepath.Join(t.TempDir(), "audit")
 	p := process.Start(t, process.Options{Flags: []string{"--audit-log", audit}})

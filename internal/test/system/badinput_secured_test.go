@@ -104,6 +104,7 @@ var badInputs = []struct{ class, input, replies string }{
 }
 
 func TestBadInput_WithTLSAndLogin(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	for _, with := range []struct{ tls, login bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
 		t.Run(fmt.Sprintf("%+v", with), func(t *testing.T) {
@@ -177,6 +178,7 @@ func TestBadInput_Handshakes(t *testing.T) {
 }
 
 func TestBadInput_SlowHandshakesOfOneAddress(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	p := startClientPort(t, true, false, "--max-connections-per-address", "5", "--handshake-timeout", "2s")
 	var slow []net.Conn
@@ -204,6 +206,7 @@ func TestBadInput_SlowHandshakesOfOneAddress(t *testing.T) {
 // Probes of load balancers leave no line in the log. Connections that are reset in the handshake or the login leave no trace
 // in the count of their address.
 func TestBadInput_ProbesAndResets(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	const perAddress = 4
 	p := clientPort{login: true}

@@ -46,6 +46,7 @@ func firstLine(t *testing.T, addr, input string) string {
 
 // A length that overflows its integer type is never taken for a small one.
 func TestBadInput_LengthOverflow(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	p := process.Start(t, process.Options{})
 	var lengths []string
@@ -153,6 +154,7 @@ func TestBadInput_MissingLineEnd(t *testing.T) {
 // A key has no separators of words or lines, in requests and replies, plain and in base64.
 // A request of another protocol ends the connection.
 func TestBadInput_KeyInjection(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	p := process.Start(t, process.Options{})
 	for _, line := range []string{"get %s", "gets a %s", "gat 1 %s", "set %s 0 0 1", "cas %s 0 0 1 1", "delete %s", "touch %s 1", "incr %s 1",
@@ -182,6 +184,7 @@ func TestBadInput_KeyInjection(t *testing.T) {
 // Clients that send nothing, send part of a request or never read: the memory of each and of
 // all together is bounded, and the server keeps serving the others.
 func TestBadInput_Floods(t *testing.T) {
+	process.NeedsTime(t)
 	p := process.Start(t, process.Options{Flags: []string{"--max-connections", "2500", "--stall-timeout", "1m"}})
 	c := dial(t, p.Listen)
 	require.Equal(t, []string{"STORED"}, send(t, c, "set big 0 0 300000\r\n"+strings.Repeat("v", 300000)+"\r\n", 1))

@@ -24,6 +24,7 @@ import (
 //
 // LEASECACHE_COHERENCE=30s makes it last longer.
 func TestClientCoherence(t *testing.T) {
+	process.NeedsCluster(t)
 	t.Parallel()
 	seed, length := randomRun(t, 0, 20*time.Second) // after one fault of each kind
 	with := process.Options{Flags: faultFlags("--session-ttl", longSession.String())}

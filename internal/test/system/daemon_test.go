@@ -163,6 +163,7 @@ func TestStopWithParkedReader(t *testing.T) {
 
 // Clients that keep sending requests do not delay a stop.
 func TestStopUnderLoad(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	p := process.Start(t, process.Options{})
 	done := make(chan struct{})
@@ -206,6 +207,7 @@ func TestFastRestart(t *testing.T) {
 
 // TestPause: a paused process resumes, and the leases and intents that expired meanwhile stay expired.
 func TestPause(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	p := process.Start(t, process.Options{})
 	c := dial(t, p.Listen)

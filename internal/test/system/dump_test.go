@@ -96,6 +96,7 @@ func tool(t *testing.T, p *process.Process, args ...string) string {
 
 // A dump during writes lists each item that stays exactly once.
 func TestLargeDump(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	p := process.Start(t, process.Options{Flags: []string{"--memory", "256MiB"}})
 	c, r := dialBuffered(t, p)

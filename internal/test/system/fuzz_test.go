@@ -20,6 +20,7 @@ import (
 // TestRandomInput sends random bytes and damaged requests for some seconds. The process must then
 // still serve and stop without an error. The log has the seed that repeats the bytes.
 func TestRandomInput(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	seed, length := randomRun(t, 2*time.Second, 4*time.Second)
 	p := process.Start(t, process.Options{Flags: []string{"--shards", "2", "--stall-timeout", "200ms"}})

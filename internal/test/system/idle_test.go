@@ -11,6 +11,7 @@ import (
 )
 
 func TestIdleTimeout(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	p := process.Start(t, process.Options{Flags: []string{"--idle-timeout", "300ms"}})
 	c := dial(t, p.Listen)

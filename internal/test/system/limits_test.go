@@ -28,6 +28,7 @@ func TestMaxConnections(t *testing.T) {
 
 // A client of the binary protocol that reconnects without end causes one log line.
 func TestBinaryClientsInLog(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	p := process.Start(t, process.Options{})
 	for range 100 {

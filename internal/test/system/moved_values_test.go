@@ -78,6 +78,7 @@ func TestClusterKeepsValues(t *testing.T) {
 }
 
 func TestDrainMovesValuesOnDisk(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	c := process.StartCluster(t, warmNode(withTier(t.TempDir())...), warmNode(withTier(t.TempDir())...))
 	n1, n2 := c.Nodes[0], c.Nodes[1]
@@ -108,6 +109,7 @@ func keysOwnedBy(t *testing.T, c *process.Cluster, i, count int) (keys []string)
 // n2 is killed while it sends or receives values. A writer invalidates keys before and after that, beginning with those that were
 // sent first. n1 is the only voter.
 func TestKilledInAStream(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	for sender, name := range []string{"receiver", "sender"} {
 		t.Run(name, func(t *testing.T) {
@@ -138,6 +140,7 @@ func TestKilledInAStream(t *testing.T) {
 
 // The values would take 16 s.
 func TestShortStopMovesTheHottestValues(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	c := process.StartCluster(t, warmNode(), warmNode("--move-rate", "1MiB", "--drain-timeout", "10s"))
 	c.AwaitEven()

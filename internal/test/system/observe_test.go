@@ -97,6 +97,7 @@ func TestObserveACluster(t *testing.T) {
 }
 
 func TestTraceFollowsAKeyAndNamesUsers(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	c := process.StartCluster(t, warmNode(), warmNode())
 	c.AwaitEven()

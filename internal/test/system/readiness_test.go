@@ -14,6 +14,7 @@ import (
 
 // All nodes stay ready while one of them is drained, and while it gets shards again.
 func TestReadyDuringDrain(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	with := process.Options{Flags: []string{"--session-ttl", longSession.String(), "--shards", "128"}}
 	c := process.StartCluster(t, with, with, with)

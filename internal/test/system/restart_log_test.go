@@ -13,6 +13,7 @@ import (
 // clients that use the others, writes none.
 // It takes as long as it takes three nodes to become voters.
 func TestCleanRestartsLogNoError(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	node := process.Options{Flags: []string{"--shards", "16"}}
 	c := process.StartCluster(t, node, node, node)

@@ -132,6 +132,7 @@ func TestMemcachedFlags(t *testing.T) {
 
 // With -d the command returns when the server runs. The server removes its pid file when it stops.
 func TestMemcachedDaemon(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	first, ports := startStandin(t, "-d", "-l", "127.0.0.1", "-p", "-1", "-P", pidFile)
@@ -158,6 +159,7 @@ func TestMemcachedDaemon(t *testing.T) {
 
 // Root must name the user to run as, who then owns the process and the socket. Other users keep their own.
 func TestMemcachedUser(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	path := process.SocketPath(t)
 	p, err := process.Spawn(t, process.Options{Bare: true, Flags: []string{"memcached", "-s", path}})

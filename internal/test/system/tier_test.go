@@ -37,6 +37,7 @@ func TestTierCommands(t *testing.T) {
 }
 
 func TestTierOnAFullDisk(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	disk := netlab.NewDisk(t, 64<<20)
 	p := process.Start(t, warmNode(withTier(disk.Dir)...))
@@ -48,6 +49,7 @@ func TestTierOnAFullDisk(t *testing.T) {
 }
 
 func TestTierWithDamagedFiles(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	dir := t.TempDir()
 	p := process.Start(t, warmNode(withTier(dir)...))

@@ -136,6 +136,7 @@ func TestTLSRefusals(t *testing.T) {
 }
 
 func TestTLSReload(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	ca := process.NewCA(t)
 	p := process.Start(t, process.Options{TLS: ca})
@@ -167,6 +168,7 @@ func TestTLSReload(t *testing.T) {
 }
 
 func TestTLSJoinToken(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	ca := process.NewCA(t)
 	audit := filepath.Join(t.TempDir(), "audit")
@@ -196,6 +198,7 @@ func TestTLSJoinToken(t *testing.T) {
 }
 
 func TestTLSInPlaceOfMemcached(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	ca := process.NewCA(t)
 	f := certs.InDir(ca.Node)

@@ -84,6 +84,7 @@ func TestUsersOfACluster(t *testing.T) {
 }
 
 func TestNodeWithoutAuthFileDemandsALogin(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	path := users(t, "ann:secret\n")
 	c := process.StartCluster(t, process.Options{Flags: []string{"--auth-file", path}})
@@ -97,6 +98,7 @@ func TestNodeWithoutAuthFileDemandsALogin(t *testing.T) {
 }
 
 func TestStartWithoutAuthFileEndsItsLogins(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	dir := process.DataDir(t)
 	p := process.Start(t, process.Options{DataDir: dir, Flags: []string{"--auth-file", users(t, "ann:secret\n")}})
@@ -106,6 +108,7 @@ func TestStartWithoutAuthFileEndsItsLogins(t *testing.T) {
 }
 
 func TestExposedNode(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	ca, health, audit := process.NewCA(t), process.ReserveAddr(t), filepath.Join(t.TempDir(), "audit")
 	requireStartError(t, process.Options{TLS: ca, Flags: []string{"--listen", "0.0.0.0:0", "--tls-mode", "accept"}}, "keep --insecure")

@@ -36,6 +36,7 @@ func TestWarmRestart(t *testing.T) {
 }
 
 func TestWarmRestartWithTier(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	o := warmNode(withTier(t.TempDir())...)
 	o.DataDir = process.DataDir(t)
@@ -84,6 +85,7 @@ func TestKilledNodeStartsEmpty(t *testing.T) {
 
 // n2 saves its values, because the drained n1 takes no shard. n1 gets the shards when the session of n2 expires.
 func TestSavedValuesAfterAnotherOwner(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	o := warmNode("--session-ttl", "3s")
 	c := process.StartCluster(t, o, o)
@@ -100,6 +102,7 @@ func TestSavedValuesAfterAnotherOwner(t *testing.T) {
 }
 
 func TestStopDuringAWarmStart(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	o := warmNode()
 	o.DataDir = process.DataDir(t)

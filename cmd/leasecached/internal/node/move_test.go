@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/consensus"
 	"github.com/leasecache/leasecache/shard/control"
@@ -52,6 +53,7 @@ func sendUntil(t *testing.T, addr string, done <-chan struct{}, command func(i i
 
 // TestPlannedMove measures the longest read and the longest invalidation while a shard moves under load.
 func TestPlannedMove(t *testing.T) {
+	process.NeedsTime(t)
 	const shards, moves = 64, 24
 	var nodes []*harness
 	for i := range 3 {

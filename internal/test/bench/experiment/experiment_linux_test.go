@@ -17,6 +17,7 @@ import (
 	"github.com/leasecache/leasecache/internal/test/bench/report"
 	"github.com/leasecache/leasecache/internal/test/bench/target"
 	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // tiny is all experiments in some seconds: it shows that they run and give complete
@@ -39,6 +40,7 @@ func tiny() Scale {
 }
 
 func TestEveryExperimentRuns(t *testing.T) {
+	process.NeedsTime(t)
 	program := t.TempDir() + "/leasecached"
 	build := exec.Command("go", "build", "-o", program, "github.com/leasecache/leasecache/cmd/leasecached")
 	out, err := build.CombinedOutput()

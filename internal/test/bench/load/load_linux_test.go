@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/internal/uring"
 )
 
@@ -70,6 +71,7 @@ func everyDialectIsUnderstood(t *testing.T) {
 // Where there is no io_uring the generator measures the same, with more of its own
 // processor's time.
 func TestWithoutARing(t *testing.T) {
+	process.NeedsTime(t)
 	newRing = func(int) (*uring.Ring, error) { return nil, unix.EPERM }
 	defer func() { newRing = uring.New }()
 	everyDialectIsUnderstood(t)
@@ -78,6 +80,7 @@ func TestWithoutARing(t *testing.T) {
 
 // What a socket does not take of a batch goes on later, behind it.
 func TestLargeBatches(t *testing.T) {
+	process.NeedsTime(t)
 	w := Workload{Conns: 2, Depth: 100, Sets: 1, Keys: 200, Size: 100_000, InTurn: true}
 	g, err := New(serveFake(t, &fake{}), w)
 	require.NoError(t, err)
@@ -88,7 +91,10 @@ func TestLargeBatches(t *testing.T) {
 }
 
 // Values larger than any buffer come, and go, in pieces.
-func TestLargeValues(t *testing.T) { largeValues(t) }
+func TestLargeValues(t *testing.T) {
+	process.NeedsTime(t)
+	largeValues(t)
+}
 
 func largeValues(t *testing.T) {
 	for _, d := range []Dialect{Classic, RESP} {
@@ -111,6 +117,7 @@ func largeValues(t *testing.T) {
 
 // Each of these servers answers fast, and wrongly. None may be measured.
 func TestLyingServersAreCaught(t *testing.T) {
+	process.NeedsTime(t)
 	once := func(old, new string) func(int, string) string {
 		return func(gets int, reply string) string {
 			if gets == 150 {
@@ -228,6 +235,7 @@ func TestStoresThatAreNoneAreCaught(t *testing.T) {
 // A server stops for 300 ms of a second. Three of ten requests are due meanwhile, and
 // their latency includes the rest of the stop.
 func TestOpenLoopCountsWhatAStallHeldUp(t *testing.T) {
+	process.NeedsTime(t)
 	f := &fake{lie: func(gets int, reply string) string {
 		if gets == 300 {
 			time.Sleep(300 * time.Millisecond)
@@ -252,6 +260,7 @@ func TestOpenLoopCountsWhatAStallHeldUp(t *testing.T) {
 }
 
 func TestOpenLoopSaysWhenTheServerDoesNotKeepUp(t *testing.T) {
+	process.NeedsTime(t)
 	usual := overtime
 	overtime = 100 * time.Millisecond
 	defer func() { overtime = usual }()
@@ -289,6 +298,7 @@ func TestReplayFillsWhatItMisses(t *testing.T) {
 }
 
 func TestCrowdsLeaveTheOthersAlone(t *testing.T) {
+	process.NeedsTime(t)
 	f := &fake{}
 	addr := filled(t, f, Classic, 100)
 	g, err := New(addr, Workload{Conns: 2, Keys: items, Size: 100})

@@ -44,6 +44,7 @@ func TestCPUOfAProcess(t *testing.T) {
 
 // Whatever of the rivals is installed can be started, asked and stopped.
 func TestServersStartAndStop(t *testing.T) {
+	process.NeedsInstalled(t, "memcached")
 	leasecached := process.Binary(t, "leasecached")
 	for f, path := range map[Family]string{Leasecached: leasecached, Memcached: "memcached", Redis: "redis-server"} {
 		k, err := Find(f, path)
