@@ -20,7 +20,7 @@ func RunPostgres(t *testing.T, open func(t *testing.T) *Database) {
 		trace_T2_CommitWaitsForStandby, schedule_U3_ErrorsOfPostgresCommit, serializationFailuresAreRollbacks,
 		schedule_A4_ReplicaIsRejected, schedule_A4_ProxyReadsFromReplica, schedule_H10l_TwoSchemas, schemaOutsideSearchPath,
 		hiddenRowsAreNamed, poolOfTransactions, deadlocksAreConflicts,
-		updateOfAllShards)
+		updateOfAllShards, errorsOfDeferredTriggersAreRollbacks)
 }
 
 func (s *source) exec(t *testing.T, queries ...string) {
@@ -209,6 +209,41 @@ func schedule_U3_ErrorsOfPostgresCommit(t *testing.T, s *source) {
 	err = s.InTx(ctx(t), in, func(tx Tx) error { return tx.Exec(ctx(t), "SELECT pg_terminate_backend(pg_backend_pid())") })
 	require.Error(t, err)
 	require.True(t, client.IsRolledBack(err), "COMMIT was never sent: %v", err)
+}
+
+// errorsOfDeferredTriggersAreRollbacks: they happen at COMMIT, and may have any SQLSTATE.
+func errorsOfDeferredTriggersAreRollbacks(t *testing.T, s *source) {
+	s.installed(t)
+	s.exec(t,
+		"CREATE TABLE parent AS SELECT 1 AS n",
+		"ALTER TABLE parent ADD PRIMARY KEY (n)",
+		"CREATE TABLE child (n integer REFERENCES parent DEFERRABLE INITIALLY DEFERRED)",
+		"CREATE TABLE refused (state text)",
+		"CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'refused' USING ERRCODE = NEW.state; END $$",
+		"CREATE CONSTRAINT TRIGGER refuse AFTER INSERT ON refused DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION refuse()",
+	)
+	other, err := s.Admin.Begin()
+	require.NoError(t, err)
+	defer func() { _ = other.Rollback() }()
+	_, err = other.Exec("SELECT FROM parent FOR UPDATE")
+	require.NoError(t, err)
+
+	for statement, message := range map[string]string{
+		"INSERT INTO refused VALUES ('LC001')":                                         "refused",
+		"INSERT INTO refused VALUES ('55000')":                                         "refused",
+		"INSERT INTO child SELECT 1 WHERE set_config('lock_timeout', '10', true) > ''": "lock timeout",
+	} {
+		in := intents(t, 3, 10)
+		err := s.InTx(ctx(t), in, func(tx Tx) error {
+			require.NoError(t, tx.Exec(ctx(t), "UPDATE things SET n = 1"))
+			require.NoError(t, tx.Exec(ctx(t), statement))
+			return nil
+		})
+		require.ErrorContains(t, err, message, statement)
+		require.True(t, client.IsRolledBack(err), "%s: %v", statement, err)
+		require.False(t, in.OutcomeUnknown(), statement)
+		require.Zero(t, s.value(t), statement)
+	}
 }
 
 // serializationFailuresAreRollbacks: they happen at COMMIT, under SERIALIZABLE.

@@ -107,21 +107,29 @@ func GivenUp(err, ended error) error {
 //	1: the server commits v1. 2: transaction_timeout has expired meanwhile, so it sends FATAL 25P04 in place of the
 //	reply. 3: W takes that for a rollback, and repeats the write.
 //
-// The severity is read by reflection, because the drivers have it in fields and are not imported here. lib/pq has it only in
-// the server's language, so the states of the two timeouts count as well.
+// lib/pq has the severity only in the server's language, so the states of the two timeouts count as well.
 func Fatal(err error) bool {
-	var se interface{ SQLState() string }
-	if !errors.As(err, &se) {
-		return false
-	}
-	if v := reflect.Indirect(reflect.ValueOf(se)); v.Kind() == reflect.Struct {
-		for _, name := range []string{"SeverityUnlocalized", "Severity"} {
-			if f := v.FieldByName(name); f.Kind() == reflect.String && (f.String() == "FATAL" || f.String() == "PANIC") {
-				return true
-			}
+	for _, name := range []string{"SeverityUnlocalized", "Severity"} {
+		if severity := field(err, name); severity == "FATAL" || severity == "PANIC" {
+			return true
 		}
 	}
-	return se.SQLState() == idleTimeout || se.SQLState() == transactionTimeout
+	state := State(err)
+	return state == idleTimeout || state == transactionTimeout
+}
+
+// field returns a text field of a driver's error, or "". It uses reflection, because the drivers are not imported here.
+func field(err error, name string) string {
+	var se interface{ SQLState() string }
+	if !errors.As(err, &se) {
+		return ""
+	}
+	if v := reflect.Indirect(reflect.ValueOf(se)); v.Kind() == reflect.Struct {
+		if f := v.FieldByName(name); f.Kind() == reflect.String {
+			return f.String()
+		}
+	}
+	return ""
 }
 
 // RolledBack reports whether the database has replied that COMMIT was rolled back. All other
@@ -154,8 +162,12 @@ func RolledBack(err error, ofDriver func(error) bool) bool {
 		"44", // a view's check
 		"P0": // raised by a deferred trigger
 		return true
+	case "08", "53", "57", "58", "XX": // a connection or a server has failed, perhaps the remote one of a foreign table
+		return false
 	}
-	return false
+	// A deferred trigger may fail with any other state, such as that of a lock timeout or one of the application. Its error has
+	// a context that names the function or statement, and no trigger runs after the commit.
+	return field(err, "Where") != ""
 }
 
 // The errors of drivers after a statement had failed and the application continued: pgx got

@@ -22,3 +22,20 @@ func TestSeverityOfCommitError(t *testing.T) {
 		require.Equal(t, rolledBack, RolledBack(fmt.Errorf("commit: %w", err), nil), "%#v", err)
 	}
 }
+
+// TestContextOfCommitError: only an error from inside a function proves a rollback, and only if it is not about a server.
+func TestContextOfCommitError(t *testing.T) {
+	const trigger, remote = "PL/pgSQL function f() line 1 at RAISE", "remote SQL command: COMMIT TRANSACTION"
+	for err, rolledBack := range map[error]bool{
+		&pgconn.PgError{Severity: "ERROR", Code: "55P03", Where: trigger}: true,
+		&pq.Error{Severity: "ERROR", Code: "LC001", Where: trigger}:       true,
+		&pgconn.PgError{Severity: "ERROR", Code: "55P03"}:                 false,
+		&pgconn.PgError{Severity: "FATAL", Code: "LC001", Where: trigger}: false,
+		&pgconn.PgError{Severity: "ERROR", Code: "08006", Where: remote}:  false,
+		&pgconn.PgError{Severity: "ERROR", Code: "40003", Where: remote}:  false,
+		&pgconn.PgError{Severity: "ERROR", Code: "57P01", Where: remote}:  false,
+		&pgconn.PgError{Severity: "ERROR", Code: "XX000", Where: remote}:  false,
+	} {
+		require.Equal(t, rolledBack, RolledBack(fmt.Errorf("commit: %w", err), nil), "%#v", err)
+	}
+}
