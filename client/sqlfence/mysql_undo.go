@@ -64,7 +64,8 @@ func undoByWarnings(ctx context.Context, tx ExecQuerier, errorNumber ...int) und
 		return unproven
 	}
 	defer rows.Close()
-	for rows.Next() {
+	listed := 0
+	for ; rows.Next(); listed++ {
 		var level, message string
 		var number int
 		if err := rows.Scan(&level, &number, &message); err != nil {
@@ -76,6 +77,11 @@ func undoByWarnings(ctx context.Context, tx ExecQuerier, errorNumber ...int) und
 		errorNumber = slices.DeleteFunc(errorNumber, func(n int) bool { return n == number })
 	}
 	if rows.Err() != nil || len(errorNumber) > 0 {
+		return unproven
+	}
+	// The server lists at most max_error_count warnings, which may be 0, but it counts all of them.
+	var count int
+	if err := firstRow(tx.QueryContext(ctx, "SHOW COUNT(*) WARNINGS")).Scan(&count); err != nil || count > listed {
 		return unproven
 	}
 	return undone

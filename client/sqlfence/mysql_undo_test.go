@@ -55,6 +55,25 @@ func TestSchedule_U3_RollbackOnlyWarns(t *testing.T) {
 	})
 }
 
+// TestWarningThatServerDoesNotList: the server lists at most max_error_count warnings.
+func TestWarningThatServerDoesNotList(t *testing.T) {
+	onMySQL(t, func(t *testing.T, s *source) {
+		for _, engine := range []string{"InnoDB", "MyISAM"} {
+			run(t, s.db, "ALTER TABLE things ENGINE = "+engine)
+			for name, writer := range writers(s.with(t, "max_error_count=0")) {
+				before := number(t, s.db, "SELECT sum(n) FROM things")
+				err := writer(func(ctx context.Context, tx sqlfence.ExecQuerier) error {
+					return errors.Join(add(ctx, tx), errSoldOut)
+				})(ctx(t), intents(t, 3, 10))
+				require.ErrorIs(t, err, errSoldOut)
+				undone := number(t, s.db, "SELECT sum(n) FROM things") == before
+				require.Equal(t, engine == "InnoDB", undone, "%s, %s", engine, name)
+				require.Equal(t, undone, client.IsRolledBack(err), "%s, %s: %v", engine, name, err)
+			}
+		}
+	})
+}
+
 // TestDeadlockAfterLastingChangeIsNoConflict: Update would repeat the change.
 func TestDeadlockAfterLastingChangeIsNoConflict(t *testing.T) {
 	onEngines(t, func(t *testing.T, s *source, writer func(statements) client.WriteFunc) {
