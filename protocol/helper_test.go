@@ -3,6 +3,7 @@ package protocol
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -27,14 +28,14 @@ func stream(t testing.TB, l Limits, chunks ...[]byte) (out []parsed, left int) {
 		buf = grown
 		for {
 			n, st := p.Next(buf)
-			require.GreaterOrEqual(t, n, 0)
-			require.LessOrEqual(t, n, len(buf), "consumed more than the buffer has")
-			if st == NeedMore {
-				require.Positive(t, p.Want())
-				require.LessOrEqual(t, p.Want(), maxWant)
+			// These checks run millions of times, and testify would take most of the tests' time.
+			if n < 0 || n > len(buf) || n == 0 && (st == Ready || st == Bad) {
+				t.Fatalf("status %d: consumed %d bytes of %q", st, n, buf)
+			}
+			if st == NeedMore && (p.Want() <= 0 || p.Want() > maxWant) {
+				t.Fatalf("wants %d bytes after %q", p.Want(), buf)
 			}
 			if st == Ready || st == Bad {
-				require.Positive(t, n)
 				out = append(out, parsed{st, cloneRequest(p.Request()), string(AppendError(nil, p.Request().Err))})
 			}
 			rest := bytes.Clone(buf[n:])
@@ -97,9 +98,11 @@ func whole(t testing.TB, l Limits, in string) (out []parsed, left int) {
 	want := describe(out)
 	for i := 1; i < len(in); i++ {
 		got, rest := stream(t, l, []byte(in[:i]), []byte(in[i:]))
-		require.Equal(t, want, describe(got), "split at %d of %q", i, in)
-		if len(out) == 0 || out[len(out)-1].st != Close {
-			require.Equal(t, left, rest)
+		if !reflect.DeepEqual(out, got) { // describe is slow
+			require.Equal(t, want, describe(got), "split at %d of %q", i, in)
+		}
+		if rest != left && (len(out) == 0 || out[len(out)-1].st != Close) {
+			t.Fatalf("split at %d of %q: %d bytes are left, not %d", i, in, rest, left)
 		}
 	}
 	single := make([][]byte, len(in))

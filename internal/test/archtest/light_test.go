@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // A small program that uses the client, in a module with versions of 2025. It requires Go 1.26, the older one of the two

@@ -122,8 +122,8 @@ func TestTLSRefusals(t *testing.T) {
 			why, addr string
 			options   func(*client.Options)
 		}{
-			{"the server requires it", p.Listen, nil},
-			{"the server requires it", p.Listen, func(o *client.Options) { o.Username = "ann" }},
+			{"the server requires TLS", p.Listen, nil},
+			{"the server requires TLS", p.Listen, func(o *client.Options) { o.Username = "ann" }},
 			{"unknown authority", p.Listen, viaTLS(t, foreign.Admin)},
 			{"valid client certificate", p.Listen, viaTLS(t, ca.Dir)},
 			{"replied without TLS", plain.Listen, viaTLS(t, ca.Admin)},
