@@ -3,6 +3,7 @@ package pgxfence
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -81,11 +82,17 @@ func (f *Fence) execAtOnce(ctx context.Context, in client.Intents, sql string, a
 }
 
 // notSent reports whether pgx has given up a batch before it came to the statement's execution and to the COMMIT behind it:
-// it could not encode an argument, or resolve named ones. Old releases of pgx tell that only by the text.
+// it could not encode an argument, or resolve named ones, or the arguments do not fit into a message of the protocol.
 func notSent(err error) bool {
 	var preprocessing interface{ SQL() string } // pgx.ErrPreprocessingBatch
-	text := err.Error()
-	return errors.As(err, &preprocessing) || strings.HasPrefix(text, "error building query ") || strings.HasPrefix(text, "rewrite query failed: ")
+	return errors.As(err, &preprocessing) ||
+		slices.ContainsFunc(notSentPrefixes, func(prefix string) bool { return strings.HasPrefix(err.Error(), prefix) })
+}
+
+// notSentPrefixes begin the errors for notSent that have no exported type.
+var notSentPrefixes = []string{
+	"error building query ", "rewrite query failed: ", // old releases of pgx
+	"write failed: too many parameter", "write failed: message body too large", // pgx discards the whole batch
 }
 
 // bareTx is a transaction without a pgx.Tx.

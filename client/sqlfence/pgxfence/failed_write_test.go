@@ -2,7 +2,9 @@ package pgxfence_test
 
 import (
 	"context"
+	"fmt"
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -108,4 +110,23 @@ func TestBadArgumentIsARollback(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestTooManyArgumentsAreARollback: the protocol allows 65,535 arguments, and a list of an end user can be longer.
+func TestTooManyArgumentsAreARollback(t *testing.T) {
+	args, places := make([]any, math.MaxUint16+1), make([]string, math.MaxUint16+1)
+	for i := range args {
+		args[i], places[i] = i, fmt.Sprintf("$%d::integer", i+1)
+	}
+	statement := "INSERT INTO things SELECT unnest(ARRAY[" + strings.Join(places, ", ") + "])"
+	withWriter(t, pgx.QueryExecModeCacheStatement, func(w *writer) {
+		for name, write := range w.ways(statement, args...) {
+			in := oneIntent(t)
+			err := write(t.Context(), in)
+			require.True(t, client.IsRolledBack(err), "%s: %v", name, err)
+			require.False(t, in.OutcomeUnknown())
+		}
+		require.NoError(t, w.f.Fence(t.Context(), "c", 1, 7), "no transaction is left open")
+		require.Zero(t, w.count(t, "things"))
+	})
 }
