@@ -21,7 +21,7 @@ A doubt arises when a writer's intent expires, or when the server restarts befor
 Readers load from the database and cache nothing until the fence has been raised, which prevents the commit. Clients that have a fence
 raise it automatically.
 
-SHARD IN DOUBT         all keys of this shard are in doubt
+SHARD IN DOUBT         all keys of this shard are in doubt, or only its values with the tag of a lost writer
 EPOCH                  the shard's epoch; it grows with every start of the server, and is the upper part of each token
 CLEARED BY A FENCE AT  the shard is cached again after a fence at this token or above
 

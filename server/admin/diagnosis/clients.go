@@ -56,12 +56,18 @@ func doubts(o *api.Overview) findings {
 	if oldest < oldDoubtMS {
 		return nil
 	}
-	return findings{{
+	f := api.Finding{
 		Problem: fmt.Sprintf("Doubts have waited %s for a fence", millis(oldest)),
 		Detail:  "A writer or a node was lost during an update, and no client has fenced the database. " + inDoubt(o),
 		Cure:    "Fence the database now. To prevent this, give the clients a Fencer, or keep `leasectl fence watch` running.",
 		Command: fenceAll,
-	}}
+	}
+	if o.Pending.DoubtedKeys+o.Pending.DoubtedShards == 0 {
+		f.Detail = "A writer was lost during an update by tag. Only tags are in doubt, and readers fence only the shards that have " +
+			"values with those tags. A shard with 16 tags in doubt rejects updates by tag until it is fenced."
+		f.Cure = "Fence the database now. To prevent this, keep `leasectl fence watch` running."
+	}
+	return findings{f}
 }
 
 func intents(o *api.Overview) findings {

@@ -268,6 +268,19 @@ func TestFaults(t *testing.T) {
 	}
 }
 
+// TestDoubtsOfTagsAreNamed: a report has the age of these doubts, but does not count them as keys or shards.
+func TestDoubtsOfTagsAreNamed(t *testing.T) {
+	for keys, want := range map[int]string{0: "Only tags are in doubt", 3: "keys: 3"} {
+		c := healthy()
+		c.of(n2).DoubtMS = 45_000
+		for range keys {
+			c.of(n2).Status.Doubts.Keys++
+		}
+		Examine(&c.Overview)
+		require.Contains(t, c.Findings[0].Detail, want)
+	}
+}
+
 func TestLostQuorumTellsHungFromEnded(t *testing.T) {
 	c := healthy()
 	c.lose("timeout", n2)
