@@ -17,6 +17,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
@@ -110,6 +111,7 @@ func (c *catalogue) run(t *testing.T, write func(ctx context.Context, c *client.
 // One UPDATE changes 20,000 rows beside readers, under an intent on their tag. In every third write the reply to COMMIT is
 // lost: the tag is in doubt until readers have fenced the database, and then they fill again.
 func TestSchedule_H17_ManyRowsByTag(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	t.Run("sqlite", func(t *testing.T) {
 		t.Parallel()

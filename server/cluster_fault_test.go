@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -194,6 +195,7 @@ func TestShardWithoutOwner(t *testing.T) {
 
 // More requests than may be outstanding, behind a parked read whose fill is one of them (U13).
 func TestDeepPipelines(t *testing.T) {
+	process.NeedsTime(t)
 	eachTransport(t, 2, func(t *testing.T, loops int) {
 		nodes := startNodes(t, 2, loops, nil)
 		p := dial(t, nodes[0].Server)

@@ -15,6 +15,7 @@ import (
 // A client that reads a long reply slowly, but all the time, gets the whole reply, although it takes several
 // times the stall timeout. Meanwhile the socket takes nothing more for longer than the timeout.
 func TestSlowReaderGetsTheWholeReply(t *testing.T) {
+	process.NeedsTime(t)
 	const stall = 400 * time.Millisecond
 	eachTransport(t, 2, func(t *testing.T, loops int) {
 		path := process.SocketPath(t)

@@ -21,7 +21,7 @@ func TestSchedule_H14e_EveryOrder(t *testing.T) {
 	for _, command := range orderedCommands {
 		for _, change := range orderedChanges {
 			t.Run(command.name+"/"+change.name, func(t *testing.T) {
-				if change.twoMoves {
+				if change.twoMoves || command.name == "lw for a tag" { // these have the most steps
 					process.NeedsTime(t)
 				}
 				var total outcome

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/bubble"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -92,6 +93,7 @@ var disksFail = []struct {
 // A cannot write its log any more: B takes over its shards, and A refuses requests. With space, A gets
 // shards again. The same holds if A led.
 func TestSchedule_FailingDisk(t *testing.T) {
+	process.NeedsTime(t)
 	for _, disk := range disksFail {
 		for _, leads := range []bool{false, true} {
 			name := disk.name + " at a follower"

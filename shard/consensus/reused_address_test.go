@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/bubble"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // Platforms reuse addresses: a node of one cluster gets the address of a dead node of another. The
 // clusters stay apart, and the log says so, but not at each of many connections.
 func TestAddressOfADeadNodeOfAnotherCluster(t *testing.T) {
+	process.NeedsTime(t)
 	bubble.Test(t, func(t *testing.T) {
 		o, other := newObserver(t), newObserver(t)
 		other.net = o.net

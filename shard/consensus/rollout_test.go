@@ -9,11 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/bubble"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // Three nodes are replaced on empty directories one after the other, as soon as the new one
 // allows it. The old ones die, or stop cleanly and leave.
 func TestRolloutWithoutLastingDisks(t *testing.T) {
+	process.NeedsTime(t)
 	for _, clean := range []bool{false, true} {
 		bubble.Test(t, func(t *testing.T) {
 			o := newObserver(t)

@@ -11,12 +11,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/shard"
 )
 
 // TestModel with phases of many small items and of large ones, so that the index grows and
 // shrinks all the time, also while the budget changes.
 func TestModelWhileTheIndexChanges(t *testing.T) {
+	process.NeedsTime(t)
 	hashes := map[string]func([]byte) uint64{
 		"spread":  shard.Hash,
 		"crowded": func(k []byte) uint64 { h := shard.Hash(k); return h%64<<58 | h>>24 },

@@ -60,6 +60,7 @@ func (b *bare) check() error {
 // While entries are added and removed and the table grows and shrinks, all entries are
 // found, and the invariants hold after every step.
 func TestIndexInvariants(t *testing.T) {
+	process.NeedsTime(t)
 	hashes := map[string]func(uint64) uint64{
 		"spread":    func(h uint64) uint64 { return h },
 		"narrow":    func(h uint64) uint64 { return h >> 12 },

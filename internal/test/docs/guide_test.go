@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // guideImports are the imports that the guide tells its readers to add to the first program.
@@ -40,6 +41,7 @@ import (
 // TestProgramsOfTheGuide compiles all Go code of docs/guide.md and the Leasecache code of docs/client/migrating.md, and runs
 // the tests in testdata with it. Without -short, the guide's code also runs on PostgreSQL.
 func TestProgramsOfTheGuide(t *testing.T) {
+	process.NeedsTime(t)
 	blocks := codeBlocks(t, "guide.md", "go")
 	require.Greater(t, len(blocks), 2, "the program, its extensions, and its test")
 	last := len(blocks) - 1

@@ -16,6 +16,7 @@ import (
 )
 
 func TestTierCommands(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	dir := t.TempDir()
 	p := process.Start(t, warmNode(withTier(dir)...))

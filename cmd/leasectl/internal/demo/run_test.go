@@ -11,6 +11,8 @@ import (
 	testdb "github.com/leasecache/leasecache/internal/test/database"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 func TestMain(m *testing.M) {
@@ -62,6 +64,7 @@ func runShort(t *testing.T, o Options) *Report {
 }
 
 func TestRunOnSQLite(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	report := runShort(t, shortRun(t))
 	require.True(t, strings.HasPrefix(report.Database, "SQLite 3."), report.Database)
