@@ -35,7 +35,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/client"
 )
 
