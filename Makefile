@@ -45,7 +45,7 @@ test: ## run the quick tests, which need nothing installed
 	$(ALLTESTS) -short $(LONGEST) ./...
 
 test-all: ## run all tests, with the databases and clients that are installed
-	$(if $(filter 1,$(LEASECACHE_NO_POSTGRES)),@echo "PostgreSQL is not installed, so its tests are skipped")
+	$(if $(filter 1,$(LEASECACHE_NO_POSTGRES)),@echo "PostgreSQL is not installed: skipping its tests")
 	$(ALLTESTS) $(LONGEST) ./...
 
 mutants: ## plant known bugs one at a time, and see that a test catches each
