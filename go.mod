@@ -3,7 +3,7 @@ module github.com/leasecache/leasecache
 go 1.26.0
 
 // Programs that use the client get at least these versions of the modules that they use, too. So these are the lowest
-// that work. Raise one only for a fault that it mends.
+// that work. Raise one only for a fault that it fixes.
 require (
 	github.com/BurntSushi/toml v1.6.0 // reads TOML 1.1
 	github.com/HdrHistogram/hdrhistogram-go v1.1.2

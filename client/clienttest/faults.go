@@ -40,7 +40,7 @@ func (c *Cache) SetFaults(f Faults) {
 	}
 }
 
-// isAway reports whether a client cannot reach the cache. A closed client is not away.
+// isAway reports whether a client cannot reach the cache. It returns false for a closed client.
 func isAway(c *client.Client) bool {
 	_, err := c.Peek(context.Background(), "clienttest")
 	return errors.Is(err, client.ErrUnavailable)

@@ -50,9 +50,9 @@ func TestDoctorExitCodes(t *testing.T) {
 	ctl(2, "doctor", "--fail-on", "never")
 
 	ctl = replying(t, func(string) any {
-		return overviewWith(api.Finding{Severity: api.Warning, Problem: "a\x1b[2Jb", Command: "mend\rit"})
+		return overviewWith(api.Finding{Severity: api.Warning, Problem: "a\x1b[2Jb", Command: "fix\rit"})
 	})
-	require.Regexp(t, `(?s)^WARNING +a\?\[2Jb\n.*\$ mend\?it\n`, ctl(1, "doctor"))
+	require.Regexp(t, `(?s)^WARNING +a\?\[2Jb\n.*\$ fix\?it\n`, ctl(1, "doctor"))
 	ctl(0, "doctor", "--fail-on", "critical")
 
 	ctl = replying(t, func(string) any { return struct{}{} })

@@ -239,7 +239,7 @@ func TestSchedule_R15_TheReceiverIsUnreachable(t *testing.T) {
 		require.Equal(t, at.Since, source.shard(id).Since, "it keeps its tenure")
 		o.waitForOwner(nodes, id, time.Second)
 		require.Equal(t, before, o.moves(), "the gate closed for a receiver that did not reply")
-		w.mend(source.ID(), target.ID())
+		w.reconnect(source.ID(), target.ID())
 	})
 }
 
@@ -285,7 +285,7 @@ func TestSchedule_R15_MovedIsLost(t *testing.T) {
 		sum, _ := o.served()
 		require.Equal(t, 31, sum, "the gate opened although the move may have been agreed on")
 
-		w.mend(source.ID(), leader.ID())
+		w.reconnect(source.ID(), leader.ID())
 		o.waitForOwner(nodes, id, 3*time.Second)
 		require.Greater(t, leader.shard(id).Since, at.Epoch)
 		require.Zero(t, leader.shard(id).DoubtBelow)
@@ -311,7 +311,7 @@ func TestSchedule_R15_TheReceiverDiesWithTheHandover(t *testing.T) {
 			return target.imports.holds(transfer{id, planned.ID}, target.session())
 		})
 		target.kill()
-		w.mend(source.ID(), leader.ID())
+		w.reconnect(source.ID(), leader.ID())
 		o.waitForOwner([]*running{leader, source}, id, 6*time.Second)
 		require.NotZero(t, leader.shard(id).DoubtBelow)
 		o.allServed(time.Second)
@@ -337,7 +337,7 @@ func TestSchedule_R6_TheReceiversSessionEnds(t *testing.T) {
 		target.host.expired = true
 		o.mu.Unlock()
 		o.eventually("it is dropped with the session", 2*time.Second, func() bool { return !held() })
-		w.mend(source.ID(), leader.ID())
+		w.reconnect(source.ID(), leader.ID())
 		o.waitForOwner(nodes, id, 6*time.Second)
 		s := leader.shard(id)
 		switch {

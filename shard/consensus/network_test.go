@@ -39,14 +39,14 @@ func (w *network) cut(from, to string) bool {
 	return w.isolated[from] || w.isolated[to] || w.cutWays[[2]string{from, to}]
 }
 
-// cutOneWay cuts connections that the first node dialled; mend ends that.
+// cutOneWay cuts connections that the first node dialled; reconnect ends that.
 func (w *network) cutOneWay(from, to string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.cutWays[[2]string{from, to}] = true
 }
 
-func (w *network) mend(from, to string) {
+func (w *network) reconnect(from, to string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.cutWays, [2]string{from, to})

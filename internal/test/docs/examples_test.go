@@ -25,7 +25,7 @@ var (
 // TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy: a write that bypasses the client invalidates nothing, and Options.TTL is no
 // limit by default. So a program that was copied from an example would serve the old value for ever.
 //
-// A typed cache has a time to live by default, as TestChangePastTheCacheExpires of the guide's program shows. A file with
+// A typed cache has a time to live by default, as TestWriteByAnotherProgram of the guide's program shows. A file with
 // such examples gives the reason once.
 func TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy(t *testing.T) {
 	found := make(map[*regexp.Regexp]int)

@@ -127,6 +127,19 @@ func TestRowAndItsList(t *testing.T) {
 	})
 }
 
+func TestRowMovesToAnotherList(t *testing.T) {
+	onEachDatabase(t, func(ctx context.Context, f *fixture) {
+		f.requirePrice(1, 120)
+		f.requireList("office", 1)
+		f.requireList("art")
+		require.NoError(f, f.changeProduct(ctx, 1, 130, "art"))
+		f.requirePrice(1, 130)
+		f.requireList("office")
+		f.requireList("art", 1)
+		require.Equal(f, http.StatusNotFound, statusOf(f.changeProduct(ctx, 9, 130, "art")))
+	})
+}
+
 func TestManyRows(t *testing.T) {
 	onEachDatabase(t, func(ctx context.Context, f *fixture) {
 		f.exec("INSERT INTO product VALUES (5, 'rake', 'garden', 800)")
@@ -155,6 +168,10 @@ func TestTenants(t *testing.T) {
 			require.NoError(f, err)
 			require.Equal(f, want, currency)
 		}
+		require.NoError(f, f.setCurrency(ctx, settings, "acme", "CHF"))
+		currency, err := currencyOf(ctx, settings, "acme")
+		require.NoError(f, err)
+		require.Equal(f, "CHF", currency)
 	})
 }
 
