@@ -13,7 +13,7 @@ export GORACE ?= clear_shadow_mmap_threshold=1073741824 atexit_sleep_ms=0
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test test-all mutants race race-build transports one-loop goroutines goroutines-in-processes simulations timed torture fuzz bench microbench microdiff microbase lint short-fuzz demos newest check package manifests cleanroot installs
+.PHONY: help build run demo cluster test test-all mutants race race-build transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench microbench microdiff microbase lint short-fuzz demos newest check package manifests cleanroot installs
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -109,12 +109,20 @@ lint: ## check format, vet and staticcheck
 cluster: build ## run three nodes on this machine and show who owns what, until ctrl-C; ARGS="--port 21211" takes other ports than 11211 to 11233
 	$(BIN)/leasectl cluster $(ARGS)
 
-simulations: ## run the simulations of a cluster with all their seeds; other targets try only a few
-	$(IN_MEMORY) $(GOTEST) -count=1 -timeout 20m -run TestSimulation ./shard/consensus ./shard/control
+simulations: ## run the simulations with all their seeds; other targets try fewer
+	$(IN_MEMORY) $(GOTEST) -count=1 -timeout 20m -run TestSimulation ./shard/consensus ./shard/control ./lease
 
-# The tests that call process.NeedsQuiet: their files, and a pattern for -run.
-QUIET_FILES = $(shell grep -rl --include='*_test.go' 'process.NeedsQuiet(t)' .)
-QUIET_TESTS = $(shell awk -F '[^A-Za-z0-9_]' '/^func /{name=$$2} /process.NeedsQuiet\(t\)/{printf "%s^%s$$", bar, name; bar="|"}' $(QUIET_FILES))
+# files-with TEXT: the test files that contain a text. tests-with TEXT FILES: a pattern for -run, of the tests in these files
+# that have the text in their first line or their body.
+files-with = $(shell grep -rl --include='*_test.go' '$(1)' .)
+tests-with = $(shell awk -F '[^A-Za-z0-9_]' '/^func /{name=$$2} /$(1)/{printf "%s^%s$$", bar, name; bar="|"}' $(2))
+
+QUIET_FILES   = $(call files-with,process.NeedsQuiet(t))
+QUIET_TESTS   = $(call tests-with,process.NeedsQuiet.t.$$,$(QUIET_FILES))
+UNRACED_FILES = $(call files-with,^//go:build.*!race)
+
+unraced: ## run the tests that are not built under the race detector, except those of `make timed`
+	$(GOTEST) -p 1 -count=1 -timeout 20m -run '$(call tests-with,^func Test,$(UNRACED_FILES))' -skip '$(QUIET_TESTS)' $(sort $(dir $(UNRACED_FILES)))
 
 timed: export LEASECACHE_QUIET_MACHINE = 1
 timed: ## on a machine that is not busy: check the promised times of failover and restart, and crash writers at full length
@@ -131,7 +139,7 @@ torture: ## search for stale reads under load and faults, for MINUTES (1); SEED=
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./internal/test/torture
 	exec env $(IN_MEMORY) $(BIN)/torture -minutes $(MINUTES) -seed $(SEED) -server '$(SERVER)'$(if $(BYPASS), -bypass=$(BYPASS))$(if $(LOGS), -logs '$(LOGS)')$(if $(ONLY), -only '$(ONLY)')
 
-check: lint mutants transports simulations timed short-fuzz demos ## run lint, mutants, other transports, simulations, promised times, a short fuzz, the demo on SQLite and PostgreSQL
+check: lint mutants transports simulations unraced timed short-fuzz demos ## run lint, mutants, other transports, simulations, unraced tests, promised times, a short fuzz, the demo on SQLite and PostgreSQL
 
 short-fuzz:
 	$(MAKE) fuzz FUZZTIME=3000x FUZZ="./protocol ./lease ./internal/peer ./shard/control" # a count: Go's fuzzer may take the end of a time for a failure

@@ -3,7 +3,7 @@
 // Nodes that restart at other addresses. Raft 1.7.3 has a data race there: the leader's main
 // goroutine changes the address of a peer (startStopReplication, under a lock) while the peer's
 // goroutine reads its id without one (updateLastAppended). The id does not change, so that is
-// harmless. `make test-all` runs these tests without the race detector.
+// harmless. `make unraced` runs these tests without the race detector.
 
 package consensus
 

@@ -50,7 +50,16 @@ func TestIncidentStampede(t *testing.T) {
 			results <- fmt.Sprintf("%s %v", v.Data, err)
 		}()
 	}
-	require.Eventually(t, func() bool { return in.sum("parked_readers") == clients-1 }, patience, 100*time.Millisecond)
+	in.await("all readers but one wait", func() error {
+		require.LessOrEqual(t, loads.Load(), int64(1), "a second reader loads")
+		if len(results) > 0 {
+			t.Fatalf("a reader has returned before the load has ended: %s", <-results)
+		}
+		if parked := in.sum("parked_readers"); parked != clients-1 {
+			return fmt.Errorf("%v readers wait", parked)
+		}
+		return nil
+	})
 	in.awaitFinding(0, "stampede", key)
 
 	finishLoad()
