@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -37,28 +36,6 @@ func (r release) sharedFiles() (tree, error) {
 		return nil, err
 	}
 	return t, addCompletions(t, leasectl, help)
-}
-
-// pages returns the documentation. The files for Prometheus and Grafana are also copied outside share/doc, because some
-// systems do not install that directory.
-func pages() (tree, error) {
-	docs, err := readTree("docs")
-	if err != nil {
-		return nil, err
-	}
-	// In a package the threat model is beside the other pages, so the links between them change.
-	security, err := os.ReadFile("SECURITY.md")
-	t := tree{documents + "/SECURITY.md": bytes.ReplaceAll(security, []byte("](docs/"), []byte("]("))}
-	for name, content := range docs {
-		switch {
-		case strings.HasPrefix(name, "examples/"), strings.HasPrefix(name, "reference/benchmarks/"):
-			continue
-		case strings.HasPrefix(name, "monitoring/"):
-			t["share/leasecache/"+name] = content
-		}
-		t[documents+"/"+name] = bytes.ReplaceAll(content, []byte("../SECURITY.md"), []byte("SECURITY.md"))
-	}
-	return t, err
 }
 
 var licenceFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice)`)
