@@ -33,7 +33,7 @@ export LEASECACHE_NO_POSTGRES ?= $(if $(LEASECACHE_PG_BIN)$(shell command -v ini
 
 # The files of the tests are in memory if there is plenty of it: on a disk, databases that are set up delay the
 # syncs of all others.
-IN_MEMORY := $(shell test "$$(df -k --output=avail /dev/shm 2>/dev/null | tail -1)" -ge 8000000 && ! grep -q '/dev/shm .*noexec' /proc/mounts && echo TMPDIR=/dev/shm)
+IN_MEMORY := $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 { free = $$4 } END { exit (free < 8000000) }' && ! grep -q '/dev/shm .*noexec' /proc/mounts && echo TMPDIR=/dev/shm)
 
 # Many tests wait, so more packages than cores run at a time, and the longest ones begin. Results are not taken from the
 # cache, which does not know about the programs that some tests build.
@@ -58,7 +58,7 @@ race-build: # fills the build cache while CI installs the tools of the tests
 	$(GO) build -race ./...
 
 transports: ## run the tests of the server on its other transports: a goroutine for each connection, one loop without io_uring
-	@$(MAKE) --jobs=3 --output-sync one-loop goroutines goroutines-in-processes # they mostly wait
+	@$(MAKE) --jobs=3 $(if $(filter output-sync,$(.FEATURES)),--output-sync) one-loop goroutines goroutines-in-processes # they mostly wait
 
 one-loop:
 	$(GOTEST) -count=1 -cpu 1 ./server ./server/transport -server.ring=false # GOMAXPROCS=1
