@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -70,7 +71,7 @@ func TestClientIsLight(t *testing.T) {
 
 	sums, err := os.ReadFile(filepath.Join(root, "go.sum"))
 	require.NoError(t, err)
-	for name, text := range map[string]string{"go.mod": helloModule + root + "\n", "go.sum": string(sums), "main.go": helloProgram} {
+	for name, text := range map[string]string{"go.mod": helloModule + strconv.Quote(root) + "\n", "go.sum": string(sums), "main.go": helloProgram} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 	require.NotContains(t, run(dir, offline, "get", module+"/client"), "upgraded", "the client raises a version of the program; lower it in go.mod")

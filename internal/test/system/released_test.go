@@ -12,6 +12,7 @@ import (
 
 // The directory is that of commit 46df20f with --shards 4 --cluster-id released, killed after its reply to "lw k F".
 func TestDirectoryOfTheFirstRelease(t *testing.T) {
+	process.NeedsInstalled(t, "tar and gzip")
 	t.Parallel()
 	const openIntent = uint64(1636656043293409281)
 	o := process.Options{DataDir: process.DataDir(t), Flags: []string{"--shards", "4", "--cluster-id", "released"}}
