@@ -43,9 +43,12 @@ func (k *Kind) Dialect() load.Dialect {
 var version = regexp.MustCompile(`\d+\.\d+\.\d+\S*`)
 
 // Find returns the server that a command starts: a program, which may be followed by flags. The
-// program can be a path, or a name to find in PATH.
+// program can be a path, or a name to find in PATH. A path with blanks cannot be followed by flags.
 func Find(f Family, command string) (*Kind, error) {
 	words := strings.Fields(command)
+	if _, err := exec.LookPath(command); err == nil {
+		words = []string{command} // the path may contain blanks
+	}
 	path, err := exec.LookPath(words[0])
 	if err != nil {
 		return nil, err

@@ -91,6 +91,15 @@ func TestPortsAreReserved(t *testing.T) {
 	require.ErrorIs(t, unix.Bind(fd, &unix.SockaddrInet4{Addr: peers.Addr().As4(), Port: int(peers.Port())}), unix.EADDRINUSE)
 }
 
+func TestFindAcceptsABlankInThePath(t *testing.T) {
+	path := t.TempDir() + "/my server"
+	require.NoError(t, os.Symlink(process.Binary(t, "leasecached"), path))
+	k, err := Find(Leasecached, path)
+	require.NoError(t, err)
+	require.Equal(t, path, k.Path)
+	require.Empty(t, k.Flags)
+}
+
 func TestProgramThatIsNoServer(t *testing.T) {
 	_, err := Find(Memcached, "/does/not/exist -v")
 	require.Error(t, err)
