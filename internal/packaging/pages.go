@@ -34,6 +34,8 @@ func pages() (tree, error) {
 		}
 		t[documents+"/"+name] = content
 	}
+	// Users' scripts copy the sample settings from this path too.
+	t[documents+"/leasecached.toml"] = docs["reference/leasecached.toml"]
 	return t, nil
 }
 
