@@ -144,7 +144,7 @@ func (c *clientConn) refused(reason protocol.CloseReason) {
 	kind, text := foreignOther, "connection closed: the client does not send memcached requests"
 	switch reason {
 	case protocol.CloseBinary:
-		kind, text = foreignBinary, "connection closed: the client speaks memcached's binary protocol; switch it to the text (ascii) or meta protocol: docs/reference/memcached-clients.md has the option of many clients"
+		kind, text = foreignBinary, "connection closed: the client speaks memcached's binary protocol; switch it to the text (ascii) or meta protocol: docs/reference/compatibility.md has the option of many clients"
 	case protocol.CloseHTTP:
 		kind, text = foreignHTTP, "connection closed: the client speaks HTTP; this port is for memcached clients; use the admin port instead"
 	case protocol.CloseNoLogin:
