@@ -70,7 +70,7 @@ func Start(t testing.TB) *Browser {
 
 func find(t testing.TB, program string) string {
 	t.Helper()
-	path, err := exec.LookPath(program)
+	path, err := process.LookPath(t, program)
 	if err != nil && os.Getenv("LEASECACHE_REQUIRE_TOOLS") != "1" {
 		t.Skipf("%s is missing; Debian has chromium and chromium-driver", program)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"io"
 	"net"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -24,7 +23,7 @@ func TestLeases(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if _, err := exec.LookPath(args[0]); err != nil {
+			if _, err := process.LookPath(t, args[0]); err != nil {
 				absent(t, name, name)
 				return
 			}

@@ -51,7 +51,7 @@ func startLeasecached(t *testing.T) server {
 // startMemcached starts memcached on a free port.
 func startMemcached(t *testing.T) (server, bool) {
 	t.Helper()
-	path, err := exec.LookPath("memcached")
+	path, err := process.LookPath(t, "memcached")
 	if err != nil {
 		absent(t, "memcached", "memcached")
 		return server{}, false

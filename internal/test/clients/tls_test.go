@@ -50,7 +50,7 @@ func TestClientsWithTLS(t *testing.T) {
 	})
 
 	t.Run("openssl", func(t *testing.T) {
-		if _, err := exec.LookPath("openssl"); err != nil {
+		if _, err := process.LookPath(t, "openssl"); err != nil {
 			absent(t, "openssl", "openssl")
 			return
 		}

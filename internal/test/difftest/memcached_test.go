@@ -23,7 +23,7 @@ type memcached struct {
 // findMemcached returns the path of the reference: MEMCACHED, or the installed one; "" if there is none.
 func findMemcached(t testing.TB) string {
 	t.Helper()
-	path, err := exec.LookPath(cmp.Or(os.Getenv("MEMCACHED"), "memcached"))
+	path, err := process.LookPath(t, cmp.Or(os.Getenv("MEMCACHED"), "memcached"))
 	if err == nil {
 		return path
 	}

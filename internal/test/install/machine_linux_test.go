@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/netlab"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 const (
@@ -33,6 +34,7 @@ type machine struct {
 }
 
 func cleanRoot(t *testing.T) string {
+	process.NeedsInstalled(t, "the packages and a clean root")
 	root := os.Getenv("LEASECACHE_CLEANROOT")
 	if root == "" {
 		t.Skip("needs the packages and a clean root: make package installs")
@@ -42,7 +44,7 @@ func cleanRoot(t *testing.T) string {
 
 // tool returns the path of a program.
 func tool(t *testing.T, name string) string {
-	path, err := exec.LookPath(name)
+	path, err := process.LookPath(t, name)
 	if err != nil && os.Getenv("LEASECACHE_REQUIRE_TOOLS") != "1" {
 		t.Skip(err)
 	}

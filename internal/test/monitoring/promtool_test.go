@@ -48,7 +48,7 @@ func grafanaQueries(t *testing.T) (queries []string) {
 }
 
 func promtool(t *testing.T, args ...string) {
-	if _, err := exec.LookPath("promtool"); err != nil && os.Getenv("LEASECACHE_REQUIRE_TOOLS") != "1" {
+	if _, err := process.LookPath(t, "promtool"); err != nil && os.Getenv("LEASECACHE_REQUIRE_TOOLS") != "1" {
 		t.Skip("promtool is not installed; Debian's package prometheus has it")
 	}
 	out, err := exec.CommandContext(t.Context(), "promtool", args...).CombinedOutput()

@@ -2,6 +2,7 @@ package process
 
 import (
 	"os"
+	"os/exec"
 	"testing"
 )
 
@@ -19,6 +20,14 @@ func NeedsTime(t testing.TB) {
 func NeedsInstalled(t testing.TB, program string) {
 	t.Helper()
 	skipIfQuick(t, "it needs "+program)
+}
+
+// LookPath is exec.LookPath for tests. It skips the test in the quick tier, whose result must not depend on what happens to
+// be installed.
+func LookPath(t testing.TB, program string) (string, error) {
+	t.Helper()
+	NeedsInstalled(t, program)
+	return exec.LookPath(program)
 }
 
 // NeedsCluster marks a test of what several real nodes do together. The quick tier skips it. So does the run on the other

@@ -131,7 +131,7 @@ func replies(t *testing.T, addr, wire string) string {
 // memcached returns the path of the installed memcached 1.6.n, and n. Without one the path is empty.
 func memcached(t *testing.T) (program string, patch int) {
 	t.Helper()
-	program, err := exec.LookPath(cmp.Or(os.Getenv("MEMCACHED"), "memcached"))
+	program, err := process.LookPath(t, cmp.Or(os.Getenv("MEMCACHED"), "memcached"))
 	if err != nil {
 		return "", 0
 	}

@@ -17,8 +17,9 @@ import (
 )
 
 // memcachedTool returns the path of memcached-tool, a Perl script, or "" if it cannot run.
-func memcachedTool() string {
-	if _, err := exec.LookPath("perl"); err != nil {
+func memcachedTool(t *testing.T) string {
+	t.Helper()
+	if _, err := process.LookPath(t, "perl"); err != nil {
 		return ""
 	}
 	for _, path := range []string{"/usr/share/memcached/scripts/memcached-tool", "/usr/bin/memcached-tool"} {
@@ -39,7 +40,7 @@ func dialBuffered(t *testing.T, p *process.Process) (net.Conn, *bufio.Reader) {
 func TestMemcachedToolDump(t *testing.T) {
 	process.NeedsInstalled(t, "perl")
 	t.Parallel()
-	if memcachedTool() == "" {
+	if memcachedTool(t) == "" {
 		t.Log("no memcached-tool: only TestLargeDump tests dumps")
 		return
 	}
@@ -89,7 +90,7 @@ func tool(t *testing.T, p *process.Process, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, "perl", append([]string{memcachedTool(), p.Listen}, args...)...).Output()
+	out, err := exec.CommandContext(ctx, "perl", append([]string{memcachedTool(t), p.Listen}, args...)...).Output()
 	require.NoError(t, err)
 	return string(out)
 }

@@ -14,7 +14,7 @@ import (
 func TestMemcachedTool(t *testing.T) {
 	process.NeedsInstalled(t, "perl")
 	t.Parallel()
-	if memcachedTool() == "" {
+	if memcachedTool(t) == "" {
 		t.Log("no memcached-tool: only the scripts of stats test what it reads")
 		return
 	}

@@ -8,6 +8,9 @@ import (
 
 // TestRun reads with every client for a moment. That fails if a value is missing.
 func TestRun(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the quick tier leaves this test out, because it needs memcached and Redis")
+	}
 	for _, program := range []string{"memcached", "redis-server"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip(err)
