@@ -103,7 +103,9 @@ var Deliberate = []Difference{
 		Shows: func(s *Step) bool { return s.is("delete") && s.word(4) != "" },
 	},
 	{
-		Name: "A key with a space", Example: []Step{data("set my ${k0} 0 300 9", "flush_all")}, Ref: "CLIENT_ERROR bad command line format\n…", Ours: "CLIENT_ERROR bad command line format",
+		// memcached takes the TTL for the length, and skips that many bytes and two more before it replies. With a TTL of 0
+		// it skips the dots; with a large one it would swallow the barrier and wait for more.
+		Name: "A key with a space", Example: []Step{data("set my ${k0} 0 0 11", "..flush_all")}, Ref: "CLIENT_ERROR bad command line format\nOK", Ours: "CLIENT_ERROR bad command line format",
 		Why:   "leasecached reads the length of the value from the end of the line, so it replies with one error and skips the value. In memcached, the extra word shifts the length, and the value may be executed as commands. As a consequence, leasecached also rejects a store that has one number too many.",
 		Shows: movedLength,
 	},
