@@ -26,6 +26,7 @@ func TestVersions(t *testing.T) {
 		require.Regexp(t, versionSyntax, c.version)
 		require.Equal(t, c.debian, debianVersion(c.version))
 	}
+	t.Setenv("PATH", "") // newRelease asks git if it is installed
 	for _, wrong := range []string{"1.2", "latest", "1.2.3+x", "1.2.3 -X", "1.2.3-../x"} {
 		_, err := newRelease(wrong)
 		require.ErrorContains(t, err, "is not a version")
