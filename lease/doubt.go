@@ -45,7 +45,7 @@ func (t *Table) Fence(now int64, token Token) (shardCleared bool) {
 	}
 	t.fenceTags(now, token)
 	if t.doubtBelow != 0 && token >= t.doubtBelow {
-		t.doubtBelow = 0
+		t.endShardDoubt(now)
 		return true
 	}
 	return false

@@ -5,7 +5,7 @@ package lease
 type Current struct {
 	Item   Item
 	Found  bool   // there is a value that plain commands see
-	Barred bool   // quarantined or in doubt: no value is found, and none will be stored
+	Barred bool   // quarantined, or with a doubt of its own: no value is found, and none will be stored
 	Stub   uint64 // the version shown of a stub (see Meta); 0 is none
 }
 
@@ -50,7 +50,7 @@ type Editor interface {
 // conditional commands do. It returns the version that clients see of the stored item,
 // 0 if nothing was stored.
 //
-// A store voids the key's lease. While the key is quarantined or in doubt a store only
+// A store voids the key's lease. While the key is barred, a store only
 // invalidates, as with Put.
 //
 // err is the Store's; the key has no value then.
@@ -59,7 +59,8 @@ func (t *Table) Edit(now int64, hash uint64, key []byte, by Editor) (shown uint6
 	e := t.settled(now, key)
 	cur := &t.current
 	*cur = Current{Barred: t.barred(e, now)}
-	if !cur.Barred {
+	hidden := t.hidden(e, now)
+	if !hidden {
 		it, ok := t.lookup(now, hash, key, false)
 		if ok && it.StaleUntil == 0 {
 			cur.Item, cur.Found = it, true
@@ -71,7 +72,7 @@ func (t *Table) Edit(now int64, hash uint64, key []byte, by Editor) (shown uint6
 	it := &edit.Item
 	switch {
 	case edit.Action == Nothing:
-		if cur.Barred { // the client was told that there is no value, so a hidden one must not return
+		if hidden { // the client was told that there is no value, so a hidden one must not return
 			t.store.Delete(hash, key)
 		}
 		return 0, nil
@@ -96,6 +97,7 @@ func (t *Table) Edit(now int64, hash uint64, key []byte, by Editor) (shown uint6
 		t.observer.Happened(now, key, EventStored, 0)
 		return it.Shown(), t.store.Put(hash, key, *it)
 	}
+	e = t.admitPlain(now, e, key)
 	token := t.tokens.Next()
 	// Tags belong to the lease under which they were read, also after a change.
 	it.Version, it.LastBump = token, cur.Item.LastBump

@@ -148,3 +148,32 @@ func TestStubOfADeadWinner(t *testing.T) {
 	require.True(t, table.Meta(12*second, 0, []byte("k"), ask, v))
 	require.True(t, v.last.Won)
 }
+
+// Conditional stores work under the doubt of a shard. Meta reads get no lease there, because their clients cannot fence.
+func TestSchedule_H16_MetaCommandsUnderShardDoubt(t *testing.T) {
+	table, store := newEdited()
+	key, v := []byte("k"), &views{}
+	_, err := table.Put(second, 0, key, Set, Item{Value: []byte("hidden")})
+	require.NoError(t, err)
+	table.doubtBelow = table.Last()
+
+	_, err = table.Edit(second, 0, []byte("other"), editor(func(*Current) Edit { return Edit{Action: Remove} }))
+	require.NoError(t, err)
+	require.False(t, table.PlainInDoubt(), "a delete flushes nothing")
+	for _, text := range []string{"a", "b"} {
+		_, err = table.Edit(second, 0, key, appended(text))
+		require.NoError(t, err)
+	}
+	require.True(t, table.Meta(second, 0, key, Meta{Touch: true, TouchFirst: true, Expires: 2 * second, RefreshBelow: 9 * second}, v))
+	require.Equal(t, "ab", string(v.last.Item.Value))
+	require.False(t, table.Meta(second, 0, []byte("absent"), Meta{Vivify: true}, v))
+
+	table.Invalidate(second, 0, key, 9*second)
+	_, kept := store.Peek(0, key, second)
+	require.False(t, kept, "a stale copy")
+
+	_, err = table.Put(second, 0, key, Set, Item{Marked: true})
+	require.NoError(t, err)
+	require.False(t, table.Meta(second, 0, key, Meta{}, v))
+	require.Zero(t, table.Stats().Granted)
+}

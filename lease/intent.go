@@ -214,8 +214,11 @@ func (t *Table) quarantinedUntil(e *entry, now int64) int64 {
 	return until
 }
 
-// barred reports whether the key is quarantined or in doubt: plain commands find
+// barred reports whether the key is quarantined or has a doubt of its own: plain commands find
 // nothing and store nothing.
 func (t *Table) barred(e *entry, now int64) bool {
-	return t.inDoubt(e) || t.quarantinedUntil(e, now) > now
+	return e != nil && len(e.doubts) > 0 || t.quarantinedUntil(e, now) > now
 }
+
+// hidden reports whether plain commands must not see a value that the Store has of the key.
+func (t *Table) hidden(e *entry, now int64) bool { return t.doubtHides() || t.barred(e, now) }

@@ -7,6 +7,9 @@ package lease
 // Floor returns the version below which all items are void. Every flush raises it.
 func (t *Table) Floor() Token { return t.flushed }
 
+// Flushed reports whether a flush has voided a version, and not the end of a former tenure.
+func (t *Table) Flushed(version Token) bool { return version < t.flushed && version >= t.since }
+
 // Keep follows Restart. It makes the items of former epochs valid whose versions are at least floor. The caller
 // knows that they have missed no invalidation.
 func (t *Table) Keep(floor Token) { t.since, t.flushed = floor, floor }

@@ -55,13 +55,17 @@ func (t *Table) Meta(now int64, hash uint64, key []byte, q Meta, v MetaViewer) b
 func (t *Table) readMeta(now int64, hash uint64, key []byte, q *Meta, v MetaViewer) bool {
 	t.tick(now)
 	e := t.settled(now, key)
-	if t.barred(e, now) {
+	if t.hidden(e, now) {
 		return false
 	}
 	view := &t.view
-	*view = MetaView{Taken: t.leaseLive(e, now)}
+	leases := !t.inDoubt(e) // a meta reader cannot fence the source
+	*view = MetaView{Taken: leases && t.leaseLive(e, now)}
 	read := Read{By: q.By}
 	switch it, ok := t.lookup(now, hash, key, !q.Unmarked); {
+	case ok && it.Marked && !leases: // no reader would refresh it
+		t.store.Delete(hash, key)
+		return false
 	case ok && it.StaleUntil == 0:
 		view.Item, view.Stale = it, it.Marked
 		judged := it.Expires
@@ -69,7 +73,7 @@ func (t *Table) readMeta(now int64, hash uint64, key []byte, q *Meta, v MetaView
 			judged = q.Expires
 		}
 		wanted := it.Marked || (q.RefreshBelow > 0 && judged != 0 && judged-now < q.RefreshBelow)
-		if wanted && !view.Taken {
+		if wanted && leases && !view.Taken {
 			t.grant(now, e, hash, key, &read, false)
 			view.Won = true
 		}
@@ -82,7 +86,7 @@ func (t *Table) readMeta(now int64, hash uint64, key []byte, q *Meta, v MetaView
 	case view.Taken && t.stubbed(now, e):
 		view.Item = Item{CAS: e.stub.shown, Expires: e.stub.until, Fetched: e.stub.read}
 		e.stub.read = e.stub.read || !q.Unmarked
-	case !q.Vivify:
+	case !q.Vivify, !leases:
 		return false
 	case view.Taken:
 		// A lease granted by lg: this reader sees it as another client's stub.

@@ -64,6 +64,9 @@ func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *
 	mutant.New("A1: an invalidation does not void the lease").In((*Table).Invalidate).Replace(t.void(now, e), t.void(now, nil))
 	mutant.New("a plain store does not void the lease").In((*Table).Put).Skip(t.voidLease)
 	mutant.New("H16: a plain store is stored in doubt").In((*Table).Put).Never(t.barred(e, now))
+	mutant.New("H16: a plain store shows the values that a doubt hid").In((*Table).admitPlain).Skip(t.voidAll)
+	mutant.New("H16: a value that was stored in doubt outlives the fence").In((*Table).endShardDoubt).Skip(t.voidAll)
+	mutant.New("H16: a meta read gets a lease in doubt").In((*Table).readMeta).Never(t.inDoubt(e))
 	mutant.New("a plain store that is rejected does nothing").In((*Table).Put).Skip(t.store.Delete).Skip(t.void)
 	mutant.New("a plain delete does not void the lease").In((*Table).Delete).Skip(t.void)
 
@@ -77,7 +80,7 @@ func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *
 	mutant.New("a hit ignores tags").In((*Table).isVoid).Never(t.tags.Void(it))
 	mutant.New("H14: a fill ignores that a bump was forgotten").In((*TagTable).rejects).Never(lastBump < sets.floor)
 	mutant.New("H14: bumps are forgotten before the sweep").In((*TagTable).SweepDue).Always(sets.older.len.Load() == 0)
-	mutant.New("waiting readers do not learn of a flush").In((*Table).flush).Skip(t.reconsiderAll)
+	mutant.New("waiting readers do not learn of a flush").In((*Table).voidAll).Skip(t.reconsiderAll)
 
 	// Intents on tags.
 	mutant.New("H17: a fill is accepted under an intent on its tag").In((*Table).judge).Never(t.tagWritten(now, tags))
@@ -98,7 +101,7 @@ func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *
 	mutant.New("the memory for intents on tags has no limit").In((*Table).BeginTag).Never(len(t.tagIntents) >= min(maxTagIntents, t.limits.Intents))
 
 	// Stale copies.
-	mutant.New("a stale copy is kept of a value that doubt hides").In((*Table).dropValue).Never(t.barred(e, now))
+	mutant.New("a stale copy is kept of a value that doubt hides").In((*Table).dropValue).Never(t.inDoubt(e))
 	mutant.New("a stale copy never expires").In((*Table).isVoid).Never(now >= it.StaleUntil)
 	mutant.New("a stale copy outlives the value's own time").In((*Table).dropValue).Before(it.Expires != 0, func() { it.Expires = 0 })
 	mutant.New("R18: every reader gets a stale copy").In((*Table).decide).Always(q.StaleOK)

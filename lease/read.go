@@ -57,11 +57,11 @@ type Read struct {
 	By           string // the reader, for the Observer
 }
 
-// Get returns the value that plain commands see: present, fresh, and neither
-// quarantined nor in doubt.
+// Get returns the value that plain commands see: present, fresh, and not hidden by
+// an intent or a doubt.
 func (t *Table) Get(now int64, hash uint64, key []byte) (Item, bool) {
 	t.tick(now)
-	if t.barred(t.settled(now, key), now) {
+	if t.hidden(t.settled(now, key), now) {
 		return Item{}, false
 	}
 	it, ok := t.lookup(now, hash, key, true)
@@ -224,7 +224,7 @@ func (t *Table) lookup(now int64, hash uint64, key []byte, mark bool) (it Item, 
 
 // foundVoid is isVoid for a caller that then removes the item. It counts flushed items.
 func (t *Table) foundVoid(now int64, it *Item) bool {
-	if it.Version < t.flushed && it.Version >= t.since {
+	if t.Flushed(it.Version) {
 		t.stats.Flushed++
 	}
 	return t.isVoid(now, it)

@@ -62,6 +62,7 @@ type ShardState struct {
 	TagFloor   Token // always 0: each tag that matters is remembered
 
 	TagDoubtBelow Token // a fence at it ends the doubts of tags; 0: no tag is in doubt
+	PlainInDoubt  bool  // see Table.PlainInDoubt
 }
 
 // Shard returns the state of the shard as a whole.
@@ -73,6 +74,7 @@ func (t *Table) Shard(now int64) ShardState {
 		ClosedFor:  max(0, t.closedUntil-now),
 
 		TagDoubtBelow: t.tagDoubtBelow(now),
+		PlainInDoubt:  t.plainInDoubt,
 	}
 }
 

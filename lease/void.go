@@ -15,7 +15,7 @@ func (t *Table) Invalidate(now int64, hash uint64, key []byte, keepStale int64) 
 // dropValue removes a value, or turns it into a stale copy if keepStale and the key's
 // state allow that.
 func (t *Table) dropValue(now int64, e *entry, hash uint64, key []byte, keepStale int64) {
-	if keepStale > 0 && !t.barred(e, now) {
+	if keepStale > 0 && !t.inDoubt(e) && !t.barred(e, now) {
 		if it, ok := t.store.Peek(hash, key, now); ok && !t.foundVoid(now, &it) {
 			it.StaleUntil = now + keepStale
 			if it.Expires != 0 {
@@ -64,7 +64,7 @@ const (
 )
 
 // Put is a plain store: it acts as memcached does and voids the key's lease.
-// While the key is quarantined or in doubt it stores nothing and only
+// While the key is quarantined or has a doubt of its own, it stores nothing and only
 // invalidates. item.Version is ignored: it becomes the token returned, 0 if
 // nothing was stored.
 //
@@ -72,17 +72,18 @@ const (
 func (t *Table) Put(now int64, hash uint64, key []byte, mode Mode, item Item) (Token, error) {
 	t.tick(now)
 	e := t.settled(now, key)
-	if t.barred(e, now) {
+	if t.barred(e, now) || mode == Replace && t.doubtHides() {
 		// The client has probably changed the source. Schedule, without this case:
 		//
 		//	1 k holds v0. 2 Another key's doubt folds into the shard's, which hides v0.
-		//	3 A plain writer writes v1 and sets k: not stored.
+		//	3 A plain writer writes v1 and replaces k: not stored.
 		//	4 The shard is fenced: v0 is visible again.
 		t.store.Delete(hash, key)
 		t.observer.Happened(now, key, EventInvalidated, 0)
 		t.void(now, e)
 		return 0, nil
 	}
+	e = t.admitPlain(now, e, key)
 	if mode != Set {
 		it, ok := t.lookup(now, hash, key, false)
 		if present := ok && it.StaleUntil == 0; present != (mode == Replace) {
@@ -106,7 +107,7 @@ func (t *Table) Delete(now int64, hash uint64, key []byte) bool {
 	t.tick(now)
 	e := t.settled(now, key)
 	it, ok := t.lookup(now, hash, key, false)
-	found := ok && it.StaleUntil == 0 && !t.barred(e, now)
+	found := ok && it.StaleUntil == 0 && !t.hidden(e, now)
 	t.store.Delete(hash, key)
 	t.observer.Happened(now, key, EventDeleted, 0)
 	t.void(now, e)
@@ -132,7 +133,7 @@ func (t *Table) Touch(now int64, hash uint64, key []byte, expires int64) bool {
 //	1 W1's intent hides v0. 2 W2 commits v1 and sends `touch k -1`: not found. 3 W1 rolls back and restores v0.
 func (t *Table) afterTouch(now int64, hash uint64, key []byte, expires int64, found bool) {
 	e, deletes := t.find(key), expires != 0 && expires <= now
-	if !found && (deletes || t.barred(e, now)) {
+	if !found && (deletes || t.hidden(e, now)) {
 		t.store.Delete(hash, key)
 	}
 	if deletes && e != nil {
@@ -151,9 +152,14 @@ func (t *Table) Flush(now, at int64) {
 	t.flush(now)
 }
 
-// flush voids values and leases, and reconsiders all waiting readers.
+// flush flushes the shard now, in place of a delayed flush.
 func (t *Table) flush(now int64) {
 	t.flushAt = 0
+	t.voidAll(now)
+}
+
+// voidAll voids values and leases, and reconsiders all waiting readers.
+func (t *Table) voidAll(now int64) {
 	t.flushed = t.tokens.Next()
 	t.reconsiderAll(now)
 }

@@ -51,12 +51,13 @@ type taggedKey struct {
 	lastBump  uint64
 }
 
-// Copy begins to copy a shard. It returns nil unless the shard is open at that epoch, and not being copied.
+// Copy begins to copy a shard. It returns nil unless the shard is open at that epoch, is not being copied, and has
+// values that may leave the node. If they come to be stored under a doubt later, the flush before that ends the copy.
 func (w *Owner) Copy(id shard.ID, at shard.Epoch) *Copy {
 	s := &w.shards[id]
 	s.bucket.mu.Lock()
 	defer s.bucket.mu.Unlock()
-	if !s.open || uint32(at) != s.tokens.Epoch() || s.store.copy != nil {
+	if !s.open || uint32(at) != s.tokens.Epoch() || s.store.copy != nil || s.table.PlainInDoubt() {
 		return nil
 	}
 	s.store.copy = &Copy{w: w, s: s, floor: s.floor(), changed: make(map[string]struct{})}
@@ -194,7 +195,7 @@ func (c *Copy) finish(h *lease.Handover) {
 	}
 }
 
-// purge frees the memory of a shard that has left. Its void values would otherwise outlive valid ones that were read less.
+// purge frees the memory of a shard that has left. It knows the keys, which spares the walk of a flushSweep.
 func (c *Copy) purge() {
 	s, now := c.s, c.w.clock()
 	s.bucket.mu.Lock()

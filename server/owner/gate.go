@@ -137,7 +137,7 @@ func (w *Owner) lapse(id shard.Session, look func(*localShard)) {
 		if !b.mu.stopped { // Stop has already rejected the parked readers, with another reason
 			for _, s := range b.shards {
 				look(s)
-				s.close()
+				w.close(s)
 			}
 		}
 		b.mu.until = 0
@@ -172,13 +172,17 @@ func (w *Owner) Open(id shard.ID, st Start) error {
 	case st.Moved != nil && st.Moved.Newest() >= lease.FirstToken(uint32(st.Epoch)):
 		return fmt.Errorf("shard %d cannot be opened at epoch %d: the handover already has tokens of that epoch", id, st.Epoch)
 	}
-	s.close()
+	w.close(s)
 	start := lease.Start{DoubtBelow: lease.Token(st.DoubtBelow)}
 	if st.Closed > 0 {
 		start.ClosedUntil = now + int64(st.Closed)
 	}
 	s.table.Restart(uint32(st.Epoch), start)
+	had := s.kept
 	s.adoptKept(&st)
+	if s.knownFloor = s.table.Floor(); had.epoch != 0 && had.floor != s.knownFloor { // the kept values were not adopted
+		w.sweepSoon(b)
+	}
 	if st.Moved != nil {
 		s.table.TakeOver(now, st.Moved)
 		w.wake(b, s.table.NextDue())
@@ -205,14 +209,14 @@ func (w *Owner) Close(id shard.ID) {
 	s.bucket.mu.Lock()
 	defer s.bucket.mu.Unlock()
 	if !s.bucket.mu.stopped { // after Stop the readers have been rejected, and the state stays for lists
-		s.close()
+		w.close(s)
 	}
 }
 
-// close closes the gate and drops the state of the shard. Its values stay in the store until
-// the room is needed; the next Open makes them void, because its epoch is above their
+// close closes the gate and drops the state of the shard. Its values are removed in the
+// background; the next Open makes the remaining ones void, because its epoch is above their
 // versions. The bucket is locked.
-func (s *localShard) close() {
+func (w *Owner) close(s *localShard) {
 	if !s.open && !s.moving {
 		return
 	}
@@ -220,10 +224,12 @@ func (s *localShard) close() {
 	s.table.Close(lease.NotOwner)
 	s.table.Forget()
 	s.store.rows.Clear()
-	if c := s.store.copy; c != nil {
-		s.store.copy = nil
+	if c := s.store.copy; c != nil && c.listed {
 		go c.purge()
+	} else {
+		w.sweepSoon(s.bucket)
 	}
+	s.store.copy = nil
 }
 
 // ErrStopping is the ErrUnavailable of a node that is stopping.

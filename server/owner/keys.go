@@ -228,6 +228,7 @@ func (w *Owner) lock(now int64, hash uint64) (*localShard, error) {
 
 // unlock ends a command. It sets the bucket's timer for the next thing in the shard that expires.
 func (w *Owner) unlock(s *localShard) {
+	w.followFloor(s)
 	w.wake(s.bucket, s.table.NextDue())
 	s.bucket.mu.Unlock()
 }

@@ -34,5 +34,7 @@ func _(w *Owner, c *Copy, k kept, st *Start, r *record, h *lease.Handover, own *
 	mutant.New("H14f: values move before a delayed flush").In((*Copy).finish).Never(h.FlushIn != 0)
 	mutant.New("H14d: a restart forgets the bumps").In((*Owner).loadState).Skip(state.Bumps)
 	mutant.New("a value is saved under its intent").In((*localShard).addTo).Skip(writer.Hash)
+	mutant.New("H16: values that were stored in doubt move").In((*Owner).Copy).Never(s.table.PlainInDoubt())
+	mutant.New("H16: values that were stored in doubt are saved").In((*localShard).addTo).Never(s.table.PlainInDoubt())
 	mutant.New("a restart forgets a delayed flush").In((*localShard).addTo).Never(h.FlushIn != 0)
 }

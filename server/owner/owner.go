@@ -71,6 +71,7 @@ type Owner struct {
 	buckets      []bucket
 	tags         *lease.TagTable
 	sweep        tagSweep
+	flushed      flushSweep
 	lastStaged   atomic.Uint64
 	openings     atomic.Uint64 // counts the tenures that have begun, in all shards
 	refillAt     uint64        // tokens left in an epoch at which the next one is requested
@@ -84,11 +85,12 @@ type Owner struct {
 type bucket struct {
 	mu struct {
 		sync.Mutex
-		part    *memory.Partition
-		until   int64 // end of the session, after which no command has an effect; 0 without a session
-		stopped bool  // for good; until is 0
-		timer   *time.Timer
-		wakeAt  int64 // when the timer fires; 0 for never
+		part     *memory.Partition
+		until    int64 // end of the session, after which no command has an effect; 0 without a session
+		stopped  bool  // for good; until is 0
+		timer    *time.Timer
+		wakeAt   int64 // when the timer fires; 0 for never
+		sweepDue bool  // the bucket waits in flushSweep
 	}
 	events  recorder
 	shards  []*localShard
@@ -120,6 +122,8 @@ type localShard struct {
 	item    lease.Item  // the item for a Viewer, kept here to save an allocation for each hit
 	opened  int64       // when this tenure began
 	opening uint64      // Owner.openings when this tenure began
+
+	knownFloor lease.Token // see followFloor
 }
 
 // Options of an Owner. Limits are those of one shard, except that all shards share the tags.
@@ -216,6 +220,7 @@ func (w *Owner) advanceBucket(b *bucket, now int64) {
 			continue
 		}
 		s.table.Advance(now)
+		w.followFloor(s)
 		if due := s.table.NextDue(); due != 0 && (next == 0 || due < next) {
 			next = due
 		}

@@ -58,9 +58,7 @@ func (w *Owner) Flush(now, at int64, done func(shard.ID)) error {
 			return err
 		}
 		s.table.Flush(now, at)
-		if at <= now {
-			s.store.rows.Clear() // only to spare their reads
-		}
+		w.followFloor(s)
 		w.wake(s.bucket, s.table.NextDue())
 		return nil
 	})

@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"github.com/leasecache/leasecache/internal/storage/memory"
-	"github.com/leasecache/leasecache/shard"
 )
 
 // tagSweep is the progress of a sweep over all values, which removes those that a tag bump has
@@ -43,7 +42,7 @@ func (w *Owner) sweepStep(now int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var more bool
-	w.sweep.at.in, more = w.sweepValues(b.mu.part, w.sweep.at.in, now)
+	w.sweep.at.in, more = sweepValues(b.mu.part, w.sweep.at.in, now, w.bumped)
 	part := b.mu.part.Progress(w.sweep.at.in)
 	if !more {
 		w.sweep.at, part = Place{bucket: w.sweep.at.bucket + 1}, 0
@@ -51,19 +50,11 @@ func (w *Owner) sweepStep(now int64) {
 	w.sweep.done = (float64(w.sweep.at.bucket) + part) / float64(len(w.buckets))
 }
 
-// sweepValues removes the next few values of a partition that a tag bump has voided.
-func (w *Owner) sweepValues(p *memory.Partition, from memory.Place, now int64) (next memory.Place, more bool) {
-	var void [][]byte
-	next, more = p.Walk(from, now, func(key []byte, stored memory.Item) {
-		if len(stored.Tags) == 0 {
-			return
-		}
-		if it := fromMemory(&stored); w.tags.Void(&it) {
-			void = append(void, append([]byte(nil), key...))
-		}
-	})
-	for _, key := range void {
-		p.Delete(shard.Hash(key), key)
+// bumped reports whether a tag bump has voided a value.
+func (w *Owner) bumped(_ []byte, stored memory.Item) bool {
+	if len(stored.Tags) == 0 {
+		return false
 	}
-	return next, more
+	it := fromMemory(&stored)
+	return w.tags.Void(&it)
 }

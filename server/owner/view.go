@@ -105,7 +105,18 @@ func (w *Owner) Inspect(now int64, hash uint64, key []byte) (KeyView, error) {
 	s.store.looking = true
 	defer func() { s.store.looking = false }()
 	s.table.Lease(now, hash, key, lease.Read{Peek: true, StaleOK: true}, peek)
+	if s.table.PlainInDoubt() {
+		if it, ok := s.table.Get(now, hash, key); ok {
+			v.found(&it)
+		}
+	}
 	return v, nil
+}
+
+func (v *KeyView) found(it *lease.Item) {
+	v.Found, v.Item = true, *it
+	v.Item.Value = append([]byte(nil), it.Value...)
+	v.Item.Tags = append([]byte(nil), it.Tags...)
 }
 
 // peeker copies the answer to a peek, which is never parked.
@@ -116,10 +127,7 @@ func (p peeker) Park() lease.Reader { panic("owner: a peek does not wait") }
 func (p peeker) Answer(a *lease.Answer) {
 	p.v.Answer = *a
 	if a.Kind == lease.Hit {
-		p.v.Found = true
-		p.v.Item = a.Item
-		p.v.Item.Value = append([]byte(nil), a.Item.Value...)
-		p.v.Item.Tags = append([]byte(nil), a.Item.Tags...)
+		p.v.found(&a.Item)
 		p.v.Answer.Item = p.v.Item
 	}
 }
@@ -138,17 +146,18 @@ func (w *Owner) Stats() lease.Stats {
 	return sum
 }
 
-// Counts are the values that came into memory from elsewhere, or went to other nodes, since the start.
+// Counts are the values that came into memory from elsewhere, went to other nodes, or were swept, since the start.
 type Counts struct {
 	DiskHits                uint64
 	Sent, SentBytes         uint64 // in planned moves
 	Received, ReceivedBytes uint64
+	Flushed                 uint64 // removed after a flush, before a command found them
 }
 
-type counts struct{ diskHits, sent, sentBytes, received, receivedBytes atomic.Uint64 }
+type counts struct{ diskHits, sent, sentBytes, received, receivedBytes, flushed atomic.Uint64 }
 
 // Counts returns the current numbers.
 func (w *Owner) Counts() Counts {
 	c := &w.counts
-	return Counts{c.diskHits.Load(), c.sent.Load(), c.sentBytes.Load(), c.received.Load(), c.receivedBytes.Load()}
+	return Counts{c.diskHits.Load(), c.sent.Load(), c.sentBytes.Load(), c.received.Load(), c.receivedBytes.Load(), c.flushed.Load()}
 }

@@ -1,6 +1,8 @@
 package owner
 
 import (
+	"bytes"
+
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
@@ -38,6 +40,20 @@ func (w *Owner) Walk(at Place, now int64, f func(key []byte, it *lease.Item)) (n
 		more = at.bucket < len(w.buckets)
 	}
 	return at, more, nil
+}
+
+// sweepValues looks at the next few values of a partition, and removes the void ones.
+func sweepValues(p *memory.Partition, from memory.Place, now int64, void func(key []byte, it memory.Item) bool) (next memory.Place, more bool) {
+	var keys [][]byte
+	next, more = p.Walk(from, now, func(key []byte, it memory.Item) {
+		if void(key, it) {
+			keys = append(keys, bytes.Clone(key))
+		}
+	})
+	for _, key := range keys {
+		p.Delete(shard.Hash(key), key)
+	}
+	return next, more
 }
 
 // Look finds out for a watcher how long the value is that plain commands would see now, in bytes,
