@@ -46,8 +46,17 @@ func (e *executor) onAllShards(req *protocol.Request, local shardOperation) {
 	e.sendReadBatch()
 	// The first calls must leave before the connection's next requests.
 	r.send()
+	// A flush that is repeated after a move must not remove what the connection stores next.
+	flush, changes, queue := req.Verb == protocol.VerbFlushAll, &e.forwarding().changes, e.queue
+	if flush {
+		changes.begin()
+		changes.all = true
+	}
 	e.inBackground(func(ctx context.Context) []byte {
 		err := r.finish(ctx)
+		if flush {
+			changes.end(queue)
+		}
 		if err == nil {
 			r.srv.stats.add(r.verb, outcomeOK)
 			return r.reply(nil, &echo, noReply)

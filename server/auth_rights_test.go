@@ -190,7 +190,7 @@ func TestOpenConnectionsFollowTheUsers(t *testing.T) {
 func TestNoKeysBeforeTheUsersAreKnown(t *testing.T) {
 	s := start(t, func(c *Config) { c.Access.Member = "n1" })
 	p := dial(t, s)
-	for _, request := range []string{"get k\n", login("ann", "secret"), "watch\n"} {
+	for _, request := range []string{"lg k\n", login("ann", "secret"), "watch\n"} {
 		p.send(request)
 		require.Contains(t, p.line(), "SERVER_ERROR unavailable")
 	}
@@ -220,8 +220,8 @@ func TestLoginsBeforeTheUsersAreKnown(t *testing.T) {
 	_, ann := certifiedAs(s, "ann")
 	_, stranger := certifiedAs(s, "eve")
 	for _, ask := range []func(string) (string, bool){ann, stranger} {
-		replies, _ := ask("get a:1\r\n")
-		require.Contains(t, replies, "SERVER_ERROR unavailable")
+		replies, _ := ask("get a:1\r\nlg a:1\r\n")
+		require.Regexp(t, "^END\r\nSERVER_ERROR unavailable", replies)
 	}
 
 	setUsers(t, s, "ann read=a:")

@@ -104,7 +104,7 @@ func (c *clientConn) Feed(buf, room []byte) transport.Batch {
 }
 
 func (c *clientConn) Blocked() bool {
-	return c.disk.reading.Load() || c.auth.waits() || c.outstanding != nil && c.outstanding.full()
+	return c.disk.reading.Load() || c.auth.waits() || c.outstanding != nil && c.outstanding.blocked()
 }
 
 func (c *clientConn) HungUp(rest []byte) { c.disconnected(rest, c.srv.readClock()) }

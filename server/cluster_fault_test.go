@@ -58,7 +58,7 @@ func TestLostRequestsAreRepeatedIfThatIsSafe(t *testing.T) {
 		key := keysOf("k", 1, 2, 1)[0]
 		for cmd, repeated := range map[string]bool{
 			"get K\n": true, "gets K\n": true, "mg K v\n": true, "lg K p\n": true, "ld K\n": true, "lc K L7\n": true, "la K L7\n": true, "lf K L7\n": true,
-			"lw K F Uabc\n": true, "me K\n": true, "lease-get K\n": true, "get K K\n": true,
+			"lw K F Uabc\n": true, "me K\n": true, "lease-get K\n": true, "get K K\n": true, "delete K noreply\n": true,
 			"lw K F\n": false, "set K 0 0 1\nx\n": false, "add K 0 0 1\nx\n": false, "append K 0 0 1\nx\n": false, "incr K 1\n": false, "delete K\n": false,
 			"touch K 1\n": false, "gat 1 K\n": false, "gat 1 K K\n": false, "cas K 0 0 1 1\nx\n": false, "ms K 1\nx\n": false, "md K\n": false, "ma K\n": false,
 			"mg K N5\n": false, "mg K T5\n": false, "mg K E5\n": false, "ls K 1 L7\nx\n": false, "lease-set K 7 0 0 1\nx\n": false,
@@ -94,36 +94,6 @@ func TestLostRequestsAreRepeatedIfThatIsSafe(t *testing.T) {
 		m.intercept.Store(&act)
 		require.Equal(t, "STORED\n", p.exchange("set "+keysOf("new", 1, 2, 1)[0]+" 0 0 1\nx\n"))
 	})
-}
-
-// The schedule is at type outstanding.
-func TestRetriedStoreDoesNotReplaceALaterOne(t *testing.T) {
-	t.Parallel()
-	nodes, m := startIntercepted(t, 2, 2)
-	p := dial(t, nodes[0].Server)
-	key := keysOf("k", 1, 2, 1)[0]
-	n := 0
-	var first internode.Done
-	act := func(c internode.Call) (bool, error) {
-		n++
-		switch n {
-		case 1:
-			first = c.Done
-			return true, nil
-		case 2:
-			done := c.Done
-			c.Done = func(reply []byte, sent bool, err error) {
-				done(reply, sent, err)
-				first(nil, false, internode.ErrMoved)
-			}
-			return true, m.Peers.Call(c)
-		}
-		return false, nil
-	}
-	m.intercept.Store(&act)
-	got := p.exchange(fmt.Sprintf("set %s 0 0 1\n1\nset %s 0 0 1\n2\n", key, key))
-	require.Regexp(t, "^SERVER_ERROR unavailable: .*; nothing was done\nSTORED\n$", got)
-	require.Equal(t, fmt.Sprintf("VALUE %s 0 1\n2\nEND\n", key), p.exchange("get "+key+"\n"))
 }
 
 // Requests for a shard that is being moved are retried.
@@ -187,10 +157,10 @@ func TestShardWithoutOwner(t *testing.T) {
 	nodes[1].Host().Close(id)
 	p := dial(t, nodes[0].Server)
 	want := fmt.Sprintf("SERVER_ERROR unavailable: shard %d has no owner at present; nothing was done\n", id)
-	require.Equal(t, want, p.exchange("get "+key+"\n"))
+	require.Equal(t, want, p.exchange("delete "+key+"\n"))
 	require.Equal(t, want, p.exchange("lg "+key+" n\n"))
 	require.Contains(t, p.exchange("lt x\n"), fmt.Sprintf("SERVER_ERROR unavailable: shard %d has no owner at present; done in part, repeat it", id))
-	require.Contains(t, p.exchange("get "+key+" other\n"), "SERVER_ERROR unavailable: ")
+	require.Contains(t, p.exchange("gat 0 "+key+" other\n"), "SERVER_ERROR unavailable: ")
 }
 
 // More requests than may be outstanding, behind a parked read whose fill is one of them (U13).
@@ -292,7 +262,7 @@ func (w *cutWriter) unsure() {
 }
 
 func (w *cutWriter) read() bool {
-	w.p.send("get " + w.key + "\n")
+	w.p.send("gat 0 " + w.key + "\n") // unlike get, it reports a failure
 	line := w.p.line()
 	if strings.HasPrefix(line, "SERVER_ERROR unavailable") || line == "END" && w.sure == 0 {
 		return true
@@ -315,115 +285,6 @@ func (w *cutWriter) read() bool {
 		}
 	}
 	return true
-}
-
-// The shard belonged to this node for a moment, which executed a later store of the same
-// connection. The earlier store must not replace it, wherever the shard is.
-func TestRetriedStoreDoesNotReplaceALocalOne(t *testing.T) {
-	eachTransport(t, 2, func(t *testing.T, loops int) {
-		nodes, m := startIntercepted(t, 3, loops)
-		p, other := dial(t, nodes[0].Server), dial(t, nodes[0].Server)
-		key := keysOf("k", 1, 3, 1)[0]
-		id := shard.Of([]byte(key), 16)
-		moves := func(version uint64, from, to int) {
-			nodes[from].Host().Close(id)
-			require.NoError(t, nodes[to].Host().Open(id, owner.Start{Epoch: shard.Epoch(5 + version)}))
-			for _, n := range nodes {
-				require.NoError(t, n.Host().Route(mapOf(version, nodes, func(of shard.ID) int {
-					if of == id {
-						return to
-					}
-					return int(of) % 3
-				})))
-			}
-		}
-		held := make(chan internode.Call, 1)
-		act := func(c internode.Call) (bool, error) {
-			held <- c
-			return true, nil
-		}
-		m.intercept.Store(&act)
-		p.send("set " + key + " 0 0 1\na\n")
-		first := <-held
-		moves(2, 1, 0)
-		p.send("set " + key + " 0 0 1\nb\n")
-		require.Eventually(t, func() bool { return strings.Contains(other.exchange("get "+key+"\n"), "\nb") }, time.Minute, time.Millisecond)
-		moves(3, 0, 2)
-		m.intercept.Store(nil)
-		first.Done(nil, false, internode.ErrMoved)
-		got := p.exchange("")
-		require.Contains(t, got, "a later request for its key may have been done; nothing was done")
-		require.Contains(t, got, "STORED")
-		require.NotContains(t, other.exchange("get "+key+"\n"), "\na")
-	})
-}
-
-// A shard opens soon after the map gives it to this node, as after a start. A store waits for that,
-// unless the same connection has sent a later request for the key.
-func TestStoreWaitsForThisNodesShard(t *testing.T) {
-	eachTransport(t, 2, func(t *testing.T, loops int) {
-		nodes := startNodes(t, 2, loops, nil)
-		p, other := dial(t, nodes[0].Server), dial(t, nodes[1].Server)
-		key, elsewhere := keysOf("k", 0, 2, 1)[0], keysOf("k", 1, 2, 1)[0]
-		id := shard.Of([]byte(key), 16)
-		epoch := shard.Epoch(5)
-		whileClosed := func(requests string, sent func() bool, want string) {
-			t.Helper()
-			nodes[0].Host().Close(id)
-			p.send(requests)
-			require.Eventually(t, sent, time.Minute, time.Millisecond)
-			epoch++
-			require.NoError(t, nodes[0].Host().Open(id, owner.Start{Epoch: epoch}))
-			require.Contains(t, p.exchange(""), want)
-		}
-		waits := func() bool { return nodes[0].budget.Used() > 0 }
-		whileClosed("set "+key+" 0 0 1\na\n", waits, "STORED")
-		require.Contains(t, p.exchange("get "+key+"\n"), "\na\n")
-		require.Contains(t, other.exchange("set "+elsewhere+" 0 0 1\nx\n"), "STORED")
-		flushed := func() bool { return other.exchange("get "+elsewhere+"\n") == "END\n" }
-		whileClosed("set "+key+" 0 0 1\nb\nflush_all\n", flushed, "a later request for its key may have been done; nothing was done")
-	})
-}
-
-// k has moved from n2 to n3.
-//
-//	1 n1 does not know that, and sends `ld k` to n2. 2 n1 learns of the move. `get k` goes to n3, and
-//	finds the old value. 3 If `ld k` were sent to n3 now, the client would learn that k is void, and
-//	then get its old value.
-func TestInvalidationIsNotRetriedAfterALaterRead(t *testing.T) {
-	eachTransport(t, 2, func(t *testing.T, loops int) {
-		for _, read := range []string{"get %s\n", "gets %s\n", "mg %s v\n", "lg %s v\n", "get other %s\n"} {
-			nodes, m := startIntercepted(t, 3, loops)
-			p, other := dial(t, nodes[0].Server), dial(t, nodes[2].Server)
-			key := keysOf("k", 2, 3, 1)[0]
-			require.Equal(t, "STORED\n", other.exchange("set "+key+" 0 0 3\nold\n"))
-			held := make(chan internode.Call, 1)
-			act := func(c internode.Call) (bool, error) {
-				held <- c
-				return true, nil
-			}
-			m.intercept.Store(&act)
-			p.send("ld " + key + "\n")
-			first := <-held
-			answered := make(chan struct{})
-			act2 := func(c internode.Call) (bool, error) {
-				done := c.Done
-				c.Done = func(reply []byte, sent bool, err error) {
-					done(reply, sent, err)
-					close(answered)
-				}
-				m.intercept.Store(nil)
-				return true, m.Peers.Call(c)
-			}
-			m.intercept.Store(&act2)
-			p.send(fmt.Sprintf(read, key))
-			<-answered
-			first.Done(nil, false, internode.ErrMoved)
-			got := p.exchange("")
-			require.Regexp(t, "^SERVER_ERROR unavailable: .*; nothing was done\n", got, read)
-			require.Contains(t, got, "old", read)
-		}
-	})
 }
 
 func TestParkedReadsOnOtherNodesAreBounded(t *testing.T) {
@@ -453,25 +314,6 @@ func TestParkedReadsOnOtherNodesAreBounded(t *testing.T) {
 		}
 		require.Equal(t, "VA 1\nv\n", p.exchange("lg "+keys[0]+" v w60000\n"))
 		require.Zero(t, nodes[0].remoteWaits.Load())
-	})
-}
-
-// The same for a shard of this node that is closed for a move. When the move is cancelled, its
-// values are available at once. If `get k` comes before the retry of `ld k`, the retry must fail.
-func TestInvalidationDuringACancelledMove(t *testing.T) {
-	eachTransport(t, 2, func(t *testing.T, loops int) {
-		nodes := startNodes(t, 2, loops, nil)
-		p := dial(t, nodes[0].Server)
-		key := keysOf("k", 0, 2, 1)[0]
-		id := shard.Of([]byte(key), 16)
-		require.Equal(t, "STORED\n", p.exchange("set "+key+" 0 0 3\nold\n"))
-		_, ok := nodes[0].Host().Leave(id, 5)
-		require.True(t, ok)
-		p.send("ld " + key + "\n")
-		time.Sleep(50 * time.Millisecond)
-		nodes[0].Host().Raise(id, 6)
-		require.Regexp(t, "^(SERVER_ERROR unavailable: .*; nothing was done\nVALUE "+key+` 0 3\nold|HD L\d+)\nEND\n$`, p.exchange("get "+key+"\n"))
-		require.Regexp(t, `^HD L\d+\nEND\n$`, p.exchange("ld "+key+"\nget "+key+"\n"))
 	})
 }
 

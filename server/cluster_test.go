@@ -103,7 +103,7 @@ func startNodes(t testing.TB, count, loops int, change func(*Config)) []*node {
 			Hello: func() internode.Hello {
 				return internode.Hello{Cluster: "test", Incarnation: 1, Node: n.id, Birth: n.id}
 			},
-			Address: address,
+			Address: address, MaxPayload: 17 << 20,
 		}
 		n.port, n.pool = internode.Listen(n.listener, cfg), internode.NewPool(cfg)
 		n.Server = start(t, func(c *Config) {

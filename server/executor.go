@@ -207,6 +207,10 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 			e.refuse(e.parser.Reason())
 			return used + n, transport.Close
 		case protocol.Bad:
+			if req.Err.Cause == protocol.CauseTooLarge && e.outstanding != nil && e.outstanding.mustWait(req) {
+				e.parser = protocol.Parser{Limits: e.srv.limits} // it has begun to skip the value
+				return e.raw.from, transport.Blocked
+			}
 			if e.auth.restricted && e.deny(req) {
 				break
 			}
@@ -226,6 +230,9 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 			if e.auth.restricted && e.deny(req) || used < e.overdue && e.shed(req) {
 				n = e.raw.to - used
 				break
+			}
+			if e.outstanding != nil && e.outstanding.mustWait(req) {
+				return e.raw.from, transport.Blocked
 			}
 			if len(req.Key) == 0 {
 				e.auditAct(req)
@@ -314,9 +321,6 @@ func (e *executor) executeNext(req *protocol.Request) (whole bool) {
 		}
 		defer e.unstage()
 	}
-	if e.outstanding != nil && e.outstanding.ordered.Load() > 0 {
-		e.countAfterOrdered(req)
-	}
 	for {
 		if e.watched.kinds != 0 {
 			whole = e.executeWatched(req)
@@ -330,20 +334,6 @@ func (e *executor) executeNext(req *protocol.Request) (whole bool) {
 			return false
 		}
 		e.disk.needed = false
-	}
-}
-
-// countAfterOrdered records a request that follows one at another node, which must not be executed
-// later. It does so also if this node executes the request.
-func (e *executor) countAfterOrdered(req *protocol.Request) {
-	switch {
-	case req.Verb == protocol.VerbFlushAll, req.Verb == protocol.VerbLT, req.OnTag:
-		e.outstanding.addForAll()
-	case len(req.Key) > 0:
-		e.outstanding.add(shard.Hash(req.Key))
-		for i := 1; i < len(req.Keys); i++ {
-			e.outstanding.add(shard.Hash(req.Keys[i]))
-		}
 	}
 }
 
@@ -552,7 +542,10 @@ func (e *executor) fail(req *protocol.Request, err error) {
 func (e *executor) reject(req *protocol.Request, err error) {
 	e.count(req.Verb, outcomeUnavailable)
 	e.srv.countLocalRejection(err)
-	if !req.NoReply {
+	switch {
+	case plainRead(req):
+		e.out = appendMiss(e.out, req)
+	case !req.NoReply:
 		e.out = appendFailure(e.out, err)
 	}
 }

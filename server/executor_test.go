@@ -143,7 +143,7 @@ func TestNoReplyHidesErrors(t *testing.T) {
 	for _, request := range []string{"set k 0 0 1 noreply\r\nx\r\n", "delete k noreply\r\n", "touch k 1 noreply\r\n", "flush_all noreply\r\n", "set k 0 0 2000000 noreply\r\n" + string(make([]byte, 2000000)) + "\r\n"} {
 		require.Empty(t, string(f.do([]byte(request))), "%.30q", request)
 	}
-	require.Contains(t, string(f.do([]byte("get k\r\n"))), "SERVER_ERROR unavailable")
+	require.Contains(t, string(f.do([]byte("delete k\r\n"))), "SERVER_ERROR unavailable")
 }
 
 // A get with many batches of replies is parsed once, and once more if its buffer moves.

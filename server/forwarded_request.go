@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strings"
@@ -91,14 +90,15 @@ type forwardedRequest struct {
 	outstanding *outstanding
 	slot        reply.Slot
 	verb        protocol.Verb
-	repeatable  bool // it is safe to execute it twice
-	ordered     bool
-	waits       bool // it is a parked read
+	repeatable  bool      // it is safe to execute it twice
+	ordered     bool      // see route.InOrder
+	plain       bool      // it is a plain read, or a batch of them
+	openIn      *openKeys // nil if later requests may overtake it
+	waits       bool      // it is a parked read
 	noReply     bool
 	replacement []byte // the reply to the client, if it is not the owner's
 	key         []byte
 	hash        uint64
-	number      uint32
 	lane        int
 	deadline    time.Time
 	request     []byte
@@ -166,13 +166,14 @@ func (e *executor) forward(req *protocol.Request, place route.Place, raw, instea
 	f := newForwardedRequest()
 	f.buf = append(append(f.buf, raw...), req.Key...)
 	f.srv, f.outstanding, f.verb, f.replacement, f.place, f.lane = e.srv, outstanding, req.Verb, instead, place, e.lane
-	f.repeatable, f.ordered, f.noReply = route.Repeatable(req) || instead != nil, route.InOrder(req) && instead == nil, req.NoReply
+	f.repeatable, f.ordered, f.noReply = route.Repeatable(req) || instead != nil, route.InOrder(req), req.NoReply
 	f.key, f.hash = f.buf[len(raw):], shard.Hash(req.Key)
 	f.deadline = e.deadline(req)
 	f.request = f.buf[:len(raw):len(raw)]
 	f.payload[0], f.timing = e.originFor(place.Node.ID), e.takeTiming()
-	if f.ordered {
-		outstanding.ordered.Add(1)
+	if f.plain, f.openIn = plainRead(req), outstanding.keysFor(req); f.openIn != nil {
+		f.openIn.begin()
+		f.openIn.add(f.hash)
 	}
 	if f.waits = req.Wait > 0; f.waits {
 		f.slot.Cancel = func() {} // the client still gets a reply in this place
@@ -183,13 +184,7 @@ func (e *executor) forward(req *protocol.Request, place route.Place, raw, instea
 	}
 	e.srv.budget.Add(len(f.buf))
 	e.placeSlot(&f.slot)
-	outstanding.mu.Lock()
-	outstanding.count++
-	f.number = outstanding.count
-	outstanding.last[f.hash%uint64(len(outstanding.last))] = f.number
-	err := f.send(e.calls)
-	outstanding.mu.Unlock()
-	if err != nil { // otherwise f may already be in use again
+	if err := f.send(e.calls); err != nil { // otherwise f may already be in use again
 		f.handleReply(nil, false, err)
 	}
 }
@@ -203,12 +198,13 @@ func (e *executor) deadline(req *protocol.Request) time.Time {
 func (e *executor) rejectOverload(req *protocol.Request) {
 	e.count(req.Verb, outcomeUnavailable)
 	e.srv.stats.unavailable[overCapacity].Add(1)
-	if !req.NoReply {
+	switch {
+	case missesFor(req, overCapacity):
+		e.out = appendMiss(e.out, req)
+	case !req.NoReply:
 		e.out = protocol.AppendUnavailable(e.out, "too many requests wait on this node; nothing was done")
 	}
 }
-
-var errOvertaken = errors.New("the shard moved, or could not be reached, and a later request for its key may have been done")
 
 var errOwnerSession = errors.New("the owner's session ended")
 
@@ -232,10 +228,14 @@ func (f *forwardedRequest) send(with *internode.Batch) error {
 		return internode.ErrMoved // retry executes it on this node
 	}
 	f.payload[1] = f.request
-	return f.srv.cfg.Peers.Call(internode.Call{
+	call := internode.Call{
 		Node: f.place.Node.ID, Lane: f.lane, Kind: internode.KindRequest,
 		Deadline: f.deadline, Payload: f.payload[:], Done: f.done, Batch: with,
-	})
+	}
+	if f.plain {
+		call.Patience = f.srv.readPatience()
+	}
+	return f.srv.cfg.Peers.Call(call)
 }
 
 // handleReply gets the result of a call. It does not block.
@@ -283,10 +283,12 @@ func (f *forwardedRequest) retryLater(err error) {
 	f.place, _ = f.srv.routes.RouteHash(f.hash)
 	pause := time.Duration(0)
 	if f.tries > 1 || f.place.Node.ID == was.Node.ID && (errors.Is(err, internode.ErrMoved) || errors.Is(err, errNoOwner)) {
-		pause = min(firstPause<<(f.tries-1), maxPause)
+		pause = min(firstPause<<min(f.tries-1, maxTries), maxPause)
 	}
 	pause, useful := f.lookup.pause(pause, f.srv.ownerLost(err))
-	if !useful || f.tries == maxTries || time.Until(f.deadline) <= pause || errors.Is(err, internode.ErrDeadline) {
+	// A change waits for a slow move until its deadline, because its client may never see the error.
+	persists := f.ordered && errors.Is(err, internode.ErrMoved)
+	if !useful || f.tries >= maxTries && !persists || time.Until(f.deadline) <= pause || errors.Is(err, internode.ErrDeadline) {
 		f.fail(err)
 		return
 	}
@@ -300,28 +302,10 @@ func (f *forwardedRequest) retryLater(err error) {
 // retry sends the request by the newest map, which may have changed during the pause.
 func (f *forwardedRequest) retry() {
 	f.place, _ = f.srv.routes.RouteHash(f.hash)
-	// The reply may lead to another retry, which needs the locks that are held here.
-	local := replyTarget{local: func(reply []byte, sent bool, err error) { go f.done(reply, sent, err) }}
-	if f.place.Local && !f.ordered {
-		f.srv.selfConn.serve(f.request, 0, local)
-		return
-	}
-	o := f.outstanding
-	o.mu.Lock()
-	late := f.ordered && !o.isNewest(f.hash, f.number)
-	var err error
-	switch {
-	case late:
-	case f.place.Local:
-		f.srv.selfConn.serve(f.request, 0, local)
-	default:
-		err = f.send(nil)
-	}
-	o.mu.Unlock()
-	switch {
-	case late:
-		f.fail(errOvertaken)
-	case err != nil:
+	if f.place.Local {
+		// The reply may lead to another retry, which needs the lock of selfConn.
+		f.srv.selfConn.serve(f.request, 0, replyTarget{local: func(reply []byte, sent bool, err error) { go f.done(reply, sent, err) }})
+	} else if err := f.send(nil); err != nil {
 		f.handleReply(nil, false, err)
 	}
 }
@@ -332,7 +316,7 @@ func (f *forwardedRequest) complete(reply []byte) {
 		reply = f.replacement
 	}
 	if f.slot.Crowded(len(reply)) {
-		reply = bytes.Repeat([]byte(noRoomForReply), max(1, len(f.ends)))
+		reply = f.noRoom(len(reply))
 	}
 	f.srv.stats.forwarded.Add(1)
 	f.finish()
@@ -342,6 +326,23 @@ func (f *forwardedRequest) complete(reply []byte) {
 		}
 	}
 	f.Release()
+}
+
+// noRoom returns what takes the place of a reply of this size that the queue has no room for.
+func (f *forwardedRequest) noRoom(size int) (reply []byte) {
+	parser := protocol.Parser{Limits: f.srv.limits}
+	for rest := f.request; len(rest) > 0; {
+		n, _ := parser.Next(rest)
+		req := parser.Request()
+		f.srv.stats.unavailable[overCapacity].Add(1)
+		// An owner with a higher --max-item-size may have a value for which there will never be room.
+		if rest = rest[n:]; missesFor(req, overCapacity) || f.plain && size > f.srv.heldLimit() {
+			reply = appendMiss(reply, req)
+		} else {
+			reply = append(reply, noRoomForReply...)
+		}
+	}
+	return reply
 }
 
 // noRoomForReply is the reply to a client that does not read its replies.
@@ -355,8 +356,8 @@ func (f *forwardedRequest) finish() {
 		}
 	}
 	f.srv.budget.Add(-len(f.request) - len(f.key))
-	if f.ordered {
-		f.outstanding.ordered.Add(-1)
+	if f.openIn != nil {
+		f.openIn.end(&f.slot)
 	}
 	switch {
 	case f.waits:
@@ -369,7 +370,7 @@ func (f *forwardedRequest) finish() {
 // fail replies that the request failed, and whether it may have been executed.
 func (f *forwardedRequest) fail(err error) {
 	f.srv.stats.add(f.verb, outcomeUnavailable)
-	f.srv.countRemoteRejection(err)
+	why := f.srv.countRemoteRejection(err)
 	if f.maybeDone {
 		f.srv.stats.forwardsUnknown.Add(1)
 	} else {
@@ -377,11 +378,15 @@ func (f *forwardedRequest) fail(err error) {
 	}
 	f.finish()
 	defer f.Release()
-	if f.noReply {
+	parser := protocol.Parser{Limits: f.srv.limits}
+	switch parser.Next(f.request); {
+	case f.noReply:
 		f.slot.Fill(nil)
-		return
+	case missesFor(parser.Request(), why):
+		f.slot.Fill(appendMiss(nil, parser.Request()))
+	default:
+		f.slot.Fill(protocol.AppendUnavailable(nil, unavailableText(f.place, err, f.maybeDone)))
 	}
-	f.slot.Fill(protocol.AppendUnavailable(nil, unavailableText(f.place, err, f.maybeDone)))
 }
 
 func unavailableText(at route.Place, err error, maybeDone bool) string {

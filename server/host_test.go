@@ -52,7 +52,7 @@ func TestClientsWaitForTheFirstSession(t *testing.T) {
 	eachTransport(t, 2, func(t *testing.T, loops int) {
 		s, _ := startWithoutSession(t, loops)
 		h, p := s.Host(), dial(t, s)
-		p.send("get k\n")
+		p.send("lg k\n")
 		time.Sleep(50 * time.Millisecond) // without the wait, the request would be rejected now
 		require.True(t, h.Extend(1, farFuture, farFuture))
 		p.expect("SERVER_ERROR unavailable: this node does not own the shard; nothing was done") // there is no map
@@ -65,10 +65,10 @@ func TestSchedule_R2_SessionEndsByEitherClock(t *testing.T) {
 	eachTransport(t, 2, func(t *testing.T, loops int) {
 		s, _ := startWithoutSession(t, loops)
 		h, p := s.Host(), dial(t, s)
-		p.send("get k\n")
+		p.send("lg k\n")
 		p.expect("SERVER_ERROR unavailable: this node does not own the shard: it has no session at present; nothing was done")
 		require.True(t, h.Extend(1, farFuture, farFuture))
-		p.send("get k\n")
+		p.send("lg k\n")
 		p.expect("SERVER_ERROR unavailable: this node does not own the shard; nothing was done")
 		openAll(t, h, 5)
 		p.send("set k 0 0 1\nv\nget k\nlg l\n")
@@ -84,7 +84,7 @@ func TestSchedule_R2_SessionEndsByEitherClock(t *testing.T) {
 
 		_, wall := h.Clock()
 		require.True(t, h.Extend(1, farFuture, wall)) // as after a sleep of the machine, in which the monotonic clock stood still
-		p.send("get k\n")
+		p.send("lg k\n")
 		p.expect("SERVER_ERROR unavailable: this node does not own the shard: it has no session at present; nothing was done")
 		waits.expect("SERVER_ERROR unavailable: this node does not own the shard any more; nothing was done")
 		require.Contains(t, waits.line(), "VERSION")
@@ -106,7 +106,7 @@ func TestSchedule_R2_SessionEndsByEitherClock(t *testing.T) {
 		p.expect("END")
 		mono, _ := h.Clock()
 		require.True(t, h.Extend(2, mono, farFuture))
-		p.send("get k\n")
+		p.send("lg k\n")
 		p.expect("SERVER_ERROR unavailable: this node does not own the shard: it has no session at present; nothing was done")
 	})
 }
@@ -139,7 +139,7 @@ func TestRepliesOfAPausedBatchAreDropped(t *testing.T) {
 		<-paused
 		requireClosed(t, p)
 		fresh := dial(t, s)
-		fresh.send("get k\n")
+		fresh.send("lg k\n")
 		fresh.expect("SERVER_ERROR unavailable: this node does not own the shard: it has no session at present; nothing was done")
 	})
 }

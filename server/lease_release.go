@@ -24,7 +24,7 @@ func (e *executor) forwardRejected(req *protocol.Request, err error) bool {
 		return false
 	}
 	place, ok := e.destination(req, shard.Hash(req.Key))
-	if !ok || place.Local {
+	if !ok {
 		return false
 	}
 	do := voidFill(req.Key, req.Token)

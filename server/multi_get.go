@@ -64,6 +64,13 @@ func (e *executor) getFromOwners(req *protocol.Request, err error) bool {
 	g.copyKeys(req.Keys[e.next:])
 	// The slot takes the replies so far. What is composed after it are values for the multiGet.
 	outstanding, slot := e.countOutstanding(), e.reserveSlot(nil)
+	openIn := outstanding.keysFor(req)
+	if openIn != nil {
+		openIn.begin()
+		for _, key := range g.keys {
+			openIn.add(shard.Hash(key))
+		}
+	}
 	g.lookUpLocal(e, req)
 	g.send()
 	srv, timing := e.srv, e.takeTiming()
@@ -74,6 +81,9 @@ func (e *executor) getFromOwners(req *protocol.Request, err error) bool {
 		srv.replied(timing)
 		if slot.Crowded(len(got)) {
 			got = []byte(noRoomForReply)
+		}
+		if openIn != nil {
+			openIn.end(slot)
 		}
 		outstanding.finished(slot)
 		slot.Fill(got)
@@ -106,7 +116,7 @@ func (g *multiGet) lookUpLocal(e *executor, req *protocol.Request) {
 		switch {
 		case e.srv.notOwner(err), err == owner.ErrOnDisk:
 			g.missing = append(g.missing, i)
-		case err != nil:
+		case err != nil && !g.missed(1, err):
 			g.err = err
 		}
 		ends[i] = len(e.out)
@@ -185,7 +195,11 @@ func (g *multiGet) sendGroup(group route.Group, replies chan groupReply) error {
 		go g.srv.selfConn.serve(raw, 0, replyTarget{local: done})
 		return nil
 	}
-	return g.srv.callNode(group.Node, g.lane, g.deadline, raw, done)
+	call := internode.Call{Node: group.Node, Lane: g.lane, Kind: internode.KindRequest, Deadline: g.deadline, Payload: [][]byte{raw}, Done: done}
+	if plainRead(&g.req) {
+		call.Patience = g.srv.readPatience()
+	}
+	return g.srv.cfg.Peers.Call(call)
 }
 
 // finish waits for the owners, and requests missing keys again until the deadline. A stop does not end
@@ -205,7 +219,7 @@ func (g *multiGet) finish() []byte {
 		for ; g.expected > 0; g.expected-- {
 			a := <-g.replies
 			left += len(a.group.Keys)
-			if err := g.addReply(a); err != nil && g.err == nil {
+			if err := g.addReply(a); err != nil && g.err == nil && !g.missed(len(a.group.Keys), err) {
 				g.err = err
 			}
 		}
@@ -219,14 +233,28 @@ func (g *multiGet) finish() []byte {
 		if len(g.missing) == left { // no answer at all: an immediate retry would get the same result
 			next, useful := g.lookup.pause(pause, !g.retryUseful)
 			if !useful || time.Until(g.deadline) <= next {
+				if g.missed(len(g.missing), g.lastErr) {
+					return g.assemble()
+				}
 				g.err = g.lastErr
 				return g.errorReply()
 			}
 			time.Sleep(next)
-			pause *= 2
+			pause = min(2*pause, maxPause)
 		}
 		g.send()
 	}
+}
+
+// missed reports whether some keys that failed with this error are misses, and then counts them.
+func (g *multiGet) missed(keys int, err error) bool {
+	why := g.srv.reasonOf(err)
+	if !missesFor(&g.req, why) {
+		return false
+	}
+	g.srv.stats.commands[g.req.Verb][outcomeUnavailable].Add(uint64(keys))
+	g.srv.stats.unavailable[why].Add(uint64(keys))
+	return true
 }
 
 var errOwnersSilent = errors.New("the owners of the keys did not reply in time")
@@ -280,9 +308,11 @@ func (g *multiGet) addReply(a groupReply) error {
 		return errors.New(strings.TrimSpace(string(rest)))
 	}
 	for n, value := range got {
-		g.values[keys[n]] = value
+		if len(value) <= g.srv.heldLimit() || !plainRead(&g.req) { // the owner may have a higher --max-item-size
+			g.values[keys[n]] = value
+			g.addSize(len(value))
+		}
 	}
-	g.addSize(len(reply))
 	g.missing = append(g.missing, keys[answered:]...)
 	return nil
 }

@@ -1,38 +1,28 @@
 package server
 
 import (
-	"sync"
+	"slices"
 	"sync/atomic"
 
+	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/reply"
+	"github.com/leasecache/leasecache/server/route"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // outstanding has the requests of one connection that other nodes are executing.
 //
-// A store that was not executed is sent again, but not after a later store of the same
-// connection and key:
+// Any of them may have to be sent again, because its shard has moved. A later request for the same key must not
+// overtake it meanwhile, unless both only read:
 //
-//	1 `set k v1` goes to A. 2 A does not own k any more; a new map arrives; `set k v2` goes to
-//	B, which executes it. 3 A rejects v1. 4 If v1 were sent to B now, it would replace v2, and
-//	the client had STORED for both, in order.
+//	1 `delete k` goes to A, which does not own k any more. 2 A new map arrives; `get k` goes to B, and finds
+//	the old value. 3 A rejects the delete. It is now too late to send it to B, and wrong to drop it.
 //
-// So it is sent again only if no later request may concern its key, on other nodes or on this
-// one: in 2 this node may be the owner, and in 4 a third one. The same holds for ld, because of
-// reads:
-//
-//	1 `ld k` goes to A, which does not own k any more. 2 A new map arrives; `get k` goes to B,
-//	and finds the old value. 3 If `ld k` were sent to B now, the client would read that k is
-//	void, and then the old value.
-//
-// The lock covers the check and the call, so that calls leave in their order. If this node has
-// become the owner, the lock covers the execution: a later request waits for it in add.
+// So the connection pauses before such a request until the earlier ones have their replies. Every retry is then safe, and a
+// pipeline has the same results as on one node. The cost is a round trip between nodes for each pause.
 type outstanding struct {
-	open    atomic.Int32 // without parked reads
-	ordered atomic.Int32 // those that must not be executed after later ones
-	mu      sync.Mutex
-	count   uint32
-	last    [1024]uint32 // the number of the newest request, by hash
-	all     uint32       // the number of the newest request for all keys
+	open           atomic.Int32 // without parked reads
+	reads, changes openKeys
 }
 
 // maxOutstanding limits the requests of a connection at other nodes. At the limit, no more
@@ -41,6 +31,9 @@ type outstanding struct {
 const maxOutstanding = 256
 
 func (o *outstanding) full() bool { return o.open.Load() >= maxOutstanding }
+
+// blocked reports whether the connection has to pause.
+func (o *outstanding) blocked() bool { return o.full() || o.reads.blocks() || o.changes.blocks() }
 
 // maxRemoteWaits limits the parked reads of all connections at other nodes, which may all be
 // for one key. It is half of what a connection between nodes allows, because they stay for up
@@ -60,38 +53,97 @@ func (o *outstanding) finished(slot *reply.Slot) {
 	}
 }
 
-// setNewest records the number of the newest request for a key.
-func (o *outstanding) setNewest(hash uint64, number uint32) {
-	o.mu.Lock()
-	o.last[hash%uint64(len(o.last))] = number
-	o.mu.Unlock()
+// mustWait reports whether a request could overtake an earlier one. The connection is then blocked until that is over.
+func (o *outstanding) mustWait(req *protocol.Request) bool {
+	return o.changes.holdsUp(req) || !mereRead(req) && o.reads.holdsUp(req)
 }
 
-// isNewest reports whether no later request may concern the key. The caller holds the lock.
-func (o *outstanding) isNewest(hash uint64, number uint32) bool {
-	return o.last[hash%uint64(len(o.last))] == number && int32(o.all-number) <= 0
+// keysFor returns the set in which a forwarded request is open; nil if later requests may overtake it.
+func (o *outstanding) keysFor(req *protocol.Request) *openKeys {
+	switch {
+	case route.InOrder(req):
+		return &o.changes
+	case plainRead(req):
+		return &o.reads
+	}
+	return nil
 }
 
-// addForAll counts a new request for all keys.
-func (o *outstanding) addForAll() {
-	o.mu.Lock()
-	o.count++
-	o.all = o.count
-	o.mu.Unlock()
+// openKeys has the keys of some requests without a reply. It is a Bloom filter that is emptied when all have their
+// replies. A false match only causes a pause, about once in 300 keys of an uninterrupted pipeline.
+//
+// Any goroutine may call end. The rest belongs to the connection's.
+type openKeys struct {
+	requests atomic.Int32
+	awaited  atomic.Bool
+	all      bool // one of the requests concerns every key
+	bits     [128]uint64
 }
 
-// add counts a new request for a key.
-func (o *outstanding) add(hash uint64) {
-	o.mu.Lock()
-	o.count++
-	o.last[hash%uint64(len(o.last))] = o.count
-	o.mu.Unlock()
+// begin counts a request, whose keys the caller then adds.
+func (k *openKeys) begin() {
+	if k.requests.Add(1) == 1 {
+		k.awaited.Store(false)
+		k.all = false
+		clear(k.bits[:])
+	}
 }
 
-func (e *executor) countOutstanding() *outstanding {
+// bitsOf leaves out the low bits of the hash, which select the shard.
+func (k *openKeys) bitsOf(hash uint64) (word *uint64, mask uint64) {
+	return &k.bits[hash>>57], 1<<(hash>>51&63) | 1<<(hash>>45&63)
+}
+
+func (k *openKeys) add(hash uint64) {
+	word, mask := k.bitsOf(hash)
+	*word |= mask
+}
+
+func (k *openKeys) has(key []byte) bool {
+	word, mask := k.bitsOf(shard.Hash(key))
+	return *word&mask == mask
+}
+
+// end counts the reply to a request of the connection with this queue.
+func (k *openKeys) end(queue interface{ Notify() }) {
+	if k.requests.Add(-1) == 0 && k.awaited.Load() {
+		queue.Notify()
+	}
+}
+
+// holdsUp reports whether a request may concern one of the keys. If so, the last end notifies the connection.
+func (k *openKeys) holdsUp(req *protocol.Request) bool {
+	if k.requests.Load() == 0 || !k.concerns(req) {
+		return false
+	}
+	k.awaited.Store(true)
+	return k.blocks() // the last reply may have come before it was awaited
+}
+
+func (k *openKeys) concerns(req *protocol.Request) bool {
+	switch to := route.To(req.Verb); {
+	case to == route.Here:
+		return false
+	case k.all, to == route.All, req.OnTag:
+		return true
+	case to == route.OfKeys:
+		return slices.ContainsFunc(req.Keys, k.has)
+	}
+	return k.has(req.Key)
+}
+
+func (k *openKeys) blocks() bool { return k.awaited.Load() && k.requests.Load() > 0 }
+
+// forwarding returns the outstanding requests of a connection that is about to forward one.
+func (e *executor) forwarding() *outstanding {
 	if e.outstanding == nil {
 		e.outstanding = new(outstanding)
 	}
-	e.outstanding.open.Add(1)
 	return e.outstanding
+}
+
+func (e *executor) countOutstanding() *outstanding {
+	o := e.forwarding()
+	o.open.Add(1)
+	return o
 }

@@ -25,13 +25,15 @@ func (e *executor) shed(req *protocol.Request) bool {
 		return false
 	}
 	more := 0
-	if req.Verb != protocol.VerbMG {
+	if missesFor(req, overCapacity) {
+		e.out = appendMiss(e.out, req)
+	} else {
 		var size int
 		more, size = leadingLines(e.batch[e.raw.to:], req.Verb.String()+" ", e.overdue-e.raw.to, (e.batchBytes-len(e.out))/len(overloaded))
 		e.raw.to += size
-	}
-	for left := (1 + more) * len(overloaded); left > 0; left -= len(manyOverloaded) {
-		e.out = append(e.out, manyOverloaded[:min(left, len(manyOverloaded))]...)
+		for left := (1 + more) * len(overloaded); left > 0; left -= len(manyOverloaded) {
+			e.out = append(e.out, manyOverloaded[:min(left, len(manyOverloaded))]...)
+		}
 	}
 	e.count(req.Verb, outcomeUnavailable)
 	e.outcomes.n += uint64(more)

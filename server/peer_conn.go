@@ -237,6 +237,12 @@ func (c *peerConn) execute(e *executor, payload []byte) (whole, ok bool) {
 	for done := 0; ; done++ {
 		n, status := e.parser.Next(payload)
 		req := e.parser.Request()
+		if status == protocol.Bad && done == 0 && req.Err.Cause == protocol.CauseTooLarge { // the other node has a higher limit
+			e.rejectMalformed(req)
+			e.flushOutcomes()
+			e.parser = protocol.Parser{Limits: c.srv.limits}
+			return true, true
+		}
 		alone := done == 0 && n == len(payload)
 		if status != protocol.Ready || !forNodes(req) || !alone && !route.Joins(req) {
 			e.parser = protocol.Parser{Limits: c.srv.limits}

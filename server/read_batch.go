@@ -24,7 +24,7 @@ const (
 // addToReadBatch adds a request to the open batch, or begins one. It returns false if the
 // request must be sent alone.
 func (e *executor) addToReadBatch(req *protocol.Request, place route.Place, raw []byte) bool {
-	if !route.Joins(req) || place.Local || place.Node.ID == "" || len(raw) > maxReadBatchBytes {
+	if !route.Joins(req) || !plainRead(req) || place.Local || place.Node.ID == "" || len(raw) > maxReadBatchBytes {
 		return false
 	}
 	f := e.readBatch
@@ -35,10 +35,8 @@ func (e *executor) addToReadBatch(req *protocol.Request, place route.Place, raw 
 		f.deadline = e.deadline(req)
 		f.slot.Owner = f
 		e.placeSlot(&f.slot) // sends the previous batch
-		o.mu.Lock()
-		o.count++
-		f.number = o.count
-		o.mu.Unlock()
+		f.plain, f.openIn = true, &o.reads
+		o.reads.begin()
 		e.readBatch = f
 	}
 	if t := e.takeTiming(); t.weight > 0 {
@@ -47,7 +45,7 @@ func (e *executor) addToReadBatch(req *protocol.Request, place route.Place, raw 
 	}
 	f.buf = append(f.buf, raw...)
 	f.ends = append(f.ends, int32(len(f.buf)))
-	f.outstanding.setNewest(shard.Hash(req.Key), f.number)
+	f.openIn.add(shard.Hash(req.Key))
 	return true
 }
 
@@ -60,11 +58,7 @@ func (e *executor) sendReadBatch() {
 	e.readBatch = nil
 	f.request = f.buf
 	e.srv.budget.Add(len(f.buf))
-	o := f.outstanding
-	o.mu.Lock()
-	err := f.send(e.calls)
-	o.mu.Unlock()
-	if err != nil { // otherwise f may already be in use again
+	if err := f.send(e.calls); err != nil { // otherwise f may already be in use again
 		f.handleReply(nil, false, err)
 	}
 }
@@ -102,7 +96,7 @@ func (f *forwardedRequest) splitBatch(done int, replies []byte, sent bool, err e
 // singleRead returns one request of the batch, to be retried by itself.
 func (f *forwardedRequest) singleRead(raw []byte) *forwardedRequest {
 	single := newForwardedRequest()
-	single.srv, single.outstanding, single.repeatable, single.place, single.lane, single.number, single.deadline, single.split = f.srv, f.outstanding, true, f.place, f.lane, f.number, f.deadline, true
+	single.srv, single.outstanding, single.repeatable, single.place, single.lane, single.plain, single.deadline, single.split = f.srv, f.outstanding, true, f.place, f.lane, true, f.deadline, true
 	single.buf = append(single.buf, raw...)
 	single.request = single.buf
 	parser := protocol.Parser{Limits: f.srv.limits}

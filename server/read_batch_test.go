@@ -95,15 +95,10 @@ func TestFailedReadBatchIsSplit(t *testing.T) {
 			m.intercept.Store(&act)
 			require.Equal(t, want, p.exchange(ask), name)
 		}
-		// If all calls fail, each request has its own error.
+		// If all calls fail, each request has its own miss.
 		act := func(c internode.Call) (bool, error) { go c.Done(nil, true, internode.ErrDeadline); return true, nil }
 		m.intercept.Store(&act)
-		for _, line := range strings.Split(strings.TrimSpace(p.exchange(strings.Repeat("get "+keys[0]+"\n", 100))), "\n") {
-			require.Contains(t, line, "SERVER_ERROR unavailable: ")
-			n := strings.Count(line, "SERVER_ERROR")
-			require.Equal(t, 1, n)
-		}
-		require.Equal(t, 100, strings.Count(p.exchange(strings.Repeat("get "+keys[0]+"\n", 100)), "SERVER_ERROR unavailable"))
+		require.Equal(t, strings.Repeat("END\n", 100), p.exchange(strings.Repeat("get "+keys[0]+"\n", 100)))
 		none := func(internode.Call) (bool, error) { return false, nil }
 		m.intercept.Store(&none)
 

@@ -372,7 +372,7 @@ func (s *Server) leaseOnly(key []byte) bool {
 
 // heldLimit returns how many bytes of replies are kept for a client that does not read them.
 // One value is always allowed.
-func (s *Server) heldLimit() int { return max(maxHeld, s.cfg.MaxItem) }
+func (s *Server) heldLimit() int { return max(maxHeld, s.cfg.MaxItem+2*peerBatchBytes) }
 
 // versionLine begins with the version of memcached that has the same commands, because clients
 // read three numbers from it.

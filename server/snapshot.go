@@ -47,13 +47,14 @@ type Snapshot struct {
 	PlaintextAccepted, PlaintextRejected, LoginOverflows, Shed          uint64
 
 	MemoryLimit int64 // Config.Memory, or the value of cache_memlimit
+	MaxItem     int
 	Flushes     uint64
 
 	MetaFound struct{ Values, Stale, Stubs uint64 } // the outcomes hit and touched of mg, by what it found
 
 	Forwards struct{ Done, Refused, Unknown uint64 } // forwarded requests: executed, not executed, unknown
 
-	Unavailable map[string]uint64 // replies `unavailable`, by reason
+	Unavailable map[string]uint64 // replies `unavailable`, and the misses that stand for them, by reason
 
 	Watchers     int    // connections that watch
 	WatchSent    uint64 // lines that were queued for watchers
@@ -93,6 +94,7 @@ func (s *Server) Snapshot() Snapshot {
 		Shed:              conns.Shed.Load(),
 
 		MemoryLimit: s.memory.Load(),
+		MaxItem:     s.cfg.MaxItem,
 		Flushes:     c.flushes.Load(),
 
 		Watchers:     s.watchers.count(),

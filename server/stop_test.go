@@ -120,14 +120,14 @@ func TestStopAnswersReceivedRequests(t *testing.T) {
 		if line := p.line(); strings.HasPrefix(line, "VALUE") {
 			p.expect(value, "END")
 		} else {
-			require.Contains(t, line, "SERVER_ERROR unavailable")
+			require.Equal(t, "END", line)
 		}
 	}
 	p.expect("MN")
 	<-stopped
 }
 
-// A get that the stop interrupts has sent some values already. It ends with an error that is true of
+// A lease-get that the stop interrupts has sent some values already. It ends with an error that is true of
 // them, and the replies behind it still arrive.
 func TestStopInterruptsAGet(t *testing.T) {
 	eachTransport(t, 2, func(t *testing.T, loops int) {
@@ -136,7 +136,7 @@ func TestStopInterruptsAGet(t *testing.T) {
 		value := strings.Repeat("v", 1<<20)
 		p.send(fmt.Sprintf("set big 0 0 %d\n%s\n", len(value), value))
 		p.expect("STORED")
-		p.send("get" + strings.Repeat(" big", 40) + "\nmn\n") // more than the sockets hold
+		p.send("lease-get" + strings.Repeat(" big", 40) + "\nmn\n") // more than the sockets hold
 		head := fmt.Sprintf("VALUE big 0 %d", len(value))
 		p.expect(head)
 		stopped := make(chan struct{})

@@ -18,7 +18,7 @@ const (
 	noSession                  // of this node, or of the owner
 	overCapacity               // too many requests wait, here or for the owner
 	nodeStops                  // this node is stopping
-	overtaken                  // a later request of the same connection and key may have been executed
+	_                          // "overtaken" is always 0; released dashboards ask for it
 	notAgreed                  // the keeper could not store the note or epoch
 	reasonCount
 )
@@ -44,7 +44,14 @@ func (s *Server) countLocalRejection(err error) {
 }
 
 // countRemoteRejection counts a forwarded request that was not executed.
-func (s *Server) countRemoteRejection(err error) {
+func (s *Server) countRemoteRejection(err error) reason {
+	why := s.reasonOf(err)
+	s.stats.unavailable[why].Add(1)
+	return why
+}
+
+// reasonOf classifies the error of a forwarded request.
+func (s *Server) reasonOf(err error) reason {
 	why := ownerGone
 	switch {
 	case errors.Is(err, errNoOwner):
@@ -61,8 +68,6 @@ func (s *Server) countRemoteRejection(err error) {
 		why = overCapacity
 	case errors.Is(err, errStopping), errors.Is(err, internode.ErrClosed):
 		why = nodeStops
-	case errors.Is(err, errOvertaken):
-		why = overtaken
 	}
-	s.stats.unavailable[why].Add(1)
+	return why
 }

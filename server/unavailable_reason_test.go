@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -38,9 +39,8 @@ func TestUnavailableReasons(t *testing.T) {
 	t.Parallel()
 	m := &callInterceptor{}
 	nodes := startNodes(t, 2, 2, func(c *Config) {
-		if m.install(c); c.Peers == m { // none of its calls reaches n2, and some are retried until the deadline
-			c.forwardTimeout = forwardTimeout / 4
-		}
+		m.install(c)
+		c.forwardTimeout = forwardTimeout / 4 // some requests are retried until the deadline
 	})
 	p := dial(t, nodes[0].Server)
 	keys := keysOf("k", 1, 2, 6)
@@ -67,7 +67,7 @@ func TestUnavailableReasons(t *testing.T) {
 		}
 		m.intercept.Store(&act)
 		before := unavailableReasons(nodes[0].Server)[of.want]
-		requests := []string{"get " + keys[0], "gat 5 " + keys[1] + " " + keys[2], "set " + keys[3] + " 0 0 1\nx", "lw " + keys[4] + " F", "delete " + keys[5]}
+		requests := []string{"lg " + keys[0], "gat 5 " + keys[1] + " " + keys[2], "set " + keys[3] + " 0 0 1\nx", "lw " + keys[4] + " F", "delete " + keys[5]}
 		got := p.exchange(strings.Join(requests, "\n") + "\n")
 		require.Equal(t, len(requests), strings.Count(got, "SERVER_ERROR unavailable: "), "%v: %s", of.err, got)
 		require.Equal(t, before+uint64(len(requests)), unavailableReasons(nodes[0].Server)[of.want], "%v: %v", of.err, unavailableReasons(nodes[0].Server))
@@ -101,7 +101,7 @@ func TestUnavailableReasons(t *testing.T) {
 	for _, key := range other {
 		if shard.Of([]byte(key), 16) != id {
 			require.Contains(t, own.exchange("set "+key+" 0 0 1\nx\n"), "does not serve it yet")
-			require.Contains(t, own.exchange("get "+key+"\n"), "does not serve it yet")
+			require.Equal(t, "END\n", own.exchange("get "+key+"\n"))
 			break
 		}
 	}
@@ -121,7 +121,8 @@ func TestOwnerLookupIsShort(t *testing.T) {
 	for _, request := range []string{"get " + keys[0], "mg " + keys[0] + " v", "set " + keys[0] + " 0 0 1\nx", "get " + strings.Join(keys, " "), "lt tag", "flush_all"} {
 		m.intercept.Store(&gone)
 		began, before := time.Now(), m.calls.Load()
-		require.Contains(t, p.exchange(request+"\n"), "SERVER_ERROR unavailable: ", request)
+		want := cmp.Or(map[byte]string{'g': "END\n", 'm': "EN\n"}[request[0]], "SERVER_ERROR unavailable: ")
+		require.Contains(t, p.exchange(request+"\n"), want, request)
 		require.Less(t, m.calls.Load()-before, int32(8), "it stops retrying: %s", request)
 		require.GreaterOrEqual(t, time.Since(began), maxOwnerLookup, "a map may be on its way")
 

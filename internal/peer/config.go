@@ -40,13 +40,14 @@ type Config struct {
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// TLS secures all connections; nil: none.
 	TLS *certs.Nodes
-	// MaxPayload is the longest payload of a frame, 1 MiB + 64 KiB if 0. It must be the same on
-	// all nodes.
+	// MaxPayload is the longest payload of a frame that this node sends, 1 MiB + 64 KiB if 0.
 	MaxPayload int
+	// MaxReceived is the longest one that it accepts from a member, whose MaxPayload may be higher. It is MaxPayload if 0.
+	MaxReceived int
 	// Lanes is how many connections a Pool keeps to one node, 2 if 0.
 	Lanes int
 	// MaxCalls and MaxWaiting limit one lane: calls without a reply (4096 if 0, at most 65536)
-	// and bytes that the kernel has not taken yet (16 MiB if 0).
+	// and bytes that the kernel has not taken yet (if 0, 16 MiB or two frames).
 	MaxCalls, MaxWaiting int
 	// MaxConns is how many connections a Listener keeps, 4096 if 0.
 	MaxConns int
@@ -77,10 +78,11 @@ func (cfg Config) withDefaults() Config {
 		}
 	}
 	def(&cfg.MaxPayload, 1<<20+64<<10)
+	def(&cfg.MaxReceived, cfg.MaxPayload)
 	def(&cfg.Lanes, 2)
 	def(&cfg.MaxCalls, 4096)
 	cfg.MaxCalls = min(cfg.MaxCalls, maxSlots)
-	def(&cfg.MaxWaiting, 16<<20)
+	def(&cfg.MaxWaiting, max(16<<20, 2*cfg.MaxPayload))
 	def(&cfg.MaxConns, 4096)
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)

@@ -33,13 +33,14 @@ type conn struct {
 
 	mu struct {
 		sync.Mutex
-		out   outbox
-		slots slots
-		nc    net.Conn    // nil until the handshake is done
-		clock clockSample // zero until then
-		down  bool
-		timer *time.Timer // fires at alarm
-		alarm time.Time   // never after the first deadline; zero: not set
+		out     outbox
+		slots   slots
+		nc      net.Conn    // nil until the handshake is done
+		clock   clockSample // zero until then
+		down    bool
+		timer   *time.Timer // fires at alarm
+		alarm   time.Time   // never after the first deadline; zero: not set
+		silence silence
 	}
 
 	direct *rawWriter // set with nc, under mu; used by the current writer of the outbox
@@ -78,6 +79,9 @@ func (c *conn) submit(call *Call, size int) error {
 	case call.Done != nil && c.mu.slots.full():
 		c.mu.Unlock()
 		return c.lane.errCalls
+	case call.Patience > 0 && c.silentLocked():
+		c.mu.Unlock()
+		return c.lane.errDeadline
 	}
 	if call.Done == nil {
 		c.mu.out.add(call.Kind, 0, c.mu.clock.deadline(call.Deadline), size, call.Payload...)
@@ -86,6 +90,9 @@ func (c *conn) submit(call *Call, size int) error {
 		s.kind, s.deadline, s.done = call.Kind|replyBit, call.Deadline, call.Done
 		s.at = c.mu.out.add(call.Kind, s.id, c.mu.clock.deadline(call.Deadline), size, call.Payload...)
 		c.setTimerLocked(call.Deadline)
+		if s.impatient = call.Patience > 0; s.impatient {
+			c.watchSilenceLocked(call.Patience)
+		}
 	}
 	c.mu.Unlock()
 	if call.Batch != nil {
@@ -110,7 +117,7 @@ type endedCall struct {
 	sent bool
 }
 
-// expire fails the calls whose deadline has passed.
+// expire fails the calls whose deadline has passed, or whose patience has ended.
 func (c *conn) expire() {
 	now := time.Now()
 	var over []endedCall
@@ -121,11 +128,12 @@ func (c *conn) expire() {
 	}
 	c.mu.alarm = time.Time{}
 	var first time.Time
+	silent := c.silentLocked()
 	for i := range c.mu.slots.all {
 		s := &c.mu.slots.all[i]
 		switch {
 		case s.id == 0:
-		case !s.deadline.After(now):
+		case !s.deadline.After(now), s.impatient && silent:
 			sent := !c.mu.out.cancel(s.at)
 			over = append(over, endedCall{done: c.mu.slots.release(s), sent: sent})
 		case first.IsZero() || s.deadline.Before(first):
@@ -238,6 +246,7 @@ func (c *conn) open() (net.Conn, error) {
 		return nil, ErrClosed
 	}
 	c.mu.nc, c.direct = nc, newRawWriter(nc)
+	c.chunks.Add(1) // the handshake is a sign of life
 	c.setDeadlinesLocked(theirs.clock)
 	return nc, nil
 }
@@ -251,7 +260,7 @@ func (c *conn) flush(nc net.Conn) {
 func (c *conn) writeNow() { c.mu.out.writeNow(&c.mu, &c.mu.down, &c.direct) }
 
 func (c *conn) read(nc net.Conn) error {
-	c.in.src, c.in.max = nc, c.cfg.MaxPayload
+	c.in.src, c.in.max = nc, c.cfg.MaxReceived
 	for {
 		f, err := c.in.next()
 		if err != nil {

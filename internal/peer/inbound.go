@@ -104,7 +104,10 @@ type inbound struct {
 func newInbound(l *Listener, nc net.Conn, from Hello) *inbound {
 	c := &inbound{l: l, nc: nc, direct: newRawWriter(nc), from: from, done: make(chan struct{}), room: make(chan struct{}, 1)}
 	c.mu.out = newOutbox()
-	c.in.src, c.in.max = nc, l.cfg.MaxPayload
+	c.in.src, c.in.max = nc, l.cfg.MaxReceived
+	if from.Joining() {
+		c.in.max = l.cfg.MaxPayload
+	}
 	c.seen.at = time.Now()
 	return c
 }

@@ -36,6 +36,8 @@ type Call struct {
 	// Deadline is when the call fails with ErrDeadline; the request is not served later
 	// (deadline.go). Required unless Done is nil.
 	Deadline time.Time
+	// Patience, if not 0, ends the call earlier if the node sends nothing at all for so long: see patience.go.
+	Patience time.Duration
 	// Payload is sent as one piece; it is copied before Call returns.
 	Payload [][]byte
 	// Done is called once, from another goroutine. It must not block, as other replies of the
@@ -163,7 +165,7 @@ func (p *Pool) watch() {
 
 func (c *conn) checkHealth(now time.Time) {
 	t := &c.cfg.times
-	life := c.in.reads.Load() + c.chunks.Load()
+	life := c.life()
 	c.mu.Lock()
 	standing := c.mu.nc != nil && !c.mu.down
 	calls, end, sampled := c.mu.slots.inFlight(), c.mu.out.end(), c.mu.clock.ours

@@ -12,11 +12,12 @@ const maxSlots = 1 << 16
 type Done func(reply []byte, sent bool, err error)
 
 type slot struct {
-	id       uint64 // 0 when free
-	kind     Kind   // of the reply
-	at       uint64 // position of its frame
-	deadline time.Time
-	done     Done
+	id        uint64 // 0 when free
+	kind      Kind   // of the reply
+	at        uint64 // position of its frame
+	deadline  time.Time
+	done      Done
+	impatient bool // it has a Patience
 }
 
 // slots are the calls of a connection without a reply. They grow to max and never shrink.

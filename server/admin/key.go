@@ -71,7 +71,7 @@ func answerOf(v *owner.KeyView) string {
 		return api.AnswerQuarantined
 	case v.Answer.Kind == lease.UseSource:
 		return api.AnswerDoubt
-	case v.Found && !v.Answer.Stale:
+	case v.Answer.Kind == lease.Hit && !v.Answer.Stale:
 		return api.AnswerHit
 	case v.Lease.Lease != 0 && v.Lease.LeaseLeft > 0:
 		return api.AnswerWait

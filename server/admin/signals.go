@@ -21,7 +21,7 @@ func (s *Server) signalsOf(n *server.Snapshot) api.Signals {
 		Evictions: map[string]int64{
 			"memory":  int64(m.Evictions),
 			"expired": int64(m.Expired + m.Reclaimed),
-			"flushed": int64(l.Flushed),
+			"flushed": int64(l.Flushed + n.Values.Flushed),
 		},
 		EvictedUnread: int64(m.EvictedUnfetched),
 		Memory: api.Memory{

@@ -36,17 +36,18 @@ func (s *Server) status(*http.Request) (any, error) {
 	out := api.Status{
 		Node: node, Cluster: cluster, Version: version,
 		Listen: s.srv.Addr().String(), Admin: s.Addr().String(),
-		UptimeMS:    n.Uptime.Milliseconds(),
-		Ready:       true,
-		Memory:      api.Memory{LimitBytes: n.Memory.Limit, UsedBytes: n.Memory.Used, LiveBytes: n.Memory.Bytes, Items: n.Memory.Items, Evictions: int64(n.Memory.Evictions), Expired: int64(n.Memory.Expired + n.Memory.Reclaimed)},
-		Disk:        diskJSON(&n),
-		Connections: api.Connections{Current: int64(n.Conns), Max: int64(n.MaxConns), Total: int64(n.Accepted), Refused: int64(n.Rejected)},
-		Leases:      api.LeaseStats{Parked: int64(n.Leases.Parked), Granted: int64(n.Leases.Granted), Filled: int64(n.Leases.Filled), Dropped: int64(n.Leases.Dropped), Refused: map[string]int64{}},
-		Intents:     api.IntentStats{Begun: int64(n.Leases.IntentsBegun), RanOut: int64(n.Leases.IntentsRunOut), LiveFenced: int64(n.Leases.Intents - n.Leases.Bounded), LiveBounded: int64(n.Leases.Bounded)},
-		Doubts:      api.DoubtStats{Tokens: int64(n.Leases.Doubts), Cleared: int64(n.Leases.DoubtsCleared)},
-		Shards:      shardCounts(views),
-		Reads:       allReads(&n),
-		Commands:    map[string]int64{},
+		UptimeMS:     n.Uptime.Milliseconds(),
+		MaxItemBytes: int64(n.MaxItem),
+		Ready:        true,
+		Memory:       api.Memory{LimitBytes: n.Memory.Limit, UsedBytes: n.Memory.Used, LiveBytes: n.Memory.Bytes, Items: n.Memory.Items, Evictions: int64(n.Memory.Evictions), Expired: int64(n.Memory.Expired + n.Memory.Reclaimed)},
+		Disk:         diskJSON(&n),
+		Connections:  api.Connections{Current: int64(n.Conns), Max: int64(n.MaxConns), Total: int64(n.Accepted), Refused: int64(n.Rejected)},
+		Leases:       api.LeaseStats{Parked: int64(n.Leases.Parked), Granted: int64(n.Leases.Granted), Filled: int64(n.Leases.Filled), Dropped: int64(n.Leases.Dropped), Refused: map[string]int64{}},
+		Intents:      api.IntentStats{Begun: int64(n.Leases.IntentsBegun), RanOut: int64(n.Leases.IntentsRunOut), LiveFenced: int64(n.Leases.Intents - n.Leases.Bounded), LiveBounded: int64(n.Leases.Bounded)},
+		Doubts:       api.DoubtStats{Tokens: int64(n.Leases.Doubts), Cleared: int64(n.Leases.DoubtsCleared)},
+		Shards:       shardCounts(views),
+		Reads:        allReads(&n),
+		Commands:     map[string]int64{},
 	}
 	if s.cluster != nil {
 		v := s.cluster.Overview()
@@ -66,6 +67,9 @@ func (s *Server) status(*http.Request) (any, error) {
 	for i := range views {
 		if views[i].State.DoubtBelow != 0 {
 			out.Doubts.Shards++
+		}
+		if views[i].State.PlainInDoubt {
+			out.Doubts.PlainShards++
 		}
 		out.Doubts.Keys += int64(views[i].Stats.DoubtedKeys)
 		out.Leases.Live += int64(views[i].Stats.Leases)

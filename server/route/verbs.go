@@ -28,6 +28,9 @@ const (
 	// ifNonce: with a nonce a repeated intent is the same one. Without a nonce there would be two,
 	// and no client would end the first.
 	ifNonce
+	// ifNoReply: a repeated delete would report that there was no value. A client that takes no reply would not
+	// learn of the error either, and the old value would stay.
+	ifNoReply
 )
 
 // verbs has an entry for every verb of the protocol. gat and touch are not repeated, because a late
@@ -49,7 +52,7 @@ var verbs = [protocol.VerbCount]struct {
 	protocol.VerbCAS:           {OfKey, never},
 	protocol.VerbIncr:          {OfKey, never},
 	protocol.VerbDecr:          {OfKey, never},
-	protocol.VerbDelete:        {OfKey, never},
+	protocol.VerbDelete:        {OfKey, ifNoReply},
 	protocol.VerbTouch:         {OfKey, never},
 	protocol.VerbVersion:       {Here, never},
 	protocol.VerbStats:         {Here, never},
@@ -96,6 +99,8 @@ func Repeatable(req *protocol.Request) bool {
 		return !req.HasVivify && !req.HasNewCAS && !req.HasTTL
 	case ifNonce:
 		return len(req.Nonce) > 0
+	case ifNoReply:
+		return req.NoReply
 	}
 	return false
 }
@@ -113,10 +118,11 @@ func Joins(req *protocol.Request) bool {
 }
 
 // InOrder reports whether the request must not be done after a later request of the same client for
-// the same key. A late store would replace what the later request stored. If an ld is late, the
-// later request may show the value that the ld should have voided. Late reads have no lasting
+// the same key. A late store would replace what the later request stored. If an ld or a delete is late, the
+// later request may show the value that it should have voided. Late reads have no lasting
 // effect. The token of a late ls shows that it is late. A late lc or la does no harm, because the
 // intent keeps the key closed until then.
 func InOrder(req *protocol.Request) bool {
-	return req.Verb == protocol.VerbLD || !Repeatable(req) && req.Verb != protocol.VerbLS && req.Verb != protocol.VerbLeaseSet
+	return req.Verb == protocol.VerbLD || req.Verb == protocol.VerbDelete ||
+		!Repeatable(req) && req.Verb != protocol.VerbLS && req.Verb != protocol.VerbLeaseSet
 }

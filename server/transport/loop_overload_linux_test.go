@@ -29,7 +29,7 @@ func surveyed(l *loop, times int) {
 }
 
 func TestOverloadRejectsOnlyOverdueReads(t *testing.T) {
-	reads := []string{"get k", "get l", "get m n", "gets k l", "lg k v", "lg l", "lease-get k", "mg k v"}
+	reads := []string{"get k", "get l", "get m n", "gets k l", "lg k v", "lg l", "lease-get k", "mg k v q", "mg k v O1"}
 	others := []string{
 		"mg k T-1", "set k 0 0 1\nv", "ms k 1\nv", "delete k", "md k", "ld k", "lt tag", "touch k -1", "gat -1 k", "incr k 1",
 		"lc k L1", "la k L1", "ls k 1 L1\nv", "flush_all",
@@ -39,9 +39,10 @@ func TestOverloadRejectsOnlyOverdueReads(t *testing.T) {
 	p := peers[0]
 	p.send("get fresh\n")
 	l.serve(sent(conns[0]))
-	for range reads {
+	for range len(reads) - 2 {
 		p.expect(shedLine)
 	}
+	p.expect("EN O1") // an error would break a batch of mg
 	for _, request := range others {
 		require.NotContains(t, p.line(), "ERROR", request)
 	}

@@ -138,13 +138,16 @@ func Open(cfg Config) (*Node, error) {
 	})
 	n.fsm = newFSM(func() { wakeLoops(); n.io.Committed() }, n.end)
 	n.leader = &leader{n: n}
-	n.peers = peer.Config{MaxPayload: max(cfg.MaxItem, 1<<20) + requestOverhead, Hello: n.hello, CheckName: shard.CheckName, Known: n.known, Removed: n.wasRemoved, OnRemoved: func(peer.Hello) { n.markRemoved(true) }, OnSuperseded: n.markSuperseded, OnStranger: n.claimAddress, BeforeRaft: n.waitUntilEntered, Address: n.address, Dial: cfg.dial, TLS: cfg.TLS, Log: cfg.Logger}
+	n.peers = peer.Config{MaxPayload: max(cfg.MaxItem, 1<<20) + requestOverhead, MaxReceived: largestItem + requestOverhead, Hello: n.hello, CheckName: shard.CheckName, Known: n.known, Removed: n.wasRemoved, OnRemoved: func(peer.Hello) { n.markRemoved(true) }, OnSuperseded: n.markSuperseded, OnStranger: n.claimAddress, BeforeRaft: n.waitUntilEntered, Address: n.address, Dial: cfg.dial, TLS: cfg.TLS, Log: cfg.Logger}
 	n.port = peer.Listen(n.ln, n.peers)
 	return n, nil
 }
 
 // requestOverhead is how much longer than a value a request for it can be.
 const requestOverhead = 64 << 10
+
+// largestItem is the highest MaxItem that another node can have.
+const largestItem = 1 << 30
 
 // Enter joins or forms a cluster if the directory is in none. That can take until other nodes
 // start, or until the context ends. Call it before Run to know the cluster. The error is one

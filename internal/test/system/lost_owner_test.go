@@ -2,6 +2,7 @@ package system
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -15,10 +16,11 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// How long a request for a shard of a lost node takes. It gets an error until another node owns the shard.
+// How long a request for a shard of a lost node takes. It gets an error, or a miss, until another node owns the shard.
 const (
 	deadLimit   = 100 * time.Millisecond // a dead node: its kernel refuses connections
 	silentLimit = 2 * time.Second        // a paused node: no reply
+	readLimit   = 800 * time.Millisecond // the same for a plain read
 	// replySlack is added even on a quiet machine.
 	replySlack = 250 * time.Millisecond
 )
@@ -51,7 +53,11 @@ func TestLostOwner(t *testing.T) {
 	pauseProcess(t, c.Nodes[lost])
 	times := timeRequests(t, c, lost)
 	for request, took := range times {
-		require.GreaterOrEqual(t, took, silentLimit-replySlack, request)
+		if missOf(request) == "" {
+			require.GreaterOrEqual(t, took, silentLimit-replySlack, request)
+		} else if process.QuietMachine() {
+			require.Less(t, took, readLimit+2*replySlack, request)
+		}
 	}
 	repliesWithin(t, times, silentLimit+4*replySlack, longSession)
 	lines = statsCluster(t, c.Listen(0))
@@ -75,6 +81,11 @@ func TestLostOwner(t *testing.T) {
 	require.Equal(t, "3 2 n3", lines["nodes"]+" "+lines["nodes_answered"]+" "+lines["not_answered"])
 	require.NotEqual(t, "0", lines["limit_maxbytes"])
 	require.Equal(t, "1", lines["curr_items"])
+}
+
+// missOf returns the reply to a plain read without a value, and "" for other requests.
+func missOf(request string) string {
+	return map[string]string{"get": "END\r\n", "mg": "EN\r\n"}[strings.Fields(request)[0]]
 }
 
 // timeRequests sends the first node requests for shards of a lost one, all at once, each on its own
@@ -111,7 +122,7 @@ func timeRequests(t *testing.T, c *process.Cluster, lost int) map[string]time.Du
 		r := <-replies
 		require.NoError(t, r.err, r.request)
 		t.Logf("%-50q %6v %q", r.request, r.took.Round(time.Millisecond), r.line)
-		require.Contains(t, r.line, "SERVER_ERROR unavailable: ", r.request)
+		require.Contains(t, r.line, cmp.Or(missOf(r.request), "SERVER_ERROR unavailable: "), r.request)
 		times[r.request] = r.took
 	}
 	return times

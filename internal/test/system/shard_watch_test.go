@@ -54,14 +54,14 @@ func watchShards(addr string, shards []int, of int) *shardWatch {
 
 func (w *shardWatch) send(addr string, s int, key string) {
 	begun := time.Now()
-	line, err := sendOnce(addr, "get "+key+"\r\n")
+	line, err := sendOnce(addr, "me "+key+"\r\n") // a get would miss without an owner too
 	at := success{begun, time.Now()}
 	if err != nil {
 		line = err.Error()
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if line != "END" {
+	if line != "EN" {
 		w.errors[s] = line
 		w.slowest = max(w.slowest, at.received.Sub(begun))
 		return

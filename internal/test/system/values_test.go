@@ -100,7 +100,7 @@ func invalidateValues(t *testing.T, p *process.Process, keys []string) {
 // hitsOf reads keys, and returns how many have their value.
 func hitsOf(t *testing.T, p *process.Process, keys []string) int {
 	t.Helper()
-	return len(eachKey(t, p, keys, func(key string) string { return "mg " + key + " v" }))
+	return len(eachKey(t, p, keys, func(key string) string { return "mg " + key + " v R0" })) // with R, an outage is not a miss
 }
 
 // lostToSlowDisk returns how many values the tier of a process has given up, as it may on a busy machine.

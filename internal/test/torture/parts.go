@@ -12,6 +12,7 @@ type families struct {
 	largeIntent, largeLease *family
 	unfenced                *family // see writeOutsideTx
 	storm                   *family // see tagStorm
+	pipelined               *family // see pipelinedDeleter
 }
 
 func addFamilies(t *table) families {
@@ -21,6 +22,7 @@ func addFamilies(t *table) families {
 		largeIntent: t.add(family{name: "largeintent", level: intentLevel, count: 320, size: 16 << 10, tagged: 160, perTag: 4, shards: crowdedShards}),
 		largeLease:  t.add(family{name: "largelease", level: leaseLevel, count: 320, size: 16 << 10, tagged: 160, perTag: 4, shards: crowdedShards}),
 		unfenced:    t.add(family{name: "unfenced", level: leaseLevel, count: 32, size: 32}),
+		pipelined:   t.add(family{name: "pipelined", level: leaseLevel, count: 256, size: 16, shards: pipelineShards}),
 		storm:       t.add(family{name: "storm", level: leaseLevel, count: stormRows, size: 16, tagged: stormRows, perTag: 1, shards: stormShards}),
 	}
 }
@@ -47,6 +49,8 @@ func workloadsOf(o options) []workload {
 		{"lease writer", 2, 30 * ms, leaseWriter, leaseWrites()},
 		{"failing writer", 2, 50 * ms, failingWriter, []string{"failed writes: " + rollback, "failed writes: " + secondTx, "failed writes: " + outsideTx}},
 		{"writer with a cut connection", 2, 100 * ms, cutWriter, []string{"failed writes: " + cutAtCommit}},
+		{"pipelined deleter", 1, 300 * ms, pipelinedDeleter, []string{pipelinedDeletes}},
+		{"plain storer", 2, 20 * ms, plainStorer, []string{storesInDoubt}},
 		{"tag storm", 1, 10 * ms, tagStorm, []string{tagBumps}},
 		{"mover", 1, 200 * ms, mover, []string{movesDone, movedValues}},
 		{"statistics", nodeCount, 500 * ms, statistics(), nil},

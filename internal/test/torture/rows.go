@@ -20,6 +20,8 @@ var (
 	crowdedShards = everyNth(0, 64, 12)
 	// The shards of the tag storm have no other rows, so that they move quickly. A node visits them last.
 	stormShards = everyNth(63, 64, 4)
+	// The pipelined deletes have so few shards that they meet the one that moves.
+	pipelineShards = everyNth(65, 1, 2)
 )
 
 func everyNth(first, n uint32, count int) (list []uint32) {

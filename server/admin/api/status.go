@@ -16,6 +16,8 @@ type Status struct {
 	NoIntents string `json:"no_intents,omitempty"` // why this node rejects lw; empty = it does not
 	DiskError string `json:"disk_error,omitempty"` // why this node cannot write to its data directory; empty = it can
 
+	MaxItemBytes int64 `json:"max_item_bytes,omitempty"` // --max-item-size; older releases do not report it
+
 	Memory      Memory      `json:"memory"`
 	Disk        *Disk       `json:"disk,omitempty"` // missing without --disk
 	Connections Connections `json:"connections"`
@@ -82,6 +84,8 @@ type DoubtStats struct {
 	Tokens  int64 `json:"tokens"` // a key may have several
 	Shards  int64 `json:"shards"` // whole shards in doubt
 	Cleared int64 `json:"cleared"`
+
+	PlainShards int64 `json:"plain_shards,omitempty"` // of Shards: plain commands have stored values under the doubt
 }
 
 // ShardCounts counts the shards of this node by state. Each shard counts once, under its worst state.

@@ -37,6 +37,7 @@ var checks = []struct {
 	{"hot-key", hotKey},
 	{"uncached", uncached},
 	{"hit-rate", hitRate},
+	{"item-size", itemSizes},
 	{"too-large", tooLarge},
 	{"flush", flush},
 	{"logins", logins},

@@ -89,7 +89,7 @@ func unavailable(o *api.Overview) findings {
 	})
 	f := api.Finding{
 		Problem: fmt.Sprintf("%.0f requests a second are rejected as unavailable, most by %s", o.Recent.Unavailable, m.ID),
-		Detail:  "That is normal for some seconds after a node has stopped or returned.",
+		Detail:  "Plain reads among them are answered as misses. That is normal for some seconds after a node has stopped or returned.",
 		Cure:    "If it persists, the clients' errors and the metric `leasecache_unavailable_total` show the reason.",
 		Command: onNode(m, "status"),
 	}

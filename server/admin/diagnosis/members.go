@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasecache/leasecache/internal/bytesize"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -169,4 +170,26 @@ func versions(o *api.Overview) findings {
 		return nil
 	}
 	return findings{f}
+}
+
+func itemSizes(o *api.Overview) findings {
+	bySize := make(map[int64][]string)
+	for _, m := range reporting(o) {
+		if size := m.Report.Status.MaxItemBytes; size > 0 {
+			bySize[size] = append(bySize[size], m.ID)
+		}
+	}
+	if len(bySize) < 2 {
+		return nil
+	}
+	var groups []string
+	for _, size := range slices.Sorted(maps.Keys(bySize)) {
+		groups = append(groups, bytesize.Format(size)+" on "+list(bySize[size]))
+	}
+	return findings{{
+		Problem: "The nodes have different values of --max-item-size",
+		Detail:  strings.Join(groups, "; ") + ". A value above the lowest limit is stored for some keys, and is too large for others.",
+		Cure:    "Restart the remaining nodes with the same limit, one at a time.",
+		Command: largerItems,
+	}}
 }

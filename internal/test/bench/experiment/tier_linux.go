@@ -182,8 +182,11 @@ func restart(ctx context.Context, b *Bench) {
 				began = time.Now()
 			}))
 			await(ctx, "the first hit", func() bool {
-				r, err := sample(10)
-				return served(err) && (r.Hits > 0 || by == syscall.SIGKILL)
+				if by == syscall.SIGKILL { // no value is left, and only a store tells whether the node serves
+					_, err := load.Replay(s.Addr, load.Classic, span(keys, keys+1, 1, usualSize), 0)
+					return served(err)
+				}
+				return must(sample(10)).Hits > 0
 			})
 			p.Add(report.Took, micros(time.Since(began)))
 			awaitReady(ctx, s)
