@@ -72,6 +72,7 @@
 //	events.go               the events of keys; recent_events.go has a cheaper form for counting
 //	signals.go              latencies and the age of doubts
 //	outcomes.go             counts commands by their outcome
+//	hang_up.go              the requests that are left when a client has gone
 //	unserved_read.go        a plain read that no owner can serve is a miss
 //	unavailable_reason.go   counts rejected requests by their reason
 //	sampler.go              samples requests for latencies and hot keys

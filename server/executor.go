@@ -70,6 +70,7 @@ type executor struct {
 	staged        *memory.Staged // a large value; nil is none
 	stagedFor     uint64         // the hash of its key
 	waiting       int            // replies of this batch that must wait
+	paused        bool           // the requests that have arrived had to wait for other nodes, or the disk
 	stopRequested bool           // by the command shutdown
 	executed      int            // requests of this batch before the current one
 
@@ -157,8 +158,14 @@ func (e *executor) feed(buf []byte, at reading) (used int, state transport.State
 		}
 		e.disk.started = false
 	}
-	if used, state = e.executeAll(buf, at); state == transport.ReadMore {
-		e.disk.fetch = nil
+	if e.outstanding != nil && !e.paused && e.outstanding.gaveUp.Load() {
+		e.outstanding.gaveUp.Store(false)
+	}
+	switch used, state = e.executeAll(buf, at); state {
+	case transport.Blocked:
+		e.paused = true
+	case transport.ReadMore, transport.Close, transport.Stream:
+		e.disk.fetch, e.paused = nil, false
 	}
 	e.sendReadBatch()
 	e.flushOutcomes()
@@ -358,37 +365,6 @@ func (e *executor) continueRequest() bool {
 func (e *executor) pipelined() bool {
 	open, held := e.queue.Load()
 	return e.executed > 0 || len(e.out) > 0 || open > 0 || held > 0
-}
-
-// disconnected is called when the client sends no more requests. rest has the bytes that feed
-// did not use.
-func (e *executor) disconnected(rest []byte, at reading) {
-	e.unstage()
-	e.endDump()
-	e.endSizes()
-	if e.watcher != nil {
-		e.srv.watchers.leave(e.watcher)
-	}
-	if e.auth.login != nil {
-		return
-	}
-	// The remaining requests are not executed, but their fills release their leases. Otherwise
-	// readers would wait for those keys until the leases expire.
-	for {
-		n, status := e.parser.Next(rest)
-		switch status {
-		case protocol.Ready, protocol.Bad:
-			e.releaseLease(e.parser.Request(), at)
-		case protocol.NeedMore:
-			if req, ok := e.parser.Unfinished(rest[n:]); ok {
-				e.releaseLease(req, at)
-			}
-			return
-		default:
-			return
-		}
-		rest = rest[n:]
-	}
 }
 
 // reserveSlot reserves the place of a late reply, behind the replies of the batch.

@@ -94,6 +94,7 @@ type forwardedRequest struct {
 	ordered     bool      // see route.InOrder
 	plain       bool      // it is a plain read, or a batch of them
 	openIn      *openKeys // nil if later requests may overtake it
+	hurried     bool      // see outstanding.gaveUp
 	waits       bool      // it is a parked read
 	noReply     bool
 	replacement []byte // the reply to the client, if it is not the owner's
@@ -175,6 +176,9 @@ func (e *executor) forward(req *protocol.Request, place route.Place, raw, instea
 		f.openIn.begin()
 		f.openIn.add(f.hash)
 	}
+	if f.hurried = e.paused && req.Wait == 0 && outstanding.gaveUp.Load(); f.hurried {
+		f.lookup.waited = maxOwnerLookup
+	}
 	if f.waits = req.Wait > 0; f.waits {
 		f.slot.Cancel = func() {} // the client still gets a reply in this place
 		outstanding.open.Add(-1)
@@ -232,7 +236,7 @@ func (f *forwardedRequest) send(with *internode.Batch) error {
 		Node: f.place.Node.ID, Lane: f.lane, Kind: internode.KindRequest,
 		Deadline: f.deadline, Payload: f.payload[:], Done: f.done, Batch: with,
 	}
-	if f.plain {
+	if f.plain || f.hurried {
 		call.Patience = f.srv.readPatience()
 	}
 	return f.srv.cfg.Peers.Call(call)
@@ -371,6 +375,9 @@ func (f *forwardedRequest) finish() {
 func (f *forwardedRequest) fail(err error) {
 	f.srv.stats.add(f.verb, outcomeUnavailable)
 	why := f.srv.countRemoteRejection(err)
+	if f.lookup.waited >= maxOwnerLookup || why == ownerSilent {
+		f.outstanding.gaveUp.Store(true)
+	}
 	if f.maybeDone {
 		f.srv.stats.forwardsUnknown.Add(1)
 	} else {

@@ -18,11 +18,15 @@ import (
 //	1 `delete k` goes to A, which does not own k any more. 2 A new map arrives; `get k` goes to B, and finds
 //	the old value. 3 A rejects the delete. It is now too late to send it to B, and wrong to drop it.
 //
-// So the connection pauses before such a request until the earlier ones have their replies. Every retry is then safe, and a
-// pipeline has the same results as on one node. The cost is a round trip between nodes for each pause.
+// So the connection pauses before such a request until the earlier ones have their replies. Every retry is then safe, and the
+// requests for a key take effect in their order. The cost is a round trip between nodes for each pause.
 type outstanding struct {
 	open           atomic.Int32 // without parked reads
 	reads, changes openKeys
+
+	// gaveUp says that a request has waited in vain for a lost owner. Those that have paused behind it do not wait again,
+	// or their waits would add up.
+	gaveUp atomic.Bool
 }
 
 // maxOutstanding limits the requests of a connection at other nodes. At the limit, no more

@@ -69,9 +69,21 @@ func TestPipelineWaitsForAClosedShard(t *testing.T) {
 func TestPausedPipelineOutlivesItsClient(t *testing.T) {
 	eachTransport(t, 2, func(t *testing.T, loops int) {
 		nodes := startNodes(t, 2, loops, nil)
-		p, other, key := dial(t, nodes[0].Server), dial(t, nodes[1].Server), keysOf("k", 1, 2, 1)[0]
-		p.send("set " + key + " 0 0 1 noreply\n0\n" + strings.Repeat("incr "+key+" 1 noreply\n", 500))
-		require.NoError(t, p.nc.Close())
-		require.Eventually(t, func() bool { return other.exchange("mg "+key+" v\n") == "VA 3\n500\n" }, time.Minute, time.Millisecond)
+		other, keys := dial(t, nodes[1].Server), keysOf("k", 1, 2, 2)
+		for i, quiet := range []string{" noreply", ""} { // a reply to a closed connection breaks it
+			p, key := dial(t, nodes[0].Server), keys[i]
+			p.send("set " + key + " 0 0 1 noreply\n0\n" + strings.Repeat("incr "+key+" 1"+quiet+"\n", 50))
+			require.NoError(t, p.nc.Close())
+			require.Eventually(t, func() bool { return other.exchange("mg "+key+" v\n") == "VA 2\n50\n" }, time.Minute, time.Millisecond)
+		}
 	})
+}
+
+func TestPausedRequestsShareOneWaitForALostOwner(t *testing.T) {
+	t.Parallel()
+	nodes, m := startIntercepted(t, 2, 2)
+	gone := func(internode.Call) (bool, error) { return true, internode.ErrUnreachable }
+	m.intercept.Store(&gone)
+	require.Empty(t, dial(t, nodes[0].Server).exchange(strings.Repeat("incr "+keysOf("k", 1, 2, 1)[0]+" 1 noreply\n", 50)))
+	require.Less(t, m.calls.Load(), int32(60), "only the first one is retried")
 }

@@ -27,6 +27,7 @@ type Queue struct {
 	open        int // slots reserved and not written yet
 	held        int // bytes behind first
 	writing     bool
+	dropped     bool
 	err         error // of the first write that failed; nothing is written after it
 }
 
@@ -72,6 +73,10 @@ func (q *Queue) Init(outlet Outlet, maxHeld int, budget *Budget) {
 func (q *Queue) Place(s *Slot, batch []byte) {
 	s.queue = q
 	q.mu.Lock()
+	if s.done = q.dropped; s.done {
+		q.mu.Unlock()
+		return
+	}
 	q.append(batch)
 	if q.last == nil {
 		q.first = s
@@ -224,7 +229,7 @@ func (q *Queue) drop() {
 	}
 	q.budget.Add(-kept)
 	q.ready, q.held, q.open = nil, 0, 0
-	q.first, q.last = nil, nil
+	q.first, q.last, q.dropped = nil, nil, true
 	if q.err == nil {
 		q.err = net.ErrClosed
 	}

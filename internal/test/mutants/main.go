@@ -49,7 +49,7 @@ var suites = []suite{
 		args: []string{"-promises"},
 	},
 	{dir: "shard/consensus/internal/raftio", tests: "^TestFollowerCatchesUp"},
-	{dir: "server/owner", tests: "^Test(Schedule_(H14[^e]|H15|R8)|Hole_C)"},
+	{dir: "server/owner", tests: "^Test(Schedule_(H14[^e]|H15|H16|R8)|Hole_C)"},
 }
 
 func main() {

@@ -24,15 +24,16 @@ func pipelinedDeleter(r *run, rng *rand.Rand) func() {
 	conns := r.dialAll()
 	return func() {
 		c, rows, to := pick(rng, conns...), r.pipelined.rows, rng.IntN(nodeCount)
-		c.readThrough(rows)
+		for some := range slices.Chunk(rows, 16) { // a shard of these small nodes has room for few leases
+			c.readThrough(some)
+		}
 		written, _ := increment(r.ctx, r.db, idsOf(rows)) // after an error the oracle learns nothing
 		r.committed(written, "a writer that then pipelines deletes")
 		var move sync.WaitGroup
 		id := pick(rng, rows...).shard
 		move.Go(func() { r.move(to, id) })
-		for some := range slices.Chunk(rows, 32) {
+		for some := range slices.Chunk(rows, 4) {
 			c.deleteQuietly(some)
-			r.sleep(time.Millisecond)
 		}
 		move.Wait()
 		c.get(rows)
