@@ -285,6 +285,9 @@ func (w *fencedWorld) verifyScans(table string, columns []typedColumn, scan func
 				_, err := cache.New(c, kind, func(context.Context, int) (any, error) { return value, nil }).Get(t.Context(), 1)
 				require.NoError(t, err, about)
 				mapping += fmt.Sprintf("[[rule]]\nkey = '%s:{id:int}'\nquery = %q\n", kind, strings.Replace(query, "$1", "{id}", 1))
+				if strings.Contains(fmt.Sprintf("%T", sample), "tagged") { // a struct, which has other keys than its JSON
+					mapping += "json_keys = 'some'\n"
+				}
 				cases[table+"/"+kind+":1"] = about
 			}
 		}

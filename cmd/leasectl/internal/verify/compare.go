@@ -187,7 +187,7 @@ func outcome(v verdict, name string, cached any, c cell) (*Mismatch, error) {
 	case undecided:
 		detail := fmt.Sprintf("%s: cannot tell whether %s is a form of %s", cmp.Or(name, "the value"), excerpt(cached), c)
 		if stored, ok := parseJSON([]byte(c.text)); ok && keysSome.equalJSON(cached, stored) == same {
-			detail += `; the database has more keys: set json_keys = "all" or "some"`
+			detail += `; the keys or nulls differ: set json_keys = "all" or "some"`
 		}
 		return nil, &skip{otherShape, detail}
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// jsonKeys is a rule's setting json_keys. It says what it means if JSON in the database has a key that the cached value lacks: a map has
-// missed a change, but a struct has simply no field for that key. The cached JSON does not tell which of the two it was.
+// jsonKeys is a rule's setting json_keys. It says what it means if JSON in the database and the cached value have different keys: a map has
+// missed a change, but a struct simply has its own fields. The cached JSON does not tell which of the two it was.
 type jsonKeys string
 
 const (
@@ -14,6 +14,17 @@ const (
 	keysAll     jsonKeys = "all"  // the loader keeps the JSON as it is
 	keysSome    jsonKeys = "some" // the loader decodes it into a struct
 )
+
+// ifStruct is the verdict for a difference that decoding into a struct explains.
+func (k jsonKeys) ifStruct() verdict {
+	switch k {
+	case keysAll:
+		return different
+	case keysSome:
+		return same
+	}
+	return undecided
+}
 
 // equalDocument compares a cached value with JSON in the database. The loader may have decoded that, or kept it as a string or a []byte.
 func (k jsonKeys) equalDocument(cached any, text string) verdict {
@@ -37,7 +48,10 @@ func (k jsonKeys) equalDocument(cached any, text string) verdict {
 func (k jsonKeys) equalJSON(cached, stored any) verdict {
 	switch s := stored.(type) {
 	case nil:
-		return sameIf(cached == nil || k != keysAll && isZero(cached))
+		if cached != nil && isZero(cached) {
+			return k.ifStruct()
+		}
+		return sameIf(cached == nil)
 	case map[string]any:
 		if c, ok := cached.(map[string]any); ok {
 			return k.equalObjects(c, s)
@@ -96,18 +110,12 @@ func (k jsonKeys) equalObjects(cached, stored map[string]any) verdict {
 			}
 		}
 		if !decoded && isZero(value) { // encoding/json does not fill UnitPrice from unit_price
-			best = same
+			best = max(best, k.ifStruct())
 		}
 		v = min(v, best)
 	}
-	for key, s := range stored {
-		switch {
-		case matched[key]:
-		case k == keysAll:
-			return different
-		case k == keysUnknown && !isZero(s): // omitempty drops a zero
-			v = min(v, undecided)
-		}
+	if len(matched) < len(stored) {
+		v = min(v, k.ifStruct())
 	}
 	return v
 }

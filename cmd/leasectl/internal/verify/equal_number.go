@@ -83,17 +83,22 @@ func equalRationals(a, b string) bool {
 }
 
 // equalMoney compares a cached value with PostgreSQL's MONEY, whose symbol and separators depend on the session's locale. A cached
-// number may count whole units or cents.
+// 100 may be the cents of 1.00, or an old amount.
 func equalMoney(cached any, stored string) verdict {
-	cents := signedDigits(stored)
-	switch c := cached.(type) {
-	case json.Number:
-		return sameIf(equalRationals(string(c), cents) || equalRationals(string(c), cents+"e-2"))
-	case string:
-		return sameIf(equalRationals(signedDigits(c), cents) || equalRationals(c, cents+"e-2"))
+	if _, isBool := cached.(bool); isBool || isObject(cached) || isList(cached) {
+		return undecided
 	}
-	return undecided
+	text, digits := fmt.Sprint(cached), signedDigits(stored)
+	if !hasCents.MatchString(stored) { // the currency has no decimals, or three
+		return undecidedIf(equalRationals(signedDigits(text), digits) || equalRationals(text, digits+"e-3"))
+	}
+	if equalRationals(text, digits+"e-2") || hasCents.MatchString(text) && equalRationals(signedDigits(text), digits) {
+		return same
+	}
+	return undecidedIf(equalRationals(text, digits))
 }
+
+var hasCents = regexp.MustCompile(`[.,]\d\d\D*$`)
 
 var notDigits = regexp.MustCompile(`\D+`)
 
@@ -116,7 +121,9 @@ func equalBitString(cached any, stored string) verdict {
 	case bool:
 		return sameIf(c == strings.Contains(stored, "1"))
 	case json.Number: // database/sql reads the digits as a decimal number
-		return sameIf(equalRationals(string(c), "0b"+stored) || equalRationals(string(c), stored))
+		binary := equalRationals(string(c), "0b"+stored)
+		twoReadings := strings.Trim(string(c), "01") == ""
+		return max(sameIf(equalRationals(string(c), stored) || binary && !twoReadings), undecidedIf(binary))
 	case map[string]any: // pgtype.Bits
 		encoded, _ := c["Bytes"].(string)
 		data, err := base64.StdEncoding.DecodeString(encoded)

@@ -21,7 +21,6 @@ func TestEqualInOtherForms(t *testing.T) {
 		value, changed  any
 	}{
 		{pg, "790", `1234.5`, "$1,234.50", "$1,234.51"},
-		{pg, "790", `123450`, "$1,234.50", "-$1,234.50"},
 		{pg, "790", `"1.234,50 €"`, "$1,234.50", "$1,234.51"},
 		{pg, "1266", `"0000-01-01T12:30:00+02:00"`, "12:30:00+02", "12:30:00+03"},
 		{pg, "1266", `"12:30:00+05:30"`, "12:30:00.5+05:30", "12:30:00+05"},
@@ -30,7 +29,7 @@ func TestEqualInOtherForms(t *testing.T) {
 		{pg, "INTERVAL", `"14 mon 3 day 04:05:06.000000"`, "1 year 2 mons 3 days 04:05:06", "1 year 3 mons 3 days 04:05:06"},
 		{pg, "INTERVAL", `"1h30m0s"`, "01:30:00", "01:31:00"},
 		{pg, "INET", `"10.0.0.1/32"`, "10.0.0.1", "10.0.0.1/24"},
-		{pg, "BIT", `10`, "1010", "1011"},
+		{pg, "BIT", `12`, "1100", "1011"},
 		{pg, "BIT", `true`, "1", "0"},
 		{pg, "BIT", `"oA=="`, "1010", "1011"},
 		{pg, "BPCHAR", `"ab"`, "ab   ", "abc  "},
@@ -56,6 +55,13 @@ func TestEqualInOtherForms(t *testing.T) {
 func TestUncertainValuesAreNotDifferent(t *testing.T) {
 	for cached, c := range map[string]cell{
 		`"01ARZ3NDEKTSV4RRFFQ69G5FAV"`: {kind: kindBytes, text: strings.Repeat("\xff", 16)},
+		`100`:                          {kind: kindMoney, text: "$1.00"},
+		`"100"`:                        {kind: kindMoney, text: "1,00 €"},
+		`10`:                           {kind: kindBitString, text: "1010"},
+		`1000`:                         {kind: kindInterval, text: "00:00:01"},
+		`{"allowed":false}`:            {kind: kindJSON, text: `{}`},
+		`{}`:                           {kind: kindJSON, text: `{"allowed":false}`},
+		`{"limit":0}`:                  {kind: kindJSON, text: `{"limit":null}`},
 		`"P1D"`:                        {kind: kindInterval, text: "1 day"},
 		`{"Name":"a"}`:                 {kind: kindText, text: "(a,1)"},
 		`1.23457`:                      {kind: kindReal, text: "1.234567"},

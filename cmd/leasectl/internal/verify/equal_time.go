@@ -115,16 +115,16 @@ func equalClock(cached any, stored string) verdict {
 }
 
 // equalDuration compares a cached number, or the text of a time.Duration, with a length of time. A number does not name its unit, so it
-// may have any from seconds to nanoseconds.
+// may have any from seconds to nanoseconds. But 1000 for one second may as well be an old number of seconds.
 func equalDuration(cached any, micros int64) verdict {
 	switch c := cached.(type) {
 	case json.Number:
-		for _, exponent := range []string{"e-6", "e-3", "", "e3"} {
+		for _, exponent := range []string{"e-6", "", "e3"} {
 			if equalRationals(string(c), strconv.FormatInt(micros, 10)+exponent) {
 				return same
 			}
 		}
-		return different
+		return undecidedIf(equalRationals(string(c), strconv.FormatInt(micros, 10)+"e-3"))
 	case string:
 		if d, err := time.ParseDuration(c); err == nil {
 			return sameIf(d.Microseconds() == micros)
