@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -56,6 +57,7 @@ func (c *Client) doAll(ctx context.Context, parked bool, items []item, limit tim
 func (c *Client) sendAll(ctx context.Context, parked bool, items []item, limit time.Duration, ready func(*conn) error) {
 	round := round{c: c, ctx: ctx, limit: limit, to: make([]destination, 0, min(len(items), 8))} // one for each node
 	t := c.table.Load()
+	var refused error // so that a batch waits for the database only once
 	for i := range items {
 		it := &items[i]
 		if !it.open {
@@ -85,8 +87,10 @@ func (c *Client) sendAll(ctx context.Context, parked bool, items []item, limit t
 			to.node, to.direct, to.next, to.forward = s.route.node, s.route.direct, nil, s.route.forward
 			it.route = to
 		}
-		if it.on, it.err = s.on, s.err; it.err == nil {
-			it.err = c.withoutLease(ctx, it.on, it.req)
+		if it.on, it.err = s.on, cmp.Or(s.err, refused); it.err == nil {
+			if it.err = c.admitRead(ctx, it.on, it.req); it.err == errFenceSlow {
+				refused = it.err
+			}
 		}
 		if it.err == nil {
 			round.add(s, it, len(items)-i)

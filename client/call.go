@@ -267,7 +267,7 @@ type lateReply func(c *Client, key []byte, rep reply)
 // doOn sends one request on a connection and waits for the reply until ctx ends, at most for limit. It
 // begins now.
 func (c *Client) doOn(ctx context.Context, on *conn, r *protocol.Request, now time.Time, limit time.Duration, late lateReply) (reply, error) {
-	if err := c.withoutLease(ctx, on, r); err != nil {
+	if err := c.admitRead(ctx, on, r); err != nil {
 		return reply{}, err
 	}
 	k := c.newCall(1, now, limit)

@@ -60,6 +60,7 @@ type Client struct {
 	refresher     refresher                   // reads the shard map again
 
 	// Used by every request.
+	closing atomic.Bool // Close was called, so no read may take a lease
 	stats   counters
 	opaques atomic.Uint64 // numbers the requests
 	calls   *sync.Pool    // see newCallPool
@@ -96,7 +97,7 @@ func New(o Options) (*Client, error) {
 	if err := namespace(o.Namespace).check(); err != nil {
 		return nil, err
 	}
-	c := &Client{o: o, installed: installation{turn: make(chan struct{}, 1)}, ownership: ownership{turn: make(chan struct{}, 1)}}
+	c := &Client{o: o, ownership: ownership{turn: make(chan struct{}, 1)}}
 	c.refresher.wake = make(chan struct{}, 1)
 	c.reads.c = c
 	c.calls = newCallPool()
@@ -115,15 +116,6 @@ func New(o Options) (*Client, error) {
 	}
 	c.table.Store(t)
 	return c, nil
-}
-
-// Close closes all connections and waits for the client's goroutines. Requests
-// under way, and later ones, fail with ErrClosed. It may be called more than once.
-func (c *Client) Close() error {
-	c.nodes.close()
-	c.reads.close()
-	c.refresher.end.Wait() // only connections start it, and all are closed
-	return nil
 }
 
 // unlimited is for requests that only their context's deadline limits.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/keyformat"
 )
 
 // DatabaseIdentifier is an optional interface of Options.Fencer. A client whose Fencer has it notices when the cluster
@@ -24,8 +26,10 @@ type DatabaseIdentifier interface {
 // cache, and read the client's own database.
 var ErrOtherDatabase = errors.New("leasecache: the cluster caches another database")
 
-// databaseKey is the key under which the cluster has the identity of its database. It has no Namespace.
-const databaseKey = "leasecache:database"
+// instanceIdentifier is a Fencer that can tell its database from a copy with the same Identity.
+type instanceIdentifier interface {
+	Instance(ctx context.Context) (string, error)
+}
 
 // ownership remembers whose values the cluster has.
 type ownership struct {
@@ -54,8 +58,11 @@ func (c *Client) checkDatabase(ctx context.Context, info *ClusterInfo) error {
 	if s.err != nil && time.Since(s.at) < checkEvery {
 		return s.err
 	}
-	before := s.err
-	s.err, s.at = c.compareDatabase(ctx), time.Now()
+	before, err := s.err, c.compareDatabase(ctx)
+	if ctx.Err() != nil {
+		return ctx.Err() // the caller has left, which says nothing about the database
+	}
+	s.err, s.at = err, time.Now()
 	switch {
 	case s.err == nil:
 		s.confirmed.Store(info)
@@ -65,30 +72,60 @@ func (c *Client) checkDatabase(ctx context.Context, info *ClusterInfo) error {
 	return s.err
 }
 
-// compareDatabase asks the fencer for the identity of its database, and the cluster for the one that it has.
-func (c *Client) compareDatabase(ctx context.Context) error {
-	source, ok := c.o.Fencer.(DatabaseIdentifier)
-	if !ok {
-		return nil
+// identity is a name of the client's database, with the key under which the cluster has it.
+type identity struct{ key, own string }
+
+// identities returns those that are known. The next loads and updates report what is wrong with the database.
+func (c *Client) identities(ctx context.Context) (list []identity) {
+	add := func(key string, ask func(context.Context) (string, error)) {
+		if own, err := ask(ctx); err == nil && own != "" {
+			list = append(list, identity{key, own})
+		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.o.RequestTimeout)
-	defer cancel()
-	own, err := source.Identity(ctx)
-	if err != nil || own == "" {
-		return nil // the next loads and updates report what is wrong with the database
+	if source, ok := c.o.Fencer.(DatabaseIdentifier); ok {
+		add(keyformat.DatabaseKey, source.Identity)
 	}
-	stored := c.storedIdentity(ctx, own)
-	if stored == "" || stored == own {
-		return nil
+	if source, ok := c.o.Fencer.(instanceIdentifier); ok {
+		add(keyformat.InstanceKey, source.Instance)
 	}
-	return fmt.Errorf("%w, with the identity %s; this client's database has %s. Use a cluster for each database. If this database has replaced the other one, run `leasectl flush`",
-		ErrOtherDatabase, stored, own)
+	return list
 }
 
-// storedIdentity returns the identity that the cluster has, and stores own if there is none. It is empty if the answer is
+// compareDatabase compares the identities of the client's database with those that the cluster has. It stores a missing one
+// only if no other differs: two databases that had one key each would both bypass the cache.
+func (c *Client) compareDatabase(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, c.o.RequestTimeout)
+	defer cancel()
+	var missing []identity
+	for _, id := range c.identities(ctx) {
+		switch res, err := c.Peek(ctx, id.key); {
+		case err != nil:
+		case res.Status != Hit:
+			missing = append(missing, id)
+		case string(res.Value) != id.own:
+			return id.differs(string(res.Value))
+		}
+	}
+	for _, id := range missing {
+		if stored := c.storedIdentity(ctx, id); stored != "" && stored != id.own {
+			return id.differs(stored)
+		}
+	}
+	return nil
+}
+
+func (id identity) differs(stored string) error {
+	return fmt.Errorf("%w, with the identity %s; this client's database has %s. Use a cluster for each database, also for a copy. If this database has replaced the other one, run `leasectl flush`",
+		ErrOtherDatabase, stored, id.own)
+}
+
+// storedIdentity returns the identity that the cluster has, and stores the own one if there is none. It is empty if the answer is
 // unknown.
-func (c *Client) storedIdentity(ctx context.Context, own string) string {
-	res, err := c.GetWithLease(ctx, databaseKey, LeaseOptions{CanFence: true})
+func (c *Client) storedIdentity(ctx context.Context, id identity) string {
+	res, err := c.GetWithLease(ctx, id.key, LeaseOptions{CanFence: true})
+	for err == nil && res.Status == Wait && sleep(ctx, minPause) { // another client is storing one
+		res, err = c.GetWithLease(ctx, id.key, LeaseOptions{CanFence: true})
+	}
 	switch {
 	case err == nil && res.Status == Hit:
 		return string(res.Value)
@@ -99,8 +136,8 @@ func (c *Client) storedIdentity(ctx context.Context, own string) string {
 		return ""
 	}
 	// If the fill is rejected, the next comparison finds what the cluster has.
-	_ = c.SetIfLeaseValid(ctx, databaseKey, []byte(own), res.Lease, FillOptions{Fenced: res.Lease.Doubt})
-	return own
+	_ = c.SetIfLeaseValid(ctx, id.key, []byte(id.own), res.Lease, FillOptions{Fenced: res.Lease.Doubt})
+	return id.own
 }
 
 // checkDatabaseAgain makes the next read ask again, if the cluster has another identity than before. The first one may

@@ -141,6 +141,7 @@ package client
 //
 // Connections:
 //
+//	close.go                  gives leases back, and closes everything
 //	pool.go                   the connections to one node; dialling and backoff
 //	login.go                  authenticates a new connection
 //	conn.go                   one pipelined connection, and its writer

@@ -1,5 +1,7 @@
 package client
 
+import "time"
+
 // Waiting returns the number of readers that have no result yet.
 func Waiting(c *Client) (n int) {
 	c.reads.mu.Lock()
@@ -8,4 +10,11 @@ func Waiting(c *Client) (n int) {
 		n += len(k.readers)
 	}
 	return n
+}
+
+// AgeFenceAnswer lets time pass for what the database has said about the fence.
+func AgeFenceAnswer(c *Client, by time.Duration) {
+	a := *c.installed.last.Load()
+	a.at = a.at.Add(-by)
+	c.installed.last.Store(&a)
 }

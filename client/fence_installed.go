@@ -1,12 +1,17 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/keyformat"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -21,7 +26,8 @@ import (
 // them, and then installs the fence of the new one.
 type FenceChecker interface {
 	// Installed returns nil if the fence has a row for each shard of the cluster, and no writer of an earlier cluster can
-	// commit. If the rows exist but such a writer may commit, the error wraps ErrMustNotFill.
+	// commit. If the rows exist but such a writer may commit, the error wraps ErrMustNotFill; if the cluster itself is
+	// retired, ErrRetired. A client in use asks again every 20 seconds.
 	Installed(ctx context.Context, cluster string, shards uint32) error
 }
 
@@ -29,103 +35,198 @@ type FenceChecker interface {
 // client then fills nothing, but updates still work.
 var ErrMustNotFill = errors.New("leasecache: the cache must not be filled")
 
-// installation remembers what the FenceChecker said.
-type installation struct {
-	done     atomic.Pointer[ClusterInfo] // the last cluster whose fence was found to be installed
-	writable atomic.Pointer[ClusterInfo] // the last cluster with ErrMustNotFill
-	turn     chan struct{}               // holds a token while a request asks the database, and guards the rest
+// ErrRetired is the ErrMustNotFill of a cluster that is retired. Reads bypass it, because its values miss the writes that went
+// through its successor:
+//
+//	1: cluster A caches v0, and stops. 2: cluster B retires A, and W commits v1 through B. 3: A starts with its saved values.
+var ErrRetired = fmt.Errorf("%w or read", ErrMustNotFill)
 
-	missing ClusterInfo // the last cluster whose fence was not installed
-	err     error
-	at      time.Time // when it was asked for last
+// successorFinder is a Fencer that knows the clusters which were installed after one, and are not retired.
+type successorFinder interface {
+	LaterClusters(ctx context.Context, cluster string) ([]string, error)
 }
 
-// checkEvery is how often reads ask again for a missing fence. Updates always ask.
-const checkEvery = time.Second
+// installation has what the FenceChecker said. One goroutine at a time asks it, and callers wait for that only if they need
+// its answer.
+type installation struct {
+	last atomic.Pointer[fenceAnswer]
 
-var errNoFence = errors.New("the database did not confirm the fence of cluster")
+	mu     sync.Mutex
+	asking chan struct{} // closed when the answer is in last; nil if no goroutine asks
 
-// checkFence returns an error if the fence of a cluster is not installed, or if that is unknown. It asks the
-// database until the fence was found once. For a read, which needs the database's answer only to fill, it takes
-// at most half of the caller's time.
+	// Only for the goroutine that asks.
+	confirmed string   // the last cluster whose fence was installed
+	later     []string // the clusters of the last warning
+}
+
+// fenceAnswer is the result of FenceChecker.Installed.
+type fenceAnswer struct {
+	of  ClusterInfo
+	err error // nil, an ErrMustNotFill or an errNoFence
+	at  time.Time
+}
+
+// installed reports whether the answer, which may be nil, says that the fence of this cluster has its rows.
+func (a *fenceAnswer) installed(info *ClusterInfo) bool {
+	return a != nil && a.of == *info && (a.err == nil || errors.Is(a.err, ErrMustNotFill))
+}
+
+const (
+	// checkEvery is how often reads ask again while they must not fill. Updates always ask for a missing fence.
+	checkEvery = time.Second
+	// confirmEvery is how often a client in use asks again, in the background.
+	confirmEvery = 20 * time.Second
+	// confirmedFor is the age from which a read waits for the new answer. Only an idle client has such an old one.
+	confirmedFor = 50 * time.Second
+)
+
+var (
+	errNoFence   = errors.New("the database did not confirm the fence of cluster")
+	errFenceSlow = fmt.Errorf("%w: the database has not confirmed the fence yet", ErrUnavailable)
+)
+
+// checkFence returns an error if the fence of a cluster is not installed, or if that is unknown. A read also gets
+// ErrMustNotFill, and spends at most half of the caller's time.
 func (c *Client) checkFence(ctx context.Context, info *ClusterInfo, read bool) error {
 	checker, ok := c.o.Fencer.(FenceChecker)
 	if !ok {
 		return nil
 	}
-	s := &c.installed
-	before := s.done.Load()
-	if before != nil && *before == *info {
+	a := c.installed.last.Load()
+	switch {
+	case a.installed(info) && (!read || a.err == nil && time.Since(a.at) < confirmedFor):
+		if time.Since(a.at) >= confirmEvery {
+			c.askFence(ctx, checker, info, a)
+		}
 		return nil
+	case read && a != nil && a.of == *info && time.Since(a.at) < checkEvery:
+		return a.err
 	}
-	if writable := s.writable.Load(); !read && writable != nil && *writable == *info {
-		return nil
-	}
-	limit := c.o.RequestTimeout
+	limit := 2 * c.o.RequestTimeout // the question itself ends earlier
 	if end, ok := ctx.Deadline(); ok && read {
 		limit = min(limit, time.Until(end)/2)
 	}
-	within, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
 	select {
-	case s.turn <- struct{}{}:
-	case <-within.Done():
-		return within.Err()
+	case <-c.askFence(ctx, checker, info, a):
+	case <-time.After(limit):
+	case <-ctx.Done():
+		return ctx.Err()
 	}
-	defer func() { <-s.turn }()
-	if before = s.done.Load(); before != nil && *before == *info {
+	switch a = c.installed.last.Load(); {
+	case !read && a.installed(info):
 		return nil
+	case a == nil || a.of != *info || a.err == nil && time.Since(a.at) >= confirmedFor:
+		return fmt.Errorf("%w %s: %w", errNoFence, info.ID, context.DeadlineExceeded)
 	}
-	known := s.missing == *info
-	if known && read && time.Since(s.at) < checkEvery {
-		return s.err
-	}
-	err := checker.Installed(within, info.ID, info.Shards)
-	switch {
-	case err == nil:
-		s.done.Store(info)
-		if known {
-			c.o.Logger.Info("leasecache: the fence is installed; the cache is used again", "cluster", info.ID)
-		}
-		return nil
-	case ctx.Err() != nil:
-		return ctx.Err() // the caller has left, which says nothing about the fence
-	}
-	s.missing, s.at = *info, time.Now()
-	if errors.Is(err, ErrMustNotFill) {
-		if last := s.writable.Swap(info); last == nil || *last != *info {
-			c.o.Logger.Warn("leasecache: the fence is installed, but nothing is cached", "error", err)
-		}
-		if s.err = err; read {
-			return err
-		}
-		return nil
-	}
-	if before != nil {
-		s.err = fmt.Errorf("%w %s: run `leasectl fence install --retire %s`, with --postgres, --mysql or --sqlite: %w", errNoFence, info.ID, before.ID, err)
-	} else {
-		s.err = fmt.Errorf("%w %s: run `leasectl fence install` with --postgres, --mysql or --sqlite (after a lost data directory: `leasectl fence install --retire OLD-CLUSTER-ID`): %w",
-			errNoFence, info.ID, err)
-	}
-	if !known {
-		c.o.Logger.Warn("leasecache: nothing is cached and no update is possible until the fence is installed", "error", s.err)
-	}
-	return s.err
+	return a.err
 }
 
-// withoutLease turns a read into one that gets no lease, and so fills nothing, if the fence of the server's
-// cluster is not installed. It returns ErrOtherDatabase if the read must not use the cache at all.
-func (c *Client) withoutLease(ctx context.Context, on *conn, r *protocol.Request) error {
-	if _, ok := c.o.Fencer.(FenceChecker); !ok || r.Verb != protocol.VerbLG || r.Peek {
+// askFence asks the database for a newer answer than known, unless that is under way or has happened. The question outlives
+// its caller, so that it gets its answer even if all callers have short deadlines.
+func (c *Client) askFence(ctx context.Context, checker FenceChecker, info *ClusterInfo, known *fenceAnswer) (answered <-chan struct{}) {
+	s := &c.installed
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.asking != nil {
+		return s.asking
+	}
+	done := make(chan struct{})
+	ask := func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.o.RequestTimeout)
+		defer cancel()
+		defer context.AfterFunc(c.nodes.ctx, cancel)()
+		err := c.confirmFence(ctx, checker, info, known)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.last.Store(&fenceAnswer{of: *info, err: err, at: time.Now()})
+		s.asking = nil
+		close(done)
+	}
+	if s.last.Load() == known && c.nodes.start(ask) {
+		s.asking = done
+	} else {
+		close(done)
+	}
+	return done
+}
+
+// confirmFence returns the error for the answer that follows before, and logs what has changed.
+func (c *Client) confirmFence(ctx context.Context, checker FenceChecker, info *ClusterInfo, before *fenceAnswer) error {
+	var was error
+	if before != nil && before.of == *info {
+		was = before.err
+	}
+	err := checker.Installed(ctx, info.ID, info.Shards)
+	switch {
+	case err == nil:
+		if c.installed.confirmed = info.ID; was != nil {
+			c.o.Logger.Info("leasecache: the fence is installed; the cache is used again", "cluster", info.ID)
+		}
+		c.warnOfLaterClusters(ctx, info.ID)
+		return nil
+	case errors.Is(err, ErrMustNotFill):
+		if was == nil || was.Error() != err.Error() {
+			c.o.Logger.Warn("leasecache: the fence is installed, but nothing is cached", "error", err)
+		}
+		return err
+	case before.installed(info):
+		return was // an outage of the database must not switch the cache off, or a retired one on
+	case ctx.Err() != nil && !isContextEnd(err):
+		err = fmt.Errorf("%w: %w", ctx.Err(), err) // some drivers have their own error for that
+	}
+	if old := c.installed.confirmed; old != "" {
+		err = fmt.Errorf("%w %s: run `leasectl fence install --retire %s`, with --postgres, --mysql or --sqlite: %w", errNoFence, info.ID, old, err)
+	} else {
+		err = fmt.Errorf("%w %s: run `leasectl fence install` with --postgres, --mysql or --sqlite (after a lost data directory: `leasectl fence install --retire OLD-CLUSTER-ID`): %w",
+			errNoFence, info.ID, err)
+	}
+	if was == nil && c.nodes.ctx.Err() == nil {
+		c.o.Logger.Warn("leasecache: nothing is cached and no update is possible until the fence is installed", "error", err)
+	}
+	return err
+}
+
+// warnOfLaterClusters only warns, because one stray installation must not switch a cache off.
+func (c *Client) warnOfLaterClusters(ctx context.Context, cluster string) {
+	finder, ok := c.o.Fencer.(successorFinder)
+	if !ok {
+		return
+	}
+	later, err := finder.LaterClusters(ctx, cluster)
+	if err != nil || slices.Equal(later, c.installed.later) {
+		return // the next question follows soon
+	}
+	if c.installed.later = later; len(later) > 0 {
+		c.o.Logger.Warn("leasecache: another cluster was installed in this database after this one; writes through it leave old values here",
+			"cluster", cluster, "cure", "if that cluster is not in use, run `leasectl fence install --retire "+strings.Join(later, ",")+"`")
+	}
+}
+
+// admitRead returns an error if a read must not use the cache: the client is closing, the cluster is retired or the database
+// is still to say so, or the cluster caches another database. If the fence is merely missing, or the database is down, it turns the
+// read into one that gets no lease, and so fills nothing. It admits all other requests.
+func (c *Client) admitRead(ctx context.Context, on *conn, r *protocol.Request) error {
+	if r.Verb != protocol.VerbLG || r.Peek && !r.Echo.Wants('v') {
+		return nil
+	}
+	if c.closing.Load() {
+		return &TransportError{Addr: on.addr, Err: ErrClosed}
+	}
+	if _, ok := c.o.Fencer.(FenceChecker); !ok {
 		return nil
 	}
 	info, err := c.clusterOf(ctx, on)
-	if err != nil || string(r.Key) == databaseKey {
+	if err != nil || keyformat.NamesDatabase(string(r.Key)) {
 		return err
 	}
-	if c.checkFence(ctx, info, true) != nil {
-		r.Peek, r.Wait = true, 0
-		return nil
+	switch err := c.checkFence(ctx, info, true); {
+	case err == nil:
+		return c.checkDatabase(ctx, info)
+	case errors.Is(err, ErrRetired):
+		return err
+	case isContextEnd(err):
+		return cmp.Or(ctx.Err(), errFenceSlow)
 	}
-	return c.checkDatabase(ctx, info)
+	r.Peek, r.Wait = true, 0
+	return nil
 }

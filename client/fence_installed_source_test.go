@@ -1,12 +1,15 @@
 package client_test
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
 	"fmt"
+	"log/slog"
 	"math"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -94,4 +97,37 @@ func TestHole_C15_OldWriterMeetsNewCache(t *testing.T) {
 	v, cached = get(t, reader, product(0), s.load)
 	require.Equal(t, "3", v)
 	require.True(t, cached)
+}
+
+// TestHole_C15_ClusterReturns:
+//
+//	1: this cluster caches v1. 2: another one is installed, and W commits v2 through it. 3: this one is retired.
+func TestHole_C15_ClusterReturns(t *testing.T) {
+	t.Parallel()
+	n, s, busy := newSoldShop(t)
+	var log bytes.Buffer
+	fenced := func(o *client.Options) { o.Fencer = s.fence }
+	version := func(c *client.Client) string { v, _ := get(t, c, product(0), s.load); return v }
+	require.Equal(t, "1", version(busy))
+	require.NoError(t, s.fence.Install(testCtx(t), "successor", 4))
+	_, err := s.db.Exec("UPDATE product SET version = 2")
+	require.NoError(t, err)
+
+	idle := n.Client(t, fenced, func(o *client.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+	require.Equal(t, "1", version(idle), "a stray installation does not switch the cache off")
+	require.Contains(t, log.String(), "--retire successor")
+
+	info, err := busy.Cluster(testCtx(t))
+	require.NoError(t, err)
+	require.NoError(t, s.fence.Retire(testCtx(t), info.ID))
+	require.Equal(t, "2", version(n.Client(t, fenced)))
+	client.AgeFenceAnswer(idle, time.Minute)
+	require.Equal(t, "2", version(idle))
+	client.AgeFenceAnswer(busy, 20*time.Second)
+	require.Eventually(t, func() bool { return version(busy) == "2" }, 25*time.Second, time.Millisecond)
+	_, err = busy.Peek(testCtx(t), product(0))
+	require.ErrorIs(t, err, client.ErrRetired)
+	many, err := busy.GetMulti(testCtx(t), []string{product(0), product(1)}, func(context.Context, []string) (map[string]client.Value, error) { return nil, nil })
+	require.NoError(t, err)
+	require.Empty(t, many[product(0)].Value.Data)
 }

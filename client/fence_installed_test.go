@@ -103,3 +103,38 @@ func TestNothingIsCachedWithoutFence(t *testing.T) {
 	require.NoError(t, c.Update(testCtx(t), []string{"k"}, func(context.Context, Intents) error { return nil }))
 	require.Equal(t, 1, log.count("the cache is used again"))
 }
+
+// slowChecker answers with what it receives.
+type slowChecker struct {
+	checker
+	answers chan error
+}
+
+func (k *slowChecker) Installed(ctx context.Context, _ string, _ uint32) error {
+	select {
+	case err := <-k.answers:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// TestHitsWaitForTheFirstAnswer: the cluster may be retired. Once the database has answered, its outage changes nothing.
+func TestHitsWaitForTheFirstAnswer(t *testing.T) {
+	f := newFake(t)
+	f.on("lg", va("cached", "f0"))
+	fence := &slowChecker{answers: make(chan error, 1)}
+	c := f.client(func(o *Options) { o.Fencer, o.RequestTimeout = fence, time.Minute })
+	short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	_, err := c.Peek(short, "k")
+	require.Error(t, err)
+	require.Empty(t, f.seen("lg"))
+
+	fence.answers <- nil
+	require.Equal(t, "cached", get(t, c, "k"))
+	AgeFenceAnswer(c, time.Minute)
+	fence.answers <- context.DeadlineExceeded
+	require.Equal(t, "cached", get(t, c, "k"))
+	require.Empty(t, fence.answers)
+}

@@ -14,7 +14,7 @@ type firstRead struct {
 	route route
 	began time.Time
 	limit time.Duration
-	peek  bool // see withoutLease
+	peek  bool // see admitRead
 
 	on   *conn // nil if there is none
 	call *call // complete, and not released; nil after an error
@@ -50,7 +50,7 @@ func (f *firstRead) compose(ctx context.Context, c *Client, key string, o *getOp
 	}
 	f.began = time.Now()
 	limit := f.route.left(f.limit)
-	if f.err = c.withoutLease(ctx, f.on, r); f.err != nil {
+	if f.err = c.admitRead(ctx, f.on, r); f.err != nil {
 		return nil
 	}
 	r.NoForward, f.peek = f.route.direct, r.Peek

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/keyformat"
 	"github.com/leasecache/leasecache/internal/loglimit"
 )
 
@@ -88,7 +89,7 @@ const (
 // sample is called for each hit of Get. Inside a write function, or another loader, the loader may use a transaction that
 // ends with it. The identity of the database is no value of the program.
 func (f *freshness) sample(ctx context.Context, key string, load Loader) {
-	if rand.Float64() >= f.o.Share || ctx.Value(loadingKey{}) != nil || key == databaseKey {
+	if rand.Float64() >= f.o.Share || ctx.Value(loadingKey{}) != nil || keyformat.NamesDatabase(key) {
 		return
 	}
 	select {

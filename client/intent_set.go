@@ -32,7 +32,7 @@ type Intents struct {
 }
 
 // marks are what the transactions under some intents have reported.
-type marks struct{ unknown, committed atomic.Bool }
+type marks struct{ unknown, committed, notCalled atomic.Bool }
 
 // NewIntents combines intents that were opened by separate calls of BeginIntent. They must
 // belong to one cluster and be on different keys; otherwise the error is ErrInvalid.

@@ -116,7 +116,7 @@ func (s *lists) of(n *node, direct bool) *list {
 	s.open = append(s.open, l)
 	if c := s.m.c; n.health.is(stateReplying) {
 		on, err := c.connectTo(s.ctx, false, &l.route, false)
-		if err == nil && c.withoutLease(s.ctx, on, s.req) == nil && !s.req.Peek {
+		if err == nil && c.admitRead(s.ctx, on, s.req) == nil && !s.req.Peek {
 			l.on = on
 		}
 	}

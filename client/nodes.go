@@ -95,6 +95,18 @@ func (s *nodes) start(fn func()) bool {
 	return !s.mu.closed
 }
 
+// busy reports whether a request that is not parked waits for its reply.
+func (s *nodes) busy() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.mu.byAddr {
+		if n.shared.load() > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // prune removes the nodes that no map since this version has named.
 func (s *nodes) prune(version uint64) {
 	s.mu.Lock()

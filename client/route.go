@@ -94,7 +94,7 @@ func (c *Client) choose(t *table, key []byte, w *route) {
 // server nothing is repeated, because no other node could handle it.
 func (c *Client) shouldRetry(ctx context.Context, w *route, repeats bool, on *conn, err error) bool {
 	var te *TransportError
-	if !errors.As(err, &te) {
+	if !errors.As(err, &te) || c.closing.Load() {
 		return false
 	}
 	c.unanswered(w.node, err)
@@ -103,7 +103,7 @@ func (c *Client) shouldRetry(ctx context.Context, w *route, repeats bool, on *co
 	if !alone && !errors.Is(err, context.Canceled) {
 		c.refreshSoon()
 	}
-	if ctx.Err() != nil || c.nodes.ctx.Err() != nil || errors.Is(err, errGarbage) {
+	if ctx.Err() != nil || errors.Is(err, errGarbage) {
 		return false
 	}
 	left := errors.Is(err, errNodeRemoved) // the table has changed meanwhile

@@ -73,6 +73,7 @@ type reader struct {
 type sharedLoad struct {
 	owner  *reader            // the reader that brought the loader
 	lease  *Lease             // nil if the value must not be filled; used by the owner only
+	token  uint64             // of the lease, for Close; 0 is none
 	cancel context.CancelFunc // ends the loader's context; nil if that is the owner's own
 
 	// Guarded by sharedReads.mu.
@@ -202,7 +203,9 @@ func (s *sharedReads) advance(r *reader, now time.Time, mayAsk bool) *sharedLoad
 // one.
 func (k *missedKey) begin(r *reader) *sharedLoad {
 	l := &sharedLoad{owner: r, lease: k.lease}
-	k.lease = nil
+	if k.lease != nil {
+		l.token, k.lease = k.lease.Token, nil
+	}
 	k.loads = append(k.loads, l)
 	l.join(r)
 	for other := range k.readers {

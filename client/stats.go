@@ -28,7 +28,7 @@ type Stats struct {
 	FencedOff     uint64            // the part of Updates that the fence rejected
 	Unknown       uint64            // the part of Updates with an unknown outcome; their intents stay open
 	WithoutCache  uint64            // the part of Updates written without an intent, by AllowWithoutCache
-	LeftStale     uint64            // keys of those updates that could not be invalidated after the write either
+	LeftStale     uint64            // keys of those updates that could not be invalidated after the write either; not after a rollback
 	Unsettled     uint64            // intents whose end was not acknowledged
 	Errors        uint64            // requests of the above without a reply, or with an error such as a value that is too large
 	Dials         uint64            // attempts to connect

@@ -36,9 +36,10 @@ func WithTags(tags ...string) UpdateOption {
 // Options and errors are those of Update. AllowWithoutCache concerns the keys only: without an intent on each tag, nothing
 // is written, and the error is ErrIntentUnavailable. An OutcomeUnknownError names the keys, not the tags.
 //
-// A shard has room for 16 intents on tags, and the tag of a writer that has died takes one place until the shard is fenced. If
-// a shard stays full for one second, a client with Options.Fencer raises the fences of all shards, one transaction for each, and
-// continues. Without a Fencer the error is ErrIntentUnavailable, and `leasectl fence run --all` makes room.
+// A shard has room for 16 intents on tags, and the tag of a writer that has died takes one place until the shard is fenced. The
+// update waits for places that live writers hold. If those of dead ones leave too few, a client with Options.Fencer raises the fences of
+// all shards, one transaction for each, and continues.
+// Without a Fencer the error is ErrIntentUnavailable, and `leasectl fence run --all` makes room.
 //
 // UpdateTags is low level: it takes tags as they are spelled in the cache. With cache.New, use Cache.UpdateTag or
 // Cache.Tag.
@@ -61,12 +62,13 @@ func (c *Client) underTags(tags []string, length time.Duration, room *tagRoom, w
 		return write
 	}
 	return func(ctx context.Context, in Intents) error {
-		open, err := c.beginTags(ctx, tags, length, room)
+		open, err := c.awaitTags(ctx, tags, length, room)
 		if err == nil {
 			in, err = in.withTags(open)
 		}
 		if err != nil {
 			c.endTags(ctx, protocol.VerbLA, open)
+			in.marks.notCalled.Store(true)
 			return RolledBack(fmt.Errorf("%w: %w", ErrIntentUnavailable, err))
 		}
 		err = write(ctx, in) // after a panic the outcome is unknown, and the intents stay
@@ -84,11 +86,9 @@ func (c *Client) underTags(tags []string, length time.Duration, room *tagRoom, w
 	}
 }
 
-// beginTags opens an intent on each tag. It leaves half of their time for the write. After an error, the intents in the list
-// may be open.
-func (c *Client) beginTags(ctx context.Context, tags []string, length time.Duration, room *tagRoom) ([]tagIntent, error) {
-	ctx, cancel := context.WithTimeout(ctx, length/2)
-	defer cancel()
+// beginTags opens an intent on each tag. After an error, the intents in the list may be open. full is not nil if a shard had
+// no room.
+func (c *Client) beginTags(ctx context.Context, tags []string, length time.Duration) (list []tagIntent, full *fullShard, err error) {
 	list, reqs := make([]tagIntent, len(tags)), make([]*protocol.Request, len(tags))
 	began := time.Now()
 	for i, tag := range tags {
@@ -97,12 +97,9 @@ func (c *Client) beginTags(ctx context.Context, tags []string, length time.Durat
 			Verb: protocol.VerbLW, Key: []byte(tag), OnTag: true, FencedWriter: true, LeaseFor: length, Nonce: []byte(list[i].nonce),
 		}
 	}
-	full := make([]bool, len(tags)) // by the last reply for each tag
-	end, _ := ctx.Deadline()
-	fenceAt := began.Add(min(tagRoomWait, end.Sub(began)/2))
-	more := func() bool { return !room.mayFence || !slices.Contains(full, true) || time.Now().Before(fenceAt) }
+	more := func() bool { return full == nil }
 	errs := c.retryWhile(ctx, more, reqs, func(on *conn, i int, rep *reply) error {
-		if full[i] = isTagsFull(rep.err()); rep.code != protocol.CodeVA {
+		if full = cmp.Or(full, fullShardOf(rep.err())); rep.code != protocol.CodeVA {
 			return unexpected(on, rep)
 		}
 		in := &list[i]
@@ -120,10 +117,7 @@ func (c *Client) beginTags(ctx context.Context, tags []string, length time.Durat
 		}
 		return nil
 	})
-	if room.full = slices.Contains(full, true); room.full {
-		return list, fmt.Errorf("%w; %s", errors.Join(errs...), c.tagsFullRemedy(len(tags)))
-	}
-	return list, errors.Join(errs...)
+	return list, full, errors.Join(errs...)
 }
 
 // withTags adds the guards of all shards.

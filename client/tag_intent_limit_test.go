@@ -81,7 +81,7 @@ func TestInterruptedFencingGoesOn(t *testing.T) {
 	})
 	abandonTags(t, c)
 	update := func() error {
-		left.Store(100)
+		left.Store(50) // less than a round
 		return c.UpdateTags(testCtx(t), []string{"y"}, nil, func(context.Context, client.Intents) error { return nil }, client.WithIntent(time.Minute))
 	}
 	require.ErrorContains(t, update(), "cannot raise the fences")
@@ -98,5 +98,29 @@ func TestTooManyTagsRaiseNoFence(t *testing.T) {
 		tags = append(tags, fmt.Sprint("tag", i))
 	}
 	require.ErrorContains(t, c.UpdateTags(testCtx(t), tags, nil, nil), "at most 16 tags")
+	require.Zero(t, c.Stats().Fences)
+}
+
+// TestLiveWritersAreNotFenced: the jobs have room only one after the other, also beside a doubt.
+func TestLiveWritersAreNotFenced(t *testing.T) {
+	t.Parallel()
+	_, _, c := newSoldShop(t)
+	require.Error(t, c.UpdateTags(testCtx(t), []string{"dead"}, nil, func(context.Context, client.Intents) error {
+		return errors.New("the writer dies")
+	}, client.WithIntent(500*time.Millisecond)))
+	done := make(chan error)
+	for job := range 2 {
+		var tags []string
+		for i := range 10 {
+			tags = append(tags, fmt.Sprint("job", job, "-", i))
+		}
+		go func() {
+			done <- c.UpdateTags(t.Context(), tags, nil, func(context.Context, client.Intents) error {
+				time.Sleep(2 * time.Second)
+				return nil
+			}, client.WithIntent(time.Minute))
+		}()
+	}
+	require.NoError(t, errors.Join(<-done, <-done))
 	require.Zero(t, c.Stats().Fences)
 }

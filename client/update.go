@@ -137,13 +137,14 @@ func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opt
 			return err
 		}
 		err = c.write(ctx, in, write, &o)
-		if room.full && room.mayFence && ctx.Err() == nil {
+		if room.needsFences && ctx.Err() == nil {
 			// The intents on the keys have ended. The fences would reject them, so the next attempt opens new ones.
+			resumed := c.fences.nextShard.Load() > 0
 			if fenceErr := c.fenceAllShards(ctx, tags[0]); fenceErr != nil {
 				return fmt.Errorf("%w; cannot raise the fences: %v", err, fenceErr) // %v, because err alone decides the outcome of the write
 			}
-			*room = tagRoom{}
-			attempt-- // the write function was not called
+			*room = tagRoom{mayFence: resumed} // the shards that an earlier call has fenced may have new doubts
+			attempt--                          // the write function was not called
 			continue
 		}
 		conflict := IsConflict(err)
@@ -265,9 +266,12 @@ func (c *Client) write(ctx context.Context, in Intents, write WriteFunc, o *upda
 	default:
 		c.stats.aborted.Add(1)
 	}
-	if o.restore {
+	switch {
+	case o.restore:
 		c.settle(ctx, undone, in)
-	} else {
+	case in.marks.notCalled.Load():
+		c.settle(ctx, notCalled, in)
+	default:
 		c.settle(ctx, rolledBack, in)
 	}
 	return err
@@ -361,8 +365,14 @@ func (c *Client) settle(ctx context.Context, o writeOutcome, in Intents) {
 			c.invalidateLater(key, pendingKey{nonce: string(reqs[i].Nonce)})
 		}
 	}
-	if in.missed != nil && o.mayHaveWritten() {
+	switch {
+	case in.missed == nil:
+	case o == committed:
 		c.reportWithout(in.missed, stale)
+	case o == rolledBack: // the invalidation is only a precaution, so this must not raise an alert
+		in.missed.report.Stale = stale
+	case o == notCalled:
+		*in.missed.report = WithoutCache{}
 	}
 }
 

@@ -148,3 +148,22 @@ func TestWithoutCacheForSomeKeys(t *testing.T) {
 		})
 	}
 }
+
+// TestOnlyWritesAreLeftStale: the count raises a critical alert.
+func TestOnlyWritesAreLeftStale(t *testing.T) {
+	f := newFake(t)
+	for _, verb := range []string{"lw", "lg", "la"} {
+		f.on(verb, "SERVER_ERROR unavailable: no session; nothing was done")
+	}
+	c := f.client(func(o *Options) { o.SettleTimeout = 50 * time.Millisecond })
+	var report WithoutCache
+	update := func(result error, opts ...UpdateOption) error {
+		return c.Update(testCtx(t), []string{"k"}, func(context.Context, Intents) error { return result }, append(opts, AllowWithoutCache(&report), WithRetryFor(0))...)
+	}
+	require.ErrorIs(t, update(nil, WithTags("t"), WithIntent(time.Second)), ErrIntentUnavailable)
+	require.Zero(t, report)
+	require.True(t, IsRolledBack(update(RolledBack(errors.New("sold out")))))
+	require.Zero(t, c.Stats().LeftStale)
+	require.NoError(t, update(nil))
+	require.EqualValues(t, 1, c.Stats().LeftStale)
+}

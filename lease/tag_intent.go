@@ -2,6 +2,7 @@ package lease
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 )
 
@@ -27,6 +28,26 @@ const maxTagIntents = 16
 // ErrTagsFull: the shard has no room for another intent on a tag. Clients recognize it by its text.
 var ErrTagsFull = errors.New("too many write intents on tags are open, or in doubt until the database is fenced")
 
+// TagsFullError is the ErrTagsFull of one shard. Its numbers tell a client whether to wait or to fence.
+type TagsFullError struct{ Open, InDoubt int }
+
+func (e TagsFullError) Error() string {
+	return fmt.Sprintf("%v (%d open, %d in doubt)", ErrTagsFull, e.Open, e.InDoubt)
+}
+
+func (TagsFullError) Unwrap() error { return ErrTagsFull }
+
+func (t *Table) tagsFull(now int64) (e TagsFullError) {
+	for i := range t.tagIntents {
+		if now < t.tagIntents[i].deadline {
+			e.Open++
+		} else {
+			e.InDoubt++
+		}
+	}
+	return e
+}
+
 // BeginTag opens a fenced intent on a tag for length nanoseconds, and returns its token and the time left. With tag and
 // nonce of an open intent it returns that one. Afterwards the caller must bump the tag, before the writer gets a reply.
 func (t *Table) BeginTag(now int64, tag, nonce string, length int64) (Token, int64, error) {
@@ -40,7 +61,7 @@ func (t *Table) BeginTag(now int64, tag, nonce string, length int64) (Token, int
 		}
 	}
 	if len(t.tagIntents) >= min(maxTagIntents, t.limits.Intents) && !t.mergeTagDoubts(now) {
-		return 0, 0, ErrTagsFull
+		return 0, 0, t.tagsFull(now)
 	}
 	in := tagIntent{intent{token: t.tokens.Next(), length: length, deadline: now + length, nonce: nonce}, tag}
 	t.tagIntents = append(t.tagIntents, in)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/leasecache/leasecache/internal/access"
+	"github.com/leasecache/leasecache/internal/keyformat"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/owner"
 )
@@ -54,10 +55,6 @@ func neededRights(req *protocol.Request) access.Rights {
 // publicStats are the arguments of stats that show no keys and no clients. Exporters for memcached send them.
 var publicStats = map[string]bool{"settings": true, "items": true, "slabs": true, "cluster": true}
 
-// databaseKey is where Go clients that fence keep the identity of their database, outside of any prefix. A false one would
-// stop the caching of all tenants, so only trusted users store it.
-const databaseKey = "leasecache:database"
-
 // rightsOn returns what the client may do with a key.
 func (a *authState) rightsOn(key []byte) access.Rights {
 	switch {
@@ -67,7 +64,8 @@ func (a *authState) rightsOn(key []byte) access.Rights {
 		return 0
 	}
 	has := a.user.Grants.On(key)
-	if string(key) == databaseKey {
+	// These keys are outside of any prefix. A false value would stop the caching of all tenants, so only trusted users store one.
+	if keyformat.NamesDatabase(string(key)) {
 		if has |= access.Read; has&access.Fence != 0 {
 			has |= access.Write
 		}

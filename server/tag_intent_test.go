@@ -102,7 +102,7 @@ func TestTagIntentInSomeShards(t *testing.T) {
 		_, err := nodes[1].owner.BeginTag(t.Context(), in, func(shard.ID, lease.Token) {})
 		require.ErrorIs(t, err, owner.ErrNotOwner)
 	}
-	refused("SERVER_ERROR unavailable: n2: too many write intents on tags are open, or in doubt until the database is fenced; " +
+	refused("SERVER_ERROR unavailable: n2: too many write intents on tags are open, or in doubt until the database is fenced (16 open, 0 in doubt); " +
 		"done in part, repeat it, or end it with la")
 }
 

@@ -72,6 +72,8 @@ type dialect interface {
 	install(ctx context.Context, cluster string, shards uint32) error
 	// installed returns ErrNotInstalled if a shard has no row, else the result of rules.MayFill.
 	installed(ctx context.Context, cluster string, shards uint32) error
+	// order returns the rows of rules.Order.
+	order(ctx context.Context, tx Tx) ([][]string, error)
 	// identity returns the number in the row rules.Database, or an empty string.
 	identity(ctx context.Context) (string, error)
 	// inTx runs fn in a transaction after it has checked the fence rows. Its error is marked by
@@ -81,6 +83,8 @@ type dialect interface {
 	// retire raises all rows of a cluster to the highest token, after its writers have ended.
 	retire(ctx context.Context, cluster string) error
 	read(ctx context.Context, fn func(Conn) error) error
+	// dropStandbys calls rules.DropStandbys if a write has failed because its server is read-only.
+	dropStandbys(ctx context.Context, err error)
 
 	// The rest is for transactions that the program begins.
 
@@ -131,12 +135,26 @@ func (f *Fence) Install(ctx context.Context, cluster string, shards uint32) erro
 }
 
 // Installed returns nil if the cluster may be used. It returns ErrNotInstalled if a shard has no row, and
-// client.ErrMustNotFill if the cluster is retired, or if one that was installed before it is not.
+// client.ErrMustNotFill if the cluster is retired (client.ErrRetired), or if one that was installed before it is not.
 func (f *Fence) Installed(ctx context.Context, cluster string, shards uint32) error {
 	if err := f.d.installed(ctx, cluster, shards); err != nil {
 		return fmt.Errorf("sqlfence: installed: %w", err)
 	}
 	return nil
+}
+
+// LaterClusters returns the clusters that were installed after this one, and are not retired. Writes through them do not
+// invalidate its values, so a client warns of them.
+func (f *Fence) LaterClusters(ctx context.Context, cluster string) ([]string, error) {
+	var order [][]string
+	err := f.Read(ctx, func(tx Tx) (err error) {
+		order, err = f.d.order(ctx, tx)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("sqlfence: later clusters: %w", err)
+	}
+	return rules.Later(cluster, order)
 }
 
 // Retire permanently rejects all writers of a cluster, after those that have checked the fence have ended.
@@ -180,7 +198,16 @@ func (f *Fence) inTx(ctx context.Context, in client.Intents, fn func(tx Conn) er
 	if err := rules.Writer(ctx, in); err != nil {
 		return err
 	}
-	return rules.Outcome(in, rules.Ended(ctx, f.d.inTx(ctx, in, fn)))
+	return f.written(ctx, in, f.d.inTx(ctx, in, fn))
+}
+
+// written ends every write, after it has released its connection.
+func (f *Fence) written(ctx context.Context, in client.Intents, err error) error {
+	err = rules.Outcome(in, rules.Ended(ctx, err))
+	if err != nil {
+		f.d.dropStandbys(ctx, err)
+	}
+	return err
 }
 
 // Fence raises the row of a shard to at least token, after all writers that have checked the row have
@@ -192,7 +219,9 @@ func (f *Fence) Fence(ctx context.Context, cluster string, shard uint32, token u
 	if err := rules.Token(token); err != nil {
 		return err
 	}
-	return rules.Fenced(shard, token, f.d.fence(ctx, cluster, shard, int64(token)))
+	err := f.d.fence(ctx, cluster, shard, int64(token))
+	f.d.dropStandbys(ctx, err)
+	return rules.Fenced(shard, token, err)
 }
 
 // Read runs fn in a read-only transaction with a new snapshot, as a loader needs it. It returns ErrReplica,

@@ -20,6 +20,23 @@ func (f *Fence) Identity(ctx context.Context) (string, error) {
 	return id, nil
 }
 
+// Instance tells a PostgreSQL database from one that was restored from its dump, which has the same Identity: it returns the oids
+// of the database and of the fence's table. Replicas and other physical copies have the same ones. It is empty for MySQL and SQLite.
+func (f *Fence) Instance(ctx context.Context) (id string, err error) {
+	p, ok := f.d.(*postgres)
+	if !ok {
+		return "", nil
+	}
+	err = p.read(ctx, func(tx Conn) error {
+		id, err = p.schema.Instance(ctx, pgSession{tx})
+		return err
+	})
+	if err != nil {
+		return "", fmt.Errorf("sqlfence: instance: %w", err)
+	}
+	return id, nil
+}
+
 // newIdentity is an INSERT's list of values for the row of the identity. Its token is the number.
 func newIdentity() string { return fmt.Sprintf("('%s', 0, %d)", rules.Database, rand.Int64()) }
 

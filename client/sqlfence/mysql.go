@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
@@ -22,10 +21,12 @@ import (
 //
 // A rollback does not undo changes to a table without transactions, such as one of MyISAM or Aria. If the server warns of
 // that (1196), the outcome is unknown. If the warning cannot be read, for example because the context has ended a statement and
-// with it the connection, the outcome is unknown if the connection's default database has such a table.
+// with it the connection, the outcome is unknown if the user can see such a table in any database.
 func MySQL(db *sql.DB, o Options) *Fence {
 	o = o.Filled()
-	return &Fence{d: &mysql{db: db, o: o}, o: &o}
+	m := &mysql{db: db, o: o}
+	m.engines.read = m.read
+	return &Fence{d: m, o: &o}
 }
 
 // mysql is the fence in MySQL and MariaDB.
@@ -45,7 +46,7 @@ type mysql struct {
 	db *sql.DB
 	o  Options
 
-	allTransactional atomic.Bool // the last answer of askEngines
+	engines engines
 }
 
 const (
@@ -79,6 +80,7 @@ const (
 	myLockTimeout   = 1205
 	myDeadlock      = 1213
 	myChanged       = 1020 // MariaDB: changed after the snapshot
+	myReadOnly      = 1290 // the server has read_only
 	myNoSavepoint   = 1305
 	myInTransaction = 1568 // the reply to SET TRANSACTION in a transaction
 	myLocked        = 3572 // MySQL: NOWAIT; MariaDB returns myLockTimeout
@@ -145,7 +147,7 @@ func (m *mysql) createRows(ctx context.Context, cluster string, from, to uint32)
 
 // write executes statements in a transaction, also a single one, because a session may not commit by itself.
 func (m *mysql) write(ctx context.Context, statements ...string) error {
-	tx, err := m.begin(ctx, sql.LevelRepeatableRead)
+	tx, err := m.beginOnPrimary(ctx, myStart)
 	if err != nil {
 		return err
 	}
@@ -172,7 +174,16 @@ func myEngine(ctx context.Context, conn *sql.Conn) (engine string, err error) {
 
 func (m *mysql) identity(ctx context.Context) (string, error) { return identityIn(ctx, m.read) }
 
+func (*mysql) order(ctx context.Context, tx Tx) ([][]string, error) { return orderIn(ctx, tx) }
+
+func (m *mysql) dropStandbys(ctx context.Context, err error) {
+	if myNumber(err) == myReadOnly {
+		rules.DropStandbys(ctx, m.db.Stats().Idle, func(ctx context.Context) error { return m.read(ctx, func(Conn) error { return nil }) })
+	}
+}
+
 func (m *mysql) installed(ctx context.Context, cluster string, shards uint32) error {
+	m.engines.await(ctx) // for a write that fails while the server is unreachable
 	tx, err := m.beginOnPrimary(ctx, mySnapshot)
 	if err != nil {
 		return err
@@ -182,11 +193,11 @@ func (m *mysql) installed(ctx context.Context, cluster string, shards uint32) er
 	if err != nil {
 		return myMissing(err)
 	}
-	m.askEngines(ctx, tx.conn) // for a write that fails while the server is unreachable
 	return usable(ctx, tx.conn, cluster, shards, rows, myOthers)
 }
 
 func (m *mysql) inTx(ctx context.Context, in client.Intents, fn func(Conn) error) error {
+	m.engines.refresh()
 	u, err := m.transact(ctx, in, fn)
 	return m.verdict(ctx, in, u, err)
 }
@@ -229,6 +240,7 @@ func (m *mysql) rolledBack(err error) bool {
 }
 
 func (m *mysql) checkFirst(ctx context.Context, tx ExecQuerier, in client.Intents) error {
+	m.engines.refresh()
 	return m.check(ctx, tx, in, myWait)
 }
 

@@ -143,13 +143,15 @@ func TestTransactionLeftOpenIsNotCommitted(t *testing.T) {
 	onMySQL(t, func(t *testing.T, s *source) {
 		s.db.SetMaxOpenConns(1)
 		for _, level := range []sql.IsolationLevel{sql.LevelDefault, sql.LevelReadCommitted} {
-			for _, use := range []func(f *sqlfence.Fence) error{
+			for i, use := range []func(f *sqlfence.Fence) error{
 				func(f *sqlfence.Fence) error {
 					return f.InTx(ctx(t), intents(t, 3, 100), func(sqlfence.Tx) error { return nil })
 				},
 				func(f *sqlfence.Fence) error { return f.Read(ctx(t), func(sqlfence.Tx) error { return nil }) },
 				func(f *sqlfence.Fence) error { return f.Fence(ctx(t), cluster, 3, 1) },
 			} {
+				f := s.fence(sqlfence.Options{Isolation: level})
+				require.NoError(t, f.Installed(ctx(t), cluster, shards)) // or its question about engines could get the connection
 				conn, err := s.db.Conn(ctx(t))
 				require.NoError(t, err)
 				for _, q := range []string{"START TRANSACTION", "UPDATE things SET n = 9"} {
@@ -157,8 +159,11 @@ func TestTransactionLeftOpenIsNotCommitted(t *testing.T) {
 					require.NoError(t, err)
 				}
 				require.NoError(t, conn.Close())
-				f := s.fence(sqlfence.Options{Isolation: level})
-				require.ErrorContains(t, use(f), "left open")
+				if err := use(f); i == 0 && level == sql.LevelDefault {
+					require.NoError(t, err, "this write begins with a ROLLBACK")
+				} else {
+					require.ErrorContains(t, err, "left open")
+				}
 				require.NoError(t, use(f))
 				require.Zero(t, number(t, s.db, "SELECT sum(n) FROM things"))
 			}
@@ -281,5 +286,24 @@ func TestSchedule_U3_MariaDBCommitTimeout(t *testing.T) {
 		n := number(t, s.db, "SELECT n FROM things WHERE k = 'a'")
 		time.Sleep(200 * time.Millisecond)
 		require.Equal(t, n, number(t, s.db, "SELECT n FROM things WHERE k = 'a'"))
+	})
+}
+
+func TestReadOnlySessionStopsOnlyWrites(t *testing.T) {
+	onMySQL(t, func(t *testing.T, s *source) {
+		setting := "transaction_read_only=1"
+		if strings.HasSuffix(t.Name(), "mariadb") {
+			setting = "tx_read_only=1"
+		}
+		frozen := s.with(t, setting)
+		for name, writer := range writers(frozen) {
+			err := writer(add)(ctx(t), intents(t, 3, 10))
+			require.ErrorContains(t, err, "READ ONLY", name)
+			require.True(t, client.IsRolledBack(err), "%s: %v", name, err)
+		}
+		require.Zero(t, number(t, s.db, "SELECT sum(n) FROM things"))
+		require.NoError(t, frozen.Install(ctx(t), cluster, shards))
+		require.NoError(t, frozen.Installed(ctx(t), cluster, shards))
+		require.NoError(t, frozen.Fence.Fence(ctx(t), cluster, 3, 20))
 	})
 }

@@ -12,18 +12,20 @@ import (
 )
 
 // How a transaction starts. A recoverer takes no snapshot: with MariaDB's snapshot isolation, it could not change a row
-// that another one has raised since.
+// that another one has raised since. It is READ WRITE, because readers raise the fence also while transaction_read_only stops
+// the writers.
 const (
-	myStart    = "START TRANSACTION"
+	myStart    = "START TRANSACTION READ WRITE"
 	mySnapshot = "START TRANSACTION WITH CONSISTENT SNAPSHOT"
 )
 
+// begin starts the transaction of a writer, which keeps the session's access mode.
 func (m *mysql) begin(ctx context.Context, level sql.IsolationLevel) (*connTx, error) {
-	set := "SET TRANSACTION READ WRITE"
+	set := "ROLLBACK"
 	if level != sql.LevelDefault {
 		set = "SET TRANSACTION ISOLATION LEVEL " + myLevel(level)
 	}
-	return m.connect(ctx, func(t *connTx) error { return t.start(ctx, set, myStart) })
+	return m.connect(ctx, func(t *connTx) error { return t.start(ctx, set, "START TRANSACTION") })
 }
 
 // beginOnPrimary starts a transaction, or returns ErrReplica.
@@ -45,8 +47,8 @@ func (m *mysql) connect(ctx context.Context, start func(t *connTx) error) (*conn
 	return t, nil
 }
 
-// start starts a transaction. set is a SET TRANSACTION, which fails if a transaction is already open on the connection.
-// START TRANSACTION would commit that one.
+// start starts a transaction. START TRANSACTION would commit one that was left open on the connection, so set comes first: a
+// ROLLBACK, or a SET TRANSACTION, which fails in that case.
 func (t *connTx) start(ctx context.Context, set, start string) error {
 	t.discard = true // closes the connection after an error, which rolls back
 	for _, q := range []string{set, start} {
@@ -68,7 +70,9 @@ func (t *connTx) start(ctx context.Context, set, start string) error {
 // nothing here, keeps the transaction on the primary. The server's own refusal of READ WRITE transactions would
 // save this statement, but not all users get it, and not all services have it.
 func (t *connTx) startOnPrimary(ctx context.Context, start string) error {
-	if err := t.start(ctx, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", start); err != nil {
+	if err := t.start(ctx, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", start); myNumber(err) == myReadOnly {
+		return errMyReplica
+	} else if err != nil {
 		return err
 	}
 	var server, engine string // numbers or words, depending on the version
@@ -76,10 +80,13 @@ func (t *connTx) startOnPrimary(ctx context.Context, start string) error {
 		return err
 	}
 	if !isOff(server) || !isOff(engine) {
-		return fmt.Errorf("%w: it is read-only; connect to the primary", ErrReplica)
+		t.discard = true // the next connection may lead to the primary
+		return errMyReplica
 	}
 	return nil
 }
+
+var errMyReplica = fmt.Errorf("%w: it is read-only; connect to the primary", ErrReplica)
 
 func myLevel(l sql.IsolationLevel) string {
 	switch l {

@@ -2,7 +2,6 @@ package sqlfence
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"slices"
 
@@ -13,10 +12,6 @@ import (
 //
 //	1: W changes a row of a MyISAM table, which takes effect at once. 2: W fails, or is the victim of a deadlock. 3: the
 //	rollback succeeds, with a warning. 4: W reports a rollback, and the write is repeated: the row changes twice.
-
-// myWithoutTransactions finds a table of the default database whose changes no rollback undoes.
-const myWithoutTransactions = `SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND table_type <> 'VIEW'
-	AND engine NOT IN (SELECT engine FROM information_schema.engines WHERE transactions = 'YES') LIMIT 1`
 
 var (
 	errKept     = errors.New("sqlfence: the rollback did not undo the changes to a table without transactions, such as one of MyISAM or Aria; use InnoDB")
@@ -41,6 +36,16 @@ func (m *mysql) undoOfOpen(ctx context.Context, tx ExecQuerier) undo {
 	for _, statement := range []string{"SAVEPOINT " + mark, "ROLLBACK TO SAVEPOINT " + mark} {
 		if _, err := tx.ExecContext(ctx, statement); err != nil {
 			return unproven // MariaDB has no savepoints in a transaction that has used Aria
+		}
+	}
+	if u := undoByWarnings(ctx, tx); u != kept {
+		return u
+	}
+	// MariaDB also warns there if the transaction has created a temporary table. A real rollback does not. The query
+	// before it clears the warnings.
+	for _, statement := range []string{"SELECT 1 FROM leasecache_fence LIMIT 0", "ROLLBACK AND CHAIN"} {
+		if _, err := tx.ExecContext(ctx, statement); err != nil {
+			return kept
 		}
 	}
 	return undoByWarnings(ctx, tx)
@@ -95,26 +100,8 @@ func (m *mysql) verdict(ctx context.Context, in client.Intents, u undo, err erro
 		in.MarkCommitted()
 		return errors.Join(errKept, err) // the mark on err must not count
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
-	defer cancel()
-	if tx, err := m.begin(ctx, sql.LevelDefault); err == nil { // without autocommit, a bare query may leave a transaction open
-		m.askEngines(ctx, tx.conn)
-		tx.release()
-	}
-	if m.allTransactional.Load() {
+	if m.engines.allTransactional(ctx) {
 		return err
 	}
 	return errors.Join(errUnproven, err)
-}
-
-// askEngines updates allTransactional. After an error the last answer stays.
-func (m *mysql) askEngines(ctx context.Context, db ExecQuerier) {
-	rows, err := db.QueryContext(ctx, myWithoutTransactions)
-	if err != nil {
-		return
-	}
-	defer rows.Close()
-	if found := rows.Next(); rows.Err() == nil {
-		m.allTransactional.Store(!found)
-	}
 }

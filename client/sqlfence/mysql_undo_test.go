@@ -2,6 +2,7 @@ package sqlfence_test
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"strings"
 	"testing"
@@ -18,12 +19,14 @@ import (
 func onEngines(t *testing.T, test func(t *testing.T, s *source, writer func(statements) client.WriteFunc)) {
 	onMySQL(t, func(t *testing.T, s *source) {
 		run(t, s.db, "CREATE TABLE stock (id integer PRIMARY KEY, n integer)", "INSERT INTO stock VALUES (1, 0), (2, 0)")
+		t.Cleanup(func() { run(t, s.db, "DROP TABLE IF EXISTS things, log") }) // the fences of other tests would see them
 		engines := []string{"MyISAM"}
 		if strings.HasSuffix(t.Name(), "mariadb") {
 			engines = append(engines, "Aria")
 		}
 		for _, engine := range engines {
 			run(t, s.db, "ALTER TABLE things ENGINE = "+engine)
+			s.Fence = *s.fence(sqlfence.Options{}) // the former one remembers the engines
 			for name, writer := range writers(s) {
 				t.Run(engine+"/"+name, func(t *testing.T) { test(t, s, writer) })
 			}
@@ -58,6 +61,7 @@ func TestSchedule_U3_RollbackOnlyWarns(t *testing.T) {
 // TestWarningThatServerDoesNotList: the server lists at most max_error_count warnings.
 func TestWarningThatServerDoesNotList(t *testing.T) {
 	onMySQL(t, func(t *testing.T, s *source) {
+		t.Cleanup(func() { run(t, s.db, "DROP TABLE things") })
 		for _, engine := range []string{"InnoDB", "MyISAM"} {
 			run(t, s.db, "ALTER TABLE things ENGINE = "+engine)
 			for name, writer := range writers(s.with(t, "max_error_count=0")) {
@@ -118,5 +122,61 @@ func TestLostConnectionAfterLastingChange(t *testing.T) {
 		}), client.RestoreAssumingAtomicWrite())
 		requireUnknown(t, err)
 		require.EqualValues(t, 1, grown)
+	})
+}
+
+// timedOut is a write whose deadline closes its connection. It then calls after.
+func timedOut(after func()) statements {
+	return func(ctx context.Context, tx sqlfence.ExecQuerier) error {
+		defer after()
+		short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+		defer cancel()
+		_, err := tx.ExecContext(short, "SELECT SLEEP(1)")
+		return err
+	}
+}
+
+func TestVerdictNeedsNoConnection(t *testing.T) {
+	onMySQL(t, func(t *testing.T, s *source) {
+		s.db.SetMaxOpenConns(1)
+		taken := make(chan *sql.Conn, 1)
+		var waits int64
+		err := writers(s)["Write"](timedOut(func() {
+			go func() { // another request takes the pool's next connection
+				conn, _ := s.db.Conn(t.Context())
+				taken <- conn
+			}()
+			time.Sleep(50 * time.Millisecond)
+			waits = s.db.Stats().WaitCount
+		}))(ctx(t), intents(t, 3, 10))
+		require.True(t, client.IsRolledBack(err), "%v", err)
+		require.Equal(t, waits, s.db.Stats().WaitCount)
+		require.NoError(t, (<-taken).Close())
+	})
+}
+
+func TestTableWithoutTransactionsInAnotherDatabase(t *testing.T) {
+	onMySQL(t, func(t *testing.T, s *source) {
+		run(t, s.db, "CREATE DATABASE archive", "CREATE TABLE archive.log (n integer) ENGINE = MyISAM")
+		t.Cleanup(func() { run(t, s.db, "DROP DATABASE archive") })
+		require.Eventually(t, func() bool { // the fence learns of it in the background
+			return !client.IsRolledBack(writers(s)["Write"](timedOut(func() {}))(ctx(t), intents(t, 3, 10)))
+		}, 2*time.Minute, 500*time.Millisecond)
+	})
+}
+
+func TestTemporaryTableKeepsARollbackCertain(t *testing.T) {
+	onMySQL(t, func(t *testing.T, s *source) {
+		for name, writer := range writers(s) {
+			err := writer(func(ctx context.Context, tx sqlfence.ExecQuerier) error {
+				for _, q := range []string{"CREATE TEMPORARY TABLE scratch (n integer)", "INSERT INTO scratch VALUES (1)", "DROP TEMPORARY TABLE scratch"} {
+					_, err := tx.ExecContext(ctx, q)
+					require.NoError(t, err)
+				}
+				return errors.Join(add(ctx, tx), errSoldOut)
+			})(ctx(t), intents(t, 3, 10))
+			require.True(t, client.IsRolledBack(err), "%s: %v", name, err)
+			require.Zero(t, number(t, s.db, "SELECT sum(n) FROM things"))
+		}
 	})
 }

@@ -72,6 +72,16 @@ func (p *postgres) installed(ctx context.Context, cluster string, shards uint32)
 	return p.read(ctx, func(tx Conn) error { return p.schema.Installed(ctx, pgSession{tx}, cluster, shards) })
 }
 
+func (p *postgres) order(ctx context.Context, tx Tx) ([][]string, error) {
+	return p.schema.Order(ctx, pgSession{tx})
+}
+
+func (p *postgres) dropStandbys(ctx context.Context, err error) {
+	if pgsql.ReadOnly(err) {
+		rules.DropStandbys(ctx, p.db.Stats().Idle, func(ctx context.Context) error { return p.read(ctx, func(Conn) error { return nil }) })
+	}
+}
+
 func (p *postgres) identity(ctx context.Context) (id string, err error) {
 	err = p.read(ctx, func(tx Conn) error {
 		id, err = p.schema.Identity(ctx, pgSession{tx})

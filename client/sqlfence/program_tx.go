@@ -59,7 +59,7 @@ func WriteTx[T Transaction](f *Fence, begin func(context.Context, *sql.TxOptions
 		case client.IsRolledBack(err):
 			err = f.d.mark(err) // the error of COMMIT may be a conflict
 		}
-		return rules.Outcome(in, rules.Ended(ctx, f.d.verdict(ctx, in, u, err)))
+		return f.written(ctx, in, f.d.verdict(ctx, in, u, err))
 	}
 }
 
@@ -91,7 +91,7 @@ func (f *Fence) WriteVia(fn func(ctx context.Context, check Check) error) client
 		}
 		b := &begun{f: f, in: in}
 		err := fn(ctx, func(tx ExecQuerier, write func() error) error { return b.check(ctx, tx, write) })
-		return rules.Outcome(in, rules.Ended(ctx, b.outcome(ctx, err)))
+		return f.written(ctx, in, b.outcome(ctx, err))
 	}
 }
 

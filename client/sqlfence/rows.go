@@ -21,21 +21,26 @@ func usable(ctx context.Context, tx Tx, cluster string, shards uint32, rows []ru
 			return rules.NoRow(cluster, s, clusters(tx.QueryContext(ctx, others)))
 		}
 	}
-	found, err := tx.QueryContext(ctx, rules.Order("leasecache_fence"))
+	order, err := orderIn(ctx, tx)
 	if err != nil {
 		return err
 	}
-	defer found.Close()
-	var order [][]string
-	for found.Next() {
+	return rules.MayFill(cluster, order)
+}
+
+// orderIn is dialect.order for MySQL and SQLite.
+func orderIn(ctx context.Context, tx Tx) (order [][]string, err error) {
+	highest, err := tx.QueryContext(ctx, rules.Order("leasecache_fence"))
+	if err != nil {
+		return nil, err
+	}
+	defer highest.Close()
+	for highest.Next() {
 		row := make([]string, 2)
-		if err := found.Scan(&row[0], &row[1]); err != nil {
-			return err
+		if err := highest.Scan(&row[0], &row[1]); err != nil {
+			return nil, err
 		}
 		order = append(order, row)
 	}
-	if err := found.Err(); err != nil {
-		return err
-	}
-	return rules.MayFill(cluster, order)
+	return order, highest.Err()
 }

@@ -153,6 +153,10 @@ func liteMissing(err error) error {
 	return err
 }
 
+func (*sqlite) order(ctx context.Context, tx Tx) ([][]string, error) { return orderIn(ctx, tx) }
+
+func (*sqlite) dropStandbys(context.Context, error) {}
+
 func (s *sqlite) identity(ctx context.Context) (string, error) { return identityIn(ctx, s.read) }
 
 func (s *sqlite) installed(ctx context.Context, cluster string, shards uint32) error {

@@ -20,10 +20,10 @@ type undoRules interface {
 	// undoAfter is called with the error of the write, which may be nil, before any other statement. Its result counts if the
 	// transaction has ended by then.
 	undoAfter(ctx context.Context, tx ExecQuerier, err error) undo
-	// undoOfOpen tells what the rollback of an open transaction will do. The transaction stays open.
+	// undoOfOpen tells what the rollback of an open transaction will do. It may do it, and then leaves an empty one open.
 	undoOfOpen(ctx context.Context, tx ExecQuerier) undo
-	// verdict returns the error of a transaction, without the mark client.RolledBack if changes may be left. It may need a
-	// connection, so the transaction must have released its own.
+	// verdict returns the error of a transaction, without the mark client.RolledBack if changes may be left. The
+	// transaction must have released its connection.
 	verdict(ctx context.Context, in client.Intents, u undo, err error) error
 }
 

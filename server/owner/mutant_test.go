@@ -33,6 +33,7 @@ func _(w *Owner, c *Copy, k kept, st *Start, r *record, h *lease.Handover, own *
 	mutant.New("H14f: times to live count from the arrival").In((*Owner).Receive).Before(w.counts.receivedBytes.Add(uint64(len(batch))), func() { w.shards[id].kept.asked = w.clock() })
 	mutant.New("H14f: values move before a delayed flush").In((*Copy).finish).Never(h.FlushIn != 0)
 	mutant.New("H14d: a restart forgets the bumps").In((*Owner).loadState).Skip(state.Bumps)
+	mutant.New("H14d: a restart forgets the intents on tags").In((*Owner).loadState).Skip(state.Written)
 	mutant.New("a value is saved under its intent").In((*localShard).addTo).Skip(writer.Hash)
 	mutant.New("H16: values that were stored in doubt move").In((*Owner).Copy).Never(s.table.PlainInDoubt())
 	mutant.New("H16: values that were stored in doubt are saved").In((*localShard).addTo).Never(s.table.PlainInDoubt())

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/storage/disk"
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/memdisk"
 	"github.com/leasecache/leasecache/internal/test/ownerlab"
 	"github.com/leasecache/leasecache/lease"
@@ -169,5 +170,19 @@ func TestLoadWaitsForTheDisk(t *testing.T) {
 		for i := range parts * each {
 			require.Equal(t, len(value), len(n.Value(fmt.Sprint(i))), i)
 		}
+	})
+}
+
+// 1 The shard has an intent on x, and the stop prevents its bump. 2 The writer commits. 3 The next process loads k=v0.
+func TestSchedule_H14d_StopBeforeTheBumpOfAnIntent(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		unbumped := &lease.Handover{TagWriters: []lease.Writer{{Key: []byte("x"), Token: 1, Left: int64(time.Minute)}}}
+		n := ownerlab.Start(t, ownerlab.Options{}).Serve(5, unbumped)
+		n.Set("k", "v0", "x")
+		n.Set("other", "v0", "y")
+		require.Equal(t, "v0", n.Value("k"))
+		n = ownerlab.Start(t, ownerlab.Options{Saved: n.StopCleanly()}).Serve(6, nil)
+		require.Empty(t, n.Value("k"))
+		require.Equal(t, "v0", n.Value("other"))
 	})
 }

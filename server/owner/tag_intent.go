@@ -32,6 +32,7 @@ func (w *Owner) BeginTag(ctx context.Context, in TagIntent, opened func(shard.ID
 	}
 	now, left := w.checkedClock(), in.Length
 	var rejected error
+	mostDoubts := 0
 	err = w.forEachShard(now, nil, func(s *localShard) error {
 		if !s.noted.Fenced {
 			return errMoving // it has just arrived
@@ -41,7 +42,10 @@ func (w *Owner) BeginTag(ctx context.Context, in TagIntent, opened func(shard.ID
 		}
 		token, length, err := s.table.BeginTag(now, in.Tag, in.Nonce, int64(in.Length))
 		if err != nil {
-			rejected = err
+			// Of the full shards, the client must learn of the one with the most doubts.
+			if full, ok := errors.AsType[lease.TagsFullError](err); !ok || full.InDoubt >= mostDoubts {
+				rejected, mostDoubts = err, full.InDoubt
+			}
 			return err
 		}
 		left = min(left, time.Duration(length))

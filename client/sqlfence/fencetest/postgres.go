@@ -20,7 +20,8 @@ func RunPostgres(t *testing.T, open func(t *testing.T) *Database) {
 		trace_T2_CommitWaitsForStandby, schedule_U3_ErrorsOfPostgresCommit, serializationFailuresAreRollbacks,
 		schedule_A4_ReplicaIsRejected, schedule_A4_ProxyReadsFromReplica, schedule_H10l_TwoSchemas, schemaOutsideSearchPath,
 		hiddenRowsAreNamed, poolOfTransactions, deadlocksAreConflicts,
-		updateOfAllShards, errorsOfDeferredTriggersAreRollbacks)
+		updateOfAllShards, errorsOfDeferredTriggersAreRollbacks,
+		readOnlyDefaultStopsWrites, writersLeaveAStandby, schedule_U3_ForeignServerRejectsCommit)
 }
 
 func (s *source) exec(t *testing.T, queries ...string) {

@@ -55,6 +55,7 @@ func (f *Fence) checkBatch(in client.Intents, check string, good *int64) *pgx.Ba
 	}
 	var batch pgx.Batch
 	batch.Queue(begin)
+	batch.Queue(pgsql.KeepReadOnly)
 	guards := in.Guards()
 	if len(guards) > 1 {
 		for _, g := range guards {

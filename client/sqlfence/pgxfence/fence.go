@@ -126,6 +126,31 @@ func (f *Fence) Identity(ctx context.Context) (id string, err error) {
 	return id, nil
 }
 
+// Instance tells the database from a restored dump of it, as sqlfence.Fence.Instance does.
+func (f *Fence) Instance(ctx context.Context) (id string, err error) {
+	err = f.Read(ctx, func(tx pgx.Tx) error {
+		id, err = f.schema.Instance(ctx, through(tx))
+		return err
+	})
+	if err != nil {
+		return "", fmt.Errorf("sqlfence: instance: %w", err)
+	}
+	return id, nil
+}
+
+// LaterClusters returns the clusters that were installed after this one, as sqlfence.Fence.LaterClusters does.
+func (f *Fence) LaterClusters(ctx context.Context, cluster string) ([]string, error) {
+	var order [][]string
+	err := f.Read(ctx, func(tx pgx.Tx) (err error) {
+		order, err = f.schema.Order(ctx, through(tx))
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("sqlfence: later clusters: %w", err)
+	}
+	return rules.Later(cluster, order)
+}
+
 // InTx runs fn in a transaction that has checked the fence for the intents, and commits it. ctx must
 // be the context of the write function. fn must not commit, roll back or keep the transaction;
 // tx.Begin creates a savepoint, as usual.
@@ -145,7 +170,15 @@ func (f *Fence) write(ctx context.Context, in client.Intents, begin beginFunc, f
 	if err := rules.Writer(ctx, in); err != nil {
 		return err
 	}
-	return rules.Outcome(in, rules.Ended(ctx, pgsql.WriteError(f.inTx(ctx, in, begin, fn))))
+	return f.dropStandbys(ctx, rules.Outcome(in, rules.Ended(ctx, pgsql.WriteError(f.inTx(ctx, in, begin, fn)))))
+}
+
+// dropStandbys calls rules.DropStandbys if a write has failed because its server is read-only. It returns err.
+func (f *Fence) dropStandbys(ctx context.Context, err error) error {
+	if err != nil && pgsql.ReadOnly(err) {
+		rules.DropStandbys(ctx, int(f.pool.Stat().IdleConns()), func(ctx context.Context) error { return f.Read(ctx, func(pgx.Tx) error { return nil }) })
+	}
+	return err
 }
 
 func (f *Fence) inTx(ctx context.Context, in client.Intents, begin beginFunc, fn func(pgx.Tx) error) error {
@@ -213,9 +246,10 @@ func (f *Fence) Fence(ctx context.Context, cluster string, shard uint32, token u
 	if err := rules.Token(token); err != nil {
 		return err
 	}
-	return rules.Fenced(shard, token, f.change(ctx, func(s session) error {
+	err := f.change(ctx, func(s session) error {
 		return f.schema.Raise(ctx, s, cluster, shard, int64(token), f.o.LockTimeout)
-	}))
+	})
+	return rules.Fenced(shard, token, f.dropStandbys(ctx, err))
 }
 
 // Retire permanently rejects all writers of a cluster, as sqlfence.Fence.Retire does.

@@ -23,14 +23,14 @@ const lateness = 1500 * time.Millisecond
 // Proxy forwards the connections of a program to its database. It cuts the connection of the next COMMIT, so that the
 // program does not learn the outcome. COMMIT is at the end of a packet, in PostgreSQL's protocol with a zero after it.
 type Proxy struct {
-	ln     net.Listener
-	target string
-	wg     sync.WaitGroup
+	ln net.Listener
+	wg sync.WaitGroup
 
-	mu    sync.Mutex
-	at    Cut
-	cut   bool
-	conns map[net.Conn]bool
+	mu     sync.Mutex
+	target string
+	at     Cut
+	cut    bool
+	conns  map[net.Conn]bool
 }
 
 // NewProxy starts a proxy on loopback for target. Close ends it.
@@ -53,6 +53,13 @@ func (p *Proxy) Close() {
 
 // Addr is the address of the proxy.
 func (p *Proxy) Addr() string { return p.ln.Addr().String() }
+
+// Redirect sends new connections to another server, as after a switchover.
+func (p *Proxy) Redirect(target string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.target = target
+}
 
 // Arm makes the proxy cut the connection of the next COMMIT.
 func (p *Proxy) Arm(at Cut) {
@@ -97,7 +104,10 @@ func (p *Proxy) accept() {
 		if err != nil {
 			return
 		}
-		d, err := net.Dial("tcp", p.target)
+		p.mu.Lock()
+		target := p.target
+		p.mu.Unlock()
+		d, err := net.Dial("tcp", target)
 		if err != nil {
 			_ = c.Close()
 			continue

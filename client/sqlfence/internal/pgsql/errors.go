@@ -12,6 +12,7 @@ import (
 )
 
 const (
+	readOnly             = "25006"
 	idleTimeout          = "25P03"
 	transactionTimeout   = "25P04"
 	serializationFailure = "40001"
@@ -51,6 +52,11 @@ func ExplainReplica(err error) error {
 		return fmt.Errorf("%w; connect to the primary, for example with target_session_attrs=read-write: %w", rules.ErrReplica, err)
 	}
 	return err
+}
+
+// ReadOnly reports whether a write has failed because its server is a replica, or may be one.
+func ReadOnly(err error) bool {
+	return errors.Is(ExplainReplica(err), rules.ErrReplica) || State(err) == readOnly
 }
 
 // missing returns another error than rules.ErrNotInstalled if the rows may only be hidden.
@@ -132,15 +138,23 @@ func field(err error, name string) string {
 	return ""
 }
 
+// atForeignServer reports whether postgres_fdw has failed to commit at a foreign server. Schedule (U3), if that were a rollback:
+//
+//	1: W changes tables of two foreign servers. 2: the first one commits. 3: the second one reports a serialization
+//	failure. 4: W repeats the write, and changes the first one again.
+func atForeignServer(err error) bool {
+	return strings.Contains(field(err, "Where"), "COMMIT TRANSACTION")
+}
+
 // RolledBack reports whether the database has replied that COMMIT was rolled back. All other
 // errors mean an unknown outcome: a lost connection, a context, driver.ErrBadConn,
 // sql.ErrTxDone, a shutdown (57P01 to 57P03, which also end the wait for a standby after the
 // commit), a cancelled or timed-out statement, and 40003 (statement completion unknown). So
 // does pgx's "conn closed", which claims to be safe to retry, but also follows a lost reply.
 //
-// ofDriver, which may be nil, is sqlfence.Options.RolledBack. It is not asked about a Fatal error.
+// ofDriver, which may be nil, is sqlfence.Options.RolledBack. It is not asked about a Fatal error, or a foreign server's.
 func RolledBack(err error, ofDriver func(error) bool) bool {
-	if Fatal(err) {
+	if Fatal(err) || atForeignServer(err) {
 		return false
 	}
 	if ofDriver != nil && ofDriver(err) {

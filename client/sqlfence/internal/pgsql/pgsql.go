@@ -62,6 +62,10 @@ const BeginRead = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED, READ WRITE; B
 // to the primary. The user's default may be another one, because readers also raise the fence.
 const readWrite = `SET TRANSACTION READ WRITE`
 
+// KeepReadOnly follows readWrite in the transaction of a writer. Operators stop all writes with default_transaction_read_only, for
+// example before a move to another server. The check of the fence then fails, as any other write does.
+const KeepReadOnly = `SELECT set_config('transaction_read_only', 'on', true) WHERE current_setting('default_transaction_read_only') = 'on'`
+
 // Install creates the table if it is missing, and the missing rows of the cluster. Installations wait for each
 // other, because two CREATE TABLE IF NOT EXISTS can collide in the catalogue.
 func (s Schema) Install(ctx context.Context, run Session, cluster string, shards uint32) error {
@@ -105,11 +109,25 @@ func (s Schema) Installed(ctx context.Context, run Session, cluster string, shar
 	if err := s.alone(ctx, run, cluster); err != nil {
 		return err
 	}
-	order, err := run.Query(ctx, rules.Order(s.Table()))
+	order, err := s.Order(ctx, run)
 	if err != nil {
 		return err
 	}
 	return rules.MayFill(cluster, order)
+}
+
+// Order returns the rows of rules.Order.
+func (s Schema) Order(ctx context.Context, run Session) ([][]string, error) {
+	return run.Query(ctx, rules.Order(s.Table()))
+}
+
+// Instance returns the oids of the database and of the fence's table.
+func (s Schema) Instance(ctx context.Context, run Session) (string, error) {
+	found, err := run.Query(ctx, `SELECT oid::text || '/' || `+text(s.Table())+`::regclass::oid::text FROM pg_database WHERE datname = current_database()`)
+	if err != nil || len(found) == 0 {
+		return "", explain(err)
+	}
+	return found[0][0], nil
 }
 
 // Identity returns the number in the row rules.Database, or an empty string.
@@ -145,7 +163,7 @@ func (s Schema) CheckFirst(ctx context.Context, run Session, in client.Intents) 
 
 func (s Schema) checkAfter(ctx context.Context, run Session, in client.Intents, first string) error {
 	guards := in.Guards()
-	statements := []string{first}
+	statements := []string{first, KeepReadOnly}
 	if len(guards) > 0 && len(guards) <= maxLocks {
 		statements = append(statements, lock("_shared", in.Cluster(), rules.Shards(guards)))
 	}
@@ -172,7 +190,7 @@ func (s Schema) CheckNow(ctx context.Context, run Session, in client.Intents) er
 			return rules.Busy(errors.New("a recoverer is waiting for the row"))
 		}
 	}
-	good, err := run.Exec(ctx, s.Good(in.Cluster(), guards)+now)
+	good, err := run.Exec(ctx, KeepReadOnly, s.Good(in.Cluster(), guards)+now) // this may be the first check, and lib/pq begins READ WRITE
 	if err == nil && good == int64(len(guards)) {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,37 +48,65 @@ func TakePlace(table, cluster string, literal func(string) string) string {
 		table, literal(placeName(cluster)), after, !strings.HasPrefix(cluster, ofTest), literal(cluster), notRetired, IsCluster, ofTest)
 }
 
-// Order is the query for the rows that MayFill takes.
+// Order is the query for the rows that MayFill and Later take.
 func Order(table string) string {
 	return `SELECT cluster, max(shard) FROM ` + table + ` WHERE ` + notRetired + ` GROUP BY cluster`
 }
 
-// MayFill returns client.ErrMustNotFill if an installed cluster is retired, or if an earlier one is not.
-func MayFill(cluster string, order [][]string) (err error) {
-	highest := make(map[string]int, len(order))
+// places returns the place of each cluster that is not retired; 0 if it has none.
+func places(order [][]string) (map[string]int, error) {
+	highest := make(map[string]string, len(order))
 	for _, row := range order {
-		if highest[row[0]], err = strconv.Atoi(row[1]); err != nil {
-			return err
+		highest[row[0]] = row[1]
+	}
+	live := make(map[string]int)
+	for cluster := range highest {
+		place, err := strconv.Atoi(cmp.Or(highest[placeName(cluster)], "0"))
+		if err != nil {
+			return nil, err
+		}
+		if !strings.HasPrefix(cluster, "(") {
+			live[cluster] = place
 		}
 	}
-	if _, ok := highest[cluster]; !ok {
+	return live, nil
+}
+
+// others returns the sorted ids of the other clusters whose places match.
+func others(cluster string, live map[string]int, match func(place int) bool) (list []string) {
+	for other, place := range live {
+		if other != cluster && !strings.HasPrefix(other, ofTest) && match(place) {
+			list = append(list, other)
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
+// Later returns the clusters that were installed after one, and are not retired.
+func Later(cluster string, order [][]string) ([]string, error) {
+	live, err := places(order)
+	if err != nil || strings.HasPrefix(cluster, ofTest) {
+		return nil, err
+	}
+	return others(cluster, live, func(place int) bool { return place > live[cluster] }), nil
+}
+
+// MayFill returns client.ErrRetired if an installed cluster is retired, and client.ErrMustNotFill if an earlier one is not.
+func MayFill(cluster string, order [][]string) error {
+	live, err := places(order)
+	if err != nil {
+		return err
+	}
+	own, ok := live[cluster]
+	if !ok {
 		return fmt.Errorf("%w: cluster %s is retired; connect to its successor, or start the cache with an empty data directory and a new id",
-			client.ErrMustNotFill, cluster)
+			client.ErrRetired, cluster)
 	}
-	place := highest[placeName(cluster)]
-	if place == 0 {
+	earlier := others(cluster, live, func(place int) bool { return place <= own })
+	if own == 0 || len(earlier) == 0 {
 		return nil
 	}
-	var earlier []string
-	for other := range highest {
-		if other != cluster && !strings.HasPrefix(other, "(") && !strings.HasPrefix(other, ofTest) && highest[placeName(other)] <= place {
-			earlier = append(earlier, other)
-		}
-	}
-	if len(earlier) == 0 {
-		return nil
-	}
-	slices.Sort(earlier)
 	return fmt.Errorf("%w: writers of a cluster that was installed before %s may still commit; if that cluster is permanently gone, run `leasectl fence install --retire %s`, with --postgres, --mysql or --sqlite",
 		client.ErrMustNotFill, cluster, strings.Join(earlier, ","))
 }

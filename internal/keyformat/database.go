@@ -1,0 +1,12 @@
+package keyformat
+
+// Go clients record under these keys which database a cluster caches. The keys have no namespace.
+const (
+	// DatabaseKey has the identity that is stored in the fence's table, and that copies of the database share.
+	DatabaseKey = "leasecache:database"
+	// InstanceKey has what tells a PostgreSQL database from one that was restored from its dump. Older clients ignore it.
+	InstanceKey = "leasecache:instance"
+)
+
+// NamesDatabase reports whether a key is one of these.
+func NamesDatabase(key string) bool { return key == DatabaseKey || key == InstanceKey }
