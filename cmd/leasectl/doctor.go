@@ -2,9 +2,12 @@ package main
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +18,7 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/internal/keyformat"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
@@ -29,7 +33,7 @@ func newDoctor(o *options) *cobra.Command {
 
 It checks quorum, lost and slow nodes, the network, clocks, limits, memory, disks, versions, certificates, logins, intents,
 doubts, the hit rate, keys that are never cached, flushes, stampedes and hot keys. With a database it also checks the
-table of the fence.
+table of the fence, and that the cluster caches this database and no other.
 
 The exit code is 0 if there are no findings, 1 if there are findings or the node does not reply, and 2 for a wrong command line.`,
 		Example: `  leasectl doctor
@@ -108,7 +112,7 @@ func examine(ctx context.Context, o *options, fence *database.Source, outside di
 		if fence != nil {
 			ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 			defer cancel()
-			examineFence(ctx, fence, v, &outside)
+			examineFence(ctx, o, fence, v, &outside)
 		}
 	}
 	diagnosis.ExamineOutside(v, &outside)
@@ -121,7 +125,7 @@ func examine(ctx context.Context, o *options, fence *database.Source, outside di
 	return e
 }
 
-func examineFence(ctx context.Context, src *database.Source, v *api.Overview, out *diagnosis.Outside) {
+func examineFence(ctx context.Context, o *options, src *database.Source, v *api.Overview, out *diagnosis.Outside) {
 	out.Database = src.Name
 	switch out.FenceError = src.Fence.Installed(ctx, v.Cluster, uint32(v.Shards)); {
 	case errors.Is(out.FenceError, sqlfence.ErrNotInstalled):
@@ -130,7 +134,24 @@ func examineFence(ctx context.Context, src *database.Source, v *api.Overview, ou
 		out.Fence = diagnosis.FenceForbids
 	case out.FenceError != nil:
 		out.Fence = diagnosis.FenceUnreadable
+	default:
+		if out.LaterClusters, out.FenceError = src.Fence.LaterClusters(ctx, v.Cluster); out.FenceError != nil {
+			out.Fence = diagnosis.FenceUnreadable
+		}
+		out.OtherDatabase = differs(ctx, o, keyformat.DatabaseKey, src.Fence.Identity) || differs(ctx, o, keyformat.InstanceKey, src.Fence.Instance)
 	}
+}
+
+// differs reports whether the cluster has another identity under a key than the database. As for clients, one that is unknown
+// does not differ.
+func differs(ctx context.Context, o *options, key string, identity func(context.Context) (string, error)) bool {
+	own, err := identity(ctx)
+	if err != nil || own == "" {
+		return false
+	}
+	var cached api.Peeked
+	_, err = o.Request(ctx, http.MethodGet, api.PathPeek, url.Values{"key64": {base64.StdEncoding.EncodeToString([]byte(key))}}, nil, &cached)
+	return err == nil && slices.ContainsFunc(cached.Values, func(v api.Get) bool { return v.Found && string(v.Data) != own })
 }
 
 func (e *examination) text(w io.Writer) error {

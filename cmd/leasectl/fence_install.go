@@ -16,6 +16,7 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence/migrations"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
 
 // installation says in which database to install the fence, and for which cluster.
@@ -39,6 +40,7 @@ time, also while writers are active. Without --cluster and --shards it asks --se
 
 After the loss of its data directories, a cluster comes back empty and with a new id, and writers of the old one may still commit.
 --retire OLD-ID rejects those writers permanently. It waits for their open transactions, and only then creates the new rows.
+It also flushes the cluster that remains, whose values may miss writes that went through the retired one.
 Until an earlier cluster is retired, updates work, but clients cache nothing.
 
 --print postgres, mysql or sqlite does not connect to a database. It prints the SQL, which you can add to your own migrations.
@@ -60,7 +62,7 @@ The database user needs the right to create a table. Programs that read and writ
 				_, err := io.WriteString(c.OutOrStdout(), strings.ReplaceAll(migrations.File(i.print, i.cluster, i.shards), "leasecache_fence", i.db.FenceTable()))
 				return err
 			}
-			done, err := i.install(c.Context())
+			done, err := i.install(c.Context(), o, givenFlags(c, &i.db))
 			if err != nil {
 				return err
 			}
@@ -144,24 +146,32 @@ type installed struct {
 	Retired  string   `json:"retired,omitempty"`
 	Others   []string `json:"others"`            // other clusters that have rows
 	Warning  string   `json:"warning,omitempty"` // why clients fill nothing
+
+	Flushed    bool   `json:"flushed,omitempty"`     // after a retirement
+	NotFlushed string `json:"not_flushed,omitempty"` // why not, and the command to run
 }
 
-func (i *installation) install(ctx context.Context) (*installed, error) {
+func (i *installation) install(ctx context.Context, o *options, flags diagnosis.Outside) (*installed, error) {
 	src, err := i.db.open()
 	if err != nil {
 		return nil, err
 	}
 	defer src.Close()
 	name := src.Name
-	for _, old := range i.retired() {
-		if err := src.Fence.Retire(ctx, old); err != nil {
+	done := &installed{Database: name, Cluster: i.cluster, Shards: i.shards, Retired: i.retire, Others: []string{}}
+	if i.retire != "" {
+		flushErr, err := i.retireOthers(ctx, o, src)
+		if err != nil {
 			return nil, fmt.Errorf("%s: nothing was installed: %w", name, err)
+		}
+		if done.Flushed = flushErr == nil; !done.Flushed {
+			done.NotFlushed = fmt.Sprintf("%v. If cluster %s has values, they may be old: run `leasectl flush --server HOST:ADMINPORT%s` with one of its nodes",
+				flushErr, i.cluster, flags.Login)
 		}
 	}
 	if err := src.Fence.Install(ctx, i.cluster, i.shards); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	done := &installed{Database: name, Cluster: i.cluster, Shards: i.shards, Retired: i.retire, Others: []string{}}
 	if err := src.Fence.Installed(ctx, i.cluster, i.shards); errors.Is(err, client.ErrMustNotFill) {
 		done.Warning = errors.Unwrap(err).Error()
 	} else if err != nil {
@@ -192,6 +202,11 @@ func (d *installed) text(w io.Writer) error {
 	lines := []string{"database", d.Database, "fence", fence}
 	if d.Retired != "" {
 		lines = append(lines, "retired", d.Retired+": its writers are rejected permanently")
+	}
+	if d.Flushed {
+		lines = append(lines, "flushed", "all values of cluster "+d.Cluster)
+	} else if d.NotFlushed != "" {
+		lines = append(lines, "flushed", "no: "+d.NotFlushed)
 	}
 	if d.Warning != "" {
 		lines = append(lines, "warning", d.Warning)

@@ -48,7 +48,7 @@ func testInstall(t *testing.T, flag, dsn string, fence *sqlfence.Fence) {
 	require.EqualValues(t, 2, done.Rows)
 	require.Contains(t, done.Warning, "`leasectl fence install --retire 6f1c`")
 
-	third := []string{"fence", "install", flag, dsn, "--cluster", "third", "--shards", "2"}
+	third := []string{"fence", "install", flag, dsn, "--cluster", "third", "--shards", "2", "--server", server}
 	code, out, errs = leasectl(t, third...)
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "--retire 6f1c,other`")
@@ -58,6 +58,7 @@ func testInstall(t *testing.T, flag, dsn string, fence *sqlfence.Fence) {
 	code, out, errs = leasectl(t, append(third, "--retire", "6f1c,other")...)
 	require.Zero(t, code, errs)
 	require.NotContains(t, out, "warning")
+	require.Regexp(t, "flushed +no: .* is not a node of this cluster.*`leasectl flush ", out)
 	require.ErrorIs(t, write(), client.ErrFenced)
 }
 

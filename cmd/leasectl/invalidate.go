@@ -1,12 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/internal/keyformat"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -18,7 +21,10 @@ func newInvalidate(o *options) *cobra.Command {
 		Short: "Drop the values of keys and void their leases, as a writer does after its commit",
 		Long: `Drop the values of keys and void their leases, as a writer does after its commit.
 
-After it succeeds, no reader gets an older value from the cache. It is always safe to repeat it.`,
+After it succeeds, no reader gets an older value from the cache. It is always safe to repeat it.
+
+The output says whether each key had a value. Spell keys as "leasectl keys" lists them: the typed caches of the Go client
+write a space as %20 and % as %25, and put the client's namespace first.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			req, err := invalidateRequest(keys, args, tag, c.Flags().Changed("tag"))
@@ -70,12 +76,32 @@ const maxTag = 64
 
 func invalidatedText(w io.Writer, d *api.Invalidated) error {
 	if d.Tag != "" {
-		_, err := fmt.Fprintf(w, "tag %q is invalidated in every shard\n", d.Tag)
+		_, err := fmt.Fprintf(w, "tag %q is invalidated in every shard\n%s", d.Tag, spellingHint(d.Tag, keyformat.Tag(d.Tag, "")))
 		return err
 	}
-	t := render.NewTable("LEASES VOID BELOW#", "KEY")
+	t := render.NewTable("LEASES VOID BELOW#", "KEY", "VALUE")
+	var hint string
 	for _, k := range d.Keys {
-		t.Add(uint64(k.Token), k.Name)
+		value := "unknown"
+		if k.Dropped != nil {
+			value = map[bool]string{true: "dropped", false: "none was cached"}[*k.Dropped]
+		}
+		if key, _ := k.Bytes(); value != "dropped" { // the node has decoded it
+			hint = cmp.Or(hint, spellingHint(string(key), string(keyformat.Escape(nil, string(key), ""))))
+		}
+		t.Add(uint64(k.Token), k.Name, value)
 	}
-	return t.Write(w, "no key was invalidated")
+	if err := t.Write(w, "no key was invalidated"); err != nil {
+		return err
+	}
+	_, err := io.WriteString(w, hint)
+	return err
+}
+
+// spellingHint returns a line that names the typed spelling of a key or tag, unless the given name is such a spelling already.
+func spellingHint(given, typed string) string {
+	if plain, err := keyformat.Unescape(given); typed == given || err == nil && plain != given || strings.Contains(given, ":%h") {
+		return ""
+	}
+	return fmt.Sprintf("A typed cache spells %q as %q. If you meant that, repeat the command with it.\n", given, typed)
 }

@@ -11,9 +11,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/admin/api"
-	"github.com/stretchr/testify/require"
 )
 
 // leasectl runs a command line. Without --server it uses an address where nothing listens, because
@@ -251,14 +252,15 @@ last void  -
 	{
 		name: "invalidate", args: []string{"invalidate", "a", "b"}, path: api.PathInvalidate,
 		reply: api.Invalidated{Keys: []api.InvalidatedKey{{Name: api.NameOf([]byte("a")), Token: 10}, {Name: api.NameOf([]byte("b")), Token: 9}}},
-		text: `LEASES VOID BELOW  KEY
-               10  a
-                9  b
+		text: `LEASES VOID BELOW  KEY  VALUE
+               10  a    unknown
+                9  b    unknown
 `,
 	},
 	{
 		name: "invalidate a tag", args: []string{"invalidate", "--tag", "shop 1"}, path: api.PathInvalidate,
-		reply: api.Invalidated{Tag: "shop 1", Token: 3}, text: "tag \"shop 1\" is invalidated in every shard\n",
+		reply: api.Invalidated{Tag: "shop 1", Token: 3}, text: "tag \"shop 1\" is invalidated in every shard\n" +
+			`A typed cache spells "shop 1" as "shop%201". If you meant that, repeat the command with it.` + "\n",
 	},
 }
 

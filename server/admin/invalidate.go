@@ -1,7 +1,11 @@
 package admin
 
 import (
+	"context"
+	"encoding/base64"
 	"net/http"
+	"net/url"
+	"time"
 
 	"github.com/leasecache/leasecache/server/admin/api"
 )
@@ -42,12 +46,31 @@ func (s *Server) invalidate(r *http.Request) (any, error) {
 		}
 		keys[i] = key
 	}
+	looking, cancel := context.WithTimeout(r.Context(), lookForValues)
+	defer cancel()
 	for i, key := range keys {
+		had := s.hasValue(looking, key)
 		token, err := s.srv.Invalidate(r.Context(), key)
 		if err != nil {
 			return nil, err
 		}
-		out.Keys = append(out.Keys, api.InvalidatedKey{Name: names[i], Token: api.Token(token)})
+		out.Keys = append(out.Keys, api.InvalidatedKey{Name: names[i], Token: api.Token(token), Dropped: had})
 	}
 	return out, nil
+}
+
+// lookForValues limits how much the questions for values may delay an invalidation.
+const lookForValues = time.Second
+
+// hasValue asks the owner of a key. It returns nil if the answer is unknown.
+func (s *Server) hasValue(ctx context.Context, key []byte) *bool {
+	_, node := s.srv.OwnerOf(key)
+	if node == "" || ctx.Err() != nil {
+		return nil
+	}
+	found, _ := decodeReplies[api.Inspect](s.ask(ctx, []string{node}, api.PathInspect, url.Values{"key64": {base64.StdEncoding.EncodeToString(key)}}))
+	if len(found) == 0 {
+		return nil
+	}
+	return new(found[0].Value != nil)
 }

@@ -86,4 +86,6 @@ type Invalidated struct {
 type InvalidatedKey struct {
 	Name
 	Token Token `json:"token"`
+	// Dropped says whether the key had a value just before; nil if that is unknown.
+	Dropped *bool `json:"dropped,omitempty"`
 }

@@ -20,6 +20,9 @@ type Outside struct {
 	DatabaseFlag string // the flags of leasectl that select it; a DSN is a placeholder, as it may have a password
 	Fence        FenceState
 	FenceError   error
+
+	LaterClusters []string // were installed in the database after this cluster, and are not retired
+	OtherDatabase bool     // the cluster caches another database
 }
 
 // FenceState is the state of the fence's table.
@@ -48,6 +51,7 @@ func ExamineOutside(o *api.Overview, out *Outside) {
 		add(o, "clock", wrongClock(o.Node, "this machine", out.Clock.Milliseconds()))
 	}
 	add(o, "fence", fenceTable(out))
+	add(o, "fence", sharing(out))
 	for i := range o.Findings {
 		f := &o.Findings[i]
 		parts := strings.Split(f.Cure, "`")
@@ -96,4 +100,26 @@ func fenceTable(out *Outside) findings {
 	}
 	f.Detail = strings.NewReplacer("sqlfence: installed: ", "", "sqlfence: ", "").Replace(out.FenceError.Error()) + "."
 	return findings{f}
+}
+
+// sharing finds two databases on one cluster, and two clusters on one database.
+func sharing(out *Outside) (list findings) {
+	if out.OtherDatabase {
+		list = append(list, api.Finding{
+			Severity: api.Critical,
+			Problem:  "The cluster caches another database, so nothing is cached for " + out.Database,
+			Detail:   "A client of another database, or of a restored copy, has used the cluster first. Clients of this one bypass the cache.",
+			Cure:     "Give each database its own cluster. When the other clients are gone, or if this database has replaced theirs, flush.",
+			Command:  "leasectl flush",
+		})
+	}
+	if later := strings.Join(out.LaterClusters, ","); later != "" {
+		list = append(list, api.Finding{
+			Problem: "Another cluster was installed in " + out.Database + " after this one",
+			Detail:  "Writes through " + later + " do not invalidate the values of this cluster, which may be old.",
+			Cure:    "Keep one cluster for the database. If that is this one, retire the other, which also flushes this one.",
+			Command: "leasectl fence install --retire " + quote(later) + " " + out.DatabaseFlag,
+		})
+	}
+	return list
 }
