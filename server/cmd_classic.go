@@ -19,21 +19,30 @@ import (
 func (e *executor) get() bool {
 	req := e.parser.Request()
 	e.resume = false
+	spread := !e.routes.Alone() && plainRead(req)
 	for prepared := e.next; e.next < len(req.Keys); {
-		if len(e.out) >= e.batchBytes {
+		if len(e.out) >= e.batchBytes || e.waiting > 0 && e.noRoom() {
 			e.resume = true
 			return false
 		}
 		if left := len(req.Keys) - e.next; e.next >= prepared && left > 1 {
 			prepared = e.next + min(left, owner.PrefetchKeys)
-			e.next += e.beginKeys(req, req.Keys[e.next:prepared])
+			if spread {
+				e.prefetchOwn(req.Keys[e.next:prepared])
+			} else {
+				e.next += e.beginKeys(req, req.Keys[e.next:prepared])
+			}
+			continue
+		}
+		if spread && e.readElsewhere(req, req.Keys[e.next]) {
+			e.next++
 			continue
 		}
 		err := e.getKey(req, req.Keys[e.next])
 		for err == owner.ErrOnDisk && e.promote(req.Keys[e.next:]...) {
 			err = e.getKey(req, req.Keys[e.next])
 		}
-		if err != nil {
+		if err != nil && !e.readLater(req, req.Keys[e.next], err) {
 			if e.resume = e.disk.started || e.waitsForDisk(req.Keys[e.next:], err); e.resume {
 				return false
 			}
@@ -62,6 +71,18 @@ func (e *executor) beginKeys(req *protocol.Request, keys [][]byte) (hits int) {
 		e.outcomes.n += uint64(hits - 1)
 	}
 	return hits
+}
+
+// prefetchOwn prefetches those of some keys that this node owns.
+func (e *executor) prefetchOwn(keys [][]byte) {
+	var list [owner.PrefetchKeys][]byte
+	own := list[:0]
+	for _, key := range keys {
+		if e.routes.Other(key) == nil {
+			own = append(own, key)
+		}
+	}
+	e.owner.Prefetch(own)
 }
 
 func (e *executor) getKey(req *protocol.Request, key []byte) error {

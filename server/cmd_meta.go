@@ -10,6 +10,9 @@ import (
 // memcached's meta commands: mg, ms, md, ma and me.
 
 func (e *executor) metaGet(req *protocol.Request) {
+	if !e.routes.Alone() && plainRead(req) && e.readElsewhere(req, req.Key) {
+		return
+	}
 	q := lease.Meta{
 		Vivify:     req.HasVivify,
 		Unmarked:   req.NoBump,

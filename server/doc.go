@@ -55,8 +55,11 @@
 //
 //	forwarded_request.go    sends a request to the owner of its shard
 //	peer_conn.go            executes a forwarded request on the owner
-//	read_batch.go           sends successive reads to one node together
-//	multi_get.go            splits a get of several keys among their owners
+//	read_batch.go           sends the plain reads of a connection to their owners together
+//	read_call.go            one call of such a batch
+//	read_stream.go          finishes a batch with large values or failed calls
+//	window.go               limits the bytes that a connection has at other nodes
+//	multi_get.go            splits a gat or lease-get of several keys among their owners
 //	all_shards_request.go   sends a request that concerns every shard to all owners
 //	outstanding.go          keeps a retried request from overtaking a later one
 //	owner_lookup.go         waits for a newer shard map when an owner is gone

@@ -10,6 +10,7 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/reply"
+	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/server/transport"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -36,6 +37,7 @@ import (
 //  1. It appends its reply to out. This is the usual case; the transport writes out after the batch.
 //  2. Its reply comes later, as for a parked read or a forwarded request. reserveSlot moves out to
 //     the queue and reserves a slot behind it, which any goroutine may fill. The batch continues.
+//     A plain read of another node's key only leaves a gap in out: see readBatch.
 //  3. It is unfinished, as for a large value, a value on disk or a long reply. It sets resume and
 //     leaves the request in the buffer. The next feed calls continueRequest before it goes on.
 //
@@ -74,15 +76,17 @@ type executor struct {
 	stopRequested bool           // by the command shutdown
 	executed      int            // requests of this batch before the current one
 
-	batch       []byte            // the argument of feed
-	raw         span              // the current request in batch
-	lane        int               // for calls to other nodes. It is the number of the loop, so that the calls of a loop leave together
-	calls       *internode.Batch  // calls to other nodes that leave before the thread sleeps; nil to send them at once
-	readBatch   *forwardedRequest // the open one: see read_batch.go
-	outstanding *outstanding      // requests at other nodes; nil before the first
-	peerResult  *peerResult       // set if another node forwarded the requests; then nothing is forwarded
-	delayed     *delayedReply     // the owner of queue, if another node forwarded the requests
-	batchBytes  int               // size at which a batch of replies is full, also within a list of keys
+	batch       []byte           // the argument of feed
+	raw         span             // the current request in batch
+	lane        int              // for calls to other nodes. It is the number of the loop, so that the calls of a loop leave together
+	calls       *internode.Batch // calls to other nodes that leave before the thread sleeps; nil to send them at once
+	readBatch   *readBatch       // the open one
+	routes      route.View       // for the plain reads of this batch; zero if nothing is forwarded
+	window      int              // windowSize for this batch
+	outstanding *outstanding     // requests at other nodes; nil before the first
+	peerResult  *peerResult      // set if another node forwarded the requests; then nothing is forwarded
+	delayed     *delayedReply    // the owner of queue, if another node forwarded the requests
+	batchBytes  int              // size at which a batch of replies is full, also within a list of keys
 
 	disk     diskRead
 	outcomes outcomeRun
@@ -167,7 +171,7 @@ func (e *executor) feed(buf []byte, at reading) (used int, state transport.State
 	case transport.ReadMore, transport.Close, transport.Stream:
 		e.disk.fetch, e.paused = nil, false
 	}
-	e.sendReadBatch()
+	e.holdReplies()
 	e.flushOutcomes()
 	return used, state
 }
@@ -181,7 +185,13 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 	}
 	e.at, e.waiting, e.batch, e.batchBytes = at, 0, buf, e.srv.budget.Batch()
 	e.watched.kinds = e.srv.watchers.wanted()
+	if e.srv.cfg.Peers != nil {
+		e.routes, e.window = e.srv.routes.View(), windowSize(e.srv.budget)
+	}
 	if e.resume {
+		if e.noRoom() {
+			return 0, transport.Blocked
+		}
 		if !e.continueRequest() {
 			return 0, e.unfinished()
 		}
@@ -198,7 +208,7 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 		if e.executed >= e.srv.cfg.Turn && used < len(buf) {
 			return used, transport.Yield
 		}
-		if e.outstanding != nil && e.outstanding.full() && used < len(buf) {
+		if used < len(buf) && e.noRoom() {
 			return used, transport.Blocked
 		}
 		if used >= ahead && !(used < e.overdue && looksLikeRead(buf[used:])) { // that one will be shed
@@ -295,7 +305,7 @@ func (e *executor) prefetch(buf []byte) (looked int) {
 			break
 		}
 		looked += n
-		if len(key) > 0 {
+		if len(key) > 0 && e.routes.Other(key) == nil {
 			keys = append(keys, key)
 		}
 	}
@@ -376,10 +386,18 @@ func (e *executor) reserveSlot(cancel func()) *reply.Slot {
 
 // placeSlot is reserveSlot for an existing slot.
 func (e *executor) placeSlot(at *reply.Slot) {
-	e.sendReadBatch()
+	e.holdReplies()
 	e.queue.Place(at, e.out)
 	e.out = e.out[:0]
 	e.waiting++
+}
+
+// holdReplies comes before out goes to the queue or the transport, where it may wait behind the replies of other nodes.
+func (e *executor) holdReplies() {
+	if e.outstanding != nil {
+		e.sendReadBatch()
+		e.outstanding.window.charge(len(e.out), 0)
+	}
 }
 
 // execute executes one request. It returns false if more replies follow; see continueRequest.
@@ -508,7 +526,7 @@ func (e *executor) rejectMalformed(req *protocol.Request) {
 // replies with the error, unless the request has noreply: as in memcached, such a client reads no reply, and
 // would take the error for the reply to its next command.
 func (e *executor) fail(req *protocol.Request, err error) {
-	if e.disk.needed = errors.Is(err, owner.ErrOnDisk); e.disk.needed || e.forwardToOwner(req, err) {
+	if e.disk.needed = errors.Is(err, owner.ErrOnDisk); e.disk.needed || e.readLater(req, req.Key, err) || e.forwardToOwner(req, err) {
 		return
 	}
 	e.reject(req, err)

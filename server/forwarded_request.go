@@ -81,7 +81,7 @@ func (e *executor) destination(req *protocol.Request, hash uint64) (route.Place,
 	return at, ok
 }
 
-// forwardedRequest is a request that another node executes. Its memory is used again when the
+// forwardedRequest is a request for one key that another node executes, unless it is a plain read. Its memory is used again when the
 // reply has arrived and the slot has left its queue. The exception are parked reads, whose
 // slots a closing connection may still use.
 type forwardedRequest struct {
@@ -90,12 +90,11 @@ type forwardedRequest struct {
 	outstanding *outstanding
 	slot        reply.Slot
 	verb        protocol.Verb
-	repeatable  bool      // it is safe to execute it twice
-	ordered     bool      // see route.InOrder
-	plain       bool      // it is a plain read, or a batch of them
-	openIn      *openKeys // nil if later requests may overtake it
-	hurried     bool      // see outstanding.gaveUp
-	waits       bool      // it is a parked read
+	repeatable  bool // it is safe to execute it twice
+	ordered     bool // see route.InOrder
+	hurried     bool // see outstanding.gaveUp
+	waits       bool // it is a parked read
+	values      int  // 1 if its reply may have a value, and counts in the window
 	noReply     bool
 	replacement []byte // the reply to the client, if it is not the owner's
 	key         []byte
@@ -112,9 +111,7 @@ type forwardedRequest struct {
 	lookup    ownerLookup
 	maybeDone bool // the owner may have executed it
 
-	buf   []byte  // holds payload and key
-	ends  []int32 // ends of the requests in buf, if it is a read batch
-	split bool    // it was part of a read batch, which is the one that counts as outstanding
+	buf []byte // holds payload and key
 }
 
 var forwardedRequests sync.Pool
@@ -135,25 +132,22 @@ func (f *forwardedRequest) Release() {
 	if f.refs.Add(-1) > 0 {
 		return
 	}
-	buf, ends, done := f.buf[:0], f.ends[:0], f.done
+	buf, done := f.buf[:0], f.done
 	if cap(buf) > maxKeptBuffer {
 		buf = nil
 	}
-	*f = forwardedRequest{buf: buf, ends: ends, done: done}
+	*f = forwardedRequest{buf: buf, done: done}
 	forwardedRequests.Put(f)
 }
 
 // maxKeptBuffer is the largest buffer that an unused forwardedRequest keeps.
-const maxKeptBuffer = 2 * maxReadBatchBytes
+const maxKeptBuffer = 8 << 10
 
 // forward sends raw to another node. raw is the request req, or a follow-up of it; then instead
 // is the reply to the client.
 func (e *executor) forward(req *protocol.Request, place route.Place, raw, instead []byte) {
-	if e.srv.budget.Spent() {
+	if e.srv.budget.Spent() && (!route.InOrder(req) || len(raw) > reply.FirstBuffer) { // a delete must not get lost
 		e.rejectOverload(req)
-		return
-	}
-	if instead == nil && e.addToReadBatch(req, place, raw) {
 		return
 	}
 	if req.Wait > 0 && e.srv.remoteWaits.Load() >= maxRemoteWaits {
@@ -163,7 +157,7 @@ func (e *executor) forward(req *protocol.Request, place route.Place, raw, instea
 			req, raw = &at, once
 		}
 	}
-	outstanding := e.countOutstanding()
+	outstanding := e.forwarding()
 	f := newForwardedRequest()
 	f.buf = append(append(f.buf, raw...), req.Key...)
 	f.srv, f.outstanding, f.verb, f.replacement, f.place, f.lane = e.srv, outstanding, req.Verb, instead, place, e.lane
@@ -172,19 +166,22 @@ func (e *executor) forward(req *protocol.Request, place route.Place, raw, instea
 	f.deadline = e.deadline(req)
 	f.request = f.buf[:len(raw):len(raw)]
 	f.payload[0], f.timing = e.originFor(place.Node.ID), e.takeTiming()
-	if f.plain, f.openIn = plainRead(req), outstanding.keysFor(req); f.openIn != nil {
-		f.openIn.begin()
-		f.openIn.add(f.hash)
+	if f.ordered {
+		outstanding.changes.begin()
+		outstanding.changes.add(f.hash)
 	}
 	if f.hurried = e.paused && req.Wait == 0 && outstanding.gaveUp.Load(); f.hurried {
 		f.lookup.waited = maxOwnerLookup
 	}
 	if f.waits = req.Wait > 0; f.waits {
 		f.slot.Cancel = func() {} // the client still gets a reply in this place
-		outstanding.open.Add(-1)
 		e.srv.remoteWaits.Add(1)
 	} else {
 		f.slot.Owner = f
+		if returnsValue(req) {
+			f.values = 1
+		}
+		e.countOutstanding().window.charge(len(f.buf), f.values)
 	}
 	e.srv.budget.Add(len(f.buf))
 	e.placeSlot(&f.slot)
@@ -202,10 +199,7 @@ func (e *executor) deadline(req *protocol.Request) time.Time {
 func (e *executor) rejectOverload(req *protocol.Request) {
 	e.count(req.Verb, outcomeUnavailable)
 	e.srv.stats.unavailable[overCapacity].Add(1)
-	switch {
-	case missesFor(req, overCapacity):
-		e.out = appendMiss(e.out, req)
-	case !req.NoReply:
+	if !req.NoReply {
 		e.out = protocol.AppendUnavailable(e.out, "too many requests wait on this node; nothing was done")
 	}
 }
@@ -236,7 +230,7 @@ func (f *forwardedRequest) send(with *internode.Batch) error {
 		Node: f.place.Node.ID, Lane: f.lane, Kind: internode.KindRequest,
 		Deadline: f.deadline, Payload: f.payload[:], Done: f.done, Batch: with,
 	}
-	if f.plain || f.hurried {
+	if f.hurried {
 		call.Patience = f.srv.readPatience()
 	}
 	return f.srv.cfg.Peers.Call(call)
@@ -244,10 +238,6 @@ func (f *forwardedRequest) send(with *internode.Batch) error {
 
 // handleReply gets the result of a call. It does not block.
 func (f *forwardedRequest) handleReply(reply []byte, sent bool, err error) {
-	if len(f.ends) > 0 {
-		f.handleBatchReply(reply, sent, err)
-		return
-	}
 	if err == nil {
 		switch {
 		case len(reply) > 0 && reply[0] == route.Done:
@@ -319,8 +309,14 @@ func (f *forwardedRequest) complete(reply []byte) {
 	if f.replacement != nil {
 		reply = f.replacement
 	}
-	if f.slot.Crowded(len(reply)) {
-		reply = f.noRoom(len(reply))
+	if f.values > 0 {
+		f.outstanding.window.count(len(reply))
+	}
+	switch {
+	case len(reply) > f.srv.heldLimit(): // the owner has a higher --max-item-size
+		reply = protocol.AppendServerError(nil, tooLarge)
+	case f.slot.Crowded(len(reply)):
+		reply = []byte(noRoomForReply)
 	}
 	f.srv.stats.forwarded.Add(1)
 	f.finish()
@@ -330,23 +326,6 @@ func (f *forwardedRequest) complete(reply []byte) {
 		}
 	}
 	f.Release()
-}
-
-// noRoom returns what takes the place of a reply of this size that the queue has no room for.
-func (f *forwardedRequest) noRoom(size int) (reply []byte) {
-	parser := protocol.Parser{Limits: f.srv.limits}
-	for rest := f.request; len(rest) > 0; {
-		n, _ := parser.Next(rest)
-		req := parser.Request()
-		f.srv.stats.unavailable[overCapacity].Add(1)
-		// An owner with a higher --max-item-size may have a value for which there will never be room.
-		if rest = rest[n:]; missesFor(req, overCapacity) || f.plain && size > f.srv.heldLimit() {
-			reply = appendMiss(reply, req)
-		} else {
-			reply = append(reply, noRoomForReply...)
-		}
-	}
-	return reply
 }
 
 // noRoomForReply is the reply to a client that does not read its replies.
@@ -360,13 +339,12 @@ func (f *forwardedRequest) finish() {
 		}
 	}
 	f.srv.budget.Add(-len(f.request) - len(f.key))
-	if f.openIn != nil {
-		f.openIn.end(&f.slot)
+	if f.ordered {
+		f.outstanding.changes.end(&f.slot)
 	}
-	switch {
-	case f.waits:
+	if f.waits {
 		f.srv.remoteWaits.Add(-1)
-	case !f.split:
+	} else {
 		f.outstanding.finished(&f.slot)
 	}
 }
@@ -385,15 +363,11 @@ func (f *forwardedRequest) fail(err error) {
 	}
 	f.finish()
 	defer f.Release()
-	parser := protocol.Parser{Limits: f.srv.limits}
-	switch parser.Next(f.request); {
-	case f.noReply:
+	if f.noReply {
 		f.slot.Fill(nil)
-	case missesFor(parser.Request(), why):
-		f.slot.Fill(appendMiss(nil, parser.Request()))
-	default:
-		f.slot.Fill(protocol.AppendUnavailable(nil, unavailableText(f.place, err, f.maybeDone)))
+		return
 	}
+	f.slot.Fill(protocol.AppendUnavailable(nil, unavailableText(f.place, err, f.maybeDone)))
 }
 
 func unavailableText(at route.Place, err error, maybeDone bool) string {

@@ -14,16 +14,15 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// multiGet is a get of several keys of which other nodes own some. This node looks up its own
+// multiGet is a gat, gats or lease-get of several keys of which other nodes own some. This node looks up its own
 // keys, requests the others from their owners, and puts the values together in the order of the
-// keys.
+// keys. Unlike a plain read it has effects and may fail, so its reply is not streamed, and is limited.
 type multiGet struct {
 	srv      *Server
 	req      protocol.Request // has only the verb and the time to live
 	keys     [][]byte
 	values   [][]byte // the part of the reply for each key; nil for a miss
 	size     int      // of all values
-	begun    bool     // earlier keys of the request have been answered
 	lane     int
 	deadline time.Time
 
@@ -31,7 +30,6 @@ type multiGet struct {
 	expected    int
 	missing     []int // keys without an answer, by index
 	err         error
-	maybeDone   bool // an owner may have executed a gat that failed
 	lookup      ownerLookup
 	lastErr     error // the last failure of an owner in this round
 	retryUseful bool  // a retry may find the missing shards open
@@ -59,16 +57,17 @@ func (e *executor) getFromOwners(req *protocol.Request, err error) bool {
 	}
 	g := &multiGet{
 		srv: e.srv, req: protocol.Request{Verb: req.Verb, Exptime: req.Exptime}, lane: e.lane,
-		deadline: e.deadline(req), begun: e.next > 0,
+		deadline: e.deadline(req),
 	}
 	g.copyKeys(req.Keys[e.next:])
 	// The slot takes the replies so far. What is composed after it are values for the multiGet.
 	outstanding, slot := e.countOutstanding(), e.reserveSlot(nil)
-	openIn := outstanding.keysFor(req)
-	if openIn != nil {
-		openIn.begin()
+	outstanding.window.charge(0, 1)
+	ordered := route.InOrder(req)
+	if ordered {
+		outstanding.changes.begin()
 		for _, key := range g.keys {
-			openIn.add(shard.Hash(key))
+			outstanding.changes.add(shard.Hash(key))
 		}
 	}
 	g.lookUpLocal(e, req)
@@ -79,11 +78,11 @@ func (e *executor) getFromOwners(req *protocol.Request, err error) bool {
 		defer srv.background.Done()
 		got := g.finish()
 		srv.replied(timing)
-		if slot.Crowded(len(got)) {
+		if outstanding.window.count(len(got)); slot.Crowded(len(got)) {
 			got = []byte(noRoomForReply)
 		}
-		if openIn != nil {
-			openIn.end(slot)
+		if ordered {
+			outstanding.changes.end(slot)
 		}
 		outstanding.finished(slot)
 		slot.Fill(got)
@@ -116,7 +115,7 @@ func (g *multiGet) lookUpLocal(e *executor, req *protocol.Request) {
 		switch {
 		case e.srv.notOwner(err), err == owner.ErrOnDisk:
 			g.missing = append(g.missing, i)
-		case err != nil && !g.missed(1, err):
+		case err != nil:
 			g.err = err
 		}
 		ends[i] = len(e.out)
@@ -195,11 +194,7 @@ func (g *multiGet) sendGroup(group route.Group, replies chan groupReply) error {
 		go g.srv.selfConn.serve(raw, 0, replyTarget{local: done})
 		return nil
 	}
-	call := internode.Call{Node: group.Node, Lane: g.lane, Kind: internode.KindRequest, Deadline: g.deadline, Payload: [][]byte{raw}, Done: done}
-	if plainRead(&g.req) {
-		call.Patience = g.srv.readPatience()
-	}
-	return g.srv.cfg.Peers.Call(call)
+	return g.srv.callNode(group.Node, g.lane, g.deadline, raw, done)
 }
 
 // finish waits for the owners, and requests missing keys again until the deadline. A stop does not end
@@ -219,7 +214,7 @@ func (g *multiGet) finish() []byte {
 		for ; g.expected > 0; g.expected-- {
 			a := <-g.replies
 			left += len(a.group.Keys)
-			if err := g.addReply(a); err != nil && g.err == nil && !g.missed(len(a.group.Keys), err) {
+			if err := g.addReply(a); err != nil && g.err == nil {
 				g.err = err
 			}
 		}
@@ -233,9 +228,6 @@ func (g *multiGet) finish() []byte {
 		if len(g.missing) == left { // no answer at all: an immediate retry would get the same result
 			next, useful := g.lookup.pause(pause, !g.retryUseful)
 			if !useful || time.Until(g.deadline) <= next {
-				if g.missed(len(g.missing), g.lastErr) {
-					return g.assemble()
-				}
 				g.err = g.lastErr
 				return g.errorReply()
 			}
@@ -246,17 +238,6 @@ func (g *multiGet) finish() []byte {
 	}
 }
 
-// missed reports whether some keys that failed with this error are misses, and then counts them.
-func (g *multiGet) missed(keys int, err error) bool {
-	why := g.srv.reasonOf(err)
-	if !missesFor(&g.req, why) {
-		return false
-	}
-	g.srv.stats.commands[g.req.Verb][outcomeUnavailable].Add(uint64(keys))
-	g.srv.stats.unavailable[why].Add(uint64(keys))
-	return true
-}
-
 var errOwnersSilent = errors.New("the owners of the keys did not reply in time")
 
 // addReply adds the reply of an owner, and notes the keys that are still missing. An error ends
@@ -265,7 +246,6 @@ func (g *multiGet) addReply(a groupReply) error {
 	keys := a.group.Keys
 	if a.err != nil {
 		if a.sent && !route.Repeatable(&g.req) {
-			g.maybeDone = true
 			return a.err
 		}
 		if errors.Is(a.err, internode.ErrDeadline) || errors.Is(a.err, errStopping) {
@@ -308,11 +288,9 @@ func (g *multiGet) addReply(a groupReply) error {
 		return errors.New(strings.TrimSpace(string(rest)))
 	}
 	for n, value := range got {
-		if len(value) <= g.srv.heldLimit() || !plainRead(&g.req) { // the owner may have a higher --max-item-size
-			g.values[keys[n]] = value
-			g.addSize(len(value))
-		}
+		g.values[keys[n]] = value
 	}
+	g.addSize(len(reply))
 	g.missing = append(g.missing, keys[answered:]...)
 	return nil
 }
@@ -331,12 +309,5 @@ func (g *multiGet) errorReply() []byte {
 	if errors.Is(g.err, errValuesTooLarge) {
 		return protocol.AppendServerError(nil, g.err.Error())
 	}
-	outcome := "; nothing was done"
-	switch {
-	case g.maybeDone || g.req.Verb != protocol.VerbGet && g.req.Verb != protocol.VerbGets:
-		outcome = "; it is unknown for which keys it was done"
-	case g.begun:
-		outcome = "; " + owner.ErrPartial.Error()
-	}
-	return protocol.AppendUnavailable(nil, g.err.Error()+outcome)
+	return protocol.AppendUnavailable(nil, g.err.Error()+"; it is unknown for which keys it was done")
 }

@@ -21,7 +21,8 @@ import (
 // So the connection pauses before such a request until the earlier ones have their replies. Every retry is then safe, and the
 // requests for a key take effect in their order. The cost is a round trip between nodes for each pause.
 type outstanding struct {
-	open           atomic.Int32 // without parked reads
+	open           awaitable // without parked reads
+	window         window
 	reads, changes openKeys
 
 	// gaveUp says that a request has waited in vain for a lost owner. Those that have paused behind it do not wait again,
@@ -34,10 +35,18 @@ type outstanding struct {
 // among the requests that are not read.
 const maxOutstanding = 256
 
-func (o *outstanding) full() bool { return o.open.Load() >= maxOutstanding }
+func (o *outstanding) full() bool { return o.open.requests.Load() >= maxOutstanding }
+
+// noRoom reports whether the connection has as much under way as it may. It is then blocked.
+func (e *executor) noRoom() bool {
+	o := e.outstanding
+	return o != nil && (o.full() || o.window.charged >= e.window && o.open.await())
+}
 
 // blocked reports whether the connection has to pause.
-func (o *outstanding) blocked() bool { return o.full() || o.reads.blocks() || o.changes.blocks() }
+func (o *outstanding) blocked() bool {
+	return o.full() || o.open.blocks() || o.reads.blocks() || o.changes.blocks()
+}
 
 // maxRemoteWaits limits the parked reads of all connections at other nodes, which may all be
 // for one key. It is half of what a connection between nodes allows, because they stay for up
@@ -49,10 +58,10 @@ func (o *outstanding) blocked() bool { return o.full() || o.reads.blocks() || o.
 // Beyond the limit, the reply says how long to wait.
 const maxRemoteWaits = 2048
 
-// finished counts a reply, before it fills the slot. It notifies the connection when it may
+// finished counts a reply. It notifies the connection when it may
 // continue, even if the reply waits behind another one.
 func (o *outstanding) finished(slot *reply.Slot) {
-	if o.open.Add(-1) == maxOutstanding/2 {
+	if o.open.end(slot) == maxOutstanding/2 {
 		slot.Notify()
 	}
 }
@@ -62,32 +71,49 @@ func (o *outstanding) mustWait(req *protocol.Request) bool {
 	return o.changes.holdsUp(req) || !mereRead(req) && o.reads.holdsUp(req)
 }
 
-// keysFor returns the set in which a forwarded request is open; nil if later requests may overtake it.
-func (o *outstanding) keysFor(req *protocol.Request) *openKeys {
-	switch {
-	case route.InOrder(req):
-		return &o.changes
-	case plainRead(req):
-		return &o.reads
-	}
-	return nil
+// awaitable counts requests without a reply, for all of which their connection can wait.
+type awaitable struct {
+	requests atomic.Int32
+	awaited  atomic.Bool
 }
+
+// begin counts a request, and reports whether it is the only one.
+func (a *awaitable) begin() (first bool) {
+	if first = a.requests.Add(1) == 1; first && a.awaited.Load() {
+		a.awaited.Store(false)
+	}
+	return first
+}
+
+// end counts a reply, and returns how many are left. The last one notifies a connection that waits.
+func (a *awaitable) end(queue interface{ Notify() }) (left int32) {
+	if left = a.requests.Add(-1); left == 0 && a.awaited.Load() {
+		queue.Notify()
+	}
+	return left
+}
+
+// await blocks the connection until the last reply, or returns false if that has arrived.
+func (a *awaitable) await() bool {
+	a.awaited.Store(true)
+	return a.blocks()
+}
+
+func (a *awaitable) blocks() bool { return a.awaited.Load() && a.requests.Load() > 0 }
 
 // openKeys has the keys of some requests without a reply. It is a Bloom filter that is emptied when all have their
 // replies. A false match only causes a pause, about once in 300 keys of an uninterrupted pipeline.
 //
 // Any goroutine may call end. The rest belongs to the connection's.
 type openKeys struct {
-	requests atomic.Int32
-	awaited  atomic.Bool
-	all      bool // one of the requests concerns every key
-	bits     [128]uint64
+	awaitable
+	all  bool // one of the requests concerns every key
+	bits [128]uint64
 }
 
 // begin counts a request, whose keys the caller then adds.
 func (k *openKeys) begin() {
-	if k.requests.Add(1) == 1 {
-		k.awaited.Store(false)
+	if k.awaitable.begin() {
 		k.all = false
 		clear(k.bits[:])
 	}
@@ -108,20 +134,9 @@ func (k *openKeys) has(key []byte) bool {
 	return *word&mask == mask
 }
 
-// end counts the reply to a request of the connection with this queue.
-func (k *openKeys) end(queue interface{ Notify() }) {
-	if k.requests.Add(-1) == 0 && k.awaited.Load() {
-		queue.Notify()
-	}
-}
-
 // holdsUp reports whether a request may concern one of the keys. If so, the last end notifies the connection.
 func (k *openKeys) holdsUp(req *protocol.Request) bool {
-	if k.requests.Load() == 0 || !k.concerns(req) {
-		return false
-	}
-	k.awaited.Store(true)
-	return k.blocks() // the last reply may have come before it was awaited
+	return k.requests.Load() > 0 && k.concerns(req) && k.await()
 }
 
 func (k *openKeys) concerns(req *protocol.Request) bool {
@@ -136,18 +151,18 @@ func (k *openKeys) concerns(req *protocol.Request) bool {
 	return k.has(req.Key)
 }
 
-func (k *openKeys) blocks() bool { return k.awaited.Load() && k.requests.Load() > 0 }
-
 // forwarding returns the outstanding requests of a connection that is about to forward one.
 func (e *executor) forwarding() *outstanding {
 	if e.outstanding == nil {
-		e.outstanding = new(outstanding)
+		e.outstanding = &outstanding{window: window{expected: firstExpected}}
 	}
 	return e.outstanding
 }
 
 func (e *executor) countOutstanding() *outstanding {
 	o := e.forwarding()
-	o.open.Add(1)
+	if o.open.begin() {
+		o.window.open()
+	}
 	return o
 }

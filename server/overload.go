@@ -25,7 +25,7 @@ func (e *executor) shed(req *protocol.Request) bool {
 		return false
 	}
 	more := 0
-	if missesFor(req, overCapacity) {
+	if req.Verb == protocol.VerbMG { // an error would break the batch of its client
 		e.out = appendMiss(e.out, req)
 	} else {
 		var size int

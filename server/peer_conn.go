@@ -94,7 +94,7 @@ func (s *Server) newPeerConn() *peerConn {
 }
 
 // peerBatchBytes is so small that a value of the largest size still fits into the same reply.
-const peerBatchBytes = 16 << 10
+const peerBatchBytes = 48 << 10
 
 // stopPeerConns stops executing requests of other nodes.
 func (s *Server) stopPeerConns() {

@@ -1,133 +1,218 @@
 package server
 
 import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/reply"
-	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
 
-// Successive reads of one connection that go to the same node are sent together, as a read
-// batch. They have one place in the order of replies, one frame, and one reply. If the batch
-// fails, or a part of it, or if the replies are too large for one frame, each of its remaining
-// requests is sent by itself.
+// readBatch has the successive plain reads of a connection whose keys other nodes own.
 //
-// A batch is open until another request of the connection needs a place, or until the
-// connection's requests are executed. So it leaves before all later requests.
+// A call to another node costs far more than a lookup, and so does each place in the order of replies. So the executor goes on
+// composing its own replies, and only notes a gap for each foreign key. The keys of one owner travel as one get, or as one run
+// of mg. The last reply fills the gaps, and the client gets all of it through one slot:
+//
+//	text    VALUE a …  ▯  END  ▯  END  VALUE d …  ▯  END
+//	calls              n2: get b e     n3: get c
+//
+// A batch is open until another request of the connection needs a slot, or until the connection's requests are executed. So
+// it leaves before all later requests, and those that change one of its keys wait for it (outstanding).
+//
+// If gaps remain, because a call has failed or the values are large, a goroutine finishes the batch: see readStream. Plain reads
+// can be repeated, so a reply for which there is no room is simply dropped.
+//
+// The memory is used again when the reply is complete and the slot has left its queue.
+type readBatch struct {
+	srv         *Server
+	outstanding *outstanding
+	lane        int
+	hurried     bool // see outstanding.gaveUp
+	timing      timing
+	slot        reply.Slot
+	refs        atomic.Int32
 
-// The owner replies to a batch as a whole, so its size is limited.
+	text    []byte
+	gaps    []gap
+	calls   []*readCall
+	pending atomic.Int32 // calls without a result
+	out     []byte       // text with its gaps filled
+}
+
+// gap is the place of one key's reply.
+type gap struct {
+	at     int // in text
+	verb   protocol.Verb
+	quiet  bool // an mg whose miss has no reply
+	filled bool
+	ask    []byte // the key of a get, or the whole mg; in the request of its first call
+	reply  []byte // in the reply of its last call
+}
+
+// An owner executes a call without giving other connections their turn, so a batch is limited.
 const (
-	maxReadBatch      = 64
-	maxReadBatchBytes = 4 << 10
+	maxGaps      = 256
+	maxCallBytes = 16 << 10
 )
 
-// addToReadBatch adds a request to the open batch, or begins one. It returns false if the
-// request must be sent alone.
-func (e *executor) addToReadBatch(req *protocol.Request, place route.Place, raw []byte) bool {
-	if !route.Joins(req) || !plainRead(req) || place.Local || place.Node.ID == "" || len(raw) > maxReadBatchBytes {
-		return false
+var readBatches = sync.Pool{New: func() any { return new(readBatch) }}
+
+// Release is called twice: as the last step of complete, and when the slot has left its queue.
+func (b *readBatch) Release() {
+	if b.refs.Add(-1) > 0 {
+		return
 	}
-	f := e.readBatch
-	if f == nil || len(e.out) > 0 || f.place.Node.ID != place.Node.ID || len(f.ends) == maxReadBatch || len(f.buf)+len(raw) > maxReadBatchBytes {
-		o := e.countOutstanding()
-		f = newForwardedRequest()
-		f.srv, f.outstanding, f.verb, f.repeatable, f.place, f.lane = e.srv, o, req.Verb, true, place, e.lane
-		f.deadline = e.deadline(req)
-		f.slot.Owner = f
-		e.placeSlot(&f.slot) // sends the previous batch
-		f.plain, f.openIn = true, &o.reads
-		o.reads.begin()
-		e.readBatch = f
+	clear(b.gaps)
+	for _, c := range b.calls {
+		c.reset()
 	}
-	if t := e.takeTiming(); t.weight > 0 {
-		t.weight += f.timing.weight
-		f.timing = t
+	*b = readBatch{text: reusable(b.text), out: reusable(b.out), gaps: b.gaps[:0], calls: b.calls[:0]}
+	readBatches.Put(b)
+}
+
+// reusable empties a buffer, or drops a large one.
+func reusable(b []byte) []byte {
+	if cap(b) > reply.FullBatch {
+		return nil
 	}
-	f.buf = append(f.buf, raw...)
-	f.ends = append(f.ends, int32(len(f.buf)))
-	f.openIn.add(shard.Hash(req.Key))
-	return true
+	return b[:0]
+}
+
+// readElsewhere leaves a gap for a key of a plain read if the map gives it to another node.
+func (e *executor) readElsewhere(req *protocol.Request, key []byte) bool {
+	node := e.routes.Other(key)
+	if node != nil {
+		e.leaveGap(req, key, node.ID)
+	}
+	return node != nil
+}
+
+// readLater leaves a gap for a key of a plain read that this node has rejected, if some node may serve it soon.
+func (e *executor) readLater(req *protocol.Request, key []byte, err error) bool {
+	later := e.peerResult == nil && plainRead(req) && e.srv.notOwner(err) && e.srv.cfg.Peers != nil && e.srv.routes.Map() != nil
+	if later {
+		e.leaveGap(req, key, "")
+	}
+	return later
+}
+
+// leaveGap adds a key to the open batch, or begins one. node is empty if the owner has to be looked for.
+func (e *executor) leaveGap(req *protocol.Request, key []byte, node string) {
+	b := e.readBatch
+	if b == nil {
+		b = readBatches.Get().(*readBatch)
+		b.srv, b.outstanding, b.lane, b.slot.Owner = e.srv, e.countOutstanding(), e.lane, b
+		b.hurried = e.paused && b.outstanding.gaveUp.Load()
+		b.refs.Store(2)
+		b.outstanding.reads.begin()
+		e.readBatch = b
+	}
+	if e.timing.weight > 0 {
+		e.timing.weight += b.timing.weight
+		b.timing = e.takeTiming()
+	}
+	b.outstanding.reads.add(shard.Hash(key))
+	g, c := gap{at: len(e.out), verb: req.Verb, ask: key}, b.callTo(node, req.Verb)
+	if req.Verb == protocol.VerbMG {
+		g.quiet, g.ask = req.Echo.Quiet, e.batch[e.raw.from:e.raw.to]
+	}
+	g.ask = c.add(len(b.gaps), &g)
+	if b.gaps = append(b.gaps, g); len(b.gaps) == maxGaps || len(c.request) >= maxCallBytes {
+		e.sendReadBatch()
+	}
+}
+
+func (b *readBatch) callTo(node string, verb protocol.Verb) *readCall {
+	for _, c := range b.calls {
+		if c.verb == verb && c.node == node {
+			return c
+		}
+	}
+	n := len(b.calls)
+	if b.calls = slices.Grow(b.calls, 1)[:n+1]; b.calls[n] == nil {
+		c := &readCall{batch: b}
+		c.done = func(reply []byte, _ bool, err error) { b.replied(c, reply, err) }
+		b.calls[n] = c
+	}
+	c := b.calls[n]
+	c.node, c.verb = node, verb
+	return c
 }
 
 // sendReadBatch sends the open batch, if there is one.
 func (e *executor) sendReadBatch() {
-	f := e.readBatch
-	if f == nil {
+	b := e.readBatch
+	if b == nil {
 		return
 	}
-	e.readBatch = nil
-	f.request = f.buf
-	e.srv.budget.Add(len(f.buf))
-	if err := f.send(e.calls); err != nil { // otherwise f may already be in use again
-		f.handleReply(nil, false, err)
+	b.text, e.out, e.readBatch = append(b.text, e.out...), e.out[:0], nil
+	e.placeSlot(&b.slot)
+	e.srv.budget.Add(b.size())
+	b.outstanding.window.charge(b.size(), len(b.calls))
+	b.pending.Store(int32(len(b.calls)))
+	deadline := e.srv.clock.timeOf(e.at.now).Add(e.srv.cfg.forwardTimeout)
+	for _, c := range b.calls { // after the last one, b may already be in use again
+		c.send(deadline, e.calls)
 	}
 }
 
-// splitBatch sends each request of a batch by itself, except for the first done ones, whose
-// replies are there. sent and err hold for each of them; without an error, the owner had no room
-// for more replies, and the others are sent at once.
-//
-// Their replies have their own queue, and fill the slot of the batch when all are there. The
-// lock of the connection's queue is taken under the lock of this one, never the other way
-// round.
-func (f *forwardedRequest) splitBatch(done int, replies []byte, sent bool, err error) {
-	whole := new(reply.Whole)
-	whole.Init(f.srv.heldLimit(), f.srv.budget, f.complete)
-	begin := int32(0)
-	var rest []*forwardedRequest
-	for i, end := range f.ends {
-		if i >= done {
-			single := f.singleRead(f.buf[begin:end])
-			whole.Place(&single.slot, replies)
-			rest, replies = append(rest, single), nil
-		}
-		begin = end
+// size is about the memory of the batch, without the replies of other nodes.
+func (b *readBatch) size() int { return len(b.text) + 128*len(b.gaps) }
+
+// replied gets the result of a first call. It does not block.
+func (b *readBatch) replied(c *readCall, reply []byte, err error) {
+	if c.size, c.err = len(reply), err; err == nil && b.outstanding.window.admit(len(reply), b.srv.budget) {
+		c.fillGaps(reply)
 	}
-	whole.Seal(nil)
-	for _, single := range rest {
-		if err == nil {
-			single.retry()
-		} else {
-			single.handleReply(nil, sent, err)
+	if b.timing.weight > 0 {
+		if p := b.srv.peer(c.node); p != nil {
+			p.requests.Add(time.Duration(b.srv.clock.now()-b.timing.since), int(b.timing.weight))
 		}
 	}
+	if b.pending.Add(-1) > 0 {
+		return
+	}
+	if slices.ContainsFunc(b.calls, func(c *readCall) bool { return c.answered < len(c.gaps) }) {
+		go newReadStream(b).run()
+		return
+	}
+	b.compose(0)
+	b.complete()
 }
 
-// singleRead returns one request of the batch, to be retried by itself.
-func (f *forwardedRequest) singleRead(raw []byte) *forwardedRequest {
-	single := newForwardedRequest()
-	single.srv, single.outstanding, single.repeatable, single.place, single.lane, single.plain, single.deadline, single.split = f.srv, f.outstanding, true, f.place, f.lane, true, f.deadline, true
-	single.buf = append(single.buf, raw...)
-	single.request = single.buf
-	parser := protocol.Parser{Limits: f.srv.limits}
-	parser.Next(single.buf)
-	req := parser.Request()
-	single.verb, single.hash = req.Verb, shard.Hash(req.Key)
-	single.srv.budget.Add(len(single.buf))
-	single.slot.Owner = single
-	return single
+// compose sets out to the reply from a gap up to the next one that is not filled, and returns that one. The text before the
+// first gap leaves with it.
+func (b *readBatch) compose(from int) (next int) {
+	at, out := 0, b.out[:0]
+	if from > 0 {
+		at = b.gaps[from-1].at
+	}
+	for next = from; next < len(b.gaps) && b.gaps[next].filled; next++ {
+		g := &b.gaps[next]
+		out = append(append(out, b.text[at:g.at]...), g.reply...)
+		at, g.reply = g.at, nil
+	}
+	if next == len(b.gaps) {
+		out = append(out, b.text[at:]...)
+	}
+	b.out = out
+	return next
 }
 
-// handleBatchReply is handleReply for a read batch.
-func (f *forwardedRequest) handleBatchReply(reply []byte, sent bool, err error) {
-	if err == nil && len(reply) > 0 {
-		switch reply[0] {
-		case route.Done:
-			f.complete(reply[1:])
-			return
-		case route.Part:
-			done, some, wrong := route.ReadPart(reply[1:])
-			if wrong == nil && done < len(f.ends) {
-				// If a shard has moved, the owner rejects its request again.
-				f.splitBatch(done, some, false, nil)
-				return
-			}
-		case route.Unknown:
-			err = errOwnerSession
-		}
+// complete fills the slot with out.
+func (b *readBatch) complete() {
+	b.srv.replied(b.timing)
+	kept := b.size()
+	for _, c := range b.calls {
+		kept += len(c.reply)
 	}
-	if err == nil {
-		err = route.ErrAnswer
-	}
-	f.splitBatch(0, nil, sent, err)
+	b.srv.budget.Add(-kept)
+	b.slot.FillCopy(b.out)
+	b.outstanding.reads.end(&b.slot)
+	b.outstanding.finished(&b.slot)
+	b.Release()
 }

@@ -11,7 +11,6 @@ import (
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/server/owner"
-	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -68,9 +67,8 @@ func TestReadsAreSentInBatches(t *testing.T) {
 	})
 }
 
-// If a batch is lost, rejected or moved, each of its requests is retried by itself and has its
-// own reply.
-func TestFailedReadBatchIsSplit(t *testing.T) {
+// If a batch is lost, rejected or moved, its keys are requested again.
+func TestFailedReadBatchIsRetried(t *testing.T) {
 	eachTransport(t, 2, func(t *testing.T, loops int) {
 		nodes, m := startIntercepted(t, 3, loops)
 		p := dial(t, nodes[0].Server)
@@ -130,33 +128,4 @@ func TestFailedReadBatchIsSplit(t *testing.T) {
 		require.Equal(t, gone.String(), p.exchange("get "+strings.Join(keys, "\nget ")+"\n"))
 		require.Eventually(t, func() bool { return nodes[0].budget.Used() == 0 }, time.Minute, time.Millisecond)
 	})
-}
-
-// If the replies to a batch are too large for one frame, the remaining requests are sent at once,
-// before the reply has been handled.
-func TestRepliesInPartsCostNoPause(t *testing.T) {
-	nodes, m := startIntercepted(t, 2, 2)
-	p := dial(t, nodes[0].Server)
-	keys := keysOf("k", 1, 2, 5)
-	storeAll(t, p, keys, valueOf)
-	sent := make(chan int32, 1)
-	before := m.calls.Load()
-	first := func(c internode.Call) (bool, error) {
-		if m.calls.Load() > before+1 {
-			return false, nil
-		}
-		go func() {
-			reply := route.AppendPart(nil, 1)
-			c.Done(append(reply, fmt.Sprintf("VALUE %s 0 1\r\nx\r\nEND\r\n", keys[0])...), true, nil)
-			sent <- m.calls.Load() - before
-		}()
-		return true, nil
-	}
-	m.intercept.Store(&first)
-	want := fmt.Sprintf("VALUE %s 0 1\nx\nEND\n", keys[0])
-	for _, key := range keys[1:] {
-		want += fmt.Sprintf("VALUE %s 0 %d\n%s\nEND\n", key, len(valueOf(key)), valueOf(key))
-	}
-	require.Equal(t, want, p.exchange("get "+strings.Join(keys, "\nget ")+"\n"))
-	require.Equal(t, int32(len(keys)), <-sent, "the batch, and each of the other requests")
 }

@@ -15,12 +15,6 @@ func plainRead(req *protocol.Request) bool {
 	return mereRead(req) && req.Verb != protocol.VerbLG && req.Verb != protocol.VerbLeaseGet
 }
 
-// missesFor reports whether the reply to a request that is not served for this reason is a miss. A get keeps its error
-// if a node is merely too busy, because the value exists. An mg is often part of a batch, which must not break.
-func missesFor(req *protocol.Request, why reason) bool {
-	return plainRead(req) && (why != overCapacity || req.Verb == protocol.VerbMG)
-}
-
 // appendMiss appends the reply to a plain read without a value.
 func appendMiss(dst []byte, req *protocol.Request) []byte {
 	if req.Verb == protocol.VerbMG {

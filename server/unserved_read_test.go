@@ -45,5 +45,5 @@ func TestBusyOwnerDoesNotBreakAMetaBatch(t *testing.T) {
 	p, key := dial(t, nodes[0].Server), keysOf("k", 1, 2, 1)[0]
 	busy := func(internode.Call) (bool, error) { return true, internode.ErrBusy }
 	m.intercept.Store(&busy)
-	require.Regexp(t, "^EN\nSERVER_ERROR unavailable: .*\n$", p.exchange(fmt.Sprintf("mg %[1]s v q\nmg %[1]s v\nget %[1]s\n", key)))
+	require.Equal(t, "EN\nEND\n", p.exchange(fmt.Sprintf("mg %[1]s v q\nmg %[1]s v\nget %[1]s\n", key)))
 }

@@ -52,7 +52,7 @@ func (w *ConnWriter) Flush(batch []byte) error {
 		w.append(batch)
 		batch = nil
 	}
-	for w.writing && len(w.ready) > w.maxHeld {
+	for w.writing && len(w.ready) > FullBatch {
 		w.drained.Wait()
 	}
 	if w.err != nil || w.writing || (len(batch) == 0 && len(w.ready) == 0) {
@@ -96,6 +96,7 @@ func (w *ConnWriter) put(batch []byte) error {
 		w.ready = nil
 	}
 	w.writing = false
+	w.wakeStreams()
 	w.drained.Broadcast()
 	return w.err
 }

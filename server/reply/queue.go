@@ -27,6 +27,7 @@ type Queue struct {
 	open        int // slots reserved and not written yet
 	held        int // bytes behind first
 	writing     bool
+	changed     *sync.Cond // see AwaitTurn; nil before its first call
 	dropped     bool
 	err         error // of the first write that failed; nothing is written after it
 }
@@ -101,40 +102,28 @@ func (q *Queue) append(batch []byte) {
 }
 
 // Fill completes a slot with a reply that the slot may keep. It never blocks.
-func (s *Slot) Fill(reply []byte) { s.fill(reply, true) }
+func (s *Slot) Fill(reply []byte) { s.fill(reply, true, true) }
 
 // FillCopy is Fill for a reply whose memory the caller uses again. It returns false if the
 // client has disconnected.
-func (s *Slot) FillCopy(reply []byte) bool { return s.fill(reply, false) }
+func (s *Slot) FillCopy(reply []byte) bool { return s.fill(reply, false, true) }
 
-func (s *Slot) fill(reply []byte, own bool) bool {
+func (s *Slot) fill(reply []byte, own, last bool) bool {
 	q := s.queue
 	q.mu.Lock()
 	if s.done { // its client has disconnected
 		q.mu.Unlock()
 		return false
 	}
-	if !own && s != q.first {
-		reply = append([]byte(nil), reply...)
+	if len(s.reply) == 0 && (own || s == q.first) {
+		s.reply = reply
+	} else {
+		s.reply = append(s.reply, reply...)
 	}
-	s.reply, s.done = reply, true
+	s.done = last
 	q.held += len(reply)
 	q.budget.Add(len(reply))
-	for q.first != nil && q.first.done {
-		f := q.first
-		q.ready = append(append(q.ready, f.reply...), f.behind...)
-		q.held -= len(f.reply) + len(f.behind)
-		q.first = f.next
-		q.open--
-		q.budget.Add(-SlotCost)
-		if f.Owner != nil {
-			f.Owner.Release()
-		}
-	}
-	if q.first == nil {
-		q.last = nil
-		q.outlet.Settled()
-	}
+	q.advance()
 	start := len(q.ready) > 0 && !q.writing && q.err == nil
 	if start {
 		q.writing = true
@@ -144,6 +133,28 @@ func (s *Slot) fill(reply []byte, own bool) bool {
 		q.outlet.Write()
 	}
 	return true
+}
+
+// advance makes the replies ready that nothing holds up any more.
+func (q *Queue) advance() {
+	q.wakeStreams()
+	for f := q.first; f != nil; f = q.first {
+		q.ready = append(q.ready, f.reply...)
+		q.held -= len(f.reply)
+		if f.reply = nil; !f.done {
+			return
+		}
+		q.ready = append(q.ready, f.behind...)
+		q.held -= len(f.behind)
+		q.first = f.next
+		q.open--
+		q.budget.Add(-SlotCost)
+		if f.Owner != nil {
+			f.Owner.Release()
+		}
+	}
+	q.last = nil
+	q.outlet.Settled()
 }
 
 // Crowded reports whether the queue has no room for a reply of n bytes.
@@ -178,6 +189,7 @@ func (q *Queue) Collect(batch []byte, blocked bool, spare func() []byte) (ready,
 	if !blocked {
 		ready = q.ready
 		q.ready, q.writing = nil, false
+		q.wakeStreams()
 		if q.first != nil {
 			q.ready = spare()
 		}
@@ -230,6 +242,7 @@ func (q *Queue) drop() {
 	q.budget.Add(-kept)
 	q.ready, q.held, q.open = nil, 0, 0
 	q.first, q.last, q.dropped = nil, nil, true
+	q.wakeStreams()
 	if q.err == nil {
 		q.err = net.ErrClosed
 	}

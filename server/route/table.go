@@ -80,3 +80,29 @@ func (t *Table) Route(id shard.ID) (Place, bool) {
 
 // RouteHash is Route for the shard of a key with this hash.
 func (t *Table) RouteHash(hash uint64) (Place, bool) { return t.Route(shard.OfHash(hash, t.shards)) }
+
+// View is one map, for routing many keys. The zero View is that of a node which is alone.
+type View struct{ routed *routedMap }
+
+// View returns the newest map.
+func (t *Table) View() View {
+	if p := t.newest.Load(); p != nil && len(p.shards.Nodes) > 1 {
+		return View{p}
+	}
+	return View{}
+}
+
+// Alone reports whether no key belongs to another node.
+func (v View) Alone() bool { return v.routed == nil }
+
+// Other returns the owner of a key if that is another node, and otherwise nil.
+func (v View) Other(key []byte) *shard.Node {
+	if v.routed == nil {
+		return nil
+	}
+	m := &v.routed.shards
+	if o := m.Owners[shard.Of(key, m.Shards)]; o != shard.NoOwner && o != v.routed.self {
+		return &m.Nodes[o]
+	}
+	return nil
+}

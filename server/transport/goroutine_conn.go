@@ -111,7 +111,6 @@ func (c *goroutineConn) execute(buf []byte) (used int, state State) {
 	for {
 		var b Batch
 		c.feedHandler(&b, buf[used:], c.out)
-		c.worker.Flush()
 		used += b.Used
 		c.out = b.Replies[:0]
 		if !reused(b.Replies) {
@@ -120,8 +119,10 @@ func (c *goroutineConn) execute(buf []byte) (used int, state State) {
 		if c.t.host.Session() != b.Session {
 			c.sessionEnded()
 			c.kill()
+			c.worker.Flush()
 			return used, Close
 		}
+		c.worker.Flush() // only now, because replies of this batch may leave with those of other nodes
 		if err := c.queue.Flush(b.Replies); err != nil {
 			c.failed(err)
 			return used, Close
