@@ -31,7 +31,11 @@ type Options struct {
 
 	Certificates func() []*x509.Certificate // of this node, then of its authorities; nil without TLS
 	DataDir      string                     // its free space is reported; empty without one
+	Profiles     http.Handler               // serves /debug/pprof/ to administrators; nil turns it off
 }
+
+// pathProfiles is where go tool pprof looks.
+const pathProfiles = "/debug/pprof/"
 
 // ErrHealthPort marks an error of New that concerns the health port.
 var ErrHealthPort = errors.New("cannot listen for health checks")
@@ -61,6 +65,12 @@ func New(o Options, srv *server.Server, cluster Cluster, log *slog.Logger) (_ *S
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	all := s.healthRoutes()
 	all.Handle("/", s.guard(s.routes()))
+	if o.Profiles == nil {
+		o.Profiles = s.json(func(*http.Request) (any, error) {
+			return nil, httpError{http.StatusNotFound, "profiles are off: start the node with --admin-profiles"}
+		})
+	}
+	all.Handle(pathProfiles, s.guard(o.Profiles))
 	if s.admin, err = o.Admin.open(all, log); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot listen for the admin interface: %w", err), s.Stop(context.Background()))
 	}

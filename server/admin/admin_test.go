@@ -271,6 +271,8 @@ func TestBadRequests(t *testing.T) {
 	}
 	var e api.Error
 	require.Equal(t, http.StatusNotFound, n.call("GET", "/api/v1/nothing", "", &e))
+	require.Equal(t, http.StatusNotFound, n.call("GET", "/debug/pprof/heap", "", &e))
+	require.Contains(t, e.Error, "--admin-profiles")
 }
 
 // A browser sends some requests of web pages without the server's consent. They must change nothing.

@@ -16,12 +16,12 @@ import (
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
-// audited reports whether a request changes something or reads keys. Of a watch, which polls, only the beginning counts.
+// audited reports whether a request changes something, reads keys or takes a profile. Of a watch, which polls, only the beginning counts.
 func audited(r *http.Request) bool {
 	if cursor := r.URL.Query().Get("cursor"); r.URL.Path == api.PathEvents {
 		return cursor == "" || cursor == api.CursorNow
 	}
-	return keyRoutes[r.URL.Path] != nil || r.Method != http.MethodGet
+	return keyRoutes[r.URL.Path] != nil || r.Method != http.MethodGet || strings.HasPrefix(r.URL.Path, pathProfiles)
 }
 
 // changesCluster reports whether a request changes more than some keys, and is not one that programs send all the time.

@@ -113,7 +113,7 @@ func TestExposedNode(t *testing.T) {
 	ca, health, audit := process.NewCA(t), process.ReserveAddr(t), filepath.Join(t.TempDir(), "audit")
 	requireStartError(t, process.Options{TLS: ca, Flags: []string{"--listen", "0.0.0.0:0", "--tls-mode", "accept"}}, "keep --insecure")
 	requireStartError(t, process.Options{Flags: []string{"--health", "0.0.0.0:0"}}, "--health-plaintext")
-	p := process.Start(t, process.Options{TLS: ca, Flags: []string{"--listen", "0.0.0.0:0", "--admin-login", "--health", health, "--audit-log", audit}})
+	p := process.Start(t, process.Options{TLS: ca, Flags: []string{"--listen", "0.0.0.0:0", "--admin-login", "--admin-profiles", "--health", health, "--audit-log", audit}})
 	ask := func(certificate, requests string, lines int) []string {
 		nc, err := tls.Dial("tcp", strings.Replace(p.Listen, "0.0.0.0", "127.0.0.1", 1), ca.Config(certificate))
 		require.NoError(t, err)
@@ -146,6 +146,12 @@ func TestExposedNode(t *testing.T) {
 		{ca.Node, "", admin + "status", "", 401},
 		{ca.Admin, "ann:wrong", admin + "status", "", 401},
 		{"", "ann:" + secret, admin + "status", "", 200},
+		{ca.Admin, "", p.URL("/debug/pprof/heap"), "", 200},
+		{ca.Admin, "", p.URL("/debug/pprof/profile?seconds=1"), "", 200},
+		{ca.Admin, "", p.URL("/debug/pprof/cmdline"), "", 404},
+		{ca.Admin, "", "https://" + health + "/debug/pprof/heap", "", 404},
+		{"", "", p.URL("/debug/pprof/heap"), "", 401},
+		{shop, "", p.URL("/debug/pprof/heap?key=shop:1"), "", 403},
 		{shop, "", admin + "leases?key=shop:1", "", 403},
 		{shop, "", admin + "keys?prefix=shop:", "", 200},
 		{shop, "", admin + "keys?prefix=shop", "", 403},

@@ -30,6 +30,7 @@ type Config struct {
 	UnixMode         fs.FileMode
 	Admin            string // host:port, or server.NoPort
 	AdminLogin       bool
+	AdminProfiles    bool
 	Health           string // host:port, or server.NoPort
 	HealthPlaintext  bool
 	Cluster          string // host:port

@@ -68,7 +68,7 @@ func TestFlagOverEnvironmentOverFile(t *testing.T) {
 func TestSources(t *testing.T) {
 	examples := map[string]string{
 		"node-id": "n7", "data-dir": "/d", "cluster-id": "c", "shards": "7", "session-ttl": "7s",
-		"listen": "[::1]:7", "admin": "localhost:7", "admin-login": "true", "health": "localhost:8", "health-plaintext": "true", "audit-log": "/a",
+		"listen": "[::1]:7", "admin": "localhost:7", "admin-login": "true", "admin-profiles": "true", "health": "localhost:8", "health-plaintext": "true", "audit-log": "/a",
 		"max-connections": "7", "stall-timeout": "7s",
 		"cluster": "[::1]:7", "join": "[::1]:8", "advertise": "h",
 		"unix-socket": "/s", "unix-mode": "0777", "auth-file": "/a", "idle-timeout": "7s", "requests-per-event": "7",
