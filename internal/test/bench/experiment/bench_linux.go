@@ -145,12 +145,15 @@ func (b *Bench) start(ctx context.Context, k *target.Kind, o target.Options) *ta
 func (b *Bench) startAll(ctx context.Context, n, size uint32) []*target.Server {
 	var all []*target.Server
 	for _, k := range b.Kinds {
-		s := b.start(ctx, k, target.Options{Memory: max(1024*mib, 2*int64(n)*(int64(size)+150))})
+		s := b.start(ctx, k, target.Options{Memory: roomFor(n, size)})
 		fill(s, load.Workload{Keys: n, Size: size})
 		all = append(all, s)
 	}
 	return all
 }
+
+// roomFor is a memory limit with which no server evicts any of n items.
+func roomFor(n, size uint32) int64 { return max(1024*mib, 2*int64(n)*(int64(size)+150)) }
 
 // fill stores every key of a workload once.
 func fill(s *target.Server, w load.Workload) load.Result {
@@ -198,9 +201,19 @@ func share(part, of time.Duration) float64 { return float64(part) / float64(of) 
 type entry struct {
 	label string
 	s     *target.Server
+	peers []*target.Server // the other nodes of its cluster
 	w     load.Workload
 	rate  float64 // requests a second of an open loop; 0: a closed loop
 	crowd crowd
+}
+
+// cpu is the processor time that the server and its peers have used.
+func (e entry) cpu() time.Duration {
+	used := must(e.s.CPU())
+	for _, s := range e.peers {
+		used += must(s.CPU())
+	}
+	return used
 }
 
 // crowd is a number of connections that do not behave.
@@ -233,7 +246,7 @@ func (b *Bench) sample(p *report.Point, e entry, d time.Duration) {
 	others := must(g.Annoy(e.s.Addr, e.crowd.habit, e.crowd.size, b.Scale.Items))
 	var from usage
 	var r load.Result
-	warmed := func() { from = b.usage(must(e.s.CPU())) }
+	warmed := func() { from = b.usage(e.cpu()) }
 	if e.rate > 0 {
 		r = must(g.RunOpen(e.rate, b.Scale.Warm, d, warmed))
 	} else {
@@ -241,7 +254,7 @@ func (b *Bench) sample(p *report.Point, e entry, d time.Duration) {
 		warmed()
 		r = must(g.Run(d))
 	}
-	to := b.usage(must(e.s.CPU()))
+	to := b.usage(e.cpu())
 	to.since(p, from)
 	p.Add(report.KeysPerSecond, float64(r.Keys)/r.Elapsed.Seconds())
 	p.Add(report.CPU, micros(to.server-from.server)/float64(r.Keys))

@@ -16,13 +16,13 @@ import (
 )
 
 // cluster starts three nodes on the server core. Their ids are their places.
-func (b *Bench) cluster(ctx context.Context, shards int, memory int64) (nodes []*target.Server) {
+func (b *Bench) cluster(ctx context.Context, k *target.Kind, shards int, memory int64) (nodes []*target.Server) {
 	for i := range 3 {
 		flags := []string{"--node-id", strconv.Itoa(i), "--shards", strconv.Itoa(shards)}
 		if i > 0 {
 			flags = append(flags, "--join", nodes[0].Peers)
 		}
-		nodes = append(nodes, b.start(ctx, b.Kinds[0], target.Options{Memory: memory, Notes: true, Core: b.Cores.Server, Flags: flags}))
+		nodes = append(nodes, b.start(ctx, k, target.Options{Memory: memory, Notes: true, Core: b.Cores.Server, Flags: flags}))
 	}
 	for _, s := range nodes {
 		awaitReady(ctx, s)
@@ -45,8 +45,8 @@ func awaitBalance(ctx context.Context, s *target.Server, shards int) {
 
 // rolling restarts three nodes in turn, as docs/operate/maintenance.md says, while keys are read and written.
 func rolling(ctx context.Context, b *Bench) {
-	const shards = 1024
-	nodes := b.cluster(ctx, shards, 3*b.Scale.NodeBytes)
+	shards := b.Scale.Shards
+	nodes := b.cluster(ctx, b.Kinds[0], shards, 3*b.Scale.NodeBytes)
 	keys := uint32(3*b.Scale.NodeBytes/rowSize) / batchReads * batchReads
 	fill(nodes[0], load.Workload{Keys: keys, Size: rowSize})
 	l := startSteady(nodes[2], keys)
@@ -98,7 +98,7 @@ func leastSum(counts []int, n int) (least int) {
 // both places are balanced, so nothing else moves.
 func move(ctx context.Context, b *Bench) {
 	const shards, rate = 4, 10_000
-	nodes := b.cluster(ctx, shards, 2*shards*b.Scale.NodeBytes)
+	nodes := b.cluster(ctx, b.Kinds[0], shards, 2*shards*b.Scale.NodeBytes)
 	owner := func(id int) int {
 		var all api.Owners
 		ok(nodes[0].Admin(ctx, api.PathOwners, nil, &all))

@@ -27,7 +27,7 @@ func tiny() Scale {
 		return load.Request{Key: rank, Size: 32_000}
 	}}
 	return Scale{
-		Items: 500, ValueSize: 100, Rounds: 1, Warm: time.Millisecond, Measure: 5 * time.Millisecond,
+		Items: 500, ValueSize: 100, Shards: 4, Rounds: 1, Warm: time.Millisecond, Measure: 5 * time.Millisecond,
 		CurveRounds: 1, CurveMeasure: 5 * time.Millisecond,
 		Conns: []int{2}, Depths: []int{4}, Sizes: []uint32{3000}, Mixes: []float64{0.5},
 		Loads: []float64{0.5}, Own: []float64{0.5}, Open: 20 * time.Millisecond,
@@ -82,7 +82,7 @@ func TestEveryExperimentRuns(t *testing.T) {
 }
 
 // complete runs an experiment and checks that its results are numbers that can be stored;
-// nil if there is no database for it, or if it takes seconds at any scale, to fill a disk or to form a cluster.
+// nil if there is no database for it, or if it takes seconds at any scale, to fill a disk or to move values between nodes.
 func complete(t *testing.T, b *Bench, e Experiment) *report.Run {
 	if slices.Contains([]string{report.TierOn, report.DiskHits, report.Tenfold, report.Restart, report.Rolling, report.Move}, e.Name) {
 		return nil

@@ -6,6 +6,7 @@ import "time"
 type Scale struct {
 	Items         uint32 // in each server, where their number is not what is asked
 	ValueSize     uint32
+	Shards        int // of a cluster
 	Rounds        int
 	Warm, Measure time.Duration
 
@@ -54,7 +55,7 @@ const mib = 1 << 20
 // Quick is for a look: some minutes.
 func Quick() Scale {
 	return Scale{
-		Items: 200_000, ValueSize: 100, Rounds: 3, Warm: 100 * time.Millisecond, Measure: 250 * time.Millisecond,
+		Items: 200_000, ValueSize: 100, Shards: 1024, Rounds: 3, Warm: 100 * time.Millisecond, Measure: 250 * time.Millisecond,
 		CurveRounds: 1, CurveMeasure: 300 * time.Millisecond,
 		Conns: []int{1, 50, 1000}, Depths: []int{1, 8, 64}, Sizes: []uint32{10, 1024, 65536}, Mixes: []float64{0, 0.1, 1},
 		Loads: []float64{0.5, 0.8}, Own: []float64{0.5}, Open: 500 * time.Millisecond, Surge: 2 * time.Second,
@@ -73,7 +74,7 @@ func Quick() Scale {
 // Full is for the page: some 45 minutes on two cores.
 func Full() Scale {
 	return Scale{
-		Items: 1_000_000, ValueSize: 100, Rounds: 5, Warm: 200 * time.Millisecond, Measure: time.Second,
+		Items: 1_000_000, ValueSize: 100, Shards: 1024, Rounds: 5, Warm: 200 * time.Millisecond, Measure: time.Second,
 		CurveRounds: 3, CurveMeasure: 500 * time.Millisecond,
 		Conns: []int{1, 5, 20, 50, 100, 200, 500, 1000}, Depths: []int{1, 2, 4, 8, 16, 32, 64},
 		Sizes: []uint32{10, 100, 1024, 4096, 16384, 65536}, Mixes: []float64{0, 0.05, 0.1, 0.5, 1},

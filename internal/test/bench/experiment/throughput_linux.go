@@ -40,35 +40,49 @@ func (b *Bench) with(w load.Workload) load.Workload {
 	return w
 }
 
-// headline measures the figures that have goals.
+// headline measures the main table. All figures of a row come from the same rounds: those of each server alone, of a cluster
+// of each leasecached, and of the variants of a get.
 func headline(ctx context.Context, b *Bench) {
-	servers := b.startAll(ctx, b.Scale.Items, b.Scale.ValueSize)
-	leases := func(depth int) (out []entry) {
-		for _, s := range servers {
-			if s.Family == target.Leasecached {
-				for _, d := range []load.Dialect{load.Classic, load.Lease} {
-					out = append(out, entry{label: s.Name + " " + d.String(), s: s, w: b.with(load.Workload{Conns: 50, Depth: depth, Dialect: d})})
-				}
-			}
+	stored := b.with(load.Workload{})
+	memory := roomFor(stored.Keys, stored.Size)
+	servers := b.startAll(ctx, stored.Keys, stored.Size)
+	own := servers[0]
+	epoll := b.start(ctx, own.Kind, target.Options{Memory: memory, Flags: []string{"--io", "epoll"}})
+	fill(epoll, stored)
+	var clusters [][]*target.Server
+	for _, k := range b.Kinds {
+		if k.Family == target.Leasecached {
+			nodes := b.cluster(ctx, k, b.Scale.Shards, memory)
+			fill(nodes[0], stored)
+			clusters = append(clusters, nodes)
 		}
-		return out
 	}
 	for _, c := range []struct {
-		name    string
-		entries []entry
+		name     string
+		w        load.Workload
+		variants bool
 	}{
-		{report.Get50, b.on(servers, load.Workload{Conns: 50})},
-		{report.Get1000, b.on(servers, load.Workload{Conns: 1000})},
-		{report.Pipelined, b.on(servers, load.Workload{Conns: 50, Depth: 16})},
-		{report.Multiget, b.on(servers, load.Workload{Conns: 50, Multi: 32})},
-		{report.MetaPiped, b.on(servers, load.Workload{Conns: 50, Depth: 16, Dialect: load.Meta})},
-		{report.Lease50, leases(1)},
-		{report.LeasePipe, leases(16)},
+		{report.Get50, load.Workload{Conns: 50}, true},
+		{report.Get1000, load.Workload{Conns: 1000}, false},
+		{report.Pipelined, load.Workload{Conns: 50, Depth: 16}, true},
+		{report.Multiget, load.Workload{Conns: 50, Multi: 32}, false},
+		{report.MetaPiped, load.Workload{Conns: 50, Depth: 16, Dialect: load.Meta}, false},
 		// The sets come last, as they change the values.
-		{report.Set50, b.on(servers, load.Workload{Conns: 50, Sets: 1})},
-		{report.SetPiped, b.on(servers, load.Workload{Conns: 50, Depth: 16, Sets: 1})},
+		{report.Set50, load.Workload{Conns: 50, Sets: 1}, false},
+		{report.SetPiped, load.Workload{Conns: 50, Depth: 16, Sets: 1}, false},
 	} {
-		b.rounds(ctx, c.name, 0, b.Scale.Rounds, b.Scale.Measure, c.entries)
+		entries, w := b.on(servers, c.w), b.with(c.w)
+		for _, nodes := range clusters {
+			entries = append(entries, entry{label: nodes[0].Name + ", " + report.ThreeNodes, s: nodes[0], peers: nodes[1:], w: w})
+		}
+		if c.variants {
+			leases := w
+			leases.Dialect = load.Lease
+			entries = append(entries,
+				entry{label: own.Name + ", " + report.NoRing, s: epoll, w: w},
+				entry{label: own.Name + ", " + report.WithLease, s: own, w: leases})
+		}
+		b.rounds(ctx, c.name, 0, b.Scale.Rounds, b.Scale.Measure, entries)
 	}
 }
 

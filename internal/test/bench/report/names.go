@@ -99,6 +99,10 @@ const (
 	Lease50   = "lg beside get, 50 connections"
 	LeasePipe = "lg beside get, 16 pipelined"
 
+	ThreeNodes = "three nodes"
+	NoRing     = "without io_uring"
+	WithLease  = "lg"
+
 	ByConns = "connections"
 	ByDepth = "pipeline depth"
 	BySize  = "value size"

@@ -59,6 +59,9 @@ func Find(f Family, command string) (*Kind, error) {
 	}
 	k := &Kind{Family: f, Path: path, Version: version.FindString(string(out)), Flags: words[1:]}
 	k.Name = string(f)
+	if strings.HasPrefix(string(out), "Valkey") { // it has the flags and the protocol of Redis
+		k.Name = "Valkey"
+	}
 	if f != Leasecached {
 		k.Name += " " + k.Version
 	}

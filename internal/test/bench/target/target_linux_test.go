@@ -100,6 +100,16 @@ func TestFindAcceptsABlankInThePath(t *testing.T) {
 	require.Empty(t, k.Flags)
 }
 
+func TestValkeyHasItsOwnName(t *testing.T) {
+	for says, name := range map[string]string{"Valkey server v=9.1.0": "Valkey 9.1.0", "Redis server v=7.0.15": "redis 7.0.15"} {
+		path := t.TempDir() + "/redis-server"
+		require.NoError(t, os.WriteFile(path, []byte("#!/bin/sh\necho "+says+" malloc=jemalloc-5.3.0\n"), 0o755))
+		k, err := Find(Redis, path)
+		require.NoError(t, err)
+		require.Equal(t, name, k.Name)
+	}
+}
+
 func TestProgramThatIsNoServer(t *testing.T) {
 	_, err := Find(Memcached, "/does/not/exist -v")
 	require.Error(t, err)
