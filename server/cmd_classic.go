@@ -78,7 +78,7 @@ func (e *executor) prefetchOwn(keys [][]byte) {
 	var list [owner.PrefetchKeys][]byte
 	own := list[:0]
 	for _, key := range keys {
-		if e.routes.Other(key) == nil {
+		if e.routes.Other(shard.Hash(key)) == nil {
 			own = append(own, key)
 		}
 	}

@@ -305,7 +305,7 @@ func (e *executor) prefetch(buf []byte) (looked int) {
 			break
 		}
 		looked += n
-		if len(key) > 0 && e.routes.Other(key) == nil {
+		if len(key) > 0 && (e.routes.Alone() || e.routes.Other(shard.Hash(key)) == nil) {
 			keys = append(keys, key)
 		}
 	}

@@ -234,7 +234,7 @@ func (c *peerConn) execute(e *executor, payload []byte) (whole, ok bool) {
 	e.at, e.waiting, e.next, e.resume = c.at, 0, 0, false
 	*e.peerResult = peerResult{}
 	e.watched.kinds = c.srv.watchers.wanted()
-	for done := 0; ; done++ {
+	for done, ahead := 0, 0; ; done++ {
 		n, status := e.parser.Next(payload)
 		req := e.parser.Request()
 		if status == protocol.Bad && done == 0 && req.Err.Cause == protocol.CauseTooLarge { // the other node has a higher limit
@@ -248,11 +248,14 @@ func (c *peerConn) execute(e *executor, payload []byte) (whole, ok bool) {
 			e.parser = protocol.Parser{Limits: c.srv.limits}
 			return false, false
 		}
+		if !alone && ahead <= 0 {
+			ahead = e.prefetch(payload)
+		}
 		e.batch, e.raw = payload, span{0, n}
 		for whole = e.executeNext(req); e.staged != nil; { // this connection has its own goroutine
 			whole = e.executeAgain(req)
 		}
-		payload = payload[n:]
+		payload, ahead = payload[n:], ahead-n
 		switch {
 		case alone:
 		case e.peerResult.moved:

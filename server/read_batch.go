@@ -84,9 +84,10 @@ func reusable(b []byte) []byte {
 
 // readElsewhere leaves a gap for a key of a plain read if the map gives it to another node.
 func (e *executor) readElsewhere(req *protocol.Request, key []byte) bool {
-	node := e.routes.Other(key)
+	hash := shard.Hash(key)
+	node := e.routes.Other(hash)
 	if node != nil {
-		e.leaveGap(req, key, node.ID)
+		e.leaveGap(req, key, hash, node.ID)
 	}
 	return node != nil
 }
@@ -95,13 +96,13 @@ func (e *executor) readElsewhere(req *protocol.Request, key []byte) bool {
 func (e *executor) readLater(req *protocol.Request, key []byte, err error) bool {
 	later := e.peerResult == nil && plainRead(req) && e.srv.notOwner(err) && e.srv.cfg.Peers != nil && e.srv.routes.Map() != nil
 	if later {
-		e.leaveGap(req, key, "")
+		e.leaveGap(req, key, shard.Hash(key), "")
 	}
 	return later
 }
 
 // leaveGap adds a key to the open batch, or begins one. node is empty if the owner has to be looked for.
-func (e *executor) leaveGap(req *protocol.Request, key []byte, node string) {
+func (e *executor) leaveGap(req *protocol.Request, key []byte, hash uint64, node string) {
 	b := e.readBatch
 	if b == nil {
 		b = readBatches.Get().(*readBatch)
@@ -115,7 +116,7 @@ func (e *executor) leaveGap(req *protocol.Request, key []byte, node string) {
 		e.timing.weight += b.timing.weight
 		b.timing = e.takeTiming()
 	}
-	b.outstanding.reads.add(shard.Hash(key))
+	b.outstanding.reads.add(hash)
 	g, c := gap{at: len(e.out), verb: req.Verb, ask: key}, b.callTo(node, req.Verb)
 	if req.Verb == protocol.VerbMG {
 		g.quiet, g.ask = req.Echo.Quiet, e.batch[e.raw.from:e.raw.to]

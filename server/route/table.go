@@ -95,13 +95,10 @@ func (t *Table) View() View {
 // Alone reports whether no key belongs to another node.
 func (v View) Alone() bool { return v.routed == nil }
 
-// Other returns the owner of a key if that is another node, and otherwise nil.
-func (v View) Other(key []byte) *shard.Node {
-	if v.routed == nil {
-		return nil
-	}
+// Other returns the owner of the key with a hash if that is another node, and otherwise nil. The view must not be Alone.
+func (v View) Other(hash uint64) *shard.Node {
 	m := &v.routed.shards
-	if o := m.Owners[shard.Of(key, m.Shards)]; o != shard.NoOwner && o != v.routed.self {
+	if o := m.Owners[shard.OfHash(hash, m.Shards)]; o != shard.NoOwner && o != v.routed.self {
 		return &m.Nodes[o]
 	}
 	return nil
