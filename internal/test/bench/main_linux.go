@@ -1,6 +1,6 @@
-// Command bench measures leasecached beside memcached and Redis with one load generator, and what it
+// Command bench measures leasecached beside memcached and Valkey or Redis with one load generator, and what it
 // costs to keep the cache right in front of PostgreSQL. One processor core is for the load, another one
-// for the server. It writes docs/reference/benchmarks.md, its charts, and the figures behind them.
+// for the server. It writes docs/reference/benchmarks.md, the results behind it, and the README's figures.
 //
 // It runs on Linux. `make bench` runs everything; -help lists the options.
 package main
@@ -30,6 +30,9 @@ import (
 // limit ends a run that hangs; a full one takes less.
 const limit = time.Hour
 
+// published is the directory of the page whose figures the README repeats.
+const published = "docs/reference"
+
 func main() {
 	if err := run(os.Args[1:], os.Stderr); err != nil && !errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(os.Stderr, "bench:", err)
@@ -50,12 +53,14 @@ func parse(args []string, log io.Writer) (*options, error) {
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	fs.SetOutput(log)
 	fs.Usage = func() {
-		fmt.Fprint(log, `Measures leasecached beside memcached and Redis, and in front of PostgreSQL, and writes docs/reference/benchmarks.md.
+		fmt.Fprint(log, `Measures leasecached beside memcached and Valkey or Redis, and in front of PostgreSQL, and writes
+docs/reference/benchmarks.md.
 
   make bench               everything, in some 45 minutes
   make bench BENCH=quick   everything in short, in some minutes; written to bin/bench
 
 MEMCACHED and REDIS name the rivals to compare with, several with commas; without them, it is the installed ones.
+REDIS may name valkey-server.
 
 `)
 		fs.PrintDefaults()
@@ -73,7 +78,7 @@ MEMCACHED and REDIS name the rivals to compare with, several with commas; withou
 		return nil, fmt.Errorf("-mode %s: it is full or quick", o.mode)
 	}
 	o.scale = scales[o.mode]()
-	o.out = cmp.Or(o.out, map[string]string{"full": "docs/reference", "quick": "bin/bench"}[o.mode])
+	o.out = cmp.Or(o.out, map[string]string{"full": published, "quick": "bin/bench"}[o.mode])
 	for name := range strings.SplitSeq(o.only, ",") {
 		if !slices.Contains(report.Order(), name) {
 			return nil, fmt.Errorf("-run %s: no such experiment; the experiments are %s", name, strings.Join(report.Order(), ", "))
@@ -84,13 +89,21 @@ MEMCACHED and REDIS name the rivals to compare with, several with commas; withou
 
 func (o *options) logf(format string, args ...any) { fmt.Fprintf(o.log, format+"\n", args...) }
 
+// write writes the page from the stored results, and with the published page also the README's figures.
+func (o *options) write() error {
+	if err := report.Render(o.out); err != nil || filepath.Clean(o.out) != published {
+		return err
+	}
+	return report.RenderReadme(o.out, "README.md")
+}
+
 func run(args []string, log io.Writer) error {
 	o, err := parse(args, log)
 	if err != nil {
 		return err
 	}
 	if o.render {
-		return report.Render(o.out)
+		return o.write()
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -190,7 +203,7 @@ func (o *options) measure(ctx context.Context, b *experiment.Bench, missing []st
 		for _, k := range kinds {
 			r.Servers = append(r.Servers, report.Server{Name: k.Name, Family: string(k.Family), Version: k.Version})
 		}
-		if err := errors.Join(r.Write(dir), report.Render(o.out)); err != nil {
+		if err := errors.Join(r.Write(dir), o.write()); err != nil {
 			return err
 		}
 	}

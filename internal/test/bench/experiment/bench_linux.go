@@ -39,7 +39,6 @@ type Experiment struct {
 // All are the experiments, in the order of the page.
 var All = []Experiment{
 	{report.Headline, false, headline},
-	{report.Curves, false, curves},
 	{report.Latency, false, latency},
 	{report.HotKey, false, hotKey},
 	{report.Crowds, false, crowds},

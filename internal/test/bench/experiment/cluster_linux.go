@@ -43,7 +43,9 @@ func awaitBalance(ctx context.Context, s *target.Server, shards int) {
 	})
 }
 
-// rolling restarts three nodes in turn, as docs/operate/maintenance.md says, while keys are read and written.
+// rolling restarts three nodes in turn, as docs/operate/maintenance.md says, while keys are read and written. The next node
+// stops as soon as the previous one is ready, and the client always uses a node that is not stopping. An error or a delay of one
+// second counts as a miss for all reads of a batch.
 func rolling(ctx context.Context, b *Bench) {
 	shards := b.Scale.Shards
 	nodes := b.cluster(ctx, b.Kinds[0], shards, 3*b.Scale.NodeBytes)
@@ -95,7 +97,8 @@ func leastSum(counts []int, n int) (least int) {
 }
 
 // move sends a shard away from a node and back, while another shard of that node is read. With four shards on three nodes
-// both places are balanced, so nothing else moves.
+// both places are balanced, so nothing else moves. The time counts from the command until the shard has its new owner. The other
+// two nodes share the load core with the generator, which sleeps between requests, and has real-time priority if it runs as root.
 func move(ctx context.Context, b *Bench) {
 	const shards, rate = 4, 10_000
 	nodes := b.cluster(ctx, b.Kinds[0], shards, 2*shards*b.Scale.NodeBytes)

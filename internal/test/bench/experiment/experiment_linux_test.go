@@ -28,8 +28,7 @@ func tiny() Scale {
 	}}
 	return Scale{
 		Items: 500, ValueSize: 100, Shards: 4, Rounds: 1, Warm: time.Millisecond, Measure: 5 * time.Millisecond,
-		CurveRounds: 1, CurveMeasure: 5 * time.Millisecond,
-		Conns: []int{2}, Depths: []int{4}, Sizes: []uint32{3000}, Mixes: []float64{0.5},
+		FewRounds: 1, ShortMeasure: 5 * time.Millisecond,
 		Loads: []float64{0.5}, Own: []float64{0.5}, Open: 20 * time.Millisecond,
 		CrowdPart: 100, MemoryItems: 2000, MemoryBytes: mib, MemorySizes: []uint32{100},
 		FullItems: []uint32{10_000}, ShiftLimit: 16 * mib, ShiftSizes: []uint32{10_000, 30_000}, Held: []int64{mib},

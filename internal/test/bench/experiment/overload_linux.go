@@ -36,7 +36,8 @@ func overload(ctx context.Context, b *Bench) {
 	}
 }
 
-// overloadRound measures the capacity of a server that only queues, and then the goodput of one that rejects.
+// overloadRound measures the capacity of a server that only queues, and then the goodput of one that rejects. The capacity is
+// the higher of two rates of values: with 64 requests in flight on each of 32 connections, and with an unlimited number.
 func (b *Bench) overloadRound(p *report.Point, w load.Workload, rejects, queues *target.Server) {
 	surge := load.Surge{Workload: w, Deadline: 250 * time.Millisecond, Warm: b.Scale.Warm, Measure: b.Scale.Measure}
 	var from usage

@@ -26,10 +26,10 @@ type requests struct {
 	random *rand.Rand
 }
 
-// docs/reference/benchmarks.md describes the demands.
 var (
 	zipf09 = demand{"Zipf 0.9", 0.9, nil}
 
+	// Eight times during the run, a job reads rarely used keys in order.
 	scans = demand{"scans", 0.9, func(g *requests, i int, rank uint32) load.Request {
 		if at := uint32(i % (g.n / 8)); at%2 == 1 && at/2 < g.keys/16 {
 			rank = g.keys + at/2
@@ -37,6 +37,7 @@ var (
 		return load.Request{Key: rank, Size: usualSize}
 	}}
 
+	// 40 % of the requests are for keys that are requested only once.
 	oneHitWonders = demand{"one-hit wonders", 1.0, func(g *requests, i int, rank uint32) load.Request {
 		if g.random.Float64() < 0.4 {
 			rank = g.keys + uint32(i)
@@ -44,16 +45,19 @@ var (
 		return load.Request{Key: rank, Size: usualSize}
 	}}
 
+	// Different keys are popular in each tenth of the run.
 	popularityShifts = demand{"popularity shifts", 1.0, func(g *requests, i int, rank uint32) load.Request {
 		phase := uint32(i * 10 / g.n)
 		return load.Request{Key: (rank + phase*(g.keys/10)) % g.keys, Size: usualSize}
 	}}
 
+	// Value sizes are log-normal, with a median of 200 bytes.
 	sizesMixed = demand{"sizes mixed", 0.9, func(_ *requests, _ int, rank uint32) load.Request {
 		size := 200 * math.Exp(1.2*rand.New(rand.NewPCG(uint64(rank), 0)).NormFloat64())
 		return load.Request{Key: rank, Size: uint32(min(max(size, 10), 16<<10))}
 	}}
 
+	// Value sizes change from 64–128 bytes to 600–1200, and then to 200–400.
 	sizesShift = demand{"sizes shift", 0.9, func(g *requests, i int, rank uint32) load.Request {
 		set := uint32(min(max(3*float64(i)/float64(g.n)-1+g.random.Float64(), 0), 2))
 		least := [...]uint32{64, 600, 200}[set]

@@ -10,13 +10,9 @@ type Scale struct {
 	Rounds        int
 	Warm, Measure time.Duration
 
-	// Curves take many points, and so fewer rounds each.
-	CurveRounds  int
-	CurveMeasure time.Duration
-	Conns        []int
-	Depths       []int
-	Sizes        []uint32
-	Mixes        []float64 // shares of sets
+	// For measurements that need fewer rounds, or shorter ones.
+	FewRounds    int
+	ShortMeasure time.Duration
 
 	Loads []float64 // shares of the lowest peak, the same for all
 	Own   []float64 // shares of each server's own peak
@@ -38,7 +34,7 @@ type Scale struct {
 	RSSLength int    // requests for them
 	Demands   []demand
 
-	TierRounds   int   // of CurveMeasure each; many, as the difference is small
+	TierRounds   int   // of ShortMeasure each; many, as the difference is small
 	TierMemory   int64 // of a server with ten times as much data
 	RestartBytes int64 // on disk
 	NodeBytes    int64 // of values in each node of a cluster, and in a shard that moves
@@ -56,8 +52,7 @@ const mib = 1 << 20
 func Quick() Scale {
 	return Scale{
 		Items: 200_000, ValueSize: 100, Shards: 1024, Rounds: 3, Warm: 100 * time.Millisecond, Measure: 250 * time.Millisecond,
-		CurveRounds: 1, CurveMeasure: 300 * time.Millisecond,
-		Conns: []int{1, 50, 1000}, Depths: []int{1, 8, 64}, Sizes: []uint32{10, 1024, 65536}, Mixes: []float64{0, 0.1, 1},
+		FewRounds: 1, ShortMeasure: 300 * time.Millisecond,
 		Loads: []float64{0.5, 0.8}, Own: []float64{0.5}, Open: 500 * time.Millisecond, Surge: 2 * time.Second,
 		CrowdPart:   1,
 		MemoryItems: 200_000, MemoryBytes: 128 * mib, MemorySizes: []uint32{10, 100, 1000},
@@ -75,9 +70,7 @@ func Quick() Scale {
 func Full() Scale {
 	return Scale{
 		Items: 1_000_000, ValueSize: 100, Shards: 1024, Rounds: 5, Warm: 200 * time.Millisecond, Measure: time.Second,
-		CurveRounds: 3, CurveMeasure: 500 * time.Millisecond,
-		Conns: []int{1, 5, 20, 50, 100, 200, 500, 1000}, Depths: []int{1, 2, 4, 8, 16, 32, 64},
-		Sizes: []uint32{10, 100, 1024, 4096, 16384, 65536}, Mixes: []float64{0, 0.05, 0.1, 0.5, 1},
+		FewRounds: 3, ShortMeasure: 500 * time.Millisecond,
 		Loads: []float64{0.2, 0.5, 0.65, 0.8, 0.9}, Own: []float64{0.5, 0.8}, Open: 3 * time.Second, Surge: 2 * time.Second,
 		CrowdPart:   1,
 		MemoryItems: 1_000_000, MemoryBytes: 1024 * mib, MemorySizes: []uint32{10, 30, 100, 300, 1000, 4000, 16000, 64000},

@@ -86,29 +86,6 @@ func headline(ctx context.Context, b *Bench) {
 	}
 }
 
-// curves changes one property of the load at a time.
-func curves(ctx context.Context, b *Bench) {
-	servers := b.startAll(ctx, b.Scale.Items, b.Scale.ValueSize)
-	along := func(name string, x float64, w load.Workload) {
-		b.rounds(ctx, name, x, b.Scale.CurveRounds, b.Scale.CurveMeasure, b.on(servers, w))
-	}
-	for _, n := range b.Scale.Conns {
-		along(report.ByConns, float64(n), load.Workload{Conns: n})
-	}
-	for _, n := range b.Scale.Depths {
-		along(report.ByDepth, float64(n), load.Workload{Conns: 50, Depth: n})
-	}
-	for _, share := range b.Scale.Mixes {
-		along(report.ByMix, share, load.Workload{Conns: 50, Sets: share})
-	}
-	for _, size := range b.Scale.Sizes {
-		ok(b.end()) // new servers: another experiment shows the effect of a change of sizes
-		keys := min(b.Scale.Items, uint32(256*mib/int64(size)))
-		servers = b.startAll(ctx, keys, size)
-		along(report.BySize, float64(size), load.Workload{Conns: 50, Keys: keys, Size: size})
-	}
-}
-
 // latency measures percentiles in an open loop, at shares of the lowest peak and of each server's own.
 func latency(ctx context.Context, b *Bench) {
 	servers := b.startAll(ctx, b.Scale.Items, b.Scale.ValueSize)

@@ -57,7 +57,7 @@ func tierOn(ctx context.Context, b *Bench) {
 	}
 	for i, name := range []string{report.Get50, report.Pipelined} {
 		w := b.with(load.Workload{Conns: 50, Depth: 16 * i})
-		points := b.rounds(ctx, name, 0, b.Scale.TierRounds, b.Scale.CurveMeasure,
+		points := b.rounds(ctx, name, 0, b.Scale.TierRounds, b.Scale.ShortMeasure,
 			[]entry{{label: report.NoTier, s: off, w: w}, {label: report.WithTier, s: on, w: w}})
 		points[1].Add(report.OnDisk, float64(must(on.OnDisk())))
 	}
@@ -110,7 +110,9 @@ func (b *Bench) connect(s *target.Server, w load.Workload) *load.Generator {
 	return g
 }
 
-// tenfold measures the hit ratio with ten times as much data as memory.
+// tenfold measures the hit ratio with ten times as much data as memory. A client sends a get, and a set after a miss. It
+// first requests each key once, and then sends as many requests by Zipf's law, of which the last three quarters count. The disk
+// has room for twice the data, so the best hit ratio is 100 %. Resident memory is the largest of all samples.
 func tenfold(ctx context.Context, b *Bench) {
 	memory := b.Scale.TierMemory
 	keys := uint32(10 * memory / rowSize)
@@ -151,7 +153,9 @@ func tenfold(ctx context.Context, b *Bench) {
 	measure(b.Kinds[0], report.NoTier, 0)
 }
 
-// restart measures how soon a node with much on disk serves again.
+// restart measures how soon a node with much on disk serves again. The time counts from the start of the process: until the
+// first hit after a clean stop, with no file in the page cache, and until the first miss after a kill. The hit ratios come from
+// samples of 5000 keys.
 func restart(ctx context.Context, b *Bench) {
 	bytes := b.Scale.RestartBytes
 	s := b.start(ctx, b.Kinds[0], target.Options{Memory: bytes / 10, Disk: bytes / 5 * 6, Notes: true, Core: b.Cores.Server})
@@ -194,7 +198,7 @@ func restart(ctx context.Context, b *Bench) {
 		}
 		b.add(p)
 	}
-	measure(report.CleanStop, syscall.SIGTERM, b.Scale.CurveRounds)
+	measure(report.CleanStop, syscall.SIGTERM, b.Scale.FewRounds)
 	measure(report.Killed, syscall.SIGKILL, 1)
 }
 

@@ -40,7 +40,7 @@ func tlsCost(ctx context.Context, b *Bench) {
 			add(k.Name+", "+report.WithTLS, k, flags, load.Workload{Conns: 50, TLS: config})
 		}
 	}
-	b.rounds(ctx, report.Get50, 0, b.Scale.CurveRounds, b.Scale.CurveMeasure, entries)
+	b.rounds(ctx, report.Get50, 0, b.Scale.FewRounds, b.Scale.ShortMeasure, entries)
 	for i := range entries {
 		entries[i].w.Depth = 16
 	}

@@ -62,6 +62,22 @@ func percent(v float64, digits int) string {
 	return number(100*v, digits) + " %"
 }
 
+// between writes the smallest and the largest of some figures, or one if they read the same.
+func between(values []float64, format func(float64) string) string {
+	s := spreadOf(values)
+	low, high := format(s.low), format(s.high)
+	if low == high {
+		return low
+	}
+	return low + " to " + high
+}
+
+func wholePercent(v float64) string { return percent(v, 0) }
+
+func seconds(micros float64) string { return number(micros/1e6, 2) + " s" }
+
+func millis(micros float64) string { return number(micros/1e3, 1) + " ms" }
+
 // thousands writes a large count: 1500 is 1.5k.
 func thousands(v float64) string { return scaled(v, 1000, "", "k", "M", "G") }
 

@@ -3,7 +3,6 @@ package report
 // The experiments, in the order of the page.
 const (
 	Headline = "headline"
-	Curves   = "curves"
 	Latency  = "latency"
 	HotKey   = "hotkey"
 	Crowds   = "crowds"
@@ -96,17 +95,10 @@ const (
 	Set50     = "set, 50 connections"
 	SetPiped  = "set, 16 pipelined"
 	MetaPiped = "mg, 16 pipelined"
-	Lease50   = "lg beside get, 50 connections"
-	LeasePipe = "lg beside get, 16 pipelined"
 
 	ThreeNodes = "three nodes"
 	NoRing     = "without io_uring"
 	WithLease  = "lg"
-
-	ByConns = "connections"
-	ByDepth = "pipeline depth"
-	BySize  = "value size"
-	ByMix   = "share of sets"
 
 	Peak     = "peak"
 	OwnLoad  = "share of its own peak"

@@ -1,9 +1,6 @@
 package report
 
 import (
-	"encoding/xml"
-	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -66,11 +63,11 @@ func everything() []*Run {
 		hot.Points = append(hot.Points, point(HotKey, 0, s.Name+", "+OneKey, 1), point(HotKey, 0, s.Name+", "+ManyKeys, 2))
 		crowd.Points = append(crowd.Points, point("10 × idle", 0, s.Name+", "+NoCrowd, 1))
 	}
-	for _, c := range []string{Lease50, LeasePipe} {
-		head.Points = append(head.Points, point(c, 0, "leasecached get", 1), point(c, 0, "leasecached lg", 1))
+	for name, times := range map[string]float64{ThreeNodes: 2.5, NoRing: 1.5, WithLease: 1.1} {
+		head.Points = append(head.Points, point(Get50, 0, "leasecached, "+name, times))
 	}
 	written, stormy, dead := made(Updates, nil, nil), made(Storm, nil, nil), made(Deaths, nil, nil)
-	for i, way := range ways {
+	for i, way := range []string{Bare, AtLease, AtIntent} {
 		written.Points = append(written.Points, point(AnyRow, 1, way, float64(4-i)), point(AnyRow, 8, way, float64(4-i)))
 	}
 	for _, name := range []string{NoWriters, AtLease, AtIntent} {
@@ -85,7 +82,6 @@ func everything() []*Run {
 	secure.Points = append(secure.Points, point(Pipelined, 0, "leasecached, "+WithTLS, 1.6))
 	return []*Run{
 		head,
-		made(Curves, []string{ByConns, ByDepth, BySize, ByMix}, []float64{0.5, 16, 65536}),
 		made(Latency, []string{OwnLoad, SameLoad}, []float64{0.5, 0.8}),
 		hot, crowd, secure, made(Overload, []string{Overload}, zero),
 		made(Memory, []string{Memory}, []float64{100, 1000}),
@@ -99,25 +95,16 @@ func everything() []*Run {
 	}
 }
 
-var imageLink = regexp.MustCompile(`!\[[^\]]*\]\(([^)]*)\)`)
-
 func TestPageShowsEveryExperiment(t *testing.T) {
 	runs := everything()
 	require.Len(t, runs, len(sections))
-	files := rendered(t, runs)
-	text := string(files[Name])
+	text := render(runs)
 	for _, s := range sections {
-		require.Contains(t, text, "\n## "+s.title+"\n")
-		require.Contains(t, text, "Measured 2026-01-02 in 7 s by `bench "+s.experiment+"`", "each names its command")
+		require.Equal(t, 1, strings.Count(text, "\n## "+s.title+"\n"))
+		require.Contains(t, text, "\n\n`"+s.experiment+"`: ", "each has its name for -run")
 	}
 	require.NotContains(t, text, "NaN")
 	require.NotContains(t, text, "Inf")
-	linked := map[string]bool{Name: true}
-	for _, m := range imageLink.FindAllStringSubmatch(text, -1) {
-		require.Contains(t, files, m[1])
-		linked[m[1]] = true
-	}
-	require.Len(t, linked, len(files), "every plot is on the page")
 	for _, table := range regexp.MustCompile(`(?m)(^\|.*\n)+`).FindAllString(text, -1) {
 		rows := strings.Split(strings.TrimSpace(table), "\n")
 		for _, row := range rows {
@@ -126,61 +113,49 @@ func TestPageShowsEveryExperiment(t *testing.T) {
 	}
 }
 
-func TestRatiosAndGoals(t *testing.T) {
-	text := string(rendered(t, everything())[Name])
+func TestFiguresOnThePage(t *testing.T) {
+	text := render(everything())
 	for _, want := range []string{
-		"| get, 16 pipelined | 2.00 | 4.00, **2.00** (2.00–2.00) ✗ ≥ 6 | 6.00, **3.00** (3.00–3.00) ✓ ≥ 1.4 |",
-		"| lg beside get, 50 connections | 2.00 | 2.00 | **1.00** (1.00–1.00) ✓ ≥ 0.97 |",
-		"| leasecached | 2.0 ✓ ≤ 30 |",
-		"| **0.50** (0.50–0.50) ✗ ≥ 1 |",
-		"| 2.000 | 2.060 | **0.97** (0.97–0.97) ✗ ≥ 0.98 |",
-		"| 2.00 | 3.20 | **1.60** (1.60–1.60) ✗ ≤ 1.5 |",
-		"| 100 % ✓ ≥ 80 % |",
-		"| sender | 2 B | 1 ✗ ≥ 200 |",
-		"| -400.00 ✗ > 0 |",
-		"| 8, any row | 8 | ",
-		" | 6, **0.75** (0.75–0.75) | ",
-		" goals are reached. Missed: get, 16 pipelined, memcached 1.6.18; ",
+		"| leasecached | memcached 1.6.18 | memcached 1.6.45 | redis 7.0.15 | leasecached, three nodes |",
+		"| get, 50 connections | 2.00 | 4.00, **2.00** (2.00–2.00) | 6.00, **3.00** (3.00–3.00) | 8.00, **4.00** (4.00–4.00) | 5.00, **2.50** (2.50–2.50) |",
+		"| get, 50 connections | **1.50** (1.50–1.50) | **1.10** (1.10–1.10) |",
+		"| load | leasecached | memcached 1.6.45 | redis 7.0.15 |",
+		"**0.50** (0.50–0.50) times the throughput",
+		"**1.03** (1.03–1.03) times the processor time",
+		"| get, 16 pipelined | **1.60** (1.60–1.60) |\n",
+		"memcached 1.6.45 is -400.0 percentage points",
+		"| any row | 1, 8 | 8, 8 | 0.75, 0.75 | 0.50, 0.50 |",
+		"of the server core during `headline`",
 		"quick runs",
 	} {
 		require.Contains(t, text, want)
 	}
 }
 
-func rendered(t *testing.T, runs []*Run) map[string][]byte {
-	files, err := render(runs)
+func TestReadmeChangesOnlyBetweenItsComments(t *testing.T) {
+	text, err := readme("before\n"+readmeBegin+"outdated\n"+readmeEnd+"after\n", everything())
 	require.NoError(t, err)
-	return files
+	require.Regexp(t, `(?s)^before\n.*\nafter\n$`, text)
+	require.NotContains(t, text, "outdated")
+	require.Contains(t, text, "| get, 50 connections | 2.00 µs | 6.00 µs | 8.00 µs | 5.00 µs |")
+	require.Contains(t, text, "1.10 times as long with a lease, and 1.50 times without io_uring")
+	for _, broken := range []string{"", readmeBegin, readmeEnd, readmeEnd + readmeBegin} {
+		_, err := readme(broken, everything())
+		require.Error(t, err)
+	}
 }
 
 // A machine without rivals, and a run of one experiment, make a page, too.
 func TestPageOfLittle(t *testing.T) {
 	alone := made(Headline, compared, []float64{0})
 	alone.Servers, alone.Missing = alone.Servers[:1], []string{"memcached", "redis"}
-	files := rendered(t, []*Run{alone})
-	text := string(files[Name])
+	text := render([]*Run{alone})
 	require.Contains(t, text, "**memcached was not installed**")
 	require.NotContains(t, text, "NaN")
-	require.Contains(t, string(rendered(t, nil)[Name]), "# Benchmarks")
+	require.Contains(t, render(nil), "# Benchmarks")
 }
 
-// Readers with a light and with a dark scheme see the plot in colours of theirs.
-func TestPlotsFollowTheScheme(t *testing.T) {
-	p := &plot{title: "keys & values", x: "x", places: []string{"1", "2", "3"}, names: []string{"a", "b"},
-		values: [][]float64{{1, math.NaN(), 300}, {0, 2, 5}}}
-	image, err := p.svg()
-	require.NoError(t, err)
-	text := string(image)
-	require.NoError(t, xml.Unmarshal(image, &struct{}{}))
-	require.Contains(t, text, "prefers-color-scheme:dark")
-	require.Contains(t, text, "var(--c4)")
-	require.NotContains(t, text, "rgb(")
-	require.NotContains(t, text, "NaN")
-	_, err = (&plot{}).svg()
-	require.Error(t, err)
-}
-
-// The page that is in the repository is made of the results that are.
+// The page and the README that are in the repository are made of the results that are.
 func TestCommittedPageIsThatOfItsResults(t *testing.T) {
 	const docs = "../../../../docs/reference"
 	runs, err := Read(filepath.Join(docs, Dir))
@@ -189,9 +164,13 @@ func TestCommittedPageIsThatOfItsResults(t *testing.T) {
 		require.NoFileExists(t, filepath.Join(docs, Name))
 		return // nothing was measured yet
 	}
-	for name, want := range rendered(t, runs) {
-		got, err := os.ReadFile(filepath.Join(docs, name))
-		require.NoError(t, err)
-		require.Equal(t, string(want), string(got), fmt.Sprintf("docs/reference/%s: go run ./internal/test/bench -render", name))
-	}
+	const remedy = "go run ./internal/test/bench -render"
+	got, err := os.ReadFile(filepath.Join(docs, Name))
+	require.NoError(t, err)
+	require.Equal(t, render(runs), string(got), remedy)
+	got, err = os.ReadFile(filepath.Join(docs, "../../README.md"))
+	require.NoError(t, err)
+	want, err := readme(string(got), runs)
+	require.NoError(t, err)
+	require.Equal(t, want, string(got), remedy)
 }

@@ -1,4 +1,4 @@
-// Package report stores what experiments measured, and writes docs/reference/benchmarks.md and its plots from
+// Package report stores what experiments measured, and writes docs/reference/benchmarks.md and the README's figures from
 // it. So the page can change without a new measurement.
 package report
 
@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -36,7 +37,7 @@ type Server struct {
 // Point is one thing that was measured, in one or more rounds.
 type Point struct {
 	Case   string               `json:"case"`
-	X      float64              `json:"x,omitempty"` // along the axis of a curve
+	X      float64              `json:"x,omitempty"` // what varies within the case
 	Server string               `json:"server"`
 	Values map[string][]float64 `json:"values"` // by measure, one for each round
 }
@@ -67,6 +68,26 @@ func (r *Run) find(c string, x float64, server string) *Point {
 		}
 	}
 	return nil
+}
+
+// all returns a measure of all points and rounds.
+func (r *Run) all(measure string) (rounds []float64) {
+	for _, p := range r.Points {
+		rounds = append(rounds, p.Values[measure]...)
+	}
+	return rounds
+}
+
+// onePerRival returns the run with only the last server of each rival family, for narrow tables.
+func (r *Run) onePerRival() *Run {
+	narrow := *r
+	narrow.Servers = nil
+	for i, s := range r.Servers {
+		if s.Family == r.Servers[0].Family || !slices.ContainsFunc(r.Servers[i+1:], func(o Server) bool { return o.Family == s.Family }) {
+			narrow.Servers = append(narrow.Servers, s)
+		}
+	}
+	return &narrow
 }
 
 // Write writes the run to its file in dir, with a line for each point.

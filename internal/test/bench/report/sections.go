@@ -1,61 +1,49 @@
 package report
 
-// sections are in the order of the page. What a method says about amounts is what
-// package experiment does.
+// Titles of several sections.
+const (
+	underLoad = "Under load"
+	inMemory  = "Memory"
+	onDisk    = "The disk tier"
+	restarts  = "Restarts and moves"
+)
+
+// sections are in the order of the page. What a method says about amounts is what package experiment does. No method
+// states a result: those are written from the run.
 var sections = []section{
-	{Headline, "Processor time for each key", `This measures how much processor time the server spends on one key. The server holds one million keys of 16 bytes with values
-of 100 bytes, and every key is equally likely to be requested. The ratio is the other server's time divided by leasecached's.`, headline},
-	{Curves, "Processor time by connections, pipeline depth, value size and mix", `These charts show how the processor time for one key depends on the workload. [curves.json](benchmarks/curves.json) has the
-exact values, and the throughput in keys a second.`, curves},
-	{Latency, "Latency under load", `This measures how long a get takes at a given request rate. The generator runs an open loop over 50 connections: it sends
-requests at random times, without waiting for earlier replies. Latency counts from when a request was scheduled, so a stall
-counts against every request that it delayed.
-
-The load is a percentage of the slowest server's peak throughput, or, where the row says so, of each server's own peak. Each cell
-shows p50 / p99 / p99.9 in µs, and then the other server's p99 divided by leasecached's. † means that the load generator itself
-was late by more than a quarter of the p99.`, latency},
-	{HotKey, "A hot key", `This checks whether one popular key is slower to serve than many different keys. 1000 connections each send one get at a time,
-either all for the same key or spread over all keys.`, hotKey},
-	{Crowds, "Misbehaving connections", `This checks whether misbehaving connections slow down 50 normal connections that send gets. Each cell has three parts: the
-fraction of their throughput that the 50 connections keep, their p99 latency without → with the misbehaving connections, and the
-server's resident memory without → with them.`, crowds},
-	tlsSection,
-	overloadSection,
-	{Memory, "Memory for each item", `This measures how many bytes an item needs in addition to its key and value, including the index. The figure is the growth of
-resident memory from 100 items to one million items (or to 1 GiB of values), divided by the number of items. Nothing is evicted.`, memory},
-	{Full, "Memory limit of a full cache", `This checks whether the whole process stays within ` + "`--memory`" + `. The test stores values of 100 bytes, 25 % more than fit.`, full},
-	{Shift, "Memory limit when value sizes change", `This checks whether a full cache stays within its limit of 256 MiB, and whether it makes room for values of a different size. Each
-phase stores 1.5 times the limit under new keys. Each cell shows the resident memory, and then the size of the keys and values
-that the cache still holds from this phase, both as a percentage of the limit. If the server refused any sets, their number follows.`, shift},
-	{Pauses, "Garbage collection", `This checks whether garbage collection delays requests when the cache is large. Values have 1000 bytes, and the load is an open loop
-at 30 % of each server's peak. Reads and writes create no garbage, so an extra client forces collections by reconnecting a thousand
-times a second. The rows for memcached show how much of the latency comes from the machine.`, pauses},
-	{EqualRSS, "Hit ratio at equal memory", `This compares hit ratios at the same resident memory. A client sends a get, and a set after each miss. The memory limit of
-leasecached is chosen so that its process is no larger than the smallest memcached process.
-
-Key popularity follows Zipf's law. The rows named "Zipf" use the exponent shown and values of 100 bytes. The other workloads are:
-
-- *scans*: exponent 0.9. Eight times during the run, a job reads rarely used keys in order.
-- *one-hit wonders*: exponent 1.0. 40 % of the requests are for keys that are requested only once.
-- *popularity shifts*: exponent 1.0. Different keys are popular in each tenth of the run.
-- *sizes mixed*: exponent 0.9. Value sizes are log-normal, with a median of 200 bytes.
-- *sizes shift*: exponent 0.9. Value sizes change from 64–128 bytes to 600–1200, and then to 200–400.`, equalRSS},
-	tierOnSection,
-	diskHitsSection,
-	tenfoldSection,
-	restartSection,
-	rollingSection,
-	moveSection,
-	{Updates, "What an update costs", `This measures how much slower writes to PostgreSQL are at the lease level and at the intent level (see the
-[levels](../guarantees.md#the-levels)). Each transaction changes one row, and commits are durable. The database has its own core,
-and the writers share the other core with leasecached.
-
-The table has three columns for each level. The first shows updates a second, and their ratio to the UPDATE alone. The second shows
-the latency in ms, as p50 / p99. The third shows, for each update, the bytes of WAL and the database's processor time in µs.`, updates},
-	{Storm, "Reads during many writes", `This measures how well the cache works while its rows are changing. 16 readers call ` + "`client.Get`" + ` continuously, while 8 writers
-change the same rows in PostgreSQL. The writers run at half of their peak rate at the intent level. Key popularity follows Zipf's
-law with exponent 1.1.`, storm},
-	{Deaths, "After a writer dies", `This measures how long a key stays uncached after its writer has died. The writer begins an intent and changes the row in a
-transaction. Then its connections close, as they would if the process were killed. Times count from the start of the intent. Each
-cell shows the median, followed by the smallest and largest value.`, deaths},
+	{Headline, "Processor time for each key", `Each server holds one million keys of 16 bytes with values of 100 bytes, all equally popular. There are 50 connections,
+unless the row says otherwise. With *three nodes*, all requests go to one node of a cluster, which forwards two thirds of the keys.
+The three share the server core, and their times are added. A ratio is the time divided by that of leasecached alone.`, headline},
+	{Latency, underLoad, `50 connections send gets at random times. Latency counts from when a request was due, so a stall counts against every
+request that it delayed. The load is a share of the slowest server's peak, or of each server's own. Cells show p50/p99/p99.9 in µs.
+† means that the generator itself was late by over a quarter of the p99.`, latency},
+	{HotKey, underLoad, `1000 connections get either one key or all keys.`, hotKey},
+	{Crowds, underLoad, `The share of their throughput that 50 connections keep beside misbehaving ones.`, crowds},
+	{TLS, "What TLS costs", `Processor time for a key with TLS 1.3, divided by that without. Values have 100 bytes, and handshakes do not count.`, tlsCost},
+	{Overload, "Overload", `Gets arrive at three times the *capacity*, the highest rate served without [shedding load](../operate/limits.md#overload).
+*Goodput* is the rate of values that arrive within 250 ms, as a share of the capacity, after two seconds of overload.`, overload},
+	{Memory, inMemory, `The bytes of an item beyond its key and value, including the index. They come from the growth of resident memory up to one
+million items, or 1 GiB of values.`, memory},
+	{Full, inMemory, `The cache gets a quarter more values of 100 bytes than fit.`, full},
+	{Shift, inMemory, `Each phase stores 1.5 times the limit of 256 MiB under new keys. Cells show the resident memory, and then the keys and
+values held from that phase, in percent of the limit.`, shift},
+	{Pauses, inMemory, `Reads and writes create no garbage, so a client forces collections by reconnecting a thousand times a second. Values have
+1000 bytes, and gets run at 30 % of the peak.`, pauses},
+	{EqualRSS, inMemory, `A client sends a get, and a set after each miss. leasecached gets no more resident memory than memcached used. The workloads
+follow Zipf's law, some with scans, keys read only once, or changing popularity and sizes.`, equalRSS},
+	{TierOn, onDisk, `Two servers have full stores of the same size, and one also has values on disk.`, tierOn},
+	{DiskHits, onDisk, `50 connections cause 10,000 disk hits a second, on values of 2000 bytes. The generator sleeps between polls, which adds up to
+800 µs to each latency. The host of the virtual machine may cache the files.`, diskHits},
+	{Tenfold, onDisk, `Values of 2000 bytes add up to ten times the memory. Gets follow Zipf's law with exponent 0.9, at most 50,000 a second with a
+disk. memcached uses extstore's defaults. Resident memory excludes the page cache.`, tenfold},
+	{Restart, restarts, `A single node has ten times its memory on disk, stored as fast as it accepted the values.`, restart},
+	{Rolling, restarts, `Three nodes, a third full and on one core, restart in turn. A client reads 10,000 keys a second, stores 1000 new ones, and
+does not refill misses.`, rolling},
+	{Move, restarts, `A shard moves under the default limit of 256 MiB/s, while one node serves 10,000 gets a second for another shard.`, move},
+	{Updates, "What an update costs", `Each transaction changes one row and commits durably. The database has its own core, and the writers share the other with
+leasecached. The columns of the [levels](../guarantees.md#the-levels) show their rate divided by that of the UPDATE alone.`, updates},
+	{Storm, "Reads during many writes", `16 readers call ` + "`client.Get`" + `, while 8 writers on the same core change the rows, at half of their peak rate at the intent level.
+Popularity follows Zipf's law with exponent 1.1.`, storm},
+	{Deaths, "After a writer dies", `A writer's connections close in the middle of its transaction. Reads go to the database until its
+[intent](../client/writes.md#long-writes) expires, because it might still commit. Then the first reader with a ` + "`Fencer`" + ` fences it.`, deaths},
 }

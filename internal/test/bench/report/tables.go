@@ -2,7 +2,6 @@ package report
 
 import (
 	"fmt"
-	"math"
 	"slices"
 )
 
@@ -26,61 +25,44 @@ func axis(r *Run, c string) (out []float64) {
 	return out
 }
 
-// leastRatio is the goal for the processor time of a rival divided by leasecached's;
-// 0 if there is none.
-func leastRatio(c string, rival Server) float64 {
-	goals := map[string]map[string]float64{
-		"memcached": {Get50: 1.15, Get1000: 1.15, Pipelined: 1.4, Multiget: 1.6, Set50: 1.1},
-		"redis":     {Pipelined: 1.5},
+// withClusters returns the headline with its clusters as further servers.
+func withClusters(r *Run) *Run {
+	wide := *r
+	wide.Servers = slices.Clone(r.Servers)
+	for _, s := range r.Servers {
+		if s.Name += ", " + ThreeNodes; r.find(Get50, 0, s.Name) != nil {
+			wide.Servers = append(wide.Servers, s)
+		}
 	}
-	// Later versions of memcached write the replies of a batch together.
-	var patch int
-	if _, err := fmt.Sscanf(rival.Version, "1.6.%d", &patch); err == nil && patch <= 18 && c == Pipelined {
-		return 6
-	}
-	return goals[rival.Family][c]
+	return &wide
+}
+
+// cost is the processor time of a server in a case, divided by that of this tree's leasecached.
+func cost(r *Run, c, server string) spread {
+	return ratio(r.find(c, 0, server), CPU, r.find(c, 0, r.Servers[0].Name), CPU)
 }
 
 func headline(w *writer, r *Run) {
-	own := r.Servers[0].Name
-	least := math.Inf(1)
-	cases := []string{Get50, Get1000, Pipelined, Multiget, MetaPiped, Set50, SetPiped}
-	w.byServer(r, "µs per key, and ratio", cases, func(row int, s Server, mine bool) string {
-		c := cases[row]
-		p := r.find(c, 0, s.Name)
-		if busy := p.Median(Busy); busy < least {
-			least = busy
+	own, labels := r.Servers[0].Name, cases(r)
+	var busy []float64
+	w.byServer(withClusters(r), "µs per key, and ratio", labels, func(row int, s Server) string {
+		p := r.find(labels[row], 0, s.Name)
+		if p == nil {
+			return "–"
 		}
-		cell := number(p.Median(CPU), 2)
-		q := ratio(p, CPU, r.find(c, 0, own), CPU)
-		if mine || !q.there() {
-			return cell
+		busy = append(busy, p.Median(Busy))
+		if s.Name == own {
+			return number(p.Median(CPU), 2)
 		}
-		cell += ", " + q.String()
-		if goal := leastRatio(c, s); goal > 0 {
-			cell += w.goal(c+", "+s.Name, q.median >= goal, "≥ "+trim(goal))
-		}
-		return cell
+		return number(p.Median(CPU), 2) + ", " + cost(r, p.Case, s.Name).String()
 	})
-	w.byServer(r, "keys a second, with at least "+percent(least, 0)+" of the core used", cases, func(row int, s Server, _ bool) string {
-		return thousands(r.find(cases[row], 0, s.Name).Median(KeysPerSecond))
-	})
-	var leases [][]string
-	for _, c := range []string{Lease50, LeasePipe} {
-		get, lg := r.find(c, 0, own+" get"), r.find(c, 0, own+" lg")
-		if q := ratio(get, CPU, lg, CPU); q.there() {
-			leases = append(leases, []string{c, number(get.Median(CPU), 2), number(lg.Median(CPU), 2),
-				q.String() + w.goal(c, q.median >= 0.97, "≥ 0.97")})
-		}
+	w.printf("The servers used %s of their core (%s).\nThe same rounds measure two variants of leasecached alone:\n",
+		between(busy, wholePercent), r.Machine)
+	var rows [][]string
+	for _, c := range []string{Get50, Pipelined} {
+		rows = append(rows, []string{c, cost(r, c, own+", "+NoRing).String(), cost(r, c, own+", "+WithLease).String()})
 	}
-	w.table([]string{"lg compared with get, hits only", "get, µs", "lg, µs", "get / lg"}, leases)
-}
-
-func curves(w *writer, r *Run) {
-	w.along(r, ByConns, "connections, one get at a time", "connections", thousands)
-	w.along(r, ByDepth, "gets sent together on each of 50 connections", "depth", thousands)
-	w.along(r, BySize, "value size, gets over 50 connections", "size", size)
-	w.along(r, ByMix, "share of sets over 50 connections", "mix", func(v float64) string { return percent(v, 0) })
+	w.table([]string{"ratio", NoRing + " (`--io epoll`)", "reads with leases (`lg`)"}, rows)
 }
 
 func latency(w *writer, r *Run) {
@@ -92,12 +74,12 @@ func latency(w *writer, r *Run) {
 		points, labels = append(points, p), append(labels, fmt.Sprintf("%s, %s/s", percent(x, 0), thousands(p.Median(Rate))))
 	}
 	for _, x := range axis(r, OwnLoad) {
-		points, labels = append(points, r.find(OwnLoad, x, own)), append(labels, percent(x, 0)+" of its own peak")
+		points, labels = append(points, r.find(OwnLoad, x, own)), append(labels, percent(x, 0)+" of its own")
 	}
-	w.byServer(r, "load", labels, func(row int, s Server, mine bool) string {
+	w.byServer(r.onePerRival(), "load", labels, func(row int, s Server) string {
 		ours := points[row]
 		p := r.find(ours.Case, ours.X, s.Name)
-		cell := fmt.Sprintf("%s / %s / %s", number(p.Median(P50), 0), number(p.Median(P99), 0), number(p.Median(P999), 0))
+		cell := fmt.Sprintf("%s/%s/%s", number(p.Median(P50), 0), number(p.Median(P99), 0), number(p.Median(P999), 0))
 		if ours.Case == OwnLoad {
 			cell = thousands(p.Median(Rate)) + "/s: " + cell
 		}
@@ -107,143 +89,95 @@ func latency(w *writer, r *Run) {
 		if p.Median(Kept) < 1 {
 			cell += " (did not keep up)"
 		}
-		if q := ratio(p, P99, ours, P99); !mine && q.there() {
-			cell += ", " + q.String()
-			if s.Family == "memcached" && ours.Case == SameLoad && ours.X == 0.5 {
-				cell += w.goal("p99 at half load, "+s.Name, q.median >= 1, "≥ 1")
-			}
-		}
 		return cell
 	})
 }
 
 func hotKey(w *writer, r *Run) {
-	var rows [][]string
-	for i, s := range r.Servers {
-		one, many := r.find(HotKey, 0, s.Name+", "+OneKey), r.find(HotKey, 0, s.Name+", "+ManyKeys)
-		q := ratio(one, KeysPerSecond, many, KeysPerSecond)
-		cell := q.String()
-		if i == 0 {
-			cell += w.goal("a hot key", q.median >= 0.995, "≥ 1")
-		}
-		rows = append(rows, []string{s.Name, number(one.Median(CPU), 2), number(many.Median(CPU), 2), cell})
-	}
-	w.table([]string{"", "one key, µs", "all keys, µs", "keys/s, one key / all keys"}, rows)
+	own := r.Servers[0].Name
+	w.printf("With one key, %s has %s times the throughput.\n", own,
+		ratio(r.find(HotKey, 0, own+", "+OneKey), KeysPerSecond, r.find(HotKey, 0, own+", "+ManyKeys), KeysPerSecond))
 }
 
 func crowds(w *writer, r *Run) {
-	labels := cases(r)
-	if i := slices.Index(labels, Idling); i >= 0 {
-		labels[i] = "no requests at all"
-	}
-	w.byServer(r, "misbehaving connections", labels, func(row int, s Server, mine bool) string {
-		c := labels[row]
-		beside, alone := r.find(c, 0, s.Name), r.find(c, 0, s.Name+", "+NoCrowd)
-		if beside == nil {
-			return percent(r.find(Idling, 0, s.Name).Median(Busy), 2) + " of a core"
-		}
-		q := ratio(beside, KeysPerSecond, alone, KeysPerSecond)
-		cell := q.String()
-		if mine {
-			cell += w.goal("keys a second beside "+c, q.median >= 0.9, "≥ 0.9")
-		}
-		cell += fmt.Sprintf(", %s → %s µs, %s → %s MiB", number(alone.Median(P99), 0), number(beside.Median(P99), 0),
-			number(alone.Median(RSS)/(1<<20), 0), number(beside.Median(RSS)/(1<<20), 0))
+	labels := slices.DeleteFunc(cases(r), func(c string) bool { return c == Idling })
+	w.byServer(r.onePerRival(), "misbehaving connections", labels, func(row int, s Server) string {
+		beside, alone := r.find(labels[row], 0, s.Name), r.find(labels[row], 0, s.Name+", "+NoCrowd)
+		cell := number(ratio(beside, KeysPerSecond, alone, KeysPerSecond).median, 2)
 		if lost, closed := beside.Median(Lost), beside.Median(Closed); lost > 0 || closed > 0 {
 			cell += fmt.Sprintf(", lost %s of the keys, closed %s connections", percent(lost, 1), number(closed, 0))
 		}
 		return cell
 	})
+	own := r.Servers[0].Name
+	w.printf("Without requests, %s uses %s of a core.\n", own, percent(r.find(Idling, 0, own).Median(Busy), 2))
 }
 
 func memory(w *writer, r *Run) {
-	header := []string{"value"}
-	rows := make([][]string, len(r.Servers))
-	for i, s := range r.Servers {
-		rows[i] = []string{s.Name}
+	header, sizes := []string{"bytes of the value"}, axis(r, Memory)
+	for _, x := range sizes {
+		header = append(header, number(x, 0))
 	}
-	for _, x := range axis(r, Memory) {
-		header = append(header, size(x))
-		for i, s := range r.Servers {
-			v := r.find(Memory, x, s.Name).Median(Overhead)
-			cell := number(v, 1)
-			if i == 0 && x == 100 {
-				cell += w.goal("memory for each item", v <= 30, "≤ 30")
-			}
-			rows[i] = append(rows[i], cell)
+	var rows [][]string
+	for _, s := range r.onePerRival().Servers {
+		line := []string{s.Name}
+		for _, x := range sizes {
+			line = append(line, number(r.find(Memory, x, s.Name).Median(Overhead), 0))
 		}
+		rows = append(rows, line)
 	}
 	w.table(header, rows)
 }
 
-// ofLimit is the resident memory of a leasecached as a share of its limit.
-func (w *writer) ofLimit(p *Point, name string) string {
-	share := p.Median(RSS) / p.Median(Limit)
-	return percent(share, 1) + w.goal(name, share <= 1.05, "≤ 105 %")
+func full(w *writer, r *Run) {
+	w.printf("With `--memory` of %s, the whole process takes %s of that limit.\n", between(r.all(Limit), size), shares(r, RSS, Limit))
 }
 
-func full(w *writer, r *Run) {
-	var rows [][]string
-	for i := range r.Points {
-		p := &r.Points[i]
-		limit := size(p.Median(Limit))
-		rows = append(rows, []string{limit, thousands(p.Median(Items)), w.ofLimit(p, "resident memory of a full cache, "+limit)})
+// shares is the range of one measure as a percentage of another, over all points.
+func shares(r *Run, measure, of string) string {
+	var all []float64
+	for _, p := range r.Points {
+		all = append(all, ratio(&p, measure, &p, of).median)
 	}
-	w.table([]string{"`--memory`", "items held", "resident memory / limit"}, rows)
+	return between(all, wholePercent)
 }
 
 func shift(w *writer, r *Run) {
 	phases := cases(r)
-	w.byServer(r, "phase", phases, func(row int, s Server, mine bool) string {
+	w.byServer(r.onePerRival(), "phase", phases, func(row int, s Server) string {
 		p := r.find(phases[row], float64(row+1), s.Name)
-		cell := percent(p.Median(RSS)/p.Median(Limit), 0)
-		if mine {
-			cell = w.ofLimit(p, "resident memory in phase "+p.Case)
-		}
-		cell += ", holds " + percent(p.Median(Held)/p.Median(Limit), 0)
+		cell := number(100*p.Median(RSS)/p.Median(Limit), 0) + "/" + number(100*p.Median(Held)/p.Median(Limit), 0)
 		if refused := p.Median(Refused); refused > 0 {
-			cell += ", refused " + thousands(refused)
+			cell += ", refused " + thousands(refused) + " sets"
 		}
 		return cell
 	})
 }
 
 func pauses(w *writer, r *Run) {
-	var rows [][]string
-	for i := range r.Points {
-		p := &r.Points[i]
-		line := []string{size(p.X*(1<<20)) + ", " + p.Server, size(p.Median(RSS))}
-		for _, measure := range []string{Collections, PauseP50, PauseMax, P50, P99, P999, Max} {
-			line = append(line, number(p.Median(measure), 0))
+	for _, x := range axis(r, Pauses) {
+		own := r.find(Pauses, x, r.Servers[0].Name)
+		w.printf("With %s held, the longest pause is %s µs, and the p99.9 of a get %s", size(x*(1<<20)), number(own.Median(PauseMax), 0), millis(own.Median(P999)))
+		for _, s := range r.Servers[1:] {
+			if p := r.find(Pauses, x, s.Name); p != nil {
+				w.printf(" (%s: %s)", s.Name, millis(p.Median(P999)))
+			}
 		}
-		rows = append(rows, line)
+		w.WriteString(".\n")
 	}
-	w.table([]string{"data held", "resident", "collections", "pause: median, µs", "longest", "latency: p50, µs", "p99", "p99.9", "max"}, rows)
 }
 
 func equalRSS(w *writer, r *Run) {
-	header := []string{"requests"}
-	var rows [][]string
-	for row, c := range cases(r) {
-		line, own, best := []string{c}, 0.0, 0.0
-		for i, s := range r.Servers {
-			if s.Family == "redis" {
-				continue
-			}
-			if row == 0 {
-				header = append(header, s.Name)
-			}
-			p := r.find(c, 0, s.Name)
-			hits := p.Median(Hits)
-			line = append(line, percent(hits, 2)+", "+size(p.Median(RSS)))
-			if i == 0 {
-				own = hits
-			} else if s.Family == "memcached" {
-				best = max(best, hits)
+	for _, s := range r.onePerRival().Servers[1:] {
+		var leads []float64
+		for _, c := range cases(r) {
+			if p := r.find(c, 0, s.Name); p != nil {
+				leads = append(leads, 100*(r.find(c, 0, r.Servers[0].Name).Median(Hits)-p.Median(Hits)))
 			}
 		}
-		ahead := round(100*(own-best), 3)
-		rows = append(rows, append(line, fmt.Sprintf("%+.2f", ahead)+w.goal("hit ratio, "+c, ahead > 0, "> 0")))
+		if len(leads) > 0 {
+			w.printf("Over %d workloads, leasecached's hit ratio minus that of %s is %s percentage points.\n", len(leads), s.Name,
+				between(leads, func(v float64) string { return fmt.Sprintf("%+.1f", v) }))
+		}
 	}
-	w.table(append(header, "lead, percentage points"), rows)
 }
