@@ -78,7 +78,7 @@ fuzz: ## fuzz every target for FUZZTIME each (10s), or those in the directories 
 
 # Only a full run writes the page in docs/. A quick one writes to bin/bench.
 BENCH     ?= full
-bench: ## measure beside memcached and Redis, into docs/reference/benchmarks.md; BENCH=quick takes only minutes
+bench: ## measure beside memcached and Valkey or Redis, into docs/reference/benchmarks.md; BENCH=quick takes only minutes
 	$(GO) run ./internal/test/bench -mode $(BENCH)
 
 # As many runs of each as benchstat wants, and short ones.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/loglimit"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -77,19 +78,24 @@ type Client struct {
 	forwarded atomic.Bool               // the log says that a configured address forwards the requests
 
 	// Readers that have missed.
-	reads  sharedReads // their loads
-	parked parkedConns // the connections on which they wait for other clients
+	uncacheable uncacheableKeys
+	reads       sharedReads // their loads
+	parked      parkedConns // the connections on which they wait for other clients
 
 	// What servers of earlier releases cannot do.
 	wholeSeconds atomic.Bool // a time to live below a second; see fillError
 	noExtension  sync.Map    // the connections to servers that cannot extend a lease, as *conn
 
 	observers atomic.Pointer[observers] // nil if there are none
+	warnings  *warning.Log
 }
+
+func init() { warning.Of = func(c any) *warning.Log { return c.(*Client).warnings } }
 
 // New returns a client. It does not connect before the first request, so a program
 // can start before its cache. An invalid option is an error that wraps ErrInvalid.
 func New(o Options) (*Client, error) {
+	warnings := &warning.Log{Own: o.Logger, Strict: o.Strict}
 	o, err := o.withDefaults()
 	if err != nil {
 		return nil, err
@@ -97,7 +103,7 @@ func New(o Options) (*Client, error) {
 	if err := namespace(o.Namespace).check(); err != nil {
 		return nil, err
 	}
-	c := &Client{o: o, ownership: ownership{turn: make(chan struct{}, 1)}}
+	c := &Client{o: o, warnings: warnings, ownership: ownership{turn: make(chan struct{}, 1)}}
 	c.refresher.wake = make(chan struct{}, 1)
 	c.reads.c = c
 	c.calls = newCallPool()

@@ -67,7 +67,7 @@ func (c *Client) checkDatabase(ctx context.Context, info *ClusterInfo) error {
 	case s.err == nil:
 		s.confirmed.Store(info)
 	case before == nil:
-		c.o.Logger.Error("leasecache: this client reads from the database and bypasses the cache", "error", s.err)
+		c.warnings.Logger().Error("leasecache: this client reads from the database and bypasses the cache", "error", s.err)
 	}
 	return s.err
 }

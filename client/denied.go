@@ -12,6 +12,6 @@ func (c *Client) logDenied(err error) {
 		return
 	}
 	if omitted, ok := c.denied.Allow(time.Now()); ok {
-		c.o.Logger.Warn("leasecache: the user lacks a permission; the affected keys are read from the database", "error", err, omitted)
+		c.warnings.Logger().Warn("leasecache: the user lacks a permission; the affected keys are read from the database", "error", err, omitted)
 	}
 }

@@ -103,6 +103,7 @@ package client
 //	distinct.go               removes repeated keys
 //	key_list.go               reads many keys of one node with one lease-get
 //	key_list_hits.go          the fast path for the hits of a lease-get
+//	uncacheable.go            the keys whose readers need not wait for other clients
 //	shared_loads.go           lets calls that miss the same key share a load
 //	load_context.go           the context of a shared load
 //	parked_read.go            waits on the server for another client's fill

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
 // Errors for errors.Is.
@@ -55,6 +57,9 @@ var (
 
 // tlsRequired begins the error text of a server that requires TLS.
 const tlsRequired = "TLS required"
+
+// ErrStrict is wrapped by the errors that are only warnings without Options.Strict.
+var ErrStrict = warning.ErrStrict
 
 // TransportError means that a request got no reply.
 type TransportError struct {

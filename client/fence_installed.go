@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/keyformat"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -160,13 +161,13 @@ func (c *Client) confirmFence(ctx context.Context, checker FenceChecker, info *C
 	switch {
 	case err == nil:
 		if c.installed.confirmed = info.ID; was != nil {
-			c.o.Logger.Info("leasecache: the fence is installed; the cache is used again", "cluster", info.ID)
+			c.warnings.Logger().Info("leasecache: the fence is installed; the cache is used again", "cluster", info.ID)
 		}
 		c.warnOfLaterClusters(ctx, info.ID)
 		return nil
 	case errors.Is(err, ErrMustNotFill):
 		if was == nil || was.Error() != err.Error() {
-			c.o.Logger.Warn("leasecache: the fence is installed, but nothing is cached", "error", err)
+			c.warnings.Logger().Warn("leasecache: the fence is installed, but nothing is cached", "error", err)
 		}
 		return err
 	case before.installed(info):
@@ -181,7 +182,7 @@ func (c *Client) confirmFence(ctx context.Context, checker FenceChecker, info *C
 			errNoFence, info.ID, err)
 	}
 	if was == nil && c.nodes.ctx.Err() == nil {
-		c.o.Logger.Warn("leasecache: nothing is cached and no update is possible until the fence is installed", "error", err)
+		c.warnings.Logger().Warn("leasecache: nothing is cached and no update is possible until the fence is installed", "error", err)
 	}
 	return err
 }
@@ -197,7 +198,7 @@ func (c *Client) warnOfLaterClusters(ctx context.Context, cluster string) {
 		return // the next question follows soon
 	}
 	if c.installed.later = later; len(later) > 0 {
-		c.o.Logger.Warn("leasecache: another cluster was installed in this database after this one; writes through it leave old values here",
+		c.warnings.Logger().Warn("leasecache: another cluster was installed in this database after this one; writes through it leave old values here",
 			"cluster", cluster, "cure", "if that cluster is not in use, run `leasectl fence install --retire "+strings.Join(later, ",")+"`")
 	}
 }
@@ -228,5 +229,13 @@ func (c *Client) admitRead(ctx context.Context, on *conn, r *protocol.Request) e
 		return cmp.Or(ctx.Err(), errFenceSlow)
 	}
 	r.Peek, r.Wait = true, 0
+	return nil
+}
+
+// unfenced counts a read that fills nothing because of the fence. confirmFence has logged the reason.
+func (c *Client) unfenced(kind string) error {
+	if a := c.installed.last.Load(); a != nil && a.err != nil {
+		return c.warnings.Count(warning.NoFence, kind, errors.New(a.err.Error())) // a driver's error must not pass for the loader's
+	}
 	return nil
 }

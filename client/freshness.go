@@ -180,10 +180,15 @@ func (f *freshness) load(h sampledHit) (v Value, err error) {
 func (f *freshness) equal(hit *LeaseResult, loaded Value, found bool) (equal, certain bool) {
 	negative := isNegative(hit.Value, hit.Flags)
 	switch {
+	case loaded.Unshared != nil:
+		return false, false
 	case negative || !found:
 		return negative && !found, true
 	case f.o.Equal != nil:
 		return f.o.Equal(Value{Data: hit.Value, Flags: hit.Flags, Cached: true}, loaded), true
+	case hit.Flags != loaded.Flags && (hit.Flags^loaded.Flags)&^keyformat.MaskFingerprint == 0:
+		// A value without a fingerprint is served as one of this type. One with another fingerprint is not served.
+		return bytes.Equal(hit.Value, loaded.Data), hit.Flags&keyformat.MaskFingerprint == 0
 	case hit.Flags != loaded.Flags:
 		// An empty value may stand for a missing row, as in package cache, whatever its flags are.
 		return false, len(hit.Value) == 0 || len(loaded.Data) == 0

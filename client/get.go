@@ -1,11 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"runtime/debug"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -30,7 +33,7 @@ import (
 //
 // Errors: ErrNotFound if the database has no such value, or the cache has a negative
 // entry; any other error of load, which is not cached; the error of ctx; ErrInvalid;
-// ErrClosed; with Options.RequireCache also ErrUnavailable and ErrDenied.
+// ErrClosed; ErrStrict; with Options.RequireCache also ErrUnavailable and ErrDenied.
 //
 // Get is low level: it is for raw bytes under your own keys. The recommended way to read is Get of a cache from
 // cache.New.
@@ -100,6 +103,9 @@ func (c *Client) missed(r *reader, res *LeaseResult, err error) (*Lease, error) 
 	waits := r.wait
 	r.wait = false
 	switch {
+	case errors.Is(err, ErrRetired):
+		r.away = true
+		return nil, cmp.Or(c.bypassAllowed(r.ctx, err), c.unfenced(r.kind))
 	case err != nil:
 		r.away = true
 		return nil, c.bypassAllowed(r.ctx, err)
@@ -110,7 +116,10 @@ func (c *Client) missed(r *reader, res *LeaseResult, err error) (*Lease, error) 
 	case res.Status == Leased:
 		c.stats.misses.Add(1)
 		return &res.Lease, nil
-	case res.Status == Wait:
+	case res.Status == Empty: // see admitRead
+		r.away = true
+		return nil, c.unfenced(r.kind)
+	case res.Status == Wait && !c.uncacheable.has(r.key):
 		c.stats.waits.Add(1)
 		r.wait = waits
 	}
@@ -167,7 +176,7 @@ func (c *Client) run(ctx context.Context, l *sharedLoad, load Loader) {
 	if l.lease == nil {
 		v, err = c.bypass(ctx, l.owner.key, begin)
 	} else {
-		v, err = c.loadAndFill(ctx, *l.lease, begin)
+		v, err = c.loadAndFill(ctx, *l.lease, l.owner.kind, begin)
 	}
 	failed := err != nil && !errors.Is(err, ErrNotFound)
 	*out = outcome{v: v, err: err, own: failed && l.owner.ctx.Err() != nil}
@@ -232,7 +241,7 @@ func (c *Client) load(ctx context.Context, key string, load Loader) (Value, erro
 
 // loadAndFill loads and fills a value under a lease. The lease always ends, by a fill or a
 // release, even if the loader panics.
-func (c *Client) loadAndFill(ctx context.Context, lease Lease, load Loader) (Value, error) {
+func (c *Client) loadAndFill(ctx context.Context, lease Lease, kind string, load Loader) (Value, error) {
 	open := true
 	defer func() {
 		if open {
@@ -259,7 +268,8 @@ func (c *Client) loadAndFill(ctx context.Context, lease Lease, load Loader) (Val
 		if err := checkValue(&v); err != nil {
 			return Value{}, err
 		}
-		if v.TTL < 0 {
+		if !v.cacheable() {
+			c.uncacheable.add(lease.Key)
 			return v, nil
 		}
 	case errors.Is(err, ErrNotFound) && c.o.NegativeTTL > 0:
@@ -268,18 +278,17 @@ func (c *Client) loadAndFill(ctx context.Context, lease Lease, load Loader) (Val
 		return Value{}, err
 	}
 	open = false
-	stored, fillErr := c.fill(ctx, lease, v.Data, fill)
+	stored, fillErr := c.fill(ctx, lease, kind, v.Data, fill)
 	if fillErr != nil {
-		open = true
+		open = errors.Is(fillErr, ErrInvalid) // nothing was sent
 		return Value{}, fillErr
 	}
 	v.Cached = stored
 	return v, err
 }
 
-// fill stores a loaded value if the cache accepts it. It returns an error only if the
-// protocol cannot carry the value.
-func (c *Client) fill(ctx context.Context, lease Lease, data []byte, o FillOptions) (stored bool, err error) {
+// fill stores a loaded value if the cache accepts it. Its errors are those of filled.
+func (c *Client) fill(ctx context.Context, lease Lease, kind string, data []byte, o FillOptions) (stored bool, err error) {
 	r := c.fillRequest(lease.Key, data, &lease, &o)
 	rep, on, err := c.end(ctx, r)
 	if on == nil && err == nil {
@@ -288,7 +297,7 @@ func (c *Client) fill(ctx context.Context, lease Lease, data []byte, o FillOptio
 	if err == nil {
 		err = c.fillError(on, r, &rep)
 	}
-	return c.filled(r, err), ifInvalid(err)
+	return err == nil, c.filled(r, kind, err)
 }
 
 // end sends a request that ends a lease. If ctx ends before it was sent, it is sent all the same, but
@@ -310,13 +319,17 @@ func unsent(err error) bool {
 	return err != nil && !(errors.As(err, &te) && te.Sent)
 }
 
-// filled handles the outcome of a fill, and reports whether the value was stored.
-func (c *Client) filled(r *protocol.Request, err error) bool {
+// filled handles the outcome of a fill, and returns an error if the read must fail: the protocol cannot carry the value, or
+// the client is strict.
+func (c *Client) filled(r *protocol.Request, kind string, err error) error {
 	var rejected *RefusedError
 	switch {
 	case err == nil:
 		c.stats.fills.Add(1)
-		return true
+		c.uncacheable.remove(r.Key)
+	case isTooLarge(err):
+		c.uncacheable.add(string(r.Key))
+		return c.warnings.Warn(warning.TooLarge, kind, fmt.Errorf("%s has %d bytes", r.Key, len(r.Body)))
 	case errors.As(err, &rejected):
 		c.stats.refused[rejected.Reason].Add(1)
 	case errors.Is(err, ErrDenied): // the lease is still open, and other readers wait for it
@@ -326,11 +339,6 @@ func (c *Client) filled(r *protocol.Request, err error) bool {
 	default:
 		c.stats.errors.Add(1)
 	}
-	return false
-}
-
-// ifInvalid returns err if it is ErrInvalid, or nil.
-func ifInvalid(err error) error {
 	if errors.Is(err, ErrInvalid) {
 		return err
 	}

@@ -235,7 +235,7 @@ func (m *multi) loadAll(ctx context.Context, loads []*sharedLoad) {
 	for i := range outs {
 		outs[i] = outcome{own: true, exited: true}
 	}
-	ends := endings{c: c}
+	ends := endings{c: c, kind: m.o.kind}
 	defer func() {
 		for i, l := range loads {
 			if outs[i].exited {
@@ -305,16 +305,18 @@ func (m *multi) loaded(lease *Lease, v Value, out *outcome, ends *endings) {
 	}
 	v.Cached, v.Stale = false, false
 	*out = outcome{v: v}
-	if v.TTL < 0 {
+	if !v.cacheable() {
+		if lease != nil {
+			m.c.uncacheable.add(lease.Key)
+		}
 		ends.release(lease)
 		return
 	}
-	ends.fill(lease, v.Data, FillOptions{TTL: v.TTL, Flags: v.Flags, Tags: v.Tags}, func(err error) {
-		switch {
-		case err == nil:
-			out.v.Cached = true
-		case ifInvalid(err) != nil:
-			*out = outcome{err: err}
+	ends.fill(lease, v.Data, FillOptions{TTL: v.TTL, Flags: v.Flags, Tags: v.Tags}, func(stored bool, failure error) {
+		if out.v.Cached = stored; failure != nil {
+			*out = outcome{err: failure}
+		}
+		if errors.Is(failure, ErrInvalid) {
 			ends.releaseNow(lease)
 		}
 	})
@@ -323,13 +325,14 @@ func (m *multi) loaded(lease *Lease, v Value, out *outcome, ends *endings) {
 // endings are the fills and releases of one batch of leases, which are sent together.
 type endings struct {
 	c    *Client
+	kind string
 	list []ending
 }
 
 type ending struct {
 	req  *protocol.Request
 	fill bool
-	then func(err error) // gets the outcome of a fill; may be nil
+	then func(stored bool, failure error) // gets the outcome of a fill; may be nil
 }
 
 func (e *endings) release(lease *Lease) {
@@ -349,7 +352,7 @@ func (e *endings) releaseNow(lease *Lease) {
 	e.c.post(releaseRequest(lease.Key, lease.Token))
 }
 
-func (e *endings) fill(lease *Lease, data []byte, o FillOptions, then func(error)) {
+func (e *endings) fill(lease *Lease, data []byte, o FillOptions, then func(bool, error)) {
 	if lease == nil {
 		return
 	}
@@ -383,12 +386,11 @@ func (e *endings) send(ctx context.Context) {
 			err = end.outcome(e.c, items[i].on, &items[i].rep)
 		}
 		if end.fill {
-			e.c.filled(end.req, err)
+			if failure := e.c.filled(end.req, e.kind, err); end.then != nil {
+				end.then(err == nil, failure)
+			}
 		} else if err != nil {
 			e.c.stats.errors.Add(1)
-		}
-		if end.then != nil {
-			end.then(err)
 		}
 	}
 }

@@ -236,7 +236,7 @@ func TestHole_A11_RejectedFillIsNotCached(t *testing.T) {
 }
 
 func TestFailedFillReturnsValue(t *testing.T) {
-	for _, reply := range []string{hangUp, silent, "SERVER_ERROR object too large for cache", "CLIENT_ERROR no", raw + "junk\r\n"} {
+	for _, reply := range []string{hangUp, silent, "SERVER_ERROR out of memory", "CLIENT_ERROR no", raw + "junk\r\n"} {
 		f := newFake(t)
 		f.on("lg", "LE L7 e10000")
 		f.on("ls", reply)

@@ -21,11 +21,19 @@ func (c *Client) clock() (now time.Time) {
 	return now
 }
 
+// nodeError returns the error of a reply, unless the value is to blame.
+func nodeError(rep *reply) error {
+	if err := rep.err(); !isTooLarge(err) {
+		return err
+	}
+	return nil
+}
+
 // requested is called when a request has a reply or an error.
 func (c *Client) requested(ctx context.Context, addr string, r *protocol.Request, began time.Time, rep *reply, err error) {
 	if list := c.observers.Load(); list != nil {
 		if err == nil {
-			err = rep.err()
+			err = nodeError(rep)
 		}
 		list.request(ctx, RequestEvent{Command: commandOf(r), Node: addr, Keys: 1, Duration: time.Since(began), Err: err})
 	}
@@ -53,7 +61,7 @@ func (c *Client) requestedAll(ctx context.Context, p *part) {
 				e.Err = it.err
 			}
 			if e.Err == nil {
-				e.Err = it.rep.err()
+				e.Err = nodeError(&it.rep)
 			}
 		}
 		list.request(ctx, e)

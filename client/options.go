@@ -93,8 +93,12 @@ type Options struct {
 	// [none: such keys are read from the database until another client has fenced it].
 	Fencer Fencer
 
-	// Logger gets messages for the operator [nothing is logged].
+	// Logger gets messages for the operator [warnings that values are changed or not cached go to slog.Default, and
+	// nothing else is logged].
 	Logger *slog.Logger
+
+	// Strict makes a call fail with ErrStrict where it would only warn: see Stats.Warnings. Set it in tests.
+	Strict bool
 }
 
 // A Fencer keeps writers with old tokens out of the database.

@@ -20,7 +20,7 @@ import (
 //
 // INVARIANT: at most maxLoads loads of a key run at a time: the current one, and the next, which
 // serves all readers that came before it began. Only a reader that has waited for MaxWait begins
-// another one, because the loads under way may hang.
+// another one, because the loads under way may hang, and one that cannot have a result that is Value.Unshared.
 //
 // INVARIANT: a reader never waits while it holds a load that it has not begun. Two calls of
 // GetMulti could otherwise wait for each other.
@@ -56,13 +56,13 @@ type reader struct {
 	came  time.Time     // before its first request
 	until time.Time     // how long it waits for others; see maxLoads
 	lease time.Duration // the requested length of a lease
-	alone bool          // begins a load at once, and shares it with nobody
 	kind  string        // see WithKind
 	away  bool          // the cache was unavailable
 	hit   *LeaseResult  // the result if it cannot load, or nil
 	wake  chan struct{} // has room for one signal; the readers of one GetMulti share it
 
 	// Guarded by sharedReads.mu.
+	alone  bool        // begins a load at once, and shares it with nobody
 	wait   bool        // whether another reader holds the lease, and may fill the key
 	load   *sharedLoad // what it waits for, or nil
 	asked  bool        // waits for the parked request, and has no signal yet
@@ -246,6 +246,8 @@ func (s *sharedReads) finish(l *sharedLoad, out *outcome) {
 		case r.load == nil && !l.accepts(r):
 		case out.own && r != l.owner:
 			r.load = nil
+		case out.v.Unshared != nil && r != l.owner:
+			r.load, r.alone = nil, true
 		default:
 			k.give(r, out)
 			if served++; r != l.owner {

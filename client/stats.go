@@ -30,11 +30,15 @@ type Stats struct {
 	WithoutCache  uint64            // the part of Updates written without an intent, by AllowWithoutCache
 	LeftStale     uint64            // keys of those updates that could not be invalidated after the write either; not after a rollback
 	Unsettled     uint64            // intents whose end was not acknowledged
-	Errors        uint64            // requests of the above without a reply, or with an error such as a value that is too large
+	Errors        uint64            // requests of the above without a reply, or with an error
 	Dials         uint64            // attempts to connect
 	DialErrors    uint64            // the part of Dials that failed
 	Moved         uint64            // requests that a node directed to another node
 	Maps          uint64            // shard maps received
+
+	// Warnings counts by cause how often a value was changed or not cached, such as "too large" or "no fence". The log has
+	// the cure.
+	Warnings map[string]uint64
 }
 
 type counters struct {
@@ -62,7 +66,7 @@ func (c *Client) Stats() Stats {
 		Dials: n.dials.Load(), DialErrors: n.dialErrors.Load(),
 		WithoutCache: n.withoutCache.Load(), LeftStale: n.leftStale.Load(),
 		Moved: n.moved.Load(), Maps: n.maps.Load(),
-		Refused: make(map[Reason]uint64),
+		Refused: make(map[Reason]uint64), Warnings: c.warnings.Counts(),
 	}
 	for r := range n.refused {
 		if v := n.refused[r].Load(); v > 0 {

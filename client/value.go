@@ -15,6 +15,9 @@ type Value struct {
 	// For loaders: how to cache the value.
 	TTL  time.Duration // as FillOptions.TTL; negative: do not cache the value
 	Tags []string      // as FillOptions.Tags
+	// Unshared is for a result that Data cannot hold. Such a value is not cached, and only the call whose loader
+	// returned it gets it. Other calls run their own loaders.
+	Unshared any
 
 	// For readers: where the value came from.
 
@@ -25,6 +28,8 @@ type Value struct {
 	// Stale reports whether the value was invalidated. Only WithStale returns such values.
 	Stale bool
 }
+
+func (v *Value) cacheable() bool { return v.TTL >= 0 && v.Unshared == nil }
 
 // Loader reads the value of key from the database. It is called after the server has
 // replied, in a goroutine of its own; the package comment has its rules. It returns

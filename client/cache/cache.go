@@ -3,16 +3,20 @@ package cache
 import (
 	"context"
 	"errors"
+	"reflect"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
 // Cache has the values of one kind. It is safe for concurrent use.
 type Cache[K comparable, V any] struct {
-	client *client.Client
-	query  func(ctx context.Context, ids []K) (map[K]V, error)
-	tags   func(id K, value V) []string // nil: none
-	keys   keys[K]
+	client    *client.Client
+	kind      string
+	loadOne   func(ctx context.Context, id K) (V, error) // nil with loadBatch
+	loadBatch func(ctx context.Context, ids []K) (map[K]V, error)
+	tags      func(id K, value V) []string // nil: none
+	keys      keys[K]
 	settings
 	get  []client.GetOption // of Get
 	many []client.GetOption // of GetMany
@@ -21,42 +25,35 @@ type Cache[K comparable, V any] struct {
 
 // New returns a cache of the values that load reads from the database, one at a time. Make load with sqlfence.Load.
 // kind is the prefix of their keys; no other type of value may use it. An id is a string, an integer, an array such as
-// a UUID, a struct of these, or a type with a method MarshalText.
+// a UUID, a struct of these or of pointers to them, or a type with a method MarshalText.
 //
 // If the arguments are invalid, each call of the cache returns an error that wraps client.ErrInvalid.
 func New[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, id K) (V, error), options ...Option) *Cache[K, V] {
-	return NewBatch(c, kind, func(ctx context.Context, ids []K) (map[K]V, error) {
-		found, failed := make(map[K]V, len(ids)), make(idErrors[K])
-		one := func(id K) (value V, err error) {
-			defer recovered(&err)
-			return load(ctx, id)
-		}
-		for _, id := range ids {
-			switch value, err := one(id); {
-			case err == nil:
-				found[id] = value
-			case isMissing(err):
-			case ctx.Err() != nil:
-				return nil, err
-			default:
-				failed[id] = err
-			}
-		}
-		return found, failed
-	}, options...)
+	cache := newCache[K, V](c, kind, options)
+	cache.loadOne = load
+	return cache
 }
 
 // NewBatch is New with a loader that reads many rows in one query. Use it if the program calls GetMany; sqlfence.Load
 // makes such a loader too. load returns the rows by their ids, for example with ByID. An id that is not in the map is
 // missing in the database.
 func NewBatch[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, ids []K) (map[K]V, error), options ...Option) *Cache[K, V] {
-	cache := &Cache[K, V]{client: c, query: load, settings: defaults()}
+	cache := newCache[K, V](c, kind, options)
+	cache.loadBatch = load
+	return cache
+}
+
+func newCache[K comparable, V any](c *client.Client, kind string, options []Option) *Cache[K, V] {
+	cache := &Cache[K, V]{client: c, kind: kind, settings: defaults()}
 	for _, option := range options {
 		option(&cache.settings)
 	}
 	var err error
 	cache.keys, err = newKeys[K](kind)
-	cache.err = errors.Join(err, cache.check())
+	if cache.err = errors.Join(err, cache.check()); cache.err == nil && c != nil {
+		cache.err = warning.Of(c).Declare(kind, cache.version, pointee(reflect.TypeFor[V]()))
+	}
+	cache.setFingerprint(reflect.TypeFor[V](), false)
 	cache.many = []client.GetOption{client.WithKind(kind)}
 	if cache.stale > 0 {
 		cache.many = append(cache.many, client.WithStale())
@@ -80,11 +77,12 @@ func ByID[K comparable, V any](rows []V, id func(row V) K) map[K]V {
 }
 
 // Tagged returns a copy of the cache that stores each value with tags. UpdateTag, InvalidateTag and Update with the
-// option Tag invalidate all values with a tag, whatever their kind. A value has at most eight tags. A missing row has
-// none. All instances of a program must use the same function.
+// option Tag invalidate all values with a tag, whatever their kind. A value with more than eight tags is not cached. A
+// missing row has none. All instances of a program must use the same function.
 func (c *Cache[K, V]) Tagged(tags func(id K, value V) []string) *Cache[K, V] {
 	tagged := *c
 	tagged.tags = tags
+	tagged.setFingerprint(reflect.TypeFor[V](), tags != nil)
 	return &tagged
 }
 
@@ -96,7 +94,7 @@ func (c *Cache[K, V]) Get(ctx context.Context, id K) (none V, err error) {
 		return none, err
 	}
 	v, err := c.client.Get(ctx, key, func(ctx context.Context, key string) (client.Value, error) {
-		values, err := c.load(ctx, []string{key}, []K{id}, false)
+		values, err := c.load(ctx, []string{key}, []K{id})
 		return values[key], errorOf(err, key)
 	}, c.get...)
 	if err != nil {
@@ -111,7 +109,7 @@ func (c *Cache[K, V]) Get(ctx context.Context, id K) (none V, err error) {
 	case missing:
 		return none, ErrNotFound
 	}
-	return c.getUnusable(ctx, wanted[K]{key: key, id: id, why: err}, is)
+	return c.getUnusable(ctx, wanted[K]{key: key, id: id}, is)
 }
 
 // Update changes a row in the database, so that no reader ever gets a value older than the committed one. Make write

@@ -31,7 +31,7 @@ func TestGet(t *testing.T) {
 	// Programs in other languages can read the value.
 	stored := peek(t, c, "product:7")
 	require.JSONEq(t, `{"id":7,"category":"office","cents":120}`, string(stored.Value))
-	require.Zero(t, stored.Flags)
+	require.EqualValues(t, 0x528<<16, stored.Flags, "the fingerprint is a stored format")
 	require.Greater(t, stored.TTL, 8*time.Minute)
 	require.LessOrEqual(t, stored.TTL, 10*time.Minute)
 }

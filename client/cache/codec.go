@@ -10,10 +10,12 @@ import (
 	"reflect"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/keyformat"
 )
 
 // codec turns values into bytes and back.
 type codec struct {
+	name      string // for the fingerprint; empty for the program's own
 	marshal   func(value any) ([]byte, error)
 	unmarshal func(data []byte, into any) error
 
@@ -24,13 +26,17 @@ type codec struct {
 	foreign bool
 }
 
-var jsonCodec = codec{marshal: json.Marshal, unmarshal: json.Unmarshal}
+var jsonCodec = codec{name: "json", marshal: json.Marshal, unmarshal: json.Unmarshal}
 
 // Gob stores values by encoding/gob instead of JSON. Only Go programs can read them.
 func Gob() Option {
 	return func(s *settings) {
 		s.codec = codec{
+			name: "gob",
 			marshal: func(value any) ([]byte, error) {
+				if v := reflect.ValueOf(value); v.Kind() == reflect.Pointer && v.IsNil() { // gob would panic
+					return nil, errors.New("gob: cannot encode a nil pointer")
+				}
 				var out bytes.Buffer
 				err := gob.NewEncoder(&out).Encode(value)
 				return out.Bytes(), err
@@ -53,15 +59,6 @@ func Codec(marshal func(value any) ([]byte, error), unmarshal func(data []byte, 
 	}
 }
 
-// The client flags of a value say how it is stored. The lower bits are the version of its layout, so that a value of
-// version 0 without compression has no flags, and programs in other languages can read and store such values.
-const (
-	flagMissing    uint32 = 1 << 30 // there is no such row; the value is empty
-	flagCompressed uint32 = 1 << 29
-	flagVersion    uint32 = 1 << 28 // with a version above 0, to tell it from the flags of other programs
-	maskVersion    uint32 = 1<<16 - 1
-)
-
 // layout is the result of a look at a cached value.
 type layout uint8
 
@@ -70,15 +67,16 @@ const (
 	missing                 // there is no such row
 	outdated                // an earlier release has stored it, or nobody can read it
 	ahead                   // the cached value was stored by a later release
+	otherType               // it has the same version, but another fingerprint
 	undecided               // the context ended first
 )
 
 // flags returns the client flags of an uncompressed value.
 func (s *settings) flags() uint32 {
 	if s.version == 0 {
-		return 0
+		return s.fingerprint
 	}
-	return flagVersion | uint32(s.version)
+	return s.fingerprint | keyformat.FlagVersion | uint32(s.version)
 }
 
 // encode returns a value as it is stored.
@@ -96,7 +94,7 @@ func encode[V any](s *settings, value V) (v client.Value, err error) {
 	v.Flags = s.flags()
 	if s.compress > 0 && len(v.Data) > s.compress {
 		if small := deflate(v.Data); len(small) < len(v.Data) {
-			v.Data, v.Flags = small, v.Flags|flagCompressed
+			v.Data, v.Flags = small, v.Flags|keyformat.FlagCompressed
 		}
 	}
 	return v, nil
@@ -104,8 +102,7 @@ func encode[V any](s *settings, value V) (v client.Value, err error) {
 
 // isAhead reports whether a later release has stored a value.
 func (s *settings) isAhead(v client.Value) bool {
-	flags := v.Flags &^ flagCompressed
-	return flags&^maskVersion == flagVersion && flags > s.flags()
+	return v.Flags&^(keyformat.FlagCompressed|keyformat.MaskFingerprint|keyformat.MaskVersion) == keyformat.FlagVersion && uint16(v.Flags) > s.version
 }
 
 // decodeWithin is decode, but runs a custom codec in a goroutine, so that it can return when ctx ends.
@@ -130,10 +127,14 @@ func decodeWithin[V any](ctx context.Context, s *settings, v client.Value) (V, l
 
 // decode returns a stored value. The error says why a value is outdated.
 func decode[V any](s *settings, v client.Value) (value V, is layout, err error) {
-	switch flags := v.Flags &^ flagCompressed; {
-	case flags&flagMissing != 0:
+	switch flags := v.Flags &^ keyformat.FlagCompressed; {
+	case flags&keyformat.FlagMissing != 0:
 		return value, missing, nil
-	case flags == s.flags():
+	case v.Unshared != nil:
+		return *v.Unshared.(*V), current, nil
+	case flags == s.flags(), flags == s.flags()&^keyformat.MaskFingerprint:
+	case (flags^s.flags())&^keyformat.MaskFingerprint == 0:
+		return value, otherType, errors.New("the cached value was stored by a cache of another type")
 	case s.isAhead(v):
 		return value, ahead, errors.New("the cached value was stored by a later release")
 	default:
@@ -145,7 +146,7 @@ func decode[V any](s *settings, v client.Value) (value V, is layout, err error) 
 		}
 	}()
 	data := v.Data
-	if v.Flags&flagCompressed != 0 {
+	if v.Flags&keyformat.FlagCompressed != 0 {
 		if data, err = inflate(data); err != nil {
 			return value, outdated, err
 		}

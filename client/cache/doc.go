@@ -28,12 +28,12 @@
 // # Values
 //
 // Values are stored as JSON, and those of type []byte as they are; [Codec] and [Gob] change that. Each caller gets its
-// own copy.
+// own copy. A value that would not come back as the loader returned it is not cached: the caller gets the loader's
+// value, and the log a warning that names the field. See [AllowLoss] and client.Options.Strict.
 //
-// If a release of your program changes the type or the codec so that older values would be misread, raise the
-// [Version]. The new release then replaces the older values, with one load for each. Instances of the older release
-// that are still running bypass the newer values and read the database. Both releases use the same keys, so an
-// invalidation by either reaches both.
+// A stored value has a fingerprint of its type, so a release of your program that changes the type loads the value
+// again. Raise the [Version] only if values change their meaning. All releases use the same keys, so an invalidation
+// by one reaches all.
 //
 // # Times
 //

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/clienttest"
 	"github.com/leasecache/leasecache/client/sqlfence"
@@ -69,7 +70,7 @@ func TestProgramsOfTheDocumentation(t *testing.T) {
 		INSERT INTO product VALUES (7, 'office', 120), (8, 'office', 90), (9, 'garden', 800)`)
 	require.NoError(t, err)
 	fence := sqlfence.SQLite(db, sqlfence.Options{})
-	ctx, c := t.Context(), clienttest.New(t, fence)
+	ctx, c := t.Context(), clienttest.Start(t).Client(client.Options{Fencer: fence, Strict: true})
 
 	products := cache.New(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (p Product, err error) {
 		err = tx.QueryRowContext(ctx, "SELECT id, cents FROM product WHERE id = $1", id).Scan(&p.ID, &p.Cents)

@@ -14,7 +14,8 @@ var (
 	// ErrNotFound means that there is no such row. It is client.ErrNotFound.
 	ErrNotFound = client.ErrNotFound
 
-	// ErrCodec means that a loaded value cannot be encoded, or cannot be decoded again.
+	// ErrCodec means that a loaded value cannot be encoded, or cannot be decoded again. Unless the codec has
+	// panicked, only a strict client returns it.
 	ErrCodec = errors.New("leasecache: the codec cannot store this value")
 
 	// ErrPanic means that a loader or codec panicked. The text includes the stack.

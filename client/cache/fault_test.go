@@ -60,7 +60,7 @@ func TestLoadersAndCodecsThatFail(t *testing.T) {
 				options = append(options, test.codec)
 			}
 			var loads atomic.Int64
-			values := cache.New(connect(t, node), "value", func(ctx context.Context, id int) (string, error) {
+			values := cache.New(strict(t, node), "value", func(ctx context.Context, id int) (string, error) {
 				loads.Add(1)
 				return test.load(ctx, id)
 			}, options...)
@@ -71,7 +71,7 @@ func TestLoadersAndCodecsThatFail(t *testing.T) {
 				_, err = values.GetMany(testCtx(t), []int{1})
 				require.ErrorIs(t, err, test.want)
 			}
-			require.LessOrEqual(t, loads.Load(), int64(5), "one for each call, and one more after the first value that cannot be decoded")
+			require.EqualValues(t, 4, loads.Load())
 			recovers(t, node, "value")
 		})
 	}
@@ -132,15 +132,6 @@ func TestValueThatIsTooLarge(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, len(text), len(got))
 	}
-	recovers(t, node, "value")
-}
-
-func TestTooManyTags(t *testing.T) {
-	node := testnode.Start(t)
-	load := func(context.Context, int) (string, error) { return "x", nil }
-	values := cache.New(connect(t, node), "value", load).Tagged(func(int, string) []string { return make([]string, 9) })
-	_, err := values.Get(testCtx(t), 1)
-	require.ErrorIs(t, err, client.ErrInvalid)
 	recovers(t, node, "value")
 }
 

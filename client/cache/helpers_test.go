@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
@@ -19,6 +20,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // that a read under prompt fails if another reader has kept its lease.
 func connect(t testing.TB, n *testnode.Node) *client.Client {
 	return n.Client(t, func(o *client.Options) { o.Lease, o.MaxWait = time.Minute, time.Minute })
+}
+
+func strict(t testing.TB, n *testnode.Node) *client.Client {
+	return n.Client(t, func(o *client.Options) { o.Lease, o.MaxWait, o.Strict = time.Minute, time.Minute, true })
 }
 
 func testCtx(t testing.TB) context.Context {
@@ -115,4 +120,15 @@ func peek(t testing.TB, c *client.Client, key string) client.LeaseResult {
 	res, err := c.Peek(testCtx(t), key)
 	require.NoError(t, err)
 	return res
+}
+
+func constant[V any](value V) func(context.Context, int) (V, error) {
+	return func(context.Context, int) (V, error) { return value, nil }
+}
+
+func get[K comparable, V any](t testing.TB, from *cache.Cache[K, V], id K) V {
+	t.Helper()
+	value, err := from.Get(prompt(t), id)
+	require.NoError(t, err)
+	return value
 }

@@ -1,10 +1,12 @@
 package cache
 
 import (
+	"bytes"
 	"encoding"
 	"encoding/hex"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 
 	"github.com/leasecache/leasecache/internal/keyformat"
@@ -20,10 +22,38 @@ var (
 
 func isInteger(t reflect.Type) bool { return t.Kind() >= reflect.Int && t.Kind() <= reflect.Uintptr }
 
+// spelling says how the pointers in an id are written.
+type spelling struct {
+	follow bool           // as what they point to
+	within []reflect.Type // the pointers that lead here
+}
+
+// idPart returns the part for a whole id. It follows pointers only if String methods do not cover them, because those
+// spellings are a stored format.
+func idPart(t reflect.Type) (part, error) {
+	p, err := spelling{}.partOf(t, true, "")
+	if err != nil && t.Kind() != reflect.Pointer {
+		return spelling{follow: true}.partOf(t, true, "")
+	}
+	return p, err
+}
+
+// orNil writes keyformat.Nil for a nil pointer whose method cannot handle that.
+func orNil(method part) part {
+	return func(dst []byte, v reflect.Value) (text []byte, err error) {
+		defer func() {
+			if v.Kind() == reflect.Pointer && v.IsNil() && recover() != nil {
+				text = append(dst, keyformat.Nil...)
+			}
+		}()
+		return method(dst, v)
+	}
+}
+
 // partOf returns the part for a type. The rules are those of encoding/json for the keys of a map, with arrays and structs
 // added. A String method counts only if nothing else is left, because it need not tell all values apart. exported is
 // false inside of an unexported field, whose methods cannot be called.
-func partOf(t reflect.Type, exported bool, separator string) (part, error) {
+func (s spelling) partOf(t reflect.Type, exported bool, separator string) (part, error) {
 	kind := t.Kind()
 	switch {
 	case kind == reflect.Interface:
@@ -33,10 +63,10 @@ func partOf(t reflect.Type, exported bool, separator string) (part, error) {
 			return keyformat.Escape(dst, v.String(), separator), nil
 		}, nil
 	case exported && t.Implements(textMarshaler):
-		return func(dst []byte, v reflect.Value) ([]byte, error) {
+		return orNil(func(dst []byte, v reflect.Value) ([]byte, error) {
 			text, err := v.Interface().(encoding.TextMarshaler).MarshalText()
 			return keyformat.Escape(dst, string(text), separator), err
-		}, nil
+		}), nil
 	case kind == reflect.Bool:
 		return func(dst []byte, v reflect.Value) ([]byte, error) { return strconv.AppendBool(dst, v.Bool()), nil }, nil
 	case isInteger(t) && kind <= reflect.Int64:
@@ -46,11 +76,11 @@ func partOf(t reflect.Type, exported bool, separator string) (part, error) {
 	case kind == reflect.Array && t.Elem().Kind() == reflect.Uint8:
 		return appendBytes, nil
 	}
-	all, err := partsOf(t, exported)
+	all, err := s.partsOf(t, exported)
 	if err != nil && exported && t.Implements(stringer) {
-		return func(dst []byte, v reflect.Value) ([]byte, error) {
+		return orNil(func(dst []byte, v reflect.Value) ([]byte, error) {
 			return keyformat.Escape(dst, v.Interface().(fmt.Stringer).String(), separator), nil
-		}, nil
+		}), nil
 	}
 	return all, err
 }
@@ -62,14 +92,14 @@ func appendBytes(dst []byte, v reflect.Value) ([]byte, error) {
 	return dst, nil
 }
 
-// partsOf returns the part for an array or a struct. A type always has the same number of parts, so commas between them are
+// partsOf returns the part for an array, a struct or a pointer. A type always has the same parts, so commas between them are
 // enough to tell two values apart.
-func partsOf(t reflect.Type, exported bool) (part, error) {
+func (s spelling) partsOf(t reflect.Type, exported bool) (part, error) {
 	var parts []part
 	var values func(v reflect.Value, i int) reflect.Value
 	switch t.Kind() {
 	case reflect.Array:
-		p, err := partOf(t.Elem(), exported, keyformat.FieldSeparator)
+		p, err := s.partOf(t.Elem(), exported, keyformat.FieldSeparator)
 		if err != nil {
 			return nil, err
 		}
@@ -84,13 +114,15 @@ func partsOf(t reflect.Type, exported bool) (part, error) {
 			if f.Name == "_" { // == ignores it, too
 				continue
 			}
-			p, err := partOf(f.Type, exported && f.IsExported(), keyformat.FieldSeparator)
+			p, err := s.partOf(f.Type, exported && f.IsExported(), keyformat.FieldSeparator)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", f.Name, err)
 			}
 			parts, fields = append(parts, p), append(fields, i)
 		}
 		values = func(v reflect.Value, i int) reflect.Value { return v.Field(fields[i]) }
+	case reflect.Pointer:
+		return s.pointerPart(t, exported)
 	default:
 		return nil, fmt.Errorf("%v has no method MarshalText", t)
 	}
@@ -105,4 +137,22 @@ func partsOf(t reflect.Type, exported bool) (part, error) {
 		}
 		return dst, nil
 	}, nil
+}
+
+func (s spelling) pointerPart(t reflect.Type, exported bool) (part, error) {
+	if !s.follow || slices.Contains(s.within, t) {
+		return nil, fmt.Errorf("%v has no method MarshalText", t)
+	}
+	s.within = append(slices.Clip(s.within), t)
+	target, err := s.partOf(t.Elem(), exported, keyformat.FieldSeparator)
+	return func(dst []byte, v reflect.Value) ([]byte, error) {
+		if v.IsNil() {
+			return append(dst, keyformat.Nil...), nil
+		}
+		text, err := target(nil, v.Elem())
+		if bytes.HasPrefix(text, []byte(keyformat.Nil)) { // a pointer to nil is not nil
+			dst = append(dst, keyformat.Nil...)
+		}
+		return append(dst, text...), err
+	}, err
 }

@@ -35,7 +35,7 @@ func newKeys[K comparable](kind string) (keys[K], error) {
 		return k, nil
 	}
 	var err error
-	if k.part, err = partOf(t, true, ""); err != nil {
+	if k.part, err = idPart(t); err != nil {
 		return k, fmt.Errorf("%w: cannot make keys from the id type of kind %s: %w", client.ErrInvalid, kind, err)
 	}
 	return k, nil
@@ -55,7 +55,6 @@ func (k keys[K]) of(tenant string) (keys[K], error) {
 func (k *keys[K]) key(id K) (string, error) {
 	var room [protocol.MaxKey]byte
 	b := append(room[:0], k.prefix...)
-	bare := len(b)
 	switch t := reflect.TypeFor[K](); {
 	case k.part != nil:
 		text, err := k.part(nil, reflect.ValueOf(id))
@@ -69,9 +68,6 @@ func (k *keys[K]) key(id K) (string, error) {
 		b = strconv.AppendInt(b, reflect.ValueOf(id).Int(), 10)
 	default:
 		b = strconv.AppendUint(b, reflect.ValueOf(id).Uint(), 10)
-	}
-	if len(b) == bare && reflect.TypeFor[K]().Size() > 0 {
-		return "", fmt.Errorf("%w: an id of kind %s is empty", client.ErrInvalid, k.kind)
 	}
 	return keyformat.Key(k.kind, b), nil
 }

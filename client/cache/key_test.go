@@ -33,6 +33,12 @@ type (
 	}
 	point   struct{ where *int } // has only a String method
 	unnamed struct{ where *int }
+	chain   struct{ next *chain }
+	filter  struct {
+		Name  *string
+		Since *time.Time
+		Inner *unnamed
+	}
 )
 
 func (u uuid) MarshalText() ([]byte, error) {
@@ -68,6 +74,10 @@ func TestKeys(t *testing.T) {
 		"product:C%2CH,1,02000000000000000000000000000000,a,,true": keyOf(order{Place: place{"C,H", 1}, id: uuid{2}, parts: [2]string{"a"}, urgent: true}),
 		"product:2026-01-02T03:04:05Z":                             keyOf(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)),
 		"product:12345678901234567890123":                          keyOf(bigNumber("12345678901234567890123")),
+		"product:%n,%n,%n":                                         keyOf(filter{}),
+		"product:,%n,%n%n":                                         keyOf(filter{Name: new(""), Inner: &unnamed{}}),
+		"product:%25n,%n,1":                                        keyOf(filter{Name: new("%n"), Inner: &unnamed{&one}}),
+		"product:<nil>":                                            keyOf[*big.Int](nil),
 		"product:at%201":                                           keyOf(point{&one}),
 		"product:":                                                 keyOf(struct{}{}),
 		"a%3Ab%40c:7":                                              cache.New[int, int](nil, "a:b@c", nil).Key(7),
@@ -85,17 +95,16 @@ func bigNumber(text string) *big.Int {
 
 func TestIDsWithoutAKey(t *testing.T) {
 	for name, key := range map[string]string{
-		"empty":     keyOf(""),
 		"float":     keyOf(1.5),
 		"interface": keyOf[any](1),
 		"pointer":   keyOf(new(int)),
-		"inside":    keyOf(unnamed{where: new(int)}),
+		"inside":    keyOf(chain{}),
 	} {
 		require.Empty(t, key, name)
 	}
-	_, err := cache.New[unnamed, int](nil, "product", nil).Get(testCtx(t), unnamed{})
+	_, err := cache.New[chain, int](nil, "product", nil).Get(testCtx(t), chain{})
 	require.ErrorIs(t, err, client.ErrInvalid)
-	require.ErrorContains(t, err, "where: *int has no method MarshalText")
+	require.ErrorContains(t, err, "next: *cache_test.chain has no method MarshalText")
 }
 
 // Two ids never have the same key, whatever their kinds and tenants are.
@@ -161,13 +170,40 @@ func TestLongNames(t *testing.T) {
 // An id without a key does not reach the cache by package client either.
 func TestEmptyKey(t *testing.T) {
 	c := connect(t, testnode.Start(t))
-	names := cache.New(c, "name", func(context.Context, string) (int, error) { return 1, nil })
-	_, err := names.Get(testCtx(t), "")
+	names := cache.New(c, "name", func(context.Context, string) (int, error) { return 1, nil }).Tenant("")
+	_, err := names.Get(testCtx(t), "a")
 	require.ErrorIs(t, err, client.ErrInvalid)
-	err = c.Update(testCtx(t), []string{names.Key("a"), names.Key("")}, func(context.Context, client.Intents) error {
+	err = c.Update(testCtx(t), []string{"name:a", names.Key("a")}, func(context.Context, client.Intents) error {
 		t.Error("must not write")
 		return nil
 	})
 	require.ErrorIs(t, err, client.ErrInvalid)
-	require.ErrorIs(t, c.Invalidate(testCtx(t), names.Key("")), client.ErrInvalid)
+	require.ErrorIs(t, c.Invalidate(testCtx(t), names.Key("a")), client.ErrInvalid)
+}
+
+// cachesID reads an id through a batch loader that makes it anew, as one does that scans it.
+func cachesID[K comparable](t *testing.T, id func() K) {
+	t.Helper()
+	loads := 0
+	values := cache.NewBatch(strict(t, testnode.Start(t)), "value", func(context.Context, []K) (map[K]int, error) {
+		loads++
+		return map[K]int{id(): loads}, nil
+	})
+	require.Equal(t, []int{1, 1}, []int{get(t, values, id()), get(t, values, id())})
+	require.NoError(t, values.Update(testCtx(t), id(), func(context.Context, client.Intents) error { return nil }))
+	require.Equal(t, 2, get(t, values, id()))
+}
+
+func TestOrdinaryIDs(t *testing.T) {
+	cachesID(t, func() string { return "" })
+	cachesID(t, func() filter { return filter{} })
+	cachesID(t, func() filter { return filter{Name: new("a"), Since: new(time.Unix(1, 0).UTC())} })
+}
+
+func TestIDThatChangesDuringItsLoad(t *testing.T) {
+	c := connect(t, testnode.Start(t))
+	values := cache.New(c, "value", func(_ context.Context, id unnamed) (int, error) { *id.where++; return *id.where, nil })
+	_, err := values.Get(testCtx(t), unnamed{new(1)})
+	require.ErrorIs(t, err, client.ErrInvalid)
+	require.Zero(t, c.Stats().Fills)
 }

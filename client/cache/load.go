@@ -1,20 +1,20 @@
 package cache
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/protocol"
 )
 
 func isMissing(err error) bool { return errors.Is(err, ErrNotFound) || errors.Is(err, sql.ErrNoRows) }
-
-// idErrors is the error of a query that has failed for some ids only, or for none.
-type idErrors[K comparable] map[K]error
-
-func (idErrors[K]) Error() string { return "some ids cannot be loaded" }
 
 // errorOf returns what an error of load means for a key.
 func errorOf(err error, key string) error {
@@ -24,27 +24,29 @@ func errorOf(err error, key string) error {
 	return err
 }
 
+// row is what the database has for an id.
+type row[V any] struct {
+	value    V
+	err      error // ErrNotFound if it is missing
+	doubtful bool  // the loader broke a rule, so this result is not cached
+}
+
 // load reads rows from the database, and returns them by key, as they are to be stored. A row that cannot be loaded or stored
-// does not keep the others out. ctx is that of a client's loader. replace is set after a value that could not be decoded.
-func (c *Cache[K, V]) load(ctx context.Context, keys []string, ids []K, replace bool) (map[string]client.Value, error) {
+// does not keep the others out. ctx is that of a client's loader.
+func (c *Cache[K, V]) load(ctx context.Context, keys []string, ids []K) (map[string]client.Value, error) {
 	return interruptible(ctx, func() (map[string]client.Value, error) {
-		found, err := c.query(c.withTenant(ctx), ids)
-		some, inPart := err.(idErrors[K])
-		if err != nil && !inPart && !isMissing(err) {
+		query := c.queryEach
+		if c.loadBatch != nil {
+			query = c.queryBatch
+		}
+		rows, err := query(c.withTenant(ctx), ids)
+		if err != nil {
 			return nil, err
 		}
 		values, failed := make(map[string]client.Value, len(keys)), make(client.LoadErrors)
 		for i, key := range keys {
-			value, ok := found[ids[i]]
-			switch {
-			case some[ids[i]] != nil:
-				failed[key] = some[ids[i]]
-			case !ok:
-				values[key] = client.Value{Flags: flagMissing, TTL: lifetime(c.missing)}
-			default:
-				if values[key], err = c.stored(ids[i], value, replace); err != nil {
-					failed[key] = fmt.Errorf("%s: %w", key, err)
-				}
+			if values[key], err = c.stored(key, ids[i], &rows[i]); err != nil {
+				failed[key] = err
 			}
 		}
 		if len(failed) > 0 {
@@ -54,22 +56,132 @@ func (c *Cache[K, V]) load(ctx context.Context, keys []string, ids []K, replace 
 	})
 }
 
-// stored returns a row as it is to be stored. check is set if the value before could not be decoded.
-func (c *Cache[K, V]) stored(id K, value V, check bool) (v client.Value, err error) {
-	defer recovered(&err)
-	if v, err = encode(&c.settings, value); err != nil {
-		return v, err
-	}
-	if check {
-		if _, _, err := decode[V](&c.settings, v); err != nil {
-			return v, fmt.Errorf("%w: %w", ErrCodec, err)
+// queryEach calls the loader of New.
+func (c *Cache[K, V]) queryEach(ctx context.Context, ids []K) ([]row[V], error) {
+	rows := make([]row[V], len(ids))
+	for i, id := range ids {
+		r := &rows[i]
+		func() {
+			defer recovered(&r.err)
+			r.value, r.err = c.loadOne(ctx, id)
+		}()
+		if r.err != nil && !isMissing(r.err) && ctx.Err() != nil {
+			return nil, r.err
 		}
 	}
-	v.TTL = lifetime(c.ttl)
-	if c.tags != nil {
-		v.Tags = c.keys.tags(c.tags(id, value))
+	return rows, nil
+}
+
+// queryBatch calls the loader of NewBatch.
+func (c *Cache[K, V]) queryBatch(ctx context.Context, ids []K) ([]row[V], error) {
+	found, err := c.loadBatch(ctx, slices.Clone(ids)) // it may sort them
+	if err == nil {
+		return c.match(ids, found)
 	}
-	return v, nil
+	if !isMissing(err) {
+		return nil, err
+	}
+	// The error does not say which row is missing.
+	if err := c.warn(warning.BatchNoRows, errors.New(err.Error())); err != nil {
+		return nil, err
+	}
+	rows, err := c.match(ids, found)
+	for i := range rows {
+		if rows[i].err != nil && len(ids) > 1 {
+			one, err := c.queryBatch(ctx, ids[i:i+1])
+			if err = cmp.Or(err, ctx.Err()); err != nil {
+				return nil, err
+			}
+			rows[i] = one[0]
+		}
+		rows[i].doubtful = true
+	}
+	return rows, err
+}
+
+// match finds the rows of ids in the result of a batch loader. It goes by their keys, because equal ids differ for a map if
+// they have pointers, as times do.
+func (c *Cache[K, V]) match(ids []K, found map[K]V) ([]row[V], error) {
+	rows, places := make([]row[V], len(ids)), make(map[string]int, len(ids))
+	for i, id := range ids {
+		rows[i].err, places[c.Key(id)] = ErrNotFound, i
+	}
+	var unasked error
+	for id, value := range found {
+		if i, ok := places[c.Key(id)]; ok {
+			rows[i] = row[V]{value: value}
+		} else if unasked == nil {
+			unasked = fmt.Errorf("it returned %v", id)
+		}
+	}
+	if unasked == nil {
+		return rows, nil
+	}
+	for i := range rows {
+		rows[i].doubtful = rows[i].err != nil
+	}
+	return rows, c.warn(warning.UnaskedID, unasked)
+}
+
+// stored returns a row as it is to be stored, or with the mark that it must not be.
+func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v client.Value, err error) {
+	defer recovered(&err)
+	switch {
+	case c.keys.part != nil && c.Key(id) != key: // through a pointer
+		return v, fmt.Errorf("%w: the id of %s was changed during its load", client.ErrInvalid, key)
+	case isMissing(r.err):
+		v = client.Value{Flags: keyformat.FlagMissing, TTL: lifetime(c.missing)}
+	case r.err != nil:
+		return v, r.err
+	default:
+		if v, err = c.encoded(key, r.value); err == nil && c.tags != nil {
+			err = c.addTags(key, &v, c.tags(id, r.value))
+		}
+	}
+	if r.doubtful {
+		v.TTL = notCached
+	}
+	return v, err
+}
+
+// encoded returns the bytes of a value if they give it back, and otherwise the value itself. It checks every load, because a
+// loss may depend on the row: most accounts are not blocked.
+func (c *Cache[K, V]) encoded(key string, value V) (client.Value, error) {
+	cause := warning.Unencodable
+	v, err := encode(&c.settings, value)
+	if v.TTL = lifetime(c.ttl); err == nil {
+		cause, err = checkRoundTrip(&c.settings, value, v)
+	}
+	if err == nil {
+		return v, nil
+	}
+	if err = fmt.Errorf("%s: %w", key, err); errors.Is(err, ErrPanic) {
+		return v, err
+	}
+	if cause != warning.ChangedType { // the program may rely on the decoded type
+		v = client.Value{Unshared: &value}
+	}
+	return v, c.warn(cause, err)
+}
+
+func (c *Cache[K, V]) addTags(key string, v *client.Value, tags []string) error {
+	names := c.keys.tags(tags)
+	slices.Sort(names)
+	switch names = slices.Compact(names); {
+	case len(names) > protocol.MaxTags:
+		v.TTL = notCached
+		return c.warn(warning.BadTags, fmt.Errorf("%s has %d tags", key, len(names)))
+	case slices.Contains(names, ""): // no write can name it
+		v.TTL = notCached
+		return c.warn(warning.BadTags, fmt.Errorf("%s has an empty tag", key))
+	}
+	v.Tags = names
+	return nil
+}
+
+// warn returns an error only for a strict client.
+func (c *Cache[K, V]) warn(cause *warning.Cause, detail error) error {
+	return warning.Of(c.client).Warn(cause, c.kind, detail)
 }
 
 // interruptible calls load, and returns when ctx ends, even if load does not. So a loader that hangs keeps neither its caller

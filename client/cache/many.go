@@ -3,11 +3,11 @@ package cache
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
 // GetMany returns the rows of many ids, and omits those that do not exist. With NewBatch, one call of the loader reads
@@ -23,7 +23,7 @@ func (c *Cache[K, V]) GetMany(ctx context.Context, ids []K) (map[K]V, error) {
 			want = append(want, wanted[K]{key: key, id: id})
 		}
 	}
-	r.readUnusable(ctx, r.read(ctx, want, false))
+	r.readUnusable(ctx, r.read(ctx, want))
 	return r.found, r.err
 }
 
@@ -49,7 +49,6 @@ type reading[K comparable, V any] struct {
 type wanted[K comparable] struct {
 	key string
 	id  K
-	why error // why the cached value is of no use
 }
 
 // unusable are ids whose cached values this release cannot use, by their layout.
@@ -62,17 +61,13 @@ func (r *reading[K, V]) fail(err error) {
 }
 
 // read reads ids, and returns those whose values it cannot use. It adds options to those of the cache.
-func (r *reading[K, V]) read(ctx context.Context, want []wanted[K], replace bool, options ...client.GetOption) unusable[K] {
+func (r *reading[K, V]) read(ctx context.Context, want []wanted[K], options ...client.GetOption) unusable[K] {
 	if len(want) == 0 {
 		return nil
 	}
-	keys := make([]string, len(want))
-	for i, w := range want {
-		keys[i] = w.key
-	}
 	failed := make(map[string]error) // which the client does not return for a value that it was to refresh
-	results, _ := r.c.client.GetMulti(ctx, keys, func(ctx context.Context, keys []string) (map[string]client.Value, error) {
-		values, err := r.c.load(ctx, keys, idsOf(keys, want), replace)
+	results, _ := r.c.client.GetMulti(ctx, keysOf(want), func(ctx context.Context, keys []string) (map[string]client.Value, error) {
+		values, err := r.c.load(ctx, keys, idsOf(keys, want))
 		if err != nil {
 			for _, key := range keys {
 				failed[key] = errorOf(err, key)
@@ -95,7 +90,7 @@ func (r *reading[K, V]) read(ctx context.Context, want []wanted[K], replace bool
 			r.found[w.id] = value
 		case undecided:
 			r.fail(err)
-		case outdated, ahead:
+		case outdated, ahead, otherType:
 			if failed[w.key] != nil {
 				r.fail(failed[w.key])
 				continue
@@ -103,11 +98,18 @@ func (r *reading[K, V]) read(ctx context.Context, want []wanted[K], replace bool
 			if rest == nil {
 				rest = make(unusable[K])
 			}
-			w.why = err
 			rest[is] = append(rest[is], w)
 		}
 	}
 	return rest
+}
+
+func keysOf[K comparable](want []wanted[K]) []string {
+	keys := make([]string, len(want))
+	for i, w := range want {
+		keys[i] = w.key
+	}
+	return keys
 }
 
 // idsOf returns the ids of some of the wanted keys.
@@ -137,31 +139,50 @@ const (
 // until the new value is there. An invalidation would not do. A reader of the earlier release could miss then, and fill the
 // earlier layout once more.
 //
-// The value of a later release stays. It is read from the database, and so is a value that takes too long to replace.
+// Of two types neither is the newer, so they could replace each other for ever. A value of another type gets one attempt.
+//
+// The value of a later release stays. It is read from the database, and so are the values that were not replaced.
 func (r *reading[K, V]) readUnusable(ctx context.Context, rest unusable[K]) {
 	if rest == nil {
 		return
 	}
-	later := rest[ahead]
+	for _, w := range rest[otherType] {
+		_ = r.c.warn(warning.OtherType, errors.New(w.key)) // even a strict client must get through a deploy
+	}
+	bypass, replace := rest[ahead], append(rest[outdated], rest[otherType]...)
 	end := time.Now().Add(maxWait)
-	for pause := minPause; len(rest[outdated]) > 0; pause = min(2*pause, maxPause) {
-		rest = r.read(ctx, rest[outdated], true, client.WithRefreshIf(anyTTL, func(v client.Value) bool {
+	for pause := minPause; len(replace) > 0; pause = min(2*pause, maxPause) {
+		rest = r.read(ctx, replace, client.WithRefreshIf(anyTTL, func(v client.Value) bool {
 			_, is, _ := decodeWithin[V](ctx, &r.c.settings, v) // another reader may have replaced it meanwhile
-			return is == outdated
+			return is == outdated || is == otherType
 		}))
-		later = append(later, rest[ahead]...)
+		bypass, replace = slices.Concat(bypass, rest[ahead], rest[otherType]), rest[outdated]
 		if !time.Now().Before(end) {
-			later = append(later, rest[outdated]...)
 			break
 		}
-		r.dropEndless(ctx, rest[outdated])
-		if len(rest[outdated]) > 0 && !sleep(ctx, pause) {
+		r.dropEndless(ctx, slices.Concat(replace, rest[otherType]))
+		if len(replace) > 0 && !sleep(ctx, pause) {
 			r.fail(ctx.Err())
 			return
 		}
 	}
-	for _, list := range r.read(ctx, later, true, client.FromSource()) {
-		r.fail(fmt.Errorf("%w: %s: %w", ErrCodec, list[0].key, list[0].why))
+	for _, list := range r.read(ctx, append(bypass, replace...), client.FromSource()) {
+		r.loadAlone(ctx, list)
+	}
+}
+
+// loadAlone is for ids that have shared the load of another cache with the same name.
+func (r *reading[K, V]) loadAlone(ctx context.Context, want []wanted[K]) {
+	keys := slices.Compact(slices.Sorted(slices.Values(keysOf(want))))
+	values, failure := r.c.load(ctx, keys, idsOf(keys, want))
+	for _, w := range want {
+		if err := errorOf(failure, w.key); err != nil {
+			r.fail(err)
+		} else if value, is, err := decodeWithin[V](ctx, &r.c.settings, values[w.key]); is == current {
+			r.found[w.id] = value
+		} else {
+			r.fail(err)
+		}
 	}
 }
 

@@ -65,7 +65,7 @@ func TestGetManyFailsInPart(t *testing.T) {
 		return map[string]string{"a": "A", "b": "B"}, nil
 	})
 	found, err := names.GetMany(testCtx(t), []string{"a", "", "b"})
-	require.ErrorIs(t, err, client.ErrInvalid)
+	require.NoError(t, err)
 	require.Equal(t, map[string]string{"a": "A", "b": "B"}, found)
 	fails = true
 	found, err = names.GetMany(testCtx(t), []string{"a", "b", "c"})
@@ -116,7 +116,7 @@ func TestBadRowDoesNotFailTheOthers(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := connect(t, testnode.Start(t))
+			c := strict(t, testnode.Start(t))
 			products := open(c, newTable(sql.ErrNoRows, all...))
 			want := cache.ByID(all, func(p product) int64 { return p.ID })
 			delete(want, 2)

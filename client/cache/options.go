@@ -17,6 +17,11 @@ type settings struct {
 	version      uint16
 	compress     int // 0: never
 	codec        codec
+
+	plainFlags  bool
+	fingerprint uint32 // in its bits of the flags
+	anyLoss     bool
+	lossyFields []string
 }
 
 func defaults() settings {
@@ -34,9 +39,21 @@ func MissingTTL(d time.Duration) Option { return func(s *settings) { s.missing =
 // gets an invalidated value]. After Update, no reader ever gets the old value.
 func StaleFor(d time.Duration) Option { return func(s *settings) { s.stale = d } }
 
-// Version sets the version of the values' format [0]. Raise it when the type or the codec changes so that older values
-// would be misread.
+// Version sets the version of the values' format [0]. Raise it when values change their meaning but not their
+// type, such as from cents to euros, and when the functions of Tagged or Codec change.
 func Version(n uint16) Option { return func(s *settings) { s.version = n } }
+
+// AllowLoss says that the struct fields with these names need not come back from the cache as the loader returned them.
+// Without names it allows any loss [a value that would lose data is not cached].
+func AllowLoss(fields ...string) Option {
+	return func(s *settings) {
+		s.anyLoss, s.lossyFields = s.anyLoss || len(fields) == 0, append(s.lossyFields, fields...)
+	}
+}
+
+// NoFingerprint keeps the fingerprint of the type out of the client flags, for readers in other languages that interpret
+// the flags. Then you must raise Version whenever the type changes.
+func NoFingerprint() Option { return func(s *settings) { s.plainFlags = true } }
 
 // Compress compresses encoded values that are larger than above bytes, if that makes them smaller [never].
 func Compress(above int) Option { return func(s *settings) { s.compress = max(above, 1) } }
@@ -65,12 +82,15 @@ func (s *settings) refresh() time.Duration {
 	return before.Truncate(time.Second)
 }
 
+// notCached is a time to live; see client.Value.
+const notCached = -1
+
 // lifetime returns a time to live for one value: up to a tenth shorter than d, and at least a second if d is. For 0 it is
-// negative, so that the value is not cached.
+// notCached.
 func lifetime(d time.Duration) time.Duration {
 	switch {
 	case d == 0:
-		return -1
+		return notCached
 	case d < time.Second:
 		return d - rand.N(d/10+1)
 	}

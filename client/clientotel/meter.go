@@ -133,8 +133,8 @@ func (m *meter) counters(from metric.Meter, c *client.Client) {
 		for i, counter := range metrics.Counters {
 			for result, n := range counter.Values(&stats) {
 				var attributes []attribute.KeyValue
-				if counter.ByResult {
-					attributes = append(attributes, resultAttribute(result))
+				if counter.Label != "" {
+					attributes = append(attributes, attribute.String("leasecache."+counter.Label, result))
 				}
 				o.ObserveInt64(list[i], int64(n), m.with(attributes...))
 			}

@@ -41,8 +41,8 @@ func New(c *client.Client) prometheus.Collector {
 	}
 	for _, counter := range metrics.Counters {
 		var labels []string
-		if counter.ByResult {
-			labels = []string{"result"}
+		if counter.Label != "" {
+			labels = []string{counter.Label}
 		}
 		m.counters = append(m.counters, prometheus.NewDesc(prefix+counter.Name+"_total", counter.Help, labels, nil))
 	}
@@ -93,7 +93,7 @@ func (m *collector) Collect(out chan<- prometheus.Metric) {
 	for i, counter := range metrics.Counters {
 		for result, n := range counter.Values(&stats) {
 			var labels []string
-			if counter.ByResult {
+			if counter.Label != "" {
 				labels = []string{result}
 			}
 			out <- prometheus.MustNewConstMetric(m.counters[i], prometheus.CounterValue, float64(n), labels...)

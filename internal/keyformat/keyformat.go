@@ -33,6 +33,9 @@ const (
 // FieldSeparator stands between the fields of an id.
 const FieldSeparator = ","
 
+// Nil is the field of an id that is a nil pointer. Escaped text never contains it.
+const Nil = "%n"
+
 // kindSeparators end the kind and the tenant in a key.
 const kindSeparators = ":@"
 
@@ -87,10 +90,13 @@ func Escape(dst []byte, text, separators string) []byte {
 	return dst
 }
 
-// Unescape returns the text of an escaped part of a key. It fails for a malformed %XX, and for an id that Key has replaced by a hash.
+// Unescape returns the text of an escaped part of a key. It fails for a malformed %XX, for Nil, and for an id that Key has replaced by a hash.
 func Unescape(part string) (string, error) {
 	if strings.HasPrefix(part, hashMark) {
 		return "", errors.New("the id was too long, so the key contains only its hash")
+	}
+	if strings.HasPrefix(part, Nil) {
+		return "", errors.New("a field of the id is nil")
 	}
 	return url.PathUnescape(part)
 }

@@ -41,13 +41,13 @@ func Freshness(staleFor time.Duration) string {
 // Counter is a counter that the client keeps itself.
 type Counter struct {
 	Name, Help string
-	ByResult   bool                                    // has the label "result"
-	Values     func(s *client.Stats) map[string]uint64 // by result, or under ""
+	Label      string                                  // empty is none
+	Values     func(s *client.Stats) map[string]uint64 // by label, or under ""
 }
 
 // Counters are the counters of client.Stats that no event has.
 var Counters = []Counter{
-	{Name: "fills", Help: "Loaded values: stored, or why the cache rejected them.", ByResult: true,
+	{Name: "fills", Help: "Loaded values: stored, or why the cache rejected them.", Label: "result",
 		Values: func(s *client.Stats) map[string]uint64 {
 			values := map[string]uint64{"stored": s.Fills}
 			for reason, n := range s.Refused {
@@ -55,9 +55,11 @@ var Counters = []Counter{
 			}
 			return values
 		}},
+	{Name: "warnings", Help: "Values that were changed or not cached. The log has the cure.", Label: "cause",
+		Values: func(s *client.Stats) map[string]uint64 { return s.Warnings }},
 	{Name: "invalidations", Help: "Keys and tags whose invalidation was acknowledged.",
 		Values: one(func(s *client.Stats) uint64 { return s.Invalidations })},
-	{Name: "fences", Help: "Fences raised in the database, to end a doubt.", ByResult: true,
+	{Name: "fences", Help: "Fences raised in the database, to end a doubt.", Label: "result",
 		Values: func(s *client.Stats) map[string]uint64 {
 			return map[string]uint64{"ok": s.Fences, "error": s.FenceErrors}
 		}},

@@ -41,7 +41,7 @@ func open(t *testing.T) (*client.Client, *sqlfence.Fence, *sql.DB) {
 	require.NoError(t, err)
 
 	fence := sqlfence.Postgres(db, sqlfence.Options{})
-	return clienttest.New(t, fence), fence, db
+	return clienttest.Start(t).Client(client.Options{Fencer: fence, Strict: true}), fence, db
 }
 
 // TestProducts: with each framework, a reader gets what was written last, from a cache that had the old value.

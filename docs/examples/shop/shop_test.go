@@ -31,7 +31,7 @@ func open(t *testing.T) (*shop.Shop, *sql.DB) {
 	t.Cleanup(func() { require.NoError(t, db.Close()) })
 
 	fence := sqlfence.Postgres(db, sqlfence.Options{})
-	s := shop.New(fence, clienttest.New(t, fence))
+	s := shop.New(fence, clienttest.Start(t).Client(client.Options{Fencer: fence, Strict: true}))
 	for range 2 { // the second time finds all there
 		require.NoError(t, s.Install(t.Context(), db))
 	}

@@ -18,6 +18,7 @@ var (
 
 	makesClient = regexp.MustCompile(`\bclient\.New\(`)
 	makesTyped  = regexp.MustCompile(`\bcache\.New(Batch)?\(`)
+	readsBytes  = regexp.MustCompile(`\bc\.Get(Multi)?\(ctx`)
 	setsTTL     = regexp.MustCompile(`\bTTL: [^0]`)
 	givesReason = regexp.MustCompile(`psql|bypass(es)? the (client|cache)`)
 )
@@ -54,7 +55,7 @@ func TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy(t *testing.T) {
 				if !givesReason.Match(text) {
 					t.Errorf("%s does not say why values have a time to live:\n%s", path, example)
 				}
-			case !makesClient.MatchString(example):
+			case !makesClient.MatchString(example), form == goBlock && !readsBytes.Match(text): // other pages lead to typed caches
 				continue
 			case !setsTTL.MatchString(example) || !givesReason.MatchString(example):
 				t.Errorf("an example in %s sets no time to live, or does not say why:\n%s", path, example)

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/keyformat"
 )
 
 // Value is what the cache serves for a key.
@@ -18,13 +20,8 @@ type Value struct {
 	Err     error // why Data is missing
 }
 
-// The client flags of packages client and client/cache. They are a stored format, and do not change.
-const (
-	flagsNotFound  = 1<<31 | 1<<30 // each package has its own
-	flagCompressed = 1 << 29
-	flagVersion    = 1 << 28
-	maskVersion    = 1<<16 - 1
-)
+// flagsNotFound are those of packages client and client/cache for a missing row.
+const flagsNotFound = 1<<31 | keyformat.FlagMissing
 
 // maxInflated is the limit of client/cache.
 const maxInflated = 64 << 20
@@ -33,15 +30,15 @@ func (v *Value) notFound() bool { return v.Flags&flagsNotFound != 0 && len(v.Dat
 
 // layout returns the cache.Version with which the value was stored.
 func (v *Value) layout() uint16 {
-	if v.Flags&flagVersion == 0 {
+	if v.Flags&keyformat.FlagVersion == 0 {
 		return 0
 	}
-	return uint16(v.Flags & maskVersion)
+	return uint16(v.Flags & keyformat.MaskVersion)
 }
 
 // plain returns the data without compression.
 func (v *Value) plain() ([]byte, error) {
-	if v.Flags&flagCompressed == 0 {
+	if v.Flags&keyformat.FlagCompressed == 0 {
 		return v.Data, nil
 	}
 	data, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(v.Data)), maxInflated+1))

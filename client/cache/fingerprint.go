@@ -1,0 +1,104 @@
+package cache
+
+import (
+	"encoding"
+	"encoding/gob"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/leasecache/leasecache/internal/keyformat"
+)
+
+// setFingerprint makes the fingerprint from the codec, the shape of the values' type, and whether they have tags.
+//
+// This is a stored format: after a change, all programs would load each of their values again.
+func (s *settings) setFingerprint(t reflect.Type, tagged bool) {
+	if s.plainFlags {
+		return
+	}
+	const lowest = keyformat.MaskVersion + 1
+	sum := uint64(uint32(xxhash.Sum64String(s.codec.name + " " + s.codec.shape(t))))
+	if tagged {
+		sum++ // so that this change is never missed
+	}
+	s.fingerprint = (1 + uint32(sum%uint64(keyformat.MaskFingerprint/lowest))) * lowest
+}
+
+// shape describes what a codec sees of a type: a line for each struct in it. The names of types do not count, unless they
+// decode themselves.
+func (c *codec) shape(t reflect.Type) string {
+	var structs []reflect.Type
+	var open []reflect.Type
+	var name func(t reflect.Type) string
+	name = func(t reflect.Type) (text string) {
+		if slices.Contains(open, t) { // such as type tree map[string]tree
+			return "..."
+		}
+		open = append(open, t)
+		defer func() { open = open[:len(open)-1] }()
+		if decodesItself(t) {
+			text = t.Name() + "="
+		}
+		switch t.Kind() {
+		case reflect.Pointer:
+			return text + "*" + name(t.Elem())
+		case reflect.Slice:
+			return text + "[]" + name(t.Elem())
+		case reflect.Array:
+			return fmt.Sprintf("%s[%d]%s", text, t.Len(), name(t.Elem()))
+		case reflect.Map:
+			return text + "map[" + name(t.Key()) + "]" + name(t.Elem())
+		case reflect.Struct:
+			if !slices.Contains(structs, t) {
+				structs = append(structs, t)
+			}
+			return fmt.Sprint(text, "struct", slices.Index(structs, t))
+		}
+		return text + t.Kind().String()
+	}
+	var text strings.Builder
+	text.WriteString(name(pointee(t)))
+	for i := 0; i < len(structs); i++ { // name adds to them
+		text.WriteString("\n")
+		for _, f := range c.fields(structs[i]) {
+			if f.IsExported() || f.Anonymous {
+				fmt.Fprintf(&text, "%s %t %s %q;", f.Name, f.Anonymous, name(f.Type), f.Tag)
+			} else if !decodesItself(structs[i]) { // the inside of time.Time may change with Go
+				text.WriteString(f.Name + ";")
+			}
+		}
+	}
+	return text.String()
+}
+
+// fields returns the fields of a struct. Only the program's own codec may depend on their order, and on any tag.
+func (c *codec) fields(t reflect.Type) []reflect.StructField {
+	fields := slices.Collect(t.Fields())
+	if !c.foreign {
+		slices.SortStableFunc(fields, func(a, b reflect.StructField) int { return strings.Compare(a.Name, b.Name) })
+		for i, f := range fields {
+			fields[i].Tag = reflect.StructTag(f.Tag.Get(c.name))
+		}
+	}
+	return fields
+}
+
+func pointee(t reflect.Type) reflect.Type {
+	if t.Kind() == reflect.Pointer {
+		return t.Elem()
+	}
+	return t
+}
+
+func decodesItself(t reflect.Type) bool {
+	switch reflect.Zero(reflect.PointerTo(t)).Interface().(type) {
+	case json.Unmarshaler, encoding.TextUnmarshaler, encoding.BinaryUnmarshaler, gob.GobDecoder:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,228 @@
+package cache
+
+import (
+	"bytes"
+	"cmp"
+	"database/sql/driver"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+	"unsafe"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/warning"
+)
+
+// roundTrip compares a loaded value with the one that a hit would return. It is more tolerant than reflect.DeepEqual, because
+// a value that differs is not cached. These are no differences:
+//
+//   - nil instead of an empty slice or map
+//   - another form of the same value, in a type that decodes itself: a time's zone, a decimal's exponent, spaces in raw JSON
+//   - fields that hold no data: locks, functions, the state of a protobuf message, an ORM's handle of the database
+type roundTrip struct {
+	allowed []string // names of fields
+	path    []string // to the values that are compared; after a difference, to that
+	retyped error    // the first value in an interface that has kept its data, but not its type
+	seen    map[visit]bool
+}
+
+type visit struct {
+	was, is unsafe.Pointer
+	t       reflect.Type
+}
+
+// checkRoundTrip returns what would be wrong with a hit on a stored value, or nil.
+func checkRoundTrip[V any](s *settings, loaded V, stored client.Value) (*warning.Cause, error) {
+	if s.codec.foreign {
+		stored.Data = bytes.Clone(stored.Data) // it may decode in place
+	}
+	decoded, _, err := decode[V](s, stored)
+	r := roundTrip{allowed: s.lossyFields}
+	switch {
+	case err != nil:
+		return warning.Unencodable, fmt.Errorf("%w: %w", ErrCodec, err)
+	case !s.anyLoss && !r.same(reflect.ValueOf(&loaded).Elem(), reflect.ValueOf(&decoded).Elem()):
+		return warning.LostData, fmt.Errorf("%s differs after decoding", r.place())
+	case r.retyped != nil:
+		return warning.ChangedType, r.retyped
+	}
+	return nil, nil
+}
+
+func (r *roundTrip) place() string { return strings.Join(append([]string{"value"}, r.path...), ".") }
+
+// same compares two addressable values of one type.
+func (r *roundTrip) same(was, is reflect.Value) bool {
+	if was.Type().PkgPath() != "" && decodesItself(was.Type()) {
+		if same, known := sameByMethod(was, is); known {
+			return same
+		}
+	}
+	switch was.Kind() {
+	case reflect.Func, reflect.Chan:
+		return true
+	case reflect.Float32, reflect.Float64:
+		return cmp.Compare(was.Float(), is.Float()) == 0 // also for NaN
+	case reflect.Pointer:
+		return was.IsNil() == is.IsNil() && (was.IsNil() || r.visited(was, is) || r.same(was.Elem(), is.Elem()))
+	case reflect.Interface:
+		return r.sameDynamic(was, is)
+	case reflect.Slice, reflect.Array:
+		return was.Len() == is.Len() && r.sameElements(was, is)
+	case reflect.Map:
+		return was.Len() == is.Len() && (r.visited(was, is) || r.sameEntries(was, is))
+	case reflect.Struct:
+		return r.sameFields(was, is)
+	}
+	return was.Equal(is)
+}
+
+// visited ends cycles.
+func (r *roundTrip) visited(was, is reflect.Value) bool {
+	if r.seen == nil {
+		r.seen = make(map[visit]bool)
+	}
+	v := visit{was.UnsafePointer(), is.UnsafePointer(), was.Type()}
+	seen := r.seen[v]
+	r.seen[v] = true
+	return seen
+}
+
+func (r *roundTrip) sameElements(was, is reflect.Value) bool {
+	if was.Type().Elem().Kind() == reflect.Uint8 {
+		return bytes.Equal(was.Bytes(), is.Bytes())
+	}
+	for i := range was.Len() {
+		if !r.same(was.Index(i), is.Index(i)) {
+			return false
+		}
+	}
+	return true
+}
+
+func (r *roundTrip) sameEntries(was, is reflect.Value) bool {
+	for key, value := range was.Seq2() {
+		name := "[]"
+		if key.Kind() == reflect.String {
+			name = key.String()
+		}
+		r.path = append(r.path, name)
+		if other := entry(is, key); !other.IsValid() || !r.same(addressable(value), addressable(other)) {
+			return false
+		}
+		r.path = r.path[:len(r.path)-1]
+	}
+	return true
+}
+
+// entry is MapIndex that also finds a key in another form, such as a time.
+func entry(m, key reflect.Value) reflect.Value {
+	if value := m.MapIndex(key); value.IsValid() {
+		return value
+	}
+	for other, value := range m.Seq2() {
+		if new(roundTrip).same(addressable(key), addressable(other)) {
+			return value
+		}
+	}
+	return reflect.Value{}
+}
+
+func (r *roundTrip) sameFields(was, is reflect.Value) bool {
+	_, message := was.Addr().Interface().(interface{ ProtoMessage() })
+	for i := range was.NumField() {
+		f, a, b := was.Type().Field(i), exposed(was.Field(i)), exposed(is.Field(i))
+		r.path = append(r.path, f.Name)
+		switch {
+		case slices.Contains(r.allowed, f.Name), holdsNoData(f, message):
+		case !f.IsExported() && !f.Anonymous && decodesItself(was.Type()):
+			// The type may keep a value in several forms, so only a number or a text that has vanished counts.
+			if (a.Kind() <= reflect.Float64 || a.Kind() == reflect.String) && !a.IsZero() && b.IsZero() {
+				return false
+			}
+		case !r.same(a, b):
+			return false
+		}
+		r.path = r.path[:len(r.path)-1]
+	}
+	return true
+}
+
+func holdsNoData(f reflect.StructField, inMessage bool) bool {
+	if pointee(f.Type).PkgPath() == "sync" || inMessage && (!f.IsExported() || strings.HasPrefix(f.Name, "XXX_")) {
+		return true
+	}
+	// Entities of ent embed their connection like this.
+	return f.Anonymous && f.Name == "config" && f.Tag.Get("json") == "-"
+}
+
+// sameDynamic compares two interfaces. A codec cannot know the type in one: JSON returns an int as a float64, and a struct as a map.
+func (r *roundTrip) sameDynamic(was, is reflect.Value) bool {
+	a, b := was.Elem(), is.Elem()
+	switch {
+	case was.IsNil():
+		return is.IsNil()
+	case b.IsValid() && a.Type() == b.Type():
+		return r.same(addressable(a), addressable(b))
+	case a.CanInt() && b.CanFloat() && a.Int() != int64(b.Float()), a.CanUint() && b.CanFloat() && a.Uint() != uint64(b.Float()):
+		return false
+	case r.retyped == nil:
+		r.retyped = fmt.Errorf("%s was %T and is %T", r.place(), was.Interface(), is.Interface())
+	}
+	return sameJSON(was.Interface(), is.Interface())
+}
+
+// sameByMethod compares two values of a type that decodes itself, if the type offers a way.
+func sameByMethod(was, is reflect.Value) (same, known bool) {
+	a, b := was.Addr().Interface(), is.Addr().Interface()
+	if t, ok := a.(*time.Time); ok { // the commonest, without the cost of reflection
+		return t.Equal(*b.(*time.Time)), true
+	}
+	if was.Kind() == reflect.Slice && was.Type().Elem().Kind() == reflect.Uint8 {
+		return bytes.Equal(was.Bytes(), is.Bytes()) || sameJSON(a, b), true
+	}
+	if equal := was.Addr().MethodByName("Equal"); equal.IsValid() {
+		t := equal.Type()
+		for _, other := range []reflect.Value{is, is.Addr()} {
+			if t.NumIn() == 1 && t.In(0) == other.Type() && t.NumOut() == 1 && t.Out(0).Kind() == reflect.Bool {
+				return equal.Call([]reflect.Value{other})[0].Bool(), true
+			}
+		}
+	}
+	if column, ok := a.(driver.Valuer); ok {
+		x, err1 := column.Value()
+		y, err2 := b.(driver.Valuer).Value()
+		same = err1 == nil && err2 == nil && reflect.DeepEqual(x, y)
+	}
+	return same, same
+}
+
+// sameJSON reports whether two values have the same JSON, in any order of the fields.
+func sameJSON(a, b any) bool {
+	var parsed [2]any
+	for i, value := range []any{a, b} {
+		text, err := json.Marshal(value)
+		d := json.NewDecoder(bytes.NewReader(text))
+		if d.UseNumber(); err != nil || d.Decode(&parsed[i]) != nil {
+			return false
+		}
+	}
+	return reflect.DeepEqual(parsed[0], parsed[1])
+}
+
+func addressable(v reflect.Value) reflect.Value {
+	own := reflect.New(v.Type()).Elem()
+	own.Set(v)
+	return own
+}
+
+// exposed allows to call the methods of an unexported field.
+func exposed(field reflect.Value) reflect.Value {
+	if field.CanInterface() {
+		return field
+	}
+	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem()
+}

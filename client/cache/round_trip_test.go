@@ -1,0 +1,151 @@
+package cache_test
+
+import (
+	"bytes"
+	"context"
+	"database/sql"
+	"encoding/json"
+	"io"
+	"log/slog"
+	"math"
+	"math/big"
+	"net"
+	"net/netip"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/testnode"
+)
+
+type account struct {
+	Name    string
+	Blocked bool `json:"-"`
+	limit   int
+}
+
+// bypasses checks that each read returns a value as it is, with one warning for all, and that a strict client fails.
+func bypasses[V any](t *testing.T, value V, cause, detail string, options ...cache.Option) {
+	t.Helper()
+	var log bytes.Buffer
+	node := testnode.Start(t)
+	c := node.Client(t, func(o *client.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+	values := cache.New(c, "value", constant(value), options...)
+	require.Equal(t, value, get(t, values, 1))
+	many, err := values.Tenant("a").GetMany(testCtx(t), []int{1})
+	require.NoError(t, err)
+	require.Equal(t, map[int]V{1: value}, many)
+	stats := c.Stats()
+	require.Equal(t, map[string]uint64{cause: 2}, stats.Warnings)
+	require.Zero(t, stats.Fills+stats.Errors+stats.LoadErrors)
+	require.Equal(t, 1, strings.Count(log.String(), "cure="))
+	require.Contains(t, log.String(), detail)
+
+	values = cache.New(strict(t, node), "value", constant(value), options...)
+	_, err = values.Get(prompt(t), 1)
+	require.ErrorIs(t, err, client.ErrStrict)
+	_, err = values.GetMany(prompt(t), []int{1})
+	require.ErrorContains(t, err, detail)
+}
+
+func TestValueThatWouldChange(t *testing.T) {
+	type event struct {
+		time.Time // its MarshalJSON stands for the whole struct
+		Name      string
+	}
+	bypasses(t, account{Blocked: true}, "lost data", "value.Blocked")
+	bypasses(t, []*account{{}, {limit: 7}}, "lost data", "value.limit", cache.AllowLoss("Blocked"))
+	bypasses(t, map[string]any{"id": int64(4611686018427387905)}, "lost data", "value.id")
+	bypasses(t, map[string]any{"ids": []int64{4611686018427387905}}, "lost data", "value.ids")
+	bypasses(t, struct{ Active *bool }{new(false)}, "lost data", "value.Active", cache.Gob())
+	bypasses(t, event{Name: "a"}, "lost data", "value.Name")
+	bypasses(t, "caf\xe9", "lost data", "value differs")
+}
+
+func TestValueThatCannotBeStored(t *testing.T) {
+	bypasses(t, math.Inf(1), "unencodable", "+Inf")
+	bypasses(t, struct{ Err error }{io.EOF}, "unencodable", "Err")
+	bypasses[*product](t, nil, "unencodable", "nil pointer", cache.Gob())
+	bypasses(t, strings.Repeat("x", 2<<20), "too large", "2097154 bytes")
+}
+
+// hit returns a value as a strict client gets it from the cache.
+func hit[V any](t *testing.T, value V, options ...cache.Option) V {
+	t.Helper()
+	c := strict(t, testnode.Start(t))
+	values := cache.New(c, "value", constant(value), options...)
+	get(t, values, 1)
+	value = get(t, values, 1)
+	require.EqualValues(t, 1, c.Stats().Hits)
+	return value
+}
+
+func TestOtherFormsOfAValueAreNoLoss(t *testing.T) {
+	type tree map[string]tree
+	type row struct {
+		mu       *sync.Mutex
+		At       time.Time
+		Deleted  sql.NullTime
+		ByDay    map[time.Time]int
+		Doc, Nil json.RawMessage
+		Price    pgtype.Numeric
+		Stamp    pgtype.Timestamptz
+		Big      *big.Int
+		IP       net.IP
+		Addr     netip.Addr
+		Empty    []int `json:",omitempty"`
+		Any      map[string]any
+		Tree     tree
+		Next     *row
+	}
+	now := time.Now().In(time.FixedZone("here", 5400))
+	hit(t, row{
+		mu: new(sync.Mutex), At: time.Now(), Deleted: sql.NullTime{Time: now, Valid: true}, ByDay: map[time.Time]int{now: 1},
+		Doc: json.RawMessage(`{"a": "<b>"}`), Price: pgtype.Numeric{Int: big.NewInt(100), Valid: true},
+		Stamp: pgtype.Timestamptz{Time: now, Valid: true}, Big: big.NewInt(-5), IP: net.IP{10, 0, 0, 1}, Addr: netip.IPv6Loopback(),
+		Empty: []int{}, Any: map[string]any{"a": []any{1.5, nil}}, Tree: tree{"a": nil}, Next: new(row),
+	})
+	hit(t, []float64{math.NaN(), math.Inf(1)}, cache.Gob())
+	hit(t, account{Name: "a"})
+}
+
+func TestAllowLoss(t *testing.T) {
+	for _, option := range []cache.Option{cache.AllowLoss(), cache.AllowLoss("Blocked", "limit")} {
+		require.Equal(t, account{Name: "a"}, hit(t, account{"a", true, 7}, option))
+	}
+}
+
+// A program may rely on the float64.
+func TestNumberInAnInterfaceStaysCached(t *testing.T) {
+	c := connect(t, testnode.Start(t))
+	values := cache.New(c, "value", constant(map[string]any{"n": 5}))
+	for range 2 {
+		require.Equal(t, map[string]any{"n": 5.0}, get(t, values, 1))
+	}
+	require.Equal(t, map[string]uint64{"changed type": 1}, c.Stats().Warnings)
+}
+
+func TestReadersDoNotShareAnUnencodableValue(t *testing.T) {
+	values := cache.New(connect(t, testnode.Start(t)), "value", func(context.Context, int) ([]float64, error) {
+		time.Sleep(5 * time.Millisecond)
+		return []float64{math.Inf(1), 0}, nil
+	})
+	var readers sync.WaitGroup
+	for range 20 {
+		readers.Go(func() {
+			many, err := values.GetMany(prompt(t), []int{1, 2})
+			require.NoError(t, err)
+			for _, value := range [][]float64{many[1], many[2], get(t, values, 1)} {
+				require.Equal(t, []float64{math.Inf(1), 0}, value)
+				value[1]++
+			}
+		})
+	}
+	readers.Wait()
+}

@@ -1,0 +1,129 @@
+// Package warning reports what keeps a program's values out of the cache, or changes them, although its calls succeed.
+package warning
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"reflect"
+	"sync"
+)
+
+// Cause is one thing that can go wrong.
+type Cause struct {
+	Name    string // in client.Stats.Warnings, and in metrics
+	Message string
+	Cure    string
+}
+
+// The causes. docs/client/monitoring.md lists their names.
+var (
+	LostData = &Cause{"lost data", "a value would change in the cache, so it is not cached",
+		"give the field a type and a tag that the codec keeps, or name it in cache.AllowLoss"}
+	ChangedType = &Cause{"changed type", "a value in an interface comes back from the cache with another type",
+		"give the field a concrete type, or name it in cache.AllowLoss"}
+	Unencodable = &Cause{"unencodable", "the codec cannot store a value, so it is not cached",
+		"change the value in the loader, or use another codec such as cache.Gob"}
+	BadTags = &Cause{"bad tags", "a value has more than eight tags or an empty one, so it is not cached",
+		"give such values one wider tag, and name that in the writes too"}
+	TooLarge = &Cause{"too large", "a value is too large for the server, so it is not cached",
+		"use cache.Compress, split the value, or raise --max-item-size"}
+	BatchNoRows = &Cause{"batch no rows", "a batch loader returned the error of a missing row, so its ids are read one by one and not cached",
+		"leave missing rows out of the map, and return no error"}
+	UnaskedID = &Cause{"unasked id", "a batch loader returned an id that it was not asked for, so its missing rows are not cached",
+		"return each row under the id as it was asked for, also if the database spells it differently"}
+	SharedKind = &Cause{"shared kind", "two caches of different types have the same name",
+		"give each kind of value its own name"}
+	OtherType = &Cause{"other type", "a cached value has another type or tagging, so it is loaded again",
+		"none after a deploy that changes the type; otherwise give each kind of value its own name"}
+	NoFence = &Cause{"no fence", "nothing is cached, because the database does not confirm the fence",
+		"check the database, and run `leasectl fence install`"}
+)
+
+// ErrStrict is client.ErrStrict.
+var ErrStrict = errors.New("leasecache: strict")
+
+// Of returns the Log of a *client.Client. Package client sets it.
+var Of func(client any) *Log
+
+// maxKinds limits the memory for a program that makes the names of its kinds from data.
+const maxKinds = 1000
+
+// Log has the warnings of one client.
+type Log struct {
+	Own    *slog.Logger // nil if the program has set none
+	Strict bool
+
+	mu     sync.Mutex
+	counts map[string]uint64
+	logged map[loggedCause]bool
+	types  map[kindVersion]reflect.Type
+}
+
+type loggedCause struct {
+	cause *Cause
+	kind  string
+}
+
+type kindVersion struct {
+	kind    string
+	version uint16
+}
+
+// Logger returns the logger for what a program must learn even if it has set none.
+func (l *Log) Logger() *slog.Logger { return cmp.Or(l.Own, slog.Default()) }
+
+// Warn counts a warning, and logs the first of each kind and cause. It returns an error only for a strict client.
+func (l *Log) Warn(cause *Cause, kind string, detail error) error {
+	l.mu.Lock()
+	first := !l.logged[loggedCause{cause, kind}] && len(l.logged) < maxKinds
+	if first {
+		set(&l.logged, loggedCause{cause, kind}, true)
+	}
+	l.mu.Unlock()
+	if first {
+		l.Logger().Warn("leasecache: "+cause.Message, "cause", cause.Name, "kind", kind, "detail", detail.Error(), "cure", cause.Cure)
+	}
+	return l.Count(cause, kind, detail)
+}
+
+// Count is Warn for a cause that has its own messages in the log.
+func (l *Log) Count(cause *Cause, kind string, detail error) error {
+	l.mu.Lock()
+	set(&l.counts, cause.Name, l.counts[cause.Name]+1)
+	l.mu.Unlock()
+	if !l.Strict {
+		return nil
+	}
+	return fmt.Errorf("%w: kind %q: %s: %w; %s", ErrStrict, kind, cause.Message, detail, cause.Cure)
+}
+
+// Counts returns the number of warnings by the name of their cause.
+func (l *Log) Counts() map[string]uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return maps.Clone(l.counts)
+}
+
+// Declare notes the type of a kind's values, and warns if the client has a cache of that kind with another.
+func (l *Log) Declare(kind string, version uint16, t reflect.Type) error {
+	l.mu.Lock()
+	known := l.types[kindVersion{kind, version}]
+	if known == nil && len(l.types) < maxKinds {
+		set(&l.types, kindVersion{kind, version}, t)
+	}
+	l.mu.Unlock()
+	if known == nil || known == t {
+		return nil
+	}
+	return l.Warn(SharedKind, kind, fmt.Errorf("%v and %v", known, t))
+}
+
+func set[K comparable, V any](m *map[K]V, key K, value V) {
+	if *m == nil {
+		*m = make(map[K]V)
+	}
+	(*m)[key] = value
+}

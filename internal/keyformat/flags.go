@@ -1,0 +1,11 @@
+package keyformat
+
+// The client flags of a typed cache's value say how it is stored. A value without flags is plain JSON of version 0, so programs in
+// other languages can store such values.
+const (
+	FlagMissing     uint32 = 1 << 30 // there is no such row; the value is empty
+	FlagCompressed  uint32 = 1 << 29
+	FlagVersion     uint32 = 1 << 28       // with a version above 0, to tell it from the flags of other programs
+	MaskFingerprint uint32 = 1<<27 - 1<<16 // of the value's type; 0 is none
+	MaskVersion     uint32 = 1<<16 - 1
+)
