@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"time"
 
@@ -82,7 +81,7 @@ The exit code is 3 if a request failed, or if the 99th percentile is not below -
 	f.BoolVar(&b.cold, "cold", false, "do not fill the keys before the measurement")
 	f.BoolVar(&b.evict, "evict", false, "run even if the keys would evict more than 1 % of the cache")
 	f.DurationVar(&b.maxP99, "max-p99", 0, "goal for the 99th percentile; default: none")
-	f.StringVar(&b.addr, "addr", "", "client address of a node, HOST:PORT; default: ask --server")
+	f.StringVar(&b.addr, "addr", "", addrUsage)
 	return c
 }
 
@@ -137,22 +136,8 @@ func (b *benchmark) run(ctx context.Context, o *options) (*benchResult, error) {
 	return r, nil
 }
 
-// connect takes the host from --server, because a node may listen on all of its addresses, and its certificate has that name.
 func (b *benchmark) connect(o *options, listen string) (*client.Client, error) {
-	addr := b.addr
-	if addr == "" {
-		host, port, err := net.SplitHostPort(listen)
-		if err != nil {
-			return nil, fmt.Errorf("%s has no TCP port for clients: give another node with --addr", o.Server)
-		}
-		if net.ParseIP(host).IsUnspecified() || loopback(listen) == loopback(o.Server) {
-			host, _, _ = net.SplitHostPort(o.Server)
-		} else if loopback(listen) {
-			return nil, fmt.Errorf("%s serves only clients on its own machine: run the command there, or give --addr", o.Server)
-		}
-		addr = net.JoinHostPort(host, port)
-	}
-	with, err := o.ClientOptions(addr)
+	with, err := o.clientOptions(b.addr, listen)
 	if err != nil {
 		return nil, err
 	}

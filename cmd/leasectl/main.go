@@ -1,4 +1,4 @@
-// Command leasectl inspects and operates a running leasecached through its admin port ([api]). Some commands do more: fence connects to
+// Command leasectl inspects and operates a running leasecached through its admin port ([api]). Some commands do more: fence and follow connect to
 // a database, recover changes the data directory of a stopped node, and demo and cluster start servers of their own.
 //
 // Exit codes: 0 success; 1 failure, or a broken promise in the demo, with the reason in one sentence on standard error; 2 an error in

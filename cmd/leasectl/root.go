@@ -75,7 +75,7 @@ Most other commands connect to the node given by --server.`,
 		root.AddCommand(commands...)
 	}
 	group("Find what is wrong:", newDoctor(o), newTop(o), newStatus(o), newHotKeys(o), newLeases(o), newIntents(o), newDoubts(o), newVerify(o))
-	group("Keys:", newKeys(o), newGet(o), newInspect(o), newTrace(o), newWatch(o), newInvalidate(o), newFlush(o), newFence(o))
+	group("Keys:", newKeys(o), newGet(o), newInspect(o), newTrace(o), newWatch(o), newInvalidate(o), newFlush(o), newFence(o), newFollow(o))
 	group("Nodes and shards:", newNodes(o), newShards(o), newDisk(o), newMove(o), newMoves(o), newDrain(o), newSet(o), newForget(o), newRecover(o))
 	group("Access:", newCA(o), newUser(o))
 	group("Try it:", newDemo(o), newCluster(), newBench(o))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/verify"
 )
 
@@ -66,7 +67,7 @@ Exit codes: 0 no difference; 1 not finished; 2 wrong command line or mapping; 3 
 }
 
 func (v *verification) run(c *cobra.Command, o *options, mappingFile string) error {
-	mapping, err := v.configure(mappingFile)
+	text, err := v.configure(mappingFile)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUsage, err)
 	}
@@ -80,7 +81,7 @@ func (v *verification) run(c *cobra.Command, o *options, mappingFile string) err
 	if err != nil {
 		return err
 	}
-	state, err := v.file.load(cluster, src.Name, mapping, v.cache.prefix, v.job.Invalidate, v.job.Disk)
+	state, err := v.file.load(cluster, src.Name, text, v.cache.prefix, v.job.Invalidate, v.job.Disk)
 	if err != nil {
 		return err
 	}
@@ -117,7 +118,10 @@ func (v *verification) configure(mappingFile string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if v.job.Mapping, err = verify.ParseMapping(string(text)); err != nil {
+	if v.job.Mapping, err = mapping.Parse(text); err == nil {
+		err = v.job.Mapping.CheckQueries()
+	}
+	if err != nil {
 		return "", fmt.Errorf("%s: %w", mappingFile, err)
 	}
 	v.cache.prefix = cmp.Or(v.cache.prefix, v.job.Mapping.Namespace)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/verify"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/database"
@@ -212,9 +213,9 @@ func TestVerifyLeavesNoQueryRunning(t *testing.T) {
 		}
 		w.exec("CREATE TABLE t (n INT)", "INSERT INTO t VALUES (1)"+strings.Repeat(", (1)", 999))
 		src := w.open()
-		mapping, err := verify.ParseMapping(`rule = [{key = "k", query = "SELECT SUM(a.n + b.n + c.n + d.n) FROM t a, t b, t c, t d"}]`)
+		m, err := mapping.Parse([]byte(`rule = [{key = "k", query = "SELECT SUM(a.n + b.n + c.n + d.n) FROM t a, t b, t c, t d"}]`))
 		require.NoError(t, err)
-		job := verify.Job{Mapping: mapping, Database: verify.Database{DB: src.DB, Dialect: src.Dialect, Timeout: 200 * time.Millisecond}}
+		job := verify.Job{Mapping: m, Database: verify.Database{DB: src.DB, Dialect: src.Dialect, Timeout: 200 * time.Millisecond}}
 		require.Eventually(t, func() bool { // on a busy machine the time may be over before the query begins
 			return strings.Contains(job.Run(t.Context(), verify.NewState()).Error(), "the query for k fails")
 		}, time.Minute, time.Millisecond)

@@ -36,21 +36,21 @@ const FieldSeparator = ","
 // Nil is the field of an id that is a nil pointer. Escaped text never contains it.
 const Nil = "%n"
 
-// kindSeparators end the kind and the tenant in a key.
-const kindSeparators = ":@"
+// KindSeparators end the kind and the tenant in a key.
+const KindSeparators = ":@"
 
 // hashMark begins a hashed id. Escaped text never begins with it, because there two hexadecimal digits follow each %.
 const hashMark = "%h"
 
 // Kind returns the name of a kind as it is spelled in keys.
-func Kind(name string) string { return string(Escape(nil, name, kindSeparators)) }
+func Kind(name string) string { return string(Escape(nil, name, KindSeparators)) }
 
 // Prefix returns the part of a key before the id. kind is a result of Kind. tenant is the plain name, or empty if there is no tenant.
 func Prefix(kind, tenant string) string {
 	if tenant == "" {
 		return kind + ":"
 	}
-	return string(append(Escape([]byte(kind+"@"), tenant, kindSeparators), ':'))
+	return string(append(Escape([]byte(kind+"@"), tenant, KindSeparators), ':'))
 }
 
 // Key returns the key for a prefix followed by an escaped id: those bytes, or their hash if they are too long. kind is a result of Kind.
@@ -58,10 +58,13 @@ func Prefix(kind, tenant string) string {
 func Key(kind string, prefixAndID []byte) string {
 	if len(prefixAndID) > MaxKey {
 		sum := sha256.Sum256(prefixAndID)
-		return kind + ":" + hashMark + hex.EncodeToString(sum[:])
+		return HashedPrefix(kind) + hex.EncodeToString(sum[:])
 	}
 	return string(prefixAndID)
 }
+
+// HashedPrefix begins the long keys of a kind, for all tenants.
+func HashedPrefix(kind string) string { return kind + ":" + hashMark }
 
 // Tag returns the name of a tag in the cache. tenant is empty if there is no tenant. Two tags may get the same name, which only
 // invalidates too much.

@@ -83,7 +83,7 @@ func (c *Client) RequestWithin(ctx context.Context, limit time.Duration, method,
 			if res.StatusCode == http.StatusNotFound {
 				return nil, c.TooOld()
 			}
-			return nil, errors.New(e.Error)
+			return nil, &StatusError{res.StatusCode, e.Error}
 		}
 		return nil, fmt.Errorf("%s replied %q to %s: --server must be the admin port of a leasecached of this version", c.Server, res.Status, path)
 	}
@@ -96,6 +96,14 @@ func (c *Client) RequestWithin(ctx context.Context, limit time.Duration, method,
 	}
 	return reply, nil
 }
+
+// StatusError is a node's reply that it has not executed a request.
+type StatusError struct {
+	Status int
+	Text   string
+}
+
+func (e *StatusError) Error() string { return e.Text }
 
 // Command sends a request that may wait for other nodes. It first checks that the node replies, so that a hung node
 // does not execute the command later.
@@ -140,7 +148,7 @@ func (c *Client) send(req *http.Request, replyTimeout time.Duration) (*http.Resp
 	}
 	if config == nil && res.StatusCode == http.StatusBadRequest && !res.ProtoAtLeast(1, 1) { // the reply of net/http to plaintext
 		_ = res.Body.Close()
-		return nil, fmt.Errorf("%s requires TLS: add --tls-dir DIR with an administrator's certificate, or --tls-ca FILE and a token", c.Server)
+		return nil, &StatusError{res.StatusCode, c.Server + " requires TLS: add --tls-dir DIR with an administrator's certificate, or --tls-ca FILE and a token"}
 	}
 	return res, nil
 }

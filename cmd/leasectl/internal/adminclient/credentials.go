@@ -100,7 +100,13 @@ func (c *Client) ClientOptions(addr string) (client.Options, error) {
 	opts := client.Options{Addr: addr, DialTimeout: c.Timeout}
 	opts.Username, opts.Password, _ = strings.Cut(token, ":")
 	if config != nil {
-		opts.Dial = clienttls.FromConfig(config)
+		opts.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			renewed, err := c.tlsConfig()
+			if err != nil {
+				return nil, err
+			}
+			return clienttls.FromConfig(renewed)(ctx, addr)
+		}
 	} else {
 		opts.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			if _, err := c.tokenFor(addr); err != nil { // the client also logs in at the other nodes of the map

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 )
 
 // check is one comparison of a key. Without a mismatch and a skip, the value agrees with the database.
 type check struct {
 	key      []byte
-	rule     *rule
+	rule     *mapping.Rule
 	value    *Value
 	mismatch *Mismatch
 	skip     *skip
@@ -79,7 +81,7 @@ func (j *Job) compare(ctx context.Context, keys [][]byte) ([]*check, error) {
 	defer db.end()
 	checks := make([]*check, len(keys))
 	for i, key := range keys {
-		c := &check{key: key, rule: j.Mapping.ruleOf(key), value: values[i]}
+		c := &check{key: key, rule: j.Mapping.RuleOf(key), value: values[i]}
 		if c.mismatch, err = c.run(ctx, &db); err != nil && !errors.As(err, &c.skip) {
 			return nil, err
 		}
@@ -95,7 +97,7 @@ func (c *check) run(ctx context.Context, db *snapshot) (*Mismatch, error) {
 	case c.value == nil:
 		return nil, &skip{reason: changed}
 	}
-	parts, err := c.rule.pattern.parts(c.key)
+	parts, err := c.rule.Parts(c.key)
 	if err != nil {
 		return nil, &skip{unusableKey, err.Error()}
 	}
@@ -103,7 +105,7 @@ func (c *check) run(ctx context.Context, db *snapshot) (*Mismatch, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.rule.compare(c.value, res)
+	return (*rule)(c.rule).compare(c.value, res)
 }
 
 func (c *check) addTo(r *Report) {

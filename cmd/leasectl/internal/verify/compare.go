@@ -7,14 +7,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 )
 
-// The formats of a rule.
-const (
-	formatRows     = "rows"     // JSON: an object is a row, an array has rows, anything else is the only column
-	formatDocument = "document" // JSON, and so is the only column
-	formatBytes    = "bytes"    // the only column as it is
-)
+// rule compares values as a rule of the mapping says.
+type rule mapping.Rule
 
 // Mismatch is the first place in which a value differs from the database. Long texts are cut.
 type Mismatch struct {
@@ -40,7 +38,7 @@ func (r *rule) compare(v *Value, res *result) (*Mismatch, error) {
 		return nil, &skip{unreadable, err.Error()}
 	}
 	var cached any = string(data)
-	if r.Format != formatBytes {
+	if r.Format != mapping.FormatBytes {
 		var ok bool
 		if cached, ok = parseJSON(data); !ok {
 			return nil, &skip{unreadable, `not JSON; plain text needs format = "bytes"`}
@@ -48,9 +46,9 @@ func (r *rule) compare(v *Value, res *result) (*Mismatch, error) {
 	}
 	list, _ := cached.([]any)
 	switch {
-	case r.Format == formatRows && isList(cached) && len(res.rows) == 1 && len(res.columns) == 1:
+	case r.Format == mapping.FormatRows && isList(cached) && len(res.rows) == 1 && len(res.columns) == 1:
 		return r.compareListOrCell(list, res)
-	case r.Format == formatRows && isList(cached):
+	case r.Format == mapping.FormatRows && isList(cached):
 		return r.compareList(list, res)
 	case cached == nil && (len(res.rows) != 1 || len(res.columns) != 1): // a nil slice or pointer
 		return r.compareList(nil, res)
@@ -66,7 +64,7 @@ func (r *rule) compare(v *Value, res *result) (*Mismatch, error) {
 func (r *rule) compareListOrCell(list []any, res *result) (*Mismatch, error) {
 	c := res.rows[0][0]
 	m, err := r.compareList(list, res)
-	whole := r.JSONKeys.equal(list, c)
+	whole := jsonKeys(r.JSONKeys).equal(list, c)
 	switch {
 	case m == nil && err == nil, whole == same:
 		return nil, nil
@@ -99,7 +97,7 @@ func (r *rule) compareList(list []any, res *result) (_ *Mismatch, skipped error)
 
 // compareRow reports a column that differs even if another one cannot be compared.
 func (r *rule) compareRow(cached any, columns []string, row []cell) (*Mismatch, error) {
-	if !isObject(cached) || r.Format != formatRows {
+	if !isObject(cached) || r.Format != mapping.FormatRows {
 		if len(row) != 1 {
 			return nil, &skip{otherShape, fmt.Sprintf("the value needs one column, but the query returns %d", len(row))}
 		}
@@ -111,7 +109,7 @@ func (r *rule) compareRow(cached any, columns []string, row []cell) (*Mismatch, 
 	}
 	// The object may not be a row, but the value of the only column: decoded JSON, or a type such as sql.NullString.
 	_, hasField := field(cached, columns[0])
-	whole, isCell := r.JSONKeys.equal(cached, row[0]), looksLike(cached.(map[string]any), row[0])
+	whole, isCell := jsonKeys(r.JSONKeys).equal(cached, row[0]), looksLike(cached.(map[string]any), row[0])
 	switch {
 	case whole == same && (isCell || !hasField):
 		return nil, nil
@@ -135,7 +133,7 @@ func (r *rule) compareFields(cached any, columns []string, row []cell) (_ *Misma
 	for i, column := range columns {
 		switch value, ok := field(cached, column); {
 		case ok:
-			m, err := outcome(r.JSONKeys.equal(value, row[i]), column, value, row[i])
+			m, err := outcome(jsonKeys(r.JSONKeys).equal(value, row[i]), column, value, row[i])
 			if m != nil {
 				return m, nil
 			}
@@ -152,12 +150,12 @@ func (r *rule) compareFields(cached any, columns []string, row []cell) (_ *Misma
 // equalWhole compares a whole cached value with the only column.
 func (r *rule) equalWhole(cached any, c cell) verdict {
 	switch {
-	case r.Format == formatBytes:
+	case r.Format == mapping.FormatBytes:
 		return r.equalRaw(cached.(string), c)
-	case r.Format == formatDocument && (c.kind == kindText || c.kind == kindBytes) && json.Valid([]byte(c.text)):
+	case r.Format == mapping.FormatDocument && (c.kind == kindText || c.kind == kindBytes) && json.Valid([]byte(c.text)):
 		c.kind = kindJSON
 	}
-	return r.JSONKeys.equal(cached, c)
+	return jsonKeys(r.JSONKeys).equal(cached, c)
 }
 
 // equalRaw compares a cached value of the format bytes with a cell.
@@ -176,7 +174,7 @@ func (r *rule) equalRaw(cached string, c cell) verdict {
 	case c.kind == kindUUID && len(cached) == 16:
 		cached = formatUUID(cached)
 	}
-	return max(v, r.JSONKeys.equal(cached, c))
+	return max(v, jsonKeys(r.JSONKeys).equal(cached, c))
 }
 
 // outcome turns a verdict into the results of compare. name is empty for the whole value.

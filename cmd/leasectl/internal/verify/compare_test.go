@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 )
 
 func TestCompare(t *testing.T) {
@@ -27,9 +28,9 @@ func TestCompare(t *testing.T) {
 	}
 	const same, differs = "same", "differs"
 	noon := time.Date(2024, 5, 1, 12, 0, 0, 0, time.UTC)
-	rows, doc, raw := rule{Format: formatRows}, rule{Format: formatDocument}, rule{Format: formatBytes}
-	omit := rule{Format: formatRows, OmitEmpty: true}
-	all, some := rule{Format: formatDocument, JSONKeys: keysAll}, rule{Format: formatRows, JSONKeys: keysSome}
+	rows, doc, raw := rule{Format: mapping.FormatRows}, rule{Format: mapping.FormatDocument}, rule{Format: mapping.FormatBytes}
+	omit := rule{Format: mapping.FormatRows, OmitEmpty: true}
+	all, some := rule{Format: mapping.FormatDocument, JSONKeys: "all"}, rule{Format: mapping.FormatRows, JSONKeys: "some"}
 	for _, c := range []struct {
 		rule            rule
 		cached, columns string

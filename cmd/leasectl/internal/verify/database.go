@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 )
 
 // Database is the primary.
@@ -31,14 +32,14 @@ type snapshot struct {
 }
 
 // query runs the query of a rule. If the database works and only this query fails, the error is a *skip.
-func (s *snapshot) query(ctx context.Context, r *rule, parts map[string]any) (*result, error) {
+func (s *snapshot) query(ctx context.Context, r *mapping.Rule, parts map[string]any) (*result, error) {
 	if s.tx == nil {
 		if err := s.begin(ctx); err != nil {
 			return nil, err
 		}
 	}
 	var args []any
-	text := replaceParameters(r.Query, func(name string) string {
+	text := r.SQL(func(name string) string {
 		if args = append(args, parts[name]); s.Dialect == database.Postgres {
 			return "$" + strconv.Itoa(len(args))
 		}

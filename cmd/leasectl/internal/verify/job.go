@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -22,7 +23,7 @@ type Cache interface {
 type Job struct {
 	Cache      Cache
 	Database   Database
-	Mapping    *Mapping
+	Mapping    *mapping.Mapping
 	Rate       int           // maximum queries per second
 	Grace      time.Duration // how long a writer may take from its commit to its invalidation
 	Invalidate bool
@@ -94,11 +95,11 @@ func (j *Job) Run(ctx context.Context, s *State) error {
 func (j *Job) tryQueries(ctx context.Context) error {
 	db := snapshot{Database: j.Database}
 	defer db.end()
-	for _, r := range j.Mapping.rules {
+	for _, r := range j.Mapping.Rules {
 		if r.Ignore {
 			continue
 		}
-		if _, err := db.query(ctx, r, r.pattern.samples()); errors.As(err, new(*skip)) {
+		if _, err := db.query(ctx, r, r.Samples()); errors.As(err, new(*skip)) {
 			return fmt.Errorf("the query for %s fails: %w", r.Key, err)
 		} else if err != nil {
 			return err
@@ -135,7 +136,7 @@ func (j *Job) list(ctx context.Context, s *State) (int, error) {
 	s.Cursor, s.Share, s.Listed = page.Cursor, page.Progress, page.Cursor == ""
 	for _, listed := range page.Keys {
 		key, err := listed.Bytes()
-		switch r := j.Mapping.ruleOf(key); {
+		switch r := j.Mapping.RuleOf(key); {
 		case err != nil:
 			s.Report.addSkipped(key, nil, &skip{unusableKey, err.Error()})
 		case r == nil:

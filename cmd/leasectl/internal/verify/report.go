@@ -3,6 +3,7 @@ package verify
 import (
 	"slices"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -64,7 +65,7 @@ func (r *Report) HasGaps() bool {
 	})
 }
 
-func (r *Report) addSkipped(key []byte, rule *rule, why *skip) {
+func (r *Report) addSkipped(key []byte, rule *mapping.Rule, why *skip) {
 	entry := Reason{Reason: why.reason, Example: api.NameOf(key), Detail: why.detail}
 	if rule != nil {
 		entry.Rule = rule.Key

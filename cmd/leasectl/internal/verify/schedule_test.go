@@ -17,6 +17,7 @@ import (
 	_ "modernc.org/sqlite"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
@@ -45,7 +46,7 @@ func inWorld(t *testing.T, rows int, test func(t *testing.T, w *world)) {
 		db.SetMaxIdleConns(0) // the job leaves its connections unable to write
 		_, err = db.Exec("CREATE TABLE price (id INTEGER PRIMARY KEY, cents INTEGER)")
 		require.NoError(t, err)
-		m, err := ParseMapping(`rule = [{key = "price:{id:int}", query = "SELECT cents FROM price WHERE id = {id}"}]`)
+		m, err := mapping.Parse([]byte(`rule = [{key = "price:{id:int}", query = "SELECT cents FROM price WHERE id = {id}"}]`))
 		require.NoError(t, err)
 		w := &world{t: t, values: map[string]*Value{}, afterPeek: map[int]func(){}, onCall: func() error { return nil }}
 		w.job = Job{Cache: w, Database: Database{db, database.SQLite, time.Minute}, Mapping: m, Rate: 20, Grace: grace, AfterStep: func() error { return nil }}

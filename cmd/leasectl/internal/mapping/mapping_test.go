@@ -1,4 +1,4 @@
-package verify
+package mapping
 
 import (
 	"os"
@@ -12,7 +12,7 @@ func TestWrongMappings(t *testing.T) {
 	for rule, want := range map[string]string{
 		``:                                      "give a key",
 		`kee = "a"`:                             "unknown setting rule.kee",
-		`key = "a"`:                             "one SELECT",
+		`key = "a"`:                             "the query is missing",
 		`key = "{a}{b}"`:                        "separator",
 		`key = "{a}:{a}"`:                       "twice",
 		`key = "{a:float}"`:                     "unknown type",
@@ -23,7 +23,7 @@ func TestWrongMappings(t *testing.T) {
 		`key = "{a}", query = "SELECT {b}"`:     "the query has {b}",
 		`key = "{a}", query = "SELECT '{a}'"`:   "without quotes",
 	} {
-		_, err := ParseMapping("rule = [{" + rule + "}]")
+		_, err := Parse([]byte("rule = [{" + rule + "}]"))
 		require.ErrorContains(t, err, want, rule)
 	}
 }
@@ -31,7 +31,7 @@ func TestWrongMappings(t *testing.T) {
 func TestPartsOfKeys(t *testing.T) {
 	p, err := newPattern("a.", "k@{tenant}:{n:int},{uuid:hex},{rest:raw}")
 	require.NoError(t, err)
-	parts, err := p.parts([]byte("a.k@x%3Ay+:-7,00ff,%20\xff\n"))
+	parts, err := (&Rule{pattern: p}).Parts([]byte("a.k@x%3Ay+:-7,00ff,%20\xff\n"))
 	require.NoError(t, err)
 	require.Equal(t, map[string]any{"tenant": "x:y+", "n": int64(-7), "uuid": []byte{0, 255}, "rest": "%20\xff\n"}, parts)
 	require.False(t, p.expr.MatchString("abk@x:7,00,"))
@@ -44,7 +44,7 @@ func TestMappingsOfTheManual(t *testing.T) {
 	samples := regexp.MustCompile("(?s)```toml\n(.*?)```").FindAllSubmatch(page, -1)
 	require.NotEmpty(t, samples)
 	for _, sample := range samples {
-		_, err := ParseMapping(string(sample[1]))
+		_, err := Parse(sample[1])
 		require.NoError(t, err)
 	}
 }

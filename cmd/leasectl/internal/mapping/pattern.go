@@ -1,4 +1,4 @@
-package verify
+package mapping
 
 import (
 	"encoding/hex"
@@ -56,18 +56,18 @@ func newPattern(namespace, text string) (*pattern, error) {
 	return p, err
 }
 
-// samples returns a parameter for each placeholder, to try a query without a key.
-func (p *pattern) samples() map[string]any {
-	parts := make(map[string]any)
+// Samples returns a parameter for each placeholder, to try a query without a key.
+func (r *Rule) Samples() map[string]any {
+	p, parts := r.pattern, make(map[string]any)
 	for i, name := range p.names {
 		parts[name] = p.types[i].sample
 	}
 	return parts
 }
 
-// parts returns the parameters in a key that matches, by name.
-func (p *pattern) parts(key []byte) (map[string]any, error) {
-	parts := make(map[string]any)
+// Parts returns the parameters in a key that matches, by name.
+func (r *Rule) Parts(key []byte) (map[string]any, error) {
+	p, parts := r.pattern, make(map[string]any)
 	for i, text := range p.expr.FindSubmatch(key)[1:] {
 		part, err := p.types[i].parse(string(text))
 		if err != nil {

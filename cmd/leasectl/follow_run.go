@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+)
+
+func newFollowRun(o *options) *cobra.Command {
+	var f followed
+	var dry bool
+	cluster := &followedCluster{options: o}
+	c := f.command(&cobra.Command{
+		Use:   "run",
+		Short: "Keep running, and invalidate the keys of each change",
+		Long: `Keep running until SIGTERM or ctrl-C, and invalidate the keys of each changed row. The user needs only the right REPLICATION.
+
+The database, the nodes and this program may restart at any time. It leaves no replication slot behind, so it flushes when it starts,
+and also after TRUNCATE and ALTER TABLE.`,
+	}, func(c *cobra.Command) error {
+		follower := follow.Follower{Database: &f.Database, Connect: cluster.connect, Log: slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))}
+		if dry {
+			d := &dryRun{out: c.OutOrStdout(), json: o.json()}
+			follower.Log = follower.Log.With("dry_run", true)
+			follower.Trace, follower.Connect = d.print, func(context.Context) (follow.Cache, error) { return d, nil }
+		}
+		return follower.Run(c.Context())
+	})
+	c.Flags().BoolVar(&dry, "dry-run", false, "print what each change would invalidate, and do not connect to the cache")
+	c.Flags().StringVar(&cluster.addr, "addr", "", addrUsage)
+	return c
+}
+
+// dryRun stands in for the cache.
+type dryRun struct {
+	mu   sync.Mutex
+	out  io.Writer
+	json bool
+}
+
+func (d *dryRun) print(change, table string, names []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.json {
+		_ = json.NewEncoder(d.out).Encode(map[string]any{"change": change, "table": table, "names": append([]string{}, names...)}) // as Fprintln below
+		return
+	}
+	if table != "" {
+		change += " " + render.Quote(table)
+	}
+	change += ":"
+	for _, name := range names {
+		change += " " + render.Quote(name)
+	}
+	fmt.Fprintln(d.out, change)
+}
+
+func (d *dryRun) Flush(_ context.Context, prefixes []string) error {
+	d.print("flush", "", prefixes)
+	return nil
+}
+
+func (*dryRun) Invalidate(context.Context, ...string) error { return nil }
+func (*dryRun) Close() error                                { return nil }

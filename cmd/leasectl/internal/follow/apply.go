@@ -1,0 +1,118 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// batch is what a stretch of the log invalidates.
+type batch struct {
+	xids     []uint32 // of its transactions
+	keys     []string
+	prefixes []string
+	reason   string // for the flush of the prefixes; empty if it is not logged
+	beat     *beat  // the last heartbeat
+}
+
+// These limit the memory. When the queue is full, the server waits.
+const (
+	batchSize  = 128  // names from the decoder
+	maxBatches = 512  // in the queue
+	roundSize  = 4096 // names that are invalidated together
+)
+
+// cacheTimeout is how long a session waits for the cache, while its slot keeps the database's log.
+const cacheTimeout = 30 * time.Second
+
+func (b *batch) size() int { return len(b.xids) + len(b.keys) }
+
+func (b *batch) flush(reason string, prefixes []string) {
+	if len(prefixes) > 0 {
+		b.prefixes, b.reason = distinct(append(b.prefixes, prefixes...)), cmp.Or(b.reason, reason)
+	}
+}
+
+func (b *batch) merge(next batch) {
+	b.xids, b.keys, b.beat = append(b.xids, next.xids...), append(b.keys, next.keys...), cmp.Or(next.beat, b.beat)
+	b.flush(next.reason, next.prefixes)
+}
+
+// apply executes the batches in order. It never waits for more of them, but takes all that have arrived.
+func (s *session) apply(ctx context.Context, conn *pgx.Conn) error {
+	var seen *snapshot
+	for {
+		var b batch
+		select {
+		case b = <-s.batches:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		for len(s.batches) > 0 && b.size() < roundSize {
+			b.merge(<-s.batches)
+		}
+		// L1: 1 The commit is logged. 2 Its key is invalidated. 3 R fills the old row. 4 The commit becomes visible.
+		if seen == nil || !seen.showsAll(b.xids) {
+			var err error
+			if seen, err = awaitSnapshot(ctx, conn, func(s *snapshot) bool { return s.showsAll(b.xids) }); err != nil {
+				return err
+			}
+		}
+		if err := s.invalidate(ctx, &b); err != nil {
+			return fmt.Errorf("the cache has not confirmed an invalidation: %w", err)
+		}
+		if b.beat != nil {
+			s.beats.applied.Store(b.beat)
+			seen = nil // ids wrap around, so a snapshot must not get old
+		}
+	}
+}
+
+func (s *session) invalidate(ctx context.Context, b *batch) error {
+	ctx, cancel := context.WithTimeout(ctx, cacheTimeout)
+	defer cancel()
+	if len(b.prefixes) > 0 {
+		if err := s.cache.Flush(ctx, b.prefixes); err != nil {
+			return err
+		}
+		if b.reason != "" {
+			s.Log.Info("flushed", "reason", b.reason, "prefixes", strings.Join(b.prefixes, " "))
+		}
+	}
+	return s.cache.Invalidate(ctx, distinct(b.keys)...)
+}
+
+// snapshot says which transactions had ended at one time.
+type snapshot struct {
+	xmin, xmax int64
+	running    []int64
+}
+
+// showsAll takes ids as the log has them, without their upper half.
+func (s *snapshot) showsAll(xids []uint32) bool {
+	return !slices.ContainsFunc(xids, func(low uint32) bool {
+		xid := s.xmax + int64(int32(low-uint32(s.xmax)))
+		return xid >= s.xmax || slices.Contains(s.running, xid)
+	})
+}
+
+func awaitSnapshot(ctx context.Context, conn *pgx.Conn, good func(*snapshot) bool) (*snapshot, error) {
+	const query = `SELECT pg_snapshot_xmin(s)::text::bigint, pg_snapshot_xmax(s)::text::bigint, ARRAY(SELECT pg_snapshot_xip(s)::text::bigint)
+		FROM pg_current_snapshot() s`
+	for began := time.Now(); ; {
+		var s snapshot
+		limited, cancel := context.WithTimeout(ctx, queryTimeout)
+		err := conn.QueryRow(limited, query).Scan(&s.xmin, &s.xmax, &s.running)
+		if cancel(); err != nil || good(&s) {
+			return &s, err
+		}
+		if err := sleep(ctx, min(time.Since(began)/4, 100*time.Millisecond)); err != nil {
+			return nil, err
+		}
+	}
+}

@@ -1,0 +1,218 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
+)
+
+// catalog is what the database says about the mapping's tables at one time. It is never changed.
+type catalog struct {
+	publication publication
+	tables      []*table
+	sources     map[uint32][]*mapping.Source // by the oid of each table and partition
+}
+
+type publication struct {
+	exists   bool
+	complete bool     // it sends all changes, under the name of their partition
+	tables   []uint32 // oids
+	version  string   // changes with each ALTER PUBLICATION
+	comment  string
+}
+
+// table is a table of the mapping.
+type table struct {
+	name      string // as in the mapping
+	sources   []*mapping.Source
+	relations []relation // itself, and then its partitions; none if it does not exist
+}
+
+// relation is a row of relationsQuery.
+type relation struct {
+	OID          uint32
+	Schema, Name string
+	Kind         string
+	Logged       bool
+	Partition    bool
+	Published    bool
+	Identity     string            // relreplident
+	Index        string            // of the identity; empty is none
+	Indexed      []string          // its columns
+	Types        map[string]string // of the columns that the mapping names
+	Version      string            // changes with DDL and TRUNCATE, but not with VACUUM and ANALYZE
+}
+
+func (r *relation) String() string { return r.Schema + "." + r.Name }
+func (r *relation) sql() string    { return pgx.Identifier{r.Schema, r.Name}.Sanitize() }
+func (r *relation) hasRows() bool  { return r.Kind == "r" }
+
+// These queries read only the catalog, so they need no right on the tables, and wait for no lock on them.
+const (
+	// Row filters and column lists came with PostgreSQL 15.
+	publicationQuery = `
+SELECT pubinsert AND pubupdate AND pubdelete AND pubtruncate AND NOT pubviaroot AND NOT coalesce(filtered, false),
+	tables, concat(p.oid, ' ', p.xmin, ' ', version), coalesce(obj_description(p.oid, 'pg_publication'), '')
+FROM pg_publication p, LATERAL (
+	SELECT array_agg(prrelid ORDER BY prrelid) AS tables, string_agg(r.oid::text, ' ' ORDER BY r.oid) AS version,
+		bool_or(coalesce(to_jsonb(r)->>'prqual', to_jsonb(r)->>'prattrs') IS NOT NULL) AS filtered
+	FROM pg_publication_rel r WHERE prpubid = p.oid) members
+WHERE pubname = $1`
+
+	// $1 is the schema or empty, $2 the table, $3 the published oids, $4 the mapping's columns.
+	relationsQuery = `
+WITH RECURSIVE tree AS (
+	(SELECT c.oid, 0 AS depth, c.oid = ANY($3) AS published, '' AS link
+	FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+	WHERE relname IN ($2::name, lower($2)::name)
+		AND (nspname IN ($1::name, lower($1)::name) OR $1 = '' AND (pg_table_is_visible(c.oid) OR c.oid = ANY($3)))
+	ORDER BY relname = $2 DESC, nspname = $1 DESC, pg_table_is_visible(c.oid) DESC, c.oid LIMIT 1)
+	UNION ALL
+	SELECT c.oid, depth + 1, c.oid = ANY($3) OR published AND relispartition, i.xmin::text
+	FROM tree JOIN pg_inherits i ON inhparent = tree.oid JOIN pg_class c ON c.oid = inhrelid)
+SELECT c.oid, nspname, c.relname, c.relkind::text, c.relpersistence = 'p', c.relispartition, coalesce(published, false),
+	c.relreplident::text, coalesce((SELECT relname FROM pg_class WHERE oid = indexrelid), ''),
+	ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY((indkey::int2[])[:indnkeyatts - 1])),
+	(SELECT json_object_agg(attname, CASE
+			WHEN attgenerated <> '' THEN 'generated'
+			WHEN NOT (SELECT collisdeterministic FROM pg_collation WHERE oid = attcollation) THEN 'text with a nondeterministic collation'
+			ELSE (SELECT CASE typtype WHEN 'e' THEN 'text' WHEN 'd' THEN format_type(typbasetype, NULL) ELSE format_type(oid, NULL) END
+				FROM pg_type WHERE oid = atttypid) END)
+		FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND attname = ANY($4)),
+	concat_ws(' ', c.oid, c.xmin, c.relfilenode, link, (
+		SELECT string_agg(concat(a.xmin, ARRAY(
+			SELECT e.xmin FROM pg_type t JOIN pg_enum e ON enumtypid IN (t.oid, typelem, typbasetype)
+			WHERE atttypid >= 16384 AND t.oid = atttypid ORDER BY e.oid)), ' ' ORDER BY attnum)
+		FROM pg_attribute a WHERE depth = 0 AND attrelid = c.oid AND attnum > 0))
+FROM tree JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = relnamespace
+	LEFT JOIN pg_index ON indrelid = c.oid AND indisvalid AND indimmediate
+		AND (c.relreplident = 'd' AND indisprimary OR c.relreplident = 'i' AND indisreplident)
+ORDER BY depth, c.oid`
+)
+
+func (d *Database) readPublication(ctx context.Context, conn *pgx.Conn) (p publication, err error) {
+	err = conn.QueryRow(ctx, publicationQuery, d.Publication()).Scan(&p.complete, &p.tables, &p.version, &p.comment)
+	if p.exists = err == nil; errors.Is(err, pgx.ErrNoRows) {
+		err = nil
+	}
+	return p, err
+}
+
+func (d *Database) readCatalog(ctx context.Context, conn *pgx.Conn) (_ *catalog, err error) {
+	c := &catalog{sources: make(map[uint32][]*mapping.Source)}
+	if err := checkSettings(ctx, conn); err != nil {
+		return nil, err
+	}
+	if c.publication, err = d.readPublication(ctx, conn); err != nil {
+		return nil, err
+	}
+	var columns []string
+	for _, s := range d.Sources {
+		i := slices.IndexFunc(c.tables, func(t *table) bool { return t.name == s.Table })
+		if i < 0 {
+			i, c.tables = len(c.tables), append(c.tables, &table{name: s.Table})
+		}
+		c.tables[i].sources = append(c.tables[i].sources, s)
+		for _, column := range s.Columns {
+			columns = append(columns, column.Name)
+		}
+	}
+	var queries pgx.Batch
+	for _, t := range c.tables {
+		schema, name := splitName(t.name)
+		queries.Queue(relationsQuery, schema, name, c.publication.tables, columns).Query(func(rows pgx.Rows) (err error) {
+			t.relations, err = pgx.CollectRows(rows, pgx.RowToStructByPos[relation])
+			for _, r := range t.relations {
+				c.sources[r.OID] = append(c.sources[r.OID], t.sources...)
+			}
+			return err
+		})
+	}
+	return c, conn.SendBatch(ctx, &queries).Close()
+}
+
+var qualifiedName = regexp.MustCompile(`(?s)^(?:("(?:[^"]|"")*"|[^".]*)\.)?(.*)$`)
+
+// splitName takes TABLE or SCHEMA.TABLE, with or without the quotes of SQL.
+func splitName(text string) (schema, name string) {
+	parts := qualifiedName.FindStringSubmatch(text)
+	for i, part := range parts {
+		if len(part) > 1 && part[0] == '"' && part[len(part)-1] == '"' {
+			parts[i] = strings.ReplaceAll(part[1:len(part)-1], `""`, `"`)
+		}
+	}
+	return parts[1], parts[2]
+}
+
+// changedSince returns the prefixes whose tables have changed in a way that the log may not show (L6).
+func (c *catalog) changedSince(old *catalog) []string {
+	var changed []*mapping.Source
+	for i, t := range c.tables {
+		if !slices.EqualFunc(t.relations, old.tables[i].relations, func(a, b relation) bool { return a.Version == b.Version }) {
+			changed = append(changed, t.sources...)
+		}
+	}
+	return prefixesOf(changed)
+}
+
+// columnTypes are the types that fit each type of placeholder. Their values have one spelling, which is also Go's.
+var columnTypes = map[string][]string{
+	"":    {"smallint", "integer", "bigint", "text", "character varying", "uuid"},
+	"raw": {"smallint", "integer", "bigint", "text", "character varying", "uuid"},
+	"int": {"smallint", "integer", "bigint"},
+	"hex": {"bytea", "uuid"},
+}
+
+// check returns an error if the table cannot be followed.
+func (t *table) check() error {
+	if len(t.relations) == 0 {
+		return refuse("the table %s does not exist: check the mapping and the database of --postgres, or write SCHEMA.TABLE", t.name)
+	}
+	for _, r := range t.relations {
+		switch {
+		case !r.hasRows() && r.Kind != "p":
+			return refuse("%s is a view, a foreign table or the like, whose changes are not logged: name ordinary tables in from", &r)
+		case !r.Logged:
+			return refuse("%s is unlogged: run `ALTER TABLE %s SET LOGGED`", &r, r.sql())
+		}
+	}
+	for _, s := range t.sources {
+		for _, c := range s.Columns {
+			switch is, fit := t.relations[0].Types[c.Name], columnTypes[c.Type]; {
+			case is == "":
+				return refuse(`%s: the table %s has no column %s: name the column in from, as in { table = "address", id = "account_id" }`, s.Rule.Key, t.name, c.Name)
+			case !slices.Contains(fit, is):
+				return refuse("%s: the column %s.%s is %s: use an ordinary column of one of the types %s", s.Rule.Key, t.name, c.Name, is, strings.Join(fit, ", "))
+			}
+		}
+	}
+	return nil
+}
+
+// logsOldValues reports whether the log has the old values of all columns that the mapping needs (L10).
+func (t *table) logsOldValues(r *relation) bool {
+	return r.Identity == "f" || !r.hasRows() || !slices.ContainsFunc(t.sources, func(s *mapping.Source) bool {
+		return slices.ContainsFunc(s.Columns, func(c mapping.Column) bool { return !slices.Contains(r.Indexed, c.Name) })
+	})
+}
+
+// checkInstalled returns an error if the stream would miss changes.
+func (c *catalog) checkInstalled() error {
+	for _, t := range c.tables {
+		if err := t.check(); err != nil {
+			return err
+		}
+		for _, r := range t.relations {
+			if !r.Published || !c.publication.complete {
+				return refuse("the publication is missing, or lacks changes of %s: run `leasectl follow install` with this mapping and database", &r)
+			}
+		}
+	}
+	return nil
+}

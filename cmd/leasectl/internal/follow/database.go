@@ -1,0 +1,149 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
+)
+
+// Database is a PostgreSQL database with a mapping of its tables.
+type Database struct {
+	Config    *pgx.ConnConfig
+	Namespace string
+	Sources   []*mapping.Source
+}
+
+// Refusal is an error that only the operator can cure. Its text says how.
+type Refusal struct{ Err error }
+
+func (r Refusal) Error() string { return r.Err.Error() }
+func (r Refusal) Unwrap() error { return r.Err }
+
+func refuse(format string, args ...any) error { return Refusal{fmt.Errorf(format, args...)} }
+
+const (
+	applicationName = "leasecache_follower"
+	queryTimeout    = 10 * time.Second
+)
+
+// Publication returns the name of the namespace's publication. It needs no quotes.
+func (d *Database) Publication() string {
+	if d.Namespace == "" {
+		return "leasecache"
+	}
+	word := regexp.MustCompile(`[^a-z0-9]`).ReplaceAllString(strings.ToLower(d.Namespace), "")
+	return fmt.Sprintf("leasecache_%s_%08x", word, crc32.ChecksumIEEE([]byte(d.Namespace)))
+}
+
+// Prefixes returns those of all followed keys.
+func (d *Database) Prefixes() []string { return prefixesOf(d.Sources) }
+
+func prefixesOf(sources []*mapping.Source) (all []string) {
+	for _, s := range sources {
+		all = append(all, s.Prefixes...)
+	}
+	return distinct(all)
+}
+
+func distinct(list []string) []string {
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+func (d *Database) config() *pgx.ConnConfig {
+	c := d.Config.Copy()
+	c.ConnectTimeout, c.DefaultQueryExecMode = cmp.Or(c.ConnectTimeout, 5*time.Second), pgx.QueryExecModeCacheStatement
+	c.StatementCacheCapacity = 16
+	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], applicationName)
+	c.RuntimeParams["client_encoding"] = "UTF8"
+	delete(c.RuntimeParams, "replication")
+	return c
+}
+
+// connect opens an ordinary connection to the primary.
+func (d *Database) connect(ctx context.Context) (*pgx.Conn, error) {
+	conn, err := pgx.ConnectConfig(ctx, d.config())
+	if hasCode(err, "28", "3D", "42") {
+		return nil, refuse("the database rejects the login: check --postgres (%w)", err)
+	} else if err != nil {
+		return nil, fmt.Errorf("the database cannot be reached: check --postgres, and that it is running (%w)", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	var pid uint32
+	var standby bool
+	switch err = conn.QueryRow(ctx, "SELECT pg_backend_pid(), pg_is_in_recovery()", pgx.QueryExecModeExec).Scan(&pid, &standby); {
+	case err != nil:
+	case pid != conn.PgConn().PID():
+		err = refuse("--postgres leads to a pooler such as PgBouncer: give the address of the primary itself")
+	case standby:
+		err = refuse("--postgres leads to a standby: give the address of the primary")
+	case majorVersion(conn) < 14:
+		err = refuse("the server is PostgreSQL %d: following needs 14 or newer", majorVersion(conn))
+	default:
+		_, err = conn.Exec(ctx, "SET default_transaction_isolation = 'read committed'; SET idle_session_timeout = 0; SET jit = off; SET lock_timeout = '2s'")
+	}
+	if err != nil {
+		hangUp(conn.PgConn())
+		return nil, err
+	}
+	return conn, nil
+}
+
+func majorVersion(conn *pgx.Conn) (major int) {
+	_, _ = fmt.Sscanf(conn.PgConn().ParameterStatus("server_version"), "%d", &major) // 0 is refused
+	return major
+}
+
+// hangUp also waits until the driver has cancelled an interrupted statement.
+func hangUp(conn *pgconn.PgConn) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = conn.Close(ctx) // nothing is lost
+	select {
+	case <-conn.CleanupDone():
+	case <-ctx.Done():
+	}
+}
+
+// hasCode reports whether the SQLSTATE of an error has one of the prefixes.
+func hasCode(err error, prefixes ...string) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(e.Code, p) })
+}
+
+const (
+	codeNoRight     = "42501"
+	codeLockTimeout = "55P03"
+)
+
+var standbyName = regexp.MustCompile(`"[^"]*"|[^\s,()]+`)
+
+// checkSettings returns an error if the server cannot be followed, or if commits would wait for the follower (L7).
+func checkSettings(ctx context.Context, conn *pgx.Conn) error {
+	var level, standbys, own string
+	const query = "SELECT current_setting('wal_level'), current_setting('synchronous_standby_names'), current_setting('application_name')"
+	if err := conn.QueryRow(ctx, query).Scan(&level, &standbys, &own); err != nil {
+		return err
+	}
+	if level != "logical" {
+		return refuse("wal_level is %s: run `ALTER SYSTEM SET wal_level = logical`, and restart PostgreSQL", level)
+	}
+	for _, name := range standbyName.FindAllString(standbys, -1) {
+		if name = strings.Trim(name, `"`); name == "*" || strings.EqualFold(name, own) {
+			return refuse("synchronous_standby_names = '%s' matches the follower, so commits would wait for it: list only your standbys there, by name", standbys)
+		}
+	}
+	return nil
+}

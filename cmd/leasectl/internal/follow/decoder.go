@@ -1,0 +1,133 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
+	"github.com/leasecache/leasecache/internal/loglimit"
+)
+
+// decoder turns the messages of pgoutput into batches.
+type decoder struct {
+	*session
+	relations map[uint32]*pglogrepl.RelationMessage // as they were when the changes were made
+	xid       uint32
+	open      batch
+	row       [][]byte
+	warned    loglimit.Limiter
+}
+
+func newDecoder(s *session) *decoder {
+	return &decoder{session: s, relations: make(map[uint32]*pglogrepl.RelationMessage)}
+}
+
+func (d *decoder) decode(ctx context.Context, data []byte) error {
+	message, err := pglogrepl.Parse(data)
+	if err != nil {
+		return err
+	}
+	switch m := message.(type) {
+	case *pglogrepl.BeginMessage:
+		d.xid = m.Xid
+	case *pglogrepl.CommitMessage:
+		return d.send(ctx)
+	case *pglogrepl.RelationMessage:
+		d.relations[m.RelationID] = m
+	case *pglogrepl.InsertMessage:
+		d.change("INSERT", m.RelationID, nil, m.Tuple)
+	case *pglogrepl.UpdateMessage:
+		d.change("UPDATE", m.RelationID, cmp.Or(m.OldTuple, m.NewTuple), m.NewTuple) // without an old row, its identity is the same
+	case *pglogrepl.DeleteMessage:
+		d.change("DELETE", m.RelationID, m.OldTuple, nil)
+	case *pglogrepl.TruncateMessage:
+		for _, oid := range m.RelationIDs {
+			d.open.flush("TRUNCATE", prefixesOf(d.sourcesOf(oid)))
+		}
+	case *pglogrepl.LogicalDecodingMessage:
+		if m.Transactional && m.Prefix == messagePrefix {
+			d.beats.arrived(string(m.Content), &d.open)
+		}
+	}
+	if d.open.size() >= batchSize {
+		return d.send(ctx)
+	}
+	return nil
+}
+
+func (d *decoder) send(ctx context.Context) error {
+	if len(d.open.xids) == 0 && d.open.beat == nil {
+		return nil
+	}
+	select {
+	case d.batches <- d.open:
+		d.open = batch{}
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// sourcesOf notes a change of a table, and returns its sources. A partition that is newer than the catalog has none yet. The
+// heartbeat that finds it flushes, after this transaction has become visible.
+func (d *decoder) sourcesOf(oid uint32) []*mapping.Source {
+	d.open.xids = append(d.open.xids[:0], d.xid)
+	return d.catalog.Load().sources[oid]
+}
+
+// change adds the names of the old and the new row (L10).
+func (d *decoder) change(verb string, oid uint32, before, after *pglogrepl.TupleData) {
+	r := d.relations[oid] // the server sends it before its first change
+	var traced []string
+	for _, s := range d.sourcesOf(oid) {
+		names := &d.open.keys
+		from, ok := len(*names), true
+		if before != nil {
+			ok = d.addRow(names, s, r, before, before)
+		}
+		if ok && after != nil && after != before {
+			ok = d.addRow(names, s, r, after, before)
+		}
+		if *names = (*names)[:from+len(distinct((*names)[from:]))]; d.Trace != nil {
+			traced = append(traced, (*names)[from:]...)
+		}
+		if ok {
+			continue
+		}
+		d.open.flush("", s.Prefixes)
+		if omitted, ok := d.warned.Allow(time.Now()); ok {
+			d.Log.Warn("a change lacks the values for its keys, so all such keys are flushed; run `leasectl follow install` again",
+				"table", r.Namespace+"."+r.RelationName, "key", s.Rule.Key, omitted)
+		}
+	}
+	if d.Trace != nil {
+		d.Trace(verb, r.Namespace+"."+r.RelationName, traced)
+	}
+}
+
+// addRow returns false if the log lacks a value. Of the old row it has only the replica identity, and the new row lacks large
+// values that have not changed.
+func (d *decoder) addRow(names *[]string, s *mapping.Source, r *pglogrepl.RelationMessage, row, old *pglogrepl.TupleData) bool {
+	const inIdentity = 1
+	d.row = d.row[:0]
+	for _, column := range s.Columns {
+		i := slices.IndexFunc(r.Columns, func(c *pglogrepl.RelationMessageColumn) bool { return c.Name == column.Name })
+		if i < 0 || old != nil && r.Columns[i].Flags&inIdentity == 0 {
+			return false
+		}
+		value := row.Columns[i]
+		if value.DataType == pglogrepl.TupleDataTypeToast && old != nil {
+			value = old.Columns[i]
+		}
+		if value.DataType != pglogrepl.TupleDataTypeText && value.DataType != pglogrepl.TupleDataTypeNull {
+			return false
+		}
+		d.row = append(d.row, value.Data)
+	}
+	*names = s.AppendNames(*names, d.row)
+	return true
+}

@@ -1,0 +1,14 @@
+// Package follow reads the change log of PostgreSQL, and invalidates the keys that each change concerns.
+//
+// A follower keeps no position. Its replication slot is temporary, so it cannot fill the database's disk after its death, and
+// a failover needs no preparation. In return each session begins with a flush. docs/design/schedules.md has the rules, L1 and so on.
+//
+//	database.go    connects, and checks the server
+//	catalog.go     the mapping's tables, and their fingerprints
+//	install.go     the publication and the replica identities
+//	follower.go    one session after the other
+//	stream.go      the replication connection
+//	decoder.go     turns its messages into batches
+//	apply.go       invalidates a batch once its transactions are visible
+//	heartbeat.go   watches the catalog, and sends marks through the log
+package follow

@@ -1,0 +1,142 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+const (
+	messagePrefix = "leasecache"
+	beatEvery     = 200 * time.Millisecond
+	// maxLag ends a session that is so far behind, because its slot keeps the database's log.
+	maxLag = 5 * time.Minute
+)
+
+// beat is a heartbeat: a message that the follower commits. When it arrives, so have all commits that were visible before it.
+type beat struct {
+	nonce   string
+	sent    time.Time
+	flushes batch // due when it arrives
+}
+
+// beats are the heartbeats of a session.
+type beats struct {
+	underWay sync.Map             // of *beat, by nonce
+	applied  atomic.Pointer[beat] // the newest with all invalidations before it acknowledged
+}
+
+// arrived adds a heartbeat to the batch of its transaction, unless it is another follower's.
+func (bs *beats) arrived(nonce string, to *batch) {
+	if b, ok := bs.underWay.LoadAndDelete(nonce); ok {
+		to.beat = b.(*beat)
+		to.merge(to.beat.flushes)
+	}
+}
+
+// heart sends the heartbeats.
+type heart struct {
+	*session
+	conn      *pgx.Conn
+	connected time.Time
+	flushes   batch // for the next heartbeat
+}
+
+func (h *heart) run(ctx context.Context) error {
+	if err := h.reconnect(ctx); err != nil {
+		return err
+	}
+	defer func() { hangUp(h.conn.PgConn()) }()
+	if err := h.waiting(func() error { return h.awaitOlderTransactions(ctx) }); err != nil {
+		return err
+	}
+	h.flushes.flush("start", h.Prefixes())
+	for upTo := time.Now(); time.Since(upTo) < maxLag; {
+		if b := h.beats.applied.Load(); b != nil {
+			if upTo = b.sent; !h.following {
+				h.following = true
+				h.Log.Info("following", "publication", h.Publication(), "slot", h.slot)
+			}
+		}
+		if err := cmp.Or(h.beat(ctx), sleep(ctx, beatEvery)); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("the follower is more than %v behind the database", maxLag)
+}
+
+func (h *heart) reconnect(ctx context.Context) error {
+	began := time.Now()
+	conn, err := h.connect(ctx)
+	if err != nil {
+		return err
+	}
+	if h.conn != nil {
+		hangUp(h.conn.PgConn())
+	}
+	h.conn, h.connected = conn, began
+	// The server streams only what is on its disk. No standby needs a heartbeat.
+	_, err = conn.Exec(ctx, "SET synchronous_commit = local; SET plan_cache_mode = force_generic_plan")
+	return err
+}
+
+// awaitOlderTransactions comes between the slot and the flush (L5):
+//
+//	1 W's commit precedes the slot, and is not visible. 2 The flush. 3 R fills v0. 4 The commit becomes visible, and is never streamed.
+func (h *heart) awaitOlderTransactions(ctx context.Context) error {
+	var own int64 // a snapshot alone does not list the running transactions above its xmax
+	if err := h.conn.QueryRow(ctx, "SELECT pg_current_xact_id()::text::bigint").Scan(&own); err != nil {
+		return err
+	}
+	var wrong error
+	_, err := awaitSnapshot(ctx, h.conn, func(s *snapshot) bool {
+		wrong = checkSettings(ctx, h.conn) // this may take hours, and the stream already runs
+		return s.xmin > own || wrong != nil
+	})
+	return cmp.Or(err, wrong)
+}
+
+func (h *heart) beat(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	if err := h.watchCatalog(ctx); err != nil {
+		return err
+	}
+	b := &beat{nonce: rand.Text(), sent: time.Now(), flushes: h.flushes}
+	h.flushes = batch{}
+	h.beats.underWay.Store(b.nonce, b)
+	const emit = "SELECT pg_logical_emit_message(true, $1, $2::text) FROM pg_replication_slots WHERE slot_name = $3"
+	switch done, err := h.conn.Exec(ctx, emit, messagePrefix, b.nonce, h.slot); {
+	case hasCode(err, codeNoRight):
+		return refuse("the user may not send heartbeats: grant it EXECUTE on pg_logical_emit_message (%w)", err)
+	case err == nil && done.RowsAffected() == 0:
+		return errors.New("the slot is gone, or --postgres now leads to another server")
+	default:
+		return err
+	}
+}
+
+// watchCatalog finds the changes that the log does not have, such as ALTER … USING cents * 100 (L6).
+func (h *heart) watchCatalog(ctx context.Context) error {
+	c, err := h.readCatalog(ctx, h.conn)
+	if err != nil {
+		return err
+	}
+	old := h.catalog.Swap(c)
+	h.flushes.flush("a table has changed", c.changedSince(old))
+	if err := c.checkInstalled(); err != nil {
+		return errors.Join(err, h.invalidate(ctx, &h.flushes))
+	}
+	if c.publication.version != old.publication.version {
+		// A flush is not enough: a transaction that wrote while its table was not published may still be open.
+		return errors.New("the publication has changed")
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+package mapping
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/protocol"
+)
+
+// Source is an entry of a rule's from: it makes the rule's keys from the rows of one table.
+type Source struct {
+	Rule     *Rule
+	Table    string
+	Columns  []Column // whose values AppendNames needs
+	Prefixes []string // cover all keys of the rule, with the namespace
+
+	namespace string
+	literals  []string // around the columns
+	kind      string   // empty if the key cannot be a typed cache's
+	inTenant  int      // so many of the first columns are in the tenant's name
+}
+
+// Column is the column behind a placeholder.
+type Column struct {
+	Name string
+	Type string // of the placeholder
+}
+
+// Sources returns the entries of all rules. Their mistakes do not concern verify.
+func (m *Mapping) Sources() (all []*Source, err error) {
+	if len(m.Namespace) > protocol.MaxKey-keyformat.MaxKey || !protocol.PlainKey([]byte(m.Namespace+"k")) {
+		return nil, errors.New("the namespace must have at most 32 bytes, and no spaces")
+	}
+	for i, r := range m.Rules {
+		var entries []map[string]string
+		if text, err := json.Marshal(r.From); err != nil || json.Unmarshal(text, &entries) != nil || r.From != nil && len(entries) == 0 {
+			return nil, m.wrong(i, errors.New(`write from as a list of tables: from = [{ table = "product" }]`))
+		}
+		for _, entry := range entries {
+			s, err := r.newSource(m.Namespace, entry)
+			if err != nil {
+				return nil, m.wrong(i, err)
+			}
+			all = append(all, s)
+		}
+	}
+	if len(all) == 0 {
+		return nil, errors.New(`no rule says where its values come from: add from = [{ table = "product" }]`)
+	}
+	return all, nil
+}
+
+// typedKey finds the kind and the tenant in the pattern of a typed cache's key.
+var typedKey = regexp.MustCompile(`^([^:@{]+)(?:@((?:\{[^}]*\}|[^:{])*))?:`)
+
+func (r *Rule) newSource(namespace string, entry map[string]string) (*Source, error) {
+	s := &Source{Rule: r, Table: entry["table"], namespace: namespace, literals: placeholder.Split(r.Key, -1)}
+	switch {
+	case s.Table == "":
+		return nil, errors.New("each entry of from needs a table")
+	case s.literals[0] == "":
+		return nil, errors.New(`a followed key needs a prefix before its first placeholder, as in "product:{id}"`)
+	case !protocol.PlainKey([]byte(namespace + strings.Join(s.literals, ""))), strings.ContainsAny(strings.Join(s.literals, ""), "{}"):
+		return nil, errors.New("the key is too long, or has a space or a malformed placeholder: `leasectl keys` shows how keys are spelled")
+	}
+	delete(entry, "table")
+	s.Prefixes = []string{namespace + s.literals[0]}
+	if typed := typedKey.FindStringSubmatch(r.Key); typed != nil {
+		s.kind, s.inTenant = typed[1], len(placeholder.FindAllString(typed[2], -1))
+		if hashed := namespace + keyformat.HashedPrefix(s.kind); !strings.HasPrefix(hashed, s.Prefixes[0]) { // L15
+			s.Prefixes = append(s.Prefixes, hashed)
+		}
+	}
+	unused := maps.Clone(entry)
+	for _, m := range placeholder.FindAllStringSubmatch(r.Key, -1) {
+		s.Columns = append(s.Columns, Column{cmp.Or(entry[m[1]], m[1]), m[2]})
+		delete(unused, m[1])
+	}
+	if len(unused) > 0 {
+		return nil, fmt.Errorf("the entry for %s names a column for {%s}, but there is no such placeholder", s.Table, slices.Min(slices.Collect(maps.Keys(unused))))
+	}
+	return s, nil
+}
+
+// AppendNames appends the keys of a row. It has the text of each of Columns, and nil for NULL.
+func (s *Source) AppendNames(names []string, row [][]byte) []string {
+	names = s.appendKey(names, row, "")
+	if slices.ContainsFunc(row[s.inTenant:], func(text []byte) bool { return bytes.Contains(text, []byte(keyformat.FieldSeparator)) }) {
+		names = s.appendKey(names, row, keyformat.FieldSeparator) // the mapping does not say whether the id is a struct
+	}
+	return names
+}
+
+func (s *Source) appendKey(keys []string, row [][]byte, separators string) []string {
+	var room [protocol.MaxKey]byte
+	key := append(append(room[:0], s.namespace...), s.literals[0]...)
+	for i, text := range row {
+		switch {
+		case text == nil && (i < s.inTenant || !strings.Contains(s.Rule.Key, keyformat.FieldSeparator)):
+			return keys
+		case text == nil:
+			key = append(key, keyformat.Nil...)
+		case s.Columns[i].Type != "":
+			key = s.Columns[i].append(key, text)
+		case i < s.inTenant:
+			key = keyformat.Escape(key, string(text), keyformat.KindSeparators)
+		default:
+			key = keyformat.Escape(key, string(text), separators)
+		}
+		key = append(key, s.literals[i+1]...)
+	}
+	if bare := key[len(s.namespace):]; len(bare) > keyformat.MaxKey && s.kind != "" {
+		keys = append(keys, s.namespace+keyformat.Key(s.kind, bare))
+	}
+	if len(key) > protocol.MaxKey {
+		return keys
+	}
+	return append(keys, string(key))
+}
+
+// append appends the text of a column without escapes.
+func (c Column) append(dst, text []byte) []byte {
+	if c.Type == "hex" { // of a bytea or a uuid
+		text = bytes.ReplaceAll(bytes.TrimPrefix(text, []byte(`\x`)), []byte("-"), nil)
+	}
+	return append(dst, text...)
+}

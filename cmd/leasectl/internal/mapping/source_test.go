@@ -1,0 +1,80 @@
+package mapping
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf16"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/client/cache"
+)
+
+func sourcesOf(rule string) ([]*Source, error) {
+	m, err := Parse([]byte("namespace = 'n/'\nrule = [{" + rule + "}]"))
+	if err != nil {
+		return nil, err
+	}
+	return m.Sources()
+}
+
+func sourceOf(t *testing.T, key string) *Source {
+	all, err := sourcesOf("key = '" + key + "', from = [{table = 't'}]")
+	require.NoError(t, err)
+	return all[0]
+}
+
+func TestWrongSources(t *testing.T) {
+	for rule, want := range map[string]string{
+		`key = "a", query = "SELECT 1"`:                    "add from",
+		`key = "a", from = "t"`:                            "list of tables",
+		`key = "a", from = ["t"]`:                          "list of tables",
+		`key = "a", from = [{tabel = "t"}]`:                "needs a table",
+		`key = "{id}", from = [{table = "t"}]`:             "needs a prefix",
+		`key = "a:{id", from = [{table = "t"}]`:            "malformed",
+		`key = "a:{id}", from = [{table = "t", ip = "n"}]`: "{ip}",
+		"key = 'caf\xe9', from = [{table = 't'}]":          "UTF-8",
+	} {
+		_, err := sourcesOf(rule)
+		require.ErrorContains(t, err, want, rule)
+	}
+}
+
+// 1 A tenant's long key is hashed, and lacks the prefix account@. 2 It is neither flushed nor barred.
+func TestSchedule_L15_KeysAreThoseOfATypedCache(t *testing.T) {
+	type pair struct{ A, B *string }
+	plain, pairs := cache.New[string, int](nil, "k", nil), cache.New[pair, int](nil, "k", nil)
+	check := func(pattern, key string, row ...[]byte) {
+		s := sourceOf(t, pattern)
+		require.Contains(t, s.AppendNames(nil, row), "n/"+key)
+		require.True(t, slices.ContainsFunc(s.Prefixes, func(p string) bool { return strings.HasPrefix("n/"+key, p) }), key)
+	}
+	texts := []string{"", "a", "a,b", "a:b@c", "50% \r\n", "Łódź", strings.Repeat("x", 216), strings.Repeat("x", 217), strings.Repeat(",", 300)}
+	for _, a := range texts {
+		check("k:{a}", plain.Key(a), []byte(a))
+		check("k:{a},{b}", pairs.Key(pair{A: &a}), []byte(a), nil)
+		for _, b := range texts[1:] {
+			check("k:by:{a}/{b}", plain.Key("by:"+a+"/"+b), []byte(a), []byte(b))
+			check("k@{t}:{a}", plain.Tenant(b).Key(a), []byte(b), []byte(a))
+			check("k@{n:int}-{t}:{a},{b}", pairs.Tenant("7-"+b).Key(pair{&a, &b}), []byte("7"), []byte(b), []byte(a), []byte(b))
+		}
+	}
+	check("k:{a:hex},{b:hex}", "k:00ff,abcd", []byte(`\x00ff`), []byte("ab-cd"))
+	require.Empty(t, sourceOf(t, "k:{a}").AppendNames(nil, [][]byte{nil}))
+}
+
+func TestFilesAsEditorsSaveThem(t *testing.T) {
+	const text = "[[rule]]\r\nkey = 'ä:{id}'\r\n[[rule.from]]\r\ntable = 't'\r\n"
+	wide, err := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\uFEFF"+text)))
+	require.NoError(t, err)
+	for _, file := range []string{string(wide), "\uFEFF" + text, "# caf\xe9\n" + text, strings.ReplaceAll(text, " ", "\u00A0")} {
+		m, err := Parse([]byte(file))
+		require.NoError(t, err)
+		all, err := m.Sources()
+		require.NoError(t, err)
+		require.Equal(t, []string{"ä:"}, all[0].Prefixes)
+		require.ErrorIs(t, m.CheckQueries(), errNoQuery)
+	}
+}
