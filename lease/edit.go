@@ -5,7 +5,7 @@ package lease
 type Current struct {
 	Item   Item
 	Found  bool   // there is a value that plain commands see
-	Barred bool   // quarantined, or with a doubt of its own: no value is found, and none will be stored
+	Barred bool   // see Table.barred: no value is found, and none will be stored
 	Stub   uint64 // the version shown of a stub (see Meta); 0 is none
 }
 
@@ -58,8 +58,8 @@ func (t *Table) Edit(now int64, hash uint64, key []byte, by Editor) (shown uint6
 	t.tick(now)
 	e := t.settled(now, key)
 	cur := &t.current
-	*cur = Current{Barred: t.barred(e, now)}
-	hidden := t.hidden(e, now)
+	*cur = Current{Barred: t.barred(e, key, now)}
+	hidden := t.hidden(e, key, now)
 	if !hidden {
 		it, ok := t.lookup(now, hash, key, false)
 		if ok && it.StaleUntil == 0 {

@@ -7,7 +7,7 @@ const (
 	Stored      Reason = 0
 	Invalidated Reason = 'i' // the key was invalidated or changed since the grant
 	Superseded  Reason = 's' // a newer lease was granted
-	Quarantine  Reason = 'q' // a writer's intent is open
+	Quarantine  Reason = 'q' // a writer's intent is open, or the key lacks a proof
 	OtherEpoch  Reason = 'o' // the shard changed owner, or its owner restarted
 	TagBumped   Reason = 't' // one of its tags was bumped since, or the shard was flushed
 	Unknown     Reason = 'u' // no such lease, or it was used already
@@ -30,7 +30,7 @@ func (t *Table) Fill(now int64, hash uint64, key []byte, token Token, item Item,
 		shardCleared = t.Fence(now, token)
 	}
 	e := t.settled(now, key)
-	reason = t.judge(now, e, token, item.Tags, fenced)
+	reason = t.judge(now, e, key, token, item.Tags, fenced)
 	if reason == Stored {
 		item.Version, item.LastBump, item.Stored = token, e.lease.lastBump, now
 		err = t.store.Put(hash, key, item)
@@ -49,11 +49,11 @@ func (t *Table) Fill(now int64, hash uint64, key []byte, token Token, item Item,
 
 // judge is the fill rule. The exact reasons come first, in the order of the protocol.
 // Which of the last three applies depends on what the entry still remembers.
-func (t *Table) judge(now int64, e *entry, token Token, tags []byte, fenced bool) Reason {
+func (t *Table) judge(now int64, e *entry, key []byte, token Token, tags []byte, fenced bool) Reason {
 	switch {
 	case token.Epoch() != t.Epoch():
 		return OtherEpoch
-	case t.quarantinedUntil(e, now) > now, t.tagWritten(now, tags):
+	case t.quarantinedUntil(e, now) > now, t.tagWritten(now, tags), t.followed.Unproven(now, key):
 		return Quarantine
 	case token < t.flushed, t.bumpedSince(e, token, tags), t.readBeforeFence(token, tags, fenced):
 		return TagBumped

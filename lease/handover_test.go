@@ -124,7 +124,7 @@ func TestRandomHandovers(t *testing.T) {
 		require.Equal(t, from.ShardInDoubt, got.ShardInDoubt, "seed %d", seed)
 		for i := range 12 {
 			key := fmt.Appendf(nil, "k%d", i)
-			require.Equal(t, l.barred(l.settled(now, key), now), to.barred(to.settled(there, key), there), "seed %d, %s", seed, key)
+			require.Equal(t, l.barred(l.settled(now, key), key, now), to.barred(to.settled(there, key), key, there), "seed %d, %s", seed, key)
 			_, ok := to.Get(there, 1, key)
 			require.False(t, ok)
 		}

@@ -214,11 +214,13 @@ func (t *Table) quarantinedUntil(e *entry, now int64) int64 {
 	return until
 }
 
-// barred reports whether the key is quarantined or has a doubt of its own: plain commands find
+// barred reports whether the key is quarantined, has a doubt of its own or lacks a proof: plain commands find
 // nothing and store nothing.
-func (t *Table) barred(e *entry, now int64) bool {
-	return e != nil && len(e.doubts) > 0 || t.quarantinedUntil(e, now) > now
+func (t *Table) barred(e *entry, key []byte, now int64) bool {
+	return e != nil && len(e.doubts) > 0 || t.quarantinedUntil(e, now) > now || t.followed.Unproven(now, key)
 }
 
 // hidden reports whether plain commands must not see a value that the Store has of the key.
-func (t *Table) hidden(e *entry, now int64) bool { return t.doubtHides() || t.barred(e, now) }
+func (t *Table) hidden(e *entry, key []byte, now int64) bool {
+	return t.doubtHides() || t.barred(e, key, now)
+}

@@ -55,7 +55,7 @@ func (t *Table) Meta(now int64, hash uint64, key []byte, q Meta, v MetaViewer) b
 func (t *Table) readMeta(now int64, hash uint64, key []byte, q *Meta, v MetaViewer) bool {
 	t.tick(now)
 	e := t.settled(now, key)
-	if t.hidden(e, now) {
+	if t.hidden(e, key, now) {
 		return false
 	}
 	view := &t.view

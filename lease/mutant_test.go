@@ -63,7 +63,7 @@ func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *
 	mutant.New("waiting readers do not learn of a fill").In((*Table).endLease).Skip(t.reconsider)
 	mutant.New("A1: an invalidation does not void the lease").In((*Table).Invalidate).Replace(t.void(now, e), t.void(now, nil))
 	mutant.New("a plain store does not void the lease").In((*Table).Put).Skip(t.voidLease)
-	mutant.New("H16: a plain store is stored in doubt").In((*Table).Put).Never(t.barred(e, now))
+	mutant.New("H16: a plain store is stored in doubt").In((*Table).Put).Never(t.barred(e, key, now))
 	mutant.New("H16: a plain store shows the values that a doubt hid").In((*Table).admitPlain).Skip(t.voidAll)
 	mutant.New("H16: a value that was stored in doubt outlives the fence").In((*Table).endShardDoubt).Skip(t.voidAll)
 	mutant.New("H16: a meta read gets a lease in doubt").In((*Table).readMeta).Never(t.inDoubt(e))

@@ -10,7 +10,7 @@ const (
 	Granted
 	// Busy says that another reader holds the lease, for at most For.
 	Busy
-	// UseSource says to read the source and not to fill: Quarantined, InDoubt or both.
+	// UseSource says to read the source and not to fill: Unproven, or else Quarantined, InDoubt or both.
 	UseSource
 	// Empty answers a peek that found nothing.
 	Empty
@@ -34,6 +34,7 @@ type Answer struct {
 	Doubt       bool // the lease was granted in doubt: fence the source at Token first
 	Quarantined bool // with UseSource: a writer's intent is open, or the whole shard is quarantined
 	InDoubt     bool // with UseSource: a former writer may still commit
+	Unproven    bool // with UseSource: see Followed; For is only a hint
 }
 
 // Reader gets exactly one Answer, under the key's lock. Its methods must neither block
@@ -61,7 +62,7 @@ type Read struct {
 // an intent or a doubt.
 func (t *Table) Get(now int64, hash uint64, key []byte) (Item, bool) {
 	t.tick(now)
-	if t.hidden(t.settled(now, key), now) {
+	if t.hidden(t.settled(now, key), key, now) {
 		return Item{}, false
 	}
 	it, ok := t.lookup(now, hash, key, true)
@@ -71,7 +72,7 @@ func (t *Table) Get(now int64, hash uint64, key []byte) (Item, bool) {
 // Plain reports that no rule concerns the key. Then Get and Lease return its item if that has a version of at least since, no
 // tags, and is not stale; so the caller may read such an item from the store itself.
 func (t *Table) Plain(now int64, key []byte) (since Token, ok bool) {
-	return t.flushed, t.doubtBelow == 0 && now >= t.closedUntil && t.flushAt == 0 && t.find(key) == nil
+	return t.flushed, t.doubtBelow == 0 && now >= t.closedUntil && t.flushAt == 0 && t.find(key) == nil && !t.followed.Unproven(now, key)
 }
 
 // Lease replies to a read: at once, or later if another reader holds the lease and q
@@ -131,6 +132,10 @@ func (t *Table) decide(now int64, e *entry, hash uint64, key []byte, q *Read, a 
 		*a = Answer{Kind: UseSource, Quarantined: true, For: until - now, InDoubt: t.inDoubt(e)}
 		return false
 	}
+	if t.followed.Unproven(now, key) {
+		*a = Answer{Kind: UseSource, Unproven: true, For: second}
+		return false
+	}
 	live := t.leaseLive(e, now)
 	if t.inDoubt(e) {
 		switch {
@@ -170,7 +175,7 @@ func (t *Table) hit(now int64, e *entry, hash uint64, key []byte, q *Read, it *I
 	a.Kind, a.Item, a.Stale = Hit, *it, stale
 	a.Won, a.Token, a.For = won, lease.Token, lease.For
 	a.Taken = live && (q.StaleOK || q.RefreshBelow > 0)
-	a.Doubt, a.Quarantined, a.InDoubt = false, false, false
+	a.Doubt, a.Quarantined, a.InDoubt, a.Unproven = false, false, false, false
 }
 
 func (t *Table) busy(e *entry, now int64, q *Read, a *Answer) (park bool) {

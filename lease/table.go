@@ -62,6 +62,7 @@ type Table struct {
 	flushed     Token // newest flush; items with older versions are void
 	flushAt     int64 // when a delayed flush takes place; 0 is none
 	entryCount  int   // len(entries), which is in another line
+	followed    *Followed
 
 	tokens   *Sequence
 	store    Store
@@ -105,6 +106,7 @@ func New(tokens *Sequence, store Store, tags *TagTable, limits Limits, start Sta
 		doubtBelow:  start.DoubtBelow,
 		closedUntil: start.ClosedUntil,
 		tags:        tags,
+		followed:    new(Followed),
 	}
 }
 
@@ -165,9 +167,9 @@ func (t *Table) Close(kind Kind) {
 // Forget drops everything of a closed table except its counters and its epoch.
 // Afterwards only listing and Restart are allowed.
 func (t *Table) Forget() {
-	stats, observer := t.stats, t.observer
+	stats, observer, followed := t.stats, t.observer, t.followed
 	*t = *New(t.tokens, t.store, t.tags, t.limits, Start{})
-	t.stats, t.observer = stats.counted(), observer
+	t.stats, t.observer, t.followed = stats.counted(), observer, followed
 }
 
 // Restart begins a higher epoch of the shard in a table after Forget.

@@ -15,7 +15,7 @@ func (t *Table) Invalidate(now int64, hash uint64, key []byte, keepStale int64) 
 // dropValue removes a value, or turns it into a stale copy if keepStale and the key's
 // state allow that.
 func (t *Table) dropValue(now int64, e *entry, hash uint64, key []byte, keepStale int64) {
-	if keepStale > 0 && !t.inDoubt(e) && !t.barred(e, now) {
+	if keepStale > 0 && !t.inDoubt(e) && !t.barred(e, key, now) {
 		if it, ok := t.store.Peek(hash, key, now); ok && !t.foundVoid(now, &it) {
 			it.StaleUntil = now + keepStale
 			if it.Expires != 0 {
@@ -72,7 +72,7 @@ const (
 func (t *Table) Put(now int64, hash uint64, key []byte, mode Mode, item Item) (Token, error) {
 	t.tick(now)
 	e := t.settled(now, key)
-	if t.barred(e, now) || mode == Replace && t.doubtHides() {
+	if t.barred(e, key, now) || mode == Replace && t.doubtHides() {
 		// The client has probably changed the source. Schedule, without this case:
 		//
 		//	1 k holds v0. 2 Another key's doubt folds into the shard's, which hides v0.
@@ -107,7 +107,7 @@ func (t *Table) Delete(now int64, hash uint64, key []byte) bool {
 	t.tick(now)
 	e := t.settled(now, key)
 	it, ok := t.lookup(now, hash, key, false)
-	found := ok && it.StaleUntil == 0 && !t.hidden(e, now)
+	found := ok && it.StaleUntil == 0 && !t.hidden(e, key, now)
 	t.store.Delete(hash, key)
 	t.observer.Happened(now, key, EventDeleted, 0)
 	t.void(now, e)
@@ -133,7 +133,7 @@ func (t *Table) Touch(now int64, hash uint64, key []byte, expires int64) bool {
 //	1 W1's intent hides v0. 2 W2 commits v1 and sends `touch k -1`: not found. 3 W1 rolls back and restores v0.
 func (t *Table) afterTouch(now int64, hash uint64, key []byte, expires int64, found bool) {
 	e, deletes := t.find(key), expires != 0 && expires <= now
-	if !found && (deletes || t.hidden(e, now)) {
+	if !found && (deletes || t.hidden(e, key, now)) {
 		t.store.Delete(hash, key)
 	}
 	if deletes && e != nil {

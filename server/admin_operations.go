@@ -12,6 +12,7 @@ import (
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/owner"
+	"github.com/leasecache/leasecache/server/proof"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -131,3 +132,9 @@ func (s *Server) runOnAllShards(ctx context.Context, req *protocol.Request, loca
 func (s *Server) Fence(ctx context.Context, id shard.ID, token lease.Token) error {
 	return s.owner.Fence(ctx, uint64(id), token) // a hash below the number of shards is its own shard
 }
+
+// Proofs returns the followed keys of this node.
+func (s *Server) Proofs() *proof.Table { return s.proofs }
+
+// HasSession reports whether this node may serve its shards.
+func (s *Server) HasSession() bool { return s.readClock().session != 0 }

@@ -122,6 +122,9 @@ func readOutcome(a *lease.Answer) outcome {
 		if a.Quarantined {
 			return outcomeQuarantined
 		}
+		if a.Unproven {
+			return outcomeUnproven
+		}
 		return outcomeDoubt
 	case lease.Unavailable, lease.NotOwner:
 		return outcomeUnavailable

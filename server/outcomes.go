@@ -18,6 +18,7 @@ const (
 	outcomeBusy        // another client has the lease
 	outcomeQuarantined // read the source: a writer's intent is open
 	outcomeDoubt       // read the source: the key is in doubt
+	outcomeUnproven    // read the source: the key is followed, and has no proof
 	outcomeTouched     // mg found a value and changed its expiry
 	outcomeStored
 	outcomeNotStored
@@ -31,7 +32,7 @@ const (
 )
 
 var outcomeNames = [outcomeCount]string{
-	"ok", "hit", "stale", "miss", "granted", "busy", "quarantined", "doubt",
+	"ok", "hit", "stale", "miss", "granted", "busy", "quarantined", "doubt", "unproven",
 	"touched", "stored", "not_stored", "broken", "too_large", "gave_back", "late", "error", "unavailable",
 }
 

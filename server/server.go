@@ -21,6 +21,7 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/internal/hotkeys"
 	"github.com/leasecache/leasecache/server/owner"
+	"github.com/leasecache/leasecache/server/proof"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/server/transport"
@@ -128,6 +129,7 @@ type Server struct {
 
 	cache          *memory.Cache
 	owner          *owner.Owner
+	proofs         *proof.Table
 	routes         *route.Table
 	selfConn       *peerConn // for requests that this node forwarded and now owns
 	validity       atomic.Pointer[sessionValidity]
@@ -255,6 +257,7 @@ func New(cfg Config) (*Server, error) {
 		Clock:   s.clock.now,
 		Reading: func() int64 { return s.readClock().now },
 	})
+	s.proofs = proof.NewTable(s.owner.Followed(), s.Host().Clock, s.log)
 	s.selfConn = s.newPeerConn()
 	if k, ok := cfg.Keeper.(singleNodeKeeper); ok {
 		if err := s.openAllShards(k); err != nil {

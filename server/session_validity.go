@@ -31,8 +31,9 @@ func (v *sessionValidity) expired(mono, wall int64) bool { return mono >= v.mono
 func (s *Server) readClock() reading {
 	t := time.Now()
 	at := s.clock.reading(t)
-	current := s.validity.Load()
-	if wall := t.UnixNano(); current.expired(at.now, wall) {
+	current, wall := s.validity.Load(), t.UnixNano()
+	s.proofs.CheckWall(wall)
+	if current.expired(at.now, wall) {
 		at.session = s.suspendExpired(at.now, wall)
 		return at
 	}

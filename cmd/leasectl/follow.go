@@ -26,7 +26,7 @@ The mapping is the file of "leasectl verify". A rule is followed if it names its
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(newFollowInstall(o), newFollowRun(o), newFollowUninstall(o))
+	c.AddCommand(newFollowInstall(o), newFollowRun(o), newFollowWait(o), newFollowUninstall(o))
 	for _, sub := range c.Commands() {
 		sub.RunE = markFailure(sub.RunE)
 	}

@@ -2,8 +2,12 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"fmt"
 	"net/http"
+	"slices"
+	"time"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
@@ -11,31 +15,100 @@ import (
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
-// followedCluster is the cache of a follower.
+// followedCluster is the cache of a follower. It reaches the admin API through one node at a time, beginning with --server.
 type followedCluster struct {
-	*client.Client // of the present session
-	options        *options
-	addr           string // --addr
+	options   *options
+	addr      string // --addr
+	bound     time.Duration
+	unbounded bool
+
+	others []string // admin ports
+	turn   int      // 0 is --server
+
+	// Of the present session.
+	*client.Client
+	request api.ProofRequest
 }
 
-func (f *followedCluster) connect(ctx context.Context) (follow.Cache, error) {
-	var status api.Status
-	if _, err := f.options.Request(ctx, http.MethodGet, api.PathStatus, nil, nil, &status); err != nil {
-		return nil, refusedByNode(err)
+// node returns the options for the node whose turn it is.
+func (f *followedCluster) node() *options {
+	o := *f.options
+	if f.turn %= 1 + len(f.others); f.turn > 0 {
+		o.Server = f.others[f.turn-1]
 	}
-	with, err := f.options.clientOptions(f.addr, status.Listen)
+	return &o
+}
+
+func (f *followedCluster) connect(ctx context.Context, m api.Mapping) (follow.Cache, error) {
+	node := f.node()
+	f.request = api.ProofRequest{Cluster: f.request.Cluster, Namespace: m.Namespace, Rules: m.Rules, Database: m.Database}
+	cluster, listen, err := f.greet(ctx)
+	if err != nil {
+		return nil, err
+	}
+	with, err := node.clientOptions(f.addr, listen)
 	if err == nil {
 		f.Client, err = client.New(with)
 	}
 	if err != nil {
 		return nil, follow.Refusal{Err: err}
 	}
+	info, err := f.Cluster(ctx)
+	if err == nil && info.ID != cluster {
+		err = fmt.Errorf("%w: --addr and --server must belong to one cluster", client.ErrOtherCluster)
+	}
+	if err != nil {
+		return nil, errors.Join(refusedByNode(err), f.Close())
+	}
+	f.request.Cluster = cluster
 	return f, nil
 }
 
-// refusedByNode marks the errors of the admin port that a retry does not cure.
+// greet checks the mapping, and returns the id of the cluster and the node's client port.
+func (f *followedCluster) greet(ctx context.Context) (cluster, listen string, err error) {
+	if !f.unbounded {
+		request := f.request
+		if request.BoundMS = f.bound.Milliseconds(); f.turn == 0 {
+			request.Cluster = "" // only --server may lead to a new cluster
+		}
+		reply, err := f.post(ctx, request, f.options.Timeout)
+		return reply.Cluster, reply.Listen, err
+	}
+	var status api.Status
+	_, err = f.options.Request(ctx, http.MethodGet, api.PathStatus, nil, nil, &status)
+	if slices.ContainsFunc(status.Followed, func(m api.Followed) bool { return m.Namespace == f.request.Namespace }) {
+		err = follow.Refusal{Err: errors.New("the cluster serves these keys only with proofs: omit --unbounded")}
+	}
+	return status.Cluster, status.Listen, refusedByNode(err)
+}
+
+func (f *followedCluster) Prove(ctx context.Context, p api.Proof) (api.Proofs, error) {
+	if f.unbounded {
+		return api.Proofs{}, nil
+	}
+	f.request.Proof = p
+	return f.post(ctx, f.request, min(f.bound/2, 1500*time.Millisecond))
+}
+
+// post gives another node its turn if this one fails, or does not reach all others.
+func (f *followedCluster) post(ctx context.Context, request api.ProofRequest, limit time.Duration) (reply api.Proofs, err error) {
+	if _, err = f.node().RequestWithin(ctx, limit, http.MethodPost, api.PathProofs, nil, request, &reply); err == nil {
+		f.others = slices.DeleteFunc(reply.Admins, func(addr string) bool {
+			return addr == f.options.Server || loopback(addr) && !loopback(f.options.Server)
+		})
+	}
+	if err != nil || len(reply.Missing) > 0 {
+		f.turn++
+	}
+	return reply, refusedByNode(err)
+}
+
+// refusedByNode marks the errors that a retry does not cure.
 func refusedByNode(err error) error {
-	if e, ok := errors.AsType[*adminclient.StatusError](err); ok && e.Status < http.StatusInternalServerError || errors.Is(err, adminclient.ErrTooOld) {
+	final := []error{adminclient.ErrTooOld, client.ErrOtherCluster, client.ErrLogin, client.ErrTLS, client.ErrDenied}
+	status, replied := errors.AsType[*adminclient.StatusError](err)
+	if replied && status.Status < http.StatusInternalServerError || errors.As(err, new(*tls.CertificateVerificationError)) ||
+		slices.ContainsFunc(final, func(e error) bool { return errors.Is(err, e) }) {
 		return follow.Refusal{Err: err}
 	}
 	return err

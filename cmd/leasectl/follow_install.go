@@ -1,14 +1,19 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 const printUsage = "only print the SQL, and change nothing"
@@ -20,7 +25,10 @@ func newFollowInstall(o *options) *cobra.Command {
 		Use:   "install",
 		Short: "Check a mapping, and publish the changes of its tables",
 		Long: `Check the mapping against the database, and create a publication of its tables. A table whose keys need columns outside its
-primary key gets REPLICA IDENTITY FULL. Connect as the owner of the tables. Repeat the command when the mapping changes.`,
+primary key gets REPLICA IDENTITY FULL. Connect as the owner of the tables. Repeat the command when the mapping changes.
+
+The cluster learns the prefixes of the keys. From then on it serves them only while "leasectl follow run" proves that they are
+up to date, and its nodes cannot go back to a release without followers.`,
 	}, func(c *cobra.Command) error {
 		plan, err := f.PlanInstall(c.Context())
 		if err != nil {
@@ -35,7 +43,7 @@ primary key gets REPLICA IDENTITY FULL. Connect as the owner of the tables. Repe
 		if printOnly {
 			return o.showPlan(c, plan, "")
 		}
-		if err := plan.Execute(c.Context()); err != nil {
+		if err := o.executePlan(c.Context(), plan); err != nil {
 			return err
 		}
 		return o.showPlan(c, plan, "the publication "+f.Publication()+" is installed; now start `leasectl follow run`")
@@ -49,7 +57,7 @@ func newFollowUninstall(o *options) *cobra.Command {
 	var printOnly bool
 	c := f.command(&cobra.Command{
 		Use:   "uninstall",
-		Short: "Stop following: drop the publication, and restore the replica identities",
+		Short: "Stop following: flush the keys, drop the publication, and restore the replica identities",
 	}, func(c *cobra.Command) error {
 		plan, err := f.PlanUninstall(c.Context())
 		if err != nil {
@@ -59,13 +67,42 @@ func newFollowUninstall(o *options) *cobra.Command {
 		if printOnly {
 			return o.showPlan(c, plan, "")
 		}
-		if err := plan.Execute(c.Context()); err != nil {
+		if err := o.executePlan(c.Context(), plan); err != nil {
 			return err
 		}
 		return o.showPlan(c, plan, "the keys are no longer followed")
 	})
 	c.Flags().BoolVar(&printOnly, "print", false, printUsage)
 	return c
+}
+
+// executePlan changes the database, and then the cluster. It asks the cluster first, so that a refusal changes nothing.
+func (o *options) executePlan(ctx context.Context, plan *follow.Plan) error {
+	var node api.Following
+	var done api.Done
+	installs := len(plan.Mapping.Prefixes) > 0
+	_, err := o.Request(ctx, http.MethodGet, api.PathFollow, nil, nil, &node)
+	switch {
+	case !installs && errors.Is(err, adminclient.ErrTooOld):
+		err = nil
+	case installs && node.HasLog:
+		_, err = o.Command(ctx, api.PathFollow, api.FollowRequest{Mapping: plan.Mapping, Check: true}, &done)
+	case installs:
+		plan.Notes = append(plan.Notes, "the node has no data directory, so the follower needs --unbounded")
+	}
+	if err != nil {
+		return err
+	}
+	if err := plan.Execute(ctx); err != nil || !node.HasLog {
+		return err
+	}
+	if _, err := o.Command(ctx, api.PathFollow, api.FollowRequest{Mapping: plan.Mapping}, &done); err != nil {
+		return fmt.Errorf("the database is changed, but perhaps not the cluster, so repeat the command: %w", err)
+	}
+	if done.Says != "" {
+		plan.Notes = append(plan.Notes, done.Says)
+	}
+	return nil
 }
 
 // showPlan prints the statements of a plan. result is empty if they were not executed.

@@ -7,11 +7,13 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 func newFollowRun(o *options) *cobra.Command {
@@ -23,19 +25,28 @@ func newFollowRun(o *options) *cobra.Command {
 		Short: "Keep running, and invalidate the keys of each change",
 		Long: `Keep running until SIGTERM or ctrl-C, and invalidate the keys of each changed row. The user needs only the right REPLICATION.
 
+Several times a second it proves to the nodes that it is up to date. Without a proof for --bound, they send the readers of the
+followed keys to the database. So run two followers in production.
+
 The database, the nodes and this program may restart at any time. It leaves no replication slot behind, so it flushes when it starts,
 and also after TRUNCATE and ALTER TABLE.`,
 	}, func(c *cobra.Command) error {
-		follower := follow.Follower{Database: &f.Database, Connect: cluster.connect, Log: slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))}
+		if err := flagInRange("--bound", cluster.bound, api.MinBoundMS*time.Millisecond, api.MaxBoundMS*time.Millisecond); err != nil {
+			return fmt.Errorf("%w: %w", errUsage, err)
+		}
+		follower := follow.Follower{Database: &f.Database, Bound: cluster.bound, Connect: cluster.connect, Log: slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))}
 		if dry {
 			d := &dryRun{out: c.OutOrStdout(), json: o.json()}
 			follower.Log = follower.Log.With("dry_run", true)
-			follower.Trace, follower.Connect = d.print, func(context.Context) (follow.Cache, error) { return d, nil }
+			follower.Trace, follower.Connect = d.print, func(context.Context, api.Mapping) (follow.Cache, error) { return d, nil }
 		}
 		return follower.Run(c.Context())
 	})
 	c.Flags().BoolVar(&dry, "dry-run", false, "print what each change would invalidate, and do not connect to the cache")
 	c.Flags().StringVar(&cluster.addr, "addr", "", addrUsage)
+	c.Flags().DurationVar(&cluster.bound, "bound", 10*time.Second, "the longest time for which a hit may lack a commit, even if the follower is dead")
+	c.Flags().BoolVar(&cluster.unbounded, "unbounded", false, "give up the bound, for a node without a data directory: while the follower is down, old values are served")
+	c.MarkFlagsMutuallyExclusive("bound", "unbounded")
 	return c
 }
 
@@ -68,5 +79,6 @@ func (d *dryRun) Flush(_ context.Context, prefixes []string) error {
 	return nil
 }
 
-func (*dryRun) Invalidate(context.Context, ...string) error { return nil }
-func (*dryRun) Close() error                                { return nil }
+func (*dryRun) Invalidate(context.Context, ...string) error          { return nil }
+func (*dryRun) Prove(context.Context, api.Proof) (api.Proofs, error) { return api.Proofs{}, nil }
+func (*dryRun) Close() error                                         { return nil }

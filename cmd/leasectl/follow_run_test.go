@@ -49,7 +49,7 @@ func TestSchedule_L10_OldAndNewRows(t *testing.T) {
 // 1 The commit is logged. 2 Its key is invalidated. 3 R fills the old row. 4 The commit becomes visible.
 func TestSchedule_L1_CommitThatIsNotYetVisible(t *testing.T) {
 	w := newFollowedWorld(t, absentStandby...)
-	w.start()
+	w.start("--bound", "5m")
 	show := w.commitInvisibly("UPDATE product SET cents = 130 WHERE id = 1")
 	w.awaitRows("1", "pg_replication_slots WHERE confirmed_flush_lsn >= '"+w.text("SELECT pg_current_wal_lsn()")+"'")
 	awaitHit(w, w.products, 1, 120)
@@ -67,6 +67,7 @@ func TestSchedule_L5_StartWaitsForOlderTransactions(t *testing.T) {
 	w.awaitRows("0", "pg_replication_slots")
 	f := w.spawn().says(1, "waiting for older")
 	require.NotContains(t, f.String(), "flushed")
+	require.False(t, w.serves("product:1"))
 	show()
 	awaitHit(w, w.products, 1, 130)
 }

@@ -64,12 +64,18 @@ func newFollowedWorld(t testing.TB, settings ...string) *followedWorld {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Stop()) })
 	w := &followedWorld{t: t, server: server, dsn: server.DSN("postgres"), mapping: followMapping}
-	w.db, err = sql.Open("pgx", w.dsn)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = w.db.Close() })
+	w.open(server)
 	w.exec(followSchema)
-	w.use(process.Start(t, process.Options{Flags: []string{"--listen", process.ReserveAddr(t), "--admin", process.ReserveAddr(t)}}))
+	w.use(process.Start(t, process.Options{}))
 	return w
+}
+
+// open connects the program to a server.
+func (w *followedWorld) open(server *database.Server) {
+	db, err := sql.Open("pgx", server.DSN("postgres"))
+	require.NoError(w.t, err)
+	w.t.Cleanup(func() { _ = db.Close() })
+	w.db = db
 }
 
 func (w *followedWorld) use(node *process.Process) {
@@ -110,6 +116,13 @@ func (w *followedWorld) await(what any, done func() bool) {
 func (w *followedWorld) awaitRows(want, from string) {
 	w.t.Helper()
 	w.await(from, func() bool { return w.text("SELECT count(*) FROM "+from) == want })
+}
+
+// serves reports whether the key has a proof.
+func (w *followedWorld) serves(key string) bool {
+	res, err := w.client.Peek(w.t.Context(), key)
+	require.NoError(w.t, err)
+	return res.Status != client.UseSource
 }
 
 const noRow = -1

@@ -15,6 +15,7 @@ import (
 // missReasons explain a miss, if there is a special reason.
 var missReasons = map[string]string{
 	api.AnswerWait:        ": a reader is loading it",
+	api.AnswerUnproven:    ": the key is followed, and no follower has given a recent proof",
 	api.AnswerQuarantined: ": a writer's intent is open",
 	api.AnswerDoubt:       ": it is in doubt until the database is fenced",
 	api.AnswerClosed:      ": its shard is closed until the bounded intents of its former owner have expired",

@@ -51,6 +51,7 @@ var readerAnswers = map[string]string{
 	api.AnswerHit:         "hit",
 	api.AnswerLease:       "miss: the reader would get the lease to fill the key",
 	api.AnswerWait:        "miss: another reader is loading the value; the reader would wait",
+	api.AnswerUnproven:    "unproven: no follower has given a recent proof; the reader would load from the database and not fill",
 	api.AnswerQuarantined: "quarantined: a writer's intent is open; the reader would load from the database and not fill",
 	api.AnswerDoubt:       "in doubt: the reader would load from the database, and fill only after fencing it",
 	api.AnswerClosed:      "closed: the shard waits until the bounded intents of its former owner have expired; the reader would load from the database",

@@ -58,6 +58,9 @@ func statusText(w io.Writer, s *api.Status) error {
 	if s.Disk != nil {
 		pairs = append(pairs, "disk tier", diskSummary(s.Disk))
 	}
+	for _, f := range s.Followed {
+		pairs = append(pairs, "followed", followedText(&f, s.Reads.Unproven))
+	}
 	return render.Facts(w, append(pairs,
 		"reads", fmt.Sprintf("%d hits%s, %d misses, %d stale, %d quarantined, %d in doubt", s.Reads.Hits, hitRate(s.Reads), s.Reads.Misses, s.Reads.Stale, s.Reads.Quarantined, s.Reads.InDoubt),
 		"leases", fmt.Sprintf("%d live, %d readers parked; %d granted, %d filled, %d dropped for lack of memory, refused: %s", s.Leases.Live, s.Leases.Parked, s.Leases.Granted, s.Leases.Filled, s.Leases.Dropped, reasons(s.Leases.Refused)),
@@ -66,6 +69,14 @@ func statusText(w io.Writer, s *api.Status) error {
 		"shards", fmt.Sprintf("%d: %d open, %d in doubt, %d closed", s.Shards.Total, s.Shards.Open, s.Shards.Doubt, s.Shards.Closed),
 		"commands", counts(s.Commands),
 	)...)
+}
+
+func followedText(f *api.Followed, unproven int64) string {
+	text := "NO PROOF for " + render.Millis(f.ProofAgeMS) + ", so these keys are read from the database: check `leasectl follow run`"
+	if f.Proven {
+		text = fmt.Sprintf("the proof is %s old, bound %s, lag %s", render.Millis(f.ProofAgeMS), render.Millis(f.BoundMS), render.Millis(f.LagMS))
+	}
+	return fmt.Sprintf("%s (%s); %d reads of this node had no proof", render.Quote(strings.Join(f.Prefixes, ",")), text, unproven)
 }
 
 // leaderText names the leader and the remaining time of this node's session; it is empty for a node without a cluster.
@@ -81,7 +92,7 @@ func leaderText(s *api.Status) string {
 }
 
 func hitRate(r api.Reads) string {
-	all := r.Hits + r.Misses + r.Stale + r.Quarantined + r.InDoubt
+	all := r.Hits + r.Misses + r.Stale + r.Quarantined + r.InDoubt + r.Unproven
 	if all == 0 {
 		return ""
 	}

@@ -141,6 +141,10 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET "+api.PathEvents, s.json(s.events))
 	mux.HandleFunc("GET "+api.PathPeek, s.json(s.peek))
 	mux.HandleFunc("GET "+pathValuePart, s.json(s.valuePart))
+	mux.HandleFunc("GET "+api.PathFollow, s.json(s.following))
+	mux.HandleFunc("POST "+api.PathFollow, s.json(s.changeFollowed))
+	mux.HandleFunc("POST "+api.PathProofs, s.json(s.proofs))
+	mux.HandleFunc("GET "+pathNodeProof, s.json(s.nodeProof))
 	s.countVerified(mux)
 	s.serveDashboard(mux)
 	mux.HandleFunc("/", s.json(func(r *http.Request) (any, error) {

@@ -28,6 +28,10 @@ type Cluster interface {
 	Forget(ctx context.Context, node string) (left string, err error)
 	// ChangeUsers replaces the text of the users by the result of change, which may be called several times.
 	ChangeUsers(ctx context.Context, change func(text string, members []string) (string, error)) (control.Users, error)
+	// CanFollow returns a refusal while a member may not know followers.
+	CanFollow(ctx context.Context) error
+	// ChangeFollowed is ChangeUsers for the followed keys.
+	ChangeFollowed(ctx context.Context, change func(text string) (string, error)) (control.Followed, error)
 	// HoldRollout returns why no other node should be stopped yet, or nil.
 	HoldRollout() error
 	// Doubt gives every shard a new epoch in doubt. It returns the new epochs by shard, with a 0

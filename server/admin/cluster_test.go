@@ -21,6 +21,8 @@ import (
 
 // fakeCluster is a cluster of one node that records the last command.
 type fakeCluster struct {
+	Cluster // nil: the tests of leasectl follow real clusters
+
 	command string
 	limit   time.Duration // of the last Move
 	err     error

@@ -119,6 +119,7 @@ var keyRoutes = map[string]func(query url.Values, body []byte) []api.Name{
 	api.PathKey:     queriedKey,
 	pathValuePart:   queriedKey,
 	api.PathPeek:    peekedKeys,
+	api.PathProofs:  provenNamespace,
 	api.PathKeys:    queriedPrefix,
 	api.PathEvents: func(q url.Values, _ []byte) []api.Name {
 		if q.Has("prefix") {

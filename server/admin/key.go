@@ -69,6 +69,8 @@ func answerOf(v *owner.KeyView) string {
 		return api.AnswerClosed
 	case v.Answer.Kind == lease.UseSource && v.Answer.Quarantined:
 		return api.AnswerQuarantined
+	case v.Answer.Unproven:
+		return api.AnswerUnproven
 	case v.Answer.Kind == lease.UseSource:
 		return api.AnswerDoubt
 	case v.Answer.Kind == lease.Hit && !v.Answer.Stale:

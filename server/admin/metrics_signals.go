@@ -25,7 +25,7 @@ var (
 	probeFailures    = desc("peer_probe_failures_total", "Probes without a reply.", "peer")
 	forwardTime      = desc("peer_request_duration_seconds", "Duration of requests for one key that were forwarded to another node. Estimated from a sample.", "peer")
 
-	readResults    = desc("reads_total", "Keys read by any command, on their owner, by result: hit, miss, stale (for a reader that accepts it), quarantined or doubt (for commands other than lg, these two are a miss). Rejected reads do not count.", "result")
+	readResults    = desc("reads_total", "Keys read by any command, on their owner, by result: hit, miss, stale (for a reader that accepts it), quarantined, doubt or unproven (for commands other than lg, these three are a miss). Rejected reads do not count.", "result")
 	evictionCauses = desc("evictions_by_cause_total", "Items removed from memory, by cause: memory (to make room), expired, or flushed (counted when a command finds it).", "cause")
 	evictedUnread  = desc("evictions_unread_total", "Items evicted to make room that no client had read.")
 	accessRefusals = desc("access_refusals_total", "Refused logins and requests, on any port. The audit log has the details.")
@@ -38,6 +38,10 @@ var (
 	raftHasLeader  = desc("raft_has_leader", "Whether this node knows a Raft leader.")
 	raftVoters     = desc("raft_voters", "Members that vote.")
 	memberStates   = desc("nodes", "Members of the cluster as this node last knew them, by state: alive (with a session) or down.", "state")
+
+	proofAge    = desc("follow_proof_age_seconds", "Age of this node's newest proof for the mapping of a key namespace; without one, the time since it has learned of the mapping.", "mapping")
+	proofBound  = desc("follow_bound_seconds", "The --bound of the follower that gave that proof; 0 without one.", "mapping")
+	followerLag = desc("follow_lag_seconds", "How far that follower was behind the database.", "mapping")
 )
 
 // Describe sends nothing, like that of collector.
@@ -53,6 +57,12 @@ func (c signalCollector) Collect(to chan<- prometheus.Metric) {
 	out.counter(readResults, n.Reads.Stale, "stale")
 	out.counter(readResults, n.Reads.Quarantined, "quarantined")
 	out.counter(readResults, n.Reads.InDoubt, "doubt")
+	out.counter(readResults, n.Reads.Unproven, "unproven")
+	for _, f := range c.s.srv.Proofs().State().Followed {
+		out.gauge(proofAge, float64(f.ProofAgeMS)/1000, f.Namespace)
+		out.gauge(proofBound, float64(f.BoundMS)/1000, f.Namespace)
+		out.gauge(followerLag, float64(f.LagMS)/1000, f.Namespace)
+	}
 	for cause, count := range n.Evictions {
 		out.counter(evictionCauses, count, cause)
 	}

@@ -59,6 +59,7 @@ func withAllMetrics(t *testing.T) *Server {
 		Disk: disk.New(disk.Options{Dir: new(memdisk.Dir), Size: disk.MinSize, Memory: 1 << 20, Logger: quiet}),
 	})
 	require.NoError(t, err)
+	srv.Proofs().Install(1, `[{"prefixes":["followed:"]}]`)
 	go srv.Serve()
 	t.Cleanup(func() { require.NoError(t, srv.Stop(context.Background())) })
 	require.NoError(t, srv.Host().Route(shard.Map{

@@ -51,7 +51,7 @@ func (s *Server) signalsOf(n *server.Snapshot) api.Signals {
 func allReads(n *server.Snapshot) api.Reads {
 	r := api.Reads{Hits: int64(n.MetaFound.Values), Stale: int64(n.MetaFound.Stale), Misses: int64(n.MetaFound.Stubs)}
 	byOutcome := map[string]*int64{
-		"hit": &r.Hits, "stale": &r.Stale, "quarantined": &r.Quarantined, "doubt": &r.InDoubt,
+		"hit": &r.Hits, "stale": &r.Stale, "quarantined": &r.Quarantined, "doubt": &r.InDoubt, "unproven": &r.Unproven,
 		"miss": &r.Misses, "granted": &r.Misses, "busy": &r.Misses,
 	}
 	for _, c := range n.Commands {

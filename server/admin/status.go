@@ -47,6 +47,7 @@ func (s *Server) status(*http.Request) (any, error) {
 		Doubts:       api.DoubtStats{Tokens: int64(n.Leases.Doubts), Cleared: int64(n.Leases.DoubtsCleared)},
 		Shards:       shardCounts(views),
 		Reads:        allReads(&n),
+		Followed:     s.srv.Proofs().State().Followed,
 		Commands:     map[string]int64{},
 	}
 	if s.cluster != nil {

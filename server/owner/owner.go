@@ -70,6 +70,7 @@ type Owner struct {
 	shards       []localShard
 	buckets      []bucket
 	tags         *lease.TagTable
+	followed     *lease.Followed
 	sweep        tagSweep
 	flushed      flushSweep
 	lastStaged   atomic.Uint64
@@ -152,6 +153,7 @@ func New(o Options) *Owner {
 		shards:       make([]localShard, o.Keeper.Shards()),
 		buckets:      make([]bucket, o.Cache.Partitions()),
 		tags:         lease.NewTagTable(o.Limits.Tags, rand.Uint64()),
+		followed:     new(lease.Followed),
 	}
 	w.Caller.Owner = w
 	w.initEvents(o.Events)
@@ -175,10 +177,14 @@ func New(o Options) *Owner {
 		s.tokens = lease.NewSequence(0)
 		s.store.part, s.store.rows = s.bucket.mu.part, o.Tier.NewIndex()
 		s.table = lease.New(s.tokens, &s.store, w.tags, o.Limits, lease.Start{})
+		s.table.Follow(w.followed)
 		s.table.Observe(&s.bucket.events)
 	}
 	return w
 }
+
+// Followed returns the keys that need a proof, for all shards.
+func (w *Owner) Followed() *lease.Followed { return w.followed }
 
 func (w *Owner) shardOf(hash uint64) *localShard {
 	return &w.shards[shard.OfHash(hash, uint32(len(w.shards)))]

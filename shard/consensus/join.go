@@ -28,6 +28,7 @@ type joinRequest struct {
 	Shards              uint32 `json:",omitempty"`
 	Cluster             string `json:",omitempty"`
 	Release             string `json:",omitempty"`
+	Kinds               int    `json:",omitempty"` // see locations
 }
 
 type joinReply struct {
@@ -163,7 +164,7 @@ type joinResult struct {
 // joinVia asks at one address, and then the leader that is named there.
 func (n *Node) joinVia(ctx context.Context, addr string) joinResult {
 	m := n.self()
-	ask, err := json.Marshal(joinRequest{Peer: m.Peer, Client: m.Client, Admin: m.Admin, Weight: m.Weight, Shards: n.cfg.Shards, Cluster: n.cfg.ClusterID, Release: n.cfg.Release})
+	ask, err := json.Marshal(joinRequest{Peer: m.Peer, Client: m.Client, Admin: m.Admin, Weight: m.Weight, Shards: n.cfg.Shards, Cluster: n.cfg.ClusterID, Release: n.cfg.Release, Kinds: n.knownKinds()})
 	if err != nil {
 		return joinResult{done: true, err: err}
 	}
@@ -217,13 +218,13 @@ func (n *Node) admit(from peer.Hello, data []byte) joinReply {
 	a := joinReply{Cluster: n.id.Cluster, Incarnation: n.id.Incarnation}
 	// The vote of a removed directory must not pass to the new one of that name, which does not
 	// know for which node it was.
-	leaving, hasUsers := false, false
+	var leaving, hasUsers, followed bool
 	n.fsm.view(func(st *control.State) {
 		if len(st.Members) > 0 {
 			a.Incarnation, a.Shards = st.Incarnation, uint32(len(st.Shards))
 		}
 		m, there := st.Members[from.Node]
-		leaving, hasUsers = m.Removed || !there, st.Users.Changes > 0
+		leaving, hasUsers, followed = m.Removed || !there, st.Users.Changes > 0, st.Followed.Changes > 0
 	})
 	switch {
 	case a.Shards == 0:
@@ -235,6 +236,8 @@ func (n *Node) admit(from peer.Hello, data []byte) joinReply {
 			a.Cluster, a.Shards, from.Node, a.Shards)}
 	case hasUsers && ask.Release == "":
 		return joinReply{Refused: fmt.Sprintf("cluster %s has users, which the release of %s does not know: upgrade it", a.Cluster, from.Node)}
+	case followed && !control.KnowsFollowed(ask.Kinds):
+		return joinReply{Refused: fmt.Sprintf("cluster %s has had a follower, which the release of %s does not know: upgrade it", a.Cluster, from.Node)}
 	case leaving && n.inRaft(from.Node):
 		return joinReply{Why: fmt.Sprintf("the removal of the former %s is not complete: wait a moment", from.Node)}
 	}

@@ -48,7 +48,7 @@ func (p Operator) Overview() control.Overview {
 	for i := range o.Nodes {
 		m := &o.Nodes[i]
 		m.Votes = slices.Contains(votes, m.ID)
-		m.Release = n.releaseOf(m.ID, m.Member)
+		m.Release = n.releaseOf(m.ID, m.Member).version
 		m.Heard = n.renewals.since(m.Session, now)
 	}
 	return o

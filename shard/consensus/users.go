@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"context"
-	"time"
 
 	"github.com/leasecache/leasecache/shard/control"
 )
@@ -29,7 +28,7 @@ func (p Operator) ChangeUsers(ctx context.Context, change func(text string, memb
 			return was, refusef("all users and their rights may take %d KiB: remove some", control.MaxUsers>>10)
 		}
 		if was.Changes == 0 {
-			if err := p.allKnowUsers(ctx); err != nil {
+			if err := p.allKnow(ctx, "users", func(r release) bool { return r.version != olderRelease }); err != nil {
 				return was, err
 			}
 		}
@@ -40,33 +39,6 @@ func (p Operator) ChangeUsers(ctx context.Context, change func(text string, memb
 			return next, nil
 		case r.Code != control.Stale:
 			return was, refusef("the leader runs a release without users: upgrade all nodes first")
-		}
-	}
-}
-
-// allKnowUsers refuses the first users while a member may not understand the entry, and so would end.
-func (p Operator) allKnowUsers(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, joinLimit)
-	defer cancel()
-	for {
-		silent := ""
-		for _, m := range p.Overview().Nodes {
-			switch {
-			case m.Removed:
-			case m.Release == olderRelease:
-				return refusef("%s runs a release without users: upgrade all nodes first", m.ID)
-			case m.Release == "":
-				silent = m.ID
-			}
-		}
-		if silent == "" {
-			return nil
-		}
-		p.n.askReleases()
-		select {
-		case <-time.After(pollEvery):
-		case <-ctx.Done():
-			return refusef("%[1]s does not reply, and may run a release without users: start it, or `leasectl forget %[1]s`", silent)
 		}
 	}
 }

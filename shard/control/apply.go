@@ -42,6 +42,8 @@ func (st *State) Apply(index uint64, e Entry) Result {
 		r = st.applyRemoveMember(e)
 	case Set:
 		r = st.applySet(e)
+	case Followed:
+		r = st.applyFollowed(e)
 	case Users:
 		r = st.applyUsers(e)
 	case Register:

@@ -36,6 +36,7 @@ func oneOfEach() []Entry {
 		DrainSession{2},
 		Init{"c", 7, DefaultSettings(), []InitialShard{{Epoch: 6}}, 99},
 		Users{1, "{}"},
+		Followed{1, "[]"},
 	}
 }
 

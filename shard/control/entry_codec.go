@@ -29,6 +29,7 @@ const (
 	kindDrainSession
 	kindInitAfter // an Init with a Version
 	kindUsers
+	kindFollowed
 	kindEnd
 )
 
@@ -98,6 +99,8 @@ func (d *decoder) entry(kind uint64) Entry {
 		return Set{d.settings()}
 	case kindDrainSession:
 		return DrainSession{d.session()}
+	case kindFollowed:
+		return d.followed()
 	case kindUsers:
 		return d.users()
 	case kindInitAfter:

@@ -20,3 +20,19 @@ func TestSnapshotOfTheFirstRelease(t *testing.T) {
 	require.True(t, st.Shards[3].Noted.Fenced)
 	require.Equal(t, data, st.Snapshot(), "without users, that release still reads it")
 }
+
+// Commit 6c02892 made the snapshot from the one above, with one entry of users.
+func TestSnapshotWithUsersGetsFollowedKeys(t *testing.T) {
+	data, err := os.ReadFile("testdata/users.snapshot")
+	require.NoError(t, err)
+	st, err := Restore(data)
+	require.NoError(t, err)
+	require.Equal(t, data, st.Snapshot(), "without a mapping, that release still reads it")
+
+	require.Equal(t, OK, st.Apply(st.Index+1, Followed{1, "a"}).Code)
+	require.Equal(t, Stale, st.Apply(st.Index+1, Followed{1, "b"}).Code)
+	require.True(t, st.Recover(st.Incarnation+1))
+	st, err = Restore(st.Snapshot())
+	require.NoError(t, err)
+	require.Equal(t, []any{Users{1, "{}"}, Followed{1, "a"}}, []any{st.Users, st.Followed})
+}

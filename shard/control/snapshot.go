@@ -13,14 +13,16 @@ import (
 
 // A snapshot is its magic, the xxhash64 of the rest, the format version, and the state with its
 // maps in ascending order. Version 2 ends with the removed nodes, version 3 with those and the
-// users. The lowest version that holds the state is written.
+// users, version 4 also with the followed keys. The lowest version that holds the state is written.
 const (
 	snapshotMagic      = "leasecache-ctl\n"
-	maxSnapshotVersion = 3
+	maxSnapshotVersion = 4
 )
 
 func (st *State) snapshotVersion() uint64 {
 	switch {
+	case st.Followed.Changes > 0:
+		return 4
 	case st.Users.Changes > 0:
 		return 3
 	case len(st.Removed) > 0:
@@ -81,6 +83,9 @@ func (st *State) Snapshot() []byte {
 	}
 	if st.snapshotVersion() > 2 {
 		e.users(st.Users)
+	}
+	if st.snapshotVersion() > 3 {
+		e.followed(st.Followed)
 	}
 	binary.BigEndian.PutUint64(e.b[len(snapshotMagic):], xxhash.Sum64(e.b[len(snapshotMagic)+8:]))
 	return e.b
@@ -143,6 +148,9 @@ func restore(body []byte) (*State, error) {
 	}
 	if version > 2 {
 		st.Users = d.users()
+	}
+	if version > 3 {
+		st.Followed = d.followed()
 	}
 	if version != st.snapshotVersion() {
 		d.fail("format %d with %d removed nodes", version, len(st.Removed))

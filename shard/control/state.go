@@ -31,6 +31,7 @@ type State struct {
 	Shards   []Shard
 	Removed  []RemovedNode // the newest last
 	Users    Users
+	Followed Followed
 }
 
 // Member is a node. Birth is the random id of its data directory: another directory under the

@@ -58,16 +58,20 @@ func (k *Kind) replica() (*Server, error) {
 	if k.shared.replica != nil {
 		return k.shared.replica, nil
 	}
-	primary := k.shared.server
+	replica, err := k.shared.server.Clone("--write-recovery-conf")
+	k.shared.replica = replica
+	return replica, err
+}
+
+// Clone starts a physical copy of a PostgreSQL. Without flags for pg_basebackup it is a second primary, as after a failover.
+func (s *Server) Clone(flags ...string) (*Server, error) {
 	// Some machines have only links to the programs that most people need.
-	initdb, err := filepath.EvalSymlinks(filepath.Join(primary.bin, "initdb"))
+	initdb, err := filepath.EvalSymlinks(filepath.Join(s.bin, "initdb"))
 	if err != nil {
 		return nil, err
 	}
 	backup := filepath.Join(filepath.Dir(initdb), "pg_basebackup")
-	replica, err := k.create(func(_, data string) []string {
-		return []string{backup, "-d", primary.DSN(k.admin), "-D", data, "-R", "-X", "stream", "-c", "fast", "--no-sync"}
-	}, primary.settings)
-	k.shared.replica = replica
-	return replica, err
+	return s.kind.create(func(_, data string) []string {
+		return append([]string{backup, "-d", s.DSN(s.kind.admin), "-D", data, "-X", "stream", "-c", "fast", "--no-sync"}, flags...)
+	}, s.settings)
 }

@@ -6,6 +6,7 @@ const (
 	AnswerLease       = "lease"       // a miss; the reader would get the lease
 	AnswerWait        = "wait"        // a miss; another reader holds the lease
 	AnswerQuarantined = "quarantined" // an intent is open: load from the database, do not fill
+	AnswerUnproven    = "unproven"    // the key is followed and has no proof: load from the database, do not fill
 	AnswerDoubt       = "doubt"       // load from the database, and fill only after fencing it
 	AnswerClosed      = "closed"      // the shard is closed for the bounded intents of a former owner
 )

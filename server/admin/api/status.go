@@ -26,6 +26,7 @@ type Status struct {
 	Intents     IntentStats `json:"intents"`
 	Doubts      DoubtStats  `json:"doubts"`
 	Shards      ShardCounts `json:"shards"`
+	Followed    []Followed  `json:"followed,omitempty"`
 
 	Commands map[string]int64 `json:"commands"` // by verb: "get", "lg", …
 }
@@ -55,6 +56,7 @@ type Reads struct {
 	Stale       int64 `json:"stale"`
 	Quarantined int64 `json:"quarantined"` // QU e: an intent was open
 	InDoubt     int64 `json:"in_doubt"`    // QU X
+	Unproven    int64 `json:"unproven"`    // a followed key without a proof
 }
 
 // LeaseStats counts the leases of readers.

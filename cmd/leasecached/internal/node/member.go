@@ -171,6 +171,13 @@ func reachableAddr(addr, peers, advertise string) string {
 	return addr
 }
 
+// passOnFollowed gives the server the followed keys of this node's State.
+func (m *member) passOnFollowed() {
+	var f control.Followed
+	m.View(func(st *control.State) { f = st.Followed })
+	m.srv.Proofs().Install(f.Changes, f.Document)
+}
+
 // shardHost adapts a server to consensus.Host.
 type shardHost struct {
 	server.Host
@@ -184,6 +191,7 @@ func (p shardHost) Extend(s shard.Session, until control.Deadline) bool {
 		p.member.followUsers(true)
 		p.member.authFileChanged()
 	}
+	p.member.passOnFollowed() // so a node that lags serves by older mappings only until its session ends
 	extended := p.Host.Extend(s, int64(until.Mono), int64(until.Wall))
 	if extended {
 		p.member.logOutage()
@@ -208,6 +216,7 @@ func (p shardHost) Copy(id shard.ID, at shard.Epoch) consensus.Values {
 
 func (p shardHost) Route(m shard.Map) {
 	p.member.followUsers(false)
+	p.member.passOnFollowed()
 	if err := p.Host.Route(m); err != nil {
 		p.member.log.Error("rejected the new shard map; still routing by the previous one", "error", err)
 	}

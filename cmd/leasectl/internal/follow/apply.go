@@ -67,6 +67,7 @@ func (s *session) apply(ctx context.Context, conn *pgx.Conn) error {
 			return fmt.Errorf("the cache has not confirmed an invalidation: %w", err)
 		}
 		if b.beat != nil {
+			b.beat.LagMS = time.Since(b.beat.sent).Milliseconds()
 			s.beats.applied.Store(b.beat)
 			seen = nil // ids wrap around, so a snapshot must not get old
 		}

@@ -3,6 +3,7 @@ package follow
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -15,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 // Database is a PostgreSQL database with a mapping of its tables.
@@ -48,6 +50,19 @@ func (d *Database) Publication() string {
 
 // Prefixes returns those of all followed keys.
 func (d *Database) Prefixes() []string { return prefixesOf(d.Sources) }
+
+// describe returns the mapping as the cluster stores it. The identity is the same after a failover, and differs for a restored dump.
+func (d *Database) describe(ctx context.Context, conn *pgx.Conn) (api.Mapping, error) {
+	m := api.Mapping{Namespace: d.Namespace, Prefixes: d.Prefixes()}
+	var rules []string
+	for _, s := range d.Sources {
+		rules = append(rules, s.String())
+	}
+	m.Rules = fmt.Sprintf("%.12x", sha256.Sum256([]byte(strings.Join(distinct(rules), "\n"))))
+	const identity = "SELECT system_identifier || '/' || oid FROM pg_control_system(), pg_database WHERE datname = current_database()"
+	err := conn.QueryRow(ctx, identity).Scan(&m.Database)
+	return m, err
+}
 
 func prefixesOf(sources []*mapping.Source) (all []string) {
 	for _, s := range sources {
@@ -124,8 +139,9 @@ func hasCode(err error, prefixes ...string) bool {
 }
 
 const (
-	codeNoRight     = "42501"
-	codeLockTimeout = "55P03"
+	codeNoRight            = "42501"
+	codeTooManyConnections = "53300"
+	codeLockTimeout        = "55P03"
 )
 
 var standbyName = regexp.MustCompile(`"[^"]*"|[^\s,()]+`)

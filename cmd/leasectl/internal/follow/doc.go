@@ -11,4 +11,5 @@
 //	decoder.go     turns its messages into batches
 //	apply.go       invalidates a batch once its transactions are visible
 //	heartbeat.go   watches the catalog, and sends marks through the log
+//	proof.go       turns heartbeats into proofs for the nodes; see package server/proof
 package follow

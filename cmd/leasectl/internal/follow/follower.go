@@ -14,19 +14,23 @@ import (
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/internal/neterror"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 // Cache is a cluster, for one session. Names include the namespace. Nil from a method means that all owners have acknowledged it.
 type Cache interface {
 	Invalidate(ctx context.Context, keys ...string) error
 	Flush(ctx context.Context, prefixes []string) error
+	// Prove gives a proof to all nodes that it reaches, and returns their new stamps.
+	Prove(ctx context.Context, p api.Proof) (api.Proofs, error)
 	Close() error
 }
 
 // Follower invalidates the keys of a mapping.
 type Follower struct {
 	*Database
-	Connect func(context.Context) (Cache, error)
+	Bound   time.Duration
+	Connect func(context.Context, api.Mapping) (Cache, error)
 	Log     *slog.Logger
 	// Trace gets each change with its keys, if it is not nil.
 	Trace func(change, table string, names []string)
@@ -66,11 +70,12 @@ func (f *Follower) Run(ctx context.Context) error {
 type session struct {
 	*Follower
 	cache     Cache
+	mapping   api.Mapping
 	slot      string
 	catalog   atomic.Pointer[catalog]
 	batches   chan batch
 	beats     beats
-	following bool // a heartbeat has come through
+	following bool // it has given a proof
 }
 
 // run never returns nil.
@@ -88,7 +93,7 @@ func (s *session) run(ctx context.Context) error {
 		return err
 	}
 	defer hangUp(stream.conn)
-	if s.cache, err = s.Connect(ctx); err != nil { // before there is a slot that keeps the log
+	if s.cache, err = s.Connect(ctx, s.mapping); err != nil { // before there is a slot that keeps the log
 		return err
 	}
 	defer s.cache.Close()
@@ -106,12 +111,15 @@ func (s *session) run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// check reads the first catalog.
+// check reads the first catalog, and the database's identity.
 func (s *session) check(ctx context.Context, conn *pgx.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	c, err := s.readCatalog(ctx, conn)
 	if err != nil {
+		return err
+	}
+	if s.mapping, err = s.describe(ctx, conn); err != nil {
 		return err
 	}
 	s.catalog.Store(c)

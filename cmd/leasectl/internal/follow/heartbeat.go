@@ -6,11 +6,16 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/leasecache/leasecache/internal/loglimit"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 const (
@@ -22,7 +27,7 @@ const (
 
 // beat is a heartbeat: a message that the follower commits. When it arrives, so have all commits that were visible before it.
 type beat struct {
-	nonce   string
+	api.Proof
 	sent    time.Time
 	flushes batch // due when it arrives
 }
@@ -30,7 +35,10 @@ type beat struct {
 // beats are the heartbeats of a session.
 type beats struct {
 	underWay sync.Map             // of *beat, by nonce
-	applied  atomic.Pointer[beat] // the newest with all invalidations before it acknowledged
+	applied  atomic.Pointer[beat] // the newest with all invalidations before it acknowledged (L3)
+
+	mu      sync.Mutex
+	foreign []string // the last ones of other followers
 }
 
 // arrived adds a heartbeat to the batch of its transaction, unless it is another follower's.
@@ -38,7 +46,17 @@ func (bs *beats) arrived(nonce string, to *batch) {
 	if b, ok := bs.underWay.LoadAndDelete(nonce); ok {
 		to.beat = b.(*beat)
 		to.merge(to.beat.flushes)
+		return
 	}
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	bs.foreign = append(bs.foreign[max(0, len(bs.foreign)-1000):], strings.Clone(nonce[:min(len(nonce), 64)]))
+}
+
+func (bs *beats) sawForeign(nonce string) bool {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	return slices.Contains(bs.foreign, nonce)
 }
 
 // heart sends the heartbeats.
@@ -47,6 +65,8 @@ type heart struct {
 	conn      *pgx.Conn
 	connected time.Time
 	flushes   batch // for the next heartbeat
+	refusals  int   // of proofs, in a row
+	warned    loglimit.Limiter
 }
 
 func (h *heart) run(ctx context.Context) error {
@@ -57,15 +77,17 @@ func (h *heart) run(ctx context.Context) error {
 	if err := h.waiting(func() error { return h.awaitOlderTransactions(ctx) }); err != nil {
 		return err
 	}
-	h.flushes.flush("start", h.Prefixes())
+	if err := h.planFirstFlush(ctx); err != nil {
+		return err
+	}
 	for upTo := time.Now(); time.Since(upTo) < maxLag; {
 		if b := h.beats.applied.Load(); b != nil {
-			if upTo = b.sent; !h.following {
-				h.following = true
-				h.Log.Info("following", "publication", h.Publication(), "slot", h.slot)
-			}
+			upTo = b.sent
 		}
-		if err := cmp.Or(h.beat(ctx), sleep(ctx, beatEvery)); err != nil {
+		if err := h.beat(ctx); err != nil {
+			return err
+		}
+		if err := sleep(ctx, min(beatEvery, h.Bound/10)); err != nil {
 			return err
 		}
 	}
@@ -103,17 +125,37 @@ func (h *heart) awaitOlderTransactions(ctx context.Context) error {
 	return cmp.Or(err, wrong)
 }
 
+// beat takes stamps, then reads the catalog, and then commits the heartbeat.
+//
+// Only a new connection shows which server is the primary. So the bound counts from the moment of connecting, which is repeated (L8):
+//
+//	1 After a failover the old primary lives. 2 W writes to the new one. 3 The follower proves from the old one.
 func (h *heart) beat(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
+	nodes, err := h.prove(ctx)
+	if err == nil && time.Since(h.connected) > h.Bound/10 {
+		// If the server has no connection to spare, invalidations go on, and the proofs get shorter.
+		if err = h.reconnect(ctx); hasCode(err, codeTooManyConnections) {
+			h.warn("cannot renew the connection to the database", err)
+			err = nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	proof := api.Proof{Heartbeat: rand.Text(), BoundMS: h.Bound.Milliseconds(), SpentMS: min(time.Since(h.connected), h.Bound).Milliseconds()}
+	for _, n := range nodes.Nodes {
+		proof.Stamps = append(proof.Stamps, n.Now)
+	}
 	if err := h.watchCatalog(ctx); err != nil {
 		return err
 	}
-	b := &beat{nonce: rand.Text(), sent: time.Now(), flushes: h.flushes}
+	b := &beat{Proof: proof, sent: time.Now(), flushes: h.flushes}
 	h.flushes = batch{}
-	h.beats.underWay.Store(b.nonce, b)
+	h.beats.underWay.Store(b.Heartbeat, b)
 	const emit = "SELECT pg_logical_emit_message(true, $1, $2::text) FROM pg_replication_slots WHERE slot_name = $3"
-	switch done, err := h.conn.Exec(ctx, emit, messagePrefix, b.nonce, h.slot); {
+	switch done, err := h.conn.Exec(ctx, emit, messagePrefix, b.Heartbeat, h.slot); {
 	case hasCode(err, codeNoRight):
 		return refuse("the user may not send heartbeats: grant it EXECUTE on pg_logical_emit_message (%w)", err)
 	case err == nil && done.RowsAffected() == 0:

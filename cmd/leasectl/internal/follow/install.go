@@ -14,12 +14,14 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 // Plan has the statements that install or uninstall a mapping. Making it changes nothing.
 type Plan struct {
 	Statements []string
-	Notes      []string // for the operator
+	Notes      []string    // for the operator
+	Mapping    api.Mapping // for the cluster
 
 	conn     *pgx.Conn
 	writable []string // tables that must still accept writes afterwards
@@ -49,7 +51,10 @@ func (d *Database) plan(ctx context.Context, fill func(context.Context, *Plan) e
 		return nil, err
 	}
 	p := &Plan{conn: conn}
-	if err := fill(ctx, p); err != nil {
+	if p.Mapping, err = d.describe(ctx, conn); err == nil {
+		err = fill(ctx, p)
+	}
+	if err != nil {
 		p.Close()
 		return nil, err
 	}
@@ -161,6 +166,7 @@ func (d *Database) checkQueries(ctx context.Context, conn *pgx.Conn, c *catalog)
 }
 
 func (d *Database) uninstall(ctx context.Context, p *Plan) error {
+	p.Mapping = api.Mapping{Namespace: d.Namespace, Database: p.Mapping.Database}
 	own, err := d.readPublication(ctx, p.conn)
 	if !own.exists {
 		return err

@@ -36,7 +36,7 @@ func (d *Database) dialStream(ctx context.Context) (*stream, error) {
 	switch {
 	case hasCode(err, codeNoRight, "28"):
 		return nil, refuse("the user may not read the log: run `ALTER ROLE %s REPLICATION` (%w)", pgx.Identifier{c.User}.Sanitize(), err)
-	case hasCode(err, "53300"):
+	case hasCode(err, codeTooManyConnections):
 		return nil, refuse("the server accepts no further replication connection: raise max_wal_senders (%w)", err)
 	}
 	return &stream{conn: conn}, err

@@ -34,6 +34,15 @@ type Column struct {
 	Type string // of the placeholder
 }
 
+// String has all that decides which keys a row invalidates. The cluster stores a hash of it, so it is a stored format.
+func (s *Source) String() string {
+	text := fmt.Sprintf("%q %q", s.Rule.Key, s.Table)
+	for _, c := range s.Columns {
+		text += fmt.Sprintf(" %q", c.Name)
+	}
+	return text
+}
+
 // Sources returns the entries of all rules. Their mistakes do not concern verify.
 func (m *Mapping) Sources() (all []*Source, err error) {
 	if len(m.Namespace) > protocol.MaxKey-keyformat.MaxKey || !protocol.PlainKey([]byte(m.Namespace+"k")) {

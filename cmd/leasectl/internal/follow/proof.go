@@ -1,0 +1,87 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// maxRefusals ends a session. A single refusal may come from a node that lags.
+const maxRefusals = 3
+
+// prove hands in the stamps of the newest heartbeat that is applied, and returns new ones. If no node replies, it reports
+// one as missing, and the invalidations go on.
+func (h *heart) prove(ctx context.Context) (api.Proofs, error) {
+	proof := api.Proof{BoundMS: h.Bound.Milliseconds()}
+	applied := h.beats.applied.Load()
+	if applied != nil {
+		proof = applied.Proof
+	}
+	nodes, err := h.cache.Prove(ctx, proof)
+	if errors.As(err, new(Refusal)) {
+		h.refusals++
+	}
+	switch {
+	case h.refusals == maxRefusals || ctx.Err() != nil:
+		return nodes, cmp.Or(err, ctx.Err())
+	case err != nil:
+		h.warn("cannot give a proof", err)
+		return api.Proofs{Missing: []api.NodeError{{Error: err.Error()}}}, nil
+	case len(nodes.Missing) > 0:
+		h.warn("cannot give a proof", fmt.Errorf("%s: %s", nodes.Missing[0].Node, nodes.Missing[0].Error))
+	}
+	if h.refusals = 0; applied != nil && !h.following {
+		h.following = true
+		h.Log.Info("following", "publication", h.Publication(), "slot", h.slot)
+	}
+	return nodes, nil
+}
+
+func (h *heart) warn(message string, err error) {
+	if omitted, ok := h.warned.Allow(time.Now()); ok {
+		h.Log.Warn(message, "error", render.OneLine(err), omitted)
+	}
+}
+
+// otherFollowerWait is how long a start waits for the next proof of another follower.
+const otherFollowerWait = 2 * time.Second
+
+// planFirstFlush comes after awaitOlderTransactions. The flush is needless if another follower proves a stamp that is taken
+// from now on, because that covers all commits from before the slot. Its heartbeat must be in this follower's stream (L14):
+//
+//	1 After a failover W commits on the new primary. 2 F2 makes its slot there. 3 F1 still proves from the old one.
+//
+// Otherwise the flush waits until all nodes know the mapping, so that none accepts a fill that it forbids.
+func (h *heart) planFirstFlush(ctx context.Context) error {
+	var since []api.Stamp
+	for began := time.Now(); ; {
+		nodes, err := h.prove(ctx)
+		if err = cmp.Or(err, checkSettings(ctx, h.conn)); err != nil {
+			return err
+		}
+		proven := false
+		for _, n := range nodes.Nodes {
+			if slices.ContainsFunc(since, n.Stamp.After) && h.beats.sawForeign(n.Heartbeat) {
+				h.Log.Info("another follower is up to date, so the values stay")
+				return nil
+			}
+			since, proven = append(since, n.Now), proven || n.Proven
+		}
+		switch waited := time.Since(began); {
+		case len(nodes.Missing) == 0 && (!proven || waited > otherFollowerWait):
+			h.flushes.flush("start", h.Prefixes())
+			return nil
+		case waited > cacheTimeout:
+			return fmt.Errorf("not all nodes confirm the mapping: %s %s", nodes.Missing[0].Node, nodes.Missing[0].Error)
+		}
+		if err := sleep(ctx, beatEvery/2); err != nil {
+			return err
+		}
+	}
+}

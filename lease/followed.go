@@ -1,0 +1,57 @@
+package lease
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+)
+
+// Followed has the keys that a follower of the source invalidates. The tables of a node share it. Such a key is served only while
+// the node has a proof that the follower is up to date (P8). Without one it is barred, as under an intent. Its value stays,
+// because a later proof covers the invalidations that are missing now.
+type Followed struct {
+	state atomic.Pointer[followedState] // nil if nothing is followed
+}
+
+type followedState struct {
+	until    int64 // the earliest of the prefixes, so that a read compares none while all have proofs
+	prefixes []FollowedPrefix
+}
+
+// FollowedPrefix stands for the keys that begin with it.
+type FollowedPrefix struct {
+	Prefix string
+	Until  int64 // the end of its proof; 0 is none
+}
+
+// Set replaces the prefixes, and keeps the slice.
+func (f *Followed) Set(prefixes []FollowedPrefix) {
+	if len(prefixes) == 0 {
+		f.state.Store(nil)
+		return
+	}
+	first := slices.MinFunc(prefixes, func(a, b FollowedPrefix) int { return cmp.Compare(a.Until, b.Until) })
+	f.state.Store(&followedState{first.Until, prefixes})
+}
+
+// Unproven reports whether a key is followed, and has no proof.
+func (f *Followed) Unproven(now int64, key []byte) bool {
+	s := f.state.Load()
+	return s != nil && now >= s.until && s.unproven(now, key)
+}
+
+func (s *followedState) unproven(now int64, key []byte) bool {
+	for i := range s.prefixes {
+		if p := &s.prefixes[i]; now >= p.Until && hasPrefix(key, p.Prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+func hasPrefix(key []byte, prefix string) bool {
+	return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix
+}
+
+// Follow makes the table obey the node's followed keys.
+func (t *Table) Follow(f *Followed) { t.followed = f }

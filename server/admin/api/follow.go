@@ -1,0 +1,93 @@
+package api
+
+const (
+	// PathFollow returns a node's [Following] with GET, and installs or uninstalls a mapping with a POST of a [FollowRequest].
+	PathFollow = "/api/v1/follow"
+	// PathProofs takes a POST of a [ProofRequest] for all nodes, and returns [Proofs].
+	PathProofs = "/api/v1/proofs"
+)
+
+// Mapping is what the cluster knows about the mapping of a namespace. It is stored in the cluster's log.
+type Mapping struct {
+	Namespace string   `json:"namespace"`
+	Rules     string   `json:"rules"`    // a hash
+	Database  string   `json:"database"` // its identity
+	Prefixes  []string `json:"prefixes"` // of the followed keys, with the namespace
+}
+
+// FollowRequest replaces the mapping of a namespace. One without prefixes uninstalls it. The reply is a [Done].
+type FollowRequest struct {
+	Mapping
+	Check bool `json:"check,omitempty"` // only find out whether the cluster would accept it
+}
+
+// Stamp is a moment in the life of a node's process. Only that process can interpret the times.
+type Stamp struct {
+	Process string `json:"process"`
+	Mono    int64  `json:"mono,string"`
+	Wall    int64  `json:"wall,string"`
+}
+
+// After reports whether a stamp is certainly later than another.
+func (s Stamp) After(other Stamp) bool { return s.Process == other.Process && s.Mono > other.Mono }
+
+// Following is the state of the followed keys on one node.
+type Following struct {
+	Node     string     `json:"node"`
+	HasLog   bool       `json:"has_log"` // without one, nothing can be installed
+	Changes  uint64     `json:"changes"` // of the mappings, as far as this node knows
+	Now      Stamp      `json:"now"`
+	Followed []Followed `json:"followed"`
+}
+
+// Followed is a mapping with the newest proof that a node has for it.
+type Followed struct {
+	Mapping
+	Proven     bool   `json:"proven"`       // its keys are served
+	ProofAgeMS int64  `json:"proof_age_ms"` // without a proof: since this node has learned of the mapping
+	BoundMS    int64  `json:"bound_ms"`     // 0 without a proof
+	LagMS      int64  `json:"lag_ms"`       // from the proof's heartbeat until the follower had invalidated all before it
+	Stamp      Stamp  `json:"stamp"`
+	Heartbeat  string `json:"heartbeat"`
+}
+
+// Proof says that all commits which were visible at the time of the stamps are invalidated.
+type Proof struct {
+	Stamps    []Stamp `json:"stamps"`
+	Heartbeat string  `json:"heartbeat"` // the nonce that went through the database's log after the stamps
+	BoundMS   int64   `json:"bound_ms"`
+	SpentMS   int64   `json:"spent_ms"` // the part of the bound that had passed before the stamps
+	LagMS     int64   `json:"lag_ms"`
+}
+
+// The limits of Proof.BoundMS.
+const (
+	MinBoundMS = 500
+	MaxBoundMS = 24 * 3600 * 1000
+)
+
+// ProofRequest hands stamps back, if it has any, and asks for new ones.
+type ProofRequest struct {
+	Cluster   string `json:"cluster"` // in which the follower has invalidated; may be empty without stamps
+	Namespace string `json:"namespace"`
+	Rules     string `json:"rules"`
+	Database  string `json:"database"`
+	Proof
+}
+
+// Proofs is the reply to a ProofRequest.
+type Proofs struct {
+	Cluster string      `json:"cluster"`
+	Listen  string      `json:"listen"` // the client port of the requested node
+	Admins  []string    `json:"admins"` // the admin ports of all members
+	Nodes   []NodeProof `json:"nodes"`
+	Missing []NodeError `json:"missing,omitempty"` // members with a session that have not taken the proof
+}
+
+// NodeProof has a new stamp of a node, and its newest proof from any follower.
+type NodeProof struct {
+	Now       Stamp  `json:"now"`
+	Proven    bool   `json:"proven"`
+	Stamp     Stamp  `json:"stamp"`
+	Heartbeat string `json:"heartbeat"`
+}

@@ -1,0 +1,183 @@
+// Package proof keeps a node's proofs that the followers of the database are up to date, and bars the followed keys without one (P8).
+//
+//  1. A follower takes a stamp from each node.
+//  2. It commits a heartbeat in the database.
+//  3. The heartbeat arrives in its stream, and all invalidations before it are acknowledged.
+//  4. It hands the stamps back. Each node may now serve the followed keys until its own stamp plus the bound.
+//
+// So no two clocks are compared, and a delay at any step only shortens the proof (L2). A proof speaks for the whole cluster, so
+// it also covers shards that arrive later. It is kept only in memory.
+package proof
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// Table has the installed mappings, each with its newest proof.
+type Table struct {
+	wallEnd atomic.Int64 // the earliest of all proofs that have not ended
+
+	process string
+	clock   func() (mono, wall int64)
+	keys    *lease.Followed
+	log     *slog.Logger
+
+	mu       sync.Mutex
+	changes  uint64
+	mappings []*mapping
+}
+
+type mapping struct {
+	api.Followed
+	since      int64 // of its age
+	mono, wall int64 // the end of its proof; 0 is none
+}
+
+// NewTable returns a table without mappings.
+func NewTable(keys *lease.Followed, clock func() (mono, wall int64), log *slog.Logger) *Table {
+	t := &Table{process: rand.Text(), clock: clock, keys: keys, log: log}
+	t.publish()
+	return t
+}
+
+// Parse reads the document of control.Followed.
+func Parse(document string) (list []api.Mapping, err error) {
+	if document != "" {
+		err = json.Unmarshal([]byte(document), &list)
+	}
+	return list, err
+}
+
+// Install takes the mappings of the cluster's log, unless it has newer ones. One that has changed loses its proof (L12).
+func (t *Table) Install(changes uint64, document string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if changes <= t.changes {
+		return
+	}
+	list, err := Parse(document)
+	if err != nil {
+		t.log.Error("cannot read which keys are followed; all keys are read from the database", "error", err)
+		list = []api.Mapping{{Prefixes: []string{""}}}
+	}
+	now, _ := t.clock()
+	var next []*mapping
+	for _, installed := range list {
+		m := t.find(installed.Namespace)
+		if m == nil || !reflect.DeepEqual(m.Mapping, installed) {
+			m = &mapping{Followed: api.Followed{Mapping: installed}, since: now}
+		}
+		next = append(next, m)
+	}
+	t.changes, t.mappings = changes, next
+	t.publish()
+}
+
+func (t *Table) find(namespace string) *mapping {
+	if i := slices.IndexFunc(t.mappings, func(m *mapping) bool { return m.Namespace == namespace }); i >= 0 {
+		return t.mappings[i]
+	}
+	return nil
+}
+
+// Prove takes a follower's proof if it has a stamp of this process, and returns a new stamp.
+func (t *Table) Prove(r *api.ProofRequest) (api.NodeProof, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m, now := t.find(r.Namespace), t.stamp()
+	switch {
+	case m == nil:
+		return api.NodeProof{}, fmt.Errorf("the cluster has no mapping for the namespace %q: run `leasectl follow install`", r.Namespace)
+	case m.Database != r.Database:
+		return api.NodeProof{}, fmt.Errorf("the cluster follows another database (%s, not %s): check --postgres, or run `leasectl follow install` if the database was replaced", m.Database, r.Database)
+	case m.Rules != r.Rules:
+		return api.NodeProof{}, errors.New("the cluster has another mapping: start the follower with the installed file, or run `leasectl follow install` with this one")
+	}
+	t.expire(now)
+	length := (r.BoundMS - r.SpentMS) * int64(time.Millisecond)
+	for _, s := range r.Stamps {
+		if s.Process != t.process || s.Mono > now.Mono || s.Mono <= m.Stamp.Mono {
+			continue
+		}
+		m.Stamp, m.since, m.Heartbeat, m.BoundMS, m.LagMS = s, s.Mono, r.Heartbeat, r.BoundMS, r.LagMS
+		if now.Mono < s.Mono+length && now.Wall < s.Wall+length {
+			if !m.Proven {
+				t.log.Info("a follower has given a proof; its keys are served", "namespace", m.Namespace)
+			}
+			m.Proven, m.mono, m.wall = true, s.Mono+length, s.Wall+length
+			t.publish()
+		}
+	}
+	return api.NodeProof{Now: now, Proven: m.Proven, Stamp: m.Stamp, Heartbeat: m.Heartbeat}, nil
+}
+
+func (t *Table) stamp() api.Stamp {
+	mono, wall := t.clock()
+	return api.Stamp{Process: t.process, Mono: mono, Wall: wall}
+}
+
+// CheckWall comes before each batch of commands. Those compare only the monotonic clock, which stands still while a machine sleeps.
+func (t *Table) CheckWall(wall int64) {
+	if wall >= t.wallEnd.Load() {
+		t.expireAt(wall)
+	}
+}
+
+func (t *Table) expireAt(wall int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.expire(api.Stamp{Wall: wall})
+}
+
+func (t *Table) expire(now api.Stamp) {
+	for _, m := range t.mappings {
+		if m.Proven && (now.Mono >= m.mono || now.Wall >= m.wall) {
+			m.Proven, m.mono, m.wall = false, 0, 0
+			t.publish()
+			t.log.Warn("no follower has given a proof within the bound; its keys are read from the database", "namespace", m.Namespace)
+		}
+	}
+}
+
+// publish lowers wallEnd first and raises it last, so that a batch which passes CheckWall finds the keys barred.
+func (t *Table) publish() {
+	var prefixes []lease.FollowedPrefix
+	end := int64(math.MaxInt64)
+	for _, m := range t.mappings {
+		if m.Proven {
+			end = min(end, m.wall)
+		}
+		for _, p := range m.Prefixes {
+			prefixes = append(prefixes, lease.FollowedPrefix{Prefix: p, Until: m.mono})
+		}
+	}
+	t.wallEnd.Store(min(end, t.wallEnd.Load()))
+	t.keys.Set(prefixes)
+	t.wallEnd.Store(end)
+}
+
+// State returns the mappings with their proofs.
+func (t *Table) State() api.Following {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	out := api.Following{Changes: t.changes, Now: t.stamp(), Followed: []api.Followed{}}
+	t.expire(out.Now)
+	for _, m := range t.mappings {
+		m.ProofAgeMS = time.Duration(out.Now.Mono - m.since).Milliseconds()
+		out.Followed = append(out.Followed, m.Followed)
+	}
+	return out
+}

@@ -1,0 +1,85 @@
+package proof
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+const second = int64(time.Second)
+
+// node has two mappings, and clocks that the test sets.
+type node struct {
+	*Table
+	t          *testing.T
+	mono, wall int64
+}
+
+const twoMappings = `[{"namespace":"a/","rules":"r","database":"d","prefixes":["a/k:"]},{"namespace":"b/","prefixes":["b/k:"]}]`
+
+func newNode(t *testing.T) *node {
+	n := &node{t: t, mono: second, wall: 1000 * second}
+	n.Table = NewTable(new(lease.Followed), func() (int64, int64) { return n.mono, n.wall }, slog.New(slog.DiscardHandler))
+	n.Install(1, twoMappings)
+	return n
+}
+
+func (n *node) prove(stamps ...api.Stamp) api.Stamp {
+	reply, err := n.Prove(&api.ProofRequest{Namespace: "a/", Rules: "r", Database: "d", Proof: api.Proof{Stamps: stamps, BoundMS: 11_000, SpentMS: 1000}})
+	require.NoError(n.t, err)
+	return reply.Now
+}
+
+func (n *node) serves(key string) bool {
+	n.CheckWall(n.wall)
+	return !n.keys.Unproven(n.mono, []byte(key))
+}
+
+// 1 The follower gets its heartbeat, and pauses. 2 W commits. 3 Much later the proof arrives.
+func TestSchedule_L2_BoundCountsFromTheStamp(t *testing.T) {
+	n := newNode(t)
+	stamp := n.prove()
+	require.False(t, n.serves("a/k:1"))
+	n.mono += 9 * second
+	late := n.prove(stamp)
+	require.Equal(t, []bool{true, false, true}, []bool{n.serves("a/k:1"), n.serves("b/k:1"), n.serves("b/session")})
+	require.EqualValues(t, 9000, n.State().Followed[0].ProofAgeMS)
+	n.mono += second
+	require.False(t, n.serves("a/k:1"))
+	n.mono += 60 * second
+	n.prove(late)
+	require.False(t, n.serves("a/k:1"))
+
+	restarted := newNode(t)
+	restarted.prove(stamp)
+	require.False(t, restarted.serves("a/k:1"))
+}
+
+func TestProofEndsWhileTheMachineSleeps(t *testing.T) {
+	n := newNode(t)
+	stamp := n.prove()
+	n.prove(stamp)
+	n.wall += 10 * second
+	require.False(t, n.serves("a/k:1"))
+	n.wall -= 10 * second
+	n.prove(stamp)
+	require.False(t, n.serves("a/k:1"), "setting the clock back does not help")
+}
+
+// 1 A new mapping adds a table. 2 The proof of the old one lasts. 3 That table's changes are missed.
+func TestSchedule_L12_NewMappingEndsTheProof(t *testing.T) {
+	n := newNode(t)
+	n.prove(n.prove())
+	n.Install(2, strings.Replace(twoMappings, "b/k:", "b/other:", 1))
+	n.Install(1, "")
+	require.True(t, n.serves("a/k:1"))
+	require.False(t, n.serves("b/other:1"))
+	n.Install(3, strings.Replace(twoMappings, `"r"`, `"r2"`, 1))
+	require.False(t, n.serves("a/k:1"))
+}
