@@ -33,7 +33,7 @@ type (
 	}
 	point   struct{ where *int } // has only a String method
 	unnamed struct{ where *int }
-	chain   struct{ next *chain }
+	chain   struct{ Next *chain }
 	filter  struct {
 		Name  *string
 		Since *time.Time
@@ -104,7 +104,7 @@ func TestIDsWithoutAKey(t *testing.T) {
 	}
 	_, err := cache.New[chain, int](nil, "product", nil).Get(testCtx(t), chain{})
 	require.ErrorIs(t, err, client.ErrInvalid)
-	require.ErrorContains(t, err, "next: *cache_test.chain has no method MarshalText")
+	require.ErrorContains(t, err, "Next: *cache_test.chain has no method MarshalText")
 }
 
 // Two ids never have the same key, whatever their kinds and tenants are.

@@ -81,13 +81,14 @@ func (c *Cache[K, V]) queryBatch(ctx context.Context, ids []K) ([]row[V], error)
 	if !isMissing(err) {
 		return nil, err
 	}
-	// The error does not say which row is missing.
+	// The error does not say which row is missing, and rows that come with it may be unfinished.
 	if err := c.warn(warning.BatchNoRows, errors.New(err.Error())); err != nil {
 		return nil, err
 	}
-	rows, err := c.match(ids, found)
+	rows := make([]row[V], len(ids))
 	for i := range rows {
-		if rows[i].err != nil && len(ids) > 1 {
+		rows[i].err = ErrNotFound
+		if len(ids) > 1 {
 			one, err := c.queryBatch(ctx, ids[i:i+1])
 			if err = cmp.Or(err, ctx.Err()); err != nil {
 				return nil, err
@@ -96,7 +97,7 @@ func (c *Cache[K, V]) queryBatch(ctx context.Context, ids []K) ([]row[V], error)
 		}
 		rows[i].doubtful = true
 	}
-	return rows, err
+	return rows, nil
 }
 
 // match finds the rows of ids in the result of a batch loader. It goes by their keys, because equal ids differ for a map if

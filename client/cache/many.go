@@ -43,6 +43,8 @@ type reading[K comparable, V any] struct {
 	c     *Cache[K, V]
 	found map[K]V
 	err   error // the first failure
+
+	unstored []string // the keys that the last read has loaded, but not cached
 }
 
 // wanted is an id without a result.
@@ -76,6 +78,7 @@ func (r *reading[K, V]) read(ctx context.Context, want []wanted[K], options ...c
 		return values, err
 	}, append(slices.Clip(r.c.many), options...)...)
 	var rest unusable[K]
+	r.unstored = nil
 	for _, w := range want {
 		result := results[w.key]
 		if result.Err != nil {
@@ -83,6 +86,9 @@ func (r *reading[K, V]) read(ctx context.Context, want []wanted[K], options ...c
 				r.fail(result.Err)
 			}
 			continue
+		}
+		if !result.Value.Cached {
+			r.unstored = append(r.unstored, w.key)
 		}
 		value, is, err := decodeWithin[V](ctx, &r.c.settings, result.Value)
 		switch is {
@@ -156,6 +162,7 @@ func (r *reading[K, V]) readUnusable(ctx context.Context, rest unusable[K]) {
 			_, is, _ := decodeWithin[V](ctx, &r.c.settings, v) // another reader may have replaced it meanwhile
 			return is == outdated || is == otherType
 		}))
+		r.dropUnreplaced(ctx)
 		bypass, replace = slices.Concat(bypass, rest[ahead], rest[otherType]), rest[outdated]
 		if !time.Now().Before(end) {
 			break
@@ -182,6 +189,23 @@ func (r *reading[K, V]) loadAlone(ctx context.Context, want []wanted[K]) {
 			r.found[w.id] = value
 		} else {
 			r.fail(err)
+		}
+	}
+}
+
+// dropUnreplaced drops the outdated values whose successors cannot be cached. Until they expire, all their readers would
+// queue for the lease to replace them.
+func (r *reading[K, V]) dropUnreplaced(ctx context.Context) {
+	for _, key := range r.unstored {
+		v, err := r.c.client.Peek(ctx, key)
+		if err != nil {
+			return
+		}
+		if v.Status != client.Hit {
+			continue
+		}
+		if _, is, _ := decodeWithin[V](ctx, &r.c.settings, client.Value{Data: v.Value, Flags: v.Flags}); is == outdated {
+			_ = r.c.client.Invalidate(ctx, key) // the next read finds out
 		}
 	}
 }

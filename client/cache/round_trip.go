@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"encoding/json"
 	"fmt"
+	"math/big"
 	"reflect"
 	"slices"
 	"strings"
@@ -28,6 +29,8 @@ type roundTrip struct {
 	retyped error    // the first value in an interface that has kept its data, but not its type
 	seen    map[visit]bool
 }
+
+var timeType = reflect.TypeFor[time.Time]()
 
 type visit struct {
 	was, is unsafe.Pointer
@@ -104,6 +107,9 @@ func (r *roundTrip) sameElements(was, is reflect.Value) bool {
 }
 
 func (r *roundTrip) sameEntries(was, is reflect.Value) bool {
+	if was.Type().Key() == timeType { // or entry would search the whole map for each key
+		was, is = inUTC(was), inUTC(is)
+	}
 	for key, value := range was.Seq2() {
 		name := "[]"
 		if key.Kind() == reflect.String {
@@ -118,7 +124,19 @@ func (r *roundTrip) sameEntries(was, is reflect.Value) bool {
 	return true
 }
 
-// entry is MapIndex that also finds a key in another form, such as a time.
+// inUTC returns a copy of a map by time, or the map itself if it has one instant in two zones.
+func inUTC(m reflect.Value) reflect.Value {
+	utc := reflect.MakeMapWithSize(m.Type(), m.Len())
+	for key, value := range m.Seq2() {
+		utc.SetMapIndex(reflect.ValueOf(key.Interface().(time.Time).UTC()), value)
+	}
+	if utc.Len() < m.Len() {
+		return m
+	}
+	return utc
+}
+
+// entry is MapIndex that also finds a key in another form, such as a decimal.
 func entry(m, key reflect.Value) reflect.Value {
 	if value := m.MapIndex(key); value.IsValid() {
 		return value
@@ -132,15 +150,15 @@ func entry(m, key reflect.Value) reflect.Value {
 }
 
 func (r *roundTrip) sameFields(was, is reflect.Value) bool {
-	_, message := was.Addr().Interface().(interface{ ProtoMessage() })
 	for i := range was.NumField() {
 		f, a, b := was.Type().Field(i), exposed(was.Field(i)), exposed(is.Field(i))
 		r.path = append(r.path, f.Name)
 		switch {
-		case slices.Contains(r.allowed, f.Name), holdsNoData(f, message):
+		case slices.Contains(r.allowed, f.Name), holdsNoData(was.Type(), f):
 		case !f.IsExported() && !f.Anonymous && decodesItself(was.Type()):
-			// The type may keep a value in several forms, so only a number or a text that has vanished counts.
-			if (a.Kind() <= reflect.Float64 || a.Kind() == reflect.String) && !a.IsZero() && b.IsZero() {
+			// The type may keep a value in several forms, so only what has vanished counts: in an opaque type, only a number or a text.
+			counts := a.Kind() <= reflect.Float64 || a.Kind() == reflect.String || hasField(was.Type(), reflect.StructField.IsExported)
+			if counts && b.IsZero() && !r.same(a, b) {
 				return false
 			}
 		case !r.same(a, b):
@@ -151,12 +169,38 @@ func (r *roundTrip) sameFields(was, is reflect.Value) bool {
 	return true
 }
 
-func holdsNoData(f reflect.StructField, inMessage bool) bool {
-	if pointee(f.Type).PkgPath() == "sync" || inMessage && (!f.IsExported() || strings.HasPrefix(f.Name, "XXX_")) {
+func holdsNoData(in reflect.Type, f reflect.StructField) bool {
+	switch {
+	case pointee(f.Type).PkgPath() == "sync":
 		return true
+	case f.IsExported():
+		return strings.HasPrefix(f.Name, "XXX_") && isMessage(in)
+	case isEntity(in): // its connection, and foreign keys that no method returns
+		return f.Name == "config" || f.Type.Kind() == reflect.Pointer
 	}
-	// Entities of ent embed their connection like this.
-	return f.Anonymous && f.Name == "config" && f.Tag.Get("json") == "-"
+	return isMessage(in) && !hasField(in, func(f reflect.StructField) bool { return f.Anonymous })
+}
+
+// isMessage reports whether a struct is a protobuf message, or embeds one.
+func isMessage(t reflect.Type) bool {
+	_, ok := reflect.Zero(reflect.PointerTo(t)).Interface().(interface{ ProtoMessage() })
+	return ok
+}
+
+// isEntity reports whether ent has generated a struct.
+func isEntity(t reflect.Type) bool {
+	first := t.Field(0)
+	return first.Anonymous && first.Name == "config" &&
+		(first.Tag.Get("json") == "-" || hasField(t, func(f reflect.StructField) bool { return f.Name == "selectValues" }))
+}
+
+func hasField(t reflect.Type, is func(reflect.StructField) bool) bool {
+	for i := range t.NumField() {
+		if is(t.Field(i)) {
+			return true
+		}
+	}
+	return false
 }
 
 // sameDynamic compares two interfaces. A codec cannot know the type in one: JSON returns an int as a float64, and a struct as a map.
@@ -184,6 +228,16 @@ func sameByMethod(was, is reflect.Value) (same, known bool) {
 	if was.Kind() == reflect.Slice && was.Type().Elem().Kind() == reflect.Uint8 {
 		return bytes.Equal(was.Bytes(), is.Bytes()) || sameJSON(a, b), true
 	}
+	if t := was.Type(); t.Kind() == reflect.Struct {
+		if t.ConvertibleTo(timeType) {
+			return was.Convert(timeType).Interface().(time.Time).Equal(is.Convert(timeType).Interface().(time.Time)), true
+		}
+		// The methods of an embedded field know nothing of the others, and those of a row may ignore what JSON omits.
+		if hasField(t, func(f reflect.StructField) bool { return f.Anonymous && t.NumField() > 1 || f.Tag.Get("json") == "-" }) {
+			return false, false
+		}
+	}
+	defer func() { _ = recover() }() // the program may never call these methods on such a value; its fields decide then
 	if equal := was.Addr().MethodByName("Equal"); equal.IsValid() {
 		t := equal.Type()
 		for _, other := range []reflect.Value{is, is.Addr()} {
@@ -200,7 +254,7 @@ func sameByMethod(was, is reflect.Value) (same, known bool) {
 	return same, same
 }
 
-// sameJSON reports whether two values have the same JSON, in any order of the fields.
+// sameJSON reports whether two values have the same JSON, in any order of the fields and any spelling of the numbers.
 func sameJSON(a, b any) bool {
 	var parsed [2]any
 	for i, value := range []any{a, b} {
@@ -210,7 +264,26 @@ func sameJSON(a, b any) bool {
 			return false
 		}
 	}
-	return reflect.DeepEqual(parsed[0], parsed[1])
+	return reflect.DeepEqual(parsed[0], parsed[1]) || reflect.DeepEqual(withFractions(parsed[0]), withFractions(parsed[1]))
+}
+
+// withFractions rewrites the numbers in parsed JSON, so that 1.5 and 1.50 are both 3/2.
+func withFractions(parsed any) any {
+	switch v := parsed.(type) {
+	case json.Number:
+		if n, ok := new(big.Rat).SetString(string(v)); ok {
+			return json.Number(n.String())
+		}
+	case []any:
+		for i := range v {
+			v[i] = withFractions(v[i])
+		}
+	case map[string]any:
+		for key := range v {
+			v[key] = withFractions(v[key])
+		}
+	}
+	return parsed
 }
 
 func addressable(v reflect.Value) reflect.Value {

@@ -115,6 +115,91 @@ func TestOtherFormsOfAValueAreNoLoss(t *testing.T) {
 	hit(t, account{Name: "a"})
 }
 
+// member decodes itself, and is equal to all that have its id.
+type member struct {
+	ID      int
+	Blocked bool `json:"-"`
+	roles   []string
+}
+
+func (m member) Equal(other member) bool { return m.ID == other.ID }
+
+func (m *member) UnmarshalJSON(data []byte) error {
+	type plain member
+	return json.Unmarshal(data, (*plain)(m))
+}
+
+type Message struct{ size int }
+
+func (*Message) ProtoMessage() {}
+
+func TestMethodsDoNotHideALoss(t *testing.T) {
+	type money struct {
+		pgtype.Int8
+		Currency string
+	}
+	type reply struct {
+		Message
+		owner int
+	}
+	bypasses(t, member{Blocked: true}, "lost data", "value.Blocked")
+	bypasses(t, member{roles: []string{"admin"}}, "lost data", "value.roles")
+	bypasses(t, money{Currency: "EUR"}, "lost data", "value.Currency")
+	bypasses(t, reply{owner: 1}, "lost data", "value.owner")
+	hit(t, member{roles: []string{}})
+	hit(t, reply{Message: Message{size: 1}})
+}
+
+// optional has a method Equal that panics for the zero value.
+type optional struct{ n *int }
+
+func (o optional) Equal(other optional) bool        { return *o.n == *other.n }
+func (o optional) MarshalJSON() ([]byte, error)     { return json.Marshal(o.n) }
+func (o *optional) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, &o.n) }
+
+func TestPanicOfEqualDoesNotFailARead(t *testing.T) { hit(t, optional{}) }
+
+type seconds time.Time
+
+func (s seconds) MarshalText() ([]byte, error) {
+	return time.Time(s).Truncate(time.Second).MarshalText()
+}
+func (s *seconds) UnmarshalText(text []byte) error { return (*time.Time)(s).UnmarshalText(text) }
+
+func TestTypeDefinedAsTime(t *testing.T) {
+	now := time.Now()
+	hit(t, seconds(now.Add(-time.Duration(now.Nanosecond())))) // keeps the monotonic clock
+	bypasses(t, seconds(time.Unix(1, 1)), "lost data", "value differs")
+}
+
+// A search for each key would take minutes.
+func TestLargeMapByTime(t *testing.T) {
+	series, now := make(map[time.Time]int), time.Now()
+	for i := range 40_000 {
+		series[now.Add(time.Duration(i)*time.Hour)] = i
+	}
+	hit(t, series, cache.Compress(1))
+}
+
+func TestEntityOfEnt(t *testing.T) {
+	type config struct{ driver any }
+	type pet struct {
+		config
+		ID           int
+		userPets     *int
+		selectValues map[string]any
+	}
+	hit(t, pet{config: config{driver: "pgx"}, ID: 1, userPets: new(7)})
+	bypasses(t, pet{selectValues: map[string]any{"count": 1}}, "lost data", "value.selectValues")
+}
+
+func TestSpellingOfANumberIsNoLoss(t *testing.T) {
+	c := connect(t, testnode.Start(t))
+	get(t, cache.New(c, "value", constant([]any{json.Number("1.50"), json.RawMessage(`{"a": [1e2]}`)})), 1)
+	require.EqualValues(t, 1, c.Stats().Fills)
+	bypasses(t, []any{json.Number("4611686018427387905")}, "lost data", "value differs")
+}
+
 func TestAllowLoss(t *testing.T) {
 	for _, option := range []cache.Option{cache.AllowLoss(), cache.AllowLoss("Blocked", "limit")} {
 		require.Equal(t, account{Name: "a"}, hit(t, account{"a", true, 7}, option))

@@ -48,6 +48,28 @@ func TestNoRowsFromABatchLoader(t *testing.T) {
 	require.NotErrorIs(t, err, sql.ErrNoRows)
 }
 
+func TestRowsOfAFailedBatchAreNotUsed(t *testing.T) {
+	values := cache.NewBatch(connect(t, testnode.Start(t)), "value", func(_ context.Context, ids []int) (map[int]string, error) {
+		if slices.Contains(ids, 1) {
+			return map[int]string{1: "half", 2: "half"}, sql.ErrNoRows // of a second query
+		}
+		return map[int]string{2: "whole"}, nil
+	})
+	found, err := values.GetMany(testCtx(t), []int{1, 2})
+	require.NoError(t, err)
+	require.Equal(t, map[int]string{2: "whole"}, found)
+}
+
+// If it stayed, all readers would queue for the lease to replace it.
+func TestOutdatedValueThatCannotBeReplacedIsDropped(t *testing.T) {
+	c := connect(t, testnode.Start(t))
+	for kind, value := range map[string]account{"lossy": {Blocked: true}, "large": {Name: strings.Repeat("x", 2<<20)}} {
+		get(t, cache.New(c, kind, constant(account{})), 1)
+		require.Equal(t, value, get(t, cache.New(c, kind, constant(value), cache.Version(1)), 1))
+		require.Equal(t, client.Empty, peek(t, c, kind+":1").Status, kind)
+	}
+}
+
 func TestBatchLoaderReturnsAnotherID(t *testing.T) {
 	c := connect(t, testnode.Start(t))
 	users := cache.NewBatch(c, "user", func(_ context.Context, names []string) (map[string]string, error) {
