@@ -136,8 +136,8 @@ LOGS      :=
 ONLY      :=
 
 torture: ## search for stale reads under load and faults, for MINUTES (1); SEED= repeats the choices of a run. docs/design/torture.md
-	$(GO) build -o $(BIN)/ ./cmd/leasecached ./internal/test/torture
-	exec env $(IN_MEMORY) $(BIN)/torture -minutes $(MINUTES) -seed $(SEED) -server '$(SERVER)'$(if $(BYPASS), -bypass=$(BYPASS))$(if $(LOGS), -logs '$(LOGS)')$(if $(ONLY), -only '$(ONLY)')
+	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl ./internal/test/torture
+	exec env $(IN_MEMORY) $(BIN)/torture -minutes $(MINUTES) -seed $(SEED) -leasectl $(BIN)/leasectl -server '$(SERVER)'$(if $(BYPASS), -bypass=$(BYPASS))$(if $(LOGS), -logs '$(LOGS)')$(if $(ONLY), -only '$(ONLY)')
 
 check: lint mutants transports simulations unraced timed short-fuzz demos ## run lint, mutants, other transports, simulations, unraced tests, promised times, a short fuzz, the demo on SQLite and PostgreSQL
 

@@ -80,6 +80,50 @@ func (c *Client) InvalidateTag(ctx context.Context, tag string) error {
 	return nil
 }
 
+// FlushPrefix is Invalidate for all keys that begin with a prefix, which must not be empty. Its time does not depend on their
+// number. It is for rare events such as migrations: a cluster remembers 128 different prefixes, and beyond that it drops
+// other values too. So do owners of a release without this command; at least one node must know it.
+//
+// It is low level. With cache.New, use Cache.Flush.
+func (c *Client) FlushPrefix(ctx context.Context, prefix string) error {
+	ctx, cancel := c.retryContext(ctx)
+	defer cancel()
+	req := &protocol.Request{Verb: protocol.VerbLP, Key: []byte(prefix)}
+	err := c.retry(ctx, []*protocol.Request{req}, func(on *conn, _ int, rep *reply) error {
+		if rep.code == protocol.CodeError {
+			return c.doOnNewerNode(ctx, req)
+		}
+		return ackError(on, 0, rep)
+	})[0]
+	if err != nil {
+		c.stats.errors.Add(1)
+		return err
+	}
+	c.stats.invalidations.Add(1)
+	return nil
+}
+
+// doOnNewerNode sends a request to one node after the other, until one knows it.
+func (c *Client) doOnNewerNode(ctx context.Context, req *protocol.Request) error {
+	var last error = &RequestError{Message: "no node knows the command " + req.Verb.String() + ": upgrade them"}
+	if _, err := c.Cluster(ctx); err != nil { // a new client may not have the map yet
+		return err
+	}
+	for _, n := range c.table.Load().nodes {
+		var rep reply
+		on, err := c.connectTo(ctx, false, &route{node: n}, true)
+		if err == nil {
+			rep, err = c.doOn(ctx, on, req, time.Now(), c.o.RequestTimeout, nil)
+		}
+		if err != nil {
+			last = err
+		} else if rep.code != protocol.CodeError {
+			return ackError(on, 0, &rep)
+		}
+	}
+	return last
+}
+
 // ReportFence reports that the fence of the key's shard was committed at token. The server
 // ends the shard's doubts below token, and raises the shard's tokens above it. The call is
 // safe to repeat, and is retried as Invalidate is.

@@ -156,7 +156,7 @@ func idempotent(r *protocol.Request) bool {
 // routingKey returns the key that selects the owner, or nil if any node can handle the
 // request.
 func routingKey(r *protocol.Request) []byte {
-	if r.Verb == protocol.VerbLT || r.Verb == protocol.VerbLM {
+	if r.Verb == protocol.VerbLT || r.Verb == protocol.VerbLP || r.Verb == protocol.VerbLM {
 		return nil
 	}
 	return r.Key

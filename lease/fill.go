@@ -9,7 +9,7 @@ const (
 	Superseded  Reason = 's' // a newer lease was granted
 	Quarantine  Reason = 'q' // a writer's intent is open, or the key lacks a proof
 	OtherEpoch  Reason = 'o' // the shard changed owner, or its owner restarted
-	TagBumped   Reason = 't' // one of its tags was bumped since, or the shard was flushed
+	TagBumped   Reason = 't' // one of its tags was bumped since, it was flushed, or it lacks a tag (L16)
 	Unknown     Reason = 'u' // no such lease, or it was used already
 	NotFenced   Reason = 'd' // in doubt, and the source was not fenced
 )
@@ -55,7 +55,7 @@ func (t *Table) judge(now int64, e *entry, key []byte, token Token, tags []byte,
 		return OtherEpoch
 	case t.quarantinedUntil(e, now) > now, t.tagWritten(now, tags), t.followed.Unproven(now, key):
 		return Quarantine
-	case token < t.flushed, t.bumpedSince(e, token, tags), t.readBeforeFence(token, tags, fenced):
+	case t.belowFloor(key, token), t.bumpedSince(e, token, tags), t.readBeforeFence(token, tags, fenced), t.followed.lacksTag(key, tags):
 		return TagBumped
 	case t.inDoubt(e), t.tagInDoubt(now, tags):
 		// A fence below the newest doubt does not stop all writers of this key (H2).
@@ -103,7 +103,7 @@ func (t *Table) GiveBack(now int64, hash uint64, key []byte, token Token) bool {
 func (t *Table) Extend(now int64, key []byte, token Token, length int64) (left int64, ok bool) {
 	t.tick(now)
 	e := t.settled(now, key)
-	if e == nil || token == 0 || e.lease.token != token || token < t.flushed {
+	if e == nil || token == 0 || e.lease.token != token || t.belowFloor(key, token) {
 		return 0, false
 	}
 	if length <= 0 {

@@ -22,6 +22,7 @@ type followedState struct {
 type FollowedPrefix struct {
 	Prefix string
 	Until  int64 // the end of its proof; 0 is none
+	Tagged bool  // the follower reaches its values only by their tags
 }
 
 // Set replaces the prefixes, and keeps the slice.
@@ -47,6 +48,14 @@ func (s *followedState) unproven(now int64, key []byte) bool {
 		}
 	}
 	return false
+}
+
+// lacksTag reports whether the follower could never invalidate a fill (L16):
+//
+//	1 An empty category is cached as missing, without a tag. 2 An INSERT bumps the category's tag. 3 The entry stays.
+func (f *Followed) lacksTag(key, tags []byte) bool {
+	s := f.state.Load()
+	return s != nil && len(tags) == 0 && slices.ContainsFunc(s.prefixes, func(p FollowedPrefix) bool { return p.Tagged && hasPrefix(key, p.Prefix) })
 }
 
 func hasPrefix(key []byte, prefix string) bool {

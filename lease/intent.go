@@ -87,7 +87,7 @@ func (t *Table) Begin(now int64, hash uint64, key []byte, kind IntentKind, lengt
 func (t *Table) hide(now int64, e *entry) {
 	e.hidden = 0
 	if len(e.intents) == 1 && !t.inDoubt(e) && now >= t.closedUntil {
-		if it, ok := t.store.Peek(e.hash, e.key, now); ok && !it.stale() && !t.isVoid(now, &it) {
+		if it, ok := t.store.Peek(e.hash, e.key, now); ok && !it.stale() && !t.isVoid(now, e.key, &it) {
 			e.hidden = it.Version
 			return
 		}

@@ -4,15 +4,20 @@ package lease
 // restart. Their keeper follows the changes of single keys, which all pass the Store. This file has what voids many
 // items at once.
 
-// Floor returns the version below which all items are void. Every flush raises it.
+// Floor returns the version below which all items are void. Every flush of all keys raises it.
 func (t *Table) Floor() Token { return t.flushed }
 
 // Flushed reports whether a flush has voided a version, and not the end of a former tenure.
-func (t *Table) Flushed(version Token) bool { return version < t.flushed && version >= t.since }
+func (t *Table) Flushed(key []byte, version Token) bool {
+	return t.belowFloor(key, version) && version >= t.since
+}
 
-// Keep follows Restart. It makes the items of former epochs valid whose versions are at least floor. The caller
+// Keep follows Restart. It makes the items of former epochs valid whose versions are at least their floors. The caller
 // knows that they have missed no invalidation.
-func (t *Table) Keep(floor Token) { t.since, t.flushed = floor, floor }
+func (t *Table) Keep(floor Token, prefixes PrefixFloors) {
+	t.since, t.flushed = floor, floor
+	t.prefixFloors, t.prefixFlushed = prefixes, prefixes.Highest()
+}
 
 // Writes reports whether the handover has an intent on one of the tags. Its bump may not have happened yet.
 func (h *Handover) Writes(tags []byte) bool {

@@ -115,6 +115,6 @@ func (t *Table) readMeta(now int64, hash uint64, key []byte, q *Meta, v MetaView
 // stubbed reports whether the key has a stub that can be filled: there is no newer
 // lease, nothing voided it, and it has not expired.
 func (t *Table) stubbed(now int64, e *entry) bool {
-	return e != nil && e.stub.token != 0 && e.stub.token == e.lease.token && e.stub.token > t.flushed &&
+	return e != nil && e.stub.token != 0 && e.stub.token == e.lease.token && !t.belowFloor(e.key, e.stub.token) &&
 		(e.stub.until == 0 || now < e.stub.until)
 }

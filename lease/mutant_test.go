@@ -71,12 +71,12 @@ func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *
 	mutant.New("a plain delete does not void the lease").In((*Table).Delete).Skip(t.void)
 
 	// Tags and flushes.
-	mutant.New("A8: a fill ignores flushes").In((*Table).judge).Never(token < t.flushed)
+	mutant.New("A8: a fill ignores flushes").In((*Table).judge).Never(t.belowFloor(key, token))
 	mutant.New("A12: a fill ignores tags").In((*Table).judge).Never(t.bumpedSince(e, token, tags))
 	mutant.New("A12: tags are compared with the newest bump, not with the lease's").
 		In((*Table).bumpedSince).
 		Replace(t.tags.rejects(e.lease.lastBump, tags), t.tags.rejects(t.tags.Last(), tags))
-	mutant.New("a hit ignores flushes").In((*Table).isVoid).Never(it.Version < t.flushed)
+	mutant.New("a hit ignores flushes").In((*Table).isVoid).Never(t.belowFloor(key, it.Version))
 	mutant.New("a hit ignores tags").In((*Table).isVoid).Never(t.tags.Void(it))
 	mutant.New("H14: a fill ignores that a bump was forgotten").In((*TagTable).rejects).Never(lastBump < sets.floor)
 	mutant.New("H14: bumps are forgotten before the sweep").In((*TagTable).SweepDue).Always(sets.older.len.Load() == 0)

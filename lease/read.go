@@ -72,7 +72,7 @@ func (t *Table) Get(now int64, hash uint64, key []byte) (Item, bool) {
 // Plain reports that no rule concerns the key. Then Get and Lease return its item if that has a version of at least since, no
 // tags, and is not stale; so the caller may read such an item from the store itself.
 func (t *Table) Plain(now int64, key []byte) (since Token, ok bool) {
-	return t.flushed, t.doubtBelow == 0 && now >= t.closedUntil && t.flushAt == 0 && t.find(key) == nil && !t.followed.Unproven(now, key)
+	return max(t.flushed, t.prefixFlushed), t.doubtBelow == 0 && now >= t.closedUntil && t.flushAt == 0 && t.find(key) == nil && !t.followed.Unproven(now, key)
 }
 
 // Lease replies to a read: at once, or later if another reader holds the lease and q
@@ -220,7 +220,7 @@ func (t *Table) lookup(now int64, hash uint64, key []byte, mark bool) (it Item, 
 	} else {
 		it, ok = t.store.Peek(hash, key, now)
 	}
-	if ok && t.foundVoid(now, &it) {
+	if ok && t.foundVoid(now, key, &it) {
 		t.store.Delete(hash, key)
 		return Item{}, false
 	}
@@ -228,20 +228,20 @@ func (t *Table) lookup(now int64, hash uint64, key []byte, mark bool) (it Item, 
 }
 
 // foundVoid is isVoid for a caller that then removes the item. It counts flushed items.
-func (t *Table) foundVoid(now int64, it *Item) bool {
-	if t.Flushed(it.Version) {
+func (t *Table) foundVoid(now int64, key []byte, it *Item) bool {
+	if t.Flushed(key, it.Version) {
 		t.stats.Flushed++
 	}
-	return t.isVoid(now, it)
+	return t.isVoid(now, key, it)
 }
 
 // isVoid reports whether no reader may see an item that the store still has.
-func (t *Table) isVoid(now int64, it *Item) bool {
-	return it.Version < t.flushed || (it.StaleUntil != 0 && now >= it.StaleUntil) || t.tags.Void(it)
+func (t *Table) isVoid(now int64, key []byte, it *Item) bool {
+	return t.belowFloor(key, it.Version) || (it.StaleUntil != 0 && now >= it.StaleUntil) || t.tags.Void(it)
 }
 
 // leaseLive reports whether a reader holds a lease that others should wait for. A flush
 // ends that: the fill would be rejected.
 func (t *Table) leaseLive(e *entry, now int64) bool {
-	return e != nil && e.lease.token != 0 && now < e.lease.deadline && e.lease.token > t.flushed
+	return e != nil && e.lease.token != 0 && now < e.lease.deadline && !t.belowFloor(e.key, e.lease.token)
 }

@@ -19,7 +19,7 @@ func (t *Table) Sight(now int64, key []byte, it *Item) Sight {
 		return Hidden
 	case it.Version < t.since:
 		return Hidden
-	case t.isVoid(now, it):
+	case t.isVoid(now, key, it):
 		return Gone
 	case it.StaleUntil != 0:
 		return Hidden

@@ -324,7 +324,7 @@ func (s *sim) judge() {
 		if e := s.table.find([]byte(k.name)); e != nil && e.hidden != 0 {
 			continue // it may return only after a rollback
 		}
-		if ok && it.StaleUntil == 0 && !s.table.isVoid(s.now, &it) && versionOf(&it) < k.floor {
+		if ok && it.StaleUntil == 0 && !s.table.isVoid(s.now, []byte(k.name), &it) && versionOf(&it) < k.floor {
 			s.fail("the stored value of %s has version %d, not at least %d", k.name, versionOf(&it), k.floor)
 		}
 		if ok && it.Version > s.table.Last() {

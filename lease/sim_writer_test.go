@@ -275,7 +275,7 @@ func (s *sim) bump(tag string) {
 func (k *simKey) stale(s *sim, now, keep int64) int64 {
 	e := s.table.settled(now, []byte(k.name))
 	it, ok := s.store.Peek(0, []byte(k.name), now)
-	if keep == 0 || !ok || s.table.barred(e, now) || s.table.isVoid(now, &it) {
+	if keep == 0 || !ok || s.table.barred(e, []byte(k.name), now) || s.table.isVoid(now, []byte(k.name), &it) {
 		return 0
 	}
 	if it.StaleUntil != 0 && k.staleUntil <= now {
@@ -299,7 +299,7 @@ func (s *sim) plain(k *simKey) {
 		item.Tags = AppendTag(nil, []byte(k.tag))
 	}
 	now, before := s.clock(), s.newest
-	barred := s.table.barred(s.table.settled(now, []byte(k.name)), now)
+	barred := s.table.barred(s.table.settled(now, []byte(k.name)), []byte(k.name), now)
 	version, err := s.table.Put(now, 0, []byte(k.name), mode, item)
 	s.store.refuse = false
 	if version != 0 {

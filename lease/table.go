@@ -57,12 +57,13 @@ type Start struct {
 type Table struct {
 	// What every read needs comes first, in one cache line.
 
-	doubtBelow  Token // shard doubt: an intent below it may still commit; 0 is none
-	closedUntil int64 // the shard is closed after bounded intents of a former owner
-	flushed     Token // newest flush; items with older versions are void
-	flushAt     int64 // when a delayed flush takes place; 0 is none
-	entryCount  int   // len(entries), which is in another line
-	followed    *Followed
+	doubtBelow    Token // shard doubt: an intent below it may still commit; 0 is none
+	closedUntil   int64 // the shard is closed after bounded intents of a former owner
+	flushed       Token // newest flush; items with older versions are void
+	prefixFlushed Token // newest of prefixFloors
+	flushAt       int64 // when a delayed flush takes place; 0 is none
+	entryCount    int   // len(entries), which is in another line
+	followed      *Followed
 
 	tokens   *Sequence
 	store    Store
@@ -74,6 +75,8 @@ type Table struct {
 	leased  entryList         // entries with a lease or the memory of one, about the oldest grant first
 	doubted []*entry          // entries with doubts, in no order that matters
 	free    []*entry          // entries to reuse
+
+	prefixFloors PrefixFloors
 
 	since      Token // items with older versions belong to a former tenure
 	intents    int

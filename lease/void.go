@@ -16,7 +16,7 @@ func (t *Table) Invalidate(now int64, hash uint64, key []byte, keepStale int64) 
 // state allow that.
 func (t *Table) dropValue(now int64, e *entry, hash uint64, key []byte, keepStale int64) {
 	if keepStale > 0 && !t.inDoubt(e) && !t.barred(e, key, now) {
-		if it, ok := t.store.Peek(hash, key, now); ok && !t.foundVoid(now, &it) {
+		if it, ok := t.store.Peek(hash, key, now); ok && !t.foundVoid(now, key, &it) {
 			it.StaleUntil = now + keepStale
 			if it.Expires != 0 {
 				it.StaleUntil = min(it.StaleUntil, it.Expires)

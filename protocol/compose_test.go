@@ -35,6 +35,7 @@ func TestComposedLines(t *testing.T) {
 		"lc a L7\r\n":             {Verb: VerbLC, Key: a, Token: 7, HasToken: true},
 		"la a L7\r\n":             {Verb: VerbLA, Key: a, Token: 7, HasToken: true},
 		"la a Ux\r\n":             {Verb: VerbLA, Key: a, Nonce: []byte("x")},
+		"lp a\r\n":                {Verb: VerbLP, Key: a},
 		"lt a\r\n":                {Verb: VerbLT, Key: a},
 		"lf a L7\r\n":             {Verb: VerbLF, Key: a, Token: 7, HasToken: true},
 		"lm m7\r\n":               {Verb: VerbLM, MapVersion: 7, HasMapVersion: true},

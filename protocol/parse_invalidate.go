@@ -15,10 +15,14 @@ func (p *Parser) parseLD() {
 
 // parseLT parses lt: <tag>. The tag takes the place of the key.
 func (p *Parser) parseLT() {
+	p.parseLP()
+	p.checkTag()
+}
+
+func (p *Parser) parseLP() {
 	p.leaseKey()
 	for flag, _ := p.nextFlag(); flag != 0; flag, _ = p.nextFlag() {
 		p.badFlag(flag)
 	}
 	p.leaseDone()
-	p.checkTag()
 }

@@ -332,6 +332,7 @@ var parsers = [verbCount]func(*Parser){
 	VerbLM:            (*Parser).parseLM,
 	VerbLN:            (*Parser).parseLN,
 	VerbLE:            (*Parser).parseLE,
+	VerbLP:            (*Parser).parseLP,
 }
 
 // line parses one line, with its end, into p.req and p.bodyLen.

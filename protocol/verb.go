@@ -51,6 +51,7 @@ const (
 	VerbLM       // the map
 	VerbLN       // near session
 	VerbLE       // extend a lease
+	VerbLP       // flush a prefix
 	verbCount
 )
 
@@ -106,6 +107,7 @@ var verbNames = [verbCount]string{
 	VerbLM:            "lm",
 	VerbLN:            "ln",
 	VerbLE:            "le",
+	VerbLP:            "lp",
 }
 
 var verbByName = func() map[string]Verb {

@@ -109,6 +109,18 @@ func (s *Server) Flush(ctx context.Context) error {
 	return err
 }
 
+// FlushPrefix is the command lp. It returns when all owners have done it.
+func (s *Server) FlushPrefix(ctx context.Context, prefix string) error {
+	_, err := s.runOnAllShards(ctx, &protocol.Request{Verb: protocol.VerbLP, Key: []byte(prefix)}, s.flushingPrefix(prefix))
+	return err
+}
+
+func (s *Server) flushingPrefix(prefix string) shardOperation {
+	return func(now int64, done func(shard.ID)) (lease.Token, error) {
+		return 0, s.owner.FlushPrefix(now, prefix, done)
+	}
+}
+
 // runOnAllShards executes a request in every shard. An error wraps owner.ErrPartial if some shards may have done it.
 func (s *Server) runOnAllShards(ctx context.Context, req *protocol.Request, local shardOperation) (lease.Token, error) {
 	raw, err := protocol.AppendRequest(nil, req)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
@@ -14,7 +15,7 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// lt, flush_all, and lw, lc and la for a tag concern every shard. The node that received the
+// lt, lp, flush_all, and lw, lc and la for a tag concern every shard. The node that received the
 // request sends it to all owners, and each owner returns the shards in which it did it. A shard is
 // done after that, even if it moves: the handover names the values that are void, and has the intents.
 
@@ -47,7 +48,7 @@ func (e *executor) onAllShards(req *protocol.Request, local shardOperation) {
 	// The first calls must leave before the connection's next requests.
 	r.send()
 	// A flush that is repeated after a move must not remove what the connection stores next.
-	flush, changes, queue := req.Verb == protocol.VerbFlushAll, &e.forwarding().changes, e.queue
+	flush, changes, queue := req.Verb == protocol.VerbFlushAll || req.Verb == protocol.VerbLP, &e.forwarding().changes, e.queue
 	if flush {
 		changes.begin()
 		changes.all = true
@@ -96,6 +97,7 @@ type allShardsRequest struct {
 	// the whole request is rejected. Otherwise the reply is a list of shards.
 	read     func(reply []byte, done func(shard.ID)) error
 	rejected error
+	older    []string // nodes that get flush_all in place of lp
 
 	replies     chan ownerReply
 	expected    int
@@ -154,8 +156,11 @@ func (r *allShardsRequest) send() {
 	}
 	r.replies, r.expected = make(chan ownerReply, len(nodes)), 0
 	for node := range nodes {
-		replies := r.replies
-		err := r.srv.callNode(node, r.lane, r.deadline, r.raw, func(reply []byte, _ bool, err error) {
+		replies, raw := r.replies, r.raw
+		if slices.Contains(r.older, node) {
+			raw = []byte("flush_all\r\n")
+		}
+		err := r.srv.callNode(node, r.lane, r.deadline, raw, func(reply []byte, _ bool, err error) {
 			replies <- ownerReply{node, append([]byte(nil), reply...), err}
 		})
 		if err != nil {
@@ -197,10 +202,13 @@ func (r *allShardsRequest) addReply(a ownerReply) {
 
 var errOlderRelease = errors.New("runs a release that does not know intents on tags")
 
-// addOlderRelease handles a node that does not know the request, which is then one for an intent on a tag. There is
-// nothing to end on such a node.
+// addOlderRelease handles a node that does not know the request. It has no intent on a tag to end.
 func (r *allShardsRequest) addOlderRelease(node string) {
-	if r.verb == protocol.VerbLW {
+	switch r.verb {
+	case protocol.VerbLP:
+		r.older, r.retryUseful = append(r.older, node), true
+		return
+	case protocol.VerbLW:
 		r.rejected = fmt.Errorf("%s %w", node, errOlderRelease)
 		return
 	}

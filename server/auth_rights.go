@@ -36,7 +36,7 @@ func neededRights(req *protocol.Request) access.Rights {
 		return access.Write
 	case protocol.VerbLS:
 		return access.Write | with(req.FenceDone, access.Fence)
-	case protocol.VerbDelete, protocol.VerbLD, protocol.VerbLT:
+	case protocol.VerbDelete, protocol.VerbLD, protocol.VerbLT, protocol.VerbLP:
 		return access.Invalidate
 	case protocol.VerbMD:
 		return access.Invalidate | with(req.DropValue || req.HasTTL || req.HasNewCAS, access.Write)

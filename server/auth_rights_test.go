@@ -56,7 +56,7 @@ var rightsOfRequests = map[string][]string{
 	"read":             {"get K", "gets a:0 K", "mg K v", "me K", "lg K v", "lease-get a:0 K"},
 	"read,write":       {"gat 1 K", "gats 1 a:0 K", "mg K T1", "mg K N1", "mg K R9", "lg K R9", "incr K 1", "decr K 1", "ma K"},
 	"write,fence":      {"ls K 1 L1 D\nx"},
-	"invalidate":       {"delete K", "md K", "ld K", "lt K"},
+	"invalidate":       {"delete K", "md K", "ld K", "lt K", "lp K"},
 	"write,invalidate": {"md K x", "md K I T9", "md K I E9"},
 	"intend":           {"lw K F", "lw K F G Un", "lc K L1", "lc K G Un", "la K Un", "la K G Un"},
 	"fence":            {"lf any L1"},

@@ -27,7 +27,7 @@ type node struct {
 	pool     *internode.Pool
 	listener *cuttableListener
 	pauses   atomic.Bool                 // its connections from other nodes are delayed at random
-	older    atomic.Pointer[func() bool] // reports whether it acts as a release that does not know intents on tags
+	older    atomic.Pointer[func() bool] // reports whether it acts as a release that does not know intents on tags, nor lp
 }
 
 // pausingConn delays requests at random, as the system's scheduler may.
@@ -37,7 +37,7 @@ type pausingConn struct {
 }
 
 func (d pausingConn) Serve(q internode.Request, r internode.Reply) {
-	if older := d.node.older.Load(); older != nil && regexp.MustCompile(`^l[wca] .* G\b`).Match(q.Payload) && (*older)() {
+	if older := d.node.older.Load(); older != nil && regexp.MustCompile(`^l[wca] .* G\b|^lp `).Match(q.Payload) && (*older)() {
 		r.Fail(firstNotForwarded)
 		return
 	}

@@ -52,6 +52,8 @@ func recordForAll(by *owner.Caller, now int64, req *protocol.Request) {
 	switch req.Verb {
 	case protocol.VerbFlushAll:
 		by.RecordForAll(now, lease.EventFlushed, nil)
+	case protocol.VerbLP:
+		by.RecordForAll(now, lease.EventFlushed, req.Key)
 	case protocol.VerbLT:
 		by.RecordForAll(now, lease.EventTagInvalidated, req.Key)
 	case protocol.VerbLW:

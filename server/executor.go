@@ -446,6 +446,8 @@ func (e *executor) execute(req *protocol.Request) bool {
 		e.intentAbort(req)
 	case protocol.VerbLT:
 		e.tagBump(req)
+	case protocol.VerbLP:
+		e.onAllShards(req, e.srv.flushingPrefix(string(req.Key)))
 	case protocol.VerbLF:
 		e.fence(req)
 	case protocol.VerbLM:

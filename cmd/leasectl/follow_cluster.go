@@ -105,16 +105,15 @@ func (f *followedCluster) post(ctx context.Context, request api.ProofRequest, li
 
 // refusedByNode marks the errors that a retry does not cure.
 func refusedByNode(err error) error {
-	final := []error{adminclient.ErrTooOld, client.ErrOtherCluster, client.ErrLogin, client.ErrTLS, client.ErrDenied}
+	final := []error{adminclient.ErrTooOld, client.ErrOtherCluster, client.ErrLogin, client.ErrTLS}
 	status, replied := errors.AsType[*adminclient.StatusError](err)
 	if replied && status.Status < http.StatusInternalServerError || errors.As(err, new(*tls.CertificateVerificationError)) ||
-		slices.ContainsFunc(final, func(e error) bool { return errors.Is(err, e) }) {
+		errors.As(err, new(*client.RequestError)) || slices.ContainsFunc(final, func(e error) bool { return errors.Is(err, e) }) {
 		return follow.Refusal{Err: err}
 	}
 	return err
 }
 
-func (f *followedCluster) Flush(ctx context.Context, _ []string) error {
-	_, err := f.options.Command(ctx, api.PathFlush, api.FlushRequest{}, new(api.Flushed))
-	return refusedByNode(err)
+func (f *followedCluster) FlushPrefix(ctx context.Context, prefix string) error {
+	return refusedByNode(f.Client.FlushPrefix(ctx, prefix))
 }

@@ -28,8 +28,8 @@ func newFollowRun(o *options) *cobra.Command {
 Several times a second it proves to the nodes that it is up to date. Without a proof for --bound, they send the readers of the
 followed keys to the database. So run two followers in production.
 
-The database, the nodes and this program may restart at any time. It leaves no replication slot behind, so it flushes when it starts,
-and also after TRUNCATE and ALTER TABLE.`,
+The database, the nodes and this program may restart at any time. It leaves no replication slot behind, so it flushes the followed
+keys when it starts, unless another follower is up to date. TRUNCATE and ALTER TABLE flush the keys of that table.`,
 	}, func(c *cobra.Command) error {
 		if err := flagInRange("--bound", cluster.bound, api.MinBoundMS*time.Millisecond, api.MaxBoundMS*time.Millisecond); err != nil {
 			return fmt.Errorf("%w: %w", errUsage, err)
@@ -57,11 +57,11 @@ type dryRun struct {
 	json bool
 }
 
-func (d *dryRun) print(change, table string, names []string) {
+func (d *dryRun) print(change, table string, names, tags []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.json {
-		_ = json.NewEncoder(d.out).Encode(map[string]any{"change": change, "table": table, "names": append([]string{}, names...)}) // as Fprintln below
+		_ = json.NewEncoder(d.out).Encode(map[string]any{"change": change, "table": table, "keys": names, "tags": tags}) // as Fprintln below
 		return
 	}
 	if table != "" {
@@ -71,14 +71,18 @@ func (d *dryRun) print(change, table string, names []string) {
 	for _, name := range names {
 		change += " " + render.Quote(name)
 	}
+	for _, tag := range tags {
+		change += " tag " + render.Quote(tag)
+	}
 	fmt.Fprintln(d.out, change)
 }
 
-func (d *dryRun) Flush(_ context.Context, prefixes []string) error {
-	d.print("flush", "", prefixes)
+func (d *dryRun) FlushPrefix(_ context.Context, prefix string) error {
+	d.print("flush", "", []string{prefix}, nil)
 	return nil
 }
 
 func (*dryRun) Invalidate(context.Context, ...string) error          { return nil }
 func (*dryRun) Prove(context.Context, api.Proof) (api.Proofs, error) { return api.Proofs{}, nil }
+func (*dryRun) InvalidateTag(context.Context, string) error          { return nil }
 func (*dryRun) Close() error                                         { return nil }

@@ -2,12 +2,15 @@ package admin
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -20,11 +23,19 @@ func (s *Server) flush(r *http.Request) (any, error) {
 	switch {
 	case req.WaitMS < 0 || req.WaitMS > api.MaxFlushWaitMS:
 		return nil, badRequest("wait_ms must be a number from 1 to %d", api.MaxFlushWaitMS)
+	case req.Prefix != nil && (req.Doubt || !protocol.PlainKey([]byte(*req.Prefix))):
+		return nil, badRequest("a prefix has 1 to %d bytes without spaces, and cannot be put in doubt", protocol.MaxKey)
 	case req.WaitMS == 0:
 		req.WaitMS = api.DefaultFlushWaitMS
 	}
 	if !req.Doubt {
-		if err := s.srv.Flush(r.Context()); err != nil {
+		var err error
+		if req.Prefix != nil {
+			err = s.srv.FlushPrefix(r.Context(), *req.Prefix)
+		} else {
+			err = s.srv.Flush(r.Context())
+		}
+		if err != nil {
 			return nil, httpError{http.StatusServiceUnavailable, err.Error()}
 		}
 		return api.Flushed{Shards: int64(s.srv.ShardCount())}, nil
@@ -36,6 +47,15 @@ func (s *Server) flush(r *http.Request) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), time.Duration(req.WaitMS)*time.Millisecond)
 	defer cancel()
 	return s.flushIntoDoubt(ctx)
+}
+
+// flushedPrefix is for keyRoutes.
+func flushedPrefix(_ url.Values, body []byte) []api.Name {
+	var req api.FlushRequest
+	if json.Unmarshal(body, &req) != nil || req.Prefix == nil {
+		return nil
+	}
+	return []api.Name{{Key: *req.Prefix}}
 }
 
 // flushIntoDoubt gives every shard a new epoch in doubt. A shard is done when the epoch is agreed

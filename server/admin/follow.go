@@ -81,7 +81,7 @@ func (s *Server) withMapping(ctx context.Context, text string, next api.Mapping,
 		}
 		for _, p := range was.Prefixes {
 			if !slices.Contains(next.Prefixes, p) {
-				if err := s.srv.Flush(ctx); err != nil {
+				if err := s.srv.FlushPrefix(ctx, p); err != nil {
 					return "", err
 				}
 			}

@@ -124,7 +124,9 @@ func (t *eventTally) add(e server.RecentEvent) {
 			}
 		}
 	case lease.EventFlushed:
-		t.flushed.Count, t.flushed.By = t.flushed.Count+1, clientOf(e.Origin)
+		if len(e.Key) == 0 { // of all keys
+			t.flushed.Count, t.flushed.By = t.flushed.Count+1, clientOf(e.Origin)
+		}
 	}
 }
 

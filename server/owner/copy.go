@@ -25,7 +25,7 @@ const (
 // then those on disk. It may end after any batch. One goroutine at a time may use it.
 //
 // INVARIANT: after the batches so far, the receiver has of each key the current value or none, unless the key is in changed,
-// one of its tags was bumped, or the shard was flushed. Leave reports these three under the closed gate.
+// one of its tags was bumped, or it was flushed. Leave reports these three under the closed gate.
 type Copy struct {
 	w *Owner
 	s *localShard
@@ -38,6 +38,8 @@ type Copy struct {
 
 	// Guarded by the bucket's lock.
 	floor        lease.Token
+	began        lease.Token // the shard's newest then
+	sent         []byte      // the keys, each behind its length
 	batches      uint64
 	broken       bool
 	changed      map[string]struct{}
@@ -60,7 +62,7 @@ func (w *Owner) Copy(id shard.ID, at shard.Epoch) *Copy {
 	if !s.open || uint32(at) != s.tokens.Epoch() || s.store.copy != nil || s.table.PlainInDoubt() {
 		return nil
 	}
-	s.store.copy = &Copy{w: w, s: s, floor: s.floor(), changed: make(map[string]struct{})}
+	s.store.copy = &Copy{w: w, s: s, floor: s.floor(), began: s.table.Last(), changed: make(map[string]struct{})}
 	return s.store.copy
 }
 
@@ -157,6 +159,7 @@ func (c *Copy) add(r *record, now int64) bool {
 		c.tagged = append(c.tagged, taggedKey{both[:len(r.key)], both[len(r.key):], r.LastBump})
 	}
 	if !r.deleted {
+		c.sent = append(append(c.sent, byte(len(r.key))), r.key...)
 		c.w.counts.sent.Add(1)
 	}
 	return true
@@ -183,6 +186,13 @@ func (c *Copy) finish(h *lease.Handover) {
 	for _, t := range c.tagged {
 		if c.w.tags.VoidOutside(&lease.Item{LastBump: t.lastBump, Tags: t.tags}) || h.Writes(t.tags) {
 			c.change(t.key)
+		}
+	}
+	if flushes := c.s.table.PrefixFloors(); flushes.Highest() > c.began {
+		for rest := c.sent; len(rest) > 0 && !c.broken; rest = rest[1+int(rest[0]):] {
+			if key := rest[1:][:rest[0]]; flushes.Of(key) > c.began {
+				c.change(key)
+			}
 		}
 	}
 	// A delayed flush comes later at the next owner, by the time that the handover takes. The values must not last that long.

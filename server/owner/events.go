@@ -90,8 +90,8 @@ func (w *Caller) RecordForAll(now int64, kind lease.EventKind, tag []byte) {
 	ring.Add(&journal.Event{Kind: kind, At: now, Key: tag, By: w.By})
 }
 
-// EventFilter selects the events of Key and Tags, or without a Key those of keys and tags with Prefix. It always
-// selects flushes.
+// EventFilter selects the events of Key and Tags, or without a Key those of keys and tags with Prefix. It also
+// selects the flushes that concern them.
 type EventFilter struct {
 	Key, Prefix []byte
 	Tags        []string
@@ -104,7 +104,12 @@ func (w *Owner) Events(cursor uint64, of EventFilter, f func(journal.Event)) (ne
 	read := func(ring *journal.Ring, lock sync.Locker, match func([]byte) bool) {
 		lost = ring.Read(lock, journal.Query{From: cursor, To: next, Match: match}, f) || lost
 	}
-	read(&w.events.flushes, w.events, func([]byte) bool { return true })
+	read(&w.events.flushes, w.events, func(prefix []byte) bool {
+		if len(of.Key) > 0 {
+			return bytes.HasPrefix(of.Key, prefix)
+		}
+		return bytes.HasPrefix(of.Prefix, prefix) || bytes.HasPrefix(prefix, of.Prefix)
+	})
 	if len(of.Key) > 0 {
 		b := w.shardOf(shard.Hash(of.Key)).bucket
 		read(&b.events.ring, &b.mu, func(key []byte) bool { return bytes.Equal(key, of.Key) })

@@ -66,10 +66,10 @@ func (w *Owner) sweepFlushed(b *bucket, work *chore) {
 	now := w.clock()
 	void := func(key []byte, it memory.Item) bool {
 		s, version := w.shardOf(shard.Hash(key)), lease.Token(it.Version)
-		if s.open && s.table.Flushed(version) {
+		if s.open && s.table.Flushed(key, version) {
 			w.counts.flushed.Add(1)
 		}
-		return version < s.floor()
+		return version < s.floorOf(key)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -11,11 +11,12 @@ import (
 // kept describes values that the store has of a closed shard, from a move or from before a restart. Their versions are
 // of a former epoch, so they are void when the shard opens, unless adoptKept finds that they have missed nothing.
 type kept struct {
-	epoch   shard.Epoch // in which they were last served; 0: there are none
-	floor   lease.Token // older versions are void
-	moved   bool
-	batches uint64 // of the move
-	asked   int64  // the sender makes the next batch after this time
+	epoch        shard.Epoch        // in which they were last served; 0: there are none
+	floor        lease.Token        // older versions are void
+	prefixFloors lease.PrefixFloors // for the rows, which are saved unread
+	moved        bool
+	batches      uint64 // of the move
+	asked        int64  // the sender makes the next batch after this time
 }
 
 // coming is the newest move of a shard to this node that its owner has announced.
@@ -35,6 +36,14 @@ func (s *localShard) floor() lease.Token {
 	return math.MaxUint64
 }
 
+// floorOf is floor for one key, with the flushes of its prefixes.
+func (s *localShard) floorOf(key []byte) lease.Token {
+	if s.open || s.moving {
+		return max(s.floor(), s.table.PrefixFloors().Of(key))
+	}
+	return max(s.floor(), s.kept.prefixFloors.Of(key))
+}
+
 // adoptKept makes the kept values valid in a shard that opens, or drops them.
 //
 // Each start and each owner serves a shard in an epoch of its own, which the log grants once. So if the new epoch is the
@@ -50,7 +59,7 @@ func (s *localShard) adoptKept(st *Start) {
 		s.store.rows.Clear()
 		return
 	}
-	s.table.Keep(k.floor)
+	s.table.Keep(k.floor, k.prefixFloors)
 	if st.Moved != nil {
 		for _, key := range st.Moved.Changed {
 			s.store.Delete(shard.Hash(key), key)

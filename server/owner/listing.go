@@ -109,7 +109,7 @@ func (w *Owner) listBucket(b *bucket, work *chore) map[*localShard]*listedShard 
 	for step, more := 1, true; more && !b.mu.stopped; step++ {
 		at, more = b.mu.part.Walk(at, now, func(key []byte, it memory.Item) {
 			hash := shard.Hash(key)
-			if s := w.shardOf(hash); lease.Token(it.Version) >= s.floor() {
+			if s := w.shardOf(hash); lease.Token(it.Version) >= s.floorOf(key) {
 				shards[s].add(key, heat(hash, &it))
 			}
 		})

@@ -110,12 +110,12 @@ func (r *record) expired(now int64) bool {
 // locked.
 func (w *Owner) export(s *localShard, key []byte, it *memory.Item) (r record, ok bool) {
 	r = record{key: key, Item: fromMemory(it)}
-	ok = r.Version >= s.floor() && len(r.Value) <= maxRecordValue && w.tags.Export(&r.Item)
+	ok = r.Version >= s.floorOf(r.key) && len(r.Value) <= maxRecordValue && w.tags.Export(&r.Item)
 	return r, ok
 }
 
 // valid reports whether an exported item has neither expired, nor been voided by a flush, a tag or a change of
 // owner. The bucket is locked.
 func (w *Owner) valid(s *localShard, r *record, now int64) bool {
-	return r.Version >= s.floor() && !r.expired(now) && !w.tags.VoidOutside(&r.Item)
+	return r.Version >= s.floorOf(r.key) && !r.expired(now) && !w.tags.VoidOutside(&r.Item)
 }

@@ -30,7 +30,10 @@ type savedState struct {
 type savedShard struct {
 	ID    shard.ID
 	Epoch shard.Epoch
-	Floor lease.Token
+	Floor lease.Token // the highest of all, for releases that ignore the fields below
+
+	Prefixes lease.PrefixFloors
+	Others   lease.Token // with Prefixes: the floor of all keys
 }
 
 // Saved is the result of Save.
@@ -121,7 +124,8 @@ func (s *localShard) addTo(state *savedState, now int64) {
 	for _, writer := range h.TagWriters {
 		state.Written = append(state.Written, writer.Key)
 	}
-	state.Shards = append(state.Shards, savedShard{s.id, shard.Epoch(s.tokens.Epoch()), s.floor()})
+	prefixes := s.table.PrefixFloors()
+	state.Shards = append(state.Shards, savedShard{s.id, shard.Epoch(s.tokens.Epoch()), max(s.floor(), prefixes.Highest()), prefixes, s.floor()})
 }
 
 // Load starts the tier, and loads what a former process of this node, in this cluster, began to save age ago. read returns its
@@ -196,7 +200,10 @@ func (w *Owner) loadState(frame []byte, savedAt int64) (state savedState, err er
 		if int(saved.ID) >= len(w.shards) {
 			return savedState{}, fmt.Errorf("there is no shard %d", saved.ID)
 		}
-		w.shards[saved.ID].kept = kept{epoch: saved.Epoch, floor: saved.Floor}
+		if len(saved.Prefixes) > 0 {
+			saved.Floor = saved.Others
+		}
+		w.shards[saved.ID].kept = kept{epoch: saved.Epoch, floor: saved.Floor, prefixFloors: saved.Prefixes}
 	}
 	w.origin = savedAt - state.Now
 	w.sweep.Lock() // another node may already send `lt`

@@ -64,6 +64,20 @@ func (w *Owner) Flush(now, at int64, done func(shard.ID)) error {
 	})
 }
 
+// FlushPrefix is Flush for the keys with a prefix.
+func (w *Owner) FlushPrefix(now int64, prefix string, done func(shard.ID)) error {
+	return w.forEachShard(now, done, func(s *localShard) error {
+		if err := w.checkTokens(s); err != nil {
+			return err
+		}
+		s.table.FlushPrefix(now, prefix)
+		w.followFloor(s)
+		w.sweepSoon(s.bucket)
+		w.wake(s.bucket, s.table.NextDue())
+		return nil
+	})
+}
+
 // forEachShard calls f for each shard that is served here, one bucket after the other. It continues
 // after an error, so that fewer shards remain for a repetition, or for the other owners.
 func (w *Owner) forEachShard(now int64, notify func(shard.ID), f func(*localShard) error) error {

@@ -2,6 +2,7 @@ package owner_test
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -103,6 +104,10 @@ func (s *valuesSim) event() {
 	case e < 1:
 		require.NoError(s.t, n.Flush(n.Now(), 0, nil))
 		clear(s.want)
+	case e >= 1990:
+		prefix := fmt.Sprintf("%02d", s.r.IntN(20))
+		require.NoError(s.t, n.FlushPrefix(n.Now(), prefix, nil))
+		maps.DeleteFunc(s.want, func(key, _ string) bool { return strings.HasPrefix(key, prefix) })
 	case e < 4:
 		what = "restarted"
 		s.start(0, n.StopCleanly()).Serve(n.Epoch+1, nil)

@@ -161,7 +161,7 @@ func (t *Table) publish() {
 			end = min(end, m.wall)
 		}
 		for _, p := range m.Prefixes {
-			prefixes = append(prefixes, lease.FollowedPrefix{Prefix: p, Until: m.mono})
+			prefixes = append(prefixes, lease.FollowedPrefix{Prefix: p, Until: m.mono, Tagged: slices.Contains(m.Tagged, p)})
 		}
 	}
 	t.wallEnd.Store(min(end, t.wallEnd.Load()))

@@ -92,7 +92,7 @@ func (w *ConnWriter) put(batch []byte) error {
 			_ = w.conn.Close()
 		}
 	}
-	if cap(w.ready) > KeepBuffer {
+	if len(w.ready) == 0 && cap(w.ready) > KeepBuffer { // what a failure has left is in the budget until drop
 		w.ready = nil
 	}
 	w.writing = false

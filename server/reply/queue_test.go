@@ -101,3 +101,18 @@ func TestConnWriter(t *testing.T) {
 	require.Zero(t, budget.Used())
 	require.EqualValues(t, n, sent.Load())
 }
+
+func TestFailedWriteReturnsItsBudget(t *testing.T) {
+	server, client := net.Pipe()
+	budget := NewBudget(1<<30, func() {})
+	w := NewConnWriter(server, time.Minute, new(atomic.Uint64), 1<<30, budget)
+	var slot Slot
+	w.Place(&slot, nil)
+	slot.Append([]byte("ab"))
+	_, err := client.Read(make([]byte, 1))
+	require.NoError(t, err)
+	slot.Fill(make([]byte, 2*KeepBuffer))
+	require.NoError(t, client.Close())
+	w.Finish(time.Minute)
+	require.Zero(t, budget.Used())
+}

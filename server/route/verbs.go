@@ -80,6 +80,7 @@ var verbs = [protocol.VerbCount]struct {
 	protocol.VerbLW:            {OfKey, ifNonce},
 	protocol.VerbLC:            {OfKey, always},
 	protocol.VerbLA:            {OfKey, always},
+	protocol.VerbLP:            {All, always},
 	protocol.VerbLT:            {All, always},
 	protocol.VerbLF:            {OfKey, always},
 	protocol.VerbLM:            {Here, never},

@@ -164,6 +164,13 @@ func TestExposedNode(t *testing.T) {
 		{shop, "", admin + "inspect?key=bank:1&key=shop:1", "", 403},
 		{shop, "", admin + "invalidate", `{"tag":"shop:t"}`, 200},
 		{shop, "", admin + "invalidate?key=shop:1", `{"tag":"bank:t"}`, 403},
+		{shop, "", admin + "flush", `{"prefix":"shop:a"}`, 200},
+		{shop, "", admin + "flush", `{"prefix":"shop"}`, 403},
+		{shop, "", admin + "flush", `{}`, 403},
+		{shop, "", admin + "flush", `{"prefix":"shop:","doubt":true}`, 400},
+		{shop, "", admin + "proofs", `{"namespace":"shop:","bound_ms":1000}`, 409},
+		{shop, "", admin + "proofs", `{"namespace":"bank:","bound_ms":1000}`, 403},
+		{shop, "", admin + "follow", `{"namespace":"shop:"}`, 403},
 		{shop, "", admin + "users", `{"action":"set","name":"shop","allow":["administer"]}`, 403},
 		{ca.Admin, "", admin + "users", `{"action":"rotate","name":"ann","Secret":"hunter2"}`, 400},
 	} {

@@ -16,7 +16,7 @@ import (
 func (r *run) startDatabase() {
 	var err error
 	// The settings limit its files during a run of hours.
-	r.postgres, err = database.Postgres.Start("autovacuum=on", "autovacuum_naptime=10s", "max_wal_size=64MB", "min_wal_size=32MB")
+	r.postgres, err = database.Postgres.Start("autovacuum=on", "autovacuum_naptime=10s", "max_wal_size=64MB", "min_wal_size=32MB", "wal_level=logical")
 	r.must(err)
 	r.Cleanup(func() {
 		if err := r.postgres.Stop(); err != nil {
@@ -26,7 +26,7 @@ func (r *run) startDatabase() {
 	r.db, r.fence, err = openDatabase(r.postgres.DSN("postgres"))
 	r.must(err)
 	r.Cleanup(func() { _ = r.db.Close() }) // the server is killed next
-	_, err = r.db.ExecContext(r.ctx, "CREATE TABLE item (id bigint PRIMARY KEY, version bigint NOT NULL) WITH (fillfactor = 40)")
+	_, err = r.db.ExecContext(r.ctx, "CREATE TABLE item (id bigint PRIMARY KEY, version bigint NOT NULL, followed_tag text) WITH (fillfactor = 40)")
 	r.must(err)
 	_, err = r.db.ExecContext(r.ctx, "INSERT INTO item SELECT unnest($1::bigint[]), 1", idsOf(r.table.all))
 	r.must(err)

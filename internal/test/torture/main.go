@@ -20,12 +20,13 @@ import (
 
 // options are the command line.
 type options struct {
-	length time.Duration
-	seed   uint64
-	server string
-	bypass bool
-	logs   string
-	only   string
+	length   time.Duration
+	seed     uint64
+	server   string
+	leasectl string
+	bypass   bool
+	logs     string
+	only     string
 }
 
 // selects reports whether the run has the workload or fault with this name.
@@ -45,6 +46,7 @@ func main() {
 	minutes := flag.Float64("minutes", 1, "length of the run")
 	flag.Uint64Var(&o.seed, "seed", 0, "seed of all random choices; 0 picks one")
 	flag.StringVar(&o.server, "server", "bin/leasecached", "the program of the nodes")
+	flag.StringVar(&o.leasectl, "leasectl", "bin/leasectl", "the program of the follower")
 	flag.BoolVar(&o.bypass, "bypass", false, "add a writer that bypasses the cache; the run must then report violations")
 	flag.StringVar(&o.logs, "logs", "", "directory in which to keep the logs of the nodes")
 	flag.StringVar(&o.only, "only", "", "run only the workloads and faults whose names contain one of these texts, separated by commas")

@@ -10,7 +10,7 @@ import (
 // sends its request. If it returns a lower version, that is a violation.
 //
 // A floor rises only after the event that justifies it, and a read notes it before it begins. So a slow machine can hide a
-// violation, but cannot cause one. No clock takes part in the judgement.
+// violation, but cannot cause one. Only the follower's bound needs a clock.
 
 // level says which events raise the floor of a row.
 type level int

@@ -13,17 +13,20 @@ type families struct {
 	unfenced                *family // see writeOutsideTx
 	storm                   *family // see tagStorm
 	pipelined               *family // see pipelinedDeleter
+	followed, followedByTag *family // see sqlWriter
 }
 
 func addFamilies(t *table) families {
 	return families{
-		intent:      t.add(family{name: "intent", level: intentLevel, count: 256, size: 32, tagged: 128, perTag: 8}),
-		lease:       t.add(family{name: "lease", level: leaseLevel, count: 256, size: 32, tagged: 128, perTag: 8}),
-		largeIntent: t.add(family{name: "largeintent", level: intentLevel, count: 320, size: 16 << 10, tagged: 160, perTag: 4, shards: crowdedShards}),
-		largeLease:  t.add(family{name: "largelease", level: leaseLevel, count: 320, size: 16 << 10, tagged: 160, perTag: 4, shards: crowdedShards}),
-		unfenced:    t.add(family{name: "unfenced", level: leaseLevel, count: 32, size: 32}),
-		pipelined:   t.add(family{name: "pipelined", level: leaseLevel, count: 256, size: 16, shards: pipelineShards}),
-		storm:       t.add(family{name: "storm", level: leaseLevel, count: stormRows, size: 16, tagged: stormRows, perTag: 1, shards: stormShards}),
+		intent:        t.add(family{name: "intent", level: intentLevel, count: 256, size: 32, tagged: 128, perTag: 8}),
+		lease:         t.add(family{name: "lease", level: leaseLevel, count: 256, size: 32, tagged: 128, perTag: 8}),
+		largeIntent:   t.add(family{name: "largeintent", level: intentLevel, count: 320, size: 16 << 10, tagged: 160, perTag: 4, shards: crowdedShards}),
+		largeLease:    t.add(family{name: "largelease", level: leaseLevel, count: 320, size: 16 << 10, tagged: 160, perTag: 4, shards: crowdedShards}),
+		unfenced:      t.add(family{name: "unfenced", level: leaseLevel, count: 32, size: 32}),
+		pipelined:     t.add(family{name: "pipelined", level: leaseLevel, count: 256, size: 16, shards: pipelineShards}),
+		followed:      t.add(family{name: "followed", level: leaseLevel, count: 64, size: 32}),
+		followedByTag: t.add(family{name: "followedtag", level: leaseLevel, count: 64, size: 32, tagged: 64, perTag: 4}),
+		storm:         t.add(family{name: "storm", level: leaseLevel, count: stormRows, size: 16, tagged: stormRows, perTag: 1, shards: stormShards}),
 	}
 }
 
@@ -51,6 +54,8 @@ func workloadsOf(o options) []workload {
 		{"writer with a cut connection", 2, 100 * ms, cutWriter, []string{"failed writes: " + cutAtCommit}},
 		{"pipelined deleter", 1, 300 * ms, pipelinedDeleter, []string{pipelinedDeletes}},
 		{"plain storer", 2, 20 * ms, plainStorer, []string{storesInDoubt}},
+		{followedWriter, 2, 40 * ms, sqlWriter, []string{"writes: " + followedWriter, followedFills}},
+		{"prefix flusher", 1, 500 * ms, prefixFlusher, []string{"writes: " + flushOfPrefix}},
 		{"tag storm", 1, 10 * ms, tagStorm, []string{tagBumps}},
 		{"mover", 1, 200 * ms, mover, []string{movesDone, movedValues}},
 		{"statistics", nodeCount, 500 * ms, statistics(), nil},
@@ -90,8 +95,13 @@ func lanesOf(r *run) []lane {
 	if r.lab != nil {
 		nodes.faults = append(nodes.faults, fault{"partition", partition})
 	}
+	follower := lane{"follower", 5 * time.Second, followedFills, nil}
+	if r.selects(followedWriter) {
+		follower.faults = []fault{{"kill of the follower", killFollower}, {"pause of the follower", pauseFollower}, {"second follower", replaceFollower}}
+	}
 	return []lane{
 		nodes,
+		follower,
 		{"data", 12 * time.Second, diskHits, []fault{
 			{"flush_all", flushAll},
 			{"flush --doubt", flushDoubt},

@@ -31,6 +31,7 @@ type run struct {
 	cluster
 	clusterID string
 	apps      []*app
+	follower  follower
 
 	figures    figures
 	timeline   timeline
@@ -49,6 +50,9 @@ func torture(ctx context.Context, o options) (passed bool) {
 		r.startDatabase()
 		r.startCluster()
 		r.startApps()
+		if r.selects(followedWriter) {
+			r.installFollower()
+		}
 		r.play()
 	})
 	r.tasks.Wait()

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
+	"strings"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
@@ -130,6 +132,22 @@ func leaseWriter(r *run, rng *rand.Rand) func() {
 		r.committed(written, "a writer that then sends "+way.name)
 		acknowledged := way.send(a, pick(rng, conns...), rows) // after an error too: the write may be committed
 		r.countWrite(way.name, err == nil && acknowledged)
+		r.readSome(rng, rows)
+	}
+}
+
+const flushOfPrefix = "lp"
+
+// prefixFlusher changes the rows whose keys share some digits, and flushes that prefix.
+func prefixFlusher(r *run, rng *rand.Rand) func() {
+	conns := r.dialAll()
+	return func() {
+		f := pick(rng, r.lease, r.largeLease)
+		prefix := pick(rng, f.rows...).key[:len(f.name)+3]
+		rows := slices.DeleteFunc(slices.Clone(f.rows), func(row *row) bool { return !strings.HasPrefix(row.key, prefix) })
+		written, err := increment(r.ctx, r.db, idsOf(rows))
+		r.committed(written, "a writer that then flushes "+prefix)
+		r.countWrite(flushOfPrefix, pick(rng, conns...).invalidate("lp", prefix, rows, "HD") && err == nil)
 		r.readSome(rng, rows)
 	}
 }

@@ -8,6 +8,8 @@ type FlushRequest struct {
 	// WaitMS is how long to wait for owners that do not reply: 0 means [DefaultFlushWaitMS], the
 	// maximum is [MaxFlushWaitMS].
 	WaitMS int64 `json:"wait_ms,omitempty"`
+	// Prefix limits the flush to the keys that begin with it. It must not be empty, and excludes Doubt.
+	Prefix *string `json:"prefix,omitempty"`
 }
 
 // Limits of [FlushRequest.WaitMS].

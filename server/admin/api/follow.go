@@ -10,9 +10,10 @@ const (
 // Mapping is what the cluster knows about the mapping of a namespace. It is stored in the cluster's log.
 type Mapping struct {
 	Namespace string   `json:"namespace"`
-	Rules     string   `json:"rules"`    // a hash
-	Database  string   `json:"database"` // its identity
-	Prefixes  []string `json:"prefixes"` // of the followed keys, with the namespace
+	Rules     string   `json:"rules"`            // a hash
+	Database  string   `json:"database"`         // its identity
+	Prefixes  []string `json:"prefixes"`         // of the followed keys, with the namespace
+	Tagged    []string `json:"tagged,omitempty"` // those of Prefixes whose values must have a tag
 }
 
 // FollowRequest replaces the mapping of a namespace. One without prefixes uninstalls it. The reply is a [Done].

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -15,6 +16,8 @@ import (
 type batch struct {
 	xids     []uint32 // of its transactions
 	keys     []string
+	tags     []string
+	tagged   []string // the prefixes of their values
 	prefixes []string
 	reason   string // for the flush of the prefixes; empty if it is not logged
 	beat     *beat  // the last heartbeat
@@ -30,7 +33,7 @@ const (
 // cacheTimeout is how long a session waits for the cache, while its slot keeps the database's log.
 const cacheTimeout = 30 * time.Second
 
-func (b *batch) size() int { return len(b.xids) + len(b.keys) }
+func (b *batch) size() int { return len(b.xids) + len(b.keys) + len(b.tags) }
 
 func (b *batch) flush(reason string, prefixes []string) {
 	if len(prefixes) > 0 {
@@ -40,6 +43,7 @@ func (b *batch) flush(reason string, prefixes []string) {
 
 func (b *batch) merge(next batch) {
 	b.xids, b.keys, b.beat = append(b.xids, next.xids...), append(b.keys, next.keys...), cmp.Or(next.beat, b.beat)
+	b.tags, b.tagged = append(b.tags, next.tags...), distinct(append(b.tagged, next.tagged...))
 	b.flush(next.reason, next.prefixes)
 }
 
@@ -77,15 +81,39 @@ func (s *session) apply(ctx context.Context, conn *pgx.Conn) error {
 func (s *session) invalidate(ctx context.Context, b *batch) error {
 	ctx, cancel := context.WithTimeout(ctx, cacheTimeout)
 	defer cancel()
-	if len(b.prefixes) > 0 {
-		if err := s.cache.Flush(ctx, b.prefixes); err != nil {
+	if b.tags = distinct(b.tags); len(b.tags) > maxTags {
+		b.tags = nil
+		b.flush("", b.tagged)
+	}
+	if err := each(ctx, b.prefixes, s.cache.FlushPrefix); err != nil {
+		return err
+	}
+	if b.reason != "" {
+		s.Log.Info("flushed", "reason", b.reason, "prefixes", strings.Join(b.prefixes, " "))
+	}
+	if err := s.cache.Invalidate(ctx, distinct(b.keys)...); err != nil {
+		return err
+	}
+	return each(ctx, b.tags, s.cache.InvalidateTag)
+}
+
+// maxTags is how many different tags a round invalidates. Each visits every shard, so beyond it a flush keeps the follower up to date.
+const maxTags = 1024
+
+// each sends a request for each name, some at a time.
+func each(ctx context.Context, names []string, request func(context.Context, string) error) error {
+	for some := range slices.Chunk(names, 32) {
+		var requests sync.WaitGroup
+		errs := make([]error, len(some))
+		for i, name := range some {
+			requests.Go(func() { errs[i] = request(ctx, name) })
+		}
+		requests.Wait()
+		if err := cmp.Or(errs...); err != nil {
 			return err
 		}
-		if b.reason != "" {
-			s.Log.Info("flushed", "reason", b.reason, "prefixes", strings.Join(b.prefixes, " "))
-		}
 	}
-	return s.cache.Invalidate(ctx, distinct(b.keys)...)
+	return nil
 }
 
 // snapshot says which transactions had ended at one time.

@@ -186,7 +186,7 @@ func (t *table) check() error {
 		for _, c := range s.Columns {
 			switch is, fit := t.relations[0].Types[c.Name], columnTypes[c.Type]; {
 			case is == "":
-				return refuse(`%s: the table %s has no column %s: name the column in from, as in { table = "address", id = "account_id" }`, s.Rule.Key, t.name, c.Name)
+				return refuse(`%s: the table %s has no column %s: name the column in from, as in { table = "address", id = "account_id" }, or a tag`, s.Rule.Key, t.name, c.Name)
 			case !slices.Contains(fit, is):
 				return refuse("%s: the column %s.%s is %s: use an ordinary column of one of the types %s", s.Rule.Key, t.name, c.Name, is, strings.Join(fit, ", "))
 			}

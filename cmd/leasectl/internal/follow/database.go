@@ -56,7 +56,9 @@ func (d *Database) describe(ctx context.Context, conn *pgx.Conn) (api.Mapping, e
 	m := api.Mapping{Namespace: d.Namespace, Prefixes: d.Prefixes()}
 	var rules []string
 	for _, s := range d.Sources {
-		rules = append(rules, s.String())
+		if rules = append(rules, s.String()); s.Tag != "" {
+			m.Tagged = distinct(append(m.Tagged, s.Prefixes...))
+		}
 	}
 	m.Rules = fmt.Sprintf("%.12x", sha256.Sum256([]byte(strings.Join(distinct(rules), "\n"))))
 	const identity = "SELECT system_identifier || '/' || oid FROM pg_control_system(), pg_database WHERE datname = current_database()"

@@ -82,9 +82,12 @@ func (d *decoder) sourcesOf(oid uint32) []*mapping.Source {
 // change adds the names of the old and the new row (L10).
 func (d *decoder) change(verb string, oid uint32, before, after *pglogrepl.TupleData) {
 	r := d.relations[oid] // the server sends it before its first change
-	var traced []string
+	keys, tags := len(d.open.keys), len(d.open.tags)
 	for _, s := range d.sourcesOf(oid) {
 		names := &d.open.keys
+		if s.Tag != "" {
+			names, d.open.tagged = &d.open.tags, distinct(append(d.open.tagged, s.Prefixes...))
+		}
 		from, ok := len(*names), true
 		if before != nil {
 			ok = d.addRow(names, s, r, before, before)
@@ -92,10 +95,7 @@ func (d *decoder) change(verb string, oid uint32, before, after *pglogrepl.Tuple
 		if ok && after != nil && after != before {
 			ok = d.addRow(names, s, r, after, before)
 		}
-		if *names = (*names)[:from+len(distinct((*names)[from:]))]; d.Trace != nil {
-			traced = append(traced, (*names)[from:]...)
-		}
-		if ok {
+		if *names = (*names)[:from+len(distinct((*names)[from:]))]; ok {
 			continue
 		}
 		d.open.flush("", s.Prefixes)
@@ -105,7 +105,7 @@ func (d *decoder) change(verb string, oid uint32, before, after *pglogrepl.Tuple
 		}
 	}
 	if d.Trace != nil {
-		d.Trace(verb, r.Namespace+"."+r.RelationName, traced)
+		d.Trace(verb, r.Namespace+"."+r.RelationName, d.open.keys[keys:], d.open.tags[tags:])
 	}
 }
 

@@ -20,7 +20,8 @@ import (
 // Cache is a cluster, for one session. Names include the namespace. Nil from a method means that all owners have acknowledged it.
 type Cache interface {
 	Invalidate(ctx context.Context, keys ...string) error
-	Flush(ctx context.Context, prefixes []string) error
+	InvalidateTag(ctx context.Context, tag string) error
+	FlushPrefix(ctx context.Context, prefix string) error
 	// Prove gives a proof to all nodes that it reaches, and returns their new stamps.
 	Prove(ctx context.Context, p api.Proof) (api.Proofs, error)
 	Close() error
@@ -32,8 +33,8 @@ type Follower struct {
 	Bound   time.Duration
 	Connect func(context.Context, api.Mapping) (Cache, error)
 	Log     *slog.Logger
-	// Trace gets each change with its keys, if it is not nil.
-	Trace func(change, table string, names []string)
+	// Trace gets each change with what it invalidates, if it is not nil.
+	Trace func(change, table string, keys, tags []string)
 }
 
 const (

@@ -1,6 +1,7 @@
 package mapping
 
 import (
+	"bytes"
 	"os"
 	"regexp"
 	"testing"
@@ -41,10 +42,15 @@ func TestPartsOfKeys(t *testing.T) {
 func TestMappingsOfTheManual(t *testing.T) {
 	page, err := os.ReadFile("../../../../docs/operate/verify.md")
 	require.NoError(t, err)
-	samples := regexp.MustCompile("(?s)```toml\n(.*?)```").FindAllSubmatch(page, -1)
+	more, err := os.ReadFile("../../../../docs/operate/follow.md")
+	require.NoError(t, err)
+	samples := regexp.MustCompile("(?s)```toml\n(.*?)```").FindAllSubmatch(append(page, more...), -1)
 	require.NotEmpty(t, samples)
 	for _, sample := range samples {
-		_, err := Parse(sample[1])
+		m, err := Parse(sample[1])
+		if err == nil && bytes.Contains(more, sample[0]) {
+			_, err = m.Sources()
+		}
 		require.NoError(t, err)
 	}
 }

@@ -15,10 +15,11 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// Source is an entry of a rule's from: it makes the rule's keys from the rows of one table.
+// Source is an entry of a rule's from: it makes the rule's keys, or a tag of their values, from the rows of one table.
 type Source struct {
 	Rule     *Rule
 	Table    string
+	Tag      string   // its pattern; empty for keys
 	Columns  []Column // whose values AppendNames needs
 	Prefixes []string // cover all keys of the rule, with the namespace
 
@@ -36,7 +37,7 @@ type Column struct {
 
 // String has all that decides which keys a row invalidates. The cluster stores a hash of it, so it is a stored format.
 func (s *Source) String() string {
-	text := fmt.Sprintf("%q %q", s.Rule.Key, s.Table)
+	text := fmt.Sprintf("%q %q %q", s.Rule.Key, s.Table, s.Tag)
 	for _, c := range s.Columns {
 		text += fmt.Sprintf(" %q", c.Name)
 	}
@@ -71,7 +72,7 @@ func (m *Mapping) Sources() (all []*Source, err error) {
 var typedKey = regexp.MustCompile(`^([^:@{]+)(?:@((?:\{[^}]*\}|[^:{])*))?:`)
 
 func (r *Rule) newSource(namespace string, entry map[string]string) (*Source, error) {
-	s := &Source{Rule: r, Table: entry["table"], namespace: namespace, literals: placeholder.Split(r.Key, -1)}
+	s := &Source{Rule: r, Table: entry["table"], Tag: entry["tag"], namespace: namespace, literals: placeholder.Split(r.Key, -1)}
 	switch {
 	case s.Table == "":
 		return nil, errors.New("each entry of from needs a table")
@@ -81,15 +82,26 @@ func (r *Rule) newSource(namespace string, entry map[string]string) (*Source, er
 		return nil, errors.New("the key is too long, or has a space or a malformed placeholder: `leasectl keys` shows how keys are spelled")
 	}
 	delete(entry, "table")
+	delete(entry, "tag")
+	pattern, tenant := r.Key, ""
 	s.Prefixes = []string{namespace + s.literals[0]}
 	if typed := typedKey.FindStringSubmatch(r.Key); typed != nil {
-		s.kind, s.inTenant = typed[1], len(placeholder.FindAllString(typed[2], -1))
+		s.kind, tenant, s.inTenant = typed[1], typed[2], len(placeholder.FindAllString(typed[2], -1))
 		if hashed := namespace + keyformat.HashedPrefix(s.kind); !strings.HasPrefix(hashed, s.Prefixes[0]) { // L15
 			s.Prefixes = append(s.Prefixes, hashed)
 		}
 	}
+	if s.Tag != "" {
+		pattern = tenant + endOfTenant + s.Tag
+		s.literals = placeholder.Split(pattern, -1)
+		if _, err := newPattern("", s.Tag); err != nil {
+			return nil, err
+		} else if strings.ContainsAny(placeholder.ReplaceAllString(s.Tag, ""), "{}") {
+			return nil, fmt.Errorf("the tag %s has a malformed placeholder", s.Tag)
+		}
+	}
 	unused := maps.Clone(entry)
-	for _, m := range placeholder.FindAllStringSubmatch(r.Key, -1) {
+	for _, m := range placeholder.FindAllStringSubmatch(pattern, -1) {
 		s.Columns = append(s.Columns, Column{cmp.Or(entry[m[1]], m[1]), m[2]})
 		delete(unused, m[1])
 	}
@@ -99,8 +111,11 @@ func (r *Rule) newSource(namespace string, entry map[string]string) (*Source, er
 	return s, nil
 }
 
-// AppendNames appends the keys of a row. It has the text of each of Columns, and nil for NULL.
+// AppendNames appends the keys or the tag of a row. It has the text of each of Columns, and nil for NULL.
 func (s *Source) AppendNames(names []string, row [][]byte) []string {
+	if s.Tag != "" {
+		return s.appendTag(names, row)
+	}
 	names = s.appendKey(names, row, "")
 	if slices.ContainsFunc(row[s.inTenant:], func(text []byte) bool { return bytes.Contains(text, []byte(keyformat.FieldSeparator)) }) {
 		names = s.appendKey(names, row, keyformat.FieldSeparator) // the mapping does not say whether the id is a struct
@@ -133,6 +148,29 @@ func (s *Source) appendKey(keys []string, row [][]byte, separators string) []str
 		return keys
 	}
 	return append(keys, string(key))
+}
+
+// endOfTenant stands between a tenant and its tag. No text of PostgreSQL contains it.
+const endOfTenant = "\x00"
+
+// appendTag also appends the spelling of a program without typed caches, if that differs.
+func (s *Source) appendTag(tags []string, row [][]byte) []string {
+	both := []byte(s.literals[0])
+	for i, text := range row {
+		if text == nil {
+			return tags
+		}
+		both = append(s.Columns[i].append(both, text), s.literals[i+1]...)
+	}
+	tenant, tag, _ := strings.Cut(string(both), endOfTenant)
+	if tag == "" {
+		return tags
+	}
+	typed, plain := s.namespace+keyformat.Tag(tag, tenant), s.namespace+tag
+	if tenant == "" && plain != typed && len(plain) <= protocol.MaxTag && protocol.PlainKey([]byte(plain)) {
+		tags = append(tags, plain)
+	}
+	return append(tags, typed)
 }
 
 // append appends the text of a column without escapes.
