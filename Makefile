@@ -107,7 +107,7 @@ lint: ## check format, vet and staticcheck
 	$(GO) mod tidy -diff
 
 cluster: build ## run three nodes on this machine and show who owns what, until ctrl-C; ARGS="--port 21211" takes other ports than 11211 to 11233
-	$(BIN)/leasectl cluster $(ARGS)
+	$(BIN)/leasectl cluster --dir leasecached.cluster $(ARGS)
 
 simulations: ## run the simulations with all their seeds; other targets try fewer
 	$(IN_MEMORY) $(GOTEST) -count=1 -timeout 20m -run TestSimulation ./shard/consensus ./shard/control ./lease

@@ -18,9 +18,8 @@
 //		return err
 //	}))
 //
-// Once the database has committed the update, no reader gets the old price. A write that bypasses the client, such as
-// an UPDATE in psql, becomes visible when the cached value expires: after ten minutes, unless cache.TTL sets another
-// time.
+// Once the database has committed the update, no reader gets the old price. Other writers need `leasectl follow`,
+// with which a program that only reads needs no fence.
 //
 // From this package, most programs need only [New], [Options] and the errors. [Client.Update] is for a write that
 // changes several keys, and [Announce] for keys that are known only inside the transaction. Package sqlfence describes

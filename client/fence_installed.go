@@ -86,6 +86,13 @@ var (
 	errFenceSlow = fmt.Errorf("%w: the database has not confirmed the fence yet", ErrUnavailable)
 )
 
+// noFenceError is an errNoFence that says only what to do.
+type noFenceError struct{ cause *warning.Cured }
+
+func (e *noFenceError) Error() string        { return "this cluster has no fence: " + e.cause.Cure }
+func (e *noFenceError) Unwrap() error        { return e.cause }
+func (e *noFenceError) Is(target error) bool { return target == errNoFence }
+
 // checkFence returns an error if the fence of a cluster is not installed, or if that is unknown. A read also gets
 // ErrMustNotFill, and spends at most half of the caller's time.
 func (c *Client) checkFence(ctx context.Context, info *ClusterInfo, read bool) error {
@@ -175,7 +182,9 @@ func (c *Client) confirmFence(ctx context.Context, checker FenceChecker, info *C
 	case ctx.Err() != nil && !isContextEnd(err):
 		err = fmt.Errorf("%w: %w", ctx.Err(), err) // some drivers have their own error for that
 	}
-	if old := c.installed.confirmed; old != "" {
+	if cured, ok := errors.AsType[*warning.Cured](err); ok {
+		err = &noFenceError{cured}
+	} else if old := c.installed.confirmed; old != "" {
 		err = fmt.Errorf("%w %s: run `leasectl fence install --retire %s`, with --postgres, --mysql or --sqlite: %w", errNoFence, info.ID, old, err)
 	} else {
 		err = fmt.Errorf("%w %s: run `leasectl fence install` with --postgres, --mysql or --sqlite (after a lost data directory: `leasectl fence install --retire OLD-CLUSTER-ID`): %w",

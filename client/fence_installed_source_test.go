@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -87,7 +88,8 @@ func TestHole_C15_OldWriterMeetsNewCache(t *testing.T) {
 	err = reader.Update(testCtx(t), []string{product(0)}, write, client.AllowWithoutCache(nil))
 	require.ErrorIs(t, err, client.ErrIntentUnavailable)
 	require.ErrorIs(t, err, sqlfence.ErrNotInstalled)
-	require.ErrorContains(t, err, "leasectl fence install --retire "+old.ID)
+	require.ErrorContains(t, err, "leasectl fence install --retire "+old.ID+" --")
+	require.Equal(t, 1, strings.Count(err.Error(), "leasectl"), err)
 
 	// This is what the command does.
 	_, err = s.db.Exec(fmt.Sprintf("UPDATE leasecache_fence SET token = %d WHERE cluster = '%s'", math.MaxInt64, old.ID))

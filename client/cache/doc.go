@@ -41,7 +41,7 @@
 // The cache shortens each time by up to a tenth, at random, so that values that were stored together do not expire
 // together. Times of a second or more count in whole seconds. Shortly before a value expires, one caller of Get loads
 // it again, while the others get the cached value, which is still correct. The time to live limits how long readers get
-// an old value after a write that bypasses the cache, such as an UPDATE in psql.
+// an old value after a write that neither Update nor `leasectl follow` covers.
 //
 // # Names
 //

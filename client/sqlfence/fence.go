@@ -3,7 +3,9 @@ package sqlfence
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
@@ -137,20 +139,44 @@ func (f *Fence) Install(ctx context.Context, cluster string, shards uint32) erro
 // Installed returns nil if the cluster may be used. It returns ErrNotInstalled if a shard has no row, and
 // client.ErrMustNotFill if the cluster is retired (client.ErrRetired), or if one that was installed before it is not.
 func (f *Fence) Installed(ctx context.Context, cluster string, shards uint32) error {
-	if err := f.d.installed(ctx, cluster, shards); err != nil {
+	err := f.d.installed(ctx, cluster, shards)
+	if errors.Is(err, ErrNotInstalled) {
+		order, _ := f.order(ctx) // the table may be missing
+		err = rules.WithCure(err, cluster, order, f.flag(ctx), f.o.Schema)
+	}
+	if err != nil {
 		return fmt.Errorf("sqlfence: installed: %w", err)
 	}
 	return nil
 }
 
-// LaterClusters returns the clusters that were installed after this one, and are not retired. Writes through them do not
-// invalidate its values, so a client warns of them.
-func (f *Fence) LaterClusters(ctx context.Context, cluster string) ([]string, error) {
-	var order [][]string
-	err := f.Read(ctx, func(tx Tx) (err error) {
+// flag returns the flag of leasectl for this database. A DSN is not known here, and might have a password.
+func (f *Fence) flag(ctx context.Context) string {
+	switch d := f.d.(type) {
+	case *mysql:
+		return "--mysql DSN"
+	case *sqlite:
+		var file string
+		if d.db.QueryRowContext(ctx, "SELECT file FROM pragma_database_list WHERE name = 'main'").Scan(&file) != nil || file == "" || strings.ContainsAny(file, "'`") {
+			return "--sqlite FILE"
+		}
+		return "--sqlite '" + file + "'"
+	}
+	return "--postgres DSN"
+}
+
+func (f *Fence) order(ctx context.Context) (order [][]string, err error) {
+	err = f.Read(ctx, func(tx Tx) (err error) {
 		order, err = f.d.order(ctx, tx)
 		return err
 	})
+	return order, err
+}
+
+// LaterClusters returns the clusters that were installed after this one, and are not retired. Writes through them do not
+// invalidate its values, so a client warns of them.
+func (f *Fence) LaterClusters(ctx context.Context, cluster string) ([]string, error) {
+	order, err := f.order(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("sqlfence: later clusters: %w", err)
 	}

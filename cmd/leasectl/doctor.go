@@ -71,11 +71,12 @@ The exit code is 0 if there are no findings, 1 if there are findings or the node
 
 // examination is the result of doctor, in the form of -o json.
 type examination struct {
-	Cluster  string        `json:"cluster"`
-	Nodes    int           `json:"nodes"`
-	Examined int           `json:"examined"`           // nodes with a report
-	Database string        `json:"database,omitempty"` // whose fence was checked
-	Findings []api.Finding `json:"findings"`
+	Cluster  string         `json:"cluster"`
+	Nodes    int            `json:"nodes"`
+	Examined int            `json:"examined"`           // nodes with a report
+	Database string         `json:"database,omitempty"` // whose fence was checked
+	Findings []api.Finding  `json:"findings"`
+	Followed []api.Followed `json:"followed,omitempty"`
 }
 
 // givenFlags returns the flags that the commands of findings must repeat. Environment variables apply to those commands anyway.
@@ -116,7 +117,7 @@ func examine(ctx context.Context, o *options, fence *database.Source, outside di
 		}
 	}
 	diagnosis.ExamineOutside(v, &outside)
-	e := &examination{Cluster: v.Cluster, Nodes: len(v.Nodes), Database: outside.Database, Findings: v.Findings}
+	e := &examination{Cluster: v.Cluster, Nodes: len(v.Nodes), Database: outside.Database, Findings: v.Findings, Followed: diagnosis.OldestProofs(v)}
 	for _, m := range v.Nodes {
 		if m.Report != nil {
 			e.Examined++
@@ -170,6 +171,9 @@ func (e *examination) text(w io.Writer) error {
 		}
 		s.Line(render.Bold, problemCount(e.Findings)+".")
 		s.Paragraph(render.Plain, "", fmt.Sprintf("Examined %d of %d nodes of cluster %s. %s", e.Examined, e.Nodes, e.Cluster, fence))
+		for _, f := range e.Followed {
+			s.Paragraph(render.Plain, "", "Followed: "+followedText(&f)+".")
+		}
 	}
 	return s.Print()
 }

@@ -116,13 +116,30 @@ many. A failure that repeats is logged once, and so is the recovery.` + fenceExp
 	return c
 }
 
+// liveNode returns the options for --server or, while that is down, for another member that it has named. Its crash is just
+// what puts shards in doubt.
+func (o *options) liveNode(ctx context.Context, known *[]string) *options {
+	if servers, _, err := o.adminPorts(ctx); err == nil {
+		*known = servers
+		return o
+	}
+	for _, server := range *known {
+		other := *o
+		if other.Server = server; server != o.Server && other.CheckAlive(ctx) == nil {
+			return &other
+		}
+	}
+	return o
+}
+
 // watchFence runs until ctx ends. It logs only the first of several equal failures.
 func (o *options) watchFence(ctx context.Context, src *database.Source, every time.Duration, log *slog.Logger) {
 	log.Info("watching for doubt", "server", o.Server, "every", every)
 	logged := ""
 	failed := 0
+	var known []string
 	for {
-		done, unreachable, err := o.fenceRound(ctx, src, nil)
+		done, unreachable, err := o.liveNode(ctx, &known).fenceRound(ctx, src, nil)
 		reportFenced(done, func(d fenced) {
 			log.Info("fenced", "shard", d.shard, "token", uint64(d.token))
 		}, func(n int) {

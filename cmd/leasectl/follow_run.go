@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
+
 	"github.com/spf13/cobra"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
@@ -18,7 +20,8 @@ import (
 
 func newFollowRun(o *options) *cobra.Command {
 	var f followed
-	var dry bool
+	var dry, fence bool
+	var schema string
 	cluster := &followedCluster{options: o}
 	c := f.command(&cobra.Command{
 		Use:   "run",
@@ -40,12 +43,31 @@ keys when it starts, unless another follower is up to date. TRUNCATE and ALTER T
 			follower.Log = follower.Log.With("dry_run", true)
 			follower.Trace, follower.Connect = d.print, func(context.Context, api.Mapping) (follow.Cache, error) { return d, nil }
 		}
-		return follower.Run(c.Context())
+		ctx, stop := context.WithCancel(c.Context())
+		var fencing sync.WaitGroup
+		defer fencing.Wait()
+		defer stop()
+		if fence {
+			src, err := database.Open(database.Options{Postgres: f.dsn, Schema: schema})
+			if err != nil {
+				return err
+			}
+			fencing.Go(func() {
+				defer src.Close()
+				o.watchFence(ctx, src, time.Second, follower.Log)
+			})
+		} else if schema != "" {
+			return fmt.Errorf("%w: --schema applies only to --fence: write SCHEMA.TABLE in the mapping", errUsage)
+		}
+		return follower.Run(ctx)
 	})
 	c.Flags().BoolVar(&dry, "dry-run", false, "print what each change would invalidate, and do not connect to the cache")
 	c.Flags().StringVar(&cluster.addr, "addr", "", addrUsage)
 	c.Flags().DurationVar(&cluster.bound, "bound", 10*time.Second, "the longest time for which a hit may lack a commit, even if the follower is dead")
 	c.Flags().BoolVar(&cluster.unbounded, "unbounded", false, "give up the bound, for a node without a data directory: while the follower is down, old values are served")
+	c.Flags().BoolVar(&fence, "fence", false, "also do the work of \"leasectl fence watch\"")
+	c.Flags().StringVar(&schema, "schema", "", "with --fence, the schema of leasecache_fence; default: where search_path finds it")
+	c.MarkFlagsMutuallyExclusive("fence", "dry-run")
 	c.MarkFlagsMutuallyExclusive("bound", "unbounded")
 	return c
 }

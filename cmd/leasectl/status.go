@@ -59,7 +59,7 @@ func statusText(w io.Writer, s *api.Status) error {
 		pairs = append(pairs, "disk tier", diskSummary(s.Disk))
 	}
 	for _, f := range s.Followed {
-		pairs = append(pairs, "followed", followedText(&f, s.Reads.Unproven))
+		pairs = append(pairs, "followed", fmt.Sprintf("%s; %d reads of this node had no proof", followedText(&f), s.Reads.Unproven))
 	}
 	return render.Facts(w, append(pairs,
 		"reads", fmt.Sprintf("%d hits%s, %d misses, %d stale, %d quarantined, %d in doubt", s.Reads.Hits, hitRate(s.Reads), s.Reads.Misses, s.Reads.Stale, s.Reads.Quarantined, s.Reads.InDoubt),
@@ -71,12 +71,12 @@ func statusText(w io.Writer, s *api.Status) error {
 	)...)
 }
 
-func followedText(f *api.Followed, unproven int64) string {
+func followedText(f *api.Followed) string {
 	text := "NO PROOF for " + render.Millis(f.ProofAgeMS) + ", so these keys are read from the database: check `leasectl follow run`"
 	if f.Proven {
 		text = fmt.Sprintf("the proof is %s old, bound %s, lag %s", render.Millis(f.ProofAgeMS), render.Millis(f.BoundMS), render.Millis(f.LagMS))
 	}
-	return fmt.Sprintf("%s (%s); %d reads of this node had no proof", render.Quote(strings.Join(f.Prefixes, ",")), text, unproven)
+	return fmt.Sprintf("%s (%s)", render.Quote(strings.Join(f.Prefixes, ",")), text)
 }
 
 // leaderText names the leader and the remaining time of this node's session; it is empty for a node without a cluster.

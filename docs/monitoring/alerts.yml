@@ -53,6 +53,25 @@ groups:
           summary: "The cache has served values that differ from the database"
           runbook: docs/runbook.md#leasecachestalereads
 
+      - alert: LeasecacheNoProof
+        expr: |
+          count by (job, mapping) (
+            leasecache_follow_proof_age_seconds > leasecache_follow_bound_seconds and on (job, instance) leasecache_ready == 1
+          )
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No follower is up to date, so the database gets all reads of the followed keys"
+          runbook: docs/runbook.md#leasecachenoproof
+
+      - alert: LeasecacheFollowerBehind
+        # Without "for", because half of the bound is only seconds.
+        expr: min by (job, mapping) (leasecache_follow_proof_age_seconds / (leasecache_follow_bound_seconds > 0)) > 0.5
+        labels: {severity: warning}
+        annotations:
+          summary: "The follower's newest proof is older than half of its bound"
+          runbook: docs/runbook.md#leasecachefollowerbehind
+
       - alert: LeasecacheNodeDown
         expr: |
           up{job=~".*leasecache.*"} == 0 or leasecache_ready == 0

@@ -102,6 +102,31 @@ tests:
               summary: "The cache has served values that differ from the database"
               runbook: docs/runbook.md#leasecachestalereads
 
+  - name: the follower falls behind, and then dies
+    interval: 1m
+    input_series:
+      - {series: 'leasecache_follow_proof_age_seconds{job="leasecache", instance="a", mapping="shop/"}', values: 0.3x4 6+60x5}
+      - {series: 'leasecache_follow_bound_seconds{job="leasecache", instance="a", mapping="shop/"}', values: 0 10x9}
+      - {series: 'leasecache_ready{job="leasecache", instance="a"}', values: 1x10}
+    alert_rule_test:
+      - {alertname: LeasecacheFollowerBehind, eval_time: 0m, exp_alerts: []}
+      - {alertname: LeasecacheFollowerBehind, eval_time: 4m, exp_alerts: []}
+      - alertname: LeasecacheFollowerBehind
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: leasecache, mapping: shop/}
+            exp_annotations:
+              summary: "The follower's newest proof is older than half of its bound"
+              runbook: docs/runbook.md#leasecachefollowerbehind
+      - {alertname: LeasecacheNoProof, eval_time: 6m, exp_alerts: []}
+      - alertname: LeasecacheNoProof
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: leasecache, mapping: shop/}
+            exp_annotations:
+              summary: "No follower is up to date, so the database gets all reads of the followed keys"
+              runbook: docs/runbook.md#leasecachenoproof
+
   - name: a restart is no alert
     interval: 1m
     input_series:

@@ -12,6 +12,8 @@ import (
 var (
 	//go:embed debian/leasecached.service
 	unit []byte
+	//go:embed debian/leasecache-follow.service
+	followerUnit []byte
 	//go:embed debian/leasecached.toml
 	configuration []byte
 	//go:embed debian/leasecache-deploy
@@ -31,9 +33,10 @@ const configurationPath = "etc/leasecache/leasecached.toml"
 // debian returns a package in the format of deb(5), with prefix in /usr.
 func (r release) debian(prefix tree, arch string) []byte {
 	data := tree{
-		"lib/systemd/system/leasecached.service": unit,
-		"usr/bin/leasecache-deploy":              deploy,
-		configurationPath:                        configuration,
+		"lib/systemd/system/leasecached.service":       unit,
+		"lib/systemd/system/leasecache-follow.service": followerUnit,
+		"usr/bin/leasecache-deploy":                    deploy,
+		configurationPath:                              configuration,
 	}
 	for name, content := range prefix.under("usr") {
 		data[strings.Replace(name, "zsh/site-functions", "zsh/vendor-completions", 1)] = content

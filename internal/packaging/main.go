@@ -74,6 +74,7 @@ func (r release) addPlatform(packages, shared tree, system, arch string) error {
 		packages[name+arch+".deb"] = r.debian(prefix, arch)
 		packages[name+"image_"+arch+".tar"] = r.image(programs, shared[documents+"/copyright"], arch)
 		prefix["lib/systemd/system/leasecached.service"] = bytes.ReplaceAll(unit, []byte("/usr/bin/leasecached"), []byte("/usr/local/bin/leasecached"))
+		prefix["lib/systemd/system/leasecache-follow.service"] = bytes.ReplaceAll(followerUnit, []byte("/usr/bin/"), []byte("/usr/local/bin/"))
 	}
 	name += system + "_" + arch
 	packages[name+".tar.gz"] = compress(prefix.under(name).tar(r.time))

@@ -127,3 +127,12 @@ func set[K comparable, V any](m *map[K]V, key K, value V) {
 	}
 	(*m)[key] = value
 }
+
+// Cured is an error of a fence that knows the exact command against it. The client shows only the cure.
+type Cured struct {
+	Err  error
+	Cure string
+}
+
+func (e *Cured) Error() string { return e.Err.Error() }
+func (e *Cured) Unwrap() error { return e.Err }

@@ -108,6 +108,10 @@ func (f *Fence) Install(ctx context.Context, cluster string, shards uint32) erro
 // Installed returns nil if the cluster may be used, as sqlfence.Fence.Installed does.
 func (f *Fence) Installed(ctx context.Context, cluster string, shards uint32) error {
 	err := f.Read(ctx, func(tx pgx.Tx) error { return f.schema.Installed(ctx, through(tx), cluster, shards) })
+	if errors.Is(err, rules.ErrNotInstalled) {
+		order, _ := f.order(ctx) // the table may be missing
+		err = rules.WithCure(err, cluster, order, "--postgres DSN", string(f.schema))
+	}
 	if err != nil {
 		return fmt.Errorf("sqlfence: installed: %w", err)
 	}
@@ -140,15 +144,19 @@ func (f *Fence) Instance(ctx context.Context) (id string, err error) {
 
 // LaterClusters returns the clusters that were installed after this one, as sqlfence.Fence.LaterClusters does.
 func (f *Fence) LaterClusters(ctx context.Context, cluster string) ([]string, error) {
-	var order [][]string
-	err := f.Read(ctx, func(tx pgx.Tx) (err error) {
-		order, err = f.schema.Order(ctx, through(tx))
-		return err
-	})
+	order, err := f.order(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("sqlfence: later clusters: %w", err)
 	}
 	return rules.Later(cluster, order)
+}
+
+func (f *Fence) order(ctx context.Context) (order [][]string, err error) {
+	err = f.Read(ctx, func(tx pgx.Tx) (err error) {
+		order, err = f.schema.Order(ctx, through(tx))
+		return err
+	})
+	return order, err
 }
 
 // InTx runs fn in a transaction that has checked the fence for the intents, and commits it. ctx must

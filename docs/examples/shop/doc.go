@@ -8,8 +8,6 @@
 //	s := shop.New(fence, c) // calls cache.New(…) for each kind of value
 //	err = s.Install(ctx, db) // at every start, or by a migration
 //
-// Values expire after ten minutes, so the shop notices even an UPDATE in psql by then.
-//
 // Read schema.sql, then
 //
 //   - shop.go: the three caches,

@@ -38,3 +38,14 @@ nodeSelector: {}
 tolerations: []
 # If empty, pods prefer different machines.
 affinity: {}
+
+# Followers of PostgreSQL run if there is a mapping: --set-file follower.mapping=shop.toml
+follower:
+  mapping: ""
+  # The primary, without a password.
+  postgres: ""
+  # The secret with the variables PGPASSWORD and LEASECTL_TOKEN. Defaults to RELEASE-follower.
+  secret: ""
+  replicas: 2
+  # More flags of leasectl follow run, such as --fence or --bound=30s
+  extraArgs: []

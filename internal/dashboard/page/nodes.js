@@ -22,9 +22,22 @@ const columns = [
   { label: "Version", cell: (n) => n.version },
 ];
 
+// These show the worst of a node's mappings.
+const worst = ({ status: { followed = [] } }, field) => Math.max(1, ...followed.map((f) => f[field]));
+const unproven = (r) => r.status.followed?.some((f) => !f.proven);
+const followerColumns = [
+  reported(
+    "Proof age",
+    (r) => (unproven(r) ? state("critical", `none for ${duration(worst(r, "proof_age_ms"))}`) : micros(1000 * worst(r, "proof_age_ms"))),
+    "Followed keys are served while the follower's newest proof is within its bound",
+  ),
+  reported("Lag", (r) => (unproven(r) ? "–" : micros(1000 * worst(r, "lag_ms"))), "How far the follower is behind the database"),
+];
+
 export function showNodes({ nodes, findings }) {
   const rows = nodes.map((n) => ({ ...n, finding: findings.find((f) => f.nodes?.includes(n.id)) }));
-  show(byId("nodes"), table(columns, rows, (n) => ({ class: toneOf(n), "data-node": n.id })));
+  const shown = nodes.some((n) => n.report?.status.followed) ? columns.toSpliced(-2, 0, ...followerColumns) : columns;
+  show(byId("nodes"), table(shown, rows, (n) => ({ class: toneOf(n), "data-node": n.id })));
 }
 
 export function showShards({ nodes, shards, unowned }) {

@@ -26,8 +26,7 @@ var (
 // TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy: a write that bypasses the client invalidates nothing, and Options.TTL is no
 // limit by default. So a program that was copied from an example would serve the old value for ever.
 //
-// A typed cache has a time to live by default, as TestWriteByAnotherProgram of the guide's program shows. A file with
-// such examples gives the reason once.
+// A typed cache has a time to live by default, as TestWriteByAnotherProgram of the guide's program shows.
 func TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy(t *testing.T) {
 	found := make(map[*regexp.Regexp]int)
 	const root = "../../.."
@@ -52,9 +51,6 @@ func TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy(t *testing.T) {
 		for _, example := range form.FindAllString(string(text), -1) {
 			switch {
 			case makesTyped.MatchString(example):
-				if !givesReason.Match(text) {
-					t.Errorf("%s does not say why values have a time to live:\n%s", path, example)
-				}
 			case !makesClient.MatchString(example), form == goBlock && !readsBytes.Match(text): // other pages lead to typed caches
 				continue
 			case !setsTTL.MatchString(example) || !givesReason.MatchString(example):

@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"database/sql"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -42,7 +43,7 @@ import (
 // the tests in testdata with it. Without -short, the guide's code also runs on PostgreSQL.
 func TestProgramsOfTheGuide(t *testing.T) {
 	process.NeedsTime(t)
-	blocks := codeBlocks(t, "guide.md", "go")
+	blocks := codeBlocks(t, "guide.md", "go")[1:] // without the easy start
 	require.Greater(t, len(blocks), 2, "the program, its extensions, and its test")
 	last := len(blocks) - 1
 	program := replaceOnce(t, strings.Join(blocks[:last], "\n"), "import (\n", guideImports)
@@ -71,6 +72,43 @@ func TestProgramsOfTheGuide(t *testing.T) {
 	require.NoError(t, err, "%s", out)
 }
 
+func TestMain(m *testing.M) { os.Exit(process.Main(m)) }
+
+func TestEasyStartOfTheGuide(t *testing.T) {
+	dsn := startPostgres(t, "wal_level=logical")
+	if dsn == "" {
+		t.SkipNow()
+	}
+	db, err := sql.Open("pgx", dsn)
+	require.NoError(t, err)
+	defer db.Close()
+	_, err = db.Exec(codeBlocks(t, "guide.md", "sql")[0])
+	require.NoError(t, err)
+	node, leasectl, dir := process.Start(t, process.Options{}), process.Binary(t, "leasectl"), t.TempDir()
+	t.Setenv("DATABASE_URL", dsn)
+	t.Setenv("LEASECTL_SERVER", node.Admin)
+	mapping, program := filepath.Join(dir, "shop.toml"), filepath.Join(dir, "main")
+	require.NoError(t, os.WriteFile(mapping, []byte(codeBlocks(t, "guide.md", "toml")[0]), 0o600))
+	require.NoError(t, os.WriteFile(program+".go", []byte(replaceOnce(t, codeBlocks(t, "guide.md", "go")[0], "127.0.0.1:11211", node.Listen)), 0o600))
+	run := func(name string, args ...string) string {
+		out, err := exec.Command(name, args...).CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		return string(out)
+	}
+	run("go", "build", "-o", program, program+".go")
+	run(leasectl, "follow", "install", mapping, "--postgres", dsn)
+	follower := exec.CommandContext(t.Context(), leasectl, "follow", "run", mapping, "--postgres", dsn)
+	require.NoError(t, follower.Start())
+	t.Cleanup(func() { _ = follower.Wait() }) // it was killed
+	for _, cents := range []string{"120", "130"} {
+		run(leasectl, "follow", "wait")
+		require.Equal(t, "from the database: "+cents+" <nil>\n", run(program))
+		require.Equal(t, cents+" <nil>\n", run(program))
+		_, err = db.Exec("UPDATE price SET cents = 130")
+		require.NoError(t, err)
+	}
+}
+
 // codeAfterMigration returns a file with the Leasecache code of each library. The functions all have the same name, so each
 // becomes a method of a type that is named after its library.
 func codeAfterMigration(t *testing.T) string {
@@ -85,11 +123,11 @@ func codeAfterMigration(t *testing.T) string {
 }
 
 // startPostgres returns the address of an empty database, or "" if the tests run without PostgreSQL.
-func startPostgres(t *testing.T) string {
+func startPostgres(t *testing.T, settings ...string) string {
 	if !database.Postgres.Wanted(t) {
 		return ""
 	}
-	server, err := database.Postgres.Start()
+	server, err := database.Postgres.Start(settings...)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Stop()) })
 	return server.DSN("postgres")

@@ -17,7 +17,7 @@ func TestBinaryAndSystemd(t *testing.T) {
 	m.run(page("Try it"))
 	checkManuals(t, m)
 	m.run("cd /usr/local/share/doc/leasecache; grep -F '](operate/tls.md)' SECURITY.md; grep -rF '](../SECURITY.md)' operate")
-	checkUnit(t, m)
+	checkUnit(t, m, page)
 	m.run(page("Remove"))
 	require.Empty(t, m.run("find /usr/local -name '*leasec*'"))
 }
@@ -37,9 +37,8 @@ func checkManuals(t *testing.T, m *machine) {
 	}
 }
 
-func checkUnit(t *testing.T, m *machine) {
-	page := openPage(t, "install/systemd.md")
-	m.run(page("Install"))
+func checkUnit(t *testing.T, m *machine, page func(string) string) {
+	m.run(page("Run it as a service"))
 	pid := m.service("MainPID")
 	require.Regexp(t, `(?s)Uid:\t[1-9].*CapBnd:\t0+\n.*NoNewPrivs:\t1`, m.run("cat /proc/"+pid+"/status"))
 	require.Regexp(t, `^ro,`, m.run("sudo findmnt --task "+pid+" --noheadings --output VFS-OPTIONS /"))

@@ -16,10 +16,10 @@ func TestThreeNodes(t *testing.T) {
 	t.Parallel()
 	machines := boot(t, []string{"desk", "cache1", "cache2", "cache3", "cache4"})
 	desk, nodes, spare := machines[0], machines[1:4], machines[4]
-	page := openPage(t, "install/three-nodes.md")
+	page := openPage(t, "install/debian.md", "Install", "A node for this machine", "Certificates", "On each machine", "The first user", "Remove", "Purge")
 
 	// The shell counts, so each part of a pipeline, a list or a loop is a command.
-	shop := desk.addUser("set -T; trap 'echo >>~/count' DEBUG\n" + page("The commands"))
+	shop := desk.addUser("set -T; trap 'echo >>~/count' DEBUG\n" + page("Three nodes in nine commands"))
 	commands, err := strconv.Atoi(desk.run("wc -l <count"))
 	require.NoError(t, err)
 	t.Logf("%d commands", commands)
@@ -60,8 +60,10 @@ func TestThreeNodes(t *testing.T) {
 	require.Contains(t, nodes[0].run("cat /etc/leasecache/leasecached.toml"), "512MiB")
 	require.Equal(t, process, nodes[0].service("InvocationID"))
 
+	desk.run(desk.prepareFollower(asAdmin, "With systemd") + asAdmin + "leasectl follow wait")
+
 	desk.makeNewer()
-	desk.run(upgrade(t, "Debian"))
+	desk.run(upgrade(t, "Debian") + asAdmin + "leasectl follow wait")
 	require.NotEqual(t, process, nodes[0].service("InvocationID"))
 	require.Equal(t, before.Cluster, desk.awaitCluster("cache1").Cluster)
 	for _, m := range nodes {
@@ -79,13 +81,13 @@ func TestThreeNodes(t *testing.T) {
 func TestDebian(t *testing.T) {
 	t.Parallel()
 	machines := boot(t, []string{"cache1", "cache2", "cache3"})
-	m, page := machines[0], openPage(t, "install/debian.md")
+	m, page := machines[0], openPage(t, "install/debian.md", "Three nodes in nine commands", "Open the dashboard", "Renew the certificates", "Add a node")
 
 	m.run(page("Install"))
 	require.Empty(t, m.run("sudo dpkg --verify leasecache"))
 	require.Equal(t, "inactive", m.service("ActiveState"))
 	require.Equal(t, "disabled", m.service("UnitFileState"))
-	require.Empty(t, m.run("systemd-analyze verify leasecached.service 2>&1"))
+	require.Empty(t, m.run("systemd-analyze verify leasecached.service leasecache-follow.service 2>&1"))
 	t.Log(m.run("systemd-analyze security --threshold=15 leasecached >report; tail -1 report"))
 
 	m.write("/etc/leasecache/leasecached.toml", "audit-log = '/var/log/leasecache/audit'\nunix-socket = '/run/leasecached/socket'\n")

@@ -61,6 +61,8 @@ func TestKubernetes(t *testing.T) {
 		shop.reads(machines[i], n.ID+"."+domain)
 	}
 
+	checkFollowerPod(m)
+
 	old := secret.Data["tls.crt"]
 	m.run(page("Renew the certificates"))
 	m.get("secret/"+pod.Volumes[0].Secret.SecretName, &secret)

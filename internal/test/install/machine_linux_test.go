@@ -91,7 +91,7 @@ func (m *machine) start(command []string) {
 	go func() { _ = cmd.Wait(); close(ended) }()
 	t.Cleanup(func() {
 		if t.Failed() && m.init != "" {
-			journal, _ := m.try("sudo journalctl -q -n 15 -o cat -t leasecached -t leasecache -t kube-apiserver -t prometheus")
+			journal, _ := m.try("sudo journalctl -q -n 15 -o cat -t leasecached -t leasectl -t leasecache -t kube-apiserver -t prometheus")
 			t.Logf("journal of %s:\n%s", m.name, journal)
 		}
 		_ = cmd.Process.Kill()

@@ -31,6 +31,7 @@ var checks = []struct {
 	{"memory", eachReport(memory)},
 	{"disk-tier", eachReport(diskTier)},
 	{"evictions", evictions},
+	{"follower", follower},
 	{"intents", intents},
 	{"fence", doubts},
 	{"stampede", stampede},

@@ -175,6 +175,11 @@ var faults = []struct {
 	{"versions", "different versions", func(c *cluster) { c.Nodes[n2].Version = "3" }},
 	{"versions", "older release runs on n2", func(c *cluster) { c.Nodes[n2].Report, c.Nodes[n2].Older = nil, true }},
 	{"drained", "drain --undo n2", func(c *cluster) { c.Nodes[n2].Draining, c.Nodes[n2].Shards = true, 0 }},
+	{"follower", "follow run", func(c *cluster) {
+		c.of(n1).Status.Followed = []api.Followed{{Proven: true, ProofAgeMS: 300, BoundMS: 10_000}}
+		c.of(n2).Status.Followed = []api.Followed{{Proven: true, ProofAgeMS: 6000, BoundMS: 10_000}}
+	}},
+	{"follower", "follow run", func(c *cluster) { c.of(n1).Status.Followed = []api.Followed{{ProofAgeMS: 60_000}} }},
 	{"item-size", "--max-item-size", func(c *cluster) { c.of(n1).Status.MaxItemBytes, c.of(n2).Status.MaxItemBytes = 1<<20, 4<<20 }},
 	{"fence", "fence run --all", func(c *cluster) { c.of(n2).DoubtMS = 45_000 }},
 	{"intents", "on k for 15 s", func(c *cluster) {

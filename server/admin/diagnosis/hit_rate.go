@@ -80,6 +80,9 @@ func causeOfMisses(o *api.Overview, began int) api.Finding {
 		return api.Finding{Problem: problem, Detail: fmt.Sprintf(detail, args...), Cure: cure, Command: command}
 	}
 	switch {
+	case a.Bypasses >= a.Misses/2 && found(o, "follower"):
+		return cause("followed keys have no proof", "Start the follower.", runFollower,
+			"%.0f of them are not allowed to fill the cache.", a.Bypasses)
 	case a.Bypasses >= a.Misses/2 && o.Pending.DoubtedKeys+o.Pending.DoubtedShards > 0:
 		return cause("keys are in doubt", "Fence the database.", fenceAll,
 			"%.0f of them are not allowed to fill the cache.", a.Bypasses)

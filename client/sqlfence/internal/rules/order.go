@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
 // A cluster may fill values only when all clusters that were installed before it are retired:
@@ -81,6 +82,19 @@ func others(cluster string, live map[string]int, match func(place int) bool) (li
 	}
 	slices.Sort(list)
 	return list
+}
+
+// WithCure adds the command that installs a cluster to an ErrNotInstalled. database is its flag; order is empty without a table.
+func WithCure(err error, cluster string, order [][]string, database, schema string) error {
+	if schema != "" {
+		database += " --schema " + schema
+	}
+	cure := "run `leasectl fence install " + database + "`"
+	live, _ := places(order) // then the installation itself names the others
+	if earlier := others(cluster, live, func(int) bool { return true }); len(earlier) > 0 {
+		cure = "if the earlier cluster is gone for good, run `leasectl fence install --retire " + strings.Join(earlier, ",") + " " + database + "`"
+	}
+	return &warning.Cured{Err: err, Cure: cure}
 }
 
 // Later returns the clusters that were installed after one, and are not retired.

@@ -165,7 +165,7 @@ The shop of docs/examples/shop: 16 customers, 4 cashiers, 8 readers, 5s
   pieces missing                0  from the stock, the same way
   errors                        0
 
-Plain`)
+`)
 
 	r.Shop.Kept, r.Shop.Older = false, 3
 	r.conclude()

@@ -15,6 +15,8 @@ func (r *Report) WriteText(w io.Writer, color bool) error {
 	fmt.Fprintf(&b, "%s products in %s\n", thousands(int64(r.Products)), r.Database)
 	fmt.Fprintf(&b, "%d readers, %d writers, %s for each mode, cold start included, seed %d, %s\n\n",
 		r.Readers, r.Writers, time.Duration(r.DurationMS)*time.Millisecond, r.Seed, r.Popularity)
+	r.summary(&b, p)
+	b.WriteString("\nIn detail. Leasecache is \"intents\". \"leases\" only invalidates after the commit, so it\npromises nothing until that is acknowledged.\n\n")
 	r.table(&b, p)
 	b.WriteByte('\n')
 	r.charts(&b, p)
@@ -37,6 +39,8 @@ func (r *Report) WriteText(w io.Writer, color bool) error {
 	if !r.Kept {
 		c = red
 	}
+	b.WriteByte('\n')
+	r.summary(&b, p) // again, because a terminal shows only the end
 	fmt.Fprintf(&b, "\n%s\n", p.paint(cell{wrap(r.Verdict, 98, 0), c}))
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -65,6 +69,20 @@ func (p painter) paint(c cell) string {
 // right returns the painted cell, aligned to the right.
 func (p painter) right(c cell, width int) string {
 	return strings.Repeat(" ", max(width-len([]rune(c.text)), 0)) + p.paint(c)
+}
+
+// summary is the table of the README.
+func (r *Report) summary(b *strings.Builder, p painter) {
+	names := map[Mode]string{Plain: "ordinary cache-aside", Intents: "Leasecache"}
+	for i, row := range []string{"", "reads", "stale reads"} {
+		fmt.Fprintf(b, "%-12s", row)
+		for _, m := range r.Modes {
+			if name, ok := names[m.Mode]; ok {
+				b.WriteString(p.right([]cell{{name, bold}, {text: thousands(m.Reads)}, count(m.AfterCommit.Reads, m.Promise.AfterCommit)}[i], 22))
+			}
+		}
+		b.WriteByte('\n')
+	}
 }
 
 // table has a column for each mode.
@@ -107,6 +125,8 @@ func (r *Report) table(b *strings.Builder, p painter) {
 			switch {
 			case !m.Promise.any():
 				return cell{text: "none"}
+			case m.Promise.Kept && !m.Promise.AfterCommit:
+				return cell{"kept (after ack)", green}
 			case m.Promise.Kept:
 				return cell{"kept", green}
 			default:
