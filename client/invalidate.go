@@ -91,7 +91,7 @@ func (c *Client) FlushPrefix(ctx context.Context, prefix string) error {
 	req := &protocol.Request{Verb: protocol.VerbLP, Key: []byte(prefix)}
 	err := c.retry(ctx, []*protocol.Request{req}, func(on *conn, _ int, rep *reply) error {
 		if rep.code == protocol.CodeError {
-			return c.doOnNewerNode(ctx, req)
+			return c.doOnNewerNode(ctx, on, req)
 		}
 		return ackError(on, 0, rep)
 	})[0]
@@ -104,10 +104,16 @@ func (c *Client) FlushPrefix(ctx context.Context, prefix string) error {
 }
 
 // doOnNewerNode sends a request to one node after the other, until one knows it.
-func (c *Client) doOnNewerNode(ctx context.Context, req *protocol.Request) error {
+func (c *Client) doOnNewerNode(ctx context.Context, older *conn, req *protocol.Request) error {
 	var last error = &RequestError{Message: "no node knows the command " + req.Verb.String() + ": upgrade them"}
-	if _, err := c.Cluster(ctx); err != nil { // a new client may not have the map yet
-		return err
+	if c.o.MapEvery > 0 { // a new client may not have the map yet
+		info, m, err := c.askMap(ctx, older)
+		if err == nil {
+			err = c.adopt(info, m)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	for _, n := range c.table.Load().nodes {
 		var rep reply
