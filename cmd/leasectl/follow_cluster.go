@@ -12,6 +12,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
+	"github.com/leasecache/leasecache/internal/certs"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -41,6 +42,9 @@ func (f *followedCluster) node() *options {
 
 func (f *followedCluster) connect(ctx context.Context, m api.Mapping) (follow.Cache, error) {
 	node := f.node()
+	if _, err := f.options.ClientOptions(f.options.Server); err != nil { // the files for TLS and the token
+		return nil, follow.Refusal{Err: err}
+	}
 	f.request = api.ProofRequest{Cluster: f.request.Cluster, Namespace: m.Namespace, Rules: m.Rules, Database: m.Database}
 	cluster, listen, err := f.greet(ctx)
 	if err != nil {
@@ -108,6 +112,7 @@ func refusedByNode(err error) error {
 	final := []error{adminclient.ErrTooOld, client.ErrOtherCluster, client.ErrLogin, client.ErrTLS}
 	status, replied := errors.AsType[*adminclient.StatusError](err)
 	if replied && status.Status < http.StatusInternalServerError || errors.As(err, new(*tls.CertificateVerificationError)) ||
+		certs.IsRejection(err) || certs.IsPlaintext(err) ||
 		errors.As(err, new(*client.RequestError)) || slices.ContainsFunc(final, func(e error) bool { return errors.Is(err, e) }) {
 		return follow.Refusal{Err: err}
 	}

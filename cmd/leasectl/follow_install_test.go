@@ -20,7 +20,7 @@ func TestFollowInstallAndUninstall(t *testing.T) {
 		ALTER TABLE "A b"."It's $$" REPLICA IDENTITY USING INDEX "It's $$_id_key"`)
 	require.Contains(t, w.follow(0, "install", "--print"), "CREATE PUBLICATION")
 	require.Equal(t, "0{}", w.installed())
-	w.follow(0, "install")
+	require.Contains(t, w.follow(0, "install"), "max_slot_wal_keep_size")
 	require.Equal(t, "1{product}", w.installed())
 	require.Contains(t, w.follow(0, "install", "--print"), "no change")
 
@@ -44,10 +44,10 @@ func TestFollowRefusals(t *testing.T) {
 	w.exec(`CREATE TABLE heap (id int); CREATE UNLOGGED TABLE fast (id int PRIMARY KEY); CREATE VIEW branded AS SELECT * FROM brand;
 		CREATE TABLE flag (id bool PRIMARY KEY); CREATE TABLE late (id int PRIMARY KEY DEFERRABLE);
 		CREATE ROLE shop LOGIN; ALTER TABLE product OWNER TO shop`)
-	refused := func(verb, cure string) {
+	refused := func(verb, cure string, flags ...string) {
 		t.Helper()
 		before := w.installed()
-		out := w.follow(1, verb)
+		out := w.follow(1, verb, flags...)
 		require.Contains(t, out, cure)
 		require.Equal(t, 1, strings.Count(out, "\n"), out)
 		require.Equal(t, before, w.installed())
@@ -77,6 +77,10 @@ func TestFollowRefusals(t *testing.T) {
 	w.exec("GRANT CREATE ON DATABASE postgres TO shop")
 	w.follow(0, "install")
 	refused("run", `ALTER ROLE "shop" REPLICATION`)
+	w.dsn = own
+	refused("run", "--token-file", "--token-file=absent")
+	refused("run", "cannot use TLS", "--tls-ca=absent")
+	refused("run", "has no TLS", "--postgres=postgres://postgres@"+w.server.Addr()+"?sslmode=require")
 
 	others := map[string]string{
 		own + "&user=nobody":                                       "rejects the login",

@@ -169,7 +169,7 @@ func TestSchedule_L9_WaitNeedsALaterProof(t *testing.T) {
 
 // 1 A new mapping adds a table. 2 A follower with the old one, or with the DSN of staging, proves on.
 func TestSchedule_L12_OtherFollowersAreRefused(t *testing.T) {
-	w := newFollowedWorld(t)
+	w := newFollowedWorld(t, "max_slot_wal_keep_size=1GB")
 	old := w.start()
 	w.mapping = strings.Replace(followMapping, "list:", "category:", 1)
 	require.Contains(t, w.follow(1, "run"), "another mapping")

@@ -141,7 +141,7 @@ func TestFollowerReconnects(t *testing.T) {
 }
 
 func TestFollowerDryRun(t *testing.T) {
-	w := newFollowedWorld(t)
+	w := newFollowedWorld(t, "max_slot_wal_keep_size=1GB")
 	w.mapping += `[[rule]]
 		key = "raw:{category:raw}"
 		from = [{ table = "public.product" }]`

@@ -37,6 +37,19 @@ func TestFollowerFlushesOnlyTheKeysConcerned(t *testing.T) {
 	w.ctl(1, "get", "shop/session:5")
 }
 
+func TestFollowerKeepsValuesIfAReconnectionFails(t *testing.T) {
+	w := newFollowedWorld(t)
+	w.follow(0, "install")
+	w.exec("CREATE ROLE follower LOGIN REPLICATION")
+	w.dsn += "&user=follower"
+	f := w.spawn().says(1, "msg=following")
+	w.exec("ALTER ROLE follower NOLOGIN")
+	f.says(1, "level=WARN")
+	w.exec("ALTER ROLE follower LOGIN")
+	w.ctl(0, "follow", "wait")
+	require.Equal(t, 1, strings.Count(f.String(), "flushed"))
+}
+
 // 1 An empty page is cached as missing, without a tag. 2 An INSERT bumps its tag. 3 The entry stays.
 func TestSchedule_L16_PagesByTag(t *testing.T) {
 	w := newFollowedWorld(t)

@@ -45,7 +45,7 @@ type relation struct {
 	Identity     string            // relreplident
 	Index        string            // of the identity; empty is none
 	Indexed      []string          // its columns
-	Types        map[string]string // of the columns that the mapping names
+	Types        map[string]string // of the columns that the mapping names; not for partitions
 	Version      string            // changes with DDL and TRUNCATE, but not with VACUUM and ANALYZE
 }
 
@@ -65,18 +65,21 @@ FROM pg_publication p, LATERAL (
 	FROM pg_publication_rel r WHERE prpubid = p.oid) members
 WHERE pubname = $1`
 
-	// $1 is the schema or empty, $2 the table, $3 the published oids, $4 the mapping's columns.
+	// $1 is the schema or empty, $2 the table, $3 the published oids, $4 the mapping's columns. OFFSET 0 makes the planner
+	// look up single rows; for a join it would read the whole catalog, for each table in each heartbeat.
 	relationsQuery = `
 WITH RECURSIVE tree AS (
-	(SELECT c.oid, 0 AS depth, c.oid = ANY($3) AS published, '' AS link
+	(SELECT c.oid, 0 AS depth, c.oid = ANY($3) AS published, '' AS link, relhassubclass AS parent
 	FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 	WHERE relname IN ($2::name, lower($2)::name)
 		AND (nspname IN ($1::name, lower($1)::name) OR $1 = '' AND (pg_table_is_visible(c.oid) OR c.oid = ANY($3)))
 	ORDER BY relname = $2 DESC, nspname = $1 DESC, pg_table_is_visible(c.oid) DESC, c.oid LIMIT 1)
 	UNION ALL
-	SELECT c.oid, depth + 1, c.oid = ANY($3) OR published AND relispartition, i.xmin::text
-	FROM tree JOIN pg_inherits i ON inhparent = tree.oid JOIN pg_class c ON c.oid = inhrelid)
-SELECT c.oid, nspname, c.relname, c.relkind::text, c.relpersistence = 'p', c.relispartition, coalesce(published, false),
+	SELECT c.oid, depth + 1, c.oid = ANY($3) OR published AND relispartition, i.xmin::text, relhassubclass
+	FROM tree, LATERAL (SELECT xmin, * FROM pg_inherits WHERE parent AND inhparent = tree.oid OFFSET 0) i,
+		LATERAL (SELECT * FROM pg_class WHERE oid = inhrelid OFFSET 0) c)
+SELECT c.oid, (SELECT nspname FROM pg_namespace WHERE oid = relnamespace), c.relname,
+	c.relkind::text, c.relpersistence = 'p', c.relispartition, coalesce(published, false),
 	c.relreplident::text, coalesce((SELECT relname FROM pg_class WHERE oid = indexrelid), ''),
 	ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY((indkey::int2[])[:indnkeyatts - 1])),
 	(SELECT json_object_agg(attname, CASE
@@ -84,15 +87,15 @@ SELECT c.oid, nspname, c.relname, c.relkind::text, c.relpersistence = 'p', c.rel
 			WHEN NOT (SELECT collisdeterministic FROM pg_collation WHERE oid = attcollation) THEN 'text with a nondeterministic collation'
 			ELSE (SELECT CASE typtype WHEN 'e' THEN 'text' WHEN 'd' THEN format_type(typbasetype, NULL) ELSE format_type(oid, NULL) END
 				FROM pg_type WHERE oid = atttypid) END)
-		FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND attname = ANY($4)),
+		FROM pg_attribute WHERE depth = 0 AND attrelid = c.oid AND attnum > 0 AND attname = ANY($4)),
 	concat_ws(' ', c.oid, c.xmin, c.relfilenode, link, (
 		SELECT string_agg(concat(a.xmin, ARRAY(
 			SELECT e.xmin FROM pg_type t JOIN pg_enum e ON enumtypid IN (t.oid, typelem, typbasetype)
 			WHERE atttypid >= 16384 AND t.oid = atttypid ORDER BY e.oid)), ' ' ORDER BY attnum)
 		FROM pg_attribute a WHERE depth = 0 AND attrelid = c.oid AND attnum > 0))
-FROM tree JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = relnamespace
-	LEFT JOIN pg_index ON indrelid = c.oid AND indisvalid AND indimmediate
-		AND (c.relreplident = 'd' AND indisprimary OR c.relreplident = 'i' AND indisreplident)
+FROM tree, LATERAL (SELECT xmin, * FROM pg_class WHERE oid = tree.oid OFFSET 0) c
+	LEFT JOIN LATERAL (SELECT * FROM pg_index WHERE indrelid = c.oid AND indisvalid AND indimmediate
+		AND (c.relreplident = 'd' AND indisprimary OR c.relreplident = 'i' AND indisreplident) OFFSET 0) i ON true
 ORDER BY depth, c.oid`
 )
 

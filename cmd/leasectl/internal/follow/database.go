@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -91,9 +92,14 @@ func (d *Database) config() *pgx.ConnConfig {
 // connect opens an ordinary connection to the primary.
 func (d *Database) connect(ctx context.Context) (*pgx.Conn, error) {
 	conn, err := pgx.ConnectConfig(ctx, d.config())
-	if hasCode(err, "28", "3D", "42") {
+	switch {
+	case hasCode(err, "22", "28", "3D", "42"):
 		return nil, refuse("the database rejects the login: check --postgres (%w)", err)
-	} else if err != nil {
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return nil, refuse("cannot trust the database: check the host and sslrootcert in --postgres (%w)", err)
+	case err != nil && len(d.Config.Fallbacks) == 0 && strings.Contains(err.Error(), "server refused TLS"): // the driver has no type for it
+		return nil, refuse("the database has no TLS: check sslmode in --postgres (%w)", err)
+	case err != nil:
 		return nil, fmt.Errorf("the database cannot be reached: check --postgres, and that it is running (%w)", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
@@ -150,6 +156,8 @@ var standbyName = regexp.MustCompile(`"[^"]*"|[^\s,()]+`)
 
 // checkSettings returns an error if the server cannot be followed, or if commits would wait for the follower (L7).
 func checkSettings(ctx context.Context, conn *pgx.Conn) error {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
 	var level, standbys, own string
 	const query = "SELECT current_setting('wal_level'), current_setting('synchronous_standby_names'), current_setting('application_name')"
 	if err := conn.QueryRow(ctx, query).Scan(&level, &standbys, &own); err != nil {

@@ -100,21 +100,28 @@ func (h *heart) reconnect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	// The server streams only what is on its disk. No standby needs a heartbeat.
+	if _, err := conn.Exec(ctx, "SET synchronous_commit = local; SET plan_cache_mode = force_generic_plan"); err != nil {
+		hangUp(conn.PgConn())
+		return err
+	}
 	if h.conn != nil {
 		hangUp(h.conn.PgConn())
 	}
 	h.conn, h.connected = conn, began
-	// The server streams only what is on its disk. No standby needs a heartbeat.
-	_, err = conn.Exec(ctx, "SET synchronous_commit = local; SET plan_cache_mode = force_generic_plan")
-	return err
+	return nil
 }
 
 // awaitOlderTransactions comes between the slot and the flush (L5):
 //
 //	1 W's commit precedes the slot, and is not visible. 2 The flush. 3 R fills v0. 4 The commit becomes visible, and is never streamed.
 func (h *heart) awaitOlderTransactions(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
 	var own int64 // a snapshot alone does not list the running transactions above its xmax
-	if err := h.conn.QueryRow(ctx, "SELECT pg_current_xact_id()::text::bigint").Scan(&own); err != nil {
+	if err := h.conn.QueryRow(limited, "SELECT pg_current_xact_id()::text::bigint").Scan(&own); err != nil {
 		return err
 	}
 	var wrong error
@@ -135,8 +142,9 @@ func (h *heart) beat(ctx context.Context) error {
 	defer cancel()
 	nodes, err := h.prove(ctx)
 	if err == nil && time.Since(h.connected) > h.Bound/10 {
-		// If the server has no connection to spare, invalidations go on, and the proofs get shorter.
-		if err = h.reconnect(ctx); hasCode(err, codeTooManyConnections) {
+		// A failure is not worth a flush while a proof lasts, or while the server has no connection to spare. Invalidations go
+		// on, and the proofs get shorter.
+		if err = h.reconnect(ctx); err != nil && ctx.Err() == nil && (time.Since(h.connected) < h.Bound || hasCode(err, codeTooManyConnections)) {
 			h.warn("cannot renew the connection to the database", err)
 			err = nil
 		}

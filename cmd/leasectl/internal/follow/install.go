@@ -108,7 +108,20 @@ func (d *Database) install(ctx context.Context, p *Plan) error {
 		text, _ := json.Marshal(former) // only strings
 		p.add("COMMENT ON PUBLICATION %s IS $$%s$$", name, strings.ReplaceAll(string(text), "$", `\u0024`))
 	}
+	if err := p.noteUnlimitedLog(ctx); err != nil {
+		return err
+	}
 	return d.checkQueries(ctx, p.conn, c)
+}
+
+// noteUnlimitedLog warns of what no follower can prevent: every slot keeps the log since the oldest open write transaction.
+func (p *Plan) noteUnlimitedLog(ctx context.Context) error {
+	var limit string
+	err := p.conn.QueryRow(ctx, "SHOW max_slot_wal_keep_size").Scan(&limit)
+	if limit == "-1" {
+		p.Notes = append(p.Notes, "while a follower runs, a forgotten write transaction keeps the database's log on disk: limit that with max_slot_wal_keep_size")
+	}
+	return err
 }
 
 // planIdentity makes a table or partition log the old values that its keys need.

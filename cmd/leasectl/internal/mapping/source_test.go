@@ -65,6 +65,14 @@ func TestSchedule_L15_KeysAreThoseOfATypedCache(t *testing.T) {
 	require.Empty(t, sourceOf(t, "k:{a}").AppendNames(nil, [][]byte{nil}))
 }
 
+func TestNoKeyIsTooLongForARequest(t *testing.T) {
+	for text, keys := range map[string]int{
+		strings.Repeat(" ", 183): 1, strings.Repeat(" ", 184): 0, strings.Repeat("x", 247): 1, strings.Repeat("x", 248): 0,
+	} {
+		require.Len(t, sourceOf(t, "k{a:raw}").AppendNames(nil, [][]byte{[]byte(text)}), keys)
+	}
+}
+
 func TestFilesAsEditorsSaveThem(t *testing.T) {
 	const text = "[[rule]]\r\nkey = 'ä:{id}'\r\n[[rule.from]]\r\ntable = 't'\r\n"
 	wide, err := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\uFEFF"+text)))
