@@ -165,7 +165,7 @@ func (c *Client) connectionError(err error, replyTimeout time.Duration) error {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("nothing listens on %s: start leasecached, or give the admin address of a running one with --server HOST:ADMINPORT; `leasecached memcached` and `--admin none` have no admin port", c.Server)
 	case certs.IsPlaintext(err):
-		return fmt.Errorf("%s replied without TLS: omit --tls-dir and --tls-ca and their variables, or start the node with --tls-dir", c.Server)
+		return fmt.Errorf("%s replied without TLS (%w): omit --tls-dir and --tls-ca and their variables, or start the node with --tls-dir", c.Server, err)
 	case certs.IsRejection(err):
 		return fmt.Errorf("%s rejected the TLS connection (%w): --server must be an admin port, and --tls-dir must have a certificate from the node's authority", c.Server, err)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
