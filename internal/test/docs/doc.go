@@ -1,4 +1,3 @@
 // Package docs compares pages with the code: it runs the programs in docs/guide.md and docs/client/migrating.md, and checks
-// that those in docs/reference/protocol-examples.md are the tested ones and that the tests in
-// docs/design/schedules.md exist.
+// that the tests in docs/design/schedules.md exist.
 package docs
