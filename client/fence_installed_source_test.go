@@ -88,7 +88,7 @@ func TestHole_C15_OldWriterMeetsNewCache(t *testing.T) {
 	err = reader.Update(testCtx(t), []string{product(0)}, write, client.AllowWithoutCache(nil))
 	require.ErrorIs(t, err, client.ErrIntentUnavailable)
 	require.ErrorIs(t, err, sqlfence.ErrNotInstalled)
-	require.ErrorContains(t, err, "leasectl fence install --retire "+old.ID+" --")
+	require.ErrorContains(t, err, "leasectl fence install --retire "+old.ID+"`, with --postgres")
 	require.Equal(t, 1, strings.Count(err.Error(), "leasectl"), err)
 
 	// This is what the command does.

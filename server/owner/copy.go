@@ -189,7 +189,7 @@ func (c *Copy) finish(h *lease.Handover) {
 		}
 	}
 	if flushes := c.s.table.PrefixFloors(); flushes.Highest() > c.began {
-		for rest := c.sent; len(rest) > 0 && !c.broken; rest = rest[1+int(rest[0]):] {
+		for rest := c.sent; len(rest) > 0; rest = rest[1+int(rest[0]):] {
 			if key := rest[1:][:rest[0]]; flushes.Of(key) > c.began {
 				c.change(key)
 			}

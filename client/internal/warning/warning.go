@@ -84,7 +84,7 @@ func (l *Log) Warn(cause *Cause, kind string, detail error) error {
 	}
 	l.mu.Unlock()
 	if first {
-		l.Logger().Warn("leasecache: "+cause.Message, "cause", cause.Name, "kind", kind, "detail", detail.Error(), "cure", cause.Cure)
+		l.Logger().Warn("leasecache: "+cause.Message, "cause", cause.Name, "kind", kind, "error", detail, "cure", cause.Cure)
 	}
 	return l.Count(cause, kind, detail)
 }
