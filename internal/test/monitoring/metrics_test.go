@@ -37,6 +37,11 @@ func TestMetricsExist(t *testing.T) {
 	used := read(t, "monitoring/alerts.yml") + read(t, "runbook.md") + strings.Join(grafanaQueries(t), "\n")
 	wanted, ofClient := wantedSeries(t, used), clientMetrics(t)
 	web := &http.Client{Transport: &http.Transport{TLSClientConfig: ca.Config(ca.Admin), DisableKeepAlives: true}, Timeout: time.Minute}
+	mapping := `{"namespace": "shop/", "rules": "r", "database": "d", "prefixes": ["shop/product:"]}`
+	installed, err := web.Post("https://"+c.Nodes[0].Admin+"/api/v1/follow", "application/json", strings.NewReader(mapping))
+	require.NoError(t, err)
+	defer installed.Body.Close()
+	require.Equal(t, http.StatusOK, installed.StatusCode)
 	c.Await("the node has all series", func() error {
 		res, err := web.Get("https://" + c.Nodes[0].Admin + "/metrics")
 		require.NoError(t, err)
