@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // DatabaseIdentifier is an optional interface of Options.Fencer. A client whose Fencer has it notices when the cluster
@@ -83,10 +83,10 @@ func (c *Client) identities(ctx context.Context) (list []identity) {
 		}
 	}
 	if source, ok := c.o.Fencer.(DatabaseIdentifier); ok {
-		add(keyformat.DatabaseKey, source.Identity)
+		add(reserved.DatabaseKey, source.Identity)
 	}
 	if source, ok := c.o.Fencer.(instanceIdentifier); ok {
-		add(keyformat.InstanceKey, source.Instance)
+		add(reserved.InstanceKey, source.Instance)
 	}
 	return list
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/warning"
-	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -226,7 +226,7 @@ func (c *Client) admitRead(ctx context.Context, on *conn, r *protocol.Request) e
 		return nil
 	}
 	info, err := c.clusterOf(ctx, on)
-	if err != nil || keyformat.NamesDatabase(string(r.Key)) {
+	if err != nil || reserved.NamesDatabase(string(r.Key)) {
 		return err
 	}
 	switch err := c.checkFence(ctx, info, true); {

@@ -7,8 +7,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/leasecache/leasecache/internal/keyformat"
 	"github.com/leasecache/leasecache/internal/loglimit"
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // FreshnessOptions are the options of CheckFreshness. The default of each option is in brackets.
@@ -89,7 +89,7 @@ const (
 // sample is called for each hit of Get. Inside a write function, or another loader, the loader may use a transaction that
 // ends with it. The identity of the database is no value of the program.
 func (f *freshness) sample(ctx context.Context, key string, load Loader) {
-	if rand.Float64() >= f.o.Share || ctx.Value(loadingKey{}) != nil || keyformat.NamesDatabase(key) {
+	if rand.Float64() >= f.o.Share || ctx.Value(loadingKey{}) != nil || reserved.NamesDatabase(key) {
 		return
 	}
 	select {
@@ -186,9 +186,9 @@ func (f *freshness) equal(hit *LeaseResult, loaded Value, found bool) (equal, ce
 		return negative && !found, true
 	case f.o.Equal != nil:
 		return f.o.Equal(Value{Data: hit.Value, Flags: hit.Flags, Cached: true}, loaded), true
-	case hit.Flags != loaded.Flags && (hit.Flags^loaded.Flags)&^keyformat.MaskFingerprint == 0:
+	case hit.Flags != loaded.Flags && (hit.Flags^loaded.Flags)&^reserved.MaskFingerprint == 0:
 		// A value without a fingerprint is served as one of this type. One with another fingerprint is not served.
-		return bytes.Equal(hit.Value, loaded.Data), hit.Flags&keyformat.MaskFingerprint == 0
+		return bytes.Equal(hit.Value, loaded.Data), hit.Flags&reserved.MaskFingerprint == 0
 	case hit.Flags != loaded.Flags:
 		// An empty value may stand for a missing row, as in package cache, whatever its flags are.
 		return false, len(hit.Value) == 0 || len(loaded.Data) == 0

@@ -2,10 +2,11 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -194,9 +195,12 @@ func tooLong(d time.Duration) error {
 	return fmt.Errorf("%w: an intent of %v is too long; the maximum is %v, so do the slow work before the update", ErrInvalid, d, maxLength)
 }
 
+// newNonce returns a unique name for a request. The runtime's generator is ChaCha8 with a seed from the system, and unlike
+// crypto/rand it adds nothing to a program's size. The time separates processes that were restored from one snapshot.
 func newNonce() string {
 	var b [16]byte
-	rand.Read(b[:]) // never fails
+	binary.LittleEndian.PutUint64(b[:], rand.Uint64())
+	binary.LittleEndian.PutUint64(b[8:], rand.Uint64()^uint64(time.Now().UnixNano()))
 	return hex.EncodeToString(b[:])
 }
 

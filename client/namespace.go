@@ -3,7 +3,7 @@ package client
 import (
 	"fmt"
 
-	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -32,7 +32,7 @@ func (ns namespace) qualify(r *protocol.Request, room []byte) {
 	if r.Verb == protocol.VerbLM {
 		return
 	}
-	if len(r.Key) > 0 && !keyformat.NamesDatabase(string(r.Key)) { // an empty key stays an error
+	if len(r.Key) > 0 && !reserved.NamesDatabase(string(r.Key)) { // an empty key stays an error
 		r.Key = append(append(room, ns...), r.Key...)
 	}
 	tags := make([][]byte, len(r.Tags))
@@ -46,7 +46,7 @@ func (ns namespace) qualify(r *protocol.Request, room []byte) {
 
 // shard returns the shard of a key among count shards.
 func (ns namespace) shard(key []byte, count uint32) uint32 {
-	if ns == "" || keyformat.NamesDatabase(string(key)) {
+	if ns == "" || reserved.NamesDatabase(string(key)) {
 		return uint32(shard.Of(key, count))
 	}
 	var room [protocol.MaxKey]byte

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/leasecache/leasecache/internal/access"
-	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/owner"
 )
@@ -65,7 +65,7 @@ func (a *authState) rightsOn(key []byte) access.Rights {
 	}
 	has := a.user.Grants.On(key)
 	// These keys are outside of any prefix. A false value would stop the caching of all tenants, so only trusted users store one.
-	if keyformat.NamesDatabase(string(key)) {
+	if reserved.NamesDatabase(string(key)) {
 		if has |= access.Read; has&access.Fence != 0 {
 			has |= access.Write
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/access"
-	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/transport"
@@ -103,9 +103,9 @@ func TestEachRequestNeedsItsRights(t *testing.T) {
 	require.Len(t, verbs, protocol.VerbCount)
 	require.True(t, denied("mg K b v", "Yjox", "read"), "b:1 in base64")
 	require.False(t, denied("mg K b v", "YTox", "read"), "a:1 in base64")
-	require.False(t, denied("lg K v", keyformat.InstanceKey))
-	require.True(t, denied("ls K 1 L1\nx", keyformat.InstanceKey, "administer"))
-	require.False(t, denied("ls K 1 L1\nx", keyformat.InstanceKey, "fence"))
+	require.False(t, denied("lg K v", reserved.InstanceKey))
+	require.True(t, denied("ls K 1 L1\nx", reserved.InstanceKey, "administer"))
+	require.False(t, denied("ls K 1 L1\nx", reserved.InstanceKey, "fence"))
 }
 
 // Some requests that fail have an effect: they remove the old value, or release a lease.

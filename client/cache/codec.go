@@ -10,7 +10,7 @@ import (
 	"reflect"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // codec turns values into bytes and back.
@@ -76,7 +76,7 @@ func (s *settings) flags() uint32 {
 	if s.version == 0 {
 		return s.fingerprint
 	}
-	return s.fingerprint | keyformat.FlagVersion | uint32(s.version)
+	return s.fingerprint | reserved.FlagVersion | uint32(s.version)
 }
 
 // encode returns a value as it is stored.
@@ -94,7 +94,7 @@ func encode[V any](s *settings, value V) (v client.Value, err error) {
 	v.Flags = s.flags()
 	if s.compress > 0 && len(v.Data) > s.compress {
 		if small := deflate(v.Data); len(small) < len(v.Data) {
-			v.Data, v.Flags = small, v.Flags|keyformat.FlagCompressed
+			v.Data, v.Flags = small, v.Flags|reserved.FlagCompressed
 		}
 	}
 	return v, nil
@@ -102,7 +102,7 @@ func encode[V any](s *settings, value V) (v client.Value, err error) {
 
 // isAhead reports whether a later release has stored a value.
 func (s *settings) isAhead(v client.Value) bool {
-	return v.Flags&^(keyformat.FlagCompressed|keyformat.MaskFingerprint|keyformat.MaskVersion) == keyformat.FlagVersion && uint16(v.Flags) > s.version
+	return v.Flags&^(reserved.FlagCompressed|reserved.MaskFingerprint|reserved.MaskVersion) == reserved.FlagVersion && uint16(v.Flags) > s.version
 }
 
 // decodeWithin is decode, but runs a custom codec in a goroutine, so that it can return when ctx ends.
@@ -127,13 +127,13 @@ func decodeWithin[V any](ctx context.Context, s *settings, v client.Value) (V, l
 
 // decode returns a stored value. The error says why a value is outdated.
 func decode[V any](s *settings, v client.Value) (value V, is layout, err error) {
-	switch flags := v.Flags &^ keyformat.FlagCompressed; {
-	case flags&keyformat.FlagMissing != 0:
+	switch flags := v.Flags &^ reserved.FlagCompressed; {
+	case flags&reserved.FlagMissing != 0:
 		return value, missing, nil
 	case v.Unshared != nil:
 		return *v.Unshared.(*V), current, nil
-	case flags == s.flags(), flags == s.flags()&^keyformat.MaskFingerprint:
-	case (flags^s.flags())&^keyformat.MaskFingerprint == 0:
+	case flags == s.flags(), flags == s.flags()&^reserved.MaskFingerprint:
+	case (flags^s.flags())&^reserved.MaskFingerprint == 0:
 		return value, otherType, errors.New("the cached value was stored by a cache of another type")
 	case s.isAhead(v):
 		return value, ahead, errors.New("the cached value was stored by a later release")
@@ -146,7 +146,7 @@ func decode[V any](s *settings, v client.Value) (value V, is layout, err error) 
 		}
 	}()
 	data := v.Data
-	if v.Flags&keyformat.FlagCompressed != 0 {
+	if v.Flags&reserved.FlagCompressed != 0 {
 		if data, err = inflate(data); err != nil {
 			return value, outdated, err
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // setFingerprint makes the fingerprint from the codec, the shape of the values' type, and whether they have tags.
@@ -21,12 +21,12 @@ func (s *settings) setFingerprint(t reflect.Type, tagged bool) {
 	if s.plainFlags {
 		return
 	}
-	const lowest = keyformat.MaskVersion + 1
+	const lowest = reserved.MaskVersion + 1
 	sum := uint64(uint32(xxhash.Sum64String(s.codec.name + " " + s.codec.shape(t))))
 	if tagged {
 		sum++ // so that this change is never missed
 	}
-	s.fingerprint = (1 + uint32(sum%uint64(keyformat.MaskFingerprint/lowest))) * lowest
+	s.fingerprint = (1 + uint32(sum%uint64(reserved.MaskFingerprint/lowest))) * lowest
 }
 
 // shape describes what a codec sees of a type: a line for each struct in it. The names of types do not count, unless they

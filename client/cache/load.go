@@ -10,7 +10,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/warning"
-	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -131,7 +131,7 @@ func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v client.Value, err e
 	case c.keys.part != nil && c.Key(id) != key: // through a pointer
 		return v, fmt.Errorf("%w: the id of %s was changed during its load", client.ErrInvalid, key)
 	case isMissing(r.err):
-		v = client.Value{Flags: keyformat.FlagMissing, TTL: lifetime(c.missing)}
+		v = client.Value{Flags: reserved.FlagMissing, TTL: lifetime(c.missing)}
 	case r.err != nil:
 		return v, r.err
 	default:

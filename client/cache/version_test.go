@@ -13,7 +13,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
-	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
@@ -73,7 +73,7 @@ func TestReleasesSideBySide(t *testing.T) {
 	r := startReleases(t)
 	_, err := r.old.Get(testCtx(t), 7)
 	require.NoError(t, err)
-	require.Zero(t, peek(t, r.c, "product:7").Flags&^keyformat.MaskFingerprint)
+	require.Zero(t, peek(t, r.c, "product:7").Flags&^reserved.MaskFingerprint)
 	r.readNext(t, 120)
 	require.Equal(t, 2, r.rows.count(), "the next release has replaced the older layout")
 	stored := peek(t, r.c, "product:7")

@@ -18,7 +18,7 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
-	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
@@ -139,7 +139,7 @@ func examineFence(ctx context.Context, o *options, src *database.Source, v *api.
 		if out.LaterClusters, out.FenceError = src.Fence.LaterClusters(ctx, v.Cluster); out.FenceError != nil {
 			out.Fence = diagnosis.FenceUnreadable
 		}
-		out.OtherDatabase = differs(ctx, o, keyformat.DatabaseKey, src.Fence.Identity) || differs(ctx, o, keyformat.InstanceKey, src.Fence.Instance)
+		out.OtherDatabase = differs(ctx, o, reserved.DatabaseKey, src.Fence.Identity) || differs(ctx, o, reserved.InstanceKey, src.Fence.Instance)
 	}
 }
 

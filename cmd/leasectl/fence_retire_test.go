@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // doctor returns the output of that command in one line.
@@ -46,9 +46,9 @@ func TestDoctorFindsAnotherDatabase(t *testing.T) {
 		require.NoError(t, err)
 		require.NotContains(t, w.doctor(), "another database")
 
-		key := keyformat.DatabaseKey
+		key := reserved.DatabaseKey
 		if w.flags[0] == "--postgres" {
-			key = keyformat.InstanceKey
+			key = reserved.InstanceKey
 		}
 		require.Equal(t, "STORED", w.send("replace "+key+" 0 0 1\r\n7"))
 		require.Contains(t, w.doctor(), "The cluster caches another database")

@@ -8,7 +8,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // Value is what the cache serves for a key.
@@ -21,7 +21,7 @@ type Value struct {
 }
 
 // flagsNotFound are those of packages client and client/cache for a missing row.
-const flagsNotFound = 1<<31 | keyformat.FlagMissing
+const flagsNotFound = 1<<31 | reserved.FlagMissing
 
 // maxInflated is the limit of client/cache.
 const maxInflated = 64 << 20
@@ -30,15 +30,15 @@ func (v *Value) notFound() bool { return v.Flags&flagsNotFound != 0 && len(v.Dat
 
 // layout returns the cache.Version with which the value was stored.
 func (v *Value) layout() uint16 {
-	if v.Flags&keyformat.FlagVersion == 0 {
+	if v.Flags&reserved.FlagVersion == 0 {
 		return 0
 	}
-	return uint16(v.Flags & keyformat.MaskVersion)
+	return uint16(v.Flags & reserved.MaskVersion)
 }
 
 // plain returns the data without compression.
 func (v *Value) plain() ([]byte, error) {
-	if v.Flags&keyformat.FlagCompressed == 0 {
+	if v.Flags&reserved.FlagCompressed == 0 {
 		return v.Data, nil
 	}
 	data, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(v.Data)), maxInflated+1))

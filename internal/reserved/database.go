@@ -1,4 +1,6 @@
-package keyformat
+// Package reserved defines the keys and client flags that have a meaning to the Go client. It imports nothing, which keeps
+// programs with the client small.
+package reserved
 
 // Go clients record under these keys which database a cluster caches. The keys have no namespace.
 const (

@@ -1,4 +1,4 @@
-package keyformat
+package reserved
 
 // The client flags of a typed cache's value say how it is stored. A value without flags is plain JSON of version 0, so programs in
 // other languages can store such values.
