@@ -376,11 +376,11 @@ func (c *Client) take(r *reader, out *outcome) (Value, error) {
 	case out.exited:
 		runtime.Goexit()
 	case out.hit != nil:
-		res := *out.hit
+		data := out.hit.Value // not a copy of the whole result: a loader may be extending its lease
 		if out.copied {
-			res.Value = bytes.Clone(res.Value)
+			data = bytes.Clone(data)
 		}
-		return c.hit(res.Value, res.Flags, res.Stale)
+		return c.hit(data, out.hit.Flags, out.hit.Stale)
 	}
 	ended := r.ctx.Err()
 	switch {

@@ -48,14 +48,20 @@ func (l PrefixFloors) Highest() (highest Token) {
 // FlushPrefix voids the values and leases of the keys with a prefix. Intents and doubts stay.
 func (t *Table) FlushPrefix(now int64, prefix string) {
 	t.tick(now)
-	l := slices.DeleteFunc(t.prefixFloors, func(p PrefixFloor) bool { return p.Floor <= t.flushed || strings.HasPrefix(p.Prefix, prefix) })
-	if len(l) == MaxPrefixFloors {
-		t.flushed = slices.MinFunc(l, func(a, b PrefixFloor) int { return cmp.Compare(a.Floor, b.Floor) }).Floor
-		l = slices.DeleteFunc(l, func(p PrefixFloor) bool { return p.Floor == t.flushed })
+	l := t.prefixFloors
+	at := sort.Search(len(l), func(i int) bool { return l[i].Prefix >= prefix })
+	end := at
+	for end < len(l) && strings.HasPrefix(l[end].Prefix, prefix) {
+		end++
 	}
-	at := sort.Search(len(l), func(i int) bool { return l[i].Prefix > prefix })
 	t.prefixFlushed = t.tokens.Next()
-	t.prefixFloors = slices.Insert(l, at, PrefixFloor{prefix, t.prefixFlushed})
+	l = slices.Replace(l, at, end, PrefixFloor{prefix, t.prefixFlushed})
+	if len(l) > MaxPrefixFloors {
+		oldest := slices.MinFunc(l, func(a, b PrefixFloor) int { return cmp.Compare(a.Floor, b.Floor) })
+		t.flushed = max(t.flushed, oldest.Floor)
+		l = slices.DeleteFunc(l, func(p PrefixFloor) bool { return p.Floor <= t.flushed })
+	}
+	t.prefixFloors = l
 	t.reconsiderAll(now)
 }
 

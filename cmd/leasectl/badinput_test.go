@@ -58,15 +58,15 @@ func TestBadInput_WrongFence(t *testing.T) {
 			t.Log(err)
 			requireRead("1")
 		}
-		requireRejected(sqlfence.ErrNotInstalled, "there is no table leasecache_fence in this database; create it with `leasectl fence install`")
+		requireRejected(sqlfence.ErrNotInstalled, "this cluster has no fence: run `leasectl fence install "+w.flags[0])
 		require.NoError(t, w.fence.Install(ctx, "another", 4))
-		requireRejected(sqlfence.ErrNotInstalled, "it has rows of another")
+		requireRejected(sqlfence.ErrNotInstalled, "`leasectl fence install --retire another "+w.flags[0])
 
 		// A key stays in doubt until a client can raise the fence.
 		w.doubt("k")
 		requireRead("1")
 		require.Equal(t, "QU X", w.send("lg k"))
-		requireRejected(sqlfence.ErrNotInstalled, "`leasectl fence install`")
+		requireRejected(sqlfence.ErrNotInstalled, "`leasectl fence install --retire another ")
 		require.Equal(t, "QU X", w.send("lg k"))
 
 		require.NoError(t, w.fence.Install(ctx, testCluster, 4))

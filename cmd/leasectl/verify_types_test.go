@@ -282,7 +282,8 @@ func (w *fencedWorld) verifyScans(table string, columns []typedColumn, scan func
 			}
 			for form, value := range map[string]any{"row": struct{ Col any }{into}, "whole": into} {
 				kind := fmt.Sprintf("%s-%d-%d", form, i, j)
-				_, err := cache.New(c, kind, func(context.Context, int) (any, error) { return value, nil }).Get(t.Context(), 1)
+				// A hit would decode a long number in an `any` as a float64, but only the stored bytes matter here.
+				_, err := cache.New(c, kind, func(context.Context, int) (any, error) { return value, nil }, cache.AllowLoss()).Get(t.Context(), 1)
 				require.NoError(t, err, about)
 				mapping += fmt.Sprintf("[[rule]]\nkey = '%s:{id:int}'\nquery = %q\n", kind, strings.Replace(query, "$1", "{id}", 1))
 				if strings.Contains(fmt.Sprintf("%T", sample), "tagged") { // a struct, which has other keys than its JSON
