@@ -72,7 +72,7 @@ func TestBadInput_WrongFence(t *testing.T) {
 		require.NoError(t, w.fence.Install(ctx, testCluster, 4))
 		requireRead("1")
 		exec("DELETE FROM leasecache_fence WHERE cluster = '" + testCluster + "'")
-		requireRejected(sqlfence.ErrNotInstalled, "no row for shard")
+		requireRejected(sqlfence.ErrNotInstalled, "`leasectl fence install") // from the write, or from the check before it
 		require.NoError(t, w.fence.Install(ctx, testCluster, 4))
 
 		// Rows above every token of the cluster.
