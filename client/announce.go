@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -26,11 +27,17 @@ import (
 // give Update the keys that are known in advance. If the fence cannot open or check an intent at once, it rolls back, and
 // Update calls the write function again, with intents on all keys known so far.
 //
-// It returns an error if ctx belongs to no update, or if the write has ended.
+// It returns an error if ctx belongs to no update, or if the write has ended. With cache.New, use Cache.Announce.
 func Announce(ctx context.Context, keys ...string) error {
 	a, _ := ctx.Value(announcementKey{}).(*announcement)
 	if a == nil {
 		return errors.New("leasecache: keys were announced outside of an update")
+	}
+	if speller, ok := a.c.speller.Load().(hook.Speller); ok {
+		var err error
+		if keys, err = speller.Announce(ctx, keys); err != nil {
+			return err
+		}
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -114,13 +121,16 @@ func (a *announcement) unopened(in Intents) (rest []string) {
 	if len(a.keys) == 0 {
 		return nil
 	}
-	covered := in.keys()
+	covered := make(map[string]bool, len(a.keys))
+	for _, key := range in.keys() {
+		covered[key] = true
+	}
 	for i := range a.list {
-		covered = append(covered, a.list[i].Key)
+		covered[a.list[i].Key] = true
 	}
 	for _, key := range a.keys {
-		if !slices.Contains(covered, key) {
-			rest, covered = append(rest, key), append(covered, key)
+		if !covered[key] {
+			rest, covered[key] = append(rest, key), true
 		}
 	}
 	return rest

@@ -88,9 +88,8 @@ type Client struct {
 
 	observers atomic.Pointer[observers] // nil if there are none
 	warnings  *warning.Log
+	speller   atomic.Value // a hook.Speller, once the client has a typed cache
 }
-
-func init() { warning.Of = func(c any) *warning.Log { return c.(*Client).warnings } }
 
 // New returns a client. It does not connect before the first request, so a program
 // can start before its cache. An invalid option is an error that wraps ErrInvalid.

@@ -131,7 +131,7 @@ func (c *Client) storedIdentity(ctx context.Context, id identity) string {
 		return string(res.Value)
 	case err != nil || res.Status != Leased:
 		return ""
-	case res.Lease.Doubt && c.FenceSource(ctx, res.Lease) != nil:
+	case res.Lease.Doubt && !c.fenceForRead(ctx, &res.Lease):
 		_ = c.GiveBack(ctx, res.Lease) // it expires anyway
 		return ""
 	}

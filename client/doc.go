@@ -91,6 +91,7 @@ package client
 //	client.go                 Client, and the retries of requests that are safe to repeat
 //	options.go                Options and their defaults
 //	errors.go                 the errors, and the marks RolledBack and Conflict
+//	hooks.go                  what package cache needs beyond the API
 //	namespace.go              the prefix of keys and tags
 //
 // Reads:

@@ -72,6 +72,12 @@ var errNoFencer = errors.New("leasecache: the lease is in doubt, and Options.Fen
 // It is low level, a single step of a read. The recommended way to read is Get of a cache from cache.New.
 func (c *Client) FenceSource(ctx context.Context, lease Lease) error { return c.fence(ctx, &lease) }
 
+// fenceForRead reports whether it has raised the fence. Inside a write function it does not try, because the fence may wait for that
+// write's own transaction.
+func (c *Client) fenceForRead(ctx context.Context, lease *Lease) bool {
+	return !isWriting(ctx, c) && c.fence(ctx, lease) == nil
+}
+
 func (c *Client) fence(ctx context.Context, lease *Lease) error {
 	if c.o.Fencer == nil {
 		return errNoFencer

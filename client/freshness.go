@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/internal/loglimit"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
@@ -89,7 +90,7 @@ const (
 // sample is called for each hit of Get. Inside a write function, or another loader, the loader may use a transaction that
 // ends with it. The identity of the database is no value of the program.
 func (f *freshness) sample(ctx context.Context, key string, load Loader) {
-	if rand.Float64() >= f.o.Share || ctx.Value(loadingKey{}) != nil || reserved.NamesDatabase(key) {
+	if rand.Float64() >= f.o.Share || hook.ScopeOf(ctx) != nil || reserved.NamesDatabase(key) {
 		return
 	}
 	select {
@@ -130,7 +131,7 @@ func (f *freshness) compare(h sampledHit) {
 	if isFailure(err) {
 		return
 	}
-	equal, certain := f.equal(&first, loaded, err == nil)
+	equal, certain := f.equal(first, loaded, err == nil)
 	if !certain {
 		return
 	}
@@ -177,10 +178,13 @@ func (f *freshness) load(h sampledHit) (v Value, err error) {
 }
 
 // equal compares what the cache and the database have. Without found, the database has no value.
-func (f *freshness) equal(hit *LeaseResult, loaded Value, found bool) (equal, certain bool) {
+func (f *freshness) equal(hit LeaseResult, loaded Value, found bool) (equal, certain bool) {
+	var partsThen, partsNow []byte
+	partsThen, hit.Flags, hit.Value = reserved.SplitParts(hit.Flags, hit.Value)
+	partsNow, loaded.Flags, loaded.Data = reserved.SplitParts(loaded.Flags, loaded.Data)
 	negative := isNegative(hit.Value, hit.Flags)
 	switch {
-	case loaded.Unshared != nil:
+	case loaded.Unshared != nil, partsThen != nil && !bytes.Equal(partsThen, partsNow): // a value whose parts have changed is not served
 		return false, false
 	case negative || !found:
 		return negative && !found, true

@@ -93,7 +93,7 @@ func (c *Client) newReader(ctx context.Context, key string, came time.Time, o *g
 	}
 	return &reader{
 		ctx: ctx, key: key, came: came, until: came.Add(patience), lease: o.lease, wake: wake,
-		alone: isLoading(ctx, c, key), wait: o.maxWait > 0, kind: o.kind,
+		alone: mustNotWait(ctx, c, key), wait: o.maxWait > 0, kind: o.kind,
 	}
 }
 
@@ -249,7 +249,7 @@ func (c *Client) loadAndFill(ctx context.Context, lease Lease, kind string, load
 		}
 	}()
 	if lease.Doubt {
-		if err := c.fence(ctx, &lease); err != nil {
+		if !c.fenceForRead(ctx, &lease) {
 			open = false
 			c.releaseLease(ctx, lease)
 			if ctx.Err() != nil {

@@ -250,7 +250,7 @@ func (m *multi) loadAll(ctx context.Context, loads []*sharedLoad) {
 	var keys []string
 	var leases []*Lease
 	for _, l := range loads {
-		if l.lease != nil && l.lease.Doubt && c.fence(ctx, l.lease) != nil {
+		if l.lease != nil && l.lease.Doubt && !c.fenceForRead(ctx, l.lease) {
 			ends.release(l.lease)
 			l.lease = nil
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/leasecache/leasecache/client/internal/hook"
 )
 
 // loadContext is the context of a shared load. It has the values of the owner's context, and ends
@@ -53,7 +55,7 @@ func (s *sharedReads) waiting(l *sharedLoad) (list []context.Context) {
 // loading marks the context of a loader with its keys, and with those of the loaders around it.
 type loading struct {
 	c     *Client
-	keys  []string
+	keys  []string // sorted
 	outer *loading
 }
 
@@ -61,17 +63,28 @@ type loadingKey struct{}
 
 func markLoading(ctx context.Context, c *Client, keys ...string) context.Context {
 	outer, _ := ctx.Value(loadingKey{}).(*loading)
-	return context.WithValue(ctx, loadingKey{}, &loading{c: c, keys: keys, outer: outer})
+	return context.WithValue(hook.Enter(ctx), loadingKey{}, &loading{c: c, keys: sorted(keys), outer: outer})
 }
 
-// isLoading reports whether a loader of this key has called, directly or not. It must not wait for
-// itself.
+// isLoading reports whether a loader of this key has called, directly or not.
 func isLoading(ctx context.Context, c *Client, key string) bool {
 	in, _ := ctx.Value(loadingKey{}).(*loading)
 	for ; in != nil; in = in.outer {
-		if in.c == c && slices.Contains(in.keys, key) {
+		if _, found := slices.BinarySearch(in.keys, key); found && in.c == c {
 			return true
 		}
 	}
 	return false
+}
+
+// isWriting reports whether a write function of this client has called, directly or not.
+func isWriting(ctx context.Context, c *Client) bool {
+	a, ok := ctx.Value(announcementKey{}).(*announcement)
+	return ok && a.c == c
+}
+
+// mustNotWait reports whether a read must load by itself, because other readers of its key may be waiting for its caller: for the
+// caller's load, connection or locks. Inside a write function it may also load uncommitted rows, which no other reader may share.
+func mustNotWait(ctx context.Context, c *Client, key string) bool {
+	return isWriting(ctx, c) || hook.HoldsConnection(ctx) || isLoading(ctx, c, key)
 }

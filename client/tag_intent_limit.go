@@ -28,8 +28,6 @@ type tagRoom struct {
 }
 
 const (
-	maxTagIntents = 16 // in a shard, by the protocol
-
 	shardsPerRound = 64 // are fenced and reported together
 	fencesAtOnce   = 4  // each takes a connection of the database
 
@@ -83,7 +81,7 @@ func (c *Client) awaitTags(ctx context.Context, tags []string, length time.Durat
 		noRoom = fmt.Errorf("%w; %s", err, c.tagsFullRemedy(len(tags)))
 		c.endTags(ctx, protocol.VerbLA, list)
 		room.needsFences = room.mayFence && full.needsFence(list, time.Now().Before(patientUntil))
-		if room.needsFences || len(tags) > maxTagIntents || !sleep(ctx, jitter(max(minBackoff, min(pause, time.Until(end)/2)))) {
+		if room.needsFences || len(tags) > protocol.MaxTagIntents || !sleep(ctx, jitter(max(minBackoff, min(pause, time.Until(end)/2)))) {
 			return nil, noRoom
 		}
 	}
@@ -92,8 +90,8 @@ func (c *Client) awaitTags(ctx context.Context, tags []string, length time.Durat
 // tagsFullRemedy is the end of the error of an update with so many tags that found no room.
 func (c *Client) tagsFullRemedy(tags int) string {
 	switch {
-	case tags > maxTagIntents:
-		return fmt.Sprintf("an update can have at most %d tags", maxTagIntents)
+	case tags > protocol.MaxTagIntents:
+		return fmt.Sprintf("an update can have at most %d tags", protocol.MaxTagIntents)
 	case c.o.Fencer == nil:
 		return "if writers by tag have died, run `leasectl fence run --all`, or set Options.Fencer so that the client raises the fences itself"
 	}

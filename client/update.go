@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -40,6 +41,7 @@ type updateOptions struct {
 	retryFor time.Duration // negative: see patience
 	without  *WithoutCache // nil: fail if the cache cannot be reached
 	tags     *[]string     // see UpdateTags; nil: none
+	typed    *typedNames   // nil: none
 
 	onlyAnnounced bool // see OnlyAnnounced
 	restore       bool // see RestoreAssumingAtomicWrite
@@ -81,8 +83,7 @@ func RestoreAssumingAtomicWrite() UpdateOption { return func(o *updateOptions) {
 // do not matter. A write that fails drops the cached values too, unless the call has the option
 // RestoreAssumingAtomicWrite.
 //
-// For a write that changes one value, use Update of a cache from cache.New. Call this method for a write that changes
-// several, with the keys that Cache.Key returns. In both cases, make write with sqlfence.Fence.Write.
+// With cache.New, use the cache's Update, which also carries a tenant. In both cases, make write with sqlfence.Fence.Write.
 //
 // Errors:
 //
@@ -105,9 +106,10 @@ func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opt
 	for _, opt := range opts {
 		opt(&o)
 	}
-	keys = slices.Clone(keys)
-	slices.Sort(keys)
-	keys = slices.Compact(keys)
+	if ctx, keys, err = c.spell(ctx, keys, &o); err != nil {
+		return err
+	}
+	keys = slices.Compact(sorted(keys))
 	var tags []string
 	if o.tags != nil {
 		tags = *o.tags
@@ -126,7 +128,7 @@ func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opt
 		ctx, err = inner, errNotReturned
 		defer func() { end(err) }()
 	}
-	room := &tagRoom{mayFence: c.o.Fencer != nil && len(tags) <= maxTagIntents}
+	room := &tagRoom{mayFence: c.o.Fencer != nil && len(tags) <= protocol.MaxTagIntents}
 	write = c.underTags(tags, o.length, room, write)
 	for attempt := 1; ; attempt++ {
 		if o.without != nil {
@@ -214,9 +216,7 @@ func (c *Client) write(ctx context.Context, in Intents, write WriteFunc, o *upda
 	}
 	wctx, cancel := context.WithDeadlineCause(ctx, in.Deadline().Add(-margin(o.length)), ErrIntentEnding)
 	defer cancel()
-	// A Get inside the write function may load uncommitted rows, which no other reader may share.
-	wctx = markLoading(wctx, c, in.keys()...)
-	wctx = context.WithValue(wctx, announcementKey{}, in.announced)
+	wctx = context.WithValue(hook.Enter(wctx), announcementKey{}, in.announced)
 
 	returned := false
 	defer func() {

@@ -4,11 +4,12 @@ import "time"
 
 // Limits of the wire that cannot be configured, in bytes.
 const (
-	MaxKey    = 250 // of a key as written; with b, of its base64 text
-	MaxOpaque = 31  // of an opaque, without the letter O
-	MaxTag    = 64  // of a tag
-	MaxTags   = 8   // tags of one fill
-	MaxNonce  = 32  // of the nonce of an intent
+	MaxKey        = 250 // of a key as written; with b, of its base64 text
+	MaxOpaque     = 31  // of an opaque, without the letter O
+	MaxTag        = 64  // of a tag
+	MaxTags       = 8   // tags of one fill
+	MaxTagIntents = 16  // open or in doubt, in one shard
+	MaxNonce      = 32  // of the nonce of an intent
 )
 
 // maxLength is the longest data block that a line may announce: memcached reads lengths as

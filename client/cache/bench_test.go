@@ -4,6 +4,8 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"strconv"
 	"testing"
 
@@ -52,5 +54,32 @@ func BenchmarkHit(b *testing.B) {
 				read()
 			}
 		})
+	}
+}
+
+// BenchmarkManyKeys shows whether a key costs more among many.
+func BenchmarkManyKeys(b *testing.B) {
+	c := connect(b, testnode.Start(b, func(o *testnode.Options) { o.Cluster.Shards, o.Server.Memory = 1024, 2<<30 }))
+	products := cache.NewBatch(c, "product", func(context.Context, []int64) (map[int64]int, error) { return nil, nil })
+	pages := cache.NewBatch(c, "page", products.GetMany, cache.IgnoreParts())
+	for name, call := range map[string]func(ids []int64) error{
+		"Announce": func(ids []int64) error {
+			return pages.Update(b.Context(), 0, announcing(func(ctx context.Context) error { return products.Announce(ctx, ids...) }))
+		},
+		"GetMany in a loader": func(ids []int64) error { _, err := pages.GetMany(b.Context(), ids); return err },
+	} {
+		for _, n := range []int{1000, 10_000} {
+			b.Run(fmt.Sprint(name, "/", n), func(b *testing.B) {
+				ids := firstIDs(n)
+				for b.Loop() {
+					for i := range ids {
+						ids[i] += int64(n)
+					}
+					require.NoError(b, call(ids))
+				}
+				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/key")
+				require.NoError(b, errors.Join(products.Flush(b.Context()), pages.Flush(b.Context())))
+			})
+		}
 	}
 }

@@ -17,6 +17,8 @@ type Cache[K comparable, V any] struct {
 	loadBatch func(ctx context.Context, ids []K) (map[K]V, error)
 	tags      func(id K, value V) []string // nil: none
 	keys      keys[K]
+	normalize func(K) K // nil: ids count as they are given
+	use       *kindUse
 	settings
 	get  []client.GetOption // of Get
 	many []client.GetOption // of GetMany
@@ -44,13 +46,14 @@ func NewBatch[K comparable, V any](c *client.Client, kind string, load func(ctx 
 }
 
 func newCache[K comparable, V any](c *client.Client, kind string, options []Option) *Cache[K, V] {
-	cache := &Cache[K, V]{client: c, kind: kind, settings: defaults()}
+	cache := &Cache[K, V]{client: c, kind: kind, settings: defaults(), use: new(kindUse)}
 	for _, option := range options {
 		option(&cache.settings)
 	}
 	var err error
 	cache.keys, err = newKeys[K](kind)
-	if cache.err = errors.Join(err, cache.check()); cache.err == nil && c != nil {
+	if cache.err = errors.Join(err, cache.check(), cache.setNormalize()); cache.err == nil && c != nil {
+		cache.use = spellerOf(c).declare(cache.keys.kind, cache.normalize != nil)
 		cache.err = warning.Of(c).Declare(kind, cache.version, pointee(reflect.TypeFor[V]()))
 	}
 	cache.setFingerprint(reflect.TypeFor[V](), false)
@@ -82,98 +85,46 @@ func ByID[K comparable, V any](rows []V, id func(row V) K) map[K]V {
 func (c *Cache[K, V]) Tagged(tags func(id K, value V) []string) *Cache[K, V] {
 	tagged := *c
 	tagged.tags = tags
+	c.use.tagged.Store(true)
 	tagged.setFingerprint(reflect.TypeFor[V](), tags != nil)
 	return &tagged
 }
 
 // Get returns a row, from the cache or the database. The error is ErrNotFound if there is no such row, or the error of
-// the loader. See [client.Client.Get] for shared loads and the other errors.
+// the loader. See [client.Client.Get] for shared loads and the other errors. Inside a loader, the row becomes a part of that
+// loader's value, which is then loaded again when the row changes.
 func (c *Cache[K, V]) Get(ctx context.Context, id K) (none V, err error) {
 	key, err := c.key(id)
 	if err != nil {
 		return none, err
 	}
+	c.use.noteRead(c.keys.tenant)
 	v, err := c.client.Get(ctx, key, func(ctx context.Context, key string) (client.Value, error) {
 		values, err := c.load(ctx, []string{key}, []K{id})
 		return values[key], errorOf(err, key)
 	}, c.get...)
 	if err != nil {
+		recorderOf(ctx).fail(nil)
 		return none, err
 	}
-	value, is, err := decodeWithin[V](ctx, &c.settings, v)
+	var checked verdicts
+	if list := partsToCheck(&v); list != nil {
+		checked = checkParts(ctx, c.client, list)
+	}
+	value, is, err := c.accept(ctx, key, &v, checked)
 	switch is {
 	case current:
 		return value, nil
 	case undecided:
+		recorderOf(ctx).fail(nil)
 		return none, err
 	case missing:
 		return none, ErrNotFound
 	}
-	return c.getUnusable(ctx, wanted[K]{key: key, id: id}, is)
+	return c.getUnusable(ctx, wanted[K]{key: key, id: id}, is, checked)
 }
 
-// Update changes a row in the database, so that no reader ever gets a value older than the committed one. Make write
-// with sqlfence.Fence.Write. An INSERT and a DELETE are updates, too. The errors are those of [client.Client.Update],
-// and ErrNotFound if write returns sql.ErrNoRows.
-//
-// The option Tag also invalidates all values with a tag, whatever their kind. A write that fails drops the value too,
-// unless it has the option client.RestoreAssumingAtomicWrite.
-func (c *Cache[K, V]) Update(ctx context.Context, id K, write client.WriteFunc, options ...client.UpdateOption) error {
-	key, err := c.key(id)
-	if err != nil {
-		return err
-	}
-	return ofMissing(c.client.Update(c.withTenant(ctx), []string{key}, write, options...))
-}
-
-// UpdateTag is Update for all values with a tag, whatever their kind: for a statement that changes many rows. Use it instead of
-// client.Client.UpdateTags, which needs the name that the tag has in the cache. A missing row has no tags, so the write must
-// announce the keys of new rows.
-func (c *Cache[K, V]) UpdateTag(ctx context.Context, tag string, write client.WriteFunc, options ...client.UpdateOption) error {
-	if c.err != nil {
-		return c.err
-	}
-	return ofMissing(c.client.UpdateTags(c.withTenant(ctx), c.keys.tags([]string{tag}), nil, write, options...))
-}
-
-// Tag is an option of Update for a write that concerns more than one row, such as lists. If a product moves to another category,
-// name the tags of both. Tags lock a row of the fence for each shard, so they are for rare writes. For frequent ones, name the
-// keys instead:
-//
-//	err = c.Update(ctx, []string{products.Key(7), lists.Key("office")}, write)
-func (c *Cache[K, V]) Tag(tags ...string) client.UpdateOption {
-	return client.WithTags(c.keys.tags(tags)...)
-}
-
-// Invalidate drops values. A writer that does not use Update calls it after its commit. See [client.Client.Invalidate]
-// for retries and errors.
-func (c *Cache[K, V]) Invalidate(ctx context.Context, ids ...K) error {
-	var keys []string
-	var wrong error
-	for _, id := range ids {
-		key, err := c.key(id)
-		if err != nil {
-			wrong = err
-			continue
-		}
-		keys = append(keys, key)
-	}
-	if c.stale > 0 && len(keys) > 0 {
-		return errors.Join(wrong, c.client.InvalidateStale(ctx, c.stale, keys...))
-	}
-	return errors.Join(wrong, c.client.Invalidate(ctx, keys...))
-}
-
-// InvalidateTag drops all values with a tag, whatever their kind.
-func (c *Cache[K, V]) InvalidateTag(ctx context.Context, tag string) error {
-	if c.err != nil {
-		return c.err
-	}
-	return c.client.InvalidateTag(ctx, c.keys.tags([]string{tag})[0])
-}
-
-// Key returns the key of an id, for calls of package client such as an Update of several values. If the id is invalid,
-// the key is empty, and those calls fail.
+// Key returns the key of an id, for calls of package client. If the id is invalid, the key is empty, and those calls fail.
 func (c *Cache[K, V]) Key(id K) string {
 	key, _ := c.key(id) // an empty key is ErrInvalid everywhere
 	return key
@@ -183,5 +134,5 @@ func (c *Cache[K, V]) key(id K) (string, error) {
 	if c.err != nil {
 		return "", c.err
 	}
-	return c.keys.key(id)
+	return c.keys.key(c.normal(id))
 }

@@ -63,12 +63,14 @@ func Codec(marshal func(value any) ([]byte, error), unmarshal func(data []byte, 
 type layout uint8
 
 const (
-	current   layout = iota // this release can use the value
-	missing                 // there is no such row
-	outdated                // an earlier release has stored it, or nobody can read it
-	ahead                   // the cached value was stored by a later release
-	otherType               // it has the same version, but another fingerprint
-	undecided               // the context ended first
+	current     layout = iota // this release can use the value
+	missing                   // there is no such row
+	outdated                  // an earlier release has stored it, or nobody can read it
+	ahead                     // the cached value was stored by a later release
+	otherType                 // it has the same version, but another fingerprint
+	changed                   // one of its parts has changed, or has left the cache
+	unconfirmed               // one of its parts is being written, or cannot be read
+	undecided                 // the context ended first
 )
 
 // flags returns the client flags of an uncompressed value.
@@ -102,7 +104,7 @@ func encode[V any](s *settings, value V) (v client.Value, err error) {
 
 // isAhead reports whether a later release has stored a value.
 func (s *settings) isAhead(v client.Value) bool {
-	return v.Flags&^(reserved.FlagCompressed|reserved.MaskFingerprint|reserved.MaskVersion) == reserved.FlagVersion && uint16(v.Flags) > s.version
+	return v.Flags&^(reserved.FlagParts|reserved.FlagCompressed|reserved.MaskFingerprint|reserved.MaskVersion) == reserved.FlagVersion && uint16(v.Flags) > s.version
 }
 
 // decodeWithin is decode, but runs a custom codec in a goroutine, so that it can return when ctx ends.
@@ -125,8 +127,9 @@ func decodeWithin[V any](ctx context.Context, s *settings, v client.Value) (V, l
 	return d.value, d.is, d.err
 }
 
-// decode returns a stored value. The error says why a value is outdated.
+// decode returns a stored value, whatever has become of its parts. The error says why a value is outdated.
 func decode[V any](s *settings, v client.Value) (value V, is layout, err error) {
+	_, v.Flags, v.Data = reserved.SplitParts(v.Flags, v.Data)
 	switch flags := v.Flags &^ reserved.FlagCompressed; {
 	case flags&reserved.FlagMissing != 0:
 		return value, missing, nil

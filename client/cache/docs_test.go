@@ -103,7 +103,7 @@ func TestProgramsOfTheDocumentation(t *testing.T) {
 	requirePrice(130)
 
 	write := fence.Write(func(ctx context.Context, tx sqlfence.Conn) error { return setPrice(ctx, tx, 7, 140) })
-	err = c.Update(ctx, []string{products.Key(7), lists.Key("office")}, write)
+	err = products.Update(ctx, 7, write, lists.Also("office"))
 	require.NoError(t, err)
 	requirePrice(140)
 

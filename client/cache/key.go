@@ -54,12 +54,17 @@ func (k keys[K]) of(tenant string) (keys[K], error) {
 // key returns the key of an id. For a string or an integer, the key is all that it allocates.
 func (k *keys[K]) key(id K) (string, error) {
 	var room [protocol.MaxKey]byte
-	b := append(room[:0], k.prefix...)
+	b, err := k.appendID(append(room[:0], k.prefix...), id)
+	return keyformat.Key(k.kind, b), err
+}
+
+// appendID appends an escaped id. After an error it returns nil.
+func (k *keys[K]) appendID(b []byte, id K) ([]byte, error) {
 	switch t := reflect.TypeFor[K](); {
 	case k.part != nil:
 		text, err := k.part(nil, reflect.ValueOf(id))
 		if err != nil {
-			return "", fmt.Errorf("%w: cannot make a key of kind %s: %w", client.ErrInvalid, k.kind, err)
+			return nil, fmt.Errorf("%w: cannot make a key of kind %s: %w", client.ErrInvalid, k.kind, err)
 		}
 		b = append(b, text...)
 	case t.Kind() == reflect.String:
@@ -69,17 +74,17 @@ func (k *keys[K]) key(id K) (string, error) {
 	default:
 		b = strconv.AppendUint(b, reflect.ValueOf(id).Uint(), 10)
 	}
-	return keyformat.Key(k.kind, b), nil
+	return b, nil
 }
 
-// tags returns the names of tags in the cache. Two tags may share a name, as that only invalidates too much.
-func (k *keys[K]) tags(tags []string) []string {
+// tagNames returns the names of tags in the cache. Two tags may share a name, as that only invalidates too much.
+func tagNames(tags []string, tenant string) []string {
 	names := make([]string, len(tags))
 	for i, tag := range tags {
 		if tag == "" {
 			continue // the client rejects it
 		}
-		names[i] = keyformat.Tag(tag, k.tenant)
+		names[i] = keyformat.Tag(tag, tenant)
 	}
 	return names
 }

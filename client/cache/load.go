@@ -29,6 +29,7 @@ type row[V any] struct {
 	value    V
 	err      error // ErrNotFound if it is missing
 	doubtful bool  // the loader broke a rule, so this result is not cached
+	parts    *recorder
 }
 
 // load reads rows from the database, and returns them by key, as they are to be stored. A row that cannot be loaded or stored
@@ -39,13 +40,17 @@ func (c *Cache[K, V]) load(ctx context.Context, keys []string, ids []K) (map[str
 		if c.loadBatch != nil {
 			query = c.queryBatch
 		}
-		rows, err := query(c.withTenant(ctx), ids)
+		normal := make([]K, len(ids))
+		for i, id := range ids {
+			normal[i] = c.normal(id)
+		}
+		rows, err := query(c.withTenant(ctx), keys, normal)
 		if err != nil {
 			return nil, err
 		}
 		values, failed := make(map[string]client.Value, len(keys)), make(client.LoadErrors)
 		for i, key := range keys {
-			if values[key], err = c.stored(key, ids[i], &rows[i]); err != nil {
+			if values[key], err = c.stored(key, normal[i], &rows[i]); err != nil {
 				failed[key] = err
 			}
 		}
@@ -57,12 +62,14 @@ func (c *Cache[K, V]) load(ctx context.Context, keys []string, ids []K) (map[str
 }
 
 // queryEach calls the loader of New.
-func (c *Cache[K, V]) queryEach(ctx context.Context, ids []K) ([]row[V], error) {
+func (c *Cache[K, V]) queryEach(ctx context.Context, keys []string, ids []K) ([]row[V], error) {
 	rows := make([]row[V], len(ids))
 	for i, id := range ids {
 		r := &rows[i]
 		func() {
 			defer recovered(&r.err)
+			ctx, parts := c.record(ctx, keys[i])
+			r.parts = parts
 			r.value, r.err = c.loadOne(ctx, id)
 		}()
 		if r.err != nil && !isMissing(r.err) && ctx.Err() != nil {
@@ -73,10 +80,11 @@ func (c *Cache[K, V]) queryEach(ctx context.Context, ids []K) ([]row[V], error) 
 }
 
 // queryBatch calls the loader of NewBatch.
-func (c *Cache[K, V]) queryBatch(ctx context.Context, ids []K) ([]row[V], error) {
-	found, err := c.loadBatch(ctx, slices.Clone(ids)) // it may sort them
+func (c *Cache[K, V]) queryBatch(ctx context.Context, keys []string, ids []K) ([]row[V], error) {
+	recording, parts := c.record(ctx, keys...)
+	found, err := c.loadBatch(recording, slices.Clone(ids)) // it may sort them
 	if err == nil {
-		return c.match(ids, found)
+		return c.match(ids, found, parts)
 	}
 	if !isMissing(err) {
 		return nil, err
@@ -89,7 +97,7 @@ func (c *Cache[K, V]) queryBatch(ctx context.Context, ids []K) ([]row[V], error)
 	for i := range rows {
 		rows[i].err = ErrNotFound
 		if len(ids) > 1 {
-			one, err := c.queryBatch(ctx, ids[i:i+1])
+			one, err := c.queryBatch(ctx, keys[i:i+1], ids[i:i+1])
 			if err = cmp.Or(err, ctx.Err()); err != nil {
 				return nil, err
 			}
@@ -100,18 +108,25 @@ func (c *Cache[K, V]) queryBatch(ctx context.Context, ids []K) ([]row[V], error)
 	return rows, nil
 }
 
-// match finds the rows of ids in the result of a batch loader. It goes by their keys, because equal ids differ for a map if
-// they have pointers, as times do.
-func (c *Cache[K, V]) match(ids []K, found map[K]V) ([]row[V], error) {
-	rows, places := make([]row[V], len(ids)), make(map[string]int, len(ids))
+// match finds the rows of ids in the result of a batch loader. It goes by their text, because equal ids differ for a map if
+// they have pointers, as times do. A row under another spelling counts unless the asked one has a row too.
+func (c *Cache[K, V]) match(ids []K, found map[K]V, parts *recorder) ([]row[V], error) {
+	rows, texts, places := make([]row[V], len(ids)), make([]string, len(ids)), make(map[string][]int, len(ids))
 	for i, id := range ids {
-		rows[i].err, places[c.Key(id)] = ErrNotFound, i
+		rows[i], texts[i] = row[V]{err: ErrNotFound, parts: parts}, c.text(id)
+		text := usual(texts[i])
+		places[text] = append(places[text], i)
 	}
 	var unasked error
 	for id, value := range found {
-		if i, ok := places[c.Key(id)]; ok {
-			rows[i] = row[V]{value: value}
-		} else if unasked == nil {
+		text := c.text(id)
+		asked := places[usual(text)]
+		for _, i := range asked {
+			if rows[i].err != nil || texts[i] == text {
+				rows[i].value, rows[i].err = value, nil
+			}
+		}
+		if asked == nil && unasked == nil {
 			unasked = fmt.Errorf("it returned %v", id)
 		}
 	}
@@ -130,6 +145,8 @@ func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v client.Value, err e
 	switch {
 	case c.keys.part != nil && c.Key(id) != key: // through a pointer
 		return v, fmt.Errorf("%w: the id of %s was changed during its load", client.ErrInvalid, key)
+	case r.parts.loaded(key) != nil:
+		return *r.parts.loaded(key), nil
 	case isMissing(r.err):
 		v = client.Value{Flags: reserved.FlagMissing, TTL: lifetime(c.missing)}
 	case r.err != nil:
@@ -142,7 +159,10 @@ func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v client.Value, err e
 	if r.doubtful {
 		v.TTL = notCached
 	}
-	return v, err
+	if cause := r.parts.join(key, &v); cause != nil && err == nil {
+		err = c.warn(warning.BadParts, fmt.Errorf("%s: %w", key, cause))
+	}
+	return v, cmp.Or(err, c.checkSpelling(id))
 }
 
 // encoded returns the bytes of a value if they give it back, and otherwise the value itself. It checks every load, because a
@@ -166,7 +186,7 @@ func (c *Cache[K, V]) encoded(key string, value V) (client.Value, error) {
 }
 
 func (c *Cache[K, V]) addTags(key string, v *client.Value, tags []string) error {
-	names := c.keys.tags(tags)
+	names := tagNames(tags, c.keys.tenant)
 	slices.Sort(names)
 	switch names = slices.Compact(names); {
 	case len(names) > protocol.MaxTags:

@@ -22,6 +22,8 @@ type settings struct {
 	fingerprint uint32 // in its bits of the flags
 	anyLoss     bool
 	lossyFields []string
+	ignoreParts bool
+	normalizer  any // see Normalize
 }
 
 func defaults() settings {
@@ -54,6 +56,10 @@ func AllowLoss(fields ...string) Option {
 // NoFingerprint keeps the fingerprint of the type out of the client flags, for readers in other languages that interpret
 // the flags. Then you must raise Version whenever the type changes.
 func NoFingerprint() Option { return func(s *settings) { s.plainFlags = true } }
+
+// IgnoreParts keeps a value when the cached values change that its loader has read, so their writers must name it too. That saves
+// each hit a second request [the value is loaded again].
+func IgnoreParts() Option { return func(s *settings) { s.ignoreParts = true } }
 
 // Compress compresses encoded values that are larger than above bytes, if that makes them smaller [never].
 func Compress(above int) Option { return func(s *settings) { s.compress = max(above, 1) } }

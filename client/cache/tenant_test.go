@@ -3,6 +3,7 @@ package cache_test
 import (
 	"context"
 	"database/sql"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -41,4 +42,86 @@ func TestUpdateTag(t *testing.T) {
 			}
 		}
 	}
+}
+
+// announcing is a write function as a fence makes it.
+func announcing(fn func(ctx context.Context) error) client.WriteFunc {
+	return func(ctx context.Context, in client.Intents) error {
+		in.AcceptAnnounced()
+		if err := fn(ctx); err != nil {
+			return client.RolledBack(err)
+		}
+		_, err := in.OpenAnnounced(ctx)
+		return err
+	}
+}
+
+func TestUpdateCarriesItsTenant(t *testing.T) {
+	c, ctx := strict(t, testnode.Start(t)), testCtx(t)
+	const tenant = "acme: 100%"
+	long := strings.Repeat("office ", 50)
+	products := cache.New(c, "product", constant(1))
+	lists := cache.New(c, "list", func(context.Context, string) (int, error) { return 1, nil }).Tagged(func(id string, _ int) []string { return []string{id} })
+	acme := products.Tenant(tenant)
+	write := func(ctx context.Context, _ client.Intents) error {
+		require.Equal(t, tenant, cache.TenantOf(ctx))
+		return nil
+	}
+	for name, way := range map[string]struct {
+		id     string
+		update func(id string) error
+	}{
+		"Also":           {long, func(id string) error { return acme.Update(ctx, 1, write, lists.Also(id)) }},
+		"tenant of Also": {long, func(id string) error { return products.Update(ctx, 1, write, lists.Tenant(tenant).Also(id)) }},
+		"Tag":            {long, func(id string) error { return acme.Update(ctx, 1, write, products.Tag(id)) }},
+		"Announce": {long, func(id string) error {
+			return acme.Update(ctx, 1, announcing(func(ctx context.Context) error { return lists.Announce(ctx, id) }))
+		}},
+		"announced Key": {"a b", func(id string) error {
+			return acme.Update(ctx, 1, announcing(func(ctx context.Context) error { return client.Announce(ctx, lists.Key(id)) }))
+		}},
+		"Key": {"a b", func(id string) error { return c.Update(ctx, []string{acme.Key(1), lists.Key(id)}, noWrite) }},
+	} {
+		get(t, lists.Tenant(tenant), way.id)
+		get(t, lists.Tenant("other"), way.id)
+		require.NoError(t, way.update(way.id), name)
+		require.Equal(t, client.Empty, peek(t, c, lists.Tenant(tenant).Key(way.id)).Status, name)
+		require.Equal(t, client.Hit, peek(t, c, lists.Tenant("other").Key(way.id)).Status, name)
+	}
+	shared := cache.New(c, "shared", constant(1))
+	get(t, shared, 1)
+	require.NoError(t, acme.Update(ctx, 1, write, shared.Also(1)))
+	require.Equal(t, client.Empty, peek(t, c, shared.Key(1)).Status)
+	require.Empty(t, c.Stats().Warnings)
+}
+
+func noWrite(context.Context, client.Intents) error { return nil }
+
+func TestWriteWithoutItsTenantWarns(t *testing.T) {
+	n := testnode.Start(t)
+	c, ctx := strict(t, n), testCtx(t)
+	products := cache.New(c, "product", constant(1))
+	lists := cache.New(c, "list", func(context.Context, string) (int, error) { return 1, nil }).Tagged(func(string, int) []string { return []string{"all"} })
+	get(t, lists.Tenant("acme"), "office")
+	errs := []error{
+		products.UpdateTag(ctx, "all", noWrite),
+		lists.InvalidateTag(ctx, "all"),
+		lists.Update(ctx, "office", noWrite),
+		lists.Invalidate(ctx, "office"),
+		c.Update(ctx, []string{products.Tenant("acme").Key(1), lists.Key(strings.Repeat("x", 300))}, noWrite),
+		products.Tenant("acme").Update(ctx, 1, noWrite, lists.Tag(strings.Split("123456789", "")...)),
+	}
+	for i, err := range errs {
+		require.ErrorIs(t, err, client.ErrStrict, i)
+	}
+	require.NoError(t, c.Update(ctx, []string{products.Tenant("acme").Key(1)}, func(ctx context.Context, _ client.Intents) error {
+		require.Empty(t, cache.TenantOf(ctx))
+		return nil
+	}))
+	require.EqualValues(t, len(errs)+1, c.Stats().Warnings["no tenant"])
+
+	foreign := cache.New(n.Client(t, func(o *client.Options) { o.Namespace = "other:" }), "n", constant(1))
+	require.ErrorIs(t, products.Tenant("acme").Update(ctx, 1, noWrite, foreign.Also(1)), client.ErrInvalid)
+	require.ErrorIs(t, products.Update(ctx, 1, noWrite, lists.Tenant("").Also("office")), client.ErrInvalid)
+	require.ErrorContains(t, products.Announce(ctx, 1), "outside of an update")
 }

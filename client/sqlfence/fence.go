@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 )
 
@@ -58,11 +59,20 @@ var ErrNotInstalled = rules.ErrNotInstalled
 // sends reads there. A value that is read from a replica may be older than an invalidation.
 var ErrReplica = rules.ErrReplica
 
+// ErrPoolExhausted means that a loader or a write has waited in vain for a connection of a limited pool. A Get inside a
+// transaction needs one more connection for each level, which the fence keeps free if the limit allows it.
+var ErrPoolExhausted = gate.ErrExhausted
+
 // Fence is the fence of one or more clusters in one database. It implements client.Fencer, and is
 // safe for concurrent use.
 type Fence struct {
-	d dialect
-	o *Options // a pointer, so that a Fence stays comparable
+	d    dialect
+	o    *Options // a pointer, so that a Fence stays comparable
+	gate *gate.Gate
+}
+
+func gateOf(db *sql.DB) *gate.Gate {
+	return gate.New(func() int { return db.Stats().MaxOpenConnections })
 }
 
 var _ client.Fencer = (*Fence)(nil)
@@ -166,7 +176,7 @@ func (f *Fence) flag(ctx context.Context) string {
 }
 
 func (f *Fence) order(ctx context.Context) (order [][]string, err error) {
-	err = f.Read(ctx, func(tx Tx) (err error) {
+	err = f.d.read(ctx, func(tx Conn) (err error) {
 		order, err = f.d.order(ctx, tx)
 		return err
 	})
@@ -217,23 +227,21 @@ func (f *Fence) Retire(ctx context.Context, cluster string) error {
 //
 // InTx is low level, for a client.WriteFunc that needs its Intents. The recommended form is [Fence.Write].
 func (f *Fence) InTx(ctx context.Context, in client.Intents, fn func(tx Tx) error) error {
-	return f.inTx(ctx, in, func(tx Conn) error { return fn(tx) })
+	return f.Write(func(_ context.Context, tx Conn) error { return fn(tx) })(ctx, in)
 }
 
-func (f *Fence) inTx(ctx context.Context, in client.Intents, fn func(tx Conn) error) error {
-	if err := rules.Writer(ctx, in); err != nil {
+// writeFunc adds to a transaction what every write does before it takes its connection, and after it has released it.
+func (f *Fence) writeFunc(tx client.WriteFunc) client.WriteFunc {
+	return func(ctx context.Context, in client.Intents) error {
+		if err := rules.Writer(ctx, in); err != nil {
+			return err
+		}
+		err := f.gate.Write(ctx, func(ctx context.Context) error { return tx(ctx, in) })
+		if err = rules.Outcome(in, rules.Ended(ctx, err)); err != nil {
+			f.d.dropStandbys(ctx, err)
+		}
 		return err
 	}
-	return f.written(ctx, in, f.d.inTx(ctx, in, fn))
-}
-
-// written ends every write, after it has released its connection.
-func (f *Fence) written(ctx context.Context, in client.Intents, err error) error {
-	err = rules.Outcome(in, rules.Ended(ctx, err))
-	if err != nil {
-		f.d.dropStandbys(ctx, err)
-	}
-	return err
 }
 
 // Fence raises the row of a shard to at least token, after all writers that have checked the row have
@@ -256,7 +264,16 @@ func (f *Fence) Fence(ctx context.Context, cluster string, shard uint32, token u
 // Read is low level, for a client.Loader or client.MultiLoader written by hand. The recommended form is [Load] with
 // cache.New.
 func (f *Fence) Read(ctx context.Context, fn func(tx Tx) error) error {
-	return f.d.read(ctx, func(tx Conn) error { return fn(tx) })
+	return f.read(ctx, false, func(_ context.Context, tx Conn) error { return fn(tx) })
+}
+
+func (f *Fence) read(ctx context.Context, repeatable bool, fn func(context.Context, Conn) error) error {
+	return f.gate.Read(ctx, repeatable, func(ctx context.Context, begun func()) error {
+		return f.d.read(ctx, func(tx Conn) error {
+			begun()
+			return fn(ctx, tx)
+		})
+	})
 }
 
 // Loader returns a loader for client.Get that calls fn with a transaction to read in. The transaction
@@ -265,13 +282,7 @@ func (f *Fence) Read(ctx context.Context, fn func(tx Tx) error) error {
 //
 // Loader is low level, for raw bytes under your own keys. The recommended form is [Load] with cache.New.
 func (f *Fence) Loader(fn func(ctx context.Context, tx Tx, key string) (client.Value, error)) client.Loader {
-	return func(ctx context.Context, key string) (v client.Value, err error) {
-		err = f.Read(ctx, func(tx Tx) error {
-			v, err = fn(ctx, tx, key)
-			return err
-		})
-		return v, err
-	}
+	return Load(f, func(ctx context.Context, tx Conn, key string) (client.Value, error) { return fn(ctx, tx, key) })
 }
 
 // scan reads rows of (shard, token).

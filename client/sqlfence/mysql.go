@@ -26,7 +26,7 @@ func MySQL(db *sql.DB, o Options) *Fence {
 	o = o.Filled()
 	m := &mysql{db: db, o: o}
 	m.engines.read = m.read
-	return &Fence{d: m, o: &o}
+	return &Fence{d: m, o: &o, gate: gateOf(db)}
 }
 
 // mysql is the fence in MySQL and MariaDB.

@@ -17,7 +17,7 @@ import (
 // driver whose errors have a method SQLState.
 func Postgres(db *sql.DB, o Options) *Fence {
 	o = o.Filled()
-	return &Fence{d: &postgres{db: db, o: o, schema: pgsql.Schema(o.Schema)}, o: &o}
+	return &Fence{d: &postgres{db: db, o: o, schema: pgsql.Schema(o.Schema)}, o: &o, gate: gateOf(db)}
 }
 
 // postgres is the fence in PostgreSQL. Package pgsql has the statements, and explains the locks.

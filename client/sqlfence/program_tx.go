@@ -41,10 +41,7 @@ type Transaction interface {
 // With MariaDB, MySQL and SQLite, fn must return the first error of a statement: the database may have rolled back, and
 // would commit later statements one by one. Fence.Write prevents that.
 func WriteTx[T Transaction](f *Fence, begin func(context.Context, *sql.TxOptions) (T, error), fn func(ctx context.Context, tx T) error) client.WriteFunc {
-	return func(ctx context.Context, in client.Intents) error {
-		if err := rules.Writer(ctx, in); err != nil {
-			return err
-		}
+	return f.writeFunc(func(ctx context.Context, in client.Intents) error {
 		begin := func(ctx context.Context) (T, error) { return begin(ctx, &sql.TxOptions{Isolation: f.o.Isolation}) }
 		var used ExecQuerier
 		var u undo
@@ -59,8 +56,8 @@ func WriteTx[T Transaction](f *Fence, begin func(context.Context, *sql.TxOptions
 		case client.IsRolledBack(err):
 			err = f.d.mark(err) // the error of COMMIT may be a conflict
 		}
-		return f.written(ctx, in, f.d.verdict(ctx, in, u, err))
-	}
+		return f.d.verdict(ctx, in, u, err)
+	})
 }
 
 // Check checks the fence in a transaction that the program has begun, and then calls write. If it returns an error, the
@@ -85,14 +82,11 @@ type Check func(tx ExecQuerier, write func() error) error
 // rejects the check in that case. With MariaDB, MySQL and SQLite, write must return the first error of a statement, as in
 // WriteTx.
 func (f *Fence) WriteVia(fn func(ctx context.Context, check Check) error) client.WriteFunc {
-	return func(ctx context.Context, in client.Intents) error {
-		if err := rules.Writer(ctx, in); err != nil {
-			return err
-		}
+	return f.writeFunc(func(ctx context.Context, in client.Intents) error {
 		b := &begun{f: f, in: in}
 		err := fn(ctx, func(tx ExecQuerier, write func() error) error { return b.check(ctx, tx, write) })
-		return f.written(ctx, in, b.outcome(ctx, err))
-	}
+		return b.outcome(ctx, err)
+	})
 }
 
 // begun is a write whose transaction the program begins and ends.

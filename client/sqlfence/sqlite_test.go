@@ -6,7 +6,6 @@ import (
 	"errors"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"modernc.org/sqlite"
@@ -167,23 +166,14 @@ func TestReadInsideWriteNeedsConnection(t *testing.T) {
 	})
 	_, err := c.Get(ctx(t), "k", load)
 	require.NoError(t, err)
-	impatient, cancel := context.WithCancel(ctx(t))
-	defer cancel()
-	err = c.Update(impatient, []string{"k"}, s.Write(func(ctx context.Context, tx sqlfence.Conn) error {
+	err = c.Update(ctx(t), []string{"k"}, s.Write(func(ctx context.Context, tx sqlfence.Conn) error {
 		if err := set(ctx, 5)(tx); err != nil {
 			return err
 		}
-		waits := s.db.Stats().WaitCount
-		go func() {
-			for s.db.Stats().WaitCount == waits && ctx.Err() == nil {
-				time.Sleep(time.Millisecond)
-			}
-			cancel()
-		}()
 		_, err := c.Get(ctx, "k", load)
 		return err
 	}))
-	require.ErrorIs(t, err, context.Canceled)
+	require.ErrorIs(t, err, sqlfence.ErrPoolExhausted)
 	require.True(t, client.IsRolledBack(err), "%v", err)
 	v, err := c.Get(ctx(t), "k", load)
 	require.NoError(t, err)

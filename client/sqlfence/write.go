@@ -17,9 +17,9 @@ import (
 // transaction: Update retries after a deadlock, a serialization failure or a rejection by the fence. ctx ends before
 // the intents expire; pass it to all statements. [Fence.InTx] lists the errors.
 func (f *Fence) Write(fn func(ctx context.Context, tx Conn) error) client.WriteFunc {
-	return func(ctx context.Context, in client.Intents) error {
-		return f.inTx(ctx, in, func(tx Conn) error { return fn(ctx, tx) })
-	}
+	return f.writeFunc(func(ctx context.Context, in client.Intents) error {
+		return f.d.inTx(ctx, in, func(tx Conn) error { return fn(ctx, tx) })
+	})
 }
 
 // Load is the recommended way to read. It returns a loader for cache.New or cache.NewBatch that calls fn in a
@@ -29,13 +29,13 @@ func (f *Fence) Write(fn func(ctx context.Context, tx Conn) error) client.WriteF
 //		return queries.New(tx).GetProduct(ctx, id)
 //	}))
 //
-// fn must only read, and only through tx. If the server is a replica, the loader returns ErrReplica and does not call
-// fn.
+// fn must only read, through tx or by a Get with its ctx; see ErrPoolExhausted. If the server is a replica, the loader
+// returns ErrReplica and does not call fn.
 //
 // The cache gives the values a time to live, because the fence cannot notice a write that bypasses the client.
 func Load[K, V any](f *Fence, fn func(ctx context.Context, tx Conn, id K) (V, error)) func(context.Context, K) (V, error) {
 	return func(ctx context.Context, id K) (v V, err error) {
-		err = f.d.read(ctx, func(tx Conn) error {
+		err = f.read(ctx, true, func(ctx context.Context, tx Conn) error {
 			v, err = fn(ctx, tx, id)
 			return err
 		})

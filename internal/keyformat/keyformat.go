@@ -66,6 +66,17 @@ func Key(kind string, prefixAndID []byte) string {
 // HashedPrefix begins the long keys of a kind, for all tenants.
 func HashedPrefix(kind string) string { return kind + ":" + hashMark }
 
+// Split returns the escaped kind, the plain tenant and the escaped id of a key. A long key shows no tenant; see IsHashed.
+func Split(key string) (kind, tenant, id string, ok bool) {
+	prefix, id, ok := strings.Cut(key, ":")
+	kind, tenant, _ = strings.Cut(prefix, "@")
+	tenant, err := url.PathUnescape(tenant)
+	return kind, tenant, id, ok && err == nil && len(key) <= MaxKey
+}
+
+// IsHashed reports whether Key has replaced an id by a hash.
+func IsHashed(id string) bool { return strings.HasPrefix(id, hashMark) }
+
 // Tag returns the name of a tag in the cache. tenant is empty if there is no tenant. Two tags may get the same name, which only
 // invalidates too much.
 func Tag(tag, tenant string) string {
@@ -95,7 +106,7 @@ func Escape(dst []byte, text, separators string) []byte {
 
 // Unescape returns the text of an escaped part of a key. It fails for a malformed %XX, for Nil, and for an id that Key has replaced by a hash.
 func Unescape(part string) (string, error) {
-	if strings.HasPrefix(part, hashMark) {
+	if IsHashed(part) {
 		return "", errors.New("the id was too long, so the key contains only its hash")
 	}
 	if strings.HasPrefix(part, Nil) {

@@ -6,6 +6,7 @@ const (
 	FlagMissing     uint32 = 1 << 30 // there is no such row; the value is empty
 	FlagCompressed  uint32 = 1 << 29
 	FlagVersion     uint32 = 1 << 28       // with a version above 0, to tell it from the flags of other programs
+	FlagParts       uint32 = 1 << 27       // see JoinParts
 	MaskFingerprint uint32 = 1<<27 - 1<<16 // of the value's type; 0 is none
 	MaskVersion     uint32 = 1<<16 - 1
 )

@@ -33,11 +33,17 @@ var (
 	BatchNoRows = &Cause{"batch no rows", "a batch loader returned the error of a missing row, so its ids are read one by one and not cached",
 		"leave missing rows out of the map, and return no error"}
 	UnaskedID = &Cause{"unasked id", "a batch loader returned an id that it was not asked for, so its missing rows are not cached",
-		"return each row under the id as it was asked for, also if the database spells it differently"}
+		"return only the rows that were asked for; if the database spells their ids differently, pass cache.Normalize"}
 	SharedKind = &Cause{"shared kind", "two caches of different types have the same name",
 		"give each kind of value its own name"}
 	OtherType = &Cause{"other type", "a cached value has another type or tagging, so it is loaded again",
 		"none after a deploy that changes the type; otherwise give each kind of value its own name"}
+	BadParts = &Cause{"bad parts", "a value is made from too many cached values, or from those of another namespace or cluster, so it is not cached",
+		"query those rows in the loader, or pass cache.IgnoreParts; then their writers must name this value too"}
+	NoTenant = &Cause{"no tenant", "a write lacks the tenant of its values",
+		"write through Cache.Tenant, and name further values with Cache.Also"}
+	IDSpelling = &Cause{"id spelling", "an id has other spellings, and a write under one of them does not reach its value",
+		"pass cache.Normalize to cache.New"}
 	NoFence = &Cause{"no fence", "nothing is cached, because the database does not confirm the fence",
 		"check the database, and run `leasectl fence install`"}
 )

@@ -43,7 +43,7 @@ func (f *Fence) Batch(queue func(*pgx.Batch)) client.WriteFunc {
 			}
 			return f.begin(ctx, conn, in)
 		}
-		return f.write(ctx, in, begin, func(tx pgx.Tx) error {
+		return f.write(ctx, in, begin, func(ctx context.Context, tx pgx.Tx) error {
 			if sent {
 				return result
 			}

@@ -28,7 +28,7 @@ func (f *Fence) Exec(sql string, args ...any) client.WriteFunc {
 		if err := rules.Writer(ctx, in); err != nil {
 			return err
 		}
-		err := f.execAtOnce(ctx, in, sql, args)
+		err := f.gate.Write(ctx, func(ctx context.Context) error { return f.execAtOnce(ctx, in, sql, args) })
 		if errors.Is(err, errNotAtOnce) {
 			return f.Batch(func(b *pgx.Batch) { b.Queue(sql, args...) })(ctx, in)
 		}

@@ -24,6 +24,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,6 +34,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 )
@@ -41,6 +43,7 @@ import (
 // safe for concurrent use.
 type Fence struct {
 	pool   *pgxpool.Pool
+	gate   *gate.Gate
 	o      sqlfence.Options
 	schema pgsql.Schema
 	check  pgsql.Prepared
@@ -53,7 +56,8 @@ var _ client.Fencer = (*Fence)(nil)
 // New returns the fence of a PostgreSQL database. pool must connect to the primary.
 func New(pool *pgxpool.Pool, o sqlfence.Options) *Fence {
 	schema := pgsql.Schema(o.Schema)
-	return &Fence{pool: pool, o: o.Filled(), schema: schema, check: schema.Prepared(), unprepared: new(atomic.Bool)}
+	size := sync.OnceValue(func() int { return int(pool.Stat().MaxConns()) })
+	return &Fence{pool: pool, gate: gate.New(size), o: o.Filled(), schema: schema, check: schema.Prepared(), unprepared: new(atomic.Bool)}
 }
 
 // session sends the fence's statements through pgx, which does not prepare them.
@@ -107,7 +111,7 @@ func (f *Fence) Install(ctx context.Context, cluster string, shards uint32) erro
 
 // Installed returns nil if the cluster may be used, as sqlfence.Fence.Installed does.
 func (f *Fence) Installed(ctx context.Context, cluster string, shards uint32) error {
-	err := f.Read(ctx, func(tx pgx.Tx) error { return f.schema.Installed(ctx, through(tx), cluster, shards) })
+	err := f.snapshot(ctx, func(tx pgx.Tx) error { return f.schema.Installed(ctx, through(tx), cluster, shards) })
 	if errors.Is(err, rules.ErrNotInstalled) {
 		order, _ := f.order(ctx) // the table may be missing
 		err = rules.WithCure(err, cluster, order, "--postgres DSN", string(f.schema))
@@ -120,7 +124,7 @@ func (f *Fence) Installed(ctx context.Context, cluster string, shards uint32) er
 
 // Identity returns the identity of the database, as sqlfence.Fence.Identity does.
 func (f *Fence) Identity(ctx context.Context) (id string, err error) {
-	err = f.Read(ctx, func(tx pgx.Tx) error {
+	err = f.snapshot(ctx, func(tx pgx.Tx) error {
 		id, err = f.schema.Identity(ctx, through(tx))
 		return err
 	})
@@ -132,7 +136,7 @@ func (f *Fence) Identity(ctx context.Context) (id string, err error) {
 
 // Instance tells the database from a restored dump of it, as sqlfence.Fence.Instance does.
 func (f *Fence) Instance(ctx context.Context) (id string, err error) {
-	err = f.Read(ctx, func(tx pgx.Tx) error {
+	err = f.snapshot(ctx, func(tx pgx.Tx) error {
 		id, err = f.schema.Instance(ctx, through(tx))
 		return err
 	})
@@ -152,7 +156,7 @@ func (f *Fence) LaterClusters(ctx context.Context, cluster string) ([]string, er
 }
 
 func (f *Fence) order(ctx context.Context) (order [][]string, err error) {
-	err = f.Read(ctx, func(tx pgx.Tx) (err error) {
+	err = f.snapshot(ctx, func(tx pgx.Tx) (err error) {
 		order, err = f.schema.Order(ctx, through(tx))
 		return err
 	})
@@ -168,23 +172,26 @@ func (f *Fence) order(ctx context.Context) (order [][]string, err error) {
 //
 // InTx is low level, for a client.WriteFunc that needs its Intents. The recommended form is [Fence.Write].
 func (f *Fence) InTx(ctx context.Context, in client.Intents, fn func(tx pgx.Tx) error) error {
-	return f.write(ctx, in, f.begin, fn)
+	return f.write(ctx, in, f.begin, func(_ context.Context, tx pgx.Tx) error { return fn(tx) })
 }
 
 // beginFunc is Fence.begin, or a function with the same promise.
 type beginFunc func(context.Context, *pgx.Conn, client.Intents) (pgx.Tx, error)
 
-func (f *Fence) write(ctx context.Context, in client.Intents, begin beginFunc, fn func(pgx.Tx) error) error {
+func (f *Fence) write(ctx context.Context, in client.Intents, begin beginFunc, fn func(context.Context, pgx.Tx) error) error {
 	if err := rules.Writer(ctx, in); err != nil {
 		return err
 	}
-	return f.dropStandbys(ctx, rules.Outcome(in, rules.Ended(ctx, pgsql.WriteError(f.inTx(ctx, in, begin, fn)))))
+	err := f.gate.Write(ctx, func(ctx context.Context) error {
+		return pgsql.WriteError(f.inTx(ctx, in, begin, func(tx pgx.Tx) error { return fn(ctx, tx) }))
+	})
+	return f.dropStandbys(ctx, rules.Outcome(in, rules.Ended(ctx, err)))
 }
 
 // dropStandbys calls rules.DropStandbys if a write has failed because its server is read-only. It returns err.
 func (f *Fence) dropStandbys(ctx context.Context, err error) error {
 	if err != nil && pgsql.ReadOnly(err) {
-		rules.DropStandbys(ctx, int(f.pool.Stat().IdleConns()), func(ctx context.Context) error { return f.Read(ctx, func(pgx.Tx) error { return nil }) })
+		rules.DropStandbys(ctx, int(f.pool.Stat().IdleConns()), func(ctx context.Context) error { return f.snapshot(ctx, func(pgx.Tx) error { return nil }) })
 	}
 	return err
 }
@@ -245,7 +252,7 @@ func (f *Fence) rolledBack(err error) bool { return pgsql.RolledBack(err, f.o.Ro
 // pgx accept the transaction.
 func (f *Fence) Write(fn func(ctx context.Context, tx pgx.Tx) error) client.WriteFunc {
 	return func(ctx context.Context, in client.Intents) error {
-		return f.InTx(ctx, in, func(tx pgx.Tx) error { return fn(ctx, tx) })
+		return f.write(ctx, in, f.begin, fn)
 	}
 }
 
@@ -288,6 +295,20 @@ func (f *Fence) change(ctx context.Context, fn func(session) error) error {
 // Read is low level, for a client.Loader or client.MultiLoader written by hand. The recommended form is [Load] with
 // cache.New.
 func (f *Fence) Read(ctx context.Context, fn func(tx pgx.Tx) error) error {
+	return f.read(ctx, false, func(_ context.Context, tx pgx.Tx) error { return fn(tx) })
+}
+
+func (f *Fence) read(ctx context.Context, repeatable bool, fn func(context.Context, pgx.Tx) error) error {
+	return f.gate.Read(ctx, repeatable, func(ctx context.Context, begun func()) error {
+		return f.snapshot(ctx, func(tx pgx.Tx) error {
+			begun()
+			return fn(ctx, tx)
+		})
+	})
+}
+
+// snapshot is Read without the gate, for the fence's own short queries.
+func (f *Fence) snapshot(ctx context.Context, fn func(tx pgx.Tx) error) error {
 	conn, err := f.pool.Acquire(ctx)
 	if err != nil {
 		return err
@@ -308,13 +329,7 @@ func (f *Fence) Read(ctx context.Context, fn func(tx pgx.Tx) error) error {
 //
 // Loader is low level, for raw bytes under your own keys. The recommended form is [Load] with cache.New.
 func (f *Fence) Loader(fn func(ctx context.Context, tx pgx.Tx, key string) (client.Value, error)) client.Loader {
-	return func(ctx context.Context, key string) (v client.Value, err error) {
-		err = f.Read(ctx, func(tx pgx.Tx) error {
-			v, err = fn(ctx, tx, key)
-			return err
-		})
-		return v, err
-	}
+	return Load(f, fn)
 }
 
 // Load is sqlfence.Load for pgx, and the recommended way to read with it. It returns a loader for cache.New or
@@ -322,7 +337,7 @@ func (f *Fence) Loader(fn func(ctx context.Context, tx pgx.Tx, key string) (clie
 // returns sqlfence.ErrReplica and does not call fn.
 func Load[K, V any](f *Fence, fn func(ctx context.Context, tx pgx.Tx, id K) (V, error)) func(context.Context, K) (V, error) {
 	return func(ctx context.Context, id K) (v V, err error) {
-		err = f.Read(ctx, func(tx pgx.Tx) error {
+		err = f.read(ctx, true, func(ctx context.Context, tx pgx.Tx) error {
 			v, err = fn(ctx, tx, id)
 			return err
 		})

@@ -50,7 +50,7 @@ func (b Bun) Add(ctx context.Context, price int64) (int64, error) {
 		if _, err := tx.NewInsert().Model(&p).Exec(ctx); err != nil {
 			return err
 		}
-		return client.Announce(ctx, b.prices.Key(p.ID))
+		return b.prices.Announce(ctx, p.ID)
 	}), client.OnlyAnnounced())
 	return p.ID, err
 }

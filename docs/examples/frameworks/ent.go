@@ -71,7 +71,7 @@ func (e Ent) Add(ctx context.Context, price int64) (id int64, err error) {
 		if id, err = entsql.ScanInt64(rows); err != nil {
 			return err
 		}
-		return client.Announce(ctx, e.prices.Key(id))
+		return e.prices.Announce(ctx, id)
 	}), client.OnlyAnnounced())
 	return id, err
 }

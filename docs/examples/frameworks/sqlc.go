@@ -30,7 +30,7 @@ func (s SQLC) Add(ctx context.Context, price int64) (id int64, err error) {
 		if id, err = queries.New(tx).AddProduct(ctx, price); err != nil {
 			return err
 		}
-		return client.Announce(ctx, s.prices.Key(id))
+		return s.prices.Announce(ctx, id)
 	}), client.OnlyAnnounced())
 	return id, err
 }

@@ -46,7 +46,7 @@ func (s SQLX) Add(ctx context.Context, price int64) (id int64, err error) {
 		if err := tx.GetContext(ctx, &id, "INSERT INTO product (price) VALUES ($1) RETURNING id", price); err != nil {
 			return err
 		}
-		return client.Announce(ctx, s.prices.Key(id))
+		return s.prices.Announce(ctx, id)
 	}), client.OnlyAnnounced())
 	return id, err
 }

@@ -61,11 +61,9 @@ func loadCategory(ctx context.Context, tx sqlfence.Conn, category string) ([]Pro
 // product takes its stock from p. The category never changes, because Buy names the
 // category's key before its transaction begins.
 func (s *Shop) Offer(ctx context.Context, p Product) error {
-	// A write that changes values of several caches names their keys in the client's Update.
-	keys := []string{s.products.Key(p.ID), s.categories.Key(p.Category)}
-	return s.client.Update(ctx, keys, s.fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
+	return s.products.Update(ctx, p.ID, s.fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
 		return exec(ctx, tx, ErrCategory, `INSERT INTO product (id, category, name, cents, stock, version) VALUES ($1, $2, $3, $4, $5, 1)
 			ON CONFLICT (id) DO UPDATE SET name = excluded.name, cents = excluded.cents, version = product.version + 1
 			WHERE product.category = excluded.category`, p.ID, p.Category, p.Name, p.Cents, p.Stock)
-	}))
+	}), s.categories.Also(p.Category))
 }

@@ -34,9 +34,8 @@ func (s *Shop) Buy(ctx context.Context, o Order) (Order, error) {
 	if err != nil {
 		return o, err
 	}
-	keys := []string{s.products.Key(o.Product), s.categories.Key(p.Category), s.accounts.Key(o.Customer)}
 	placed := o
-	err = s.client.Update(ctx, keys, s.fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
+	write := s.fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
 		// Insert the order before any check of stock and money:
 		//
 		//	1: a customer buys the last piece; the connection breaks while COMMIT is on its way
@@ -58,6 +57,7 @@ func (s *Shop) Buy(ctx context.Context, o Order) (Order, error) {
 		}
 		return exec(ctx, tx, ErrNoMoney, `UPDATE account SET cents = cents - $2, version = version + 1
 			WHERE customer = $1 AND cents >= $2`, o.Customer, placed.Cents)
-	}))
+	})
+	err = s.products.Update(ctx, o.Product, write, s.categories.Also(p.Category), s.accounts.Also(o.Customer))
 	return placed, err
 }

@@ -17,6 +17,8 @@ const intentLength = 1500 * time.Millisecond
 type app struct {
 	run    *run
 	caches map[*family]*cache.Cache[int64, []byte]
+	// The values of these are made from other cached values, and no writer names them.
+	pages, books *cache.Cache[int64, []byte]
 }
 
 func clientOptions(addrs []string, fence *sqlfence.Fence) client.Options {
@@ -49,6 +51,10 @@ func (r *run) startApps() {
 				return nil
 			})
 		}
+		a.pages = cache.New(c, "page", func(ctx context.Context, id int64) ([]byte, error) {
+			return a.caches[r.table.byID[id].family].Get(ctx, id)
+		})
+		a.books = cache.NewBatch(c, "book", a.pages.GetMany)
 		r.apps = append(r.apps, a)
 	}
 }
@@ -66,15 +72,17 @@ func (r *run) installFence(c *client.Client) {
 }
 
 // read reads a row, from the cache or the database.
-func (a *app) read(row *row) {
+func (a *app) read(row *row) { a.readFrom(a.caches[row.family], "the typed client", row) }
+
+func (a *app) readFrom(from *cache.Cache[int64, []byte], reader string, row *row) {
 	rd := beginRead(row)
-	value, err := a.caches[row.family].Get(a.run.ctx, row.id)
+	value, err := from.Get(a.run.ctx, row.id)
 	if err != nil {
 		a.run.figures.add("errors: Get", 1)
 		return
 	}
-	a.run.figures.add("reads by: the typed client", 1)
-	a.run.check(rd, value, "Get")
+	a.run.figures.add("reads by: "+reader, 1)
+	a.run.check(rd, value, reader)
 }
 
 // readSome reads up to two of the rows of a write. Directly after the write, a stale value is most likely to be seen.

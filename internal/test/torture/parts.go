@@ -45,6 +45,7 @@ func workloadsOf(o options) []workload {
 	const ms = time.Millisecond
 	list := []workload{
 		{"typed reader", 4, 10 * ms, typedReader, []string{"reads by: the typed client"}},
+		{"page reader", 2, 10 * ms, pageReader, []string{"reads by: " + valueWithParts}},
 		{"raw reader", 2, 10 * ms, rawReader, []string{"reads by: lg", "reads by: get"}},
 		{"reader of large rows", 1, 50 * ms, largeReader, nil},
 		{"auditor", 1, 50 * ms, auditor, []string{"audits"}},

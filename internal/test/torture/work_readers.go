@@ -13,6 +13,16 @@ func typedReader(r *run, rng *rand.Rand) func() {
 	}
 }
 
+const valueWithParts = "a value with parts"
+
+// pageReader reads rows of all kinds of writers through values that were made from theirs.
+func pageReader(r *run, rng *rand.Rand) func() {
+	return func() {
+		a := pick(rng, r.apps...)
+		a.readFrom(pick(rng, a.pages, a.books), valueWithParts, pick(rng, pick(rng, r.intent, r.lease, r.followed, r.followedByTag).rows...))
+	}
+}
+
 // rawReader reads the small rows at any node, by lg or by get.
 func rawReader(r *run, rng *rand.Rand) func() {
 	conns := r.dialAll()

@@ -82,7 +82,13 @@ func (j *Job) compare(ctx context.Context, keys [][]byte) ([]*check, error) {
 	checks := make([]*check, len(keys))
 	for i, key := range keys {
 		c := &check{key: key, rule: j.Mapping.RuleOf(key), value: values[i]}
-		if c.mismatch, err = c.run(ctx, &db); err != nil && !errors.As(err, &c.skip) {
+		list := c.splitParts()
+		if c.mismatch, err = c.run(ctx, &db); c.mismatch != nil && list != nil {
+			if err = j.checkParts(ctx, list); err != nil {
+				c.mismatch = nil
+			}
+		}
+		if err != nil && !errors.As(err, &c.skip) {
 			return nil, err
 		}
 		checks[i] = c

@@ -18,6 +18,8 @@ import (
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
+	"github.com/leasecache/leasecache/internal/parts"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
@@ -244,4 +246,17 @@ func TestResumeCountsEachKeyOnce(t *testing.T) {
 			require.Len(t, w.values, 11)
 		})
 	}
+}
+
+func TestValueWithParts(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		part, page := w.values["price:0"], w.values["price:1"]
+		page.Flags, page.Data = reserved.JoinParts(parts.List{"price:0": parts.DigestOf(0, part.Data)}.Bytes(), 0, page.Data)
+		require.EqualValues(t, 2, w.run().Same)
+		w.commit(1, 200)
+		require.EqualValues(t, 1, w.run().Different, "readers get this value")
+		w.commit(0, 200)
+		w.fill(0, 200)
+		w.requireChanged()
+	})
 }

@@ -111,6 +111,18 @@ func TestUpdateReplacesTheValue(t *testing.T) {
 	})
 }
 
+func TestValueMadeFromValues(t *testing.T) {
+	onEachDatabase(t, func(ctx context.Context, f *fixture) {
+		labels := newLabels(f.shop)
+		for cents, want := range map[int64]string{130: "pencil: 130 cents", 140: "pencil: 140 cents"} {
+			require.NoError(f, f.setPrice(ctx, 1, cents))
+			label, err := labels.Get(ctx, 1)
+			require.NoError(f, err)
+			require.Equal(f, want, label)
+		}
+	})
+}
+
 func TestRowAndItsList(t *testing.T) {
 	onEachDatabase(t, func(ctx context.Context, f *fixture) {
 		f.requireList("office", 1)

@@ -1,0 +1,131 @@
+package cache
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/keyformat"
+)
+
+// name is what a writer says of the values of one cache. It may stand for more keys and tags than it has: when in doubt, invalidate.
+type name struct {
+	client *client.Client
+	use    *kindUse
+	tenant string
+	ids    []string // escaped
+	tags   []string // as the program has them
+	leads  bool     // the update was called on this cache
+	err    error
+}
+
+func (n *name) option() client.UpdateOption {
+	return hook.WithName(n, newSpeller).(client.UpdateOption)
+}
+
+// speller implements hook.Speller.
+type speller struct {
+	client *client.Client
+	kinds  sync.Map // a *kindUse for each escaped name
+	count  atomic.Int32
+}
+
+// maxKinds limits the memory for a program that makes the names of its kinds from data.
+const maxKinds = 10_000
+
+func newSpeller(c any) hook.Speller { return &speller{client: c.(*client.Client)} }
+
+func spellerOf(c *client.Client) *speller { return hook.Of(c).Speller(newSpeller).(*speller) }
+
+func (s *speller) declare(kind string, normalized bool) *kindUse {
+	found, known := s.kinds.Load(kind)
+	if !known {
+		found = &kindUse{kind: kind}
+		if s.count.Load() < maxKinds {
+			s.count.Add(1)
+			found, _ = s.kinds.LoadOrStore(kind, found)
+		}
+	}
+	use := found.(*kindUse)
+	use.normalized.Store(normalized)
+	return use
+}
+
+// parse returns the names of those keys that belong to a typed cache.
+func (s *speller) parse(keys []string) (names []*name) {
+	for _, key := range keys {
+		kind, tenant, id, ok := keyformat.Split(key)
+		if use, known := s.kinds.Load(kind); ok && known {
+			names = append(names, &name{client: s.client, use: use.(*kindUse), tenant: tenant, ids: []string{id}})
+		}
+	}
+	return names
+}
+
+// update is one write, or one invalidation.
+type update struct {
+	s      *speller
+	tenant string // that of the leading name, or else the only one of the others; or empty
+	tags   int    // how many it names
+}
+
+type updateKey struct{}
+
+func updateOf(ctx context.Context) *update {
+	u, _ := ctx.Value(updateKey{}).(*update)
+	return u
+}
+
+func (s *speller) Update(ctx context.Context, given []string, options []any) (_ context.Context, keys, tags []string, err error) {
+	u := &update{s: s}
+	var names []*name
+	for _, option := range options {
+		n := option.(*name)
+		if n.err != nil {
+			return ctx, nil, nil, n.err
+		}
+		names, u.tags = append(names, n), u.tags+len(n.tags)
+	}
+	names = append(names, s.parse(given)...)
+	ctx = u.setTenant(ctx, names, len(options) > 0)
+	keys, tags, err = u.spell(names...)
+	return context.WithValue(ctx, updateKey{}, u), append(keys, given...), tags, err
+}
+
+func (s *speller) Announce(ctx context.Context, given []string) ([]string, error) {
+	u := updateOf(ctx)
+	if u == nil || u.s != s {
+		return given, nil
+	}
+	keys, _, err := u.spell(s.parse(given)...)
+	return append(keys, given...), err
+}
+
+// spell returns the keys and tags of names, even with an error.
+func (u *update) spell(names ...*name) (keys, tags []string, err error) {
+	for _, n := range names {
+		if len(n.ids) > 0 && n.client != nil && !hook.Of(u.s.client).SharesKeys(hook.Of(n.client)) {
+			return nil, nil, fmt.Errorf("%w: kind %s belongs to a client with another namespace or cluster than the update", client.ErrInvalid, n.use.kind)
+		}
+		tenants, missed := u.tenantsOf(n)
+		ids, unusual := u.spellingsOf(n)
+		err = cmp.Or(err, n.err, missed, unusual)
+		for _, tenant := range tenants {
+			prefix := keyformat.Prefix(n.use.kind, tenant)
+			for _, id := range ids {
+				keys = append(keys, keyformat.Key(n.use.kind, []byte(prefix+id)))
+			}
+			tags = append(tags, tagNames(n.tags, tenant)...)
+		}
+	}
+	return keys, tags, err
+}
+
+func (u *update) warn(cause *warning.Cause, n *name, detail error) error {
+	return warning.Of(u.s.client).Warn(cause, n.use.kind, detail)
+}

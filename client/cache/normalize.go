@@ -1,0 +1,81 @@
+package cache
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/keyformat"
+)
+
+// Normalize gives one key to ids that the database takes for the same row: pass strings.ToLower for a UUID in a string, or
+// time.Time.UTC for an instant. Loaders and the function of Tagged get the normalized id [each spelling has its own key].
+//
+// All writers must name the normalized ids before the first reader has this option.
+func Normalize[K comparable](normal func(id K) K) Option {
+	return func(s *settings) { s.normalizer = normal }
+}
+
+func (c *Cache[K, V]) setNormalize() error {
+	if c.normalize, _ = c.normalizer.(func(K) K); c.normalize == nil && c.normalizer != nil {
+		return fmt.Errorf("%w: Normalize needs a %T that is not nil, and has a %T", client.ErrInvalid, c.normalize, c.normalizer)
+	}
+	return nil
+}
+
+func (c *Cache[K, V]) normal(id K) K {
+	if c.normalize == nil {
+		return id
+	}
+	return c.normalize(id)
+}
+
+// usual returns an escaped id with its instants in UTC, and its UUIDs in lower case.
+func usual(id string) string {
+	if len(id) < len(time.RFC3339) {
+		return id
+	}
+	fields := strings.Split(id, keyformat.FieldSeparator)
+	for i, field := range fields {
+		if isUUID(field) {
+			fields[i] = strings.ToLower(field)
+		} else if t, err := time.Parse(time.RFC3339, field); err == nil && !strings.HasSuffix(field, "Z") {
+			fields[i] = t.UTC().Format(time.RFC3339Nano)
+		}
+	}
+	return strings.Join(fields, keyformat.FieldSeparator)
+}
+
+func isUUID(s string) bool {
+	return len(s) == 36 && s[8] == '-' && s[13] == '-' && s[18] == '-' && s[23] == '-' && strings.Trim(s, "-0123456789abcdefABCDEF") == ""
+}
+
+func unusualError(id string) error { return fmt.Errorf("%s is also %s", id, usual(id)) }
+
+// text returns a normalized and escaped id, or nothing for an invalid one.
+func (c *Cache[K, V]) text(id K) string {
+	text, _ := c.keys.appendID(nil, c.normal(id))
+	return string(text)
+}
+
+// checkSpelling warns of a value that would be stored where its writers are unlikely to look.
+func (c *Cache[K, V]) checkSpelling(id K) error {
+	if text := c.text(id); c.normalize == nil && usual(text) != text {
+		return c.warn(warning.IDSpelling, unusualError(text))
+	}
+	return nil
+}
+
+// spellingsOf returns the ids of a name, and their usual spellings.
+func (u *update) spellingsOf(n *name) (ids []string, err error) {
+	ids = slices.Clip(n.ids)
+	for _, id := range n.ids {
+		if other := usual(id); other != id && !n.use.normalized.Load() {
+			ids, err = append(ids, other), u.warn(warning.IDSpelling, n, unusualError(id))
+		}
+	}
+	return ids, err
+}

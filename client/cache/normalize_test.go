@@ -1,0 +1,61 @@
+package cache_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/testnode"
+)
+
+const lowerUUID, upperUUID = "0b9f6a3e-52c1-4d7e-8a40-c3d2e1f0ab17", "0B9F6A3E-52C1-4D7E-8A40-C3D2E1F0AB17"
+
+func TestSpellings(t *testing.T) {
+	type slot struct {
+		Room int
+		At   time.Time
+	}
+	noon := time.Date(2026, 1, 2, 12, 0, 0, 500, time.UTC)
+	local := noon.In(time.FixedZone("", 3600))
+	t.Run("UUID", func(t *testing.T) { testSpellings(t, lowerUUID, upperUUID, strings.ToLower) })
+	t.Run("instant", func(t *testing.T) { testSpellings(t, noon, local, time.Time.UTC) })
+	t.Run("field", func(t *testing.T) {
+		testSpellings(t, slot{1, noon}, slot{1, local}, func(s slot) slot { return slot{s.Room, s.At.UTC()} })
+	})
+}
+
+func testSpellings[K comparable](t *testing.T, usual, other K, normal func(K) K) {
+	n, ctx, row := testnode.Start(t), testCtx(t), 0
+	load := func(context.Context, []K) (map[K]int, error) { return map[K]int{usual: row}, nil }
+	write := func(context.Context, client.Intents) error { row++; return nil }
+	c := connect(t, n)
+	plain, normalized := cache.NewBatch(c, "n", load), cache.NewBatch(strict(t, n), "n", load, cache.Normalize(normal))
+
+	require.NotEqual(t, plain.Key(usual), plain.Key(other))
+	require.Equal(t, row, get(t, plain, usual))
+	require.Empty(t, c.Stats().Warnings)
+	require.Equal(t, row, get(t, plain, other), "the loader has returned the row under another spelling")
+	require.Equal(t, map[string]uint64{"id spelling": 1}, c.Stats().Warnings)
+	for _, writer := range []*cache.Cache[K, int]{plain, normalized} {
+		require.NoError(t, writer.Update(ctx, other, write))
+		require.Equal(t, row, get(t, plain, usual))
+		require.Equal(t, row, get(t, plain, other))
+	}
+
+	require.Equal(t, plain.Key(usual), normalized.Key(other))
+	require.NoError(t, normalized.Update(ctx, usual, write))
+	found, err := normalized.GetMany(ctx, []K{usual, other})
+	require.NoError(t, err)
+	require.Equal(t, map[K]int{usual: row, other: row}, found)
+}
+
+func TestNormalizeOfAnotherType(t *testing.T) {
+	_, err := cache.New(nil, "n", constant(1), cache.Normalize(strings.ToLower)).Get(testCtx(t), 1)
+	require.ErrorIs(t, err, client.ErrInvalid)
+	require.ErrorContains(t, err, "func(int) int")
+}

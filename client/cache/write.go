@@ -1,0 +1,101 @@
+package cache
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/leasecache/leasecache/client"
+)
+
+// Update changes a row in the database, so that no reader ever gets a value older than the committed one. Make write
+// with sqlfence.Fence.Write. An INSERT and a DELETE are updates, too. The errors are those of [client.Client.Update],
+// and ErrNotFound if write returns sql.ErrNoRows.
+//
+// The options Also and Tag name further values that the write changes. A write that fails drops the values too,
+// unless it has the option client.RestoreAssumingAtomicWrite.
+func (c *Cache[K, V]) Update(ctx context.Context, id K, write client.WriteFunc, options ...client.UpdateOption) error {
+	return c.update(ctx, c.name([]K{id}, nil), write, options)
+}
+
+// UpdateTag is Update for all values with a tag, whatever their kind: for a statement that changes many rows. A missing row has no
+// tags, so the write must announce new rows.
+func (c *Cache[K, V]) UpdateTag(ctx context.Context, tag string, write client.WriteFunc, options ...client.UpdateOption) error {
+	return c.update(ctx, c.name(nil, []string{tag}), write, options)
+}
+
+func (c *Cache[K, V]) update(ctx context.Context, n *name, write client.WriteFunc, options []client.UpdateOption) error {
+	if n.err != nil {
+		return n.err
+	}
+	n.leads = true
+	return ofMissing(c.client.Update(ctx, nil, write, append([]client.UpdateOption{n.option()}, options...)...))
+}
+
+// Also is an option of Update, of this cache or another, for further values that the write changes:
+//
+//	err = products.Tenant("acme").Update(ctx, 7, write, stock.Also(7), lists.Also("office"))
+//
+// In a tenant's update, a cache without a tenant names both its own values and that tenant's. So do Tag and Announce.
+func (c *Cache[K, V]) Also(ids ...K) client.UpdateOption { return c.name(ids, nil).option() }
+
+// Tag is Also for all values with a tag, whatever their kind. If a product moves to another category, name the tags of both. Tags
+// lock a row of the fence for each shard, so they are for rare writes.
+func (c *Cache[K, V]) Tag(tags ...string) client.UpdateOption {
+	return c.name(nil, slices.Clone(tags)).option()
+}
+
+// Announce is Also for ids that are known only inside the transaction, such as that of a new row. ctx is that of the write
+// function. See [client.Announce] for its cost and errors.
+func (c *Cache[K, V]) Announce(ctx context.Context, ids ...K) error {
+	u := updateOf(ctx)
+	if u == nil {
+		return errors.New("leasecache: ids were announced outside of an update of their client")
+	}
+	keys, _, err := u.spell(c.name(ids, nil))
+	if err != nil {
+		return err
+	}
+	return client.Announce(context.WithValue(ctx, updateKey{}, nil), keys...) // they are spelled already
+}
+
+// Invalidate drops values. A writer that does not use Update calls it after its commit. See [client.Client.Invalidate]
+// for retries and errors.
+func (c *Cache[K, V]) Invalidate(ctx context.Context, ids ...K) error {
+	if c.err != nil {
+		return c.err
+	}
+	keys, _, wrong := (&update{s: spellerOf(c.client)}).spell(c.name(ids, nil))
+	if c.stale > 0 && len(keys) > 0 {
+		return errors.Join(wrong, c.client.InvalidateStale(ctx, c.stale, keys...))
+	}
+	return errors.Join(wrong, c.client.Invalidate(ctx, keys...))
+}
+
+// InvalidateTag drops all values with a tag, whatever their kind.
+func (c *Cache[K, V]) InvalidateTag(ctx context.Context, tag string) error {
+	if c.err != nil {
+		return c.err
+	}
+	_, tags, wrong := (&update{s: spellerOf(c.client)}).spell(c.name(nil, []string{tag}))
+	return cmp.Or(c.client.InvalidateTag(ctx, tags[0]), wrong)
+}
+
+// name leaves out the ids that are invalid. Beside a normalized id it has the given one, for readers without Normalize.
+func (c *Cache[K, V]) name(ids []K, tags []string) *name {
+	n := &name{client: c.client, use: c.use, tenant: c.keys.tenant, tags: tags, err: c.err}
+	if c.err != nil {
+		return n
+	}
+	for _, id := range ids {
+		for _, id := range slices.Compact([]K{id, c.normal(id)}) {
+			if text, err := c.keys.appendID(nil, id); err != nil {
+				n.err = err
+			} else {
+				n.ids = append(n.ids, string(text))
+			}
+		}
+	}
+	return n
+}

@@ -1,0 +1,250 @@
+// Package gate admits the transactions of a fence to a limited pool of connections, so that a loader or a write that reads the cache
+// does not deadlock:
+//
+//	1: ten loaders hold the pool's ten connections. 2: each calls Get, which misses. 3: those loaders wait for a connection.
+//
+// A transaction leaves one connection free for each level that may be nested below it. So the deepest waiter always gets one. The
+// gate expects one level, and learns of more. A transaction that was admitted before that, and then has to wait, begins again.
+package gate
+
+import (
+	"cmp"
+	"container/list"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
+)
+
+// ErrExhausted is sqlfence.ErrPoolExhausted.
+var ErrExhausted = errors.New("sqlfence: the pool has no free connection")
+
+const (
+	// maxStall is how long a transaction waits while no other one ends.
+	maxStall = 10 * time.Second
+	// shortStall is maxStall for one whose callers hold the whole pool. After it, a program that seems to nest nothing may use
+	// the spare connection too: its transactions are slow, or it nests them without passing on the context.
+	shortStall = time.Second
+	// remembered is how long a level keeps its connection after its last use, and how long the spare one is lent.
+	remembered = 10 * time.Second
+)
+
+// Gate is the gate of one pool.
+type Gate struct {
+	size func() int // 0 means no limit
+
+	mu       sync.Mutex
+	used     int
+	levels   []*level  // by depth
+	progress time.Time // when a transaction ended last
+	lent     time.Time // see shortStall
+}
+
+type level struct {
+	waiting list.List // of *place, the oldest first
+	seen    time.Time
+}
+
+// place is the claim of one transaction. Gate.mu guards its last fields.
+type place struct {
+	gate    *Gate
+	depth   int           // how many transactions of its callers are open
+	root    *place        // the outermost of these, or itself
+	decided chan struct{} // closed when it is admitted or must begin again
+
+	queued   *list.Element
+	admitted bool
+	planned  int  // of a root: the depth for which all its transactions have left room
+	again    bool // of a root: it must begin again
+}
+
+// New returns the gate of a pool whose limit may change.
+func New(size func() int) *Gate { return &Gate{size: size} }
+
+// Read runs a loader's transaction, which calls begun when it has its connection. If it is repeatable, it may run more than once.
+func (g *Gate) Read(ctx context.Context, repeatable bool, tx func(ctx context.Context, begun func()) error) error {
+	if g.size() == 0 {
+		return tx(ctx, func() {})
+	}
+	for {
+		p := g.newPlace(ctx)
+		if err := g.enter(ctx, p, p.patience(ctx)); err != nil {
+			return err
+		}
+		again, err := g.hold(ctx, p, func(ctx context.Context) error {
+			// The program may use the pool without the fence, too.
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			var late atomic.Bool
+			timer := time.AfterFunc(p.patience(ctx), func() { late.Store(true); cancel() })
+			defer timer.Stop()
+			err := tx(ctx, func() { timer.Stop() })
+			if err != nil && late.Load() {
+				return fmt.Errorf("%w, or the database does not reply: %s", ErrExhausted, p.cure())
+			}
+			return err
+		})
+		if !again || !repeatable || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// Write runs the transaction of a write function.
+func (g *Gate) Write(ctx context.Context, tx func(context.Context) error) error {
+	if g.size() == 0 {
+		return tx(ctx)
+	}
+	p := g.newPlace(ctx)
+	patience := p.patience(ctx)
+	if _, ok := ctx.Deadline(); ok && p.depth == 0 { // that of its intents
+		patience = math.MaxInt64
+	}
+	if err := g.enter(ctx, p, patience); err != nil {
+		return client.RolledBack(err)
+	}
+	again, err := g.hold(ctx, p, tx)
+	if again && client.IsRolledBack(err) {
+		return client.Conflict(err)
+	}
+	return err
+}
+
+func (g *Gate) newPlace(ctx context.Context) *place {
+	p := &place{gate: g, decided: make(chan struct{}), planned: math.MaxInt}
+	p.root = p
+	// What the innermost scope holds runs beside this transaction, not around it.
+	for s := hook.ScopeOf(ctx); s != nil && s.Outer != nil && p.depth == 0; s = s.Outer {
+		if held := s.Outer.Holds.Load(); held != nil {
+			if outer := (*held).(*place); outer.gate == g {
+				p.depth, p.root = outer.depth+1, outer.root
+			}
+		}
+	}
+	return p
+}
+
+// hold runs an admitted transaction, and shows it to the reads inside: in the context of tx, and in ctx itself, because the
+// functions of Fence.Read and Fence.InTx get no other.
+func (g *Gate) hold(ctx context.Context, p *place, tx func(context.Context) error) (again bool, err error) {
+	defer func() {
+		size := g.size()
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.used--
+		g.progress, again = time.Now(), p.again
+		g.dispatch(size)
+	}()
+	held, own := any(p), hook.Enter(ctx)
+	for _, s := range []*hook.Scope{hook.ScopeOf(ctx), hook.ScopeOf(own)} {
+		if s != nil && s.Holds.CompareAndSwap(nil, &held) {
+			defer s.Holds.Store(nil)
+		}
+	}
+	return false, tx(hook.Enter(own))
+}
+
+// patience returns how long a transaction waits without progress. A nested one leaves its callers time to report the cause.
+func (p *place) patience(ctx context.Context) time.Duration {
+	limit := maxStall
+	if p.depth >= p.gate.size() {
+		limit = shortStall
+	}
+	if end, ok := ctx.Deadline(); ok && p.depth > 0 {
+		limit = min(limit, time.Until(end)/4*3)
+	}
+	return limit
+}
+
+func (p *place) cure() string {
+	if p.depth == 0 {
+		return fmt.Sprintf("its limit is %d; a Get inside a transaction needs another connection, and the context of that loader or write function", p.gate.size())
+	}
+	return fmt.Sprintf("its limit is %d, and the loaders or writes around this nested transaction hold %d; raise the limit, or call Get outside of their transactions",
+		p.gate.size(), p.depth)
+}
+
+// enter waits until a transaction is admitted.
+func (g *Gate) enter(ctx context.Context, p *place, patience time.Duration) error {
+	came, size := time.Now(), g.size()
+	g.mu.Lock()
+	for len(g.levels) <= p.depth {
+		g.levels = append(g.levels, new(level))
+	}
+	g.levels[p.depth].seen = came
+	p.queued = g.levels[p.depth].waiting.PushBack(p)
+	for g.dispatch(size); p.queued != nil; g.dispatch(size) {
+		stall := min(time.Since(came), time.Since(g.progress))
+		if stall >= shortStall && g.used < size && g.deepest() == 0 {
+			g.lent = time.Now()
+		} else if stall >= patience || ctx.Err() != nil {
+			g.dequeue(p)
+		} else {
+			g.mu.Unlock()
+			select {
+			case <-p.decided:
+			case <-ctx.Done():
+			case <-time.After(min(shortStall, patience-stall)):
+			}
+			size = g.size()
+			g.mu.Lock()
+		}
+	}
+	g.mu.Unlock()
+	if p.admitted {
+		return nil
+	}
+	return rules.Ended(ctx, fmt.Errorf("%w: %s", ErrExhausted, p.cure()))
+}
+
+// deepest returns the deepest level in use.
+func (g *Gate) deepest() int {
+	for depth, l := range slices.Backward(g.levels) {
+		if l.waiting.Len() > 0 || time.Since(l.seen) < remembered {
+			return depth
+		}
+	}
+	return 0
+}
+
+// dispatch admits the waiters for which there is room, the deepest first.
+func (g *Gate) dispatch(size int) {
+	size = cmp.Or(size, math.MaxInt)
+	plan := g.deepest()
+	if time.Since(g.lent) >= remembered {
+		plan = max(plan, 1)
+	}
+	plan = min(plan, size-1)
+	for depth, l := range slices.Backward(g.levels) {
+		for l.waiting.Len() > 0 && g.used < size-max(plan-depth, 0) {
+			g.admit(l.waiting.Front().Value.(*place), plan)
+		}
+		for e := l.waiting.Front(); e != nil && depth > 0; {
+			p := e.Value.(*place)
+			if e = e.Next(); p.root.planned < plan && depth < size {
+				p.root.again = true
+				g.dequeue(p)
+			}
+		}
+	}
+}
+
+func (g *Gate) admit(p *place, plan int) {
+	g.used++
+	p.admitted, p.root.planned = true, min(p.root.planned, plan)
+	g.dequeue(p)
+}
+
+func (g *Gate) dequeue(p *place) {
+	g.levels[p.depth].waiting.Remove(p.queued)
+	p.queued = nil
+	close(p.decided)
+}

@@ -1,0 +1,52 @@
+// Package parts defines the list of the cached values from which a value of a typed cache was made. Such a value is current only
+// while the cache has each of its parts with the same bytes.
+//
+// This is a stored format: for each part, in the order of the keys, the key's length in one byte, the key without the client's
+// namespace, and the digest. reserved.JoinParts puts the list before the value.
+package parts
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"maps"
+	"slices"
+)
+
+// Digest stands for a stored value. It is cryptographic, because the users of a program choose what its rows hold.
+type Digest [16]byte
+
+// DigestOf takes a value as it is stored, with its own list. Without that:
+//
+//	1: a page records L=100 and L's part p7. 2: L is loaded again from p8, and is also 100. 3: p8 changes. 4: L and p7 still match.
+func DigestOf(flags uint32, data []byte) Digest {
+	h := sha256.New()
+	h.Write(binary.BigEndian.AppendUint32(nil, flags))
+	h.Write(data)
+	return Digest(h.Sum(nil))
+}
+
+// List has the digests of a value's parts, and of their parts, by key.
+type List map[string]Digest
+
+// Bytes returns the list as it is stored.
+func (l List) Bytes() (b []byte) {
+	for _, key := range slices.Sorted(maps.Keys(l)) {
+		digest := l[key]
+		b = append(append(append(b, byte(len(key))), key...), digest[:]...)
+	}
+	return b
+}
+
+// Parse reads a stored list. It returns false if that is damaged.
+func Parse(b []byte) (List, bool) {
+	l := make(List)
+	for len(b) > 0 {
+		end := 1 + int(b[0])
+		if end == 1 || len(b) < end+len(Digest{}) {
+			return nil, false
+		}
+		l[string(b[1:end])] = Digest(b[end:])
+		b = b[end+len(Digest{}):]
+	}
+	return l, true
+}
