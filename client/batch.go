@@ -26,8 +26,8 @@ type item struct {
 // each owner, and waits for the replies. Requests that must go elsewhere, or may be
 // retried, are sent again in the next round, until limit has passed. ready, which may be
 // nil, checks each connection before the requests are sent.
-func (c *Client) doAll(ctx context.Context, parked bool, items []item, limit time.Duration, ready func(*conn) error) {
-	first := route{batched: !parked && len(items) > 1 && c.table.Load().owners != nil}
+func (c *Client) doAll(ctx context.Context, via lane, items []item, limit time.Duration, ready func(*conn) error) {
+	first := route{batched: via != parkedLane && len(items) > 1 && c.table.Load().owners != nil}
 	if len(items) > 0 {
 		limit = c.leaveTime(ctx, items[0].req, limit, &first)
 	}
@@ -36,7 +36,7 @@ func (c *Client) doAll(ctx context.Context, parked bool, items []item, limit tim
 		items[i].open, items[i].route = true, first
 	}
 	for more := true; more; {
-		c.sendAll(ctx, parked, items, max(time.Until(due), 0), ready)
+		c.sendAll(ctx, via, items, max(time.Until(due), 0), ready)
 		more = false
 		for i := range items {
 			it := &items[i]
@@ -54,7 +54,7 @@ func (c *Client) doAll(ctx context.Context, parked bool, items []item, limit tim
 
 // sendAll sends the open requests and waits for the replies. An item without a connection has an error,
 // and is not retried.
-func (c *Client) sendAll(ctx context.Context, parked bool, items []item, limit time.Duration, ready func(*conn) error) {
+func (c *Client) sendAll(ctx context.Context, via lane, items []item, limit time.Duration, ready func(*conn) error) {
 	round := round{c: c, ctx: ctx, limit: limit, to: make([]destination, 0, min(len(items), 8))} // one for each node
 	t := c.table.Load()
 	var refused error // so that a batch waits for the database only once
@@ -75,7 +75,7 @@ func (c *Client) sendAll(ctx context.Context, parked bool, items []item, limit t
 		c.choose(t, key, &to)
 		s := round.find(to.node)
 		if s == nil {
-			on, err := c.connect(ctx, parked, key, &it.route)
+			on, err := c.connect(ctx, via, key, &it.route)
 			if err == nil && ready != nil {
 				err = ready(on)
 			}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/loglimit"
 	"github.com/leasecache/leasecache/protocol"
@@ -28,12 +29,11 @@ type Client struct {
 	//
 	//   1. Get and Update follow the protocol of leases and intents, and call the program's loader or write function.
 	//   2. Routing (do, doAll) finds the owner of the key in table. It follows moved shards, and retries at other nodes.
-	//   3. Each node has two pools of connections: one for requests that the server answers at once, and one for reads
-	//      that it parks. A server replies in order, so a parked read would delay all requests behind it.
+	//   3. Each node has a pool of connections for each lane: reads, writes, and reads that the server parks.
 	//   4. A conn pipelines the calls of many goroutines, and matches each reply with its request.
 	//
-	// The client keeps no values beyond the calls that want them, because no invalidation would reach such a copy. It keeps
-	// these invariants:
+	// The client keeps no values beyond the calls that want them, except for the time that a node grants (cache.Near). It
+	// keeps these invariants:
 	//
 	//   - A reader shares only a load that began after its own call (sharedReads).
 	//   - A fill that may have arrived is never repeated, because its lease is valid once (idempotent).
@@ -88,6 +88,7 @@ type Client struct {
 
 	observers atomic.Pointer[observers] // nil if there are none
 	warnings  *warning.Log
+	near      hook.Near
 	speller   atomic.Value // a hook.Speller, once the client has a typed cache
 }
 
@@ -105,14 +106,16 @@ func New(o Options) (*Client, error) {
 	c := &Client{o: o, warnings: warnings, ownership: ownership{turn: make(chan struct{}, 1)}}
 	c.refresher.wake = make(chan struct{}, 1)
 	c.reads.c = c
+	c.near.Free.Store(int64(o.NearBytes))
 	c.calls = newCallPool()
 	c.nodes.init(o.StallTimeout, func(ctx context.Context, addr string) *node {
 		out := &outage{log: c.o.Logger, addr: addr}
 		n := &node{
 			shared: newPool(ctx, &c.o, &c.stats, out, o.PoolSize, false),
+			writes: newPool(ctx, &c.o, &c.stats, out, o.PoolSize, false),
 			parked: newPool(ctx, &c.o, &c.stats, out, o.WaitConns, true),
 		}
-		n.shared.verify, n.parked.verify = c.verify, c.verify
+		n.shared.verify, n.writes.verify, n.parked.verify = c.verify, c.verify, c.verify
 		return n
 	})
 	t := &table{first: rand.IntN(1 << 16), namespace: namespace(o.Namespace)}
@@ -178,7 +181,7 @@ func (c *Client) round(ctx context.Context, reqs []*protocol.Request, open []int
 	for n, i := range open {
 		items[n].req = reqs[i]
 	}
-	c.doAll(ctx, false, items, c.o.RequestTimeout, nil)
+	c.doAll(ctx, writeLane, items, c.o.RequestTimeout, nil)
 	for n, i := range open {
 		it := &items[n]
 		err := it.err

@@ -10,6 +10,7 @@ import (
 // way, and later ones, fail with ErrClosed. It may be called more than once.
 func (c *Client) Close() error {
 	if !c.closing.Swap(true) {
+		defer c.near.Generation.Add(1)
 		c.giveLeasesBack()
 	}
 	c.nodes.close()
@@ -40,7 +41,7 @@ func (c *Client) giveLeasesBack() {
 		if len(releases) == 0 && !c.nodes.busy() {
 			return
 		}
-		c.doAll(ctx, false, releases, closeTimeout, nil) // after an error the leases expire
+		c.doAll(ctx, readLane, releases, closeTimeout, nil) // after an error the leases expire
 		if !sleep(ctx, closePause) {
 			return
 		}

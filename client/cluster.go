@@ -25,7 +25,7 @@ func (c *Client) shard(info *ClusterInfo, key string) uint32 {
 func (c *Client) Cluster(ctx context.Context) (ClusterInfo, error) {
 	var w route
 	for {
-		on, err := c.connect(ctx, false, nil, &w)
+		on, err := c.connect(ctx, readLane, nil, &w)
 		if err != nil {
 			return ClusterInfo{}, err
 		}

@@ -39,7 +39,7 @@ func TestDeniedRequests(t *testing.T) {
 	require.NotErrorIs(t, err, ErrUnavailable)
 
 	require.Len(t, f.seen("lg", "ld", "lw"), 4, "nothing is retried")
-	require.EqualValues(t, 1, c.Stats().Dials)
+	require.EqualValues(t, 2, c.Stats().Dials) // one for reads, one for writes
 	require.False(t, only(c).health.inTrouble())
 
 	_, err = f.client(func(o *Options) { o.RequireCache = true }).Get(ctx, "k", l.load)

@@ -99,7 +99,7 @@ func (e *extension) send() {
 
 	c := e.c
 	sent := time.Now()
-	c.doAll(ctx, false, items, c.o.RequestTimeout, func(on *conn) error {
+	c.doAll(ctx, readLane, items, c.o.RequestTimeout, func(on *conn) error {
 		if _, older := c.noExtension.Load(on); older {
 			return errNoExtension
 		}

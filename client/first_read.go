@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -44,8 +45,9 @@ func (f *firstRead) compose(ctx context.Context, c *Client, key string, o *getOp
 	*r = protocol.Request{}
 	r.Key, r.Echo.Flags = append(own.key[:0], key...), flagsValue
 	c.setRead(r, &read)
+	r.Near = o.grant != nil
 	f.limit = c.leaveTime(ctx, r, c.o.RequestTimeout, &f.route)
-	if f.on, f.err = c.connect(ctx, false, r.Key, &f.route); f.err != nil {
+	if f.on, f.err = c.connect(ctx, readLane, r.Key, &f.route); f.err != nil {
 		return nil
 	}
 	f.began = time.Now()
@@ -60,6 +62,17 @@ func (f *firstRead) compose(ctx context.Context, c *Client, key string, o *getOp
 		return nil
 	}
 	return k
+}
+
+// noteGrant tells a reader that has asked for a near copy what it has got. It comes before hit.
+func (f *firstRead) noteGrant(g *hook.Grant) {
+	if f.call != nil {
+		if rep := &f.call.replies[0]; rep.plainHit() && !rep.won && rep.nearMillis > 0 {
+			g.End = f.began.Add(time.Duration(rep.nearMillis) * time.Millisecond)
+			return
+		}
+	}
+	g.Refused()
 }
 
 // hit ends the read if its reply is a plain hit. Otherwise result must follow.
@@ -95,7 +108,7 @@ func (f *firstRead) result(ctx context.Context, c *Client, key string, o *getOpt
 	r := c.readRequest(key, &read, flagsValue)
 	r.Peek = f.peek
 	c.requested(ctx, a.on.addr, r, a.began, &a.rep, a.err)
-	if c.resend(ctx, false, r, &f.route, f.limit, orphanedLease, &a); a.err != nil {
+	if c.resend(ctx, readLane, r, &f.route, f.limit, orphanedLease, &a); a.err != nil {
 		return LeaseResult{}, a.err
 	}
 	return leaseResult(a.on, key, &a.rep, sent)

@@ -42,7 +42,9 @@ func (c *Client) Get(ctx context.Context, key string, load Loader, opts ...GetOp
 	came := time.Now()
 	var first firstRead
 	if !o.source {
-		first.do(ctx, c, key, &o)
+		if first.do(ctx, c, key, &o); o.grant != nil {
+			first.noteGrant(o.grant)
+		}
 		if data, flags, ok := first.hit(ctx, c); ok {
 			c.observeHit(ctx, key, load, ReadHit, o.kind, came)
 			return Value{Data: data, Flags: flags, Cached: true}, nil
@@ -304,7 +306,7 @@ func (c *Client) fill(ctx context.Context, lease Lease, kind string, data []byte
 // nobody waits for the reply, and the connection is nil.
 func (c *Client) end(ctx context.Context, r *protocol.Request) (rep reply, on *conn, err error) {
 	if err = ctx.Err(); err == nil {
-		rep, on, err = c.do(ctx, false, r, c.o.RequestTimeout, nil)
+		rep, on, err = c.do(ctx, readLane, r, c.o.RequestTimeout, nil)
 	}
 	if ctx.Err() != nil && unsent(err) {
 		c.post(r)

@@ -157,7 +157,7 @@ func (m *multi) readEach(ctx context.Context, keys []string, r *protocol.Request
 		text = text[len(key):]
 	}
 	sent := time.Now()
-	c.doAll(ctx, false, items, limit, nil)
+	c.doAll(ctx, readLane, items, limit, nil)
 	for i, key := range keys {
 		it := &items[i]
 		var res LeaseResult
@@ -375,7 +375,7 @@ func (e *endings) send(ctx context.Context) {
 	for i := range e.list {
 		items[i].req = e.list[i].req
 	}
-	e.c.doAll(ctx, false, items, e.c.o.RequestTimeout, nil)
+	e.c.doAll(ctx, readLane, items, e.c.o.RequestTimeout, nil)
 	for i, end := range e.list {
 		err := items[i].err
 		if ctx.Err() != nil && unsent(err) {

@@ -164,14 +164,19 @@ func (c *Client) leaveTime(ctx context.Context, r *protocol.Request, limit time.
 }
 
 // connectTo returns a connection to the node of w. After an error, nothing was sent.
-func (c *Client) connectTo(ctx context.Context, parked bool, w *route, patient bool) (*conn, error) {
+func (c *Client) connectTo(ctx context.Context, via lane, w *route, patient bool) (*conn, error) {
 	if w.node.health.is(stateSilent) {
 		return nil, &TransportError{Addr: w.node.shared.addr, Err: errSilent}
 	}
-	p := w.node.pool(parked)
+	p := w.node.pool(via)
 	if w.batched {
 		if on := p.getAtOnce(); on != nil {
 			return on, nil
+		}
+	}
+	if via == writeLane && p.leastLoaded() == nil {
+		if spare := w.node.shared.leastLoaded(); spare != nil {
+			return p.getOr(ctx, spare), nil
 		}
 	}
 	if w.until.IsZero() || p.complete() {

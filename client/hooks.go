@@ -13,6 +13,7 @@ import (
 func init() {
 	warning.Of = func(c any) *warning.Log { return c.(*Client).warnings }
 	hook.Of = func(c any) hook.Client { return hooks{c.(*Client)} }
+	hook.WithGrant = func(g *hook.Grant) any { return GetOption(func(o *getOptions) { o.grant = g }) }
 	hook.WithName = func(name any, create func(any) hook.Speller) any {
 		return UpdateOption(func(o *updateOptions) {
 			if o.typed == nil {
@@ -33,7 +34,7 @@ func (h hooks) PeekAll(ctx context.Context, keys []string) []hook.Peeked {
 	for i, key := range keys {
 		items[i] = item{req: r, key: []byte(key)}
 	}
-	h.c.doAll(ctx, false, items, h.c.o.RequestTimeout, nil)
+	h.c.doAll(ctx, readLane, items, h.c.o.RequestTimeout, nil)
 	list := make([]hook.Peeked, len(keys))
 	for i := range items {
 		if rep := &items[i].rep; items[i].err == nil && (rep.code == protocol.CodeVA || rep.code == protocol.CodeEN) {
@@ -54,6 +55,15 @@ func (h hooks) Patience(ctx context.Context, key string) time.Duration {
 }
 
 func (h hooks) Uncacheable(key string) bool { return h.c.uncacheable.has(key) }
+
+func (h hooks) Near() *hook.Near { return &h.c.near }
+
+func (h hooks) CountCopyHit(ctx context.Context, kind string) {
+	h.c.stats.copyHits.add()
+	if list := h.c.observers.Load(); list != nil {
+		list.read(ctx, ReadEvent{Result: ReadCopy, Kind: kind, Keys: 1})
+	}
+}
 
 func (h hooks) SharesKeys(other hook.Client) bool {
 	a, b := h.c, other.(hooks).c

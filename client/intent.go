@@ -288,7 +288,7 @@ func (c *Client) beginRound(ctx context.Context, all []pendingIntent, limit time
 		}
 	}
 	// Ask for the cluster first, where it is not known yet: an intent without it is useless.
-	c.doAll(ctx, false, items, limit, func(on *conn) error {
+	c.doAll(ctx, writeLane, items, limit, func(on *conn) error {
 		info, err := c.clusterOf(ctx, on)
 		if err == nil && all[0].req.FencedWriter {
 			err = c.checkFence(ctx, info, false)

@@ -117,7 +117,7 @@ func (c *Client) doOnNewerNode(ctx context.Context, older *conn, req *protocol.R
 	}
 	for _, n := range c.table.Load().nodes {
 		var rep reply
-		on, err := c.connectTo(ctx, false, &route{node: n}, true)
+		on, err := c.connectTo(ctx, writeLane, &route{node: n}, true)
 		if err == nil {
 			rep, err = c.doOn(ctx, on, req, time.Now(), c.o.RequestTimeout, nil)
 		}

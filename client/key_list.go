@@ -115,7 +115,7 @@ func (s *lists) of(n *node, direct bool) *list {
 	l := &list{route: route{node: n, direct: direct, batched: direct, until: s.until}}
 	s.open = append(s.open, l)
 	if c := s.m.c; n.health.is(stateReplying) {
-		on, err := c.connectTo(s.ctx, false, &l.route, false)
+		on, err := c.connectTo(s.ctx, readLane, &l.route, false)
 		if err == nil && c.admitRead(s.ctx, on, s.req) == nil && !s.req.Peek {
 			l.on = on
 		}

@@ -109,7 +109,7 @@ func (c *Client) GetWithLease(ctx context.Context, key string, o LeaseOptions) (
 func (c *Client) Peek(ctx context.Context, key string) (LeaseResult, error) {
 	r := protocol.Request{Verb: protocol.VerbLG, Key: []byte(key), Peek: true}
 	r.Echo.Flags = flagsAll
-	rep, on, err := c.do(ctx, false, &r, c.limit(ctx), nil)
+	rep, on, err := c.do(ctx, readLane, &r, c.limit(ctx), nil)
 	if err != nil {
 		return LeaseResult{}, err
 	}
@@ -139,7 +139,7 @@ const maxRefresh = 1<<32 - 1
 // leaseRead reads a key, and does not wait for other readers.
 func (c *Client) leaseRead(ctx context.Context, key string, o LeaseOptions, flags []byte, limit time.Duration) (LeaseResult, error) {
 	sent := time.Now()
-	rep, on, err := c.do(ctx, false, c.readRequest(key, &o, flags), limit, orphanedLease)
+	rep, on, err := c.do(ctx, readLane, c.readRequest(key, &o, flags), limit, orphanedLease)
 	if err != nil {
 		return LeaseResult{}, err
 	}
@@ -212,7 +212,7 @@ type FillOptions struct {
 // It is low level, a single step of a read. The recommended way to read is Get of a cache from cache.New.
 func (c *Client) SetIfLeaseValid(ctx context.Context, key string, value []byte, lease Lease, o FillOptions) error {
 	r := c.fillRequest(key, value, &lease, &o)
-	rep, on, err := c.do(ctx, false, r, c.limit(ctx), nil)
+	rep, on, err := c.do(ctx, readLane, r, c.limit(ctx), nil)
 	if err != nil {
 		return err
 	}
@@ -263,7 +263,7 @@ func (c *Client) GiveBack(ctx context.Context, lease Lease) error {
 	if lease.expired() {
 		return nil
 	}
-	rep, on, err := c.do(ctx, false, releaseRequest(lease.Key, lease.Token), c.limit(ctx), nil)
+	rep, on, err := c.do(ctx, readLane, releaseRequest(lease.Key, lease.Token), c.limit(ctx), nil)
 	if err != nil {
 		return err
 	}

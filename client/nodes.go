@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -10,24 +11,35 @@ import (
 // node is one server, named by the address at which clients reach it.
 type node struct {
 	shared *pool // for requests that get their reply at once
-	parked *pool // for requests that may wait on the server, so that they do not delay others
+	writes *pool // for those whose reply may wait for near copies (K10)
+	parked *pool // for reads that may wait for a fill
 	health health
 
 	// since is the version of the newest map that names the node; guarded by nodes.mu.
 	since uint64
 }
 
-func (n *node) pool(parked bool) *pool {
-	if parked {
-		return n.parked
-	}
-	return n.shared
+// lane selects a pool. A server replies in order, so requests that may wait there have their own connections.
+type lane uint8
+
+const (
+	readLane lane = iota
+	writeLane
+	parkedLane
+)
+
+func (n *node) pool(via lane) *pool { return [...]*pool{n.shared, n.writes, n.parked}[via] }
+
+// anyConn returns a live connection on which nothing is parked, or nil. It prefers those of a lane.
+func (n *node) anyConn(via lane) *conn {
+	return cmp.Or(n.pool(via).leastLoaded(), n.shared.leastLoaded(), n.writes.leastLoaded())
 }
 
-func (n *node) load() int { return n.shared.load() + n.parked.load() }
+func (n *node) load() int { return n.shared.load() + n.writes.load() + n.parked.load() }
 
 func (n *node) close(why error) {
 	n.shared.close(why)
+	n.writes.close(why)
 	n.parked.close(why)
 }
 
@@ -100,7 +112,7 @@ func (s *nodes) busy() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, n := range s.mu.byAddr {
-		if n.shared.load() > 0 {
+		if n.shared.load()+n.writes.load() > 0 {
 			return true
 		}
 	}

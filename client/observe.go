@@ -46,7 +46,7 @@ type ReadEvent struct {
 	Result   ReadResult
 	Kind     string // see WithKind
 	Keys     int
-	Duration time.Duration // of the call
+	Duration time.Duration // of the call; 0 for ReadCopy
 }
 
 // WithKind names the kind of the value for observers, such as "product" [""]. Metrics have a series for each kind, so
@@ -58,18 +58,19 @@ type ReadResult uint8
 
 // The results of reads.
 const (
-	ReadHit          ReadResult = iota // the cache
+	ReadHit          ReadResult = iota // a node of the cache
 	ReadStale                          // the cache, where it was invalidated: see WithStale
 	ReadLoaded                         // the loader of this call
 	ReadShared                         // the loader of another call, perhaps in another client
 	ReadWithoutCache                   // the loader of this call, because the cache was unavailable
 	ReadFailed                         // nowhere: the read ended with another error
+	ReadCopy                           // a copy in this process: see cache.Near
 
 	readResults
 )
 
 func (r ReadResult) String() string {
-	return [readResults]string{"hit", "stale", "loaded", "shared", "without cache", "failed"}[r]
+	return [readResults]string{"hit", "stale", "loaded", "shared", "without cache", "failed", "copy"}[r]
 }
 
 // UpdateOutcome is the outcome of an update.

@@ -34,8 +34,8 @@ type Options struct {
 	// users [none]. They are sent without encryption, unless Dial adds it.
 	Username, Password string
 
-	// PoolSize is the maximum number of connections to each node for requests that get their
-	// reply at once [4]. Hundreds of goroutines can share one connection.
+	// PoolSize is the maximum number of connections to each node for reads, and again for writes [4].
+	// Hundreds of goroutines can share one connection.
 	PoolSize int
 	// WaitConns is the maximum number of connections to each node for requests that the
 	// server parks [16]. They are opened when needed, one for each key that another client is
@@ -84,6 +84,8 @@ type Options struct {
 	// MaxValue is the largest value accepted from the server, in bytes [64 MiB; at least
 	// 1 MiB].
 	MaxValue int
+	// NearBytes limits the copies that caches with the option cache.Near keep in this process [32 MiB].
+	NearBytes int
 
 	// RequireCache makes Get and GetMulti fail when the cache cannot be reached, instead
 	// of reading the database, which is always correct.
@@ -132,6 +134,7 @@ func (o Options) withDefaults() (Options, error) {
 	setDefault(&o.Attempts, 3)
 	setDefault(&o.MapEvery, 30*time.Second)
 	setDefault(&o.MaxValue, 64<<20)
+	setDefault(&o.NearBytes, 32<<20)
 	setDefault(&o.DialTimeout, time.Second)
 	setDefault(&o.RequestTimeout, time.Second)
 	setDefault(&o.StallTimeout, 5*time.Second)
@@ -140,7 +143,7 @@ func (o Options) withDefaults() (Options, error) {
 	setDefault(&o.MaxWait, defaultMaxWait)
 	setDefault(&o.Intent, 5*time.Second)
 	for name, n := range map[string]int{
-		"PoolSize": o.PoolSize, "WaitConns": o.WaitConns, "Attempts": o.Attempts, "MaxValue": o.MaxValue,
+		"PoolSize": o.PoolSize, "WaitConns": o.WaitConns, "Attempts": o.Attempts, "MaxValue": o.MaxValue, "NearBytes": o.NearBytes,
 	} {
 		if n < 0 {
 			return o, fmt.Errorf("%w: %s is negative", ErrInvalid, name)

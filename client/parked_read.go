@@ -77,7 +77,7 @@ func (c *Client) parkedRead(ctx context.Context, key string, o LeaseOptions, fla
 	r.Wait = o.Wait
 	items := []item{{req: r, late: orphanedLease}}
 	sent := time.Now()
-	c.doAll(ctx, true, items, limit+o.Wait, func(on *conn) error {
+	c.doAll(ctx, parkedLane, items, limit+o.Wait, func(on *conn) error {
 		if slices.Contains(taken, on) { // a node has rejected the request, which is sent again
 			return nil
 		}

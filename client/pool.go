@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasecache/leasecache/shard"
 )
 
 // pool has a fixed number of places for connections to one address. A place connects
@@ -15,7 +17,7 @@ import (
 type pool struct {
 	o      *Options
 	stats  *counters
-	outage *outage // shared by both pools of the node
+	outage *outage // shared by all pools of the node
 	addr   string
 	verify func(ctx context.Context, on *conn) error // checks every new connection; after an error it is closed
 	places []place
@@ -100,6 +102,16 @@ func (p *pool) getAtOnce() *conn {
 		return c
 	}
 	return least
+}
+
+// getOr returns spare unless the pool connects soon: the node may hang or be full, or the pool may still back off after an outage.
+func (p *pool) getOr(ctx context.Context, spare *conn) *conn {
+	ctx, cancel := context.WithTimeout(ctx, shard.NearWait) // as long as a write could hold up the spare one
+	defer cancel()
+	if on, err := p.get(ctx, false); err == nil {
+		return on
+	}
+	return spare
 }
 
 func (p *pool) nextPlace() *place { return &p.places[p.next.Add(1)%uint32(len(p.places))] }

@@ -9,23 +9,25 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // reply is what the client needs of a protocol.Reply.
 type reply struct {
-	code    protocol.Code
-	value   []byte // VA
-	text    string // error lines; the address of MV
-	flags   uint32
-	version uint64 // of the value, or of the shard map in MV
-	ttl     int64  // seconds, -1 for no limit
-	token   uint64
-	length  time.Duration // e
-	won     bool          // W
-	x       bool          // X
-	leased  bool          // Z
-	doubt   bool          // D
-	reason  byte          // NS
+	code       protocol.Code
+	value      []byte // VA
+	text       string // error lines; the address of MV
+	flags      uint32
+	version    uint64 // of the value, or of the shard map in MV
+	ttl        int64  // seconds, -1 for no limit
+	token      uint64
+	length     time.Duration // e
+	nearMillis uint8         // N
+	won        bool          // W
+	x          bool          // X
+	leased     bool          // Z
+	doubt      bool          // D
+	reason     byte          // NS
 }
 
 // set takes what the client needs of a reply, but does not copy the bytes of its value. The replies to lease-get
@@ -35,7 +37,7 @@ func (r *reply) set(from *protocol.Reply) {
 	r.won, r.x, r.leased, r.doubt, r.reason = from.Won, from.X, from.Leased, from.Doubt, from.Reason
 	switch {
 	case from.Code == protocol.CodeVA:
-		r.value = from.Value
+		r.value, r.nearMillis = from.Value, uint8(min(from.NearFor, shard.NearLength).Milliseconds())
 	case from.Code == protocol.CodeValue:
 		r.code, r.value, r.ttl = protocol.CodeVA, from.Value, -1
 	case from.Code == protocol.CodeLValue && from.Token != protocol.HotMiss:

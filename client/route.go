@@ -46,12 +46,12 @@ const (
 
 // connect returns a connection for a request with this key, or for a request that any
 // node can handle if key is nil. After an error, nothing was sent.
-func (c *Client) connect(ctx context.Context, parked bool, key []byte, w *route) (*conn, error) {
+func (c *Client) connect(ctx context.Context, via lane, key []byte, w *route) (*conn, error) {
 	for {
 		t := c.table.Load()
 		c.choose(t, key, w)
 		began := c.clock()
-		on, err := c.connectTo(ctx, parked, w, len(t.nodes) == 1)
+		on, err := c.connectTo(ctx, via, w, len(t.nodes) == 1)
 		if err == nil {
 			return on, nil
 		}
@@ -163,11 +163,11 @@ func routingKey(r *protocol.Request) []byte {
 }
 
 // do sends one request to the owner of its key and waits for the reply.
-func (c *Client) do(ctx context.Context, parked bool, r *protocol.Request, limit time.Duration, late lateReply) (reply, *conn, error) {
+func (c *Client) do(ctx context.Context, via lane, r *protocol.Request, limit time.Duration, late lateReply) (reply, *conn, error) {
 	var w route
 	limit = c.leaveTime(ctx, r, limit, &w)
-	a := c.try(ctx, parked, r, &w, limit, late)
-	c.resend(ctx, parked, r, &w, limit, late, &a)
+	a := c.try(ctx, via, r, &w, limit, late)
+	c.resend(ctx, via, r, &w, limit, late, &a)
 	return a.rep, a.on, a.err
 }
 
@@ -180,8 +180,8 @@ type attempt struct {
 }
 
 // try sends a request once.
-func (c *Client) try(ctx context.Context, parked bool, r *protocol.Request, w *route, limit time.Duration, late lateReply) (a attempt) {
-	if a.on, a.err = c.connect(ctx, parked, routingKey(r), w); a.err != nil {
+func (c *Client) try(ctx context.Context, via lane, r *protocol.Request, w *route, limit time.Duration, late lateReply) (a attempt) {
+	if a.on, a.err = c.connect(ctx, via, routingKey(r), w); a.err != nil {
 		return a
 	}
 	r.NoForward, a.began = w.direct, time.Now()
@@ -191,10 +191,10 @@ func (c *Client) try(ctx context.Context, parked bool, r *protocol.Request, w *r
 }
 
 // resend replaces the first attempt by the last one that is needed. limit is for all of them together.
-func (c *Client) resend(ctx context.Context, parked bool, r *protocol.Request, w *route, limit time.Duration, late lateReply, a *attempt) {
+func (c *Client) resend(ctx context.Context, via lane, r *protocol.Request, w *route, limit time.Duration, late lateReply, a *attempt) {
 	for began := a.began; a.on != nil && c.shouldResend(ctx, w, r, a.on, &a.rep, a.err); {
 		if left := limit - time.Since(began); left > 0 {
-			*a = c.try(ctx, parked, r, w, left, late)
+			*a = c.try(ctx, via, r, w, left, late)
 		} else {
 			*a = attempt{err: timeoutError(a.on, a.err)}
 		}
@@ -249,12 +249,16 @@ func timeoutError(on *conn, err error) error {
 // blocks. The node that receives the request forwards it to the owner.
 func (c *Client) post(r *protocol.Request) {
 	t := c.table.Load()
+	via := readLane
+	if len(r.Nonce) > 0 { // the end of an intent
+		via = writeLane
+	}
 	var on *conn
 	if n := t.owner(r.Key); n != nil && !n.health.inTrouble() {
-		on = n.shared.leastLoaded()
+		on = n.anyConn(via)
 	}
 	if on == nil {
-		on = c.other(t, nil).shared.leastLoaded()
+		on = c.other(t, nil).anyConn(via)
 	}
 	if on == nil {
 		return

@@ -51,7 +51,7 @@ func (t *table) anyExcept(not *node) *node {
 			continue
 		}
 		trouble := n.health.trouble()
-		if trouble == 0 && n.shared.leastLoaded() != nil {
+		if trouble == 0 && n.anyConn(readLane) != nil {
 			return n
 		}
 		if other == nil || trouble < other.health.trouble() ||

@@ -134,7 +134,7 @@ func (c *Client) refreshMap(ctx context.Context) {
 func (c *Client) refreshMapFrom(ctx context.Context, n *node) error {
 	ctx, cancel := context.WithTimeout(ctx, c.o.RequestTimeout)
 	defer cancel()
-	on, err := c.connectTo(ctx, false, &route{node: n}, false)
+	on, err := c.connectTo(ctx, readLane, &route{node: n}, false)
 	if err != nil {
 		return err
 	}

@@ -1,12 +1,14 @@
 package client
 
 import (
+	"sync"
 	"sync/atomic"
 )
 
 // Stats has the counters of a client since it was created.
 type Stats struct {
 	Hits          uint64            // reads with a value, or a negative entry, from the cache
+	CopyHits      uint64            // the part of Hits that came from a copy in this process, with cache.Near
 	NegativeHits  uint64            // the part of Hits that were negative entries
 	StaleHits     uint64            // the part of Hits that were stale values, with WithStale
 	Misses        uint64            // reads that got a lease and no value
@@ -48,15 +50,40 @@ type counters struct {
 	unsettled, errors, dials, dialErrors, moved, maps                 atomic.Uint64
 	withoutCache, leftStale, shared                                   atomic.Uint64
 
-	refused [256]atomic.Uint64 // by Reason
+	refused  [256]atomic.Uint64 // by Reason
+	copyHits stripedCounter
+}
+
+// stripedCounter is for an event that costs less than a counter which all processors share.
+type stripedCounter [32]struct {
+	atomic.Uint64
+	_ [56]byte
+}
+
+var (
+	lastStripe atomic.Uint32
+	stripes    = sync.Pool{New: func() any { return uint8(lastStripe.Add(1)) }} // so that a processor keeps to one
+)
+
+func (c *stripedCounter) add() {
+	stripe := stripes.Get()
+	c[int(stripe.(uint8))%len(c)].Add(1)
+	stripes.Put(stripe)
+}
+
+func (c *stripedCounter) sum() (n uint64) {
+	for i := range c {
+		n += c[i].Load()
+	}
+	return n
 }
 
 // Stats returns the counters. They are read one by one, so sums may differ by what
 // happens meanwhile.
 func (c *Client) Stats() Stats {
-	n := &c.stats
+	n, copyHits := &c.stats, c.stats.copyHits.sum()
 	s := Stats{
-		Hits: n.hits.Load(), NegativeHits: n.negativeHits.Load(), StaleHits: n.staleHits.Load(),
+		Hits: n.hits.Load() + copyHits, CopyHits: copyHits, NegativeHits: n.negativeHits.Load(), StaleHits: n.staleHits.Load(),
 		Misses: n.misses.Load(), Refreshes: n.refreshes.Load(), Waits: n.waits.Load(), Bypasses: n.bypasses.Load(),
 		Shared: n.shared.Load(),
 		Loads:  n.loads.Load(), LoadErrors: n.loadErrors.Load(), Fills: n.fills.Load(), GivenBack: n.givenBack.Load(),

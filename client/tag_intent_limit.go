@@ -149,7 +149,7 @@ func (c *Client) reportFences(ctx context.Context, list []Intent) error {
 	for i, in := range list {
 		reports[i].req = reportFence(in.Key, in.Token)
 	}
-	c.doAll(ctx, false, reports, c.o.RequestTimeout, func(on *conn) error {
+	c.doAll(ctx, writeLane, reports, c.o.RequestTimeout, func(on *conn) error {
 		info, err := c.clusterOf(ctx, on)
 		if err == nil && info.ID != list[0].Cluster {
 			err = fmt.Errorf("the server changed from cluster %s to cluster %s", list[0].Cluster, info.ID)

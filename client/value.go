@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/leasecache/leasecache/client/internal/hook"
 )
 
 // Value is the result of a [Loader] and of the low-level reads. A cache from cache.New encodes and decodes it for you.
@@ -65,6 +67,7 @@ type getOptions struct {
 	stale   bool
 	source  bool              // see FromSource
 	renew   *func(Value) bool // see WithRefreshIf; nil: always
+	grant   *hook.Grant       // nil: the reader wants no near copy
 }
 
 // WithRefresh lets one reader load the value again, in its own call, when less than d

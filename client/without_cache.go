@@ -148,7 +148,7 @@ func (c *Client) unreachable(ctx context.Context, all []pendingIntent, limit tim
 		}
 		items = append(items, item{req: &protocol.Request{Verb: protocol.VerbLG, Key: b.req.Key, Peek: true}})
 	}
-	c.doAll(ctx, false, items, limit, nil)
+	c.doAll(ctx, writeLane, items, limit, nil)
 	for i := range items {
 		err := items[i].err
 		if err == nil {

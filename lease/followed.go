@@ -2,6 +2,7 @@ package lease
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync/atomic"
 )
@@ -48,6 +49,19 @@ func (s *followedState) unproven(now int64, key []byte) bool {
 		}
 	}
 	return false
+}
+
+// provenUntil returns when a key becomes Unproven, unless another proof arrives.
+func (f *Followed) provenUntil(key []byte) int64 {
+	until := int64(math.MaxInt64)
+	if s := f.state.Load(); s != nil {
+		for _, p := range s.prefixes {
+			if hasPrefix(key, p.Prefix) {
+				until = min(until, p.Until)
+			}
+		}
+	}
+	return until
 }
 
 // lacksTag reports whether the follower could never invalidate a fill (L16):

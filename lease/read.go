@@ -31,6 +31,7 @@ type Answer struct {
 	Won         bool // with Hit: Token is a lease to refresh the value
 	Taken       bool // with Hit: another reader holds that lease
 	Stale       bool // with Hit: the value was invalidated
+	Near        bool // with Hit: the reader may keep a copy
 	Doubt       bool // the lease was granted in doubt: fence the source at Token first
 	Quarantined bool // with UseSource: a writer's intent is open, or the whole shard is quarantined
 	InDoubt     bool // with UseSource: a former writer may still commit
@@ -53,9 +54,10 @@ type Read struct {
 	Wait         int64 // how long to wait for another reader's fill; 0 is not at all
 	RefreshBelow int64 // refresh early when less time to live is left; 0 is never
 	StaleOK      bool
-	Peek         bool   // no lease, no waiting
-	CanFence     bool   // this reader can fence the source
-	By           string // the reader, for the Observer
+	Peek         bool       // no lease, no waiting
+	CanFence     bool       // this reader can fence the source
+	By           string     // the reader, for the Observer
+	Near         NearCopies // nil: the reader wants no copy. A parked one never gets one
 }
 
 // Get returns the value that plain commands see: present, fresh, and not hidden by
@@ -86,6 +88,7 @@ func (t *Table) Lease(now int64, hash uint64, key []byte, q Read, r Reader) {
 		park = false
 	}
 	if !park {
+		t.decided.Near = q.Near != nil && t.grantNear(now, hash, key, &q, &t.decided)
 		r.Answer(&t.decided)
 		return
 	}
@@ -175,7 +178,7 @@ func (t *Table) hit(now int64, e *entry, hash uint64, key []byte, q *Read, it *I
 	a.Kind, a.Item, a.Stale = Hit, *it, stale
 	a.Won, a.Token, a.For = won, lease.Token, lease.For
 	a.Taken = live && (q.StaleOK || q.RefreshBelow > 0)
-	a.Doubt, a.Quarantined, a.InDoubt, a.Unproven = false, false, false, false
+	a.Near, a.Doubt, a.Quarantined, a.InDoubt, a.Unproven = false, false, false, false, false
 }
 
 func (t *Table) busy(e *entry, now int64, q *Read, a *Answer) (park bool) {

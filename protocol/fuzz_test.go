@@ -321,7 +321,7 @@ func FuzzLeaseReply(f *testing.F) {
 		require.Equal(t, Ready, st)
 		e := &p.Request().Echo
 		r := LeaseReply{Kind: LeaseKind(kind % 5), Value: value, ClientFlags: uint32(num), TTL: ttl, Version: num, Token: num, For: time.Duration(dur),
-			Won: bits&1 != 0, Stale: bits&2 != 0, Leased: bits&4 != 0, Near: bits&8 != 0, Doubt: bits&16 != 0, InDoubt: bits&32 != 0}
+			Won: bits&1 != 0, Stale: bits&2 != 0, Leased: bits&4 != 0, NearFor: time.Duration(bits&8) * time.Millisecond, Doubt: bits&16 != 0, InDoubt: bits&32 != 0}
 		line := AppendLeaseGet(nil, e, &r)
 		if r.Kind == LeaseNothing && e.Quiet {
 			require.Empty(t, line)
@@ -363,7 +363,7 @@ func FuzzLeaseReply(f *testing.F) {
 			} else {
 				require.Equal(t, CodeHD, got.Code)
 			}
-			require.Equal(t, []bool{r.Won, r.Stale, r.Leased, r.Near}, []bool{got.Won, got.X, got.Leased, got.Near})
+			require.Equal(t, []any{r.Won, r.Stale, r.Leased, r.NearFor}, []any{got.Won, got.X, got.Leased, got.NearFor})
 			require.Equal(t, r.Won, got.HasToken)
 			require.Equal(t, r.Won && r.Doubt, got.Doubt)
 			if e.Wants('t') {

@@ -26,10 +26,10 @@ type LeaseReply struct {
 	ClientFlags uint32
 	TTL         int64 // seconds left, -1 for ever
 	Version     uint64
-	Won         bool // W: this reader has the lease to refresh the value, with Token and For
-	Stale       bool // X
-	Leased      bool // Z: another reader has that lease
-	Near        bool // N: a copy was registered
+	Won         bool          // W: this reader has the lease to refresh the value, with Token and For
+	Stale       bool          // X
+	Leased      bool          // Z: another reader has that lease
+	NearFor     time.Duration // N: how long the reader may keep a copy, in whole milliseconds
 
 	// LeaseGranted, and LeaseValue if Won.
 	Token uint64
@@ -81,7 +81,9 @@ func appendLeaseValue(dst []byte, e *Echo, r *LeaseReply) []byte {
 	}
 	dst = appendIf(dst, r.Stale, 'X')
 	dst = appendIf(dst, r.Leased, 'Z')
-	dst = appendIf(dst, r.Near, 'N')
+	if r.NearFor > 0 {
+		dst = appendMillis(dst, 'N', r.NearFor)
+	}
 	dst = append(dst, '\r', '\n')
 	if withValue {
 		dst = appendData(dst, r.Value)

@@ -201,7 +201,7 @@ func (p *ReplyParser) flags() error {
 		case 'Z':
 			r.Leased = true
 		case 'N':
-			r.Near = true
+			r.NearFor, ok = parseMillis(arg)
 		case 'D':
 			r.DoubtAt, ok = parseUint(arg)
 			r.Doubt = ok

@@ -139,7 +139,7 @@ type Reply struct {
 	Won       bool          // W
 	X         bool          // X: with VA and HD of lg stale; with QU in doubt; with HD of lc and la late
 	Leased    bool          // Z
-	Near      bool          // N
+	NearFor   time.Duration // N
 	Doubt     bool          // D: fence at DoubtAt first
 	DoubtAt   uint64
 	Reason    byte   // r of NS

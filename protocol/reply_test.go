@@ -44,7 +44,7 @@ func TestLeaseGetReplies(t *testing.T) {
 		{&Echo{Flags: []byte("v")}, &item, "VA 3\r\nabc\r\n"},
 		{e, with(func(r *LeaseReply) { r.Won, r.Stale, r.Token, r.For = true, true, 5, 10*time.Second }), "HD kkey O7 t-1 W L5 e10000 X\r\n"},
 		{plain, with(func(r *LeaseReply) { r.Won, r.Token, r.For, r.Doubt = true, 5, 5*time.Second, true }), "HD W L5 e5000 D5\r\n"},
-		{plain, with(func(r *LeaseReply) { r.Stale, r.Leased, r.Near = true, true, true }), "HD X Z N\r\n"},
+		{plain, with(func(r *LeaseReply) { r.Stale, r.Leased, r.NearFor = true, true, 50*time.Millisecond }), "HD X Z N50\r\n"},
 		{e, &LeaseReply{Kind: LeaseGranted, Token: 1 << 40, For: 10 * time.Second, Value: []byte("no")}, "LE kkey O7 L1099511627776 e10000\r\n"},
 		{plain, &LeaseReply{Kind: LeaseGranted, Token: 8, For: 5 * time.Second, Doubt: true}, "LE L8 e5000 D8\r\n"},
 		{e, &LeaseReply{Kind: LeaseWait, For: 1}, "WT kkey O7 e1\r\n"},

@@ -50,7 +50,7 @@ type Request struct {
 	HasRefresh   bool
 	Peek         bool // p of lg
 	CanFence     bool // D of lg: this reader can fence the source
-	Near         bool // N of lg: register a copy
+	Near         bool // N of lg: ask for a near copy
 
 	FenceDone bool     // D of ls: the source was fenced for the doubt of this lease
 	Tags      [][]byte // G of ls, at most 8 of 1 to 64 bytes

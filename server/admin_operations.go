@@ -40,6 +40,7 @@ func (s *Server) Invalidate(ctx context.Context, key []byte) (lease.Token, error
 	for pause := firstPause; ; pause *= 2 {
 		token, err := by.Invalidate(s.readClock().now, hash, key, 0)
 		if !errors.Is(err, owner.ErrNotOwner) || s.cfg.Peers == nil {
+			s.awaitHold(by)
 			return token, err
 		}
 		at, known := s.routes.RouteHash(hash)
@@ -130,6 +131,7 @@ func (s *Server) runOnAllShards(ctx context.Context, req *protocol.Request, loca
 	recordForAll(s.caller(ctx), s.clock.now(), req)
 	r, err := s.newAllShardsRequest(req.Verb, s.readClock().now, local)
 	if !r.othersOwn(err) {
+		s.awaitHold(&r.by)
 		return r.token, err
 	}
 	r.raw = raw

@@ -28,6 +28,7 @@ func (e *executor) onAllShards(req *protocol.Request, local shardOperation) {
 		e.peerResult.covered = route.NewShards(e.srv.cfg.Keeper.Shards())
 		// After an error, the node that forwarded the request sees which shards are missing.
 		e.peerResult.token, _ = local(e.at.now, e.peerResult.covered.Add)
+		holdIfFlush(&e.owner, req.Verb)
 		e.count(req.Verb, outcomeOK)
 		return
 	}
@@ -35,6 +36,7 @@ func (e *executor) onAllShards(req *protocol.Request, local shardOperation) {
 	r, err := e.srv.newAllShardsRequest(req.Verb, e.at.now, local)
 	switch {
 	case err == nil:
+		holdIfFlush(&e.owner, req.Verb)
 		e.count(req.Verb, outcomeOK)
 		e.out = r.reply(e.out, &req.Echo, req.NoReply)
 		return
@@ -48,7 +50,7 @@ func (e *executor) onAllShards(req *protocol.Request, local shardOperation) {
 	// The first calls must leave before the connection's next requests.
 	r.send()
 	// A flush that is repeated after a move must not remove what the connection stores next.
-	flush, changes, queue := req.Verb == protocol.VerbFlushAll || req.Verb == protocol.VerbLP, &e.forwarding().changes, e.queue
+	flush, changes, queue := isFlush(req.Verb), &e.forwarding().changes, e.queue
 	if flush {
 		changes.begin()
 		changes.all = true
@@ -69,6 +71,17 @@ func (e *executor) onAllShards(req *protocol.Request, local shardOperation) {
 		}
 		return appendFailure(nil, doneInPart(err))
 	})
+}
+
+func isFlush(verb protocol.Verb) bool {
+	return verb == protocol.VerbFlushAll || verb == protocol.VerbLP
+}
+
+// holdIfFlush follows the local part of a request. Those for tags need not wait, because values with tags have no near copies.
+func holdIfFlush(by *owner.Caller, verb protocol.Verb) {
+	if isFlush(verb) {
+		by.HoldForAll()
+	}
 }
 
 // doneInPart is the error of a request that is safe to repeat.
@@ -92,6 +105,7 @@ type allShardsRequest struct {
 	deadline time.Time
 	covered  route.Shards
 	token    lease.Token
+	by       owner.Caller // has the hold of the local shards
 
 	// read is nil, or reads the reply of another owner to a request that an owner may reject. Then
 	// the whole request is rejected. Otherwise the reply is a list of shards.
@@ -115,10 +129,11 @@ type ownerReply struct {
 // newAllShardsRequest executes a request in the shards of this node.
 func (s *Server) newAllShardsRequest(verb protocol.Verb, now int64, local shardOperation) (r *allShardsRequest, err error) {
 	r = &allShardsRequest{
-		srv: s, verb: verb, local: local, lastErr: internode.ErrMoved,
+		srv: s, verb: verb, local: local, by: owner.Caller{Owner: s.owner}, lastErr: internode.ErrMoved,
 		covered: route.NewShards(s.cfg.Keeper.Shards()), deadline: s.clock.timeOf(now).Add(s.cfg.forwardTimeout),
 	}
 	r.token, err = local(now, r.covered.Add)
+	holdIfFlush(&r.by, verb)
 	return r, err
 }
 
@@ -226,6 +241,7 @@ func (r *allShardsRequest) setError(err error) {
 // finish waits for the owners. Until the deadline it retries with the owners of the missing
 // shards; it is safe to do it twice.
 func (r *allShardsRequest) finish(ctx context.Context) error {
+	defer r.srv.awaitHold(&r.by)
 	pause := firstPause
 	for {
 		for ; r.expected > 0; r.expected-- {
@@ -247,6 +263,7 @@ func (r *allShardsRequest) finish(ctx context.Context) error {
 		r.retryUseful = false
 		if local {
 			token, err := r.local(r.srv.readClock().now, r.covered.Add)
+			holdIfFlush(&r.by, r.verb)
 			r.token = max(r.token, token)
 			if err != nil {
 				r.setError(err)

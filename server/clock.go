@@ -30,6 +30,7 @@ func (c *clock) timeOf(now int64) time.Time { return c.origin.Add(time.Duration(
 func (s *Server) AdvanceClock(by time.Duration) {
 	s.clock.ahead.Add(int64(max(by, 0)))
 	s.owner.Advance()
+	s.owner.AwaitNearCopies() // their values may have expired
 }
 
 // reading is the time for all commands of a batch.

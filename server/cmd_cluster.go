@@ -33,8 +33,7 @@ func (s *Server) newestMap() shard.Map {
 	return s.cfg.Keeper.Map(s.Addr().String())
 }
 
-// nearSession rejects ln, which the protocol reserves: this server does not track copies at
-// clients, so it must not let a client keep any.
+// nearSession rejects ln, which the protocol reserves. Near copies need no session.
 func (e *executor) nearSession(req *protocol.Request) {
 	e.count(req.Verb, outcomeUnavailable)
 	e.out = protocol.AppendUnavailable(e.out, "this server gives no near sessions; nothing was done")

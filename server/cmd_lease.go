@@ -26,6 +26,9 @@ func (e *executor) leaseGet(req *protocol.Request) {
 	if e.srv.budget.Spent() {
 		q.Wait = 0 // the reply says how long to wait
 	}
+	if req.Near && e.mayGrantNear() {
+		q.Near = e.owner.NearCopies()
+	}
 	if req.HasRefresh {
 		q.RefreshBelow = int64(req.RefreshBelow) * second
 	}
@@ -141,6 +144,9 @@ func appendAnswer(dst []byte, e *protocol.Echo, a *lease.Answer, at reading) []b
 		r.Value, r.ClientFlags, r.Version = a.Item.Value, a.Item.Flags, a.Item.Shown()
 		r.TTL = at.ttl(a.Item.Expires)
 		r.Won, r.Stale, r.Leased = a.Won, a.Stale, a.Taken
+		if a.Near {
+			r.NearFor = shard.NearLength
+		}
 	case lease.Granted:
 		r.Kind = protocol.LeaseGranted
 	case lease.Busy:

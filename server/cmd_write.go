@@ -55,6 +55,7 @@ func (e *executor) intentBegin(req *protocol.Request) {
 		e.out = e.srv.appendIntent(e.out, &req.Echo, token, left, err)
 		return
 	}
+	e.owner.TakeHold() // nothing was done
 	key, echo, by := append([]byte(nil), req.Key...), req.Echo.Clone(), e.owner
 	in.Nonce = append([]byte(nil), req.Nonce...)
 	e.inBackground(func(ctx context.Context) []byte {
@@ -73,6 +74,7 @@ func (s *Server) beginNoted(ctx context.Context, by owner.Caller, hash uint64, k
 		}
 		token, left, err := by.Begin(s.readClock().now, hash, key, in)
 		if !errors.Is(err, owner.ErrNotNoted) {
+			s.awaitHold(&by)
 			return token, left, err
 		}
 	}

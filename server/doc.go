@@ -29,6 +29,7 @@
 //	auth_rights.go          the rights that each request needs
 //	denied_commands.go      commands that the operator has disabled
 //	overload.go             rejects reads while the node is overloaded
+//	near.go                 holds back the replies to writers while clients have copies
 //	large_value.go          stores a large value in parts
 //	disk_read.go            pauses a connection while values are read from disk
 //	viewer.go               composes the reply to a hit, under the bucket's lock

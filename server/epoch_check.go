@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/leasecache/leasecache/shard"
 )
@@ -21,7 +22,7 @@ type Undone struct {
 const epochCheckers = 16
 
 // Settled waits until the owner of each shard serves it at the given epoch or a later one, and
-// so has no values from before. Shards with epoch 0 are not checked. Settled returns the shards
+// so neither it nor a client has values from before. Shards with epoch 0 are not checked. Settled returns the shards
 // that are not confirmed when ctx ends.
 //
 // The token of an invalidation confirms the epoch. The agreed log alone does not:
@@ -54,6 +55,7 @@ func (s *Server) Settled(ctx context.Context, epochs []shard.Epoch) []Undone {
 		}
 	}
 	all.Wait()
+	time.Sleep(shard.NearWait) // for the copies of the former epochs (K6)
 	var undone []Undone
 	for i, err := range failed {
 		if err != nil {

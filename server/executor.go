@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/internal/storage/memory"
@@ -55,7 +56,8 @@ type executor struct {
 	onRefused func(protocol.CloseReason)
 	auth      authState
 
-	overdue int // see overload.go
+	overdue   int       // see overload.go
+	heldUntil time.Time // see holdReply
 
 	out           []byte  // replies of this batch that need not wait
 	at            reading // time of this batch
@@ -171,7 +173,7 @@ func (e *executor) feed(buf []byte, at reading) (used int, state transport.State
 	case transport.ReadMore, transport.Close, transport.Stream:
 		e.disk.fetch, e.paused = nil, false
 	}
-	e.holdReplies()
+	e.settleReplies()
 	e.flushOutcomes()
 	return used, state
 }
@@ -195,6 +197,9 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 		if !e.continueRequest() {
 			return 0, e.unfinished()
 		}
+		if e.owner.Holds() {
+			e.holdReply(replyStart{})
+		}
 		e.srv.replied(e.takeTiming())
 		used = e.raw.to
 	}
@@ -216,7 +221,7 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 		}
 		n, status := e.parser.Next(buf[used:])
 		e.raw = span{used + e.parser.Skipped(), used + n}
-		req := e.parser.Request()
+		req, start := e.parser.Request(), e.replyStart()
 		switch status {
 		case protocol.NeedMore:
 			return used + n, transport.ReadMore
@@ -263,6 +268,9 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 			case e.watcher != nil:
 				return used + n, transport.Stream
 			}
+		}
+		if e.owner.Holds() {
+			e.holdReply(start)
 		}
 		used += n
 		if len(e.out) >= e.batchBytes || e.waiting >= maxBatchSlots {
@@ -386,14 +394,14 @@ func (e *executor) reserveSlot(cancel func()) *reply.Slot {
 
 // placeSlot is reserveSlot for an existing slot.
 func (e *executor) placeSlot(at *reply.Slot) {
-	e.holdReplies()
+	e.settleReplies()
 	e.queue.Place(at, e.out)
 	e.out = e.out[:0]
 	e.waiting++
 }
 
-// holdReplies comes before out goes to the queue or the transport, where it may wait behind the replies of other nodes.
-func (e *executor) holdReplies() {
+// settleReplies comes before out goes to the queue or the transport, where it may wait behind the replies of other nodes.
+func (e *executor) settleReplies() {
 	if e.outstanding != nil {
 		e.sendReadBatch()
 		e.outstanding.window.charge(len(e.out), 0)

@@ -77,9 +77,10 @@ func (h Host) Suspend(id shard.Session) {
 	}
 }
 
-// Lapse ends a session and drops its state; see owner.Owner.Lapse.
+// Lapse ends a session, drops its state, and waits until its near copies are over; see owner.Owner.Lapse.
 func (h Host) Lapse(id shard.Session) {
 	s := h.srv
+	defer s.owner.AwaitNearCopies() // without the lock, which event loops take
 	s.sessionMu.Lock()
 	defer s.sessionMu.Unlock()
 	s.owner.Lapse(id)
@@ -102,6 +103,9 @@ func (h Host) Leave(id shard.ID, at shard.Epoch) ([]byte, bool) {
 	return left.Append(nil), true
 }
 
+// NearCopiesLeft returns how long clients may still have copies of a shard's values.
+func (h Host) NearCopiesLeft(id shard.ID) time.Duration { return h.srv.owner.NearCopiesLeft(id) }
+
 // OpenMoved is Open with the handover of the former owner. It opens nothing if the handover
 // cannot be decoded.
 func (h Host) OpenMoved(id shard.ID, st owner.Start, moved []byte) error {
@@ -116,6 +120,7 @@ func (h Host) OpenMoved(id shard.ID, st owner.Start, moved []byte) error {
 // Rest ends a session early, like Lapse, and returns the shards without outstanding writers.
 func (h Host) Rest(id shard.Session) []shard.ID {
 	s := h.srv
+	defer s.owner.AwaitNearCopies()
 	s.sessionMu.Lock()
 	defer s.sessionMu.Unlock()
 	quiet := s.owner.Rest(id)

@@ -72,11 +72,13 @@ func (e *executor) getFromOwners(req *protocol.Request, err error) bool {
 	}
 	g.lookUpLocal(e, req)
 	g.send()
-	srv, timing := e.srv, e.takeTiming()
+	srv, timing, by := e.srv, e.takeTiming(), e.owner
+	e.owner.TakeHold() // by has it
 	srv.background.Add(1)
 	go func() {
 		defer srv.background.Done()
 		got := g.finish()
+		srv.awaitHold(&by)
 		srv.replied(timing)
 		if outstanding.window.count(len(got)); slot.Crowded(len(got)) {
 			got = []byte(noRoomForReply)

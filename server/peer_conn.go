@@ -1,7 +1,9 @@
 package server
 
 import (
+	"slices"
 	"sync"
+	"time"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/lease"
@@ -154,18 +156,20 @@ func (c *peerConn) Serve(q internode.Request, r internode.Reply) {
 type replyTarget struct {
 	peer  internode.Reply
 	local internode.Done
+	hold  time.Time // until when send waits for near copies; zero if it need not
 }
 
 func (t *replyTarget) send(parts ...[]byte) {
+	if !t.hold.IsZero() {
+		later, whole := replyTarget{peer: t.peer, local: t.local}, slices.Concat(parts...)
+		time.AfterFunc(time.Until(t.hold), func() { later.send(whole) })
+		return
+	}
 	if t.local == nil {
 		t.peer.Send(parts...)
 		return
 	}
-	var whole []byte
-	for _, p := range parts {
-		whole = append(whole, p...)
-	}
-	t.local(whole, true, nil)
+	t.local(slices.Concat(parts...), true, nil)
 }
 
 func (t *replyTarget) moved() {
@@ -206,6 +210,9 @@ func (c *peerConn) serve(payload []byte, read uint64, from replyTarget) {
 	if !ok {
 		from.fail(notForwarded)
 		return
+	}
+	if e.owner.Holds() {
+		from.hold = c.srv.takeHold(&e.owner)
 	}
 	out := e.takeReplies()
 	switch result := e.peerResult; {

@@ -51,6 +51,9 @@ type Config struct {
 	Loops         int  // number of event loops; 0 gives each connection a goroutine
 	Ring          bool // the loops use io_uring where the kernel allows it
 	AllowShutdown bool // clients may stop the server: see ShutdownAsked
+	// NoSuccessor promises that no server takes over at once if this one crashes, as in a test. Only then does a node without
+	// a cluster grant near copies.
+	NoSuccessor bool
 
 	Version string    // of this program
 	Trace   io.Writer // gets a line for each connection and command; may be nil

@@ -11,9 +11,9 @@ import (
 )
 
 type latencies struct {
-	commands      [protocol.VerbCount]latency.Histogram
-	waits, stalls latency.Histogram
-	peers         atomic.Pointer[map[string]*peerSignals]
+	commands            [protocol.VerbCount]latency.Histogram
+	waits, near, stalls latency.Histogram
+	peers               atomic.Pointer[map[string]*peerSignals]
 }
 
 // Latencies returns the histograms of this node.
@@ -21,7 +21,7 @@ func (s *Server) Latencies() api.Latencies {
 	l := &s.latencies
 	out := api.Latencies{
 		Commands: map[string]api.Histogram{}, Peers: map[string]api.Peer{},
-		Load: s.owner.Loads(), Wait: l.waits.Read(), Stalls: l.stalls.Read(),
+		Load: s.owner.Loads(), Wait: l.waits.Read(), NearWait: l.near.Read(), Stalls: l.stalls.Read(),
 	}
 	for i := range l.commands {
 		verb, h := protocol.Verb(i), l.commands[i].Read()

@@ -1,11 +1,14 @@
 package cache
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"reflect"
+	"slices"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
@@ -19,6 +22,7 @@ type Cache[K comparable, V any] struct {
 	keys      keys[K]
 	normalize func(K) K // nil: ids count as they are given
 	use       *kindUse
+	copies    *copies[K, V] // nil without Near
 	settings
 	get  []client.GetOption // of Get
 	many []client.GetOption // of GetMany
@@ -57,6 +61,7 @@ func newCache[K comparable, V any](c *client.Client, kind string, options []Opti
 		cache.err = warning.Of(c).Declare(kind, cache.version, pointee(reflect.TypeFor[V]()))
 	}
 	cache.setFingerprint(reflect.TypeFor[V](), false)
+	cache.setCopies()
 	cache.many = []client.GetOption{client.WithKind(kind)}
 	if cache.stale > 0 {
 		cache.many = append(cache.many, client.WithStale())
@@ -85,6 +90,7 @@ func ByID[K comparable, V any](rows []V, id func(row V) K) map[K]V {
 func (c *Cache[K, V]) Tagged(tags func(id K, value V) []string) *Cache[K, V] {
 	tagged := *c
 	tagged.tags = tags
+	tagged.setCopies() // it has another fingerprint
 	c.use.tagged.Store(true)
 	tagged.setFingerprint(reflect.TypeFor[V](), tags != nil)
 	return &tagged
@@ -93,16 +99,28 @@ func (c *Cache[K, V]) Tagged(tags func(id K, value V) []string) *Cache[K, V] {
 // Get returns a row, from the cache or the database. The error is ErrNotFound if there is no such row, or the error of
 // the loader. See [client.Client.Get] for shared loads and the other errors. Inside a loader, the row becomes a part of that
 // loader's value, which is then loaded again when the row changes.
-func (c *Cache[K, V]) Get(ctx context.Context, id K) (none V, err error) {
+func (c *Cache[K, V]) Get(ctx context.Context, id K) (V, error) {
+	if c.copies != nil && c.err == nil && hook.ScopeOf(ctx) == nil { // a loader must record its parts (K12)
+		return c.getNear(ctx, id)
+	}
+	return c.getFromNode(ctx, id, nil)
+}
+
+// getFromNode is Get without a look at the copies. ask is nil if it shall not make one either.
+func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, ask *copyRequest[K]) (none V, err error) {
 	key, err := c.key(id)
 	if err != nil {
 		return none, err
 	}
 	c.use.noteRead(c.keys.tenant)
+	options := c.get
+	if ask != nil {
+		options = append(slices.Clip(options), hook.WithGrant(&ask.grant).(client.GetOption))
+	}
 	v, err := c.client.Get(ctx, key, func(ctx context.Context, key string) (client.Value, error) {
 		values, err := c.load(ctx, []string{key}, []K{id})
 		return values[key], errorOf(err, key)
-	}, c.get...)
+	}, options...)
 	if err != nil {
 		recorderOf(ctx).fail(nil)
 		return none, err
@@ -111,7 +129,15 @@ func (c *Cache[K, V]) Get(ctx context.Context, id K) (none V, err error) {
 	if list := partsToCheck(&v); list != nil {
 		checked = checkParts(ctx, c.client, list)
 	}
+	granted := ask != nil && !ask.grant.End.IsZero() && checked == nil // writers of its parts would not wait (K11)
+	stored := v
+	if granted && !c.copies.flatValues {
+		stored.Data = bytes.Clone(v.Data) // a codec may change or return what it gets
+	}
 	value, is, err := c.accept(ctx, key, &v, checked)
+	if granted && (is == current || is == missing) {
+		c.copies.keep(ask, value, &stored, is)
+	}
 	switch is {
 	case current:
 		return value, nil

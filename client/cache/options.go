@@ -22,6 +22,7 @@ type settings struct {
 	fingerprint uint32 // in its bits of the flags
 	anyLoss     bool
 	lossyFields []string
+	near        bool
 	ignoreParts bool
 	normalizer  any // see Normalize
 }

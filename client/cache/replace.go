@@ -71,7 +71,7 @@ func (r *reading[K, V]) readUnusable(ctx context.Context, rest unusable[K]) {
 // loadAlone is for ids that have shared the load of another cache with the same name.
 func (r *reading[K, V]) loadAlone(ctx context.Context, want []wanted[K]) {
 	keys := slices.Compact(slices.Sorted(slices.Values(keysOf(want))))
-	values, failure := r.c.load(ctx, keys, idsOf(keys, want))
+	values, failure := r.c.load(hook.Enter(ctx), keys, idsOf(keys, want))
 	for _, w := range want {
 		if err := errorOf(failure, w.key); err != nil {
 			r.fail(err)

@@ -61,7 +61,7 @@ func Start(t testing.TB) *Cache {
 	}
 	c := &Cache{t: t, id: id, network: newNetwork()}
 	c.server, err = server.New(server.Config{
-		Listener: c.network, Memory: memory, Keeper: keeper, Logger: slog.New(slog.DiscardHandler),
+		Listener: c.network, Memory: memory, Keeper: keeper, NoSuccessor: true, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatalf("clienttest: %v", errors.Join(err, keeper.Close()))

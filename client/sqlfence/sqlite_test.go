@@ -153,8 +153,8 @@ func TestFailedCommitLeavesNoTransactionOpen(t *testing.T) {
 	}
 }
 
-// TestReadInsideWriteNeedsConnection: with a pool of one connection, which the write has, the loader waits for it. Both end
-// with the context of the write, and leave the connection free.
+// TestReadInsideWriteNeedsConnection: with a pool of one connection, which the write has, the loader gives up. Both end
+// with its error, and leave the connection free.
 func TestReadInsideWriteNeedsConnection(t *testing.T) {
 	s := newSQLite(t)
 	s.db.SetMaxOpenConns(1)

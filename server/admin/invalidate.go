@@ -1,11 +1,14 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"net/http"
 	"net/url"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/leasecache/leasecache/server/admin/api"
 )
@@ -48,15 +51,19 @@ func (s *Server) invalidate(r *http.Request) (any, error) {
 	}
 	looking, cancel := context.WithTimeout(r.Context(), lookForValues)
 	defer cancel()
-	for i, key := range keys {
-		had := s.hasValue(looking, key)
-		token, err := s.srv.Invalidate(r.Context(), key)
-		if err != nil {
-			return nil, err
-		}
-		out.Keys = append(out.Keys, api.InvalidatedKey{Name: names[i], Token: api.Token(token), Dropped: had})
+	// Several at a time, because each may wait for the near copies of its key.
+	group, ctx := errgroup.WithContext(r.Context())
+	group.SetLimit(64)
+	out.Keys = make([]api.InvalidatedKey, len(keys))
+	for i := 0; i < len(keys) && ctx.Err() == nil; i++ {
+		had := s.hasValue(looking, keys[i])
+		group.Go(func() error {
+			token, err := s.srv.Invalidate(ctx, keys[i])
+			out.Keys[i] = api.InvalidatedKey{Name: names[i], Token: api.Token(token), Dropped: had}
+			return err
+		})
 	}
-	return out, nil
+	return out, cmp.Or(group.Wait(), r.Context().Err())
 }
 
 // lookForValues limits how much the questions for values may delay an invalidation.

@@ -19,6 +19,7 @@ var (
 	commandTime      = desc("command_duration_seconds", "Time from the arrival of a client's request to its reply, including forwarding. Excludes reads that wait for a fill. Estimated from a sample.", "verb")
 	invalidationTime = desc("invalidation_duration_seconds", "Duration of the commands ld, lt, lw, delete, md and flush_all. Estimated from a sample.")
 	loadTime         = desc("load_duration_seconds", "Time from the grant of a lease to its stored fill: the client's read of the database.")
+	nearWaitTime     = desc("writer_wait_duration_seconds", "Time that replies to writers waited until copies in clients were over. Counts only those that waited.")
 	waitTime         = desc("reader_wait_duration_seconds", "Time that readers waited for the fill of another reader.")
 	stallTime        = desc("stall_duration_seconds", "Delay of a timer that fires about five times a second. It grows while the process is paused or short of CPU time.")
 	probeTime        = desc("peer_probe_duration_seconds", "Round trips of probes to another node, along the path of forwarded requests. Probes that timed out count too.", "peer")
@@ -120,6 +121,7 @@ func (out metricSink) latencies(l *api.Latencies) {
 	out.histogram(invalidationTime, l.Invalidation)
 	out.histogram(loadTime, l.Load)
 	out.histogram(waitTime, l.Wait)
+	out.histogram(nearWaitTime, l.NearWait)
 	out.histogram(stallTime, l.Stalls)
 	for node, p := range l.Peers {
 		out.histogram(probeTime, p.Probes, node)

@@ -17,11 +17,21 @@ import (
 // Caller is the Owner for one client. It has the commands that change a key, whose events name the client.
 type Caller struct {
 	*Owner
-	By string // opaque; may be empty
+	By   string        // opaque; may be empty
+	hold time.Duration // see TakeHold
 }
 
-// lockToChange is lock for a command with events, or lockValue if it needs the value.
-func (w *Caller) lockToChange(needsValue bool, now int64, hash uint64, key []byte) (s *localShard, err error) {
+// lockToChange is lockForEvents for a command that can change the key's value.
+func (w *Caller) lockToChange(needsValue bool, now int64, hash uint64, key []byte) (*localShard, error) {
+	s, err := w.lockForEvents(needsValue, now, hash, key)
+	if err == nil {
+		w.holdReply(s, now, hash)
+	}
+	return s, err
+}
+
+// lockForEvents is lock for a command with events, or lockValue if it needs the value.
+func (w *Caller) lockForEvents(needsValue bool, now int64, hash uint64, key []byte) (s *localShard, err error) {
 	if needsValue {
 		s, err = w.lockValue(now, hash, key)
 	} else {
@@ -35,7 +45,7 @@ func (w *Caller) lockToChange(needsValue bool, now int64, hash uint64, key []byt
 
 // recorder is the lease.Observer of a bucket's shards. The bucket's lock guards it.
 type recorder struct {
-	by    string // of the last lockToChange
+	by    string // of the last lockForEvents
 	ring  journal.Ring
 	loads latency.Histogram
 }

@@ -31,8 +31,8 @@ func (w *Owner) Get(now int64, hash uint64, key []byte, v Viewer) (bool, error) 
 
 // GetAndTouch is Get and Touch in one step. It shows the value even if the new expiry is in the
 // past.
-func (w *Owner) GetAndTouch(now int64, hash uint64, key []byte, expires int64, v Viewer) (bool, error) {
-	s, err := w.lockValue(now, hash, key)
+func (w *Caller) GetAndTouch(now int64, hash uint64, key []byte, expires int64, v Viewer) (bool, error) {
+	s, err := w.lockToChange(true, now, hash, key)
 	if err != nil {
 		return false, err
 	}
@@ -69,11 +69,12 @@ func (w *Owner) Cancel(now int64, hash uint64, key []byte, r lease.Reader) {
 // Fill stores a value if the lease is valid; see lease.Table.Fill. The error may also be the
 // store's: no room for the value.
 func (w *Caller) Fill(now int64, hash uint64, key []byte, token lease.Token, it lease.Item, fenced bool) (lease.Reason, error) {
-	s, err := w.lockToChange(false, now, hash, key)
+	s, err := w.lockForEvents(false, now, hash, key)
 	if err != nil {
 		return 0, err
 	}
 	reason, cleared, err := s.table.Fill(now, hash, key, token, it, fenced)
+	s.bucket.near.noteChange(now, hash)
 	if cleared {
 		w.keeper.Fenced(s.id, uint64(token))
 	}
@@ -84,7 +85,7 @@ func (w *Caller) Fill(now int64, hash uint64, key []byte, token lease.Token, it 
 // GiveBack releases a lease whose holder will not fill the key. It reports whether the token was
 // the key's lease.
 func (w *Caller) GiveBack(now int64, hash uint64, key []byte, token lease.Token) (bool, error) {
-	s, err := w.lockToChange(false, now, hash, key)
+	s, err := w.lockForEvents(false, now, hash, key)
 	if err != nil {
 		return false, err
 	}
@@ -131,8 +132,8 @@ func (w *Caller) Delete(now int64, hash uint64, key []byte) (bool, error) {
 }
 
 // Touch changes the expiry of a value. It reports whether there was a value.
-func (w *Owner) Touch(now int64, hash uint64, key []byte, expires int64) (bool, error) {
-	s, err := w.lockValue(now, hash, key)
+func (w *Caller) Touch(now int64, hash uint64, key []byte, expires int64) (bool, error) {
+	s, err := w.lockToChange(true, now, hash, key)
 	if err != nil {
 		return false, err
 	}
@@ -166,11 +167,12 @@ func (w *Owner) ExtendLease(now int64, hash uint64, key []byte, token lease.Toke
 // Abort ends a write intent that was rolled back. If the token is that of the key's lease, it releases
 // the lease instead, and gaveBack is true.
 func (w *Caller) Abort(now int64, hash uint64, key []byte, by lease.Ends) (out lease.Outcome, gaveBack bool, err error) {
-	s, err := w.lockToChange(false, now, hash, key)
+	s, err := w.lockForEvents(false, now, hash, key)
 	if err != nil {
 		return 0, false, err
 	}
 	if gaveBack = s.table.GiveBack(now, hash, key, by.Token); !gaveBack {
+		w.holdReply(s, now, hash)
 		by.Aborted = true
 		out = s.table.End(now, hash, key, by)
 	}
@@ -200,10 +202,13 @@ func (w *Caller) edit(needsValue bool, now int64, hash uint64, key []byte, by le
 }
 
 // Meta handles a meta read; see lease.Table.Meta.
-func (w *Owner) Meta(now int64, hash uint64, key []byte, q lease.Meta, v lease.MetaViewer) (bool, error) {
+func (w *Caller) Meta(now int64, hash uint64, key []byte, q lease.Meta, v lease.MetaViewer) (bool, error) {
 	s, err := w.lockValue(now, hash, key)
 	if err != nil {
 		return false, err
+	}
+	if q.Touch {
+		w.holdReply(s, now, hash)
 	}
 	found := s.table.Meta(now, hash, key, q, v)
 	w.unlock(s)

@@ -56,7 +56,7 @@ func unavailable(format string, args ...any) error {
 
 // Owner serves the shards that are open, as long as its session lasts.
 type Owner struct {
-	Caller // for commands that name no client
+	Caller // for commands that name no client, and whose keys have no near copies
 
 	events       *nodeEvents
 	keeper       Keeper
@@ -66,6 +66,7 @@ type Owner struct {
 	counts       counts
 	clock        func() int64
 	checkedClock func() int64
+	created      time.Time // see realClock
 	session      session
 	shards       []localShard
 	buckets      []bucket
@@ -96,6 +97,7 @@ type bucket struct {
 	events  recorder
 	shards  []*localShard
 	listing listing
+	near    nearNotes
 	_       [64]byte // keeps the locks of two buckets out of one cache line
 }
 
@@ -124,7 +126,8 @@ type localShard struct {
 	opened  int64       // when this tenure began
 	opening uint64      // Owner.openings when this tenure began
 
-	knownFloor lease.Token // see followFloor
+	knownFloor lease.Token   // see followFloor
+	nearEnd    time.Duration // of its last near copy
 }
 
 // Options of an Owner. Limits are those of one shard, except that all shards share the tags.
@@ -148,6 +151,7 @@ func New(o Options) *Owner {
 		tier:         o.Tier,
 		clock:        o.Clock,
 		checkedClock: o.Reading,
+		created:      time.Now(),
 		refillAt:     refillAt,
 		betweenSteps: func() {},
 		shards:       make([]localShard, o.Keeper.Shards()),
@@ -255,6 +259,7 @@ func (w *Owner) Stop(ctx context.Context) error {
 		b.mu.Unlock()
 	}
 	w.sweep.Unlock()
+	w.AwaitNearCopies() // the next process does not know them
 	if err := w.keeper.Quiet(ctx, w.Quiet()); err != nil {
 		return fmt.Errorf("clear the notes of shards without writers: %w", err)
 	}

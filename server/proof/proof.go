@@ -136,6 +136,9 @@ func (t *Table) CheckWall(wall int64) {
 	}
 }
 
+// WallEnd returns when the first proof ends by the wall clock.
+func (t *Table) WallEnd() int64 { return t.wallEnd.Load() }
+
 func (t *Table) expireAt(wall int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

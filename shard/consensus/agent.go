@@ -456,8 +456,8 @@ func (a *agent) sendRequests() {
 		if a.resuming = next != nil; a.resuming {
 			out = append(out, next)
 		}
-		if len(st.Members) == 1 {
-			// This process has the lock of the data directory, so the former one has ended.
+		if len(st.Members) == 1 && time.Since(a.n.locked) >= shard.NearWait {
+			// This process has the lock of the data directory, so the former one has ended, and so have its near copies (H7b).
 			for id, s := range st.Sessions {
 				if s.Node == a.n.id.Node && s.Life != a.life && id != a.n.resumed.Session {
 					out = append(out, control.Release{Node: s.Node, Session: id, ByLock: true})

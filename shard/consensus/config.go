@@ -78,7 +78,7 @@ type Host interface {
 	// Suspend rejects all requests and waiters until Extend. Nothing is dropped.
 	Suspend(s shard.Session)
 	// Lapse ends a session. When it returns the gates are closed, waiters were rejected, and
-	// nothing of the session is left.
+	// nothing of the session is left, not even a copy in a client.
 	Lapse(s shard.Session)
 	// Open starts to serve a shard. It is called during a session, when the State has assigned the
 	// shard to it. The shard has no lease state except moved, which is what the former owner's Leave
@@ -100,6 +100,8 @@ type Host interface {
 	// empty. Nothing is dropped until Close, Open or Lapse. False means that the shard is not
 	// served at that epoch, and nothing was done.
 	Leave(id shard.ID, at shard.Epoch) (moved []byte, ok bool)
+	// NearCopiesLeft returns how long clients may still have copies of a shard's values.
+	NearCopiesLeft(id shard.ID) time.Duration
 	// Rest is Lapse for a clean stop, before the session expires. It returns the shards that
 	// were open and had no outstanding writer when their gates closed.
 	Rest(s shard.Session) []shard.ID

@@ -343,3 +343,5 @@ func (h *fakeHost) Copy(shard.ID, shard.Epoch) Values { return nil }
 func (h *fakeHost) Expect(shard.ID, shard.Epoch)      {}
 
 func (h *fakeHost) Receive(shard.ID, shard.Epoch, uint64, []byte) (bool, error) { return true, nil }
+
+func (h *fakeHost) NearCopiesLeft(shard.ID) time.Duration { return 0 }

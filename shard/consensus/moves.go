@@ -207,6 +207,10 @@ func (a *agent) continueMove(m *move, now control.Mono) {
 			a.sendPart(m, now)
 		}
 	case delivered:
+		if left := a.host.NearCopiesLeft(m.of.shard); left > 0 { // the receiver would not let writers wait for them (H7a)
+			m.retryAt = now + control.Mono(left)
+			return
+		}
 		var near time.Duration
 		there := false
 		a.n.fsm.view(func(st *control.State) { near, there = st.Settings.Near, st.Sessions[m.to].Node != "" })

@@ -26,6 +26,7 @@ type Node struct {
 	cfg     Config
 	id      identity // changed by enter, until entered is closed; then Phase, only by publish
 	lock    *filelock.File
+	locked  time.Time
 	ln      net.Listener
 	peers   peer.Config
 	founder bool // it forms the cluster, and the nodes of Join will join it
@@ -120,7 +121,7 @@ func Open(cfg Config) (*Node, error) {
 		return nil, errors.Join(err, lock.Close())
 	}
 	n := &Node{
-		cfg: cfg, id: id, lock: lock,
+		cfg: cfg, id: id, lock: lock, locked: time.Now(),
 		agentWake: make(chan struct{}, 1), leaderWake: make(chan struct{}, 1), membersWake: make(chan struct{}, 1), commitWake: make(chan struct{}, 1),
 		claimed: make(chan claim, 1), entered: make(chan struct{}), started: make(chan struct{}), ended: make(chan struct{}), drain: make(chan struct{}), drained: make(chan struct{}), stop: make(chan struct{}), done: make(chan struct{}),
 		removal: newRemoval(), releases: releases{of: make(map[string]release)}, pacer: pacer{turn: make(chan struct{}, 1)},

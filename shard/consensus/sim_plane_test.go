@@ -296,3 +296,5 @@ func (w *plane) reachable() bool {
 	defer w.mu.Unlock()
 	return !w.killed
 }
+
+func (w *plane) NearCopiesLeft(shard.ID) time.Duration { return 0 }

@@ -3,6 +3,7 @@ package hook
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,8 +17,22 @@ type Client interface {
 	Uncacheable(key string) bool
 	// SharesKeys reports whether another client has the same cluster and namespace.
 	SharesKeys(other Client) bool
+	Near() *Near
+	CountCopyHit(ctx context.Context, kind string)
 	// Speller returns the client's only one. It calls create if there is none yet.
 	Speller(create func(client any) Speller) Speller
+}
+
+// Near is what the near copies of a client's caches share.
+type Near struct {
+	Free       atomic.Int64  // bytes
+	Generation atomic.Uint64 // a copy is void if this has changed since before its request
+}
+
+// Grant is the outcome of a request for a near copy.
+type Grant struct {
+	End     time.Time // zero if there is none
+	Refused func()    // is called as soon as that is known
 }
 
 // Peeked is what the cache has for a key.
@@ -42,6 +57,8 @@ type Speller interface {
 var (
 	// Of returns the Client of a *client.Client.
 	Of func(client any) Client
+	// WithGrant returns a client.GetOption that asks for a near copy.
+	WithGrant func(*Grant) any
 	// WithName returns a client.UpdateOption that passes a name to the Speller, which create makes if there is none.
 	WithName func(name any, create func(client any) Speller) any
 )

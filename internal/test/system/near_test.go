@@ -1,34 +1,60 @@
 package system
 
 import (
-	"strings"
+	"fmt"
+	"net/http"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/process"
+	"github.com/leasecache/leasecache/shard"
 )
 
-// H7: a copy in a client must not outlive the server's record of it.
-//
-//	1 C holds a copy of k under a near session. 2 The server is killed and restarts
-//	within half a second, without a record of the copies. 3 W invalidates: acknowledged at
-//	once. 4 C reads its old copy.
-//
-// There are no near sessions: the server grants none and registers no copy, before a restart and
-// after it.
-func TestSchedule_H7_NearCopyAfterRestart(t *testing.T) {
+// takeCopy stores k at its owner, takes a copy, and returns the earliest time at which a writer may have its reply.
+func takeCopy(t *testing.T, p *process.Process) time.Time {
+	c := dial(t, p.Listen)
+	require.Equal(t, "STORED", send(t, c, "set k 0 0 2\r\nv0\r\n", 1)[0])
+	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+		end := time.Now().Add(shard.NearWait)
+		if send(t, c, "lg k N\r\n", 1)[0] == "HD N50" {
+			return end
+		}
+		require.Less(t, time.Since(began), time.Minute, "no copy is granted")
+	}
+}
+
+// H7a: 1 The shard moves to B. 2 B knows no copy, and answers W. 3 C reads v0.
+func TestSchedule_H7a_NearCopyAfterMove(t *testing.T) {
 	t.Parallel()
-	dir := process.DataDir(t)
-	for range 2 {
-		p := process.Start(t, process.Options{DataDir: dir})
-		c := dial(t, p.Listen)
-		require.Contains(t, send(t, c, "ln client-1 e3000\r\n", 1)[0], "SERVER_ERROR unavailable")
-		require.Equal(t, "STORED", send(t, c, "set k 0 0 2\r\nv0\r\n", 1)[0])
-		hit := send(t, c, "lg k v N\r\n", 2)
-		require.Equal(t, []string{"VA 2", "v0"}, hit, "the server returns N only if it registered a copy")
-		require.True(t, strings.HasPrefix(send(t, c, "ld k\r\n", 1)[0], "HD L"))
-		require.NotContains(t, send(t, c, "lg k v N\r\n", 1)[0], " N")
-		require.NoError(t, p.Kill())
+	c := process.StartCluster(t, process.Options{Flags: []string{"--shards", "16"}}, process.Options{})
+	c.AwaitEven()
+	id, from := int(shard.Of([]byte("k"), 16)), 1
+	owned, err := c.Owned(0, 0)
+	require.NoError(t, err)
+	if slices.Contains(owned, id) {
+		from = 0
+	}
+	end := takeCopy(t, c.Nodes[from])
+	status, reply := postAdmin(t, c.Nodes[from], "move", fmt.Sprintf(`{"shard": %d, "node": "n%d"}`, id, 2-from))
+	require.Equal(t, http.StatusOK, status, reply)
+	require.Contains(t, sendTo(t, c.Nodes[1-from], "ld k\r\n"), "HD L")
+	require.Negative(t, time.Until(end))
+}
+
+// H7b is H7a with the node's next process as B.
+func TestSchedule_H7b_NearCopyAfterRestart(t *testing.T) {
+	t.Parallel()
+	o := process.Options{DataDir: process.DataDir(t)}
+	p := process.Start(t, o)
+	require.Contains(t, sendTo(t, p, "ln client-1 e3000\r\n"), "SERVER_ERROR unavailable")
+	for _, stop := range []func(*process.Process) error{(*process.Process).Kill, (*process.Process).Stop} {
+		end := takeCopy(t, p)
+		require.NoError(t, stop(p))
+		p = process.Start(t, o)
+		require.Contains(t, sendTo(t, p, "ld k\r\n"), "HD L")
+		require.Negative(t, time.Until(end))
 	}
 }

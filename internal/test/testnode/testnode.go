@@ -61,7 +61,7 @@ func StartIn(dir string) (*Node, error) {
 func newNode(dir, addr string, change ...func(*Options)) *Node {
 	n := &Node{Addr: addr, Dir: dir, o: Options{
 		Cluster: single.Options{Shards: 16},
-		Server:  server.Config{Memory: 64 << 20, Logger: slog.New(slog.DiscardHandler)},
+		Server:  server.Config{Memory: 64 << 20, NoSuccessor: true, Logger: slog.New(slog.DiscardHandler)},
 	}}
 	for _, fn := range change {
 		fn(&n.o)

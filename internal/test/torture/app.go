@@ -30,33 +30,37 @@ func clientOptions(addrs []string, fence *sqlfence.Fence) client.Options {
 
 // startApps installs the fence, and makes two instances: the writes of one must reach the readers of the other.
 func (r *run) startApps() {
-	for range 2 {
+	for _, options := range [][]cache.Option{nil, {cache.Near()}} {
 		c, err := client.New(clientOptions(r.listen[:], r.fence))
 		r.must(err)
 		r.Cleanup(func() { _ = c.Close() }) // the nodes are killed next
 		if r.clusterID == "" {
 			r.installFence(c)
 		}
-		a := &app{run: r, caches: map[*family]*cache.Cache[int64, []byte]{}}
-		load := sqlfence.Load(r.fence, func(ctx context.Context, tx sqlfence.Conn, id int64) ([]byte, error) {
-			row := r.table.byID[id]
-			found, err := r.load(ctx, tx, row)
-			return row.value(found[id]), err
-		})
-		for _, f := range r.table.families {
-			a.caches[f] = cache.New(c, f.name, load).Tagged(func(id int64, _ []byte) []string {
-				if tag := r.table.byID[id].tag; tag != "" {
-					return []string{tag}
-				}
-				return nil
-			})
-		}
-		a.pages = cache.New(c, "page", func(ctx context.Context, id int64) ([]byte, error) {
-			return a.caches[r.table.byID[id].family].Get(ctx, id)
-		})
-		a.books = cache.NewBatch(c, "book", a.pages.GetMany)
-		r.apps = append(r.apps, a)
+		r.apps = append(r.apps, r.newApp(c, options...))
 	}
+}
+
+func (r *run) newApp(c *client.Client, options ...cache.Option) *app {
+	a := &app{run: r, caches: map[*family]*cache.Cache[int64, []byte]{}}
+	load := sqlfence.Load(r.fence, func(ctx context.Context, tx sqlfence.Conn, id int64) ([]byte, error) {
+		row := r.table.byID[id]
+		found, err := r.load(ctx, tx, row)
+		return row.value(found[id]), err
+	})
+	for _, f := range r.table.families {
+		a.caches[f] = cache.New(c, f.name, load, options...).Tagged(func(id int64, _ []byte) []string {
+			if tag := r.table.byID[id].tag; tag != "" {
+				return []string{tag}
+			}
+			return nil
+		})
+	}
+	a.pages = cache.New(c, "page", func(ctx context.Context, id int64) ([]byte, error) {
+		return a.caches[r.table.byID[id].family].Get(ctx, id)
+	}, options...)
+	a.books = cache.NewBatch(c, "book", a.pages.GetMany)
+	return a
 }
 
 func (r *run) installFence(c *client.Client) {

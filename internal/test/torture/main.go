@@ -41,6 +41,12 @@ func main() {
 		}
 		return
 	}
+	if order := os.Getenv(holderVariable); order != "" {
+		if err := holdCopies(order); err != nil {
+			fmt.Fprintln(os.Stderr, "holder:", err)
+		}
+		return
+	}
 	debug.SetGCPercent(400) // the heap is small, and the nodes need the processors
 	var o options
 	minutes := flag.Float64("minutes", 1, "length of the run")

@@ -46,6 +46,7 @@ type Latencies struct {
 	Invalidation Histogram            `json:"invalidation"` // those of Commands that invalidate
 	Load         Histogram            `json:"load"`         // from the grant of a lease to its fill
 	Wait         Histogram            `json:"wait"`         // of parked readers
+	NearWait     Histogram            `json:"near_wait"`    // of writers whose keys had copies in clients
 	Stalls       Histogram            `json:"stalls"`       // how late a timer ran that is due about five times a second
 	Peers        map[string]Peer      `json:"peers"`        // by node id
 }

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/rueidis"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
+)
+
+type product struct {
+	Name  string
+	Cents int64
+}
+
+// nearLibrary has one product, which one client reads through its copy and another writes.
+type nearLibrary struct {
+	name  string
+	read  func() (cents int64, err error)
+	write func(cents int64) error // returns when it is acknowledged; nil if read does not decode
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// BenchmarkNear compares cache.Near with DoCache of rueidis. It needs valkey-server.
+func BenchmarkNear(b *testing.B) {
+	if _, err := exec.LookPath("valkey-server"); err != nil {
+		b.Skip(err)
+	}
+	ctx, dir := b.Context(), b.TempDir()
+	var servers sync.WaitGroup
+	b.Cleanup(servers.Wait)
+	start := func(program string, args ...string) string {
+		addr, _, err := startServer(ctx, &servers, program, args...)
+		return must(addr, err)
+	}
+	node := start(must(buildLeasecached(ctx, dir)), "--listen", "127.0.0.1:$PORT", "--admin", "none", "--cluster", "127.0.0.1:"+must(freePort()),
+		"--data-dir", dir+"/data", "--log-level", "warn")
+	valkey := start("valkey-server", "--bind", "127.0.0.1", "--port", "$PORT", "--save", "", "--loglevel", "warning")
+
+	var row, requests atomic.Int64
+	newProducts := func(observers ...client.Observer) *cache.Cache[int64, product] {
+		c := must(client.New(client.Options{Addr: node, RequireCache: true, RequestTimeout: timeout}))
+		b.Cleanup(func() { _ = c.Close() })
+		for _, o := range observers {
+			c.Observe(o)
+		}
+		return cache.New(c, "product", func(context.Context, int64) (product, error) { return product{"pencil", row.Load()}, nil }, cache.Near())
+	}
+	reader, writer := newProducts(), newProducts()
+	ours := nearLibrary{
+		name:  "leasecache",
+		read:  func() (int64, error) { p, err := reader.Get(ctx, 7); return p.Cents, err },
+		write: func(cents int64) error { row.Store(cents); return writer.Invalidate(ctx, 7) },
+	}
+	for _, l := range append([]nearLibrary{ours}, rueidisLibraries(b, valkey)...) {
+		if l.write != nil {
+			b.Run("after a write/"+l.name, l.countOldReads)
+		}
+		for _, goroutines := range []int{1, 8} {
+			b.Run(fmt.Sprint("hit/", l.name, "/", goroutines), func(b *testing.B) {
+				inParallel(b, goroutines, func(int) { must(l.read()) })
+			})
+		}
+	}
+	var ten [10]*cache.Cache[int64, product]
+	for i := range ten {
+		ten[i] = newProducts(client.Observer{Request: func(context.Context, client.RequestEvent) { requests.Add(1) }})
+	}
+	b.Run("ten clients", func(b *testing.B) {
+		requests.Store(0)
+		inParallel(b, 8, func(i int) { must(ten[i%len(ten)].Get(ctx, 7)) })
+		b.ReportMetric(float64(requests.Load())/b.Elapsed().Seconds(), "requests/s")
+	})
+}
+
+func rueidisLibraries(b *testing.B, addr string) []nearLibrary {
+	ctx, o := b.Context(), rueidis.ClientOption{InitAddress: []string{addr}}
+	reader, writer := must(rueidis.NewClient(o)), must(rueidis.NewClient(o))
+	b.Cleanup(reader.Close)
+	b.Cleanup(writer.Close)
+	get := func() ([]byte, error) {
+		return reader.DoCache(ctx, reader.B().Get().Key("product:7").Cache(), time.Hour).AsBytes()
+	}
+	return []nearLibrary{{
+		name: "rueidis",
+		read: func() (int64, error) {
+			var p product
+			err := json.Unmarshal(must(get()), &p)
+			return p.Cents, err
+		},
+		write: func(cents int64) error {
+			return writer.Do(ctx, writer.B().Set().Key("product:7").Value(rueidis.JSON(product{"pencil", cents})).Build()).Error()
+		},
+	}, {
+		name: "rueidis without decoding",
+		read: func() (int64, error) { _, err := get(); return 0, err },
+	}}
+}
+
+// countOldReads reads once after each acknowledged write of a key that has a copy.
+func (l nearLibrary) countOldReads(b *testing.B) {
+	const writes = 200
+	old, took := 0, time.Duration(0)
+	for cents := range int64(writes + 1) {
+		began := time.Now()
+		must(0, l.write(cents))
+		if cents > 0 { // the first write finds no copy
+			took += time.Since(began)
+		}
+		if must(l.read()) != cents {
+			old++
+		}
+		time.Sleep(110 * time.Millisecond) // a younger value gets no copy
+		must(l.read())
+	}
+	b.ReportMetric(100*float64(old)/writes, "%old")
+	b.ReportMetric(took.Seconds()*1000/writes, "ms/write")
+	b.ReportMetric(0, "ns/op")
+}
+
+func inParallel(b *testing.B, goroutines int, read func(i int)) {
+	b.ReportAllocs()
+	var all sync.WaitGroup
+	for range goroutines {
+		all.Go(func() {
+			for i := range b.N / goroutines {
+				read(i)
+			}
+		})
+	}
+	all.Wait()
+}

@@ -1,0 +1,170 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/process"
+)
+
+// A process with this variable, a holderOrder in JSON, keeps near copies. It answers each holderRequest on its standard input.
+const holderVariable = "LEASECACHE_TORTURE_HOLDER"
+
+type holderOrder struct {
+	Nodes    []string
+	Database string
+}
+
+type holderRequest struct {
+	ID     int64
+	CutOff bool // its packets to the nodes are lost during this read
+}
+
+type holderReply struct {
+	Value []byte // nil after an error
+	Copy  bool
+}
+
+// What happens to a holder while the row of its copy is written.
+const (
+	holderRuns   = "copies: of a holder that runs"
+	holderPaused = "copies: of a paused holder"
+	holderCutOff = "copies: of a holder that is cut off"
+	holderKilled = "copies: of a killed holder"
+)
+
+// holder is such a process.
+type holder struct {
+	run      *run
+	cmd      *exec.Cmd
+	requests *json.Encoder
+	replies  *json.Decoder
+}
+
+func (r *run) startHolder() *holder {
+	order, err := json.Marshal(holderOrder{r.listen[:], r.postgres.DSN("postgres")})
+	r.must(err)
+	self, err := os.Executable()
+	r.must(err)
+	cmd := exec.CommandContext(r.ctx, self)
+	cmd.Env, cmd.Stderr, cmd.SysProcAttr = append(os.Environ(), holderVariable+"="+string(order)), os.Stderr, process.Detached()
+	in, err := cmd.StdinPipe()
+	r.must(err)
+	out, err := cmd.StdoutPipe()
+	r.must(err)
+	r.must(cmd.Start())
+	return &holder{r, cmd, json.NewEncoder(in), json.NewDecoder(out)}
+}
+
+// read reports whether a copy has answered. A paused holder finds the request when it wakes.
+func (h *holder) read(row *row, cutOff bool) bool {
+	rd := beginRead(row)
+	var reply holderReply
+	h.run.must(errors.Join(h.requests.Encode(holderRequest{row.id, cutOff}), h.cmd.Process.Signal(syscall.SIGCONT), h.replies.Decode(&reply)))
+	if reply.Value != nil {
+		h.run.check(rd, reply.Value, "a holder of copies")
+	}
+	return reply.Copy
+}
+
+// copyWriter lets a holder take a copy, writes the row, and lets the holder read it again.
+func copyWriter(r *run, rng *rand.Rand) func() {
+	var h *holder
+	fates, done := []string{holderRuns, holderPaused, holderCutOff}, 0
+	return func() {
+		if h == nil {
+			h = r.startHolder()
+		}
+		f, a := pick(rng, r.intent, r.lease), pick(rng, r.apps...)
+		t := target{rows: []*row{pick(rng, f.rows[f.tagged:]...)}}
+		row := t.rows[0]
+		if h.read(row, false); !h.read(row, false) {
+			return
+		}
+		fate := fates[done%len(fates)]
+		if done++; done%10 == 0 {
+			fate = holderKilled
+			r.must(h.cmd.Process.Kill())
+			_, h = h.cmd.Wait(), nil // it reports the kill
+		} else if fate == holderPaused {
+			r.must(h.cmd.Process.Signal(syscall.SIGSTOP))
+		}
+		if rng.IntN(4) == 0 {
+			r.move(rng.IntN(nodeCount), row.shard)
+		}
+		if f == r.intent {
+			r.countWrite(updateKey, a.update(t, r.incrementing(r.fence, t.rows, updateKey)) == nil)
+		} else {
+			written, _ := increment(r.ctx, r.db, idsOf(t.rows)) // after an error there are none
+			r.committed(written, fate)
+			if in := beginInvalidation(row); a.caches[f].Invalidate(r.ctx, row.id) == nil {
+				in.acknowledged("Invalidate of a key with a copy")
+			}
+		}
+		if r.figures.add(fate, 1); h != nil {
+			h.read(row, fate == holderCutOff)
+		}
+	}
+}
+
+// lossyConn is a connection that loses what is written while cut is set.
+type lossyConn struct {
+	net.Conn
+	cut *atomic.Bool
+}
+
+func (c lossyConn) Write(p []byte) (int, error) {
+	if c.cut.Load() {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+// holdCopies is the main function of a holder's process.
+func holdCopies(text string) error {
+	var order holderOrder
+	if err := json.Unmarshal([]byte(text), &order); err != nil {
+		return err
+	}
+	_, fence, err := openDatabase(order.Database)
+	if err != nil {
+		return err
+	}
+	var cut atomic.Bool
+	o := clientOptions(order.Nodes, fence)
+	o.RequestTimeout, o.Logger = 200*time.Millisecond, slog.New(slog.DiscardHandler)
+	o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+		nc, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		return lossyConn{nc, &cut}, err
+	}
+	c, err := client.New(o)
+	if err != nil {
+		return err
+	}
+	r := &run{fence: fence}
+	addFamilies(&r.table)
+	a := r.newApp(c, cache.Near())
+	for in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout); ; {
+		var request holderRequest
+		if in.Decode(&request) != nil {
+			return nil // the run has ended
+		}
+		cut.Store(request.CutOff)
+		before := c.Stats().CopyHits
+		value, _ := a.caches[r.table.byID[request.ID].family].Get(context.Background(), request.ID) // errors are expected during faults
+		if err := out.Encode(holderReply{value, c.Stats().CopyHits > before}); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,22 @@
+package lease
+
+import (
+	"cmp"
+	"math"
+)
+
+// NearCopies decides on the copies that clients keep in their own processes, and remembers them.
+type NearCopies interface {
+	// Grant is called for a hit that only a command on its key, or a flush, can void before the time end.
+	Grant(now, end int64, hash uint64) bool
+}
+
+// grantNear reports whether the reader of an answer may keep a copy. A value with tags gets none (K1):
+//
+//	1 C holds a value with the tag x. 2 `lt x` knows no keys, and is answered. 3 C reads the old value.
+func (t *Table) grantNear(now int64, hash uint64, key []byte, q *Read, a *Answer) bool {
+	if a.Kind != Hit || a.Stale || len(a.Item.Tags) > 0 || q.Peek || t.flushAt != 0 || t.leaseLive(t.find(key), now) {
+		return false
+	}
+	return q.Near.Grant(now, min(cmp.Or(a.Item.Expires, math.MaxInt64), t.followed.provenUntil(key)), hash)
+}

@@ -1,0 +1,184 @@
+package server
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/shard"
+)
+
+// grantsNear reports whether a read of a key gets a copy.
+func (p *testClient) grantsNear(key string) bool {
+	return strings.HasSuffix(p.exchange("lg "+key+" S N\n"), " N50\n")
+}
+
+// takeCopy stores a value, takes a copy of it, and returns the earliest time at which a writer may have its reply.
+func takeCopy(p *testClient, s *Server, key string) time.Time {
+	p.exchange("set " + key + " 0 0 1\n5\n")
+	s.clock.ahead.Add(second / 10)
+	end := time.Now().Add(shard.NearWait)
+	require.True(p.t, p.grantsNear(key))
+	return end
+}
+
+func requireOver(t *testing.T, end time.Time, what string) {
+	t.Helper()
+	require.Negative(t, time.Until(end), "%.40q did not wait for the copy", what)
+}
+
+func startNear(t *testing.T) (*Server, *testClient) {
+	s := start(t, func(c *Config) { c.NoSuccessor = true })
+	return s, dial(t, s)
+}
+
+// K3: 1 Only lc waits. 2 W commits under its intent. 3 R reads v1 from the database. 4 Later C reads v0.
+func TestSchedule_K3_EveryWriterWaits(t *testing.T) {
+	for via := range 2 {
+		t.Run([]string{"direct", "forwarded"}[via], func(t *testing.T) {
+			t.Parallel()
+			nodes := startNodes(t, 2, *loops, func(c *Config) { c.MaxItem = 1024 })
+			reader := dial(t, nodes[0].Server)
+			requests := []string{
+				"ld K", "ld K S5", "lc K L9", "la K L9", "la K Uabc", "set K 0 0 1\nx", "add K 0 0 1\nx", "replace K 0 0 1\nx", "append K 0 0 1\nx",
+				"cas K 0 0 1 1\nx", "incr K 1", "delete K", "touch K -1", "gat -1 K", "gat -1 K OTHER", "gats -1 OTHER K", "mg K T-1", "ms K 1\nx",
+				"md K", "md K I", "ma K", "flush_all", "lp K", "set K 0 0 2000\n" + strings.Repeat("x", 2000), "lw K F", "lw K B",
+			}
+			for i, key := range keysOf("k", 0, 2, len(requests)) {
+				writer := dial(t, nodes[via].Server)
+				end := takeCopy(reader, nodes[0].Server, key)
+				writer.send(strings.NewReplacer("K", key, "OTHER", keysOf("k", 1, 2, 1)[0]).Replace(requests[i]) + "\n")
+				for line := writer.line(); strings.HasPrefix(requests[i], "gat") && line != "END"; {
+					line = writer.line()
+				}
+				requireOver(t, end, requests[i])
+			}
+			key, admin := keysOf("admin", 0, 2, 1)[0], nodes[via].Server
+			for name, call := range map[string]func() error{
+				"Invalidate":  func() error { _, err := admin.Invalidate(t.Context(), []byte(key)); return err },
+				"Flush":       func() error { return admin.Flush(t.Context()) },
+				"FlushPrefix": func() error { return admin.FlushPrefix(t.Context(), key) },
+			} {
+				end := takeCopy(reader, nodes[0].Server, key)
+				require.NoError(t, call())
+				requireOver(t, end, name)
+			}
+			require.Positive(t, nodes[0].Latencies().NearWait.Count())
+		})
+	}
+}
+
+// K1: 1 C holds a value with the tag x. 2 `lt x` knows no keys, and is answered. 3 C reads v0.
+func TestSchedule_K1_ValuesWithoutCopies(t *testing.T) {
+	s, p := startNear(t)
+	p.exchange("ls tagged 1 Gx L" + p.lease("tagged") + "\nv\nms stale 1\nv\nld stale S600\nms refreshed 1 T600\nv\nlg refreshed R900 e60000\nms plain 1\nv\n")
+	s.AdvanceClock(time.Second)
+	for _, key := range []string{"tagged", "stale", "refreshed", "plain p"} {
+		require.Regexp(t, "^HD[^N]*$", p.exchange("lg "+key+" S N\n"), key)
+	}
+	require.True(t, p.grantsNear("plain"))
+	p.exchange("flush_all 600\n")
+	require.False(t, p.grantsNear("plain"), "a flush is pending")
+}
+
+func TestNodesThatGrantNoCopies(t *testing.T) {
+	nodes, key := startNodes(t, 2, *loops, nil), keysOf("k", 0, 2, 1)[0]
+	p := dial(t, nodes[0].Server)
+	takeCopy(p, nodes[0].Server, key)
+	require.False(t, dial(t, nodes[1].Server).grantsNear(key), "forwarded")
+	nodes[0].AnnounceStop()
+	require.False(t, p.grantsNear(key), "stopping")
+
+	s := start(t, nil)
+	p = dial(t, s)
+	p.exchange("ms k 1\nv\n")
+	s.AdvanceClock(time.Second)
+	require.False(t, p.grantsNear("k"), "its successor would not wait")
+}
+
+// K4: 1 `lw k` removes the note and waits. 2 Another `lw k` finds none, is answered and commits. 3 C reads v0.
+func TestSchedule_K4_SecondWriterWaits(t *testing.T) {
+	s, p := startNear(t)
+	first := dial(t, s)
+	first.exchange("lw k F Ua\n") // the first intent of a shard takes another path
+	first.exchange("la k Ua\n")
+	end := takeCopy(p, s, "k")
+	first.send("lw k F Ub\n")
+	for !strings.HasPrefix(p.exchange("lg k p\n"), "QU") {
+	}
+	require.Contains(t, p.exchange("lw k F Ub\n"), "HD L")
+	requireOver(t, end, "the repeated lw")
+}
+
+// K5: 1 W sends `delete k noreply`, then `mn`. 2 MN is not held back. 3 C reads v0.
+func TestSchedule_K5_RepliesBehindASilentWriteWait(t *testing.T) {
+	nodes, key := startNodes(t, 2, *loops, nil), keysOf("k", 0, 2, 1)[0]
+	for _, via := range nodes {
+		p := dial(t, via.Server)
+		for _, request := range []string{"delete " + key + " noreply\n", "md " + key + " q\n", "flush_all noreply\n"} {
+			end := takeCopy(dial(t, nodes[0].Server), nodes[0].Server, key)
+			require.Empty(t, p.exchange(request))
+			requireOver(t, end, request)
+		}
+	}
+}
+
+func TestLongPipelineBehindAHeldReply(t *testing.T) {
+	eachTransport(t, 1, func(t *testing.T, loops int) {
+		s := start(t, func(c *Config) { c.NoSuccessor, c.Loops = true, loops })
+		p, large := dial(t, s), strings.Repeat("x", 500_000)
+		p.exchange("ms large 500000\n" + large + "\n")
+		takeCopy(p, s, "k")
+		p.send(strings.Repeat("ld k q\n", maxWaitingReplies+1) + strings.Repeat("mg large v\n", 50))
+		for range 50 {
+			p.expect("VA 500000", large)
+		}
+	})
+}
+
+// K6: 1 A flush returns. 2 C reads a value that the database has lost.
+func TestSchedule_K6_FlushesWait(t *testing.T) {
+	s, p := startNear(t)
+	for name, flush := range map[string]func(){
+		"flush_all":     func() { p.exchange("flush_all\n") },
+		"flush":         func() { require.NoError(t, s.Flush(t.Context())) },
+		"flush --doubt": func() { require.Empty(t, s.Settled(t.Context(), make([]shard.Epoch, 16))) },
+	} {
+		end := takeCopy(p, s, "k")
+		flush()
+		requireOver(t, end, name)
+	}
+}
+
+// K8: 1 The clock of the keys jumps ahead. 2 The owner answers W while C still reads.
+func TestSchedule_K8_ClockJumps(t *testing.T) {
+	s, p := startNear(t)
+	end := takeCopy(p, s, "k")
+	s.clock.ahead.Add(60 * second)
+	p.exchange("ld k\n")
+	requireOver(t, end, "ld")
+}
+
+// K7: after the machine has slept, only the wall clock shows that the session is about to end.
+func TestSchedule_K7_SessionEndsByTheWallClock(t *testing.T) {
+	n := startNodes(t, 1, *loops, nil)[0]
+	p := dial(t, n.Server)
+	takeCopy(p, n.Server, "k")
+	n.Host().Extend(1, farFuture, time.Now().Add(shard.NearWait).UnixNano())
+	require.False(t, p.grantsNear("k n"))
+}
+
+func TestSchedule_H7_OwnerWaitsBeforeItGivesUp(t *testing.T) {
+	for name, giveUp := range map[string]func(*Server){
+		"Lapse": func(s *Server) { s.Host().Lapse(s.liveSession()) },
+		"Rest":  func(s *Server) { s.Host().Rest(s.liveSession()) },
+		"Stop":  func(s *Server) { require.NoError(t, s.owner.Stop(t.Context())) },
+	} {
+		s, p := startNear(t)
+		end := takeCopy(p, s, "k")
+		giveUp(s)
+		requireOver(t, end, name)
+	}
+}

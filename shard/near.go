@@ -1,0 +1,12 @@
+package shard
+
+import "time"
+
+// A client may keep a near copy of a value for a time that the owner grants. Until that is over, the owner acknowledges no write of
+// the key, and does not give up its shard. These are the leases of Gray and Cheriton (1989).
+const (
+	// NearLength is the length of a grant, by the client's clock and from the sending of its request.
+	NearLength = 50 * time.Millisecond
+	// NearWait is when a grant is over by any other clock: it allows for 20 % drift, and 10 ms more.
+	NearWait = NearLength + NearLength/5 + 10*time.Millisecond
+)
