@@ -61,7 +61,7 @@ func BenchmarkHit(b *testing.B) {
 func BenchmarkManyKeys(b *testing.B) {
 	c := connect(b, testnode.Start(b, func(o *testnode.Options) { o.Cluster.Shards, o.Server.Memory = 1024, 2<<30 }))
 	products := cache.NewBatch(c, "product", func(context.Context, []int64) (map[int64]int, error) { return nil, nil })
-	pages := cache.NewBatch(c, "page", products.GetMany, cache.IgnoreParts())
+	pages := cache.NewBatch(c, "page", products.GetMany)
 	for name, call := range map[string]func(ids []int64) error{
 		"Announce": func(ids []int64) error {
 			return pages.Update(b.Context(), 0, announcing(func(ctx context.Context) error { return products.Announce(ctx, ids...) }))

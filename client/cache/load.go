@@ -83,6 +83,9 @@ func (c *Cache[K, V]) queryEach(ctx context.Context, keys []string, ids []K) ([]
 func (c *Cache[K, V]) queryBatch(ctx context.Context, keys []string, ids []K) ([]row[V], error) {
 	recording, parts := c.record(ctx, keys...)
 	found, err := c.loadBatch(recording, slices.Clone(ids)) // it may sort them
+	if err == nil && len(ids) > smallBatch && parts.count() > 2*smallBatch {
+		return c.querySmallBatches(ctx, keys, ids)
+	}
 	if err == nil {
 		return c.match(ids, found, parts)
 	}
@@ -104,6 +107,20 @@ func (c *Cache[K, V]) queryBatch(ctx context.Context, keys []string, ids []K) ([
 			rows[i] = one[0]
 		}
 		rows[i].doubtful = true
+	}
+	return rows, nil
+}
+
+// smallBatch is the size of a batch with many parts. Each row has those of all, which takes space by the square of the size.
+const smallBatch = 64
+
+func (c *Cache[K, V]) querySmallBatches(ctx context.Context, keys []string, ids []K) (rows []row[V], _ error) {
+	for some := range slices.Chunk(ids, smallBatch) {
+		more, err := c.queryBatch(ctx, keys[len(rows):][:len(some)], some)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		rows = append(rows, more...)
 	}
 	return rows, nil
 }

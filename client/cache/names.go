@@ -92,7 +92,7 @@ func (s *speller) Update(ctx context.Context, given []string, options []any) (_ 
 		names, u.tags = append(names, n), u.tags+len(n.tags)
 	}
 	names = append(names, s.parse(given)...)
-	ctx = u.setTenant(ctx, names, len(options) > 0)
+	ctx = u.setTenant(ctx, names, len(options))
 	keys, tags, err = u.spell(names...)
 	return context.WithValue(ctx, updateKey{}, u), append(keys, given...), tags, err
 }
@@ -112,10 +112,9 @@ func (u *update) spell(names ...*name) (keys, tags []string, err error) {
 		if len(n.ids) > 0 && n.client != nil && !hook.Of(u.s.client).SharesKeys(hook.Of(n.client)) {
 			return nil, nil, fmt.Errorf("%w: kind %s belongs to a client with another namespace or cluster than the update", client.ErrInvalid, n.use.kind)
 		}
-		tenants, missed := u.tenantsOf(n)
 		ids, unusual := u.spellingsOf(n)
-		err = cmp.Or(err, n.err, missed, unusual)
-		for _, tenant := range tenants {
+		err = cmp.Or(err, n.err, unusual)
+		for _, tenant := range u.tenantsOf(n) {
 			prefix := keyformat.Prefix(n.use.kind, tenant)
 			for _, id := range ids {
 				keys = append(keys, keyformat.Key(n.use.kind, []byte(prefix+id)))

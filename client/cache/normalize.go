@@ -14,7 +14,8 @@ import (
 // Normalize gives one key to ids that the database takes for the same row: pass strings.ToLower for a UUID in a string, or
 // time.Time.UTC for an instant. Loaders and the function of Tagged get the normalized id [each spelling has its own key].
 //
-// All writers must name the normalized ids before the first reader has this option.
+// All writers must name the normalized ids before the first reader has this option. A follower names ids as the database
+// stores them, so those must be normalized.
 func Normalize[K comparable](normal func(id K) K) Option {
 	return func(s *settings) { s.normalizer = normal }
 }

@@ -61,9 +61,9 @@ func checkParts(ctx context.Context, c *client.Client, lists ...[]byte) verdicts
 		for key, digest := range all {
 			if i := places[key]; !found[i].Known {
 				is = unconfirmed
-				break
 			} else if !found[i].Hit || digests[i] != digest {
-				is = changed
+				is = changed // whatever the others are: the new value may not have the part that is in doubt
+				break
 			}
 		}
 		result[list] = is

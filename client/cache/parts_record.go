@@ -105,6 +105,15 @@ func (r *recorder) fail(cause error) {
 	}
 }
 
+func (r *recorder) count() int {
+	if r == nil {
+		return 0
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.parts)
+}
+
 func (r *recorder) offer(key string, v *client.Value) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -219,3 +219,37 @@ func TestDamagedPartsAreReplaced(t *testing.T) {
 		require.Equal(t, whole.Value, peek(t, s.c, "page:1").Value)
 	}
 }
+
+func TestLargeBatchWithPartsIsCached(t *testing.T) {
+	c := strict(t, testnode.Start(t))
+	numbers := cache.New(c, "n", func(_ context.Context, id int64) (int64, error) { return id, nil })
+	pages := cache.NewBatch(c, "page", numbers.GetMany)
+	var loads uint64
+	for range 2 {
+		loads = c.Stats().Loads
+		found, err := pages.GetMany(testCtx(t), firstIDs(1100))
+		require.NoError(t, err)
+		for _, id := range firstIDs(1100) {
+			require.Equal(t, id, found[id])
+		}
+	}
+	require.Equal(t, loads, c.Stats().Loads)
+	require.Less(t, len(peek(t, c, "page:7").Value), 2000)
+}
+
+func TestFormerPartInDoubt(t *testing.T) {
+	s, ids := newSite(t), []int64{1, 2}
+	counts := cache.New(s.c, "count", func(ctx context.Context, _ int) (int, error) {
+		s.renders.Add(1)
+		found, err := s.products.GetMany(ctx, ids)
+		return len(found), err
+	})
+	get(t, counts, 0)
+	ids = ids[:1]
+	require.NoError(t, s.products.Invalidate(testCtx(t), 1))
+	require.Error(t, s.products.Update(testCtx(t), 2, func(context.Context, client.Intents) error { return io.EOF }))
+	for range 3 {
+		require.Equal(t, 1, get(t, counts, 0))
+	}
+	require.EqualValues(t, 2, s.renders.Load())
+}

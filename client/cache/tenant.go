@@ -30,7 +30,7 @@ func (c *Cache[K, V]) withTenant(ctx context.Context) context.Context {
 }
 
 // TenantOf returns the name of the tenant for which a Cache calls a loader or a write function. It is empty for a cache without
-// one. It is also empty, and warns, in an update of package client that has the keys of a tenant only as strings.
+// one, unless Also names the values of one tenant. It is empty, and warns, in an update that names a tenant only by Key or Tag.
 func TenantOf(ctx context.Context) string {
 	switch tenant := ctx.Value(tenantKey{}).(type) {
 	case string:
@@ -47,8 +47,8 @@ type lostTenant struct {
 	of *name
 }
 
-// setTenant finds the tenant of an update, and returns the context for TenantOf. typed is false if all names were given as keys.
-func (u *update) setTenant(ctx context.Context, names []*name, typed bool) context.Context {
+// setTenant finds the tenant of an update, and returns the context for TenantOf. The names from typed on were given as keys.
+func (u *update) setTenant(ctx context.Context, names []*name, typed int) context.Context {
 	if len(names) > 0 && names[0].leads {
 		ctx = context.WithValue(ctx, tenantKey{}, names[0].tenant)
 	}
@@ -61,7 +61,7 @@ func (u *update) setTenant(ctx context.Context, names []*name, typed bool) conte
 		u.tenant = first.tenant
 	}
 	switch outer, _ := ctx.Value(tenantKey{}).(string); {
-	case typed && u.tenant != "":
+	case first.leads, i < typed && len(first.ids) > 0 && u.tenant != "":
 		return context.WithValue(ctx, tenantKey{}, u.tenant)
 	case outer == "":
 		return context.WithValue(ctx, tenantKey{}, lostTenant{u, first})
@@ -70,24 +70,24 @@ func (u *update) setTenant(ctx context.Context, names []*name, typed bool) conte
 }
 
 // tenantsOf returns the tenants whose values a name stands for. The empty one has the values without a tenant.
-func (u *update) tenantsOf(n *name) ([]string, error) {
+func (u *update) tenantsOf(n *name) []string {
 	var missed error
 	switch hashed := len(n.ids) > 0 && keyformat.IsHashed(n.ids[0]); {
 	case n.tenant != "", len(n.ids)+len(n.tags) == 0:
-	case hashed && n.use.hasTenants.Load():
+	case hashed && (u.tenant != "" || n.use.hasTenants.Load()):
 		missed = errors.New("a long key does not show its tenant")
 	case hashed:
 	case u.tenant != "" && len(n.tags) > 0 && 2*u.tags > protocol.MaxTagIntents:
 		missed = errors.New("the update has too many tags to add those of its tenant")
 	case u.tenant != "":
-		return []string{"", u.tenant}, nil
+		return []string{"", u.tenant}
 	case len(n.ids) > 0 && n.use.onlyTenants(), len(n.tags) > 0 && u.s.onlyTenantsHaveTags(n.use):
 		missed = errors.New("the program reads such values only through Cache.Tenant")
 	}
 	if missed != nil {
-		missed = u.warn(warning.NoTenant, n, missed)
+		_ = u.warn(warning.NoTenant, n, missed) // the write may be right, so even a strict client goes on
 	}
-	return []string{n.tenant}, missed
+	return []string{n.tenant}
 }
 
 // kindUse is how the caches of one client use a kind.

@@ -112,13 +112,15 @@ func TestWriteWithoutItsTenantWarns(t *testing.T) {
 		products.Tenant("acme").Update(ctx, 1, noWrite, lists.Tag(strings.Split("123456789", "")...)),
 	}
 	for i, err := range errs {
-		require.ErrorIs(t, err, client.ErrStrict, i)
+		require.NoError(t, err, i)
 	}
-	require.NoError(t, c.Update(ctx, []string{products.Tenant("acme").Key(1)}, func(ctx context.Context, _ client.Intents) error {
+	withoutTenant := func(ctx context.Context, _ client.Intents) error {
 		require.Empty(t, cache.TenantOf(ctx))
 		return nil
-	}))
-	require.EqualValues(t, len(errs)+1, c.Stats().Warnings["no tenant"])
+	}
+	require.NoError(t, c.Update(ctx, []string{products.Tenant("acme").Key(1)}, withoutTenant))
+	require.NoError(t, products.Update(ctx, 1, withoutTenant, lists.Tenant("acme").Tag("all")))
+	require.EqualValues(t, len(errs)+2, c.Stats().Warnings["no tenant"])
 
 	foreign := cache.New(n.Client(t, func(o *client.Options) { o.Namespace = "other:" }), "n", constant(1))
 	require.ErrorIs(t, products.Tenant("acme").Update(ctx, 1, noWrite, foreign.Also(1)), client.ErrInvalid)

@@ -69,6 +69,8 @@ type Fence struct {
 	d    dialect
 	o    *Options // a pointer, so that a Fence stays comparable
 	gate *gate.Gate
+	// writer is nil, or holds a token during a Write to a database with one writer at a time. The others must not wait inside the gate.
+	writer chan struct{}
 }
 
 func gateOf(db *sql.DB) *gate.Gate {

@@ -88,3 +88,19 @@ func TestGetInsideAWriteRaisesNoFence(t *testing.T) {
 	require.Zero(t, c.Stats().FenceErrors)
 	require.EqualValues(t, 1, c.Stats().Bypasses)
 }
+
+func TestQueuedWritersLeaveThePoolToReaders(t *testing.T) {
+	s := newSQLite(t).installed(t)
+	s.db.SetMaxOpenConns(4)
+	read := make(chan struct{})
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer close(read)
+	for range 20 {
+		all.Go(func() {
+			assert.NoError(t, s.InTx(ctx(t), intents(t, 3, 1), func(sqlfence.Tx) error { <-read; return nil }))
+		})
+	}
+	time.Sleep(20 * time.Millisecond)
+	require.Zero(t, s.value(t))
+}

@@ -23,7 +23,7 @@ import (
 // time fail with SQLITE_BUSY.
 func SQLite(db *sql.DB, o Options) *Fence {
 	o = o.Filled()
-	return &Fence{d: &sqlite{db: db, o: o, turn: make(chan struct{}, 1)}, o: &o, gate: gateOf(db)}
+	return &Fence{d: &sqlite{db: db, o: o, turn: make(chan struct{}, 1)}, o: &o, gate: gateOf(db), writer: make(chan struct{}, 1)}
 }
 
 // sqlite is the fence in SQLite.

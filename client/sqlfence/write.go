@@ -17,9 +17,20 @@ import (
 // transaction: Update retries after a deadlock, a serialization failure or a rejection by the fence. ctx ends before
 // the intents expire; pass it to all statements. [Fence.InTx] lists the errors.
 func (f *Fence) Write(fn func(ctx context.Context, tx Conn) error) client.WriteFunc {
-	return f.writeFunc(func(ctx context.Context, in client.Intents) error {
+	write := f.writeFunc(func(ctx context.Context, in client.Intents) error {
 		return f.d.inTx(ctx, in, func(tx Conn) error { return fn(ctx, tx) })
 	})
+	if f.writer == nil {
+		return write
+	}
+	return func(ctx context.Context, in client.Intents) error {
+		select {
+		case f.writer <- struct{}{}:
+			defer func() { <-f.writer }()
+		case <-ctx.Done(): // write reports that
+		}
+		return write(ctx, in)
+	}
 }
 
 // Load is the recommended way to read. It returns a loader for cache.New or cache.NewBatch that calls fn in a

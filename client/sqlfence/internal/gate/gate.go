@@ -51,19 +51,22 @@ type Gate struct {
 type level struct {
 	waiting list.List // of *place, the oldest first
 	seen    time.Time
+	roots   map[*place]bool // that have reached it, and have not left
 }
 
 // place is the claim of one transaction. Gate.mu guards its last fields.
 type place struct {
-	gate    *Gate
-	depth   int           // how many transactions of its callers are open
-	root    *place        // the outermost of these, or itself
-	decided chan struct{} // closed when it is admitted or must begin again
+	gate       *Gate
+	depth      int    // how many transactions of its callers are open
+	root       *place // the outermost of these, or itself
+	repeatable bool
 
+	decided  chan struct{} // closed when it is admitted or must begin again
 	queued   *list.Element
 	admitted bool
 	planned  int  // of a root: the depth for which all its transactions have left room
 	again    bool // of a root: it must begin again
+	left     bool
 }
 
 // New returns the gate of a pool whose limit may change.
@@ -74,52 +77,68 @@ func (g *Gate) Read(ctx context.Context, repeatable bool, tx func(ctx context.Co
 	if g.size() == 0 {
 		return tx(ctx, func() {})
 	}
+	p := g.newPlace(ctx, repeatable)
+	bounded := func(ctx context.Context) error { // the program may use the pool without the fence, too
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		var late atomic.Bool
+		timer := time.AfterFunc(p.patience(ctx), func() { late.Store(true); cancel() })
+		defer timer.Stop()
+		err := tx(ctx, func() { timer.Stop() })
+		if err != nil && late.Load() {
+			return fmt.Errorf("%w, or the database does not reply: %s", ErrExhausted, p.cure())
+		}
+		return err
+	}
+	if p.depth >= g.size() { // only a caller that has not begun its transaction yet can have left a connection
+		return bounded(ctx)
+	}
+	defer g.leave(p)
 	for {
-		p := g.newPlace(ctx)
 		if err := g.enter(ctx, p, p.patience(ctx)); err != nil {
 			return err
 		}
-		again, err := g.hold(ctx, p, func(ctx context.Context) error {
-			// The program may use the pool without the fence, too.
-			ctx, cancel := context.WithCancel(ctx)
-			defer cancel()
-			var late atomic.Bool
-			timer := time.AfterFunc(p.patience(ctx), func() { late.Store(true); cancel() })
-			defer timer.Stop()
-			err := tx(ctx, func() { timer.Stop() })
-			if err != nil && late.Load() {
-				return fmt.Errorf("%w, or the database does not reply: %s", ErrExhausted, p.cure())
-			}
-			return err
-		})
-		if !again || !repeatable || ctx.Err() != nil {
+		if again, err := g.hold(ctx, p, bounded); !again || ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
-// Write runs the transaction of a write function.
+// Write runs the transaction of a write function. After a rollback it may run it again.
 func (g *Gate) Write(ctx context.Context, tx func(context.Context) error) error {
 	if g.size() == 0 {
 		return tx(ctx)
 	}
-	p := g.newPlace(ctx)
+	p := g.newPlace(ctx, true)
 	patience := p.patience(ctx)
 	if _, ok := ctx.Deadline(); ok && p.depth == 0 { // that of its intents
 		patience = math.MaxInt64
 	}
-	if err := g.enter(ctx, p, patience); err != nil {
-		return client.RolledBack(err)
+	defer g.leave(p)
+	for {
+		if err := g.enter(ctx, p, patience); err != nil {
+			return client.RolledBack(err)
+		}
+		if again, err := g.hold(ctx, p, tx); !again || !client.IsRolledBack(err) || ctx.Err() != nil {
+			return err
+		}
 	}
-	again, err := g.hold(ctx, p, tx)
-	if again && client.IsRolledBack(err) {
-		return client.Conflict(err)
-	}
-	return err
 }
 
-func (g *Gate) newPlace(ctx context.Context) *place {
-	p := &place{gate: g, decided: make(chan struct{}), planned: math.MaxInt}
+// leave ends the claim of a root on the levels below it.
+func (g *Gate) leave(p *place) {
+	size := g.size()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p.left = true
+	for _, l := range g.levels {
+		delete(l.roots, p)
+	}
+	g.dispatch(size)
+}
+
+func (g *Gate) newPlace(ctx context.Context, repeatable bool) *place {
+	p := &place{gate: g, repeatable: repeatable}
 	p.root = p
 	// What the innermost scope holds runs beside this transaction, not around it.
 	for s := hook.ScopeOf(ctx); s != nil && s.Outer != nil && p.depth == 0; s = s.Outer {
@@ -177,13 +196,17 @@ func (g *Gate) enter(ctx context.Context, p *place, patience time.Duration) erro
 	came, size := time.Now(), g.size()
 	g.mu.Lock()
 	for len(g.levels) <= p.depth {
-		g.levels = append(g.levels, new(level))
+		g.levels = append(g.levels, &level{roots: make(map[*place]bool)})
 	}
 	g.levels[p.depth].seen = came
+	if !p.root.left {
+		g.levels[p.depth].roots[p.root] = true
+	}
+	p.decided, p.admitted, p.again, p.planned = make(chan struct{}), false, false, math.MaxInt
 	p.queued = g.levels[p.depth].waiting.PushBack(p)
 	for g.dispatch(size); p.queued != nil; g.dispatch(size) {
 		stall := min(time.Since(came), time.Since(g.progress))
-		if stall >= shortStall && g.used < size && g.deepest() == 0 {
+		if time.Since(came) >= shortStall && g.used < size && g.deepest(size) == 0 {
 			g.lent = time.Now()
 		} else if stall >= patience || ctx.Err() != nil {
 			g.dequeue(p)
@@ -205,10 +228,10 @@ func (g *Gate) enter(ctx context.Context, p *place, patience time.Duration) erro
 	return rules.Ended(ctx, fmt.Errorf("%w: %s", ErrExhausted, p.cure()))
 }
 
-// deepest returns the deepest level in use.
-func (g *Gate) deepest() int {
+// deepest returns the deepest level in use. Those that are merely remembered get at most half of the pool.
+func (g *Gate) deepest(size int) int {
 	for depth, l := range slices.Backward(g.levels) {
-		if l.waiting.Len() > 0 || time.Since(l.seen) < remembered {
+		if l.waiting.Len() > 0 || len(l.roots) > 0 || time.Since(l.seen) < remembered && depth <= size/2 {
 			return depth
 		}
 	}
@@ -218,7 +241,7 @@ func (g *Gate) deepest() int {
 // dispatch admits the waiters for which there is room, the deepest first.
 func (g *Gate) dispatch(size int) {
 	size = cmp.Or(size, math.MaxInt)
-	plan := g.deepest()
+	plan := g.deepest(size)
 	if time.Since(g.lent) >= remembered {
 		plan = max(plan, 1)
 	}
@@ -229,7 +252,7 @@ func (g *Gate) dispatch(size int) {
 		}
 		for e := l.waiting.Front(); e != nil && depth > 0; {
 			p := e.Value.(*place)
-			if e = e.Next(); p.root.planned < plan && depth < size {
+			if e = e.Next(); p.root.planned < plan && p.root.repeatable && !p.root.left && depth < size {
 				p.root.again = true
 				g.dequeue(p)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
@@ -58,7 +59,10 @@ func TestWaitsEnd(t *testing.T) {
 			took time.Duration
 			want error
 		}{
-			"too deep":             {func() error { return nest(t.Context(), ofSize(1), 2, 0) }, shortStall, ErrExhausted},
+			"too deep": {func() error {
+				g := ofSize(1)
+				return g.Write(t.Context(), func(ctx context.Context) error { return g.Read(ctx, true, takenByProgram) })
+			}, shortStall, ErrExhausted},
 			"lost context":         {func() error { return lostContext(ofSize(1)) }, maxStall, ErrExhausted},
 			"lost context, spare":  {func() error { return lostContext(ofSize(2)) }, shortStall, nil},
 			"taken by the program": {func() error { return ofSize(2).Read(t.Context(), true, takenByProgram) }, maxStall, ErrExhausted},
@@ -68,4 +72,40 @@ func TestWaitsEnd(t *testing.T) {
 			require.Equal(t, c.took, time.Since(began), name)
 		}
 	})
+}
+
+func TestNewLevelsInABusyPool(t *testing.T) {
+	for name, root := range map[string]func(*Gate, func(context.Context) error) error{
+		"write": func(g *Gate, tx func(context.Context) error) error {
+			return g.Write(context.Background(), func(ctx context.Context) error { return client.RolledBack(tx(ctx)) })
+		},
+		"not repeatable": func(g *Gate, tx func(context.Context) error) error {
+			return g.Read(context.Background(), false, func(ctx context.Context, begun func()) error { begun(); return tx(ctx) })
+		},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			g := ofSize(10)
+			var chain func(ctx context.Context, levels int) error
+			chain = func(ctx context.Context, levels int) error {
+				if levels == 0 {
+					return nil
+				}
+				return g.Read(ctx, true, func(ctx context.Context, begun func()) error { begun(); return chain(ctx, levels-1) })
+			}
+			var all sync.WaitGroup
+			read := func(n int) {
+				for range n {
+					all.Go(func() { assert.NoError(t, nest(t.Context(), g, 1, 100*time.Millisecond)) })
+				}
+			}
+			read(8)
+			time.Sleep(time.Millisecond)
+			require.NoError(t, root(g, func(ctx context.Context) error { return chain(ctx, 9) }), name)
+			all.Wait()
+			began := time.Now()
+			read(5)
+			all.Wait()
+			require.Equal(t, 100*time.Millisecond, time.Since(began), "half of the pool is open again")
+		})
+	}
 }
