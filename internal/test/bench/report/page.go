@@ -63,10 +63,14 @@ func Render(out string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(out, Name), []byte(render(runs)), 0o644)
+	near, err := nearSection(filepath.Join(out, Dir))
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(out, Name), []byte(render(runs, near)), 0o644)
 }
 
-func render(runs []*Run) string {
+func render(runs []*Run, more ...string) string {
 	w, title := &writer{}, ""
 	for _, s := range sections {
 		r := runOf(runs, s.experiment)
@@ -81,7 +85,7 @@ func render(runs []*Run) string {
 		s.write(w, r)
 		w.endParagraph()
 	}
-	return intro + summary(runs) + w.String() + footer
+	return intro + summary(runs) + w.String() + strings.Join(more, "") + footer
 }
 
 // runOf returns the run of an experiment, or nil.

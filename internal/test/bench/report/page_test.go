@@ -167,7 +167,9 @@ func TestCommittedPageIsThatOfItsResults(t *testing.T) {
 	const remedy = "go run ./internal/test/bench -render"
 	got, err := os.ReadFile(filepath.Join(docs, Name))
 	require.NoError(t, err)
-	require.Equal(t, render(runs), string(got), remedy)
+	near, err := nearSection(filepath.Join(docs, Dir))
+	require.NoError(t, err)
+	require.Equal(t, render(runs, near), string(got), remedy)
 	got, err = os.ReadFile(filepath.Join(docs, "../../README.md"))
 	require.NoError(t, err)
 	want, err := readme(string(got), runs)
