@@ -96,6 +96,10 @@ func (c *clientConn) Secured(state tls.ConnectionState) {
 	case certs.RoleClient:
 		user = c.auth.table.Certified(name)
 	}
+	if len(state.VerifiedChains) > 0 && role != certs.RoleNode {
+		leaf := state.VerifiedChains[0][0]
+		c.certificate = c.srv.clientCerts.open(leaf.Subject.CommonName, leaf.NotAfter)
+	}
 	c.auth.certified = user != nil
 	c.auth.setUser(user)
 }

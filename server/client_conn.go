@@ -78,6 +78,7 @@ type clientConn struct {
 	executor
 	remote, local net.Addr
 	foreign       bool
+	certificate   *certificateUse // nil is none
 
 	// activity is the time of the last batch, for stats conns. It is negative while no batch is
 	// being executed.
@@ -113,6 +114,9 @@ func (c *clientConn) Opened() { c.notifyConnection(protocol.WatchConnNew, "") }
 
 func (c *clientConn) Closed(reason string) {
 	c.auth.abandonLogin()
+	if c.certificate != nil {
+		c.srv.clientCerts.close(c.certificate)
+	}
 	c.notifyConnection(protocol.WatchConnClose, reason)
 }
 

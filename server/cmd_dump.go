@@ -3,13 +3,11 @@ package server
 import (
 	"bytes"
 
-	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/owner"
-	"github.com/leasecache/leasecache/server/reply"
 )
 
-// lru_crawler metadump and mgdump write a line for every value that plain readers see.
+// lru_crawler metadump and mgdump write a line for every value that plain readers see, on any node.
 //
 // A dump has too many replies for one batch. It continues when the previous batch is written.
 // So a slow client costs one batch of memory and no lock, its later requests are executed after
@@ -17,8 +15,7 @@ import (
 
 type dumpProgress struct {
 	running bool
-	keys    bool // mgdump
-	at      owner.Place
+	keys    bool  // mgdump
 	epoch   int64 // Unix time minus the time of the server's clock, in nanoseconds
 }
 
@@ -67,52 +64,46 @@ func (e *executor) startDump(req *protocol.Request, name string) bool {
 		e.finishDump(req)
 		return true
 	}
+	e.beginWalk()
 	return e.continueDump(req)
 }
 
 // continueDump composes lines until the batch is full, or until it has searched long enough for
 // them. It returns false if more follow.
 func (e *executor) continueDump(req *protocol.Request) bool {
-	e.resume = false
 	e.dump.epoch = e.srv.clock.sinceEpoch()
-	for step, more := 0, true; more; step++ {
-		if len(e.out) >= reply.FullBatch || step == walkTurn {
-			e.resume = true
-			return false
-		}
-		var err error
-		if e.dump.at, more, err = e.owner.Walk(e.dump.at, e.at.now, e.dumpLine); err != nil {
-			// The reply must not end like a complete dump.
-			e.endDump()
-			e.count(req.Verb, outcomeUnavailable)
-			e.srv.countLocalRejection(err)
-			e.out = protocol.AppendServerError(e.out, err.Error()+"; the dump is not whole")
-			return true
-		}
+	switch err := e.continueWalk(e.dumpLine); {
+	case err != nil: // the reply must not end like a complete dump
+		e.endDump()
+		e.count(req.Verb, outcomeUnavailable)
+		e.srv.countLocalRejection(err)
+		e.out = protocol.AppendServerError(e.out, err.Error()+"; the dump is not whole")
+	case !e.resume:
+		e.finishDump(req)
 	}
-	e.finishDump(req)
-	return true
+	return !e.resume
 }
 
-func (e *executor) dumpLine(key []byte, it *lease.Item) {
+func (e *executor) dumpLine(k owner.PageKey) bool {
 	if e.dump.keys {
-		e.out = protocol.AppendMgdump(e.out, key)
-		return
+		e.out = protocol.AppendMgdump(e.out, k.Key)
+		return true
 	}
 	info := protocol.ItemInfo{
-		Key:         key,
+		Key:         k.Key,
 		Expires:     -1,
-		Accessed:    e.unixOf(it.Accessed),
-		CAS:         it.Shown(),
-		Fetched:     it.Fetched,
+		Accessed:    e.unixOf(e.at.now - k.Idle),
+		CAS:         k.CAS,
+		Fetched:     k.Fetched,
 		Class:       slabClass,
-		Size:        uint64(len(key) + len(it.Value)),
-		ClientFlags: it.Flags,
+		Size:        uint64(len(k.Key) + k.Size),
+		ClientFlags: k.Flags,
 	}
-	if it.Expires != 0 {
-		info.Expires = e.unixOf(it.Expires)
+	if k.TTL != 0 {
+		info.Expires = e.unixOf(e.at.now + k.TTL)
 	}
 	e.out = protocol.AppendMetadump(e.out, &info)
+	return true
 }
 
 func (e *executor) unixOf(at int64) int64 { return (e.dump.epoch + at) / second }

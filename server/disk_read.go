@@ -16,7 +16,7 @@ import (
 // meanwhile.
 type diskRead struct {
 	fetch   *owner.Fetch // nil is none
-	reading atomic.Bool  // the tier has the fetch
+	reading atomic.Bool  // see pause
 	started bool         // by the current request
 	needed  bool         // the current request, which is no get, must be repeated
 	listed  bool         // the fetch is for all keys of the current get
@@ -68,15 +68,20 @@ func (e *executor) fetch(keys [][]byte) (done bool) {
 		f.Read(peerDiskReadLimit - time.Duration(e.srv.clock.now()-e.at.now))
 		return true
 	}
+	f.BeginRead(diskReadLimit, e.pause())
+	return false
+}
+
+// pause blocks the connection, inside its current request, until any goroutine calls resume.
+func (e *executor) pause() (resume func()) {
 	e.disk.started = true
 	e.disk.reading.Store(true)
 	e.srv.background.Add(1)
-	f.BeginRead(diskReadLimit, func() {
+	return func() {
 		defer e.srv.background.Done()
 		e.disk.reading.Store(false)
 		e.queue.Notify()
-	})
-	return false
+	}
 }
 
 // waitsForDisk reports whether a get must pause after an error of its next key. One whose keys have several owners first

@@ -47,6 +47,7 @@
 //	cmd_cluster.go          lm, ln
 //	cmd_mcrouter.go         lease-get, lease-set
 //	cmd_dump.go             lru_crawler metadump and mgdump
+//	key_walk.go             visits all keys for them
 //	cmd_memlimit.go         cache_memlimit
 //	cmd_admin.go            memcached's tuning commands, and shutdown
 //	cmd_stats.go            stats; stats_*.go have its reports and counters
@@ -70,6 +71,9 @@
 // Operations and measurements, mostly for package admin:
 //
 //	admin_operations.go     invalidates, flushes and fences on behalf of an operator
+//	key_page.go             lists the keys of all nodes, page by page
+//	loss_log.go             logs the values that moves and restarts lose
+//	client_certificates.go  remembers when the certificates of clients end
 //	epoch_check.go          waits until the owners have reached an epoch
 //	disk_tier.go            resizes the disk tier; loads and saves values around a restart
 //	snapshot.go             the current counters, shards and keys

@@ -68,6 +68,7 @@ type executor struct {
 	tags          []byte // scratch
 	resume        bool   // the last request is not complete: a large value, one on disk, a get from the key next on, a dump, stats sizes or stats cachedump
 	next          int
+	walk          keyWalk
 	dump          dumpProgress
 	sizes         sizesProgress
 	cachedump     cachedumpProgress

@@ -22,6 +22,7 @@ const lastChangesFor = 5 * time.Second
 func (e *executor) disconnected(rest []byte, at reading) {
 	e.unstage()
 	e.endDump()
+	e.endWalk()
 	e.endSizes()
 	if e.watcher != nil {
 		e.srv.watchers.leave(e.watcher)

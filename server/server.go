@@ -147,6 +147,8 @@ type Server struct {
 	trimmer        heapTrimmer
 	users          *access.Directory
 	foreign        [foreignKinds]transport.LogLimit
+	losses         lossLog
+	clientCerts    clientCertificates
 	flushLog       loglimit.Limiter
 	watchers       *watchers
 	traced         <-chan struct{} // closed after the last line for Config.Trace
@@ -225,7 +227,7 @@ func New(cfg Config) (*Server, error) {
 		shutdown:   make(chan struct{}),
 		hasSession: make(chan struct{}),
 	}
-	s.trimmer.srv = s
+	s.trimmer.srv, s.losses.log = s, cfg.Logger
 	s.budget = reply.NewBudget(connBudget(&cfg), s.trimmer.schedule)
 	s.watchers = newWatchers(s.budget, s.watchChanged)
 	ctx, cancel := context.WithCancelCause(context.Background())
@@ -258,6 +260,7 @@ func New(cfg Config) (*Server, error) {
 		Limits:  limits,
 		Events:  int(eventMemory(cfg.Memory)),
 		Clock:   s.clock.now,
+		Lost:    s.losses.add,
 		Reading: func() int64 { return s.readClock().now },
 	})
 	s.proofs = proof.NewTable(s.owner.Followed(), s.Host().Clock, s.log)
@@ -358,6 +361,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	}
 	s.transport.Close()
 	saving.Wait()
+	s.losses.flush()
 	// 5. Free the memory, which no command uses any more.
 	return errors.Join(err, s.cache.Close())
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/internal/latency"
-	"github.com/leasecache/leasecache/server/owner"
 )
 
 type latencies struct {
@@ -42,7 +41,5 @@ func (s *Server) Latencies() api.Latencies {
 // OldestDoubt returns the age of the oldest doubt on this node; 0 if there is none.
 func (s *Server) OldestDoubt() time.Duration { return s.owner.OldestDoubt(s.clock.now()) }
 
-// Page lists keys of this node; see owner.Owner.Page.
-func (s *Server) Page(from owner.Position, prefix []byte, limit int) (owner.Page, error) {
-	return s.owner.Page(from, prefix, limit)
-}
+// SampleValues is owner.Owner.Sample.
+func (s *Server) SampleValues(f func(key []byte, bytes float64)) { s.owner.Sample(f) }

@@ -1,10 +1,8 @@
 package server
 
 import (
-	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/owner"
-	"github.com/leasecache/leasecache/server/reply"
 )
 
 // maxCachedump is memcached's limit for the reply.
@@ -12,7 +10,6 @@ const maxCachedump = 2 << 20
 
 type cachedumpProgress struct {
 	running bool
-	at      owner.Place
 	left    uint32 // number of items that may still be shown
 	bytes   int    // size of the reply so far
 }
@@ -39,44 +36,37 @@ func (e *executor) statsCachedump(req *protocol.Request) bool {
 		e.statsEnd(req)
 		return true
 	}
-	e.cachedump = cachedumpProgress{running: true, left: limit - 1} // a limit of 0 wraps, and is unlimited
+	e.cachedump = cachedumpProgress{running: true, left: limit} // a limit of 0 wraps, and is unlimited
+	e.beginWalk()
 	return e.continueCachedump(req)
 }
 
 // continueCachedump returns false if more replies follow.
 func (e *executor) continueCachedump(req *protocol.Request) bool {
-	e.resume = false
 	l := &e.cachedump
-	full := false
-	list := func(key []byte, it *lease.Item) {
-		if full || !protocol.PlainKey(key) {
-			return
-		}
-		expires := int64(0)
-		if it.Expires != 0 {
-			expires = e.at.unix + e.at.ttl(it.Expires)
-		}
-		begin := len(e.out)
-		e.out = protocol.AppendCachedump(e.out, key, len(it.Value), expires)
-		l.bytes += len(e.out) - begin
-		full = l.left == 0 || l.bytes > maxCachedump-maxItemLine
-		l.left--
-	}
-	for step, more := 0, true; more && !full; step++ {
-		if len(e.out) >= reply.FullBatch || step == walkTurn {
-			e.resume = true
-			return false
-		}
-		var err error
-		if l.at, more, err = e.owner.Walk(l.at, e.at.now, list); err != nil {
-			sent := l.bytes
-			*l = cachedumpProgress{}
-			e.failAfter(req, sent, err) // without END, so that the reply does not look complete
+	err := e.continueWalk(func(k owner.PageKey) bool {
+		if !protocol.PlainKey(k.Key) {
 			return true
 		}
+		expires := int64(0)
+		if k.TTL != 0 {
+			expires = e.at.unix + e.at.ttl(e.at.now+k.TTL)
+		}
+		begin := len(e.out)
+		e.out = protocol.AppendCachedump(e.out, k.Key, k.Size, expires)
+		l.bytes += len(e.out) - begin
+		l.left--
+		return l.left != 0 && l.bytes <= maxCachedump-maxItemLine
+	})
+	switch {
+	case e.resume:
+		return false
+	case err != nil:
+		e.failAfter(req, l.bytes, err) // without END, so that the reply does not look complete
+	default:
+		e.statsEnd(req)
 	}
 	*l = cachedumpProgress{}
-	e.statsEnd(req)
 	return true
 }
 

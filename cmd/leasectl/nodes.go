@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -33,7 +34,11 @@ func nodesText(w io.Writer, n *api.Nodes) error {
 	if err := render.Facts(w, about...); err != nil {
 		return err
 	}
-	t := render.NewTable("NODE", "STATE", "VOTES", "SHARDS#", "MEMORY#", "HEARD#", "CLIENTS", "ADMIN", "PEERS", "VERSION")
+	columns := []string{"NODE", "STATE", "VOTES", "SHARDS#", "MEMORY#", "HEARD#", "CLIENTS", "ADMIN", "PEERS", "VERSION"}
+	if slices.ContainsFunc(n.Nodes, func(m api.Node) bool { return m.Zone != "" }) {
+		columns = append(columns, "ZONE")
+	}
+	t := render.NewTable(columns...)
 	for _, m := range n.Nodes {
 		state := []string{"unknown"} // without a leader
 		if m.Alive != nil {
@@ -56,7 +61,8 @@ func nodesText(w io.Writer, n *api.Nodes) error {
 		if m.HeardMS >= 0 {
 			heard = render.Millis(m.HeardMS) + " ago"
 		}
-		t.Add(m.ID, strings.Join(state, ", "), votes, m.Shards, render.Size(m.MemoryBytes), heard, cmp.Or(m.Clients, "-"), cmp.Or(m.Admin, "-"), cmp.Or(m.Peers, "-"), cmp.Or(m.Version, "-"))
+		row := []any{m.ID, strings.Join(state, ", "), votes, m.Shards, render.Size(m.MemoryBytes), heard, cmp.Or(m.Clients, "-"), cmp.Or(m.Admin, "-"), cmp.Or(m.Peers, "-"), cmp.Or(m.Version, "-"), cmp.Or(m.Zone, "-")}
+		t.Add(row[:len(columns)]...)
 	}
 	return t.Write(w, "no nodes are known yet")
 }

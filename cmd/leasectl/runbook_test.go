@@ -13,13 +13,15 @@ import (
 func TestCommandsOfTheRunbookExist(t *testing.T) {
 	page, err := os.ReadFile("../../docs/runbook.md")
 	require.NoError(t, err)
-	loadTests, err := os.ReadFile("../../docs/operate/load-tests.md")
+	manual, err := os.ReadFile("../../docs/operate/leasectl.md")
 	require.NoError(t, err)
-	page = append(page, loadTests...)
+	page = append(page, manual...)
 	lines := regexp.MustCompile("leasectl [^`#\n]+").FindAllString(strings.ReplaceAll(string(page), "PEAK", "1"), -1)
 	require.NotEmpty(t, lines)
 	for _, line := range lines {
-		c, rest, err := newRoot().Find(strings.Fields(line)[1:])
+		root := newRoot()
+		root.InitDefaultCompletionCmd()
+		c, rest, err := root.Find(strings.Fields(line)[1:])
 		require.NoError(t, err, line)
 		require.NoError(t, c.ParseFlags(rest), line)
 		if len(rest) > 0 { // otherwise the page only names the command

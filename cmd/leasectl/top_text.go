@@ -45,16 +45,24 @@ func addOverview(s *render.Screen, v *api.Overview) {
 	s.Table(hot)
 	s.Table(blocked)
 	s.Table(loadsTable(v.Loads))
+	memory := render.NewTable("MEMORY#", "SHARE#", "PREFIX")
+	for _, p := range v.Prefixes {
+		memory.Add(render.Size(p.Bytes), shareText(p.Share, 1), prefixText(p.Prefix))
+	}
+	s.Table(memory)
+}
+
+func prefixText(prefix api.Name) string {
+	if prefix == (api.Name{}) {
+		return "(other keys)"
+	}
+	return prefix.String()
 }
 
 func loadsTable(loads []api.Loads) *render.Table {
 	t := render.NewTable("LOADS#", "STORED#", "TIME#", "PREFIX")
 	for _, l := range loads {
-		prefix := "(other keys)"
-		if l.Prefix != (api.Name{}) {
-			prefix = l.Prefix.String()
-		}
-		t.Add(l.Granted, shareText(float64(l.Filled), float64(l.Granted)), microsText(l.TookUS/max(1, l.Ended)), prefix)
+		t.Add(l.Granted, shareText(float64(l.Filled), float64(l.Granted)), microsText(l.TookUS/max(1, l.Ended)), prefixText(l.Prefix))
 	}
 	return t
 }

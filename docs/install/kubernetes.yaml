@@ -15,6 +15,19 @@ spec:
       app.kubernetes.io/instance: "leasecache"
 
 ---
+# Source: leasecache/templates/bootstrap.yaml
+# Only a new cluster needs this number. In the pods' template, each change of it would restart them all.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: leasecache-bootstrap
+  labels:
+    app.kubernetes.io/name: leasecache
+    app.kubernetes.io/instance: "leasecache"
+data:
+  replicas: "3"
+
+---
 # Source: leasecache/templates/services.yaml
 # For clients: the nodes that are ready.
 apiVersion: v1
@@ -65,6 +78,9 @@ spec:
   replicas: 3
   # The first pod does not get ready alone.
   podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate: {partition: 0}
   selector:
     matchLabels:
       app.kubernetes.io/name: leasecache
@@ -97,7 +113,6 @@ spec:
             - --node-id=$(POD_NAME)
             - --advertise=$(POD_NAME).leasecache-nodes.$(POD_NAMESPACE).svc
             - --join=leasecache-nodes.$(POD_NAMESPACE).svc:11213
-            - --bootstrap-expect=3
             - --listen=:11211
             - --admin=:11212
             - --cluster=:11213
@@ -112,6 +127,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: LEASECACHED_BOOTSTRAP_EXPECT
+              valueFrom: {configMapKeyRef: {name: leasecache-bootstrap, key: replicas}}
           ports:
             - {name: clients, containerPort: 11211}
             - {name: admin, containerPort: 11212}

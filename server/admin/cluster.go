@@ -68,7 +68,7 @@ func (s *Server) nodes(r *http.Request) (any, error) {
 	out := api.Nodes{Node: v.Node, Cluster: v.Cluster, Leader: v.Leader, NoLeader: v.Why, Term: v.Term, Nodes: []api.Node{}, DiskError: s.cluster.Gauges().Disk}
 	for _, m := range v.Nodes {
 		n := api.Node{
-			ID: m.ID, Clients: m.Client, Admin: m.Admin, Peers: m.Peer, Version: m.Release,
+			ID: m.ID, Clients: m.Client, Admin: m.Admin, Peers: m.Peer, Version: m.Release, Zone: m.Zone,
 			Leads: m.ID == v.Leader, Votes: m.Votes, Draining: m.Draining, Forgotten: m.Removed,
 			Shards: int64(m.Shards), MemoryBytes: int64(m.Weight), HeardMS: -1,
 		}

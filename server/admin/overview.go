@@ -77,7 +77,7 @@ func (s *Server) overview(ctx context.Context) api.Overview {
 	diagnosis.Examine(&o)
 	for _, m := range o.Nodes {
 		if m.Report != nil {
-			m.Report.History, m.Report.Loads = nil, nil
+			m.Report.History, m.Report.Loads, m.Report.Prefixes = nil, nil, nil
 		}
 	}
 	o.Time = time.Now()

@@ -49,7 +49,7 @@ func (p *reporter) report(r *http.Request) (any, error) {
 	for i, c := range p.s.certificates() {
 		out.Certificates = append(out.Certificates, api.Certificate{Subject: c.Subject.CommonName, Authority: i > 0, NotAfter: c.NotAfter})
 	}
-	out.BusiestHost = p.s.srv.BusiestHost()
+	out.BusiestHost, out.ClientCertificates, out.Prefixes = p.s.srv.BusiestHost(), p.s.srv.ClientCertificates(), memoryByPrefix(p.s.srv.SampleValues)
 	p.events.describe(p.s.srv.RecentEvents, eventsWait, &out)
 	p.mu.Lock()
 	defer p.mu.Unlock()

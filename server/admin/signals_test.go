@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -114,11 +115,11 @@ func TestEventsOfAKey(t *testing.T) {
 func TestLongKeysFitIntoTheReplyOfANode(t *testing.T) {
 	n := start(t)
 	var sets strings.Builder
-	for i := range 2 * keysPerNode {
+	for i := range 2 * server.KeysPerNode {
 		fmt.Fprintf(&sets, "set %s%04d 0 1000000 1 noreply\nx\n", strings.Repeat("<", maxKey-4), i)
 	}
 	n.do(sets.String() + "mn\n")
-	require.Len(t, get[api.Keys](n, api.PathKeys+"?limit=100000").Keys, keysPerNode)
+	require.Len(t, get[api.Keys](n, api.PathKeys+"?limit=100000").Keys, server.KeysPerNode)
 	events := get[api.Events](n, api.PathEvents+"?limit=5000")
 	require.Empty(t, events.Missing)
 	require.True(t, events.Truncated)

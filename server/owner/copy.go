@@ -42,6 +42,7 @@ type Copy struct {
 	sent         []byte      // the keys, each behind its length
 	batches      uint64
 	broken       bool
+	complete     bool // Next has returned the last batch
 	changed      map[string]struct{}
 	changedBytes int
 	tagged       []taggedKey // that were sent
@@ -110,7 +111,8 @@ func (c *Copy) Next() (batch []byte, more bool) {
 		c.batches++
 		c.w.counts.sentBytes.Add(uint64(len(c.batch)))
 	}
-	return c.batch, len(c.keys) > 0 || len(c.numbers) > 0 || !c.listedRows && s.store.rows.Len() > 0
+	c.complete = len(c.keys) == 0 && len(c.numbers) == 0 && (c.listedRows || s.store.rows.Len() == 0)
+	return c.batch, !c.complete
 }
 
 // nextRows returns the rows for one batch, the newest first.
@@ -195,6 +197,7 @@ func (c *Copy) finish(h *lease.Handover) {
 			}
 		}
 	}
+	c.reportUnsent()
 	// A delayed flush comes later at the next owner, by the time that the handover takes. The values must not last that long.
 	if c.broken || c.batches == 0 || c.s.floor() != c.floor || h.FlushIn != 0 {
 		return
@@ -202,6 +205,12 @@ func (c *Copy) finish(h *lease.Handover) {
 	h.Batches = c.batches
 	for key := range c.changed {
 		h.Changed = append(h.Changed, []byte(key))
+	}
+}
+
+func (c *Copy) reportUnsent() {
+	if (c.broken || !c.complete) && c.s.store.puts > 0 && c.s.floor() == c.floor {
+		c.w.lose(CutShort, 1)
 	}
 }
 

@@ -20,9 +20,9 @@ const (
 	raiseTimeout = 10 * time.Second
 )
 
-// reservedEpochs are left for restarts, each of which uses one. A node without a free epoch
+// reServedEpochs are left for restarts, each of which uses one. A node without a free epoch
 // cannot start, so clients must not be able to use them up.
-const reservedEpochs = 1 << 16
+const reServedEpochs = 1 << 16
 
 // MaxLift limits how many epochs above the current one a reported fence may be.
 const MaxLift = 4096
@@ -55,7 +55,7 @@ func (w *Owner) Fence(ctx context.Context, hash uint64, token lease.Token) error
 			return nil
 		}
 		w.unlock(s)
-		if token.Epoch() > last.Epoch()+MaxLift || shard.Epoch(token.Epoch()) >= shard.MaxEpoch-reservedEpochs {
+		if token.Epoch() > last.Epoch()+MaxLift || shard.Epoch(token.Epoch()) >= shard.MaxEpoch-reServedEpochs {
 			return ErrFuture
 		}
 		if err := w.raise(ctx, s, shard.Epoch(token.Epoch()+1)); err != nil {

@@ -125,6 +125,7 @@ func (w *Owner) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte
 		return false, errMissingBatch
 	}
 	w.counts.receivedBytes.Add(uint64(len(batch)))
+	evictions := s.store.part.Evictions()
 	for len(batch) > 0 {
 		var r record
 		var ok bool
@@ -135,9 +136,16 @@ func (w *Owner) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte
 		}
 		s.store.Delete(hash, r.key)
 		r.CAS, r.Version, r.LastBump = r.Shown(), s.kept.floor, w.tags.Last()
-		if !r.deleted && !r.expired(now) && s.store.restore(hash, &r, now, r.Fetched) {
+		switch {
+		case r.deleted, r.expired(now):
+		case s.store.restore(hash, &r, now, r.Fetched):
 			w.counts.received.Add(1)
+		default:
+			w.lose(NoRoom, 1)
 		}
+	}
+	if w.tier == nil { // otherwise they go there
+		w.lose(NoRoom, int(s.store.part.Evictions()-evictions))
 	}
 	s.kept.batches, s.kept.asked = number, now
 	return true, nil

@@ -66,6 +66,7 @@ type Owner struct {
 	counts       counts
 	clock        func() int64
 	checkedClock func() int64
+	lost         func(Loss, int)
 	created      time.Time // see realClock
 	session      session
 	shards       []localShard
@@ -141,6 +142,8 @@ type Options struct {
 	// Reading is a stricter Clock, for methods without the argument now. It first calls Suspend if
 	// another clock says that the session has ended. It is called without a lock. Nil means Clock.
 	Reading func() int64
+	// Lost is called under a bucket's lock, and may be nil.
+	Lost func(how Loss, n int)
 }
 
 // New makes an Owner that has no session and no open shards.
@@ -151,6 +154,7 @@ func New(o Options) *Owner {
 		tier:         o.Tier,
 		clock:        o.Clock,
 		checkedClock: o.Reading,
+		lost:         o.Lost,
 		created:      time.Now(),
 		refillAt:     refillAt,
 		betweenSteps: func() {},

@@ -59,6 +59,12 @@ type PageKey struct {
 	Age      int64
 	TTL      int64 // 0 is none
 	OnDisk   bool
+
+	// Older releases leave these out.
+	Idle    int64
+	CAS     uint64
+	Flags   uint32
+	Fetched bool
 }
 
 // pager makes a Page.
@@ -75,13 +81,13 @@ type pager struct {
 // those on disk there. It may wait for the disk. An error wraps ErrUnavailable.
 func (w *Owner) Page(from Position, prefix []byte, limit int) (Page, error) {
 	p := pager{Page: Page{Next: from}, w: w, now: w.checkedClock(), prefix: prefix, limit: limit}
-	before := w.servedEpochs(p.now)
+	before := w.ServedEpochs(p.now)
 	for p.Next < EndPosition(uint32(len(w.shards))) && !p.full() {
 		if err := p.addGroup(); err != nil {
 			return Page{}, err
 		}
 	}
-	for id, epoch := range w.servedEpochs(w.checkedClock()) {
+	for id, epoch := range w.ServedEpochs(w.checkedClock()) {
 		if epoch != 0 && epoch == before[id] {
 			p.Shards = append(p.Shards, shard.ID(id))
 		}
@@ -114,8 +120,8 @@ func CutPage[T any](keys []T, of func(T) PageKey, next Position, limit int) ([]T
 	return slices.DeleteFunc(keys, func(k T) bool { return of(k).Position >= next }), next
 }
 
-// servedEpochs returns the epoch of each shard; 0 if it is not served.
-func (w *Owner) servedEpochs(now int64) []uint32 {
+// ServedEpochs returns the epoch of each shard; 0 if it is not served.
+func (w *Owner) ServedEpochs(now int64) []uint32 {
 	epochs := make([]uint32, len(w.shards))
 	_ = w.forEachShard(now, nil, func(s *localShard) error {
 		epochs[s.id] = s.tokens.Epoch()
@@ -180,12 +186,16 @@ func (p *pager) add(key []byte, it lease.Item, onDisk bool) {
 	if !s.open || s.table.Sight(p.now, key, &it) != lease.Seen {
 		return
 	}
-	k := PageKey{
-		Key: bytes.Clone(key), Position: positionOf(key, uint32(len(p.w.shards))),
-		Size: len(it.Value), Age: max(0, p.now-it.Stored), OnDisk: onDisk,
-	}
-	if it.Expires != 0 {
-		k.TTL = max(1, it.Expires-p.now)
-	}
+	k := Describe(p.now, bytes.Clone(key), &it)
+	k.Position, k.OnDisk = positionOf(key, uint32(len(p.w.shards))), onDisk
 	p.Keys = append(p.Keys, k)
+}
+
+// Describe returns the PageKey of an item, without its place.
+func Describe(now int64, key []byte, it *lease.Item) PageKey {
+	k := PageKey{Key: key, Size: len(it.Value), Age: max(0, now-it.Stored), Idle: max(0, now-it.Accessed), CAS: it.Shown(), Flags: it.Flags, Fetched: it.Fetched}
+	if it.Expires != 0 {
+		k.TTL = max(1, it.Expires-now)
+	}
+	return k
 }

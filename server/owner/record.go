@@ -29,8 +29,8 @@ const (
 	recordBits
 )
 
-// maxRecordValue limits the values that leave memory, as they are copied under a bucket's lock.
-const maxRecordValue = memory.LargeValue
+// MaxRecordValue limits the values that leave memory, as they are copied under a bucket's lock.
+const MaxRecordValue = memory.LargeValue
 
 func bit(b byte, set bool) byte {
 	if set {
@@ -110,7 +110,11 @@ func (r *record) expired(now int64) bool {
 // locked.
 func (w *Owner) export(s *localShard, key []byte, it *memory.Item) (r record, ok bool) {
 	r = record{key: key, Item: fromMemory(it)}
-	ok = r.Version >= s.floorOf(r.key) && len(r.Value) <= maxRecordValue && w.tags.Export(&r.Item)
+	ok = r.Version >= s.floorOf(r.key) && w.tags.Export(&r.Item)
+	if ok && len(r.Value) > MaxRecordValue {
+		w.lose(TooLarge, 1)
+		return r, false
+	}
 	return r, ok
 }
 

@@ -42,6 +42,30 @@ func (w *Owner) Walk(at Place, now int64, f func(key []byte, it *lease.Item)) (n
 	return at, more, nil
 }
 
+// Sample calls f for some thousand values in memory, with the bytes of the keys and values that each stands for. It has the
+// rules of Walk, whose order is that of the hashes.
+func (w *Owner) Sample(f func(key []byte, bytes float64)) {
+	const valuesPerNode, stepsPerNode = 16 << 10, 4 << 10
+	now := w.checkedClock()
+	for i := range w.buckets {
+		sizes, at, share := make(map[string]int), Place{bucket: i}, 1.0
+		for step := 0; at.bucket == i && len(sizes) < valuesPerNode/len(w.buckets) && step < stepsPerNode/len(w.buckets); step++ {
+			var err error
+			if at, _, err = w.Walk(at, now, func(key []byte, it *lease.Item) { sizes[string(key)] = len(key) + len(it.Value) }); err != nil {
+				return
+			}
+		}
+		if b := &w.buckets[i]; at.bucket == i {
+			b.mu.Lock()
+			share = b.mu.part.Progress(at.in)
+			b.mu.Unlock()
+		}
+		for key, size := range sizes {
+			f([]byte(key), float64(size)/share)
+		}
+	}
+}
+
 // sweepValues looks at the next few values of a partition, and removes the void ones.
 func sweepValues(p *memory.Partition, from memory.Place, now int64, void func(key []byte, it memory.Item) bool) (next memory.Place, more bool) {
 	var keys [][]byte

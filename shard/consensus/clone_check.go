@@ -43,7 +43,7 @@ func (n *Node) waitForFormerProcess(members []server) error {
 		switch id, hostport, _ := raftio.SplitAddress(s.Address); {
 		case id != n.id.Node:
 			others = append(others, hostport)
-		case hostport == n.advertisedAddr():
+		case hostport == n.advertisedAddr(), n.cfg.Advertise == "" && hostport == n.ln.Addr().String(): // older releases stored that for a name
 			return nil
 		}
 	}

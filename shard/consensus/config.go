@@ -24,6 +24,9 @@ type Config struct {
 	// 0: all of Join if it has this node's too; otherwise this node only joins.
 	BootstrapExpect int
 
+	// Zone names the nodes that may fail together with this one; "" is unknown. See wantedVoters.
+	Zone string
+
 	// TLS secures all connections between nodes; nil: none.
 	TLS *certs.Nodes
 

@@ -55,6 +55,7 @@ type locations struct {
 	Asker   *presence `json:",omitempty"`
 	Release string    `json:",omitempty"` // of the sender
 	Kinds   int       `json:",omitempty"` // its control.KnownKinds; 0 up to 6c02892
+	Zone    string    `json:",omitempty"`
 }
 
 // findNodes asks other nodes while there is no leader. It always asks the addresses of --join
@@ -166,7 +167,7 @@ func (n *Node) replyFind(from peer.Hello, data []byte) locations {
 }
 
 func (n *Node) locations() locations {
-	w := locations{At: n.advertisedAddr(), Release: n.cfg.Release, Kinds: n.knownKinds(), Found: make(map[string]string)}
+	w := locations{At: n.advertisedAddr(), Release: n.cfg.Release, Kinds: n.knownKinds(), Zone: n.cfg.Zone, Found: make(map[string]string)}
 	for id, said := range n.raftAddresses() {
 		if addr, ok := n.contacts.address(id, said); ok {
 			w.Found[id] = addr

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/leasecache/leasecache/shard/control"
@@ -21,7 +22,7 @@ const leaveLimit = 3 * time.Second
 //	  voter left of three.
 //
 // The last node that runs stays a member.
-func (n *Node) leave(ctx context.Context) {
+func (n *Node) leave() {
 	others := false
 	n.fsm.view(func(st *control.State) {
 		for id, m := range st.Members {
@@ -31,7 +32,9 @@ func (n *Node) leave(ctx context.Context) {
 	if !others {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, leaveLimit)
+	ctx, cancel := n.untilEnded()
+	defer cancel()
+	ctx, cancel = context.WithTimeout(ctx, leaveLimit)
 	defer cancel()
 	_, err := n.Propose(ctx, control.RemoveMember{Node: n.id.Node})
 	for err == nil && n.isVoter() && !isClosed(n.removal.voteless) {
@@ -48,6 +51,21 @@ func (n *Node) leave(ctx context.Context) {
 	n.mu.Lock()
 	n.lastPhase = leftCluster
 	n.mu.Unlock()
+}
+
+// awaitVoteHandover waits while the other voters have no majority without a node that was removed. If it is the only one, it gives
+// another node a vote, and then the leadership; that node removes it from raft. See nextChange.
+func (n *Node) awaitVoteHandover(ctx context.Context, node string) error {
+	for {
+		if votes := n.voterIDs(); len(votes) > 2 || !slices.Contains(votes, node) || node == n.id.Node && isClosed(n.removal.voteless) {
+			return nil
+		}
+		select {
+		case <-time.After(pollEvery):
+		case <-ctx.Done():
+			return fmt.Errorf("%s is removed, but has not handed over its vote yet: do not stop it, it ends by itself", node)
+		}
+	}
 }
 
 // clearLeft empties a directory whose node has left its cluster, so that it can join again. The

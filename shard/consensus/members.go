@@ -121,6 +121,11 @@ func (n *Node) updateServers(before uint64) uint64 {
 func (n *Node) nextChange(c raft.Configuration, at uint64, members map[string]string, leaving map[string]bool) func() raft.IndexFuture {
 	there := make(map[string]bool)
 	var all []memberStatus
+	_, stays := members[n.id.Node]
+	stable := n.cfg.stableFor
+	if !stays { // the cluster would end with this node
+		stable = 0
+	}
 	for _, s := range c.Servers {
 		id := string(s.ID)
 		there[id] = true
@@ -136,7 +141,10 @@ func (n *Node) nextChange(c raft.Configuration, at uint64, members map[string]st
 		if leaving[id] && s.Suffrage != raft.Voter {
 			continue // it may end at any time; see removal
 		}
-		all = append(all, n.health.status(s, n.cfg.stableFor))
+		status := n.health.status(s, stable)
+		zone, known := n.zoneOf(id)
+		status.zone, status.unasked = zone, !known && n.cfg.Zone != ""
+		all = append(all, status)
 	}
 	for id, hostport := range members {
 		if !there[id] {

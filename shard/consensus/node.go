@@ -1,10 +1,12 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -397,15 +399,20 @@ func (n *Node) servers() []server {
 
 // advertisedAddr is the address at which other nodes reach this one.
 func (n *Node) advertisedAddr() string {
-	at := n.ln.Addr().String()
-	if n.cfg.Advertise == "" {
-		return at
-	}
 	if _, _, err := net.SplitHostPort(n.cfg.Advertise); err == nil {
 		return n.cfg.Advertise
 	}
-	_, port, _ := net.SplitHostPort(at)
-	return net.JoinHostPort(n.cfg.Advertise, port)
+	ip, port, _ := net.SplitHostPort(n.ln.Addr().String())
+	return net.JoinHostPort(cmp.Or(n.cfg.Advertise, n.HostName(), ip), port)
+}
+
+// HostName returns the host of Config.Cluster if that is a name, which may lead to another IP address later.
+func (n *Node) HostName() string {
+	host, _, _ := net.SplitHostPort(n.cfg.Cluster)
+	if _, err := netip.ParseAddr(host); err == nil {
+		return ""
+	}
+	return host
 }
 
 // Call sends a request to another node; see peer.Pool. Before Run it returns an error.

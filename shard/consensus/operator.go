@@ -49,6 +49,7 @@ func (p Operator) Overview() control.Overview {
 		m := &o.Nodes[i]
 		m.Votes = slices.Contains(votes, m.ID)
 		m.Release = n.releaseOf(m.ID, m.Member).version
+		m.Zone, _ = n.zoneOf(m.ID)
 		m.Heard = n.renewals.since(m.Session, now)
 	}
 	return o
@@ -225,7 +226,7 @@ func (p Operator) SetTTL(ctx context.Context, ttl time.Duration) error {
 	}
 }
 
-// Forget removes a node for good. It returns when that is agreed on, with a description of the
+// Forget removes a node for good. It returns when that is agreed on and the node may be stopped, with a description of the
 // remaining cluster; the node disappears when its session expires.
 func (p Operator) Forget(ctx context.Context, node string) (left string, err error) {
 	n := p.n
@@ -239,7 +240,7 @@ func (p Operator) Forget(ctx context.Context, node string) (left string, err err
 	}
 	left = p.describeRest(&o, node)
 	if m.Removed {
-		return left, nil // it has not disappeared yet
+		return left, n.awaitVoteHandover(ctx, node) // it has not disappeared yet
 	}
 	if m.Shards > 0 && n.isAlive(m) {
 		return "", refusef("%s is running and owns %d shards: `leasectl drain %s` first, wait until it owns none, and stop it", node, m.Shards, node)
@@ -256,19 +257,19 @@ func (p Operator) Forget(ctx context.Context, node string) (left string, err err
 	case r.Code != control.OK:
 		return "", refusef("%s cannot be removed", node)
 	}
-	return left, nil
+	return left, n.awaitVoteHandover(ctx, node)
 }
 
 // describeRest says what a cluster can lose that has one node less. At most five nodes vote,
 // and always an odd number (nextVoterChange).
 func (p Operator) describeRest(o *control.Overview, node string) string {
-	var stay []string
+	var stay, zones []string
 	for _, m := range o.Nodes {
 		if m.ID != node && !m.Removed {
-			stay = append(stay, m.ID)
+			stay, zones = append(stay, m.ID), append(zones, m.Zone)
 		}
 	}
-	switch votes := min(len(stay)-1|1, maxVoters); {
+	switch votes := cmp.Or(votersInZones(zones), min(len(stay)-1|1, maxVoters)); {
 	case len(stay) == 1:
 		return stay[0] + " is the only node left: nothing is served while it is down"
 	case votes == 1:
@@ -294,7 +295,10 @@ func (n *Node) checkQuorum(o *control.Overview, node string) error {
 	}
 	left := slices.DeleteFunc(slices.Clone(votes), func(id string) bool { return id == node })
 	if len(left) == 0 {
-		return refusef("%s is the only voter, and is needed for every change: start a second and a third node, and wait until one votes", node)
+		if slices.ContainsFunc(o.Nodes, func(m control.NodeStatus) bool { return m.ID != node && !m.Removed && n.isAlive(&m) }) {
+			return nil // see awaitVoteHandover
+		}
+		return refusef("%s is the only voter, and no other node runs that could take its vote: start one first", node)
 	}
 	var dead []string
 	for _, id := range left {

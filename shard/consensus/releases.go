@@ -17,7 +17,7 @@ import (
 // olderRelease stands for the releases that do not report their version. They know no users.
 const olderRelease = "older"
 
-// releases has the versions of the members' programs. They are not in the log, because older releases end at an entry that
+// releases has the versions of the members' programs, and their zones. They are not in the log, because older releases end at an entry that
 // they do not know.
 type releases struct {
 	mu sync.Mutex
@@ -28,12 +28,13 @@ type release struct {
 	life    uint64 // of the process that was registered when the node was asked
 	version string
 	kinds   int // see locations
+	zone    string
 }
 
 // releaseOf returns the release of a member's newest process, without a version if it has not replied.
 func (n *Node) releaseOf(id string, m control.Member) release {
 	if id == n.id.Node {
-		return release{m.Life, n.cfg.Release, n.knownKinds()}
+		return release{m.Life, n.cfg.Release, n.knownKinds(), n.cfg.Zone}
 	}
 	n.releases.mu.Lock()
 	defer n.releases.mu.Unlock()
@@ -41,6 +42,17 @@ func (n *Node) releaseOf(id string, m control.Member) release {
 		return r
 	}
 	return release{}
+}
+
+// zoneOf returns the zone that a member has named last, also in a former process.
+func (n *Node) zoneOf(id string) (zone string, known bool) {
+	if id == n.id.Node {
+		return n.cfg.Zone, true
+	}
+	n.releases.mu.Lock()
+	defer n.releases.mu.Unlock()
+	r, known := n.releases.of[id]
+	return r.zone, known
 }
 
 // askReleases asks the running members whose version is not known. It does not wait for their replies.
@@ -63,7 +75,7 @@ func (n *Node) askReleases() {
 				}
 				n.releases.mu.Lock()
 				defer n.releases.mu.Unlock()
-				n.releases.of[id] = release{m.Life, cmp.Or(w.Release, olderRelease), w.Kinds}
+				n.releases.of[id] = release{m.Life, cmp.Or(w.Release, olderRelease), w.Kinds, w.Zone}
 			},
 		})
 	}

@@ -76,7 +76,10 @@ func isClosed(c <-chan struct{}) bool {
 // waitForEnd returns why Run ends after the agent. It blocks while the vote of a removed node
 // is needed.
 func (n *Node) waitForEnd() error {
-	if !n.isRemoved() {
+	n.mu.Lock()
+	left := n.lastPhase == leftCluster
+	n.mu.Unlock()
+	if left || !n.isRemoved() {
 		return errStopped
 	}
 	for n.isVoter() {

@@ -168,7 +168,7 @@ func (n *Node) release(release *control.Release, quiet control.Quiet) {
 		n.releaseSession(ctx, release, quiet)
 	}
 	if n.cfg.LeaveOnStop {
-		n.leave(ctx)
+		n.leave()
 	}
 	if ctx.Err() == nil && n.leads() && voters(raft.Configuration{Servers: n.servers()}) > 1 {
 		if result, asked := n.transferLeadership(); asked {

@@ -18,11 +18,15 @@ const (
 
 // memberStatus is a member as the leader sees it.
 type memberStatus struct {
-	node   string
-	voter  bool
-	well   time.Duration // how long it has been reachable with an up-to-date log
-	silent time.Duration
+	node    string
+	voter   bool
+	well    time.Duration // how long it has been reachable with an up-to-date log
+	silent  time.Duration
+	zone    string
+	unasked bool // it may have a zone, but has not said so yet
 }
+
+func (m memberStatus) dead(self string) bool { return m.node != self && m.silent >= deadFor }
 
 // voterChange gives a node a vote, or takes it away.
 type voterChange struct {
@@ -30,7 +34,8 @@ type voterChange struct {
 	vote bool
 }
 
-// nextVoterChange returns the next change to make, if any; self is the leader.
+// nextVoterChange returns the next change to make, if any; self is the leader. With three zones or more,
+// wantedVoters decides, and otherwise the rules below.
 //
 // There are at most five voters, and an odd number: an even number survives no more failures
 // than the odd one below, and has one more node that can fail. So of two nodes one votes. If a
@@ -49,13 +54,19 @@ type voterChange struct {
 //	  voters; four are a majority, and four are alive. 3 n3 dies: nothing can be agreed on,
 //	  although the same failures leave a majority of n1, n2, n3, n6 and n5.
 func nextVoterChange(self string, members []memberStatus) (voterChange, bool) {
+	if slices.ContainsFunc(members, func(m memberStatus) bool { return m.unasked && (m.well > 0 || m.voter && !m.dead(self)) }) {
+		return voterChange{}, false
+	}
+	if wanted := wantedVoters(self, members); wanted != nil {
+		return stepTowards(self, members, wanted)
+	}
 	var ready, dead, others []memberStatus
 	voters, alive, coming := 0, 0, false
 	for _, m := range members {
 		switch {
 		case m.voter:
 			voters++
-			if m.node == self || m.silent < deadFor {
+			if !m.dead(self) {
 				alive++
 			} else {
 				dead = append(dead, m)

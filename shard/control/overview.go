@@ -26,6 +26,7 @@ type NodeStatus struct {
 	ID string
 	Member
 	Release string // version of its program; "" if it is not known
+	Zone    string // "" if it has none, or if that is not known
 	Votes   bool
 	Stops   bool          // it is in a clean stop
 	Shards  int           // how many it owns

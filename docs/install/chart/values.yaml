@@ -7,6 +7,12 @@ image:
 # Three nodes survive the loss of one, and five survive the loss of two.
 replicas: 3
 
+# Spread the pods over zones, and pass each its label topology.kubernetes.io/zone as --zone.
+zones: false
+
+# RollingUpdate, or OnDelete to replace each pod yourself.
+updateStrategy: RollingUpdate
+
 # The secret with ca.crt, and tls.crt and tls.key of a node. Defaults to RELEASE-tls.
 tlsSecret: ""
 

@@ -1,5 +1,5 @@
 import { byId, html, muted, show, table, term } from "./dom.js";
-import { count, duration, micros, percent, plural } from "./format.js";
+import { bytes, count, duration, micros, percent, plural } from "./format.js";
 import { keyButton } from "./inspect.js";
 
 const keyColumns = [{ label: "Key", cell: keyButton }, { label: "Owner", cell: (k) => k.node }];
@@ -16,8 +16,16 @@ const blockedColumns = [
   { label: "For", number: true, cell: (k) => duration(k.for_ms) },
 ];
 
+const prefixColumn = { label: "Prefix", cell: ({ prefix }) => (prefix.key || prefix.key64 ? html("code", {}, prefix.key ?? `${prefix.key64} (base64)`) : "other keys") };
+
+const memoryColumns = [
+  prefixColumn,
+  { label: "Memory", number: true, hint: "Keys and values, estimated from a sample", cell: (p) => bytes(p.bytes) },
+  { label: "Share", number: true, cell: (p) => percent(p.share) },
+];
+
 const loadColumns = [
-  { label: "Prefix", cell: ({ prefix }) => (prefix.key || prefix.key64 ? html("code", {}, prefix.key ?? `${prefix.key64} (base64)`) : "other keys") },
+  prefixColumn,
   { label: "Loads", number: true, hint: "Leases granted, as far as the nodes' recent events show", cell: (l) => count(l.granted) },
   { label: "Stored", number: true, hint: "The other loads were rejected, or sent no value", cell: (l) => percent(l.filled / l.granted) },
   { label: "Mean time", number: true, cell: (l) => micros(l.took_us / l.ended) },
@@ -27,6 +35,10 @@ const counters = (pairs) => html("dl", { class: "counts" }, pairs.map((pair) => 
 
 export function showLoads({ loads }) {
   show(byId("loads"), loads.length > 0 ? table(loadColumns, loads) : muted("No reader has taken a lease."));
+}
+
+export function showMemory({ prefixes }) {
+  show(byId("memory"), prefixes.length > 0 ? table(memoryColumns, prefixes) : muted("No value is in memory."));
 }
 
 export function showValues({ recent }) {

@@ -10,7 +10,7 @@ const reported = (label, cell, hint) => ({ label, hint, number: true, cell: (nod
 const columns = [
   { label: "Node", cell: (n) => [html("strong", {}, n.id), html("small", { class: "muted" }, n.clients)] },
   { label: "State", cell: (n) => (n.state === "ok" && n.finding ? state(n.finding.severity, "has a problem") : state(toneOf(n), n.state)) },
-  { label: "Role", cell: (n) => (n.leads ? "leader" : n.votes ? "voter" : "–") },
+  { label: "Role", cell: (n) => (n.leads ? "leader" : n.votes ? "voter" : "–") + (n.zone ? ` (${n.zone})` : "") },
   reported("Requests/s", (r) => count(r.recent.requests)),
   reported("Hit rate", (r) => percent(hitRate(r.recent))),
   reported("p99", (r) => micros(r.recent.p99_us), "Latency of commands, including the wait for other nodes"),

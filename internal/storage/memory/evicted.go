@@ -50,3 +50,6 @@ func (p *Partition) reclaim(r record) {
 		p.expiredUnfetched++
 	}
 }
+
+// Evictions is the part of Stats.Evictions in this partition.
+func (p *Partition) Evictions() uint64 { return p.evictions }

@@ -39,9 +39,10 @@ func TestKubernetes(t *testing.T) {
 		hosts += fmt.Sprintf("%s %s leasecache-%d.%s %[4]s\n", worker.addr, worker.name, i, domain)
 	}
 	c := pod.Containers[0]
+	settings := m.configuredEnv(c)
 	for i, worker := range machines {
 		worker.write("/etc/hosts", hosts)
-		worker.runPod(pod, fmt.Sprint("leasecache-", i), secret.Data)
+		worker.runPod(pod, fmt.Sprint("leasecache-", i), secret.Data, settings)
 		worker.await(c.probe(worker, c.StartupProbe))
 		if i == 0 { // it waits for the others, and must not be killed for that
 			worker.run(c.probe(worker, c.LivenessProbe))
@@ -62,6 +63,7 @@ func TestKubernetes(t *testing.T) {
 	}
 
 	checkFollowerPod(m)
+	checkChanges(t, m, set)
 
 	old := secret.Data["tls.crt"]
 	m.run(page("Renew the certificates"))
@@ -102,8 +104,35 @@ func (m *machine) get(object string, into any) {
 	require.NoError(m.t, json.Unmarshal([]byte(m.run("kubectl -n cache get -o json "+object)), into))
 }
 
+// configuredEnv returns Podman's flags for the variables that come from config maps.
+func (m *machine) configuredEnv(c container) (flags string) {
+	for _, v := range c.Env {
+		if from := v.ValueFrom.ConfigMapKeyRef; from.Name != "" {
+			var config struct{ Data map[string]string }
+			m.get("configmap/"+from.Name, &config)
+			flags += quote("--env", v.Name+"="+config.Data[from.Key])
+		}
+	}
+	return flags
+}
+
+// checkChanges changes the values of the installed chart.
+func checkChanges(t *testing.T, m *machine, before statefulSet) {
+	change := func(values string) (set statefulSet) {
+		m.run("helm upgrade leasecache ./leasecache-*.tgz -n cache --reuse-values --set " + values)
+		m.get("statefulset/leasecache", &set)
+		return set
+	}
+	set := change("replicas=5,updateStrategy=OnDelete")
+	require.Equal(t, before.Spec.Template, set.Spec.Template, "no pod must restart")
+	require.Equal(t, "OnDelete", set.Spec.UpdateStrategy.Type)
+	set = change("updateStrategy=RollingUpdate,zones=true")
+	require.Equal(t, "RollingUpdate", set.Spec.UpdateStrategy.Type)
+	require.Contains(t, set.Spec.Template.Spec.Containers[0].Args, "--zone=$(POD_ZONE)")
+}
+
 // runPod gives the pod the machine's network, and volumes that belong to root and to the pod's fsGroup.
-func (m *machine) runPod(pod podSpec, name string, secret map[string][]byte) {
+func (m *machine) runPod(pod podSpec, name string, secret map[string][]byte, env string) {
 	c, ids, volume := pod.Containers[0], pod.SecurityContext, pod.Volumes[0]
 	for file, content := range secret {
 		m.write("/srv/"+volume.Name+"/"+file, string(content))
@@ -116,7 +145,7 @@ func (m *machine) runPod(pod podSpec, name string, secret map[string][]byte) {
 	for _, mount := range c.VolumeMounts {
 		run += " -v /srv/" + mount.Name + ":" + mount.MountPath
 	}
-	run += quote(c.Image) + quote(c.Args...)
+	run += env + quote(c.Image) + quote(c.Args...)
 	fields := map[string]string{"metadata.name": name, "metadata.namespace": "cache"}
 	for _, v := range c.Env {
 		run = strings.ReplaceAll(run, "$("+v.Name+")", fields[v.ValueFrom.FieldRef.FieldPath])
@@ -146,6 +175,7 @@ type (
 		Spec struct {
 			Replicas                         int
 			ServiceName, PodManagementPolicy string
+			UpdateStrategy                   struct{ Type string }
 			Template                         struct {
 				Metadata struct{ Labels map[string]string }
 				Spec     podSpec
@@ -168,7 +198,10 @@ type (
 		Args  []string
 		Env   []struct {
 			Name      string
-			ValueFrom struct{ FieldRef struct{ FieldPath string } }
+			ValueFrom struct {
+				FieldRef        struct{ FieldPath string }
+				ConfigMapKeyRef struct{ Name, Key string }
+			}
 		}
 		Ports []struct {
 			Name          string

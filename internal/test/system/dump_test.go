@@ -8,6 +8,8 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -144,4 +146,44 @@ func TestLargeDump(t *testing.T) {
 	require.Len(t, seen, items)
 	require.NoError(t, writer.Close())
 	<-written
+}
+
+func TestDumpsListAllNodesAndTheDisk(t *testing.T) {
+	t.Parallel()
+	c := process.StartCluster(t, warmNode(withTier(t.TempDir())...), warmNode(withTier(t.TempDir())...))
+	c.AwaitEven()
+	n1 := c.Nodes[0]
+	keys := storeValues(t, n1, numbered("k", 2*beyondMemory))
+	awaitMetric(t, n1, "disk_tier_writes_total", 1)
+	nc, replies := dialBuffered(t, n1)
+	keyIn := regexp.MustCompile(`^(?:key=|mg |ITEM )(k\d+)`)
+	list := func(request string) (listed []string, last string) {
+		_, err := fmt.Fprint(nc, request, "\r\n")
+		for err == nil {
+			last, err = replies.ReadString('\n')
+			if m := keyIn.FindStringSubmatch(last); m != nil {
+				listed = append(listed, m[1])
+				require.NotContains(t, last, "cas=0")
+			} else if last != "OK\r\n" {
+				break
+			}
+		}
+		require.NoError(t, err)
+		slices.Sort(listed)
+		return listed, last
+	}
+	ends := map[string]string{"lru_crawler metadump all": "END\r\n", "lru_crawler mgdump all": "EN\r\n", "stats cachedump 1 0": "END\r\n"}
+	for request, end := range ends {
+		listed, last := list(request)
+		require.Equal(t, end, last)
+		require.Len(t, slices.Compact(slices.Clone(listed)), len(listed))
+		require.Greater(t, float64(len(listed)), metric(t, n1, "leasecache_items")+metric(t, c.Nodes[1], "leasecache_items"))
+		unlisted := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { _, found := slices.BinarySearch(listed, key); return found })
+		require.Zero(t, hitsOf(t, n1, unlisted), request) // a slow disk may have dropped some
+	}
+	require.NoError(t, c.Nodes[1].Kill())
+	for request := range ends {
+		_, last := list(request)
+		require.Contains(t, last, "SERVER_ERROR unavailable: cannot list the keys of n2")
+	}
 }

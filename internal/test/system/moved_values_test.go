@@ -2,7 +2,10 @@ package system
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -152,4 +155,35 @@ func TestShortStopMovesTheHottestValues(t *testing.T) {
 	require.EqualValues(t, valueShards, metric(t, n1, "leasecache_shards_owned"))
 	require.Equal(t, len(hot), hitsOf(t, n1, hot))
 	require.Less(t, hitsOf(t, n1, keys), len(keys))
+	requireLogs(t, n2, "shards have moved before all their values were sent")
+}
+
+func TestStopOfAFullNodeLogsTheLoss(t *testing.T) {
+	t.Parallel()
+	small := []string{"--shards", "256", "--memory", "16MiB", "--max-item-size", "64KiB"}
+	c := process.StartCluster(t, warmNode(small...), warmNode(small...))
+	c.AwaitEven()
+	n1, n2 := c.Nodes[0], c.Nodes[1]
+	keys := storeValues(t, n1, numbered("k", 3*beyondMemory))
+	before := hitsOf(t, n1, keys)
+	require.NoError(t, n2.Stop())
+	lost := before - hitsOf(t, n1, keys)
+	require.Greater(t, lost, before/3)
+	require.NoError(t, n1.Stop())
+	for _, line := range regexp.MustCompile(`had no room.* values=(\d+)`).FindAllStringSubmatch(n1.Log(), -1) {
+		n, err := strconv.Atoi(line[1])
+		require.NoError(t, err)
+		lost -= n
+	}
+	require.Zero(t, lost, "the log counts them all")
+	require.NotContains(t, n2.Log(), "values were lost")
+}
+
+func TestLargeValuesAreNotLostInSilence(t *testing.T) {
+	t.Parallel()
+	p := process.Start(t, warmNode("--max-item-size", "4MiB", "--memory", "256MiB"))
+	requireLogs(t, p, "allows values above 2 MiB")
+	require.Equal(t, "STORED", sendTo(t, p, "set k 0 0 3000000\r\n"+strings.Repeat("x", 3_000_000)))
+	require.NoError(t, p.Stop())
+	requireLogs(t, p, `skip the disk tier, moves and restarts" values=1`)
 }

@@ -40,7 +40,7 @@ func TestSchedule_H7a_NearCopyAfterMove(t *testing.T) {
 	end := takeCopy(t, c.Nodes[from])
 	status, reply := postAdmin(t, c.Nodes[from], "move", fmt.Sprintf(`{"shard": %d, "node": "n%d"}`, id, 2-from))
 	require.Equal(t, http.StatusOK, status, reply)
-	require.Contains(t, sendTo(t, c.Nodes[1-from], "ld k\r\n"), "HD L")
+	require.Contains(t, sendTo(t, c.Nodes[1-from], "ld k"), "HD L")
 	require.Negative(t, time.Until(end))
 }
 
@@ -49,12 +49,12 @@ func TestSchedule_H7b_NearCopyAfterRestart(t *testing.T) {
 	t.Parallel()
 	o := process.Options{DataDir: process.DataDir(t)}
 	p := process.Start(t, o)
-	require.Contains(t, sendTo(t, p, "ln client-1 e3000\r\n"), "SERVER_ERROR unavailable")
+	require.Contains(t, sendTo(t, p, "ln client-1 e3000"), "SERVER_ERROR unavailable")
 	for _, stop := range []func(*process.Process) error{(*process.Process).Kill, (*process.Process).Stop} {
 		end := takeCopy(t, p)
 		require.NoError(t, stop(p))
 		p = process.Start(t, o)
-		require.Contains(t, sendTo(t, p, "ld k\r\n"), "HD L")
+		require.Contains(t, sendTo(t, p, "ld k"), "HD L")
 		require.Negative(t, time.Until(end))
 	}
 }

@@ -19,7 +19,8 @@ type Node struct {
 	Admin       string `json:"admin"`
 	Peers       string `json:"peers"`
 	Version     string `json:"version"` // of its program; empty if unknown
-	Alive       *bool  `json:"alive"`   // whether it has a session; null if unknown, because there is no leader
+	Zone        string `json:"zone,omitempty"`
+	Alive       *bool  `json:"alive"` // whether it has a session; null if unknown, because there is no leader
 	Leads       bool   `json:"leads"`
 	Votes       bool   `json:"votes"`
 	Draining    bool   `json:"draining"` // its shards move to other nodes

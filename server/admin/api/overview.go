@@ -21,14 +21,15 @@ type Overview struct {
 	Unowned  int64     `json:"unowned"` // shards without an owner
 	Nodes    []Member  `json:"nodes"`
 
-	Findings []Finding  `json:"findings"` // the worst first
-	Recent   Activity   `json:"recent"`   // of the last step
-	Pending  Pending    `json:"pending"`
-	HotKeys  []HotKey   `json:"hot_keys"` // the hottest first
-	Blocked  []Blocked  `json:"blocked"`  // a few of each kind, the worst first
-	Loads    []Loads    `json:"loads"`    // a few prefixes: those with uncached keys, then those with the most loads
-	StepMS   int64      `json:"step_ms"`
-	History  []Activity `json:"history,omitempty"` // one for each step, the newest first
+	Findings []Finding      `json:"findings"` // the worst first
+	Recent   Activity       `json:"recent"`   // of the last step
+	Pending  Pending        `json:"pending"`
+	HotKeys  []HotKey       `json:"hot_keys"` // the hottest first
+	Blocked  []Blocked      `json:"blocked"`  // a few of each kind, the worst first
+	Loads    []Loads        `json:"loads"`    // a few prefixes: those with uncached keys, then those with the most loads
+	Prefixes []PrefixMemory `json:"prefixes"` // the largest few, and then the rest
+	StepMS   int64          `json:"step_ms"`
+	History  []Activity     `json:"history,omitempty"` // one for each step, the newest first
 }
 
 // Member is a node in an [Overview].

@@ -22,6 +22,16 @@ type Report struct {
 	Loads       []Loads    `json:"loads,omitempty"`
 	Flushed     Culprit    `json:"flushed,omitzero"`   // flushes that this node received
 	Abandoned   Culprit    `json:"abandoned,omitzero"` // intents that expired
+
+	Prefixes           []PrefixMemory `json:"prefixes,omitempty"`
+	ClientCertificates []Certificate  `json:"client_certificates,omitempty"` // a few of those in use, the first to end first
+}
+
+// PrefixMemory is the memory of the keys and values with a prefix, estimated from a sample.
+type PrefixMemory struct {
+	Prefix Name    `json:"prefix"` // empty: all other keys
+	Bytes  int64   `json:"bytes"`
+	Share  float64 `json:"share"`
 }
 
 // Host has the limits that the system sets for a node. 0 means unknown.
@@ -32,7 +42,7 @@ type Host struct {
 	DataFreeBytes *int64 `json:"data_free_bytes,omitempty"` // on the disk of the data directory; here 0 means full, and nil unknown
 }
 
-// Certificate is that of a node, or of an authority that it trusts.
+// Certificate is that of a node, of an authority that it trusts, or of a client, whose Subject is its user.
 type Certificate struct {
 	Subject   string    `json:"subject"`
 	Authority bool      `json:"authority"`

@@ -8,6 +8,7 @@ package diagnosis
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/leasecache/leasecache/server/admin/api"
 )
@@ -32,11 +33,11 @@ var checks = []struct {
 	{"disk-tier", eachReport(diskTier)},
 	{"evictions", evictions},
 	{"follower", follower},
-	{"intents", intents},
+	{"intents", afterLoss(intents)},
 	{"fence", doubts},
-	{"stampede", stampede},
+	{"stampede", afterLoss(stampede)},
 	{"hot-key", hotKey},
-	{"uncached", uncached},
+	{"uncached", afterLoss(uncached)},
 	{"hit-rate", hitRate},
 	{"item-size", itemSizes},
 	{"too-large", tooLarge},
@@ -46,6 +47,7 @@ var checks = []struct {
 	{"tls", handshakes},
 	{"protocol", binaryClients},
 	{"unavailable", unavailable},
+	{"zones", zones},
 	{"drained", eachMember(drained)},
 	{"versions", versions},
 }
@@ -88,6 +90,19 @@ type (
 	check       func(*api.Overview) findings
 	memberCheck func(*api.Overview, *api.Member) findings
 )
+
+// afterLoss is for a check that blames clients for what also happens when a node fails: loads and intents are cut off, and many
+// readers miss at once.
+func afterLoss(run check) check {
+	return func(o *api.Overview) findings {
+		all, lost := run(o), lostValues(o, time.Minute)
+		for i := 0; i < len(all) && len(lost) > 0; i++ {
+			all[i].Problem += ", likely as a consequence of the loss of " + list(lost)
+			all[i].Cure = "Act only if this lasts for more than a minute. " + all[i].Cure
+		}
+		return all
+	}
+}
 
 func eachMember(run memberCheck) check {
 	return func(o *api.Overview) (all findings) {

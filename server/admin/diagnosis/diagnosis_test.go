@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"reflect"
@@ -244,6 +245,7 @@ var faults = []struct {
 	{"hit-rate", "too large", func(c *cluster) { c.misses(api.Activity{TooLarge: 900}) }},
 	{"hit-rate", "write intents", func(c *cluster) { c.misses(api.Activity{Bypasses: 900}) }},
 	{"hit-rate", "in doubt", func(c *cluster) { c.misses(api.Activity{Bypasses: 900}); c.of(n1).Status.Doubts.Shards = 4 }},
+	{"zones", "but not n2 and n3", func(c *cluster) { c.Nodes[n1].Zone = "a" }},
 	{"hit-rate", "values of n2 were lost", func(c *cluster) {
 		c.misses(api.Activity{Stores: 1000})
 		c.of(n2).Status.UptimeMS, c.of(n2).History = 9000, nil
@@ -344,4 +346,19 @@ func TestKeysInCommandsStayOneWord(t *testing.T) {
 	}
 	require.Equal(t, "leasectl trace -- --server", onKey("trace", api.Name{Key: "--server"}))
 	require.Equal(t, "leasectl trace --base64 'Gw=='", onKey("trace", api.NameOf([]byte("\x1b"))))
+}
+
+func TestAfterACrashNoSteadyWriterIsBlamed(t *testing.T) {
+	examine := func(invalidations float64) string {
+		c := healthy()
+		c.always(api.Activity{Hits: 9700, Misses: 300, Stores: 300, Invalidations: 300})
+		c.misses(api.Activity{Stores: 1000, Invalidations: invalidations, ExpiredIntents: 1})
+		c.lose(refused, n3)
+		Examine(&c.Overview)
+		return fmt.Sprint(c.Findings)
+	}
+	text := examine(450) // two nodes now get what three did
+	require.Contains(t, text, "because the values of n3 were lost")
+	require.Contains(t, text, "their intents, likely as a consequence of the loss of n3")
+	require.Contains(t, examine(5000), "because keys are invalidated")
 }

@@ -37,10 +37,10 @@ func hitRate(o *api.Overview) findings {
 	switch {
 	case fallen(usual, now):
 		good := slices.IndexFunc(o.History, func(a api.Activity) bool { return reads(a) >= minReads && !fallen(usual, hitShare(a)) })
-		f = causeOfMisses(o, good)
+		f = causeOfMisses(o, good, o.History[min(good+1, len(o.History)-1)])
 		f.Problem = fmt.Sprintf("The hit rate fell from %s to %s, likely because %s", percent(usual), percent(now), f.Problem)
 	case staysLow(o.History):
-		f = causeOfMisses(o, lowSteps-1)
+		f = causeOfMisses(o, lowSteps-1, api.Activity{})
 		f.Problem = fmt.Sprintf("The hit rate stays at %s, likely because %s", percent(now), f.Problem)
 	default:
 		return nil
@@ -68,14 +68,23 @@ func staysLow(history []api.Activity) bool {
 		hitShare(history[0])-hitShare(history[lowSteps-1]) < warming
 }
 
-// causeOfMisses looks for what accounts for the misses, which began at most so many steps ago. Its Problem is a clause.
-func causeOfMisses(o *api.Overview, began int) api.Finding {
+// causeOfMisses looks for what accounts for the misses, which began at most so many steps ago. before is the activity until then, or
+// zero. Its Problem is a clause.
+func causeOfMisses(o *api.Overview, began int, before api.Activity) api.Finding {
 	a, since := o.Recent, o.History[:began+1]
-	removed := max(a.Evictions, a.Invalidations, a.Expiries)
 	explains := func(rate float64) bool { return rate > 0 && rate >= loads(a)/3 }
 	flushed := lastFlush(since)
 	repeats, sender := flushes(o)
 	lost := lostValues(o, time.Duration(began+1)*Step)
+	// What has not changed is no cause. The history lacks the part of a lost node, so after a loss all rates seem to have risen.
+	risen := func(now, before float64) float64 {
+		if now <= before*1.2 || len(lost) > 0 && now <= before*3 {
+			return 0
+		}
+		return now
+	}
+	invalidated, expired, evicted := risen(a.Invalidations, before.Invalidations), risen(a.Expiries, before.Expiries), risen(a.Evictions, before.Evictions)
+	removed := max(invalidated, expired, evicted)
 	cause := func(problem, cure, command, detail string, args ...any) api.Finding {
 		return api.Finding{Problem: problem, Detail: fmt.Sprintf(detail, args...), Cure: cure, Command: command}
 	}
@@ -98,24 +107,24 @@ func causeOfMisses(o *api.Overview, began int) api.Finding {
 	case flushed >= 0 && (flushed <= 2 || hitShare(a) > hitShare(since[flushed-1])): // later only while the cache recovers
 		return cause("the cache was flushed", afterFlush, listFlushes,
 			"The last flush was within %s.%s", span(time.Duration(flushed+1)*Step), sender)
+	case len(lost) > 0 && (!explains(removed) || removed == evicted): // the others now have less memory, too
+		return cause("the values of "+list(lost)+" were lost", "The cache refills by itself; watch the load on the database meanwhile.", "leasectl nodes",
+			"The shards of a node that has failed start empty.")
 	case explains(a.LateFills) && !explains(a.Invalidations):
 		return cause("loads take longer than their leases", "Speed up the loads, or let the clients ask for longer leases.", "leasectl leases",
 			"%.0f fills a second come too late.", a.LateFills)
 	case unfilled(a) && !explains(a.Invalidations):
 		return cause("readers do not fill what they miss", "Check the application for loads that fail or hang, and for reads of rows that do not exist.", "leasectl leases",
 			"Clients store %.0f values a second.", a.Stores)
-	case explains(removed) && removed == a.Invalidations:
+	case explains(removed) && removed == invalidated:
 		return cause("keys are invalidated", "Find the writer, such as a batch job, and slow it down.", "leasectl watch",
 			"Clients invalidate or delete %.0f keys a second.", removed)
-	case explains(removed) && removed == a.Expiries:
+	case explains(removed) && removed == expired:
 		return cause("values expire", "Give them longer TTLs, with some jitter.", "leasectl keys",
 			"%.0f values a second expire.", removed)
 	case explains(removed):
-		return cause("values are evicted", moreMemory, doubleMemory(o),
-			"Memory is full, and %.0f values a second are evicted.", removed)
-	case len(lost) > 0:
-		return cause("the values of "+list(lost)+" were lost", "The cache refills by itself; watch the load on the database meanwhile.", "leasectl nodes",
-			"The shards of a node that has failed start empty.")
+		return withPrefixes(o, cause("values are evicted", moreMemory, doubleMemory(o),
+			"Memory is full, and %.0f values a second are evicted.", removed))
 	case slices.ContainsFunc(since, func(a api.Activity) bool { return a.TagBumps > 0 }):
 		return cause("tags were invalidated", "Find the writer, and use narrower tags.", "leasectl watch",
 			"One invalidation of a tag voids all its values.")
@@ -124,7 +133,7 @@ func causeOfMisses(o *api.Overview, began int) api.Finding {
 			"%.0f of them wait for another reader.", a.Waits)
 	}
 	return cause("clients ask for new keys", "Look for a scan, or a release that has changed the names of keys.", "leasectl watch",
-		"Few values are evicted, invalidated or expire.")
+		"Evictions, invalidations and expiries do not account for them.")
 }
 
 // lostValues returns the nodes that have failed or started again within a time, while others ran.

@@ -145,13 +145,13 @@ func evictions(o *api.Overview) findings {
 	if nodes == nil {
 		return nil
 	}
-	return findings{{
+	return findings{withPrefixes(o, api.Finding{
 		Nodes:   nodes,
 		Problem: "Memory is too small on " + list(nodes) + ": values are evicted soon after they are stored",
 		Detail:  fmt.Sprintf("%.0f evictions a second replace all %.0f items in %s. A node has up to %s for values.", rate, items, millis(int64(1000*items/rate)), mebibytes(limit)),
 		Cure:    moreMemory,
 		Command: doubleMemory(o),
-	}}
+	})}
 }
 
 const moreMemory = "Unless a client floods the cache with new keys, add a node or a disk tier, or restart one node at a time with more memory."

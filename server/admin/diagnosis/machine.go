@@ -104,14 +104,38 @@ func certificates(o *api.Overview) (all findings) {
 			}
 		}
 	}
+	return append(all, clientCertificates(o)...)
+}
+
+func clientCertificates(o *api.Overview) (all findings) {
+	var seen []api.Certificate
+	for _, m := range reporting(o) {
+		seen = append(seen, m.Report.ClientCertificates...)
+	}
+	slices.SortStableFunc(seen, func(a, b api.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	named := make(map[string]bool)
+	for _, c := range seen {
+		if left := c.NotAfter.Sub(reporting(o)[0].Report.Time); left < certificateWarning && !named[c.Subject] {
+			named[c.Subject] = true
+			f := expiring(c, nil, left)
+			f.Problem = fmt.Sprintf("The client certificate of the user %s %s", c.Subject, expiry(left))
+			f.Detail = fmt.Sprintf("It expires at %s UTC. After that, this client cannot open new connections.", c.NotAfter.UTC().Format(time.DateTime))
+			f.Cure, f.Command = "Renew it, and give it to all instances of that client.", f.Command+" "+quote(c.Subject)
+			all = append(all, f)
+		}
+	}
 	return all
 }
 
-func expiring(c api.Certificate, nodes []string, left time.Duration) api.Finding {
-	when := "expires in " + span(left)
+func expiry(left time.Duration) string {
 	if left < 0 {
-		when = "expired " + span(left) + " ago"
+		return "expired " + span(left) + " ago"
 	}
+	return "expires in " + span(left)
+}
+
+func expiring(c api.Certificate, nodes []string, left time.Duration) api.Finding {
+	when := expiry(left)
 	f := api.Finding{
 		Nodes:   nodes,
 		Problem: fmt.Sprintf("The certificate of %s %s", list(nodes), when),

@@ -145,6 +145,25 @@ func drained(_ *api.Overview, m *api.Member) findings {
 	}}
 }
 
+func zones(o *api.Overview) findings {
+	var without []string
+	for _, m := range reporting(o) {
+		if m.Zone == "" && m.Report.Status.UptimeMS > Step.Milliseconds() { // it has been asked by then
+			without = append(without, m.ID)
+		}
+	}
+	if len(without) == 0 || !slices.ContainsFunc(o.Nodes, func(m api.Member) bool { return m.Zone != "" }) {
+		return nil
+	}
+	return findings{{
+		Nodes:   without,
+		Problem: "Other nodes have a zone, but not " + list(without),
+		Detail:  "While a voter has none, the votes are not spread, and the loss of one zone may stop the cluster.",
+		Cure:    "Restart these nodes with their zones, one at a time.",
+		Command: "leasecached --zone ZONE OTHER-FLAGS",
+	}}
+}
+
 func versions(o *api.Overview) findings {
 	var older, groups []string
 	byVersion := make(map[string][]string)

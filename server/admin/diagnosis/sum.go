@@ -35,8 +35,10 @@ func sum(o *api.Overview) {
 		o.Pending.DoubtedKeys += r.Status.Doubts.Keys
 		o.Pending.DoubtedShards += r.Status.Doubts.Shards
 		o.Blocked = append(o.Blocked, r.Blocked...)
+		o.Prefixes = append(o.Prefixes, r.Prefixes...)
 		o.Loads = append(o.Loads, r.Loads...)
 	}
+	o.Prefixes = LargestPrefixes(o.Prefixes, maxPrefixes)
 	o.Blocked, o.Loads = WorstBlocked(o.Blocked), WorstLoads(o.Loads, maxLoads)
 }
 

@@ -35,7 +35,8 @@ type Config struct {
 	HealthPlaintext  bool
 	Cluster          string // host:port
 	Join             []string
-	BootstrapExpect  int    // number of nodes that form a cluster; 0: the one without Join
+	BootstrapExpect  int // number of nodes that form a cluster; 0: the one without Join
+	Zone             string
 	Advertise        string // host, or empty
 	Insecure         bool
 	AllowShutdown    bool

@@ -78,7 +78,7 @@ func TestSources(t *testing.T) {
 		"tls-dir": "/d", "tls-cert": "/c", "tls-key": "/k", "tls-ca": "/a", "tls-mode": "accept", "tls-client-certs": "require",
 		"join-token": "lcjoin1.0.e30." + strings.Repeat("A", 43),
 		"threads":    "7", "io": "goroutines", "log-level": "debug", "log-format": "json",
-		"ephemeral": "true", "volatile-intents": "true", "insecure": "true", "leave-on-stop": "true", "allow-shutdown": "true",
+		"ephemeral": "true", "volatile-intents": "true", "insecure": "true", "leave-on-stop": "true", "zone": "eu-west-1a", "allow-shutdown": "true",
 	}
 	for s := range allSettings {
 		example, ok := examples[s.name]

@@ -82,6 +82,7 @@ func (c *Command) applyLimits() {
 	c.limitConnections()
 	c.limitMemory()
 	c.warnStopDelay()
+	c.warnLargeItems()
 }
 
 // printWarnings prints the warnings of a start as comments.

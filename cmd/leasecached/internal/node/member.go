@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasecache/leasecache/cmd/leasecached/internal/config"
 	"github.com/leasecache/leasecache/internal/build"
+	"github.com/leasecache/leasecache/internal/certs"
 	"github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin"
@@ -53,10 +54,11 @@ func (c *Command) openMember(ctx context.Context) (*member, error) {
 		Advertise:       cfg.Advertise,
 		Join:            cfg.Join,
 		BootstrapExpect: cfg.BootstrapExpect,
+		Zone:            cfg.Zone,
 		TLS:             nodeTLS(cfg, c.certs),
 		LeaveOnStop:     cfg.LeaveOnStop,
 		ClientAddr: func() string {
-			addr, ok := certifiedAddr(c.certs, cfg.Advertise, m.clientAddr(), cfg.Listen)
+			addr, ok := certifiedAddr(c.certs, cfg.Advertise, m.byName(c.certs, m.clientAddr(), cfg.Listen), cfg.Listen)
 			if !ok {
 				warned.Do(func() {
 					c.log.Warn("the certificate does not cover this node's address in the shard map, so clients will reject it; add the host to the certificate, or set --advertise to a host that it covers", "address", addr)
@@ -67,7 +69,7 @@ func (c *Command) openMember(ctx context.Context) (*member, error) {
 		AdminAddr: func() string {
 			addr := m.adminAddr
 			if config.IsWildcard(addr) {
-				addr = reachableAddr(addr, m.Addr().String(), m.advertise)
+				addr = m.byName(c.certs, reachableAddr(addr, m.Addr().String(), m.advertise), addr)
 			}
 			addr, _ = certifiedAddr(c.certs, cfg.Advertise, addr, cfg.Admin)
 			return addr
@@ -146,6 +148,16 @@ func (m *member) clientAddr() string {
 		return ""
 	}
 	return reachableAddr(m.srv.Addr().String(), m.Addr().String(), m.advertise)
+}
+
+// byName gives a port that listens on all addresses the name of --cluster, unless the certificate lacks that name.
+func (m *member) byName(store *certs.Store, addr, listen string) string {
+	_, port, err := net.SplitHostPort(addr)
+	name := m.HostName()
+	if err != nil || name == "" || m.advertise != "" || !config.IsWildcard(listen) || store != nil && store.Certificates()[0].VerifyHostname(name) != nil {
+		return addr
+	}
+	return net.JoinHostPort(name, port)
 }
 
 // reachableAddr implements clientAddr, given the addresses of the client port and the cluster port.

@@ -25,9 +25,19 @@ type warmHead struct {
 	ServedUntil time.Time
 }
 
+// warnLargeItems warns if values may be too large to leave memory.
+func (c *Command) warnLargeItems() {
+	if cfg := &c.Config; cfg.MaxItemSize > owner.MaxRecordValue && (!cfg.Ephemeral || cfg.Disk != "") {
+		c.log.Warn("--max-item-size allows values above 2 MiB, which are kept in memory only: they skip the disk tier, and are lost in moves and restarts")
+	}
+}
+
 // saveValues saves the values at a clean stop, if no other node takes the shards.
 func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 	mark, ok := m.Mark(values.Quiet())
+	if !ok && values.HasValues() {
+		m.log.Warn("values were lost: shards did not move before the stop", "shards", values.Serving(), "cure", "run `leasectl drain --wait` before a stop, or raise --drain-timeout")
+	}
 	if !ok || m.warmFor == 0 || !values.HasValues() {
 		return
 	}

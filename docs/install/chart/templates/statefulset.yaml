@@ -10,6 +10,14 @@ spec:
   replicas: {{ .Values.replicas }}
   # The first pod does not get ready alone.
   podManagementPolicy: Parallel
+  updateStrategy:
+    {{- if eq (.Values.updateStrategy | default "") "OnDelete" }}
+    type: OnDelete
+    rollingUpdate: null
+    {{- else }}
+    type: RollingUpdate
+    rollingUpdate: {partition: 0}
+    {{- end }}
   selector:
     matchLabels: {{- include "leasecache.labels" . | nindent 6 }}
   template:
@@ -35,7 +43,9 @@ spec:
             - --node-id=$(POD_NAME)
             - --advertise=$(POD_NAME).{{ $nodes }}
             - --join={{ $nodes }}:11213
-            - --bootstrap-expect={{ .Values.replicas }}
+            {{- if .Values.zones }}
+            - --zone=$(POD_ZONE)
+            {{- end }}
             - --listen=:11211
             - --admin=:11212
             - --cluster=:11213
@@ -53,6 +63,12 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            {{- if .Values.zones }}
+            - name: POD_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- end }}
+            - name: LEASECACHED_BOOTSTRAP_EXPECT
+              valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}-bootstrap, key: replicas}}
           ports:
             - {name: clients, containerPort: 11211}
             - {name: admin, containerPort: 11212}
@@ -99,6 +115,14 @@ spec:
                 labelSelector:
                   matchLabels: {{- include "leasecache.labels" . | nindent 20 }}
         {{- end }}
+      {{- if .Values.zones }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "leasecache.labels" . | nindent 14 }}
+      {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}

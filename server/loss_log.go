@@ -1,0 +1,55 @@
+package server
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/leasecache/leasecache/server/owner"
+)
+
+// lossLog sums up lost values, because a node that stops moves hundreds of shards.
+type lossLog struct {
+	log *slog.Logger
+
+	mu     sync.Mutex
+	counts [owner.Losses]int
+	timer  *time.Timer // nil if there is nothing to log
+	logged time.Time
+}
+
+const (
+	lossDelay = 2 * time.Second
+	lossPause = time.Minute
+)
+
+var lossLines = [owner.Losses]struct{ message, unit, cure string }{
+	owner.NoRoom: {"values were lost: this node had no room for the shards that moved here, and evicted them", "values",
+		"to restart one of N nodes without loss, keep 1/N of each node's memory free, add a disk tier, or restart all nodes at once"},
+	owner.TooLarge: {"values were lost: those above 2 MiB skip the disk tier, moves and restarts", "values", "store smaller values"},
+	owner.CutShort: {"values were lost: shards have moved before all their values were sent", "shards",
+		"run `leasectl drain --wait` before a stop, or raise --drain-timeout or --move-rate"},
+}
+
+func (l *lossLog) add(how owner.Loss, n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.counts[how] += n; l.timer == nil {
+		l.timer = time.AfterFunc(max(lossDelay, lossPause-time.Since(l.logged)), l.flush)
+	}
+}
+
+func (l *lossLog) flush() {
+	l.mu.Lock()
+	counts := l.counts
+	if l.timer != nil {
+		l.timer.Stop()
+	}
+	l.counts, l.timer, l.logged = [owner.Losses]int{}, nil, time.Now()
+	l.mu.Unlock()
+	for how, line := range lossLines {
+		if counts[how] > 0 {
+			l.log.Warn(line.message, line.unit, counts[how], "cure", line.cure)
+		}
+	}
+}
