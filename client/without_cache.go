@@ -135,7 +135,7 @@ func (c *Client) beginOrSkip(ctx, caller context.Context, all []pendingIntent, p
 //	1: the server's disk is full, so it cannot record intents. 2: its readers still hit
 //	v1. 3: if every write were allowed now, all readers would get old values.
 //
-// So it also reads the keys.
+// So it also reads the keys, and not behind the intents, which may be waiting for near copies.
 func (c *Client) unreachable(ctx context.Context, all []pendingIntent, limit time.Duration) bool {
 	var items []item
 	for i := range all {
@@ -148,7 +148,7 @@ func (c *Client) unreachable(ctx context.Context, all []pendingIntent, limit tim
 		}
 		items = append(items, item{req: &protocol.Request{Verb: protocol.VerbLG, Key: b.req.Key, Peek: true}})
 	}
-	c.doAll(ctx, writeLane, items, limit, nil)
+	c.doAll(ctx, readLane, items, limit, nil)
 	for i := range items {
 		err := items[i].err
 		if err == nil {

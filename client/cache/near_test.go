@@ -193,3 +193,18 @@ func TestSchedule_K12_LoaderIgnoresCopies(t *testing.T) {
 		require.EqualValues(t, 200, get(t, pages, 1).Cents)
 	})
 }
+
+func TestWaitForCopyIsNoOutage(t *testing.T) {
+	inNearShop(t, func(t *testing.T, s *nearShop) {
+		hasty := s.node.Client(client.Options{PoolSize: 1, RequestTimeout: 10 * time.Millisecond})
+		require.True(t, getsCopy(s, s.products, 1))
+		var without client.WithoutCache
+		err := hasty.Update(t.Context(), []string{s.products.Key(1)}, func(context.Context, client.Intents) error {
+			s.db.set(product{ID: 1, Cents: 200})
+			assert.EqualValues(t, 200, get(t, s.products, 1).Cents)
+			return nil
+		}, client.AllowWithoutCache(&without))
+		require.NoError(t, err)
+		assert.Empty(t, without.Keys)
+	})
+}

@@ -63,7 +63,7 @@ type agent struct {
 	stopsClean bool         // the session ends by Rest
 	yields     bool         // the session ends because this node cannot write
 	stopping   bool         // a clean stop follows the drain
-	resuming   bool         // this process waits for the shards of a Mark
+	resuming   bool         // this process waits for the shards of the former one
 	stop       bool
 	last       *control.Release // of the session that ended because the node stops
 	quiet      control.Quiet    // of that session
@@ -456,11 +456,14 @@ func (a *agent) sendRequests() {
 		if a.resuming = next != nil; a.resuming {
 			out = append(out, next)
 		}
-		if len(st.Members) == 1 && time.Since(a.n.locked) >= shard.NearWait {
-			// This process has the lock of the data directory, so the former one has ended, and so have its near copies (H7b).
+		if len(st.Members) == 1 {
+			// This process has the lock of the data directory, so the former one has ended (H7b).
 			for id, s := range st.Sessions {
 				if s.Node == a.n.id.Node && s.Life != a.life && id != a.n.resumed.Session {
-					out = append(out, control.Release{Node: s.Node, Session: id, ByLock: true})
+					a.resuming = true
+					if time.Since(a.n.locked) >= shard.NearWait { // its near copies are over too
+						out = append(out, control.Release{Node: s.Node, Session: id, ByLock: true})
+					}
 				}
 			}
 		}
