@@ -25,7 +25,7 @@ const (
 
 var lossLines = [owner.Losses]struct{ message, unit, cure string }{
 	owner.NoRoom: {"values were lost: this node had no room for the shards that moved here, and evicted them", "values",
-		"to restart one of N nodes without loss, keep 1/N of each node's memory free, add a disk tier, or restart all nodes at once"},
+		"a restart of one of N nodes needs at least 1/N of each node's memory free; add memory or a disk tier, or restart all nodes at once"},
 	owner.TooLarge: {"values were lost: those above 2 MiB skip the disk tier, moves and restarts", "values", "store smaller values"},
 	owner.CutShort: {"values were lost: shards have moved before all their values were sent", "shards",
 		"run `leasectl drain --wait` before a stop, or raise --drain-timeout or --move-rate"},
