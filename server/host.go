@@ -91,7 +91,14 @@ func (h Host) Lapse(id shard.Session) {
 
 // Route sets the map by which requests are forwarded, if it is newer than the current one. The
 // caller must not change the map afterwards.
-func (h Host) Route(m shard.Map) error { return h.srv.routes.Set(m, h.srv.cfg.Keeper.Node()) }
+func (h Host) Route(m shard.Map) error {
+	self := h.srv.cfg.Keeper.Node()
+	if err := h.srv.routes.Set(m, self); err != nil {
+		return err
+	}
+	h.srv.owner.DropOvertaken(&m, self)
+	return nil
+}
 
 // Leave closes a shard for a planned move and returns the handover for OpenMoved on the next
 // owner; see owner.Owner.Leave. If the move is cancelled, Raise opens the shard again.

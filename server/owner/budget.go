@@ -6,6 +6,39 @@ import "github.com/leasecache/leasecache/internal/storage/memory"
 // errors are those of memory.Cache.Resize, or wrap ErrUnavailable.
 func (w *Owner) Resize(bytes int64) error { return w.cache.Resize(bytes, w.withPartition) }
 
+// weigh tells the store how many shards of a bucket have values on this node, so that the bucket's fair share of the
+// memory follows them. Call it when a shard has opened or closed, or kept has changed. The bucket is locked.
+func (w *Owner) weigh(s *localShard) {
+	counts := s.open || s.moving || s.kept.epoch != 0
+	if counts == s.weighed {
+		return
+	}
+	b := s.bucket
+	if s.weighed = counts; counts {
+		b.mu.weight++
+	} else {
+		b.mu.weight--
+	}
+	b.mu.part.SetWeight(b.mu.weight)
+	w.balanceSoon()
+}
+
+// balance moves memory to the buckets that have less than their shards are due. While shards arrive, what
+// it evicts is lost because of them, as in Receive.
+func (w *Owner) balance(work *chore) {
+	forArrivals := w.received.Swap(false) && w.tier == nil
+	// After an error the node is stopping, or has some more memory than it should.
+	_ = w.cache.Balance(func(bucket int, f func(*memory.Partition)) error {
+		defer work.yield()
+		return w.withPartition(bucket, func(p *memory.Partition) {
+			before := p.Evictions()
+			if f(p); forArrivals {
+				w.lose(NoRoom, int(p.Evictions()-before))
+			}
+		})
+	})
+}
+
 // Idle returns how long the next candidates for eviction have not been used, in
 // nanoseconds. It is the longest time of all partitions.
 func (w *Owner) Idle(now int64) (longest int64, err error) {

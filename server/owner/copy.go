@@ -214,7 +214,7 @@ func (c *Copy) reportUnsent() {
 	}
 }
 
-// purge frees the memory of a shard that has left. It knows the keys, which spares the walk of a flushSweep.
+// purge frees the memory of a shard that has left. It knows the keys, which spares the walk of sweepFlushed.
 func (c *Copy) purge() {
 	s, now := c.s, c.w.clock()
 	s.bucket.mu.Lock()
@@ -230,4 +230,5 @@ func (c *Copy) purge() {
 			work.pause(s.bucket)
 		}
 	}
+	c.w.balanceSoon()
 }

@@ -189,6 +189,7 @@ func (w *Owner) Open(id shard.ID, st Start) error {
 	}
 	s.tenure, s.noted, s.open, s.opened = st.Epoch, st.Noted, true, now
 	s.opening = w.openings.Add(1)
+	w.weigh(s)
 	return nil
 }
 
@@ -230,6 +231,7 @@ func (w *Owner) close(s *localShard) {
 		w.sweepSoon(s.bucket)
 	}
 	s.store.copy = nil
+	w.weigh(s)
 }
 
 // ErrStopping is the ErrUnavailable of a node that is stopping.

@@ -67,6 +67,35 @@ func (s *localShard) adoptKept(st *Start) {
 	}
 }
 
+// DropOvertaken frees the kept values of the shards that have begun a later epoch without this node, by a map. They can
+// never be adopted: their move was cancelled, or another node took over during a restart.
+func (w *Owner) DropOvertaken(m *shard.Map, self string) {
+	for i := range w.buckets {
+		b := &w.buckets[i]
+		b.mu.Lock()
+		for _, s := range b.shards {
+			if s.kept.epoch == 0 || b.mu.stopped {
+				continue
+			}
+			if node, epoch, _ := m.Owner(s.id); epoch > s.kept.epoch && node.ID != self {
+				s.overtaken = epoch
+				w.dropKept(s)
+				w.weigh(s)
+			}
+		}
+		b.mu.Unlock()
+	}
+}
+
+// dropKept makes the kept values of a closed shard void, and frees them. The bucket is locked.
+func (w *Owner) dropKept(s *localShard) {
+	if s.kept.epoch != 0 {
+		w.sweepSoon(s.bucket)
+	}
+	s.kept = kept{}
+	s.store.rows.Clear()
+}
+
 var (
 	errOldBatch     = errors.New("the values belong to a move that has ended")
 	errMissingBatch = errors.New("a batch of values is missing")
@@ -107,13 +136,14 @@ func (w *Owner) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte
 	switch {
 	case s.bucket.mu.stopped:
 		return false, ErrStopping
-	case uint32(at) <= s.tokens.Epoch() || at < s.kept.epoch:
+	case uint32(at) <= s.tokens.Epoch() || at < max(s.kept.epoch, s.overtaken):
 		return false, errOldBatch
 	case s.open || s.moving:
 		return false, nil // this node lags behind: it has not closed its former tenure yet
 	case at > s.kept.epoch:
-		s.store.rows.Clear()
+		w.dropKept(s)
 		s.kept = kept{epoch: at, floor: lease.FirstToken(uint32(at)+1) - 1, moved: true}
+		w.weigh(s)
 		if s.coming.epoch == at {
 			s.kept.asked = s.coming.at
 		}
@@ -126,6 +156,7 @@ func (w *Owner) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte
 	}
 	w.counts.receivedBytes.Add(uint64(len(batch)))
 	evictions := s.store.part.Evictions()
+	w.received.Store(true)
 	for len(batch) > 0 {
 		var r record
 		var ok bool

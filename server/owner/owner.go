@@ -74,7 +74,8 @@ type Owner struct {
 	tags         *lease.TagTable
 	followed     *lease.Followed
 	sweep        tagSweep
-	flushed      flushSweep
+	upkeep       upkeep
+	received     atomic.Bool // values of a move have arrived since the last balance
 	lastStaged   atomic.Uint64
 	openings     atomic.Uint64 // counts the tenures that have begun, in all shards
 	refillAt     uint64        // tokens left in an epoch at which the next one is requested
@@ -93,7 +94,8 @@ type bucket struct {
 		stopped  bool  // for good; until is 0
 		timer    *time.Timer
 		wakeAt   int64 // when the timer fires; 0 for never
-		sweepDue bool  // the bucket waits in flushSweep
+		sweepDue bool  // the bucket waits in upkeep
+		weight   int   // how many of its shards are weighed
 	}
 	events  recorder
 	shards  []*localShard
@@ -114,6 +116,7 @@ type localShard struct {
 	id      shard.ID
 	open    bool // the gate: if it is closed, no command has an effect
 	moving  bool // the gate is closed for a planned move, and the state is kept; see Leave
+	weighed bool // it counts for the bucket's share of the memory; see weigh
 	bucket  *bucket
 	tokens  *lease.Sequence
 	table   *lease.Table
@@ -127,6 +130,7 @@ type localShard struct {
 	opened  int64       // when this tenure began
 	opening uint64      // Owner.openings when this tenure began
 
+	overtaken  shard.Epoch   // batches of earlier epochs are late; see DropOvertaken
 	knownFloor lease.Token   // see followFloor
 	nearEnd    time.Duration // of its last near copy
 }
@@ -171,9 +175,11 @@ func New(o Options) *Owner {
 	if w.tier != nil {
 		o.Cache.DemoteTo(w.demote)
 	}
+	o.Cache.OnCrowded(w.balanceSoon)
 	for i := range w.buckets {
 		b := &w.buckets[i]
 		b.mu.part = o.Cache.Partition(i)
+		b.mu.part.SetWeight(0)
 		b.mu.timer = time.AfterFunc(time.Hour, func() { w.onTimer(b) })
 		b.mu.timer.Stop()
 	}

@@ -203,7 +203,11 @@ func (w *Owner) loadState(frame []byte, savedAt int64) (state savedState, err er
 		if len(saved.Prefixes) > 0 {
 			saved.Floor = saved.Others
 		}
-		w.shards[saved.ID].kept = kept{epoch: saved.Epoch, floor: saved.Floor, prefixFloors: saved.Prefixes}
+		s := &w.shards[saved.ID]
+		s.bucket.mu.Lock()
+		s.kept = kept{epoch: saved.Epoch, floor: saved.Floor, prefixFloors: saved.Prefixes}
+		w.weigh(s)
+		s.bucket.mu.Unlock()
 	}
 	w.origin = savedAt - state.Now
 	w.sweep.Lock() // another node may already send `lt`

@@ -56,17 +56,16 @@ func Even(weights []uint64, owners []int) []Move {
 	return settle(append(homeless, leaving...), room)
 }
 
-// settle deals the moves out to the nodes with room, one each in turn, so that
-// what one node leaves behind is taken up by many.
+// settle gives each node with room a run of the moves. Shards with equal low bits share a
+// lock on their owner. Dealt out in turn, the shards of four nodes would use a quarter of the locks.
 func settle(moves []Move, room []int) []Move {
 	to := 0
 	for i := range moves {
 		for room[to] <= 0 {
-			to = (to + 1) % len(room)
+			to++
 		}
 		moves[i].To = to
 		room[to]--
-		to = (to + 1) % len(room)
 	}
 	return moves
 }

@@ -23,8 +23,7 @@ type Options struct {
 	Hash func(key []byte) uint64
 
 	// MaxPartitions bounds the number of partitions, for a caller that has few groups of
-	// keys; 0 = as many as are useful. Partitions do not share memory, so that of a
-	// partition without keys is wasted.
+	// keys; 0 = as many as are useful. A partition without keys wastes one segment.
 	MaxPartitions int
 
 	// Reserve is how much address space to reserve, so that Resize can raise the budget;
@@ -34,16 +33,16 @@ type Options struct {
 
 // Cache is a set of partitions under one budget.
 type Cache struct {
-	limit      atomic.Int64
+	limit      atomic.Int64 // the budget that is kept: a smaller one counts once Resize has reached it
+	largest    int64        // the largest possible budget
+	pool       pool
 	mem        []byte
 	layout     layout
 	reserved   int // segments of each partition that have address space
 	partitions []Partition
 	published  []published
 
-	resizing  sync.Mutex
-	share     int // segments of each partition within the budget
-	committed int // segments of each partition that may be accessed
+	resizing sync.Mutex // held by Resize, Balance and Close
 }
 
 // New makes an empty cache. It reserves address space for the whole budget,
@@ -65,18 +64,18 @@ func New(o Options) (*Cache, error) {
 	}
 	c := &Cache{
 		layout:     l,
-		share:      l.segments,
 		partitions: make([]Partition, l.partitions),
 		published:  make([]published, l.partitions),
 	}
 	c.limit.Store(o.Bytes)
-	if err := c.reserve(o.Reserve); err != nil {
-		_ = c.Close()
+	c.pool.budget.Store(o.Bytes)
+	c.pool.free.Store(o.Bytes)
+	if err := c.reserve(o.Bytes, max(o.Bytes, o.Reserve)); err != nil {
 		return nil, fmt.Errorf("cannot reserve %d bytes of memory: %w", o.Bytes, err)
 	}
 	for i := range c.partitions {
 		records, index, ghosts := c.space(i)
-		if err := c.partitions[i].init(records, index, ghosts, l, o, &c.published[i]); err != nil {
+		if err := c.partitions[i].init(records, index, ghosts, l, o, &c.pool, &c.published[i]); err != nil {
 			_ = c.Close()
 			return nil, fmt.Errorf("cannot use %d bytes of memory: %w", o.Bytes, err)
 		}
@@ -84,26 +83,26 @@ func New(o Options) (*Cache, error) {
 	return c, nil
 }
 
-// reserve reserves as much of the address space as the system grants, and commits what
-// the budget covers.
-func (c *Cache) reserve(bytes int64) (err error) {
+// reserve reserves address space, so that one partition can take the whole budget, and all together the
+// largest one. If the system refuses that much, it reserves less.
+func (c *Cache) reserve(budget, largest int64) (err error) {
 	l := &c.layout
 	c.reserved = l.segments
 	if growable {
-		c.reserved = max(l.segments, int(min(bytes, 8*maxBudget)/int64(l.partitions)/int64(l.segment)))
+		each := max(min(budget, maxShare), min(largest, 8*maxBudget)/int64(l.partitions))
+		c.reserved = max(l.segments, int(each/int64(l.segment)))
 	}
 	for {
 		_, _, each := c.strides()
-		c.mem, err = mapMemory(l.partitions * each)
-		if err == nil {
-			break
+		if c.mem, err = mapMemory(l.partitions * each); err == nil {
+			c.largest = max(budget, min(largest, int64(l.partitions)*int64(c.reserved+1)*int64(l.segment)-1))
+			return nil
 		}
 		if c.reserved == l.segments {
 			return err
 		}
 		c.reserved = max(l.segments, c.reserved/2)
 	}
-	return c.commit(l.segments)
 }
 
 // space returns a partition's part of the address space.
@@ -121,19 +120,6 @@ func (c *Cache) strides() (records, index, all int) {
 	return records, index, records + index + records/ghostShare/pageSize*pageSize
 }
 
-// commit makes the first segments of every partition accessible.
-func (c *Cache) commit(segments int) error {
-	size := c.layout.segment
-	for i := range c.partitions {
-		records, _, _ := c.space(i)
-		if err := commitMemory(records[c.committed*size : segments*size]); err != nil {
-			return err
-		}
-	}
-	c.committed = segments
-	return nil
-}
-
 // Partitions is the number of partitions, a power of two from 1 to 64.
 func (c *Cache) Partitions() int { return len(c.partitions) }
 
@@ -144,6 +130,8 @@ func (c *Cache) Partition(i int) *Partition { return &c.partitions[i] }
 // Close returns all memory to the system. After it only Stats may be called, and Close,
 // which then does nothing.
 func (c *Cache) Close() error {
+	c.resizing.Lock()
+	defer c.resizing.Unlock()
 	if c.mem == nil {
 		return nil
 	}
@@ -162,7 +150,7 @@ func (c *Cache) Close() error {
 // layout divides a budget.
 type layout struct {
 	partitions int
-	segments   int // per partition
+	segments   int // per partition, if all have the same share
 	segment    int // bytes, a multiple of pageSize
 }
 
@@ -171,44 +159,46 @@ const (
 	// minSegments is how many segments a partition needs: one for the index, one being
 	// filled, and enough others that eviction has a choice.
 	minSegments = 8
-	// With fewer than goodSegments, rounding the index up to whole segments costs several
+	// With fewer than goodSegments, those that are being filled waste several
 	// percent. With fewer than fewPartitions, callers wait for each other's locks.
 	goodSegments  = 16
 	fewPartitions = 8
 
-	// The index and the traces may take one segment in indexShare.
+	// The index and the traces may take one byte in indexShare.
 	indexShare = 2
 
 	pageSize     = 4096     // the unit in which the system provides memory
 	smallSegment = 64 << 10 // a smaller one holds too few records to choose from
-	largeSegment = 1 << 20  // a larger one takes too long to clean
+	largeSegment = 1 << 20  // bytes of values; a larger one takes too long to clean
+	// A budget is divided into at least fewSegments, unless its items are too large for that. More and smaller
+	// ones would waste more: the last record leaves a gap in each.
+	fewSegments = 40
 
 	perSegmentBytes = 56 // segment plus its place in the free list
 	maxMaxItem      = 1 << 30
 	maxBudget       = 1 << 40
+	// maxShare limits the address space that lets one partition take the whole budget. Locations
+	// in more of it would leave too few bits of an index entry to the hash.
+	maxShare = 32 << 30
 )
 
 func layoutFor(budget int64, maxItem, most int) (layout, error) {
 	if maxItem < 0 || maxItem > maxMaxItem {
 		return layout{}, fmt.Errorf("the maximum item size of %d bytes is out of range: the limit is %d", maxItem, maxMaxItem)
 	}
-	largest := roundUp(stagedHead+maxItem, pageSize)
-	for n := most; n >= 1; n /= 2 {
-		each := budget / int64(n)
-		l := layout{partitions: n}
-		l.segment = max(largest, int(min(max(each/64/pageSize*pageSize, smallSegment), largeSegment)))
-		l.segments = int(each / int64(l.segment+perSegmentBytes))
-		if l.segments < minSegments || n > fewPartitions && l.segments < goodSegments {
-			continue
-		}
-		// The remainder of the division makes the segments a little larger.
-		l.segment = int(each/int64(l.segments)-perSegmentBytes) / pageSize * pageSize
-		if budget > maxBudget {
-			return layout{}, errors.New("the memory budget is too large: the limit is 1 TiB")
-		}
-		return l, nil
+	if budget > maxBudget {
+		return layout{}, errors.New("the memory budget is too large: the limit is 1 TiB")
 	}
-	need := int64(minSegments * (max(largest, smallSegment) + perSegmentBytes))
+	least := max(roundUp(stagedHead+maxItem, pageSize), smallSegment)
+	good := min(budget/fewSegments/pageSize*pageSize, int64(roundUp(stagedHead+largeSegment, pageSize)))
+	l := layout{segment: max(least, int(good))}
+	for l.partitions = most; l.partitions >= 1; l.partitions /= 2 {
+		l.segments = int(budget / int64(l.partitions) / int64(l.segment+perSegmentBytes))
+		if l.segments >= goodSegments || l.segments >= minSegments && l.partitions <= fewPartitions {
+			return l, nil
+		}
+	}
+	need := int64(minSegments) * int64(least+perSegmentBytes)
 	return layout{}, fmt.Errorf("a memory budget of %d bytes is too small: with items of up to %d bytes it takes at least %d", budget, maxItem, need)
 }
 

@@ -12,6 +12,10 @@ type effort struct {
 	scans    int // bytes that may be scanned before read records are evicted
 	records  int // the same in records; after them no extra room is made either
 	sweeping int // the segment whose records need room; -1 is none
+
+	// thrifty compacts segments before it evicts, even in a partition that is nearly full. That is too much work for
+	// every put, but right for values that only change their place.
+	thrifty bool
 }
 
 const (
@@ -26,23 +30,27 @@ const (
 	maxAhead = 4 << 10
 )
 
-func (p *Partition) effortFor(need int) *effort {
-	return &effort{need: need, copies: 4*need + p.seg.size, scans: 4*need + minScans, records: maxRecords + need/fixedHeader, sweeping: -1}
+func (p *Partition) effortFor(need int, thrifty bool) *effort {
+	return &effort{need: need, copies: 4*need + p.seg.size, scans: 4*need + minScans, records: maxRecords + need/fixedHeader, sweeping: -1, thrifty: thrifty}
 }
 
 // room returns a segment with room for a record of n bytes. It may move or evict any
 // record, so the caller has to look up its own again.
-func (p *Partition) room(u use, n int) int {
+func (p *Partition) room(u use, n int, thrifty bool) int {
 	if head := p.seg.queue(u).head; p.seg.roomIn(head) >= n {
 		return head
 	}
-	return p.makeRoom(p.effortFor(n), u, n)
+	return p.makeRoom(p.effortFor(n, thrifty), u, n)
 }
 
 // makeRoom is room when the head is full. It returns -1 if only the segment that is
 // being swept has room.
 func (p *Partition) makeRoom(e *effort, u use, n int) int {
 	q := p.seg.queue(u)
+	mayGrow := e.sweeping < 0 // a sweep holds a pointer into the table of segments
+	if q.sweep >= 0 && !q.keepAll && p.seg.worthCompacting(q.sweep) && (e.thrifty || p.relaxed(e)) {
+		q.keepAll = true // items were removed since the sweep began to evict
+	}
 	for {
 		if p.seg.roomIn(q.head) >= n {
 			return q.head
@@ -53,10 +61,19 @@ func (p *Partition) makeRoom(e *effort, u use, n int) int {
 		if i, ok := p.seg.open(u); ok {
 			return i
 		}
+		if mayGrow && p.pool.free.Load() >= int64(p.seg.cost()) && p.entitled() && p.grow() {
+			continue
+		}
 		if q.sweep < 0 || !p.seg.all[q.sweep].swept() {
 			v, keepAll := p.victim(e, u)
 			if v < 0 {
 				return -1
+			}
+			if evicts := !keepAll && p.seg.all[v].expires > p.now; evicts && mayGrow {
+				if p.grow() {
+					continue
+				}
+				p.askForMore()
 			}
 			p.seg.begin(v, u, keepAll)
 		}
@@ -71,10 +88,10 @@ func (p *Partition) makeRoom(e *effort, u use, n int) int {
 // emptiest segment, and nothing is evicted: the emptiest is then at most seven eighths
 // full, so the sweep frees an eighth of a segment. So endless overwrites of one key do
 // not evict others that fit. The emptiest is also chosen if it is half empty, because it
-// is cheap. Under pressure victim chooses the oldest segment, from probation while it has
+// is cheap. A thrifty effort first takes the one with most holes. Under pressure victim chooses the oldest segment, from probation while it has
 // more than its share.
 func (p *Partition) victim(e *effort, u use) (v int, keepAll bool) {
-	emptiest := -1
+	emptiest, holey := -1, -1
 	oldest := [2]int{-1, -1}
 	for pass := 0; pass < 2 && emptiest < 0; pass++ {
 		for i := range p.seg.all[:p.seg.fresh] {
@@ -88,6 +105,9 @@ func (p *Partition) victim(e *effort, u use) (v int, keepAll bool) {
 			if emptiest < 0 || g.live < p.seg.all[emptiest].live {
 				emptiest = i
 			}
+			if e.thrifty && p.seg.worthCompacting(i) && (holey < 0 || g.holes() > p.seg.all[holey].holes()) {
+				holey = i
+			}
 			if o := &oldest[g.use-probation]; *o < 0 || g.seq < p.seg.all[*o].seq {
 				*o = i
 			}
@@ -99,8 +119,11 @@ func (p *Partition) victim(e *effort, u use) (v int, keepAll bool) {
 	if emptiest < 0 {
 		return -1, false
 	}
+	if holey >= 0 {
+		emptiest = holey
+	}
 	live := int(p.seg.all[emptiest].live)
-	if e.copies > 0 && (live <= p.seg.size/2 || p.live+e.need <= p.capacity()/8*7) {
+	if e.copies > 0 && (holey >= 0 || live <= p.seg.size/2 || p.relaxed(e)) {
 		e.copies -= live + pageSize
 		return emptiest, true
 	}
@@ -114,11 +137,14 @@ func (p *Partition) victim(e *effort, u use) (v int, keepAll bool) {
 	return oldest[1], false
 }
 
+// relaxed reports whether the partition is without pressure: see victim.
+func (p *Partition) relaxed(e *effort) bool { return p.live+e.need <= p.capacity()/8*7 }
+
 // probationShare is how many segments probation has under pressure.
-func (p *Partition) probationShare() int { return max(1, p.seg.recordLimit()/10) }
+func (p *Partition) probationShare() int { return max(1, p.seg.limit/10) }
 
 // capacity returns how many bytes of records fit.
-func (p *Partition) capacity() int { return p.seg.recordLimit() * p.seg.size }
+func (p *Partition) capacity() int { return p.seg.limit * p.seg.size }
 
 // sweep continues through segment v to its end, or until it has room for n bytes and, if
 // that is not too much work, for some ahead.

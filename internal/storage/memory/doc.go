@@ -6,8 +6,8 @@
 // (eviction, expiry) without notice: that is a miss. It never returns an older value
 // than the last one put, or one that was deleted.
 //
-// A [Cache] is divided into partitions, each a store of its own with an equal
-// part of the budget. The concurrency rule, in order:
+// A [Cache] is divided into partitions, each a store of its own. They take
+// their memory from one pool (share.go). The concurrency rule, in order:
 //
 //  1. The caller owns one lock per partition and holds it during every call on
 //     that [Partition], reads included: a read marks the item as used and frees
@@ -16,7 +16,7 @@
 //     overwritten by the next call on the same partition, so they are copied
 //     or written out before the lock is released.
 //  3. [Cache.Stats] takes no lock and may be called at any time before Close.
-//  4. The caller of [Cache.Resize] passes a function that holds those locks, one at a time.
+//  4. The caller of [Cache.Resize] and [Cache.Balance] passes a function that holds those locks, one at a time.
 //
 // DESIGN.md beside this file has the layout and the reasons for it.
 package memory

@@ -43,14 +43,14 @@ const pieceRecords = 256
 // share has. It may move or evict any record.
 func (p *Partition) keepToShare() error {
 	s := &p.seg
-	if s.opened() <= s.recordLimit() {
+	if s.opened() <= s.limit {
 		if !s.awaited {
 			s.emptying = -1
 		}
 		return nil
 	}
 	if len(s.free) == 0 {
-		p.emptyPiece()
+		p.emptyPiece(true)
 	}
 	if len(s.free) == 0 {
 		return nil
@@ -61,16 +61,17 @@ func (p *Partition) keepToShare() error {
 }
 
 // emptyPiece empties a piece of the chosen segment, or of a new one.
-func (p *Partition) emptyPiece() {
+func (p *Partition) emptyPiece(thrifty bool) {
 	s := &p.seg
-	e := p.effortFor(s.size)
+	e := p.effortFor(s.size, thrifty)
 	if s.emptying < 0 {
 		v, keepAll := p.victim(e, returned)
 		s.vacate(v, keepAll)
 	}
 	v := s.emptying
 	g := &s.all[v]
-	for e.records = pieceRecords; e.records > 0 && g.live > 0; {
+	// The piece ends while its last record can still get room without an eviction.
+	for e.records = pieceRecords; e.records > 0 && e.copies > s.size && g.live > 0; {
 		g.restart() // for the records stored before it was chosen
 		p.sweepRecord(e, v, s.keepAll)
 	}

@@ -56,9 +56,9 @@ func TestIndexGrowsInPieces(t *testing.T) {
 		t.Run(fmt.Sprint("read every ", readEvery), func(t *testing.T) {
 			_, p, hashes := crowded(t)
 			worst, halves := tiny(t, p, hashes, 0, 1_100_000, readEvery)
-			require.Greater(t, p.seg.ofIndex, 3)
-			require.Positive(t, len(p.seg.returned)+len(p.seg.all)-p.seg.fresh)
-			require.LessOrEqual(t, p.seg.opened(), p.seg.recordLimit(), "emptying ends")
+			require.Greater(t, p.ofTables, 3*p.seg.size)
+			require.NotEmpty(t, p.seg.returned)
+			require.LessOrEqual(t, p.seg.opened(), p.seg.limit, "emptying ends")
 			t.Log("the most records in a put:", worst)
 			require.Greater(t, halves, 100)
 			require.LessOrEqual(t, worst, workPerPut)
@@ -109,10 +109,10 @@ func TestEmptyingIsInterrupted(t *testing.T) {
 	start := func() (m *model, left []string) {
 		c, p, hashes := crowded(t)
 		tiny(t, p, hashes, 0, 500_000, 0)
-		require.Less(t, p.setShare(10), 10)
-		more, err := p.returnExcess()
-		require.True(t, more)
-		require.NoError(t, err)
+		require.Greater(t, p.seg.limit, 10)
+		p.seg.limit = 7
+		c.pool.free.Store(0)
+		require.NoError(t, p.keepToShare())
 		v := p.seg.emptying
 		require.GreaterOrEqual(t, v, 0)
 		p.eachRecord(v, func(_ int, r record) bool {
@@ -137,7 +137,7 @@ func TestEmptyingIsInterrupted(t *testing.T) {
 	})
 	t.Run("not needed any more", func(t *testing.T) {
 		m, left := start()
-		m.p.setShare(m.c.share)
+		m.p.seg.limit = m.p.seg.opened() + 1
 		put(t, m.p, "other", Item{})
 		require.Negative(t, m.p.seg.emptying)
 		require.NoError(t, m.check())
@@ -148,7 +148,7 @@ func TestEmptyingIsInterrupted(t *testing.T) {
 	})
 	t.Run("by puts alone", func(t *testing.T) {
 		m, _ := start()
-		for i := 0; m.p.seg.opened() > m.p.seg.recordLimit(); i++ {
+		for i := 0; m.p.seg.opened() > m.p.seg.limit; i++ {
 			put(t, m.p, fmt.Sprint("other", i), Item{})
 			require.Less(t, i, 20_000)
 		}

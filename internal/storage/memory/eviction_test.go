@@ -62,12 +62,12 @@ func TestValueSizesShift(t *testing.T) {
 	t.Parallel()
 	_, p := onePartition(t)
 	for _, size := range []int{50, 4000, 700, 20, 4000} {
-		for i := range 3 * p.capacity() / (size + 40) {
+		for i := range 3 * reach(p) / (size + 40) {
 			put(t, p, fmt.Sprint(size, "-", i), Item{Value: value(size, 'x')})
 		}
 		payload := 0
 		p.Each(0, func(key []byte, it Item) bool { payload += len(key) + len(it.Value) + fixedHeader; return true })
-		require.Greater(t, float64(payload), 0.85*float64(p.capacity()), "size %d", size)
+		require.Greater(t, float64(payload), 0.85*float64(reach(p)), "size %d", size)
 	}
 }
 
@@ -302,9 +302,9 @@ func TestPutIsBounded(t *testing.T) {
 			}
 			continue
 		}
-		moved, evictions, open := p.moved, p.evictions, p.seg.recordLimit()
+		moved, evictions, open := p.moved, p.evictions, p.seg.limit
 		put(t, p, key, Item{Value: value(size+r.IntN(20), 'x')})
-		if p.seg.recordLimit() != open {
+		if p.seg.limit != open {
 			continue // the index grew: a segment was emptied for it
 		}
 		stored++

@@ -52,7 +52,7 @@ func TestGhostsFollowTheItems(t *testing.T) {
 	fillTo(t, p, 0.85, 100, 0)
 	require.Zero(t, p.ghosts.bytes)
 	fill := func(name string, size int) {
-		for i := range 2 * p.capacity() / (size + 30) {
+		for i := range 2 * reach(p) / (size + 30) {
 			put(t, p, fmt.Sprint(name, i), Item{Value: value(size, 'x')})
 		}
 	}

@@ -155,7 +155,7 @@ func TestCollidingPrefixes(t *testing.T) {
 	require.NoError(t, m.each())
 	require.Positive(t, m.p.evictions)
 	require.LessOrEqual(t, m.p.items, 4*(maxShift+maxSameHash))
-	require.LessOrEqual(t, m.p.seg.ofIndex, len(m.p.seg.all)/indexShare)
+	require.LessOrEqual(t, m.p.ofTables, m.p.share()/indexShare)
 	put(t, m.p, "large", Item{Value: value(4*kib, 'l')})
 	_, ok := peek(m.p, "large", 0)
 	require.True(t, ok)
@@ -169,19 +169,19 @@ func TestIndexShrinks(t *testing.T) {
 	for i := range 100_000 {
 		require.NoError(t, m.put(fmt.Sprint("k", i), Item{Version: uint64(i), Value: value(4, 'x')}))
 	}
-	large := m.p.seg.ofIndex
-	require.Greater(t, large, 4)
+	large := m.p.ofTables
+	require.Greater(t, large, 4*m.p.seg.size)
 	for i := range 4000 {
 		require.NoError(t, m.put(fmt.Sprint("large", i), Item{Version: uint64(i), Value: value(8000, 'l')}))
 	}
-	require.Less(t, m.p.seg.ofIndex, large/3)
+	require.Less(t, m.p.ofTables, large/3)
 	require.NoError(t, m.check())
 	require.NoError(t, m.each())
 	require.Greater(t, m.p.live, m.p.capacity()/10*8, "records use the memory that the index returned")
 	for i := range 100_000 {
 		require.NoError(t, m.put(fmt.Sprint("k", i), Item{Version: uint64(i), Value: value(4, 'y')}))
 	}
-	require.Greater(t, m.p.seg.ofIndex, large-2)
+	require.Greater(t, m.p.ofTables, large-2*m.p.seg.size)
 	require.NoError(t, m.check())
 }
 

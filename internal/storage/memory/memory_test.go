@@ -42,6 +42,9 @@ func peek(p *Partition, key string, now int64) (Item, bool) {
 	return p.Peek(p.hashOf([]byte(key)), []byte(key), now)
 }
 
+// reach returns how many bytes of records fit into a partition that takes the whole pool.
+func reach(p *Partition) int { return p.capacity() + int(p.pool.free.Load())/p.seg.cost()*p.seg.size }
+
 func value(n int, fill byte) []byte { return bytes.Repeat([]byte{fill}, n) }
 
 func TestRoundTrip(t *testing.T) {
@@ -326,7 +329,7 @@ func TestNoAllocations(t *testing.T) {
 // capacity, and returns how many it put.
 func fillTo(t testing.TB, p *Partition, share float64, size int, expires int64) int {
 	n := 0
-	for float64(p.live) < share*float64(p.capacity()) {
+	for float64(p.live) < share*float64(reach(p)) {
 		put(t, p, fmt.Sprint("fill", n), Item{Expires: expires, Value: value(size, byte(n))})
 		n++
 	}

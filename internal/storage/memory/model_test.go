@@ -154,6 +154,22 @@ func (m *model) resize(bytes int64) error {
 	case s.Limit != bytes || s.Used > s.Limit:
 		return fmt.Errorf("%d used of %d, with a budget of %d", s.Used, s.Limit, bytes)
 	}
+	return checkShares(m.c)
+}
+
+// checkShares checks that no byte of the budget is lost or given out twice.
+func checkShares(c *Cache) error {
+	sum := c.pool.free.Load()
+	for i := range c.partitions {
+		p := &c.partitions[i]
+		if p.seg.limit < 1 || p.seg.limit > len(p.seg.all) || p.ofTables < p.tableBytes() {
+			return fmt.Errorf("partition %d may open %d of %d segments, and has %d bytes for tables of %d", i, p.seg.limit, len(p.seg.all), p.ofTables, p.tableBytes())
+		}
+		sum += int64(p.share())
+	}
+	if s := c.Stats(); sum != s.Limit || s.Used > s.Limit {
+		return fmt.Errorf("shares and pool have %d bytes, and %d are used, of %d", sum, s.Used, s.Limit)
+	}
 	return nil
 }
 

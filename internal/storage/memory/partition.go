@@ -2,6 +2,7 @@ package memory
 
 import (
 	"encoding/binary"
+	"errors"
 	"sync/atomic"
 )
 
@@ -39,19 +40,27 @@ type Partition struct {
 
 	hashOf func(key []byte) uint64 // Options.Hash; tests replace it to make collisions
 	out    *published
+
+	pool     *pool
+	ofTables int // bytes of the share that are for the index and the traces
+	weight   int
+	asked    bool // for more memory, since the last Balance
 }
 
-func (p *Partition) init(mem, slots, ghosts []byte, l layout, o Options, out *published) error {
+func (p *Partition) init(mem, slots, ghosts []byte, l layout, o Options, pool *pool, out *published) error {
 	p.mem = mem
 	p.maxItem = o.MaxItem
 	p.hashOf = o.Hash
 	p.out = out
-	p.seg.init(l.segments, l.segment)
+	p.pool = pool
+	p.seg.init(l.segment)
 	p.index.init(mem, slots, l.segments*l.segment)
 	p.homes.init(&p.index)
 	p.ghosts.space = ghosts
-	p.seg.ofIndex = p.segmentsFor(p.index.bytes())
-	if err := commitMemory(slots[:p.index.bytes()]); err != nil {
+	p.ofTables = p.tableBytes()
+	p.SetWeight(1)
+	pool.free.Add(-int64(p.share()))
+	if err := errors.Join(p.extend(l.segments), commitMemory(slots[:p.index.bytes()])); err != nil {
 		return err
 	}
 	p.publish()
@@ -126,20 +135,28 @@ func (p *Partition) lookup(hash uint64, key []byte, now int64) (at int, ok bool)
 // Tags and Value must not alias the store. After an error, which is ErrTooLarge, the key
 // is absent.
 func (p *Partition) Put(hash uint64, key []byte, it Item) error {
-	return p.put(hash, key, &it, it.Stored, probation, 0)
+	return p.put(hash, key, &it, it.Stored, arrival{use: probation})
 }
 
-// Restore is Put for an item that was stored before now, here or elsewhere. A hot one skips probation.
+// Restore is Put for an item that was stored before now, here or elsewhere. A hot one skips probation. Restore
+// works harder than Put to make room without evicting.
 func (p *Partition) Restore(hash uint64, key []byte, it Item, now int64, hot bool) error {
 	it.Stored, it.Accessed = min(it.Stored, now), min(it.Accessed, now)
 	if hot {
-		return p.put(hash, key, &it, now, proven, 1)
+		return p.put(hash, key, &it, now, arrival{use: proven, chances: 1, thrifty: true})
 	}
-	return p.put(hash, key, &it, now, probation, 0)
+	return p.put(hash, key, &it, now, arrival{use: probation, thrifty: true})
 }
 
-// put stores an item; that of a new key in the queue of u.
-func (p *Partition) put(hash uint64, key []byte, it *Item, now int64, u use, chances uint8) error {
+// arrival says how the item of a new key is stored.
+type arrival struct {
+	use     use
+	chances uint8
+	thrifty bool // see effort
+}
+
+func (p *Partition) put(hash uint64, key []byte, it *Item, now int64, how arrival) error {
+	u, chances := how.use, how.chances
 	p.now = max(p.now, now)
 	defer p.publish()
 	part := p.index.part(hash)
@@ -173,7 +190,7 @@ func (p *Partition) put(hash uint64, key []byte, it *Item, now int64, u use, cha
 		u = proven
 	}
 	p.resizeIndex()
-	to := p.append(p.room(u, size), size, it.removable())
+	to := p.append(p.room(u, size, how.thrifty), size, it.removable())
 	record(p.mem[to:]).write(key, it, fields, prefix, size, chances)
 	p.addEntry(part, to)
 	p.items++
@@ -211,7 +228,7 @@ func (p *Partition) Update(hash uint64, key []byte, it Item) bool {
 // widen is Update for a record that needs another place, of size bytes.
 func (p *Partition) widen(part uint64, key []byte, it *Item, fields, prefix uint8, size int) bool {
 	_, at, _ := p.index.find(part, key)
-	i := p.room(p.seg.all[p.seg.of(at)].use, size)
+	i := p.room(p.seg.all[p.seg.of(at)].use, size, false)
 	slot, at, ok := p.index.find(part, key)
 	if !ok {
 		p.seg.freeIfEmpty(i)

@@ -126,24 +126,20 @@ func TestReserveTooLarge(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// If one partition cannot shrink, no partition evicts anything.
+// The index of one partition can make a budget too small. Then no partition evicts anything.
 func TestRefusedResizeEvictsNothing(t *testing.T) {
 	c := newCache(t, Options{Bytes: 16 * mib, MaxItem: 64 * kib})
 	require.Greater(t, c.Partitions(), 1)
-	putMany(t, c, "a", 40_000, 300)
+	putMany(t, c, "a", 10_000, 300)
 	last := c.Partition(c.Partitions() - 1)
-	for i := 0; last.seg.ofIndex < 4; i++ {
+	for i := 0; last.ofTables < c.Partitions()*last.seg.size; i++ {
 		put(t, last, fmt.Sprint(i), Item{})
 	}
 	before := c.Stats()
-	share := c.Partition(0).seg.limit
-	size := int64(c.layout.segment) * int64(c.Partitions())
-	_, err := resize(c, 6*size)
+	_, err := resize(c, int64((leastRecords+1)*c.layout.segment*c.Partitions()))
 	require.Error(t, err)
 	require.Equal(t, before, c.Stats())
-	for i := range c.Partitions() {
-		require.Equal(t, share, c.Partition(i).seg.limit)
-	}
+	require.NoError(t, checkShares(c))
 }
 
 // An error of the function that holds the locks stops Resize.

@@ -1,13 +1,9 @@
 package memory
 
-// The index and the records share a partition's memory. The index and the traces of
-// evicted items have their own address space, and for the memory they take, as many
-// segments of records stay closed.
+// The index and the traces of evicted items, here called the tables, have their own address space. Their
+// memory comes from the pool or, if that is empty, from the partition's segments.
 
-// segmentsFor returns how many segments stay closed for so many bytes.
-func (p *Partition) segmentsFor(bytes int) int {
-	return roundUp(bytes, p.seg.size) / p.seg.size
-}
+func (p *Partition) tableBytes() int { return p.index.bytes() + p.ghosts.bytes }
 
 // resizeIndex lets the index and the traces grow or shrink. It may move or evict any
 // record.
@@ -27,10 +23,14 @@ func (p *Partition) resizeIndex() {
 	if x.high < before {
 		// It has no entries any more. A failure only costs memory.
 		_ = returnMemory(x.slots[x.bytes():x.bytesFor(before)])
-		p.seg.ofIndex = p.segmentsFor(x.bytes() + p.ghosts.bytes)
 	}
 	if p.evictions > 0 {
 		p.resizeGhosts()
+	}
+	// While a segment is being closed for the tables, its memory is not free yet.
+	if spare := p.ofTables - p.tableBytes(); spare > 0 && p.seg.opened() <= p.seg.limit {
+		p.ofTables -= spare
+		p.pool.give(spare)
 	}
 	_ = p.keepToShare() // a failure only costs memory
 }
@@ -54,20 +54,26 @@ func (p *Partition) resizeGhosts() {
 	case n < before:
 		g.bytes = n
 		_ = returnMemory(g.space[n:before]) // a failure only costs memory
-		p.seg.ofIndex = p.segmentsFor(p.index.bytes() + n)
 	}
 }
 
-// provide commits more memory for index and traces, up to their share, which is more than
+// provide commits more memory for the tables. They may take half of the share, which is more than
 // the smallest records need. It returns false while segments still have to be closed for
 // that: then each put empties a piece of one (keepToShare) and calls provide again.
 func (p *Partition) provide(more []byte) bool {
-	segments := p.segmentsFor(p.index.bytes() + p.ghosts.bytes + len(more))
-	if segments > p.seg.limit/indexShare {
-		return false
+	s, need := &p.seg, p.tableBytes()+len(more)
+	if lack := need - p.ofTables; lack > 0 && p.pool.take(lack) {
+		p.ofTables = need
+	} else if lack > 0 {
+		p.askForMore()
+		segments := roundUp(lack, s.cost()) / s.cost()
+		if need > p.share()/indexShare || segments >= s.limit {
+			return false
+		}
+		s.limit -= segments
+		p.ofTables += segments * s.cost()
 	}
-	p.seg.ofIndex = max(p.seg.ofIndex, segments)
-	return p.seg.opened() <= p.seg.recordLimit() && commitMemory(more) == nil
+	return s.opened() <= s.limit && commitMemory(more) == nil
 }
 
 // addEntry adds a record to the index. It evicts another one only if keys were made to

@@ -27,6 +27,9 @@ type segment struct {
 
 func (g *segment) swept() bool { return g.rest < g.end }
 
+// holes returns the bytes of dead records.
+func (g *segment) holes() int { return int(g.tail + g.end - g.rest - g.live) }
+
 // queue says which segments of one use take new records.
 type queue struct {
 	head    int  // takes new records, until one does not fit; -1 is none
@@ -39,35 +42,22 @@ type queue struct {
 type segments struct {
 	all      []segment
 	size     int
-	limit    int      // the partition's share. After the budget shrinks, all has more, and for a while more are open
+	limit    int      // how many may be open; at least 1. After the share shrinks, more are open for a while
 	free     []uint32 // opened before and empty now; taken first, as their memory is resident
 	returned []uint32 // returned to the system
 	fresh    int      // segments from here on were never opened
 	queues   [2]queue // of probation and of proven
 	seq      uint64
-	ofIndex  int // segments of the share that stay closed for the index
 
 	emptying int  // the segment that is being emptied, see empty.go; -1 is none
 	keepAll  bool // emptying it evicts nothing
 	awaited  bool // a large value needs the emptied segment
 }
 
-func (s *segments) init(n, size int) {
-	s.size = size
+func (s *segments) init(size int) {
+	s.size, s.limit = size, 1
 	s.emptying = -1
 	s.queues = [2]queue{{head: -1, sweep: -1}, {head: -1, sweep: -1}}
-	s.setLimit(n)
-}
-
-// setLimit changes how many segments may be open. It allocates all tables for them, so
-// that nothing is allocated later.
-func (s *segments) setLimit(n int) {
-	s.limit = n
-	if n > len(s.all) {
-		s.all = append(make([]segment, 0, n), s.all...)[:n]
-		s.free = append(make([]uint32, 0, n), s.free...)
-		s.returned = append(make([]uint32, 0, n), s.returned...)
-	}
 }
 
 func (s *segments) queue(u use) *queue { return &s.queues[u-probation] }
@@ -75,8 +65,25 @@ func (s *segments) queue(u use) *queue { return &s.queues[u-probation] }
 // opened returns how many segments may have taken memory.
 func (s *segments) opened() int { return s.fresh - len(s.returned) }
 
-// recordLimit returns how many segments may be open at a time.
-func (s *segments) recordLimit() int { return s.limit - s.ofIndex }
+// cost returns what one segment takes of the budget.
+func (s *segments) cost() int { return s.size + perSegmentBytes }
+
+// worthCompacting reports whether a thrifty sweep closes the holes of a segment. That moves up to 15 bytes for each that it gains.
+func (s *segments) worthCompacting(i int) bool { return s.all[i].holes() >= s.size/16 }
+
+// hasSpare reports whether the records fit into one segment less, with some margin for the gaps at the ends.
+func (s *segments) hasSpare() bool {
+	holes := (s.limit - s.opened() + len(s.free)) * s.size
+	if holes > 0 {
+		return true
+	}
+	for i := range s.all[:s.fresh] {
+		if s.worthCompacting(i) {
+			holes += s.all[i].holes()
+		}
+	}
+	return holes >= s.size+s.size/4
+}
 
 func (s *segments) roomIn(i int) int {
 	switch {
@@ -95,7 +102,7 @@ func (s *segments) open(u use) (int, bool) {
 	case len(s.free) > 0:
 		i = int(s.free[len(s.free)-1])
 		s.free = s.free[:len(s.free)-1]
-	case s.opened() >= s.recordLimit():
+	case s.opened() >= s.limit:
 		return 0, false
 	case len(s.returned) > 0:
 		i = int(s.returned[len(s.returned)-1])

@@ -81,9 +81,10 @@ func (p *Partition) Unstage(s *Staged) {
 func (p *Partition) clearSegment(n int) bool {
 	s := &p.seg
 	q := s.queue(probation)
-	s.awaited = s.roomIn(q.head) < n && s.roomIn(q.sweep) < n && len(s.free) == 0 && s.opened() >= s.recordLimit()
+	s.awaited = s.roomIn(q.head) < n && s.roomIn(q.sweep) < n && len(s.free) == 0 && s.opened() >= s.limit && !p.grow()
 	if s.awaited {
-		p.emptyPiece()
+		p.askForMore()
+		p.emptyPiece(false)
 	}
 	return !s.awaited
 }
@@ -96,7 +97,7 @@ func (p *Partition) reserve(key, value []byte) {
 	it.Tags = make([]byte, stagedHead-fixedHeader-int(optionalLen[fields])-len(key))
 	size := sizeOf(key, &it, fields)
 	p.resizeIndex()
-	at := p.append(p.room(probation, size), size, 0)
+	at := p.append(p.room(probation, size, false), size, 0)
 	record(p.mem[at:]).writeHead(key, &it, fields, prefix, maxUse)
 	p.addEntry(p.index.part(p.hashOf(key)), at)
 	p.items++

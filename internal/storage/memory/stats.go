@@ -78,8 +78,8 @@ func (p *Partition) publish() {
 	o := p.out
 	setInt(&o.items, p.items)
 	setInt(&o.bytes, p.live)
-	index := p.index.bytes() + p.ghosts.bytes
-	setInt(&o.used, p.seg.opened()*p.seg.size+len(p.seg.all)*perSegmentBytes+index)
+	index := p.tableBytes()
+	setInt(&o.used, p.seg.opened()*p.seg.cost()+index)
 	setInt(&o.index, index)
 	setUint(&o.stored, p.stored)
 	setUint(&o.expired, p.expired)
