@@ -81,8 +81,9 @@ func (c *Client) InvalidateTag(ctx context.Context, tag string) error {
 }
 
 // FlushPrefix is Invalidate for all keys that begin with a prefix, which must not be empty. Its time does not depend on their
-// number. It is for rare events such as migrations: a cluster remembers 128 different prefixes, and beyond that it drops
-// other values too. So do owners of a release without this command; at least one node must know it.
+// number. It is for rare events such as migrations: beyond 128 different prefixes, a cluster may also drop values
+// whose keys begin much like a flushed prefix, within the user's rights. Owners of a release without this command drop
+// all their values; at least one node must know it.
 //
 // It is low level. With cache.New, use Cache.Flush.
 func (c *Client) FlushPrefix(ctx context.Context, prefix string) error {

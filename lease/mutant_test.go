@@ -5,7 +5,7 @@ import "github.com/leasecache/leasecache/internal/test/mutants/mutant"
 // The mutants of this package; `make mutants` runs them.
 func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *bumpSets, lastBump uint64, now, keepStale int64, i int,
 	token Token, reason Reason, kind IntentKind, length int64, hash uint64, key, nonce, tags []byte, fenced bool, start Start, by Ends, h Handover,
-	merged, one, other *tagIntent,
+	merged, one, other *tagIntent, previous, p, floor *PrefixFloor,
 ) {
 	// Intents.
 	mutant.New("H1: an intent hands the lease on, then it is added").
@@ -77,6 +77,10 @@ func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *
 		In((*Table).bumpedSince).
 		Replace(t.tags.rejects(e.lease.lastBump, tags), t.tags.rejects(t.tags.Last(), tags))
 	mutant.New("a hit ignores flushes").In((*Table).isVoid).Never(t.belowFloor(key, it.Version))
+	mutant.New("merged prefixes get the older floor").
+		In(PrefixFloors.limit).
+		Replace(max(previous.Floor, p.Floor), min(previous.Floor, p.Floor))
+	mutant.New("a merged prefix replaces newer floors").In(PrefixFloors.with).Replace(floor.Floor <= p.Floor, true)
 	mutant.New("a hit ignores tags").In((*Table).isVoid).Never(t.tags.Void(it))
 	mutant.New("H14: a fill ignores that a bump was forgotten").In((*TagTable).rejects).Never(lastBump < sets.floor)
 	mutant.New("H14: bumps are forgotten before the sweep").In((*TagTable).SweepDue).Always(sets.older.len.Load() == 0)

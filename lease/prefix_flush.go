@@ -1,7 +1,6 @@
 package lease
 
 import (
-	"cmp"
 	"slices"
 	"sort"
 	"strings"
@@ -11,13 +10,24 @@ import (
 type PrefixFloor struct {
 	Prefix string
 	Floor  Token
+	Root   uint8 // the length of its root: see FlushPrefix
 }
 
-// PrefixFloors are sorted by prefix. A flush replaces those of longer prefixes, so the longest match of a key is its newest.
+// PrefixFloors are sorted by prefix. A floor replaces the older ones of longer prefixes, so the longest match of a key is its newest.
 type PrefixFloors []PrefixFloor
 
-// MaxPrefixFloors is how many a shard remembers. Beyond it, the oldest comes to apply to all keys.
-const MaxPrefixFloors = 128
+// A shard remembers a limited number of floors for each root. Beyond it, two floors become one, for the common
+// beginning of their prefixes.
+const (
+	// ExactPrefixFloors are kept as they are. Beyond that number, prefixes are merged if they are alike.
+	ExactPrefixFloors = 128
+	// MaxPrefixFloors is the limit for those that have less in common. It is above 256, so two of them share a byte,
+	// and no merged prefix is empty.
+	MaxPrefixFloors = 1024
+	// fewPrefixFloors is the limit for a root other than "" while all roots together have more than MaxPrefixFloors.
+	// Otherwise many tenants could fill the heap.
+	fewPrefixFloors = 4
+)
 
 // Of returns the floor of a key, or 0.
 func (l PrefixFloors) Of(key []byte) Token {
@@ -26,10 +36,8 @@ func (l PrefixFloors) Of(key []byte) Token {
 		if above == 0 {
 			return 0
 		}
-		nearest, common := &l[above-1], 0
-		for common < min(len(key), len(nearest.Prefix)) && key[common] == nearest.Prefix[common] {
-			common++
-		}
+		nearest := &l[above-1]
+		common := commonLength(key, nearest.Prefix)
 		if common == len(nearest.Prefix) {
 			return nearest.Floor
 		}
@@ -45,23 +53,85 @@ func (l PrefixFloors) Highest() (highest Token) {
 	return highest
 }
 
-// FlushPrefix voids the values and leases of the keys with a prefix. Intents and doubts stay.
-func (t *Table) FlushPrefix(now int64, prefix string) {
-	t.tick(now)
-	l := t.prefixFloors
-	at := sort.Search(len(l), func(i int) bool { return l[i].Prefix >= prefix })
-	end := at
-	for end < len(l) && strings.HasPrefix(l[end].Prefix, prefix) {
-		end++
+func commonLength[T string | []byte](a T, b string) (n int) {
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
 	}
+	return n
+}
+
+// within returns the range of the floors whose prefixes begin with the given one.
+func (l PrefixFloors) within(prefix string) (from, to int) {
+	from = sort.Search(len(l), func(i int) bool { return l[i].Prefix >= prefix })
+	return from, from + sort.Search(len(l)-from, func(i int) bool { return !strings.HasPrefix(l[from+i].Prefix, prefix) })
+}
+
+// with returns the list with a floor, in place of those that it makes needless: the ones within its prefix that are not newer.
+func (l PrefixFloors) with(p PrefixFloor) PrefixFloors {
+	from, to := l.within(p.Prefix)
+	newer := slices.DeleteFunc(l[from:to], func(floor PrefixFloor) bool { return floor.Floor <= p.Floor })
+	return slices.Insert(slices.Delete(l, from+len(newer), to), from, p)
+}
+
+// limit merges two floors of a root if it has too many: the neighbours with the longest common beginning, and of those
+// the oldest. No floor is ever forgotten, not even after a sweep has removed its values:
+//
+//	1 k is on disk, or a lease for it is granted, or it is copied to the next owner. 2 Its prefix is flushed.
+//	3 The floor is forgotten. 4 The old value comes back.
+func (l PrefixFloors) limit(root string) PrefixFloors {
+	from, to := l.within(root)
+	if to-from <= fewPrefixFloors || len(l) <= ExactPrefixFloors {
+		return l
+	}
+	var count int
+	var previous *PrefixFloor
+	var best, bestAlike PrefixFloor
+	for i := from; i < to; i++ {
+		p := &l[i]
+		if int(p.Root) != len(root) {
+			continue
+		}
+		if count++; previous != nil {
+			common := commonLength(previous.Prefix, p.Prefix)
+			merged := PrefixFloor{p.Prefix[:common], max(previous.Floor, p.Floor), p.Root}
+			best.prefer(merged)
+			if alike(previous.Prefix, p.Prefix, common) {
+				bestAlike.prefer(merged)
+			}
+		}
+		previous = p
+	}
+	switch {
+	case count > MaxPrefixFloors, count > fewPrefixFloors && root != "" && len(l) > MaxPrefixFloors:
+		return l.with(best)
+	case count > ExactPrefixFloors && bestAlike.Prefix != "":
+		return l.with(bestAlike)
+	}
+	return l
+}
+
+// alike reports whether a common beginning of n bytes is at least half of both prefixes, and too long to be chance.
+func alike(a, b string, n int) bool { return n >= 4 && 2*n >= max(len(a), len(b)) }
+
+// prefer takes the other merged floor if that voids less.
+func (p *PrefixFloor) prefer(other PrefixFloor) {
+	if len(other.Prefix) > len(p.Prefix) || len(other.Prefix) == len(p.Prefix) && other.Floor < p.Floor {
+		*p = other
+	}
+}
+
+// FlushPrefix voids the values and leases of the keys with a prefix. Intents and doubts stay.
+//
+// The first rootLength bytes of the prefix are its root, such as the prefix of a tenant. If a root has many floors, the flush may void
+// other keys too, but none outside of the root.
+func (t *Table) FlushPrefix(now int64, prefix string, rootLength int) {
+	t.tick(now)
 	t.prefixFlushed = t.tokens.Next()
-	l = slices.Replace(l, at, end, PrefixFloor{prefix, t.prefixFlushed})
-	if len(l) > MaxPrefixFloors {
-		oldest := slices.MinFunc(l, func(a, b PrefixFloor) int { return cmp.Compare(a.Floor, b.Floor) })
-		t.flushed = max(t.flushed, oldest.Floor)
+	l := t.prefixFloors
+	if len(l) > 0 && l[0].Floor <= t.flushed { // all keys were flushed since
 		l = slices.DeleteFunc(l, func(p PrefixFloor) bool { return p.Floor <= t.flushed })
 	}
-	t.prefixFloors = l
+	t.prefixFloors = l.with(PrefixFloor{prefix, t.prefixFlushed, uint8(rootLength)}).limit(prefix[:rootLength])
 	t.reconsiderAll(now)
 }
 

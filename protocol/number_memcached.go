@@ -36,8 +36,19 @@ func Int32(word []byte) (int32, bool) {
 	return int32(v), ok
 }
 
-// exptime reads an expiry time of up to 64 bits. memcached reads 32 bits, in which dates after 2038
-// are in the past.
+// unwrapExptime undoes what clients with unsigned 32-bit times do to a negative one: pylibmc sends -1 as 4294967295.
+//
+// memcached reads 32 bits with a sign, so it does that to all dates after 2038. Here they are dates, except for
+// those from 2101 to February 2106, which stand for times of up to five years below zero.
+func unwrapExptime(t int64) int64 {
+	const year2101 = 4133980800
+	if t >= year2101 && t <= math.MaxUint32 {
+		return t - 1<<32
+	}
+	return t
+}
+
+// exptime reads an expiry time of up to 64 bits.
 func exptime(word []byte) (int64, bool) {
 	negative := len(word) > 0 && word[0] == '-'
 	if negative {
@@ -50,7 +61,7 @@ func exptime(word []byte) (int64, bool) {
 	if negative {
 		return -int64(v), ok
 	}
-	return int64(v), ok
+	return unwrapExptime(int64(v)), ok
 }
 
 func digits(word []byte, longest int, limit uint64) (uint64, bool) {
@@ -93,7 +104,7 @@ func looseExptime(rest []byte) (int64, bool) {
 	case neg:
 		return int64(-v), v <= 1<<63
 	}
-	return int64(v), v <= math.MaxInt64
+	return unwrapExptime(int64(v)), v <= math.MaxInt64
 }
 
 // looseNumber reads the number at the beginning of rest: white space, a sign, digits, and

@@ -65,6 +65,7 @@ func (p *Parser) leaseSetFlags() {
 			if r.TTL, r.HasTTL = parseInt(arg); !r.HasTTL {
 				p.badArg(flag)
 			}
+			r.TTL = unwrapExptime(r.TTL)
 		case 'e':
 			r.LeaseFor = p.millis(flag, arg, longestTTL)
 		case 'G':

@@ -116,9 +116,11 @@ func (s *Server) FlushPrefix(ctx context.Context, prefix string) error {
 	return err
 }
 
+// flushingPrefix takes the root of the flush from the grants of all users, so an owner need not know who has sent it.
 func (s *Server) flushingPrefix(prefix string) shardOperation {
+	root := s.users.Table().NarrowestGrant(prefix)
 	return func(now int64, done func(shard.ID)) (lease.Token, error) {
-		return 0, s.owner.FlushPrefix(now, prefix, done)
+		return 0, s.owner.FlushPrefix(now, prefix, len(root), done)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/access"
 	"github.com/leasecache/leasecache/internal/reserved"
+	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/transport"
@@ -127,6 +128,41 @@ func TestFailedRequestsLeaveOtherTenantsAlone(t *testing.T) {
 	ann.expectClose()
 	root.send("get b:1\nls b:2 1 L" + token + "\nx\n")
 	root.expect("VALUE b:1 0 1", "x", "END", "HD")
+}
+
+func TestManyFlushesLeaveOtherTenantsAlone(t *testing.T) {
+	s := start(t, nil)
+	const tenants = 2 * lease.ExactPrefixFloors
+	users := []string{"shop administer=shop:", "nested invalidate=shop:own:"}
+	for n := range tenants {
+		users = append(users, fmt.Sprintf("t%d invalidate=tenant%d:", n, n))
+	}
+	setUsers(t, s, users...)
+	root := dialAs(t, s, "root")
+	flush := func(c *testClient, prefix string) {
+		root.send("set " + prefix + "k 0 0 1\nx\n")
+		root.expect("STORED")
+		c.send("lp " + prefix + "\n")
+		c.expect("HD")
+		root.send("get " + prefix + "k\n")
+		root.expect("END")
+	}
+	// These keys begin much like flushed prefixes, but lie outside of the rights of those who flush often.
+	bystanders := []string{"shop:own1:k", "shop2:k", "tenant1x:k", "tenant:k"}
+	for _, key := range bystanders {
+		root.send("set " + key + " 0 0 1\nx\n")
+		root.expect("STORED")
+	}
+	flush(dialAs(t, s, "shop"), "shop:own2:")
+	nested := dialAs(t, s, "nested")
+	for n := range tenants {
+		flush(nested, fmt.Sprintf("shop:own:%d:", n))
+		flush(dialAs(t, s, fmt.Sprint("t", n)), fmt.Sprintf("tenant%d:", n))
+	}
+	for _, key := range bystanders {
+		root.send("get " + key + "\n")
+		root.expect("VALUE "+key+" 0 1", "x", "END")
+	}
 }
 
 // The hash that places keys is public, so a tenant can compute a name in its prefix with the hash of any other.

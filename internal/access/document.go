@@ -6,6 +6,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // Document has the users that the nodes agree on. Its JSON is in the cluster's log.
@@ -55,6 +56,19 @@ func Edit(text string, change func(*Document) error) (string, error) {
 
 // Empty reports whether the document demands no login.
 func (d *Document) Empty() bool { return len(d.Users)+len(d.Files) == 0 }
+
+// NarrowestGrant returns the longest prefix of any user's grant that allows a flush of the given one, or "". Whoever
+// may make that flush may invalidate all keys with the result.
+func (d *Document) NarrowestGrant(prefix string) (narrowest string) {
+	for _, u := range d.Users {
+		for _, g := range u.Grants {
+			if g.Rights&(Invalidate|Administer) != 0 && len(g.Prefix) > len(narrowest) && strings.HasPrefix(prefix, g.Prefix) {
+				narrowest = g.Prefix
+			}
+		}
+	}
+	return narrowest
+}
 
 // DropFiles removes the files of nodes that have left the cluster.
 func (d *Document) DropFiles(members []string) {

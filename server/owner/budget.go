@@ -1,6 +1,10 @@
 package owner
 
-import "github.com/leasecache/leasecache/internal/storage/memory"
+import (
+	"time"
+
+	"github.com/leasecache/leasecache/internal/storage/memory"
+)
 
 // Resize changes the memory budget of the cache, in bytes; see memory.Cache.Resize. Its
 // errors are those of memory.Cache.Resize, or wrap ErrUnavailable.
@@ -26,7 +30,8 @@ func (w *Owner) weigh(s *localShard) {
 // balance moves memory to the buckets that have less than their shards are due. While shards arrive, what
 // it evicts is lost because of them, as in Receive.
 func (w *Owner) balance(work *chore) {
-	forArrivals := w.received.Swap(false) && w.tier == nil
+	last := w.lastBatch.Load()
+	forArrivals := last != 0 && w.clock()-last < int64(time.Second) && w.tier == nil
 	// After an error the node is stopping, or has some more memory than it should.
 	_ = w.cache.Balance(func(bucket int, f func(*memory.Partition)) error {
 		defer work.yield()

@@ -2,6 +2,7 @@ package owner_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/leasecache/leasecache/internal/test/ownerlab"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/owner"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // move is a planned move of the shard.
@@ -282,5 +284,38 @@ func TestSchedule_H14f_AHandoverDelaysAFlush(t *testing.T) {
 		b.Serve(a.Epoch+1, &h)
 		time.Sleep(6 * time.Second)
 		require.Empty(t, b.Value("k"))
+	})
+}
+
+func TestMergedPrefixFloorsVoidCopiedValues(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a, b := ownerlab.Start(t, ownerlab.Options{}).Serve(1, nil), ownerlab.Start(t, ownerlab.Options{})
+		a.Set("gone7:1", "v0")
+		a.Set("other:1", "v0")
+		m := beginMove(t, a, b).copyAll()
+		flushOthers(t, a)
+		m.finish()
+		require.Equal(t, []string{"", "v0"}, []string{b.Value("gone7:1"), b.Value("other:1")})
+	})
+}
+
+// The values of a cancelled move would otherwise take memory, and a share of it, until the shard came here.
+func TestValuesOfACancelledMoveAreFreed(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a, b := ownerlab.Start(t, ownerlab.Options{}).Serve(1, nil), ownerlab.Start(t, ownerlab.Options{})
+		for i := range 20 {
+			a.Set(fmt.Sprint("k", i), strings.Repeat("x", 2000))
+		}
+		beginMove(t, a, b).copyAll()
+		learn := func(node string, epoch shard.Epoch) int64 {
+			b.DropOvertaken(&shard.Map{Nodes: []shard.Node{{ID: node}}, Owners: []shard.Owner{0}, Epochs: []shard.Epoch{epoch}}, "b")
+			synctest.Wait()
+			return b.Cache.Stats().Items
+		}
+		require.EqualValues(t, 20, learn("a", 1), "the move is under way")
+		require.EqualValues(t, 20, learn("b", 2), "it is done")
+		require.Zero(t, learn("a", 2))
+		_, err := b.Receive(0, 1, 1, nil)
+		require.Error(t, err, "a late batch does not begin it again")
 	})
 }

@@ -156,7 +156,7 @@ func (w *Owner) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte
 	}
 	w.counts.receivedBytes.Add(uint64(len(batch)))
 	evictions := s.store.part.Evictions()
-	w.received.Store(true)
+	w.lastBatch.Store(now)
 	for len(batch) > 0 {
 		var r record
 		var ok bool

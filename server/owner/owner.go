@@ -75,7 +75,7 @@ type Owner struct {
 	followed     *lease.Followed
 	sweep        tagSweep
 	upkeep       upkeep
-	received     atomic.Bool // values of a move have arrived since the last balance
+	lastBatch    atomic.Int64 // when values of a move last arrived; 0 for never
 	lastStaged   atomic.Uint64
 	openings     atomic.Uint64 // counts the tenures that have begun, in all shards
 	refillAt     uint64        // tokens left in an epoch at which the next one is requested

@@ -92,15 +92,49 @@ func TestSchedule_H14d_TagsOverARestart(t *testing.T) {
 	}
 }
 
-// The first format hashed tags without a key. Its node had a value without tags, one with y, and one with x, which it had bumped.
-func TestValuesSavedInTheFirstFormat(t *testing.T) {
-	var saved ownerlab.Frames
+func storedFrames(t *testing.T, name string) (saved ownerlab.Frames) {
 	for i := range 2 {
-		frame, err := os.ReadFile(fmt.Sprintf("testdata/unkeyed-%d.frame", i))
+		frame, err := os.ReadFile(fmt.Sprintf("testdata/%s-%d.frame", name, i))
 		require.NoError(t, err)
 		saved = append(saved, frame)
 	}
-	n := ownerlab.Start(t, ownerlab.Options{Saved: saved}).Serve(6, nil)
+	return saved
+}
+
+// Commit 4de848f saved floors without a root. The first frame has one for "a:". The second has two values from before that
+// flush, as rows on disk would be.
+func TestPrefixFloorsSavedWithoutARoot(t *testing.T) {
+	n := ownerlab.Start(t, ownerlab.Options{Saved: storedFrames(t, "rootless")}).Serve(3, nil)
+	require.Equal(t, []string{"", "kept"}, []string{n.Value("a:1"), n.Value("b:1")})
+}
+
+// flushOthers flushes more prefixes than a shard remembers, also some that begin like "gone:".
+func flushOthers(t *testing.T, n *ownerlab.Node) {
+	for i := range lease.MaxPrefixFloors + 10 {
+		require.NoError(t, n.FlushPrefix(n.Now(), fmt.Sprint("gone", i, ":"), 0, nil))
+	}
+}
+
+func TestMergedPrefixFloorsVoidRowsAlsoAfterARestart(t *testing.T) {
+	withTier(t, func(t *testing.T, n *ownerlab.Node, dir *memdisk.Dir) {
+		keys := []string{"gone:1", "gone7:1", "gone700:1", "other:1"}
+		for _, key := range keys {
+			n.Set(key, "v0")
+		}
+		n.Evict()
+		require.NoError(t, n.FlushPrefix(n.Now(), "gone:", 0, nil))
+		flushOthers(t, n)
+		n = ownerlab.Start(t, ownerlab.Options{Dir: dir, Saved: n.StopCleanly()}).Serve(n.Epoch+1, nil)
+		require.True(t, n.OnDisk("other:1"))
+		for i, want := range []string{"", "", "", "v0"} {
+			require.Equal(t, want, n.Value(keys[i]), keys[i])
+		}
+	})
+}
+
+// The first format hashed tags without a key. Its node had a value without tags, one with y, and one with x, which it had bumped.
+func TestValuesSavedInTheFirstFormat(t *testing.T) {
+	n := ownerlab.Start(t, ownerlab.Options{Saved: storedFrames(t, "unkeyed")}).Serve(6, nil)
 	require.Equal(t, []string{"v0", "v0", ""}, []string{n.Value("plain"), n.Value("tagged"), n.Value("void")})
 	n.Bump("y")
 	require.Empty(t, n.Value("tagged"))

@@ -64,13 +64,13 @@ func (w *Owner) Flush(now, at int64, done func(shard.ID)) error {
 	})
 }
 
-// FlushPrefix is Flush for the keys with a prefix.
-func (w *Owner) FlushPrefix(now int64, prefix string, done func(shard.ID)) error {
+// FlushPrefix is Flush for the keys with a prefix. It voids no key outside of the root: see lease.Table.FlushPrefix.
+func (w *Owner) FlushPrefix(now int64, prefix string, rootLength int, done func(shard.ID)) error {
 	return w.forEachShard(now, done, func(s *localShard) error {
 		if err := w.checkTokens(s); err != nil {
 			return err
 		}
-		s.table.FlushPrefix(now, prefix)
+		s.table.FlushPrefix(now, prefix, rootLength)
 		w.followFloor(s)
 		w.sweepSoon(s.bucket)
 		w.wake(s.bucket, s.table.NextDue())

@@ -106,7 +106,7 @@ func (s *valuesSim) event() {
 		clear(s.want)
 	case e >= 1990:
 		prefix := fmt.Sprintf("%02d", s.r.IntN(20))
-		require.NoError(s.t, n.FlushPrefix(n.Now(), prefix, nil))
+		require.NoError(s.t, n.FlushPrefix(n.Now(), prefix, 0, nil))
 		maps.DeleteFunc(s.want, func(key, _ string) bool { return strings.HasPrefix(key, prefix) })
 	case e < 4:
 		what = "restarted"

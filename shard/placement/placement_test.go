@@ -3,6 +3,7 @@ package placement
 import (
 	"math/big"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -128,5 +129,16 @@ func BenchmarkEven(b *testing.B) {
 	}
 	for b.Loop() {
 		Even(weights, owners)
+	}
+}
+
+// The low bits of a shard choose its lock on the owner.
+func TestShardsWithoutOwnersAreSpreadOverTheLowBits(t *testing.T) {
+	for nodes := 2; nodes <= 8; nodes++ {
+		used := make(map[[2]int]bool)
+		for _, m := range Even(slices.Repeat([]uint64{1}, nodes), slices.Repeat([]int{None}, 1024)) {
+			used[[2]int{m.To, m.Shard % 64}] = true
+		}
+		require.Len(t, used, nodes*64)
 	}
 }

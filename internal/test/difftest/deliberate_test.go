@@ -93,7 +93,7 @@ var Deliberate = []Difference{
 	},
 	{
 		Name: "Dates after 2038", Example: []Step{data("set ${k0} 0 4102444800 1", "1"), lines("get ${k0}")}, Ref: "END", Ours: "VALUE k 0 1\n1\nEND",
-		Why:   "leasecached has 64-bit expiry times, so these dates work. memcached has 32 bits: it rejects the number, or the item expires immediately or on the wrong day.",
+		Why:   "leasecached has 64-bit expiry times, so these dates work. memcached has 32 bits: it rejects the number, or the item expires immediately or on the wrong day. The numbers from 4133980800 (the year 2101) to 4294967295 are negative times in both, because pylibmc sends −1 as 4294967295. memcached 1.6.45 accepts that only in stores, and leasecached in every command.",
 		Match: func(f *Finding) bool { return distant.MatchString(f.Step.text()) || f.afterMatch(distant) },
 		Shows: func(s *Step) bool { return distant.MatchString(s.text()) },
 	},

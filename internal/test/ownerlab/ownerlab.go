@@ -69,6 +69,7 @@ type Options struct {
 // Node is one process. Its methods fail the test at an error.
 type Node struct {
 	*owner.Owner
+	Cache *memory.Cache
 	Tier  *disk.Tier
 	Epoch shard.Epoch // of the last Serve
 
@@ -88,7 +89,7 @@ func (keeper) Quiet(context.Context, []shard.ID) error { return nil }
 func Start(t testing.TB, o Options) *Node {
 	cache, err := memory.New(memory.Options{Bytes: 600 << 10, MaxItem: 32 << 10, MaxPartitions: 1})
 	require.NoError(t, err)
-	n := &Node{t: t, began: time.Now().Add(-time.Second)}
+	n := &Node{Cache: cache, t: t, began: time.Now().Add(-time.Second)}
 	if o.Dir != nil {
 		n.Tier = disk.New(disk.Options{Dir: o.Dir, Size: cmp.Or(o.Size, 4<<20), Memory: 1 << 20, Logger: slog.New(slog.DiscardHandler)})
 	}

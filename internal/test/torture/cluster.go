@@ -45,6 +45,7 @@ func (r *run) nodeOptions(i int) process.Options {
 	o := process.Options{Program: r.server, Attributes: process.Detached(), Flags: []string{
 		"--shards", fmt.Sprint(shards), "--session-ttl", sessionTTL.String(),
 		"--memory", "16MiB", "--max-item-size", "32KiB", "--disk", process.DataDir(r), "--disk-size", "64MiB",
+		"--disk-memory", "9700KiB", // it leaves a little over 2 MiB for values, so that the large rows overflow to disk
 		"--io", transports[i],
 		// With more threads than cores, the kernel interrupts a node at any place while its other threads go on.
 		"--threads", "8",

@@ -8,7 +8,7 @@ import (
 // families are the rows of a run.
 type families struct {
 	intent, lease *family // few and small, so that readers and writers meet
-	// The large rows need more memory than their shards have.
+	// The large rows need more memory than the nodes have.
 	largeIntent, largeLease *family
 	unfenced                *family // see writeOutsideTx
 	storm                   *family // see tagStorm
@@ -58,6 +58,7 @@ func workloadsOf(o options) []workload {
 		{"plain storer", 2, 20 * ms, plainStorer, []string{storesInDoubt}},
 		{followedWriter, 2, 40 * ms, sqlWriter, []string{"writes: " + followedWriter, followedFills}},
 		{"prefix flusher", 1, 500 * ms, prefixFlusher, []string{"writes: " + flushOfPrefix}},
+		{"flusher of many prefixes", 1, 2000 * ms, manyPrefixFlusher, []string{"writes: " + flushOfManyPrefixes}},
 		{"tag storm", 1, 10 * ms, tagStorm, []string{tagBumps}},
 		{"mover", 1, 200 * ms, mover, []string{movesDone, movedValues}},
 		{"statistics", nodeCount, 500 * ms, statistics(), nil},

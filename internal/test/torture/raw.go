@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/test/wire"
@@ -178,4 +179,24 @@ func (c *rawConn) invalidate(verb, argument string, rows []*row, acknowledgement
 		in.acknowledged(verb + " at " + c.node)
 	}
 	return ok
+}
+
+// flushPrefixes sends a pipeline of lp that invalidates rows, and reports whether all were acknowledged.
+func (c *rawConn) flushPrefixes(prefixes []string, rows []*row) bool {
+	in := beginInvalidation(rows...)
+	if !c.send([]byte("lp " + strings.Join(prefixes, "\r\nlp ") + "\r\n")) {
+		return false
+	}
+	all := true
+	for range prefixes {
+		reply, ok := c.receive("HD")
+		if !ok {
+			return false
+		}
+		all = all && reply.Code() == "HD"
+	}
+	if all {
+		in.acknowledged("lp at " + c.node)
+	}
+	return all
 }

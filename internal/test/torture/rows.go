@@ -16,7 +16,7 @@ const shards = 1024
 // Rows are in a few shards only, so that a shard that moves has values, and a cluster in doubt is soon fenced.
 var (
 	commonShards = everyNth(0, 1, 63)
-	// Every 64th shard is in the same partition of a node's memory. So a few megabytes in these shards overflow to disk.
+	// Every 64th shard is in the same partition of a node's memory. That takes more than its fair share, and the others take it back.
 	crowdedShards = everyNth(0, 64, 12)
 	// The shards of the tag storm have no other rows, so that they move quickly. A node visits them last.
 	stormShards = everyNth(63, 64, 4)
@@ -114,6 +114,14 @@ func idsOf(rows []*row) []int64 {
 		ids[i] = r.id
 	}
 	return ids
+}
+
+func keysOf(rows []*row) []string {
+	keys := make([]string, len(rows))
+	for i, r := range rows {
+		keys[i] = r.key
+	}
+	return keys
 }
 
 func pick[T any](rng *rand.Rand, list ...T) T { return list[rng.IntN(len(list))] }

@@ -2,12 +2,15 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
+	rules "github.com/leasecache/leasecache/lease"
 )
 
 // The writes of the intent level.
@@ -149,6 +152,39 @@ func prefixFlusher(r *run, rng *rand.Rand) func() {
 		r.committed(written, "a writer that then flushes "+prefix)
 		r.countWrite(flushOfPrefix, pick(rng, conns...).invalidate("lp", prefix, rows, "HD") && err == nil)
 		r.readSome(rng, rows)
+	}
+}
+
+const flushOfManyPrefixes = "lp, more than a shard remembers"
+
+// manyPrefixFlusher flushes the keys of changed rows as prefixes, and then so many others that the shards merge their floors. A reader
+// that has loaded the rows before the change fills them only after all of that.
+func manyPrefixFlusher(r *run, rng *rand.Rand) func() {
+	conns := r.dialAll()
+	return func() {
+		c, f := pick(rng, conns...), pick(rng, r.lease, r.largeLease)
+		first := rng.IntN(f.count - 16)
+		rows := f.rows[first : first+16]
+		c.flushPrefixes(keysOf(rows[:8]), rows[:8]) // so that these have no value, and get leases
+		leases := c.leaseGet(rows)
+		loaded := r.loadLeased(leases)
+		written, err := increment(r.ctx, r.db, idsOf(rows))
+		r.committed(written, "a writer that then flushes many prefixes")
+		ok := c.flushPrefixes(keysOf(rows), rows) && err == nil
+		// The longer ones are merged before the keys. The shorter ones are never alike, so the keys are merged.
+		others, stem := make([]string, rules.ExactPrefixFloors), pick(rng, "~", "some:other:prefix:")
+		for i := range others {
+			others[i] = fmt.Sprintf("%s%03d", stem, i)
+		}
+		for some := range slices.Chunk(others, 16) {
+			for tries := 1; ok && !c.flushPrefixes(some, nil); tries++ { // few steps would end without a fault
+				ok = tries < 5
+				time.Sleep(100 * time.Millisecond)
+			}
+		}
+		r.countWrite(flushOfManyPrefixes, ok)
+		c.fill(leases, loaded)
+		c.get(rows)
 	}
 }
 

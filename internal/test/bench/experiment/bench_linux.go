@@ -46,6 +46,7 @@ var All = []Experiment{
 	{report.Overload, true, overload},
 	{report.Memory, false, memory},
 	{report.Full, true, full},
+	{report.Share, false, valueShare},
 	{report.Shift, false, shift},
 	{report.Pauses, false, pauses},
 	{report.EqualRSS, false, equalRSS},

@@ -54,6 +54,23 @@ func full(ctx context.Context, b *Bench) {
 	}
 }
 
+// valueShare measures how much of the resident memory of a full server holds values. Every size gets a new server.
+func valueShare(ctx context.Context, b *Bench) {
+	limit := b.Scale.ShiftLimit
+	for _, size := range b.Scale.ShareSizes {
+		for _, k := range b.Kinds {
+			s := b.start(ctx, k, target.Options{Memory: limit})
+			fill(s, load.Workload{Keys: uint32(limit * 3 / 2 / int64(size)), Size: size, Lenient: true})
+			p := report.Point{Case: report.Share, X: float64(size), Server: s.Name}
+			p.Add(report.Limit, float64(limit))
+			p.Add(report.RSS, float64(must(s.RSS())))
+			p.Add(report.Held, float64(must(s.Items()))*float64(size))
+			b.add(p)
+			ok(b.end())
+		}
+	}
+}
+
 // shift fills servers far beyond their limit, again and again with values of another size: do they stay
 // within the limit, and does the new size get the room?
 func shift(ctx context.Context, b *Bench) {

@@ -10,6 +10,7 @@ const (
 	Overload = "overload"
 	Memory   = "memory"
 	Full     = "full"
+	Share    = "share"
 	Shift    = "shift"
 	Pauses   = "pauses"
 	EqualRSS = "equalrss"
@@ -51,7 +52,7 @@ const (
 	Overhead = "overhead" // of an item, beyond key and value
 	Limit    = "limit"    // that the server was given
 	Items    = "items"
-	Held     = "held" // keys and values that the last phase left in the cache
+	Held     = "held" // bytes in the cache, without the server's own
 	Refused  = "refused"
 	Lost     = "lost"   // share of keys that were missed
 	Closed   = "closed" // connections of a crowd that the server closed

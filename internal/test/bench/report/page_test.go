@@ -86,6 +86,7 @@ func everything() []*Run {
 		hot, crowd, secure, made(Overload, []string{Overload}, zero),
 		made(Memory, []string{Memory}, []float64{100, 1000}),
 		made(Full, []string{Full}, []float64{1e6, 1e7}),
+		made(Share, []string{Share}, []float64{1000}),
 		made(Shift, []string{"1. values of 100 B"}, []float64{1}),
 		made(Pauses, []string{Pauses}, []float64{10240}),
 		made(EqualRSS, []string{"Zipf 0.9"}, zero),

@@ -25,6 +25,8 @@ request that it delayed. The load is a share of the slowest server's peak, or of
 	{Memory, inMemory, `The bytes of an item beyond its key and value, including the index. They come from the growth of resident memory up to one
 million items, or 1 GiB of values.`, memory},
 	{Full, inMemory, `The cache gets a quarter more values of 100 bytes than fit.`, full},
+	{Share, inMemory, `Each server gets 1.5 times its limit of 256 MiB in values of one size. Cells show the share of its resident memory that then
+holds values, without their keys.`, share},
 	{Shift, inMemory, `Each phase stores 1.5 times the limit of 256 MiB under new keys. Cells show the resident memory, and then the keys and
 values held from that phase, in percent of the limit.`, shift},
 	{Pauses, inMemory, `Reads and writes create no garbage, so a client forces collections by reconnecting a thousand times a second. Values have

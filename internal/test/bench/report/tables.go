@@ -142,6 +142,18 @@ func shares(r *Run, measure, of string) string {
 	return between(all, wholePercent)
 }
 
+func share(w *writer, r *Run) {
+	sizes := axis(r, Share)
+	labels := make([]string, len(sizes))
+	for i, x := range sizes {
+		labels[i] = number(x, 0)
+	}
+	w.byServer(r.onePerRival(), "bytes of the value", labels, func(row int, s Server) string {
+		p := r.find(Share, sizes[row], s.Name)
+		return wholePercent(p.Median(Held) / p.Median(RSS))
+	})
+}
+
 func shift(w *writer, r *Run) {
 	phases := cases(r)
 	w.byServer(r.onePerRival(), "phase", phases, func(row int, s Server) string {
