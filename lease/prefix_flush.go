@@ -21,12 +21,12 @@ type PrefixFloors []PrefixFloor
 const (
 	// ExactPrefixFloors are kept as they are. Beyond that number, prefixes are merged if they are alike.
 	ExactPrefixFloors = 128
-	// MaxPrefixFloors is the limit for those that have less in common. It is above 256, so two of them share a byte,
-	// and no merged prefix is empty.
-	MaxPrefixFloors = 1024
-	// fewPrefixFloors is the limit for a root other than "" while all roots together have more than MaxPrefixFloors.
-	// Otherwise many tenants could fill the heap.
-	fewPrefixFloors = 4
+	// MaxPrefixFloors is the limit of the root "" for those that have less in common. It is above 256, so two of them share
+	// a byte, and no merged prefix is empty. Other roots have ExactPrefixFloors as their limit.
+	MaxPrefixFloors = 512
+	// fewPrefixFloors is the limit of those other roots while the shard has more than manyPrefixFloors. Otherwise many tenants
+	// could fill the heap.
+	fewPrefixFloors, manyPrefixFloors = 8, 2 * MaxPrefixFloors
 )
 
 // Of returns the floor of a key, or 0.
@@ -102,7 +102,7 @@ func (l PrefixFloors) limit(root string) PrefixFloors {
 		previous = p
 	}
 	switch {
-	case count > MaxPrefixFloors, count > fewPrefixFloors && root != "" && len(l) > MaxPrefixFloors:
+	case count > MaxPrefixFloors, root != "" && (count > ExactPrefixFloors || count > fewPrefixFloors && len(l) > manyPrefixFloors):
 		return l.with(best)
 	case count > ExactPrefixFloors && bestAlike.Prefix != "":
 		return l.with(bestAlike)

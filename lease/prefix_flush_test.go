@@ -122,13 +122,25 @@ func TestManyPrefixesReachOnlySimilarKeys(t *testing.T) {
 	})
 }
 
+func TestOneRootLeavesRoomForOthers(t *testing.T) {
+	rng, f := rand.New(rand.NewPCG(7, 8)), newFlusher()
+	for range 3000 {
+		f.flush("a:", fmt.Sprintf("%016x:", rng.Uint64()))
+	}
+	for n := range ExactPrefixFloors {
+		f.flush("b:", fmt.Sprintf("%d:", n))
+	}
+	require.Zero(t, f.floorOf("b:session"))
+	require.Zero(t, f.floorOf("b:1000:"))
+}
+
 func TestManyRootsGetFewPrefixFloorsEach(t *testing.T) {
 	const tenants = 100
 	f := newFlusher()
 	for n := range tenants * 50 {
 		f.flush(fmt.Sprintf("t%d:", n/50), fmt.Sprintf("%d:", n))
 	}
-	require.LessOrEqual(t, len(f.PrefixFloors()), MaxPrefixFloors+tenants*fewPrefixFloors)
+	require.LessOrEqual(t, len(f.PrefixFloors()), manyPrefixFloors+tenants*fewPrefixFloors)
 	for n := range ExactPrefixFloors {
 		f.flush("", fmt.Sprintf("admin:%d:", n))
 	}

@@ -34,13 +34,19 @@ func (w *Owner) balance(work *chore) {
 	forArrivals := last != 0 && w.clock()-last < int64(time.Second) && w.tier == nil
 	// After an error the node is stopping, or has some more memory than it should.
 	_ = w.cache.Balance(func(bucket int, f func(*memory.Partition)) error {
-		defer work.yield()
-		return w.withPartition(bucket, func(p *memory.Partition) {
+		var evicted uint64
+		err := w.withPartition(bucket, func(p *memory.Partition) {
 			before := p.Evictions()
-			if f(p); forArrivals {
-				w.lose(NoRoom, int(p.Evictions()-before))
+			f(p)
+			if evicted = p.Evictions() - before; forArrivals {
+				w.lose(NoRoom, int(evicted))
 			}
 		})
+		work.yield()
+		for waits := 0; evicted > 0 && waits < 100 && w.tier.Busy(); waits++ { // a busy tier would drop the next ones
+			time.Sleep(time.Millisecond)
+		}
+		return err
 	})
 }
 

@@ -77,3 +77,29 @@ func TestStoppedOwnerIsNotResized(t *testing.T) {
 	require.ErrorIs(t, err, ErrUnavailable)
 	require.ErrorIs(t, w.Resize(30<<20), ErrUnavailable)
 }
+
+// One bucket has taken all memory when the shards of the others begin to fill, beside flushes that keep the sweeps busy.
+func TestMemoryFollowsTheShards(t *testing.T) {
+	w := newOwner(t, newKeeper(64))
+	inFirst := func(key string) bool { hash, _ := hashOf(key); return w.shardOf(hash).bucket == &w.buckets[0] }
+	for i := 0; w.cache.Stats().Evictions == 0; i++ {
+		if key := fmt.Sprint("first", i); inFirst(key) {
+			putSize(t, w, key, 1000)
+		}
+	}
+	require.Greater(t, w.cache.Stats().Bytes, w.cache.Stats().Limit*85/100)
+	live := func() (bytes int) {
+		require.NoError(t, w.withPartition(1, func(p *memory.Partition) { bytes = p.Live() }))
+		return bytes
+	}
+	fair := int(w.cache.Stats().Limit) / len(w.buckets)
+	for i, began := 0, time.Now(); live() < fair*3/4; i++ {
+		require.Less(t, time.Since(began), time.Minute)
+		if key := fmt.Sprint("other", i); !inFirst(key) {
+			putSize(t, w, key, 1000)
+		}
+		if i%10 == 0 {
+			require.NoError(t, w.FlushPrefix(realTime(), "unrelated:", 0, nil))
+		}
+	}
+}

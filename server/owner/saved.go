@@ -2,6 +2,7 @@ package owner
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/gob"
 	"errors"
@@ -124,7 +125,10 @@ func (s *localShard) addTo(state *savedState, now int64) {
 	for _, writer := range h.TagWriters {
 		state.Written = append(state.Written, writer.Key)
 	}
-	prefixes := s.table.PrefixFloors()
+	var prefixes lease.PrefixFloors
+	if s.store.rows.Len() > 0 { // of the values in memory, the void ones are not saved
+		prefixes = s.table.PrefixFloors()
+	}
 	state.Shards = append(state.Shards, savedShard{s.id, shard.Epoch(s.tokens.Epoch()), max(s.floor(), prefixes.Highest()), prefixes, s.floor()})
 }
 
@@ -196,7 +200,13 @@ func (w *Owner) loadState(frame []byte, savedAt int64) (state savedState, err er
 	if state, err = decodeState(frame); err != nil {
 		return savedState{}, err
 	}
+	known := make(map[string]string) // most prefixes are in all shards
 	for _, saved := range state.Shards {
+		for i := range saved.Prefixes {
+			p := &saved.Prefixes[i]
+			p.Prefix = cmp.Or(known[p.Prefix], p.Prefix)
+			known[p.Prefix] = p.Prefix
+		}
 		if int(saved.ID) >= len(w.shards) {
 			return savedState{}, fmt.Errorf("there is no shard %d", saved.ID)
 		}

@@ -117,7 +117,7 @@ func flushOthers(t *testing.T, n *ownerlab.Node) {
 
 func TestMergedPrefixFloorsVoidRowsAlsoAfterARestart(t *testing.T) {
 	withTier(t, func(t *testing.T, n *ownerlab.Node, dir *memdisk.Dir) {
-		keys := []string{"gone:1", "gone7:1", "gone700:1", "other:1"}
+		keys := []string{"gone:1", "gone7:1", "gone500:1", "other:1"}
 		for _, key := range keys {
 			n.Set(key, "v0")
 		}

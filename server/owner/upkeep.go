@@ -2,14 +2,14 @@ package owner
 
 import "sync"
 
-// upkeep is the work on the store that no command waits for. One goroutine does it, as a chore: it frees the void values of the
-// buckets that need it, and then balances the memory, so that no valid value is evicted in place of those.
+// upkeep is the work on the store that no command waits for. One goroutine does it, as a chore. Each round frees the void values of
+// one bucket, and then balances the memory. That must not wait for all sweeps, which never end while flushes are frequent.
 //
 // The lock is taken after a bucket's.
 type upkeep struct {
 	sync.Mutex
 	sweeps  []*bucket
-	balance bool
+	asked   bool
 	running bool
 }
 
@@ -35,10 +35,10 @@ func (w *Owner) balanceSoon() {
 	w.startUpkeep()
 }
 
-// startUpkeep asks for a balance after the sweeps, and starts the goroutine unless it runs. upkeep is locked.
+// startUpkeep asks for another round, and starts the goroutine unless it runs. upkeep is locked.
 func (w *Owner) startUpkeep() {
 	u := &w.upkeep
-	u.balance = true
+	u.asked = true
 	if u.running {
 		return
 	}
@@ -48,24 +48,19 @@ func (w *Owner) startUpkeep() {
 		for b, more := u.next(); more; b, more = u.next() {
 			if b != nil {
 				w.sweepFlushed(b, &work)
-			} else {
-				w.balance(&work)
 			}
+			w.balance(&work)
 		}
 	}()
 }
 
-// next returns the next bucket to sweep, or nil if it is time to balance. After false the goroutine must end.
+// next returns the bucket to sweep in the next round, or nil. After false the goroutine must end.
 func (u *upkeep) next() (b *bucket, more bool) {
 	u.Lock()
 	defer u.Unlock()
-	switch {
-	case len(u.sweeps) > 0:
+	u.running, u.asked = u.asked || len(u.sweeps) > 0, false
+	if len(u.sweeps) > 0 {
 		b, u.sweeps = u.sweeps[0], u.sweeps[1:]
-	case u.balance:
-		u.balance = false
-	default:
-		u.running = false
 	}
 	return b, u.running
 }

@@ -31,6 +31,17 @@ func (c *Cache) Balance(within Within) error {
 // trim returns to the pool what a partition has beyond its fair share and does not use. It ends even if
 // puts take that back as fast.
 func (c *Cache) trim(i int, within Within) error {
+	for more := true; more; { // otherwise only puts make the index shrink, and there may be no more
+		if err := within(i, func(p *Partition) {
+			x := &p.index
+			if more = p.excess() > 0 && (x.wanted() < x.high || x.changing() && x.shrinking); more {
+				p.resizeIndex()
+				p.publish()
+			}
+		}); err != nil {
+			return err
+		}
+	}
 	returned := 0
 	unused := func(p *Partition) bool {
 		return p.excess() > 0 && p.seg.limit > p.fewestSegments() && returned < len(p.seg.all) && p.seg.hasSpare()

@@ -66,6 +66,10 @@ func (p *Partition) makeRoom(e *effort, u use, n int) int {
 		}
 		if q.sweep < 0 || !p.seg.all[q.sweep].swept() {
 			v, keepAll := p.victim(e, u)
+			if v < 0 && mayGrow && p.seg.emptying >= 0 {
+				p.seg.emptying = -1 // it is the only one
+				continue
+			}
 			if v < 0 {
 				return -1
 			}

@@ -32,7 +32,7 @@ package memory
 //
 //	1 The budget grows, or the index shrinks: the segment need not be closed. 2 The next
 //	put stops emptying it, half swept. 3 The next sweep of it continues there, as with
-//	any interrupted sweep.
+//	any interrupted sweep. A put does the same if the partition has no other segment.
 
 // pieceRecords is how many records one call passes to empty a segment, including those
 // that make room for them. The call finishes the record it has begun, so it may pass

@@ -158,6 +158,40 @@ func TestRestoreFillsHolesBeforeItEvicts(t *testing.T) {
 	require.Equal(t, full.Evictions, w.Stats().Evictions)
 }
 
+func TestPartitionWithoutKeysReturnsItsIndex(t *testing.T) {
+	w := newWeighted(t, Options{Bytes: 8 * mib, MaxItem: kib})
+	empty := w.Stats().Index
+	w.weigh(1)
+	w.fill(1)
+	require.Greater(t, w.Stats().Index, empty+mib)
+	w.remove(0, 100)
+	w.weigh(0, 1)
+	require.Equal(t, empty, w.Stats().Index)
+}
+
+// 1 The pool is empty, and a partition has one segment. 2 A large value begins to empty that. 3 A put needs room.
+func TestPutWhileTheOnlySegmentIsEmptied(t *testing.T) {
+	w := newWeighted(t, Options{Bytes: 40 * mib, MaxItem: LargeValue})
+	w.weigh(1)
+	w.fill(100_000)
+	p := w.Partition(1)
+	for i := range 1500 {
+		put(t, p, fmt.Sprint("small", i), Item{Value: value(1000, 's')})
+	}
+	large := &Staged{ID: 1, Value: value(LargeValue, 'l')}
+	require.True(t, p.Stage(large, 0))
+	require.Equal(t, [2]int{1, 0}, [2]int{p.seg.limit, p.seg.emptying})
+	for i := 0; p.Stage(large, 0); i++ {
+		put(t, p, fmt.Sprint("between", i), Item{Value: value(1000, 'b')})
+		require.Less(t, i, 100)
+	}
+	require.NoError(t, p.PutStaged(p.hashOf([]byte("large")), []byte("large"), Item{Value: large.Value}, large))
+	p.Unstage(large)
+	it, _ := get(p, "large", 0)
+	require.Equal(t, large.Value, it.Value)
+	require.NoError(t, (&model{c: w.Cache, p: p}).check())
+}
+
 // Random weights, budgets and items, in partitions that have as little as one segment.
 func TestModelWithBalance(t *testing.T) {
 	for seed := range uint64(4) {
