@@ -21,18 +21,18 @@ func memory(ctx context.Context, b *Bench) {
 			s := b.start(ctx, k, target.Options{Memory: max(256*mib, 2*int64(n)*(int64(size)+150))})
 			// A few items first: what the first ones allocate belongs to no item.
 			fill(s, load.Workload{Keys: 100, Size: size})
-			empty := must(s.RSS())
+			empty := must(s.Anonymous())
 			fill(s, load.Workload{Keys: n, Size: size})
-			full, held := must(s.RSS()), must(s.Items())
+			full, held := must(s.Anonymous()), must(s.Items())
 			if held < int64(n) {
 				ok(fmt.Errorf("%s holds %d of %d values of %d bytes, although it has room", s.Name, held, n, size))
 			}
-			ok(b.end())
 			p := report.Point{Case: report.Memory, X: float64(size), Server: s.Name}
 			p.Add(report.Items, float64(held))
-			p.Add(report.RSS, float64(full))
+			p.Add(report.RSS, float64(must(s.RSS())))
 			p.Add(report.Overhead, float64(full-empty)/float64(n)-load.KeyLen-float64(size))
 			b.add(p)
+			ok(b.end())
 		}
 	}
 }

@@ -22,8 +22,8 @@ request that it delayed. The load is a share of the slowest server's peak, or of
 	{TLS, "What TLS costs", `Processor time for a key with TLS 1.3, divided by that without. Values have 100 bytes, and handshakes do not count.`, tlsCost},
 	{Overload, "Overload", `Gets arrive at three times the *capacity*, the highest rate served without [shedding load](../operate/limits.md#overload).
 *Goodput* is the rate of values that arrive within 250 ms, as a share of the capacity, after two seconds of overload.`, overload},
-	{Memory, inMemory, `The bytes of an item beyond its key and value, including the index. They come from the growth of resident memory up to one
-million items, or 1 GiB of values.`, memory},
+	{Memory, inMemory, `The bytes of an item beyond its key and value, including the index. They come from the growth of resident memory, without the
+program's file, up to one million items, or 1 GiB of values.`, memory},
 	{Full, inMemory, `The cache gets a quarter more values of 100 bytes than fit.`, full},
 	{Share, inMemory, `Each server gets 1.5 times its limit of 256 MiB in values of one size. Cells show the share of its resident memory that then
 holds values, without their keys.`, share},

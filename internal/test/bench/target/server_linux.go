@@ -166,12 +166,22 @@ func (s *Server) CPU() (time.Duration, error) { return CPU(s.cmd.Process.Pid) }
 
 // RSS is the resident memory of the server in bytes.
 func (s *Server) RSS() (int64, error) {
+	m, err := s.mappings()
+	return int64(m.Rss), err
+}
+
+// Anonymous is RSS without the pages of the program's files, which the system takes and gives at any time.
+func (s *Server) Anonymous() (int64, error) {
+	m, err := s.mappings()
+	return int64(m.Anonymous), err
+}
+
+func (s *Server) mappings() (procfs.ProcSMapsRollup, error) {
 	p, err := procfs.NewProc(s.cmd.Process.Pid)
 	if err != nil {
-		return 0, err
+		return procfs.ProcSMapsRollup{}, err
 	}
-	m, err := p.ProcSMapsRollup()
-	return int64(m.Rss), err
+	return p.ProcSMapsRollup()
 }
 
 // Items is the number of items that the server holds.
