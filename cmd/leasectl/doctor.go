@@ -17,6 +17,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -33,7 +34,8 @@ func newDoctor(o *options) *cobra.Command {
 
 It checks quorum, lost and slow nodes, the network, clocks, limits, memory, disks, versions, certificates, logins, intents,
 doubts, the hit rate, keys that are never cached, flushes, stampedes and hot keys. With a database it also checks the
-table of the fence, and that the cluster caches this database and no other.
+table of the fence, and that the cluster caches this database and no other. With --postgres it finds followed
+tables that reject writes even if no follower runs.
 
 The exit code is 0 if there are no findings, 1 if there are findings or the node does not reply, and 2 for a wrong command line.`,
 		Example: `  leasectl doctor
@@ -51,7 +53,11 @@ The exit code is 0 if there are no findings, 1 if there are findings or the node
 				}
 				defer fence.Close()
 			}
-			e := examine(c.Context(), o, fence, givenFlags(c, &db))
+			outside := givenFlags(c, &db)
+			if db.Postgres != "" {
+				outside.Harms, outside.HarmsError = examinePostgres(c.Context(), o, db.Postgres)
+			}
+			e := examine(c.Context(), o, fence, outside)
 			if o.json() {
 				err = render.JSON(c.OutOrStdout(), e)
 			} else {
@@ -124,6 +130,16 @@ func examine(ctx context.Context, o *options, fence *database.Source, outside di
 		}
 	}
 	return e
+}
+
+func examinePostgres(ctx context.Context, o *options, dsn string) ([]api.Harm, error) {
+	config, err := database.ParsePostgres(dsn)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	return follow.Examine(ctx, config)
 }
 
 func examineFence(ctx context.Context, o *options, src *database.Source, v *api.Overview, out *diagnosis.Outside) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
@@ -23,8 +24,9 @@ type followedCluster struct {
 	bound     time.Duration
 	unbounded bool
 
-	others []string // admin ports
-	turn   int      // 0 is --server
+	mu     sync.Mutex // report has its own goroutine
+	others []string   // admin ports
+	turn   int        // 0 is --server
 
 	// Of the present session.
 	*client.Client
@@ -33,6 +35,8 @@ type followedCluster struct {
 
 // node returns the options for the node whose turn it is.
 func (f *followedCluster) node() *options {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	o := *f.options
 	if f.turn %= 1 + len(f.others); f.turn > 0 {
 		o.Server = f.others[f.turn-1]
@@ -72,7 +76,7 @@ func (f *followedCluster) connect(ctx context.Context, m api.Mapping) (follow.Ca
 func (f *followedCluster) greet(ctx context.Context) (cluster, listen string, err error) {
 	if !f.unbounded {
 		request := f.request
-		if request.BoundMS = f.bound.Milliseconds(); f.turn == 0 {
+		if request.BoundMS = f.bound.Milliseconds(); f.node().Server == f.options.Server {
 			request.Cluster = "" // only --server may lead to a new cluster
 		}
 		reply, err := f.post(ctx, request, f.options.Timeout)
@@ -96,7 +100,10 @@ func (f *followedCluster) Prove(ctx context.Context, p api.Proof) (api.Proofs, e
 
 // post gives another node its turn if this one fails, or does not reach all others.
 func (f *followedCluster) post(ctx context.Context, request api.ProofRequest, limit time.Duration) (reply api.Proofs, err error) {
-	if _, err = f.node().RequestWithin(ctx, limit, http.MethodPost, api.PathProofs, nil, request, &reply); err == nil {
+	_, err = f.node().RequestWithin(ctx, limit, http.MethodPost, api.PathProofs, nil, request, &reply)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err == nil {
 		f.others = slices.DeleteFunc(reply.Admins, func(addr string) bool {
 			return addr == f.options.Server || loopback(addr) && !loopback(f.options.Server)
 		})
@@ -105,6 +112,11 @@ func (f *followedCluster) post(ctx context.Context, request api.ProofRequest, li
 		f.turn++
 	}
 	return reply, refusedByNode(err)
+}
+
+// report tells a node of the harms, for doctor. It ignores a failure, as with an older node: the follower's log has them too.
+func (f *followedCluster) report(ctx context.Context, r api.HarmReport) {
+	_, _ = f.node().RequestWithin(ctx, time.Second, http.MethodPost, api.PathHarms, nil, r, new(api.Done))
 }
 
 // refusedByNode marks the errors that a retry does not cure.

@@ -26,6 +26,7 @@ func newFollowInstall(o *options) *cobra.Command {
 		Short: "Check a mapping, and publish the changes of its tables",
 		Long: `Check the mapping against the database, and create a publication of its tables. A table whose keys need columns outside its
 primary key gets REPLICA IDENTITY FULL. Connect as the owner of the tables. Repeat the command when the mapping changes.
+It also repairs a followed table that rejects writes after a migration, and takes back a FULL that it no longer needs.
 
 The cluster learns the prefixes of the keys. From then on it serves them only while "leasectl follow run" proves that they are
 up to date, and its nodes cannot go back to a release without followers.`,
@@ -107,8 +108,12 @@ func (o *options) executePlan(ctx context.Context, plan *follow.Plan) error {
 
 // showPlan prints the statements of a plan. result is empty if they were not executed.
 func (o *options) showPlan(c *cobra.Command, plan *follow.Plan, result string) error {
+	label := "note:"
+	if result == "" { // so that both outputs together are still SQL
+		label = "-- note:"
+	}
 	for _, note := range plan.Notes {
-		c.PrintErrln("note:", note)
+		c.PrintErrln(label, strings.Join(strings.Fields(note), " "))
 	}
 	if o.json() {
 		return render.JSON(c.OutOrStdout(), map[string]any{"statements": append([]string{}, plan.Statements...), "executed": result != ""})
@@ -119,7 +124,7 @@ func (o *options) showPlan(c *cobra.Command, plan *follow.Plan, result string) e
 	case len(lines) == 0:
 		result = "-- the database needs no change"
 	default:
-		lines, result = append([]string{"BEGIN", "SET LOCAL lock_timeout = '2s'"}, lines...), "COMMIT;"
+		lines, result = append([]string{"BEGIN"}, lines...), "COMMIT;"
 	}
 	_, err := fmt.Fprintln(c.OutOrStdout(), strings.Join(append(lines, result), ";\n"))
 	return err

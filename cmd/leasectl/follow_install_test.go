@@ -20,7 +20,7 @@ func TestFollowInstallAndUninstall(t *testing.T) {
 		ALTER TABLE "A b"."It's $$" REPLICA IDENTITY USING INDEX "It's $$_id_key"`)
 	require.Contains(t, w.follow(0, "install", "--print"), "CREATE PUBLICATION")
 	require.Equal(t, "0{}", w.installed())
-	require.Contains(t, w.follow(0, "install"), "max_slot_wal_keep_size")
+	w.follow(0, "install")
 	require.Equal(t, "1{product}", w.installed())
 	require.Contains(t, w.follow(0, "install", "--print"), "no change")
 
@@ -70,6 +70,7 @@ func TestFollowRefusals(t *testing.T) {
 	own := w.dsn
 	if _, err := w.db.Exec("CREATE PUBLICATION narrow FOR TABLE product (id, cents)"); err == nil { // since PostgreSQL 15
 		refused("install", "would reject writes")
+		refused("install", "would reject writes", "--print")
 		w.exec("DROP PUBLICATION narrow")
 	}
 	w.dsn = own + "&user=shop"

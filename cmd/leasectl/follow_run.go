@@ -15,13 +15,17 @@ import (
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/internal/bytesize"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
+
+// leastKeptLog is one file of the log, in its usual size.
+const leastKeptLog = 16 << 20
 
 func newFollowRun(o *options) *cobra.Command {
 	var f followed
 	var dry, fence bool
-	var schema string
+	var schema, maxKeptLog string
 	cluster := &followedCluster{options: o}
 	c := f.command(&cobra.Command{
 		Use:   "run",
@@ -38,7 +42,14 @@ keys when it starts, unless another follower is up to date. TRUNCATE and ALTER T
 			return fmt.Errorf("%w: %w", errUsage, err)
 		}
 		follower := follow.Follower{Database: &f.Database, Bound: cluster.bound, Connect: cluster.connect, Log: slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))}
-		if dry {
+		if c.Flags().Changed("max-kept-log") {
+			var err error
+			if follower.MaxKeptLog, err = bytesize.Parse(maxKeptLog); err != nil || follower.MaxKeptLog < leastKeptLog {
+				return fmt.Errorf("%w: --max-kept-log %s: give a size of at least %s, such as 4GiB", errUsage, maxKeptLog, bytesize.Format(leastKeptLog))
+			}
+		}
+		if follower.Report = cluster.report; dry {
+			follower.Report = nil
 			d := &dryRun{out: c.OutOrStdout(), json: o.json()}
 			follower.Log = follower.Log.With("dry_run", true)
 			follower.Trace, follower.Connect = d.print, func(context.Context, api.Mapping) (follow.Cache, error) { return d, nil }
@@ -64,6 +75,7 @@ keys when it starts, unless another follower is up to date. TRUNCATE and ALTER T
 	c.Flags().BoolVar(&dry, "dry-run", false, "print what each change would invalidate, and do not connect to the cache")
 	c.Flags().StringVar(&cluster.addr, "addr", "", addrUsage)
 	c.Flags().DurationVar(&cluster.bound, "bound", 10*time.Second, "the longest time for which a hit may lack a commit, even if the follower is dead")
+	c.Flags().StringVar(&maxKeptLog, "max-kept-log", "", "give up the slot when it keeps more of the database's log than this, as behind an open transaction; default: twice max_wal_size, and at least 1GiB")
 	c.Flags().BoolVar(&cluster.unbounded, "unbounded", false, "give up the bound, for a node without a data directory: while the follower is down, old values are served")
 	c.Flags().BoolVar(&fence, "fence", false, "also do the work of \"leasectl fence watch\"")
 	c.Flags().StringVar(&schema, "schema", "", "with --fence, the schema of leasecache_fence; default: where search_path finds it")

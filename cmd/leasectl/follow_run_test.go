@@ -51,7 +51,7 @@ func TestSchedule_L1_CommitThatIsNotYetVisible(t *testing.T) {
 	w := newFollowedWorld(t, absentStandby...)
 	w.start("--bound", "5m")
 	show := w.commitInvisibly("UPDATE product SET cents = 130 WHERE id = 1")
-	w.awaitRows("1", "pg_replication_slots WHERE confirmed_flush_lsn >= '"+w.text("SELECT pg_current_wal_lsn()")+"'")
+	w.awaitRows("1", "pg_stat_replication WHERE write_lsn >= '"+w.text("SELECT pg_current_wal_lsn()")+"'")
 	awaitHit(w, w.products, 1, 120)
 	show()
 	awaitHit(w, w.products, 1, 130)
@@ -141,7 +141,7 @@ func TestFollowerReconnects(t *testing.T) {
 }
 
 func TestFollowerDryRun(t *testing.T) {
-	w := newFollowedWorld(t, "max_slot_wal_keep_size=1GB")
+	w := newFollowedWorld(t)
 	w.mapping += `[[rule]]
 		key = "raw:{category:raw}"
 		from = [{ table = "public.product" }]`

@@ -53,14 +53,18 @@ type followedWorld struct {
 }
 
 func newFollowedWorld(t testing.TB, settings ...string) *followedWorld {
+	return newFollowedWorldOn(t, database.Postgres, settings...)
+}
+
+func newFollowedWorldOn(t testing.TB, kind *database.Kind, settings ...string) *followedWorld {
 	process.NeedsInstalled(t, "PostgreSQL")
-	if !database.Postgres.Wanted(t) {
+	if !kind.Wanted(t) {
 		t.SkipNow()
 	}
 	if t, ok := t.(*testing.T); ok {
 		t.Parallel()
 	}
-	server, err := database.Postgres.Start(append([]string{"wal_level=logical"}, settings...)...)
+	server, err := kind.Start(append([]string{"wal_level=logical"}, settings...)...)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Stop()) })
 	w := &followedWorld{t: t, server: server, dsn: server.DSN("postgres"), mapping: followMapping}

@@ -144,6 +144,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET "+api.PathFollow, s.json(s.following))
 	mux.HandleFunc("POST "+api.PathFollow, s.json(s.changeFollowed))
 	mux.HandleFunc("POST "+api.PathProofs, s.json(s.proofs))
+	mux.HandleFunc("POST "+api.PathHarms, s.json(s.harms))
 	mux.HandleFunc("GET "+pathNodeProof, s.json(s.nodeProof))
 	s.countVerified(mux)
 	s.serveDashboard(mux)

@@ -120,6 +120,7 @@ var keyRoutes = map[string]func(query url.Values, body []byte) []api.Name{
 	pathValuePart:   queriedKey,
 	api.PathPeek:    peekedKeys,
 	api.PathProofs:  provenNamespace,
+	api.PathHarms:   provenNamespace,
 	api.PathFlush:   flushedPrefix,
 	api.PathKeys:    queriedPrefix,
 	api.PathEvents: func(q url.Values, _ []byte) []api.Name {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -64,9 +65,25 @@ func (s *Server) nodeProof(r *http.Request) (any, error) {
 	return s.srv.Proofs().Prove(&req)
 }
 
+// harms takes a follower's report. The overview collects it from this node.
+func (s *Server) harms(r *http.Request) (any, error) {
+	var req api.HarmReport
+	if err := decodeBody(r, &req); err != nil {
+		return nil, err
+	}
+	const maxText = 4096
+	if len(req.Harms) > api.MaxHarms || slices.ContainsFunc(req.Harms, func(h api.Harm) bool { return len(h.Problem+h.Detail+h.Cure+h.SQL) > maxText }) {
+		return nil, badRequest("a report has at most %d harms, of %d bytes each", api.MaxHarms, maxText)
+	}
+	if !s.srv.Proofs().Report(&req) {
+		return nil, httpError{http.StatusConflict, "the cluster has no mapping for this namespace: run `leasectl follow install`"}
+	}
+	return api.Done{}, nil
+}
+
 // provenNamespace is for keyRoutes: the administrator of a namespace may follow it.
 func provenNamespace(_ url.Values, body []byte) []api.Name {
-	var req api.ProofRequest
+	var req struct{ Namespace string }
 	if json.Unmarshal(body, &req) != nil {
 		return nil
 	}

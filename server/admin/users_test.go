@@ -58,7 +58,7 @@ func TestTenantSeesOnlyItsOwnTagsOfAValue(t *testing.T) {
 	n.srv.Users().Follow(1, users, true)
 	n.admin.login = true
 	for path := range keyRoutes {
-		if slices.Contains([]string{api.PathKeys, api.PathInvalidate, api.PathFlush, api.PathProofs}, path) { // they show no tags
+		if slices.Contains([]string{api.PathKeys, api.PathInvalidate, api.PathFlush, api.PathProofs, api.PathHarms}, path) { // they show no tags
 			continue
 		}
 		for _, user := range []string{"tenant", "root"} {

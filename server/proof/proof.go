@@ -44,6 +44,7 @@ type mapping struct {
 	api.Followed
 	since      int64 // of its age
 	mono, wall int64 // the end of its proof; 0 is none
+	reported   int64 // when its harms arrived
 }
 
 // NewTable returns a table without mappings.
@@ -124,6 +125,17 @@ func (t *Table) Prove(r *api.ProofRequest) (api.NodeProof, error) {
 	return api.NodeProof{Now: now, Proven: m.Proven, Stamp: m.Stamp, Heartbeat: m.Heartbeat}, nil
 }
 
+// Report keeps the harms that a follower has found, for State. It returns false if the namespace has no mapping.
+func (t *Table) Report(r *api.HarmReport) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.find(r.Namespace)
+	if m != nil {
+		m.Harms, m.reported = r.Harms, t.stamp().Mono
+	}
+	return m != nil
+}
+
 func (t *Table) stamp() api.Stamp {
 	mono, wall := t.clock()
 	return api.Stamp{Process: t.process, Mono: mono, Wall: wall}
@@ -180,6 +192,9 @@ func (t *Table) State() api.Following {
 	t.expire(out.Now)
 	for _, m := range t.mappings {
 		m.ProofAgeMS = time.Duration(out.Now.Mono - m.since).Milliseconds()
+		if time.Duration(out.Now.Mono-m.reported) > api.HarmLife {
+			m.Harms = nil
+		}
 		out.Followed = append(out.Followed, m.Followed)
 	}
 	return out

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 const (
@@ -16,10 +17,59 @@ const (
 	NoPostgres = "LEASECACHE_NO_POSTGRES"
 	// PostgresBin names the variable for the directory of PostgreSQL's programs.
 	PostgresBin = "LEASECACHE_PG_BIN"
+	// Postgres18Bin names the variable for the directory of PostgreSQL 18 or newer.
+	Postgres18Bin = "LEASECACHE_PG18_BIN"
 )
 
 // Postgres is PostgreSQL. Replicated is another one, with a replica, which would copy the many databases of the first.
 var Postgres, Replicated = newPostgres(), newPostgres()
+
+// Postgres18 is for the rules that came with that version. Its tests are skipped unless Postgres18Bin is set.
+var Postgres18 = func() *Kind {
+	k := newPostgres()
+	k.name, k.find = "PostgreSQL 18", func() (string, error) { return os.Getenv(Postgres18Bin), nil }
+	k.optional = func() string {
+		if os.Getenv(Postgres18Bin) == "" {
+			return Postgres18Bin + " is not set"
+		}
+		return ""
+	}
+	return k
+}()
+
+// ShutDown is a fast shutdown of a PostgreSQL. It keeps the directory.
+func (s *Server) ShutDown(limit time.Duration) error {
+	text, err := os.ReadFile(filepath.Join(s.data(), "postmaster.pid"))
+	if err != nil {
+		return err
+	}
+	pid, _, _ := strings.Cut(string(text), "\n")
+	if out, err := exec.Command("sh", "-c", "kill -INT "+pid).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	select {
+	case <-s.ended:
+		return nil
+	case <-time.After(limit):
+		return fmt.Errorf("%s has not shut down within %v", s.kind.name, limit)
+	}
+}
+
+// Upgrade shuts a PostgreSQL down, and starts one of another kind with what pg_upgrade makes of its data.
+func (s *Server) Upgrade(to *Kind) (*Server, error) {
+	if err := s.ShutDown(startTimeout); err != nil {
+		return nil, err
+	}
+	initdb, err := filepath.EvalSymlinks(filepath.Join(s.bin, "initdb")) // as in Clone
+	if err != nil {
+		return nil, err
+	}
+	return to.create(func(bin, data string) []string {
+		const script = `old=$1 from=$2 new=$3 to=$4; shift 4; "$@" --no-data-checksums &&
+			"$new/pg_upgrade" --no-sync -U postgres -b "$old" -d "$from" -D "$to" -O '-c wal_level=logical'`
+		return append([]string{"sh", "-c", script, "sh", filepath.Dir(initdb), s.data(), bin, data}, to.install(bin, data)...)
+	}, s.settings)
+}
 
 func newPostgres() *Kind {
 	return &Kind{

@@ -1,10 +1,14 @@
 package api
 
+import "time"
+
 const (
 	// PathFollow returns a node's [Following] with GET, and installs or uninstalls a mapping with a POST of a [FollowRequest].
 	PathFollow = "/api/v1/follow"
 	// PathProofs takes a POST of a [ProofRequest] for all nodes, and returns [Proofs].
 	PathProofs = "/api/v1/proofs"
+	// PathHarms takes a POST of a [HarmReport], which this node then shows in [Followed] for [HarmLife].
+	PathHarms = "/api/v1/follow/harms"
 )
 
 // Mapping is what the cluster knows about the mapping of a namespace. It is stored in the cluster's log.
@@ -50,7 +54,29 @@ type Followed struct {
 	LagMS      int64  `json:"lag_ms"`       // from the proof's heartbeat until the follower had invalidated all before it
 	Stamp      Stamp  `json:"stamp"`
 	Heartbeat  string `json:"heartbeat"`
+	Harms      []Harm `json:"harms,omitempty"` // that a follower has reported to this node
 }
+
+// Harm is something that following does to the database, and that only an operator can cure.
+type Harm struct {
+	Critical bool   `json:"critical,omitempty"` // writes fail
+	Problem  string `json:"problem"`            // the same for as long as the harm lasts
+	Detail   string `json:"detail"`
+	Cure     string `json:"cure"`
+	SQL      string `json:"sql"`
+}
+
+// HarmReport replaces the harms of a namespace. The reply is a [Done].
+type HarmReport struct {
+	Namespace string `json:"namespace"`
+	Harms     []Harm `json:"harms"`
+}
+
+// The limits of a HarmReport.
+const (
+	MaxHarms = 10
+	HarmLife = 10 * time.Second
+)
 
 // Proof says that all commits which were visible at the time of the stamps are invalidated.
 type Proof struct {

@@ -32,6 +32,7 @@ var checks = []struct {
 	{"memory", eachReport(memory)},
 	{"disk-tier", eachReport(diskTier)},
 	{"evictions", evictions},
+	{"database", reportedHarms},
 	{"follower", follower},
 	{"intents", afterLoss(intents)},
 	{"fence", doubts},

@@ -53,3 +53,45 @@ func follower(o *api.Overview) (all findings) {
 	}
 	return all
 }
+
+// reportedHarms shows what followers have found in their databases. A follower may belong to a tenant, so the finding names its source.
+func reportedHarms(o *api.Overview) (all findings) {
+	for _, m := range reporting(o) {
+		for _, f := range m.Report.Status.Followed {
+			for _, h := range f.Harms {
+				h.Detail += " The follower of " + list(f.Prefixes[:min(len(f.Prefixes), 3)]) + " reports this."
+				all = withHarm(all, h)
+			}
+		}
+	}
+	return all
+}
+
+// withHarm adds a harm to some findings, unless they have it.
+func withHarm(all findings, h api.Harm) findings {
+	f := api.Finding{Problem: h.Problem, Detail: h.Detail, Cure: h.Cure, Command: "psql DSN -c " + quote(h.SQL)}
+	if h.Critical {
+		f.Severity = api.Critical
+	}
+	if slices.ContainsFunc(all, func(other api.Finding) bool { return other.Problem == f.Problem && other.Command == f.Command }) {
+		return all
+	}
+	return append(all, f)
+}
+
+// foundHarms returns what leasectl has found in the database itself, and no follower has reported.
+func foundHarms(o *api.Overview, out *Outside) findings {
+	all := findings(slices.Clone(o.Findings))
+	for _, h := range out.Harms {
+		all = withHarm(all, h)
+	}
+	if out.HarmsError != nil && out.Fence != FenceUnreadable { // otherwise that finding has the cause
+		all = append(all, api.Finding{
+			Problem: "The followed tables in " + out.Database + " cannot be checked",
+			Detail:  out.HarmsError.Error() + ".",
+			Cure:    "Check that the user may read the system catalogs.",
+			Command: "leasectl doctor " + out.DatabaseFlag,
+		})
+	}
+	return all[len(o.Findings):]
+}

@@ -23,6 +23,9 @@ type Outside struct {
 
 	LaterClusters []string // were installed in the database after this cluster, and are not retired
 	OtherDatabase bool     // the cluster caches another database
+
+	Harms      []api.Harm // that following does to the database
+	HarmsError error
 }
 
 // FenceState is the state of the fence's table.
@@ -50,6 +53,7 @@ func ExamineOutside(o *api.Overview, out *Outside) {
 	if !found(o, "clock") {
 		add(o, "clock", wrongClock(o.Node, "this machine", out.Clock.Milliseconds()))
 	}
+	add(o, "database", foundHarms(o, out))
 	add(o, "fence", fenceTable(out))
 	add(o, "fence", sharing(out))
 	for i := range o.Findings {

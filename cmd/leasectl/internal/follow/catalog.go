@@ -20,12 +20,17 @@ type catalog struct {
 }
 
 type publication struct {
-	exists   bool
-	complete bool     // it sends all changes, under the name of their partition
-	tables   []uint32 // oids
-	version  string   // changes with each ALTER PUBLICATION
-	comment  string
+	exists     bool
+	allChanges bool     // it sends all kinds of changes, under the name of their partition
+	generated  bool     // it sends stored generated columns, or need not, as before PostgreSQL 18
+	tables     []uint32 // oids
+	filtered   []uint32 // those of them with a row filter or a list of columns
+	version    string   // changes with each ALTER PUBLICATION
+	comment    string
 }
+
+// complete reports whether the publication sends all changes of its tables.
+func (p *publication) complete() bool { return p.allChanges && len(p.filtered) == 0 }
 
 // table is a table of the mapping.
 type table struct {
@@ -42,9 +47,6 @@ type relation struct {
 	Logged       bool
 	Partition    bool
 	Published    bool
-	Identity     string            // relreplident
-	Index        string            // of the identity; empty is none
-	Indexed      []string          // its columns
 	Types        map[string]string // of the columns that the mapping names; not for partitions
 	Version      string            // changes with DDL and TRUNCATE, but not with VACUUM and ANALYZE
 }
@@ -57,11 +59,11 @@ func (r *relation) hasRows() bool  { return r.Kind == "r" }
 const (
 	// Row filters and column lists came with PostgreSQL 15.
 	publicationQuery = `
-SELECT pubinsert AND pubupdate AND pubdelete AND pubtruncate AND NOT pubviaroot AND NOT coalesce(filtered, false),
-	tables, concat(p.oid, ' ', p.xmin, ' ', version), coalesce(obj_description(p.oid, 'pg_publication'), '')
+SELECT pubinsert AND pubupdate AND pubdelete AND pubtruncate AND NOT pubviaroot, coalesce(to_jsonb(p)->>'pubgencols', 's') = 's',
+	tables, filtered, concat(p.oid, ' ', p.xmin, ' ', version), coalesce(obj_description(p.oid, 'pg_publication'), '')
 FROM pg_publication p, LATERAL (
 	SELECT array_agg(prrelid ORDER BY prrelid) AS tables, string_agg(r.oid::text, ' ' ORDER BY r.oid) AS version,
-		bool_or(coalesce(to_jsonb(r)->>'prqual', to_jsonb(r)->>'prattrs') IS NOT NULL) AS filtered
+		array_agg(prrelid) FILTER (WHERE coalesce(to_jsonb(r)->>'prqual', to_jsonb(r)->>'prattrs') IS NOT NULL) AS filtered
 	FROM pg_publication_rel r WHERE prpubid = p.oid) members
 WHERE pubname = $1`
 
@@ -72,7 +74,8 @@ WITH RECURSIVE tree AS (
 	(SELECT c.oid, 0 AS depth, c.oid = ANY($3) AS published, '' AS link, relhassubclass AS parent
 	FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 	WHERE relname IN ($2::name, lower($2)::name)
-		AND (nspname IN ($1::name, lower($1)::name) OR $1 = '' AND (pg_table_is_visible(c.oid) OR c.oid = ANY($3)))
+		AND (nspname IN ($1::name, lower($1)::name) OR $1 = '' AND (pg_table_is_visible(c.oid) OR c.oid = ANY($3)
+			OR relkind = 'p' AND EXISTS (SELECT FROM unnest($3) member, pg_partition_ancestors(member) WHERE relid = c.oid OFFSET 0)))
 	ORDER BY relname = $2 DESC, nspname = $1 DESC, pg_table_is_visible(c.oid) DESC, c.oid LIMIT 1)
 	UNION ALL
 	SELECT c.oid, depth + 1, c.oid = ANY($3) OR published AND relispartition, i.xmin::text, relhassubclass
@@ -80,8 +83,6 @@ WITH RECURSIVE tree AS (
 		LATERAL (SELECT * FROM pg_class WHERE oid = inhrelid OFFSET 0) c)
 SELECT c.oid, (SELECT nspname FROM pg_namespace WHERE oid = relnamespace), c.relname,
 	c.relkind::text, c.relpersistence = 'p', c.relispartition, coalesce(published, false),
-	c.relreplident::text, coalesce((SELECT relname FROM pg_class WHERE oid = indexrelid), ''),
-	ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY((indkey::int2[])[:indnkeyatts - 1])),
 	(SELECT json_object_agg(attname, CASE
 			WHEN attgenerated <> '' THEN 'generated'
 			WHEN NOT (SELECT collisdeterministic FROM pg_collation WHERE oid = attcollation) THEN 'text with a nondeterministic collation'
@@ -94,13 +95,11 @@ SELECT c.oid, (SELECT nspname FROM pg_namespace WHERE oid = relnamespace), c.rel
 			WHERE atttypid >= 16384 AND t.oid = atttypid ORDER BY e.oid)), ' ' ORDER BY attnum)
 		FROM pg_attribute a WHERE depth = 0 AND attrelid = c.oid AND attnum > 0))
 FROM tree, LATERAL (SELECT xmin, * FROM pg_class WHERE oid = tree.oid OFFSET 0) c
-	LEFT JOIN LATERAL (SELECT * FROM pg_index WHERE indrelid = c.oid AND indisvalid AND indimmediate
-		AND (c.relreplident = 'd' AND indisprimary OR c.relreplident = 'i' AND indisreplident) OFFSET 0) i ON true
 ORDER BY depth, c.oid`
 )
 
 func (d *Database) readPublication(ctx context.Context, conn *pgx.Conn) (p publication, err error) {
-	err = conn.QueryRow(ctx, publicationQuery, d.Publication()).Scan(&p.complete, &p.tables, &p.version, &p.comment)
+	err = conn.QueryRow(ctx, publicationQuery, d.Publication()).Scan(&p.allChanges, &p.generated, &p.tables, &p.filtered, &p.version, &p.comment)
 	if p.exists = err == nil; errors.Is(err, pgx.ErrNoRows) {
 		err = nil
 	}
@@ -198,21 +197,25 @@ func (t *table) check() error {
 	return nil
 }
 
-// logsOldValues reports whether the log has the old values of all columns that the mapping needs (L10).
-func (t *table) logsOldValues(r *relation) bool {
-	return r.Identity == "f" || !r.hasRows() || !slices.ContainsFunc(t.sources, func(s *mapping.Source) bool {
-		return slices.ContainsFunc(s.Columns, func(c mapping.Column) bool { return !slices.Contains(r.Indexed, c.Name) })
-	})
+// columnsOf returns the columns of a table or partition that its keys are made of.
+func (c *catalog) columnsOf(oid uint32) (names []string) {
+	for _, s := range c.sources[oid] {
+		for _, column := range s.Columns {
+			names = append(names, column.Name)
+		}
+	}
+	return names
 }
 
 // checkInstalled returns an error if the stream would miss changes.
 func (c *catalog) checkInstalled() error {
+	complete := c.publication.complete()
 	for _, t := range c.tables {
 		if err := t.check(); err != nil {
 			return err
 		}
 		for _, r := range t.relations {
-			if !r.Published || !c.publication.complete {
+			if r.hasRows() && !r.Published || !complete {
 				return refuse("the publication is missing, or lacks changes of %s: run `leasectl follow install` with this mapping and database", &r)
 			}
 		}

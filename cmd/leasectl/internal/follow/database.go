@@ -38,15 +38,19 @@ func refuse(format string, args ...any) error { return Refusal{fmt.Errorf(format
 const (
 	applicationName = "leasecache_follower"
 	queryTimeout    = 10 * time.Second
+	leastVersion    = 14
+
+	publicationPrefix = "leasecache"
+	slotPrefix        = "leasecache_"
 )
 
 // Publication returns the name of the namespace's publication. It needs no quotes.
 func (d *Database) Publication() string {
 	if d.Namespace == "" {
-		return "leasecache"
+		return publicationPrefix
 	}
 	word := regexp.MustCompile(`[^a-z0-9]`).ReplaceAllString(strings.ToLower(d.Namespace), "")
-	return fmt.Sprintf("leasecache_%s_%08x", word, crc32.ChecksumIEEE([]byte(d.Namespace)))
+	return fmt.Sprintf("%s_%s_%08x", publicationPrefix, word, crc32.ChecksumIEEE([]byte(d.Namespace)))
 }
 
 // Prefixes returns those of all followed keys.
@@ -112,8 +116,8 @@ func (d *Database) connect(ctx context.Context) (*pgx.Conn, error) {
 		err = refuse("--postgres leads to a pooler such as PgBouncer: give the address of the primary itself")
 	case standby:
 		err = refuse("--postgres leads to a standby: give the address of the primary")
-	case majorVersion(conn) < 14:
-		err = refuse("the server is PostgreSQL %d: following needs 14 or newer", majorVersion(conn))
+	case majorVersion(conn) < leastVersion:
+		err = refuse("the server is PostgreSQL %d: following needs %d or newer", majorVersion(conn), leastVersion)
 	default:
 		_, err = conn.Exec(ctx, "SET default_transaction_isolation = 'read committed'; SET idle_session_timeout = 0; SET jit = off; SET lock_timeout = '2s'")
 	}
@@ -150,11 +154,13 @@ const (
 	codeNoRight            = "42501"
 	codeTooManyConnections = "53300"
 	codeLockTimeout        = "55P03"
+	codeDeadlock           = "40P01"
 )
 
 var standbyName = regexp.MustCompile(`"[^"]*"|[^\s,()]+`)
 
-// checkSettings returns an error if the server cannot be followed, or if commits would wait for the follower (L7).
+// checkSettings returns an error if the server cannot be followed, or if it takes the follower for a synchronous standby. The follower
+// would confirm no commit even then (see stream.confirm), but it could get in the way of a real standby.
 func checkSettings(ctx context.Context, conn *pgx.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()

@@ -30,9 +30,13 @@ type Cache interface {
 // Follower invalidates the keys of a mapping.
 type Follower struct {
 	*Database
-	Bound   time.Duration
-	Connect func(context.Context, api.Mapping) (Cache, error)
-	Log     *slog.Logger
+	Bound time.Duration
+	// MaxKeptLog is how many bytes of the database's log the slot may keep; 0 for a default that suits the server.
+	MaxKeptLog int64
+	Connect    func(context.Context, api.Mapping) (Cache, error)
+	Log        *slog.Logger
+	// Report gets the present harms every second, and an empty list after the last one. It may be nil.
+	Report func(context.Context, api.HarmReport)
 	// Trace gets each change with what it invalidates, if it is not nil.
 	Trace func(change, table string, keys, tags []string)
 }
@@ -40,15 +44,30 @@ type Follower struct {
 const (
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 2 * time.Second
+
+	firstLockWait = 2 * time.Second
+	longWait      = 2 * time.Second // for older transactions; it is logged
+	// The server drops a follower that is silent for the bound, but within these limits. A shorter pause is not worth a flush.
+	shortestPause, longestPause = 5 * time.Second, 30 * time.Second
 )
 
 // Run follows until ctx ends, and begins anew after each failure. It returns a Refusal only if it has never followed: later,
 // the cause may be a failover or a migration that is under way.
 func (f *Follower) Run(ctx context.Context) error {
+	ctx, stop := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer stop()
+	dog := &watchdog{Follower: f}
 	logged, followed := "", false
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
-		s := &session{Follower: f, slot: "leasecache_" + strings.ToLower(rand.Text()), batches: make(chan batch, maxBatches)}
-		err := s.run(ctx)
+		s := &session{Follower: f, slot: slotPrefix + strings.ToLower(rand.Text()), batches: make(chan batch, maxBatches)}
+		life, end := context.WithCancelCause(ctx)
+		if s.end = end; dog.current.Swap(s) == nil {
+			watching.Go(func() { dog.run(ctx) })
+		}
+		end(s.run(life))
+		err := context.Cause(life)
 		if s.following {
 			logged, followed, pause = "", true, minBackoff
 		}
@@ -70,13 +89,17 @@ func (f *Follower) Run(ctx context.Context) error {
 // session is the life of one slot. Any failure ends it, and the flush of the next one covers what it has missed.
 type session struct {
 	*Follower
-	cache     Cache
-	mapping   api.Mapping
-	slot      string
-	catalog   atomic.Pointer[catalog]
-	batches   chan batch
-	beats     beats
-	following bool // it has given a proof
+	end        context.CancelCauseFunc
+	stream     *stream
+	cache      Cache
+	mapping    api.Mapping
+	slot       string
+	catalog    atomic.Pointer[catalog]
+	batches    chan batch
+	beats      beats
+	hasSlot    atomic.Bool
+	waitsSince atomic.Pointer[time.Time] // for older transactions; nil if it does not wait
+	following  bool                      // it has given a proof
 }
 
 // run never returns nil.
@@ -89,27 +112,40 @@ func (s *session) run(ctx context.Context) error {
 	if err := s.check(ctx, conn); err != nil {
 		return err
 	}
-	stream, err := s.dialStream(ctx)
-	if err != nil {
+	if s.stream, err = s.dialStream(ctx); err != nil {
 		return err
 	}
-	defer hangUp(stream.conn)
+	defer hangUp(s.stream.conn)
 	if s.cache, err = s.Connect(ctx, s.mapping); err != nil { // before there is a slot that keeps the log
 		return err
 	}
 	defer s.cache.Close()
-	if err := s.waiting(func() error { return stream.start(ctx, s.slot, s.Publication()) }); err != nil {
+	if err := s.waiting(func() error { return s.startStream(ctx, conn) }); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
+	s.hasSlot.Store(true)
+	defer s.hasSlot.Store(false)
 	var parts sync.WaitGroup
-	parts.Go(func() { cancel(stream.receive(ctx, newDecoder(s).decode)) })
-	parts.Go(func() { cancel(stream.confirm(ctx)) })
-	parts.Go(func() { cancel(s.apply(ctx, conn)) })
-	parts.Go(func() { cancel((&heart{session: s}).run(ctx)) })
+	parts.Go(func() { s.end(s.stream.receive(ctx, newDecoder(s).decode)) })
+	parts.Go(func() { s.end(s.stream.confirm(ctx)) })
+	parts.Go(func() { s.end(s.apply(ctx, conn)) })
+	parts.Go(func() { s.end((&heart{session: s}).run(ctx)) })
 	parts.Wait()
 	return context.Cause(ctx)
+}
+
+// startStream waits for a long transaction without a slot, which would keep the log meanwhile. Each try waits longer than the
+// one before, so that the follower also starts on a server whose long transactions overlap.
+func (s *session) startStream(ctx context.Context, conn *pgx.Conn) error {
+	for lockWait := firstLockWait; ; lockWait *= 2 {
+		err := s.stream.start(ctx, s.slot, s.Publication(), lockWait, min(max(s.Bound, shortestPause), longestPause))
+		if !hasCode(err, codeLockTimeout) {
+			return err
+		}
+		if err := awaitOlderTransactions(ctx, conn); err != nil {
+			return err
+		}
+	}
 }
 
 // check reads the first catalog, and the database's identity.
@@ -129,9 +165,9 @@ func (s *session) check(ctx context.Context, conn *pgx.Conn) error {
 
 // waiting runs a step that waits for other transactions, and says so if that takes long.
 func (s *session) waiting(step func() error) error {
-	defer time.AfterFunc(2*time.Second, func() {
-		s.Log.Info("waiting for older write transactions to end; pg_stat_activity and pg_prepared_xacts show them")
-	}).Stop()
+	defer s.waitsSince.Store(nil)
+	s.waitsSince.Store(new(time.Now()))
+	defer time.AfterFunc(longWait, func() { s.Log.Info("waiting for older write transactions to end") }).Stop()
 	return step()
 }
 

@@ -74,7 +74,10 @@ func (h *heart) run(ctx context.Context) error {
 		return err
 	}
 	defer func() { hangUp(h.conn.PgConn()) }()
-	if err := h.waiting(func() error { return h.awaitOlderTransactions(ctx) }); err != nil {
+	// The wait comes between the slot and the flush (L5):
+	//
+	//	1 W's commit precedes the slot, and is not visible. 2 The flush. 3 R fills v0. 4 The commit becomes visible, and is never streamed.
+	if err := h.waiting(func() error { return awaitOlderTransactions(ctx, h.conn) }); err != nil {
 		return err
 	}
 	if err := h.planFirstFlush(ctx); err != nil {
@@ -114,19 +117,18 @@ func (h *heart) reconnect(ctx context.Context) error {
 	return nil
 }
 
-// awaitOlderTransactions comes between the slot and the flush (L5):
-//
-//	1 W's commit precedes the slot, and is not visible. 2 The flush. 3 R fills v0. 4 The commit becomes visible, and is never streamed.
-func (h *heart) awaitOlderTransactions(ctx context.Context) error {
+// awaitOlderTransactions waits for all write transactions that are open now. It holds no snapshot meanwhile.
+func awaitOlderTransactions(ctx context.Context, conn *pgx.Conn) error {
 	limited, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var own int64 // a snapshot alone does not list the running transactions above its xmax
-	if err := h.conn.QueryRow(limited, "SELECT pg_current_xact_id()::text::bigint").Scan(&own); err != nil {
+	const query = "SELECT pg_current_xact_id()::text::bigint FROM set_config('synchronous_commit', 'local', true)"
+	if err := conn.QueryRow(limited, query).Scan(&own); err != nil {
 		return err
 	}
 	var wrong error
-	_, err := awaitSnapshot(ctx, h.conn, func(s *snapshot) bool {
-		wrong = checkSettings(ctx, h.conn) // this may take hours, and the stream already runs
+	_, err := awaitSnapshot(ctx, conn, func(s *snapshot) bool {
+		wrong = checkSettings(ctx, conn) // this may take hours, and the stream may already run
 		return s.xmin > own || wrong != nil
 	})
 	return cmp.Or(err, wrong)
@@ -162,15 +164,19 @@ func (h *heart) beat(ctx context.Context) error {
 	b := &beat{Proof: proof, sent: time.Now(), flushes: h.flushes}
 	h.flushes = batch{}
 	h.beats.underWay.Store(b.Heartbeat, b)
-	const emit = "SELECT pg_logical_emit_message(true, $1, $2::text) FROM pg_replication_slots WHERE slot_name = $3"
-	switch done, err := h.conn.Exec(ctx, emit, messagePrefix, b.Heartbeat, h.slot); {
+	const emit = `SELECT pg_current_xact_id()::text::bigint, pg_snapshot_xmin(pg_current_snapshot())::text::bigint, pg_logical_emit_message(true, $1, $2::text)
+		FROM pg_replication_slots WHERE slot_name = $3`
+	passed, xmin := mark{position: h.stream.position.Load()}, int64(0) // the position before the id
+	switch err := h.conn.QueryRow(ctx, emit, messagePrefix, b.Heartbeat, h.slot).Scan(&passed.xid, &xmin, nil); {
 	case hasCode(err, codeNoRight):
 		return refuse("the user may not send heartbeats: grant it EXECUTE on pg_logical_emit_message (%w)", err)
-	case err == nil && done.RowsAffected() == 0:
+	case errors.Is(err, pgx.ErrNoRows):
 		return errors.New("the slot is gone, or --postgres now leads to another server")
-	default:
+	case err != nil:
 		return err
 	}
+	h.stream.pass(passed, xmin)
+	return nil
 }
 
 // watchCatalog finds the changes that the log does not have, such as ALTER … USING cents * 100 (L6).

@@ -1,73 +1,46 @@
 package follow
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
-
-	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
-	"github.com/leasecache/leasecache/server/admin/api"
 )
 
-// Plan has the statements that install or uninstall a mapping. Making it changes nothing.
-type Plan struct {
-	Statements []string
-	Notes      []string    // for the operator
-	Mapping    api.Mapping // for the cluster
+// installation makes a Plan. It changes only what differs from the state that the mapping needs, so a repeated one repairs.
+type installation struct {
+	*Plan
+	name    string // of the publication
+	was     publication
+	layouts map[uint32]*layout // of the tables that are not dealt with yet: the mapping's, and those of the former installation
+	named   map[uint32]string  // the members that the publication has, for SQL
 
-	conn     *pgx.Conn
-	writable []string // tables that must still accept writes afterwards
+	members map[uint32]string // that the publication is to have, for SQL
+	changes []identityChange
+	former  formerIdentities // for the new comment
+	risks   risks
 }
 
-// formerIdentity is a replica identity that an installation has replaced by FULL. The publication's comment lists them.
-type formerIdentity struct {
-	Schema string `json:"schema"`
-	Table  string `json:"table"`
-	Index  string `json:"index,omitempty"` // empty: the default
-}
-
-func (p *publication) formerIdentities() (list []formerIdentity) {
-	_ = json.Unmarshal([]byte(p.comment), &list) // under another comment the identities stay FULL
-	return list
-}
-
-// PlanInstall checks the server and the tables. Close the plan.
-func (d *Database) PlanInstall(ctx context.Context) (*Plan, error) { return d.plan(ctx, d.install) }
-
-// PlanUninstall needs only the namespace, so it also works after tables are dropped. Close the plan.
-func (d *Database) PlanUninstall(ctx context.Context) (*Plan, error) { return d.plan(ctx, d.uninstall) }
-
-func (d *Database) plan(ctx context.Context, fill func(context.Context, *Plan) error) (*Plan, error) {
-	conn, err := d.connect(ctx)
-	if err != nil {
+func (d *Database) newInstallation(ctx context.Context, p *Plan, was publication, oids []uint32) (*installation, error) {
+	in := &installation{Plan: p, name: d.Publication(), was: was, layouts: map[uint32]*layout{}, named: map[uint32]string{}, members: map[uint32]string{}}
+	var schemas, names []string
+	for _, f := range was.formerIdentities() {
+		schemas, names = append(schemas, f.Schema), append(names, f.Table)
+	}
+	const find = `SELECT ARRAY(SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+		WHERE (nspname, relname) IN (SELECT * FROM unnest($1::name[], $2::name[])))`
+	var more []uint32
+	if err := p.conn.QueryRow(ctx, find, schemas, names).Scan(&more); err != nil {
 		return nil, err
 	}
-	p := &Plan{conn: conn}
-	if p.Mapping, err = d.describe(ctx, conn); err == nil {
-		err = fill(ctx, p)
+	layouts, err := readLayouts(ctx, p.conn, slices.Concat(oids, was.tables, more))
+	for _, t := range layouts {
+		if in.layouts[t.OID] = t; slices.Contains(was.tables, t.OID) {
+			in.named[t.OID] = t.sql()
+		}
 	}
-	if err != nil {
-		p.Close()
-		return nil, err
-	}
-	return p, nil
-}
-
-// Close ends the connection.
-func (p *Plan) Close() { hangUp(p.conn.PgConn()) }
-
-func (p *Plan) add(format string, args ...any) {
-	if s := fmt.Sprintf(format, args...); !slices.Contains(p.Statements, s) {
-		p.Statements = append(p.Statements, s)
-	}
+	return in, err
 }
 
 func (d *Database) install(ctx context.Context, p *Plan) error {
@@ -75,162 +48,173 @@ func (d *Database) install(ctx context.Context, p *Plan) error {
 	if err != nil {
 		return err
 	}
-	former := c.publication.formerIdentities()
-	known := len(former)
-	members := make(map[uint32]string)
+	in, err := d.newInstallation(ctx, p, c.publication, slices.Collect(maps.Keys(c.sources)))
+	if err != nil {
+		return err
+	}
 	for _, t := range c.tables {
 		if err := t.check(); err != nil {
 			return err
 		}
-		for i, r := range t.relations {
-			if i == 0 || !r.Partition {
-				members[r.OID] = "ONLY " + r.sql()
-			}
-			replaced, err := p.planIdentity(t, &r)
-			if err != nil {
-				return err
-			}
-			former = append(former, replaced...)
+		if err := in.publish(t, c); err != nil {
+			return err
 		}
 	}
-	name, tables := d.Publication(), strings.Join(slices.Sorted(maps.Values(members)), ", ")
-	options := "publish = 'insert, update, delete, truncate', publish_via_partition_root = false"
-	if majorVersion(p.conn) >= 18 {
-		options += ", publish_generated_columns = stored" // otherwise a table with such a column and identity FULL rejects updates
-	}
-	if !c.publication.exists {
-		p.add("CREATE PUBLICATION %s FOR TABLE %s WITH (%s)", name, tables, options)
-	} else if !c.publication.complete || !slices.Equal(c.publication.tables, slices.Sorted(maps.Keys(members))) {
-		p.add("ALTER PUBLICATION %s SET TABLE %s", name, tables)
-		p.add("ALTER PUBLICATION %s SET (%s)", name, options)
-	}
-	if len(former) > known {
-		text, _ := json.Marshal(former) // only strings
-		p.add("COMMENT ON PUBLICATION %s IS $$%s$$", name, strings.ReplaceAll(string(text), "$", `\u0024`))
-	}
-	if err := p.noteUnlimitedLog(ctx); err != nil {
-		return err
-	}
+	in.restoreOthers()
+	in.alterPublication()
+	p.alterIdentities(in.changes)
+	p.guard(in.name)
+	in.risks.note(p, majorVersion(p.conn), in.name)
 	return d.checkQueries(ctx, p.conn, c)
 }
 
-// noteUnlimitedLog warns of what no follower can prevent: every slot keeps the log since the oldest open write transaction.
-func (p *Plan) noteUnlimitedLog(ctx context.Context) error {
-	var limit string
-	err := p.conn.QueryRow(ctx, "SHOW max_slot_wal_keep_size").Scan(&limit)
-	if limit == "-1" {
-		p.Notes = append(p.Notes, "while a follower runs, a forgotten write transaction keeps the database's log on disk: limit that with max_slot_wal_keep_size")
-	}
-	return err
-}
-
-// planIdentity makes a table or partition log the old values that its keys need.
-func (p *Plan) planIdentity(t *table, r *relation) (replaced []formerIdentity, err error) {
-	switch {
-	case !r.hasRows():
-		if r.Index == "" && r.Identity == "d" {
-			p.Notes = append(p.Notes, fmt.Sprintf("%s has no primary key: a new partition rejects UPDATE and DELETE until it has a replica identity", r))
-		}
-		return nil, nil
-	case r.Index == "" && r.Identity != "f":
-		return nil, refuse("%s has no replica identity, so it would reject UPDATE and DELETE once it is published: add a primary key, or run `ALTER TABLE %s REPLICA IDENTITY FULL`", r, r.sql())
-	}
-	if p.writable = append(p.writable, r.sql()); t.logsOldValues(r) {
-		return nil, nil
-	}
-	p.add("ALTER TABLE %s REPLICA IDENTITY FULL", r.sql())
-	was := formerIdentity{Schema: r.Schema, Table: r.Name}
-	if r.Identity == "i" {
-		was.Index = r.Index
-	}
-	return []formerIdentity{was}, nil
-}
-
-// checkQueries returns an error if the query of a rule reads a table that its from lacks. To prepare a query, the server locks
-// all its tables, also those behind views.
-func (d *Database) checkQueries(ctx context.Context, conn *pgx.Conn, c *catalog) error {
-	const locked = `SELECT c.oid, c.oid::regclass::text FROM pg_locks JOIN pg_class c ON c.oid = relation
-		WHERE pid = pg_backend_pid() AND relkind IN ('r', 'p', 'f', 'm') AND relnamespace <> 'pg_catalog'::regnamespace ORDER BY 2`
-	for _, s := range d.Sources {
-		if s.Rule.Query == "" || s.Rule.Ignore {
-			continue
-		}
-		err := pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
-			n := 0
-			if _, err := conn.PgConn().Prepare(ctx, "", s.Rule.SQL(func(string) string { n++; return fmt.Sprint("$", n) }), nil); err != nil {
-				return fmt.Errorf("the query fails: %w", err)
-			}
-			var oid uint32
-			var name string
-			rows, _ := tx.Query(ctx, locked) // rows has the error
-			_, err := pgx.ForEachRow(rows, []any{&oid, &name}, func() error {
-				if !slices.ContainsFunc(c.sources[oid], func(other *mapping.Source) bool { return other.Rule == s.Rule }) {
-					return refuse("the query reads %s, whose changes would be missed: add that table to from", name)
-				}
-				return nil
-			})
-			return err
-		})
-		if err != nil {
-			return fmt.Errorf("%s: %w", s.Rule.Key, err)
-		}
-	}
-	return nil
-}
-
 func (d *Database) uninstall(ctx context.Context, p *Plan) error {
-	p.Mapping = api.Mapping{Namespace: d.Namespace, Database: p.Mapping.Database}
-	own, err := d.readPublication(ctx, p.conn)
-	if !own.exists {
+	p.Mapping.Rules, p.Mapping.Prefixes, p.Mapping.Tagged = "", nil, nil
+	was, err := d.readPublication(ctx, p.conn)
+	if !was.exists {
 		return err
 	}
-	p.add("DROP PUBLICATION %s", d.Publication())
-	const restorable = `SELECT ($3 = '' OR EXISTS (SELECT FROM pg_indexes WHERE (schemaname, tablename, indexname) = ($1, $2, $3)))
-		AND NOT EXISTS (SELECT FROM pg_publication_tables WHERE pubname <> $4
-			AND format('%I.%I', schemaname, tablename) IN (
-				SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class
-				WHERE oid = c.oid OR oid IN (SELECT pg_partition_ancestors(c.oid))))
-		FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE nspname = $1 AND relname = $2 AND relreplident = 'f'`
-	for _, was := range own.formerIdentities() {
-		table, ok := pgx.Identifier{was.Schema, was.Table}.Sanitize(), false
-		switch err := p.conn.QueryRow(ctx, restorable, was.Schema, was.Table, was.Index, d.Publication()).Scan(&ok); {
-		case errors.Is(err, pgx.ErrNoRows):
-		case err != nil:
-			return err
-		case !ok:
-			p.Notes = append(p.Notes, table+" keeps REPLICA IDENTITY FULL: another publication has it, or its former index is gone")
-		case was.Index == "":
-			p.add("ALTER TABLE %s REPLICA IDENTITY DEFAULT", table)
-		default:
-			p.add("ALTER TABLE %s REPLICA IDENTITY USING INDEX %s", table, pgx.Identifier{was.Index}.Sanitize())
+	in, err := d.newInstallation(ctx, p, was, nil)
+	if err != nil {
+		return err
+	}
+	in.restoreOthers()
+	p.add("DROP PUBLICATION %s", in.name)
+	p.alterIdentities(in.changes)
+	return nil
+}
+
+// publish plans the members and identities for a table of the mapping.
+//
+// A partition inherits its parent's primary key, but no other identity. So a parent without a primary key is not published itself:
+// each new partition would be published with it, and reject writes.
+func (in *installation) publish(t *table, c *catalog) error {
+	root := in.layouts[t.relations[0].OID]
+	byLeaves := !t.relations[0].hasRows() && (root == nil || root.key(byPrimaryKey) == nil)
+	// Otherwise the operator chooses between a primary key and FULL.
+	mayAddIdentity := root != nil && !t.relations[0].hasRows() && root.Identity != "d" ||
+		slices.ContainsFunc(t.relations, func(r relation) bool { return r.Published })
+	for i, r := range t.relations {
+		if byLeaves && r.hasRows() || !byLeaves && (i == 0 || !r.Partition) {
+			in.members[r.OID] = r.sql()
 		}
+		l := in.layouts[r.OID]
+		if l == nil || !r.hasRows() { // another name of the mapping has it too, or it has just been dropped
+			continue
+		}
+		if id := l.current(); id != byAllColumns && l.key(id) == nil && !mayAddIdentity {
+			return refuse("%s has no replica identity, so it would reject UPDATE and DELETE once it is published: add a primary key, or run `%s`", l, l.alter(byAllColumns))
+		}
+		delete(in.layouts, r.OID)
+		id, err := in.chooseIdentity(l, c.columnsOf(r.OID))
+		if err != nil {
+			return err
+		}
+		in.risks.add(t, l, id, byLeaves)
 	}
 	return nil
 }
 
-// Execute runs all statements or none.
-func (p *Plan) Execute(ctx context.Context) error {
-	return pgx.BeginFunc(ctx, p.conn, func(tx pgx.Tx) error {
-		for _, statement := range p.Statements {
-			switch _, err := tx.Exec(ctx, statement); {
-			case hasCode(err, codeNoRight):
-				return refuse("nothing was changed: connect as the owner of the tables, with the right CREATE on the database, or give the output of --print to an administrator (%w)", err)
-			case hasCode(err, codeLockTimeout):
-				return refuse("nothing was changed, because `%s` waits for another transaction: repeat the command when that has ended", statement)
-			case err != nil:
-				return fmt.Errorf("nothing was changed, because `%s` failed: %w", statement, err)
-			}
+// chooseIdentity makes a table accept writes, and log the old values of the columns that its keys need. It prefers the identity
+// that the table had without this installation.
+func (in *installation) chooseIdentity(t *layout, columns []string) (identity, error) {
+	published, now := t.publisher(in.name) != nil, t.current()
+	others := in.unpublish(t)
+	t.Publishers = append(t.Publishers, publisher{Name: in.name, Changes: true, Generated: true})
+	own, replaced := in.was.formerIdentities().of(t)
+	preferred := []identity{now}
+	switch {
+	case replaced && others: // they may have come to rely on FULL
+		preferred = []identity{now, own}
+	case replaced:
+		preferred = []identity{own}
+	default:
+		own = now
+	}
+	id, ok := t.writable(t.choices(preferred...), columns...)
+	if !ok {
+		why := t.rejection(byAllColumns)
+		if id, ok = t.writable(t.choices(preferred...)); !ok {
+			return id, refuse("nothing was changed, because %s would reject writes (%s): add a primary key, or take the table out of the mapping", t, why)
 		}
-		// Only a write checks an identity against all publications, but it need not run.
-		for _, table := range p.writable {
-			err := pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error {
-				_, err := tx.Exec(ctx, "EXPLAIN DELETE FROM ONLY "+table)
-				return err
-			})
-			if e, ok := errors.AsType[*pgconn.PgError](err); ok && hasCode(err, "42P10", "55000") {
-				return refuse("nothing was changed, because %s would reject writes (%s): make its keys from the primary key alone", table, cmp.Or(e.Detail, e.Message))
-			}
+		if !published {
+			return id, refuse("nothing was changed, because %s would reject writes (%s): make its keys from the primary key alone", t, why)
 		}
-		return nil
-	})
+		in.note("%s cannot have REPLICA IDENTITY FULL (%s), so each UPDATE and DELETE flushes the rules that need other columns than %s",
+			t, why, strings.Join(t.key(id), ", "))
+	}
+	if id != now {
+		in.changes = append(in.changes, identityChange{t, id})
+	}
+	if id == byAllColumns && own != byAllColumns {
+		in.former = append(in.former, formerIdentity{t.Schema, t.Name, own.index})
+	} else if id != byAllColumns && own == byAllColumns {
+		in.note("%s loses the REPLICA IDENTITY FULL that it had before the installation, because it rejects writes with it", t)
+	}
+	return id, nil
 }
+
+// unpublish takes this publication out of a layout, and reports whether others are left.
+func (in *installation) unpublish(t *layout) (others bool) {
+	t.Publishers = slices.DeleteFunc(t.Publishers, func(p publisher) bool { return p.Name == in.name })
+	return len(t.Publishers) > 0
+}
+
+// restoreOthers takes back the FULL of the tables that are no longer in the mapping.
+func (in *installation) restoreOthers() {
+	for _, oid := range slices.Sorted(maps.Keys(in.layouts)) {
+		t := in.layouts[oid]
+		own, replaced := in.was.formerIdentities().of(t)
+		if !replaced {
+			continue
+		}
+		if in.unpublish(t) && (t.rejection(byAllColumns) == "" || t.rejection(own) != "") || own != byPrimaryKey && t.key(own) == nil {
+			in.note("%s keeps REPLICA IDENTITY FULL: another publication has it, or its former index is gone", t)
+			in.former = append(in.former, formerIdentity{t.Schema, t.Name, own.index})
+			continue
+		}
+		in.changes = append(in.changes, identityChange{t, own})
+	}
+}
+
+func (in *installation) alterPublication() {
+	options := "publish = 'insert, update, delete, truncate', publish_via_partition_root = false"
+	if majorVersion(in.conn) >= 18 {
+		options += ", " + sendGenerated
+	}
+	stays := func(oid uint32) bool {
+		return in.members[oid] != "" && in.named[oid] != "" && !slices.Contains(in.was.filtered, oid)
+	}
+	var drop, add []string
+	for oid, table := range in.named {
+		if !stays(oid) {
+			drop = append(drop, "ONLY "+table)
+		}
+	}
+	for oid, table := range in.members {
+		if !stays(oid) {
+			add = append(add, "ONLY "+table)
+		}
+	}
+	slices.Sort(drop)
+	slices.Sort(add)
+	if len(drop) > 0 {
+		in.add("ALTER PUBLICATION %s DROP TABLE %s", in.name, strings.Join(drop, ", "))
+	}
+	switch {
+	case !in.was.exists:
+		in.add("CREATE PUBLICATION %s WITH (%s)", in.name, options)
+	case !in.was.allChanges || !in.was.generated:
+		in.add("ALTER PUBLICATION %s SET (%s)", in.name, options)
+	}
+	if len(add) > 0 {
+		in.add("ALTER PUBLICATION %s ADD TABLE %s", in.name, strings.Join(add, ", "))
+	}
+	if was := in.was.formerIdentities(); len(was) != len(in.former) || slices.ContainsFunc(was, func(f formerIdentity) bool { return !slices.Contains(in.former, f) }) {
+		text, _ := json.Marshal(append(formerIdentities{}, in.former...)) // only strings
+		in.add("COMMENT ON PUBLICATION %s IS $$%s$$", in.name, strings.ReplaceAll(string(text), "$", `\u0024`))
+	}
+}
+
+// sendGenerated is an option of PostgreSQL 18. Without it, a table rejects writes if its identity has a generated column.
+const sendGenerated = "publish_generated_columns = stored"
