@@ -83,3 +83,14 @@ func TestSchedule_L12_NewMappingEndsTheProof(t *testing.T) {
 	n.Install(3, strings.Replace(twoMappings, `"r"`, `"r2"`, 1))
 	require.False(t, n.serves("a/k:1"))
 }
+
+func TestHarmsLastOnlyWhileTheyAreReported(t *testing.T) {
+	n := newNode(t)
+	harms := []api.Harm{{Problem: "a table rejects writes"}}
+	require.False(t, n.Report(&api.HarmReport{Namespace: "c/", Harms: harms}))
+	require.True(t, n.Report(&api.HarmReport{Namespace: "a/", Harms: harms}))
+	require.Equal(t, harms, n.State().Followed[0].Harms)
+	require.Empty(t, n.State().Followed[1].Harms)
+	n.mono += int64(api.HarmLife) + 1
+	require.Empty(t, n.State().Followed[0].Harms)
+}
