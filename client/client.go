@@ -89,6 +89,7 @@ type Client struct {
 	observers atomic.Pointer[observers] // nil if there are none
 	warnings  *warning.Log
 	near      hook.Near
+	followed  sync.Map     // the kinds, as in keys, whose fills are only for keys that a follower covers
 	speller   atomic.Value // a hook.Speller, once the client has a typed cache
 }
 

@@ -139,6 +139,7 @@ const (
 	ReasonTag         Reason = 't' // one of the fill's tags was invalidated since the lease was granted
 	ReasonUnknown     Reason = 'u' // the server does not know the lease, or it was already used
 	ReasonDoubt       Reason = 'd' // the key was in doubt, and the fill was sent without FillOptions.Fenced
+	ReasonNoRule      Reason = 'p' // the cache has the option Followed, and no installed rule covers the key
 )
 
 func (r Reason) String() string {
@@ -157,6 +158,8 @@ func (r Reason) String() string {
 		return "unknown lease"
 	case ReasonDoubt:
 		return "doubt not fenced"
+	case ReasonNoRule:
+		return "no rule"
 	}
 	return "reason " + string(rune(r))
 }

@@ -333,7 +333,14 @@ func (c *Client) filled(r *protocol.Request, kind string, err error) error {
 		c.uncacheable.add(string(r.Key))
 		return c.warnings.Warn(warning.TooLarge, kind, fmt.Errorf("%s has %d bytes", r.Key, len(r.Body)))
 	case errors.As(err, &rejected):
-		c.stats.refused[rejected.Reason].Add(1)
+		if c.stats.refused[rejected.Reason].Add(1); rejected.Reason == ReasonNoRule {
+			c.uncacheable.add(string(r.Key))
+			return c.warnings.Warn(warning.NoRule, kind, errors.New(c.o.Namespace+string(r.Key)))
+		}
+	case r.Followed && errors.As(err, new(*RequestError)) && !errors.Is(err, ErrDenied):
+		c.uncacheable.add(string(r.Key))
+		c.post(releaseRequest(string(r.Key), r.Token))
+		return c.warnings.Warn(warning.NoRule, kind, fmt.Errorf("a node is too old to tell: %w", err))
 	case errors.Is(err, ErrDenied): // the lease is still open, and other readers wait for it
 		c.stats.errors.Add(1)
 		c.logDenied(err)

@@ -56,6 +56,8 @@ func (h hooks) Patience(ctx context.Context, key string) time.Duration {
 
 func (h hooks) Uncacheable(key string) bool { return h.c.uncacheable.has(key) }
 
+func (h hooks) RequireRule(kind string) { h.c.followed.Store(kind, true) }
+
 func (h hooks) Near() *hook.Near { return &h.c.near }
 
 func (h hooks) CountCopyHit(ctx context.Context, kind string) {

@@ -3,8 +3,10 @@ package client
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/keyformat"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -223,6 +225,9 @@ func (c *Client) fillRequest(key string, value []byte, lease *Lease, o *FillOpti
 	r := &protocol.Request{
 		Verb: protocol.VerbLS, Key: []byte(key), Body: value, Token: lease.Token, HasToken: true,
 		ClientFlags: o.Flags, FenceDone: o.Fenced,
+	}
+	if end := strings.IndexAny(key, keyformat.KindSeparators); end > 0 {
+		_, r.Followed = c.followed.Load(key[:end])
 	}
 	ttl := o.TTL
 	if ttl == 0 {

@@ -95,8 +95,7 @@ type Options struct {
 	// [none: such keys are read from the database until another client has fenced it].
 	Fencer Fencer
 
-	// Logger gets messages for the operator [warnings that values are changed or not cached go to slog.Default, and
-	// nothing else is logged].
+	// Logger gets messages for the operator [warnings and errors go to slog.Default].
 	Logger *slog.Logger
 
 	// Strict makes a call fail with ErrStrict where it would only warn: see Stats.Warnings. Set it in tests.
@@ -171,7 +170,7 @@ func (o Options) withDefaults() (Options, error) {
 		}
 	}
 	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
+		o.Logger = slog.New(defaultHandler{})
 	}
 	return o, nil
 }

@@ -141,7 +141,7 @@ func (c *composer) fill(b []byte) []byte {
 		c.checkTag(tag)
 		b = append(append(b, " G"...), tag...)
 	}
-	return appendIf(b, c.FenceDone, 'D')
+	return appendIf(appendIf(b, c.FenceDone, 'D'), c.Followed, 'P')
 }
 
 func (c *composer) checkTag(tag []byte) {

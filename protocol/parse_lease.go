@@ -72,6 +72,8 @@ func (p *Parser) leaseSetFlags() {
 			p.tag(arg)
 		case 'D':
 			r.FenceDone = p.bare(flag, arg)
+		case 'P':
+			r.Followed = p.bare(flag, arg)
 		case 'c':
 			p.returnFlag(flag, arg)
 		default:

@@ -139,6 +139,7 @@ const (
 	ReasonTag         = 't' // a tag was bumped since the grant
 	ReasonUnknown     = 'u' // the lease is unknown, or was used already
 	ReasonDoubt       = 'd' // the key is in doubt, and the source was not fenced
+	ReasonNoRule      = 'p' // the fill has the flag P, and no rule of a follower covers the key
 )
 
 // AppendNotStored appends NS r<reason>.

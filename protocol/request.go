@@ -52,6 +52,7 @@ type Request struct {
 	CanFence     bool // D of lg: this reader can fence the source
 	Near         bool // N of lg: ask for a near copy
 
+	Followed  bool     // P of ls: store only if a rule of a follower covers the key
 	FenceDone bool     // D of ls: the source was fenced for the doubt of this lease
 	Tags      [][]byte // G of ls, at most 8 of 1 to 64 bytes
 

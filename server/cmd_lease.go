@@ -172,6 +172,10 @@ const moved = "this node does not own the shard any more; nothing was done"
 var errStopping = errors.New("the node is stopping")
 
 func (e *executor) leaseSet(req *protocol.Request) {
+	if req.Followed && !e.srv.proofs.Coverage().Covers(req.Key) {
+		e.refuseUncovered(req)
+		return
+	}
 	it := lease.Item{Flags: req.ClientFlags, Value: req.Body}
 	it.Expires = e.at.fillExpiry(req)
 	e.tags = e.tags[:0]
@@ -194,6 +198,16 @@ func (e *executor) leaseSet(req *protocol.Request) {
 		e.count(req.Verb, outcomeStored)
 		e.out = protocol.AppendStored(e.out, &req.Echo, req.Token)
 	}
+}
+
+// refuseUncovered ends the lease of a fill that is only for followed keys.
+func (e *executor) refuseUncovered(req *protocol.Request) {
+	if _, err := e.owner.GiveBack(e.at.now, shard.Hash(req.Key), req.Key, lease.Token(req.Token)); err != nil {
+		e.fail(req, err)
+		return
+	}
+	e.count(req.Verb, outcomeNotStored)
+	e.out = protocol.AppendNotStored(e.out, &req.Echo, protocol.ReasonNoRule)
 }
 
 func (e *executor) leaseExtend(req *protocol.Request) {

@@ -14,6 +14,7 @@ type RecentEvent struct {
 	Reason lease.Reason
 	Key    []byte
 	Token  lease.Token
+	Tagged bool // a fill has tags
 	Age    time.Duration
 	Origin
 }
@@ -24,7 +25,7 @@ func (s *Server) RecentEvents(within time.Duration, f func(RecentEvent)) {
 	now := s.clock.now()
 	s.owner.Events(0, owner.EventFilter{}, func(e journal.Event) {
 		if age := time.Duration(now - e.At); age <= within {
-			f(RecentEvent{Kind: e.Kind, Reason: e.Reason, Key: e.Key, Token: e.Token, Age: age, Origin: decodeOrigin(e.By)})
+			f(RecentEvent{Kind: e.Kind, Reason: e.Reason, Key: e.Key, Token: e.Token, Tagged: len(e.Tags) > 0, Age: age, Origin: decodeOrigin(e.By)})
 		}
 	})
 }

@@ -58,6 +58,9 @@ func newCache[K comparable, V any](c *client.Client, kind string, options []Opti
 	cache.keys, err = newKeys[K](kind)
 	if cache.err = errors.Join(err, cache.check(), cache.setNormalize()); cache.err == nil && c != nil {
 		cache.use = spellerOf(c).declare(cache.keys.kind, cache.normalize != nil)
+		if cache.followed {
+			hook.Of(c).RequireRule(cache.keys.kind)
+		}
 		cache.err = warning.Of(c).Declare(kind, cache.version, pointee(reflect.TypeFor[V]()))
 	}
 	cache.setFingerprint(reflect.TypeFor[V](), false)

@@ -23,6 +23,7 @@ type settings struct {
 	anyLoss     bool
 	lossyFields []string
 	near        bool
+	followed    bool
 	ignoreParts bool
 	normalizer  any // see Normalize
 }
@@ -61,6 +62,11 @@ func NoFingerprint() Option { return func(s *settings) { s.plainFlags = true } }
 // IgnoreParts keeps a value when the cached values change that its loader has read, so their writers must name it too. That saves
 // each hit a second request [the value is loaded again].
 func IgnoreParts() Option { return func(s *settings) { s.ignoreParts = true } }
+
+// Followed says that a follower of the database invalidates these values. They are then stored only under keys that an installed
+// rule covers. Other ids are read from the database, with a warning. That applies to all caches of this kind and client, and
+// to all ids on a node without a mapping, as that of clienttest [all values are stored].
+func Followed() Option { return func(s *settings) { s.followed = true } }
 
 // Compress compresses encoded values that are larger than above bytes, if that makes them smaller [never].
 func Compress(above int) Option { return func(s *settings) { s.compress = max(above, 1) } }

@@ -33,7 +33,7 @@ func newDoctor(o *options) *cobra.Command {
 		Long: `Report what is wrong with the cluster, and which command fixes it. The command changes nothing.
 
 It checks quorum, lost and slow nodes, the network, clocks, limits, memory, disks, versions, certificates, logins, intents,
-doubts, the hit rate, keys that are never cached, flushes, stampedes and hot keys. With a database it also checks the
+doubts, the hit rate, keys that are never cached or that no follower covers, flushes, stampedes and hot keys. With a database it also checks the
 table of the fence, and that the cluster caches this database and no other. With --postgres it finds followed
 tables that reject writes even if no follower runs.
 
@@ -83,6 +83,8 @@ type examination struct {
 	Database string         `json:"database,omitempty"` // whose fence was checked
 	Findings []api.Finding  `json:"findings"`
 	Followed []api.Followed `json:"followed,omitempty"`
+
+	unfenced bool
 }
 
 // givenFlags returns the flags that the commands of findings must repeat. Environment variables apply to those commands anyway.
@@ -123,7 +125,7 @@ func examine(ctx context.Context, o *options, fence *database.Source, outside di
 		}
 	}
 	diagnosis.ExamineOutside(v, &outside)
-	e := &examination{Cluster: v.Cluster, Nodes: len(v.Nodes), Database: outside.Database, Findings: v.Findings, Followed: diagnosis.OldestProofs(v)}
+	e := &examination{Cluster: v.Cluster, Nodes: len(v.Nodes), Database: outside.Database, Findings: v.Findings, Followed: diagnosis.OldestProofs(v), unfenced: outside.Unfenced}
 	for _, m := range v.Nodes {
 		if m.Report != nil {
 			e.Examined++
@@ -147,6 +149,9 @@ func examineFence(ctx context.Context, o *options, src *database.Source, v *api.
 	switch out.FenceError = src.Fence.Installed(ctx, v.Cluster, uint32(v.Shards)); {
 	case errors.Is(out.FenceError, sqlfence.ErrNotInstalled):
 		out.Fence = diagnosis.FenceMissing
+		if _, err := src.Fence.LaterClusters(ctx, v.Cluster); err != nil { // it reads the table
+			out.Fence = diagnosis.FenceAbsent
+		}
 	case errors.Is(out.FenceError, client.ErrMustNotFill):
 		out.Fence = diagnosis.FenceForbids
 	case out.FenceError != nil:
@@ -182,7 +187,9 @@ func (e *examination) text(w io.Writer) error {
 	}
 	if e.Nodes > 0 {
 		fence := "To check the fence's table too, give --postgres, --mysql or --sqlite."
-		if e.Database != "" {
+		if e.unfenced {
+			fence = "There is no fence in " + e.Database + ". The follower needs none, but Update and the loaders of sqlfence do."
+		} else if e.Database != "" {
 			fence = "Checked the fence in " + e.Database + "."
 		}
 		s.Line(render.Bold, problemCount(e.Findings)+".")

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -36,8 +37,7 @@ The mapping is the file of "leasectl verify". A rule is followed if it names its
 // followed has the arguments that the commands of follow share.
 type followed struct {
 	follow.Database
-	dsn   string
-	rules []*mapping.Rule
+	dsn string
 }
 
 // command completes a command that takes a mapping and a database.
@@ -66,7 +66,7 @@ func (f *followed) read(file string) error {
 	}
 	m, err := mapping.Parse(text)
 	if err == nil {
-		f.Namespace, f.rules = m.Namespace, m.Rules
+		f.Namespace, f.Unfollowed = m.Namespace, slices.DeleteFunc(slices.Clone(m.Rules), func(r *mapping.Rule) bool { return r.From != nil })
 		f.Sources, err = m.Sources()
 	}
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -100,7 +101,7 @@ func (f *followedCluster) Prove(ctx context.Context, p api.Proof) (api.Proofs, e
 
 // post gives another node its turn if this one fails, or does not reach all others.
 func (f *followedCluster) post(ctx context.Context, request api.ProofRequest, limit time.Duration) (reply api.Proofs, err error) {
-	_, err = f.node().RequestWithin(ctx, limit, http.MethodPost, api.PathProofs, nil, request, &reply)
+	_, err = f.node().RequestWithin(ctx, limit, http.MethodPost, api.PathProofs, url.Values{api.AcceptUnmapped: {"1"}}, request, &reply)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err == nil {

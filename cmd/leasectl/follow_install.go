@@ -16,11 +16,14 @@ import (
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
-const printUsage = "only print the SQL, and change nothing"
+const (
+	printUsage   = "only print the SQL, and change nothing"
+	replaceUsage = "go on even if that ends the following of keys that were installed for another database"
+)
 
 func newFollowInstall(o *options) *cobra.Command {
 	var f followed
-	var printOnly bool
+	var printOnly, replace bool
 	c := f.command(&cobra.Command{
 		Use:   "install",
 		Short: "Check a mapping, and publish the changes of its tables",
@@ -36,26 +39,27 @@ up to date, and its nodes cannot go back to a release without followers.`,
 			return err
 		}
 		defer plan.Close()
-		for _, r := range f.rules {
-			if r.From == nil && !r.Ignore {
+		for _, r := range f.Unfollowed {
+			if !r.Ignore {
 				plan.Notes = append(plan.Notes, r.Key+" is not followed, because its rule has no from")
 			}
 		}
 		if printOnly {
 			return o.showPlan(c, plan, "")
 		}
-		if err := o.executePlan(c.Context(), plan); err != nil {
+		if err := o.executePlan(c.Context(), plan, f.Prefixes(), replace); err != nil {
 			return err
 		}
 		return o.showPlan(c, plan, "the publication "+f.Publication()+" is installed; now start `leasectl follow run`")
 	})
 	c.Flags().BoolVar(&printOnly, "print", false, printUsage)
+	c.Flags().BoolVar(&replace, "replace", false, replaceUsage)
 	return c
 }
 
 func newFollowUninstall(o *options) *cobra.Command {
 	var f followed
-	var printOnly bool
+	var printOnly, replace bool
 	c := f.command(&cobra.Command{
 		Use:   "uninstall",
 		Short: "Stop following: flush the keys, drop the publication, and restore the replica identities",
@@ -68,21 +72,36 @@ func newFollowUninstall(o *options) *cobra.Command {
 		if printOnly {
 			return o.showPlan(c, plan, "")
 		}
-		if err := o.executePlan(c.Context(), plan); err != nil {
+		if err := o.executePlan(c.Context(), plan, f.Prefixes(), replace); err != nil {
 			return err
 		}
 		return o.showPlan(c, plan, "the keys are no longer followed")
 	})
 	c.Flags().BoolVar(&printOnly, "print", false, printUsage)
+	c.Flags().BoolVar(&replace, "replace", false, replaceUsage)
 	return c
 }
 
-// executePlan changes the database, and then the cluster. It asks the cluster first, so that a refusal changes nothing.
-func (o *options) executePlan(ctx context.Context, plan *follow.Plan) error {
+// executePlan changes the database, and then the cluster. It asks the cluster first, so that a refusal changes nothing. own are
+// the prefixes of the mapping's file.
+func (o *options) executePlan(ctx context.Context, plan *follow.Plan, own []string, replace bool) error {
 	var node api.Following
 	var done api.Done
 	installs := len(plan.Mapping.Prefixes) > 0
 	_, err := o.Request(ctx, http.MethodGet, api.PathFollow, nil, nil, &node)
+	if !node.HasKeys {
+		plan.Mapping.Keys, plan.Mapping.Ignored = nil, nil
+	}
+	if i := slices.IndexFunc(node.Followed, func(m api.Followed) bool { return m.Namespace == plan.Mapping.Namespace }); i >= 0 {
+		was := node.Followed[i]
+		if foreign := outside(was.Prefixes, own); was.Database != plan.Mapping.Database && foreign != "" && !replace {
+			return fmt.Errorf("nothing was changed, because that would stop following %s of another database (%s): give each application its own namespace, "+
+				"in the mapping and in its clients, or add --replace if that database is gone", foreign, was.Database)
+		}
+		if ended := outside(was.Prefixes, plan.Mapping.Prefixes); ended != "" {
+			plan.Notes = append(plan.Notes, "no longer followed, and flushed: "+ended)
+		}
+	}
 	switch {
 	case !installs && errors.Is(err, adminclient.ErrTooOld):
 		err = nil
@@ -104,6 +123,13 @@ func (o *options) executePlan(ctx context.Context, plan *follow.Plan) error {
 		plan.Notes = append(plan.Notes, done.Says)
 	}
 	return nil
+}
+
+// outside lists the prefixes that begin with none of some others.
+func outside(prefixes, others []string) string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(prefixes), func(p string) bool {
+		return slices.ContainsFunc(others, func(other string) bool { return strings.HasPrefix(p, other) })
+	}), " ")
 }
 
 // showPlan prints the statements of a plan. result is empty if they were not executed.

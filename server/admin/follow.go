@@ -18,7 +18,7 @@ import (
 func (s *Server) following(*http.Request) (any, error) {
 	out := s.srv.Proofs().State()
 	out.Node, _, _ = s.srv.Node()
-	if out.HasLog = s.cluster != nil; s.lagsBehindLog() {
+	if out.HasLog, out.HasKeys = s.cluster != nil, true; s.lagsBehindLog() {
 		return nil, errLagsBehindLog
 	}
 	return out, nil
@@ -42,6 +42,11 @@ func (s *Server) changeFollowed(r *http.Request) (any, error) {
 			return nil, badRequest("the prefix %.80q must begin with the namespace, and have 1 to 250 bytes without spaces", p)
 		}
 	}
+	for _, patterns := range [][]string{req.Keys, req.Ignored} {
+		if _, err := proof.Compile(patterns); err != nil {
+			return nil, badRequest("a pattern of keys: %v", err)
+		}
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), 2*agreementTimeout)
 	defer cancel()
 	done := api.Done{OK: true}
@@ -51,9 +56,15 @@ func (s *Server) changeFollowed(r *http.Request) (any, error) {
 		}
 		return done, nil
 	}
+	known := s.srv.Proofs().Coverage()
 	agreed, err := s.cluster.ChangeFollowed(ctx, func(text string) (string, error) { return s.withMapping(ctx, text, req.Mapping, &done) })
 	if err == nil {
 		err = s.awaitFollowed(ctx, agreed.Changes)
+	}
+	for _, p := range req.Prefixes { // their values were stored without a bound
+		if err == nil && !known.Follows([]byte(p)) {
+			err = s.srv.FlushPrefix(ctx, p)
+		}
 	}
 	if err != nil {
 		return nil, agreementError(err)
@@ -76,7 +87,7 @@ func (s *Server) withMapping(ctx context.Context, text string, next api.Mapping,
 			return text, nil
 		case was.Database != next.Database:
 			done.Says = "the cluster followed another database until now (" + was.Database + ")"
-		case len(next.Prefixes) > 0:
+		case len(next.Prefixes) > 0 && was.Rules != next.Rules:
 			done.Says = "the mapping has changed: restart the followers with this file"
 		}
 		for _, p := range was.Prefixes {

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/proof"
 )
 
 // pathNodeProof is the part of api.PathProofs for one node. Requests between nodes are GETs.
@@ -35,10 +37,10 @@ func (s *Server) proofs(r *http.Request) (any, error) {
 		return nil, errLagsBehindLog
 	}
 	own, err := s.srv.Proofs().Prove(&req)
-	if err != nil {
+	out := api.Proofs{Cluster: cluster, Listen: s.srv.Addr().String(), Unmapped: errors.Is(err, proof.ErrUnmapped) && r.URL.Query().Has(api.AcceptUnmapped)}
+	if err != nil && !out.Unmapped {
 		return nil, httpError{http.StatusConflict, err.Error()}
 	}
-	out := api.Proofs{Cluster: cluster, Listen: s.srv.Addr().String()}
 	var others []string
 	for _, m := range s.cluster.Overview().Nodes {
 		if m.Session != 0 && m.ID != self {
@@ -47,6 +49,9 @@ func (s *Server) proofs(r *http.Request) (any, error) {
 		if m.Admin != "" && !m.Removed {
 			out.Admins = append(out.Admins, m.Admin)
 		}
+	}
+	if out.Unmapped {
+		return out, nil
 	}
 	// A silent member must not use up the proofs of the others.
 	ctx, cancel := context.WithTimeout(r.Context(), min(time.Duration(req.BoundMS)*time.Millisecond/8, 500*time.Millisecond))

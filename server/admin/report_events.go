@@ -11,6 +11,7 @@ import (
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/admin/diagnosis"
+	"github.com/leasecache/leasecache/server/proof"
 )
 
 const (
@@ -39,11 +40,11 @@ type eventSummary struct {
 type eventWalk func(time.Duration, func(server.RecentEvent))
 
 // describe uses the previous summary if the new one takes long: a node whose report is late counts as unreachable.
-func (s *eventSummary) describe(events eventWalk, wait time.Duration, r *api.Report) {
+func (s *eventSummary) describe(events eventWalk, coverage proof.Coverage, wait time.Duration, r *api.Report) {
 	s.mu.Lock()
 	if s.counting == nil && !time.Now().Before(s.until) {
 		s.counting = make(chan struct{})
-		go s.count(events)
+		go s.count(events, coverage)
 	}
 	counting := s.counting
 	s.mu.Unlock()
@@ -56,14 +57,26 @@ func (s *eventSummary) describe(events eventWalk, wait time.Duration, r *api.Rep
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if time.Since(s.until) < eventsWindow {
-		r.Loads, r.Flushed, r.Abandoned = s.last.Loads, s.last.Flushed, s.last.Abandoned
+		r.Loads, r.Flushed, r.Abandoned, r.Unfollowed = s.last.Loads, s.last.Flushed, s.last.Abandoned, s.last.Unfollowed
 	}
 }
 
-func (s *eventSummary) count(events eventWalk) {
+func (s *eventSummary) count(events eventWalk, coverage proof.Coverage) {
 	began, t := time.Now(), newEventTally()
-	events(eventsWindow, t.add)
+	unfollowed, window := unfollowedTally{coverage, map[family]*api.Unfollowed{}}, eventsWindow
+	if len(coverage) > 0 {
+		window = unfollowedWindow
+	}
+	events(window, func(e server.RecentEvent) {
+		switch {
+		case unfollowed.add(&e):
+			delete(t.keys, string(e.Key))
+		case e.Age <= eventsWindow:
+			t.add(e)
+		}
+	})
 	report := t.report()
+	report.Unfollowed = unfollowed.report()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.counting)

@@ -40,7 +40,7 @@ func TestReportHasUncachedKeys(t *testing.T) {
 	load("product:1", 20, false)
 
 	var r api.Report
-	new(eventSummary).describe(n.srv.RecentEvents, time.Minute, &r)
+	new(eventSummary).describe(n.srv.RecentEvents, nil, time.Minute, &r)
 	loads := r.Loads
 	require.Len(t, loads, 2)
 	loads[0].TookUS, loads[1].TookUS = 0, 0
@@ -60,10 +60,10 @@ func TestReportDoesNotWaitForASlowSummary(t *testing.T) {
 		<-proceed
 		f(server.RecentEvent{Kind: lease.EventFlushed})
 	}
-	s.describe(slow, time.Millisecond, &r)
+	s.describe(slow, nil, time.Millisecond, &r)
 	require.Zero(t, r)
 	close(proceed)
-	s.describe(slow, time.Minute, &r)
+	s.describe(slow, nil, time.Minute, &r)
 	require.EqualValues(t, 1, r.Flushed.Count)
 }
 

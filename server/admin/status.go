@@ -48,6 +48,7 @@ func (s *Server) status(*http.Request) (any, error) {
 		Shards:       shardCounts(views),
 		Reads:        allReads(&n),
 		Followed:     s.srv.Proofs().State().Followed,
+		Unmapped:     s.srv.Proofs().Unmapped(),
 		Commands:     map[string]int64{},
 	}
 	if s.cluster != nil {

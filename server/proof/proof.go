@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
 	"reflect"
 	"slices"
@@ -23,12 +24,15 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 // Table has the installed mappings, each with its newest proof.
 type Table struct {
 	wallEnd atomic.Int64 // the earliest of all proofs that have not ended
+
+	coverage atomic.Pointer[Coverage]
 
 	process string
 	clock   func() (mono, wall int64)
@@ -38,7 +42,16 @@ type Table struct {
 	mu       sync.Mutex
 	changes  uint64
 	mappings []*mapping
+	unmapped map[string]int64 // when the last proof for a namespace without a mapping was refused
 }
+
+// ErrUnmapped is the refusal of a proof for a namespace without a mapping.
+var ErrUnmapped = errors.New("run `leasectl follow install`")
+
+const (
+	unmappedLife = 10 * time.Second
+	maxUnmapped  = 16
+)
 
 type mapping struct {
 	api.Followed
@@ -49,7 +62,8 @@ type mapping struct {
 
 // NewTable returns a table without mappings.
 func NewTable(keys *lease.Followed, clock func() (mono, wall int64), log *slog.Logger) *Table {
-	t := &Table{process: rand.Text(), clock: clock, keys: keys, log: log}
+	t := &Table{process: rand.Text(), clock: clock, keys: keys, log: log, unmapped: map[string]int64{}}
+	t.coverage.Store(new(Coverage))
 	t.publish()
 	return t
 }
@@ -82,8 +96,10 @@ func (t *Table) Install(changes uint64, document string) {
 			m = &mapping{Followed: api.Followed{Mapping: installed}, since: now}
 		}
 		next = append(next, m)
+		delete(t.unmapped, m.Namespace)
 	}
 	t.changes, t.mappings = changes, next
+	t.coverage.Store(new(newCoverage(list)))
 	t.publish()
 }
 
@@ -101,7 +117,10 @@ func (t *Table) Prove(r *api.ProofRequest) (api.NodeProof, error) {
 	m, now := t.find(r.Namespace), t.stamp()
 	switch {
 	case m == nil:
-		return api.NodeProof{}, fmt.Errorf("the cluster has no mapping for the namespace %q: run `leasectl follow install`", r.Namespace)
+		if t.forgetUnmapped(now); len(r.Namespace) <= protocol.MaxKey && (len(t.unmapped) < maxUnmapped || t.unmapped[r.Namespace] != 0) {
+			t.unmapped[r.Namespace] = now.Mono
+		}
+		return api.NodeProof{}, fmt.Errorf("the cluster has no mapping for the namespace %q: %w", r.Namespace, ErrUnmapped)
 	case m.Database != r.Database:
 		return api.NodeProof{}, fmt.Errorf("the cluster follows another database (%s, not %s): check --postgres, or run `leasectl follow install` if the database was replaced", m.Database, r.Database)
 	case m.Rules != r.Rules:
@@ -123,6 +142,21 @@ func (t *Table) Prove(r *api.ProofRequest) (api.NodeProof, error) {
 		}
 	}
 	return api.NodeProof{Now: now, Proven: m.Proven, Stamp: m.Stamp, Heartbeat: m.Heartbeat}, nil
+}
+
+// Coverage returns which keys the mappings invalidate.
+func (t *Table) Coverage() Coverage { return *t.coverage.Load() }
+
+// Unmapped returns the namespaces whose proofs were just refused for lack of a mapping.
+func (t *Table) Unmapped() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.forgetUnmapped(t.stamp())
+	return slices.Sorted(maps.Keys(t.unmapped))
+}
+
+func (t *Table) forgetUnmapped(now api.Stamp) {
+	maps.DeleteFunc(t.unmapped, func(_ string, at int64) bool { return time.Duration(now.Mono-at) > unmappedLife })
 }
 
 // Report keeps the harms that a follower has found, for State. It returns false if the namespace has no mapping.

@@ -17,6 +17,8 @@ type Client interface {
 	Uncacheable(key string) bool
 	// SharesKeys reports whether another client has the same cluster and namespace.
 	SharesKeys(other Client) bool
+	// RequireRule lets the keys of a kind, as it is spelled in them, be filled only if a rule of a follower covers them.
+	RequireRule(kind string)
 	Near() *Near
 	CountCopyHit(ctx context.Context, kind string)
 	// Speller returns the client's only one. It calls create if there is none yet.

@@ -44,6 +44,8 @@ var (
 		"write through Cache.Tenant, and name further values with Cache.Also"}
 	IDSpelling = &Cause{"id spelling", "an id has other spellings, and a write under one of them does not reach its value",
 		"pass cache.Normalize to cache.New"}
+	NoRule = &Cause{"no rule", "no rule of a follower covers a key, so it is not cached",
+		"compare the key with the mapping, and run `leasectl follow install`"}
 	NoFence = &Cause{"no fence", "nothing is cached, because the database does not confirm the fence",
 		"check the database, and run `leasectl fence install`"}
 )

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"log/slog"
 	"math/rand/v2"
 	"time"
 
@@ -25,6 +26,7 @@ func clientOptions(addrs []string, fence *sqlfence.Fence) client.Options {
 	return client.Options{
 		Addrs: addrs, Fencer: fence, Intent: intentLength,
 		Lease: 2 * time.Second, MaxWait: 200 * time.Millisecond, RetryFor: 2 * time.Second,
+		Logger: slog.New(slog.DiscardHandler), // the faults make it warn all the time
 	}
 }
 

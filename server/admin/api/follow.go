@@ -18,6 +18,10 @@ type Mapping struct {
 	Database  string   `json:"database"`         // its identity
 	Prefixes  []string `json:"prefixes"`         // of the followed keys, with the namespace
 	Tagged    []string `json:"tagged,omitempty"` // those of Prefixes whose values must have a tag
+	// Keys are regular expressions for the keys that the rules can name, and Ignored for those of rules that are not followed. An
+	// older leasectl gives neither.
+	Keys    []string `json:"keys,omitempty"`
+	Ignored []string `json:"ignored,omitempty"`
 }
 
 // FollowRequest replaces the mapping of a namespace. One without prefixes uninstalls it. The reply is a [Done].
@@ -39,8 +43,9 @@ func (s Stamp) After(other Stamp) bool { return s.Process == other.Process && s.
 // Following is the state of the followed keys on one node.
 type Following struct {
 	Node     string     `json:"node"`
-	HasLog   bool       `json:"has_log"` // without one, nothing can be installed
-	Changes  uint64     `json:"changes"` // of the mappings, as far as this node knows
+	HasLog   bool       `json:"has_log"`  // without one, nothing can be installed
+	HasKeys  bool       `json:"has_keys"` // it accepts Mapping.Keys and Mapping.Ignored
+	Changes  uint64     `json:"changes"`  // of the mappings, as far as this node knows
 	Now      Stamp      `json:"now"`
 	Followed []Followed `json:"followed"`
 }
@@ -109,7 +114,29 @@ type Proofs struct {
 	Admins  []string    `json:"admins"` // the admin ports of all members
 	Nodes   []NodeProof `json:"nodes"`
 	Missing []NodeError `json:"missing,omitempty"` // members with a session that have not taken the proof
+	// Unmapped means that the cluster has no mapping for the namespace, so there are no stamps. That is an error unless the
+	// request has the parameter [AcceptUnmapped].
+	Unmapped bool `json:"unmapped,omitempty"`
 }
+
+// AcceptUnmapped is a parameter in the query of PathProofs. Older nodes ignore it, whereas they reject an unknown field.
+const AcceptUnmapped = "accept_unmapped"
+
+// Unfollowed counts the recent values of one family of keys that a follower cannot keep up to date.
+type Unfollowed struct {
+	Cause         string `json:"cause"` // one of the constants below
+	Prefix        Name   `json:"prefix"`
+	Example       Name   `json:"example"`
+	Stores        int64  `json:"stores"`
+	Invalidations int64  `json:"invalidations,omitempty"` // of such keys, by programs
+}
+
+// The causes of Unfollowed.
+const (
+	NoRule     = "no_rule"     // filled, but no rule names the key
+	PlainStore = "plain_store" // stored under a followed prefix without a lease
+	NoTag      = "no_tag"      // rejected, because the rule needs a tag
+)
 
 // NodeProof has a new stamp of a node, and its newest proof from any follower.
 type NodeProof struct {

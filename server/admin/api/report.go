@@ -18,10 +18,11 @@ type Report struct {
 	DoubtMS int64      `json:"doubt_ms"`          // age of the oldest doubt of a key, tag or shard
 	History []Activity `json:"history,omitempty"` // whole steps, the newest first
 
-	BusiestHost ClientHost `json:"busiest_host,omitzero"` // with the most connections
-	Loads       []Loads    `json:"loads,omitempty"`
-	Flushed     Culprit    `json:"flushed,omitzero"`   // flushes that this node received
-	Abandoned   Culprit    `json:"abandoned,omitzero"` // intents that expired
+	BusiestHost ClientHost   `json:"busiest_host,omitzero"` // with the most connections
+	Loads       []Loads      `json:"loads,omitempty"`
+	Flushed     Culprit      `json:"flushed,omitzero"`   // flushes that this node received
+	Abandoned   Culprit      `json:"abandoned,omitzero"` // intents that expired
+	Unfollowed  []Unfollowed `json:"unfollowed,omitempty"`
 
 	Prefixes           []PrefixMemory `json:"prefixes,omitempty"`
 	ClientCertificates []Certificate  `json:"client_certificates,omitempty"` // a few of those in use, the first to end first

@@ -27,6 +27,7 @@ type Status struct {
 	Doubts      DoubtStats  `json:"doubts"`
 	Shards      ShardCounts `json:"shards"`
 	Followed    []Followed  `json:"followed,omitempty"`
+	Unmapped    []string    `json:"unmapped,omitempty"` // namespaces without a mapping, whose followers have just sent proofs
 
 	Commands map[string]int64 `json:"commands"` // by verb: "get", "lg", …
 }

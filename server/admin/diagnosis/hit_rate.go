@@ -98,6 +98,9 @@ func causeOfMisses(o *api.Overview, began int, before api.Activity) api.Finding 
 	case a.Bypasses >= a.Misses/2:
 		return cause("write intents keep keys out of the cache", "Look for slow writers. After a crash, closed shards open by themselves.", "leasectl intents",
 			"%.0f of them are not allowed to fill the cache.", a.Bypasses)
+	case explains(untaggedFills(o)):
+		return cause("fills lack the tag of their rule", addTags, "leasectl watch",
+			"%.0f fills a second are rejected.", untaggedFills(o))
 	case explains(a.TooLarge):
 		return cause("values are too large to be stored", smallerValues, largerItems,
 			"%.0f stores a second are rejected.", a.TooLarge)

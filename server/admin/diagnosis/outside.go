@@ -20,6 +20,7 @@ type Outside struct {
 	DatabaseFlag string // the flags of leasectl that select it; a DSN is a placeholder, as it may have a password
 	Fence        FenceState
 	FenceError   error
+	Unfenced     bool // a result: the database has no fence, and needs none for its follower
 
 	LaterClusters []string // were installed in the database after this cluster, and are not retired
 	OtherDatabase bool     // the cluster caches another database
@@ -35,7 +36,8 @@ type FenceState int
 const (
 	FenceOK FenceState = iota
 	FenceUnreadable
-	FenceMissing // the table, or rows of this cluster
+	FenceAbsent  // the table
+	FenceMissing // rows of this cluster
 	FenceForbids // this cluster is retired, or an earlier one is not
 )
 
@@ -54,7 +56,9 @@ func ExamineOutside(o *api.Overview, out *Outside) {
 		add(o, "clock", wrongClock(o.Node, "this machine", out.Clock.Milliseconds()))
 	}
 	add(o, "database", foundHarms(o, out))
-	add(o, "fence", fenceTable(out))
+	if out.Unfenced = out.Fence == FenceAbsent && hasFollower(o); !out.Unfenced {
+		add(o, "fence", fenceTable(out))
+	}
 	add(o, "fence", sharing(out))
 	for i := range o.Findings {
 		f := &o.Findings[i]
@@ -93,7 +97,7 @@ func fenceTable(out *Outside) findings {
 		f.Problem = "The fence in " + out.Database + " cannot be checked"
 		f.Cure = "Check that the database runs and is the primary, and that the user may read leasecache_fence."
 		f.Command = "leasectl doctor " + out.DatabaseFlag
-	case FenceMissing:
+	case FenceAbsent, FenceMissing:
 		f.Problem = "The fence of this cluster is missing in " + out.Database + ": updates fail"
 		f.Cure = "Install the fence. That does not change any existing row."
 		f.Command = "leasectl fence install " + out.DatabaseFlag

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/url"
 	"os"
@@ -97,7 +98,7 @@ func (c *Client) url(path string, query url.Values) string {
 func (c *Client) ClientOptions(addr string) (client.Options, error) {
 	config, errTLS := c.tlsConfig()
 	token, errToken := c.tokenFor(addr)
-	opts := client.Options{Addr: addr, DialTimeout: c.Timeout}
+	opts := client.Options{Addr: addr, DialTimeout: c.Timeout, Logger: slog.New(slog.DiscardHandler)} // each command reports its own errors
 	opts.Username, opts.Password, _ = strings.Cut(token, ":")
 	if config != nil {
 		opts.Dial = func(ctx context.Context, addr string) (net.Conn, error) {

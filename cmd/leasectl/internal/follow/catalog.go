@@ -16,7 +16,7 @@ import (
 type catalog struct {
 	publication publication
 	tables      []*table
-	sources     map[uint32][]*mapping.Source // by the oid of each table and partition
+	sources     map[uint32][]mapping.Typed // by the oid of each table and partition
 }
 
 type publication struct {
@@ -86,8 +86,8 @@ SELECT c.oid, (SELECT nspname FROM pg_namespace WHERE oid = relnamespace), c.rel
 	(SELECT json_object_agg(attname, CASE
 			WHEN attgenerated <> '' THEN 'generated'
 			WHEN NOT (SELECT collisdeterministic FROM pg_collation WHERE oid = attcollation) THEN 'text with a nondeterministic collation'
-			ELSE (SELECT CASE typtype WHEN 'e' THEN 'text' WHEN 'd' THEN format_type(typbasetype, NULL) ELSE format_type(oid, NULL) END
-				FROM pg_type WHERE oid = atttypid) END)
+			ELSE (SELECT CASE WHEN typtype = 'e' THEN 'text' WHEN typname = 'citext' THEN 'citext' ELSE format_type(oid, NULL) END
+				FROM pg_type WHERE oid = (SELECT coalesce(nullif(typbasetype, 0), oid) FROM pg_type WHERE oid = atttypid)) END)
 		FROM pg_attribute WHERE depth = 0 AND attrelid = c.oid AND attnum > 0 AND attname = ANY($4)),
 	concat_ws(' ', c.oid, c.xmin, c.relfilenode, link, (
 		SELECT string_agg(concat(a.xmin, ARRAY(
@@ -106,8 +106,9 @@ func (d *Database) readPublication(ctx context.Context, conn *pgx.Conn) (p publi
 	return p, err
 }
 
-func (d *Database) readCatalog(ctx context.Context, conn *pgx.Conn) (_ *catalog, err error) {
-	c := &catalog{sources: make(map[uint32][]*mapping.Source)}
+// readCatalog finds the mapping's tables. names returns the schema and name for those that are not to be looked up in the search path.
+func (d *Database) readCatalog(ctx context.Context, conn *pgx.Conn, names func(*publication) map[string][2]string) (_ *catalog, err error) {
+	c := &catalog{sources: make(map[uint32][]mapping.Typed)}
 	if err := checkSettings(ctx, conn); err != nil {
 		return nil, err
 	}
@@ -126,12 +127,16 @@ func (d *Database) readCatalog(ctx context.Context, conn *pgx.Conn) (_ *catalog,
 		}
 	}
 	var queries pgx.Batch
+	known := names(&c.publication)
 	for _, t := range c.tables {
 		schema, name := splitName(t.name)
+		if is, ok := known[t.name]; ok {
+			schema, name = is[0], is[1]
+		}
 		queries.Queue(relationsQuery, schema, name, c.publication.tables, columns).Query(func(rows pgx.Rows) (err error) {
 			t.relations, err = pgx.CollectRows(rows, pgx.RowToStructByPos[relation])
 			for _, r := range t.relations {
-				c.sources[r.OID] = append(c.sources[r.OID], t.sources...)
+				c.sources[r.OID] = append(c.sources[r.OID], t.typed()...)
 			}
 			return err
 		})
@@ -163,12 +168,16 @@ func (c *catalog) changedSince(old *catalog) []string {
 	return prefixesOf(changed)
 }
 
-// columnTypes are the types that fit each type of placeholder. Their values have one spelling, which is also Go's.
-var columnTypes = map[string][]string{
-	"":    {"smallint", "integer", "bigint", "text", "character varying", "uuid"},
-	"raw": {"smallint", "integer", "bigint", "text", "character varying", "uuid"},
-	"int": {"smallint", "integer", "bigint"},
-	"hex": {"bytea", "uuid"},
+// typed returns the sources of a table that exists, with the types of their columns.
+func (t *table) typed() (all []mapping.Typed) {
+	for _, s := range t.sources {
+		typed := mapping.Typed{Source: s}
+		for _, c := range s.Columns {
+			typed.Types = append(typed.Types, t.relations[0].Types[c.Name])
+		}
+		all = append(all, typed)
+	}
+	return all
 }
 
 // check returns an error if the table cannot be followed.
@@ -186,11 +195,11 @@ func (t *table) check() error {
 	}
 	for _, s := range t.sources {
 		for _, c := range s.Columns {
-			switch is, fit := t.relations[0].Types[c.Name], columnTypes[c.Type]; {
+			switch is, fit := t.relations[0].Types[c.Name], c.Fits(); {
 			case is == "":
-				return refuse(`%s: the table %s has no column %s: name the column in from, as in { table = "address", id = "account_id" }, or a tag`, s.Rule.Key, t.name, c.Name)
+				return refuse(`%s: the table %s has no column %s: name the column in from, as in { table = "address", id = "account_id" }, or add a tag or flush = true`, s.Rule.Key, t.name, c.Name)
 			case !slices.Contains(fit, is):
-				return refuse("%s: the column %s.%s is %s: use an ordinary column of one of the types %s", s.Rule.Key, t.name, c.Name, is, strings.Join(fit, ", "))
+				return refuse("%s: the column %s.%s is %s: use an ordinary column of one of the types %s, or add flush = true to the entry", s.Rule.Key, t.name, c.Name, is, strings.Join(fit, ", "))
 			}
 		}
 	}

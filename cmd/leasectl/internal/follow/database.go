@@ -22,9 +22,10 @@ import (
 
 // Database is a PostgreSQL database with a mapping of its tables.
 type Database struct {
-	Config    *pgx.ConnConfig
-	Namespace string
-	Sources   []*mapping.Source
+	Config     *pgx.ConnConfig
+	Namespace  string
+	Sources    []*mapping.Source
+	Unfollowed []*mapping.Rule // the rules without from
 }
 
 // Refusal is an error that only the operator can cure. Its text says how.
@@ -119,7 +120,7 @@ func (d *Database) connect(ctx context.Context) (*pgx.Conn, error) {
 	case majorVersion(conn) < leastVersion:
 		err = refuse("the server is PostgreSQL %d: following needs %d or newer", majorVersion(conn), leastVersion)
 	default:
-		_, err = conn.Exec(ctx, "SET default_transaction_isolation = 'read committed'; SET idle_session_timeout = 0; SET jit = off; SET lock_timeout = '2s'")
+		_, err = conn.Exec(ctx, "SET default_transaction_isolation = 'read committed'; SET idle_session_timeout = 0; SET jit = off; SET quote_all_identifiers = off; SET lock_timeout = '2s'")
 	}
 	if err != nil {
 		hangUp(conn.PgConn())

@@ -37,6 +37,10 @@ func (d *decoder) decode(ctx context.Context, data []byte) error {
 	case *pglogrepl.CommitMessage:
 		return d.send(ctx)
 	case *pglogrepl.RelationMessage:
+		for _, c := range m.Columns {
+			c.Name = string(toUTF8(d.charset, []byte(c.Name)))
+		}
+		m.Namespace, m.RelationName = string(toUTF8(d.charset, []byte(m.Namespace))), string(toUTF8(d.charset, []byte(m.RelationName)))
 		d.relations[m.RelationID] = m
 	case *pglogrepl.InsertMessage:
 		d.change("INSERT", m.RelationID, nil, m.Tuple)
@@ -46,7 +50,9 @@ func (d *decoder) decode(ctx context.Context, data []byte) error {
 		d.change("DELETE", m.RelationID, m.OldTuple, nil)
 	case *pglogrepl.TruncateMessage:
 		for _, oid := range m.RelationIDs {
-			d.open.flush("TRUNCATE", prefixesOf(d.sourcesOf(oid)))
+			for _, s := range d.sourcesOf(oid) {
+				d.open.flush("TRUNCATE", s.Prefixes)
+			}
 		}
 	case *pglogrepl.LogicalDecodingMessage:
 		if m.Transactional && m.Prefix == messagePrefix {
@@ -74,7 +80,7 @@ func (d *decoder) send(ctx context.Context) error {
 
 // sourcesOf notes a change of a table, and returns its sources. A partition that is newer than the catalog has none yet. The
 // heartbeat that finds it flushes, after this transaction has become visible.
-func (d *decoder) sourcesOf(oid uint32) []*mapping.Source {
+func (d *decoder) sourcesOf(oid uint32) []mapping.Typed {
 	d.open.xids = append(d.open.xids[:0], d.xid)
 	return d.catalog.Load().sources[oid]
 }
@@ -84,6 +90,10 @@ func (d *decoder) change(verb string, oid uint32, before, after *pglogrepl.Tuple
 	r := d.relations[oid] // the server sends it before its first change
 	keys, tags := len(d.open.keys), len(d.open.tags)
 	for _, s := range d.sourcesOf(oid) {
+		if s.Flush {
+			d.open.flush("", s.Prefixes)
+			continue
+		}
 		names := &d.open.keys
 		if s.Tag != "" {
 			names, d.open.tagged = &d.open.tags, distinct(append(d.open.tagged, s.Prefixes...))
@@ -111,7 +121,7 @@ func (d *decoder) change(verb string, oid uint32, before, after *pglogrepl.Tuple
 
 // addRow returns false if the log lacks a value. Of the old row it has only the replica identity, and the new row lacks large
 // values that have not changed.
-func (d *decoder) addRow(names *[]string, s *mapping.Source, r *pglogrepl.RelationMessage, row, old *pglogrepl.TupleData) bool {
+func (d *decoder) addRow(names *[]string, s mapping.Typed, r *pglogrepl.RelationMessage, row, old *pglogrepl.TupleData) bool {
 	const inIdentity = 1
 	d.row = d.row[:0]
 	for _, column := range s.Columns {
@@ -126,8 +136,8 @@ func (d *decoder) addRow(names *[]string, s *mapping.Source, r *pglogrepl.Relati
 		if value.DataType != pglogrepl.TupleDataTypeText && value.DataType != pglogrepl.TupleDataTypeNull {
 			return false
 		}
-		d.row = append(d.row, value.Data)
+		d.row = append(d.row, toUTF8(d.charset, value.Data))
 	}
-	*names = s.AppendNames(*names, d.row)
+	*names = s.AppendSpellings(*names, d.row)
 	return true
 }

@@ -6,11 +6,12 @@
 //	database.go    connects, and checks the server
 //	catalog.go     the mapping's tables, and their fingerprints
 //	identity.go    when a published table rejects writes
+//	comment.go     what an installation remembers in the database
 //	plan.go        statements with their limits and guards
 //	install.go     the publication and the replica identities; risks.go has its warnings, and queries.go checks the rules
 //	follower.go    one session after the other
 //	stream.go      the replication connection
-//	decoder.go     turns its messages into batches
+//	decoder.go     turns its messages into batches; encoding.go converts their text
 //	apply.go       invalidates a batch once its transactions are visible
 //	heartbeat.go   watches the catalog, and sends marks through the log
 //	proof.go       turns heartbeats into proofs for the nodes; see package server/proof

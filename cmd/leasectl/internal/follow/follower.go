@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
+	"maps"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -39,6 +40,8 @@ type Follower struct {
 	Report func(context.Context, api.HarmReport)
 	// Trace gets each change with what it invalidates, if it is not nil.
 	Trace func(change, table string, keys, tags []string)
+
+	pinned map[string][2]string // see pinNames
 }
 
 const (
@@ -90,6 +93,7 @@ func (f *Follower) Run(ctx context.Context) error {
 type session struct {
 	*Follower
 	end        context.CancelCauseFunc
+	charset    charset
 	stream     *stream
 	cache      Cache
 	mapping    api.Mapping
@@ -112,7 +116,7 @@ func (s *session) run(ctx context.Context) error {
 	if err := s.check(ctx, conn); err != nil {
 		return err
 	}
-	if s.stream, err = s.dialStream(ctx); err != nil {
+	if s.stream, err = s.dialStream(ctx, s.charset != nil); err != nil {
 		return err
 	}
 	defer hangUp(s.stream.conn)
@@ -152,7 +156,7 @@ func (s *session) startStream(ctx context.Context, conn *pgx.Conn) error {
 func (s *session) check(ctx context.Context, conn *pgx.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	c, err := s.readCatalog(ctx, conn)
+	c, err := s.readCatalog(ctx, conn, s.tableNames)
 	if err != nil {
 		return err
 	}
@@ -160,7 +164,39 @@ func (s *session) check(ctx context.Context, conn *pgx.Conn) error {
 		return err
 	}
 	s.catalog.Store(c)
-	return c.checkInstalled()
+	if err := c.checkInstalled(); err != nil {
+		return err
+	}
+	s.pinNames(c)
+	s.charset, err = readCharset(ctx, conn)
+	return err
+}
+
+// tableNames returns the tables that the installation has found for the names of the mapping.
+func (f *Follower) tableNames(p *publication) map[string][2]string {
+	names := maps.Clone(f.pinned)
+	if names == nil {
+		return p.resolvedNames()
+	}
+	maps.Copy(names, p.resolvedNames())
+	return names
+}
+
+// pinNames is for an installation that has not recorded its tables, as that of 4de848f. The follower keeps to the names that it
+// has found first, so that it stops after a swap of schemas, and does not go on with the old table.
+func (f *Follower) pinNames(c *catalog) {
+	known := f.tableNames(&c.publication)
+	for _, t := range c.tables {
+		if _, ok := known[t.name]; ok {
+			continue
+		}
+		if r := &t.relations[0]; f.pinned == nil {
+			f.pinned = make(map[string][2]string)
+			f.Log.Warn("the installation does not say which tables its names mean, so this role's search path decides: repeat `leasectl follow install`",
+				"name", t.name, "table", r.String())
+		}
+		f.pinned[t.name] = [2]string{t.relations[0].Schema, t.relations[0].Name}
+	}
 }
 
 // waiting runs a step that waits for other transactions, and says so if that takes long.

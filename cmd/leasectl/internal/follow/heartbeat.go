@@ -62,11 +62,12 @@ func (bs *beats) sawForeign(nonce string) bool {
 // heart sends the heartbeats.
 type heart struct {
 	*session
-	conn      *pgx.Conn
-	connected time.Time
-	flushes   batch // for the next heartbeat
-	refusals  int   // of proofs, in a row
-	warned    loglimit.Limiter
+	conn                   *pgx.Conn
+	connected              time.Time
+	flushes                batch // for the next heartbeat
+	refusals               int   // of proofs, in a row
+	unmapped               bool  // the cluster has had no mapping in this session
+	warned, warnedUnmapped loglimit.Limiter
 }
 
 func (h *heart) run(ctx context.Context) error {
@@ -181,7 +182,7 @@ func (h *heart) beat(ctx context.Context) error {
 
 // watchCatalog finds the changes that the log does not have, such as ALTER … USING cents * 100 (L6).
 func (h *heart) watchCatalog(ctx context.Context) error {
-	c, err := h.readCatalog(ctx, h.conn)
+	c, err := h.readCatalog(ctx, h.conn, h.tableNames)
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package follow
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -170,32 +169,4 @@ func (t *layout) alter(id identity) string {
 		words = "FULL"
 	}
 	return fmt.Sprintf("ALTER TABLE %s REPLICA IDENTITY %s", t.sql(), words)
-}
-
-// formerIdentity is a replica identity that an installation has replaced by FULL. The publication's comment lists them.
-type formerIdentity struct {
-	Schema string `json:"schema"`
-	Table  string `json:"table"`
-	Index  string `json:"index,omitempty"` // empty: the default
-}
-
-type formerIdentities []formerIdentity
-
-func (p *publication) formerIdentities() (list formerIdentities) {
-	_ = json.Unmarshal([]byte(p.comment), &list) // under another comment the identities stay FULL
-	return list
-}
-
-// of returns the identity that a table had, if an installation has made it FULL and it still is.
-func (list formerIdentities) of(t *layout) (identity, bool) {
-	for _, was := range slices.Backward(list) {
-		switch {
-		case was.Schema != t.Schema || was.Table != t.Name || t.current() != byAllColumns:
-		case was.Index != "":
-			return byIndex(was.Index), true
-		default:
-			return byPrimaryKey, true
-		}
-	}
-	return identity{}, false
 }

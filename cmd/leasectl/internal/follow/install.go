@@ -2,10 +2,11 @@ package follow
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 )
 
 // installation makes a Plan. It changes only what differs from the state that the mapping needs, so a repeated one repairs.
@@ -16,14 +17,16 @@ type installation struct {
 	layouts map[uint32]*layout // of the tables that are not dealt with yet: the mapping's, and those of the former installation
 	named   map[uint32]string  // the members that the publication has, for SQL
 
-	members map[uint32]string // that the publication is to have, for SQL
-	changes []identityChange
-	former  formerIdentities // for the new comment
-	risks   risks
+	members  map[uint32]string // that the publication is to have, for SQL
+	changes  []identityChange
+	former   formerIdentities // for the new comment
+	names    []resolvedName   // likewise
+	patterns map[*mapping.Rule]mapping.Typed
+	risks    risks
 }
 
 func (d *Database) newInstallation(ctx context.Context, p *Plan, was publication, oids []uint32) (*installation, error) {
-	in := &installation{Plan: p, name: d.Publication(), was: was, layouts: map[uint32]*layout{}, named: map[uint32]string{}, members: map[uint32]string{}}
+	in := &installation{Plan: p, name: d.Publication(), was: was, layouts: map[uint32]*layout{}, named: map[uint32]string{}, members: map[uint32]string{}, patterns: map[*mapping.Rule]mapping.Typed{}}
 	var schemas, names []string
 	for _, f := range was.formerIdentities() {
 		schemas, names = append(schemas, f.Schema), append(names, f.Table)
@@ -44,7 +47,7 @@ func (d *Database) newInstallation(ctx context.Context, p *Plan, was publication
 }
 
 func (d *Database) install(ctx context.Context, p *Plan) error {
-	c, err := d.readCatalog(ctx, p.conn)
+	c, err := d.readCatalog(ctx, p.conn, func(*publication) map[string][2]string { return nil })
 	if err != nil {
 		return err
 	}
@@ -59,6 +62,13 @@ func (d *Database) install(ctx context.Context, p *Plan) error {
 		if err := in.publish(t, c); err != nil {
 			return err
 		}
+		in.describeKeys(t)
+	}
+	for _, r := range d.Unfollowed {
+		p.Mapping.Ignored = append(p.Mapping.Ignored, r.KeyPattern())
+	}
+	for _, s := range in.patterns {
+		p.Mapping.Keys = distinct(append(p.Mapping.Keys, s.KeyPattern()))
 	}
 	in.restoreOthers()
 	in.alterPublication()
@@ -113,6 +123,21 @@ func (in *installation) publish(t *table, c *catalog) error {
 		in.risks.add(t, l, id, byLeaves)
 	}
 	return nil
+}
+
+// describeKeys notes which table a name means, and tells the cluster and the operator how the keys of its rows are spelled.
+func (in *installation) describeKeys(t *table) {
+	in.names = append(in.names, resolvedName{t.name, [2]string{t.relations[0].Schema, t.relations[0].Name}})
+	for _, s := range t.typed() {
+		for i, c := range s.Columns {
+			if how := mapping.Normalize(s.Types[i]); how != "" {
+				in.note("%s: %s.%s is %s, so the program must name its values %s", s.Rule.Key, t.name, c.Name, s.Types[i], how)
+			}
+		}
+		if was, ok := in.patterns[s.Rule]; !ok || was.Tag != "" || was.Flush { // an entry that names keys knows more of them
+			in.patterns[s.Rule] = s
+		}
+	}
 }
 
 // chooseIdentity makes a table accept writes, and log the old values of the columns that its keys need. It prefers the identity
@@ -210,9 +235,8 @@ func (in *installation) alterPublication() {
 	if len(add) > 0 {
 		in.add("ALTER PUBLICATION %s ADD TABLE %s", in.name, strings.Join(add, ", "))
 	}
-	if was := in.was.formerIdentities(); len(was) != len(in.former) || slices.ContainsFunc(was, func(f formerIdentity) bool { return !slices.Contains(in.former, f) }) {
-		text, _ := json.Marshal(append(formerIdentities{}, in.former...)) // only strings
-		in.add("COMMENT ON PUBLICATION %s IS $$%s$$", in.name, strings.ReplaceAll(string(text), "$", `\u0024`))
+	if text := commentOf(in.former, in.names); text != in.was.comment {
+		in.add("COMMENT ON PUBLICATION %s IS $$%s$$", in.name, text)
 	}
 }
 

@@ -33,6 +33,15 @@ func (h *heart) prove(ctx context.Context) (api.Proofs, error) {
 	case err != nil:
 		h.warn("cannot give a proof", err)
 		return api.Proofs{Missing: []api.NodeError{{Error: err.Error()}}}, nil
+	case nodes.Unmapped:
+		h.refusals, h.unmapped = 0, true
+		if omitted, ok := h.warnedUnmapped.Allow(time.Now()); ok {
+			h.Log.Error("the cluster has no mapping, so it enforces no bound; the follower invalidates, but old values are served whenever it is down or behind: "+
+				"run `leasectl follow install`", "namespace", h.Namespace, omitted)
+		}
+		return nodes, nil
+	case h.unmapped: // the nodes have accepted fills that the mapping forbids, so a proof needs a new flush
+		return nodes, errors.New("the mapping has been installed")
 	case len(nodes.Missing) > 0:
 		h.warn("cannot give a proof", fmt.Errorf("%s: %s", nodes.Missing[0].Node, nodes.Missing[0].Error))
 	}

@@ -28,7 +28,7 @@ func (d *Database) checkQueries(ctx context.Context, conn *pgx.Conn, c *catalog)
 			var name string
 			rows, _ := tx.Query(ctx, locked) // rows has the error
 			_, err := pgx.ForEachRow(rows, []any{&oid, &name}, func() error {
-				if !slices.ContainsFunc(c.sources[oid], func(other *mapping.Source) bool { return other.Rule == s.Rule }) {
+				if !slices.ContainsFunc(c.sources[oid], func(other mapping.Typed) bool { return other.Rule == s.Rule }) {
 					return refuse("the query reads %s, whose changes would be missed: add that table to from", name)
 				}
 				return nil

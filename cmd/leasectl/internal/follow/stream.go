@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -40,11 +41,18 @@ const (
 	maxSilence = time.Minute
 )
 
-func (d *Database) dialStream(ctx context.Context) (*stream, error) {
+func (d *Database) dialStream(ctx context.Context, unconverted bool) (*stream, error) {
 	c := d.config()
+	maps.DeleteFunc(c.RuntimeParams, func(name, _ string) bool { // of the DSN, in any spelling
+		return strings.EqualFold(name, "DateStyle") || strings.EqualFold(name, "TimeZone")
+	})
 	maps.Copy(c.RuntimeParams, map[string]string{
 		"replication": "database", "bytea_output": "hex", "statement_timeout": "0", "lock_timeout": "0", "idle_session_timeout": "0",
+		"DateStyle": "ISO", "TimeZone": "UTC",
 	})
+	if unconverted {
+		c.RuntimeParams["client_encoding"] = "SQL_ASCII"
+	}
 	conn, err := pgconn.ConnectConfig(ctx, &c.Config)
 	switch {
 	case hasCode(err, codeNoRight, "28"):

@@ -20,6 +20,7 @@ type Source struct {
 	Rule     *Rule
 	Table    string
 	Tag      string   // its pattern; empty for keys
+	Flush    bool     // each change flushes the rule
 	Columns  []Column // whose values AppendNames needs
 	Prefixes []string // cover all keys of the rule, with the namespace
 
@@ -41,6 +42,9 @@ func (s *Source) String() string {
 	for _, c := range s.Columns {
 		text += fmt.Sprintf(" %q", c.Name)
 	}
+	if s.Flush {
+		text += " flush"
+	}
 	return text
 }
 
@@ -50,7 +54,7 @@ func (m *Mapping) Sources() (all []*Source, err error) {
 		return nil, errors.New("the namespace must have at most 32 bytes, and no spaces")
 	}
 	for i, r := range m.Rules {
-		var entries []map[string]string
+		var entries []map[string]any
 		if text, err := json.Marshal(r.From); err != nil || json.Unmarshal(text, &entries) != nil || r.From != nil && len(entries) == 0 {
 			return nil, m.wrong(i, errors.New(`write from as a list of tables: from = [{ table = "product" }]`))
 		}
@@ -71,8 +75,16 @@ func (m *Mapping) Sources() (all []*Source, err error) {
 // typedKey finds the kind and the tenant in the pattern of a typed cache's key.
 var typedKey = regexp.MustCompile(`^([^:@{]+)(?:@((?:\{[^}]*\}|[^:{])*))?:`)
 
-func (r *Rule) newSource(namespace string, entry map[string]string) (*Source, error) {
-	s := &Source{Rule: r, Table: entry["table"], Tag: entry["tag"], namespace: namespace, literals: placeholder.Split(r.Key, -1)}
+func (r *Rule) newSource(namespace string, fields map[string]any) (*Source, error) {
+	entry, flush := make(map[string]string), false
+	for name, value := range fields {
+		if is, ok := value.(bool); ok && name == "flush" { // as a text, it names the column of a placeholder
+			flush = is
+		} else if entry[name], ok = value.(string); !ok {
+			return nil, fmt.Errorf("%s in from must be a text in quotes; only flush is true or false", name)
+		}
+	}
+	s := &Source{Rule: r, Table: entry["table"], Tag: entry["tag"], Flush: flush, namespace: namespace, literals: placeholder.Split(r.Key, -1)}
 	switch {
 	case s.Table == "":
 		return nil, errors.New("each entry of from needs a table")
@@ -90,6 +102,11 @@ func (r *Rule) newSource(namespace string, entry map[string]string) (*Source, er
 		if hashed := namespace + keyformat.HashedPrefix(s.kind); !strings.HasPrefix(hashed, s.Prefixes[0]) { // L15
 			s.Prefixes = append(s.Prefixes, hashed)
 		}
+	}
+	if flush && (s.Tag != "" || len(entry) > 0) {
+		return nil, fmt.Errorf("the entry for %s has flush = true, so it takes neither a tag nor columns", s.Table)
+	} else if flush {
+		return s, nil
 	}
 	if s.Tag != "" {
 		pattern = tenant + endOfTenant + s.Tag

@@ -1,0 +1,138 @@
+package mapping
+
+import (
+	"bytes"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasecache/leasecache/internal/keyformat"
+)
+
+// columnType says how a program spells the values of a type of PostgreSQL in a key.
+type columnType struct {
+	// expr matches these spellings; empty for any text.
+	expr string
+	// spell returns them for the text of a value, in ISO style and UTC. It is nil if the text is the only one.
+	spell func(text []byte) [][]byte
+	// normalize says what the program must do to its ids, if one value has further spellings.
+	normalize string
+}
+
+const (
+	integerExpr = `0|-?[1-9][0-9]*`
+	hexExpr     = `(?:[0-9a-f]{2})*`
+	dateExpr    = `\d{4}-\d\d-\d\d`
+)
+
+var instant = columnType{
+	dateExpr + `T\d\d:\d\d:\d\d(?:\.\d{0,5}[1-9])?Z`, spellInstant,
+	"as a time.Time in UTC, of whole microseconds: pass cache.Normalize(time.Time.UTC)",
+}
+
+var columnTypes = map[string]columnType{
+	"smallint": {expr: integerExpr}, "integer": {expr: integerExpr}, "bigint": {expr: integerExpr},
+	"text": {}, "character varying": {},
+	"uuid":    {expr: `[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`},
+	"boolean": {expr: `true|false`, spell: spellBoolean},
+	"date": {
+		dateExpr + `(?:T00:00:00Z)?`, func(text []byte) [][]byte { return [][]byte{text, slices.Concat(text, []byte("T00:00:00Z"))} },
+		"as a text such as 2024-02-29, or a time.Time at midnight in UTC",
+	},
+	"timestamp without time zone": instant, "timestamp with time zone": instant,
+	"character": {
+		"", func(text []byte) [][]byte { return [][]byte{bytes.TrimRight(text, " "), text} },
+		"without spaces at their end, or padded to the full length",
+	},
+	"citext": {
+		`(?:%[0-9A-F]{2}|\P{Lu})*`, func(text []byte) [][]byte { return [][]byte{bytes.ToLower(text), text} },
+		"in lower case: pass cache.Normalize(strings.ToLower)",
+	},
+}
+
+func spellBoolean(text []byte) [][]byte {
+	if string(text) == "t" {
+		return [][]byte{[]byte("true")}
+	}
+	return [][]byte{[]byte("false")}
+}
+
+// spellInstant leaves infinity and the years before 1 as they are. A time.Time cannot name those.
+func spellInstant(text []byte) [][]byte {
+	t, err := time.Parse(time.DateTime, strings.TrimSuffix(string(text), "+00"))
+	if err != nil {
+		return [][]byte{text}
+	}
+	return [][]byte{t.AppendFormat(nil, time.RFC3339Nano)}
+}
+
+// Fits returns the types that the column may have.
+func (c Column) Fits() []string {
+	switch c.Type {
+	case "int":
+		return []string{"smallint", "integer", "bigint"}
+	case "hex":
+		return []string{"bytea", "uuid"}
+	}
+	return slices.Sorted(maps.Keys(columnTypes))
+}
+
+// Normalize says how a program must spell the values of a type in its ids, or is empty if they have only one spelling.
+func Normalize(typeName string) string { return columnTypes[typeName].normalize }
+
+// Typed is a Source with the types of its Columns.
+type Typed struct {
+	*Source
+	Types []string
+}
+
+// AppendSpellings is AppendNames for each way in which a program may spell the values of a row. It changes the row meanwhile.
+func (s Typed) AppendSpellings(names []string, row [][]byte) []string {
+	return s.appendFrom(names, row, 0)
+}
+
+func (s Typed) appendFrom(names []string, row [][]byte, from int) []string {
+	for i := from; i < len(row); i++ {
+		if text, spell := row[i], columnTypes[s.Types[i]].spell; text != nil && spell != nil {
+			for _, row[i] = range spell(text) {
+				names = s.appendFrom(names, row, i+1)
+			}
+			row[i] = text
+			return names
+		}
+	}
+	return s.AppendNames(names, row)
+}
+
+// KeyPattern returns a regular expression for the keys that the source can invalidate, with the namespace.
+func (s Typed) KeyPattern() string {
+	literals := placeholder.Split(s.Rule.Key, -1)
+	expr := regexp.QuoteMeta(s.namespace + literals[0])
+	for i, m := range placeholder.FindAllStringSubmatch(s.Rule.Key, -1) {
+		part := partTypes[m[2]].expr
+		switch {
+		case s.Tag != "" || s.Flush: // these reach any key of the rule
+		case m[2] == "hex":
+			part = hexExpr
+		case i < s.inTenant && columnTypes[s.Types[i]].expr != integerExpr:
+			part = `[^:]*` // its colons are escaped
+		case columnTypes[s.Types[i]].expr != "":
+			part = columnTypes[s.Types[i]].expr
+		}
+		if strings.Contains(s.Rule.Key, keyformat.FieldSeparator) {
+			part += "|" + keyformat.Nil
+		}
+		expr += "(?:" + part + ")" + regexp.QuoteMeta(literals[i+1])
+	}
+	if s.kind != "" {
+		expr += "|" + regexp.QuoteMeta(s.namespace+keyformat.HashedPrefix(s.kind)) + `[0-9a-f]{64}`
+	}
+	return expr
+}
+
+// KeyPattern returns a regular expression for the keys of a rule, with the namespace.
+func (r *Rule) KeyPattern() string {
+	return strings.TrimSuffix(strings.TrimPrefix(r.pattern.expr.String(), `(?s)^`), `$`)
+}

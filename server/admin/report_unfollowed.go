@@ -1,0 +1,72 @@
+package admin
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/leasecache/leasecache/internal/reserved"
+	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server"
+	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/admin/diagnosis"
+	"github.com/leasecache/leasecache/server/proof"
+)
+
+// unfollowedWindow is the usual time to live. A value that stays old causes no further event until it expires.
+const unfollowedWindow = 10 * time.Minute
+
+// unfollowedTally counts, in bounded memory, the values that a follower cannot keep up to date.
+type unfollowedTally struct {
+	coverage proof.Coverage
+	families map[family]*api.Unfollowed
+}
+
+type family struct{ cause, prefix string }
+
+// add reports whether the event is a fill that lacks its tag, which no other count should explain.
+func (t *unfollowedTally) add(e *server.RecentEvent) (untagged bool) {
+	switch e.Kind {
+	case lease.EventFilled:
+		if t.coverage.Misses(e.Key) && !reserved.NamesDatabase(string(e.Key)) {
+			t.of(api.NoRule, e.Key).Stores++
+		}
+	case lease.EventInvalidated, lease.EventDeleted, lease.EventIntent:
+		if t.coverage.Misses(e.Key) {
+			t.of(api.NoRule, e.Key).Invalidations++
+		}
+	case lease.EventStored:
+		if t.coverage.Follows(e.Key) && e.Age <= eventsWindow {
+			t.of(api.PlainStore, e.Key).Stores++
+		}
+	case lease.EventRejected:
+		if untagged = e.Reason == lease.TagBumped && !e.Tagged && t.coverage.NeedsTag(e.Key); untagged && e.Age <= eventsWindow {
+			t.of(api.NoTag, e.Key).Stores++
+		}
+	}
+	return untagged
+}
+
+// of returns the counts of a key's family. All tenants of a kind are one family.
+func (t *unfollowedTally) of(cause string, key []byte) *api.Unfollowed {
+	prefix := keyPrefix(key)
+	if at := bytes.IndexAny(key[:min(len(key), maxPrefixBytes)], "@:"); at >= 0 && key[at] == '@' {
+		prefix = key[:at+1]
+	}
+	if len(t.families) >= maxPrefixes && t.families[family{cause, string(prefix)}] == nil {
+		prefix = nil
+	}
+	f := family{cause, string(prefix)}
+	if t.families[f] == nil {
+		t.families[f] = &api.Unfollowed{Cause: cause, Prefix: api.NameOf(prefix), Example: api.NameOf(key)}
+	}
+	return t.families[f]
+}
+
+func (t *unfollowedTally) report() []api.Unfollowed {
+	var all []api.Unfollowed
+	for _, u := range t.families {
+		all = append(all, *u)
+	}
+	all = diagnosis.SumUnfollowed(all)
+	return all[:min(len(all), 4*reportedPrefixes)]
+}
