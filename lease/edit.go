@@ -86,7 +86,7 @@ func (t *Table) Edit(now int64, hash uint64, key []byte, by Editor) (shown uint6
 		it.Version, it.LastBump, it.Stored = token, e.lease.lastBump, now
 		err = t.store.Put(hash, key, *it)
 		t.stats.Filled++
-		t.observer.Filled(now, key, token, nil, now-e.lease.granted)
+		t.observer.Filled(now, key, token, nil, 0, now-e.lease.granted)
 		t.endLease(now, e, token)
 		return it.Shown(), err
 	case edit.Action == PutStale:

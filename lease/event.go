@@ -40,7 +40,7 @@ type Observer interface {
 	// Granted reports EventGranted. by is that of the read, which may have waited.
 	Granted(now int64, key []byte, lease Token, by string)
 	// Filled reports EventFilled, took nanoseconds after the grant.
-	Filled(now int64, key []byte, lease Token, tags []byte, took int64)
+	Filled(now int64, key []byte, lease Token, tags []byte, flags uint32, took int64)
 	// Rejected reports EventRejected.
 	Rejected(now int64, key []byte, lease Token, tags []byte, why Reason)
 	// Happened reports the other kinds. token is that of the lease or intent concerned, or 0.
@@ -52,7 +52,7 @@ func (t *Table) Observe(o Observer) { t.observer = o }
 
 type noObserver struct{}
 
-func (noObserver) Granted(int64, []byte, Token, string)          {}
-func (noObserver) Filled(int64, []byte, Token, []byte, int64)    {}
-func (noObserver) Rejected(int64, []byte, Token, []byte, Reason) {}
-func (noObserver) Happened(int64, []byte, EventKind, Token)      {}
+func (noObserver) Granted(int64, []byte, Token, string)               {}
+func (noObserver) Filled(int64, []byte, Token, []byte, uint32, int64) {}
+func (noObserver) Rejected(int64, []byte, Token, []byte, Reason)      {}
+func (noObserver) Happened(int64, []byte, EventKind, Token)           {}

@@ -35,7 +35,7 @@ func (t *Table) Fill(now int64, hash uint64, key []byte, token Token, item Item,
 		item.Version, item.LastBump, item.Stored = token, e.lease.lastBump, now
 		err = t.store.Put(hash, key, item)
 		t.stats.Filled++
-		t.observer.Filled(now, key, token, item.Tags, now-e.lease.granted)
+		t.observer.Filled(now, key, token, item.Tags, item.Flags, now-e.lease.granted)
 	} else {
 		t.stats.count(reason)
 		t.observer.Rejected(now, key, token, item.Tags, reason)

@@ -11,8 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func (w *followedWorld) connect(database string) *sql.DB {
-	db, err := sql.Open("pgx", w.server.DSN(database))
+func (w *followedWorld) connect(database string) *sql.DB { return w.connectTo(w.server.DSN(database)) }
+
+func (w *followedWorld) connectTo(dsn string) *sql.DB {
+	db, err := sql.Open("pgx", dsn)
 	require.NoError(w.t, err)
 	w.t.Cleanup(func() { _ = db.Close() })
 	return db

@@ -42,7 +42,7 @@ func TestFollowInstallAndUninstall(t *testing.T) {
 func TestFollowRefusals(t *testing.T) {
 	w := newFollowedWorld(t)
 	w.exec(`CREATE TABLE heap (id int); CREATE UNLOGGED TABLE fast (id int PRIMARY KEY); CREATE VIEW branded AS SELECT * FROM brand;
-		CREATE TABLE flag (id bool PRIMARY KEY); CREATE TABLE late (id int PRIMARY KEY DEFERRABLE);
+		CREATE TABLE flag (id numeric PRIMARY KEY); CREATE TABLE late (id int PRIMARY KEY DEFERRABLE);
 		CREATE ROLE shop LOGIN; ALTER TABLE product OWNER TO shop`)
 	refused := func(verb, cure string, flags ...string) {
 		t.Helper()
@@ -58,7 +58,7 @@ func TestFollowRefusals(t *testing.T) {
 		`"late"}]`:               "add a primary key",
 		`"fast"}]`:               "SET LOGGED",
 		`"branded"}]`:            "is a view",
-		`"flag"}]`:               "is boolean",
+		`"flag"}]`:               "is numeric",
 		`"brand", id = "code"}]`: "no column code",
 		`"product"}]` + "\n" + `query = "SELECT 1 FROM product p, branded WHERE p.id = {id}"`: "reads brand",
 		`"product"}]` + "\n" + `query = "SELECT none FROM product WHERE id = {id}"`:           "the query fails",

@@ -33,12 +33,15 @@ func (w *followedWorld) rejects() bool {
 }
 
 // harms returns the findings of doctor about the database.
-func (w *followedWorld) harms(flags ...string) []api.Finding {
+func (w *followedWorld) harms(flags ...string) []api.Finding { return w.findings("database", flags...) }
+
+// findings returns those of one check of doctor.
+func (w *followedWorld) findings(check string, flags ...string) []api.Finding {
 	var out, errs process.Output
 	run(w.t.Context(), append([]string{"--server", w.node.Admin, "doctor", "-o", "json"}, flags...), &out, &errs)
 	var e examination
 	require.NoError(w.t, json.Unmarshal([]byte(out.String()), &e), "%s", &errs)
-	return slices.DeleteFunc(e.Findings, func(f api.Finding) bool { return f.Check != "database" })
+	return slices.DeleteFunc(e.Findings, func(f api.Finding) bool { return f.Check != check })
 }
 
 // awaitHarm waits for one finding with a text, and returns its SQL.
@@ -228,6 +231,38 @@ func TestInstallTakesBackAFullThatItNoLongerNeeds(t *testing.T) {
 	}
 }
 
+// A subscriber may depend on the index, as this row filter does.
+func TestInstallKeepsTheIndexOfAnIdentity(t *testing.T) {
+	w := newFollowedWorld(t)
+	w.exec("ALTER TABLE product ALTER brand SET NOT NULL; CREATE UNIQUE INDEX by_brand ON product (brand); ALTER TABLE product REPLICA IDENTITY USING INDEX by_brand")
+	if w.version() >= 15 {
+		w.exec("CREATE PUBLICATION other FOR TABLE product WHERE (brand = 1) WITH (publish = 'insert, update')")
+	}
+	w.mapping = byPrimaryKey
+	require.Contains(t, w.follow(0, "install"), "REPLICA IDENTITY FULL")
+	w.exec("UPDATE product SET cents = 1; DROP PUBLICATION IF EXISTS other")
+	require.Contains(t, w.follow(0, "uninstall"), `USING INDEX "by_brand"`)
+}
+
+func TestDoctorFindsWhatOtherPublicationsBreak(t *testing.T) {
+	w := newFollowedWorld(t)
+	if w.version() < 15 {
+		t.Skip("row filters and lists of columns came with PostgreSQL 15")
+	}
+	w.mapping = byPrimaryKey
+	w.follow(0, "install")
+	for _, step := range []struct{ migration, cause string }{
+		{"CREATE PUBLICATION other FOR TABLE product WHERE (cents > 0)", "filters rows"},
+		{"ALTER TABLE product DROP CONSTRAINT product_pkey; ALTER PUBLICATION other SET TABLE product (id, cents)", "list of columns"},
+	} {
+		w.exec(step.migration)
+		require.True(t, w.rejects())
+		w.exec(w.awaitHarm(step.cause, "--postgres", w.dsn))
+		require.False(t, w.rejects())
+	}
+	w.start()
+}
+
 func TestPrintedSQLHasTheGuardOfInstall(t *testing.T) {
 	w := newFollowedWorld(t)
 	w.mapping = byPrimaryKey
@@ -249,9 +284,9 @@ func TestPrintedSQLHasTheGuardOfInstall(t *testing.T) {
 func TestInstallWaitsOnlyBrieflyForLocks(t *testing.T) {
 	w := newFollowedWorld(t)
 	end := w.begin("postgres", "SELECT FROM product")
-	require.Contains(t, w.follow(1, "install"), "REPLICA IDENTITY FULL` waits for another transaction")
+	require.Contains(t, w.follow(1, "install"), "ACCESS EXCLUSIVE MODE` waits for another transaction")
 	require.Equal(t, "0{}", w.installed())
-	require.Regexp(t, `(?s)lock_timeout = '500ms';\nALTER TABLE`, w.follow(0, "install", "--print"))
+	require.Regexp(t, `statement_timeout = '500ms';\nLOCK TABLE`, w.follow(0, "install", "--print"))
 	w.mapping = byPrimaryKey
 	w.follow(0, "install") // it takes no lock that a reader has
 	end()

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -216,4 +217,15 @@ func (w *followedWorld) commitInvisibly(statement string) (show func()) {
 		w.exec("SELECT pg_cancel_backend(pid) FROM " + waiting)
 		require.NoError(w.t, <-done)
 	}
+}
+
+// plainSet stores a value without a lease, and returns the reply.
+func plainSet(t testing.TB, node *process.Process, key string) (reply string) {
+	conn, err := net.Dial("tcp", node.Listen)
+	require.NoError(t, err)
+	defer conn.Close()
+	fmt.Fprintf(conn, "set %s 0 0 1\r\n1\r\n", key)
+	_, err = fmt.Fscanln(conn, &reply)
+	require.NoError(t, err)
+	return reply
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/admin/diagnosis"
+	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/proof"
 )
 
@@ -27,7 +28,7 @@ type family struct{ cause, prefix string }
 func (t *unfollowedTally) add(e *server.RecentEvent) (untagged bool) {
 	switch e.Kind {
 	case lease.EventFilled:
-		if t.coverage.Misses(e.Key) && !reserved.NamesDatabase(string(e.Key)) {
+		if e.Reason != owner.WithParts && t.coverage.Misses(e.Key) && !reserved.NamesDatabase(string(e.Key)) {
 			t.of(api.NoRule, e.Key).Stores++
 		}
 	case lease.EventInvalidated, lease.EventDeleted, lease.EventIntent:

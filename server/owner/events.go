@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/internal/journal"
@@ -54,9 +55,16 @@ func (r *recorder) Granted(now int64, key []byte, token lease.Token, by string) 
 	r.ring.Add(&journal.Event{Kind: lease.EventGranted, At: now, Key: key, Token: token, By: by})
 }
 
-func (r *recorder) Filled(now int64, key []byte, token lease.Token, tags []byte, took int64) {
+// WithParts is the Reason of a fill whose value is made from other cached values. It changes with those, so it needs no rule of a follower.
+const WithParts lease.Reason = 'P'
+
+func (r *recorder) Filled(now int64, key []byte, token lease.Token, tags []byte, flags uint32, took int64) {
 	r.loads.Add(time.Duration(took), 1)
-	r.ring.Add(&journal.Event{Kind: lease.EventFilled, At: now, Key: key, Token: token, Tags: tags, Took: took, By: r.by})
+	e := journal.Event{Kind: lease.EventFilled, At: now, Key: key, Token: token, Tags: tags, Took: took, By: r.by}
+	if flags&reserved.FlagParts != 0 {
+		e.Reason = WithParts
+	}
+	r.ring.Add(&e)
 }
 
 func (r *recorder) Rejected(now int64, key []byte, token lease.Token, tags []byte, why lease.Reason) {

@@ -156,6 +156,7 @@ const (
 	codeTooManyConnections = "53300"
 	codeLockTimeout        = "55P03"
 	codeDeadlock           = "40P01"
+	codeCanceled           = "57014"
 )
 
 var standbyName = regexp.MustCompile(`"[^"]*"|[^\s,()]+`)

@@ -18,7 +18,7 @@ import (
 // also works through a pooler.
 func Examine(ctx context.Context, config *pgx.ConnConfig) (harms []api.Harm, err error) {
 	config = config.Copy()
-	config.DefaultQueryExecMode = pgx.QueryExecModeSimpleProtocol
+	config.DefaultQueryExecMode, config.RuntimeParams["client_encoding"] = pgx.QueryExecModeSimpleProtocol, "UTF8"
 	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {
 		return nil, err
@@ -69,15 +69,15 @@ func rejectingTables(ctx context.Context, conn *pgx.Conn, name string) (harms []
 				Problem:  "The followed table " + t.String() + " rejects UPDATE and DELETE",
 				Detail:   "It is published, and " + why + ".",
 				Cure:     "Run this SQL as its owner, or repeat the installation of the mapping.",
-				SQL:      t.cure(name, p.formerIdentities()),
+				SQL:      t.cure(p.formerIdentities()),
 			})
 		}
 	}
 	return harms, err
 }
 
-// cure returns the least SQL that makes a table of a publication accept writes again. It changes the layout.
-func (t *layout) cure(publication string, former formerIdentities) string {
+// cure returns the least SQL that makes a table accept writes again. It changes the layout.
+func (t *layout) cure(former formerIdentities) string {
 	var statements []string
 	for i := range t.Publishers {
 		if p := &t.Publishers[i]; !p.Generated && len(t.Stored) > 0 && strings.HasPrefix(p.Name, publicationPrefix) {
@@ -87,11 +87,26 @@ func (t *layout) cure(publication string, former formerIdentities) string {
 	own, _ := former.of(t)
 	switch id, ok := t.writable(t.choices(t.current(), own)); {
 	case !ok:
-		return fmt.Sprintf("ALTER PUBLICATION %s DROP TABLE ONLY %s", publication, cmp.Or(t.publisher(publication).Member, t.sql()))
+		statements = append(statements, t.unpublish()...)
 	case id != t.current():
 		statements = append(statements, t.alter(id))
 	}
 	return strings.Join(statements, "; ")
+}
+
+// unpublish returns the statements that take a table out of each publication in which it rejects writes.
+func (t *layout) unpublish() (statements []string) {
+	for _, p := range t.Publishers {
+		alone, name := *t, pgx.Identifier{p.Name}.Sanitize()
+		switch alone.Publishers = []publisher{p}; {
+		case alone.rejection(t.current()) == "":
+		case p.Member != "":
+			statements = append(statements, fmt.Sprintf("ALTER PUBLICATION %s DROP TABLE ONLY %s", name, p.Member))
+		default:
+			statements = append(statements, fmt.Sprintf("/* the publication %s has whole schemas, so the table itself must change */", strings.ReplaceAll(name, "*", "?")))
+		}
+	}
+	return statements
 }
 
 // keptLog is how much of the database's log a slot keeps, and how much it may.
@@ -117,7 +132,7 @@ func readKeptLog(ctx context.Context, conn *pgx.Conn, slots string, limit int64)
 }
 
 func (k keptLog) overLimit() error {
-	return fmt.Errorf("the slot keeps more than %s of the database's log, so the follower gives it up (--max-kept-log)", bytesize.Format(k.limit))
+	return fmt.Errorf("the slot keeps more than %s of the database's log, so the follower gives it up; raise --max-kept-log unless a long transaction is the cause", bytesize.Format(k.limit))
 }
 
 // transaction is one that has written and not ended.
@@ -154,8 +169,8 @@ func (tx *transaction) harm(effect string) api.Harm {
 		if who += fmt.Sprintf(", with the process id %d", *tx.PID); tx.Application != "" {
 			who += " and the application name " + tx.Application
 		}
-		h.Cure = "Let it finish. If it is forgotten, this SQL ends its session and rolls it back."
-		h.SQL = fmt.Sprintf("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_xid = '%s'", tx.ID)
+		h.Cure = "Let it finish. If it is forgotten, this SQL ends its session and rolls it back. It spares a commit that waits for a synchronous standby: then bring that back."
+		h.SQL = fmt.Sprintf("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_xid = '%s' AND wait_event IS DISTINCT FROM 'SyncRep'", tx.ID)
 	} else {
 		h.Cure = "It is prepared. Ask its transaction manager whether to commit it, or to run this SQL in that database."
 		h.SQL = "ROLLBACK PREPARED " + *tx.Prepared

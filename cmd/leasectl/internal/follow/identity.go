@@ -10,7 +10,7 @@ import (
 )
 
 // A published table rejects UPDATE and DELETE unless it has a replica identity, and each of its publications sends all columns of
-// that. This file has PostgreSQL's rules for it. They are repeated here because only a write makes the server apply them,
+// that, and filters by no other. This file has PostgreSQL's rules for it. They are repeated here because only a write makes the server apply them,
 // and a follower has no right to write.
 
 // identity is a replica identity.
@@ -46,6 +46,7 @@ type publisher struct {
 	Changes   bool     // it publishes UPDATE or DELETE
 	Generated bool     // it sends stored generated columns, or need not, as before PostgreSQL 18
 	Columns   []string // if it lists some
+	Filtered  []string // the columns of its row filter
 	Member    string   // the table itself or an ancestor, for SQL; empty if it has all tables, or a whole schema
 }
 
@@ -64,6 +65,8 @@ SELECT c.oid, (SELECT nspname FROM pg_namespace WHERE oid = relnamespace), relna
 			'Generated', coalesce(to_jsonb(p)->>'pubgencols', 's') = 's',
 			'Columns', (SELECT array_agg(attname) FROM pg_attribute
 				WHERE attrelid = prrelid AND (prrelid = c.oid OR pubviaroot) AND attnum = ANY({listed columns})),
+			'Filtered', (SELECT array_agg(attname) FROM pg_attribute
+				WHERE attrelid = prrelid AND (prrelid = c.oid OR pubviaroot) AND strpos({row filter}, ':varattno ' || attnum || ' ') > 0),
 			'Member', (SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class WHERE oid = prrelid)) ORDER BY pubname)
 		FROM pg_publication p LEFT JOIN LATERAL (
 			SELECT * FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = ANY(line) ORDER BY prrelid = c.oid DESC LIMIT 1) r ON true
@@ -76,12 +79,13 @@ FROM unnest($1::oid[]) wanted, LATERAL (SELECT * FROM pg_class WHERE oid = wante
 
 // readLayouts leaves out tables that do not exist.
 func readLayouts(ctx context.Context, conn *pgx.Conn, oids []uint32) ([]*layout, error) {
-	listed, bySchema := "NULL::int2[]", "false"
+	listed, filter, bySchema := "NULL::int2[]", "NULL", "false"
 	if majorVersion(conn) >= 15 {
-		listed = "prattrs::int2[]"
+		listed, filter = "prattrs::int2[]", "prqual::text"
 		bySchema = "EXISTS (SELECT FROM pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY(line)))"
 	}
-	rows, _ := conn.Query(ctx, strings.NewReplacer("{listed columns}", listed, "{has its schema}", bySchema).Replace(layoutQuery), oids) // rows has the error
+	query := strings.NewReplacer("{listed columns}", listed, "{row filter}", filter, "{has its schema}", bySchema).Replace(layoutQuery)
+	rows, _ := conn.Query(ctx, query, oids) // rows has the error
 	return pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[layout])
 }
 
@@ -135,6 +139,8 @@ func (t *layout) rejection(id identity) string {
 			return "it has no primary key or other replica identity"
 		case p.Columns != nil && (full || !containsAll(p.Columns, key)):
 			return "the publication " + p.Name + " has a list of columns, which does not cover its replica identity"
+		case !full && !containsAll(key, p.Filtered):
+			return "the publication " + p.Name + " filters rows by a column outside of its replica identity"
 		case full && len(t.Virtual) > 0:
 			return "REPLICA IDENTITY FULL includes the virtual generated column " + t.Virtual[0] + ", which no publication can send"
 		case stored >= 0 && !p.Generated && p.Columns == nil:

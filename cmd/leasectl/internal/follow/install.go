@@ -156,11 +156,15 @@ func (in *installation) chooseIdentity(t *layout, columns []string) (identity, e
 	default:
 		own = now
 	}
-	id, ok := t.writable(t.choices(preferred...), columns...)
+	choices := t.choices(preferred...)
+	if own != byAllColumns && t.rejection(own) == "" { // subscribers may rely on it, and only FULL includes it
+		choices = append(slices.Clip(preferred), byAllColumns)
+	}
+	id, ok := t.writable(choices, columns...)
 	if !ok {
 		why := t.rejection(byAllColumns)
-		if id, ok = t.writable(t.choices(preferred...)); !ok {
-			return id, refuse("nothing was changed, because %s would reject writes (%s): add a primary key, or take the table out of the mapping", t, why)
+		if id, ok = t.writable(t.choices(append(preferred, own)...)); !ok {
+			return id, refuse("nothing was changed, because %s would reject writes (%s): change that, or take the table out of the mapping", t, why)
 		}
 		if !published {
 			return id, refuse("nothing was changed, because %s would reject writes (%s): make its keys from the primary key alone", t, why)

@@ -76,8 +76,12 @@ func (p *Plan) alterIdentities(changes []identityChange) {
 	for _, c := range changes {
 		tables = append(tables, "ONLY "+c.table.sql())
 	}
-	p.add("LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE", strings.Join(tables, ", ")) // so no autovacuum outlasts the short wait
-	p.add("SET LOCAL lock_timeout = '500ms'")
+	list := strings.Join(tables, ", ")
+	p.add("LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE", list) // so no autovacuum outlasts the short wait
+	p.add("SET LOCAL statement_timeout = '500ms'")              // for all tables together
+	p.add("LOCK TABLE %s IN ACCESS EXCLUSIVE MODE", list)
+	p.add("SET LOCAL statement_timeout = DEFAULT")
+	p.add("SET LOCAL lock_timeout = '100ms'")
 	for _, c := range changes {
 		p.add("%s", c.table.alter(c.to))
 	}
@@ -87,8 +91,10 @@ func (p *Plan) alterIdentities(changes []identityChange) {
 // before it runs. A write need not be executed for the server to check it.
 func (p *Plan) guard(publication string) {
 	if len(p.Statements) > 0 {
-		p.add(`DO $$DECLARE t text; BEGIN FOR t IN SELECT format('%%I.%%I', schemaname, tablename) FROM pg_publication_tables WHERE pubname = '%s' `+
-			`LOOP BEGIN EXECUTE 'EXPLAIN DELETE FROM ONLY ' || t; EXCEPTION WHEN insufficient_privilege THEN NULL; END; END LOOP; END$$`, publication)
+		p.add(`DO $$DECLARE t regclass; BEGIN FOR t IN SELECT format('%%I.%%I', schemaname, tablename) FROM pg_publication_tables WHERE pubname = '%s' `+
+			`LOOP BEGIN EXECUTE format('EXPLAIN DELETE FROM ONLY %%s; EXPLAIN UPDATE ONLY %%1$s SET %%I = DEFAULT', t, `+
+			`(SELECT min(attname::text) FROM pg_attribute WHERE attrelid = t AND attnum > 0 AND NOT attisdropped)); `+
+			`EXCEPTION WHEN insufficient_privilege THEN NULL; END; END LOOP; END$$`, publication)
 	}
 }
 
@@ -100,7 +106,7 @@ func (p *Plan) Execute(ctx context.Context) error {
 			switch e, _ := errors.AsType[*pgconn.PgError](err); {
 			case hasCode(err, codeNoRight):
 				return refuse("nothing was changed: connect as the owner of the tables, with the right CREATE on the database, or give the output of --print to an administrator (%w)", err)
-			case hasCode(err, codeLockTimeout, codeDeadlock):
+			case hasCode(err, codeLockTimeout, codeDeadlock, codeCanceled):
 				return refuse("nothing was changed, because `%.200s` waits for another transaction: repeat the command when that has ended", statement)
 			case hasCode(err, "42P10", "55000") && strings.HasPrefix(statement, "DO "):
 				return refuse("nothing was changed, because a table would reject writes (%s): make its keys from the primary key alone",

@@ -44,7 +44,7 @@ func (r *risks) note(p *Plan, version int, publication string) {
 	}
 	warn(r.keyed, "a migration that drops the primary key, or the index of the replica identity, must replace it in the same transaction: until then the table rejects UPDATE and DELETE")
 	if version >= 18 {
-		warn(r.full, "with REPLICA IDENTITY FULL, a virtual generated column makes the table reject UPDATE and DELETE: declare new generated columns STORED")
+		warn(r.full, "with REPLICA IDENTITY FULL, a virtual generated column makes the table reject UPDATE and DELETE: declare new generated columns STORED, and let its other publications send them")
 	} else {
 		warn(r.generated, "after an upgrade to PostgreSQL 18, a generated column makes the table reject UPDATE and DELETE until this command is repeated")
 		warn(slices.DeleteFunc(r.full, func(name string) bool { return slices.Contains(r.generated, name) }),

@@ -28,14 +28,17 @@ func sourceOf(t *testing.T, key string) *Source {
 
 func TestWrongSources(t *testing.T) {
 	for rule, want := range map[string]string{
-		`key = "a", query = "SELECT 1"`:                    "add from",
-		`key = "a", from = "t"`:                            "list of tables",
-		`key = "a", from = ["t"]`:                          "list of tables",
-		`key = "a", from = [{tabel = "t"}]`:                "needs a table",
-		`key = "{id}", from = [{table = "t"}]`:             "needs a prefix",
-		`key = "a:{id", from = [{table = "t"}]`:            "malformed",
-		`key = "a:{id}", from = [{table = "t", ip = "n"}]`: "{ip}",
-		"key = 'caf\xe9', from = [{table = 't'}]":          "UTF-8",
+		`key = "a", query = "SELECT 1"`:                              "add from",
+		`key = "a", from = "t"`:                                      "list of tables",
+		`key = "a", from = ["t"]`:                                    "list of tables",
+		`key = "a", from = [{tabel = "t"}]`:                          "needs a table",
+		`key = "a", from = [{table = "t", flush = "yes"}]`:           "{flush}",
+		`key = "a", from = [{table = "t", flush = 1}]`:               "true or false",
+		`key = "a", from = [{table = "t", flush = true, tag = "x"}]`: "neither a tag",
+		`key = "{id}", from = [{table = "t"}]`:                       "needs a prefix",
+		`key = "a:{id", from = [{table = "t"}]`:                      "malformed",
+		`key = "a:{id}", from = [{table = "t", ip = "n"}]`:           "{ip}",
+		"key = 'caf\xe9', from = [{table = 't'}]":                    "UTF-8",
 	} {
 		_, err := sourcesOf(rule)
 		require.ErrorContains(t, err, want, rule)
@@ -49,6 +52,7 @@ func TestSchedule_L15_KeysAreThoseOfATypedCache(t *testing.T) {
 	check := func(pattern, key string, row ...[]byte) {
 		s := sourceOf(t, pattern)
 		require.Contains(t, s.AppendNames(nil, row), "n/"+key)
+		require.Regexp(t, `(?s)^(?:`+Typed{s, make([]string, len(s.Columns))}.KeyPattern()+`)$`, "n/"+key)
 		require.True(t, slices.ContainsFunc(s.Prefixes, func(p string) bool { return strings.HasPrefix("n/"+key, p) }), key)
 	}
 	texts := []string{"", "a", "a,b", "a:b@c", "50% \r\n", "Łódź", strings.Repeat("x", 216), strings.Repeat("x", 217), strings.Repeat(",", 300)}
