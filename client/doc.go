@@ -162,4 +162,5 @@ package client
 //	observers.go              calls the observers
 //	freshness.go              compares a sample of hits with the database
 //	outage_log.go             logs the start and the end of a node's outage
+//	default_logger.go         passes warnings to slog.Default if the program has set no logger
 //	denied.go                 logs a missing permission

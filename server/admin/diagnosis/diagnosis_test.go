@@ -243,6 +243,18 @@ var faults = []struct {
 	{"hit-rate", "do not fill", func(c *cluster) { c.misses(api.Activity{Waits: 950}) }},
 	{"hit-rate", "longer than their leases", func(c *cluster) { c.misses(api.Activity{LateFills: 900}) }},
 	{"hit-rate", "too large", func(c *cluster) { c.misses(api.Activity{TooLarge: 900}) }},
+	{"unfollowed hit-rate", "tag of their rule", func(c *cluster) {
+		c.misses(api.Activity{Waits: 400})
+		c.of(n1).Unfollowed = []api.Unfollowed{{Cause: api.NoTag, Example: api.Name{Key: "page:1"}, Stores: 30_000}}
+	}},
+	{"unfollowed", "No rule covers keys such as products:1", func(c *cluster) {
+		c.of(n1).Unfollowed = []api.Unfollowed{
+			{Cause: api.NoRule, Prefix: api.Name{Key: "products:"}, Example: api.Name{Key: "products:1"}, Stores: 1},
+			{Cause: api.NoRule, Prefix: api.Name{Key: "own:"}, Example: api.Name{Key: "own:1"}, Stores: 9},
+		}
+		c.of(n2).Unfollowed = []api.Unfollowed{{Cause: api.NoRule, Prefix: api.Name{Key: "own:"}, Invalidations: 1}}
+	}},
+	{"mapping", "no mapping", func(c *cluster) { c.of(n1).Status.Unmapped, c.of(n2).Status.Unmapped = []string{""}, []string{""} }},
 	{"hit-rate", "write intents", func(c *cluster) { c.misses(api.Activity{Bypasses: 900}) }},
 	{"hit-rate", "in doubt", func(c *cluster) { c.misses(api.Activity{Bypasses: 900}); c.of(n1).Status.Doubts.Shards = 4 }},
 	{"zones", "but not n2 and n3", func(c *cluster) { c.Nodes[n1].Zone = "a" }},
