@@ -340,7 +340,7 @@ func (c *Client) filled(r *protocol.Request, kind string, err error) error {
 	case r.Followed && errors.As(err, new(*RequestError)) && !errors.Is(err, ErrDenied):
 		c.uncacheable.add(string(r.Key))
 		c.post(releaseRequest(string(r.Key), r.Token))
-		return c.warnings.Warn(warning.NoRule, kind, fmt.Errorf("a node is too old to tell: %w", err))
+		return c.warnings.Warn(warning.NoRule, kind, fmt.Errorf("upgrade the nodes, because this one cannot tell: %w", err))
 	case errors.Is(err, ErrDenied): // the lease is still open, and other readers wait for it
 		c.stats.errors.Add(1)
 		c.logDenied(err)

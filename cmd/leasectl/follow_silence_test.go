@@ -127,14 +127,15 @@ func TestDoctorListsKeysThatNoRuleCovers(t *testing.T) {
 	awaitHit(w, w.lists, "a:b", 0)
 	awaitHit(w, cache.New(w.client, "page", func(ctx context.Context, id int) (int, error) { return w.products.Get(ctx, id) }), 1, 120)
 	w.fill("shop/session:1", "blog/post:1", "shop/own:1")
-	require.NoError(t, w.client.Invalidate(t.Context(), "own:1"))
+	require.NoError(t, w.client.Invalidate(t.Context(), "products:2")) // to read its own write
+	require.Equal(t, "HD", ask(t, w.node, "lw shop/own:1 F"))
 	w.fill("shop/products:1", "product:1", "shop/product@a:1", "shop/product@b:1", "shop/product:1:de")
 	w.awaitFindings("unfollowed", "as shop/products:1,", "as product:1,", "as shop/product@", "as shop/product:1:de,")
 
 	w.mapping += "[[rule]]\nkey = 'products:{id}'\nfrom = [{table = 'product'}]\n"
 	w.follow(0, "install")
 	w.spawn().says(1, "msg=following")
-	require.Equal(t, "STORED", plainSet(t, w.node, "shop/list:plain"))
+	require.Equal(t, "STORED", ask(t, w.node, "set shop/list:plain 0 0 1\r\n1"))
 	w.awaitFindings("unfollowed", "as product:1,", "as shop/product@", "as shop/product:1:de,", "shop/list:plain are stored without a lease")
 }
 
@@ -236,6 +237,13 @@ func TestBytesOutsideOfUTF8(t *testing.T) {
 			awaitHit(w, w.products, 2, 200)
 			w.exec(`UPDATE product SET "catégorie" = 'café €' WHERE id = 1`)
 			awaitHit(w, lists, "café €", 120)
+			w.db = w.connect("old") // this program's bytes are stored unconverted
+			w.exec("UPDATE product SET cents = 7 WHERE id = 1")
+			raw := w.text("SELECT c FROM product AS p (id, c) WHERE id = 1")
+			unconverted := cacheOf[string](w, "list", "SELECT cents FROM product AS p (id, c) WHERE c = $1")
+			awaitHit(w, unconverted, raw, 7)
+			w.exec("UPDATE product SET cents = 8 WHERE id = 1")
+			awaitHit(w, unconverted, raw, 8)
 			w.ctl(0, "get", "shop/product:2")
 			require.NotContains(t, f.String(), "level=WARN")
 			require.Empty(t, w.harms("--postgres", w.dsn))

@@ -219,13 +219,13 @@ func (w *followedWorld) commitInvisibly(statement string) (show func()) {
 	}
 }
 
-// plainSet stores a value without a lease, and returns the reply.
-func plainSet(t testing.TB, node *process.Process, key string) (reply string) {
+// ask sends one request to a node, and returns the first word of the reply.
+func ask(t testing.TB, node *process.Process, request string) (reply string) {
 	conn, err := net.Dial("tcp", node.Listen)
 	require.NoError(t, err)
 	defer conn.Close()
-	fmt.Fprintf(conn, "set %s 0 0 1\r\n1\r\n", key)
-	_, err = fmt.Fscanln(conn, &reply)
+	fmt.Fprint(conn, request, "\r\n")
+	_, err = fmt.Fscan(conn, &reply)
 	require.NoError(t, err)
 	return reply
 }

@@ -31,9 +31,9 @@ func (t *unfollowedTally) add(e *server.RecentEvent) (untagged bool) {
 		if e.Reason != owner.WithParts && t.coverage.Misses(e.Key) && !reserved.NamesDatabase(string(e.Key)) {
 			t.of(api.NoRule, e.Key).Stores++
 		}
-	case lease.EventInvalidated, lease.EventDeleted, lease.EventIntent:
+	case lease.EventIntent:
 		if t.coverage.Misses(e.Key) {
-			t.of(api.NoRule, e.Key).Invalidations++
+			t.of(api.NoRule, e.Key).Intents++
 		}
 	case lease.EventStored:
 		if t.coverage.Follows(e.Key) && e.Age <= eventsWindow {
@@ -49,9 +49,11 @@ func (t *unfollowedTally) add(e *server.RecentEvent) (untagged bool) {
 
 // of returns the counts of a key's family. All tenants of a kind are one family.
 func (t *unfollowedTally) of(cause string, key []byte) *api.Unfollowed {
-	prefix := keyPrefix(key)
-	if at := bytes.IndexAny(key[:min(len(key), maxPrefixBytes)], "@:"); at >= 0 && key[at] == '@' {
-		prefix = key[:at+1]
+	namespace := len(t.coverage.NamespaceOf(key))
+	bare := key[namespace:]
+	prefix := key[:namespace+len(keyPrefix(bare))]
+	if at := bytes.IndexAny(bare[:min(len(bare), maxPrefixBytes)], "@:"); at >= 0 && bare[at] == '@' {
+		prefix = key[:namespace+at+1]
 	}
 	if len(t.families) >= maxPrefixes && t.families[family{cause, string(prefix)}] == nil {
 		prefix = nil

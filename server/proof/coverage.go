@@ -54,6 +54,16 @@ func (c Coverage) NeedsTag(key []byte) bool {
 	return slices.ContainsFunc(c, func(m coveredKeys) bool { return hasPrefix(key, m.Tagged) })
 }
 
+// NamespaceOf returns the longest namespace of a mapping that begins a key.
+func (c Coverage) NamespaceOf(key []byte) (longest string) {
+	for _, m := range c {
+		if len(m.Namespace) > len(longest) && bytes.HasPrefix(key, []byte(m.Namespace)) {
+			longest = m.Namespace
+		}
+	}
+	return longest
+}
+
 // Misses reports whether a key is probably meant to be followed, and is not. That is so in the namespace of a mapping, and
 // elsewhere for a followed kind, unless a rule without from has the key.
 func (c Coverage) Misses(key []byte) bool {

@@ -124,11 +124,11 @@ const AcceptUnmapped = "accept_unmapped"
 
 // Unfollowed counts the recent values of one family of keys that a follower cannot keep up to date.
 type Unfollowed struct {
-	Cause         string `json:"cause"` // one of the constants below
-	Prefix        Name   `json:"prefix"`
-	Example       Name   `json:"example"`
-	Stores        int64  `json:"stores"`
-	Invalidations int64  `json:"invalidations,omitempty"` // of such keys, by programs
+	Cause   string `json:"cause"` // one of the constants below
+	Prefix  Name   `json:"prefix"`
+	Example Name   `json:"example"`
+	Stores  int64  `json:"stores"`
+	Intents int64  `json:"intents,omitempty"` // on such keys: a program writes them with Update
 }
 
 // The causes of Unfollowed.

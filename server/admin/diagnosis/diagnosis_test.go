@@ -252,7 +252,7 @@ var faults = []struct {
 			{Cause: api.NoRule, Prefix: api.Name{Key: "products:"}, Example: api.Name{Key: "products:1"}, Stores: 1},
 			{Cause: api.NoRule, Prefix: api.Name{Key: "own:"}, Example: api.Name{Key: "own:1"}, Stores: 9},
 		}
-		c.of(n2).Unfollowed = []api.Unfollowed{{Cause: api.NoRule, Prefix: api.Name{Key: "own:"}, Invalidations: 1}}
+		c.of(n2).Unfollowed = []api.Unfollowed{{Cause: api.NoRule, Prefix: api.Name{Key: "own:"}, Intents: 1}}
 	}},
 	{"mapping", "no mapping", func(c *cluster) { c.of(n1).Status.Unmapped, c.of(n2).Status.Unmapped = []string{""}, []string{""} }},
 	{"hit-rate", "write intents", func(c *cluster) { c.misses(api.Activity{Bypasses: 900}) }},

@@ -17,7 +17,7 @@ const installMapping = "leasectl follow install MAPPING --postgres DSN"
 func SumUnfollowed(all []api.Unfollowed) (sums []api.Unfollowed) {
 	for _, u := range all {
 		if i := slices.IndexFunc(sums, func(sum api.Unfollowed) bool { return sum.Cause == u.Cause && sum.Prefix == u.Prefix }); i >= 0 {
-			sums[i].Stores, sums[i].Invalidations = sums[i].Stores+u.Stores, sums[i].Invalidations+u.Invalidations
+			sums[i].Stores, sums[i].Intents = sums[i].Stores+u.Stores, sums[i].Intents+u.Intents
 		} else {
 			sums = append(sums, u)
 		}
@@ -48,16 +48,17 @@ func untaggedFills(o *api.Overview) (rate float64) {
 
 const addTags = "Store each value with the tag of its rule, by Tagged. A missing row has no tag, so return an empty value for it."
 
-// unfollowed finds the keys that a follower cannot keep up to date. Those that a program invalidates itself need no rule.
+// unfollowed finds the keys that a follower cannot keep up to date. Those that a program writes with intents need no rule. Its
+// invalidations prove less: it may send them only to read its own writes.
 func unfollowed(o *api.Overview) (all findings) {
 	for _, u := range allUnfollowed(o) {
 		f := api.Finding{Command: onKey("trace", u.Example)}
 		switch {
-		case u.Cause == api.NoRule && u.Stores > 0 && u.Invalidations == 0:
-			f.Problem = fmt.Sprintf("No rule covers keys such as %s, so changes in the database leave their values old", u.Example)
-			f.Detail = fmt.Sprintf("Readers have filled such keys %d times in the last ten minutes, and nothing has invalidated one.", u.Stores)
+		case u.Cause == api.NoRule && u.Stores > 0 && u.Intents == 0:
+			f.Problem = fmt.Sprintf("No rule covers keys such as %s, so the follower leaves their values old", u.Example)
+			f.Detail = fmt.Sprintf("Readers have filled such keys %d times in the last ten minutes.", u.Stores)
 			f.Cure = "Compare the key with the mapping: its namespace, kind, tenant and id. Correct the program, or add a rule and run `" + installMapping +
-				"`. If these keys need no follower, add a rule with ignore = true."
+				"`. If your writers invalidate these keys themselves, add a rule with ignore = true."
 		case u.Cause == api.PlainStore:
 			f.Problem = fmt.Sprintf("Followed keys such as %s are stored without a lease, so their values can stay old", u.Example)
 			f.Detail = fmt.Sprintf("There were %d plain stores in the last minute. One that comes after the follower's invalidation stays until it expires.", u.Stores)

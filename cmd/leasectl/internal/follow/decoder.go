@@ -136,8 +136,14 @@ func (d *decoder) addRow(names *[]string, s mapping.Typed, r *pglogrepl.Relation
 		if value.DataType != pglogrepl.TupleDataTypeText && value.DataType != pglogrepl.TupleDataTypeNull {
 			return false
 		}
-		d.row = append(d.row, toUTF8(d.charset, value.Data))
+		d.row = append(d.row, value.Data)
 	}
-	*names = s.AppendSpellings(*names, d.row)
+	// A program that has not set its client_encoding sees the bytes as they are stored.
+	if *names = s.AppendSpellings(*names, d.row); d.charset != nil {
+		for i, text := range d.row {
+			d.row[i] = toUTF8(d.charset, text)
+		}
+		*names = s.AppendSpellings(*names, d.row)
+	}
 	return true
 }

@@ -17,16 +17,16 @@ type installation struct {
 	layouts map[uint32]*layout // of the tables that are not dealt with yet: the mapping's, and those of the former installation
 	named   map[uint32]string  // the members that the publication has, for SQL
 
-	members  map[uint32]string // that the publication is to have, for SQL
-	changes  []identityChange
-	former   formerIdentities // for the new comment
-	names    []resolvedName   // likewise
-	patterns map[*mapping.Rule]mapping.Typed
-	risks    risks
+	members map[uint32]string // that the publication is to have, for SQL
+	changes []identityChange
+	former  formerIdentities // for the new comment
+	names   []resolvedName   // likewise
+	sources []mapping.Typed
+	risks   risks
 }
 
 func (d *Database) newInstallation(ctx context.Context, p *Plan, was publication, oids []uint32) (*installation, error) {
-	in := &installation{Plan: p, name: d.Publication(), was: was, layouts: map[uint32]*layout{}, named: map[uint32]string{}, members: map[uint32]string{}, patterns: map[*mapping.Rule]mapping.Typed{}}
+	in := &installation{Plan: p, name: d.Publication(), was: was, layouts: map[uint32]*layout{}, named: map[uint32]string{}, members: map[uint32]string{}}
 	var schemas, names []string
 	for _, f := range was.formerIdentities() {
 		schemas, names = append(schemas, f.Schema), append(names, f.Table)
@@ -65,10 +65,13 @@ func (d *Database) install(ctx context.Context, p *Plan) error {
 		in.describeKeys(t)
 	}
 	for _, r := range d.Unfollowed {
-		p.Mapping.Ignored = append(p.Mapping.Ignored, r.KeyPattern())
+		p.Mapping.Ignored = append(p.Mapping.Ignored, r.KeyPattern(d.Namespace))
 	}
-	for _, s := range in.patterns {
-		p.Mapping.Keys = distinct(append(p.Mapping.Keys, s.KeyPattern()))
+	for _, s := range in.sources {
+		// An entry that names keys knows their spelling, which one with a tag or a flush does not.
+		if s.NamesKeys() || !slices.ContainsFunc(in.sources, func(other mapping.Typed) bool { return other.Rule == s.Rule && other.NamesKeys() }) {
+			p.Mapping.Keys = distinct(append(p.Mapping.Keys, s.KeyPattern()))
+		}
 	}
 	in.restoreOthers()
 	in.alterPublication()
@@ -134,9 +137,7 @@ func (in *installation) describeKeys(t *table) {
 				in.note("%s: %s.%s is %s, so the program must name its values %s", s.Rule.Key, t.name, c.Name, s.Types[i], how)
 			}
 		}
-		if was, ok := in.patterns[s.Rule]; !ok || was.Tag != "" || was.Flush { // an entry that names keys knows more of them
-			in.patterns[s.Rule] = s
-		}
+		in.sources = append(in.sources, s)
 	}
 }
 

@@ -2,6 +2,7 @@ package mapping
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"regexp"
 	"slices"
@@ -24,12 +25,15 @@ type columnType struct {
 const (
 	integerExpr = `0|-?[1-9][0-9]*`
 	hexExpr     = `(?:[0-9a-f]{2})*`
+	textExpr    = `(?:%[0-9A-F]{2}|[^%])*`
+	tenantExpr  = `(?:%[0-9A-F]{2}|[^%:])*`
+	colon       = `\x3A` // in a tenant's name it is escaped
 	dateExpr    = `\d{4}-\d\d-\d\d`
 )
 
 var instant = columnType{
-	dateExpr + `T\d\d:\d\d:\d\d(?:\.\d{0,5}[1-9])?Z`, spellInstant,
-	"as a time.Time in UTC, of whole microseconds: pass cache.Normalize(time.Time.UTC)",
+	dateExpr + `T\d\d` + colon + `\d\d` + colon + `\d\d(?:\.\d{0,5}[1-9])?Z`, spellInstant,
+	"as a time.Time in UTC, of whole microseconds; for an id of that type, pass cache.Normalize(time.Time.UTC)",
 }
 
 var columnTypes = map[string]columnType{
@@ -38,7 +42,7 @@ var columnTypes = map[string]columnType{
 	"uuid":    {expr: `[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`},
 	"boolean": {expr: `true|false`, spell: spellBoolean},
 	"date": {
-		dateExpr + `(?:T00:00:00Z)?`, func(text []byte) [][]byte { return [][]byte{text, slices.Concat(text, []byte("T00:00:00Z"))} },
+		dateExpr + `(?:T00` + colon + `00` + colon + `00Z)?`, func(text []byte) [][]byte { return [][]byte{text, slices.Concat(text, []byte("T00:00:00Z"))} },
 		"as a text such as 2024-02-29, or a time.Time at midnight in UTC",
 	},
 	"timestamp without time zone": instant, "timestamp with time zone": instant,
@@ -47,8 +51,8 @@ var columnTypes = map[string]columnType{
 		"without spaces at their end, or padded to the full length",
 	},
 	"citext": {
-		`(?:%[0-9A-F]{2}|\P{Lu})*`, func(text []byte) [][]byte { return [][]byte{bytes.ToLower(text), text} },
-		"in lower case: pass cache.Normalize(strings.ToLower)",
+		`(?:%[0-9A-F]{2}|[^%\p{Lu}])*`, func(text []byte) [][]byte { return [][]byte{bytes.ToLower(text), text} },
+		"in lower case, also in tenants, tags and fields; for an id that is a string, pass cache.Normalize(strings.ToLower)",
 	},
 }
 
@@ -112,27 +116,42 @@ func (s Typed) KeyPattern() string {
 	expr := regexp.QuoteMeta(s.namespace + literals[0])
 	for i, m := range placeholder.FindAllStringSubmatch(s.Rule.Key, -1) {
 		part := partTypes[m[2]].expr
-		switch {
-		case s.Tag != "" || s.Flush: // these reach any key of the rule
-		case m[2] == "hex":
-			part = hexExpr
-		case i < s.inTenant && columnTypes[s.Types[i]].expr != integerExpr:
-			part = `[^:]*` // its colons are escaped
-		case columnTypes[s.Types[i]].expr != "":
-			part = columnTypes[s.Types[i]].expr
+		if s.NamesKeys() { // the other entries reach any key of the rule
+			part = s.columnExpr(i)
 		}
 		if strings.Contains(s.Rule.Key, keyformat.FieldSeparator) {
 			part += "|" + keyformat.Nil
 		}
 		expr += "(?:" + part + ")" + regexp.QuoteMeta(literals[i+1])
 	}
-	if s.kind != "" {
-		expr += "|" + regexp.QuoteMeta(s.namespace+keyformat.HashedPrefix(s.kind)) + `[0-9a-f]{64}`
-	}
-	return expr
+	return expr + hashedExpr(s.namespace, s.Rule.Key)
 }
 
-// KeyPattern returns a regular expression for the keys of a rule, with the namespace.
-func (r *Rule) KeyPattern() string {
-	return strings.TrimSuffix(strings.TrimPrefix(r.pattern.expr.String(), `(?s)^`), `$`)
+// NamesKeys reports whether the source makes keys from the columns of a row.
+func (s *Source) NamesKeys() bool { return s.Tag == "" && !s.Flush }
+
+func (s Typed) columnExpr(i int) string {
+	switch expr := columnTypes[s.Types[i]].expr; {
+	case s.Columns[i].Type == "hex":
+		return hexExpr
+	case s.Columns[i].Type != "": // it is not escaped
+		return cmp.Or(expr, `.*`)
+	case i < s.inTenant:
+		return cmp.Or(strings.ReplaceAll(expr, colon, "%3A"), tenantExpr)
+	default:
+		return cmp.Or(expr, textExpr)
+	}
+}
+
+// hashedExpr returns the alternative for the long keys of a typed cache, if the pattern is one's.
+func hashedExpr(namespace, pattern string) string {
+	if typed := typedKey.FindStringSubmatch(pattern); typed != nil {
+		return "|" + regexp.QuoteMeta(namespace+keyformat.HashedPrefix(typed[1])) + `[0-9a-f]{64}`
+	}
+	return ""
+}
+
+// KeyPattern returns a regular expression for the keys of a rule in its namespace.
+func (r *Rule) KeyPattern(namespace string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(r.pattern.expr.String(), `(?s)^`), `$`) + hashedExpr(namespace, r.Key)
 }

@@ -90,3 +90,19 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 		require.ErrorIs(t, m.CheckQueries(), errNoQuery)
 	}
 }
+
+func TestKeyPatternKnowsTheColumns(t *testing.T) {
+	for _, c := range []struct{ pattern, column, covered, missed string }{
+		{"k:{a}", "integer", "k:-7", "k:7:de"},
+		{"k:{a}", "text", "k:a:b%20c", "k:%n"},
+		{"k:{a}", "citext", "k:ann%2C", "k:Ann"},
+		{"k:{a}", "date", "k:2024-02-29T00:00:00Z", "k:2024-02-29T10:00:00Z"},
+		{"k@{a}:1", "citext", "k@acme:1", "k@ACME:1"},
+		{"k@{a}:1", "boolean", "k@true:1", "k@t:1"},
+		{"k@{a}:1", "timestamp with time zone", "k@2024-02-29T10%3A00%3A00Z:1", "k@2024-02-29T10%3A00%3A00+01%3A00:1"},
+	} {
+		expr := `(?s)^(?:` + Typed{sourceOf(t, c.pattern), []string{c.column}}.KeyPattern() + `)$`
+		require.Regexp(t, expr, "n/"+c.covered)
+		require.NotRegexp(t, expr, "n/"+c.missed)
+	}
+}
