@@ -179,5 +179,6 @@ func (w *Owner) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte
 		w.lose(NoRoom, int(s.store.part.Evictions()-evictions))
 	}
 	s.kept.batches, s.kept.asked = number, now
+	w.balanceSoon() // so that the next batches find the room that other buckets have
 	return true, nil
 }

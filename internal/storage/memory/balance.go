@@ -7,7 +7,8 @@ import "fmt"
 type Within func(partition int, f func(*Partition)) error
 
 // Balance takes memory from the partitions that have more than their fair share. First they return to the pool what they
-// can spare without evicting. If the pool is empty even then, they evict for those that have asked for more (OnCrowded).
+// can spare without evicting, and so do the others while the pool is low. If it is empty even then, the former evict
+// for those that have asked for more (OnCrowded).
 // Each call of within handles a few hundred records.
 func (c *Cache) Balance(within Within) error {
 	c.resizing.Lock()
@@ -28,7 +29,7 @@ func (c *Cache) Balance(within Within) error {
 	return nil
 }
 
-// trim returns to the pool what a partition has beyond its fair share and does not use. It ends even if
+// trim returns to the pool what a partition does not use, and either is not due or others may soon need. It ends even if
 // puts take that back as fast.
 func (c *Cache) trim(i int, within Within) error {
 	for more := true; more; { // otherwise only puts make the index shrink, and there may be no more
@@ -44,7 +45,7 @@ func (c *Cache) trim(i int, within Within) error {
 	}
 	returned := 0
 	unused := func(p *Partition) bool {
-		return p.excess() > 0 && p.seg.limit > p.fewestSegments() && returned < len(p.seg.all) && p.seg.hasSpare()
+		return (p.excess() > 0 || c.pool.low()) && p.seg.limit > p.fewestSegments() && returned < len(p.seg.all) && p.seg.hasSpare(max(1, p.live/max(1, p.items)))
 	}
 	for ; ; returned++ {
 		bytes, err := c.withdraw(i, within, unused)

@@ -70,6 +70,7 @@ func New(o Options) (*Cache, error) {
 	c.limit.Store(o.Bytes)
 	c.pool.budget.Store(o.Bytes)
 	c.pool.free.Store(o.Bytes)
+	c.pool.stock = int64(l.partitions) * int64(l.segment+perSegmentBytes)
 	if err := c.reserve(o.Bytes, max(o.Bytes, o.Reserve)); err != nil {
 		return nil, fmt.Errorf("cannot reserve %d bytes of memory: %w", o.Bytes, err)
 	}

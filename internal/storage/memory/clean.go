@@ -16,6 +16,7 @@ type effort struct {
 	// thrifty compacts segments before it evicts, even in a partition that is nearly full. That is too much work for
 	// every put, but right for values that only change their place.
 	thrifty bool
+	crossed bool // it has turned to the other queue
 }
 
 const (
@@ -48,7 +49,7 @@ func (p *Partition) room(u use, n int, thrifty bool) int {
 func (p *Partition) makeRoom(e *effort, u use, n int) int {
 	q := p.seg.queue(u)
 	mayGrow := e.sweeping < 0 // a sweep holds a pointer into the table of segments
-	if q.sweep >= 0 && !q.keepAll && p.seg.worthCompacting(q.sweep) && (e.thrifty || p.relaxed(e)) {
+	if q.sweep >= 0 && !q.keepAll && p.seg.thriftyRoom(q.sweep) >= n && (e.thrifty || p.relaxed(e)) {
 		q.keepAll = true // items were removed since the sweep began to evict
 	}
 	for {
@@ -61,7 +62,7 @@ func (p *Partition) makeRoom(e *effort, u use, n int) int {
 		if i, ok := p.seg.open(u); ok {
 			return i
 		}
-		if mayGrow && p.pool.free.Load() >= int64(p.seg.cost()) && p.entitled() && p.grow() {
+		if mayGrow && p.pool.free.Load() >= int64(p.seg.cost()) && p.entitled() && !(e.thrifty && p.pool.low()) && p.grow() {
 			continue
 		}
 		if q.sweep < 0 || !p.seg.all[q.sweep].swept() {
@@ -74,6 +75,11 @@ func (p *Partition) makeRoom(e *effort, u use, n int) int {
 				return -1
 			}
 			if evicts := !keepAll && p.seg.all[v].expires > p.now; evicts && mayGrow {
+				// The wrong queue is better than an eviction, and than two segments that stay half empty.
+				if other := probation + proven - u; e.thrifty && !e.crossed && p.pool.low() && p.seg.hasRoom(other, n) {
+					e.crossed = true
+					return p.makeRoom(e, other, n)
+				}
 				if p.grow() {
 					continue
 				}
@@ -92,10 +98,10 @@ func (p *Partition) makeRoom(e *effort, u use, n int) int {
 // emptiest segment, and nothing is evicted: the emptiest is then at most seven eighths
 // full, so the sweep frees an eighth of a segment. So endless overwrites of one key do
 // not evict others that fit. The emptiest is also chosen if it is half empty, because it
-// is cheap. A thrifty effort first takes the one with most holes. Under pressure victim chooses the oldest segment, from probation while it has
+// is cheap. A thrifty effort takes it if it has any room to speak of. Under pressure victim chooses the oldest segment, from probation while it has
 // more than its share.
 func (p *Partition) victim(e *effort, u use) (v int, keepAll bool) {
-	emptiest, holey := -1, -1
+	emptiest := -1
 	oldest := [2]int{-1, -1}
 	for pass := 0; pass < 2 && emptiest < 0; pass++ {
 		for i := range p.seg.all[:p.seg.fresh] {
@@ -109,9 +115,6 @@ func (p *Partition) victim(e *effort, u use) (v int, keepAll bool) {
 			if emptiest < 0 || g.live < p.seg.all[emptiest].live {
 				emptiest = i
 			}
-			if e.thrifty && p.seg.worthCompacting(i) && (holey < 0 || g.holes() > p.seg.all[holey].holes()) {
-				holey = i
-			}
 			if o := &oldest[g.use-probation]; *o < 0 || g.seq < p.seg.all[*o].seq {
 				*o = i
 			}
@@ -123,11 +126,9 @@ func (p *Partition) victim(e *effort, u use) (v int, keepAll bool) {
 	if emptiest < 0 {
 		return -1, false
 	}
-	if holey >= 0 {
-		emptiest = holey
-	}
-	live := int(p.seg.all[emptiest].live)
-	if e.copies > 0 && (holey >= 0 || live <= p.seg.size/2 || p.relaxed(e)) {
+	live, room := int(p.seg.all[emptiest].live), p.seg.thriftyRoom(emptiest)
+	thrifty := e.thrifty && (room >= e.need || room > 0 && u == returned)
+	if e.copies > 0 && (thrifty || live <= p.seg.size/2 || p.relaxed(e)) {
 		e.copies -= live + pageSize
 		return emptiest, true
 	}

@@ -27,9 +27,6 @@ type segment struct {
 
 func (g *segment) swept() bool { return g.rest < g.end }
 
-// holes returns the bytes of dead records.
-func (g *segment) holes() int { return int(g.tail + g.end - g.rest - g.live) }
-
 // queue says which segments of one use take new records.
 type queue struct {
 	head    int  // takes new records, until one does not fit; -1 is none
@@ -68,21 +65,33 @@ func (s *segments) opened() int { return s.fresh - len(s.returned) }
 // cost returns what one segment takes of the budget.
 func (s *segments) cost() int { return s.size + perSegmentBytes }
 
-// worthCompacting reports whether a thrifty sweep closes the holes of a segment. That moves up to 15 bytes for each that it gains.
-func (s *segments) worthCompacting(i int) bool { return s.all[i].holes() >= s.size/16 }
+// thriftyRoom returns the room that a thrifty sweep gains in a segment, or 0 if that would move over 31 bytes for each.
+func (s *segments) thriftyRoom(i int) int {
+	if room := s.size - int(s.all[i].live); room >= s.size/32 {
+		return room
+	}
+	return 0
+}
 
-// hasSpare reports whether the records fit into one segment less, with some margin for the gaps at the ends.
-func (s *segments) hasSpare() bool {
-	holes := (s.limit - s.opened() + len(s.free)) * s.size
-	if holes > 0 {
+// hasRoom reports whether a queue can take n bytes in its head, or by compacting the segment that it sweeps.
+func (s *segments) hasRoom(u use, n int) bool {
+	q := s.queue(u)
+	return s.roomIn(q.head) >= n || q.sweep >= 0 && s.thriftyRoom(q.sweep) >= n
+}
+
+// hasSpare reports whether records of a size fit into one segment less, with some margin for other sizes. The segments that
+// are being filled do not count: they have room only for their own queue.
+func (s *segments) hasSpare(record int) bool {
+	if s.opened() < s.limit || len(s.free) > 0 {
 		return true
 	}
+	room := 0
 	for i := range s.all[:s.fresh] {
-		if s.worthCompacting(i) {
-			holes += s.all[i].holes()
+		if s.all[i].use.holdsRecords() && !s.busy(i, returned) {
+			room += s.thriftyRoom(i) / record * record
 		}
 	}
-	return holes >= s.size+s.size/4
+	return room >= s.size+s.size/4
 }
 
 func (s *segments) roomIn(i int) int {

@@ -17,6 +17,7 @@ type pool struct {
 	budget  atomic.Int64
 	free    atomic.Int64 // negative while the budget shrinks
 	weights atomic.Int64 // of all partitions
+	stock   int64        // see low
 	crowded func()       // see OnCrowded; may be nil
 }
 
@@ -31,6 +32,9 @@ func (p *pool) take(bytes int) bool {
 		}
 	}
 }
+
+// low reports whether the pool could not give each partition another segment.
+func (p *pool) low() bool { return p.free.Load() < p.stock }
 
 func (p *pool) give(bytes int) { p.free.Add(int64(bytes)) }
 

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -235,5 +236,45 @@ func TestModelWithBalance(t *testing.T) {
 		for _, m := range models {
 			require.NoError(t, m.each(), "seed %d", seed)
 		}
+	}
+}
+
+// Each partition has been full, so the pool is empty. Shards leave and arrive until the store is 92 % full, again and again.
+// By chance some partitions get more than their fair share, and others have room.
+func TestShardsArriveWithoutALoss(t *testing.T) {
+	for seed := range uint64(6) {
+		w := newWeighted(t, Options{Bytes: 12 * mib, MaxItem: 64 * kib})
+		w.random = rand.New(rand.NewPCG(seed, 4))
+		const size, shards = 8 * kib, 128
+		w.fill(size)
+		full, v := w.Stats(), value(size, 'v')
+		for i := range w.Partitions() {
+			w.remove(i, 100)
+		}
+		var keys [shards][][]byte
+		weights := make([]int, w.Partitions())
+		for round := range 6 {
+			for _, s := range w.random.Perm(shards) {
+				p := w.Partition(s % len(weights))
+				switch {
+				case round%2 == 0 && keys[s] == nil:
+					weights[s%len(weights)]++
+					w.weigh(weights...)
+					for i := range (int(full.Items)*92/100+s)/shards - 4 + w.random.IntN(9) {
+						key := fmt.Append(nil, "shard", s, "-", i)
+						keys[s] = append(keys[s], key)
+						require.NoError(t, p.Restore(p.hashOf(key), key, Item{Value: v}, 0, w.random.IntN(2) == 0))
+					}
+				case round%2 == 1 && w.random.IntN(3) == 0:
+					for _, key := range keys[s] {
+						p.Delete(p.hashOf(key), key)
+					}
+					keys[s] = nil
+					weights[s%len(weights)]--
+					w.weigh(weights...)
+				}
+			}
+		}
+		assert.Equal(t, full.Evictions, w.Stats().Evictions, "seed %d", seed)
 	}
 }
