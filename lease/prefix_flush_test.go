@@ -56,7 +56,7 @@ func TestFewPrefixFloorsAreExact(t *testing.T) {
 }
 
 // The roots nest, and so do the prefixes. A flush lowers no floor, and raises none outside of its root.
-func TestMergedPrefixFloorsStayWithinTheirRoot(t *testing.T) {
+func TestRule_MergedPrefixFloorsStayWithinTheirRoot(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	roots := []string{"", "1", "10", "2", "21"}
 	word := func() string { return strconv.FormatUint(1<<40+rng.Uint64N(1<<40), 3)[3:][:6+rng.IntN(3)] }

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/url"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
@@ -66,10 +69,17 @@ func TestClusterThatHasLostItsMapping(t *testing.T) {
 func TestInstallFlushesTheKeysThatItBeginsToFollow(t *testing.T) {
 	w := newFollowedWorld(t)
 	awaitHit(w, w.products, 1, 120)
-	w.follow(0, "install")
-	w.await("the value is freed", func() bool {
-		return !strings.Contains(w.ctl(0, "-o", "json", "inspect", "shop/product:1"), `"version"`)
-	})
+	flushes := func() int { // a value without a proof is hidden, flushed or not
+		node := adminclient.Client{Server: w.node.Admin, Timeout: time.Minute}
+		events, err := node.Request(t.Context(), http.MethodGet, api.PathEvents, url.Values{"key": {"shop/product:1"}}, nil, new(struct{}))
+		require.NoError(t, err)
+		return strings.Count(string(events), `"flushed"`)
+	}
+	require.Zero(t, flushes())
+	for range 2 { // the second time nothing is new
+		w.follow(0, "install")
+		require.Equal(t, 1, flushes())
+	}
 }
 
 func TestInstallForAnotherDatabase(t *testing.T) {
