@@ -24,7 +24,9 @@ func (w *Owner) weigh(s *localShard) {
 		b.mu.weight--
 	}
 	b.mu.part.SetWeight(b.mu.weight)
-	w.balanceSoon()
+	if w.cache.Stats().Stored > 0 { // a node that starts has nothing to balance
+		w.balanceSoon()
+	}
 }
 
 // balance moves memory to the buckets that have less than their shards are due. While shards arrive, what
