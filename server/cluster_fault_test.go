@@ -329,7 +329,8 @@ func TestDisconnectedReaderGetsNoLeaseAfterAMove(t *testing.T) {
 		waits.send("lg " + key + " w60000\n")
 		require.Eventually(t, func() bool { return nodes[1].owner.Stats().Parked == 1 }, time.Minute, time.Millisecond)
 		require.NoError(t, waits.nc.Close())
-		time.Sleep(20 * time.Millisecond) // until the node notices
+		// A lease that is sent before the node has noticed is lost until it expires.
+		require.Eventually(t, func() bool { return nodes[0].connections() == 1 }, time.Minute, time.Millisecond)
 		require.NoError(t, nodes[0].Host().Route(mapOf(2, nodes, func(s shard.ID) int {
 			if s == id {
 				return 0
