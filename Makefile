@@ -160,7 +160,7 @@ newest: ## run the fence tests with the newest pgx, on the PostgreSQL whose prog
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VERSION   :=
 
-package: ## build archives, Debian packages, images and the Helm chart into bin/dist; PLATFORMS=linux/amd64 builds fewer, VERSION=1.2.3 overrides git's
+package: ## build archives, Debian packages, images, the Helm chart and the packages for Django and Node into bin/dist; PLATFORMS=linux/amd64 builds fewer, VERSION=1.2.3 overrides git's
 	$(GO) run ./internal/packaging -version '$(VERSION)' $(PLATFORMS)
 
 manifests: ## write docs/install/kubernetes.yaml from the Helm chart

@@ -1,8 +1,9 @@
 // Command packaging implements `make package`. It writes an archive for each platform, a Debian package and a container image
-// for each Linux platform, the Helm chart, the Kubernetes manifests, and a file of checksums. Run it in the root of the repository.
+// for each Linux platform, the Helm chart, the Kubernetes manifests, the packages for Django and Node, and a file of checksums. Run it
+// in the root of the repository.
 //
-// All of these formats are tar files with some metadata, so the command needs only Go and git, on any system. The output is
-// reproducible: the same binaries give the same packages, byte for byte.
+// All of these formats are tar or zip files with some metadata, so the command needs only Go and git, on any system. The output
+// is reproducible: the same binaries give the same packages, byte for byte.
 package main
 
 import (
@@ -40,7 +41,10 @@ func run(version string, platforms []string) error {
 	if err != nil {
 		return err
 	}
-	packages := tree{}
+	packages, err := r.clientPackages()
+	if err != nil {
+		return err
+	}
 	if packages["leasecache-"+r.version+".tgz"], err = r.chart(); err != nil {
 		return err
 	}

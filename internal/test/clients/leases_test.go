@@ -26,7 +26,7 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-// moreRules check that the files spell keys and tags as the follower does.
+// moreRules check that the packages spell keys and tags as the follower does.
 const moreRules = `
 [[rule]]
 key  = "name:{name}"
@@ -35,7 +35,7 @@ from = [{ table = "shop_product" }]
 key  = "page:{id}"
 from = [{ table = "shop_product", tag = "{name}" }]`
 
-// TestLeases runs the files, the code and the mappings of docs/client/django-and-node.md.
+// TestLeases runs the packages, the code and the mappings of docs/client/django-and-node.md.
 func TestLeases(t *testing.T) {
 	process.NeedsInstalled(t, "other clients")
 	t.Parallel()
@@ -47,8 +47,9 @@ func TestLeases(t *testing.T) {
 	s := startShop(t)
 	s.run("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", "--loglevel=error")
 	s.run("npm", "run", "lint")
-	s.run(tools+"/ruff", "check", "leasecache_django.py", "django_shop.py")
-	s.run(tools+"/mypy", "leasecache_django.py", "django_shop.py")
+	require.Equal(t, s.read(s.dir+"/types/leasecache.d.mts"), s.read("../../../client/node/leasecache.d.mts"), "copy the declarations that tsc writes")
+	s.run(tools+"/ruff", "check", "--exclude", "node_modules")
+	s.run(tools+"/mypy", "--exclude", "node_modules", ".")
 	s.startCache()
 
 	// A busy machine must not turn reads into misses, so the timeouts are long.
@@ -94,24 +95,31 @@ type shop struct {
 	nodes    *process.Cluster
 }
 
+func newShop(t *testing.T) *shop {
+	s := &shop{t: t, dir: t.TempDir(), env: os.Environ()}
+	require.NoError(t, os.CopyFS(s.dir, os.DirFS("testdata/leases")))
+	for _, path := range []string{"django/leasecache_django.py", "node/leasecache.mjs"} {
+		s.write(filepath.Base(path), s.read("../../../client/"+path))
+	}
+	return s
+}
+
+// startShop returns a shop with a database.
 func startShop(t *testing.T) *shop {
 	server, err := database.Postgres.Start("wal_level=logical")
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Stop()) })
 	host, port, _ := net.SplitHostPort(server.Addr())
-	s := &shop{t: t, dir: t.TempDir(), dsn: server.DSN("postgres")}
+	s := newShop(t)
+	s.dsn = server.DSN("postgres")
 	s.db, err = sql.Open("pgx", s.dsn)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.db.Close() })
 	var user string
 	require.NoError(t, s.db.QueryRow("SELECT current_user").Scan(&user))
-	s.env = append(os.Environ(), "PGHOST="+host, "PGPORT="+port, "PGUSER="+user, "PGDATABASE=postgres")
+	s.env = append(s.env, "PGHOST="+host, "PGPORT="+port, "PGUSER="+user, "PGDATABASE=postgres")
 	s.exec(`CREATE TABLE shop_product (id int PRIMARY KEY, name text, cents int DEFAULT 0);
 		INSERT INTO shop_product VALUES (1, '1 Łódź 5 €'), (2, E'2 50%,\r\n🙂'), (3, '3 ' || repeat('ż', 200)), (4, '4 pencil')`)
-	require.NoError(t, os.CopyFS(s.dir, os.DirFS("testdata/leases")))
-	for _, name := range []string{"leasecache_django.py", "leasecache.mjs"} {
-		s.write(name, s.read("../../../docs/examples/"+name))
-	}
 	return s
 }
 
@@ -125,7 +133,8 @@ func (s *shop) startCache() {
 	var user struct{ Secret string }
 	require.NoError(t, json.Unmarshal([]byte(s.ctl("user", "add", "shop", "--allow", "read,write,invalidate=shop:", "-o", "json")), &user))
 	s.env = append(s.env, "SHOP_SECRET="+user.Secret)
-	for i, mapping := range s.blocks("toml") {
+	django := s.blocks("toml")[0]
+	for i, mapping := range []string{django, strings.Replace(django, `"shop:1:"`, `"shop:"`, 1)} {
 		file := fmt.Sprint(i, ".toml")
 		s.write(file, mapping+moreRules)
 		s.ctl("follow", "install", file, "--postgres", s.dsn)
@@ -143,7 +152,7 @@ func (s *shop) startCache() {
 func (s *shop) start(interpreter, file, language string, replacements ...string) (products func() string) {
 	text := s.read(filepath.Join(s.dir, file))
 	for _, block := range s.blocks(language) {
-		require.Contains(s.t, text, block)
+		require.Contains(s.t, text, strings.Replace(block, "from 'leasecache'", "from './leasecache.mjs'", 1))
 	}
 	for i := range s.nodes.Nodes {
 		replacements = append(replacements, fmt.Sprintf("cache%d:11211", i+1), s.nodes.Listen(i))

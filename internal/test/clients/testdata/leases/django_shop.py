@@ -62,7 +62,13 @@ def check_backend() -> None:
     with transaction.atomic(), connection.cursor() as cursor:
         cursor.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
         product(3)
-    assert list(cache.get_many(["product:1", "product:2", "product:3"])) == ["product:1"]
+    with connection.cursor() as cursor:  # the session claims to be at a standby
+        cursor.execute("CREATE SCHEMA standby; CREATE FUNCTION standby.pg_is_in_recovery() RETURNS boolean RETURN true")
+        cursor.execute("SET search_path = public, standby, pg_catalog")
+        product(4)
+        cache.get_or_set("without a query", lambda: 1)
+        cursor.execute("RESET search_path")
+    assert list(cache.get_many(["product:1", "product:2", "product:3", "product:4", "without a query"])) == ["product:1", "without a query"]
 
 
 def read(pk: int) -> list[Any]:

@@ -6,8 +6,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
 import { Leasecache } from './leasecache.mjs'
 
-const db = new pg.Pool()
-
 const cache = new Leasecache({
   addresses: ['cache1:11211', 'cache2:11211', 'cache3:11211'], namespace: 'shop:',
   username: 'shop', password: process.env.SHOP_SECRET, tls: { ca: readFileSync('ca.crt') },
@@ -18,6 +16,8 @@ const product = (id) => cache.get(`product:${id}`, async () => {
   const { rows } = await db.query('SELECT name, cents FROM shop_product WHERE id = $1', [id])
   return rows[0] // a missing row is cached as null
 })
+
+const db = new pg.Pool()
 
 await assert.rejects(cache.get('failed', () => Promise.reject(new Error('no database'))), /no database/)
 const long = 'Łódź 5 € 🙂\r\n'.repeat(20_000)

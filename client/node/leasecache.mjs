@@ -1,0 +1,506 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads through Leasecache with leases. The manual is https://github.com/leasecache/leasecache/blob/main/docs/client/django-and-node.md.
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { createHash } from 'node:crypto'
+import net from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import tls from 'node:tls'
+
+/**
+ * @typedef {object} Options
+ * @property {string[]} addresses HOST:PORT of any nodes
+ * @property {string} [namespace] precedes each key and tag
+ * @property {string} [username]
+ * @property {string} [password]
+ * @property {object} [tls] options of tls.connect, such as { ca }
+ * @property {number} [timeout] of a request, in ms [1000]
+ * @property {number} [poolSize] connections to each node [2]
+ */
+
+// All times are in ms.
+const WAIT = 5000 // for the load of another reader
+const RETRY_FOR = 10_000 // an invalidation is repeated for so long while its key has no owner
+const TICK = 50 // see Connection
+const SLOW = 100 // a reply that takes longer holds up the requests behind it
+const STALL = 5000 // a connection is closed if a reply is so much later than its timeout
+const PROBE_EVERY = 1000 // between the probes of a node that does not reply
+const PROBE_LASTS = 5000 // a failed probe keeps reads away from its node for so long
+const SEPARATE_FOR = 10_000 // see Cluster
+
+const MONTH = 30 * 24 * 3600 // seconds; the server takes a longer time to live for a date
+const MAX_TAGS = 8
+const FINGERPRINT = 0x07ff0000 // the flags that plain JSON from the Go client has
+const GO_LAYOUTS = 0xf8000000 // the flags of its other values
+
+/** @type {Map<string, number>} */
+const warned = new Map()
+
+/** Logs each message at most once a minute. @param {string} message @param {string} detail */
+function warn(message, detail) {
+  if (performance.now() < (warned.get(message) ?? -Infinity) + 60_000) return
+  warned.set(message, performance.now())
+  console.warn(`leasecache: ${message}: ${detail}`)
+}
+
+/** @param {object} given @param {string[]} known */
+function warnOfUnknown(given, known) {
+  for (const name in given) if (!known.includes(name)) warn(`the option ${name} has no effect`, `the options are ${known.join(', ')}`)
+}
+
+// Connections
+
+class Reply {
+  text = ''
+
+  /** @param {string} line */
+  constructor(line) {
+    this.line = line
+    this.words = line.split(' ')
+    this.code = this.words[0]
+    this.failed = this.code.endsWith('ERROR')
+  }
+
+  /** Returns the argument of a flag. @param {string} letter */
+  flag(letter) {
+    return this.words.findLast((word) => word[0] === letter)?.slice(1)
+  }
+}
+
+class TimeoutError extends Error {}
+
+/**
+ * Requests share a connection, and get their replies in order.
+ *
+ * It measures time in ticks of a timer, so that a blocked event loop, during which it cannot read, counts as one tick. A request that
+ * times out keeps its place, so that no other gets its reply.
+ */
+class Connection {
+  /** @type {{ resolve(reply: Reply): void, reject(error: Error): void, line: string, sent: number, late: boolean }[]} */
+  #waiting = []
+  #callers = 0 // the waiting requests that are not late; they keep the program alive
+  #received = Buffer.alloc(0)
+  #now = 0
+  #timeout
+  #socket
+  #ticker
+  #slow
+
+  /** @param {net.NetConnectOpts} target @param {Options} options @param {() => void} slow is called while a reply is overdue */
+  constructor(target, options, slow) {
+    let failure = new Error('the connection is closed')
+    this.#timeout = options.timeout ?? 1000
+    this.#slow = slow
+    this.#ticker = setTimeout(() => this.#tick(), TICK).unref()
+    this.#socket = options.tls && 'port' in target ? tls.connect({ ...options.tls, ...target }) : net.connect(target)
+    this.#socket.setNoDelay()
+    this.#socket.on('data', (/** @type {Buffer<ArrayBuffer>} */ bytes) => this.#receive(bytes))
+    this.#socket.on('error', (/** @type {Error} */ error) => (failure = error))
+    this.#socket.on('close', () => this.#waiting.splice(0).forEach((request) => request.reject(failure)))
+    if (options.username) {
+      const login = `${options.username} ${options.password}`
+      this.request(`set auth 0 0 ${Buffer.byteLength(login)}`, login).catch(() => {}) // the next request fails with it
+    }
+  }
+
+  get open() {
+    return this.#socket.writable
+  }
+
+  /** Whether a new request would wait behind one that has timed out. */
+  get stuck() {
+    return this.#waiting[0]?.late ?? false
+  }
+
+  close() {
+    this.#socket.destroy()
+  }
+
+  /** @param {string} line @param {string} [data] @returns {Promise<Reply>} */
+  request(line, data) {
+    return new Promise((resolve, reject) => {
+      if (this.#waiting.push({ resolve, reject, line, sent: this.#now, late: false }) === 1) this.#ticker.refresh()
+      if (this.#callers++ === 0) this.#socket.ref()
+      if (this.#callers > 1 && !this.#socket.writableCorked) {
+        this.#socket.cork() // concurrent requests leave in one write
+        process.nextTick(() => this.#socket.uncork())
+      }
+      this.#socket.write(data === undefined ? `${line}\r\n` : `${line}\r\n${data}\r\n`)
+    })
+  }
+
+  #tick() {
+    if (this.#waiting.length === 0) return
+    this.#ticker.refresh()
+    this.#now += TICK
+    const waited = this.#now - this.#waiting[0].sent
+    if (waited > this.#timeout + STALL) return void this.#socket.destroy(new TimeoutError('no reply in time'))
+    if (waited > Math.min(SLOW, this.#timeout)) this.#slow()
+    for (const request of this.#waiting) {
+      if (this.#now - request.sent <= this.#timeout) break
+      if (request.late) continue
+      request.late = true
+      request.reject(new TimeoutError('no reply in time'))
+      if (--this.#callers === 0) this.#socket.unref()
+    }
+  }
+
+  /** @param {Buffer<ArrayBuffer>} bytes */
+  #receive(bytes) {
+    this.#received = this.#received.length > 0 ? Buffer.concat([this.#received, bytes]) : bytes
+    for (let end; (end = this.#received.indexOf('\r\n')) >= 0; ) {
+      const reply = new Reply(this.#received.toString('utf8', 0, end))
+      const last = reply.code === 'VA' ? end + 2 + Number(reply.words[1]) : end
+      if (this.#received.length < last + 2) return
+      const inStep = /^([A-Z]{2}|STORED|SERVER_ERROR|CLIENT_ERROR access denied)\b/.test(reply.line)
+      const request = inStep ? this.#waiting.shift() : undefined
+      if (!request) return void this.#socket.destroy(new Error(reply.line))
+      reply.text = this.#received.toString('utf8', end + 2, last)
+      this.#received = this.#received.subarray(last + 2)
+      if (!request.late) {
+        request.resolve(reply)
+        if (--this.#callers === 0) this.#socket.unref()
+      } else if (reply.code === 'LE') {
+        this.request(`la ${request.line.split(' ')[1]} L${reply.flag('L')}`).catch(() => {}) // its reader has left
+      }
+    }
+  }
+}
+
+/**
+ * The connections to one address, and whether it replies.
+ *
+ * A late reply does not prove that the node is at fault, because it may have forwarded the request to an owner that hangs. So it only
+ * makes the node suspect, and a probe, which the node answers by itself, decides.
+ */
+class Node {
+  /** @type {Map<string, Connection>} */
+  #lanes = new Map()
+  /** @type {Promise<void> | undefined} */
+  probing
+  #probed = -Infinity
+  #failed = false // the last probe
+  #target
+  #options
+  #slow
+
+  /** @param {string} address @param {Options} options @param {() => void} slow */
+  constructor(address, options, slow) {
+    const [, path, ipv6, host, port = 11211] = /^(?:unix:(.+)|(?:\[(.+)\]|([^\s:/[\]]+))(?::(\d{1,5}))?)$/.exec(address) ?? []
+    if (!(path ?? ipv6 ?? host) || Number(port) > 65535) throw new TypeError(`an address must be HOST:PORT or unix:PATH, not "${address}"`)
+    this.address = address
+    this.#target = path ? { path } : { host: ipv6 ?? host, port: Number(port) }
+    this.#options = options
+    this.#slow = slow
+  }
+
+  get down() {
+    return this.#failed && performance.now() < this.#probed + PROBE_LASTS
+  }
+
+  /** Returns 0 for a node that replies, and more the worse it is. */
+  trouble() {
+    if (this.#failed) this.probe()
+    return this.down ? 2 : Number(this.#failed || this.probing !== undefined)
+  }
+
+  /** Returns the connection with this name, and opens it if necessary. @param {string} name */
+  lane(name) {
+    let connection = this.#lanes.get(name)
+    if (!connection?.open) {
+      connection = new Connection(this.#target, this.#options, () => {
+        if (name === 'probe') return
+        this.#slow()
+        this.probe()
+      })
+      this.#lanes.set(name, connection)
+    }
+    return connection
+  }
+
+  probe() {
+    if (this.probing || performance.now() < this.#probed + (this.#failed ? PROBE_EVERY : SLOW)) return
+    const connection = this.lane('probe')
+    this.probing = connection.request('mn').then(() => false, () => true).then((failed) => {
+      this.#failed = failed
+      this.#probed = performance.now()
+      this.probing = undefined
+      if (failed) connection.close()
+    })
+  }
+
+  close() {
+    for (const connection of this.#lanes.values()) connection.close()
+  }
+}
+
+/**
+ * Sends each request to any node, which forwards it to the owner of its key.
+ *
+ * Replies keep their order, so an owner that hangs would hold up the keys of all others. For a while after a slow reply, each request
+ * therefore first forbids the node to forward it. The node then names the owner, and the request is sent again on a connection that
+ * serves only that owner.
+ */
+class Cluster {
+  #nodes
+  #poolSize
+  #turn = 0
+  #separateUntil = -Infinity
+
+  /** @param {Options} options */
+  constructor(options) {
+    this.#poolSize = options.poolSize ?? 2
+    this.#nodes = options.addresses.map((address) => new Node(address, options, () => (this.#separateUntil = performance.now() + SEPARATE_FOR)))
+  }
+
+  /**
+   * Returns a reply, which may be an error, or throws. All requests of this file are safe to repeat at the next node.
+   * @param {string} line @param {string | undefined} data
+   * @param {boolean} optional gives up after a timeout, and does not try nodes that are down
+   */
+  async #send(line, data, optional) {
+    const turn = this.#turn++
+    const place = String(Math.floor(turn / this.#nodes.length) % this.#poolSize)
+    const nodes = this.#nodes.map((_, i) => this.#nodes[(turn + i) % this.#nodes.length])
+    let failure = new Error('no node replies')
+    for (const node of nodes.sort((a, b) => a.trouble() - b.trouble())) {
+      if (node.trouble() === 2 && optional) break
+      try {
+        let connection
+        if (performance.now() < this.#separateUntil && line[0] === 'l') {
+          const reply = await node.lane('unforwarded').request(`${line} n`, data)
+          if (reply.code !== 'MV') return reply
+          connection = node.lane(`to ${reply.words[3]}`)
+        }
+        connection ??= node.lane(place)
+        if (optional && connection.stuck) break
+        return await connection.request(line, data)
+      } catch (error) {
+        failure = /** @type {Error} */ (error)
+        node.probe()
+        warn(`a request to ${node.address} has failed`, failure.message || String(failure))
+        if (optional && error instanceof TimeoutError) break // the database is the quicker way
+      }
+    }
+    throw failure
+  }
+
+  /** Sends a request that a read can do without. @param {string} line @param {string} [data] */
+  async attempt(line, data) {
+    try {
+      const reply = await this.#send(line, data, true)
+      if (reply.failed) warn(`the cache has rejected a request with ${reply.code}`, reply.line)
+      return reply
+    } catch {
+      return undefined
+    }
+  }
+
+  /** Repeats a request while some node replies, until the keys of a lost node have a new owner. @param {string} line */
+  async invalidate(line) {
+    for (const end = performance.now() + RETRY_FOR; ; await sleep(100)) {
+      const reply = await this.#send(line, undefined, false).catch(async (error) => {
+        await Promise.all(this.#nodes.map((node) => node.probing))
+        if (performance.now() > end || this.#nodes.every((node) => node.down)) throw error
+      })
+      if (reply?.code === 'HD') return
+      if (reply && (performance.now() > end || reply.code !== 'SERVER_ERROR')) throw new Error(reply.line)
+    }
+  }
+
+  close() {
+    for (const node of this.#nodes) node.close()
+  }
+}
+
+/** The right to fill a key once. It is extended until it is ended, so that a slow function keeps it. */
+class Lease {
+  #cluster
+  #name
+  #token
+  #length
+  #deadline
+  #ended = false
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer
+
+  /** @param {Cluster} cluster @param {string} name @param {Reply} reply */
+  constructor(cluster, name, reply) {
+    this.#cluster = cluster
+    this.#name = name
+    this.#token = reply.flag('L')
+    this.#length = Number(reply.flag('e'))
+    this.#deadline = performance.now() + this.#length
+    this.#extendLater()
+  }
+
+  #extendLater() {
+    const left = this.#deadline - performance.now()
+    if (this.#ended || left < 10) return
+    this.#timer = setTimeout(async () => {
+      const sent = performance.now()
+      const reply = await this.#cluster.attempt(`le ${this.#name} L${this.#token} e${this.#length}`)
+      if (reply?.code === 'HD' || reply?.code === 'EX') this.#deadline = sent + Number(reply.flag('e') ?? 0)
+      this.#extendLater()
+    }, left / 2).unref()
+  }
+
+  #end() {
+    this.#ended = true
+    clearTimeout(this.#timer)
+  }
+
+  /** Returns false if the cache refuses such a value. @param {string} json @param {string} flags */
+  async fill(json, flags) {
+    this.#end()
+    const reply = await this.#cluster.attempt(`ls ${this.#name} ${Buffer.byteLength(json)} L${this.#token} ${flags}`, json)
+    if (reply?.code === 'CLIENT_ERROR') await this.release() // denied: the lease is still open
+    return !reply?.failed
+  }
+
+  /** Lets the next reader load at once. The release of an expired lease would drop that reader's value. */
+  async release() {
+    this.#end()
+    if (performance.now() < this.#deadline) await this.#cluster.attempt(`la ${this.#name} L${this.#token}`)
+  }
+}
+
+// Keys and tags are spelled as the follower spells them.
+
+/** @param {string} name */
+const escape = (name) => name.replace(/[^!-$&-~\x80-\uffff]/g, encodeURIComponent)
+
+/** @param {string} text */
+const sha256 = (text) => createHash('sha256').update(text).digest('hex')
+
+/** @param {string} namespace @param {string} key */
+function spellKey(namespace, key) {
+  if (typeof key !== 'string' || !key || /\p{Surrogate}/u.test(key)) throw new TypeError('a key must be a well-formed string that is not empty')
+  const text = escape(key)
+  const room = Math.min(218, 250 - Buffer.byteLength(namespace))
+  if (Buffer.byteLength(text) <= room) return namespace + text
+  const kind = /^[^:@]+(?=[:@])/.exec(text) ?? ''
+  const digest = `:%h${sha256(text)}`
+  return namespace + (Buffer.byteLength(kind + digest) <= room ? kind + digest : digest)
+}
+
+/** Returns the flags for the tags of a fill, or undefined if it cannot have them. @param {string} namespace @param {string | string[]} tags */
+function spellTags(namespace, tags) {
+  const texts = [...new Set(typeof tags === 'string' ? [tags] : tags)].map((tag) => escape(String(tag)))
+  const names = texts.map((text) => namespace + (Buffer.byteLength(text) > 32 ? sha256(text).slice(0, 32) : text))
+  if (texts.length > MAX_TAGS || texts.includes('') || names.some((name) => Buffer.byteLength(name) > 64)) return undefined
+  return names.map((name) => ` G${name}`).join('')
+}
+
+/** Returns undefined for a miss, and for a value that cannot be decoded. @param {string} name @param {Reply | undefined} reply */
+function decode(name, reply) {
+  if (reply?.code !== 'VA') return undefined
+  try {
+    if (Number(reply.flag('f')) & ~FINGERPRINT) throw new Error(`it has the client flags ${reply.flag('f')}`)
+    return JSON.parse(reply.text)
+  } catch (error) {
+    warn('a cached value cannot be decoded, and counts as a miss', `${name}: ${error}`)
+  }
+}
+
+/** @type {AsyncLocalStorage<{ running: boolean }>} is set while a load runs, and remains in the timers and sockets that it opens */
+const loading = new AsyncLocalStorage()
+
+/** Runs a load, and returns its result as JSON. @param {() => unknown} load */
+async function loadJSON(load) {
+  const state = { running: true }
+  try {
+    return await loading.run(state, async () => JSON.stringify((await load()) ?? null) ?? 'null')
+  } finally {
+    state.running = false
+  }
+}
+
+export class Leasecache {
+  #cluster
+  #namespace
+  /** @type {Set<string>} keys whose last result could not be cached, so that waiting for their loads is useless */
+  #uncacheable = new Set()
+
+  /** @param {Options} options */
+  constructor(options) {
+    const { addresses, namespace = '', username, password, timeout = 1, poolSize = 1 } = options
+    warnOfUnknown(options, ['addresses', 'namespace', 'username', 'password', 'tls', 'timeout', 'poolSize'])
+    if (!Array.isArray(addresses) || addresses.length === 0) throw new TypeError("addresses must be a list, such as ['127.0.0.1:11211']")
+    if (/[^!-~\x80-\uffff]/.test(namespace) || Buffer.byteLength(namespace) > 100) throw new TypeError('the namespace has a space, or is too long')
+    if (!username !== !password) throw new TypeError('give both a username and a password, or neither')
+    if (!(typeof timeout === 'number' && timeout > 0 && poolSize >= 1)) throw new TypeError('timeout and poolSize must be numbers above 0')
+    this.#namespace = namespace
+    this.#cluster = new Cluster({ ...options })
+  }
+
+  /**
+   * Returns a value from the cache, or else from load, also if the cache is unreachable. It passes through JSON either way.
+   * Inside the load of another get, it always loads.
+   * @template T
+   * @param {string} key
+   * @param {() => T | Promise<T>} load queries the primary, outside of any transaction
+   * @param {{ ttl?: number, tags?: string | string[] }} [options] ttl is in seconds [600]
+   * @returns {Promise<T>}
+   */
+  async get(key, load, options = {}) {
+    const name = spellKey(this.#namespace, key)
+    const { ttl = 600, tags = [] } = options
+    warnOfUnknown(options, ['ttl', 'tags'])
+    // A cached value may be about to be invalidated, after the one that is being made from it.
+    if (loading.getStore()?.running) return JSON.parse(await loadJSON(load))
+    const [value, reply] = await this.#read(name)
+    if (value !== undefined) return value
+    if (reply?.code !== 'LE') return JSON.parse(await loadJSON(load))
+
+    const lease = new Lease(this.#cluster, name, reply)
+    let json, marks
+    try {
+      marks = spellTags(this.#namespace, tags)
+      json = await loadJSON(load) // after the lease, never before it
+    } catch (error) {
+      await lease.release()
+      throw error
+    }
+    if (marks === undefined) warn(`a value is not cached, because it has more than ${MAX_TAGS} tags, or one that is empty or too long`, name)
+    // The value is right for this read, even if the cache rejects it.
+    const cacheable = marks !== undefined && ttl > 0 ? await lease.fill(json, `T${Math.ceil(Math.min(ttl, MONTH))}${marks}`) : await lease.release()
+    if (this.#uncacheable.size >= 1024) this.#uncacheable.clear()
+    if (cacheable) this.#uncacheable.delete(name)
+    else this.#uncacheable.add(name)
+    return JSON.parse(json)
+  }
+
+  /**
+   * Returns the value if there is one, and the last reply. It polls for another reader's load, because a request that waited at the
+   * server would hold up those behind it.
+   * @param {string} name @returns {Promise<[any, Reply | undefined]>}
+   */
+  async #read(name) {
+    const end = performance.now() + WAIT
+    for (let pause = 2, dropped = false; ; pause *= 2) {
+      const reply = await this.#cluster.attempt(`lg ${name} v f`)
+      const value = decode(name, reply)
+      if (reply?.code === 'VA' && value === undefined && !dropped && !(Number(reply.flag('f')) & GO_LAYOUTS)) {
+        dropped = true
+        await this.#cluster.attempt(`mg ${name} T-1`) // makes it expire, which needs no right to invalidate
+      } else if (reply?.code === 'WT' && performance.now() < end && !this.#uncacheable.has(name)) {
+        await sleep(Math.min(pause, 100))
+      } else {
+        return [value, reply]
+      }
+    }
+  }
+
+  /**
+   * Drops a value. Call it after a commit to read your own write. It throws if no node confirms it.
+   * @param {string} key
+   */
+  async invalidate(key) {
+    await this.#cluster.invalidate(`ld ${spellKey(this.#namespace, key)}`)
+  }
+
+  /** Closes the connections. Idle ones do not keep the program alive. */
+  close() {
+    this.#cluster.close()
+  }
+}

@@ -1,0 +1,58 @@
+package clients
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// TestPackages runs the checks of the packages for Django and Node against one node, and against a cluster in which a node hangs.
+func TestPackages(t *testing.T) {
+	process.NeedsInstalled(t, "other clients")
+	t.Parallel()
+	tools := os.Getenv("LEASECACHE_PYTHON_BIN")
+	if tools == "" {
+		absent(t, "Django", "Python with django and pymemcache in LEASECACHE_PYTHON_BIN")
+		return
+	}
+	for _, program := range [][]string{{tools + "/python", "django_checks.py"}, {"node", "node_checks.mjs"}} {
+		t.Run(program[1], func(t *testing.T) {
+			t.Parallel()
+			s := newShop(t)
+			s.env = append(s.env, "ADDRESS="+process.Start(t, process.Options{}).Listen)
+			s.env = append(s.env, startHungCluster(t)...)
+			s.run(program[0], program[1])
+		})
+	}
+}
+
+// startHungCluster starts three nodes and suspends one, which keeps its shards for 30 s. The variables name the nodes, that
+// one's process, and keys on it and on the others.
+func startHungCluster(t *testing.T) []string {
+	const shards, hung = 16, 2
+	c := process.StartCluster(t, slices.Repeat([]process.Options{{Flags: []string{"--shards", fmt.Sprint(shards), "--session-ttl", "30s"}}}, 3)...)
+	c.AwaitEven()
+	c.AwaitVoters()
+	owned, err := c.Owned(hung, hung)
+	require.NoError(t, err)
+	onHung := map[bool][]string{}
+	for i := 0; len(onHung[true]) < 12 || len(onHung[false]) < 12; i++ {
+		key := fmt.Sprint("k", i)
+		is := slices.Contains(owned, int(shard.Of([]byte("shop:1:"+key), shards)))
+		onHung[is] = append(onHung[is], key)
+	}
+	require.NoError(t, c.Nodes[hung].Signal(syscall.SIGSTOP))
+	t.Cleanup(func() { _ = c.Nodes[hung].Signal(syscall.SIGCONT) }) // it may have ended
+	return []string{
+		"CLUSTER=" + c.Listen(0) + "," + c.Listen(1) + "," + c.Listen(2), fmt.Sprint("HUNG_PID=", c.Nodes[hung].PID()),
+		"HUNG_KEYS=" + strings.Join(onHung[true][:12], ","), "HEALTHY_KEYS=" + strings.Join(onHung[false][:12], ","),
+	}
+}

@@ -1,0 +1,238 @@
+"""Checks of the Django backend, for TestPackages."""
+
+import asyncio
+import hashlib
+import os
+import pickle
+import signal
+import socket
+import threading
+import time
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+from unittest import mock
+
+import django
+from django.conf import settings
+from django.contrib.sessions.backends.cache import SessionStore
+from django.core.cache import cache
+from django.core.cache.backends.base import InvalidCacheKey
+from django.core.cache.backends.memcached import PyMemcacheCache
+from django.core.exceptions import ImproperlyConfigured
+from django.db import connections, models
+from django.test import override_settings
+
+from leasecache_django import CacheError, Connection, Leasecache, warned
+
+ADDRESS = os.environ["ADDRESS"]
+PARAMS = {"KEY_PREFIX": "shop", "OPTIONS": {"timeout": 60}}  # a busy machine must not turn reads into misses
+settings.configure(
+    CACHES={"default": {"BACKEND": "leasecache_django.Leasecache", "LOCATION": ADDRESS, **PARAMS}},
+    DATABASES={alias: {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"} for alias in ("default", "replica")},
+    INSTALLED_APPS=[__name__],
+    SECRET_KEY="test",
+)
+django.setup()
+
+
+def backend(location: str = ADDRESS, **params: Any) -> Leasecache:
+    return Leasecache(location, {**PARAMS, **params})
+
+
+def raw(line: str, data: bytes | None = None) -> str:
+    """Send a request as another program would, and return the first line of the reply."""
+    host, _, port = ADDRESS.rpartition(":")
+    with socket.create_connection((host, int(port)), 60) as connection, connection.makefile("rb") as replies:
+        connection.sendall(line.encode() + b"\r\n" + (b"" if data is None else data + b"\r\n"))
+        return replies.readline().decode().strip()
+
+
+class Check(unittest.TestCase):
+    def setUp(self) -> None:
+        warned.clear()
+
+
+class AHungNode(Check):
+    """It is first in the alphabet, because the node loses its shards after 30 s."""
+
+    def test_healthy_nodes_stay_in_use_and_a_delete_waits_for_the_owner(self) -> None:
+        cluster = backend(os.environ["CLUSTER"], OPTIONS={})
+        hung, healthy = os.environ["HUNG_KEYS"].split(","), os.environ["HEALTHY_KEYS"].split(",")
+        loads: list[str] = []
+
+        def read(key: str) -> None:
+            cluster.get_or_set(key, lambda: loads.append(key))
+
+        rounds, end = 0, time.monotonic() + 20
+        with ThreadPoolExecutor(24) as pool:
+            while rounds < 3:
+                self.assertLess(time.monotonic(), end, f"the keys of healthy nodes are loaded: {loads}")
+                loads.clear()
+                list(pool.map(read, hung + healthy))
+                rounds = rounds + 1 if set(loads) <= set(hung) else 0
+        threading.Timer(4, os.kill, [int(os.environ["HUNG_PID"]), signal.SIGCONT]).start()
+        cluster.delete(hung[0])
+
+    def test_unreachable_cache(self) -> None:
+        gone = backend("unix:/nonexistent")
+        self.assertEqual((gone.get_or_set("k", lambda: 1), gone.get_or_set("k", 2), gone.get("k"), gone.get_many(["k"])), (1, 2, None, {}))
+        for change in lambda: gone.set("k", 1), lambda: gone.delete("k"), gone.clear:
+            with mock.patch("time.sleep", side_effect=AssertionError("it waits for nothing")):
+                self.assertRaises(CacheError, change)
+
+
+class Settings(Check):
+    def test_key_function_keeps_tenants_apart(self) -> None:
+        tenant = "acme"
+        site = backend(KEY_FUNCTION=lambda key, prefix, version: f"{tenant}:{prefix}:{version}:{key}")
+        site.get_or_set("in voices", lambda: tenant, tags="all")
+        site.set("old", 1, version=7)
+        self.assertEqual(raw("mg acme:shop:1:in%20voices"), "HD")
+        tenant = "globex"
+        self.assertEqual(site.get_or_set("in voices", lambda: tenant, tags="all"), "globex")
+        raw("lt globex:shop:1:all")
+        self.assertIsNone(site.get("in voices"))
+        site.set("kept", 1)
+        tenant = "acme"
+        self.assertEqual(site.get("in voices"), "acme")
+        site.clear()
+        self.assertEqual((site.get("in voices"), site.get("old", version=7), raw("mg globex:shop:1:kept")), (None, None, "HD"))
+        tenant = "a\r\nflush_all"
+        self.assertRaises(InvalidCacheKey, site.get, "k")
+        self.assertRaises(InvalidCacheKey, site.clear)
+
+    def test_clear_with_hashed_keys(self) -> None:
+        for head, other in ("hashed:", "HD"), ("", "EN"):
+            site = backend(KEY_FUNCTION=lambda key, prefix, version, head=head: head + hashlib.sha256(key.encode()).hexdigest())
+            site.set_many({str(n): n for n in range(50)})
+            raw("ms other 1", b"1")
+            site.clear()
+            self.assertEqual((site.get_many(map(str, range(50))), raw("mg other")), ({}, other))
+
+    def test_long_keys_under_a_long_prefix(self) -> None:
+        site = backend(KEY_PREFIX="p" * 100)
+        values = {"k" * n + ":ż" * 20: n for n in range(1, 300, 7)}
+        self.assertEqual((site.set_many(values), site.get_many(values)), ([], values))
+
+    def test_no_setting_is_ignored_in_silence(self) -> None:
+        with self.assertLogs("leasecache") as logs:
+            backend(OPTIONS={"MAX_ENTRIES": 5, "serde": object()}, KEYPREFIX="x")
+        self.assertEqual([line.split()[2] for line in logs.output], ["KEYPREFIX", "MAX_ENTRIES", "serde"])
+        for options in {"key_prefix": "x"}, {"username": "x"}, {"timeout": "1"}, {"timeout": 0}:
+            self.assertRaises(ImproperlyConfigured, backend, OPTIONS=options)
+        for location in "", "memcached://host:1", "host:99999":
+            self.assertRaises(ImproperlyConfigured, backend, location)
+        backend(TIMEOUT=None, VERSION=3).set("forever", 1)
+        self.assertEqual(raw("mg shop:3:forever t"), "HD t-1")
+
+
+class Values(Check):
+    def test_both_backends_read_each_other(self) -> None:
+        own = PyMemcacheCache(ADDRESS, {"KEY_PREFIX": "shop"})
+        self.addCleanup(own.close)
+        for value in "004711", "żółw", "", b"\x89PNG", b"", 7, -7, 1 << 70, True, 1.5, None, {"a": [1]}:
+            for writer, reader in (own, cache), (cache, own):
+                writer.set("shared", value)
+                self.assertEqual(repr(reader.get("shared", "missing")), repr(value))
+        for value in b"4711", pickle.dumps(1):
+            cache.set("shared", value)
+            self.assertEqual((cache.get("shared"), own.get("shared")), (value, value))
+        own.set("n", 10)
+        self.assertEqual((cache.decr("n"), own.incr("n", 2), cache.get("n")), (9, 11, 11))
+
+    def test_undecodable_value_is_loaded_again(self) -> None:
+        moved = b"\x80\x04cshop.gone\nProduct\n."
+        for flags, data in (1, moved), (1, b""), (2, b"x"), (16, b"\xff"), (9, b"x"), (0, b"4711"), (0, pickle.dumps("of an earlier file")):
+            for default in lambda: "new", "new":
+                raw(f"ms shop:1:bad {len(data)} F{flags}", data)
+                self.assertEqual((cache.get("bad"), cache.get_many(["bad"])), (None, {}))
+                self.assertEqual((cache.get_or_set("bad", default), cache.get("bad")), ("new", "new"))
+
+    def test_many_keys_take_one_round_trip(self) -> None:
+        values = {f"many:{n}": n for n in range(100)}
+        with mock.patch.object(Connection, "exchange", autospec=True, side_effect=Connection.exchange) as sent:
+            self.assertEqual(cache.set_many({**values, "large": "x" * (2 << 20)}), ["large"])
+            self.assertEqual(cache.get_many([*values, "large"]), values)
+            self.assertEqual(asyncio.run(cache.aget_many(values)), values)
+            cache.delete_many(values)
+            self.assertEqual(cache.get_many(values), {})
+        self.assertEqual(sent.call_count, 5)
+        large = {"k" * 200 + str(n): "v" * 10_000 for n in range(1000)}
+        self.assertEqual((cache.set_many(large), cache.get_many(large)), ([], large))
+
+    def test_tags(self) -> None:
+        cache.get_or_set("tagged", lambda: 1, tags="user:7")
+        raw("lt shop:1:u")
+        self.assertEqual(cache.get("tagged"), 1)
+        raw("lt shop:1:user:7")
+        with self.assertLogs("leasecache"):
+            self.assertEqual(cache.get_or_set("tagged", lambda: 2, tags=list("123456789")), 2)
+        self.assertRegex(raw("lg shop:1:tagged"), "^LE ")
+
+    def test_forked_process_has_its_own_connections(self) -> None:
+        cache.set_many({"parent": 1, "child": 2})
+        if (child := os.fork()) == 0:
+            os._exit(any(cache.get("child") != 2 for _ in range(500)))
+        self.assertEqual({cache.get("parent") for _ in range(500)}, {1})
+        self.assertEqual(os.waitpid(child, 0)[1], 0)
+
+
+class Price(models.Model):
+    cents = models.IntegerField()
+    objects: Any = models.Manager()
+
+
+class ReplicaRouter:
+    def db_for_read(self, model: Any, **hints: Any) -> str:
+        return "replica"
+
+    def db_for_write(self, model: Any, **hints: Any) -> str:
+        return "default"
+
+
+class OnlyThereRouter(ReplicaRouter):
+    def allow_migrate(self, db: str, app_label: str, **hints: Any) -> bool:
+        return db == "replica"
+
+
+class Functions(Check):
+    def test_slow_function_keeps_its_lease(self) -> None:
+        def report() -> str:
+            time.sleep(11)
+            return raw("lg shop:1:report")
+
+        self.assertRegex(cache.get_or_set("report", report), "^WT ")
+        self.assertTrue(cache.has_key("report"))
+
+    def test_reads_inside_a_function_bypass_the_cache(self) -> None:
+        cache.get_or_set("part", lambda: "old")
+        session = SessionStore()
+        session["user"] = 7
+        session.save()
+
+        def page() -> list[Any]:
+            return [
+                backend().get_or_set("part", lambda: "new"), cache.get_or_set("part", "new"), cache.get("part"), cache.get_many(["part"]),
+                asyncio.run(cache.aget("part")), SessionStore(session.session_key)["user"],
+            ]
+
+        self.assertEqual(cache.get_or_set("page", page), ["new", "new", None, {}, None, 7])
+        self.assertEqual((cache.has_key("page"), cache.get("part")), (True, "old"))
+
+    def test_router_to_a_replica(self) -> None:
+        for alias, cents in ("default", 130), ("replica", 100):
+            with connections[alias].schema_editor() as editor:
+                editor.create_model(Price)
+            Price.objects.using(alias).create(cents=cents)
+        with override_settings(DATABASE_ROUTERS=[ReplicaRouter()]):
+            self.assertEqual(cache.get_or_set("price", lambda: Price.objects.get().cents), 130)
+            self.assertEqual(cache.get_or_set("prices", Price.objects.all)[0].cents, 130)
+            self.assertEqual((cache.get("price"), Price.objects.get().cents), (130, 100))
+        with override_settings(DATABASE_ROUTERS=[OnlyThereRouter()]), self.assertLogs("leasecache") as logs:
+            self.assertEqual(cache.get_or_set("only there", lambda: Price.objects.get().cents), 100)
+        self.assertFalse(cache.has_key("only there"))
+        self.assertIn("replica", logs.output[0])
+
+
+unittest.main()
