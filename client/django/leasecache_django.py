@@ -24,7 +24,7 @@ from typing import Any, NamedTuple
 from asgiref.sync import sync_to_async
 from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache, InvalidCacheKey
 from django.core.exceptions import ImproperlyConfigured
-from django.db import connections, router
+from django.db import DEFAULT_DB_ALIAS, connections, router
 
 __all__ = ["CacheError", "Leasecache"]
 
@@ -118,7 +118,9 @@ class Connection:
         try:
             if self.socket.gettimeout() != self.timeout + wait:
                 self.socket.settimeout(self.timeout + wait)
-            self.socket.sendall(b"".join(requests))
+            unsent = memoryview(b"".join(requests))
+            while unsent:  # the timeout of sendall would be for the whole
+                unsent = unsent[self.socket.send(unsent) :]
             return [self.receive() for _ in requests]
         except BaseException:
             self.close()  # or the next request would get these replies
@@ -128,6 +130,8 @@ class Connection:
         head = self.replies.readline(4096)
         if head.endswith(b"\r\n"):
             code, *words = head[:-2].decode(errors="replace").split(" ")
+            if code == "ERROR" and words[:2] == ["Too", "many"]:
+                raise ConnectionRefusedError("the node has too many connections")
             size = int(words[0]) + 2 if code == "VA" else 0
             if len(block := self.replies.read(size)) == size:
                 return Reply(code, words, block[:-2])
@@ -239,7 +243,8 @@ class Cluster:
                 failure, node.suspect = error, True
                 node.start_probe()
                 warn(f"a request to the cache at {node.address} has failed", error)
-                if (connection and not repeatable) or (optional and isinstance(error, TimeoutError)):
+                may_be_done = connection and not isinstance(error, ConnectionRefusedError)
+                if (may_be_done and not repeatable) or (isinstance(error, TimeoutError) and (optional or node.down())):
                     break
         raise CacheError(str(failure))
 
@@ -279,9 +284,10 @@ class Cluster:
 
     def any_replies(self) -> bool:
         for node in self.nodes:
-            with node.probing:  # waits for the result
-                if not node.down():
-                    return True
+            if not node.down():
+                with node.probing:  # waits for the result
+                    if not node.down():
+                        return True
         return False
 
 
@@ -368,7 +374,8 @@ def spell_tag(namespace: str, tag: str) -> str:
 BYTES, PICKLE, INTEGER, LONG, TEXT = 0, 1, 2, 4, 16
 MISSING: Any = object()
 
-# Earlier versions of this file stored integers and pickles with the flags of bytes.
+# Earlier versions of this file stored integers and pickles with the flags of bytes. Only a session is known to be a pickle.
+SESSIONS = "django.contrib.sessions."
 AMBIGUOUS = re.compile(rb"-?\d+ *|\x80[\x02-\x05].*\.", re.DOTALL)
 
 
@@ -383,7 +390,7 @@ def decode(name: str, reply: Reply) -> Any:
         return MISSING
     flags = int(reply.words[1][1:])
     try:
-        if flags == PICKLE:
+        if flags == PICKLE or (flags == BYTES and SESSIONS in name and reply.data.startswith(pickle.PROTO)):
             return pickle.loads(reply.data)
         if flags in (INTEGER, LONG):
             return int(reply.data)
@@ -413,7 +420,6 @@ class Load:
 
     def __init__(self) -> None:
         self.replica: str | None = None
-        self.queried: set[str] = set()
 
     def __enter__(self) -> None:
         if router.routers and not isinstance(router.routers[0], PrimaryRouter):
@@ -430,34 +436,30 @@ class Load:
             db.execute_wrappers.remove(self.note_query)
 
     def note_query(self, execute: Callable[..., Any], sql: str, params: Any, many: bool, context: dict[str, Any]) -> Any:
-        self.queried.add(context["connection"].alias)
+        db = context["connection"]
+        if db.vendor == "postgresql" and db.connection.info.parameter_status("in_hot_standby") == "on":
+            self.replica = db.alias
         return execute(sql, params, many, context)
 
     def latest(self) -> bool:
         """Tell whether the queries saw no replica, no older snapshot, and no writes that may be rolled back."""
         for db in self.databases:
-            in_transaction = db.connection is not None and not db.autocommit
+            if db.connection is None or db.autocommit:
+                continue
             if db.vendor != "postgresql":
-                if in_transaction:
-                    return False
-            elif in_transaction or (db.connection is not None and db.alias in self.queried):
-                try:
-                    with db.connection.cursor() as cursor:  # not Django's cursor, whose queries tests count
-                        cursor.execute(
-                            "SELECT pg_is_in_recovery(), pg_current_xact_id_if_assigned(), current_setting('transaction_isolation')"
-                        )
-                        standby, wrote, isolation = cursor.fetchone()
-                except db.Database.Error:
-                    return False
-                if standby and db.alias in self.queried:
-                    self.replica = db.alias
-                if in_transaction and (wrote is not None or isolation != "read committed"):
-                    return False
+                return False
+            try:
+                with db.connection.cursor() as cursor:  # not Django's cursor, whose queries tests count
+                    cursor.execute("SELECT pg_current_xact_id_if_assigned(), current_setting('transaction_isolation')")
+                    if tuple(cursor.fetchone()) != (None, "read committed"):
+                        return False
+            except db.Database.Error:
+                return False
         return self.replica is None
 
 
 class PrimaryRouter:
-    """Stands before the site's database routers, and sends the reads of a load to where the model is written."""
+    """Stands before the site's database routers, and sends the reads of a load from a replica to its primary."""
 
     def db_for_read(self, model: Any, **hints: Any) -> str | None:
         if not (load := current_load()):
@@ -465,21 +467,43 @@ class PrimaryRouter:
         token = loading.set(None)
         try:
             usual: str = router.db_for_read(model, **hints)
-            with suppress(Exception):  # some routers raise for a model that must not be written
-                primary: str = router.db_for_write(model, **hints)
-                if primary == usual or (model._meta.managed and router.allow_migrate_model(primary, model)):
-                    return primary
-            load.replica = usual  # the table may exist only there
-            return usual
+            primary = self.written_to(model, hints)
         finally:
             loading.reset(token)
+        if usual == (primary or DEFAULT_DB_ALIAS):
+            return usual
+        # Routers also choose among databases with different rows, so the settings must show that this one is a copy.
+        settings = connections[usual].settings_dict
+        mirrored: str | None = settings["TEST"]["MIRROR"]
+        if mirrored:
+            return mirrored
+        if primary and all(settings[name] == connections[primary].settings_dict[name] for name in ("ENGINE", "NAME")):
+            return primary
+        load.replica = usual
+        return usual
+
+    def written_to(self, model: Any, hints: dict[str, Any]) -> str | None:
+        for other in router.routers:
+            with suppress(Exception):  # it may lack the method, or raise for a model that must not be written
+                if alias := other.db_for_write(model, **hints):
+                    return str(alias)
+        return None
 
 
-uncacheable: set[str] = set()  # keys whose last result could not be cached, so that waiting for their loads is useless
+not_worth_waiting: set[str] = set()  # keys whose last result could not be cached, or did not come in time
+
+
+def stop_waiting_for(name: str) -> None:
+    if len(not_worth_waiting) >= 1024:
+        not_worth_waiting.clear()
+    not_worth_waiting.add(name)
 
 
 class Leasecache(BaseCache):
-    """If the cache is unreachable, reads miss, and changes raise CacheError."""
+    """If the cache is unreachable, reads miss, and changes raise CacheError.
+
+    The OPTIONS are username, password, tls_context, timeout (1 second) and pool_size (16 idle connections for each node).
+    """
 
     def __init__(self, location: str | list[str], params: dict[str, Any]) -> None:
         super().__init__({**params, "OPTIONS": params.get("OPTIONS") or {}})  # type: ignore[no-untyped-call]
@@ -489,23 +513,27 @@ class Leasecache(BaseCache):
         self, key: Any, default: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None, tags: str | Iterable[str] = ()
     ) -> Any:
         """Return the cached value, or else the result of default(), which is cached unless the key is invalidated meanwhile."""
-        if current_load():  # a cached value may be about to be invalidated, after the one that is being made from it
-            return default() if callable(default) else default
         name = self.make_and_validate_key(key, version)
         if not callable(default):  # it was computed before any lease, so this is a plain store
-            value, _ = self._read_or_drop(name, f"mg {name} v f")
+            value = MISSING if self._bypasses(key) else self._read_or_drop(name, f"mg {name} v f")[0]
             with suppress(CacheError):
                 if value is MISSING and not self.add(key, default, timeout, version):
                     return self.get(key, default, version)
             return default if value is MISSING else value
+        if current_load():  # a cached value may be about to be invalidated, after the one that is being made from it
+            return default()
         value, reply = self._read_or_drop(name, f"lg {name} v f")
-        if reply.code == "WT" and name not in uncacheable:
+        if reply.code == "WT" and name not in not_worth_waiting:
             value, reply = self._read_or_drop(name, f"lg {name} v f w{WAIT * 1000}", WAIT)
+            if reply.code == "WT":
+                stop_waiting_for(name)
         if value is not MISSING:
+            not_worth_waiting.discard(name)
             return value
         if reply.code != "LE":
             with Load():
-                return default()
+                encode(value := default())  # as below
+            return value
         lease, load = Lease(self._cluster, name, reply), Load()
         try:
             with load:  # after the lease, never before it
@@ -517,15 +545,14 @@ class Leasecache(BaseCache):
             lease.release()
             raise
         if load.replica:
-            warn(f"a value is not cached, because its function has read the replica {load.replica!r}", f"{name}: query the primary")
+            cure = "choose the primary with using(), or name it as the TEST MIRROR of its replicas"
+            warn(f"a value is not cached, because its function has read {load.replica!r}, which may be a replica", f"{name}: {cure}")
         if marks is None:
             lease.release()
-        if len(uncacheable) >= 1024:
-            uncacheable.clear()
         if marks is None or lease.fill(data, attributes).error():  # the value is right for this read, even if the cache rejects it
-            uncacheable.add(name)
+            stop_waiting_for(name)
         else:
-            uncacheable.discard(name)
+            not_worth_waiting.discard(name)
         return value
 
     def get(self, key: Any, default: Any = None, version: int | None = None) -> Any:
@@ -633,7 +660,7 @@ class Leasecache(BaseCache):
 
     def _bypasses(self, key: Any) -> bool:
         """Tell whether a plain read must miss. A session is no copy of a row: a miss would end it."""
-        return current_load() is not None and not str(key).startswith("django.contrib.sessions.")
+        return current_load() is not None and not str(key).startswith(SESSIONS)
 
     def _read_or_drop(self, name: str, line: str, wait: float = 0) -> tuple[Any, Reply]:
         """Read a key. A value that cannot be decoded is made to expire, which needs no right to invalidate."""

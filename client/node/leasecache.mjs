@@ -67,6 +67,7 @@ class Reply {
 }
 
 class TimeoutError extends Error {}
+class ClosedError extends Error {}
 
 /**
  * Requests share a connection, and get their replies in order.
@@ -88,7 +89,7 @@ class Connection {
   /** @param {net.NetConnectOpts} target @param {Options} options @param {() => void} slow is called while a reply is overdue */
   constructor(target, options, slow) {
     let failure = new Error('the connection is closed')
-    this.#timeout = options.timeout ?? 1000
+    this.#timeout = Number(options.timeout ?? 1000)
     this.#slow = slow
     this.#ticker = setTimeout(() => this.#tick(), TICK).unref()
     this.#socket = options.tls && 'port' in target ? tls.connect({ ...options.tls, ...target }) : net.connect(target)
@@ -244,6 +245,7 @@ class Cluster {
   #nodes
   #poolSize
   #turn = 0
+  #closes = 0
   #separateUntil = -Infinity
 
   /** @param {Options} options */
@@ -262,6 +264,7 @@ class Cluster {
     const place = String(Math.floor(turn / this.#nodes.length) % this.#poolSize)
     const nodes = this.#nodes.map((_, i) => this.#nodes[(turn + i) % this.#nodes.length])
     let failure = new Error('no node replies')
+    const closes = this.#closes
     for (const node of nodes.sort((a, b) => a.trouble() - b.trouble())) {
       if (node.trouble() === 2 && optional) break
       try {
@@ -276,9 +279,10 @@ class Cluster {
         return await connection.request(line, data)
       } catch (error) {
         failure = /** @type {Error} */ (error)
+        if (this.#closes > closes) throw new ClosedError('the cache was closed')
         node.probe()
         warn(`a request to ${node.address} has failed`, failure.message || String(failure))
-        if (optional && error instanceof TimeoutError) break // the database is the quicker way
+        if (error instanceof TimeoutError && (optional || node.down)) break // the database is the quicker way
       }
     }
     throw failure
@@ -299,8 +303,8 @@ class Cluster {
   async invalidate(line) {
     for (const end = performance.now() + RETRY_FOR; ; await sleep(100)) {
       const reply = await this.#send(line, undefined, false).catch(async (error) => {
-        await Promise.all(this.#nodes.map((node) => node.probing))
-        if (performance.now() > end || this.#nodes.every((node) => node.down)) throw error
+        await Promise.all(this.#nodes.map((node) => node.down || node.probing))
+        if (error instanceof ClosedError || performance.now() > end || this.#nodes.every((node) => node.down)) throw error
       })
       if (reply?.code === 'HD') return
       if (reply && (performance.now() > end || reply.code !== 'SERVER_ERROR')) throw new Error(reply.line)
@@ -308,6 +312,7 @@ class Cluster {
   }
 
   close() {
+    this.#closes++
     for (const node of this.#nodes) node.close()
   }
 }
@@ -418,17 +423,18 @@ async function loadJSON(load) {
 export class Leasecache {
   #cluster
   #namespace
-  /** @type {Set<string>} keys whose last result could not be cached, so that waiting for their loads is useless */
-  #uncacheable = new Set()
+  /** @type {Set<string>} keys whose last result could not be cached, or did not come in time */
+  #notWorthWaiting = new Set()
 
   /** @param {Options} options */
   constructor(options) {
-    const { addresses, namespace = '', username, password, timeout = 1, poolSize = 1 } = options
+    const { addresses, username, password, timeout, poolSize } = options
+    const namespace = options.namespace ?? ''
     warnOfUnknown(options, ['addresses', 'namespace', 'username', 'password', 'tls', 'timeout', 'poolSize'])
     if (!Array.isArray(addresses) || addresses.length === 0) throw new TypeError("addresses must be a list, such as ['127.0.0.1:11211']")
     if (/[^!-~\x80-\uffff]/.test(namespace) || Buffer.byteLength(namespace) > 100) throw new TypeError('the namespace has a space, or is too long')
     if (!username !== !password) throw new TypeError('give both a username and a password, or neither')
-    if (!(typeof timeout === 'number' && timeout > 0 && poolSize >= 1)) throw new TypeError('timeout and poolSize must be numbers above 0')
+    if (!((timeout ?? 1) > 0 && (poolSize ?? 1) >= 1)) throw new TypeError('timeout and poolSize must be numbers above 0')
     this.#namespace = namespace
     this.#cluster = new Cluster({ ...options })
   }
@@ -464,10 +470,15 @@ export class Leasecache {
     if (marks === undefined) warn(`a value is not cached, because it has more than ${MAX_TAGS} tags, or one that is empty or too long`, name)
     // The value is right for this read, even if the cache rejects it.
     const cacheable = marks !== undefined && ttl > 0 ? await lease.fill(json, `T${Math.ceil(Math.min(ttl, MONTH))}${marks}`) : await lease.release()
-    if (this.#uncacheable.size >= 1024) this.#uncacheable.clear()
-    if (cacheable) this.#uncacheable.delete(name)
-    else this.#uncacheable.add(name)
+    if (cacheable) this.#notWorthWaiting.delete(name)
+    else this.#stopWaitingFor(name)
     return JSON.parse(json)
+  }
+
+  /** @param {string} name */
+  #stopWaitingFor(name) {
+    if (this.#notWorthWaiting.size >= 1024) this.#notWorthWaiting.clear()
+    this.#notWorthWaiting.add(name)
   }
 
   /**
@@ -483,9 +494,11 @@ export class Leasecache {
       if (reply?.code === 'VA' && value === undefined && !dropped && !(Number(reply.flag('f')) & GO_LAYOUTS)) {
         dropped = true
         await this.#cluster.attempt(`mg ${name} T-1`) // makes it expire, which needs no right to invalidate
-      } else if (reply?.code === 'WT' && performance.now() < end && !this.#uncacheable.has(name)) {
+      } else if (reply?.code === 'WT' && performance.now() < end && !this.#notWorthWaiting.has(name)) {
         await sleep(Math.min(pause, 100))
       } else {
+        if (reply?.code === 'WT') this.#stopWaitingFor(name)
+        else if (value !== undefined) this.#notWorthWaiting.delete(name)
         return [value, reply]
       }
     }

@@ -2,6 +2,7 @@ package clients
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -28,10 +29,23 @@ func TestPackages(t *testing.T) {
 			t.Parallel()
 			s := newShop(t)
 			s.env = append(s.env, "ADDRESS="+process.Start(t, process.Options{}).Listen)
+			s.env = append(s.env, "FULL="+startFullNode(t))
 			s.env = append(s.env, startHungCluster(t)...)
 			s.run(program[0], program[1])
 		})
 	}
+}
+
+// startFullNode returns the address of a node that accepts no more connections.
+func startFullNode(t *testing.T) string {
+	address := process.Start(t, process.Options{Flags: []string{"--max-connections", "1"}}).Listen
+	nc, err := net.Dial("tcp", address)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = nc.Close() })
+	fmt.Fprint(nc, "mn\r\n")
+	_, err = nc.Read(make([]byte, 4))
+	require.NoError(t, err)
+	return address
 }
 
 // startHungCluster starts three nodes and suspends one, which keeps its shards for 30 s. The variables name the nodes, that

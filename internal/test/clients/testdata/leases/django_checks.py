@@ -74,6 +74,12 @@ class AHungNode(Check):
         threading.Timer(4, os.kill, [int(os.environ["HUNG_PID"]), signal.SIGCONT]).start()
         cluster.delete(hung[0])
 
+    def test_full_node_is_passed_over(self) -> None:
+        cluster = backend(os.environ["FULL"] + "," + ADDRESS)
+        for n in range(6):
+            cluster.set("n", n)
+            self.assertEqual(cluster.get("n"), n)
+
     def test_unreachable_cache(self) -> None:
         gone = backend("unix:/nonexistent")
         self.assertEqual((gone.get_or_set("k", lambda: 1), gone.get_or_set("k", 2), gone.get("k"), gone.get_many(["k"])), (1, 2, None, {}))
@@ -149,6 +155,11 @@ class Values(Check):
                 self.assertEqual((cache.get("bad"), cache.get_many(["bad"])), (None, {}))
                 self.assertEqual((cache.get_or_set("bad", default), cache.get("bad")), ("new", "new"))
 
+    def test_sessions_of_an_earlier_file_are_kept(self) -> None:
+        data = pickle.dumps({"user": 7})
+        raw(f"ms shop:1:django.contrib.sessions.cacheabcdefgh {len(data)}", data)
+        self.assertEqual(SessionStore("abcdefgh")["user"], 7)
+
     def test_many_keys_take_one_round_trip(self) -> None:
         values = {f"many:{n}": n for n in range(100)}
         with mock.patch.object(Connection, "exchange", autospec=True, side_effect=Connection.exchange) as sent:
@@ -183,17 +194,14 @@ class Price(models.Model):
     objects: Any = models.Manager()
 
 
-class ReplicaRouter:
+class ReadRouter:
     def db_for_read(self, model: Any, **hints: Any) -> str:
         return "replica"
 
+
+class ReplicaRouter(ReadRouter):
     def db_for_write(self, model: Any, **hints: Any) -> str:
         return "default"
-
-
-class OnlyThereRouter(ReplicaRouter):
-    def allow_migrate(self, db: str, app_label: str, **hints: Any) -> bool:
-        return db == "replica"
 
 
 class Functions(Check):
@@ -215,9 +223,10 @@ class Functions(Check):
             return [
                 backend().get_or_set("part", lambda: "new"), cache.get_or_set("part", "new"), cache.get("part"), cache.get_many(["part"]),
                 asyncio.run(cache.aget("part")), SessionStore(session.session_key)["user"],
+                cache.get_or_set("count", 0) + cache.incr("count"),
             ]
 
-        self.assertEqual(cache.get_or_set("page", page), ["new", "new", None, {}, None, 7])
+        self.assertEqual(cache.get_or_set("page", page), ["new", "new", None, {}, None, 7, 1])
         self.assertEqual((cache.has_key("page"), cache.get("part")), (True, "old"))
 
     def test_router_to_a_replica(self) -> None:
@@ -228,11 +237,14 @@ class Functions(Check):
         with override_settings(DATABASE_ROUTERS=[ReplicaRouter()]):
             self.assertEqual(cache.get_or_set("price", lambda: Price.objects.get().cents), 130)
             self.assertEqual(cache.get_or_set("prices", Price.objects.all)[0].cents, 130)
+            self.assertEqual(backend("unix:/nonexistent").get_or_set("prices", Price.objects.all)[0].cents, 130)
             self.assertEqual((cache.get("price"), Price.objects.get().cents), (130, 100))
-        with override_settings(DATABASE_ROUTERS=[OnlyThereRouter()]), self.assertLogs("leasecache") as logs:
-            self.assertEqual(cache.get_or_set("only there", lambda: Price.objects.get().cents), 100)
-        self.assertFalse(cache.has_key("only there"))
-        self.assertIn("replica", logs.output[0])
+        with override_settings(DATABASE_ROUTERS=[ReadRouter()]):  # it may be a database with other rows
+            with self.assertLogs("leasecache") as logs:
+                self.assertEqual((cache.get_or_set("there", lambda: Price.objects.get().cents), cache.has_key("there")), (100, False))
+            self.assertIn("replica", logs.output[0])
+            with mock.patch.dict(connections["replica"].settings_dict["TEST"], MIRROR="default"):
+                self.assertEqual((cache.get_or_set("there", lambda: Price.objects.get().cents), cache.has_key("there")), (130, True))
 
 
 unittest.main()

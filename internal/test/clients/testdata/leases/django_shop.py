@@ -9,6 +9,7 @@ import threading
 import time
 from contextlib import suppress
 from typing import Any
+from unittest import mock
 
 import django
 from django.conf import settings
@@ -62,12 +63,9 @@ def check_backend() -> None:
     with transaction.atomic(), connection.cursor() as cursor:
         cursor.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
         product(3)
-    with connection.cursor() as cursor:  # the session claims to be at a standby
-        cursor.execute("CREATE SCHEMA standby; CREATE FUNCTION standby.pg_is_in_recovery() RETURNS boolean RETURN true")
-        cursor.execute("SET search_path = public, standby, pg_catalog")
+    with mock.patch.object(type(connection.connection.info), "parameter_status", return_value="on"):  # as a standby reports it
         product(4)
         cache.get_or_set("without a query", lambda: 1)
-        cursor.execute("RESET search_path")
     assert list(cache.get_many(["product:1", "product:2", "product:3", "product:4", "without a query"])) == ["product:1", "without a query"]
 
 

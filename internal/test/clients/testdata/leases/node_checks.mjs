@@ -112,6 +112,18 @@ test('bad options', async (t) => {
   assert.match(warn.mock.calls[0].arguments[0], /the option tag has no effect/)
 })
 
+test('a full node is passed over', async () => {
+  const cluster = new Leasecache({ addresses: [...list('FULL'), ...addresses], timeout: 60_000 })
+  for (let n = 0; n < 6; n++) assert.equal(await cluster.get('full', () => n), 0)
+})
+
+test('close ends the requests under way', async () => {
+  const closed = new Leasecache({ addresses })
+  const invalidated = closed.invalidate('k')
+  closed.close()
+  await assert.rejects(invalidated, /closed/)
+})
+
 test('an unreachable cache', async () => {
   const gone = new Leasecache({ addresses: ['unix:/nonexistent'] })
   assert.equal(await gone.get('k', () => 1), 1)
