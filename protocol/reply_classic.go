@@ -63,11 +63,6 @@ func AppendNumber(dst []byte, n uint64) []byte {
 	return append(strconv.AppendUint(dst, n, 10), '\r', '\n')
 }
 
-// AppendLine appends a line of an admin command without a function of its own.
-func AppendLine(dst []byte, text string) []byte {
-	return append(appendText(dst, text), '\r', '\n')
-}
-
 // AppendVersion appends the reply to version. Clients parse the three numbers at its
 // beginning, so the version has to start with those of memcached.
 func AppendVersion(dst []byte, version string) []byte {

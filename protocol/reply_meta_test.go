@@ -81,9 +81,8 @@ func TestAdminReplies(t *testing.T) {
 		return AppendWatch(nil, &w)
 	}
 	for want, got := range map[string][]byte{
-		"18446744073709551615\r\n":    AppendNumber(nil, 1<<64-1),
-		"BUSY now\r\n":                AppendLine(nil, "BUSY now"),
-		"LVALUE a:b% 1 7 2\r\nxy\r\n": AppendLValue(nil, k, HotMiss, 7, []byte("xy")),
+		"18446744073709551615\r\n":                                           AppendNumber(nil, 1<<64-1),
+		"LVALUE a:b% 1 7 2\r\nxy\r\n":                                        AppendLValue(nil, k, HotMiss, 7, []byte("xy")),
 		"ME a:b% exp=-1 la=3 cas=15 fetch=yes cls=1 size=65\r\n":             AppendMetaDebug(nil, &info),
 		"ME AAog/w== exp=-1 la=3 cas=15 fetch=no cls=1 size=65\r\n":          AppendMetaDebug(nil, &binary),
 		"key=a%3Ab%25 exp=-1 la=3 cas=15 fetch=yes cls=1 size=65 flags=7 \n": AppendMetadump(nil, &info),

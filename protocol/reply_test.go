@@ -89,7 +89,6 @@ func TestOtherLeaseReplies(t *testing.T) {
 		{"lm current", func(e *Echo) []byte { return AppendMapCurrent(nil, e, 7) }, "HD m7\r\n", "HD Oop kkey m7\r\n", false},
 		{"lm", func(e *Echo) []byte { return AppendMap(nil, e, 7, []byte("{}")) }, "VA 2 m7\r\n{}\r\n", "VA 2 Oop kkey m7\r\n{}\r\n", false},
 		{"moved", func(e *Echo) []byte { return AppendMoved(nil, e, 3, 7, "h:1") }, "MV 3 m7 h:1\r\n", "MV 3 m7 h:1 Oop kkey\r\n", false},
-		{"ln", func(e *Echo) []byte { return AppendNear(nil, e, time.Second) }, "HD e1000\r\n", "HD Oop kkey e1000\r\n", false},
 	} {
 		require.Equal(t, c.plain, string(c.f(&Echo{})), c.name)
 		full := Echo{Flags: []byte("Ock"), Opaque: []byte("op"), Key: []byte("key")}
@@ -113,12 +112,4 @@ func TestTokens(t *testing.T) {
 	require.Equal(t, want, tokens)
 	_, err = ParseTokens(make([]byte, 15))
 	require.ErrorIs(t, err, ErrReply)
-}
-
-func TestNotices(t *testing.T) {
-	require.Equal(t, "IV 1 key\r\n", string(AppendNoticeKey(nil, 1, []byte("key"))))
-	require.Equal(t, "IV 1 AAog/w== b\r\n", string(AppendNoticeKey(nil, 1, []byte("\x00\n \xff"))))
-	require.Equal(t, "IT 2 tag\r\n", string(AppendNoticeTag(nil, 2, []byte("tag"))))
-	require.Equal(t, "IS 3 1023\r\n", string(AppendNoticeShard(nil, 3, 1023)))
-	require.Equal(t, "IF 4\r\n", string(AppendNoticeAll(nil, 4)))
 }

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -31,59 +30,40 @@ func (s *Server) OwnerOf(key []byte) (shard.ID, string) {
 
 // Invalidate is the command ld. It returns when the owner of the key has done it.
 func (s *Server) Invalidate(ctx context.Context, key []byte) (lease.Token, error) {
-	hash := shard.Hash(key)
+	return s.asCaller(ctx, func(by *owner.Caller) (lease.Token, error) { return s.invalidate(ctx, by, key) })
+}
+
+// invalidate executes ld wherever the key is. It is safe to do it twice.
+func (s *Server) invalidate(ctx context.Context, by *owner.Caller, key []byte) (lease.Token, error) {
 	raw, err := protocol.AppendRequest(nil, &protocol.Request{Verb: protocol.VerbLD, Key: key})
 	if err != nil {
 		return 0, err
 	}
-	by, deadline := s.caller(ctx), time.Now().Add(s.cfg.forwardTimeout)
-	for pause := firstPause; ; pause *= 2 {
+	hash, deadline := shard.Hash(key), time.Now().Add(s.cfg.forwardTimeout)
+	for retries := (route.Retry{Persistent: true}); ; {
 		token, err := by.Invalidate(s.readClock().now, hash, key, 0)
 		if !errors.Is(err, owner.ErrNotOwner) || s.cfg.Peers == nil {
-			s.awaitHold(by)
 			return token, err
 		}
-		at, known := s.routes.RouteHash(hash)
-		if known && !at.Local && at.Node.ID != "" {
-			call := raw
-			if s.peer(at.Node.ID).knowsOrigins() {
-				call = append(originHead(by.By), raw...)
+		at, _ := s.routes.RouteHash(hash)
+		cause := errNoOwner
+		switch node := at.Node.ID; {
+		case at.Local:
+			cause = err
+		case node != "":
+			var origin, reply []byte
+			if s.peer(node).knowsOrigins() {
+				origin = originHead(by.By)
 			}
-			if token, err = s.askOwner(ctx, at, call, deadline); err == nil {
+			if reply, cause = s.ask(node, 0, deadline, origin, raw).await(ctx).done(); cause != nil {
+				err = fmt.Errorf("%s: %w", node, cause)
+			} else if token, err = replyToken(reply); err == nil {
 				return token, nil
 			}
 		}
-		// It is safe to do it twice.
-		if time.Until(deadline) <= pause || !wait(ctx, pause) {
+		if !pause(ctx, &retries, deadline, s.ownerLost(cause)) {
 			return 0, fmt.Errorf("shard %d: %w", at.Shard, err)
 		}
-	}
-}
-
-// askOwner sends a request whose reply is a token to another node.
-func (s *Server) askOwner(ctx context.Context, at route.Place, raw []byte, deadline time.Time) (lease.Token, error) {
-	type answer struct {
-		reply []byte
-		err   error
-	}
-	answers := make(chan answer, 1)
-	err := s.callNode(at.Node.ID, 0, deadline, raw, func(reply []byte, _ bool, err error) {
-		answers <- answer{bytes.Clone(reply), err}
-	})
-	if err != nil {
-		return 0, fmt.Errorf("%s: %w", at.Node.ID, err)
-	}
-	select {
-	case a := <-answers:
-		switch {
-		case a.err != nil:
-			return 0, fmt.Errorf("%s: %w", at.Node.ID, a.err)
-		case len(a.reply) == 0 || a.reply[0] != route.Done:
-			return 0, fmt.Errorf("%s: %w", at.Node.ID, route.ErrAnswer)
-		}
-		return replyToken(a.reply[1:])
-	case <-ctx.Done():
-		return 0, ctx.Err()
 	}
 }
 
@@ -100,8 +80,7 @@ func replyToken(reply []byte) (lease.Token, error) {
 
 // InvalidateTag is the command lt. It returns when all owners have done it.
 func (s *Server) InvalidateTag(ctx context.Context, tag []byte) (lease.Token, error) {
-	local := func(now int64, done func(shard.ID)) (lease.Token, error) { return s.bumpTag(now, tag, done) }
-	return s.runOnAllShards(ctx, &protocol.Request{Verb: protocol.VerbLT, Key: tag}, local)
+	return s.runOnAllShards(ctx, &protocol.Request{Verb: protocol.VerbLT, Key: tag}, invalidatingTag(tag))
 }
 
 // Flush is the command flush_all. It returns when all owners have done it.
@@ -119,8 +98,8 @@ func (s *Server) FlushPrefix(ctx context.Context, prefix string) error {
 // flushingPrefix takes the root of the flush from the grants of all users, so an owner need not know who has sent it.
 func (s *Server) flushingPrefix(prefix string) shardOperation {
 	root := s.users.Table().NarrowestGrant(prefix)
-	return func(now int64, done func(shard.ID)) (lease.Token, error) {
-		return 0, s.owner.FlushPrefix(now, prefix, len(root), done)
+	return func(by *owner.Caller, now int64, done func(shard.ID)) (lease.Token, error) {
+		return 0, by.FlushPrefix(now, prefix, len(root), done)
 	}
 }
 
@@ -130,18 +109,19 @@ func (s *Server) runOnAllShards(ctx context.Context, req *protocol.Request, loca
 	if err != nil {
 		return 0, err
 	}
-	recordForAll(s.caller(ctx), s.clock.now(), req)
-	r, err := s.newAllShardsRequest(req.Verb, s.readClock().now, local)
-	if !r.othersOwn(err) {
-		s.awaitHold(&r.by)
-		return r.token, err
-	}
-	r.raw = raw
-	r.send()
-	if err := r.finish(ctx); err != nil {
-		return 0, doneInPart(err)
-	}
-	return r.token, nil
+	return s.asCaller(ctx, func(by *owner.Caller) (lease.Token, error) {
+		recordForAll(by, s.clock.now(), req)
+		r, err := s.newAllShardsRequest(by, req.Verb, s.readClock().now, local)
+		if !r.othersOwn(err) {
+			return r.token, err
+		}
+		r.raw = raw
+		r.send()
+		if err := r.finish(ctx, by); err != nil {
+			return 0, doneInPart(err)
+		}
+		return r.token, nil
+	})
 }
 
 // Fence is the command lf for a shard that this node owns; see owner.Owner.Fence.

@@ -20,23 +20,21 @@ import (
 // done after that, even if it moves: the handover names the values that are void, and has the intents.
 
 // shardOperation executes a request in the shards that this node owns, and calls done for each.
-type shardOperation func(now int64, done func(shard.ID)) (lease.Token, error)
+type shardOperation func(by *owner.Caller, now int64, done func(shard.ID)) (lease.Token, error)
 
 // onAllShards executes a request in every shard.
 func (e *executor) onAllShards(req *protocol.Request, local shardOperation) {
 	if e.peerResult != nil {
 		e.peerResult.covered = route.NewShards(e.srv.cfg.Keeper.Shards())
 		// After an error, the node that forwarded the request sees which shards are missing.
-		e.peerResult.token, _ = local(e.at.now, e.peerResult.covered.Add)
-		holdIfFlush(&e.owner, req.Verb)
+		e.peerResult.token, _ = local(&e.owner, e.at.now, e.peerResult.covered.Add)
 		e.count(req.Verb, outcomeOK)
 		return
 	}
 	recordForAll(&e.owner, e.at.now, req)
-	r, err := e.srv.newAllShardsRequest(req.Verb, e.at.now, local)
+	r, err := e.srv.newAllShardsRequest(&e.owner, req.Verb, e.at.now, local)
 	switch {
 	case err == nil:
-		holdIfFlush(&e.owner, req.Verb)
 		e.count(req.Verb, outcomeOK)
 		e.out = r.reply(e.out, &req.Echo, req.NoReply)
 		return
@@ -55,8 +53,8 @@ func (e *executor) onAllShards(req *protocol.Request, local shardOperation) {
 		changes.begin()
 		changes.all = true
 	}
-	e.inBackground(func(ctx context.Context) []byte {
-		err := r.finish(ctx)
+	e.inBackground(func(ctx context.Context, by *owner.Caller) []byte {
+		err := r.finish(ctx, by)
 		if flush {
 			changes.end(queue)
 		}
@@ -75,13 +73,6 @@ func (e *executor) onAllShards(req *protocol.Request, local shardOperation) {
 
 func isFlush(verb protocol.Verb) bool {
 	return verb == protocol.VerbFlushAll || verb == protocol.VerbLP
-}
-
-// holdIfFlush follows the local part of a request. Those for tags need not wait, because values with tags have no near copies.
-func holdIfFlush(by *owner.Caller, verb protocol.Verb) {
-	if isFlush(verb) {
-		by.HoldForAll()
-	}
 }
 
 // doneInPart is the error of a request that is safe to repeat.
@@ -105,7 +96,6 @@ type allShardsRequest struct {
 	deadline time.Time
 	covered  route.Shards
 	token    lease.Token
-	by       owner.Caller // has the hold of the local shards
 
 	// read is nil, or reads the reply of another owner to a request that an owner may reject. Then
 	// the whole request is rejected. Otherwise the reply is a list of shards.
@@ -113,27 +103,18 @@ type allShardsRequest struct {
 	rejected error
 	older    []string // nodes that get flush_all in place of lp
 
-	replies     chan ownerReply
-	expected    int
+	asked       []question
 	lastErr     error // the last failure of an owner
-	lookup      ownerLookup
-	retryUseful bool // a retry may find the missing shards open
-}
-
-type ownerReply struct {
-	node  string
-	reply []byte
-	err   error
+	retryUseful bool  // a retry may find the missing shards open
 }
 
 // newAllShardsRequest executes a request in the shards of this node.
-func (s *Server) newAllShardsRequest(verb protocol.Verb, now int64, local shardOperation) (r *allShardsRequest, err error) {
+func (s *Server) newAllShardsRequest(by *owner.Caller, verb protocol.Verb, now int64, local shardOperation) (r *allShardsRequest, err error) {
 	r = &allShardsRequest{
-		srv: s, verb: verb, local: local, by: owner.Caller{Owner: s.owner}, lastErr: internode.ErrMoved,
+		srv: s, verb: verb, local: local, lastErr: internode.ErrMoved,
 		covered: route.NewShards(s.cfg.Keeper.Shards()), deadline: s.clock.timeOf(now).Add(s.cfg.forwardTimeout),
 	}
-	r.token, err = local(now, r.covered.Add)
-	holdIfFlush(&r.by, verb)
+	r.token, err = local(by, now, r.covered.Add)
 	return r, err
 }
 
@@ -169,49 +150,40 @@ func (r *allShardsRequest) send() {
 	if ownerless != nil {
 		r.setError(noOwnerError(*ownerless))
 	}
-	r.replies, r.expected = make(chan ownerReply, len(nodes)), 0
+	r.asked = nil
 	for node := range nodes {
-		replies, raw := r.replies, r.raw
+		raw := r.raw
 		if slices.Contains(r.older, node) {
 			raw = []byte("flush_all\r\n")
 		}
-		err := r.srv.callNode(node, r.lane, r.deadline, raw, func(reply []byte, _ bool, err error) {
-			replies <- ownerReply{node, append([]byte(nil), reply...), err}
-		})
-		if err != nil {
-			r.setError(fmt.Errorf("%s: %w", node, err))
-			continue
-		}
-		r.expected++
+		r.asked = append(r.asked, r.srv.ask(node, r.lane, r.deadline, raw))
 	}
 }
 
-func (r *allShardsRequest) addReply(a ownerReply) {
-	err := a.err
+func (r *allShardsRequest) addReply(node string, a answer) {
+	reply, err := a.done()
 	switch {
 	case unknownCall(err):
-		r.addOlderRelease(a.node)
+		r.addOlderRelease(node)
 		return
-	case err == nil:
-		switch {
-		case len(a.reply) > 1 && a.reply[0] == route.Done && r.read != nil:
-			if err = r.read(a.reply[1:], r.covered.Add); err != nil {
-				r.rejected = fmt.Errorf("%s: %w", a.node, err)
-			}
-			r.retryUseful = true
-		case len(a.reply) > 0 && a.reply[0] == route.Covered:
-			var token uint64
-			token, err = route.ReadCovered(a.reply[1:], r.covered)
-			r.token = max(r.token, lease.Token(token))
-			r.retryUseful = true // the owner's missing shards are being moved
-		case len(a.reply) > 1 && a.reply[0] == route.Done: // a rejection
-			err = errors.New(string(a.reply[1:]))
-		default:
-			err = route.ErrAnswer
+	case a.err == nil && len(a.reply) > 0 && a.reply[0] == route.Covered:
+		var token uint64
+		token, err = route.ReadCovered(a.reply[1:], r.covered)
+		r.token = max(r.token, lease.Token(token))
+		r.retryUseful = true // the owner's missing shards are being moved
+	case err != nil:
+	case len(reply) == 0:
+		err = route.ErrAnswer
+	case r.read == nil: // a rejection
+		err = errors.New(string(reply))
+	default:
+		if err = r.read(reply, r.covered.Add); err != nil {
+			r.rejected = fmt.Errorf("%s: %w", node, err)
 		}
+		r.retryUseful = true
 	}
 	if err != nil {
-		r.setError(fmt.Errorf("%s did not execute it: %w", a.node, err))
+		r.setError(fmt.Errorf("%s did not execute it: %w", node, err))
 	}
 }
 
@@ -240,12 +212,11 @@ func (r *allShardsRequest) setError(err error) {
 
 // finish waits for the owners. Until the deadline it retries with the owners of the missing
 // shards; it is safe to do it twice.
-func (r *allShardsRequest) finish(ctx context.Context) error {
-	defer r.srv.awaitHold(&r.by)
-	pause := firstPause
+func (r *allShardsRequest) finish(ctx context.Context, by *owner.Caller) error {
+	retries := route.Retry{Persistent: true}
 	for {
-		for ; r.expected > 0; r.expected-- {
-			r.addReply(<-r.replies)
+		for _, q := range r.asked {
+			r.addReply(q.node, <-q.answers)
 		}
 		if r.rejected != nil {
 			return r.rejected
@@ -255,15 +226,12 @@ func (r *allShardsRequest) finish(ctx context.Context) error {
 			return nil
 		}
 		// A shard that this node owns and that is not done is closed only for a moment.
-		next, useful := r.lookup.pause(pause, !r.retryUseful && (!local || r.srv.liveSession() == 0))
-		if !useful || time.Until(r.deadline) <= next || !wait(ctx, next) {
+		if !pause(ctx, &retries, r.deadline, !r.retryUseful && (!local || r.srv.liveSession() == 0)) {
 			return r.lastErr
 		}
-		pause *= 2
 		r.retryUseful = false
 		if local {
-			token, err := r.local(r.srv.readClock().now, r.covered.Add)
-			holdIfFlush(&r.by, r.verb)
+			token, err := r.local(by, r.srv.readClock().now, r.covered.Add)
 			r.token = max(r.token, token)
 			if err != nil {
 				r.setError(err)
@@ -286,14 +254,4 @@ func (r *allShardsRequest) reply(dst []byte, echo *protocol.Echo, noReply bool) 
 		return dst
 	}
 	return append(dst, protocol.LineOK...)
-}
-
-// wait returns false if the context ended.
-func wait(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -196,8 +196,8 @@ func (e *executor) admin(req *protocol.Request) {
 
 // flushing executes flush_all on this node, at the given time, or now if that has passed.
 func (s *Server) flushing(at int64) shardOperation {
-	return func(now int64, done func(shard.ID)) (lease.Token, error) {
-		err := s.owner.Flush(now, max(at, now), done)
+	return func(by *owner.Caller, now int64, done func(shard.ID)) (lease.Token, error) {
+		err := by.Flush(now, max(at, now), done)
 		if err == nil || errors.Is(err, owner.ErrPartial) {
 			s.stats.flushes.Add(1)
 			s.flushedAt.Store(max(at, now))

@@ -41,8 +41,8 @@ func (e *executor) tagIntentBegin(req *protocol.Request) {
 	} else {
 		recordForAll(&e.owner, e.at.now, req)
 	}
-	e.inBackground(func(ctx context.Context) []byte {
-		if err := open(ctx); err != nil {
+	e.inBackground(func(ctx context.Context, by *owner.Caller) []byte {
+		if err := open(ctx, by); err != nil {
 			return in.srv.appendIntent(nil, &echo, 0, 0, err)
 		}
 		in.srv.stats.add(protocol.VerbLW, outcomeOK)
@@ -51,7 +51,7 @@ func (e *executor) tagIntentBegin(req *protocol.Request) {
 }
 
 // openHere opens the intent in the shards of this node, for another node. That one looks for the owners of the others.
-func (in *tagIntent) openHere(ctx context.Context) error {
+func (in *tagIntent) openHere(ctx context.Context, _ *owner.Caller) error {
 	err := in.openLocal(ctx, func(shard.ID) {})
 	if errors.Is(err, owner.ErrNotOwner) || errors.Is(err, owner.ErrStopping) {
 		return nil
@@ -75,20 +75,20 @@ func (in *tagIntent) openLocal(ctx context.Context, done func(shard.ID)) error {
 //	1 The client sends lw to n1, which waits for n2. 2 Its time is over, and it repeats the request at n3: the intent is open
 //	in every shard, and it writes. 3 n1 gives up. If n1 aborted the intent, which has the same nonce, readers would fill the
 //	old value, and the client would commit.
-func (in *tagIntent) open(ctx context.Context) error {
+func (in *tagIntent) open(ctx context.Context, by *owner.Caller) error {
 	raw, err := protocol.AppendRequest(nil, &protocol.Request{
 		Verb: protocol.VerbLW, Key: []byte(in.Tag), OnTag: true, FencedWriter: true, Nonce: []byte(in.Nonce), LeaseFor: in.Length,
 	})
 	if err != nil {
 		return err
 	}
-	r, err := in.srv.newAllShardsRequest(protocol.VerbLW, in.srv.readClock().now, func(_ int64, done func(shard.ID)) (lease.Token, error) {
+	r, err := in.srv.newAllShardsRequest(by, protocol.VerbLW, in.srv.readClock().now, func(_ *owner.Caller, _ int64, done func(shard.ID)) (lease.Token, error) {
 		return 0, in.openLocal(ctx, done)
 	})
 	if r.othersOwn(err) {
 		r.raw, r.read = raw, in.read
 		r.send()
-		if err = r.finish(ctx); err != nil && !isFinal(err) {
+		if err = r.finish(ctx, by); err != nil && !isFinal(err) {
 			err = doneInPart(err)
 		}
 	}
@@ -130,13 +130,10 @@ func (in *tagIntent) read(reply []byte, done func(shard.ID)) error {
 
 // tagIntentEnd executes lc and la for a tag, which do the same.
 func (e *executor) tagIntentEnd(req *protocol.Request) {
-	e.onAllShards(req, e.srv.endTag(string(req.Key), string(req.Nonce)))
-}
-
-func (s *Server) endTag(tag, nonce string) shardOperation {
-	return func(now int64, done func(shard.ID)) (lease.Token, error) {
-		return 0, s.owner.EndTag(now, tag, nonce, done)
-	}
+	tag, nonce := string(req.Key), string(req.Nonce)
+	e.onAllShards(req, func(by *owner.Caller, now int64, done func(shard.ID)) (lease.Token, error) {
+		return 0, by.EndTag(now, tag, nonce, done)
+	})
 }
 
 // isFinal reports whether a repetition of lw would fail as well, so that the reply is CLIENT_ERROR.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -55,10 +56,9 @@ func (e *executor) intentBegin(req *protocol.Request) {
 		e.out = e.srv.appendIntent(e.out, &req.Echo, token, left, err)
 		return
 	}
-	e.owner.TakeHold() // nothing was done
-	key, echo, by := append([]byte(nil), req.Key...), req.Echo.Clone(), e.owner
+	key, echo := bytes.Clone(req.Key), req.Echo.Clone()
 	in.Nonce = append([]byte(nil), req.Nonce...)
-	e.inBackground(func(ctx context.Context) []byte {
+	e.inBackground(func(ctx context.Context, by *owner.Caller) []byte {
 		token, left, err := e.srv.beginNoted(ctx, by, hash, key, in)
 		return e.srv.appendIntent(nil, &echo, token, left, err)
 	})
@@ -67,14 +67,13 @@ func (e *executor) intentBegin(req *protocol.Request) {
 // defaultIntent is the length of an intent if the request has none.
 const defaultIntent = 5 * time.Second
 
-func (s *Server) beginNoted(ctx context.Context, by owner.Caller, hash uint64, key []byte, in owner.Intent) (lease.Token, time.Duration, error) {
+func (s *Server) beginNoted(ctx context.Context, by *owner.Caller, hash uint64, key []byte, in owner.Intent) (lease.Token, time.Duration, error) {
 	for {
 		if err := s.owner.Note(ctx, hash, in); err != nil {
 			return 0, 0, err
 		}
 		token, left, err := by.Begin(s.readClock().now, hash, key, in)
 		if !errors.Is(err, owner.ErrNotNoted) {
-			s.awaitHold(&by)
 			return token, left, err
 		}
 	}
@@ -94,20 +93,25 @@ func (s *Server) appendIntent(dst []byte, e *protocol.Echo, token lease.Token, l
 	return protocol.AppendIntent(dst, e, uint64(token), left)
 }
 
-// inBackground completes a command in a goroutine, while the connection's next requests are
-// executed.
-func (e *executor) inBackground(work func(context.Context) []byte) {
+// inBackground completes a command in a goroutine, while the connection's next requests are executed.
+func (e *executor) inBackground(work func(context.Context, *owner.Caller) []byte) {
 	slot := e.reserveSlot(nil)
-	srv, timing := e.srv, e.takeTiming()
-	srv.background.Add(1)
-	go func() {
-		defer srv.background.Done()
+	e.later(work, func(reply []byte) { slot.Fill(reply) })
+}
+
+// later is inBackground for a command that has its own way to deliver the reply. That waits for the near copies of what the
+// command has changed, before and during work.
+func (e *executor) later(work func(context.Context, *owner.Caller) []byte, deliver func(reply []byte)) {
+	srv, timing, by := e.srv, e.takeTiming(), e.owner
+	e.owner.TakeHold() // by has it now
+	srv.background.Go(func() {
 		ctx, cancel := context.WithTimeoutCause(srv.ctx, keeperTimeout, errKeeperSilent)
 		defer cancel()
-		reply := work(ctx)
+		reply := work(ctx, &by)
+		srv.awaitHold(&by)
 		srv.replied(timing)
-		slot.Fill(reply)
-	}()
+		deliver(reply)
+	})
 }
 
 // keeperTimeout limits the wait for the keeper's disk, or for an election. After that time a
@@ -155,18 +159,6 @@ func (e *executor) replyIntentEnd(req *protocol.Request, out lease.Outcome, err 
 	}
 }
 
-func (e *executor) tagBump(req *protocol.Request) {
-	srv, tag := e.srv, append([]byte(nil), req.Key...)
-	e.onAllShards(req, func(now int64, done func(shard.ID)) (lease.Token, error) {
-		return srv.bumpTag(now, tag, done)
-	})
-}
-
-// bumpTag executes lt on this node.
-func (s *Server) bumpTag(now int64, tag []byte, done func(shard.ID)) (lease.Token, error) {
-	return s.owner.BumpTag(now, tag, done)
-}
-
 // fence executes lf, the report that the source is fenced. If it raises the epoch, it waits for
 // the keeper's disk.
 func (e *executor) fence(req *protocol.Request) {
@@ -179,7 +171,7 @@ func (e *executor) fence(req *protocol.Request) {
 		return
 	}
 	echo := req.Echo.Clone()
-	e.inBackground(func(ctx context.Context) []byte {
+	e.inBackground(func(ctx context.Context, _ *owner.Caller) []byte {
 		return e.srv.appendFenced(nil, &echo, e.srv.owner.Fence(ctx, hash, token))
 	})
 }
@@ -196,4 +188,11 @@ func (s *Server) appendFenced(dst []byte, e *protocol.Echo, err error) []byte {
 	}
 	s.stats.add(protocol.VerbLF, outcomeOK)
 	return protocol.AppendDone(dst, e)
+}
+
+// invalidatingTag executes lt on this node. Values with tags have no near copies.
+func invalidatingTag(tag []byte) shardOperation {
+	return func(by *owner.Caller, now int64, done func(shard.ID)) (lease.Token, error) {
+		return by.BumpTag(now, tag, done)
+	}
 }

@@ -3,10 +3,12 @@ package server
 import (
 	"context"
 	"fmt"
+	"math"
 	"strconv"
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -55,7 +57,7 @@ func (s *Server) Settled(ctx context.Context, epochs []shard.Epoch) []Undone {
 		}
 	}
 	all.Wait()
-	time.Sleep(shard.NearWait) // for the copies of the former epochs (K6)
+	time.Sleep(shard.NearWait) // clients may still have copies from the former epochs
 	var undone []Undone
 	for i, err := range failed {
 		if err != nil {
@@ -68,7 +70,7 @@ func (s *Server) Settled(ctx context.Context, epochs []shard.Epoch) []Undone {
 
 func (s *Server) awaitEpoch(ctx context.Context, key []byte, e shard.Epoch) error {
 	var last error
-	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+	for retries := (route.Retry{Persistent: true}); ctx.Err() == nil; {
 		token, err := s.Invalidate(ctx, key)
 		switch {
 		case err == nil && shard.Epoch(token.Epoch()) >= e:
@@ -77,6 +79,7 @@ func (s *Server) awaitEpoch(ctx context.Context, key []byte, e shard.Epoch) erro
 			err = fmt.Errorf("its owner still serves epoch %d, not the agreed epoch %d", token.Epoch(), e)
 		}
 		last = err
+		pause, _ := retries.Next(math.MaxInt64, false) // only the context ends the attempts
 		wait(ctx, pause)
 	}
 	if last == nil {

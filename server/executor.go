@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"time"
@@ -454,7 +455,7 @@ func (e *executor) execute(req *protocol.Request) bool {
 	case protocol.VerbLA:
 		e.intentAbort(req)
 	case protocol.VerbLT:
-		e.tagBump(req)
+		e.onAllShards(req, invalidatingTag(bytes.Clone(req.Key)))
 	case protocol.VerbLP:
 		e.onAllShards(req, e.srv.flushingPrefix(string(req.Key)))
 	case protocol.VerbLF:

@@ -19,20 +19,6 @@ import (
 // If another node owns the shard, the request is forwarded to it. The reply takes the place of
 // the request in the order of the client's connection.
 
-// Peers sends calls to other nodes, as an internode.Pool does.
-type Peers interface{ Call(internode.Call) error }
-
-// forwardTimeout limits the time of a forwarded request, in addition to a wait that the client
-// asked for.
-const forwardTimeout = 2 * time.Second
-
-// callNode sends a request to another node. done may be nil.
-func (s *Server) callNode(node string, lane int, deadline time.Time, raw []byte, done internode.Done) error {
-	return s.cfg.Peers.Call(internode.Call{
-		Node: node, Lane: lane, Kind: internode.KindRequest, Deadline: deadline, Payload: [][]byte{raw}, Done: done,
-	})
-}
-
 // span is a part of a buffer.
 type span struct{ from, to int }
 
@@ -92,7 +78,6 @@ type forwardedRequest struct {
 	verb        protocol.Verb
 	repeatable  bool // it is safe to execute it twice
 	ordered     bool // see route.InOrder
-	hurried     bool // see outstanding.gaveUp
 	waits       bool // it is a parked read
 	values      int  // 1 if its reply may have a value, and counts in the window
 	noReply     bool
@@ -107,8 +92,7 @@ type forwardedRequest struct {
 	done        internode.Done
 
 	place     route.Place
-	tries     int
-	lookup    ownerLookup
+	retries   route.Retry
 	maybeDone bool // the owner may have executed it
 
 	buf []byte // holds payload and key
@@ -170,9 +154,7 @@ func (e *executor) forward(req *protocol.Request, place route.Place, raw, instea
 		outstanding.changes.begin()
 		outstanding.changes.add(f.hash)
 	}
-	if f.hurried = e.paused && req.Wait == 0 && outstanding.gaveUp.Load(); f.hurried {
-		f.lookup.waited = maxOwnerLookup
-	}
+	f.retries.Hurried = e.paused && req.Wait == 0 && outstanding.gaveUp.Load()
 	if f.waits = req.Wait > 0; f.waits {
 		f.slot.Cancel = func() {} // the client still gets a reply in this place
 		e.srv.remoteWaits.Add(1)
@@ -185,8 +167,10 @@ func (e *executor) forward(req *protocol.Request, place route.Place, raw, instea
 	}
 	e.srv.budget.Add(len(f.buf))
 	e.placeSlot(&f.slot)
-	if err := f.send(e.calls); err != nil { // otherwise f may already be in use again
-		f.handleReply(nil, false, err)
+	if place.Local { // the shard is closed for a moment
+		f.retryLater(internode.ErrMoved)
+	} else {
+		f.send(e.calls)
 	}
 }
 
@@ -204,8 +188,6 @@ func (e *executor) rejectOverload(req *protocol.Request) {
 	}
 }
 
-var errOwnerSession = errors.New("the owner's session ended")
-
 var errNoOwner = errors.New("the shard has no owner at present")
 
 // noOwnerError is the errNoOwner of one shard.
@@ -216,37 +198,22 @@ func (o noOwnerError) Error() string {
 }
 func (noOwnerError) Is(target error) bool { return target == errNoOwner }
 
-// send sends the request to the owner, with the batch of calls if there is one. After an error
-// nothing was sent.
-func (f *forwardedRequest) send(with *internode.Batch) error {
-	switch {
-	case f.place.Node.ID == "":
-		return errNoOwner
-	case f.place.Local:
-		return internode.ErrMoved // retry executes it on this node
-	}
+// send sends the request to the owner, with the batch of calls if there is one. Afterwards f may already be in use again.
+func (f *forwardedRequest) send(with *internode.Batch) {
 	f.payload[1] = f.request
-	call := internode.Call{
-		Node: f.place.Node.ID, Lane: f.lane, Kind: internode.KindRequest,
-		Deadline: f.deadline, Payload: f.payload[:], Done: f.done, Batch: with,
-	}
-	if f.hurried {
+	call := internode.Call{Node: f.place.Node.ID, Lane: f.lane, Deadline: f.deadline, Payload: f.payload[:], Done: f.done, Batch: with}
+	if f.retries.Hurried {
 		call.Patience = f.srv.readPatience()
 	}
-	return f.srv.cfg.Peers.Call(call)
+	f.srv.call(call)
 }
 
 // handleReply gets the result of a call. It does not block.
 func (f *forwardedRequest) handleReply(reply []byte, sent bool, err error) {
 	if err == nil {
-		switch {
-		case len(reply) > 0 && reply[0] == route.Done:
-			f.complete(reply[1:])
+		if reply, err = route.ReadDone(reply); err == nil {
+			f.complete(reply)
 			return
-		case len(reply) > 0 && reply[0] == route.Unknown:
-			err = errOwnerSession
-		default:
-			err = route.ErrAnswer
 		}
 		sent = true
 	}
@@ -258,50 +225,32 @@ func (f *forwardedRequest) handleReply(reply []byte, sent bool, err error) {
 	f.retryLater(err)
 }
 
-// maxTries and the pauses between them limit the retries, with ownerLookup.
-const (
-	maxTries   = 20
-	firstPause = 5 * time.Millisecond
-	maxPause   = 40 * time.Millisecond
-)
-
 // retryLater retries at once if the owner has changed or a connection was lost. It pauses if
 // the same node would give the same answer.
 func (f *forwardedRequest) retryLater(err error) {
-	f.tries++
 	f.payload[0] = nil // the next owner may run an older release
 	if p := f.srv.peer(f.place.Node.ID); p != nil && unknownCall(err) {
 		p.current.Store(false)
 	}
 	was := f.place
 	f.place, _ = f.srv.routes.RouteHash(f.hash)
-	pause := time.Duration(0)
-	if f.tries > 1 || f.place.Node.ID == was.Node.ID && (errors.Is(err, internode.ErrMoved) || errors.Is(err, errNoOwner)) {
-		pause = min(firstPause<<min(f.tries-1, maxTries), maxPause)
-	}
-	pause, useful := f.lookup.pause(pause, f.srv.ownerLost(err))
 	// A change waits for a slow move until its deadline, because its client may never see the error.
-	persists := f.ordered && errors.Is(err, internode.ErrMoved)
-	if !useful || f.tries >= maxTries && !persists || time.Until(f.deadline) <= pause || errors.Is(err, internode.ErrDeadline) {
+	f.retries.Persistent = f.ordered && errors.Is(err, internode.ErrMoved)
+	f.retries.AtOnce = f.place.Node.ID != was.Node.ID || !errors.Is(err, internode.ErrMoved) && !errors.Is(err, errNoOwner)
+	switch pause, again := f.retries.Next(time.Until(f.deadline), f.srv.ownerLost(err)); {
+	case !again || errors.Is(err, internode.ErrDeadline):
 		f.fail(err)
-		return
-	}
-	if pause == 0 {
+	case pause == 0:
 		f.retry()
-		return
+	default:
+		time.AfterFunc(pause, f.retry)
 	}
-	time.AfterFunc(pause, f.retry)
 }
 
 // retry sends the request by the newest map, which may have changed during the pause.
 func (f *forwardedRequest) retry() {
 	f.place, _ = f.srv.routes.RouteHash(f.hash)
-	if f.place.Local {
-		// The reply may lead to another retry, which needs the lock of selfConn.
-		f.srv.selfConn.serve(f.request, 0, replyTarget{local: func(reply []byte, sent bool, err error) { go f.done(reply, sent, err) }})
-	} else if err := f.send(nil); err != nil {
-		f.handleReply(nil, false, err)
-	}
+	f.send(nil)
 }
 
 // complete fills the slot with the owner's reply.
@@ -353,7 +302,7 @@ func (f *forwardedRequest) finish() {
 func (f *forwardedRequest) fail(err error) {
 	f.srv.stats.add(f.verb, outcomeUnavailable)
 	why := f.srv.countRemoteRejection(err)
-	if f.lookup.waited >= maxOwnerLookup || why == ownerSilent {
+	if f.retries.LookupOver() || why == ownerSilent {
 		f.outstanding.gaveUp.Store(true)
 	}
 	if f.maybeDone {

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"strconv"
-	"time"
 
 	"github.com/leasecache/leasecache/internal/access"
+	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/owner"
@@ -54,15 +54,9 @@ func leaseRelease(key []byte, token uint64) protocol.Request {
 // sendToOwner sends one of these requests, without waiting for the reply. If it is lost, the
 // lease expires. It may be called under a bucket's lock.
 func (s *Server) sendToOwner(at route.Place, lane int, do protocol.Request) {
-	raw, err := protocol.AppendRequest(nil, &do)
-	if err != nil || s.cfg.Peers == nil || at.Node.ID == "" {
-		return
+	if raw, err := protocol.AppendRequest(nil, &do); err == nil {
+		s.call(internode.Call{Node: at.Node.ID, Lane: lane, Payload: [][]byte{raw}})
 	}
-	if at.Local { // the shard has moved here in the meantime
-		go s.selfConn.serve(raw, 0, replyTarget{local: func([]byte, bool, error) {}})
-		return
-	}
-	_ = s.callNode(at.Node.ID, lane, time.Time{}, raw, nil)
 }
 
 // grantedToken returns the token of the lease that a reply to lg grants.

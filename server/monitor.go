@@ -102,7 +102,5 @@ func (s *Server) probe(node string) {
 			p.failures.Add(1)
 		}
 	}
-	if err := s.callNode(node, 0, sent.Add(s.cfg.forwardTimeout), []byte{markProbe}, done); err != nil {
-		done(nil, false, err)
-	}
+	s.call(internode.Call{Node: node, Deadline: sent.Add(s.cfg.forwardTimeout), Payload: [][]byte{{markProbe}}, Done: done})
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strconv"
@@ -26,20 +27,16 @@ type multiGet struct {
 	lane     int
 	deadline time.Time
 
-	replies     chan groupReply
-	expected    int
+	asked       []groupQuestion
 	missing     []int // keys without an answer, by index
 	err         error
-	lookup      ownerLookup
 	lastErr     error // the last failure of an owner in this round
 	retryUseful bool  // a retry may find the missing shards open
 }
 
-type groupReply struct {
-	group route.Group
-	reply []byte
-	sent  bool
-	err   error
+type groupQuestion struct {
+	question
+	keys []int
 }
 
 // getFromOwners answers the keys of a get from e.next on, of which another node owns the first.
@@ -72,14 +69,7 @@ func (e *executor) getFromOwners(req *protocol.Request, err error) bool {
 	}
 	g.lookUpLocal(e, req)
 	g.send()
-	srv, timing, by := e.srv, e.takeTiming(), e.owner
-	e.owner.TakeHold() // by has it
-	srv.background.Add(1)
-	go func() {
-		defer srv.background.Done()
-		got := g.finish()
-		srv.awaitHold(&by)
-		srv.replied(timing)
+	e.later(func(context.Context, *owner.Caller) []byte { return g.finish() }, func(got []byte) {
 		if outstanding.window.count(len(got)); slot.Crowded(len(got)) {
 			got = []byte(noRoomForReply)
 		}
@@ -88,7 +78,7 @@ func (e *executor) getFromOwners(req *protocol.Request, err error) bool {
 		}
 		outstanding.finished(slot)
 		slot.Fill(got)
-	}()
+	})
 	return true
 }
 
@@ -165,38 +155,24 @@ func (g *multiGet) send() {
 		at, _ := g.srv.routes.RouteHash(shard.Hash(keys[n]))
 		return at.Node.ID
 	})
-	g.replies, g.expected = make(chan groupReply, len(groups)), len(groups)
-	replies := g.replies
 	for _, group := range groups {
 		for n, k := range group.Keys {
 			group.Keys[n] = places[k]
 		}
-		if err := g.sendGroup(group, replies); err != nil {
-			replies <- groupReply{group: group, err: err}
-		}
+		g.asked = append(g.asked, groupQuestion{g.srv.ask(group.Node, g.lane, g.deadline, g.request(group.Keys)), group.Keys})
 	}
 }
 
-func (g *multiGet) sendGroup(group route.Group, replies chan groupReply) error {
-	if group.Node == "" {
-		return errNoOwner
-	}
+// request returns the request for some keys.
+func (g *multiGet) request(keys []int) []byte {
 	raw := append([]byte(nil), g.req.Verb.String()...)
 	if g.req.Verb == protocol.VerbGat || g.req.Verb == protocol.VerbGats {
 		raw = strconv.AppendInt(append(raw, ' '), g.req.Exptime, 10)
 	}
-	for _, i := range group.Keys {
+	for _, i := range keys {
 		raw = append(append(raw, ' '), g.keys[i]...)
 	}
-	raw = append(raw, "\r\n"...)
-	done := func(reply []byte, sent bool, err error) {
-		replies <- groupReply{group, slices.Clone(reply), sent, err}
-	}
-	if group.Node == g.srv.cfg.Keeper.Node() {
-		go g.srv.selfConn.serve(raw, 0, replyTarget{local: done})
-		return nil
-	}
-	return g.srv.callNode(group.Node, g.lane, g.deadline, raw, done)
+	return append(raw, "\r\n"...)
 }
 
 // finish waits for the owners, and requests missing keys again until the deadline. A stop does not end
@@ -209,17 +185,17 @@ func (g *multiGet) finish() []byte {
 		}
 		g.srv.budget.Add(-n)
 	}()
-	pause := firstPause
+	retries := route.Retry{Persistent: true}
 	for {
 		left := len(g.missing)
 		g.lastErr, g.retryUseful = errOwnersSilent, false
-		for ; g.expected > 0; g.expected-- {
-			a := <-g.replies
-			left += len(a.group.Keys)
-			if err := g.addReply(a); err != nil && g.err == nil {
+		for _, q := range g.asked {
+			left += len(q.keys)
+			if err := g.addReply(q.keys, <-q.answers); g.err == nil {
 				g.err = err
 			}
 		}
+		g.asked = nil
 		if g.err != nil {
 			return g.errorReply()
 		}
@@ -227,14 +203,10 @@ func (g *multiGet) finish() []byte {
 			return g.assemble()
 		}
 		slices.Sort(g.missing)
-		if len(g.missing) == left { // no answer at all: an immediate retry would get the same result
-			next, useful := g.lookup.pause(pause, !g.retryUseful)
-			if !useful || time.Until(g.deadline) <= next {
-				g.err = g.lastErr
-				return g.errorReply()
-			}
-			time.Sleep(next)
-			pause = min(2*pause, maxPause)
+		// Without any answer, an immediate retry would get the same result.
+		if len(g.missing) == left && !pause(context.Background(), &retries, g.deadline, !g.retryUseful) {
+			g.err = g.lastErr
+			return g.errorReply()
 		}
 		g.send()
 	}
@@ -244,8 +216,7 @@ var errOwnersSilent = errors.New("the owners of the keys did not reply in time")
 
 // addReply adds the reply of an owner, and notes the keys that are still missing. An error ends
 // the request.
-func (g *multiGet) addReply(a groupReply) error {
-	keys := a.group.Keys
+func (g *multiGet) addReply(keys []int, a answer) error {
 	if a.err != nil {
 		if a.sent && !route.Repeatable(&g.req) {
 			return a.err
@@ -257,22 +228,11 @@ func (g *multiGet) addReply(a groupReply) error {
 		g.missing = append(g.missing, keys...)
 		return nil
 	}
-	if len(a.reply) == 0 {
-		return route.ErrAnswer
-	}
-	answered, reply := len(keys), a.reply[1:]
-	switch a.reply[0] {
-	case route.Done:
-	case route.Part:
-		var err error
-		if answered, reply, err = route.ReadPart(reply); err != nil || answered > len(keys) {
-			return route.ErrAnswer
-		}
-		g.retryUseful = true
-	case route.Unknown:
-		return g.addReply(groupReply{group: a.group, sent: true, err: errors.New(a.group.Node + ": its session ended")})
-	default:
-		return route.ErrAnswer
+	answered, whole, reply, err := route.ReadKeys(a.reply, len(keys))
+	if errors.Is(err, route.ErrUnknown) {
+		return g.addReply(keys, answer{sent: true, err: err})
+	} else if err != nil {
+		return err
 	}
 	asked, got := make([][]byte, answered), make([][]byte, answered)
 	for n := range asked {
@@ -283,8 +243,8 @@ func (g *multiGet) addReply(a groupReply) error {
 		return err
 	}
 	want := protocol.LineEnd
-	if a.reply[0] == route.Part {
-		want = ""
+	if !whole {
+		want, g.retryUseful = "", true
 	}
 	if string(rest) != want { // an error of the owner
 		return errors.New(strings.TrimSpace(string(rest)))

@@ -1,12 +1,15 @@
 package server
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -43,9 +46,11 @@ func TestSchedule_K3_EveryWriterWaits(t *testing.T) {
 			reader := dial(t, nodes[0].Server)
 			requests := []string{
 				"ld K", "ld K S5", "lc K L9", "la K L9", "la K Uabc", "set K 0 0 1\nx", "add K 0 0 1\nx", "replace K 0 0 1\nx", "append K 0 0 1\nx",
-				"cas K 0 0 1 1\nx", "incr K 1", "delete K", "touch K -1", "gat -1 K", "gat -1 K OTHER", "gats -1 OTHER K", "mg K T-1", "ms K 1\nx",
+				"cas K 0 0 1 1\nx", "incr K 1", "delete K", "touch K -1", "prepend K 0 0 1\nx", "decr K 1",
+				"gat -1 K", "gat -1 K OTHER", "gats -1 OTHER K", "mg K T-1", "ms K 1\nx",
 				"md K", "md K I", "ma K", "flush_all", "lp K", "set K 0 0 2000\n" + strings.Repeat("x", 2000), "lw K F", "lw K B",
 			}
+			requireAllWriters(t, requests)
 			for i, key := range keysOf("k", 0, 2, len(requests)) {
 				writer := dial(t, nodes[via].Server)
 				end := takeCopy(reader, nodes[0].Server, key)
@@ -180,5 +185,18 @@ func TestSchedule_H7_OwnerWaitsBeforeItGivesUp(t *testing.T) {
 		end := takeCopy(p, s, "k")
 		giveUp(s)
 		requireOver(t, end, name)
+	}
+}
+
+// requireAllWriters fails if a verb is missing among the requests, so that a new command is tested or else listed here.
+func requireAllWriters(t *testing.T, requests []string) {
+	changeNoCopy := []string{
+		"get", "gets", "me", "lg", "lease-get", "le", "lf", // leave the value as it is
+		"ls", "lease-set", // store what the database has had since the lease
+		"lt", // values with tags have no copies
+	}
+	for verb := range protocol.Verb(protocol.VerbCount) {
+		tested := slices.ContainsFunc(requests, func(r string) bool { return strings.Fields(r)[0] == verb.String() })
+		require.True(t, tested || route.To(verb) == route.Here || slices.Contains(changeNoCopy, verb.String()), "no request for %v", verb)
 	}
 }

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -50,27 +49,11 @@ func (s *Server) Query(ctx context.Context, node, query string) ([]byte, error) 
 	if node == s.cfg.Keeper.Node() {
 		return s.answerQuery(ctx, query)
 	}
-	if s.cfg.Peers == nil {
-		return nil, internode.ErrUnreachable
+	a := s.ask(node, 0, time.Now().Add(QueryTimeout), []byte{markQuery}, []byte(query)).await(ctx)
+	if unknownCall(a.err) {
+		return nil, ErrNoQueries
 	}
-	var reply []byte
-	done := make(chan error, 1)
-	err := s.callNode(node, 0, time.Now().Add(QueryTimeout), append([]byte{markQuery}, query...), func(b []byte, _ bool, err error) {
-		reply = bytes.Clone(b)
-		done <- err
-	})
-	if err != nil {
-		return nil, err
-	}
-	select {
-	case err := <-done:
-		if unknownCall(err) {
-			err = ErrNoQueries
-		}
-		return reply, err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	return a.reply, a.err
 }
 
 // unknownCall reports whether a call failed because the other node's release does not know it.

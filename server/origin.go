@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/owner"
 )
 
@@ -73,7 +74,10 @@ func WithOrigin(ctx context.Context, o Origin) context.Context {
 	return context.WithValue(ctx, originKey{}, o)
 }
 
-func (s *Server) caller(ctx context.Context) *owner.Caller {
+// asCaller executes a command of an operator, and returns when the near copies that it concerns are over.
+func (s *Server) asCaller(ctx context.Context, command func(by *owner.Caller) (lease.Token, error)) (lease.Token, error) {
 	o, _ := ctx.Value(originKey{}).(Origin)
-	return &owner.Caller{Owner: s.owner, By: o.encode()}
+	by := &owner.Caller{Owner: s.owner, By: o.encode()}
+	defer s.awaitHold(by)
+	return command(by)
 }

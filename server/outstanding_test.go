@@ -59,7 +59,7 @@ func TestPipelineWaitsForAClosedShard(t *testing.T) {
 			_, ok := n.Host().Leave(id, 5)
 			require.True(t, ok)
 			p.send("delete " + key + "\n")
-			time.Sleep(maxTries * maxPause) // a read would have given up
+			time.Sleep(800 * time.Millisecond) // a read would have given up
 			n.Host().Raise(id, 6)
 			require.Equal(t, "DELETED\nEND\n", p.exchange("get "+key+"\n"))
 		}

@@ -316,3 +316,11 @@ func (p *delayedReply) send(replies []byte) {
 		p.target.send(headDone, replies)
 	}
 }
+
+// serveLocal executes a request that this node has forwarded, and whose shard has moved here.
+func (s *Server) serveLocal(request []byte, done internode.Done) {
+	if done == nil {
+		done = func([]byte, bool, error) {}
+	}
+	s.selfConn.serve(request, 0, replyTarget{local: done})
+}

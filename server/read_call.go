@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -49,45 +50,24 @@ func (c *readCall) add(index int, g *gap) []byte {
 	return c.request[from:]
 }
 
-// finishRequest returns the complete request.
-func (c *readCall) finishRequest() []byte {
+// send sends the request, with the batch of calls if there is one. done is called in any case.
+func (c *readCall) send(deadline time.Time, with *internode.Batch) {
 	if c.verb != protocol.VerbMG {
 		c.request = append(c.request, "\r\n"...)
 	}
-	return c.request
-}
-
-// send sends the request to another node, with the batch of calls if there is one. done is called in any case.
-func (c *readCall) send(deadline time.Time, with *internode.Batch) {
-	srv, err := c.batch.srv, errNoOwner
-	if c.node != "" {
-		c.payload[0] = c.finishRequest()
-		err = srv.cfg.Peers.Call(internode.Call{
-			Node: c.node, Lane: c.batch.lane, Kind: internode.KindRequest, Deadline: deadline, Patience: srv.readPatience(),
-			Payload: c.payload[:], Done: c.done, Batch: with,
-		})
-	}
-	if err != nil {
-		c.done(nil, false, err)
-	}
+	c.payload[0] = c.request
+	srv := c.batch.srv
+	srv.call(internode.Call{
+		Node: c.node, Lane: c.batch.lane, Deadline: deadline, Patience: srv.readPatience(), Payload: c.payload[:], Done: c.done, Batch: with,
+	})
 }
 
 // fillGaps keeps a reply, and gives each gap its part. It sets err if the reply has no result.
 func (c *readCall) fillGaps(reply []byte) {
-	srv, answered := c.batch.srv, len(c.gaps)
-	switch {
-	case len(reply) > 0 && reply[0] == route.Done:
-		reply = reply[1:]
-	case len(reply) > 0 && reply[0] == route.Part:
-		answered, reply, _ = route.ReadPart(reply[1:])
-	case len(reply) > 0 && reply[0] == route.Unknown:
-		c.err = errOwnerSession
-		return
-	default:
-		answered = 0
-	}
-	if answered == 0 || answered > len(c.gaps) {
-		c.err = route.ErrAnswer
+	srv := c.batch.srv
+	answered, _, reply, err := route.ReadKeys(reply, len(c.gaps))
+	if err != nil || answered == 0 {
+		c.err = cmp.Or(err, route.ErrAnswer)
 		return
 	}
 	srv.stats.forwarded.Add(1)

@@ -26,10 +26,11 @@ type readStream struct {
 	keysPerCall int
 	replySize   int // the largest of the last round
 
-	pause        time.Duration // the last one; 0 after a round without errors
-	paused       time.Duration // all of them together
-	failingSince time.Time     // under the map of this version
-	version      uint64
+	pause    time.Duration // the last one; 0 after a round without errors
+	paused   time.Duration // all of them together
+	retries  route.Retry   // they begin anew with each map, because a long reply may meet several moves
+	deadline time.Time     // of the retries
+	version  uint64        // of their map
 }
 
 // maxRoundCalls limits the calls of a round.
@@ -96,11 +97,7 @@ func (s *readStream) ask() []*readCall {
 				c.fillGaps(reply)
 			}
 		}
-		if c.node == s.srv.cfg.Keeper.Node() {
-			go s.srv.selfConn.serve(c.finishRequest(), 0, replyTarget{local: c.done})
-		} else {
-			c.send(deadline, &together)
-		}
+		c.send(deadline, &together)
 	}
 	together.Flush()
 	replies.Wait()
@@ -135,38 +132,42 @@ func (s *readStream) place(gap int) route.Place {
 
 // learn sets the size of the next round and the pause before it, and gives up the keys for which retries are useless.
 func (s *readStream) learn(round []*readCall) {
-	retry := false
-	s.keysPerCall, s.replySize = min(2*s.keysPerCall, maxGaps), 0
+	var lost, failed []*readCall
+	s.keysPerCall, s.replySize, s.pause = min(2*s.keysPerCall, maxGaps), 0, 0
 	for _, c := range round {
 		s.replySize = max(s.replySize, c.size)
 		switch {
 		case c.err == nil && c.size >= peerBatchBytes:
 			s.keysPerCall = min(s.keysPerCall, max(1, c.answered))
 		case c.err == nil:
-		case s.retryUseful(c.err):
-			retry = true
-		default:
+		case errors.Is(c.err, internode.ErrDeadline):
 			s.giveUp(c)
+		case s.srv.ownerLost(c.err):
+			lost = append(lost, c)
+		default:
+			failed = append(failed, c)
 		}
 	}
-	if s.pause = min(max(2*s.pause, firstPause), maxPause); !retry {
-		s.pause = 0
-	}
+	s.retry(lost, true)
+	s.retry(failed, false)
 	s.paused += s.pause
 }
 
-// retryUseful has the limits of forwardedRequest.retryLater. They count anew with each map, because a long reply may meet several moves.
-func (s *readStream) retryUseful(err error) bool {
-	if version := s.srv.routes.Map().Version; s.failingSince.IsZero() || version != s.version {
-		s.failingSince, s.version = time.Now(), version
+// retry sets the pause before some failed calls are repeated, or gives them up.
+func (s *readStream) retry(calls []*readCall, ownerLost bool) {
+	if len(calls) == 0 {
+		return
 	}
-	limit := maxTries * maxPause
-	if s.srv.ownerLost(err) {
-		if limit = maxOwnerLookup; s.hurried {
-			return false
-		}
+	if version := s.srv.routes.Map().Version; s.deadline.IsZero() || version != s.version {
+		s.retries, s.deadline, s.version = route.Retry{Hurried: s.hurried}, time.Now().Add(s.srv.readPatience()), version
 	}
-	return !errors.Is(err, internode.ErrDeadline) && time.Since(s.failingSince) < limit && s.paused < s.srv.cfg.forwardTimeout
+	if pause, again := s.retries.Next(min(time.Until(s.deadline), s.srv.cfg.forwardTimeout-s.paused), ownerLost); again {
+		s.pause = max(s.pause, pause)
+		return
+	}
+	for _, c := range calls {
+		s.giveUp(c)
+	}
 }
 
 // giveUp turns the keys into misses that would fail like a call: those of its node, or only those of the shard that the

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/route"
 )
 
@@ -59,10 +60,17 @@ func (e *executor) statsCluster(req *protocol.Request) {
 		return
 	}
 	e.sendReadBatch() // include the earlier requests of this connection
-	p.ask(e.srv, others, e.lane, e.deadline(req))
+	answers := e.srv.askForStats(others, e.lane, e.deadline(req))
 	srv, verb := e.srv, req.Verb
-	e.inBackground(func(ctx context.Context) []byte {
-		p.wait(ctx)
+	e.inBackground(func(ctx context.Context, _ *owner.Caller) []byte {
+		all := answers(ctx)
+		for _, node := range others {
+			if stats, ok := all[node]; ok {
+				p.add(stats)
+			} else {
+				p.silent = append(p.silent, node)
+			}
+		}
 		srv.stats.add(verb, outcomeOK)
 		return p.reply(nil)
 	})
@@ -89,14 +97,7 @@ type statsPoll struct {
 	names    []string // in the order of the first reply
 	sums     map[string]uint64
 	answered int
-	silent   []string // nodes without a reply so far
-
-	answers chan nodeStats
-}
-
-type nodeStats struct {
-	node  string
-	stats []byte // nil if the node did not reply
+	silent   []string // nodes without a reply
 }
 
 // add adds the stats of a node. It ignores names of later versions.
@@ -122,41 +123,20 @@ func (p *statsPoll) add(stats []byte) {
 	}
 }
 
-// ask requests the stats of the other nodes.
-func (p *statsPoll) ask(s *Server, others []string, lane int, deadline time.Time) {
-	p.silent = others
-	p.answers = make(chan nodeStats, len(others))
-	for _, node := range others {
-		err := s.callNode(node, lane, deadline, []byte(statsRequest), func(reply []byte, _ bool, err error) {
-			p.answers <- nodeStats{node, statsIn(reply, err)}
-		})
-		if err != nil {
-			p.answers <- nodeStats{node: node}
-		}
+// askForStats requests the stats of some nodes. The result waits for them, and leaves out the nodes that do not reply.
+func (s *Server) askForStats(nodes []string, lane int, deadline time.Time) func(context.Context) map[string][]byte {
+	var asked []question
+	for _, node := range nodes {
+		asked = append(asked, s.ask(node, lane, deadline, []byte(statsRequest)))
 	}
-}
-
-// statsIn returns the stats in the reply of a node, or nil.
-func statsIn(reply []byte, err error) []byte {
-	if err != nil || len(reply) == 0 || reply[0] != route.Done || !bytes.HasSuffix(reply, []byte(protocol.LineEnd)) {
-		return nil
-	}
-	return bytes.Clone(reply[1:])
-}
-
-// wait waits until each node has replied or its deadline has passed.
-func (p *statsPoll) wait(ctx context.Context) {
-	for range len(p.silent) {
-		select {
-		case a := <-p.answers:
-			if a.stats == nil {
-				continue
+	return func(ctx context.Context) map[string][]byte {
+		all := map[string][]byte{}
+		for _, q := range asked {
+			if reply, _ := q.await(ctx).done(); bytes.HasSuffix(reply, []byte(protocol.LineEnd)) {
+				all[q.node] = reply
 			}
-			p.add(a.stats)
-			p.silent = slices.DeleteFunc(p.silent, func(node string) bool { return node == a.node })
-		case <-ctx.Done():
-			return
 		}
+		return all
 	}
 }
 

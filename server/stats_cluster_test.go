@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
-
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 

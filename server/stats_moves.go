@@ -13,20 +13,10 @@ type Sent struct{ Values, Bytes uint64 }
 func (s *Server) SentByNode(ctx context.Context) map[string]Sent {
 	own := s.readStats().counts
 	sent := map[string]Sent{s.cfg.Keeper.Node(): {own[valuesSent], own[valueBytesSent]}}
-	others := s.otherNodes()
-	var all statsPoll
-	all.ask(s, others, 0, time.Now().Add(time.Second))
-	for range others {
-		select {
-		case a := <-all.answers:
-			if a.stats != nil {
-				var one statsPoll
-				one.add(a.stats)
-				sent[a.node] = Sent{one.sums[valuesSent.String()], one.sums[valueBytesSent.String()]}
-			}
-		case <-ctx.Done():
-			return sent
-		}
+	for node, stats := range s.askForStats(s.otherNodes(), 0, time.Now().Add(time.Second))(ctx) {
+		var one statsPoll
+		one.add(stats)
+		sent[node] = Sent{one.sums[valuesSent.String()], one.sums[valueBytesSent.String()]}
 	}
 	return sent
 }

@@ -5,6 +5,7 @@ import (
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/server/owner"
+	"github.com/leasecache/leasecache/server/route"
 )
 
 // reason is why the reply was `unavailable`. docs/operate/monitoring.md says what to check for each.
@@ -62,7 +63,7 @@ func (s *Server) reasonOf(err error) reason {
 		}
 	case errors.Is(err, internode.ErrDeadline):
 		why = ownerSilent
-	case errors.Is(err, errOwnerSession):
+	case errors.Is(err, route.ErrUnknown):
 		why = noSession
 	case errors.Is(err, internode.ErrBusy), errors.Is(err, errValuesTooLarge):
 		why = overCapacity

@@ -55,7 +55,7 @@ func TestUnavailableReasons(t *testing.T) {
 		{fmt.Errorf("n2: %w", internode.ErrDeadline), true, "owner_silent"},
 		{internode.ErrMoved, false, "moving"},
 		{fmt.Errorf("%w: n2", internode.ErrBusy), false, "over_capacity"},
-		{errOwnerSession, true, "no_session"},
+		{route.ErrUnknown, true, "no_session"},
 		{internode.ErrClosed, false, "stopping"},
 	} {
 		act := func(c internode.Call) (bool, error) {
@@ -124,7 +124,7 @@ func TestOwnerLookupIsShort(t *testing.T) {
 		want := cmp.Or(map[byte]string{'g': "END\n", 'm': "EN\n"}[request[0]], "SERVER_ERROR unavailable: ")
 		require.Contains(t, p.exchange(request+"\n"), want, request)
 		require.Less(t, m.calls.Load()-before, int32(8), "it stops retrying: %s", request)
-		require.GreaterOrEqual(t, time.Since(began), maxOwnerLookup, "a map may be on its way")
+		require.GreaterOrEqual(t, time.Since(began), 100*time.Millisecond, "a map may be on its way")
 
 		var back atomic.Bool
 		moving := func(c internode.Call) (bool, error) {
@@ -135,7 +135,7 @@ func TestOwnerLookupIsShort(t *testing.T) {
 			return true, nil
 		}
 		m.intercept.Store(&moving)
-		time.AfterFunc(3*maxOwnerLookup, func() { back.Store(true) })
+		time.AfterFunc(3*(100*time.Millisecond), func() { back.Store(true) })
 		require.NotContains(t, p.exchange(request+"\n"), "SERVER_ERROR", request)
 	}
 }

@@ -24,10 +24,3 @@ func (e Epoch) Base() uint64 { return uint64(e) << SequenceBits }
 
 // Token joins the epoch with a sequence of at most MaxSequence.
 func (e Epoch) Token(sequence uint64) uint64 { return e.Base() | sequence }
-
-// EpochOf is the epoch in a token. A number from outside that is no token, at
-// or above 2^63, gives an epoch above MaxEpoch.
-func EpochOf(token uint64) Epoch { return Epoch(token >> SequenceBits) }
-
-// SequenceOf is the sequence in a token.
-func SequenceOf(token uint64) uint64 { return token & MaxSequence }

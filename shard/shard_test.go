@@ -43,11 +43,8 @@ func TestEveryShardGetsItsPart(t *testing.T) {
 func TestTokenHalves(t *testing.T) {
 	token := Epoch(5).Token(9)
 	require.Equal(t, uint64(5)<<40|9, token)
-	require.Equal(t, Epoch(5), EpochOf(token))
-	require.Equal(t, uint64(9), SequenceOf(token))
 	require.Greater(t, Epoch(6).Base(), Epoch(5).Token(MaxSequence))
 	require.Less(t, MaxEpoch.Token(MaxSequence), uint64(1)<<63, "fits a signed column")
-	require.Greater(t, EpochOf(1<<63), MaxEpoch, "what is no token is seen")
 }
 
 func TestCheckName(t *testing.T) {

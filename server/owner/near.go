@@ -17,11 +17,11 @@ const (
 	settleTime = 100 * time.Millisecond
 )
 
-// realClock is the clock of copies. Unlike Options.Clock, nothing can move it ahead (K8).
+// realClock is the clock of copies. Unlike Options.Clock, nothing can move it ahead.
 func (w *Owner) realClock() time.Duration { return time.Since(w.created) }
 
 // nearNotes has the ends of a bucket's copies by realClock, by the hashes of their keys. A note stays until its end, whatever
-// happens to the value (K2) or to the shard's tenure, and however many writers have found it (K4).
+// happens to the value or to the shard's tenure, and however many writers have found it.
 type nearNotes struct {
 	end          time.Duration // of the last one; 0 if there are no notes
 	newer, older map[uint64]time.Duration
@@ -80,7 +80,7 @@ func (w *Owner) NearCopies() lease.NearCopies { return nearGrants{w} }
 
 type nearGrants struct{ w *Owner }
 
-// Grant is called under the bucket's lock. now is from after the request was sent, so the copy ends within the session (K7). A
+// Grant is called under the bucket's lock. now is from after the request was sent, so the copy ends within the session. A
 // shard that is about to move grants none, so that its gate need not stay closed for them.
 func (g nearGrants) Grant(now, end int64, hash uint64) bool {
 	s := g.w.shardOf(hash)
@@ -100,8 +100,8 @@ func (w *Caller) holdReply(s *localShard, now int64, hash uint64) {
 	}
 }
 
-// HoldForAll makes the next reply wait for all copies that were granted so far. It follows a flush.
-func (w *Caller) HoldForAll() {
+// holdForAll makes the next reply wait for all copies that were granted so far. It follows a flush.
+func (w *Caller) holdForAll() {
 	at := w.realClock()
 	for i := range w.buckets {
 		b := &w.buckets[i]
@@ -126,7 +126,7 @@ func (w *Caller) TakeHold() time.Time {
 // AwaitNearCopies returns when all copies are over that were granted so far.
 func (w *Owner) AwaitNearCopies() {
 	all := Caller{Owner: w}
-	all.HoldForAll()
+	all.holdForAll()
 	time.Sleep(time.Until(all.TakeHold()))
 }
 

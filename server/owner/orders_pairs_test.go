@@ -20,8 +20,8 @@ type orderedCommand struct {
 
 var orderedCommands = []orderedCommand{
 	invalidation("lt", true, func(n *Owner, done func(shard.ID)) { _, _ = n.BumpTag(modelTime, []byte(changedTag), done) }),
-	invalidation("flush_all", false, func(n *Owner, done func(shard.ID)) { _ = n.Flush(modelTime, modelTime, done) }),
-	invalidation("lp", false, func(n *Owner, done func(shard.ID)) { _ = n.FlushPrefix(modelTime, "k", 0, done) }),
+	invalidation("flush_all", false, func(n *Owner, done func(shard.ID)) { _ = (&Caller{Owner: n}).Flush(modelTime, modelTime, done) }),
+	invalidation("lp", false, func(n *Owner, done func(shard.ID)) { _ = (&Caller{Owner: n}).FlushPrefix(modelTime, "k", 0, done) }),
 	invalidation("lc for a tag without an intent", true, endIntent),
 	{
 		// From the reply on, the writer may commit at any time.

@@ -52,7 +52,8 @@ func (w *Owner) bumpInShards(now int64, tag []byte, done func(shard.ID), f func(
 
 // Flush voids all values in every shard, now or at the time at. done and the errors are as for
 // BumpTag.
-func (w *Owner) Flush(now, at int64, done func(shard.ID)) error {
+func (w *Caller) Flush(now, at int64, done func(shard.ID)) error {
+	defer w.holdForAll()
 	return w.forEachShard(now, done, func(s *localShard) error {
 		if err := w.checkTokens(s); err != nil {
 			return err
@@ -65,7 +66,8 @@ func (w *Owner) Flush(now, at int64, done func(shard.ID)) error {
 }
 
 // FlushPrefix is Flush for the keys with a prefix. It voids no key outside of the root: see lease.Table.FlushPrefix.
-func (w *Owner) FlushPrefix(now int64, prefix string, rootLength int, done func(shard.ID)) error {
+func (w *Caller) FlushPrefix(now int64, prefix string, rootLength int, done func(shard.ID)) error {
+	defer w.holdForAll()
 	return w.forEachShard(now, done, func(s *localShard) error {
 		if err := w.checkTokens(s); err != nil {
 			return err

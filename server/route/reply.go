@@ -23,20 +23,39 @@ const (
 	Covered
 )
 
-// ErrAnswer means that the reply of another node is malformed.
-var ErrAnswer = errors.New("another node's answer cannot be read")
+var (
+	// ErrAnswer means that the reply of another node is malformed.
+	ErrAnswer = errors.New("another node's answer cannot be read")
+	// ErrUnknown is the error for the reply Unknown.
+	ErrUnknown = errors.New("the owner's session ended")
+)
+
+// ReadDone returns what follows the first byte of a Done reply. Any other reply is an error.
+func ReadDone(b []byte) ([]byte, error) {
+	switch {
+	case len(b) > 0 && b[0] == Done:
+		return b[1:], nil
+	case len(b) > 0 && b[0] == Unknown:
+		return nil, ErrUnknown
+	}
+	return nil, ErrAnswer
+}
 
 // AppendPart appends the header of a Part reply for so many keys.
 func AppendPart(dst []byte, keys int) []byte {
 	return binary.BigEndian.AppendUint32(append(dst, Part), uint32(keys))
 }
 
-// ReadPart parses a Part reply after its first byte.
-func ReadPart(b []byte) (keys int, reply []byte, err error) {
-	if len(b) < 4 {
-		return 0, nil, ErrAnswer
+// ReadKeys reads the reply to a request for so many keys, which is Done or else a Part. It returns the number of keys that were done.
+func ReadKeys(b []byte, asked int) (keys int, whole bool, reply []byte, err error) {
+	if len(b) == 0 || b[0] != Part {
+		reply, err = ReadDone(b)
+		return asked, true, reply, err
 	}
-	return int(binary.BigEndian.Uint32(b)), b[4:], nil
+	if len(b) < 5 || int(binary.BigEndian.Uint32(b[1:])) > asked {
+		return 0, false, nil, ErrAnswer
+	}
+	return int(binary.BigEndian.Uint32(b[1:])), false, b[5:], nil
 }
 
 // Shards is a set of shards, with a bit for each.

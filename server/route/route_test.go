@@ -73,11 +73,16 @@ func TestVerbs(t *testing.T) {
 }
 
 func TestAnswers(t *testing.T) {
-	keys, reply, err := ReadPart(append(AppendPart(nil, 70000), "VALUE"...)[1:])
+	keys, whole, reply, err := ReadKeys(append(AppendPart(nil, 70000), "VALUE"...), 70001)
+	require.False(t, whole)
 	require.NoError(t, err)
 	require.Equal(t, 70000, keys)
 	require.Equal(t, "VALUE", string(reply))
-	_, _, err = ReadPart([]byte{1, 2})
+	_, _, _, err = ReadKeys([]byte{Unknown}, 1)
+	require.ErrorIs(t, err, ErrUnknown)
+	_, _, _, err = ReadKeys(AppendPart(nil, 2), 1)
+	require.ErrorIs(t, err, ErrAnswer)
+	_, _, _, err = ReadKeys([]byte{Part, 1, 2}, 1)
 	require.ErrorIs(t, err, ErrAnswer)
 
 	a, b := NewShards(20), NewShards(20)
