@@ -71,3 +71,6 @@ func AppendVersion(dst []byte, version string) []byte {
 
 // TextNonNumeric is the client error of incr, decr and ma for a value that is no number.
 const TextNonNumeric = "cannot increment or decrement non-numeric value"
+
+// SlabClass is the class that replies and events give for all items, because there are no slabs.
+const SlabClass = 1

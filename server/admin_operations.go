@@ -41,7 +41,7 @@ func (s *Server) invalidate(ctx context.Context, by *owner.Caller, key []byte) (
 	}
 	hash, deadline := shard.Hash(key), time.Now().Add(s.cfg.forwardTimeout)
 	for retries := (route.Retry{Persistent: true}); ; {
-		token, err := by.Invalidate(s.readClock().now, hash, key, 0)
+		token, err := by.Invalidate(s.session.Read().Now, hash, key, 0)
 		if !errors.Is(err, owner.ErrNotOwner) || s.cfg.Peers == nil {
 			return token, err
 		}
@@ -110,8 +110,8 @@ func (s *Server) runOnAllShards(ctx context.Context, req *protocol.Request, loca
 		return 0, err
 	}
 	return s.asCaller(ctx, func(by *owner.Caller) (lease.Token, error) {
-		recordForAll(by, s.clock.now(), req)
-		r, err := s.newAllShardsRequest(by, req.Verb, s.readClock().now, local)
+		recordForAll(by, s.clock.Now(), req)
+		r, err := s.newAllShardsRequest(by, req.Verb, s.session.Read().Now, local)
 		if !r.othersOwn(err) {
 			return r.token, err
 		}
@@ -133,4 +133,4 @@ func (s *Server) Fence(ctx context.Context, id shard.ID, token lease.Token) erro
 func (s *Server) Proofs() *proof.Table { return s.proofs }
 
 // HasSession reports whether this node may serve its shards.
-func (s *Server) HasSession() bool { return s.readClock().session != 0 }
+func (s *Server) HasSession() bool { return s.session.Read().Session != 0 }

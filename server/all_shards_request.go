@@ -10,6 +10,7 @@ import (
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
@@ -27,15 +28,15 @@ func (e *executor) onAllShards(req *protocol.Request, local shardOperation) {
 	if e.peerResult != nil {
 		e.peerResult.covered = route.NewShards(e.srv.cfg.Keeper.Shards())
 		// After an error, the node that forwarded the request sees which shards are missing.
-		e.peerResult.token, _ = local(&e.owner, e.at.now, e.peerResult.covered.Add)
-		e.count(req.Verb, outcomeOK)
+		e.peerResult.token, _ = local(&e.owner, e.at.Now, e.peerResult.covered.Add)
+		e.count(req.Verb, stats.OK)
 		return
 	}
-	recordForAll(&e.owner, e.at.now, req)
-	r, err := e.srv.newAllShardsRequest(&e.owner, req.Verb, e.at.now, local)
+	recordForAll(&e.owner, e.at.Now, req)
+	r, err := e.srv.newAllShardsRequest(&e.owner, req.Verb, e.at.Now, local)
 	switch {
 	case err == nil:
-		e.count(req.Verb, outcomeOK)
+		e.count(req.Verb, stats.OK)
 		e.out = r.reply(e.out, &req.Echo, req.NoReply)
 		return
 	case !r.othersOwn(err):
@@ -59,10 +60,10 @@ func (e *executor) onAllShards(req *protocol.Request, local shardOperation) {
 			changes.end(queue)
 		}
 		if err == nil {
-			r.srv.stats.add(r.verb, outcomeOK)
+			r.srv.stats.Add(r.verb, stats.OK)
 			return r.reply(nil, &echo, noReply)
 		}
-		r.srv.stats.add(r.verb, outcomeUnavailable)
+		r.srv.stats.Add(r.verb, stats.Unavailable)
 		r.srv.countRemoteRejection(err)
 		if noReply {
 			return nil
@@ -112,7 +113,7 @@ type allShardsRequest struct {
 func (s *Server) newAllShardsRequest(by *owner.Caller, verb protocol.Verb, now int64, local shardOperation) (r *allShardsRequest, err error) {
 	r = &allShardsRequest{
 		srv: s, verb: verb, local: local, lastErr: internode.ErrMoved,
-		covered: route.NewShards(s.cfg.Keeper.Shards()), deadline: s.clock.timeOf(now).Add(s.cfg.forwardTimeout),
+		covered: route.NewShards(s.cfg.Keeper.Shards()), deadline: s.clock.TimeOf(now).Add(s.cfg.forwardTimeout),
 	}
 	r.token, err = local(by, now, r.covered.Add)
 	return r, err
@@ -226,12 +227,12 @@ func (r *allShardsRequest) finish(ctx context.Context, by *owner.Caller) error {
 			return nil
 		}
 		// A shard that this node owns and that is not done is closed only for a moment.
-		if !pause(ctx, &retries, r.deadline, !r.retryUseful && (!local || r.srv.liveSession() == 0)) {
+		if !pause(ctx, &retries, r.deadline, !r.retryUseful && (!local || r.srv.session.Live() == 0)) {
 			return r.lastErr
 		}
 		r.retryUseful = false
 		if local {
-			token, err := r.local(by, r.srv.readClock().now, r.covered.Add)
+			token, err := r.local(by, r.srv.session.Read().Now, r.covered.Add)
 			r.token = max(r.token, token)
 			if err != nil {
 				r.setError(err)

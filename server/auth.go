@@ -98,7 +98,7 @@ func (c *clientConn) Secured(state tls.ConnectionState) {
 	}
 	if len(state.VerifiedChains) > 0 && role != certs.RoleNode {
 		leaf := state.VerifiedChains[0][0]
-		c.certificate = c.srv.clientCerts.open(leaf.Subject.CommonName, leaf.NotAfter)
+		c.certificate = c.srv.stats.Certificates.Open(leaf.Subject.CommonName, leaf.NotAfter)
 	}
 	c.auth.certified = user != nil
 	c.auth.setUser(user)
@@ -165,7 +165,7 @@ func (e *executor) logIn(buf []byte) (used int, state transport.State) {
 func (e *executor) beginLogin(attempt access.Attempt) bool {
 	srv := e.srv
 	if user := srv.users.Recognize(attempt); user != nil {
-		srv.stats.authCmds.Add(1)
+		srv.stats.Logins.Add(1)
 		e.endLogin(user, false)
 		return true
 	}
@@ -175,8 +175,8 @@ func (e *executor) beginLogin(attempt access.Attempt) bool {
 	srv.background.Go(func() {
 		defer cancel()
 		p.user = srv.users.LogIn(ctx, attempt)
-		if srv.stats.authCmds.Add(1); p.user == nil {
-			srv.stats.authFails.Add(1)
+		if srv.stats.Logins.Add(1); p.user == nil {
+			srv.stats.FailedLogins.Add(1)
 		}
 		p.done.Store(true)
 		e.queue.Notify()

@@ -7,6 +7,7 @@ import (
 	"github.com/leasecache/leasecache/internal/access"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 )
 
@@ -106,12 +107,12 @@ func (e *executor) deny(req *protocol.Request) bool {
 		return true
 	case req.Verb == protocol.VerbLA && req.HasToken && e.giveBack(req, e.at):
 		// A reader releases its lease. The real la would also end an intent with this token, or invalidate the key.
-		e.count(req.Verb, outcomeGaveBack)
+		e.count(req.Verb, stats.GaveBack)
 		e.out = protocol.AppendDone(e.out, &req.Echo)
 		return true
 	}
 	e.releaseLease(req, e.at)
-	e.count(req.Verb, outcomeError)
+	e.count(req.Verb, stats.Error)
 	e.srv.users.Audit.Refusal("access denied", e.userName(), e.auth.from(), "command", req.Verb.String(), "key", string(key), "needs", missing.String())
 	if !req.NoReply {
 		e.out = protocol.AppendClientError(e.out, fmt.Sprintf("access denied: user %s lacks the right %s for this request; it has %.200s", e.userName(), missing, e.auth.user.Grants))

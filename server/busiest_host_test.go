@@ -20,7 +20,7 @@ func TestBusiestHostCountsIdleConnections(t *testing.T) {
 	use(dial(t, s))
 	use(dial(t, s))
 	active := use(dial(t, s))
-	s.clock.ahead.Add(int64(time.Minute))
+	s.clock.Advance(time.Minute)
 	use(active)
 	require.Equal(t, api.ClientHost{Address: "127.0.0.1", Open: 3, Idle: 2}, s.BusiestHost())
 }

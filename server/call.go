@@ -8,6 +8,8 @@ import (
 	"time"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/server/internal/stats"
+	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -100,7 +102,7 @@ func wait(ctx context.Context, d time.Duration) bool {
 // ownerLost reports whether retries fail until a session expires. A node without a session gets
 // no newer maps.
 func (s *Server) ownerLost(err error) bool {
-	return errors.Is(err, internode.ErrUnreachable) || errors.Is(err, errNoOwner) && !s.nodeIsDown() || s.liveSession() == 0
+	return errors.Is(err, internode.ErrUnreachable) || errors.Is(err, errNoOwner) && !s.nodeIsDown() || s.session.Live() == 0
 }
 
 // nodeIsDown reports whether a node has no session. Then shards without an owner are probably those that it
@@ -109,4 +111,33 @@ func (s *Server) ownerLost(err error) bool {
 func (s *Server) nodeIsDown() bool {
 	m := s.routes.Map()
 	return m != nil && slices.ContainsFunc(m.Nodes, func(n shard.Node) bool { return n.State == shard.Down })
+}
+
+// countRemoteRejection counts a forwarded request that was not executed.
+func (s *Server) countRemoteRejection(err error) stats.Reason {
+	why := s.reasonOf(err)
+	s.stats.Rejected[why].Add(1)
+	return why
+}
+
+// reasonOf classifies the error of a forwarded request.
+func (s *Server) reasonOf(err error) stats.Reason {
+	why := stats.OwnerGone
+	switch {
+	case errors.Is(err, errNoOwner):
+		why = stats.NoOwner
+	case errors.Is(err, internode.ErrMoved), errors.Is(err, owner.ErrNotOwner):
+		if why = stats.Moving; s.session.Live() == 0 {
+			why = stats.NoSession
+		}
+	case errors.Is(err, internode.ErrDeadline):
+		why = stats.OwnerSilent
+	case errors.Is(err, route.ErrUnknown):
+		why = stats.NoSession
+	case errors.Is(err, internode.ErrBusy), errors.Is(err, errValuesTooLarge):
+		why = stats.OverCapacity
+	case errors.Is(err, errStopping), errors.Is(err, internode.ErrClosed):
+		why = stats.Stopping
+	}
+	return why
 }

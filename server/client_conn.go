@@ -7,6 +7,8 @@ import (
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
+	"github.com/leasecache/leasecache/server/internal/watch"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/transport"
@@ -18,8 +20,8 @@ type transportHost struct{ srv *Server }
 
 var _ transport.Host = transportHost{}
 
-func (h transportHost) Now() int64             { return h.srv.clock.now() }
-func (h transportHost) Session() shard.Session { return h.srv.liveSession() }
+func (h transportHost) Now() int64             { return h.srv.clock.Now() }
+func (h transportHost) Session() shard.Session { return h.srv.session.Live() }
 
 func (h transportHost) NewWorker(thread int) transport.Worker {
 	return &worker{srv: h.srv, thread: thread}
@@ -29,7 +31,7 @@ func (h transportHost) NewWorker(thread int) transport.Worker {
 func (h transportHost) Connected(open, streams int) {
 	h.srv.trimmer.connected(open)
 	if open == streams && h.srv.ctx.Err() != nil {
-		h.srv.watchers.close()
+		h.srv.watchers.Close()
 	}
 }
 
@@ -47,7 +49,7 @@ func (w *worker) NewHandler(remote, local net.Addr, queue *reply.Queue) transpor
 	c := &clientConn{remote: remote, local: local}
 	c.init(w.srv, queue)
 	c.beginAuth()
-	c.activity.Store(-w.srv.clock.now())
+	c.activity.Store(-w.srv.clock.Now())
 	c.onRefused = c.refused
 	c.number = w.srv.lastConnNumber.Add(1)
 	c.calls, c.lane = &w.calls, w.thread
@@ -78,7 +80,7 @@ type clientConn struct {
 	executor
 	remote, local net.Addr
 	foreign       bool
-	certificate   *certificateUse // nil is none
+	certificate   *stats.CertificateUse // nil is none
 
 	// activity is the time of the last batch, for stats conns. It is negative while no batch is
 	// being executed.
@@ -91,14 +93,14 @@ var _ transport.Handler = (*clientConn)(nil)
 // since the previous one. With the old time, an intent could expire before its writer gets the
 // reply.
 func (c *clientConn) Feed(buf, room []byte) transport.Batch {
-	at := c.srv.readClock()
-	c.activity.Store(at.now)
+	at := c.srv.session.Read()
+	c.activity.Store(at.Now)
 	c.out = room[:0]
 	used, state := c.feed(buf, at)
-	c.activity.Store(-at.now)
+	c.activity.Store(-at.Now)
 	b := transport.Batch{
 		Used: used, State: state, Requests: c.executed, Replies: c.out, Waits: c.waiting > 0,
-		Partial: c.parser.Swallowing(), Refused: c.foreign, Now: at.now, Session: at.session,
+		Partial: c.parser.Swallowing(), Refused: c.foreign, Now: at.Now, Session: at.Session,
 	}
 	c.out = nil
 	return b
@@ -108,27 +110,27 @@ func (c *clientConn) Blocked() bool {
 	return c.disk.reading.Load() || c.auth.waits() || c.outstanding != nil && c.outstanding.blocked()
 }
 
-func (c *clientConn) HungUp(rest []byte) { c.disconnected(rest, c.srv.readClock()) }
+func (c *clientConn) HungUp(rest []byte) { c.disconnected(rest, c.srv.session.Read()) }
 
 func (c *clientConn) Opened() { c.notifyConnection(protocol.WatchConnNew, "") }
 
 func (c *clientConn) Closed(reason string) {
 	c.auth.abandonLogin()
 	if c.certificate != nil {
-		c.srv.clientCerts.close(c.certificate)
+		c.srv.stats.Certificates.Close(c.certificate)
 	}
 	c.notifyConnection(protocol.WatchConnClose, reason)
 }
 
 func (c *clientConn) notifyConnection(kind protocol.WatchKind, reason string) {
-	if c.srv.watchers.wanted()&watchConns == 0 {
+	if c.srv.watchers.Wanted()&watch.Conns == 0 {
 		return
 	}
 	event := protocol.WatchEvent{Kind: kind, Conn: c.number, Reason: reason, Addr: "unix", Transport: "local"}
 	if addr, ok := c.remote.(*net.TCPAddr); ok {
 		event.Addr, event.Port, event.Transport = addr.IP.String(), addr.AddrPort().Port(), "tcp"
 	}
-	c.srv.watchers.notify(watchConns, &event)
+	c.srv.watchers.Notify(watch.Conns, &event)
 }
 
 // foreignKind classifies clients that do not speak the protocol, for the log.
@@ -154,5 +156,5 @@ func (c *clientConn) refused(reason protocol.CloseReason) {
 	case protocol.CloseNoLogin:
 		kind, text = foreignLogin, "connection closed: the client does not log in; configure memcached's ASCII authentication in the client, with a user of the cluster or of the authentication file"
 	}
-	c.srv.foreign[kind].Log(c.srv.log, c.srv.clock.now(), c.remote, slog.LevelWarn, text, "reason", reason)
+	c.srv.foreign[kind].Log(c.srv.log, c.srv.clock.Now(), c.remote, slog.LevelWarn, text, "reason", reason)
 }

@@ -48,8 +48,8 @@ func TestAdvanceClock(t *testing.T) {
 	p.expect("STORED", "STORED")
 	key := []byte("read")
 	holder, parked := make(answers, 1), make(answers, 1)
-	require.NoError(t, s.owner.Lease(s.clock.now(), shard.Hash(key), key, lease.Read{}, holder))
-	require.NoError(t, s.owner.Lease(s.clock.now(), shard.Hash(key), key, lease.Read{Wait: 2 * int64(time.Hour)}, parked))
+	require.NoError(t, s.owner.Lease(s.clock.Now(), shard.Hash(key), key, lease.Read{}, holder))
+	require.NoError(t, s.owner.Lease(s.clock.Now(), shard.Hash(key), key, lease.Read{Wait: 2 * int64(time.Hour)}, parked))
 	require.Equal(t, lease.Granted, (<-holder).Kind)
 	require.Empty(t, parked)
 
@@ -63,9 +63,9 @@ func TestAdvanceClock(t *testing.T) {
 	p.send(fmt.Sprintf("set dated 0 %d 1\nx\nget dated\n", day))
 	p.expect("STORED", "END")
 
-	now := s.clock.now()
+	now := s.clock.Now()
 	s.AdvanceClock(-time.Hour)
-	require.GreaterOrEqual(t, s.clock.now(), now)
+	require.GreaterOrEqual(t, s.clock.Now(), now)
 }
 
 // answers is a reader that records its answer.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 )
 
 // memcached's commands that tune parts that this server does not have: LRU segments, slab
@@ -13,9 +14,9 @@ import (
 
 // reply replies to a command that did nothing.
 func (e *executor) reply(req *protocol.Request, text string) {
-	o := outcomeError
+	o := stats.Error
 	if text == "OK" {
-		o = outcomeOK
+		o = stats.OK
 	}
 	e.replyLine(req, text+"\r\n", o)
 }
@@ -216,7 +217,7 @@ func (e *executor) shutdown(req *protocol.Request) {
 	case !e.srv.cfg.AllowShutdown:
 		e.reply(req, "SERVER_ERROR: shutdown not enabled")
 	case len(req.Args) == 0, len(req.Args) == 1 && protocol.IsWord(req.Args[0], "graceful"):
-		e.count(req.Verb, outcomeOK)
+		e.count(req.Verb, stats.OK)
 		e.stopRequested = true
 		e.srv.shutdownOnce.Do(func() { close(e.srv.shutdown) })
 	default:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/server/internal/clock"
 	"github.com/leasecache/leasecache/server/transport"
 )
 
@@ -17,7 +18,7 @@ func TestShutdown(t *testing.T) {
 	for _, how := range []string{"shutdown", "shutdown graceful", "shutdown g noreply"} {
 		f.stopRequested = false
 		request := []byte(how + "\r\nset late 0 0 1\r\nx\r\n")
-		used, state := f.feed(request, s.readClock())
+		used, state := f.feed(request, s.session.Read())
 		if how == "shutdown g noreply" { // noreply is one argument too many, and hides the error
 			require.Equal(t, transport.ReadMore, state)
 			require.Equal(t, "STORED\r\n", string(f.takeReplies()))
@@ -93,7 +94,7 @@ func TestFlushIsLogged(t *testing.T) {
 	p.expect("OK", "OK", "OK", "OK", "OK")
 	require.Equal(t, 1, strings.Count(log.String(), "flushing all values"), log.String())
 
-	later := s.clock.now() + 60*second
-	s.logFlush(later, later+5*second)
+	later := s.clock.Now() + 60*clock.Second
+	s.logFlush(later, later+5*clock.Second)
 	require.Contains(t, log.String(), "in=5s not_logged=4\n")
 }

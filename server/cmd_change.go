@@ -5,6 +5,8 @@ import (
 
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/edit"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -12,55 +14,55 @@ import (
 
 // change executes append, prepend and cas.
 func (e *executor) change(req *protocol.Request) {
-	e.srv.prefixes.set(req.Key)
+	e.srv.stats.Prefixes.Set(req.Key)
 	if e.srv.leaseOnly(req.Key) {
-		e.replyLine(req, protocol.LineNotStored, outcomeNotStored)
+		e.replyLine(req, protocol.LineNotStored, stats.NotStored)
 		return
 	}
-	_, err := e.edit(req, (*editor).store)
+	_, err := e.edit(req)
 	if err == nil {
 		e.countCompare(req)
 	}
 	switch {
 	case errors.Is(err, memory.ErrTooLarge):
-		e.replyLine(req, "SERVER_ERROR "+tooLarge+"\r\n", outcomeTooLarge)
+		e.replyLine(req, "SERVER_ERROR "+tooLarge+"\r\n", stats.TooLarge)
 	case err != nil:
 		e.fail(req, err)
-	case e.editor.result == editStored:
-		e.replyLine(req, protocol.LineStored, outcomeStored)
-	case e.editor.result == editExists:
-		e.replyLine(req, protocol.LineExists, outcomeNotStored)
-	case e.editor.result == editNotFound:
-		e.replyLine(req, protocol.LineNotFound, outcomeMiss)
+	case e.editor.Result == edit.Stored:
+		e.replyLine(req, protocol.LineStored, stats.Stored)
+	case e.editor.Result == edit.Exists:
+		e.replyLine(req, protocol.LineExists, stats.NotStored)
+	case e.editor.Result == edit.NotFound:
+		e.replyLine(req, protocol.LineNotFound, stats.Miss)
 	default:
-		e.replyLine(req, protocol.LineNotStored, outcomeNotStored)
+		e.replyLine(req, protocol.LineNotStored, stats.NotStored)
 	}
 }
 
 func (e *executor) incr(req *protocol.Request) {
 	if e.srv.leaseOnly(req.Key) {
-		e.replyLine(req, protocol.LineNotFound, outcomeMiss)
+		e.replyLine(req, protocol.LineNotFound, stats.Miss)
 		return
 	}
-	_, err := e.edit(req, (*editor).count)
+	_, err := e.edit(req)
 	switch {
 	case err != nil:
 		e.fail(req, err)
-	case e.editor.result == editStored:
-		e.count(req.Verb, outcomeHit)
+	case e.editor.Result == edit.Stored:
+		e.count(req.Verb, stats.Hit)
 		e.countInPlace()
 		if !req.NoReply {
-			e.out = protocol.AppendNumber(e.out, e.editor.number)
+			e.out = protocol.AppendNumber(e.out, e.editor.Number)
 		}
-	case e.editor.result == editNonNumeric:
-		e.replyLine(req, "CLIENT_ERROR "+protocol.TextNonNumeric+"\r\n", outcomeError)
+	case e.editor.Result == edit.NonNumeric:
+		e.replyLine(req, "CLIENT_ERROR "+protocol.TextNonNumeric+"\r\n", stats.Error)
 	default:
-		e.replyLine(req, protocol.LineNotFound, outcomeMiss)
+		e.replyLine(req, protocol.LineNotFound, stats.Miss)
 	}
 }
 
 // getAndTouch executes gat for one key.
 func (e *executor) getAndTouch(req *protocol.Request, key []byte) (found bool, err error) {
 	e.reader.viewer = viewer{executor: e, key: key, cas: req.Verb == protocol.VerbGats}
-	return e.owner.GetAndTouch(e.at.now, shard.Hash(key), key, e.at.expiry(req.Exptime), &e.reader.viewer)
+	return e.owner.GetAndTouch(e.at.Now, shard.Hash(key), key, e.at.Expiry(req.Exptime), &e.reader.viewer)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -61,14 +62,13 @@ func (e *executor) get() bool {
 // beginKeys prefetches some keys of a get, replies to the plain hits at their beginning, and returns their number. It only
 // prefetches for gets, gat and gats, and while watchers or prefix statistics are on.
 func (e *executor) beginKeys(req *protocol.Request, keys [][]byte) (hits int) {
-	if req.Verb != protocol.VerbGet && req.Verb != protocol.VerbLeaseGet || e.watched.kinds != 0 || e.srv.prefixes.on() {
+	if req.Verb != protocol.VerbGet && req.Verb != protocol.VerbLeaseGet || e.watched.kinds != 0 || e.srv.stats.Prefixes.On() {
 		e.owner.Prefetch(keys)
 		return 0
 	}
 	e.reader.viewer.executor = e
-	if hits = e.owner.PlainHits(e.at.now, keys, &e.reader.viewer); hits > 0 {
-		e.count(req.Verb, outcomeHit)
-		e.outcomes.n += uint64(hits - 1)
+	if hits = e.owner.PlainHits(e.at.Now, keys, &e.reader.viewer); hits > 0 {
+		e.tally.Add(req.Verb, stats.Hit, hits)
 	}
 	return hits
 }
@@ -101,12 +101,12 @@ func (e *executor) getKey(req *protocol.Request, key []byte) error {
 		return err
 	}
 	if req.Verb != protocol.VerbLeaseGet {
-		e.srv.prefixes.get(key, found)
+		e.srv.stats.Prefixes.Get(key, found)
 	}
 	if found {
-		e.count(req.Verb, outcomeHit)
+		e.count(req.Verb, stats.Hit)
 	} else {
-		e.count(req.Verb, outcomeMiss)
+		e.count(req.Verb, stats.Miss)
 	}
 	e.notifyRead(key)
 	return nil
@@ -116,14 +116,14 @@ func (e *executor) getKey(req *protocol.Request, key []byte) error {
 func (e *executor) getOne(key []byte, cas bool) (found bool, err error) {
 	e.reader.viewer = viewer{executor: e, key: key, cas: cas}
 	hash := shard.Hash(key)
-	if !cas && e.owner.PlainHit(e.at.now, hash, key, &e.reader.viewer) {
+	if !cas && e.owner.PlainHit(e.at.Now, hash, key, &e.reader.viewer) {
 		return true, nil
 	}
-	return e.owner.Get(e.at.now, hash, key, &e.reader.viewer)
+	return e.owner.Get(e.at.Now, hash, key, &e.reader.viewer)
 }
 
 // replyLine appends a one-line reply, unless the request has noreply.
-func (e *executor) replyLine(req *protocol.Request, line string, o outcome) {
+func (e *executor) replyLine(req *protocol.Request, line string, o stats.Outcome) {
 	e.count(req.Verb, o)
 	if !req.NoReply {
 		e.out = append(e.out, line...)
@@ -132,49 +132,49 @@ func (e *executor) replyLine(req *protocol.Request, line string, o outcome) {
 
 func (e *executor) store(req *protocol.Request, mode lease.Mode) {
 	hash := shard.Hash(req.Key)
-	e.srv.prefixes.set(req.Key)
+	e.srv.stats.Prefixes.Set(req.Key)
 	if e.srv.leaseOnly(req.Key) {
-		e.replyLine(req, protocol.LineNotStored, outcomeNotStored)
+		e.replyLine(req, protocol.LineNotStored, stats.NotStored)
 		return
 	}
-	it := lease.Item{Flags: req.ClientFlags, Expires: e.at.expiry(req.Exptime), Value: req.Body}
-	version, err := e.owner.Put(e.at.now, hash, req.Key, mode, it)
+	it := lease.Item{Flags: req.ClientFlags, Expires: e.at.Expiry(req.Exptime), Value: req.Body}
+	version, err := e.owner.Put(e.at.Now, hash, req.Key, mode, it)
 	switch {
 	case errors.Is(err, memory.ErrTooLarge):
-		e.replyLine(req, "SERVER_ERROR "+tooLarge+"\r\n", outcomeTooLarge)
+		e.replyLine(req, "SERVER_ERROR "+tooLarge+"\r\n", stats.TooLarge)
 	case err != nil:
 		e.fail(req, err)
 	case version == 0:
-		e.replyLine(req, protocol.LineNotStored, outcomeNotStored)
+		e.replyLine(req, protocol.LineNotStored, stats.NotStored)
 	default:
-		e.replyLine(req, protocol.LineStored, outcomeStored)
+		e.replyLine(req, protocol.LineStored, stats.Stored)
 	}
 }
 
 const tooLarge = "object too large for cache"
 
 func (e *executor) delete(req *protocol.Request) {
-	e.srv.prefixes.delete(req.Key)
-	found, err := e.owner.Delete(e.at.now, shard.Hash(req.Key), req.Key)
+	e.srv.stats.Prefixes.Delete(req.Key)
+	found, err := e.owner.Delete(e.at.Now, shard.Hash(req.Key), req.Key)
 	switch {
 	case err != nil:
 		e.fail(req, err)
 	case found:
-		e.replyLine(req, protocol.LineDeleted, outcomeHit)
+		e.replyLine(req, protocol.LineDeleted, stats.Hit)
 	default:
-		e.replyLine(req, protocol.LineNotFound, outcomeMiss)
+		e.replyLine(req, protocol.LineNotFound, stats.Miss)
 	}
 }
 
 func (e *executor) touch(req *protocol.Request) {
-	found, err := e.owner.Touch(e.at.now, shard.Hash(req.Key), req.Key, e.at.expiry(req.Exptime))
+	found, err := e.owner.Touch(e.at.Now, shard.Hash(req.Key), req.Key, e.at.Expiry(req.Exptime))
 	switch {
 	case err != nil:
 		e.fail(req, err)
 	case found:
-		e.replyLine(req, protocol.LineTouched, outcomeHit)
+		e.replyLine(req, protocol.LineTouched, stats.Hit)
 	default:
-		e.replyLine(req, protocol.LineNotFound, outcomeMiss)
+		e.replyLine(req, protocol.LineNotFound, stats.Miss)
 	}
 }
 
@@ -183,15 +183,15 @@ func (e *executor) admin(req *protocol.Request) {
 		if e.denied(req, e.srv.cfg.Denied.Flush, "CLIENT_ERROR flush_all not allowed") {
 			return
 		}
-		at := e.at.now
+		at := e.at.Now
 		if req.Exptime > 0 {
-			at = e.at.expiry(req.Exptime)
+			at = e.at.Expiry(req.Exptime)
 		}
 		e.onAllShards(req, e.srv.flushing(at))
 		return
 	}
 	// verbosity has no effect; the settings of this server have the log level.
-	e.replyLine(req, protocol.LineOK, outcomeOK)
+	e.replyLine(req, protocol.LineOK, stats.OK)
 }
 
 // flushing executes flush_all on this node, at the given time, or now if that has passed.
@@ -199,7 +199,7 @@ func (s *Server) flushing(at int64) shardOperation {
 	return func(by *owner.Caller, now int64, done func(shard.ID)) (lease.Token, error) {
 		err := by.Flush(now, max(at, now), done)
 		if err == nil || errors.Is(err, owner.ErrPartial) {
-			s.stats.flushes.Add(1)
+			s.stats.Flushes.Add(1)
 			s.flushedAt.Store(max(at, now))
 			s.logFlush(now, at)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -12,7 +13,7 @@ import (
 func (e *executor) shardMap(req *protocol.Request) {
 	m := e.srv.newestMap()
 	if req.HasMapVersion && req.MapVersion == m.Version {
-		e.count(req.Verb, outcomeOK)
+		e.count(req.Verb, stats.OK)
 		e.out = protocol.AppendMapCurrent(e.out, &req.Echo, m.Version)
 		return
 	}
@@ -21,7 +22,7 @@ func (e *executor) shardMap(req *protocol.Request) {
 		e.fail(req, fmt.Errorf("cannot encode the shard map: %w", err))
 		return
 	}
-	e.count(req.Verb, outcomeOK)
+	e.count(req.Verb, stats.OK)
 	e.out = protocol.AppendMap(e.out, &req.Echo, m.Version, text)
 }
 
@@ -35,6 +36,6 @@ func (s *Server) newestMap() shard.Map {
 
 // nearSession rejects ln, which the protocol reserves. Near copies need no session.
 func (e *executor) nearSession(req *protocol.Request) {
-	e.count(req.Verb, outcomeUnavailable)
+	e.count(req.Verb, stats.Unavailable)
 	e.out = protocol.AppendUnavailable(e.out, "this server gives no near sessions; nothing was done")
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 )
 
@@ -43,19 +45,19 @@ func (e *executor) startDump(req *protocol.Request, name string) bool {
 		return true
 	}
 	if e.pipelined() {
-		e.replyLine(req, "ERROR cannot pipeline other commands before "+name+"\r\n", outcomeError)
+		e.replyLine(req, "ERROR cannot pipeline other commands before "+name+"\r\n", stats.Error)
 		return true
 	}
 	classes, any, ok := parseSlabClasses(req.Args[1])
 	switch {
 	case !ok:
-		e.replyLine(req, "BADCLASS invalid class id\r\n", outcomeError)
+		e.replyLine(req, "BADCLASS invalid class id\r\n", stats.Error)
 		return true
 	case !any:
-		e.replyLine(req, "NOTSTARTED no items to crawl\r\n", outcomeMiss)
+		e.replyLine(req, "NOTSTARTED no items to crawl\r\n", stats.Miss)
 		return true
 	case !e.srv.dumping.CompareAndSwap(false, true):
-		e.replyLine(req, "BUSY currently processing crawler request\r\n", outcomeBusy)
+		e.replyLine(req, "BUSY currently processing crawler request\r\n", stats.Busy)
 		return true
 	}
 	e.dump = dumpProgress{running: true, keys: name == "mgdump"}
@@ -71,11 +73,11 @@ func (e *executor) startDump(req *protocol.Request, name string) bool {
 // continueDump composes lines until the batch is full, or until it has searched long enough for
 // them. It returns false if more follow.
 func (e *executor) continueDump(req *protocol.Request) bool {
-	e.dump.epoch = e.srv.clock.sinceEpoch()
+	e.dump.epoch = e.srv.clock.SinceEpoch()
 	switch err := e.continueWalk(e.dumpLine); {
 	case err != nil: // the reply must not end like a complete dump
 		e.endDump()
-		e.count(req.Verb, outcomeUnavailable)
+		e.count(req.Verb, stats.Unavailable)
 		e.srv.countLocalRejection(err)
 		e.out = protocol.AppendServerError(e.out, err.Error()+"; the dump is not whole")
 	case !e.resume:
@@ -92,21 +94,21 @@ func (e *executor) dumpLine(k owner.PageKey) bool {
 	info := protocol.ItemInfo{
 		Key:         k.Key,
 		Expires:     -1,
-		Accessed:    e.unixOf(e.at.now - k.Idle),
+		Accessed:    e.unixOf(e.at.Now - k.Idle),
 		CAS:         k.CAS,
 		Fetched:     k.Fetched,
-		Class:       slabClass,
+		Class:       protocol.SlabClass,
 		Size:        uint64(len(k.Key) + k.Size),
 		ClientFlags: k.Flags,
 	}
 	if k.TTL != 0 {
-		info.Expires = e.unixOf(e.at.now + k.TTL)
+		info.Expires = e.unixOf(e.at.Now + k.TTL)
 	}
 	e.out = protocol.AppendMetadump(e.out, &info)
 	return true
 }
 
-func (e *executor) unixOf(at int64) int64 { return (e.dump.epoch + at) / second }
+func (e *executor) unixOf(at int64) int64 { return (e.dump.epoch + at) / clock.Second }
 
 // finishDump ends a complete dump.
 func (e *executor) finishDump(req *protocol.Request) {
@@ -116,7 +118,7 @@ func (e *executor) finishDump(req *protocol.Request) {
 		e.out = append(e.out, protocol.LineEnd...)
 	}
 	e.endDump()
-	e.count(req.Verb, outcomeOK)
+	e.count(req.Verb, stats.OK)
 }
 
 // endDump allows the next dump. It does nothing without a dump.
@@ -127,13 +129,11 @@ func (e *executor) endDump() {
 	}
 }
 
-const (
-	slabClass      = 1 // the class of all items, as there are no slabs
-	slabClassCount = 64
-)
+// slabClassCount is memcached's limit for the number of a class.
+const slabClassCount = 64
 
 // parseSlabClasses reads the classes of a dump: all, hash, or numbers separated by commas. ours
-// reports whether slabClass is one of them, and any whether there is at least one.
+// reports whether protocol.SlabClass is one of them, and any whether there is at least one.
 func parseSlabClasses(arg []byte) (ours, any, ok bool) {
 	if string(arg) == "all" || string(arg) == "hash" {
 		return true, true, true
@@ -146,7 +146,7 @@ func parseSlabClasses(arg []byte) (ours, any, ok bool) {
 		if !fits || n == 0 || n >= slabClassCount {
 			return false, false, false
 		}
-		ours, any = ours || n == slabClass, true
+		ours, any = ours || n == protocol.SlabClass, true
 	}
 	return ours, any, true
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/server/internal/stats"
+	"github.com/leasecache/leasecache/server/internal/watch"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/shard"
@@ -30,11 +33,11 @@ func (e *executor) leaseGet(req *protocol.Request) {
 		q.Near = e.owner.NearCopies()
 	}
 	if req.HasRefresh {
-		q.RefreshBelow = int64(req.RefreshBelow) * second
+		q.RefreshBelow = int64(req.RefreshBelow) * clock.Second
 	}
 	e.reader.echo, e.reader.key = &req.Echo, req.Key
 	e.reader.hash = shard.Hash(req.Key)
-	if err := e.owner.Lease(e.at.now, e.reader.hash, req.Key, q, &e.reader); err != nil {
+	if err := e.owner.Lease(e.at.Now, e.reader.hash, req.Key, q, &e.reader); err != nil {
 		e.fail(req, err)
 	}
 }
@@ -61,7 +64,7 @@ func (r *reader) Answer(a *lease.Answer) {
 // Park reserves the place of the reply, and copies what it needs of the request.
 func (r *reader) Park() lease.Reader {
 	e := r.executor
-	p := &parked{executor: e, delayed: e.delayed, echo: r.echo.Clone(), key: append([]byte(nil), r.key...), hash: r.hash, since: e.at.now}
+	p := &parked{executor: e, delayed: e.delayed, echo: r.echo.Clone(), key: append([]byte(nil), r.key...), hash: r.hash, since: e.at.Now}
 	e.takeTiming() // the wait shows a slow load, not a slow node
 	p.slot = e.reserveSlot(p.cancel)
 	return p
@@ -92,7 +95,7 @@ func (p *parked) Answer(a *lease.Answer) {
 	if p.delayed != nil && (a.Kind == lease.NotOwner || a.Kind == lease.Unavailable) {
 		p.delayed.moved = true // the other node forwards the read to the next owner
 	}
-	srv.stats.commands[protocol.VerbLG][readOutcome(a)].Add(1)
+	srv.stats.Add(protocol.VerbLG, readOutcome(a))
 	switch {
 	case a.Kind == lease.Unavailable:
 		srv.countLocalRejection(errStopping)
@@ -100,49 +103,49 @@ func (p *parked) Answer(a *lease.Answer) {
 		srv.countRemoteRejection(owner.ErrNotOwner)
 	}
 	p.notifyWatchers(a)
-	at := srv.clock.read()
-	srv.latencies.waits.Add(time.Duration(at.now-p.since), 1)
+	at := srv.clock.Read()
+	srv.stats.Latencies.Waits.Add(time.Duration(at.Now-p.since), 1)
 	p.slot.Fill(appendAnswer(nil, &p.echo, a, at))
 }
 
 func (p *parked) cancel() {
 	e := p.executor
-	e.owner.Cancel(e.srv.clock.now(), p.hash, p.key, p)
+	e.owner.Cancel(e.srv.clock.Now(), p.hash, p.key, p)
 }
 
-func readOutcome(a *lease.Answer) outcome {
+func readOutcome(a *lease.Answer) stats.Outcome {
 	switch a.Kind {
 	case lease.Hit:
 		if a.Stale {
-			return outcomeStale
+			return stats.Stale
 		}
-		return outcomeHit
+		return stats.Hit
 	case lease.Granted:
-		return outcomeGranted
+		return stats.Granted
 	case lease.Busy:
-		return outcomeBusy
+		return stats.Busy
 	case lease.UseSource:
 		if a.Quarantined {
-			return outcomeQuarantined
+			return stats.Quarantined
 		}
 		if a.Unproven {
-			return outcomeUnproven
+			return stats.Unproven
 		}
-		return outcomeDoubt
+		return stats.Doubt
 	case lease.Unavailable, lease.NotOwner:
-		return outcomeUnavailable
+		return stats.Unavailable
 	}
-	return outcomeMiss
+	return stats.Miss
 }
 
 // appendAnswer composes the reply to lg.
-func appendAnswer(dst []byte, e *protocol.Echo, a *lease.Answer, at reading) []byte {
+func appendAnswer(dst []byte, e *protocol.Echo, a *lease.Answer, at clock.Reading) []byte {
 	r := protocol.LeaseReply{Token: uint64(a.Token), For: time.Duration(a.For), Doubt: a.Doubt}
 	switch a.Kind {
 	case lease.Hit:
 		r.Kind = protocol.LeaseValue
 		r.Value, r.ClientFlags, r.Version = a.Item.Value, a.Item.Flags, a.Item.Shown()
-		r.TTL = at.ttl(a.Item.Expires)
+		r.TTL = at.TTL(a.Item.Expires)
 		r.Won, r.Stale, r.Leased = a.Won, a.Stale, a.Taken
 		if a.Near {
 			r.NearFor = shard.NearLength
@@ -177,49 +180,63 @@ func (e *executor) leaseSet(req *protocol.Request) {
 		return
 	}
 	it := lease.Item{Flags: req.ClientFlags, Value: req.Body}
-	it.Expires = e.at.fillExpiry(req)
+	it.Expires = e.at.FillExpiry(req)
 	e.tags = e.tags[:0]
 	for _, tag := range req.Tags {
 		e.tags = lease.AppendTag(e.tags, tag)
 	}
 	it.Tags = e.tags
 	token := lease.Token(req.Token)
-	reason, err := e.owner.Fill(e.at.now, shard.Hash(req.Key), req.Key, token, it, req.FenceDone)
+	reason, err := e.owner.Fill(e.at.Now, shard.Hash(req.Key), req.Key, token, it, req.FenceDone)
 	switch {
 	case errors.Is(err, memory.ErrTooLarge):
-		e.count(req.Verb, outcomeTooLarge)
+		e.count(req.Verb, stats.TooLarge)
 		e.out = protocol.AppendServerError(e.out, tooLarge)
 	case err != nil:
 		e.fail(req, err)
 	case reason != lease.Stored:
-		e.count(req.Verb, outcomeNotStored)
+		e.count(req.Verb, stats.NotStored)
 		e.out = protocol.AppendNotStored(e.out, &req.Echo, byte(reason))
 	default:
-		e.count(req.Verb, outcomeStored)
+		e.count(req.Verb, stats.Stored)
 		e.out = protocol.AppendStored(e.out, &req.Echo, req.Token)
 	}
 }
 
 // refuseUncovered ends the lease of a fill that is only for followed keys.
 func (e *executor) refuseUncovered(req *protocol.Request) {
-	if _, err := e.owner.GiveBack(e.at.now, shard.Hash(req.Key), req.Key, lease.Token(req.Token)); err != nil {
+	if _, err := e.owner.GiveBack(e.at.Now, shard.Hash(req.Key), req.Key, lease.Token(req.Token)); err != nil {
 		e.fail(req, err)
 		return
 	}
-	e.count(req.Verb, outcomeNotStored)
+	e.count(req.Verb, stats.NotStored)
 	e.out = protocol.AppendNotStored(e.out, &req.Echo, protocol.ReasonNoRule)
 }
 
 func (e *executor) leaseExtend(req *protocol.Request) {
-	left, ok, err := e.owner.ExtendLease(e.at.now, shard.Hash(req.Key), req.Key, lease.Token(req.Token), req.LeaseFor)
+	left, ok, err := e.owner.ExtendLease(e.at.Now, shard.Hash(req.Key), req.Key, lease.Token(req.Token), req.LeaseFor)
 	switch {
 	case err != nil:
 		e.fail(req, err)
 	case ok && left > 0:
-		e.count(req.Verb, outcomeOK)
+		e.count(req.Verb, stats.OK)
 		e.out = protocol.AppendExtended(e.out, &req.Echo, left)
 	default:
-		e.count(req.Verb, outcomeMiss)
+		e.count(req.Verb, stats.Miss)
 		e.out = protocol.AppendGone(e.out, &req.Echo)
+	}
+}
+
+// notifyWatchers reports the answer to a parked read. It may be called by any thread, also
+// under a bucket's lock.
+func (p *parked) notifyWatchers(a *lease.Answer) {
+	srv := p.executor.srv
+	if srv.watchers.Wanted()&watch.Fetchers == 0 || a.Kind == lease.Unavailable || a.Kind == lease.NotOwner {
+		return
+	}
+	if a.Kind == lease.Hit {
+		srv.watchers.NotifyGet(p.executor.number, p.key, owner.Present, len(a.Item.Value))
+	} else {
+		srv.watchers.NotifyGet(p.executor.number, p.key, owner.Absent, 0)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -14,12 +15,12 @@ import (
 func (e *executor) leaseGetMcrouter(key []byte) (hit bool, err error) {
 	e.reader.viewer = viewer{executor: e, key: key}
 	hash := shard.Hash(key)
-	if e.owner.PlainHit(e.at.now, hash, key, &e.reader.viewer) {
+	if e.owner.PlainHit(e.at.Now, hash, key, &e.reader.viewer) {
 		return true, nil
 	}
 	r := &e.mcrouter
 	*r = mcrouterReader{executor: e, key: key}
-	err = e.owner.Lease(e.at.now, hash, key, lease.Read{By: e.owner.By}, r)
+	err = e.owner.Lease(e.at.Now, hash, key, lease.Read{By: e.owner.By}, r)
 	return r.hit, err
 }
 
@@ -49,16 +50,16 @@ func (r *mcrouterReader) Answer(a *lease.Answer) {
 }
 
 func (e *executor) leaseSetMcrouter(req *protocol.Request) {
-	it := lease.Item{Flags: req.ClientFlags, Value: req.Body, Expires: e.at.expiry(req.Exptime)}
-	reason, err := e.owner.Fill(e.at.now, shard.Hash(req.Key), req.Key, lease.Token(req.Token), it, false)
+	it := lease.Item{Flags: req.ClientFlags, Value: req.Body, Expires: e.at.Expiry(req.Exptime)}
+	reason, err := e.owner.Fill(e.at.Now, shard.Hash(req.Key), req.Key, lease.Token(req.Token), it, false)
 	switch {
 	case errors.Is(err, memory.ErrTooLarge):
-		e.replyLine(req, "SERVER_ERROR "+tooLarge+"\r\n", outcomeTooLarge)
+		e.replyLine(req, "SERVER_ERROR "+tooLarge+"\r\n", stats.TooLarge)
 	case err != nil:
 		e.fail(req, err)
 	case reason == lease.Stored:
-		e.replyLine(req, protocol.LineStored, outcomeStored)
+		e.replyLine(req, protocol.LineStored, stats.Stored)
 	default:
-		e.replyLine(req, protocol.LineNotStored, outcomeNotStored)
+		e.replyLine(req, protocol.LineNotStored, stats.NotStored)
 	}
 }

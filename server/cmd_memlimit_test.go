@@ -72,7 +72,7 @@ func TestMemLimitDoesNotStopReaders(t *testing.T) {
 	p.expect("OK")
 	for i := range 40_000 {
 		key := fmt.Append(nil, "k", i)
-		_, err := s.owner.Put(s.clock.now(), shard.Hash(key), key, lease.Set, lease.Item{Value: []byte(body)})
+		_, err := s.owner.Put(s.clock.Now(), shard.Hash(key), key, lease.Set, lease.Item{Value: []byte(body)})
 		require.NoError(t, err)
 	}
 

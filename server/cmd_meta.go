@@ -3,7 +3,9 @@ package server
 import (
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
-	"github.com/leasecache/leasecache/server/reply"
+	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/server/internal/edit"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -21,128 +23,103 @@ func (e *executor) metaGet(req *protocol.Request) {
 		By:         e.owner.By,
 	}
 	if req.HasVivify {
-		q.VivifyUntil = e.at.expiresAt(req, req.Echo.Flags, 0, true)
+		q.VivifyUntil = e.at.ExpiresAt(req, req.Echo.Flags, 0, true)
 		if req.HasNewCAS {
 			q.VivifyAs = req.NewCAS
 		}
 	}
 	if req.HasTTL {
-		q.Expires = e.at.expiry(req.TTL)
+		q.Expires = e.at.Expiry(req.TTL)
 	}
-	if until := e.at.expiry(req.RecacheTTL); req.HasRecache && until > e.at.now {
-		q.RefreshBelow = until - e.at.now
+	if until := e.at.Expiry(req.RecacheTTL); req.HasRecache && until > e.at.Now {
+		q.RefreshBelow = until - e.at.Now
 	}
 	e.meta = metaViewer{executor: e, req: req}
-	found, err := e.owner.Meta(e.at.now, shard.Hash(req.Key), req.Key, q, &e.meta)
+	found, err := e.owner.Meta(e.at.Now, shard.Hash(req.Key), req.Key, q, &e.meta)
 	switch {
 	case err != nil:
 		e.fail(req, err)
 	case found && req.HasTTL:
-		e.count(req.Verb, outcomeTouched)
+		e.count(req.Verb, stats.Touched)
 	case found:
-		e.count(req.Verb, outcomeHit)
+		e.count(req.Verb, stats.Hit)
 	default:
-		e.count(req.Verb, outcomeMiss)
+		e.count(req.Verb, stats.Miss)
 		e.out = protocol.AppendMetaMiss(e.out, &req.Echo)
 	}
 }
 
-// expiresAt returns the expiry of an item after the given flags. was is the expiry before them.
-// T and N count in the order of the flags.
-func (r reading) expiresAt(req *protocol.Request, flags []byte, was int64, created bool) int64 {
-	for _, f := range flags {
-		switch {
-		case f == 'T':
-			was = r.expiry(req.TTL)
-		case f == 'N' && created:
-			was = r.expiry(req.VivifyTTL)
-		}
-	}
-	return was
-}
-
-// edit executes one step of the editor under the bucket's lock.
-func (e *executor) edit(req *protocol.Request, step func(*editor, *lease.Current) lease.Edit) (shown uint64, err error) {
-	ed := &e.editor
-	ed.req, ed.at, ed.step, ed.maxItem = req, e.at, step, e.srv.cfg.MaxItem
-	if req.Verb == protocol.VerbMS && ed.mode() == 'S' {
-		shown, err = e.owner.Overwrite(e.at.now, shard.Hash(req.Key), req.Key, ed)
-	} else {
-		shown, err = e.owner.Edit(e.at.now, shard.Hash(req.Key), req.Key, ed)
-	}
-	ed.req = nil
-	if cap(ed.scratch) > reply.FirstBuffer {
-		ed.scratch = nil
-	}
-	return shown, err
+// edit executes a conditional command. e.editor then has its result.
+func (e *executor) edit(req *protocol.Request) (shown uint64, err error) {
+	return e.editor.Apply(&e.owner, req, e.at, e.srv.cfg.MaxItem)
 }
 
 func (e *executor) metaSet(req *protocol.Request) {
 	if e.srv.leaseOnly(req.Key) {
-		e.count(req.Verb, outcomeNotStored)
+		e.count(req.Verb, stats.NotStored)
 		e.out = protocol.AppendMetaStored(e.out, &req.Echo, protocol.MetaNotStored, len(req.Body), 0)
 		return
 	}
-	shown, err := e.edit(req, (*editor).store)
+	shown, err := e.edit(req)
 	if err != nil {
 		e.fail(req, err)
 		return
 	}
 	size := len(req.Body)
-	if e.editor.result == editStored {
-		size = e.editor.newSize
+	if e.editor.Result == edit.Stored {
+		size = e.editor.NewSize
 	}
 	e.countEdit(req)
 	e.countCompare(req)
-	e.out = protocol.AppendMetaStored(e.out, &req.Echo, metaOutcome(e.editor.result), size, shown)
+	e.out = protocol.AppendMetaStored(e.out, &req.Echo, metaOutcome(e.editor.Result), size, shown)
 }
 
 func (e *executor) metaDelete(req *protocol.Request) {
-	if _, err := e.edit(req, (*editor).remove); err != nil {
+	if _, err := e.edit(req); err != nil {
 		e.fail(req, err)
 		return
 	}
 	e.countEdit(req)
-	e.out = protocol.AppendMetaOutcome(e.out, &req.Echo, metaOutcome(e.editor.result))
+	e.out = protocol.AppendMetaOutcome(e.out, &req.Echo, metaOutcome(e.editor.Result))
 }
 
 func (e *executor) metaCount(req *protocol.Request) {
-	e.editor.result = editNotFound
+	e.editor.Result = edit.NotFound
 	var shown uint64
 	if !e.srv.leaseOnly(req.Key) {
 		var err error
-		if shown, err = e.edit(req, (*editor).count); err != nil {
+		if shown, err = e.edit(req); err != nil {
 			e.fail(req, err)
 			return
 		}
 	}
 	e.countEdit(req)
 	e.countMeta(req)
-	switch e.editor.result {
-	case editNonNumeric:
+	switch e.editor.Result {
+	case edit.NonNumeric:
 		e.out = protocol.AppendClientError(e.out, protocol.TextNonNumeric)
-	case editStored:
-		e.out = protocol.AppendMetaNumber(e.out, &req.Echo, e.editor.number, e.at.ttl(e.editor.expires), shown)
+	case edit.Stored:
+		e.out = protocol.AppendMetaNumber(e.out, &req.Echo, e.editor.Number, e.at.TTL(e.editor.Expires), shown)
 	default:
-		e.out = protocol.AppendMetaOutcome(e.out, &req.Echo, metaOutcome(e.editor.result))
+		e.out = protocol.AppendMetaOutcome(e.out, &req.Echo, metaOutcome(e.editor.Result))
 	}
 }
 
 // metaDebug executes me.
 func (e *executor) metaDebug(req *protocol.Request) {
-	v, err := e.owner.Inspect(e.at.now, shard.Hash(req.Key), req.Key)
+	v, err := e.owner.Inspect(e.at.Now, shard.Hash(req.Key), req.Key)
 	switch {
 	case err != nil:
 		e.fail(req, err)
 	case !v.Found || v.Item.StaleUntil != 0:
-		e.count(req.Verb, outcomeMiss)
+		e.count(req.Verb, stats.Miss)
 		e.out = append(e.out, protocol.LineEN...)
 	default:
-		e.count(req.Verb, outcomeHit)
+		e.count(req.Verb, stats.Hit)
 		e.out = protocol.AppendMetaDebug(e.out, &protocol.ItemInfo{
 			Key:      req.Key,
-			Expires:  e.at.ttl(v.Item.Expires),
-			Accessed: max(0, e.at.now-v.Item.Accessed) / second,
+			Expires:  e.at.TTL(v.Item.Expires),
+			Accessed: max(0, e.at.Now-v.Item.Accessed) / clock.Second,
 			CAS:      v.Item.Shown(),
 			Fetched:  v.Item.Fetched,
 			Class:    1,
@@ -151,13 +128,13 @@ func (e *executor) metaDebug(req *protocol.Request) {
 	}
 }
 
-func metaOutcome(r editResult) protocol.MetaOutcome {
+func metaOutcome(r edit.Result) protocol.MetaOutcome {
 	switch r {
-	case editStored:
+	case edit.Stored:
 		return protocol.MetaDone
-	case editExists:
+	case edit.Exists:
 		return protocol.MetaExists
-	case editNotFound:
+	case edit.NotFound:
 		return protocol.MetaNotFound
 	}
 	return protocol.MetaNotStored

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
@@ -39,13 +40,13 @@ func (e *executor) tagIntentBegin(req *protocol.Request) {
 	if e.peerResult != nil {
 		open = in.openHere
 	} else {
-		recordForAll(&e.owner, e.at.now, req)
+		recordForAll(&e.owner, e.at.Now, req)
 	}
 	e.inBackground(func(ctx context.Context, by *owner.Caller) []byte {
 		if err := open(ctx, by); err != nil {
 			return in.srv.appendIntent(nil, &echo, 0, 0, err)
 		}
-		in.srv.stats.add(protocol.VerbLW, outcomeOK)
+		in.srv.stats.Add(protocol.VerbLW, stats.OK)
 		return protocol.AppendTagIntent(nil, &echo, in.tokens, in.left)
 	})
 }
@@ -82,7 +83,7 @@ func (in *tagIntent) open(ctx context.Context, by *owner.Caller) error {
 	if err != nil {
 		return err
 	}
-	r, err := in.srv.newAllShardsRequest(by, protocol.VerbLW, in.srv.readClock().now, func(_ *owner.Caller, _ int64, done func(shard.ID)) (lease.Token, error) {
+	r, err := in.srv.newAllShardsRequest(by, protocol.VerbLW, in.srv.session.Read().Now, func(_ *owner.Caller, _ int64, done func(shard.ID)) (lease.Token, error) {
 		return 0, in.openLocal(ctx, done)
 	})
 	if r.othersOwn(err) {

@@ -2,6 +2,10 @@ package server
 
 import (
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/server/internal/edit"
+	"github.com/leasecache/leasecache/server/internal/stats"
+	"github.com/leasecache/leasecache/server/internal/watch"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -16,34 +20,34 @@ func (e *executor) watch(req *protocol.Request) {
 		return
 	}
 	if e.pipelined() {
-		e.replyLine(req, "ERROR cannot pipeline other commands before watch\r\n", outcomeError)
+		e.replyLine(req, "ERROR cannot pipeline other commands before watch\r\n", stats.Error)
 		return
 	}
-	kinds, ok := watchKindsOf(req.Args)
+	kinds, ok := watch.ParseKinds(req.Args)
 	if !ok {
-		e.replyLine(req, "ERROR\r\n", outcomeError)
+		e.replyLine(req, "ERROR\r\n", stats.Error)
 		return
 	}
-	w, refusal := e.srv.watchers.join(kinds)
+	w, refusal := e.srv.watchers.Join(kinds)
 	if w == nil {
-		e.replyLine(req, refusal, outcomeUnavailable)
+		e.replyLine(req, refusal, stats.Unavailable)
 		return
 	}
 	e.watcher = w
-	e.replyLine(req, protocol.LineOK, outcomeOK)
+	e.replyLine(req, protocol.LineOK, stats.OK)
 }
 
 // watchedRequest has what watchers want to know about a request.
 type watchedRequest struct {
-	kinds     watchKinds // the kinds that watchers want from this batch
-	outcome   outcome    // or noOutcome
-	valueSize int        // length of the value in the reply, or noValue
+	kinds     watch.Kinds   // the kinds that watchers want from this batch
+	outcome   stats.Outcome // or noOutcome
+	valueSize int           // length of the value in the reply, or noValue
 	found     owner.Found
 	oldSize   int // of the value before the command, if there was one
 }
 
 const (
-	noOutcome = outcomeCount
+	noOutcome = stats.Outcomes
 	noValue   = -1
 )
 
@@ -51,9 +55,9 @@ const (
 // of the requests.
 func (e *executor) executeWatched(req *protocol.Request) (done bool) {
 	e.lookForWatchers(req.Key)
-	e.watched.outcome, e.editor.result = noOutcome, editNotStored
+	e.watched.outcome, e.editor.Result = noOutcome, edit.NotStored
 	done = e.execute(req)
-	if e.watched.outcome != noOutcome && e.watched.outcome != outcomeUnavailable {
+	if e.watched.outcome != noOutcome && e.watched.outcome != stats.Unavailable {
 		e.notifyWatchers(req)
 	}
 	return done
@@ -63,11 +67,11 @@ func (e *executor) executeWatched(req *protocol.Request) (done bool) {
 // between; if the reply shows that, it decides about the event.
 func (e *executor) lookForWatchers(key []byte) {
 	e.watched.found, e.watched.oldSize, e.watched.valueSize = owner.Absent, 0, noValue
-	if e.watched.kinds&(watchFetchers|watchDeletions) == 0 || len(key) == 0 {
+	if e.watched.kinds&(watch.Fetchers|watch.Deletions) == 0 || len(key) == 0 {
 		return
 	}
 	// On an error the node is stopping, and the command fails as well.
-	e.watched.found, e.watched.oldSize, _ = e.owner.Look(e.at.now, shard.Hash(key), key)
+	e.watched.found, e.watched.oldSize, _ = e.owner.Look(e.at.Now, shard.Hash(key), key)
 }
 
 func (e *executor) notifyWatchers(req *protocol.Request) {
@@ -76,14 +80,14 @@ func (e *executor) notifyWatchers(req *protocol.Request) {
 	case protocol.VerbMG, protocol.VerbLG:
 		e.notifyRead(req.Key)
 	case protocol.VerbTouch, protocol.VerbME:
-		e.notifyLookup(req.Key, came == outcomeHit)
+		e.notifyLookup(req.Key, came == stats.Hit)
 	case protocol.VerbIncr, protocol.VerbDecr:
-		e.notifyLookup(req.Key, came != outcomeMiss)
+		e.notifyLookup(req.Key, came != stats.Miss)
 	case protocol.VerbMA:
 		e.notifyLookup(req.Key, found)
-		if !found && req.HasVivify && e.editor.result == editStored {
+		if !found && req.HasVivify && e.editor.Result == edit.Stored {
 			e.notifyLookup(req.Key, false)
-			e.notifyStore(req, "add", "stored", e.editor.expires, e.editor.newSize)
+			e.notifyStore(req, "add", "stored", e.editor.Expires, e.editor.NewSize)
 		}
 	case protocol.VerbSet, protocol.VerbAdd, protocol.VerbReplace, protocol.VerbCAS,
 		protocol.VerbAppend, protocol.VerbPrepend, protocol.VerbMS:
@@ -92,8 +96,8 @@ func (e *executor) notifyWatchers(req *protocol.Request) {
 	case protocol.VerbLS, protocol.VerbLeaseSet:
 		e.notifyStored(req)
 	case protocol.VerbDelete:
-		e.notifyLookup(req.Key, came == outcomeHit)
-		if came == outcomeHit {
+		e.notifyLookup(req.Key, came == stats.Hit)
+		if came == stats.Hit {
 			e.notifyDeleted(req.Key, "delete")
 		}
 	case protocol.VerbMD:
@@ -105,7 +109,7 @@ func (e *executor) notifyWatchers(req *protocol.Request) {
 
 // notifyRead reports a read. The reply had a value, or none.
 func (e *executor) notifyRead(key []byte) {
-	if e.watched.kinds&watchFetchers == 0 {
+	if e.watched.kinds&watch.Fetchers == 0 {
 		return
 	}
 	if e.watched.valueSize != noValue {
@@ -113,12 +117,12 @@ func (e *executor) notifyRead(key []byte) {
 	} else if e.watched.found == owner.Present {
 		e.watched.found = owner.Absent
 	}
-	e.srv.notifyGet(e.number, key, e.watched.found, e.watched.oldSize)
+	e.srv.watchers.NotifyGet(e.number, key, e.watched.found, e.watched.oldSize)
 }
 
 // notifyLookup reports the look-up that is part of a command.
 func (e *executor) notifyLookup(key []byte, there bool) {
-	if e.watched.kinds&watchFetchers == 0 {
+	if e.watched.kinds&watch.Fetchers == 0 {
 		return
 	}
 	switch {
@@ -127,31 +131,31 @@ func (e *executor) notifyLookup(key []byte, there bool) {
 	case !there && e.watched.found == owner.Present:
 		e.watched.found = owner.Absent
 	}
-	e.srv.notifyGet(e.number, key, e.watched.found, e.watched.oldSize)
+	e.srv.watchers.NotifyGet(e.number, key, e.watched.found, e.watched.oldSize)
 }
 
 // notifyStored reports the result of a store.
 func (e *executor) notifyStored(req *protocol.Request) {
 	status, size := "not_stored", len(req.Body)
-	expires := e.at.expiry(req.Exptime)
+	expires := e.at.Expiry(req.Exptime)
 	switch req.Verb {
 	case protocol.VerbMS:
-		expires = e.at.expiry(req.TTL)
+		expires = e.at.Expiry(req.TTL)
 	case protocol.VerbLS:
-		expires = e.at.fillExpiry(req)
+		expires = e.at.FillExpiry(req)
 	}
 	switch {
-	case e.watched.outcome == outcomeTooLarge:
+	case e.watched.outcome == stats.TooLarge:
 		status = "too_large"
 	case !edits(req.Verb):
-		if e.watched.outcome == outcomeStored {
+		if e.watched.outcome == stats.Stored {
 			status = "stored"
 		}
-	case e.editor.result == editStored:
-		status, size, expires = "stored", e.editor.newSize, e.editor.expires
-	case e.editor.result == editExists:
+	case e.editor.Result == edit.Stored:
+		status, size, expires = "stored", e.editor.NewSize, e.editor.Expires
+	case e.editor.Result == edit.Exists:
 		status = "exists"
-	case e.editor.result == editNotFound:
+	case e.editor.Result == edit.NotFound:
 		status = "not_found"
 	}
 	e.notifyStore(req, e.storeCommand(req), status, expires, size)
@@ -167,8 +171,7 @@ func (e *executor) storeCommand(req *protocol.Request) string {
 	if req.Verb != protocol.VerbMS {
 		return req.Verb.String()
 	}
-	ed := editor{req: req}
-	switch ed.mode() {
+	switch edit.Mode(req) {
 	case 'C':
 		return "cas"
 	case 'E':
@@ -184,29 +187,29 @@ func (e *executor) storeCommand(req *protocol.Request) string {
 }
 
 func (e *executor) notifyStore(req *protocol.Request, command, status string, expires int64, size int) {
-	if e.watched.kinds&watchMutations == 0 {
+	if e.watched.kinds&watch.Mutations == 0 {
 		return
 	}
 	event := protocol.WatchEvent{
 		Kind: protocol.WatchStore, Key: req.Key, Status: status, Command: command, Conn: e.number,
 	}
 	if status != "too_large" {
-		event.Class, event.Size = slabClass, size
+		event.Class, event.Size = protocol.SlabClass, size
 	}
 	if expires != 0 {
 		// As in memcached, the number is unsigned: a time in the past is just below 2^32.
-		event.TTL = int64(uint32(max(-1, (expires-e.at.now)/second)))
+		event.TTL = int64(uint32(max(-1, (expires-e.at.Now)/clock.Second)))
 	}
-	e.srv.watchers.notify(watchMutations, &event)
+	e.srv.watchers.Notify(watch.Mutations, &event)
 }
 
 // notifyMetaDelete reports an md, which may also store (x) or only mark the item (I).
 func (e *executor) notifyMetaDelete(req *protocol.Request) {
-	done := e.editor.result == editStored
-	e.notifyLookup(req.Key, done || e.editor.result == editExists)
+	done := e.editor.Result == edit.Stored
+	e.notifyLookup(req.Key, done || e.editor.Result == edit.Exists)
 	if done && req.DropValue {
 		e.notifyLookup(req.Key, true)
-		e.notifyStore(req, "set", "stored", e.editor.expires, 0)
+		e.notifyStore(req, "set", "stored", e.editor.Expires, 0)
 		e.watched.oldSize = 0
 	}
 	if done && !req.MarkStale {
@@ -215,11 +218,11 @@ func (e *executor) notifyMetaDelete(req *protocol.Request) {
 }
 
 func (e *executor) notifyDeleted(key []byte, command string) {
-	if e.watched.kinds&watchDeletions == 0 {
+	if e.watched.kinds&watch.Deletions == 0 {
 		return
 	}
-	event := protocol.WatchEvent{Kind: protocol.WatchDeletion, Key: key, Command: command, Class: slabClass, Size: e.watched.oldSize}
-	e.srv.watchers.notify(watchDeletions, &event)
+	event := protocol.WatchEvent{Kind: protocol.WatchDeletion, Key: key, Command: command, Class: protocol.SlabClass, Size: e.watched.oldSize}
+	e.srv.watchers.Notify(watch.Deletions, &event)
 }
 
 // rejectMalformedWatched is rejectMalformed while there are watchers. A value that is too large
@@ -230,7 +233,7 @@ func (e *executor) rejectMalformedWatched(req *protocol.Request) {
 		e.lookForWatchers(req.Key)
 	}
 	e.rejectMalformed(req)
-	if !tooLarge || e.watched.outcome == outcomeUnavailable {
+	if !tooLarge || e.watched.outcome == stats.Unavailable {
 		return
 	}
 	e.notifyStore(req, e.storeCommand(req), "too_large", 0, 0)

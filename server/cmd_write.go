@@ -9,6 +9,8 @@ import (
 
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -24,12 +26,12 @@ func appendFailure(dst []byte, err error) []byte {
 }
 
 func (e *executor) invalidate(req *protocol.Request) {
-	token, err := e.owner.Invalidate(e.at.now, shard.Hash(req.Key), req.Key, int64(req.StaleFor)*second)
+	token, err := e.owner.Invalidate(e.at.Now, shard.Hash(req.Key), req.Key, int64(req.StaleFor)*clock.Second)
 	if err != nil {
 		e.fail(req, err)
 		return
 	}
-	e.count(req.Verb, outcomeOK)
+	e.count(req.Verb, stats.OK)
 	e.out = protocol.AppendInvalidated(e.out, &req.Echo, uint64(token))
 }
 
@@ -48,7 +50,7 @@ func (e *executor) intentBegin(req *protocol.Request) {
 		in.Length = defaultIntent
 	}
 	hash := shard.Hash(req.Key)
-	token, left, err := e.owner.Begin(e.at.now, hash, req.Key, in)
+	token, left, err := e.owner.Begin(e.at.Now, hash, req.Key, in)
 	if !errors.Is(err, owner.ErrNotNoted) {
 		if e.forwardToOwner(req, err) {
 			return
@@ -72,7 +74,7 @@ func (s *Server) beginNoted(ctx context.Context, by *owner.Caller, hash uint64, 
 		if err := s.owner.Note(ctx, hash, in); err != nil {
 			return 0, 0, err
 		}
-		token, left, err := by.Begin(s.readClock().now, hash, key, in)
+		token, left, err := by.Begin(s.session.Read().Now, hash, key, in)
 		if !errors.Is(err, owner.ErrNotNoted) {
 			return token, left, err
 		}
@@ -82,14 +84,14 @@ func (s *Server) beginNoted(ctx context.Context, by *owner.Caller, hash uint64, 
 func (s *Server) appendIntent(dst []byte, e *protocol.Echo, token lease.Token, left time.Duration, err error) []byte {
 	switch {
 	case isFinal(err):
-		s.stats.add(protocol.VerbLW, outcomeError)
+		s.stats.Add(protocol.VerbLW, stats.Error)
 		return protocol.AppendClientError(dst, err.Error())
 	case err != nil:
-		s.stats.add(protocol.VerbLW, outcomeUnavailable)
+		s.stats.Add(protocol.VerbLW, stats.Unavailable)
 		s.countLocalRejection(err)
 		return appendFailure(dst, err)
 	}
-	s.stats.add(protocol.VerbLW, outcomeOK)
+	s.stats.Add(protocol.VerbLW, stats.OK)
 	return protocol.AppendIntent(dst, e, uint64(token), left)
 }
 
@@ -109,7 +111,7 @@ func (e *executor) later(work func(context.Context, *owner.Caller) []byte, deliv
 		defer cancel()
 		reply := work(ctx, &by)
 		srv.awaitHold(&by)
-		srv.replied(timing)
+		srv.stats.Latencies.Replied(timing)
 		deliver(reply)
 	})
 }
@@ -125,7 +127,7 @@ func (e *executor) intentCommit(req *protocol.Request) {
 		e.tagIntentEnd(req)
 		return
 	}
-	out, err := e.owner.End(e.at.now, shard.Hash(req.Key), req.Key, lease.Token(req.Token))
+	out, err := e.owner.End(e.at.Now, shard.Hash(req.Key), req.Key, lease.Token(req.Token))
 	e.replyIntentEnd(req, out, err)
 }
 
@@ -134,9 +136,9 @@ func (e *executor) intentAbort(req *protocol.Request) {
 		e.tagIntentEnd(req)
 		return
 	}
-	out, gaveBack, err := e.owner.Abort(e.at.now, shard.Hash(req.Key), req.Key, lease.Ends{Token: lease.Token(req.Token), Nonce: req.Nonce, Restore: req.Restore})
+	out, gaveBack, err := e.owner.Abort(e.at.Now, shard.Hash(req.Key), req.Key, lease.Ends{Token: lease.Token(req.Token), Nonce: req.Nonce, Restore: req.Restore})
 	if err == nil && gaveBack {
-		e.count(req.Verb, outcomeGaveBack)
+		e.count(req.Verb, stats.GaveBack)
 		e.out = protocol.AppendDone(e.out, &req.Echo)
 		return
 	}
@@ -148,13 +150,13 @@ func (e *executor) replyIntentEnd(req *protocol.Request, out lease.Outcome, err 
 	case err != nil:
 		e.fail(req, err)
 	case out == lease.Ended:
-		e.count(req.Verb, outcomeOK)
+		e.count(req.Verb, stats.OK)
 		e.out = protocol.AppendDone(e.out, &req.Echo)
 	case out == lease.EndedLate:
-		e.count(req.Verb, outcomeLate)
+		e.count(req.Verb, stats.Late)
 		e.out = protocol.AppendLate(e.out, &req.Echo)
 	default:
-		e.count(req.Verb, outcomeMiss)
+		e.count(req.Verb, stats.Miss)
 		e.out = protocol.AppendGone(e.out, &req.Echo)
 	}
 }
@@ -179,14 +181,14 @@ func (e *executor) fence(req *protocol.Request) {
 func (s *Server) appendFenced(dst []byte, e *protocol.Echo, err error) []byte {
 	switch {
 	case errors.Is(err, owner.ErrFuture):
-		s.stats.add(protocol.VerbLF, outcomeError)
+		s.stats.Add(protocol.VerbLF, stats.Error)
 		return protocol.AppendClientError(dst, err.Error())
 	case err != nil:
-		s.stats.add(protocol.VerbLF, outcomeUnavailable)
+		s.stats.Add(protocol.VerbLF, stats.Unavailable)
 		s.countLocalRejection(err)
 		return appendFailure(dst, err)
 	}
-	s.stats.add(protocol.VerbLF, outcomeOK)
+	s.stats.Add(protocol.VerbLF, stats.OK)
 	return protocol.AppendDone(dst, e)
 }
 

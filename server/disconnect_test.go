@@ -26,7 +26,7 @@ func TestUnexecutedFillsReleaseTheirLeases(t *testing.T) {
 	} {
 		f := newTestExecutor(t)
 		token := tokenOf(t, string(f.do([]byte("lg k\r\n"))))
-		f.disconnected([]byte(strings.ReplaceAll(rest, "%s", token)), f.srv.readClock())
+		f.disconnected([]byte(strings.ReplaceAll(rest, "%s", token)), f.srv.session.Read())
 		reply := string(testExecutor{newExecutor(f.srv, f.queue), t}.do([]byte("lg k\r\n")))
 		require.Equal(t, ends, strings.HasPrefix(reply, "LE L"), "%q: %s", rest, reply)
 	}

@@ -35,13 +35,13 @@ const (
 
 // promote brings the value of the first key into memory, or returns false if the connection must pause first.
 func (e *executor) promote(keys ...[]byte) bool {
-	if e.disk.fetch.Promote(e.at.now, keys[0]) {
+	if e.disk.fetch.Promote(e.at.Now, keys[0]) {
 		return true
 	}
 	if !e.fetch(keys) {
 		return false
 	}
-	e.disk.fetch.Promote(e.at.now, keys[0])
+	e.disk.fetch.Promote(e.at.Now, keys[0])
 	return true
 }
 
@@ -53,11 +53,11 @@ func (e *executor) fetch(keys [][]byte) (done bool) {
 	}
 	f, more := e.owner.NewFetch(size), true
 	for i := 0; more && i < min(len(keys), prefetchBytes); i++ {
-		more = f.Add(e.at.now, keys[i])
+		more = f.Add(e.at.Now, keys[i])
 	}
 	for rest := e.batch[e.raw.to:min(len(e.batch), e.raw.to+prefetchBytes)]; more; {
 		key, n := protocol.GuessKey(rest)
-		more = n > 0 && (len(key) == 0 || !looksLikeRead(rest) || f.Add(e.at.now, key))
+		more = n > 0 && (len(key) == 0 || !looksLikeRead(rest) || f.Add(e.at.Now, key))
 		rest = rest[n:]
 	}
 	e.disk.fetch = f
@@ -65,7 +65,7 @@ func (e *executor) fetch(keys [][]byte) (done bool) {
 	case f.Len() == 0:
 		return true
 	case e.peerResult != nil: // this connection has its own goroutine
-		f.Read(peerDiskReadLimit - time.Duration(e.srv.clock.now()-e.at.now))
+		f.Read(peerDiskReadLimit - time.Duration(e.srv.clock.Now()-e.at.Now))
 		return true
 	}
 	f.BeginRead(diskReadLimit, e.pause())

@@ -291,7 +291,7 @@ func TestDumpFailsIfAShardLeaves(t *testing.T) {
 	s := start(t, nil)
 	storeMany(dial(t, s), 100)
 	e := newExecutor(s, nil)
-	e.at = s.readClock()
+	e.at = s.session.Read()
 	e.beginWalk()
 	s.Host().Close(3)
 	var err error

@@ -40,7 +40,7 @@ func (s *Server) Events(cursor uint64, of owner.EventFilter, limit int) (events 
 		}
 	})
 	keepNewest()
-	epoch := s.clock.sinceEpoch()
+	epoch := s.clock.SinceEpoch()
 	for _, e := range found {
 		events = append(events, Event{e, decodeOrigin(e.By), time.Unix(0, epoch+e.At)})
 	}

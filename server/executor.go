@@ -10,6 +10,10 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/server/internal/edit"
+	"github.com/leasecache/leasecache/server/internal/stats"
+	"github.com/leasecache/leasecache/server/internal/watch"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/route"
@@ -60,12 +64,12 @@ type executor struct {
 	overdue   int       // see overload.go
 	heldUntil time.Time // see holdReply
 
-	out           []byte  // replies of this batch that need not wait
-	at            reading // time of this batch
+	out           []byte        // replies of this batch that need not wait
+	at            clock.Reading // time of this batch
 	reader        reader
 	mcrouter      mcrouterReader
 	meta          metaViewer
-	editor        editor
+	editor        edit.Editor
 	tags          []byte // scratch
 	resume        bool   // the last request is not complete: a large value, one on disk, a get from the key next on, a dump, stats sizes or stats cachedump
 	next          int
@@ -92,14 +96,14 @@ type executor struct {
 	delayed     *delayedReply    // the owner of queue, if another node forwarded the requests
 	batchBytes  int              // size at which a batch of replies is full, also within a list of keys
 
-	disk     diskRead
-	outcomes outcomeRun
+	disk  diskRead
+	tally stats.Tally
 
-	countdown  countdown
-	timing     timing // of the current request
-	originHead []byte // see originFor
+	countdown  stats.Countdown
+	timing     stats.Timing // of the current request
+	originHead []byte       // see originFor
 
-	watcher *watcher // set after the command watch
+	watcher *watch.Watcher // set after the command watch
 	watched watchedRequest
 }
 
@@ -125,7 +129,8 @@ func newExecutor(srv *Server, queue *reply.Queue) *executor {
 
 func (e *executor) init(srv *Server, queue *reply.Queue) {
 	e.srv, e.owner.Owner, e.queue, e.batchBytes = srv, srv.owner, queue, reply.FullBatch
-	e.countdown = srv.sampler.next()
+	e.tally.To = srv.stats
+	e.countdown = srv.stats.Sampler.Next()
 	e.parser.Limits = srv.limits
 	e.reader.executor = e
 }
@@ -159,7 +164,7 @@ func (e *executor) takeReplies() []byte {
 }
 
 // feed executes the complete requests in buf, in order, and returns how many bytes are done.
-func (e *executor) feed(buf []byte, at reading) (used int, state transport.State) {
+func (e *executor) feed(buf []byte, at clock.Reading) (used int, state transport.State) {
 	if e.disk.started {
 		if e.disk.reading.Load() {
 			return 0, transport.Blocked
@@ -176,11 +181,11 @@ func (e *executor) feed(buf []byte, at reading) (used int, state transport.State
 		e.disk.fetch, e.paused = nil, false
 	}
 	e.settleReplies()
-	e.flushOutcomes()
+	e.tally.Flush()
 	return used, state
 }
 
-func (e *executor) executeAll(buf []byte, at reading) (used int, state transport.State) {
+func (e *executor) executeAll(buf []byte, at clock.Reading) (used int, state transport.State) {
 	if !e.followUsers() {
 		return 0, transport.Close
 	}
@@ -188,7 +193,7 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 		e.findAgain(buf)
 	}
 	e.at, e.waiting, e.batch, e.batchBytes = at, 0, buf, e.srv.budget.Batch()
-	e.watched.kinds = e.srv.watchers.wanted()
+	e.watched.kinds = e.srv.watchers.Wanted()
 	if e.srv.cfg.Peers != nil {
 		e.routes, e.window = e.srv.routes.View(), windowSize(e.srv.budget)
 	}
@@ -202,7 +207,7 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 		if e.owner.Holds() {
 			e.holdReply(replyStart{})
 		}
-		e.srv.replied(e.takeTiming())
+		e.srv.stats.Latencies.Replied(e.takeTiming())
 		used = e.raw.to
 	}
 	if e.auth.login != nil {
@@ -245,7 +250,7 @@ func (e *executor) executeAll(buf []byte, at reading) (used int, state transport
 			}
 		case protocol.Ready:
 			if req.Verb == protocol.VerbQuit {
-				e.count(req.Verb, outcomeOK)
+				e.count(req.Verb, stats.OK)
 				return used + n, transport.Close
 			}
 			if e.auth.certified && e.auth.logsInAgain(req) {
@@ -330,7 +335,7 @@ func looksLikeRead(b []byte) bool { return len(b) > 1 && (b[0] == 'g' || b[1] ==
 
 // refuse records that the connection is closed because the client does not speak the protocol.
 func (e *executor) refuse(why protocol.CloseReason) {
-	e.srv.stats.refused(why)
+	e.srv.stats.Foreign[why].Add(1)
 	if e.onRefused != nil {
 		e.onRefused(why)
 	}
@@ -339,7 +344,7 @@ func (e *executor) refuse(why protocol.CloseReason) {
 // executeNext executes a request, and notifies the watchers. It returns false if the request is not
 // complete; see continueRequest.
 func (e *executor) executeNext(req *protocol.Request) (whole bool) {
-	if e.countdown.skip--; e.countdown.skip < 0 {
+	if e.countdown.Skip--; e.countdown.Skip < 0 {
 		return e.executeSampled(req)
 	}
 	if len(req.Body) >= memory.LargeValue {
@@ -468,7 +473,7 @@ func (e *executor) execute(req *protocol.Request) bool {
 		e.nearSession(req)
 	case protocol.VerbVersion:
 		e.out = protocol.AppendVersion(e.out, e.srv.versionLine())
-		e.count(req.Verb, outcomeOK)
+		e.count(req.Verb, stats.OK)
 	case protocol.VerbVerbosity, protocol.VerbFlushAll:
 		e.admin(req)
 	case protocol.VerbStats:
@@ -489,10 +494,10 @@ func (e *executor) execute(req *protocol.Request) bool {
 		e.shutdown(req)
 	case protocol.VerbMN:
 		e.out = append(e.out, protocol.LineMN...)
-		e.count(req.Verb, outcomeOK)
+		e.count(req.Verb, stats.OK)
 	default:
 		e.out = protocol.AppendError(e.out, protocol.Error{Kind: protocol.ErrorCommand})
-		e.count(req.Verb, outcomeError)
+		e.count(req.Verb, stats.Error)
 	}
 	return true
 }
@@ -503,16 +508,16 @@ func (e *executor) rejectMalformed(req *protocol.Request) {
 	answered := false
 	if req.Err.Cause != protocol.CauseLine {
 		if req.Verb.Stores() {
-			e.srv.prefixes.set(req.Key)
+			e.srv.stats.Prefixes.Set(req.Key)
 		}
 		hash := shard.Hash(req.Key)
 		var err error
 		switch req.Verb {
 		case protocol.VerbLS, protocol.VerbLeaseSet:
-			_, err = e.owner.GiveBack(e.at.now, hash, req.Key, lease.Token(req.Token))
+			_, err = e.owner.GiveBack(e.at.Now, hash, req.Key, lease.Token(req.Token))
 		case protocol.VerbSet, protocol.VerbMS: // only these, as in memcached
 			if req.Err.Cause == protocol.CauseTooLarge {
-				_, err = e.owner.Delete(e.at.now, hash, req.Key)
+				_, err = e.owner.Delete(e.at.Now, hash, req.Key)
 			}
 		}
 		answered = e.forwardRejected(req, err)
@@ -526,11 +531,11 @@ func (e *executor) rejectMalformed(req *protocol.Request) {
 	}
 	switch req.Err.Cause {
 	case protocol.CauseChunk:
-		e.count(req.Verb, outcomeBroken)
+		e.count(req.Verb, stats.Broken)
 	case protocol.CauseTooLarge:
-		e.count(req.Verb, outcomeTooLarge)
+		e.count(req.Verb, stats.TooLarge)
 	default:
-		e.count(req.Verb, outcomeError)
+		e.count(req.Verb, stats.Error)
 	}
 }
 
@@ -546,7 +551,7 @@ func (e *executor) fail(req *protocol.Request, err error) {
 
 // reject is fail for a request that is neither repeated nor forwarded.
 func (e *executor) reject(req *protocol.Request, err error) {
-	e.count(req.Verb, outcomeUnavailable)
+	e.count(req.Verb, stats.Unavailable)
 	e.srv.countLocalRejection(err)
 	switch {
 	case plainRead(req):

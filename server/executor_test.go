@@ -42,7 +42,7 @@ func newTestExecutor(t testing.TB) testExecutor {
 
 // do executes complete requests and returns the replies, which are valid until the next call.
 func (f testExecutor) do(b []byte) []byte {
-	used, state := f.feed(b, f.srv.readClock())
+	used, state := f.feed(b, f.srv.session.Read())
 	if used != len(b) || state != transport.ReadMore {
 		f.t.Fatalf("%q: used %d of %d, state %d", b, used, len(b), state)
 	}
@@ -52,7 +52,7 @@ func (f testExecutor) do(b []byte) []byte {
 // doAll is do for requests with more replies than one batch.
 func (f testExecutor) doAll(b []byte) (replies []byte) {
 	for {
-		used, state := f.feed(b, f.srv.readClock())
+		used, state := f.feed(b, f.srv.session.Read())
 		replies, b = append(replies, f.takeReplies()...), b[used:]
 		if state != transport.FeedMore {
 			require.Equal(f.t, transport.ReadMore, state)
@@ -165,7 +165,7 @@ func TestLongGetIsParsedOnce(t *testing.T) {
 			request = bytes.Clone(request)
 		}
 		var used int
-		used, state = f.feed(request, f.srv.readClock())
+		used, state = f.feed(request, f.srv.session.Read())
 		got += len(f.takeReplies())
 		if list := f.parser.Request().Keys; len(list) > 0 && &list[0] != parsed {
 			parsed = &list[0]

@@ -22,13 +22,13 @@ func TestTurnsAreBounded(t *testing.T) {
 		requests int
 		state    transport.State
 	}{{10, transport.Yield}, {10, transport.Yield}, {5, transport.ReadMore}} {
-		used, state := f.feed(buf, f.srv.readClock())
+		used, state := f.feed(buf, f.srv.session.Read())
 		require.Equal(t, want.state, state)
 		require.Equal(t, 4*want.requests, used)
 		require.Equal(t, strings.Repeat("MN\r\n", want.requests), string(f.takeReplies()))
 		buf = buf[used:]
 	}
-	used, state := f.feed([]byte(strings.Repeat("mn\r\n", 10)), f.srv.readClock())
+	used, state := f.feed([]byte(strings.Repeat("mn\r\n", 10)), f.srv.session.Read())
 	require.Equal(t, 40, used)
 	require.Equal(t, transport.ReadMore, state, "no more requests follow")
 }

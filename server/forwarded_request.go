@@ -10,6 +10,7 @@ import (
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/route"
@@ -88,7 +89,7 @@ type forwardedRequest struct {
 	deadline    time.Time
 	request     []byte
 	payload     [2][]byte // of the call: the origin, if it has one, and request
-	timing      timing
+	timing      stats.Timing
 	done        internode.Done
 
 	place     route.Place
@@ -176,13 +177,13 @@ func (e *executor) forward(req *protocol.Request, place route.Place, raw, instea
 
 // deadline returns until when another node may reply.
 func (e *executor) deadline(req *protocol.Request) time.Time {
-	return e.srv.clock.timeOf(e.at.now).Add(e.srv.cfg.forwardTimeout + req.Wait)
+	return e.srv.clock.TimeOf(e.at.Now).Add(e.srv.cfg.forwardTimeout + req.Wait)
 }
 
 // rejectOverload rejects a request because too many are waiting.
 func (e *executor) rejectOverload(req *protocol.Request) {
-	e.count(req.Verb, outcomeUnavailable)
-	e.srv.stats.unavailable[overCapacity].Add(1)
+	e.count(req.Verb, stats.Unavailable)
+	e.srv.stats.Rejected[stats.OverCapacity].Add(1)
 	if !req.NoReply {
 		e.out = protocol.AppendUnavailable(e.out, "too many requests wait on this node; nothing was done")
 	}
@@ -267,7 +268,7 @@ func (f *forwardedRequest) complete(reply []byte) {
 	case f.slot.Crowded(len(reply)):
 		reply = []byte(noRoomForReply)
 	}
-	f.srv.stats.forwarded.Add(1)
+	f.srv.stats.Forwarded.Add(1)
 	f.finish()
 	if !f.slot.FillCopy(reply) && f.verb == protocol.VerbLG {
 		if token, ok := grantedToken(reply); ok {
@@ -281,10 +282,10 @@ func (f *forwardedRequest) complete(reply []byte) {
 const noRoomForReply = "SERVER_ERROR out of memory: replies wait that are not read\r\n"
 
 func (f *forwardedRequest) finish() {
-	if f.timing.weight > 0 && !f.waits {
-		took := f.srv.replied(f.timing)
+	if f.timing.Weight > 0 && !f.waits {
+		took := f.srv.stats.Latencies.Replied(f.timing)
 		if p := f.srv.peer(f.place.Node.ID); p != nil {
-			p.requests.Add(took, int(f.timing.weight))
+			p.requests.Add(took, int(f.timing.Weight))
 		}
 	}
 	f.srv.budget.Add(-len(f.request) - len(f.key))
@@ -300,15 +301,15 @@ func (f *forwardedRequest) finish() {
 
 // fail replies that the request failed, and whether it may have been executed.
 func (f *forwardedRequest) fail(err error) {
-	f.srv.stats.add(f.verb, outcomeUnavailable)
+	f.srv.stats.Add(f.verb, stats.Unavailable)
 	why := f.srv.countRemoteRejection(err)
-	if f.retries.LookupOver() || why == ownerSilent {
+	if f.retries.LookupOver() || why == stats.OwnerSilent {
 		f.outstanding.gaveUp.Store(true)
 	}
 	if f.maybeDone {
-		f.srv.stats.forwardsUnknown.Add(1)
+		f.srv.stats.ForwardsUnknown.Add(1)
 	} else {
-		f.srv.stats.forwardsRefused.Add(1)
+		f.srv.stats.ForwardsRefused.Add(1)
 	}
 	f.finish()
 	defer f.Release()

@@ -133,7 +133,7 @@ func replay(t *testing.T, keeper *single.Keeper, data []byte, n int) []byte {
 		defer cancel()
 		require.NoError(t, s.Stop(ctx))
 	}()
-	at := s.readClock()
+	at := s.session.Read()
 	h := newRecordingQueue(s.budget)
 	c := newExecutor(s, &h.Queue)
 	settle := func() {
@@ -175,7 +175,7 @@ func replay(t *testing.T, keeper *single.Keeper, data []byte, n int) []byte {
 	require.Zero(t, s.owner.Stats().Parked, "parked reads")
 	// A cut-off fill has released its lease.
 	if cut, ok := c.parser.Unfinished(rest); ok && cut.Verb == protocol.VerbLS {
-		v, err := s.owner.Inspect(at.now, shard.Hash(cut.Key), cut.Key)
+		v, err := s.owner.Inspect(at.Now, shard.Hash(cut.Key), cut.Key)
 		require.NoError(t, err)
 		require.NotEqual(t, lease.Token(cut.Token), v.Lease.Lease)
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/server/transport"
@@ -19,13 +20,13 @@ const lastChangesFor = 5 * time.Second
 //
 //	1 A client sends `get k` and `delete k noreply`, and closes. 2 The delete waits for the get. 3 The reply to the get
 //	cannot be written. A node alone would have executed the delete by then.
-func (e *executor) disconnected(rest []byte, at reading) {
+func (e *executor) disconnected(rest []byte, at clock.Reading) {
 	e.unstage()
 	e.endDump()
 	e.endWalk()
 	e.endSizes()
 	if e.watcher != nil {
-		e.srv.watchers.leave(e.watcher)
+		e.srv.watchers.Leave(e.watcher)
 	}
 	if e.auth.login != nil {
 		return
@@ -67,7 +68,7 @@ func (e *executor) executeUnanswered(requests []byte) {
 	defer e.srv.budget.Add(-len(requests))
 	defer e.unstage()
 	for end := time.Now().Add(lastChangesFor); len(requests) > 0 && time.Now().Before(end); {
-		used, state := e.feed(requests, e.srv.readClock())
+		used, state := e.feed(requests, e.srv.session.Read())
 		requests, e.out = requests[used:], e.out[:0]
 		if state == transport.Blocked {
 			time.Sleep(50 * time.Microsecond)

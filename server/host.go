@@ -48,46 +48,26 @@ func (s *Server) Host() Host { return Host{s} }
 // Clock reads both clocks at the same time. Extend takes the end of a session by both.
 func (h Host) Clock() (mono, wall int64) {
 	t := time.Now()
-	return h.srv.clock.of(t), t.UnixNano()
+	return h.srv.clock.Of(t), t.UnixNano()
 }
 
 // Extend begins a session, or extends or continues it. It is suspended as soon as one of the clocks
 // reaches the end. Extend returns false after Lapse.
 func (h Host) Extend(id shard.Session, mono, wall int64) bool {
 	s := h.srv
-	s.sessionMu.Lock()
-	defer s.sessionMu.Unlock()
-	if !s.owner.Extend(id, mono) {
+	if !s.session.Extend(id, mono, wall) {
 		return false
 	}
-	s.validity.Store(&sessionValidity{session: id, mono: mono, wall: wall, forever: mono == math.MaxInt64 && wall == math.MaxInt64})
 	s.sessionOnce.Do(func() { close(s.hasSession) })
 	_ = s.begun(id) // also if nothing asks Ready before the first shards move
 	return true
 }
 
 // Suspend rejects all requests until Extend, and drops nothing; see owner.Owner.Suspend.
-func (h Host) Suspend(id shard.Session) {
-	s := h.srv
-	s.sessionMu.Lock()
-	defer s.sessionMu.Unlock()
-	s.owner.Suspend(id)
-	if s.validity.Load().session == id {
-		s.validity.Store(&sessionValidity{})
-	}
-}
+func (h Host) Suspend(id shard.Session) { h.srv.session.Suspend(id) }
 
 // Lapse ends a session, drops its state, and waits until its near copies are over; see owner.Owner.Lapse.
-func (h Host) Lapse(id shard.Session) {
-	s := h.srv
-	defer s.owner.AwaitNearCopies() // without the lock, which event loops take
-	s.sessionMu.Lock()
-	defer s.sessionMu.Unlock()
-	s.owner.Lapse(id)
-	if s.validity.Load().session <= id {
-		s.validity.Store(&sessionValidity{})
-	}
-}
+func (h Host) Lapse(id shard.Session) { h.srv.session.End(id, h.srv.owner.Lapse) }
 
 // Route sets the map by which requests are forwarded, if it is newer than the current one. The
 // caller must not change the map afterwards.
@@ -125,15 +105,8 @@ func (h Host) OpenMoved(id shard.ID, st owner.Start, moved []byte) error {
 }
 
 // Rest ends a session early, like Lapse, and returns the shards without outstanding writers.
-func (h Host) Rest(id shard.Session) []shard.ID {
-	s := h.srv
-	defer s.owner.AwaitNearCopies()
-	s.sessionMu.Lock()
-	defer s.sessionMu.Unlock()
-	quiet := s.owner.Rest(id)
-	if s.validity.Load().session <= id {
-		s.validity.Store(&sessionValidity{})
-	}
+func (h Host) Rest(id shard.Session) (quiet []shard.ID) {
+	h.srv.session.End(id, func(id shard.Session) { quiet = h.srv.owner.Rest(id) })
 	return quiet
 }
 
@@ -167,4 +140,13 @@ func (h Host) Expect(id shard.ID, at shard.Epoch) { h.srv.owner.Expect(id, at) }
 // False without an error means that the sender should retry the batch shortly.
 func (h Host) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte) (bool, error) {
 	return h.srv.owner.Receive(id, at, number, batch)
+}
+
+// AdvanceClock moves the clock of the keys ahead, never back, for tests of programs that use the cache. When it
+// returns, all values, leases, intents and parked reads have expired whose time has come. In a cluster, the
+// session of this node may have expired, too.
+func (s *Server) AdvanceClock(by time.Duration) {
+	s.clock.Advance(by)
+	s.owner.Advance()
+	s.owner.AwaitNearCopies() // their values may have expired
 }

@@ -35,7 +35,7 @@ var (
 
 func (e *executor) beginWalk() {
 	cfg := &e.srv.cfg
-	if epochs := e.owner.ServedEpochs(e.at.now); cfg.Disk == nil && (cfg.Peers == nil || !slices.Contains(epochs, 0)) {
+	if epochs := e.owner.ServedEpochs(e.at.Now); cfg.Disk == nil && (cfg.Peers == nil || !slices.Contains(epochs, 0)) {
 		e.walk.epochs = epochs
 	}
 }
@@ -68,8 +68,8 @@ func (e *executor) continueWalk(list func(owner.PageKey) bool) (err error) {
 }
 
 func (e *executor) walkMemory(show func(owner.PageKey)) (more bool, err error) {
-	e.walk.at, more, err = e.owner.Walk(e.walk.at, e.at.now, func(key []byte, it *lease.Item) { show(owner.Describe(e.at.now, key, it)) })
-	if err == nil && !more && !slices.Equal(e.walk.epochs, e.owner.ServedEpochs(e.at.now)) {
+	e.walk.at, more, err = e.owner.Walk(e.walk.at, e.at.Now, func(key []byte, it *lease.Item) { show(owner.Describe(e.at.Now, key, it)) })
+	if err == nil && !more && !slices.Equal(e.walk.epochs, e.owner.ServedEpochs(e.at.Now)) {
 		err = errWalkMoved
 	}
 	return more, err

@@ -16,7 +16,7 @@ func (e *executor) stage(req *protocol.Request) (more bool) {
 		e.staged, e.stagedFor = new(memory.Staged), shard.Hash(req.Key)
 	}
 	e.staged.Value = req.Body // which may be in another buffer now
-	return e.owner.Stage(e.at.now, e.stagedFor, e.staged)
+	return e.owner.Stage(e.at.Now, e.stagedFor, e.staged)
 }
 
 // unstage removes what is left of a staged value after its request.

@@ -81,7 +81,7 @@ func TestLargeValueIsStoredInTurns(t *testing.T) {
 	request := fmt.Appendf(nil, "set k 0 0 %d\r\n%s\r\n", len(body), body)
 	turns := 0
 	for ; ; turns++ {
-		used, state := f.feed(request, s.readClock())
+		used, state := f.feed(request, s.session.Read())
 		if state == transport.ReadMore {
 			require.Equal(t, len(request), used)
 			break
@@ -98,10 +98,10 @@ func TestLargeValueIsStoredInTurns(t *testing.T) {
 
 	items := s.cache.Stats().Items
 	for range 5 {
-		f.feed(request, s.readClock())
+		f.feed(request, s.session.Read())
 	}
 	require.Equal(t, items+1, s.cache.Stats().Items)
-	f.disconnected(request, s.readClock())
+	f.disconnected(request, s.session.Read())
 	require.Equal(t, items, s.cache.Stats().Items)
 }
 

@@ -9,6 +9,7 @@ import (
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
@@ -77,7 +78,7 @@ func grantedToken(reply []byte) (uint64, bool) {
 }
 
 // releaseLease releases the lease of a fill that is not executed.
-func (e *executor) releaseLease(req *protocol.Request, at reading) {
+func (e *executor) releaseLease(req *protocol.Request, at clock.Reading) {
 	malformed := req.Err.Kind != protocol.NoError && req.Err.Cause == protocol.CauseLine
 	if !malformed && (req.Verb == protocol.VerbLS || req.Verb == protocol.VerbLeaseSet) {
 		e.giveBack(req, at)
@@ -85,12 +86,12 @@ func (e *executor) releaseLease(req *protocol.Request, at reading) {
 }
 
 // giveBack releases the lease that a request names. It returns false if the client cannot have one for the key.
-func (e *executor) giveBack(req *protocol.Request, at reading) bool {
+func (e *executor) giveBack(req *protocol.Request, at clock.Reading) bool {
 	if e.auth.rightsOn(req.Key)&access.Read == 0 {
 		return false
 	}
 	hash := shard.Hash(req.Key)
-	_, err := e.owner.GiveBack(at.now, hash, req.Key, lease.Token(req.Token))
+	_, err := e.owner.GiveBack(at.Now, hash, req.Key, lease.Token(req.Token))
 	if place, ok := e.srv.routes.RouteHash(hash); ok && errors.Is(err, owner.ErrNotOwner) {
 		e.srv.sendToOwner(place, e.lane, voidFill(req.Key, req.Token))
 	}

@@ -88,7 +88,7 @@ func TestWaitingRepliesAreBoundedWithinABatch(t *testing.T) {
 	f := newTestExecutor(t)
 	f.do([]byte("lg k\r\n"))
 	buf := bytes.Repeat([]byte("lg k w60000\r\n"), 10*maxWaitingReplies)
-	used, state := f.feed(buf, f.srv.readClock())
+	used, state := f.feed(buf, f.srv.session.Read())
 	open, _ := f.queue.Load()
 	require.LessOrEqual(t, open, maxWaitingReplies)
 	require.Equal(t, transport.FeedMore, state)
@@ -109,7 +109,7 @@ func TestRejectedBlockBeforeManyReplies(t *testing.T) {
 			f.do(fmt.Appendf(nil, "set big 0 0 %d\r\n%s\r\n", len(value), value))
 			const n = 10
 			begin := len(rejected) - 5
-			used, state := f.feed([]byte(rejected[:begin]), f.srv.clock.read())
+			used, state := f.feed([]byte(rejected[:begin]), f.srv.clock.Read())
 			require.Equal(t, transport.ReadMore, state)
 			got := string(f.takeReplies())
 			got += string(f.doAll([]byte(rejected[used:] + "get" + strings.Repeat(" big", n) + "\r\nmn\r\n")))
@@ -158,7 +158,7 @@ func TestFewShardsUseAllMemory(t *testing.T) {
 	const items = 200 << 20 / (32 << 10)
 	for i := range items {
 		key := fmt.Append(nil, "k", i)
-		_, err := s.owner.Put(s.clock.now(), shard.Hash(key), key, lease.Set, lease.Item{Value: value})
+		_, err := s.owner.Put(s.clock.Now(), shard.Hash(key), key, lease.Set, lease.Item{Value: value})
 		require.NoError(t, err)
 	}
 	require.Less(t, s.cache.Stats().Evictions, uint64(items/10))

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/internal/clock"
 	"github.com/leasecache/leasecache/server/internal/latency"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -21,7 +23,7 @@ const (
 
 	// probeRest is the time without probes after one that found no connection. Each failure to connect doubles the
 	// pause before the next attempt, during which forwarded requests fail, too.
-	probeRest = 2 * second
+	probeRest = 2 * clock.Second
 )
 
 // peerSignals is another node as this one sees it.
@@ -38,7 +40,7 @@ func (p *peerSignals) knowsOrigins() bool { return p != nil && p.current.Load() 
 func (s *Server) peer(node string) *peerSignals { return s.peers()[node] }
 
 func (s *Server) peers() map[string]*peerSignals {
-	if all := s.latencies.peers.Load(); all != nil {
+	if all := s.signals.Load(); all != nil {
 		return *all
 	}
 	return nil
@@ -54,7 +56,7 @@ func (s *Server) Monitor(ctx context.Context) {
 		if !wait(ctx, pause) || s.ctx.Err() != nil {
 			return
 		}
-		s.latencies.stalls.Add(time.Since(due), 1)
+		s.stats.Latencies.Stalls.Add(time.Since(due), 1)
 		if m := s.routes.Map(); m != known && s.cfg.Peers != nil {
 			known, alive = m, s.followPeers(m)
 		}
@@ -80,14 +82,14 @@ func (s *Server) followPeers(m *shard.Map) (alive []string) {
 			all[n.ID].current.Store(false) // it may return with another release
 		}
 	}
-	s.latencies.peers.Store(&all)
+	s.signals.Store(&all)
 	return alive
 }
 
 // probe does not block. The refusal of an older release is a round trip, too.
 func (s *Server) probe(node string) {
 	p, sent := s.peer(node), time.Now()
-	if s.clock.of(sent) < p.restsUntil.Load() {
+	if s.clock.Of(sent) < p.restsUntil.Load() {
 		return
 	}
 	done := func(_ []byte, _ bool, err error) {
@@ -96,11 +98,20 @@ func (s *Server) probe(node string) {
 		if replied || errors.Is(err, internode.ErrDeadline) {
 			p.probes.Add(time.Since(sent), 1)
 		} else {
-			p.restsUntil.Store(s.clock.now() + probeRest)
+			p.restsUntil.Store(s.clock.Now() + probeRest)
 		}
 		if !replied {
 			p.failures.Add(1)
 		}
 	}
 	s.call(internode.Call{Node: node, Deadline: sent.Add(s.cfg.forwardTimeout), Payload: [][]byte{{markProbe}}, Done: done})
+}
+
+// PeerLatencies returns the round trips to the other nodes.
+func (s *Server) PeerLatencies() map[string]api.Peer {
+	all := map[string]api.Peer{}
+	for node, p := range s.peers() {
+		all[node] = api.Peer{Probes: p.probes.Read(), ProbeFailures: p.failures.Load(), Requests: p.requests.Read()}
+	}
+	return all
 }

@@ -10,6 +10,7 @@ import (
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
@@ -101,7 +102,7 @@ func (g *multiGet) lookUpLocal(e *executor, req *protocol.Request) {
 	ends := make([]int, len(g.keys))
 	for i, key := range g.keys {
 		err := e.getKey(req, key)
-		if err == owner.ErrOnDisk && e.disk.fetch.Promote(e.at.now, key) {
+		if err == owner.ErrOnDisk && e.disk.fetch.Promote(e.at.Now, key) {
 			err = e.getKey(req, key)
 		}
 		switch {
@@ -266,7 +267,7 @@ func (g *multiGet) assemble() []byte {
 }
 
 func (g *multiGet) errorReply() []byte {
-	g.srv.stats.add(g.req.Verb, outcomeUnavailable)
+	g.srv.stats.Add(g.req.Verb, stats.Unavailable)
 	g.srv.countRemoteRejection(g.err)
 	if errors.Is(g.err, errValuesTooLarge) {
 		return protocol.AppendServerError(nil, g.err.Error())

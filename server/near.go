@@ -17,14 +17,14 @@ func (e *executor) mayGrantNear() bool {
 	if _, noLog := s.cfg.Keeper.(singleNodeKeeper); noLog && !s.cfg.NoSuccessor || e.peerResult != nil || s.stopsSoon.Load() {
 		return false
 	}
-	return time.Now().Add(shard.NearWait).UnixNano() <= min(s.validity.Load().wall, s.proofs.WallEnd())
+	return s.session.Outlasts(time.Now().Add(shard.NearWait))
 }
 
 // takeHold returns when the commands of a caller may be acknowledged, and counts the wait.
 func (s *Server) takeHold(by *owner.Caller) time.Time {
 	until := by.TakeHold()
 	if left := time.Until(until); left > 0 {
-		s.latencies.near.Add(left, 1)
+		s.stats.Latencies.Near.Add(left, 1)
 	}
 	return until
 }

@@ -21,7 +21,7 @@ func (p *testClient) grantsNear(key string) bool {
 // takeCopy stores a value, takes a copy of it, and returns the earliest time at which a writer may have its reply.
 func takeCopy(p *testClient, s *Server, key string) time.Time {
 	p.exchange("set " + key + " 0 0 1\n5\n")
-	s.clock.ahead.Add(second / 10)
+	s.clock.Advance(time.Second / 10)
 	end := time.Now().Add(shard.NearWait)
 	require.True(p.t, p.grantsNear(key))
 	return end
@@ -161,7 +161,7 @@ func TestSchedule_K6_FlushesWait(t *testing.T) {
 func TestSchedule_K8_ClockJumps(t *testing.T) {
 	s, p := startNear(t)
 	end := takeCopy(p, s, "k")
-	s.clock.ahead.Add(60 * second)
+	s.clock.Advance(time.Minute)
 	p.exchange("ld k\n")
 	requireOver(t, end, "ld")
 }
@@ -177,8 +177,8 @@ func TestSchedule_K7_SessionEndsByTheWallClock(t *testing.T) {
 
 func TestSchedule_H7_OwnerWaitsBeforeItGivesUp(t *testing.T) {
 	for name, giveUp := range map[string]func(*Server){
-		"Lapse": func(s *Server) { s.Host().Lapse(s.liveSession()) },
-		"Rest":  func(s *Server) { s.Host().Rest(s.liveSession()) },
+		"Lapse": func(s *Server) { s.Host().Lapse(s.session.Live()) },
+		"Rest":  func(s *Server) { s.Host().Rest(s.session.Live()) },
 		"Stop":  func(s *Server) { require.NoError(t, s.owner.Stop(t.Context())) },
 	} {
 		s, p := startNear(t)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 )
 
 // overloaded is the reply to a rejected read. It does not begin with "unavailable": clients would repeat
@@ -35,8 +36,7 @@ func (e *executor) shed(req *protocol.Request) bool {
 			e.out = append(e.out, manyOverloaded[:min(left, len(manyOverloaded))]...)
 		}
 	}
-	e.count(req.Verb, outcomeUnavailable)
-	e.outcomes.n += uint64(more)
+	e.tally.Add(req.Verb, stats.Unavailable, 1+more)
 	e.srv.transport.Counters.Shed.Add(uint64(1 + more))
 	return true
 }

@@ -8,6 +8,7 @@ import (
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/route"
 )
@@ -57,7 +58,7 @@ type peerConn struct {
 
 	mu          sync.Mutex
 	executor    *executor // nil after stopPeerConns
-	at          reading
+	at          clock.Reading
 	read        uint64        // the read of the socket that brought the last request; 0 if it brought no other request
 	nextDelayed *delayedReply // the owner of the executor's queue
 
@@ -204,7 +205,7 @@ func (c *peerConn) serve(payload []byte, read uint64, from replyTarget) {
 		return
 	}
 	if read == 0 || read != c.read {
-		c.at, c.read = c.srv.readClock(), read
+		c.at, c.read = c.srv.session.Read(), read
 	}
 	whole, ok := c.execute(e, e.takeOrigin(payload))
 	if !ok {
@@ -218,7 +219,7 @@ func (c *peerConn) serve(payload []byte, read uint64, from replyTarget) {
 	switch result := e.peerResult; {
 	case e.waiting > 0:
 		c.delay(out, from)
-	case c.srv.liveSession() != c.at.session:
+	case c.srv.session.Live() != c.at.Session:
 		from.send(headUnknown)
 	case result.covered != nil:
 		from.send(route.AppendCovered(nil, uint64(result.token), result.covered))
@@ -240,13 +241,13 @@ func (c *peerConn) serve(payload []byte, read uint64, from replyTarget) {
 func (c *peerConn) execute(e *executor, payload []byte) (whole, ok bool) {
 	e.at, e.waiting, e.next, e.resume = c.at, 0, 0, false
 	*e.peerResult = peerResult{}
-	e.watched.kinds = c.srv.watchers.wanted()
+	e.watched.kinds = c.srv.watchers.Wanted()
 	for done, ahead := 0, 0; ; done++ {
 		n, status := e.parser.Next(payload)
 		req := e.parser.Request()
 		if status == protocol.Bad && done == 0 && req.Err.Cause == protocol.CauseTooLarge { // the other node has a higher limit
 			e.rejectMalformed(req)
-			e.flushOutcomes()
+			e.tally.Flush()
 			e.parser = protocol.Parser{Limits: c.srv.limits}
 			return true, true
 		}
@@ -273,7 +274,7 @@ func (c *peerConn) execute(e *executor, payload []byte) (whole, ok bool) {
 		default:
 			continue
 		}
-		e.flushOutcomes()
+		e.tally.Flush()
 		e.disk.fetch = nil
 		return whole, true
 	}

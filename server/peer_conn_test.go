@@ -86,7 +86,7 @@ func TestClockIsReadOnceForEachArrival(t *testing.T) {
 	defer c.Close()
 	ask := func(read uint64) int64 {
 		c.serve([]byte("mn\r\n"), read, replyTarget{local: func([]byte, bool, error) {}})
-		return c.at.now
+		return c.at.Now
 	}
 	first := ask(1)
 	require.Equal(t, first, ask(1), "together")

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -37,7 +38,7 @@ func TestPlainHitsFollowTheRules(t *testing.T) {
 			token = reply[1][1:]
 		}
 		var shown shownValue
-		if s.owner.PlainHit(s.clock.now(), shard.Hash(key), key, &shown) {
+		if s.owner.PlainHit(s.clock.Now(), shard.Hash(key), key, &shown) {
 			hits++
 			p.send(fmt.Sprintf("lg %s p v f\n", key))
 			head := p.line()
@@ -65,14 +66,14 @@ func TestListHasTheRepliesOfItsKeys(t *testing.T) {
 		}
 	}
 	get := func(lists ...[]string) (replies []string, hits uint64) {
-		before := s.stats.of(protocol.VerbGet, outcomeHit)
+		before := s.stats.Of(protocol.VerbGet, stats.Hit)
 		for _, list := range lists {
 			p.send("get " + strings.Join(list, " ") + "\n")
 			for line := p.line(); line != "END"; line = p.line() {
 				replies = append(replies, line)
 			}
 		}
-		return replies, s.stats.of(protocol.VerbGet, outcomeHit) - before
+		return replies, s.stats.Of(protocol.VerbGet, stats.Hit) - before
 	}
 	want, wantHits := get(slices.Collect(slices.Chunk(keys, 1))...)
 	require.Less(t, wantHits, uint64(len(keys)))

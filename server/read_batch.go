@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -32,7 +33,7 @@ type readBatch struct {
 	outstanding *outstanding
 	lane        int
 	hurried     bool // see outstanding.gaveUp
-	timing      timing
+	timing      stats.Timing
 	slot        reply.Slot
 	refs        atomic.Int32
 
@@ -112,8 +113,8 @@ func (e *executor) leaveGap(req *protocol.Request, key []byte, hash uint64, node
 		b.outstanding.reads.begin()
 		e.readBatch = b
 	}
-	if e.timing.weight > 0 {
-		e.timing.weight += b.timing.weight
+	if e.timing.Weight > 0 {
+		e.timing.Weight += b.timing.Weight
 		b.timing = e.takeTiming()
 	}
 	b.outstanding.reads.add(hash)
@@ -155,7 +156,7 @@ func (e *executor) sendReadBatch() {
 	e.srv.budget.Add(b.size())
 	b.outstanding.window.charge(b.size(), len(b.calls))
 	b.pending.Store(int32(len(b.calls)))
-	deadline := e.srv.clock.timeOf(e.at.now).Add(e.srv.cfg.forwardTimeout)
+	deadline := e.srv.clock.TimeOf(e.at.Now).Add(e.srv.cfg.forwardTimeout)
 	for _, c := range b.calls { // after the last one, b may already be in use again
 		c.send(deadline, e.calls)
 	}
@@ -169,9 +170,9 @@ func (b *readBatch) replied(c *readCall, reply []byte, err error) {
 	if c.size, c.err = len(reply), err; err == nil && b.outstanding.window.admit(len(reply), b.srv.budget) {
 		c.fillGaps(reply)
 	}
-	if b.timing.weight > 0 {
+	if b.timing.Weight > 0 {
 		if p := b.srv.peer(c.node); p != nil {
-			p.requests.Add(time.Duration(b.srv.clock.now()-b.timing.since), int(b.timing.weight))
+			p.requests.Add(time.Duration(b.srv.clock.Now()-b.timing.Since), int(b.timing.Weight))
 		}
 	}
 	if b.pending.Add(-1) > 0 {
@@ -206,7 +207,7 @@ func (b *readBatch) compose(from int) (next int) {
 
 // complete fills the slot with out.
 func (b *readBatch) complete() {
-	b.srv.replied(b.timing)
+	b.srv.stats.Latencies.Replied(b.timing)
 	kept := b.size()
 	for _, c := range b.calls {
 		kept += len(c.reply)

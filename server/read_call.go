@@ -8,6 +8,7 @@ import (
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/route"
 )
 
@@ -70,7 +71,7 @@ func (c *readCall) fillGaps(reply []byte) {
 		c.err = cmp.Or(err, route.ErrAnswer)
 		return
 	}
-	srv.stats.forwarded.Add(1)
+	srv.stats.Forwarded.Add(1)
 	if len(reply) <= srv.heldLimit() {
 		c.reply = slices.Grow(c.reply, len(reply))
 	}
@@ -89,9 +90,9 @@ func (c *readCall) fillGaps(reply []byte) {
 			c.err = route.ErrAnswer
 			return
 		case len(part) > srv.heldLimit(): // the owner has a higher --max-item-size
-			c.batch.miss(g, overCapacity)
+			c.batch.miss(g, stats.OverCapacity)
 		case bytes.HasPrefix(part, []byte("SERVER_ERROR")): // an owner of an older release
-			c.batch.miss(g, notAgreed)
+			c.batch.miss(g, stats.NotAgreed)
 		case !g.quiet || !bytes.HasPrefix(part, []byte("EN")):
 			c.reply = append(c.reply, part...)
 			g.reply = c.reply[len(c.reply)-len(part):]
@@ -102,9 +103,9 @@ func (c *readCall) fillGaps(reply []byte) {
 }
 
 // miss fills a gap whose key no owner can serve; see unserved_read.go.
-func (b *readBatch) miss(g *gap, why reason) {
-	b.srv.stats.add(g.verb, outcomeUnavailable)
-	b.srv.stats.unavailable[why].Add(1)
+func (b *readBatch) miss(g *gap, why stats.Reason) {
+	b.srv.stats.Add(g.verb, stats.Unavailable)
+	b.srv.stats.Rejected[why].Add(1)
 	if g.filled = true; g.verb == protocol.VerbMG && !g.quiet {
 		g.reply = appendMiss(nil, g.parse(new(protocol.Parser)))
 	}

@@ -9,6 +9,7 @@ import (
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -177,9 +178,9 @@ func (s *readStream) giveUp(c *readCall) {
 	if s.srv.ownerLost(c.err) && !s.hurried {
 		s.outstanding.gaveUp.Store(true)
 	}
-	s.srv.stats.forwardsRefused.Add(1)
+	s.srv.stats.ForwardsRefused.Add(1)
 	for i := s.next; i < len(s.gaps); i++ {
-		if at := s.place(i); !s.gaps[i].filled && at.Node.ID == c.node && (why != moving || at.Shard == first) {
+		if at := s.place(i); !s.gaps[i].filled && at.Node.ID == c.node && (why != stats.Moving || at.Shard == first) {
 			s.miss(&s.gaps[i], why)
 		}
 	}

@@ -13,7 +13,7 @@ func (s *Server) Ready() error {
 	if s.stopsSoon.Load() {
 		return errStopping
 	}
-	session := s.liveSession()
+	session := s.session.Live()
 	if session == 0 {
 		return errors.New("no session: the cluster has not confirmed this node yet")
 	}

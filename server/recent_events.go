@@ -22,7 +22,7 @@ type RecentEvent struct {
 // RecentEvents calls f for the events of this node up to an age. Only those of one key, and the flushes, come in their
 // order. f must not keep the key.
 func (s *Server) RecentEvents(within time.Duration, f func(RecentEvent)) {
-	now := s.clock.now()
+	now := s.clock.Now()
 	s.owner.Events(0, owner.EventFilter{}, func(e journal.Event) {
 		if age := time.Duration(now - e.At); age <= within {
 			f(RecentEvent{Kind: e.Kind, Reason: e.Reason, Key: e.Key, Token: e.Token, Tagged: len(e.Tags) > 0, Age: age, Origin: decodeOrigin(e.By)})

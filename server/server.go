@@ -19,7 +19,9 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/disk"
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/protocol"
-	"github.com/leasecache/leasecache/server/internal/hotkeys"
+	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/server/internal/stats"
+	"github.com/leasecache/leasecache/server/internal/watch"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/proof"
 	"github.com/leasecache/leasecache/server/reply"
@@ -125,7 +127,7 @@ func (c *Config) fill() {
 type Server struct {
 	cfg               Config
 	log               *slog.Logger
-	clock             clock
+	clock             *clock.Clock
 	started           int64
 	limits            protocol.Limits
 	leaseOnlyPrefixes [][]byte
@@ -135,22 +137,20 @@ type Server struct {
 	proofs         *proof.Table
 	routes         *route.Table
 	selfConn       *peerConn // for requests that this node forwarded and now owns
-	validity       atomic.Pointer[sessionValidity]
-	sessionMu      sync.Mutex    // held while a session begins, is extended or ends
+	session        *clock.Session
 	begunSession   atomic.Uint64 // see begun
 	stopsSoon      atomic.Bool   // see AnnounceStop
 	drained        atomic.Bool   // it served no shard when Stop began
 	addrs          []net.Addr    // the ports, then the Unix socket
 	transport      *transport.Transport
-	stats          counters
+	stats          *stats.Counters
 	budget         *reply.Budget
 	trimmer        heapTrimmer
 	users          *access.Directory
 	foreign        [foreignKinds]transport.LogLimit
 	losses         lossLog
-	clientCerts    clientCertificates
 	flushLog       loglimit.Limiter
-	watchers       *watchers
+	watchers       *watch.Hub
 	traced         <-chan struct{} // closed after the last line for Config.Trace
 	lastConnNumber atomic.Int64
 	remoteWaits    atomic.Int32 // see maxRemoteWaits
@@ -159,17 +159,15 @@ type Server struct {
 	statsBase     atomic.Pointer[statCounts]
 	resizing      sync.Mutex
 	resetting     sync.Mutex
-	countingSizes atomic.Bool // a connection executes stats sizes
-	prefixes      prefixes
+	countingSizes atomic.Bool  // a connection executes stats sizes
 	flushedAt     atomic.Int64 // time of the newest flush, which may be in the future; 0 for none
 	noCrawler     atomic.Bool  // after lru_crawler disable
 
 	shutdown     chan struct{} // closed by the command shutdown
 	shutdownOnce sync.Once
 
-	queries   queries
-	sampler   sampler
-	latencies latencies
+	queries queries
+	signals atomic.Pointer[map[string]*peerSignals]
 
 	dumping atomic.Bool // one dump at a time, as in memcached
 
@@ -218,7 +216,7 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{
 		cfg:        cfg,
 		log:        cfg.Logger,
-		clock:      newClock(),
+		clock:      clock.New(),
 		limits:     protocol.Limits{MaxBody: cfg.MaxItem, MaxIntent: cfg.Keeper.LongestIntent()},
 		cache:      cache,
 		peerConns:  make(map[*peerConn]struct{}),
@@ -227,9 +225,10 @@ func New(cfg Config) (*Server, error) {
 		shutdown:   make(chan struct{}),
 		hasSession: make(chan struct{}),
 	}
+	s.stats = stats.New(s.clock, hotKeyMemory(cfg.Memory))
 	s.trimmer.srv, s.losses.log = s, cfg.Logger
 	s.budget = reply.NewBudget(connBudget(&cfg), s.trimmer.schedule)
-	s.watchers = newWatchers(s.budget, s.watchChanged)
+	s.watchers = watch.NewHub(s.budget, s.watchChanged)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	s.ctx, s.cancel = ctx, func() { cancel(errStopping) }
 	s.transport, err = transport.New(s.ctx, transportHost{s}, listeners, transport.Options{
@@ -244,26 +243,25 @@ func New(cfg Config) (*Server, error) {
 	for _, ln := range listeners {
 		s.addrs = append(s.addrs, ln.Addr())
 	}
-	s.traced = s.trace(cfg.Trace)
+	s.traced = s.watchers.Trace(cfg.Trace, s.log)
 	for _, prefix := range cfg.LeaseOnly {
 		s.leaseOnlyPrefixes = append(s.leaseOnlyPrefixes, []byte(prefix))
 	}
-	s.started = s.clock.now()
+	s.started = s.clock.Now()
 	s.lastConnNumber.Store(int64(len(listeners) - 1)) // stats conns gives the listeners the numbers before
 	s.memory.Store(cfg.Memory)
-	s.sampler.hot = hotkeys.New(hotKeyMemory(cfg.Memory), s.started)
-	s.validity.Store(&sessionValidity{})
 	s.owner = owner.New(owner.Options{
 		Keeper:  cfg.Keeper,
 		Cache:   cache,
 		Tier:    cfg.Disk,
 		Limits:  limits,
 		Events:  int(eventMemory(cfg.Memory)),
-		Clock:   s.clock.now,
+		Clock:   s.clock.Now,
 		Lost:    s.losses.add,
-		Reading: func() int64 { return s.readClock().now },
+		Reading: func() int64 { return s.session.Read().Now },
 	})
 	s.proofs = proof.NewTable(s.owner.Followed(), s.Host().Clock, s.log)
+	s.session = clock.NewSession(s.clock, s.owner, s.proofs)
 	s.selfConn = s.newPeerConn()
 	if k, ok := cfg.Keeper.(singleNodeKeeper); ok {
 		if err := s.openAllShards(k); err != nil {
@@ -277,7 +275,7 @@ func New(cfg Config) (*Server, error) {
 // logDoubts logs shards that cost misses until they are fenced or open again.
 func (s *Server) logDoubts() {
 	doubt, closed := 0, 0
-	for _, v := range s.owner.Shards(s.clock.now()) {
+	for _, v := range s.owner.Shards(s.clock.Now()) {
 		if v.State.DoubtBelow != 0 {
 			doubt++
 		}
@@ -394,4 +392,13 @@ func (s *Server) threads() int {
 		return s.cfg.Loops
 	}
 	return runtime.GOMAXPROCS(0)
+}
+
+// watchChanged lets the store report evictions only while a watcher wants them.
+func (s *Server) watchChanged(kinds watch.Kinds) {
+	if kinds&watch.Evictions != 0 {
+		s.cache.OnEvict(func(key []byte, it memory.Item) { s.watchers.NotifyEvicted(s.clock.Now(), key, it) })
+	} else {
+		s.cache.OnEvict(nil)
+	}
 }

@@ -148,7 +148,7 @@ func TestSampleEstimatesTheRequests(t *testing.T) {
 	for range rounds {
 		f.do(round)
 	}
-	require.Greater(t, f.srv.sampler.weight.Load(), int32(1))
+	require.Greater(t, f.srv.stats.Sampler.Next().Weight, int32(1))
 	require.InEpsilon(t, 3*rounds, f.srv.Latencies().Commands["get"].Count(), 0.25)
 	keys, all := f.srv.HotKeys()
 	require.Equal(t, "hot", keys[0].Key)

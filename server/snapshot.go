@@ -9,6 +9,7 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -63,7 +64,7 @@ type Snapshot struct {
 
 // Snapshot returns the current counters.
 func (s *Server) Snapshot() Snapshot {
-	c, conns := &s.stats, s.transport.Counters
+	c, conns := s.stats, s.transport.Counters
 	out := Snapshot{
 		Conns:       s.connections(),
 		MaxConns:    s.cfg.MaxConns,
@@ -74,11 +75,11 @@ func (s *Server) Snapshot() Snapshot {
 		Crowded:     conns.Crowded.Load(),
 		Foreign:     make(map[string]uint64),
 		Unavailable: make(map[string]uint64),
-		Logins:      c.authCmds.Load(),
-		BadLogins:   c.authFails.Load(),
+		Logins:      c.Logins.Load(),
+		BadLogins:   c.FailedLogins.Load(),
 		BytesRead:   conns.BytesRead.Load(),
 		BytesSent:   conns.BytesWritten.Load(),
-		Uptime:      time.Duration(s.clock.now() - s.started),
+		Uptime:      time.Duration(s.clock.Now() - s.started),
 		Memory:      s.cache.Stats(),
 		Leases:      s.owner.Stats(),
 		Disk:        s.diskStats(),
@@ -95,27 +96,27 @@ func (s *Server) Snapshot() Snapshot {
 
 		MemoryLimit: s.memory.Load(),
 		MaxItem:     s.cfg.MaxItem,
-		Flushes:     c.flushes.Load(),
+		Flushes:     c.Flushes.Load(),
 
-		Watchers:     s.watchers.count(),
-		WatchSent:    s.watchers.sent.Load(),
-		WatchSkipped: s.watchers.skipped.Load(),
+		Watchers:     s.watchers.Count(),
+		WatchSent:    s.watchers.Sent.Load(),
+		WatchSkipped: s.watchers.Skipped.Load(),
 	}
-	out.Forwards.Done, out.Forwards.Refused, out.Forwards.Unknown = c.forwarded.Load(), c.forwardsRefused.Load(), c.forwardsUnknown.Load()
-	out.MetaFound.Values, out.MetaFound.Stale, out.MetaFound.Stubs = c.metaFound[metaValue].Load(), c.metaFound[metaStale].Load(), c.metaFound[metaStub].Load()
-	for v := range c.commands {
-		for o := range c.commands[v] {
-			if n := c.commands[v][o].Load(); n > 0 {
-				out.Commands = append(out.Commands, Count{protocol.Verb(v).String(), outcome(o).String(), n})
+	out.Forwards.Done, out.Forwards.Refused, out.Forwards.Unknown = c.Forwarded.Load(), c.ForwardsRefused.Load(), c.ForwardsUnknown.Load()
+	out.MetaFound.Values, out.MetaFound.Stale, out.MetaFound.Stubs = c.MetaFound.Values.Load(), c.MetaFound.Stale.Load(), c.MetaFound.Stubs.Load()
+	for v := range protocol.Verb(protocol.VerbCount) {
+		for o := range stats.Outcomes {
+			if n := c.Of(v, o); n > 0 {
+				out.Commands = append(out.Commands, Count{v.String(), o.String(), n})
 			}
 		}
 	}
-	for r := range c.unavailable {
-		out.Unavailable[reason(r).String()] = c.unavailable[r].Load()
+	for r := range c.Rejected {
+		out.Unavailable[stats.Reason(r).String()] = c.Rejected[r].Load()
 	}
-	for r := range c.closedAsOther {
+	for r := range c.Foreign {
 		if r := protocol.CloseReason(r); r != protocol.NoReason {
-			out.Foreign[r.String()] = c.closedAsOther[r].Load()
+			out.Foreign[r.String()] = c.Foreign[r].Load()
 		}
 	}
 	return out
@@ -133,21 +134,21 @@ func (s *Server) ShardCount() uint32 { return s.cfg.Keeper.Shards() }
 func (s *Server) Intents() error { return s.cfg.Keeper.Intents() }
 
 // Shards describes the shards that are open here.
-func (s *Server) Shards() []owner.ShardView { return s.owner.Shards(s.clock.now()) }
+func (s *Server) Shards() []owner.ShardView { return s.owner.Shards(s.clock.Now()) }
 
 // Keys calls f for every key with lease state, until f returns false.
-func (s *Server) Keys(f func(shard.ID, lease.KeyState) bool) { s.owner.Keys(s.readClock().now, f) }
+func (s *Server) Keys(f func(shard.ID, lease.KeyState) bool) { s.owner.Keys(s.session.Read().Now, f) }
 
 // Inspect describes a key. Its deadlines and expiries are relative to now. A value on disk is read, and comes back
 // into memory.
 func (s *Server) Inspect(key []byte) (v owner.KeyView, now int64, err error) {
-	now = s.readClock().now
+	now = s.session.Read().Now
 	v, err = s.owner.Inspect(now, shard.Hash(key), key)
 	for errors.Is(err, owner.ErrOnDisk) {
 		f := s.owner.NewFetch(0)
 		f.Add(now, key)
 		f.Read(diskReadLimit)
-		now = s.readClock().now
+		now = s.session.Read().Now
 		f.Promote(now, key)
 		v, err = s.owner.Inspect(now, shard.Hash(key), key)
 		v.OnDisk = true

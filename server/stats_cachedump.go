@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 )
 
@@ -20,19 +21,19 @@ type cachedumpProgress struct {
 // connections have their turns.
 func (e *executor) statsCachedump(req *protocol.Request) bool {
 	if len(req.Args) < 3 {
-		e.replyLine(req, "CLIENT_ERROR bad command line\r\n", outcomeError)
+		e.replyLine(req, "CLIENT_ERROR bad command line\r\n", stats.Error)
 		return true
 	}
 	class, ok := protocol.Uint32(req.Args[1])
 	limit, okLimit := protocol.Uint32(req.Args[2])
 	switch {
 	case !ok || !okLimit:
-		e.replyLine(req, badFormat, outcomeError)
+		e.replyLine(req, badFormat, stats.Error)
 		return true
 	case class >= slabClassCount:
-		e.replyLine(req, "CLIENT_ERROR Illegal slab id\r\n", outcomeError)
+		e.replyLine(req, "CLIENT_ERROR Illegal slab id\r\n", stats.Error)
 		return true
-	case class != slabClass:
+	case class != protocol.SlabClass:
 		e.statsEnd(req)
 		return true
 	}
@@ -50,7 +51,7 @@ func (e *executor) continueCachedump(req *protocol.Request) bool {
 		}
 		expires := int64(0)
 		if k.TTL != 0 {
-			expires = e.at.unix + e.at.ttl(e.at.now+k.TTL)
+			expires = e.at.Unix + e.at.TTL(e.at.Now+k.TTL)
 		}
 		begin := len(e.out)
 		e.out = protocol.AppendCachedump(e.out, k.Key, k.Size, expires)

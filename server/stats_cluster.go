@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/route"
 )
@@ -52,7 +53,7 @@ func (e *executor) statsCluster(req *protocol.Request) {
 	others := e.srv.otherNodes()
 	if len(others) == 0 {
 		e.out = p.reply(e.out)
-		e.count(req.Verb, outcomeOK)
+		e.count(req.Verb, stats.OK)
 		return
 	}
 	if e.srv.budget.Spent() {
@@ -71,7 +72,7 @@ func (e *executor) statsCluster(req *protocol.Request) {
 				p.silent = append(p.silent, node)
 			}
 		}
-		srv.stats.add(verb, outcomeOK)
+		srv.stats.Add(verb, stats.OK)
 		return p.reply(nil)
 	})
 }

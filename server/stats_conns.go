@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
 	"github.com/leasecache/leasecache/server/transport"
 )
 
@@ -17,11 +18,11 @@ const maxConnsReply = 1 << 20
 // statsConns executes stats conns: first the listeners, numbered from 0, then the connections
 // in the order of their arrival.
 func (e *executor) statsConns() {
-	srv, now := e.srv, e.srv.clock.now()
+	srv, now := e.srv, e.srv.clock.Now()
 	for i, a := range srv.Addrs() {
 		e.connStat(int64(i), "addr", address(a))
 		e.connStat(int64(i), "state", "conn_listening")
-		e.connStat(int64(i), "secs_since_last_cmd", strconv.FormatInt((now-srv.started)/second, 10))
+		e.connStat(int64(i), "secs_since_last_cmd", strconv.FormatInt((now-srv.started)/clock.Second, 10))
 	}
 	e.listConns(now, srv.transport.Conns())
 }
@@ -51,7 +52,7 @@ func (e *executor) listConns(now int64, conns []transport.Info) {
 		if info.Waiting > 0 {
 			e.connStat(c.number, "resps_waiting", strconv.Itoa(info.Waiting))
 		}
-		e.connStat(c.number, "secs_since_last_cmd", strconv.FormatInt(max(0, now-at)/second, 10))
+		e.connStat(c.number, "secs_since_last_cmd", strconv.FormatInt(max(0, now-at)/clock.Second, 10))
 	}
 }
 

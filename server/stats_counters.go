@@ -4,6 +4,7 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 )
 
 // statCounter is a counter of stats that stats reset sets to zero.
@@ -173,60 +174,60 @@ func (s *Server) resetStats() {
 	mem, leases := s.cache.Stats(), s.owner.Stats()
 	base := s.statCounts(&mem, &leases)
 	s.statsBase.Store(&base)
-	s.prefixes.clear()
+	s.stats.Prefixes.Clear()
 }
 
 // statCounts computes memcached's counters from those of the server.
 func (s *Server) statCounts(mem *memory.Stats, l *lease.Stats) (t statCounts) {
-	c, conns := &s.stats, s.transport.Counters
-	sum := func(into statCounter, verbs []protocol.Verb, outcomes ...outcome) {
+	c, conns := s.stats, s.transport.Counters
+	sum := func(into statCounter, verbs []protocol.Verb, outcomes ...stats.Outcome) {
 		for _, v := range verbs {
-			t[into] += c.of(v, outcomes...)
+			t[into] += c.Of(v, outcomes...)
 		}
 	}
 	gets := []protocol.Verb{protocol.VerbGet, protocol.VerbGets, protocol.VerbMG}
-	sum(getHits, gets, outcomeHit)
-	sum(getMisses, gets, outcomeMiss)
+	sum(getHits, gets, stats.Hit)
+	sum(getMisses, gets, stats.Miss)
 	t[cmdGet] = t[getHits] + t[getMisses]
 
 	// gat counts as a touch, not as a get. So does mg with a new expiry, unless it misses.
 	touches := []protocol.Verb{protocol.VerbTouch, protocol.VerbGat, protocol.VerbGats}
-	sum(touchHits, touches, outcomeHit)
-	sum(touchMisses, touches, outcomeMiss)
-	t[touchHits] += c.of(protocol.VerbMG, outcomeTouched)
+	sum(touchHits, touches, stats.Hit)
+	sum(touchMisses, touches, stats.Miss)
+	t[touchHits] += c.Of(protocol.VerbMG, stats.Touched)
 	t[cmdTouch] = t[touchHits] + t[touchMisses]
 
 	// All attempts count, unless the line was wrong or the data block too large.
 	stores := []protocol.Verb{protocol.VerbSet, protocol.VerbAdd, protocol.VerbReplace,
 		protocol.VerbAppend, protocol.VerbPrepend, protocol.VerbCAS, protocol.VerbMS}
-	sum(cmdSet, stores, outcomeStored, outcomeNotStored, outcomeMiss, outcomeBroken)
-	sum(storeTooLarge, append(stores, protocol.VerbLS, protocol.VerbLeaseSet), outcomeTooLarge)
+	sum(cmdSet, stores, stats.Stored, stats.NotStored, stats.Miss, stats.Broken)
+	sum(storeTooLarge, append(stores, protocol.VerbLS, protocol.VerbLeaseSet), stats.TooLarge)
 
-	t[casHits] = c.compared[compareHit].Load()
-	t[casMisses] = c.compared[compareMiss].Load()
-	t[casBadval] = c.compared[compareOther].Load()
+	t[casHits] = c.Compared.Hits.Load()
+	t[casMisses] = c.Compared.Misses.Load()
+	t[casBadval] = c.Compared.Others.Load()
 
-	t[deleteHits] = c.of(protocol.VerbDelete, outcomeHit) + c.of(protocol.VerbMD, outcomeHit)
-	t[deleteMisses] = c.of(protocol.VerbDelete, outcomeMiss) + c.of(protocol.VerbMD, outcomeMiss, outcomeNotStored)
+	t[deleteHits] = c.Of(protocol.VerbDelete, stats.Hit) + c.Of(protocol.VerbMD, stats.Hit)
+	t[deleteMisses] = c.Of(protocol.VerbDelete, stats.Miss) + c.Of(protocol.VerbMD, stats.Miss, stats.NotStored)
 
-	t[incrHits] = c.of(protocol.VerbIncr, outcomeHit) + c.meta[countUp][countHit].Load()
-	t[incrMisses] = c.of(protocol.VerbIncr, outcomeMiss) + c.meta[countUp][countMiss].Load()
-	t[decrHits] = c.of(protocol.VerbDecr, outcomeHit) + c.meta[countDown][countHit].Load()
-	t[decrMisses] = c.of(protocol.VerbDecr, outcomeMiss) + c.meta[countDown][countMiss].Load()
+	t[incrHits] = c.Of(protocol.VerbIncr, stats.Hit) + c.MetaIncr.Hits.Load()
+	t[incrMisses] = c.Of(protocol.VerbIncr, stats.Miss) + c.MetaIncr.Misses.Load()
+	t[decrHits] = c.Of(protocol.VerbDecr, stats.Hit) + c.MetaDecr.Hits.Load()
+	t[decrMisses] = c.Of(protocol.VerbDecr, stats.Miss) + c.MetaDecr.Misses.Load()
 
-	t[cmdFlush] = c.all(protocol.VerbFlushAll)
-	t[cmdMeta] = c.of(protocol.VerbME, outcomeHit, outcomeMiss)
+	t[cmdFlush] = c.All(protocol.VerbFlushAll)
+	t[cmdMeta] = c.Of(protocol.VerbME, stats.Hit, stats.Miss)
 
 	t[totalConnections] = conns.Accepted.Load()
 	t[rejectedConnections] = conns.Rejected.Load()
 	t[connYields] = conns.Yields.Load()
-	t[authCmds] = c.authCmds.Load()
-	t[authErrors] = c.authFails.Load()
+	t[authCmds] = c.Logins.Load()
+	t[authErrors] = c.FailedLogins.Load()
 	t[idleKicks] = conns.Idle.Load()
 	t[bytesRead] = conns.BytesRead.Load()
 	t[bytesWritten] = conns.BytesWritten.Load()
 
-	t[totalItems] = mem.Stored - min(c.inPlace.Load(), mem.Stored)
+	t[totalItems] = mem.Stored - min(c.InPlace.Load(), mem.Stored)
 	t[getExpired] = mem.Expired
 	t[evictions] = mem.Evictions
 	t[reclaimed] = mem.Reclaimed
@@ -234,8 +235,8 @@ func (s *Server) statCounts(mem *memory.Stats, l *lease.Stats) (t statCounts) {
 	t[evictedUnfetched] = mem.EvictedUnfetched
 	t[evictedActive] = mem.EvictedActive
 	t[evictedExpiring] = mem.EvictedExpiring
-	t[watcherSkipped] = s.watchers.skipped.Load()
-	t[watcherSent] = s.watchers.sent.Load()
+	t[watcherSkipped] = s.watchers.Skipped.Load()
+	t[watcherSent] = s.watchers.Sent.Load()
 	t.addLeaseCounts(c, l)
 
 	values := s.owner.Counts()
@@ -247,9 +248,9 @@ func (s *Server) statCounts(mem *memory.Stats, l *lease.Stats) (t statCounts) {
 }
 
 // addLeaseCounts adds the counters of leases and intents.
-func (t *statCounts) addLeaseCounts(c *counters, l *lease.Stats) {
+func (t *statCounts) addLeaseCounts(c *stats.Counters, l *lease.Stats) {
 	t[getFlushed] = l.Flushed
-	t[leaseHits] = c.of(protocol.VerbLG, outcomeHit) + c.of(protocol.VerbLeaseGet, outcomeHit)
+	t[leaseHits] = c.Of(protocol.VerbLG, stats.Hit) + c.Of(protocol.VerbLeaseGet, stats.Hit)
 	t[leaseGranted] = l.Granted
 	t[leaseFilled] = l.Filled
 	t[leaseRefusedInvalidated] = l.RefusedInvalidated

@@ -14,8 +14,8 @@ import (
 func (e *executor) statsGeneral() {
 	srv, g := e.srv, e.srv.readStats()
 	e.stat("pid", int64(os.Getpid()))
-	e.stat("uptime", int64(time.Duration(srv.clock.now()-srv.started)/time.Second))
-	e.stat("time", e.at.unix)
+	e.stat("uptime", int64(time.Duration(srv.clock.Now()-srv.started)/time.Second))
+	e.stat("time", e.at.Unix)
 	version, _, _ := strings.Cut(srv.versionLine(), " ") // exporters ignore a line of more than three words
 	e.statText("version", version)
 	e.stat("pointer_size", strconv.IntSize)
@@ -42,7 +42,7 @@ func (e *executor) statsGeneral() {
 	e.stat("hash_bytes", g.memory.Index)
 	e.stat("malloc_fails", 0) // a failure would end the process
 	e.statCounts(&g.counts, watcherSkipped, watcherSent)
-	e.stat("log_watchers", int64(srv.watchers.count()))
+	e.stat("log_watchers", int64(srv.watchers.Count()))
 	e.stat("bytes", g.memory.Bytes)
 	e.stat("curr_items", g.memory.Items)
 	e.statCounts(&g.counts, totalItems, expiredUnfetched, evictedUnfetched, evictedActive, evictions, reclaimed)

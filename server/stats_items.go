@@ -4,13 +4,14 @@ import (
 	"strconv"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
 )
 
 // There are no slab classes. stats items and stats slabs show all items as class 1.
 
 // statsItems executes stats items. As in memcached, there is no class without items.
 func (e *executor) statsItems() error {
-	idle, err := e.owner.Idle(e.at.now)
+	idle, err := e.owner.Idle(e.at.Now)
 	if err != nil {
 		return err
 	}
@@ -26,11 +27,11 @@ func (e *executor) statsItems() error {
 		lastIdle = 0 // the eviction was before the reset
 	}
 	item("number", uint64(g.memory.Items))
-	item("age", uint64(idle/second))
+	item("age", uint64(idle/clock.Second))
 	item("mem_requested", uint64(g.memory.Bytes))
 	item("evicted", g.counts[evictions])
 	item("evicted_nonzero", g.counts[evictedExpiring])
-	item("evicted_time", uint64(lastIdle/second))
+	item("evicted_time", uint64(lastIdle/clock.Second))
 	item("outofmemory", 0) // items are evicted instead
 	item("tailrepairs", 0)
 	item("reclaimed", g.counts[reclaimed])

@@ -6,6 +6,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/server/internal/stats"
 )
 
 // statsSettings executes stats settings: memcached's names for settings that exist here, or
@@ -27,8 +30,8 @@ func (e *executor) statsSettings() {
 	e.statText("shutdown_command", yesOrNo(cfg.AllowShutdown))
 	e.stat("num_threads", int64(srv.threads()))
 	e.stat("reqs_per_event", int64(cfg.Turn))
-	e.statText("stat_key_prefix", string(prefixEnd))
-	e.statText("detail_enabled", yesOrNo(srv.prefixes.on()))
+	e.statText("stat_key_prefix", string(stats.PrefixEnd))
+	e.statText("detail_enabled", yesOrNo(srv.stats.Prefixes.On()))
 	e.statText("cas_enabled", "yes")
 	e.statText("binding_protocol", "ascii")
 	e.statText("auth_enabled_sasl", "no")
@@ -59,7 +62,7 @@ func (s *Server) oldest() int64 {
 	if at == 0 {
 		return 0
 	}
-	return max(1, (at-s.started)/second)
+	return max(1, (at-s.started)/clock.Second)
 }
 
 func yesOrNo(b bool) string {

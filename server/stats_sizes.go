@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 )
 
@@ -40,7 +41,7 @@ const walkTurn = 32
 // turns, and runs for one connection at a time. It returns false if more replies follow.
 func (e *executor) statsSizes(req *protocol.Request) bool {
 	if !e.srv.countingSizes.CompareAndSwap(false, true) {
-		e.replyLine(req, "SERVER_ERROR busy: sizes are being counted for another connection\r\n", outcomeBusy)
+		e.replyLine(req, "SERVER_ERROR busy: sizes are being counted for another connection\r\n", stats.Busy)
 		return true
 	}
 	e.sizes.counts = map[int]int{}
@@ -58,7 +59,7 @@ func (e *executor) continueSizes(req *protocol.Request) bool {
 			return false
 		}
 		var err error
-		if e.sizes.at, more, err = e.owner.Walk(e.sizes.at, e.at.now, count); err != nil {
+		if e.sizes.at, more, err = e.owner.Walk(e.sizes.at, e.at.Now, count); err != nil {
 			e.endSizes()
 			e.fail(req, err)
 			return true

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/transport"
 )
@@ -154,7 +155,7 @@ func TestStatsResetDuringRequests(t *testing.T) {
 		s.resetStats()
 	}
 	require.LessOrEqual(t, seen, uint64(2*each))
-	require.EqualValues(t, 2*each, s.stats.of(protocol.VerbGet, outcomeHit))
+	require.EqualValues(t, 2*each, s.stats.Of(protocol.VerbGet, stats.Hit))
 }
 
 func TestStatsItemsAndSlabsAddUp(t *testing.T) {
@@ -218,7 +219,7 @@ func TestStatsSizesTakesTurns(t *testing.T) {
 	for i := range items {
 		f.do(fmt.Appendf(nil, "set k%d 0 0 1\r\nx\r\n", i))
 	}
-	request, at := []byte("stats sizes\r\n"), f.srv.readClock()
+	request, at := []byte("stats sizes\r\n"), f.srv.session.Read()
 	other := testExecutor{newExecutor(f.srv, f.queue), t}
 	for range 2 {
 		used, state := f.feed(request, at)
@@ -257,7 +258,7 @@ func TestCachedumpTakesTurns(t *testing.T) {
 		f.do(fmt.Appendf(nil, "ms %s 1 b\r\nx\r\n", base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "k %d", i))))
 	}
 	request := []byte("stats cachedump 1 0\r\nmn\r\n")
-	used, state := f.feed(request, f.srv.readClock())
+	used, state := f.feed(request, f.srv.session.Read())
 	require.Zero(t, used)
 	require.Equal(t, transport.FeedMore, state)
 	require.Empty(t, f.takeReplies())
@@ -325,36 +326,17 @@ func TestStatsConnsIsBounded(t *testing.T) {
 func TestPrefixesAreBounded(t *testing.T) {
 	f := newTestExecutor(t)
 	f.do([]byte("stats detail on\r\n"))
-	for i := range 2 * maxPrefixes {
+	for i := range 512 {
 		f.do(fmt.Appendf(nil, "get p%d:k\r\n", i))
 	}
 	f.do([]byte("get :k\r\n"))
 	f.do([]byte("get p0:k\r\n"))
 	dump := string(f.do([]byte("stats detail dump\r\n")))
-	require.Equal(t, maxPrefixes+1, strings.Count(dump, "\n"))
+	require.Equal(t, 256+1, strings.Count(dump, "\n"))
 	require.Contains(t, dump, "PREFIX p0 get 2 hit 0 set 0 del 0\r\n")
 	f.do([]byte("stats reset\r\n"))
 	f.do([]byte("get :k\r\n"))
 	require.Equal(t, "PREFIX  get 1 hit 0 set 0 del 0\r\nEND\r\n", string(f.do([]byte("stats detail dump\r\n"))))
-}
-
-func TestPrefixesAreCountedConcurrently(t *testing.T) {
-	var p prefixes
-	p.counting.Store(true)
-	var working sync.WaitGroup
-	for range 4 {
-		working.Go(func() {
-			for i := range 20_000 {
-				p.get(fmt.Appendf(nil, "p%d:k", i%100), i%2 == 0)
-			}
-		})
-	}
-	working.Wait()
-	lines := strings.Split(strings.TrimSpace(string(p.append(nil))), "\r\n")
-	require.Len(t, lines, 100)
-	for _, line := range lines {
-		require.Regexp(t, ` get 800 hit (800|0) set 0 del 0$`, line)
-	}
 }
 
 func TestDetailDoesNotAllocate(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 )
 
 func TestReadsOfALostOwnerMiss(t *testing.T) {
@@ -31,7 +32,7 @@ func TestReadsOfALostOwnerMiss(t *testing.T) {
 			counted := nodes[0].Snapshot()
 			require.EqualValues(t, 6, counted.Unavailable["owner_gone"]+counted.Unavailable["owner_silent"])
 			require.Contains(t, counted.Commands, Count{"get", "unavailable", 3})
-			require.Zero(t, nodes[0].stats.of(protocol.VerbGet, outcomeMiss))
+			require.Zero(t, nodes[0].stats.Of(protocol.VerbGet, stats.Miss))
 			for _, ask := range []string{"delete lost", "gat 1 far lost", "mg lost T1", "mg lost N1", "mg lost R1", "lg lost", "lease-get far lost"} {
 				require.Contains(t, p.exchange(named(ask)+"\n"), "SERVER_ERROR unavailable", ask)
 			}

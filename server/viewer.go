@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
 	"github.com/leasecache/leasecache/server/owner"
 )
 
@@ -47,14 +48,7 @@ type metaViewer struct {
 
 func (v *metaViewer) ViewMeta(m *lease.MetaView) {
 	e, req, it := v.executor, v.req, &m.Item
-	switch {
-	case m.Stub:
-		e.outcomes.metaFound[metaStub]++
-	case m.Stale:
-		e.outcomes.metaFound[metaStale]++
-	default:
-		e.outcomes.metaFound[metaValue]++
-	}
+	e.tally.AddMetaFound(m.Stub, m.Stale)
 	if !m.Stub || !m.Won {
 		e.watched.valueSize = len(it.Value)
 	}
@@ -64,12 +58,12 @@ func (v *metaViewer) ViewMeta(m *lease.MetaView) {
 		if created {
 			expires = 0
 		}
-		expires = e.at.expiresAt(req, req.Echo.Flags[:i], expires, created)
+		expires = e.at.ExpiresAt(req, req.Echo.Flags[:i], expires, created)
 	}
 	reply := protocol.MetaItem{
 		Value:       it.Value,
 		ClientFlags: it.Flags,
-		TTL:         e.at.ttl(expires),
+		TTL:         e.at.TTL(expires),
 		CAS:         it.Shown(),
 		Fetched:     it.Fetched,
 		Won:         m.Won,
@@ -77,7 +71,7 @@ func (v *metaViewer) ViewMeta(m *lease.MetaView) {
 		Leased:      m.Taken,
 	}
 	if !m.Stub {
-		reply.Idle = uint32(max(0, e.at.now-it.Accessed) / second)
+		reply.Idle = uint32(max(0, e.at.Now-it.Accessed) / clock.Second)
 	}
 	same := req.HasCompareCAS && req.CompareCAS == reply.CAS
 	e.out = protocol.AppendMetaGet(e.out, &req.Echo, &reply, req.Echo.Wants('v') && !same)

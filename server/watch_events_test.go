@@ -145,8 +145,8 @@ func TestEvictionEvents(t *testing.T) {
 		require.Regexp(t, `^eviction key=k\d+ fetch=no ttl=(-1|99\d) la=\d clsid=1 size=51200$`, w.event())
 	}
 	require.NoError(t, w.nc.Close())
-	require.Eventually(t, func() bool { return s.watchers.count() == 0 }, time.Minute, time.Millisecond)
-	require.Zero(t, s.watchers.wanted())
+	require.Eventually(t, func() bool { return s.watchers.Count() == 0 }, time.Minute, time.Millisecond)
+	require.Zero(t, s.watchers.Wanted())
 }
 
 func TestConnectionEvents(t *testing.T) {

@@ -15,7 +15,7 @@ const lastLinesTimeout = time.Second
 // does not read misses lines, and delays only itself. As in memcached, its input is ignored.
 func (c *clientConn) Stream(nc net.Conn) error {
 	c.calls = nil // they belong to a thread that serves other connections
-	c.srv.log.Info("connection is a watcher now", "peer", c.remote, "kinds", c.watcher.kinds.String())
+	c.srv.log.Info("connection is a watcher now", "peer", c.remote, "kinds", c.watcher.Kinds.String())
 	if err := nc.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (c *clientConn) Stream(nc net.Conn) error {
 func (c *clientConn) writeLines(nc net.Conn) error {
 	var lines []byte
 	for more := true; more; {
-		if lines, more = c.watcher.next(lines); len(lines) == 0 {
+		if lines, more = c.watcher.Next(lines); len(lines) == 0 {
 			continue
 		}
 		if !c.followUsers() || c.auth.rightsOn(nil)&access.Administer == 0 {
@@ -66,8 +66,8 @@ func (c *clientConn) ignore(nc net.Conn) {
 		}
 	}
 	if c.srv.ctx.Err() != nil {
-		<-c.srv.watchers.done
+		<-c.srv.watchers.Done()
 	}
 	_ = nc.SetWriteDeadline(time.Now().Add(lastLinesTimeout)) // if this fails, the connection is closed already
-	c.watcher.end()
+	c.watcher.End()
 }

@@ -15,8 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/process"
-	"github.com/leasecache/leasecache/protocol"
-	"github.com/leasecache/leasecache/server/reply"
+	"github.com/leasecache/leasecache/server/internal/watch"
 )
 
 // watching opens a connection that watches.
@@ -95,30 +94,8 @@ func TestWatcherReleasesNoLease(t *testing.T) {
 	p.expect("HD")
 }
 
-// After a missed line, shorter ones are dropped as well until the report.
-func TestMissedLinesAreReportedInPlace(t *testing.T) {
-	ws := newWatchers(reply.NewBudget(connBudget(&Config{}), func() {}), func(watchKinds) {})
-	w, refusal := ws.join(watchDeletions)
-	require.Empty(t, refusal)
-	notify := func(key string) {
-		ws.notify(watchDeletions, &protocol.WatchEvent{Kind: protocol.WatchDeletion, Key: []byte(key), Command: "ld"})
-	}
-	for long := strings.Repeat("#", 250); w.skipped == 0; {
-		notify(long)
-	}
-	notify("short")
-	lines, more := w.next(nil)
-	require.True(t, more)
-	require.True(t, strings.HasSuffix(string(lines), "\nskipped=2\n"), "%q", lines[len(lines)-100:])
-	require.NotContains(t, string(lines), "short")
-	notify("next")
-	w.end()
-	lines, more = w.next(nil)
-	require.False(t, more)
-	require.Regexp(t, `^ts=\d+\.\d+ gid=\d+ type=deleted key=next `, string(lines))
-}
-
 func TestTooManyWatchers(t *testing.T) {
+	const maxWatchers, watcherCost = 20, 512 << 10
 	s := start(t, func(c *Config) { c.connMemory = 32 << 20 })
 	var all []*testClient
 	for range maxWatchers {
@@ -129,7 +106,7 @@ func TestTooManyWatchers(t *testing.T) {
 	p.expect("WATCHER_TOO_MANY log watcher limit reached")
 	require.EqualValues(t, maxWatchers*watcherCost, s.budget.Used())
 	require.NoError(t, all[3].nc.Close())
-	require.Eventually(t, func() bool { return s.watchers.count() == maxWatchers-1 }, time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return s.watchers.Count() == maxWatchers-1 }, time.Second, time.Millisecond)
 	s.budget.Add(32 << 20)
 	p.send("watch\n")
 	p.expect("WATCHER_FAILED failed to add log watcher")
@@ -142,11 +119,10 @@ func TestTooManyWatchers(t *testing.T) {
 	require.NoError(t, p.nc.Close())
 	require.Eventually(t, func() bool { return s.connections() == 0 }, time.Second, time.Millisecond)
 	require.Zero(t, s.budget.Used())
-	require.Zero(t, s.watchers.wanted())
+	require.Zero(t, s.watchers.Wanted())
 }
 
-// A slow watcher misses lines, learns how many, and does not delay others. Its queue has a
-// limit.
+// A slow watcher misses lines, learns how many, and does not delay others.
 func TestSlowWatcherMissesLines(t *testing.T) {
 	process.NeedsTime(t)
 	s := start(t, func(c *Config) { c.StallTimeout = 100 * time.Millisecond })
@@ -185,12 +161,7 @@ func TestSlowWatcherMissesLines(t *testing.T) {
 	require.Less(t, time.Since(begun), time.Minute)
 	require.Equal(t, gets, <-seen)
 	time.Sleep(200 * time.Millisecond) // longer than a client may stall
-	require.NotZero(t, s.watchers.skipped.Load())
-	s.watchers.mu.Lock()
-	for _, w := range s.watchers.all {
-		require.LessOrEqual(t, cap(w.queue), watcherRoom*3/2)
-	}
-	s.watchers.mu.Unlock()
+	require.NotZero(t, s.watchers.Skipped.Load())
 
 	lines, skipped, reports := 0, 0, 0
 	for lines+skipped < gets {
@@ -237,9 +208,9 @@ func TestWatchIsInOrder(t *testing.T) {
 func TestWatchedReadsDoNotAllocate(t *testing.T) {
 	f := newTestExecutor(t)
 	requests := exchanges(t, f)
-	w, refusal := f.srv.watchers.join(watchFetchers | watchMutations | watchDeletions)
+	w, refusal := f.srv.watchers.Join(watch.Fetchers | watch.Mutations | watch.Deletions)
 	require.Empty(t, refusal)
-	defer f.srv.watchers.leave(w)
+	defer f.srv.watchers.Leave(w)
 	requests["set"] = []byte("set other 0 0 1\r\nx\r\n")
 	for name, request := range requests {
 		for range 5000 {
@@ -247,8 +218,7 @@ func TestWatchedReadsDoNotAllocate(t *testing.T) {
 		}
 		require.Zero(t, testing.AllocsPerRun(1000, func() { f.do(request) }), name)
 	}
-	require.LessOrEqual(t, len(w.queue), watcherRoom)
-	require.NotZero(t, w.skipped)
+	require.NotZero(t, f.srv.watchers.Skipped.Load())
 }
 
 // Watchers see the other connections end, and end last. A slow one does not delay the stop.
@@ -264,7 +234,7 @@ func TestWatchersEndWithTheServer(t *testing.T) {
 			p.expect("END")
 		}
 	}
-	require.NotZero(t, s.watchers.skipped.Load(), "the slow one missed lines")
+	require.NotZero(t, s.watchers.Skipped.Load(), "the slow one missed lines")
 	require.Less(t, stop(10*time.Second), 5*time.Second)
 	w.events("conn_new rip=127.0.0.1 transport=tcp", "conn_close rip=127.0.0.1 transport=tcp reason=shutdown")
 	_, err := w.r.ReadByte()

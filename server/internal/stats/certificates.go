@@ -1,4 +1,4 @@
-package server
+package stats
 
 import (
 	"cmp"
@@ -10,14 +10,15 @@ import (
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
-// clientCertificates has the certificates that clients use. No other place knows them, and a client with open connections notices
+// Certificates has the certificates that clients use. No other place knows them, and a client with open connections notices
 // the end of its own only when a node restarts.
-type clientCertificates struct {
+type Certificates struct {
 	mu   sync.Mutex
-	uses map[api.Certificate]*certificateUse
+	uses map[api.Certificate]*CertificateUse
 }
 
-type certificateUse struct {
+// CertificateUse is the connections with one certificate.
+type CertificateUse struct {
 	open   int // connections
 	opened time.Time
 	closed time.Time
@@ -34,15 +35,15 @@ func byEnd(a, b api.Certificate) int {
 	return cmp.Or(a.NotAfter.Compare(b.NotAfter), cmp.Compare(a.Subject, b.Subject))
 }
 
-// open counts a connection. The caller passes the result to close.
-func (t *clientCertificates) open(user string, end time.Time) *certificateUse {
+// Open counts a connection. The caller passes the result to Close.
+func (t *Certificates) Open(user string, end time.Time) *CertificateUse {
 	c := api.Certificate{Subject: user, NotAfter: end.UTC()}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	use := t.uses[c]
 	if use == nil {
-		if use = new(certificateUse); t.uses == nil {
-			t.uses = make(map[api.Certificate]*certificateUse)
+		if use = new(CertificateUse); t.uses == nil {
+			t.uses = make(map[api.Certificate]*CertificateUse)
 		}
 		t.uses[c] = use
 	}
@@ -55,14 +56,15 @@ func (t *clientCertificates) open(user string, end time.Time) *certificateUse {
 	return use
 }
 
-func (t *clientCertificates) close(use *certificateUse) {
+// Close counts the end of a connection.
+func (t *Certificates) Close(use *CertificateUse) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	use.open, use.closed = use.open-1, time.Now()
 }
 
 // inUse forgets the certificates that are not in use, and returns the others by their ends. The lock is held.
-func (t *clientCertificates) inUse() []api.Certificate {
+func (t *Certificates) inUse() []api.Certificate {
 	all := slices.SortedFunc(maps.Keys(t.uses), byEnd)
 	renewed := make(map[string]time.Time) // when a user came last with a certificate that ends later
 	for _, c := range slices.Backward(all) {
@@ -76,10 +78,10 @@ func (t *clientCertificates) inUse() []api.Certificate {
 	return slices.DeleteFunc(all, func(c api.Certificate) bool { return t.uses[c] == nil })
 }
 
-// ClientCertificates returns a few of the certificates in use on the client port: those that end first.
-func (s *Server) ClientCertificates() []api.Certificate {
-	s.clientCerts.mu.Lock()
-	defer s.clientCerts.mu.Unlock()
-	all := s.clientCerts.inUse()
+// First returns a few of the certificates in use: those that end first.
+func (t *Certificates) First() []api.Certificate {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := t.inUse()
 	return all[:min(len(all), reportedClientCertificates)]
 }

@@ -1,33 +1,36 @@
-package server
+package watch
 
-import "io"
+import (
+	"io"
+	"log/slog"
+)
 
 // traceKinds are the events for Config.Trace: connections, reads, stores and deletions.
-const traceKinds = watchConns | watchFetchers | watchMutations | watchDeletions
+const traceKinds = Conns | Fetchers | Mutations | Deletions
 
-// trace writes events as a watcher without a client. It has the limits of a watcher, so that a
+// Trace writes events as a watcher without a client. It has the limits of a watcher, so that a
 // blocked writer does not delay the server. The returned channel is closed after the last line.
-func (s *Server) trace(to io.Writer) <-chan struct{} {
+func (h *Hub) Trace(to io.Writer, log *slog.Logger) <-chan struct{} {
 	done := make(chan struct{})
 	if to == nil {
 		close(done)
 		return done
 	}
-	w, refusal := s.watchers.join(traceKinds)
+	w, refusal := h.Join(traceKinds)
 	if w == nil {
-		s.log.Warn("cannot trace client commands", "error", refusal)
+		log.Warn("cannot trace client commands", "error", refusal)
 		close(done)
 		return done
 	}
 	go func() {
-		<-s.watchers.done
-		w.end()
+		<-h.done
+		w.End()
 	}()
 	go func() {
 		defer close(done)
 		var lines []byte
 		for more := true; more; {
-			if lines, more = w.next(lines); len(lines) > 0 {
+			if lines, more = w.Next(lines); len(lines) > 0 {
 				_, _ = to.Write(lines) // an error cannot be reported anywhere
 			}
 		}

@@ -1,4 +1,4 @@
-package server
+package stats
 
 import (
 	"bytes"
@@ -15,7 +15,8 @@ import (
 // for each key.
 
 const (
-	prefixEnd = ':'
+	// PrefixEnd ends the prefix of a key.
+	PrefixEnd = ':'
 	// maxPrefixes is memcached's limit. Later prefixes are not counted, so that a client with
 	// random keys cannot fill the memory.
 	maxPrefixes = 256
@@ -23,22 +24,26 @@ const (
 
 type prefixCounts struct{ gets, hits, sets, deletes atomic.Uint64 }
 
-// prefixes has the counters of each prefix. The table is never changed but replaced for a new
+// Prefixes has the counters of each prefix. The table is never changed but replaced for a new
 // prefix, so that counting needs no lock.
-type prefixes struct {
+type Prefixes struct {
 	counting atomic.Bool
 	table    atomic.Pointer[map[string]*prefixCounts]
 	mu       sync.Mutex // held to replace the table
 }
 
-func (p *prefixes) on() bool { return p.counting.Load() }
+// Switch turns the counting on or off.
+func (p *Prefixes) Switch(on bool) { p.counting.Store(on) }
+
+// On reports whether commands are counted.
+func (p *Prefixes) On() bool { return p.counting.Load() }
 
 // of returns the counters for the prefix of a key, or nil if it is not counted.
-func (p *prefixes) of(key []byte) *prefixCounts {
-	if !p.on() {
+func (p *Prefixes) of(key []byte) *prefixCounts {
+	if !p.On() {
 		return nil
 	}
-	end := bytes.IndexByte(key, prefixEnd)
+	end := bytes.IndexByte(key, PrefixEnd)
 	if end < 0 {
 		return nil
 	}
@@ -53,7 +58,7 @@ func (p *prefixes) of(key []byte) *prefixCounts {
 	return p.add(string(key[:end]))
 }
 
-func (p *prefixes) add(prefix string) *prefixCounts {
+func (p *Prefixes) add(prefix string) *prefixCounts {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	table := p.table.Load()
@@ -73,13 +78,15 @@ func (p *prefixes) add(prefix string) *prefixCounts {
 	return c
 }
 
-func (p *prefixes) clear() {
+// Clear forgets all counts.
+func (p *Prefixes) Clear() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.table.Store(nil)
 }
 
-func (p *prefixes) get(key []byte, found bool) {
+// Get counts a read.
+func (p *Prefixes) Get(key []byte, found bool) {
 	if c := p.of(key); c != nil {
 		c.gets.Add(1)
 		if found {
@@ -88,20 +95,22 @@ func (p *prefixes) get(key []byte, found bool) {
 	}
 }
 
-func (p *prefixes) set(key []byte) {
+// Set counts a store.
+func (p *Prefixes) Set(key []byte) {
 	if c := p.of(key); c != nil {
 		c.sets.Add(1)
 	}
 }
 
-func (p *prefixes) delete(key []byte) {
+// Delete counts a deletion.
+func (p *Prefixes) Delete(key []byte) {
 	if c := p.of(key); c != nil {
 		c.deletes.Add(1)
 	}
 }
 
-// append appends the reply to stats detail dump, sorted by prefix.
-func (p *prefixes) append(dst []byte) []byte {
+// Append appends the reply to stats detail dump, sorted by prefix.
+func (p *Prefixes) Append(dst []byte) []byte {
 	table := p.table.Load()
 	if table == nil {
 		return dst
@@ -112,24 +121,4 @@ func (p *prefixes) append(dst []byte) []byte {
 		dst = protocol.AppendPrefixStat(dst, []byte(prefix), c.gets.Load(), hits, c.sets.Load(), c.deletes.Load())
 	}
 	return dst
-}
-
-func (e *executor) statsDetail(req *protocol.Request) {
-	var what []byte
-	if len(req.Args) > 1 {
-		what = req.Args[1]
-	}
-	switch p := &e.srv.prefixes; {
-	case protocol.IsWord(what, "on"):
-		p.counting.Store(true)
-		e.replyLine(req, protocol.LineOK, outcomeOK)
-	case protocol.IsWord(what, "off"):
-		p.counting.Store(false)
-		e.replyLine(req, protocol.LineOK, outcomeOK)
-	case protocol.IsWord(what, "dump"):
-		e.out = p.append(e.out)
-		e.statsEnd(req)
-	default:
-		e.replyLine(req, "CLIENT_ERROR usage: stats detail on|off|dump\r\n", outcomeError)
-	}
 }
