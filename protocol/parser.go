@@ -251,7 +251,7 @@ func (p *Parser) tooLong(beginning []byte) Status {
 // its lease ends as with any other block that is too large.
 func (p *Parser) tooLarge() {
 	if p.req.Err.Kind == NoError {
-		p.req.Err = Error{Kind: ErrorOfServer, Text: "object too large for cache", Hidden: p.req.NoReply}
+		p.req.Err = Error{Kind: ErrorOfServer, Text: TextTooLarge, Hidden: p.req.NoReply}
 		p.req.Err.Cause = CauseTooLarge
 	} else if p.req.Verb == VerbLS {
 		p.req.Err.Cause = CauseTooLarge

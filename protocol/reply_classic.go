@@ -74,3 +74,6 @@ const TextNonNumeric = "cannot increment or decrement non-numeric value"
 
 // SlabClass is the class that replies and events give for all items, because there are no slabs.
 const SlabClass = 1
+
+// TextTooLarge is the text of the SERVER_ERROR for a value above the limit.
+const TextTooLarge = "object too large for cache"

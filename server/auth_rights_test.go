@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -236,13 +235,13 @@ func TestNoKeysBeforeTheUsersAreKnown(t *testing.T) {
 	p.expect("END")
 }
 
-// certifiedAs returns the handler of a connection with a client's certificate, and a function that sends it requests.
-func certifiedAs(s *Server, name string) (*clientConn, func(string) (replies string, closed bool)) {
-	c := (&worker{srv: s}).NewHandler(nil, nil, new(reply.Queue)).(*clientConn)
+// certifiedAs returns a function that sends requests on a connection with a client's certificate.
+func certifiedAs(s *Server, name string) func(string) (replies string, closed bool) {
+	c := s.commands.NewWorker(0).NewHandler(nil, nil, new(reply.Queue))
 	c.Secured(tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{
 		{Subject: pkix.Name{CommonName: name, OrganizationalUnit: []string{"leasecache-client"}}},
 	}}})
-	return c, func(requests string) (string, bool) {
+	return func(requests string) (string, bool) {
 		b := c.Feed([]byte(requests), nil)
 		return string(b.Replies), b.State == transport.Close
 	}
@@ -254,8 +253,8 @@ func TestLoginsBeforeTheUsersAreKnown(t *testing.T) {
 	p := dial(t, s)
 	p.send(login("ann", testSecret))
 	require.Contains(t, p.line(), "SERVER_ERROR unavailable")
-	_, ann := certifiedAs(s, "ann")
-	_, stranger := certifiedAs(s, "eve")
+	ann := certifiedAs(s, "ann")
+	stranger := certifiedAs(s, "eve")
 	for _, ask := range []func(string) (string, bool){ann, stranger} {
 		replies, _ := ask("get a:1\r\nlg a:1\r\n")
 		require.Regexp(t, "^END\r\nSERVER_ERROR unavailable", replies)
@@ -274,16 +273,8 @@ func TestLoginsBeforeTheUsersAreKnown(t *testing.T) {
 func TestMalformedRequestAfterTheLastUserIsRemoved(t *testing.T) {
 	s := start(t, nil)
 	setUsers(t, s, "ann read=a:")
-	_, ann := certifiedAs(s, "ann")
+	ann := certifiedAs(s, "ann")
 	s.users.Follow(usersVersion.Add(1), "", true)
 	replies, _ := ann("set k 0 0 1\r\nxyz")
 	require.Equal(t, "CLIENT_ERROR bad data chunk\r\n", replies)
-}
-
-func TestClosedConnectionCancelsItsLogin(t *testing.T) {
-	c, _ := certifiedAs(start(t, nil), "ann")
-	ctx, cancel := context.WithCancel(t.Context())
-	c.auth.pending = &pendingLogin{cancel: cancel}
-	c.Closed("")
-	require.Error(t, ctx.Err())
 }

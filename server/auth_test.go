@@ -13,6 +13,8 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
+const maxFailedLogins = 10
+
 func writeUsers(t testing.TB, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "users")

@@ -299,7 +299,7 @@ func TestParkedReadsOnOtherNodesAreBounded(t *testing.T) {
 			readers = append(readers, p)
 		}
 		p := dial(t, nodes[0].Server)
-		require.Eventually(t, func() bool { return nodes[1].owner.Stats().Parked >= maxRemoteWaits }, time.Minute, time.Millisecond)
+		require.Eventually(t, func() bool { return nodes[1].owner.Stats().Parked >= 2048 }, time.Minute, time.Millisecond)
 		require.Regexp(t, `^WT Oabc e\d+\n$`, p.exchange("lg "+keys[0]+" v Oabc w60000\n"))
 		require.Equal(t, "STORED\n", p.exchange("set "+keys[1]+" 0 0 1\nx\n"))
 		require.Equal(t, "HD\n", p.exchange(fmt.Sprintf("ls %s 1 L%s\nv\n", keys[0], token)))
@@ -313,7 +313,7 @@ func TestParkedReadsOnOtherNodesAreBounded(t *testing.T) {
 			}
 		}
 		require.Equal(t, "VA 1\nv\n", p.exchange("lg "+keys[0]+" v w60000\n"))
-		require.Zero(t, nodes[0].remoteWaits.Load())
+		require.Zero(t, nodes[0].forwarder.RemoteWaits.Load())
 	})
 }
 
@@ -339,7 +339,7 @@ func TestDisconnectedReaderGetsNoLeaseAfterAMove(t *testing.T) {
 		})))
 		require.NoError(t, nodes[0].Host().Open(id, owner.Start{Epoch: 6}))
 		nodes[1].Host().Close(id)
-		require.Eventually(t, func() bool { return nodes[0].remoteWaits.Load() == 0 }, time.Minute, time.Millisecond)
+		require.Eventually(t, func() bool { return nodes[0].forwarder.RemoteWaits.Load() == 0 }, time.Minute, time.Millisecond)
 		require.Eventually(t, func() bool { return strings.HasPrefix(other.exchange("lg "+key+"\n"), "LE L") }, 2*time.Second, 10*time.Millisecond)
 	})
 }

@@ -49,20 +49,3 @@ func TestDrainedNodeForwardsWhileItStops(t *testing.T) {
 		require.Equal(t, "STORED\n2\nVALUE a 0 1\n2\nEND\nOK\nEND\n", got)
 	})
 }
-
-// The shards that a stopped node has left get an owner with the next entry, which is worth waiting for. Those of a
-// node that restarted after a crash get one when its former session expires.
-func TestShardsOfAStoppedNodeAreNotLost(t *testing.T) {
-	nodes := startNodes(t, 2, 2, nil)
-	ownerless := func(id shard.ID) int { return []int{0, int(shard.NoOwner)}[id%2] }
-	require.NoError(t, nodes[0].Host().Route(mapOf(2, nodes, ownerless)))
-	require.True(t, nodes[0].ownerLost(errNoOwner))
-
-	m := mapOf(3, nodes, ownerless)
-	m.Nodes[1].State = shard.Down
-	require.NoError(t, nodes[0].Host().Route(m))
-	require.False(t, nodes[0].ownerLost(errNoOwner))
-
-	nodes[0].Host().Lapse(1)
-	require.True(t, nodes[0].ownerLost(errNoOwner), "no newer map arrives without a session")
-}

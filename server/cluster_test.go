@@ -38,7 +38,7 @@ type pausingConn struct {
 
 func (d pausingConn) Serve(q internode.Request, r internode.Reply) {
 	if older := d.node.older.Load(); older != nil && regexp.MustCompile(`^l[wca] .* G\b|^lp `).Match(q.Payload) && (*older)() {
-		r.Fail(firstNotForwarded)
+		r.Fail("a request cannot be read, or is not for others to do")
 		return
 	}
 	if d.node.pauses.Load() && rand.IntN(50) == 0 {

@@ -18,7 +18,7 @@ var body = strings.Repeat("x", 4000)
 
 func TestMemLimit(t *testing.T) {
 	process.NeedsTime(t)
-	f := newTestExecutor(t)
+	f := connect(t, start(t, nil))
 	fill := func(name string, n int) {
 		for i := range n {
 			f.do(fmt.Appendf(nil, "set %s%d 0 0 %d noreply\r\n%s\r\n", name, i, len(body), body))
@@ -106,8 +106,8 @@ func TestMemLimitDoesNotStopReaders(t *testing.T) {
 }
 
 func TestMemLimitOfAStoppedServer(t *testing.T) {
-	f := newTestExecutor(t)
-	require.NoError(t, f.owner.Stop(t.Context()))
+	f := connect(t, start(t, nil))
+	require.NoError(t, f.srv.owner.Stop(t.Context()))
 	require.Contains(t, string(f.do([]byte("cache_memlimit 70\r\n"))), "SERVER_ERROR unavailable")
 	for _, arg := range []string{"items", "sizes", "cachedump 1 0"} {
 		require.Contains(t, string(f.do([]byte("stats "+arg+"\r\n"))), "SERVER_ERROR unavailable", arg)

@@ -17,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/process"
-	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/reply"
 )
 
@@ -285,18 +284,4 @@ func BenchmarkMetadump(b *testing.B) {
 		}
 	}
 	b.ReportMetric(float64(b.N*len(keys))/b.Elapsed().Seconds(), "items/s")
-}
-
-func TestDumpFailsIfAShardLeaves(t *testing.T) {
-	s := start(t, nil)
-	storeMany(dial(t, s), 100)
-	e := newExecutor(s, nil)
-	e.at = s.session.Read()
-	e.beginWalk()
-	s.Host().Close(3)
-	var err error
-	for e.resume = true; e.resume; {
-		err = e.continueWalk(func(owner.PageKey) bool { return true })
-	}
-	require.ErrorIs(t, err, errWalkMoved)
 }

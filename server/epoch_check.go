@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/server/internal/clock"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -80,7 +81,7 @@ func (s *Server) awaitEpoch(ctx context.Context, key []byte, e shard.Epoch) erro
 		}
 		last = err
 		pause, _ := retries.Next(math.MaxInt64, false) // only the context ends the attempts
-		wait(ctx, pause)
+		clock.Sleep(ctx, pause)
 	}
 	if last == nil {
 		last = ctx.Err()

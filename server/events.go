@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/lease"
-	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/internal/journal"
 	"github.com/leasecache/leasecache/server/owner"
 )
@@ -42,23 +42,29 @@ func (s *Server) Events(cursor uint64, of owner.EventFilter, limit int) (events 
 	keepNewest()
 	epoch := s.clock.SinceEpoch()
 	for _, e := range found {
-		events = append(events, Event{e, decodeOrigin(e.By), time.Unix(0, epoch+e.At)})
+		events = append(events, Event{e, forward.DecodeOrigin(e.By), time.Unix(0, epoch+e.At)})
 	}
 	return events, next, lost || floor != 0
 }
 
-// recordForAll records a request for all shards. Only the node that received it does so, whatever its result.
-func recordForAll(by *owner.Caller, now int64, req *protocol.Request) {
-	switch req.Verb {
-	case protocol.VerbFlushAll:
-		by.RecordForAll(now, lease.EventFlushed, nil)
-	case protocol.VerbLP:
-		by.RecordForAll(now, lease.EventFlushed, req.Key)
-	case protocol.VerbLT:
-		by.RecordForAll(now, lease.EventTagInvalidated, req.Key)
-	case protocol.VerbLW:
-		by.RecordForAll(now, lease.EventTagIntent, req.Key)
-	default:
-		by.RecordForAll(now, lease.EventTagIntentEnded, req.Key)
-	}
+// RecentEvent is the part of an Event that is cheap enough to count all events of a node.
+type RecentEvent struct {
+	Kind   lease.EventKind
+	Reason lease.Reason
+	Key    []byte
+	Token  lease.Token
+	Tagged bool // a fill has tags
+	Age    time.Duration
+	Origin
+}
+
+// RecentEvents calls f for the events of this node up to an age. Only those of one key, and the flushes, come in their
+// order. f must not keep the key.
+func (s *Server) RecentEvents(within time.Duration, f func(RecentEvent)) {
+	now := s.clock.Now()
+	s.owner.Events(0, owner.EventFilter{}, func(e journal.Event) {
+		if age := time.Duration(now - e.At); age <= within {
+			f(RecentEvent{Kind: e.Kind, Reason: e.Reason, Key: e.Key, Token: e.Token, Tagged: len(e.Tags) > 0, Age: age, Origin: forward.DecodeOrigin(e.By)})
+		}
+	})
 }

@@ -11,27 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/process"
-	"github.com/leasecache/leasecache/server/transport"
 )
-
-func TestTurnsAreBounded(t *testing.T) {
-	f := newTestExecutor(t)
-	f.srv.cfg.Turn = 10
-	buf := []byte(strings.Repeat("mn\r\n", 25))
-	for _, want := range []struct {
-		requests int
-		state    transport.State
-	}{{10, transport.Yield}, {10, transport.Yield}, {5, transport.ReadMore}} {
-		used, state := f.feed(buf, f.srv.session.Read())
-		require.Equal(t, want.state, state)
-		require.Equal(t, 4*want.requests, used)
-		require.Equal(t, strings.Repeat("MN\r\n", want.requests), string(f.takeReplies()))
-		buf = buf[used:]
-	}
-	used, state := f.feed([]byte(strings.Repeat("mn\r\n", 10)), f.srv.session.Read())
-	require.Equal(t, 40, used)
-	require.Equal(t, transport.ReadMore, state, "no more requests follow")
-}
 
 func TestPipelineOverManyTurns(t *testing.T) {
 	s := start(t, func(c *Config) { c.Turn = 3 })

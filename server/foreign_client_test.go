@@ -47,7 +47,9 @@ func TestForeignClientsAreLoggedOnce(t *testing.T) {
 	require.Contains(t, text, "switch it to the text (ascii) or meta protocol")
 	require.Contains(t, text, "use the admin port instead")
 
-	later := s.clock.Now() + int64(time.Minute)
-	s.foreign[foreignBinary].Log(s.log, later, s.Addr(), slog.LevelWarn, "once more")
+	s.AdvanceClock(time.Minute)
+	p := dial(t, s)
+	p.send("\x80\x01")
+	_, _ = io.Copy(io.Discard, p.nc)
 	require.Contains(t, log.String(), "not_logged=19")
 }

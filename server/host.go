@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
@@ -150,3 +151,8 @@ func (s *Server) AdvanceClock(by time.Duration) {
 	s.owner.Advance()
 	s.owner.AwaitNearCopies() // their values may have expired
 }
+
+// Conversation returns the server's side of a connection from another node, for calls of
+// internode.KindRequest. They need no login, because the port between nodes has checked the
+// other node.
+func (h Host) Conversation() internode.Conversation { return h.srv.commands.Conversation() }

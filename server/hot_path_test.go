@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 )
@@ -10,8 +9,7 @@ import (
 // BenchmarkHotPath executes 16 pipelined requests of a connection, without the network. internal/test/bench/instructions
 // counts its instructions.
 func BenchmarkHotPath(b *testing.B) {
-	addr := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 50000}
-	conn := transportHost{start(b, nil)}.NewWorker(0).NewHandler(addr, addr, newDiscardingQueue())
+	conn := connect(b, start(b, nil)).Handler
 	room := make([]byte, 64<<10)
 	batches := func(format string) (all [64][]byte) {
 		for i := range 16 * len(all) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/internal/clock"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -49,7 +50,7 @@ func (s *Server) ClusterPage(ctx context.Context, from owner.Position, prefix []
 		if gap == nil {
 			return keys, next, nil
 		}
-		if time.Now().After(giveUp) || !wait(ctx, movePatience/20) {
+		if time.Now().After(giveUp) || !clock.Sleep(ctx, movePatience/20) {
 			return nil, from, cmp.Or(missing, gap)
 		}
 	}
@@ -108,4 +109,11 @@ func mergePages(parts []NodePage, shards uint32, from owner.Position, limit int)
 		}
 	}
 	return keys, next, nil
+}
+
+// Page lists keys of this node; see owner.Owner.Page.
+//
+// Deprecated: Use OwnPage, or ClusterPage for the keys of all nodes.
+func (s *Server) Page(from owner.Position, prefix []byte, limit int) (owner.Page, error) {
+	return s.owner.Page(from, prefix, limit)
 }

@@ -76,32 +76,32 @@ func TestLargeValues(t *testing.T) {
 // gone in the middle, nothing is left of it.
 func TestLargeValueIsStoredInTurns(t *testing.T) {
 	s := start(t, withLargeValues)
-	f := testExecutor{newExecutor(s, newDiscardingQueue()), t}
+	f := connect(t, s)
 	body := largeBody(8<<20, 1)
 	request := fmt.Appendf(nil, "set k 0 0 %d\r\n%s\r\n", len(body), body)
 	turns := 0
 	for ; ; turns++ {
-		used, state := f.feed(request, s.session.Read())
-		if state == transport.ReadMore {
-			require.Equal(t, len(request), used)
+		b := f.Feed(request, nil)
+		if b.State == transport.ReadMore {
+			require.Equal(t, len(request), b.Used)
+			require.Equal(t, "STORED\r\n", string(b.Replies))
 			break
 		}
-		require.Equal(t, transport.Yield, state)
-		require.Zero(t, used)
+		require.Equal(t, transport.Yield, b.State)
+		require.Zero(t, b.Used)
 		if turns == 20 {
 			request = bytes.Clone(request)
 		}
 	}
 	require.GreaterOrEqual(t, turns, 30)
-	require.Equal(t, "STORED\r\n", string(f.takeReplies()))
-	require.Contains(t, string(f.doAll([]byte("get k\r\n"))), string(body))
+	require.Contains(t, string(f.do([]byte("get k\r\n"))), string(body))
 
 	items := s.cache.Stats().Items
 	for range 5 {
-		f.feed(request, s.session.Read())
+		f.Feed(request, nil)
 	}
 	require.Equal(t, items+1, s.cache.Stats().Items)
-	f.disconnected(request, s.session.Read())
+	f.HungUp(request)
 	require.Equal(t, items, s.cache.Stats().Items)
 }
 

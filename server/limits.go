@@ -4,9 +4,15 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/internal/hotkeys"
 )
+
+// maxHeld limits the replies that are kept for a client that does not read them, or behind a late reply. It is higher if values may be
+// larger.
+const maxHeld = 8 << 20
 
 // leaseShareOf: lease state may take a sixteenth of the memory.
 const leaseShareOf = 16
@@ -112,3 +118,36 @@ func leaseLimits(memory int64, shards uint32) (lease.Limits, error) {
 
 // mib rounds up.
 func mib(bytes int64) int64 { return (bytes + mebibyte - 1) / mebibyte }
+
+// reserveFactor is how many times the initial limit cache_memlimit can set. It costs only
+// address space.
+const reserveFactor = 8
+
+const mebibyte = 1 << 20
+
+// setMemory changes Config.Memory at run time. Only the memory for values changes, not that for
+// leases and connections. An error is a memory.BudgetError, whose Least is for the whole
+// server, or an error of the owner.
+func (s *Server) setMemory(bytes int64) error {
+	s.resizing.Lock()
+	defer s.resizing.Unlock()
+	other := nonValueMemory(s.cfg.Memory) + s.cfg.Disk.Memory()
+	err := s.owner.Resize(bytes - other)
+	var refused *memory.BudgetError
+	if errors.As(err, &refused) {
+		s.log.Debug("cannot change the memory limit", "bytes", bytes, "error", err)
+		if refused.Least > 0 {
+			refused.Least += other
+		}
+	}
+	if err != nil {
+		return err
+	}
+	s.memory.Store(bytes)
+	s.log.Info("changed the memory limit", "bytes", bytes)
+	return nil
+}
+
+// heldLimit returns how many bytes of replies are kept for a client that does not read them.
+// One value is always allowed.
+func (s *Server) heldLimit() int { return max(maxHeld, s.cfg.MaxItem+2*forward.BatchBytes) }

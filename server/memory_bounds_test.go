@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"runtime"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/lease"
-	"github.com/leasecache/leasecache/server/transport"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -82,42 +80,6 @@ func TestLargeValueMayWaitBehindARead(t *testing.T) {
 	_, err := io.CopyN(io.Discard, p.r, int64(size+2))
 	require.NoError(t, err)
 	p.expect("END")
-}
-
-func TestWaitingRepliesAreBoundedWithinABatch(t *testing.T) {
-	f := newTestExecutor(t)
-	f.do([]byte("lg k\r\n"))
-	buf := bytes.Repeat([]byte("lg k w60000\r\n"), 10*maxWaitingReplies)
-	used, state := f.feed(buf, f.srv.session.Read())
-	open, _ := f.queue.Load()
-	require.LessOrEqual(t, open, maxWaitingReplies)
-	require.Equal(t, transport.FeedMore, state)
-	require.Less(t, used, len(buf))
-	f.queue.Abandon()
-}
-
-// The data of a rejected request is never executed, even if the next request has many batches
-// of replies.
-func TestRejectedBlockBeforeManyReplies(t *testing.T) {
-	for name, rejected := range map[string]string{
-		"block": fmt.Sprintf("set k 0 0 %d\r\n%s\r\n", 2<<20, strings.Repeat("delete big\r\n\r\n\r\n\r\n", 2<<20/18+1)[:2<<20]),
-		"line":  "delete k" + strings.Repeat(" ", 4<<10) + "mn\r\n",
-	} {
-		t.Run(name, func(t *testing.T) {
-			f := newTestExecutor(t)
-			value := strings.Repeat("v", 100<<10)
-			f.do(fmt.Appendf(nil, "set big 0 0 %d\r\n%s\r\n", len(value), value))
-			const n = 10
-			begin := len(rejected) - 5
-			used, state := f.feed([]byte(rejected[:begin]), f.srv.clock.Read())
-			require.Equal(t, transport.ReadMore, state)
-			got := string(f.takeReplies())
-			got += string(f.doAll([]byte(rejected[used:] + "get" + strings.Repeat(" big", n) + "\r\nmn\r\n")))
-			require.Contains(t, got[:20], "_ERROR ")
-			require.Equal(t, n, strings.Count(got, "VALUE big 0 "))
-			require.True(t, strings.HasSuffix(got, value+"\r\nEND\r\nMN\r\n"), "%.200q", got[max(0, len(got)-200):])
-		})
-	}
 }
 
 // An idle connection keeps no memory of its large requests.

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/command"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -136,7 +137,7 @@ func TestLongPipelineBehindAHeldReply(t *testing.T) {
 		p, large := dial(t, s), strings.Repeat("x", 500_000)
 		p.exchange("ms large 500000\n" + large + "\n")
 		takeCopy(p, s, "k")
-		p.send(strings.Repeat("ld k q\n", maxWaitingReplies+1) + strings.Repeat("mg large v\n", 50))
+		p.send(strings.Repeat("ld k q\n", command.MaxWaitingReplies+1) + strings.Repeat("mg large v\n", 50))
 		for range 50 {
 			p.expect("VA 500000", large)
 		}

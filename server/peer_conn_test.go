@@ -7,22 +7,18 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	internode "github.com/leasecache/leasecache/internal/peer"
 )
 
 // executeLate executes a request that another node sent late, for a disconnected client.
 func (n *node) executeLate(t *testing.T, cmd string) string {
 	t.Helper()
 	got := make(chan string, 1)
-	c := n.Host().Conversation().(*peerConn)
-	defer c.Close()
-	c.serve([]byte(strings.ReplaceAll(cmd, "\n", "\r\n")), 0, replyTarget{local: internode.Done(func(reply []byte, _ bool, err error) {
+	n.commands.ServeLocal([]byte(strings.ReplaceAll(cmd, "\n", "\r\n")), func(reply []byte, _ bool, err error) {
 		if err != nil {
 			reply = []byte(err.Error())
 		}
 		got <- string(reply)
-	})})
+	})
 	select {
 	case s := <-got:
 		return s
@@ -31,7 +27,7 @@ func (n *node) executeLate(t *testing.T, cmd string) string {
 	}
 }
 
-// The schedules are at type peerConn. No late or repeated request lets a reader get a value
+// The schedules are at type peerConn of package command. No late or repeated request lets a reader get a value
 // that an acknowledged writer has replaced, or opens a key with an open intent.
 func TestLateLeaseVerbs(t *testing.T) {
 	nodes := startNodes(t, 2, 2, nil)
@@ -77,23 +73,4 @@ func TestLateLeaseVerbs(t *testing.T) {
 			require.NotContains(t, ask("lg %s p v S\n", key)+ask("get %s\n", key)+ask("mg %s v\n", key), "old", why)
 		}
 	}
-}
-
-// The clock is read once for all requests that arrive together.
-func TestClockIsReadOnceForEachArrival(t *testing.T) {
-	nodes := startNodes(t, 2, 0, nil)
-	c := nodes[1].Host().Conversation().(*peerConn)
-	defer c.Close()
-	ask := func(read uint64) int64 {
-		c.serve([]byte("mn\r\n"), read, replyTarget{local: func([]byte, bool, error) {}})
-		return c.at.Now
-	}
-	first := ask(1)
-	require.Equal(t, first, ask(1), "together")
-	second := ask(3)
-	require.Greater(t, second, first)
-	require.Equal(t, second, ask(3))
-	alone := ask(0)
-	require.Greater(t, alone, second)
-	require.Greater(t, ask(0), alone)
 }

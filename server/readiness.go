@@ -4,14 +4,15 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/shard"
 )
 
 // Ready returns nil if this node executes requests, here or on other nodes, and otherwise the
 // reason.
 func (s *Server) Ready() error {
-	if s.stopsSoon.Load() {
-		return errStopping
+	if s.commands.StopsSoon() {
+		return forward.ErrStopping
 	}
 	session := s.session.Live()
 	if session == 0 {
@@ -21,7 +22,7 @@ func (s *Server) Ready() error {
 }
 
 // AnnounceStop makes Ready report that this node stops. Requests are executed until Stop.
-func (s *Server) AnnounceStop() { s.stopsSoon.Store(true) }
+func (s *Server) AnnounceStop() { s.commands.AnnounceStop() }
 
 // begun returns nil if all shards of this node have been open once in the session.
 //

@@ -1,11 +1,8 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"io"
-	"io/fs"
 	"log/slog"
 	"net"
 	"runtime"
@@ -15,11 +12,11 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/internal/access"
-	"github.com/leasecache/leasecache/internal/loglimit"
-	"github.com/leasecache/leasecache/internal/storage/disk"
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/server/internal/command"
+	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/internal/watch"
 	"github.com/leasecache/leasecache/server/owner"
@@ -30,160 +27,43 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// Config has the settings of a Server. The defaults of zero fields are in brackets.
-type Config struct {
-	Listen       string         // address of the client port; port 0 is a free one, NoPort is none [127.0.0.1:11211]
-	MoreListen   []string       // more addresses for clients
-	Listener     net.Listener   // for clients, instead of all addresses; with Loops it must have a socket. Stop closes it
-	UnixSocket   string         // path of a Unix socket for clients; none if empty
-	UnixMode     fs.FileMode    // permissions of the Unix socket [0700]
-	Memory       int64          // bytes for values, index, lease state and the process [1 GiB]
-	MaxItem      int            // largest value in bytes [1 MiB]
-	MaxConns     int            // maximum number of client connections [1024]
-	StallTimeout time.Duration  // how long a client may stall inside a request or a reply [30 s]
-	IdleTimeout  time.Duration  // how long a client may send no request; 0 is unlimited
-	Turn         int            // requests of a connection that are executed before other connections have their turn [1000]
-	LeaseOnly    []string       // prefixes of keys that plain commands may not store
-	AuthFile     string         // file of memcached's ASCII authentication; may be empty
-	Access       access.Options // the users of a cluster, and the audit log
-	Denied       Denied         // commands that clients may not use
-
-	Admission transport.Admission // TLS, and limits for addresses, handshakes and overload
-
-	Loops         int  // number of event loops; 0 gives each connection a goroutine
-	Ring          bool // the loops use io_uring where the kernel allows it
-	AllowShutdown bool // clients may stop the server: see ShutdownAsked
-	// NoSuccessor promises that no server takes over at once if this one crashes, as in a test. Only then does a node without
-	// a cluster grant near copies.
-	NoSuccessor bool
-
-	Version string    // of this program
-	Trace   io.Writer // gets a line for each connection and command; may be nil
-	Keeper  Keeper
-	Disk    *disk.Tier   // nil is none. It takes its memory from Memory. Host.Load starts it, and Stop closes it
-	Peers   Peers        // calls other nodes; nil without a cluster
-	Logger  *slog.Logger // [slog.Default()]
-
-	connMemory     int64         // memory that connections may keep, for tests [four fifths of connShare]
-	forwardTimeout time.Duration // for tests [the constant]
-}
-
-// NoPort as Config.Listen opens no TCP port.
-const NoPort = "none"
-
-// ErrListen is the error of New if it cannot listen on an address.
-var ErrListen = transport.ErrListen
-
-// addresses returns the TCP addresses to listen on. Other nodes and clients learn the first.
-func (c *Config) addresses() []string {
-	if c.Listen == NoPort {
-		return nil
-	}
-	return append([]string{c.Listen}, c.MoreListen...)
-}
-
-// listen opens the addresses for clients.
-func (c *Config) listen() ([]net.Listener, error) {
-	if c.Listener != nil {
-		return []net.Listener{c.Listener}, nil
-	}
-	return transport.Listen(c.addresses(), c.UnixSocket, c.UnixMode)
-}
-
-func (c *Config) fill() {
-	if c.Listener != nil {
-		c.Listen, c.MoreListen, c.UnixSocket = NoPort, nil, ""
-	}
-	if c.Listen == "" {
-		c.Listen = "127.0.0.1:11211"
-	}
-	if c.UnixMode == 0 {
-		c.UnixMode = 0o700
-	}
-	if c.Memory == 0 {
-		c.Memory = 1 << 30
-	}
-	if c.MaxItem == 0 {
-		c.MaxItem = memory.DefaultMaxItem
-	}
-	if c.MaxConns == 0 {
-		c.MaxConns = 1024
-	}
-	if c.StallTimeout == 0 {
-		c.StallTimeout = 30 * time.Second
-	}
-	if c.forwardTimeout == 0 {
-		c.forwardTimeout = forwardTimeout
-	}
-	if c.Turn == 0 {
-		c.Turn = 1000
-	}
-	if c.Logger == nil {
-		c.Logger = slog.Default()
-	}
-}
-
 // Server is one node.
 type Server struct {
-	cfg               Config
-	log               *slog.Logger
-	clock             *clock.Clock
-	started           int64
-	limits            protocol.Limits
-	leaseOnlyPrefixes [][]byte
+	cfg     Config
+	log     *slog.Logger
+	started int64
 
-	cache          *memory.Cache
-	owner          *owner.Owner
-	proofs         *proof.Table
-	routes         *route.Table
-	selfConn       *peerConn // for requests that this node forwarded and now owns
-	session        *clock.Session
-	begunSession   atomic.Uint64 // see begun
-	stopsSoon      atomic.Bool   // see AnnounceStop
-	drained        atomic.Bool   // it served no shard when Stop began
-	addrs          []net.Addr    // the ports, then the Unix socket
-	transport      *transport.Transport
-	stats          *stats.Counters
-	budget         *reply.Budget
-	trimmer        heapTrimmer
-	users          *access.Directory
-	foreign        [foreignKinds]transport.LogLimit
-	losses         lossLog
-	flushLog       loglimit.Limiter
-	watchers       *watch.Hub
-	traced         <-chan struct{} // closed after the last line for Config.Trace
-	lastConnNumber atomic.Int64
-	remoteWaits    atomic.Int32 // see maxRemoteWaits
+	clock     *clock.Clock
+	session   *clock.Session
+	cache     *memory.Cache
+	owner     *owner.Owner
+	proofs    *proof.Table
+	routes    *route.Table
+	users     *access.Directory
+	budget    *reply.Budget
+	stats     *stats.Counters
+	watchers  *watch.Hub
+	forwarder *forward.Node
+	commands  command.Node
+	transport *transport.Transport
 
-	memory        atomic.Int64 // Config.Memory, or the value of cache_memlimit
-	statsBase     atomic.Pointer[statCounts]
-	resizing      sync.Mutex
-	resetting     sync.Mutex
-	countingSizes atomic.Bool  // a connection executes stats sizes
-	flushedAt     atomic.Int64 // time of the newest flush, which may be in the future; 0 for none
-	noCrawler     atomic.Bool  // after lru_crawler disable
+	addrs   []net.Addr // the ports, then the Unix socket
+	trimmer heapTrimmer
+	losses  lossLog
+	traced  <-chan struct{} // closed after the last line for Config.Trace
 
-	shutdown     chan struct{} // closed by the command shutdown
-	shutdownOnce sync.Once
+	memory    atomic.Int64 // Config.Memory, or the value of cache_memlimit
+	resizing  sync.Mutex
+	statsBase atomic.Pointer[statCounts]
+	resetting sync.Mutex
 
-	queries queries
-	signals atomic.Pointer[map[string]*peerSignals]
-
-	dumping atomic.Bool // one dump at a time, as in memcached
-
-	hasSession  chan struct{} // closed by the first session
-	sessionOnce sync.Once
+	hasSession   chan struct{} // closed by the first session
+	sessionOnce  sync.Once
+	begunSession atomic.Uint64 // see begun
 
 	ctx    context.Context // ends when the server stops
 	cancel context.CancelFunc
-
-	background sync.WaitGroup // commands that wait for the keeper or for other nodes
-
-	save func(context.Context, *owner.Owner) // see Host.OnStop; may be nil
-
-	mu        sync.Mutex
-	peerConns map[*peerConn]struct{}
-	stopped   bool
+	save   func(context.Context, *owner.Owner) // see Host.OnStop; may be nil
 }
 
 // New returns a server that listens but does not serve yet. So its address is known, and a port
@@ -217,12 +97,9 @@ func New(cfg Config) (*Server, error) {
 		cfg:        cfg,
 		log:        cfg.Logger,
 		clock:      clock.New(),
-		limits:     protocol.Limits{MaxBody: cfg.MaxItem, MaxIntent: cfg.Keeper.LongestIntent()},
 		cache:      cache,
-		peerConns:  make(map[*peerConn]struct{}),
 		routes:     route.NewTable(cfg.Keeper.Shards()),
 		users:      users,
-		shutdown:   make(chan struct{}),
 		hasSession: make(chan struct{}),
 	}
 	s.stats = stats.New(s.clock, hotKeyMemory(cfg.Memory))
@@ -230,9 +107,9 @@ func New(cfg Config) (*Server, error) {
 	s.budget = reply.NewBudget(connBudget(&cfg), s.trimmer.schedule)
 	s.watchers = watch.NewHub(s.budget, s.watchChanged)
 	ctx, cancel := context.WithCancelCause(context.Background())
-	s.ctx, s.cancel = ctx, func() { cancel(errStopping) }
+	s.ctx, s.cancel = ctx, func() { cancel(forward.ErrStopping) }
 	s.transport, err = transport.New(s.ctx, transportHost{s}, listeners, transport.Options{
-		MaxConns: cfg.MaxConns, MaxWaiting: maxWaitingReplies, MaxHeld: s.heldLimit(),
+		MaxConns: cfg.MaxConns, MaxWaiting: command.MaxWaitingReplies, MaxHeld: s.heldLimit(),
 		StallTimeout: cfg.StallTimeout, IdleTimeout: cfg.IdleTimeout,
 		Loops: cfg.Loops, Ring: cfg.Ring, Budget: s.budget, Logger: cfg.Logger, Admission: cfg.Admission,
 	})
@@ -244,11 +121,7 @@ func New(cfg Config) (*Server, error) {
 		s.addrs = append(s.addrs, ln.Addr())
 	}
 	s.traced = s.watchers.Trace(cfg.Trace, s.log)
-	for _, prefix := range cfg.LeaseOnly {
-		s.leaseOnlyPrefixes = append(s.leaseOnlyPrefixes, []byte(prefix))
-	}
 	s.started = s.clock.Now()
-	s.lastConnNumber.Store(int64(len(listeners) - 1)) // stats conns gives the listeners the numbers before
 	s.memory.Store(cfg.Memory)
 	s.owner = owner.New(owner.Options{
 		Keeper:  cfg.Keeper,
@@ -262,7 +135,7 @@ func New(cfg Config) (*Server, error) {
 	})
 	s.proofs = proof.NewTable(s.owner.Followed(), s.Host().Clock, s.log)
 	s.session = clock.NewSession(s.clock, s.owner, s.proofs)
-	s.selfConn = s.newPeerConn()
+	s.initCommands()
 	if k, ok := cfg.Keeper.(singleNodeKeeper); ok {
 		if err := s.openAllShards(k); err != nil {
 			return nil, errors.Join(err, s.Stop(context.Background()))
@@ -270,6 +143,28 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.logDoubts()
 	return s, nil
+}
+
+// initCommands connects the forwarder and the commands with the other parts.
+func (s *Server) initCommands() {
+	cfg := &s.cfg
+	s.forwarder = &forward.Node{Config: forward.Config{
+		ID: cfg.Keeper.Node(), Shards: cfg.Keeper.Shards(), Peers: cfg.Peers, Routes: s.routes, Clock: s.clock, Session: s.session,
+		Budget: s.budget, Stats: s.stats, Timeout: cfg.forwardTimeout, MaxHeld: s.heldLimit(), ServeLocal: s.commands.ServeLocal,
+	}}
+	var leaseOnly [][]byte
+	for _, prefix := range cfg.LeaseOnly {
+		leaseOnly = append(leaseOnly, []byte(prefix))
+	}
+	_, alone := cfg.Keeper.(singleNodeKeeper)
+	s.commands.Init(command.Config{
+		Context: s.ctx, Log: s.log, Server: commandHost{s}, Owner: s.owner, Forwarder: s.forwarder, Clock: s.clock, Session: s.session,
+		Proofs: s.proofs, Users: s.users, Budget: s.budget, Stats: s.stats, Transport: s.transport.Counters, Watchers: s.watchers,
+
+		Limits: protocol.Limits{MaxBody: cfg.MaxItem, MaxIntent: cfg.Keeper.LongestIntent()},
+		Turn:   cfg.Turn, LeaseOnly: leaseOnly, Denied: cfg.Denied, Version: s.versionLine(), Listeners: len(s.addrs),
+		AllowShutdown: cfg.AllowShutdown, NearCopies: !alone || cfg.NoSuccessor, HasDisk: cfg.Disk != nil,
+	})
 }
 
 // logDoubts logs shards that cost misses until they are fenced or open again.
@@ -327,14 +222,11 @@ func (s *Server) connections() int { return s.transport.Open() }
 // and returned.
 func (s *Server) Stop(ctx context.Context) error {
 	s.AnnounceStop()
-	s.mu.Lock()
-	s.stopped = true
-	s.mu.Unlock()
 	// 1. Accept no more clients.
 	s.transport.Refuse()
 	// 2. Close the gate: no command has an effect any more, parked reads are rejected, and the
 	// keeper gets what it must store for the next start.
-	s.drained.Store(s.owner.Serving() == 0)
+	s.forwarder.Drained.Store(s.owner.Serving() == 0)
 	err := s.owner.Stop(ctx)
 	var saving sync.WaitGroup // beside the next steps, which a client can hold up
 	saving.Go(func() {
@@ -351,11 +243,10 @@ func (s *Server) Stop(ctx context.Context) error {
 	if unread := s.transport.Drain(ctx); unread > 0 {
 		s.log.Warn("closed connections whose clients had not read their replies", "clients", unread, "error", context.Cause(ctx))
 	}
-	s.stopPeerConns()
-	s.background.Wait() // only connections start background commands
+	s.commands.Stop()
 	select {
 	case <-s.traced:
-	case <-time.After(lastLinesTimeout): // the trace is not read
+	case <-time.After(watch.LastLinesTimeout): // the trace is not read
 	}
 	s.transport.Close()
 	saving.Wait()
@@ -366,21 +257,7 @@ func (s *Server) Stop(ctx context.Context) error {
 
 // ShutdownAsked returns a channel that is closed when a client sends shutdown, if Config allows
 // it. The caller then stops the server.
-func (s *Server) ShutdownAsked() <-chan struct{} { return s.shutdown }
-
-// leaseOnly reports whether plain commands may not store the key.
-func (s *Server) leaseOnly(key []byte) bool {
-	for _, prefix := range s.leaseOnlyPrefixes {
-		if bytes.HasPrefix(key, prefix) {
-			return true
-		}
-	}
-	return false
-}
-
-// heldLimit returns how many bytes of replies are kept for a client that does not read them.
-// One value is always allowed.
-func (s *Server) heldLimit() int { return max(maxHeld, s.cfg.MaxItem+2*peerBatchBytes) }
+func (s *Server) ShutdownAsked() <-chan struct{} { return s.commands.ShutdownAsked() }
 
 // versionLine begins with the version of memcached that has the same commands, because clients
 // read three numbers from it.
@@ -401,4 +278,17 @@ func (s *Server) watchChanged(kinds watch.Kinds) {
 	} else {
 		s.cache.OnEvict(nil)
 	}
+}
+
+// Users returns the users of this node, for its admin port and its cluster.
+func (s *Server) Users() *access.Directory { return s.users }
+
+// ReloadUsers reads the authentication file again, if there is one. Open connections stay
+// logged in. After an error the previous users remain valid.
+func (s *Server) ReloadUsers() error {
+	err := s.users.Reload()
+	if err == nil && s.cfg.AuthFile != "" {
+		s.log.Info("reloaded the authentication file", "file", s.cfg.AuthFile)
+	}
+	return err
 }

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/leasecache/leasecache/internal/test/process"
+	"github.com/leasecache/leasecache/server/internal/command"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/shard/single"
 )
@@ -307,7 +308,7 @@ func TestTooManyWaitingRepliesCloseTheConnection(t *testing.T) {
 	s := start(t, nil)
 	holder, p := dial(t, s), dial(t, s)
 	holder.lease("k")
-	p.send(strings.Repeat("lg k w60000\n", maxWaitingReplies+2))
+	p.send(strings.Repeat("lg k w60000\n", command.MaxWaitingReplies+2))
 	require.NoError(t, p.nc.SetReadDeadline(time.Now().Add(time.Minute)))
 	_, err := io.Copy(io.Discard, p.nc)
 	_ = err // may be a reset

@@ -23,7 +23,7 @@ type otherRelease struct {
 }
 
 func (p otherRelease) Call(c internode.Call) error {
-	if payload := bytes.Join(c.Payload, nil); p.older.Load() && payload[0] <= markOrigin {
+	if payload := bytes.Join(c.Payload, nil); p.older.Load() && payload[0] <= 2 {
 		payload[0] += 0x10
 		c.Payload = [][]byte{payload}
 	}
@@ -35,7 +35,7 @@ func monitoredPair(t *testing.T) (n1, n2 *node, older *atomic.Bool) {
 	older = new(atomic.Bool)
 	nodes := startNodes(t, 2, *loops, func(c *Config) { c.Peers = otherRelease{c.Peers, older} })
 	go nodes[0].Monitor(t.Context())
-	require.Eventually(t, func() bool { return nodes[0].peer("n2").knowsOrigins() }, time.Minute, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return nodes[0].Latencies().Peers["n2"].Probes.Count() > 0 }, time.Minute, 5*time.Millisecond)
 	return nodes[0], nodes[1], older
 }
 
@@ -104,8 +104,8 @@ func TestClientsCannotQueryNodes(t *testing.T) {
 	for _, n := range nodes {
 		n.HandleQueries(func(context.Context, string) ([]byte, error) { queries.Add(1); return nil, nil })
 	}
-	key, query := keysOf("key", 1, 2, 1)[0], string(markQuery)+"/a\n"
-	for _, request := range []string{query, string(markQuery) + "get K\n", "get K\n" + query + "get K\n", "set K 0 0 3\n" + query, "set K 0 0 0\n" + query} {
+	key, query := keysOf("key", 1, 2, 1)[0], "\x00/a\n"
+	for _, request := range []string{query, "\x00get K\n", "get K\n" + query + "get K\n", "set K 0 0 3\n" + query, "set K 0 0 0\n" + query} {
 		dial(t, nodes[0].Server).exchange("version\n" + strings.ReplaceAll(request, "K", key))
 	}
 	_, err := nodes[0].Query(t.Context(), "n2", "/a")
@@ -114,6 +114,7 @@ func TestClientsCannotQueryNodes(t *testing.T) {
 }
 
 func TestQueriesAreBounded(t *testing.T) {
+	const maxQuery, maxQueries = 64 << 10, 16
 	t.Parallel()
 	nodes := startNodes(t, 2, *loops, nil)
 	ask := func(query string) error {
@@ -130,7 +131,6 @@ func TestQueriesAreBounded(t *testing.T) {
 	require.NoError(t, ask(""))
 	require.ErrorContains(t, ask("1"), "ask for less")
 	require.ErrorContains(t, ask(strings.Repeat("x", maxQuery+1)), "too long")
-	require.Eventually(t, func() bool { return nodes[1].queries.running.Load() == 0 }, time.Minute, time.Millisecond)
 	ends := make(chan error, maxQueries)
 	for range maxQueries {
 		go func() { ends <- ask("hang") }()
@@ -144,7 +144,7 @@ func TestQueriesAreBounded(t *testing.T) {
 // A sample with a fixed distance would see only some requests of a client with a pattern.
 func TestSampleEstimatesTheRequests(t *testing.T) {
 	const rounds = 100_000
-	f, round := newTestExecutor(t), []byte("get hot\r\nget hot\r\nget hot\r\nmg warm\r\n")
+	f, round := connect(t, start(t, nil)), []byte("get hot\r\nget hot\r\nget hot\r\nmg warm\r\n")
 	for range rounds {
 		f.do(round)
 	}

@@ -9,6 +9,9 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/internal/command"
+	"github.com/leasecache/leasecache/server/internal/hotkeys"
 	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
@@ -147,7 +150,7 @@ func (s *Server) Inspect(key []byte) (v owner.KeyView, now int64, err error) {
 	for errors.Is(err, owner.ErrOnDisk) {
 		f := s.owner.NewFetch(0)
 		f.Add(now, key)
-		f.Read(diskReadLimit)
+		f.Read(command.DiskReadLimit)
 		now = s.session.Read().Now
 		f.Promote(now, key)
 		v, err = s.owner.Inspect(now, shard.Hash(key), key)
@@ -158,3 +161,24 @@ func (s *Server) Inspect(key []byte) (v owner.KeyView, now int64, err error) {
 
 // Context returns a context that ends when the server stops.
 func (s *Server) Context() context.Context { return s.ctx }
+
+// OldestDoubt returns the age of the oldest doubt on this node; 0 if there is none.
+func (s *Server) OldestDoubt() time.Duration { return s.owner.OldestDoubt(s.clock.Now()) }
+
+// SampleValues is owner.Owner.Sample.
+func (s *Server) SampleValues(f func(key []byte, bytes float64)) { s.owner.Sample(f) }
+
+// Latencies returns the histograms of this node.
+func (s *Server) Latencies() api.Latencies {
+	out := s.stats.Latencies.Read()
+	out.Load, out.Peers = s.owner.Loads(), s.forwarder.PeerLatencies()
+	return out
+}
+
+// HotKeys returns this node's most requested keys, the hottest first, and its requests per second for all keys.
+func (s *Server) HotKeys() (keys []hotkeys.Key, all float64) {
+	return s.stats.Sampler.HotKeys(s.clock.Now())
+}
+
+// ClientCertificates returns a few of the certificates in use on the client port: those that end first.
+func (s *Server) ClientCertificates() []api.Certificate { return s.stats.Certificates.First() }

@@ -11,6 +11,7 @@ import (
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/internal/test/process"
+	"github.com/leasecache/leasecache/server/internal/forward"
 )
 
 // clusterStats returns the reply to stats cluster.
@@ -33,7 +34,7 @@ func clusterStats(t *testing.T, p *testClient) map[string]string {
 
 // New names of stats must be added to inCluster.
 func TestClusterListHasEveryStat(t *testing.T) {
-	for name := range statsOf(t, newTestExecutor(t), "") {
+	for name := range statsOf(t, connect(t, start(t, nil)), "") {
 		require.Contains(t, inCluster, name)
 	}
 }
@@ -85,7 +86,7 @@ func TestStatsClusterNamesSilentNodes(t *testing.T) {
 	process.NeedsTime(t)
 	t.Parallel()
 	m := &callInterceptor{}
-	nodes := startNodes(t, 4, 2, func(c *Config) { m.install(c); c.forwardTimeout = forwardTimeout })
+	nodes := startNodes(t, 4, 2, func(c *Config) { m.install(c); c.forwardTimeout = forward.DefaultTimeout })
 	act := func(c internode.Call) (bool, error) {
 		switch c.Node {
 		case "n2":
@@ -102,11 +103,11 @@ func TestStatsClusterNamesSilentNodes(t *testing.T) {
 	require.Equal(t, "STORED\n", p.exchange("set "+key+" 0 0 1\nv\n"))
 	began := time.Now()
 	got := clusterStats(t, p)
-	require.Greater(t, time.Since(began), forwardTimeout*4/5)
-	require.Less(t, time.Since(began), 2*forwardTimeout)
+	require.Greater(t, time.Since(began), forward.DefaultTimeout*4/5)
+	require.Less(t, time.Since(began), 2*forward.DefaultTimeout)
 	require.Equal(t, []string{"4", "2", "n2,n4", "1"}, []string{got["nodes"], got["nodes_answered"], got["not_answered"], got["curr_items"]})
 
-	nodes[2].stopPeerConns()
+	nodes[2].commands.Stop()
 	got = clusterStats(t, p)
 	require.Equal(t, []string{"4", "1", "n2,n3,n4", "0"}, []string{got["nodes"], got["nodes_answered"], got["not_answered"], got["curr_items"]})
 }
@@ -132,7 +133,7 @@ func TestNodesRequestOnlyPlainStats(t *testing.T) {
 }
 
 func TestStatsClusterOfOneNode(t *testing.T) {
-	f := newTestExecutor(t)
+	f := connect(t, start(t, nil))
 	f.do([]byte("set a 0 0 1\r\nv\r\n"))
 	got := statsOf(t, f, "cluster")
 	require.Equal(t, []string{"1", "1", "1", "1"}, []string{got["nodes"], got["nodes_answered"], got["curr_items"], got["cmd_set"]})

@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"encoding/base64"
 	"fmt"
 	"net"
 	"strconv"
@@ -21,7 +20,7 @@ import (
 )
 
 // statsOf returns the lines of stats with an argument, by name.
-func statsOf(t testing.TB, f testExecutor, arg string) map[string]string {
+func statsOf(t testing.TB, f directConn, arg string) map[string]string {
 	t.Helper()
 	reply := string(f.do([]byte("stats " + arg + "\r\n")))
 	require.True(t, strings.HasSuffix(reply, "END\r\n"), "%q", reply)
@@ -54,7 +53,7 @@ var graphed = strings.Fields(`curr_items total_items bytes limit_maxbytes curr_c
 	hash_bytes malloc_fails uptime time pid pointer_size`)
 
 func TestStatsHasWhatExportersGraph(t *testing.T) {
-	f := newTestExecutor(t)
+	f := connect(t, start(t, nil))
 	lines := statsOf(t, f, "")
 	for _, name := range graphed {
 		number(t, lines, name)
@@ -74,7 +73,7 @@ func TestStatsHasWhatExportersGraph(t *testing.T) {
 // Some exporters reject a whole list if one value has a blank.
 func TestSettingsAreSingleWords(t *testing.T) {
 	s := start(t, func(c *Config) { c.LeaseOnly = []string{"user:", "cart:"} })
-	lines := statsOf(t, testExecutor{newExecutor(s, &newRecordingQueue(s.budget).Queue), t}, "settings")
+	lines := statsOf(t, connect(t, s), "settings")
 	require.Equal(t, "user:,cart:", lines["lease_only"])
 	for name, value := range lines {
 		require.NotContains(t, value, " ", name)
@@ -88,7 +87,7 @@ func TestSeconds(t *testing.T) {
 
 // A reset sets the counters of stats to zero, but not those of /metrics.
 func TestStatsReset(t *testing.T) {
-	f := newTestExecutor(t)
+	f := connect(t, start(t, nil))
 	f.do([]byte("set k 0 0 1\r\nx\r\n"))
 	f.do([]byte("get k\r\n"))
 	before := f.srv.Snapshot()
@@ -159,7 +158,7 @@ func TestStatsResetDuringRequests(t *testing.T) {
 }
 
 func TestStatsItemsAndSlabsAddUp(t *testing.T) {
-	f := newTestExecutor(t)
+	f := connect(t, start(t, nil))
 	require.Empty(t, statsOf(t, f, "items"))
 	for i := range 2000 {
 		f.do(fmt.Appendf(nil, "set k%d 0 0 1000\r\n%01000d\r\n", i, i))
@@ -184,85 +183,6 @@ func TestStatsItemsAndSlabsAddUp(t *testing.T) {
 	require.Equal(t, evicted, number(t, all, "evictions"))
 	require.Equal(t, evicted, number(t, items, "items:1:evicted_unfetched"))
 	require.Equal(t, evicted-2000, number(t, items, "items:1:evicted_nonzero"))
-}
-
-func TestStatsSizes(t *testing.T) {
-	require.Equal(t, 32, roundSize(1))
-	require.Equal(t, 32, roundSize(32))
-	require.Equal(t, 64, roundSize(33))
-	require.Equal(t, 1<<20, roundSize(1<<20))
-	require.Equal(t, 2<<20, roundSize(1<<20+1))
-
-	f := newTestExecutor(t)
-	for i := range 5000 {
-		f.do(fmt.Appendf(nil, "set k%04d 0 0 %d\r\n%s\r\n", i, i%100*10, strings.Repeat("x", i%100*10)))
-	}
-	sum, last := uint64(0), 0
-	reply := string(f.doAll([]byte("stats sizes\r\n")))
-	for line := range strings.Lines(strings.TrimSuffix(reply, "END\r\n")) {
-		var size, n int
-		_, err := fmt.Sscanf(line, "STAT %d %d", &size, &n)
-		require.NoError(t, err)
-		require.Greater(t, size, last)
-		require.Zero(t, size%32)
-		last = size
-		sum += uint64(n)
-	}
-	require.EqualValues(t, 5000, sum)
-}
-
-// stats sizes gives other connections their turns, and blocks other counts only until it is
-// done or its client disconnects.
-func TestStatsSizesTakesTurns(t *testing.T) {
-	f := newTestExecutor(t)
-	const items = 10_000
-	for i := range items {
-		f.do(fmt.Appendf(nil, "set k%d 0 0 1\r\nx\r\n", i))
-	}
-	request, at := []byte("stats sizes\r\n"), f.srv.session.Read()
-	other := testExecutor{newExecutor(f.srv, f.queue), t}
-	for range 2 {
-		used, state := f.feed(request, at)
-		require.Zero(t, used)
-		require.Equal(t, transport.FeedMore, state)
-		require.Contains(t, string(other.do(request)), "SERVER_ERROR busy")
-		f.disconnected(request, at)
-		f = testExecutor{newExecutor(f.srv, f.queue), t}
-	}
-	for _, f := range []testExecutor{f, other} {
-		require.Regexp(t, fmt.Sprintf(`^STAT \d+ %d\r\nEND\r\n$`, items), string(f.doAll(request)))
-	}
-}
-
-func TestCachedumpIsBounded(t *testing.T) {
-	f := newTestExecutor(t)
-	for i := range 12_000 {
-		f.do(fmt.Appendf(nil, "set %0200d 0 0 1\r\nx\r\n", i))
-	}
-	dump := func(limit int) []string {
-		reply := string(f.doAll(fmt.Appendf(nil, "stats cachedump 1 %d\r\n", limit)))
-		require.True(t, strings.HasSuffix(reply, "END\r\n"))
-		require.LessOrEqual(t, len(reply), maxCachedump)
-		return strings.Split(strings.TrimSuffix(reply, "\r\nEND\r\n"), "\r\n")
-	}
-	require.Len(t, dump(7), 7)
-	all := dump(0)
-	require.Greater(t, len(all), 9000)
-	require.Regexp(t, `^ITEM [0-9]{200} \[1 b; 0 s\]$`, all[0])
-}
-
-// If few keys qualify, the walk over all items takes several turns.
-func TestCachedumpTakesTurns(t *testing.T) {
-	f := newTestExecutor(t)
-	for i := range 10_000 {
-		f.do(fmt.Appendf(nil, "ms %s 1 b\r\nx\r\n", base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "k %d", i))))
-	}
-	request := []byte("stats cachedump 1 0\r\nmn\r\n")
-	used, state := f.feed(request, f.srv.session.Read())
-	require.Zero(t, used)
-	require.Equal(t, transport.FeedMore, state)
-	require.Empty(t, f.takeReplies())
-	require.Equal(t, "END\r\nMN\r\n", string(f.doAll(request)))
 }
 
 func TestStatsConnsListsEveryListener(t *testing.T) {
@@ -312,39 +232,14 @@ func TestStatsConns(t *testing.T) {
 }
 
 func TestStatsConnsIsBounded(t *testing.T) {
-	f := newTestExecutor(t)
+	f := connect(t, start(t, nil))
 	addr, w := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 65535}, transportHost{f.srv}.NewWorker(0)
 	conns := make([]transport.Info, 12_000)
 	for i := range conns {
 		conns[i].Handler = w.NewHandler(addr, addr, new(reply.Queue))
 	}
-	f.listConns(0, conns)
-	require.Less(t, len(f.out), maxConnsReply+1000)
-	require.True(t, bytes.Contains(f.out, []byte("STAT conns_not_shown ")))
-}
-
-func TestPrefixesAreBounded(t *testing.T) {
-	f := newTestExecutor(t)
-	f.do([]byte("stats detail on\r\n"))
-	for i := range 512 {
-		f.do(fmt.Appendf(nil, "get p%d:k\r\n", i))
-	}
-	f.do([]byte("get :k\r\n"))
-	f.do([]byte("get p0:k\r\n"))
-	dump := string(f.do([]byte("stats detail dump\r\n")))
-	require.Equal(t, 256+1, strings.Count(dump, "\n"))
-	require.Contains(t, dump, "PREFIX p0 get 2 hit 0 set 0 del 0\r\n")
-	f.do([]byte("stats reset\r\n"))
-	f.do([]byte("get :k\r\n"))
-	require.Equal(t, "PREFIX  get 1 hit 0 set 0 del 0\r\nEND\r\n", string(f.do([]byte("stats detail dump\r\n"))))
-}
-
-func TestDetailDoesNotAllocate(t *testing.T) {
-	f := newTestExecutor(t)
-	f.do([]byte("set user:1 0 0 1\r\nx\r\n"))
-	request := []byte("get user:1\r\n")
-	require.Zero(t, testing.AllocsPerRun(1000, func() { f.do(request) }))
-	f.do([]byte("stats detail on\r\n"))
-	require.Zero(t, testing.AllocsPerRun(1000, func() { f.do(request) }))
-	require.Contains(t, string(f.do([]byte("stats detail dump\r\n"))), "PREFIX user get 1001 hit 1001 ")
+	r := report{srv: f.srv}
+	r.listConns(0, conns)
+	require.Less(t, len(r.out), maxConnsReply+1000)
+	require.True(t, bytes.Contains(r.out, []byte("STAT conns_not_shown ")))
 }

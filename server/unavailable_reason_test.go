@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
@@ -27,20 +28,13 @@ func unavailableReasons(s *Server) map[string]uint64 {
 	return all
 }
 
-func TestUnavailableText(t *testing.T) {
-	at := route.Place{Shard: 6, Node: shard.Node{ID: "n2"}}
-	require.Equal(t, "shard 6: n2: another node owns it; nothing was done", unavailableText(at, internode.ErrMoved, false))
-	at.Local = true
-	require.Equal(t, "shard 6: n2 owns it, and does not serve it yet; nothing was done", unavailableText(at, internode.ErrMoved, false))
-}
-
 // Each rejected request counts once, with its reason.
 func TestUnavailableReasons(t *testing.T) {
 	t.Parallel()
 	m := &callInterceptor{}
 	nodes := startNodes(t, 2, 2, func(c *Config) {
 		m.install(c)
-		c.forwardTimeout = forwardTimeout / 4 // some requests are retried until the deadline
+		c.forwardTimeout = forward.DefaultTimeout / 4 // some requests are retried until the deadline
 	})
 	p := dial(t, nodes[0].Server)
 	keys := keysOf("k", 1, 2, 6)

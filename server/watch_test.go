@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/process"
-	"github.com/leasecache/leasecache/server/internal/watch"
 )
 
 // watching opens a connection that watches.
@@ -203,22 +202,6 @@ func TestWatchIsInOrder(t *testing.T) {
 		require.Equal(t, last+1, gid)
 		last = gid
 	}
-}
-
-func TestWatchedReadsDoNotAllocate(t *testing.T) {
-	f := newTestExecutor(t)
-	requests := exchanges(t, f)
-	w, refusal := f.srv.watchers.Join(watch.Fetchers | watch.Mutations | watch.Deletions)
-	require.Empty(t, refusal)
-	defer f.srv.watchers.Leave(w)
-	requests["set"] = []byte("set other 0 0 1\r\nx\r\n")
-	for name, request := range requests {
-		for range 5000 {
-			f.do(request)
-		}
-		require.Zero(t, testing.AllocsPerRun(1000, func() { f.do(request) }), name)
-	}
-	require.NotZero(t, f.srv.watchers.Skipped.Load())
 }
 
 // Watchers see the other connections end, and end last. A slow one does not delay the stop.

@@ -1,6 +1,10 @@
 package route
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/leasecache/leasecache/protocol"
+)
 
 // CutValue splits off the first value of a reply to get or gets if it is that of the key. Otherwise the key has missed, and
 // value is empty. ok is false if the reply is malformed.
@@ -57,4 +61,33 @@ func AppendLoud(dst, request []byte) []byte {
 		}
 	}
 	return dst
+}
+
+// MereRead reports whether a request can be left out without keeping any value for longer. Many clients
+// ignore the errors of other commands, and a read that sets a time to live may be meant to end a value.
+func MereRead(req *protocol.Request) bool {
+	switch req.Verb {
+	case protocol.VerbGet, protocol.VerbGets, protocol.VerbLeaseGet, protocol.VerbLG:
+		return true
+	case protocol.VerbMG:
+		return !req.HasTTL && !req.HasVivify && !req.HasRecache && !req.HasNewCAS
+	}
+	return false
+}
+
+// PlainRead reports whether a request neither changes anything nor asks for a lease.
+func PlainRead(req *protocol.Request) bool {
+	return MereRead(req) && req.Verb != protocol.VerbLG && req.Verb != protocol.VerbLeaseGet
+}
+
+// AppendMiss appends the reply to a plain read without a value.
+//
+// A plain read that no owner can serve is a miss, as it is for a client whose memcached is down. An error would do more
+// harm: some clients give up the healthy node that sent it, and others take it for the end of their batch, and then give
+// the replies behind it to later reads. Such a miss counts as unavailable, so that the outage shows.
+func AppendMiss(dst []byte, req *protocol.Request) []byte {
+	if req.Verb == protocol.VerbMG {
+		return protocol.AppendMetaMiss(dst, &req.Echo)
+	}
+	return append(dst, protocol.LineEnd...)
 }

@@ -1,6 +1,7 @@
 package clock
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -107,4 +108,14 @@ func (r Reading) ExpiresAt(req *protocol.Request, flags []byte, was int64, creat
 		}
 	}
 	return was
+}
+
+// Sleep waits in real time. It returns false if the context ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

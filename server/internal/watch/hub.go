@@ -232,3 +232,6 @@ func (w *Watcher) End() {
 	w.of.mu.Unlock()
 	w.wake()
 }
+
+// LastLinesTimeout is how long a watcher may take to read its last lines.
+const LastLinesTimeout = time.Second

@@ -1,0 +1,130 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/forward"
+	"github.com/leasecache/leasecache/server/internal/stats"
+	"github.com/leasecache/leasecache/server/owner"
+	"github.com/leasecache/leasecache/server/route"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// The commands that concern every shard: flush_all, lp, lt, and lc and la for a tag. Each is a forward.Operation, which the node that
+// received the command executes in its own shards, and the other owners in theirs.
+
+// onAllShards executes a request in every shard.
+func (e *executor) onAllShards(req *protocol.Request, local forward.Operation) {
+	if e.peerResult != nil {
+		e.peerResult.covered = route.NewShards(e.node.Forwarder.Shards)
+		// After an error, the node that forwarded the request sees which shards are missing.
+		e.peerResult.token, _ = local(&e.owner, e.at.Now, e.peerResult.covered.Add)
+		e.count(req.Verb, stats.OK)
+		return
+	}
+	recordForAll(&e.owner, e.at.Now, req)
+	all, err := e.node.Forwarder.BeginOnAllShards(&e.owner, req.Verb, e.at.Now, local)
+	switch {
+	case err == nil:
+		e.count(req.Verb, stats.OK)
+		e.out = appendDoneForAll(e.out, req, all.Token)
+		return
+	case !e.forwards(err):
+		e.fail(req, err)
+		return
+	}
+	e.conn.SendToAll(all, e.rawRequest())
+	node, kept := e.node, &protocol.Request{Verb: req.Verb, Echo: req.Echo.Clone(), NoReply: req.NoReply}
+	e.inBackground(func(ctx context.Context, by *owner.Caller) []byte {
+		err := all.Finish(ctx, by)
+		if err == nil {
+			node.Stats.Add(kept.Verb, stats.OK)
+			return appendDoneForAll(nil, kept, all.Token)
+		}
+		node.Stats.Add(kept.Verb, stats.Unavailable)
+		node.Forwarder.CountRejection(err)
+		if kept.NoReply {
+			return nil
+		}
+		return appendFailure(nil, err)
+	})
+}
+
+func appendDoneForAll(dst []byte, req *protocol.Request, token lease.Token) []byte {
+	switch {
+	case req.Verb == protocol.VerbLT:
+		return protocol.AppendInvalidated(dst, &req.Echo, uint64(token))
+	case req.Verb != protocol.VerbFlushAll:
+		return protocol.AppendDone(dst, &req.Echo)
+	case req.NoReply:
+		return dst
+	}
+	return append(dst, protocol.LineOK...)
+}
+
+// recordForAll records a request for all shards. Only the node that received it does so, whatever its result.
+func recordForAll(by *owner.Caller, now int64, req *protocol.Request) {
+	switch req.Verb {
+	case protocol.VerbFlushAll:
+		by.RecordForAll(now, lease.EventFlushed, nil)
+	case protocol.VerbLP:
+		by.RecordForAll(now, lease.EventFlushed, req.Key)
+	case protocol.VerbLT:
+		by.RecordForAll(now, lease.EventTagInvalidated, req.Key)
+	case protocol.VerbLW:
+		by.RecordForAll(now, lease.EventTagIntent, req.Key)
+	default:
+		by.RecordForAll(now, lease.EventTagIntentEnded, req.Key)
+	}
+}
+
+func (e *executor) flushAll(req *protocol.Request) {
+	if e.denied(req, e.node.Denied.Flush, "CLIENT_ERROR flush_all not allowed") {
+		return
+	}
+	at := e.at.Now
+	if req.Exptime > 0 {
+		at = e.at.Expiry(req.Exptime)
+	}
+	e.onAllShards(req, e.node.flushing(at))
+}
+
+// flushing executes flush_all on this node, at the given time, or now if that has passed.
+func (n *Node) flushing(at int64) forward.Operation {
+	return func(by *owner.Caller, now int64, done func(shard.ID)) (lease.Token, error) {
+		err := by.Flush(now, max(at, now), done)
+		if err == nil || errors.Is(err, owner.ErrPartial) {
+			n.Stats.Flushes.Add(1)
+			n.flushedAt.Store(max(at, now))
+			n.logFlush(now, at)
+		}
+		return 0, err
+	}
+}
+
+// logFlush logs a flush for the given time, at most once a minute, because clients may flush in a
+// loop.
+func (n *Node) logFlush(now, at int64) {
+	if omitted, ok := n.flushLog.Allow(time.Unix(0, now)); ok {
+		n.Log.Info("flushing all values of this node: a client sent flush_all, or an operator leasectl flush", "in", time.Duration(max(0, at-now)), omitted)
+	}
+}
+
+// flushingPrefix takes the root of the flush from the grants of all users, so an owner need not know who has sent it.
+func (n *Node) flushingPrefix(prefix string) forward.Operation {
+	root := n.Users.Table().NarrowestGrant(prefix)
+	return func(by *owner.Caller, now int64, done func(shard.ID)) (lease.Token, error) {
+		return 0, by.FlushPrefix(now, prefix, len(root), done)
+	}
+}
+
+// invalidatingTag executes lt on this node. Values with tags have no near copies.
+func invalidatingTag(tag []byte) forward.Operation {
+	return func(by *owner.Caller, now int64, done func(shard.ID)) (lease.Token, error) {
+		return by.BumpTag(now, tag, done)
+	}
+}

@@ -1,0 +1,243 @@
+package command
+
+import (
+	"errors"
+	"time"
+
+	"github.com/leasecache/leasecache/internal/storage/memory"
+	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/server/internal/forward"
+	"github.com/leasecache/leasecache/server/internal/stats"
+	"github.com/leasecache/leasecache/server/internal/watch"
+	"github.com/leasecache/leasecache/server/owner"
+	"github.com/leasecache/leasecache/server/reply"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// The commands of readers: lg and ls.
+
+func (e *executor) leaseGet(req *protocol.Request) {
+	q := lease.Read{
+		LeaseFor: int64(req.LeaseFor),
+		Wait:     int64(req.Wait),
+		StaleOK:  req.StaleOK,
+		Peek:     req.Peek,
+		CanFence: req.CanFence,
+		By:       e.owner.By,
+	}
+	if e.node.Budget.Spent() {
+		q.Wait = 0 // the reply says how long to wait
+	}
+	if req.Near && e.mayGrantNear() {
+		q.Near = e.owner.NearCopies()
+	}
+	if req.HasRefresh {
+		q.RefreshBelow = int64(req.RefreshBelow) * clock.Second
+	}
+	e.reader.echo, e.reader.key = &req.Echo, req.Key
+	e.reader.hash = shard.Hash(req.Key)
+	if err := e.owner.Lease(e.at.Now, e.reader.hash, req.Key, q, &e.reader); err != nil {
+		e.fail(req, err)
+	}
+}
+
+// reader appends the answer to a read that is not parked to the batch. It is used again for
+// each command, so that hits allocate nothing.
+type reader struct {
+	executor *executor
+	echo     *protocol.Echo
+	key      []byte
+	hash     uint64
+}
+
+func (r *reader) Answer(a *lease.Answer) {
+	e := r.executor
+	e.count(protocol.VerbLG, readOutcome(a))
+	if a.Kind == lease.Hit {
+		e.watched.valueSize = len(a.Item.Value)
+	}
+	e.out = appendAnswer(e.out, r.echo, a, e.at)
+}
+
+// Park reserves the place of the reply, and copies what it needs of the request.
+func (r *reader) Park() lease.Reader {
+	e := r.executor
+	p := &parked{executor: e, echo: r.echo.Clone(), key: append([]byte(nil), r.key...), hash: r.hash, since: e.at.Now}
+	if e.peerResult != nil {
+		p.delayed = e.peerResult.delayed
+	}
+	e.takeTiming() // the wait shows a slow load, not a slow node
+	p.slot = e.conn.Reserve(p.cancel)
+	return p
+}
+
+// parked is a read that waits for another reader's fill.
+type parked struct {
+	executor *executor
+	delayed  *delayedReply // the reply that contains this one, if another node forwarded the read
+	slot     *reply.Slot
+	echo     protocol.Echo
+	key      []byte
+	hash     uint64
+	since    int64
+}
+
+func (p *parked) Park() lease.Reader { return p }
+
+// Answer may be called by any thread, also under a bucket's lock.
+func (p *parked) Answer(a *lease.Answer) {
+	node := p.executor.node
+	if a.Kind == lease.Hit && !a.Won && p.slot.Crowded(len(a.Item.Value)) {
+		// A fill answers all parked reads of its key, each with a copy of the value. A client
+		// with many parked reads, or one that does not read its replies, could fill the heap
+		// with them. It retries, and gets the value when it reads.
+		a = &lease.Answer{Kind: lease.Busy, For: int64(time.Millisecond)}
+	}
+	if p.delayed != nil && (a.Kind == lease.NotOwner || a.Kind == lease.Unavailable) {
+		p.delayed.moved = true // the other node forwards the read to the next owner
+	}
+	node.Stats.Add(protocol.VerbLG, readOutcome(a))
+	switch {
+	case a.Kind == lease.Unavailable:
+		node.countLocalRejection(forward.ErrStopping)
+	case a.Kind == lease.NotOwner && p.delayed == nil:
+		node.Forwarder.CountRejection(owner.ErrNotOwner)
+	}
+	p.notifyWatchers(a)
+	at := node.Clock.Read()
+	node.Stats.Latencies.Waits.Add(time.Duration(at.Now-p.since), 1)
+	p.slot.Fill(appendAnswer(nil, &p.echo, a, at))
+}
+
+func (p *parked) cancel() {
+	e := p.executor
+	e.owner.Cancel(e.node.Clock.Now(), p.hash, p.key, p)
+}
+
+func readOutcome(a *lease.Answer) stats.Outcome {
+	switch a.Kind {
+	case lease.Hit:
+		if a.Stale {
+			return stats.Stale
+		}
+		return stats.Hit
+	case lease.Granted:
+		return stats.Granted
+	case lease.Busy:
+		return stats.Busy
+	case lease.UseSource:
+		if a.Quarantined {
+			return stats.Quarantined
+		}
+		if a.Unproven {
+			return stats.Unproven
+		}
+		return stats.Doubt
+	case lease.Unavailable, lease.NotOwner:
+		return stats.Unavailable
+	}
+	return stats.Miss
+}
+
+// appendAnswer composes the reply to lg.
+func appendAnswer(dst []byte, e *protocol.Echo, a *lease.Answer, at clock.Reading) []byte {
+	r := protocol.LeaseReply{Token: uint64(a.Token), For: time.Duration(a.For), Doubt: a.Doubt}
+	switch a.Kind {
+	case lease.Hit:
+		r.Kind = protocol.LeaseValue
+		r.Value, r.ClientFlags, r.Version = a.Item.Value, a.Item.Flags, a.Item.Shown()
+		r.TTL = at.TTL(a.Item.Expires)
+		r.Won, r.Stale, r.Leased = a.Won, a.Stale, a.Taken
+		if a.Near {
+			r.NearFor = shard.NearLength
+		}
+	case lease.Granted:
+		r.Kind = protocol.LeaseGranted
+	case lease.Busy:
+		r.Kind = protocol.LeaseWait
+	case lease.UseSource:
+		r.Kind, r.InDoubt = protocol.LeaseSource, a.InDoubt
+	case lease.Empty:
+		r.Kind = protocol.LeaseNothing
+	case lease.Unavailable:
+		return protocol.AppendUnavailable(dst, stopping)
+	case lease.NotOwner:
+		return protocol.AppendUnavailable(dst, moved)
+	}
+	return protocol.AppendLeaseGet(dst, e, &r)
+}
+
+// stopping is the reply to reads that are parked when the node stops.
+const stopping = "the node is stopping; nothing was done"
+
+// moved is the reply to reads that are parked when the shard moves or the session ends.
+const moved = "this node does not own the shard any more; nothing was done"
+
+func (e *executor) leaseSet(req *protocol.Request) {
+	if req.Followed && !e.node.Proofs.Coverage().Covers(req.Key) {
+		e.refuseUncovered(req)
+		return
+	}
+	it := lease.Item{Flags: req.ClientFlags, Value: req.Body}
+	it.Expires = e.at.FillExpiry(req)
+	e.tags = e.tags[:0]
+	for _, tag := range req.Tags {
+		e.tags = lease.AppendTag(e.tags, tag)
+	}
+	it.Tags = e.tags
+	token := lease.Token(req.Token)
+	reason, err := e.owner.Fill(e.at.Now, shard.Hash(req.Key), req.Key, token, it, req.FenceDone)
+	switch {
+	case errors.Is(err, memory.ErrTooLarge):
+		e.count(req.Verb, stats.TooLarge)
+		e.out = protocol.AppendServerError(e.out, protocol.TextTooLarge)
+	case err != nil:
+		e.fail(req, err)
+	case reason != lease.Stored:
+		e.count(req.Verb, stats.NotStored)
+		e.out = protocol.AppendNotStored(e.out, &req.Echo, byte(reason))
+	default:
+		e.count(req.Verb, stats.Stored)
+		e.out = protocol.AppendStored(e.out, &req.Echo, req.Token)
+	}
+}
+
+// refuseUncovered ends the lease of a fill that is only for followed keys.
+func (e *executor) refuseUncovered(req *protocol.Request) {
+	if _, err := e.owner.GiveBack(e.at.Now, shard.Hash(req.Key), req.Key, lease.Token(req.Token)); err != nil {
+		e.fail(req, err)
+		return
+	}
+	e.count(req.Verb, stats.NotStored)
+	e.out = protocol.AppendNotStored(e.out, &req.Echo, protocol.ReasonNoRule)
+}
+
+func (e *executor) leaseExtend(req *protocol.Request) {
+	left, ok, err := e.owner.ExtendLease(e.at.Now, shard.Hash(req.Key), req.Key, lease.Token(req.Token), req.LeaseFor)
+	switch {
+	case err != nil:
+		e.fail(req, err)
+	case ok && left > 0:
+		e.count(req.Verb, stats.OK)
+		e.out = protocol.AppendExtended(e.out, &req.Echo, left)
+	default:
+		e.count(req.Verb, stats.Miss)
+		e.out = protocol.AppendGone(e.out, &req.Echo)
+	}
+}
+
+// notifyWatchers reports the answer to a parked read. It may be called by any thread, also
+// under a bucket's lock.
+func (p *parked) notifyWatchers(a *lease.Answer) {
+	node := p.executor.node
+	if node.Watchers.Wanted()&watch.Fetchers == 0 || a.Kind == lease.Unavailable || a.Kind == lease.NotOwner {
+		return
+	}
+	if a.Kind == lease.Hit {
+		node.Watchers.NotifyGet(p.executor.number, p.key, owner.Present, len(a.Item.Value))
+	} else {
+		node.Watchers.NotifyGet(p.executor.number, p.key, owner.Absent, 0)
+	}
+}

@@ -1,0 +1,32 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
+)
+
+// shardMap executes lm: the reply is the map, or that the client has the current one.
+func (e *executor) shardMap(req *protocol.Request) {
+	m := e.node.Server.ShardMap()
+	if req.HasMapVersion && req.MapVersion == m.Version {
+		e.count(req.Verb, stats.OK)
+		e.out = protocol.AppendMapCurrent(e.out, &req.Echo, m.Version)
+		return
+	}
+	text, err := json.Marshal(m)
+	if err != nil {
+		e.fail(req, fmt.Errorf("cannot encode the shard map: %w", err))
+		return
+	}
+	e.count(req.Verb, stats.OK)
+	e.out = protocol.AppendMap(e.out, &req.Echo, m.Version, text)
+}
+
+// nearSession rejects ln, which the protocol reserves. Near copies need no session.
+func (e *executor) nearSession(req *protocol.Request) {
+	e.count(req.Verb, stats.Unavailable)
+	e.out = protocol.AppendUnavailable(e.out, "this server gives no near sessions; nothing was done")
+}

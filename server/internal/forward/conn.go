@@ -1,0 +1,129 @@
+package forward
+
+import (
+	"time"
+
+	internode "github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/reply"
+	"github.com/leasecache/leasecache/server/route"
+	"github.com/leasecache/leasecache/server/transport"
+)
+
+// Conn has the late replies of one connection: those of other nodes, and those for which a command has reserved a place. It keeps them in
+// order with the replies that the connection's executor composes. One goroutine at a time uses it.
+type Conn struct {
+	Queue *reply.Queue
+	Lane  int              // for calls to other nodes. It is the number of the loop, so that the calls of a loop leave together
+	Calls *internode.Batch // calls that leave before the thread sleeps; nil to send them at once
+
+	// The current batch of requests.
+	Routes  route.View // for its plain reads; zero if nothing is forwarded
+	Waiting int        // its replies that must wait
+	now     int64
+	window  int // see windowSize
+
+	node        *Node
+	out         *[]byte      // the executor's replies since the last late one
+	readBatch   *readBatch   // the open one
+	outstanding *outstanding // nil before the first late reply
+	paused      bool         // the requests that have arrived had to wait for other nodes, or the disk
+	origin      string
+	originHead  []byte // see originFor
+}
+
+// Init prepares a connection whose executor appends its replies to out. A late reply moves those to the queue, and goes behind them.
+func (c *Conn) Init(n *Node, queue *reply.Queue, out *[]byte) { c.node, c.Queue, c.out = n, queue, out }
+
+// SetOrigin sets the encoded origin of the connection's requests.
+func (c *Conn) SetOrigin(origin string) { c.origin, c.originHead = origin, nil }
+
+// Succeed makes the requests of c wait for those that a closed connection has at other nodes.
+func (c *Conn) Succeed(closed *Conn) {
+	c.outstanding, c.Lane, c.origin = closed.outstanding, closed.Lane, closed.origin
+}
+
+// BeginBatch comes before the requests that are executed at one time.
+func (c *Conn) BeginBatch(now int64) {
+	c.now, c.Waiting = now, 0
+	if c.outstanding != nil && !c.paused && c.outstanding.gaveUp.Load() {
+		c.outstanding.gaveUp.Store(false)
+	}
+	if c.node.Peers != nil {
+		c.Routes, c.window = c.node.Routes.View(), windowSize(c.node.Budget)
+	}
+}
+
+// EndBatch comes before the replies of a batch go to the transport. state says how the connection continues.
+func (c *Conn) EndBatch(state transport.State) {
+	if state != transport.FeedMore && state != transport.Yield {
+		c.paused = state == transport.Blocked
+	}
+	c.settle()
+}
+
+// settle comes before out goes to the queue or the transport, where it may wait behind the replies of other nodes.
+func (c *Conn) settle() {
+	if c.outstanding != nil {
+		c.SendReads()
+		c.outstanding.window.charge(len(*c.out), 0)
+	}
+}
+
+// Paused reports whether the requests that have arrived had to wait.
+func (c *Conn) Paused() bool { return c.paused }
+
+// Blocked reports whether the connection has to pause, after NoRoom or MustWait.
+func (c *Conn) Blocked() bool { return c.outstanding != nil && c.outstanding.blocked() }
+
+// MustWait reports whether a request could overtake an earlier one. The connection is then blocked until that is over.
+func (c *Conn) MustWait(req *protocol.Request) bool {
+	return c.outstanding != nil && c.outstanding.mustWait(req)
+}
+
+// NoRoom reports whether the connection has as much under way as it may. It is then blocked.
+func (c *Conn) NoRoom() bool { return c.outstanding != nil && c.outstanding.noRoom(c.window) }
+
+// Reserve reserves the place of a late reply. cancel, unless it is nil, is called if the client disconnects.
+func (c *Conn) Reserve(cancel func()) *reply.Slot {
+	at := &reply.Slot{Cancel: cancel}
+	c.place(at)
+	return at
+}
+
+// place is Reserve for an existing slot.
+func (c *Conn) place(at *reply.Slot) {
+	c.settle()
+	c.Queue.Place(at, *c.out)
+	*c.out = (*c.out)[:0]
+	c.Waiting++
+}
+
+// HoldUntil holds back all later replies until a time. That counts as outstanding, so that a connection with much behind it pauses.
+func (c *Conn) HoldUntil(until time.Time) {
+	c.window = windowSize(c.node.Budget)
+	outstanding, slot := c.countOutstanding(), c.Reserve(nil)
+	time.AfterFunc(time.Until(until), func() {
+		outstanding.finished(slot)
+		slot.Fill(nil)
+	})
+}
+
+// Deadline returns until when another node may reply to a request of this batch.
+func (c *Conn) Deadline() time.Time { return c.node.Clock.TimeOf(c.now).Add(c.node.Timeout) }
+
+// forwarding returns the outstanding requests of a connection that is about to forward one.
+func (c *Conn) forwarding() *outstanding {
+	if c.outstanding == nil {
+		c.outstanding = &outstanding{window: window{expected: firstExpected}}
+	}
+	return c.outstanding
+}
+
+func (c *Conn) countOutstanding() *outstanding {
+	o := c.forwarding()
+	if o.open.begin() {
+		o.window.open()
+	}
+	return o
+}

@@ -1,0 +1,264 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	internode "github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
+	"github.com/leasecache/leasecache/server/owner"
+	"github.com/leasecache/leasecache/server/reply"
+	"github.com/leasecache/leasecache/server/route"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// MultiGet is a gat, gats or lease-get of several keys of which other nodes own some. This node looks up its own
+// keys, requests the others from their owners, and puts the values together in the order of the
+// keys. Unlike a plain read it has effects and may fail, so its reply is not streamed, and is limited.
+type MultiGet struct {
+	node        *Node
+	req         protocol.Request // has only the verb and the time to live
+	keys        [][]byte
+	values      [][]byte // the part of the reply for each key; nil for a miss
+	size        int      // of all values
+	lane        int
+	outstanding *outstanding
+	slot        *reply.Slot
+	ordered     bool // see route.InOrder
+	deadline    time.Time
+
+	asked       []groupQuestion
+	missing     []int // keys without an answer, by index
+	err         error
+	lastErr     error // the last failure of an owner in this round
+	retryUseful bool  // a retry may find the missing shards open
+}
+
+type groupQuestion struct {
+	question
+	keys []int
+}
+
+// BeginMultiGet reserves the place of the reply to some keys of a request, and asks their owners. It first calls lookUp for each key,
+// which appends the reply to the executor's, or returns the error of this node's owner.
+func (c *Conn) BeginMultiGet(req *protocol.Request, keys [][]byte, lookUp func(key []byte) error) *MultiGet {
+	g := &MultiGet{node: c.node, req: protocol.Request{Verb: req.Verb, Exptime: req.Exptime}, lane: c.Lane, deadline: c.Deadline()}
+	g.copyKeys(keys)
+	// The slot takes the replies so far. What is composed after it are values for the MultiGet.
+	g.outstanding, g.slot = c.countOutstanding(), c.Reserve(nil)
+	g.outstanding.window.charge(0, 1)
+	if g.ordered = route.InOrder(req); g.ordered {
+		g.outstanding.changes.begin()
+		for _, key := range g.keys {
+			g.outstanding.changes.add(shard.Hash(key))
+		}
+	}
+	g.lookUpLocal(c.out, lookUp)
+	g.send()
+	return g
+}
+
+// Deliver gives the client the result of Finish.
+func (g *MultiGet) Deliver(got []byte) {
+	if g.outstanding.window.count(len(got)); g.slot.Crowded(len(got)) {
+		got = []byte(noRoomForReply)
+	}
+	if g.ordered {
+		g.outstanding.changes.end(g.slot)
+	}
+	g.outstanding.finished(g.slot)
+	g.slot.Fill(got)
+}
+
+func (g *MultiGet) copyKeys(keys [][]byte) {
+	size := 0
+	for _, key := range keys {
+		size += len(key)
+	}
+	own := make([]byte, 0, size)
+	g.keys, g.values = make([][]byte, len(keys)), make([][]byte, len(keys))
+	for i, key := range keys {
+		own = append(own, key...)
+		g.keys[i] = own[len(own)-len(key) : len(own) : len(own)]
+	}
+	g.node.Budget.Add(size)
+}
+
+// lookUpLocal looks up the keys of this node.
+func (g *MultiGet) lookUpLocal(out *[]byte, lookUp func(key []byte) error) {
+	ends := make([]int, len(g.keys))
+	for i, key := range g.keys {
+		switch err := lookUp(key); {
+		case g.node.NotOwner(err), err == owner.ErrOnDisk:
+			g.missing = append(g.missing, i)
+		case err != nil:
+			g.err = err
+		}
+		ends[i] = len(*out)
+		if len(*out) > g.node.MaxHeld {
+			g.err = errValuesTooLarge
+		}
+		if g.err != nil {
+			break
+		}
+	}
+	own := slices.Clone(*out)
+	*out = (*out)[:0]
+	at := 0
+	for i, end := range ends {
+		if end > at {
+			g.values[i] = own[at:end:end]
+			at = end
+		}
+	}
+	g.addSize(len(own))
+}
+
+var errValuesTooLarge = errors.New("the values together are too large; ask for fewer")
+
+func (g *MultiGet) addSize(n int) {
+	g.size += n
+	g.node.Budget.Add(n)
+	if g.size > g.node.MaxHeld || g.node.Budget.Spent() {
+		g.err = errValuesTooLarge
+	}
+}
+
+// send requests the missing keys from their owners.
+func (g *MultiGet) send() {
+	if g.err != nil {
+		return
+	}
+	places := g.missing
+	g.missing = nil
+	keys := make([][]byte, len(places))
+	for n, i := range places {
+		keys[n] = g.keys[i]
+	}
+	groups := route.Split(keys, func(n int) string {
+		at, _ := g.node.Routes.RouteHash(shard.Hash(keys[n]))
+		return at.Node.ID
+	})
+	for _, group := range groups {
+		for n, k := range group.Keys {
+			group.Keys[n] = places[k]
+		}
+		g.asked = append(g.asked, groupQuestion{g.node.ask(group.Node, g.lane, g.deadline, g.request(group.Keys)), group.Keys})
+	}
+}
+
+// request returns the request for some keys.
+func (g *MultiGet) request(keys []int) []byte {
+	raw := append([]byte(nil), g.req.Verb.String()...)
+	if g.req.Verb == protocol.VerbGat || g.req.Verb == protocol.VerbGats {
+		raw = strconv.AppendInt(append(raw, ' '), g.req.Exptime, 10)
+	}
+	for _, i := range keys {
+		raw = append(append(raw, ' '), g.keys[i]...)
+	}
+	return append(raw, "\r\n"...)
+}
+
+// Finish returns the reply. It waits for the owners, and requests missing keys again until the deadline. A stop does not end
+// that: the map with the last moves of this node may be about to arrive.
+func (g *MultiGet) Finish() []byte {
+	defer func() {
+		n := g.size
+		for _, key := range g.keys {
+			n += len(key)
+		}
+		g.node.Budget.Add(-n)
+	}()
+	retries := route.Retry{Persistent: true}
+	for {
+		left := len(g.missing)
+		g.lastErr, g.retryUseful = errOwnersSilent, false
+		for _, q := range g.asked {
+			left += len(q.keys)
+			if err := g.addReply(q.keys, <-q.answers); g.err == nil {
+				g.err = err
+			}
+		}
+		g.asked = nil
+		if g.err != nil {
+			return g.errorReply()
+		}
+		if len(g.missing) == 0 {
+			return g.assemble()
+		}
+		slices.Sort(g.missing)
+		// Without any answer, an immediate retry would get the same result.
+		if len(g.missing) == left && !pause(context.Background(), &retries, g.deadline, !g.retryUseful) {
+			g.err = g.lastErr
+			return g.errorReply()
+		}
+		g.send()
+	}
+}
+
+var errOwnersSilent = errors.New("the owners of the keys did not reply in time")
+
+// addReply adds the reply of an owner, and notes the keys that are still missing. An error ends
+// the request.
+func (g *MultiGet) addReply(keys []int, a answer) error {
+	if a.err != nil {
+		if a.sent && !route.Repeatable(&g.req) {
+			return a.err
+		}
+		if errors.Is(a.err, internode.ErrDeadline) || errors.Is(a.err, ErrStopping) {
+			return a.err
+		}
+		g.lastErr, g.retryUseful = a.err, g.retryUseful || !g.node.ownerLost(a.err)
+		g.missing = append(g.missing, keys...)
+		return nil
+	}
+	answered, whole, reply, err := route.ReadKeys(a.reply, len(keys))
+	if errors.Is(err, route.ErrUnknown) {
+		return g.addReply(keys, answer{sent: true, err: err})
+	} else if err != nil {
+		return err
+	}
+	asked, got := make([][]byte, answered), make([][]byte, answered)
+	for n := range asked {
+		asked[n] = g.keys[keys[n]]
+	}
+	rest, err := route.Cut(reply, asked, got)
+	if err != nil {
+		return err
+	}
+	want := protocol.LineEnd
+	if !whole {
+		want, g.retryUseful = "", true
+	}
+	if string(rest) != want { // an error of the owner
+		return errors.New(strings.TrimSpace(string(rest)))
+	}
+	for n, value := range got {
+		g.values[keys[n]] = value
+	}
+	g.addSize(len(reply))
+	g.missing = append(g.missing, keys[answered:]...)
+	return nil
+}
+
+func (g *MultiGet) assemble() []byte {
+	reply := make([]byte, 0, g.size+len(protocol.LineEnd))
+	for _, value := range g.values {
+		reply = append(reply, value...)
+	}
+	return append(reply, protocol.LineEnd...)
+}
+
+func (g *MultiGet) errorReply() []byte {
+	g.node.Stats.Add(g.req.Verb, stats.Unavailable)
+	g.node.CountRejection(g.err)
+	if errors.Is(g.err, errValuesTooLarge) {
+		return protocol.AppendServerError(nil, g.err.Error())
+	}
+	return protocol.AppendUnavailable(nil, g.err.Error()+"; it is unknown for which keys it was done")
+}
