@@ -82,7 +82,7 @@ bench: ## measure beside memcached and Valkey or Redis, into docs/reference/benc
 	$(GO) run ./internal/test/bench -mode $(BENCH)
 
 # As many runs of each as benchstat wants, and short ones.
-MICRO     := $(GOTEST) -run '^$$' -bench . -benchmem -count 6 -benchtime 200ms ./protocol ./lease ./internal/storage/memory ./server
+MICRO     := $(GOTEST) -run '^$$' -bench . -benchmem -count 6 -benchtime 200ms ./protocol ./lease ./internal/storage/memory ./server ./server/internal/command
 BASELINE  := $(BIN)/micro-baseline.txt
 
 microbench: ## run the microbenchmarks of parser, rules, store and server, into bin/micro.txt
@@ -105,6 +105,11 @@ lint: ## check format, vet and staticcheck
 	$(GO) -C docs/examples/frameworks vet ./...
 	$(STATIC) ./...
 	$(GO) mod tidy -diff
+
+RELEASES := 46df20f 41f4336 6c02892 4de848f
+
+apidiff: ## compare the exported API of client/..., server and shard/single with that of the releases
+	.ci/apidiff $(RELEASES)
 
 cluster: build ## run three nodes on this machine and show who owns what, until ctrl-C; ARGS="--port 21211" takes other ports than 11211 to 11233
 	$(BIN)/leasectl cluster --dir leasecached.cluster $(ARGS)
@@ -139,7 +144,7 @@ torture: ## search for stale reads under load and faults, for MINUTES (1); SEED=
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl ./internal/test/torture
 	exec env $(IN_MEMORY) $(BIN)/torture -minutes $(MINUTES) -seed $(SEED) -leasectl $(BIN)/leasectl -server '$(SERVER)'$(if $(BYPASS), -bypass=$(BYPASS))$(if $(LOGS), -logs '$(LOGS)')$(if $(ONLY), -only '$(ONLY)')
 
-check: lint mutants transports simulations unraced timed short-fuzz demos ## run lint, mutants, other transports, simulations, unraced tests, promised times, a short fuzz, the demo on SQLite and PostgreSQL
+check: lint apidiff mutants transports simulations unraced timed short-fuzz demos ## run lint, apidiff, mutants, other transports, simulations, unraced tests, promised times, a short fuzz, the demo on SQLite and PostgreSQL
 
 short-fuzz:
 	$(MAKE) fuzz FUZZTIME=3000x FUZZ="./protocol ./lease ./internal/peer ./shard/control" # a count: Go's fuzzer may take the end of a time for a failure

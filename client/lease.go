@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -226,7 +226,7 @@ func (c *Client) fillRequest(key string, value []byte, lease *Lease, o *FillOpti
 		Verb: protocol.VerbLS, Key: []byte(key), Body: value, Token: lease.Token, HasToken: true,
 		ClientFlags: o.Flags, FenceDone: o.Fenced,
 	}
-	if end := strings.IndexAny(key, keyformat.KindSeparators); end > 0 {
+	if end := strings.IndexAny(key, reserved.KindSeparators); end > 0 {
 		_, r.Followed = c.followed.Load(key[:end])
 	}
 	ttl := o.TTL

@@ -59,10 +59,14 @@ func WithOrigin(ctx context.Context, o Origin) context.Context {
 	return context.WithValue(ctx, originKey{}, o)
 }
 
-// Origin says where a request came from, for events. Client is its address, Via the node that forwarded it or "admin", and User its user.
-type Origin = forward.Origin
+// Origin says where a request came from, for events. No right depends on it. Any part may be empty.
+type Origin struct {
+	Client string // its address
+	Via    string // the node that forwarded the request, or "admin"
+	User   string
+}
 
-func originOf(ctx context.Context) Origin {
+func originOf(ctx context.Context) forward.Origin {
 	o, _ := ctx.Value(originKey{}).(Origin)
-	return o
+	return forward.Origin(o)
 }

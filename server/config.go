@@ -11,7 +11,6 @@ import (
 	"github.com/leasecache/leasecache/internal/access"
 	"github.com/leasecache/leasecache/internal/storage/disk"
 	"github.com/leasecache/leasecache/internal/storage/memory"
-	"github.com/leasecache/leasecache/server/internal/command"
 	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/transport"
 )
@@ -109,9 +108,12 @@ func (c *Config) fill() {
 	}
 }
 
-// Denied are the commands that clients may not use, like memcached's options -F, -X and -W: Flush, Dump for all commands that list keys,
-// and Watch.
-type Denied = command.Denied
+// Denied are the commands that clients may not use, like memcached's options -F, -X and -W.
+type Denied struct {
+	Flush bool
+	Dump  bool // all commands that list keys: lru_crawler metadump and mgdump, stats cachedump and detail
+	Watch bool
+}
 
 // Check returns the errors with which New would reject the authentication file, and the memory for
 // so many shards. It opens nothing else.

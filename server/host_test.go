@@ -111,7 +111,7 @@ func TestSchedule_R2_SessionEndsByEitherClock(t *testing.T) {
 	})
 }
 
-// The schedule is at Server.liveSession.
+// The schedule is at clock.Session.Live.
 func TestRepliesOfAPausedBatchAreDropped(t *testing.T) {
 	eachTransport(t, 1, func(t *testing.T, loops int) {
 		s, m := startWithoutSession(t, loops)

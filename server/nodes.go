@@ -4,13 +4,14 @@ import (
 	"context"
 	"time"
 
+	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/server/internal/forward"
 )
 
 // What this node asks other nodes for the admin port.
 
 // Peers sends calls to other nodes, as an internode.Pool does.
-type Peers = forward.Peers
+type Peers interface{ Call(internode.Call) error }
 
 const (
 	// QueryTimeout is how long a node may take for a query.
@@ -20,13 +21,13 @@ const (
 )
 
 // QueryHandler answers a query of another node, which is opaque to the server. It may block until the context ends.
-type QueryHandler = forward.QueryHandler
+type QueryHandler func(ctx context.Context, query string) ([]byte, error)
 
 // ErrNoQueries is the error of Query for a node of an older release.
 var ErrNoQueries = forward.ErrNoQueries
 
 // HandleQueries sets what answers Query on this node.
-func (s *Server) HandleQueries(h QueryHandler) { s.forwarder.HandleQueries(h) }
+func (s *Server) HandleQueries(h QueryHandler) { s.forwarder.HandleQueries(forward.QueryHandler(h)) }
 
 // Query returns the reply of a node's QueryHandler. The node may be this one.
 func (s *Server) Query(ctx context.Context, node, query string) ([]byte, error) {

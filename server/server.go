@@ -162,7 +162,7 @@ func (s *Server) initCommands() {
 		Proofs: s.proofs, Users: s.users, Budget: s.budget, Stats: s.stats, Transport: s.transport.Counters, Watchers: s.watchers,
 
 		Limits: protocol.Limits{MaxBody: cfg.MaxItem, MaxIntent: cfg.Keeper.LongestIntent()},
-		Turn:   cfg.Turn, LeaseOnly: leaseOnly, Denied: cfg.Denied, Version: s.versionLine(), Listeners: len(s.addrs),
+		Turn:   cfg.Turn, LeaseOnly: leaseOnly, Denied: command.Denied(cfg.Denied), Version: s.versionLine(), Listeners: len(s.addrs),
 		AllowShutdown: cfg.AllowShutdown, NearCopies: !alone || cfg.NoSuccessor, HasDisk: cfg.Disk != nil,
 	})
 }

@@ -160,7 +160,7 @@ func tokenOf(t testing.TB, line string) string {
 	return ""
 }
 
-// U13: a client may send a fill behind its own parked read. If the read blocked later requests,
+// A client may send a fill behind its own parked read. If the read blocked later requests,
 // it would wait until it expires. Replies keep their order.
 func TestSchedule_U13_ParkedReadDoesNotBlockLaterRequests(t *testing.T) {
 	s := start(t, nil)

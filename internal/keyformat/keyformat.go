@@ -22,6 +22,8 @@ import (
 	"errors"
 	"net/url"
 	"strings"
+
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // The longest key and tag, in bytes. Both leave 32 bytes of the protocol's limit for the client's namespace.
@@ -37,7 +39,7 @@ const FieldSeparator = ","
 const Nil = "%n"
 
 // KindSeparators end the kind and the tenant in a key.
-const KindSeparators = ":@"
+const KindSeparators = reserved.KindSeparators
 
 // hashMark begins a hashed id. Escaped text never begins with it, because there two hexadecimal digits follow each %.
 const hashMark = "%h"

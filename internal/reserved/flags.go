@@ -10,3 +10,7 @@ const (
 	MaskFingerprint uint32 = 1<<27 - 1<<16 // of the value's type; 0 is none
 	MaskVersion     uint32 = 1<<16 - 1
 )
+
+// KindSeparators end the kind and the tenant in the key of a typed value. Package keyformat has the rest of that format, and its hash
+// would add 200 kB to a program that uses only package client.
+const KindSeparators = ":@"

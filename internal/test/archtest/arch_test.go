@@ -111,6 +111,34 @@ var rules = []rule{
 		why: "the route of a request follows from the shard map. Other packages send and answer requests",
 	},
 	{
+		from: module + "/server/internal/...", never: []string{module + "/shard/single"},
+		why: "the parts of the server do not know whether the node has a cluster. Package server tells them what follows from that",
+	},
+	{
+		from: module + "/server/internal/forward", never: serverParts("command", "edit", "watch"),
+		why: "forwarding executes no command and checks no right: it sends a request that was checked, and orders the replies",
+	},
+	{
+		from: module + "/server/internal/clock", never: serverParts("command", "forward", "stats", "watch", "edit"),
+		why: "all other parts of the server read the clock, so it depends on none of them",
+	},
+	{
+		from: module + "/server/internal/edit", never: serverParts("command", "forward", "stats", "watch"),
+		why: "the editor runs under a bucket's lock, and only decides. Its caller counts and replies",
+	},
+	{
+		from: module + "/server/internal/watch", never: serverParts("command", "forward", "stats", "edit"),
+		why: "watchers get finished events, from any thread and under any lock",
+	},
+	{
+		from: module + "/server/internal/stats", never: serverParts("command", "forward", "watch", "edit"),
+		why: "the counters know outcomes and reasons, and not the code that has them",
+	},
+	{
+		from: module + "/server/admin/...", never: serverParts("command", "forward", "edit"), direct: true,
+		why: "the admin port acts through package server, whose methods wait for near copies",
+	},
+	{
 		from: module + "/server/reply", never: []string{module},
 		why: "the order of replies and their memory limit do not depend on the requests or the transport",
 	},
@@ -159,6 +187,14 @@ var rules = []rule{
 		never: []string{module + "/internal/test/bench"}, direct: true,
 		why: "the program must not depend on its benchmarks",
 	},
+}
+
+// serverParts returns the paths of packages below server/internal.
+func serverParts(names ...string) (paths []string) {
+	for _, name := range names {
+		paths = append(paths, module+"/server/internal/"+name)
+	}
+	return paths
 }
 
 // storeMayUse are the packages outside the standard library that the memory store may import.

@@ -14,7 +14,7 @@ import (
 // which each command first looks up its item. lg appears as item_get, ls as item_store, and ld
 // as deleted.
 
-// watch makes the connection a watcher. Its transport then calls client.Stream.
+// watch makes the connection a watcher. Its transport then calls clientConn.Stream.
 func (e *executor) watch(req *protocol.Request) {
 	if e.denied(req, e.node.Denied.Watch, "CLIENT_ERROR watch commands not allowed") {
 		return

@@ -63,12 +63,8 @@ type Config struct {
 	HasDisk       bool
 }
 
-// Denied are the commands that clients may not use, like memcached's options -F, -X and -W.
-type Denied struct {
-	Flush bool
-	Dump  bool // all commands that list keys: lru_crawler metadump and mgdump, stats cachedump and detail
-	Watch bool
-}
+// Denied are the commands that clients may not use, as in server.Denied.
+type Denied struct{ Flush, Dump, Watch bool }
 
 // denied rejects the command if is is set.
 func (e *executor) denied(req *protocol.Request, is bool, text string) bool {

@@ -2,12 +2,8 @@ package forward
 
 import "strings"
 
-// Origin says where a request came from, for events. No right depends on it. Any part may be empty.
-type Origin struct {
-	Client string // its address
-	Via    string // the node that forwarded the request, or "admin"
-	User   string
-}
+// Origin says where a request came from, as in server.Origin.
+type Origin struct{ Client, Via, User string }
 
 // maxOrigin limits an encoded Origin, whose length is one byte in a call.
 const maxOrigin = 255
