@@ -35,7 +35,10 @@ func monitoredPair(t *testing.T) (n1, n2 *node, older *atomic.Bool) {
 	older = new(atomic.Bool)
 	nodes := startNodes(t, 2, *loops, func(c *Config) { c.Peers = otherRelease{c.Peers, older} })
 	go nodes[0].Monitor(t.Context())
-	require.Eventually(t, func() bool { return nodes[0].Latencies().Peers["n2"].Probes.Count() > 0 }, time.Minute, 5*time.Millisecond)
+	require.Eventually(t, func() bool {
+		p := nodes[0].Latencies().Peers["n2"]
+		return p.Probes.Count() > 0 && p.ProbeFailures == 0
+	}, time.Minute, 5*time.Millisecond)
 	return nodes[0], nodes[1], older
 }
 

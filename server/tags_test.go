@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/server/owner"
 )
 
 // Any number of distinct tags may be invalidated: here more than 64 MiB have room for.
@@ -37,4 +39,15 @@ func TestManyTagsVoidOnlyTheirValues(t *testing.T) {
 		}
 		p.expect("END")
 	}
+}
+
+func TestInvalidNamesOfOperatorsLeaveNoEvent(t *testing.T) {
+	s := start(t, nil)
+	for _, name := range []string{"", strings.Repeat("x", 300), strings.Repeat("x", 20_000)} {
+		_, err := s.InvalidateTag(t.Context(), []byte(name))
+		require.Error(t, err)
+		require.Error(t, s.FlushPrefix(t.Context(), name))
+	}
+	events, _, _ := s.Events(0, owner.EventFilter{}, 10)
+	require.Empty(t, events)
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // plane is the data plane of a process: an owner.Owner, used like that of a server. It replaces
-// Server.readClock and Host of package server.
+// clock.Session.Read and Host of package server.
 type plane struct {
 	p     *simProc
 	owner *owner.Owner

@@ -16,7 +16,7 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// The commands of writers: ld, lw, lc, la, lt and lf.
+// The commands of writers: ld, lw, lc, la and lf.
 
 // appendFailure composes the reply for an error of the owner.
 func appendFailure(dst []byte, err error) []byte {

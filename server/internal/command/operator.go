@@ -35,6 +35,9 @@ func (n *Node) FlushPrefix(ctx context.Context, from forward.Origin, prefix stri
 
 // runOnAllShards executes a request in every shard. An error wraps owner.ErrPartial if some shards may have done it.
 func (n *Node) runOnAllShards(ctx context.Context, from forward.Origin, req *protocol.Request, local forward.Operation) (lease.Token, error) {
+	if _, err := protocol.AppendRequest(nil, req); err != nil { // before its event, which has room only for a valid name
+		return 0, err
+	}
 	return n.asCaller(from, func(by *owner.Caller) (lease.Token, error) {
 		recordForAll(by, n.Clock.Now(), req)
 		return n.Forwarder.OnAllShards(ctx, by, req, local, nil)

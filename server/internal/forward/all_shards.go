@@ -54,7 +54,7 @@ type AllShards struct {
 	rejected error
 	older    []string // nodes that get flush_all in place of lp
 
-	asked       []question
+	asked       []pendingCall
 	lastErr     error // the last failure of an owner
 	retryUseful bool  // a retry may find the missing shards open
 }
@@ -93,7 +93,9 @@ func (n *Node) OnAllShards(ctx context.Context, by *owner.Caller, req *protocol.
 	if n.OthersMayOwn(err) {
 		r.raw, r.read = raw, read
 		r.send()
-		err = r.Finish(ctx, by)
+		if err = r.Finish(ctx, by); err != nil {
+			return 0, err
+		}
 	}
 	return r.Token, err
 }
@@ -135,7 +137,7 @@ func (r *AllShards) send() {
 	}
 }
 
-func (r *AllShards) addReply(node string, a answer) {
+func (r *AllShards) addReply(node string, a result) {
 	reply, err := a.done()
 	switch {
 	case unknownCall(err):
@@ -204,7 +206,7 @@ func (r *AllShards) finish(ctx context.Context, by *owner.Caller) error {
 	retries := route.Retry{Persistent: true}
 	for {
 		for _, q := range r.asked {
-			r.addReply(q.node, <-q.answers)
+			r.addReply(q.node, <-q.results)
 		}
 		if r.rejected != nil {
 			return r.rejected

@@ -68,7 +68,7 @@ const statsRequest = "stats\r\n"
 
 // AskForStats requests the stats of some nodes. The result waits for them, and has nil for a node that does not reply.
 func (n *Node) AskForStats(nodes []string, lane int, deadline time.Time) func(context.Context) map[string][]byte {
-	var asked []question
+	var asked []pendingCall
 	for _, node := range nodes {
 		asked = append(asked, n.ask(node, lane, deadline, []byte(statsRequest)))
 	}

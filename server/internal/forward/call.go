@@ -12,14 +12,14 @@ import (
 )
 
 // call sends a request to a node, which may be this one. It does not block. Done, unless it is nil, is called in any case,
-// possibly before call returns.
+// possibly before call returns. It must not block, because the reply of this node may be composed under a bucket's lock.
 func (n *Node) call(c internode.Call) {
 	var err error
 	switch c.Kind = internode.KindRequest; {
 	case c.Node == "":
 		err = errNoOwner
 	case c.Node == n.ID:
-		go n.ServeLocal(slices.Concat(c.Payload...), c.Done) // the caller may hold a bucket's lock
+		go n.ServeLocal(slices.Concat(c.Payload...), c.Done) // the caller may hold a lock, or be the Done of such a call
 	case n.Peers == nil:
 		err = internode.ErrUnreachable
 	default:
@@ -30,43 +30,43 @@ func (n *Node) call(c internode.Call) {
 	}
 }
 
-// answer is the result of a call.
-type answer struct {
+// result is what a call gives.
+type result struct {
 	reply []byte
 	sent  bool // the node may have executed the request, despite err
 	err   error
 }
 
-// question is a call whose caller waits for the answer. That arrives by the deadline.
-type question struct {
+// pendingCall is a call whose caller waits for the result. That of another node arrives by the deadline.
+type pendingCall struct {
 	node    string
-	answers chan answer
+	results chan result
 }
 
-// ask is call for a caller with a goroutine of its own.
-func (n *Node) ask(node string, lane int, deadline time.Time, payload ...[]byte) question {
-	answers := make(chan answer, 1)
+// ask is call for a caller that waits for the result later, in a goroutine that may block.
+func (n *Node) ask(node string, lane int, deadline time.Time, payload ...[]byte) pendingCall {
+	results := make(chan result, 1)
 	n.call(internode.Call{Node: node, Lane: lane, Deadline: deadline, Payload: payload, Done: func(reply []byte, sent bool, err error) {
-		answers <- answer{bytes.Clone(reply), sent, err}
+		results <- result{bytes.Clone(reply), sent, err}
 	}})
-	return question{node, answers}
+	return pendingCall{node, results}
 }
 
-// await returns the answer, or else the error of the context.
-func (q question) await(ctx context.Context) answer {
-	if len(q.answers) > 0 {
-		return <-q.answers
+// await returns the result, or else the error of the context.
+func (q pendingCall) await(ctx context.Context) result {
+	if len(q.results) > 0 {
+		return <-q.results
 	}
 	select {
-	case a := <-q.answers:
+	case a := <-q.results:
 		return a
 	case <-ctx.Done():
-		return answer{sent: true, err: ctx.Err()}
+		return result{sent: true, err: ctx.Err()}
 	}
 }
 
-// done returns the reply for the client from an answer that must be route.Done.
-func (a answer) done() ([]byte, error) {
+// done returns the reply for the client from a result that must be route.Done.
+func (a result) done() ([]byte, error) {
 	if a.err != nil {
 		return nil, a.err
 	}

@@ -26,7 +26,7 @@ type Conn struct {
 	node        *Node
 	out         *[]byte      // the executor's replies since the last late one
 	readBatch   *readBatch   // the open one
-	outstanding *outstanding // nil before the first late reply
+	outstanding *outstanding // nil before the first forwarded or held reply
 	paused      bool         // the requests that have arrived had to wait for other nodes, or the disk
 	origin      string
 	originHead  []byte // see originFor

@@ -3,6 +3,7 @@ package forward
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,15 +33,15 @@ type MultiGet struct {
 	ordered     bool // see route.InOrder
 	deadline    time.Time
 
-	asked       []groupQuestion
+	asked       []groupCall
 	missing     []int // keys without an answer, by index
 	err         error
 	lastErr     error // the last failure of an owner in this round
 	retryUseful bool  // a retry may find the missing shards open
 }
 
-type groupQuestion struct {
-	question
+type groupCall struct {
+	pendingCall
 	keys []int
 }
 
@@ -148,7 +149,7 @@ func (g *MultiGet) send() {
 		for n, k := range group.Keys {
 			group.Keys[n] = places[k]
 		}
-		g.asked = append(g.asked, groupQuestion{g.node.ask(group.Node, g.lane, g.deadline, g.request(group.Keys)), group.Keys})
+		g.asked = append(g.asked, groupCall{g.node.ask(group.Node, g.lane, g.deadline, g.request(group.Keys)), group.Keys})
 	}
 }
 
@@ -180,7 +181,7 @@ func (g *MultiGet) Finish() []byte {
 		g.lastErr, g.retryUseful = errOwnersSilent, false
 		for _, q := range g.asked {
 			left += len(q.keys)
-			if err := g.addReply(q.keys, <-q.answers); g.err == nil {
+			if err := g.addReply(q, <-q.results); g.err == nil {
 				g.err = err
 			}
 		}
@@ -205,7 +206,8 @@ var errOwnersSilent = errors.New("the owners of the keys did not reply in time")
 
 // addReply adds the reply of an owner, and notes the keys that are still missing. An error ends
 // the request.
-func (g *MultiGet) addReply(keys []int, a answer) error {
+func (g *MultiGet) addReply(q groupCall, a result) error {
+	keys := q.keys
 	if a.err != nil {
 		if a.sent && !route.Repeatable(&g.req) {
 			return a.err
@@ -219,7 +221,7 @@ func (g *MultiGet) addReply(keys []int, a answer) error {
 	}
 	answered, whole, reply, err := route.ReadKeys(a.reply, len(keys))
 	if errors.Is(err, route.ErrUnknown) {
-		return g.addReply(keys, answer{sent: true, err: err})
+		return g.addReply(q, result{sent: true, err: fmt.Errorf("%s: %w", q.node, err)})
 	} else if err != nil {
 		return err
 	}

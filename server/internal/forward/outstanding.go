@@ -25,7 +25,7 @@ type outstanding struct {
 	window         window
 	reads, changes openKeys
 
-	// gaveUp is set when a request times out on an unreachable owner. Requests queued behind it then fail without waiting again,
+	// gaveUp is set when a request has waited in vain for a lost or silent owner. Requests queued behind it then fail without waiting again,
 	// or their waits would add up.
 	gaveUp atomic.Bool
 }

@@ -19,7 +19,7 @@ type Latencies struct {
 	Stalls latency.Histogram // of the process
 }
 
-// Timing is a sampled request without a reply so far. The zero timing is that of any other request.
+// Timing is a sampled request without a reply so far. The zero Timing is that of any other request.
 type Timing struct {
 	Since  int64
 	Weight int32

@@ -225,7 +225,7 @@ func (w *Watcher) Next(spare []byte) (lines []byte, more bool) {
 	}
 }
 
-// End lets next return the remaining lines and no more.
+// End lets Next return the remaining lines and no more.
 func (w *Watcher) End() {
 	w.of.mu.Lock()
 	w.ended = true
