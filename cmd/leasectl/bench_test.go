@@ -23,7 +23,10 @@ func TestBench(t *testing.T) {
 		return out + errs
 	}
 	w.send("set product:1 0 0 1\r\n7")
-	var r benchResult
+	var r struct {
+		Requests, Hits int
+		P99            float64 `json:"p99_ms"`
+	}
 	require.NoError(t, json.Unmarshal([]byte(bench(0, "--prefix", "product:", "--invalidations", "0", "-o", "json")), &r))
 	require.EqualValues(t, 100, r.Requests)
 	require.EqualValues(t, 100, r.Hits)

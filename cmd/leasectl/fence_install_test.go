@@ -42,7 +42,11 @@ func testInstall(t *testing.T, flag, dsn string, fence *sqlfence.Fence) {
 	}
 	code, out, errs := leasectl(t, "fence", "install", flag, dsn, "--cluster", "other", "--shards", "2", "-o", "json")
 	require.Zero(t, code, errs)
-	var done installed
+	var done struct {
+		Rows    int64
+		Others  []string
+		Warning string
+	}
 	require.NoError(t, json.Unmarshal([]byte(out), &done))
 	require.Equal(t, []string{"6f1c"}, done.Others)
 	require.EqualValues(t, 2, done.Rows)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"regexp"
 	"strconv"
 	"testing"
@@ -8,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/admin/api"
-	"github.com/leasecache/leasecache/shard"
 )
 
 // Shards are fenced at the same time. While a writer delays the fence of the first one, the others are fenced, and all are reported in
@@ -52,33 +53,40 @@ func TestAWriterDelaysOnlyItsOwnShard(t *testing.T) {
 	})
 }
 
-// With many shards the rows are read once. A row that is higher than the fence, from a former life of the cluster, is reported.
-func TestFenceWithKnownRows(t *testing.T) {
-	onDatabases(t, func(t *testing.T, w *fencedWorld) {
-		require.NoError(t, w.fence.Install(t.Context(), testCluster, 4))
-		former := api.Token(7) << 40
-		require.NoError(t, w.fence.Fence(t.Context(), testCluster, 2, uint64(former)))
-		src := w.open()
-		rows := src.Tokens(t.Context(), testCluster)
-		require.Equal(t, map[shard.ID]uint64{0: 0, 1: 0, 2: uint64(former), 3: 0}, rows)
-		require.Empty(t, src.Tokens(t.Context(), "c'1"))
-
-		o := &options{Client: adminclient.Client{Server: w.Admin}}
-		for id, want := range map[shard.ID]api.Token{1: 100, 2: former} {
-			token, err := o.fenceShard(t.Context(), src, testCluster, id, 100, rows)
-			require.NoError(t, err)
-			require.Equal(t, want, token)
-			require.Equal(t, uint64(want), w.rows()[id])
-		}
-	})
-}
-
 // open opens the database that w.flags select, as a command does.
 func (w *fencedWorld) open() *database.Source {
-	var db databaseFlags
+	var db cli.DatabaseFlags
 	*map[string]*string{"--postgres": &db.Postgres, "--mysql": &db.MySQL, "--sqlite": &db.SQLite}[w.flags[0]] = w.flags[1]
-	src, err := db.open()
+	src, err := db.Open()
 	require.NoError(w.t, err)
 	w.t.Cleanup(src.Close)
 	return src
+}
+
+// With many shards the rows are read once. A row that is higher than the fence, from a former life of the cluster, is reported.
+func TestFenceWithKnownRows(t *testing.T) {
+	onDatabases(t, func(t *testing.T, w *fencedWorld) {
+		const shards = 32
+		w.Process = process.Start(t, process.Options{Flags: []string{"--shards", fmt.Sprint(shards), "--cluster-id", testCluster}})
+		require.NoError(t, w.fence.Install(t.Context(), testCluster, shards))
+		epoch := fetched[api.Shards](w, api.PathShards).Shards[2].Epoch + 7
+		former := uint64(epoch) << 40
+		require.NoError(t, w.fence.Fence(t.Context(), testCluster, 2, former))
+		src := w.open()
+		rows := src.Tokens(t.Context(), testCluster)
+		require.Len(t, rows, shards)
+		require.Equal(t, []uint64{0, former}, []uint64{rows[1], rows[2]})
+		require.Empty(t, src.Tokens(t.Context(), "c'1"))
+
+		code, _, errs := leasectl(t, "--server", w.Admin, "flush", "--doubt", "--yes")
+		require.Zero(t, code, errs)
+		code, _, errs = w.run("run", "--all")
+		require.Zero(t, code, errs)
+		rows = src.Tokens(t.Context(), testCluster)
+		require.Positive(t, rows[1])
+		require.EqualValues(t, former, rows[2])
+		for _, s := range fetched[api.Shards](w, api.PathShards).Shards {
+			require.Equal(t, s.Shard == 2, s.Epoch > epoch, "the epoch of shard %d is %d", s.Shard, s.Epoch)
+		}
+	})
 }

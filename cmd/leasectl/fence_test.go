@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -19,10 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client/sqlfence"
-	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
 	"github.com/leasecache/leasecache/internal/test/database"
 	"github.com/leasecache/leasecache/internal/test/process"
-	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 func TestMain(m *testing.M) { os.Exit(database.Run(tests{m})) }
@@ -180,40 +177,6 @@ func TestFenceRun(t *testing.T) {
 		require.Equal(t, 4, strings.Count(out, "is fenced at"), out)
 		require.Contains(t, w.send("lg k1"), "LE L")
 	})
-}
-
-// After `leasectl flush --doubt` a thousand shards or more are reported as one number.
-func TestReportFenced(t *testing.T) {
-	var listed, counted int
-	report := func(n int) {
-		listed, counted = 0, 0
-		reportFenced(make([]fenced, n), func(fenced) { listed++ }, func(n int) { counted = n })
-	}
-	report(maxListedShards)
-	require.Equal(t, []int{maxListedShards, 0}, []int{listed, counted})
-	report(maxListedShards + 1)
-	require.Equal(t, []int{0, maxListedShards + 1}, []int{listed, counted})
-}
-
-// By default an admin port is on loopback, where each machine has another node.
-func TestAdminPorts(t *testing.T) {
-	node := func(id, host, admin string) api.Node {
-		return api.Node{ID: id, Alive: new(true), Admin: admin + ":11212", Peers: host + ":11213"}
-	}
-	adminPorts := func(nodes ...api.Node) (first string, servers, unreachable []string) {
-		first, _, _ = admin(t, api.PathNodes, http.StatusOK, api.Nodes{Node: "n1", Nodes: nodes})
-		o := options{Client: adminclient.Client{Server: first}}
-		servers, unreachable, err := o.adminPorts(t.Context())
-		require.NoError(t, err)
-		return first, servers, unreachable
-	}
-	first, servers, unreachable := adminPorts(node("n1", "10.0.0.1", "127.0.0.1"), node("n2", "10.0.0.2", "127.0.0.1"), node("n3", "10.0.0.3", "10.0.0.3"))
-	require.Equal(t, []string{first, "10.0.0.3:11212"}, servers)
-	require.Equal(t, []string{"n2"}, unreachable)
-
-	first, servers, unreachable = adminPorts(node("n1", "127.0.0.1", "127.0.0.1"), node("n2", "127.0.0.1", "127.0.0.2"))
-	require.Equal(t, []string{first, "127.0.0.2:11212"}, servers)
-	require.Empty(t, unreachable)
 }
 
 // Each error says what to do, and the key stays in doubt.

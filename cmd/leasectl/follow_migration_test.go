@@ -39,7 +39,7 @@ func (w *followedWorld) harms(flags ...string) []api.Finding { return w.findings
 func (w *followedWorld) findings(check string, flags ...string) []api.Finding {
 	var out, errs process.Output
 	run(w.t.Context(), append([]string{"--server", w.node.Admin, "doctor", "-o", "json"}, flags...), &out, &errs)
-	var e examination
+	var e struct{ Findings []api.Finding }
 	require.NoError(w.t, json.Unmarshal([]byte(out.String()), &e), "%s", &errs)
 	return slices.DeleteFunc(e.Findings, func(f api.Finding) bool { return f.Check != check })
 }

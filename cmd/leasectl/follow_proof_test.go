@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"io"
 	"log/slog"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,7 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/followcache"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 	"github.com/leasecache/leasecache/internal/test/database"
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -75,15 +79,19 @@ func TestSchedule_L4_StalledStreamEndsTheProofs(t *testing.T) {
 func TestSchedule_L3_NoProofWithoutTheAcknowledgement(t *testing.T) {
 	w := newFollowedWorld(t)
 	w.follow(0, "install")
-	db := followed{}
-	require.NoError(t, db.read(w.args("run")[4]))
-	var err error
+	text, err := os.ReadFile(w.args("run")[4])
+	require.NoError(t, err)
+	m, err := mapping.Parse(text)
+	require.NoError(t, err)
+	db := follow.Database{Namespace: m.Namespace}
+	db.Sources, err = m.Sources()
+	require.NoError(t, err)
 	db.Config, err = pgx.ParseConfig(w.dsn)
 	require.NoError(t, err)
-	cluster := &followedCluster{options: &options{Client: adminclient.Client{Server: w.node.Admin, Timeout: time.Minute}}, bound: shortBound}
-	f := follow.Follower{Database: &db.Database, Bound: shortBound, Log: slog.New(slog.DiscardHandler)}
+	cluster := &followcache.Cluster{Options: &cli.Options{Client: adminclient.Client{Server: w.node.Admin, Timeout: time.Minute}}, Bound: shortBound}
+	f := follow.Follower{Database: &db, Bound: shortBound, Log: slog.New(slog.DiscardHandler)}
 	f.Connect = func(ctx context.Context, m api.Mapping) (follow.Cache, error) {
-		c, err := cluster.connect(ctx, m)
+		c, err := cluster.Connect(ctx, m)
 		return deafCache{c}, err
 	}
 	ended := make(chan error)

@@ -9,14 +9,12 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/signal"
 	"syscall"
 
-	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
 )
 
 func main() {
@@ -32,35 +30,5 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	err := root.ExecuteContext(ctx)
-	if err == nil {
-		return 0
-	}
-	if code := exitCode(0); errors.As(err, &code) {
-		return int(code)
-	}
-	if !errors.Is(err, errSilent) {
-		fmt.Fprintf(stderr, "leasectl: %s\n", render.OneLine(err))
-	}
-	if failed := (*failure)(nil); errors.As(err, &failed) {
-		return 1
-	}
-	return 2
+	return cli.Report(stderr, root.ExecuteContext(ctx))
 }
-
-// failure marks errors of a command's work. All others, such as cobra's own, are errors in the command line.
-type failure struct{ err error }
-
-func (f *failure) Error() string { return f.err.Error() }
-func (f *failure) Unwrap() error { return f.err }
-
-// errSilent is a failure that the output has already reported.
-var errSilent = errors.New("exit code 1")
-
-// errUsage marks an error in the command line that a command found.
-var errUsage = errors.New("bad usage")
-
-// exitCode is a finding that the output has already reported, and that scripts must distinguish from a failure.
-type exitCode int
-
-func (c exitCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }

@@ -464,3 +464,30 @@ func TestHelp(t *testing.T) {
 		require.Contains(t, out, "\n  "+verb)
 	}
 }
+
+func TestNodeOfTheFirstRelease(t *testing.T) {
+	moves, _, _ := admin(t, api.PathNodes, http.StatusOK, api.Nodes{Nodes: []api.Node{{ID: "n1"}}})
+	disk, _, _ := admin(t, api.PathDisk, http.StatusNotFound, api.Error{Error: "there is nothing at " + api.PathDisk})
+	for verb, addr := range map[string]string{"moves": moves, "disk": disk} {
+		code, _, errs := leasectl(t, verb, "--server", addr)
+		require.Equal(t, 1, code)
+		require.Contains(t, errs, "is too old for this command")
+	}
+}
+
+func TestBadUsageOfDiskAndDrain(t *testing.T) {
+	for _, line := range []string{"disk resize", "disk resize 0", "disk resize 15MiB", "disk resize 5GB", "disk resize 2000TiB", "disk on", "drain n1 --undo --wait"} {
+		code, _, errs := leasectl(t, strings.Fields(line)...)
+		require.Equal(t, 2, code, "%s: %s", line, errs)
+	}
+}
+
+func TestRecoverWithoutDataDir(t *testing.T) {
+	code, out, errs := leasectl(t, "recover", "--data-dir", t.TempDir(), "--i-lost-the-majority")
+	require.Equal(t, 1, code)
+	require.Empty(t, out)
+	require.Contains(t, errs, "give --data-dir the one that leasecached was started with")
+	code, _, errs = leasectl(t, "recover", "--i-lost-the-majority")
+	require.Equal(t, 2, code)
+	require.Contains(t, errs, "--data-dir is required")
+}

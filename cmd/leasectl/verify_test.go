@@ -19,7 +19,6 @@ import (
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/verify"
-	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/database"
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -138,7 +137,7 @@ func TestVerify(t *testing.T) {
 		require.Regexp(t, `shop/sku:2 .* not found +1 row\n`, out)
 		require.Regexp(t, `shop/numbers:0 .* 1 row +2 rows\n`, out)
 
-		var r verifyResult
+		var r verifyOutput
 		require.NoError(t, json.Unmarshal([]byte(w.verify(3, shopMapping, "--invalidate", "-o", "json")), &r))
 		require.True(t, r.Finished)
 		require.EqualValues(t, 4, r.Invalidated)
@@ -309,15 +308,8 @@ func TestVerifyLargeValues(t *testing.T) {
 	}
 }
 
-func TestVerifyBar(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		var out strings.Builder
-		s := verify.NewState()
-		bar := newVerifyBar(&out, s)
-		s.Share, s.Report.Same, s.Report.Different, s.Queue = 0.5, 9, 1, make([][]byte, 10)
-		bar.update()
-		time.Sleep(10 * time.Second)
-		bar.update()
-		require.Equal(t, "[#####               ]  25 %  10 keys, 1 different, 30s left\n", out.String())
-	})
+// verifyOutput is the JSON of verify.
+type verifyOutput struct {
+	Finished bool
+	verify.Report
 }

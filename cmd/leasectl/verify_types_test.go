@@ -293,7 +293,7 @@ func (w *fencedWorld) verifyScans(table string, columns []typedColumn, scan func
 			}
 		}
 	}
-	run := func() (r verifyResult) {
+	run := func() (r verifyOutput) {
 		_, out, errs := leasectl(t, w.verifyArgs(mapping, "--rate", "100000", "-o", "json")...)
 		require.NoError(t, json.Unmarshal([]byte(out), &r), errs)
 		for _, s := range r.Reasons {

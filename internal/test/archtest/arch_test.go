@@ -160,6 +160,10 @@ var rules = []rule{
 		why: "the server uses a keeper, and must not depend on whether that is one node or a cluster",
 	},
 	{
+		from: module + "/cmd/leasectl/internal/...", never: []string{module + "/cmd/leasectl/internal/verbs"}, direct: true,
+		why: "only leasectl's main imports a group of commands. What two groups need belongs in package cli or render",
+	},
+	{
 		from: module + "/cmd/leasecached", never: append([]string{module + "/client"}, sqlDrivers...),
 		why: "leasecached is not a client of itself, and does not connect to databases",
 	},

@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/base64"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// Exactly requires n arguments. Its error shows the command's usage.
+func Exactly(n int) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		if len(args) != n {
+			return fmt.Errorf("%w: use `%s %s`", ErrUsage, c.Parent().CommandPath(), c.Use)
+		}
+		return nil
+	}
+}
+
+// FlagInRange checks the value of a flag.
+func FlagInRange[T cmp.Ordered](name string, value, least, most T) error {
+	if value >= least && value <= most {
+		return nil
+	}
+	return fmt.Errorf("%s must be from %v to %v", name, least, most)
+}
+
+// KeyFlags says how keys are written on the command line.
+type KeyFlags struct{ base64 bool }
+
+// Register adds the flag to a command.
+func (k *KeyFlags) Register(c *cobra.Command) {
+	c.Flags().BoolVar(&k.base64, "base64", false, "the keys are in base64, for keys with unprintable bytes")
+}
+
+// Name converts an argument to a key.
+func (k *KeyFlags) Name(arg string) (api.Name, error) {
+	key := []byte(arg)
+	if k.base64 {
+		var err error
+		if key, err = base64.StdEncoding.DecodeString(arg); err != nil {
+			return api.Name{}, fmt.Errorf("%w: %q is not base64 (standard alphabet, padded): %w", ErrUsage, arg, err)
+		}
+	}
+	if len(key) == 0 || len(key) > maxKey {
+		return api.Name{}, fmt.Errorf("%w: a key has 1 to %d bytes, %q has %d", ErrUsage, maxKey, arg, len(key))
+	}
+	return api.NameOf(key), nil
+}
+
+const maxKey = 250

@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
+)
+
+// Options are the global flags.
+type Options struct {
+	adminclient.Client
+	output string
+}
+
+// serverVariable is the environment variable with the default of --server.
+const serverVariable = "LEASECTL_SERVER"
+
+// JSON reports whether the output is JSON.
+func (o *Options) JSON() bool { return o.output == "json" }
+
+// Validate checks the global flags.
+func (o *Options) Validate() error {
+	if o.output != "text" && o.output != "json" {
+		return fmt.Errorf("-o %s: use text or json", o.output)
+	}
+	_, port, err := net.SplitHostPort(o.Server)
+	if err == nil {
+		_, err = strconv.ParseUint(port, 10, 16)
+	}
+	if err != nil {
+		name := "--server"
+		if o.Server == os.Getenv(serverVariable) {
+			name = serverVariable
+		}
+		return fmt.Errorf("%s %s: use HOST:ADMINPORT, such as 127.0.0.1:11212", name, o.Server)
+	}
+	if o.Timeout <= 0 {
+		return fmt.Errorf("--timeout %v: use a duration such as 5s", o.Timeout)
+	}
+	return nil
+}
+
+// Register adds the global flags to the root command.
+func (o *Options) Register(root *cobra.Command) {
+	root.PersistentPreRunE = func(*cobra.Command, []string) error { return o.Validate() }
+	root.PersistentFlags().StringVar(&o.Server, "server", cmp.Or(os.Getenv(serverVariable), "127.0.0.1:11212"), "admin address of a leasecached, HOST:ADMINPORT; or set "+serverVariable)
+	root.PersistentFlags().DurationVar(&o.Timeout, "timeout", 5*time.Second, "how long to wait for a node that does not reply; some commands then wait for the rest of the cluster")
+	root.PersistentFlags().StringVarP(&o.output, "output", "o", "text", "output format: text, or json for the server's unchanged reply")
+	o.AddFlags(root.PersistentFlags())
+	completeGlobalFlags(root)
+}
+
+// completeGlobalFlags completes the values of the flags that all commands have. The calls fail only for a flag that does not exist.
+func completeGlobalFlags(root *cobra.Command) {
+	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]cobra.Completion{"text", "json"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = root.MarkPersistentFlagDirname("tls-dir")
+}

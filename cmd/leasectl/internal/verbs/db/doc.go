@@ -1,0 +1,2 @@
+// Package db has the commands that work in the database: fence and follow.
+package db

@@ -1,0 +1,78 @@
+package db
+
+import (
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
+)
+
+// Follow returns the command follow.
+func Follow(o *cli.Options) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "follow",
+		Short: "Invalidate whatever any program changes in PostgreSQL",
+		Long: `Read the change log of PostgreSQL, and invalidate the keys of each changed row, whichever program wrote it.
+
+The mapping is the file of "leasectl verify". A rule is followed if it names its tables:
+
+  [[rule]]
+  key   = "product:{id:int}"
+  query = "SELECT name, cents FROM product WHERE id = {id}"
+  from  = [{ table = "product" }]`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(newFollowInstall(o), newFollowRun(o), newFollowWait(o), newFollowUninstall(o))
+	for _, sub := range c.Commands() {
+		sub.RunE = cli.MarkFailure(sub.RunE)
+	}
+	return c
+}
+
+// followed has the arguments that the commands of follow share.
+type followed struct {
+	follow.Database
+	dsn string
+}
+
+// command completes a command that takes a mapping and a database.
+func (f *followed) command(c *cobra.Command, run func(*cobra.Command) error) *cobra.Command {
+	c.Use, c.Args = c.Use+" MAPPING --postgres DSN", cli.Exactly(1)
+	c.Flags().StringVar(&f.dsn, "postgres", "", "DSN of the primary PostgreSQL server, without a pooler, such as postgres://user@host/database")
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		if f.dsn == "" {
+			return fmt.Errorf("%w: name the database with --postgres DSN", cli.ErrUsage)
+		}
+		if f.Config, err = database.ParsePostgres(f.dsn); err != nil {
+			return fmt.Errorf("%w: --postgres: %w", cli.ErrUsage, err)
+		}
+		if err := f.read(args[0]); err != nil {
+			return err
+		}
+		return run(c)
+	}
+	return c
+}
+
+func (f *followed) read(file string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return fmt.Errorf("%w: %w", cli.ErrUsage, err)
+	}
+	m, err := mapping.Parse(text)
+	if err == nil {
+		f.Namespace, f.Unfollowed = m.Namespace, slices.DeleteFunc(slices.Clone(m.Rules), func(r *mapping.Rule) bool { return r.From != nil })
+		f.Sources, err = m.Sources()
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %s: %w", cli.ErrUsage, file, err)
+	}
+	return nil
+}

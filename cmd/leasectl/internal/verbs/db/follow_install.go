@@ -1,0 +1,158 @@
+package db
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+const (
+	printUsage   = "only print the SQL, and change nothing"
+	replaceUsage = "go on even if that ends the following of keys that were installed for another database"
+)
+
+func newFollowInstall(o *cli.Options) *cobra.Command {
+	var f followed
+	var printOnly, replace bool
+	c := f.command(&cobra.Command{
+		Use:   "install",
+		Short: "Check a mapping, and publish the changes of its tables",
+		Long: `Check the mapping against the database, and create a publication of its tables. A table whose keys need columns outside its
+primary key gets REPLICA IDENTITY FULL. Connect as the owner of the tables. Repeat the command when the mapping changes.
+It also repairs a followed table that rejects writes after a migration, and takes back a FULL that it no longer needs.
+
+The cluster learns the prefixes of the keys. From then on it serves them only while "leasectl follow run" proves that they are
+up to date, and its nodes cannot go back to a release without followers.`,
+	}, func(c *cobra.Command) error {
+		plan, err := f.PlanInstall(c.Context())
+		if err != nil {
+			return err
+		}
+		defer plan.Close()
+		for _, r := range f.Unfollowed {
+			if !r.Ignore {
+				plan.Notes = append(plan.Notes, r.Key+" is not followed, because its rule has no from")
+			}
+		}
+		if printOnly {
+			return showPlan(c, o, plan, "")
+		}
+		if err := executePlan(c.Context(), o, plan, f.Prefixes(), replace); err != nil {
+			return err
+		}
+		return showPlan(c, o, plan, "the publication "+f.Publication()+" is installed; now start `leasectl follow run`")
+	})
+	c.Flags().BoolVar(&printOnly, "print", false, printUsage)
+	c.Flags().BoolVar(&replace, "replace", false, replaceUsage)
+	return c
+}
+
+func newFollowUninstall(o *cli.Options) *cobra.Command {
+	var f followed
+	var printOnly, replace bool
+	c := f.command(&cobra.Command{
+		Use:   "uninstall",
+		Short: "Stop following: flush the keys, drop the publication, and restore the replica identities",
+	}, func(c *cobra.Command) error {
+		plan, err := f.PlanUninstall(c.Context())
+		if err != nil {
+			return err
+		}
+		defer plan.Close()
+		if printOnly {
+			return showPlan(c, o, plan, "")
+		}
+		if err := executePlan(c.Context(), o, plan, f.Prefixes(), replace); err != nil {
+			return err
+		}
+		return showPlan(c, o, plan, "the keys are no longer followed")
+	})
+	c.Flags().BoolVar(&printOnly, "print", false, printUsage)
+	c.Flags().BoolVar(&replace, "replace", false, replaceUsage)
+	return c
+}
+
+// executePlan changes the database, and then the cluster. It asks the cluster first, so that a refusal changes nothing. own are
+// the prefixes of the mapping's file.
+func executePlan(ctx context.Context, o *cli.Options, plan *follow.Plan, own []string, replace bool) error {
+	var node api.Following
+	var done api.Done
+	installs := len(plan.Mapping.Prefixes) > 0
+	_, err := o.Request(ctx, http.MethodGet, api.PathFollow, nil, nil, &node)
+	if !node.HasKeys {
+		plan.Mapping.Keys, plan.Mapping.Ignored = nil, nil
+	}
+	if i := slices.IndexFunc(node.Followed, func(m api.Followed) bool { return m.Namespace == plan.Mapping.Namespace }); i >= 0 {
+		was := node.Followed[i]
+		if foreign := outside(was.Prefixes, own); was.Database != plan.Mapping.Database && foreign != "" && !replace {
+			return fmt.Errorf("nothing was changed, because that would stop following %s of another database (%s): give each application its own namespace, "+
+				"in the mapping and in its clients, or add --replace if that database is gone", foreign, was.Database)
+		}
+		if ended := outside(was.Prefixes, plan.Mapping.Prefixes); ended != "" {
+			plan.Notes = append(plan.Notes, "no longer followed, and flushed: "+ended)
+		}
+	}
+	switch {
+	case !installs && errors.Is(err, adminclient.ErrTooOld):
+		err = nil
+	case installs && node.HasLog:
+		_, err = o.Command(ctx, api.PathFollow, api.FollowRequest{Mapping: plan.Mapping, Check: true}, &done)
+	case installs:
+		plan.Notes = append(plan.Notes, "the node has no data directory, so the follower needs --unbounded")
+	}
+	if err != nil {
+		return err
+	}
+	if err := plan.Execute(ctx); err != nil || !node.HasLog {
+		return err
+	}
+	if _, err := o.Command(ctx, api.PathFollow, api.FollowRequest{Mapping: plan.Mapping}, &done); err != nil {
+		return fmt.Errorf("the database is changed, but perhaps not the cluster, so repeat the command: %w", err)
+	}
+	if done.Says != "" {
+		plan.Notes = append(plan.Notes, done.Says)
+	}
+	return nil
+}
+
+// outside lists the prefixes that begin with none of some others.
+func outside(prefixes, others []string) string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(prefixes), func(p string) bool {
+		return slices.ContainsFunc(others, func(other string) bool { return strings.HasPrefix(p, other) })
+	}), " ")
+}
+
+// showPlan prints the statements of a plan. result is empty if they were not executed.
+func showPlan(c *cobra.Command, o *cli.Options, plan *follow.Plan, result string) error {
+	label := "note:"
+	if result == "" { // so that both outputs together are still SQL
+		label = "-- note:"
+	}
+	for _, note := range plan.Notes {
+		c.PrintErrln(label, strings.Join(strings.Fields(note), " "))
+	}
+	if o.JSON() {
+		return render.JSON(c.OutOrStdout(), map[string]any{"statements": append([]string{}, plan.Statements...), "executed": result != ""})
+	}
+	lines := slices.Clone(plan.Statements)
+	switch {
+	case result != "":
+	case len(lines) == 0:
+		result = "-- the database needs no change"
+	default:
+		lines, result = append([]string{"BEGIN"}, lines...), "COMMIT;"
+	}
+	_, err := fmt.Fprintln(c.OutOrStdout(), strings.Join(append(lines, result), ";\n"))
+	return err
+}

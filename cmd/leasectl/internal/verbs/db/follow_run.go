@@ -1,0 +1,123 @@
+package db
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/followcache"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/internal/bytesize"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// leastKeptLog is one file of the log, in its usual size.
+const leastKeptLog = 16 << 20
+
+func newFollowRun(o *cli.Options) *cobra.Command {
+	var f followed
+	var dry, fence bool
+	var schema, maxKeptLog string
+	cluster := &followcache.Cluster{Options: o}
+	c := f.command(&cobra.Command{
+		Use:   "run",
+		Short: "Keep running, and invalidate the keys of each change",
+		Long: `Keep running until SIGTERM or ctrl-C, and invalidate the keys of each changed row. The user needs only the right REPLICATION.
+
+Several times a second it proves to the nodes that it is up to date. Without a proof for --bound, they send the readers of the
+followed keys to the database. So run two followers in production.
+
+The database, the nodes and this program may restart at any time. It leaves no replication slot behind, so it flushes the followed
+keys when it starts, unless another follower is up to date. TRUNCATE and ALTER TABLE flush the keys of that table.`,
+	}, func(c *cobra.Command) error {
+		if err := cli.FlagInRange("--bound", cluster.Bound, api.MinBoundMS*time.Millisecond, api.MaxBoundMS*time.Millisecond); err != nil {
+			return fmt.Errorf("%w: %w", cli.ErrUsage, err)
+		}
+		follower := follow.Follower{Database: &f.Database, Bound: cluster.Bound, Connect: cluster.Connect, Log: slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))}
+		if c.Flags().Changed("max-kept-log") {
+			var err error
+			if follower.MaxKeptLog, err = bytesize.Parse(maxKeptLog); err != nil || follower.MaxKeptLog < leastKeptLog {
+				return fmt.Errorf("%w: --max-kept-log %s: give a size of at least %s, such as 4GiB", cli.ErrUsage, maxKeptLog, bytesize.Format(leastKeptLog))
+			}
+		}
+		if follower.Report = cluster.Report; dry {
+			follower.Report = nil
+			d := &dryRun{out: c.OutOrStdout(), json: o.JSON()}
+			follower.Log = follower.Log.With("dry_run", true)
+			follower.Trace, follower.Connect = d.print, func(context.Context, api.Mapping) (follow.Cache, error) { return d, nil }
+		}
+		ctx, stop := context.WithCancel(c.Context())
+		var fencing sync.WaitGroup
+		defer fencing.Wait()
+		defer stop()
+		if fence {
+			src, err := database.Open(database.Options{Postgres: f.dsn, Schema: schema})
+			if err != nil {
+				return err
+			}
+			fencing.Go(func() {
+				defer src.Close()
+				watchFence(ctx, o, src, time.Second, follower.Log)
+			})
+		} else if schema != "" {
+			return fmt.Errorf("%w: --schema applies only to --fence: write SCHEMA.TABLE in the mapping", cli.ErrUsage)
+		}
+		return follower.Run(ctx)
+	})
+	c.Flags().BoolVar(&dry, "dry-run", false, "print what each change would invalidate, and do not connect to the cache")
+	c.Flags().StringVar(&cluster.Addr, "addr", "", cli.AddrUsage)
+	c.Flags().DurationVar(&cluster.Bound, "bound", 10*time.Second, "the longest time for which a hit may lack a commit, even if the follower is dead")
+	c.Flags().StringVar(&maxKeptLog, "max-kept-log", "", "give up the slot when it keeps more of the database's log than this, as behind an open transaction; default: twice max_wal_size, and at least 1GiB")
+	c.Flags().BoolVar(&cluster.Unbounded, "unbounded", false, "give up the bound, for a node without a data directory: while the follower is down, old values are served")
+	c.Flags().BoolVar(&fence, "fence", false, "also do the work of \"leasectl fence watch\"")
+	c.Flags().StringVar(&schema, "schema", "", "with --fence, the schema of leasecache_fence; default: where search_path finds it")
+	c.MarkFlagsMutuallyExclusive("fence", "dry-run")
+	c.MarkFlagsMutuallyExclusive("bound", "unbounded")
+	return c
+}
+
+// dryRun stands in for the cache.
+type dryRun struct {
+	mu   sync.Mutex
+	out  io.Writer
+	json bool
+}
+
+func (d *dryRun) print(change, table string, names, tags []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.json {
+		_ = json.NewEncoder(d.out).Encode(map[string]any{"change": change, "table": table, "keys": names, "tags": tags}) // as Fprintln below
+		return
+	}
+	if table != "" {
+		change += " " + render.Quote(table)
+	}
+	change += ":"
+	for _, name := range names {
+		change += " " + render.Quote(name)
+	}
+	for _, tag := range tags {
+		change += " tag " + render.Quote(tag)
+	}
+	fmt.Fprintln(d.out, change)
+}
+
+func (d *dryRun) FlushPrefix(_ context.Context, prefix string) error {
+	d.print("flush", "", []string{prefix}, nil)
+	return nil
+}
+
+func (*dryRun) Invalidate(context.Context, ...string) error          { return nil }
+func (*dryRun) Prove(context.Context, api.Proof) (api.Proofs, error) { return api.Proofs{}, nil }
+func (*dryRun) InvalidateTag(context.Context, string) error          { return nil }
+func (*dryRun) Close() error                                         { return nil }

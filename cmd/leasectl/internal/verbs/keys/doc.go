@@ -1,0 +1,2 @@
+// Package keys has the commands that list, show, trace and invalidate keys.
+package keys

@@ -1,0 +1,93 @@
+package keys
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// Flush returns the command flush.
+func Flush(o *cli.Options) *cobra.Command {
+	var doubt, yes bool
+	var prefix string
+	var wait time.Duration
+	c := &cobra.Command{
+		Use:   "flush",
+		Short: "Drop all values, or those with --prefix; --doubt is for a database that lost commits",
+		Long: `Drop all values of the whole cluster; --server can be any node. Intents and doubts remain. On a terminal the command asks for
+confirmation. --prefix drops only the keys that begin with it, in a time that does not depend on their number.
+
+--doubt is for a database that lost acknowledged commits, for example by a failover to a standby that lagged, or by restoring a backup.
+Its fence rows may be old too, so writers that were fenced off could commit again. Every shard gets a new epoch, loses its values and is
+in doubt: readers load from the database and fill nothing until a client with a fence, or "leasectl fence", has fenced the shard. Run it
+when the database is up again, and before you rely on its values.
+
+The command succeeds when every owner has confirmed it. Otherwise it names the shards without a confirmation. It is always safe to
+repeat it.`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if wait < time.Millisecond || wait > api.MaxFlushWaitMS*time.Millisecond {
+				return fmt.Errorf("%w: --wait must be from 1ms to %v", cli.ErrUsage, api.MaxFlushWaitMS*time.Millisecond)
+			}
+			request, what := api.FlushRequest{Doubt: doubt, WaitMS: wait.Milliseconds()}, "every value"
+			if c.Flags().Changed("prefix") { // an empty variable in a script must not flush everything
+				if !protocol.PlainKey([]byte(prefix)) || !utf8.ValidString(prefix) {
+					return fmt.Errorf("%w: --prefix needs 1 to %d bytes of text without spaces, as `leasectl keys` spells them", cli.ErrUsage, protocol.MaxKey)
+				}
+				request.Prefix, what = &prefix, "every value with the prefix "+render.Quote(prefix)
+			}
+			if !yes && !o.JSON() && render.IsTerminal(c.InOrStdin()) {
+				if err := confirm(c, "Drop "+what+" of the cluster of "+o.Server+"?"); err != nil {
+					return err
+				}
+			}
+			var done api.Flushed
+			reply, err := o.Command(c.Context(), api.PathFlush, request, &done)
+			if err != nil && strings.Contains(err.Error(), `unknown field "prefix"`) {
+				return o.TooOld()
+			} else if err != nil {
+				return err
+			}
+			if done.Shards == 0 || done.Doubt != doubt {
+				return o.Unconfirmed("flush")
+			}
+			return o.Show(c.OutOrStdout(), reply, func(w io.Writer) error {
+				text := fmt.Sprintf("all %d shards are flushed", done.Shards)
+				if request.Prefix != nil {
+					text = what + " is flushed"
+				}
+				if doubt {
+					text += " and in doubt; clients with a fence clear the doubt, or run `leasectl fence run --all`"
+				}
+				_, err := fmt.Fprintln(w, text)
+				return err
+			})
+		},
+	}
+	c.Flags().BoolVar(&doubt, "doubt", false, "the database lost acknowledged commits: also put every shard in doubt")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	c.Flags().DurationVar(&wait, "wait", api.DefaultFlushWaitMS*time.Millisecond, "with --doubt, how long to wait for owners that do not reply")
+	c.Flags().StringVar(&prefix, "prefix", "", "drop only the keys that begin with this text, including their namespace")
+	c.MarkFlagsMutuallyExclusive("prefix", "doubt")
+	return c
+}
+
+func confirm(c *cobra.Command, question string) error {
+	fmt.Fprint(c.ErrOrStderr(), question+" [y/N] ")
+	line, err := bufio.NewReader(c.InOrStdin()).ReadString('\n')
+	if answer := strings.ToLower(strings.TrimSpace(line)); err == nil && (answer == "y" || answer == "yes") {
+		return nil
+	}
+	return errors.New("cancelled, nothing was changed: answer y, or use --yes")
+}

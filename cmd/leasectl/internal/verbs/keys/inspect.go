@@ -1,0 +1,122 @@
+package keys
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// Inspect returns the command inspect.
+func Inspect(o *cli.Options) *cobra.Command {
+	var keys cli.KeyFlags
+	c := &cobra.Command{
+		Use:   "inspect KEY",
+		Short: "Show the state of one key, and what a reader would get now",
+		Long: `Show the state of one key, and what a reader would get now. The command changes nothing, except that a value
+on disk comes back into memory.
+
+shard      the shard of the key, its epoch, which grows with every start of the server, and its state. open: normal; doubt: a former
+           writer may still commit, so nothing is cached; closed: the same for a short time after a restart
+reader     the reply that a reader (lg) would get
+value      the stored value: its size, the client's flags, its version
+tier       where the value was found: memory or disk
+lease      the right to fill the key: its token, its remaining time, and the number of readers that wait for the value (parked)
+intents    writers that have announced a change and have not finished; no reader can fill the key meanwhile
+doubts     expired intents whose writers may still commit; a fence in the database clears them
+last void  the token of the newest invalidation, store or intent that the node remembers; fills with smaller lease tokens are rejected`,
+		Args: oneKey,
+		RunE: func(c *cobra.Command, args []string) error {
+			name, err := keys.Name(args[0])
+			if err != nil {
+				return err
+			}
+			state, reply, err := askOwner(c.Context(), o, api.PathInspect, name, relayInspect)
+			if err != nil {
+				return err
+			}
+			return o.Show(c.OutOrStdout(), reply, func(w io.Writer) error { return inspectText(w, state) })
+		},
+	}
+	keys.Register(c)
+	return c
+}
+
+// readerAnswers describe what a reader would get.
+var readerAnswers = map[string]string{
+	api.AnswerHit:         "hit",
+	api.AnswerLease:       "miss: the reader would get the lease to fill the key",
+	api.AnswerWait:        "miss: another reader is loading the value; the reader would wait",
+	api.AnswerUnproven:    "unproven: no follower has given a recent proof; the reader would load from the database and not fill",
+	api.AnswerQuarantined: "quarantined: a writer's intent is open; the reader would load from the database and not fill",
+	api.AnswerDoubt:       "in doubt: the reader would load from the database, and fill only after fencing it",
+	api.AnswerClosed:      "closed: the shard waits until the bounded intents of its former owner have expired; the reader would load from the database",
+}
+
+func inspectText(w io.Writer, i *api.Inspect) error {
+	state := i.ShardState
+	if i.DoubtBelow > 0 {
+		state += fmt.Sprintf(", cleared by a fence at %d", i.DoubtBelow)
+	}
+	if i.ClosedForMS > 0 {
+		state += " for " + render.Millis(i.ClosedForMS)
+	}
+	pairs := []string{
+		"key", i.Name.String(),
+		"shard", fmt.Sprintf("%d, epoch %d, %s", i.Shard, i.Epoch, state),
+		"reader", cmp.Or(readerAnswers[i.Answer], i.Answer),
+		"value", valueText(i.Value),
+	}
+	if v := i.Value; v != nil && v.Tier != "" {
+		pairs = append(pairs, "tier", v.Tier)
+	}
+	if l := i.Lease; l != nil {
+		pairs = append(pairs, "lease", fmt.Sprintf("%d to %s, %s left, %d parked", l.Token, render.Purpose(*l), render.Millis(l.LeftMS), l.Parked))
+	} else {
+		pairs = append(pairs, "lease", "none")
+	}
+	name := "intents"
+	for _, in := range i.Intents {
+		pairs = append(pairs, name, fmt.Sprintf("%d %s, %s left", in.Token, in.Kind, render.Millis(in.LeftMS)))
+		name = ""
+	}
+	if len(i.Intents) == 0 {
+		pairs = append(pairs, "intents", "none")
+	}
+	pairs = append(pairs, "doubts", cmp.Or(render.Tokens(i.Doubts), "none"), "last void", render.Token(i.LastVoid))
+	return render.Facts(w, pairs...)
+}
+
+func valueText(v *api.Value) string {
+	if v == nil {
+		return "none"
+	}
+	parts := []string{fmt.Sprintf("%d bytes, flags %d, version %d", v.Size, v.Flags, v.Version)}
+	if v.CAS != 0 && v.CAS != uint64(v.Version) {
+		parts = append(parts, fmt.Sprintf("CAS %d chosen by a client", v.CAS))
+	}
+	parts = append(parts, "stored "+render.Millis(v.AgeMS)+" ago")
+	if v.Fetched {
+		parts = append(parts, "last used "+render.Millis(v.IdleMS)+" ago")
+	} else {
+		parts = append(parts, "never read")
+	}
+	if v.TTLMS < 0 {
+		parts = append(parts, "no TTL")
+	} else {
+		parts = append(parts, render.Millis(v.TTLMS)+" to live")
+	}
+	if len(v.Tags) > 0 {
+		parts = append(parts, fmt.Sprintf("tags %q", v.Tags))
+	}
+	if v.Stale {
+		parts = append(parts, "STALE: only for readers that accept stale values")
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,111 @@
+package keys
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// Keys returns the command keys.
+func Keys(o *cli.Options) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "keys [PREFIX]",
+		Short: "List the cluster's keys that have a value, in memory or on disk, with their ages",
+		Long: `List the cluster's keys that have a value, in memory or on disk, with their ages.
+
+The keys are not sorted, and listing them does not count as a read. A list that ends early prints a --cursor, with which
+you can continue it on any node.
+With -o json, each page is one line.`,
+	}
+	var format cli.KeyFlags
+	format.Register(c)
+	limit := c.Flags().Int("limit", api.DefaultLimit, "stop after this many keys; 0 lists all")
+	cursor := c.Flags().String("cursor", "", "continue an earlier list")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		q, err := prefixQuery(c, &format, args)
+		if err != nil {
+			return err
+		}
+		if *limit < 0 {
+			return fmt.Errorf("%w: --limit must be 0 or more", cli.ErrUsage)
+		}
+		q.Set("cursor", *cursor)
+		return listKeys(c, o, q, *limit)
+	}
+	return c
+}
+
+// listKeys prints each page when it arrives, so its memory does not grow with the list.
+func listKeys(c *cobra.Command, o *cli.Options, q url.Values, limit int) error {
+	t := render.NewStreamTable("AGE#", "TTL#", "SIZE#", "TIER", "NODE", "KEY")
+	q.Set("limit", strconv.Itoa(api.MaxLimit))
+	for shown, pages := 0, 0; ; pages++ {
+		if limit > 0 {
+			q.Set("limit", strconv.Itoa(min(limit-shown, api.MaxLimit)))
+		}
+		var page api.Keys
+		if _, err := o.Request(c.Context(), http.MethodGet, api.PathKeys, q, nil, &page); err != nil {
+			if pages > 0 {
+				err = fmt.Errorf("%w; continue with --cursor %s", err, q.Get("cursor"))
+			}
+			return err
+		}
+		if err := showKeys(c.OutOrStdout(), o, t, &page); err != nil {
+			return err
+		}
+		q.Set("cursor", page.Cursor)
+		switch shown += len(page.Keys); {
+		case page.Cursor == "" && shown == 0:
+			c.PrintErrln("no matching key has a value")
+			return nil
+		case page.Cursor == "":
+			return nil
+		case limit > 0 && shown >= limit:
+			c.PrintErrf("stopped after %d keys, at %.1f%% of the cache; continue with --cursor %s, or list all with --limit 0\n", shown, 100*page.Progress, render.Quote(page.Cursor))
+			return nil
+		}
+	}
+}
+
+func showKeys(w io.Writer, o *cli.Options, t *render.StreamTable, page *api.Keys) error {
+	if o.JSON() {
+		return json.NewEncoder(w).Encode(page)
+	}
+	for _, k := range page.Keys {
+		ttl := "none"
+		if k.TTLMS >= 0 {
+			ttl = render.Millis(k.TTLMS)
+		}
+		t.Add(render.Millis(k.AgeMS), ttl, render.Size(int64(k.Size)), k.Tier, render.Quote(k.Node), k.Name)
+	}
+	return t.Flush(w)
+}
+
+// prefixQuery returns the URL parameters for an optional prefix.
+func prefixQuery(c *cobra.Command, k *cli.KeyFlags, args []string) (url.Values, error) {
+	switch {
+	case len(args) > 1:
+		return nil, fmt.Errorf("%w: give one prefix or none, not %d", cli.ErrUsage, len(args))
+	case len(args) == 0 || args[0] == "":
+		return url.Values{}, nil
+	}
+	name, err := k.Name(args[0])
+	if err != nil {
+		return nil, err
+	}
+	if strings.Contains(args[0], "*") {
+		c.PrintErrln("a prefix is not a pattern: * matches only itself")
+	}
+	prefix, err := name.Bytes()
+	return url.Values{"prefix": {string(prefix)}}, err
+}

@@ -1,0 +1,2 @@
+// Package nodes has the commands that show and change nodes and shards, and recover a cluster.
+package nodes

@@ -1,0 +1,104 @@
+package nodes
+
+import (
+	"cmp"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// Nodes returns the command nodes.
+func Nodes(o *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "nodes",
+		Short: "List the nodes of the cluster: leader, voters, number of shards",
+		Args:  cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return cli.Get(c, o, api.PathNodes, nil, nodesText)
+		},
+	}
+}
+
+func nodesText(w io.Writer, n *api.Nodes) error {
+	leader := cmp.Or(n.Leader, "NONE: "+n.NoLeader)
+	about := []string{"cluster", n.Cluster, "leader", leader + ", term " + strconv.FormatUint(n.Term, 10)}
+	if n.DiskError != "" {
+		about = append(about, "disk", n.Node+" FAILING: "+n.DiskError)
+	}
+	if err := render.Facts(w, about...); err != nil {
+		return err
+	}
+	columns := []string{"NODE", "STATE", "VOTES", "SHARDS#", "MEMORY#", "HEARD#", "CLIENTS", "ADMIN", "PEERS", "VERSION"}
+	if slices.ContainsFunc(n.Nodes, func(m api.Node) bool { return m.Zone != "" }) {
+		columns = append(columns, "ZONE")
+	}
+	t := render.NewTable(columns...)
+	for _, m := range n.Nodes {
+		state := []string{"unknown"} // without a leader
+		if m.Alive != nil {
+			state[0] = map[bool]string{true: "alive", false: "down"}[*m.Alive]
+		}
+		if m.Draining {
+			state = append(state, "draining")
+		}
+		if m.Forgotten {
+			state = append(state, "forgotten")
+		}
+		votes := "no"
+		if m.Votes {
+			votes = "yes"
+		}
+		if m.Leads {
+			votes = "leads"
+		}
+		heard := "-"
+		if m.HeardMS >= 0 {
+			heard = render.Millis(m.HeardMS) + " ago"
+		}
+		row := []any{m.ID, strings.Join(state, ", "), votes, m.Shards, render.Size(m.MemoryBytes), heard, cmp.Or(m.Clients, "-"), cmp.Or(m.Admin, "-"), cmp.Or(m.Peers, "-"), cmp.Or(m.Version, "-"), cmp.Or(m.Zone, "-")}
+		t.Add(row[:len(columns)]...)
+	}
+	return t.Write(w, "no nodes are known yet")
+}
+
+// Forget returns the command forget.
+func Forget(o *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "forget NODE",
+		Short: "Remove a node permanently",
+		Long: `Remove a node permanently, because it will not return or its data directory is lost. If it still runs, it serves until its session ends.
+
+A new node with an empty data directory can use the name again. The command fails if too few live voters would remain.`,
+		Args:              cli.Exactly(1),
+		ValidArgsFunction: completeNode(o, 0),
+		RunE: func(c *cobra.Command, args []string) error {
+			return order(c, o, api.PathForget, api.ForgetRequest{Node: args[0]}, args[0]+" is removed")
+		},
+	}
+}
+
+// order sends an operator's command, and prints done when the server confirms it.
+func order(c *cobra.Command, o *cli.Options, path string, in any, done string) error {
+	var d api.Done
+	reply, err := o.Command(c.Context(), path, in, &d)
+	if err != nil {
+		return err
+	}
+	return o.ShowDone(c, reply, d, done)
+}
+
+// ownersText prints the owner of each shard of the cluster.
+func ownersText(w io.Writer, s *api.Owners) error {
+	t := render.NewTable("SHARD#", "NODE", "EPOCH#", "MOVES TO")
+	for _, sh := range s.Shards {
+		t.Add(sh.Shard, cmp.Or(sh.Node, "-"), sh.Epoch, cmp.Or(sh.MovesTo, "-"))
+	}
+	return t.Write(w, "the node does not know the cluster yet")
+}
