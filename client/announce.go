@@ -33,9 +33,9 @@ func Announce(ctx context.Context, keys ...string) error {
 	if a == nil {
 		return errors.New("leasecache: keys were announced outside of an update")
 	}
-	if speller, ok := a.c.speller.Load().(hook.Speller); ok {
+	if resolver, ok := a.c.resolver.Load().(hook.KeyResolver); ok {
 		var err error
-		if keys, err = speller.Announce(ctx, keys); err != nil {
+		if keys, err = resolver.Announce(ctx, keys); err != nil {
 			return err
 		}
 	}

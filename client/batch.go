@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -15,8 +16,8 @@ type item struct {
 	late lateReply
 	sent time.Time // a time before the first send that may have arrived; zero if there was none
 
-	on    *conn // the connection that replied
-	rep   reply
+	on    *conn.Conn // the connection that replied
+	rep   conn.Reply
 	err   error
 	route route
 	open  bool
@@ -26,7 +27,7 @@ type item struct {
 // each owner, and waits for the replies. Requests that must go elsewhere, or may be
 // retried, are sent again in the next round, until limit has passed. ready, which may be
 // nil, checks each connection before the requests are sent.
-func (c *Client) doAll(ctx context.Context, via lane, items []item, limit time.Duration, ready func(*conn) error) {
+func (c *Client) doAll(ctx context.Context, via lane, items []item, limit time.Duration, ready func(*conn.Conn) error) {
 	first := route{batched: via != parkedLane && len(items) > 1 && c.table.Load().owners != nil}
 	if len(items) > 0 {
 		limit = c.leaveTime(ctx, items[0].req, limit, &first)
@@ -54,7 +55,7 @@ func (c *Client) doAll(ctx context.Context, via lane, items []item, limit time.D
 
 // sendAll sends the open requests and waits for the replies. An item without a connection has an error,
 // and is not retried.
-func (c *Client) sendAll(ctx context.Context, via lane, items []item, limit time.Duration, ready func(*conn) error) {
+func (c *Client) sendAll(ctx context.Context, via lane, items []item, limit time.Duration, ready func(*conn.Conn) error) {
 	round := round{c: c, ctx: ctx, limit: limit, to: make([]destination, 0, min(len(items), 8))} // one for each node
 	t := c.table.Load()
 	var refused error // so that a batch waits for the database only once
@@ -99,9 +100,6 @@ func (c *Client) sendAll(ctx context.Context, via lane, items []item, limit time
 	round.finish()
 }
 
-// maxBatch limits the requests of one call.
-const maxBatch = 512
-
 // round is one round of sendAll.
 type round struct {
 	c     *Client
@@ -115,15 +113,15 @@ type round struct {
 type destination struct {
 	node  *node // the intended node
 	route route // the route that the first request took
-	on    *conn
+	on    *conn.Conn
 	err   error
 	next  part // not yet sent
 }
 
 // part is a call with the items whose requests it carries.
 type part struct {
-	on    *conn
-	call  *call
+	on    *conn.Conn
+	call  *conn.Call
 	items []*item
 }
 
@@ -141,29 +139,29 @@ func (r *round) find(n *node) *destination {
 func (r *round) add(to *destination, it *item, left int) {
 	p := &to.next
 	if p.call == nil {
-		left = min(left, maxBatch)
-		*p = part{on: to.on, call: r.c.newCall(left, time.Now(), r.limit), items: make([]*item, 0, left)}
+		left = min(left, conn.MaxBatch)
+		*p = part{on: to.on, call: r.c.wire.NewCall(left, time.Now(), r.limit), items: make([]*item, 0, left)}
 	}
 	it.req.NoForward = it.route.direct
-	if it.err = r.c.compose(p.call, it.req, it.key); it.err != nil {
+	if it.err = p.call.Add(it.req, it.key); it.err != nil {
 		return
 	}
 	p.items = append(p.items, it)
-	if len(p.items) == maxBatch || len(p.call.req) >= writeBuffer {
-		r.send(p, p.on.submit)
+	if p.call.Full() {
+		r.send(p, p.on.Submit)
 	}
 }
 
 // send sends a call. submit queues it, or does more.
-func (r *round) send(p *part, submit func(context.Context, *call) error) {
+func (r *round) send(p *part, submit func(context.Context, *conn.Call) error) {
 	if len(p.items) > 0 {
-		began := p.call.began
+		began := p.call.Began
 		if err := submit(r.ctx, p.call); err != nil {
 			for _, it := range p.items {
 				it.err = err
 			}
 			r.c.requestedAll(r.ctx, p)
-			p.call.release()
+			p.call.Release()
 		} else {
 			for _, it := range p.items {
 				if it.sent.IsZero() {
@@ -184,9 +182,9 @@ func (r *round) finish() {
 		switch {
 		case p.call == nil:
 		case alone:
-			r.send(p, p.on.exchange)
+			r.send(p, p.on.Exchange)
 		default:
-			r.send(p, p.on.submit)
+			r.send(p, p.on.Submit)
 		}
 	}
 	for i := range r.sent {
@@ -197,20 +195,20 @@ func (r *round) finish() {
 // await waits until all replies have arrived or the rest is not worth waiting for.
 func (p *part) await(c *Client, ctx context.Context) {
 	k := p.call
-	arrived, err := p.on.await(ctx, k, func(i int, rep reply) { p.late(c, i, rep) })
+	arrived, err := p.on.Await(ctx, k, func(i int, rep conn.Reply) { p.late(c, i, rep) })
 	for i, it := range p.items[:arrived] {
-		it.rep = k.replies[i]
+		it.rep = k.Replies[i]
 	}
 	for _, it := range p.items[arrived:] {
 		it.err = err
 	}
 	c.requestedAll(ctx, p)
-	if arrived == k.want {
-		k.release()
+	if err == nil {
+		k.Release()
 	}
 }
 
-func (p *part) late(c *Client, i int, rep reply) {
+func (p *part) late(c *Client, i int, rep conn.Reply) {
 	if it := p.items[i]; it.late != nil {
 		it.late(c, it.key, rep)
 	}

@@ -73,6 +73,6 @@ func TestBatchesAddConnections(t *testing.T) {
 	defer cancel()
 	require.Eventually(t, func() bool {
 		calls.Go(func() { _, _ = c.GetMulti(ctx, keys, own) })
-		return c.table.Load().owner([]byte(keys[1])).shared.complete()
+		return c.table.Load().owner([]byte(keys[1])).shared.Complete()
 	}, time.Minute, 10*time.Millisecond)
 }

@@ -2,17 +2,15 @@ package client
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/loglimit"
-	"github.com/leasecache/leasecache/protocol"
 )
 
 // Client sends requests to a Leasecache server, or to all nodes of a cluster, over a
@@ -25,12 +23,12 @@ type Client struct {
 	// of that, no caller may get a value older than the database holds, and a cache that is unreachable must not stop
 	// reads.
 	//
-	// A call passes through four layers. doc.go lists the files of each.
+	// A call passes through four layers.
 	//
 	//   1. Get and Update follow the protocol of leases and intents, and call the program's loader or write function.
 	//   2. Routing (do, doAll) finds the owner of the key in table. It follows moved shards, and retries at other nodes.
 	//   3. Each node has a pool of connections for each lane: reads, writes, and reads that the server parks.
-	//   4. A conn pipelines the calls of many goroutines, and matches each reply with its request.
+	//   4. A connection (package internal/conn) pipelines the calls of many goroutines, and matches each reply with its request.
 	//
 	// The client keeps no values beyond the calls that want them, except for the time that a node grants (cache.Near). It
 	// keeps these invariants:
@@ -63,8 +61,7 @@ type Client struct {
 	// Used by every request.
 	closing atomic.Bool // Close was called, so no read may take a lease
 	stats   counters
-	opaques atomic.Uint64 // numbers the requests
-	calls   *sync.Pool    // see newCallPool
+	wire    conn.Factory
 
 	// Keeping the cache consistent with the database.
 	fences    fences               // the fences that readers are raising
@@ -87,10 +84,11 @@ type Client struct {
 	noExtension  sync.Map    // the connections to servers that cannot extend a lease, as *conn
 
 	observers atomic.Pointer[observers] // nil if there are none
-	warnings  *warning.Log
-	near      hook.Near
-	followed  sync.Map     // the kinds, as in keys, whose fills are only for keys that a follower covers
-	speller   atomic.Value // a hook.Speller, once the client has a typed cache
+	hookHandle
+	warnings *warning.Log
+	near     hook.Near
+	followed sync.Map     // the kinds, as in keys, whose fills are only for keys that a follower covers
+	resolver atomic.Value // a hook.KeyResolver, once the client has a typed cache
 }
 
 // New returns a client. It does not connect before the first request, so a program
@@ -101,25 +99,29 @@ func New(o Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := namespace(o.Namespace).check(); err != nil {
+	if err := conn.Namespace(o.Namespace).Check(); err != nil {
 		return nil, err
 	}
 	c := &Client{o: o, warnings: warnings, ownership: ownership{turn: make(chan struct{}, 1)}}
 	c.refresher.wake = make(chan struct{}, 1)
-	c.reads.c = c
+	c.reads.c, c.hookHandle = c, hook.NewHandle(hooks{c})
 	c.near.Free.Store(int64(o.NearBytes))
-	c.calls = newCallPool()
-	c.nodes.init(o.StallTimeout, func(ctx context.Context, addr string) *node {
-		out := &outage{log: c.o.Logger, addr: addr}
-		n := &node{
-			shared: newPool(ctx, &c.o, &c.stats, out, o.PoolSize, false),
-			writes: newPool(ctx, &c.o, &c.stats, out, o.PoolSize, false),
-			parked: newPool(ctx, &c.o, &c.stats, out, o.WaitConns, true),
-		}
-		n.shared.verify, n.writes.verify, n.parked.verify = c.verify, c.verify, c.verify
-		return n
+	c.wire.Init(conn.Config{
+		Dial: o.Dial, DialTimeout: o.DialTimeout, StallTimeout: o.StallTimeout, MaxValue: o.MaxValue,
+		Username: o.Username, Password: o.Password, Namespace: conn.Namespace(o.Namespace),
+		NewError: func(addr string, sent bool, cause error) error {
+			return &TransportError{Addr: addr, Sent: sent, Err: cause}
+		},
 	})
-	t := &table{first: rand.IntN(1 << 16), namespace: namespace(o.Namespace)}
+	c.nodes.init(o.StallTimeout, func(ctx context.Context, addr string) *node {
+		out := &conn.Outage{Log: c.o.Logger, Addr: addr}
+		return &node{
+			shared: c.wire.NewPool(ctx, out, o.PoolSize, false, c.verify),
+			writes: c.wire.NewPool(ctx, out, o.PoolSize, false, c.verify),
+			parked: c.wire.NewPool(ctx, out, o.WaitConns, true, c.verify),
+		}
+	})
+	t := &table{first: rand.IntN(1 << 16), namespace: conn.Namespace(o.Namespace)}
 	for _, addr := range o.Addrs {
 		t.nodes = append(t.nodes, c.nodes.at(addr, 0))
 	}
@@ -140,99 +142,72 @@ func (c *Client) limit(ctx context.Context) time.Duration {
 
 // Return flags of the requests.
 var (
-	flagsNone  = []byte("O")
 	flagsValue = []byte("vfO")
 	flagsAll   = []byte("vfctO")
 )
 
-// retry sends requests that are safe to repeat, all at once, until accept takes the
-// reply to each of them, or an error is final. It returns the last error of each
-// request. ctx must have a deadline.
-func (c *Client) retry(ctx context.Context, reqs []*protocol.Request, accept func(on *conn, i int, rep *reply) error) []error {
-	return c.retryWhile(ctx, always, reqs, accept)
+// Close gives back the leases of the loads under way, so that readers of other clients need not wait for them. That takes at
+// most half a second. It then closes all connections and waits for the client's goroutines. Requests that are still under
+// way, and later ones, fail with ErrClosed. It may be called more than once.
+func (c *Client) Close() error {
+	if !c.closing.Swap(true) {
+		defer c.near.Generation.Add(1)
+		c.giveLeasesBack()
+	}
+	c.nodes.close()
+	c.reads.close()
+	c.refresher.end.Wait() // only connections start it, and all are closed
+	return nil
 }
 
-func always() bool { return true }
+const (
+	closeTimeout = 500 * time.Millisecond
+	closePause   = 2 * time.Millisecond // for a reader to register the lease that it has just received
+)
 
-// retryWhile is retry that also ends if more returns false after a round.
-func (c *Client) retryWhile(ctx context.Context, more func() bool, reqs []*protocol.Request, accept func(on *conn, i int, rep *reply) error) []error {
-	errs := make([]error, len(reqs))
-	open := make([]int, len(reqs))
-	for i := range open {
-		open[i] = i
-	}
-	for pause := minBackoff; ; pause = min(2*pause, time.Second) {
-		c.round(ctx, reqs, open, errs, accept)
-		failed := open[:0]
-		for _, i := range open {
-			if errs[i] != nil && retryable(errs[i]) {
-				failed = append(failed, i)
+// giveLeasesBack also waits for the requests under way: a read may bring another lease, and the release of a cancelled load
+// may still be in a queue.
+func (c *Client) giveLeasesBack() {
+	ctx, cancel := context.WithTimeout(c.nodes.ctx, closeTimeout)
+	defer cancel()
+	released := make(map[heldLease]bool)
+	for {
+		var releases []item
+		for _, l := range c.reads.leases() {
+			if !released[l] {
+				released[l] = true
+				releases = append(releases, item{req: releaseRequest(l.key, l.token)})
 			}
 		}
-		open = failed
-		if len(open) == 0 || !more() || !sleep(ctx, jitter(pause)) {
-			return errs
+		if len(releases) == 0 && !c.nodes.busy() {
+			return
+		}
+		c.doAll(ctx, readLane, releases, closeTimeout, nil) // after an error the leases expire
+		if !sleep(ctx, closePause) {
+			return
 		}
 	}
 }
 
-// round sends the open requests once, all at once.
-func (c *Client) round(ctx context.Context, reqs []*protocol.Request, open []int, errs []error, accept func(*conn, int, *reply) error) {
-	items := make([]item, len(open))
-	for n, i := range open {
-		items[n].req = reqs[i]
-	}
-	c.doAll(ctx, writeLane, items, c.o.RequestTimeout, nil)
-	for n, i := range open {
-		it := &items[n]
-		err := it.err
-		if err == nil {
-			err = accept(it.on, i, &it.rep)
+// heldLease names a lease of Get or GetMulti.
+type heldLease struct {
+	key   string
+	token uint64
+}
+
+// leases returns the leases of the loads under way, and those that wait for a load.
+func (s *sharedReads) leases() (list []heldLease) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, k := range s.keys {
+		if k.lease != nil {
+			list = append(list, heldLease{key, k.lease.Token})
 		}
-		if err != nil {
-			err = keepCause(err, errs[i])
+		for _, l := range k.loads {
+			if l.token != 0 {
+				list = append(list, heldLease{key, l.token})
+			}
 		}
-		errs[i] = err
 	}
-}
-
-// keepCause keeps the previous error if the new one only reports that a context ended.
-func keepCause(err, before error) error {
-	if before != nil && isContextEnd(err) && !isContextEnd(before) {
-		return fmt.Errorf("%w; before that: %w", err, before)
-	}
-	return err
-}
-
-// retryable reports whether a request that is safe to repeat should be sent again.
-func retryable(err error) bool {
-	var se *ServerError
-	var te *TransportError
-	switch {
-	case errors.As(err, &te):
-		return !errors.Is(err, ErrClosed) && !isContextEnd(err)
-	case errors.As(err, &se):
-		return true
-	}
-	return false
-}
-
-// sleep waits for d. It returns false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// retryContext limits the retries of a caller without a deadline to Options.RetryFor.
-func (c *Client) retryContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	if _, ok := ctx.Deadline(); ok {
-		return ctx, func() {}
-	}
-	return context.WithTimeout(ctx, c.o.RetryFor)
+	return list
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
 )
 
 // echo answers every read with its own key.
@@ -87,6 +89,19 @@ func TestReplyToCancelledRequestIsDropped(t *testing.T) {
 	require.Equal(t, uint64(1), c.Stats().Dials)
 }
 
+// largeWrites reports when a write of a large value begins.
+type largeWrites struct {
+	net.Conn
+	begun chan<- struct{}
+}
+
+func (w largeWrites) Write(b []byte) (int, error) {
+	if len(b) > 1<<20 {
+		w.begun <- struct{}{}
+	}
+	return w.Conn.Write(b)
+}
+
 func TestAbandonedFillOwnsItsBytes(t *testing.T) {
 	f := newFake(t)
 	release := make(chan struct{})
@@ -97,7 +112,13 @@ func TestAbandonedFillOwnsItsBytes(t *testing.T) {
 		return "", false
 	})
 	f.on("lg", "EN")
-	c := f.client()
+	writing := make(chan struct{}, 1)
+	c := f.client(func(o *Options) {
+		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			nc, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+			return largeWrites{nc, writing}, err
+		}
+	})
 	go func() { _, _ = c.Peek(context.WithoutCancel(t.Context()), "blocker") }()
 	f.eventually("lg", 1)
 
@@ -105,12 +126,7 @@ func TestAbandonedFillOwnsItsBytes(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- c.SetIfLeaseValid(ctx, "k", value, Lease{Token: 1}, FillOptions{}) }()
-	on := only(c).shared.leastLoaded()
-	require.Eventually(t, func() bool {
-		on.mu.Lock()
-		defer on.mu.Unlock()
-		return on.mu.inflight.len() == 2
-	}, time.Minute, time.Millisecond)
+	<-writing
 	cancel()
 	require.ErrorIs(t, <-done, context.Canceled)
 	for i := range value {
@@ -169,7 +185,7 @@ func TestClosedIdleConnectionIsReplaced(t *testing.T) {
 	_, err := c.GetWithLease(testCtx(t), "a", LeaseOptions{})
 	require.NoError(t, err)
 	f.hangUpAll()
-	require.Eventually(t, func() bool { return only(c).shared.leastLoaded() == nil }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return only(c).shared.LeastLoaded() == nil }, time.Minute, time.Millisecond)
 	_, err = c.GetWithLease(testCtx(t), "b", LeaseOptions{})
 	require.NoError(t, err)
 	require.Equal(t, uint64(2), c.Stats().Dials)
@@ -182,14 +198,14 @@ func TestSilentServer(t *testing.T) {
 	c := f.client(func(o *Options) { o.RequestTimeout = 20 * time.Millisecond; o.StallTimeout = 2 * time.Second })
 	_, err := c.GetWithLease(t.Context(), "k", LeaseOptions{})
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
-	require.NotNil(t, only(c).shared.leastLoaded(), "a late reply does not end the connection")
+	require.NotNil(t, only(c).shared.LeastLoaded(), "a late reply does not end the connection")
 
 	start := time.Now()
 	_, err = c.GetWithLease(testCtx(t), "k", LeaseOptions{}) // has a longer deadline of its own
 	require.ErrorIs(t, err, ErrUnavailable)
 	require.ErrorContains(t, err, "stopped replying")
 	require.Less(t, time.Since(start), 20*time.Second)
-	require.Nil(t, only(c).shared.leastLoaded())
+	require.Nil(t, only(c).shared.LeastLoaded())
 }
 
 func TestSilentServerDoesNotGrowMemory(t *testing.T) {
@@ -198,15 +214,15 @@ func TestSilentServerDoesNotGrowMemory(t *testing.T) {
 	c := f.client(func(o *Options) { o.RequestTimeout = time.Millisecond })
 	_, err := c.GetWithLease(t.Context(), "k", LeaseOptions{})
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
-	on := only(c).shared.leastLoaded()
+	on := only(c).shared.LeastLoaded()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	r := c.readRequest("k", &LeaseOptions{}, flagsAll)
-	for range 2 * maxPending {
+	for range 2 * conn.MaxPending {
 		_, err := c.doOn(ctx, on, r, time.Now(), time.Second, nil)
 		require.ErrorIs(t, err, context.Canceled)
 	}
-	require.LessOrEqual(t, on.load(), maxPending)
+	require.LessOrEqual(t, on.Load(), conn.MaxPending)
 }
 
 // TestSchedule_U13_ParkedReadsDoNotDelayOthers: parked reads use separate connections.
@@ -324,7 +340,7 @@ func TestServerWithTooManyConnections(t *testing.T) {
 	_, err := c.GetWithLease(testCtx(t), "k", LeaseOptions{})
 	require.ErrorIs(t, err, ErrUnavailable)
 	require.ErrorContains(t, err, "Too many open connections")
-	require.Nil(t, only(c).shared.leastLoaded())
+	require.Nil(t, only(c).shared.LeastLoaded())
 }
 
 // TestConnectionThatEndsAtOnceSaysWhy: the connection may have ended before the first request reaches it.
@@ -337,7 +353,7 @@ func TestConnectionThatEndsAtOnceSaysWhy(t *testing.T) {
 		for range 8 {
 			wg.Go(func() {
 				_, err := c.GetWithLease(testCtx(t), "k", LeaseOptions{})
-				assert.ErrorIs(t, err, errGarbage)
+				assert.ErrorIs(t, err, conn.ErrGarbage)
 			})
 		}
 		wg.Wait()
@@ -395,30 +411,4 @@ func TestCloseWhileDialling(t *testing.T) {
 	<-dialling
 	require.NoError(t, c.Close())
 	require.Error(t, <-done)
-}
-
-// TestSilenceAfterLateWrite: a request that was written later than StallTimeout after its call, because the
-// machine was busy, does not wait for a silent server for ever.
-func TestSilenceAfterLateWrite(t *testing.T) {
-	f := newFake(t)
-	f.on("lg", silent)
-	c := f.client(func(o *Options) { o.StallTimeout = 20 * time.Millisecond })
-	on, err := only(c).shared.get(testCtx(t), true)
-	require.NoError(t, err)
-	on.writer.Lock()
-	got := make(chan error)
-	go func() {
-		_, err := c.GetWithLease(testCtx(t), "k", LeaseOptions{})
-		got <- err
-	}()
-	require.Eventually(t, func() bool {
-		on.mu.Lock()
-		defer on.mu.Unlock()
-		return len(on.mu.pending) == 1 && time.Until(on.mu.alarm) > time.Hour // the timer has run
-	}, time.Minute, time.Millisecond)
-	on.writer.Unlock()
-	err = <-got
-	require.ErrorIs(t, err, ErrUnavailable)
-	require.NotErrorIs(t, err, context.DeadlineExceeded)
-	require.False(t, on.alive())
 }

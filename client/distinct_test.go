@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
 )
 
 func TestDistinct(t *testing.T) {
-	for _, n := range []int{1, 100, maxBatch - 1, maxBatch, 3 * maxBatch} {
+	for _, n := range []int{1, 100, conn.MaxBatch - 1, conn.MaxBatch, 3 * conn.MaxBatch} {
 		var keys []string
 		for i := range n {
 			keys = append(keys, strconv.Itoa(n-i))

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/protocol"
 )
 
 // Errors for errors.Is.
@@ -41,7 +43,7 @@ var (
 
 	// ErrInvalid means that the protocol cannot carry an argument: an empty or too long
 	// key, a tag with spaces, client flags with the reserved bit. Nothing was sent.
-	ErrInvalid = errors.New("leasecache: invalid argument")
+	ErrInvalid = conn.ErrInvalid
 
 	// ErrDenied means that the user lacks the permission for a request. [*RequestError] with such a reply
 	// matches it. The request had no effect, and is not retried.
@@ -49,14 +51,12 @@ var (
 
 	// ErrTLS means that only one of client and server uses TLS, or that one rejected the other's
 	// certificate. It is wrapped in a [*TransportError]. Package clienttls adds TLS to a client.
-	ErrTLS = errors.New("TLS failed")
+	ErrTLS = conn.ErrTLS
 
-	errGarbage   = errors.New("the server violated the protocol")
-	errPlaintext = fmt.Errorf("%w: the server requires TLS: set Options.Dial with package clienttls", ErrTLS)
+	// ErrLogin means that the server rejected Options.Username and Password. It is wrapped in
+	// the TransportError of every request until the server accepts them.
+	ErrLogin = conn.ErrLogin
 )
-
-// tlsRequired begins the error text of a server that requires TLS.
-const tlsRequired = "TLS required"
 
 // ErrStrict is wrapped by the errors that are only warnings without Options.Strict.
 var ErrStrict = warning.ErrStrict
@@ -317,3 +317,30 @@ func (e *OutcomeUnknownError) Error() string {
 }
 
 func (e *OutcomeUnknownError) Unwrap() error { return e.Err }
+
+// plainHit reports whether a reply is a value that is neither stale nor a negative entry.
+func plainHit(r *conn.Reply) bool {
+	return r.Code == protocol.CodeVA && !r.X && !isNegative(r.Value, r.Flags)
+}
+
+// replyError returns the error of an error line, or nil.
+func replyError(r *conn.Reply) error {
+	switch r.Code {
+	case protocol.CodeServerError:
+		return &ServerError{Message: r.Text}
+	case protocol.CodeClientError:
+		return &RequestError{Message: r.Text}
+	case protocol.CodeError:
+		return &RequestError{Message: "the server does not know the command: it is not leasecached, or an older version"}
+	}
+	return nil
+}
+
+// unexpected returns the error for a reply that does not fit its request. What the
+// server did is unknown.
+func unexpected(c *conn.Conn, rep *conn.Reply) error {
+	if err := replyError(rep); err != nil {
+		return err
+	}
+	return &TransportError{Addr: c.Addr, Sent: true, Err: fmt.Errorf("%w: unexpected reply %s", conn.ErrGarbage, rep.Code)}
+}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -99,7 +100,7 @@ func (e *extension) send() {
 
 	c := e.c
 	sent := time.Now()
-	c.doAll(ctx, readLane, items, c.o.RequestTimeout, func(on *conn) error {
+	c.doAll(ctx, readLane, items, c.o.RequestTimeout, func(on *conn.Conn) error {
 		if _, older := c.noExtension.Load(on); older {
 			return errNoExtension
 		}
@@ -117,11 +118,11 @@ func (e *extension) send() {
 		case errors.Is(it.err, errNoExtension):
 			l.final = true
 		case it.err != nil:
-		case it.rep.code == protocol.CodeHD:
-			l.deadline = sent.Add(it.rep.length)
-		case it.rep.code == protocol.CodeEX:
+		case it.rep.Code == protocol.CodeHD:
+			l.deadline = sent.Add(it.rep.Length)
+		case it.rep.Code == protocol.CodeEX:
 			l.deadline, l.final = sent, true
-		case it.rep.code == protocol.CodeError:
+		case it.rep.Code == protocol.CodeError:
 			l.final = true
 			c.withoutExtension(it.on)
 		}
@@ -134,10 +135,10 @@ func extendRequest(l *Lease) *protocol.Request {
 }
 
 // withoutExtension records that the server at the other end is an older version.
-func (c *Client) withoutExtension(on *conn) {
+func (c *Client) withoutExtension(on *conn.Conn) {
 	c.noExtension.Store(on, nil)
 	c.noExtension.Range(func(k, _ any) bool {
-		if !k.(*conn).alive() {
+		if !k.(*conn.Conn).Alive() {
 			c.noExtension.Delete(k)
 		}
 		return true

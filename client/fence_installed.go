@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
@@ -215,12 +216,12 @@ func (c *Client) warnOfLaterClusters(ctx context.Context, cluster string) {
 // admitRead returns an error if a read must not use the cache: the client is closing, the cluster is retired or the database
 // is still to say so, or the cluster caches another database. If the fence is merely missing, or the database is down, it turns the
 // read into one that gets no lease, and so fills nothing. It admits all other requests.
-func (c *Client) admitRead(ctx context.Context, on *conn, r *protocol.Request) error {
+func (c *Client) admitRead(ctx context.Context, on *conn.Conn, r *protocol.Request) error {
 	if r.Verb != protocol.VerbLG || r.Peek && !r.Echo.Wants('v') {
 		return nil
 	}
 	if c.closing.Load() {
-		return &TransportError{Addr: on.addr, Err: ErrClosed}
+		return &TransportError{Addr: on.Addr, Err: ErrClosed}
 	}
 	if _, ok := c.o.Fencer.(FenceChecker); !ok {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -17,8 +18,8 @@ type firstRead struct {
 	limit time.Duration
 	peek  bool // see admitRead
 
-	on   *conn // nil if there is none
-	call *call // complete, and not released; nil after an error
+	on   *conn.Conn // nil if there is none
+	call *conn.Call // complete, and not released; nil after an error
 	err  error
 }
 
@@ -28,24 +29,20 @@ func (f *firstRead) do(ctx context.Context, c *Client, key string, o *getOptions
 	if k == nil {
 		return
 	}
-	if f.err = f.on.exchange(ctx, k); f.err != nil {
-		k.release()
-	} else if why := k.wait(ctx); why != nil && k.leave(c.orphan([]byte(key), orphanedLease)) {
-		f.err = f.on.unanswered(k, why)
-	} else if f.err = k.err; f.err == nil {
+	if f.err = f.on.Do(ctx, k, func() conn.Orphan { return c.orphan([]byte(key), orphanedLease) }); f.err == nil {
 		f.call = k
 	}
 }
 
 // compose chooses the connection and returns the call, or nil after an error.
-func (f *firstRead) compose(ctx context.Context, c *Client, key string, o *getOptions) *call {
-	own := requestCopies.Get().(*requestCopy)
-	defer own.release()
+func (f *firstRead) compose(ctx context.Context, c *Client, key string, o *getOptions) *conn.Call {
+	own := conn.NewScratch()
+	defer own.Release()
 	r, read := &own.Request, o.read(c.o.Fencer != nil)
 	*r = protocol.Request{}
-	r.Key, r.Echo.Flags = append(own.key[:0], key...), flagsValue
+	r.Key, r.Echo.Flags = append(own.Room[:0], key...), flagsValue
 	c.setRead(r, &read)
-	r.Near = o.grant != nil
+	r.Near = o.grant() != nil
 	f.limit = c.leaveTime(ctx, r, c.o.RequestTimeout, &f.route)
 	if f.on, f.err = c.connect(ctx, readLane, r.Key, &f.route); f.err != nil {
 		return nil
@@ -56,9 +53,9 @@ func (f *firstRead) compose(ctx context.Context, c *Client, key string, o *getOp
 		return nil
 	}
 	r.NoForward, f.peek = f.route.direct, r.Peek
-	k := c.newCall(1, f.began, limit)
-	if f.err = c.compose(k, r, r.Key); f.err != nil {
-		k.release()
+	k := c.wire.NewCall(1, f.began, limit)
+	if f.err = k.Add(r, r.Key); f.err != nil {
+		k.Release()
 		return nil
 	}
 	return k
@@ -67,8 +64,8 @@ func (f *firstRead) compose(ctx context.Context, c *Client, key string, o *getOp
 // noteGrant tells a reader that has asked for a near copy what it has got. It comes before hit.
 func (f *firstRead) noteGrant(g *hook.Grant) {
 	if f.call != nil {
-		if rep := &f.call.replies[0]; rep.plainHit() && !rep.won && rep.nearMillis > 0 {
-			g.End = f.began.Add(time.Duration(rep.nearMillis) * time.Millisecond)
+		if rep := &f.call.Replies[0]; plainHit(rep) && !rep.Won && rep.NearMillis > 0 {
+			g.End = f.began.Add(time.Duration(rep.NearMillis) * time.Millisecond)
 			return
 		}
 	}
@@ -80,14 +77,14 @@ func (f *firstRead) hit(ctx context.Context, c *Client) (data []byte, flags uint
 	if f.call == nil {
 		return nil, 0, false
 	}
-	rep := &f.call.replies[0]
-	if !rep.plainHit() || rep.won {
+	rep := &f.call.Replies[0]
+	if !plainHit(rep) || rep.Won {
 		return nil, 0, false
 	}
-	data, flags = rep.value, rep.flags
-	f.call.release()
+	data, flags = rep.Value, rep.Flags
+	f.call.Release()
 	if list := c.observers.Load(); list != nil {
-		list.request(ctx, RequestEvent{Command: protocol.VerbLG.String(), Node: f.on.addr, Keys: 1, Duration: time.Since(f.began)})
+		list.request(ctx, RequestEvent{Command: protocol.VerbLG.String(), Node: f.on.Addr, Keys: 1, Duration: time.Since(f.began)})
 	}
 	c.heard(f.route.node)
 	c.stats.hits.Add(1)
@@ -101,13 +98,13 @@ func (f *firstRead) result(ctx context.Context, c *Client, key string, o *getOpt
 	}
 	a := attempt{on: f.on, began: f.began, err: f.err}
 	if f.call != nil {
-		a.rep = f.call.replies[0]
-		f.call.release()
+		a.rep = f.call.Replies[0]
+		f.call.Release()
 	}
 	read := o.read(c.o.Fencer != nil)
 	r := c.readRequest(key, &read, flagsValue)
 	r.Peek = f.peek
-	c.requested(ctx, a.on.addr, r, a.began, &a.rep, a.err)
+	c.requested(ctx, a.on.Addr, r, a.began, &a.rep, a.err)
 	if c.resend(ctx, readLane, r, &f.route, f.limit, orphanedLease, &a); a.err != nil {
 		return LeaseResult{}, a.err
 	}

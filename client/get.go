@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -42,8 +43,8 @@ func (c *Client) Get(ctx context.Context, key string, load Loader, opts ...GetOp
 	came := time.Now()
 	var first firstRead
 	if !o.source {
-		if first.do(ctx, c, key, &o); o.grant != nil {
-			first.noteGrant(o.grant)
+		if first.do(ctx, c, key, &o); o.grant() != nil {
+			first.noteGrant(o.grant())
 		}
 		if data, flags, ok := first.hit(ctx, c); ok {
 			c.observeHit(ctx, key, load, ReadHit, o.kind, came)
@@ -304,13 +305,13 @@ func (c *Client) fill(ctx context.Context, lease Lease, kind string, data []byte
 
 // end sends a request that ends a lease. If ctx ends before it was sent, it is sent all the same, but
 // nobody waits for the reply, and the connection is nil.
-func (c *Client) end(ctx context.Context, r *protocol.Request) (rep reply, on *conn, err error) {
+func (c *Client) end(ctx context.Context, r *protocol.Request) (rep conn.Reply, on *conn.Conn, err error) {
 	if err = ctx.Err(); err == nil {
 		rep, on, err = c.do(ctx, readLane, r, c.o.RequestTimeout, nil)
 	}
 	if ctx.Err() != nil && unsent(err) {
 		c.post(r)
-		return reply{}, nil, nil
+		return conn.Reply{}, nil, nil
 	}
 	return rep, on, err
 }

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -96,8 +98,8 @@ func (m *multi) all() map[string]Result {
 }
 
 // hit is done for a plain hit. It does not copy the value from function to function.
-func (m *multi) hit(key string, rep *reply) {
-	m.all()[key] = Result{Value: Value{Data: rep.value, Flags: rep.flags, Cached: true}}
+func (m *multi) hit(key string, rep *conn.Reply) {
+	m.all()[key] = Result{Value: Value{Data: rep.Value, Flags: rep.Flags, Cached: true}}
 	m.results[ReadHit]++
 }
 
@@ -395,9 +397,43 @@ func (e *endings) send(ctx context.Context) {
 	}
 }
 
-func (e *ending) outcome(c *Client, on *conn, rep *reply) error {
+func (e *ending) outcome(c *Client, on *conn.Conn, rep *conn.Reply) error {
 	if e.fill {
 		return c.fillError(on, e.req, rep)
 	}
 	return endError(on, rep)
+}
+
+var distinctSeed = maphash.MakeSeed()
+
+// distinct returns keys without repetitions, in any order. The result may be keys itself.
+func distinct(keys []string) []string {
+	if len(keys) <= conn.MaxBatch && !repeats(keys) {
+		return keys
+	}
+	return slices.Compact(sorted(keys))
+}
+
+// repeats reports whether one of at most maxBatch keys occurs twice. Unlike a map or a sorted copy, it needs no
+// memory.
+func repeats(keys []string) bool {
+	const slots = 2 * conn.MaxBatch
+	var table [slots]uint16 // the index of a key, plus 1
+	for i, key := range keys {
+		at := maphash.String(distinctSeed, key) % slots
+		for ; table[at] != 0; at = (at + 1) % slots {
+			if keys[table[at]-1] == key {
+				return true
+			}
+		}
+		table[at] = uint16(i + 1)
+	}
+	return false
+}
+
+// sorted returns a sorted copy.
+func sorted(keys []string) []string {
+	keys = slices.Clone(keys)
+	slices.Sort(keys)
+	return keys
 }

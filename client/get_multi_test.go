@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
 )
 
 func batch(calls *[][]string, values map[string]string, err error) MultiLoader {
@@ -157,7 +159,7 @@ func TestGetMultiOfManyKeys(t *testing.T) {
 	f := newFake(t)
 	f.handle(echo)
 	var keys []string
-	for i := range 3 * maxPending {
+	for i := range 3 * conn.MaxPending {
 		keys = append(keys, string(rune('a'+i%26))+time.Duration(i).String())
 	}
 	patient := f.client(func(o *Options) { o.RequestTimeout = 20 * time.Second })

@@ -10,19 +10,12 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-func init() {
-	warning.Of = func(c any) *warning.Log { return c.(*Client).warnings }
-	hook.Of = func(c any) hook.Client { return hooks{c.(*Client)} }
-	hook.WithGrant = func(g *hook.Grant) any { return GetOption(func(o *getOptions) { o.grant = g }) }
-	hook.WithName = func(name any, create func(any) hook.Speller) any {
-		return UpdateOption(func(o *updateOptions) {
-			if o.typed == nil {
-				o.typed = &typedNames{create: create}
-			}
-			o.typed.names = append(o.typed.names, name)
-		})
-	}
-}
+// These aliases are embedded, so that package hook finds its parts without an exported name.
+type (
+	hookHandle        = hook.Handle
+	hookGetOptions    = hook.GetOptions
+	hookUpdateOptions = hook.UpdateOptions
+)
 
 // hooks implements hook.Client.
 type hooks struct{ c *Client }
@@ -37,10 +30,10 @@ func (h hooks) PeekAll(ctx context.Context, keys []string) []hook.Peeked {
 	h.c.doAll(ctx, readLane, items, h.c.o.RequestTimeout, nil)
 	list := make([]hook.Peeked, len(keys))
 	for i := range items {
-		if rep := &items[i].rep; items[i].err == nil && (rep.code == protocol.CodeVA || rep.code == protocol.CodeEN) {
+		if rep := &items[i].rep; items[i].err == nil && (rep.Code == protocol.CodeVA || rep.Code == protocol.CodeEN) {
 			list[i] = hook.Peeked{
-				Known: true, Hit: rep.code == protocol.CodeVA && !rep.x, Refreshing: rep.leased,
-				Version: rep.version, Flags: rep.flags, Data: rep.value,
+				Known: true, Hit: rep.Code == protocol.CodeVA && !rep.X, Refreshing: rep.Leased,
+				Version: rep.Version, Flags: rep.Flags, Data: rep.Value,
 			}
 		}
 	}
@@ -57,6 +50,8 @@ func (h hooks) Patience(ctx context.Context, key string) time.Duration {
 func (h hooks) Uncacheable(key string) bool { return h.c.uncacheable.has(key) }
 
 func (h hooks) RequireRule(kind string) { h.c.followed.Store(kind, true) }
+
+func (h hooks) Warnings() *warning.Log { return h.c.warnings }
 
 func (h hooks) Near() *hook.Near { return &h.c.near }
 
@@ -76,30 +71,24 @@ func (h hooks) SharesKeys(other hook.Client) bool {
 	return slices.Equal(a.o.Addrs, b.o.Addrs) || first != nil && second != nil && first.ID == second.ID
 }
 
-func (h hooks) Speller(create func(any) hook.Speller) hook.Speller {
-	if h.c.speller.Load() == nil {
-		h.c.speller.CompareAndSwap(nil, create(h.c))
+func (h hooks) KeyResolver(create func(hook.Client) hook.KeyResolver) hook.KeyResolver {
+	if h.c.resolver.Load() == nil {
+		h.c.resolver.CompareAndSwap(nil, create(h))
 	}
-	return h.c.speller.Load().(hook.Speller)
+	return h.c.resolver.Load().(hook.KeyResolver)
 }
 
-// typedNames are the arguments of hook.WithName in one update.
-type typedNames struct {
-	names  []any
-	create func(any) hook.Speller
-}
-
-// spell returns the context and all keys of an update, and adds the tags of typed caches to o.
-func (c *Client) spell(ctx context.Context, keys []string, o *updateOptions) (context.Context, []string, error) {
-	var names []any
-	speller, _ := c.speller.Load().(hook.Speller)
-	if o.typed != nil {
-		names, speller = o.typed.names, hooks{c}.Speller(o.typed.create)
+// resolveKeys returns the context and all keys of an update, and adds the tags of typed caches to o.
+func (c *Client) resolveKeys(ctx context.Context, keys []string, o *updateOptions) (context.Context, []string, error) {
+	var names []hook.Name
+	resolver, _ := c.resolver.Load().(hook.KeyResolver)
+	if typed := hook.NamesOf(o.hookUpdateOptions); typed != nil {
+		names, resolver = typed.All, hooks{c}.KeyResolver(typed.Create)
 	}
-	if speller == nil {
+	if resolver == nil {
 		return ctx, keys, nil
 	}
-	ctx, keys, tags, err := speller.Update(ctx, keys, names)
+	ctx, keys, tags, err := resolver.Update(ctx, keys, names)
 	if len(tags) > 0 {
 		WithTags(tags...)(o)
 	}

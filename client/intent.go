@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -97,7 +98,7 @@ func (c *Client) settling() bool { return c.awayFor() < c.o.SettleTimeout }
 
 // endAll ends intents, and retries what fails while more returns true. ctx must have a deadline.
 func (c *Client) endAll(ctx context.Context, more func() bool, reqs []*protocol.Request) []error {
-	accept := func(on *conn, _ int, rep *reply) error { return endError(on, rep) }
+	accept := func(on *conn.Conn, _ int, rep *conn.Reply) error { return endError(on, rep) }
 	errs := c.retryWhile(ctx, more, reqs, accept)
 	var withoutRestore []*protocol.Request // a server of the first release rejects the flag R
 	var at []int
@@ -133,9 +134,9 @@ type pendingIntent struct {
 // before that: the late reply to a first request names the same intent as the reply to its
 // retry, which the write uses.
 func orphanedIntent(failed *atomic.Bool) lateReply {
-	return func(c *Client, key []byte, rep reply) {
-		if failed.Load() && rep.code == protocol.CodeHD {
-			c.post(&protocol.Request{Verb: protocol.VerbLA, Key: key, Token: rep.token, HasToken: true})
+	return func(c *Client, key []byte, rep conn.Reply) {
+		if failed.Load() && rep.Code == protocol.CodeHD {
+			c.post(&protocol.Request{Verb: protocol.VerbLA, Key: key, Token: rep.Token, HasToken: true})
 		}
 	}
 }
@@ -173,7 +174,7 @@ func (c *Client) beginAll(ctx context.Context, keys []string, o IntentOptions, u
 		if away, err = c.beginOrSkip(ctx, parent, all, p); away {
 			got, rest := split(all)
 			return got, &unprotected{
-				all: rest, info: c.likelyCluster(got), namespace: namespace(c.o.Namespace),
+				all: rest, info: c.likelyCluster(got), namespace: conn.Namespace(c.o.Namespace),
 				report: u.without, failed: func() { failed.Store(true) },
 			}, nil
 		}
@@ -242,7 +243,7 @@ func (c *Client) left(p patience) time.Duration {
 // beginRounds sends requests until all intents are open, a request is rejected permanently, or
 // the time is over.
 func (c *Client) beginRounds(ctx context.Context, all []pendingIntent, p patience) error {
-	for pause := minBackoff; ; pause = min(2*pause, time.Second) {
+	for pauses := (backoff{}); ; {
 		began := time.Now()
 		c.beginRound(ctx, all, p.round)
 		c.awaySince(began)
@@ -261,7 +262,7 @@ func (c *Client) beginRounds(ctx context.Context, all []pendingIntent, p patienc
 			return sameCluster(all)
 		}
 		left := c.left(p)
-		if left <= 0 || !sleep(ctx, jitter(min(pause, 2*left))) {
+		if left <= 0 || !pauses.wait(ctx, 2*left) {
 			return lastErr
 		}
 	}
@@ -274,7 +275,7 @@ func (c *Client) mayBegin(err error) bool {
 	if !errors.As(err, &te) {
 		return c.table.Load().owners != nil && errors.Is(err, ErrUnavailable)
 	}
-	return retryable(err) && !errors.Is(err, errGarbage)
+	return retryable(err) && !errors.Is(err, conn.ErrGarbage)
 }
 
 // beginRound sends the requests for the intents that are not open yet.
@@ -288,7 +289,7 @@ func (c *Client) beginRound(ctx context.Context, all []pendingIntent, limit time
 		}
 	}
 	// Ask for the cluster first, where it is not known yet: an intent without it is useless.
-	c.doAll(ctx, writeLane, items, limit, func(on *conn) error {
+	c.doAll(ctx, writeLane, items, limit, func(on *conn.Conn) error {
 		info, err := c.clusterOf(ctx, on)
 		if err == nil && all[0].req.FencedWriter {
 			err = c.checkFence(ctx, info, false)
@@ -300,7 +301,7 @@ func (c *Client) beginRound(ctx context.Context, all []pendingIntent, limit time
 		b.sent = it.sent
 		err := it.err
 		if err == nil {
-			b.got, err = c.openedIntent(it.on, it.on.info.Load(), b, &it.rep)
+			b.got, err = c.openedIntent(it.on, (*ClusterInfo)(it.on.Cluster.Load()), b, &it.rep)
 		}
 		if err != nil {
 			err = keepCause(err, b.err)
@@ -309,16 +310,16 @@ func (c *Client) beginRound(ctx context.Context, all []pendingIntent, limit time
 	}
 }
 
-func (c *Client) openedIntent(on *conn, info *ClusterInfo, b *pendingIntent, rep *reply) (*Intent, error) {
-	if rep.code != protocol.CodeHD {
+func (c *Client) openedIntent(on *conn.Conn, info *ClusterInfo, b *pendingIntent, rep *conn.Reply) (*Intent, error) {
+	if rep.Code != protocol.CodeHD {
 		return nil, unexpected(on, rep)
 	}
-	if rep.token == 0 || rep.length <= 0 {
-		return nil, &TransportError{Addr: on.addr, Sent: true, Err: fmt.Errorf("%w: an intent without a token or a length", errGarbage)}
+	if rep.Token == 0 || rep.Length <= 0 {
+		return nil, &TransportError{Addr: on.Addr, Sent: true, Err: fmt.Errorf("%w: an intent without a token or a length", conn.ErrGarbage)}
 	}
 	return &Intent{
-		Key: string(b.req.Key), Token: rep.token, Cluster: info.ID,
-		Shard: c.shard(info, string(b.req.Key)), Deadline: b.sent.Add(rep.length),
+		Key: string(b.req.Key), Token: rep.Token, Cluster: info.ID,
+		Shard: c.shard(info, string(b.req.Key)), Deadline: b.sent.Add(rep.Length),
 	}, nil
 }
 

@@ -66,7 +66,7 @@ func newIntents(list []Intent, m *unprotected) (Intents, error) {
 	if m != nil && m.info != nil {
 		in.cluster = m.info.ID
 		for i := range m.all {
-			if s := m.namespace.shard(m.all[i].req.Key, m.info.Shards); smallest[s] == 0 {
+			if s := m.namespace.Shard(m.all[i].req.Key, m.info.Shards); smallest[s] == 0 {
 				smallest[s] = noToken
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -68,16 +69,7 @@ func (c *Client) invalidate(ctx context.Context, staleFor uint32, keys []string)
 //
 // It is low level: it takes the tag as it is spelled in the cache. With cache.New, use Cache.InvalidateTag.
 func (c *Client) InvalidateTag(ctx context.Context, tag string) error {
-	ctx, cancel := c.retryContext(ctx)
-	defer cancel()
-	req := &protocol.Request{Verb: protocol.VerbLT, Key: []byte(tag)}
-	err := c.retry(ctx, []*protocol.Request{req}, ackError)[0]
-	if err != nil {
-		c.stats.errors.Add(1)
-		return err
-	}
-	c.stats.invalidations.Add(1)
-	return nil
+	return c.invalidateInAllShards(ctx, protocol.VerbLT, tag)
 }
 
 // FlushPrefix is Invalidate for all keys that begin with a prefix, which must not be empty. Its time does not depend on their
@@ -87,11 +79,16 @@ func (c *Client) InvalidateTag(ctx context.Context, tag string) error {
 //
 // It is low level. With cache.New, use Cache.Flush.
 func (c *Client) FlushPrefix(ctx context.Context, prefix string) error {
+	return c.invalidateInAllShards(ctx, protocol.VerbLP, prefix)
+}
+
+// invalidateInAllShards sends lt or lp. Nodes of older releases do not know lp.
+func (c *Client) invalidateInAllShards(ctx context.Context, verb protocol.Verb, name string) error {
 	ctx, cancel := c.retryContext(ctx)
 	defer cancel()
-	req := &protocol.Request{Verb: protocol.VerbLP, Key: []byte(prefix)}
-	err := c.retry(ctx, []*protocol.Request{req}, func(on *conn, _ int, rep *reply) error {
-		if rep.code == protocol.CodeError {
+	req := &protocol.Request{Verb: verb, Key: []byte(name)}
+	err := c.retry(ctx, []*protocol.Request{req}, func(on *conn.Conn, _ int, rep *conn.Reply) error {
+		if verb == protocol.VerbLP && rep.Code == protocol.CodeError {
 			return c.doOnNewerNode(ctx, on, req)
 		}
 		return ackError(on, 0, rep)
@@ -105,7 +102,7 @@ func (c *Client) FlushPrefix(ctx context.Context, prefix string) error {
 }
 
 // doOnNewerNode sends a request to one node after the other, until one knows it.
-func (c *Client) doOnNewerNode(ctx context.Context, older *conn, req *protocol.Request) error {
+func (c *Client) doOnNewerNode(ctx context.Context, older *conn.Conn, req *protocol.Request) error {
 	var last error = &RequestError{Message: "no node knows the command " + req.Verb.String() + ": upgrade them"}
 	if c.o.MapEvery > 0 { // a new client may not have the map yet
 		info, m, err := c.askMap(ctx, older)
@@ -117,14 +114,14 @@ func (c *Client) doOnNewerNode(ctx context.Context, older *conn, req *protocol.R
 		}
 	}
 	for _, n := range c.table.Load().nodes {
-		var rep reply
+		var rep conn.Reply
 		on, err := c.connectTo(ctx, writeLane, &route{node: n}, true)
 		if err == nil {
 			rep, err = c.doOn(ctx, on, req, time.Now(), c.o.RequestTimeout, nil)
 		}
 		if err != nil {
 			last = err
-		} else if rep.code != protocol.CodeError {
+		} else if rep.Code != protocol.CodeError {
 			return ackError(on, 0, &rep)
 		}
 	}
@@ -147,8 +144,8 @@ func reportFence(key string, token uint64) *protocol.Request {
 }
 
 // ackError returns nil for the reply HD.
-func ackError(on *conn, _ int, rep *reply) error {
-	if rep.code == protocol.CodeHD {
+func ackError(on *conn.Conn, _ int, rep *conn.Reply) error {
+	if rep.Code == protocol.CodeHD {
 		return nil
 	}
 	return unexpected(on, rep)

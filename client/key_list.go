@@ -1,12 +1,11 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"math/rand/v2"
-	"slices"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -20,14 +19,12 @@ import (
 // the client gets the new shard map.
 type list struct {
 	route route
-	on    *conn // nil if lg must read the keys
-	call  *call
+	on    *conn.Conn // nil if lg must read the keys
+	call  *conn.Call
 }
 
-const (
-	minList = 4            // keys of a GetMulti that uses lists; two or three cost the same by lg
-	maxList = maxBatch - 1 // keys of a list; END is one more reply
-)
+// minList is the number of keys from which a GetMulti uses lists; two or three cost the same by lg.
+const minList = 4
 
 // mayList reports whether lists can replace lg. A client that never reads the shard map does not know
 // whether its node owns the keys. If the node cannot reach an owner, the leases that others have granted for
@@ -88,18 +85,17 @@ func (s *lists) add(t *table, key string) bool {
 		return false
 	}
 	if l.call == nil {
-		k := s.m.c.newCall(1, time.Now(), s.limit)
+		k := s.m.c.wire.NewCall(1, time.Now(), s.limit)
 		s.req.NoForward = l.route.direct
-		if s.m.c.compose(k, s.req, []byte(key)) != nil {
-			k.release()
+		if k.BeginList(s.req, key) != nil {
+			k.Release()
 			return false
 		}
-		l.call, k.prefix = k, len(t.namespace)
+		l.call = k
 	} else {
-		l.call.addKey(t.namespace, key)
+		l.call.AddKey(key)
 	}
-	l.call.names = append(l.call.names, key)
-	if len(l.call.names) == maxList || len(l.call.req) >= writeBuffer/2 {
+	if l.call.Full() {
 		s.send(l, false)
 	}
 	return true
@@ -130,14 +126,14 @@ func (s *lists) send(l *list, alone bool) {
 	}
 	full := *l
 	l.call = nil
-	full.call.endKeys()
-	submit := full.on.submit
+	full.call.EndList()
+	submit := full.on.Submit
 	if alone {
-		submit = full.on.exchange
+		submit = full.on.Exchange
 	}
 	if submit(s.ctx, full.call) != nil {
-		s.rest = append(s.rest, full.call.names...)
-		full.call.release()
+		s.rest = append(s.rest, full.call.Names...)
+		full.call.Release()
 		return
 	}
 	s.sent = append(s.sent, &full)
@@ -146,100 +142,51 @@ func (s *lists) send(l *list, alone bool) {
 // receive waits for the replies to a list.
 func (s *lists) receive(l *list) {
 	c, k := s.m.c, l.call
-	began := k.began
-	arrived, err := l.on.await(s.ctx, k, func(i int, rep reply) {
-		if i < len(k.names) {
-			orphanedLease(c, []byte(k.names[i]), rep)
+	began := k.Began
+	arrived, err := l.on.Await(s.ctx, k, func(i int, rep conn.Reply) {
+		if i < len(k.Names) {
+			orphanedLease(c, []byte(k.Names[i]), rep)
 		}
 	})
 	c.listed(s.ctx, l, began, err)
 	again := false
-	if arrived == k.want {
+	if err == nil {
 		c.heard(l.route.node)
 	} else {
 		again = c.shouldRetry(s.ctx, &l.route, true, l.on, err)
 	}
-	for i, key := range k.names {
+	for i, key := range k.Names {
 		switch {
-		case i < arrived && k.replies[i].plainHit():
+		case i < arrived && plainHit(&k.Replies[i]):
 			s.hits++
-			s.m.hit(key, &k.replies[i])
+			s.m.hit(key, &k.Replies[i])
 		case i < arrived:
-			s.take(l, key, &k.replies[i], began)
+			s.take(l, key, &k.Replies[i], began)
 		case again:
 			s.rest = append(s.rest, key)
 		default:
 			s.m.answered(s.ctx, key, began, &LeaseResult{}, err)
 		}
 	}
-	if arrived == k.want {
-		k.release()
+	if err == nil {
+		k.Release()
 	}
 }
 
 // take handles the reply for a key.
-func (s *lists) take(l *list, key string, rep *reply, sent time.Time) {
+func (s *lists) take(l *list, key string, rep *conn.Reply, sent time.Time) {
 	switch {
-	case rep.code == protocol.CodeVA:
+	case rep.Code == protocol.CodeVA:
 		s.hits++
-		v, err := s.m.c.found(rep.value, rep.flags, rep.x)
+		v, err := s.m.c.found(rep.Value, rep.Flags, rep.X)
 		s.m.done(key, v, err, cached(v.Stale))
-	case rep.code == protocol.CodeMV:
+	case rep.Code == protocol.CodeMV:
 		s.m.c.followMove(&l.route, rep)
 		s.rest = append(s.rest, key)
-	case rep.code == protocol.CodeLValue, rep.code.Failed():
+	case rep.Code == protocol.CodeLValue, rep.Code.Failed():
 		s.rest = append(s.rest, key)
 	default:
 		res, err := leaseResult(l.on, key, rep, sent)
 		s.m.answered(s.ctx, key, sent, &res, err)
 	}
-}
-
-// addKey adds a key to the lease-get at the end of a call. The first request of the call is another one.
-func (k *call) addKey(ns namespace, key string) {
-	if k.want == 1 {
-		k.list = len(k.req)
-		k.req = append(k.req, protocol.VerbLeaseGet.String()...)
-	}
-	req := append(k.req, ' ')
-	if ns != "" {
-		req = append(req, ns...)
-	}
-	k.req = append(req, key...)
-	k.want++
-}
-
-// endKeys completes the lease-get, if there is one. Its last reply is END.
-func (k *call) endKeys() {
-	if k.want > 1 {
-		k.req = append(k.req, '\r', '\n')
-		k.keys = k.req[k.list+len(protocol.VerbLeaseGet.String()):]
-		k.want++
-		k.replies = slices.Grow(k.replies, k.want-1)[:k.want] // release has cleared them
-	}
-}
-
-// accept reports whether a reply belongs to the next request or key of the call: it repeats the opaque of the
-// request, or the key.
-func (k *call) accept(a *arrival) bool {
-	if k.keys == nil || k.matched == 0 {
-		return (k.first + opaque(k.matched)).is(a.opaque)
-	}
-	if a.code == protocol.CodeEnd {
-		return k.matched == k.want-1
-	}
-	after, ok := bytes.CutPrefix(k.keys[1:], a.key)
-	if !ok || len(a.key) == 0 || after[0] > ' ' {
-		return false
-	}
-	k.keys = after
-	return true
-}
-
-// endedBy returns how many replies of the call a reply stands for. An error ends a lease-get.
-func (k *call) endedBy(a *arrival) int {
-	if k.keys != nil && k.matched > 0 && a.code.Failed() {
-		return k.want - k.matched
-	}
-	return 1
 }

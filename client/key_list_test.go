@@ -206,7 +206,7 @@ func TestListWithGarbage(t *testing.T) {
 				return echo(q)
 			})
 			c := listing(t, f, func(o *Options) { o.RequireCache = true })
-			on := only(c).shared.leastLoaded()
+			on := only(c).shared.LeastLoaded()
 			out, _ := c.GetMulti(testCtx(t), numbered(20), nil)
 			for _, key := range numbered(20) {
 				if err := out[key].Err; err != nil {
@@ -215,7 +215,7 @@ func TestListWithGarbage(t *testing.T) {
 					require.Equal(t, "value of "+key, string(out[key].Value.Data))
 				}
 			}
-			require.Eventually(t, func() bool { return !on.alive() }, time.Minute, time.Millisecond)
+			require.Eventually(t, func() bool { return !on.Alive() }, time.Minute, time.Millisecond)
 		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -22,7 +23,7 @@ type Lease struct {
 	// requested. A later fill is still accepted if no other reader got one.
 	Deadline time.Time
 
-	on     *conn         // the connection on which it was granted, and so the cluster of its server
+	on     *conn.Conn    // the connection on which it was granted, and so the cluster of its server
 	length time.Duration // as granted
 }
 
@@ -150,26 +151,26 @@ func (c *Client) leaseRead(ctx context.Context, key string, o LeaseOptions, flag
 
 // orphanedLease releases a lease whose reader has left. Otherwise no reader could load
 // the key until the lease expires.
-func orphanedLease(c *Client, key []byte, rep reply) {
-	if rep.code == protocol.CodeLE || rep.won {
+func orphanedLease(c *Client, key []byte, rep conn.Reply) {
+	if rep.Code == protocol.CodeLE || rep.Won {
 		c.stats.givenBack.Add(1)
-		c.post(releaseRequest(string(key), rep.token))
+		c.post(releaseRequest(string(key), rep.Token))
 	}
 }
 
 // leaseResult returns the result in a reply to lg. sent is a time before the request.
-func leaseResult(on *conn, key string, rep *reply, sent time.Time) (LeaseResult, error) {
-	res := LeaseResult{Remaining: rep.length}
-	switch rep.code {
+func leaseResult(on *conn.Conn, key string, rep *conn.Reply, sent time.Time) (LeaseResult, error) {
+	res := LeaseResult{Remaining: rep.Length}
+	switch rep.Code {
 	case protocol.CodeVA:
 		res = LeaseResult{
-			Status: Hit, Value: rep.value, Flags: rep.flags, Version: rep.version,
-			TTL: NoExpiry, Stale: rep.x, Won: rep.won, Refreshing: rep.leased,
+			Status: Hit, Value: rep.Value, Flags: rep.Flags, Version: rep.Version,
+			TTL: NoExpiry, Stale: rep.X, Won: rep.Won, Refreshing: rep.Leased,
 		}
-		if rep.ttl >= 0 {
-			res.TTL = time.Duration(rep.ttl) * time.Second
+		if rep.TTL >= 0 {
+			res.TTL = time.Duration(rep.TTL) * time.Second
 		}
-		if !rep.won {
+		if !rep.Won {
 			return res, nil
 		}
 	case protocol.CodeLE:
@@ -178,7 +179,7 @@ func leaseResult(on *conn, key string, rep *reply, sent time.Time) (LeaseResult,
 		res.Status = Wait
 		return res, nil
 	case protocol.CodeQU:
-		res.Status, res.InDoubt, res.Quarantined = UseSource, rep.x, rep.length > 0
+		res.Status, res.InDoubt, res.Quarantined = UseSource, rep.X, rep.Length > 0
 		return res, nil
 	case protocol.CodeEN:
 		res.Status = Empty
@@ -186,11 +187,11 @@ func leaseResult(on *conn, key string, rep *reply, sent time.Time) (LeaseResult,
 	default:
 		return LeaseResult{}, unexpected(on, rep)
 	}
-	if rep.token == 0 {
-		return LeaseResult{}, &TransportError{Addr: on.addr, Sent: true, Err: fmt.Errorf("%w: a lease without a token", errGarbage)}
+	if rep.Token == 0 {
+		return LeaseResult{}, &TransportError{Addr: on.Addr, Sent: true, Err: fmt.Errorf("%w: a lease without a token", conn.ErrGarbage)}
 	}
 	res.Remaining = 0
-	res.Lease = Lease{Key: key, Token: rep.token, Doubt: rep.doubt, Deadline: sent.Add(rep.length), on: on, length: rep.length}
+	res.Lease = Lease{Key: key, Token: rep.Token, Doubt: rep.Doubt, Deadline: sent.Add(rep.Length), on: on, length: rep.Length}
 	return res, nil
 }
 
@@ -247,15 +248,15 @@ func (c *Client) fillRequest(key string, value []byte, lease *Lease, o *FillOpti
 
 // fillError returns the error of the reply to a fill. After a server has rejected a time to live below a second, as those of
 // earlier releases do, the client sends whole seconds.
-func (c *Client) fillError(on *conn, r *protocol.Request, rep *reply) error {
-	if r.LeaseFor > 0 && rep.code == protocol.CodeClientError {
+func (c *Client) fillError(on *conn.Conn, r *protocol.Request, rep *conn.Reply) error {
+	if r.LeaseFor > 0 && rep.Code == protocol.CodeClientError {
 		c.wholeSeconds.Store(true)
 	}
-	switch rep.code {
+	switch rep.Code {
 	case protocol.CodeHD:
 		return nil
 	case protocol.CodeNS:
-		return &RefusedError{Reason: Reason(rep.reason)}
+		return &RefusedError{Reason: Reason(rep.Reason)}
 	}
 	return unexpected(on, rep)
 }
@@ -285,8 +286,8 @@ func releaseRequest(key string, token uint64) *protocol.Request {
 }
 
 // endError returns nil for the successful replies to lc and la.
-func endError(on *conn, rep *reply) error {
-	if rep.code == protocol.CodeHD || rep.code == protocol.CodeEX {
+func endError(on *conn.Conn, rep *conn.Reply) error {
+	if rep.Code == protocol.CodeHD || rep.Code == protocol.CodeEX {
 		return nil
 	}
 	return unexpected(on, rep)

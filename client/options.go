@@ -8,6 +8,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
 )
 
 // Options configure a Client. The zero value connects to the server on this machine.
@@ -113,7 +115,6 @@ type Fencer interface {
 
 const (
 	defaultMaxWait = 5 * time.Second
-	defaultLease   = 10 * time.Second // the server's
 
 	maxLength = time.Minute         // of a lease, a wait and an intent in the protocol
 	maxTTL    = 30 * 24 * time.Hour // the protocol reads larger numbers as a date
@@ -125,7 +126,7 @@ func (o Options) withDefaults() (Options, error) {
 	if err := o.fillAddrs(); err != nil {
 		return o, err
 	}
-	if err := checkLogin(o.Username, o.Password); err != nil {
+	if err := conn.CheckLogin(o.Username, o.Password); err != nil {
 		return o, err
 	}
 	setDefault(&o.PoolSize, 4)

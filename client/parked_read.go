@@ -5,8 +5,11 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
 )
 
 // parkedConns are the connections on which a request is parked. No other request is sent there,
@@ -16,24 +19,24 @@ import (
 //	3: that key is filled after 20 ms, but its reply follows that of the report.
 type parkedConns struct {
 	mu    sync.Mutex
-	taken map[*conn]struct{}
+	taken map[*conn.Conn]struct{}
 }
 
 // take reserves an idle connection. A request whose caller has left still occupies its connection.
-func (p *parkedConns) take(on *conn) bool {
+func (p *parkedConns) take(on *conn.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if _, taken := p.taken[on]; taken || on.load() > 0 {
+	if _, taken := p.taken[on]; taken || on.Load() > 0 {
 		return false
 	}
 	if p.taken == nil {
-		p.taken = make(map[*conn]struct{})
+		p.taken = make(map[*conn.Conn]struct{})
 	}
 	p.taken[on] = struct{}{}
 	return true
 }
 
-func (p *parkedConns) release(list []*conn) {
+func (p *parkedConns) release(list []*conn.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, on := range list {
@@ -61,7 +64,7 @@ func (c *Client) waitRead(ctx context.Context, key string, o LeaseOptions, flags
 		if err != nil || res.Status != Wait {
 			return res, err
 		}
-		if rest := min(jitter(pause), time.Until(end)) - time.Since(asked); rest > 0 && !sleep(ctx, rest) {
+		if rest := min(conn.Jitter(pause), time.Until(end)) - time.Since(asked); rest > 0 && !sleep(ctx, rest) {
 			return LeaseResult{}, ctx.Err()
 		}
 		if o.Wait = time.Until(end); o.Wait <= 0 {
@@ -71,13 +74,13 @@ func (c *Client) waitRead(ctx context.Context, key string, o LeaseOptions, flags
 }
 
 func (c *Client) parkedRead(ctx context.Context, key string, o LeaseOptions, flags []byte, limit time.Duration) (LeaseResult, error) {
-	var taken []*conn
+	var taken []*conn.Conn
 	defer func() { c.parked.release(taken) }()
 	r := c.readRequest(key, &o, flags)
 	r.Wait = o.Wait
 	items := []item{{req: r, late: orphanedLease}}
 	sent := time.Now()
-	c.doAll(ctx, parkedLane, items, limit+o.Wait, func(on *conn) error {
+	c.doAll(ctx, parkedLane, items, limit+o.Wait, func(on *conn.Conn) error {
 		if slices.Contains(taken, on) { // a node has rejected the request, which is sent again
 			return nil
 		}
@@ -98,4 +101,42 @@ func (c *Client) parkedRead(ctx context.Context, key string, o LeaseOptions, fla
 func cutShort(err error) bool {
 	var se *ServerError
 	return errors.Is(err, os.ErrDeadlineExceeded) || errors.As(err, &se) && notServed(err)
+}
+
+// uncacheableKeys are the keys whose last load in this client gave a value that cannot be cached. Their readers do not wait for
+// the load of another client: it would leave nothing in the cache either, so the clients would load one after the other.
+type uncacheableKeys struct {
+	mu    sync.Mutex
+	until map[string]time.Time
+}
+
+const (
+	maxUncacheableKeys = 4096
+	uncacheableFor     = 10 * time.Minute
+)
+
+func (u *uncacheableKeys) add(key string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.until == nil || len(u.until) == maxUncacheableKeys {
+		u.until = make(map[string]time.Time)
+	}
+	u.until[key] = time.Now().Add(uncacheableFor)
+}
+
+func (u *uncacheableKeys) remove(key []byte) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	delete(u.until, string(key))
+}
+
+func (u *uncacheableKeys) has(key string) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return time.Now().Before(u.until[key])
+}
+
+func isTooLarge(err error) bool {
+	se, ok := errors.AsType[*ServerError](err)
+	return ok && strings.HasPrefix(se.Message, "object too large")
 }

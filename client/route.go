@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -46,7 +48,7 @@ const (
 
 // connect returns a connection for a request with this key, or for a request that any
 // node can handle if key is nil. After an error, nothing was sent.
-func (c *Client) connect(ctx context.Context, via lane, key []byte, w *route) (*conn, error) {
+func (c *Client) connect(ctx context.Context, via lane, key []byte, w *route) (*conn.Conn, error) {
 	for {
 		t := c.table.Load()
 		c.choose(t, key, w)
@@ -92,7 +94,7 @@ func (c *Client) choose(t *table, key []byte, w *route) {
 //
 // A request that may have arrived is repeated only if it is idempotent. With a single
 // server nothing is repeated, because no other node could handle it.
-func (c *Client) shouldRetry(ctx context.Context, w *route, repeats bool, on *conn, err error) bool {
+func (c *Client) shouldRetry(ctx context.Context, w *route, repeats bool, on *conn.Conn, err error) bool {
 	var te *TransportError
 	if !errors.As(err, &te) || c.closing.Load() {
 		return false
@@ -103,11 +105,11 @@ func (c *Client) shouldRetry(ctx context.Context, w *route, repeats bool, on *co
 	if !alone && !errors.Is(err, context.Canceled) {
 		c.refreshSoon()
 	}
-	if ctx.Err() != nil || errors.Is(err, errGarbage) {
+	if ctx.Err() != nil || errors.Is(err, conn.ErrGarbage) {
 		return false
 	}
 	left := errors.Is(err, errNodeRemoved) // the table has changed meanwhile
-	if errors.Is(err, os.ErrDeadlineExceeded) && on != nil && on.alive() {
+	if errors.Is(err, os.ErrDeadlineExceeded) && on != nil && on.Alive() {
 		return false // no time is left
 	}
 	limit := maxFailures
@@ -122,7 +124,7 @@ func (c *Client) shouldRetry(ctx context.Context, w *route, repeats bool, on *co
 		return false
 	case te.Sent && (alone || !repeats):
 		return false
-	case alone && (on == nil || on.alive()):
+	case alone && (on == nil || on.Alive()):
 		return false
 	}
 	w.next = nil
@@ -132,18 +134,18 @@ func (c *Client) shouldRetry(ctx context.Context, w *route, repeats bool, on *co
 
 // followMove handles the reply MV: another node is the owner, and nothing was done. It
 // reports whether to send the request there.
-func (c *Client) followMove(w *route, rep *reply) bool {
+func (c *Client) followMove(w *route, rep *conn.Reply) bool {
 	if !w.direct {
 		return false
 	}
 	c.stats.moved.Add(1)
-	c.wantMap(rep.version)
+	c.wantMap(rep.Version)
 	w.moves++
-	if _, _, err := net.SplitHostPort(rep.text); err != nil || w.moves >= maxMoves {
+	if _, _, err := net.SplitHostPort(rep.Text); err != nil || w.moves >= maxMoves {
 		w.next, w.forward = nil, true
 		return true
 	}
-	w.next = c.nodes.at(rep.text, rep.version)
+	w.next = c.nodes.at(rep.Text, rep.Version)
 	return true
 }
 
@@ -163,7 +165,7 @@ func routingKey(r *protocol.Request) []byte {
 }
 
 // do sends one request to the owner of its key and waits for the reply.
-func (c *Client) do(ctx context.Context, via lane, r *protocol.Request, limit time.Duration, late lateReply) (reply, *conn, error) {
+func (c *Client) do(ctx context.Context, via lane, r *protocol.Request, limit time.Duration, late lateReply) (conn.Reply, *conn.Conn, error) {
 	var w route
 	limit = c.leaveTime(ctx, r, limit, &w)
 	a := c.try(ctx, via, r, &w, limit, late)
@@ -173,9 +175,9 @@ func (c *Client) do(ctx context.Context, via lane, r *protocol.Request, limit ti
 
 // attempt is the result of sending a request once.
 type attempt struct {
-	on    *conn // nil if there was no connection
+	on    *conn.Conn // nil if there was no connection
 	began time.Time
-	rep   reply
+	rep   conn.Reply
 	err   error
 }
 
@@ -186,7 +188,7 @@ func (c *Client) try(ctx context.Context, via lane, r *protocol.Request, w *rout
 	}
 	r.NoForward, a.began = w.direct, time.Now()
 	a.rep, a.err = c.doOn(ctx, a.on, r, a.began, w.left(limit), late)
-	c.requested(ctx, a.on.addr, r, a.began, &a.rep, a.err)
+	c.requested(ctx, a.on.Addr, r, a.began, &a.rep, a.err)
 	return a
 }
 
@@ -202,21 +204,21 @@ func (c *Client) resend(ctx context.Context, via lane, r *protocol.Request, w *r
 }
 
 // shouldResend reports whether to send a request again after this reply or error.
-func (c *Client) shouldResend(ctx context.Context, w *route, r *protocol.Request, on *conn, rep *reply, err error) bool {
+func (c *Client) shouldResend(ctx context.Context, w *route, r *protocol.Request, on *conn.Conn, rep *conn.Reply, err error) bool {
 	if err == nil {
 		c.heard(w.node)
 	}
 	switch {
 	case err != nil:
 		return c.shouldRetry(ctx, w, idempotent(r), on, err)
-	case rep.code == protocol.CodeMV:
+	case rep.Code == protocol.CodeMV:
 		return c.followMove(w, rep)
-	case c.table.Load().owners != nil && notServed(rep.err()):
+	case c.table.Load().owners != nil && notServed(replyError(rep)):
 		limit := maxSearchRefusals
 		if w.direct || r.Wait > 0 {
 			limit = maxOwnerRefusals
 		}
-		return w.refusals < limit && c.retryElsewhere(ctx, w, idempotent(r), rep.text)
+		return w.refusals < limit && c.retryElsewhere(ctx, w, idempotent(r), rep.Text)
 	}
 	return false
 }
@@ -238,9 +240,9 @@ func (c *Client) retryElsewhere(ctx context.Context, w *route, repeats bool, tex
 
 // timeoutError returns the last error of a request whose time is over, or a new one if it
 // was only sent from node to node.
-func timeoutError(on *conn, err error) error {
+func timeoutError(on *conn.Conn, err error) error {
 	if err == nil {
-		err = &TransportError{Addr: on.addr, Err: fmt.Errorf("cannot find the owner of the shard: %w", os.ErrDeadlineExceeded)}
+		err = &TransportError{Addr: on.Addr, Err: fmt.Errorf("cannot find the owner of the shard: %w", os.ErrDeadlineExceeded)}
 	}
 	return err
 }
@@ -253,7 +255,7 @@ func (c *Client) post(r *protocol.Request) {
 	if len(r.Nonce) > 0 { // the end of an intent
 		via = writeLane
 	}
-	var on *conn
+	var on *conn.Conn
 	if n := t.owner(r.Key); n != nil && !n.health.inTrouble() {
 		on = n.anyConn(via)
 	}
@@ -264,11 +266,42 @@ func (c *Client) post(r *protocol.Request) {
 		return
 	}
 	r.NoForward = false
-	if k := c.newCall(1, time.Now(), unlimited); c.composeCopy(k, r) == nil {
-		on.post(k)
+	if k := c.wire.NewCall(1, time.Now(), unlimited); k.AddCopy(r) == nil {
+		on.Post(k)
 	}
 }
 
 // mayBeDone reports whether a node that rejected a request as unavailable may have done
 // it. Nodes write either "nothing was done" or "it is unknown whether it was done".
 func mayBeDone(text string) bool { return strings.Contains(text, "unknown") }
+
+// lateReply handles a reply that arrives after its caller has left. The connection's reader calls it,
+// so it must not block.
+type lateReply func(c *Client, key []byte, rep conn.Reply)
+
+// doOn sends one request on a connection and waits for the reply until ctx ends, at most for limit. It begins now.
+func (c *Client) doOn(ctx context.Context, on *conn.Conn, r *protocol.Request, now time.Time, limit time.Duration, late lateReply) (conn.Reply, error) {
+	if err := c.admitRead(ctx, on, r); err != nil {
+		return conn.Reply{}, err
+	}
+	k := c.wire.NewCall(1, now, limit)
+	if err := k.AddCopy(r); err != nil {
+		k.Release()
+		return conn.Reply{}, err
+	}
+	if err := on.Do(ctx, k, func() conn.Orphan { return c.orphan(r.Key, late) }); err != nil {
+		return conn.Reply{}, err
+	}
+	rep := k.Replies[0]
+	k.Release()
+	return rep, nil
+}
+
+// orphan makes late the receiver of the reply to a request that is left.
+func (c *Client) orphan(key []byte, late lateReply) conn.Orphan {
+	if late == nil {
+		return nil
+	}
+	key = bytes.Clone(key)
+	return func(_ int, rep conn.Reply) { late(c, key, rep) }
+}

@@ -129,7 +129,7 @@ func TestManyMVsCauseOneRefresh(t *testing.T) {
 	}
 	// Connect first, because each new connection requests the map.
 	pool := c.table.Load().owner([]byte(keys[0])).shared
-	_, err := pool.get(testCtx(t), true)
+	_, err := pool.Get(testCtx(t), true)
 	require.NoError(t, err)
 	connected := c.Stats()
 	fs.change(all(1))
@@ -142,7 +142,7 @@ func TestManyMVsCauseOneRefresh(t *testing.T) {
 			}
 		})
 	}
-	require.Eventually(t, func() bool { return pool.load() == many }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return pool.Load() == many }, time.Minute, time.Millisecond)
 	close(release)
 	wg.Wait()
 	require.Eventually(t, func() bool { return c.table.Load().version == 2 }, time.Minute, time.Millisecond)
@@ -410,14 +410,17 @@ func TestRemovedNodeIsDrained(t *testing.T) {
 	c.refreshSoon()
 	require.Eventually(t, func() bool { return c.table.Load().version == 2 }, time.Minute, time.Millisecond)
 	time.Sleep(150 * time.Millisecond)
-	require.NotNil(t, left.parked.leastLoaded(), "it is not closed before its last reply")
+	require.NotNil(t, left.parked.LeastLoaded(), "it is not closed before its last reply")
 	open()
 	under.Wait()
-	require.Eventually(t, func() bool { return left.parked.leastLoaded() == nil && left.shared.ctx.Err() != nil }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool {
+		_, err := left.shared.Get(testCtx(t), true)
+		return left.parked.LeastLoaded() == nil && errors.Is(err, errNodeRemoved)
+	}, time.Minute, time.Millisecond)
 	require.Equal(t, fs.key(2, 0)+" of 0", get(t, c, fs.key(2, 0)))
 
 	// 1: a request took the node from the old map. 2: the node is closed.
-	_, err := left.shared.get(testCtx(t), true)
+	_, err := left.shared.Get(testCtx(t), true)
 	require.ErrorIs(t, err, errNodeRemoved)
 	require.True(t, c.shouldRetry(testCtx(t), &route{node: left}, false, nil, err))
 }

@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -27,7 +30,7 @@ type table struct {
 	nodes   []*node // where to send requests without a known owner; at least one
 	first   int     // random start index in nodes, which spreads the clients
 
-	namespace namespace
+	namespace conn.Namespace
 }
 
 // owner returns the node that owns the key's shard, or nil.
@@ -35,7 +38,7 @@ func (t *table) owner(key []byte) *node {
 	if t.owners == nil {
 		return nil
 	}
-	return t.owners[t.namespace.shard(key, t.shards)]
+	return t.owners[t.namespace.Shard(key, t.shards)]
 }
 
 // anyExcept returns another node than not, if there is one. It prefers a node that replies and has a
@@ -55,7 +58,7 @@ func (t *table) anyExcept(not *node) *node {
 			return n
 		}
 		if other == nil || trouble < other.health.trouble() ||
-			trouble == other.health.trouble() && other.shared.backingOff() && !n.shared.backingOff() {
+			trouble == other.health.trouble() && other.shared.BackingOff() && !n.shared.BackingOff() {
 			other = n
 		}
 	}
@@ -76,7 +79,7 @@ func (c *Client) other(t *table, not *node) *node {
 		if at := c.nodes.at(addr, t.version); at != not && !at.health.inTrouble() {
 			if at.health.replied.Load() && n.health.state.Load() >= stateUnreachable && !c.forwarded.Swap(true) {
 				c.o.Logger.Warn("leasecache: cannot reach any node at its address in the shard map; a configured address forwards the requests",
-					"addr", addr, "map_addr", n.shared.addr)
+					"addr", addr, "map_addr", n.shared.Addr)
 			}
 			return at
 		}
@@ -86,25 +89,25 @@ func (c *Client) other(t *table, not *node) *node {
 
 // askMap reads the shard map from the server process at the other end of a connection.
 // The map is nil if the server only named its cluster.
-func (c *Client) askMap(ctx context.Context, on *conn) (*ClusterInfo, *shard.Map, error) {
+func (c *Client) askMap(ctx context.Context, on *conn.Conn) (*ClusterInfo, *shard.Map, error) {
 	r := protocol.Request{Verb: protocol.VerbLM}
 	began := time.Now()
 	rep, err := c.doOn(ctx, on, &r, began, min(c.limit(ctx), c.o.RequestTimeout), nil)
-	c.requested(ctx, on.addr, &r, began, &rep, err)
+	c.requested(ctx, on.Addr, &r, began, &rep, err)
 	if err != nil {
 		return nil, nil, err
 	}
 	c.stats.maps.Add(1)
-	if rep.code != protocol.CodeVA {
+	if rep.Code != protocol.CodeVA {
 		return nil, nil, unexpected(on, &rep)
 	}
 	m := new(shard.Map)
-	if err := json.Unmarshal(rep.value, m); err != nil {
-		return nil, nil, &TransportError{Addr: on.addr, Sent: true, Err: fmt.Errorf("%w: the map: %w", errGarbage, err)}
+	if err := json.Unmarshal(rep.Value, m); err != nil {
+		return nil, nil, &TransportError{Addr: on.Addr, Sent: true, Err: fmt.Errorf("%w: the map: %w", conn.ErrGarbage, err)}
 	}
 	if m.Cluster == "" || m.Shards == 0 || m.Hash != shard.HashName {
-		return nil, nil, &TransportError{Addr: on.addr, Sent: true, Err: fmt.Errorf(
-			"%w: a map of cluster %q with %d shards by hash %q", errGarbage, m.Cluster, m.Shards, m.Hash)}
+		return nil, nil, &TransportError{Addr: on.Addr, Sent: true, Err: fmt.Errorf(
+			"%w: a map of cluster %q with %d shards by hash %q", conn.ErrGarbage, m.Cluster, m.Shards, m.Hash)}
 	}
 	info := &ClusterInfo{ID: m.Cluster, Shards: m.Shards}
 	c.last.Store(info)
@@ -176,7 +179,7 @@ func (c *Client) adopt(info *ClusterInfo, m *shard.Map) error {
 func (c *Client) strict() bool { return len(c.o.Addrs) > 1 || c.bound.Load() != nil }
 
 // verify checks every new connection.
-func (c *Client) verify(ctx context.Context, on *conn) error {
+func (c *Client) verify(ctx context.Context, on *conn.Conn) error {
 	c.refresher.start.Do(func() { c.refresher.end.Go(c.refreshLoop) })
 	if !c.strict() {
 		if c.o.MapEvery > 0 {
@@ -186,7 +189,7 @@ func (c *Client) verify(ctx context.Context, on *conn) error {
 	}
 	info, m, err := c.askMap(ctx, on)
 	if err == nil {
-		on.info.Store(info)
+		on.Cluster.Store((*conn.Cluster)(info))
 		if err = c.checkAddrs(on, info); err == nil {
 			err = c.adopt(info, m)
 		}
@@ -195,4 +198,146 @@ func (c *Client) verify(ctx context.Context, on *conn) error {
 		return fmt.Errorf("the server's shard map: %w", err)
 	}
 	return nil
+}
+
+// refresher is the state of refreshLoop, the only goroutine that reads the shard map
+// after a connection was made. However many requests want a newer map, it sends one
+// request at a time, at least refreshInterval apart.
+//
+//	1: a hundred requests get MV of map 8. 2: the first one wakes the goroutine, the
+//	others find it awake. 3: it reads map 8. 4: a request that gets its MV of map 8 now
+//	does not wake it, and a wake-up from before 3 finds that no newer map is wanted.
+type refresher struct {
+	start  sync.Once
+	end    sync.WaitGroup // waits for the goroutine, which the client's first connection starts
+	wake   chan struct{}
+	turn   int           // which node to ask first; only the goroutine uses it
+	wanted atomic.Uint64 // the highest map version that a node has named
+	soon   atomic.Bool   // a request failed, and the map may be outdated
+}
+
+const (
+	refreshInterval    = 50 * time.Millisecond
+	maxRefreshInterval = time.Second // while the map does not change
+)
+
+// wantMap requests a map of at least this version.
+func (c *Client) wantMap(version uint64) {
+	for {
+		wanted := c.refresher.wanted.Load()
+		if version <= wanted || c.refresher.wanted.CompareAndSwap(wanted, version) {
+			break
+		}
+	}
+	if version > c.table.Load().version {
+		c.refresher.signal()
+	}
+}
+
+// refreshSoon requests the map because the current one may be outdated.
+func (c *Client) refreshSoon() {
+	c.refresher.soon.Store(true)
+	c.refresher.signal()
+}
+
+func (r *refresher) signal() {
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+// refreshLoop reads the map when it is wanted, and from time to time while the client
+// is in use.
+func (c *Client) refreshLoop() {
+	ctx := c.nodes.ctx
+	every := c.o.MapEvery
+	if every < 0 {
+		every = unlimited
+	}
+	regular := time.NewTimer(conn.Jitter(every))
+	defer regular.Stop()
+	var used uint64 // c.wire.Requests after the last refresh; it grows with every request
+	pause := refreshInterval
+	for {
+		again := false
+		select {
+		case <-ctx.Done():
+			return
+		case <-regular.C:
+			again = true
+			regular.Reset(conn.Jitter(every))
+			if c.wire.Requests.Load() == used {
+				continue
+			}
+		case <-c.refresher.wake:
+			before := c.table.Load()
+			if !c.refresher.soon.Swap(false) && c.refresher.wanted.Load() <= before.version {
+				continue
+			}
+		}
+		before := c.table.Load()
+		c.refreshMap(ctx)
+		if again {
+			c.checkDatabaseAgain(ctx)
+		}
+		used = c.wire.Requests.Load()
+		now := c.table.Load()
+		if pause = min(2*pause, maxRefreshInterval); now != before {
+			pause = refreshInterval
+		}
+		if c.refresher.wanted.Load() > now.version {
+			c.refresher.signal() // the node that replied has an older map
+		}
+		if !sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+// refreshMap asks one node after the other until one returns its map, those that reply first. The configured
+// addresses come last, because all nodes of the current map may be gone.
+func (c *Client) refreshMap(ctx context.Context) {
+	t := c.table.Load()
+	c.refresher.turn++
+	var list, last []*node
+	for i := range t.nodes {
+		if n := t.nodes[(c.refresher.turn+i)%len(t.nodes)]; n.health.inTrouble() {
+			last = append(last, n)
+		} else {
+			list = append(list, n)
+		}
+	}
+	list = append(list, last...)
+	var err error
+	for i := range len(list) + len(c.o.Addrs) {
+		var n *node
+		if i < len(list) {
+			n = list[i]
+		} else {
+			n = c.nodes.at(c.o.Addrs[i-len(list)], 0)
+		}
+		if err = c.refreshMapFrom(ctx, n); err == nil || ctx.Err() != nil {
+			return
+		}
+	}
+	c.o.Logger.Warn("leasecache: no node returned the shard map; keeping the current one", "error", err)
+}
+
+func (c *Client) refreshMapFrom(ctx context.Context, n *node) error {
+	ctx, cancel := context.WithTimeout(ctx, c.o.RequestTimeout)
+	defer cancel()
+	on, err := c.connectTo(ctx, readLane, &route{node: n}, false)
+	if err != nil {
+		return err
+	}
+	info, m, err := c.askMap(ctx, on)
+	if err != nil {
+		return err
+	}
+	c.heard(n)
+	if on.Cluster.Load() == nil {
+		on.Cluster.Store((*conn.Cluster)(info))
+	}
+	return c.adopt(info, m)
 }

@@ -47,7 +47,7 @@ type counters struct {
 	hits, negativeHits, staleHits, misses, refreshes, waits, bypasses atomic.Uint64
 	loads, loadErrors, fills, givenBack, fences, fenceErrors          atomic.Uint64
 	invalidations, updates, committed, aborted, fencedOff, unknown    atomic.Uint64
-	unsettled, errors, dials, dialErrors, moved, maps                 atomic.Uint64
+	unsettled, errors, moved, maps                                    atomic.Uint64
 	withoutCache, leftStale, shared                                   atomic.Uint64
 
 	refused  [256]atomic.Uint64 // by Reason
@@ -90,7 +90,7 @@ func (c *Client) Stats() Stats {
 		Fences: n.fences.Load(), FenceErrors: n.fenceErrors.Load(), Invalidations: n.invalidations.Load(),
 		Updates: n.updates.Load(), Committed: n.committed.Load(), Aborted: n.aborted.Load(), FencedOff: n.fencedOff.Load(),
 		Unknown: n.unknown.Load(), Unsettled: n.unsettled.Load(), Errors: n.errors.Load(),
-		Dials: n.dials.Load(), DialErrors: n.dialErrors.Load(),
+		Dials: c.wire.Dials.Load(), DialErrors: c.wire.DialErrors.Load(),
 		WithoutCache: n.withoutCache.Load(), LeftStale: n.leftStale.Load(),
 		Moved: n.moved.Load(), Maps: n.maps.Load(),
 		Refused: make(map[Reason]uint64), Warnings: c.warnings.Counts(),

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -41,7 +42,7 @@ type updateOptions struct {
 	retryFor time.Duration // negative: see patience
 	without  *WithoutCache // nil: fail if the cache cannot be reached
 	tags     *[]string     // see UpdateTags; nil: none
-	typed    *typedNames   // nil: none
+	hookUpdateOptions
 
 	onlyAnnounced bool // see OnlyAnnounced
 	restore       bool // see RestoreAssumingAtomicWrite
@@ -106,7 +107,7 @@ func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opt
 	for _, opt := range opts {
 		opt(&o)
 	}
-	if ctx, keys, err = c.spell(ctx, keys, &o); err != nil {
+	if ctx, keys, err = c.resolveKeys(ctx, keys, &o); err != nil {
 		return err
 	}
 	keys = slices.Compact(sorted(keys))
@@ -154,7 +155,7 @@ func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opt
 			return err
 		}
 		// Two transactions that stopped each other must not start again at the same time.
-		if conflict && !sleep(ctx, jitter(time.Duration(attempt)*minBackoff)) {
+		if conflict && !sleep(ctx, conn.Jitter(time.Duration(attempt)*conn.MinBackoff)) {
 			return err
 		}
 		keys = in.allKeys(keys)
@@ -257,7 +258,7 @@ func (c *Client) write(ctx context.Context, in Intents, write WriteFunc, o *upda
 	case !nothingPending:
 		return c.outcomeUnknown(ctx, in, err)
 	case in.marks.committed.Load():
-		// Schedule (U3), if this counted as a rollback: 1 W commits v1. 2 Its second transaction is rolled back. 3 The
+		// If this counted as a rollback: 1 W commits v1. 2 Its second transaction is rolled back. 3 The
 		// cache restores v0, or the caller repeats the first transaction.
 		c.stats.unknown.Add(1)
 		c.settle(ctx, committed, in)
@@ -324,7 +325,7 @@ const (
 	undone                         // the same, and the caller has promised that the write is atomic
 )
 
-// mayHaveWritten reports whether the cached values must be dropped. Schedule (U3), if a rollback kept them:
+// mayHaveWritten reports whether the cached values must be dropped. If a rollback kept them:
 //
 //	1 W writes v1 through the pool, by mistake, and not through its transaction. 2 W fails, and the empty
 //	transaction is rolled back. 3 R gets v0.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -59,7 +60,7 @@ type unprotected struct {
 	report *WithoutCache
 	failed func() // makes late replies abort their intents, see orphanedIntent
 
-	namespace namespace
+	namespace conn.Namespace
 
 	mu   sync.Mutex
 	rows map[uint32]uint64 // the fence's tokens that the write found, by shard
@@ -123,7 +124,7 @@ func (c *Client) beginOrSkip(ctx, caller context.Context, all []pendingIntent, p
 		case unreachable && (c.left(p) <= 0 || ctx.Err() != nil && !p.fixed):
 			err = sameCluster(all)
 			return err == nil, err
-		case !unreachable && !c.mayBegin(err), !sleep(ctx, jitter(minBackoff)):
+		case !unreachable && !c.mayBegin(err), !sleep(ctx, conn.Jitter(conn.MinBackoff)):
 			return false, err
 		}
 	}
@@ -152,7 +153,7 @@ func (c *Client) unreachable(ctx context.Context, all []pendingIntent, limit tim
 	for i := range items {
 		err := items[i].err
 		if err == nil {
-			err = items[i].rep.err()
+			err = replyError(&items[i].rep)
 		}
 		if !notServed(err) || wrongServer(err) {
 			return false
@@ -163,7 +164,7 @@ func (c *Client) unreachable(ctx context.Context, all []pendingIntent, limit tim
 
 // wrongServer reports whether the client reached something, but not its cache.
 func wrongServer(err error) bool {
-	for _, why := range []error{errGarbage, errNoFence, ErrOtherCluster, ErrLogin, ErrTLS, ErrClosed} {
+	for _, why := range []error{conn.ErrGarbage, errNoFence, ErrOtherCluster, ErrLogin, ErrTLS, ErrClosed} {
 		if errors.Is(err, why) {
 			return true
 		}
@@ -214,4 +215,112 @@ func (c *Client) reportWithout(m *unprotected, stale []string) {
 	c.stats.leftStale.Add(uint64(len(stale)))
 	c.o.Logger.Warn("leasecache: the cache is unreachable; the update wrote to the database without it",
 		"keys", len(m.all), "key", string(m.all[0].req.Key), "left_stale", len(stale))
+}
+
+// pendingInvalidations has the keys that were written without the cache, until the cache has acknowledged a request for each.
+// One goroutine repeats the requests, as long as there are any.
+//
+//	1: R fills v1. 2: W alone is cut off from the cache, and commits v2 without an intent. 3: Update returns,
+//	and R still hits v1. 4: W reaches the cache again, an hour later, and does not write. R must load v2.
+type pendingInvalidations struct {
+	mu   sync.Mutex
+	keys map[string]pendingKey
+	busy bool // the goroutine runs
+}
+
+// pendingKey describes the request that the cache must still get for a key.
+type pendingKey struct {
+	nonce string // of the intent that a lost request may have opened
+	// doubt is the length of the intent to open if the outcome of the write is unknown. It is left open, so
+	// that readers fence before they fill the key. Otherwise the write has ended, and the key is invalidated.
+	doubt time.Duration
+}
+
+const (
+	maxPendingKeys = 1 << 20 // more keys stay stale until their time to live ends, or the caller invalidates them
+	pendingBatch   = 1000
+)
+
+func (d pendingKey) request(key string) *protocol.Request {
+	r := &protocol.Request{Verb: protocol.VerbLA, Key: []byte(key), Nonce: []byte(d.nonce)}
+	if d.doubt > 0 {
+		r.Verb, r.FencedWriter, r.LeaseFor = protocol.VerbLW, true, d.doubt
+	}
+	return r
+}
+
+// invalidateLater adds a key. A write of unknown outcome may still be committed, so its entry is not replaced.
+func (c *Client) invalidateLater(key string, d pendingKey) {
+	o := &c.pending
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if old, ok := o.keys[key]; ok && old.doubt > 0 || !ok && len(o.keys) == maxPendingKeys {
+		return
+	}
+	if o.keys == nil {
+		o.keys = make(map[string]pendingKey)
+	}
+	o.keys[key] = d
+	if !o.busy {
+		o.busy = c.nodes.start(c.sendPending)
+	}
+}
+
+// some returns entries to send together. Without any, the goroutine ends.
+func (o *pendingInvalidations) some() (keys []string, entries []pendingKey) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for key, d := range o.keys {
+		if keys, entries = append(keys, key), append(entries, d); len(keys) == pendingBatch {
+			break
+		}
+	}
+	o.busy = len(keys) > 0
+	return keys, entries
+}
+
+// remove removes an entry, unless the key was written again meanwhile.
+func (o *pendingInvalidations) remove(key string, d pendingKey) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.keys[key] == d {
+		delete(o.keys, key)
+	}
+}
+
+// sendPending repeats the requests until each has a reply.
+func (c *Client) sendPending() {
+	ctx := c.nodes.ctx
+	for pauses := (backoff{}); pauses.wait(ctx, unlimited); {
+		keys, entries := c.pending.some()
+		if len(keys) == 0 {
+			return
+		}
+		reqs, open := make([]*protocol.Request, len(keys)), make([]int, len(keys))
+		for i, key := range keys {
+			reqs[i], open[i] = entries[i].request(key), i
+		}
+		errs := make([]error, len(keys))
+		c.round(ctx, reqs, open, errs, func(on *conn.Conn, i int, rep *conn.Reply) error {
+			if entries[i].doubt > 0 {
+				return ackError(on, i, rep)
+			}
+			return endError(on, rep)
+		})
+		for i, key := range keys {
+			if errs[i] != nil && !isRejected(errs[i]) {
+				continue
+			}
+			c.pending.remove(key, entries[i])
+			pauses = backoff{}
+			if errs[i] == nil {
+				c.stats.invalidations.Add(1)
+			} else {
+				c.o.Logger.Warn("leasecache: cannot invalidate a key that was written without the cache", "key", key, "error", errs[i])
+			}
+		}
+	}
+	if keys, _ := c.pending.some(); len(keys) > 0 {
+		c.o.Logger.Warn("leasecache: the client was closed before it could reach the cache; keys that were written without it may be stale", "key", keys[0])
+	}
 }

@@ -15,7 +15,7 @@ func (t *Table) inDoubt(e *entry) bool {
 // smaller token can commit any more. It ends exactly the doubts below token, and
 // reports whether the shard's own doubt was among them.
 //
-// The comparison is the rule. Schedule (H2), without it:
+// The comparison is the rule. Without it:
 //
 //	1 W1's intent T1 expires: doubt. 2 R gets T2, fences at T2 and pauses.
 //	3 W2's intent T3, allowed in doubt, expires too. 4 R's report arrives and clears the key.

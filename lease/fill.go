@@ -9,7 +9,7 @@ const (
 	Superseded  Reason = 's' // a newer lease was granted
 	Quarantine  Reason = 'q' // a writer's intent is open, or the key lacks a proof
 	OtherEpoch  Reason = 'o' // the shard changed owner, or its owner restarted
-	TagBumped   Reason = 't' // one of its tags was bumped since, it was flushed, or it lacks a tag (L16)
+	TagBumped   Reason = 't' // one of its tags was bumped since, it was flushed, or it lacks a tag
 	Unknown     Reason = 'u' // no such lease, or it was used already
 	NotFenced   Reason = 'd' // in doubt, and the source was not fenced
 )
@@ -23,7 +23,7 @@ const (
 // err is the Store's: the fill was valid, but the value could not be stored.
 //
 // In every case the lease ends if it was the live one, before waiting readers get a
-// reply (U10: a fill that is sent twice is rejected the second time).
+// reply (so a fill that is sent twice is rejected the second time).
 func (t *Table) Fill(now int64, hash uint64, key []byte, token Token, item Item, fenced bool) (reason Reason, shardCleared bool, err error) {
 	t.tick(now)
 	if fenced && token <= t.tokens.Last() {
@@ -58,12 +58,12 @@ func (t *Table) judge(now int64, e *entry, key []byte, token Token, tags []byte,
 	case t.belowFloor(key, token), t.bumpedSince(e, token, tags), t.readBeforeFence(token, tags, fenced), t.followed.lacksTag(key, tags):
 		return TagBumped
 	case t.inDoubt(e), t.tagInDoubt(now, tags):
-		// A fence below the newest doubt does not stop all writers of this key (H2).
+		// A fence below the newest doubt does not stop all writers of this key.
 		return NotFenced
 	case e == nil:
 		return Unknown
 	case token == e.lease.token:
-		// Doubt belongs to the lease (H3):
+		// Doubt belongs to the lease:
 		// 1 R2 gets doubt lease T2 for k and reads the old row without a fence.
 		// 2 R3 gets T3 for k2 of the same shard and fences it, which waits for W: W
 		//   commits k; the shard's doubt ends.

@@ -64,7 +64,7 @@ func (f *Followed) provenUntil(key []byte) int64 {
 	return until
 }
 
-// lacksTag reports whether the follower could never invalidate a fill (L16):
+// lacksTag reports whether the follower could never invalidate a fill:
 //
 //	1 An empty category is cached as missing, without a tag. 2 An INSERT bumps the category's tag. 3 The entry stays.
 func (f *Followed) lacksTag(key, tags []byte) bool {

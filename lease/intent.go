@@ -41,7 +41,7 @@ var (
 // returns its token and the time left. With the nonce of an open intent of the key
 // it returns that intent. A key may have several open intents.
 //
-// The intent is added before the lease is voided. Schedule (H1), in the other order:
+// The intent is added before the lease is voided. In the other order:
 //
 //	1 R1 waits for k. 2 W begins: the void grants R1 lease T8; the intent T9 is added.
 //	3 R1 reads the old row. 4 W commits and ends the intent: k opens.

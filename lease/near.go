@@ -11,7 +11,7 @@ type NearCopies interface {
 	Grant(now, end int64, hash uint64) bool
 }
 
-// grantNear reports whether the reader of an answer may keep a copy. A value with tags gets none (K1):
+// grantNear reports whether the reader of an answer may keep a copy. A value with tags gets none:
 //
 //	1 C holds a value with the tag x. 2 `lt x` knows no keys, and is answered. 3 C reads the old value.
 func (t *Table) grantNear(now int64, hash uint64, key []byte, q *Read, a *Answer) bool {

@@ -4,7 +4,7 @@ package lease
 // clients cannot do, and most of their keys, such as sessions, have no writer with intents at all.
 //
 // Two flushes keep their values apart from those that were filled under a lease. The first plain store under the doubt
-// flushes the shard, because plain reads see its values from then on. Schedule (H16), without that flush:
+// flushes the shard, because plain reads see its values from then on. Without that flush:
 //
 //	1 k holds v0. 2 The shard comes into doubt, which hides v0. 3 W commits v1. 4 Another key is stored. 5 `get k` hits v0.
 //

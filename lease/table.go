@@ -262,7 +262,7 @@ func (t *Table) settle(now int64, e *entry) {
 // reconsider applies the read rules to the waiting readers again, oldest first, and
 // replies to those that need not wait any more or whose wait has ended.
 //
-// A value given to a waiting reader is never too old for it. Schedule (A10):
+// A value given to a waiting reader is never too old for it.
 //
 //	1 R1 holds lease T1 and reads the old row.
 //	2 W commits and invalidates: T1 is void; R2, which waited, gets T2.

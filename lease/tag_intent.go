@@ -10,7 +10,7 @@ import (
 // While it is open, fills with the tag are rejected. Nothing else in the shard changes.
 //
 // It hides no values by itself. The owner bumps the tag after it has added the intent to every shard, and again before
-// it ends the intent. Schedule (H17), for the two other orders:
+// it ends the intent. For the two other orders:
 //
 //	1 The tag is bumped. 2 R gets a lease, reads v0 and fills. 3 The intent is added, and W commits v1: readers hit v0.
 //
@@ -72,7 +72,7 @@ func (t *Table) BeginTag(now int64, tag, nonce string, length int64) (Token, int
 // fence only the shards that have values with the tag.
 //
 // The merged doubt has the newest token and no nonce, so that only a fence above all its writers ends it. That is why doubts
-// are merged only when the room is needed. Schedule (H17), with the nonce of W2, or with the token of W1:
+// are merged only when the room is needed. With the nonce of W2, or with the token of W1:
 //
 //	1 The intents of W1 and W2 on x expire, and are merged. 2 W2 ends its intent late. 3 R fills v0. 4 W1 commits v1.
 //
@@ -129,7 +129,7 @@ func hasTag(tags []byte, tag string) bool {
 }
 
 // readBeforeFence reports whether the value of a fill with tags may have been read before a fence that ended the doubt of
-// a tag. Schedule (H17), without this rule:
+// a tag. Without this rule:
 //
 //	1 W's intent on x expires: x is in doubt. 2 R gets a lease and reads v0. 3 W commits v1 and dies.
 //	4 The source is fenced, and the doubt ends. 5 R fills k with x: v0 stays for ever.

@@ -10,13 +10,13 @@ import (
 // There are no counters for each tag. A bump takes a number; a lease has the number of the
 // newest bump before its grant, and an item that of its lease. An item or a fill is void if any
 // of its tags was bumped with a higher number. So a bump of a tag during the load rejects the
-// fill, although the lease has no tags (A12):
+// fill, although the lease has no tags:
 //
 //	1 R gets a lease after bump 3 and reads the row. 2 Tag x is bumped: 4.
 //	3 R fills with tag x: rejected.
 //
 // The memory is bounded. Bumps go into a set. When it is full, the next one begins, and the one
-// before it is forgotten. Nothing may depend on that one any more (H14):
+// before it is forgotten. Nothing may depend on that one any more:
 //
 //	1 R gets a lease after bump 3 and reads the row. 2 Tag x is bumped: 4. 3 Bump 4 is forgotten.
 //	4 R fills with tag x. If that were stored, the old value would stay for ever.

@@ -163,7 +163,7 @@ func TestShardWithoutOwner(t *testing.T) {
 	require.Contains(t, p.exchange("gat 0 "+key+" other\n"), "SERVER_ERROR unavailable: ")
 }
 
-// More requests than may be outstanding, behind a parked read whose fill is one of them (U13).
+// More requests than may be outstanding, behind a parked read whose fill is one of them.
 func TestDeepPipelines(t *testing.T) {
 	process.NeedsTime(t)
 	eachTransport(t, 2, func(t *testing.T, loops int) {

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache/internal/typeinfo"
 	"github.com/leasecache/leasecache/client/internal/hook"
-	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
 // Cache has the values of one kind. It is safe for concurrent use.
@@ -57,11 +57,11 @@ func newCache[K comparable, V any](c *client.Client, kind string, options []Opti
 	var err error
 	cache.keys, err = newKeys[K](kind)
 	if cache.err = errors.Join(err, cache.check(), cache.setNormalize()); cache.err == nil && c != nil {
-		cache.use = spellerOf(c).declare(cache.keys.kind, cache.normalize != nil)
+		cache.use = resolverOf(c).declare(cache.keys.kind, cache.normalize != nil)
 		if cache.followed {
 			hook.Of(c).RequireRule(cache.keys.kind)
 		}
-		cache.err = warning.Of(c).Declare(kind, cache.version, pointee(reflect.TypeFor[V]()))
+		cache.err = hook.Of(c).Warnings().Declare(kind, cache.version, typeinfo.Pointee(reflect.TypeFor[V]()))
 	}
 	cache.setFingerprint(reflect.TypeFor[V](), false)
 	cache.setCopies()
@@ -103,7 +103,7 @@ func (c *Cache[K, V]) Tagged(tags func(id K, value V) []string) *Cache[K, V] {
 // the loader. See [client.Client.Get] for shared loads and the other errors. Inside a loader, the row becomes a part of that
 // loader's value, which is then loaded again when the row changes.
 func (c *Cache[K, V]) Get(ctx context.Context, id K) (V, error) {
-	if c.copies != nil && c.err == nil && hook.ScopeOf(ctx) == nil { // a loader must record its parts (K12)
+	if c.copies != nil && c.err == nil && hook.ScopeOf(ctx) == nil { // a loader must record its parts, and a copy has no record
 		return c.getNear(ctx, id)
 	}
 	return c.getFromNode(ctx, id, nil)
@@ -118,7 +118,7 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, ask *copyRequest[K]
 	c.use.noteRead(c.keys.tenant)
 	options := c.get
 	if ask != nil {
-		options = append(slices.Clip(options), hook.WithGrant(&ask.grant).(client.GetOption))
+		options = append(slices.Clip(options), hook.WithGrant[client.GetOption](&ask.grant))
 	}
 	v, err := c.client.Get(ctx, key, func(ctx context.Context, key string) (client.Value, error) {
 		values, err := c.load(ctx, []string{key}, []K{id})
@@ -132,7 +132,7 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, ask *copyRequest[K]
 	if list := partsToCheck(&v); list != nil {
 		checked = checkParts(ctx, c.client, list)
 	}
-	granted := ask != nil && !ask.grant.End.IsZero() && checked == nil // writers of its parts would not wait (K11)
+	granted := ask != nil && !ask.grant.End.IsZero() && checked == nil // writers of its parts would not wait for this copy
 	stored := v
 	if granted && !c.copies.flatValues {
 		stored.Data = bytes.Clone(v.Data) // a codec may change or return what it gets

@@ -10,6 +10,8 @@ import (
 	"reflect"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache/internal/compare"
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
@@ -173,4 +175,25 @@ func unmarshal[V any](c *codec, data []byte) (V, error) {
 	}
 	err := c.unmarshal(data, value)
 	return *value, err
+}
+
+// checkRoundTrip returns what would be wrong with a hit on a stored value, or nil.
+func checkRoundTrip[V any](s *settings, loaded V, stored client.Value) (*warning.Cause, error) {
+	if s.codec.foreign {
+		stored.Data = bytes.Clone(stored.Data) // it may decode in place
+	}
+	decoded, _, err := decode[V](s, stored)
+	if err != nil {
+		return warning.Unencodable, fmt.Errorf("%w: %w", ErrCodec, err)
+	}
+	if s.anyLoss {
+		return nil, nil
+	}
+	switch lost, retyped := compare.Values(&loaded, &decoded, s.lossyFields); {
+	case lost != nil:
+		return warning.LostData, lost
+	case retyped != nil:
+		return warning.ChangedType, retyped
+	}
+	return nil, nil
 }

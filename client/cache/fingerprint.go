@@ -1,9 +1,6 @@
 package cache
 
 import (
-	"encoding"
-	"encoding/gob"
-	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
@@ -11,6 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/leasecache/leasecache/client/cache/internal/typeinfo"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
@@ -41,7 +39,7 @@ func (c *codec) shape(t reflect.Type) string {
 		}
 		open = append(open, t)
 		defer func() { open = open[:len(open)-1] }()
-		if decodesItself(t) {
+		if typeinfo.DecodesItself(t) {
 			text = t.Name() + "="
 		}
 		switch t.Kind() {
@@ -62,13 +60,13 @@ func (c *codec) shape(t reflect.Type) string {
 		return text + t.Kind().String()
 	}
 	var text strings.Builder
-	text.WriteString(name(pointee(t)))
+	text.WriteString(name(typeinfo.Pointee(t)))
 	for i := 0; i < len(structs); i++ { // name adds to them
 		text.WriteString("\n")
 		for _, f := range c.fields(structs[i]) {
 			if f.IsExported() || f.Anonymous {
 				fmt.Fprintf(&text, "%s %t %s %q;", f.Name, f.Anonymous, name(f.Type), f.Tag)
-			} else if !decodesItself(structs[i]) { // the inside of time.Time may change with Go
+			} else if !typeinfo.DecodesItself(structs[i]) { // the inside of time.Time may change with Go
 				text.WriteString(f.Name + ";")
 			}
 		}
@@ -86,19 +84,4 @@ func (c *codec) fields(t reflect.Type) []reflect.StructField {
 		}
 	}
 	return fields
-}
-
-func pointee(t reflect.Type) reflect.Type {
-	if t.Kind() == reflect.Pointer {
-		return t.Elem()
-	}
-	return t
-}
-
-func decodesItself(t reflect.Type) bool {
-	switch reflect.Zero(reflect.PointerTo(t)).Interface().(type) {
-	case json.Unmarshaler, encoding.TextUnmarshaler, encoding.BinaryUnmarshaler, gob.GobDecoder:
-		return true
-	}
-	return false
 }

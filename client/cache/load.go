@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
@@ -219,7 +220,7 @@ func (c *Cache[K, V]) addTags(key string, v *client.Value, tags []string) error 
 
 // warn returns an error only for a strict client.
 func (c *Cache[K, V]) warn(cause *warning.Cause, detail error) error {
-	return warning.Of(c.client).Warn(cause, c.kind, detail)
+	return hook.Of(c.client).Warnings().Warn(cause, c.kind, detail)
 }
 
 // interruptible calls load, and returns when ctx ends, even if load does not. So a loader that hangs keeps neither its caller

@@ -13,9 +13,9 @@ import (
 	"github.com/leasecache/leasecache/internal/keyformat"
 )
 
-// name is what a writer says of the values of one cache. It may stand for more keys and tags than it has: when in doubt, invalidate.
+// name lists the ids and tags that an update invalidates in one cache. It may stand for more keys and tags than it has: when in doubt, invalidate.
 type name struct {
-	client *client.Client
+	client *client.Client // of that cache; nil if it is that of the update
 	use    *kindUse
 	tenant string
 	ids    []string // escaped
@@ -25,12 +25,12 @@ type name struct {
 }
 
 func (n *name) option() client.UpdateOption {
-	return hook.WithName(n, newSpeller).(client.UpdateOption)
+	return hook.WithName[client.UpdateOption](n, newResolver)
 }
 
-// speller implements hook.Speller.
-type speller struct {
-	client *client.Client
+// resolver implements hook.KeyResolver.
+type resolver struct {
+	client hook.Client
 	kinds  sync.Map // a *kindUse for each escaped name
 	count  atomic.Int32
 }
@@ -38,11 +38,11 @@ type speller struct {
 // maxKinds limits the memory for a program that makes the names of its kinds from data.
 const maxKinds = 10_000
 
-func newSpeller(c any) hook.Speller { return &speller{client: c.(*client.Client)} }
+func newResolver(c hook.Client) hook.KeyResolver { return &resolver{client: c} }
 
-func spellerOf(c *client.Client) *speller { return hook.Of(c).Speller(newSpeller).(*speller) }
+func resolverOf(c *client.Client) *resolver { return hook.Of(c).KeyResolver(newResolver).(*resolver) }
 
-func (s *speller) declare(kind string, normalized bool) *kindUse {
+func (s *resolver) declare(kind string, normalized bool) *kindUse {
 	found, known := s.kinds.Load(kind)
 	if !known {
 		found = &kindUse{kind: kind}
@@ -57,11 +57,11 @@ func (s *speller) declare(kind string, normalized bool) *kindUse {
 }
 
 // parse returns the names of those keys that belong to a typed cache.
-func (s *speller) parse(keys []string) (names []*name) {
+func (s *resolver) parse(keys []string) (names []*name) {
 	for _, key := range keys {
 		kind, tenant, id, ok := keyformat.Split(key)
 		if use, known := s.kinds.Load(kind); ok && known {
-			names = append(names, &name{client: s.client, use: use.(*kindUse), tenant: tenant, ids: []string{id}})
+			names = append(names, &name{use: use.(*kindUse), tenant: tenant, ids: []string{id}})
 		}
 	}
 	return names
@@ -69,7 +69,7 @@ func (s *speller) parse(keys []string) (names []*name) {
 
 // update is one write, or one invalidation.
 type update struct {
-	s      *speller
+	s      *resolver
 	tenant string // that of the leading name, or else the only one of the others; or empty
 	tags   int    // how many it names
 }
@@ -81,7 +81,7 @@ func updateOf(ctx context.Context) *update {
 	return u
 }
 
-func (s *speller) Update(ctx context.Context, given []string, options []any) (_ context.Context, keys, tags []string, err error) {
+func (s *resolver) Update(ctx context.Context, given []string, options []hook.Name) (_ context.Context, keys, tags []string, err error) {
 	u := &update{s: s}
 	var names []*name
 	for _, option := range options {
@@ -97,7 +97,7 @@ func (s *speller) Update(ctx context.Context, given []string, options []any) (_ 
 	return context.WithValue(ctx, updateKey{}, u), append(keys, given...), tags, err
 }
 
-func (s *speller) Announce(ctx context.Context, given []string) ([]string, error) {
+func (s *resolver) Announce(ctx context.Context, given []string) ([]string, error) {
 	u := updateOf(ctx)
 	if u == nil || u.s != s {
 		return given, nil
@@ -109,7 +109,7 @@ func (s *speller) Announce(ctx context.Context, given []string) ([]string, error
 // spell returns the keys and tags of names, even with an error.
 func (u *update) spell(names ...*name) (keys, tags []string, err error) {
 	for _, n := range names {
-		if len(n.ids) > 0 && n.client != nil && !hook.Of(u.s.client).SharesKeys(hook.Of(n.client)) {
+		if len(n.ids) > 0 && n.client != nil && !u.s.client.SharesKeys(hook.Of(n.client)) {
 			return nil, nil, fmt.Errorf("%w: kind %s belongs to a client with another namespace or cluster than the update", client.ErrInvalid, n.use.kind)
 		}
 		ids, unusual := u.spellingsOf(n)
@@ -126,5 +126,5 @@ func (u *update) spell(names ...*name) (keys, tags []string, err error) {
 }
 
 func (u *update) warn(cause *warning.Cause, n *name, detail error) error {
-	return warning.Of(u.s.client).Warn(cause, n.use.kind, detail)
+	return u.s.client.Warnings().Warn(cause, n.use.kind, detail)
 }

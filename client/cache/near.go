@@ -113,7 +113,7 @@ func (c *Cache[K, V]) askForCopy(ctx context.Context, id K, name copyName[K], ol
 	return c.getFromNode(ctx, id, &copyRequest[K]{name: name, generation: all.shared.Generation.Load(), grant: hook.Grant{Refused: dropOld}})
 }
 
-// find returns a copy, or nil, and whether it lasts. It reads both clocks anew (K9):
+// find returns a copy, or nil, and whether it lasts. It reads both clocks anew:
 //
 //	1: the machine sleeps, and its monotonic clock with it. 2: a writer is acknowledged. 3: the machine wakes.
 func (s *copies[K, V]) find(name copyName[K]) (_ *nearCopy[K, V], lasts bool) {

@@ -106,7 +106,7 @@ func (k *kindUse) noteRead(tenant string) {
 func (k *kindUse) onlyTenants() bool { return k.hasTenants.Load() && !k.readWithoutTenant.Load() }
 
 // onlyTenantsHaveTags is onlyTenants for a tag, which reaches all kinds. The tag was named through own.
-func (s *speller) onlyTenantsHaveTags(own *kindUse) bool {
+func (s *resolver) onlyTenantsHaveTags(own *kindUse) bool {
 	if own.tagged.Load() {
 		return own.onlyTenants()
 	}

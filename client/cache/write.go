@@ -66,7 +66,7 @@ func (c *Cache[K, V]) Invalidate(ctx context.Context, ids ...K) error {
 	if c.err != nil {
 		return c.err
 	}
-	keys, _, wrong := (&update{s: spellerOf(c.client)}).spell(c.name(ids, nil))
+	keys, _, wrong := (&update{s: resolverOf(c.client)}).spell(c.name(ids, nil))
 	if c.stale > 0 && len(keys) > 0 {
 		return errors.Join(wrong, c.client.InvalidateStale(ctx, c.stale, keys...))
 	}
@@ -78,7 +78,7 @@ func (c *Cache[K, V]) InvalidateTag(ctx context.Context, tag string) error {
 	if c.err != nil {
 		return c.err
 	}
-	_, tags, wrong := (&update{s: spellerOf(c.client)}).spell(c.name(nil, []string{tag}))
+	_, tags, wrong := (&update{s: resolverOf(c.client)}).spell(c.name(nil, []string{tag}))
 	return cmp.Or(c.client.InvalidateTag(ctx, tags[0]), wrong)
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 )
 
-// The undoRules of MySQL and MariaDB. Schedule (U3), without them:
+// The undoRules of MySQL and MariaDB. Without them:
 //
 //	1: W changes a row of a MyISAM table, which takes effect at once. 2: W fails, or is the victim of a deadlock. 3: the
 //	rollback succeeds, with a warning. 4: W reports a rollback, and the write is repeated: the row changes twice.

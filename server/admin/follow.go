@@ -72,7 +72,7 @@ func (s *Server) changeFollowed(r *http.Request) (any, error) {
 	return done, nil
 }
 
-// withMapping returns the document with a namespace's new mapping. It first flushes the keys that will not be followed any more (L13):
+// withMapping returns the document with a namespace's new mapping. It first flushes the keys that will not be followed any more:
 //
 //	1 The follower dies. 2 W commits. 3 Following is ended. 4 The v0 that has stayed is served.
 func (s *Server) withMapping(ctx context.Context, text string, next api.Mapping, done *api.Done) (string, error) {

@@ -26,7 +26,7 @@ import (
 
 // The node stops while clients and operators use all its features. No part is used after it was closed
 // (with -race). After the next start, every intent that a writer holds and whose end was not
-// acknowledged still leaves its shard in doubt (H4, H6).
+// acknowledged still leaves its shard in doubt.
 func TestStopUnderLoad(t *testing.T) {
 	dir := t.TempDir()
 	quiet := slog.New(slog.DiscardHandler)

@@ -177,7 +177,7 @@ func (c *Copy) change(key []byte) {
 	c.broken = c.changedBytes > maxChangedBytes
 }
 
-// finish adds to the handover what the receiver needs to adopt the values. The gate is closed. Schedule (H14b), without the look at
+// finish adds to the handover what the receiver needs to adopt the values. The gate is closed. Without the look at
 // the tags:
 //
 //	1 A copies an item with the tag x to B. 2 A acknowledges `lt x`. 3 B serves the item.

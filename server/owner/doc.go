@@ -15,7 +15,7 @@
 // and the gates. Buckets share only counters, so a hot key delays only requests for its
 // own bucket.
 //
-// Check and effect must be one critical section. Schedule H6 shows what happens with two:
+// Check and effect must be one critical section. This would happen with two:
 //
 //	1 Thread T1 executes `ld k`, sees that the node owns the shard, and is preempted.
 //	2 The gate closes; the shard moves to another node (or a stop clears its notes).

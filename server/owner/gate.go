@@ -12,7 +12,7 @@ import (
 // The right to serve consists of a session with its end, and a gate for each shard. A
 // command checks both under the lock under which it has its effect. So when a call that
 // closes a gate returns, no command is between its check and its effect, and no other
-// command can pass (H6).
+// command can pass.
 //
 // The end of the session needs no such exclusion: a command may have its effect after the
 // end. It is enough that the command's reading of the clock is from before the end, and was

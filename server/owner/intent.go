@@ -32,8 +32,7 @@ func covers(have, want shard.Note) bool {
 }
 
 // Begin opens a write intent on a key, if the keeper has a note for the shard. Every intent
-// checks the note, under the lock under which it is added, not only the first of the tenure
-// (H6, R17):
+// checks the note, under the lock under which it is added, not only the first of the tenure:
 //
 //	1 Writer W1 requests the shard's first intent; the note is on its way to the disk.
 //	2 W2 requests one too. If it were accepted now, and the node died before the note was
@@ -62,7 +61,7 @@ func (w *Caller) Begin(now int64, hash uint64, key []byte, in Intent) (lease.Tok
 // Note records with the keeper that the key's shard may have such intents. It waits for the
 // disk. A note that fails leaves nothing behind. Errors wrap ErrUnavailable.
 //
-// A note counts only for the tenure in which it was requested. Schedule (H4, R17), if it
+// A note counts only for the tenure in which it was requested. If it
 // counted for the tenure in which it is completed:
 //
 //	1 W1 requests a note in epoch 5; the keeper records it; W1's thread sleeps. 2 The session

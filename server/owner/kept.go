@@ -47,8 +47,8 @@ func (s *localShard) floorOf(key []byte) lease.Token {
 // adoptKept makes the kept values valid in a shard that opens, or drops them.
 //
 // Each start and each owner serves a shard in an epoch of its own, which the log grants once. So if the new epoch is the
-// very next one, no other process has served it in between (C3, C5, H15a, H15b). Saved values are from the end of their
-// epoch. Copied ones are not, and need the handover with the last changes (C11):
+// very next one, no other process has served it in between. Saved values are from the end of their
+// epoch. Copied ones are not, and need the handover with the last changes:
 //
 //	1 A copies k=v0 to B. 2 A acknowledges an invalidation of k. 3 A dies, and B gets the next epoch.
 func (s *localShard) adoptKept(st *Start) {
@@ -118,11 +118,11 @@ func (w *Owner) Expect(id shard.ID, at shard.Epoch) {
 // one that is repeated is ignored. Without an error, false means that the batch should be sent again in a moment.
 //
 // The items get the last token of that epoch as their version, and clients see the former one. So they are above all that
-// this node has of earlier tenures and failed moves (C5, R6), and below the next epoch.
+// this node has of earlier tenures and failed moves, and below the next epoch.
 //
 // The times in a batch count from the moment when the sender made it, which this node does not know. It counts them from
 // the last moment that was certainly earlier: when it took the batch before, or from Expect. So a value may expire early by
-// the pause between two batches, and never expires late. Schedule (H14f), if the times counted from the arrival:
+// the pause between two batches, and never expires late. If the times counted from the arrival:
 //
 //	1 A makes a batch in which k has 8 s left. 2 B is paused for 2 s. 3 B takes the batch, and serves k for 8 s more.
 func (w *Owner) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte) (taken bool, err error) {

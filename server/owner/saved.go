@@ -18,12 +18,12 @@ import (
 
 // What a clean stop saves for the next start is a list of frames: savedState, the index of each of its shards if the tier has
 // rows, and records. Any beginning of the list is valid by itself. The indexes are saved, and not rebuilt from the rows, which
-// include void ones (R8a, R8b).
+// include void ones.
 
 type savedState struct {
 	Now     int64 // from the origin of the records
 	Shards  []savedShard
-	Bumps   lease.Bumps // for the rows (H14d)
+	Bumps   lease.Bumps // for the rows
 	Written [][]byte    // tags with an intent, whose bump the stop may have prevented
 	Disk    disk.Contents
 }
@@ -50,7 +50,7 @@ func (w *Owner) HasValues() bool {
 	return w.Serving() > 0 && (w.cache.Stats().Items > 0 || w.tier != nil && w.tier.Stats().Rows > 0)
 }
 
-// Save follows Stop. It closes the tier, and then (R8c) writes the frames for Load, until the context ends: first the values that were
+// Save follows Stop. It closes the tier, and then writes the frames for Load, until the context ends: first the values that were
 // read. write must not keep a frame. The error is its.
 func (w *Owner) Save(ctx context.Context, write func(frame []byte) error) (done Saved, err error) {
 	now := w.clock()

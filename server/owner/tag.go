@@ -31,8 +31,8 @@ func (w *Owner) BumpTag(now int64, tag []byte, done func(shard.ID)) (own lease.T
 // bumpInShards bumps a tag, and then is forEachShard for the shards that the bump has reached: those
 // that this node served both before and after it, in one tenure. The caller repeats the command for the others.
 //
-// A shard must be served after the bump, or its values may have left before it (H14b). It must also have been
-// served before the bump, because values that arrive count as newer than all bumps of this node. Schedule (H14e):
+// A shard must be served after the bump, or its values may have left before it. It must also have been
+// served before the bump, because values that arrive count as newer than all bumps of this node.
 //
 //	1 B bumps x. 2 Shard S moves from A to B, with an old value that has the tag x.
 //	3 B finds the gate of S open and counts S as done. 4 The client gets its reply, and the old value stays.

@@ -90,7 +90,7 @@ func (f *Fetch) BeginRead(limit time.Duration, done func()) {
 // Promote puts the value of a key back into memory, or makes its row void if that is of no use. It returns false
 // if the key is not part of the Fetch, which may be nil.
 //
-// The index must still name the row that was read. Schedule (H15c), without that:
+// The index must still name the row that was read. Without that:
 //
 //	1 The read of k begins. 2 k is invalidated, and the writer gets its reply. 3 The read ends: the old value is back.
 func (f *Fetch) Promote(now int64, key []byte) bool {

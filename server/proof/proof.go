@@ -5,7 +5,7 @@
 //  3. The heartbeat arrives in its stream, and all invalidations before it are acknowledged.
 //  4. It hands the stamps back. Each node may now serve the followed keys until its own stamp plus the bound.
 //
-// So no two clocks are compared, and a delay at any step only shortens the proof (L2). A proof speaks for the whole cluster, so
+// So no two clocks are compared, and a delay at any step only shortens the proof. A proof speaks for the whole cluster, so
 // it also covers shards that arrive later. It is kept only in memory.
 package proof
 
@@ -76,7 +76,7 @@ func Parse(document string) (list []api.Mapping, err error) {
 	return list, err
 }
 
-// Install takes the mappings of the cluster's log, unless it has newer ones. One that has changed loses its proof (L12).
+// Install takes the mappings of the cluster's log, unless it has newer ones. One that has changed loses its proof.
 func (t *Table) Install(changes uint64, document string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

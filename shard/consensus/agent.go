@@ -457,7 +457,7 @@ func (a *agent) sendRequests() {
 			out = append(out, next)
 		}
 		if len(st.Members) == 1 {
-			// This process has the lock of the data directory, so the former one has ended (H7b).
+			// This process has the lock of the data directory, so the former one has ended.
 			for id, s := range st.Sessions {
 				if s.Node == a.n.id.Node && s.Life != a.life && id != a.n.resumed.Session {
 					a.resuming = true

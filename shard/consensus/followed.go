@@ -6,7 +6,7 @@ import (
 	"github.com/leasecache/leasecache/shard/control"
 )
 
-// CanFollow returns a refusal while a member may serve followed keys without a proof (L11).
+// CanFollow returns a refusal while a member may serve followed keys without a proof.
 func (p Operator) CanFollow(ctx context.Context) error {
 	if _, err := p.upToDate(ctx); err != nil || p.followed().Changes > 0 {
 		return err

@@ -25,7 +25,7 @@ type transfer struct {
 }
 
 // imports has the handovers that this node received, apart from the shards, until the State
-// shows the result of each transfer (R6):
+// shows the result of each transfer:
 //
 //	1 x moves from A to B, and back to A at once; A lags behind. 2 A receives the handover from
 //	  B. 3 A applies the first move: "x is B's, drop x". 4 A applies the second. If 3 dropped
@@ -136,7 +136,7 @@ func (n *Node) movingEpoch(p *part) (epoch shard.Epoch, v verdict, why string) {
 }
 
 // checkPart reports whether the part belongs to a current transfer to this node. Others are
-// refused: their shard may have been served here since (R15).
+// refused: their shard may have been served here since.
 func (n *Node) checkPart(st *control.State, p *part) (verdict, string) {
 	switch {
 	case isClosed(n.drain):

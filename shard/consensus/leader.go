@@ -185,7 +185,7 @@ func (l *leader) logLeadership() {
 // the State's entries were applied.
 //
 // The Grantor starts when this node has applied its own Term entry, not when raft reports that
-// it leads (H9, and Grantor.Elected):
+// it leads (see Grantor.Elected):
 //
 //	1 Raft reports that B leads. 2 B has not applied the last entries of A's term yet, and
 //	  counts all sessions from what it knows. 3 One of those entries registers C, which serves

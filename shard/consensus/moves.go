@@ -28,7 +28,7 @@ const (
 //	3 The receiver has everything: Moved is proposed. Or it does not in time: Cancel is.
 //	4 The State shows Moved: Close. Or it shows Cancel, or a raise: RaiseEpoch to that epoch.
 //
-// From 2 to 4 the shard serves nothing, whatever is lost (R15):
+// From 2 to 4 the shard serves nothing, whatever is lost:
 //
 //	1 Moved is proposed, and the reply lost. 2 The time is up; if the gate were opened again,
 //	  this node would acknowledge an invalidation. 3 Moved is agreed on: the receiver serves the
@@ -207,7 +207,7 @@ func (a *agent) continueMove(m *move, now control.Mono) {
 			a.sendPart(m, now)
 		}
 	case delivered:
-		if left := a.host.NearCopiesLeft(m.of.shard); left > 0 { // the receiver would not let writers wait for them (H7a)
+		if left := a.host.NearCopiesLeft(m.of.shard); left > 0 { // the receiver would not let writers wait for them
 			m.retryAt = now + control.Mono(left)
 			return
 		}

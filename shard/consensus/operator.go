@@ -206,7 +206,7 @@ func (p Operator) Drain(ctx context.Context, node string, on bool) error {
 }
 
 // SetTTL changes the length of sessions. Each keeps what it was granted with, so the new length
-// counts from a node's next session on, which is at its next start (R3).
+// counts from a node's next session on, which is at its next start.
 func (p Operator) SetTTL(ctx context.Context, ttl time.Duration) error {
 	for {
 		o, err := p.upToDate(ctx)

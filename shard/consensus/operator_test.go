@@ -76,7 +76,7 @@ func TestOperatorOnAnyNode(t *testing.T) {
 	})
 }
 
-// A node keeps its session (R3); its next one has the new length.
+// A node keeps its session; its next one has the new length.
 func TestOperatorChangesTheTTL(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		o := newObserver(t)

@@ -18,7 +18,7 @@ import (
 // The values of a plane outside of its memory: on disk, in moves, and over restarts.
 
 // savedValues are what a clean stop has left on a machine. Unlike leasecached, the simulation never deletes them, so every later
-// start finds them again (H15a).
+// start finds them again.
 type savedValues struct {
 	mark   consensus.Mark
 	frames ownerlab.Frames

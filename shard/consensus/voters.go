@@ -48,7 +48,7 @@ type voterChange struct {
 // soon be healthy enough to make the number odd.
 //
 // A healthy node replaces a dead voter. The dead one is demoted first. That needs a majority
-// with it counted, and leaves a majority of the rest (D13):
+// with it counted, and leaves a majority of the rest:
 //
 //	1 Voters are n1 to n5; n4 and n5 are dead. 2 If n6 were promoted first, there would be six
 //	  voters; four are a majority, and four are alive. 3 n3 dies: nothing can be agreed on,

@@ -3,7 +3,7 @@ package control
 import "github.com/leasecache/leasecache/shard"
 
 // applyRegister does not end a session that the node already has: its process may be paused and
-// not know of this registration (H8).
+// not know of this registration.
 func (st *State) applyRegister(index uint64, e Register) Result {
 	m, ok := st.Members[e.Node]
 	switch {
@@ -32,7 +32,7 @@ func (st *State) applyRenew(e Renew) Result {
 		case !ok || s.Node == "":
 			items[i] = NotFound
 		case r.Seq <= s.Seq:
-			items[i] = Stale // the sequence only grows (R5)
+			items[i] = Stale // the sequence only grows
 		case st.Members[s.Node].Removed, st.Members[s.Node].Session != r.Session:
 			items[i] = Refused // it will expire; a newer process of the node has another
 		default:

@@ -7,7 +7,7 @@ import (
 )
 
 // applyNote compares epoch and session when the note takes effect. A note that arrives when
-// another node owns the shard is refused, and its intent does not begin (H6).
+// another node owns the shard is refused, and its intent does not begin.
 func (st *State) applyNote(e Note) Result {
 	items := make([]Code, len(e.Items))
 	for i, n := range e.Items {
@@ -83,7 +83,7 @@ func (st *State) applyPlan(index uint64, e Plan) Result {
 }
 
 // applyMoved accepts a move only for its transfer, epoch and owner, and only if the receiver's
-// session is live (R15).
+// session is live.
 func (st *State) applyMoved(e Moved) Result {
 	code := st.checkOwner(e.Shard, e.Epoch, e.From)
 	switch {

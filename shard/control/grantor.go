@@ -51,7 +51,7 @@ type basis struct {
 // Everything that an older leader granted was sent before that, so every session counts from
 // now.
 //
-// It does not start at the election (H9): before that entry a leader may lack entries of an
+// It does not start at the election: before that entry a leader may lack entries of an
 // older one. Nor do earlier observations count, because others may have granted renewals since.
 func (g *Grantor) Elected(now Mono, st *State) {
 	*g = Grantor{leads: true, renewals: make(map[shard.Session]seenRenewal), proposed: make(map[shard.Session]Mono)}

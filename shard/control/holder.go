@@ -12,7 +12,7 @@ import (
 // agreed on, after all entries before it. No reply is needed, so none can be late, lost or from
 // a former leader.
 //
-// Schedule R5, why every request has its own number and time:
+// Why every request has its own number and time:
 //
 //	1 A sends renewal 5 at 0; it is applied at 0.1. 2 A has not applied it yet and sends 5 again
 //	  at 2. 3 A applies 5 and counts from 2, until 5.
@@ -132,7 +132,7 @@ func (h *Holder) Applied(now Reading, st *State) {
 // alone decides what enters the log: it leads the State's term, and no other node has a copy of the
 // log. The clocks were read under the lock of the State.
 //
-// Why no other node owns its shards before the new end, t0+TTL (R5):
+// Why no other node owns its shards before the new end, t0+TTL:
 //
 //	1 A reads its clocks at t0: it is the only member. It alone decides, so an entry that adds B is
 //	  applied here first, and after t0.
@@ -161,7 +161,7 @@ func (h *Holder) extend(now Reading, to Deadline) {
 // takeSession starts a session that was granted to one of our registrations. If it has expired
 // already, it is released.
 //
-// The node's newest session need not be ours (H8): ours may have ended, and the newest one
+// The node's newest session need not be ours: ours may have ended, and the newest one
 // belong to another process of the node.
 func (h *Holder) takeSession(st *State) {
 	id := st.Members[h.node].Session

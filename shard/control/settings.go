@@ -7,7 +7,7 @@ import (
 )
 
 // Settings are agreed on, so all nodes have the same. With a flag of its own a node would
-// expect another end of its session than the leader (R3).
+// expect another end of its session than the leader.
 type Settings struct {
 	TTL     time.Duration // of sessions that are registered from now on
 	Drift   uint64        // how much faster one clock may run than another, in percent

@@ -89,7 +89,7 @@ type Transfer struct {
 // changeOwner gives the shard a new epoch and the session as its owner; 0 is none. What the
 // former owner had in memory is lost.
 //
-// Schedule H4, why a shard in doubt stays in doubt:
+// Why a shard in doubt stays in doubt:
 //
 //	1 Epoch 5: a writer has its intent noted and stalls in its transaction.
 //	2 The owner dies: epoch 6, in doubt. No client fences or begins an intent.
@@ -115,7 +115,7 @@ func (st *State) changeOwner(id shard.ID, to shard.Session) {
 }
 
 // raiseEpoch gives the shard an epoch of at least atLeast. Notes and doubt stay, because
-// intents live on (R4).
+// intents live on.
 func (st *State) raiseEpoch(id shard.ID, atLeast shard.Epoch) bool {
 	s := &st.Shards[id]
 	to := max(s.Epoch+1, atLeast)

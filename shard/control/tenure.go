@@ -23,7 +23,7 @@ const (
 // handover of a transfer of this shard.
 //
 // Next depends on the newest State only: a node that lags or gets a snapshot does not see every
-// entry. Handovers are kept by transfer, apart from the shard (R6):
+// entry. Handovers are kept by transfer, apart from the shard:
 //
 //	1 x moves from A to B; A's State lags behind. 2 x moves back to A at once, and A receives
 //	  the handover. 3 A applies the first move: "x is B's, drop x". If that dropped the handover

@@ -23,7 +23,7 @@ import (
 // INVARIANT: the published state is the one that a crash would bring back. After broken
 // is set, a crash may bring back a newer one.
 // INVARIANT: a batch that was not written leaves nothing in memory. The next intent would
-// rely on a note that is not on disk (R17).
+// rely on a note that is not on disk.
 type Keeper struct {
 	published atomic.Pointer[state]
 	noIntents error // why this node grants no intents at all; nil if it does

@@ -80,7 +80,7 @@ func (st *state) clone() *state {
 
 // restart is the step of every start, after a clean stop or a crash.
 //
-// Schedule H4, the reason why a shard in doubt stays in doubt without a new note:
+// Why a shard in doubt stays in doubt without a new note:
 //
 //	1 epoch 5: writer W notes an intent, stalls in its transaction
 //	2 restart: epoch 6, in doubt; no fence is raised, no intent begins
@@ -130,7 +130,7 @@ func (st *state) note(id shard.ID, e shard.Epoch, n Note) error {
 }
 
 // raise is a planned move of the shard to its own owner: intents stay open, so notes and
-// doubt stay (schedule R4).
+// doubt stay.
 func (st *state) raise(id shard.ID, from, atLeast shard.Epoch) (shard.Epoch, error) {
 	s := &st.shards[id]
 	if s.Epoch != from {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
 // Client is what package cache needs of a client beyond its API.
@@ -19,10 +21,11 @@ type Client interface {
 	SharesKeys(other Client) bool
 	// RequireRule lets the keys of a kind, as it is spelled in them, be filled only if a rule of a follower covers them.
 	RequireRule(kind string)
+	Warnings() *warning.Log
 	Near() *Near
 	CountCopyHit(ctx context.Context, kind string)
-	// Speller returns the client's only one. It calls create if there is none yet.
-	Speller(create func(client any) Speller) Speller
+	// KeyResolver returns the client's only one. It calls create if there is none yet.
+	KeyResolver(create func(Client) KeyResolver) KeyResolver
 }
 
 // Near is what the near copies of a client's caches share.
@@ -47,20 +50,63 @@ type Peeked struct {
 	Data       []byte
 }
 
-// Speller knows the typed caches of a client, and so all the keys and tags that a name in an update stands for.
-type Speller interface {
+// KeyResolver knows the typed caches of a client, and so all the keys and tags that a name in an update stands for.
+type KeyResolver interface {
 	// Update returns the context, keys and tags of an update, for its given keys and the arguments of WithName.
-	Update(ctx context.Context, given []string, names []any) (_ context.Context, keys, tags []string, err error)
+	Update(ctx context.Context, given []string, names []Name) (_ context.Context, keys, tags []string, err error)
 	// Announce returns the keys for an announcement in that update.
 	Announce(ctx context.Context, given []string) ([]string, error)
 }
 
-// Package client sets these.
-var (
-	// Of returns the Client of a *client.Client.
-	Of func(client any) Client
-	// WithGrant returns a client.GetOption that asks for a near copy.
-	WithGrant func(*Grant) any
-	// WithName returns a client.UpdateOption that passes a name to the Speller, which create makes if there is none.
-	WithName func(name any, create func(client any) Speller) any
-)
+// Handle is embedded in client.Client, through an unexported alias. Its method is private to this package, so the API gains no name.
+// GetOptions and UpdateOptions are embedded in the options of a read and of an update in the same way.
+type Handle struct{ c Client }
+
+// NewHandle returns the Handle of a client.
+func NewHandle(c Client) Handle { return Handle{c} }
+
+func (h *Handle) client() Client { return h.c }
+
+// Of returns the Client of a *client.Client.
+func Of(c interface{ client() Client }) Client { return c.client() }
+
+// GetOptions is what package cache adds to a read.
+type GetOptions struct{ grant *Grant }
+
+func (o *GetOptions) get() *GetOptions { return o }
+
+// WithGrant returns a client.GetOption that asks for a near copy.
+func WithGrant[Option ~func(P), P interface{ get() *GetOptions }](g *Grant) Option {
+	return func(o P) { o.get().grant = g }
+}
+
+// GrantOf returns the argument of WithGrant, or nil.
+func GrantOf(o GetOptions) *Grant { return o.grant }
+
+// UpdateOptions is what package cache adds to an update.
+type UpdateOptions struct{ names *Names }
+
+func (o *UpdateOptions) update() *UpdateOptions { return o }
+
+// Names are the arguments of WithName in one update.
+type Names struct {
+	All    []Name
+	Create func(Client) KeyResolver
+}
+
+// Name is what a writer says of the values of one typed cache. Only the KeyResolver looks into it.
+type Name any
+
+// WithName returns a client.UpdateOption that passes a name to the KeyResolver, which create makes if there is none.
+func WithName[Option ~func(P), P interface{ update() *UpdateOptions }](name Name, create func(Client) KeyResolver) Option {
+	return func(p P) {
+		o := p.update()
+		if o.names == nil {
+			o.names = &Names{Create: create}
+		}
+		o.names.All = append(o.names.All, name)
+	}
+}
+
+// NamesOf returns the arguments of WithName, or nil.
+func NamesOf(o UpdateOptions) *Names { return o.names }

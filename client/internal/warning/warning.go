@@ -53,9 +53,6 @@ var (
 // ErrStrict is client.ErrStrict.
 var ErrStrict = errors.New("leasecache: strict")
 
-// Of returns the Log of a *client.Client. Package client sets it.
-var Of func(client any) *Log
-
 // maxKinds limits the memory for a program that makes the names of its kinds from data.
 const maxKinds = 1000
 

@@ -56,6 +56,10 @@ var rules = []rule{
 		why:    "the client's adapters must be as light as the client",
 	},
 	{
+		from: module + "/client/internal/conn", never: []string{module + "/client/internal/hook", module + "/client/internal/warning"},
+		why: "a connection carries requests to one node. Package client knows what they mean, and chooses the node",
+	},
+	{
 		from: module + "/client/...", except: []string{module + "/client/sqlfence/pgxfence"}, never: sqlDrivers,
 		why: "the user chooses the database driver",
 	},

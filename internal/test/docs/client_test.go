@@ -16,6 +16,9 @@ func TestPageOfTheClientHasItsLog(t *testing.T) {
 	require.NoError(t, err)
 	files, err := filepath.Glob("../../../client/*.go")
 	require.NoError(t, err)
+	below, err := filepath.Glob("../../../client/internal/conn/*.go")
+	require.NoError(t, err)
+	files = append(files, below...)
 	lines := 0
 	for _, name := range files {
 		if strings.HasSuffix(name, "_test.go") {

@@ -18,7 +18,7 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-// TestLeaderWithoutShards kills a drained leader. Only the first intent of an epoch may notice (R16a).
+// TestLeaderWithoutShards kills a drained leader. Only the first intent of an epoch may notice.
 func TestLeaderWithoutShards(t *testing.T) {
 	process.NeedsQuiet(t)
 	process.NeedsCluster(t)

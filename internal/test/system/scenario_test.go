@@ -223,7 +223,7 @@ func (s *scenario) watchStalls(ctx context.Context) {
 // patience is the timeout of every wait. Only an event that never comes reaches it.
 const patience = time.Minute
 
-// The promised times (R16a) after the loss of an owner, and of an owner that is the leader. The leader
+// The promised times after the loss of an owner, and of an owner that is the leader. The leader
 // sees that a session expired 3.7 s after its last renewal was committed, which may have been 0.25 s
 // after it was sent. An election takes 0.5 to 1.5 s. slack is for machines such as CI's.
 const (

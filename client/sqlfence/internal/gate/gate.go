@@ -3,8 +3,22 @@
 //
 //	1: ten loaders hold the pool's ten connections. 2: each calls Get, which misses. 3: those loaders wait for a connection.
 //
-// A transaction leaves one connection free for each level that may be nested below it. So the deepest waiter always gets one. The
-// gate expects one level, and learns of more. A transaction that was admitted before that, and then has to wait, begins again.
+// # Levels
+//
+// The depth of a transaction is the number of its callers' transactions that are open, and the outermost of these is its root. The
+// gate has a queue for each depth, and admits the deepest waiters first. A transaction leaves one connection free for each level
+// that may be nested below it, so the deepest waiter always gets one. With a pool of ten and one level, nine roots run at a time.
+//
+// # Restarts
+//
+// The gate expects one level, and learns of more when a transaction arrives there. Roots that were admitted before have not left room
+// for that level. If one of their nested transactions has to wait, it fails, and its root rolls back and begins again under the new
+// plan. A root that must not run twice waits instead. The gate forgets a level ten seconds after its last use.
+//
+// # Lending
+//
+// A program that nests nothing should have its whole pool. So if a root has waited for a second and nothing is nested, the spare
+// connection is lent to roots for ten seconds. A transaction that still gets no connection fails with [ErrExhausted], which names the cure.
 package gate
 
 import (

@@ -108,7 +108,7 @@ func GivenUp(err, ended error) error {
 	return fmt.Errorf("COMMIT was cancelled, perhaps while it waited for a standby: %w", ended)
 }
 
-// Fatal reports whether the server has ended the session with this error. That says nothing about a COMMIT. Schedule (U3):
+// Fatal reports whether the server has ended the session with this error. That says nothing about a COMMIT.
 //
 //	1: the server commits v1. 2: transaction_timeout has expired meanwhile, so it sends FATAL 25P04 in place of the
 //	reply. 3: W takes that for a rollback, and repeats the write.
@@ -138,7 +138,7 @@ func field(err error, name string) string {
 	return ""
 }
 
-// atForeignServer reports whether postgres_fdw has failed to commit at a foreign server. Schedule (U3), if that were a rollback:
+// atForeignServer reports whether postgres_fdw has failed to commit at a foreign server. If that were a rollback:
 //
 //	1: W changes tables of two foreign servers. 2: the first one commits. 3: the second one reports a serialization
 //	failure. 4: W repeats the write, and changes the first one again.

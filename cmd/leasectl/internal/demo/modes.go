@@ -40,7 +40,7 @@ type strategy struct {
 // ttl of the cached products, in seconds: longer than any run.
 const ttl = 3600
 
-// plain is cache-aside with an ordinary memcached client. It becomes stale like this (A1 in docs/design/schedules.md):
+// plain is cache-aside with an ordinary memcached client. It becomes stale like this:
 //
 //	1: a reader gets a miss. 2: it reads version 1 from the database. 3: a writer commits version 2 and deletes the key.
 //	4: the reader sets the key to version 1, which stays until its TTL ends or the next write.
@@ -90,7 +90,7 @@ func newClient(ctx context.Context, addr string, db *productDB, made *removals) 
 }
 
 // leases is cache-aside whose fills need a lease. In the schedule of plain, the writer's invalidation voids the lease, so the fill of
-// step 4 is rejected. Between the COMMIT and the invalidation, readers may still hit version 1 (B1).
+// step 4 is rejected. Between the COMMIT and the invalidation, readers may still hit version 1.
 func leases(c *client.Client, db *productDB) strategy {
 	return strategy{Leases, get(c), func(ctx context.Context, id int, key string, committed func(int64)) error {
 		if err := db.update(ctx, id, committed); err != nil {

@@ -60,7 +60,7 @@ func (s *session) apply(ctx context.Context, conn *pgx.Conn) error {
 		for len(s.batches) > 0 && b.size() < roundSize {
 			b.merge(<-s.batches)
 		}
-		// L1: 1 The commit is logged. 2 Its key is invalidated. 3 R fills the old row. 4 The commit becomes visible.
+		// Without the wait: 1 The commit is logged. 2 Its key is invalidated. 3 R fills the old row. 4 The commit becomes visible.
 		if seen == nil || !seen.showsAll(b.xids) {
 			var err error
 			if seen, err = awaitSnapshot(ctx, conn, func(s *snapshot) bool { return s.showsAll(b.xids) }); err != nil {

@@ -157,7 +157,7 @@ func splitName(text string) (schema, name string) {
 	return parts[1], parts[2]
 }
 
-// changedSince returns the prefixes whose tables have changed in a way that the log may not show (L6).
+// changedSince returns the prefixes whose tables have changed in a way that the log may not show.
 func (c *catalog) changedSince(old *catalog) []string {
 	var changed []*mapping.Source
 	for i, t := range c.tables {

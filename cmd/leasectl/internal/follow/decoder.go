@@ -85,7 +85,7 @@ func (d *decoder) sourcesOf(oid uint32) []mapping.Typed {
 	return d.catalog.Load().sources[oid]
 }
 
-// change adds the names of the old and the new row (L10).
+// change adds the names of the old and the new row, because a row that moves leaves one key and enters another.
 func (d *decoder) change(verb string, oid uint32, before, after *pglogrepl.TupleData) {
 	r := d.relations[oid] // the server sends it before its first change
 	keys, tags := len(d.open.keys), len(d.open.tags)

@@ -1,7 +1,7 @@
 // Package follow reads the change log of PostgreSQL, and invalidates the keys that each change concerns.
 //
 // A follower keeps no position. Its replication slot is temporary, so it cannot fill the database's disk after its death, and
-// a failover needs no preparation. In return each session begins with a flush. docs/design/schedules.md has the rules, L1 and so on.
+// a failover needs no preparation. In return each session begins with a flush. docs/design/schedules.md lists what each rule prevents.
 //
 //	database.go    connects, and checks the server
 //	catalog.go     the mapping's tables, and their fingerprints

@@ -35,7 +35,7 @@ type beat struct {
 // beats are the heartbeats of a session.
 type beats struct {
 	underWay sync.Map             // of *beat, by nonce
-	applied  atomic.Pointer[beat] // the newest with all invalidations before it acknowledged (L3)
+	applied  atomic.Pointer[beat] // the newest with all invalidations before it acknowledged
 
 	mu      sync.Mutex
 	foreign []string // the last ones of other followers
@@ -75,7 +75,7 @@ func (h *heart) run(ctx context.Context) error {
 		return err
 	}
 	defer func() { hangUp(h.conn.PgConn()) }()
-	// The wait comes between the slot and the flush (L5):
+	// The slot may miss the commits of older transactions, so flushing before they end would let a reader cache an old row:
 	//
 	//	1 W's commit precedes the slot, and is not visible. 2 The flush. 3 R fills v0. 4 The commit becomes visible, and is never streamed.
 	if err := h.waiting(func() error { return awaitOlderTransactions(ctx, h.conn) }); err != nil {
@@ -137,7 +137,7 @@ func awaitOlderTransactions(ctx context.Context, conn *pgx.Conn) error {
 
 // beat takes stamps, then reads the catalog, and then commits the heartbeat.
 //
-// Only a new connection shows which server is the primary. So the bound counts from the moment of connecting, which is repeated (L8):
+// Only a new connection shows which server is the primary. So the bound counts from the moment of connecting, which is repeated:
 //
 //	1 After a failover the old primary lives. 2 W writes to the new one. 3 The follower proves from the old one.
 func (h *heart) beat(ctx context.Context) error {
@@ -180,7 +180,7 @@ func (h *heart) beat(ctx context.Context) error {
 	return nil
 }
 
-// watchCatalog finds the changes that the log does not have, such as ALTER … USING cents * 100 (L6).
+// watchCatalog finds the changes that the log does not have, such as ALTER … USING cents * 100.
 func (h *heart) watchCatalog(ctx context.Context) error {
 	c, err := h.readCatalog(ctx, h.conn, h.tableNames)
 	if err != nil {

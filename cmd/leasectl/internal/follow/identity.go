@@ -111,7 +111,7 @@ func (t *layout) key(id identity) []string {
 	return t.findIndex(func(x index) bool { return id == byPrimaryKey && x.Primary || id == byIndex(x.Name) }).Columns
 }
 
-// logs reports whether the log has the old values of some columns under an identity (L10).
+// logs reports whether the log has the old values of some columns under an identity.
 func (t *layout) logs(id identity, columns []string) bool {
 	return id == byAllColumns || containsAll(t.key(id), columns)
 }

@@ -62,7 +62,7 @@ func (h *heart) warn(message string, err error) {
 const otherFollowerWait = 2 * time.Second
 
 // planFirstFlush comes after awaitOlderTransactions. The flush is needless if another follower proves a stamp that is taken
-// from now on, because that covers all commits from before the slot. Its heartbeat must be in this follower's stream (L14):
+// from now on, because that covers all commits from before the slot. Its heartbeat must be in this follower's stream:
 //
 //	1 After a failover W commits on the new primary. 2 F2 makes its slot there. 3 F1 still proves from the old one.
 //

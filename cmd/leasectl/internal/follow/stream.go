@@ -145,7 +145,7 @@ func (s *stream) pass(m mark, xmin int64) {
 // confirm lets the server recycle its log. It need not wait for the invalidations, because no session resumes another.
 //
 // The server takes a confirmation for that of a synchronous standby as soon as synchronous_standby_names matches the follower,
-// which no check beforehand rules out (L7):
+// which no check beforehand rules out:
 //
 //	1 W's commit waits for a standby that is gone. 2 The follower finds that the setting does not match. 3 It becomes '*'.
 //	4 The follower confirms the commit. 5 W's client learns of a commit that only the primary has.

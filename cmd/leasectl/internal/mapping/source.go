@@ -99,7 +99,7 @@ func (r *Rule) newSource(namespace string, fields map[string]any) (*Source, erro
 	s.Prefixes = []string{namespace + s.literals[0]}
 	if typed := typedKey.FindStringSubmatch(r.Key); typed != nil {
 		s.kind, tenant, s.inTenant = typed[1], typed[2], len(placeholder.FindAllString(typed[2], -1))
-		if hashed := namespace + keyformat.HashedPrefix(s.kind); !strings.HasPrefix(hashed, s.Prefixes[0]) { // L15
+		if hashed := namespace + keyformat.HashedPrefix(s.kind); !strings.HasPrefix(hashed, s.Prefixes[0]) { // long keys are hashed, and then begin otherwise
 			s.Prefixes = append(s.Prefixes, hashed)
 		}
 	}

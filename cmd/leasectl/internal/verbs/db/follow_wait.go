@@ -47,7 +47,7 @@ mapping it waits only for that namespace. It fails after a minute, or after --ti
 	}
 }
 
-// awaitProofs waits for proofs whose stamps are later than its first request (L9):
+// awaitProofs waits for proofs whose stamps are later than its first request:
 //
 //	1 A heartbeat. 2 W commits, and waits. 3 The proof of that heartbeat releases W. 4 W reads v0.
 func awaitProofs(ctx context.Context, o *cli.Options, limit time.Duration, skip func(api.Followed) bool) (reply []byte, err error) {

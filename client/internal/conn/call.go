@@ -1,7 +1,6 @@
-package client
+package conn
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -25,21 +24,21 @@ import (
 //
 // INVARIANT: the call owns req. The caller may change its own buffers as soon as its
 // method has returned, even while an abandoned request is still being written.
-type call struct {
-	pool    *sync.Pool // where release puts it
+type Call struct {
+	factory *Factory
 	req     []byte
 	first   opaque // of the first request; the others have the following numbers
 	want    int    // the number of requests
-	replies []reply
-	one     [1]reply // the memory of replies for a single request
+	Replies []Reply
+	one     [1]Reply // the memory of replies for a single request
 	text    [16]byte // of an opaque that is being encoded
 
 	state  atomic.Uint32 // the number of replies, and the flags callSent, callLeft, callFailed
 	ended  chan bool     // receives true when the call is complete or has failed, and false before that when it is late
 	err    error         // why it failed
-	orphan func(i int, rep reply)
+	orphan Orphan
 
-	began time.Time
+	Began time.Time
 	limit time.Duration // from then on the call is late
 	park  time.Duration // how long the server may keep a request parked
 
@@ -49,7 +48,7 @@ type call struct {
 	values  []byte // memory for the values of several replies
 
 	// Of the lease-get at the end of the call, see list.
-	names  []string // the keys of all requests of the call
+	Names  []string // the keys of all requests of the call
 	prefix int      // the length of the namespace, which names do not have
 	list   int      // where it begins in req
 	keys   []byte   // its keys without a reply, as in req; nil if there is no lease-get
@@ -64,37 +63,29 @@ const (
 // repliesOf returns the number of replies in a state.
 func repliesOf(state uint32) int { return int(state & (callSent - 1)) }
 
-// newCallPool returns a pool for the calls of one client. Clients do not share their calls, because a channel belongs
-// to the bubble of testing/synctest in which it was made, and cannot be used in another.
-func newCallPool() *sync.Pool {
-	p := new(sync.Pool)
-	p.New = func() any { return &call{pool: p, ended: make(chan bool, 2)} }
-	return p
-}
-
-// newCall returns a call for at most n requests.
-func (c *Client) newCall(n int, began time.Time, limit time.Duration) *call {
-	k := c.calls.Get().(*call)
-	k.first = opaque(c.opaques.Add(uint64(n))) - opaque(n) + 1
-	k.began, k.limit = began, limit
-	if k.replies == nil {
-		k.replies = k.one[:0]
+// NewCall returns a call for at most n requests, which is late after limit.
+func (f *Factory) NewCall(n int, began time.Time, limit time.Duration) *Call {
+	k := f.calls.Get().(*Call)
+	k.first = opaque(f.Requests.Add(uint64(n))) - opaque(n) + 1
+	k.Began, k.limit = began, limit
+	if k.Replies == nil {
+		k.Replies = k.one[:0]
 	}
 	return k
 }
 
-// compose adds a request for a key to a call. It uses r, whose Echo.Flags may be nil, as its own. The error
-// wraps ErrInvalid.
-func (c *Client) compose(k *call, r *protocol.Request, key []byte) error {
+// Add adds a request for a key to a call. It uses r as its own. Its Echo.Flags are nil, or end with O. The error
+// wraps errInvalid.
+func (k *Call) Add(r *protocol.Request, key []byte) error {
 	if r.Echo.Flags == nil {
 		r.Echo.Flags = flagsNone
 	}
 	r.Key, r.Echo.Opaque = key, (k.first + opaque(k.want)).append(k.text[:0])
-	if ns := namespace(c.o.Namespace); ns != "" {
+	if ns := k.factory.Namespace; ns != "" {
 		whole := copyRequest(r) // the caller may send the request again
-		defer whole.release()
+		defer whole.Release()
 		r = &whole.Request
-		ns.qualify(r, whole.key[:0])
+		ns.qualify(r, whole.Room[:0])
 	}
 	req, err := protocol.AppendRequest(k.req, r)
 	if err != nil {
@@ -102,70 +93,87 @@ func (c *Client) compose(k *call, r *protocol.Request, key []byte) error {
 	}
 	k.req = req
 	k.want++
-	k.replies = append(k.replies, reply{})
+	k.Replies = append(k.Replies, Reply{})
 	k.park = max(k.park, r.Wait)
 	return nil
 }
 
-// composeCopy is compose for a request on the caller's stack, which compose would move to the heap.
-func (c *Client) composeCopy(k *call, r *protocol.Request) error {
+// AddCopy is Add for a request on the caller's stack, which Add would move to the heap.
+func (k *Call) AddCopy(r *protocol.Request) error {
 	own := copyRequest(r)
-	defer own.release()
-	return c.compose(k, &own.Request, r.Key)
+	defer own.Release()
+	return k.Add(&own.Request, r.Key)
 }
 
-// requestCopy is the memory for a request while it is encoded.
-type requestCopy struct {
+// Scratch is the memory for a request while it is encoded.
+type Scratch struct {
 	protocol.Request
-	key [protocol.MaxKey]byte // memory for Key
+	Room [protocol.MaxKey]byte // memory for Key
 }
 
-var requestCopies = sync.Pool{New: func() any { return new(requestCopy) }}
+var requestCopies = sync.Pool{New: func() any { return new(Scratch) }}
 
-func copyRequest(r *protocol.Request) *requestCopy {
-	own := requestCopies.Get().(*requestCopy)
+// NewScratch returns memory whose contents are undefined.
+func NewScratch() *Scratch { return requestCopies.Get().(*Scratch) }
+
+func copyRequest(r *protocol.Request) *Scratch {
+	own := NewScratch()
 	own.Request = *r
 	return own
 }
 
-func (r *requestCopy) release() {
+// Release returns the memory for another request.
+func (r *Scratch) Release() {
 	r.Body = nil // it may be large
 	requestCopies.Put(r)
 }
 
+// MaxBatch limits the requests of one call.
+const MaxBatch = 512
+
+// Full reports whether the call should be sent before another request or key is added.
+func (k *Call) Full() bool {
+	if len(k.Names) > 0 { // END is one more reply
+		return len(k.Names) == MaxBatch-1 || len(k.req) >= writeBuffer/2
+	}
+	return k.want == MaxBatch || len(k.req) >= writeBuffer
+}
+
+var flagsNone = []byte("O")
+
 // maxKept limits the memory of a call in the pool: the bytes of its requests, and the replies.
 const maxKept = 64 << 10
 
-// release returns a call to the pool that the connection does not use any more: a complete one, or
+// Release returns a call to the pool that the connection does not use any more: a complete one, or
 // one that was not queued.
-func (k *call) release() {
-	req, replies := k.req[:0], k.replies[:0]
+func (k *Call) Release() {
+	req, replies := k.req[:0], k.Replies[:0]
 	if cap(req) > maxKept {
 		req = nil
 	}
-	if n := cap(replies); n == 1 || n > maxBatch {
+	if n := cap(replies); n == 1 || n > MaxBatch {
 		replies = nil
 	}
-	clear(k.replies)
-	clear(k.names)
-	*k = call{pool: k.pool, ended: k.ended, req: req, replies: replies, names: k.names[:0]}
-	k.pool.Put(k)
+	clear(k.Replies)
+	clear(k.Names)
+	*k = Call{factory: k.factory, ended: k.ended, req: req, Replies: replies, Names: k.Names[:0]}
+	k.factory.calls.Put(k)
 }
 
 // send reports whether to send the call: not if its caller has left.
-func (k *call) send() bool {
+func (k *Call) send() bool {
 	return k.state.CompareAndSwap(0, callSent)
 }
 
 // deliver gives a reply to the caller, or to orphan if the caller has left.
-func (k *call) deliver(a *arrival) {
-	rep := &k.replies[a.i]
-	*rep = a.reply
-	if a.value != nil {
-		rep.value = k.keep(a.value, k.want-a.i)
+func (k *Call) deliver(a *arrival) {
+	rep := &k.Replies[a.i]
+	*rep = a.Reply
+	if a.Value != nil {
+		rep.Value = k.keep(a.Value, k.want-a.i)
 	}
 	for i := a.i + 1; i < a.i+a.n; i++ {
-		k.replies[i] = a.reply
+		k.Replies[i] = a.Reply
 	}
 	last := a.i+a.n == k.want
 	for {
@@ -192,7 +200,7 @@ const maxShared = 16 << 10
 
 // keep copies the value of a reply, with which left replies are missing. The values of a call share
 // memory if they are small.
-func (k *call) keep(value []byte, left int) []byte {
+func (k *Call) keep(value []byte, left int) []byte {
 	n := len(value)
 	if left > 1 && cap(k.values)-len(k.values) < n {
 		k.values = make([]byte, 0, min(left*n, maxShared))
@@ -206,7 +214,7 @@ func (k *call) keep(value []byte, left int) []byte {
 }
 
 // fail ends a call that is not complete.
-func (k *call) fail(err error) {
+func (k *Call) fail(err error) {
 	k.err = err
 	if k.state.Or(callFailed)&callLeft == 0 {
 		k.ended <- true
@@ -214,7 +222,7 @@ func (k *call) fail(err error) {
 }
 
 // wait returns nil when the call has ended, or else the reason why the caller should leave.
-func (k *call) wait(ctx context.Context) error {
+func (k *Call) wait(ctx context.Context) error {
 	var ended bool
 	if over := ctx.Done(); over == nil { // a select would take longer
 		ended = <-k.ended
@@ -231,9 +239,25 @@ func (k *call) wait(ctx context.Context) error {
 	return nil
 }
 
-// await waits for the replies to a call on c, and returns how many have arrived. Unless these are all, the error
-// says why. orphan gets the others, see leave.
-func (c *conn) await(ctx context.Context, k *call, orphan func(i int, rep reply)) (arrived int, err error) {
+// Orphan gets the reply to request i of a call whose caller has left. The connection's reader calls it, so it must not block.
+type Orphan func(i int, rep Reply)
+
+// Do is Exchange and Await for a call of one request. It calls orphan only if the caller leaves, so that a hit allocates no function.
+// After an error the call must not be used any more.
+func (c *Conn) Do(ctx context.Context, k *Call, orphan func() Orphan) error {
+	if err := c.Exchange(ctx, k); err != nil {
+		k.Release()
+		return err
+	}
+	if why := k.wait(ctx); why != nil && k.leave(orphan()) {
+		return c.unanswered(k, why)
+	}
+	return k.err
+}
+
+// Await waits for the replies to a call on c, and returns how many have arrived. Unless these are all, the error
+// says why, orphan gets the others, and the call must not be released.
+func (c *Conn) Await(ctx context.Context, k *Call, orphan Orphan) (arrived int, err error) {
 	if err = k.wait(ctx); err != nil && k.leave(orphan) {
 		err = c.unanswered(k, err)
 	} else {
@@ -245,7 +269,7 @@ func (c *conn) await(ctx context.Context, k *call, orphan func(i int, rep reply)
 // leave is called when the caller stops waiting. orphan, which may be nil, gets the replies that have
 // not arrived. The connection's reader calls it, so it must not block. If left is false, the call
 // has just ended.
-func (k *call) leave(orphan func(i int, rep reply)) (left bool) {
+func (k *Call) leave(orphan Orphan) (left bool) {
 	k.orphan = orphan
 	for {
 		s := k.state.Load()
@@ -260,46 +284,7 @@ func (k *call) leave(orphan func(i int, rep reply)) (left bool) {
 	}
 }
 
-// lateReply handles a reply that arrives after its caller has left. The connection's reader calls it,
-// so it must not block.
-type lateReply func(c *Client, key []byte, rep reply)
-
-// doOn sends one request on a connection and waits for the reply until ctx ends, at most for limit. It
-// begins now.
-func (c *Client) doOn(ctx context.Context, on *conn, r *protocol.Request, now time.Time, limit time.Duration, late lateReply) (reply, error) {
-	if err := c.admitRead(ctx, on, r); err != nil {
-		return reply{}, err
-	}
-	k := c.newCall(1, now, limit)
-	err := c.composeCopy(k, r)
-	if err == nil {
-		err = on.exchange(ctx, k)
-	}
-	if err != nil {
-		k.release()
-		return reply{}, err
-	}
-	if why := k.wait(ctx); why != nil && k.leave(c.orphan(r.Key, late)) {
-		return reply{}, on.unanswered(k, why)
-	}
-	if k.err != nil {
-		return reply{}, k.err
-	}
-	rep := k.replies[0]
-	k.release()
-	return rep, nil
-}
-
-// orphan makes late the receiver of the reply to a request that is left.
-func (c *Client) orphan(key []byte, late lateReply) func(int, reply) {
-	if late == nil {
-		return nil
-	}
-	key = bytes.Clone(key)
-	return func(_ int, rep reply) { late(c, key, rep) }
-}
-
 // unanswered returns the error of a call that its caller has left.
-func (c *conn) unanswered(k *call, why error) error {
-	return &TransportError{Addr: c.addr, Sent: k.state.Load()&callSent != 0, Err: why}
+func (c *Conn) unanswered(k *Call, why error) error {
+	return c.newError(c.Addr, k.state.Load()&callSent != 0, why)
 }

@@ -2,7 +2,9 @@ package client
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"time"
 )
 
 // defaultHandler passes warnings and errors to slog.Default. It looks that up each time, because a program may set it after it
@@ -23,4 +25,15 @@ func (defaultHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 func (defaultHandler) WithGroup(name string) slog.Handler {
 	return slog.Default().Handler().WithGroup(name)
+}
+
+// logDenied logs a missing right at most once a minute. Reads go on without the cache, so their
+// callers do not learn of it.
+func (c *Client) logDenied(err error) {
+	if !errors.Is(err, ErrDenied) {
+		return
+	}
+	if omitted, ok := c.denied.Allow(time.Now()); ok {
+		c.warnings.Logger().Warn("leasecache: the user lacks a permission; the affected keys are read from the database", "error", err, omitted)
+	}
 }

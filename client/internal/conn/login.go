@@ -1,8 +1,7 @@
-package client
+package conn
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -12,15 +11,11 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// ErrLogin means that the server rejected Options.Username and Password. It is wrapped in
-// the TransportError of every request until the server accepts them.
-var ErrLogin = errors.New("the server rejected the user name or password")
-
 // maxLogin is the maximum length of user name, space and password together.
 const maxLogin = 16384
 
-// checkLogin returns an error if the protocol cannot carry the user name and password.
-func checkLogin(user, password string) error {
+// CheckLogin returns an error if the protocol cannot carry the user name and password.
+func CheckLogin(user, password string) error {
 	switch {
 	case user == "" && password == "":
 		return nil
@@ -39,7 +34,7 @@ func checkLogin(user, password string) error {
 // logIn authenticates a new connection: the value of the first set is the user name and the
 // password. It reads the reply, and no byte after it. A server without authentication
 // stores the value with a negative expiry time, so that no client can read it.
-func (o *Options) logIn(ctx context.Context, nc net.Conn) error {
+func (o *Config) logIn(ctx context.Context, nc net.Conn) error {
 	if o.Username == "" {
 		return nil
 	}
@@ -84,5 +79,5 @@ func readLine(r io.Reader) (string, error) {
 			return string(line), nil
 		}
 	}
-	return "", errGarbage
+	return "", ErrGarbage
 }

@@ -1,4 +1,4 @@
-package client
+package conn
 
 import (
 	"fmt"
@@ -6,31 +6,31 @@ import (
 	"sync"
 )
 
-// outage records whether a node can be reached, for all its connections together. So the
+// Outage records whether a node can be reached, for all its connections together. So the
 // log has two lines for an outage, one at its start and one at its end, and not two for
 // each connection.
-type outage struct {
-	log  *slog.Logger
-	addr string
+type Outage struct {
+	Log  *slog.Logger
+	Addr string
 
 	mu   sync.Mutex // held while a line is logged, which keeps the lines in order
 	down bool
 	err  error // of the last attempt, while down
 }
 
-// failed is called when a connection could not be made.
-func (o *outage) failed(err error) {
+// Failed is called when a connection could not be made.
+func (o *Outage) Failed(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.err = err
 	if !o.down {
 		o.down = true
-		o.log.Warn("leasecache: cannot connect", "addr", o.addr, "error", err)
+		o.Log.Warn("leasecache: cannot connect", "addr", o.Addr, "error", err)
 	}
 }
 
 // explain adds the last failure to the error of a request whose context has ended before there was a connection.
-func (o *outage) explain(ended error) error {
+func (o *Outage) explain(ended error) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !o.down {
@@ -40,11 +40,11 @@ func (o *outage) explain(ended error) error {
 }
 
 // ended is called when a connection was made.
-func (o *outage) ended() {
+func (o *Outage) ended() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.down {
 		o.down = false
-		o.log.Info("leasecache: connected again", "addr", o.addr)
+		o.Log.Info("leasecache: connected again", "addr", o.Addr)
 	}
 }

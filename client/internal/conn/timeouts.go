@@ -1,4 +1,4 @@
-package client
+package conn
 
 import (
 	"fmt"
@@ -8,7 +8,7 @@ import (
 )
 
 // alarmLocked makes checkTimes run at this time or earlier.
-func (c *conn) alarmLocked(at time.Time) {
+func (c *Conn) alarmLocked(at time.Time) {
 	if c.mu.alarm.IsZero() || at.Before(c.mu.alarm) {
 		c.mu.alarm = at
 		c.timer.Reset(time.Until(at))
@@ -17,7 +17,7 @@ func (c *conn) alarmLocked(at time.Time) {
 
 // checkTimes runs when a call may be late, or the server may have stopped replying. Usually neither is
 // the case, because the timer is not set again for each call.
-func (c *conn) checkTimes() {
+func (c *Conn) checkTimes() {
 	now := time.Now()
 	c.mu.Lock()
 	if c.mu.err != nil {
@@ -35,7 +35,7 @@ func (c *conn) checkTimes() {
 		return false
 	}
 	for k := range c.unfinishedLocked() {
-		if !k.late && notBefore(k.began.Add(k.limit)) {
+		if !k.late && notBefore(k.Began.Add(k.limit)) {
 			k.late = true
 			k.ended <- false
 		}
@@ -43,7 +43,7 @@ func (c *conn) checkTimes() {
 	stalled := false
 	if c.mu.inflight.len() > 0 {
 		head := c.mu.inflight.head()
-		since := head.began
+		since := head.Began
 		if since.Before(c.mu.heard) {
 			since = c.mu.heard
 		}
@@ -60,8 +60,8 @@ func (c *conn) checkTimes() {
 }
 
 // unfinishedLocked iterates over the calls in flight and the pending ones.
-func (c *conn) unfinishedLocked() iter.Seq[*call] {
-	return func(yield func(*call) bool) {
+func (c *Conn) unfinishedLocked() iter.Seq[*Call] {
+	return func(yield func(*Call) bool) {
 		for i := range c.mu.inflight.len() {
 			if !yield(c.mu.inflight.at(i)) {
 				return

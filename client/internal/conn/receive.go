@@ -1,4 +1,4 @@
-package client
+package conn
 
 import (
 	"errors"
@@ -14,7 +14,7 @@ import (
 type receiver struct {
 	in      *replyReader
 	arrived []arrival
-	list    *call // the first call in flight, if the next reply is to its lease-get
+	list    *Call // the first call in flight, if the next reply is to its lease-get
 	ended   int   // how many calls the replies of the last read have ended so far
 	lists   int   // how many of them are lists
 	calm    int   // how many calls came one at a time since the last that did not
@@ -23,16 +23,16 @@ type receiver struct {
 // arrival is a reply and the request to which it belongs. The memory of value, opaque and key is the
 // receiver's buffer.
 type arrival struct {
-	reply
+	Reply
 	opaque []byte
 	key    []byte // in the reply to a lease-get
-	to     *call
+	to     *Call
 	i      int // the number of the request in its call
 	n      int // the number of requests that it ends; above 1 only for an error
 }
 
 // receive reads replies until own is complete. If own is nil, it reads until the loop may rest.
-func (c *conn) receive(src io.Reader, own *call) error {
+func (c *Conn) receive(src io.Reader, own *Call) error {
 	r := &c.receiver
 	for {
 		if r.list != nil {
@@ -67,7 +67,7 @@ func (c *conn) receive(src io.Reader, own *call) error {
 
 // noteCrowd is called when all replies of a read are delivered, and notes whether they were for many callers. One call of
 // match cannot tell, because receiveHits interrupts it in each list.
-func (c *conn) noteCrowd() {
+func (c *Conn) noteCrowd() {
 	r := &c.receiver
 	switch {
 	case r.ended == 0:
@@ -82,7 +82,7 @@ func (c *conn) noteCrowd() {
 }
 
 // match finds the requests to which replies belong. After an error, only the first n have one.
-func (c *conn) match(arrived []arrival) (n int, err error) {
+func (c *Conn) match(arrived []arrival) (n int, err error) {
 	c.receiver.list = nil
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,25 +132,25 @@ func (c *conn) match(arrived []arrival) (n int, err error) {
 
 // checkLocked returns an error if a reply does not belong to the first request in flight. That stays in
 // inflight, so that fail also reports the error to its caller.
-func (c *conn) checkLocked(a *arrival) error {
-	if a.code.Failed() && strings.HasPrefix(a.text, tlsRequired) {
+func (c *Conn) checkLocked(a *arrival) error {
+	if a.Code.Failed() && strings.HasPrefix(a.Text, tlsRequired) {
 		return errPlaintext
 	}
-	if a.code == protocol.CodeError && a.text != "" {
+	if a.Code == protocol.CodeError && a.Text != "" {
 		// An ERROR with a text concerns the connection, not a request: there are too many.
-		return fmt.Errorf("the server rejected the connection: %s", a.text)
+		return fmt.Errorf("the server rejected the connection: %s", a.Text)
 	}
 	if c.mu.inflight.len() == 0 {
-		return fmt.Errorf("%w: a reply without a request", errGarbage)
+		return fmt.Errorf("%w: a reply without a request", ErrGarbage)
 	}
-	if k := c.mu.inflight.head(); !a.code.Failed() && !k.accept(a) {
-		return fmt.Errorf("%w: a reply to another request", errGarbage)
+	if k := c.mu.inflight.head(); !a.Code.Failed() && !k.accept(a) {
+		return fmt.Errorf("%w: a reply to another request", ErrGarbage)
 	}
 	return nil
 }
 
 // readLoop reads replies whenever no caller does.
-func (c *conn) readLoop() {
+func (c *Conn) readLoop() {
 	for {
 		if err := c.receive(c.nc, nil); err != nil {
 			c.fail(readError(err))
@@ -162,7 +162,7 @@ func (c *conn) readLoop() {
 
 func readError(err error) error {
 	switch {
-	case errors.Is(err, errGarbage):
+	case errors.Is(err, ErrGarbage):
 		return err
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return fmt.Errorf("connection closed by the server: %w", err)

@@ -1,4 +1,4 @@
-package client
+package conn
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// conn is one connection, shared by many goroutines. It sends their requests in
+// Conn is one connection, shared by many goroutines. It sends their requests in
 // batches.
 //
 // The writer moves a whole batch of calls from pending to inflight before it writes
@@ -22,7 +22,7 @@ import (
 //
 // Usually the connection's own two goroutines write and read. That costs two wake-ups for each
 // request, which a single caller notices. So when calls come one at a time, the reading goroutine
-// rests, and each caller writes its request and reads the reply itself: see exchange.
+// rests, and each caller writes its request and reads the reply itself: see Exchange.
 //
 // INVARIANT: inflight has the order of the requests on the wire, and the server
 // replies in that order. Every reply must also carry the opaque of its request. If
@@ -33,11 +33,12 @@ import (
 //
 // Why a cancelled call stays in the list: 1: A and B send requests. 2: A is cancelled.
 // 3: the server replies to A. Without A in the list, B would get A's value.
-type conn struct {
-	nc    net.Conn
-	lone  io.ReadWriter // nc, for exchange
-	addr  string
-	stall time.Duration // longest silence while a reply is due
+type Conn struct {
+	nc       net.Conn
+	lone     io.ReadWriter // nc, for Exchange
+	Addr     string
+	stall    time.Duration // longest silence while a reply is due
+	newError func(addr string, sent bool, cause error) error
 
 	unfinished atomic.Int32  // requests in pending and inflight; changed under mu
 	wake       chan struct{} // signals the writing goroutine that pending is not empty
@@ -45,7 +46,7 @@ type conn struct {
 	quit       chan struct{} // closed by fail
 
 	// writer is held from the time when calls are moved to inflight until their requests are written. It
-	// is locked before mu; exchange, which has mu, only tries.
+	// is locked before mu; Exchange, which has mu, only tries.
 	writer sync.Mutex
 	out    []byte // the writer's buffer
 
@@ -53,11 +54,11 @@ type conn struct {
 
 	mu struct {
 		sync.Mutex
-		pending  []*call
+		pending  []*Call
 		inflight fifo
 		room     chan struct{} // closed when there is room for more; nil if no caller waits for that
 		reading  reading       // which goroutine reads
-		alone    int           // calls that callers have read themselves, see exchange
+		alone    int           // calls that callers have read themselves, see Exchange
 		heard    time.Time     // when the last replies with more to come arrived, or the writer took the first call after them
 		alarm    time.Time     // when the timer ends; zero if it is not set
 		err      error         // why the connection ended; nil while it is open
@@ -67,24 +68,30 @@ type conn struct {
 	hasReplied atomic.Bool  // whether any reply has arrived
 	crowdLimit atomic.Int32 // the load up to which the pool prefers this connection; see noteCrowd
 
-	info atomic.Pointer[ClusterInfo] // the cluster of the server process at the other end
+	Cluster atomic.Pointer[Cluster] // of the server process at the other end; the client sets it
+}
+
+// Cluster is client.ClusterInfo.
+type Cluster struct {
+	ID     string
+	Shards uint32
 }
 
 const (
-	maxPending  = 4096 // unfinished requests of one connection
+	MaxPending  = 4096 // unfinished requests of one connection
 	writeBuffer = 64 << 10
 )
 
 // newConn starts the connection's two goroutines, which wg counts.
-func newConn(nc net.Conn, addr string, stall time.Duration, maxValue int, wg *sync.WaitGroup) *conn {
-	c := &conn{
-		nc: nc, lone: direct(nc), addr: addr, stall: stall,
+func newConn(nc net.Conn, addr string, cfg *Config, wg *sync.WaitGroup) *Conn {
+	c := &Conn{
+		nc: nc, lone: direct(nc), Addr: addr, stall: cfg.StallTimeout, newError: cfg.NewError,
 		wake: make(chan struct{}, 1),
 		turn: make(chan struct{}, 1),
 		quit: make(chan struct{}),
 		out:  make([]byte, 0, writeBuffer),
 	}
-	c.receiver.in = newReplyReader(maxValue)
+	c.receiver.in = newReplyReader(cfg.MaxValue)
 	c.timer = time.AfterFunc(time.Hour, c.checkTimes)
 	c.timer.Stop()
 	wg.Go(c.writeLoop)
@@ -92,10 +99,11 @@ func newConn(nc net.Conn, addr string, stall time.Duration, maxValue int, wg *sy
 	return c
 }
 
-// load returns the number of unfinished requests.
-func (c *conn) load() int { return int(c.unfinished.Load()) }
+// Load returns the number of unfinished requests.
+func (c *Conn) Load() int { return int(c.unfinished.Load()) }
 
-func (c *conn) alive() bool {
+// Alive reports whether the connection is open.
+func (c *Conn) Alive() bool {
 	select {
 	case <-c.quit:
 		return false
@@ -104,8 +112,8 @@ func (c *conn) alive() bool {
 	}
 }
 
-// submit queues a call. After an error, nothing was sent.
-func (c *conn) submit(ctx context.Context, k *call) error {
+// Submit queues a call. After an error, nothing was sent.
+func (c *Conn) Submit(ctx context.Context, k *Call) error {
 	for {
 		full, err := c.enqueue(k)
 		if full == nil {
@@ -115,22 +123,22 @@ func (c *conn) submit(ctx context.Context, k *call) error {
 		case <-full:
 		case <-c.quit:
 		case <-ctx.Done():
-			return &TransportError{Addr: c.addr, Err: ctx.Err()}
+			return c.newError(c.Addr, false, ctx.Err())
 		}
 	}
 }
 
-// post queues a call without a waiting caller, if there is room.
-func (c *conn) post(k *call) { _, _ = c.enqueue(k) }
+// Post queues a call without a waiting caller, if there is room.
+func (c *Conn) Post(k *Call) { _, _ = c.enqueue(k) }
 
 // enqueue queues a call, or returns a channel that is closed when there may be room for it.
-func (c *conn) enqueue(k *call) (full <-chan struct{}, err error) {
+func (c *Conn) enqueue(k *Call) (full <-chan struct{}, err error) {
 	c.mu.Lock()
 	if err := c.mu.err; err != nil {
 		c.mu.Unlock()
-		return nil, &TransportError{Addr: c.addr, Err: err}
+		return nil, c.newError(c.Addr, false, err)
 	}
-	if n := c.load(); n > 0 && n+k.want > maxPending {
+	if n := c.Load(); n > 0 && n+k.want > MaxPending {
 		if c.mu.room == nil {
 			c.mu.room = make(chan struct{})
 		}
@@ -149,20 +157,20 @@ func (c *conn) enqueue(k *call) (full <-chan struct{}, err error) {
 }
 
 // startLocked counts a new call, which may be late at the end of its limit.
-func (c *conn) startLocked(k *call) {
+func (c *Conn) startLocked(k *Call) {
 	c.unfinished.Add(int32(k.want))
-	c.alarmLocked(k.began.Add(min(k.limit, c.stall+k.park)))
+	c.alarmLocked(k.Began.Add(min(k.limit, c.stall+k.park)))
 }
 
 // finishLocked is called when n requests are finished.
-func (c *conn) finishLocked(n int) {
-	if left := c.unfinished.Add(int32(-n)); c.mu.room != nil && left <= maxPending/2 {
+func (c *Conn) finishLocked(n int) {
+	if left := c.unfinished.Add(int32(-n)); c.mu.room != nil && left <= MaxPending/2 {
 		close(c.mu.room)
 		c.mu.room = nil
 	}
 }
 
-func (c *conn) writeLoop() {
+func (c *Conn) writeLoop() {
 	for {
 		select {
 		case <-c.wake:
@@ -180,7 +188,7 @@ func (c *conn) writeLoop() {
 
 // flush writes the requests of the pending calls. If the server does not read them, it does not reply
 // to them either, and checkTimes closes the connection.
-func (c *conn) flush() error {
+func (c *Conn) flush() error {
 	c.writer.Lock()
 	defer c.writer.Unlock()
 	for more := true; more; {
@@ -197,7 +205,7 @@ func (c *conn) flush() error {
 // take moves pending calls to inflight and returns the bytes of their requests: up to writeBuffer
 // bytes, or one request that is larger. A call in flight may end and be reused at any time, even
 // before its request was written, so the writer must not access it afterwards.
-func (c *conn) take() (batch []byte, more bool) {
+func (c *Conn) take() (batch []byte, more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	batch = c.out[:0]
@@ -231,7 +239,7 @@ func (c *conn) take() (batch []byte, more bool) {
 
 // fail closes the connection once. Each unfinished call gets an error that says
 // whether its request may have reached the server.
-func (c *conn) fail(err error) {
+func (c *Conn) fail(err error) {
 	c.mu.Lock()
 	if c.mu.err != nil {
 		c.mu.Unlock()
@@ -249,15 +257,15 @@ func (c *conn) fail(err error) {
 	close(c.quit)
 	_ = c.nc.Close() // err is the cause to report
 	for inflight.len() > 0 {
-		inflight.pop().fail(&TransportError{Addr: c.addr, Sent: true, Err: err})
+		inflight.pop().fail(c.newError(c.Addr, true, err))
 	}
 	for _, k := range pending {
-		k.fail(&TransportError{Addr: c.addr, Err: err})
+		k.fail(c.newError(c.Addr, false, err))
 	}
 }
 
 // cause returns why the connection ended.
-func (c *conn) cause() error {
+func (c *Conn) cause() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mu.err

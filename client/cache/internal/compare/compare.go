@@ -1,4 +1,10 @@
-package cache
+// Package compare compares a loaded value with the one that a hit would return. It is more tolerant than reflect.DeepEqual, because
+// a value that differs is not cached. These are no differences:
+//
+//   - nil instead of an empty slice or map
+//   - another form of the same value, in a type that decodes itself: a time's zone, a decimal's exponent, spaces in raw JSON
+//   - fields that hold no data: locks, functions, the state of a protobuf message, an ORM's handle of the database
+package compare
 
 import (
 	"bytes"
@@ -13,16 +19,20 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/client/cache/internal/typeinfo"
 )
 
-// roundTrip compares a loaded value with the one that a hit would return. It is more tolerant than reflect.DeepEqual, because
-// a value that differs is not cached. These are no differences:
-//
-//   - nil instead of an empty slice or map
-//   - another form of the same value, in a type that decodes itself: a time's zone, a decimal's exponent, spaces in raw JSON
-//   - fields that hold no data: locks, functions, the state of a protobuf message, an ORM's handle of the database
+// Values compares what two pointers of one type point to, without the fields that have the allowed names. lost names the first place
+// whose data differs. retyped names the first value in an interface that has kept its data, but not its type.
+func Values(was, is any, allowed []string) (lost, retyped error) {
+	r := roundTrip{allowed: allowed}
+	if !r.same(reflect.ValueOf(was).Elem(), reflect.ValueOf(is).Elem()) {
+		lost = fmt.Errorf("%s differs after decoding", r.place())
+	}
+	return lost, r.retyped
+}
+
+// roundTrip is the state of one comparison.
 type roundTrip struct {
 	allowed []string // names of fields
 	path    []string // to the values that are compared; after a difference, to that
@@ -37,29 +47,11 @@ type visit struct {
 	t       reflect.Type
 }
 
-// checkRoundTrip returns what would be wrong with a hit on a stored value, or nil.
-func checkRoundTrip[V any](s *settings, loaded V, stored client.Value) (*warning.Cause, error) {
-	if s.codec.foreign {
-		stored.Data = bytes.Clone(stored.Data) // it may decode in place
-	}
-	decoded, _, err := decode[V](s, stored)
-	r := roundTrip{allowed: s.lossyFields}
-	switch {
-	case err != nil:
-		return warning.Unencodable, fmt.Errorf("%w: %w", ErrCodec, err)
-	case !s.anyLoss && !r.same(reflect.ValueOf(&loaded).Elem(), reflect.ValueOf(&decoded).Elem()):
-		return warning.LostData, fmt.Errorf("%s differs after decoding", r.place())
-	case r.retyped != nil:
-		return warning.ChangedType, r.retyped
-	}
-	return nil, nil
-}
-
 func (r *roundTrip) place() string { return strings.Join(append([]string{"value"}, r.path...), ".") }
 
 // same compares two addressable values of one type.
 func (r *roundTrip) same(was, is reflect.Value) bool {
-	if was.Type().PkgPath() != "" && decodesItself(was.Type()) {
+	if was.Type().PkgPath() != "" && typeinfo.DecodesItself(was.Type()) {
 		if same, known := sameByMethod(was, is); known {
 			return same
 		}
@@ -155,7 +147,7 @@ func (r *roundTrip) sameFields(was, is reflect.Value) bool {
 		r.path = append(r.path, f.Name)
 		switch {
 		case slices.Contains(r.allowed, f.Name), holdsNoData(was.Type(), f):
-		case !f.IsExported() && !f.Anonymous && decodesItself(was.Type()):
+		case !f.IsExported() && !f.Anonymous && typeinfo.DecodesItself(was.Type()):
 			// The type may keep a value in several forms, so only what has vanished counts: in an opaque type, only a number or a text.
 			counts := a.Kind() <= reflect.Float64 || a.Kind() == reflect.String || hasField(was.Type(), reflect.StructField.IsExported)
 			if counts && b.IsZero() && !r.same(a, b) {
@@ -171,7 +163,7 @@ func (r *roundTrip) sameFields(was, is reflect.Value) bool {
 
 func holdsNoData(in reflect.Type, f reflect.StructField) bool {
 	switch {
-	case pointee(f.Type).PkgPath() == "sync":
+	case typeinfo.Pointee(f.Type).PkgPath() == "sync":
 		return true
 	case f.IsExported():
 		return strings.HasPrefix(f.Name, "XXX_") && isMessage(in)

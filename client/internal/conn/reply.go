@@ -1,4 +1,4 @@
-package client
+package conn
 
 import (
 	"bytes"
@@ -12,68 +12,44 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// reply is what the client needs of a protocol.Reply.
-type reply struct {
-	code       protocol.Code
-	value      []byte // VA
-	text       string // error lines; the address of MV
-	flags      uint32
-	version    uint64 // of the value, or of the shard map in MV
-	ttl        int64  // seconds, -1 for no limit
-	token      uint64
-	length     time.Duration // e
-	nearMillis uint8         // N
-	won        bool          // W
-	x          bool          // X
-	leased     bool          // Z
-	doubt      bool          // D
-	reason     byte          // NS
+// DefaultLease is the length of a lease for which the request has named none.
+const DefaultLease = 10 * time.Second
+
+// Reply is what the client needs of a protocol.Reply.
+type Reply struct {
+	Code       protocol.Code
+	Value      []byte // VA
+	Text       string // error lines; the address of MV
+	Flags      uint32
+	Version    uint64 // of the value, or of the shard map in MV
+	TTL        int64  // seconds, -1 for no limit
+	Token      uint64
+	Length     time.Duration // e
+	NearMillis uint8         // N
+	Won        bool          // W
+	X          bool          // X
+	Leased     bool          // Z
+	Doubt      bool          // D
+	Reason     byte          // NS
 }
 
 // set takes what the client needs of a reply, but does not copy the bytes of its value. The replies to lease-get
 // become those to lg with the same meaning; only a miss without a lease remains an LVALUE.
-func (r *reply) set(from *protocol.Reply) {
-	r.code, r.flags, r.version, r.ttl, r.token, r.length = from.Code, from.ClientFlags, from.Version, from.TTL, from.Token, from.For
-	r.won, r.x, r.leased, r.doubt, r.reason = from.Won, from.X, from.Leased, from.Doubt, from.Reason
+func (r *Reply) set(from *protocol.Reply) {
+	r.Code, r.Flags, r.Version, r.TTL, r.Token, r.Length = from.Code, from.ClientFlags, from.Version, from.TTL, from.Token, from.For
+	r.Won, r.X, r.Leased, r.Doubt, r.Reason = from.Won, from.X, from.Leased, from.Doubt, from.Reason
 	switch {
 	case from.Code == protocol.CodeVA:
-		r.value, r.nearMillis = from.Value, uint8(min(from.NearFor, shard.NearLength).Milliseconds())
+		r.Value, r.NearMillis = from.Value, uint8(min(from.NearFor, shard.NearLength).Milliseconds())
 	case from.Code == protocol.CodeValue:
-		r.code, r.value, r.ttl = protocol.CodeVA, from.Value, -1
+		r.Code, r.Value, r.TTL = protocol.CodeVA, from.Value, -1
 	case from.Code == protocol.CodeLValue && from.Token != protocol.HotMiss:
-		r.code, r.length = protocol.CodeLE, defaultLease
+		r.Code, r.Length = protocol.CodeLE, DefaultLease
 	case from.Code == protocol.CodeMV:
-		r.text, r.version = string(from.Addr), from.MapVer
+		r.Text, r.Version = string(from.Addr), from.MapVer
 	case from.Code.Failed():
-		r.text = string(from.Text)
+		r.Text = string(from.Text)
 	}
-}
-
-// plainHit reports whether the reply is a value that is neither stale nor a negative entry.
-func (r *reply) plainHit() bool {
-	return r.code == protocol.CodeVA && !r.x && !isNegative(r.value, r.flags)
-}
-
-// err returns the error of an error line, or nil.
-func (r *reply) err() error {
-	switch r.code {
-	case protocol.CodeServerError:
-		return &ServerError{Message: r.text}
-	case protocol.CodeClientError:
-		return &RequestError{Message: r.text}
-	case protocol.CodeError:
-		return &RequestError{Message: "the server does not know the command: it is not leasecached, or an older version"}
-	}
-	return nil
-}
-
-// unexpected returns the error for a reply that does not fit its request. What the
-// server did is unknown.
-func unexpected(c *conn, rep *reply) error {
-	if err := rep.err(); err != nil {
-		return err
-	}
-	return &TransportError{Addr: c.addr, Sent: true, Err: fmt.Errorf("%w: unexpected reply %s", errGarbage, rep.code)}
 }
 
 // opaque is the number of a request, which its reply repeats.
@@ -118,7 +94,7 @@ func (r *replyReader) next(dst []arrival) ([]arrival, error) {
 		}
 		n, st := r.parser.Next(r.buf[r.start:r.end])
 		if st == protocol.Bad && len(dst) == 0 {
-			return nil, fmt.Errorf("%w: %w", errGarbage, explained(r.parser.Err()))
+			return nil, fmt.Errorf("%w: %w", ErrGarbage, explained(r.parser.Err()))
 		}
 		if st != protocol.Ready {
 			break // after Bad, the parser returns Bad again

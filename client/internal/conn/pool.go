@@ -1,7 +1,8 @@
-package client
+package conn
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -11,18 +12,17 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// pool has a fixed number of places for connections to one address. A place connects
+// Pool has a fixed number of places for connections to one address. A place connects
 // when a request needs it. After a failure it backs off for a time that grows, and
 // requests get the last error at once, so a server that is down costs them no time.
-type pool struct {
-	o      *Options
-	stats  *counters
-	outage *outage // shared by all pools of the node
-	addr   string
-	verify func(ctx context.Context, on *conn) error // checks every new connection; after an error it is closed
-	places []place
-	next   atomic.Uint32
-	spread bool // prefer an idle connection, for parked requests
+type Pool struct {
+	factory *Factory
+	Outage  *Outage // shared by all pools of the node
+	Addr    string
+	verify  func(ctx context.Context, on *Conn) error // checks every new connection; after an error it is closed
+	places  []place
+	next    atomic.Uint32
+	spread  bool // prefer an idle connection, for parked requests
 
 	ctx  context.Context // ends when the pool is closed, with the reason as its cause; limits all dials
 	stop context.CancelCauseFunc
@@ -37,7 +37,7 @@ type pool struct {
 //	Case dialling → backing off:   err is the reason, until the time of the next attempt.
 //	Case live → empty:             the connection ended.
 type place struct {
-	conn atomic.Pointer[conn] // written under mu
+	conn atomic.Pointer[Conn] // written under mu
 	mu   struct {
 		sync.Mutex
 		dial  chan struct{} // closed when the dial under way has ended; nil if there is none
@@ -48,21 +48,23 @@ type place struct {
 }
 
 const (
-	minBackoff = 20 * time.Millisecond
+	// MinBackoff is the first pause after a failure.
+	MinBackoff = 20 * time.Millisecond
 	maxBackoff = 2 * time.Second
 )
 
-func newPool(parent context.Context, o *Options, stats *counters, out *outage, size int, spread bool) *pool {
+// NewPool returns a pool for the address of out. With spread it prefers a connection for each request. verify may be nil.
+func (f *Factory) NewPool(parent context.Context, out *Outage, size int, spread bool, verify func(context.Context, *Conn) error) *Pool {
 	ctx, stop := context.WithCancelCause(parent)
-	return &pool{o: o, stats: stats, outage: out, addr: out.addr, places: make([]place, size), spread: spread, ctx: ctx, stop: stop}
+	return &Pool{factory: f, verify: verify, Outage: out, Addr: out.Addr, places: make([]place, size), spread: spread, ctx: ctx, stop: stop}
 }
 
-// get returns a live connection. After an error, nothing was sent. A request that is
+// Get returns a live connection. After an error, nothing was sent. A request that is
 // not patient has another node to go to: it does not wait for a place whose last
 // dial failed.
-func (p *pool) get(ctx context.Context, patient bool) (*conn, error) {
+func (p *Pool) Get(ctx context.Context, patient bool) (*Conn, error) {
 	if p.ctx.Err() != nil {
-		return nil, &TransportError{Addr: p.addr, Err: context.Cause(p.ctx)}
+		return nil, p.factory.NewError(p.Addr, false, context.Cause(p.ctx))
 	}
 	if c := p.crowded(); c != nil {
 		return c, nil
@@ -73,7 +75,7 @@ func (p *pool) get(ctx context.Context, patient bool) (*conn, error) {
 	pl := p.nextPlace()
 	if p.spread {
 		if pl = p.empty(); pl == nil {
-			if c := p.leastLoaded(); c != nil {
+			if c := p.LeastLoaded(); c != nil {
 				return c, nil
 			}
 			pl = &p.places[0]
@@ -81,21 +83,21 @@ func (p *pool) get(ctx context.Context, patient bool) (*conn, error) {
 	}
 	c, err := pl.get(ctx, p, patient)
 	if err != nil && ctx.Err() == nil {
-		if other := p.leastLoaded(); other != nil {
+		if other := p.LeastLoaded(); other != nil {
 			return other, nil
 		}
 	}
 	return c, err
 }
 
-// getAtOnce is get without the wait for a dial: it returns a busy connection while the place dials for
+// GetAtOnce is get without the wait for a dial: it returns a busy connection while the place dials for
 // later requests, and nil if there is no connection.
-func (p *pool) getAtOnce() *conn {
+func (p *Pool) GetAtOnce() *Conn {
 	if c := p.crowded(); c != nil {
 		return c
 	}
-	least := p.leastLoaded()
-	if least == nil || least.load() == 0 {
+	least := p.LeastLoaded()
+	if least == nil || least.Load() == 0 {
 		return least
 	}
 	if c, _, _ := p.nextPlace().open(p, true); c != nil {
@@ -104,17 +106,17 @@ func (p *pool) getAtOnce() *conn {
 	return least
 }
 
-// getOr returns spare unless the pool connects soon: the node may hang or be full, or the pool may still back off after an outage.
-func (p *pool) getOr(ctx context.Context, spare *conn) *conn {
+// GetOr returns spare unless the pool connects soon: the node may hang or be full, or the pool may still back off after an outage.
+func (p *Pool) GetOr(ctx context.Context, spare *Conn) *Conn {
 	ctx, cancel := context.WithTimeout(ctx, shard.NearWait) // as long as a write could hold up the spare one
 	defer cancel()
-	if on, err := p.get(ctx, false); err == nil {
+	if on, err := p.Get(ctx, false); err == nil {
 		return on
 	}
 	return spare
 }
 
-func (p *pool) nextPlace() *place { return &p.places[p.next.Add(1)%uint32(len(p.places))] }
+func (p *Pool) nextPlace() *place { return &p.places[p.next.Add(1)%uint32(len(p.places))] }
 
 const (
 	crowd        = 4            // callers whose replies arrive together
@@ -124,12 +126,12 @@ const (
 
 // crowded returns a connection that serves many callers at a time, and has room for one more, or nil. One
 // large batch costs less than several small ones on separate connections.
-func (p *pool) crowded() *conn {
+func (p *Pool) crowded() *Conn {
 	if p.spread {
 		return nil
 	}
 	for i := range p.places {
-		if c := p.places[i].live(); c != nil && c.load() < int(c.crowdLimit.Load()) {
+		if c := p.places[i].live(); c != nil && c.Load() < int(c.crowdLimit.Load()) {
 			return c
 		}
 	}
@@ -137,9 +139,9 @@ func (p *pool) crowded() *conn {
 }
 
 // idle returns a live connection without unfinished calls, or nil.
-func (p *pool) idle() *conn {
+func (p *Pool) idle() *Conn {
 	for i := range p.places {
-		if c := p.places[i].live(); c != nil && c.load() == 0 {
+		if c := p.places[i].live(); c != nil && c.Load() == 0 {
 			return c
 		}
 	}
@@ -147,7 +149,7 @@ func (p *pool) idle() *conn {
 }
 
 // empty returns a place that has no connection and may dial now, or nil.
-func (p *pool) empty() *place {
+func (p *Pool) empty() *place {
 	for i := range p.places {
 		pl := &p.places[i]
 		pl.mu.Lock()
@@ -160,11 +162,11 @@ func (p *pool) empty() *place {
 	return nil
 }
 
-// leastLoaded returns the live connection with the fewest unfinished calls, or nil.
-func (p *pool) leastLoaded() *conn {
-	var best *conn
+// LeastLoaded returns the live connection with the fewest unfinished calls, or nil.
+func (p *Pool) LeastLoaded() *Conn {
+	var best *Conn
 	for i := range p.places {
-		if c := p.places[i].live(); c != nil && (best == nil || c.load() < best.load()) {
+		if c := p.places[i].live(); c != nil && (best == nil || c.Load() < best.Load()) {
 			best = c
 		}
 	}
@@ -172,15 +174,15 @@ func (p *pool) leastLoaded() *conn {
 }
 
 // live returns the place's connection if it is live, or nil.
-func (pl *place) live() *conn {
-	if c := pl.conn.Load(); c != nil && c.alive() {
+func (pl *place) live() *Conn {
+	if c := pl.conn.Load(); c != nil && c.Alive() {
 		return c
 	}
 	return nil
 }
 
 // get returns the place's connection, and dials if necessary and allowed.
-func (pl *place) get(ctx context.Context, p *pool, patient bool) (*conn, error) {
+func (pl *place) get(ctx context.Context, p *Pool, patient bool) (*Conn, error) {
 	c, dial, err := pl.open(p, patient)
 	if dial == nil {
 		return c, err
@@ -188,7 +190,7 @@ func (pl *place) get(ctx context.Context, p *pool, patient bool) (*conn, error) 
 	select {
 	case <-dial:
 	case <-ctx.Done():
-		return nil, &TransportError{Addr: p.addr, Err: p.outage.explain(ctx.Err())}
+		return nil, p.factory.NewError(p.Addr, false, p.Outage.explain(ctx.Err()))
 	}
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
@@ -199,12 +201,12 @@ func (pl *place) get(ctx context.Context, p *pool, patient bool) (*conn, error) 
 	if c := pl.conn.Load(); c != nil { // it has ended already
 		err = c.cause()
 	}
-	return nil, &TransportError{Addr: p.addr, Err: err}
+	return nil, p.factory.NewError(p.Addr, false, err)
 }
 
 // open returns one of three: the place's connection; a channel that is closed when the dial under way
 // has ended, which open starts if necessary; or the reason not to wait for a dial.
-func (pl *place) open(p *pool, patient bool) (*conn, <-chan struct{}, error) {
+func (pl *place) open(p *Pool, patient bool) (*Conn, <-chan struct{}, error) {
 	if c := pl.live(); c != nil {
 		return c, nil, nil
 	}
@@ -222,29 +224,29 @@ func (pl *place) open(p *pool, patient bool) (*conn, <-chan struct{}, error) {
 		}
 	}
 	if time.Now().Before(pl.mu.until) {
-		return nil, nil, &TransportError{Addr: p.addr, Err: fmt.Errorf("no connection; the last attempt failed: %w", pl.mu.err)}
+		return nil, nil, p.factory.NewError(p.Addr, false, fmt.Errorf("no connection; the last attempt failed: %w", pl.mu.err))
 	}
 	if pl.mu.dial == nil {
 		if !p.start() {
-			return nil, nil, &TransportError{Addr: p.addr, Err: context.Cause(p.ctx)}
+			return nil, nil, p.factory.NewError(p.Addr, false, context.Cause(p.ctx))
 		}
 		pl.mu.dial = make(chan struct{})
 		go pl.dial(p)
 	}
 	if !patient && pl.mu.fails > 0 {
-		return nil, nil, &TransportError{Addr: p.addr, Err: fmt.Errorf("still connecting; the last attempt failed: %w", pl.mu.err)}
+		return nil, nil, p.factory.NewError(p.Addr, false, fmt.Errorf("still connecting; the last attempt failed: %w", pl.mu.err))
 	}
 	return nil, pl.mu.dial, nil
 }
 
 // dial connects the place. It does not end with the caller that started it, because
 // others may be waiting for it.
-func (pl *place) dial(p *pool) {
+func (pl *place) dial(p *Pool) {
 	defer p.wg.Done()
-	ctx, cancel := context.WithTimeout(p.ctx, p.o.DialTimeout)
+	ctx, cancel := context.WithTimeout(p.ctx, p.factory.DialTimeout)
 	defer cancel()
 	made, err := p.connect(ctx)
-	p.stats.dials.Add(1)
+	p.factory.Dials.Add(1)
 
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
@@ -254,32 +256,32 @@ func (pl *place) dial(p *pool) {
 		made.fail(err)
 	}
 	if err != nil {
-		if isContextEnd(err) { // the dial's own context; the callers' contexts have not ended
+		if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) { // the dial's own context; the callers' contexts have not ended
 			err = fmt.Errorf("connect: %v", err)
 		}
-		p.stats.dialErrors.Add(1)
+		p.factory.DialErrors.Add(1)
 		if p.ctx.Err() == nil { // not caused by close
-			p.outage.failed(err)
+			p.Outage.Failed(err)
 		}
 		pl.backOffLocked(err)
 		return
 	}
 	pl.mu.until = time.Time{}
 	pl.conn.Store(made)
-	p.outage.ended()
+	p.Outage.ended()
 }
 
 // connect returns a connection that has logged in and was verified.
-func (p *pool) connect(ctx context.Context) (*conn, error) {
-	nc, err := p.o.Dial(ctx, p.addr)
+func (p *Pool) connect(ctx context.Context) (*Conn, error) {
+	nc, err := p.factory.Dial(ctx, p.Addr)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.o.logIn(ctx, nc); err != nil {
+	if err := p.factory.logIn(ctx, nc); err != nil {
 		_ = nc.Close() // err is the cause to report
 		return nil, err
 	}
-	on := newConn(nc, p.addr, p.o.StallTimeout, p.o.MaxValue, &p.wg)
+	on := newConn(nc, p.Addr, &p.factory.Config, &p.wg)
 	if p.verify != nil {
 		if err := p.verify(ctx, on); err != nil {
 			on.fail(err)
@@ -289,18 +291,31 @@ func (p *pool) connect(ctx context.Context) (*conn, error) {
 	return on, nil
 }
 
-// load returns the number of unfinished calls on all connections.
-func (p *pool) load() (n int) {
+// Context returns a context that ends when the pool is closed.
+func (p *Pool) Context() context.Context { return p.ctx }
+
+// Complete reports whether all places have a connection, so that Get does not wait.
+func (p *Pool) Complete() bool {
+	for i := range p.places {
+		if p.places[i].live() == nil {
+			return false
+		}
+	}
+	return true
+}
+
+// Load returns the number of unfinished calls on all connections.
+func (p *Pool) Load() (n int) {
 	for i := range p.places {
 		if c := p.places[i].live(); c != nil {
-			n += c.load()
+			n += c.Load()
 		}
 	}
 	return n
 }
 
-// backingOff reports whether no place may dial now.
-func (p *pool) backingOff() bool {
+// BackingOff reports whether no place may dial now.
+func (p *Pool) BackingOff() bool {
 	for i := range p.places {
 		pl := &p.places[i]
 		pl.mu.Lock()
@@ -315,14 +330,14 @@ func (p *pool) backingOff() bool {
 
 // backOffLocked stops the place from dialling for a time that doubles with each failure.
 func (pl *place) backOffLocked(err error) {
-	pause := jitter(min(minBackoff<<min(pl.mu.fails, 10), maxBackoff))
+	pause := Jitter(min(MinBackoff<<min(pl.mu.fails, 10), maxBackoff))
 
 	pl.mu.fails++
 	pl.mu.err, pl.mu.until = err, time.Now().Add(pause)
 }
 
 // start counts a new dial. It returns false if the pool is closed.
-func (p *pool) start() bool {
+func (p *Pool) start() bool {
 	p.closing.Lock()
 	defer p.closing.Unlock()
 	if p.ctx.Err() != nil {
@@ -332,9 +347,9 @@ func (p *pool) start() bool {
 	return true
 }
 
-// close closes all connections for this reason and waits for all goroutines of the
+// Close closes all connections for this reason and waits for all goroutines of the
 // pool.
-func (p *pool) close(why error) {
+func (p *Pool) Close(why error) {
 	p.closing.Lock()
 	p.stop(why)
 	p.closing.Unlock()
@@ -349,6 +364,6 @@ func (p *pool) close(why error) {
 	p.wg.Wait()
 }
 
-// jitter returns a random time between d/2 and d, so that many clients do not retry
+// Jitter returns a random time between d/2 and d, so that many clients do not retry
 // at the same moment.
-func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
+func Jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }

@@ -1,6 +1,6 @@
 //go:build amd64 || arm64
 
-package client
+package conn
 
 import (
 	"io"
@@ -14,7 +14,7 @@ import (
 //
 // While a lone caller waits for its reply, the program is idle, and the scheduler's monitor thread goes to sleep. An
 // ordinary system call wakes that thread, once for each request. Without one it sleeps until the next timer, and
-// preempts no goroutine meanwhile. So only exchange may use this type: the ticker of rest is running then.
+// preempts no goroutine meanwhile. So only Exchange may use this type: the ticker of rest is running then.
 type directSocket struct {
 	nc  net.Conn
 	raw syscall.RawConn

@@ -1,4 +1,4 @@
-package client
+package conn
 
 import (
 	"fmt"
@@ -8,15 +8,16 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// namespace is Options.Namespace. The prefix is added where a request is encoded, and where a shard is
-// computed. Everything else in this package, and everything that the caller sees, has the key without it. No
+// Namespace is Options.Namespace. The prefix is added where a request is encoded, and where a shard is
+// computed. Everything else in the client, and everything that the caller sees, has the key without it. No
 // reply has a key.
-type namespace string
+type Namespace string
 
 // maxNamespace leaves room in a tag, which has at most protocol.MaxTag bytes.
 const maxNamespace = protocol.MaxTag / 2
 
-func (ns namespace) check() error {
+// Check returns an error if keys and tags cannot have the prefix.
+func (ns Namespace) Check() error {
 	if ns == "" {
 		return nil
 	}
@@ -28,7 +29,7 @@ func (ns namespace) check() error {
 }
 
 // qualify puts the prefix before the key and the tags of a request. It appends the new key to room.
-func (ns namespace) qualify(r *protocol.Request, room []byte) {
+func (ns Namespace) qualify(r *protocol.Request, room []byte) {
 	if r.Verb == protocol.VerbLM {
 		return
 	}
@@ -44,8 +45,8 @@ func (ns namespace) qualify(r *protocol.Request, room []byte) {
 	r.Tags = tags
 }
 
-// shard returns the shard of a key among count shards.
-func (ns namespace) shard(key []byte, count uint32) uint32 {
+// Shard returns the shard of a key among count shards.
+func (ns Namespace) Shard(key []byte, count uint32) uint32 {
 	if ns == "" || reserved.NamesDatabase(string(key)) {
 		return uint32(shard.Of(key, count))
 	}

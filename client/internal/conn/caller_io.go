@@ -1,4 +1,4 @@
-package client
+package conn
 
 import (
 	"context"
@@ -34,12 +34,12 @@ const (
 	restTime    = 5 * time.Millisecond
 )
 
-// exchange is submit for a caller that waits for nothing else. If the connection is idle and its loop
+// Exchange is Submit for a caller that waits for nothing else. If the connection is idle and its loop
 // rests, the caller writes the request and reads the reply. If that takes longer than about restTime,
 // the loop takes over, and the caller can notice the end of its context.
-func (c *conn) exchange(ctx context.Context, k *call) error {
+func (c *Conn) Exchange(ctx context.Context, k *Call) error {
 	if !c.startAlone(k) {
-		return c.submit(ctx, k)
+		return c.Submit(ctx, k)
 	}
 	_, err := c.lone.Write(k.req)
 	c.writer.Unlock()
@@ -60,13 +60,13 @@ func (c *conn) exchange(ctx context.Context, k *call) error {
 }
 
 // startAlone makes the caller the writer and the reader, if nobody else is.
-func (c *conn) startAlone(k *call) bool {
+func (c *Conn) startAlone(k *Call) bool {
 	if len(k.req) > maxAlone || k.park > 0 {
 		return false
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mu.err != nil || c.mu.reading != byNobody || c.load() > 0 || !c.writer.TryLock() {
+	if c.mu.err != nil || c.mu.reading != byNobody || c.Load() > 0 || !c.writer.TryLock() {
 		return false
 	}
 	c.startLocked(k)
@@ -78,12 +78,12 @@ func (c *conn) startAlone(k *call) bool {
 }
 
 // idleLocked reports whether nothing is left to do for the goroutine that reads.
-func (c *conn) idleLocked() bool {
-	return c.mu.err == nil && c.load() == 0 && !c.receiver.in.buffered()
+func (c *Conn) idleLocked() bool {
+	return c.mu.err == nil && c.Load() == 0 && !c.receiver.in.buffered()
 }
 
 // rest returns when it is the loop's turn to read again.
-func (c *conn) rest() {
+func (c *Conn) rest() {
 	tick := time.NewTicker(restTime)
 	defer tick.Stop()
 	for alone := -1; ; {
@@ -108,7 +108,7 @@ func (c *conn) rest() {
 }
 
 // startRest lets callers read, if the connection is idle.
-func (c *conn) startRest() bool {
+func (c *Conn) startRest() bool {
 	c.receiver.calm = 0
 	if c.nc.SetReadDeadline(time.Time{}) != nil {
 		return false // nothing could interrupt a caller that reads
@@ -123,7 +123,7 @@ func (c *conn) startRest() bool {
 }
 
 // readLocked sets the goroutine that reads next.
-func (c *conn) readLocked(by reading) {
+func (c *Conn) readLocked(by reading) {
 	c.mu.reading = by
 	if by == byLoop {
 		c.turn <- struct{}{} // the loop is resting, so this does not block

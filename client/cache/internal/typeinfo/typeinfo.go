@@ -1,0 +1,26 @@
+// Package typeinfo answers what both the fingerprint and the comparison of values ask about a type.
+package typeinfo
+
+import (
+	"encoding"
+	"encoding/gob"
+	"encoding/json"
+	"reflect"
+)
+
+// DecodesItself reports whether a codec leaves the decoding of a type to its methods.
+func DecodesItself(t reflect.Type) bool {
+	switch reflect.Zero(reflect.PointerTo(t)).Interface().(type) {
+	case json.Unmarshaler, encoding.TextUnmarshaler, encoding.BinaryUnmarshaler, gob.GobDecoder:
+		return true
+	}
+	return false
+}
+
+// Pointee returns the type behind any number of pointers.
+func Pointee(t reflect.Type) reflect.Type {
+	if t.Kind() == reflect.Pointer {
+		return t.Elem()
+	}
+	return t
+}
