@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/internal/copywait"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -21,6 +22,8 @@ type item struct {
 	err   error
 	route route
 	open  bool
+
+	copiesEnd time.Time // by the flag H of a reply
 }
 
 // doAll sends requests to the owners of their keys all at once, over one connection to
@@ -49,6 +52,32 @@ func (c *Client) doAll(ctx context.Context, via lane, items []item, limit time.D
 				it.open, it.err = false, timeoutError(it.on, it.err)
 			}
 			more = more || it.open
+		}
+	}
+}
+
+// doWrites is doAll for requests that may change keys. A node replies at once if a key has near copies, and says how long they last. Only this
+// call waits then, and not the others on its connections. A request whose wait is cut short has failed, like one without a reply:
+//
+//	1: C has a copy. 2: lw is answered early. 3: W commits. 4: C reads the old copy.
+func (c *Client) doWrites(ctx context.Context, items []item, limit time.Duration, ready func(*conn.Conn) error) {
+	for i := range items {
+		r := items[i].req
+		r.Echo.Early = r.Verb.MayReplyEarly() && !r.OnTag
+	}
+	c.doAll(ctx, writeLane, items, limit, ready)
+	var end time.Time
+	for i := range items {
+		it := &items[i]
+		if it.req.Echo.Early = false; it.err == nil && it.copiesEnd.After(end) {
+			end = it.copiesEnd
+		}
+	}
+	if err := copywait.Until(ctx, end); err != nil {
+		for i := range items {
+			if it := &items[i]; it.err == nil && time.Now().Before(it.copiesEnd) {
+				it.err = &TransportError{Addr: it.on.Addr, Sent: true, Err: err}
+			}
 		}
 	}
 }
@@ -143,7 +172,7 @@ func (r *round) add(to *destination, it *item, left int) {
 		*p = part{on: to.on, call: r.c.wire.NewCall(left, time.Now(), r.limit), items: make([]*item, 0, left)}
 	}
 	it.req.NoForward = it.route.direct
-	if it.err = p.call.Add(it.req, it.key); it.err != nil {
+	if it.err = p.call.Add(it.route.spell(it.req, to.on), it.key); it.err != nil {
 		return
 	}
 	p.items = append(p.items, it)
@@ -197,7 +226,9 @@ func (p *part) await(c *Client, ctx context.Context) {
 	k := p.call
 	arrived, err := p.on.Await(ctx, k, func(i int, rep conn.Reply) { p.late(c, i, rep) })
 	for i, it := range p.items[:arrived] {
-		it.rep = k.Replies[i]
+		if it.rep = k.Replies[i]; it.rep.HoldMillis > 0 {
+			it.copiesEnd = time.Now().Add(time.Duration(it.rep.HoldMillis) * time.Millisecond)
+		}
 	}
 	for _, it := range p.items[arrived:] {
 		it.err = err

@@ -217,7 +217,7 @@ func (c *Client) warnOfLaterClusters(ctx context.Context, cluster string) {
 // is still to say so, or the cluster caches another database. If the fence is merely missing, or the database is down, it turns the
 // read into one that gets no lease, and so fills nothing. It admits all other requests.
 func (c *Client) admitRead(ctx context.Context, on *conn.Conn, r *protocol.Request) error {
-	if r.Verb != protocol.VerbLG || r.Peek && !r.Echo.Wants('v') {
+	if r.Verb != protocol.VerbLG || r.Peek && !r.Echo.Wants('v') && !r.Echo.Wants('i') {
 		return nil
 	}
 	if c.closing.Load() {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -41,6 +42,10 @@ import (
 func (c *Client) Get(ctx context.Context, key string, load Loader, opts ...GetOption) (Value, error) {
 	o := c.getOptions(opts)
 	came := time.Now()
+	if along := hook.AlongOf(o.hookGetOptions); along != nil {
+		res, err := c.readAlong(ctx, key, &o, along, came)
+		return c.getAfterReply(ctx, key, load, &o, came, res, err)
+	}
 	var first firstRead
 	if !o.source {
 		if first.do(ctx, c, key, &o); o.grant() != nil {
@@ -61,6 +66,11 @@ func (c *Client) getAfter(ctx context.Context, key string, load Loader, o *getOp
 		return c.getMissed(c.newReader(ctx, key, came, o, make(chan struct{}, 1)), res, err, load)
 	}
 	res, err := first.result(ctx, c, key, o, came)
+	return c.getAfterReply(ctx, key, load, o, came, res, err)
+}
+
+// getAfterReply goes on with the outcome of the first request.
+func (c *Client) getAfterReply(ctx context.Context, key string, load Loader, o *getOptions, came time.Time, res LeaseResult, err error) (Value, error) {
 	if err == nil && res.Status == Hit && (!res.Won || c.keeps(o, &res)) {
 		c.observeHit(ctx, key, load, cached(res.Stale), o.kind, came)
 		return c.hit(res.Value, res.Flags, res.Stale)

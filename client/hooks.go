@@ -7,7 +7,6 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
-	"github.com/leasecache/leasecache/protocol"
 )
 
 // These aliases are embedded, so that package hook finds its parts without an exported name.
@@ -20,25 +19,7 @@ type (
 // hooks implements hook.Client.
 type hooks struct{ c *Client }
 
-func (h hooks) PeekAll(ctx context.Context, keys []string) []hook.Peeked {
-	r := &protocol.Request{Verb: protocol.VerbLG, Peek: true, StaleOK: true} // only then does the server tell of a refresh
-	r.Echo.Flags = flagsAll
-	items := make([]item, len(keys))
-	for i, key := range keys {
-		items[i] = item{req: r, key: []byte(key)}
-	}
-	h.c.doAll(ctx, readLane, items, h.c.o.RequestTimeout, nil)
-	list := make([]hook.Peeked, len(keys))
-	for i := range items {
-		if rep := &items[i].rep; items[i].err == nil && (rep.Code == protocol.CodeVA || rep.Code == protocol.CodeEN) {
-			list[i] = hook.Peeked{
-				Known: true, Hit: rep.Code == protocol.CodeVA && !rep.X, Refreshing: rep.Leased,
-				Version: rep.Version, Flags: rep.Flags, Data: rep.Value,
-			}
-		}
-	}
-	return list
-}
+func (h hooks) PeekAll(ctx context.Context, list []hook.Peek) { h.c.peekAll(ctx, nil, list) }
 
 func (h hooks) Patience(ctx context.Context, key string) time.Duration {
 	if mustNotWait(ctx, h.c, key) {

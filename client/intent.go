@@ -289,7 +289,7 @@ func (c *Client) beginRound(ctx context.Context, all []pendingIntent, limit time
 		}
 	}
 	// Ask for the cluster first, where it is not known yet: an intent without it is useless.
-	c.doAll(ctx, writeLane, items, limit, func(on *conn.Conn) error {
+	c.doWrites(ctx, items, limit, func(on *conn.Conn) error {
 		info, err := c.clusterOf(ctx, on)
 		if err == nil && all[0].req.FencedWriter {
 			err = c.checkFence(ctx, info, false)

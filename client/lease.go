@@ -281,8 +281,10 @@ func (c *Client) GiveBack(ctx context.Context, lease Lease) error {
 // that another reader has filled.
 func (l *Lease) expired() bool { return !l.Deadline.IsZero() && !time.Now().Before(l.Deadline) }
 
+// releaseRequest asks for an early reply, because a node takes a void lease for an intent, and would hold the reads behind the request. A release
+// has written nothing, so nobody waits for the copies.
 func releaseRequest(key string, token uint64) *protocol.Request {
-	return &protocol.Request{Verb: protocol.VerbLA, Key: []byte(key), Token: token, HasToken: true}
+	return &protocol.Request{Verb: protocol.VerbLA, Key: []byte(key), Token: token, HasToken: true, Echo: protocol.Echo{Early: true}}
 }
 
 // endError returns nil for the successful replies to lc and la.

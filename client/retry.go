@@ -49,7 +49,7 @@ func (c *Client) round(ctx context.Context, reqs []*protocol.Request, open []int
 	for n, i := range open {
 		items[n].req = reqs[i]
 	}
-	c.doAll(ctx, writeLane, items, c.o.RequestTimeout, nil)
+	c.doWrites(ctx, items, c.o.RequestTimeout, nil)
 	for n, i := range open {
 		it := &items[n]
 		err := it.err

@@ -21,6 +21,7 @@ type route struct {
 	batched  bool  // requests for other nodes are sent after it, so it prefers a busy connection to a dial
 	next     *node // the owner according to the last node
 	forward  bool  // the owner could not be reached, so any other node shall forward
+	basic    bool  // a node has rejected its optional flags
 	moves    int   // how often a node named another owner
 	failures int   // how often there was no reply
 	refusals int   // how often there was no owner
@@ -34,6 +35,24 @@ func (w *route) left(limit time.Duration) time.Duration {
 		return limit
 	}
 	return min(limit, max(time.Until(w.until), 0))
+}
+
+// spell returns a request as the node of a connection knows it.
+func (w *route) spell(r *protocol.Request, on *conn.Conn) *protocol.Request {
+	if (w.basic || on.Older.Load()) && r.HasOptionalFlags() {
+		return r.WithoutOptionalFlags()
+	}
+	return r
+}
+
+// rejectedOptionalFlag reports whether a reply comes from a release without such flags, and notes that for the connection. The node may have been
+// upgraded by the next one.
+func rejectedOptionalFlag(on *conn.Conn, rep *conn.Reply) bool {
+	rejected := rep.Code == protocol.CodeClientError && protocol.RejectsOptionalFlag(rep.Text)
+	if rejected {
+		on.Older.Store(true)
+	}
+	return rejected
 }
 
 const (
@@ -187,7 +206,7 @@ func (c *Client) try(ctx context.Context, via lane, r *protocol.Request, w *rout
 		return a
 	}
 	r.NoForward, a.began = w.direct, time.Now()
-	a.rep, a.err = c.doOn(ctx, a.on, r, a.began, w.left(limit), late)
+	a.rep, a.err = c.doOn(ctx, a.on, w.spell(r, a.on), a.began, w.left(limit), late)
 	c.requested(ctx, a.on.Addr, r, a.began, &a.rep, a.err)
 	return a
 }
@@ -213,6 +232,9 @@ func (c *Client) shouldResend(ctx context.Context, w *route, r *protocol.Request
 		return c.shouldRetry(ctx, w, idempotent(r), on, err)
 	case rep.Code == protocol.CodeMV:
 		return c.followMove(w, rep)
+	case !w.basic && rejectedOptionalFlag(on, rep):
+		w.basic = true
+		return true
 	case c.table.Load().owners != nil && notServed(replyError(rep)):
 		limit := maxSearchRefusals
 		if w.direct || r.Wait > 0 {
@@ -265,9 +287,22 @@ func (c *Client) post(r *protocol.Request) {
 	if on == nil {
 		return
 	}
-	r.NoForward = false
+	r.NoForward, r.Echo.Early = false, r.Verb == protocol.VerbLA && !on.Older.Load() // it confirms nothing to anybody
+	var replied conn.Orphan
+	if r.Echo.Early {
+		basic := r.WithoutOptionalFlags()
+		replied = func(_ int, rep conn.Reply) {
+			if rejectedOptionalFlag(on, &rep) {
+				c.postOn(on, basic, nil)
+			}
+		}
+	}
+	c.postOn(on, r, replied)
+}
+
+func (c *Client) postOn(on *conn.Conn, r *protocol.Request, replied conn.Orphan) {
 	if k := c.wire.NewCall(1, time.Now(), unlimited); k.AddCopy(r) == nil {
-		on.Post(k)
+		on.Post(k, replied)
 	}
 }
 

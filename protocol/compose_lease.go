@@ -38,6 +38,7 @@ func (c *composer) commonFlags(b []byte) []byte {
 			b = c.opaque(b)
 		}
 	}
+	b = appendIf(b, c.Echo.Early && c.Verb.MayReplyEarly(), 'H')
 	return appendIf(appendIf(b, c.Echo.Quiet, 'q'), c.NoForward, 'n')
 }
 
@@ -56,7 +57,7 @@ func mayReturn(v Verb, flag byte) bool {
 		return v != VerbLM
 	case 'c':
 		return v == VerbLG || v == VerbLS
-	case 'v', 'f', 's', 't':
+	case 'v', 'f', 's', 't', 'i':
 		return v == VerbLG
 	}
 	return false

@@ -4,11 +4,14 @@ import "bytes"
 
 // Echo is what a reply returns of its request.
 type Echo struct {
-	Flags  []byte // the return flags, v f s t c k O, in their order; of a meta command all its flags but P and L
+	Flags  []byte // the return flags, v f s t c i k O, in their order; of a meta command all its flags but P and L
 	Key    []byte // the key as the client wrote it, base64 text if Base64
 	Base64 bool   // b: the key is base64
 	Opaque []byte // O, without the letter
 	Quiet  bool   // q: leave out the nominal reply
+
+	Early      bool   // H of ld lw lc la lp: the writer waits for near copies itself, so the reply need not
+	HoldMillis uint16 // how long it must wait; the server sets it, and the reply has it as H
 }
 
 // Wants reports whether the request has the return flag.
@@ -30,10 +33,10 @@ func (e *Echo) Clone() Echo {
 		own = append(own, b...)
 		return own[start:len(own):len(own)]
 	}
-	return Echo{Flags: take(e.Flags), Key: take(e.Key), Base64: e.Base64, Opaque: take(e.Opaque), Quiet: e.Quiet}
+	return Echo{Flags: take(e.Flags), Key: take(e.Key), Base64: e.Base64, Opaque: take(e.Opaque), Quiet: e.Quiet, Early: e.Early}
 }
 
-// appendTo appends the return flags in their order. f s t c describe item; without one,
+// appendTo appends the return flags in their order. f s t c i describe item; without one,
 // only k and O are appended.
 func (e *Echo) appendTo(dst []byte, item *LeaseReply) []byte {
 	for _, f := range e.Flags {
@@ -53,6 +56,8 @@ func (e *Echo) appendTo(dst []byte, item *LeaseReply) []byte {
 			dst = appendSignedFlag(dst, 't', item.TTL)
 		case 'c':
 			dst = appendFlag(dst, 'c', item.Version)
+		case 'i':
+			dst = appendFlag(dst, 'i', item.Identity)
 		}
 	}
 	return dst
@@ -68,6 +73,15 @@ func (e *Echo) appendOwn(dst []byte, flag byte) []byte {
 		}
 	case 'O':
 		dst = append(append(dst, " O"...), e.Opaque...)
+	}
+	return dst
+}
+
+// appendOutcome appends a code with k, O and H.
+func (e *Echo) appendOutcome(dst []byte, code string) []byte {
+	dst = e.appendTo(append(dst, code...), nil)
+	if e.HoldMillis > 0 {
+		dst = appendFlag(dst, 'H', uint64(e.HoldMillis))
 	}
 	return dst
 }

@@ -77,13 +77,18 @@ func (p *Parser) nextFlag() (flag byte, arg []byte) {
 			p.req.Echo.Quiet = p.bare(flag, arg)
 		case 'n':
 			p.req.NoForward = p.bare(flag, arg)
+		case 'H':
+			if !p.req.Verb.MayReplyEarly() {
+				return flag, arg
+			}
+			p.req.Echo.Early = p.bare(flag, arg)
 		default:
 			return flag, arg
 		}
 	}
 }
 
-func (p *Parser) badFlag(flag byte) { p.fail("invalid flag", flag) }
+func (p *Parser) badFlag(flag byte) { p.fail(textInvalidFlag, flag) }
 func (p *Parser) badArg(flag byte)  { p.fail("bad argument of flag", flag) }
 
 // bare rejects an argument of a flag that has none. It always returns true.
@@ -98,7 +103,7 @@ func (p *Parser) bare(flag byte, arg []byte) bool {
 func (p *Parser) returnFlag(flag byte, arg []byte) {
 	p.bare(flag, arg)
 	n := len(p.req.Echo.Flags)
-	p.flagBuf[n] = flag // v f s t c k O, each once: at most 7
+	p.flagBuf[n] = flag // v f s t c i k O, each once: at most 8
 	p.req.Echo.Flags = p.flagBuf[: n+1 : n+1]
 }
 

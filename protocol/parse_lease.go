@@ -8,7 +8,7 @@ func (p *Parser) parseLG() {
 	p.leaseKey()
 	for flag, arg := p.nextFlag(); flag != 0; flag, arg = p.nextFlag() {
 		switch flag {
-		case 'v', 'f', 's', 't', 'c':
+		case 'v', 'f', 's', 't', 'c', 'i':
 			p.returnFlag(flag, arg)
 		case 'e':
 			r.LeaseFor = p.millis(flag, arg, p.Limits.MaxLease)

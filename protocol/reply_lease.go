@@ -26,6 +26,7 @@ type LeaseReply struct {
 	ClientFlags uint32
 	TTL         int64 // seconds left, -1 for ever
 	Version     uint64
+	Identity    uint64        // i: the token of the value. Unlike Version, no client can choose it
 	Won         bool          // W: this reader has the lease to refresh the value, with Token and For
 	Stale       bool          // X
 	Leased      bool          // Z: another reader has that lease
@@ -116,7 +117,7 @@ func appendNominal(dst []byte, e *Echo, code string) []byte {
 }
 
 func appendAlways(dst []byte, e *Echo, code string) []byte {
-	return append(e.appendTo(append(dst, code...), nil), '\r', '\n')
+	return append(e.appendOutcome(dst, code), '\r', '\n')
 }
 
 // AppendStored appends HD, the reply to an accepted ls, with the new version if the request
@@ -153,13 +154,13 @@ func AppendInvalidated(dst []byte, e *Echo, token uint64) []byte {
 	if e.Quiet {
 		return dst
 	}
-	dst = e.appendTo(append(dst, "HD"...), nil)
+	dst = e.appendOutcome(dst, "HD")
 	return append(appendFlag(dst, 'L', token), '\r', '\n')
 }
 
 // AppendIntent appends HD L<token> e<ms>, the reply to lw.
 func AppendIntent(dst []byte, e *Echo, token uint64, d time.Duration) []byte {
-	dst = e.appendTo(append(dst, "HD"...), nil)
+	dst = e.appendOutcome(dst, "HD")
 	return append(appendMillis(appendFlag(dst, 'L', token), 'e', d), '\r', '\n')
 }
 
@@ -195,7 +196,7 @@ func AppendGone(dst []byte, e *Echo) []byte { return appendAlways(dst, e, "EX") 
 // AppendLate appends HD X: lc or la came after the intent had expired, and removed its
 // doubt.
 func AppendLate(dst []byte, e *Echo) []byte {
-	return append(e.appendTo(append(dst, "HD"...), nil), " X\r\n"...)
+	return append(e.appendOutcome(dst, "HD"), " X\r\n"...)
 }
 
 // AppendExtended appends HD e<ms>, the reply to le.

@@ -202,6 +202,10 @@ func (p *ReplyParser) flags() error {
 			r.Leased = true
 		case 'N':
 			r.NearFor, ok = parseMillis(arg)
+		case 'H':
+			r.Hold, ok = parseMillis(arg)
+		case 'i':
+			r.Identity, ok = parseUint(arg)
 		case 'D':
 			r.DoubtAt, ok = parseUint(arg)
 			r.Doubt = ok

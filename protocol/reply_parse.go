@@ -129,6 +129,7 @@ type Reply struct {
 	HasTTL      bool
 	Version     uint64 // c, or the CAS of VALUE
 	HasVersion  bool
+	Identity    uint64 // i
 
 	Idle    uint64 // l of mg, seconds since the previous read
 	Fetched bool   // h1 of mg: it was read before
@@ -140,6 +141,7 @@ type Reply struct {
 	X         bool          // X: with VA and HD of lg stale; with QU in doubt; with HD of lc and la late
 	Leased    bool          // Z
 	NearFor   time.Duration // N
+	Hold      time.Duration // H
 	Doubt     bool          // D: fence at DoubtAt first
 	DoubtAt   uint64
 	Reason    byte   // r of NS

@@ -53,6 +53,7 @@ type Snapshot struct {
 	MemoryLimit int64 // Config.Memory, or the value of cache_memlimit
 	MaxItem     int
 	Flushes     uint64
+	Copies      uint64 // near copies that were granted
 
 	MetaFound struct{ Values, Stale, Stubs uint64 } // the outcomes hit and touched of mg, by what it found
 
@@ -100,6 +101,7 @@ func (s *Server) Snapshot() Snapshot {
 		MemoryLimit: s.memory.Load(),
 		MaxItem:     s.cfg.MaxItem,
 		Flushes:     c.Flushes.Load(),
+		Copies:      c.Copies.Load(),
 
 		Watchers:     s.watchers.Count(),
 		WatchSent:    s.watchers.Sent.Load(),

@@ -25,6 +25,10 @@ func hits(t testing.TB) map[string]func() {
 	_, err := products.Get(testCtx(t), 7)
 	require.NoError(t, err)
 	ctx := context.Background()
+	pages := cache.New(c, "page", func(ctx context.Context, id int64) (product, error) {
+		found, err := products.GetMany(ctx, []int64{id, id + 1, id + 2})
+		return found[id], err
+	})
 	return map[string]func(){
 		"raw": func() {
 			id := pencil.ID
@@ -35,6 +39,11 @@ func hits(t testing.TB) map[string]func() {
 			})
 			var p product
 			if err != nil || json.Unmarshal(v.Data, &p) != nil || p != pencil {
+				t.Error(p, err)
+			}
+		},
+		"three parts": func() {
+			if p, err := pages.Get(ctx, pencil.ID); err != nil || p != pencil {
 				t.Error(p, err)
 			}
 		},

@@ -10,6 +10,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache/internal/typeinfo"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // Cache has the values of one kind. It is safe for concurrent use.
@@ -22,6 +23,7 @@ type Cache[K comparable, V any] struct {
 	keys      keys[K]
 	normalize func(K) K // nil: ids count as they are given
 	use       *kindUse
+	checker   *partChecker
 	copies    *copies[K, V] // nil without Near
 	settings
 	get  []client.GetOption // of Get
@@ -58,6 +60,7 @@ func newCache[K comparable, V any](c *client.Client, kind string, options []Opti
 	cache.keys, err = newKeys[K](kind)
 	if cache.err = errors.Join(err, cache.check(), cache.setNormalize()); cache.err == nil && c != nil {
 		cache.use = resolverOf(c).declare(cache.keys.kind, cache.normalize != nil)
+		cache.checker = resolverOf(c).checker
 		if cache.followed {
 			hook.Of(c).RequireRule(cache.keys.kind)
 		}
@@ -117,7 +120,13 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, ask *copyRequest[K]
 	}
 	c.use.noteRead(c.keys.tenant)
 	options := c.get
-	if ask != nil {
+	var expected guess
+	if c.use.hasParts.Load() {
+		expected = c.checker.guess(key)
+	}
+	if expected.check != nil {
+		options = append(slices.Clip(options), hook.WithAlong[client.GetOption](&expected.check.Along))
+	} else if ask != nil {
 		options = append(slices.Clip(options), hook.WithGrant[client.GetOption](&ask.grant))
 	}
 	v, err := c.client.Get(ctx, key, func(ctx context.Context, key string) (client.Value, error) {
@@ -130,7 +139,10 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, ask *copyRequest[K]
 	}
 	var checked verdicts
 	if list := partsToCheck(&v); list != nil {
-		checked = checkParts(ctx, c.client, list)
+		raise(&c.use.hasParts)
+		checked = c.checker.checkOne(ctx, key, list, expected)
+	} else if expected.check != nil && v.Flags&reserved.FlagParts == 0 {
+		c.checker.lists.Delete(key)
 	}
 	granted := ask != nil && !ask.grant.End.IsZero() && checked == nil // writers of its parts would not wait for this copy
 	stored := v

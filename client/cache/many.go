@@ -93,7 +93,7 @@ func (r *reading[K, V]) read(ctx context.Context, want []wanted[K], options ...c
 			lists = append(lists, list)
 		}
 	}
-	r.unstored, r.checked = nil, checkParts(ctx, r.c.client, lists...)
+	r.unstored, r.checked = nil, r.c.checker.checkAll(ctx, lists)
 	for _, w := range want {
 		result := results[w.key]
 		if result.Err != nil {

@@ -30,15 +30,18 @@ func (n *name) option() client.UpdateOption {
 
 // resolver implements hook.KeyResolver.
 type resolver struct {
-	client hook.Client
-	kinds  sync.Map // a *kindUse for each escaped name
-	count  atomic.Int32
+	client  hook.Client
+	kinds   sync.Map // a *kindUse for each escaped name
+	count   atomic.Int32
+	checker *partChecker // it is here because a client has one resolver
 }
 
 // maxKinds limits the memory for a program that makes the names of its kinds from data.
 const maxKinds = 10_000
 
-func newResolver(c hook.Client) hook.KeyResolver { return &resolver{client: c} }
+func newResolver(c hook.Client) hook.KeyResolver {
+	return &resolver{client: c, checker: newPartChecker(c)}
+}
 
 func resolverOf(c *client.Client) *resolver { return hook.Of(c).KeyResolver(newResolver).(*resolver) }
 

@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -87,7 +88,7 @@ func (r *reading[K, V]) loadAlone(ctx context.Context, want []wanted[K]) {
 // queue for the lease to replace them.
 func (r *reading[K, V]) dropUnreplaced(ctx context.Context, isOld func(client.Value) bool) {
 	var old []string
-	for i, v := range hook.Of(r.c.client).PeekAll(ctx, r.unstored) {
+	for i, v := range peekAt(ctx, hook.Of(r.c.client), r.unstored) {
 		if v.Hit && isOld(client.Value{Data: v.Data, Flags: v.Flags, Cached: true}) {
 			old = append(old, r.unstored[i])
 		}
@@ -116,4 +117,47 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
+}
+
+// replaceChanged reads ids whose values have a changed part, and returns those that are still unusable. The reader that gets the
+// lease to refresh a value loads it, and the others wait for that one load. An invalidation would void that lease.
+func (r *reading[K, V]) replaceChanged(ctx context.Context, want []wanted[K]) unusable[K] {
+	before := r.checked
+	isChanged := func(v client.Value) bool { return before[string(partsToCheck(&v))] == changed }
+	rest := r.read(ctx, want, client.WithRefreshIf(anyTTL, isChanged))
+	r.dropUnreplaced(ctx, isChanged)
+	if want = rest[changed]; len(want) == 0 {
+		return rest
+	}
+	delete(rest, changed)
+	awaitRefresh(ctx, hook.Of(r.c.client), keysOf(want))
+	return rest.with(r.read(ctx, want))
+}
+
+// awaitRefresh returns when the loads have ended that are refreshing keys now.
+func awaitRefresh(ctx context.Context, c hook.Client, keys []string) {
+	began, versions := time.Now(), make(map[string]uint64)
+	for pause := time.Millisecond; ; pause = min(pause+pause/2, maxPause) {
+		var left []string
+		for i, now := range peekAt(ctx, c, keys) {
+			key := keys[i]
+			versions[key] = cmp.Or(versions[key], now.Version)
+			if now.Refreshing && now.Version == versions[key] && time.Since(began) < c.Patience(ctx, key) {
+				left = append(left, key)
+			}
+		}
+		if keys = left; len(keys) == 0 || !sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+// peekAt returns the values of keys.
+func peekAt(ctx context.Context, c hook.Client, keys []string) []hook.Peek {
+	list := make([]hook.Peek, len(keys))
+	for i, key := range keys {
+		list[i].Key = key
+	}
+	c.PeekAll(ctx, list)
+	return list
 }

@@ -94,7 +94,7 @@ func (u *update) tenantsOf(n *name) []string {
 type kindUse struct {
 	kind string // escaped
 
-	hasTenants, readWithoutTenant, tagged, normalized atomic.Bool
+	hasTenants, readWithoutTenant, tagged, normalized, hasParts atomic.Bool
 }
 
 func (k *kindUse) noteRead(tenant string) {

@@ -30,6 +30,7 @@ func (s *Server) sample() sample {
 			Hits:           float64(reads.Hits + reads.Stale),
 			Misses:         float64(reads.Misses + bypasses),
 			Bypasses:       float64(bypasses),
+			Copies:         float64(n.Copies),
 			Stores:         float64(n.Memory.Stored),
 			LateFills:      float64(n.Leases.RefusedSuperseded + n.Leases.RefusedUnknown),
 			Invalidations:  float64(n.Leases.Invalidated + n.Leases.IntentsBegun),

@@ -18,7 +18,7 @@ const (
 	// Unknown: nothing more. The owner's session ended before it could send the reply, so the
 	// request may or may not have been done.
 	Unknown
-	// Covered: a uint64 token, then a set with the shards in which the request was done. The
+	// Covered: a uint64, then a set with the shards in which the request was done. The
 	// token is 0 unless the tag's own shard is among them.
 	Covered
 )
@@ -70,13 +70,14 @@ func (s Shards) Add(id shard.ID) { s[id/8] |= 1 << (id % 8) }
 // Has reports whether the shard is in the set.
 func (s Shards) Has(id shard.ID) bool { return s[id/8]&(1<<(id%8)) != 0 }
 
-// AppendCovered appends a complete Covered reply.
-func AppendCovered(dst []byte, token uint64, in Shards) []byte {
-	return append(binary.BigEndian.AppendUint64(append(dst, Covered), token), in...)
+// AppendCovered appends a complete Covered reply. For lt, number is the token of the tag's own shard, if that is covered. For lp with H, it is
+// how many milliseconds the writer must wait. Otherwise it is 0.
+func AppendCovered(dst []byte, number uint64, in Shards) []byte {
+	return append(binary.BigEndian.AppendUint64(append(dst, Covered), number), in...)
 }
 
 // ReadCovered parses a Covered reply after its first byte, and adds its shards to the set to.
-func ReadCovered(b []byte, to Shards) (token uint64, err error) {
+func ReadCovered(b []byte, to Shards) (number uint64, err error) {
 	if len(b) != 8+len(to) {
 		return 0, ErrAnswer
 	}

@@ -37,6 +37,7 @@ type Call struct {
 	ended  chan bool     // receives true when the call is complete or has failed, and false before that when it is late
 	err    error         // why it failed
 	orphan Orphan
+	posted bool // it has never had a caller
 
 	Began time.Time
 	limit time.Duration // from then on the call is late
@@ -179,7 +180,7 @@ func (k *Call) deliver(a *arrival) {
 	for {
 		s := k.state.Load()
 		switch {
-		case s&callLeft != 0:
+		case s&callLeft != 0, k.posted:
 			if k.orphan != nil {
 				k.orphan(a.i, *rep)
 			}

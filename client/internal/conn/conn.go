@@ -69,6 +69,7 @@ type Conn struct {
 	crowdLimit atomic.Int32 // the load up to which the pool prefers this connection; see noteCrowd
 
 	Cluster atomic.Pointer[Cluster] // of the server process at the other end; the client sets it
+	Older   atomic.Bool             // that process has rejected an optional flag; the client sets it
 }
 
 // Cluster is client.ClusterInfo.
@@ -128,8 +129,11 @@ func (c *Conn) Submit(ctx context.Context, k *Call) error {
 	}
 }
 
-// Post queues a call without a waiting caller, if there is room.
-func (c *Conn) Post(k *Call) { _, _ = c.enqueue(k) }
+// Post queues a call without a waiting caller, if there is room. replied, which may be nil, gets its replies.
+func (c *Conn) Post(k *Call, replied Orphan) {
+	k.orphan, k.posted = replied, true
+	_, _ = c.enqueue(k)
+}
 
 // enqueue queues a call, or returns a channel that is closed when there may be room for it.
 func (c *Conn) enqueue(k *Call) (full <-chan struct{}, err error) {

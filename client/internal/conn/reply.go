@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -25,6 +26,8 @@ type Reply struct {
 	TTL        int64  // seconds, -1 for no limit
 	Token      uint64
 	Length     time.Duration // e
+	Identity   uint64        // i; 0 if there is none
+	HoldMillis uint16        // H
 	NearMillis uint8         // N
 	Won        bool          // W
 	X          bool          // X
@@ -38,6 +41,7 @@ type Reply struct {
 func (r *Reply) set(from *protocol.Reply) {
 	r.Code, r.Flags, r.Version, r.TTL, r.Token, r.Length = from.Code, from.ClientFlags, from.Version, from.TTL, from.Token, from.For
 	r.Won, r.X, r.Leased, r.Doubt, r.Reason = from.Won, from.X, from.Leased, from.Doubt, from.Reason
+	r.Identity, r.HoldMillis = from.Identity, uint16(min(from.Hold/time.Millisecond, math.MaxUint16))
 	switch {
 	case from.Code == protocol.CodeVA:
 		r.Value, r.NearMillis = from.Value, uint8(min(from.NearFor, shard.NearLength).Milliseconds())

@@ -11,8 +11,8 @@ import (
 
 // Client is what package cache needs of a client beyond its API.
 type Client interface {
-	// PeekAll is Peek for many keys at once.
-	PeekAll(ctx context.Context, keys []string) []Peeked
+	// PeekAll is Peek for many keys at once. It sets their outcomes.
+	PeekAll(ctx context.Context, list []Peek)
 	// Patience returns how long a read with ctx may wait for another reader of a key.
 	Patience(ctx context.Context, key string) time.Duration
 	// Uncacheable reports whether the last load of a key gave a value that cannot be cached.
@@ -40,14 +40,30 @@ type Grant struct {
 	Refused func()    // is called as soon as that is known
 }
 
-// Peeked is what the cache has for a key.
-type Peeked struct {
-	Known      bool // false if the key is being written, is in doubt, or cannot be read
+// Peek is a look at a key, and what the cache has for it.
+type Peek struct {
+	Key          string
+	OnlyIdentity bool // no Version, Flags and Data are wanted
+
+	Identity   Identity // of a Hit; zero if its node is too old to tell
+	Known      bool     // false if the key is being written, is in doubt, or cannot be read
 	Hit        bool
 	Refreshing bool
 	Version    uint64
 	Flags      uint32
 	Data       []byte
+}
+
+// Identity names a stored value. Two hits of a key with the same Identity have the same bytes and flags.
+type Identity struct {
+	Cluster string // another one has the same tokens again
+	Token   uint64
+}
+
+// Along are peeks that a read sends together with its first request.
+type Along struct {
+	Peeks []Peek
+	Done  bool // that request was a hit, and the peeks have their outcomes
 }
 
 // KeyResolver knows the typed caches of a client, and so all the keys and tags that a name in an update stands for.
@@ -71,7 +87,10 @@ func (h *Handle) client() Client { return h.c }
 func Of(c interface{ client() Client }) Client { return c.client() }
 
 // GetOptions is what package cache adds to a read.
-type GetOptions struct{ grant *Grant }
+type GetOptions struct {
+	grant *Grant
+	along *Along
+}
 
 func (o *GetOptions) get() *GetOptions { return o }
 
@@ -82,6 +101,14 @@ func WithGrant[Option ~func(P), P interface{ get() *GetOptions }](g *Grant) Opti
 
 // GrantOf returns the argument of WithGrant, or nil.
 func GrantOf(o GetOptions) *Grant { return o.grant }
+
+// WithAlong returns a client.GetOption that saves the peeks a round trip of their own. It excludes WithGrant.
+func WithAlong[Option ~func(P), P interface{ get() *GetOptions }](a *Along) Option {
+	return func(o P) { o.get().along = a }
+}
+
+// AlongOf returns the argument of WithAlong, or nil.
+func AlongOf(o GetOptions) *Along { return o.along }
 
 // UpdateOptions is what package cache adds to an update.
 type UpdateOptions struct{ names *Names }

@@ -85,6 +85,8 @@ type Activity struct {
 	Waits       float64 `json:"waits,omitempty"`    // of Misses: another reader had the lease
 	Bypasses    float64 `json:"bypasses,omitempty"` // of Misses: the key was quarantined or in doubt
 
+	Copies float64 `json:"copies,omitempty"` // of Hits: the reader may keep a copy, whose hits no node sees
+
 	Stores        float64 `json:"stores,omitempty"` // fills and plain stores
 	TooLarge      float64 `json:"too_large,omitempty"`
 	LateFills     float64 `json:"late_fills,omitempty"` // rejected, because the lease had expired

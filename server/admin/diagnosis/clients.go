@@ -79,7 +79,7 @@ func doubts(o *api.Overview) findings {
 }
 
 func intents(o *api.Overview) findings {
-	f := api.Finding{Cure: "Look for writers that hang or crash, and for long transactions in the database.", Command: "leasectl intents"}
+	f := api.Finding{Cure: "Look for writers that hang or crash, and for long transactions in the database.", Command: listIntents}
 	if i := slices.IndexFunc(o.Blocked, func(k api.Blocked) bool { return k.By == api.ByIntent && k.ForMS >= stuckIntentMS }); i >= 0 {
 		k := o.Blocked[i]
 		f.Problem = fmt.Sprintf("A writer has held an intent on %s for %s", k.Name, millis(k.ForMS))

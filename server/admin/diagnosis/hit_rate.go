@@ -16,6 +16,8 @@ const (
 	warming    = 0.02 // rise of the hit rate within lowSteps
 )
 
+const listIntents = "leasectl intents"
+
 func reads(a api.Activity) float64 { return a.Hits + a.Misses }
 
 // loads counts the misses after which a reader should fill.
@@ -37,13 +39,23 @@ func hitRate(o *api.Overview) findings {
 	switch {
 	case fallen(usual, now):
 		good := slices.IndexFunc(o.History, func(a api.Activity) bool { return reads(a) >= minReads && !fallen(usual, hitShare(a)) })
-		f = causeOfMisses(o, good, o.History[min(good+1, len(o.History)-1)])
+		before := o.History[min(good+1, len(o.History)-1)]
+		if o.Recent.Copies > 0 && o.Recent.Misses < 2*before.Misses {
+			return nil // the hits have moved into the clients
+		}
+		f = causeOfMisses(o, good, before)
 		f.Problem = fmt.Sprintf("The hit rate fell from %s to %s, likely because %s", percent(usual), percent(now), f.Problem)
 	case staysLow(o.History):
 		f = causeOfMisses(o, lowSteps-1, api.Activity{})
 		f.Problem = fmt.Sprintf("The hit rate stays at %s, likely because %s", percent(now), f.Problem)
 	default:
 		return nil
+	}
+	if o.Recent.Copies > 0 {
+		if f.Command == listIntents {
+			return nil // a key with copies shows its bypasses during each write, but hardly any of its hits
+		}
+		f.Detail += " The rate leaves out the hits on copies in clients."
 	}
 	f.Detail = fmt.Sprintf("%.0f reads a second miss. %s", o.Recent.Misses, f.Detail)
 	return findings{f}
@@ -96,7 +108,7 @@ func causeOfMisses(o *api.Overview, began int, before api.Activity) api.Finding 
 		return cause("keys are in doubt", "Fence the database.", fenceAll,
 			"%.0f of them are not allowed to fill the cache.", a.Bypasses)
 	case a.Bypasses >= a.Misses/2:
-		return cause("write intents keep keys out of the cache", "Look for slow writers. After a crash, closed shards open by themselves.", "leasectl intents",
+		return cause("write intents keep keys out of the cache", "Look for slow writers. After a crash, closed shards open by themselves.", listIntents,
 			"%.0f of them are not allowed to fill the cache.", a.Bypasses)
 	case explains(untaggedFills(o)):
 		return cause("fills lack the tag of their rule", addTags, "leasectl watch",

@@ -63,7 +63,7 @@ func peak(r *api.Report, rate func(api.Activity) float64) (events float64) {
 // Rates returns the fields of a that count events.
 func Rates(a *api.Activity) []*float64 {
 	return []*float64{
-		&a.Requests, &a.Unavailable, &a.Shed, &a.Hits, &a.Misses, &a.Waits, &a.Bypasses,
+		&a.Requests, &a.Unavailable, &a.Shed, &a.Hits, &a.Misses, &a.Waits, &a.Bypasses, &a.Copies,
 		&a.Stores, &a.TooLarge, &a.LateFills, &a.Invalidations, &a.TagBumps, &a.Flushes, &a.Evictions, &a.Expiries,
 		&a.ExpiredIntents, &a.OutOfMemory, &a.RefusedConns, &a.BinaryConns, &a.FailedLogins, &a.Denied, &a.FailedTLS,
 	}

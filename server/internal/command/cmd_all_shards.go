@@ -22,7 +22,11 @@ func (e *executor) onAllShards(req *protocol.Request, local forward.Operation) {
 	if e.peerResult != nil {
 		e.peerResult.covered = route.NewShards(e.node.Forwarder.Shards)
 		// After an error, the node that forwarded the request sees which shards are missing.
-		e.peerResult.token, _ = local(&e.owner, e.at.Now, e.peerResult.covered.Add)
+		token, _ := local(&e.owner, e.at.Now, e.peerResult.covered.Add)
+		if e.peerResult.number = uint64(token); req.Verb == protocol.VerbLP {
+			e.node.passHold(&e.owner, &req.Echo)
+			e.peerResult.number = uint64(req.Echo.HoldMillis)
+		}
 		e.count(req.Verb, stats.OK)
 		return
 	}
@@ -31,7 +35,7 @@ func (e *executor) onAllShards(req *protocol.Request, local forward.Operation) {
 	switch {
 	case err == nil:
 		e.count(req.Verb, stats.OK)
-		e.out = appendDoneForAll(e.out, req, all.Token)
+		e.out = e.node.appendDoneForAll(e.out, &e.owner, req, all)
 		return
 	case !e.forwards(err):
 		e.fail(req, err)
@@ -43,7 +47,7 @@ func (e *executor) onAllShards(req *protocol.Request, local forward.Operation) {
 		err := all.Finish(ctx, by)
 		if err == nil {
 			node.Stats.Add(kept.Verb, stats.OK)
-			return appendDoneForAll(nil, kept, all.Token)
+			return node.appendDoneForAll(nil, by, kept, all)
 		}
 		node.Stats.Add(kept.Verb, stats.Unavailable)
 		node.Forwarder.CountRejection(err)
@@ -54,10 +58,12 @@ func (e *executor) onAllShards(req *protocol.Request, local forward.Operation) {
 	})
 }
 
-func appendDoneForAll(dst []byte, req *protocol.Request, token lease.Token) []byte {
+func (n *Node) appendDoneForAll(dst []byte, by *owner.Caller, req *protocol.Request, all *forward.AllShards) []byte {
+	req.Echo.HoldMillis = all.HoldMillis
+	n.passHold(by, &req.Echo)
 	switch {
 	case req.Verb == protocol.VerbLT:
-		return protocol.AppendInvalidated(dst, &req.Echo, uint64(token))
+		return protocol.AppendInvalidated(dst, &req.Echo, uint64(all.Token))
 	case req.Verb != protocol.VerbFlushAll:
 		return protocol.AppendDone(dst, &req.Echo)
 	case req.NoReply:

@@ -57,6 +57,9 @@ func (r *reader) Answer(a *lease.Answer) {
 	e.count(protocol.VerbLG, readOutcome(a))
 	if a.Kind == lease.Hit {
 		e.watched.valueSize = len(a.Item.Value)
+		if a.Near {
+			e.node.Stats.Copies.Add(1)
+		}
 	}
 	e.out = appendAnswer(e.out, r.echo, a, e.at)
 }
@@ -148,7 +151,7 @@ func appendAnswer(dst []byte, e *protocol.Echo, a *lease.Answer, at clock.Readin
 	case lease.Hit:
 		r.Kind = protocol.LeaseValue
 		r.Value, r.ClientFlags, r.Version = a.Item.Value, a.Item.Flags, a.Item.Shown()
-		r.TTL = at.TTL(a.Item.Expires)
+		r.TTL, r.Identity = at.TTL(a.Item.Expires), uint64(a.Item.Version)
 		r.Won, r.Stale, r.Leased = a.Won, a.Stale, a.Taken
 		if a.Near {
 			r.NearFor = shard.NearLength

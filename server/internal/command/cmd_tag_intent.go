@@ -45,7 +45,7 @@ func (e *executor) tagIntentBegin(req *protocol.Request) {
 	}
 	e.inBackground(func(ctx context.Context, by *owner.Caller) []byte {
 		if err := open(ctx, by); err != nil {
-			return in.node.appendIntent(nil, &echo, 0, 0, err)
+			return in.node.appendIntent(nil, by, &echo, 0, 0, err)
 		}
 		in.node.Stats.Add(protocol.VerbLW, stats.OK)
 		return protocol.AppendTagIntent(nil, &echo, in.tokens, in.left)

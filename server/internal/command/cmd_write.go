@@ -33,6 +33,7 @@ func (e *executor) invalidate(req *protocol.Request) {
 		return
 	}
 	e.count(req.Verb, stats.OK)
+	e.node.passHold(&e.owner, &req.Echo)
 	e.out = protocol.AppendInvalidated(e.out, &req.Echo, uint64(token))
 }
 
@@ -56,14 +57,14 @@ func (e *executor) intentBegin(req *protocol.Request) {
 		if e.forwardToOwner(req, err) {
 			return
 		}
-		e.out = e.node.appendIntent(e.out, &req.Echo, token, left, err)
+		e.out = e.node.appendIntent(e.out, &e.owner, &req.Echo, token, left, err)
 		return
 	}
 	key, echo := bytes.Clone(req.Key), req.Echo.Clone()
 	in.Nonce = append([]byte(nil), req.Nonce...)
 	e.inBackground(func(ctx context.Context, by *owner.Caller) []byte {
 		token, left, err := e.node.beginNoted(ctx, by, hash, key, in)
-		return e.node.appendIntent(nil, &echo, token, left, err)
+		return e.node.appendIntent(nil, by, &echo, token, left, err)
 	})
 }
 
@@ -82,7 +83,7 @@ func (n *Node) beginNoted(ctx context.Context, by *owner.Caller, hash uint64, ke
 	}
 }
 
-func (n *Node) appendIntent(dst []byte, e *protocol.Echo, token lease.Token, left time.Duration, err error) []byte {
+func (n *Node) appendIntent(dst []byte, by *owner.Caller, e *protocol.Echo, token lease.Token, left time.Duration, err error) []byte {
 	switch {
 	case forward.Final(err):
 		n.Stats.Add(protocol.VerbLW, stats.Error)
@@ -93,6 +94,7 @@ func (n *Node) appendIntent(dst []byte, e *protocol.Echo, token lease.Token, lef
 		return appendFailure(dst, err)
 	}
 	n.Stats.Add(protocol.VerbLW, stats.OK)
+	n.passHold(by, e)
 	return protocol.AppendIntent(dst, e, uint64(token), left)
 }
 
@@ -147,13 +149,16 @@ func (e *executor) intentAbort(req *protocol.Request) {
 }
 
 func (e *executor) replyIntentEnd(req *protocol.Request, out lease.Outcome, err error) {
-	switch {
-	case err != nil:
+	if err != nil {
 		e.fail(req, err)
-	case out == lease.Ended:
+		return
+	}
+	e.node.passHold(&e.owner, &req.Echo)
+	switch out {
+	case lease.Ended:
 		e.count(req.Verb, stats.OK)
 		e.out = protocol.AppendDone(e.out, &req.Echo)
-	case out == lease.EndedLate:
+	case lease.EndedLate:
 		e.count(req.Verb, stats.Late)
 		e.out = protocol.AppendLate(e.out, &req.Echo)
 	default:

@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
 
 // The replies to writers wait until the near copies of their keys are over; see server/owner/near.go. A command only changes keys
 // through an owner.Caller, which notes the wait. It is done wherever a reply leaves: in endRequest for clients, in peerConn.serve for
-// other nodes, in later for commands in the background, and in asCaller for operators.
+// other nodes, in later for commands in the background, and in asCaller for operators. A command with the flag H passes it to its writer.
 
 // mayGrantNear reports whether this node can answer for a copy. The owner checks the rest, but knows only the monotonic clock, by which
 // a session or proof seems longer after the machine has slept.
@@ -29,6 +30,15 @@ func (n *Node) takeHold(by *owner.Caller) time.Time {
 		n.Stats.Latencies.Near.Add(left, 1)
 	}
 	return until
+}
+
+// passHold lets the reply to a request with H say how long the writer must wait, so that neither it nor the replies behind it are held. It
+// follows a command that has succeeded. With q there may be no reply to say so.
+func (n *Node) passHold(by *owner.Caller, echo *protocol.Echo) {
+	if echo.Early && !echo.Quiet && by.Holds() {
+		left := max(0, time.Until(n.takeHold(by)))
+		echo.HoldMillis = max(echo.HoldMillis, uint16((left+time.Millisecond-1)/time.Millisecond))
+	}
 }
 
 // awaitHold is for a caller with a goroutine of its own. The wait is short, so nothing ends it early.

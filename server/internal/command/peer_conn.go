@@ -6,7 +6,6 @@ import (
 	"time"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
-	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/internal/clock"
 	"github.com/leasecache/leasecache/server/internal/forward"
@@ -21,7 +20,7 @@ import (
 type peerResult struct {
 	moved   bool          // this node does not own the shard
 	covered route.Shards  // the shards in which lt or flush_all was done; nil for other requests
-	token   lease.Token   // of the tag's own shard, if it is covered
+	number  uint64        // see route.AppendCovered
 	delayed *delayedReply // takes the reply if it has to wait; the executor has its queue
 }
 
@@ -208,7 +207,7 @@ func (c *peerConn) serve(payload []byte, read uint64, from replyTarget) {
 	case c.node.Session.Live() != c.at.Session:
 		from.send(headUnknown)
 	case result.covered != nil:
-		from.send(route.AppendCovered(nil, uint64(result.token), result.covered))
+		from.send(route.AppendCovered(nil, result.number, result.covered))
 	case result.moved && e.next == 0:
 		from.moved()
 	case result.moved || !whole:

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
@@ -44,15 +43,18 @@ type AllShards struct {
 	lane     int
 	deadline time.Time
 	covered  route.Shards
-	Token    lease.Token // for lt
-	changes  *openKeys   // of the connection, if it must wait for the request
+	changes  *openKeys // of the connection, if it must wait for the request
 	queue    *reply.Queue
+
+	Token      lease.Token // for lt
+	HoldMillis uint16      // for lp with H: the longest wait that another owner has asked for
 
 	// read is nil, or reads the reply of another owner to a request that an owner may reject. Then
 	// the whole request is rejected. Otherwise the reply is a list of shards.
 	read     func(reply []byte, done func(shard.ID)) error
 	rejected error
-	older    []string // nodes that get flush_all in place of lp
+
+	forOlder map[string][]byte // what nodes of older releases get in place of raw
 
 	asked       []pendingCall
 	lastErr     error // the last failure of an owner
@@ -129,12 +131,23 @@ func (r *AllShards) send() {
 	}
 	r.asked = nil
 	for node := range nodes {
-		raw := r.raw
-		if slices.Contains(r.older, node) {
-			raw = []byte("flush_all\r\n")
-		}
-		r.asked = append(r.asked, r.node.ask(node, r.lane, r.deadline, raw))
+		r.asked = append(r.asked, r.node.ask(node, r.lane, r.deadline, r.requestFor(node)))
 	}
+}
+
+func (r *AllShards) requestFor(node string) []byte {
+	if raw, ok := r.forOlder[node]; ok {
+		return raw
+	}
+	return r.raw
+}
+
+// askAgain gives a node another request in the next round.
+func (r *AllShards) askAgain(node string, raw []byte) {
+	if r.forOlder == nil {
+		r.forOlder = make(map[string][]byte)
+	}
+	r.forOlder[node], r.retryUseful = raw, true
 }
 
 func (r *AllShards) addReply(node string, a result) {
@@ -144,9 +157,12 @@ func (r *AllShards) addReply(node string, a result) {
 		r.addOlderRelease(node)
 		return
 	case a.err == nil && len(a.reply) > 0 && a.reply[0] == route.Covered:
-		var token uint64
-		token, err = route.ReadCovered(a.reply[1:], r.covered)
-		r.Token = max(r.Token, lease.Token(token))
+		var number uint64
+		if number, err = route.ReadCovered(a.reply[1:], r.covered); r.verb == protocol.VerbLP {
+			r.HoldMillis = max(r.HoldMillis, uint16(number))
+		} else {
+			r.Token = max(r.Token, lease.Token(number))
+		}
 		r.retryUseful = true // the owner's missing shards are being moved
 	case err != nil:
 	case len(reply) == 0:
@@ -169,9 +185,13 @@ var ErrOlderRelease = errors.New("runs a release that does not know intents on t
 
 // addOlderRelease handles a node that does not know the request. It has no intent on a tag to end.
 func (r *AllShards) addOlderRelease(node string) {
+	if basic := withoutOptionalFlags(r.requestFor(node)); basic != nil {
+		r.askAgain(node, basic)
+		return
+	}
 	switch r.verb {
 	case protocol.VerbLP:
-		r.older, r.retryUseful = append(r.older, node), true
+		r.askAgain(node, []byte("flush_all\r\n"))
 		return
 	case protocol.VerbLW:
 		r.rejected = fmt.Errorf("%s %w", node, ErrOlderRelease)

@@ -135,6 +135,14 @@ func (f *forwardedRequest) handleReply(reply []byte, sent bool, err error) {
 		}
 		sent = true
 	}
+	if unknownCall(err) {
+		if basic := withoutOptionalFlags(f.request); basic != nil {
+			f.node.Budget.Add(len(basic) - len(f.request))
+			f.request = basic
+			f.send(nil)
+			return
+		}
+	}
 	f.maybeDone = f.maybeDone || sent
 	if sent && !f.repeatable {
 		f.fail(err)

@@ -49,6 +49,7 @@ type Counters struct {
 	Forwarded, ForwardsRefused, ForwardsUnknown atomic.Uint64
 	Rejected                                    [Reasons]atomic.Uint64
 	Flushes                                     atomic.Uint64
+	Copies                                      atomic.Uint64                        // near copies that were granted
 	Foreign                                     [protocol.CloseReasons]atomic.Uint64 // connections of clients that do not speak the protocol
 
 	// What mg has found. Its outcome is a hit for each, as in memcached, but the hit rate must tell them apart.

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/leasecache/leasecache/internal/copywait"
 )
 
 // batch is what a stretch of the log invalidates.
@@ -50,6 +52,7 @@ func (b *batch) merge(next batch) {
 // apply executes the batches in order. It never waits for more of them, but takes all that have arrived.
 func (s *session) apply(ctx context.Context, conn *pgx.Conn) error {
 	var seen *snapshot
+	var copies copywait.Deferred // a key with near copies must not delay the others
 	for {
 		var b batch
 		select {
@@ -67,12 +70,12 @@ func (s *session) apply(ctx context.Context, conn *pgx.Conn) error {
 				return err
 			}
 		}
-		if err := s.invalidate(ctx, &b); err != nil {
+		if err := s.invalidate(copies.Context(ctx), &b); err != nil {
 			return fmt.Errorf("the cache has not confirmed an invalidation: %w", err)
 		}
 		if b.beat != nil {
 			b.beat.LagMS = time.Since(b.beat.sent).Milliseconds()
-			s.beats.applied.Store(b.beat)
+			s.beats.acknowledged(b.beat, copies.End())
 			seen = nil // ids wrap around, so a snapshot must not get old
 		}
 	}

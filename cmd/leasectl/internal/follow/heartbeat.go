@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -28,16 +27,18 @@ const (
 // beat is a heartbeat: a message that the follower commits. When it arrives, so have all commits that were visible before it.
 type beat struct {
 	api.Proof
-	sent    time.Time
-	flushes batch // due when it arrives
+	sent      time.Time
+	flushes   batch     // due when it arrives
+	copiesEnd time.Time // of the keys that were invalidated before it
 }
 
 // beats are the heartbeats of a session.
 type beats struct {
-	underWay sync.Map             // of *beat, by nonce
-	applied  atomic.Pointer[beat] // the newest with all invalidations before it acknowledged
+	underWay sync.Map // of *beat, by nonce
 
 	mu      sync.Mutex
+	last    *beat    // see applied
+	waiting []*beat  // acknowledged after last, in order
 	foreign []string // the last ones of other followers
 }
 
@@ -51,6 +52,25 @@ func (bs *beats) arrived(nonce string, to *batch) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
 	bs.foreign = append(bs.foreign[max(0, len(bs.foreign)-1000):], strings.Clone(nonce[:min(len(nonce), 64)]))
+}
+
+// acknowledged notes that all invalidations before a heartbeat are acknowledged, but for near copies that last until copiesEnd.
+func (bs *beats) acknowledged(b *beat, copiesEnd time.Time) {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	b.copiesEnd, bs.waiting = copiesEnd, append(bs.waiting, b)
+}
+
+// applied returns the newest heartbeat whose invalidations have reached every reader, or nil. It waits for the copies:
+//
+//	1 C has a copy. 2 The key's ld is answered early. 3 The heartbeat is proved, and `follow wait` returns. 4 C reads the old copy.
+func (bs *beats) applied() *beat {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	for len(bs.waiting) > 0 && !time.Now().Before(bs.waiting[0].copiesEnd) {
+		bs.last, bs.waiting = bs.waiting[0], bs.waiting[1:]
+	}
+	return bs.last
 }
 
 func (bs *beats) sawForeign(nonce string) bool {
@@ -85,7 +105,7 @@ func (h *heart) run(ctx context.Context) error {
 		return err
 	}
 	for upTo := time.Now(); time.Since(upTo) < maxLag; {
-		if b := h.beats.applied.Load(); b != nil {
+		if b := h.beats.applied(); b != nil {
 			upTo = b.sent
 		}
 		if err := h.beat(ctx); err != nil {

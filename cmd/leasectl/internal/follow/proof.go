@@ -19,7 +19,7 @@ const maxRefusals = 3
 // one as missing, and the invalidations go on.
 func (h *heart) prove(ctx context.Context) (api.Proofs, error) {
 	proof := api.Proof{BoundMS: h.Bound.Milliseconds()}
-	applied := h.beats.applied.Load()
+	applied := h.beats.applied()
 	if applied != nil {
 		proof = applied.Proof
 	}
