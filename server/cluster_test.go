@@ -15,6 +15,7 @@ import (
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/internal/test/process"
+	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -27,6 +28,7 @@ type node struct {
 	pool     *internode.Pool
 	listener *cuttableListener
 	pauses   atomic.Bool                 // its connections from other nodes are delayed at random
+	basic    atomic.Bool                 // it acts as a release that does not know the flags H and i
 	older    atomic.Pointer[func() bool] // reports whether it acts as a release that does not know intents on tags, nor lp
 }
 
@@ -39,6 +41,10 @@ type pausingConn struct {
 func (d pausingConn) Serve(q internode.Request, r internode.Reply) {
 	if older := d.node.older.Load(); older != nil && regexp.MustCompile(`^l[wca] .* G\b|^lp `).Match(q.Payload) && (*older)() {
 		r.Fail("a request cannot be read, or is not for others to do")
+		return
+	}
+	if d.node.basic.Load() && regexp.MustCompile(`l[a-z] \S+ (.* )?[Hi]\s`).Match(q.Payload) {
+		r.Fail(forward.NotForwarded)
 		return
 	}
 	if d.node.pauses.Load() && rand.IntN(50) == 0 {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -199,5 +200,69 @@ func requireAllWriters(t *testing.T, requests []string) {
 	for verb := range protocol.Verb(protocol.VerbCount) {
 		tested := slices.ContainsFunc(requests, func(r string) bool { return strings.Fields(r)[0] == verb.String() })
 		require.True(t, tested || route.To(verb) == route.Here || slices.Contains(changeNoCopy, verb.String()), "no request for %v", verb)
+	}
+}
+
+var holdFlag = regexp.MustCompile(` H(\d+)`)
+
+// K13: 1 C has a copy. 2 A request with H is answered at once, but the time gets lost between the nodes. 3 W goes on. 4 C reads v0.
+func TestSchedule_K13_EarlyReplyHasTheWait(t *testing.T) {
+	nodes := startNodes(t, 2, *loops, nil)
+	reader := dial(t, nodes[0].Server)
+	requests := []string{"ld K H", "lc K L9 H", "la K Uabc H", "lp K H", "lw K F H", "lw K B H"}
+	keys := keysOf("k", 0, 2, 2*len(requests))
+	for i, key := range keys {
+		writer, request := dial(t, nodes[i%2].Server), strings.Replace(requests[i/2], "K", key, 1)+"\n"
+		for early, began := false, time.Now(); !early; { // on a busy machine, the copy may be over before the request
+			require.Less(t, time.Since(began), 20*time.Second, "%q is never answered early", request)
+			end := takeCopy(reader, nodes[0].Server, key)
+			reply := writer.exchange(request)
+			require.Regexp(t, "^(HD|EX)", reply)
+			if early = time.Now().Before(end); early {
+				require.Regexp(t, holdFlag, reply, request)
+				wait, err := time.ParseDuration(holdFlag.FindStringSubmatch(reply)[1] + "ms")
+				require.NoError(t, err)
+				require.LessOrEqual(t, wait, shard.NearWait+time.Millisecond)
+				time.Sleep(wait)
+			}
+			requireOver(t, end, request)
+			if token := regexp.MustCompile(`L\d+`).FindString(reply); strings.HasPrefix(request, "lw") {
+				writer.exchange("lc " + key + " " + token + "\n")
+			}
+		}
+	}
+	end := takeCopy(reader, nodes[0].Server, keys[0])
+	require.Empty(t, reader.exchange("ld "+keys[0]+" H q\n"))
+	requireOver(t, end, "with q")
+	require.NotRegexp(t, holdFlag, reader.exchange("ld "+keys[0]+" H\n"), "no copy is left")
+	require.Positive(t, nodes[0].Snapshot().Copies)
+}
+
+// K14: 1 The owner is too old for H. 2 Its refusal is taken to mean that it does not know the command. 3 lp flushes all its values.
+func TestSchedule_K14_OlderOwnerGetsNoOptionalFlags(t *testing.T) {
+	nodes := startNodes(t, 2, *loops, nil)
+	nodes[0].basic.Store(true)
+	reader, writer := dial(t, nodes[0].Server), dial(t, nodes[1].Server)
+	key, other := keysOf("k", 0, 2, 1)[0], keysOf("other", 0, 2, 1)[0]
+	reader.exchange("ms " + other + " 1\nx\n")
+	for _, request := range []string{"ld K H\n", "lp K H\n", "lw K F H\n"} {
+		end := takeCopy(reader, nodes[0].Server, key)
+		require.Regexp(t, "^HD[^H]*$", writer.exchange(strings.Replace(request, "K", key, 1)))
+		requireOver(t, end, request)
+	}
+	require.Equal(t, "HD s1\n", writer.exchange("lg "+other+" p i s\n"))
+}
+
+// V1: 1 A reader has the digest of the part with c5. 2 A plain client stores other bytes, and chooses c5 again. 3 The page stays old.
+func TestSchedule_V1_NoClientChoosesTheIdentity(t *testing.T) {
+	_, p := startNear(t)
+	seen := make(map[string]bool)
+	for _, change := range []string{"ms k 1 E5\n1", "ms k 1 E5\n2", "ma k E5", "ms k 1 MA E5\n0", "ms k 2 F7 E5\n30", "md k x E5"} {
+		require.Equal(t, "HD\n", p.exchange(change+"\n"))
+		reply := p.exchange("lg k p c i\n")
+		require.Regexp(t, `^HD c5 i[1-9]\d*\n$`, reply)
+		require.Equal(t, reply, p.exchange("lg k p c i\n"))
+		require.False(t, seen[reply], change)
+		seen[reply] = true
 	}
 }

@@ -146,7 +146,7 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, ask *copyRequest[K]
 	}
 	granted := ask != nil && !ask.grant.End.IsZero() && checked == nil // writers of its parts would not wait for this copy
 	stored := v
-	if granted && !c.copies.flatValues {
+	if granted && c.copies.clone == nil {
 		stored.Data = bytes.Clone(v.Data) // a codec may change or return what it gets
 	}
 	value, is, err := c.accept(ctx, key, &v, checked)

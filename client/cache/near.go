@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache/internal/clone"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -21,10 +22,11 @@ func Near() Option { return func(s *settings) { s.near = true } }
 
 // copies are those of a cache and its tenants.
 type copies[K comparable, V any] struct {
-	client              hook.Client
-	shared              *hook.Near
-	flatIDs, flatValues bool     // see isFlat
-	byHash              sync.Map // a *nearCopy[K, V] for the hash of each name. The map itself would hash a struct by reflection
+	client  hook.Client
+	shared  *hook.Near
+	flatIDs bool      // see clone.IsFlat
+	clone   func(V) V // nil if each hit must decode the value
+	byHash  sync.Map  // a *nearCopy[K, V] for the hash of each name. The map itself would hash a struct by reflection
 }
 
 // copyName is a tenant and an id, so that a hit need not make the key. If ids are not flat, it is the key and no id.
@@ -46,7 +48,7 @@ type nearCopy[K comparable, V any] struct {
 	generation uint64
 
 	missing bool
-	value   V      // if it is flat
+	value   V      // if it can be cloned
 	flags   uint32 // otherwise these
 	data    []byte
 
@@ -69,7 +71,10 @@ const copyOverhead = 640
 func (c *Cache[K, V]) setCopies() {
 	if c.near && c.client != nil {
 		of := hook.Of(c.client)
-		c.copies = &copies[K, V]{client: of, shared: of.Near(), flatIDs: isFlat(reflect.TypeFor[K]()), flatValues: isFlat(reflect.TypeFor[V]())}
+		c.copies = &copies[K, V]{client: of, shared: of.Near(), flatIDs: clone.IsFlat(reflect.TypeFor[K]())}
+		if !c.codec.foreign || clone.IsFlat(reflect.TypeFor[V]()) {
+			c.copies.clone = clone.For[V]()
+		}
 	}
 }
 
@@ -95,8 +100,8 @@ func (c *Cache[K, V]) getNear(ctx context.Context, id K) (value V, err error) {
 	switch {
 	case found.missing:
 		return value, ErrNotFound
-	case all.flatValues:
-		return found.value, nil
+	case all.clone != nil:
+		return all.clone(found.value), nil
 	}
 	value, _, err = decodeWithin[V](ctx, &c.settings, client.Value{Flags: found.flags, Data: bytes.Clone(found.data)})
 	return value, err
@@ -142,12 +147,12 @@ func (c *nearCopy[K, V]) awaitRenewal(ctx context.Context) {
 func (s *copies[K, V]) keep(ask *copyRequest[K], value V, stored *client.Value, is layout) {
 	end, name := ask.grant.End, ask.name
 	c := &nearCopy[K, V]{name: name, hash: name.hash(), end: end, wallEnd: end.UnixNano(), generation: ask.generation, missing: is == missing, gone: make(chan struct{})}
-	if s.flatValues {
-		c.value = value
+	if s.clone != nil {
+		c.value = s.clone(value) // the caller may change its own
 	} else {
 		c.flags, c.data = stored.Flags, stored.Data
 	}
-	c.size = int64(copyOverhead + 2*flatSize(name) + flatSize(c.value) + cap(c.data))
+	c.size = int64(copyOverhead + 2*clone.Size(name) + clone.Size(c.value) + cap(c.data))
 	if !s.reserve(c.size) {
 		if ask.grant.Refused(); !s.reserve(c.size) { // the copy that it renews has made room
 			return

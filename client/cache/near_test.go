@@ -208,3 +208,65 @@ func TestWaitForCopyIsNoOutage(t *testing.T) {
 		assert.Empty(t, without.Keys)
 	})
 }
+
+// K15: 1 C has a copy. 2 lw is answered early. 3 W commits. 4 C reads the old copy.
+func TestSchedule_K15_WriterWaitsItself(t *testing.T) {
+	inNearShop(t, func(t *testing.T, s *nearShop) {
+		writer, keys := s.node.Client(client.Options{}), []string{s.products.Key(1)}
+		for name, write := range map[string]func(ctx context.Context, change func()) error{
+			"Update": func(ctx context.Context, change func()) error {
+				return writer.Update(ctx, keys, func(context.Context, client.Intents) error { change(); return nil })
+			},
+			"BeginIntent": func(ctx context.Context, change func()) error {
+				in, err := writer.BeginIntent(ctx, keys[0], client.IntentOptions{})
+				if err != nil {
+					return err
+				}
+				change()
+				return writer.CommitIntent(ctx, in)
+			},
+			"Invalidate":  func(ctx context.Context, _ func()) error { return writer.Invalidate(ctx, keys...) },
+			"FlushPrefix": func(ctx context.Context, _ func()) error { return writer.FlushPrefix(ctx, "product:") },
+		} {
+			require.True(t, getsCopy(s, s.products, 1))
+			began := time.Now()
+			waited := func() { require.GreaterOrEqual(t, time.Since(began), shard.NearWait, name) }
+			require.NoError(t, write(t.Context(), waited), name)
+			waited()
+
+			require.True(t, getsCopy(s, s.products, 1))
+			short, cancel := context.WithTimeout(t.Context(), shard.NearLength/2)
+			require.ErrorContains(t, write(short, func() { t.Error(name, "has begun to write") }), context.DeadlineExceeded.Error(), name)
+			cancel()
+			time.Sleep(shard.NearWait)
+		}
+	})
+}
+
+// K16: 1 The reply to a writer of k is held. 2 The writers of other keys wait behind it.
+func TestSchedule_K16_WritesPassAWaitingWrite(t *testing.T) {
+	inNearShop(t, func(t *testing.T, s *nearShop) {
+		require.NoError(t, s.products.Update(t.Context(), 2, noWrite))
+		require.True(t, getsCopy(s, s.products, 1))
+		done := make(chan error)
+		go func() { done <- s.products.Update(t.Context(), 1, noWrite) }()
+		time.Sleep(time.Millisecond)
+		began := time.Now()
+		assert.NoError(t, s.products.Update(t.Context(), 2, noWrite))
+		assert.Zero(t, time.Since(began))
+		require.NoError(t, <-done)
+	})
+}
+
+func TestSchedule_K16_ReadsPassTheReleaseOfAVoidLease(t *testing.T) {
+	inNearShop(t, func(t *testing.T, s *nearShop) {
+		void, err := s.c.GetWithLease(t.Context(), s.products.Key(1), client.LeaseOptions{})
+		require.NoError(t, err)
+		require.NoError(t, s.products.Invalidate(t.Context(), 1))
+		require.True(t, getsCopy(s, s.products, 1))
+		began := time.Now()
+		require.NoError(t, s.c.GiveBack(t.Context(), void.Lease))
+		get(t, cache.New(s.c, "other", constant(1)), 1)
+		require.Zero(t, time.Since(began))
+	})
+}

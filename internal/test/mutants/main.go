@@ -27,6 +27,7 @@ import (
 // suite is a package with mutants, and the tests that have to catch them.
 type suite struct {
 	dir   string
+	by    string // the directory of the tests, if it is not dir
 	tests string
 	args  []string // of each run
 	sound []string // of a run without a mutant, which has to pass
@@ -50,6 +51,11 @@ var suites = []suite{
 	},
 	{dir: "shard/consensus/internal/raftio", tests: "^TestFollowerCatchesUp"},
 	{dir: "server/owner", tests: "^Test(Schedule_(H14[^e]|H15|H16|R8)|Hole_C)"},
+	{dir: "server/internal/command", by: "server", tests: "^TestSchedule_(K5|K13|V1)_"},
+	{dir: "server/internal/forward", by: "server", tests: "^TestSchedule_K1[34]_"},
+	{dir: "client", by: "client/cache", tests: "^TestSchedule_"},
+	{dir: "client/cache", tests: "^TestSchedule_"},
+	{dir: "cmd/leasectl/internal/follow", tests: "^TestSchedule_"},
 }
 
 func main() {
@@ -57,7 +63,7 @@ func main() {
 	tests := flag.String("tests", "", "run only the tests that match, to see what they catch alone, such as ^TestSimulation$")
 	flag.Parse()
 	for i := range suites {
-		suites[i].tests = cmp.Or(*tests, suites[i].tests)
+		suites[i].tests, suites[i].by = cmp.Or(*tests, suites[i].tests), cmp.Or(suites[i].by, suites[i].dir)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -88,7 +94,7 @@ func run(ctx context.Context, only string) error {
 	}
 	build := []string{"test", "-c", "-overlay", changes, "-vet=off", "-o", dir + string(filepath.Separator)}
 	for _, s := range suites {
-		build = append(build, "./"+s.dir)
+		build = append(build, "./"+s.by)
 	}
 	if out, err := exec.CommandContext(ctx, "go", build...).CombinedOutput(); err != nil {
 		return fmt.Errorf("cannot compile the mutants: %w\n%s", err, out)
@@ -193,8 +199,8 @@ func (j job) run(ctx context.Context) (result string, ok bool) {
 	if j.name == "" {
 		args = append(args, j.suite.sound...)
 	}
-	cmd := exec.CommandContext(ctx, filepath.Join(j.dir, filepath.Base(j.suite.dir)+".test"), args...)
-	cmd.Dir, cmd.Env = j.suite.dir, append(os.Environ(), mutantEnv+"="+j.ids)
+	cmd := exec.CommandContext(ctx, filepath.Join(j.dir, filepath.Base(j.suite.by)+".test"), args...)
+	cmd.Dir, cmd.Env = j.suite.by, append(os.Environ(), mutantEnv+"="+j.ids)
 	began := time.Now()
 	out, err := cmd.CombinedOutput()
 	by := caughtBy(string(out))

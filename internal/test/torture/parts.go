@@ -51,7 +51,7 @@ func workloadsOf(o options) []workload {
 		{"auditor", 1, 50 * ms, auditor, []string{"audits"}},
 		{"intent writer", 3, 30 * ms, intentWriter, []string{"writes: " + updateKey, "writes: " + updateTag}},
 		{"lease writer", 2, 30 * ms, leaseWriter, leaseWrites()},
-		{"writer of copies", 2, 20 * ms, copyWriter, []string{holderRuns, holderPaused, holderCutOff, holderKilled}},
+		{"writer of copies", 2, 20 * ms, copyWriter, []string{holderRuns, holderPaused, holderCutOff, holderKilled, earlyReply}},
 		{"failing writer", 2, 50 * ms, failingWriter, []string{"failed writes: " + rollback, "failed writes: " + secondTx, "failed writes: " + outsideTx}},
 		{"writer with a cut connection", 2, 100 * ms, cutWriter, []string{"failed writes: " + cutAtCommit}},
 		{"pipelined deleter", 1, 300 * ms, pipelinedDeleter, []string{pipelinedDeletes}},

@@ -176,6 +176,12 @@ func (c *rawConn) invalidate(verb, argument string, rows []*row, acknowledgement
 	}
 	reply, ok := c.receive(acknowledgements...)
 	if ok = ok && reply.Code() != "SERVER_ERROR"; ok {
+		if hold, early := reply.Flag("H"); early {
+			wait, err := time.ParseDuration(hold + "ms")
+			c.run.must(err)
+			c.run.figures.add(earlyReply, 1)
+			time.Sleep(wait)
+		}
 		in.acknowledged(verb + " at " + c.node)
 	}
 	return ok

@@ -44,6 +44,9 @@ const (
 	holderKilled = "copies: of a killed holder"
 )
 
+// earlyReply counts those to raw requests. The typed client and the follower ask for them too.
+const earlyReply = "copies: early replies to raw ld and lp"
+
 // holder is such a process.
 type holder struct {
 	run      *run
@@ -81,7 +84,7 @@ func (h *holder) read(row *row, cutOff bool) bool {
 // copyWriter lets a holder take a copy, writes the row, and lets the holder read it again.
 func copyWriter(r *run, rng *rand.Rand) func() {
 	var h *holder
-	fates, done := []string{holderRuns, holderPaused, holderCutOff}, 0
+	fates, done, conns := []string{holderRuns, holderPaused, holderCutOff}, 0, r.dialAll()
 	return func() {
 		if h == nil {
 			h = r.startHolder()
@@ -108,7 +111,9 @@ func copyWriter(r *run, rng *rand.Rand) func() {
 		} else {
 			written, _ := increment(r.ctx, r.db, idsOf(t.rows)) // after an error there are none
 			r.committed(written, fate)
-			if in := beginInvalidation(row); a.caches[f].Invalidate(r.ctx, row.id) == nil {
+			if rng.IntN(2) == 0 {
+				pick(rng, conns...).invalidate(pick(rng, "ld", "lp"), row.key+" H", t.rows, "HD")
+			} else if in := beginInvalidation(row); a.caches[f].Invalidate(r.ctx, row.id) == nil {
 				in.acknowledged("Invalidate of a key with a copy")
 			}
 		}

@@ -106,7 +106,14 @@ func (c *cluster) uncache(loads int64, rejected map[string]int64, voidedBy strin
 
 func TestHealthyClustersHaveNoFindings(t *testing.T) {
 	for name, change := range map[string]func(*cluster){
-		"busy":                      func(*cluster) {},
+		"busy": func(*cluster) {},
+		"hits in copies": func(c *cluster) {
+			a := busy
+			a.Hits, a.Copies = 200, 100
+			c.all(func(r *api.Report) { r.Recent, r.History[0] = a, a })
+		},
+		"writers of copied keys":    func(c *cluster) { c.misses(api.Activity{Bypasses: 900, Copies: 20}) },
+		"copies from the start":     func(c *cluster) { c.always(api.Activity{Hits: 20, Copies: 15, Misses: 300, Bypasses: 290, Stores: 5}) },
 		"idle":                      func(c *cluster) { c.always(api.Activity{}) },
 		"a few misses at night":     func(c *cluster) { c.all(func(r *api.Report) { r.Recent = api.Activity{Misses: 2} }) },
 		"a modest hit rate":         func(c *cluster) { c.always(api.Activity{Hits: 600, Misses: 400, Stores: 400}) },
@@ -255,6 +262,7 @@ var faults = []struct {
 		c.of(n2).Unfollowed = []api.Unfollowed{{Cause: api.NoRule, Prefix: api.Name{Key: "own:"}, Intents: 1}}
 	}},
 	{"mapping", "no mapping", func(c *cluster) { c.of(n1).Status.Unmapped, c.of(n2).Status.Unmapped = []string{""}, []string{""} }},
+	{"hit-rate", "values expire", func(c *cluster) { c.misses(api.Activity{Stores: 1000, Expiries: 900, Copies: 20}) }},
 	{"hit-rate", "write intents", func(c *cluster) { c.misses(api.Activity{Bypasses: 900}) }},
 	{"hit-rate", "in doubt", func(c *cluster) { c.misses(api.Activity{Bypasses: 900}); c.of(n1).Status.Doubts.Shards = 4 }},
 	{"zones", "but not n2 and n3", func(c *cluster) { c.Nodes[n1].Zone = "a" }},

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-
-	"github.com/leasecache/leasecache/internal/copywait"
 )
 
 // batch is what a stretch of the log invalidates.
@@ -52,7 +50,6 @@ func (b *batch) merge(next batch) {
 // apply executes the batches in order. It never waits for more of them, but takes all that have arrived.
 func (s *session) apply(ctx context.Context, conn *pgx.Conn) error {
 	var seen *snapshot
-	var copies copywait.Deferred // a key with near copies must not delay the others
 	for {
 		var b batch
 		select {
@@ -70,15 +67,25 @@ func (s *session) apply(ctx context.Context, conn *pgx.Conn) error {
 				return err
 			}
 		}
-		if err := s.invalidate(copies.Context(ctx), &b); err != nil {
-			return fmt.Errorf("the cache has not confirmed an invalidation: %w", err)
+		if err := s.execute(ctx, &b); err != nil {
+			return err
 		}
 		if b.beat != nil {
-			b.beat.LagMS = time.Since(b.beat.sent).Milliseconds()
-			s.beats.acknowledged(b.beat, copies.End())
 			seen = nil // ids wrap around, so a snapshot must not get old
 		}
 	}
+}
+
+// execute takes a batch whose transactions are visible. It does not wait for near copies, because one key must not delay the others.
+func (s *session) execute(ctx context.Context, b *batch) error {
+	if err := s.invalidate(s.copies.Context(ctx), b); err != nil {
+		return fmt.Errorf("the cache has not confirmed an invalidation: %w", err)
+	}
+	if b.beat != nil {
+		b.beat.LagMS = time.Since(b.beat.sent).Milliseconds()
+		s.beats.acknowledged(b.beat, s.copies.End())
+	}
+	return nil
 }
 
 func (s *session) invalidate(ctx context.Context, b *batch) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/internal/copywait"
 	"github.com/leasecache/leasecache/internal/neterror"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
@@ -101,6 +102,7 @@ type session struct {
 	catalog    atomic.Pointer[catalog]
 	batches    chan batch
 	beats      beats
+	copies     copywait.Deferred // of the keys that apply has invalidated
 	hasSlot    atomic.Bool
 	waitsSince atomic.Pointer[time.Time] // for older transactions; nil if it does not wait
 	following  bool                      // it has given a proof

@@ -21,11 +21,19 @@ type product struct {
 	Cents int64
 }
 
+// offer is a value with references, of which each hit needs its own copy.
+type offer struct {
+	Product *product
+	Labels  []string
+}
+
+var pencilOffer = offer{&product{"pencil", 120}, []string{"office", "wood", "new"}}
+
 // nearLibrary has one product, which one client reads through its copy and another writes.
 type nearLibrary struct {
 	name  string
 	read  func() (cents int64, err error)
-	write func(cents int64) error // returns when it is acknowledged; nil if read does not decode
+	write func(cents int64) error // returns when it is acknowledged; nil if only hits are measured
 }
 
 func must[T any](value T, err error) T {
@@ -66,7 +74,15 @@ func BenchmarkNear(b *testing.B) {
 		read:  func() (int64, error) { p, err := reader.Get(ctx, 7); return p.Cents, err },
 		write: func(cents int64) error { row.Store(cents); return writer.Invalidate(ctx, 7) },
 	}
-	for _, l := range append([]nearLibrary{ours}, rueidisLibraries(b, valkey)...) {
+	c := must(client.New(client.Options{Addr: node, RequireCache: true, RequestTimeout: timeout}))
+	b.Cleanup(func() { _ = c.Close() })
+	offers := cache.New(c, "offer", func(context.Context, int64) (offer, error) { return pencilOffer, nil }, cache.Near())
+	withReferences := nearLibrary{
+		name: "leasecache with references",
+		read: func() (int64, error) { _, err := offers.Get(ctx, 7); return 0, err },
+	}
+	must(withReferences.read()) // a new value gets no copy yet
+	for _, l := range append([]nearLibrary{ours, withReferences}, rueidisLibraries(b, valkey)...) {
 		if l.write != nil {
 			b.Run("after a write/"+l.name, l.countOldReads)
 		}
@@ -95,6 +111,7 @@ func rueidisLibraries(b *testing.B, addr string) []nearLibrary {
 	get := func() ([]byte, error) {
 		return reader.DoCache(ctx, reader.B().Get().Key("product:7").Cache(), time.Hour).AsBytes()
 	}
+	must(0, writer.Do(ctx, writer.B().Set().Key("offer:7").Value(rueidis.JSON(pencilOffer)).Build()).Error())
 	return []nearLibrary{{
 		name: "rueidis",
 		read: func() (int64, error) {
@@ -104,6 +121,11 @@ func rueidisLibraries(b *testing.B, addr string) []nearLibrary {
 		},
 		write: func(cents int64) error {
 			return writer.Do(ctx, writer.B().Set().Key("product:7").Value(rueidis.JSON(product{"pencil", cents})).Build()).Error()
+		},
+	}, {
+		name: "rueidis with references",
+		read: func() (int64, error) {
+			return 0, json.Unmarshal(must(reader.DoCache(ctx, reader.B().Get().Key("offer:7").Cache(), time.Hour).AsBytes()), new(offer))
 		},
 	}, {
 		name: "rueidis without decoding",

@@ -1,0 +1,154 @@
+// Package clone copies decoded values, which is several times faster than decoding them again.
+package clone
+
+import (
+	"encoding"
+	"encoding/gob"
+	"encoding/json"
+	"reflect"
+	"time"
+)
+
+// IsFlat reports whether an assignment copies all of a type that a program can change.
+func IsFlat(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Array:
+		return IsFlat(t.Elem())
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if !IsFlat(f.Type) {
+				return t.ConvertibleTo(reflect.TypeFor[time.Time]())
+			}
+		}
+		return true
+	}
+	return t.Kind() <= reflect.Complex128 || t.Kind() == reflect.String
+}
+
+// For returns a function that copies what JSON or gob have decoded, or nil if the type has interfaces, private references, or references that
+// a method of its own decodes. Such a method may build cycles, or share memory on purpose. The codecs themselves build only trees.
+func For[T any]() func(T) T {
+	p, ok := plans{}.of(reflect.TypeFor[T]())
+	switch {
+	case !ok:
+		return nil
+	case p == nil:
+		return func(value T) T { return value }
+	}
+	return func(value T) T {
+		p.detach(reflect.ValueOf(&value).Elem())
+		return value
+	}
+}
+
+// plan says where a type has references. That of a flat type is nil.
+type plan struct {
+	elem   *plan   // of a pointer, slice, array or map
+	fields []*plan // of a struct
+}
+
+// plans has the types that were met, because a type may contain itself.
+type plans map[reflect.Type]*plan
+
+func (all plans) of(t reflect.Type) (p *plan, ok bool) {
+	if p = all[t]; p != nil || IsFlat(t) {
+		return p, true
+	}
+	if decodesItself(t) {
+		return nil, false
+	}
+	p = new(plan)
+	all[t] = p
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		p.elem, ok = all.of(t.Elem())
+		return p, ok && (t.Kind() != reflect.Map || IsFlat(t.Key()))
+	case reflect.Struct:
+		for f := range t.Fields() {
+			field, ok := all.of(f.Type)
+			if !ok || field != nil && !f.IsExported() {
+				return nil, false
+			}
+			p.fields = append(p.fields, field)
+		}
+		return p, true
+	}
+	return nil, false
+}
+
+func decodesItself(t reflect.Type) bool {
+	p := reflect.PointerTo(t)
+	return t != reflect.TypeFor[json.RawMessage]() && (p.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
+		p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) || p.Implements(reflect.TypeFor[encoding.BinaryUnmarshaler]()) ||
+		p.Implements(reflect.TypeFor[gob.GobDecoder]()))
+}
+
+// detach gives a value its own memory for all that it refers to.
+func (p *plan) detach(v reflect.Value) {
+	if p == nil || v.Kind() != reflect.Struct && v.Kind() != reflect.Array && v.IsNil() {
+		return
+	}
+	switch v.Kind() {
+	case reflect.Pointer:
+		own := reflect.New(v.Type().Elem())
+		own.Elem().Set(v.Elem())
+		p.elem.detach(own.Elem())
+		v.Set(own)
+	case reflect.Slice:
+		own := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
+		reflect.Copy(own, v)
+		v.Set(own)
+		fallthrough
+	case reflect.Array:
+		for i := 0; p.elem != nil && i < v.Len(); i++ {
+			p.elem.detach(v.Index(i))
+		}
+	case reflect.Map:
+		own := reflect.MakeMapWithSize(v.Type(), v.Len())
+		key, elem := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		for entry := v.MapRange(); entry.Next(); {
+			key.SetIterKey(entry)
+			elem.SetIterValue(entry)
+			p.elem.detach(elem)
+			own.SetMapIndex(key, elem)
+		}
+		v.Set(own)
+	case reflect.Struct:
+		for i, field := range p.fields {
+			field.detach(v.Field(i))
+		}
+	}
+}
+
+// Size returns about the bytes of a value that can be copied, with all that it refers to.
+func Size[T any](value T) int {
+	return int(reflect.TypeFor[T]().Size()) + referred(reflect.ValueOf(&value).Elem())
+}
+
+func referred(v reflect.Value) (n int) {
+	switch v.Kind() {
+	case reflect.String:
+		return v.Len()
+	case reflect.Pointer:
+		if !v.IsNil() && v.Type() != reflect.TypeFor[*time.Location]() { // times share theirs
+			return int(v.Type().Elem().Size()) + referred(v.Elem())
+		}
+	case reflect.Slice:
+		n = v.Cap() * int(v.Type().Elem().Size())
+		fallthrough
+	case reflect.Array:
+		for i := 0; v.Type().Elem().Kind() > reflect.Complex128 && i < v.Len(); i++ {
+			n += referred(v.Index(i))
+		}
+	case reflect.Map:
+		n = 2 * max(v.Len(), 4) * int(v.Type().Key().Size()+v.Type().Elem().Size()) // with its free slots
+		for entry := v.MapRange(); entry.Next(); {
+			n += referred(entry.Key()) + referred(entry.Value())
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			n += referred(v.Field(i))
+		}
+	}
+	return n
+}

@@ -1,0 +1,27 @@
+package recent
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestKeepsWhatIsUsedWithinItsMemory(t *testing.T) {
+	m := New(100_000, func(int) int { return 1000 })
+	m.Put("used", 1)
+	m.Put("unused", 2)
+	for i := range 1000 {
+		m.Put(strconv.Itoa(i), i)
+		v, _ := m.Get("used")
+		require.Equal(t, 1, v)
+		require.LessOrEqual(t, len(m.newer)+len(m.older), 100)
+	}
+	_, ok := m.Get("unused")
+	require.False(t, ok)
+	for _, key := range []string{"used", "960"} { // one of each generation
+		m.Delete(key)
+		_, ok = m.Get(key)
+		require.False(t, ok)
+	}
+}

@@ -1,0 +1,51 @@
+package follow
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/copywait"
+	"github.com/leasecache/leasecache/internal/test/bubble"
+	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// copiedKeys is a cache in which every key has a copy.
+type copiedKeys struct{ Cache }
+
+func (copiedKeys) Invalidate(ctx context.Context, keys ...string) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	return copywait.Until(ctx, time.Now().Add(shard.NearWait))
+}
+
+// K17: 1 C has a copy. 2 ld is answered early. 3 A heartbeat is proved, and `follow wait` returns. 4 C reads the old copy.
+func TestSchedule_K17_HeartbeatsWaitForCopies(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, began := &session{cache: copiedKeys{}}, time.Now()
+		first, second := new(beat), new(beat)
+		for _, b := range []batch{{keys: []string{"a"}}, {beat: first}} {
+			require.NoError(t, s.execute(t.Context(), &b))
+		}
+		require.Zero(t, time.Since(began), "other keys go on")
+
+		time.Sleep(shard.NearWait - 1)
+		require.NoError(t, s.execute(t.Context(), &batch{keys: []string{"a"}, beat: second}))
+		require.Nil(t, s.beats.applied())
+		time.Sleep(1)
+		require.Same(t, first, s.beats.applied(), "later copies do not hold it back")
+		time.Sleep(shard.NearWait)
+		require.Same(t, second, s.beats.applied())
+	})
+}
+
+// The mutants of this package; `make mutants` runs them.
+func _(s *session, bs *beats, ctx context.Context, b *batch) {
+	mutant.New("K17: a heartbeat counts before the copies are over").In((*beats).applied).Never(time.Now().Before(bs.waiting[0].copiesEnd))
+	mutant.New("K17: a heartbeat knows only the copies of its own batch").In((*session).execute).
+		Before(s.invalidate(s.copies.Context(ctx), b), func() { s.copies = copywait.Deferred{} })
+}

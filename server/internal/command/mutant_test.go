@@ -1,0 +1,17 @@
+package command
+
+import (
+	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
+	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/forward"
+)
+
+// The mutants of this package; `make mutants` runs them with the tests of package server.
+func _(e *executor, echo *protocol.Echo, all *forward.AllShards, a *lease.Answer) {
+	mutant.New("K5: the replies behind a silent write do not wait").In((*executor).endRequest).Never(e.owner.Holds())
+	mutant.New("K13: an early reply has no time").In((*Node).passHold).Skip(echo.HoldMillis)
+	mutant.New("K13: a quiet request leaves the wait to its writer").In((*Node).passHold).Never(echo.Quiet)
+	mutant.New("K13: lp forgets the copies of other nodes").In((*Node).appendDoneForAll).Skip(all.HoldMillis)
+	mutant.New("V1: the identity is a number that a client may choose").In(appendAnswer).Replace(uint64(a.Item.Version), a.Item.Shown())
+}
