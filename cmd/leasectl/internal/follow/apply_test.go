@@ -44,8 +44,7 @@ func TestSchedule_K17_HeartbeatsWaitForCopies(t *testing.T) {
 }
 
 // The mutants of this package; `make mutants` runs them.
-func _(s *session, bs *beats, ctx context.Context, b *batch) {
+func _(s *session, bs *beats) {
 	mutant.New("K17: a heartbeat counts before the copies are over").In((*beats).applied).Never(time.Now().Before(bs.waiting[0].copiesEnd))
-	mutant.New("K17: a heartbeat knows only the copies of its own batch").In((*session).execute).
-		Before(s.invalidate(s.copies.Context(ctx), b), func() { s.copies = copywait.Deferred{} })
+	mutant.New("K17: a heartbeat forgets the copies").In((*session).execute).Replace(s.copies.End(), time.Time{})
 }
