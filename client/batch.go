@@ -224,7 +224,7 @@ func (r *round) finish() {
 // await waits until all replies have arrived or the rest is not worth waiting for.
 func (p *part) await(c *Client, ctx context.Context) {
 	k := p.call
-	arrived, err := p.on.Await(ctx, k, func(i int, rep conn.Reply) { p.late(c, i, rep) })
+	arrived, err := p.on.Await(ctx, k, func() conn.Orphan { return p.orphan(c) })
 	for i, it := range p.items[:arrived] {
 		if it.rep = k.Replies[i]; it.rep.HoldMillis > 0 {
 			it.copiesEnd = time.Now().Add(time.Duration(it.rep.HoldMillis) * time.Millisecond)
@@ -239,8 +239,15 @@ func (p *part) await(c *Client, ctx context.Context) {
 	}
 }
 
-func (p *part) late(c *Client, i int, rep conn.Reply) {
-	if it := p.items[i]; it.late != nil {
-		it.late(c, it.key, rep)
+// orphan returns the receiver of the replies for which the caller does not wait.
+func (p *part) orphan(c *Client) conn.Orphan {
+	each := make([]conn.Orphan, len(p.items))
+	for i, it := range p.items {
+		each[i] = c.orphanOf(p.on, it.req, it.key, it.late)
+	}
+	return func(i int, rep conn.Reply) {
+		if each[i] != nil {
+			each[i](i, rep)
+		}
 	}
 }

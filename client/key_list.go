@@ -143,11 +143,12 @@ func (s *lists) send(l *list, alone bool) {
 func (s *lists) receive(l *list) {
 	c, k := s.m.c, l.call
 	began := k.Began
-	arrived, err := l.on.Await(s.ctx, k, func(i int, rep conn.Reply) {
+	late := func(i int, rep conn.Reply) {
 		if i < len(k.Names) {
 			orphanedLease(c, []byte(k.Names[i]), rep)
 		}
-	})
+	}
+	arrived, err := l.on.Await(s.ctx, k, func() conn.Orphan { return late })
 	c.listed(s.ctx, l, began, err)
 	again := false
 	if err == nil {

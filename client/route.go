@@ -288,16 +288,7 @@ func (c *Client) post(r *protocol.Request) {
 		return
 	}
 	r.NoForward, r.Echo.Early = false, r.Verb == protocol.VerbLA && !on.Older.Load() // it confirms nothing to anybody
-	var replied conn.Orphan
-	if r.Echo.Early {
-		basic := r.WithoutOptionalFlags()
-		replied = func(_ int, rep conn.Reply) {
-			if rejectedOptionalFlag(on, &rep) {
-				c.postOn(on, basic, nil)
-			}
-		}
-	}
-	c.postOn(on, r, replied)
+	c.postOn(on, r, c.orphanOf(on, r, r.Key, nil))
 }
 
 func (c *Client) postOn(on *conn.Conn, r *protocol.Request, replied conn.Orphan) {
@@ -324,12 +315,27 @@ func (c *Client) doOn(ctx context.Context, on *conn.Conn, r *protocol.Request, n
 		k.Release()
 		return conn.Reply{}, err
 	}
-	if err := on.Do(ctx, k, func() conn.Orphan { return c.orphan(r.Key, late) }); err != nil {
+	if err := on.Do(ctx, k, func() conn.Orphan { return c.orphanOf(on, r, r.Key, late) }); err != nil {
 		return conn.Reply{}, err
 	}
 	rep := k.Replies[0]
 	k.Release()
 	return rep, nil
+}
+
+// orphanOf is orphan for any request. If an older node rejects its optional flag, it sends it again without: an invalidation or a release that
+// has left the client should have its effect, even if nobody waits for that.
+func (c *Client) orphanOf(on *conn.Conn, r *protocol.Request, key []byte, late lateReply) conn.Orphan {
+	if !r.Echo.Early || r.Verb == protocol.VerbLW {
+		return c.orphan(key, late)
+	}
+	basic := r.WithoutOptionalFlags()
+	basic.NoForward = false
+	return func(_ int, rep conn.Reply) {
+		if rejectedOptionalFlag(on, &rep) {
+			c.postOn(on, basic, nil)
+		}
+	}
 }
 
 // orphan makes late the receiver of the reply to a request that is left.

@@ -19,6 +19,7 @@ import (
 // wire counts what a client sends and receives. It can make the node look like one without the flags H and i.
 type wire struct {
 	older         bool
+	written       func() // is called after each write, if it is not nil
 	writes, bytes atomic.Int64
 }
 
@@ -47,6 +48,9 @@ func (c tappedConn) Write(p []byte) (int, error) {
 	c.wire.writes.Add(1)
 	if c.wire.older {
 		p = []byte(toUnknown.Replace(string(p)))
+	}
+	if c.wire.written != nil {
+		defer c.wire.written()
 	}
 	return c.Conn.Write(p)
 }
@@ -126,6 +130,20 @@ func TestSchedule_K14_OlderNode(t *testing.T) {
 			require.Equal(t, len(text), get(t, sums, 1))
 		}
 		require.Equal(t, i+1, loads)
+	}
+
+	for _, end := range []func(context.Context, *client.Client, client.Lease) error{
+		func(ctx context.Context, c *client.Client, l client.Lease) error { return c.GiveBack(ctx, l) },
+		func(ctx context.Context, c *client.Client, l client.Lease) error { return c.Invalidate(ctx, l.Key) },
+	} {
+		held, err := c.GetWithLease(t.Context(), "held", client.LeaseOptions{})
+		require.NoError(t, err)
+		ctx, leave := context.WithCancel(t.Context())
+		_ = end(ctx, (&wire{older: true, written: leave}).connect(t, node), held.Lease) // the reply may still come first
+		next, err := c.GetWithLease(t.Context(), "held", client.LeaseOptions{Wait: 5 * time.Second})
+		require.NoError(t, err)
+		require.Equal(t, client.Leased, next.Status, "the request of a caller that has left is repeated")
+		require.NoError(t, c.GiveBack(t.Context(), next.Lease))
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())

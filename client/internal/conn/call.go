@@ -257,9 +257,9 @@ func (c *Conn) Do(ctx context.Context, k *Call, orphan func() Orphan) error {
 }
 
 // Await waits for the replies to a call on c, and returns how many have arrived. Unless these are all, the error
-// says why, orphan gets the others, and the call must not be released.
-func (c *Conn) Await(ctx context.Context, k *Call, orphan Orphan) (arrived int, err error) {
-	if err = k.wait(ctx); err != nil && k.leave(orphan) {
+// says why, the result of orphan gets the others, and the call must not be released.
+func (c *Conn) Await(ctx context.Context, k *Call, orphan func() Orphan) (arrived int, err error) {
+	if err = k.wait(ctx); err != nil && k.leave(orphan()) {
 		err = c.unanswered(k, err)
 	} else {
 		err = k.err

@@ -263,6 +263,7 @@ var faults = []struct {
 	}},
 	{"mapping", "no mapping", func(c *cluster) { c.of(n1).Status.Unmapped, c.of(n2).Status.Unmapped = []string{""}, []string{""} }},
 	{"hit-rate", "values expire", func(c *cluster) { c.misses(api.Activity{Stores: 1000, Expiries: 900, Copies: 20}) }},
+	{"hit-rate", "write intents", func(c *cluster) { c.misses(api.Activity{Bypasses: 900, Copies: 0.1}) }},
 	{"hit-rate", "write intents", func(c *cluster) { c.misses(api.Activity{Bypasses: 900}) }},
 	{"hit-rate", "in doubt", func(c *cluster) { c.misses(api.Activity{Bypasses: 900}); c.of(n1).Status.Doubts.Shards = 4 }},
 	{"zones", "but not n2 and n3", func(c *cluster) { c.Nodes[n1].Zone = "a" }},

@@ -13,6 +13,7 @@ const (
 	minFall    = 0.1
 	lowHitRate = 0.5
 	lowSteps   = 4
+	hitsOfCopy = 1000 // that one grant may stand for
 	warming    = 0.02 // rise of the hit rate within lowSteps
 )
 
@@ -52,7 +53,7 @@ func hitRate(o *api.Overview) findings {
 		return nil
 	}
 	if o.Recent.Copies > 0 {
-		if f.Command == listIntents {
+		if f.Command == listIntents && o.Recent.Copies*hitsOfCopy >= o.Recent.Bypasses {
 			return nil // a key with copies shows its bypasses during each write, but hardly any of its hits
 		}
 		f.Detail += " The rate leaves out the hits on copies in clients."

@@ -3,12 +3,10 @@ package forward
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
-	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/route"
@@ -101,14 +99,4 @@ const (
 // unknownCall reports whether a call failed because the other node's release does not know it.
 func unknownCall(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), NotForwarded) || strings.Contains(err.Error(), firstNotForwarded))
-}
-
-// withoutOptionalFlags returns a request for a node that has not known it, or nil if it has no optional flags.
-func withoutOptionalFlags(raw []byte) []byte {
-	p := protocol.Parser{Limits: protocol.Limits{MaxLease: math.MaxInt64, MaxWait: math.MaxInt64, MaxIntent: math.MaxInt64}} // the owner has its own
-	if _, status := p.Next(raw); status != protocol.Ready || !p.Request().HasOptionalFlags() {
-		return nil
-	}
-	basic, _ := protocol.AppendRequest(nil, p.Request().WithoutOptionalFlags())
-	return basic
 }

@@ -31,7 +31,8 @@ type peerSignals struct {
 	probes, requests latency.Histogram
 	failures         atomic.Int64
 	restsUntil       atomic.Int64
-	current          atomic.Bool // it has understood the last probe, so it knows markOrigin
+	current          atomic.Bool  // it has understood the last probe, so it knows markOrigin
+	basicUntil       atomic.Int64 // it has rejected an optional flag, so it gets none until then, by the node's clock
 }
 
 func (p *peerSignals) knowsOrigins() bool { return p != nil && p.current.Load() }

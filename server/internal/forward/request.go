@@ -83,6 +83,11 @@ func (c *Conn) Forward(req *protocol.Request, place route.Place, raw, instead []
 			req, raw = &at, once
 		}
 	}
+	if req.HasOptionalFlags() && c.node.needsBasic(place.Node.ID) {
+		if basic, err := protocol.AppendRequest(nil, req.WithoutOptionalFlags()); err == nil {
+			raw = basic
+		}
+	}
 	outstanding := c.forwarding()
 	f := newForwardedRequest()
 	f.buf = append(append(f.buf, raw...), req.Key...)
@@ -137,6 +142,7 @@ func (f *forwardedRequest) handleReply(reply []byte, sent bool, err error) {
 	}
 	if unknownCall(err) {
 		if basic := withoutOptionalFlags(f.request); basic != nil {
+			f.node.noteBasic(f.place.Node.ID)
 			f.node.Budget.Add(len(basic) - len(f.request))
 			f.request = basic
 			f.send(nil)
