@@ -28,6 +28,8 @@ func (h hooks) Patience(ctx context.Context, key string) time.Duration {
 	return h.c.o.MaxWait
 }
 
+func (h hooks) Namespace() string { return h.c.o.Namespace }
+
 func (h hooks) Uncacheable(key string) bool { return h.c.uncacheable.has(key) }
 
 func (h hooks) RequireRule(kind string) { h.c.followed.Store(kind, true) }

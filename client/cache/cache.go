@@ -31,13 +31,13 @@ type Cache[K comparable, V any] struct {
 	err  error              // what was wrong with the arguments of New
 }
 
-// New returns a cache of the values that load reads from the database, one at a time. Make load with sqlfence.Load.
+// New returns a cache of the values that load reads from the database, one at a time. Make load with sqlcache.Load or sqlfence.Load.
 // kind is the prefix of their keys; no other type of value may use it. An id is a string, an integer, an array such as
 // a UUID, a struct of these or of pointers to them, or a type with a method MarshalText.
 //
 // If the arguments are invalid, each call of the cache returns an error that wraps client.ErrInvalid.
 func New[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, id K) (V, error), options ...Option) *Cache[K, V] {
-	cache := newCache[K, V](c, kind, options)
+	cache := newCache[K, V](c, kind, hook.IsMarked(load), options)
 	cache.loadOne = load
 	return cache
 }
@@ -46,13 +46,14 @@ func New[K comparable, V any](c *client.Client, kind string, load func(ctx conte
 // makes such a loader too. load returns the rows by their ids, for example with ByID. An id that is not in the map is
 // missing in the database.
 func NewBatch[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, ids []K) (map[K]V, error), options ...Option) *Cache[K, V] {
-	cache := newCache[K, V](c, kind, options)
+	cache := newCache[K, V](c, kind, hook.IsMarked(load), options)
 	cache.loadBatch = load
 	return cache
 }
 
-func newCache[K comparable, V any](c *client.Client, kind string, options []Option) *Cache[K, V] {
+func newCache[K comparable, V any](c *client.Client, kind string, marked bool, options []Option) *Cache[K, V] {
 	cache := &Cache[K, V]{client: c, kind: kind, settings: defaults(), use: new(kindUse)}
+	cache.marked = marked
 	for _, option := range options {
 		option(&cache.settings)
 	}

@@ -131,6 +131,9 @@ func decodeWithin[V any](ctx context.Context, s *settings, v client.Value) (V, l
 
 // decode returns a stored value, whatever has become of its parts. The error says why a value is outdated.
 func decode[V any](s *settings, v client.Value) (value V, is layout, err error) {
+	if s.lacksMarkers(&v) {
+		return value, outdated, errors.New("the cached value was stored by an earlier loader")
+	}
 	_, v.Flags, v.Data = reserved.SplitParts(v.Flags, v.Data)
 	switch flags := v.Flags &^ reserved.FlagCompressed; {
 	case flags&reserved.FlagMissing != 0:

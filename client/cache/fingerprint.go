@@ -12,7 +12,7 @@ import (
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
-// setFingerprint makes the fingerprint from the codec, the shape of the values' type, and whether they have tags.
+// setFingerprint makes the fingerprint from the codec, the shape of the values' type, and whether they have tags or markers.
 //
 // This is a stored format: after a change, all programs would load each of their values again.
 func (s *settings) setFingerprint(t reflect.Type, tagged bool) {
@@ -23,6 +23,9 @@ func (s *settings) setFingerprint(t reflect.Type, tagged bool) {
 	sum := uint64(uint32(xxhash.Sum64String(s.codec.name + " " + s.codec.shape(t))))
 	if tagged {
 		sum++ // so that this change is never missed
+	}
+	if s.marked { // an earlier loader's value may have markers too, but only those of its parts
+		sum += 2
 	}
 	s.fingerprint = (1 + uint32(sum%uint64(reserved.MaskFingerprint/lowest))) * lowest
 }

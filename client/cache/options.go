@@ -25,7 +25,8 @@ type settings struct {
 	near        bool
 	followed    bool
 	ignoreParts bool
-	normalizer  any // see Normalize
+	marked      bool // the loader is from sqlcache.Load
+	normalizer  any  // see Normalize
 }
 
 func defaults() settings {
@@ -60,7 +61,7 @@ func AllowLoss(fields ...string) Option {
 func NoFingerprint() Option { return func(s *settings) { s.plainFlags = true } }
 
 // IgnoreParts keeps a value when the cached values change that its loader has read, so their writers must name it too. That saves
-// each hit a second request [the value is loaded again].
+// each hit their check [the value is loaded again].
 func IgnoreParts() Option { return func(s *settings) { s.ignoreParts = true } }
 
 // Followed says that a follower of the database invalidates these values. They are then stored only under keys that an installed

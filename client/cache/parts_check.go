@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/cache/internal/recent"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/recent"
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
 )

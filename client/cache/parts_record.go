@@ -20,6 +20,7 @@ const maxParts = 1024
 // recorder notes the cached values that one call of a loader reads, which are the parts of its result. A nil recorder notes nothing.
 type recorder struct {
 	client hook.Client
+	kind   string
 	outer  *recorder // of the loader that has called this one, or nil
 
 	mu     sync.Mutex
@@ -31,26 +32,41 @@ type recorder struct {
 	list   []byte // the parts as they are stored, once the loader has returned
 }
 
-type recorderKey struct{}
-
 func recorderOf(ctx context.Context) *recorder {
-	r, _ := ctx.Value(recorderKey{}).(*recorder)
+	r, _ := ctx.Value(hook.RecorderKey{}).(*recorder)
 	return r
 }
 
 // record returns the context and the recorder for a loader of keys.
 func (c *Cache[K, V]) record(ctx context.Context, keys ...string) (context.Context, *recorder) {
-	var r *recorder
-	if !c.ignoreParts {
-		r = &recorder{client: hook.Of(c.client), outer: recorderOf(ctx)}
-		if len(keys) > 1 {
-			r.nested = make(map[string]*client.Value, len(keys))
-			for _, key := range keys {
-				r.nested[key] = nil
-			}
+	if c.ignoreParts {
+		return context.WithValue(ctx, hook.RecorderKey{}, nil), nil
+	}
+	r := &recorder{client: hook.Of(c.client), kind: c.kind, outer: recorderOf(ctx)}
+	if len(keys) > 1 {
+		r.nested = make(map[string]*client.Value, len(keys))
+		for _, key := range keys {
+			r.nested[key] = nil
 		}
 	}
-	return context.WithValue(ctx, recorderKey{}, r), r
+	return context.WithValue(ctx, hook.RecorderKey{}, r), r
+}
+
+func (r *recorder) Client() hook.Client { return r.client }
+func (r *recorder) Kind() string        { return r.kind }
+func (r *recorder) Uncache()            { r.fail(nil) }
+
+func (r *recorder) AddMarker(m *hook.Marker) {
+	r.addAll(parts.List{m.Key: parts.DigestOf(m.Flags, m.Data)})
+}
+
+// lacksMarkers reports whether a hit in a cache of sqlcache was stored by another loader, so that nothing invalidates it.
+func (s *settings) lacksMarkers(v *client.Value) bool {
+	if !s.marked || !isHit(v) || s.isAhead(*v) {
+		return false
+	}
+	list, _, _ := reserved.SplitParts(v.Flags, v.Data)
+	return !parts.Has(list, reserved.AnnouncementKey)
 }
 
 // isHit tells a value from the cache from one that was loaded after its reader had called.
@@ -76,7 +92,10 @@ func (r *recorder) add(c *client.Client, key string, v *client.Value) {
 	list, _, _ := reserved.SplitParts(v.Flags, v.Data)
 	all, _ := parts.Parse(list) // it was checked or just made
 	all[key] = parts.DigestOf(v.Flags, v.Data)
+	r.addAll(all)
+}
 
+func (r *recorder) addAll(all parts.List) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.parts == nil {

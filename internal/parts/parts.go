@@ -50,3 +50,15 @@ func Parse(b []byte) (List, bool) {
 	}
 	return l, true
 }
+
+// Has reports whether a stored list names a key.
+func Has(b []byte, key string) bool {
+	for len(b) > 0 && len(b) > int(b[0]) {
+		end := 1 + int(b[0])
+		if string(b[1:end]) == key {
+			return true
+		}
+		b = b[min(len(b), end+len(Digest{})):]
+	}
+	return false
+}

@@ -12,3 +12,6 @@ const (
 
 // NamesDatabase reports whether a key is one of these.
 func NamesDatabase(key string) bool { return key == DatabaseKey || key == InstanceKey }
+
+// AnnouncementKey is a part of every value of a cached query; see package sqldeps. It has the client's namespace.
+const AnnouncementKey = "sql:schema"

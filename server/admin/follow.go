@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/proof"
@@ -65,6 +66,11 @@ func (s *Server) changeFollowed(r *http.Request) (any, error) {
 		if err == nil && !known.Follows([]byte(p)) {
 			err = s.srv.FlushPrefix(ctx, p)
 		}
+	}
+	// A follower may have announced its tables again between the flush and the change. It would stay so, without a bound.
+	announcement := []byte(req.Namespace + reserved.AnnouncementKey)
+	if err == nil && known.Follows(announcement) && !s.srv.Proofs().Coverage().Follows(announcement) {
+		_, err = s.srv.Invalidate(ctx, announcement)
 	}
 	if err != nil {
 		return nil, agreementError(err)

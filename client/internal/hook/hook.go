@@ -13,6 +13,9 @@ import (
 type Client interface {
 	// PeekAll is Peek for many keys at once. It sets their outcomes.
 	PeekAll(ctx context.Context, list []Peek)
+	// ReadMarkers sets their outcomes.
+	ReadMarkers(ctx context.Context, list []Marker)
+	Namespace() string
 	// Patience returns how long a read with ctx may wait for another reader of a key.
 	Patience(ctx context.Context, key string) time.Duration
 	// Uncacheable reports whether the last load of a key gave a value that cannot be cached.

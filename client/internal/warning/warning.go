@@ -15,7 +15,15 @@ import (
 type Cause struct {
 	Name    string // in client.Stats.Warnings, and in metrics
 	Message string
-	Cure    string
+	Cure    string // empty if each detail is a *Cured
+}
+
+// cure returns what to do about one case.
+func (c *Cause) cure(detail error) string {
+	if cured, ok := errors.AsType[*Cured](detail); ok && c.Cure == "" {
+		return cured.Cure
+	}
+	return c.Cure
 }
 
 // The causes. docs/client/monitoring.md lists their names.
@@ -46,7 +54,9 @@ var (
 		"pass cache.Normalize to cache.New"}
 	NoRule = &Cause{"no rule", "no rule of a follower covers a key, so it is not cached",
 		"compare the key with the mapping, and run `leasectl follow install`"}
-	NoFence = &Cause{"no fence", "nothing is cached, because the database does not confirm the fence",
+	Statement  = &Cause{Name: "statement", Message: "a loader of sqlcache does something whose changes cannot be followed, so its value is not cached"}
+	NoFollower = &Cause{Name: "no follower", Message: "no follower covers the queries of sqlcache, so they are not cached"}
+	NoFence    = &Cause{"no fence", "nothing is cached, because the database does not confirm the fence",
 		"check the database, and run `leasectl fence install`"}
 )
 
@@ -89,7 +99,7 @@ func (l *Log) Warn(cause *Cause, kind string, detail error) error {
 	}
 	l.mu.Unlock()
 	if first {
-		l.Logger().Warn("leasecache: "+cause.Message, "cause", cause.Name, "kind", kind, "error", detail, "cure", cause.Cure)
+		l.Logger().Warn("leasecache: "+cause.Message, "cause", cause.Name, "kind", kind, "error", detail, "cure", cause.cure(detail))
 	}
 	return l.Count(cause, kind, detail)
 }
@@ -102,7 +112,7 @@ func (l *Log) Count(cause *Cause, kind string, detail error) error {
 	if !l.Strict {
 		return nil
 	}
-	return fmt.Errorf("%w: kind %q: %s: %w; %s", ErrStrict, kind, cause.Message, detail, cause.Cure)
+	return fmt.Errorf("%w: kind %q: %s: %w; %s", ErrStrict, kind, cause.Message, detail, cause.cure(detail))
 }
 
 // Counts returns the number of warnings by the name of their cause.
@@ -133,7 +143,7 @@ func set[K comparable, V any](m *map[K]V, key K, value V) {
 	(*m)[key] = value
 }
 
-// Cured is an error of a fence that knows the exact command against it. The client shows only the cure.
+// Cured is an error that knows its exact cure.
 type Cured struct {
 	Err  error
 	Cure string

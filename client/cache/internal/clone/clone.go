@@ -2,11 +2,11 @@
 package clone
 
 import (
-	"encoding"
-	"encoding/gob"
 	"encoding/json"
 	"reflect"
 	"time"
+
+	"github.com/leasecache/leasecache/client/cache/internal/typeinfo"
 )
 
 // IsFlat reports whether an assignment copies all of a type that a program can change.
@@ -54,7 +54,7 @@ func (all plans) of(t reflect.Type) (p *plan, ok bool) {
 	if p = all[t]; p != nil || IsFlat(t) {
 		return p, true
 	}
-	if decodesItself(t) {
+	if typeinfo.DecodesItself(t) && t != reflect.TypeFor[json.RawMessage]() {
 		return nil, false
 	}
 	p = new(plan)
@@ -74,13 +74,6 @@ func (all plans) of(t reflect.Type) (p *plan, ok bool) {
 		return p, true
 	}
 	return nil, false
-}
-
-func decodesItself(t reflect.Type) bool {
-	p := reflect.PointerTo(t)
-	return t != reflect.TypeFor[json.RawMessage]() && (p.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
-		p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) || p.Implements(reflect.TypeFor[encoding.BinaryUnmarshaler]()) ||
-		p.Implements(reflect.TypeFor[gob.GobDecoder]()))
 }
 
 // detach gives a value its own memory for all that it refers to.

@@ -19,8 +19,9 @@ type batch struct {
 	tags     []string
 	tagged   []string // the prefixes of their values
 	prefixes []string
-	reason   string // for the flush of the prefixes; empty if it is not logged
-	beat     *beat  // the last heartbeat
+	reason   string   // for the flush of the prefixes; empty if it is not logged
+	beat     *beat    // the last heartbeat
+	waits    []string // the nonces of programs that wait for it
 }
 
 // These limit the memory. When the queue is full, the server waits.
@@ -33,7 +34,7 @@ const (
 // cacheTimeout is how long a session waits for the cache, while its slot keeps the database's log.
 const cacheTimeout = 30 * time.Second
 
-func (b *batch) size() int { return len(b.xids) + len(b.keys) + len(b.tags) }
+func (b *batch) size() int { return len(b.xids) + len(b.keys) + len(b.tags) + len(b.waits) }
 
 func (b *batch) flush(reason string, prefixes []string) {
 	if len(prefixes) > 0 {
@@ -44,6 +45,7 @@ func (b *batch) flush(reason string, prefixes []string) {
 func (b *batch) merge(next batch) {
 	b.xids, b.keys, b.beat = append(b.xids, next.xids...), append(b.keys, next.keys...), cmp.Or(next.beat, b.beat)
 	b.tags, b.tagged = append(b.tags, next.tags...), distinct(append(b.tagged, next.tagged...))
+	b.waits = append(b.waits, next.waits...)
 	b.flush(next.reason, next.prefixes)
 }
 
@@ -68,6 +70,9 @@ func (s *session) apply(ctx context.Context, conn *pgx.Conn) error {
 			}
 		}
 		if err := s.execute(ctx, &b); err != nil {
+			return err
+		}
+		if err := s.queueWaits(ctx, conn, b.waits); err != nil {
 			return err
 		}
 		if b.beat != nil {

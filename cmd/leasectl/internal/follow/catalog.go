@@ -17,20 +17,33 @@ type catalog struct {
 	publication publication
 	tables      []*table
 	sources     map[uint32][]mapping.Typed // by the oid of each table and partition
+
+	// Only for cached queries.
+	version string            // sqldeps.CatalogVersion, from before the rest was read
+	markers map[uint32]string // by the oid of each published table and partition, with the namespace
 }
 
 type publication struct {
-	exists     bool
-	allChanges bool     // it sends all kinds of changes, under the name of their partition
-	generated  bool     // it sends stored generated columns, or need not, as before PostgreSQL 18
-	tables     []uint32 // oids
-	filtered   []uint32 // those of them with a row filter or a list of columns
-	version    string   // changes with each ALTER PUBLICATION
-	comment    string
+	exists      bool
+	allChanges  bool     // it sends all kinds of changes, under the name of their partition
+	generated   bool     // it sends stored generated columns, or need not, as before PostgreSQL 18
+	tables      []uint32 // oids
+	filtered    []uint32 // those of them with a row filter or a list of columns
+	version     string   // changes with its options
+	memberships []uint32 // the oids of its rows for the tables. A table that is added again gets a new one
+	comment     string
 }
 
 // complete reports whether the publication sends all changes of its tables.
 func (p *publication) complete() bool { return p.allChanges && len(p.filtered) == 0 }
+
+// grewSince reports whether the publication may send changes now that it did not send before.
+func (p *publication) grewSince(old *publication) bool {
+	return p.version != old.version || slices.ContainsFunc(p.memberships, func(oid uint32) bool {
+		_, had := slices.BinarySearch(old.memberships, oid)
+		return !had
+	})
+}
 
 // table is a table of the mapping.
 type table struct {
@@ -60,9 +73,9 @@ const (
 	// Row filters and column lists came with PostgreSQL 15.
 	publicationQuery = `
 SELECT pubinsert AND pubupdate AND pubdelete AND pubtruncate AND NOT pubviaroot, coalesce(to_jsonb(p)->>'pubgencols', 's') = 's',
-	tables, filtered, concat(p.oid, ' ', p.xmin, ' ', version), coalesce(obj_description(p.oid, 'pg_publication'), '')
+	tables, filtered, concat(p.oid, ' ', p.xmin), memberships, coalesce(obj_description(p.oid, 'pg_publication'), '')
 FROM pg_publication p, LATERAL (
-	SELECT array_agg(prrelid ORDER BY prrelid) AS tables, string_agg(r.oid::text, ' ' ORDER BY r.oid) AS version,
+	SELECT array_agg(prrelid ORDER BY prrelid) AS tables, array_agg(r.oid ORDER BY r.oid) AS memberships,
 		array_agg(prrelid) FILTER (WHERE coalesce(to_jsonb(r)->>'prqual', to_jsonb(r)->>'prattrs') IS NOT NULL) AS filtered
 	FROM pg_publication_rel r WHERE prpubid = p.oid) members
 WHERE pubname = $1`
@@ -99,7 +112,7 @@ ORDER BY depth, c.oid`
 )
 
 func (d *Database) readPublication(ctx context.Context, conn *pgx.Conn) (p publication, err error) {
-	err = conn.QueryRow(ctx, publicationQuery, d.Publication()).Scan(&p.allChanges, &p.generated, &p.tables, &p.filtered, &p.version, &p.comment)
+	err = conn.QueryRow(ctx, publicationQuery, d.Publication()).Scan(&p.allChanges, &p.generated, &p.tables, &p.filtered, &p.version, &p.memberships, &p.comment)
 	if p.exists = err == nil; errors.Is(err, pgx.ErrNoRows) {
 		err = nil
 	}
@@ -126,22 +139,29 @@ func (d *Database) readCatalog(ctx context.Context, conn *pgx.Conn, names func(*
 			columns = append(columns, column.Name)
 		}
 	}
-	var queries pgx.Batch
-	known := names(&c.publication)
+	err = readRelations(ctx, conn, c.tables, names(&c.publication), c.publication.tables, columns)
 	for _, t := range c.tables {
+		for _, r := range t.relations {
+			c.sources[r.OID] = append(c.sources[r.OID], t.typed()...)
+		}
+	}
+	return c, err
+}
+
+// readRelations finds tables with their partitions, and the types of some columns. known has the schema and name of those that need no search.
+func readRelations(ctx context.Context, conn *pgx.Conn, tables []*table, known map[string][2]string, published []uint32, columns []string) error {
+	var queries pgx.Batch
+	for _, t := range tables {
 		schema, name := splitName(t.name)
 		if is, ok := known[t.name]; ok {
 			schema, name = is[0], is[1]
 		}
-		queries.Queue(relationsQuery, schema, name, c.publication.tables, columns).Query(func(rows pgx.Rows) (err error) {
+		queries.Queue(relationsQuery, schema, name, published, columns).Query(func(rows pgx.Rows) (err error) {
 			t.relations, err = pgx.CollectRows(rows, pgx.RowToStructByPos[relation])
-			for _, r := range t.relations {
-				c.sources[r.OID] = append(c.sources[r.OID], t.typed()...)
-			}
 			return err
 		})
 	}
-	return c, conn.SendBatch(ctx, &queries).Close()
+	return conn.SendBatch(ctx, &queries).Close()
 }
 
 var qualifiedName = regexp.MustCompile(`(?s)^(?:("(?:[^"]|"")*"|[^".]*)\.)?(.*)$`)
@@ -219,6 +239,9 @@ func (c *catalog) columnsOf(oid uint32) (names []string) {
 // checkInstalled returns an error if the stream would miss changes.
 func (c *catalog) checkInstalled() error {
 	complete := c.publication.complete()
+	if c.markers != nil && (!complete || !c.publication.hasMarkers()) {
+		return refuse("the publication is missing, or was not installed for tables: run `leasectl follow install` with this mapping and database")
+	}
 	for _, t := range c.tables {
 		if err := t.check(); err != nil {
 			return err

@@ -26,6 +26,11 @@ type resolvedName struct {
 type commentEntry struct {
 	formerIdentity
 	resolvedName
+	Markers bool `json:"markers,omitempty"` // the mapping has tables
+}
+
+func (p *publication) hasMarkers() bool {
+	return slices.ContainsFunc(p.entries(), func(e commentEntry) bool { return e.Markers })
 }
 
 func (p *publication) entries() (list []commentEntry) {
@@ -53,8 +58,11 @@ func (p *publication) resolvedNames() map[string][2]string {
 }
 
 // commentOf returns the same text for the same entries in any order. It has no dollar sign.
-func commentOf(former formerIdentities, names []resolvedName) string {
+func commentOf(former formerIdentities, names []resolvedName, markers bool) string {
 	list := []commentEntry{}
+	if markers {
+		list = append(list, commentEntry{Markers: true})
+	}
 	for _, f := range former {
 		list = append(list, commentEntry{formerIdentity: f})
 	}

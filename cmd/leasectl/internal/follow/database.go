@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
+	"github.com/leasecache/leasecache/internal/sqldeps"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -24,6 +25,7 @@ import (
 type Database struct {
 	Config     *pgx.ConnConfig
 	Namespace  string
+	Tables     []string // the names and patterns for cached queries
 	Sources    []*mapping.Source
 	Unfollowed []*mapping.Rule // the rules without from
 }
@@ -55,7 +57,16 @@ func (d *Database) Publication() string {
 }
 
 // Prefixes returns those of all followed keys.
-func (d *Database) Prefixes() []string { return prefixesOf(d.Sources) }
+func (d *Database) Prefixes() []string {
+	all := prefixesOf(d.Sources)
+	if d.hasMarkers() {
+		all = distinct(append(all, d.Namespace+sqldeps.Prefix))
+	}
+	return all
+}
+
+// hasMarkers reports whether the mapping is for cached queries. The follower then invalidates a marker for each table of the publication.
+func (d *Database) hasMarkers() bool { return len(d.Tables) > 0 }
 
 // describe returns the mapping as the cluster stores it. The identity is the same after a failover, and differs for a restored dump.
 func (d *Database) describe(ctx context.Context, conn *pgx.Conn) (api.Mapping, error) {
@@ -66,9 +77,11 @@ func (d *Database) describe(ctx context.Context, conn *pgx.Conn) (api.Mapping, e
 			m.Tagged = distinct(append(m.Tagged, s.Prefixes...))
 		}
 	}
+	for _, pattern := range d.Tables {
+		rules = append(rules, fmt.Sprintf("tables %q", pattern))
+	}
 	m.Rules = fmt.Sprintf("%.12x", sha256.Sum256([]byte(strings.Join(distinct(rules), "\n"))))
-	const identity = "SELECT system_identifier || '/' || oid FROM pg_control_system(), pg_database WHERE datname = current_database()"
-	err := conn.QueryRow(ctx, identity).Scan(&m.Database)
+	err := conn.QueryRow(ctx, "SELECT "+sqldeps.Identity).Scan(&m.Database)
 	return m, err
 }
 
@@ -79,7 +92,7 @@ func prefixesOf(sources []*mapping.Source) (all []string) {
 	return distinct(all)
 }
 
-func distinct(list []string) []string {
+func distinct[T cmp.Ordered](list []T) []T {
 	slices.Sort(list)
 	return slices.Compact(list)
 }

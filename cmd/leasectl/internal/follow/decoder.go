@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 	"github.com/leasecache/leasecache/internal/loglimit"
+	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
 // decoder turns the messages of pgoutput into batches.
@@ -53,10 +54,15 @@ func (d *decoder) decode(ctx context.Context, data []byte) error {
 			for _, s := range d.sourcesOf(oid) {
 				d.open.flush("TRUNCATE", s.Prefixes)
 			}
+			d.mark(oid)
 		}
 	case *pglogrepl.LogicalDecodingMessage:
 		if m.Transactional && m.Prefix == messagePrefix {
 			d.beats.arrived(string(m.Content), &d.open)
+		} else if m.Transactional && m.Prefix == sqldeps.WaitMessage && d.hasMarkers() {
+			if nonce, namespace, ok := sqldeps.ParseWait(m.Content); ok && namespace == d.Namespace {
+				d.open.waits = append(d.open.waits, nonce)
+			}
 		}
 	}
 	if d.open.size() >= batchSize {
@@ -66,7 +72,7 @@ func (d *decoder) decode(ctx context.Context, data []byte) error {
 }
 
 func (d *decoder) send(ctx context.Context) error {
-	if len(d.open.xids) == 0 && d.open.beat == nil {
+	if len(d.open.xids) == 0 && d.open.beat == nil && len(d.open.waits) == 0 {
 		return nil
 	}
 	select {
@@ -114,7 +120,7 @@ func (d *decoder) change(verb string, oid uint32, before, after *pglogrepl.Tuple
 				"table", r.Namespace+"."+r.RelationName, "key", s.Rule.Key, omitted)
 		}
 	}
-	if d.Trace != nil {
+	if d.mark(oid); d.Trace != nil {
 		d.Trace(verb, r.Namespace+"."+r.RelationName, d.open.keys[keys:], d.open.tags[tags:])
 	}
 }

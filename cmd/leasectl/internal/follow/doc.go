@@ -9,11 +9,13 @@
 //	comment.go     what an installation remembers in the database
 //	plan.go        statements with their limits and guards
 //	install.go     the publication and the replica identities; risks.go has its warnings, and queries.go checks the rules
+//	tables.go      which tables an installation publishes for cached queries
 //	follower.go    one session after the other
 //	stream.go      the replication connection
 //	decoder.go     turns its messages into batches; encoding.go converts their text
 //	apply.go       invalidates a batch once its transactions are visible
 //	heartbeat.go   watches the catalog, and sends marks through the log
 //	proof.go       turns heartbeats into proofs for the nodes; see package server/proof
+//	markers.go     the markers and the announcement for cached queries; waits.go replies to their Wait
 //	watchdog.go    limits the log that the slot keeps, and reports what harm.go finds
 package follow

@@ -24,6 +24,10 @@ type Cache interface {
 	Invalidate(ctx context.Context, keys ...string) error
 	InvalidateTag(ctx context.Context, tag string) error
 	FlushPrefix(ctx context.Context, prefix string) error
+	// Read returns the value of a key, or nil.
+	Read(ctx context.Context, key string) ([]byte, error)
+	// Fill calls value if it gets the lease of a key, and stores the result unless that is nil.
+	Fill(ctx context.Context, key string, ttl time.Duration, value func() ([]byte, error)) error
 	// Prove gives a proof to all nodes that it reaches, and returns their new stamps.
 	Prove(ctx context.Context, p api.Proof) (api.Proofs, error)
 	Close() error
@@ -65,7 +69,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	dog := &watchdog{Follower: f}
 	logged, followed := "", false
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
-		s := &session{Follower: f, slot: slotPrefix + strings.ToLower(rand.Text()), batches: make(chan batch, maxBatches)}
+		s := &session{Follower: f, slot: slotPrefix + strings.ToLower(rand.Text()), batches: make(chan batch, maxBatches), waits: make(chan waits, maxWaits)}
 		life, end := context.WithCancelCause(ctx)
 		if s.end = end; dog.current.Swap(s) == nil {
 			watching.Go(func() { dog.run(ctx) })
@@ -101,6 +105,7 @@ type session struct {
 	slot       string
 	catalog    atomic.Pointer[catalog]
 	batches    chan batch
+	waits      chan waits
 	beats      beats
 	copies     copywait.Deferred // of the keys that apply has invalidated
 	hasSlot    atomic.Bool
@@ -136,6 +141,7 @@ func (s *session) run(ctx context.Context) error {
 	parts.Go(func() { s.end(s.stream.confirm(ctx)) })
 	parts.Go(func() { s.end(s.apply(ctx, conn)) })
 	parts.Go(func() { s.end((&heart{session: s}).run(ctx)) })
+	parts.Go(func() { s.end(s.reply(ctx)) })
 	parts.Wait()
 	return context.Cause(ctx)
 }
@@ -158,7 +164,7 @@ func (s *session) startStream(ctx context.Context, conn *pgx.Conn) error {
 func (s *session) check(ctx context.Context, conn *pgx.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	c, err := s.readCatalog(ctx, conn, s.tableNames)
+	c, err := s.currentCatalog(ctx, conn, nil)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -27,6 +28,8 @@ const (
 // beat is a heartbeat: a message that the follower commits. When it arrives, so have all commits that were visible before it.
 type beat struct {
 	api.Proof
+	began     time.Time // before it read the catalog
+	catalog   string    // the version that it found
 	sent      time.Time
 	flushes   batch     // due when it arrives
 	copiesEnd time.Time // of the keys that were invalidated before it
@@ -34,7 +37,8 @@ type beat struct {
 
 // beats are the heartbeats of a session.
 type beats struct {
-	underWay sync.Map // of *beat, by nonce
+	underWay  sync.Map             // of *beat, by nonce
+	announced atomic.Pointer[beat] // the newest for which announce has run
 
 	mu      sync.Mutex
 	last    *beat    // see applied
@@ -163,6 +167,7 @@ func awaitOlderTransactions(ctx context.Context, conn *pgx.Conn) error {
 func (h *heart) beat(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
+	began, proved := time.Now(), h.beats.applied()
 	nodes, err := h.prove(ctx)
 	if err == nil && time.Since(h.connected) > h.Bound/10 {
 		// A failure is not worth a flush while a proof lasts, or while the server has no connection to spare. Invalidations go
@@ -182,7 +187,7 @@ func (h *heart) beat(ctx context.Context) error {
 	if err := h.watchCatalog(ctx); err != nil {
 		return err
 	}
-	b := &beat{Proof: proof, sent: time.Now(), flushes: h.flushes}
+	b := &beat{Proof: proof, began: began, catalog: h.catalog.Load().version, sent: time.Now(), flushes: h.flushes}
 	h.flushes = batch{}
 	h.beats.underWay.Store(b.Heartbeat, b)
 	const emit = `SELECT pg_current_xact_id()::text::bigint, pg_snapshot_xmin(pg_current_snapshot())::text::bigint, pg_logical_emit_message(true, $1, $2::text)
@@ -196,22 +201,28 @@ func (h *heart) beat(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	h.stream.pass(passed, xmin)
+	if h.stream.pass(passed, xmin); accepted(&nodes) {
+		h.announce(ctx, proved)
+	}
 	return nil
 }
 
 // watchCatalog finds the changes that the log does not have, such as ALTER … USING cents * 100.
 func (h *heart) watchCatalog(ctx context.Context) error {
-	c, err := h.readCatalog(ctx, h.conn, h.tableNames)
+	c, err := h.currentCatalog(ctx, h.conn, h.catalog.Load())
 	if err != nil {
 		return err
 	}
 	old := h.catalog.Swap(c)
 	h.flushes.flush("a table has changed", c.changedSince(old))
+	if c.version != old.version {
+		h.Log.Info("the catalog has changed, so all cached queries are invalidated")
+		h.flushes.keys = append(h.flushes.keys, h.announcementKey())
+	}
 	if err := c.checkInstalled(); err != nil {
 		return errors.Join(err, h.invalidate(ctx, &h.flushes))
 	}
-	if c.publication.version != old.publication.version {
+	if c.publication.grewSince(&old.publication) {
 		// A flush is not enough: a transaction that wrote while its table was not published may still be open.
 		return errors.New("the publication has changed")
 	}

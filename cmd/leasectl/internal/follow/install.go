@@ -3,10 +3,12 @@ package follow
 import (
 	"context"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
+	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
 // installation makes a Plan. It changes only what differs from the state that the mapping needs, so a repeated one repairs.
@@ -51,7 +53,17 @@ func (d *Database) install(ctx context.Context, p *Plan) error {
 	if err != nil {
 		return err
 	}
-	in, err := d.newInstallation(ctx, p, c.publication, slices.Collect(maps.Keys(c.sources)))
+	listed, err := d.findTables(ctx, p, &c.publication)
+	if err != nil {
+		return err
+	}
+	oids := slices.Collect(maps.Keys(c.sources))
+	for _, t := range listed {
+		for _, r := range t.relations {
+			oids = append(oids, r.OID)
+		}
+	}
+	in, err := d.newInstallation(ctx, p, c.publication, distinct(oids))
 	if err != nil {
 		return err
 	}
@@ -63,6 +75,13 @@ func (d *Database) install(ctx context.Context, p *Plan) error {
 			return err
 		}
 		in.describeKeys(t)
+	}
+	if p.HasMarkers = d.hasMarkers(); p.HasMarkers {
+		if err := in.publishListed(listed, c); err != nil {
+			return err
+		}
+		p.Mapping.Keys = []string{regexp.QuoteMeta(d.Namespace+sqldeps.Prefix) + ".*"}
+		p.Mapping.Ignored = []string{regexp.QuoteMeta(d.Namespace+sqldeps.WaitPrefix) + ".*"}
 	}
 	for _, r := range d.Unfollowed {
 		p.Mapping.Ignored = append(p.Mapping.Ignored, r.KeyPattern(d.Namespace))
@@ -240,7 +259,7 @@ func (in *installation) alterPublication() {
 	if len(add) > 0 {
 		in.add("ALTER PUBLICATION %s ADD TABLE %s", in.name, strings.Join(add, ", "))
 	}
-	if text := commentOf(in.former, in.names); text != in.was.comment {
+	if text := commentOf(in.former, in.names, in.HasMarkers); text != in.was.comment {
 		in.add("COMMENT ON PUBLICATION %s IS $$%s$$", in.name, text)
 	}
 }

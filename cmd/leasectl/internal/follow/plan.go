@@ -20,6 +20,7 @@ type Plan struct {
 	Statements []string
 	Notes      []string    // for the operator
 	Mapping    api.Mapping // for the cluster
+	HasMarkers bool        // it is for cached queries
 
 	conn *pgx.Conn
 }

@@ -137,3 +137,23 @@ func refusedByNode(err error) error {
 func (f *Cluster) FlushPrefix(ctx context.Context, prefix string) error {
 	return refusedByNode(f.Client.FlushPrefix(ctx, prefix))
 }
+
+func (f *Cluster) Read(ctx context.Context, key string) ([]byte, error) {
+	res, err := f.Peek(ctx, key)
+	return res.Value, err
+}
+
+func (f *Cluster) Fill(ctx context.Context, key string, ttl time.Duration, value func() ([]byte, error)) error {
+	res, err := f.GetWithLease(ctx, key, client.LeaseOptions{Length: time.Second})
+	if err != nil || res.Status != client.Leased {
+		return err
+	}
+	data, err := value()
+	if data == nil {
+		return errors.Join(err, f.GiveBack(ctx, res.Lease))
+	}
+	if err := f.SetIfLeaseValid(ctx, key, data, res.Lease, client.FillOptions{TTL: ttl}); !errors.As(err, new(*client.RefusedError)) {
+		return err
+	}
+	return nil
+}

@@ -17,8 +17,9 @@ import (
 
 // Mapping is a parsed file; docs/operate/verify.md and follow.md have the fields.
 type Mapping struct {
-	Namespace string  // the prefix of all its keys
-	Rules     []*Rule `toml:"rule"`
+	Namespace string   // the prefix of all its keys
+	Tables    []string // names and patterns, for cached queries
+	Rules     []*Rule  `toml:"rule"`
 }
 
 // Rule describes one kind of key.
@@ -57,12 +58,18 @@ func Parse(file []byte) (*Mapping, error) {
 		}
 	}
 	for _, key := range meta.Undecoded() {
+		if len(key) == 2 && strings.EqualFold(key[1], "tables") {
+			return nil, errors.New("tables must stand above the first [[rule]]")
+		}
 		if len(key) < 3 || !strings.EqualFold(key[1], "from") {
 			return nil, fmt.Errorf("unknown setting %s", key)
 		}
 	}
-	if len(m.Rules) == 0 {
-		return nil, errors.New("add a [[rule]] with a key and a query")
+	if len(m.Rules)+len(m.Tables) == 0 {
+		return nil, errors.New(`add a [[rule]] with a key and a query, or tables = ["public.*"] for cached queries`)
+	}
+	if slices.Contains(m.Tables, "") || valid != text && strings.Contains(fmt.Sprint(m.Namespace, m.Tables), badBytes) {
+		return nil, errors.New(`each entry of tables needs a name or a pattern in UTF-8, such as "public.*"`)
 	}
 	for i, r := range m.Rules {
 		if valid != text && strings.Contains(fmt.Sprint(m.Namespace, *r), badBytes) {
@@ -83,6 +90,9 @@ var errNoQuery = errors.New(`the query is missing: add query = "SELECT …", or 
 
 // CheckQueries returns an error if a rule is good only for following.
 func (m *Mapping) CheckQueries() error {
+	if len(m.Rules) == 0 {
+		return errors.New("add a [[rule]] with a key and a query")
+	}
 	if i := slices.IndexFunc(m.Rules, func(r *Rule) bool { return r.Query == "" && !r.Ignore }); i >= 0 {
 		return m.wrong(i, errNoQuery)
 	}

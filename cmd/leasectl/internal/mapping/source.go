@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/sqldeps"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -63,13 +64,22 @@ func (m *Mapping) Sources() (all []*Source, err error) {
 			if err != nil {
 				return nil, m.wrong(i, err)
 			}
+			if len(m.Tables) > 0 && slices.ContainsFunc(s.Prefixes, m.touchesMarkers) {
+				return nil, m.wrong(i, fmt.Errorf("with tables, the keys that begin with %s or %s belong to cached queries: give the rule another prefix", sqldeps.Prefix, sqldeps.WaitPrefix))
+			}
 			all = append(all, s)
 		}
 	}
-	if len(all) == 0 {
+	if len(all)+len(m.Tables) == 0 {
 		return nil, errors.New(`no rule says where its values come from: add from = [{ table = "product" }]`)
 	}
 	return all, nil
+}
+
+func (m *Mapping) touchesMarkers(prefix string) bool {
+	return slices.ContainsFunc([]string{sqldeps.Prefix, sqldeps.WaitPrefix}, func(own string) bool {
+		return strings.HasPrefix(prefix, m.Namespace+own) || strings.HasPrefix(m.Namespace+own, prefix)
+	})
 }
 
 // typedKey finds the kind and the tenant in the pattern of a typed cache's key.

@@ -20,7 +20,11 @@ func Follow(o *cli.Options) *cobra.Command {
 		Short: "Invalidate whatever any program changes in PostgreSQL",
 		Long: `Read the change log of PostgreSQL, and invalidate the keys of each changed row, whichever program wrote it.
 
-The mapping is the file of "leasectl verify". A rule is followed if it names its tables:
+For the cached queries of the Go client, the mapping only lists the tables:
+
+  tables = ["public.*"]
+
+It may also have the rules of "leasectl verify". A rule is followed if it names its tables:
 
   [[rule]]
   key   = "product:{id:int}"
@@ -29,7 +33,7 @@ The mapping is the file of "leasectl verify". A rule is followed if it names its
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(newFollowInstall(o), newFollowRun(o), newFollowWait(o), newFollowUninstall(o))
+	c.AddCommand(newFollowInstall(o), newFollowRun(o), newFollowWait(o), newFollowExplain(o), newFollowUninstall(o))
 	for _, sub := range c.Commands() {
 		sub.RunE = cli.MarkFailure(sub.RunE)
 	}
@@ -46,19 +50,27 @@ type followed struct {
 func (f *followed) command(c *cobra.Command, run func(*cobra.Command) error) *cobra.Command {
 	c.Use, c.Args = c.Use+" MAPPING --postgres DSN", cli.Exactly(1)
 	c.Flags().StringVar(&f.dsn, "postgres", "", "DSN of the primary PostgreSQL server, without a pooler, such as postgres://user@host/database")
-	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		if f.dsn == "" {
-			return fmt.Errorf("%w: name the database with --postgres DSN", cli.ErrUsage)
-		}
-		if f.Config, err = database.ParsePostgres(f.dsn); err != nil {
-			return fmt.Errorf("%w: --postgres: %w", cli.ErrUsage, err)
-		}
-		if err := f.read(args[0]); err != nil {
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := f.prepare(args[0]); err != nil {
 			return err
 		}
 		return run(c)
 	}
 	return c
+}
+
+// prepare checks the DSN, and reads the mapping if there is one.
+func (f *followed) prepare(file ...string) (err error) {
+	if f.dsn == "" {
+		return fmt.Errorf("%w: name the database with --postgres DSN", cli.ErrUsage)
+	}
+	if f.Config, err = database.ParsePostgres(f.dsn); err != nil {
+		return fmt.Errorf("%w: --postgres: %w", cli.ErrUsage, err)
+	}
+	if len(file) == 0 {
+		return nil
+	}
+	return f.read(file[0])
 }
 
 func (f *followed) read(file string) error {
@@ -69,6 +81,7 @@ func (f *followed) read(file string) error {
 	m, err := mapping.Parse(text)
 	if err == nil {
 		f.Namespace, f.Unfollowed = m.Namespace, slices.DeleteFunc(slices.Clone(m.Rules), func(r *mapping.Rule) bool { return r.From != nil })
+		f.Tables = m.Tables
 		f.Sources, err = m.Sources()
 	}
 	if err != nil {

@@ -32,6 +32,8 @@ func newFollowInstall(o *cli.Options) *cobra.Command {
 primary key gets REPLICA IDENTITY FULL. Connect as the owner of the tables. Repeat the command when the mapping changes.
 It also repairs a followed table that rejects writes after a migration, and takes back a FULL that it no longer needs.
 
+With tables in the mapping, it says which of them it leaves out, and why. A table that comes later needs this command again.
+
 The cluster learns the prefixes of the keys. From then on it serves them only while "leasectl follow run" proves that they are
 up to date, and its nodes cannot go back to a release without followers.`,
 	}, func(c *cobra.Command) error {
@@ -108,6 +110,8 @@ func executePlan(ctx context.Context, o *cli.Options, plan *follow.Plan, own []s
 		err = nil
 	case installs && node.HasLog:
 		_, err = o.Command(ctx, api.PathFollow, api.FollowRequest{Mapping: plan.Mapping, Check: true}, &done)
+	case installs && err == nil && plan.HasMarkers:
+		err = errors.New("nothing was changed, because cached queries need a node that can enforce the bound: start it with --data-dir")
 	case installs:
 		plan.Notes = append(plan.Notes, "the node has no data directory, so the follower needs --unbounded")
 	}

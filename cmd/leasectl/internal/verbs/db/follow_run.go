@@ -42,6 +42,9 @@ keys when it starts, unless another follower is up to date. TRUNCATE and ALTER T
 		if err := cli.FlagInRange("--bound", cluster.Bound, api.MinBoundMS*time.Millisecond, api.MaxBoundMS*time.Millisecond); err != nil {
 			return fmt.Errorf("%w: %w", cli.ErrUsage, err)
 		}
+		if cluster.Unbounded && len(f.Tables) > 0 {
+			return fmt.Errorf("%w: cached queries need the bound: start the node with --data-dir and omit --unbounded, or take tables out of the mapping", cli.ErrUsage)
+		}
 		follower := follow.Follower{Database: &f.Database, Bound: cluster.Bound, Connect: cluster.Connect, Log: slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))}
 		if c.Flags().Changed("max-kept-log") {
 			var err error
@@ -120,4 +123,7 @@ func (d *dryRun) FlushPrefix(_ context.Context, prefix string) error {
 func (*dryRun) Invalidate(context.Context, ...string) error          { return nil }
 func (*dryRun) Prove(context.Context, api.Proof) (api.Proofs, error) { return api.Proofs{}, nil }
 func (*dryRun) InvalidateTag(context.Context, string) error          { return nil }
+func (*dryRun) Read(context.Context, string) ([]byte, error)         { return nil, nil }
 func (*dryRun) Close() error                                         { return nil }
+
+func (*dryRun) Fill(context.Context, string, time.Duration, func() ([]byte, error)) error { return nil }

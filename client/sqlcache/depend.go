@@ -1,0 +1,117 @@
+package sqlcache
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/internal/sqldeps"
+)
+
+// depend makes the markers of a statement parts of the value. It must end before the statement's snapshot begins:
+//
+//	1: the statement reads v0. 2: W commits v1, and the follower invalidates the marker. 3: the loader makes a new one. 4: v0 stays.
+//
+// The markers of a known statement are read together with the announcement that they were derived under.
+func (l *load) depend(ctx context.Context, text string, args []any) error {
+	db, sum := l.db, sha256.Sum256([]byte(text))
+	var markers []hook.Marker
+	a := db.last.Load()
+	if d := db.derivations.known(a, sum); d.statement != nil {
+		markers = markersOf(d.statement)
+	}
+	markers = append(markers, hook.Marker{Key: sqldeps.AnnouncementKey})
+	db.hooks.ReadMarkers(ctx, markers)
+	announced := &markers[len(markers)-1]
+	now, err := db.adopt(announced)
+	if err != nil {
+		return err
+	}
+	statement, err := db.derive(ctx, now, sum, text)
+	if err != nil {
+		return err
+	}
+	if err := statement.CheckArguments(args); err != nil {
+		return err
+	}
+	if markers = markers[:len(markers)-1]; now != a || len(markers) == 0 {
+		markers = markersOf(statement)
+		db.hooks.ReadMarkers(ctx, markers)
+	}
+	l.recorder.AddMarker(announced)
+	for i := range markers {
+		if markers[i].Err != nil {
+			return explain(markers[i].Err)
+		}
+		l.recorder.AddMarker(&markers[i])
+	}
+	db.trouble.Store(nil)
+	return nil
+}
+
+func markersOf(s *sqldeps.Statement) []hook.Marker {
+	list := make([]hook.Marker, len(s.Tables), len(s.Tables)+1)
+	for i, t := range s.Tables {
+		list[i] = hook.Marker{Key: t.Marker, Make: true}
+	}
+	return list
+}
+
+// announcement is that of a follower, with its bytes.
+type announcement struct {
+	sqldeps.Announcement
+	stored []byte
+}
+
+// adopt returns the announcement in the outcome of a read. It is the same pointer as before if it has not changed.
+func (db *DB) adopt(m *hook.Marker) (*announcement, error) {
+	if a := db.last.Load(); m.Err == nil && a != nil && bytes.Equal(a.stored, m.Data) {
+		return a, nil
+	}
+	a := &announcement{stored: m.Data}
+	if m.Err == nil && json.Unmarshal(m.Data, &a.Announcement) == nil && a.Nonce != "" && a.BoundMS > 0 {
+		db.last.Store(a)
+		db.bound.Store(int64(time.Duration(a.BoundMS) * time.Millisecond))
+		return a, nil
+	}
+	db.last.Store(nil)
+	if m.Err != nil && !errors.Is(m.Err, hook.ErrAbsent) {
+		return nil, explain(m.Err)
+	}
+	return nil, db.settling(unfollowed("no follower has announced tables in this client's namespace",
+		"add tables to the mapping, compare its namespace with the client's, and run `leasectl follow install` and `leasectl follow run`"))
+}
+
+// explain adds the cure to an error of a marker that will not pass by itself.
+func explain(err error) error {
+	switch {
+	case errors.Is(err, hook.ErrUnproven):
+		return unfollowed(err.Error(), "start `leasectl follow run`, or look at its log")
+	case errors.Is(err, hook.ErrInDoubt):
+		return unfollowed("a marker's shard is in doubt", "run `leasectl fence run --all`, or give the client a fence")
+	case errors.Is(err, client.ErrDenied):
+		return unfollowed("the client's user may not use the markers", cureRights)
+	}
+	return err
+}
+
+const cureRights = "allow it read and write on the prefix " + sqldeps.Prefix + ", and read on " + sqldeps.WaitPrefix + ", both behind the namespace"
+
+// settleTime is how long a follower may take to announce a new catalog.
+const settleTime = 2 * time.Second
+
+var errSettling = errors.New("the catalog has just changed")
+
+// settling returns a problem only once it has outlasted a migration or the restart of a follower. These should cause no warning.
+func (db *DB) settling(problem error) error {
+	db.trouble.CompareAndSwap(nil, new(time.Now()))
+	if since := db.trouble.Load(); db.bound.Load() != 0 && (since == nil || time.Since(*since) < settleTime) {
+		return errSettling
+	}
+	return problem
+}

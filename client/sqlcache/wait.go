@@ -1,0 +1,95 @@
+package sqlcache
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/sqldeps"
+)
+
+const (
+	minPause, maxPause = 100 * time.Microsecond, 50 * time.Millisecond
+	// A follower that starts meanwhile does not get a message, so it is repeated after this time, and then ever more slowly.
+	firstRepeat = 250 * time.Millisecond
+)
+
+// Wait returns when the cached queries of all clients show every commit that was complete before the call, also one that has changed the schema.
+// Call it after a write whose result the next read must show. It usually takes a few milliseconds.
+//
+// It sends a message through the database's log, to which the follower replies through the cache. Without a reply, it waits until the
+// follower's bound has passed. If the follower is known to be down, it invalidates all cached queries instead, if the client's user may.
+//
+// An error leaves the commit as it is, and reads show it within the bound.
+func (db *DB) Wait(ctx context.Context) error {
+	if err := db.check(); err != nil {
+		return err
+	}
+	w := &wait{db: db, began: time.Now(), keys: []hook.Marker{{Key: sqldeps.AnnouncementKey}}}
+	for repeat := time.Duration(0); ; {
+		if time.Since(w.began) >= repeat {
+			if err := w.send(ctx); err != nil {
+				return fmt.Errorf("leasecache: cannot send a message to the follower: %w", err)
+			}
+			repeat = max(firstRepeat, 2*time.Since(w.began))
+		}
+		if done, err := w.look(ctx); done || err != nil {
+			return err
+		}
+		select {
+		case <-time.After(min(max(time.Since(w.began)/8, minPause), maxPause)):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// wait is one call of Wait.
+type wait struct {
+	db       *DB
+	began    time.Time
+	database string        // the identity of the pool's
+	keys     []hook.Marker // the announcement, and the reply to each message
+}
+
+// send needs no standby to confirm its commit. But the server streams only what is on its disk.
+func (w *wait) send(ctx context.Context) error {
+	const emit = `SELECT ` + sqldeps.Identity + ` FROM set_config('synchronous_commit', 'local', true), pg_logical_emit_message(true, '` + sqldeps.WaitMessage + `', $1::text)`
+	nonce := rand.Text()[:26]
+	w.keys = append(w.keys, hook.Marker{Key: sqldeps.WaitPrefix + nonce})
+	return w.db.pool.QueryRowContext(ctx, emit, nonce+w.db.hooks.Namespace()).Scan(&w.database)
+}
+
+// look reports whether no value from before the call can be a hit any more.
+func (w *wait) look(ctx context.Context) (done bool, _ error) {
+	db, announced, replies := w.db, &w.keys[0], w.keys[1:]
+	db.hooks.ReadMarkers(ctx, w.keys)
+	if slices.ContainsFunc(replies, func(m hook.Marker) bool { return m.Err == nil }) {
+		return true, nil
+	}
+	// Each value has the announcement as a part, and a new one has another nonce.
+	if errors.Is(announced.Err, hook.ErrAbsent) || errors.Is(announced.Err, hook.ErrUnproven) && db.client.Invalidate(ctx, announced.Key) == nil {
+		return true, nil
+	}
+	if a, err := db.adopt(announced); err == nil && a.Database != w.database {
+		return false, fmt.Errorf("%w: %w", client.ErrInvalid, errOtherDatabase)
+	}
+	if errors.Is(replies[0].Err, client.ErrDenied) {
+		detail := &warning.Cured{Err: errors.New("Wait takes the whole bound, because the client's user may not read the follower's reply"), Cure: cureRights}
+		if err := db.hooks.Warnings().Warn(warning.NoFollower, "", detail); err != nil {
+			return false, err
+		}
+	}
+	bound := time.Duration(db.bound.Load())
+	if bound == 0 || errors.Is(announced.Err, client.ErrClosed) {
+		return false, fmt.Errorf("leasecache: cannot read the follower's announcement: %w", cmp.Or(announced.Err, hook.ErrAbsent))
+	}
+	return time.Since(w.began) > bound+bound/4, nil // for clocks that differ in speed
+}

@@ -1,0 +1,71 @@
+package follow
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/leasecache/leasecache/internal/sqldeps"
+)
+
+// Explain returns what a statement depends on as a cached query, or a *sqldeps.Refusal. It never runs the statement, and also works through a
+// pooler. Without a mapping, it takes the database's only installation for cached queries.
+func (d *Database) Explain(ctx context.Context, statement string) (*sqldeps.Statement, error) {
+	config := d.config()
+	config.DefaultQueryExecMode = pgx.QueryExecModeExec
+	pool := stdlib.OpenDB(*config)
+	defer pool.Close()
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	conn, err := pool.Conn(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("the database cannot be reached: check --postgres, and that it is running (%w)", err)
+	}
+	defer conn.Close()
+	name, err := d.publicationOfQueries(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := conn.ExecContext(ctx, sqldeps.Begin); sqldeps.State(err) == "0A000" {
+		return nil, &sqldeps.Refusal{Reason: "--postgres leads to a replica", Cure: "connect to the primary"}
+	} else if err != nil {
+		return nil, err
+	}
+	s, err := sqldeps.Derive(ctx, conn, name, statement)
+	if unprepared, ok := errors.AsType[*sqldeps.Unprepared](err); ok {
+		return nil, &sqldeps.Refusal{Reason: "the server cannot prepare it: " + unprepared.Server.Error(), Cure: "correct it, and give each parameter a type, as in $1::int"}
+	}
+	return s, err
+}
+
+func (d *Database) publicationOfQueries(ctx context.Context, conn *sql.Conn) (string, error) {
+	rows, err := conn.QueryContext(ctx, `SELECT pubname, coalesce(obj_description(oid, 'pg_publication'), '') FROM pg_publication WHERE starts_with(pubname, $1)`, publicationPrefix)
+	if err != nil {
+		return "", err
+	}
+	defer rows.Close()
+	var found []string
+	for noMapping := len(d.Prefixes()) == 0; rows.Next(); {
+		var name string
+		var p publication
+		if err := rows.Scan(&name, &p.comment); err != nil {
+			return "", err
+		}
+		if p.hasMarkers() && (noMapping || name == d.Publication()) {
+			found = append(found, name)
+		}
+	}
+	switch {
+	case rows.Err() != nil:
+		return "", rows.Err()
+	case len(found) == 0:
+		return "", &sqldeps.Refusal{Reason: "no mapping with tables is installed for it", Cure: "add tables = [\"public.*\"] to the mapping, and run `leasectl follow install`"}
+	case len(found) > 1:
+		return "", refuse("several namespaces have cached queries in this database: name the mapping before the statement")
+	}
+	return found[0], nil
+}

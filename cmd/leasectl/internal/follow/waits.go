@@ -1,0 +1,75 @@
+package follow
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasecache/leasecache/internal/copywait"
+	"github.com/leasecache/leasecache/internal/sqldeps"
+)
+
+// waits are the messages of programs in sqlcache's Wait, whose earlier commits are invalidated but for changes of the catalog.
+type waits struct {
+	nonces    []string
+	arrived   time.Time
+	catalog   string // the version after their arrival
+	copiesEnd time.Time
+}
+
+const (
+	maxWaits     = 1024 // rounds in the queue. A program without a reply asks again
+	replyTimeout = time.Second
+	replyLife    = 10 * time.Second
+)
+
+// queueWaits follows the invalidations of a batch.
+func (s *session) queueWaits(ctx context.Context, conn *pgx.Conn, nonces []string) (err error) {
+	if len(nonces) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	w := waits{nonces: nonces, arrived: time.Now(), copiesEnd: s.copies.End()}
+	if w.catalog, err = s.catalogVersion(ctx, conn); err != nil {
+		return err
+	}
+	select {
+	case s.waits <- w:
+	default:
+	}
+	return nil
+}
+
+// coveredBy reports whether a heartbeat has invalidated what the log does not show: the commits from before the session, and DDL.
+//
+//	1 W replaces a view, and waits. 2 The follower replies, because no row has changed. 3 W reads the old result.
+func (w *waits) coveredBy(b *beat) bool {
+	return b != nil && (b.catalog == w.catalog || b.began.After(w.arrived))
+}
+
+// reply answers the waits in their order.
+func (s *session) reply(ctx context.Context) error {
+	for {
+		var w waits
+		select {
+		case w = <-s.waits:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		for !w.coveredBy(s.beats.announced.Load()) {
+			if err := sleep(ctx, 2*time.Millisecond+time.Since(w.arrived)/100); err != nil {
+				return err
+			}
+		}
+		if err := copywait.Until(ctx, w.copiesEnd); err != nil {
+			return err
+		}
+		_ = each(ctx, w.nonces, func(ctx context.Context, nonce string) error { // a program without a reply asks again
+			ctx, cancel := context.WithTimeout(ctx, replyTimeout)
+			defer cancel()
+			return s.cache.Fill(ctx, s.Namespace+sqldeps.WaitPrefix+nonce, replyLife, func() ([]byte, error) { return []byte("1"), nil })
+		})
+	}
+}

@@ -1,0 +1,39 @@
+package sqldeps
+
+// These are expressions in SQL. They need no rights, wait for no lock on a table, and give the same result for every role.
+const (
+	// Identity names the database. It is the same after a failover, and differs for a restored dump.
+	Identity = `(SELECT system_identifier || '/' || oid FROM pg_control_system(), pg_database WHERE datname = current_database())`
+
+	// NameOfRoot has the bytes of the name of the table c, whatever the connection's encoding is. A partition has the name of its root.
+	NameOfRoot = `(SELECT convert_to(nspname || '.' || relname, current_setting('server_encoding')) FROM pg_class root
+		JOIN pg_namespace n ON n.oid = relnamespace WHERE root.oid = coalesce(pg_partition_root(c.oid)::oid, c.oid))`
+
+	// CatalogVersion is a text that changes with all DDL that can change what a cached statement reads or returns. $1 is the publication.
+	//
+	// It takes the xmin of a catalog's row, which a change and its undoing do not restore. Of a relation that no cached statement reads, only
+	// the name counts, because that may hide another. So VACUUM, ANALYZE, indexes, temporary tables and the refresh of a materialized view
+	// leave it as it is. The oids from 16384 on are those of the users' objects.
+	CatalogVersion = `(WITH own AS (SELECT xmin, oid FROM pg_publication WHERE pubname = $1::text::name),
+		members AS (SELECT oid, prrelid FROM pg_publication_rel WHERE prpubid = (SELECT oid FROM own)),
+		relations AS (SELECT xmin, oid, relname, relnamespace, relkind, relispartition,
+				relkind IN ('p', 'v', 'c') OR oid IN (SELECT prrelid FROM members) AS counts
+			FROM pg_class WHERE oid >= 16384 AND relpersistence <> 't' AND relkind NOT IN ('i', 'I', 't'))
+	SELECT coalesce(bit_xor(hashtextextended(state, id::int8 * 65536 + part)), 0)::text FROM (
+		SELECT oid, 0, CASE WHEN counts OR relispartition THEN xmin::text ELSE relnamespace || '.' || relname END FROM relations
+		UNION ALL SELECT attrelid, attnum, xmin::text FROM pg_attribute
+			WHERE attrelid = ANY (ARRAY(SELECT oid FROM relations WHERE counts)) AND attnum > 0
+		UNION ALL SELECT oid, -1, xmin::text FROM pg_rewrite WHERE ev_class = ANY (ARRAY(SELECT oid FROM relations WHERE relkind = 'v'))
+		UNION ALL SELECT inhrelid, -100 - inhseqno, xmin::text FROM pg_inherits WHERE inhrelid IN (SELECT oid FROM relations)
+		UNION ALL SELECT oid, -2, xmin::text FROM pg_type WHERE oid >= 16384 AND typtype IN ('d', 'e', 'r')
+		UNION ALL SELECT oid, -3, xmin::text FROM pg_enum
+		UNION ALL SELECT oid, -4, xmin::text FROM pg_proc WHERE oid >= 16384
+		UNION ALL SELECT oid, -5, xmin::text FROM pg_operator WHERE oid >= 16384
+		UNION ALL SELECT oid, -6, xmin::text FROM pg_cast WHERE oid >= 16384
+		UNION ALL SELECT oid, -7, xmin::text FROM pg_namespace WHERE nspname NOT LIKE 'pg\_%'
+		UNION ALL SELECT oid, -8, xmin::text FROM pg_collation WHERE oid >= 16384
+		UNION ALL SELECT oid, -9, xmin::text FROM pg_ts_dict
+		UNION ALL SELECT mapcfg, maptokentype * 256 + mapseqno, xmin::text FROM pg_ts_config_map WHERE mapcfg >= 16384
+		UNION ALL SELECT oid, -10, concat(xmin, obj_description(oid, 'pg_publication')) FROM own
+		UNION ALL SELECT oid, -11, '' FROM members) objects(id, part, state))`
+)

@@ -1,0 +1,48 @@
+package sqldeps
+
+import (
+	"regexp"
+
+	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/reserved"
+)
+
+// These names are without the namespace. They are a stored format, as is Announcement.
+const (
+	// Prefix begins the markers and the announcement. The cluster follows it.
+	Prefix = kind + ":"
+	// AnnouncementKey has an Announcement in JSON.
+	AnnouncementKey = reserved.AnnouncementKey
+	// WaitPrefix begins the key that a follower fills in reply to a wait. The wait's nonce follows it.
+	WaitPrefix = "sqlwait:"
+
+	kind = "sql"
+)
+
+// Marker returns the key for all rows of a table. name has the bytes of NameOfRoot. Two tables may share a key, which only invalidates too much.
+func Marker(name []byte) string {
+	return keyformat.Key(kind, append(keyformat.Escape([]byte(Prefix), string(name), keyformat.KindSeparators), ':'))
+}
+
+// Announcement says that a follower invalidates the markers of all tables in a publication.
+type Announcement struct {
+	Nonce       string `json:"nonce"`
+	Database    string `json:"database"` // see Identity
+	Publication string `json:"publication"`
+	Catalog     string `json:"catalog"` // see CatalogVersion
+	BoundMS     int64  `json:"bound_ms"`
+}
+
+// WaitMessage is the prefix of the logical message with which a program waits. Its content is a nonce from rand.Text, and then the namespace.
+const WaitMessage = "leasecache.wait"
+
+var waitContent = regexp.MustCompile(`(?s)^([A-Z2-7]{26})(.*)$`)
+
+// ParseWait reads the content of a WaitMessage, which any user of the database may have written.
+func ParseWait(content []byte) (nonce, namespace string, ok bool) {
+	m := waitContent.FindSubmatch(content)
+	if m == nil {
+		return "", "", false
+	}
+	return string(m[1]), string(m[2]), true
+}

@@ -1,0 +1,209 @@
+package sqldeps
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// words are the names in a statement and its views. The functions that it calls are found among them, and not in its plan. EXPLAIN omits
+// VALUES and LIMIT, and shows only the result of a call that is IMMUTABLE. Taking too many words for calls only refuses too much.
+type words struct {
+	Names     []string
+	Calls     []string // the names before a parenthesis, or in (x).name
+	Dotted    []string // the other names behind a dot: t.f means f(t), unless f is a column
+	Operators []string
+
+	backslash bool // a plain literal has one, which is an escape without standard_conforming_strings
+}
+
+// impliedOperators are called by IN, BETWEEN, CASE, USING, ORDER BY and the like.
+var impliedOperators = []string{"=", "<>", "<", "<=", ">", ">="}
+
+var operatorsOfKeyword = map[string][]string{"like": {"~~", "!~~"}, "ilike": {"~~*", "!~~*"}, "similar": {"~", "!~"}}
+
+// refusedKeywords need no parentheses to read the clock, the session, a catalog or the place of a row, or to write.
+var refusedKeywords = strings.Fields(`current_date current_time current_timestamp localtime localtimestamp
+	current_user current_role session_user system_user user current_schema current_catalog tablesample into`)
+
+// refusedNames are those of system columns and types, which may also be quoted or qualified.
+var refusedNames = strings.Fields(`ctid xmax cmin cmax regclass regtype regproc regprocedure regrole regnamespace aclitem`)
+
+// add takes a query.
+func (w *words) add(text string) error {
+	if !utf8.ValidString(text) || strings.ContainsRune(text, 0) {
+		return refuse(cureText, "it is not valid UTF-8")
+	}
+	all, err := tokenize(text)
+	if err != nil {
+		return err
+	}
+	at := func(i int) token {
+		if i < 0 || i >= len(all) {
+			return token{}
+		}
+		return all[i]
+	}
+	if first := at(0); !first.is("(") && (first.kind != plainName || !slices.Contains([]string{"select", "with", "values", "table"}, first.text)) {
+		return refuse(cureWrite, "it is not a SELECT")
+	}
+	for i, t := range all {
+		switch behindDot := at(i - 1).is("."); {
+		case t.is(";") && i+1 < len(all):
+			return refuse("run one statement at a time", "it has a second statement")
+		case t.kind == literal && at(i+1).kind == literal:
+			return refuse(cureText, "it has a literal that is continued by another")
+		case t.kind == literal && readsClock(t.text):
+			return refuse("pass that text as an argument", "it has a literal such as 'now' or 'today', which may read the clock")
+		case t.kind == literal:
+			w.backslash = w.backslash || strings.Contains(t.text, `\`)
+		case t.kind == operator:
+			w.Operators = append(w.Operators, t.text)
+		case t.kind != plainName && t.kind != quotedName:
+		case t.kind == plainName && !behindDot && slices.Contains(refusedKeywords, t.text), slices.Contains(refusedNames, t.text):
+			return refuse(cureArgument, "it uses %s", strings.ToUpper(t.text))
+		default:
+			w.Names, w.Operators = append(w.Names, t.text), append(w.Operators, operatorsOfKeyword[t.text]...)
+			if at(i+1).is("(") || behindDot && (at(i-2).is(")") || at(i-2).is("]") || at(i-2).kind == parameter) {
+				w.Calls = append(w.Calls, t.text)
+			} else if behindDot {
+				w.Dotted = append(w.Dotted, t.text)
+			}
+		}
+	}
+	w.Operators = append(w.Operators, impliedOperators...)
+	for _, list := range []*[]string{&w.Names, &w.Calls, &w.Dotted, &w.Operators} {
+		slices.Sort(*list)
+		*list = slices.Compact(*list)
+	}
+	return nil
+}
+
+type tokenKind uint8
+
+const (
+	punctuation tokenKind = iota + 1 // also digits
+	plainName                        // in lower case
+	quotedName                       // without its quotes
+	literal                          // without its quotes
+	operator
+	parameter
+)
+
+type token struct {
+	kind tokenKind
+	text string
+}
+
+func (t token) is(text string) bool { return t.kind == punctuation && t.text == text }
+
+const (
+	letter        = `A-Za-z_\x{80}-\x{10ffff}`
+	operatorBytes = "+-*/<>=~!@#%^&|`?"
+)
+
+var (
+	nameAhead        = regexp.MustCompile(`^[` + letter + `][` + letter + `0-9$]*`)
+	dollarQuoteAhead = regexp.MustCompile(`^\$(?:[` + letter + `][` + letter + `0-9]*)?\$`)
+	parameterAhead   = regexp.MustCompile(`^\$[0-9]+`)
+)
+
+// tokenize splits SQL as the server does, and leaves out the comments. It refuses escapes that could spell any name or text.
+func tokenize(text string) (all []token, _ error) {
+	for text != "" {
+		t, n := token{}, 1
+		switch name := nameAhead.FindString(text); {
+		case strings.ContainsRune(" \t\n\r\f\v", rune(text[0])):
+		case strings.HasPrefix(text, "--"):
+			if n = strings.IndexAny(text, "\n\r"); n < 0 {
+				n = len(text)
+			}
+		case strings.HasPrefix(text, "/*"):
+			n = commentLength(text)
+		case text[0] == '"':
+			t.kind = quotedName
+			t.text, n = unquote(text)
+		case text[0] == '\'':
+			t.kind = literal
+			t.text, n = unquote(text)
+		case strings.EqualFold(name, "e") && strings.HasPrefix(text[1:], "'"):
+			if content, _ := unquote(text[1:]); strings.Contains(content, `\`) {
+				return nil, refuse(cureText, "it has a literal with escapes")
+			}
+		case strings.EqualFold(name, "u") && strings.HasPrefix(text[1:], "&"):
+			return nil, refuse(cureText, "it has Unicode escapes")
+		case name != "":
+			t, n = token{plainName, strings.Map(lowerASCII, name)}, len(name)
+		case dollarQuoteAhead.MatchString(text):
+			quote := dollarQuoteAhead.FindString(text)
+			content, rest, closed := strings.Cut(text[len(quote):], quote)
+			if t, n = (token{literal, content}), len(text)-len(rest); !closed {
+				n = 0
+			}
+		case parameterAhead.MatchString(text):
+			t = token{parameter, parameterAhead.FindString(text)}
+			n = len(t.text)
+		case strings.IndexByte(operatorBytes, text[0]) >= 0:
+			n = operatorLength(text)
+			t = token{operator, text[:n]}
+		default:
+			t = token{punctuation, text[:1]}
+		}
+		if n == 0 {
+			return nil, refuse("correct the statement", "a quote or a comment in it does not end")
+		}
+		if text = text[n:]; t.kind != 0 {
+			all = append(all, t)
+		}
+	}
+	return all, nil
+}
+
+func lowerASCII(r rune) rune {
+	if 'A' <= r && r <= 'Z' {
+		return r + 'a' - 'A'
+	}
+	return r
+}
+
+// unquote returns the content and the length of the quoted text at the beginning of s. The length is 0 if it does not end.
+func unquote(s string) (content string, length int) {
+	quote := s[:1]
+	for end := 1; ; end++ {
+		next := strings.Index(s[end:], quote)
+		if next < 0 {
+			return "", 0
+		}
+		if end += next + 1; !strings.HasPrefix(s[end:], quote) {
+			return strings.ReplaceAll(s[1:end-1], quote+quote, quote), end
+		}
+	}
+}
+
+// commentLength returns 0 if the comment does not end. Comments nest.
+func commentLength(s string) int {
+	for i, depth := 0, 0; i+1 < len(s); i++ {
+		switch s[i : i+2] {
+		case "/*":
+			depth, i = depth+1, i+1
+		case "*/":
+			if depth, i = depth-1, i+1; depth == 0 {
+				return i + 1
+			}
+		}
+	}
+	return 0
+}
+
+// operatorLength ends an operator before a comment. One that has only the characters of standard SQL does not end in a sign, as in a=-1.
+func operatorLength(s string) int {
+	n := 1
+	for n < len(s) && strings.IndexByte(operatorBytes, s[n]) >= 0 && !strings.HasPrefix(s[n:], "--") && !strings.HasPrefix(s[n:], "/*") {
+		n++
+	}
+	if strings.ContainsAny(s[:n], "~!@#%^&|`?") {
+		return n
+	}
+	return max(1, len(strings.TrimRight(s[:n], "+-")))
+}
