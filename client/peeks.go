@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
@@ -23,9 +24,18 @@ type peekBatch struct {
 	keys         []byte
 }
 
+var peekBatches = sync.Pool{New: func() any { return new(peekBatch) }}
+
+func (b *peekBatch) release() {
+	clear(b.items)
+	b.items, b.keys = b.items[:0], b.keys[:0]
+	peekBatches.Put(b)
+}
+
 // peekAll sets the outcomes of peeks. first, which may be nil, is another request for the same round trip.
 func (c *Client) peekAll(ctx context.Context, first *item, list []hook.Peek) {
-	b := &peekBatch{items: make([]item, 0, 1+len(list))}
+	b := peekBatches.Get().(*peekBatch)
+	defer b.release()
 	b.whole = protocol.Request{Verb: protocol.VerbLG, Peek: true, StaleOK: true} // only with S does the server tell of a refresh
 	b.brief = b.whole
 	b.whole.Echo.Flags, b.brief.Echo.Flags = flagsPeek, flagsIdentity

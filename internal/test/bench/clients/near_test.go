@@ -81,7 +81,10 @@ func BenchmarkNear(b *testing.B) {
 		name: "leasecache with references",
 		read: func() (int64, error) { _, err := offers.Get(ctx, 7); return 0, err },
 	}
-	must(withReferences.read()) // a new value gets no copy yet
+	for range 100 { // until the node serves, and the value is old enough for a copy
+		_, _ = withReferences.read()
+		time.Sleep(30 * time.Millisecond)
+	}
 	for _, l := range append([]nearLibrary{ours, withReferences}, rueidisLibraries(b, valkey)...) {
 		if l.write != nil {
 			b.Run("after a write/"+l.name, l.countOldReads)
