@@ -19,6 +19,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
@@ -252,4 +253,28 @@ func TestFormerPartInDoubt(t *testing.T) {
 		require.Equal(t, 1, get(t, counts, 0))
 	}
 	require.EqualValues(t, 2, s.renders.Load())
+}
+
+// markedLoader stands for sqlcache.Load.
+func markedLoader(t *testing.T, c *client.Client, value string) func(context.Context, int) (string, error) {
+	announcement := &hook.Marker{Key: reserved.AnnouncementKey, Data: []byte("x")}
+	store(t, c, announcement.Key, "x", client.FillOptions{})
+	load := func(ctx context.Context, _ int) (string, error) {
+		hook.RecorderOf(ctx).AddMarker(announcement)
+		return value, nil
+	}
+	hook.MarkLoader(load)
+	return load
+}
+
+// Q8: 1 An instance with the earlier loader stores a value. 2 A new one serves it. 3 Its table changes, but it has no marker.
+func TestSchedule_Q8_ValueOfAnEarlierLoader(t *testing.T) {
+	c := connect(t, testnode.Start(t))
+	load := markedLoader(t, c, "new")
+	get(t, cache.New(c, "plain", constant("old"), cache.NoFingerprint()), 1)
+	require.Equal(t, "new", get(t, cache.New(c, "plain", load, cache.NoFingerprint()), 1))
+	require.Equal(t, "new", get(t, cache.New(c, "plain", markedLoader(t, c, "loaded again"), cache.NoFingerprint()), 1))
+
+	get(t, cache.New(c, "outer", cache.New(c, "inner", markedLoader(t, c, "old")).Get), 1)
+	require.Equal(t, "new", get(t, cache.New(c, "outer", load), 1), "the markers were only those of a part")
 }

@@ -57,6 +57,8 @@ type wait struct {
 	began    time.Time
 	database string        // the identity of the pool's
 	keys     []hook.Marker // the announcement, and the reply to each message
+
+	triedToDrop bool // the announcement
 }
 
 // send needs no standby to confirm its commit. But the server streams only what is on its disk.
@@ -72,14 +74,19 @@ func (w *wait) look(ctx context.Context) (done bool, _ error) {
 	db, announced, replies := w.db, &w.keys[0], w.keys[1:]
 	db.hooks.ReadMarkers(ctx, w.keys)
 	if slices.ContainsFunc(replies, func(m hook.Marker) bool { return m.Err == nil }) {
+		db.trouble.Store(nil)
 		return true, nil
 	}
-	// Each value has the announcement as a part, and a new one has another nonce.
-	if errors.Is(announced.Err, hook.ErrAbsent) || errors.Is(announced.Err, hook.ErrUnproven) && db.client.Invalidate(ctx, announced.Key) == nil {
-		return true, nil
-	}
-	if a, err := db.adopt(announced); err == nil && a.Database != w.database {
+	// Each value has the announcement as a part, and a new one has another nonce. So without one, no value is a hit.
+	switch a, err := db.adopt(announced); {
+	case err == nil && a.Database != w.database:
 		return false, fmt.Errorf("%w: %w", client.ErrInvalid, errOtherDatabase)
+	case errors.Is(announced.Err, hook.ErrAbsent):
+		return !errors.Is(err, errSettling), nil // after a migration, it is worth waiting until queries are cached again
+	case errors.Is(announced.Err, hook.ErrUnproven) && !w.triedToDrop:
+		if w.triedToDrop = true; db.client.Invalidate(ctx, announced.Key) == nil {
+			return true, nil
+		}
 	}
 	if errors.Is(replies[0].Err, client.ErrDenied) {
 		detail := &warning.Cured{Err: errors.New("Wait takes the whole bound, because the client's user may not read the follower's reply"), Cure: cureRights}

@@ -31,6 +31,8 @@ type suite struct {
 	tests string
 	args  []string // of each run
 	sound []string // of a run without a mutant, which has to pass
+
+	postgres bool // its tests need that
 }
 
 // The longest runs come first, so that no core is idle at the end.
@@ -55,6 +57,8 @@ var suites = []suite{
 	{dir: "server/internal/forward", by: "server", tests: "^TestSchedule_K1[34]_"},
 	{dir: "client", by: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/cache", tests: "^TestSchedule_"},
+	{dir: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
+	{dir: "internal/sqldeps", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "cmd/leasectl/internal/follow", tests: "^TestSchedule_"},
 }
 
@@ -104,6 +108,10 @@ func run(ctx context.Context, only string) error {
 	var jobs []job
 	mutants := 0
 	for i, s := range suites {
+		if s.postgres && os.Getenv("LEASECACHE_NO_POSTGRES") == "1" {
+			fmt.Printf("PostgreSQL is not installed: skipping the mutants of %s\n", s.dir)
+			continue
+		}
 		sound := make(map[string]bool) // by arguments: tests that fail without a mutant catch none
 		for _, b := range bugs {
 			if b.pkg != pkgs[i] || !chosen.MatchString(s.dir+" "+b.name) {

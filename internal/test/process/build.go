@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -64,7 +65,13 @@ func build(command string) (string, error) {
 		args = append(args, "-race")
 	}
 	args = append(args, modulePath+"/cmd/"+command, path)
-	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
+	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", modulePath).Output() // the test may be in another module
+	if err != nil {
+		return "", fmt.Errorf("go list: %w", err)
+	}
+	cmd := exec.Command("go", args...)
+	cmd.Dir = strings.TrimSpace(string(root))
+	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go run %s: %w\n%s", command, err, out)
 	}
 	built.paths[command] = path

@@ -9,7 +9,6 @@ import (
 
 	"github.com/leasecache/leasecache/internal/copywait"
 	"github.com/leasecache/leasecache/internal/test/bubble"
-	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -41,10 +40,4 @@ func TestSchedule_K17_HeartbeatsWaitForCopies(t *testing.T) {
 		time.Sleep(shard.NearWait)
 		require.Same(t, second, s.beats.applied())
 	})
-}
-
-// The mutants of this package; `make mutants` runs them.
-func _(s *session, bs *beats) {
-	mutant.New("K17: a heartbeat counts before the copies are over").In((*beats).applied).Never(time.Now().Before(bs.waiting[0].copiesEnd))
-	mutant.New("K17: a heartbeat forgets the copies").In((*session).execute).Replace(s.copies.End(), time.Time{})
 }

@@ -69,7 +69,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	dog := &watchdog{Follower: f}
 	logged, followed := "", false
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
-		s := &session{Follower: f, slot: slotPrefix + strings.ToLower(rand.Text()), batches: make(chan batch, maxBatches), waits: make(chan waits, maxWaits)}
+		s := &session{Follower: f, slot: slotPrefix + strings.ToLower(rand.Text()), batches: make(chan batch, maxBatches), waits: make(chan waits, maxWaits), hurry: make(chan struct{})}
 		life, end := context.WithCancelCause(ctx)
 		if s.end = end; dog.current.Swap(s) == nil {
 			watching.Go(func() { dog.run(ctx) })
@@ -106,6 +106,7 @@ type session struct {
 	catalog    atomic.Pointer[catalog]
 	batches    chan batch
 	waits      chan waits
+	hurry      chan struct{} // ends the pause between two heartbeats
 	beats      beats
 	copies     copywait.Deferred // of the keys that apply has invalidated
 	hasSlot    atomic.Bool

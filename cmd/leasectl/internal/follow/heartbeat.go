@@ -115,8 +115,11 @@ func (h *heart) run(ctx context.Context) error {
 		if err := h.beat(ctx); err != nil {
 			return err
 		}
-		if err := sleep(ctx, min(beatEvery, h.Bound/10)); err != nil {
-			return err
+		select {
+		case <-time.After(min(beatEvery, h.Bound/10)):
+		case <-h.hurry:
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
 	return fmt.Errorf("the follower is more than %v behind the database", maxLag)

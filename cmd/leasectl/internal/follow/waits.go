@@ -19,7 +19,8 @@ type waits struct {
 }
 
 const (
-	maxWaits     = 1024 // rounds in the queue. A program without a reply asks again
+	hurryFor     = time.Second // how long a wait for heartbeats makes them come faster
+	maxWaits     = 1024        // rounds in the queue. A program without a reply asks again
 	replyTimeout = time.Second
 	replyLife    = 10 * time.Second
 )
@@ -59,7 +60,13 @@ func (s *session) reply(ctx context.Context) error {
 			return ctx.Err()
 		}
 		for !w.coveredBy(s.beats.announced.Load()) {
-			if err := sleep(ctx, 2*time.Millisecond+time.Since(w.arrived)/100); err != nil {
+			if time.Since(w.arrived) < hurryFor {
+				select {
+				case s.hurry <- struct{}{}:
+				default:
+				}
+			}
+			if err := sleep(ctx, 5*time.Millisecond+time.Since(w.arrived)/100); err != nil {
 				return err
 			}
 		}
