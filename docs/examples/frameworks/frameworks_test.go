@@ -18,12 +18,21 @@ import (
 	"gorm.io/gorm/logger"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/clienttest"
+	"github.com/leasecache/leasecache/client/sqlcache"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/followed"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-func TestMain(m *testing.M) { os.Exit(database.Run(m)) }
+func TestMain(m *testing.M) { os.Exit(database.Run(tests{m})) }
+
+// tests removes the binaries after the tests.
+type tests struct{ m *testing.M }
+
+func (t tests) Run() int { return process.Main(t.m) }
 
 //go:embed schema.sql
 var schema string
@@ -110,4 +119,36 @@ func TestModelOutsideOfUpdate(t *testing.T) {
 	var rows int
 	require.NoError(t, db.QueryRow("SELECT count(*) FROM product").Scan(&rows))
 	require.Zero(t, rows)
+}
+
+// TestCachedQueries: with each framework, a read is cached, and shows a write that the cache was not told of.
+func TestCachedQueries(t *testing.T) {
+	w := followed.New(t, database.Postgres, schema).Start()
+	c := w.Client(client.Options{Strict: true})
+	db := sqlcache.Postgres(c, w.Admin, sqlcache.Options{})
+	for name, prices := range map[string]*cache.Cache[int64, int64]{
+		"sqlc":                  QueriedWithSQLC(c, db),
+		"gorm":                  QueriedWithGORM(c, db, openGORM(t, w.Admin, false)),
+		"gorm with PrepareStmt": QueriedWithGORM(c, db, openGORM(t, w.Admin, true)),
+	} {
+		for _, step := range []struct {
+			write string
+			want  int64
+			err   error
+		}{
+			{"DELETE FROM product", 0, cache.ErrNotFound},
+			{"INSERT INTO product OVERRIDING SYSTEM VALUE VALUES (1, 10)", 10, nil},
+			{"UPDATE product SET price = 20", 20, nil},
+		} {
+			w.Exec(step.write)
+			require.NoError(t, db.Wait(t.Context()))
+			loads := c.Stats().Loads
+			for range 3 {
+				got, err := prices.Get(t.Context(), 1)
+				require.ErrorIs(t, err, step.err, name)
+				require.Equal(t, step.want, got, name)
+			}
+			require.Equal(t, loads+1, c.Stats().Loads, name)
+		}
+	}
 }

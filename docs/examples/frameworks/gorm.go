@@ -34,8 +34,8 @@ func (p *Product) AfterSave(tx *gorm.DB) error {
 // key is what Key of the cache "product" returns. A hook has no access to the cache.
 func key(id int64) string { return fmt.Sprint("product:", id) }
 
-// on returns GORM in the fence's transaction.
-func on(ctx context.Context, db *gorm.DB, conn sqlfence.Conn) *gorm.DB {
+// on returns GORM on the connection of a loader or a write function.
+func on(ctx context.Context, db *gorm.DB, conn gorm.ConnPool) *gorm.DB {
 	tx := db.WithContext(ctx)
 	tx.Statement.ConnPool = conn
 	return tx

@@ -17,6 +17,7 @@ const intentLength = 1500 * time.Millisecond
 // app is an instance of a program that uses the typed client.
 type app struct {
 	run    *run
+	client *client.Client
 	caches map[*family]*cache.Cache[int64, []byte]
 	// The values of these are made from other cached values, and no writer names them.
 	pages, books *cache.Cache[int64, []byte]
@@ -44,7 +45,7 @@ func (r *run) startApps() {
 }
 
 func (r *run) newApp(c *client.Client, options ...cache.Option) *app {
-	a := &app{run: r, caches: map[*family]*cache.Cache[int64, []byte]{}}
+	a := &app{run: r, client: c, caches: map[*family]*cache.Cache[int64, []byte]{}}
 	load := sqlfence.Load(r.fence, func(ctx context.Context, tx sqlfence.Conn, id int64) ([]byte, error) {
 		row := r.table.byID[id]
 		found, err := r.load(ctx, tx, row)

@@ -15,7 +15,8 @@ import (
 // followBound is shorter than most outages, so that proofs often end.
 const followBound = 1500 * time.Millisecond
 
-const followMapping = `rule = [
+const followMapping = `tables = ["queried_item"]
+rule = [
 	{ key = "followed:{id:int}", from = [{ table = "item" }] },
 	{ key = "followedtag:{id:int}", from = [{ table = "item", tag = "{followed_tag}" }] },
 ]`
@@ -32,6 +33,8 @@ type follower struct {
 	cmd     *exec.Cmd
 }
 
+func (r *run) hasFollower() bool { return r.selects(followedWriter) || r.selects(cachedQueries) }
+
 func (r *run) followCommand(verb string, flags ...string) *exec.Cmd {
 	args := []string{"follow", verb, r.follower.mapping, "--postgres", r.postgres.DSN("postgres"), "--server", r.admin[0]}
 	cmd := exec.Command(r.leasectl, append(args, flags...)...)
@@ -40,6 +43,7 @@ func (r *run) followCommand(verb string, flags ...string) *exec.Cmd {
 }
 
 func (r *run) installFollower() {
+	r.createQueriedTable()
 	for _, rows := range r.followedByTag.tags {
 		_, err := r.db.ExecContext(r.ctx, "UPDATE item SET followed_tag = $1 WHERE id = ANY($2)", rows[0].tag, idsOf(rows))
 		r.must(err)
@@ -47,7 +51,7 @@ func (r *run) installFollower() {
 	r.follower.mapping = filepath.Join(process.DataDir(r), "mapping.toml")
 	r.must(os.WriteFile(r.follower.mapping, []byte(followMapping), 0o600))
 	if out, err := r.followCommand("install").CombinedOutput(); err != nil {
-		r.Fatalf("%v: %s(for nodes of an older release, leave out %q with ONLY)", err, out, followedWriter)
+		r.Fatalf("%v: %s(for nodes of an older release, leave out %q and %q with ONLY)", err, out, followedWriter, cachedQueries)
 	}
 	r.startFollower()
 }

@@ -14,6 +14,7 @@ type families struct {
 	storm                   *family // see tagStorm
 	pipelined               *family // see pipelinedDeleter
 	followed, followedByTag *family // see sqlWriter
+	queried                 *family // see queryWriter
 }
 
 func addFamilies(t *table) families {
@@ -26,6 +27,7 @@ func addFamilies(t *table) families {
 		pipelined:     t.add(family{name: "pipelined", level: leaseLevel, count: 256, size: 16, shards: pipelineShards}),
 		followed:      t.add(family{name: "followed", level: leaseLevel, count: 64, size: 32}),
 		followedByTag: t.add(family{name: "followedtag", level: leaseLevel, count: 64, size: 32, tagged: 64, perTag: 4}),
+		queried:       t.add(family{name: "queried", level: leaseLevel, count: 8, size: 32}),
 		storm:         t.add(family{name: "storm", level: leaseLevel, count: stormRows, size: 16, tagged: stormRows, perTag: 1, shards: stormShards}),
 	}
 }
@@ -57,6 +59,7 @@ func workloadsOf(o options) []workload {
 		{"pipelined deleter", 1, 300 * ms, pipelinedDeleter, []string{pipelinedDeletes}},
 		{"plain storer", 2, 20 * ms, plainStorer, []string{storesInDoubt}},
 		{followedWriter, 2, 40 * ms, sqlWriter, []string{"writes: " + followedWriter, followedFills}},
+		{cachedQueries, 1, 100 * ms, queryWriter, []string{"reads by: " + cachedQueries, queryHits, queryWaits, queryMigrations}},
 		{"prefix flusher", 1, 500 * ms, prefixFlusher, []string{"writes: " + flushOfPrefix}},
 		{"flusher of many prefixes", 1, 2000 * ms, manyPrefixFlusher, []string{"writes: " + flushOfManyPrefixes}},
 		{"tag storm", 1, 10 * ms, tagStorm, []string{tagBumps}},
@@ -99,7 +102,7 @@ func lanesOf(r *run) []lane {
 		nodes.faults = append(nodes.faults, fault{"partition", partition})
 	}
 	follower := lane{"follower", 5 * time.Second, followedFills, nil}
-	if r.selects(followedWriter) {
+	if r.hasFollower() {
 		follower.faults = []fault{{"kill of the follower", killFollower}, {"pause of the follower", pauseFollower}, {"second follower", replaceFollower}}
 	}
 	return []lane{

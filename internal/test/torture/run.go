@@ -50,7 +50,7 @@ func torture(ctx context.Context, o options) (passed bool) {
 		r.startDatabase()
 		r.startCluster()
 		r.startApps()
-		if r.selects(followedWriter) {
+		if r.hasFollower() {
 			r.installFollower()
 		}
 		r.play()

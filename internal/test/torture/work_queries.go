@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/sqlcache"
+)
+
+// The workload with package sqlcache, and its figures.
+const (
+	cachedQueries   = "cached queries"
+	queryHits       = "cached queries: hits"
+	queryWaits      = "cached queries: waits"
+	queryMigrations = "cached queries: migrations"
+)
+
+const queriedView = "CREATE OR REPLACE VIEW queried AS SELECT id, version FROM queried_item"
+
+// createQueriedTable moves the rows of the cached queries into a child of item. The writers of the other rows would leave them no hit.
+func (r *run) createQueriedTable() {
+	_, err := r.db.ExecContext(r.ctx, "CREATE TABLE queried_item (PRIMARY KEY (id)) INHERITS (item); "+queriedView)
+	r.must(err)
+	_, err = r.db.ExecContext(r.ctx, "WITH moved AS (DELETE FROM item WHERE id = ANY($1) RETURNING *) INSERT INTO queried_item TABLE moved", idsOf(r.queried.rows))
+	r.must(err)
+}
+
+// queryWriter writes in plain SQL, and reads through sqlcache. A version becomes the floor when Wait returns, or when the bound has passed.
+func queryWriter(r *run, rng *rand.Rand) func() {
+	var loads atomic.Int64
+	var dbs []*sqlcache.DB
+	var caches []*cache.Cache[int64, []byte]
+	for _, a := range r.apps {
+		db := sqlcache.Postgres(a.client, r.db, sqlcache.Options{})
+		dbs, caches = append(dbs, db), append(caches, cache.New(a.client, "query", sqlcache.Load(db, func(ctx context.Context, q sqlcache.Conn, id int64) ([]byte, error) {
+			loads.Add(1)
+			found, err := scanVersions(q.QueryContext(ctx, "SELECT id, version FROM queried WHERE id = $1", id))
+			return r.table.byID[id].value(found[id]), err
+		})))
+	}
+	read := func(row *row) {
+		before := loads.Load()
+		if pick(rng, r.apps...).readFrom(pick(rng, caches...), cachedQueries, row); loads.Load() == before {
+			r.figures.add(queryHits, 1)
+		}
+	}
+	return func() {
+		if rng.IntN(20) == 0 {
+			if _, err := r.db.ExecContext(r.ctx, queriedView); err == nil {
+				r.figures.add(queryMigrations, 1)
+			}
+		}
+		changed := pick(rng, r.queried.rows...)
+		read(changed)
+		written, _ := increment(r.ctx, r.db, []int64{changed.id}) // after an error there are none
+		r.committed(written, cachedQueries)
+		in := beginInvalidation(changed)
+		time.AfterFunc(followBound, func() { in.acknowledged("the end of the bound") })
+		read(changed) // a load that races with the follower
+		if rng.IntN(2) == 0 && pick(rng, dbs...).Wait(r.ctx) == nil {
+			in.acknowledged("Wait")
+			r.figures.add(queryWaits, 1)
+		}
+		read(changed)
+		for _, row := range r.queried.rows {
+			read(row)
+		}
+	}
+}
