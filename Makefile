@@ -38,7 +38,7 @@ IN_MEMORY := $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 { free = $$4 } E
 # Many tests wait, so more packages than cores run at a time, and the longest ones begin. Results are not taken from the
 # cache, which does not know about the programs that some tests build.
 PACKAGES  := $(shell expr $$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2) + $(if $(filter -race,$(TESTFLAGS)),1,4))
-LONGEST   := ./internal/test/system ./cmd/leasectl ./server ./client ./client/sqlfence ./shard/consensus ./server/transport
+LONGEST   := ./internal/test/system ./cmd/leasectl ./server ./client ./client/sqlfence ./client/sqlcache ./shard/consensus ./server/transport
 ALLTESTS   = $(IN_MEMORY) $(GOTEST) -p $(PACKAGES) -count=1 -timeout 30m $(TESTFLAGS)
 
 test: ## run the quick tests, which need nothing installed
@@ -147,7 +147,7 @@ torture: ## search for stale reads under load and faults, for MINUTES (1); SEED=
 check: lint apidiff mutants transports simulations unraced timed short-fuzz demos ## run lint, apidiff, mutants, other transports, simulations, unraced tests, promised times, a short fuzz, the demo on SQLite and PostgreSQL
 
 short-fuzz:
-	$(MAKE) fuzz FUZZTIME=3000x FUZZ="./protocol ./lease ./internal/peer ./shard/control" # a count: Go's fuzzer may take the end of a time for a failure
+	$(MAKE) fuzz FUZZTIME=3000x FUZZ="./protocol ./lease ./internal/peer ./internal/sqldeps ./shard/control" # a count: Go's fuzzer may take the end of a time for a failure
 
 demos: build
 	$(GO) run ./internal/test/database/with $(BIN)/leasectl demo --check --duration 2s --postgres '{dsn}'

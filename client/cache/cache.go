@@ -62,7 +62,7 @@ func newCache[K comparable, V any](c *client.Client, kind string, marked bool, o
 	if cache.err = errors.Join(err, cache.check(), cache.setNormalize()); cache.err == nil && c != nil {
 		cache.use = resolverOf(c).declare(cache.keys.kind, cache.normalize != nil)
 		cache.checker = resolverOf(c).checker
-		if cache.followed {
+		if cache.followed && !marked {
 			hook.Of(c).RequireRule(cache.keys.kind)
 		}
 		cache.err = hook.Of(c).Warnings().Declare(kind, cache.version, typeinfo.Pointee(reflect.TypeFor[V]()))

@@ -66,7 +66,8 @@ func IgnoreParts() Option { return func(s *settings) { s.ignoreParts = true } }
 
 // Followed says that a follower of the database invalidates these values. They are then stored only under keys that an installed
 // rule covers. Other ids are read from the database, with a warning. That applies to all caches of this kind and client, and
-// to all ids on a node without a mapping, as that of clienttest [all values are stored].
+// to all ids on a node without a mapping, as that of clienttest. A loader of sqlcache needs no rule, so it
+// ignores this option [all values are stored].
 func Followed() Option { return func(s *settings) { s.followed = true } }
 
 // Compress compresses encoded values that are larger than above bytes, if that makes them smaller [never].

@@ -41,6 +41,7 @@ func (l *load) query(ctx context.Context, text string, args []any) (driver.Rows,
 		r.types, err = r.Rows.ColumnTypes()
 	}
 	if err != nil {
+		l.uncache(err) // the loader may go on with a default
 		_ = r.Close()
 		return nil, err
 	}

@@ -261,7 +261,7 @@ func TestWithAFenceAndRules(t *testing.T) {
 	w.Map(`tables = ["*"]
 		rule = [{ key = "title:{id:int}", from = [{ table = "book" }] }]`)
 	w.Start()
-	names := p.cacheOf(authorOfBook)
+	names := p.cacheOf(authorOfBook, cache.Followed())
 	titles := cache.New(p.c, "title", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int) (string, error) {
 		p.loads.Add(1)
 		return textOf(ctx, tx, "SELECT title FROM book WHERE id = $1", id)
