@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
@@ -13,45 +14,72 @@ import (
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
+// prepare returns the transaction and the text for a statement whose result can be cached.
+func (l *load) prepare(ctx context.Context, text string, args []any) (tx transaction, _ string, _ error) {
+	d, err := l.depend(ctx, text, args)
+	if err == nil {
+		tx, err = l.db.begin(ctx, d.checkOfPath())
+	}
+	if sqldeps.State(err) == divisionByZero {
+		l.db.derivations.done.Delete(d.key) // all connections may have the other path by now
+		err = l.db.settling(&sqldeps.Refusal{Reason: "the connections of its pool differ in their search_path", Cure: "give each search_path a pool and a sqlcache.DB"})
+	}
+	if err != nil {
+		return tx, text, err
+	}
+	l.db.trouble.Store(nil)
+	return tx, d.versioned(text), nil
+}
+
+const divisionByZero = "22012"
+
+// checkOfPath returns SQL that fails on a connection where the statement's names may mean other tables. It takes no round trip of its own.
+func (d *derivation) checkOfPath() string {
+	return fmt.Sprintf("; SELECT 1 / (%s = %d)::int AS same_search_path", sqldeps.SearchPath, d.searchPath)
+}
+
+// versioned returns a text that the driver has not prepared under another catalog. The server does not notice all that changes a name's meaning:
+//
+//	1: the driver prepares a statement. 2: a new table hides its table. 3: it is derived again, but still reads the old one.
+func (d *derivation) versioned(text string) string { return text + "\n/* catalog " + d.catalog + " */" }
+
 // depend makes the markers of a statement parts of the value. It must end before the statement's snapshot begins:
 //
 //	1: the statement reads v0. 2: W commits v1, and the follower invalidates the marker. 3: the loader makes a new one. 4: v0 stays.
 //
 // The markers of a known statement are read together with the announcement that they were derived under.
-func (l *load) depend(ctx context.Context, text string, args []any) error {
+func (l *load) depend(ctx context.Context, text string, args []any) (d derivation, _ error) {
 	db, sum := l.db, sha256.Sum256([]byte(text))
 	var markers []hook.Marker
 	a := db.last.Load()
-	if d := db.derivations.known(a, sum); d.statement != nil {
+	if d = db.derivations.known(a, sum); d.statement != nil {
 		markers = markersOf(d.statement)
 	}
 	markers = append(markers, hook.Marker{Key: sqldeps.AnnouncementKey})
 	db.hooks.ReadMarkers(ctx, markers)
 	announced := &markers[len(markers)-1]
 	now, err := db.adopt(announced)
-	if err != nil {
-		return err
+	if err == nil {
+		d, err = db.derive(ctx, now, sum, text)
 	}
-	statement, err := db.derive(ctx, now, sum, text)
-	if err != nil {
-		return err
+	if err == nil {
+		err = d.statement.CheckArguments(args)
 	}
-	if err := statement.CheckArguments(args); err != nil {
-		return err
+	if err != nil {
+		return d, err
 	}
 	if markers = markers[:len(markers)-1]; now != a || len(markers) == 0 {
-		markers = markersOf(statement)
+		markers = markersOf(d.statement)
 		db.hooks.ReadMarkers(ctx, markers)
 	}
 	l.recorder.AddMarker(announced)
 	for i := range markers {
 		if markers[i].Err != nil {
-			return explain(markers[i].Err)
+			return d, explain(markers[i].Err)
 		}
 		l.recorder.AddMarker(&markers[i])
 	}
-	db.trouble.Store(nil)
-	return nil
+	return d, nil
 }
 
 func markersOf(s *sqldeps.Statement) []hook.Marker {

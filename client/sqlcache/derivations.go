@@ -24,6 +24,10 @@ type derivations struct {
 type derivation struct {
 	statement *sqldeps.Statement
 	refusal   error
+
+	key        string // in the map
+	catalog    string // its version
+	searchPath int64  // of the connection; see sqldeps.SearchPath
 }
 
 // derivationBytes limits the memory of a program that builds endless different statements.
@@ -68,7 +72,7 @@ func (all *derivations) end(key string) {
 }
 
 // derive returns what a statement depends on. It asks the database once for each announcement.
-func (db *DB) derive(ctx context.Context, a *announcement, sum [sha256.Size]byte, text string) (*sqldeps.Statement, error) {
+func (db *DB) derive(ctx context.Context, a *announcement, sum [sha256.Size]byte, text string) (derivation, error) {
 	all, key := db.derivations, derivationKey(a, sum)
 	d := all.known(a, sum)
 	if d == (derivation{}) {
@@ -84,20 +88,21 @@ func (db *DB) derive(ctx context.Context, a *announcement, sum [sha256.Size]byte
 		d = all.known(a, sum)
 	}
 	if d != (derivation{}) {
-		return d.statement, d.refusal
+		return d, d.refusal
 	}
 	d, err := db.ask(ctx, a, text)
 	if err != nil {
-		return nil, err
+		return d, err
 	}
+	d.key = key
 	all.done.Put(key, d)
-	return d.statement, d.refusal
+	return d, d.refusal
 }
 
 // ask derives a statement, and then checks that the database and its catalog are those of the announcement. So the follower has known every
 // table that was found, and invalidates the announcement after any later change. A refusal is a result, and no error.
 func (db *DB) ask(ctx context.Context, a *announcement, text string) (d derivation, _ error) {
-	tx, err := db.begin(ctx)
+	tx, err := db.begin(ctx, "")
 	if err != nil {
 		return d, err
 	}
@@ -112,13 +117,14 @@ func (db *DB) ask(ctx context.Context, a *announcement, text string) (d derivati
 	if errors.As(err, new(*sqldeps.Unprepared)) { // the transaction has failed
 		return d, d.refusal
 	}
-	var database, catalog string
-	switch err := tx.QueryRowContext(ctx, "SELECT "+sqldeps.Identity+", "+sqldeps.CatalogVersion, a.Publication).Scan(&database, &catalog); {
+	const state = "SELECT " + sqldeps.Identity + ", " + sqldeps.CatalogVersion + ", " + sqldeps.SearchPath
+	var database string
+	switch err := tx.QueryRowContext(ctx, state, a.Publication).Scan(&database, &d.catalog, &d.searchPath); {
 	case err != nil:
 		return d, err
 	case database != a.Database:
 		return d, errOtherDatabase
-	case catalog != a.Catalog:
+	case d.catalog != a.Catalog:
 		return d, db.settling(unfollowed("the database's catalog differs from the one that the follower has announced",
 			"look at the follower's log, and check that the pool does not lead to a copy of its database"))
 	}

@@ -50,6 +50,17 @@ CREATE OPERATOR @+@ (rightarg = int, function = fees);
 CREATE TYPE amount AS (n int);
 CREATE FUNCTION to_amount(int) RETURNS amount LANGUAGE sql AS 'SELECT fees($1)';
 CREATE CAST (int AS amount) WITH FUNCTION to_amount;
+CREATE DOMAIN price AS amount;
+CREATE TYPE other.unused AS ENUM ();
+CREATE FUNCTION other.same(other.unused, text) RETURNS bool LANGUAGE sql AS 'SELECT true';
+CREATE OPERATOR other.= (leftarg = other.unused, rightarg = text, function = other.same);
+CREATE TYPE grade AS ENUM ('a');
+CREATE FUNCTION to_grade(bool) RETURNS grade LANGUAGE sql AS $$SELECT 'a'::grade$$;
+CREATE CAST (bool AS grade) WITH FUNCTION to_grade AS IMPLICIT;
+CREATE FUNCTION same(grade, int) RETURNS bool LANGUAGE sql AS 'SELECT fees() > 0';
+CREATE OPERATOR ~~ (leftarg = grade, rightarg = int, function = same);
+CREATE EXTENSION pg_trgm;
+CREATE EXTENSION citext;
 CREATE VIEW some_books AS SELECT id FROM book ORDER BY id LIMIT fees() % 4`
 
 var libraryTables = []string{"author", "book", `"Shelf: à"`, "loan", "ONLY place", "room", "visit", "keyless", "scratch", "other.fee"}
@@ -67,8 +78,8 @@ var cachedStatements = []string{
 	"SELECT n FROM loan_low WHERE id = $1",
 	"SELECT sum(n) FROM place",
 	"(TABLE visit)",
-	`SELECT to_char(date_trunc('day', bought), 'YYYY'), n::text LIKE '1\%', $q$it's$q$, E'x', 1=-1 FROM book WHERE id = $1`,
-	"VALUES (1)",
+	`SELECT to_char(date_trunc('day', bought), 'YYYY'), n % 2 AS user, '\', $q$it's$q$, E'x\n', 1=-1 FROM book WHERE id = $1`,
+	"VALUES (to_tsvector('english', 'owls')::text)",
 }
 
 // refusedStatements have a word of their warning.
@@ -87,6 +98,8 @@ var refusedStatements = [][2]string{
 	{"SELECT u.fees FROM unnest(ARRAY[1]) u", "function fees"},
 	{"SELECT @+@ 1", "operator @+@"},
 	{"SELECT (1::amount).n", "cast to amount"},
+	{"SELECT (1::price).n", "cast to amount"},
+	{"SELECT true LIKE 1", "operator ~~"},
 	{"SELECT * FROM some_books", "function fees"},
 	{"SELECT id FROM book WHERE bought < now()", "function now"},
 	{"SELECT id FROM book WHERE bought < CURRENT_DATE", "CURRENT_DATE"},
@@ -94,6 +107,7 @@ var refusedStatements = [][2]string{
 	{"SELECT id FROM book WHERE bought < $$now$$", "clock"},
 	{"SELECT id FROM book WHERE bought < 'to'\n'day'", "continued"},
 	{`SELECT id FROM book WHERE bought < E'\x6eow'`, "escapes"},
+	{`SELECT id FROM book WHERE bought < E'\tnow'`, "clock"},
 	{"SELECT id FROM book WHERE id = $1 FOR UPDATE", "locks rows"},
 	{"WITH d AS (DELETE FROM book WHERE id < 0 RETURNING id) TABLE d", "writes"},
 	{"SHOW wal_level", "not a SELECT"},
@@ -106,6 +120,7 @@ var migrations = []string{
 	"ALTER TABLE book RENAME n TO swap; ALTER TABLE book RENAME ref TO n; ALTER TABLE book RENAME swap TO ref",
 	"ALTER TABLE loan DETACH PARTITION loan_high; CREATE TABLE loan_new PARTITION OF loan FOR VALUES FROM (3) TO (100); INSERT INTO loan VALUES (3, 7, 1), (4, 7, 2)",
 	"TRUNCATE visit",
+	"ALTER TEXT SEARCH CONFIGURATION english ALTER MAPPING FOR asciiword WITH simple",
 	"ALTER TABLE author ADD born int DEFAULT 1900",
 	"CREATE SCHEMA postgres; CREATE TABLE postgres.visit (id int PRIMARY KEY, n int, ref int); INSERT INTO visit VALUES (1, 1, 1)", // it hides the other one
 	"DROP TABLE postgres.visit, loan_high",

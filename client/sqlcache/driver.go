@@ -25,10 +25,7 @@ func (l *load) query(ctx context.Context, text string, args []any) (driver.Rows,
 	l.mu.Unlock()
 	var tx transaction
 	if err == nil {
-		err = l.depend(ctx, text, args)
-	}
-	if err == nil {
-		tx, err = l.db.begin(ctx)
+		tx, text, err = l.prepare(ctx, text, args)
 	}
 	r := &rows{load: l, tx: tx}
 	if err == nil {
@@ -131,7 +128,9 @@ type rows struct {
 func (r *rows) Close() (err error) {
 	r.closed.Do(func() {
 		if r.Rows != nil {
-			err = r.Rows.Close()
+			if err = r.Rows.Close(); err != nil {
+				r.load.uncache(err)
+			}
 		}
 		if r.tx.Conn != nil {
 			r.tx.end()

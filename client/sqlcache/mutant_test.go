@@ -7,19 +7,23 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(l *load, a *announcement, markers []hook.Marker, i int, ran bool, database, catalog string, m hook.Marker) {
+func _(l *load, a *announcement, markers []hook.Marker, i int, ran bool, database, check, text string, d derivation, m hook.Marker) {
 	mutant.New("Q1: a value lacks its markers").In((*load).depend).Skip(func() { l.recorder.AddMarker(&markers[i]) }).
 		Args("-test.run=Q1_")
 	mutant.New("Q1: a value is cached without a query").In((*load).checkRan).Never(!ran).
 		Args("-test.run=Q3_")
-	mutant.New("Q4: a replica is read").In((*DB).begin).Replace(sqldeps.Begin, "BEGIN").
+	mutant.New("Q4: a replica is read").In((*DB).begin).Replace(sqldeps.Begin+check, "BEGIN"+check).
 		Args("-test.run=Q4_")
 	mutant.New("Q5: the announcement counts for any database").In((*DB).ask).Never(database != a.Database).
 		Args("-test.run=Q5_")
 	mutant.New("Q6: a derivation outlives its catalog").In(derivationKey).Replace(a.Nonce, "").
 		Args("-test.run=Q6_/installed")
-	mutant.New("Q6: a statement is derived from a catalog that the follower has not seen").In((*DB).ask).Never(catalog != a.Catalog).
+	mutant.New("Q6: a statement is derived from a catalog that the follower has not seen").In((*DB).ask).Never(d.catalog != a.Catalog).
 		Args("-test.run=Q5_")
+	mutant.New("Q9: any connection may run a derived statement").In((*load).prepare).Replace(d.checkOfPath(), "").
+		Args("-test.run=Q9_")
+	mutant.New("Q9: the driver keeps a statement that it has prepared under another catalog").In((*load).prepare).Replace(d.versioned(text), text).
+		Args("-test.run=Q9_")
 	mutant.New("Q7: Wait does not wait for the reply").In((*wait).look).Always(m.Err == nil).
 		Args("-test.run=Q6_/installed")
 }

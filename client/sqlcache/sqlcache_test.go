@@ -78,8 +78,13 @@ func TestSchedule_Q3_LoadersThatAreNotCached(t *testing.T) {
 		p.requireWarning(i+1, c.warning)
 	}
 	require.NotContains(t, p.log.String(), "00:00:07", "arguments are never logged")
-	require.True(t, p.isCached(cacheOf("search", withArgument("SELECT name FROM author WHERE id = 1 AND name <> $1", "buy now")), 1, "Ann"))
+	require.True(t, p.isCached(cacheOf("search", withArgument("SELECT name FROM author, (VALUES (1)) v(date) WHERE id = date AND name <> $1", "buy now")), 1, "Ann"))
 	require.True(t, p.isCached(cacheOf("time", withArgument(ifPast+"$1", time.Now())), 1, "Ann"))
+
+	require.False(t, p.isCached(cacheOf("default", func(ctx context.Context, q sqlcache.Conn) (string, error) {
+		_, _ = textOf(ctx, q, "SELECT 1 / (id - id) FROM author")
+		return "default", nil
+	}), 1, "default"))
 
 	_, err := cacheOf("ignoring", withArgument(authorOfBook, 1), cache.IgnoreParts()).Get(t.Context(), 1)
 	require.ErrorIs(t, err, client.ErrInvalid)
@@ -160,6 +165,31 @@ func TestSchedule_Q7_DeadFollower(t *testing.T) {
 	require.False(t, p.isCached(names, 1, "Amy"))
 	w.Start()
 	require.True(t, p.isCached(names, 1, "Amy"))
+}
+
+// Q9: 1 A statement is derived. 2 It runs on a connection where its names mean other tables. 3 One of these changes.
+func TestSchedule_Q9_NamesMeanOtherTables(t *testing.T) {
+	w := smallWorld(t)
+	w.Exec(`CREATE SCHEMA postgres; CREATE SCHEMA v2; CREATE TABLE v2.author (LIKE public.author INCLUDING ALL); INSERT INTO v2.author VALUES (1, 'Eve')`)
+	w.Map(`tables = ["*.*"]`)
+	p := newProgram(t, w.Start(), w.Open("pgx", w.Server.DSN("postgres")), client.Options{})
+	p.pool.SetMaxOpenConns(1)
+	names := p.cacheOf("SELECT name FROM author WHERE id = $1")
+	change := func(statement, want string) {
+		t.Helper()
+		w.Exec(statement)
+		p.wait()
+		p.isCached(names, 1, want)
+		require.True(t, p.isCached(names, 1, want))
+	}
+	change("SELECT", "Ann")
+	change("CREATE VIEW postgres.author AS TABLE v2.author", "Eve")
+	change("DROP VIEW postgres.author", "Ann")
+
+	change("ALTER DATABASE postgres SET search_path = v2, public", "Ann")
+	p.pool.SetMaxIdleConns(0)
+	change("UPDATE public.author SET name = 'Amy'", "Eve")
+	change("UPDATE v2.author SET name = 'Ivy'", "Ivy")
 }
 
 func TestEarlierLoader(t *testing.T) {

@@ -22,14 +22,15 @@ const (
 var errReplica = unfollowed("the pool leads to a replica, whose rows may be older than an invalidation",
 	"connect to the primary, for example with target_session_attrs=read-write")
 
-func (db *DB) begin(ctx context.Context) (transaction, error) {
+// begin also runs check, which is empty or further statements.
+func (db *DB) begin(ctx context.Context, check string) (transaction, error) {
 	for lost := 0; ; lost++ {
 		conn, err := db.pool.Conn(ctx)
 		if err != nil {
 			return transaction{}, err
 		}
 		tx := transaction{conn}
-		if _, err = conn.ExecContext(ctx, sqldeps.Begin); err == nil {
+		if _, err = conn.ExecContext(ctx, sqldeps.Begin+check); err == nil {
 			return tx, nil
 		}
 		if sqldeps.State(err) == "0A000" {

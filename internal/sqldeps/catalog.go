@@ -5,6 +5,9 @@ const (
 	// Identity names the database. It is the same after a failover, and differs for a restored dump.
 	Identity = `(SELECT system_identifier || '/' || oid FROM pg_control_system(), pg_database WHERE datname = current_database())`
 
+	// SearchPath is a number for the schemas in which this session looks up names. Unlike the others, it depends on the role.
+	SearchPath = `hashtextextended(current_schemas(false)::text, 0)`
+
 	// NameOfRoot has the bytes of the name of the table c, whatever the connection's encoding is. A partition has the name of its root.
 	NameOfRoot = `(SELECT convert_to(nspname || '.' || relname, current_setting('server_encoding')) FROM pg_class root
 		JOIN pg_namespace n ON n.oid = relnamespace WHERE root.oid = coalesce(pg_partition_root(c.oid)::oid, c.oid))`
@@ -33,7 +36,10 @@ const (
 		UNION ALL SELECT oid, -7, xmin::text FROM pg_namespace WHERE nspname NOT LIKE 'pg\_%'
 		UNION ALL SELECT oid, -8, xmin::text FROM pg_collation WHERE oid >= 16384
 		UNION ALL SELECT oid, -9, xmin::text FROM pg_ts_dict
-		UNION ALL SELECT mapcfg, maptokentype * 256 + mapseqno, xmin::text FROM pg_ts_config_map WHERE mapcfg >= 16384
+		UNION ALL SELECT mapcfg, maptokentype * 256 + mapseqno, xmin::text FROM pg_ts_config_map
+		UNION ALL SELECT oid, -12, xmin::text FROM pg_ts_config
+		UNION ALL SELECT setrole, -13, setdatabase || ' ' || xmin::text FROM pg_db_role_setting
+		UNION ALL SELECT member, -14, roleid || ' ' || xmin::text FROM pg_auth_members
 		UNION ALL SELECT oid, -10, concat(xmin, obj_description(oid, 'pg_publication')) FROM own
 		UNION ALL SELECT oid, -11, '' FROM members) objects(id, part, state))`
 )

@@ -13,6 +13,7 @@ type words struct {
 	Names     []string
 	Calls     []string // the names before a parenthesis, or in (x).name
 	Dotted    []string // the other names behind a dot: t.f means f(t), unless f is a column
+	Types     []string // the names behind :: or AS, also with a schema
 	Operators []string
 
 	backslash bool // a plain literal has one, which is an escape without standard_conforming_strings
@@ -61,10 +62,17 @@ func (w *words) add(text string) error {
 		case t.kind == operator:
 			w.Operators = append(w.Operators, t.text)
 		case t.kind != plainName && t.kind != quotedName:
-		case t.kind == plainName && !behindDot && slices.Contains(refusedKeywords, t.text), slices.Contains(refusedNames, t.text):
+		case t.kind == plainName && !behindDot && at(i-1) != as && slices.Contains(refusedKeywords, t.text), slices.Contains(refusedNames, t.text):
 			return refuse(cureArgument, "it uses %s", strings.ToUpper(t.text))
 		default:
 			w.Names, w.Operators = append(w.Names, t.text), append(w.Operators, operatorsOfKeyword[t.text]...)
+			before := at(i - 1)
+			if behindDot {
+				before = at(i - 3)
+			}
+			if before.is(":") || before == as {
+				w.Types = append(w.Types, t.text)
+			}
 			if at(i+1).is("(") || behindDot && (at(i-2).is(")") || at(i-2).is("]") || at(i-2).kind == parameter) {
 				w.Calls = append(w.Calls, t.text)
 			} else if behindDot {
@@ -73,7 +81,7 @@ func (w *words) add(text string) error {
 		}
 	}
 	w.Operators = append(w.Operators, impliedOperators...)
-	for _, list := range []*[]string{&w.Names, &w.Calls, &w.Dotted, &w.Operators} {
+	for _, list := range []*[]string{&w.Names, &w.Calls, &w.Dotted, &w.Types, &w.Operators} {
 		slices.Sort(*list)
 		*list = slices.Compact(*list)
 	}
@@ -96,6 +104,8 @@ type token struct {
 	text string
 }
 
+var as = token{plainName, "as"}
+
 func (t token) is(text string) bool { return t.kind == punctuation && t.text == text }
 
 const (
@@ -108,6 +118,9 @@ var (
 	dollarQuoteAhead = regexp.MustCompile(`^\$(?:[` + letter + `][` + letter + `0-9]*)?\$`)
 	parameterAhead   = regexp.MustCompile(`^\$[0-9]+`)
 )
+
+// plainEscapes cannot spell a word.
+var plainEscapes = strings.NewReplacer(`\\`, "", `\n`, " ", `\r`, " ", `\t`, " ")
 
 // tokenize splits SQL as the server does, and leaves out the comments. It refuses escapes that could spell any name or text.
 func tokenize(text string) (all []token, _ error) {
@@ -128,7 +141,8 @@ func tokenize(text string) (all []token, _ error) {
 			t.kind = literal
 			t.text, n = unquote(text)
 		case strings.EqualFold(name, "e") && strings.HasPrefix(text[1:], "'"):
-			if content, _ := unquote(text[1:]); strings.Contains(content, `\`) {
+			content, length := unquote(text[1:])
+			if t, n = (token{literal, plainEscapes.Replace(content)}), min(length, 1)+length; strings.Contains(t.text, `\`) {
 				return nil, refuse(cureText, "it has a literal with escapes")
 			}
 		case strings.EqualFold(name, "u") && strings.HasPrefix(text[1:], "&"):

@@ -90,6 +90,9 @@ func (s *session) execute(ctx context.Context, b *batch) error {
 		b.beat.LagMS = time.Since(b.beat.sent).Milliseconds()
 		s.beats.acknowledged(b.beat, s.copies.End())
 	}
+	if b.beat != nil && len(b.beat.flushes.keys) > 0 { // the announcement: no query is cached until the next heartbeat
+		s.hurryHeart()
+	}
 	return nil
 }
 

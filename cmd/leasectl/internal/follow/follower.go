@@ -69,7 +69,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	dog := &watchdog{Follower: f}
 	logged, followed := "", false
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
-		s := &session{Follower: f, slot: slotPrefix + strings.ToLower(rand.Text()), batches: make(chan batch, maxBatches), waits: make(chan waits, maxWaits), hurry: make(chan struct{})}
+		s := &session{Follower: f, slot: slotPrefix + strings.ToLower(rand.Text()), batches: make(chan batch, maxBatches), waits: make(chan waits, maxWaits), hurry: make(chan struct{}, 1)}
 		life, end := context.WithCancelCause(ctx)
 		if s.end = end; dog.current.Swap(s) == nil {
 			watching.Go(func() { dog.run(ctx) })

@@ -231,3 +231,11 @@ func (h *heart) watchCatalog(ctx context.Context) error {
 	}
 	return nil
 }
+
+// hurryHeart ends the pause before the next heartbeat.
+func (s *session) hurryHeart() {
+	select {
+	case s.hurry <- struct{}{}:
+	default:
+	}
+}

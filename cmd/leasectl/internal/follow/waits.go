@@ -61,10 +61,7 @@ func (s *session) reply(ctx context.Context) error {
 		}
 		for !w.coveredBy(s.beats.announced.Load()) {
 			if time.Since(w.arrived) < hurryFor {
-				select {
-				case s.hurry <- struct{}{}:
-				default:
-				}
+				s.hurryHeart()
 			}
 			if err := sleep(ctx, 5*time.Millisecond+time.Since(w.arrived)/100); err != nil {
 				return err
