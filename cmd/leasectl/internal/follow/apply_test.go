@@ -32,10 +32,10 @@ func TestSchedule_K17_HeartbeatsWaitForCopies(t *testing.T) {
 		}
 		require.Zero(t, time.Since(began), "other keys go on")
 
-		time.Sleep(shard.NearWait - 1)
+		time.Sleep(shard.NearWait - time.Nanosecond)
 		require.NoError(t, s.execute(t.Context(), &batch{keys: []string{"a"}, beat: second}))
 		require.Nil(t, s.beats.applied())
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		require.Same(t, first, s.beats.applied(), "later copies do not hold it back")
 		time.Sleep(shard.NearWait)
 		require.Same(t, second, s.beats.applied())
