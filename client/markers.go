@@ -54,7 +54,6 @@ func (c *Client) tryMarkers(ctx context.Context, list []*hook.Marker) (again []*
 		case res.Status == Leased:
 			m.Data = []byte(newNonce())
 			r := c.fillRequest(m.Key, m.Data, &res.Lease, &FillOptions{TTL: maxTTL})
-			r.Followed = true
 			fills, made = append(fills, item{req: r}), append(made, m)
 		case res.Status == Empty:
 			m.Err = hook.ErrAbsent
