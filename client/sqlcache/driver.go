@@ -2,15 +2,14 @@ package sqlcache
 
 import (
 	"context"
-	"database/sql"
 	"database/sql/driver"
 	"errors"
 	"io"
 	"maps"
-	"reflect"
 	"slices"
 	"sync"
 
+	"github.com/leasecache/leasecache/client/internal/relay"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
@@ -29,13 +28,10 @@ func (l *load) query(ctx context.Context, text string, args []any) (driver.Rows,
 	}
 	r := &rows{load: l, tx: tx}
 	if err == nil {
-		r.Rows, err = tx.QueryContext(ctx, text, args...)
+		r.Rows, err = relay.NewRows(tx.QueryContext(ctx, text, args...))
 	} else {
 		l.uncache(err)
-		r.Rows, err = l.db.pool.QueryContext(ctx, text, args...)
-	}
-	if err == nil {
-		r.types, err = r.Rows.ColumnTypes()
+		r.Rows, err = relay.NewRows(l.db.pool.QueryContext(ctx, text, args...))
 	}
 	if err != nil {
 		l.uncache(err) // the loader may go on with a default
@@ -76,22 +72,12 @@ func (c connector) Begin() (driver.Tx, error) {
 func (c connector) Prepare(text string) (driver.Stmt, error) { return statement{c, text}, nil }
 
 func (c connector) QueryContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Rows, error) {
-	return c.query(ctx, text, plain(args))
+	return c.query(ctx, text, relay.Arguments(args))
 }
 
 func (c connector) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
 	c.uncache(&sqldeps.Refusal{Reason: "the loader has called Exec", Cure: "a loader must only read, and must not change its session"})
-	return c.db.pool.ExecContext(ctx, text, plain(args)...)
-}
-
-func plain(named []driver.NamedValue) []any {
-	args := make([]any, len(named))
-	for i, arg := range named {
-		if args[i] = arg.Value; arg.Name != "" {
-			args[i] = sql.Named(arg.Name, arg.Value)
-		}
-	}
-	return args
+	return c.db.pool.ExecContext(ctx, text, relay.Arguments(args)...)
 }
 
 // statement is prepared only in name, so each use reads its markers.
@@ -117,11 +103,9 @@ func (s statement) Exec([]driver.Value) (driver.Result, error) { return nil, err
 
 // rows are those of the program's driver, with their transaction if they have one.
 type rows struct {
-	*sql.Rows
+	*relay.Rows
 	load   *load
 	tx     transaction
-	types  []*sql.ColumnType
-	into   []any
 	closed sync.Once
 }
 
@@ -143,31 +127,9 @@ func (r *rows) Close() (err error) {
 }
 
 func (r *rows) Next(values []driver.Value) error {
-	if !r.Rows.Next() {
-		if err := r.Err(); err != nil {
-			r.load.uncache(err)
-			return err
-		}
-		return io.EOF
+	err := r.Rows.Next(values)
+	if err != nil && err != io.EOF {
+		r.load.uncache(err)
 	}
-	r.into = r.into[:0]
-	for i := range values {
-		r.into = append(r.into, (*any)(&values[i]))
-	}
-	return r.Scan(r.into...)
+	return err
 }
-
-func (r *rows) Columns() []string {
-	names := make([]string, len(r.types))
-	for i, t := range r.types {
-		names[i] = t.Name()
-	}
-	return names
-}
-
-func (r *rows) ColumnTypeScanType(i int) reflect.Type   { return r.types[i].ScanType() }
-func (r *rows) ColumnTypeDatabaseTypeName(i int) string { return r.types[i].DatabaseTypeName() }
-func (r *rows) ColumnTypeLength(i int) (int64, bool)    { return r.types[i].Length() }
-func (r *rows) ColumnTypeNullable(i int) (bool, bool)   { return r.types[i].Nullable() }
-
-func (r *rows) ColumnTypePrecisionScale(i int) (int64, int64, bool) { return r.types[i].DecimalSize() }

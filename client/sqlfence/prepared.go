@@ -4,9 +4,9 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"io"
-	"reflect"
 	"sync"
+
+	"github.com/leasecache/leasecache/client/internal/relay"
 )
 
 // preparedStmts are the prepared statements of a connQueries. Each execution must follow its rules, but only
@@ -90,76 +90,13 @@ func (s *preparedStmt) NumInput() int { return -1 } // the real statement checks
 func (s *preparedStmt) CheckNamedValue(*driver.NamedValue) error { return nil }
 
 func (s *preparedStmt) ExecContext(ctx context.Context, args []driver.NamedValue) (driver.Result, error) {
-	return s.q.exec(ctx, s.query, func() (sql.Result, error) { return s.real.ExecContext(ctx, arguments(args)...) })
+	return s.q.exec(ctx, s.query, func() (sql.Result, error) { return s.real.ExecContext(ctx, relay.Arguments(args)...) })
 }
 
 func (s *preparedStmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
-	rows, err := s.q.query(ctx, s.query, func() (*sql.Rows, error) { return s.real.QueryContext(ctx, arguments(args)...) })
+	rows, err := relay.NewRows(s.q.query(ctx, s.query, func() (*sql.Rows, error) { return s.real.QueryContext(ctx, relay.Arguments(args)...) }))
 	if err != nil {
 		return nil, err
 	}
-	types, err := rows.ColumnTypes()
-	if err != nil {
-		_ = rows.Close()
-		return nil, err
-	}
-	return &preparedRows{rows: rows, types: types}, nil
-}
-
-func arguments(list []driver.NamedValue) []any {
-	args := make([]any, len(list))
-	for i, arg := range list {
-		if args[i] = arg.Value; arg.Name != "" {
-			args[i] = sql.Named(arg.Name, arg.Value)
-		}
-	}
-	return args
-}
-
-// preparedRows are the rows of a prepared query, with the types of their columns.
-type preparedRows struct {
-	rows  *sql.Rows
-	types []*sql.ColumnType
-}
-
-func (r *preparedRows) Columns() []string {
-	names := make([]string, len(r.types))
-	for i, t := range r.types {
-		names[i] = t.Name()
-	}
-	return names
-}
-
-func (r *preparedRows) Next(to []driver.Value) error {
-	if !r.rows.Next() {
-		if err := r.rows.Err(); err != nil {
-			return err
-		}
-		return io.EOF
-	}
-	values, fields := make([]any, len(to)), make([]any, len(to))
-	for i := range values {
-		fields[i] = &values[i]
-	}
-	if err := r.rows.Scan(fields...); err != nil {
-		return err
-	}
-	for i, v := range values {
-		to[i] = v
-	}
-	return nil
-}
-
-func (r *preparedRows) Close() error { return r.rows.Close() }
-
-func (r *preparedRows) ColumnTypeScanType(i int) reflect.Type { return r.types[i].ScanType() }
-
-func (r *preparedRows) ColumnTypeDatabaseTypeName(i int) string { return r.types[i].DatabaseTypeName() }
-
-func (r *preparedRows) ColumnTypeLength(i int) (int64, bool) { return r.types[i].Length() }
-
-func (r *preparedRows) ColumnTypeNullable(i int) (nullable, ok bool) { return r.types[i].Nullable() }
-
-func (r *preparedRows) ColumnTypePrecisionScale(i int) (precision, scale int64, ok bool) {
-	return r.types[i].DecimalSize()
+	return rows, nil
 }
