@@ -109,7 +109,7 @@ lint: ## check format, vet and staticcheck
 	$(STATIC) ./...
 	$(GO) mod tidy -diff
 
-RELEASES := 46df20f 41f4336 6c02892 4de848f
+RELEASES := 46df20f 41f4336 6c02892 4de848f 6d10388
 
 apidiff: ## compare the exported API of client/..., server and shard/single with that of the releases
 	.ci/apidiff $(RELEASES)
@@ -157,14 +157,17 @@ demos: build
 	$(GO) run ./internal/test/database/with $(BIN)/leasectl demo --check --duration 2s --postgres '{dsn}'
 	$(BIN)/leasectl demo --check --duration 2s
 
-# pgx is upgraded in a copy of go.mod, because programs that use the client get at least the version in the real one.
-newest: ## run the fence tests with the newest pgx, on the PostgreSQL whose programs are in NEWEST_PG_BIN
+# These are the modules whose interfaces the client implements. They are upgraded in a copy of go.mod, because programs that use the
+# client get at least the versions in the real one.
+ADAPTED := github.com/jackc/pgx/v5 github.com/lib/pq github.com/prometheus/client_golang $(addprefix go.opentelemetry.io/,otel otel/metric otel/trace otel/sdk otel/sdk/metric)
+
+newest: ## test the client's adapters with the newest drivers, Prometheus and OpenTelemetry, on the PostgreSQL whose programs are in NEWEST_PG_BIN
 	@test -x "$(NEWEST_PG_BIN)/initdb" || { echo "set NEWEST_PG_BIN to the directory of the programs of PostgreSQL 17 or newer"; exit 1; }
 	@mkdir -p $(BIN)
 	cp go.mod $(BIN)/newest.mod && cp go.sum $(BIN)/newest.sum
-	$(GO) get -modfile=$(BIN)/newest.mod github.com/jackc/pgx/v5@latest
+	$(GO) get -modfile=$(BIN)/newest.mod $(addsuffix @latest,$(ADAPTED))
 	$(IN_MEMORY) LEASECACHE_PG_BIN=$(NEWEST_PG_BIN) LEASECACHE_NO_POSTGRES= LEASECACHE_MYSQL_BIN= \
-	  $(GOTEST) -modfile=$(BIN)/newest.mod -count=1 -skip 'MariaDB|MySQL|SQLite|.*/(mariadb|sqlite)' $(TESTFLAGS) ./client/sqlfence/...
+	  $(GOTEST) -modfile=$(BIN)/newest.mod -mod=mod -count=1 -skip 'MariaDB|MySQL|SQLite|.*/(mariadb|sqlite)' $(TESTFLAGS) ./client/sqlfence/... ./client/sqlcache/... ./client/clientprom ./client/clientotel
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VERSION   :=

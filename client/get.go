@@ -174,7 +174,7 @@ func (c *Client) run(ctx context.Context, l *sharedLoad, load Loader) {
 	defer func() {
 		if out.exited {
 			if out.panicked = recover(); out.panicked != nil {
-				c.o.Logger.Error("leasecache: a loader panicked", "key", l.owner.key, "panic", out.panicked, "stack", string(debug.Stack()))
+				c.o.Logger.Error("leasecache: a loader panicked", "key", warning.WithoutID(l.owner.key), "panic", out.panicked, "stack", string(debug.Stack()))
 			}
 		}
 		l.cancel()
@@ -342,11 +342,11 @@ func (c *Client) filled(r *protocol.Request, kind string, err error) error {
 		c.uncacheable.remove(r.Key)
 	case isTooLarge(err):
 		c.uncacheable.add(string(r.Key))
-		return c.warnings.Warn(warning.TooLarge, kind, fmt.Errorf("%s has %d bytes", r.Key, len(r.Body)))
+		return c.warnings.Warn(warning.TooLarge, kind, fmt.Errorf("%s has %d bytes", warning.WithoutID(string(r.Key)), len(r.Body)))
 	case errors.As(err, &rejected):
 		if c.stats.refused[rejected.Reason].Add(1); rejected.Reason == ReasonNoRule {
 			c.uncacheable.add(string(r.Key))
-			return c.warnings.Warn(warning.NoRule, kind, errors.New(c.o.Namespace+string(r.Key)))
+			return c.warnings.Warn(warning.NoRule, kind, errors.New(c.o.Namespace+warning.WithoutID(string(r.Key))))
 		}
 	case r.Followed && errors.As(err, new(*RequestError)) && !errors.Is(err, ErrDenied):
 		c.uncacheable.add(string(r.Key))

@@ -271,7 +271,7 @@ func (m *multi) loadAll(ctx context.Context, loads []*sharedLoad) {
 	c.reads.begun(loads...)
 	extended := c.extend(ctx, leases...)
 	defer extended.stop()
-	values, err := load(markLoading(ctx, c, keys...), keys)
+	values, err := load(c.reads.markLoading(ctx, loads...), keys)
 	extended.stop()
 	if err != nil {
 		c.stats.loadErrors.Add(1)

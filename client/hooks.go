@@ -38,6 +38,8 @@ func (h hooks) Warnings() *warning.Log { return h.c.warnings }
 
 func (h hooks) Near() *hook.Near { return &h.c.near }
 
+func (h hooks) Databases() *hook.Databases { return &h.c.databases }
+
 func (h hooks) CountCopyHit(ctx context.Context, kind string) {
 	h.c.stats.copyHits.add()
 	if list := h.c.observers.Load(); list != nil {

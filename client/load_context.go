@@ -19,7 +19,7 @@ type loadContext struct {
 func (s *sharedReads) newContext(l *sharedLoad) context.Context {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(l.owner.ctx))
 	l.cancel = cancel
-	return markLoading(loadContext{Context: ctx, s: s, l: l}, s.c, l.owner.key)
+	return s.markLoading(loadContext{Context: ctx, s: s, l: l}, l)
 }
 
 // Deadline returns the last deadline of the readers, or none if one of them has none. It is for
@@ -61,9 +61,15 @@ type loading struct {
 
 type loadingKey struct{}
 
-func markLoading(ctx context.Context, c *Client, keys ...string) context.Context {
+func (s *sharedReads) markLoading(ctx context.Context, loads ...*sharedLoad) context.Context {
 	outer, _ := ctx.Value(loadingKey{}).(*loading)
-	return context.WithValue(hook.Enter(ctx), loadingKey{}, &loading{c: c, keys: sorted(keys), outer: outer})
+	keys := make([]string, len(loads))
+	for i, l := range loads {
+		keys[i] = l.owner.key
+	}
+	slices.Sort(keys)
+	ctx = hook.EnterShared(ctx, func() { s.unshare(loads) })
+	return context.WithValue(ctx, loadingKey{}, &loading{c: s.c, keys: keys, outer: outer})
 }
 
 // isLoading reports whether a loader of this key has called, directly or not.

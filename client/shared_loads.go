@@ -20,7 +20,7 @@ import (
 //
 // INVARIANT: at most maxLoads loads of a key run at a time: the current one, and the next, which
 // serves all readers that came before it began. Only a reader that has waited for MaxWait begins
-// another one, because the loads under way may hang, and one that cannot have a result that is Value.Unshared.
+// another one, because the loads under way may hang, and one that may not have another's result (Value.Unshared, unshare).
 //
 // INVARIANT: a reader never waits while it holds a load that it has not begun. Two calls of
 // GetMulti could otherwise wait for each other.
@@ -80,11 +80,12 @@ type sharedLoad struct {
 	readers int       // how many wait for it
 	began   time.Time // shortly before the loader was called; zero until then
 	over    bool      // all readers have left, so the context has ended
+	private bool      // its result is only for its owner
 }
 
 // accepts reports whether the reader may have the result.
 func (l *sharedLoad) accepts(r *reader) bool {
-	return !l.over && !r.alone && !l.owner.alone && (l.began.IsZero() || r.came.Before(l.began))
+	return !l.over && !l.private && !r.alone && !l.owner.alone && (l.began.IsZero() || r.came.Before(l.began))
 }
 
 // outcome is the result of a load or of a parked request.
@@ -172,6 +173,7 @@ func (s *sharedReads) advance(r *reader, now time.Time, mayAsk bool) *sharedLoad
 		return nil
 	}
 	k := s.keys[r.key]
+	r.alone = r.alone || slices.ContainsFunc(k.loads, func(l *sharedLoad) bool { return l.private })
 	mayLoad := r.alone || late || len(k.loads) < maxLoads
 	switch {
 	case k.lease != nil && mayLoad:
@@ -221,6 +223,15 @@ func (l *sharedLoad) join(r *reader) {
 	l.readers++
 }
 
+// leave undoes join. The load is cancelled with its last reader.
+func (l *sharedLoad) leave() {
+	l.readers--
+	l.over = l.readers == 0
+	if l.over && l.cancel != nil {
+		l.cancel()
+	}
+}
+
 // begun is called right before the loader: readers that come later do not join.
 func (s *sharedReads) begun(loads ...*sharedLoad) {
 	s.mu.Lock()
@@ -228,6 +239,31 @@ func (s *sharedReads) begun(loads ...*sharedLoad) {
 	now := time.Now()
 	for _, l := range loads {
 		l.began = now
+	}
+}
+
+// unshare is called by a running loader whose result may depend on its caller. The other readers of its keys begin their own loads at once.
+//
+//	1: Ann and Bob read the same key. 2: Ann's loader reads a table with row security. 3: Bob must not get her rows.
+func (s *sharedReads) unshare(loads []*sharedLoad) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range loads {
+		k := s.keys[l.owner.key]
+		if k == nil || l.private || !slices.Contains(k.loads, l) {
+			continue
+		}
+		l.private = true
+		for r := range k.readers {
+			if r.load == l && r != l.owner {
+				r.load = nil
+				l.leave()
+			}
+			if r.load == nil {
+				r.alone = true
+				r.signal()
+			}
+		}
 	}
 }
 
@@ -275,14 +311,9 @@ func (s *sharedReads) leave(r *reader) bool {
 		return false
 	}
 	if l := r.load; l != nil {
-		if l.readers--; l.readers == 0 {
-			l.over = true
-			if l.cancel != nil {
-				l.cancel()
-			}
-			if r == l.owner {
-				return false
-			}
+		l.leave()
+		if l.over && r == l.owner {
+			return false
 		}
 	}
 	k := s.keys[r.key]

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -275,7 +276,7 @@ func (c *Client) fenceAllShards(ctx context.Context, tag string) error {
 		return err
 	}
 	return c.fences.raise(ctx, fencedShard{cluster: info.ID, shard: allShards}, 1, func(uint64) error {
-		c.o.Logger.Warn("leasecache: a shard has too many intents on tags; raising the fences of all shards", "tag", tag, "shards", info.Shards)
+		c.o.Logger.Warn("leasecache: a shard has too many intents on tags; raising the fences of all shards", "tag", warning.WithoutID(tag), "shards", info.Shards)
 		keys := c.keyOfEachShard(&info, tag+":fence:") // a user that is limited to a prefix has it in its tags too
 		next := &c.fences.nextShard
 		for round := range slices.Chunk(keys[min(next.Load(), info.Shards):], shardsPerRound) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -214,7 +215,7 @@ func (c *Client) reportWithout(m *unprotected, stale []string) {
 	m.report.Stale = stale
 	c.stats.leftStale.Add(uint64(len(stale)))
 	c.o.Logger.Warn("leasecache: the cache is unreachable; the update wrote to the database without it",
-		"keys", len(m.all), "key", string(m.all[0].req.Key), "left_stale", len(stale))
+		"keys", len(m.all), "key", warning.WithoutID(string(m.all[0].req.Key)), "left_stale", len(stale))
 }
 
 // pendingInvalidations has the keys that were written without the cache, until the cache has acknowledged a request for each.
@@ -316,11 +317,11 @@ func (c *Client) sendPending() {
 			if errs[i] == nil {
 				c.stats.invalidations.Add(1)
 			} else {
-				c.o.Logger.Warn("leasecache: cannot invalidate a key that was written without the cache", "key", key, "error", errs[i])
+				c.o.Logger.Warn("leasecache: cannot invalidate a key that was written without the cache", "key", warning.WithoutID(key), "error", errs[i])
 			}
 		}
 	}
 	if keys, _ := c.pending.some(); len(keys) > 0 {
-		c.o.Logger.Warn("leasecache: the client was closed before it could reach the cache; keys that were written without it may be stale", "key", keys[0])
+		c.o.Logger.Warn("leasecache: the client was closed before it could reach the cache; keys that were written without it may be stale", "key", warning.WithoutID(keys[0]))
 	}
 }

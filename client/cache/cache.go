@@ -6,6 +6,7 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"sync/atomic"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache/internal/typeinfo"
@@ -24,6 +25,7 @@ type Cache[K comparable, V any] struct {
 	normalize func(K) K // nil: ids count as they are given
 	use       *kindUse
 	checker   *partChecker
+	database  *atomic.Value // the hook.Database of the last load with cached queries
 	copies    *copies[K, V] // nil without Near
 	settings
 	get  []client.GetOption // of Get
@@ -52,7 +54,7 @@ func NewBatch[K comparable, V any](c *client.Client, kind string, load func(ctx 
 }
 
 func newCache[K comparable, V any](c *client.Client, kind string, marked bool, options []Option) *Cache[K, V] {
-	cache := &Cache[K, V]{client: c, kind: kind, settings: defaults(), use: new(kindUse)}
+	cache := &Cache[K, V]{client: c, kind: kind, settings: defaults(), use: new(kindUse), database: new(atomic.Value)}
 	cache.marked = marked
 	for _, option := range options {
 		option(&cache.settings)

@@ -94,7 +94,7 @@ func (c *Cache[K, V]) queryBatch(ctx context.Context, keys []string, ids []K) ([
 		return nil, err
 	}
 	// The error does not say which row is missing, and rows that come with it may be unfinished.
-	if err := c.warn(warning.BatchNoRows, errors.New(err.Error())); err != nil {
+	if err := c.warn(warning.BatchNoRows, fmt.Errorf("it was asked for %d ids", len(ids))); err != nil {
 		return nil, err
 	}
 	rows := make([]row[V], len(ids))
@@ -145,7 +145,7 @@ func (c *Cache[K, V]) match(ids []K, found map[K]V, parts *recorder) ([]row[V], 
 			}
 		}
 		if asked == nil && unasked == nil {
-			unasked = fmt.Errorf("it returned %v", id)
+			unasked = fmt.Errorf("it returned %d rows for %d ids", len(found), len(ids))
 		}
 	}
 	if unasked == nil {
@@ -171,14 +171,14 @@ func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v client.Value, err e
 		return v, r.err
 	default:
 		if v, err = c.encoded(key, r.value); err == nil && c.tags != nil {
-			err = c.addTags(key, &v, c.tags(id, r.value))
+			err = c.addTags(&v, c.tags(id, r.value))
 		}
 	}
 	if r.doubtful {
 		v.TTL = notCached
 	}
 	if cause := r.parts.join(key, &v); cause != nil && err == nil {
-		err = c.warn(warning.BadParts, fmt.Errorf("%s: %w", key, cause))
+		err = c.warn(warning.BadParts, cause)
 	}
 	return v, cmp.Or(err, c.checkSpelling(id))
 }
@@ -194,8 +194,8 @@ func (c *Cache[K, V]) encoded(key string, value V) (client.Value, error) {
 	if err == nil {
 		return v, nil
 	}
-	if err = fmt.Errorf("%s: %w", key, err); errors.Is(err, ErrPanic) {
-		return v, err
+	if errors.Is(err, ErrPanic) {
+		return v, fmt.Errorf("%s: %w", key, err)
 	}
 	if cause != warning.ChangedType { // the program may rely on the decoded type
 		v = client.Value{Unshared: &value}
@@ -203,16 +203,16 @@ func (c *Cache[K, V]) encoded(key string, value V) (client.Value, error) {
 	return v, c.warn(cause, err)
 }
 
-func (c *Cache[K, V]) addTags(key string, v *client.Value, tags []string) error {
+func (c *Cache[K, V]) addTags(v *client.Value, tags []string) error {
 	names := tagNames(tags, c.keys.tenant)
 	slices.Sort(names)
 	switch names = slices.Compact(names); {
 	case len(names) > protocol.MaxTags:
 		v.TTL = notCached
-		return c.warn(warning.BadTags, fmt.Errorf("%s has %d tags", key, len(names)))
+		return c.warn(warning.BadTags, fmt.Errorf("it has %d tags", len(names)))
 	case slices.Contains(names, ""): // no write can name it
 		v.TTL = notCached
-		return c.warn(warning.BadTags, fmt.Errorf("%s has an empty tag", key))
+		return c.warn(warning.BadTags, errors.New("it has an empty tag"))
 	}
 	v.Tags = names
 	return nil

@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -54,7 +55,7 @@ func isUUID(s string) bool {
 	return len(s) == 36 && s[8] == '-' && s[13] == '-' && s[18] == '-' && s[23] == '-' && strings.Trim(s, "-0123456789abcdefABCDEF") == ""
 }
 
-func unusualError(id string) error { return fmt.Errorf("%s is also %s", id, usual(id)) }
+var errUnusual = errors.New("it has a UUID with capital letters, or a time that is not in UTC")
 
 // text returns a normalized and escaped id, or nothing for an invalid one.
 func (c *Cache[K, V]) text(id K) string {
@@ -65,7 +66,7 @@ func (c *Cache[K, V]) text(id K) string {
 // checkSpelling warns of a value that would be stored where its writers are unlikely to look.
 func (c *Cache[K, V]) checkSpelling(id K) error {
 	if text := c.text(id); c.normalize == nil && usual(text) != text {
-		return c.warn(warning.IDSpelling, unusualError(text))
+		return c.warn(warning.IDSpelling, errUnusual)
 	}
 	return nil
 }
@@ -75,7 +76,7 @@ func (u *update) spellingsOf(n *name) (ids []string, err error) {
 	ids = slices.Clip(n.ids)
 	for _, id := range n.ids {
 		if other := usual(id); other != id && !n.use.normalized.Load() {
-			ids, err = append(ids, other), u.warn(warning.IDSpelling, n, unusualError(id))
+			ids, err = append(ids, other), u.warn(warning.IDSpelling, n, errUnusual)
 		}
 	}
 	return ids, err

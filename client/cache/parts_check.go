@@ -186,11 +186,31 @@ func (p *partChecker) checkOne(ctx context.Context, key string, stored []byte, g
 
 // accept decodes a value for the caller, and notes it as a part if that is a loader. checked must have its partsToCheck.
 func (c *Cache[K, V]) accept(ctx context.Context, key string, v *client.Value, checked verdicts) (value V, is layout, err error) {
-	if list := partsToCheck(v); list != nil && checked[string(list)] != current && !c.isAhead(*v) {
-		return value, checked[string(list)], nil
+	if list := partsToCheck(v); list != nil && !c.isAhead(*v) {
+		if checked[string(list)] != current {
+			return value, checked[string(list)], nil
+		}
+		if !c.ownsQueries(ctx, list) {
+			return value, unconfirmed, nil
+		}
 	}
 	if value, is, err = decodeWithin[V](ctx, &c.settings, *v); is == current || is == missing {
-		recorderOf(ctx).add(c.client, key, v)
+		caller := recorderOf(ctx)
+		caller.add(c.client, key, v)
+		caller.inherit(c.database)
 	}
 	return value, is, err
+}
+
+// ownsQueries reports whether the cached queries in a value, if it has any, have read the database that this cache's loader would read.
+func (c *Cache[K, V]) ownsQueries(ctx context.Context, list []byte) bool {
+	announcement, has := parts.Find(list, reserved.AnnouncementKey)
+	if !has {
+		return true
+	}
+	db, known := c.database.Load().(hook.Database)
+	if !known {
+		db = hook.Of(c.client).Databases()
+	}
+	return db.Owns(ctx, announcement)
 }

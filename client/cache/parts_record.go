@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+	"sync/atomic"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
@@ -19,9 +21,10 @@ const maxParts = 1024
 
 // recorder notes the cached values that one call of a loader reads, which are the parts of its result. A nil recorder notes nothing.
 type recorder struct {
-	client hook.Client
-	kind   string
-	outer  *recorder // of the loader that has called this one, or nil
+	client   hook.Client
+	kind     string
+	database *atomic.Value // of the cache
+	outer    *recorder     // of the loader that has called this one, or nil
 
 	mu     sync.Mutex
 	parts  parts.List
@@ -42,7 +45,7 @@ func (c *Cache[K, V]) record(ctx context.Context, keys ...string) (context.Conte
 	if c.ignoreParts {
 		return context.WithValue(ctx, hook.RecorderKey{}, nil), nil
 	}
-	r := &recorder{client: hook.Of(c.client), kind: c.kind, outer: recorderOf(ctx)}
+	r := &recorder{client: hook.Of(c.client), kind: c.kind, database: c.database, outer: recorderOf(ctx)}
 	if len(keys) > 1 {
 		r.nested = make(map[string]*client.Value, len(keys))
 		for _, key := range keys {
@@ -56,8 +59,19 @@ func (r *recorder) Client() hook.Client { return r.client }
 func (r *recorder) Kind() string        { return r.kind }
 func (r *recorder) Uncache()            { r.fail(nil) }
 
+func (r *recorder) SetDatabase(db hook.Database) {
+	r.database.Store(db)
+}
+
 func (r *recorder) AddMarker(m *hook.Marker) {
 	r.addAll(parts.List{m.Key: parts.DigestOf(m.Flags, m.Data)})
+}
+
+// inherit passes on the database of a cache that the loader has read.
+func (r *recorder) inherit(database *atomic.Value) {
+	if db, known := database.Load().(hook.Database); known && r != nil {
+		r.SetDatabase(db)
+	}
 }
 
 // lacksMarkers reports whether a hit in a cache of sqlcache was stored by another loader, so that nothing invalidates it.
@@ -66,7 +80,8 @@ func (s *settings) lacksMarkers(v *client.Value) bool {
 		return false
 	}
 	list, _, _ := reserved.SplitParts(v.Flags, v.Data)
-	return !parts.Has(list, reserved.AnnouncementKey)
+	_, has := parts.Find(list, reserved.AnnouncementKey)
+	return !has
 }
 
 // isHit tells a value from the cache from one that was loaded after its reader had called.
@@ -79,7 +94,7 @@ func (r *recorder) add(c *client.Client, key string, v *client.Value) {
 	}
 	from := hook.Of(c)
 	if !r.client.SharesKeys(from) {
-		r.fail(fmt.Errorf("its part %s belongs to another client", key))
+		r.fail(fmt.Errorf("its part %s belongs to another client", warning.WithoutID(key)))
 		return
 	}
 	if v.Unshared != nil || v.TTL < 0 || !v.Cached && from.Uncacheable(key) {

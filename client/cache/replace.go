@@ -38,7 +38,7 @@ func (r *reading[K, V]) readUnusable(ctx context.Context, rest unusable[K]) {
 		rest = rest.with(r.replaceChanged(ctx, want))
 	}
 	for _, w := range rest[otherType] {
-		_ = r.c.warn(warning.OtherType, errors.New(w.key)) // even a strict client must get through a deploy
+		_ = r.c.warn(warning.OtherType, errors.New(warning.WithoutID(w.key))) // even a strict client must get through a deploy
 	}
 	bypass, replace := slices.Concat(rest[ahead], rest[changed], rest[unconfirmed]), append(rest[outdated], rest[otherType]...)
 	end := time.Now()

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
-	"io"
 
 	"github.com/leasecache/leasecache/client/internal/relay"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
@@ -13,7 +12,7 @@ import (
 )
 
 // A loader's Conn is a *sql.DB with this driver, which passes each statement on to the program's pool. Only a driver learns when rows are closed,
-// and then the statement's transaction can end.
+// and can read them ahead of the loader.
 
 // connector is its own driver, and its own connection.
 type connector struct {
@@ -36,8 +35,8 @@ func (c connector) Begin() (driver.Tx, error) {
 func (c connector) Prepare(text string) (driver.Stmt, error) { return statement{c, text}, nil }
 
 func (c connector) QueryContext(ctx context.Context, text string, named []driver.NamedValue) (_ driver.Rows, err error) {
-	r, args := &rows{load: c.load}, relay.Arguments(named)
-	r.query, err = c.load.Query(ctx, text, args, func(on track.Conn, text string) (_ func() error, err error) {
+	r, args := new(rows), relay.Arguments(named)
+	r.tracked, err = track.Query(ctx, c.load, text, args, func(on track.Conn, text string) (_ track.Source[[]driver.Value], err error) {
 		query := c.pool.QueryContext
 		if on != nil {
 			query = on.(pooled).QueryContext
@@ -45,7 +44,7 @@ func (c connector) QueryContext(ctx context.Context, text string, named []driver
 		if r.Rows, err = relay.NewRows(query(ctx, text, args...)); err != nil {
 			return nil, err
 		}
-		return r.Rows.Close, nil
+		return source{r.Rows, len(r.Columns())}, nil
 	})
 	if err != nil {
 		return nil, err
@@ -54,7 +53,7 @@ func (c connector) QueryContext(ctx context.Context, text string, named []driver
 }
 
 func (c connector) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
-	c.load.Uncache(track.ErrExec)
+	c.load.Refuse(track.ErrExec)
 	return c.pool.ExecContext(ctx, text, relay.Arguments(args)...)
 }
 
@@ -79,25 +78,51 @@ func (s statement) ExecContext(ctx context.Context, args []driver.NamedValue) (d
 func (s statement) Query([]driver.Value) (driver.Rows, error)  { return nil, errors.ErrUnsupported }
 func (s statement) Exec([]driver.Value) (driver.Result, error) { return nil, errors.ErrUnsupported }
 
-// rows are those of the program's driver.
+// rows are what the loader reads. The rows of the program's driver only describe their columns.
 type rows struct {
 	*relay.Rows
-	load  *track.Load
-	query *track.Query
+	tracked *track.Rows[[]driver.Value]
 }
 
-func (r *rows) Close() error { return r.query.End() }
+func (r *rows) Close() error { return r.tracked.Close() }
 
 func (r *rows) Next(values []driver.Value) error {
-	err := r.Rows.Next(values)
-	if err != nil && err != io.EOF {
-		r.load.Uncache(err)
-	}
+	row, err := r.tracked.Next()
+	copy(values, row)
 	return err
+}
+
+// source implements track.Source.
+type source struct {
+	*relay.Rows
+	columns int
+}
+
+func (s source) Read() (row []driver.Value, bytes int, err error) {
+	const overhead = 32 // of a value
+	row = make([]driver.Value, s.columns)
+	err = s.Next(row)
+	for _, value := range row {
+		switch value := value.(type) {
+		case string:
+			bytes += len(value)
+		case []byte:
+			bytes += len(value)
+		}
+	}
+	return row, bytes + overhead*len(row), err
 }
 
 // pooled is a connection of the program's pool.
 type pooled struct{ sqldeps.SQLSession }
+
+func (c pooled) Count(ctx context.Context, text string) (int64, error) {
+	result, err := c.ExecContext(ctx, text)
+	if err != nil {
+		return 0, err
+	}
+	return result.RowsAffected()
+}
 
 func (c pooled) Lost(err error) bool { return errors.Is(err, driver.ErrBadConn) }
 func (c pooled) Discard()            { _ = c.Raw(func(any) error { return driver.ErrBadConn }) }

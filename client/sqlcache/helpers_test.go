@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 	_ "github.com/lib/pq"
@@ -120,6 +121,14 @@ func (p *program) isCached(from *cache.Cache[int, string], id int, want string) 
 		require.Equal(p.t, want, got)
 	}
 	return p.loads.Load() == before
+}
+
+// awaitCached is for a statement that is derived in the background. Each read must be right.
+func (p *program) awaitCached(from *cache.Cache[int, string], id int, want string) {
+	p.t.Helper()
+	for began := time.Now(); !p.isCached(from, id, want); time.Sleep(5 * time.Millisecond) {
+		require.Less(p.t, time.Since(began), time.Minute, "it is never cached")
+	}
 }
 
 // requireWarning checks that the log has exactly one more line, and that it has a text.

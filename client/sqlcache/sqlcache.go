@@ -61,7 +61,7 @@ type Conn interface {
 // The loader fails with client.ErrInvalid outside of a cache, and with cache.IgnoreParts.
 func Load[K, V any](db *DB, fn func(ctx context.Context, q Conn, id K) (V, error)) func(context.Context, K) (V, error) {
 	loader := func(ctx context.Context, id K) (v V, err error) {
-		err = db.orEmpty().tracked.Run(ctx, func(l *track.Load) error {
+		err = db.orEmpty().tracked.Run(ctx, id, func(l *track.Load) error {
 			q := sql.OpenDB(connector{l, db.pool})
 			defer q.Close()
 			v, err = fn(ctx, q, id)

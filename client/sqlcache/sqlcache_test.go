@@ -78,7 +78,7 @@ func TestSchedule_Q3_LoadersThatAreNotCached(t *testing.T) {
 	}
 	require.NotContains(t, p.log.String(), "00:00:07", "arguments are never logged")
 	require.True(t, p.isCached(cacheOf("search", withArgument("SELECT name FROM author, (VALUES (1)) v(date) WHERE id = date AND name <> $1", "buy now")), 1, "Ann"))
-	require.True(t, p.isCached(cacheOf("time", withArgument(ifPast+"$1", time.Now())), 1, "Ann"))
+	require.True(t, p.isCached(cacheOf("time", withArgument(ifPast+"$1", time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC))), 1, "Ann"))
 
 	require.False(t, p.isCached(cacheOf("default", func(ctx context.Context, q sqlcache.Conn) (string, error) {
 		_, _ = textOf(ctx, q, "SELECT 1 / (id - id) FROM author")
@@ -200,8 +200,7 @@ func TestSchedule_Q9_TablesThatComeAndGo(t *testing.T) {
 	p := newProgram(t, w.Start("--bound=1m"), w.Open("pgx", w.Server.DSN("postgres")), client.Options{})
 	p.pool.SetMaxOpenConns(1)
 	for _, c := range []struct{ statement, come, meanwhile, leave, want string }{
-		// The connection that fails the check is closed, and its temporary table with it.
-		{"SELECT title FROM book WHERE id = $1", "CREATE TEMP TABLE book AS SELECT 1 AS id, 'Draft' AS title", "Owls", "DROP TABLE IF EXISTS pg_temp.book", "Owls"},
+		{"SELECT title FROM book WHERE id = $1", "CREATE TEMP TABLE book AS SELECT 1 AS id, 'Draft' AS title", "Draft", "DROP TABLE pg_temp.book", "Owls"},
 		{"SELECT n FROM sale WHERE id = $1", "ALTER TABLE sale ATTACH PARTITION staging.sale_2 FOR VALUES IN (2)", "100", "ALTER TABLE sale DETACH PARTITION staging.sale_2", ""},
 		{"SELECT name FROM author WHERE id = $1", "CREATE TABLE guest () INHERITS (author); INSERT INTO guest VALUES (1, 'Eve')", "Ann; Eve", "DROP TABLE guest", "Ann"},
 	} {
@@ -219,9 +218,7 @@ func TestSchedule_Q9_TablesThatComeAndGo(t *testing.T) {
 		resume()
 		p.wait()
 		// No read may be old. But a heartbeat that has seen the table after all may still invalidate, so a hit may come late.
-		for began := time.Now(); !p.isCached(values, 1, c.want); time.Sleep(time.Millisecond) {
-			require.Less(t, time.Since(began), time.Minute, c.come)
-		}
+		p.awaitCached(values, 1, c.want)
 	}
 }
 

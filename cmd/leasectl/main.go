@@ -12,6 +12,8 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
@@ -27,8 +29,19 @@ func main() {
 // run executes the command line and returns the exit code.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	root := newRoot()
-	root.SetArgs(args)
+	root.SetArgs(keepComments(args))
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	return cli.Report(stderr, root.ExecuteContext(ctx))
+}
+
+// keepComments puts a space before a statement for explain that begins with a comment of SQL, which would be taken for a flag.
+func keepComments(args []string) []string {
+	args = slices.Clone(args)
+	for i, arg := range args {
+		if strings.HasPrefix(arg, "--") && strings.ContainsAny(strings.TrimSpace(arg), "\r\n") && !strings.HasPrefix(arg, "--postgres=") && slices.Contains(args[:i], "explain") {
+			args[i] = " " + arg
+		}
+	}
+	return args
 }

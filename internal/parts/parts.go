@@ -51,14 +51,14 @@ func Parse(b []byte) (List, bool) {
 	return l, true
 }
 
-// Has reports whether a stored list names a key.
-func Has(b []byte, key string) bool {
-	for len(b) > 0 && len(b) > int(b[0]) {
+// Find returns the digest that a stored list has for a key.
+func Find(b []byte, key string) (_ Digest, ok bool) {
+	for len(b) > 0 && len(b) > int(b[0])+len(Digest{}) {
 		end := 1 + int(b[0])
 		if string(b[1:end]) == key {
-			return true
+			return Digest(b[end:]), true
 		}
-		b = b[min(len(b), end+len(Digest{})):]
+		b = b[end+len(Digest{}):]
 	}
-	return false
+	return Digest{}, false
 }

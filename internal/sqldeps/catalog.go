@@ -5,8 +5,8 @@ const (
 	// Identity names the database. It is the same after a failover, and differs for a restored dump.
 	Identity = `(SELECT system_identifier || '/' || oid FROM pg_control_system(), pg_database WHERE datname = current_database())`
 
-	// SearchPath is a number for the schemas in which this session looks up names. Unlike the others, it depends on the role.
-	SearchPath = `hashtextextended(current_schemas(false)::text, 0)`
+	// SearchPath is a number for the database and the schemas in which this session looks up names. Unlike the others, it depends on the role.
+	SearchPath = `hashtextextended(current_database() || current_schemas(false)::text, 0)`
 
 	// NameOfRoot has the bytes of the name of the table c, whatever the connection's encoding is. A partition has the name of its root.
 	NameOfRoot = `(SELECT convert_to(nspname || '.' || relname, current_setting('server_encoding')) FROM pg_class root

@@ -3,6 +3,7 @@ package sqldeps
 import (
 	"database/sql/driver"
 	"fmt"
+	"iter"
 	"reflect"
 	"regexp"
 	"strings"
@@ -26,56 +27,84 @@ func (s *Statement) CheckArguments(args []any) error {
 		return refuse("pass only the values of $1, $2 and so on", "it has %d parameters, but %d arguments", len(s.mayBeTime), len(args))
 	}
 	for i, arg := range args {
-		if s.mayBeTime[i] && hasClockText(reflect.ValueOf(arg), 0) {
-			return refuse("pass a time.Time", "the argument $%d is a text such as 'now' or 'today', which reads the clock", i+1)
+		if s.mayBeTime[i] && hasClockText(arg) {
+			return refuse(cureClock, "the argument $%d is a text such as 'now' or 'today', which reads the clock", i+1)
 		}
 	}
 	return nil
 }
 
-// hasClockText looks at every text that a driver may take from an argument.
-func hasClockText(v reflect.Value, depth int) bool {
+func hasClockText(arg any) bool {
+	for v := range Leaves(arg) {
+		if !v.IsValid() || v.Kind() == reflect.String && readsClock(v.String()) {
+			return true
+		}
+	}
+	return false
+}
+
+// Leaves yields every text, number and time.Time that a driver may take from an argument. It yields the zero Value for what is nested too deeply.
+func Leaves(arg any) iter.Seq[reflect.Value] {
+	return func(yield func(reflect.Value) bool) { walk(reflect.ValueOf(arg), 0, yield) }
+}
+
+// walk returns false once yield has.
+func walk(v reflect.Value, depth int, yield func(reflect.Value) bool) bool {
 	const maxDepth = 16
 	if !v.IsValid() || (v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface) && v.IsNil() {
-		return false
-	}
-	if depth == maxDepth {
 		return true
 	}
-	if v.CanInterface() {
+	if depth == maxDepth {
+		yield(reflect.Value{})
+		return false
+	}
+	if v.CanInterface() && v.Kind() != reflect.Interface {
 		switch arg := v.Interface().(type) {
 		case time.Time:
-			return false
+			return yield(v)
+		case *time.Time:
+			return yield(v.Elem())
 		case driver.Valuer:
 			if value, err := arg.Value(); err == nil {
-				return hasClockText(reflect.ValueOf(value), depth+1)
+				return walk(reflect.ValueOf(value), depth+1, yield)
 			}
 		case fmt.Stringer:
-			if readsClock(arg.String()) {
-				return true
+			if !yield(reflect.ValueOf(arg.String())) {
+				return false
 			}
 		}
 	}
 	switch v.Kind() {
-	case reflect.String:
-		return readsClock(v.String())
 	case reflect.Pointer, reflect.Interface:
-		return hasClockText(v.Elem(), depth+1)
+		return walk(v.Elem(), depth+1, yield)
 	case reflect.Struct:
 		for _, field := range v.Fields() {
-			if hasClockText(field, depth+1) {
-				return true
+			if !walk(field, depth+1, yield) {
+				return false
 			}
 		}
 	case reflect.Slice, reflect.Array, reflect.Map:
 		if v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8 {
-			return readsClock(string(v.Bytes()))
+			return yield(reflect.ValueOf(string(v.Bytes())))
 		}
 		for _, element := range v.Seq2() {
-			if hasClockText(element, depth+1) {
-				return true
+			if !walk(element, depth+1, yield) {
+				return false
 			}
 		}
+	default:
+		return yield(v)
 	}
-	return false
+	return true
+}
+
+// clockCall matches the functions and keywords that read the clock.
+var clockCall = regexp.MustCompile(`(^| )(now|age|timeofday|(clock|statement|transaction)_timestamp|current_(date|time|timestamp)|localtime(stamp)?)$`)
+
+// cureOfCall returns what to do about a function or keyword whose result depends on more than its arguments.
+func cureOfCall(name string) string {
+	if clockCall.MatchString(name) {
+		return cureClock
+	}
+	return "write it out in plain SQL; or compute it in the program, put it into the id, and pass it as an argument"
 }

@@ -57,10 +57,10 @@ func refuse(cure, format string, args ...any) error {
 }
 
 const (
-	cureArgument = "compute that in the program, and pass it as an argument"
-	cureText     = "pass such texts as arguments"
-	cureWrite    = "a loader must only read"
-	cureRule     = "read ordinary tables instead, or write a rule for these values"
+	cureClock = "load the expiry and compare it outside the cache, or put the rounded time into the id and pass that as an argument"
+	cureText  = "pass such texts as arguments"
+	cureWrite = "a loader must only read"
+	cureRule  = "read ordinary tables instead, or write a rule for these values"
 )
 
 // Begin begins a transaction that only reads, and has a new snapshot for each statement. It fails with the SQLSTATE 0A000 on a replica.
@@ -69,8 +69,14 @@ const (
 // and would still send reads to a replica if that were BEGIN. The server joins the statements into one transaction.
 const Begin = `SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ WRITE; BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL transaction_read_only = on`
 
+// NoJIT must precede queries on the catalog. The server overestimates their cost, and would take seconds to compile what runs in milliseconds.
+const NoJIT = "SET LOCAL jit = off"
+
+// LockNotAvailable is the SQLSTATE of a lock_timeout.
+const LockNotAvailable = "55P03"
+
 // Derive returns the dependencies of a statement, or a *Refusal. It needs only the right to see the statement's tables, and never runs it.
-// tx has just run Begin. After any other error, its connection must be closed, because PREPARE outlives a rollback.
+// tx has just run Begin and NoJIT. After any other error but LockNotAvailable, its connection must be closed, because PREPARE outlives a rollback.
 func Derive(ctx context.Context, tx Session, publication, text string) (*Statement, error) {
 	var used words
 	if err := used.add(text); err != nil {
@@ -102,7 +108,7 @@ func Derive(ctx context.Context, tx Session, publication, text string) (*Stateme
 		return nil, err
 	}
 	if m.unsafeCall.Valid {
-		return nil, refuse(cureArgument+", or write it out in plain SQL", "it uses %s, whose result may depend on more than its arguments", m.unsafeCall.String)
+		return nil, refuse(cureOfCall(m.unsafeCall.String), "it uses %s, whose result may depend on more than its arguments", m.unsafeCall.String)
 	}
 	for _, typ := range p.types {
 		s.mayBeTime = append(s.mayBeTime, m.castsToTime || !slices.Contains(neverTimes, strings.TrimSuffix(typ, "[]")))
@@ -125,12 +131,13 @@ func Derive(ctx context.Context, tx Session, publication, text string) (*Stateme
 
 // prepared is what the server has found out while it prepared a statement.
 type prepared struct {
-	locked          string // an array of oids
-	writes          bool
-	types           []string // of the parameters
-	standardStrings bool
-	utf8            bool
-	version         int // the major one
+	locked             string // an array of oids
+	writes             bool
+	types              []string // of the parameters
+	standardStrings    bool
+	utf8               bool
+	version            int // the major one
+	ownLocks, allLocks int // the room in the server's table of locks, for each connection and in all
 }
 
 // prepare relies on the locks: the server takes one on each relation that a statement names, also through views. It asks functions, because
@@ -146,10 +153,11 @@ func prepare(ctx context.Context, tx Session, text string) (p prepared, err erro
 	const query = `SELECT coalesce(array_agg(DISTINCT relation), '{}')::text, coalesce(bool_or(mode <> 'AccessShareLock'), false),
 			(SELECT to_json(parameter_types::text[])::text FROM pg_prepared_statement() WHERE name = $1::text),
 			current_setting('standard_conforming_strings')::bool, getdatabaseencoding() = 'UTF8' AND pg_client_encoding() = 'UTF8',
-			current_setting('server_version_num')::int / 10000
+			current_setting('server_version_num')::int / 10000, current_setting('max_locks_per_transaction')::int,
+			current_setting('max_locks_per_transaction')::int8 * current_setting('max_connections')::int
 		FROM pg_lock_status() WHERE pid = pg_backend_pid() AND locktype = 'relation'`
 	var types string
-	if err := tx.Query(ctx, query, []any{name}, []any{&p.locked, &p.writes, &types, &p.standardStrings, &p.utf8, &p.version}, nil); err != nil {
+	if err := tx.Query(ctx, query, []any{name}, []any{&p.locked, &p.writes, &types, &p.standardStrings, &p.utf8, &p.version, &p.ownLocks, &p.allLocks}, nil); err != nil {
 		return p, err
 	}
 	err = cmp.Or(tx.Exec(ctx, "DEALLOCATE "+name), json.Unmarshal([]byte(types), &p.types))
@@ -173,6 +181,7 @@ type relation struct {
 	related                     bool // it has a parent, or children
 	named                       bool // the statement or a view reads it, and its name alone means it
 	children                    int  // -1 if it has never had any. The first one changes the catalog's version for good
+	indexes                     int
 
 	table   *Table   // nil if it has no rows
 	columns []Column // only with a plan
@@ -195,14 +204,14 @@ SELECT c.oid::int8, (SELECT nspname::text FROM pg_namespace WHERE oid = relnames
 	CASE relkind WHEN 'v' THEN pg_get_viewdef(c.oid) ELSE '' END, ` + NameOfRoot + `, relpersistence = 'p', relrowsecurity,
 	relhassubclass OR EXISTS (SELECT FROM pg_inherits WHERE inhrelid = c.oid),
 	c.oid = ANY ($1::text::oid[]) AND coalesce(pg_table_is_visible(c.oid), false),
-	CASE WHEN relhassubclass THEN (SELECT count(*) FROM pg_inherits WHERE inhparent = c.oid) ELSE -1 END,
+	CASE WHEN relhassubclass THEN (SELECT count(*) FROM pg_inherits WHERE inhparent = c.oid) ELSE -1 END, (SELECT count(*) FROM pg_index WHERE indrelid = c.oid),
 	EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = (SELECT oid FROM pg_publication WHERE pubname = $2::text::name)
 		AND prrelid = ANY (c.oid || ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid))))
 FROM pg_class c WHERE oid = ANY (ARRAY(SELECT oid FROM tree)) AND relkind NOT IN ('i', 'I', 'c') ORDER BY c.oid`
 
 func readRelations(ctx context.Context, tx Session, publication, locked string) (all []*relation, _ error) {
 	var r relation
-	into := []any{&r.oid, &r.schema, &r.name, &r.kind, &r.view, &r.root, &r.logged, &r.policies, &r.related, &r.named, &r.children, &r.published}
+	into := []any{&r.oid, &r.schema, &r.name, &r.kind, &r.view, &r.root, &r.logged, &r.policies, &r.related, &r.named, &r.children, &r.indexes, &r.published}
 	err := tx.Query(ctx, relationsQuery, []any{locked, publication}, into, func() { all = append(all, new(r)) })
 	return all, err
 }

@@ -42,7 +42,7 @@ const notUnderstood = noPlan("its plan is not understood")
 // planSettings make a plan that holds for all arguments, shows each partition, and does each join as a lookup with the other side's column.
 // Their last lines make it print in one way.
 var planSettings = strings.Fields(`plan_cache_mode=force_generic_plan enable_partition_pruning=off constraint_exclusion=off
-	max_parallel_workers_per_gather=0 jit=off
+	max_parallel_workers_per_gather=0
 	enable_hashjoin=off enable_mergejoin=off enable_seqscan=off enable_bitmapscan=off enable_material=off enable_memoize=off
 	random_page_cost=0 seq_page_cost=0 cpu_operator_cost=0 cpu_index_tuple_cost=1
 	quote_all_identifiers=off standard_conforming_strings=on`)
@@ -69,12 +69,34 @@ func explain(ctx context.Context, tx Session, text string, parameters int) (plan
 		return "", err
 	}
 	err := tx.Query(ctx, "EXPLAIN (VERBOSE, COSTS OFF, FORMAT JSON) EXECUTE "+name+repeat("NULL", shift+parameters), nil, []any{&plan}, nil)
-	if state := State(err); len(state) > 2 && !slices.Contains(passingErrors, state[:2]) {
-		return "", cmp.Or[error](tx.Exec(ctx, "ROLLBACK TO planning; DEALLOCATE "+name), noPlan("the server cannot plan it without arguments (SQLSTATE "+state+")"))
+	if state := State(err); len(state) > 2 {
+		if !slices.Contains(passingErrors, state[:2]) {
+			err = noPlan("the server cannot plan it without arguments (SQLSTATE " + state + ")")
+		}
+		return "", cmp.Or(tx.Exec(ctx, "ROLLBACK TO planning; DEALLOCATE "+name), err)
 	} else if err != nil {
 		return "", err
 	}
 	return plan, tx.Exec(ctx, reset+"DEALLOCATE "+name)
+}
+
+// planningLock is the key of an advisory lock: "leasecac" in ASCII.
+const planningLock = 0x6c65617365636163
+
+// reserveLocks keeps a plan from filling the server's table of locks, which would make other programs fail. The plan locks every partition and
+// index, while the statement itself may need only a few. So all clients of a database make their large plans in turn.
+func reserveLocks(ctx context.Context, tx Session, prep *prepared, relations []*relation) error {
+	locks := len(relations)
+	for _, r := range relations {
+		locks += r.indexes
+	}
+	switch {
+	case locks <= prep.ownLocks:
+		return nil
+	case locks > prep.allLocks*2/3:
+		return noPlan(fmt.Sprintf("its plan would lock %d partitions and indexes, so raise max_locks_per_transaction", locks))
+	}
+	return tx.Exec(ctx, fmt.Sprintf("SELECT pg_advisory_xact_lock(%d)", int64(planningLock)))
 }
 
 // renumber adds to the number of each parameter. The text is one that tokenize accepts.
@@ -121,6 +143,9 @@ func readPlan(ctx context.Context, tx Session, text string, prep *prepared, rela
 	}
 	if _, err := tokenize(text); err != nil {
 		return nil, noPlan(err.Error())
+	}
+	if err := reserveLocks(ctx, tx, prep, relations); err != nil {
+		return nil, err
 	}
 	printed, err := explain(ctx, tx, text, len(prep.types))
 	if err != nil {

@@ -57,14 +57,14 @@ func (w *words) add(text string) (refusal error) {
 		case t.kind == literal && at(i+1).kind == literal:
 			refusal = cmp.Or(refusal, refuse(cureText, "it has a literal that is continued by another"))
 		case t.kind == literal && readsClock(t.text):
-			refusal = cmp.Or(refusal, refuse("pass that text as an argument", "it has a literal such as 'now' or 'today', which may read the clock"))
+			refusal = cmp.Or(refusal, refuse("pass it as an argument if it is a plain text; otherwise "+cureClock, "it has a literal such as 'now' or 'today', which may read the clock"))
 		case t.kind == literal:
 			w.backslash = w.backslash || strings.Contains(t.text, `\`)
 		case t.kind == operator:
 			w.Operators = append(w.Operators, t.text)
 		case !t.isName():
 		case t.kind == plainName && !behindDot && at(i-1) != as && slices.Contains(refusedKeywords, t.text), slices.Contains(refusedNames, t.text):
-			refusal = cmp.Or(refusal, refuse(cureArgument, "it uses %s", strings.ToUpper(t.text)))
+			refusal = cmp.Or(refusal, refuse(cureOfCall(t.text), "it uses %s", strings.ToUpper(t.text)))
 		default:
 			w.Names, w.Operators = append(w.Names, t.text), append(w.Operators, operatorsOfKeyword[t.text]...)
 			before := at(i - 1)

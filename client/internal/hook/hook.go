@@ -26,6 +26,7 @@ type Client interface {
 	RequireRule(kind string)
 	Warnings() *warning.Log
 	Near() *Near
+	Databases() *Databases
 	CountCopyHit(ctx context.Context, kind string)
 	// KeyResolver returns the client's only one. It calls create if there is none yet.
 	KeyResolver(create func(Client) KeyResolver) KeyResolver

@@ -4,7 +4,11 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"slices"
 	"sync"
+	"sync/atomic"
+
+	"github.com/leasecache/leasecache/internal/parts"
 )
 
 // Marker is a key whose value a cached query depends on, with the outcome of a read.
@@ -34,6 +38,38 @@ type Recorder interface {
 	Count() int
 	// Uncache keeps the value out of the cache.
 	Uncache()
+	// SetDatabase names the database that the loader reads.
+	SetDatabase(Database)
+}
+
+// Database is the source of cached queries.
+type Database interface {
+	// Owns reports whether the values that were loaded under an announcement are what this database's pool would read.
+	Owns(ctx context.Context, announcement parts.Digest) bool
+}
+
+// Databases are the newest ones of a client. A cache knows which of them it reads only after its first load.
+type Databases struct {
+	mu  sync.Mutex // for Add
+	all atomic.Pointer[[]Database]
+}
+
+// Add drops the oldest database if there are many, so a program may create any number.
+func (d *Databases) Add(db Database) {
+	const kept = 16
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all := []Database{db}
+	if old := d.all.Load(); old != nil {
+		all = append(all, (*old)[:min(len(*old), kept-1)]...)
+	}
+	d.all.Store(&all)
+}
+
+// Owns reports whether each of the databases does.
+func (d *Databases) Owns(ctx context.Context, announcement parts.Digest) bool {
+	all := d.all.Load()
+	return all == nil || !slices.ContainsFunc(*all, func(db Database) bool { return !db.Owns(ctx, announcement) })
 }
 
 // RecorderKey is the key of the Recorder in the context of a loader. The value is nil with cache.IgnoreParts.

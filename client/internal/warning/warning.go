@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"reflect"
+	"strings"
 	"sync"
 )
 
@@ -54,6 +55,8 @@ var (
 		"pass cache.Normalize to cache.New"}
 	NoRule = &Cause{"no rule", "no rule of a follower covers a key, so it is not cached",
 		"compare the key with the mapping, and run `leasectl follow install`"}
+	TimeArgument = &Cause{"time argument", "a loader of sqlcache seems to pass the present time to a statement, but its value does not end when time passes",
+		"load the expiry and compare it outside the cache, or put the rounded time into the id"}
 	Statement  = &Cause{Name: "statement", Message: "a loader of sqlcache does something whose changes cannot be followed, so its value is not cached"}
 	NoFollower = &Cause{Name: "no follower", Message: "no follower covers the queries of sqlcache, so they are not cached"}
 	NoFence    = &Cause{"no fence", "nothing is cached, because the database does not confirm the fence",
@@ -90,7 +93,8 @@ type kindVersion struct {
 // Logger returns the logger for what a program must learn even if it has set none.
 func (l *Log) Logger() *slog.Logger { return cmp.Or(l.Own, slog.Default()) }
 
-// Warn counts a warning, and logs the first of each kind and cause. It returns an error only for a strict client.
+// Warn counts a warning, and logs the first of each kind and cause. It returns an error only for a strict client. detail must not have an id
+// or a key, because those may be secrets.
 func (l *Log) Warn(cause *Cause, kind string, detail error) error {
 	l.mu.Lock()
 	first := !l.logged[loggedCause{cause, kind}] && len(l.logged) < maxKinds
@@ -151,3 +155,6 @@ type Cured struct {
 
 func (e *Cured) Error() string { return e.Err.Error() }
 func (e *Cured) Unwrap() error { return e.Err }
+
+// WithoutID returns what a log may show of a key: its beginning, up to the first colon.
+func WithoutID(key string) string { return key[:strings.IndexByte(key, ':')+1] + "*" }

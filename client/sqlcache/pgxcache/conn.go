@@ -1,15 +1,12 @@
 package pgxcache
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
@@ -23,24 +20,24 @@ type conn struct {
 }
 
 func (c conn) Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error) {
-	c.load.Uncache(track.ErrExec)
+	c.load.Refuse(track.ErrExec)
 	return c.pool.Exec(ctx, sql, args...)
 }
 
 func (c conn) SendBatch(ctx context.Context, b *pgx.Batch) pgx.BatchResults {
-	c.load.Uncache(&sqldeps.Refusal{Reason: "the loader has called SendBatch", Cure: "run one Query, with = ANY ($1) for several ids"})
+	c.load.Refuse(&sqldeps.Refusal{Reason: "the loader has called SendBatch", Cure: "run one Query, with = ANY ($1) for several ids"})
 	return c.pool.SendBatch(ctx, b)
 }
 
 func (c conn) CopyFrom(ctx context.Context, table pgx.Identifier, columns []string, rows pgx.CopyFromSource) (int64, error) {
-	c.load.Uncache(&sqldeps.Refusal{Reason: "the loader has called CopyFrom", Cure: "a loader must only read"})
+	c.load.Refuse(&sqldeps.Refusal{Reason: "the loader has called CopyFrom", Cure: "a loader must only read"})
 	return c.pool.CopyFrom(ctx, table, columns, rows)
 }
 
 func (c conn) Query(ctx context.Context, sql string, all ...any) (_ pgx.Rows, err error) {
 	sql, options, args := c.split(ctx, sql, all)
-	r := new(rows)
-	r.query, err = c.load.Query(ctx, sql, args, func(on track.Conn, sql string) (_ func() error, err error) {
+	r := &rows{load: c.load}
+	r.tracked, err = track.Query(ctx, c.load, sql, args, func(on track.Conn, sql string) (_ track.Source[[][]byte], err error) {
 		query := c.pool.Query
 		if on != nil {
 			query = on.(pooled).Conn.Query
@@ -48,10 +45,8 @@ func (c conn) Query(ctx context.Context, sql string, all ...any) (_ pgx.Rows, er
 		if r.Rows, err = query(ctx, sql, slices.Concat(options, args)...); err != nil {
 			return nil, err
 		}
-		return func() error {
-			r.Rows.Close()
-			return r.Rows.Err()
-		}, nil
+		r.fields, r.types = slices.Clone(r.Rows.FieldDescriptions()), r.Conn().TypeMap()
+		return source{r.Rows}, nil
 	})
 	if err != nil {
 		return failedRows{err: err}, err
@@ -79,7 +74,7 @@ func (c conn) split(ctx context.Context, sql string, all []any) (_ string, optio
 			return sql, options, args
 		}
 	}
-	c.load.Uncache(&sqldeps.Refusal{Reason: "a QueryRewriter changes the statement", Cure: "pass plain arguments, or pgx.NamedArgs"})
+	c.load.Refuse(&sqldeps.Refusal{Reason: "a QueryRewriter changes the statement", Cure: "pass plain arguments, or pgx.NamedArgs"})
 	return sql, nil, all
 }
 
@@ -96,72 +91,17 @@ func (c conn) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row {
 	return firstRow{all}
 }
 
-type firstRow struct{ rows pgx.Rows }
-
-func (r firstRow) Scan(into ...any) error {
-	defer r.rows.Close()
-	if slices.ContainsFunc(into, func(v any) bool { _, is := v.(*pgtype.DriverBytes); return is }) {
-		return errors.New("cannot scan into *pgtype.DriverBytes from QueryRow") // they are void when the rows are closed
-	}
-	if !r.rows.Next() {
-		return cmp.Or(r.rows.Err(), pgx.ErrNoRows)
-	}
-	err := r.rows.Scan(into...)
-	r.rows.Close()
-	return cmp.Or(err, r.rows.Err())
-}
-
-// rows end their query whenever those of pgx close themselves.
-type rows struct {
-	pgx.Rows
-	query *track.Query
-}
-
-func (r *rows) Close() { _ = r.query.End() } // Err has it
-
-func (r *rows) Next() bool {
-	more := r.Rows.Next()
-	if !more {
-		r.Close()
-	}
-	return more
-}
-
-func (r *rows) Scan(into ...any) error {
-	err := r.Rows.Scan(into...)
-	if err != nil {
-		r.Close()
-	}
-	return err
-}
-
-func (r *rows) Values() ([]any, error) {
-	values, err := r.Rows.Values()
-	if err != nil {
-		r.Close()
-	}
-	return values, err
-}
-
-// failedRows are for callers that ignore the error of Query, as pgx allows.
-type failedRows struct{ err error }
-
-func (r failedRows) Err() error                                 { return r.err }
-func (r failedRows) Scan(...any) error                          { return r.err }
-func (r failedRows) Values() ([]any, error)                     { return nil, r.err }
-func (failedRows) Close()                                       {}
-func (failedRows) Next() bool                                   { return false }
-func (failedRows) RawValues() [][]byte                          { return nil }
-func (failedRows) CommandTag() pgconn.CommandTag                { return pgconn.CommandTag{} }
-func (failedRows) FieldDescriptions() []pgconn.FieldDescription { return nil }
-func (failedRows) Conn() *pgx.Conn                              { return nil }
-
 // pooled is a connection of the program's pool.
 type pooled struct{ *pgxpool.Conn }
 
 func (c pooled) Exec(ctx context.Context, text string) error {
 	_, err := c.Conn.Exec(ctx, text)
 	return err
+}
+
+func (c pooled) Count(ctx context.Context, text string) (int64, error) {
+	tag, err := c.Conn.Exec(ctx, text)
+	return tag.RowsAffected(), err
 }
 
 func (c pooled) Query(ctx context.Context, text string, args, into []any, each func()) error {

@@ -58,7 +58,7 @@ type Conn interface {
 // Load returns a loader for cache.New or cache.NewBatch, as [sqlcache.Load] does. Pass it to the cache as it is.
 func Load[K, V any](db *DB, fn func(ctx context.Context, q Conn, id K) (V, error)) func(context.Context, K) (V, error) {
 	loader := func(ctx context.Context, id K) (v V, err error) {
-		err = db.orEmpty().tracked.Run(ctx, func(l *track.Load) error {
+		err = db.orEmpty().tracked.Run(ctx, id, func(l *track.Load) error {
 			v, err = fn(ctx, conn{l, db.pool}, id)
 			return err
 		})

@@ -2,6 +2,7 @@ package pgxcache_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"os"
 	"strings"
@@ -159,4 +160,35 @@ func TestWhatIsNotCached(t *testing.T) {
 	names := p.cacheOf("name", cached["row"])
 	w.Exec("SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE application_name = 'program'")
 	require.Equal(t, 1, p.loadsOf(names, 1, "Ann"), "after a lost connection")
+}
+
+// TestRowsAreAsThoseOfPgx also checks that open rows hold no lock.
+func TestRowsAreAsThoseOfPgx(t *testing.T) {
+	t.Parallel()
+	w := followed.New(t, database.Postgres, schema+"; CREATE TYPE mood AS ENUM ('calm')").Start()
+	p := newProgram(t, w, w.Server.DSN("postgres"))
+	describe := func(ctx context.Context, q pgxcache.Conn, statement string) (text string, _ error) {
+		for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeCacheStatement, pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol} {
+			rows, _ := q.Query(ctx, statement, mode)
+			for rows.Next() {
+				if _, err := w.Admin.Exec("BEGIN; SET LOCAL lock_timeout = '30s'; LOCK author; COMMIT"); err != nil {
+					return "", err
+				}
+				values, err := pgx.RowToMap(rows)
+				text += fmt.Sprintf("%#v %v %q %v\n", values, err, rows.RawValues(), rows.FieldDescriptions())
+			}
+			text += fmt.Sprintln(rows.CommandTag(), rows.Err(), q.QueryRow(ctx, statement, mode).Scan(new(int), new(int)))
+		}
+		return text, nil
+	}
+	for _, statement := range []string{
+		"SELECT id, name FROM author", "SELECT id, id FROM author", "SELECT FROM author", "SELECT id, name FROM author WHERE id = 0",
+		`SELECT NULL::int AS a, ''::bytea AS b, ARRAY[id] AS c, '{"n": 1}'::jsonb AS d, 'calm'::mood FROM author`, "SELECT id, 1 / (2 - id) FROM author",
+	} {
+		want, err := describe(t.Context(), p.pool, statement)
+		require.NoError(t, err)
+		got, err := cache.New(p.c, "rows", pgxcache.Load(p.db, describe)).Get(t.Context(), statement)
+		require.NoError(t, err)
+		require.Equal(t, want, got, statement)
+	}
 }

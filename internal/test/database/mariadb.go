@@ -32,7 +32,7 @@ var MariaDB = &Kind{
 		// The socket is in the data directory; with the whole path its name could be too long.
 		args := []string{filepath.Join(bin, "mariadbd"), "--no-defaults", "--datadir=" + data,
 			"--port=" + strconv.Itoa(port), "--bind-address=127.0.0.1", "--socket=s", "--pid-file=" + filepath.Join(dir, "pid"),
-			"--max-connections=200", "--skip-name-resolve", "--innodb-buffer-pool-size=32M", logFileSize}
+			"--max-connections=200", "--innodb-buffer-pool-size=32M", logFileSize}
 		for _, set := range settings {
 			args = append(args, "--"+set)
 		}

@@ -91,9 +91,10 @@ func newPostgres() *Kind {
 		},
 		serve: func(bin, _, data string, port int, settings []string) []string {
 			args := []string{filepath.Join(bin, "postgres"), "-D", data, "-p", strconv.Itoa(port)}
+			// All but address, size and durability keep their defaults, or the tests would hide what users meet.
 			for _, set := range append([]string{
 				"listen_addresses=127.0.0.1", "unix_socket_directories=", "max_connections=200", "shared_buffers=32MB",
-				"fsync=off", "full_page_writes=off", "autovacuum=off", "jit=off",
+				"fsync=off", "full_page_writes=off",
 			}, settings...) {
 				args = append(args, "-c", set)
 			}

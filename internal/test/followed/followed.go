@@ -3,6 +3,7 @@
 package followed
 
 import (
+	"cmp"
 	"database/sql"
 	"os"
 	"os/exec"
@@ -37,12 +38,12 @@ type World struct {
 }
 
 // New runs a schema in a new server, and starts a node. It skips the test if that kind of server is not wanted.
-func New(t testing.TB, kind *database.Kind, schema string) *World {
+func New(t testing.TB, kind *database.Kind, schema string, settings ...string) *World {
 	t.Helper()
 	if !kind.Wanted(t) {
 		t.SkipNow()
 	}
-	server, err := kind.Start("wal_level=logical")
+	server, err := kind.Start(append(settings, "wal_level=logical")...)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Stop()) })
 	w := &World{Server: server, t: t, mapping: filepath.Join(t.TempDir(), "shop.toml")}
@@ -78,6 +79,7 @@ func (w *World) Client(o client.Options) *client.Client {
 	if o.Addr, o.RequestTimeout = w.Node.Listen, 10*time.Second; o.Namespace == "" {
 		o.Namespace = Namespace
 	}
+	o.MaxWait = cmp.Or(o.MaxWait, time.Minute) // so that first reads wait for their derivations on a busy machine
 	c, err := client.New(o)
 	require.NoError(w.t, err)
 	w.t.Cleanup(func() { _ = c.Close() })

@@ -16,7 +16,7 @@ import (
 func (r *run) startDatabase() {
 	var err error
 	// The settings limit its files during a run of hours.
-	r.postgres, err = database.Postgres.Start("autovacuum=on", "autovacuum_naptime=10s", "max_wal_size=64MB", "min_wal_size=32MB", "wal_level=logical")
+	r.postgres, err = database.Postgres.Start("max_wal_size=64MB", "min_wal_size=32MB", "wal_level=logical")
 	r.must(err)
 	r.Cleanup(func() {
 		if err := r.postgres.Stop(); err != nil {

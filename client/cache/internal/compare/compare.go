@@ -104,7 +104,7 @@ func (r *roundTrip) sameEntries(was, is reflect.Value) bool {
 	}
 	for key, value := range was.Seq2() {
 		name := "[]"
-		if key.Kind() == reflect.String {
+		if key.Kind() == reflect.String && value.Kind() == reflect.Interface { // a document. The keys of other maps are ids, which may be secrets
 			name = key.String()
 		}
 		r.path = append(r.path, name)

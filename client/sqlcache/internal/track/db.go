@@ -19,6 +19,8 @@ type Pool func(context.Context) (Conn, error)
 // Conn is such a connection.
 type Conn interface {
 	sqldeps.Session
+	// Count is Exec, and returns the number of rows that the last statement has selected.
+	Count(ctx context.Context, text string) (int64, error)
 	// Lost reports whether an error means that the connection had already ended.
 	Lost(error) bool
 	// Discard closes it. Release must still follow.
@@ -34,19 +36,26 @@ type DB struct {
 	pool   Pool
 
 	last    atomic.Pointer[announcement] // nil if the last look has found none
-	bound   atomic.Int64                 // of the last one that was found, as a time.Duration; 0 before that
+	found   atomic.Pointer[announcement] // the last one that any look has found
 	trouble atomic.Pointer[time.Time]    // see settling
 
-	derivations *derivations
+	identity atomic.Pointer[string] // of the pool's database, when it was last asked; see sqldeps.Identity
+
+	identities  *jobs[struct{}]
+	derivations *jobs[*derivation]
 	untested    sync.Once // says that the server is too new for markers of rows
 }
 
-// New returns nil without a client. The methods of that fail.
+// New returns nil without a client. Run and Wait of a nil DB return an error.
 func New(c *client.Client, pool Pool) *DB {
 	if c == nil {
 		return nil
 	}
-	return &DB{client: c, hooks: hook.Of(c), pool: pool, derivations: newDerivations()}
+	db := &DB{client: c, hooks: hook.Of(c), pool: pool}
+	db.identities = newJobs(identityBytes, func(struct{}) int { return 0 })
+	db.derivations = newJobs(derivationBytes, (*derivation).size)
+	db.hooks.Databases().Add(db)
+	return db
 }
 
 var errIncomplete = fmt.Errorf("%w: the database of cached queries needs a client and a pool", client.ErrInvalid)

@@ -5,7 +5,10 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/hook"
@@ -17,28 +20,36 @@ import (
 type Load struct {
 	db       *DB
 	recorder hook.Recorder
+	scope    *hook.Scope
+	id       any
+	began    time.Time
+	patience atomic.Int64 // how long it may still wait for derivations, as a time.Duration
 
 	mu      sync.Mutex
 	ran     bool
-	problem error // the first reason why the value is not cached
-	open    map[*Query]bool
+	problem error            // the first reason why the value is not cached
+	present *presentArgument // nil if no statement had one
+	open    map[io.Closer]bool
 }
 
-// Run calls a loader.
-func (db *DB) Run(ctx context.Context, fn func(*Load) error) error {
+// Run calls the loader of an id.
+func (db *DB) Run(ctx context.Context, id any, fn func(*Load) error) error {
 	if db == nil {
 		return errIncomplete
 	}
-	l := &Load{db: db, recorder: hook.RecorderOf(ctx), open: make(map[*Query]bool)}
+	l := &Load{db: db, recorder: hook.RecorderOf(ctx), scope: hook.ScopeOf(ctx), id: id, began: time.Now(), open: make(map[io.Closer]bool)}
 	if l.recorder == nil {
 		return fmt.Errorf("%w: the loader of cached queries works only in a cache from cache.New or cache.NewBatch, without cache.IgnoreParts", client.ErrInvalid)
 	}
+	l.recorder.SetDatabase(db)
+	l.patience.Store(int64(db.patience(ctx)))
 	if !db.hooks.SharesKeys(l.recorder.Client()) {
-		l.Uncache(unfollowed("its cache has a client of another cluster or namespace", "pass the same client to the database and to the cache"))
+		l.Refuse(unfollowed("its cache has a client of another cluster or namespace", "pass the same client to the database and to the cache"))
 	}
 	defer l.endQueries()
 	err := fn(l)
-	if l.checkRan(); err != nil && !errors.Is(err, sql.ErrNoRows) && !errors.Is(err, client.ErrNotFound) {
+	l.checkRan()
+	if err != nil && !errors.Is(err, sql.ErrNoRows) && !errors.Is(err, client.ErrNotFound) {
 		return err // nothing is cached anyway
 	}
 	if strict := l.warn(); strict != nil {
@@ -47,11 +58,17 @@ func (db *DB) Run(ctx context.Context, fn func(*Load) error) error {
 	return err
 }
 
-// ErrExec is the reason for Uncache if a loader runs a statement that is no query.
+// ErrExec is the reason for Refuse if a loader runs a statement that is no query.
 var ErrExec = &sqldeps.Refusal{Reason: "the loader has called Exec", Cure: "a loader must only read, and must not change its session"}
 
-// Uncache keeps the value out of the cache.
-func (l *Load) Uncache(why error) {
+// Refuse keeps the value out of the cache, and away from other callers. The loader has run something that is not known to give all callers
+// the same result.
+func (l *Load) Refuse(why error) {
+	l.scope.Unshare()
+	l.uncache(why)
+}
+
+func (l *Load) uncache(why error) {
 	l.recorder.Uncache()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -66,15 +83,18 @@ func (l *Load) checkRan() {
 	ran := l.ran
 	l.mu.Unlock()
 	if !ran {
-		l.Uncache(&sqldeps.Refusal{Reason: "the loader has run no query on its Conn", Cure: "run all queries on the Conn that it gets"})
+		l.Refuse(&sqldeps.Refusal{Reason: "the loader has run no query on its Conn", Cure: "run all queries on the Conn that it gets"})
 	}
 }
 
 // warn returns an error only for a strict client. It is silent about failures of the cache or the database, which have their own messages.
 func (l *Load) warn() error {
 	l.mu.Lock()
-	problem := l.problem
+	problem, present := l.problem, l.present
 	l.mu.Unlock()
+	if problem == nil && present != nil {
+		return l.warnOfTime(present)
+	}
 	cause := warning.Statement
 	if errors.As(problem, new(*unfollowedError)) {
 		cause = warning.NoFollower

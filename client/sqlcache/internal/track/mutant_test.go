@@ -7,25 +7,29 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(l *Load, a *announcement, markers []hook.Marker, i int, ran bool, database, check, text string, d derivation, m hook.Marker, search *sqldeps.Search) {
+func _(db *DB, l *Load, a *announcement, markers []hook.Marker, i int, ran bool, database, catalog, further, text string, result int64, d *derivation, m hook.Marker, search *sqldeps.Search) {
 	mutant.New("Q1: a value lacks its markers").In((*Load).add).Skip(func() { l.recorder.AddMarker(&markers[i]) }).
 		Args("-test.run=Q1_")
 	mutant.New("Q11: no probe runs").In((*Load).probe).Always(search.Done()).
 		Args("-test.run=Q10_/installed")
 	mutant.New("Q1: a value is cached without a query").In((*Load).checkRan).Never(!ran).
 		Args("-test.run=Q3_")
-	mutant.New("Q4: a replica is read").In((*DB).begin).Replace(sqldeps.Begin+check, "BEGIN"+check).
+	mutant.New("Q4: a replica is read").In((*DB).begin).Replace(sqldeps.Begin+further, "BEGIN"+further).
 		Args("-test.run=Q4_")
-	mutant.New("Q5: the announcement counts for any database").In((*DB).ask).Never(database != a.Database).
+	mutant.New("Q5: the announcement counts for any database").In((*DB).identify).Never(database != a.Database).
 		Args("-test.run=Q5_")
 	mutant.New("Q6: a derivation outlives its catalog").In(derivationKey).Replace(a.Nonce, "").
 		Args("-test.run=Q6_/installed")
-	mutant.New("Q6: a statement is derived from a catalog that the follower has not seen").In((*DB).ask).Never(d.catalog != a.Catalog).
+	mutant.New("Q6: a statement is derived from a catalog that the follower has not seen").In((*DB).ask).Never(catalog != a.Catalog).
 		Args("-test.run=Q5_")
-	mutant.New("Q9: any connection may run a derived statement").In((*Load).prepare).Replace(d.checkOfTables(), "").
+	mutant.New("Q9: any connection may run a derived statement").In((*Load).prepare).Always(result == sameTables).
 		Args("-test.run=Q9_")
 	mutant.New("Q9: the driver keeps a statement that it has prepared under another catalog").In((*Load).prepare).Replace(text+d.version(), text).
 		Args("-test.run=Q9_")
+	mutant.New("Q15: the load of a refused statement is shared").In((*Load).Refuse).Skip(func() { l.scope.Unshare() }).
+		Args("-test.run=Q15_")
+	mutant.New("Q16: a pool takes hits before its database is known").In((*DB).Owns).Always(db.identity.Load() != nil).
+		Args("-test.run=Q16_")
 	mutant.New("Q7: Wait does not wait for the reply").In((*wait).look).Always(m.Err == nil).
 		Args("-test.run=Q6_/installed")
 }

@@ -1,28 +1,52 @@
 package track
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"slices"
 	"sync"
 )
 
-// Query is a statement of a loader, from its markers until its rows are closed. Only so long does the loader hold a connection, so nested
-// loaders need no second one.
-type Query struct {
-	load      *Load
-	tx        transaction  // without a Conn if the value is not cached
-	closeRows func() error // nil if the statement has failed
-	ended     sync.Once
+// Source is the result of a statement, as the program's driver returns it.
+type Source[Row any] interface {
+	// Read returns a copy of the next row, and about its bytes in memory. The error is io.EOF after the last one.
+	Read() (_ Row, bytes int, _ error)
+	Close() error
 }
+
+// Rows are the result of a loader's statement. The loader holds a connection only until they are closed, so nested loaders need no second one.
+//
+// Without a transaction, the server releases a statement's locks once it has sent the last row. So Rows reads ahead, and commits at that point:
+//
+//	1: a loader has open rows of a table. 2: ALTER TABLE waits for their lock. 3: the loader's next query waits behind ALTER TABLE.
+type Rows[Row any] struct {
+	load *Load
+	tx   transaction // without a Conn if the value is not cached
+
+	mu     sync.Mutex
+	source Source[Row] // nil once it has ended
+	err    error       // with which it has ended
+	ahead  []sizedRow[Row]
+	bytes  int // in ahead
+	closed bool
+}
+
+type sizedRow[Row any] struct {
+	row   Row
+	bytes int
+}
+
+// readAheadBytes is more than the buffers of a connection hold. With more unread rows than those, the server keeps the locks anyway.
+const readAheadBytes = 32 << 20
 
 // ErrEnded is the error of a loader's Conn that is used after the loader has returned.
 var ErrEnded = errors.New("leasecache: the loader of this Conn has returned")
 
 // Query runs a statement. Whatever goes wrong before that only keeps the value out of the cache: run then gets no connection, and uses the pool.
-// run returns how to close its rows.
-func (l *Load) Query(ctx context.Context, text string, args []any, run func(on Conn, text string) (closeRows func() error, _ error)) (*Query, error) {
+func Query[Row any](ctx context.Context, l *Load, text string, args []any, run func(on Conn, text string) (Source[Row], error)) (*Rows[Row], error) {
 	l.mu.Lock()
 	l.ran = true
 	err, ended := l.problem, l.open == nil
@@ -30,45 +54,97 @@ func (l *Load) Query(ctx context.Context, text string, args []any, run func(on C
 	if ended {
 		return nil, ErrEnded
 	}
-	q := &Query{load: l}
+	r := &Rows[Row]{load: l}
 	if err == nil {
-		q.tx, text, err = l.prepare(ctx, text, args)
+		r.tx, text, err = l.prepare(ctx, text, args)
 	}
+	switch {
+	case err == nil:
+		l.checkTimes(args)
+	case errors.Is(err, errNoMarker) && l.db.accepted(l.db.found.Load(), text) != nil: // in an outage, shared loads protect the database
+		l.uncache(err)
+	default:
+		l.Refuse(err)
+	}
+	source, err := run(r.tx.Conn, text)
 	if err != nil {
-		l.Uncache(err)
+		r.endStatement(err)
+		return nil, r.Close()
 	}
-	if q.closeRows, err = run(q.tx.Conn, text); err != nil {
-		l.Uncache(err) // the loader may go on with a default
-		_ = q.End()
-		return nil, err
-	}
+	r.source = source
+	r.readAhead()
 	l.mu.Lock()
 	if ended = l.open == nil; !ended {
-		l.open[q] = true
+		l.open[r] = true
 	}
 	l.mu.Unlock()
 	if ended {
-		return nil, errors.Join(ErrEnded, q.End())
+		return nil, errors.Join(ErrEnded, r.Close())
 	}
-	return q, nil
+	return r, nil
 }
 
-// End closes the rows, and ends their transaction.
-func (q *Query) End() (err error) {
-	q.ended.Do(func() {
-		if q.closeRows != nil {
-			if err = q.closeRows(); err != nil {
-				q.load.Uncache(err)
-			}
-		}
-		if q.tx.Conn != nil {
-			q.tx.end()
-		}
-		q.load.mu.Lock()
-		defer q.load.mu.Unlock()
-		delete(q.load.open, q)
-	})
-	return err
+// Next returns io.EOF after the last row.
+func (r *Rows[Row]) Next() (row Row, _ error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.ahead) == 0 && r.source != nil {
+		r.read()
+	}
+	if len(r.ahead) == 0 {
+		return row, cmp.Or(r.err, io.EOF)
+	}
+	row, r.bytes = r.ahead[0].row, r.bytes-r.ahead[0].bytes
+	clear(r.ahead[:1])
+	r.ahead = r.ahead[1:]
+	r.readAhead()
+	return row, nil
+}
+
+func (r *Rows[Row]) readAhead() {
+	for r.tx.Conn != nil && r.source != nil && r.bytes < readAheadBytes {
+		r.read()
+	}
+}
+
+func (r *Rows[Row]) read() {
+	const overhead = 32 // of a sizedRow
+	switch row, bytes, err := r.source.Read(); err {
+	case nil:
+		r.ahead, r.bytes = append(r.ahead, sizedRow[Row]{row, bytes + overhead}), r.bytes+bytes+overhead
+	case io.EOF:
+		r.endStatement(r.source.Close())
+	default:
+		r.endStatement(cmp.Or(err, r.source.Close()))
+	}
+}
+
+// endStatement is called once, when the driver has closed its rows.
+func (r *Rows[Row]) endStatement(err error) {
+	r.source, r.err = nil, err
+	if err != nil {
+		r.load.uncache(err) // the loader may go on with a default
+	}
+	if r.tx.Conn != nil {
+		r.tx.commit()
+	}
+}
+
+// Close returns the connection to the pool, and the statement's error to the caller.
+func (r *Rows[Row]) Close() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.source != nil {
+		r.endStatement(r.source.Close())
+	}
+	if r.tx.Conn != nil && !r.closed {
+		r.tx.Release()
+	}
+	r.closed, r.ahead = true, nil
+	r.load.mu.Lock()
+	defer r.load.mu.Unlock()
+	delete(r.load.open, r)
+	return r.err
 }
 
 // endQueries ends what the loader has left open, and lets no other begin.
@@ -77,7 +153,7 @@ func (l *Load) endQueries() {
 	open := slices.Collect(maps.Keys(l.open))
 	l.open = nil
 	l.mu.Unlock()
-	for _, q := range open {
-		_ = q.End()
+	for _, rows := range open {
+		_ = rows.Close()
 	}
 }

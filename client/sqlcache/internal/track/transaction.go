@@ -7,7 +7,7 @@ import (
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
-// transaction only reads, and is on the primary. It is none of a driver, because those cannot send the BEGIN that makes sure of that.
+// transaction only reads, and is on the primary. It is begun by a statement, because the transactions of drivers cannot send the BEGIN that makes sure of that.
 type transaction struct{ Conn }
 
 const (
@@ -19,35 +19,60 @@ const (
 var errReplica = unfollowed("the pool leads to a replica, whose rows may be older than an invalidation",
 	"connect to the primary, for example with target_session_attrs=read-write")
 
-// begin also runs check, which is empty or further statements.
-func (db *DB) begin(ctx context.Context, check string) (transaction, error) {
+// ownSettings are for the client's own queries. They give way to locks, so only the program's statement waits for a migration.
+const ownSettings = "; " + sqldeps.NoJIT + "; SET LOCAL lock_timeout = '20ms'"
+
+// begin also runs further statements, and returns the number of rows that the last one has selected.
+func (db *DB) begin(ctx context.Context, further string) (_ transaction, rows int64, _ error) {
 	for lost := 0; ; lost++ {
 		conn, err := db.pool(ctx)
 		if err != nil {
-			return transaction{}, err
+			return transaction{}, 0, err
 		}
 		tx := transaction{conn}
-		if err = conn.Exec(ctx, sqldeps.Begin+check); err == nil {
-			return tx, nil
+		if rows, err = conn.Count(ctx, sqldeps.Begin+further); err == nil {
+			return tx, rows, nil
 		}
 		if sqldeps.State(err) == "0A000" {
 			tx.end()
-			return transaction{}, errReplica
+			return transaction{}, 0, errReplica
 		}
 		again := conn.Lost(err) && ctx.Err() == nil && lost < maxLostConns
 		conn.Discard()
-		if conn.Release(); !again {
-			return transaction{}, err
+		conn.Release()
+		if !again {
+			return transaction{}, 0, err
 		}
 	}
 }
 
-// end returns the connection to the pool. It may follow Discard.
-func (tx transaction) end() {
+// commit ends the transaction, also a failed one. ROLLBACK would do as well, but monitoring takes many rollbacks for a fault.
+func (tx transaction) commit() {
 	ctx, cancel := context.WithTimeout(context.Background(), endTimeout)
 	defer cancel()
-	if err := tx.Exec(ctx, "ROLLBACK"); err != nil {
+	if err := tx.Exec(ctx, "COMMIT"); err != nil {
 		tx.Discard()
 	}
+}
+
+// end commits, and returns the connection to the pool. It may follow Discard.
+func (tx transaction) end() {
+	tx.commit()
 	tx.Release()
+}
+
+// queryRow runs a statement outside of a transaction.
+func (db *DB) queryRow(ctx context.Context, text string, args []any, into ...any) error {
+	for lost := 0; ; lost++ {
+		conn, err := db.pool(ctx)
+		if err != nil {
+			return err
+		}
+		err = conn.Query(ctx, text, args, into, nil)
+		again := err != nil && conn.Lost(err) && ctx.Err() == nil && lost < maxLostConns
+		conn.Release()
+		if !again {
+			return err
+		}
+	}
 }

@@ -60,17 +60,7 @@ func (w *wait) send(ctx context.Context) error {
 	const emit = `SELECT ` + sqldeps.Identity + ` FROM set_config('synchronous_commit', 'local', true), pg_logical_emit_message(true, '` + sqldeps.WaitMessage + `', $1::text)`
 	nonce := rand.Text()[:26]
 	w.keys = append(w.keys, hook.Marker{Key: sqldeps.WaitPrefix + nonce})
-	for lost := 0; ; lost++ {
-		conn, err := w.db.pool(ctx)
-		if err != nil {
-			return err
-		}
-		err = conn.Query(ctx, emit, []any{nonce + w.db.hooks.Namespace()}, []any{&w.database}, nil)
-		again := err != nil && conn.Lost(err) && ctx.Err() == nil && lost < maxLostConns
-		if conn.Release(); !again {
-			return err
-		}
-	}
+	return w.db.queryRow(ctx, emit, []any{nonce + w.db.hooks.Namespace()}, &w.database)
 }
 
 // look reports whether no value from before the call can be a hit any more.
@@ -98,9 +88,10 @@ func (w *wait) look(ctx context.Context) (done bool, _ error) {
 			return false, err
 		}
 	}
-	bound := time.Duration(db.bound.Load())
-	if bound == 0 || errors.Is(announced.Err, client.ErrClosed) {
+	found := db.found.Load()
+	if found == nil || errors.Is(announced.Err, client.ErrClosed) {
 		return false, fmt.Errorf("leasecache: cannot read the follower's announcement: %w", cmp.Or(announced.Err, hook.ErrAbsent))
 	}
+	bound := time.Duration(found.BoundMS) * time.Millisecond
 	return time.Since(w.began) > bound+bound/4, nil // for clocks that differ in speed
 }

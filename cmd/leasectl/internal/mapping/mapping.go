@@ -161,7 +161,7 @@ func RuleFor(query string) (*Rule, error) {
 	return r, r.compile("")
 }
 
-var literalOrPlaceholder = regexp.MustCompile(`'[^']*'|--.*|` + placeholder.String())
+var literalOrPlaceholder = regexp.MustCompile(`'[^']*'|--.*|/\*(?s:[^!].*?)??\*/|` + placeholder.String())
 
 // SQL returns the query with a marker for each placeholder. Braces in string literals, as of arrays and JSON paths, and in comments stay.
 func (r *Rule) SQL(marker func(name string) string) string {

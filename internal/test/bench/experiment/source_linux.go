@@ -24,11 +24,11 @@ import (
 	"github.com/leasecache/leasecache/internal/test/database"
 )
 
-// databaseSettings make commits durable, as PostgreSQL's own do. No checkpoint and no vacuum runs during
+// databaseSettings make commits durable, as PostgreSQL's own do. No checkpoint runs during
 // a measurement.
 var databaseSettings = []string{
 	"fsync=on", "synchronous_commit=on", "full_page_writes=on", "shared_buffers=256MB",
-	"checkpoint_timeout=1h", "max_wal_size=8GB", "autovacuum=off",
+	"checkpoint_timeout=1h", "max_wal_size=8GB",
 }
 
 // source is a database with a leasecached in front of it. The database is measured and has the servers'

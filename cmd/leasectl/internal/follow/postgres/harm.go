@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasecache/leasecache/internal/bytesize"
+	"github.com/leasecache/leasecache/internal/sqldeps"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -27,6 +28,10 @@ func Examine(ctx context.Context, config *pgx.ConnConfig) (harms []api.Harm, err
 	if majorVersion(conn) < leastVersion {
 		return nil, nil
 	}
+	if _, err := conn.Exec(ctx, "BEGIN READ ONLY; "+sqldeps.NoJIT); err != nil { // a pooler would pass a plain SET on to other programs
+		return nil, err
+	}
+	defer func() { _, _ = conn.Exec(ctx, "COMMIT") }() // it has only read
 	var level string
 	var names []string
 	const publications = `SELECT current_setting('wal_level'),

@@ -1,0 +1,164 @@
+package sqlcache_test
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/stdlib"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/sqlcache"
+)
+
+// These tests are about results that depend on who reads, or when.
+
+type settingKey struct{}
+
+// poolOfCallers returns a pool that runs the statement in a caller's context whenever it takes a connection. It counts its connections.
+func poolOfCallers(t *testing.T, dsn string, opened *atomic.Int64) *sql.DB {
+	apply := func(ctx context.Context, conn *pgx.Conn) error {
+		statement, _ := ctx.Value(settingKey{}).(string)
+		_, err := conn.Exec(ctx, statement)
+		return err
+	}
+	return tracedPool(t, dsn, tracer{}, stdlib.OptionResetSession(apply), stdlib.OptionAfterConnect(func(ctx context.Context, conn *pgx.Conn) error {
+		opened.Add(1)
+		return apply(ctx, conn)
+	}))
+}
+
+// Q15: 1 Ann and Bob read one key. 2 Ann's loader reads a table with row security. 3 Bob gets her result.
+func TestSchedule_Q15_RefusedLoadsAreNotShared(t *testing.T) {
+	w := smallWorld(t)
+	w.Exec(`ALTER TABLE author ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON author USING (name = current_setting('app.name'));
+		CREATE ROLE app LOGIN; GRANT SELECT ON author TO app`)
+	pool := poolOfCallers(t, strings.Replace(w.Server.DSN("postgres"), "//postgres", "//app", 1), new(atomic.Int64))
+	pool.SetMaxIdleConns(10)
+	p := newProgram(t, w, pool, client.Options{})
+	names := cache.New(p.c, "name", sqlcache.Load(p.db, func(ctx context.Context, q sqlcache.Conn, _ int) (name string, err error) {
+		err = q.QueryRowContext(ctx, "SELECT name FROM author").Scan(&name)
+		if name == "Bob" {
+			err = errors.New("no entry for Bob")
+		}
+		return name, err
+	}))
+	pages := cache.New(p.c, "page", names.Get)
+	many := func(ctx context.Context, id int) (string, error) {
+		all, err := names.GetMany(ctx, []int{id})
+		if err == nil && len(all) == 0 {
+			err = cache.ErrNotFound
+		}
+		return all[id], err
+	}
+	readTogether := func() {
+		var readers sync.WaitGroup
+		for name, want := range map[string]string{"Ann": "Ann<nil>", "Bob": "no entry for Bob", "Eve": cache.ErrNotFound.Error()} {
+			ctx := context.WithValue(t.Context(), settingKey{}, "SET app.name = '"+name+"'")
+			for _, get := range []func(context.Context, int) (string, error){names.Get, pages.Get, many} {
+				readers.Go(func() {
+					for i := 0; i < 50 && assert.Equal(t, want, fmt.Sprint(get(ctx, 1))); i++ {
+					}
+				})
+			}
+		}
+		readers.Wait()
+	}
+	readTogether() // without a follower, the statement is not even derived
+	w.Start()
+	readTogether()
+	require.Contains(t, p.log.String(), "row security")
+}
+
+// Q16: 1 Staging has its own database, but the cache of production. 2 Production fills a key. 3 Staging gets a hit.
+func TestSchedule_Q16_NoHitsFromAnotherDatabase(t *testing.T) {
+	w := smallWorld(t).Start()
+	w.Exec("CREATE DATABASE staging")
+	var prepared atomic.Int64
+	copied := tracedPool(t, w.Server.DSN("staging"), tracer{before: func(text string) { prepared.Add(int64(strings.Count(text, "PREPARE"))) }})
+	_, err := copied.Exec(smallSchema + "; UPDATE author SET name = 'Eve'")
+	require.NoError(t, err)
+	read := func(pool *sql.DB, want string) (loads int64, _ *program) {
+		p := newProgram(t, w, pool, client.Options{})
+		names := p.cacheOf(authorOfBook)
+		p.isCached(cache.New(p.c, "page", names.Get), 1, want)
+		all, err := names.GetMany(t.Context(), []int{1})
+		require.NoError(t, err)
+		require.Equal(t, want, all[1])
+		return p.loads.Load(), p
+	}
+	read(w.Admin, "Ann")
+	loads, staging := read(copied, "Eve")
+	require.EqualValues(t, 3, loads)
+	staging.requireWarning(1, "another database")
+	require.Zero(t, prepared.Load())
+	loads, live := read(w.Admin, "Ann")
+	require.Zero(t, loads, "the values of production stay, and a new program gets them")
+
+	sqlcache.Postgres(live.c, copied, sqlcache.Options{})
+	require.True(t, live.isCached(live.cacheOf(authorOfBook), 1, "Ann"), "beside another database of the same client")
+}
+
+func TestSearchPathForEachCaller(t *testing.T) {
+	w := smallWorld(t)
+	w.Exec("CREATE SCHEMA other; SET LOCAL search_path = other;" + smallSchema + "; UPDATE author SET name = 'Eve'")
+	w.Map(`tables = ["*.*"]`)
+	var opened atomic.Int64
+	p := newProgram(t, w.Start(), poolOfCallers(t, w.Server.DSN("postgres"), &opened), client.Options{})
+	p.pool.SetMaxOpenConns(1)
+	names := p.cacheOf(authorOfBook)
+	read := func(tenant, schema, want string) {
+		got, err := names.Tenant(tenant).Get(context.WithValue(t.Context(), settingKey{}, "SET search_path = "+schema), 1)
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+	}
+	for i := range 5 {
+		read(fmt.Sprint("a", i), "public", "Ann")
+		read(fmt.Sprint("b", i), "other", "Eve")
+	}
+	read("a0", "other", "Eve") // by now the client takes no hits
+	p.requireWarning(1, "search_path")
+	require.EqualValues(t, 1, opened.Load())
+}
+
+func TestPresentTimeAsArgument(t *testing.T) {
+	w := smallWorld(t).Start()
+	p := newProgram(t, w, w.Admin, client.Options{})
+	const before, below = "SELECT name FROM author WHERE id = 1 AND '2020-01-01' < $1::timestamptz", "SELECT name FROM author WHERE id = 1 AND 0 < $1::int8"
+	for i, c := range []struct {
+		statement string
+		arg       func(now time.Time) any
+	}{
+		{before, func(now time.Time) any { return now.UTC() }},
+		{before, func(now time.Time) any { return new(now.Add(-time.Hour)) }},
+		{before, func(now time.Time) any { return sql.NullTime{Time: now.Truncate(time.Minute), Valid: true} }},
+		{before, func(now time.Time) any { return now.In(time.FixedZone("", 7200)).Format(time.RFC3339Nano) }},
+		{below, func(now time.Time) any { return now.Unix() }},
+		{below, func(now time.Time) any { return now.UnixMilli() }},
+	} {
+		require.True(t, p.isCached(p.cacheWith(c.statement, func(int) []any { return []any{c.arg(time.Now())} }), 424242, "Ann"))
+		p.requireWarning(i+1, "compare it outside the cache")
+		inID := p.cacheWith(c.statement, func(id int) []any { return []any{c.arg(time.Unix(int64(id), 0))} })
+		require.True(t, p.isCached(inID, int(time.Now().Unix()), "Ann"))
+		p.requireWarning(i+1, "argument $1")
+	}
+	require.NotContains(t, p.log.String(), "424242")
+
+	strict := newProgram(t, w, w.Admin, client.Options{Strict: true})
+	_, err := strict.cacheWith(before, func(int) []any { return []any{time.Now().UTC()} }).Get(t.Context(), 1)
+	require.ErrorIs(t, err, client.ErrStrict)
+	for _, clock := range []string{"now()", "CURRENT_DATE", "'today'::date"} {
+		_, err = strict.cacheOf("SELECT "+clock).Get(t.Context(), 1)
+		require.ErrorContains(t, err, "compare it outside the cache")
+	}
+}
