@@ -98,7 +98,7 @@ func TestReadsDoNotDependOnDerivations(t *testing.T) {
 	var begun atomic.Int64
 	proceed := make(chan struct{})
 	p := newProgram(t, w, tracedPool(t, w.Server.DSN("postgres"), tracer{before: func(text string) {
-		if strings.HasPrefix(text, "PREPARE") && !strings.Contains(text, "$1001") {
+		if strings.Contains(text, "PREPARE") && !strings.Contains(text, "$1001") {
 			begun.Add(1)
 			<-proceed
 		}

@@ -76,7 +76,7 @@ const NoJIT = "SET LOCAL jit = off"
 const LockNotAvailable = "55P03"
 
 // Derive returns the dependencies of a statement, or a *Refusal. It needs only the right to see the statement's tables, and never runs it.
-// tx has just run Begin and NoJIT. After any other error but LockNotAvailable, its connection must be closed, because PREPARE outlives a rollback.
+// tx has just run Begin. After any other error but LockNotAvailable, its connection must be closed, because PREPARE outlives a rollback.
 func Derive(ctx context.Context, tx Session, publication, text string) (*Statement, error) {
 	var used words
 	if err := used.add(text); err != nil {
@@ -144,7 +144,7 @@ type prepared struct {
 // the views pg_locks and pg_prepared_statements would be locked themselves.
 func prepare(ctx context.Context, tx Session, text string) (p prepared, err error) {
 	name := "leasecache_" + strings.ToLower(rand.Text())
-	if err := tx.Exec(ctx, "PREPARE "+name+" AS "+text); err != nil {
+	if err := tx.Exec(ctx, NoJIT+"; PREPARE "+name+" AS "+text); err != nil {
 		if state := State(err); strings.HasPrefix(state, "42") || strings.HasPrefix(state, "22") || state == "0A000" {
 			return p, &Unprepared{Refusal{"the server cannot prepare it (SQLSTATE " + state + ")", "give each parameter a type, as in $1::int; `leasectl follow explain` shows the error"}, err}
 		}

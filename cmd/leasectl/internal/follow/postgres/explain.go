@@ -28,7 +28,7 @@ func (d *Database) Explain(ctx context.Context, statement string) (*sqldeps.Stat
 	if err != nil {
 		return nil, err
 	}
-	if err := conn.Exec(ctx, sqldeps.Begin+"; "+sqldeps.NoJIT+"; SET LOCAL lock_timeout = '2s'"); sqldeps.State(err) == "0A000" {
+	if err := conn.Exec(ctx, sqldeps.Begin+"; SET LOCAL lock_timeout = '2s'"); sqldeps.State(err) == "0A000" {
 		return nil, &sqldeps.Refusal{Reason: "--postgres leads to a replica", Cure: "connect to the primary"}
 	} else if err != nil {
 		return nil, err

@@ -32,7 +32,7 @@ func readQuery(ctx context.Context, conn *pgx.Conn, rule *mapping.Rule) (_ *rule
 		q.placeholders[len(q.placeholders)+1] = name
 		return fmt.Sprint("$", len(q.placeholders))
 	})
-	if err := tx.Exec(ctx, "BEGIN READ ONLY; "+sqldeps.NoJIT); err != nil {
+	if err := tx.Exec(ctx, "BEGIN READ ONLY"); err != nil {
 		return nil, err
 	}
 	defer func() { err = cmp.Or(err, tx.Exec(ctx, "ROLLBACK")) }()
