@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/loglimit"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
@@ -159,7 +160,7 @@ func (f *freshness) compare(h sampledHit) {
 	c.observers.Load().freshness(h.ctx, h.key, staleFor)
 	if omitted, ok := f.logged.Allow(time.Now()); ok {
 		c.o.Logger.Warn("leasecache: the cache has an older value than the database; a write may have bypassed the client",
-			"key", h.key, "stale_for", staleFor, omitted)
+			"key", warning.WithoutID(h.key), "stale_for", staleFor, omitted)
 	}
 }
 

@@ -189,7 +189,7 @@ func (c *Client) run(ctx context.Context, l *sharedLoad, load Loader) {
 	if l.lease == nil {
 		v, err = c.bypass(ctx, l.owner.key, begin)
 	} else {
-		v, err = c.loadAndFill(ctx, *l.lease, l.owner.kind, begin)
+		v, err = c.loadAndFill(ctx, l, begin)
 	}
 	failed := err != nil && !errors.Is(err, ErrNotFound)
 	*out = outcome{v: v, err: err, own: failed && l.owner.ctx.Err() != nil}
@@ -254,8 +254,8 @@ func (c *Client) load(ctx context.Context, key string, load Loader) (Value, erro
 
 // loadAndFill loads and fills a value under a lease. The lease always ends, by a fill or a
 // release, even if the loader panics.
-func (c *Client) loadAndFill(ctx context.Context, lease Lease, kind string, load Loader) (Value, error) {
-	open := true
+func (c *Client) loadAndFill(ctx context.Context, l *sharedLoad, load Loader) (Value, error) {
+	lease, kind, open := *l.lease, l.owner.kind, true
 	defer func() {
 		if open {
 			c.releaseLease(ctx, lease)
@@ -281,11 +281,11 @@ func (c *Client) loadAndFill(ctx context.Context, lease Lease, kind string, load
 		if err := checkValue(&v); err != nil {
 			return Value{}, err
 		}
-		if !v.cacheable() {
+		if !v.cacheable() || c.reads.isPrivate(l) {
 			c.uncacheable.add(lease.Key)
 			return v, nil
 		}
-	case errors.Is(err, ErrNotFound) && c.o.NegativeTTL > 0:
+	case errors.Is(err, ErrNotFound) && c.o.NegativeTTL > 0 && !c.reads.isPrivate(l):
 		fill.TTL, fill.Flags = c.o.NegativeTTL, negativeFlag
 	default:
 		return Value{}, err

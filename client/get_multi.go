@@ -281,6 +281,11 @@ func (m *multi) loadAll(ctx context.Context, loads []*sharedLoad) {
 		if inPart {
 			err = some[l.owner.key]
 		}
+		if l.lease != nil && c.reads.isPrivate(l) {
+			c.uncacheable.add(l.owner.key)
+			ends.release(l.lease)
+			l.lease = nil
+		}
 		v, found := values[l.owner.key]
 		switch out := &outs[i]; {
 		case err != nil:

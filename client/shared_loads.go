@@ -267,6 +267,13 @@ func (s *sharedReads) unshare(loads []*sharedLoad) {
 	}
 }
 
+// isPrivate reports whether a load was unshared. Its result must not be filled then.
+func (s *sharedReads) isPrivate(l *sharedLoad) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return l.private
+}
+
 // finish gives the outcome of a load to its readers.
 func (s *sharedReads) finish(l *sharedLoad, out *outcome) {
 	s.mu.Lock()

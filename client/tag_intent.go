@@ -165,7 +165,7 @@ func (c *Client) endTags(ctx context.Context, verb protocol.Verb, list []tagInte
 		if err != nil && !isRejected(err) { // a server that rejects the request has no such intent
 			c.stats.unsettled.Add(1)
 			c.o.Logger.Warn("leasecache: cannot end an intent on a tag; its values are read from the database until the fence is raised",
-				"tag", list[i].tag, "committed", verb == protocol.VerbLC, "error", err)
+				"tag", warning.WithoutID(list[i].tag), "committed", verb == protocol.VerbLC, "error", err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -311,7 +312,7 @@ func (c *Client) outcomeUnknown(ctx context.Context, in Intents, err error) erro
 		first = keys[0]
 	}
 	c.o.Logger.Warn("leasecache: the outcome of an update is unknown; its keys are read from the database until the fence is raised",
-		"keys", len(keys), "key", first, "error", err)
+		"keys", len(keys), "key", warning.WithoutID(first), "error", err)
 	return &OutcomeUnknownError{Keys: keys, Err: err}
 }
 
@@ -359,7 +360,7 @@ func (c *Client) settle(ctx context.Context, o writeOutcome, in Intents) {
 		case i < len(in.list):
 			c.stats.unsettled.Add(1)
 			c.o.Logger.Warn("leasecache: cannot end an intent; its key is read from the database until the fence is raised",
-				"key", key, "committed", o == committed, "error", err)
+				"key", warning.WithoutID(key), "committed", o == committed, "error", err)
 		case o.mayHaveWritten():
 			if i < len(in.list)+len(withoutCache) {
 				stale = append(stale, key)

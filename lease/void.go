@@ -152,6 +152,12 @@ func (t *Table) Flush(now, at int64) {
 	t.flush(now)
 }
 
+// DropAll voids every item of the shard. Unlike Flush, it leaves a delayed flush pending.
+func (t *Table) DropAll(now int64) {
+	t.tick(now)
+	t.voidAll(now)
+}
+
 // flush flushes the shard now, in place of a delayed flush.
 func (t *Table) flush(now int64) {
 	t.flushAt = 0

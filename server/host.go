@@ -64,7 +64,7 @@ func (h Host) Extend(id shard.Session, mono, wall int64) bool {
 	return true
 }
 
-// Suspend rejects all requests until Extend, and drops nothing; see owner.Owner.Suspend.
+// Suspend rejects all requests until Extend; see owner.Owner.Suspend.
 func (h Host) Suspend(id shard.Session) { h.srv.session.Suspend(id) }
 
 // Lapse ends a session, drops its state, and waits until its near copies are over; see owner.Owner.Lapse.

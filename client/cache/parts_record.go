@@ -67,10 +67,10 @@ func (r *recorder) AddMarker(m *hook.Marker) {
 	r.addAll(parts.List{m.Key: parts.DigestOf(m.Flags, m.Data)})
 }
 
-// inherit passes on the database of a cache that the loader has read.
+// inherit passes on the database of a cache that the loader has read, unless the loader has one of its own.
 func (r *recorder) inherit(database *atomic.Value) {
 	if db, known := database.Load().(hook.Database); known && r != nil {
-		r.SetDatabase(db)
+		r.database.CompareAndSwap(nil, db)
 	}
 }
 

@@ -400,8 +400,8 @@ def decode(name: str, reply: Reply) -> Any:
             return reply.data
         problem = f"the client flags {flags} do not tell its type"
     except Exception as error:  # such as a class that has moved
-        problem = repr(error)
-    warn("a cached value cannot be decoded, and counts as a miss", f"{name}: {problem}")
+        problem = repr(error) if isinstance(error, (ImportError, AttributeError)) else type(error).__name__  # others may quote the value
+    warn("a cached value cannot be decoded, and counts as a miss", problem)
     return MISSING
 
 
@@ -546,14 +546,14 @@ class Leasecache(BaseCache):
             with load:  # after the lease, never before it
                 value = default()
                 data, flags = encode(value)  # which runs the query of a QuerySet
-            marks = self._marks(name, tags, version) if load.latest() else None
+            marks = self._marks(tags, version) if load.latest() else None
             attributes = f"F{flags} T{self._ttl(timeout)}{marks}"
         except BaseException:
             lease.release()
             raise
         if load.replica:
             cure = "choose the primary with using(), or name it as the TEST MIRROR of its replicas"
-            warn(f"a value is not cached, because its function has read {load.replica!r}, which may be a replica", f"{name}: {cure}")
+            warn(f"a value is not cached, because its function has read {load.replica!r}, which may be a replica", cure)
         if marks is None:
             lease.release()
         if marks is None or lease.fill(data, attributes).error():  # the value is right for this read, even if the cache rejects it
@@ -656,11 +656,11 @@ class Leasecache(BaseCache):
     def _beginning(self, keys: Iterable[str], versions: list[int]) -> str:
         return os.path.commonprefix([str(self.key_func(key, self.key_prefix, version)) for key in keys for version in versions])
 
-    def _marks(self, name: str, tags: str | Iterable[str], version: int | None) -> str | None:
+    def _marks(self, tags: str | Iterable[str], version: int | None) -> str | None:
         """Return the flags for the tags of a fill, or None if the value must not be cached."""
         distinct = {tags} if isinstance(tags, str) else {str(tag) for tag in tags or ()}
         if len(distinct) > MAX_TAGS or "" in distinct:
-            warn(f"a value is not cached, because it has an empty tag or more than {MAX_TAGS}", name)
+            warn(f"a value is not cached, because it has an empty tag or more than {MAX_TAGS}", f"it has {len(distinct)} tags")
             return None
         namespace = self._namespace(version) if distinct else ""
         return "".join(f" G{spell_tag(namespace, tag)}" for tag in distinct)

@@ -396,14 +396,14 @@ function spellTags(namespace, tags) {
   return names.map((name) => ` G${name}`).join('')
 }
 
-/** Returns undefined for a miss, and for a value that cannot be decoded. @param {string} name @param {Reply | undefined} reply */
-function decode(name, reply) {
+/** Returns undefined for a miss, and for a value that cannot be decoded. @param {Reply | undefined} reply */
+function decode(reply) {
   if (reply?.code !== 'VA') return undefined
   try {
     if (Number(reply.flag('f')) & ~FINGERPRINT) throw new Error(`it has the client flags ${reply.flag('f')}`)
     return JSON.parse(reply.text)
-  } catch (error) {
-    warn('a cached value cannot be decoded, and counts as a miss', `${name}: ${error}`)
+  } catch {
+    warn('a cached value cannot be decoded, and counts as a miss', 'it is not JSON')
   }
 }
 
@@ -467,7 +467,7 @@ export class Leasecache {
       await lease.release()
       throw error
     }
-    if (marks === undefined) warn(`a value is not cached, because it has more than ${MAX_TAGS} tags, or one that is empty or too long`, name)
+    if (marks === undefined) warn(`a value is not cached, because it has more than ${MAX_TAGS} tags, or one that is empty or too long`, 'use fewer and shorter tags')
     // The value is right for this read, even if the cache rejects it.
     const cacheable = marks !== undefined && ttl > 0 ? await lease.fill(json, `T${Math.ceil(Math.min(ttl, MONTH))}${marks}`) : await lease.release()
     if (cacheable) this.#notWorthWaiting.delete(name)
@@ -490,7 +490,7 @@ export class Leasecache {
     const end = performance.now() + WAIT
     for (let pause = 2, dropped = false; ; pause *= 2) {
       const reply = await this.#cluster.attempt(`lg ${name} v f`)
-      const value = decode(name, reply)
+      const value = decode(reply)
       if (reply?.code === 'VA' && value === undefined && !dropped && !(Number(reply.flag('f')) & GO_LAYOUTS)) {
         dropped = true
         await this.#cluster.attempt(`mg ${name} T-1`) // makes it expire, which needs no right to invalidate

@@ -54,8 +54,9 @@ func TestSchedule_Q15_RefusedLoadsAreNotShared(t *testing.T) {
 		return name, err
 	}))
 	pages := cache.New(p.c, "page", names.Get)
+	plain := cache.New(p.c, "plain", names.Get, cache.IgnoreParts())
 	many := func(ctx context.Context, id int) (string, error) {
-		all, err := names.GetMany(ctx, []int{id})
+		all, err := plain.GetMany(ctx, []int{id})
 		if err == nil && len(all) == 0 {
 			err = cache.ErrNotFound
 		}
@@ -65,7 +66,7 @@ func TestSchedule_Q15_RefusedLoadsAreNotShared(t *testing.T) {
 		var readers sync.WaitGroup
 		for name, want := range map[string]string{"Ann": "Ann<nil>", "Bob": "no entry for Bob", "Eve": cache.ErrNotFound.Error()} {
 			ctx := context.WithValue(t.Context(), settingKey{}, "SET app.name = '"+name+"'")
-			for _, get := range []func(context.Context, int) (string, error){names.Get, pages.Get, many} {
+			for _, get := range []func(context.Context, int) (string, error){names.Get, pages.Get, plain.Get, many} {
 				readers.Go(func() {
 					for i := 0; i < 50 && assert.Equal(t, want, fmt.Sprint(get(ctx, 1))); i++ {
 					}

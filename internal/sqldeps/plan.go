@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -96,7 +97,15 @@ func reserveLocks(ctx context.Context, tx Session, prep *prepared, relations []*
 	case locks > prep.allLocks*2/3:
 		return noPlan(fmt.Sprintf("its plan would lock %d partitions and indexes, so raise max_locks_per_transaction", locks))
 	}
-	return tx.Exec(ctx, fmt.Sprintf("SELECT pg_advisory_xact_lock(%d)", int64(planningLock)))
+	if err := tx.Exec(ctx, fmt.Sprintf("SELECT pg_advisory_xact_lock(%d)", int64(planningLock))); err != nil {
+		return err
+	}
+	var taken int // also in other databases, which that lock does not reach
+	err := tx.Query(ctx, "SELECT count(*) FROM pg_lock_status() WHERE NOT fastpath", nil, []any{&taken}, nil)
+	if err == nil && taken+locks > prep.allLocks {
+		err = errors.New("the server's table of locks has no room for the statement's plan at present")
+	}
+	return err
 }
 
 // renumber adds to the number of each parameter. The text is one that tokenize accepts.

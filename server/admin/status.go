@@ -56,6 +56,7 @@ func (s *Server) status(*http.Request) (any, error) {
 		out.Leader, out.NoLeader = v.Leader, v.Why
 		g := s.cluster.Gauges()
 		out.SessionMS, out.DiskError = g.SessionLeft.Milliseconds(), g.Disk
+		out.SlowWriteMS = g.SlowWrite.Milliseconds()
 	}
 	if err := s.ready(); err != nil {
 		out.Ready, out.NotReady = false, err.Error()

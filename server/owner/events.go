@@ -27,6 +27,19 @@ func (w *Caller) lockToChange(needsValue bool, now int64, hash uint64, key []byt
 	s, err := w.lockForEvents(needsValue, now, hash, key)
 	if err == nil {
 		w.holdReply(s, now, hash)
+	} else {
+		w.dropRejected(err, now, hash, key)
+	}
+	return s, err
+}
+
+// lockToTouch is lockToChange for a command that changes at most the expiry of an existing value.
+func (w *Caller) lockToTouch(now int64, hash uint64, key []byte, expires int64) (*localShard, error) {
+	s, err := w.lockForEvents(true, now, hash, key)
+	if err == nil {
+		w.holdReply(s, now, hash)
+	} else {
+		w.dropIfExpiring(err, now, hash, key, expires)
 	}
 	return s, err
 }

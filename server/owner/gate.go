@@ -50,8 +50,8 @@ type session struct {
 	ended shard.Session // the newest session that has ended; calls for it and for older ones are ignored
 }
 
-// Suspend closes all gates and rejects the parked readers. Nothing is dropped, and Extend opens
-// the gates again. It ignores other sessions than the current one.
+// Suspend closes all gates and rejects the parked readers. The values stay (but see suspended.go), and Extend
+// opens the gates again. It ignores other sessions than the current one.
 func (w *Owner) Suspend(id shard.Session) {
 	w.session.mu.Lock()
 	defer w.session.mu.Unlock()
@@ -67,6 +67,7 @@ func (w *Owner) Suspend(id shard.Session) {
 				if s.open {
 					s.table.Close(lease.NotOwner)
 				}
+				w.dropInTransit(s, w.clock())
 			}
 		}
 		b.mu.Unlock()
@@ -82,11 +83,17 @@ func (w *Owner) Extend(id shard.Session, until int64) bool {
 	if id <= w.session.ended {
 		return false
 	}
+	continues := w.session.id == id
 	w.session.id = id
 	for i := range w.buckets {
 		b := &w.buckets[i]
 		b.mu.Lock()
 		if !b.mu.stopped {
+			if continues && b.mu.until == 0 { // values may have arrived since Suspend
+				for _, s := range b.shards {
+					w.dropInTransit(s, w.clock())
+				}
+			}
 			b.mu.until = until
 			if b.mu.wakeAt == 0 { // the timer may have fired just before, when the session had expired
 				for _, s := range b.shards {

@@ -8,7 +8,7 @@ import (
 
 // The commands on one key. hash is shard.Hash(key), and now is a reading of the clock, which
 // may serve a whole batch. Unless a method says otherwise, every error wraps ErrUnavailable, or is
-// ErrOnDisk, and means that nothing was done.
+// ErrOnDisk, and means that nothing was done; suspended.go has an exception.
 
 // Viewer receives an item under the bucket's lock. It must not keep any part of it.
 type Viewer interface {
@@ -32,7 +32,7 @@ func (w *Owner) Get(now int64, hash uint64, key []byte, v Viewer) (bool, error) 
 // GetAndTouch is Get and Touch in one step. It shows the value even if the new expiry is in the
 // past.
 func (w *Caller) GetAndTouch(now int64, hash uint64, key []byte, expires int64, v Viewer) (bool, error) {
-	s, err := w.lockToChange(true, now, hash, key)
+	s, err := w.lockToTouch(now, hash, key, expires)
 	if err != nil {
 		return false, err
 	}
@@ -108,8 +108,13 @@ func (w *Caller) Invalidate(now int64, hash uint64, key []byte, keepStale int64)
 
 // Put is a plain store. The version is 0 if nothing was stored. The error may also be the
 // store's: there is no room for the value, and the old value is gone.
-func (w *Caller) Put(now int64, hash uint64, key []byte, mode lease.Mode, it lease.Item) (lease.Token, error) {
-	s, err := w.lockToChange(mode != lease.Set, now, hash, key)
+func (w *Caller) Put(now int64, hash uint64, key []byte, mode lease.Mode, it lease.Item) (_ lease.Token, err error) {
+	var s *localShard
+	if mode == lease.Add { // it changes no existing value, which may be another client's lock
+		s, err = w.lockToTouch(now, hash, key, 0)
+	} else {
+		s, err = w.lockToChange(mode != lease.Set, now, hash, key)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -133,7 +138,7 @@ func (w *Caller) Delete(now int64, hash uint64, key []byte) (bool, error) {
 
 // Touch changes the expiry of a value. It reports whether there was a value.
 func (w *Caller) Touch(now int64, hash uint64, key []byte, expires int64) (bool, error) {
-	s, err := w.lockToChange(true, now, hash, key)
+	s, err := w.lockToTouch(now, hash, key, expires)
 	if err != nil {
 		return false, err
 	}
@@ -169,6 +174,7 @@ func (w *Owner) ExtendLease(now int64, hash uint64, key []byte, token lease.Toke
 func (w *Caller) Abort(now int64, hash uint64, key []byte, by lease.Ends) (out lease.Outcome, gaveBack bool, err error) {
 	s, err := w.lockForEvents(false, now, hash, key)
 	if err != nil {
+		w.dropRejected(err, now, hash, key)
 		return 0, false, err
 	}
 	if gaveBack = s.table.GiveBack(now, hash, key, by.Token); !gaveBack {
@@ -205,6 +211,9 @@ func (w *Caller) edit(needsValue bool, now int64, hash uint64, key []byte, by le
 func (w *Caller) Meta(now int64, hash uint64, key []byte, q lease.Meta, v lease.MetaViewer) (bool, error) {
 	s, err := w.lockValue(now, hash, key)
 	if err != nil {
+		if q.Touch {
+			w.dropIfExpiring(err, now, hash, key, q.Expires)
+		}
 		return false, err
 	}
 	if q.Touch {

@@ -1,6 +1,8 @@
 package owner
 
 import (
+	"errors"
+
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
@@ -39,4 +41,12 @@ func _(w *Owner, c *Copy, k kept, st *Start, r *record, h *lease.Handover, own *
 	mutant.New("H16: values that were stored in doubt are saved").In((*localShard).addTo).Never(s.table.PlainInDoubt())
 	mutant.New("a value moves after a flush of its prefix").In((*Copy).finish).Skip(c.sent).Args("-test.run=H14e/^lp$")
 	mutant.New("a restart forgets a delayed flush").In((*localShard).addTo).Never(h.FlushIn != 0)
+}
+
+// The mutants of suspended sessions.
+func _(s *localShard, err error, now int64, continues bool) {
+	mutant.New("R19: a rejected change leaves the value").In((*Owner).dropRejected).Never(errors.Is(err, ErrNoSession)).Args("-test.run=R19")
+	mutant.New("R19: a rejected flush leaves the values").In((*Caller).flushEachShard).Never(s.suspended(now)).Args("-test.run=R19")
+	mutant.New("R19: a shard that was leaving keeps its values").In((*Owner).dropInTransit).Never(s.moving).Args("-test.run=R19")
+	mutant.New("R19: values arrive during a suspension").In((*Owner).Extend).Never(continues).Args("-test.run=R19")
 }

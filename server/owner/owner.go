@@ -131,6 +131,7 @@ type localShard struct {
 	opening uint64      // Owner.openings when this tenure began
 
 	overtaken  shard.Epoch   // batches of earlier epochs are late; see DropOvertaken
+	emptied    uint32        // the last epoch in which dropUnserved has run out of tokens
 	knownFloor lease.Token   // see followFloor
 	nearEnd    time.Duration // of its last near copy
 }

@@ -53,28 +53,32 @@ func (w *Owner) bumpInShards(now int64, tag []byte, done func(shard.ID), f func(
 // Flush voids all values in every shard, now or at the time at. done and the errors are as for
 // BumpTag.
 func (w *Caller) Flush(now, at int64, done func(shard.ID)) error {
-	defer w.holdForAll()
-	return w.forEachShard(now, done, func(s *localShard) error {
-		if err := w.checkTokens(s); err != nil {
-			return err
-		}
-		s.table.Flush(now, at)
-		w.followFloor(s)
-		w.wake(s.bucket, s.table.NextDue())
-		return nil
-	})
+	return w.flushEachShard(now, done, func(s *localShard) { s.table.Flush(now, at) })
 }
 
 // FlushPrefix is Flush for the keys with a prefix. It voids no key outside of the root: see lease.Table.FlushPrefix.
 func (w *Caller) FlushPrefix(now int64, prefix string, rootLength int, done func(shard.ID)) error {
+	return w.flushEachShard(now, done, func(s *localShard) {
+		s.table.FlushPrefix(now, prefix, rootLength)
+		w.sweepSoon(s.bucket)
+	})
+}
+
+// flushEachShard also flushes the suspended shards, but does not count them as done.
+func (w *Caller) flushEachShard(now int64, done func(shard.ID), flush func(*localShard)) error {
 	defer w.holdForAll()
-	return w.forEachShard(now, done, func(s *localShard) error {
+	return w.visitShards(done, func(s *localShard) error {
+		if s.suspended(now) {
+			w.dropUnserved(s, now, func() { flush(s) })
+		}
+		if err := s.checkGate(now); err != nil {
+			return err
+		}
 		if err := w.checkTokens(s); err != nil {
 			return err
 		}
-		s.table.FlushPrefix(now, prefix, rootLength)
+		flush(s)
 		w.followFloor(s)
-		w.sweepSoon(s.bucket)
 		w.wake(s.bucket, s.table.NextDue())
 		return nil
 	})
@@ -83,6 +87,16 @@ func (w *Caller) FlushPrefix(now int64, prefix string, rootLength int, done func
 // forEachShard calls f for each shard that is served here, one bucket after the other. It continues
 // after an error, so that fewer shards remain for a repetition, or for the other owners.
 func (w *Owner) forEachShard(now int64, notify func(shard.ID), f func(*localShard) error) error {
+	return w.visitShards(notify, func(s *localShard) error {
+		if err := s.checkGate(now); err != nil {
+			return err
+		}
+		return f(s)
+	})
+}
+
+// visitShards is forEachShard for all shards, served or not.
+func (w *Owner) visitShards(notify func(shard.ID), f func(*localShard) error) error {
 	var refused error
 	done := 0
 	for i := range w.buckets {
@@ -90,11 +104,7 @@ func (w *Owner) forEachShard(now int64, notify func(shard.ID), f func(*localShar
 		b := &w.buckets[i]
 		b.mu.Lock()
 		for _, s := range b.shards {
-			err := s.checkGate(now)
-			if err == nil {
-				err = f(s)
-			}
-			if err != nil {
+			if err := f(s); err != nil {
 				refused = err
 				continue
 			}

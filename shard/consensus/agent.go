@@ -49,6 +49,8 @@ type agent struct {
 	moves      map[shard.ID]*move       // planned moves of own shards, see moves.go
 	calls      uint64
 	replies    partReplies
+	repeats    repeats
+	trouble    trouble
 	routed     uint64       // version of the Host's map
 	routeAt    control.Mono // when it may get the next one
 	owned      int          // an own shard at the last look of isDrained
@@ -71,8 +73,10 @@ type agent struct {
 
 func newAgent(n *Node, h Host) *agent {
 	life := rand.Uint64()
+	holder := control.NewHolder(n.id.Node, n.id.Birth, life)
+	holder.Patience = n.cfg.KeepValues
 	return &agent{
-		n: n, host: h, life: life, holder: control.NewHolder(n.id.Node, n.id.Birth, life),
+		n: n, host: h, life: life, holder: holder,
 		usedEpochs: make(map[shard.ID]shard.Epoch), moves: make(map[shard.ID]*move),
 		sent: longAgo, requested: longAgo, failed: longAgo,
 	}
@@ -103,6 +107,7 @@ func (a *agent) run(drain, stop <-chan struct{}) {
 // wake does what is due and returns when to look again.
 func (a *agent) wake() time.Duration {
 	var now control.Reading
+	var ttl time.Duration
 	ready, every := false, idleEvery
 	a.n.fsm.view(func(st *control.State) {
 		now = a.n.cfg.Clock() // after the State's entries were applied
@@ -116,7 +121,7 @@ func (a *agent) wake() time.Duration {
 		if st.WasRemoved(a.n.id.Node, a.n.id.Birth) {
 			a.n.markRemoved(false)
 		}
-		every = st.Settings.RenewEvery()
+		every, ttl = st.Settings.RenewEvery(), st.Settings.TTL
 		if a.open == nil {
 			a.open = make([]shard.Epoch, len(st.Shards))
 		}
@@ -127,6 +132,8 @@ func (a *agent) wake() time.Duration {
 		}
 		return idleEvery
 	}
+	a.giveUpIfBehind(now.Mono, ttl)
+	a.n.gauges.suspended.Store(a.holder.Suspended())
 	switch expired := a.holder.Expire(now); {
 	case expired:
 		a.endSession()
@@ -160,7 +167,7 @@ func (a *agent) wake() time.Duration {
 		// Nodes whose wall clocks agree renew at the same moments, and share one entry.
 		a.sent = now.Mono - control.Mono(tick.Past(int64(now.Wall), every))
 		for _, e := range a.holder.Send(now) {
-			a.n.send(e)
+			a.send(e)
 		}
 	}
 	if now.Mono >= a.requested+control.Mono(idleEvery) {
@@ -212,19 +219,6 @@ func (a *agent) route(now control.Mono) {
 	}
 }
 
-// suspend closes all gates. The session has expired by this node's clocks; its State will show
-// whether it exists.
-func (a *agent) suspend(now control.Reading) {
-	a.host.Suspend(a.session)
-	a.suspended, a.sent = true, longAgo
-	if left := time.Duration(a.until.Mono - now.Mono); left > 0 {
-		a.n.cfg.Logger.Warn("the wall clock has jumped ahead of the monotonic clock: the machine was suspended, or its clock was set; "+
-			"this node serves nothing until the cluster has confirmed its session", "ahead", (time.Duration(now.Wall-a.until.Wall) + left).Round(time.Millisecond))
-		return
-	}
-	a.n.cfg.Logger.Warn("the session was not renewed in time: this node serves nothing until the cluster has confirmed it")
-}
-
 // endSession drops everything and releases the session.
 func (a *agent) endSession() {
 	unconfirmed := a.suspended
@@ -257,7 +251,7 @@ func (a *agent) endSession() {
 				a.n.releaseSession(ctx, &release, quiet)
 			})
 		case !a.stop && !a.stopping:
-			a.n.send(release)
+			a.send(release)
 		case !unconfirmed: // otherwise the session has expired, or there is no leader
 			a.last = &release
 		}
@@ -272,7 +266,7 @@ func (a *agent) extend(now control.Reading) {
 		return
 	}
 	if a.suspended {
-		a.n.cfg.Logger.Info("the cluster has confirmed the session: this node serves again, with its values")
+		a.logResumption(now)
 	}
 	fresh := session != a.session
 	if fresh && a.n.resumed.Session != 0 {
@@ -286,27 +280,6 @@ func (a *agent) extend(now control.Reading) {
 		return
 	}
 	a.session, a.until, a.recheck, a.suspended = session, until, a.recheck || fresh || a.suspended, false
-}
-
-// waitForDisk replaces all that needs the log while this node cannot write. It does not learn then
-// whether its session is renewed, so it releases that before the end, for a leader that need not wait.
-// The only member of a cluster serves on: see control.Holder.Prolong.
-func (a *agent) waitForDisk(now control.Reading, renewEvery time.Duration) time.Duration {
-	if a.draining {
-		a.finishDrain()
-	}
-	if a.session == 0 || a.suspended {
-		return idleEvery
-	}
-	left := time.Duration(a.until.Mono - now.Mono)
-	if left <= renewEvery && slices.ContainsFunc(a.n.voterIDs(), func(id string) bool { return id != a.n.id.Node }) {
-		a.n.cfg.Logger.Warn("this node cannot write to its data directory, so its session ends, and its values are dropped; other nodes take over its shards")
-		a.yields = true
-		a.holder.Stop()
-		a.endSession()
-		a.yields = false
-	}
-	return min(left, idleEvery)
 }
 
 // shardTask is one thing to do with a shard.
@@ -469,6 +442,6 @@ func (a *agent) sendRequests() {
 		}
 	})
 	for _, e := range out {
-		a.n.send(e)
+		a.send(e)
 	}
 }

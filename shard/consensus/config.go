@@ -48,6 +48,10 @@ type Config struct {
 	// Release is the version of this program, for other nodes. Without one they take it for an older release.
 	Release string
 
+	// KeepValues is how long a node that cannot renew its session keeps its values, if no other node takes its shards. It keeps them for
+	// the length of a session in any case.
+	KeepValues time.Duration
+
 	// MoveRate limits the values that planned moves send from this node, in bytes a second. With 0 they send none.
 	MoveRate int64
 
@@ -78,7 +82,7 @@ type Host interface {
 	// either clock reaches the end, without another call. False means that the session has
 	// ended here and everything was dropped.
 	Extend(s shard.Session, until control.Deadline) bool
-	// Suspend rejects all requests and waiters until Extend. Nothing is dropped.
+	// Suspend rejects all requests and waiters until Extend. The values stay, except those that a rejected request would have changed.
 	Suspend(s shard.Session)
 	// Lapse ends a session. When it returns the gates are closed, waiters were rejected, and
 	// nothing of the session is left, not even a copy in a client.

@@ -52,10 +52,11 @@ type locations struct {
 	// Removed tells the receiver that it was removed, if the connection is older than that.
 	Removed bool `json:"Forgotten,omitempty"`
 	// Asker is what the sender knows about the receiver, in a reply.
-	Asker   *presence `json:",omitempty"`
-	Release string    `json:",omitempty"` // of the sender
-	Kinds   int       `json:",omitempty"` // its control.KnownKinds; 0 up to 6c02892
-	Zone    string    `json:",omitempty"`
+	Asker     *presence `json:",omitempty"`
+	Release   string    `json:",omitempty"` // of the sender
+	Kinds     int       `json:",omitempty"` // its control.KnownKinds; 0 up to 6c02892
+	Zone      string    `json:",omitempty"`
+	Unrenewed bool      `json:",omitempty"` // see Node.unrenewed; never set up to 6d10388
 }
 
 // findNodes asks other nodes while there is no leader. It always asks the addresses of --join
@@ -162,7 +163,7 @@ func (n *Node) replyFind(from peer.Hello, data []byte) locations {
 		n.addLocations(from.Node, w)
 	}
 	w = n.locations()
-	w.Asker = n.presenceOf(from.Node)
+	w.Asker, w.Unrenewed = n.presenceOf(from.Node), n.unrenewed()
 	return w
 }
 

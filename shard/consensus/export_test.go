@@ -17,11 +17,12 @@ type World struct {
 	Listen func(addr string) (net.Listener, error)
 	Dial   func(ctx context.Context, addr string) (net.Conn, error)
 	Store  func(raft.LogStore) raft.LogStore
+	Votes  func(raft.StableStore) raft.StableStore
 }
 
 // In returns the Config of a node in a world.
 func (c Config) In(w World) Config {
-	c.stableFor, c.listen, c.dial, c.logStore = w.Stable, w.Listen, w.Dial, w.Store
+	c.stableFor, c.listen, c.dial, c.logStore, c.voteStore = w.Stable, w.Listen, w.Dial, w.Store, w.Votes
 	return c
 }
 

@@ -12,6 +12,7 @@ import (
 type gauges struct {
 	moved, stayed atomic.Uint64 // planned moves of this node's shards: completed, cancelled
 	until         atomic.Int64  // end of its session by the monotonic clock; 0: no session
+	suspended     atomic.Bool
 }
 
 func (t *gauges) countMove(stays bool) {
@@ -56,7 +57,7 @@ func (c countingHost) Rest(s shard.Session) []shard.ID {
 // Gauges returns the node's metrics.
 func (p Operator) Gauges() control.Gauges {
 	n := p.n
-	g := control.Gauges{Moved: n.gauges.moved.Load(), Stayed: n.gauges.stayed.Load()}
+	g := control.Gauges{Moved: n.gauges.moved.Load(), Stayed: n.gauges.stayed.Load(), SlowWrite: n.io.SlowWrite()}
 	n.fsm.view(func(st *control.State) {
 		g.Applied = st.Index
 		session := st.Members[n.id.Node].Session

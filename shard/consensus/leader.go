@@ -17,14 +17,8 @@ const (
 	dutiesEvery = 250 * time.Millisecond
 	// futuresLimit is how long a leader that ends waits for raft's results.
 	futuresLimit = 100 * time.Millisecond
-	// gather is how long a renewal waits for others, so that a large cluster writes about four
-	// entries a second.
-	gather = 250 * time.Millisecond
 	// queueLimit is how long an entry waits for raft's main goroutine, which may wait for the disk.
 	queueLimit = time.Second
-	// maxRenewals is how many renewals one entry has.
-	maxRenewals = 4096
-	maxRequests = 4096
 )
 
 // leader is the loop that works while this node leads. Another leader may overtake its
@@ -39,53 +33,13 @@ type leader struct {
 	proposedTerm time.Time      // when Term was proposed
 	expiry       time.Duration  // from the last step until a session expires; 0: none does
 	futures      sync.WaitGroup // goroutines that wait for raft's results
-
-	// mu guards what the cluster port and the agent have put here for the loop. It is held only
-	// to add and to take.
-	mu       sync.Mutex
-	batch    []control.Renewal
-	first    time.Time
-	requests []control.Entry // from nodes that expect no reply
+	queue        proposalQueue
 }
 
-// collect takes an entry that a node wants to be agreed on. It does not wait, as its callers
-// read connections or watch a session. What exceeds the limits is dropped; the sender repeats
-// it.
+// collect takes an entry that a node wants to be agreed on. It does not wait, as its callers read connections or watch a session.
 func (l *leader) collect(e control.Entry) {
-	l.mu.Lock()
-	switch r, renews := e.(control.Renew); {
-	case !renews && len(l.requests) < maxRequests:
-		l.requests = append(l.requests, e)
-	case renews && len(l.batch)+len(r.Renewals) <= maxRenewals:
-		if len(l.batch) == 0 {
-			l.first = time.Now()
-		}
-		l.batch = append(l.batch, r.Renewals...)
-	}
-	l.mu.Unlock()
+	l.queue.add(e)
 	l.n.wakeLeader()
-}
-
-// take returns what to propose now. Renewals wait until those of all sessions are there, or
-// until the first one has waited long enough.
-func (l *leader) take(sessions int) []control.Entry {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	out := l.requests
-	l.requests = nil
-	if len(l.batch) > 0 && (time.Since(l.first) >= gather || distinct(l.batch) >= sessions) {
-		out = append(out, control.Renew{Renewals: l.batch})
-		l.batch = nil
-	}
-	return out
-}
-
-func distinct(rs []control.Renewal) int {
-	seen := make(map[shard.Session]bool, len(rs))
-	for _, r := range rs {
-		seen[r.Session] = true
-	}
-	return len(seen)
 }
 
 func (l *leader) run() {
@@ -112,12 +66,7 @@ func (l *leader) next() time.Duration {
 	if l.expiry != 0 {
 		in = min(in, l.expiry)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.batch) > 0 {
-		in = min(in, gather-time.Since(l.first))
-	}
-	return max(in, time.Millisecond)
+	return max(l.queue.nextDue(in), time.Millisecond)
 }
 
 // awaitFutures waits a moment for raft's results: a shutdown leaves some futures without one.
@@ -146,7 +95,8 @@ func (l *leader) step() {
 	}
 	if !l.leads && time.Since(l.proposedTerm) > queueLimit {
 		l.proposedTerm = time.Now()
-		l.async(control.Term{Term: term, Node: l.n.id.Node})
+		f := l.submit(control.Term{Term: term, Node: l.n.id.Node})
+		l.futures.Go(func() { l.announce(f) })
 	}
 	var duties []control.Entry
 	sessions := 0
@@ -155,18 +105,27 @@ func (l *leader) step() {
 		duties = l.duties(st)
 	})
 	l.events.log(l.n.cfg.Logger)
-	// Raft writes entries with one sync only if their proposers wait at the same time. Ends of moves are many, and
-	// need no order among each other.
-	var moved sync.WaitGroup
-	for _, e := range append(l.take(sessions), duties...) {
-		if _, ok := e.(control.Moved); ok {
-			moved.Go(func() { l.async(e) })
-			continue
-		}
-		moved.Wait()
-		l.async(e)
+	for _, e := range duties {
+		l.queue.add(e)
 	}
-	moved.Wait()
+	l.proposeQueued(sessions)
+}
+
+// proposeQueued proposes the renewals before all else. Raft writes entries with one sync only if their proposers wait at the same time, so each
+// request gets a goroutine. They need no order, because each names what it was decided on.
+func (l *leader) proposeQueued(sessions int) {
+	renewals, requests := l.queue.take(sessions, l.n.io.SlowWrite())
+	if len(renewals) > 0 {
+		l.submit(control.Renew{Renewals: renewals}) // nothing waits for the result
+	}
+	for _, r := range requests {
+		l.futures.Go(func() {
+			l.announce(l.submit(r.entry))
+			if l.queue.done(r) {
+				l.n.wakeLeader()
+			}
+		})
+	}
 }
 
 // logLeadership logs changes of the leader, the first thing to look for after a failure.
@@ -204,6 +163,12 @@ func (l *leader) duties(st *control.State) []control.Entry {
 		l.grantor.Elected(now, st)
 		l.events = clusterEvents{lost: make(map[shard.Session]bool)}
 	}
+	if l.n.gauges.suspended.Load() && l.n.io.SlowWrite() > 0 {
+		// The log is too slow for any renewal. No other node could serve the shards of a late one, so all sessions count from now.
+		l.grantor.Elected(now, st)
+		return nil
+	}
+	l.grantor.Slow = l.n.io.SlowNodes()
 	l.grantor.Applied(now, st)
 	duties := l.grantor.Duties(now, st)
 	l.expiry = l.grantor.NextExpiry(now, st)
@@ -215,38 +180,35 @@ func (l *leader) depose(term uint64) {
 	l.term, l.leads, l.proposedTerm = term, false, time.Time{}
 	l.grantor.Deposed()
 	if term == 0 {
-		l.mu.Lock()
-		l.batch, l.requests = nil, nil // the senders repeat them at the next leader
-		l.mu.Unlock()
+		l.queue.clear() // the senders repeat them at the next leader
 	}
 }
 
 // leads reports whether raft elected this node and it can write, so that it can agree on something.
 func (n *Node) leads() bool { return n.raft.State() == raft.Leader && n.io.DiskError() == nil }
 
-// async proposes an entry without waiting for the result. A node that has ended proposes nothing:
+// submit returns when raft has taken an entry, or nil if it was not proposed. A node that has ended proposes nothing:
 //
 //	1 The leader's disk hangs, and requests pile up. 2 The node ends; raft's main goroutine ends in a
 //	  write of its term (see raftio). 3 Each request would wait queueLimit for that goroutine, while
 //	  the data directory stays locked.
-func (l *leader) async(e control.Entry) {
+func (l *leader) submit(e control.Entry) raft.Future {
 	if l.n.isEnded() {
-		return
+		return nil
 	}
 	data, err := encode(e)
 	if err != nil {
 		l.n.cfg.Logger.Error("dropped an invalid entry", "error", err)
-		return
+		return nil
 	}
-	f := l.n.raft.Apply(data, queueLimit)
-	if _, renews := e.(control.Renew); renews {
-		return
+	return l.n.raft.Apply(data, queueLimit+l.n.io.SlowWrite())
+}
+
+// announce waits for a result of submit.
+func (l *leader) announce(f raft.Future) {
+	if f != nil && f.Error() == nil {
+		l.n.announceCommit()
 	}
-	l.futures.Go(func() {
-		if f.Error() == nil {
-			l.n.announceCommit()
-		}
-	})
 }
 
 // announceCommit informs other nodes at once that an entry was agreed on. They learn it

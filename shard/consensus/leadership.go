@@ -1,8 +1,6 @@
 package consensus
 
 import (
-	"errors"
-
 	"github.com/hashicorp/raft"
 )
 
@@ -27,18 +25,4 @@ func (n *Node) transferLeadership(to ...raft.Server) (result raft.Future, asked 
 		return n.raft.LeadershipTransferToServer(to[0].ID, to[0].Address), true
 	}
 	return n.raft.LeadershipTransfer(), true
-}
-
-// electIfOnlyVoter spares the only voter the wait for a leader that cannot exist. Raft has no call for
-// that, but a follower looks for its leader at once when its timeout gets shorter.
-func electIfOnlyVoter(r *raft.Raft) error {
-	f := r.GetConfiguration()
-	if err := f.Error(); err != nil || voters(f.Configuration()) != 1 {
-		return err
-	}
-	usual := r.ReloadableConfig()
-	longer := usual
-	longer.HeartbeatTimeout++
-	longer.ElectionTimeout++
-	return errors.Join(r.ReloadConfig(longer), r.ReloadConfig(usual))
 }

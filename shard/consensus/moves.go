@@ -220,10 +220,10 @@ func (a *agent) continueMove(m *move, now control.Mono) {
 			return
 		}
 		m.retryAt = now + control.Mono(idleEvery)
-		a.n.send(control.Moved{Shard: m.of.shard, Transfer: m.of.id, Epoch: m.epoch, From: a.session, To: m.to, Near: near})
+		a.send(control.Moved{Shard: m.of.shard, Transfer: m.of.id, Epoch: m.epoch, From: a.session, To: m.to, Near: near})
 	case cancelling:
 		m.retryAt = now + control.Mono(idleEvery)
-		a.n.send(control.Cancel{Shard: m.of.shard, Transfer: m.of.id, Epoch: m.epoch, From: a.session})
+		a.send(control.Cancel{Shard: m.of.shard, Transfer: m.of.id, Epoch: m.epoch, From: a.session})
 	}
 }
 

@@ -300,7 +300,7 @@ func (n *Node) start() error {
 		return fmt.Errorf("data directory %s: %w", n.cfg.Dir, err)
 	}
 	n.spawn(n.io.Deliver)
-	return electIfOnlyVoter(n.raft)
+	return nil
 }
 
 // warnIfAlone warns if --join has no effect, because the directory was used before without it.

@@ -32,6 +32,7 @@ func (s *sim) settle() {
 	s.heal()
 	for _, n := range s.nodes {
 		n.pause.end()
+		n.disk.heal()
 		n.catchUp()
 		n.memoryPause.end()
 	}
@@ -105,6 +106,7 @@ var allFaults = map[string]fault{
 	"slow": slowFault, "reset": resetFault, "late": lateFault, "stepped": steppedFault, "stalled": stalledFault,
 	"killed": killedFault, "zombie": zombieFault, "stopped": stoppedFault, "all stopped": allStoppedFault, "drained": drainedFault,
 	"lagging": applyPauseFault, "lagging leader": pausedLeaderFault, "new leader": transferFault, "no memory": memoryFault,
+	"slow disk": slowDiskFault, "slow disks": slowDisksFault, "stalled disks": stalledDisksFault,
 	"compacted": compactedFault, "compacted 2": compactedFault, "removed": removedFault, // twice as likely
 	"healed": healed, "healed 2": healed, "healed 3": healed, "healed 4": healed, // four times as likely
 }
@@ -205,7 +207,10 @@ func stoppedFault(s *sim, n *simNode) {
 func drainedFault(s *sim, n *simNode) { s.drain(n) }
 
 func healed(s *sim, _ *simNode) {
-	s.logf("links are healed")
+	s.logf("links and disks are healed")
+	for _, n := range s.nodes {
+		n.disk.heal()
+	}
 	s.heal()
 }
 

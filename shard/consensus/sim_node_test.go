@@ -53,6 +53,7 @@ type simNode struct {
 	pause                   *simPause // of the whole machine
 	applyPause, memoryPause *simPause // of applying entries; of opening shards
 	proc                    *simProc  // nil: no process
+	disk                    simDisk
 	rows                    *memdisk.Dir
 	saved                   savedValues
 	starts                  int
@@ -118,17 +119,6 @@ func (s *sim) newNode(name string, rate float64) *simNode {
 	return &simNode{s: s, name: name, dir: dir, rows: new(memdisk.Dir), clock: &simClock{begin: time.Now(), rate: rate}, pause: new(simPause), applyPause: new(simPause), memoryPause: new(simPause)}
 }
 
-// pausedStore is a log on a disk that stops while its machine pauses.
-type pausedStore struct {
-	raft.LogStore
-	pause *simPause
-}
-
-func (h pausedStore) StoreLogs(logs []*raft.Log) error {
-	h.pause.wait()
-	return h.LogStore.StoreLogs(logs)
-}
-
 // start starts a process on the machine.
 func (n *simNode) start() *simProc {
 	s := n.s
@@ -136,7 +126,7 @@ func (n *simNode) start() *simProc {
 	p := &simProc{machine: n, dead: make(chan struct{}), done: make(chan struct{})}
 	cfg := consensus.Config{
 		Dir: n.dir, NodeID: n.name, Cluster: consensus.SimAddr(n.name).String(), Advertise: consensus.SimAddr(n.name).String(),
-		Shards: simShards, SessionTTL: s.ttl, Memory: 1 << 30, MoveRate: 2 << 10, Clock: n.clock.read, Logger: s.logger(n.name),
+		Shards: simShards, SessionTTL: s.ttl, Memory: 1 << 30, MoveRate: 2 << 10, KeepValues: 15 * time.Minute, Clock: n.clock.read, Logger: s.logger(n.name),
 	}
 	if n.ttl != 0 {
 		cfg.SessionTTL = n.ttl
@@ -149,7 +139,8 @@ func (n *simNode) start() *simProc {
 	var err error
 	p.node, err = consensus.Open(cfg.In(consensus.World{
 		Stable: 300 * time.Millisecond, Listen: s.net.Listen, Dial: s.net.Dial(n.name, p.dead),
-		Store: func(l raft.LogStore) raft.LogStore { return pausedStore{l, n.pause} },
+		Store: func(l raft.LogStore) raft.LogStore { return simLog{l, n} },
+		Votes: func(v raft.StableStore) raft.StableStore { return simVotes{v, n} },
 	}))
 	require.NoError(s.t, err)
 	p.node.AfterApplies(n.applyPause.wait)

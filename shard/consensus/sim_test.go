@@ -121,11 +121,13 @@ func (s *sim) run(play func()) string {
 	s.tasks.Wait()
 	for _, n := range s.nodes {
 		n.pause.end()
+		n.disk.heal()
 		if n.proc != nil {
 			n.proc.kill(false)
 		}
 	}
 	s.procs.Wait()
+	time.Sleep(time.Second) // for writes that their nodes have abandoned
 	for _, w := range s.planes {
 		w.end()
 	}
@@ -308,6 +310,7 @@ var simMustSee = []string{
 	"an intent", "an intent is rejected", "a commit under an intent", "a writer dies", "a writer is slow",
 	"a writer is fenced", "a bounded writer is too late", "a drain is committed", "a shard is handed over", "a shard is taken over", "a node becomes a zombie",
 	"a node is removed", "a node joins", "a snapshot is installed", "a node applies nothing", "a node applies nothing, and shall lead", "a shard cannot be opened",
+	"the disk of a node is slow", "all disks are slow", "all disks stall",
 	"a value has moved", "a value has outlived a restart", "a node has hits on disk",
 }
 

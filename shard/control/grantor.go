@@ -26,6 +26,9 @@ const proposeAgain = Mono(500 * time.Millisecond)
 // INVARIANT: renewals has, for each session of the State, the newest renewal that was applied
 // here and when, but no earlier than the first entry of this node's own term.
 type Grantor struct {
+	// Slow has the nodes whose disks are slow. They keep their shards, but get no more while another node can take them.
+	Slow []string
+
 	leads    bool
 	renewals map[shard.Session]seenRenewal
 	sole     shard.Session // the session that needed no renewals at the last look; see Holder.Prolong
@@ -93,12 +96,14 @@ func (g *Grantor) Duties(now Mono, st *State) []Entry {
 	}
 	due := g.expired(now, st)
 	nodes := g.receivers(now, st, due)
+	missing := len(nodes) < len(st.Sessions)
+	nodes = g.withoutSlow(nodes, st)
 	seen := basis{st.Version, len(nodes)}
 	if len(due) == 0 && now < g.recheck {
 		if g.last == seen {
 			return nil
 		}
-		if g.moves.fit(nodes, st) {
+		if !missing && g.moves.fit(nodes) {
 			g.last = seen
 			return g.moves.next(st)
 		}
@@ -126,7 +131,7 @@ func (g *Grantor) Duties(now Mono, st *State) []Entry {
 	if len(assign.Owners) > 0 {
 		out = append(out, assign)
 	}
-	if len(out) > 0 || len(nodes) < len(st.Sessions) {
+	if len(out) > 0 || missing {
 		return out // no moves while a node is missing
 	}
 	if !slices.ContainsFunc(nodes, func(r receiver) bool { return !r.draining }) {
@@ -194,6 +199,15 @@ func (g *Grantor) receivers(now Mono, st *State, due []shard.Session) []receiver
 	return nodes
 }
 
+// withoutSlow leaves in the slow nodes that are draining, because their shards must still move.
+func (g *Grantor) withoutSlow(nodes []receiver, st *State) []receiver {
+	slow := func(r receiver) bool { return slices.Contains(g.Slow, st.Sessions[r.session].Node) }
+	if !slices.ContainsFunc(nodes, func(r receiver) bool { return !r.draining && !slow(r) }) {
+		return nodes
+	}
+	return slices.DeleteFunc(nodes, func(r receiver) bool { return !r.draining && slow(r) })
+}
+
 // placeShards returns new owners for shards without a live one (first), and the moves that
 // balance the rest (then). It leaves out shards of sessions that are only late.
 func placeShards(st *State, nodes []receiver, due []shard.Session) (first, then []Assignment) {
@@ -254,8 +268,8 @@ func planMoves(st *State, nodes []receiver, moves []Assignment) plannedMoves {
 }
 
 // fit reports whether there are more moves, and they are still those to the right nodes.
-func (p *plannedMoves) fit(nodes []receiver, st *State) bool {
-	return len(p.rest) > 0 && len(nodes) == len(st.Sessions) && slices.Equal(nodes, p.nodes)
+func (p *plannedMoves) fit(nodes []receiver) bool {
+	return len(p.rest) > 0 && slices.Equal(nodes, p.nodes)
 }
 
 // next returns the next moves to propose, if fewer than MovesAtOnce are under way. The end of a move, and

@@ -27,11 +27,13 @@ import (
 //	  wakes and suspends. 4 The shard is moved back to A. 5 A's State shows 1 before 4: A drops
 //	  its values and registers again, so it cannot return the value from before 2.
 //
-// That may take as long as a session. Then the session is given up: a node that sends renewals,
-// and applies nothing, would keep its shards from other nodes.
+// A suspension may last for Patience, or as long as a session if that is more. The caller ends it earlier, by Stop, if other nodes could
+// serve the shards: a node that sends renewals, and applies them too late, would keep its shards from them.
 //
 // The zero Holder is not usable.
 type Holder struct {
+	Patience time.Duration
+
 	node, birth string
 	life        uint64
 
@@ -181,12 +183,14 @@ func (h *Holder) takeSession(st *State) {
 // Expire suspends a session that has expired by the node's own clocks. It reports whether the
 // session has ended, so that everything in memory must be dropped.
 func (h *Holder) Expire(now Reading) (end bool) {
-	switch {
-	case h.deadline.Held(now):
-	case h.phase == live:
-		h.phase, h.deadline = suspended, deadline(now, h.ttl)
-	case h.phase == suspended:
-		h.end()
+	for (h.phase == live || h.phase == suspended) && !h.deadline.Held(now) {
+		if h.phase == suspended {
+			h.end()
+			break
+		}
+		// A pause of the process counts, but a step of the wall clock does not.
+		since := Reading{min(now.Mono, h.deadline.Mono), now.Wall}
+		h.phase, h.deadline = suspended, deadline(since, max(h.ttl, h.Patience))
 	}
 	return h.phase == ended
 }

@@ -104,6 +104,7 @@ type Gauges struct {
 	Applied       uint64        // index of the last entry in its State
 	SessionLeft   time.Duration // by its own monotonic clock; 0: no session
 	Owned         int
-	Moved, Stayed uint64 // planned moves of its shards: completed, cancelled
-	Disk          string // why it cannot write to its data directory; "": it can
+	Moved, Stayed uint64        // planned moves of its shards: completed, cancelled
+	Disk          string        // why it cannot write to its data directory; "": it can
+	SlowWrite     time.Duration // how long its writes to the log take, if that is slow; otherwise 0
 }

@@ -16,6 +16,7 @@ type families struct {
 	pipelined               *family // see pipelinedDeleter
 	followed, followedByTag *family // see sqlWriter
 	queried                 *family // see queryWriter
+	rejected                *family // see stallDisks
 }
 
 func addFamilies(t *table) families {
@@ -29,6 +30,7 @@ func addFamilies(t *table) families {
 		followed:      t.add(family{name: "followed", level: leaseLevel, count: 64, size: 32}),
 		followedByTag: t.add(family{name: "followedtag", level: leaseLevel, count: 64, size: 32, tagged: 64, perTag: 4}),
 		queried:       t.add(family{name: "queried", level: leaseLevel, count: 8, size: 32}),
+		rejected:      t.add(family{name: "rejected", level: leaseLevel, count: 32, size: 32}),
 		storm:         t.add(family{name: "storm", level: leaseLevel, count: stormRows, size: 16, tagged: stormRows, perTag: 1, shards: stormShards}),
 	}
 }
@@ -104,6 +106,11 @@ func lanesOf(r *run) []lane {
 	}}
 	if r.lab != nil {
 		nodes.faults = append(nodes.faults, fault{"partition", partition})
+	}
+	if canDelaySyncs() {
+		nodes.faults = append(nodes.faults, fault{"slow disks", slowDisks}, fault{"stall of all disks", stallDisks})
+	} else {
+		r.Logf("this run has no slow disks, which need strace and root")
 	}
 	follower := lane{"follower", 5 * time.Second, followedFills, nil}
 	if r.hasFollower() {

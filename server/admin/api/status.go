@@ -2,19 +2,20 @@ package api
 
 // Status is the reply to [PathStatus]: an overview of one node. Counters count since the process started.
 type Status struct {
-	Node      string `json:"node"`
-	Cluster   string `json:"cluster"`
-	Version   string `json:"version"`
-	Listen    string `json:"listen"` // address of the client port
-	Admin     string `json:"admin"`
-	UptimeMS  int64  `json:"uptime_ms"`
-	Ready     bool   `json:"ready"`                // whether /readyz succeeds
-	NotReady  string `json:"not_ready,omitempty"`  // why not
-	Leader    string `json:"leader,omitempty"`     // node id; empty without a leader or a cluster
-	NoLeader  string `json:"no_leader,omitempty"`  // why there is no leader
-	SessionMS int64  `json:"session_ms,omitempty"` // until this node's session expires, if it is not renewed
-	NoIntents string `json:"no_intents,omitempty"` // why this node rejects lw; empty = it does not
-	DiskError string `json:"disk_error,omitempty"` // why this node cannot write to its data directory; empty = it can
+	Node        string `json:"node"`
+	Cluster     string `json:"cluster"`
+	Version     string `json:"version"`
+	Listen      string `json:"listen"` // address of the client port
+	Admin       string `json:"admin"`
+	UptimeMS    int64  `json:"uptime_ms"`
+	Ready       bool   `json:"ready"`                   // whether /readyz succeeds
+	NotReady    string `json:"not_ready,omitempty"`     // why not
+	Leader      string `json:"leader,omitempty"`        // node id; empty without a leader or a cluster
+	NoLeader    string `json:"no_leader,omitempty"`     // why there is no leader
+	SessionMS   int64  `json:"session_ms,omitempty"`    // until this node's session expires, if it is not renewed
+	NoIntents   string `json:"no_intents,omitempty"`    // why this node rejects lw; empty = it does not
+	DiskError   string `json:"disk_error,omitempty"`    // why this node cannot write to its data directory; empty = it can
+	SlowWriteMS int64  `json:"slow_write_ms,omitempty"` // how long a write to its log takes, if that is slow
 
 	MaxItemBytes int64 `json:"max_item_bytes,omitempty"` // --max-item-size; older releases do not report it
 

@@ -48,7 +48,7 @@ func wrongClock(node, reference string, aheadMS int64) findings {
 
 func dataDisk(_ *api.Overview, m *api.Member) findings {
 	if m.Report.Status.DiskError == "" {
-		return lowSpace(m)
+		return append(slowDisk(m), lowSpace(m)...)
 	}
 	return findings{{
 		Severity: api.Critical,
@@ -56,6 +56,19 @@ func dataDisk(_ *api.Overview, m *api.Member) findings {
 		Detail:   m.Report.Status.DiskError + ".",
 		Cure:     "Free space on that disk, or repair it; the node recovers by itself. Remove nothing from the directory.",
 		Command:  "df -h DATA-DIR",
+	}}
+}
+
+func slowDisk(m *api.Member) findings {
+	took := m.Report.Status.SlowWriteMS
+	if took == 0 {
+		return nil
+	}
+	return findings{{
+		Problem: fmt.Sprintf("The data disk of %s is slow: a write takes %s", m.ID, millis(took)),
+		Detail:  "While other nodes have quick disks, it does not lead and gets no further shards. If its renewals come too late, it serves nothing.",
+		Cure:    "Keep other writers off that disk, or use a faster one. If all disks are slow, raise the session's TTL with `leasectl set`.",
+		Command: "iostat -x 1",
 	}}
 }
 

@@ -119,7 +119,7 @@ func (s *Session) Extend(id shard.Session, mono, wall int64) bool {
 	return true
 }
 
-// Suspend rejects all requests until Extend, and drops nothing.
+// Suspend rejects all requests until Extend; see owner.Owner.Suspend.
 func (s *Session) Suspend(id shard.Session) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -127,11 +127,16 @@ func lasting(err error) error {
 	if state == "" {
 		return err
 	}
-	return &sqldeps.Refusal{
+	return &lastingError{sqldeps.Refusal{
 		Reason: "the client's queries about it keep failing (SQLSTATE " + state + ")",
 		Cure:   "end a long lock on its tables or partitions; `leasectl follow explain` shows any other error",
-	}
+	}}
 }
+
+// lastingError is no fault of the program, so it does not fail a strict client.
+type lastingError struct{ sqldeps.Refusal }
+
+func (e *lastingError) Unwrap() error { return &e.Refusal }
 
 // patience returns how long a reader may wait for jobs. Nearly all of its time must remain for its statements.
 func (db *DB) patience(ctx context.Context) time.Duration {

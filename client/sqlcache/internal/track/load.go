@@ -100,7 +100,10 @@ func (l *Load) warn() error {
 		cause = warning.NoFollower
 	}
 	if why, ok := errors.AsType[*sqldeps.Refusal](problem); ok {
-		return l.db.hooks.Warnings().Warn(cause, l.recorder.Kind(), &warning.Cured{Err: errors.New(why.Reason), Cure: why.Cure})
+		strict := l.db.hooks.Warnings().Warn(cause, l.recorder.Kind(), &warning.Cured{Err: errors.New(why.Reason), Cure: why.Cure})
+		if !errors.As(problem, new(*lastingError)) {
+			return strict
+		}
 	}
 	return nil
 }

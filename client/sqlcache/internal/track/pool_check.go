@@ -17,7 +17,8 @@ var (
 		"check the pool's address, or give each database a namespace with its own mapping and follower")
 	errOtherPath = &sqldeps.Refusal{
 		Reason: "the connections of its pool differ in their search_path",
-		Cure:   "use one search_path and name the schema in the statement, or give each search_path a pool and a DB of its own",
+		Cure: "read through Cache.Tenant, and name the schema in the statement or give each tenant a pool and a DB; " +
+			"if the path has changed for all, renew the connections and run `leasectl flush --prefix sql:`",
 	}
 	errOtherTables = &sqldeps.Refusal{
 		Reason: "its names mean other tables on some connections of its pool",

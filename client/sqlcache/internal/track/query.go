@@ -58,6 +58,13 @@ func Query[Row any](ctx context.Context, l *Load, text string, args []any, run f
 	if err == nil {
 		r.tx, text, err = l.prepare(ctx, text, args)
 	}
+	panicked := true // in a method of an argument, for example
+	defer func() {
+		if panicked && r.tx.Conn != nil {
+			r.tx.Discard()
+			r.tx.Release()
+		}
+	}()
 	switch {
 	case err == nil:
 		l.checkTimes(args)
@@ -67,6 +74,7 @@ func Query[Row any](ctx context.Context, l *Load, text string, args []any, run f
 		l.Refuse(err)
 	}
 	source, err := run(r.tx.Conn, text)
+	panicked = false
 	if err != nil {
 		r.endStatement(err)
 		return nil, r.Close()

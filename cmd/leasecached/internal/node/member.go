@@ -56,6 +56,7 @@ func (c *Command) openMember(ctx context.Context) (*member, error) {
 		BootstrapExpect: cfg.BootstrapExpect,
 		Zone:            cfg.Zone,
 		TLS:             nodeTLS(cfg, c.certs),
+		KeepValues:      cfg.WarmRestart,
 		LeaveOnStop:     cfg.LeaveOnStop,
 		ClientAddr: func() string {
 			addr, ok := certifiedAddr(c.certs, cfg.Advertise, m.byName(c.certs, m.clientAddr(), cfg.Listen), cfg.Listen)

@@ -3,6 +3,8 @@ package raftio
 import (
 	"log/slog"
 	"net"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -39,14 +41,18 @@ type Network struct {
 }
 
 // Adapter connects the raft instance of one node to its disk and its network. Any goroutine may call
-// DiskError and Committed at any time. The package comment has the order of the other methods.
+// DiskError, SlowWrite and Committed at any time. The package comment has the order of the other methods.
 type Adapter struct {
 	opts   Options
 	log    hclog.Logger
 	writes diskWrites
 	beats  *heartbeats
-	trans  orderedTransport // set by Connect
-	raft   *raft.Raft       // set by Start
+	trans  orderedTransport          // set by Connect
+	raft   atomic.Pointer[raft.Raft] // set by Start
+
+	disks    peerDisks
+	election election
+	yielded  atomic.Uint64 // the last term in which this node has given up the lead
 }
 
 // New returns an Adapter. It opens nothing and starts no goroutine.
@@ -55,6 +61,7 @@ func New(o Options) *Adapter {
 		opts:   o,
 		log:    raftLog(o.Logger),
 		writes: diskWrites{log: o.Logger, ended: o.Ended, changed: o.DiskChanged},
+		disks:  peerDisks{of: make(map[raft.ServerID]*peerDisk)},
 		beats:  newHeartbeats(o.Ended, o.Resend),
 	}
 }
@@ -78,7 +85,7 @@ func (a *Adapter) Connect(n Network) {
 		// needs no pipelines.
 		MaxRPCsInFlight: 1,
 	})
-	a.trans = orderedTransport{NetworkTransport: network, writes: &a.writes, beats: a.beats, requests: make(chan raft.RPC)}
+	a.trans = orderedTransport{NetworkTransport: network, Adapter: a, requests: make(chan raft.RPC)}
 }
 
 // Disconnect closes the listener and all streams. Call it before waiting for raft's shutdown,
@@ -110,13 +117,31 @@ func (a *Adapter) Start(d *Disk, fsm raft.FSM) (*raft.Raft, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.raft = r
+	a.raft.Store(r)
 	log.raft.Store(r)
 	a.beats.start(r)
+	if r.LastIndex() > 0 && !slices.ContainsFunc(a.others(), func(s raft.Server) bool { return s.Suffrage == raft.Voter }) {
+		a.setElectionTimeout(clusterTimeout) // the only voter need not wait for a leader that cannot exist
+	}
 	return r, nil
 }
 
+// others returns the other servers of the newest configuration.
+func (a *Adapter) others() []raft.Server {
+	r := a.raft.Load()
+	if r == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(r.GetConfiguration().Configuration().Servers), func(s raft.Server) bool { return string(s.ID) == a.opts.Node })
+}
+
+// leads reports whether raft still replicates to a node in a term.
+func (a *Adapter) leads(id raft.ServerID, term uint64) bool {
+	r := a.raft.Load()
+	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && slices.ContainsFunc(a.others(), func(s raft.Server) bool { return s.ID == id })
+}
+
 // Deliver passes the requests of other nodes to raft. It returns when Options.Ended is closed.
-func (a *Adapter) Deliver() { a.trans.deliver(a.raft, a.opts.Ended) }
+func (a *Adapter) Deliver() { a.trans.deliver(a.raft.Load(), a.opts.Ended) }
 
 func (a *Adapter) config() *raft.Config { return raftConfig(a.opts.Node, a.log) }

@@ -15,6 +15,9 @@ const (
 	// did not arrive. Both usually happen long before: see heartbeats.
 	commitTimeout = 500 * time.Millisecond
 
+	// MaxBatch is how many entries share one write.
+	MaxBatch = 512
+
 	// retained is how many entries stay in the log below a snapshot, so that a node that was
 	// down for some minutes needs no snapshot, and the one before can replace a damaged one.
 	snapshotEvery = 2048
@@ -26,6 +29,7 @@ func raftConfig(node string, log hclog.Logger) *raft.Config {
 	c.LocalID = raft.ServerID(node)
 	c.HeartbeatTimeout, c.ElectionTimeout = clusterTimeout, clusterTimeout
 	c.LeaderLeaseTimeout = clusterTimeout // no rule rests on this lease: sessions go through the log
+	c.MaxAppendEntries = MaxBatch
 	c.CommitTimeout = commitTimeout
 	c.SnapshotThreshold, c.TrailingLogs = snapshotEvery, retained
 	c.SnapshotInterval = 30 * time.Second

@@ -11,8 +11,9 @@ import (
 const (
 	// writeStep is how long a write that failed waits until it is repeated.
 	writeStep = 250 * time.Millisecond
-	// slowSteps is after how many steps a write that hangs counts as failed.
-	slowSteps = 4
+	// slowSteps is after how many steps a write that hangs counts as failed. On a disk that is always slow, it may take three times
+	// as long as usual, up to maxSlowSteps.
+	slowSteps, maxSlowSteps = 4, 24
 )
 
 var (
@@ -38,6 +39,7 @@ type diskWrites struct {
 	log     *slog.Logger
 	ended   <-chan struct{}
 	changed func() // err has changed
+	latency latency
 	failed  atomic.Pointer[error]
 	// abandoned is set when a write was not complete at the end of the node. It may still take effect,
 	// so nothing is written or deleted after it, although raft runs on for a moment.
@@ -58,6 +60,8 @@ func (d *diskWrites) do(write func() error) error {
 	if d.abandoned.Load() {
 		return errEnding
 	}
+	limit := min(max(slowSteps, int(3*d.latency.usual()/writeStep)), maxSlowSteps)
+	defer d.latency.measure()()
 	done := make(chan error, 1)
 	try := func() { done <- write() }
 	go try()
@@ -86,7 +90,7 @@ func (d *diskWrites) do(write func() error) error {
 				writing = true
 				go try()
 			}
-			if steps++; steps > slowSteps && failures == 0 {
+			if steps++; steps > limit && failures == 0 {
 				d.setError(errSlowDisk)
 			}
 		}

@@ -73,9 +73,31 @@ func (h *heartbeats) wakeLocked() {
 	}
 }
 
+func isHeartbeat(req *raft.AppendEntriesRequest) bool {
+	return req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
+}
+
+func (h *heartbeats) missed(id raft.ServerID) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.followers[id].missed
+}
+
+// awaitReturn holds back the entries for a follower that has missed some, until it answers a heartbeat. Raft doubles its pause after each failure,
+// so a node that was down for half a minute would get its first entries up to 10 s after its start.
+func (h *heartbeats) awaitReturn(id raft.ServerID, leads func() bool) {
+	for h.missed(id) && leads() {
+		select {
+		case <-time.After(heartbeatStep):
+		case <-h.ended:
+			return
+		}
+	}
+}
+
 // send sends one of raft's messages by call, which reports whether the follower accepted it.
 func (h *heartbeats) send(to raft.ServerID, req *raft.AppendEntriesRequest, call func(*raft.AppendEntriesRequest) (bool, error)) error {
-	heartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
+	heartbeat := isHeartbeat(req)
 	if heartbeat {
 		req = h.await(to, *req) // a copy: raft uses its request again
 	}

@@ -1,6 +1,7 @@
 package raftio
 
 import (
+	"cmp"
 	"io"
 	"strings"
 
@@ -21,8 +22,7 @@ import (
 // without it silently omits pre-votes.
 type orderedTransport struct {
 	*raft.NetworkTransport
-	writes *diskWrites
-	beats  *heartbeats
+	*Adapter
 	// requests has those of other nodes; see deliver.
 	requests chan raft.RPC
 }
@@ -32,13 +32,35 @@ func (orderedTransport) SetHeartbeatHandler(func(raft.RPC)) {}
 // AppendEntries sends nothing while this node cannot write. Heartbeats do not need the disk, so a leader
 // whose disk hangs would lead for ever (hashicorp/raft#503).
 func (t orderedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	return t.beats.send(id, args, func(req *raft.AppendEntriesRequest) (bool, error) {
-		if err := t.writes.err(); err != nil {
-			return false, err
-		}
-		err := t.NetworkTransport.AppendEntries(id, to, req, resp)
-		return resp.Success, err
-	})
+	disk := t.disks.get(id, args.Term)
+	send := func(resp *raft.AppendEntriesResponse) error {
+		return t.beats.send(id, args, func(req *raft.AppendEntriesRequest) (bool, error) {
+			if err := cmp.Or(t.yieldIfSlow(req.RPCHeader, req.Term), t.writes.err()); err != nil {
+				return false, err
+			}
+			if len(req.Entries) > 0 {
+				defer disk.writes.measure()()
+			}
+			err := t.NetworkTransport.AppendEntries(id, to, req, resp)
+			if err != nil {
+				disk.stored.Store(0)
+			} else if n := len(req.Entries); n > 0 && resp.Success {
+				disk.stored.Store(req.Entries[n-1].Index)
+			}
+			return resp.Success, err
+		})
+	}
+	if !isHeartbeat(args) {
+		t.beats.awaitReturn(id, func() bool { return t.leads(id, args.Term) })
+		return send(resp)
+	}
+	// A follower that is gone does not count as slow, so a leader that is cut off steps down.
+	replies := disk.stored.Load() != 0 || t.election.wasSlow(args.Term) && !t.beats.missed(id)
+	slow := t.election.wasSlow(args.Term) || max(t.writes.latency.last(), disk.writes.usual()) >= slowWrite
+	if disk.awaited != nil || replies && slow {
+		return disk.beatPatiently(resp, send)
+	}
+	return send(resp)
 }
 
 // InstallSnapshot succeeds if the follower has the snapshot's entries already (guardedSnaps). After an error raft
