@@ -372,6 +372,21 @@ func TestSchedule_R5_ASuspendedSessionContinues(t *testing.T) {
 	require.Equal(t, deadline(at(3200*ms), 3*time.Second), d)
 }
 
+func TestSuspensionLastsForPatience(t *testing.T) {
+	for _, paused := range []bool{false, true} {
+		s := newScript(t)
+		h := NewHolder("A", "b", 1)
+		h.Patience = time.Minute
+		s.must(h.Send(at(0))[0])
+		h.Applied(at(ms), s.st)
+		if !paused {
+			require.False(t, h.Expire(at(3*time.Second)))
+			require.Len(t, h.Send(at(62*time.Second)), 1, "it still renews")
+		}
+		require.True(t, h.Expire(at(63*time.Second)))
+	}
+}
+
 // The wall clock is set forward by an hour. What was sent before does not count.
 func TestAWallClockThatIsSetForward(t *testing.T) {
 	s := newScript(t)

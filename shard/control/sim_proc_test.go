@@ -2,6 +2,7 @@ package control
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/leasecache/leasecache/shard"
 )
@@ -70,6 +71,7 @@ func (s *sim) start(node int) *simProc {
 		open: make(map[shard.ID]*simShard), imports: make(map[simTransfer]*simImport), resets: make(map[shard.ID]bool),
 	}
 	p.holder = NewHolder(name(node), p.birthID(), p.life)
+	p.holder.Patience = time.Duration(p.life%2) * time.Hour
 	s.procs = append(s.procs, p)
 	s.logf("%s starts", p)
 	s.after(p, s.upTo(simSecond/10), p.tick)

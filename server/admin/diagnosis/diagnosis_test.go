@@ -176,6 +176,7 @@ var faults = []struct {
 	{"memory", "no memory left", func(c *cluster) { c.of(n2).Recent.OutOfMemory = 30 }},
 	{"evictions", "n1, n2 and n3", func(c *cluster) { c.all(func(r *api.Report) { r.Recent.Evictions = 9000 }) }},
 	{"data-disk", "n2 cannot write", func(c *cluster) { c.of(n2).Status.DiskError, c.Nodes[n2].Alive = "full", new(false) }},
+	{"data-disk", "n2 is slow", func(c *cluster) { c.of(n2).Status.SlowWriteMS = 600 }},
 	{"data-disk", "n2 has only 0MiB free", func(c *cluster) { c.of(n2).Host.DataFreeBytes = new(int64) }},
 	{"disk-tier", "n2:11212 disk resize 1024MiB", func(c *cluster) { c.of(n2).Status.Disk = &api.Disk{Fault: "full", LimitBytes: 1 << 30} }},
 	{"certificate", "of n2 expires in 3 days", func(c *cluster) { c.of(n2).Certificates[0].NotAfter = noon.Add(3 * day) }},
