@@ -31,7 +31,7 @@ type item struct {
 // retried, are sent again in the next round, until limit has passed. ready, which may be
 // nil, checks each connection before the requests are sent.
 func (c *Client) doAll(ctx context.Context, via lane, items []item, limit time.Duration, ready func(*conn.Conn) error) {
-	first := route{batched: via != parkedLane && len(items) > 1 && c.table.Load().owners != nil}
+	first := route{persistent: via == allShardsLane, batched: via != parkedLane && len(items) > 1 && c.table.Load().owners != nil}
 	if len(items) > 0 {
 		limit = c.leaveTime(ctx, items[0].req, limit, &first)
 	}
@@ -64,11 +64,15 @@ func (c *Client) doAll(ctx context.Context, via lane, items []item, limit time.D
 //
 //	1: C has a copy. 2: lw is answered early. 3: W commits. 4: C reads the old copy.
 func (c *Client) doWrites(ctx context.Context, items []item, limit time.Duration, ready func(*conn.Conn) error) {
+	via := writeLane
 	for i := range items {
 		r := items[i].req
 		r.Echo.Early = r.Verb.MayReplyEarly() && !r.OnTag
+		if r.OnTag || routingKey(r) == nil {
+			via = allShardsLane
+		}
 	}
-	c.doAll(ctx, writeLane, items, limit, ready)
+	c.doAll(ctx, via, items, limit, ready)
 	var end time.Time
 	for i := range items {
 		it := &items[i]
@@ -106,18 +110,19 @@ func (c *Client) sendAll(ctx context.Context, via lane, items []item, limit time
 		}
 		to := it.route
 		c.choose(t, key, &to)
-		s := round.find(to.node)
+		s := round.find(&to)
 		if s == nil {
 			on, err := c.connect(ctx, via, key, &it.route)
 			if err == nil && ready != nil {
 				err = ready(on)
 			}
-			round.to = append(round.to, destination{node: to.node, route: it.route, on: on, err: err})
+			round.to = append(round.to, destination{node: to.node, owner: to.owner, direct: to.direct, route: it.route, on: on, err: err})
 			s = &round.to[len(round.to)-1]
 		} else if s.route.node == to.node {
 			it.route = to
 		} else { // the node could not be reached: follow the first request
 			to.node, to.direct, to.next, to.forward = s.route.node, s.route.direct, nil, s.route.forward
+			to.key = s.route.key
 			it.route = to
 		}
 		if it.on, it.err = s.on, cmp.Or(s.err, refused); it.err == nil {
@@ -143,11 +148,13 @@ type round struct {
 
 // destination is a node to which some requests of a round go.
 type destination struct {
-	node  *node // the intended node
-	route route // the route that the first request took
-	on    *conn.Conn
-	err   error
-	next  part // not yet sent
+	node   *node // the intended node
+	owner  *node
+	direct bool
+	route  route // the route that the first request took
+	on     *conn.Conn
+	err    error
+	next   part // not yet sent
 }
 
 // part is a call with the items whose requests it carries.
@@ -157,10 +164,10 @@ type part struct {
 	items []*item
 }
 
-func (r *round) find(n *node) *destination {
+func (r *round) find(w *route) *destination {
 	for i := range r.to {
-		if r.to[i].node == n {
-			return &r.to[i]
+		if to := &r.to[i]; to.node == w.node && to.owner == w.owner && to.direct == w.direct {
+			return to
 		}
 	}
 	return nil

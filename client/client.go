@@ -116,13 +116,17 @@ func New(o Options) (*Client, error) {
 	})
 	c.nodes.init(o.StallTimeout, func(ctx context.Context, addr string) *node {
 		out := &conn.Outage{Log: c.o.Logger, Addr: addr}
+		shared := c.wire.NewPool(ctx, out, o.PoolSize, false, c.verify)
 		return &node{
-			shared: c.wire.NewPool(ctx, out, o.PoolSize, false, c.verify),
+			detours: detours{pools: make(map[detour]*conn.Pool), create: func() *conn.Pool {
+				return c.wire.NewPool(shared.Context(), out, o.PoolSize, false, c.verify) // so it ends with the node
+			}},
+			shared: shared,
 			writes: c.wire.NewPool(ctx, out, o.PoolSize, false, c.verify),
 			parked: c.wire.NewPool(ctx, out, o.WaitConns, true, c.verify),
 		}
 	})
-	t := &table{first: rand.IntN(1 << 16), namespace: conn.Namespace(o.Namespace)}
+	t := &table{replaced: make(chan struct{}), first: rand.IntN(1 << 16), namespace: conn.Namespace(o.Namespace)}
 	for _, addr := range o.Addrs {
 		t.nodes = append(t.nodes, c.nodes.at(addr, 0))
 	}

@@ -94,7 +94,7 @@ func ends(verb protocol.Verb, list []Intent) []*protocol.Request {
 
 // settling reports whether it is worth while to repeat requests that settle an update. The time counts from
 // the beginning of an outage, so that only its first updates wait.
-func (c *Client) settling() bool { return c.awayFor() < c.o.SettleTimeout }
+func (c *Client) settling() bool { return max(c.awayFor(), c.lostFor()) < c.o.SettleTimeout }
 
 // endAll ends intents, and retries what fails while more returns true. ctx must have a deadline.
 func (c *Client) endAll(ctx context.Context, more func() bool, reqs []*protocol.Request) []error {
@@ -207,11 +207,12 @@ func newNonce() string {
 
 // patience is how long to try to open intents.
 type patience struct {
-	begun time.Time
-	limit time.Duration
-	round time.Duration // the limit of each attempt
-	total time.Duration // the limit of everything, as the first intents must not expire meanwhile
-	fixed bool          // the limit counts from begun, even if the cache was unreachable before
+	begun    time.Time
+	limit    time.Duration
+	round    time.Duration // the limit of each attempt
+	total    time.Duration // the limit of everything, as the first intents must not expire meanwhile
+	takeover time.Duration // the limit from when an owner was lost
+	fixed    bool          // the limit counts from begun, even if the cache was unreachable before
 }
 
 // patience returns how long to try to open intents of this length. Only the first updates of an outage wait
@@ -219,10 +220,10 @@ type patience struct {
 // for which u is nil, always waits.
 func (c *Client) patience(length time.Duration, u *updateOptions) patience {
 	total := min(c.o.RetryFor, length)
-	p := patience{begun: time.Now(), limit: total, round: c.o.RequestTimeout, total: total, fixed: u == nil}
+	p := patience{begun: time.Now(), limit: total, round: c.o.RequestTimeout, total: total, takeover: c.o.RetryFor, fixed: u == nil}
 	if u != nil && u.without != nil {
 		p.round = min(p.round, length/4)
-		p.limit = p.round
+		p.limit, p.takeover = p.round, p.round
 	}
 	if u != nil && u.retryFor >= 0 {
 		p.limit, p.fixed = u.retryFor, true
@@ -234,10 +235,10 @@ func (c *Client) patience(length time.Duration, u *updateOptions) patience {
 // left returns how much of the time is left.
 func (c *Client) left(p patience) time.Duration {
 	waited := time.Since(p.begun)
-	if !p.fixed {
-		waited = max(waited, c.awayFor())
+	if p.fixed {
+		return p.limit - waited
 	}
-	return p.limit - waited
+	return min(p.limit-max(waited, c.awayFor()), p.takeover-c.lostFor())
 }
 
 // beginRounds sends requests until all intents are open, a request is rejected permanently, or
@@ -262,7 +263,7 @@ func (c *Client) beginRounds(ctx context.Context, all []pendingIntent, p patienc
 			return sameCluster(all)
 		}
 		left := c.left(p)
-		if left <= 0 || !pauses.wait(ctx, 2*left) {
+		if left <= 0 || !pauses.wait(ctx, c, 2*left) {
 			return lastErr
 		}
 	}

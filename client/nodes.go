@@ -17,10 +17,11 @@ import (
 
 // node is one server, named by the address at which clients reach it.
 type node struct {
-	shared *conn.Pool // for requests that get their reply at once
-	writes *conn.Pool // for those whose reply may wait for near copies, so that reads do not wait behind them
-	parked *conn.Pool // for reads that may wait for a fill
-	health health
+	shared  *conn.Pool // for requests that get their reply at once
+	writes  *conn.Pool // for those whose reply may wait for near copies, so that reads do not wait behind them
+	parked  *conn.Pool // for reads that may wait for a fill
+	detours detours
+	health  health
 
 	// since is the version of the newest map that names the node; guarded by nodes.mu.
 	since uint64
@@ -33,21 +34,27 @@ const (
 	readLane lane = iota
 	writeLane
 	parkedLane
+	allShardsLane // for requests that wait for every owner of a cluster
 )
 
-func (n *node) pool(via lane) *conn.Pool { return [...]*conn.Pool{n.shared, n.writes, n.parked}[via] }
+func (n *node) pool(via lane) *conn.Pool {
+	return [...]*conn.Pool{n.shared, n.writes, n.parked, n.writes}[via]
+}
 
 // anyConn returns a live connection on which nothing is parked, or nil. It prefers those of a lane.
 func (n *node) anyConn(via lane) *conn.Conn {
 	return cmp.Or(n.pool(via).LeastLoaded(), n.shared.LeastLoaded(), n.writes.LeastLoaded())
 }
 
-func (n *node) load() int { return n.shared.Load() + n.writes.Load() + n.parked.Load() }
+func (n *node) load() int {
+	return n.shared.Load() + n.writes.Load() + n.parked.Load() + n.detours.load()
+}
 
 func (n *node) close(why error) {
 	n.shared.Close(why)
 	n.writes.Close(why)
 	n.parked.Close(why)
+	n.detours.close(why, func(detour, *conn.Pool) bool { return true })
 }
 
 // errNodeRemoved ends the connections of a node that the shard map does not name any
@@ -119,7 +126,7 @@ func (s *nodes) busy() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, n := range s.mu.byAddr {
-		if n.shared.Load()+n.writes.Load() > 0 {
+		if n.shared.Load()+n.writes.Load()+n.detours.load() > 0 {
 			return true
 		}
 	}
@@ -191,8 +198,9 @@ func (s *nodes) close() {
 // request.
 type health struct {
 	state   atomic.Int32
-	replied atomic.Bool // at least once
-	probed  atomic.Bool // a probe is under way
+	replied atomic.Bool               // at least once
+	probed  atomic.Bool               // a probe is under way
+	lost    atomic.Pointer[time.Time] // since when no node serves its shards; see noteLoss
 }
 
 const (
@@ -335,12 +343,15 @@ func (c *Client) connectTo(ctx context.Context, via lane, w *route, patient bool
 		return nil, &TransportError{Addr: w.node.shared.Addr, Err: errSilent}
 	}
 	p := w.node.pool(via)
+	if to, ok := w.detour(via); ok {
+		p = w.node.detours.pool(to)
+	}
 	if w.batched {
 		if on := p.GetAtOnce(); on != nil {
 			return on, nil
 		}
 	}
-	if via == writeLane && p.LeastLoaded() == nil {
+	if p == w.node.writes && p.LeastLoaded() == nil {
 		if spare := w.node.shared.LeastLoaded(); spare != nil {
 			return p.GetOr(ctx, spare), nil
 		}

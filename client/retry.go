@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,7 +38,7 @@ func (c *Client) retryWhile(ctx context.Context, more func() bool, reqs []*proto
 			}
 		}
 		open = failed
-		if len(open) == 0 || !more() || !pauses.wait(ctx, unlimited) {
+		if len(open) == 0 || !more() || !pauses.wait(ctx, c, unlimited) {
 			return errs
 		}
 	}
@@ -92,14 +93,27 @@ func (c *Client) retryContext(ctx context.Context) (context.Context, context.Can
 	return context.WithTimeout(ctx, c.o.RetryFor)
 }
 
-// backoff has the pauses between attempts. They double from minBackoff to a second.
-type backoff struct{ next time.Duration }
+// backoff has the pauses between attempts. They double from minBackoff to a second, and begin anew with each new shard map.
+type backoff struct {
+	next  time.Duration
+	table *table // at the end of the last pause
+}
 
 // wait waits for the next pause, but no longer than most. It returns false if ctx ended first.
-func (b *backoff) wait(ctx context.Context, most time.Duration) bool {
+func (b *backoff) wait(ctx context.Context, c *Client, most time.Duration) bool {
 	pause := max(conn.MinBackoff, b.next)
 	b.next = min(2*pause, time.Second)
-	return sleep(ctx, conn.Jitter(min(pause, most)))
+	timer := time.NewTimer(conn.Jitter(min(pause, most)))
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-cmp.Or(b.table, c.table.Load()).replaced:
+		b.next = 0
+	case <-ctx.Done():
+		return false
+	}
+	b.table = c.table.Load()
+	return true
 }
 
 // sleep waits for d. It returns false if ctx ended first.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,11 @@ type route struct {
 	failures int   // how often there was no reply
 	refusals int   // how often there was no owner
 
+	routed     bool   // the client knows the owners of a cluster
+	key        []byte // a copy, if the request is a detour
+	owner      *node  // by the map, or nil
+	persistent bool   // it takes a detour even if the owner is lost
+
 	rejected *conn.Conn // the connection whose node has rejected its optional flags, or nil
 
 	until time.Time // when a read goes on without the cache; zero if it does not, see leaveTime
@@ -36,6 +42,14 @@ func (w *route) left(limit time.Duration) time.Duration {
 		return limit
 	}
 	return min(limit, max(time.Until(w.until), 0))
+}
+
+// detour returns which pool of its node the request needs, if it may wait for another node there.
+func (w *route) detour(via lane) (_ detour, ok bool) {
+	if via == allShardsLane {
+		return detour{via: via}, w.routed
+	}
+	return detour{w.owner, via}, w.routed && !w.direct && w.key != nil && via != parkedLane
 }
 
 // spell returns a request as the node of a connection knows it.
@@ -72,6 +86,9 @@ func (c *Client) connect(ctx context.Context, via lane, key []byte, w *route) (*
 	for {
 		t := c.table.Load()
 		c.choose(t, key, w)
+		if !w.direct && w.skipsDetours() {
+			return nil, &TransportError{Addr: w.owner.shared.Addr, Err: errOwnerLost}
+		}
 		began := c.clock()
 		on, err := c.connectTo(ctx, via, w, len(t.nodes) == 1)
 		if err == nil {
@@ -79,6 +96,9 @@ func (c *Client) connect(ctx context.Context, via lane, key []byte, w *route) (*
 		}
 		c.unconnected(ctx, w.node, began, err)
 		if !c.shouldRetry(ctx, w, true, nil, err) {
+			if w.refusals > 0 && ctx.Err() == nil {
+				c.noteLoss(w)
+			}
 			return nil, err
 		}
 	}
@@ -87,14 +107,15 @@ func (c *Client) connect(ctx context.Context, via lane, key []byte, w *route) (*
 // choose sets the node to which the request goes next.
 func (c *Client) choose(t *table, key []byte, w *route) {
 	last := w.node
+	w.routed = t.owners != nil
+	if key != nil {
+		w.owner = t.owner(key)
+	}
 	if w.failures == 0 && w.refusals == 0 {
 		last = nil
 	}
 	if !w.forward && key != nil {
-		owner := w.next
-		if owner == nil {
-			owner = t.owner(key)
-		}
+		owner := cmp.Or(w.next, w.owner)
 		if owner != nil && owner.health.state.Load() < stateUnproven {
 			w.node, w.direct = owner, true
 			return
@@ -107,6 +128,9 @@ func (c *Client) choose(t *table, key []byte, w *route) {
 		}
 	}
 	w.node, w.direct = c.other(t, last), false
+	if w.routed && w.key == nil {
+		w.key = bytes.Clone(key)
+	}
 }
 
 // shouldRetry reports whether to retry a request that failed, and notes in w where. on is
@@ -231,7 +255,11 @@ func (c *Client) shouldResend(ctx context.Context, w *route, r *protocol.Request
 	}
 	switch {
 	case err != nil:
-		return c.shouldRetry(ctx, w, idempotent(r), on, err)
+		again := c.shouldRetry(ctx, w, idempotent(r), on, err)
+		if !again && ctx.Err() == nil && errors.Is(err, os.ErrDeadlineExceeded) {
+			c.noteLoss(w)
+		}
+		return again
 	case rep.Code == protocol.CodeMV:
 		return c.followMove(w, rep)
 	case w.rejected == nil && rejectedOptionalFlag(on, rep):
@@ -242,7 +270,12 @@ func (c *Client) shouldResend(ctx context.Context, w *route, r *protocol.Request
 		if w.direct || r.Wait > 0 {
 			limit = maxOwnerRefusals
 		}
-		return w.refusals < limit && c.retryElsewhere(ctx, w, idempotent(r), rep.Text)
+		if w.refusals >= limit || w.skipsDetours() {
+			c.refreshSoon()
+			c.noteLoss(w)
+			return false
+		}
+		return c.retryElsewhere(ctx, w, idempotent(r), rep.Text)
 	}
 	return false
 }
@@ -279,18 +312,34 @@ func (c *Client) post(r *protocol.Request) {
 	if len(r.Nonce) > 0 { // the end of an intent
 		via = writeLane
 	}
+	send := func(on *conn.Conn) {
+		r.NoForward, r.Echo.Early = false, r.Verb == protocol.VerbLA && !on.Older.Load() // it confirms nothing to anybody
+		c.postOn(on, r, c.orphanOf(on, r, r.Key, nil))
+	}
 	var on *conn.Conn
-	if n := t.owner(r.Key); n != nil && !n.health.inTrouble() {
-		on = n.anyConn(via)
+	owner := t.owner(r.Key)
+	if owner != nil && !owner.health.inTrouble() {
+		on = owner.anyConn(via)
 	}
-	if on == nil {
+	switch {
+	case on != nil:
+	case owner == nil || !owner.health.inTrouble():
 		on = c.other(t, nil).anyConn(via)
+	default:
+		pool := c.other(t, owner).detours.pool(detour{owner, via})
+		if on = pool.LeastLoaded(); on == nil {
+			r = new(*r)
+			r.Key, r.Body = bytes.Clone(r.Key), bytes.Clone(r.Body)
+			c.nodes.start(func() {
+				if on, err := pool.Get(c.nodes.ctx, false); err == nil {
+					send(on)
+				}
+			})
+		}
 	}
-	if on == nil {
-		return
+	if on != nil {
+		send(on)
 	}
-	r.NoForward, r.Echo.Early = false, r.Verb == protocol.VerbLA && !on.Older.Load() // it confirms nothing to anybody
-	c.postOn(on, r, c.orphanOf(on, r, r.Key, nil))
 }
 
 func (c *Client) postOn(on *conn.Conn, r *protocol.Request, replied conn.Orphan) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,11 +25,13 @@ var ErrOtherCluster = errors.New("the server belongs to another cluster")
 
 // table is the client's view of the cluster. It is never changed, only replaced.
 type table struct {
-	version uint64
-	shards  uint32
-	owners  []*node // by shard, nil if the shard has no owner; the slice is nil if requests are not routed
-	nodes   []*node // where to send requests without a known owner; at least one
-	first   int     // random start index in nodes, which spreads the clients
+	version  uint64
+	shards   uint32
+	owners   []*node       // by shard, nil if the shard has no owner; the slice is nil if requests are not routed
+	nodes    []*node       // where to send requests without a known owner; at least one
+	serving  []*node       // those that own shards
+	replaced chan struct{} // closed when there is a newer table
+	first    int           // random start index in nodes, which spreads the clients
 
 	namespace conn.Namespace
 }
@@ -39,6 +42,14 @@ func (t *table) owner(key []byte) *node {
 		return nil
 	}
 	return t.owners[t.namespace.Shard(key, t.shards)]
+}
+
+// expectsTakeover reports whether an owner has failed while another node replies.
+func (t *table) expectsTakeover() bool {
+	failed := func(n *node) bool {
+		return n.health.lost.Load() != nil || n.health.inTrouble() && n.health.replied.Load()
+	}
+	return slices.ContainsFunc(t.serving, failed) && slices.ContainsFunc(t.nodes, func(n *node) bool { return !n.health.inTrouble() })
 }
 
 // anyExcept returns another node than not, if there is one. It prefers a node that replies and has a
@@ -146,7 +157,7 @@ func (c *Client) adopt(info *ClusterInfo, m *shard.Map) error {
 	if m == nil || now.owners == nil && !many || now.owners != nil && m.Version <= now.version {
 		return nil
 	}
-	next := &table{version: m.Version, shards: m.Shards, owners: make([]*node, m.Shards), first: now.first, namespace: now.namespace}
+	next := &table{replaced: make(chan struct{}), version: m.Version, shards: m.Shards, owners: make([]*node, m.Shards), first: now.first, namespace: now.namespace}
 	mapped := !slices.ContainsFunc(m.Nodes, func(n shard.Node) bool { return slices.Contains(c.o.Addrs, n.Addr) })
 	byIndex := make([]*node, len(m.Nodes))
 	for i, n := range m.Nodes {
@@ -169,7 +180,10 @@ func (c *Client) adopt(info *ClusterInfo, m *shard.Map) error {
 			next.owners[i] = byIndex[o]
 		}
 	}
+	next.serving = slices.DeleteFunc(byIndex, func(n *node) bool { return n == nil || !slices.Contains(next.owners, n) })
 	c.table.Store(next)
+	close(now.replaced)
+	c.nodes.start(func() { c.endWaits(now) })
 	c.nodes.prune(m.Version)
 	return nil
 }
@@ -218,7 +232,8 @@ type refresher struct {
 
 const (
 	refreshInterval    = 50 * time.Millisecond
-	maxRefreshInterval = time.Second // while the map does not change
+	maxRefreshInterval = time.Second           // while the map does not change
+	takeoverInterval   = 80 * time.Millisecond // while a takeover is likely
 )
 
 // wantMap requests a map of at least this version.
@@ -257,7 +272,8 @@ func (c *Client) refreshLoop() {
 	}
 	regular := time.NewTimer(conn.Jitter(every))
 	defer regular.Stop()
-	var used uint64 // c.wire.Requests after the last refresh; it grows with every request
+	var used uint64        // c.wire.Requests after the last refresh; it grows with every request
+	var troubled time.Time // since when an owner has been in trouble; zero if none is
 	pause := refreshInterval
 	for {
 		again := false
@@ -285,6 +301,12 @@ func (c *Client) refreshLoop() {
 		now := c.table.Load()
 		if pause = min(2*pause, maxRefreshInterval); now != before {
 			pause = refreshInterval
+		}
+		if !now.expectsTakeover() {
+			troubled = time.Time{}
+		} else if troubled = cmp.Or(troubled, time.Now()); time.Since(troubled) < c.o.RetryFor {
+			pause = min(pause, takeoverInterval)
+			c.refreshSoon()
 		}
 		if c.refresher.wanted.Load() > now.version {
 			c.refresher.signal() // the node that replied has an older map

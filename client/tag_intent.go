@@ -102,7 +102,7 @@ func (c *Client) beginTags(ctx context.Context, tags []string, length time.Durat
 			Verb: protocol.VerbLW, Key: []byte(tag), OnTag: true, FencedWriter: true, LeaseFor: length, Nonce: []byte(list[i].nonce),
 		}
 	}
-	more := func() bool { return full == nil }
+	more := func() bool { return full == nil && c.lostFor() < c.o.RetryFor }
 	errs := c.retryWhile(ctx, more, reqs, func(on *conn.Conn, i int, rep *conn.Reply) error {
 		if full = cmp.Or(full, fullShardOf(replyError(rep))); rep.Code != protocol.CodeVA {
 			return unexpected(on, rep)
@@ -161,7 +161,7 @@ func (c *Client) endTags(ctx context.Context, verb protocol.Verb, list []tagInte
 	for i, in := range list {
 		reqs[i] = &protocol.Request{Verb: verb, Key: []byte(in.tag), OnTag: true, Nonce: []byte(in.nonce)}
 	}
-	for i, err := range c.retry(ctx, reqs, ackError) {
+	for i, err := range c.retryWhile(ctx, func() bool { return c.lostFor() < c.o.RetryFor }, reqs, ackError) {
 		if err != nil && !isRejected(err) { // a server that rejects the request has no such intent
 			c.stats.unsettled.Add(1)
 			c.o.Logger.Warn("leasecache: cannot end an intent on a tag; its values are read from the database until the fence is raised",
@@ -191,6 +191,7 @@ func (c *Client) raiseShardAbove(ctx context.Context, err error) {
 type tagRoom struct {
 	mayFence    bool // the client has a Fencer, fences can help, and this call has not raised them yet
 	needsFences bool // by the last attempt
+	unavailable bool // the last attempt has used up its time, because some shard was not served
 }
 
 const (
@@ -241,13 +242,14 @@ func (c *Client) awaitTags(ctx context.Context, tags []string, length time.Durat
 	var noRoom error
 	for pauses := (backoff{}); ; {
 		list, full, err := c.beginTags(ctx, tags, length)
+		room.unavailable = err != nil && full == nil && noRoom == nil && ctx.Err() != nil
 		if full == nil {
 			return list, keepCause(err, noRoom)
 		}
 		noRoom = fmt.Errorf("%w; %s", err, c.tagsFullRemedy(len(tags)))
 		c.endTags(ctx, protocol.VerbLA, list)
 		room.needsFences = room.mayFence && full.needsFence(list, time.Now().Before(patientUntil))
-		if room.needsFences || len(tags) > protocol.MaxTagIntents || !pauses.wait(ctx, max(conn.MinBackoff, time.Until(end)/2)) {
+		if room.needsFences || len(tags) > protocol.MaxTagIntents || !pauses.wait(ctx, c, max(conn.MinBackoff, time.Until(end)/2)) {
 			return nil, noRoom
 		}
 	}

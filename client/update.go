@@ -60,7 +60,7 @@ func WithAttempts(n int) UpdateOption { return func(o *updateOptions) { o.attemp
 // WithRetryFor sets how long Update tries to open its intents while the cache is unreachable, or a shard has no
 // owner. With 0 it tries once.
 //
-// Without this option it tries for Options.RetryFor, at most for the length of the intents, and with
+// Without this option it tries for Options.RetryFor, but only for the length of the intents if no node replies, and with
 // AllowWithoutCache for RequestTimeout. This time counts from the beginning of an outage, so that only the
 // first updates wait. Later ones fail, or write without the cache, at once.
 func WithRetryFor(d time.Duration) UpdateOption {
@@ -132,7 +132,7 @@ func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opt
 	}
 	room := &tagRoom{mayFence: c.o.Fencer != nil && len(tags) <= protocol.MaxTagIntents}
 	write = c.underTags(tags, o.length, room, write)
-	for attempt := 1; ; attempt++ {
+	for attempt, began := 1, time.Now(); ; attempt++ {
 		if o.without != nil {
 			*o.without = WithoutCache{}
 		}
@@ -151,6 +151,10 @@ func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opt
 			attempt--                          // the write function was not called
 			continue
 		}
+		if room.unavailable && ctx.Err() == nil && c.awaitsTakeover(began, &o) {
+			attempt-- // the write function was not called
+			continue
+		}
 		conflict := IsConflict(err)
 		if !conflict && !isFenced(err) || in.OutcomeUnknown() || attempt >= o.attempts || ctx.Err() != nil {
 			return err
@@ -166,14 +170,25 @@ func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opt
 	}
 }
 
-// begin opens the intents of one attempt. If that uses up their time and the caller has more, it begins new ones. An earlier error is final.
+// begin opens the intents of one attempt. Their time counts from the first request, which may have opened them. So if the wait for a takeover
+// has used up much of that, it aborts them, and begins new ones with new nonces.
 func (c *Client) begin(ctx context.Context, keys []string, o *updateOptions) (Intents, error) {
+	first, renewed := time.Now(), false
 	for rest := *o; ; {
 		began := time.Now()
 		in, err := c.beginOnce(ctx, keys, &rest)
 		took := time.Since(began)
-		if rest.retryFor -= took; err == nil || ctx.Err() != nil || took < o.length-margin(o.length) || rest.retryFor <= 0 {
+		spent := err != nil && took >= o.length-margin(o.length) // an earlier error is final
+		worn := err == nil && in.missed == nil && !renewed && took > max(o.length/5, c.o.RequestTimeout/2)
+		if !spent && !worn || ctx.Err() != nil || !c.awaitsTakeover(first, o) {
 			return in, err
+		}
+		if worn {
+			renewed = true
+			c.settle(ctx, notCalled, in)
+		}
+		if o.retryFor >= 0 {
+			rest.retryFor = max(o.retryFor-time.Since(first), 0)
 		}
 	}
 }

@@ -292,7 +292,7 @@ func (o *pendingInvalidations) remove(key string, d pendingKey) {
 // sendPending repeats the requests until each has a reply.
 func (c *Client) sendPending() {
 	ctx := c.nodes.ctx
-	for pauses := (backoff{}); pauses.wait(ctx, unlimited); {
+	for pauses := (backoff{}); pauses.wait(ctx, c, unlimited); {
 		keys, entries := c.pending.some()
 		if len(keys) == 0 {
 			return

@@ -63,6 +63,14 @@ func (g *Grantor) Elected(now Mono, st *State) {
 	}
 }
 
+// Paused extends every wait by a time in which this leader could not take renewals. Otherwise it would end the sessions of healthy nodes, and
+// so drop their values, as soon as it runs again. Waiting longer is always safe.
+func (g *Grantor) Paused(d time.Duration) {
+	for id, seen := range g.renewals {
+		g.renewals[id] = seenRenewal{seen.seq, seen.at + Mono(d)}
+	}
+}
+
 // Deposed ends the leader's work.
 func (g *Grantor) Deposed() { *g = Grantor{} }
 

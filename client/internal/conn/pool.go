@@ -353,15 +353,20 @@ func (p *Pool) Close(why error) {
 	p.closing.Lock()
 	p.stop(why)
 	p.closing.Unlock()
+	p.Abort(context.Cause(p.ctx))
+	p.wg.Wait()
+}
+
+// Abort closes the present connections, so that their requests fail. Later requests dial again.
+func (p *Pool) Abort(why error) {
 	for i := range p.places {
 		pl := &p.places[i]
 		pl.mu.Lock()
 		if c := pl.conn.Load(); c != nil {
-			c.fail(context.Cause(p.ctx))
+			c.fail(why)
 		}
 		pl.mu.Unlock()
 	}
-	p.wg.Wait()
 }
 
 // Jitter returns a random time between d/2 and d, so that many clients do not retry

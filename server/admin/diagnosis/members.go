@@ -113,7 +113,7 @@ func lostNode(o *api.Overview, m *api.Member) findings {
 	switch {
 	case o.NoLeader != "" && !portClosed(m): // quorum explains it, and this node may be the lost one
 		return nil
-	case m.State == api.StateNoSession && m.Report.Status.DiskError == "":
+	case m.State == api.StateNoSession && m.Report.Status.DiskError == "" && m.Report.Status.SlowWriteMS == 0:
 		f.Problem = m.ID + " runs, but has no session and serves nothing"
 		f.Detail = cmp.Or(m.Report.Status.NotReady, "The leader gets no renewals from it") + "."
 		f.Cure = "Unless it is starting or stopping, check the network between it and the leader, " + o.Leader + "."

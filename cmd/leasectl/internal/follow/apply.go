@@ -50,44 +50,100 @@ func (b *batch) merge(next batch) {
 	b.prefixes, b.reasons = distinct(append(b.prefixes, next.prefixes...)), distinct(append(b.reasons, next.reasons...))
 }
 
-// apply executes the batches in order. It never waits for more of them, but takes all that have arrived.
+// round is a batch whose invalidations are under way.
+type round struct {
+	batch
+	names int
+	done  chan struct{}
+	err   error // valid once done is closed
+}
+
+// A round that waits for a lost node must not hold up the keys of the others. So the next one begins after roundPatience, within these limits.
+const (
+	roundPatience = 50 * time.Millisecond
+	maxOpenRounds = 256
+	maxOpenNames  = 4 * roundSize
+)
+
+// apply executes the batches. It never waits for more of them, but takes all that have arrived. Rounds may overlap, but are confirmed in order,
+// because a heartbeat or a wait stands for all that came before it.
 func (s *session) apply(ctx context.Context) error {
-	for {
-		var b batch
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var open []*round
+	for names := 0; ; {
+		var oldest <-chan struct{}
+		if len(open) > 0 {
+			oldest = open[0].done
+		}
+		batches := s.batches
+		if len(open) == maxOpenRounds || names >= maxOpenNames || isDone(oldest) {
+			batches = nil
+		}
 		select {
-		case b = <-s.batches:
+		case <-oldest:
+			if err := s.confirm(ctx, open[0]); err != nil {
+				return err
+			}
+			names -= open[0].names
+			open = slices.Delete(open, 0, 1)
+		case b := <-batches:
+			r, err := s.beginRound(ctx, b, &running)
+			if err != nil {
+				return err
+			}
+			open, names = append(open, r), names+r.names
 		case <-ctx.Done():
 			return ctx.Err()
-		}
-		for len(s.batches) > 0 && b.size() < roundSize {
-			b.merge(<-s.batches)
-		}
-		// Without the wait: 1 The commit is logged. 2 Its key is invalidated. 3 R fills the old row. 4 The commit becomes visible.
-		if err := s.stream.AwaitVisible(ctx, b.commits); err != nil {
-			return err
-		}
-		if err := s.execute(ctx, &b); err != nil {
-			return err
-		}
-		if err := s.queueWaits(ctx, b.waits); err != nil {
-			return err
 		}
 	}
 }
 
-// execute takes a batch whose transactions are visible. It does not wait for near copies, because one key must not delay the others.
-func (s *session) execute(ctx context.Context, b *batch) error {
-	if err := s.invalidate(s.copies.Context(ctx), b); err != nil {
-		return fmt.Errorf("the cache has not confirmed an invalidation: %w", err)
+func isDone(done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	default:
+		return false
 	}
-	if b.beat != nil {
-		b.beat.LagMS = time.Since(b.beat.sent).Milliseconds()
-		s.beats.acknowledged(b.beat, s.copies.End())
+}
+
+// beginRound does not wait for near copies, because one key must not delay the others.
+func (s *session) beginRound(ctx context.Context, b batch, running *sync.WaitGroup) (*round, error) {
+	for len(s.batches) > 0 && b.size() < roundSize {
+		b.merge(<-s.batches)
 	}
-	if b.beat != nil && len(b.beat.flushes.keys) > 0 { // the announcement: no query is cached until the next heartbeat
+	// Without the wait: 1 The commit is logged. 2 Its key is invalidated. 3 R fills the old row. 4 The commit becomes visible.
+	if err := s.stream.AwaitVisible(ctx, b.commits); err != nil {
+		return nil, err
+	}
+	r := &round{batch: b, names: b.size(), done: make(chan struct{})}
+	running.Go(func() {
+		defer close(r.done)
+		r.err = s.invalidate(s.copies.Context(ctx), &r.batch)
+	})
+	select {
+	case <-r.done:
+	case <-time.After(roundPatience):
+	}
+	return r, nil
+}
+
+// confirm takes a round that has ended, after all earlier ones.
+func (s *session) confirm(ctx context.Context, r *round) error {
+	if r.err != nil {
+		return fmt.Errorf("the cache has not confirmed an invalidation: %w", r.err)
+	}
+	if r.beat != nil {
+		r.beat.LagMS = time.Since(r.beat.sent).Milliseconds()
+		s.beats.acknowledged(r.beat, s.copies.End())
+	}
+	if r.beat != nil && len(r.beat.flushes.keys) > 0 { // the announcement: no query is cached until the next heartbeat
 		s.hurryHeart()
 	}
-	return nil
+	return s.queueWaits(ctx, r.waits)
 }
 
 func (s *session) invalidate(ctx context.Context, b *batch) error {
@@ -97,16 +153,19 @@ func (s *session) invalidate(ctx context.Context, b *batch) error {
 		b.tags = nil
 		b.flush("", b.tagged)
 	}
-	if err := each(ctx, b.prefixes, s.cache.FlushPrefix); err != nil {
+	var others sync.WaitGroup // flushes and tags need every node, and the keys must not wait for that
+	var flushErr, tagErr error
+	others.Go(func() { flushErr = each(ctx, b.prefixes, s.cache.FlushPrefix) })
+	others.Go(func() { tagErr = each(ctx, b.tags, s.cache.InvalidateTag) })
+	err := s.cache.Invalidate(ctx, distinct(b.keys)...)
+	others.Wait()
+	if err = cmp.Or(flushErr, err, tagErr); err != nil {
 		return err
 	}
 	for _, reason := range b.reasons {
 		s.Log.Info("flushed", "reason", reason, "prefixes", strings.Join(b.prefixes, " "))
 	}
-	if err := s.cache.Invalidate(ctx, distinct(b.keys)...); err != nil {
-		return err
-	}
-	return each(ctx, b.tags, s.cache.InvalidateTag)
+	return nil
 }
 
 // maxTags is how many different tags a round invalidates. Each visits every shard, so beyond it a flush keeps the follower up to date.

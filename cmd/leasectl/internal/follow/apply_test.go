@@ -3,6 +3,7 @@ package follow
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -22,18 +23,71 @@ func (copiedKeys) Invalidate(ctx context.Context, keys ...string) error {
 	return copywait.Until(ctx, time.Now().Add(shard.NearWait))
 }
 
+type allVisible struct{ Stream }
+
+func (allVisible) AwaitVisible(context.Context, []Commit) error { return nil }
+
+// applying returns a session whose apply runs until the test ends.
+func applying(t *testing.T, c Cache) *session {
+	s := &session{cache: c, stream: allVisible{}, batches: make(chan batch)}
+	go func() { _ = s.apply(t.Context()) }()
+	return s
+}
+
+func (s *session) give(b batch) {
+	s.batches <- b
+	synctest.Wait()
+}
+
+// lostNode is a cache in which flushes and the key "lost" wait for a takeover.
+type lostNode struct {
+	Cache
+	takeover    chan struct{}
+	invalidated chan string
+}
+
+func (c lostNode) FlushPrefix(context.Context, string) error {
+	<-c.takeover
+	return nil
+}
+
+func (c lostNode) Invalidate(_ context.Context, keys ...string) error {
+	for _, key := range keys {
+		if key == "lost" {
+			<-c.takeover
+		}
+		c.invalidated <- key
+	}
+	return nil
+}
+
+func TestALostNodeHoldsUpHeartbeatsButNoOtherKeys(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := lostNode{takeover: make(chan struct{}), invalidated: make(chan string, 3)}
+		s, beat := applying(t, c), new(Beat)
+		s.give(batch{keys: []string{"lost"}})
+		s.give(batch{keys: []string{"a"}, prefixes: []string{"p"}})
+		s.give(batch{keys: []string{"b"}, beat: beat})
+		require.Equal(t, "ab", <-c.invalidated+<-c.invalidated)
+		require.Nil(t, s.beats.applied())
+		close(c.takeover)
+		synctest.Wait()
+		require.Same(t, beat, s.beats.applied())
+	})
+}
+
 // K17: 1 C has a copy. 2 ld is answered early. 3 A heartbeat is proved, and `follow wait` returns. 4 C reads the old copy.
 func TestSchedule_K17_HeartbeatsWaitForCopies(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s, began := &session{cache: copiedKeys{}}, time.Now()
+		s, began := applying(t, copiedKeys{}), time.Now()
 		first, second := new(Beat), new(Beat)
 		for _, b := range []batch{{keys: []string{"a"}}, {beat: first}} {
-			require.NoError(t, s.execute(t.Context(), &b))
+			s.give(b)
 		}
 		require.Zero(t, time.Since(began), "other keys go on")
 
 		time.Sleep(shard.NearWait - time.Nanosecond)
-		require.NoError(t, s.execute(t.Context(), &batch{keys: []string{"a"}, beat: second}))
+		s.give(batch{keys: []string{"a"}, beat: second})
 		require.Nil(t, s.beats.applied())
 		time.Sleep(time.Nanosecond)
 		require.Same(t, first, s.beats.applied(), "later copies do not hold it back")

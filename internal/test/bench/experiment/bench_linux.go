@@ -56,6 +56,7 @@ var All = []Experiment{
 	{report.Restart, true, restart},
 	{report.Rolling, true, rolling},
 	{report.Move, true, move},
+	{report.Takeover, true, takeover},
 	{report.Updates, true, updates},
 	{report.Storm, true, storm},
 	{report.Deaths, true, deaths},

@@ -16,13 +16,13 @@ import (
 )
 
 // cluster starts three nodes on the server core. Their ids are their places.
-func (b *Bench) cluster(ctx context.Context, k *target.Kind, shards int, memory int64) (nodes []*target.Server) {
+func (b *Bench) cluster(ctx context.Context, k *target.Kind, shards int, memory int64, more ...string) (nodes []*target.Server) {
 	for i := range 3 {
 		flags := []string{"--node-id", strconv.Itoa(i), "--shards", strconv.Itoa(shards)}
 		if i > 0 {
 			flags = append(flags, "--join", nodes[0].Peers)
 		}
-		nodes = append(nodes, b.start(ctx, k, target.Options{Memory: memory, Notes: true, Core: b.Cores.Server, Flags: flags}))
+		nodes = append(nodes, b.start(ctx, k, target.Options{Memory: memory, Notes: true, Core: b.Cores.Server, Flags: append(flags, more...)}))
 	}
 	for _, s := range nodes {
 		awaitReady(ctx, s)

@@ -83,7 +83,7 @@ func TestEveryExperimentRuns(t *testing.T) {
 // complete runs an experiment and checks that its results are numbers that can be stored;
 // nil if there is no database for it, or if it takes seconds at any scale, to fill a disk or to move values between nodes.
 func complete(t *testing.T, b *Bench, e Experiment) *report.Run {
-	if slices.Contains([]string{report.TierOn, report.DiskHits, report.Tenfold, report.Restart, report.Rolling, report.Move}, e.Name) {
+	if slices.Contains([]string{report.TierOn, report.DiskHits, report.Tenfold, report.Restart, report.Rolling, report.Move, report.Takeover}, e.Name) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)

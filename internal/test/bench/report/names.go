@@ -20,6 +20,7 @@ const (
 	Restart  = "restart"
 	Rolling  = "rolling"
 	Move     = "move"
+	Takeover = "takeover"
 	Updates  = "updates"
 	Storm    = "storm"
 	Deaths   = "deaths"
@@ -69,7 +70,8 @@ const (
 	Took       = "took_us"
 	HitsBefore = "hits_before"
 	HitsWorst  = "hits_worst"  // in any second
-	Failed     = "failed"      // reads
+	Failed     = "failed"      // reads, or updates
+	Affected   = "affected"    // share of the reads of the worst second that were slow or no hits
 	Moved      = "moved_bytes" // keys and values
 	P99Before  = "p99_before_us"
 

@@ -42,6 +42,8 @@ disk. memcached uses extstore's defaults. Resident memory excludes the page cach
 	{Rolling, restarts, `Three nodes, a third full and on one core, restart in turn. A client reads 10,000 keys a second, stores 1000 new ones, and
 does not refill misses.`, rolling},
 	{Move, restarts, `A shard moves under the default limit of 256 MiB/s, while one node serves 10,000 gets a second for another shard.`, move},
+	{Takeover, "When a node is lost", `One of three nodes is killed or hangs. A Go client with default options begins 100 updates and 1000 reads a second, each on 300
+keys of their own. Loads and writes take no time. A read is *affected* if it takes over 0.1 s or goes to the database. Each row is one run.`, takeover},
 	{Updates, "What an update costs", `Each transaction changes one row and commits durably. The database has its own core, and the writers share the other with
 leasecached. The columns of the [levels](../guarantees.md#the-levels) show their rate divided by that of the UPDATE alone.`, updates},
 	{Storm, "Reads during many writes", `16 readers call ` + "`client.Get`" + `, while 8 writers on the same core change the rows, at half of their peak rate at the intent level.

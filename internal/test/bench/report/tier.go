@@ -45,3 +45,9 @@ func move(w *writer, r *Run) {
 		return []string{p.Case, number(ratio(p, Moved, p, Took).median*1e6/(1<<20), 0), number(p.Median(P99Before), 0), number(p.Median(P99), 0)}
 	})
 }
+
+func takeover(w *writer, r *Run) {
+	w.byPoint(r, []string{"", "`--session-ttl`", "failed updates", "longest update", "all served after", "affected in the worst second"}, func(p *Point) []string {
+		return []string{p.Case, number(p.X, 0) + " s", number(p.Median(Failed), 0), seconds(p.Median(Max)), seconds(p.Median(Took)), wholePercent(p.Median(Affected))}
+	})
+}

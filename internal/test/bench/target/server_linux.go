@@ -161,6 +161,9 @@ func (s *Server) Stop() error {
 	return os.RemoveAll(s.dir)
 }
 
+// Signal sends a signal to the server.
+func (s *Server) Signal(by os.Signal) error { return s.cmd.Process.Signal(by) }
+
 // CPU is the processor time that the server has used.
 func (s *Server) CPU() (time.Duration, error) { return CPU(s.cmd.Process.Pid) }
 

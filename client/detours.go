@@ -1,0 +1,132 @@
+package client
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/protocol"
+)
+
+// A detour is a request that another node than the owner forwards. A server replies in order, so detours have their own connections:
+//
+//	1: n3 hangs. 2: n1 gets a request for a key of n3, and waits for it. 3: the replies for n1's own keys wait behind that one.
+
+// detours has the pools of one node for such requests. It creates them when they are needed.
+type detours struct {
+	create func() *conn.Pool
+
+	mu    sync.Mutex
+	pools map[detour]*conn.Pool
+}
+
+type detour struct {
+	owner *node // nil if the shard has none, and for allShardsLane
+	via   lane
+}
+
+func (d *detours) pool(to detour) *conn.Pool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.pools[to] == nil {
+		d.pools[to] = d.create()
+	}
+	return d.pools[to]
+}
+
+func (d *detours) load() (sum int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, p := range d.pools {
+		sum += p.Load()
+	}
+	return sum
+}
+
+// close closes the pools for which drop returns true.
+func (d *detours) close(why error, drop func(detour, *conn.Pool) bool) {
+	var dropped []*conn.Pool
+	d.mu.Lock()
+	for to, p := range d.pools {
+		if drop(to, p) {
+			dropped = append(dropped, p)
+			delete(d.pools, to)
+		}
+	}
+	d.mu.Unlock()
+	for _, p := range dropped {
+		p.Close(why)
+	}
+}
+
+// endWaits follows the adoption of a map. It ends the requests that wait for a lost node whose shards have new owners, so that they go there.
+func (c *Client) endWaits(before *table) {
+	now := c.table.Load()
+	hung := func(n *node) bool { return n.health.inTrouble() && n.health.replied.Load() }
+	for _, n := range before.serving {
+		if hung(n) && !slices.Contains(now.serving, n) {
+			for _, via := range []lane{readLane, writeLane, parkedLane} {
+				n.pool(via).Abort(errNodeRemoved)
+			}
+		}
+	}
+	for _, n := range now.nodes {
+		n.detours.close(errNodeRemoved, func(to detour, p *conn.Pool) bool {
+			return to.owner != nil && !slices.Contains(now.serving, to.owner) && (hung(to.owner) || p.Load() == 0)
+		})
+	}
+}
+
+// An owner is lost if a detour to it has failed too. Its requests then take no more detours, which would each wait in vain. They still go to the
+// owner itself if that replies: a node without a session answers at once, and removes the values whose change it rejects.
+
+var errOwnerLost = errors.New("no node reaches the owner of the key; the client probes it until its shards are served again")
+
+// skipsDetours reports whether the request's owner is lost.
+func (w *route) skipsDetours() bool {
+	return w.owner != nil && !w.persistent && w.owner.health.lost.Load() != nil
+}
+
+// noteLoss is called when the last attempt of a request was not served.
+func (c *Client) noteLoss(w *route) {
+	owner := w.owner
+	if owner != nil && !w.direct && !w.persistent && owner.health.lost.CompareAndSwap(nil, new(time.Now())) {
+		key := w.key
+		c.nodes.start(func() { c.probeDetour(owner, key) })
+	}
+}
+
+// probeDetour looks at a key of a lost owner until some node serves it, or the map has another owner.
+func (c *Client) probeDetour(owner *node, key []byte) {
+	defer owner.health.lost.Store(nil)
+	ctx := owner.shared.Context() // ends with the node
+	for pauses := (backoff{}); c.table.Load().owner(key) == owner; {
+		w, r := route{persistent: true}, &protocol.Request{Verb: protocol.VerbLG, Key: key, Peek: true}
+		a := c.try(ctx, readLane, r, &w, c.o.RequestTimeout, nil)
+		c.resend(ctx, readLane, r, &w, c.o.RequestTimeout, nil, &a)
+		if !notServed(cmp.Or(a.err, replyError(&a.rep))) || !pauses.wait(ctx, c, unlimited) {
+			return
+		}
+	}
+}
+
+// lostFor returns for how long some owner has been lost.
+func (c *Client) lostFor() (longest time.Duration) {
+	for _, n := range c.table.Load().serving {
+		if since := n.health.lost.Load(); since != nil {
+			longest = max(longest, time.Since(*since))
+		}
+	}
+	return longest
+}
+
+// awaitsTakeover reports whether an update that began at some time should go on waiting, because other nodes may still take over.
+func (c *Client) awaitsTakeover(began time.Time, o *updateOptions) bool {
+	if o.retryFor >= 0 {
+		return time.Since(began) < o.retryFor
+	}
+	return c.table.Load().owners != nil && max(time.Since(began), c.lostFor()) < c.o.RetryFor && c.awayFor() < c.o.SettleTimeout
+}
