@@ -38,6 +38,7 @@ func (c *Client) doAll(ctx context.Context, via lane, items []item, limit time.D
 	due := time.Now().Add(limit)
 	for i := range items {
 		items[i].open, items[i].route = true, first
+		items[i].route.removes = items[i].req.Verb == protocol.VerbLD || items[i].req.Verb == protocol.VerbLC
 	}
 	for more := true; more; {
 		c.sendAll(ctx, via, items, max(time.Until(due), 0), ready)

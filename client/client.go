@@ -52,6 +52,7 @@ type Client struct {
 	// The cluster, and the way to its nodes.
 	nodes         nodes                       // the known nodes, with their pools
 	table         atomic.Pointer[table]       // the owner of each shard; replaced as a whole
+	gaveUp        atomic.Pointer[time.Time]   // when an update last stopped waiting for a takeover
 	adopting      sync.Mutex                  // serializes adopt
 	bound         atomic.Pointer[ClusterInfo] // the only cluster that the client accepts; nil until it is known, see adopt
 	last          atomic.Pointer[ClusterInfo] // the cluster that a server named last; see likelyCluster

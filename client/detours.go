@@ -65,6 +65,9 @@ func (d *detours) close(why error, drop func(detour, *conn.Pool) bool) {
 // endWaits follows the adoption of a map. It ends the requests that wait for a lost node whose shards have new owners, so that they go there.
 func (c *Client) endWaits(before *table) {
 	now := c.table.Load()
+	if !slices.Equal(now.serving, before.serving) {
+		c.gaveUp.Store(nil)
+	}
 	hung := func(n *node) bool { return n.health.inTrouble() && n.health.replied.Load() }
 	for _, n := range before.serving {
 		if hung(n) && !slices.Contains(now.serving, n) {
@@ -85,9 +88,9 @@ func (c *Client) endWaits(before *table) {
 
 var errOwnerLost = errors.New("no node reaches the owner of the key; the client probes it until its shards are served again")
 
-// skipsDetours reports whether the request's owner is lost.
+// skipsDetours reports whether the request's owner is lost. An invalidation keeps its detour if that has always been the only way.
 func (w *route) skipsDetours() bool {
-	return w.owner != nil && !w.persistent && w.owner.health.lost.Load() != nil
+	return w.owner != nil && !w.persistent && w.owner.health.lost.Load() != nil && (!w.removes || w.owner.health.replied.Load())
 }
 
 // noteLoss is called when the last attempt of a request was not served.
@@ -128,5 +131,10 @@ func (c *Client) awaitsTakeover(began time.Time, o *updateOptions) bool {
 	if o.retryFor >= 0 {
 		return time.Since(began) < o.retryFor
 	}
-	return c.table.Load().owners != nil && max(time.Since(began), c.lostFor()) < c.o.RetryFor && c.awayFor() < c.o.SettleTimeout
+	// Intents on tags have no owner that could count as lost. So while updates keep giving up, the next one does not wait either.
+	if last := c.gaveUp.Load(); time.Since(began) >= c.o.RetryFor || last != nil && time.Since(*last) < c.o.RetryFor {
+		c.gaveUp.Store(new(time.Now()))
+		return false
+	}
+	return c.table.Load().owners != nil && c.lostFor() < c.o.RetryFor && c.awayFor() < c.o.SettleTimeout
 }

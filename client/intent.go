@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -92,9 +93,16 @@ func ends(verb protocol.Verb, list []Intent) []*protocol.Request {
 	return reqs
 }
 
-// settling reports whether it is worth while to repeat requests that settle an update. The time counts from
-// the beginning of an outage, so that only its first updates wait.
-func (c *Client) settling() bool { return max(c.awayFor(), c.lostFor()) < c.o.SettleTimeout }
+// settleAll is endAll for the end of an update. Its time counts from the beginning of an outage, so that only the first updates wait.
+func (c *Client) settleAll(ctx context.Context, reqs []*protocol.Request) []error {
+	needsLostOwner := func(r *protocol.Request) bool {
+		owner := c.table.Load().owner(r.Key)
+		return r.OnTag || owner == nil || owner.health.lost.Load() != nil
+	}
+	return c.endAll(ctx, func() bool {
+		return c.awayFor() < c.o.SettleTimeout && (c.lostFor() < c.o.SettleTimeout || !slices.ContainsFunc(reqs, needsLostOwner))
+	}, reqs)
+}
 
 // endAll ends intents, and retries what fails while more returns true. ctx must have a deadline.
 func (c *Client) endAll(ctx context.Context, more func() bool, reqs []*protocol.Request) []error {
@@ -374,7 +382,7 @@ func (c *Client) abortPending(ctx context.Context, all []pendingIntent) {
 	}
 	ctx, cancel := c.settleContext(ctx)
 	defer cancel()
-	for _, err := range c.endAll(ctx, c.settling, reqs) {
+	for _, err := range c.settleAll(ctx, reqs) {
 		if err != nil {
 			c.stats.unsettled.Add(1)
 		}

@@ -30,6 +30,7 @@ type route struct {
 	key        []byte // a copy, if the request is a detour
 	owner      *node  // by the map, or nil
 	persistent bool   // it takes a detour even if the owner is lost
+	removes    bool   // it has its effect even if the owner rejects it
 
 	rejected *conn.Conn // the connection whose node has rejected its optional flags, or nil
 

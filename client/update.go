@@ -369,7 +369,7 @@ func (c *Client) settle(ctx context.Context, o writeOutcome, in Intents) {
 	var stale []string
 	withoutCache := in.missed.ends(o)
 	reqs := slices.Concat(o.ends(in.list), withoutCache, in.dropAnnounced(o))
-	for i, err := range c.endAll(ctx, c.settling, reqs) {
+	for i, err := range c.settleAll(ctx, reqs) {
 		switch key := string(reqs[i].Key); {
 		case err == nil:
 		case i < len(in.list):

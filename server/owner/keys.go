@@ -197,6 +197,16 @@ func (w *Caller) Overwrite(now int64, hash uint64, key []byte, by lease.Editor) 
 	return w.edit(false, now, hash, key, by)
 }
 
+// Add is Edit for an Editor that changes no existing value. That may be another client's lock, so a rejection does not remove it.
+func (w *Caller) Add(now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
+	s, err := w.lockToTouch(now, hash, key, 0)
+	if err != nil {
+		return 0, err
+	}
+	defer w.unlock(s)
+	return s.table.Edit(now, hash, key, by)
+}
+
 func (w *Caller) edit(needsValue bool, now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
 	s, err := w.lockToChange(needsValue, now, hash, key)
 	if err != nil {

@@ -152,7 +152,8 @@ func (l *leader) logLeadership() {
 //	  already. 4 B assigns C's shards to others, as if they had no owner.
 func (l *leader) duties(st *control.State) []control.Entry {
 	now := l.n.cfg.Clock().Mono
-	if gap := time.Duration(now - l.looked); gap > 2*dutiesEvery {
+	gap := time.Duration(now - l.looked)
+	if gap > 2*dutiesEvery {
 		l.grantor.Paused(gap - dutiesEvery)
 	}
 	l.looked = now
@@ -169,8 +170,7 @@ func (l *leader) duties(st *control.State) []control.Entry {
 		l.events = clusterEvents{lost: make(map[shard.Session]bool)}
 	}
 	if l.n.gauges.suspended.Load() && l.n.io.SlowWrite() > 0 {
-		// The log is too slow for any renewal. No other node could serve the shards of a late one, so all sessions count from now.
-		l.grantor.Elected(now, st)
+		l.grantor.Stalled(now, gap)
 		return nil
 	}
 	l.grantor.Slow = l.n.io.SlowNodes()

@@ -31,7 +31,8 @@ type Grantor struct {
 
 	leads    bool
 	renewals map[shard.Session]seenRenewal
-	sole     shard.Session // the session that needed no renewals at the last look; see Holder.Prolong
+	excused  map[shard.Session]uint64 // the last renewal before a stall; see Stalled
+	sole     shard.Session            // the session that needed no renewals at the last look; see Holder.Prolong
 
 	proposed map[shard.Session]Mono // when Expire was proposed
 	last     basis                  // of the last look
@@ -69,6 +70,20 @@ func (g *Grantor) Paused(d time.Duration) {
 	for id, seen := range g.renewals {
 		g.renewals[id] = seenRenewal{seen.seq, seen.at + Mono(d)}
 	}
+}
+
+// Stalled replaces a look while the log is too slow for any renewal; the last look was gap ago. No other node could serve the shards of a late
+// one, so its wait begins anew. That happens once after each renewal, or frequent stalls would keep the session of a dead node for ever.
+func (g *Grantor) Stalled(now Mono, gap time.Duration) {
+	excused := make(map[shard.Session]uint64, len(g.renewals))
+	for id, seen := range g.renewals {
+		at := now
+		if seq, ok := g.excused[id]; ok && seq == seen.seq {
+			at = min(now, seen.at+Mono(gap))
+		}
+		g.renewals[id], excused[id] = seenRenewal{seen.seq, at}, seen.seq
+	}
+	g.excused = excused
 }
 
 // Deposed ends the leader's work.

@@ -45,9 +45,12 @@ var _ lease.Editor = (*Editor)(nil)
 // Apply executes cas, append, prepend, incr, decr, ms, md or ma. It returns the version that clients see.
 func (ed *Editor) Apply(by *owner.Caller, req *protocol.Request, at clock.Reading, maxItem int) (shown uint64, err error) {
 	ed.req, ed.at, ed.maxItem = req, at, maxItem
-	if req.Verb == protocol.VerbMS && Mode(req) == 'S' {
+	switch {
+	case req.Verb == protocol.VerbMS && Mode(req) == 'S':
 		shown, err = by.Overwrite(at.Now, shard.Hash(req.Key), req.Key, ed)
-	} else {
+	case req.Verb == protocol.VerbMS && Mode(req) == 'E':
+		shown, err = by.Add(at.Now, shard.Hash(req.Key), req.Key, ed)
+	default:
 		shown, err = by.Edit(at.Now, shard.Hash(req.Key), req.Key, ed)
 	}
 	ed.req = nil

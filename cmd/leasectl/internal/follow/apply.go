@@ -171,18 +171,19 @@ func (s *session) invalidate(ctx context.Context, b *batch) error {
 // maxTags is how many different tags a round invalidates. Each visits every shard, so beyond it a flush keeps the follower up to date.
 const maxTags = 1024
 
-// each sends a request for each name, some at a time.
+// each sends a request for each name, some at a time. Those that wait for a lost node have reached the others, and the next ones must too.
 func each(ctx context.Context, names []string, request func(context.Context, string) error) error {
-	for some := range slices.Chunk(names, 32) {
-		var requests sync.WaitGroup
-		errs := make([]error, len(some))
-		for i, name := range some {
-			requests.Go(func() { errs[i] = request(ctx, name) })
-		}
-		requests.Wait()
-		if err := cmp.Or(errs...); err != nil {
-			return err
-		}
+	var requests sync.WaitGroup
+	errs, slots := make([]error, len(names)), make(chan struct{}, 32)
+	for i, name := range names {
+		slots <- struct{}{}
+		free := sync.OnceFunc(func() { <-slots })
+		requests.Go(func() {
+			defer free()
+			defer time.AfterFunc(4*roundPatience, free).Stop()
+			errs[i] = request(ctx, name)
+		})
 	}
-	return nil
+	requests.Wait()
+	return cmp.Or(errs...)
 }
