@@ -69,6 +69,7 @@ func (p *Pipeline) Receive() (Reply, error) {
 	if p.conn == nil {
 		return Reply{}, net.ErrClosed
 	}
+	_ = p.conn.SetReadDeadline(time.Now().Add(p.Timeout)) // each reply has its own time; after an error the read fails too
 	r, err := readReply(p.in)
 	if err != nil {
 		p.Close()
