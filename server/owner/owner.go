@@ -177,6 +177,7 @@ func New(o Options) *Owner {
 		o.Cache.DemoteTo(w.demote)
 	}
 	o.Cache.OnCrowded(w.balanceSoon)
+	o.Cache.VoidIf(w.bumped)
 	for i := range w.buckets {
 		b := &w.buckets[i]
 		b.mu.part = o.Cache.Partition(i)

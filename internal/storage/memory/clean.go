@@ -1,5 +1,7 @@
 package memory
 
+import "cmp"
+
 // Sweeps make room. A sweep goes through a segment from its start. Records that stay
 // move to the front of the same segment, or to the proven queue, and new records follow
 // directly behind them. So a queue is a ring, no segment is held back as a destination,
@@ -99,7 +101,7 @@ func (p *Partition) makeRoom(e *effort, u use, n int) int {
 // full, so the sweep frees an eighth of a segment. So endless overwrites of one key do
 // not evict others that fit. The emptiest is also chosen if it is half empty, because it
 // is cheap. A thrifty effort takes it if it has any room to speak of. Under pressure victim chooses the oldest segment, from probation while it has
-// more than its share.
+// more than its share and no proven one is idle.
 func (p *Partition) victim(e *effort, u use) (v int, keepAll bool) {
 	emptiest := -1
 	oldest := [2]int{-1, -1}
@@ -132,6 +134,9 @@ func (p *Partition) victim(e *effort, u use) (v int, keepAll bool) {
 		e.copies -= live + pageSize
 		return emptiest, true
 	}
+	if u == probation && e.sweeping < 0 && oldest[1] >= 0 && p.seg.all[oldest[1]].seq <= p.split.idle {
+		return oldest[1], false
+	}
 	spare := p.seg.queue(probation).open - p.probationShare()
 	if u == probation {
 		spare++ // at exactly its share, probation evicts its own
@@ -144,9 +149,6 @@ func (p *Partition) victim(e *effort, u use) (v int, keepAll bool) {
 
 // relaxed reports whether the partition is without pressure: see victim.
 func (p *Partition) relaxed(e *effort) bool { return p.live+e.need <= p.capacity()/8*7 }
-
-// probationShare is how many segments probation has under pressure.
-func (p *Partition) probationShare() int { return max(1, p.seg.limit/10) }
 
 // capacity returns how many bytes of records fit.
 func (p *Partition) capacity() int { return p.seg.limit * p.seg.size }
@@ -200,7 +202,7 @@ func (p *Partition) sweepRecord(e *effort, v int, keepAll bool) {
 		p.reclaim(r)
 	} else {
 		p.evict(r)
-		p.ghosts.remember(hash)
+		p.noteEviction(hash, cmp.Or(g.former, g.use))
 	}
 	part, slot := p.entryAt(hash, at)
 	p.index.remove(slot, part)

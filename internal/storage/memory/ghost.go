@@ -2,16 +2,19 @@ package memory
 
 import "encoding/binary"
 
-// ghosts are traces of recently evicted items: 16 bits of each key's hash. A key that
+// ghosts are traces of recently evicted items: 14 bits of each key's hash. A key that
 // is stored again while its trace is there skips probation.
 //
 // They lie in buckets of four; a new trace replaces the oldest. With nine traces for ten
 // items they cover about as much history as the items do, enough to detect a loop over
-// as many keys as fit. A wrong match, about one in ten thousand, only keeps an item
+// as many keys as fit. A wrong match, about one in four thousand, only keeps an item
 // longer than necessary.
 type ghosts struct {
 	space []byte // all the address space for traces
 	bytes int
+
+	few      [pageSize]byte
+	fewBytes int
 }
 
 const (
@@ -30,41 +33,78 @@ func (g *ghosts) wanted(items int) int {
 	return n
 }
 
-func (g *ghosts) bucket(hash uint64) []byte {
-	n := uint64(g.bytes / bucketBytes)
-	i := int(hash>>32*n>>32) * bucketBytes
-	return g.space[i : i+bucketBytes]
+// table returns the traces. Less than a page of them are kept in few.
+func (g *ghosts) table() []byte {
+	if g.bytes > 0 {
+		return g.space[:g.bytes]
+	}
+	return g.few[:g.fewBytes]
 }
 
-func traceOf(hash uint64) uint64 { return hash>>16&0xffff | 1 }
+// fitFew is wanted for the traces in few.
+func (g *ghosts) fitFew(items int) {
+	if n := min(roundUp(2*items+1, bucketBytes), len(g.few)); n <= g.fewBytes/3 || n >= g.fewBytes*3/2 {
+		g.fewBytes = n
+	}
+}
 
-func (g *ghosts) remember(hash uint64) {
-	if g.bytes > 0 {
+func (g *ghosts) bucket(hash uint64) []byte {
+	t := g.table()
+	i := int(hash>>32*uint64(len(t)/bucketBytes)>>32) * bucketBytes
+	return t[i : i+bucketBytes]
+}
+
+// The lowest two bits of a trace are the queue that evicted the item, or missed after the first read of its key. They are 0 in an empty place.
+const (
+	originBits = 3
+	missed     = 1
+)
+
+func traceOf(hash uint64) uint64 { return hash >> 16 & 0xffff &^ originBits }
+
+func (g *ghosts) remember(hash uint64, from use) {
+	if len(g.table()) > 0 {
 		b := g.bucket(hash)
-		binary.LittleEndian.PutUint64(b, binary.LittleEndian.Uint64(b)<<16|traceOf(hash))
+		binary.LittleEndian.PutUint64(b, binary.LittleEndian.Uint64(b)<<16|traceOf(hash)|uint64(from))
 	}
 }
 
 // look reads the bucket of a key's trace early, so that its cache miss overlaps with
 // other work.
 func (g *ghosts) look(hash uint64) uint64 {
-	if g.bytes == 0 {
+	if len(g.table()) == 0 {
 		return 0
 	}
 	return binary.LittleEndian.Uint64(g.bucket(hash))
 }
 
-// recall reports whether a key's trace is among those that look returned, and removes
-// it.
-func (g *ghosts) recall(hash, traces uint64) bool {
-	if traces == 0 {
-		return false
-	}
-	for shift := 0; shift < 64; shift += 16 {
-		if traces>>shift&0xffff == traceOf(hash) {
-			binary.LittleEndian.PutUint64(g.bucket(hash), traces&^(0xffff<<shift))
-			return true
+// findTrace returns the place of a key's trace among those that look returned.
+func findTrace(hash, traces uint64) (shift int, ok bool) {
+	for ; traces != 0; shift, traces = shift+16, traces>>16 {
+		if traces&0xffff&^originBits == traceOf(hash) && traces&originBits != 0 {
+			return shift, true
 		}
 	}
-	return false
+	return 0, false
+}
+
+// recall reports whether a key's trace is among those that look returned, and removes it.
+func (g *ghosts) recall(hash, traces uint64) bool {
+	shift, ok := findTrace(hash, traces)
+	if ok {
+		binary.LittleEndian.PutUint64(g.bucket(hash), traces&^(0xffff<<shift))
+	}
+	return ok
+}
+
+// miss returns the queue that has evicted a key, once for each eviction.
+func (g *ghosts) miss(hash uint64) (from use, ok bool) {
+	traces := g.look(hash)
+	shift, ok := findTrace(hash, traces)
+	if !ok {
+		return 0, false
+	}
+	binary.LittleEndian.PutUint64(g.bucket(hash), traces&^(originBits<<shift)|missed<<shift)
+	from = use(traces >> shift & originBits)
+	return from, from.holdsRecords()
 }

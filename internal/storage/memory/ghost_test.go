@@ -17,13 +17,13 @@ import (
 func TestGhosts(t *testing.T) {
 	g := &ghosts{space: make([]byte, 64*kib)}
 	require.False(t, g.recall(7, g.look(7)))
-	g.remember(7) // it has no room yet
+	g.remember(7, probation) // it has no room yet
 	g.bytes = 64 * kib
 	r := rand.New(rand.NewPCG(1, 2))
 	var hashes []uint64
 	for range 64 * kib / 2 {
 		hashes = append(hashes, r.Uint64())
-		g.remember(hashes[len(hashes)-1])
+		g.remember(hashes[len(hashes)-1], probation)
 	}
 	for _, h := range hashes[len(hashes)-3000:] {
 		require.True(t, g.recall(h, g.look(h)), "a recent one")

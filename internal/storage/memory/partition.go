@@ -18,7 +18,8 @@ type Partition struct {
 	seg   segments
 
 	versions versions
-	ghosts   ghosts
+	split    split
+	reaper   reaper
 
 	now     int64
 	maxItem int
@@ -45,6 +46,8 @@ type Partition struct {
 	ofTables int // bytes of the share that are for the index and the traces
 	weight   int
 	asked    bool // for more memory, since the last Balance
+
+	ghosts ghosts
 }
 
 func (p *Partition) init(mem, slots, ghosts []byte, l layout, o Options, pool *pool, out *published) error {
@@ -73,6 +76,7 @@ func (p *Partition) init(mem, slots, ghosts []byte, l layout, o Options, pool *p
 func (p *Partition) Get(hash uint64, key []byte, now int64) (Item, bool) {
 	at, ok := p.lookup(hash, key, now)
 	if !ok {
+		p.noteMiss(hash)
 		return Item{}, false
 	}
 	r := record(p.mem[at:])
@@ -189,6 +193,7 @@ func (p *Partition) put(hash uint64, key []byte, it *Item, now int64, how arriva
 	} else if p.ghosts.recall(hash, traces) {
 		u = proven
 	}
+	p.reap(size)
 	p.resizeIndex()
 	to := p.append(p.room(u, size, how.thrifty), size, it.removable())
 	record(p.mem[to:]).write(key, it, fields, prefix, size, chances)

@@ -47,6 +47,7 @@ func (p *Partition) growIndex(slots int) bool {
 // before the first eviction.
 func (p *Partition) resizeGhosts() {
 	g := &p.ghosts
+	g.fitFew(p.items)
 	before := g.bytes
 	switch n := g.wanted(p.items); {
 	case n > before && p.provide(g.space[before:n]):

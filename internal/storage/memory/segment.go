@@ -20,6 +20,7 @@ type segment struct {
 	tail, live uint32 // bytes; live counts the rooms of records that are not dead
 	rest, end  uint32 // equal unless the segment is being swept
 	use        use
+	former     use    // of the records in [rest, end), if the sweep has changed it
 	seq        uint64 // order of filling: the smallest is the oldest
 	expires    int64  // now-time at which all its records have expired; MaxInt64 = never
 	keptExpiry int64  // the same without those in [rest, end)
@@ -185,6 +186,7 @@ func (s *segments) begin(i int, u use, keepAll bool) {
 	to.open++
 	if from != to {
 		from.removeTarget(i)
+		g.former = g.use
 	}
 	s.seq++
 	g.use, g.seq = u, s.seq
@@ -203,6 +205,7 @@ func (g *segment) restart() {
 func (s *segments) done(i int) {
 	g := &s.all[i]
 	g.rest, g.end, g.expires, g.largest = 0, 0, g.keptExpiry, g.keptLargest
+	g.former = unused
 	if g.live == 0 {
 		s.empty(i)
 	} else {
