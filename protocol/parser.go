@@ -83,6 +83,9 @@ const maxWant = 64 << 10
 // data block it consumes all bytes, so the buffer need not grow.
 func (p *Parser) Want() int { return min(max(p.want, 1), maxWant) }
 
+// Size returns the length of the incomplete request after NeedMore, or 0 if that is not known yet.
+func (p *Parser) Size() int { return p.need }
+
 // Swallowing reports whether the rest of a rejected request has not arrived yet.
 func (p *Parser) Swallowing() bool { return p.skipLine || p.swallow > 0 }
 

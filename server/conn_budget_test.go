@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -50,14 +51,21 @@ func TestKeptRepliesOfAllConnectionsAreBounded(t *testing.T) {
 	requireBudgetReturned(t, s)
 }
 
+// Small requests do not wait for stalled clients, and large ones only until those are closed.
 func TestIncompleteRequestsAreBounded(t *testing.T) {
-	s := start(t, func(c *Config) { c.connMemory = 2 << 20 })
-	openClients(t, s, 40, "set k 0 0 200000\r\n"+strings.Repeat("v", 199_990))
-	require.Eventually(t, func() bool { return s.Snapshot().Crowded > 0 }, time.Minute, time.Millisecond)
-	require.LessOrEqual(t, s.budget.Used(), s.budget.Limit())
+	t.Parallel()
+	s := start(t, func(c *Config) { c.connMemory, c.StallTimeout = 2<<20, time.Hour })
+	set := "set k 0 0 200000\r\n" + strings.Repeat("v", 200_000)
+	openClients(t, s, 10, set[:30_000])
+	require.Eventually(t, s.budget.Tight, time.Minute, time.Millisecond)
 	p := dial(t, s)
 	p.send("set small 0 0 1\nx\nget small\n")
 	p.expect("STORED", "VALUE small 0 1", "x", "END")
+	require.Eventually(t, func() bool { return s.Snapshot().Crowded > 0 }, time.Minute, time.Millisecond)
+	require.LessOrEqual(t, s.budget.Used(), s.budget.Limit())
+	p = dial(t, s)
+	p.send(strings.Replace(set, "\r", "", 1) + "\n")
+	p.expect("STORED")
 	requireBudgetReturned(t, s)
 }
 
@@ -118,25 +126,49 @@ func TestSlowClientsAreNotClosed(t *testing.T) {
 	require.Zero(t, s.Snapshot().Crowded)
 }
 
-// Above the budget, slow clients are closed.
-func TestUnreadRepliesAreBounded(t *testing.T) {
-	s := start(t, func(c *Config) { c.connMemory, c.StallTimeout = 4<<20, 20*time.Second })
-	if s.cfg.Loops == 0 {
-		t.Skip("a goroutine that writes does not know whether its peer reads")
-	}
+// The clients read one after the other, so those that have not begun must leave memory for the one that reads.
+func TestLateReadersAreServedWithinTheBudget(t *testing.T) {
+	s := start(t, func(c *Config) { c.connMemory, c.StallTimeout = 8<<20, time.Minute })
 	p := dial(t, s)
 	value := strings.Repeat("v", 512<<10)
 	p.send(fmt.Sprintf("set big 0 0 %d\n%s\n", len(value), value))
 	p.expect("STORED")
-	// What remains of the value that fills a socket depends on the requests before it.
-	p.send(fmt.Sprintf("set small 0 0 %d\n%s\n", len(value)/8, value[:len(value)/8]))
-	p.expect("STORED")
-	for i := range 8 {
-		openClients(t, s, 5, strings.Repeat("get small\r\n", i)+strings.Repeat("get big\r\n", 16))
+	const gets = 12 // more than the sockets hold
+	late := make([]*testClient, 30)
+	for i := range late {
+		late[i] = dial(t, s)
+		late[i].send(strings.Repeat("get big\nmg big v\n", gets/2))
 	}
-	require.Eventually(t, func() bool { return s.Snapshot().Crowded > 0 }, 30*time.Second, time.Millisecond)
-	require.LessOrEqual(t, s.budget.Used(), s.budget.Limit()+int64(2*len(value)))
-	p.send("get big\n")
-	require.Contains(t, p.line(), "VALUE big")
+	require.Eventually(t, s.budget.Tight, time.Minute, time.Millisecond)
+	for _, p := range late {
+		require.LessOrEqual(t, s.budget.Used(), s.budget.Limit())
+		for range gets / 2 {
+			p.expect(fmt.Sprintf("VALUE big 0 %d", len(value)), value, "END", fmt.Sprint("VA ", len(value)), value)
+		}
+	}
+	require.Zero(t, s.Snapshot().Crowded)
+	requireBudgetReturned(t, s)
+}
+
+func TestWritersWaitForMemory(t *testing.T) {
+	s := start(t, func(c *Config) { c.connMemory, c.StallTimeout = 2<<20, time.Minute })
+	value := func(i int) string { return strings.Repeat(fmt.Sprintf("%04d", i), 100_000) }
+	writers := make([]*testClient, 16)
+	var sending sync.WaitGroup
+	for i := range writers {
+		writers[i] = dial(t, s)
+		sending.Go(func() { // an error shows as a missing reply
+			_, _ = fmt.Fprintf(writers[i].nc, "set k%d 0 0 400000\r\n%s", i, value(i))
+			time.Sleep(50 * time.Millisecond)
+			_, _ = io.WriteString(writers[i].nc, "\r\n")
+		})
+	}
+	sending.Wait()
+	for i, p := range writers {
+		p.expect("STORED")
+		p.send(fmt.Sprintf("mg k%d v\n", i))
+		p.expect("VA 400000", value(i))
+	}
+	require.Zero(t, s.Snapshot().Crowded)
 	requireBudgetReturned(t, s)
 }

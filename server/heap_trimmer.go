@@ -1,6 +1,7 @@
 package server
 
 import (
+	"runtime"
 	"runtime/debug"
 	"sync/atomic"
 	"time"
@@ -38,6 +39,7 @@ func (t *heapTrimmer) trim() {
 		time.AfterFunc(trimAfter, t.trim)
 	default:
 		t.scheduled.Store(false) // before FreeOSMemory, so that later growth schedules it again
+		runtime.GC()             // unused buffers survive one collection
 		debug.FreeOSMemory()
 	}
 }

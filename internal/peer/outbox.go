@@ -6,11 +6,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/buffers"
 )
 
 const (
 	writeChunk = 256 << 10 // must be written within times.write
-	keepBuffer = 512 << 10 // larger buffers are not reused
+	keepBuffer = 512 << 10 // larger buffers go to the shared pool
 )
 
 // outbox collects frames for one connection, so that many small ones go out in one write. Its
@@ -41,7 +43,7 @@ func newOutbox() outbox { return outbox{wake: make(chan struct{}, 1)} }
 // add adds a frame and returns its position.
 func (o *outbox) add(k Kind, id uint64, until int64, size int, parts ...[]byte) uint64 {
 	at := o.end()
-	o.buf = appendFrame(o.buf, k, id, until, size, parts...)
+	o.buf = appendFrame(buffers.Grow(o.buf, frameHead+deadlineLen+size), k, id, until, size, parts...)
 	return at
 }
 
@@ -106,6 +108,8 @@ func (o *outbox) written(b []byte) {
 	}
 	if cap(b) <= keepBuffer {
 		o.spare = b[:0]
+	} else {
+		buffers.Put(b)
 	}
 }
 

@@ -12,6 +12,13 @@ type Budget struct {
 	limit int64
 	used  atomic.Int64
 	grown func()
+
+	// Contended is called again and again while some connection waits for room. It may be nil, and is set before the first wait.
+	Contended func()
+
+	line      chan struct{} // holds an element for the first of the waiters
+	waiters   atomic.Int64
+	ofWaiters atomic.Int64 // what they have of used
 }
 
 const (
@@ -23,6 +30,8 @@ const (
 
 	// FullBatch is how many bytes of replies are composed before they are written.
 	FullBatch = 256 << 10
+	// LargestBatch is the largest buffer for batches that is used again. A value of the default maximum size fits behind a full batch.
+	LargestBatch = 3 << 19
 	// tightBatch replaces FullBatch when the budget is tight.
 	tightBatch = 16 << 10
 
@@ -32,7 +41,9 @@ const (
 
 // NewBudget returns a budget of limit bytes. grown is called when so much is kept that
 // the heap grows for it; it must not block.
-func NewBudget(limit int64, grown func()) *Budget { return &Budget{limit: limit, grown: grown} }
+func NewBudget(limit int64, grown func()) *Budget {
+	return &Budget{limit: limit, grown: grown, line: make(chan struct{}, 1)}
+}
 
 // Limit returns how many bytes may be kept.
 func (b *Budget) Limit() int64 { return b.limit }
@@ -59,9 +70,6 @@ func (b *Budget) Take(n int) bool {
 	}
 	return true
 }
-
-// Has reports whether there is room for n bytes.
-func (b *Budget) Has(n int) bool { return b.used.Load()+int64(n) <= b.limit }
 
 // Spent reports whether there is no room.
 func (b *Budget) Spent() bool { return b.used.Load() >= b.limit }

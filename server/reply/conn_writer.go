@@ -29,13 +29,13 @@ var _ Outlet = (*ConnWriter)(nil)
 func NewConnWriter(conn net.Conn, timeout time.Duration, sent *atomic.Uint64, maxHeld int, budget *Budget) *ConnWriter {
 	w := &ConnWriter{conn: conn, timeout: timeout, sent: sent}
 	w.Init(w, maxHeld, budget)
+	w.Unread = func() int { return UnreadOf(conn) }
 	w.drained = sync.NewCond(&w.mu)
 	return w
 }
 
-// Resume adds replies that another transport of the connection has not written. They
-// are in the budget already.
-func (w *ConnWriter) Resume(unsent []byte) { w.ready = unsent }
+// Resume adds replies that another transport of the connection has not written.
+func (w *ConnWriter) Resume(unsent []byte) { w.append(unsent) }
 
 // Write is part of Outlet.
 func (w *ConnWriter) Write() { go w.put(nil) }
@@ -120,7 +120,7 @@ func Send(conn net.Conn, b []byte, timeout time.Duration) (sent int, err error) 
 		case n > 0:
 			unread = math.MaxInt
 		default:
-			left := unreadOf(conn)
+			left := UnreadOf(conn)
 			if left >= unread {
 				return sent, NotRead(timeout)
 			}
@@ -130,7 +130,8 @@ func Send(conn net.Conn, b []byte, timeout time.Duration) (sent int, err error) 
 	return sent, nil
 }
 
-func unreadOf(conn net.Conn) int {
+// UnreadOf is Unread for a connection.
+func UnreadOf(conn net.Conn) int {
 	n := math.MaxInt
 	if c, ok := conn.(syscall.Conn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
@@ -143,13 +144,6 @@ func unreadOf(conn net.Conn) int {
 // NotRead is the error of a connection whose client read nothing for the timeout.
 func NotRead(timeout time.Duration) error {
 	return fmt.Errorf("the client read its replies too slowly or not at all for --stall-timeout %v: %w", timeout, os.ErrDeadlineExceeded)
-}
-
-// Failed returns why replies could not be written, or nil.
-func (w *ConnWriter) Failed() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.err
 }
 
 // Await waits until a condition holds, or nothing can be written any more. The

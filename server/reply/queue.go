@@ -3,6 +3,8 @@ package reply
 import (
 	"net"
 	"sync"
+
+	"github.com/leasecache/leasecache/internal/buffers"
 )
 
 // Queue is the order of a connection's replies. Most replies are written straight from the
@@ -17,6 +19,9 @@ import (
 //
 // INVARIANT: at most one thread writes to the connection at a time.
 type Queue struct {
+	// Unread calls the function Unread for the connection. It is nil without a socket.
+	Unread func() int
+
 	outlet  Outlet
 	maxHeld int     // most bytes kept behind a slot or for a slow client
 	budget  *Budget // counts everything that is kept here
@@ -94,7 +99,7 @@ func (q *Queue) Place(s *Slot, batch []byte) {
 func (q *Queue) append(batch []byte) {
 	q.budget.Add(len(batch))
 	if q.last == nil {
-		q.ready = append(q.ready, batch...)
+		q.ready = buffers.Append(q.ready, batch)
 		return
 	}
 	q.last.behind = append(q.last.behind, batch...)
@@ -139,12 +144,12 @@ func (s *Slot) fill(reply []byte, own, last bool) bool {
 func (q *Queue) advance() {
 	q.wakeStreams()
 	for f := q.first; f != nil; f = q.first {
-		q.ready = append(q.ready, f.reply...)
+		q.ready = buffers.Append(q.ready, f.reply)
 		q.held -= len(f.reply)
 		if f.reply = nil; !f.done {
 			return
 		}
-		q.ready = append(q.ready, f.behind...)
+		q.ready = buffers.Append(q.ready, f.behind)
 		q.held -= len(f.behind)
 		q.first = f.next
 		q.open--
@@ -266,4 +271,11 @@ func (q *Queue) Abandon() {
 		s.Cancel()
 		s.Fill([]byte(Cancelled))
 	}
+}
+
+// Failed returns why replies could not be written, or nil.
+func (q *Queue) Failed() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.err
 }

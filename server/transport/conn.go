@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/buffers"
 	"github.com/leasecache/leasecache/server/reply"
 )
 
@@ -16,12 +17,16 @@ import (
 type connState struct {
 	t       *Transport
 	handler Handler
-	addr    net.Addr // the client's, for the log
-	out     []byte   // memory for replies, if the connection has its own
-	counted int      // bytes of its buffers that are counted in the budget
-	partial bool     // see Batch.Partial
-	reason  string   // why the connection ended
-	stream  bool     // see Handler.Stream; guarded by the transport's lock
+	replies *reply.Queue // nil during a handshake, and for a detached stream
+	addr    net.Addr     // the client's, for the log
+	out     []byte       // memory for replies, if the connection has its own
+	counted int          // bytes of its buffers that are counted in the budget
+	partial bool         // see Batch.Partial
+	reason  string       // why the connection ended
+	stream  bool         // see Handler.Stream; guarded by the transport's lock
+
+	granted  int // bytes that are reserved in the budget for its next step
+	progress progress
 
 	tls       *tlsConn   // nil without TLS
 	probation *probation // nil when it has ended
@@ -42,12 +47,8 @@ const (
 // lastWords is how long a connection waits for late replies after its last request.
 const lastWords = 5 * time.Second
 
-// noRoom is the last reply to a client whose request does not fit into the budget.
+// noRoom is the last reply to a client whose list of keys does not fit into the budget.
 const noRoom = "SERVER_ERROR out of memory reading request\r\n"
-
-// maxGrowth limits how far a buffer grows beyond its content, unless a quarter of the content
-// is more. With fixed steps, a large value would be copied many times.
-const maxGrowth = 256 << 10
 
 func (c *connState) common() *connState { return c }
 
@@ -68,46 +69,9 @@ func (c *connState) feedHandler(b *Batch, buf, room []byte) {
 func (c *connState) trim() {
 	c.handler.ReleaseMemory()
 	if cap(c.out) > c.t.Budget.Keep() {
+		buffers.Put(c.out)
 		c.out = nil
 	}
-}
-
-// room returns a buffer with room for more. It grows with what has arrived, never by an
-// announced length, and shrinks after a large request. If the budget is used up, room returns
-// false and the old buffer.
-func (c *connState) room(buf []byte, have int) ([]byte, bool) {
-	if have == 0 {
-		c.trim()
-	}
-	size := len(buf)
-	if want := c.handler.Want(); have == 0 && size > c.t.Budget.Keep() {
-		size = reply.FirstBuffer
-	} else if size-have < want {
-		size = max(have+want, min(2*size, have+max(maxGrowth, have/4)))
-	}
-	if size == len(buf) {
-		return buf, true
-	}
-	if !c.recount(size) {
-		return buf, false
-	}
-	return resized(buf, have, size), true
-}
-
-// recount updates the budget for a buffer of the given size and the connection's own memory for
-// replies. It returns false if the budget has no room.
-func (c *connState) recount(size int) bool {
-	counted := max(0, size-reply.FirstBuffer)
-	if size > 0 {
-		counted += max(0, cap(c.out)-reply.FirstBuffer)
-	}
-	if more := counted - c.counted; more > 0 && !c.t.Budget.Take(more) {
-		return false
-	} else if more < 0 {
-		c.t.Budget.Add(more)
-	}
-	c.counted = counted
-	return true
 }
 
 // exceeds reports whether a connection has to be closed because too many replies wait,
@@ -129,6 +93,9 @@ func (c *connState) exceeds(waiting, held int) bool {
 // reportClosed notifies the handler.
 func (c *connState) reportClosed() {
 	c.endProbation()
+	if c.progress.stalled.Load() {
+		c.crowded("stalled_for", reply.Patience)
+	}
 	if c.reason == closedNormally && c.t.ctx.Err() != nil {
 		c.reason = closedByStop
 	}
@@ -137,7 +104,7 @@ func (c *connState) reportClosed() {
 
 // failed records the error that ends the connection.
 func (c *connState) failed(err error) {
-	if c.t.ctx.Err() != nil {
+	if c.t.ctx.Err() != nil || c.progress.stalled.Load() {
 		return // the server ended the connection
 	}
 	c.reason = closedByError
@@ -186,4 +153,4 @@ func (c *connState) crowded(args ...any) {
 
 // reused reports whether the memory of a batch is used for the next one. A large one is
 // released instead, so unsent replies can stay in it.
-func reused(batch []byte) bool { return cap(batch) <= 2*reply.FullBatch }
+func reused(batch []byte) bool { return cap(batch) <= reply.LargestBatch }

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/buffers"
 	"github.com/leasecache/leasecache/server/reply"
 )
 
@@ -38,6 +39,7 @@ func newGoroutineConn(t *Transport, nc net.Conn) *goroutineConn {
 	c := &goroutineConn{nc: nc, worker: t.host.NewWorker(OwnGoroutine)}
 	c.queue = reply.NewConnWriter(nc, t.StallTimeout, &t.Counters.BytesWritten, t.MaxHeld, t.Budget)
 	c.connState = newConnState(t, nc.RemoteAddr())
+	c.replies = &c.queue.Queue
 	c.handler = c.worker.NewHandler(c.addr, nc.LocalAddr(), &c.queue.Queue)
 	return c
 }
@@ -61,7 +63,10 @@ func (c *goroutineConn) serve() {
 		if err := c.limit(have > 0 || c.partial); err != nil || c.t.ctx.Err() != nil {
 			return
 		}
+		c.progress.await(have >= reply.FirstBuffer)
 		n, err := c.nc.Read(buf[have:])
+		c.progress.add(n)
+		c.progress.await(false)
 		have += n
 		c.t.Counters.BytesRead.Add(uint64(n))
 		if n == 0 && c.bound == idlePasses && errors.Is(err, os.ErrDeadlineExceeded) {
@@ -96,13 +101,49 @@ func (c *goroutineConn) serve() {
 			}
 			return
 		}
-		var ok bool
-		if buf, ok = c.room(buf, have); !ok {
-			c.crowded("arriving", have)
-			_ = c.queue.Flush([]byte(noRoom)) // the client may be gone
+		if !c.makeRoom(&buf, have) {
 			return
 		}
 	}
+}
+
+// makeRoom is room, and waits for the memory. It returns false if the connection has to end.
+func (c *goroutineConn) makeRoom(buf *[]byte, have int) bool {
+	for {
+		next, lacks, ok := c.room(*buf, have)
+		*buf = next
+		switch {
+		case !ok:
+			c.crowded("arriving", have)
+			_ = c.queue.Flush([]byte(noRoom)) // the client may be gone
+			return false
+		case lacks == 0:
+			return true
+		case !c.t.Budget.Await(c.t.ctx, lacks, c.counted):
+			return false
+		}
+		c.granted = lacks
+	}
+}
+
+// flush writes a batch. A large one counts in the budget meanwhile, in place of its reservation.
+func (c *goroutineConn) flush(batch []byte) error {
+	c.out = batch[:0]
+	if cap(batch) <= reply.LargeReply && c.granted == 0 {
+		return c.queue.Flush(batch)
+	}
+	c.t.Budget.Add(cap(batch) - c.granted)
+	c.granted = 0
+	c.progress.await(true)
+	err := c.queue.Flush(batch)
+	c.progress.add(len(batch))
+	c.progress.await(false)
+	c.t.Budget.Add(-cap(batch))
+	if cap(batch) > 2*c.t.Budget.Batch() {
+		buffers.Put(batch)
+		c.out = nil
+	}
+	return err
 }
 
 // execute calls the handler until all complete requests are executed. The handler returns early
@@ -112,10 +153,6 @@ func (c *goroutineConn) execute(buf []byte) (used int, state State) {
 		var b Batch
 		c.feedHandler(&b, buf[used:], c.out)
 		used += b.Used
-		c.out = b.Replies[:0]
-		if !reused(b.Replies) {
-			c.out = nil
-		}
 		if b.Session.Ended(c.t.host.Session()) {
 			c.sessionEnded()
 			c.kill()
@@ -123,12 +160,18 @@ func (c *goroutineConn) execute(buf []byte) (used int, state State) {
 			return used, Close
 		}
 		c.worker.Flush() // only now, because replies of this batch may leave with those of other nodes
-		if err := c.queue.Flush(b.Replies); err != nil {
+		if err := c.flush(b.Replies); err != nil {
 			c.failed(err)
 			return used, Close
 		}
 		if c.exceeds(c.load()) {
 			return used, Close
+		}
+		if b.Room > 0 {
+			if c.queue.AwaitRoom(c.t.ctx, b.Room, c.counted) { // otherwise the node stops, or the next write fails
+				c.granted = b.Room
+			}
+			c.handler.Grant()
 		}
 		switch b.State {
 		case ReadMore, Close, Stream:
@@ -209,7 +252,7 @@ func (c *goroutineConn) end(rest []byte) {
 	c.handler.HungUp(rest)
 	c.queue.Finish(lastWords)
 	c.reportClosed()
-	c.t.Budget.Add(-c.counted)
+	c.recount(0)
 	if c.tls != nil {
 		c.wire.patience = lingerTime
 		_ = c.tls.CloseWrite() // the client may be gone

@@ -55,6 +55,10 @@ type Handler interface {
 	LoggedIn() bool
 	// Want returns how many more bytes are useful to read.
 	Want() int
+	// Size returns the length of the incomplete request, or 0 if that is not known yet.
+	Size() int
+	// Grant lets the next Feed compose the reply for which Batch.Room has asked.
+	Grant()
 	// ReleaseMemory releases the memory of the last request, because a connection may be idle for hours.
 	ReleaseMemory()
 	// Blocked reports whether Feed has to wait for replies of other nodes, or for the disk.
@@ -75,6 +79,7 @@ type Batch struct {
 	State    State  // how to continue
 	Requests int    // executed; one less if the batch ended early
 	Replies  []byte // replies that need not wait
+	Room     int    // with FeedMore: the memory that the next reply needs first
 	Waits    bool   // late replies will go through the queue
 	Partial  bool   // the rest of a rejected request is still to arrive
 	Refused  bool   // the client does not speak the protocol, and the connection ends

@@ -1,6 +1,10 @@
 package transport
 
-import "golang.org/x/sys/unix"
+import (
+	"golang.org/x/sys/unix"
+
+	"github.com/leasecache/leasecache/internal/buffers"
+)
 
 // largeBuffer is the size from which on a buffer for a request lies outside Go's heap. There it grows
 // without being copied: the system maps its pages to another address. On an event loop, copies of a
@@ -20,10 +24,11 @@ func resized(buf []byte, have, size int) []byte {
 	default:
 		if mapped, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON); err == nil {
 			copy(mapped, buf[:have])
+			release(buf)
 			return mapped
 		}
 	}
-	next := make([]byte, size)
+	next := buffers.Get(size)[:size]
 	copy(next, buf[:have])
 	release(buf)
 	return next
@@ -34,5 +39,7 @@ func resized(buf []byte, have, size int) []byte {
 func release(buf []byte) {
 	if len(buf) >= largeBuffer {
 		go func() { _ = unix.Munmap(buf) }() // fails if it is in Go's heap
+	} else {
+		buffers.Put(buf)
 	}
 }

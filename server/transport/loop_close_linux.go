@@ -100,7 +100,7 @@ func (c *loopConn) close() {
 	c.closed = true
 	c.expire(0)
 	c.queue.Drop()
-	c.t.Budget.Add(-len(c.unsent))
+	c.t.Budget.Add(-cap(c.unsent))
 	c.unsent = nil
 	c.dropInput()
 	c.reportClosed()

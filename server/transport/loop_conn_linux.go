@@ -27,13 +27,14 @@ type loopConn struct {
 	sent       int          // bytes of unsent that were written since
 	unread     int          // see reply.Unread; at the last deadline since the last write, otherwise 0
 	kept       atomic.Int64 // len(unsent), for other threads
-	paused     bool         // until other nodes have replied, or the disk
+	paused     bool         // until other nodes have replied, or the disk, or there is memory
 	begun      bool
 	batchWaits bool   // replies of the last batch had to wait
 	waits      bool   // replies may wait in the queue
 	armed      uint32 // events that epoll watches for
 
 	backlog positions
+	memory  *memoryWait // nil unless it is paused for the budget
 
 	deadline int64 // when the client has stalled for too long; 0 for never
 	last     int64 // when the client last sent something or got a late reply
@@ -58,6 +59,7 @@ func newLoopConn(l *loop, fd int, addr, local net.Addr) *loopConn {
 	c := &loopConn{loop: l, fd: fd}
 	c.queue.Init(c, l.t.MaxHeld, l.t.Budget)
 	c.connState = newConnState(l.t, addr)
+	c.replies, c.queue.Unread = &c.queue, func() int { return reply.Unread(fd) }
 	c.handler = l.worker.NewHandler(addr, local, &c.queue)
 	return c
 }
@@ -167,11 +169,14 @@ func (c *loopConn) place(room []byte) (buf []byte, have int) {
 	if have := len(c.rest); have > 0 && (len(c.in) >= len(room) || have > reply.FirstBuffer/2) {
 		return c.in[:min(len(c.in), have+maxRead)], have
 	}
+	if c.t.Budget.Tight() { // what is read has to be kept, even if its request must wait
+		room = room[:min(len(room), reply.FirstBuffer)]
+	}
 	return room, copy(room, c.rest)
 }
 
 // maxRead is how much is read at once of a large request.
-const maxRead = 128 << 10
+const maxRead = 1 << 20
 
 // received handles the result of a read, and sets the data of the arrival if there is something to execute.
 func (c *loopConn) received(a *arrival, n int, errno syscall.Errno) {
@@ -185,6 +190,7 @@ func (c *loopConn) received(a *arrival, n int, errno syscall.Errno) {
 	default:
 		c.t.Counters.BytesRead.Add(uint64(n))
 		c.backlog.read += int64(n)
+		c.progress.add(n)
 		a.data = a.buf[:a.have+n]
 		if c.tls != nil {
 			c.decrypt(a)
@@ -195,7 +201,8 @@ func (c *loopConn) received(a *arrival, n int, errno syscall.Errno) {
 // resume continues with requests that have arrived, after earlier replies were written or other
 // connections had their turn.
 func (c *loopConn) resume() {
-	if c.more && !c.ending && !c.closed && len(c.unsent) == 0 {
+	if c.more && !c.ending && !c.closed && len(c.unsent) == 0 && !c.lacksMemory() {
+		c.endPause()
 		c.feed(c.rest, c.in)
 	}
 }
@@ -204,14 +211,14 @@ func (c *loopConn) resume() {
 // buffer, or the loop's. It stops when the client does not take the replies, and when other
 // connections have to get their turn. It returns Batch.Requests of the last batch, as an estimate of the work done.
 func (c *loopConn) feed(data, buf []byte) (requests int) {
-	used := 0
+	used, awaitsRoom := 0, false
+	var b Batch
 	c.more, c.paused = false, false
 	l := c.loop
 	for round := 1; ; round++ {
 		if c.backlog.overdue != 0 {
 			c.reportOverdue(len(data) - used)
 		}
-		var b Batch
 		c.feedHandler(&b, data[used:], l.out[len(l.out):])
 		requests, used = b.Requests, used+b.Used
 		c.last, c.batchWaits, c.rest = b.Now, b.Waits, data[used:]
@@ -233,7 +240,6 @@ func (c *loopConn) feed(data, buf []byte) (requests int) {
 		// Replies that the socket does not take need no limit: nothing more is read until it
 		// takes them.
 		if b.State == Close || b.State == ReadMore && c.stopped.Load() || c.waits && c.exceeds(c.queue.Load()) {
-			c.keep(buf)
 			c.end()
 			return requests
 		}
@@ -256,11 +262,18 @@ func (c *loopConn) feed(data, buf []byte) (requests int) {
 			}
 			break
 		}
+		if used < len(data) && !c.mayReply(b.Room) {
+			c.more, awaitsRoom = true, true
+			break
+		}
 	}
 	if !c.keep(buf) {
 		l.deliver()
 		c.outOfRoom()
 		return requests
+	}
+	if awaitsRoom {
+		c.pauseFor(b.Room, true)
 	}
 	c.watch()
 	return requests
@@ -273,8 +286,7 @@ func (c *loopConn) outOfRoom() {
 	c.end()
 }
 
-// keep keeps the remaining requests in buf, with room for more. It returns false if the budget
-// is used up.
+// keep keeps the remaining requests in buf, with room for more, or pauses for that. It returns false if the connection has to end: see room.
 func (c *loopConn) keep(buf []byte) bool {
 	if len(c.rest) == 0 {
 		c.trim()
@@ -291,14 +303,22 @@ func (c *loopConn) keep(buf []byte) bool {
 	if &c.in[0] != &c.rest[0] { // a large request stays where it is
 		copy(c.in, c.rest)
 	}
-	var ok bool
-	c.in, ok = c.room(c.in, have)
-	c.rest = c.in[:have]
+	if c.more { // nothing is read before the next batch
+		c.rest = c.in[:have]
+		c.recount(len(c.in))
+		return true
+	}
+	in, lacks, ok := c.room(c.in, have)
+	c.in, c.rest = in, in[:have]
+	if lacks > 0 {
+		c.pauseFor(lacks, false)
+	}
 	return ok
 }
 
 // dropInput releases the connection's own buffer for requests.
 func (c *loopConn) dropInput() {
+	c.endPause()
 	release(c.in)
 	c.in, c.rest = nil, nil
 	c.recount(0)
@@ -330,6 +350,7 @@ func (c *loopConn) watch() {
 		return
 	}
 	inside := len(c.unsent) > 0 || len(c.rest) > 0 && !c.more || c.partial
+	c.progress.await(inside && c.counted > 0)
 	switch {
 	case inside:
 		c.expire(c.t.host.Now() + int64(c.t.StallTimeout))

@@ -27,7 +27,7 @@ func (c *loopConn) detach() {
 		c.tls.wire = wire{Conn: nc}
 		s.nc, s.wire = c.tls, &c.tls.wire
 	}
-	c.t.Budget.Add(-c.sent)
+	c.t.Budget.Add(-cap(c.unsent))
 	c.t.replace(c, s)
 	if c.killed.Load() {
 		s.kill() // c was killed during the change, and is not used any more

@@ -45,12 +45,11 @@ func (l *loop) serve(events []unix.EpollEvent) {
 // gather lists the connections that sent something, up to a full group, and handles the other
 // events. It returns the number of handled events.
 //
-// If the budget is tight the group is smaller, so that each connection can read as much as
-// possible at once, and less of a large request has to be kept. So it is under overload, where the
+// Under overload the group is smaller, so that each connection can read as much as possible at once. Otherwise the
 // system calls would be most of the cost of a rejection.
 func (l *loop) gather(events []unix.EpollEvent) int {
 	most := groupConns
-	if l.t.Budget.Tight() || l.overload.rejects() {
+	if l.overload.rejects() {
 		most = len(l.in) / loopInput
 	}
 	for i := range events {

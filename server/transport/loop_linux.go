@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/leasecache/leasecache/internal/buffers"
 	"github.com/leasecache/leasecache/internal/uring"
 	"github.com/leasecache/leasecache/server/reply"
 )
@@ -299,10 +300,12 @@ func (l *loop) buffer() []byte {
 	return b
 }
 
-// keep keeps a buffer for other connections, unless it is too large.
+// keep keeps a buffer for other connections.
 func (l *loop) keep(b []byte) {
 	if len(l.buffers) < mostBuffers && cap(b) <= mostBuffer {
 		l.buffers = append(l.buffers, b[:0])
+	} else {
+		buffers.Put(b)
 	}
 }
 
@@ -310,7 +313,8 @@ func (l *loop) keep(b []byte) {
 func (l *loop) input(bytes int) []byte {
 	n := len(l.inputs)
 	if n == 0 || bytes > reply.FirstBuffer {
-		return make([]byte, max(reply.FirstBuffer, bytes))
+		b := buffers.Get(max(reply.FirstBuffer, bytes))
+		return b[:cap(b)]
 	}
 	b := l.inputs[n-1]
 	l.inputs = l.inputs[:n-1]

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/leasecache/leasecache/internal/buffers"
 	"github.com/leasecache/leasecache/server/reply"
 )
 
@@ -76,10 +77,8 @@ func (c *loopConn) placePlain(a *arrival, plain []byte) {
 	size := a.have + len(plain)
 	if size > len(a.buf) {
 		if size > len(c.in) {
-			if !c.recount(size) {
-				c.outOfRoom()
-				return
-			}
+			size = buffers.Size(max(size, reply.FirstBuffer))
+			c.recount(size)
 			c.in = resized(c.in, a.have, size)
 			c.rest = c.in[:a.have]
 		}

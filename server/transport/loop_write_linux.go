@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/leasecache/leasecache/internal/buffers"
 	"github.com/leasecache/leasecache/internal/uring"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/shard"
@@ -72,24 +73,24 @@ func (c *loopConn) took(b []byte, n int, errno syscall.Errno, mayKeep bool) {
 		return
 	}
 	c.t.Counters.BytesWritten.Add(uint64(n))
-	b = b[n:]
-	if len(b) == 0 {
+	rest := b[n:]
+	if len(rest) == 0 {
 		return
 	}
-	// One client leaves little unread, because nothing more is read from it meanwhile. But
-	// there may be thousands of such clients.
-	if held := len(c.unsent) + len(b); held > reply.FirstBuffer && !c.t.Budget.Has(len(b)) {
+	// Small replies do not wait for memory. One client leaves few of them unread, but there may be thousands of such clients.
+	if held := len(c.unsent) + len(rest); held > reply.FirstBuffer && len(b) <= 2*reply.LargeReply && c.granted == 0 && c.t.Budget.Spent() {
 		c.crowded("unsent", held)
 		c.close()
 		return
 	}
+	before := cap(c.unsent)
 	if mayKeep && len(c.unsent) == 0 {
-		c.unsent = b
+		c.unsent, c.sent = b, n
 	} else {
-		c.unsent = append(c.unsent, b...)
+		c.unsent = buffers.Append(c.unsent, rest)
 	}
 	c.kept.Store(int64(len(c.unsent)))
-	c.t.Budget.Add(len(b))
+	c.t.Budget.Add(cap(c.unsent) - before)
 }
 
 // writable writes more of what the socket did not take.
@@ -104,9 +105,11 @@ func (c *loopConn) writable() {
 	}
 	c.t.Counters.BytesWritten.Add(uint64(n))
 	c.sent += n
+	c.progress.moved.Add(int64(n))
 	c.unread = 0
 	if c.sent == len(c.unsent) {
-		c.t.Budget.Add(-len(c.unsent))
+		c.t.Budget.Add(-cap(c.unsent))
+		buffers.Put(c.unsent)
 		c.unsent, c.sent = nil, 0
 		c.kept.Store(0)
 		c.last = c.t.host.Now()

@@ -191,7 +191,7 @@ func (h *handshake) continueInGoroutine(secure *tlsConn) {
 		nc, w = secure, &secure.wire
 	}
 	c := newGoroutineConn(h.t, nc)
-	c.wire = w
+	c.wire, c.queue.Unread = w, func() int { return reply.UnreadOf(h.Conn) }
 	h.become(c, secure)
 	go c.serve()
 }

@@ -45,7 +45,8 @@ type Transport struct {
 	conns   map[conn]struct{}
 	origins map[netip.Addr]int // see Admission.origin
 	streams int
-	refuses bool // no new connections are accepted
+	looked  int64 // see closeStalled
+	refuses bool  // no new connections are accepted
 }
 
 // Counters are those of all connections. They have their own cache line, because all threads
@@ -84,6 +85,7 @@ type conn interface {
 func New(ctx context.Context, host Host, listeners []net.Listener, o Options) (*Transport, error) {
 	t := &Transport{Options: o, Counters: new(Counters), ctx: ctx, host: host, listeners: listeners, conns: make(map[conn]struct{})}
 	t.origins, t.computing = make(map[netip.Addr]int), make(chan struct{}, handshakeTurns())
+	o.Budget.Contended = t.closeStalled
 	if o.Loops > 0 {
 		var err error
 		if t.loops, err = startLoops(t, o.Loops); err != nil {

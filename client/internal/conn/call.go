@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/buffers"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -88,6 +89,10 @@ func (k *Call) Add(r *protocol.Request, key []byte) error {
 		r = &whole.Request
 		ns.qualify(r, whole.Room[:0])
 	}
+	if len(r.Body) > maxKept {
+		const line = 1 << 10
+		k.req = buffers.Grow(k.req, line+len(r.Body))
+	}
 	req, err := protocol.AppendRequest(k.req, r)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -150,6 +155,7 @@ const maxKept = 64 << 10
 func (k *Call) Release() {
 	req, replies := k.req[:0], k.Replies[:0]
 	if cap(req) > maxKept {
+		buffers.Put(req)
 		req = nil
 	}
 	if n := cap(replies); n == 1 || n > MaxBatch {

@@ -92,13 +92,14 @@ func Describe(h transport.Handler) Client {
 func (c *clientConn) Feed(buf, room []byte) transport.Batch {
 	at := c.node.Session.Read()
 	c.activity.Store(at.Now)
-	c.out = room[:0]
+	c.out, c.room.scarce = room[:0], c.node.Budget.Tight()
 	used, state := c.feed(buf, at)
 	c.activity.Store(-at.Now)
 	b := transport.Batch{
 		Used: used, State: state, Requests: c.executed, Replies: c.out, Waits: c.conn.Waiting > 0,
 		Partial: c.parser.Swallowing(), Refused: c.foreign, Now: at.Now, Session: at.Session,
 	}
+	b.Room, c.room = c.room.needed, replyRoom{}
 	c.out = nil
 	return b
 }

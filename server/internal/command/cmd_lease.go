@@ -56,7 +56,7 @@ func (r *reader) Answer(a *lease.Answer) {
 	e := r.executor
 	e.count(protocol.VerbLG, readOutcome(a))
 	if a.Kind == lease.Hit {
-		e.watched.valueSize = len(a.Item.Value)
+		e.prepareHit(a.Item.Value)
 		if a.Near {
 			e.node.Stats.Copies.Add(1)
 		}

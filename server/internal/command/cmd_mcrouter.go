@@ -40,7 +40,7 @@ func (r *mcrouterReader) Answer(a *lease.Answer) {
 	switch a.Kind {
 	case lease.Hit:
 		r.hit = true
-		e.watched.valueSize = len(a.Item.Value)
+		e.prepareHit(a.Item.Value)
 		e.out = protocol.AppendValue(e.out, r.key, a.Item.Flags, a.Item.Value)
 	case lease.Granted:
 		e.out = protocol.AppendLValue(e.out, r.key, uint64(a.Token), 0, nil)

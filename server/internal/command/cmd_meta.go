@@ -153,7 +153,7 @@ func (v *metaViewer) ViewMeta(m *lease.MetaView) {
 	e, req, it := v.executor, v.req, &m.Item
 	e.tally.AddMetaFound(m.Stub, m.Stale)
 	if !m.Stub || !m.Won {
-		e.watched.valueSize = len(it.Value)
+		e.prepareHit(it.Value)
 	}
 	expires := it.Expires
 	if i := bytes.IndexByte(req.Echo.Flags, 't'); i >= 0 {

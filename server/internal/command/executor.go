@@ -68,10 +68,11 @@ type executor struct {
 	at            clock.Reading // its time
 	out           []byte        // its replies that need not wait
 	batchBytes    int           // size at which out is full, also within a list of keys
-	executed      int           // requests before the current one
-	overdue       int           // see overload.go
-	heldUntil     time.Time     // see holdReply
-	stopRequested bool          // by the command shutdown
+	room          replyRoom
+	executed      int       // requests before the current one
+	overdue       int       // see overload.go
+	heldUntil     time.Time // see holdReply
+	stopRequested bool      // by the command shutdown
 
 	// The current request.
 	raw       span           // its place in batch
@@ -141,6 +142,9 @@ func (e *executor) Want() int {
 	return e.parser.Want()
 }
 
+// Size returns the length of the incomplete request, or 0 if that is not known yet.
+func (e *executor) Size() int { return e.parser.Size() }
+
 // ReleaseMemory releases the memory of the last request, because a connection may be idle for hours.
 func (e *executor) ReleaseMemory() {
 	e.parser.Forget()
@@ -155,7 +159,7 @@ func (e *executor) ReleaseMemory() {
 func (e *executor) takeReplies() []byte {
 	out := e.out
 	e.out = e.out[:0]
-	if cap(e.out) > 2*reply.FullBatch {
+	if cap(e.out) > reply.LargestBatch {
 		e.out = nil
 	}
 	return out
@@ -251,6 +255,9 @@ func (e *executor) executeAll(buf []byte, at clock.Reading) (used int, state tra
 			}
 			if e.conn.MustWait(req) {
 				return e.raw.from, transport.Blocked
+			}
+			if e.room.scarce && req.Echo.Wants('v') && e.lacksRoom(req.Key) {
+				return e.raw.from, transport.FeedMore
 			}
 			if len(req.Key) == 0 {
 				e.auditAct(req)

@@ -73,7 +73,7 @@ func (e *executor) forwardRejected(req *protocol.Request, err error) bool {
 
 // forward sends raw to another node; see forward.Conn.Forward.
 func (e *executor) forward(req *protocol.Request, place route.Place, raw, instead []byte) {
-	if e.node.Budget.Spent() && (!route.InOrder(req) || len(raw) > reply.FirstBuffer) { // a delete must not get lost
+	if e.node.Budget.Spent() && !route.InOrder(req) && len(raw) <= reply.FirstBuffer { // a change must not get lost, and a large request has waited for its memory
 		e.rejectOverload(req)
 		return
 	}

@@ -21,11 +21,11 @@ func (e *executor) get() bool {
 	e.resume = false
 	spread := !e.conn.Routes.Alone() && route.PlainRead(req) // other nodes may own some keys
 	for prepared := e.next; e.next < len(req.Keys); {
-		if len(e.out) >= e.batchBytes || e.conn.Waiting > 0 && e.conn.NoRoom() {
+		if len(e.out) >= e.batchBytes || e.conn.Waiting > 0 && e.conn.NoRoom() || e.room.scarce && e.lacksRoom(req.Keys[e.next]) {
 			e.resume = true
 			return false
 		}
-		if left := len(req.Keys) - e.next; e.next >= prepared && left > 1 {
+		if left := len(req.Keys) - e.next; e.next >= prepared && left > 1 && !e.room.scarce {
 			prepared = e.next + min(left, owner.PrefetchKeys)
 			e.next += e.prepareKeys(req, req.Keys[e.next:prepared], spread)
 			continue
@@ -160,7 +160,7 @@ var _ owner.Viewer = (*viewer)(nil)
 
 func (v *viewer) View(it *lease.Item) {
 	e := v.executor
-	e.watched.valueSize = len(it.Value)
+	e.prepareHit(it.Value)
 	if v.cas {
 		e.out = protocol.AppendValueCAS(e.out, v.key, it.Flags, it.Value, it.Shown())
 	} else {
@@ -170,12 +170,13 @@ func (v *viewer) View(it *lease.Item) {
 
 func (v *viewer) ViewValue(flags uint32, value []byte) {
 	e := v.executor
-	e.watched.valueSize = len(value)
+	e.prepareHit(value)
 	e.out = protocol.AppendValue(e.out, v.key, flags, value)
 }
 
 func (v *viewer) ViewHit(key []byte, flags uint32, value []byte) (more bool) {
 	e := v.executor
+	e.prepareHit(value)
 	e.out = protocol.AppendValue(e.out, key, flags, value)
 	return len(e.out) < e.batchBytes
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/buffers"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/reply"
@@ -74,9 +75,10 @@ func (b *readBatch) Release() {
 	readBatches.Put(b)
 }
 
-// reusable empties a buffer, or drops a large one.
+// reusable empties a buffer, or gives up a large one.
 func reusable(b []byte) []byte {
 	if cap(b) > reply.FullBatch {
+		buffers.Put(b)
 		return nil
 	}
 	return b[:0]
@@ -176,7 +178,7 @@ func (b *readBatch) compose(from int) (next int) {
 	}
 	for next = from; next < len(b.gaps) && b.gaps[next].filled; next++ {
 		g := &b.gaps[next]
-		out = append(append(out, b.text[at:g.at]...), g.reply...)
+		out = buffers.Append(append(out, b.text[at:g.at]...), g.reply)
 		at, g.reply = g.at, nil
 	}
 	if next == len(b.gaps) {

@@ -3,9 +3,9 @@ package forward
 import (
 	"bytes"
 	"cmp"
-	"slices"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/buffers"
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/internal/stats"
@@ -73,7 +73,7 @@ func (c *readCall) fillGaps(reply []byte) {
 	}
 	node.Stats.Forwarded.Add(1)
 	if len(reply) <= node.MaxHeld {
-		c.reply = slices.Grow(c.reply, len(reply))
+		c.reply = buffers.Grow(c.reply, len(reply))
 	}
 	defer func() { node.Budget.Add(len(c.reply)) }()
 	for _, i := range c.gaps[:answered] {

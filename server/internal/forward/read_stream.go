@@ -10,6 +10,7 @@ import (
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/internal/stats"
+	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -26,6 +27,7 @@ type readStream struct {
 	// An owner cuts its reply at BatchBytes. So a round has several calls, each for as many keys as the last cut reply had.
 	keysPerCall int
 	replySize   int // the largest of the last round
+	reserved    int // in the budget, for the next round
 
 	pause    time.Duration // the last one; 0 after a round without errors
 	paused   time.Duration // all of them together
@@ -53,6 +55,8 @@ func (s *readStream) run() {
 		s.hashes = append(s.hashes, shard.Hash(key))
 	}
 	for round := s.calls; ; round = s.ask() {
+		s.node.Budget.Add(-s.reserved)
+		s.reserved = 0
 		s.learn(round)
 		if s.next = s.compose(s.next); s.next == len(s.gaps) {
 			return
@@ -61,10 +65,23 @@ func (s *readStream) run() {
 		s.slot.Append(s.out)
 		s.out = reusable(s.out)
 		time.Sleep(s.pause)
-		if !s.slot.AwaitTurn() {
+		if !s.slot.AwaitTurn() || !s.reserve() {
 			return
 		}
 	}
+}
+
+// reserve counts the reply of the next round before it is asked for. It returns false if the client has disconnected.
+func (s *readStream) reserve() bool {
+	if s.replySize < reply.LargeReply {
+		return true
+	}
+	held := 0
+	for _, c := range s.kept {
+		held += len(c.reply)
+	}
+	s.reserved = s.replySize
+	return !s.node.Budget.Tight() && s.node.Budget.Reserve(s.reserved) || s.slot.AwaitRoom(s.reserved, held)
 }
 
 // dropReplies frees the replies that no gap from an index on needs.

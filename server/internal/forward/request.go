@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/buffers"
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/internal/stats"
@@ -65,6 +66,7 @@ func (f *forwardedRequest) Release() {
 	}
 	buf, done := f.buf[:0], f.done
 	if cap(buf) > maxKeptBuffer {
+		buffers.Put(buf)
 		buf = nil
 	}
 	*f = forwardedRequest{buf: buf, done: done}
@@ -90,7 +92,7 @@ func (c *Conn) Forward(req *protocol.Request, place route.Place, raw, instead []
 	}
 	outstanding := c.forwarding()
 	f := newForwardedRequest()
-	f.buf = append(append(f.buf, raw...), req.Key...)
+	f.buf = append(append(buffers.Grow(f.buf, len(raw)+len(req.Key)), raw...), req.Key...)
 	f.node, f.outstanding, f.verb, f.replacement, f.place, f.lane = c.node, outstanding, req.Verb, instead, place, c.Lane
 	f.repeatable, f.ordered, f.noReply = route.Repeatable(req) || instead != nil, route.InOrder(req), req.NoReply
 	f.key, f.hash = f.buf[len(raw):], shard.Hash(req.Key)

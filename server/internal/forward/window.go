@@ -47,7 +47,7 @@ func (w *window) count(size int) (before int) {
 // admit is count for a reply that can be requested again. It reports whether there is room for it.
 func (w *window) admit(size int, budget *reply.Budget) bool {
 	before := w.count(size)
-	return size <= reply.FirstBuffer || before < 2*windowSize(budget) && (before == 0 || !budget.Tight())
+	return size <= reply.FirstBuffer || before < 2*windowSize(budget) && (before == 0 && size < reply.LargeReply || !budget.Tight())
 }
 
 // returnsValue reports whether the reply to a request may be large.

@@ -1,0 +1,62 @@
+package transport
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/leasecache/leasecache/server/reply"
+)
+
+// progress shows other threads whether a client keeps memory without using it.
+type progress struct {
+	awaited atomic.Bool  // the connection has counted memory, and waits for its client
+	moved   atomic.Int64 // bytes that were read or written in that state
+	stalled atomic.Bool  // closeStalled has ended it
+
+	// These are guarded by the transport's lock.
+	mark, markedAt int64
+}
+
+func (p *progress) await(on bool) {
+	if p.awaited.Load() != on {
+		p.awaited.Store(on)
+	}
+}
+
+func (p *progress) add(bytes int) {
+	if p.awaited.Load() {
+		p.moved.Add(int64(bytes))
+	}
+}
+
+const (
+	leastProgress = 64 << 10 // within reply.Patience
+	lookEvery     = int64(250 * time.Millisecond)
+)
+
+// closeStalled is called while connections wait for memory. It closes those that keep some, and hardly send or read.
+func (t *Transport) closeStalled() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := t.host.Now()
+	if now-t.looked < lookEvery {
+		return
+	}
+	anew := now-t.looked > 4*lookEvery
+	t.looked = now
+	for c := range t.conns {
+		p, q := &c.common().progress, c.common().replies
+		if _, held := c.load(); q == nil || held <= reply.FirstBuffer && !p.awaited.Load() {
+			p.markedAt = 0
+			continue
+		}
+		at := p.moved.Load() - int64(q.Backlog())
+		switch {
+		case anew || p.markedAt == 0 || max(at-p.mark, p.mark-at) >= leastProgress:
+			p.mark, p.markedAt = at, now
+		case now-p.markedAt >= int64(reply.Patience):
+			p.stalled.Store(true)
+			c.kill()
+		}
+	}
+}
