@@ -39,6 +39,7 @@ type Experiment struct {
 // All are the experiments, in the order of the page.
 var All = []Experiment{
 	{report.Headline, false, headline},
+	{report.Large, false, largeValues},
 	{report.Latency, false, latency},
 	{report.HotKey, false, hotKey},
 	{report.Crowds, false, crowds},

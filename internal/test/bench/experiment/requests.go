@@ -64,9 +64,18 @@ var (
 		return load.Request{Key: set*g.keys + rank, Size: least + rank%least}
 	}}
 
+	// Every third request is for a new key, which stores it. The others read such a key, on average after a sixth of the cache was stored behind it.
+	readLater = demand{"stored, read later", 0, func(g *requests, i int, _ uint32) load.Request {
+		key := i / 3
+		if i%3 > 0 {
+			key = max(0, key-int(g.random.ExpFloat64()*float64(g.n/3/2/6)))
+		}
+		return load.Request{Key: uint32(key), Size: usualSize}
+	}}
+
 	demands = []demand{
 		{"Zipf 0.7", 0.7, nil}, zipf09, {"Zipf 1.0", 1.0, nil}, {"Zipf 1.2", 1.2, nil},
-		scans, oneHitWonders, popularityShifts, sizesMixed, sizesShift,
+		scans, oneHitWonders, popularityShifts, sizesMixed, sizesShift, readLater,
 	}
 )
 

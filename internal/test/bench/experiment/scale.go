@@ -26,7 +26,8 @@ type Scale struct {
 	MemorySizes []uint32
 	FullItems   []uint32 // about how many a full cache holds
 	ShareSizes  []uint32
-	ShiftLimit  int64 // also for ShareSizes
+	LargeSizes  []uint32
+	ShiftLimit  int64 // also for ShareSizes and LargeSizes
 	ShiftSizes  []uint32
 
 	Held []int64 // bytes of values while pauses are measured
@@ -59,6 +60,7 @@ func Quick() Scale {
 		MemoryItems: 200_000, MemoryBytes: 128 * mib, MemorySizes: []uint32{10, 100, 1000},
 		FullItems:  []uint32{1_000_000},
 		ShareSizes: []uint32{1000},
+		LargeSizes: []uint32{100_000},
 		ShiftLimit: 64 * mib, ShiftSizes: []uint32{100, 1000, 300},
 		Held:       []int64{256 * mib},
 		TierRounds: 5, TierMemory: 32 * mib, RestartBytes: 512 * mib, NodeBytes: 64 * mib,
@@ -78,6 +80,7 @@ func Full() Scale {
 		MemoryItems: 1_000_000, MemoryBytes: 1024 * mib, MemorySizes: []uint32{10, 30, 100, 300, 1000, 4000, 16000, 64000},
 		FullItems:  []uint32{1_000_000, 10_000_000, 50_000_000},
 		ShareSizes: []uint32{100, 1000, 10_000, 100_000},
+		LargeSizes: []uint32{100, 10_000, 100_000, 1_000_000},
 		ShiftLimit: 256 * mib, ShiftSizes: []uint32{100, 1000, 300, 4000, 100},
 		Held:       []int64{64 * mib, 10 * 1024 * mib},
 		TierRounds: 11, TierMemory: 128 * mib, RestartBytes: 5 * 1024 * mib, NodeBytes: 256 * mib,

@@ -30,7 +30,7 @@ func Probe(addr string, d Dialect, keys iter.Seq[Request]) (Replayed, error) {
 }
 
 // CheckWritten reads the latest keys that were set, to detect a server that replies STORED and
-// stores nothing.
+// stores nothing. One that evicts need not have all of them.
 func (g *Generator) CheckWritten(addr string) error {
 	if g.written == 0 {
 		return nil
@@ -43,7 +43,7 @@ func (g *Generator) CheckWritten(addr string) error {
 			}
 		}
 	}, 0, false, g.w.Generation)
-	if err == nil {
+	if err == nil && (!g.w.MayMiss || r.Hits == 0) {
 		err = missing(r.Requests-r.Hits, r.Requests)
 	}
 	if err != nil {

@@ -3,6 +3,7 @@ package report
 // The experiments, in the order of the page.
 const (
 	Headline = "headline"
+	Large    = "large"
 	Latency  = "latency"
 	HotKey   = "hotkey"
 	Crowds   = "crowds"
@@ -97,6 +98,8 @@ const (
 	Multiget  = "multiget of 32"
 	Set50     = "set, 50 connections"
 	SetPiped  = "set, 16 pipelined"
+	GetSized  = "get"
+	SetFull   = "set into a full cache"
 	MetaPiped = "mg, 16 pipelined"
 
 	ThreeNodes = "three nodes"

@@ -41,12 +41,22 @@ func readme(text string, runs []*Run) (string, error) {
 	w.WriteString(before + readmeBegin)
 	if r := runOf(runs, Headline); r != nil {
 		labels := []string{Get50, Pipelined, Multiget, Set50}
+		small, sized := len(labels), runOf(runs, Large)
+		if sized != nil {
+			labels = append(labels, "get of 100 kB", "set of 100 kB")
+		}
 		w.byServer(withClusters(r.onePerRival()), "processor time for a key", labels, func(row int, s Server) string {
-			return number(r.find(labels[row], 0, s.Name).Median(CPU), 2) + " µs"
+			if row < small {
+				return number(r.find(labels[row], 0, s.Name).Median(CPU), 2) + " µs"
+			}
+			if p := sized.find([]string{GetSized, SetFull}[row-small], 100_000, s.Name); p != nil {
+				return number(p.Median(CPU), 1) + " µs"
+			}
+			return "–"
 		})
 		processor, _, _ := strings.Cut(r.Machine, ",")
 		variant := func(name string) string { return number(cost(r, Get50, r.Servers[0].Name+", "+name).median, 2) }
-		w.printf("Measured on one core (%s), with 1 M values of 100 bytes.\n", processor)
+		w.printf("Measured on one core (%s), with 1 M values of 100 bytes. The large values are from another run, so compare only within a row.\n", processor)
 		w.WriteString("With three nodes, all requests go to one of them, and the time is that of all three.\n")
 		w.printf("A `get` takes %s times as long with a lease, and %s times without io_uring, which many containers forbid.\n", variant(WithLease), variant(NoRing))
 	}

@@ -14,6 +14,8 @@ var sections = []section{
 	{Headline, "Processor time for each key", `Each server holds one million keys of 16 bytes with values of 100 bytes, all equally popular. There are 50 connections,
 unless the row says otherwise. With *three nodes*, all requests go to one node of a cluster, which forwards two thirds of the keys.
 The three share the server core, and their times are added. A ratio is the time divided by that of leasecached alone.`, headline},
+	{Large, "Large values, and a full cache", `16 connections use servers with a limit of 256 MiB. The gets are for values that fill a quarter of that. Each set has a new key, and
+evicts.`, large},
 	{Latency, underLoad, `50 connections send gets at random times. Latency counts from when a request was due, so a stall counts against every
 request that it delayed. The load is a share of the slowest server's peak, or of each server's own. Cells show p50/p99/p99.9 in µs.
 † means that the generator itself was late by over a quarter of the p99.`, latency},
@@ -32,7 +34,7 @@ values held from that phase, in percent of the limit.`, shift},
 	{Pauses, inMemory, `Reads and writes create no garbage, so a client forces collections by reconnecting a thousand times a second. Values have
 1000 bytes, and gets run at 30 % of the peak.`, pauses},
 	{EqualRSS, inMemory, `A client sends a get, and a set after each miss. leasecached gets no more resident memory than memcached used. The workloads
-follow Zipf's law, some with scans, keys read only once, or changing popularity and sizes.`, equalRSS},
+follow Zipf's law, some with scans, keys read only once, or changing popularity and sizes. In one, new values are stored and read later.`, equalRSS},
 	{TierOn, onDisk, `Two servers have full stores of the same size, and one also has values on disk.`, tierOn},
 	{DiskHits, onDisk, `50 connections cause 10,000 disk hits a second, on values of 2000 bytes. The generator sleeps between polls, which adds up to
 800 µs to each latency. The host of the virtual machine may cache the files.`, diskHits},

@@ -193,3 +193,18 @@ func equalRSS(w *writer, r *Run) {
 		}
 	}
 }
+
+func large(w *writer, r *Run) {
+	own := slices.DeleteFunc(slices.Clone(r.Points), func(p Point) bool { return p.Server != r.Servers[0].Name })
+	var labels []string
+	for _, p := range own {
+		labels = append(labels, p.Case+", "+number(p.X/1000, 1)+" kB")
+	}
+	w.byServer(r, "µs per key, and ratio", labels, func(row int, s Server) string {
+		p := r.find(own[row].Case, own[row].X, s.Name)
+		if s.Name == own[row].Server {
+			return number(p.Median(CPU), 1)
+		}
+		return number(p.Median(CPU), 1) + ", " + ratio(p, CPU, &own[row], CPU).String()
+	})
+}
