@@ -17,7 +17,6 @@ import (
 type ConnWriter struct {
 	Queue
 	conn    net.Conn
-	timeout time.Duration // how long the client may read nothing
 	sent    *atomic.Uint64
 	drained *sync.Cond // signalled when a writer stops, and when the last slot is done
 }
@@ -27,8 +26,9 @@ var _ Outlet = (*ConnWriter)(nil)
 // NewConnWriter returns an empty queue that writes to conn. A write fails if the client reads
 // nothing for the timeout. The bytes written are added to sent.
 func NewConnWriter(conn net.Conn, timeout time.Duration, sent *atomic.Uint64, maxHeld int, budget *Budget) *ConnWriter {
-	w := &ConnWriter{conn: conn, timeout: timeout, sent: sent}
+	w := &ConnWriter{conn: conn, sent: sent}
 	w.Init(w, maxHeld, budget)
+	w.StallTimeout = timeout
 	w.Unread = func() int { return UnreadOf(conn) }
 	w.drained = sync.NewCond(&w.mu)
 	return w
@@ -81,7 +81,7 @@ func (w *ConnWriter) put(batch []byte) error {
 			out, batch = batch, nil
 		}
 		w.mu.Unlock()
-		n, err := Send(w.conn, out, w.timeout)
+		n, err := Send(w.conn, out, w.StallTimeout)
 		w.sent.Add(uint64(n))
 		w.budget.Add(-kept)
 		w.mu.Lock()

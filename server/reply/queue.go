@@ -3,6 +3,7 @@ package reply
 import (
 	"net"
 	"sync"
+	"time"
 
 	"github.com/leasecache/leasecache/internal/buffers"
 )
@@ -21,6 +22,8 @@ import (
 type Queue struct {
 	// Unread calls the function Unread for the connection. It is nil without a socket.
 	Unread func() int
+	// StallTimeout is how long the client may read nothing.
+	StallTimeout time.Duration
 
 	outlet  Outlet
 	maxHeld int     // most bytes kept behind a slot or for a slow client

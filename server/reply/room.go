@@ -44,11 +44,12 @@ func (b *Budget) Await(ctx context.Context, n, held int) bool {
 	case <-ctx.Done():
 		return false
 	}
-	reserved := poll(ctx, func() bool {
-		if b.Contended != nil {
+	reserved := poll(ctx, longestWait, func() bool {
+		ok := b.reserve(n)
+		if !ok && b.Contended != nil {
 			b.Contended()
 		}
-		return b.reserve(n)
+		return ok
 	})
 	if !reserved && ctx.Err() == nil {
 		b.Add(n)
@@ -57,11 +58,11 @@ func (b *Budget) Await(ctx context.Context, n, held int) bool {
 	return reserved
 }
 
-// poll reports whether a condition comes true within longestWait. Waits are rare, and polling spares all other requests a notification.
-func poll(ctx context.Context, condition func() bool) bool {
+// poll reports whether a condition comes true within a time. Waits are rare, and polling spares all other requests a notification.
+func poll(ctx context.Context, limit time.Duration, condition func() bool) bool {
 	for began := time.Now(); !condition(); {
 		waited := time.Since(began)
-		if waited > longestWait {
+		if waited > limit {
 			return false
 		}
 		select {
@@ -88,7 +89,7 @@ func (q *Queue) CaughtUp() bool { return q.Backlog() <= KeepBuffer }
 
 // AwaitRoom is Budget.Await for a reply. It first lets the client catch up, so that memory goes to clients that read.
 func (q *Queue) AwaitRoom(ctx context.Context, n, held int) bool {
-	poll(ctx, func() bool { return q.Failed() != nil || q.CaughtUp() })
+	poll(ctx, q.StallTimeout, func() bool { return q.Failed() != nil || q.CaughtUp() })
 	return q.Failed() == nil && (n == 0 || q.budget.Await(ctx, n, held))
 }
 

@@ -58,6 +58,7 @@ const turn = 4
 func newLoopConn(l *loop, fd int, addr, local net.Addr) *loopConn {
 	c := &loopConn{loop: l, fd: fd}
 	c.queue.Init(c, l.t.MaxHeld, l.t.Budget)
+	c.queue.StallTimeout = l.t.StallTimeout
 	c.connState = newConnState(l.t, addr)
 	c.replies, c.queue.Unread = &c.queue, func() int { return reply.Unread(fd) }
 	c.handler = l.worker.NewHandler(addr, local, &c.queue)

@@ -85,7 +85,6 @@ type conn interface {
 func New(ctx context.Context, host Host, listeners []net.Listener, o Options) (*Transport, error) {
 	t := &Transport{Options: o, Counters: new(Counters), ctx: ctx, host: host, listeners: listeners, conns: make(map[conn]struct{})}
 	t.origins, t.computing = make(map[netip.Addr]int), make(chan struct{}, handshakeTurns())
-	o.Budget.Contended = t.closeStalled
 	if o.Loops > 0 {
 		var err error
 		if t.loops, err = startLoops(t, o.Loops); err != nil {
@@ -98,6 +97,7 @@ func New(ctx context.Context, host Host, listeners []net.Listener, o Options) (*
 
 // Serve accepts connections until Refuse is called and the context has ended.
 func (t *Transport) Serve() {
+	t.Budget.Contended = t.closeStalled
 	if t.loops != nil {
 		t.loops.serve()
 	}
