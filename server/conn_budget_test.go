@@ -150,6 +150,20 @@ func TestLateReadersAreServedWithinTheBudget(t *testing.T) {
 	requireBudgetReturned(t, s)
 }
 
+func TestADeleteBehindAWaitForMemoryOutlivesItsClient(t *testing.T) {
+	s := start(t, func(c *Config) { c.connMemory, c.StallTimeout = 8<<20, time.Minute })
+	p, gone := dial(t, s), dial(t, s)
+	p.send("set k 0 0 1\nx\nset big 0 0 500000\n" + strings.Repeat("v", 500_000) + "\n")
+	p.expect("STORED", "STORED")
+	s.budget.Add(7 << 20) // as if other connections had it
+	gone.send("mn\nget big big big\ndelete k noreply\n")
+	gone.expect("MN")
+	require.NoError(t, gone.nc.(*net.TCPConn).SetLinger(0))
+	require.NoError(t, gone.nc.Close())
+	s.budget.Add(-7 << 20)
+	require.Eventually(t, func() bool { p.send("mg k\n"); return p.line() == "EN" }, time.Minute, time.Millisecond)
+}
+
 func TestWritersWaitForMemory(t *testing.T) {
 	s := start(t, func(c *Config) { c.connMemory, c.StallTimeout = 2<<20, time.Minute })
 	value := func(i int) string { return strings.Repeat(fmt.Sprintf("%04d", i), 100_000) }

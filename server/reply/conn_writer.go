@@ -6,6 +6,7 @@ import (
 	"math"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -81,8 +82,7 @@ func (w *ConnWriter) put(batch []byte) error {
 			out, batch = batch, nil
 		}
 		w.mu.Unlock()
-		n, err := Send(w.conn, out, w.StallTimeout)
-		w.sent.Add(uint64(n))
+		err := w.send(out)
 		w.budget.Add(-kept)
 		w.mu.Lock()
 		if err != nil {
@@ -101,11 +101,25 @@ func (w *ConnWriter) put(batch []byte) error {
 	return w.err
 }
 
+const piece = 64 << 10
+
+// send counts each piece, so that others see the progress.
+func (w *ConnWriter) send(b []byte) error {
+	for part := range slices.Chunk(b, piece) {
+		n, err := Send(w.conn, part, w.StallTimeout)
+		w.sent.Add(uint64(n))
+		w.Written.Add(int64(n))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Send writes bytes in pieces. It fails if the client reads nothing for a whole timeout; a slow but
 // steady client may take any time. As the socket takes more only in large steps, a timeout without
 // a write is not enough: the client must not have read since the previous one either.
 func Send(conn net.Conn, b []byte, timeout time.Duration) (sent int, err error) {
-	const piece = 64 << 10
 	unread := math.MaxInt // at the last timeout since the last write
 	for len(b) > 0 {
 		if err := conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {

@@ -3,6 +3,7 @@ package reply
 import (
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/buffers"
@@ -24,6 +25,10 @@ type Queue struct {
 	Unread func() int
 	// StallTimeout is how long the client may read nothing.
 	StallTimeout time.Duration
+	// Written grows with the writes that may have had to wait for the client.
+	Written atomic.Int64
+
+	neverCaughtUp atomic.Bool // see AwaitRoom
 
 	outlet  Outlet
 	maxHeld int     // most bytes kept behind a slot or for a slow client

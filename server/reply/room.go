@@ -20,6 +20,9 @@ const (
 	longestWait = 2 * Patience
 )
 
+// Low reports whether only the last quarter is left.
+func (b *Budget) Low() bool { return b.used.Load() > b.limit/4*3 }
+
 // Reserve counts n bytes if they fit, and nobody waits.
 func (b *Budget) Reserve(n int) bool { return b.waiters.Load() == 0 && b.reserve(n) }
 
@@ -89,7 +92,9 @@ func (q *Queue) CaughtUp() bool { return q.Backlog() <= KeepBuffer }
 
 // AwaitRoom is Budget.Await for a reply. It first lets the client catch up, so that memory goes to clients that read.
 func (q *Queue) AwaitRoom(ctx context.Context, n, held int) bool {
-	poll(ctx, q.StallTimeout, func() bool { return q.Failed() != nil || q.CaughtUp() })
+	if !q.neverCaughtUp.Load() && !poll(ctx, q.StallTimeout, func() bool { return q.Failed() != nil || q.CaughtUp() }) {
+		q.neverCaughtUp.Store(true) // its replies may fill the socket now, so that it counts as stalled
+	}
 	return q.Failed() == nil && (n == 0 || q.budget.Await(ctx, n, held))
 }
 

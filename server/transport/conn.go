@@ -15,15 +15,16 @@ import (
 // connState is the common state of connections. Only the thread that serves the connection uses
 // it, except for guarded fields.
 type connState struct {
-	t       *Transport
-	handler Handler
-	replies *reply.Queue // nil during a handshake, and for a detached stream
-	addr    net.Addr     // the client's, for the log
-	out     []byte       // memory for replies, if the connection has its own
-	counted int          // bytes of its buffers that are counted in the budget
-	partial bool         // see Batch.Partial
-	reason  string       // why the connection ended
-	stream  bool         // see Handler.Stream; guarded by the transport's lock
+	t        *Transport
+	handler  Handler
+	replies  *reply.Queue // nil during a handshake, and for a detached stream
+	addr     net.Addr     // the client's, for the log
+	out      []byte       // memory for replies, if the connection has its own
+	counted  int          // bytes of its buffers that are counted in the budget
+	partial  bool         // see Batch.Partial
+	advanced bool         // a request was completed since the last call of room
+	reason   string       // why the connection ended
+	stream   bool         // see Handler.Stream; guarded by the transport's lock
 
 	granted  int // bytes that are reserved in the budget for its next step
 	progress progress
@@ -59,7 +60,7 @@ func (c *connState) feedHandler(b *Batch, buf, room []byte) {
 	} else {
 		*b = c.feedOnProbation(buf, room)
 	}
-	c.partial = b.Partial
+	c.partial, c.advanced = b.Partial, c.advanced || b.Used > 0
 	if b.Refused {
 		c.reason = closedByError
 	}

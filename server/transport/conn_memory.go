@@ -15,6 +15,10 @@ func (c *connState) room(buf []byte, have int) (_ []byte, lacks int, ok bool) {
 	if have == 0 {
 		c.trim()
 	}
+	if c.advanced && len(buf) > max(reply.KeepBuffer, 2*have) && c.t.Budget.Tight() { // each request of a pipeline waits in line
+		buf = resized(buf, have, buffers.Size(max(have, reply.FirstBuffer)))
+	}
+	c.advanced = false
 	size := len(buf)
 	switch whole, want := c.handler.Size(), c.handler.Want(); {
 	case have == 0 && size > c.t.Budget.Keep():

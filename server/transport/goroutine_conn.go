@@ -136,7 +136,6 @@ func (c *goroutineConn) flush(batch []byte) error {
 	c.granted = 0
 	c.progress.await(true)
 	err := c.queue.Flush(batch)
-	c.progress.add(len(batch))
 	c.progress.await(false)
 	c.t.Budget.Add(-cap(batch))
 	if cap(batch) > 2*c.t.Budget.Batch() {

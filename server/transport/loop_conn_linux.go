@@ -351,7 +351,7 @@ func (c *loopConn) watch() {
 		return
 	}
 	inside := len(c.unsent) > 0 || len(c.rest) > 0 && !c.more || c.partial
-	c.progress.await(inside && c.counted > 0)
+	c.progress.await(inside && c.counted > 0 || len(c.unsent) > reply.FirstBuffer)
 	switch {
 	case inside:
 		c.expire(c.t.host.Now() + int64(c.t.StallTimeout))

@@ -49,7 +49,7 @@ func (c *loopConn) lacksMemory() bool { return c.memory != nil && len(c.memory.g
 // mayReply reports whether the next batch can be composed at once, and reserves the room for which the last one has asked.
 func (c *loopConn) mayReply(room int) bool {
 	if room == 0 {
-		return !c.t.Budget.Tight() || c.queue.CaughtUp()
+		return !c.t.Budget.Low() || c.queue.CaughtUp()
 	}
 	if !c.queue.CaughtUp() || !c.t.Budget.Reserve(room) {
 		return false

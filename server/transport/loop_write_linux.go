@@ -83,6 +83,7 @@ func (c *loopConn) took(b []byte, n int, errno syscall.Errno, mayKeep bool) {
 		c.close()
 		return
 	}
+	c.queue.Written.Add(int64(n))
 	before := cap(c.unsent)
 	if mayKeep && len(c.unsent) == 0 {
 		c.unsent, c.sent = b, n
@@ -105,7 +106,7 @@ func (c *loopConn) writable() {
 	}
 	c.t.Counters.BytesWritten.Add(uint64(n))
 	c.sent += n
-	c.progress.moved.Add(int64(n))
+	c.queue.Written.Add(int64(n))
 	c.unread = 0
 	if c.sent == len(c.unsent) {
 		c.t.Budget.Add(-cap(c.unsent))

@@ -10,7 +10,7 @@ import (
 // progress shows other threads whether a client keeps memory without using it.
 type progress struct {
 	awaited atomic.Bool  // the connection has counted memory, and waits for its client
-	moved   atomic.Int64 // bytes that were read or written in that state
+	read    atomic.Int64 // bytes that arrived in that state
 	stalled atomic.Bool  // closeStalled has ended it
 
 	// These are guarded by the transport's lock.
@@ -25,7 +25,7 @@ func (p *progress) await(on bool) {
 
 func (p *progress) add(bytes int) {
 	if p.awaited.Load() {
-		p.moved.Add(int64(bytes))
+		p.read.Add(int64(bytes))
 	}
 }
 
@@ -46,11 +46,11 @@ func (t *Transport) closeStalled() {
 	t.looked = now
 	for c := range t.conns {
 		p, q := &c.common().progress, c.common().replies
-		if _, held := c.load(); q == nil || held <= reply.FirstBuffer && !p.awaited.Load() {
+		if q == nil || !p.awaited.Load() {
 			p.markedAt = 0
 			continue
 		}
-		at := p.moved.Load() - int64(q.Backlog())
+		at := p.read.Load() + q.Written.Load() - int64(q.Backlog())
 		switch {
 		case anew || p.markedAt == 0 || max(at-p.mark, p.mark-at) >= leastProgress:
 			p.mark, p.markedAt = at, now

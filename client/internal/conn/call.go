@@ -155,7 +155,6 @@ const maxKept = 64 << 10
 func (k *Call) Release() {
 	req, replies := k.req[:0], k.Replies[:0]
 	if cap(req) > maxKept {
-		buffers.Put(req)
 		req = nil
 	}
 	if n := cap(replies); n == 1 || n > MaxBatch {

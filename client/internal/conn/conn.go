@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/buffers"
 )
 
 // Conn is one connection, shared by many goroutines. It sends their requests in
@@ -201,6 +203,9 @@ func (c *Conn) flush() error {
 			if _, err := c.nc.Write(batch); err != nil {
 				return err
 			}
+		}
+		if len(batch) > writeBuffer { // it is not c.out
+			buffers.Put(batch)
 		}
 	}
 	return nil

@@ -99,7 +99,7 @@ func (c *clientConn) Feed(buf, room []byte) transport.Batch {
 		Used: used, State: state, Requests: c.executed, Replies: c.out, Waits: c.conn.Waiting > 0,
 		Partial: c.parser.Swallowing(), Refused: c.foreign, Now: at.Now, Session: at.Session,
 	}
-	b.Room, c.room = c.room.needed, replyRoom{}
+	b.Room = c.room.endBatch(state)
 	c.out = nil
 	return b
 }

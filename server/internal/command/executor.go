@@ -256,7 +256,7 @@ func (e *executor) executeAll(buf []byte, at clock.Reading) (used int, state tra
 			if e.conn.MustWait(req) {
 				return e.raw.from, transport.Blocked
 			}
-			if e.room.scarce && req.Echo.Wants('v') && e.lacksRoom(req.Key) {
+			if e.lacksRoomFor(req) {
 				return e.raw.from, transport.FeedMore
 			}
 			if len(req.Key) == 0 {
@@ -356,7 +356,7 @@ func (e *executor) executeNext(req *protocol.Request) (whole bool) {
 		if !e.disk.needed {
 			return whole
 		}
-		if e.resume = !e.promote(req.Key); e.resume {
+		if e.resume = !e.promote(req.Key) || e.lacksRoomFor(req); e.resume {
 			return false
 		}
 		e.disk.needed = false

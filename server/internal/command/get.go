@@ -46,6 +46,10 @@ func (e *executor) get() bool {
 func (e *executor) getFailed(req *protocol.Request, err error) (goOn bool) {
 	keys := req.Keys[e.next:]
 	for err == owner.ErrOnDisk && e.promote(keys...) {
+		if e.room.scarce && e.lacksRoom(keys[0]) {
+			e.resume = true
+			return false
+		}
 		err = e.getKey(req, keys[0])
 	}
 	if err == nil || e.readLater(req, keys[0], err) {

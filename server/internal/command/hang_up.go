@@ -30,7 +30,7 @@ func (e *executor) disconnected(rest []byte, at clock.Reading) {
 		return
 	}
 	var changes []byte
-	for owed, more := e.conn.Paused(), true; more; {
+	for owed, more := e.conn.Paused() || e.room.delayed, true; more; {
 		n, status := e.parser.Next(rest)
 		req := e.parser.Request()
 		if more = status == protocol.Ready || status == protocol.Bad; more {

@@ -2,15 +2,25 @@ package command
 
 import (
 	"github.com/leasecache/leasecache/internal/buffers"
+	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/reply"
+	"github.com/leasecache/leasecache/server/transport"
 	"github.com/leasecache/leasecache/shard"
 )
 
-// replyRoom lets a read of a large value wait for memory before it is executed. It is valid for one batch of a client.
+// replyRoom lets a read of a large value wait for memory before it is executed.
 type replyRoom struct {
 	scarce  bool
 	granted bool // for one value
 	needed  int  // see transport.Batch.Room
+	delayed bool // the requests that are left may have waited for memory; see disconnected
+}
+
+// endBatch returns needed.
+func (r *replyRoom) endBatch(state transport.State) int {
+	needed := r.needed
+	*r = replyRoom{delayed: state != transport.ReadMore && state != transport.Close && (r.delayed || r.scarce)}
+	return needed
 }
 
 func (c *clientConn) Grant() { c.room.granted = true }
@@ -23,9 +33,14 @@ func (e *executor) lacksRoom(key []byte) bool {
 	case e.room.granted:
 		e.room.granted = false
 	default:
-		e.room.needed = size
+		e.room.needed, e.disk.fetch = size, nil
 	}
 	return e.room.needed > 0
+}
+
+// lacksRoomFor is lacksRoom for a request with one key.
+func (e *executor) lacksRoomFor(req *protocol.Request) bool {
+	return e.room.scarce && req.Echo.Wants('v') && e.lacksRoom(req.Key)
 }
 
 // prepareHit precedes the reply with a value. It moves the replies to a reused buffer if a large one does not fit. The former buffer may be
