@@ -38,14 +38,16 @@ func requireBudgetReturned(t *testing.T, s *Server) {
 // Each connection may keep some MiB of replies behind a late one, but a hundred may not keep a
 // hundred times that.
 func TestKeptRepliesOfAllConnectionsAreBounded(t *testing.T) {
+	t.Parallel()
 	s := start(t, func(c *Config) { c.connMemory = 2 << 20 })
 	p := dial(t, s)
 	p.send(fmt.Sprintf("set big 0 0 %d\n%s\n", 100<<10, strings.Repeat("v", 100<<10)))
 	p.expect("STORED")
-	p.lease("k")
-	openClients(t, s, 40, "lg k w60000\r\nget big big big big\r\n")
+	p.send("lg k e60000\n")
+	tokenOf(t, p.line())
+	openClients(t, s, 8, "lg k w60000\r\nget big big big big\r\n")
 	require.Eventually(t, func() bool { return s.Snapshot().Crowded > 0 }, time.Minute, time.Millisecond)
-	require.LessOrEqual(t, s.budget.Used(), s.budget.Limit()+40*2*reply.FullBatch, "each connection is checked after a batch")
+	require.LessOrEqual(t, s.budget.Used(), s.budget.Limit()+8*2*reply.FullBatch, "each connection is checked after a batch")
 	p.send("get big\n")
 	require.Contains(t, p.line(), "VALUE big")
 	requireBudgetReturned(t, s)

@@ -233,6 +233,16 @@ func (q *Queue) Load() (open, held int) {
 	return q.open, q.held + len(q.ready)
 }
 
+// BehindParked returns how many bytes are kept behind a parked read, whose length the client has chosen.
+func (q *Queue) BehindParked() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.first == nil || q.first.Cancel == nil {
+		return 0
+	}
+	return q.held
+}
+
 // Waits reports whether a reply is still to be written.
 func (q *Queue) Waits() bool {
 	q.mu.Lock()

@@ -46,7 +46,7 @@ func (t *Transport) closeStalled() {
 	t.looked = now
 	for c := range t.conns {
 		p, q := &c.common().progress, c.common().replies
-		if q == nil || !p.awaited.Load() {
+		if q == nil || !p.awaited.Load() && q.BehindParked() <= reply.LargeReply {
 			p.markedAt = 0
 			continue
 		}
