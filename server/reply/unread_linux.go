@@ -16,5 +16,13 @@ func Unread(fd int) int {
 	if err != nil {
 		return math.MaxInt
 	}
+	if n > 0 && isReset(fd) { // the count would stay for ever
+		return math.MaxInt
+	}
 	return n
+}
+
+func isReset(fd int) bool {
+	ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd)}}, 0) // an error gives -1
+	return ready > 0
 }

@@ -71,7 +71,7 @@ func (s *readStream) run() {
 	}
 }
 
-// reserve counts the reply of the next round before it is asked for. It returns false if the client has disconnected.
+// reserve counts the replies of the next round before they are asked for. It returns false if the client has disconnected.
 func (s *readStream) reserve() bool {
 	if s.replySize < reply.LargeReply {
 		return true
@@ -80,7 +80,7 @@ func (s *readStream) reserve() bool {
 	for _, c := range s.kept {
 		held += len(c.reply)
 	}
-	s.reserved = s.replySize
+	s.reserved = s.replySize + windowSize(s.node.Budget)
 	return !s.node.Budget.Tight() && s.node.Budget.Reserve(s.reserved) || s.slot.AwaitRoom(s.reserved, held)
 }
 
