@@ -31,7 +31,7 @@ type leader struct {
 	leads        bool           // its Term entry was applied here
 	loggedLeads  bool           // leads as last logged
 	proposedTerm time.Time      // when Term was proposed
-	looked       control.Mono   // the last call of duties
+	looked       time.Time      // the last call of duties
 	expiry       time.Duration  // from the last step until a session expires; 0: none does
 	futures      sync.WaitGroup // goroutines that wait for raft's results
 	queue        proposalQueue
@@ -152,11 +152,11 @@ func (l *leader) logLeadership() {
 //	  already. 4 B assigns C's shards to others, as if they had no owner.
 func (l *leader) duties(st *control.State) []control.Entry {
 	now := l.n.cfg.Clock().Mono
-	gap := time.Duration(now - l.looked)
+	gap := time.Since(l.looked) // it only makes waits longer, so it needs no checked clock
 	if gap > 2*dutiesEvery {
 		l.grantor.Paused(gap - dutiesEvery)
 	}
-	l.looked = now
+	l.looked = time.Now()
 	switch {
 	case st.Term > l.term || (st.Term == l.term && st.Leader != l.n.id.Node):
 		l.leads = false // another node leads
