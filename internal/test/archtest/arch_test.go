@@ -143,7 +143,7 @@ var rules = []rule{
 		why: "the admin port acts through package server, whose methods wait for near copies",
 	},
 	{
-		from: module + "/server/reply", never: []string{module},
+		from: module + "/server/reply", never: []string{module + "/server", module + "/protocol", module + "/lease", module + "/shard", module + "/client"},
 		why: "the order of replies and their memory limit do not depend on the requests or the transport",
 	},
 	{

@@ -46,7 +46,7 @@ func point(c string, x float64, server string, times float64) Point {
 		PauseMax, PauseP50, Hits, Postgres, WAL, Loads, Written,
 		Cached, Awaited, Fencing, Filling, Unfenced,
 		OnDisk, FromDevice, Stopping, Took, HitsBefore, HitsWorst, Failed, Moved, P99Before,
-		Capacity, Goodput, GoodputWithout, InTime,
+		Capacity, Goodput, GoodputWithout, InTime, Affected,
 	} {
 		p.Add(m, times)
 		p.Add(m, 3*times)
@@ -93,6 +93,7 @@ func everything() []*Run {
 		tier, made(DiskHits, []string{Device}, zero), made(Tenfold, []string{WithTier}, zero),
 		made(Restart, []string{CleanStop, Killed}, zero), made(Rolling, []string{Rolling}, zero), made(Move, []string{Sender}, zero),
 		written, stormy, dead,
+		made(Takeover, []string{"a node is killed"}, []float64{1, 3}), made(Large, []string{"get", "set"}, []float64{1e4, 1e5, 1e6}),
 	}
 }
 
