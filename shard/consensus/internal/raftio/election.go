@@ -72,6 +72,15 @@ func (t orderedTransport) RequestVote(id raft.ServerID, to raft.ServerAddress, a
 	return err
 }
 
+// awaitsVoteOf reports whether a node has promised its vote in the present election. It gets no promise in return:
+//
+//	1 A has B's promise, and writes its term. 2 B's time is up, and it asks A. 3 A agrees after its writes. 4 Each has voted for itself.
+func (e *election) awaitsVoteOf(id raft.ServerID) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.promised[id]
+}
+
 func (e *election) wasSlow(term uint64) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

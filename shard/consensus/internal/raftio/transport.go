@@ -81,8 +81,14 @@ func (t orderedTransport) deliver(r *raft.Raft, ended <-chan struct{}) {
 	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
-			if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+			switch req := rpc.Command.(type) {
+			case *raft.AppendEntriesRequest:
 				skipApplied(req, r.AppliedIndex())
+			case *raft.RequestPreVoteRequest:
+				if t.election.awaitsVoteOf(raft.ServerID(req.ID)) {
+					rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: req.ProtocolVersion}, Term: req.Term}, nil)
+					continue
+				}
 			}
 			select {
 			case t.requests <- rpc:
