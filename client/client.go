@@ -86,11 +86,11 @@ type Client struct {
 
 	observers atomic.Pointer[observers] // nil if there are none
 	hookHandle
-	warnings  *warning.Log
-	near      hook.Near
-	databases hook.Databases
-	followed  sync.Map     // the kinds, as in keys, whose fills are only for keys that a follower covers
-	resolver  atomic.Value // a hook.KeyResolver, once the client has a typed cache
+	warnings *warning.Log
+	near     hook.Near
+	checker  atomic.Value
+	followed sync.Map     // the kinds, as in keys, whose fills are only for keys that a follower covers
+	resolver atomic.Value // a hook.KeyResolver, once the client has a typed cache
 }
 
 // New returns a client. It does not connect before the first request, so a program

@@ -21,6 +21,11 @@ type firstRead struct {
 	on   *conn.Conn // nil if there is none
 	call *conn.Call // complete, and not released; nil after an error
 	err  error
+
+	// A plain hit.
+	hit   bool
+	data  []byte
+	flags uint32
 }
 
 // do sends the request, and waits for the reply.
@@ -61,38 +66,31 @@ func (f *firstRead) compose(ctx context.Context, c *Client, key string, o *getOp
 	return k
 }
 
-// noteGrant tells a reader that has asked for a near copy what it has got. It comes before hit.
-func (f *firstRead) noteGrant(g *hook.Grant) {
-	if f.call != nil {
-		if rep := &f.call.Replies[0]; plainHit(rep) && !rep.Won && rep.NearMillis > 0 {
-			g.End = f.began.Add(time.Duration(rep.NearMillis) * time.Millisecond)
-			return
-		}
+// takeHit completes the request if its reply is a plain hit. g is nil unless the reader has asked for a near copy.
+func (f *firstRead) takeHit(ctx context.Context, c *Client, g *hook.Grant) bool {
+	f.hit = f.call != nil && plainHit(&f.call.Replies[0]) && !f.call.Replies[0].Won
+	if g != nil && f.hit && f.call.Replies[0].NearMillis > 0 {
+		g.End = f.began.Add(time.Duration(f.call.Replies[0].NearMillis) * time.Millisecond)
+	} else if g != nil {
+		g.Refused()
 	}
-	g.Refused()
-}
-
-// hit ends the read if its reply is a plain hit. Otherwise result must follow.
-func (f *firstRead) hit(ctx context.Context, c *Client) (data []byte, flags uint32, ok bool) {
-	if f.call == nil {
-		return nil, 0, false
+	if !f.hit {
+		return false
 	}
-	rep := &f.call.Replies[0]
-	if !plainHit(rep) || rep.Won {
-		return nil, 0, false
-	}
-	data, flags = rep.Value, rep.Flags
+	f.data, f.flags = f.call.Replies[0].Value, f.call.Replies[0].Flags
 	f.call.Release()
 	if list := c.observers.Load(); list != nil {
 		list.request(ctx, RequestEvent{Command: protocol.VerbLG.String(), Node: f.on.Addr, Keys: 1, Duration: time.Since(f.began)})
 	}
 	c.heard(f.route.node)
-	c.stats.hits.Add(1)
-	return data, flags, true
+	return true
 }
 
 // result returns what leaseRead would, after the retries that are needed.
 func (f *firstRead) result(ctx context.Context, c *Client, key string, o *getOptions, sent time.Time) (LeaseResult, error) {
+	if f.hit {
+		return LeaseResult{Status: Hit, Value: f.data, Flags: f.flags}, nil
+	}
 	if f.on == nil {
 		return LeaseResult{}, f.err
 	}

@@ -172,10 +172,11 @@ func (f *freshness) load(h sampledHit) (v Value, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), comparisonTime)
 	defer cancel()
 	defer context.AfterFunc(f.c.nodes.ctx, cancel)()
-	r := f.c.newReader(ctx, h.key, time.Now(), new(getOptions), make(chan struct{}, 1))
-	r.alone = true
-	f.c.reads.enter(r, nil)
-	return f.c.await(r, h.load)
+	k := &call{c: f.c, ctx: ctx, came: time.Now()}
+	r := k.begin(&reader{alone: true}, h.key)
+	k.load(r, MissBypassed, nil)
+	k.await(r, h.load)
+	return r.value, r.err
 }
 
 // equal compares what the cache and the database have. Without found, the database has no value.

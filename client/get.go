@@ -1,15 +1,14 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -42,125 +41,73 @@ import (
 func (c *Client) Get(ctx context.Context, key string, load Loader, opts ...GetOption) (Value, error) {
 	o := c.getOptions(opts)
 	came := time.Now()
-	if along := hook.AlongOf(o.hookGetOptions); along != nil {
-		res, err := c.readAlong(ctx, key, &o, along, came)
-		return c.getAfterReply(ctx, key, load, &o, came, res, err)
+	if o.source || o.sparing() || len(o.along()) > 0 {
+		return c.getDecided(ctx, key, load, &o, came, nil)
 	}
 	var first firstRead
-	if !o.source {
-		if first.do(ctx, c, key, &o); o.grant() != nil {
-			first.noteGrant(o.grant())
+	first.do(ctx, c, key, &o)
+	if first.takeHit(ctx, c, o.grant()) && o.typed() == nil {
+		c.stats.hits.Add(1)
+		c.countGet(ctx, key, load, &ReadEvent{Result: ReadHit, Kind: o.kind, Keys: 1}, came)
+		return Value{Data: first.data, Flags: first.flags, Cached: true}, nil
+	}
+	return c.getDecided(ctx, key, load, &o, came, &first)
+}
+
+// single is the memory of a call of Get. That of a hit is used again.
+type single struct {
+	call
+	reader reader
+}
+
+var singles = sync.Pool{New: func() any { return new(single) }}
+
+// getDecided goes on with a Get that is more than a plain hit. first is nil if it has sent nothing yet.
+func (c *Client) getDecided(ctx context.Context, key string, load Loader, o *getOptions, came time.Time, first *firstRead) (Value, error) {
+	k := singles.Get().(*single)
+	k.c, k.ctx, k.o, k.came = c, ctx, *o, came
+	r := k.begin(&k.reader, key)
+	if first == nil {
+		k.ask([]*reader{r}, c.o.RequestTimeout)
+	} else {
+		r.reply, r.err = first.result(ctx, c, key, o, came)
+	}
+	for !r.done {
+		if k.decide(r); !r.done {
+			k.await(r, load)
 		}
-		if data, flags, ok := first.hit(ctx, c); ok {
-			c.observeHit(ctx, key, load, ReadHit, o.kind, came)
-			return Value{Data: data, Flags: flags, Cached: true}, nil
-		}
 	}
-	return c.getAfter(ctx, key, load, &o, came, &first)
-}
-
-// getAfter goes on with a Get that is more than a plain hit.
-func (c *Client) getAfter(ctx context.Context, key string, load Loader, o *getOptions, came time.Time, first *firstRead) (Value, error) {
-	if o.source {
-		res, err := c.sourceResult(ctx)
-		return c.getMissed(c.newReader(ctx, key, came, o, make(chan struct{}, 1)), res, err, load)
-	}
-	res, err := first.result(ctx, c, key, o, came)
-	return c.getAfterReply(ctx, key, load, o, came, res, err)
-}
-
-// getAfterReply goes on with the outcome of the first request.
-func (c *Client) getAfterReply(ctx context.Context, key string, load Loader, o *getOptions, came time.Time, res LeaseResult, err error) (Value, error) {
-	if err == nil && res.Status == Hit && (!res.Won || c.keeps(o, &res)) {
-		c.observeHit(ctx, key, load, cached(res.Stale), o.kind, came)
-		return c.hit(res.Value, res.Flags, res.Stale)
-	}
-	return c.getMissed(c.newReader(ctx, key, came, o, make(chan struct{}, 1)), res, err, load)
-}
-
-func (c *Client) observeHit(ctx context.Context, key string, load Loader, result ReadResult, kind string, came time.Time) {
-	if list := c.observers.Load(); list != nil {
-		list.hit(ctx, key, load, ReadEvent{Result: result, Kind: kind, Keys: 1, Duration: time.Since(came)})
-	}
-}
-
-// getMissed goes on after the first request of Get. It has its own copy of res, so that a hit needs no
-// memory for it.
-func (c *Client) getMissed(r *reader, res LeaseResult, err error, load Loader) (Value, error) {
-	var v Value
-	lease, err := c.missed(r, &res, err)
-	if err == nil {
-		c.reads.enter(r, lease)
-		v, err = c.await(r, load)
-	}
-	if list := c.observers.Load(); list != nil {
-		list.read(r.ctx, ReadEvent{Result: r.source(&v, err), Kind: r.kind, Keys: 1, Duration: time.Since(r.came)})
+	c.countGet(ctx, key, load, &r.event, came)
+	v, err := r.value, r.err
+	if k.wake == nil { // no other goroutine knows the reader
+		*k = single{call: call{hits: k.hits}}
+		singles.Put(k)
 	}
 	return v, err
 }
 
-func (c *Client) newReader(ctx context.Context, key string, came time.Time, o *getOptions, wake chan struct{}) *reader {
-	patience := o.maxWait
-	if patience <= 0 {
-		patience = defaultMaxWait
-	}
-	return &reader{
-		ctx: ctx, key: key, came: came, until: came.Add(patience), lease: o.lease, wake: wake,
-		alone: mustNotWait(ctx, c, key), wait: o.maxWait > 0, kind: o.kind,
-	}
-}
-
-// missed prepares a reader for what the cache replied to its first request. It returns the lease
-// that was granted, or nil.
-func (c *Client) missed(r *reader, res *LeaseResult, err error) (*Lease, error) {
-	waits := r.wait
-	r.wait = false
-	switch {
-	case errors.Is(err, ErrRetired):
-		r.away = true
-		return nil, cmp.Or(c.bypassAllowed(r.ctx, err), c.unfenced(r.kind))
-	case err != nil:
-		r.away = true
-		return nil, c.bypassAllowed(r.ctx, err)
-	case res.Status == Hit: // with the lease to refresh it
-		c.stats.refreshes.Add(1)
-		r.hit = res
-		return &res.Lease, nil
-	case res.Status == Leased:
-		c.stats.misses.Add(1)
-		return &res.Lease, nil
-	case res.Status == Empty: // see admitRead
-		r.away = true
-		return nil, c.unfenced(r.kind)
-	case res.Status == Wait && !c.uncacheable.has(r.key):
-		c.stats.waits.Add(1)
-		r.wait = waits
-	}
-	return nil, nil
-}
-
-// await returns the result of a reader, and runs its loader if no other load serves it.
-func (c *Client) await(r *reader, load Loader) (Value, error) {
-	ended := r.ctx.Done()
+// await takes the outcome of a reader, and runs its loader if no other load serves it.
+func (k *call) await(r *reader, load Loader) {
+	c, ended := k.c, r.ctx.Done()
 	var late <-chan time.Time
 	for {
 		out, own := c.reads.next(r)
 		if out != nil {
-			return c.take(r, out)
+			k.take(r)
+			return
 		}
 		if own != nil {
 			go c.run(c.reads.newContext(own), own, load)
 		} else if late == nil {
-			timer := time.NewTimer(time.Until(r.until))
-			defer timer.Stop()
-			late = timer.C
+			late = time.After(time.Until(r.until))
 		}
 		select {
 		case <-r.wake:
 		case <-late:
 		case <-ended:
 			if c.reads.leave(r) {
-				return Value{}, r.ctx.Err()
+				r.end(ReadFailed, Value{}, r.ctx.Err())
+				return
 			}
 			ended = nil
 		}
@@ -182,6 +129,7 @@ func (c *Client) run(ctx context.Context, l *sharedLoad, load Loader) {
 	}()
 	begin := func(ctx context.Context, key string) (Value, error) {
 		c.reads.begun(l)
+		defer func() { out.took = time.Since(l.began) }()
 		return load(ctx, key)
 	}
 	var v Value
@@ -192,7 +140,7 @@ func (c *Client) run(ctx context.Context, l *sharedLoad, load Loader) {
 		v, err = c.loadAndFill(ctx, l, begin)
 	}
 	failed := err != nil && !errors.Is(err, ErrNotFound)
-	*out = outcome{v: v, err: err, own: failed && l.owner.ctx.Err() != nil}
+	*out = outcome{v: v, err: err, took: out.took, own: failed && l.owner.ctx.Err() != nil}
 }
 
 // bypassAllowed returns nil if a read may go on without the cache after err.
@@ -206,26 +154,6 @@ func (c *Client) bypassAllowed(ctx context.Context, err error) error {
 	}
 	c.logDenied(err)
 	return nil
-}
-
-func (c *Client) hit(data []byte, flags uint32, stale bool) (Value, error) {
-	c.stats.hits.Add(1)
-	return c.found(data, flags, stale)
-}
-
-// found is hit for a caller that counts several hits at once.
-func (c *Client) found(data []byte, flags uint32, stale bool) (Value, error) {
-	if stale {
-		c.stats.staleHits.Add(1)
-	}
-	v := Value{Flags: flags, Cached: true, Stale: stale}
-	if isNegative(data, flags) {
-		c.stats.negativeHits.Add(1)
-		v.Flags &^= negativeFlag
-		return v, ErrNotFound
-	}
-	v.Data = data
-	return v, nil
 }
 
 // bypass loads a value without a lease, so it cannot be filled.
@@ -378,5 +306,13 @@ func (c *Client) releaseLease(ctx context.Context, lease Lease) {
 	}
 	if err != nil {
 		c.stats.errors.Add(1)
+	}
+}
+
+// postRelease releases a lease, and does not wait for the reply.
+func (c *Client) postRelease(lease *Lease) {
+	if !lease.expired() {
+		c.stats.givenBack.Add(1)
+		c.post(releaseRequest(lease.Key, lease.Token))
 	}
 }

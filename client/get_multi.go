@@ -52,22 +52,23 @@ type Result struct {
 // cache.NewBatch.
 func (c *Client) GetMulti(ctx context.Context, keys []string, load MultiLoader, opts ...GetOption) (map[string]Result, error) {
 	keys = distinct(keys)
-	m := multi{c: c, load: load, o: c.getOptions(opts), keys: len(keys)}
+	m := multi{call: call{c: c, ctx: ctx, o: c.getOptions(opts), came: time.Now()}, loader: load, keys: len(keys)}
 	defer m.leave() // if the loader panics
-	if began := c.clock(); !began.IsZero() {
-		defer m.observed(ctx, began)
-	}
-	m.readAll(ctx, keys)
-	for first := true; ; first = false {
-		loads := m.next(!first)
+	defer m.count()
+	m.readAll(keys)
+	for mayAsk := false; ; mayAsk = true {
+		m.decideAll()
+		loads := m.next(mayAsk)
 		switch {
 		case len(loads) > 0:
 			m.loadAll(ctx, loads)
+		case len(m.replied) > 0:
 		case len(m.readers) == 0:
 			return m.all(), m.err
-		case !first && !m.wait(ctx):
+		case mayAsk && !m.wait(ctx):
 			for _, r := range m.readers {
-				m.done(r.key, Value{}, ctx.Err(), ReadFailed)
+				r.end(ReadFailed, Value{}, ctx.Err())
+				m.done(r)
 			}
 			return m.all(), m.err
 		}
@@ -76,16 +77,17 @@ func (c *Client) GetMulti(ctx context.Context, keys []string, load MultiLoader, 
 
 // multi is one call of GetMulti.
 type multi struct {
-	c       *Client
-	load    MultiLoader
-	o       getOptions
+	call
+	loader  MultiLoader
 	keys    int
 	out     map[string]Result // see all
 	err     error             // the first failure
-	readers []*reader         // the keys without a result
-	wake    chan struct{}     // of the readers
+	spare   []reader          // memory for further ones
+	replied []*reader         // those that decide has not seen yet
+	readers []*reader         // those in sharedReads
 
-	results [readResults]int // how many keys have each result
+	plainHits int
+	events    []ReadEvent // one for all keys with the same result and cause
 }
 
 // all returns the map of the results. It is made when the first one arrives, so that its memory is in the processor's
@@ -97,111 +99,97 @@ func (m *multi) all() map[string]Result {
 	return m.out
 }
 
-// hit is done for a plain hit. It does not copy the value from function to function.
+// hit takes a plain hit of a low-level read. It does not copy the value from function to function.
 func (m *multi) hit(key string, rep *conn.Reply) {
 	m.all()[key] = Result{Value: Value{Data: rep.Value, Flags: rep.Flags, Cached: true}}
-	m.results[ReadHit]++
+	m.plainHits++
 }
 
-func (m *multi) done(key string, v Value, err error, from ReadResult) {
-	m.all()[key] = Result{Value: v, Err: err}
-	m.results[from]++
-	if m.err == nil && err != nil && !errors.Is(err, ErrNotFound) {
-		m.err = err
+// add returns the reader for any other reply.
+func (m *multi) add(key string) *reader {
+	if len(m.spare) == 0 {
+		m.spare = make([]reader, min(m.keys, 16))
+	}
+	r := m.begin(&m.spare[0], key)
+	m.spare, m.replied = m.spare[1:], append(m.replied, r)
+	return r
+}
+
+func (m *multi) done(r *reader) {
+	m.all()[r.key] = Result{Value: r.value, Err: r.err}
+	m.addEvent(&r.event)
+	if m.err == nil && isFailure(r.err) {
+		m.err = r.err
 	}
 }
 
-// observed tells the observers how many keys had each result.
-func (m *multi) observed(ctx context.Context, began time.Time) {
-	took := time.Since(began)
-	for result, keys := range m.results {
-		if keys > 0 {
-			m.c.observers.Load().read(ctx, ReadEvent{Result: ReadResult(result), Kind: m.o.kind, Keys: keys, Duration: took})
+func (m *multi) addEvent(e *ReadEvent) {
+	i := 0
+	for ; i < len(m.events) && m.events[i].Result <= e.Result; i++ {
+		if same := &m.events[i]; same.Result == e.Result && same.Cause == e.Cause && same.Part == e.Part {
+			same.Keys, same.Load = same.Keys+e.Keys, same.Load+e.Load
+			return
 		}
+	}
+	m.events = slices.Insert(m.events, i, *e)
+}
+
+func (m *multi) count() {
+	if m.plainHits > 0 {
+		m.c.stats.hits.Add(uint64(m.plainHits))
+		m.addEvent(&ReadEvent{Result: ReadHit, Kind: m.o.kind, Keys: m.plainHits})
+	}
+	for i := range m.events {
+		m.c.countRead(m.ctx, &m.events[i], m.came)
 	}
 }
 
 // readAll reads keys from their owners all at once.
-func (m *multi) readAll(ctx context.Context, keys []string) {
-	c := m.c
-	if m.o.source {
-		now := time.Now()
-		for _, key := range sorted(keys) {
-			res, err := c.sourceResult(ctx)
-			m.answered(ctx, key, now, &res, err)
-		}
-		return
-	}
+func (m *multi) readAll(keys []string) {
+	c, limit := m.c, m.c.o.RequestTimeout
 	read := m.o.read(c.o.Fencer != nil)
-	r := c.readRequest("", &read, flagsValue)
-	if !c.mayList(&read, len(keys)) {
-		m.readEach(ctx, sorted(keys), r, c.o.RequestTimeout)
+	if !m.o.source && !m.o.sparing() && c.mayList(&read, len(keys)) {
+		var w route
+		r := c.readRequest("", &read, flagsValue)
+		limit = c.leaveTime(m.ctx, r, limit, &w)
+		s := lists{m: m, ctx: m.ctx, req: r, limit: limit, until: w.until}
+		s.read(keys)
+		keys, limit = s.rest, max(limit-time.Since(m.came), 0)
+	}
+	listed := len(m.replied)
+	for _, key := range sorted(keys) {
+		m.add(key)
+	}
+	m.ask(m.replied[listed:], limit)
+}
+
+// decideAll leaves the readers in the order of their keys, as the loader gets them.
+func (m *multi) decideAll() {
+	if len(m.replied) == 0 {
 		return
 	}
-	var w route
-	limit := c.leaveTime(ctx, r, c.o.RequestTimeout, &w)
-	end := time.Now().Add(limit)
-	s := lists{m: m, ctx: ctx, req: r, limit: limit, until: w.until}
-	s.read(keys)
-	if len(s.rest) > 0 {
-		m.readEach(ctx, s.rest, r, max(time.Until(end), 0))
+	m.decide(m.replied...)
+	for _, r := range m.replied {
+		if r.done {
+			m.done(r)
+		} else {
+			m.readers = append(m.readers, r)
+		}
 	}
+	m.replied = m.replied[:0]
 	slices.SortFunc(m.readers, func(a, b *reader) int { return strings.Compare(a.key, b.key) })
 }
 
-// readEach reads keys by an lg for each, with the flags of r.
-func (m *multi) readEach(ctx context.Context, keys []string, r *protocol.Request, limit time.Duration) {
-	c := m.c
-	items := make([]item, len(keys))
-	text := []byte(strings.Join(keys, ""))
-	for i, key := range keys {
-		items[i] = item{req: r, key: text[:len(key):len(key)], late: orphanedLease}
-		text = text[len(key):]
-	}
-	sent := time.Now()
-	c.doAll(ctx, readLane, items, limit, nil)
-	for i, key := range keys {
-		it := &items[i]
-		var res LeaseResult
-		err := it.err
-		if err == nil {
-			res, err = leaseResult(it.on, key, &it.rep, sent)
-		}
-		m.answered(ctx, key, sent, &res, err)
-	}
-}
-
-// answered handles the result of the first request for a key, which was sent after the given time.
-func (m *multi) answered(ctx context.Context, key string, sent time.Time, res *LeaseResult, err error) {
-	if err == nil && res.Status == Hit && (!res.Won || m.c.keeps(&m.o, res)) {
-		v, err := m.c.hit(res.Value, res.Flags, res.Stale)
-		m.done(key, v, err, cached(res.Stale))
-		return
-	}
-	if m.wake == nil {
-		m.wake = make(chan struct{}, 1)
-	}
-	m.missed(m.c.newReader(ctx, key, sent, &m.o, m.wake), *res, err)
-}
-
-// missed is Client.missed with its own copy of res, so that a hit needs no memory for it.
-func (m *multi) missed(r *reader, res LeaseResult, err error) {
-	lease, err := m.c.missed(r, &res, err)
-	if err != nil {
-		m.done(r.key, Value{}, err, ReadFailed)
-		return
-	}
-	m.c.reads.enter(r, lease)
-	m.readers = append(m.readers, r)
-}
-
-// next collects the results that have arrived, and returns the loads that this call must run.
+// next takes the outcomes that have arrived, and returns the loads that this call must run.
 func (m *multi) next(mayAsk bool) []*sharedLoad {
-	done, waiting, loads := m.c.reads.nextOf(m.readers, mayAsk)
+	arrived, waiting, loads := m.c.reads.nextOf(m.readers, mayAsk)
 	m.readers = waiting
-	for _, r := range done {
-		v, err := m.c.take(r, r.result)
-		m.done(r.key, v, err, r.source(&v, err))
+	for _, r := range arrived {
+		if m.take(r); r.done {
+			m.done(r)
+		} else {
+			m.replied = append(m.replied, r)
+		}
 	}
 	return loads
 }
@@ -238,6 +226,7 @@ func (m *multi) loadAll(ctx context.Context, loads []*sharedLoad) {
 		outs[i] = outcome{own: true, exited: true}
 	}
 	ends := endings{c: c, kind: m.o.kind}
+	var took time.Duration
 	defer func() {
 		for i, l := range loads {
 			if outs[i].exited {
@@ -246,6 +235,7 @@ func (m *multi) loadAll(ctx context.Context, loads []*sharedLoad) {
 		}
 		ends.send(ctx)
 		for i, l := range loads {
+			outs[i].took = took / time.Duration(len(loads))
 			c.reads.finish(l, &outs[i])
 		}
 	}()
@@ -264,7 +254,7 @@ func (m *multi) loadAll(ctx context.Context, loads []*sharedLoad) {
 		keys = append(keys, l.owner.key)
 	}
 	c.stats.loads.Add(1)
-	load := m.load
+	load := m.loader
 	if list := c.observers.Load(); list != nil {
 		load = list.loadMulti(load)
 	}
@@ -272,6 +262,7 @@ func (m *multi) loadAll(ctx context.Context, loads []*sharedLoad) {
 	extended := c.extend(ctx, leases...)
 	defer extended.stop()
 	values, err := load(c.reads.markLoading(ctx, loads...), keys)
+	took = time.Since(loads[0].began)
 	extended.stop()
 	if err != nil {
 		c.stats.loadErrors.Add(1)
@@ -324,7 +315,7 @@ func (m *multi) loaded(lease *Lease, v Value, out *outcome, ends *endings) {
 			*out = outcome{err: failure}
 		}
 		if errors.Is(failure, ErrInvalid) {
-			ends.releaseNow(lease)
+			m.c.postRelease(lease) // the protocol cannot carry the fill
 		}
 	})
 }
@@ -348,15 +339,6 @@ func (e *endings) release(lease *Lease) {
 	}
 	e.c.stats.givenBack.Add(1)
 	e.list = append(e.list, ending{req: releaseRequest(lease.Key, lease.Token)})
-}
-
-// releaseNow releases a lease whose fill the protocol cannot carry.
-func (e *endings) releaseNow(lease *Lease) {
-	if lease.expired() {
-		return
-	}
-	e.c.stats.givenBack.Add(1)
-	e.c.post(releaseRequest(lease.Key, lease.Token))
 }
 
 func (e *endings) fill(lease *Lease, data []byte, o FillOptions, then func(bool, error)) {

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/hook"
@@ -19,10 +20,8 @@ type (
 // hooks implements hook.Client.
 type hooks struct{ c *Client }
 
-func (h hooks) PeekAll(ctx context.Context, list []hook.Peek) { h.c.peekAll(ctx, nil, list) }
-
-func (h hooks) Patience(ctx context.Context, key string) time.Duration {
-	if mustNotWait(ctx, h.c, key) {
+func (h hooks) Patience(ctx context.Context) time.Duration {
+	if mustNotWait(ctx, h.c, "") {
 		return 0
 	}
 	return h.c.o.MaxWait
@@ -38,12 +37,15 @@ func (h hooks) Warnings() *warning.Log { return h.c.warnings }
 
 func (h hooks) Near() *hook.Near { return &h.c.near }
 
-func (h hooks) Databases() *hook.Databases { return &h.c.databases }
+func (h hooks) Checker() *atomic.Value { return &h.c.checker }
 
-func (h hooks) CountCopyHit(ctx context.Context, kind string) {
-	h.c.stats.copyHits.add()
-	if list := h.c.observers.Load(); list != nil {
-		list.read(ctx, ReadEvent{Result: ReadCopy, Kind: kind, Keys: 1})
+func (h hooks) CopyCounter(kind string) func(context.Context) {
+	counts := h.c.stats.kinds.of(kind)
+	return func(ctx context.Context) {
+		counts.copyHits.add()
+		if list := h.c.observers.Load(); list != nil {
+			list.read(ctx, ReadEvent{Result: ReadCopy, Kind: kind, Keys: 1})
+		}
 	}
 }
 

@@ -44,7 +44,6 @@ type lists struct {
 	open []*list // not sent yet, one for each node
 	sent []*list
 	rest []string // the keys that lg must read
-	hits uint64
 
 	name [protocol.MaxKey]byte // memory for a key with its namespace
 }
@@ -68,7 +67,6 @@ func (s *lists) read(keys []string) {
 	for _, l := range s.sent {
 		s.receive(l)
 	}
-	s.m.c.stats.hits.Add(s.hits)
 }
 
 // add adds a key to the list of its owner.
@@ -158,15 +156,14 @@ func (s *lists) receive(l *list) {
 	}
 	for i, key := range k.Names {
 		switch {
-		case i < arrived && plainHit(&k.Replies[i]):
-			s.hits++
+		case i < arrived && plainHit(&k.Replies[i]) && s.m.o.typed() == nil:
 			s.m.hit(key, &k.Replies[i])
 		case i < arrived:
 			s.take(l, key, &k.Replies[i], began)
 		case again:
 			s.rest = append(s.rest, key)
 		default:
-			s.m.answered(s.ctx, key, began, &LeaseResult{}, err)
+			s.m.add(key).err = err
 		}
 	}
 	if err == nil {
@@ -177,17 +174,13 @@ func (s *lists) receive(l *list) {
 // take handles the reply for a key.
 func (s *lists) take(l *list, key string, rep *conn.Reply, sent time.Time) {
 	switch {
-	case rep.Code == protocol.CodeVA:
-		s.hits++
-		v, err := s.m.c.found(rep.Value, rep.Flags, rep.X)
-		s.m.done(key, v, err, cached(v.Stale))
 	case rep.Code == protocol.CodeMV:
 		s.m.c.followMove(&l.route, rep)
 		s.rest = append(s.rest, key)
 	case rep.Code == protocol.CodeLValue, rep.Code.Failed():
 		s.rest = append(s.rest, key)
 	default:
-		res, err := leaseResult(l.on, key, rep, sent)
-		s.m.answered(s.ctx, key, sent, &res, err)
+		r := s.m.add(key)
+		r.reply, r.err = leaseResult(l.on, key, rep, sent)
 	}
 }

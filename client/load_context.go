@@ -63,12 +63,12 @@ type loadingKey struct{}
 
 func (s *sharedReads) markLoading(ctx context.Context, loads ...*sharedLoad) context.Context {
 	outer, _ := ctx.Value(loadingKey{}).(*loading)
-	keys := make([]string, len(loads))
+	keys, direct := make([]string, len(loads)), true
 	for i, l := range loads {
-		keys[i] = l.owner.key
+		keys[i], direct = l.owner.key, direct && l.owner.direct && l.token == 0
 	}
 	slices.Sort(keys)
-	ctx = hook.EnterShared(ctx, func() { s.unshare(loads) })
+	ctx = hook.EnterShared(ctx, direct, func() { s.unshare(loads) })
 	return context.WithValue(ctx, loadingKey{}, &loading{c: s.c, keys: keys, outer: outer})
 }
 

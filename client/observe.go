@@ -18,7 +18,7 @@ type Observer struct {
 	// Request is called when a node has replied to requests, or when they have failed. A request that is sent
 	// again counts again.
 	Request func(ctx context.Context, e RequestEvent)
-	// Read is called when Get has a result, and at the end of GetMulti once for all keys with the same result.
+	// Read is called when Get has a result, and at the end of GetMulti once for all keys with the same result and cause.
 	Read func(ctx context.Context, e ReadEvent)
 	// Load is called before a loader, which gets the returned context. The returned function is called after
 	// the loader, with its error, or with nil for ErrNotFound.
@@ -50,7 +50,26 @@ type ReadEvent struct {
 	Kind     string // see WithKind
 	Keys     int
 	Duration time.Duration // of the call; 0 for ReadCopy
+	Cause    MissCause     // empty for a hit
+	Part     string        // with MissChanged: the table, or the kind of the cached value, that has changed
+	Load     time.Duration // how long the call's own loader took for these keys
 }
+
+// MissCause says why a read was no hit.
+type MissCause string
+
+// The causes of misses.
+const (
+	MissAbsent      MissCause = "absent"      // the key was new, invalidated, expired or evicted
+	MissChanged     MissCause = "changed"     // rows or cached values from which it was made have changed
+	MissSchema      MissCause = "schema"      // DDL, a flush or the start of a follower has ended all cached queries
+	MissFormat      MissCause = "format"      // the cached value has another version or type, or is from another database
+	MissRefused     MissCause = "refused"     // the loaded value cannot be cached; a lasting reason has a warning
+	MissBypassed    MissCause = "bypassed"    // the kind seldom hits, so it runs directly; or the caller has asked for that
+	MissUnconfirmed MissCause = "unconfirmed" // the key or a part is being written, is in doubt, or lacks a follower
+	MissUnavailable MissCause = "unavailable" // the cache has not replied
+	MissRefresh     MissCause = "refresh"     // the value was stale or about to expire, and this call has renewed it
+)
 
 // WithKind names the kind of the value for observers, such as "product" [""]. Metrics have a series for each kind, so
 // there must be few.
@@ -222,14 +241,27 @@ func (list observers) read(ctx context.Context, e ReadEvent) {
 	}
 }
 
-// hit is read for a hit of Get.
-func (list observers) hit(ctx context.Context, key string, load Loader, e ReadEvent) {
-	for i := range list {
-		if fn := list[i].hit; fn != nil && e.Result == ReadHit {
-			fn(ctx, key, load)
+// countRead is where every read from a node or a loader is counted, once.
+func (c *Client) countRead(ctx context.Context, e *ReadEvent, came time.Time) {
+	if e.Kind != "" {
+		c.stats.kinds.of(e.Kind).add(e)
+	}
+	if list := c.observers.Load(); list != nil {
+		e.Duration = time.Since(came)
+		list.read(ctx, *e)
+	}
+}
+
+// countGet is countRead for Get, whose hits CheckFreshness samples.
+func (c *Client) countGet(ctx context.Context, key string, load Loader, e *ReadEvent, came time.Time) {
+	if list := c.observers.Load(); list != nil && e.Result == ReadHit {
+		for _, o := range *list {
+			if o.hit != nil {
+				o.hit(ctx, key, load)
+			}
 		}
 	}
-	list.read(ctx, e)
+	c.countRead(ctx, e, came)
 }
 
 func (list observers) freshness(ctx context.Context, key string, staleFor time.Duration) {
@@ -284,32 +316,6 @@ func (list observers) loadMulti(fn MultiLoader) MultiLoader {
 
 // errNotReturned is the error of a function that panicked, or called runtime.Goexit.
 var errNotReturned = errors.New("leasecache: the function did not return")
-
-// cached is the result of a read that the cache has answered.
-func cached(stale bool) ReadResult {
-	if stale {
-		return ReadStale
-	}
-	return ReadHit
-}
-
-// source returns where the result of a reader came from. v and err are what its call returns.
-func (r *reader) source(v *Value, err error) ReadResult {
-	out := r.result // of a reader that left it is nil, but then err is the end of its context
-	switch {
-	case isFailure(err):
-		return ReadFailed
-	case v.Stale:
-		return ReadStale
-	case out.hit != nil && out.hit == r.hit, isFailure(out.err): // it was to refresh this value
-		return ReadHit
-	case out.by != r:
-		return ReadShared
-	case r.away:
-		return ReadWithoutCache
-	}
-	return ReadLoaded
-}
 
 func isFailure(err error) bool { return err != nil && !errors.Is(err, ErrNotFound) }
 

@@ -47,7 +47,8 @@ func observe(t testing.TB, c *Client) *observed {
 			defer s.mu.Unlock()
 			require.Positive(t, e.Duration)
 			require.Less(t, e.Duration, time.Hour)
-			e.Duration = 0
+			require.LessOrEqual(t, e.Load, e.Duration)
+			e.Duration, e.Load = 0, 0
 			s.reads = append(s.reads, e)
 		},
 		Load:   around(func(err error) { s.loads = append(s.loads, err) }),
@@ -63,21 +64,22 @@ func TestObserverGetsTheResultOfAGet(t *testing.T) {
 		err      error    // of the loader
 		opts     []GetOption
 		want     ReadResult
+		cause    MissCause
 		commands []string
 	}{
 		"hit":             {lg: []string{va("v", "f0")}, want: ReadHit, commands: []string{"lg"}},
 		"negative entry":  {lg: []string{va("", "f2147483648")}, want: ReadHit, commands: []string{"lg"}},
 		"stale":           {lg: []string{va("v", "f0", "X", "Z")}, opts: []GetOption{WithStale()}, want: ReadStale, commands: []string{"lg"}},
-		"loaded":          {lg: []string{"LE L7 e10000"}, want: ReadLoaded, commands: []string{"lg", "ls"}},
-		"no such row":     {lg: []string{"LE L7 e10000"}, err: ErrNotFound, want: ReadLoaded, commands: []string{"lg", "la"}},
-		"quarantined":     {lg: []string{"QU e100"}, want: ReadLoaded, commands: []string{"lg"}},
-		"failed load":     {lg: []string{"LE L7 e10000"}, err: down, want: ReadFailed, commands: []string{"lg", "la"}},
-		"refreshed":       {lg: []string{va("v", "f0", "t1", "W", "L7", "e10000")}, want: ReadLoaded, commands: []string{"lg", "ls"}},
+		"loaded":          {lg: []string{"LE L7 e10000"}, want: ReadLoaded, cause: MissAbsent, commands: []string{"lg", "ls"}},
+		"no such row":     {lg: []string{"LE L7 e10000"}, err: ErrNotFound, want: ReadLoaded, cause: MissAbsent, commands: []string{"lg", "la"}},
+		"quarantined":     {lg: []string{"QU e100"}, want: ReadLoaded, cause: MissUnconfirmed, commands: []string{"lg"}},
+		"failed load":     {lg: []string{"LE L7 e10000"}, err: down, want: ReadFailed, cause: MissAbsent, commands: []string{"lg", "la"}},
+		"refreshed":       {lg: []string{va("v", "f0", "t1", "W", "L7", "e10000")}, want: ReadLoaded, cause: MissRefresh, commands: []string{"lg", "ls"}},
 		"failed refresh":  {lg: []string{va("v", "f0", "t1", "W", "L7", "e10000")}, err: down, want: ReadHit, commands: []string{"lg", "la"}},
-		"another client":  {lg: []string{"WT e10000", va("v", "f0")}, want: ReadShared, commands: []string{"lg", "lg w"}},
-		"no cache":        {lg: []string{hangUp}, want: ReadWithoutCache, commands: []string{"lg"}},
-		"no cache, no db": {lg: []string{hangUp}, err: down, want: ReadFailed, commands: []string{"lg"}},
-		"server error":    {lg: []string{"SERVER_ERROR unavailable: stopping"}, want: ReadWithoutCache, commands: []string{"lg"}},
+		"another client":  {lg: []string{"WT e10000", va("v", "f0")}, want: ReadShared, cause: MissAbsent, commands: []string{"lg", "lg w"}},
+		"no cache":        {lg: []string{hangUp}, want: ReadWithoutCache, cause: MissUnavailable, commands: []string{"lg"}},
+		"no cache, no db": {lg: []string{hangUp}, err: down, want: ReadFailed, cause: MissUnavailable, commands: []string{"lg"}},
+		"server error":    {lg: []string{"SERVER_ERROR unavailable: stopping"}, want: ReadWithoutCache, cause: MissUnavailable, commands: []string{"lg"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFake(t)
@@ -86,7 +88,7 @@ func TestObserverGetsTheResultOfAGet(t *testing.T) {
 			s := observe(t, client)
 			l := loads{err: c.err}
 			_, _ = client.Get(testCtx(t), "k", l.load, append(c.opts, WithKind("product"))...)
-			require.Equal(t, []ReadEvent{{Result: c.want, Kind: "product", Keys: 1}}, s.reads)
+			require.Equal(t, []ReadEvent{{Result: c.want, Cause: c.cause, Kind: "product", Keys: 1}}, s.reads)
 			var commands []string
 			for _, e := range s.requests {
 				commands = append(commands, e.Command)
@@ -130,7 +132,7 @@ func TestObserverOfSharedLoads(t *testing.T) {
 	require.Eventually(t, func() bool { return Waiting(c) == 4 }, time.Minute, time.Millisecond)
 	close(release)
 	readers.Wait()
-	loaded, shared := ReadEvent{Result: ReadLoaded, Keys: 1}, ReadEvent{Result: ReadShared, Keys: 1}
+	loaded, shared := ReadEvent{Result: ReadLoaded, Keys: 1, Cause: MissUnconfirmed}, ReadEvent{Result: ReadShared, Keys: 1, Cause: MissUnconfirmed}
 	require.ElementsMatch(t, []ReadEvent{loaded, loaded, loaded, shared}, s.reads)
 	require.Len(t, s.loads, 3)
 }
@@ -148,7 +150,8 @@ func TestObserverOfGetMulti(t *testing.T) {
 	}, WithKind("product"))
 	require.NoError(t, err)
 	require.ElementsMatch(t, []ReadEvent{
-		{Result: ReadHit, Kind: "product", Keys: 2}, {Result: ReadLoaded, Kind: "product", Keys: 1}, {Result: ReadWithoutCache, Kind: "product", Keys: 1},
+		{Result: ReadHit, Kind: "product", Keys: 2}, {Result: ReadLoaded, Kind: "product", Keys: 1, Cause: MissAbsent},
+		{Result: ReadWithoutCache, Kind: "product", Keys: 1, Cause: MissUnavailable},
 	}, s.reads)
 	require.Equal(t, []error{nil}, s.loads)
 	node := f.ln.Addr().String()

@@ -1,10 +1,7 @@
 package client
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -34,7 +31,11 @@ type sharedReads struct {
 	asks sync.WaitGroup // goroutines that wait for a parked request; Go is called under mu, and not after closed is set
 }
 
-const maxLoads = 2
+const (
+	maxLoads = 2
+	// maxDirectLoads is for readers that expect nothing of the cache. They wait only if a key has a crowd of them.
+	maxDirectLoads = 8
+)
 
 // missedKey is a key that readers of this client wait for.
 type missedKey struct {
@@ -44,22 +45,24 @@ type missedKey struct {
 	lease   *Lease               // for the next load, or nil
 }
 
-// reader is one key that a call of Get or GetMulti wants, and that the cache did not have.
+// reader is one key that a call of Get or GetMulti wants, with its states in sharedReads:
 //
 //	Case waiting → loading:  it begins a load, or joins one.
 //	Case loading → waiting:  the load had no result for other readers than its owner.
 //	Case waiting → done:     the parked request brought a value.
 //	Case loading → done:     the load has ended.
 type reader struct {
-	ctx   context.Context
-	key   string
-	came  time.Time     // before its first request
-	until time.Time     // how long it waits for others; see maxLoads
-	lease time.Duration // the requested length of a lease
-	kind  string        // see WithKind
-	away  bool          // the cache was unavailable
-	hit   *LeaseResult  // the result if it cannot load, or nil
-	wake  chan struct{} // has room for one signal; the readers of one GetMulti share it
+	decision
+
+	ctx    context.Context
+	key    string
+	came   time.Time     // before its first request
+	until  time.Time     // how long it waits for others; see maxLoads
+	lease  time.Duration // the requested length of a lease
+	kind   string        // see WithKind
+	direct bool          // see hook.Scope
+	hit    *LeaseResult  // the result if it cannot load, or nil
+	wake   chan struct{} // has room for one signal; the readers of one GetMulti share it
 
 	// Guarded by sharedReads.mu.
 	alone  bool        // begins a load at once, and shares it with nobody
@@ -90,10 +93,12 @@ func (l *sharedLoad) accepts(r *reader) bool {
 
 // outcome is the result of a load or of a parked request.
 type outcome struct {
-	v      Value
-	err    error
-	hit    *LeaseResult // from the cache, instead of v and err
-	copied bool         // several readers get it, so each makes its own copy
+	v       Value
+	err     error
+	took    time.Duration // the time in the loader
+	filled  bool          // v is from the cache, where another client has stored it
+	skipped bool          // the reader could have refreshed its hit, but enough loads are running
+	copied  bool          // several readers get it, so each makes its own copy
 
 	by *reader // the reader that brought the loader; nil if the parked request brought the outcome
 
@@ -174,12 +179,12 @@ func (s *sharedReads) advance(r *reader, now time.Time, mayAsk bool) *sharedLoad
 	}
 	k := s.keys[r.key]
 	r.alone = r.alone || slices.ContainsFunc(k.loads, func(l *sharedLoad) bool { return l.private })
-	mayLoad := r.alone || late || len(k.loads) < maxLoads
+	mayLoad := r.alone || late || len(k.loads) < maxLoads || r.direct && len(k.loads) < maxDirectLoads
 	switch {
 	case k.lease != nil && mayLoad:
 		return k.begin(r)
 	case r.hit != nil && !mayLoad:
-		k.give(r, &outcome{hit: r.hit})
+		k.give(r, &outcome{skipped: true})
 		s.tidy(r.key, k)
 		return nil
 	}
@@ -334,9 +339,8 @@ func (s *sharedReads) tidy(key string, k *missedKey) {
 	if len(k.readers) > 0 {
 		return
 	}
-	if k.lease != nil && !k.lease.expired() {
-		s.c.stats.givenBack.Add(1)
-		s.c.post(releaseRequest(key, k.lease.Token))
+	if k.lease != nil {
+		s.c.postRelease(k.lease)
 	}
 	k.lease = nil
 	if len(k.loads) == 0 && !k.asking {
@@ -377,14 +381,14 @@ func (s *sharedReads) asked(key string, sent time.Time, res *LeaseResult, err er
 	if err == nil && res.Status == Leased {
 		k.grant(&res.Lease) // tidy releases it if nobody is left
 	}
-	out := &outcome{hit: res}
+	out := &outcome{v: Value{Data: res.Value, Flags: res.Flags}, filled: true}
 	if failed != nil {
 		out = &outcome{err: failed}
 	}
 	served := 0
 	for r := range k.readers {
 		switch {
-		case r.load != nil:
+		case r.load != nil, r.alone:
 			continue
 		case failed != nil, err == nil && res.Status == Hit && r.came.Before(sent):
 			k.give(r, out)
@@ -404,33 +408,4 @@ func (s *sharedReads) close() {
 	s.closed = true
 	s.mu.Unlock()
 	s.asks.Wait()
-}
-
-// take returns the reader's own copy of an outcome.
-func (c *Client) take(r *reader, out *outcome) (Value, error) {
-	switch {
-	case out.panicked != nil:
-		panic(out.panicked)
-	case out.exited:
-		runtime.Goexit()
-	case out.hit != nil:
-		data := out.hit.Value // not a copy of the whole result: a loader may be extending its lease
-		if out.copied {
-			data = bytes.Clone(data)
-		}
-		return c.hit(data, out.hit.Flags, out.hit.Stale)
-	}
-	ended := r.ctx.Err()
-	switch {
-	case out.err == nil || errors.Is(out.err, ErrNotFound):
-	case ended != nil && isContextEnd(out.err):
-		return Value{}, ended
-	case ended == nil && r.hit != nil:
-		return c.hit(r.hit.Value, r.hit.Flags, r.hit.Stale)
-	}
-	v := out.v
-	if out.copied {
-		v.Data, v.Tags = bytes.Clone(v.Data), slices.Clone(v.Tags)
-	}
-	return v, out.err
 }

@@ -41,6 +41,8 @@ type Stats struct {
 	// Warnings counts by cause how often a value was changed or not cached, such as "too large" or "no fence". The log has
 	// the cure.
 	Warnings map[string]uint64
+	// Kinds has the reads of each typed cache, and of each name given to WithKind. After 500 names, further ones count as "other".
+	Kinds map[string]KindStats
 }
 
 type counters struct {
@@ -50,8 +52,8 @@ type counters struct {
 	unsettled, errors, moved, maps                                    atomic.Uint64
 	withoutCache, leftStale, shared                                   atomic.Uint64
 
-	refused  [256]atomic.Uint64 // by Reason
-	copyHits stripedCounter
+	refused [256]atomic.Uint64 // by Reason
+	kinds   kindTable
 }
 
 // stripedCounter is for an event that costs less than a counter which all processors share.
@@ -81,7 +83,8 @@ func (c *stripedCounter) sum() (n uint64) {
 // Stats returns the counters. They are read one by one, so sums may differ by what
 // happens meanwhile.
 func (c *Client) Stats() Stats {
-	n, copyHits := &c.stats, c.stats.copyHits.sum()
+	n := &c.stats
+	kinds, copyHits := n.kinds.stats()
 	s := Stats{
 		Hits: n.hits.Load() + copyHits, CopyHits: copyHits, NegativeHits: n.negativeHits.Load(), StaleHits: n.staleHits.Load(),
 		Misses: n.misses.Load(), Refreshes: n.refreshes.Load(), Waits: n.waits.Load(), Bypasses: n.bypasses.Load(),
@@ -93,7 +96,7 @@ func (c *Client) Stats() Stats {
 		Dials: c.wire.Dials.Load(), DialErrors: c.wire.DialErrors.Load(),
 		WithoutCache: n.withoutCache.Load(), LeftStale: n.leftStale.Load(),
 		Moved: n.moved.Load(), Maps: n.maps.Load(),
-		Refused: make(map[Reason]uint64), Warnings: c.warnings.Counts(),
+		Refused: make(map[Reason]uint64), Warnings: c.warnings.Counts(), Kinds: kinds,
 	}
 	for r := range n.refused {
 		if v := n.refused[r].Load(); v > 0 {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -104,8 +105,14 @@ func (c *Client) getOptions(opts []GetOption) getOptions {
 	return o
 }
 
-// grant returns nil if the reader wants no near copy.
-func (o *getOptions) grant() *hook.Grant { return hook.GrantOf(o.hookGetOptions) }
+// typed returns nil for a low-level read.
+func (o *getOptions) typed() *hook.Read { return hook.ReadOf(o.hookGetOptions) }
+
+var lowLevel hook.Read
+
+func (o *getOptions) grant() *hook.Grant { return cmp.Or(o.typed(), &lowLevel).Grant }
+func (o *getOptions) along() []hook.Part { return cmp.Or(o.typed(), &lowLevel).Along }
+func (o *getOptions) sparing() bool      { return cmp.Or(o.typed(), &lowLevel).Sparing }
 
 func (o *getOptions) read(canFence bool) LeaseOptions {
 	return LeaseOptions{Length: o.lease, Stale: o.stale, Refresh: o.refresh, CanFence: canFence}
@@ -144,7 +151,6 @@ func (c *Client) keeps(o *getOptions, res *LeaseResult) bool {
 	if o.renew == nil || (*o.renew)(Value{Data: res.Value, Flags: res.Flags, Cached: true, Stale: res.Stale}) {
 		return false
 	}
-	c.stats.givenBack.Add(1)
-	c.post(releaseRequest(res.Lease.Key, res.Lease.Token))
+	c.postRelease(&res.Lease)
 	return true
 }

@@ -18,6 +18,7 @@ const (
 	EventExpired                      // a bounded intent
 	EventDoubt                        // a fenced intent has expired
 	EventFenced                       // the key's last doubt has ended by a fence
+	EventDropped                      // by a reader that cannot use the value
 
 	// These concern all shards, so no Table reports them.
 	EventTagInvalidated
@@ -28,7 +29,7 @@ const (
 
 var eventNames = [...]string{
 	"granted", "filled", "rejected", "released", "voided", "invalidated", "stored", "deleted",
-	"intent", "committed", "aborted", "intent_expired", "doubt", "fenced",
+	"intent", "committed", "aborted", "intent_expired", "doubt", "fenced", "dropped",
 	"tag_invalidated", "tag_intent", "tag_intent_ended", "flushed",
 }
 

@@ -15,7 +15,7 @@ type NearCopies interface {
 //
 //	1 C holds a value with the tag x. 2 `lt x` knows no keys, and is answered. 3 C reads the old value.
 func (t *Table) grantNear(now int64, hash uint64, key []byte, q *Read, a *Answer) bool {
-	if a.Kind != Hit || a.Stale || len(a.Item.Tags) > 0 || q.Peek || t.flushAt != 0 || t.leaseLive(t.find(key), now) {
+	if a.Kind != Hit || a.Stale || len(a.Item.Tags) > 0 || t.flushAt != 0 || t.leaseLive(t.find(key), now) {
 		return false
 	}
 	return q.Near.Grant(now, min(cmp.Or(a.Item.Expires, math.MaxInt64), t.followed.provenUntil(key)), hash)

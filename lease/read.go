@@ -1,5 +1,7 @@
 package lease
 
+import "github.com/leasecache/leasecache/shard"
+
 // Kind is the kind of a reader's Answer.
 type Kind uint8
 
@@ -50,9 +52,10 @@ type Reader interface {
 
 // Read is a reader's request. Durations are in nanoseconds.
 type Read struct {
-	LeaseFor     int64 // requested length of a lease; 0 is the default
-	Wait         int64 // how long to wait for another reader's fill; 0 is not at all
-	RefreshBelow int64 // refresh early when less time to live is left; 0 is never
+	LeaseFor     int64  // requested length of a lease; 0 is the default
+	Wait         int64  // how long to wait for another reader's fill; 0 is not at all
+	RefreshBelow int64  // refresh early when less time to live is left; 0 is never
+	Unusable     uint64 // the shard.Checksum of a value that is dropped first; 0 is none
 	StaleOK      bool
 	Peek         bool       // no lease, no waiting
 	CanFence     bool       // this reader can fence the source
@@ -82,6 +85,9 @@ func (t *Table) Plain(now int64, key []byte) (since Token, ok bool) {
 func (t *Table) Lease(now int64, hash uint64, key []byte, q Read, r Reader) {
 	t.tick(now)
 	e := t.settled(now, key)
+	if q.Unusable != 0 {
+		t.dropUnusable(now, hash, key, q.Unusable)
+	}
 	park := t.decide(now, e, hash, key, &q, &t.decided)
 	// A fill answers all waiters of its key under the lock.
 	if park && t.limits.Waiters > 0 && e.waiters.len() >= t.limits.Waiters {
@@ -99,6 +105,16 @@ func (t *Table) Lease(now int64, hash uint64, key []byte, q Read, r Reader) {
 	e.waiters.add(r.Park(), q, now+q.Wait)
 	t.stats.Parked++
 	t.tidy(now, e)
+}
+
+// dropUnusable removes a value as an eviction would. Unlike an invalidation it keeps the lease, so all readers that have rejected the value
+// wait for one load.
+func (t *Table) dropUnusable(now int64, hash uint64, key []byte, checksum uint64) {
+	it, ok := t.lookup(now, hash, key, false)
+	if ok && shard.Checksum(it.Flags, it.Value) == checksum {
+		t.store.Delete(hash, key)
+		t.observer.Happened(now, key, EventDropped, it.Version)
+	}
 }
 
 // Cancel removes a waiting reader whose client has disconnected. r is what its Park

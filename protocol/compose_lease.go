@@ -78,6 +78,9 @@ func (c *composer) ownFlags(b []byte) []byte {
 		b = appendIf(b, c.Peek, 'p')
 		b = appendIf(b, c.CanFence, 'D')
 		b = appendIf(b, c.Near, 'N')
+		if c.Unusable != 0 {
+			b = appendFlag(b, 'U', c.Unusable)
+		}
 	case VerbLS:
 		b = c.fill(b)
 	case VerbLD:

@@ -48,9 +48,10 @@ type Request struct {
 	StaleOK      bool   // S of lg
 	RefreshBelow uint32 // R of lg, seconds
 	HasRefresh   bool
-	Peek         bool // p of lg
-	CanFence     bool // D of lg: this reader can fence the source
-	Near         bool // N of lg: ask for a near copy
+	Peek         bool   // p of lg
+	CanFence     bool   // D of lg: this reader can fence the source
+	Near         bool   // N of lg: ask for a near copy
+	Unusable     uint64 // U of lg: first drop the value if it has this shard.Checksum; 0 is none
 
 	Followed  bool     // P of ls: store only if a rule of a follower covers the key
 	FenceDone bool     // D of ls: the source was fenced for the doubt of this lease

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -265,4 +266,27 @@ func TestSchedule_V1_NoClientChoosesTheIdentity(t *testing.T) {
 		require.False(t, seen[reply], change)
 		seen[reply] = true
 	}
+}
+
+// Q18: 1 B has a copy of the announcement. 2 It is evicted. 3 A's Wait finds none, and returns. 4 B gets an old hit.
+func TestSchedule_Q18_AbsentAnnouncementWaitsForItsCopies(t *testing.T) {
+	s, p := startNear(t)
+	const key = "shop/sql:schema"
+	end := takeCopy(p, s, key)
+	require.True(t, p.grantsNear(key+" p"))
+	require.Equal(t, "EN\n", p.exchange(fmt.Sprintf("lg %s p N U%d\n", key, shard.Checksum(0, []byte("5")))))
+	require.Equal(t, "EN\n", p.exchange("lg "+key+" p v\n"))
+	requireOver(t, end, "the peek")
+}
+
+func TestReaderDropsAValueThatItCannotUse(t *testing.T) {
+	_, p := startNear(t)
+	drop := fmt.Sprintf("lg k v U%d\n", shard.Checksum(7, []byte("old")))
+	p.exchange("ms k 3 F7\nold\n")
+	granted := strings.Fields(p.exchange(drop))
+	require.Equal(t, "LE", granted[0])
+	require.Regexp(t, "^WT", p.exchange(drop))
+	require.Equal(t, "HD\n", p.exchange("ls k 3 F7 "+granted[1]+"\nnew\n"), "the second reader has not voided the lease")
+	require.Equal(t, "VA 3\nnew\n", p.exchange(drop))
+	require.Regexp(t, "^CLIENT_ERROR", p.exchange("lg k Ux\n"))
 }

@@ -1,17 +1,15 @@
 package cache
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"reflect"
-	"slices"
-	"sync/atomic"
+	"sync"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache/internal/typeinfo"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
-	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // Cache has the values of one kind. It is safe for concurrent use.
@@ -24,13 +22,11 @@ type Cache[K comparable, V any] struct {
 	keys      keys[K]
 	normalize func(K) K // nil: ids count as they are given
 	use       *kindUse
-	checker   *partChecker
-	database  *atomic.Value // the hook.Database of the last load with cached queries
+	source    *compound.Source
+	readings  *sync.Pool    // of *reading[K, V], so that a hit allocates only its value
 	copies    *copies[K, V] // nil without Near
 	settings
-	get  []client.GetOption // of Get
-	many []client.GetOption // of GetMany
-	err  error              // what was wrong with the arguments of New
+	err error // what was wrong with the arguments of New
 }
 
 // New returns a cache of the values that load reads from the database, one at a time. Make load with sqlcache.Load or sqlfence.Load.
@@ -39,7 +35,7 @@ type Cache[K comparable, V any] struct {
 //
 // If the arguments are invalid, each call of the cache returns an error that wraps client.ErrInvalid.
 func New[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, id K) (V, error), options ...Option) *Cache[K, V] {
-	cache := newCache[K, V](c, kind, hook.IsMarked(load), options)
+	cache := newCache[K, V](c, kind, compound.IsMarked(load), options)
 	cache.loadOne = load
 	return cache
 }
@@ -48,13 +44,13 @@ func New[K comparable, V any](c *client.Client, kind string, load func(ctx conte
 // makes such a loader too. load returns the rows by their ids, for example with ByID. An id that is not in the map is
 // missing in the database.
 func NewBatch[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, ids []K) (map[K]V, error), options ...Option) *Cache[K, V] {
-	cache := newCache[K, V](c, kind, hook.IsMarked(load), options)
+	cache := newCache[K, V](c, kind, compound.IsMarked(load), options)
 	cache.loadBatch = load
 	return cache
 }
 
 func newCache[K comparable, V any](c *client.Client, kind string, marked bool, options []Option) *Cache[K, V] {
-	cache := &Cache[K, V]{client: c, kind: kind, settings: defaults(), use: new(kindUse), database: new(atomic.Value)}
+	cache := &Cache[K, V]{client: c, kind: kind, settings: defaults(), use: new(kindUse), readings: new(sync.Pool)}
 	cache.marked = marked
 	for _, option := range options {
 		option(&cache.settings)
@@ -62,8 +58,8 @@ func newCache[K comparable, V any](c *client.Client, kind string, marked bool, o
 	var err error
 	cache.keys, err = newKeys[K](kind)
 	if cache.err = errors.Join(err, cache.check(), cache.setNormalize()); cache.err == nil && c != nil {
-		cache.use = resolverOf(c).declare(cache.keys.kind, cache.normalize != nil)
-		cache.checker = resolverOf(c).checker
+		cache.use = resolverOf(c).declare(kind, cache.keys.kind, cache.normalize != nil)
+		cache.source = &compound.Source{Kind: cache.use.values}
 		if cache.followed && !marked {
 			hook.Of(c).RequireRule(cache.keys.kind)
 		}
@@ -71,16 +67,6 @@ func newCache[K comparable, V any](c *client.Client, kind string, marked bool, o
 	}
 	cache.setFingerprint(reflect.TypeFor[V](), false)
 	cache.setCopies()
-	cache.many = []client.GetOption{client.WithKind(kind)}
-	if cache.stale > 0 {
-		cache.many = append(cache.many, client.WithStale())
-	}
-	cache.get = cache.many
-	if before := cache.refresh(); before > 0 {
-		cache.get = append([]client.GetOption{client.WithRefreshIf(before, func(v client.Value) bool {
-			return !cache.isAhead(v)
-		})}, cache.many...)
-	}
 	return cache
 }
 
@@ -103,69 +89,6 @@ func (c *Cache[K, V]) Tagged(tags func(id K, value V) []string) *Cache[K, V] {
 	c.use.tagged.Store(true)
 	tagged.setFingerprint(reflect.TypeFor[V](), tags != nil)
 	return &tagged
-}
-
-// Get returns a row, from the cache or the database. The error is ErrNotFound if there is no such row, or the error of
-// the loader. See [client.Client.Get] for shared loads and the other errors. Inside a loader, the row becomes a part of that
-// loader's value, which is then loaded again when the row changes.
-func (c *Cache[K, V]) Get(ctx context.Context, id K) (V, error) {
-	if c.copies != nil && c.err == nil && hook.ScopeOf(ctx) == nil { // a loader must record its parts, and a copy has no record
-		return c.getNear(ctx, id)
-	}
-	return c.getFromNode(ctx, id, nil)
-}
-
-// getFromNode is Get without a look at the copies. ask is nil if it shall not make one either.
-func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, ask *copyRequest[K]) (none V, err error) {
-	key, err := c.key(id)
-	if err != nil {
-		return none, err
-	}
-	c.use.noteRead(c.keys.tenant)
-	options := c.get
-	var expected guess
-	if c.use.hasParts.Load() {
-		expected = c.checker.guess(key)
-	}
-	if expected.check != nil {
-		options = append(slices.Clip(options), hook.WithAlong[client.GetOption](&expected.check.Along))
-	} else if ask != nil {
-		options = append(slices.Clip(options), hook.WithGrant[client.GetOption](&ask.grant))
-	}
-	v, err := c.client.Get(ctx, key, func(ctx context.Context, key string) (client.Value, error) {
-		values, err := c.load(ctx, []string{key}, []K{id})
-		return values[key], errorOf(err, key)
-	}, options...)
-	if err != nil {
-		recorderOf(ctx).fail(nil)
-		return none, err
-	}
-	var checked verdicts
-	if list := partsToCheck(&v); list != nil {
-		raise(&c.use.hasParts)
-		checked = c.checker.checkOne(ctx, key, list, expected)
-	} else if expected.check != nil && v.Flags&reserved.FlagParts == 0 {
-		c.checker.lists.Delete(key)
-	}
-	granted := ask != nil && !ask.grant.End.IsZero() && checked == nil // writers of its parts would not wait for this copy
-	stored := v
-	if granted && c.copies.clone == nil {
-		stored.Data = bytes.Clone(v.Data) // a codec may change or return what it gets
-	}
-	value, is, err := c.accept(ctx, key, &v, checked)
-	if granted && (is == current || is == missing) {
-		c.copies.keep(ask, value, &stored, is)
-	}
-	switch is {
-	case current:
-		return value, nil
-	case undecided:
-		recorderOf(ctx).fail(nil)
-		return none, err
-	case missing:
-		return none, ErrNotFound
-	}
-	return c.getUnusable(ctx, wanted[K]{key: key, id: id}, is, checked)
 }
 
 // Key returns the key of an id, for calls of package client. If the id is invalid, the key is empty, and those calls fail.

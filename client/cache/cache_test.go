@@ -102,7 +102,7 @@ func TestReadsHaveTheirKind(t *testing.T) {
 	kinds = nil
 	_, err = products.Get(testCtx(t), 7)
 	require.NoError(t, err)
-	require.Equal(t, []string{"product", "product"}, kinds, "a hit of no use, and the read that replaces it")
+	require.Equal(t, []string{"product"}, kinds, "a value that is replaced is one read")
 }
 
 func TestMissingRowsNeedNotBeRemembered(t *testing.T) {

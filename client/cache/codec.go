@@ -11,7 +11,9 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache/internal/compare"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
@@ -61,18 +63,16 @@ func Codec(marshal func(value any) ([]byte, error), unmarshal func(data []byte, 
 	}
 }
 
-// layout is the result of a look at a cached value.
-type layout uint8
+// valueState says whether this release can use a cached value.
+type valueState uint8
 
 const (
-	current     layout = iota // this release can use the value
-	missing                   // there is no such row
-	outdated                  // an earlier release has stored it, or nobody can read it
-	ahead                     // the cached value was stored by a later release
-	otherType                 // it has the same version, but another fingerprint
-	changed                   // one of its parts has changed, or has left the cache
-	unconfirmed               // one of its parts is being written, or cannot be read
-	undecided                 // the context ended first
+	current   valueState = iota // this release can use the value
+	missing                     // there is no such row
+	outdated                    // an earlier release has stored it, or nobody can read it
+	ahead                       // the cached value was stored by a later release
+	otherType                   // it has the same version, but another fingerprint
+	undecided                   // the context ended first
 )
 
 // flags returns the client flags of an uncompressed value.
@@ -105,32 +105,42 @@ func encode[V any](s *settings, value V) (v client.Value, err error) {
 }
 
 // isAhead reports whether a later release has stored a value.
-func (s *settings) isAhead(v client.Value) bool {
-	return v.Flags&^(reserved.FlagParts|reserved.FlagCompressed|reserved.MaskFingerprint|reserved.MaskVersion) == reserved.FlagVersion && uint16(v.Flags) > s.version
+func (s *settings) isAhead(flags uint32) bool {
+	return flags&^(reserved.FlagParts|reserved.FlagCompressed|reserved.MaskFingerprint|reserved.MaskVersion) == reserved.FlagVersion && uint16(flags) > s.version
+}
+
+// lacksMarkers reports whether a hit in a cache of sqlcache was stored by another loader, so that nothing invalidates it.
+func (s *settings) lacksMarkers(v *client.Value) bool {
+	if !s.marked || !compound.IsHit(v) {
+		return false
+	}
+	list, _, _ := reserved.SplitParts(v.Flags, v.Data)
+	_, has := parts.Find(list, reserved.AnnouncementKey)
+	return !has
+}
+
+// decoded has the results of decode.
+type decoded[V any] struct {
+	value V
+	state valueState
+	err   error
 }
 
 // decodeWithin is decode, but runs a custom codec in a goroutine, so that it can return when ctx ends.
-func decodeWithin[V any](ctx context.Context, s *settings, v client.Value) (V, layout, error) {
+func decodeWithin[V any](ctx context.Context, s *settings, v client.Value) (d decoded[V]) {
 	if !s.codec.foreign || ctx.Done() == nil {
-		return decode[V](s, v)
+		d.value, d.state, d.err = decode[V](s, v)
+		return d
 	}
-	type decoded struct {
-		value V
-		is    layout
-		err   error
-	}
-	d, err := interruptible(ctx, func() (d decoded, _ error) {
-		d.value, d.is, d.err = decode[V](s, v)
-		return d, nil
-	})
+	d, err := interruptible(ctx, func() (decoded[V], error) { return decodeWithin[V](context.Background(), s, v), nil })
 	if err != nil {
-		return d.value, undecided, err
+		d.state, d.err = undecided, err
 	}
-	return d.value, d.is, d.err
+	return d
 }
 
 // decode returns a stored value, whatever has become of its parts. The error says why a value is outdated.
-func decode[V any](s *settings, v client.Value) (value V, is layout, err error) {
+func decode[V any](s *settings, v client.Value) (value V, state valueState, err error) {
 	if s.lacksMarkers(&v) {
 		return value, outdated, errors.New("the cached value was stored by an earlier loader")
 	}
@@ -143,14 +153,14 @@ func decode[V any](s *settings, v client.Value) (value V, is layout, err error) 
 	case flags == s.flags(), flags == s.flags()&^reserved.MaskFingerprint:
 	case (flags^s.flags())&^reserved.MaskFingerprint == 0:
 		return value, otherType, errors.New("the cached value was stored by a cache of another type")
-	case s.isAhead(v):
+	case s.isAhead(v.Flags):
 		return value, ahead, errors.New("the cached value was stored by a later release")
 	default:
 		return value, outdated, errors.New("the cached value was stored by an earlier release or another program")
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			is, err = outdated, panicked(p)
+			state, err = outdated, panicked(p)
 		}
 	}()
 	data := v.Data
@@ -171,6 +181,9 @@ func unmarshal[V any](c *codec, data []byte) (V, error) {
 		*raw = data
 		return plain, nil
 	}
+	if c.foreign {
+		data = bytes.Clone(data) // it may decode in place
+	}
 	value := new(V)
 	if t := reflect.TypeFor[V](); c.message && t.Kind() == reflect.Pointer {
 		*value = reflect.New(t.Elem()).Interface().(V)
@@ -182,9 +195,6 @@ func unmarshal[V any](c *codec, data []byte) (V, error) {
 
 // checkRoundTrip returns what would be wrong with a hit on a stored value, or nil.
 func checkRoundTrip[V any](s *settings, loaded V, stored client.Value) (*warning.Cause, error) {
-	if s.codec.foreign {
-		stored.Data = bytes.Clone(stored.Data) // it may decode in place
-	}
 	decoded, _, err := decode[V](s, stored)
 	if err != nil {
 		return warning.Unencodable, fmt.Errorf("%w: %w", ErrCodec, err)

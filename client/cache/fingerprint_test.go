@@ -35,7 +35,7 @@ func TestTypeThatChangesInADeploy(t *testing.T) {
 	require.True(t, held.Won)
 	hits := a.Stats().Hits
 	require.Equal(t, []untaxed{{120}}, get(t, old, 1))
-	require.Equal(t, []uint64{4, hits + 2}, []uint64{a.Stats().Loads, a.Stats().Hits}, "it does not wait for the other release")
+	require.Equal(t, []uint64{4, hits}, []uint64{a.Stats().Loads, a.Stats().Hits}, "it does not wait for the other release")
 }
 
 func TestWhatChangesAFingerprint(t *testing.T) {

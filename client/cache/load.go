@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -30,7 +31,7 @@ type row[V any] struct {
 	value    V
 	err      error // ErrNotFound if it is missing
 	doubtful bool  // the loader broke a rule, so this result is not cached
-	parts    *recorder
+	parts    *compound.Recorder
 }
 
 // load reads rows from the database, and returns them by key, as they are to be stored. A row that cannot be loaded or stored
@@ -60,6 +61,14 @@ func (c *Cache[K, V]) load(ctx context.Context, keys []string, ids []K) (map[str
 		}
 		return values, nil
 	})
+}
+
+// record returns the context and the recorder for a loader of keys.
+func (c *Cache[K, V]) record(ctx context.Context, keys ...string) (context.Context, *compound.Recorder) {
+	if c.ignoreParts {
+		return compound.WithoutRecorder(ctx), nil
+	}
+	return c.source.Record(ctx, keys...)
 }
 
 // queryEach calls the loader of New.
@@ -128,7 +137,7 @@ func (c *Cache[K, V]) querySmallBatches(ctx context.Context, keys []string, ids 
 
 // match finds the rows of ids in the result of a batch loader. It goes by their text, because equal ids differ for a map if
 // they have pointers, as times do. A row under another spelling counts unless the asked one has a row too.
-func (c *Cache[K, V]) match(ids []K, found map[K]V, parts *recorder) ([]row[V], error) {
+func (c *Cache[K, V]) match(ids []K, found map[K]V, parts *compound.Recorder) ([]row[V], error) {
 	rows, texts, places := make([]row[V], len(ids)), make([]string, len(ids)), make(map[string][]int, len(ids))
 	for i, id := range ids {
 		rows[i], texts[i] = row[V]{err: ErrNotFound, parts: parts}, c.text(id)
@@ -163,8 +172,8 @@ func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v client.Value, err e
 	switch {
 	case c.keys.part != nil && c.Key(id) != key: // through a pointer
 		return v, fmt.Errorf("%w: the id of %s was changed during its load", client.ErrInvalid, key)
-	case r.parts.loaded(key) != nil:
-		return *r.parts.loaded(key), nil
+	case r.parts.Loaded(key) != nil:
+		return *r.parts.Loaded(key), nil
 	case isMissing(r.err):
 		v = client.Value{Flags: reserved.FlagMissing, TTL: lifetime(c.missing)}
 	case r.err != nil:
@@ -177,7 +186,7 @@ func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v client.Value, err e
 	if r.doubtful {
 		v.TTL = notCached
 	}
-	if cause := r.parts.join(key, &v); cause != nil && err == nil {
+	if cause := r.parts.Join(key, &v); cause != nil && err == nil {
 		err = c.warn(warning.BadParts, cause)
 	}
 	return v, cmp.Or(err, c.checkSpelling(id))

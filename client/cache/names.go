@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/keyformat"
@@ -30,25 +31,28 @@ func (n *name) option() client.UpdateOption {
 
 // resolver implements hook.KeyResolver.
 type resolver struct {
-	client  hook.Client
-	kinds   sync.Map // a *kindUse for each escaped name
-	count   atomic.Int32
-	checker *partChecker // it is here because a client has one resolver
+	client hook.Client
+	kinds  sync.Map // a *kindUse for each escaped name
+	count  atomic.Int32
 }
 
 // maxKinds limits the memory for a program that makes the names of its kinds from data.
 const maxKinds = 10_000
 
 func newResolver(c hook.Client) hook.KeyResolver {
-	return &resolver{client: c, checker: newPartChecker(c)}
+	return &resolver{client: c}
 }
 
 func resolverOf(c *client.Client) *resolver { return hook.Of(c).KeyResolver(newResolver).(*resolver) }
 
-func (s *resolver) declare(kind string, normalized bool) *kindUse {
+// coldLoads is large, because a program has chosen its kinds for keys that repeat. See compound.NewKind.
+const coldLoads = 10_000
+
+// declare takes the name of a kind, and its spelling in keys.
+func (s *resolver) declare(name, kind string, normalized bool) *kindUse {
 	found, known := s.kinds.Load(kind)
 	if !known {
-		found = &kindUse{kind: kind}
+		found = &kindUse{kind: kind, values: compound.NewKind(s.client, name, coldLoads)}
 		if s.count.Load() < maxKinds {
 			s.count.Add(1)
 			found, _ = s.kinds.LoadOrStore(kind, found)

@@ -22,7 +22,7 @@ func Near() Option { return func(s *settings) { s.near = true } }
 
 // copies are those of a cache and its tenants.
 type copies[K comparable, V any] struct {
-	client  hook.Client
+	count   func(context.Context)
 	shared  *hook.Near
 	flatIDs bool      // see clone.IsFlat
 	clone   func(V) V // nil if each hit must decode the value
@@ -71,7 +71,7 @@ const copyOverhead = 640
 func (c *Cache[K, V]) setCopies() {
 	if c.near && c.client != nil {
 		of := hook.Of(c.client)
-		c.copies = &copies[K, V]{client: of, shared: of.Near(), flatIDs: clone.IsFlat(reflect.TypeFor[K]())}
+		c.copies = &copies[K, V]{count: of.CopyCounter(c.kind), shared: of.Near(), flatIDs: clone.IsFlat(reflect.TypeFor[K]())}
 		if !c.codec.foreign || clone.IsFlat(reflect.TypeFor[V]()) {
 			c.copies.clone = clone.For[V]()
 		}
@@ -96,15 +96,15 @@ func (c *Cache[K, V]) getNear(ctx context.Context, id K) (value V, err error) {
 	if err := ctx.Err(); err != nil {
 		return value, err
 	}
-	all.client.CountCopyHit(ctx, c.kind)
+	all.count(ctx)
 	switch {
 	case found.missing:
 		return value, ErrNotFound
 	case all.clone != nil:
 		return all.clone(found.value), nil
 	}
-	value, _, err = decodeWithin[V](ctx, &c.settings, client.Value{Flags: found.flags, Data: bytes.Clone(found.data)})
-	return value, err
+	d := decodeWithin[V](ctx, &c.settings, client.Value{Flags: found.flags, Data: bytes.Clone(found.data)})
+	return d.value, d.err
 }
 
 // askForCopy reads a value from its node. old is the copy that this renews, or nil.
@@ -144,13 +144,13 @@ func (c *nearCopy[K, V]) awaitRenewal(ctx context.Context) {
 }
 
 // keep makes a copy of a value that was granted one, if the budget has room.
-func (s *copies[K, V]) keep(ask *copyRequest[K], value V, stored *client.Value, is layout) {
+func (s *copies[K, V]) keep(ask *copyRequest[K], value V, stored *client.Value, missing bool) {
 	end, name := ask.grant.End, ask.name
-	c := &nearCopy[K, V]{name: name, hash: name.hash(), end: end, wallEnd: end.UnixNano(), generation: ask.generation, missing: is == missing, gone: make(chan struct{})}
+	c := &nearCopy[K, V]{name: name, hash: name.hash(), end: end, wallEnd: end.UnixNano(), generation: ask.generation, missing: missing, gone: make(chan struct{})}
 	if s.clone != nil {
 		c.value = s.clone(value) // the caller may change its own
 	} else {
-		c.flags, c.data = stored.Flags, stored.Data
+		c.flags, c.data = stored.Flags, bytes.Clone(stored.Data)
 	}
 	c.size = int64(copyOverhead + 2*clone.Size(name) + clone.Size(c.value) + cap(c.data))
 	if !s.reserve(c.size) {

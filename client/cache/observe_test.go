@@ -19,7 +19,8 @@ func TestObserversGetTheKind(t *testing.T) {
 	c := connect(t, testnode.Start(t))
 	var reads []client.ReadEvent
 	c.Observe(client.Observer{Read: func(_ context.Context, e client.ReadEvent) {
-		e.Duration = 0
+		require.Equal(t, e.Cause != "", e.Load > 0)
+		e.Duration, e.Load = 0, 0
 		reads = append(reads, e)
 	}})
 	products := cache.New(c, "product", newTable(sql.ErrNoRows, pencil).one)
@@ -28,9 +29,9 @@ func TestObserversGetTheKind(t *testing.T) {
 	_, err = products.GetMany(testCtx(t), []int64{7, 8})
 	require.NoError(t, err)
 	require.Equal(t, []client.ReadEvent{
-		{Result: client.ReadLoaded, Kind: "product", Keys: 1},
+		{Result: client.ReadLoaded, Kind: "product", Keys: 1, Cause: client.MissAbsent},
 		{Result: client.ReadHit, Kind: "product", Keys: 1},
-		{Result: client.ReadLoaded, Kind: "product", Keys: 1},
+		{Result: client.ReadLoaded, Kind: "product", Keys: 1, Cause: client.MissAbsent},
 	}, reads)
 }
 
@@ -52,8 +53,7 @@ func TestFreshnessChecks(t *testing.T) {
 		}
 	}})
 	c.CheckFreshness(client.FreshnessOptions{Share: 1, Pause: time.Nanosecond, Grace: -1})
-	before := rows.count()
-	for reads := 0; rows.count() == before+reads; reads++ { // each of these reads loads, until a check has loaded, too
+	for range 20 {
 		_, err := earlier.Get(ctx, 7)
 		require.NoError(t, err)
 	}

@@ -41,7 +41,8 @@ func TTL(d time.Duration) Option { return func(s *settings) { s.ttl = d } }
 func MissingTTL(d time.Duration) Option { return func(s *settings) { s.missing = d } }
 
 // StaleFor lets readers get the old value for d after Invalidate, while one of them loads the new one [0: no reader
-// gets an invalidated value]. After Update, no reader ever gets the old value.
+// gets an invalidated value]. After Update, no reader ever gets the old value. Nor does one after a change of the rows of a cached
+// query, or of another part of the value.
 func StaleFor(d time.Duration) Option { return func(s *settings) { s.stale = d } }
 
 // Version sets the version of the values' format [0]. Raise it when values change their meaning but not their

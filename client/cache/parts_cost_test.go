@@ -3,11 +3,13 @@ package cache_test
 import (
 	"context"
 	"net"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
@@ -16,7 +18,7 @@ import (
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
-// wire counts what a client sends and receives. It can make the node look like one without the flags H and i.
+// wire counts what a client sends and receives. It can make the node look like one without the flags H, i and U.
 type wire struct {
 	older         bool
 	written       func() // is called after each write, if it is not nil
@@ -41,13 +43,14 @@ func (w *wire) connect(t *testing.T, n *testnode.Node) *client.Client {
 // An older node is played by giving the optional flags letters that no node knows, and taking that back in the errors.
 var (
 	toUnknown   = strings.NewReplacer(" H ", " Y ", " H\r", " Y\r", " i ", " y ")
+	dropFlag    = regexp.MustCompile(`(?m)^(lg .*) U`)
 	fromUnknown = strings.NewReplacer("invalid flag Y", "invalid flag H", "invalid flag y", "invalid flag i")
 )
 
 func (c tappedConn) Write(p []byte) (int, error) {
 	c.wire.writes.Add(1)
 	if c.wire.older {
-		p = []byte(toUnknown.Replace(string(p)))
+		p = []byte(dropFlag.ReplaceAllString(toUnknown.Replace(string(p)), "$1 J"))
 	}
 	if c.wire.written != nil {
 		defer c.wire.written()
@@ -178,8 +181,8 @@ func TestSchedule_V1_PartWithANewIdentity(t *testing.T) {
 // V2: 1 A reader has the digest for a token. 2 The node is set up again as another cluster. 3 Other bytes get the same token.
 func TestSchedule_V2_IdentityNamesItsCluster(t *testing.T) {
 	s := warm(t)
-	peeks := []hook.Peek{{Key: "product:1", OnlyIdentity: true}}
-	hook.Of(s.c).PeekAll(t.Context(), peeks)
+	peeks := []hook.Part{{Key: "product:1", Want: hook.WantIdentity}}
+	hook.Of(s.c).ReadParts(t.Context(), peeks)
 	info, err := s.c.Cluster(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, hook.Identity{Cluster: info.ID, Token: peek(t, s.c, "product:1").Version}, peeks[0].Identity)
@@ -217,4 +220,22 @@ func TestSchedule_V5_ListHasChanged(t *testing.T) {
 	get(t, there, 0)
 	require.NoError(t, s.c.Update(t.Context(), []string{"item:2"}, s.db.put(product{ID: 2, Cents: 200})))
 	require.EqualValues(t, 200, get(t, here, 0).Cents)
+}
+
+// V6: 1 R1 loads a page. 2 W changes its part, and is acknowledged. 3 R2 calls Get, and waits. 4 R1's fill is accepted.
+func TestSchedule_V6_ValueThatWasWaitedFor(t *testing.T) {
+	s := newSite(t)
+	second, read := connect(t, s.node), make(chan product)
+	get(t, cache.New(s.c, "page", func(ctx context.Context, id int64) (product, error) {
+		old, err := s.render(ctx, id)
+		assert.NoError(t, s.products.Update(t.Context(), 1, s.db.put(product{ID: 1, Cents: 200})))
+		go func() {
+			p, _ := cache.New(second, "page", s.render).Get(t.Context(), 1)
+			read <- p
+		}()
+		assert.Eventually(t, func() bool { return second.Stats().Waits == 1 }, time.Minute, time.Millisecond)
+		return old, err
+	}), 1)
+	require.EqualValues(t, 200, (<-read).Cents)
+	require.Zero(t, second.Stats().Hits)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/keyformat"
 	"github.com/leasecache/leasecache/protocol"
@@ -92,9 +93,10 @@ func (u *update) tenantsOf(n *name) []string {
 
 // kindUse is how the caches of one client use a kind.
 type kindUse struct {
-	kind string // escaped
+	kind   string // escaped
+	values *compound.Kind
 
-	hasTenants, readWithoutTenant, tagged, normalized, hasParts atomic.Bool
+	hasTenants, readWithoutTenant, tagged, normalized atomic.Bool
 }
 
 func (k *kindUse) noteRead(tenant string) {

@@ -18,7 +18,7 @@ func (c *Cache[K, V]) Warm(ctx context.Context, ids []K, rate int, progress ...f
 	done := 0
 	for part := range slices.Chunk(ids, max(rate/10, 1)) {
 		began := time.Now()
-		if _, err := c.GetMany(ctx, part); err != nil {
+		if _, err := c.getMany(ctx, part, true); err != nil {
 			return err
 		}
 		done += len(part)
@@ -26,7 +26,12 @@ func (c *Cache[K, V]) Warm(ctx context.Context, ids []K, rate int, progress ...f
 			call(done)
 		}
 		took := time.Duration(len(part)) * time.Second / time.Duration(rate)
-		if done < len(ids) && !sleep(ctx, took-time.Since(began)) {
+		if done == len(ids) {
+			break
+		}
+		select {
+		case <-time.After(took - time.Since(began)):
+		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}

@@ -89,7 +89,7 @@ func TestSpans(t *testing.T) {
 	require.Equal(t, map[string]any{
 		"cache": "orders", "db.system.name": "leasecache", "db.operation.name": "lg", "server.address": host, "server.port": int64(number),
 	}, attributes(lg.Attributes()))
-	require.Equal(t, map[string]any{"cache": "orders", "leasecache.result": "loaded", "leasecache.kind": "user", "leasecache.keys": int64(1)},
+	require.Equal(t, map[string]any{"cache": "orders", "leasecache.result": "loaded", "leasecache.kind": "user", "leasecache.cause": "absent", "leasecache.keys": int64(1)},
 		attributes(all["leasecache get"].Attributes()))
 	require.Equal(t, map[string]any{"cache": "orders", "leasecache.outcome": "committed", "leasecache.keys": int64(1)},
 		attributes(all["leasecache update"].Attributes()))
@@ -162,6 +162,10 @@ func (s *setup) metrics(t *testing.T) map[string]float64 {
 				for _, p := range d.DataPoints {
 					all[m.Name+" "+p.Attributes.Encoded(attribute.DefaultEncoder())] = float64(p.Value)
 				}
+			case metricdata.Sum[float64]:
+				for _, p := range d.DataPoints {
+					all[m.Name+" "+p.Attributes.Encoded(attribute.DefaultEncoder())] = p.Value
+				}
 			case metricdata.Histogram[float64]:
 				require.Equal(t, "s", m.Unit)
 				for _, p := range d.DataPoints {
@@ -190,6 +194,7 @@ func TestMetrics(t *testing.T) {
 		"db.client.operation.duration cache=orders,db.operation.name=lg,db.system.name=leasecache,server.address=" + host + ",server.port=" + port: 3,
 		"leasecache.client.reads cache=orders,leasecache.kind=product,leasecache.result=hit":                                                       2,
 		"leasecache.client.reads cache=orders,leasecache.kind=product,leasecache.result=loaded":                                                    1,
+		"leasecache.client.misses cache=orders,leasecache.cause=absent,leasecache.kind=product":                                                    1,
 		"leasecache.client.load.duration cache=orders,leasecache.result=ok":                                                                        1,
 		"leasecache.client.update.duration cache=orders,leasecache.outcome=committed":                                                              1,
 		"leasecache.client.fills cache=orders,leasecache.result=stored":                                                                            1,

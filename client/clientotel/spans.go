@@ -49,6 +49,12 @@ func (t *tracer) read(ctx context.Context, e client.ReadEvent) {
 		return
 	}
 	span := t.past(ctx, "leasecache get", e.Duration, trace.SpanKindInternal, append(readAttributes(&e), attribute.Int("leasecache.keys", e.Keys)))
+	if e.Cause != "" {
+		span.SetAttributes(attribute.String("leasecache.cause", string(e.Cause)))
+	}
+	if e.Part != "" {
+		span.SetAttributes(attribute.String("leasecache.part", metrics.Text(e.Part)))
+	}
 	if e.Result == client.ReadFailed {
 		span.SetStatus(codes.Error, "")
 	}

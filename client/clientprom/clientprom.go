@@ -11,6 +11,7 @@
 //
 //   - kind is the name of the typed cache, or the name given to client.WithKind. After 500 different names, further ones are "other".
 //   - command is a command of the protocol, or one of the two other names that [client.RequestEvent] describes.
+//   - cause is a [client.MissCause] for a miss, and part is [client.ReadEvent.Part].
 //   - outcome is a [client.UpdateOutcome].
 //   - result is a [client.ReadResult] for a read, and "ok" or "error" for a request. For a fill it is "stored", or the reason why the
 //     cache rejected it. For a check of freshness it is "fresh" or "stale".
@@ -18,6 +19,7 @@ package clientprom
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -52,6 +54,9 @@ func New(c *client.Client) prometheus.Collector {
 		}
 		m.counters = append(m.counters, prometheus.NewDesc(prefix+counter.Name+"_total", counter.Help, labels, nil))
 	}
+	for _, counter := range metrics.KindCounters {
+		m.ofKinds = append(m.ofKinds, prometheus.NewDesc(prefix+counter.Name+"_total", counter.Help, counter.Labels, nil))
+	}
 	for _, staleFor := range []time.Duration{0, 1} {
 		m.freshness.WithLabelValues(metrics.Freshness(staleFor)) // begins at 0, so that an alert sees the first old value
 	}
@@ -74,6 +79,7 @@ type collector struct {
 	nodes                         *prometheus.SummaryVec
 	known, kinds                  knownLabels
 	counters                      []*prometheus.Desc // like metrics.Counters
+	ofKinds                       []*prometheus.Desc // like metrics.KindCounters
 }
 
 func (m *collector) vectors() []prometheus.Collector {
@@ -85,7 +91,7 @@ func (m *collector) Describe(out chan<- *prometheus.Desc) {
 	for _, v := range m.vectors() {
 		v.Describe(out)
 	}
-	for _, d := range m.counters {
+	for _, d := range slices.Concat(m.counters, m.ofKinds) {
 		out <- d
 	}
 }
@@ -96,6 +102,11 @@ func (m *collector) Collect(out chan<- prometheus.Metric) {
 		v.Collect(out)
 	}
 	stats := m.c.Stats()
+	for i, counter := range metrics.KindCounters {
+		for labels, value := range counter.Values(&stats) {
+			out <- prometheus.MustNewConstMetric(m.ofKinds[i], prometheus.CounterValue, value, labels[:len(counter.Labels)]...)
+		}
+	}
 	for i, counter := range metrics.Counters {
 		for result, n := range counter.Values(&stats) {
 			var labels []string

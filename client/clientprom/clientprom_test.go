@@ -157,6 +157,7 @@ func TestKindsFromData(t *testing.T) {
 	read("caf\xe9")
 	read("caf\xe9")
 	require.Equal(t, 1., series(t, reg)["leasecache_client_reads_total{kind=caf\uFFFD,result=hit,}"])
+	require.Equal(t, 1., series(t, reg)["leasecache_client_misses_total{cause=absent,kind=caf\uFFFD,}"])
 	for i := range 2000 {
 		read(fmt.Sprint("user ", i))
 	}

@@ -215,3 +215,37 @@ func TestInstallNamesLargeValues(t *testing.T) {
 		require.Regexp(t, `large values: \S*book \(about 5\d kB a row\)\.`, out)
 	}
 }
+
+func TestWhatAMissCosts(t *testing.T) {
+	t.Parallel()
+	w := followed.New(t, database.Postgres, smallSchema+"; CREATE SCHEMA stats; CREATE EXTENSION pg_stat_statements SCHEMA stats",
+		"shared_preload_libraries=pg_stat_statements").Start()
+	var sent, derived atomic.Int64
+	p := newProgram(t, w, tracedPool(t, w.Server.DSN("postgres"), tracer{before: func(text string) {
+		if sent.Add(1); strings.HasPrefix(text, "EXPLAIN") {
+			derived.Add(1)
+		}
+	}}), client.Options{})
+	for statement, want := range map[string]int64{"SELECT name FROM author WHERE id = $1; -- one": 1, authorOfBook: 2} {
+		names := p.cacheOf(statement)
+		p.awaitCached(names, 1, "Ann")
+		sent.Store(0)
+		require.True(t, p.isCached(names, 2, "Bob"))
+		require.Equal(t, want, sent.Load(), statement)
+	}
+	for format, want := range map[string]int64{"SELECT name FROM author WHERE id = 0 /* request %d */": 1, "SELECT name FROM author WHERE id = -%d": 16} {
+		names := cache.New(p.c, fmt.Sprint("texts", want), sqlcache.Load(p.db, func(ctx context.Context, q sqlcache.Conn, id int) (string, error) {
+			p.loads.Add(1)
+			return textOf(ctx, q, fmt.Sprintf(format, id))
+		}))
+		derived.Store(0)
+		for id := range 50 {
+			_, err := names.Get(t.Context(), id)
+			require.NoError(t, err)
+		}
+		require.LessOrEqual(t, derived.Load(), want, format)
+		p.awaitCached(names, 49, "")
+	}
+	p.requireWarning(1, "seldom have the same text")
+	require.Equal(t, "1", valueOf(t, w, "SELECT count(*) FROM stats.pg_stat_statements WHERE query LIKE 'EXPLAIN%'"))
+}

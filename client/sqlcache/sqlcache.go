@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"database/sql/driver"
+	"fmt"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
@@ -26,11 +28,13 @@ func Postgres(c *client.Client, pool *sql.DB, _ Options) *DB {
 	if pool == nil {
 		return new(DB)
 	}
-	return &DB{pool, track.New(c, func(ctx context.Context) (track.Conn, error) {
+	return &DB{pool, track.New(c, isPgx(pool.Driver()), func(ctx context.Context) (track.Conn, error) {
 		conn, err := pool.Conn(ctx)
 		return pooled{sqldeps.SQLSession{Conn: conn}}, err
 	})}
 }
+
+func isPgx(d driver.Driver) bool { return fmt.Sprintf("%T", d) == "*stdlib.Driver" }
 
 // orEmpty lets a nil DB fail with an error.
 func (db *DB) orEmpty() *DB { return cmp.Or(db, new(DB)) }
@@ -69,6 +73,6 @@ func Load[K, V any](db *DB, fn func(ctx context.Context, q Conn, id K) (V, error
 		})
 		return v, err
 	}
-	hook.MarkLoader(loader)
+	compound.MarkLoader(loader)
 	return loader
 }

@@ -403,3 +403,19 @@ func TestRights(t *testing.T) {
 	require.True(t, p.isCached(names, 1, "Amy"))
 	require.Empty(t, p.log.String())
 }
+
+// Q4: 1 A program leaves a transaction open on a connection of its pool. 2 A loader reads an old snapshot there, or rows that are rolled back.
+func TestSchedule_Q4_ForgottenTransaction(t *testing.T) {
+	w := smallWorld(t).Start()
+	for i, open := range []string{"BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT", "BEGIN; UPDATE book SET author_id = 1"} {
+		p := newProgram(t, w, w.Open("postgres", w.Server.DSN("postgres")), client.Options{})
+		p.pool.SetMaxOpenConns(1)
+		p.kinds = i
+		names := p.cacheOf(authorOfBook)
+		p.awaitCached(names, 1, "Ann")
+		_, err := p.pool.Exec(open)
+		require.NoError(t, err)
+		w.Exec("UPDATE author SET name = 'Ben' WHERE id = 2")
+		p.awaitCached(names, 2, "Ben")
+	}
+}

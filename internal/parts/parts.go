@@ -10,6 +10,9 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"strings"
+
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // Digest stands for a stored value. It is cryptographic, because the users of a program choose what its rows hold.
@@ -61,4 +64,14 @@ func Find(b []byte, key string) (_ Digest, ok bool) {
 		b = b[end+len(Digest{}):]
 	}
 	return Digest{}, false
+}
+
+// Source returns the table of a marker, or the kind of any other part. It has no id, so logs and metrics may show it.
+func Source(key string) string {
+	name := strings.TrimPrefix(key, reserved.MarkerPrefix)
+	end := strings.IndexAny(name, reserved.KindSeparators)
+	if end <= 0 { // a long key is hashed
+		return "other"
+	}
+	return strings.Clone(name[:end])
 }

@@ -15,3 +15,11 @@ func NamesDatabase(key string) bool { return key == DatabaseKey || key == Instan
 
 // AnnouncementKey is a part of every value of a cached query; see package sqldeps. It has the client's namespace.
 const AnnouncementKey = "sql:schema"
+
+// MarkerPrefix begins the announcement and the markers, behind the namespace.
+const MarkerPrefix = "sql:"
+
+// IsAnnouncement reports whether a key may be the announcement of some namespace.
+func IsAnnouncement(key []byte) bool {
+	return string(key[max(0, len(key)-len(AnnouncementKey)):]) == AnnouncementKey
+}

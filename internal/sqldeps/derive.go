@@ -3,7 +3,6 @@ package sqldeps
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -45,6 +44,14 @@ type Table struct {
 	Name   string
 	Marker string
 	Whole  string // why the statement depends on all its rows, or what would change that; empty if it does not
+
+	pages int64
+}
+
+// MayRunInParallel reports whether the statement reads all of a table that is large enough for a parallel plan, which a guard would prevent.
+func (s *Statement) MayRunInParallel() bool {
+	const minParallelPages = 1024 // the server's default
+	return slices.ContainsFunc(s.Tables, func(t *Table) bool { return t.Whole != "" && t.pages >= minParallelPages })
 }
 
 // Refusal says why the result of a statement cannot be cached. It has neither the statement's literals nor its arguments.
@@ -140,12 +147,15 @@ type prepared struct {
 	ownLocks, allLocks int // the room in the server's table of locks, for each connection and in all
 }
 
+// preparedName is always the same, or each derivation would leave an entry in pg_stat_statements.
+const preparedName = "leasecache_derivation"
+
 // prepare relies on the locks: the server takes one on each relation that a statement names, also through views. It asks functions, because
 // the views pg_locks and pg_prepared_statements would be locked themselves.
 func prepare(ctx context.Context, tx Session, text string) (p prepared, err error) {
-	name := "leasecache_" + strings.ToLower(rand.Text())
+	const name = preparedName
 	if err := tx.Exec(ctx, NoJIT+"; PREPARE "+name+" AS "+text); err != nil {
-		if state := State(err); strings.HasPrefix(state, "42") || strings.HasPrefix(state, "22") || state == "0A000" {
+		if state := State(err); strings.HasPrefix(state, "42") && state != "42P05" || strings.HasPrefix(state, "22") || state == "0A000" {
 			return p, &Unprepared{Refusal{"the server cannot prepare it (SQLSTATE " + state + ")", "give each parameter a type, as in $1::int; `leasectl follow explain` shows the error"}, err}
 		}
 		return p, err
@@ -182,6 +192,7 @@ type relation struct {
 	named                       bool // the statement or a view reads it, and its name alone means it
 	children                    int  // -1 if it has never had any. The first one changes the catalog's version for good
 	indexes                     int
+	pages                       int64
 
 	table   *Table   // nil if it has no rows
 	columns []Column // only with a plan
@@ -200,7 +211,7 @@ func (r *relation) column(name string) *Column {
 // relationsQuery adds the partitions and the children of the locked relations, which the server locks only when it plans.
 const relationsQuery = `
 WITH RECURSIVE tree AS (SELECT unnest($1::text::oid[]) AS oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid)
-SELECT c.oid::int8, (SELECT nspname::text FROM pg_namespace WHERE oid = relnamespace), relname::text, relkind::text,
+SELECT c.oid::int8, relpages::int8, (SELECT nspname::text FROM pg_namespace WHERE oid = relnamespace), relname::text, relkind::text,
 	CASE relkind WHEN 'v' THEN pg_get_viewdef(c.oid) ELSE '' END, ` + NameOfRoot + `, relpersistence = 'p', relrowsecurity,
 	relhassubclass OR EXISTS (SELECT FROM pg_inherits WHERE inhrelid = c.oid),
 	c.oid = ANY ($1::text::oid[]) AND coalesce(pg_table_is_visible(c.oid), false),
@@ -211,7 +222,7 @@ FROM pg_class c WHERE oid = ANY (ARRAY(SELECT oid FROM tree)) AND relkind NOT IN
 
 func readRelations(ctx context.Context, tx Session, publication, locked string) (all []*relation, _ error) {
 	var r relation
-	into := []any{&r.oid, &r.schema, &r.name, &r.kind, &r.view, &r.root, &r.logged, &r.policies, &r.related, &r.named, &r.children, &r.indexes, &r.published}
+	into := []any{&r.oid, &r.pages, &r.schema, &r.name, &r.kind, &r.view, &r.root, &r.logged, &r.policies, &r.related, &r.named, &r.children, &r.indexes, &r.published}
 	err := tx.Query(ctx, relationsQuery, []any{locked, publication}, into, func() { all = append(all, new(r)) })
 	return all, err
 }
@@ -258,6 +269,7 @@ func (s *Statement) add(r *relation, used *words) error {
 			i, s.Tables = len(s.Tables), append(s.Tables, &Table{Name: string(r.root), Marker: marker})
 		}
 		r.table = s.Tables[i]
+		r.table.pages += r.pages
 	}
 	return nil
 }

@@ -11,15 +11,4 @@
 //
 // The announcement is one more part of each such value. Only a follower fills it, and it invalidates it when the catalog changes. Without
 // it, a program with the wrong namespace or database would make markers that nobody invalidates.
-//
-//	keys.go      the markers, the announcement and the reply to a wait
-//	catalog.go   the queries that follower and programs share; columns.go says which columns have markers
-//	session.go   what it needs of a driver
-//	derive.go    from a statement to its tables, or to the reason why it cannot be cached
-//	words.go     what the text of a statement or a view may call; calls.go looks that up
-//	clock.go     texts that read the clock
-//	plan.go      the scans of a statement; equality.go reads their conditions
-//	lookup.go    from scans to lookups, or to advice
-//	search.go    from lookups and arguments to markers
-//	reading.go   from scans to the columns that the query of a rule compares, for leasectl
 package sqldeps

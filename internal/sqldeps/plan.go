@@ -3,7 +3,6 @@ package sqldeps
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -56,20 +55,22 @@ var passingErrors = []string{"08", "40", "53", "55", "57", "58"}
 
 // explain returns a plan in JSON. It keeps the locks on the partitions, so that no index of these goes before the transaction ends.
 func explain(ctx context.Context, tx Session, text string, parameters int) (plan string, _ error) {
-	name := "leasecache_" + strings.ToLower(rand.Text())
+	const name = preparedName
 	var set, reset string
 	for _, setting := range planSettings {
 		variable, _, _ := strings.Cut(setting, "=")
 		set, reset = set+"SET LOCAL "+setting+"; ", reset+"SET LOCAL "+variable+" = DEFAULT; "
 	}
-	repeat := func(word string, n int) string { return "(" + word + strings.Repeat(", "+word, n-1) + ")" }
-	if err := tx.Exec(ctx, "PREPARE "+name+repeat("int", shift)+" AS "+renumber(text, shift)); err != nil {
+	padding := 100 - parameters%100 // so that EXPLAIN has few different texts
+	types := "(int" + strings.Repeat(", int", shift-1) + strings.Repeat(", unknown", parameters) + strings.Repeat(", int", padding) + ")"
+	nulls := "(NULL" + strings.Repeat(", NULL", shift+parameters+padding-1) + ")"
+	if err := tx.Exec(ctx, "PREPARE "+name+types+" AS "+renumber(text, shift)); err != nil {
 		return "", err
 	}
 	if err := tx.Exec(ctx, "SAVEPOINT planning; "+set); err != nil {
 		return "", err
 	}
-	err := tx.Query(ctx, "EXPLAIN (VERBOSE, COSTS OFF, FORMAT JSON) EXECUTE "+name+repeat("NULL", shift+parameters), nil, []any{&plan}, nil)
+	err := tx.Query(ctx, "EXPLAIN (VERBOSE, COSTS OFF, FORMAT JSON) EXECUTE "+name+nulls, nil, []any{&plan}, nil)
 	if state := State(err); len(state) > 2 {
 		if !slices.Contains(passingErrors, state[:2]) {
 			err = noPlan("the server cannot plan it without arguments (SQLSTATE " + state + ")")

@@ -46,8 +46,8 @@ func (s *Statement) Search(args []any, room int) (_ *Search, markers []string) {
 // Done reports whether all markers are found.
 func (s *Search) Done() bool { return len(s.values) == len(s.lookups) }
 
-// Next returns the markers of the next step. tx has run Begin, so each query has a new snapshot. It adds suffix to each.
-func (s *Search) Next(ctx context.Context, tx Session, suffix string) (markers []string, _ error) {
+// Next returns the markers of the next step. Each query passes through complete, and must then get a new snapshot on the primary.
+func (s *Search) Next(ctx context.Context, tx Session, complete func(query string) string) (markers []string, _ error) {
 	read := maps.Clone(s.values)
 	for _, l := range s.lookups {
 		from, ready := read[l.probe.from]
@@ -59,13 +59,13 @@ func (s *Search) Next(ctx context.Context, tx Session, suffix string) (markers [
 		switch {
 		case l.probe.from == nil:
 			query, args := s.spellingQuery(l)
-			values, err = queryValues(ctx, tx, query, suffix, args...)
+			values, err = queryValues(ctx, tx, query, complete, args...)
 		case len(from) > 0:
 			args := []any{arrayOf(from)}
 			if l.probe.parameter != 0 {
 				args = append(args, s.args[l.probe.parameter-1])
 			}
-			values, err = queryValues(ctx, tx, l.probe.query, suffix, args...)
+			values, err = queryValues(ctx, tx, l.probe.query, complete, args...)
 		default:
 			values = from // no rows, or all
 		}
@@ -78,10 +78,10 @@ func (s *Search) Next(ctx context.Context, tx Session, suffix string) (markers [
 }
 
 // queryValues returns those that are not NULL, or nil if there are too many rows.
-func queryValues(ctx context.Context, tx Session, query, suffix string, args ...any) ([]string, error) {
+func queryValues(ctx context.Context, tx Session, query string, complete func(string) string, args ...any) ([]string, error) {
 	values, rows := []string{}, 0
 	var value sql.NullString
-	err := tx.Query(ctx, fmt.Sprint(query, " LIMIT ", maxValues+1, suffix), args, []any{&value}, func() {
+	err := tx.Query(ctx, complete(fmt.Sprint(query, " LIMIT ", maxValues+1)), args, []any{&value}, func() {
 		if rows++; value.Valid {
 			values = append(values, value.String)
 		}

@@ -139,6 +139,32 @@ func tokenize(text string) (all []token, _ error) {
 	return all, nil
 }
 
+// WithoutComments removes the /* comments */ of a statement, in which tracers name each request.
+func WithoutComments(text string) string {
+	if !strings.Contains(text, "/*") {
+		return text
+	}
+	return blank(text, func(_ token, source string) bool { return strings.HasPrefix(source, "/*") })
+}
+
+// blank replaces some tokens by a space. It returns a text that tokenize refuses as it is.
+func blank(text string, chosen func(t token, source string) bool) string {
+	var out strings.Builder
+	for rest := text; rest != ""; {
+		t, n, err := nextToken(rest)
+		switch {
+		case err != nil:
+			return text
+		case chosen(t, rest[:n]):
+			out.WriteByte(' ')
+		default:
+			out.WriteString(rest[:n])
+		}
+		rest = rest[n:]
+	}
+	return out.String()
+}
+
 // nextToken returns the first token of a text, and its length. That of a space or a comment has no kind.
 func nextToken(text string) (t token, n int, _ error) {
 	n = 1

@@ -100,6 +100,14 @@ func (w *Caller) holdReply(s *localShard, now int64, hash uint64) {
 	}
 }
 
+// HoldForCopies makes the next reply wait for the copies of a key that were granted so far.
+func (w *Caller) HoldForCopies(hash uint64) {
+	b := w.shardOf(hash).bucket
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	w.hold = max(w.hold, b.near.endOf(w.realClock(), hash))
+}
+
 // holdForAll makes the next reply wait for all copies that were granted so far. It follows a flush.
 func (w *Caller) holdForAll() {
 	at := w.realClock()

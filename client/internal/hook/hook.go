@@ -11,13 +11,11 @@ import (
 
 // Client is what package cache needs of a client beyond its API.
 type Client interface {
-	// PeekAll is Peek for many keys at once. It sets their outcomes.
-	PeekAll(ctx context.Context, list []Peek)
-	// ReadMarkers sets their outcomes.
-	ReadMarkers(ctx context.Context, list []Marker)
+	// ReadParts reads all parts at once, and stores each result in its Part. It takes a second round trip to make markers.
+	ReadParts(ctx context.Context, list []Part)
 	Namespace() string
-	// Patience returns how long a read with ctx may wait for another reader of a key.
-	Patience(ctx context.Context, key string) time.Duration
+	// Patience returns how long a read with ctx may wait for other readers.
+	Patience(ctx context.Context) time.Duration
 	// Uncacheable reports whether the last load of a key gave a value that cannot be cached.
 	Uncacheable(key string) bool
 	// SharesKeys reports whether another client has the same cluster and namespace.
@@ -26,8 +24,10 @@ type Client interface {
 	RequireRule(kind string)
 	Warnings() *warning.Log
 	Near() *Near
-	Databases() *Databases
-	CountCopyHit(ctx context.Context, kind string)
+	// Checker is where package compound keeps its state for this client.
+	Checker() *atomic.Value
+	// CopyCounter returns the function that counts a read of a kind from a near copy.
+	CopyCounter(kind string) func(context.Context)
 	// KeyResolver returns the client's only one. It calls create if there is none yet.
 	KeyResolver(create func(Client) KeyResolver) KeyResolver
 }
@@ -36,38 +36,6 @@ type Client interface {
 type Near struct {
 	Free       atomic.Int64  // bytes
 	Generation atomic.Uint64 // a copy is void if this has changed since before its request
-}
-
-// Grant is the outcome of a request for a near copy.
-type Grant struct {
-	End     time.Time // zero if there is none
-	Refused func()    // is called as soon as that is known
-}
-
-// Peek is a look at a key, and what the cache has for it.
-type Peek struct {
-	Key          string
-	OnlyIdentity bool // no Version, Flags and Data are wanted
-
-	Identity   Identity // of a Hit; zero if its node is too old to tell
-	Known      bool     // false if the key is being written, is in doubt, or cannot be read
-	Hit        bool
-	Refreshing bool
-	Version    uint64
-	Flags      uint32
-	Data       []byte
-}
-
-// Identity names a stored value. Two hits of a key with the same Identity have the same bytes and flags.
-type Identity struct {
-	Cluster string // another one has the same tokens again
-	Token   uint64
-}
-
-// Along are peeks that a read sends together with its first request.
-type Along struct {
-	Peeks []Peek
-	Done  bool // that request was a hit, and the peeks have their outcomes
 }
 
 // KeyResolver knows the typed caches of a client, and so all the keys and tags that a name in an update stands for.
@@ -90,30 +58,6 @@ func (h *Handle) client() Client { return h.c }
 // Of returns the Client of a *client.Client.
 func Of(c interface{ client() Client }) Client { return c.client() }
 
-// GetOptions is what package cache adds to a read.
-type GetOptions struct {
-	grant *Grant
-	along *Along
-}
-
-func (o *GetOptions) get() *GetOptions { return o }
-
-// WithGrant returns a client.GetOption that asks for a near copy.
-func WithGrant[Option ~func(P), P interface{ get() *GetOptions }](g *Grant) Option {
-	return func(o P) { o.get().grant = g }
-}
-
-// GrantOf returns the argument of WithGrant, or nil.
-func GrantOf(o GetOptions) *Grant { return o.grant }
-
-// WithAlong returns a client.GetOption that saves the peeks a round trip of their own. It excludes WithGrant.
-func WithAlong[Option ~func(P), P interface{ get() *GetOptions }](a *Along) Option {
-	return func(o P) { o.get().along = a }
-}
-
-// AlongOf returns the argument of WithAlong, or nil.
-func AlongOf(o GetOptions) *Along { return o.along }
-
 // UpdateOptions is what package cache adds to an update.
 type UpdateOptions struct{ names *Names }
 
@@ -125,7 +69,7 @@ type Names struct {
 	Create func(Client) KeyResolver
 }
 
-// Name is what a writer says of the values of one typed cache. Only the KeyResolver looks into it.
+// Name stands for the ids and tags of one typed cache that an update changes. Only the KeyResolver looks into it.
 type Name any
 
 // WithName returns a client.UpdateOption that passes a name to the KeyResolver, which create makes if there is none.

@@ -78,3 +78,40 @@ var Counters = []Counter{
 func one(of func(*client.Stats) uint64) func(*client.Stats) map[string]uint64 {
 	return func(s *client.Stats) map[string]uint64 { return map[string]uint64{"": of(s)} }
 }
+
+// KindCounter is a counter of client.KindStats. Its first label is the kind.
+type KindCounter struct {
+	Name, Help string
+	Labels     []string
+	Each       func(k *client.KindStats, report func(value float64, label string))
+}
+
+// KindCounters say what each kind costs, and why.
+var KindCounters = []KindCounter{
+	{"misses", "Reads that were no hit, by their cause.", []string{"kind", "cause"}, func(k *client.KindStats, report func(float64, string)) {
+		for cause, n := range k.Misses {
+			report(float64(n), string(cause))
+		}
+	}},
+	{"changes", "Misses by the table, or the kind of the part, that had changed.", []string{"kind", "part"}, func(k *client.KindStats, report func(float64, string)) {
+		for part, n := range k.Changed {
+			report(float64(n), part)
+		}
+	}},
+	{"load_seconds", "The time in loaders.", []string{"kind"}, func(k *client.KindStats, report func(float64, string)) {
+		if k.Loads > 0 {
+			report(k.LoadTime.Seconds(), "")
+		}
+	}},
+}
+
+// Values returns the series of the counter by their labels. Names that Text makes equal are one series.
+func (c *KindCounter) Values(s *client.Stats) map[[2]string]float64 {
+	values := make(map[[2]string]float64)
+	for kind, k := range s.Kinds {
+		c.Each(&k, func(value float64, label string) {
+			values[[2]string{Text(kind), Text(label)}] += value
+		})
+	}
+	return values
+}

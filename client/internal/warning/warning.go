@@ -57,6 +57,12 @@ var (
 		"compare the key with the mapping, and run `leasectl follow install`"}
 	TimeArgument = &Cause{"time argument", "a loader of sqlcache seems to pass the present time to a statement, but its value does not end when time passes",
 		"load the expiry and compare it outside the cache, or put the rounded time into the id"}
+	SeldomHits = &Cause{"seldom hits", "a cached query seldom hits, so it runs directly until caching pays again",
+		"none is needed; `leasectl follow explain` shows whether it could depend on fewer rows"}
+	NewTexts = &Cause{"new texts", "the statements of a loader of sqlcache seldom have the same text",
+		"pass values as arguments, and lists as one array with = ANY ($1)"}
+	StaleParts = &Cause{"stale parts", "cache.StaleFor has no effect when the rows or cached values change from which a value was made",
+		"remove the option; for a value that may be old, use a plain loader with cache.IgnoreParts and a short cache.TTL"}
 	Statement  = &Cause{Name: "statement", Message: "a loader of sqlcache does something whose changes cannot be followed, so its value is not cached"}
 	NoFollower = &Cause{Name: "no follower", Message: "no follower covers the queries of sqlcache, so they are not cached"}
 	NoFence    = &Cause{"no fence", "nothing is cached, because the database does not confirm the fence",

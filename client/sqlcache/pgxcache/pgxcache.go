@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/sqlcache"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 )
@@ -31,7 +31,7 @@ func New(c *client.Client, pool *pgxpool.Pool, _ sqlcache.Options) *DB {
 	if pool == nil {
 		return new(DB)
 	}
-	return &DB{pool, track.New(c, func(ctx context.Context) (track.Conn, error) {
+	return &DB{pool, track.New(c, pool.Config().ConnConfig.DefaultQueryExecMode != pgx.QueryExecModeDescribeExec, func(ctx context.Context) (track.Conn, error) {
 		conn, err := pool.Acquire(ctx)
 		return pooled{conn}, err
 	})}
@@ -64,6 +64,6 @@ func Load[K, V any](db *DB, fn func(ctx context.Context, q Conn, id K) (V, error
 		})
 		return v, err
 	}
-	hook.MarkLoader(loader)
+	compound.MarkLoader(loader)
 	return loader
 }

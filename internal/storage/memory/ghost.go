@@ -1,6 +1,9 @@
 package memory
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // ghosts are traces of recently evicted items: 14 bits of each key's hash. A key that
 // is stored again while its trace is there skips probation.
@@ -13,8 +16,7 @@ type ghosts struct {
 	space []byte // all the address space for traces
 	bytes int
 
-	few      [pageSize]byte
-	fewBytes int
+	few []byte
 }
 
 const (
@@ -38,13 +40,13 @@ func (g *ghosts) table() []byte {
 	if g.bytes > 0 {
 		return g.space[:g.bytes]
 	}
-	return g.few[:g.fewBytes]
+	return g.few
 }
 
 // fitFew is wanted for the traces in few.
 func (g *ghosts) fitFew(items int) {
-	if n := min(roundUp(2*items+1, bucketBytes), len(g.few)); n <= g.fewBytes/3 || n >= g.fewBytes*3/2 {
-		g.fewBytes = n
+	if n := min(roundUp(2*items+1, bucketBytes), pageSize); n <= len(g.few)/3 || n >= len(g.few)*3/2 {
+		g.few = slices.Grow(g.few[:0], pageSize)[:n]
 	}
 }
 

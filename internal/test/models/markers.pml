@@ -2,11 +2,13 @@
  *
  * The customer is found by a column that has markers only while it has an index. Otherwise the query depends on the table's marker.
  * The follower is reduced to what follower.pml shows: it invalidates visible commits in any order, and a heartbeat counts when all before it
- * are invalidated. A hit must lack no change from before such a heartbeat, and no DDL.
+ * are invalidated. A hit must lack no change from before such a heartbeat, and no DDL. Nor may it lack one from before a Wait that has found
+ * no announcement. Readers may have a copy of the announcement, which copies.pml shows to end in time.
  *
- * bounds: INDEXED=1 WRITES=3 DDL=0 EVICTIONS=1 LOADS=2 BEATS=1
- * bounds: INDEXED=1 WRITES=1 DDL=2 EVICTIONS=0 LOADS=2 BEATS=2
- * bounds: INDEXED=0 WRITES=1 DDL=2 EVICTIONS=0 LOADS=2 BEATS=2
+ * bounds: INDEXED=1 WRITES=3 DDL=0 EVICTIONS=1 LOADS=2 BEATS=1 COPIES=0
+ * bounds: INDEXED=1 WRITES=1 DDL=2 EVICTIONS=0 LOADS=2 BEATS=2 COPIES=0
+ * bounds: INDEXED=0 WRITES=1 DDL=2 EVICTIONS=0 LOADS=2 BEATS=2 COPIES=0
+ * bounds: INDEXED=1 WRITES=1 DDL=1 EVICTIONS=1 LOADS=1 BEATS=1 COPIES=1
  */
 mtype = { Nothing,
 	MarkersFirst,  /* markers are read before the statement */
@@ -16,6 +18,8 @@ mtype = { Nothing,
 	Announcement,  /* the announcement is a part of each value */
 	WatchCatalog,  /* a heartbeat that finds another catalog invalidates the announcement */
 	DeriveAgain,   /* a derivation counts only under the announcement that it was made for */
+	AwaitCopy,     /* a heartbeat counts only once the copies of an invalidated announcement are over */
+	HoldAbsent,    /* a node does not call the announcement absent while a copy lasts */
 	CompareCatalog /* it counts only if the catalog is the announced one */
 };
 #include "rules.h"
@@ -33,6 +37,8 @@ byte marker[KEYS], made = 1;    /* in the cache; 0 is absent */
 byte announced, known = INDEXED;  /* the catalog in the announcement, and the follower's */
 bit pending[KEYS], due[KEYS];   /* invalidations behind the heartbeat that is under way, and before it */
 byte floor[KEYS];
+byte copy; bit copyVoid;        /* of the announcement; and whether that was invalidated since */
+#define SEEN(k) (k == SCHEMA && copy -> copy : marker[k])
 
 typedef Value { byte part[KEYS]; byte order, customer, schema; bit whose, stored };
 Value cached;
@@ -58,7 +64,7 @@ active proctype Cache() {
 	do
 	:: atomic { select (k : 0 .. KEYS - 1);
 		if
-		:: due[k] || pending[k] -> due[k] = 0; pending[k] = 0; marker[k] = 0  /* session.invalidate */
+		:: due[k] || pending[k] -> due[k] = 0; pending[k] = 0; marker[k] = 0; when(k == SCHEMA && copy, copyVoid = 1)  /* session.invalidate */
 		:: evictions < EVICTIONS && marker[k] -> evictions++; marker[k] = 0
 		:: else
 		fi; k = 0
@@ -74,13 +80,25 @@ active proctype Heart() {
 		when(CATALOG != known && rule(WatchCatalog), mark(SCHEMA)); known = CATALOG;
 		for (k : 0 .. KEYS - 1) { promised[k] = version[k]; due[k] = pending[k]; pending[k] = 0 }
 	   }
-	   atomic { !(due[0] || due[1] || due[2] || due[3] || due[4]) ->
+	   atomic { !(due[0] || due[1] || due[2] || due[3] || due[4] || copyVoid && rule(AwaitCopy)) ->
 		for (k : 0 .. KEYS - 1) { floor[k] = promised[k]; promised[k] = 0 }
 	   }
 	od
 }
 
-inline readMarker(key) {        /* hooks.ReadMarkers */
+#if COPIES
+active proctype Holder() {      /* Checker.keepCopy. A loader that uses the copy is one that has paused */
+	atomic { marker[SCHEMA] -> copy = marker[SCHEMA] }
+	atomic { copy = 0; copyVoid = 0 }
+}
+
+active proctype Waiter() {      /* wait.look, with executor.leaseGet */
+	byte k;
+	atomic { marker[SCHEMA] == 0 && (copy == 0 || without(HoldAbsent)) -> for (k : 0 .. KEYS - 1) { floor[k] = version[k] } }
+}
+#endif
+
+inline readMarker(key) {        /* Checker.ReadMarkers */
 	atomic { when(marker[key] == 0, marker[key] = (rule(RandomMarkers) -> made : 1); made++); v.part[key] = marker[key] }
 }
 #define runStatement() atomic { v.order = version[ORDER]; v.whose = customerOfOrder; v.customer = version[CUSTOMER(v.whose)]; v.schema = version[SCHEMA] }
@@ -111,8 +129,8 @@ active proctype Loader() {      /* Load.prepare */
 	od
 }
 
-/* partCheck.verdict. Its peeks are not simultaneous, but a marker never returns to a value, so the first of them decides. */
-#define SAME(k) (cached.part[k] == 0 || cached.part[k] == marker[k] || marker[k] == 0 && without(AbsentIsChanged))
+/* check.judge. Its peeks are not simultaneous, but a marker never returns to a value, so the first of them decides. */
+#define SAME(k) (cached.part[k] == 0 || cached.part[k] == marker[k] || cached.part[k] == SEEN(k) || marker[k] == 0 && without(AbsentIsChanged))
 
 active proctype Check() {       /* any read, at any moment */
 	atomic { cached.stored && SAME(0) && SAME(1) && SAME(2) && SAME(3) && SAME(4) ->

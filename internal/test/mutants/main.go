@@ -56,6 +56,7 @@ var suites = []suite{
 	{dir: "server/internal/command", by: "server", tests: "^TestSchedule_(K5|K13|V1)_"},
 	{dir: "server/internal/forward", by: "server", tests: "^TestSchedule_K1[34]_"},
 	{dir: "client", by: "client/cache", tests: "^TestSchedule_"},
+	{dir: "client/internal/compound", by: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/sqlcache/internal/track", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "internal/sqldeps", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},

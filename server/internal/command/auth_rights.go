@@ -27,7 +27,7 @@ func neededRights(req *protocol.Request) access.Rights {
 	case protocol.VerbGet, protocol.VerbGets, protocol.VerbME, protocol.VerbLeaseGet:
 		return access.Read
 	case protocol.VerbLG: // the release of a lease for a refresh can remove the value: see forward.VoidFill
-		return access.Read | with(req.HasRefresh, access.Write)
+		return access.Read | with(req.HasRefresh || req.Unusable != 0, access.Write)
 	case protocol.VerbMG:
 		return access.Read | with(req.HasTTL || req.HasVivify || req.HasRecache, access.Write)
 	case protocol.VerbGat, protocol.VerbGats, protocol.VerbIncr, protocol.VerbDecr, protocol.VerbMA:

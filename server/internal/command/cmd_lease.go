@@ -4,6 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/reserved"
+
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
@@ -22,6 +24,7 @@ func (e *executor) leaseGet(req *protocol.Request) {
 	q := lease.Read{
 		LeaseFor: int64(req.LeaseFor),
 		Wait:     int64(req.Wait),
+		Unusable: req.Unusable,
 		StaleOK:  req.StaleOK,
 		Peek:     req.Peek,
 		CanFence: req.CanFence,
@@ -30,7 +33,8 @@ func (e *executor) leaseGet(req *protocol.Request) {
 	if e.node.Budget.Spent() {
 		q.Wait = 0 // the reply says how long to wait
 	}
-	if req.Near && e.mayGrantNear() {
+	announcement := req.Peek && reserved.IsAnnouncement(req.Key)
+	if req.Near && (!req.Peek || announcement) && e.mayGrantNear() {
 		q.Near = e.owner.NearCopies()
 	}
 	if req.HasRefresh {
@@ -40,6 +44,13 @@ func (e *executor) leaseGet(req *protocol.Request) {
 	e.reader.hash = shard.Hash(req.Key)
 	if err := e.owner.Lease(e.at.Now, e.reader.hash, req.Key, q, &e.reader); err != nil {
 		e.fail(req, err)
+		return
+	}
+	// sqlcache's Wait sends such a peek, and takes an absent announcement as proof that no cached query is a hit:
+	//
+	//	1 B has a copy of the announcement. 2 It is evicted. 3 A's Wait finds none, and returns. 4 B gets an old hit.
+	if announcement && !req.Near && !req.StaleOK && e.reader.answered == lease.Empty {
+		e.owner.HoldForCopies(e.reader.hash)
 	}
 }
 
@@ -50,10 +61,12 @@ type reader struct {
 	echo     *protocol.Echo
 	key      []byte
 	hash     uint64
+	answered lease.Kind
 }
 
 func (r *reader) Answer(a *lease.Answer) {
 	e := r.executor
+	r.answered = a.Kind
 	e.count(protocol.VerbLG, readOutcome(a))
 	if a.Kind == lease.Hit {
 		e.prepareHit(a.Item.Value)

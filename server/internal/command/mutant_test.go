@@ -10,6 +10,7 @@ import (
 // The mutants of this package; `make mutants` runs them with the tests of package server.
 func _(e *executor, echo *protocol.Echo, all *forward.AllShards, a *lease.Answer) {
 	mutant.New("K5: the replies behind a silent write do not wait").In((*executor).endRequest).Never(e.owner.Holds())
+	mutant.New("Q18: the announcement is absent while a copy lasts").In((*executor).leaseGet).Skip(func() { e.owner.HoldForCopies(e.reader.hash) })
 	mutant.New("K13: an early reply has no time").In((*Node).passHold).Skip(echo.HoldMillis)
 	mutant.New("K13: a quiet request leaves the wait to its writer").In((*Node).passHold).Never(echo.Quiet)
 	mutant.New("K13: lp forgets the copies of other nodes").In((*Node).appendDoneForAll).Skip(all.HoldMillis)

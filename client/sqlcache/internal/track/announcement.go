@@ -2,6 +2,7 @@ package track
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,10 +22,16 @@ type announcement struct {
 	digest parts.Digest
 
 	otherPath, mixedPaths atomic.Bool // see failedCheck
+	guardFailed           atomic.Bool // so statements run in transactions, which a proxy sends to the primary, and which tell what is wrong
+}
+
+func (db *DB) announcement(ctx context.Context) (*announcement, error) {
+	announced, _ := db.checker.ReadMarkers(ctx)
+	return db.adopt(announced)
 }
 
 // adopt returns the announcement in the outcome of a read. It is the same pointer as before if it has not changed.
-func (db *DB) adopt(m *hook.Marker) (*announcement, error) {
+func (db *DB) adopt(m *hook.Part) (*announcement, error) {
 	known := db.found.Load()
 	if m.Err == nil && known != nil && bytes.Equal(known.stored, m.Data) {
 		db.last.Store(known)

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/recent"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
@@ -31,9 +33,11 @@ type Conn interface {
 
 // DB is a database whose tables a follower follows. It is safe for concurrent use.
 type DB struct {
-	client *client.Client
-	hooks  hook.Client
-	pool   Pool
+	client  *client.Client
+	hooks   hook.Client
+	checker *compound.Checker
+	pool    Pool
+	pgx     bool // the driver sends a statement and its arguments in one step, or prepares it under a name
 
 	last    atomic.Pointer[announcement] // nil if the last look has found none
 	found   atomic.Pointer[announcement] // the last one that any look has found
@@ -43,18 +47,20 @@ type DB struct {
 
 	identities  *jobs[struct{}]
 	derivations *jobs[*derivation]
-	untested    sync.Once // says that the server is too new for markers of rows
+	texts       *recent.Map[struct{}] // the statements that loaders have run, by textDigest
+	untested    sync.Once             // says that the server is too new for markers of rows
 }
 
 // New returns nil without a client. Run and Wait of a nil DB return an error.
-func New(c *client.Client, pool Pool) *DB {
+func New(c *client.Client, pgx bool, pool Pool) *DB {
 	if c == nil {
 		return nil
 	}
-	db := &DB{client: c, hooks: hook.Of(c), pool: pool}
+	db := &DB{client: c, hooks: hook.Of(c), checker: compound.CheckerOf(hook.Of(c)), pool: pool, pgx: pgx}
+	db.texts = recent.New(textBytes, func(struct{}) int { return 0 })
 	db.identities = newJobs(identityBytes, func(struct{}) int { return 0 })
 	db.derivations = newJobs(derivationBytes, (*derivation).size)
-	db.hooks.Databases().Add(db)
+	db.checker.AddDatabase(db)
 	return db
 }
 

@@ -1,7 +1,10 @@
 package track
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/hook"
@@ -12,30 +15,71 @@ import (
 // which must be done before the statement's snapshot begins:
 //
 //	1: the statement reads v0. 2: W commits v1, and the follower invalidates the marker. 3: the loader makes a new one. 4: v0 stays.
-func (l *Load) prepare(ctx context.Context, text string, args []any) (_ transaction, _ string, err error) {
+func (l *Load) prepare(ctx context.Context, text string, args []any, mayGuard bool) (_ transaction, _ string, err error) {
 	d, search, err := l.depend(ctx, text, args)
 	if err != nil {
 		return transaction{}, text, err
 	}
+	tx := transaction{implicit: mayGuard && d.guard != "" && !d.under.guardFailed.Load()}
+	if tx.implicit {
+		tx.Conn, err = l.db.pool(ctx)
+	} else {
+		tx, err = l.beginChecked(ctx, d, !search.Done())
+	}
+	if err != nil {
+		return transaction{}, text, err
+	}
+	complete := func(query string) string {
+		if tx.implicit {
+			query = sqldeps.Guarded(query, d.guard)
+		}
+		return query + d.version()
+	}
+	if err = l.probe(ctx, tx, search, complete); err == nil {
+		l.db.trouble.Store(nil)
+		return tx, complete(text), nil
+	}
+	again := l.needsTransaction(ctx, tx, err)
+	tx.end()
+	if again {
+		return l.prepare(ctx, text, args, false)
+	}
+	if state := sqldeps.State(err); tx.implicit && (state == queryCanceled || state == sqldeps.LockNotAvailable) {
+		err = timeoutError{err}
+	}
+	return transaction{}, text, err
+}
+
+const queryCanceled = "57014"
+
+// timeoutError is that of a probe which has waited for a lock for as long as the program allows. The statement needs that lock too, and must not
+// wait a second time.
+type timeoutError struct{ error }
+
+// beginChecked returns a transaction in which the statement's names mean its tables.
+func (l *Load) beginChecked(ctx context.Context, d *derivation, probes bool) (transaction, error) {
 	first := d.checkOfTables()
-	if !search.Done() {
+	if probes {
 		first = "; SAVEPOINT probes" + ownSettings + first
 	}
 	tx, result, err := l.db.begin(ctx, first)
-	if err != nil {
-		return transaction{}, text, err
-	}
-	if result == sameTables {
-		err = l.probe(ctx, tx, search, d.version())
-	} else {
+	if err == nil && result != sameTables {
+		tx.end()
 		err = l.db.failedCheck(d, result)
 	}
-	if err != nil {
-		tx.end()
-		return transaction{}, text, err
+	return tx, err
+}
+
+// needsTransaction reports whether a guarded query that has failed is repeated without its guard. The errors of class 42 name a place in the text.
+func (l *Load) needsTransaction(ctx context.Context, tx transaction, err error) bool {
+	if !tx.implicit || err == nil || ctx.Err() != nil {
+		return false
 	}
-	l.db.trouble.Store(nil)
-	return tx, text + d.version(), nil
+	if sqldeps.IsGuardFailure(err) {
+		l.db.found.Load().guardFailed.Store(true)
+		return true
+	}
+	return tx.Lost(err) || strings.HasPrefix(sqldeps.State(err), "42")
 }
 
 // version ends each text, so that the driver has not prepared it under another catalog. The server does not notice all that changes a name's meaning:
@@ -49,20 +93,24 @@ const maxRowMarkers = 512
 // depend reads the markers that need no query. Those of a known statement are read together with the announcement that they were derived under.
 func (l *Load) depend(ctx context.Context, text string, args []any) (d *derivation, search *sqldeps.Search, _ error) {
 	db, room := l.db, max(0, maxRowMarkers-l.recorder.Count())
+	if l.scope.Direct {
+		_, err := db.announcement(ctx) // whether callers may share the load depends on it
+		return nil, nil, cmp.Or(err, errDirect)
+	}
 	var keys []string
 	a := db.last.Load()
 	if d = db.accepted(a, text); d != nil && d.statement.CheckArguments(args) == nil {
 		search, keys = d.statement.Search(args, room)
 	}
-	markers := append(markersOf(keys), hook.Marker{Key: sqldeps.AnnouncementKey})
-	db.hooks.ReadMarkers(ctx, markers)
-	announced := &markers[len(keys)]
+	announced, markers := db.checker.ReadMarkers(ctx, keys...)
 	now, err := db.adopt(announced)
 	if err != nil {
 		return d, nil, err
 	}
-	markers = markers[:len(keys)]
 	if now != a || search == nil {
+		if !l.mayDerive(text) {
+			return nil, nil, errPending
+		}
 		began := time.Now()
 		d, err = db.derive(ctx, now, text, min(time.Duration(l.patience.Load()), db.patience(ctx)))
 		l.patience.Add(-int64(time.Since(began)))
@@ -73,18 +121,30 @@ func (l *Load) depend(ctx context.Context, text string, args []any) (d *derivati
 			return d, nil, err
 		}
 		search, keys = d.statement.Search(args, room)
-		markers = l.read(ctx, keys)
+		_, markers = db.checker.ReadMarkers(ctx, keys...)
 	}
 	l.recorder.AddMarker(announced)
 	return d, search, l.add(markers)
 }
 
+var errDirect = fmt.Errorf("%w: the query runs directly", errNoMarker)
+
+// mayDerive keeps a loader that writes its values into its statements from causing a derivation at each load.
+func (l *Load) mayDerive(text string) bool {
+	digest := textDigest(text)
+	if _, seen := l.db.texts.Get(digest); seen {
+		return true
+	}
+	l.db.texts.Put(digest, struct{}{})
+	return l.newText.Swap(true) || l.recorder.Source.AdmitNewText()
+}
+
 // probe finds and reads the other markers. The probes' locks and settings end before it waits for the cache. So the statement takes its locks
 // in its own order, and runs with the program's settings.
-func (l *Load) probe(ctx context.Context, tx transaction, search *sqldeps.Search, version string) error {
+func (l *Load) probe(ctx context.Context, tx transaction, search *sqldeps.Search, complete func(string) string) error {
 	for !search.Done() {
-		keys, err := search.Next(ctx, tx, version)
-		if err == nil {
+		keys, err := search.Next(ctx, tx, complete)
+		if err == nil && !tx.implicit {
 			undo := "ROLLBACK TO probes"
 			if !search.Done() {
 				undo += ownSettings
@@ -92,7 +152,8 @@ func (l *Load) probe(ctx context.Context, tx transaction, search *sqldeps.Search
 			err = tx.Exec(ctx, undo)
 		}
 		if err == nil {
-			err = l.add(l.read(ctx, keys))
+			_, markers := l.db.checker.ReadMarkers(ctx, keys...)
+			err = l.add(markers)
 		}
 		if err != nil {
 			return err
@@ -101,15 +162,7 @@ func (l *Load) probe(ctx context.Context, tx transaction, search *sqldeps.Search
 	return nil
 }
 
-func (l *Load) read(ctx context.Context, keys []string) []hook.Marker {
-	markers := markersOf(keys)
-	if len(markers) > 0 {
-		l.db.hooks.ReadMarkers(ctx, markers)
-	}
-	return markers
-}
-
-func (l *Load) add(markers []hook.Marker) error {
+func (l *Load) add(markers []hook.Part) error {
 	for i := range markers {
 		if markers[i].Err != nil {
 			return explain(markers[i].Err)
@@ -117,12 +170,4 @@ func (l *Load) add(markers []hook.Marker) error {
 		l.recorder.AddMarker(&markers[i])
 	}
 	return nil
-}
-
-func markersOf(keys []string) []hook.Marker {
-	list := make([]hook.Marker, len(keys), len(keys)+1)
-	for i, key := range keys {
-		list[i] = hook.Marker{Key: key, Make: true}
-	}
-	return list
 }

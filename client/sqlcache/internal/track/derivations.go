@@ -19,27 +19,30 @@ type derivation struct {
 
 	key        string // in DB.derivations
 	under      *announcement
-	searchPath int64 // of the connection; see sqldeps.SearchPath
-	repeated   bool  // it was made after a connection had shown another search path
+	searchPath int64  // of the connection; see sqldeps.SearchPath
+	guard      string // empty if the statement needs a transaction
+	repeated   bool   // it was made after a connection had shown another search path
 
 	otherTables atomic.Pointer[time.Time] // when its names first meant other tables
 }
 
-// derivationBytes limits the memory of a program that builds endless different statements.
-const derivationBytes = 8 << 20
+// These limit the memory of a program that builds endless different statements.
+const derivationBytes, textBytes = 8 << 20, 1 << 20
 
 func (d *derivation) size() int {
 	const own = 128
 	if d.statement == nil {
 		return own + 2*len(d.refusal.Error())
 	}
-	return own + d.statement.Size()
+	return own + len(d.guard) + d.statement.Size()
 }
 
-func derivationKey(a *announcement, text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return a.Nonce + string(sum[:])
+func textDigest(text string) string {
+	sum := sha256.Sum256([]byte(sqldeps.WithoutComments(text)))
+	return string(sum[:])
 }
+
+func derivationKey(a *announcement, text string) string { return a.Nonce + textDigest(text) }
 
 // accepted returns nil unless a statement was derived under an announcement, and not refused.
 func (db *DB) accepted(a *announcement, text string) *derivation {
@@ -105,9 +108,10 @@ func (db *DB) ask(ctx context.Context, a *announcement, text string) (*derivatio
 		tx.Discard()
 		return nil, err
 	}
-	const state = "SELECT " + sqldeps.Identity + ", " + sqldeps.CatalogVersion + ", " + sqldeps.SearchPath
+	const state = "SELECT " + sqldeps.Identity + ", " + sqldeps.CatalogVersion + ", " + sqldeps.SearchPath + ", " + withoutPooler
 	var database, catalog string
-	if err := tx.Query(ctx, state, []any{a.Publication}, []any{&database, &catalog, &d.searchPath}, nil); err != nil {
+	var unpooled bool
+	if err := tx.Query(ctx, state, []any{a.Publication}, []any{&database, &catalog, &d.searchPath, &unpooled}, nil); err != nil {
 		return nil, err
 	}
 	if err := db.identify(a, database); err != nil {
@@ -116,5 +120,13 @@ func (db *DB) ask(ctx context.Context, a *announcement, text string) (*derivatio
 	if catalog != a.Catalog {
 		return nil, errOtherCatalog
 	}
+	if !refused && !d.statement.MayRunInParallel() && (db.pgx || unpooled) {
+		d.guard = d.statement.Guard(d.searchPath)
+	}
 	return d, nil
 }
+
+// withoutPooler is true if the server has got the first message of lib/pq itself. Behind a pooler, that driver needs a transaction:
+//
+//	1: it sends a statement. 2: the pooler gives it another session. 3: it sends the arguments, and gets the rows of another's statement.
+const withoutPooler = "(SELECT source = 'client' FROM pg_settings WHERE name = 'DateStyle')"

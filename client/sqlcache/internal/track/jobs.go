@@ -140,7 +140,7 @@ func (e *lastingError) Unwrap() error { return &e.Refusal }
 
 // patience returns how long a reader may wait for jobs. Nearly all of its time must remain for its statements.
 func (db *DB) patience(ctx context.Context) time.Duration {
-	limit := db.hooks.Patience(ctx, "") / 5
+	limit := db.hooks.Patience(ctx) / 5
 	if end, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(end)/10)
 	}

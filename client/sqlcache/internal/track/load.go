@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/sqldeps"
@@ -19,11 +20,12 @@ import (
 // Load is one call of a loader. It holds the recorder itself, because an ORM may run a statement with another context.
 type Load struct {
 	db       *DB
-	recorder hook.Recorder
+	recorder *compound.Recorder
 	scope    *hook.Scope
 	id       any
 	began    time.Time
 	patience atomic.Int64 // how long it may still wait for derivations, as a time.Duration
+	newText  atomic.Bool  // it has run a statement that was never seen before
 
 	mu      sync.Mutex
 	ran     bool
@@ -37,18 +39,21 @@ func (db *DB) Run(ctx context.Context, id any, fn func(*Load) error) error {
 	if db == nil {
 		return errIncomplete
 	}
-	l := &Load{db: db, recorder: hook.RecorderOf(ctx), scope: hook.ScopeOf(ctx), id: id, began: time.Now(), open: make(map[io.Closer]bool)}
+	l := &Load{db: db, recorder: compound.RecorderOf(ctx), scope: hook.ScopeOf(ctx), id: id, began: time.Now(), open: make(map[io.Closer]bool)}
 	if l.recorder == nil {
 		return fmt.Errorf("%w: the loader of cached queries works only in a cache from cache.New or cache.NewBatch, without cache.IgnoreParts", client.ErrInvalid)
 	}
-	l.recorder.SetDatabase(db)
+	l.recorder.Source.SetDatabase(db)
 	l.patience.Store(int64(db.patience(ctx)))
-	if !db.hooks.SharesKeys(l.recorder.Client()) {
+	if !db.hooks.SharesKeys(l.recorder.Client) {
 		l.Refuse(unfollowed("its cache has a client of another cluster or namespace", "pass the same client to the database and to the cache"))
 	}
 	defer l.endQueries()
 	err := fn(l)
 	l.checkRan()
+	if !l.newText.Load() {
+		l.recorder.Source.NoteKnownTexts()
+	}
 	if err != nil && !errors.Is(err, sql.ErrNoRows) && !errors.Is(err, client.ErrNotFound) {
 		return err // nothing is cached anyway
 	}
@@ -100,7 +105,7 @@ func (l *Load) warn() error {
 		cause = warning.NoFollower
 	}
 	if why, ok := errors.AsType[*sqldeps.Refusal](problem); ok {
-		strict := l.db.hooks.Warnings().Warn(cause, l.recorder.Kind(), &warning.Cured{Err: errors.New(why.Reason), Cure: why.Cure})
+		strict := l.db.hooks.Warnings().Warn(cause, l.recorder.Source.Name, &warning.Cured{Err: errors.New(why.Reason), Cure: why.Cure})
 		if !errors.As(problem, new(*lastingError)) {
 			return strict
 		}

@@ -7,7 +7,7 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(db *DB, l *Load, a *announcement, markers []hook.Marker, i int, ran bool, database, catalog, further, text string, result int64, d *derivation, m hook.Marker, search *sqldeps.Search) {
+func _(db *DB, l *Load, a *announcement, markers []hook.Part, i int, ran bool, database, catalog, further, text string, result int64, d *derivation, m hook.Part, search *sqldeps.Search) {
 	mutant.New("Q1: a value lacks its markers").In((*Load).add).Skip(func() { l.recorder.AddMarker(&markers[i]) }).
 		Args("-test.run=Q1_")
 	mutant.New("Q11: no probe runs").In((*Load).probe).Always(search.Done()).
@@ -22,9 +22,11 @@ func _(db *DB, l *Load, a *announcement, markers []hook.Marker, i int, ran bool,
 		Args("-test.run=Q6_/installed")
 	mutant.New("Q6: a statement is derived from a catalog that the follower has not seen").In((*DB).ask).Never(catalog != a.Catalog).
 		Args("-test.run=Q5_")
-	mutant.New("Q9: any connection may run a derived statement").In((*Load).prepare).Always(result == sameTables).
+	mutant.New("Q9: any connection may run a derived statement").In((*Load).beginChecked).Never(result != sameTables).
 		Args("-test.run=Q9_")
 	mutant.New("Q9: the driver keeps a statement that it has prepared under another catalog").In((*Load).prepare).Replace(text+d.version(), text).
+		Args("-test.run=Q9_")
+	mutant.New("Q9: a statement has neither a transaction nor a guard").In((*Load).prepare).Replace(sqldeps.Guarded(text, d.guard), text).
 		Args("-test.run=Q9_")
 	mutant.New("Q15: the load of a refused statement is shared").In((*Load).Refuse).Skip(func() { l.scope.Unshare() }).
 		Args("-test.run=Q15_")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
@@ -29,15 +28,13 @@ var (
 // identityBytes has room for the results under the last few announcements.
 const identityBytes = 8 << 10
 
-// Owns implements hook.Database. Checking the loads is not enough:
+// Owns implements compound.Database. Checking the loads is not enough:
 //
 //	1: staging has its own database, but the cache and namespace of production. 2: production fills a key. 3: staging gets a hit.
 func (db *DB) Owns(ctx context.Context, announcement parts.Digest) bool {
 	a := db.found.Load()
 	if a == nil || a.digest != announcement {
-		announced := []hook.Marker{{Key: sqldeps.AnnouncementKey}}
-		db.hooks.ReadMarkers(ctx, announced)
-		a, _ = db.adopt(&announced[0]) // the load that follows reports a problem
+		a, _ = db.announcement(ctx) // the load that follows reports a problem
 	}
 	if a == nil || a.digest != announcement {
 		return false

@@ -45,8 +45,11 @@ const readAheadBytes = 32 << 20
 // ErrEnded is the error of a loader's Conn that is used after the loader has returned.
 var ErrEnded = errors.New("leasecache: the loader of this Conn has returned")
 
-// Query runs a statement. Whatever goes wrong before that only keeps the value out of the cache: run then gets no connection, and uses the pool.
-func Query[Row any](ctx context.Context, l *Load, text string, args []any, run func(on Conn, text string) (Source[Row], error)) (*Rows[Row], error) {
+// Runner passes a statement to the driver. If on is nil, it uses the pool.
+type Runner[Row any] func(on Conn, text string) (Source[Row], error)
+
+// Query runs a statement. Whatever goes wrong before that only keeps the value out of the cache.
+func Query[Row any](ctx context.Context, l *Load, text string, args []any, run Runner[Row]) (*Rows[Row], error) {
 	l.mu.Lock()
 	l.ran = true
 	err, ended := l.problem, l.open == nil
@@ -55,32 +58,15 @@ func Query[Row any](ctx context.Context, l *Load, text string, args []any, run f
 		return nil, ErrEnded
 	}
 	r := &Rows[Row]{load: l}
-	if err == nil {
-		r.tx, text, err = l.prepare(ctx, text, args)
+	began := r.start(ctx, text, args, err, true, run)
+	if l.needsTransaction(ctx, r.tx, r.err) {
+		r.tx.Release()
+		r = &Rows[Row]{load: l}
+		began = r.start(ctx, text, args, nil, false, run)
 	}
-	panicked := true // in a method of an argument, for example
-	defer func() {
-		if panicked && r.tx.Conn != nil {
-			r.tx.Discard()
-			r.tx.Release()
-		}
-	}()
-	switch {
-	case err == nil:
-		l.checkTimes(args)
-	case errors.Is(err, errNoMarker) && l.db.accepted(l.db.found.Load(), text) != nil: // in an outage, shared loads protect the database
-		l.uncache(err)
-	default:
-		l.Refuse(err)
-	}
-	source, err := run(r.tx.Conn, text)
-	panicked = false
-	if err != nil {
-		r.endStatement(err)
+	if !began {
 		return nil, r.Close()
 	}
-	r.source = source
-	r.readAhead()
 	l.mu.Lock()
 	if ended = l.open == nil; !ended {
 		l.open[r] = true
@@ -90,6 +76,42 @@ func Query[Row any](ctx context.Context, l *Load, text string, args []any, run f
 		return nil, errors.Join(ErrEnded, r.Close())
 	}
 	return r, nil
+}
+
+// start reports whether the driver has returned rows. problem is why the value is not cached, if that is known already.
+func (r *Rows[Row]) start(ctx context.Context, text string, args []any, problem error, mayGuard bool, run Runner[Row]) bool {
+	l := r.load
+	if problem == nil {
+		r.tx, text, problem = l.prepare(ctx, text, args, mayGuard)
+	}
+	if timeout, ok := problem.(timeoutError); ok {
+		r.err = timeout.error
+		return false
+	}
+	panicked := true // in a method of an argument, for example
+	defer func() {
+		if panicked && r.tx.Conn != nil {
+			r.tx.Discard()
+			r.tx.Release()
+		}
+	}()
+	switch {
+	case problem == nil:
+		l.checkTimes(args)
+	case errors.Is(problem, errNoMarker) && l.db.accepted(l.db.found.Load(), text) != nil: // in an outage, shared loads protect the database
+		l.uncache(problem)
+	default:
+		l.Refuse(problem)
+	}
+	source, err := run(r.tx.Conn, text)
+	panicked = false
+	if err != nil {
+		r.endStatement(err)
+		return false
+	}
+	r.source = source
+	r.readAhead()
+	return true
 }
 
 // Next returns io.EOF after the last row.
@@ -130,9 +152,6 @@ func (r *Rows[Row]) read() {
 // endStatement is called once, when the driver has closed its rows.
 func (r *Rows[Row]) endStatement(err error) {
 	r.source, r.err = nil, err
-	if err != nil {
-		r.load.uncache(err) // the loader may go on with a default
-	}
 	if r.tx.Conn != nil {
 		r.tx.commit()
 	}
@@ -149,6 +168,9 @@ func (r *Rows[Row]) Close() error {
 		r.tx.Release()
 	}
 	r.closed, r.ahead = true, nil
+	if r.err != nil {
+		r.load.uncache(r.err) // the loader may go on with a default
+	}
 	r.load.mu.Lock()
 	defer r.load.mu.Unlock()
 	delete(r.load.open, r)

@@ -7,8 +7,13 @@ import (
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
-// transaction only reads, and is on the primary. It is begun by a statement, because the transactions of drivers cannot send the BEGIN that makes sure of that.
-type transaction struct{ Conn }
+// transaction only reads, and is on the primary. It is begun by a statement, because the transactions of drivers cannot send the BEGIN that makes
+// sure of that.
+type transaction struct {
+	Conn
+	// implicit means that each statement is a transaction of its own, and must have a guard.
+	implicit bool
+}
 
 const (
 	// maxLostConns is how many lost connections of the pool begin discards before it gives up.
@@ -29,7 +34,7 @@ func (db *DB) begin(ctx context.Context, further string) (_ transaction, rows in
 		if err != nil {
 			return transaction{}, 0, err
 		}
-		tx := transaction{conn}
+		tx := transaction{Conn: conn}
 		if rows, err = conn.Count(ctx, sqldeps.Begin+further); err == nil {
 			return tx, rows, nil
 		}
@@ -48,6 +53,9 @@ func (db *DB) begin(ctx context.Context, further string) (_ transaction, rows in
 
 // commit ends the transaction, also a failed one. ROLLBACK would do as well, but monitoring takes many rollbacks for a fault.
 func (tx transaction) commit() {
+	if tx.implicit {
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), endTimeout)
 	defer cancel()
 	if err := tx.Exec(ctx, "COMMIT"); err != nil {

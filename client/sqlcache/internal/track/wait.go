@@ -26,7 +26,7 @@ func (db *DB) Wait(ctx context.Context) error {
 	if db == nil {
 		return errIncomplete
 	}
-	w := &wait{db: db, began: time.Now(), keys: []hook.Marker{{Key: sqldeps.AnnouncementKey}}}
+	w := &wait{db: db, began: time.Now(), keys: []hook.Part{{Key: sqldeps.AnnouncementKey}}}
 	for repeat := time.Duration(0); ; {
 		if time.Since(w.began) >= repeat {
 			if err := w.send(ctx); err != nil {
@@ -49,8 +49,8 @@ func (db *DB) Wait(ctx context.Context) error {
 type wait struct {
 	db       *DB
 	began    time.Time
-	database string        // the identity of the pool's
-	keys     []hook.Marker // the announcement, and the reply to each message
+	database string      // the identity of the pool's
+	keys     []hook.Part // the announcement, and the reply to each message
 
 	triedToDrop bool // the announcement
 }
@@ -59,15 +59,15 @@ type wait struct {
 func (w *wait) send(ctx context.Context) error {
 	const emit = `SELECT ` + sqldeps.Identity + ` FROM set_config('synchronous_commit', 'local', true), pg_logical_emit_message(true, '` + sqldeps.WaitMessage + `', $1::text)`
 	nonce := rand.Text()[:26]
-	w.keys = append(w.keys, hook.Marker{Key: sqldeps.WaitPrefix + nonce})
+	w.keys = append(w.keys, hook.Part{Key: sqldeps.WaitPrefix + nonce})
 	return w.db.queryRow(ctx, emit, []any{nonce + w.db.hooks.Namespace()}, &w.database)
 }
 
 // look reports whether no value from before the call can be a hit any more.
 func (w *wait) look(ctx context.Context) (done bool, _ error) {
 	db, announced, replies := w.db, &w.keys[0], w.keys[1:]
-	db.hooks.ReadMarkers(ctx, w.keys)
-	if slices.ContainsFunc(replies, func(m hook.Marker) bool { return m.Err == nil }) {
+	db.hooks.ReadParts(ctx, w.keys)
+	if slices.ContainsFunc(replies, func(m hook.Part) bool { return m.Err == nil }) {
 		db.trouble.Store(nil)
 		return true, nil
 	}

@@ -1,0 +1,129 @@
+package cache_test
+
+import (
+	"context"
+	"math"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/internal/parts"
+	"github.com/leasecache/leasecache/internal/reserved"
+	"github.com/leasecache/leasecache/internal/test/testnode"
+)
+
+// queries stands for a cache of sqlcache whose values all depend on one table.
+type queries struct {
+	*cache.Cache[int, float64]
+	t       *testing.T
+	c       *client.Client
+	sum     float64
+	tracked int // loads that have read markers
+}
+
+const tableMarker = "sql:public.sale:"
+
+func (*queries) Owns(context.Context, parts.Digest) bool { return true }
+
+func newQueries(t *testing.T, c *client.Client, options ...cache.Option) *queries {
+	q := &queries{t: t, c: c}
+	store(t, c, reserved.AnnouncementKey, "x", client.FillOptions{})
+	q.Cache = cache.New(c, "sum", func(ctx context.Context, _ int) (float64, error) {
+		r := compound.RecorderOf(ctx)
+		r.Source.SetDatabase(q)
+		if hook.ScopeOf(ctx).Direct {
+			r.Uncache()
+			return q.sum, nil
+		}
+		q.tracked++
+		announcement, markers := compound.CheckerOf(r.Client).ReadMarkers(ctx, tableMarker)
+		r.AddMarker(announcement)
+		r.AddMarker(&markers[0])
+		return q.sum, nil
+	}, options...)
+	return q
+}
+
+func (q *queries) write() {
+	q.sum++
+	require.NoError(q.t, q.c.Invalidate(q.t.Context(), tableMarker))
+}
+
+func (q *queries) stats() client.KindStats { return q.c.Stats().Kinds["sum"] }
+
+// read reads each of some ids once, and returns the hits.
+func (q *queries) read(ids int) int {
+	before := q.stats().Hits
+	for id := range ids {
+		require.Equal(q.t, q.sum, get(q.t, q.Cache, id))
+	}
+	return int(q.stats().Hits - before)
+}
+
+func TestQueryThatSeldomHitsRunsDirectly(t *testing.T) {
+	for _, w := range []*wire{{}, {older: true}} {
+		for _, ids := range []int{1, 20} {
+			q := newQueries(t, w.connect(t, testnode.Start(t)))
+			for range 600 / ids {
+				q.write()
+				require.Zero(t, q.read(ids))
+			}
+			require.Less(t, q.tracked, 100)
+			s := q.stats()
+			require.Equal(t, []uint64{600, 600, 0}, []uint64{s.Reads, s.Loads, q.c.Stats().Hits})
+			require.Equal(t, map[string]uint64{"public.sale": s.Misses[client.MissChanged]}, s.Changed)
+			require.Equal(t, map[string]uint64{"seldom hits": 1}, q.c.Stats().Warnings)
+
+			for range 40 {
+				q.read(ids)
+			}
+			q.write()
+			q.read(ids)
+			require.Equal(t, ids, q.read(ids), "it is cached again")
+		}
+	}
+}
+
+func TestColdCacheIsNotUseless(t *testing.T) {
+	q := newQueries(t, connect(t, testnode.Start(t)))
+	for range 3 {
+		require.Zero(t, q.read(200))
+		require.Equal(t, 200, q.read(200))
+		q.write()
+	}
+}
+
+func TestQueryThatCannotBeStoredRunsDirectly(t *testing.T) {
+	q := newQueries(t, connect(t, testnode.Start(t)))
+	q.sum = math.Inf(1) // JSON has no such number
+	q.read(300)
+	require.Less(t, q.tracked, 50)
+	require.Equal(t, map[client.MissCause]uint64{client.MissRefused: uint64(q.tracked), client.MissBypassed: uint64(300 - q.tracked)}, q.stats().Misses)
+}
+
+func TestStaleForSaysThatItIgnoresParts(t *testing.T) {
+	q := newQueries(t, strict(t, testnode.Start(t)), cache.StaleFor(time.Hour))
+	q.read(1)
+	q.write()
+	q.read(1)
+	require.Equal(t, map[string]uint64{"stale parts": 1}, q.c.Stats().Warnings)
+}
+
+// Q17: 1 A client has a copy of the announcement. 2 DDL invalidates that. 3 The client still gets hits.
+func TestSchedule_Q17_CopyOfTheAnnouncement(t *testing.T) {
+	q, keys := newQueries(t, connect(t, testnode.Start(t))), new(atomic.Int64)
+	q.c.Observe(client.Observer{Request: func(_ context.Context, e client.RequestEvent) { keys.Add(int64(e.Keys)) }})
+	for began := time.Now(); keys.Swap(0) != 2; q.read(1) {
+		require.Less(t, time.Since(began), time.Minute, "no hit reads only its value and its marker")
+	}
+	q.sum++
+	require.NoError(t, q.c.Invalidate(t.Context(), reserved.AnnouncementKey))
+	require.Zero(t, q.read(1))
+	require.EqualValues(t, 1, q.stats().Misses[client.MissSchema])
+}

@@ -1,0 +1,285 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// call is one call of Get or GetMulti. Each of its keys that is more than a plain hit has a reader.
+type call struct {
+	c    *Client
+	ctx  context.Context
+	o    getOptions
+	came time.Time     // before its first request
+	wake chan struct{} // of its readers; nil until one has missed
+	hits []*hook.Hit   // memory for judge
+}
+
+// decision is what a call has found out about one key. Only the call's goroutine uses it.
+type decision struct {
+	peek     bool   // the request takes no lease
+	unusable uint64 // the checksum of a value that the request drops first, or 0
+	older    bool   // the node cannot drop it, so the request asks for the lease to refresh it
+
+	reply      LeaseResult
+	verdict    hook.Hit // if the reply is a hit
+	rejections int
+	impatient  bool // see hook.Hit.Rival
+	waited     bool // the reply is from the load of another client
+
+	done  bool
+	value Value
+	err   error // of the request, and then of the read
+	event ReadEvent
+}
+
+// maxRejections is how many values of its key a read replaces. Two releases of a program could otherwise do that for ever.
+const maxRejections = 2
+
+// decide takes readers that have a reply from the cache. Afterwards each is done, or waits in sharedReads.
+func (k *call) decide(readers ...*reader) {
+	for len(readers) > 0 {
+		k.judge(readers)
+		var again []*reader
+		for _, r := range readers {
+			if !k.decideOne(r) {
+				again = append(again, r)
+			}
+		}
+		k.ask(again, k.c.o.RequestTimeout)
+		readers = again
+	}
+}
+
+// decideOne has the rules of a read. It returns false if the reader must ask the cache again.
+func (k *call) decideOne(r *reader) bool {
+	c, res := k.c, &r.reply
+	switch hit := res.Status == Hit; {
+	case r.unusable != 0 && !r.older && isRejected(r.err):
+		r.older = true
+		return false
+	case r.err != nil, res.Status == Empty && !r.peek: // for the second, see admitRead
+		r.event.Cause, r.event.Part = MissUnavailable, ""
+		if err := c.readWithoutCache(r); err != nil {
+			r.end(ReadFailed, Value{}, err)
+		} else {
+			k.load(r, MissUnavailable, nil)
+		}
+	case hit && r.verdict.Cause != "":
+		return k.reject(r)
+	case hit && (!res.Won || c.keeps(&k.o, res)):
+		k.serve(r, res)
+	case hit:
+		c.stats.refreshes.Add(1)
+		r.hit = new(*res)
+		k.load(r, MissRefresh, new(res.Lease))
+	case res.Status == Leased:
+		c.stats.misses.Add(1)
+		k.load(r, MissAbsent, new(res.Lease))
+	case res.Status == Empty && k.o.typed().Judge.Admit(r.key):
+		r.peek, r.unusable = false, 0
+		return false
+	case k.o.sparing():
+		r.direct = true
+		k.load(r, MissBypassed, nil)
+	case k.o.source:
+		k.load(r, MissBypassed, nil)
+	case res.Status == Wait:
+		if !r.waited && !r.impatient && !c.uncacheable.has(r.key) {
+			c.stats.waits.Add(1)
+			r.wait = k.o.maxWait > 0
+		}
+		k.load(r, MissAbsent, nil)
+	default:
+		k.load(r, MissUnconfirmed, nil)
+	}
+	return true
+}
+
+// reject turns a hit that the caller cannot use into a miss.
+func (k *call) reject(r *reader) (decided bool) {
+	res, cause := &r.reply, MissCause(r.verdict.Cause)
+	if r.event.Cause == "" {
+		r.event.Cause, r.event.Part = cause, r.verdict.Part
+	}
+	if g := k.o.grant(); g != nil {
+		g.End = time.Time{}
+		g.Refused()
+	}
+	if res.Won && !r.verdict.Keep {
+		res.Status = Leased
+		return k.decideOne(r)
+	}
+	if res.Won {
+		k.c.postRelease(&res.Lease)
+	}
+	switch {
+	case k.ctx.Err() != nil:
+		r.end(ReadFailed, Value{}, k.ctx.Err())
+	case r.older && r.peek && !r.verdict.Keep:
+		res.Status = Empty
+		return k.decideOne(r)
+	case r.verdict.Keep, r.older, r.rejections == maxRejections:
+		k.load(r, cause, nil)
+	default:
+		r.rejections++
+		r.impatient = r.verdict.Rival
+		r.unusable = shard.Checksum(res.Flags, res.Value)
+		return false
+	}
+	return true
+}
+
+// judge lets a typed cache look at the hits.
+func (k *call) judge(readers []*reader) {
+	typed := k.o.typed()
+	if typed == nil {
+		return
+	}
+	k.hits = k.hits[:0]
+	for _, r := range readers {
+		r.verdict = hook.Hit{Key: r.key, Flags: r.reply.Flags, Data: r.reply.Value, Waited: r.waited}
+		if r.reply.Status == Hit && !isNegative(r.reply.Value, r.reply.Flags) {
+			k.hits = append(k.hits, &r.verdict)
+		}
+	}
+	typed.Judge.Check(k.ctx, k.hits)
+	typed.Along = nil
+}
+
+// ask gets each reader a reply, in one round trip.
+func (k *call) ask(readers []*reader, limit time.Duration) {
+	c := k.c
+	if k.o.source || len(readers) == 0 {
+		for _, r := range readers {
+			r.reply, r.err = c.sourceResult(k.ctx)
+		}
+		return
+	}
+	items, sent := k.requests(readers), time.Now()
+	if along := k.o.along(); len(along) > 0 {
+		c.readParts(k.ctx, items, along)
+	} else {
+		c.doAll(k.ctx, readLane, items, limit, nil)
+	}
+	for i, r := range readers {
+		if r.reply, r.err = (LeaseResult{}), items[i].err; r.err == nil {
+			r.reply, r.err = leaseResult(items[i].on, r.key, &items[i].rep, sent)
+		}
+	}
+}
+
+func (k *call) requests(readers []*reader) []item {
+	options := k.o.read(k.c.o.Fencer != nil)
+	usual := k.c.readRequest("", &options, flagsValue)
+	items := make([]item, len(readers))
+	for i, r := range readers {
+		req := usual
+		if r.peek || r.unusable != 0 || r.older {
+			req = new(*usual)
+			req.Peek, req.Unusable = r.peek, r.unusable
+		}
+		if r.older {
+			req.Unusable, req.HasRefresh, req.RefreshBelow = 0, true, maxRefresh
+		}
+		items[i] = item{req: req, key: []byte(r.key), late: orphanedLease}
+	}
+	return items
+}
+
+// begin prepares an empty reader.
+func (k *call) begin(r *reader, key string) *reader {
+	r.ctx, r.key, r.came, r.kind, r.peek = k.ctx, key, k.came, k.o.kind, k.o.sparing()
+	return r
+}
+
+// load lets a reader run its loader, or wait for another's. lease may be nil. The first cause of a read counts.
+func (k *call) load(r *reader, cause MissCause, lease *Lease) {
+	if k.wake == nil {
+		k.wake = make(chan struct{}, 1)
+	}
+	r.event.Cause = cmp.Or(r.event.Cause, cause)
+	r.wake, r.lease, r.until = k.wake, k.o.lease, k.came.Add(cmp.Or(max(k.o.maxWait, 0), defaultMaxWait))
+	r.alone = r.alone || mustNotWait(k.ctx, k.c, r.key)
+	k.c.reads.enter(r, lease)
+}
+
+// take gives a reader its outcome from sharedReads. A value that has come through the cache is only another reply, which decide must look at:
+//
+//	1: R1 loads a page. 2: W changes its part, and is acknowledged. 3: R2 calls Get, and waits. 4: R1's fill is accepted.
+func (k *call) take(r *reader) {
+	out, ended := r.result, r.ctx.Err()
+	v := out.v
+	if out.copied {
+		v.Data, v.Tags = bytes.Clone(v.Data), slices.Clone(v.Tags)
+	}
+	if out.by == r {
+		r.event.Load = out.took
+	}
+	switch {
+	case out.panicked != nil:
+		panic(out.panicked)
+	case out.exited:
+		runtime.Goexit()
+	case out.filled:
+		r.reply, r.err, r.waited = LeaseResult{Status: Hit, Value: v.Data, Flags: v.Flags}, nil, true
+		r.result, r.hit, r.wait = nil, nil, false
+	case ended != nil && isContextEnd(out.err):
+		r.end(ReadFailed, Value{}, ended)
+	case out.skipped, isFailure(out.err) && ended == nil && r.hit != nil:
+		k.serve(r, r.hit)
+	case isFailure(out.err):
+		r.end(ReadFailed, v, out.err)
+	case out.by != r:
+		r.end(ReadShared, v, out.err)
+	case r.event.Cause == MissUnavailable:
+		r.end(ReadWithoutCache, v, out.err)
+	default:
+		if r.event.Cause == MissAbsent && !v.Cached && k.c.uncacheable.has(r.key) {
+			r.event.Cause = MissRefused
+		}
+		r.end(ReadLoaded, v, out.err)
+	}
+}
+
+// serve ends a read with a value from the cache.
+func (k *call) serve(r *reader, res *LeaseResult) {
+	n, result := &k.c.stats, ReadShared
+	n.hits.Add(1)
+	if !r.waited {
+		result, r.event.Cause, r.event.Part = ReadHit, "", ""
+	}
+	if res.Stale {
+		n.staleHits.Add(1)
+		result = ReadStale
+	}
+	r.end(result, Value{Data: res.Value, Flags: res.Flags, Cached: true, Stale: res.Stale}, nil)
+	if isNegative(res.Value, res.Flags) {
+		n.negativeHits.Add(1)
+		r.value.Data, r.value.Flags, r.err = nil, res.Flags&^negativeFlag, ErrNotFound
+	}
+}
+
+func (r *reader) end(result ReadResult, v Value, err error) {
+	r.done, r.value, r.err = true, v, err
+	r.event.Result, r.event.Kind, r.event.Keys = result, r.kind, 1
+}
+
+// readWithoutCache returns nil if a reader may go on after its request has failed, or has got no lease because of the fence.
+func (c *Client) readWithoutCache(r *reader) error {
+	switch {
+	case r.err == nil:
+		return c.unfenced(r.kind)
+	case errors.Is(r.err, ErrRetired):
+		return cmp.Or(c.bypassAllowed(r.ctx, r.err), c.unfenced(r.kind))
+	}
+	return c.bypassAllowed(r.ctx, r.err)
+}

@@ -1,0 +1,74 @@
+package compound
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/leasecache/leasecache/internal/parts"
+	"github.com/leasecache/leasecache/internal/reserved"
+)
+
+// Database is the source of cached queries.
+type Database interface {
+	// Owns reports whether the values that were loaded under an announcement are what this database's pool would read.
+	Owns(ctx context.Context, announcement parts.Digest) bool
+}
+
+// databases are the newest ones of a client. A cache knows which of them it reads only after its first load.
+type databases struct {
+	mu  sync.Mutex // for AddDatabase
+	all atomic.Pointer[[]Database]
+}
+
+// AddDatabase drops the oldest database if there are many, so a program may create any number.
+func (c *Checker) AddDatabase(db Database) {
+	const kept = 16
+	d := &c.databases
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all := []Database{db}
+	if old := d.all.Load(); old != nil {
+		all = append(all, (*old)[:min(len(*old), kept-1)]...)
+	}
+	d.all.Store(&all)
+}
+
+// Owns reports whether each of the databases does.
+func (d *databases) Owns(ctx context.Context, announcement parts.Digest) bool {
+	all := d.all.Load()
+	return all == nil || !slices.ContainsFunc(*all, func(db Database) bool { return !db.Owns(ctx, announcement) })
+}
+
+// SetDatabase names the database that the loader reads.
+func (s *Source) SetDatabase(db Database) {
+	s.database.Store(db)
+	s.hasQueries.Store(true)
+}
+
+// owns reports whether the cached queries in a value, if it has any, have read the database that the loader would read.
+func (s *Source) owns(ctx context.Context, list []byte) bool {
+	announcement, has := parts.Find(list, reserved.AnnouncementKey)
+	if !has {
+		return true
+	}
+	db, known := s.database.Load().(Database)
+	if !known {
+		db = &s.checker.databases
+	}
+	return db.Owns(ctx, announcement)
+}
+
+// markedLoaders has the addresses of their code, which all closures of one function literal share. So it stays small.
+var markedLoaders sync.Map
+
+// MarkLoader notes that a loader gives all its values markers. cache.New takes a plain function, which has no other place for that.
+func MarkLoader(load any) { markedLoaders.LoadOrStore(reflect.ValueOf(load).Pointer(), nil) }
+
+// IsMarked reports whether MarkLoader has got a loader with the same code.
+func IsMarked(load any) bool {
+	_, ok := markedLoaders.Load(reflect.ValueOf(load).Pointer())
+	return ok
+}
