@@ -7,6 +7,7 @@ type heldLease struct {
 	granted  int64
 	deadline int64
 	doubt    bool // granted in doubt: only a fill after a fence is accepted, even if the doubt has ended since
+	refresh  bool // granted beside a value
 }
 
 // entry is the lease state of one key. It exists only while there is some.

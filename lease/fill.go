@@ -1,5 +1,7 @@
 package lease
 
+import "github.com/leasecache/leasecache/internal/reserved"
+
 // Reason says why a fill was rejected. The letters are those of the protocol.
 type Reason byte
 
@@ -71,6 +73,9 @@ func (t *Table) judge(now int64, e *entry, key []byte, token Token, tags []byte,
 		if e.lease.doubt && !fenced {
 			return NotFenced
 		}
+		if e.lease.refresh && t.lostAnnouncement(now, e) {
+			return Invalidated
+		}
 		return Stored
 	case token < e.void:
 		return Invalidated
@@ -78,6 +83,17 @@ func (t *Table) judge(now int64, e *entry, key []byte, token Token, tags []byte,
 		return Superseded
 	}
 	return Unknown
+}
+
+// lostAnnouncement reports whether the key is an announcement of cached queries, and has no value. Its refresh would keep their values:
+//
+//	1 The follower gets the lease. 2 The announcement is evicted. 3 Wait finds none, and returns. 4 The fill brings the old values back.
+func (t *Table) lostAnnouncement(now int64, e *entry) bool {
+	if !reserved.IsAnnouncement(e.key) {
+		return false
+	}
+	_, present := t.lookup(now, e.hash, e.key, false)
+	return !present
 }
 
 // bumpedSince reports whether one of the tags was bumped since the grant, if the token is the key's

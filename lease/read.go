@@ -190,6 +190,7 @@ func (t *Table) hit(now int64, e *entry, hash uint64, key []byte, q *Read, it *I
 	won := wanted && !live && !q.Peek
 	if won {
 		lease = t.grant(now, e, hash, key, q, false)
+		t.find(key).lease.refresh = true
 	}
 	a.Kind, a.Item, a.Stale = Hit, *it, stale
 	a.Won, a.Token, a.For = won, lease.Token, lease.For

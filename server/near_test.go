@@ -290,3 +290,12 @@ func TestReaderDropsAValueThatItCannotUse(t *testing.T) {
 	require.Equal(t, "VA 3\nnew\n", p.exchange(drop))
 	require.Regexp(t, "^CLIENT_ERROR", p.exchange("lg k Ux\n"))
 }
+
+// The schedule is at lease.Table.lostAnnouncement.
+func TestSchedule_Q18_RefreshOfAnEvictedAnnouncement(t *testing.T) {
+	_, p := startNear(t)
+	p.exchange("ms sql:schema 1 T60\n5\n")
+	token := regexp.MustCompile(`L\d+`).FindString(p.exchange("lg sql:schema R900\n"))
+	require.Equal(t, "EN\n", p.exchange(fmt.Sprintf("lg sql:schema p U%d\n", shard.Checksum(0, []byte("5")))))
+	require.Regexp(t, "^NS", p.exchange("ls sql:schema 1 "+token+"\n6\n"))
+}

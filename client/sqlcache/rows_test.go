@@ -2,11 +2,14 @@ package sqlcache_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/stdlib"
@@ -36,13 +39,16 @@ func dependencies(t *testing.T, w *followed.World, text string) (tables []string
 	tx, publication := sqldeps.SQLSession{Conn: conn}, ""
 	require.NoError(t, tx.Query(t.Context(), "SELECT pubname FROM pg_publication", nil, []any{&publication}, nil))
 	require.NoError(t, tx.Exec(t.Context(), sqldeps.Begin))
-	s, err := sqldeps.Derive(t.Context(), tx, publication, text)
+	s, err := sqldeps.Derive(t.Context(), tx, publication, text, false)
 	require.NoError(t, err, text)
 	require.NoError(t, tx.Exec(t.Context(), "ROLLBACK"))
 	for _, table := range s.Tables {
 		var columns []string
 		for _, rows := range s.Rows(table) {
 			columns = append(columns, strings.Fields(rows)[0])
+		}
+		if columns == nil && table.Whole == "" {
+			columns = []string{"none"}
 		}
 		name := strings.TrimPrefix(table.Name, "public.")
 		tables, dependsOn = append(tables, name), dependsOn+" "+strings.TrimSuffix(name+"("+strings.Join(columns, ",")+")", "()")
@@ -219,7 +225,7 @@ func TestSchedule_Q13_ColumnsComeAndGo(t *testing.T) {
 		require.NoError(t, err, out)
 		require.Contains(t, out, note)
 	}
-	check(false, "public.book: any row\n    create an index on author_id, add public.book to by_index")
+	check(false, "public.book: any row\n    for author_id, add public.book to by_index")
 	w.Exec("CREATE INDEX by_author ON book (author_id)")
 	check(false, "for author_id, add public.book to by_index")
 	install("", "depend on their whole table: public.book (author_id). ")
@@ -231,8 +237,6 @@ func TestSchedule_Q13_ColumnsComeAndGo(t *testing.T) {
 	w.Exec("DROP INDEX by_author; UPDATE book SET author_id = id")
 	p.wait()
 	require.True(t, p.isCached(names, 3, ""))
-	check(false, "any row\n    create an index on author_id\n")
-	w.Exec("CREATE INDEX ON book (author_id)")
 	check(true, "rows with")
 	install("", `"book" REPLICA IDENTITY DEFAULT`)
 	check(false, "by_index")
@@ -317,12 +321,15 @@ func TestSchedule_Q12_OtherEncoding(t *testing.T) {
 func TestSchedule_Q11_LimitsOfRows(t *testing.T) {
 	w := shopWorld(t, database.Postgres)
 	w.Exec(`INSERT INTO product (id, n, brand_id) SELECT i, 0, i FROM generate_series(1, 1100) i; INSERT INTO brand SELECT id, 0 FROM product;
-		INSERT INTO item SELECT 1, id, 0 FROM product WHERE id <= 100; INSERT INTO item SELECT 2, id, 1 + id / 102 FROM product WHERE id <= 102;
+		INSERT INTO item SELECT 1, id, 0 FROM product WHERE id <= 100; INSERT INTO item SELECT 2, id, 1 + id / 1002 FROM product WHERE id <= 1002;
+		INSERT INTO item SELECT 3, id, 1 FROM product WHERE id <= 1000;
 		ALTER TABLE product ALTER slug SET STORAGE EXTERNAL; UPDATE product SET slug = repeat('x', 2500) WHERE id = 1;
 		CREATE ROLE viewer LOGIN; GRANT SELECT ON card TO viewer`)
 	p := newProgram(t, w, w.Admin, client.Options{})
 	const sum = "SELECT sum(p.n) FROM item i JOIN product p ON p.id = i.product_id WHERE i.order_id = $1"
 	require.True(t, p.spares(w, "UPDATE product SET n = n + 1 WHERE id = 500", sum, 1))
+	require.True(t, p.spares(w, "UPDATE product SET n = n + 1 WHERE id = 2",
+		"SELECT sum(p.n) FROM item i JOIN product p ON p.id = i.n WHERE i.order_id = $1", 3), "many rows have one value")
 	require.False(t, p.spares(w, "UPDATE product SET n = n + 1 WHERE id = 2",
 		"SELECT sum(p.n) FROM item i JOIN product p ON p.id = i.n WHERE i.order_id = $1", 2), "the probe has stopped before that row")
 	require.False(t, p.spares(w, "UPDATE product SET n = n + 1 WHERE id = 1",
@@ -347,4 +354,52 @@ func TestSchedule_Q11_LimitsOfRows(t *testing.T) {
 	p.wait()
 	require.True(t, p.isCached(each, 1100, "xy"))
 	require.Empty(t, p.log.String()+viewer.log.String())
+}
+
+func TestSchedule_Q6_UnrelatedJobs(t *testing.T) {
+	w := smallWorld(t)
+	w.Exec("CREATE SCHEMA etl; CREATE ROLE staff")
+	p := newProgram(t, w.Start(), w.Admin, client.Options{})
+	for _, job := range []string{"CREATE TABLE etl.import (id serial PRIMARY KEY)", "TRUNCATE etl.import", "DROP TABLE etl.import",
+		"CREATE ROLE guest IN ROLE staff", "ALTER DATABASE template1 SET work_mem = '8MB'"} {
+		require.True(t, p.spares(w, job, authorOfBook, 1), job)
+
+		var announced sqldeps.Announcement
+		stored, err := p.c.Peek(t.Context(), sqldeps.AnnouncementKey)
+		require.NoError(t, err)
+		require.NoError(t, json.Unmarshal(stored.Value, &announced))
+		version, err := textOf(t.Context(), w.Admin, "SELECT "+sqldeps.CatalogVersion, announced.Publication)
+		require.NoError(t, err)
+		require.Equal(t, version, announced.Catalog, "older clients can still derive statements")
+	}
+	for _, job := range []string{"CREATE TABLE etl.book ()", "CREATE TABLE etl.date ()", "REVOKE staff FROM guest", "ALTER DATABASE postgres SET work_mem = '8MB'"} {
+		require.False(t, p.spares(w, job, authorOfBook, 1), job)
+	}
+}
+
+func TestSchedule_Q19_SlotOfAnOlderFollower(t *testing.T) {
+	w := smallWorld(t)
+	w.Map("tables = ['*']\nby_index = ['book']")
+	older := w.Open("pgx", w.Server.DSN("postgres"))
+	_, err := older.Exec("SELECT pg_create_logical_replication_slot('leasecache_abc234', 'pgoutput', true)")
+	require.NoError(t, err)
+	p := newProgram(t, w.Start(), w.Admin, client.Options{})
+	const list, other = "SELECT title FROM book WHERE author_id = $1", "UPDATE book SET title = title WHERE id = 2"
+	require.False(t, p.spares(w, other, list, 1))
+	require.NoError(t, older.Close())
+	require.Eventually(t, func() bool {
+		stored, _ := p.c.Peek(t.Context(), sqldeps.AnnouncementKey)
+		return strings.Contains(string(stored.Value), `"schema"`)
+	}, time.Minute, 10*time.Millisecond)
+	require.True(t, p.spares(w, other, list, 1))
+}
+
+func TestUniqueKeyWithoutAPrimaryOne(t *testing.T) {
+	w := smallWorld(t)
+	w.Exec("CREATE TABLE setting (id int NOT NULL UNIQUE, value text); INSERT INTO setting VALUES (1, 'a'), (2, 'b')")
+	out, err := w.Follow("install")
+	require.NoError(t, err, out)
+	w.Exec(regexp.MustCompile("ALTER TABLE[^`]*").FindString(out))
+	p := newProgram(t, w.Start(), w.Admin, client.Options{})
+	require.True(t, p.spares(w, "DELETE FROM setting WHERE id = 2", "SELECT value FROM setting WHERE id = $1", 1))
 }

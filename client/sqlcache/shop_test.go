@@ -23,6 +23,9 @@ CREATE TABLE customer (id int PRIMARY KEY, n int, uid uuid, email citext);
 CREATE TABLE member (id int PRIMARY KEY, n int, nick text COLLATE ci);
 CREATE TABLE orders (id bigint PRIMARY KEY, n int, customer_id int, state text);
 CREATE TABLE item (order_id bigint, product_id bigint, n int, PRIMARY KEY (order_id, product_id));
+CREATE TYPE "Stage" AS ENUM ('a', 'A', 'é,"{\', '');
+CREATE TABLE ticket (id int PRIMARY KEY, n int, brand_id int, stage "Stage", digest bytea);
+CREATE INDEX ON ticket (brand_id, stage) WHERE n > 0;
 CREATE TABLE stock (id int PRIMARY KEY, n int, depot_id int);
 CREATE TABLE "Review" (id int PRIMARY KEY, n int, "productId" smallint);
 CREATE TABLE event (id int PRIMARY KEY, n int, product_id bigint) PARTITION BY RANGE (id);
@@ -41,7 +44,7 @@ ALTER TABLE event RENAME n TO swap; ALTER TABLE event RENAME id TO n; ALTER TABL
 CREATE VIEW ranked AS SELECT id, rank() OVER (ORDER BY n, id) FROM product`
 
 const shopMapping = `tables = ["public.*"]
-by_index = ["product", "customer", "member", "orders", "Review", "ev*"]`
+by_index = ["product", "customer", "member", "orders", "Review", "ev*", "ticket"]`
 
 // few is the number of values of each column.
 const few = 4
@@ -56,12 +59,15 @@ var shopColumns = [][]string{
 	{"brand", "id", "n", "name"}, {"product", "id", "n", "brand_id", "sku", "slug", "price"}, {"customer", "id", "n", "uid", "email"},
 	{"member", "id", "n", "nick"}, {"orders", "id", "n", "customer_id", "state"}, {"item", "order_id", "product_id", "n"},
 	{"stock", "id", "n", "depot_id"}, {`"Review"`, "id", "n", `"productId"`}, {"event", "id", "n", "product_id"},
+	{"ticket", "id", "n", "brand_id", "stage", "digest"},
 }
 
 func shopValue(column string, i int) string {
 	switch column {
-	case "name", "sku", "slug", "email", "nick", "state":
+	case "name", "sku", "slug", "email", "nick", "state", "stage":
 		return "'" + words[i] + "'"
+	case "digest":
+		return fmt.Sprintf(`'\x%x'`, words[i])
 	case "uid":
 		return "'" + uuids[i] + "'"
 	}
@@ -135,6 +141,21 @@ var shopStatements = []shopStatement{
 	{"event(product_id)", id, "SELECT id, n FROM event WHERE product_id = $1"},
 	{"event(id,id)", twoIDs, "SELECT n FROM event WHERE id = $1 UNION ALL SELECT n FROM event_low WHERE id = $2 UNION ALL SELECT n FROM event_high WHERE id = $2"},
 
+	{"product(n)", id, "SELECT id FROM product WHERE n = $1"},
+	{"ticket(stage)", word, "SELECT id, n FROM ticket WHERE stage = $1"},
+	{"ticket(stage)", none, "SELECT id, n FROM ticket WHERE stage IN ('a', 'A')"},
+	{"ticket(digest)", one(func(i int) any { return []byte(words[i]) }), "SELECT id, n FROM ticket WHERE digest = $1"},
+	{"ticket(digest)", none, "SELECT id, n FROM ticket WHERE digest = 'a'"},
+
+	// Alternatives and optional arguments.
+	{"product(id,brand_id)", twoIDs, "SELECT id, n FROM product WHERE id = $1 OR brand_id = $2"},
+	{"product(id,brand_id)", twoIDs, "SELECT id, n FROM product WHERE CASE WHEN $1 > 0 THEN id = $1 ELSE brand_id = $2 END"},
+	{"orders(customer_id)", one(func(i int) any { return sql.NullInt64{Int64: int64(i), Valid: i > 0} }),
+		"SELECT id, n FROM orders WHERE $1::int IS NULL OR customer_id = $1"},
+	{"orders(id)", twoIDs, "SELECT id, n FROM orders WHERE ($1 = 0 OR id = $1) AND (customer_id = $2 OR $2 = 0)"},
+	{"orders(id)", one(func(i int) any { return []int64{1, 2, 3}[:i] }), "SELECT id, n FROM orders WHERE cardinality($1::int8[]) = 0 OR id = ANY ($1)"},
+	{"brand(id) product(slug)", word, "SELECT id, (SELECT n FROM brand WHERE id = brand_id) FROM product WHERE CASE WHEN $1 <> '' THEN slug = $1 ELSE true END"},
+
 	// Arguments that only the driver and the server can spell.
 	{"product(id)", one(func(i int) any { return fmt.Sprint("00", i) }), "SELECT n FROM product WHERE id = $1"},
 	{"product(id)", one(func(i int) any { return backwards(i) }), "SELECT n, sku FROM product WHERE id = $1"},
@@ -145,6 +166,9 @@ var shopStatements = []shopStatement{
 	{"product(id)", one(func(i int) any { return append(make([]int, 200), i) }), "SELECT sum(n) FROM product WHERE id = ANY($1)"},
 
 	// Joins.
+	{"brand(none) product(id)", id, "SELECT p.n FROM product p LEFT JOIN brand b ON b.id = p.brand_id WHERE p.id = $1"},
+	{"stock(id) ticket(brand_id)", id, "SELECT (SELECT n FROM stock WHERE id = t.n) FROM ticket t WHERE brand_id = $1 AND stage = 'a' AND n > 0"},
+	{"ticket(id,digest)", id, "SELECT b.id, b.n FROM ticket a JOIN ticket b USING (digest) WHERE a.id = $1"},
 	{"brand(id) product(id)", id, "SELECT * FROM card WHERE id = $1"},
 	{"brand(id) product(slug)", word, "SELECT p.id, b.n FROM product p JOIN brand b ON b.id = p.brand_id WHERE p.slug = $1"},
 	{"customer(id) orders(id)", id, `SELECT o.n, "C".n FROM orders o LEFT JOIN customer "C" ON o.customer_id = "C".id WHERE o.id = $1`},
@@ -161,9 +185,11 @@ var shopStatements = []shopStatement{
 	{"item(order_id) orders(state)", id, "SELECT product_id FROM item WHERE order_id = $1 EXCEPT SELECT n FROM orders WHERE state = 'A'"},
 
 	// These look like lookups, and are none.
-	{"product", id, "SELECT id FROM product WHERE n = $1"},
 	{"stock", id, "SELECT id FROM stock WHERE depot_id = $1"},
-	{"product", twoIDs, "SELECT id, n FROM product WHERE id = $1 OR brand_id = $2"},
+	{"product", twoIDs, "SELECT id, n FROM product WHERE id = $1 OR brand_id > $2"},
+	{"product", twoIDs, "SELECT id, n FROM product WHERE $1 = 0 OR id = $2"},
+	{"product", id, "SELECT id, n FROM product WHERE $1 = 1 OR id = $1"},
+	{"product", id, "SELECT id, n FROM product WHERE CASE WHEN $1 > 0 THEN true ELSE id = $1 END"},
 	{"product", id, "SELECT id, n FROM product WHERE NOT (id = $1)"},
 	{"product", id, "SELECT id, n FROM product WHERE id = $1 + 1"},
 	{"product", one(func(int) any { return nil }), "SELECT id FROM product WHERE brand_id IS NOT DISTINCT FROM $1"},
@@ -188,7 +214,6 @@ var shopStatements = []shopStatement{
 	{"orders", id, "SELECT * FROM swapped WHERE id = $1"},
 	{"brand(id) product", id, "SELECT p.n, b.n FROM product p LEFT JOIN brand b ON b.id = p.brand_id AND b.id = $1"},
 	{"brand stock", id, "SELECT b.n, s.n FROM brand b FULL JOIN stock s ON s.id = b.id AND s.id = $1"},
-	{"brand product(id)", id, "SELECT p.n FROM product p LEFT JOIN brand b ON b.id = p.brand_id WHERE p.id = $1"},
 	{"brand orders(id) stock(id)", id, "SELECT (SELECT n FROM orders WHERE id = $1), n FROM brand WHERE id = (SELECT n FROM stock WHERE id = 1)"},
 	{"brand event(id)", id, "SELECT b.n FROM event e JOIN brand b ON b.id = e.n WHERE e.id = $1"},
 	{"brand product(id) stock(id)", id,

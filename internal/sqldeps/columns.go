@@ -1,6 +1,7 @@
 package sqldeps
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,12 +10,15 @@ import (
 
 // Column is one of a table or a partition. The follower, its installation and the programs all take from here which columns have markers.
 type Column struct {
-	Name    string
-	Type    string // of a domain, its base type
-	Enum    bool
-	Indexed bool // it is in a unique index, or the first of any other
-	Logged  bool // the log has its old value, because it is in the replica identity
+	Name       string
+	Type       string // of a domain, its base type
+	Enum       bool
+	Indexed    bool // it is in a unique index, or the first of any other
+	ForeignKey bool
+	Logged     bool // the log has its old value, because it is in the replica identity
 
+	number    int
+	likely    bool // it is among the maxUnindexed columns that are most likely to select rows
 	generated bool
 	loose     bool // its collation takes different texts for equal
 	unique    bool // by itself
@@ -24,28 +28,65 @@ type Column struct {
 
 // spellings has the types whose values are equal only if their texts are. Types of one spelling can be compared with each other.
 var spellings = map[string]string{
-	"smallint": integers, "integer": integers, "bigint": integers, "uuid": uuids, "text": texts, "character varying": texts,
+	"smallint": integers, "integer": integers, "bigint": integers, "uuid": uuids, "text": texts, "character varying": texts, "bytea": binary,
 }
 
 // Each spelling has the name of the type that holds all its values.
-const integers, uuids, texts = "bigint", "uuid", "text"
+const integers, uuids, texts, binary = "bigint", "uuid", "text", "bytea"
 
-func (c *Column) spelling() string { return spellings[c.Type] }
+func (c *Column) spelling() string {
+	if c.Enum {
+		return c.Type
+	}
+	return spellings[c.Type]
+}
 
 // printsAsInKeys reports whether a cast to text gives a spelling that a follower uses for the keys of rules.
 func (c *Column) printsAsInKeys() bool {
-	return c.spelling() != "" || c.Enum || slices.Contains([]string{"boolean", "character", "citext"}, c.Type)
+	return c.spelling() != "" && c.Type != binary || slices.Contains([]string{"boolean", "character", "citext"}, c.Type)
 }
 
 // Markable reports whether the column has markers once it is logged.
-func (c *Column) Markable() bool { return c.Indexed && c.spelling() != "" && !c.generated && !c.loose }
+func (c *Column) Markable() bool {
+	return (c.Indexed || c.likely) && c.spelling() != "" && !c.generated && !c.loose
+}
+
+// basic reports whether a markable column is one for the followers of 6d10388 too.
+func (c *Column) basic() bool { return c.Indexed && !c.Enum && c.Type != binary }
+
+// maxUnindexed limits the invalidations for one changed row.
+const maxUnindexed = 12
+
+// chooseLikely prefers what looks like a foreign key. It goes only by names, types and order, because a change of those changes the catalog's version.
+func chooseLikely(all []Column) {
+	rank := func(c *Column) int {
+		switch {
+		case strings.HasSuffix(strings.ToLower(c.Name), "id"):
+			return 0
+		case c.spelling() == integers || c.spelling() == uuids:
+			return 1
+		}
+		return 2
+	}
+	var spelled []*Column
+	for i := range all {
+		if all[i].spelling() != "" {
+			spelled = append(spelled, &all[i])
+		}
+	}
+	slices.SortFunc(spelled, func(a, b *Column) int { return cmp.Or(rank(a)-rank(b), a.number-b.number) })
+	for _, c := range spelled[:min(len(spelled), maxUnindexed)] {
+		c.likely = true
+	}
+}
 
 // Marked reports whether the follower invalidates a marker for each old and new value. Without the old one it would miss a row that leaves a list.
 func (c *Column) Marked() bool { return c.Markable() && c.Logged }
 
 // columnsQuery waits for no lock on a table. It returns the columns that select the fewest rows first.
 const columnsQuery = `
-SELECT c.oid::int8, attname::text, format_type(base.oid, NULL), base.typtype = 'e',
+SELECT c.oid::int8, attnum::int, EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND attnum = ANY (conkey) OFFSET 0),
+	attname::text, format_type(base.oid, NULL), base.typtype = 'e',
 	x.indexed IS TRUE, relreplident = 'f' AND NOT ` + LoggedAsNull + ` OR x.identity IS TRUE, attgenerated <> '',
 	(SELECT collisdeterministic FROM pg_collation WHERE oid = attcollation) IS FALSE, x.alone IS TRUE, x.leads IS TRUE,
 	(has_schema_privilege(relnamespace, 'USAGE') AND has_column_privilege(c.oid, attnum, 'SELECT')) IS TRUE
@@ -68,8 +109,12 @@ func ReadColumns(ctx context.Context, s Session, oids []uint32) (map[uint32][]Co
 	all := make(map[uint32][]Column)
 	var oid uint32
 	var c Column
-	into := []any{&oid, &c.Name, &c.Type, &c.Enum, &c.Indexed, &c.Logged, &c.generated, &c.loose, &c.unique, &c.leads, &c.readable}
-	return all, s.Query(ctx, columnsQuery, []any{arrayOfOIDs(oids)}, into, func() { all[oid] = append(all[oid], c) })
+	into := []any{&oid, &c.number, &c.ForeignKey, &c.Name, &c.Type, &c.Enum, &c.Indexed, &c.Logged, &c.generated, &c.loose, &c.unique, &c.leads, &c.readable}
+	err := s.Query(ctx, columnsQuery, []any{arrayOfOIDs(oids)}, into, func() { all[oid] = append(all[oid], c) })
+	for _, columns := range all {
+		chooseLikely(columns)
+	}
+	return all, err
 }
 
 func arrayOfOIDs(oids []uint32) string {

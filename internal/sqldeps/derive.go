@@ -84,7 +84,8 @@ const LockNotAvailable = "55P03"
 
 // Derive returns the dependencies of a statement, or a *Refusal. It needs only the right to see the statement's tables, and never runs it.
 // tx has just run Begin. After any other error but LockNotAvailable, its connection must be closed, because PREPARE outlives a rollback.
-func Derive(ctx context.Context, tx Session, publication, text string) (*Statement, error) {
+// With basic, it uses only the markers that every follower has.
+func Derive(ctx context.Context, tx Session, publication, text string, basic bool) (*Statement, error) {
 	var used words
 	if err := used.add(text); err != nil {
 		return nil, err
@@ -132,7 +133,7 @@ func Derive(ctx context.Context, tx Session, publication, text string) (*Stateme
 	} else if err != nil {
 		return nil, err
 	}
-	s.narrow(plan, relations, m.looseName || m.looseValue)
+	s.narrow(plan, m.looseName || m.looseValue, basic)
 	return s, nil
 }
 

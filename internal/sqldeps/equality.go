@@ -17,6 +17,7 @@ import (
 type equality struct {
 	field
 	operand
+	optional bool
 }
 
 // field is a column of a scan.
@@ -56,7 +57,7 @@ func (r *planReader) comparison(tokens []token) (all []equality) {
 	for _, sides := range [][2]operand{{left, right}, {right, left}} {
 		if !sides[0].array && len(sides[0].fields) == 1 {
 			sides[1].printed = left.printed || right.printed
-			all = append(all, equality{sides[0].fields[0], sides[1]})
+			all = append(all, equality{field: sides[0].fields[0], operand: sides[1]})
 		}
 	}
 	return all
@@ -64,7 +65,11 @@ func (r *planReader) comparison(tokens []token) (all []equality) {
 
 // alternatives multiplies a condition out: it implies all equalities of at least one result.
 func (r *planReader) alternatives(tokens []token) (all [][]equality) {
-	if terms := split(tokens, "or"); len(terms) > 1 {
+	terms := split(tokens, "or")
+	if _, results, ok := splitCase(tokens); ok {
+		terms = results
+	}
+	if len(terms) > 1 {
 		for _, term := range terms {
 			all = append(all, r.alternatives(term)...)
 		}
@@ -189,10 +194,14 @@ func (p *conditionParser) operand() (o operand) {
 func (p *conditionParser) cast() (kind string, array bool) {
 	p.require(p.accept(":", ":"))
 	var name []string
-	for len(p.rest) > 0 && p.rest[0].kind == plainName {
-		name = append(name, p.next().text)
+	for len(p.rest) > 0 && (p.rest[0].isName() || p.rest[0].is(".")) {
+		if t := p.next(); t.kind == quotedName {
+			name = append(name, quote(t.text))
+		} else {
+			name = append(name, t.text)
+		}
 	}
-	return kindOf(strings.Join(name, " ")), p.accept("[", "]")
+	return kindOf(strings.ReplaceAll(strings.Join(name, " "), " . ", ".")), p.accept("[", "]")
 }
 
 func (p *conditionParser) elements() operand {

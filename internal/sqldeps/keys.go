@@ -6,6 +6,7 @@ import (
 	"regexp"
 
 	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
@@ -26,7 +27,7 @@ func Marker(name []byte) string {
 	return keyformat.Key(kind, append(keyformat.Escape([]byte(Prefix), string(name), keyformat.KindSeparators), ':'))
 }
 
-// Marker returns the key for the rows in which the column has a value, as the log spells it. table is the table's marker. Texts and uuids are
+// Marker returns the key for the rows in which the column has a value, as the log spells it. table is the table's marker. All but integers are
 // hashed, because keys show in listings.
 func (c *Column) Marker(table string, value []byte) string {
 	var room [keyformat.MaxKey]byte
@@ -45,6 +46,18 @@ type Announcement struct {
 	Publication string `json:"publication"`
 	Catalog     string `json:"catalog"` // see CatalogVersion
 	BoundMS     int64  `json:"bound_ms"`
+
+	// Schema is the SchemaVersion. It is empty while a follower runs that has only the basic markers; see Column.basic.
+	Schema string `json:"schema,omitempty"`
+	parts.Succession
+}
+
+// Version returns the version of the catalog that derivations must have, and the expression for it.
+func (a *Announcement) Version() (version, expression string) {
+	if a.Schema == "" {
+		return a.Catalog, CatalogVersion
+	}
+	return a.Schema, SchemaVersion
 }
 
 // WaitMessage is the prefix of the logical message with which a program waits. Its content is a nonce from rand.Text, and then the namespace.

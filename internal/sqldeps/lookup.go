@@ -14,14 +14,9 @@ type lookup struct {
 	parameters []int // from 1
 	constants  []string
 	probe      probe // the zero value if there is none
-}
 
-// probe takes values from the rows of another lookup, as a join does.
-type probe struct {
-	from      *lookup
-	column    string
-	query     string // $1 has the values of from
-	parameter int    // of the statement, for $2; 0 if the query has none
+	optional  bool      // it counts only if its argument is given
+	otherwise []*lookup // to try in turn if it is not
 }
 
 // narrowing chooses a lookup for each scan of a plan, if it finds one.
@@ -29,29 +24,22 @@ type narrowing struct {
 	*Statement
 	*plan
 	loose  bool // texts may be compared under a collation that takes different ones for equal
+	basic  bool // see Derive
 	chosen map[*scan]*lookup
 }
 
-// narrow lets the tables depend on some rows only, where each scan of them has a lookup.
-func (s *Statement) narrow(p *plan, relations []*relation, loose bool) {
-	n := &narrowing{Statement: s, plan: p, loose: loose, chosen: make(map[*scan]*lookup)}
-	// A constant, as in state = 'open', usually selects more rows than an argument or a join, so it comes last.
-	for _, constants := range []bool{false, true} {
-		for before := -1; before < len(n.chosen); {
-			before = len(n.chosen)
-			for _, sc := range p.scans {
-				n.choose(sc, constants)
-			}
+// narrow lets the tables depend on some rows only, where each scan of them has a lookup. A table without a scan has no effect on the result, as in
+// a LEFT JOIN by a unique key whose columns are not used.
+func (s *Statement) narrow(p *plan, loose, basic bool) {
+	n := &narrowing{Statement: s, plan: p, loose: loose, basic: basic, chosen: make(map[*scan]*lookup)}
+	for rank := 0; rank <= lastRank; rank++ {
+		if slices.ContainsFunc(p.scans, func(sc *scan) bool { return n.choose(sc, rank) }) {
+			rank = -1 // its joins may give better ones
 		}
 	}
 	for _, sc := range p.scans {
-		if n.chosen[sc] == nil {
+		if n.chosen[sc] == nil && !n.addAlternatives(sc) {
 			sc.table.Whole = cmp.Or(sc.table.Whole, n.advice(sc))
-		}
-	}
-	for _, r := range relations {
-		if r.table != nil && !slices.ContainsFunc(p.scans, func(sc *scan) bool { return sc.relation == r }) {
-			r.table.Whole = cmp.Or(r.table.Whole, "the plan does not read it, so the statement can do without it")
 		}
 	}
 	for i, l := range slices.Backward(s.lookups) {
@@ -61,22 +49,81 @@ func (s *Statement) narrow(p *plan, relations []*relation, loose bool) {
 	}
 }
 
-func (n *narrowing) choose(sc *scan, constants bool) {
+const lastRank = 4
+
+// rank is lower for an equality that probably selects fewer rows. A constant, as in state = 'open', usually selects more than an argument or a join.
+func (e *equality) rank() int {
+	switch broad := len(e.parameters)+len(e.fields) == 0 || e.column.Enum; {
+	case e.optional:
+		return 2
+	case e.column.unique, !broad && e.column.Indexed:
+		return 0
+	case !broad:
+		return 1
+	case e.column.Indexed:
+		return 3
+	}
+	return lastRank
+}
+
+// usable returns those of some equalities that can be lookups of a scan, the best first.
+func (n *narrowing) usable(sc *scan, equalities []equality) (all []equality) {
 	for i := range sc.columns {
-		for _, e := range sc.equalities {
-			onlyConstants := len(e.parameters)+len(e.fields) == 0
-			if n.chosen[sc] == nil && e.field == (field{sc, &sc.columns[i]}) && (constants || e.column.unique || !onlyConstants) && n.obstacle(e) == "" {
-				n.chosen[sc] = n.add(n.lookupOf(e))
+		for _, e := range equalities {
+			if e.field == (field{sc, &sc.columns[i]}) && n.obstacle(e) == "" {
+				all = append(all, e)
 			}
 		}
 	}
+	slices.SortStableFunc(all, func(a, b equality) int { return a.rank() - b.rank() })
+	return all
+}
+
+// choose reports whether it has given a scan a lookup of some rank.
+func (n *narrowing) choose(sc *scan, rank int) bool {
+	if n.chosen[sc] != nil || len(sc.equalities)+len(sc.optional) == 0 {
+		return false
+	}
+	all := n.usable(sc, slices.Concat(sc.equalities, sc.optional))
+	if len(all) == 0 || all[0].rank() != rank || all[0].optional && n.alternativesOf(sc, 1) != nil {
+		return false
+	}
+	l := n.lookupOf(all[0])
+	for _, e := range all[1:] {
+		if all[0].optional && len(e.fields) == 0 {
+			l.otherwise = append(l.otherwise, n.lookupOf(e))
+		}
+	}
+	n.chosen[sc] = n.add(l)
+	return true
+}
+
+// alternativesOf returns an equality up to some rank for each branch of a scan's OR or CASE, or nil.
+func (n *narrowing) alternativesOf(sc *scan, rank int) (all []equality) {
+	for _, equalities := range sc.alternatives {
+		usable := n.usable(sc, equalities)
+		if len(usable) == 0 || usable[0].rank() > rank {
+			return nil
+		}
+		all = append(all, usable[0])
+	}
+	return all
+}
+
+// addAlternatives reports whether it has covered a scan with several lookups. No probe starts from those.
+func (n *narrowing) addAlternatives(sc *scan) bool {
+	all := n.alternativesOf(sc, lastRank)
+	for _, e := range all {
+		n.add(n.lookupOf(e))
+	}
+	return all != nil
 }
 
 // obstacle returns what keeps an equality from being a lookup, and its cure. It is "" if nothing does.
 func (n *narrowing) obstacle(e equality) string {
 	switch c := e.column; {
 	case c.spelling() == "":
-		return fmt.Sprintf("%s is %s, and only integers, uuid and text select rows", c.Name, c.Type)
+		return fmt.Sprintf("%s is %s, and only integers, uuid, text, bytea and enums select rows", c.Name, c.Type)
 	case e.printed:
 		return fmt.Sprintf("compare %s without a cast to text", c.Name)
 	case c.generated:
@@ -85,12 +132,14 @@ func (n *narrowing) obstacle(e equality) string {
 		return "texts select no rows beside a nondeterministic collation"
 	case !n.spellsAsTheLog(c.Name):
 		return "names that are not ASCII need the encoding UTF8"
-	case !c.Indexed && c.Logged:
+	case !c.Markable() && c.Logged:
 		return fmt.Sprintf("create an index on %s", c.Name)
-	case !c.Indexed:
+	case !c.Markable():
 		return fmt.Sprintf("create an index on %s, add %s to by_index in the mapping, and run `leasectl follow install`", c.Name, e.scan.table.Name)
 	case !c.Marked():
 		return fmt.Sprintf("for %s, add %s to by_index in the mapping, and run `leasectl follow install`", c.Name, e.scan.table.Name)
+	case n.basic && !c.basic():
+		return "upgrade all followers of this database"
 	case len(e.fields) == 0:
 		return ""
 	case len(e.fields)+len(e.parameters)+len(e.constants) > 1 || e.fields[0].scan == e.scan:
@@ -98,12 +147,12 @@ func (n *narrowing) obstacle(e equality) string {
 	}
 	switch from, source := e.fields[0], n.chosen[e.fields[0].scan]; {
 	case source == nil:
-		return fmt.Sprintf("it is joined to all rows of %s, so narrow that first", from.scan.table.Name)
+		return fmt.Sprintf("it is joined to all rows of %s, or to those of an OR, so narrow that first", from.scan.table.Name)
 	case from.scan.merged:
 		return "it is joined to partitions, a UNION or the like, so read it in a statement of its own"
 	case source.column.Name == from.column.Name:
 		return ""
-	case !from.scan.column(source.column.Name).leads && n.wayIn(from.scan) == nil:
+	case !n.canProbe(from.scan, source):
 		return fmt.Sprintf("create an index on all rows of %s that begins with %s", from.scan.table.Name, source.column.Name)
 	case !from.column.readable || !from.scan.column(source.column.Name).readable:
 		return fmt.Sprintf("let this role read %s, which finds its rows", from.scan)
@@ -111,15 +160,16 @@ func (n *narrowing) obstacle(e equality) string {
 	return ""
 }
 
-const adviceEquality = "compare a key or an indexed column with an argument, or with a column of a table without partitions, by =, IN or = ANY and outside of any OR"
+const adviceEquality = "compare a key or an indexed column with an argument, or with a column of a table without partitions, by =, IN or = ANY, and in each branch of an OR"
 
 // lookupOf takes an equality without an obstacle.
 func (n *narrowing) lookupOf(e equality) *lookup {
-	l := lookup{parameters: e.parameters, constants: e.constants}
+	l := lookup{parameters: e.parameters, constants: e.constants, optional: e.optional}
 	if len(e.fields) > 0 {
 		from := e.fields[0]
 		if source := n.chosen[from.scan]; source.column.Name == from.column.Name {
 			l = *source // the same values
+			l.otherwise = nil
 		} else {
 			l.probe = n.probeOf(from, source)
 		}
@@ -128,37 +178,18 @@ func (n *narrowing) lookupOf(e equality) *lookup {
 	return &l
 }
 
-// probeOf asks for an order, or the server would take a limit as a reason to scan the table.
-func (n *narrowing) probeOf(from field, source *lookup) probe {
-	p, by := probe{from: source, column: from.column.Name}, quote(source.column.Name)
-	p.query = fmt.Sprintf("SELECT %s::text FROM ONLY %s.%s t WHERE %s = ANY ($1::text::%s[])",
-		quote(from.column.Name), quote(from.scan.schema), quote(from.scan.name), by, source.column.spelling())
-	if !from.scan.column(source.column.Name).leads {
-		e := n.wayIn(from.scan)
-		p.parameter = e.parameters[0]
-		p.query += fmt.Sprintf(" AND %s = $2::%s", quote(e.column.Name), n.plan.types[p.parameter-1])
-	}
-	p.query += " ORDER BY t." + by
-	return p
-}
-
-// wayIn returns a condition that leads a probe into an index, as tenant = $1 does for the index on (tenant, email). It is nil if there is none.
-func (n *narrowing) wayIn(sc *scan) *equality {
-	for i, e := range sc.equalities {
-		if e.scan == sc && len(e.parameters) == 1 && len(e.fields) == 0 && !e.array && e.column.leads && e.column.readable && n.obstacle(e) == "" {
-			return &sc.equalities[i]
-		}
-	}
-	return nil
-}
-
 func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+
+func (l *lookup) equal(other *lookup) bool {
+	return other.table == l.table && other.column.Name == l.column.Name && other.probe.equal(&l.probe) && other.optional == l.optional &&
+		slices.EqualFunc(other.otherwise, l.otherwise, (*lookup).equal) &&
+		slices.Equal(other.parameters, l.parameters) && slices.Equal(other.constants, l.constants)
+}
 
 // add returns an equal lookup if there is one, as for the partitions of a table.
 func (n *narrowing) add(l *lookup) *lookup {
 	for _, other := range n.lookups {
-		if other.table == l.table && other.column.Name == l.column.Name && other.probe == l.probe &&
-			slices.Equal(other.parameters, l.parameters) && slices.Equal(other.constants, l.constants) {
+		if l.equal(other) {
 			return other
 		}
 	}
@@ -173,7 +204,7 @@ func (n *narrowing) advice(sc *scan) string {
 	}
 	for _, constants := range []bool{false, true} {
 		for i := range sc.columns {
-			for _, e := range slices.Concat(sc.equalities, n.joins) {
+			for _, e := range slices.Concat(sc.equalities, sc.optional, n.joins) {
 				if e.field == (field{sc, &sc.columns[i]}) && n.isKnown(e.operand) && (constants || len(e.constants) == 0) {
 					return cmp.Or(n.obstacle(e), "the server does not look its rows up by "+e.column.Name+" in this join")
 				}
@@ -215,4 +246,25 @@ func (s *Statement) Rows(t *Table) (all []string) {
 		all = append(all, l.column.Name+" = "+strings.Join(values, " or "))
 	}
 	return all
+}
+
+// Fallbacks says when a run of the statement depends on all rows of a table, although Rows names some.
+func (s *Statement) Fallbacks(t *Table) (all []string) {
+	for _, own := range s.lookups {
+		for l := own; l != nil && own.table == t && t.Whole == ""; l = l.probe.from {
+			if l.probe.from != nil {
+				all = append(all, fmt.Sprintf("more than %d rows of %s are joined, or they have more than %d values of %s", maxProbed, l.probe.from.table.Name, maxValues, l.probe.column))
+			}
+			for _, n := range l.parameters {
+				if l.optional {
+					all = append(all, fmt.Sprintf("$%d is NULL, empty or below 1, and no other condition selects rows", n))
+				}
+				if strings.HasSuffix(s.types[n-1], "[]") {
+					all = append(all, fmt.Sprintf("$%d has more than %d values", n, maxValues))
+				}
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }

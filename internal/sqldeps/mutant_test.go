@@ -52,7 +52,7 @@ func _(s *Search, nd *node, sc *scan, c *Column, r *planReader, m meaning, from 
 		Args("-test.run=Q10_/installed")
 	mutant.New("Q11: a probe runs before the markers of its rows are read").In((*Search).Next).Replace(maps.Clone(s.values), s.values).
 		Args("-test.run=Q11_Probes")
-	mutant.New("Q11: a probe that has stopped early counts").In(queryValues).Never(n > maxValues).
+	mutant.New("Q11: a probe that has stopped early counts").In(queryValues).Never(n > maxProbed).
 		Args("-test.run=Q11_Limits")
 	mutant.New("Q12: any cast keeps a value").In((*conditionParser).operand).Replace(kind == o.kind && array == o.array, array || kind != "").
 		Args("-test.run=Q10_/installed")
@@ -65,6 +65,8 @@ func _(s *Search, nd *node, sc *scan, c *Column, r *planReader, m meaning, from 
 	mutant.New("Q12: all encodings agree").In((*Statement).spellsAsTheLog).Always(st.utf8).
 		Args("-test.run=Q12_")
 	mutant.New("Q13: a column has markers without its old values").In((*Column).Marked).Always(c.Logged).
+		Args("-test.run=Q10_/installed")
+	mutant.New("Q10: an optional argument is always given").In((*Search).selection).Always(given(values)).
 		Args("-test.run=Q10_/installed")
 	mutant.New("Q14: the plans of any version are believed").In(readPlan).Never(prep.version > newestTested).
 		Args("-test.run=Q14_")

@@ -28,8 +28,46 @@ type scan struct {
 	*relation
 	equalities   []equality   // that each of its rows meets, or else does not count
 	alternatives [][]equality // each of its rows meets all equalities of one of them
+	optional     []equality   // those that hold if their argument is given; see assumeGiven
+	index        index        // the zero value if it uses none
 	merged       bool         // its rows are merged with others, which then go by its name
 	renamed      string       // why the plan may print its columns under other names, and the cure; empty if it does not
+}
+
+// index is the one that a scan uses.
+type index struct {
+	name      string
+	keys      []equality // that the scan looks up in it
+	first     string     // its first column
+	predicate string     // in SQL, if it is partial. The plan omits the conditions that it implies
+}
+
+// indexesQuery leaves out the partial indexes whose predicate the role may not repeat.
+const indexesQuery = `
+SELECT indrelid::int8, (SELECT relname::text FROM pg_class WHERE oid = indexrelid),
+	coalesce((SELECT attname::text FROM pg_attribute WHERE attrelid = indrelid AND attnum = indkey[0]), ''), coalesce(pg_get_expr(indpred, indrelid), '')
+FROM pg_index WHERE indrelid = ANY ($1::text::oid[]) AND (indpred IS NULL OR has_table_privilege(indrelid, 'SELECT'))`
+
+// readIndexes completes those of the scans that a probe may repeat.
+func (p *plan) readIndexes(ctx context.Context, tx Session) error {
+	var oids []uint32
+	for _, s := range p.scans {
+		if !s.merged && s.index.name != "" && len(p.scans) > 1 {
+			oids = append(oids, s.oid)
+		}
+	}
+	if len(oids) == 0 {
+		return nil
+	}
+	var oid uint32
+	var name, first, predicate string
+	return tx.Query(ctx, indexesQuery, []any{arrayOfOIDs(oids)}, []any{&oid, &name, &first, &predicate}, func() {
+		for _, s := range p.scans {
+			if s.oid == oid && s.index.name == name {
+				s.index.first, s.index.predicate = first, predicate
+			}
+		}
+	})
 }
 
 // noPlan says why a statement that is valid has no plan that can be read.
@@ -129,6 +167,7 @@ type node struct {
 	Type          string `json:"Node Type"`
 	Relation      string `json:"Relation Name"`
 	Schema, Alias string
+	Index         string `json:"Index Name"`
 	IndexCond     string `json:"Index Cond"`
 	RecheckCond   string `json:"Recheck Cond"`
 	Filter        string
@@ -181,7 +220,7 @@ func readPlan(ctx context.Context, tx Session, text string, prep *prepared, rela
 		return nil, notUnderstood
 	}
 	r.findEqualities(top[0].Plan)
-	return &r.plan, nil
+	return &r.plan, r.readIndexes(ctx, tx)
 }
 
 type planReader struct {
@@ -241,6 +280,7 @@ var filteredSides = map[string][]string{"Inner": {"Inner", "Outer"}, "Semi": {"I
 func (r *planReader) findEqualities(n *node) {
 	if s := r.byAlias[n.Alias]; n.Relation != "" {
 		s.equalities = slices.Concat(r.equalities(n.IndexCond), r.equalities(n.RecheckCond), r.equalities(n.Filter))
+		s.optional, s.index = r.optionalEqualities(n.Filter), index{name: n.Index, keys: r.equalities(n.IndexCond)}
 		s.alternatives = [][]equality{nil}
 		for _, condition := range []string{n.IndexCond, n.RecheckCond, n.Filter} {
 			tokens, _ := tokenize(condition) // none after an error

@@ -3,6 +3,8 @@ package sqldeps
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"regexp"
@@ -12,8 +14,8 @@ import (
 	"unicode/utf8"
 )
 
-// maxValues limits the markers of a lookup, and the rows that a probe reads. Beyond it, the table's marker stands in.
-const maxValues = 100
+// These limit the markers of a lookup, and the rows that a probe reads. Beyond them, the table's marker stands in.
+const maxValues, maxProbed = 100, 1000
 
 // Search finds the markers of one run of a statement, in steps. The caller must read those of each step before the next, and all before it
 // runs the statement:
@@ -62,8 +64,8 @@ func (s *Search) Next(ctx context.Context, tx Session, complete func(query strin
 			values, err = queryValues(ctx, tx, query, complete, args...)
 		case len(from) > 0:
 			args := []any{arrayOf(from)}
-			if l.probe.parameter != 0 {
-				args = append(args, s.args[l.probe.parameter-1])
+			for _, n := range l.probe.parameters {
+				args = append(args, s.args[n-1])
 			}
 			values, err = queryValues(ctx, tx, l.probe.query, complete, args...)
 		default:
@@ -81,36 +83,50 @@ func (s *Search) Next(ctx context.Context, tx Session, complete func(query strin
 func queryValues(ctx context.Context, tx Session, query string, complete func(string) string, args ...any) ([]string, error) {
 	values, rows := []string{}, 0
 	var value sql.NullString
-	err := tx.Query(ctx, complete(fmt.Sprint(query, " LIMIT ", maxValues+1)), args, []any{&value}, func() {
+	err := tx.Query(ctx, complete(fmt.Sprint(query, " LIMIT ", maxProbed+1)), args, []any{&value}, func() {
 		if rows++; value.Valid {
 			values = append(values, value.String)
 		}
 	})
-	if rows > maxValues {
+	if rows > maxProbed {
 		return nil, err
 	}
 	return values, err
 }
 
-// settle notes the values of a lookup, beside its constants, and appends their markers.
+// settle notes the values of a lookup, and appends their markers.
 func (s *Search) settle(markers []string, l *lookup, values []string) []string {
-	if values != nil {
-		values = append(slices.Clip(values), l.constants...)
-		slices.Sort(values)
-		values = slices.Compact(values)
+	values, column := s.selection(l, values), &l.column
+	s.values[l] = values
+	for _, other := range l.otherwise {
+		if plain, ok := s.plainValues(other); ok && values == nil {
+			values, column = s.selection(other, plain), &other.column
+		}
 	}
-	if values == nil || len(values) > min(maxValues, s.room) || slices.ContainsFunc(values, func(v string) bool { return !s.spellsAsTheLog(v) }) {
-		s.values[l] = nil
+	if values == nil || s.found[l.table.Marker] {
 		return s.addMarker(markers, l.table.Marker)
 	}
-	if s.values[l] = values; s.found[l.table.Marker] {
-		return markers
-	}
 	for _, value := range values {
-		markers = s.addMarker(markers, l.column.Marker(l.table.Marker, []byte(value)))
+		markers = s.addMarker(markers, column.Marker(l.table.Marker, []byte(value)))
 	}
 	s.room -= len(values)
 	return markers
+}
+
+// selection returns the distinct values of a lookup with its constants, or nil if they do not stand for its rows.
+func (s *Search) selection(l *lookup, values []string) []string {
+	if values == nil || l.optional && !given(values) {
+		return nil
+	}
+	values = append(slices.Clip(values), l.constants...)
+	slices.Sort(values)
+	values = slices.Compact(values)
+	if len(values) > min(maxValues, s.room) || slices.ContainsFunc(values, func(v string) bool {
+		return !s.spellsAsTheLog(v) || l.column.Type == binary && !strings.HasPrefix(v, `\x`) // that depends on bytea_output
+	}) {
+		return nil
+	}
+	return values
 }
 
 func (s *Search) addMarker(markers []string, marker string) []string {
@@ -134,7 +150,15 @@ func (s *Search) plainValues(l *lookup) (values []string, ok bool) {
 	for _, n := range l.parameters {
 		var more []string
 		var numbers, array bool
-		switch arg := s.args[n-1].(type) {
+		switch arg := unwrap(s.args[n-1]).(type) {
+		case nil:
+			continue
+		case []byte:
+			if s.types[n-1] != binary {
+				return nil, false
+			}
+			values = append(values, `\x`+hex.EncodeToString(arg))
+			continue
 		case int:
 			more, numbers = decimals(arg), true
 		case int32:
@@ -154,13 +178,22 @@ func (s *Search) plainValues(l *lookup) (values []string, ok bool) {
 		default:
 			return nil, false
 		}
-		if numbers != (spelling == integers) || array != strings.HasSuffix(s.types[n-1], "[]") ||
+		if numbers != (spelling == integers) || spelling == binary || array != strings.HasSuffix(s.types[n-1], "[]") ||
 			spelling == uuids && slices.ContainsFunc(more, func(text string) bool { return !canonicalUUID.MatchString(text) }) {
 			return nil, false
 		}
 		values = append(values, more...)
 	}
 	return values, true
+}
+
+// unwrap takes the value out of the usual types of optional arguments.
+func unwrap(arg any) any {
+	switch arg.(type) {
+	case *int, *int32, *int64, *string, sql.NullInt32, sql.NullInt64, sql.NullString:
+		arg, _ = driver.DefaultParameterConverter.ConvertValue(arg) // it knows these
+	}
+	return arg
 }
 
 func decimals[T int | int32 | int64](numbers ...T) []string {

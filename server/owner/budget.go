@@ -33,14 +33,15 @@ func (w *Owner) weigh(s *localShard) {
 // it evicts is lost because of them, as in Receive.
 func (w *Owner) balance(work *chore) {
 	last := w.lastBatch.Load()
-	forArrivals := last != 0 && w.clock()-last < int64(time.Second) && w.tier == nil
+	arrived := w.balancedBatch.Swap(last) != last || last != 0 && w.clock()-last < int64(time.Second)
 	// After an error the node is stopping, or has some more memory than it should.
 	_ = w.cache.Balance(func(bucket int, f func(*memory.Partition)) error {
 		var evicted uint64
 		err := w.withPartition(bucket, func(p *memory.Partition) {
 			before := p.Evictions()
 			f(p)
-			if evicted = p.Evictions() - before; forArrivals {
+			evicted = p.Evictions() - before
+			if w.tier == nil && (arrived || w.lastBatch.Load() != last) {
 				w.lose(NoRoom, int(evicted))
 			}
 		})

@@ -58,27 +58,28 @@ func unavailable(format string, args ...any) error {
 type Owner struct {
 	Caller // for commands that name no client, and whose keys have no near copies
 
-	events       *nodeEvents
-	keeper       Keeper
-	cache        *memory.Cache
-	tier         *disk.Tier // nil is none
-	origin       int64      // of the times in rows and saved values
-	counts       counts
-	clock        func() int64
-	checkedClock func() int64
-	lost         func(Loss, int)
-	created      time.Time // see realClock
-	session      session
-	shards       []localShard
-	buckets      []bucket
-	tags         *lease.TagTable
-	followed     *lease.Followed
-	sweep        tagSweep
-	upkeep       upkeep
-	lastBatch    atomic.Int64 // when values of a move last arrived; 0 for never
-	lastStaged   atomic.Uint64
-	openings     atomic.Uint64 // counts the tenures that have begun, in all shards
-	refillAt     uint64        // tokens left in an epoch at which the next one is requested
+	events        *nodeEvents
+	keeper        Keeper
+	cache         *memory.Cache
+	tier          *disk.Tier // nil is none
+	origin        int64      // of the times in rows and saved values
+	counts        counts
+	clock         func() int64
+	checkedClock  func() int64
+	lost          func(Loss, int)
+	created       time.Time // see realClock
+	session       session
+	shards        []localShard
+	buckets       []bucket
+	tags          *lease.TagTable
+	followed      *lease.Followed
+	sweep         tagSweep
+	upkeep        upkeep
+	lastBatch     atomic.Int64 // when values of a move last arrived; 0 for never
+	balancedBatch atomic.Int64 // lastBatch at the start of the last balance
+	lastStaged    atomic.Uint64
+	openings      atomic.Uint64 // counts the tenures that have begun, in all shards
+	refillAt      uint64        // tokens left in an epoch at which the next one is requested
 
 	// betweenSteps is called, without a lock, between the steps of a command on several shards. It does
 	// nothing, except in the tests that try every order of these steps.

@@ -2,6 +2,7 @@ package compound
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/hook"
@@ -12,6 +13,7 @@ import (
 // announcementCopy is a near copy of the part that all cached queries have. Without it, that key's node would see every read of the cluster.
 type announcementCopy struct {
 	hook.Part
+	parts.Succession
 	digest     parts.Digest
 	generation uint64
 }
@@ -25,16 +27,29 @@ func (c *Checker) copy() *announcementCopy {
 	return a
 }
 
-func (c *Checker) hasCopyOf(digest parts.Digest) bool {
-	a := c.copy()
-	return a != nil && a.digest == digest
+// covers reports whether a value that has recorded an announcement is valid under this one, which may be nil.
+func (a *announcementCopy) covers(recorded parts.Digest) bool {
+	return a != nil && (a.digest == recorded || a.Continues(recorded))
 }
 
-// keepCopy takes any part that has just been read. generation is from before its request.
-func (c *Checker) keepCopy(p *hook.Part, generation uint64) {
-	if p.Want == hook.WantCopy {
-		c.announcement.Store(&announcementCopy{*p, parts.DigestOf(p.Flags, p.Data), generation})
+// keepCopy takes the announcement that has just been read. generation is from before its request.
+func (c *Checker) keepCopy(p *hook.Part, generation uint64) *announcementCopy {
+	a := &announcementCopy{Part: *p, digest: parts.DigestOf(p.Flags, p.Data), generation: generation}
+	if last := c.announcement.Load(); last != nil && last.digest == a.digest {
+		a.Succession = last.Succession
+	} else {
+		_ = json.Unmarshal(p.Data, &a.Succession) // otherwise it continues none
 	}
+	c.announcement.Store(a)
+	return a
+}
+
+// newest returns the digest that stands for a recorded announcement in a new value, whose parts may have recorded different ones.
+func (c *Checker) newest(recorded parts.Digest) parts.Digest {
+	if a := c.announcement.Load(); a.covers(recorded) {
+		return a.digest
+	}
+	return recorded
 }
 
 // ReadMarkers returns the announcement and some markers. It makes the markers that are absent.

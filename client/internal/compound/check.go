@@ -76,6 +76,7 @@ func parseList(stored []byte) partList {
 type check struct {
 	checker    *Checker
 	generation uint64
+	announced  *announcementCopy // nil unless the check has read the announcement
 	parts      []hook.Part
 	seen       []seenPart     // for each part
 	places     map[string]int // of the parts; nil if there is only one list
@@ -97,7 +98,7 @@ func (c *check) add(list partList) placedList {
 	places := make([]int, len(list.keys))
 	c.parts, c.seen = slices.Grow(c.parts, len(places)), slices.Grow(c.seen, len(places))
 	for i, key := range list.keys {
-		if key == reserved.AnnouncementKey && c.checker.hasCopyOf(list.digests[i]) {
+		if key == reserved.AnnouncementKey && c.checker.copy().covers(list.digests[i]) {
 			places[i] = inCopy
 		} else {
 			places[i] = c.place(key)
@@ -140,10 +141,13 @@ func (c *check) complete(ctx context.Context) {
 		}
 	}
 	for i := range c.parts {
-		if now := &c.parts[i]; now.Err == nil && now.Want != hook.WantIdentity {
+		switch now := &c.parts[i]; {
+		case now.Err != nil:
+		case now.Want == hook.WantCopy:
+			c.announced = c.checker.keepCopy(now, c.generation)
+		case now.Want == hook.WantValue:
 			c.seen[i] = seenPart{now.Identity, parts.DigestOf(now.Flags, now.Data)}
 			c.checker.seen.Put(now.Key, c.seen[i])
-			c.checker.keepCopy(now, c.generation)
 		}
 	}
 }
@@ -158,7 +162,8 @@ func (c *check) judge(h *hook.Hit, list *placedList) {
 			continue
 		}
 		switch now := &c.parts[i]; {
-		case now.Err == nil && c.seen[i].digest == list.digests[n]:
+		case now.Want == hook.WantCopy && c.announced.covers(list.digests[n]):
+		case now.Want != hook.WantCopy && now.Err == nil && c.seen[i].digest == list.digests[n]:
 		case now.Err != nil && now.Err != hook.ErrAbsent:
 			if h.Cause == "" {
 				Skip(h, client.MissUnconfirmed)

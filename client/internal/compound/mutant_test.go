@@ -13,5 +13,5 @@ func _(c *check, r *Read, now *hook.Part, hits []*hook.Hit, i int) {
 	mutant.New("V4: an absent part counts as unchanged").In((*check).judge).Always(now.Err == nil)
 	mutant.New("V5: the parts of the last list stand for those of a new one").In((*Read).CheckParts).Always(r.guess.stored == string(listOf(hits[0])))
 	mutant.New("Q17: a copy of the announcement outlasts its grant").In((*Checker).keepCopy).
-		Before(now.Want == hook.WantCopy, func() { now.CopyEnd = now.CopyEnd.Add(time.Hour) })
+		Replace(*now, hook.Part{Key: now.Key, Data: now.Data, CopyEnd: now.CopyEnd.Add(time.Hour)})
 }

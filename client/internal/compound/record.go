@@ -100,6 +100,9 @@ func (r *Recorder) addAll(all parts.List) {
 		r.parts = make(parts.List)
 	}
 	for key, digest := range all {
+		if key == reserved.AnnouncementKey {
+			digest = r.Source.checker.newest(digest)
+		}
 		switch before, known := r.parts[key]; {
 		case r.broken:
 			return

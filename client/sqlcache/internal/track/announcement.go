@@ -20,9 +20,18 @@ type announcement struct {
 	sqldeps.Announcement
 	stored []byte
 	digest parts.Digest
+	*findings
+}
 
+// findings last as long as the nonce of their announcement.
+type findings struct {
 	otherPath, mixedPaths atomic.Bool // see failedCheck
 	guardFailed           atomic.Bool // so statements run in transactions, which a proxy sends to the primary, and which tell what is wrong
+}
+
+// covers reports whether a value that has recorded an announcement is valid under this one, which may be nil.
+func (a *announcement) covers(recorded parts.Digest) bool {
+	return a != nil && (a.digest == recorded || a.Continues(recorded))
 }
 
 func (db *DB) announcement(ctx context.Context) (*announcement, error) {
@@ -37,8 +46,11 @@ func (db *DB) adopt(m *hook.Part) (*announcement, error) {
 		db.last.Store(known)
 		return known, nil
 	}
-	a := &announcement{stored: m.Data, digest: parts.DigestOf(m.Flags, m.Data)}
+	a := &announcement{stored: m.Data, digest: parts.DigestOf(m.Flags, m.Data), findings: new(findings)}
 	if m.Err == nil && json.Unmarshal(m.Data, &a.Announcement) == nil && a.Nonce != "" && a.BoundMS > 0 {
+		if known != nil && known.Nonce == a.Nonce {
+			a.findings = known.findings
+		}
 		if !db.found.CompareAndSwap(known, a) {
 			return db.adopt(m)
 		}

@@ -85,7 +85,10 @@ func (l *Load) needsTransaction(ctx context.Context, tx transaction, err error) 
 // version ends each text, so that the driver has not prepared it under another catalog. The server does not notice all that changes a name's meaning:
 //
 //	1: the driver prepares a statement. 2: a new table hides its table. 3: it is derived again, but still reads the old one.
-func (d *derivation) version() string { return "\n/* catalog " + d.under.Catalog + " */" }
+func (d *derivation) version() string {
+	version, _ := d.under.Version()
+	return "\n/* catalog " + version + " */"
+}
 
 // maxRowMarkers is how many parts a value may have before its statements take the markers of tables. It leaves room for those, and for other parts.
 const maxRowMarkers = 512

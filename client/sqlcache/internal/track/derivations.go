@@ -95,7 +95,7 @@ func (db *DB) ask(ctx context.Context, a *announcement, text string) (*derivatio
 		return nil, err
 	}
 	defer tx.end()
-	d.statement, err = sqldeps.Derive(ctx, tx.Conn, a.Publication, text)
+	d.statement, err = sqldeps.Derive(ctx, tx.Conn, a.Publication, text, a.Schema == "")
 	why, refused := errors.AsType[*sqldeps.Refusal](err)
 	switch {
 	case errors.As(err, new(*sqldeps.Unprepared)): // the transaction has failed
@@ -108,7 +108,8 @@ func (db *DB) ask(ctx context.Context, a *announcement, text string) (*derivatio
 		tx.Discard()
 		return nil, err
 	}
-	const state = "SELECT " + sqldeps.Identity + ", " + sqldeps.CatalogVersion + ", " + sqldeps.SearchPath + ", " + withoutPooler
+	announced, version := a.Version()
+	state := "SELECT " + sqldeps.Identity + ", " + version + ", " + sqldeps.SearchPath + ", " + withoutPooler
 	var database, catalog string
 	var unpooled bool
 	if err := tx.Query(ctx, state, []any{a.Publication}, []any{&database, &catalog, &d.searchPath, &unpooled}, nil); err != nil {
@@ -117,7 +118,7 @@ func (db *DB) ask(ctx context.Context, a *announcement, text string) (*derivatio
 	if err := db.identify(a, database); err != nil {
 		return nil, err
 	}
-	if catalog != a.Catalog {
+	if catalog != announced {
 		return nil, errOtherCatalog
 	}
 	if !refused && !d.statement.MayRunInParallel() && (db.pgx || unpooled) {

@@ -7,7 +7,7 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(db *DB, l *Load, a *announcement, markers []hook.Part, i int, ran bool, database, catalog, further, text string, result int64, d *derivation, m hook.Part, search *sqldeps.Search) {
+func _(db *DB, l *Load, a *announcement, markers []hook.Part, i int, ran bool, database, catalog, announced, further, text string, result int64, d *derivation, m hook.Part, search *sqldeps.Search) {
 	mutant.New("Q1: a value lacks its markers").In((*Load).add).Skip(func() { l.recorder.AddMarker(&markers[i]) }).
 		Args("-test.run=Q1_")
 	mutant.New("Q11: no probe runs").In((*Load).probe).Always(search.Done()).
@@ -20,7 +20,7 @@ func _(db *DB, l *Load, a *announcement, markers []hook.Part, i int, ran bool, d
 		Args("-test.run=Q5_")
 	mutant.New("Q6: a derivation outlives its catalog").In(derivationKey).Replace(a.Nonce, "").
 		Args("-test.run=Q6_/installed")
-	mutant.New("Q6: a statement is derived from a catalog that the follower has not seen").In((*DB).ask).Never(catalog != a.Catalog).
+	mutant.New("Q6: a statement is derived from a catalog that the follower has not seen").In((*DB).ask).Never(catalog != announced).
 		Args("-test.run=Q5_")
 	mutant.New("Q9: any connection may run a derived statement").In((*Load).beginChecked).Never(result != sameTables).
 		Args("-test.run=Q9_")

@@ -33,10 +33,10 @@ const identityBytes = 8 << 10
 //	1: staging has its own database, but the cache and namespace of production. 2: production fills a key. 3: staging gets a hit.
 func (db *DB) Owns(ctx context.Context, announcement parts.Digest) bool {
 	a := db.found.Load()
-	if a == nil || a.digest != announcement {
+	if !a.covers(announcement) {
 		a, _ = db.announcement(ctx) // the load that follows reports a problem
 	}
-	if a == nil || a.digest != announcement {
+	if !a.covers(announcement) {
 		return false
 	}
 	return db.identity.Load() != nil && !db.disowns(a) || db.checkPool(ctx, a, db.patience(ctx)) == nil

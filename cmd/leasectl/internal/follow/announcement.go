@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
@@ -29,21 +30,42 @@ func (h *heart) announce(ctx context.Context, proved *Beat) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.Bound/4) // the heartbeats must go on
 	defer cancel()
-	own := sqldeps.Announcement{Database: h.described.Database, Publication: h.stream.(QueryStream).Publication(), Catalog: proved.Catalog, BoundMS: h.Bound.Milliseconds()}
-	old, err := h.cache.Read(ctx, h.AnnouncementKey())
-	if old != nil {
-		var found sqldeps.Announcement
-		if json.Unmarshal(old, &found) == nil && found.Database == own.Database && found.Catalog == own.Catalog && found.BoundMS >= own.BoundMS {
-			return
-		}
-		err = h.cache.Invalidate(ctx, h.AnnouncementKey())
+	own := sqldeps.Announcement{
+		Database: h.described.Database, Publication: h.stream.(QueryStream).Publication(),
+		Catalog: proved.Catalog, Schema: proved.Schema, BoundMS: h.Bound.Milliseconds(),
 	}
-	if err == nil {
-		err = h.cache.Fill(ctx, h.AnnouncementKey(), announcementLife, func() ([]byte, error) { return h.confirm(ctx, own) })
-	}
-	if err != nil {
+	if err := h.renewAnnouncement(ctx, own); err != nil {
 		h.warn("cannot announce the tables, so queries are not cached", err)
 	}
+}
+
+func (h *heart) renewAnnouncement(ctx context.Context, own sqldeps.Announcement) error {
+	key := h.AnnouncementKey()
+	old, err := h.cache.Read(ctx, key)
+	if err != nil {
+		return err
+	}
+	var found sqldeps.Announcement
+	switch {
+	case json.Unmarshal(old, &found) != nil || found.Database != own.Database || found.BoundMS < own.BoundMS:
+	case found.Schema == own.Schema && found.Catalog == own.Catalog:
+		return nil
+	case found.Schema == own.Schema: // after DDL that concerns only older clients
+		found.Catalog = own.Catalog
+		found.Add(parts.DigestOf(0, old))
+		next, _ := json.Marshal(found) // only texts and numbers
+		return h.cache.Replace(ctx, key, announcementLife, old, next)
+	case found.Schema == "" && found.Catalog == own.Catalog:
+		if older, err := h.stream.(QueryStream).HasOlderPeer(ctx); older || err != nil {
+			return err
+		}
+	}
+	if old != nil {
+		if err := h.cache.Invalidate(ctx, key); err != nil {
+			return err
+		}
+	}
+	return h.cache.Fill(ctx, key, announcementLife, func() ([]byte, error) { return h.confirm(ctx, own) })
 }
 
 // confirm returns an announcement, or nil if it is outdated. It is called under the lease, which a change of the mapping voids:
@@ -53,6 +75,14 @@ func (h *heart) confirm(ctx context.Context, a sqldeps.Announcement) ([]byte, er
 	nodes, err := h.cache.Prove(ctx, api.Proof{BoundMS: a.BoundMS})
 	if err != nil || !accepted(&nodes) {
 		return nil, err
+	}
+	// An older follower that starts from now on flushes before its first proof, which voids the lease or ends the announcement.
+	older, err := h.stream.(QueryStream).HasOlderPeer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if older {
+		a.Schema = ""
 	}
 	a.Nonce = rand.Text()
 	return json.Marshal(a)

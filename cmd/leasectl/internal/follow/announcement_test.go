@@ -2,6 +2,7 @@ package follow
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,7 +32,10 @@ func (c *announcing) Fill(_ context.Context, key string, _ time.Duration, value 
 type published struct {
 	Stream
 	QueryStream
+	older bool
 }
+
+func (p published) HasOlderPeer(context.Context) (bool, error) { return p.older, nil }
 
 func (published) Publication() string { return "leasecache" }
 
@@ -74,4 +78,15 @@ func TestSchedule_Q7_ReplyWaitsForTheCatalogAndTheCopies(t *testing.T) {
 		s.beats.announced.Store(&Beat{Catalog: "3", began: time.Now().Add(1)})
 		require.True(t, replied(waits{catalog: "2"}), "a later heartbeat has seen it")
 	})
+}
+
+// Q19: 1 A value depends on a marker that an older follower does not know. 2 The newer one dies. 3 The older one goes on giving proofs.
+func TestSchedule_Q19_OlderFollower(t *testing.T) {
+	s, c := sessionWithMarkers()
+	c.proofs = api.Proofs{Nodes: []api.NodeProof{{}}}
+	for _, older := range []bool{false, true} {
+		s.stream = published{older: older}
+		(&heart{session: s, catalog: "1"}).announce(t.Context(), &Beat{Catalog: "1", Schema: "2"})
+		require.Equal(t, !older, strings.Contains(string(c.filled["sql:schema"]), `"schema":"2"`))
+	}
 }

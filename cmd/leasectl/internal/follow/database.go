@@ -48,6 +48,8 @@ type QueryStream interface {
 	// CatalogVersion is called by the goroutine of AwaitVisible.
 	CatalogVersion(context.Context) (string, error)
 	Publication() string
+	// HasOlderPeer reports whether a follower runs that has only the basic markers. It is called by the goroutine of Inspect.
+	HasOlderPeer(context.Context) (bool, error)
 }
 
 // Commit names a transaction in the way of its database.

@@ -22,6 +22,8 @@ type Cache interface {
 	Read(ctx context.Context, key string) ([]byte, error)
 	// Fill calls value if it gets the lease of a key, and stores the result unless that is nil.
 	Fill(ctx context.Context, key string, ttl time.Duration, value func() ([]byte, error)) error
+	// Replace stores a value if the key still has the old one, without a moment in which it is absent.
+	Replace(ctx context.Context, key string, ttl time.Duration, old, value []byte) error
 	// Prove gives a proof to all nodes that it reaches, and returns their new stamps.
 	Prove(ctx context.Context, p api.Proof) (api.Proofs, error)
 	Close() error

@@ -24,11 +24,11 @@ const (
 // Beat is a heartbeat: a message that the follower commits. When it arrives, so have all commits that were visible before it.
 type Beat struct {
 	api.Proof
-	began     time.Time // before it read the catalog
-	Catalog   string    // the version that it found
-	sent      time.Time
-	flushes   batch     // due when it arrives
-	copiesEnd time.Time // of the keys that were invalidated before it
+	began           time.Time // before it read the catalog
+	Catalog, Schema string    // the versions that it found
+	sent            time.Time
+	flushes         batch     // due when it arrives
+	copiesEnd       time.Time // of the keys that were invalidated before it
 }
 
 // Flush adds prefixes that are flushed when the heartbeat arrives.
@@ -96,10 +96,11 @@ func (bs *beats) anyForeign() bool {
 type heart struct {
 	*session
 	connected              time.Time
-	next                   *Beat  // collects its flushes
-	catalog                string // the version that the last heartbeat has found
-	refusals               int    // of proofs, in a row
-	unmapped               bool   // the cluster has had no mapping in this session
+	next                   *Beat            // collects its flushes
+	catalog                string           // the version that the last heartbeat has found
+	inspections            [2]time.Duration // how long the last ones took
+	refusals               int              // of proofs, in a row
+	unmapped               bool             // the cluster has had no mapping in this session
 	warned, warnedUnmapped loglimit.Limiter
 }
 
@@ -124,13 +125,22 @@ func (h *heart) run(ctx context.Context) error {
 			return err
 		}
 		select {
-		case <-time.After(min(beatEvery, h.Bound/10)):
+		case <-time.After(h.pause()):
 		case <-h.hurry:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 	return fmt.Errorf("the follower is more than %v behind the database", maxLag)
+}
+
+// pause returns the time between heartbeats. With thousands of tables it is longer, so that reading the catalog takes a small share of a core.
+func (h *heart) pause() time.Duration {
+	usual := min(beatEvery, h.Bound/10)
+	if !h.HasMarkers() {
+		return usual
+	}
+	return min(max(usual, 25*slices.Min(h.inspections[:])), h.Bound/10)
 }
 
 func (h *heart) reconnect(ctx context.Context) error {
@@ -186,10 +196,11 @@ func (h *heart) beat(ctx context.Context) error {
 func (h *heart) inspect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()
+	began := time.Now()
 	if err := h.stream.Inspect(ctx, h.next); err != nil {
 		return errors.Join(err, h.invalidate(ctx, &h.next.flushes))
 	}
-	h.catalog = h.next.Catalog
+	h.catalog, h.inspections = h.next.Catalog, [2]time.Duration{h.inspections[1], time.Since(began)}
 	return nil
 }
 

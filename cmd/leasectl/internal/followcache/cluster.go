@@ -1,6 +1,7 @@
 package followcache
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -152,7 +153,23 @@ func (f *Cluster) Fill(ctx context.Context, key string, ttl time.Duration, value
 	if data == nil {
 		return errors.Join(err, f.GiveBack(ctx, res.Lease))
 	}
-	if err := f.SetIfLeaseValid(ctx, key, data, res.Lease, client.FillOptions{TTL: ttl}); !errors.As(err, new(*client.RefusedError)) {
+	return f.store(ctx, res.Lease, ttl, data)
+}
+
+func (f *Cluster) Replace(ctx context.Context, key string, ttl time.Duration, old, value []byte) error {
+	res, err := f.GetWithLease(ctx, key, client.LeaseOptions{Length: time.Second, Refresh: 2 * ttl})
+	switch {
+	case err != nil || res.Lease.Token == 0:
+		return err
+	case !res.Won || !bytes.Equal(res.Value, old):
+		return f.GiveBack(ctx, res.Lease)
+	}
+	return f.store(ctx, res.Lease, ttl, value)
+}
+
+// store takes no rejection for an error.
+func (f *Cluster) store(ctx context.Context, lease client.Lease, ttl time.Duration, data []byte) error {
+	if err := f.SetIfLeaseValid(ctx, lease.Key, data, lease, client.FillOptions{TTL: ttl}); !errors.As(err, new(*client.RefusedError)) {
 		return err
 	}
 	return nil

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"strings"
 
 	"github.com/jackc/pglogrepl"
 
@@ -66,8 +67,8 @@ func (d *decoder) truncate(oids []uint32) {
 func (d *decoder) message(m *pglogrepl.LogicalDecodingMessage) {
 	switch {
 	case m.Transactional && m.Prefix == messagePrefix:
-		if own := d.changes.Heartbeat(string(m.Content)); own != nil {
-			d.version = own.Catalog
+		if own := d.changes.Heartbeat(strings.TrimPrefix(string(m.Content), newerTag)); own != nil {
+			d.version = own.Schema
 		}
 	case m.Transactional && m.Prefix == sqldeps.WaitMessage && d.HasMarkers():
 		if nonce, namespace, ok := sqldeps.ParseWait(m.Content); ok && namespace == d.Namespace {

@@ -176,3 +176,13 @@ func (t *layout) alter(id identity) string {
 	}
 	return fmt.Sprintf("ALTER TABLE %s REPLICA IDENTITY %s", t.sql(), words)
 }
+
+// cureByUniqueKey returns advice for a table that rejects writes, or "" if none of its unique keys would change that.
+func (t *layout) cureByUniqueKey() string {
+	for _, x := range t.Indexes {
+		if id := byIndex(x.Name); t.rejection(id) == "" {
+			return ". To follow it, run `" + t.alter(id) + "`, and then this command again"
+		}
+	}
+	return ""
+}

@@ -30,7 +30,9 @@ func (in *installation) planIndexes(ctx context.Context, tables []*listed, c *ca
 				continue
 			}
 			bytes = max(bytes, large[r.OID])
-			lacking := in.lackingColumns(l, columns[r.OID])
+			// Nearly every table has some markable column, so a pattern counts only for those that are meant for lookups.
+			wanted := slices.DeleteFunc(slices.Clone(columns[r.OID]), func(c sqldeps.Column) bool { return !c.Indexed && !c.ForeignKey && !t.byName })
+			lacking := in.lackingColumns(l, wanted)
 			switch why := in.asPublished(l).rejection(byAllColumns); {
 			case len(lacking) == 0:
 			case why != "" && slices.Contains(t.byIndex, r.OID):
@@ -52,7 +54,7 @@ func (in *installation) planIndexes(ctx context.Context, tables []*listed, c *ca
 		in.Note("by_index needs REPLICA IDENTITY FULL, so %s, for %s", cost, strings.Join(chosen, ", "))
 	}
 	if len(gaining) > 0 {
-		in.Note("queries by these indexed columns depend on their whole table: %s. They depend only on their rows if you add the table to by_index, "+
+		in.Note("queries by these indexed columns and foreign keys depend on their whole table: %s. They depend only on their rows if you add the table to by_index, "+
 			"which sets REPLICA IDENTITY FULL: %s", strings.Join(gaining, ", "), cost)
 	}
 	if len(costly) > 0 {

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -41,16 +42,52 @@ func (s *session) currentCatalog(ctx context.Context, conn *pgx.Conn, old *catal
 	if err != nil {
 		return nil, err
 	}
-	if old != nil && old.version == version {
+	if old != nil && old.fullVersion == version {
 		return old, checkSettings(ctx, conn)
+	}
+	var schema string
+	var roles map[string]string
+	const query = "SELECT " + sqldeps.CatalogVersion + ", " + sqldeps.SchemaVersion + ", " + memberships
+	if err := conn.QueryRow(ctx, query, s.Publication()).Scan(&version, &schema, &roles); err != nil {
+		return nil, err
 	}
 	c, err := s.readCatalog(ctx, conn, s.tableNames)
 	if err != nil {
 		return nil, err
 	}
-	c.version = version
+	c.fullVersion, c.version, c.roles = version, schema, roles
+	if old != nil && old.version == schema { // markers that are read now might be those of a later version
+		c.markers = old.markers
+		return c, nil
+	}
 	c.markers, err = readMarkers(ctx, conn, c.publication.tables)
 	return c, err
+}
+
+const memberships = `(SELECT json_object_agg(r.oid, ARRAY(SELECT roleid || ' ' || xmin FROM pg_auth_members WHERE member = r.oid ORDER BY 1)::text) FROM pg_roles r)`
+
+// endsQueriesOf reports whether cached queries may have other results than under an earlier catalog. A new role has cached nothing.
+func (c *catalog) endsQueriesOf(old *catalog) bool {
+	for role, was := range old.roles {
+		if cmp.Or(c.roles[role], "{}") != was {
+			return true
+		}
+	}
+	return c.version != old.version
+}
+
+// A follower of 6d10388 has only the basic markers, and its proofs count for all keys. So the others are announced only while no such follower has
+// a slot. One that starts flushes all cached queries, unless it finds the heartbeat of a current proof in the log, which newerTag prevents.
+const newerTag = "2_"
+
+func hasOlderFollower(ctx context.Context, conn *pgx.Conn) (older bool, err error) {
+	const query = `SELECT EXISTS (SELECT FROM pg_replication_slots WHERE temporary AND database = current_database() AND slot_name ~ '^` + slotPrefix + `[a-z2-7]+$')`
+	err = conn.QueryRow(ctx, query).Scan(&older)
+	return older, err
+}
+
+func (s *session) HasOlderPeer(ctx context.Context) (bool, error) {
+	return hasOlderFollower(ctx, s.heart)
 }
 
 func readMarkers(ctx context.Context, conn *pgx.Conn, published []uint32) (map[uint32]*markers, error) {

@@ -50,7 +50,7 @@ type session struct {
 
 // Open implements follow.Database.
 func (d *Database) Open(ctx context.Context, f *follow.Follower, end context.CancelCauseFunc) (_ follow.Stream, m api.Mapping, err error) {
-	s := &session{Database: d, follower: f, end: end, slot: slotPrefix + strings.ToLower(rand.Text())}
+	s := &session{Database: d, follower: f, end: end, slot: slotPrefix + newerTag + strings.ToLower(rand.Text())}
 	d.current.Store(s)
 	if s.conn, err = d.connect(ctx); err != nil {
 		return nil, m, err
@@ -157,9 +157,9 @@ func (s *session) Inspect(ctx context.Context, b *follow.Beat) error {
 		return err
 	}
 	old := s.catalog.Swap(c)
-	b.Catalog = c.version
+	b.Catalog, b.Schema = c.fullVersion, c.version
 	b.Flush("a table has changed", c.changedSince(old))
-	if c.version != old.version {
+	if c.endsQueriesOf(old) {
 		s.follower.Log.Info("the catalog has changed, so all cached queries are invalidated")
 		b.Invalidate(s.AnnouncementKey())
 	}
@@ -179,6 +179,9 @@ func (s *session) Inspect(ctx context.Context, b *follow.Beat) error {
 func (s *session) Emit(ctx context.Context, nonce string) error {
 	const emit = `SELECT pg_current_xact_id()::text::bigint, pg_snapshot_xmin(pg_current_snapshot())::text::bigint, pg_logical_emit_message(true, $1, $2::text)
 		FROM pg_replication_slots WHERE slot_name = $3`
+	if s.HasMarkers() {
+		nonce = newerTag + nonce
+	}
 	passed, xmin := mark{position: s.stream.position.Load()}, int64(0) // the position before the id
 	switch err := s.heart.QueryRow(ctx, emit, messagePrefix, nonce, s.slot).Scan(&passed.xid, &xmin, nil); {
 	case hasCode(err, codeNoRight):

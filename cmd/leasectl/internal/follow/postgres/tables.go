@@ -17,6 +17,7 @@ type listed struct {
 	owned, policies, ofExtension bool
 	byPattern                    bool
 	byIndex                      []uint32 // those of its relations that by_index names
+	byName                       bool     // by_index names it without a pattern
 }
 
 // candidatesQuery returns the relations of the users that have rows.
@@ -87,6 +88,7 @@ func (d *Database) findTables(ctx context.Context, p *plan, was *publication) (a
 		}
 		for _, i := range places {
 			byIndex[candidates[i].OID] = true
+			chosen[i].byName = chosen[i].byName || !isPattern(entry)
 		}
 	}
 	seen := make(map[uint32]bool)
@@ -163,7 +165,7 @@ func (in *installation) whyNot(t *listed) string {
 				id = own
 			}
 			if why := published.rejection(id); why != "" {
-				return subject + " would reject UPDATE and DELETE, because " + why
+				return subject + " would reject UPDATE and DELETE, because " + why + published.cureByUniqueKey()
 			}
 		}
 	}

@@ -110,7 +110,7 @@ func explainStatement(c *cobra.Command, o *cli.Options, f *followed, text string
 	} else {
 		out.Cached = true
 		for _, t := range statement.Tables {
-			out.Tables = append(out.Tables, explainedTable{t.Name, t.Marker, statement.Rows(t), t.Whole})
+			out.Tables = append(out.Tables, explainedTable{t.Name, t.Marker, statement.Rows(t), t.Whole, statement.Fallbacks(t)})
 		}
 	}
 	if o.JSON() {
@@ -132,10 +132,11 @@ type explanation struct {
 }
 
 type explainedTable struct {
-	Name   string   `json:"name"`
-	Marker string   `json:"marker"`           // without the namespace
-	Rows   []string `json:"rows,omitempty"`   // none if it depends on all
-	Advice string   `json:"advice,omitempty"` // what would change that
+	Name      string   `json:"name"`
+	Marker    string   `json:"marker"`              // without the namespace
+	Rows      []string `json:"rows,omitempty"`      // none if it depends on all
+	Advice    string   `json:"advice,omitempty"`    // what would change that
+	Fallbacks []string `json:"fallbacks,omitempty"` // when it depends on all rows after all
 }
 
 func (e *explanation) print(w io.Writer) error {
@@ -148,6 +149,9 @@ func (e *explanation) print(w io.Writer) error {
 	for _, t := range e.Tables {
 		for _, rows := range t.Rows {
 			text += "  " + render.Quote(t.Name) + ": rows with " + render.Quote(rows) + "\n"
+		}
+		for _, when := range t.Fallbacks {
+			text += "    any row if " + render.Quote(when) + "\n"
 		}
 		if t.Advice != "" {
 			text += "  " + render.Quote(t.Name) + ": any row\n    " + render.Quote(t.Advice) + "\n"

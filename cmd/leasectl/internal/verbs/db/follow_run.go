@@ -133,3 +133,5 @@ func (*dryRun) Read(context.Context, string) ([]byte, error)         { return ni
 func (*dryRun) Close() error                                         { return nil }
 
 func (*dryRun) Fill(context.Context, string, time.Duration, func() ([]byte, error)) error { return nil }
+
+func (*dryRun) Replace(context.Context, string, time.Duration, []byte, []byte) error { return nil }
