@@ -49,6 +49,18 @@ func (h hooks) CopyCounter(kind string) func(context.Context) {
 	}
 }
 
+func (h hooks) CountDirect(ctx context.Context, kind, cause string, began time.Time, err error) {
+	e := ReadEvent{Result: ReadLoaded, Kind: kind, Keys: 1, Cause: MissCause(cause), Load: time.Since(began)}
+	if err != nil {
+		e.Result = ReadFailed
+	} else if e.Cause == MissUnavailable {
+		e.Result = ReadWithoutCache
+	}
+	h.c.countRead(ctx, &e, began)
+}
+
+func (h hooks) Describe(kind, statement string) { h.c.stats.kinds.describe(kind, statement) }
+
 func (h hooks) SharesKeys(other hook.Client) bool {
 	a, b := h.c, other.(hooks).c
 	if a.o.Namespace != b.o.Namespace {

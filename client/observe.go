@@ -67,7 +67,9 @@ const (
 	MissRefused     MissCause = "refused"     // the loaded value cannot be cached; a lasting reason has a warning
 	MissBypassed    MissCause = "bypassed"    // the kind seldom hits, so it runs directly; or the caller has asked for that
 	MissUnconfirmed MissCause = "unconfirmed" // the key or a part is being written, is in doubt, or lacks a follower
-	MissUnavailable MissCause = "unavailable" // the cache has not replied
+	MissUnavailable MissCause = "unavailable" // the cache has not replied, or the connector lacks a follower
+	MissNew         MissCause = "new"         // the connector has not examined the statement yet
+	MissSession     MissCause = "session"     // its connection has other settings than a new one, or a temporary table
 	MissRefresh     MissCause = "refresh"     // the value was stale or about to expire, and this call has renewed it
 )
 

@@ -9,17 +9,14 @@ import (
 
 // KindStats has the reads of one kind of value. Each key of each call counts once.
 type KindStats struct {
-	Reads    uint64
-	Hits     uint64               // the part of Reads that waited for no loader
-	Misses   map[MissCause]uint64 // the other reads
-	Changed  map[string]uint64    // the misses with MissChanged, by ReadEvent.Part. After 32 parts, further ones count as "other"
-	Loads    uint64               // the part of Reads whose own loader ran
-	LoadTime time.Duration        // of those loads
-}
-
-// Saved estimates the time that the hits would have spent in the loader.
-func (k KindStats) Saved() time.Duration {
-	return k.LoadTime / time.Duration(max(k.Loads, 1)) * time.Duration(k.Hits)
+	Reads     uint64
+	Hits      uint64               // the part of Reads that waited for no loader
+	Misses    map[MissCause]uint64 // the other reads
+	Changed   map[string]uint64    // the misses with MissChanged, by ReadEvent.Part. After 32 parts, further ones count as "other"
+	Loads     uint64               // the part of Reads whose own loader ran
+	LoadTime  time.Duration        // of those loads
+	Saved     time.Duration        // an estimate: each hit counts with the mean time of the loads so far
+	Statement string               // of a kind of sqlcache.Connector, without its literals and comments
 }
 
 // These limit the memory, and the series of metrics, of a program that makes its names from data.
@@ -39,7 +36,7 @@ type kindCounters struct {
 	copyHits stripedCounter
 
 	mu     sync.Mutex
-	misses KindStats
+	misses KindStats // its Hits are those that Saved has so far
 }
 
 func (t *kindTable) of(kind string) *kindCounters {
@@ -53,6 +50,15 @@ func (t *kindTable) of(kind string) *kindCounters {
 		found, _ = t.byName.LoadOrStore(kind, &kindCounters{misses: KindStats{Misses: map[MissCause]uint64{}, Changed: map[string]uint64{}}})
 	}
 	return found.(*kindCounters)
+}
+
+func (t *kindTable) describe(kind, statement string) {
+	k := t.of(kind)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if _, own := t.byName.Load(kind); own {
+		k.misses.Statement = statement
+	}
 }
 
 func (k *kindCounters) add(e *ReadEvent) {
@@ -83,11 +89,13 @@ func (t *kindTable) stats() (all map[string]KindStats, copyHits uint64) {
 	for name, found := range t.byName.Range {
 		k := found.(*kindCounters)
 		k.mu.Lock()
+		copies := k.copyHits.sum()
+		hits := k.hits.Load() + copies
+		k.misses.Saved += k.misses.LoadTime / time.Duration(max(k.misses.Loads, 1)) * time.Duration(hits-k.misses.Hits)
+		k.misses.Hits = hits
 		s := k.misses
 		s.Misses, s.Changed = maps.Clone(s.Misses), maps.Clone(s.Changed)
 		k.mu.Unlock()
-		copies := k.copyHits.sum()
-		s.Hits = k.hits.Load() + copies
 		s.Reads += s.Hits
 		if all == nil {
 			all = make(map[string]KindStats)

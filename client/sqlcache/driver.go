@@ -8,38 +8,37 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/relay"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
-	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
 // A loader's Conn is a *sql.DB with this driver, which passes each statement on to the program's pool. Only a driver learns when rows are closed,
 // and can read them ahead of the loader.
 
-// connector is its own driver, and its own connection.
-type connector struct {
+// loaderConn is also its own driver and connector.
+type loaderConn struct {
 	load *track.Load
 	pool *sql.DB
 }
 
-func (c connector) Connect(context.Context) (driver.Conn, error) { return c, nil }
-func (c connector) Open(string) (driver.Conn, error)             { return c, nil }
-func (c connector) Driver() driver.Driver                        { return c }
-func (c connector) Close() error                                 { return nil }
+func (c loaderConn) Connect(context.Context) (driver.Conn, error) { return c, nil }
+func (c loaderConn) Open(string) (driver.Conn, error)             { return c, nil }
+func (c loaderConn) Driver() driver.Driver                        { return c }
+func (c loaderConn) Close() error                                 { return nil }
 
 // CheckNamedValue leaves all arguments to the program's driver.
-func (c connector) CheckNamedValue(*driver.NamedValue) error { return nil }
+func (c loaderConn) CheckNamedValue(*driver.NamedValue) error { return nil }
 
-func (c connector) Begin() (driver.Tx, error) {
+func (c loaderConn) Begin() (driver.Tx, error) {
 	return nil, errors.New("leasecache: a loader of sqlcache cannot begin a transaction")
 }
 
-func (c connector) Prepare(text string) (driver.Stmt, error) { return statement{c, text}, nil }
+func (c loaderConn) Prepare(text string) (driver.Stmt, error) { return statement{c, text}, nil }
 
-func (c connector) QueryContext(ctx context.Context, text string, named []driver.NamedValue) (_ driver.Rows, err error) {
+func (c loaderConn) QueryContext(ctx context.Context, text string, named []driver.NamedValue) (_ driver.Rows, err error) {
 	r, args := new(rows), relay.Arguments(named)
 	r.tracked, err = track.Query(ctx, c.load, text, args, func(on track.Conn, text string) (_ track.Source[[]driver.Value], err error) {
 		query := c.pool.QueryContext
 		if on != nil {
-			query = on.(pooled).QueryContext
+			query = on.(track.SQLConn).QueryContext
 		}
 		if r.Rows, err = relay.NewRows(query(ctx, text, args...)); err != nil {
 			return nil, err
@@ -52,14 +51,14 @@ func (c connector) QueryContext(ctx context.Context, text string, named []driver
 	return r, nil
 }
 
-func (c connector) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
+func (c loaderConn) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
 	c.load.Refuse(track.ErrExec)
 	return c.pool.ExecContext(ctx, text, relay.Arguments(args)...)
 }
 
 // statement is prepared only in name, so each use reads its markers.
 type statement struct {
-	conn connector
+	conn loaderConn
 	text string
 }
 
@@ -112,18 +111,3 @@ func (s source) Read() (row []driver.Value, bytes int, err error) {
 	}
 	return row, bytes + overhead*len(row), err
 }
-
-// pooled is a connection of the program's pool.
-type pooled struct{ sqldeps.SQLSession }
-
-func (c pooled) Count(ctx context.Context, text string) (int64, error) {
-	result, err := c.ExecContext(ctx, text)
-	if err != nil {
-		return 0, err
-	}
-	return result.RowsAffected()
-}
-
-func (c pooled) Lost(err error) bool { return errors.Is(err, driver.ErrBadConn) }
-func (c pooled) Discard()            { _ = c.Raw(func(any) error { return driver.ErrBadConn }) }
-func (c pooled) Release()            { _ = c.Close() } // an error means that the connection is already gone

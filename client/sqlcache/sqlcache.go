@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"database/sql/driver"
-	"fmt"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
-	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
 // DB is a database whose tables a follower follows. It is safe for concurrent use. Create one, and share it.
@@ -19,22 +16,14 @@ type DB struct {
 	tracked *track.DB
 }
 
-// Options are the options of Postgres. There are none so far.
-type Options struct{}
-
 // Postgres returns the database of a pool with the driver of pgx or lib/pq. The pool must lead to the primary, directly or through a pooler, and
 // all its connections must have the same role, search_path and TimeZone. The role needs only to read. Postgres does not connect.
 func Postgres(c *client.Client, pool *sql.DB, _ Options) *DB {
 	if pool == nil {
 		return new(DB)
 	}
-	return &DB{pool, track.New(c, isPgx(pool.Driver()), func(ctx context.Context) (track.Conn, error) {
-		conn, err := pool.Conn(ctx)
-		return pooled{sqldeps.SQLSession{Conn: conn}}, err
-	})}
+	return &DB{pool, track.New(c, track.IsPgx(pool.Driver()), track.SQLPool(pool))}
 }
-
-func isPgx(d driver.Driver) bool { return fmt.Sprintf("%T", d) == "*stdlib.Driver" }
 
 // orEmpty lets a nil DB fail with an error.
 func (db *DB) orEmpty() *DB { return cmp.Or(db, new(DB)) }
@@ -66,7 +55,7 @@ type Conn interface {
 func Load[K, V any](db *DB, fn func(ctx context.Context, q Conn, id K) (V, error)) func(context.Context, K) (V, error) {
 	loader := func(ctx context.Context, id K) (v V, err error) {
 		err = db.orEmpty().tracked.Run(ctx, id, func(l *track.Load) error {
-			q := sql.OpenDB(connector{l, db.pool})
+			q := sql.OpenDB(loaderConn{l, db.pool})
 			defer q.Close()
 			v, err = fn(ctx, q, id)
 			return err

@@ -8,6 +8,17 @@ const (
 	// SearchPath is a number for the database and the schemas in which this session looks up names. Unlike the others, it depends on the role.
 	SearchPath = `hashtextextended(current_database() || current_schemas(false)::text, 0)`
 
+	// SessionState has all by which two connections can get different results for a statement that is not refused. It is NULL on a replica, and
+	// beside temporary objects. It depends on the role too.
+	SessionState = `CASE WHEN NOT pg_is_in_recovery() AND (pg_my_temp_schema() = 0
+			OR NOT EXISTS (SELECT FROM pg_depend WHERE refclassid = 'pg_namespace'::regclass AND refobjid = pg_my_temp_schema()))
+		THEN ROW(` + Identity + `, current_user,
+			ARRAY(SELECT current_setting(name) FROM unnest('{search_path, TimeZone, timezone_abbreviations, DateStyle, IntervalStyle, extra_float_digits,
+				bytea_output, client_encoding, lc_monetary, lc_numeric, lc_time, default_text_search_config, standard_conforming_strings, backslash_quote,
+				transform_null_equals, array_nulls, quote_all_identifiers, xmlbinary, xmloption, gin_fuzzy_search_limit}'::text[]) name),
+			ARRAY(SELECT coalesce(nullif(current_setting('pg_trgm.' || kind || 'similarity_threshold', true), ''), usual)
+				FROM (VALUES ('', '0.3'), ('word_', '0.6'), ('strict_word_', '0.5')) thresholds(kind, usual)))::text END`
+
 	// NameOfRoot has the bytes of the name of the table c, whatever the connection's encoding is. A partition has the name of its root.
 	NameOfRoot = `(SELECT convert_to(nspname || '.' || relname, current_setting('server_encoding')) FROM pg_class root
 		JOIN pg_namespace n ON n.oid = relnamespace WHERE root.oid = coalesce(pg_partition_root(c.oid)::oid, c.oid))`

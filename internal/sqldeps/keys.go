@@ -63,6 +63,9 @@ func (a *Announcement) Version() (version, expression string) {
 // WaitMessage is the prefix of the logical message with which a program waits. Its content is a nonce from rand.Text, and then the namespace.
 const WaitMessage = "leasecache.wait"
 
+// RowsMessage is a WaitMessage that does not ask for changes of the catalog. The followers know it if the announcement has a Schema.
+const RowsMessage = "leasecache.rows"
+
 var waitContent = regexp.MustCompile(`(?s)^([A-Z2-7]{26})(.*)$`)
 
 // ParseWait reads the content of a WaitMessage, which any user of the database may have written.

@@ -117,7 +117,6 @@ const (
 )
 
 var (
-	nameAhead        = regexp.MustCompile(`^[` + letter + `][` + letter + `0-9$]*`)
 	dollarQuoteAhead = regexp.MustCompile(`^\$(?:[` + letter + `][` + letter + `0-9]*)?\$`)
 	parameterAhead   = regexp.MustCompile(`^\$[0-9]+`)
 )
@@ -168,7 +167,7 @@ func blank(text string, chosen func(t token, source string) bool) string {
 // nextToken returns the first token of a text, and its length. That of a space or a comment has no kind.
 func nextToken(text string) (t token, n int, _ error) {
 	n = 1
-	switch name := nameAhead.FindString(text); {
+	switch name := nameAhead(text); {
 	case strings.ContainsRune(" \t\n\r\f\v", rune(text[0])):
 	case strings.HasPrefix(text, "--"):
 		if n = strings.IndexAny(text, "\n\r"); n < 0 {
@@ -191,13 +190,13 @@ func nextToken(text string) (t token, n int, _ error) {
 		return t, 0, refuse(cureText, "it has Unicode escapes")
 	case name != "":
 		t, n = token{plainName, strings.Map(lowerASCII, name)}, len(name)
-	case dollarQuoteAhead.MatchString(text):
+	case text[0] == '$' && dollarQuoteAhead.MatchString(text):
 		quote := dollarQuoteAhead.FindString(text)
 		content, rest, closed := strings.Cut(text[len(quote):], quote)
 		if t, n = (token{literal, content}), len(text)-len(rest); !closed {
 			n = 0
 		}
-	case parameterAhead.MatchString(text):
+	case text[0] == '$' && parameterAhead.MatchString(text):
 		t = token{parameter, parameterAhead.FindString(text)}
 		n = len(t.text)
 	case strings.IndexByte(operatorBytes, text[0]) >= 0:
@@ -210,6 +209,17 @@ func nextToken(text string) (t token, n int, _ error) {
 		return t, 0, refuse("correct the statement", "a quote or a comment in it does not end")
 	}
 	return t, n, nil
+}
+
+func nameAhead(text string) string {
+	for i := range len(text) {
+		c := text[i]
+		isLetter := 'a' <= c|0x20 && c|0x20 <= 'z' || c == '_' || c >= utf8.RuneSelf
+		if !isLetter && (i == 0 || c != '$' && (c < '0' || c > '9')) {
+			return text[:i]
+		}
+	}
+	return text
 }
 
 func lowerASCII(r rune) rune {

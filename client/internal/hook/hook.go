@@ -28,6 +28,10 @@ type Client interface {
 	Checker() *atomic.Value
 	// CopyCounter returns the function that counts a read of a kind from a near copy.
 	CopyCounter(kind string) func(context.Context)
+	// CountDirect counts a read of a kind that has not asked the cache. cause is a client.MissCause.
+	CountDirect(ctx context.Context, kind, cause string, began time.Time, err error)
+	// Describe sets client.KindStats.Statement.
+	Describe(kind, statement string)
 	// KeyResolver returns the client's only one. It calls create if there is none yet.
 	KeyResolver(create func(Client) KeyResolver) KeyResolver
 }

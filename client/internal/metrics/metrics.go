@@ -98,6 +98,11 @@ var KindCounters = []KindCounter{
 			report(float64(n), part)
 		}
 	}},
+	{"saved_seconds", "The time that hits would have taken in loaders, as an estimate.", []string{"kind"}, func(k *client.KindStats, report func(float64, string)) {
+		if k.Loads > 0 {
+			report(k.Saved.Seconds(), "")
+		}
+	}},
 	{"load_seconds", "The time in loaders.", []string{"kind"}, func(k *client.KindStats, report func(float64, string)) {
 		if k.Loads > 0 {
 			report(k.LoadTime.Seconds(), "")

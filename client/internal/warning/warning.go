@@ -63,7 +63,9 @@ var (
 		"pass values as arguments, and lists as one array with = ANY ($1)"}
 	StaleParts = &Cause{"stale parts", "cache.StaleFor has no effect when the rows or cached values change from which a value was made",
 		"remove the option; for a value that may be old, use a plain loader with cache.IgnoreParts and a short cache.TTL"}
-	Statement  = &Cause{Name: "statement", Message: "a loader of sqlcache does something whose changes cannot be followed, so its value is not cached"}
+	LateWrite = &Cause{"late write", "the follower has not confirmed a write in time, so this connector reads the database, and others may show the write later",
+		"check the follower and the cache with `leasectl doctor`, or raise sqlcache.Options.WriteWait"}
+	Statement  = &Cause{Name: "statement", Message: "a query does something whose changes cannot be followed, so its result is not cached"}
 	NoFollower = &Cause{Name: "no follower", Message: "no follower covers the queries of sqlcache, so they are not cached"}
 	NoFence    = &Cause{"no fence", "nothing is cached, because the database does not confirm the fence",
 		"check the database, and run `leasectl fence install`"}

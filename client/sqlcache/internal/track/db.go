@@ -56,11 +56,16 @@ func New(c *client.Client, pgx bool, pool Pool) *DB {
 	if c == nil {
 		return nil
 	}
+	db := newDB(c, pgx, pool)
+	db.checker.AddDatabase(db)
+	return db
+}
+
+func newDB(c *client.Client, pgx bool, pool Pool) *DB {
 	db := &DB{client: c, hooks: hook.Of(c), checker: compound.CheckerOf(hook.Of(c)), pool: pool, pgx: pgx}
 	db.texts = recent.New(textBytes, func(struct{}) int { return 0 })
 	db.identities = newJobs(identityBytes, func(struct{}) int { return 0 })
 	db.derivations = newJobs(derivationBytes, (*derivation).size)
-	db.checker.AddDatabase(db)
 	return db
 }
 

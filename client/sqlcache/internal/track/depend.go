@@ -22,7 +22,7 @@ func (l *Load) prepare(ctx context.Context, text string, args []any, mayGuard bo
 	}
 	tx := transaction{implicit: mayGuard && d.guard != "" && !d.under.guardFailed.Load()}
 	if tx.implicit {
-		tx.Conn, err = l.db.pool(ctx)
+		tx.Conn, err = l.pool(ctx)
 	} else {
 		tx, err = l.beginChecked(ctx, d, !search.Done())
 	}
@@ -62,7 +62,7 @@ func (l *Load) beginChecked(ctx context.Context, d *derivation, probes bool) (tr
 	if probes {
 		first = "; SAVEPOINT probes" + ownSettings + first
 	}
-	tx, result, err := l.db.begin(ctx, first)
+	tx, result, err := l.pool.begin(ctx, first)
 	if err == nil && result != sameTables {
 		tx.end()
 		err = l.db.failedCheck(d, result)
@@ -96,6 +96,9 @@ const maxRowMarkers = 512
 // depend reads the markers that need no query. Those of a known statement are read together with the announcement that they were derived under.
 func (l *Load) depend(ctx context.Context, text string, args []any) (d *derivation, search *sqldeps.Search, _ error) {
 	db, room := l.db, max(0, maxRowMarkers-l.recorder.Count())
+	if l.scope.Direct && l.borrowed() {
+		return nil, nil, errDirect
+	}
 	if l.scope.Direct {
 		_, err := db.announcement(ctx) // whether callers may share the load depends on it
 		return nil, nil, cmp.Or(err, errDirect)
@@ -111,7 +114,7 @@ func (l *Load) depend(ctx context.Context, text string, args []any) (d *derivati
 		return d, nil, err
 	}
 	if now != a || search == nil {
-		if !l.mayDerive(text) {
+		if !l.borrowed() && !l.mayDerive(text) {
 			return nil, nil, errPending
 		}
 		began := time.Now()
@@ -125,6 +128,9 @@ func (l *Load) depend(ctx context.Context, text string, args []any) (d *derivati
 		}
 		search, keys = d.statement.Search(args, room)
 		_, markers = db.checker.ReadMarkers(ctx, keys...)
+	}
+	if l.borrowed() && d.session.String != l.session {
+		return nil, nil, errPending
 	}
 	l.recorder.AddMarker(announced)
 	return d, search, l.add(markers)

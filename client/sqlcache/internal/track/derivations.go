@@ -3,6 +3,7 @@ package track
 import (
 	"context"
 	"crypto/sha256"
+	"database/sql"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -19,9 +20,10 @@ type derivation struct {
 
 	key        string // in DB.derivations
 	under      *announcement
-	searchPath int64  // of the connection; see sqldeps.SearchPath
-	guard      string // empty if the statement needs a transaction
-	repeated   bool   // it was made after a connection had shown another search path
+	searchPath int64          // of the connection; see sqldeps.SearchPath
+	session    sql.NullString // likewise; see sqldeps.SessionState
+	guard      string         // empty if the statement needs a transaction
+	repeated   bool           // it was made after a connection had shown another search path
 
 	otherTables atomic.Pointer[time.Time] // when its names first meant other tables
 }
@@ -34,7 +36,7 @@ func (d *derivation) size() int {
 	if d.statement == nil {
 		return own + 2*len(d.refusal.Error())
 	}
-	return own + len(d.guard) + d.statement.Size()
+	return own + len(d.guard) + len(d.session.String) + d.statement.Size()
 }
 
 func textDigest(text string) string {
@@ -90,7 +92,7 @@ func (db *DB) ask(ctx context.Context, a *announcement, text string) (*derivatio
 		return nil, errSettling
 	}
 	d := &derivation{key: derivationKey(a, text), under: a, repeated: a.otherPath.Load()}
-	tx, _, err := db.begin(ctx, ownSettings+"; SET LOCAL statement_timeout = '10s'") // the program's may be too short for any derivation
+	tx, _, err := db.pool.begin(ctx, ownSettings+"; SET LOCAL statement_timeout = '10s'") // the program's may be too short for any derivation
 	if err != nil {
 		return nil, err
 	}
@@ -109,10 +111,10 @@ func (db *DB) ask(ctx context.Context, a *announcement, text string) (*derivatio
 		return nil, err
 	}
 	announced, version := a.Version()
-	state := "SELECT " + sqldeps.Identity + ", " + version + ", " + sqldeps.SearchPath + ", " + withoutPooler
+	state := "SELECT " + sqldeps.Identity + ", " + version + ", " + sqldeps.SearchPath + ", " + withoutPooler + ", " + sqldeps.SessionState
 	var database, catalog string
 	var unpooled bool
-	if err := tx.Query(ctx, state, []any{a.Publication}, []any{&database, &catalog, &d.searchPath, &unpooled}, nil); err != nil {
+	if err := tx.Query(ctx, state, []any{a.Publication}, []any{&database, &catalog, &d.searchPath, &unpooled, &d.session}, nil); err != nil {
 		return nil, err
 	}
 	if err := db.identify(a, database); err != nil {

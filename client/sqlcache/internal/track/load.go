@@ -19,13 +19,16 @@ import (
 
 // Load is one call of a loader. It holds the recorder itself, because an ORM may run a statement with another context.
 type Load struct {
-	db       *DB
-	recorder *compound.Recorder
-	scope    *hook.Scope
-	id       any
-	began    time.Time
-	patience atomic.Int64 // how long it may still wait for derivations, as a time.Duration
-	newText  atomic.Bool  // it has run a statement that was never seen before
+	db        *DB
+	pool      Pool   // for its statements
+	session   string // of the connection, if that is the caller's; see Connector.Borrow
+	readAhead int    // bytes
+	recorder  *compound.Recorder
+	scope     *hook.Scope
+	id        any
+	began     time.Time
+	patience  atomic.Int64 // how long it may still wait for derivations, as a time.Duration
+	newText   atomic.Bool  // it has run a statement that was never seen before
 
 	mu      sync.Mutex
 	ran     bool
@@ -34,12 +37,22 @@ type Load struct {
 	open    map[io.Closer]bool
 }
 
+func (db *DB) newLoad(ctx context.Context) *Load {
+	return &Load{
+		db: db, pool: db.pool, readAhead: readAheadBytes, recorder: compound.RecorderOf(ctx), scope: hook.ScopeOf(ctx),
+		began: time.Now(), open: make(map[io.Closer]bool),
+	}
+}
+
+func (l *Load) borrowed() bool { return l.session != "" }
+
 // Run calls the loader of an id.
 func (db *DB) Run(ctx context.Context, id any, fn func(*Load) error) error {
 	if db == nil {
 		return errIncomplete
 	}
-	l := &Load{db: db, recorder: compound.RecorderOf(ctx), scope: hook.ScopeOf(ctx), id: id, began: time.Now(), open: make(map[io.Closer]bool)}
+	l := db.newLoad(ctx)
+	l.id = id
 	if l.recorder == nil {
 		return fmt.Errorf("%w: the loader of cached queries works only in a cache from cache.New or cache.NewBatch, without cache.IgnoreParts", client.ErrInvalid)
 	}
@@ -100,12 +113,17 @@ func (l *Load) warn() error {
 	if problem == nil && present != nil {
 		return l.warnOfTime(present)
 	}
+	return l.db.Warn(l.recorder.Source.Name, problem)
+}
+
+// Warn takes the reason why a kind is not cached, and returns an error only for a strict client.
+func (db *DB) Warn(kind string, problem error) error {
 	cause := warning.Statement
 	if errors.As(problem, new(*unfollowedError)) {
 		cause = warning.NoFollower
 	}
 	if why, ok := errors.AsType[*sqldeps.Refusal](problem); ok {
-		strict := l.db.hooks.Warnings().Warn(cause, l.recorder.Source.Name, &warning.Cured{Err: errors.New(why.Reason), Cure: why.Cure})
+		strict := db.hooks.Warnings().Warn(cause, kind, &warning.Cured{Err: errors.New(why.Reason), Cure: why.Cure})
 		if !errors.As(problem, new(*lastingError)) {
 			return strict
 		}

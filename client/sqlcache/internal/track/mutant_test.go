@@ -14,7 +14,7 @@ func _(db *DB, l *Load, a *announcement, markers []hook.Part, i int, ran bool, d
 		Args("-test.run=Q10_/installed")
 	mutant.New("Q1: a value is cached without a query").In((*Load).checkRan).Never(!ran).
 		Args("-test.run=Q3_")
-	mutant.New("Q4: a replica is read").In((*DB).begin).Replace(sqldeps.Begin+further, "BEGIN"+further).
+	mutant.New("Q4: a replica is read").In(Pool.begin).Replace(sqldeps.Begin+further, "BEGIN"+further).
 		Args("-test.run=Q4_")
 	mutant.New("Q5: the announcement counts for any database").In((*DB).identify).Never(database != a.Database).
 		Args("-test.run=Q5_")

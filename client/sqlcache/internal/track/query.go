@@ -96,9 +96,10 @@ func (r *Rows[Row]) start(ctx context.Context, text string, args []any, problem 
 		}
 	}()
 	switch {
+	case problem == nil && l.borrowed(): // a time is a part of its key
 	case problem == nil:
 		l.checkTimes(args)
-	case errors.Is(problem, errNoMarker) && l.db.accepted(l.db.found.Load(), text) != nil: // in an outage, shared loads protect the database
+	case !l.borrowed() && errors.Is(problem, errNoMarker) && l.db.accepted(l.db.found.Load(), text) != nil: // in an outage, shared loads protect the database
 		l.uncache(problem)
 	default:
 		l.Refuse(problem)
@@ -112,6 +113,17 @@ func (r *Rows[Row]) start(ctx context.Context, text string, args []any, problem 
 	r.source = source
 	r.readAhead()
 	return true
+}
+
+// All comes before Next. It returns the rows if they can be cached, and were all read ahead.
+func (r *Rows[Row]) All() (all []Row, ok bool) {
+	if r.tx.Conn == nil || r.source != nil || r.err != nil {
+		return nil, false
+	}
+	for _, ahead := range r.ahead {
+		all = append(all, ahead.row)
+	}
+	return all, true
 }
 
 // Next returns io.EOF after the last row.
@@ -132,7 +144,7 @@ func (r *Rows[Row]) Next() (row Row, _ error) {
 }
 
 func (r *Rows[Row]) readAhead() {
-	for r.tx.Conn != nil && r.source != nil && r.bytes < readAheadBytes {
+	for r.tx.Conn != nil && r.source != nil && r.bytes < r.load.readAhead {
 		r.read()
 	}
 }

@@ -28,9 +28,9 @@ var errReplica = unfollowed("the pool leads to a replica, whose rows may be olde
 const ownSettings = "; " + sqldeps.NoJIT + "; SET LOCAL lock_timeout = '20ms'"
 
 // begin also runs further statements, and returns the number of rows that the last one has selected.
-func (db *DB) begin(ctx context.Context, further string) (_ transaction, rows int64, _ error) {
+func (pool Pool) begin(ctx context.Context, further string) (_ transaction, rows int64, _ error) {
 	for lost := 0; ; lost++ {
-		conn, err := db.pool(ctx)
+		conn, err := pool(ctx)
 		if err != nil {
 			return transaction{}, 0, err
 		}
@@ -70,9 +70,9 @@ func (tx transaction) end() {
 }
 
 // queryRow runs a statement outside of a transaction.
-func (db *DB) queryRow(ctx context.Context, text string, args []any, into ...any) error {
+func (pool Pool) queryRow(ctx context.Context, text string, args []any, into ...any) error {
 	for lost := 0; ; lost++ {
-		conn, err := db.pool(ctx)
+		conn, err := pool(ctx)
 		if err != nil {
 			return err
 		}

@@ -19,6 +19,7 @@ const (
 	minPause, maxPause = 100 * time.Microsecond, 50 * time.Millisecond
 	// A follower that starts meanwhile does not get a message, so it is repeated after this time, and then ever more slowly.
 	firstRepeat = 250 * time.Millisecond
+	usualWait   = 10 * time.Millisecond
 )
 
 // Wait is sqlcache.DB.Wait.
@@ -26,7 +27,14 @@ func (db *DB) Wait(ctx context.Context) error {
 	if db == nil {
 		return errIncomplete
 	}
-	w := &wait{db: db, began: time.Now(), keys: []hook.Part{{Key: sqldeps.AnnouncementKey}}}
+	return db.newWait(db.pool).run(ctx)
+}
+
+func (db *DB) newWait(pool Pool) *wait {
+	return &wait{db: db, pool: pool, began: time.Now(), keys: []hook.Part{{Key: sqldeps.AnnouncementKey}}}
+}
+
+func (w *wait) run(ctx context.Context) error {
 	for repeat := time.Duration(0); ; {
 		if time.Since(w.began) >= repeat {
 			if err := w.send(ctx); err != nil {
@@ -48,6 +56,9 @@ func (db *DB) Wait(ctx context.Context) error {
 // wait is one call of Wait.
 type wait struct {
 	db       *DB
+	pool     Pool
+	eager    bool // it does not wait until queries are cached again after a migration
+	onlyRows bool // its next message is a sqldeps.RowsMessage
 	began    time.Time
 	database string      // the identity of the pool's
 	keys     []hook.Part // the announcement, and the reply to each message
@@ -57,32 +68,47 @@ type wait struct {
 
 // send needs no standby to confirm its commit. But the server streams only what is on its disk.
 func (w *wait) send(ctx context.Context) error {
-	const emit = `SELECT ` + sqldeps.Identity + ` FROM set_config('synchronous_commit', 'local', true), pg_logical_emit_message(true, '` + sqldeps.WaitMessage + `', $1::text)`
-	nonce := rand.Text()[:26]
+	nonce, prefix := rand.Text()[:26], sqldeps.WaitMessage
+	if w.onlyRows {
+		prefix, w.onlyRows = sqldeps.RowsMessage, false // the follower may have been replaced when the message is repeated
+	}
 	w.keys = append(w.keys, hook.Part{Key: sqldeps.WaitPrefix + nonce})
-	return w.db.queryRow(ctx, emit, []any{nonce + w.db.hooks.Namespace()}, &w.database)
+	content, args := "$1::text", []any{nonce + w.db.hooks.Namespace()}
+	if !w.db.pgx { // see withoutPooler
+		content, args = fmt.Sprintf("decode('%x', 'hex')", args[0]), nil
+	}
+	const emit = "SELECT %s FROM set_config('synchronous_commit', 'local', true), pg_logical_emit_message(true, '%s', %s)"
+	return w.pool.queryRow(ctx, fmt.Sprintf(emit, sqldeps.Identity, prefix, content), args, &w.database)
 }
 
 // look reports whether no value from before the call can be a hit any more.
 func (w *wait) look(ctx context.Context) (done bool, _ error) {
 	db, announced, replies := w.db, &w.keys[0], w.keys[1:]
-	db.hooks.ReadParts(ctx, w.keys)
+	early := w.eager && len(replies) > 0 && time.Since(w.began) < usualWait // so that not every write reads the announcement
+	if early {
+		db.hooks.ReadParts(ctx, replies)
+	} else {
+		db.hooks.ReadParts(ctx, w.keys)
+	}
 	if slices.ContainsFunc(replies, func(m hook.Part) bool { return m.Err == nil }) {
 		db.trouble.Store(nil)
 		return true, nil
 	}
+	if early {
+		return false, nil
+	}
 	// Each value has the announcement as a part, and a new one has another nonce. So without one, no value is a hit.
 	switch a, err := db.adopt(announced); {
-	case err == nil && a.Database != w.database:
+	case err == nil && len(replies) > 0 && a.Database != w.database:
 		return false, fmt.Errorf("%w: %w", client.ErrInvalid, errOtherDatabase)
 	case errors.Is(announced.Err, hook.ErrAbsent):
-		return !errors.Is(err, errSettling), nil // after a migration, it is worth waiting until queries are cached again
+		return w.eager || !errors.Is(err, errSettling), nil
 	case errors.Is(announced.Err, hook.ErrUnproven) && !w.triedToDrop:
 		if w.triedToDrop = true; db.client.Invalidate(ctx, announced.Key) == nil {
 			return true, nil
 		}
 	}
-	if errors.Is(replies[0].Err, client.ErrDenied) {
+	if len(replies) > 0 && errors.Is(replies[0].Err, client.ErrDenied) {
 		detail := &warning.Cured{Err: errors.New("Wait takes the whole bound, because the client's user may not read the follower's reply"), Cure: cureRights}
 		if err := db.hooks.Warnings().Warn(warning.NoFollower, "", detail); err != nil {
 			return false, err

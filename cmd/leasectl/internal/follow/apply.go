@@ -20,6 +20,8 @@ type batch struct {
 	reasons  []string // for the flush of the prefixes; without any it is not logged
 	beat     *Beat    // the last heartbeat
 	waits    []string // the nonces of programs that wait for it
+
+	waitsForCatalog bool
 }
 
 // These limit the memory. When the queue is full, the server waits.
@@ -46,7 +48,7 @@ func (b *batch) flush(reason string, prefixes []string) {
 func (b *batch) merge(next batch) {
 	b.commits, b.keys, b.beat = append(b.commits, next.commits...), append(b.keys, next.keys...), cmp.Or(next.beat, b.beat)
 	b.tags, b.tagged = append(b.tags, next.tags...), distinct(append(b.tagged, next.tagged...))
-	b.waits = append(b.waits, next.waits...)
+	b.waits, b.waitsForCatalog = append(b.waits, next.waits...), b.waitsForCatalog || next.waitsForCatalog
 	b.prefixes, b.reasons = distinct(append(b.prefixes, next.prefixes...)), distinct(append(b.reasons, next.reasons...))
 }
 
@@ -143,7 +145,7 @@ func (s *session) confirm(ctx context.Context, r *round) error {
 	if r.beat != nil && len(r.beat.flushes.keys) > 0 { // the announcement: no query is cached until the next heartbeat
 		s.hurryHeart()
 	}
-	return s.queueWaits(ctx, r.waits)
+	return s.queueWaits(ctx, r.waits, r.waitsForCatalog)
 }
 
 func (s *session) invalidate(ctx context.Context, b *batch) error {

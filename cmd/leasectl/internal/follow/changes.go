@@ -117,8 +117,10 @@ func (c *Changes) Heartbeat(nonce string) *Beat {
 // Hurry ends the pause before the next heartbeat.
 func (c *Changes) Hurry() { c.session.hurryHeart() }
 
-// Wait adds the nonce of a program that waits for cached queries.
-func (c *Changes) Wait(nonce string) { c.open.waits = append(c.open.waits, nonce) }
+// Wait adds the nonce of a program that waits for cached queries. Without catalog, it waits only for changes of rows.
+func (c *Changes) Wait(nonce string, catalog bool) {
+	c.open.merge(batch{waits: []string{nonce}, waitsForCatalog: catalog})
+}
 
 // SendIfFull limits the memory for a large transaction.
 func (c *Changes) SendIfFull(ctx context.Context) error {

@@ -12,7 +12,7 @@ import (
 type waits struct {
 	nonces    []string
 	arrived   time.Time
-	catalog   string // the version after their arrival
+	catalog   string // the version after their arrival; empty if they wait only for rows
 	copiesEnd time.Time
 }
 
@@ -24,15 +24,17 @@ const (
 )
 
 // queueWaits follows the invalidations of a batch.
-func (s *session) queueWaits(ctx context.Context, nonces []string) (err error) {
+func (s *session) queueWaits(ctx context.Context, nonces []string, catalog bool) (err error) {
 	if len(nonces) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()
 	w := waits{nonces: nonces, arrived: time.Now(), copiesEnd: s.copies.End()}
-	if w.catalog, err = s.stream.(QueryStream).CatalogVersion(ctx); err != nil {
-		return err
+	if catalog {
+		if w.catalog, err = s.stream.(QueryStream).CatalogVersion(ctx); err != nil {
+			return err
+		}
 	}
 	select {
 	case s.waits <- w:
@@ -45,7 +47,7 @@ func (s *session) queueWaits(ctx context.Context, nonces []string) (err error) {
 //
 //	1 W replaces a view, and waits. 2 The follower replies, because no row has changed. 3 W reads the old result.
 func (w *waits) coveredBy(b *Beat) bool {
-	return b != nil && (b.Catalog == w.catalog || b.began.After(w.arrived))
+	return b != nil && (w.catalog == "" || b.Catalog == w.catalog || b.began.After(w.arrived))
 }
 
 // reply answers the waits in their order.

@@ -70,9 +70,9 @@ func (d *decoder) message(m *pglogrepl.LogicalDecodingMessage) {
 		if own := d.changes.Heartbeat(strings.TrimPrefix(string(m.Content), newerTag)); own != nil {
 			d.version = own.Schema
 		}
-	case m.Transactional && m.Prefix == sqldeps.WaitMessage && d.HasMarkers():
+	case m.Transactional && (m.Prefix == sqldeps.WaitMessage || m.Prefix == sqldeps.RowsMessage) && d.HasMarkers():
 		if nonce, namespace, ok := sqldeps.ParseWait(m.Content); ok && namespace == d.Namespace {
-			d.changes.Wait(nonce)
+			d.changes.Wait(nonce, m.Prefix == sqldeps.WaitMessage)
 		}
 	}
 }

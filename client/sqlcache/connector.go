@@ -1,0 +1,46 @@
+package sqlcache
+
+import (
+	"cmp"
+	"context"
+	"database/sql/driver"
+	"time"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
+)
+
+// Options are those of Connector, with their defaults in brackets. Postgres and pgxcache.New need none.
+type Options struct {
+	// WriteWait is how long a write waits until all instances will read it [250 ms].
+	WriteWait time.Duration
+	// TTL is how long a result is kept if its rows do not change [10 min].
+	TTL time.Duration
+}
+
+// Connector caches the queries of a program that uses package database/sql. inner is the connector of pgx's stdlib or of lib/pq:
+//
+//	db := sql.OpenDB(sqlcache.Connector(c, inner, sqlcache.Options{}))
+//
+// A query outside of a transaction is cached by its text and arguments, until a row changes that it may have read. All else passes to the driver.
+// A write returns once every instance of the program will read it. If the follower does not confirm that within Options.WriteWait, the write
+// returns all the same, and this connector reads the database meanwhile.
+//
+// The connector opens up to two connections of its own, which end with the sql.DB. In sql.Conn.Raw, Unwrap returns the driver's connection. With
+// invalid arguments, each use of the sql.DB fails with client.ErrInvalid.
+func Connector(c *client.Client, inner driver.Connector, o Options) driver.Connector {
+	return connector.New(c, inner, cmp.Or(o.WriteWait, 250*time.Millisecond), cmp.Or(o.TTL, 10*time.Minute))
+}
+
+// Fresh returns a context whose queries through a Connector always ask the database. Use it after a NOTIFY, or a write that has bypassed the
+// connector.
+func Fresh(ctx context.Context) context.Context { return connector.Fresh(ctx) }
+
+// Unwrap takes the connection that sql.Conn.Raw passes, and returns that of the driver, such as a *stdlib.Conn. The connector does not see
+// what is written there, so cached queries show it only within the follower's bound.
+func Unwrap(conn any) any {
+	if wrapper, ok := conn.(interface{ Unwrap() driver.Conn }); ok {
+		return wrapper.Unwrap()
+	}
+	return conn
+}

@@ -1,0 +1,89 @@
+// Package connector is the driver of sqlcache.Connector. A conn passes each statement to the program's driver, and notes its effects. A query
+// that has none is first looked up in the cache. A write is followed by a barrier, which returns when the follower has passed it.
+package connector
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
+)
+
+// connector is the state that the connections of one sql.DB share.
+type connector struct {
+	inner   driver.Connector
+	client  *client.Client
+	hooks   hook.Client
+	ttl     time.Duration
+	tracked *track.Connector
+	own     [2]*sql.DB // for derivations, and for barriers
+	stop    context.CancelFunc
+
+	statements *statements
+	functions  functions
+	barriers   barriers
+}
+
+// New returns the connector of sqlcache.Connector.
+func New(c *client.Client, inner driver.Connector, writeWait, ttl time.Duration) driver.Connector {
+	if c == nil || inner == nil || writeWait < 0 || ttl < 0 {
+		return invalid{}
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	k := &connector{inner: inner, client: c, hooks: hook.Of(c), ttl: ttl, stop: stop}
+	for i := range k.own {
+		k.own[i] = sql.OpenDB(struct{ driver.Connector }{inner}) // without its method Close
+		k.own[i].SetMaxOpenConns(1)
+		k.own[i].SetConnMaxLifetime(time.Minute) // so it follows a failover, and new settings of the role
+	}
+	k.tracked = track.NewConnector(c, track.IsPgx(inner.Driver()), track.SQLPool(k.own[0]), track.SQLPool(k.own[1]))
+	k.statements = newStatements(k.hooks, k.tracked)
+	k.functions = functions{ctx: ctx, tracked: k.tracked, patience: writeWait}
+	k.barriers = barriers{ctx: ctx, pass: k.tracked.Barrier, patience: writeWait, warnings: k.hooks.Warnings()}
+	return k
+}
+
+func (k *connector) Driver() driver.Driver { return k.inner.Driver() }
+
+func (k *connector) Connect(ctx context.Context) (driver.Conn, error) {
+	k.functions.current() // it reads them meanwhile
+	inner, err := k.inner.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	modern, ok := inner.(driverConn)
+	if !ok {
+		return nil, errors.Join(fmt.Errorf("%w: sqlcache.Connector needs pgx's stdlib or lib/pq, but has got a %T", client.ErrInvalid, inner), inner.Close())
+	}
+	c := &conn{connector: k, inner: modern, hooked: hasResetHook(inner)}
+	if validator, ok := inner.(driver.Validator); ok { // package sql treats such a connection differently after a cancelled transaction
+		return validatedConn{c, validator}, nil
+	}
+	return c, nil
+}
+
+// Close is called by sql.DB.Close.
+func (k *connector) Close() error {
+	k.stop()
+	err := errors.Join(k.own[0].Close(), k.own[1].Close())
+	if closer, ok := k.inner.(io.Closer); ok {
+		err = errors.Join(err, closer.Close())
+	}
+	return err
+}
+
+// invalid is the connector, and the driver, for invalid arguments.
+type invalid struct{}
+
+var errInvalid = fmt.Errorf("%w: sqlcache.Connector needs a client and a connector, and no option may be negative", client.ErrInvalid)
+
+func (invalid) Connect(context.Context) (driver.Conn, error) { return nil, errInvalid }
+func (invalid) Open(string) (driver.Conn, error)             { return nil, errInvalid }
+func (invalid) Driver() driver.Driver                        { return invalid{} }

@@ -1,0 +1,131 @@
+package connector
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"strings"
+	"sync/atomic"
+
+	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/recent"
+	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
+	"github.com/leasecache/leasecache/internal/sqldeps"
+)
+
+// statements remembers what is known of the texts that were used last.
+type statements struct {
+	hooks   hook.Client
+	tracked *track.Connector
+	byText  *recent.Map[*statement]
+	byShape *recent.Map[*kind]
+	credit  atomic.Int64 // for derivations, in hits
+}
+
+type statement struct {
+	*sqldeps.Text
+
+	// Only for a query.
+	kind      *kind
+	plain     string // without comments
+	digest    [sha256.Size]byte
+	sightings atomic.Pointer[sightings]
+}
+
+// kind has the queries with one shape.
+type kind struct {
+	compound.Source
+	warned atomic.Bool
+}
+
+// sightings counts the uses of a query under one announcement, until it is derived.
+type sightings struct {
+	nonce string
+	count atomic.Int32
+	ripe  atomic.Bool
+}
+
+const (
+	textBytes, shapeBytes = 16 << 20, 2 << 20
+	maxText               = 64 << 10 // a longer one is not remembered
+	maxShown              = 2000     // bytes of a shape in statistics
+
+	// A derivation costs the database about as much as derivationCost small statements. It comes at the third use while hits have paid for
+	// the earlier ones, which they may not in a program that writes its arguments into its texts.
+	firstSightings, derivationCost = 3, 100
+	maxCredit                      = 200 * derivationCost
+
+	coldLoads = 256 // see compound.NewKind. It is low, because an argument may be the present time
+)
+
+func newStatements(hooks hook.Client, tracked *track.Connector) *statements {
+	all := &statements{hooks: hooks, tracked: tracked}
+	all.byText = recent.New(textBytes, func(s *statement) int { return 128 + s.Size() + len(s.plain) })
+	all.byShape = recent.New(shapeBytes, func(*kind) int { return 256 })
+	all.credit.Store(maxCredit)
+	return all
+}
+
+func (all *statements) get(text string) *statement {
+	if s, known := all.byText.Get(text); known {
+		return s
+	}
+	text = sqldeps.WithoutComments(text)
+	if s, known := all.byText.Get(text); known {
+		return s
+	}
+	if len(text) > maxText {
+		return &statement{Text: sqldeps.Classify(text)}
+	}
+	text = strings.Clone(text) // some query builders use its memory again
+	s := &statement{Text: sqldeps.Classify(text)}
+	if s.IsQuery {
+		s.kind, s.plain, s.digest = all.kindOf(s.Text), text, sha256.Sum256([]byte(text))
+	}
+	all.byText.Put(text, s)
+	return s
+}
+
+var plainName = regexp.MustCompile(`^\w{0,30}`)
+
+// kindOf names a kind by a digest of its shape and by its first table, as in 1a2b3c4d-book.
+func (all *statements) kindOf(t *sqldeps.Text) *kind {
+	sum := sha256.Sum256([]byte(t.Shape))
+	name := fmt.Sprintf("%x-%s", sum[:4], cmp.Or(plainName.FindString(t.Table), "query"))
+	k, known := all.byShape.Get(name)
+	if !known {
+		k = &kind{Source: compound.Source{Kind: compound.NewKind(all.hooks, name, coldLoads)}}
+		k.SetDatabase(all.tracked.DB)
+		all.hooks.Describe(name, strings.Clone(t.Shape[:min(len(t.Shape), maxShown)]))
+		all.byShape.Put(name, k)
+	}
+	return k
+}
+
+// isRipe counts a use of a query, and reports whether that is worth a derivation.
+func (all *statements) isRipe(s *statement, nonce string) bool {
+	seen := s.sightings.Load()
+	if seen == nil || seen.nonce != nonce {
+		seen = &sightings{nonce: nonce}
+		s.sightings.Store(seen)
+	}
+	if seen.ripe.Load() {
+		return true
+	}
+	switch count := seen.count.Add(1); {
+	case count >= firstSightings && all.credit.Load() >= derivationCost:
+		all.credit.Add(-derivationCost)
+	case count < derivationCost:
+		return false
+	}
+	seen.ripe.Store(true)
+	return true
+}
+
+func (all *statements) noteHit() {
+	if all.credit.Load() < maxCredit {
+		all.credit.Add(1)
+	}
+}

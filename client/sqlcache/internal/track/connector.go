@@ -1,0 +1,99 @@
+package track
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/sqldeps"
+)
+
+// Connector is a DB for package connector, whose requests wait neither for derivations nor for an absent cache.
+type Connector struct {
+	*DB
+	barriers Pool
+	looking  atomic.Bool
+	looked   atomic.Pointer[time.Time]
+}
+
+// NewConnector takes a pool for derivations, and one for Barrier.
+func NewConnector(c *client.Client, pgx bool, derivations, barriers Pool) *Connector {
+	return &Connector{DB: newDB(c, pgx, derivations), barriers: barriers}
+}
+
+// How often the announcement is read in the background, with one and without one.
+const lookEvery, searchEvery = time.Second, 50 * time.Millisecond
+
+// Nonce returns that of the last announcement, or "" if the last look has found none.
+func (c *Connector) Nonce() (nonce string) {
+	pause := searchEvery
+	if a := c.last.Load(); a != nil {
+		nonce, pause = a.Nonce, lookEvery
+	}
+	if looked := c.looked.Load(); (looked == nil || time.Since(*looked) > pause) && !c.looking.Swap(true) {
+		go func() {
+			defer c.looking.Store(false)
+			_, err := c.announcement(context.Background())
+			_ = c.Warn("", err) // no call fails for it
+			c.looked.Store(new(time.Now()))
+		}()
+	}
+	return nonce
+}
+
+// Accepted is a statement that can be cached on connections with a session.
+type Accepted struct {
+	*sqldeps.Statement
+	Session string
+}
+
+// Examine starts the derivation of a statement, or returns its result. Both results are zero while it is under way.
+func (c *Connector) Examine(ctx context.Context, text string) (Accepted, error) {
+	a := c.last.Load()
+	d := c.accepted(a, text)
+	if d == nil && a != nil {
+		_, err := c.derive(ctx, a, text, 0)
+		if errors.As(err, new(*sqldeps.Refusal)) {
+			return Accepted{}, err
+		}
+	}
+	if d == nil {
+		return Accepted{}, nil
+	}
+	return Accepted{d.statement, d.session.String}, nil
+}
+
+// Borrow returns a Load for one Query on the caller's connection. Its rows may outlive the loader, if they have more than some bytes.
+func (c *Connector) Borrow(ctx context.Context, conn Conn, session string, bytes int) *Load {
+	l := c.newLoad(ctx)
+	l.session, l.readAhead, l.pool = session, bytes, func(context.Context) (Conn, error) { return conn, nil }
+	return l
+}
+
+// Functions reads those of the catalog.
+func (c *Connector) Functions(ctx context.Context) (sqldeps.Functions, error) {
+	conn, err := c.pool(ctx)
+	if err != nil {
+		return nil, err
+	}
+	tx := transaction{Conn: conn}
+	defer tx.end()
+	if err := tx.Exec(ctx, "BEGIN"+ownSettings+"; SET LOCAL statement_timeout = '10s'"); err != nil {
+		return nil, err
+	}
+	return sqldeps.ReadFunctions(ctx, tx)
+}
+
+// Barrier is Wait, but returns as soon as no old value can be a hit. Without catalog, it does not cover DDL.
+func (c *Connector) Barrier(ctx context.Context, catalog bool) error {
+	w, a := c.newWait(c.barriers), c.last.Load()
+	w.eager, w.onlyRows = true, !catalog && a != nil && a.Schema != ""
+	if a == nil { // probably nobody would get a message
+		if done, err := w.look(ctx); done || err != nil {
+			return err
+		}
+	}
+	return w.run(ctx)
+}

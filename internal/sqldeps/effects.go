@@ -1,0 +1,194 @@
+package sqldeps
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Effects are what a text of SQL may do besides reading. When in doubt, it has them.
+type Effects uint8
+
+const (
+	WritesRows Effects = 1 << iota
+	ChangesCatalog
+	ChangesSession
+	DefinesFunctions // by its own words, so Functions must be read again
+
+	// Anything is what a function of the program may do.
+	Anything = WritesRows | ChangesCatalog | ChangesSession
+)
+
+// TxState says whether a connection is in a transaction.
+type TxState uint8
+
+const (
+	Idle TxState = iota
+	InTransaction
+	MaybeInTransaction
+)
+
+// Text is what the words of one or more statements say, without a look at the catalog.
+type Text struct {
+	Effects Effects
+	IsQuery bool   // it is one statement that only reads, unless a function does more
+	Shape   string // of a query: its text without comments, literals and the lengths of lists
+	Table   string // of a query: the first name after FROM
+
+	Controls bool    // it begins or ends a transaction
+	Leaves   TxState // the state after its success, if it does
+
+	calls, names []string
+}
+
+// Size returns about its bytes in memory.
+func (t *Text) Size() int { return 128 + len(t.Shape) + 32*(len(t.calls)+len(t.names)) }
+
+// Classify takes any text.
+func Classify(text string) *Text {
+	t := new(Text)
+	all, ok := tokenizeAny(text)
+	if !ok {
+		return &Text{Effects: Anything | DefinesFunctions, Controls: true, Leaves: MaybeInTransaction}
+	}
+	statements, isQuery := 0, false
+	for rest := all; len(rest) > 0; {
+		end := slices.IndexFunc(rest, func(t token) bool { return t.is(";") })
+		if end < 0 {
+			end = len(rest)
+		}
+		if end > 0 {
+			statements, isQuery = statements+1, t.add(rest[:end])
+		}
+		rest = rest[min(end+1, len(rest)):]
+	}
+	if t.Controls && hasWord(all, "atomic") { // the END of a function's body looks like that of a transaction
+		t.Leaves = MaybeInTransaction
+	}
+	for _, list := range []*[]string{&t.calls, &t.names} {
+		slices.Sort(*list)
+		*list = slices.Clone(slices.Compact(*list))
+	}
+	if t.IsQuery = statements == 1 && isQuery && t.Effects == 0; t.IsQuery {
+		t.Shape, t.Table = shapeOf(all), firstTable(all)
+	}
+	return t
+}
+
+var escapedLiteral = regexp.MustCompile(`(?s)^(?:[eE]'(?:[^'\\]|\\.|'')*'|[uU]&'(?:[^']|'')*')`)
+
+// tokenizeAny is tokenize, but also takes literals with escapes. It leaves out their content.
+func tokenizeAny(text string) (all []token, ok bool) {
+	for text != "" {
+		t, n, err := nextToken(text)
+		if err != nil {
+			t, n = token{kind: literal}, len(escapedLiteral.FindString(text))
+		}
+		if n == 0 {
+			return nil, false
+		}
+		if text = text[n:]; t.kind != 0 {
+			all = append(all, t)
+		}
+	}
+	return all, true
+}
+
+func (t token) isWord(words ...string) bool {
+	return t.kind == plainName && slices.Contains(words, t.text)
+}
+
+func hasWord(all []token, words ...string) bool {
+	return slices.ContainsFunc(all, func(t token) bool { return t.isWord(words...) })
+}
+
+// add takes one statement, and reports whether it begins like a query.
+func (t *Text) add(all []token) (isQuery bool) {
+	first, second := all[0], all[min(1, len(all)-1)]
+	switch {
+	case first.is("("), first.isWord("select", "with", "values", "table"):
+		t.addWords(all)
+		return true
+	case first.isWord("insert", "update", "delete", "merge", "copy"):
+		t.Effects |= WritesRows
+		t.addWords(all)
+	case first.isWord("declare"):
+		t.addWords(all)
+	case first.isWord("begin", "start"):
+		t.Controls, t.Leaves = true, InTransaction
+	case second.isWord("prepared") && first.isWord("commit", "rollback"):
+		t.Effects |= Anything | DefinesFunctions
+	case first.isWord("rollback") && hasWord(all, "to"):
+	case first.isWord("commit", "end", "rollback", "abort"), first.isWord("prepare") && second.isWord("transaction") && len(all) == 3:
+		t.Controls, t.Leaves = true, Idle
+		if hasWord(all, "chain") && !hasWord(all, "no") {
+			t.Leaves = InTransaction
+		}
+	case first.isWord("set", "reset", "discard", "load"):
+		t.Effects |= ChangesSession
+	case first.isWord("explain") && !hasWord(all, "analyze", "analyse"),
+		first.isWord("show", "savepoint", "release", "lock", "listen", "unlisten", "notify", "prepare", "deallocate", "fetch", "move", "close", "analyze"):
+	case first.isWord("call", "execute", "truncate", "refresh"):
+		t.Effects |= Anything
+	default:
+		t.Effects |= Anything | DefinesFunctions
+	}
+	return false
+}
+
+// addWords looks for writes inside a statement, and collects the names that may lead to functions.
+func (t *Text) addWords(all []token) {
+	var before token
+	for i, now := range all {
+		switch {
+		case now.isWord("insert", "update", "delete", "merge") && !before.isWord("for", "key") && !before.is("."):
+			t.Effects |= WritesRows
+		case now.isWord("into") && !before.isWord("insert", "merge"): // it creates a table
+			t.Effects |= Anything
+		case now.isWord("pg_settings") && t.Effects != 0:
+			t.Effects |= ChangesSession
+		case now.isName() && i+1 < len(all) && all[i+1].is("(") && !before.is(")") && !before.isWord("as", "with", "recursive", "into"):
+			t.calls = append(t.calls, now.text)
+		case now.isName(), now.kind == operator:
+			t.names = append(t.names, now.text)
+		}
+		before = now
+	}
+}
+
+var (
+	valueLists = regexp.MustCompile(`\?(?:[ ,.]*\?)+`)
+	tightened  = strings.NewReplacer(" . ", ".", " ,", ",", "( ", "(", " )", ")", " : : ", "::")
+)
+
+func shapeOf(all []token) string {
+	words := make([]string, len(all))
+	for i, t := range all {
+		switch words[i] = t.text; {
+		case t.kind == literal, t.kind == parameter, t.isDigit():
+			words[i] = "?"
+		case t.kind == quotedName:
+			words[i] = quote(t.text)
+		}
+	}
+	return valueLists.ReplaceAllString(tightened.Replace(strings.Join(words, " ")), "?")
+}
+
+// firstTable prefers the outermost FROM.
+func firstTable(all []token) (table string) {
+	depth, best := 0, len(all)
+	for i, t := range all {
+		switch {
+		case t.is("("):
+			depth++
+		case t.is(")"):
+			depth--
+		case t.isWord("from") && depth < best && i+1 < len(all) && all[i+1].isName():
+			best, table = depth, all[i+1].text
+			if i+3 < len(all) && all[i+2].is(".") && all[i+3].isName() {
+				table = all[i+3].text
+			}
+		}
+	}
+	return table
+}
