@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/server/reply"
@@ -142,12 +144,19 @@ func TestLateReadersAreServedWithinTheBudget(t *testing.T) {
 		late[i].send(strings.Repeat("get big\nmg big v\n", gets/2))
 	}
 	require.Eventually(t, s.budget.Tight, time.Minute, time.Millisecond)
+	want := fmt.Appendf(nil, "VALUE big 0 %d\r\n%s\r\nEND\r\nVA %[1]d\r\n%s\r\n", len(value), value)
+	var reading sync.WaitGroup // all at once, because a client that keeps its memory while others wait is closed
 	for _, p := range late {
-		require.LessOrEqual(t, s.budget.Used(), s.budget.Limit())
-		for range gets / 2 {
-			p.expect(fmt.Sprintf("VALUE big 0 %d", len(value)), value, "END", fmt.Sprint("VA ", len(value)), value)
-		}
+		reading.Go(func() {
+			got := make([]byte, len(want))
+			for range gets / 2 {
+				assert.LessOrEqual(t, s.budget.Used(), s.budget.Limit())
+				_, err := io.ReadFull(p.nc, got)
+				assert.True(t, err == nil && bytes.Equal(want, got), err)
+			}
+		})
 	}
+	reading.Wait()
 	require.Zero(t, s.Snapshot().Crowded)
 	requireBudgetReturned(t, s)
 }

@@ -66,23 +66,7 @@ func BenchmarkManyTables(b *testing.B) {
 	}
 	w.Exec("VACUUM ANALYZE")
 	w.Start()
-	var dir string
-	require.NoError(b, w.Admin.QueryRow("SHOW data_directory").Scan(&dir))
-	file, err := os.ReadFile(filepath.Join(dir, "postmaster.pid"))
-	require.NoError(b, err)
-	var server int
-	_, err = fmt.Sscan(string(file), &server)
-	require.NoError(b, err)
-	ticks := func() (n int) { // hundredths of a second, with those of the connections that have ended
-		all, err := procfs.AllProcs()
-		require.NoError(b, err)
-		for _, proc := range all {
-			if s, err := proc.Stat(); err == nil && (s.PID == server || s.PPID == server || s.PID == w.Follower().Pid) {
-				n += int(s.UTime+s.STime) + s.CUTime + s.CSTime
-			}
-		}
-		return n
-	}
+	ticks := ticksOf(b, w)
 	b.Run("idle", func(b *testing.B) {
 		before := ticks()
 		for b.Loop() {
@@ -92,4 +76,25 @@ func BenchmarkManyTables(b *testing.B) {
 		b.ReportMetric(0, "ns/op")
 	})
 	b.Run("wait", func(b *testing.B) { benchmarkWait(b, w, newProgram(b, w, w.Admin, client.Options{})) })
+}
+
+// ticksOf returns the clock for the processor time of the database and the follower.
+func ticksOf(b *testing.B, w *followed.World) func() int {
+	var dir string
+	require.NoError(b, w.Admin.QueryRow("SHOW data_directory").Scan(&dir))
+	file, err := os.ReadFile(filepath.Join(dir, "postmaster.pid"))
+	require.NoError(b, err)
+	var server int
+	_, err = fmt.Sscan(string(file), &server)
+	require.NoError(b, err)
+	return func() (n int) { // hundredths of a second, with those of the connections that have ended
+		all, err := procfs.AllProcs()
+		require.NoError(b, err)
+		for _, proc := range all {
+			if s, err := proc.Stat(); err == nil && (s.PID == server || s.PPID == server || w.Follower() != nil && s.PID == w.Follower().Pid) {
+				n += int(s.UTime+s.STime) + s.CUTime + s.CSTime
+			}
+		}
+		return n
+	}
 }

@@ -48,10 +48,13 @@ type Table struct {
 	pages int64
 }
 
-// MayRunInParallel reports whether the statement reads all of a table that is large enough for a parallel plan, which a guard would prevent.
+// MayRunInParallel reports whether the statement may read all of a table that is large enough for a parallel plan, which a guard would prevent.
 func (s *Statement) MayRunInParallel() bool {
 	const minParallelPages = 1024 // the server's default
-	return slices.ContainsFunc(s.Tables, func(t *Table) bool { return t.Whole != "" && t.pages >= minParallelPages })
+	return slices.ContainsFunc(s.Tables, func(t *Table) bool {
+		scans := func(l *lookup) bool { return l.table == t && (l.optional || !l.column.Indexed) }
+		return t.pages >= minParallelPages && (t.Whole != "" || slices.ContainsFunc(s.lookups, scans))
+	})
 }
 
 // Refusal says why the result of a statement cannot be cached. It has neither the statement's literals nor its arguments.

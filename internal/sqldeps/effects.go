@@ -31,6 +31,7 @@ const (
 // Text is what the words of one or more statements say, without a look at the catalog.
 type Text struct {
 	Effects Effects
+	Single  bool   // it is one statement
 	IsQuery bool   // it is one statement that only reads, unless a function does more
 	Shape   string // of a query: its text without comments, literals and the lengths of lists
 	Table   string // of a query: the first name after FROM
@@ -69,7 +70,9 @@ func Classify(text string) *Text {
 		slices.Sort(*list)
 		*list = slices.Clone(slices.Compact(*list))
 	}
-	if t.IsQuery = statements == 1 && isQuery && t.Effects == 0; t.IsQuery {
+	t.Single = statements == 1
+	t.IsQuery = t.Single && isQuery && t.Effects == 0
+	if t.IsQuery {
 		t.Shape, t.Table = shapeOf(all), firstTable(all)
 	}
 	return t
@@ -77,7 +80,7 @@ func Classify(text string) *Text {
 
 var escapedLiteral = regexp.MustCompile(`(?s)^(?:[eE]'(?:[^'\\]|\\.|'')*'|[uU]&'(?:[^']|'')*')`)
 
-// tokenizeAny is tokenize, but also takes literals with escapes. It leaves out their content.
+// tokenizeAny is tokenize, but also takes literals with escapes. It keeps one token for a number, and for a list of values.
 func tokenizeAny(text string) (all []token, ok bool) {
 	for text != "" {
 		t, n, err := nextToken(text)
@@ -87,7 +90,12 @@ func tokenizeAny(text string) (all []token, ok bool) {
 		if n == 0 {
 			return nil, false
 		}
-		if text = text[n:]; t.kind != 0 {
+		text = text[n:]
+		switch last := len(all) - 1; {
+		case t.kind == 0, t.isValue() && last >= 0 && all[last].isValue():
+		case t.isValue() && last >= 1 && (all[last].is(",") || all[last].is(".")) && all[last-1].isValue():
+			all = all[:last]
+		default:
 			all = append(all, t)
 		}
 	}
@@ -97,6 +105,8 @@ func tokenizeAny(text string) (all []token, ok bool) {
 func (t token) isWord(words ...string) bool {
 	return t.kind == plainName && slices.Contains(words, t.text)
 }
+
+func (t token) isValue() bool { return t.kind == literal || t.kind == parameter || t.isDigit() }
 
 func hasWord(all []token, words ...string) bool {
 	return slices.ContainsFunc(all, func(t token) bool { return t.isWord(words...) })
@@ -124,6 +134,7 @@ func (t *Text) add(all []token) (isQuery bool) {
 		if hasWord(all, "chain") && !hasWord(all, "no") {
 			t.Leaves = InTransaction
 		}
+	case first.isWord("set") && second.isWord("local", "transaction", "constraints"): // the end of the transaction undoes it
 	case first.isWord("set", "reset", "discard", "load"):
 		t.Effects |= ChangesSession
 	case first.isWord("explain") && !hasWord(all, "analyze", "analyse"),
@@ -147,8 +158,10 @@ func (t *Text) addWords(all []token) {
 			t.Effects |= Anything
 		case now.isWord("pg_settings") && t.Effects != 0:
 			t.Effects |= ChangesSession
-		case now.isName() && i+1 < len(all) && all[i+1].is("(") && !before.is(")") && !before.isWord("as", "with", "recursive", "into"):
-			t.calls = append(t.calls, now.text)
+		case now.isName() && i+1 < len(all) && all[i+1].is("(") && !before.is(")") && !before.isWord("as", "into", "ordinality") && !namesQuery(all[i:]):
+			t.calls = append(t.calls, now.text+"(")
+		case now.isName() && i+1 < len(all) && all[i+1].is("("): // probably an alias
+			t.names = append(t.names, now.text, now.text+"(")
 		case now.isName(), now.kind == operator:
 			t.names = append(t.names, now.text)
 		}
@@ -156,22 +169,25 @@ func (t *Text) addWords(all []token) {
 	}
 }
 
-var (
-	valueLists = regexp.MustCompile(`\?(?:[ ,.]*\?)+`)
-	tightened  = strings.NewReplacer(" . ", ".", " ,", ",", "( ", "(", " )", ")", " : : ", "::")
-)
+// namesQuery reports whether tokens begin with `name(a, b) AS (`, as in a WITH.
+func namesQuery(all []token) bool {
+	end := 2 + slices.IndexFunc(all[2:], func(t token) bool { return !t.isName() && !t.is(",") })
+	return end > 2 && end+3 < len(all) && all[end].is(")") && all[end+1] == as && (all[end+2].is("(") && all[end+3].isWord("select", "values") || all[end+2].isWord("materialized"))
+}
+
+var tightened = strings.NewReplacer(" . ", ".", " ,", ",", "( ", "(", " )", ")", " : : ", "::")
 
 func shapeOf(all []token) string {
 	words := make([]string, len(all))
 	for i, t := range all {
 		switch words[i] = t.text; {
-		case t.kind == literal, t.kind == parameter, t.isDigit():
+		case t.isValue():
 			words[i] = "?"
 		case t.kind == quotedName:
 			words[i] = quote(t.text)
 		}
 	}
-	return valueLists.ReplaceAllString(tightened.Replace(strings.Join(words, " ")), "?")
+	return tightened.Replace(strings.Join(words, " "))
 }
 
 // firstTable prefers the outermost FROM.

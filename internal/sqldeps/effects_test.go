@@ -7,21 +7,23 @@ import (
 )
 
 func TestEffects(t *testing.T) {
-	functions := Functions{"count": 0, "values": 0, "as": 0, "unnest": 0, "bump": Anything, "bumping": Anything, "set_config": ChangesSession}
+	functions := Functions{"count(": 0, "values(": 0, "as(": 0, "on(": 0, "unnest(": 0, "bump(": Anything, "bumping": Anything, "set_config(": ChangesSession}
 	for text, want := range map[string]Effects{
 		"SELECT count(*), 'insert' FROM t FOR NO KEY UPDATE -- delete": 0,
-		"SELECT id FROM unnest($1) k(id)":                              0,
-		`INSERT INTO t (a) VALUES (E'\'; DROP')`:                       WritesRows,
-		"with gone as (delete from t returning id) table gone":         WritesRows,
-		"SELECT 1; UPDATE t SET a = 1":                                 WritesRows,
-		"SELECT pg_catalog.set_config('a.b', '', false)":               ChangesSession,
-		"/* */ set search_path = a":                                    ChangesSession,
-		`SELECT DISTINCT ON (a) "bump"()`:                              Anything,
-		"SELECT * FROM bumping":                                        Anything,
-		"SELECT just_created()":                                        Anything,
-		"SELECT 1 INTO TEMP t":                                         Anything,
-		"EXPLAIN ANALYZE DELETE FROM t":                                Anything | DefinesFunctions,
-		"COMMIT PREPARED 'a'":                                          Anything | DefinesFunctions,
+		"WITH a AS (TABLE t), b(x) AS (SELECT bump) TABLE b":           0,
+		"SET LOCAL ROLE a":                                     0,
+		"SELECT id FROM unnest($1) k(id)":                      0,
+		`INSERT INTO t (a) VALUES (E'\'; DROP')`:               WritesRows,
+		"with gone as (delete from t returning id) table gone": WritesRows,
+		"SELECT 1; UPDATE t SET a = 1":                         WritesRows,
+		"SELECT pg_catalog.set_config('a.b', '', false)":       ChangesSession,
+		"/* */ set search_path = a":                            ChangesSession,
+		`SELECT DISTINCT ON (a) "bump"()`:                      Anything,
+		"SELECT * FROM bumping":                                Anything,
+		"SELECT just_created()":                                Anything,
+		"SELECT 1 INTO TEMP t":                                 Anything,
+		"EXPLAIN ANALYZE DELETE FROM t":                        Anything | DefinesFunctions,
+		"COMMIT PREPARED 'a'":                                  Anything | DefinesFunctions,
 	} {
 		c := Classify(text)
 		require.Equal(t, want, c.Effects|functions.EffectsOf(c), text)

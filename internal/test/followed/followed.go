@@ -136,7 +136,7 @@ func (w *World) awaitAnnouncement() {
 }
 
 // Follower returns the process of the last follower.
-func (w *World) Follower() *os.Process { return w.follower.Process }
+func (w *World) Follower() *os.Process { return cmp.Or(w.follower, new(exec.Cmd)).Process }
 
 // PauseFollower stops the last follower, and waits until the server has finished its queries. The function that it returns resumes it.
 func (w *World) PauseFollower() (resume func()) {

@@ -59,6 +59,7 @@ var suites = []suite{
 	{dir: "client/internal/compound", by: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/sqlcache/internal/track", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
+	{dir: "client/sqlcache/internal/connector", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "internal/sqldeps", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "cmd/leasectl/internal/follow", tests: "^TestSchedule_"},
 	{dir: "cmd/leasectl/internal/follow/postgres", tests: "^TestSchedule_"},

@@ -57,7 +57,12 @@ func queryWriter(r *run, rng *rand.Rand) func() {
 			r.figures.add(queryHits, 1)
 		}
 	}
+	throughConnector := connectorWriter(r, rng)
 	return func() {
+		throughConnector()
+		if rng.IntN(5) == 0 { // the values outlast this, under a new announcement
+			_, _ = r.db.ExecContext(r.ctx, "DROP TABLE IF EXISTS scratch; CREATE TABLE scratch ()")
+		}
 		if rng.IntN(20) == 0 {
 			if _, err := r.db.ExecContext(r.ctx, queriedView); err == nil {
 				r.figures.add(queryMigrations, 1)

@@ -26,6 +26,7 @@ type conn struct {
 	state   sqldeps.TxState
 	pending sqldeps.Effects // of the statements that no barrier has followed since their transaction has ended
 	session session
+	altered bool // the program may have changed its session
 }
 
 type validatedConn struct {
@@ -57,7 +58,7 @@ func (c *conn) CheckNamedValue(v *driver.NamedValue) error {
 
 func (c *conn) ResetSession(ctx context.Context) error {
 	if c.hooked || c.unwrapped {
-		c.session, c.unwrapped = session{}, false
+		c.session, c.altered, c.unwrapped = session{}, true, false
 	}
 	if resetter, ok := c.inner.(driver.SessionResetter); ok {
 		return resetter.ResetSession(ctx)
@@ -107,7 +108,7 @@ func (c *conn) ran(ctx context.Context, s *statement, effects sqldeps.Effects, e
 // settle is called whenever the pending effects may have been committed.
 func (c *conn) settle(ctx context.Context) {
 	if c.pending&sqldeps.ChangesSession != 0 {
-		c.session = session{}
+		c.session, c.altered = session{}, true
 	}
 	if c.pending&sqldeps.DefinesFunctions != 0 {
 		c.connector.functions.forget()

@@ -41,7 +41,10 @@ func New(c *client.Client, inner driver.Connector, writeWait, ttl time.Duration)
 	for i := range k.own {
 		k.own[i] = sql.OpenDB(struct{ driver.Connector }{inner}) // without its method Close
 		k.own[i].SetMaxOpenConns(1)
-		k.own[i].SetConnMaxLifetime(time.Minute) // so it follows a failover, and new settings of the role
+		k.own[i].SetConnMaxLifetime(track.ConnectionLife)
+		if takesFromPool(inner) {
+			k.own[i].SetMaxIdleConns(0)
+		}
 	}
 	k.tracked = track.NewConnector(c, track.IsPgx(inner.Driver()), track.SQLPool(k.own[0]), track.SQLPool(k.own[1]))
 	k.statements = newStatements(k.hooks, k.tracked)

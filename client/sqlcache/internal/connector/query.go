@@ -79,6 +79,9 @@ func (q *query) key(ctx context.Context) (string, client.MissCause) {
 	case accepted.Statement == nil:
 		return "", client.MissNew
 	case accepted.Session == "" || accepted.Session != q.conn.sessionState(ctx):
+		if !q.conn.altered { // the settings of the role may have changed since the derivation
+			k.tracked.Doubt(s.plain)
+		}
 		return "", client.MissSession
 	}
 	key, ok := keyOf(s, q.conn.inner, accepted.Session, q.args)
@@ -101,7 +104,7 @@ func (q *query) pass(ctx context.Context) (driver.Rows, error) {
 	return q.passed(ctx, inner, err)
 }
 
-// passed takes the result of send. A query with effects is complete only when its rows are closed.
+// passed takes the result of send. A query with effects is complete only at the end of its rows.
 func (q *query) passed(ctx context.Context, inner driver.Rows, err error) (driver.Rows, error) {
 	c, s := q.conn, q.statement
 	effects := c.effectsOf(ctx, s)
@@ -109,7 +112,11 @@ func (q *query) passed(ctx context.Context, inner driver.Rows, err error) (drive
 		c.ran(ctx, s, effects, err)
 		return inner, err
 	}
-	return &watchedRows{columns: columnsOf(inner), inner: inner, closed: func(err error) { c.ran(ctx, s, effects, err) }}, nil
+	r := &watchedRows{columns: columnsOf(inner), inner: inner, closed: func(err error) { c.ran(ctx, s, effects, err) }}
+	if s.Single && c.state != sqldeps.InTransaction {
+		r.readAhead()
+	}
+	return r, nil
 }
 
 // get uses GetMulti, because that calls the loader in the caller's goroutine, and so never beyond the call.

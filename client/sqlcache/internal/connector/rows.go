@@ -101,7 +101,9 @@ func (s source) Read() (row []driver.Value, size int, err error) {
 // watchedRows are those of a statement with effects.
 type watchedRows struct {
 	columns
-	inner  driver.Rows
+	inner  driver.Rows // nil once readAhead has closed them
+	ahead  [][]driver.Value
+	end    error // of inner.Next
 	failed error
 	closed func(error)
 }
@@ -113,9 +115,37 @@ func (r *watchedRows) note(err error) error {
 	return err
 }
 
-func (r *watchedRows) Next(values []driver.Value) error { return r.note(r.inner.Next(values)) }
+// readAhead completes the statement unless its result is large. A program may read again while it still has the rows of an UPDATE … RETURNING.
+func (r *watchedRows) readAhead() {
+	for size := 0; size < maxResult; {
+		row, bytes, err := source{r.inner, len(r.columns)}.Read()
+		if err != nil {
+			r.end = r.note(err)
+			_ = r.Close() // it notes its error
+			r.inner = nil
+			return
+		}
+		r.ahead, size = append(r.ahead, row), size+bytes+1
+	}
+}
 
+func (r *watchedRows) Next(values []driver.Value) error {
+	switch {
+	case len(r.ahead) > 0:
+		copy(values, r.ahead[0])
+		r.ahead = r.ahead[1:]
+		return nil
+	case r.inner == nil:
+		return r.end
+	}
+	return r.note(r.inner.Next(values))
+}
+
+// Close also returns an error that Next has not reached, as the drivers do.
 func (r *watchedRows) Close() error {
+	if r.inner == nil {
+		return r.failed
+	}
 	err := r.note(r.inner.Close())
 	r.closed(r.failed)
 	return err

@@ -4,11 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"fmt"
 	"io"
-	"reflect"
-	"runtime"
-	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/sqldeps"
@@ -35,23 +31,6 @@ func (c *conn) sessionState(ctx context.Context) string {
 		c.session = session{state.String, time.Now()}
 	}
 	return c.session.state
-}
-
-// hasResetHook reports whether pgx calls a function of the program before each use of a connection, which may set a tenant's search path there.
-// pgx offers no way to ask for that.
-func hasResetHook(c driver.Conn) bool {
-	if fmt.Sprintf("%T", c) != "*stdlib.Conn" {
-		return false
-	}
-	hook := reflect.ValueOf(c).Elem().FieldByName("resetSessionFunc")
-	if hook.Kind() != reflect.Func {
-		return true
-	}
-	if hook.IsNil() {
-		return false
-	}
-	file, _ := runtime.FuncForPC(hook.Pointer()).FileLine(hook.Pointer())
-	return !strings.HasSuffix(file, "/stdlib/sql.go")
 }
 
 // borrowed is a connection of the program as a track.Conn.

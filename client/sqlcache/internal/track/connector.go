@@ -65,6 +65,16 @@ func (c *Connector) Examine(ctx context.Context, text string) (Accepted, error) 
 	return Accepted{d.statement, d.session.String}, nil
 }
 
+// Doubt lets a statement be derived again, unless its connection may still be the same.
+func (c *Connector) Doubt(text string) {
+	if d := c.accepted(c.last.Load(), text); d != nil && time.Since(d.made) > ConnectionLife {
+		c.derivations.forget(d.key)
+	}
+}
+
+// ConnectionLife is that of the connections of a Connector's pools. So they follow a failover, and new settings of the role.
+const ConnectionLife = time.Minute
+
 // Borrow returns a Load for one Query on the caller's connection. Its rows may outlive the loader, if they have more than some bytes.
 func (c *Connector) Borrow(ctx context.Context, conn Conn, session string, bytes int) *Load {
 	l := c.newLoad(ctx)

@@ -19,6 +19,7 @@ type derivation struct {
 	refusal   error
 
 	key        string // in DB.derivations
+	made       time.Time
 	under      *announcement
 	searchPath int64          // of the connection; see sqldeps.SearchPath
 	session    sql.NullString // likewise; see sqldeps.SessionState
@@ -91,7 +92,7 @@ func (db *DB) ask(ctx context.Context, a *announcement, text string) (*derivatio
 	if db.found.Load().Nonce != a.Nonce { // while the job waited for its turn
 		return nil, errSettling
 	}
-	d := &derivation{key: derivationKey(a, text), under: a, repeated: a.otherPath.Load()}
+	d := &derivation{key: derivationKey(a, text), made: time.Now(), under: a, repeated: a.otherPath.Load()}
 	tx, _, err := db.pool.begin(ctx, ownSettings+"; SET LOCAL statement_timeout = '10s'") // the program's may be too short for any derivation
 	if err != nil {
 		return nil, err

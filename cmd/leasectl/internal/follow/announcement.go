@@ -49,8 +49,9 @@ func (h *heart) renewAnnouncement(ctx context.Context, own sqldeps.Announcement)
 	switch {
 	case json.Unmarshal(old, &found) != nil || found.Database != own.Database || found.BoundMS < own.BoundMS:
 	case found.Schema == own.Schema && found.Catalog == own.Catalog:
+		h.agreed = true
 		return nil
-	case found.Schema == own.Schema: // after DDL that concerns only older clients
+	case found.Schema == own.Schema && h.agreed: // after DDL that concerns only older clients
 		found.Catalog = own.Catalog
 		found.Add(parts.DigestOf(0, old))
 		next, _ := json.Marshal(found) // only texts and numbers
@@ -84,6 +85,6 @@ func (h *heart) confirm(ctx context.Context, a sqldeps.Announcement) ([]byte, er
 	if older {
 		a.Schema = ""
 	}
-	a.Nonce = rand.Text()
+	a.Nonce, h.agreed = rand.Text(), true
 	return json.Marshal(a)
 }

@@ -99,6 +99,7 @@ type heart struct {
 	next                   *Beat            // collects its flushes
 	catalog                string           // the version that the last heartbeat has found
 	inspections            [2]time.Duration // how long the last ones took
+	agreed                 bool             // an announcement has had a version that it has found, so it has missed no revoked membership before that
 	refusals               int              // of proofs, in a row
 	unmapped               bool             // the cluster has had no mapping in this session
 	warned, warnedUnmapped loglimit.Limiter

@@ -1,0 +1,84 @@
+package frameworks
+
+import (
+	"database/sql"
+	"testing"
+	"time"
+
+	"entgo.io/ent/dialect"
+	entsql "entgo.io/ent/dialect/sql"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/stdlib"
+	"github.com/jmoiron/sqlx"
+	"github.com/stretchr/testify/require"
+	"github.com/uptrace/bun"
+	"github.com/uptrace/bun/dialect/pgdialect"
+	"gorm.io/gorm"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/sqlcache"
+	"github.com/leasecache/leasecache/docs/examples/frameworks/queries"
+	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/followed"
+)
+
+// TestConnector: each framework gets hits without a change, and reads its own writes.
+func TestConnector(t *testing.T) {
+	w := followed.New(t, database.Postgres, schema+"INSERT INTO product (price) VALUES (0)").Start()
+	c, ctx := w.Client(client.Options{Strict: true}), t.Context()
+	config, err := pgx.ParseConfig(w.Server.DSN("postgres"))
+	require.NoError(t, err)
+	db := sql.OpenDB(sqlcache.Connector(c, stdlib.GetConnector(*config), sqlcache.Options{}))
+	defer db.Close()
+	x, b, e, g := sqlx.NewDb(db, "pgx"), bun.NewDB(db, pgdialect.New()), entsql.OpenDB(dialect.Postgres, db), openGORM(t, db, true)
+
+	type Note struct{ gorm.Model }
+	for range 3 {
+		require.NoError(t, g.AutoMigrate(new(Note)))
+		require.True(t, g.Migrator().HasTable(new(Note)))
+		_, err = b.NewDropTable().Table("notes").Exec(ctx)
+		require.NoError(t, err)
+		require.False(t, g.Migrator().HasTable(new(Note)))
+	}
+
+	reads := map[string]func(price *int64) error{
+		"sqlc": func(price *int64) (err error) { *price, err = queries.New(db).GetPrice(ctx, 1); return err },
+		"sqlx": func(price *int64) error { return x.Get(price, "SELECT price FROM product WHERE id = $1", 1) },
+		"bun": func(price *int64) error {
+			return b.NewSelect().Table("product").Column("price").Where("id = ?", 1).Scan(ctx, price)
+		},
+		"gorm": func(price *int64) error {
+			return g.Table("product").Select("price").Where("id = ?", 1).Take(price).Error
+		},
+		"ent": func(price *int64) error {
+			query, args := build.Select("price").From(entsql.Table("product")).Where(entsql.EQ("id", 1)).Query()
+			var rows entsql.Rows
+			if err := e.Query(ctx, query, args, &rows); err != nil {
+				return err
+			}
+			defer rows.Close()
+			return entsql.ScanOne(rows, price)
+		},
+	}
+	for i, write := range []func(price int64) error{
+		func(price int64) error {
+			_, err := x.NamedExec("UPDATE product SET price = :price", Product{Price: price})
+			return err
+		},
+		func(price int64) error {
+			_, err := b.NewUpdate().Model(&bunProduct{ID: 1, Price: price}).WherePK().Exec(ctx)
+			return err
+		},
+		func(price int64) error { return g.Table("product").Where("id = ?", 1).Update("price", price).Error },
+	} {
+		require.NoError(t, write(int64(i+1)))
+		for name, read := range reads {
+			for began, hits := time.Now(), c.Stats().Hits; c.Stats().Hits == hits; time.Sleep(time.Millisecond) {
+				var price int64
+				require.NoError(t, read(&price), name)
+				require.EqualValues(t, i+1, price, name)
+				require.Less(t, time.Since(began), time.Minute, "%s gets no hit", name)
+			}
+		}
+	}
+}
