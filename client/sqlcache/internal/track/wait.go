@@ -60,7 +60,7 @@ type wait struct {
 	eager    bool // it does not wait until queries are cached again after a migration
 	onlyRows bool // its next message is a sqldeps.RowsMessage
 	began    time.Time
-	database string      // the identity of the pool's
+	database string      // the identity of the pool's; empty until a WaitMessage has asked for it
 	keys     []hook.Part // the announcement, and the reply to each message
 
 	triedToDrop bool // the announcement
@@ -68,9 +68,9 @@ type wait struct {
 
 // send needs no standby to confirm its commit. But the server streams only what is on its disk.
 func (w *wait) send(ctx context.Context) error {
-	nonce, prefix := rand.Text()[:26], sqldeps.WaitMessage
+	nonce, prefix, identity := rand.Text()[:26], sqldeps.WaitMessage, sqldeps.Identity
 	if w.onlyRows {
-		prefix, w.onlyRows = sqldeps.RowsMessage, false // the follower may have been replaced when the message is repeated
+		prefix, identity, w.onlyRows = sqldeps.RowsMessage, "''", false // the follower may have been replaced when the message is repeated
 	}
 	w.keys = append(w.keys, hook.Part{Key: sqldeps.WaitPrefix + nonce})
 	content, args := "$1::text", []any{nonce + w.db.hooks.Namespace()}
@@ -78,7 +78,7 @@ func (w *wait) send(ctx context.Context) error {
 		content, args = fmt.Sprintf("decode('%x', 'hex')", args[0]), nil
 	}
 	const emit = "SELECT %s FROM set_config('synchronous_commit', 'local', true), pg_logical_emit_message(true, '%s', %s)"
-	return w.pool.queryRow(ctx, fmt.Sprintf(emit, sqldeps.Identity, prefix, content), args, &w.database)
+	return w.pool.queryRow(ctx, fmt.Sprintf(emit, identity, prefix, content), args, &w.database)
 }
 
 // look reports whether no value from before the call can be a hit any more.
@@ -99,7 +99,7 @@ func (w *wait) look(ctx context.Context) (done bool, _ error) {
 	}
 	// Each value has the announcement as a part, and a new one has another nonce. So without one, no value is a hit.
 	switch a, err := db.adopt(announced); {
-	case err == nil && len(replies) > 0 && a.Database != w.database:
+	case err == nil && w.database != "" && a.Database != w.database:
 		return false, fmt.Errorf("%w: %w", client.ErrInvalid, errOtherDatabase)
 	case errors.Is(announced.Err, hook.ErrAbsent):
 		return w.eager || !errors.Is(err, errSettling), nil

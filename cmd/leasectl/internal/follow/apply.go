@@ -122,6 +122,10 @@ func (s *session) beginRound(ctx context.Context, b batch, running *sync.WaitGro
 		return nil, err
 	}
 	r := &round{batch: b, names: b.size(), done: make(chan struct{})}
+	if len(b.keys)+len(b.tags)+len(b.prefixes) == 0 {
+		close(r.done)
+		return r, nil
+	}
 	running.Go(func() {
 		defer close(r.done)
 		r.err = s.invalidate(s.copies.Context(ctx), &r.batch)
@@ -157,8 +161,10 @@ func (s *session) invalidate(ctx context.Context, b *batch) error {
 	}
 	var others sync.WaitGroup // flushes and tags need every node, and the keys must not wait for that
 	var flushErr, tagErr error
-	others.Go(func() { flushErr = each(ctx, b.prefixes, s.cache.FlushPrefix) })
-	others.Go(func() { tagErr = each(ctx, b.tags, s.cache.InvalidateTag) })
+	if len(b.prefixes)+len(b.tags) > 0 {
+		others.Go(func() { flushErr = each(ctx, b.prefixes, s.cache.FlushPrefix) })
+		others.Go(func() { tagErr = each(ctx, b.tags, s.cache.InvalidateTag) })
+	}
 	err := s.cache.Invalidate(ctx, distinct(b.keys)...)
 	others.Wait()
 	if err = cmp.Or(flushErr, err, tagErr); err != nil {
@@ -175,6 +181,9 @@ const maxTags = 1024
 
 // each sends a request for each name, some at a time. Those that wait for a lost node have reached the others, and the next ones must too.
 func each(ctx context.Context, names []string, request func(context.Context, string) error) error {
+	if len(names) == 1 {
+		return request(ctx, names[0])
+	}
 	var requests sync.WaitGroup
 	errs, slots := make([]error, len(names)), make(chan struct{}, 32)
 	for i, name := range names {
