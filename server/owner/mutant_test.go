@@ -44,9 +44,9 @@ func _(w *Owner, c *Copy, k kept, st *Start, r *record, h *lease.Handover, own *
 }
 
 // The mutants of suspended sessions.
-func _(s *localShard, err error, now int64, continues bool) {
+func _(s *localShard, err error, now int64, b *bucket) {
 	mutant.New("R19: a rejected change leaves the value").In((*Owner).dropRejected).Never(errors.Is(err, ErrNoSession)).Args("-test.run=R19")
 	mutant.New("R19: a rejected flush leaves the values").In((*Caller).flushEachShard).Never(s.suspended(now)).Args("-test.run=R19")
 	mutant.New("R19: a shard that was leaving keeps its values").In((*Owner).dropInTransit).Never(s.moving).Args("-test.run=R19")
-	mutant.New("R19: values arrive during a suspension").In((*Owner).Extend).Never(continues).Args("-test.run=R19")
+	mutant.New("R19: values arrive during a suspension").In((*Owner).Extend).Never(b.mu.until == 0).Args("-test.run=R19")
 }

@@ -10,7 +10,7 @@ import (
 func _(db *DB, l *Load, a *announcement, markers []hook.Part, i int, ran bool, database, catalog, announced, further, text string, result int64, d *derivation, m hook.Part, search *sqldeps.Search) {
 	mutant.New("Q1: a value lacks its markers").In((*Load).add).Skip(func() { l.recorder.AddMarker(&markers[i]) }).
 		Args("-test.run=Q1_")
-	mutant.New("Q11: no probe runs").In((*Load).probe).Always(search.Done()).
+	mutant.New("Q11: a value lacks the markers that a probe has found").In((*Load).probe).Replace(l.add(markers), l.add(markers[:0])).
 		Args("-test.run=Q10_/installed")
 	mutant.New("Q1: a value is cached without a query").In((*Load).checkRan).Never(!ran).
 		Args("-test.run=Q3_")
