@@ -201,7 +201,7 @@ func TestObserverOfAFailedConnection(t *testing.T) {
 	s := observe(t, c)
 	_, err := c.Get(testCtx(t), "k", (&loads{}).load)
 	require.NoError(t, err)
-	require.Equal(t, []ReadEvent{{Result: ReadWithoutCache, Keys: 1}}, s.reads)
+	require.Equal(t, []ReadEvent{{Result: ReadWithoutCache, Keys: 1, Cause: MissUnavailable}}, s.reads)
 	require.NotEmpty(t, s.requests)
 	for _, e := range s.requests {
 		require.ErrorIs(t, e.Err, refused)
