@@ -3,11 +3,13 @@ package client
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // These aliases are embedded, so that package hook finds its parts without an exported name.
@@ -28,6 +30,11 @@ func (h hooks) Patience(ctx context.Context) time.Duration {
 }
 
 func (h hooks) Namespace() string { return h.c.o.Namespace }
+
+func (h hooks) IsTest() bool {
+	cluster := h.c.last.Load()
+	return cluster != nil && strings.HasPrefix(cluster.ID, reserved.TestCluster)
+}
 
 func (h hooks) Uncacheable(key string) bool { return h.c.uncacheable.has(key) }
 

@@ -246,7 +246,9 @@ func (list observers) read(ctx context.Context, e ReadEvent) {
 // countRead is where every read from a node or a loader is counted, once.
 func (c *Client) countRead(ctx context.Context, e *ReadEvent, came time.Time) {
 	if e.Kind != "" {
-		c.stats.kinds.of(e.Kind).add(e)
+		counts := c.stats.kinds.of(e.Kind)
+		counts.add(e)
+		c.reportSoon(counts)
 	}
 	if list := c.observers.Load(); list != nil {
 		e.Duration = time.Since(came)

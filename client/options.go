@@ -29,7 +29,7 @@ type Options struct {
 	Namespace string
 	// MapEvery is how often a client in use reads the shard map again [30 s]. It also does so when a node names another
 	// owner, or a connection fails. A negative value means never: a client with one address then does not look for more
-	// nodes, and lets that node forward its requests.
+	// nodes, and lets that node forward its requests. It also sends no statistics for the dashboard.
 	MapEvery time.Duration
 
 	// Username and Password authenticate every new connection to a server that has

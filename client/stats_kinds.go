@@ -29,14 +29,19 @@ const (
 type kindTable struct {
 	byName sync.Map // of *kindCounters
 	size   atomic.Int32
+
+	reportRejected atomic.Pointer[time.Time]
 }
 
 type kindCounters struct {
-	hits     atomic.Uint64
-	copyHits stripedCounter
+	name      string
+	reportDue atomic.Bool
+	hits      atomic.Uint64
+	copyHits  stripedCounter
 
-	mu     sync.Mutex
-	misses KindStats // its Hits are those that Saved has so far
+	mu       sync.Mutex
+	misses   KindStats // its Hits are those that Saved has so far
+	reported KindStats
 }
 
 func (t *kindTable) of(kind string) *kindCounters {
@@ -47,7 +52,7 @@ func (t *kindTable) of(kind string) *kindCounters {
 		return t.of(otherName)
 	default:
 		t.size.Add(1)
-		found, _ = t.byName.LoadOrStore(kind, &kindCounters{misses: KindStats{Misses: map[MissCause]uint64{}, Changed: map[string]uint64{}}})
+		found, _ = t.byName.LoadOrStore(kind, &kindCounters{name: kind, misses: KindStats{Misses: map[MissCause]uint64{}, Changed: map[string]uint64{}}})
 	}
 	return found.(*kindCounters)
 }
@@ -84,23 +89,36 @@ func (k *kindCounters) add(e *ReadEvent) {
 	}
 }
 
+func (k *kindCounters) statsLocked() (_ KindStats, copyHits uint64) {
+	copyHits = k.copyHits.sum()
+	hits := k.hits.Load() + copyHits
+	k.misses.Saved += k.misses.LoadTime / time.Duration(max(k.misses.Loads, 1)) * time.Duration(hits-k.misses.Hits)
+	k.misses.Hits = hits
+	s := k.misses
+	s.Reads, s.Misses, s.Changed = s.Reads+hits, maps.Clone(s.Misses), maps.Clone(s.Changed)
+	return s, copyHits
+}
+
+// takeUnreported returns the present counts, and those of its last call.
+func (k *kindCounters) takeUnreported() (now, before KindStats) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	before = k.reported
+	k.reported, _ = k.statsLocked()
+	return k.reported, before
+}
+
 // stats returns a nil map if there is no kind.
 func (t *kindTable) stats() (all map[string]KindStats, copyHits uint64) {
-	for name, found := range t.byName.Range {
+	for _, found := range t.byName.Range {
 		k := found.(*kindCounters)
 		k.mu.Lock()
-		copies := k.copyHits.sum()
-		hits := k.hits.Load() + copies
-		k.misses.Saved += k.misses.LoadTime / time.Duration(max(k.misses.Loads, 1)) * time.Duration(hits-k.misses.Hits)
-		k.misses.Hits = hits
-		s := k.misses
-		s.Misses, s.Changed = maps.Clone(s.Misses), maps.Clone(s.Changed)
+		s, copies := k.statsLocked()
 		k.mu.Unlock()
-		s.Reads += s.Hits
 		if all == nil {
 			all = make(map[string]KindStats)
 		}
-		all[name.(string)], copyHits = s, copyHits+copies
+		all[k.name], copyHits = s, copyHits+copies
 	}
 	return all, copyHits
 }

@@ -145,7 +145,7 @@ func (c *composer) fill(b []byte) []byte {
 		c.checkTag(tag)
 		b = append(append(b, " G"...), tag...)
 	}
-	return appendIf(appendIf(b, c.FenceDone, 'D'), c.Followed, 'P')
+	return appendIf(appendIf(appendIf(b, c.FenceDone, 'D'), c.Followed, 'P'), c.Usage, 'K')
 }
 
 func (c *composer) checkTag(tag []byte) {

@@ -78,6 +78,8 @@ func (p *Parser) leaseSetFlags() {
 			r.FenceDone = p.bare(flag, arg)
 		case 'P':
 			r.Followed = p.bare(flag, arg)
+		case 'K':
+			r.Usage = p.bare(flag, arg)
 		case 'c':
 			p.returnFlag(flag, arg)
 		default:

@@ -57,6 +57,7 @@ func TestLeaseRequests(t *testing.T) {
 		"ls a 1 G1 G2 G1 L7 G" + tag64 + " G5 G6 G7 G8\r\nx\r\n": {Verb: VerbLS, Key: a, Echo: echo(""), Body: []byte("x"),
 			Token: 7, HasToken: true, Tags: list("1", "2", "1", tag64, "5", "6", "7", "8")},
 
+		"ls a 1 L0 K\r\nx\r\n": {Verb: VerbLS, Key: a, Echo: echo(""), Body: []byte("x"), HasToken: true, Usage: true},
 		"ls a 1 L7 P\r\nx\r\n": {Verb: VerbLS, Key: a, Echo: echo(""), Body: []byte("x"), Token: 7, HasToken: true, Followed: true},
 		"ld a\r\n":             {Verb: VerbLD, Key: a, Echo: echo("")},
 		"ld a S30 q\r\n":       {Verb: VerbLD, Key: a, Echo: quiet, StaleFor: 30},

@@ -54,6 +54,7 @@ type Request struct {
 	Unusable     uint64 // U of lg: first drop the value if it has this shard.Checksum; 0 is none
 
 	Followed  bool     // P of ls: store only if a rule of a follower covers the key
+	Usage     bool     // K of ls: the data is no value, but says how the keys with this prefix were read
 	FenceDone bool     // D of ls: the source was fenced for the doubt of this lease
 	Tags      [][]byte // G of ls, at most 8 of 1 to 64 bytes
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/proof"
 	"github.com/leasecache/leasecache/shard"
@@ -70,3 +71,6 @@ func originOf(ctx context.Context) forward.Origin {
 	o, _ := ctx.Value(originKey{}).(Origin)
 	return forward.Origin(o)
 }
+
+// Kinds returns the reads that clients have reported to this node in the last minute.
+func (s *Server) Kinds() []api.Kind { return s.commands.Stats.Kinds.LastMinute(s.clock.Now()) }

@@ -54,6 +54,7 @@ type Snapshot struct {
 	MaxItem     int
 	Flushes     uint64
 	Copies      uint64 // near copies that were granted
+	Unusable    uint64 // hits that the client has rejected
 
 	MetaFound struct{ Values, Stale, Stubs uint64 } // the outcomes hit and touched of mg, by what it found
 
@@ -102,6 +103,7 @@ func (s *Server) Snapshot() Snapshot {
 		MaxItem:     s.cfg.MaxItem,
 		Flushes:     c.Flushes.Load(),
 		Copies:      c.Copies.Load(),
+		Unusable:    c.Unusable.Load(),
 
 		Watchers:     s.watchers.Count(),
 		WatchSent:    s.watchers.Sent.Load(),

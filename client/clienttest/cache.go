@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/shard/single"
 )
@@ -54,7 +55,7 @@ func Start(t testing.TB) *Cache {
 	t.Helper()
 	// A new id for each cache, so that tests can share a database, with its fence rows. Package sqlfence knows the
 	// prefix, and lets such a cluster fill although others are not retired.
-	id := "clienttest-" + rand.Text()
+	id := reserved.TestCluster + rand.Text()
 	keeper, err := single.Ephemeral(single.Options{Shards: shards, ClusterID: id}, true)
 	if err != nil {
 		t.Fatalf("clienttest: %v", err)

@@ -12,6 +12,11 @@
 // with a running server, which would not see their writes. Each leaves 16 rows in leasecache_fence, with a cluster id that begins
 // with "clienttest-".
 //
+// # Cached queries
+//
+// A test cache has no follower, so queries of package sqlcache always read the database, which needs no special settings. The statements of
+// loaders are still examined, as if all tables were followed. With Options.Strict, one that could never be cached fails.
+//
 // # Options, time and faults
 //
 // [Start] is for tests that need more:

@@ -24,7 +24,7 @@ func Lock(path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := lock(f); err != nil {
 		_ = f.Close() // nothing was written
 		if errors.Is(err, syscall.EWOULDBLOCK) {
 			return nil, ErrHeld
@@ -39,5 +39,5 @@ func Lock(path string) (*File, error) {
 //	1 Another goroutine starts a program. Until its exec, the child has a copy of the descriptor.
 //	2 The file is closed, and the copy keeps the lock. 3 Lock fails.
 func (f *File) Close() error {
-	return errors.Join(syscall.Flock(int(f.Fd()), syscall.LOCK_UN), f.File.Close())
+	return errors.Join(unlock(f.File), f.File.Close())
 }

@@ -1,4 +1,4 @@
-// Package reserved defines the keys and client flags that have a meaning to the Go client. It imports nothing, which keeps
+// Package reserved defines the keys and client flags that have a meaning to the Go client. It imports little, which keeps
 // programs with the client small.
 package reserved
 

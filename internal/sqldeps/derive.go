@@ -85,6 +85,9 @@ const NoJIT = "SET LOCAL jit = off"
 // LockNotAvailable is the SQLSTATE of a lock_timeout.
 const LockNotAvailable = "55P03"
 
+// AllTables stands for a publication of all tables, except those of the system.
+const AllTables = "*"
+
 // Derive returns the dependencies of a statement, or a *Refusal. It needs only the right to see the statement's tables, and never runs it.
 // tx has just run Begin. After any other error but LockNotAvailable, its connection must be closed, because PREPARE outlives a rollback.
 // With basic, it uses only the markers that every follower has.
@@ -220,7 +223,7 @@ SELECT c.oid::int8, relpages::int8, (SELECT nspname::text FROM pg_namespace WHER
 	relhassubclass OR EXISTS (SELECT FROM pg_inherits WHERE inhrelid = c.oid),
 	c.oid = ANY ($1::text::oid[]) AND coalesce(pg_table_is_visible(c.oid), false),
 	CASE WHEN relhassubclass THEN (SELECT count(*) FROM pg_inherits WHERE inhparent = c.oid) ELSE -1 END, (SELECT count(*) FROM pg_index WHERE indrelid = c.oid),
-	EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = (SELECT oid FROM pg_publication WHERE pubname = $2::text::name)
+	$2::text = '` + AllTables + `' AND c.oid >= 16384 OR EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = (SELECT oid FROM pg_publication WHERE pubname = $2::text::name)
 		AND prrelid = ANY (c.oid || ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid))))
 FROM pg_class c WHERE oid = ANY (ARRAY(SELECT oid FROM tree)) AND relkind NOT IN ('i', 'I', 'c') ORDER BY c.oid`
 

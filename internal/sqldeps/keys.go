@@ -17,7 +17,7 @@ const (
 	// AnnouncementKey has an Announcement in JSON.
 	AnnouncementKey = reserved.AnnouncementKey
 	// WaitPrefix begins the key that a follower fills in reply to a wait. The wait's nonce follows it.
-	WaitPrefix = "sqlwait:"
+	WaitPrefix = reserved.WaitPrefix
 
 	kind = "sql"
 )

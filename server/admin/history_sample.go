@@ -27,7 +27,7 @@ func (s *Server) sample() sample {
 		parked: int64(n.Leases.Parked), intents: int64(n.Leases.Intents), doubts: int64(n.Leases.Doubts), memory: n.MemoryLimit,
 		totals: api.Activity{
 			Shed:           float64(n.Shed),
-			Hits:           float64(reads.Hits + reads.Stale),
+			Hits:           float64(reads.Hits + reads.Stale - int64(n.Unusable)),
 			Misses:         float64(reads.Misses + bypasses),
 			Bypasses:       float64(bypasses),
 			Copies:         float64(n.Copies),

@@ -52,13 +52,20 @@ func (s *Server) inspect(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return api.Inspect{
+	out := api.Inspect{
 		Name: api.NameOf(key), Shard: uint32(v.Shard.ID), Epoch: uint64(v.Shard.State.Epoch),
 		Answer: answerOf(&v), Value: hideTags(r, valueJSON(&v, now)), Lease: leaseJSON(v.Shard.ID, &v.Lease, v.Found),
 		Parked: int64(v.Lease.Waiting), Intents: intentsJSON(v.Shard.ID, &v.Lease), Doubts: tokensJSON(v.Lease.Doubts),
 		LastVoid: api.Token(v.Lease.Void), ShardState: stateOf(&v.Shard.State),
 		DoubtBelow: api.Token(v.Shard.State.DoubtBelow), ClosedForMS: millis(v.Shard.State.ClosedFor),
-	}, nil
+	}
+	if out.Lease != nil {
+		s.nameHolders(out.Lease)
+	}
+	if !fromNode(r.Context()) { // that node does it, with the rights of its user
+		s.addParts(r, key, &out)
+	}
+	return out, nil
 }
 
 // answerOf derives what an lg without flags would get from the reply to a peek: for such a

@@ -1,11 +1,13 @@
 package admin
 
 import (
+	"math"
 	"net/http"
 	"slices"
 	"sort"
 
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -66,13 +68,33 @@ func (s *Server) leases(r *http.Request) (any, error) {
 		}
 		return []api.Lease{*l}
 	})
+	all := make([]*api.Lease, len(kept))
 	for i := range kept {
+		all[i] = &kept[i]
 		key, _ := kept[i].Name.Bytes() // NameOf made it from a key
 		if v, _, err := s.srv.Inspect(key); err == nil {
 			kept[i].Refresh = v.Found
 		}
 	}
+	s.nameHolders(all...)
 	return api.Leases{Leases: kept, Total: total, Truncated: cut}, err
+}
+
+// nameHolders finds the grants among the events, so a lease needs no memory for its holder.
+func (s *Server) nameHolders(leases ...*api.Lease) {
+	if len(leases) == 0 {
+		return
+	}
+	byKey := make(map[string]*api.Lease, len(leases))
+	for _, l := range leases {
+		key, _ := l.Name.Bytes() // NameOf made it from a key
+		byKey[string(key)] = l
+	}
+	s.srv.RecentEvents(math.MaxInt64, func(e server.RecentEvent) {
+		if l := byKey[string(e.Key)]; l != nil && e.Kind == lease.EventGranted && api.Token(e.Token) == l.Token {
+			l.Holder = clientOf(e.Origin)
+		}
+	})
 }
 
 func (s *Server) intents(r *http.Request) (any, error) {

@@ -77,7 +77,7 @@ func (s *Server) overview(ctx context.Context) api.Overview {
 	diagnosis.Examine(&o)
 	for _, m := range o.Nodes {
 		if m.Report != nil {
-			m.Report.History, m.Report.Loads, m.Report.Prefixes = nil, nil, nil
+			m.Report.History, m.Report.Loads, m.Report.Kinds, m.Report.Prefixes = nil, nil, nil, nil
 		}
 	}
 	o.Time = time.Now()
@@ -133,5 +133,6 @@ func (s *Server) inspectOnOwner(r *http.Request) (any, error) {
 		return nil, httpError{http.StatusServiceUnavailable, fmt.Sprintf("the key's owner %s: %s", node, missing[0].Error)}
 	}
 	found[0].Value = hideTags(r, found[0].Value)
+	s.addParts(r, key, &found[0])
 	return api.OwnedKey{Inspect: found[0], Node: node}, nil
 }

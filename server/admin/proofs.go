@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -79,6 +80,9 @@ func (s *Server) harms(r *http.Request) (any, error) {
 	const maxText = 4096
 	if len(req.Harms) > api.MaxHarms || slices.ContainsFunc(req.Harms, func(h api.Harm) bool { return len(h.Problem+h.Detail+h.Cure+h.SQL) > maxText }) {
 		return nil, badRequest("a report has at most %d harms, of %d bytes each", api.MaxHarms, maxText)
+	}
+	if len(req.Flushes) > api.MaxHarms || slices.ContainsFunc(req.Flushes, func(f api.RuleFlush) bool { return len(f.Cause+f.Cure+strings.Join(f.Prefixes, " ")) > maxText }) {
+		return nil, badRequest("a report has at most %d flushes, of %d bytes each", api.MaxHarms, maxText)
 	}
 	if !s.srv.Proofs().Report(&req) {
 		return nil, httpError{http.StatusConflict, "the cluster has no mapping for this namespace: run `leasectl follow install`"}

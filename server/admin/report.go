@@ -50,6 +50,7 @@ func (p *reporter) report(r *http.Request) (any, error) {
 		out.Certificates = append(out.Certificates, api.Certificate{Subject: c.Subject.CommonName, Authority: i > 0, NotAfter: c.NotAfter})
 	}
 	out.BusiestHost, out.ClientCertificates, out.Prefixes = p.s.srv.BusiestHost(), p.s.srv.ClientCertificates(), memoryByPrefix(p.s.srv.SampleValues)
+	out.Kinds = p.s.srv.Kinds()
 	p.events.describe(p.s.srv.RecentEvents, p.s.srv.Proofs().Coverage(), eventsWait, &out)
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -71,7 +72,7 @@ func (s *eventSummary) count(events eventWalk, coverage proof.Coverage) {
 		switch {
 		case unfollowed.add(&e):
 			delete(t.keys, string(e.Key))
-		case e.Age <= eventsWindow:
+		case e.Age <= eventsWindow && !reserved.IsInternal(e.Key):
 			t.add(e)
 		}
 	})

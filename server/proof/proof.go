@@ -58,6 +58,7 @@ type mapping struct {
 	since      int64 // of its age
 	mono, wall int64 // the end of its proof; 0 is none
 	reported   int64 // when its harms arrived
+	flushed    int64 // when its flushes arrived
 }
 
 // NewTable returns a table without mappings.
@@ -164,7 +165,11 @@ func (t *Table) Report(r *api.HarmReport) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m := t.find(r.Namespace)
-	if m != nil {
+	switch {
+	case m == nil:
+	case len(r.Flushes) > 0:
+		m.Flushes, m.flushed = r.Flushes, t.stamp().Mono
+	default:
 		m.Harms, m.reported = r.Harms, t.stamp().Mono
 	}
 	return m != nil
@@ -228,6 +233,9 @@ func (t *Table) State() api.Following {
 		m.ProofAgeMS = time.Duration(out.Now.Mono - m.since).Milliseconds()
 		if time.Duration(out.Now.Mono-m.reported) > api.HarmLife {
 			m.Harms = nil
+		}
+		if time.Duration(out.Now.Mono-m.flushed) > api.HarmLife {
+			m.Flushes = nil
 		}
 		out.Followed = append(out.Followed, m.Followed)
 	}

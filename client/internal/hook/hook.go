@@ -14,6 +14,8 @@ type Client interface {
 	// ReadParts reads all parts at once, and stores each result in its Part. It takes a second round trip to make markers.
 	ReadParts(ctx context.Context, list []Part)
 	Namespace() string
+	// IsTest reports whether the last reply was from a cache of package clienttest.
+	IsTest() bool
 	// Patience returns how long a read with ctx may wait for other readers.
 	Patience(ctx context.Context) time.Duration
 	// Uncacheable reports whether the last load of a key gave a value that cannot be cached.

@@ -6,6 +6,8 @@ import { bytes, clock, duration, plural } from "./format.js";
 
 const answers = {
   hit: "a hit",
+  changed: "a miss: a part has changed",
+  unconfirmed: "a miss: a part is being written, is in doubt, or has no proof",
   lease: "a miss, and the lease to fill the key",
   wait: "a miss; it waits for another reader's fill",
   quarantined: "no value and no lease: a writer's intent is open",
@@ -24,8 +26,9 @@ function describe(k) {
     ["Key", html("code", {}, nameOf(k))],
     ["A reader gets", answers[k.answer] ?? k.answer],
     ["Value", k.value ? describeValue(k.value) : "none"],
+    ["Parts", k.parts?.map((part) => html("div", {}, `${part.state}: `, keyButton(part))) ?? "none"],
     ["Shard", `${k.shard} on ${k.node}, ${k.shard_state}`],
-    ["Lease", k.lease ? `${duration(k.lease.left_ms)} left, ${plural(k.parked, "waiting reader")}` : "none"],
+    ["Lease", k.lease ? `${duration(k.lease.left_ms)} left, ${plural(k.parked, "waiting reader")}, held by ${k.lease.holder ?? "an unknown client"}` : "none"],
     ["Intents", k.intents.map((intent) => `${intent.kind}, ${duration(intent.left_ms)} left`).join("; ") || "none"],
     ["Doubts", k.doubts.join(", ") || "none"],
     ["As of", clock(Date.now())],

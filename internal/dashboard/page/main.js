@@ -5,6 +5,7 @@ import { byId, show } from "./dom.js";
 import { showFindings, verdict } from "./findings.js";
 import { clock } from "./format.js";
 import { showHotKeys, showLoads, showMemory, showPending, showValues } from "./keys.js";
+import { showKinds } from "./kinds.js";
 import { showNodes, showShards } from "./nodes.js";
 import { showTraffic } from "./traffic.js";
 
@@ -21,7 +22,7 @@ async function refresh() {
     if (byId("pause").checked) return;
     [overview, received, failure] = [reply, Date.now(), undefined];
     show(byId("source"), `Cluster ${overview.cluster}, seen from ${overview.node} at ${clock(received)}`);
-    for (const part of [showFindings, showTraffic, showNodes, showShards, showPending, showHotKeys, showLoads, showMemory, showValues]) part(overview);
+    for (const part of [showFindings, showTraffic, showNodes, showShards, showPending, showKinds, showHotKeys, showLoads, showMemory, showValues]) part(overview);
   } catch (error) {
     failure = error.message;
   }

@@ -53,13 +53,22 @@ type Following struct {
 // Followed is a mapping with the newest proof that a node has for it.
 type Followed struct {
 	Mapping
-	Proven     bool   `json:"proven"`       // its keys are served
-	ProofAgeMS int64  `json:"proof_age_ms"` // without a proof: since this node has learned of the mapping
-	BoundMS    int64  `json:"bound_ms"`     // 0 without a proof
-	LagMS      int64  `json:"lag_ms"`       // from the proof's heartbeat until the follower had invalidated all before it
-	Stamp      Stamp  `json:"stamp"`
-	Heartbeat  string `json:"heartbeat"`
-	Harms      []Harm `json:"harms,omitempty"` // that a follower has reported to this node
+	Proven     bool        `json:"proven"`       // its keys are served
+	ProofAgeMS int64       `json:"proof_age_ms"` // without a proof: since this node has learned of the mapping
+	BoundMS    int64       `json:"bound_ms"`     // 0 without a proof
+	LagMS      int64       `json:"lag_ms"`       // from the proof's heartbeat until the follower had invalidated all before it
+	Stamp      Stamp       `json:"stamp"`
+	Heartbeat  string      `json:"heartbeat"`
+	Harms      []Harm      `json:"harms,omitempty"`   // that a follower has reported to this node
+	Flushes    []RuleFlush `json:"flushes,omitempty"` // likewise
+}
+
+// RuleFlush says why a follower has often flushed some keys in the last minute.
+type RuleFlush struct {
+	Prefixes []string `json:"prefixes"` // the first few
+	Cause    string   `json:"cause"`
+	Cure     string   `json:"cure"`
+	Count    int64    `json:"count"` // of transactions
 }
 
 // Harm is something that following does to the database, and that only an operator can cure.
@@ -71,10 +80,11 @@ type Harm struct {
 	SQL      string `json:"sql"`
 }
 
-// HarmReport replaces the harms of a namespace. The reply is a [Done].
+// HarmReport replaces the harms of a namespace, or instead its flushes if it has any. The reply is a [Done].
 type HarmReport struct {
-	Namespace string `json:"namespace"`
-	Harms     []Harm `json:"harms"`
+	Namespace string      `json:"namespace"`
+	Harms     []Harm      `json:"harms"`
+	Flushes   []RuleFlush `json:"flushes,omitempty"`
 }
 
 // The limits of a HarmReport.

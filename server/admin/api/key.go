@@ -9,6 +9,10 @@ const (
 	AnswerUnproven    = "unproven"    // the key is followed and has no proof: load from the database, do not fill
 	AnswerDoubt       = "doubt"       // load from the database, and fill only after fencing it
 	AnswerClosed      = "closed"      // the shard is closed for the bounded intents of a former owner
+
+	// Only an [Inspect] has these. The node would return a hit, but the Go client would load from the database.
+	AnswerChanged     = "changed"     // a part has changed
+	AnswerUnconfirmed = "unconfirmed" // a part is being written, is in doubt, or has no proof
 )
 
 // Inspect is the reply to [PathInspect]: the state of one key. The request grants no lease and does not count as a
@@ -28,7 +32,24 @@ type Inspect struct {
 	ShardState  string `json:"shard_state"` // ShardOpen, ShardDoubt, ShardClosed
 	DoubtBelow  Token  `json:"doubt_below"`
 	ClosedForMS int64  `json:"closed_for_ms"`
+
+	Parts []Part `json:"parts,omitempty"` // those that cause a load first
 }
+
+// Part is a marker or another value, from which a value was made.
+type Part struct {
+	Name
+	Source string `json:"source"` // its table or its kind
+	State  string `json:"state"`
+}
+
+// The states of a [Part].
+const (
+	PartChanged     = AnswerChanged // or it was evicted, or has expired
+	PartUnconfirmed = AnswerUnconfirmed
+	PartUnknown     = "unknown" // its owner has not replied, or the user may not see it
+	PartSame        = "same"
+)
 
 // Value describes a stored value without its bytes.
 type Value struct {

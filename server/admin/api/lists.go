@@ -43,9 +43,10 @@ type Lease struct {
 	Shard   uint32 `json:"shard"`
 	Token   Token  `json:"token"`
 	LeftMS  int64  `json:"left_ms"`
-	Doubt   bool   `json:"doubt"`   // its holder must fence the database first
-	Refresh bool   `json:"refresh"` // the key still has a value
-	Parked  int64  `json:"parked"`  // readers that wait for the fill
+	Doubt   bool   `json:"doubt"`            // its holder must fence the database first
+	Refresh bool   `json:"refresh"`          // the key still has a value
+	Parked  int64  `json:"parked"`           // readers that wait for the fill
+	Holder  string `json:"holder,omitempty"` // its user and address, while the node remembers the grant
 }
 
 // Intents is the reply to [PathIntents]: open intents. A key with several writers has several.

@@ -20,6 +20,7 @@ type Report struct {
 
 	BusiestHost ClientHost   `json:"busiest_host,omitzero"` // with the most connections
 	Loads       []Loads      `json:"loads,omitempty"`
+	Kinds       []Kind       `json:"kinds,omitempty"`
 	Flushed     Culprit      `json:"flushed,omitzero"`   // flushes that this node received
 	Abandoned   Culprit      `json:"abandoned,omitzero"` // intents that expired
 	Unfollowed  []Unfollowed `json:"unfollowed,omitempty"`

@@ -199,6 +199,24 @@ var faults = []struct {
 		c.of(n2).History[3].MostParked, c.of(n2).Crowded = 900, &api.Blocked{Name: api.Name{Key: "k"}, Parked: 900}
 	}},
 	{"stampede hot-key", "trace k", func(c *cluster) { c.of(n2).Recent.MostParked, c.HotKeys[0].Share = 900, 0.6 }},
+	{"seldom-hits", "total: seldom hits, because public.orders changes", func(c *cluster) {
+		c.all(func(r *api.Report) {
+			r.Kinds = []api.Kind{
+				{Prefix: "total:", Reads: 50, Hits: 1, Misses: map[string]int64{"bypassed": 46, "changed": 3}, Changed: map[string]int64{"public.orders": 2, "public.a": 1}},
+				{Prefix: "good:", Reads: 500, Hits: 400, Misses: map[string]int64{"changed": 100}, Changed: map[string]int64{"public.a": 100}},
+				{Prefix: "cold:", Reads: 500, Misses: map[string]int64{"absent": 500}},
+				{Prefix: "sql:1-a:", Statement: "SELECT now()", Reads: 500, Misses: map[string]int64{"refused": 500}},
+			}
+		})
+	}},
+	{"seldom-hits", "not read again", func(c *cluster) {
+		c.of(n2).Kinds = []api.Kind{{Prefix: "search:", ForMS: 50_000, Reads: 500, Misses: map[string]int64{"absent": 500}}}
+	}},
+	{"flushed-rule", "page: are flushed often, because of TRUNCATE", func(c *cluster) {
+		c.all(func(r *api.Report) {
+			r.Status.Followed = []api.Followed{{Proven: true, Flushes: []api.RuleFlush{{Prefixes: []string{"page:"}, Cause: "TRUNCATE", Cure: "Delete.", Count: 50}}}}
+		})
+	}},
 	{"hot-key", "k gets 60 %", func(c *cluster) { c.HotKeys[0].Share = 0.6 }},
 	{"logins", "fail on n3", func(c *cluster) { c.of(n3).Recent.FailedLogins = 2 }},
 	{"memory", "cache_memlimit 1024", func(c *cluster) { c.of(n2).MemoryBytes = 64 << 20 }},

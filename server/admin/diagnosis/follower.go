@@ -79,6 +79,25 @@ func reportedHarms(o *api.Overview) (all findings) {
 	return all
 }
 
+// flushedRules has one finding for each cause, although several followers may report it.
+func flushedRules(o *api.Overview) (all findings) {
+	for _, m := range reporting(o) {
+		for _, followed := range m.Report.Status.Followed {
+			for _, flush := range followed.Flushes {
+				f := api.Finding{
+					Problem: "The keys that begin with " + list(flush.Prefixes) + " are flushed often, because of " + flush.Cause,
+					Detail:  fmt.Sprintf("Their follower reports %d flushes in the last minute. After each, all these values are loaded again.", flush.Count),
+					Cure:    flush.Cure, Command: "leasectl follow install MAPPING --postgres DSN --print",
+				}
+				if !slices.ContainsFunc(all, func(other api.Finding) bool { return other.Problem == f.Problem }) {
+					all = append(all, f)
+				}
+			}
+		}
+	}
+	return all
+}
+
 // withHarm adds a harm to some findings, unless they have it.
 func withHarm(all findings, h api.Harm) findings {
 	f := api.Finding{Problem: h.Problem, Detail: h.Detail, Cure: h.Cure, Command: "psql DSN -c " + quote(h.SQL)}

@@ -38,6 +38,7 @@ func sum(o *api.Overview) {
 		o.Prefixes = append(o.Prefixes, r.Prefixes...)
 		o.Loads = append(o.Loads, r.Loads...)
 	}
+	o.Kinds, o.Changes = sumKinds(o)
 	o.Prefixes = LargestPrefixes(o.Prefixes, maxPrefixes)
 	o.Blocked, o.Loads = WorstBlocked(o.Blocked), WorstLoads(o.Loads, maxLoads)
 }

@@ -102,6 +102,10 @@ func (e *executor) deny(req *protocol.Request) bool {
 	switch {
 	case missing == 0, req.Err.Kind != protocol.NoError && req.Err.Cause == protocol.CauseLine:
 		return false
+	case req.Usage: // the program has not asked for it, so the audit must not blame the program
+		e.count(req.Verb, stats.OK)
+		e.out = protocol.AppendStored(e.out, &req.Echo, 0)
+		return true
 	case e.auth.table.Lags():
 		e.reject(req, owner.ErrNoSession)
 		return true

@@ -42,9 +42,13 @@ func (e *executor) leaseGet(req *protocol.Request) {
 	}
 	e.reader.echo, e.reader.key = &req.Echo, req.Key
 	e.reader.hash = shard.Hash(req.Key)
+	e.reader.isCheck = req.Peek && req.Echo.Wants('i') || reserved.IsInternal(req.Key)
 	if err := e.owner.Lease(e.at.Now, e.reader.hash, req.Key, q, &e.reader); err != nil {
 		e.fail(req, err)
 		return
+	}
+	if req.Unusable != 0 {
+		e.node.Stats.Unusable.Add(1)
 	}
 	// sqlcache's Wait sends such a peek, and takes an absent announcement as proof that no cached query is a hit:
 	//
@@ -61,16 +65,21 @@ type reader struct {
 	echo     *protocol.Echo
 	key      []byte
 	hash     uint64
+	isCheck  bool
 	answered lease.Kind
 }
 
 func (r *reader) Answer(a *lease.Answer) {
 	e := r.executor
 	r.answered = a.Kind
-	e.count(protocol.VerbLG, readOutcome(a))
+	outcome := readOutcome(a)
+	if r.isCheck && outcome != stats.Unavailable {
+		outcome = stats.Check
+	}
+	e.count(protocol.VerbLG, outcome)
 	if a.Kind == lease.Hit {
 		e.prepareHit(a.Item.Value)
-		if a.Near {
+		if a.Near && !r.isCheck {
 			e.node.Stats.Copies.Add(1)
 		}
 	}
@@ -192,6 +201,10 @@ const stopping = "the node is stopping; nothing was done"
 const moved = "this node does not own the shard any more; nothing was done"
 
 func (e *executor) leaseSet(req *protocol.Request) {
+	if req.Usage {
+		e.takeUsage(req)
+		return
+	}
 	if req.Followed && !e.node.Proofs.Coverage().Covers(req.Key) {
 		e.refuseUncovered(req)
 		return
@@ -218,6 +231,16 @@ func (e *executor) leaseSet(req *protocol.Request) {
 		e.count(req.Verb, stats.Stored)
 		e.out = protocol.AppendStored(e.out, &req.Echo, req.Token)
 	}
+}
+
+// takeUsage keeps a client's report, whichever node owns the key.
+func (e *executor) takeUsage(req *protocol.Request) {
+	if !e.node.Stats.Kinds.Add(e.at.Now, req.Key, req.Body) {
+		e.replyLine(req, "CLIENT_ERROR bad report\r\n", stats.Error)
+		return
+	}
+	e.count(req.Verb, stats.OK)
+	e.out = protocol.AppendStored(e.out, &req.Echo, 0)
 }
 
 // refuseUncovered ends the lease of a fill that is only for followed keys.

@@ -94,7 +94,9 @@ func (e *executor) notifyWatchers(req *protocol.Request) {
 		e.notifyLookup(req.Key, found)
 		e.notifyStored(req)
 	case protocol.VerbLS, protocol.VerbLeaseSet:
-		e.notifyStored(req)
+		if !req.Usage {
+			e.notifyStored(req)
+		}
 	case protocol.VerbDelete:
 		e.notifyLookup(req.Key, came == stats.Hit)
 		if came == stats.Hit {

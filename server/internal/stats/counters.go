@@ -31,12 +31,13 @@ const (
 	Late     // an intent ended after it had expired
 	Error    // an error of the client
 	Unavailable
+	Check // a read that no program has asked for: of a part, or of an internal key
 	Outcomes
 )
 
 var outcomeNames = [Outcomes]string{
 	"ok", "hit", "stale", "miss", "granted", "busy", "quarantined", "doubt", "unproven",
-	"touched", "stored", "not_stored", "broken", "too_large", "gave_back", "late", "error", "unavailable",
+	"touched", "stored", "not_stored", "broken", "too_large", "gave_back", "late", "error", "unavailable", "check",
 }
 
 func (o Outcome) String() string { return outcomeNames[o] }
@@ -51,6 +52,9 @@ type Counters struct {
 	Flushes                                     atomic.Uint64
 	Copies                                      atomic.Uint64                        // near copies that were granted
 	Foreign                                     [protocol.CloseReasons]atomic.Uint64 // connections of clients that do not speak the protocol
+
+	Unusable atomic.Uint64 // hits that the client has rejected, because a part had changed
+	Kinds    Kinds
 
 	// What mg has found. Its outcome is a hit for each, as in memcached, but the hit rate must tell them apart.
 	MetaFound struct{ Values, Stale, Stubs atomic.Uint64 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/internal/clock"
 	"github.com/leasecache/leasecache/server/internal/hotkeys"
@@ -66,7 +67,7 @@ func (s *Sampler) AddKeys(now int64, req *protocol.Request, weight int32, routes
 	switch to := route.To(req.Verb); {
 	case to == route.OfKeys:
 		keys = req.Keys
-	case to == route.OfKey && !req.OnTag && req.Verb != protocol.VerbLF:
+	case to == route.OfKey && !req.OnTag && req.Verb != protocol.VerbLF && !req.Usage && !reserved.IsInternal(req.Key):
 		keys = [][]byte{req.Key}
 		write = req.Verb != protocol.VerbLG && req.Verb != protocol.VerbMG && req.Verb != protocol.VerbME
 	}

@@ -61,6 +61,9 @@ func (db *DB) adopt(m *hook.Part) (*announcement, error) {
 	if m.Err != nil && !errors.Is(m.Err, hook.ErrAbsent) {
 		return nil, explain(m.Err)
 	}
+	if db.hooks.IsTest() {
+		return nil, errTestCache
+	}
 	return nil, db.settling(unfollowed("no follower has announced tables in this client's namespace",
 		"add tables to the mapping, compare its namespace with the client's, and run `leasectl follow install` and `leasectl follow run`"))
 }

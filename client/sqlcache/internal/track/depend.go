@@ -17,6 +17,9 @@ import (
 //	1: the statement reads v0. 2: W commits v1, and the follower invalidates the marker. 3: the loader makes a new one. 4: v0 stays.
 func (l *Load) prepare(ctx context.Context, text string, args []any, mayGuard bool) (_ transaction, _ string, err error) {
 	d, search, err := l.depend(ctx, text, args)
+	if err == errTestCache {
+		err = l.db.rehearse(ctx, text, args)
+	}
 	if err != nil {
 		return transaction{}, text, err
 	}

@@ -99,6 +99,9 @@ func (r *Rows[Row]) start(ctx context.Context, text string, args []any, problem 
 	case problem == nil && l.borrowed(): // a time is a part of its key
 	case problem == nil:
 		l.checkTimes(args)
+	case problem == errTestCache: // it is no problem of the load, whose next statements are checked too
+		l.recorder.Uncache()
+		l.checkTimes(args)
 	case !l.borrowed() && errors.Is(problem, errNoMarker) && l.db.accepted(l.db.found.Load(), text) != nil: // in an outage, shared loads protect the database
 		l.uncache(problem)
 	default:

@@ -39,6 +39,7 @@ func (c *Changes) Change(sources []mapping.Typed, images []Row) {
 	for _, s := range sources {
 		if s.Flush {
 			c.Flush("", s.Prefixes)
+			c.CountFlush("changes of "+s.Table, cureFlushingEntry, s.Prefixes)
 			continue
 		}
 		names := &c.open.keys
@@ -51,6 +52,7 @@ func (c *Changes) Change(sources []mapping.Typed, images []Row) {
 			continue
 		}
 		c.Flush("", s.Prefixes)
+		c.CountFlush("changes of "+s.Table+" that lack the values for their keys", "To get these values logged, "+c.Cure+".", s.Prefixes)
 		if omitted, ok := c.warned.Allow(time.Now()); ok {
 			c.session.Log.Warn("a change lacks the values for its keys, so all such keys are flushed",
 				"table", s.Table, "key", s.Rule.Key, "cure", c.Cure, omitted)
@@ -103,6 +105,15 @@ func (c *Changes) KeyOnce(key string) {
 func (c *Changes) Flush(reason string, prefixes []string) {
 	c.open.flush(reason, prefixes)
 	c.await()
+}
+
+const cureFlushingEntry = "Let that table's entry in from name the keys by a column or by a tag. If it has no flush = true, install says why it flushes."
+
+// CountFlush tells doctor of a flush, if its cause is frequent. cause follows the words "because of", and cure is a sentence.
+func (c *Changes) CountFlush(cause, cure string, prefixes []string) {
+	if len(prefixes) > 0 {
+		c.session.flushes.add(c.commit, cause, cure, prefixes)
+	}
 }
 
 // Heartbeat adds one that has arrived. It returns nil for that of another follower.

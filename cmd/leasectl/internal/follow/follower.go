@@ -36,7 +36,7 @@ type Follower struct {
 	Bound    time.Duration
 	Connect  func(context.Context, api.Mapping) (Cache, error)
 	Log      *slog.Logger
-	// Report gets the present harms every second, and an empty list after the last one. It may be nil.
+	// Report gets the present harms every second, and an empty list after the last one; also the frequent flushes. It may be nil.
 	Report func(context.Context, api.HarmReport)
 	// Trace gets each change with what it invalidates, if it is not nil.
 	Trace func(change, table string, keys, tags []string)
@@ -89,6 +89,7 @@ type session struct {
 	waits     chan waits
 	hurry     chan struct{} // ends the pause between two heartbeats
 	beats     beats
+	flushes   flushTally
 	copies    copywait.Deferred // of the keys that apply has invalidated
 	following bool              // it has given a proof
 	wasAlone  bool              // the session before it has followed, and seen no other follower
@@ -112,6 +113,7 @@ func (s *session) run(ctx context.Context, end context.CancelCauseFunc) (err err
 	parts.Go(func() { end(s.apply(ctx)) })
 	parts.Go(func() { end((&heart{session: s, next: new(Beat)}).run(ctx)) })
 	parts.Go(func() { end(s.reply(ctx)) })
+	parts.Go(func() { s.reportFlushes(ctx) })
 	parts.Wait()
 	return context.Cause(ctx)
 }

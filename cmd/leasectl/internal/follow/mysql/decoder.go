@@ -154,7 +154,20 @@ func (d *decoder) flushAll(reason string) {
 	d.flush(reason)
 }
 
-func (d *decoder) flush(reason string) { d.changes.Flush(d.once(reason), d.Prefixes()) }
+const (
+	cureStatement = "Find the job that runs it, in any database of the server, and run it less often. Writers need binlog_format = ROW."
+	cureRows      = "Set binlog_row_metadata = FULL. If that is set, install names the columns that cannot be read."
+	cureCascade   = "The log lacks the rows that a foreign key changes. Let the program change those rows itself, and drop the key's action."
+)
+
+func (d *decoder) flush(reason string) { d.flushSome(reason, cureStatement, d.Prefixes()) }
+
+func (d *decoder) flushSome(reason, cure string, prefixes []string) {
+	d.changes.Flush(d.once(reason), prefixes)
+	if reason != "" {
+		d.changes.CountFlush(reason, cure, prefixes)
+	}
+}
 
 // once returns "" for a reason that was logged in the last ten seconds. Some servers log statements all the time.
 func (d *decoder) once(reason string) string {
@@ -199,7 +212,7 @@ func (d *decoder) rows(e *replication.RowsEvent, verb string) error {
 		d.flush("")
 	case t == nil:
 	case len(e.Rows) == 0 || len(e.Table.ColumnName) == 0 || verb == "":
-		d.changes.Flush(d.once("the rows of "+name.String()+" cannot be read, or lack the names of their columns"), t.prefixes())
+		d.flushSome("rows of "+name.String()+" that cannot be read, or lack the names of their columns", cureRows, t.prefixes())
 	default:
 		return d.change(verb, name, t, e)
 	}
@@ -250,7 +263,7 @@ func (d *decoder) change(verb string, name tableName, t *table, e *replication.R
 		d.changes.Change(t.sources, images)
 		for _, c := range t.cascades {
 			if verb != "INSERT" && c.follows(first, second) {
-				d.changes.Flush(d.once("a cascade from "+name.String()), c.prefixes)
+				d.flushSome("a cascade from "+name.String(), cureCascade, c.prefixes)
 			}
 		}
 		d.changes.Trace(verb, name.schema, name.name)

@@ -57,6 +57,7 @@ func (d *decoder) truncate(oids []uint32) {
 	for _, oid := range oids {
 		for _, s := range d.catalog.Load().sources[oid] {
 			d.changes.Flush("TRUNCATE", s.Prefixes)
+			d.changes.CountFlush("TRUNCATE of "+s.Table, "Use DELETE, which names the rows.", s.Prefixes)
 		}
 	}
 	if d.HasMarkers() { // the next heartbeat would do that anyway

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -19,9 +20,9 @@ func Leases(o *cli.Options) *cobra.Command {
 }
 
 func leasesText(w io.Writer, l *api.Leases) error {
-	t := render.NewTable("TOKEN#", "SHARD#", "LEFT#", "PARKED#", "FOR", "KEY")
+	t := render.NewTable("TOKEN#", "SHARD#", "LEFT#", "PARKED#", "FOR", "HOLDER", "KEY")
 	for _, x := range l.Leases {
-		t.Add(uint64(x.Token), x.Shard, render.Millis(x.LeftMS), x.Parked, render.Purpose(x), x.Name)
+		t.Add(uint64(x.Token), x.Shard, render.Millis(x.LeftMS), x.Parked, render.Purpose(x), cmp.Or(x.Holder, "-"), x.Name)
 	}
 	if err := t.Write(w, "no lease is live"); err != nil {
 		return err

@@ -4,14 +4,16 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
 
-// topFindings leaves room for the nodes on a small terminal.
-const topFindings = 4
+// These leave room for the rest on a small terminal.
+const topFindings, topKinds = 4, 10
 
 // addOverview adds one view of top. It fits 80 columns, if names are short.
 func addOverview(s *render.Screen, v *api.Overview) {
@@ -44,6 +46,12 @@ func addOverview(s *render.Screen, v *api.Overview) {
 	}
 	s.Table(hot)
 	s.Table(blocked)
+	s.Table(kindsTable(v.Kinds))
+	changes := render.NewTable("MISSES#", "CAUSED BY CHANGES OF")
+	for _, c := range v.Changes {
+		changes.Add(c.Misses, c.Source)
+	}
+	s.Table(changes)
 	s.Table(loadsTable(v.Loads))
 	memory := render.NewTable("MEMORY#", "SHARE#", "PREFIX")
 	for _, p := range v.Prefixes {
@@ -57,6 +65,18 @@ func prefixText(prefix api.Name) string {
 		return "(other keys)"
 	}
 	return prefix.String()
+}
+
+func kindsTable(kinds []api.Kind) *render.Table {
+	t := render.NewTable("READS#", "HITS#", "LOAD#", "MISSES", "KIND")
+	for _, k := range kinds[:min(len(kinds), topKinds)] {
+		cause, source := diagnosis.MainCause(&k)
+		t.Add(k.Reads, shareText(float64(k.Hits), float64(k.Reads)), microsText(k.LoadUS/max(1, k.Loads)), cmp.Or(source, cause, "-"), strings.TrimSpace(k.Prefix+" "+k.Statement))
+	}
+	if len(kinds) > topKinds {
+		t.Add("", "", "", "", fmt.Sprintf("(%d more with -o json)", len(kinds)-topKinds))
+	}
+	return t
 }
 
 func loadsTable(loads []api.Loads) *render.Table {

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +16,8 @@ import (
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/verify"
+	"github.com/leasecache/leasecache/internal/reserved"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 // The findings of leasectl verify.
@@ -48,7 +52,8 @@ The application can keep running. A value is reported only if it differs from th
 cache has kept the same version in between. The command never writes to the database. See docs/operate/verify.md.
 
 Exit codes: 0 no difference; 1 not finished; 2 wrong command line or mapping; 3 differences, even if they were invalidated;
-4 no difference, but the mapping does not fit some values, or no value was compared.`,
+4 no difference, but the mapping does not fit some values, or no value was compared.
+For a mapping with tables and no rules, the command only checks that a follower is up to date, and exits with 0 or 4.`,
 		Example: `  leasectl verify verify.toml --postgres postgres://reader@db/shop
   leasectl verify verify.toml --sqlite shop.db --prefix product: --invalidate
   leasectl verify verify.toml --mysql 'reader@tcp(db:3306)/shop' --rate 2000 --state verify.state -o json`,
@@ -78,6 +83,9 @@ func (v *verification) run(c *cobra.Command, o *cli.Options, mappingFile string)
 		return err
 	}
 	defer src.Close()
+	if v.onlyQueries() {
+		return v.checkFollower(c, o)
+	}
 	v.job.Cache, v.job.Database = &v.cache, verify.Database{DB: src.DB, Dialect: src.Dialect, Timeout: o.Timeout}
 	cluster, err := v.cache.cluster(c.Context())
 	if err != nil {
@@ -108,6 +116,31 @@ func (v *verification) run(c *cobra.Command, o *cli.Options, mappingFile string)
 	return nil
 }
 
+func (v *verification) onlyQueries() bool {
+	return len(v.job.Mapping.Rules) == 0 && len(v.job.Mapping.Tables) > 0
+}
+
+// checkFollower is all that can be done for cached queries, because the cache does not have their statements.
+func (v *verification) checkFollower(c *cobra.Command, o *cli.Options) error {
+	var status api.Status
+	if _, err := o.Request(c.Context(), http.MethodGet, api.PathStatus, nil, nil, &status); err != nil {
+		return err
+	}
+	if o.JSON() {
+		if err := (verifyResult{true, &verify.NewState().Report}).write(c.OutOrStdout(), o); err != nil {
+			return err
+		}
+	}
+	c.PrintErrln("No value was compared, because the mapping has no rules. To compare cached queries, call CheckFreshness in the program.")
+	markers := v.job.Mapping.Namespace + reserved.MarkerPrefix
+	if !slices.ContainsFunc(status.Followed, func(f api.Followed) bool { return f.Proven && slices.Contains(f.Prefixes, markers) }) {
+		c.PrintErrln("No follower of its tables is up to date: run `leasectl doctor`.")
+		return exitGaps
+	}
+	c.PrintErrln("A follower of its tables is up to date.")
+	return nil
+}
+
 // configure checks the flags, and reads the mapping. It returns its text.
 func (v *verification) configure(mappingFile string) (string, error) {
 	if err := errors.Join(cli.FlagInRange("--rate", v.job.Rate, 1, 1_000_000), cli.FlagInRange("--grace", v.job.Grace, 0, time.Hour)); err != nil {
@@ -120,7 +153,7 @@ func (v *verification) configure(mappingFile string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if v.job.Mapping, err = mapping.Parse(text); err == nil {
+	if v.job.Mapping, err = mapping.Parse(text); err == nil && !v.onlyQueries() {
 		err = v.job.Mapping.CheckQueries()
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -30,7 +31,8 @@ func Get(o *cli.Options) *cobra.Command {
 		Short: "Print a cached value, byte for byte; exit code 1 if there is none",
 		Long: `Print a cached value, byte for byte; exit code 1 if there is none.
 
-On a terminal, a value with control characters is shown in quotes, with escapes. A file or a pipe always gets the exact bytes.`,
+On a terminal, a value with control characters is shown in quotes, with escapes. A file or a pipe always gets the exact bytes.
+The list of a value's parts is left out, except with -o json. inspect shows it, and whether a reader could still use the value.`,
 		Args: oneKey,
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := keys.Name(args[0])
@@ -42,6 +44,9 @@ On a terminal, a value with control characters is shown in quotes, with escapes.
 				return err
 			}
 			err = o.Show(c.OutOrStdout(), reply, func(w io.Writer) error {
+				if g.Meta != nil {
+					_, _, g.Data = reserved.SplitParts(g.Meta.Flags, g.Data)
+				}
 				if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 					g.Data = render.TerminalValue(g.Data)
 				}

@@ -24,10 +24,11 @@ on disk comes back into memory.
 
 shard      the shard of the key, its epoch, which grows with every start of the server, and its state. open: normal; doubt: a former
            writer may still commit, so nothing is cached; closed: the same for a short time after a restart
-reader     the reply that a reader (lg) would get
+reader     what a reader would get
 value      the stored value: its size, the client's flags, its version
+parts      the markers of rows and tables, and the other values, from which it was made; if one has changed, a reader loads again
 tier       where the value was found: memory or disk
-lease      the right to fill the key: its token, its remaining time, and the number of readers that wait for the value (parked)
+lease      the right to fill the key: its token, its remaining time, the number of readers that wait for the value (parked), and its holder
 intents    writers that have announced a change and have not finished; no reader can fill the key meanwhile
 doubts     expired intents whose writers may still commit; a fence in the database clears them
 last void  the token of the newest invalidation, store or intent that the node remembers; fills with smaller lease tokens are rejected`,
@@ -51,6 +52,8 @@ last void  the token of the newest invalidation, store or intent that the node r
 // readerAnswers describe what a reader would get.
 var readerAnswers = map[string]string{
 	api.AnswerHit:         "hit",
+	api.AnswerChanged:     "miss: a part has changed; the reader would load the value again",
+	api.AnswerUnconfirmed: "miss: a part is being written, is in doubt, or has no proof; the reader would load from the database",
 	api.AnswerLease:       "miss: the reader would get the lease to fill the key",
 	api.AnswerWait:        "miss: another reader is loading the value; the reader would wait",
 	api.AnswerUnproven:    "unproven: no follower has given a recent proof; the reader would load from the database and not fill",
@@ -73,11 +76,20 @@ func inspectText(w io.Writer, i *api.Inspect) error {
 		"reader", cmp.Or(readerAnswers[i.Answer], i.Answer),
 		"value", valueText(i.Value),
 	}
+	label := "parts"
+	for _, p := range i.Parts {
+		pairs = append(pairs, label, fmt.Sprintf("%s: %s (%s)", p.State, p.Source, p.Name))
+		label = ""
+	}
 	if v := i.Value; v != nil && v.Tier != "" {
 		pairs = append(pairs, "tier", v.Tier)
 	}
 	if l := i.Lease; l != nil {
-		pairs = append(pairs, "lease", fmt.Sprintf("%d to %s, %s left, %d parked", l.Token, render.Purpose(*l), render.Millis(l.LeftMS), l.Parked))
+		text := fmt.Sprintf("%d to %s, %s left, %d parked", l.Token, render.Purpose(*l), render.Millis(l.LeftMS), l.Parked)
+		if l.Holder != "" {
+			text += ", held by " + l.Holder
+		}
+		pairs = append(pairs, "lease", text)
 	} else {
 		pairs = append(pairs, "lease", "none")
 	}

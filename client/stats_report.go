@@ -1,0 +1,78 @@
+package client
+
+import (
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/internal/reserved"
+	"github.com/leasecache/leasecache/protocol"
+)
+
+// Only the client knows whether it could use a value, and how long a load without a lease took. So it reports that to a node, for the dashboard.
+
+const (
+	// A kind is reported after reportDelay, and reportSpacing for each kind. So a client sends at most 20 reports a second.
+	reportDelay, reportSpacing = 3 * time.Second, 50 * time.Millisecond
+	// reportPause follows a rejection by an older node.
+	reportPause = 10 * time.Minute
+)
+
+// reportSoon is called for each read. An idle client has no timers.
+func (c *Client) reportSoon(k *kindCounters) {
+	if c.o.MapEvery < 0 || k.reportDue.Load() || k.reportDue.Swap(true) {
+		return
+	}
+	time.AfterFunc(reportDelay+time.Duration(c.stats.kinds.size.Load())*reportSpacing, func() {
+		k.reportDue.Store(false)
+		c.report(k)
+	})
+}
+
+// report opens no connection and repeats nothing. It prefers the owner of the kind's prefix, so that one node has the whole sum.
+func (c *Client) report(k *kindCounters) {
+	now, before := k.takeUnreported()
+	rejected := c.stats.kinds.reportRejected.Load()
+	if c.closing.Load() || now.Reads == before.Reads || rejected != nil && time.Since(*rejected) < reportPause {
+		return
+	}
+	prefix := k.name + ":"
+	if now.Statement != "" {
+		prefix = reserved.MarkerPrefix + prefix
+	}
+	r := &protocol.Request{Verb: protocol.VerbLS, Key: []byte(prefix), HasToken: true, Usage: true, Body: usageBetween(&before, &now)}
+	t := c.table.Load()
+	for _, n := range append([]*node{t.owner(r.Key)}, t.nodes...) {
+		if n == nil || n.health.inTrouble() {
+			continue
+		}
+		if on := n.shared.LeastLoaded(); on != nil && !on.Older.Load() {
+			c.postOn(on, r, func(_ int, rep conn.Reply) {
+				if rep.Code == protocol.CodeClientError {
+					c.stats.kinds.reportRejected.Store(new(time.Now()))
+				}
+			})
+			return
+		}
+	}
+}
+
+func usageBetween(before, now *KindStats) []byte {
+	fields := url.Values{"statement": {now.Statement}}
+	set := func(name string, n uint64) {
+		if n > 0 {
+			fields.Set(name, strconv.FormatUint(n, 10))
+		}
+	}
+	set("hits", now.Hits-before.Hits)
+	set("loads", now.Loads-before.Loads)
+	set("load_us", uint64((now.LoadTime - before.LoadTime).Microseconds()))
+	for cause, n := range now.Misses {
+		set("miss."+string(cause), n-before.Misses[cause])
+	}
+	for part, n := range now.Changed {
+		set("changed."+part, n-before.Changed[part])
+	}
+	return []byte(fields.Encode())
+}

@@ -1,0 +1,36 @@
+// What the Go clients report of their reads.
+
+import { byId, html, muted, show, table } from "./dom.js";
+import { count, micros, percent } from "./format.js";
+
+/**
+ * @typedef {Record<string, number>} Counts
+ * @typedef {{prefix: string, statement?: string, reads: number, hits: number, loads: number, load_us: number, misses?: Counts, changed?: Counts}} Kind
+ * @typedef {{source: string, misses: number}} Change
+ */
+
+/** @type {(counts?: Counts) => string} */
+const mostFrequent = (counts = {}) =>
+  Object.entries(counts).sort((a, b) => b[1] - a[1]).slice(0, 2).map(([name, n]) => `${name} (${count(n)})`).join(", ");
+
+/** @type {{label: string, number?: boolean, hint?: string, cell: (kind: Kind) => unknown}[]} */
+const kindColumns = [
+  { label: "Kind or statement", cell: (k) => html("code", { title: k.prefix }, k.statement ?? k.prefix) },
+  { label: "Reads", number: true, cell: (k) => count(k.reads) },
+  { label: "Hits", number: true, hint: "Values that the program could use", cell: (k) => percent(k.hits / k.reads) },
+  { label: "Mean load", number: true, cell: (k) => micros(k.load_us / k.loads) },
+  { label: "Misses", hint: "The most frequent causes", cell: (k) => mostFrequent(k.misses) },
+  { label: "Changed by", hint: "The tables or kinds whose changes cause the most misses", cell: (k) => mostFrequent(k.changed) },
+];
+
+/** @type {{label: string, number?: boolean, cell: (change: Change) => unknown}[]} */
+const changeColumns = [
+  { label: "Table or kind", cell: (c) => html("code", {}, c.source) },
+  { label: "Misses in the last minute", number: true, cell: (c) => count(c.misses) },
+];
+
+/** @param {{kinds?: Kind[], changes?: Change[]}} overview of any release */
+export function showKinds({ kinds = [], changes = [] }) {
+  show(byId("kinds"), kinds.length > 0 ? table(kindColumns, kinds) : muted("No Go client has reported reads of a typed cache or of the connector."));
+  show(byId("changes"), changes.length > 0 ? table(changeColumns, changes) : muted("No change of a table has caused a miss of a cached query."));
+}

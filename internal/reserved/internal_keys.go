@@ -1,0 +1,20 @@
+package reserved
+
+import "bytes"
+
+// WaitPrefix begins the key that a follower fills in reply to a wait, behind the namespace.
+const WaitPrefix = "sqlwait:"
+
+// IsInternal guesses whether a key is one that only Leasecache uses, in any namespace. That is good enough for statistics.
+func IsInternal(key []byte) bool {
+	if !bytes.Contains(key, []byte("sql")) {
+		return NamesDatabase(string(key))
+	}
+	_, marker, _ := bytes.Cut(key, []byte(MarkerPrefix))
+	table, row, complete := bytes.Cut(marker, []byte(":"))
+	isMarker := complete && bytes.IndexByte(table, '.') > 0 && (len(row) == 0 || bytes.IndexByte(row, '=') > 0)
+	return isMarker || IsAnnouncement(key) || bytes.Contains(key, []byte(WaitPrefix))
+}
+
+// TestCluster begins the id of a cluster from package clienttest.
+const TestCluster = "clienttest-"

@@ -1,0 +1,100 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+const (
+	maxChanges, maxSeldom = 5, 3
+
+	seldomReads, seldomShare = 100, 0.2
+	warmUpMS                 = 30_000 // a kind may have only new keys for so long
+)
+
+func sumKinds(o *api.Overview) ([]api.Kind, []api.Change) {
+	kinds, places := []api.Kind{}, make(map[string]int)
+	var total api.Kind
+	for _, m := range reporting(o) {
+		for _, k := range m.Report.Kinds {
+			if _, known := places[k.Prefix]; !known {
+				places[k.Prefix], kinds = len(kinds), append(kinds, api.Kind{})
+			}
+			kinds[places[k.Prefix]].Add(&k)
+			total.Add(&k)
+		}
+	}
+	slices.SortFunc(kinds, func(a, b api.Kind) int {
+		return cmp.Or(cmp.Compare(b.LoadUS, a.LoadUS), cmp.Compare(a.Prefix, b.Prefix))
+	})
+	changes := []api.Change{}
+	for _, source := range byCount(total.Changed)[:min(len(total.Changed), maxChanges)] {
+		changes = append(changes, api.Change{Source: source, Misses: total.Changed[source]})
+	}
+	return kinds, changes
+}
+
+// byCount returns the most frequent name first.
+func byCount(counts map[string]int64) []string {
+	return slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) })
+}
+
+// MainCause returns the most frequent cause of a kind's misses, and the table or kind behind it. Each may be empty.
+func MainCause(k *api.Kind) (cause, source string) {
+	cause = cmp.Or(byCount(k.Misses)...)
+	if cause == "changed" || cause == "bypassed" { // a kind that runs directly still caches a sample
+		source = cmp.Or(byCount(k.Changed)...)
+	}
+	return cause, source
+}
+
+func seldomHits(o *api.Overview) (all findings) {
+	for _, k := range o.Kinds {
+		if k.Reads < seldomReads || float64(k.Hits) >= seldomShare*float64(k.Reads) || len(all) == maxSeldom {
+			continue
+		}
+		f := whySeldom(o, &k)
+		if f.Problem == "" {
+			continue
+		}
+		f.Problem = "The kind " + k.Prefix + " seldom hits, because " + f.Problem
+		f.Detail = fmt.Sprintf("Of its %d reads in the last minute, %d were hits. A load takes %s.", k.Reads, k.Hits, micros(k.LoadUS/max(1, k.Loads)))
+		if k.Statement != "" {
+			f.Detail += " Its statement is: " + k.Statement
+		}
+		f.Command = cmp.Or(f.Command, onKey("watch", api.Name{Key: k.Prefix}))
+		all = append(all, f)
+	}
+	return all
+}
+
+// whySeldom returns no problem for the causes that other checks have, and for those that are normal with the connector.
+func whySeldom(o *api.Overview, k *api.Kind) api.Finding {
+	explained := found(o, "evictions", "uncached", "flushed-rule", "follower") || len(lostValues(o, time.Minute)) > 0
+	switch cause, source := MainCause(k); {
+	case source != "":
+		return api.Finding{
+			Problem: source + " changes too often",
+			Cure: "Let its values depend on fewer rows, or do not cache them. For a cached query, `leasectl follow explain` says why it depends on a whole table, " +
+				"and whether by_index would help.",
+		}
+	case cause == "schema":
+		return api.Finding{Problem: "all cached queries are dropped often", Cure: "Look for a job that runs DDL or TRUNCATE, and for restarts in the follower's log."}
+	case k.Statement != "" || explained:
+	case cause == "format":
+		return api.Finding{Problem: "programs store different types in it", Cure: "Finish the deployment, or give each type a kind of its own."}
+	case cause == "refused":
+		return api.Finding{Problem: "its values cannot be cached", Cure: "Read the program's log, which has a warning with the reason."}
+	case cause == "bypassed", cause == "absent" && k.ForMS >= warmUpMS:
+		return api.Finding{
+			Problem: "its keys are not read again before they change or expire",
+			Cure:    "Check that its ids repeat, and that its time to live is long enough. Otherwise do not cache it.",
+		}
+	}
+	return api.Finding{}
+}
