@@ -39,7 +39,7 @@ func TestOperatorSeesWhyValuesReload(t *testing.T) {
 			_, err := total.Get(t.Context(), 0)
 			require.NoError(c, err)
 		}
-		require.Contains(c, strings.Join(strings.Fields(ctl("doctor")), " "), "shop/kind2: seldom hits, because public.book changes too often")
+		require.Contains(c, strings.Join(strings.Fields(ctl("doctor")), " "), "shop/kind2 seldom hits, because public.book changes too often")
 	}, 2*time.Minute, time.Second)
 	top := ctl("top", "--count", "1")
 	require.Regexp(t, `public.book +shop/kind2:`, top)

@@ -52,7 +52,7 @@ func TestFollowerOnEachDatabase(t *testing.T) {
 		w.exec(w.printed("install"))
 		require.Contains(t, w.follow(0, "install", "--print"), "the database needs no change")
 		f := w.start("--bound", "2s")
-		for _, step := range []func(*followedWorld, *runningFollower){followsRows, followsTagsAndFlushes, followsMigrations, outlivesItsDatabase, endsWithItsBound} {
+		for _, step := range []func(*followedWorld, *runningFollower){followsRows, followsTagsAndFlushes, reportsFrequentFlushes, followsMigrations, outlivesItsDatabase, endsWithItsBound} {
 			step(w, f)
 		}
 	})
@@ -154,4 +154,14 @@ func endsWithItsBound(w *followedWorld, first *runningFollower) {
 	w.follow(0, "uninstall")
 	awaitHit(w, w.products, 1, 160)
 	require.Contains(w.t, w.follow(0, "uninstall", "--print"), "the database needs no change")
+}
+
+func reportsFrequentFlushes(w *followedWorld, _ *runningFollower) {
+	require.Empty(w.t, w.findings("flushed-rule"))
+	for range 15 {
+		w.exec("INSERT INTO rate VALUES (99, 1)")
+		w.exec("DELETE FROM rate WHERE id = 99")
+	}
+	w.awaitFindings("flushed-rule", "shop/gross: are flushed often, because of changes of rate")
+	w.settle()
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -277,4 +279,15 @@ func TestDoctorFindsFillsWithoutTheirTag(t *testing.T) {
 	}
 	w.awaitFindings("unfollowed", "shop/page:1 are not cached, because their fills lack the tag")
 	require.Empty(t, w.findings("uncached"))
+}
+
+func TestVerifyWithOnlyTablesChecksTheFollower(t *testing.T) {
+	w := newFollowedWorld(t)
+	w.mapping = "namespace = 'shop/'\ntables = ['public.*']"
+	file := filepath.Join(t.TempDir(), "shop.toml")
+	require.NoError(t, os.WriteFile(file, []byte(w.mapping), 0o600))
+	require.Contains(t, w.ctl(4, "verify", file, "--postgres", w.dsn), "No follower")
+	w.start()
+	w.settle()
+	require.Contains(t, w.ctl(0, "verify", file, "--postgres", w.dsn), "No value was compared")
 }

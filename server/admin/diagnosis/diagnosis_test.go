@@ -199,7 +199,7 @@ var faults = []struct {
 		c.of(n2).History[3].MostParked, c.of(n2).Crowded = 900, &api.Blocked{Name: api.Name{Key: "k"}, Parked: 900}
 	}},
 	{"stampede hot-key", "trace k", func(c *cluster) { c.of(n2).Recent.MostParked, c.HotKeys[0].Share = 900, 0.6 }},
-	{"seldom-hits", "total: seldom hits, because public.orders changes", func(c *cluster) {
+	{"seldom-hits", "total seldom hits, because public.orders changes", func(c *cluster) {
 		c.all(func(r *api.Report) {
 			r.Kinds = []api.Kind{
 				{Prefix: "total:", Reads: 50, Hits: 1, Misses: map[string]int64{"bypassed": 46, "changed": 3}, Changed: map[string]int64{"public.orders": 2, "public.a": 1}},
@@ -210,7 +210,8 @@ var faults = []struct {
 		})
 	}},
 	{"seldom-hits", "not read again", func(c *cluster) {
-		c.of(n2).Kinds = []api.Kind{{Prefix: "search:", ForMS: 50_000, Reads: 500, Misses: map[string]int64{"absent": 500}}}
+		c.always(api.Activity{Hits: 10, Misses: 90, Stores: 90})
+		c.of(n2).Kinds = []api.Kind{{Prefix: "search:", ForMS: 50_000, Reads: 15_000, Misses: map[string]int64{"absent": 15_000}}}
 	}},
 	{"flushed-rule", "page: are flushed often, because of TRUNCATE", func(c *cluster) {
 		c.all(func(r *api.Report) {

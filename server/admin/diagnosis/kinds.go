@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -53,16 +54,39 @@ func MainCause(k *api.Kind) (cause, source string) {
 	return cause, source
 }
 
+func isSeldom(k *api.Kind) bool {
+	return k.Reads >= seldomReads && float64(k.Hits) < seldomShare*float64(k.Reads)
+}
+
+// unlessSeldomKinds is for a check that guesses the cause of misses. It is silent if those of seldomHits are most of them.
+func unlessSeldomKinds(run check) check {
+	return func(o *api.Overview) findings {
+		var explained, all float64
+		for _, k := range o.Kinds {
+			if isSeldom(&k) && whySeldom(o, &k).Problem != "" {
+				explained += float64(k.Reads - k.Hits)
+			}
+		}
+		for _, a := range lastMinute(o.History) {
+			all += a.Misses * Step.Seconds()
+		}
+		if explained > all/2 {
+			return nil
+		}
+		return run(o)
+	}
+}
+
 func seldomHits(o *api.Overview) (all findings) {
 	for _, k := range o.Kinds {
-		if k.Reads < seldomReads || float64(k.Hits) >= seldomShare*float64(k.Reads) || len(all) == maxSeldom {
+		if !isSeldom(&k) || len(all) == maxSeldom {
 			continue
 		}
 		f := whySeldom(o, &k)
 		if f.Problem == "" {
 			continue
 		}
-		f.Problem = "The kind " + k.Prefix + " seldom hits, because " + f.Problem
+		f.Problem = "The kind " + strings.TrimSuffix(k.Prefix, ":") + " seldom hits, because " + f.Problem
 		f.Detail = fmt.Sprintf("Of its %d reads in the last minute, %d were hits. A load takes %s.", k.Reads, k.Hits, micros(k.LoadUS/max(1, k.Loads)))
 		if k.Statement != "" {
 			f.Detail += " Its statement is: " + k.Statement
