@@ -50,6 +50,7 @@ func (h hooks) CopyCounter(kind string) func(context.Context) {
 	counts := h.c.stats.kinds.of(kind)
 	return func(ctx context.Context) {
 		counts.copyHits.add()
+		h.c.reportSoon(counts)
 		if list := h.c.observers.Load(); list != nil {
 			list.read(ctx, ReadEvent{Result: ReadCopy, Kind: kind, Keys: 1})
 		}

@@ -100,7 +100,11 @@ func TestSchedule_Q5_OnlyWhatAFollowerCovers(t *testing.T) {
 		t.Helper()
 		p := newProgram(t, w, pool, o)
 		p.kinds = int(time.Now().UnixNano())
-		require.False(t, p.isCached(p.cacheOf(authorOfBook), 1, "Ann"))
+		authors := p.cacheOf(authorOfBook)
+		_, err := authors.Get(t.Context(), 1)
+		require.NoError(t, err)
+		p.requireWarning(1, warning) // already the first load finds it out
+		require.False(t, p.isCached(authors, 1, "Ann"))
 		p.requireWarning(1, warning)
 	}
 	uncached(w.Admin, client.Options{}, "no follower has announced")
@@ -168,10 +172,16 @@ func TestSchedule_Q7_DeadFollower(t *testing.T) {
 
 // Q9: 1 A statement is derived. 2 It runs on a connection where its names mean other tables. 3 One of these changes.
 func TestSchedule_Q9_NamesMeanOtherTables(t *testing.T) {
+	t.Parallel()
+	t.Run("with guards", func(t *testing.T) { namesMeanOtherTables(t, "") })
+	t.Run("in transactions", func(t *testing.T) { namesMeanOtherTables(t, "&default_transaction_isolation=serializable") })
+}
+
+func namesMeanOtherTables(t *testing.T, settings string) {
 	w := smallWorld(t)
 	w.Exec(`CREATE SCHEMA postgres; CREATE SCHEMA v2; CREATE TABLE v2.author (LIKE public.author INCLUDING ALL); INSERT INTO v2.author VALUES (1, 'Eve')`)
 	w.Map(`tables = ["*.*"]`)
-	p := newProgram(t, w.Start(), w.Open("pgx", w.Server.DSN("postgres")), client.Options{})
+	p := newProgram(t, w.Start(), w.Open("pgx", w.Server.DSN("postgres")+settings), client.Options{})
 	p.pool.SetMaxOpenConns(1)
 	names := p.cacheOf("SELECT name FROM author WHERE id = $1")
 	change := func(statement, want string) {

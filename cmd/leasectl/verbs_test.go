@@ -181,12 +181,12 @@ no nodes are known yet
 	{
 		name: "leases", args: []string{"leases", "--limit", "2"}, path: api.PathLeases, query: "limit=2",
 		reply: api.Leases{Total: 3, Truncated: true, Leases: []api.Lease{
-			{Name: api.NameOf([]byte("product:1")), Shard: 17, Token: epoch5 + 1, LeftMS: 9100, Parked: 12},
+			{Name: api.NameOf([]byte("product:1")), Shard: 17, Token: epoch5 + 1, LeftMS: 9100, Parked: 12, Holder: "app@h:51"},
 			{Name: api.NameOf([]byte{0, 1}), Shard: 4, Token: 9, LeftMS: 60000, Doubt: true},
 		}},
-		text: `        TOKEN  SHARD  LEFT  PARKED  FOR             KEY
-5497558138881     17  9.1s      12  fill            product:1
-            9      4   60s       0  fence and fill  "\x00\x01"
+		text: `        TOKEN  SHARD  LEFT  PARKED  FOR             HOLDER    KEY
+5497558138881     17  9.1s      12  fill            app@h:51  product:1
+            9      4   60s       0  fence and fill  -         "\x00\x01"
 showing 2 of 3; use --limit to see more
 `,
 	},

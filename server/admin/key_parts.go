@@ -28,42 +28,55 @@ func (s *Server) addParts(r *http.Request, key []byte, to *api.Inspect) {
 	defer cancel()
 	r = r.WithContext(ctx)
 	value := s.peekFor(r, string(key))
-	if value == nil || !value.Found {
-		return
+	if value != nil && value.Found {
+		stored, _, _ := reserved.SplitParts(value.Meta.Flags, value.Data)
+		list, _ := parts.Parse(stored)
+		to.Parts = s.checkParts(r, key, list)
 	}
-	stored, _, _ := reserved.SplitParts(value.Meta.Flags, value.Data)
-	list, _ := parts.Parse(stored)
-	if len(list) == 0 {
-		return
+	switch {
+	case to.Answer != api.AnswerHit:
+	case len(to.Parts) > 0 && to.Parts[0].State == api.PartChanged:
+		to.Answer = api.AnswerChanged
+	case value == nil, len(to.Parts) > 0 && to.Parts[0].State != api.PartSame:
+		to.Answer = api.AnswerUnconfirmed
 	}
+}
+
+func (s *Server) checkParts(r *http.Request, key []byte, list parts.List) (all []api.Part) {
 	namespace := s.namespaceOf(r, key, list)
 	for _, part := range slices.Sorted(maps.Keys(list)) {
 		source := api.NameOf([]byte(parts.Source(part))).String()
 		if part == reserved.AnnouncementKey {
 			source = "the schema"
 		}
-		to.Parts = append(to.Parts, api.Part{Name: api.NameOf([]byte(namespace + part)), Source: source, State: s.stateOfPart(r, namespace+part, list[part])})
+		all = append(all, api.Part{Name: api.NameOf([]byte(namespace + part)), Source: source, State: s.stateOfPart(r, namespace+part, list[part])})
 	}
 	order := []string{api.PartChanged, api.PartUnconfirmed, api.PartUnknown, api.PartSame}
-	slices.SortStableFunc(to.Parts, func(a, b api.Part) int { return slices.Index(order, a.State) - slices.Index(order, b.State) })
-	if worst := to.Parts[0].State; to.Answer == api.AnswerHit && (worst == api.PartChanged || worst == api.PartUnconfirmed) {
-		to.Answer = worst
-	}
+	slices.SortStableFunc(all, func(a, b api.Part) int { return slices.Index(order, a.State) - slices.Index(order, b.State) })
+	return all
 }
 
 // namespaceOf finds what a list leaves out. A cached query has the namespace of its mapping. For other values it is the beginning of the key
-// under which one of the first parts matches. If there is none, the value has changed whatever its namespace is.
+// under which one of the first parts matches, or else is being written. Without one, the value has changed whatever its namespace is.
 func (s *Server) namespaceOf(r *http.Request, key []byte, list parts.List) string {
-	if _, isQuery := list[reserved.AnnouncementKey]; !isQuery {
-		for _, part := range slices.Sorted(maps.Keys(list))[:min(len(list), 3)] {
-			for n := min(len(key), maxNamespace); n >= 0; n-- {
-				if state := s.stateOfPart(r, string(key[:n])+part, list[part]); state == api.PartSame {
-					return string(key[:n])
-				}
+	mapped := s.srv.Proofs().Coverage().NamespaceOf(key)
+	if _, isQuery := list[reserved.AnnouncementKey]; isQuery {
+		return mapped
+	}
+	shortest := make(map[string]int) // by the state of a part
+	for _, part := range slices.Sorted(maps.Keys(list))[:min(len(list), 8)] {
+		for n := min(len(key), maxNamespace); n >= len(mapped); n-- {
+			state := s.stateOfPart(r, string(key[:n])+part, list[part])
+			if state == api.PartSame {
+				return string(key[:n])
 			}
+			shortest[state] = n
 		}
 	}
-	return s.srv.Proofs().Coverage().NamespaceOf(key)
+	if n, found := shortest[api.PartUnconfirmed]; found {
+		return string(key[:n])
+	}
+	return string(key[:max(len(mapped), shortest[api.PartChanged])]) // the user may not see a shorter one
 }
 
 func (s *Server) stateOfPart(r *http.Request, key string, recorded parts.Digest) string {

@@ -7,7 +7,7 @@ import { bytes, clock, duration, plural } from "./format.js";
 const answers = {
   hit: "a hit",
   changed: "a miss: a part has changed",
-  unconfirmed: "a miss: a part is being written, is in doubt, or has no proof",
+  unconfirmed: "a miss: a part is being written, is in doubt, has no proof, or cannot be read",
   lease: "a miss, and the lease to fill the key",
   wait: "a miss; it waits for another reader's fill",
   quarantined: "no value and no lease: a writer's intent is open",

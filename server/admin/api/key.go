@@ -12,7 +12,7 @@ const (
 
 	// Only an [Inspect] has these. The node would return a hit, but the Go client would load from the database.
 	AnswerChanged     = "changed"     // a part has changed
-	AnswerUnconfirmed = "unconfirmed" // a part is being written, is in doubt, or has no proof
+	AnswerUnconfirmed = "unconfirmed" // a part is being written, is in doubt, has no proof, or cannot be read
 )
 
 // Inspect is the reply to [PathInspect]: the state of one key. The request grants no lease and does not count as a

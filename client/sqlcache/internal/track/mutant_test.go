@@ -7,7 +7,7 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(db *DB, l *Load, a *announcement, markers []hook.Part, i int, ran bool, database, catalog, announced, further, text string, result int64, d *derivation, m hook.Part, search *sqldeps.Search) {
+func _(db *DB, l *Load, a *announcement, markers []hook.Part, i int, ran bool, database, catalog, announced, further, text string, result int64, d *derivation, m hook.Part) {
 	mutant.New("Q1: a value lacks its markers").In((*Load).add).Skip(func() { l.recorder.AddMarker(&markers[i]) }).
 		Args("-test.run=Q1_")
 	mutant.New("Q11: a value lacks the markers that a probe has found").In((*Load).probe).Replace(l.add(markers), l.add(markers[:0])).

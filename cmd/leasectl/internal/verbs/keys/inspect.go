@@ -53,7 +53,7 @@ last void  the token of the newest invalidation, store or intent that the node r
 var readerAnswers = map[string]string{
 	api.AnswerHit:         "hit",
 	api.AnswerChanged:     "miss: a part has changed; the reader would load the value again",
-	api.AnswerUnconfirmed: "miss: a part is being written, is in doubt, or has no proof; the reader would load from the database",
+	api.AnswerUnconfirmed: "miss: a part is being written, is in doubt, has no proof, or cannot be read; the reader would load from the database",
 	api.AnswerLease:       "miss: the reader would get the lease to fill the key",
 	api.AnswerWait:        "miss: another reader is loading the value; the reader would wait",
 	api.AnswerUnproven:    "unproven: no follower has given a recent proof; the reader would load from the database and not fill",
