@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/hook"
-	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/internal/checksum"
 )
 
 // call is one call of Get or GetMulti. Each of its keys that is more than a plain hit has a reader.
@@ -132,7 +132,7 @@ func (k *call) reject(r *reader) (decided bool) {
 	default:
 		r.rejections++
 		r.impatient = r.verdict.Rival
-		r.unusable = shard.Checksum(res.Flags, res.Value)
+		r.unusable = checksum.Of(res.Flags, res.Value)
 		return false
 	}
 	return true

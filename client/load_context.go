@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/hook"
@@ -55,7 +54,7 @@ func (s *sharedReads) waiting(l *sharedLoad) (list []context.Context) {
 // loading marks the context of a loader with its keys, and with those of the loaders around it.
 type loading struct {
 	c     *Client
-	keys  []string // sorted
+	keys  map[string]bool
 	outer *loading
 }
 
@@ -63,11 +62,10 @@ type loadingKey struct{}
 
 func (s *sharedReads) markLoading(ctx context.Context, loads ...*sharedLoad) context.Context {
 	outer, _ := ctx.Value(loadingKey{}).(*loading)
-	keys, direct := make([]string, len(loads)), true
-	for i, l := range loads {
-		keys[i], direct = l.owner.key, direct && l.owner.direct && l.token == 0
+	keys, direct := make(map[string]bool, len(loads)), true
+	for _, l := range loads {
+		keys[l.owner.key], direct = true, direct && l.owner.direct && l.token == 0
 	}
-	slices.Sort(keys)
 	ctx = hook.EnterShared(ctx, direct, func() { s.unshare(loads) })
 	return context.WithValue(ctx, loadingKey{}, &loading{c: s.c, keys: keys, outer: outer})
 }
@@ -76,7 +74,7 @@ func (s *sharedReads) markLoading(ctx context.Context, loads ...*sharedLoad) con
 func isLoading(ctx context.Context, c *Client, key string) bool {
 	in, _ := ctx.Value(loadingKey{}).(*loading)
 	for ; in != nil; in = in.outer {
-		if _, found := slices.BinarySearch(in.keys, key); found && in.c == c {
+		if in.keys[key] && in.c == c {
 			return true
 		}
 	}

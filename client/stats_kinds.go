@@ -30,6 +30,7 @@ type kindTable struct {
 	byName sync.Map // of *kindCounters
 	size   atomic.Int32
 
+	report         atomic.Pointer[func(*kindCounters)] // nil without typed caches, so that small programs lack that code
 	reportRejected atomic.Pointer[time.Time]
 }
 

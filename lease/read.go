@@ -1,6 +1,6 @@
 package lease
 
-import "github.com/leasecache/leasecache/shard"
+import "github.com/leasecache/leasecache/internal/checksum"
 
 // Kind is the kind of a reader's Answer.
 type Kind uint8
@@ -55,7 +55,7 @@ type Read struct {
 	LeaseFor     int64  // requested length of a lease; 0 is the default
 	Wait         int64  // how long to wait for another reader's fill; 0 is not at all
 	RefreshBelow int64  // refresh early when less time to live is left; 0 is never
-	Unusable     uint64 // the shard.Checksum of a value that is dropped first; 0 is none
+	Unusable     uint64 // the checksum.Of of a value that is dropped first; 0 is none
 	StaleOK      bool
 	Peek         bool       // no lease, no waiting
 	CanFence     bool       // this reader can fence the source
@@ -109,9 +109,9 @@ func (t *Table) Lease(now int64, hash uint64, key []byte, q Read, r Reader) {
 
 // dropUnusable removes a value as an eviction would. Unlike an invalidation it keeps the lease, so all readers that have rejected the value
 // wait for one load.
-func (t *Table) dropUnusable(now int64, hash uint64, key []byte, checksum uint64) {
+func (t *Table) dropUnusable(now int64, hash uint64, key []byte, unusable uint64) {
 	it, ok := t.lookup(now, hash, key, false)
-	if ok && shard.Checksum(it.Flags, it.Value) == checksum {
+	if ok && checksum.Of(it.Flags, it.Value) == unusable {
 		t.store.Delete(hash, key)
 		t.observer.Happened(now, key, EventDropped, it.Version)
 	}

@@ -51,7 +51,7 @@ type Request struct {
 	Peek         bool   // p of lg
 	CanFence     bool   // D of lg: this reader can fence the source
 	Near         bool   // N of lg: ask for a near copy
-	Unusable     uint64 // U of lg: first drop the value if it has this shard.Checksum; 0 is none
+	Unusable     uint64 // U of lg: first drop the value if it has this checksum.Of; 0 is none
 
 	Followed  bool     // P of ls: store only if a rule of a follower covers the key
 	Usage     bool     // K of ls: the data is no value, but says how the keys with this prefix were read

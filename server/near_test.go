@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/checksum"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/internal/command"
 	"github.com/leasecache/leasecache/server/route"
@@ -274,14 +275,14 @@ func TestSchedule_Q18_AbsentAnnouncementWaitsForItsCopies(t *testing.T) {
 	const key = "shop/sql:schema"
 	end := takeCopy(p, s, key)
 	require.True(t, p.grantsNear(key+" p"))
-	require.Equal(t, "EN\n", p.exchange(fmt.Sprintf("lg %s p N U%d\n", key, shard.Checksum(0, []byte("5")))))
+	require.Equal(t, "EN\n", p.exchange(fmt.Sprintf("lg %s p N U%d\n", key, checksum.Of(0, []byte("5")))))
 	require.Equal(t, "EN\n", p.exchange("lg "+key+" p v\n"))
 	requireOver(t, end, "the peek")
 }
 
 func TestReaderDropsAValueThatItCannotUse(t *testing.T) {
 	_, p := startNear(t)
-	drop := fmt.Sprintf("lg k v U%d\n", shard.Checksum(7, []byte("old")))
+	drop := fmt.Sprintf("lg k v U%d\n", checksum.Of(7, []byte("old")))
 	p.exchange("ms k 3 F7\nold\n")
 	granted := strings.Fields(p.exchange(drop))
 	require.Equal(t, "LE", granted[0])
@@ -296,6 +297,6 @@ func TestSchedule_Q18_RefreshOfAnEvictedAnnouncement(t *testing.T) {
 	_, p := startNear(t)
 	p.exchange("ms sql:schema 1 T60\n5\n")
 	token := regexp.MustCompile(`L\d+`).FindString(p.exchange("lg sql:schema R900\n"))
-	require.Equal(t, "EN\n", p.exchange(fmt.Sprintf("lg sql:schema p U%d\n", shard.Checksum(0, []byte("5")))))
+	require.Equal(t, "EN\n", p.exchange(fmt.Sprintf("lg sql:schema p U%d\n", checksum.Of(0, []byte("5")))))
 	require.Regexp(t, "^NS", p.exchange("ls sql:schema 1 "+token+"\n6\n"))
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
-	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/internal/checksum"
 )
 
 // payoff decides whether a kind of cached queries is worth caching. A miss costs the database more than the bare statement, so below about 30 %
@@ -107,7 +107,7 @@ func (k *Kind) noteLoad(key string, stored bool) {
 // noteChange counts a value once, however many readers reject it.
 func (k *Kind) noteChange(h *hook.Hit) {
 	entry, tag, missed := k.lastMiss(h.Key)
-	tag |= shard.Checksum(h.Flags, h.Data) & lowHalf
+	tag |= checksum.Of(h.Flags, h.Data) & lowHalf
 	why := cmp.Or(h.Part, "the schema") + " changes too often"
 	switch {
 	case entry.Swap(tag) == tag:

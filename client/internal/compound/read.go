@@ -21,6 +21,7 @@ type Kind struct {
 
 // NewKind returns one for which coldLoads keys may be loaded without any hit, before only keys that repeat are cached.
 func NewKind(c hook.Client, name string, coldLoads int32) *Kind {
+	c.ReportKinds()
 	return &Kind{Name: name, checker: CheckerOf(c), payoff: payoff{coldLoads: coldLoads}}
 }
 

@@ -32,6 +32,8 @@ type Client interface {
 	CopyCounter(kind string) func(context.Context)
 	// CountDirect counts a read of a kind that has not asked the cache. cause is a client.MissCause.
 	CountDirect(ctx context.Context, kind, cause string, began time.Time, err error)
+	// ReportKinds lets the client report its reads to the nodes.
+	ReportKinds()
 	// Describe sets client.KindStats.Statement.
 	Describe(kind, statement string)
 	// KeyResolver returns the client's only one. It calls create if there is none yet.
