@@ -216,3 +216,35 @@ func TestConnectorBehindPgBouncer(t *testing.T) {
 		}
 	}
 }
+
+// Q20: 1 A query that writes returns its first rows. 2 Its barrier passes. 3 It commits. 4 Its program gets an old hit.
+func TestSchedule_Q20_BarrierFollowsTheLastRow(t *testing.T) {
+	w := smallWorld(t)
+	p := newInstance(t, w.Start("--bound=1m"), innerOf(t, "postgres", w.Server.DSN("postgres")), 100*time.Millisecond)
+	p.SetMaxOpenConns(2)
+	p.awaitHit("Ann", authorOfBook, 1)
+	holder, err := w.Admin.Begin()
+	require.NoError(t, err)
+	defer holder.Rollback()
+	_, err = holder.Exec("SELECT pg_advisory_xact_lock(1)")
+	require.NoError(t, err)
+	returned, ended := make(chan struct{}), make(chan error, 1)
+	go func() {
+		rows, err := p.Query(`WITH w AS (UPDATE author SET name = 'Amy' WHERE id = 1)
+			SELECT CASE WHEN i < 4 THEN repeat('x', 20000) ELSE pg_advisory_xact_lock(1)::text END FROM generate_series(1, 4) i`)
+		close(returned)
+		if err == nil {
+			err = rows.Close()
+		}
+		ended <- err
+	}()
+	select {
+	case <-returned:
+	case <-time.After(3 * time.Second): // the connector reads ahead
+	}
+	p.awaitHit("Ann", authorOfBook, 1)
+	defer w.PauseFollower()()
+	require.NoError(t, holder.Rollback())
+	require.NoError(t, <-ended)
+	require.False(t, p.isHit(t.Context(), "Amy", authorOfBook, 1))
+}

@@ -1,3 +1,4 @@
+// @ts-check
 // What the Go clients report of their reads.
 
 import { byId, html, muted, show, table } from "./dom.js";
