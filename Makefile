@@ -67,7 +67,7 @@ one-loop:
 	$(GOTEST) -count=1 -cpu 1 ./server ./server/transport -server.ring=false # GOMAXPROCS=1
 
 goroutines:
-	$(GOTEST) -race ./server ./server/transport -server.loops 0
+	$(GOTEST) -race -timeout 20m ./server ./server/transport -server.loops 0
 
 goroutines-in-processes:
 	LEASECACHE_TEST_IO=goroutines $(GOTEST) -count=1 -timeout 20m ./internal/test/system
@@ -168,7 +168,7 @@ newest: ## test the client's adapters with the newest drivers, Prometheus and Op
 	cp go.mod $(BIN)/newest.mod && cp go.sum $(BIN)/newest.sum
 	$(GO) get -modfile=$(BIN)/newest.mod $(addsuffix @latest,$(ADAPTED))
 	$(IN_MEMORY) LEASECACHE_PG_BIN=$(NEWEST_PG_BIN) LEASECACHE_NO_POSTGRES= LEASECACHE_MYSQL_BIN= \
-	  $(GOTEST) -modfile=$(BIN)/newest.mod -mod=mod -count=1 -skip 'MariaDB|MySQL|SQLite|.*/(mariadb|sqlite)' $(TESTFLAGS) ./client/sqlfence/... ./client/sqlcache/... ./client/clientprom ./client/clientotel
+	  $(GOTEST) -modfile=$(BIN)/newest.mod -mod=mod -count=1 -timeout 30m -skip 'MariaDB|MySQL|SQLite|.*/(mariadb|sqlite|^18$$)' $(TESTFLAGS) ./client/sqlfence/... ./client/sqlcache/... ./client/clientprom ./client/clientotel
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VERSION   :=

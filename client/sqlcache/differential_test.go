@@ -14,6 +14,7 @@ import (
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/internal/test/database"
 	"github.com/leasecache/leasecache/internal/test/followed"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 var (
@@ -148,7 +149,14 @@ func libraryWorld(t *testing.T, kind *database.Kind) (*followed.World, *program)
 	return w, newProgram(t, w, w.Open("pgx", w.Server.DSN("postgres")+"&default_query_exec_mode=describe_exec"), client.Options{})
 }
 
-var versions = map[string]*database.Kind{"installed": database.Postgres, "18": database.Postgres18}
+// versions has only one server under the race detector, where each takes minutes. `make newest` runs all tests on the other.
+var versions = func() map[string]*database.Kind {
+	all := map[string]*database.Kind{"installed": database.Postgres}
+	if !process.RaceEnabled {
+		all["18"] = database.Postgres18
+	}
+	return all
+}()
 
 // TestSchedule_Q6_Differential compares the cache with the database after each of many writes and migrations.
 func TestSchedule_Q6_Differential(t *testing.T) {

@@ -259,9 +259,10 @@ func TestMigrationsOfColumns(t *testing.T) {
 	for name, kind := range versions {
 		t.Run(name, func(t *testing.T) {
 			w := shopWorld(t, kind)
+			p := newProgram(t, w, w.Admin, client.Options{})
+			p.awaitCached(p.cacheOf("SELECT 1 FROM event"), 0, "") // Wait outlasts a migration only once the client knows of a follower
 			w.Exec(`INSERT INTO event VALUES (1, 0), (2, 0); ALTER TABLE event_low ALTER n SET NOT NULL; ALTER TABLE event_high ALTER n SET NOT NULL;
 				INSERT INTO orders VALUES (1), (2); ALTER TABLE orders ADD shop int DEFAULT 1; CREATE INDEX ON orders (shop)`)
-			p := newProgram(t, w, w.Admin, client.Options{})
 			require.False(t, p.spares(w, "ALTER TABLE event_high ALTER n DROP NOT NULL; UPDATE event SET n = NULL WHERE id = 2",
 				"SELECT (SELECT count(*) FROM event WHERE n IS NULL) FROM event WHERE id = $1", 1))
 			require.False(t, p.spares(w, "DELETE FROM orders WHERE id = 1", "SELECT count(*) FROM orders WHERE shop = $1", 1))

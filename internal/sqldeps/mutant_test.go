@@ -14,7 +14,7 @@ func _(r *relation, p prepared, s *Statement, used *words, m meaning, t token, i
 	mutant.New("Q2: row security is ignored").In((*Statement).add).Never(r.policies).
 		Args("-test.run=Q2_/installed")
 	mutant.New("Q2: a partition has a marker of its own").In((*Statement).add).Replace(Marker(r.root), Marker([]byte(r.name))).
-		Args("-test.run=Q6_/installed")
+		Args("-test.run=Q6_Differential/installed")
 	mutant.New("Q2: a statement may write").In(Derive).Never(p.writes).
 		Args("-test.run=Q2_/installed")
 	mutant.New("Q9: a temporary table may hide a followed one").In(sameTables).Never(r.named).

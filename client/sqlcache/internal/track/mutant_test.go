@@ -19,7 +19,7 @@ func _(db *DB, l *Load, a *announcement, markers []hook.Part, i int, ran bool, d
 	mutant.New("Q5: the announcement counts for any database").In((*DB).identify).Never(database != a.Database).
 		Args("-test.run=Q5_")
 	mutant.New("Q6: a derivation outlives its catalog").In(derivationKey).Replace(a.Nonce, "").
-		Args("-test.run=Q6_/installed")
+		Args("-test.run=Q6_Differential/installed")
 	mutant.New("Q6: a statement is derived from a catalog that the follower has not seen").In((*DB).ask).Never(catalog != announced).
 		Args("-test.run=Q5_")
 	mutant.New("Q9: any connection may run a derived statement").In((*Load).beginChecked).Never(result != sameTables).
@@ -33,5 +33,5 @@ func _(db *DB, l *Load, a *announcement, markers []hook.Part, i int, ran bool, d
 	mutant.New("Q16: a pool takes hits before its database is known").In((*DB).Owns).Always(db.identity.Load() != nil).
 		Args("-test.run=Q16_")
 	mutant.New("Q7: Wait does not wait for the reply").In((*wait).look).Always(m.Err == nil).
-		Args("-test.run=Q6_/installed")
+		Args("-test.run=Q7_|Q9_Names")
 }
