@@ -51,7 +51,7 @@ func connectorWriter(r *run, rng *rand.Rand) func() {
 	}
 	return func() {
 		writer, changed := pick(rng, r.apps...), pick(rng, r.queried.rows...)
-		read(writer, changed, 0)
+		r.readUntil(connectorHits, func() { read(writer, changed, 0) })
 		late := writer.client.Stats().Warnings["late write"]
 		written, err := increment(r.ctx, dbs[writer], []int64{changed.id})
 		r.committed(written, "the connector")

@@ -57,19 +57,20 @@ func queryWriter(r *run, rng *rand.Rand) func() {
 			r.figures.add(queryHits, 1)
 		}
 	}
-	throughConnector := connectorWriter(r, rng)
+	throughConnector, steps := connectorWriter(r, rng), 0
 	return func() {
+		steps++
 		throughConnector()
 		if rng.IntN(5) == 0 { // the values outlast this, under a new announcement
 			_, _ = r.db.ExecContext(r.ctx, "DROP TABLE IF EXISTS scratch; CREATE TABLE scratch ()")
 		}
-		if rng.IntN(20) == 0 {
+		if steps%10 == 2 {
 			if _, err := r.db.ExecContext(r.ctx, queriedView); err == nil {
 				r.figures.add(queryMigrations, 1)
 			}
 		}
 		changed := pick(rng, r.queried.rows...)
-		read(changed)
+		r.readUntil(queryHits, func() { read(changed) })
 		written, _ := increment(r.ctx, r.db, []int64{changed.id}) // after an error there are none
 		r.committed(written, cachedQueries)
 		in := beginInvalidation(changed)
@@ -83,5 +84,14 @@ func queryWriter(r *run, rng *rand.Rand) func() {
 		for _, row := range r.queried.rows {
 			read(row)
 		}
+	}
+}
+
+// readUntil repeats a read for a short time, until a figure of hits has grown. Faults drop all queries so often that a write would otherwise
+// seldom meet a cached one.
+func (r *run) readUntil(hits string, read func()) {
+	began, before := time.Now(), r.figures.snapshot()[hits]
+	for r.figures.snapshot()[hits] == before && time.Since(began) < 2*time.Second && r.sleep(5*time.Millisecond) {
+		read()
 	}
 }
