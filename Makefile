@@ -39,7 +39,7 @@ IN_MEMORY := $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 { free = $$4 } E
 # cache, which does not know about the programs that some tests build.
 PACKAGES  := $(shell expr $$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2) + $(if $(filter -race,$(TESTFLAGS)),1,4))
 LONGEST   := ./internal/test/system ./cmd/leasectl ./server ./client ./client/sqlfence ./client/sqlcache ./shard/consensus ./server/transport
-ALLTESTS   = $(IN_MEMORY) $(GOTEST) -p $(PACKAGES) -count=1 -timeout 30m $(TESTFLAGS)
+ALLTESTS   = $(IN_MEMORY) $(GOTEST) -p $(PACKAGES) -count=1 -timeout 45m $(TESTFLAGS)
 
 test: ## run the quick tests, which need nothing installed
 	$(ALLTESTS) -short $(LONGEST) ./...

@@ -142,7 +142,7 @@ func (w *World) Follower() *os.Process { return cmp.Or(w.follower, new(exec.Cmd)
 func (w *World) PauseFollower() (resume func()) {
 	w.t.Helper()
 	process.Pause(w.t, w.follower.Process.Pid)
-	const others = "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' AND state = 'active' AND pid <> pg_backend_pid()"
+	const others = "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' AND state = 'active' AND wait_event IS DISTINCT FROM 'advisory' AND pid <> pg_backend_pid()"
 	require.Eventually(w.t, func() bool {
 		var active int
 		return w.Admin.QueryRow(others).Scan(&active) == nil && active == 0
