@@ -220,6 +220,8 @@ func TestConnectorBehindPgBouncer(t *testing.T) {
 // Q20: 1 A query that writes returns its first rows. 2 Its barrier passes. 3 It commits. 4 Its program gets an old hit.
 func TestSchedule_Q20_BarrierFollowsTheLastRow(t *testing.T) {
 	w := smallWorld(t)
+	w.Exec(`CREATE FUNCTION write_later() RETURNS text LANGUAGE sql
+		AS $$SELECT pg_advisory_xact_lock(1); UPDATE author SET name = 'Amy' WHERE id = 1 RETURNING name$$`)
 	p := newInstance(t, w.Start("--bound=1m"), innerOf(t, "postgres", w.Server.DSN("postgres")), 100*time.Millisecond)
 	p.SetMaxOpenConns(2)
 	p.awaitHit("Ann", authorOfBook, 1)
@@ -230,8 +232,7 @@ func TestSchedule_Q20_BarrierFollowsTheLastRow(t *testing.T) {
 	require.NoError(t, err)
 	returned, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
-		rows, err := p.Query(`WITH w AS (UPDATE author SET name = 'Amy' WHERE id = 1)
-			SELECT CASE WHEN i < 4 THEN repeat('x', 20000) ELSE pg_advisory_xact_lock(1)::text END FROM generate_series(1, 4) i`)
+		rows, err := p.Query("SELECT CASE WHEN i < 4 THEN repeat('x', 20000) ELSE write_later() END FROM generate_series(1, 4) i")
 		close(returned)
 		if err == nil {
 			err = rows.Close()
@@ -240,7 +241,7 @@ func TestSchedule_Q20_BarrierFollowsTheLastRow(t *testing.T) {
 	}()
 	select {
 	case <-returned:
-	case <-time.After(3 * time.Second): // the connector reads ahead
+	case <-time.After(5 * time.Second): // the connector reads ahead
 	}
 	p.awaitHit("Ann", authorOfBook, 1)
 	defer w.PauseFollower()()

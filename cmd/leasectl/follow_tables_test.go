@@ -12,10 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 func TestFollowerFlushesOnlyTheKeysConcerned(t *testing.T) {
 	w := newFollowedWorld(t)
+	// Each flush visits every shard. Under the race detector, so many flushes of 1,024 can take a busy machine longer than a request may.
+	w.use(process.Start(t, process.Options{Flags: []string{"--shards", "64"}}))
 	w.mapping += "[[rule]]\nkey = 'brand:{id}'\nfrom = [{table = 'brand'}]\n"
 	for i := range 40 {
 		w.mapping += fmt.Sprintf("[[rule]]\nkey = 'k%d@{brand}:{id}'\nfrom = [{table = 'product'}]\n", i)
