@@ -15,8 +15,8 @@ func (c *connState) room(buf []byte, have int) (_ []byte, lacks int, ok bool) {
 	if have == 0 {
 		c.trim()
 	}
-	if c.advanced && len(buf) > max(reply.KeepBuffer, 2*have) && c.t.Budget.Tight() { // each request of a pipeline waits in line
-		buf = resized(buf, have, buffers.Size(max(have, reply.FirstBuffer)))
+	if c.advanced {
+		buf = c.shrunk(buf, have)
 	}
 	c.advanced = false
 	size := len(buf)
@@ -44,6 +44,16 @@ func (c *connState) room(buf []byte, have int) (_ []byte, lacks int, ok bool) {
 		buf = resized(buf, have, size)
 	}
 	return buf, 0, true
+}
+
+// shrunk gives up the room of a large request that is done, if memory is scarce. So each request of a pipeline waits in line. Otherwise:
+//
+//	1 A large set gets room, and is done. 2 The get behind it waits, and keeps that room. 3 All who have memory wait, so the next set gets more.
+func (c *connState) shrunk(buf []byte, have int) []byte {
+	if len(buf) > 2*max(have, reply.FirstBuffer) && c.t.Budget.Tight() {
+		return resized(buf, have, buffers.Size(max(have, reply.FirstBuffer)))
+	}
+	return buf
 }
 
 // recount updates the budget for a buffer of the given size and the connection's own memory for replies. That ends a reservation.

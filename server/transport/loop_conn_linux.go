@@ -305,6 +305,7 @@ func (c *loopConn) keep(buf []byte) bool {
 		copy(c.in, c.rest)
 	}
 	if c.more { // nothing is read before the next batch
+		c.in = c.shrunk(c.in, have)
 		c.rest = c.in[:have]
 		c.recount(len(c.in))
 		return true
