@@ -77,7 +77,7 @@ func (c *goroutineConn) serve() {
 		}
 		if n > 0 {
 			c.quiet = 0
-			used, state := c.execute(buf[:have])
+			used, state := c.execute(&buf, &have)
 			if used > 0 { // an incomplete request stays where it is
 				have = copy(buf, buf[used:have])
 			}
@@ -146,11 +146,11 @@ func (c *goroutineConn) flush(batch []byte) error {
 }
 
 // execute calls the handler until all complete requests are executed. The handler returns early
-// when there is much to write.
-func (c *goroutineConn) execute(buf []byte) (used int, state State) {
+// when there is much to write. Before it waits for memory, it may move the remaining requests to a smaller buffer.
+func (c *goroutineConn) execute(buf *[]byte, have *int) (used int, state State) {
 	for {
 		var b Batch
-		c.feedHandler(&b, buf[used:], c.out)
+		c.feedHandler(&b, (*buf)[used:*have], c.out)
 		used += b.Used
 		if b.Session.Ended(c.t.host.Session()) {
 			c.sessionEnded()
@@ -167,6 +167,9 @@ func (c *goroutineConn) execute(buf []byte) (used int, state State) {
 			return used, Close
 		}
 		if b.Room > 0 {
+			*have, used = copy(*buf, (*buf)[used:*have]), 0
+			*buf = c.shrunk(*buf, *have)
+			c.recount(len(*buf))
 			if c.queue.AwaitRoom(c.t.ctx, b.Room, c.counted) { // otherwise the node stops, or the next write fails
 				c.granted = b.Room
 			}
