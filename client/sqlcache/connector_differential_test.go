@@ -56,7 +56,7 @@ func outcome(ctx context.Context, on sqlcache.Conn, way int, statement string, a
 	case 1:
 		prepared, err := on.PrepareContext(ctx, statement)
 		if err != nil {
-			return fmt.Sprintf("Prepare: %#v", err)
+			return fmt.Sprintf("Prepare: %T %[1]v", err)
 		}
 		defer prepared.Close()
 		query = prepared.QueryContext
