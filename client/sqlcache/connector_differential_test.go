@@ -63,13 +63,13 @@ func outcome(ctx context.Context, on sqlcache.Conn, way int, statement string, a
 	case 2:
 		result, err := on.ExecContext(ctx, statement, args...)
 		if err != nil {
-			return fmt.Sprintf("Exec: %T %[1]v", err)
+			return fmt.Sprintf("Exec: %T %v", unprepared(err), err)
 		}
 		return fmt.Sprint(result.RowsAffected())
 	}
 	rows, err := query(ctx, args...)
 	if err != nil {
-		return fmt.Sprintf("Query: %T %[1]v", err)
+		return fmt.Sprintf("Query: %T %v", unprepared(err), err)
 	}
 	var out strings.Builder
 	types, _ := rows.ColumnTypes()
@@ -83,6 +83,14 @@ func outcome(ctx context.Context, on sqlcache.Conn, way int, statement string, a
 		fmt.Fprintf(&out, "%v %#v %[2]v\n", err, values)
 	}
 	return out.String() + fmt.Sprintf("%T %[1]v %v", rows.Err(), rows.Close())
+}
+
+// unprepared removes the wrapper that a new pgx adds only on connections which have not prepared the statement yet, with a bare pool too.
+func unprepared(err error) error {
+	if fmt.Sprintf("%T", err) == "*pgconn.PrepareError" { // our lowest pgx lacks the type
+		return errors.Unwrap(err)
+	}
+	return err
 }
 
 // twins run one random program on a connector, and with the bare driver on a copy of the database.
