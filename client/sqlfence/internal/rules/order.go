@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // A cluster may fill values only when all clusters that were installed before it are retired:
@@ -28,7 +29,7 @@ const (
 	// maxName is the width of the column in MySQL. Ids that are cut to the same name share a place, and wait for each other.
 	maxName = 64
 	// ofTest begins the ids of package clienttest. Tests share a database, so their clusters have no order.
-	ofTest = "clienttest-"
+	ofTest = reserved.TestCluster
 
 	notRetired = `token < 9223372036854775807`
 )
