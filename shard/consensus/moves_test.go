@@ -266,8 +266,10 @@ func TestTheHostLearnsOfAnUndeliveredBatch(t *testing.T) {
 		}
 		o.mu.Unlock()
 		source.host.afterLeave(id, func() { assert.True(t, undelivered.Load(), "before the gate closes") })
+		at := source.shard(id)
 		o.plan(leader, source, target, id)
-		o.eventually("the shard has moved", 2*readyLimit+time.Second, func() bool { return source.shard(id).Session == target.session() })
+		// The leader may move the shard back between two looks at its owner.
+		o.eventually("the shard has moved", 2*readyLimit+time.Second, func() bool { return o.hasHandover(id, at.Epoch) })
 		o.mu.Lock()
 		source.host.values = nil
 		o.mu.Unlock()
