@@ -139,7 +139,7 @@ const (
 	ReasonTag         Reason = 't' // one of the fill's tags was invalidated since the lease was granted
 	ReasonUnknown     Reason = 'u' // the server does not know the lease, or it was already used
 	ReasonDoubt       Reason = 'd' // the key was in doubt, and the fill was sent without FillOptions.Fenced
-	ReasonNoRule      Reason = 'p' // the cache has the option Followed, and no installed rule covers the key
+	ReasonNoRule      Reason = 'p' // no installed rule covers the key, and the cache has the option Followed or the key has a misspelled uuid
 )
 
 func (r Reason) String() string {

@@ -140,7 +140,7 @@ const (
 	ReasonTag         = 't' // a tag was bumped since the grant
 	ReasonUnknown     = 'u' // the lease is unknown, or was used already
 	ReasonDoubt       = 'd' // the key is in doubt, and the source was not fenced
-	ReasonNoRule      = 'p' // the fill has the flag P, and no rule of a follower covers the key
+	ReasonNoRule      = 'p' // no rule of a follower covers the key, and the fill has the flag P or the key has a misspelled uuid
 )
 
 // AppendNotStored appends NS r<reason>.

@@ -205,7 +205,7 @@ func (e *executor) leaseSet(req *protocol.Request) {
 		e.takeUsage(req)
 		return
 	}
-	if req.Followed && !e.node.Proofs.Coverage().Covers(req.Key) {
+	if rules := e.node.Proofs.Coverage(); req.Followed && !rules.Covers(req.Key) || rules.MisspellsUUID(req.Key) {
 		e.refuseUncovered(req)
 		return
 	}
@@ -243,7 +243,7 @@ func (e *executor) takeUsage(req *protocol.Request) {
 	e.out = protocol.AppendStored(e.out, &req.Echo, 0)
 }
 
-// refuseUncovered ends the lease of a fill that is only for followed keys.
+// refuseUncovered ends the lease of a fill that no follower would invalidate.
 func (e *executor) refuseUncovered(req *protocol.Request) {
 	if _, err := e.owner.GiveBack(e.at.Now, shard.Hash(req.Key), req.Key, lease.Token(req.Token)); err != nil {
 		e.fail(req, err)

@@ -36,6 +36,11 @@ func (c *Changes) Begin(commit Commit) { c.commit = commit }
 // Change adds the names of all images of a row, because a row that moves leaves one key and enters another.
 func (c *Changes) Change(sources []mapping.Typed, images []Row) {
 	c.keys, c.tags = len(c.open.keys), len(c.open.tags)
+	c.Cascade(sources, images)
+}
+
+// Cascade adds the names of further rows to the last Change.
+func (c *Changes) Cascade(sources []mapping.Typed, images []Row) {
 	for _, s := range sources {
 		if s.Flush {
 			c.Flush("", s.Prefixes)
@@ -70,7 +75,12 @@ func (c *Changes) addNames(names *[]string, s mapping.Typed, image Row) bool {
 		}
 		c.texts = append(c.texts, text)
 	}
-	*names = s.AppendSpellings(*names, c.texts)
+	if s.CanSpell(c.texts) {
+		*names = s.AppendSpellings(*names, c.texts)
+	} else {
+		c.Flush("", s.Prefixes)
+		c.CountFlush("changes of "+s.Table+" whose key is no uuid", cureNoUUID, s.Prefixes)
+	}
 	return true
 }
 
@@ -107,7 +117,10 @@ func (c *Changes) Flush(reason string, prefixes []string) {
 	c.await()
 }
 
-const cureFlushingEntry = "Let that table's entry in from name the keys by a column or by a tag. If it has no flush = true, install says why it flushes."
+const (
+	cureFlushingEntry = "Let that table's entry in from name the keys by a column or by a tag. If it has no flush = true, install says why it flushes."
+	cureNoUUID        = "Use a placeholder without a type. On MySQL and MariaDB, also add normalized = true to the rule if the program names each value in lower case."
+)
 
 // CountFlush tells doctor of a flush, if its cause is frequent. cause follows the words "because of", and cure is a sentence.
 func (c *Changes) CountFlush(cause, cure string, prefixes []string) {

@@ -64,6 +64,9 @@ const QueryTimeout = 10 * time.Second
 // ErrNoConnection marks the error of a server that has no connection to spare.
 var ErrNoConnection = errors.New("the server is full")
 
+// ErrLocked marks the error of a heartbeat that was not committed because of a lock. The stream has missed nothing, so it goes on.
+var ErrLocked = errors.New("the table of the heartbeats is locked")
+
 // Refusal is an error that only the operator can cure. Its text says how.
 type Refusal struct{ Err error }
 

@@ -119,10 +119,14 @@ func (h *heart) run(ctx context.Context) error {
 		return err
 	}
 	for upTo := time.Now(); time.Since(upTo) < maxLag; {
-		if b := h.beats.applied(); b != nil {
+		if b := h.beats.applied(); b != nil && b.sent.After(upTo) {
 			upTo = b.sent
 		}
-		if err := h.beat(ctx); err != nil {
+		switch err := h.beat(ctx); {
+		case errors.Is(err, ErrLocked): // the proof may run out, but the values stay for the next one
+			h.warn("cannot send a heartbeat", err)
+			upTo = time.Now()
+		case err != nil:
 			return err
 		}
 		select {
@@ -185,6 +189,8 @@ func (h *heart) beat(ctx context.Context) error {
 	b.Proof, b.began, b.sent, h.next = proof, began, time.Now(), new(Beat)
 	h.beats.underWay.Store(b.Heartbeat, b)
 	if err := h.stream.Emit(ctx, proof.Heartbeat); err != nil {
+		h.beats.underWay.Delete(b.Heartbeat)
+		h.next.flushes.merge(b.flushes)
 		return err
 	}
 	if accepted(&nodes) {

@@ -34,7 +34,7 @@ func (p *Plan) DescribeKeys(m *Mapping, sources []mapping.Typed) {
 	}
 	for _, s := range sources {
 		for i, c := range s.Columns {
-			if how := mapping.Normalize(s.Types[i]); how != "" {
+			if how := s.Normalize(i); how != "" {
 				p.Note("%s: %s.%s is %s, so the program must name its values %s", s.Rule.Key, s.Table, c.Name, s.Types[i], how)
 			}
 		}

@@ -41,7 +41,7 @@ var instant = columnType{
 var columnTypes = map[string]columnType{
 	"smallint": {expr: integerExpr}, "integer": {expr: integerExpr}, "bigint": {expr: integerExpr},
 	"text": {}, "character varying": {},
-	"uuid":    {expr: `[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`},
+	"uuid":    {expr: uuidExpr},
 	"boolean": {expr: `true|false`, spell: spellBoolean},
 	"date": {
 		dateExpr + `(?:T00` + colon + `00` + colon + `00Z)?`, spellDate,
@@ -70,8 +70,9 @@ var mysqlTypes = map[string]columnType{
 	NumberOrBoolean: {expr: integerExpr + `|true|false`, spell: func(text []byte) [][]byte {
 		return [][]byte{text, strconv.AppendBool(nil, string(text) != "0")}
 	}},
-	DateTime: {instant.expr, instant.spell, instant.normalize + "; its driver must send that in UTC, as it does without loc in the DSN"},
-	Padded:   {"", columnTypes["character"].spell, "without spaces at their end"},
+	UUIDOrUnknown: {spell: spellUUID},
+	DateTime:      {instant.expr, instant.spell, instant.normalize + "; its driver must send that in UTC, as it does without loc in the DSN"},
+	Padded:        {"", columnTypes["character"].spell, "without spaces at their end"},
 	Caseless: {
 		columnTypes["citext"].expr, func(text []byte) [][]byte {
 			return [][]byte{bytes.ToLower(bytes.TrimRight(text, " ")), bytes.ToLower(text), text}
@@ -81,6 +82,9 @@ var mysqlTypes = map[string]columnType{
 }
 
 func typeOf(name string) columnType {
+	if base, ok := strings.CutSuffix(name, OrUUID); ok {
+		return typeOf(base).orUUID()
+	}
 	if t, ok := columnTypes[name]; ok {
 		return t
 	}
@@ -123,6 +127,8 @@ func (c Column) Fits() []string {
 		return []string{"smallint", "integer", "bigint"}
 	case "hex":
 		return []string{"bytea", "uuid"}
+	case "uuid":
+		return []string{"uuid", "bytea", "text", "character varying", "character", "citext"}
 	}
 	return slices.Sorted(maps.Keys(columnTypes))
 }
@@ -130,17 +136,27 @@ func (c Column) Fits() []string {
 // Takes reports whether the column may have a type.
 func (c Column) Takes(typ string) bool {
 	_, ofMySQL := mysqlTypes[typ]
-	return slices.Contains(c.Fits(), typ) || ofMySQL && c.Type != "int" && c.Type != "hex"
+	return slices.Contains(c.Fits(), typ) || ofMySQL && c.TakesAny()
 }
 
-// Normalize says how a program must spell the values of a type in its ids, or is empty if they have only one spelling.
-func Normalize(typeName string) string { return typeOf(typeName).normalize }
+// TakesAny reports whether the placeholder leaves the type to the column.
+func (c Column) TakesAny() bool { return c.Type == "" || c.Type == "raw" }
 
 // Typed is a Source with the types of its Columns.
 type Typed struct {
 	*Source
 	Types []string
 }
+
+func (s Typed) typeOf(column int) columnType {
+	if s.Columns[column].Type == "uuid" {
+		return columnType{expr: usualUUIDExpr, spell: spellUUID}
+	}
+	return typeOf(s.Types[column])
+}
+
+// Normalize says how a program must spell the values of a column in its ids. It is empty if the program need not care.
+func (s Typed) Normalize(column int) string { return s.typeOf(column).normalize }
 
 // AppendSpellings is AppendNames for each way in which a program may spell the values of a row. It changes the row meanwhile.
 func (s Typed) AppendSpellings(names []string, row [][]byte) []string {
@@ -149,7 +165,7 @@ func (s Typed) AppendSpellings(names []string, row [][]byte) []string {
 
 func (s Typed) appendFrom(names []string, row [][]byte, from int) []string {
 	for i := from; i < len(row); i++ {
-		if text, spell := row[i], typeOf(s.Types[i]).spell; text != nil && spell != nil {
+		if text, spell := row[i], s.typeOf(i).spell; text != nil && spell != nil {
 			for _, row[i] = range spell(text) {
 				names = s.appendFrom(names, row, i+1)
 			}
@@ -181,7 +197,7 @@ func (s Typed) KeyPattern() string {
 func (s *Source) NamesKeys() bool { return s.Tag == "" && !s.Flush }
 
 func (s Typed) columnExpr(i int) string {
-	switch expr := typeOf(s.Types[i]).expr; {
+	switch expr := s.typeOf(i).expr; {
 	case s.Columns[i].Type == "hex":
 		return hexExpr
 	case s.Columns[i].Type != "": // it is not escaped

@@ -21,10 +21,11 @@ type partType struct {
 }
 
 var partTypes = map[string]partType{
-	"":    {`.*?`, func(s string) (any, error) { return keyformat.Unescape(s) }, nil},
-	"raw": {`.*?`, func(s string) (any, error) { return s, nil }, nil},
-	"int": {`-?[0-9]+`, func(s string) (any, error) { return strconv.ParseInt(s, 10, 64) }, int64(1)},
-	"hex": {`(?:[0-9a-fA-F]{2})+`, func(s string) (any, error) { return hex.DecodeString(s) }, nil},
+	"":     {`.*?`, func(s string) (any, error) { return keyformat.Unescape(s) }, nil},
+	"raw":  {`.*?`, func(s string) (any, error) { return s, nil }, nil},
+	"int":  {`-?[0-9]+`, func(s string) (any, error) { return strconv.ParseInt(s, 10, 64) }, int64(1)},
+	"hex":  {`(?:[0-9a-fA-F]{2})+`, func(s string) (any, error) { return hex.DecodeString(s) }, nil},
+	"uuid": {usualUUIDExpr, func(s string) (any, error) { return string(FormatUUID(parseUUID([]byte(s)))), nil }, nil},
 }
 
 // pattern takes keys apart.
@@ -42,7 +43,7 @@ func newPattern(namespace, text string) (*pattern, error) {
 		kind, known := partTypes[m[2]]
 		switch {
 		case !known:
-			return nil, fmt.Errorf("%s has an unknown type: use int, hex, raw or none", m[0])
+			return nil, fmt.Errorf("%s has an unknown type: use int, uuid, hex, raw or none", m[0])
 		case slices.Contains(p.names, m[1]):
 			return nil, fmt.Errorf("{%s} is in the key twice", m[1])
 		case i > 0 && literals[i] == "":

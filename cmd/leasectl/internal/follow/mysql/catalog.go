@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
@@ -25,6 +24,14 @@ type tableName struct{ schema, name string }
 
 func (n tableName) String() string { return n.schema + "." + n.name }
 func (n tableName) sql() string    { return quote(n.schema) + "." + quote(n.name) }
+
+// inMapping is the reverse of parseName.
+func (n tableName) inMapping(schema string) string {
+	if strings.ContainsAny(n.schema+n.name, ".`") {
+		return n.sql()
+	}
+	return strings.TrimPrefix(n.String(), schema+".")
+}
 
 // tableKey ignores case, as some servers do. On the others, two tables that differ only in case invalidate too much.
 type tableKey tableName
@@ -72,16 +79,9 @@ func (t *table) prefixes() (all []string) {
 		all = append(all, s.Prefixes...)
 	}
 	for _, c := range t.cascades {
-		all = append(all, c.prefixes...)
+		all = append(all, c.source.Prefixes...)
 	}
 	return all
-}
-
-// column says how the log's value becomes the text that package mapping takes.
-type column struct {
-	typ    string // for package mapping; empty if it makes no keys
-	latin1 bool
-	length int // of a BINARY, whose zeros at the end the log leaves out
 }
 
 func (c *catalog) table(name tableName) *table {
@@ -92,14 +92,16 @@ func (c *catalog) table(name tableName) *table {
 }
 
 // readCatalog returns an error if a table cannot be followed.
-func (d *Database) readCatalog(ctx context.Context, conn *conn) (*catalog, error) {
+func (d *Database) readCatalog(ctx context.Context, r *schemaReader) (*catalog, error) {
 	c := &catalog{tables: make(map[tableKey]*table)}
-	r := &schemaReader{conn: conn, definitions: make(map[tableName]string)}
+	logsCascades, err := r.logsCascades(ctx)
+	if err != nil {
+		return nil, err
+	}
 	described := make(map[tableName][]map[string]string)
 	for _, s := range d.Sources {
 		name := parseName(s.Table, d.Config.DBName)
 		if described[name] == nil {
-			var err error
 			if described[name], err = r.describe(ctx, name); err != nil {
 				return nil, err
 			}
@@ -109,61 +111,19 @@ func (d *Database) readCatalog(ctx context.Context, conn *conn) (*catalog, error
 			return nil, err
 		}
 		c.sources = append(c.sources, typed)
-		if err := c.addCascades(ctx, r, name, s, map[tableName]bool{}); err != nil {
+		if logsCascades {
+			continue
+		}
+		if err := c.addCascades(ctx, r, name, typed); err != nil {
 			return nil, err
 		}
 	}
 	for name, definition := range r.definitions {
 		t := c.table(name)
 		t.oldTimes = t.oldTimes || oldTime.MatchString(definition)
-		t.replaces = t.replaces || conn.mariaDB && strings.Contains(definition, "UNIQUE KEY")
+		t.replaces = t.replaces || r.mariaDB && strings.Contains(definition, "UNIQUE KEY")
 	}
 	return c, nil
-}
-
-// schemaReader asks for each table once.
-type schemaReader struct {
-	conn        *conn
-	definitions map[tableName]string
-}
-
-// definition returns the text of SHOW CREATE TABLE, or "" if there is no such table. It waits for DDL that is logged but not yet visible.
-func (r *schemaReader) definition(ctx context.Context, name tableName) (string, error) {
-	if text, known := r.definitions[name]; known {
-		return text, nil
-	}
-	rows, err := r.conn.show(ctx, "SHOW CREATE TABLE "+name.sql())
-	switch {
-	case hasCode(err, codeNoTable, codeNoDatabase):
-		rows = []map[string]string{nil}
-	case lacksRight(err):
-		return "", refuse("the user may not see the table %s, or it does not exist: check the mapping, or run `GRANT SELECT ON %s TO %s` (%w)", name, name.sql(), r.conn.user, err)
-	case err != nil:
-		return "", err
-	}
-	r.definitions[name] = cmp.Or(rows[0]["create table"], rows[0]["create view"])
-	return r.definitions[name], nil
-}
-
-// describe returns the columns of a table that can be followed.
-func (r *schemaReader) describe(ctx context.Context, name tableName) ([]map[string]string, error) {
-	if text, err := r.definition(ctx, name); err != nil {
-		return nil, err
-	} else if text == "" {
-		return nil, refuse("the table %s does not exist: check the mapping and the database of --mysql, or write DATABASE.TABLE", name)
-	}
-	const where = " WHERE table_schema = ? AND table_name = ?"
-	tables, err := r.conn.show(ctx, "SELECT engine FROM information_schema.tables"+where, name.schema, name.name)
-	switch {
-	case err != nil:
-		return nil, err
-	case len(tables) == 0 || tables[0]["engine"] == "":
-		return nil, refuse("%s is a view or the like, whose changes are not logged: name ordinary tables in from", name)
-	case tables[0]["engine"] != "InnoDB":
-		return nil, refuse("%s has the engine %s, and a follower needs transactions: run `ALTER TABLE %s ENGINE = InnoDB`", name, tables[0]["engine"], name.sql())
-	}
-	return r.conn.show(ctx, "SELECT column_name, data_type, column_type, character_set_name, collation_name, character_octet_length, extra "+
-		"FROM information_schema.columns"+where, name.schema, name.name)
 }
 
 // addSource lets an entry flush if one value of a column may have several keys.
@@ -181,63 +141,44 @@ func (c *catalog) addSource(s *mapping.Source, t *table, columns []map[string]st
 	}
 	typed := mapping.Typed{Source: s}
 	for _, wanted := range s.Columns {
-		i := slices.IndexFunc(columns, func(row map[string]string) bool { return strings.EqualFold(row["column_name"], wanted.Name) })
-		if i < 0 {
+		row := findColumn(columns, wanted.Name)
+		if row == nil {
 			return typed, follow.Refusal{Err: s.ErrNoColumn(wanted)}
 		}
-		is, row := columnOf(columns[i], wanted), columns[i]
+		is := columnOf(row, wanted)
+		typ, unspelled := is.typ, is.typ == mapping.Caseless && !s.Rule.Normalized
 		switch {
 		case is.typ == "":
 			return typed, refuse("%s: the column %s.%s is %s: use an integer, a text in UTF-8 or Latin-1, a uuid, a date, a time stamp or bytes, as the placeholder's type says, "+
 				"or add flush = true to the entry", s.Rule.Key, s.Table, wanted.Name, strings.TrimSpace(row["column_type"]+" "+row["character_set_name"]+" "+strings.ToLower(row["extra"])))
-		case is.typ == mapping.Caseless && !s.Rule.Normalized:
-			return flush("%s has the collation %s, which takes several spellings for one value: "+
-				"give it a binary collation, or add normalized = true to the rule if the program names each value in lower case", wanted.Name, row["collation_name"])
+		case unspelled && is.uuidSized && s.NamesKeys():
+			typ = mapping.UUIDOrUnknown
+			c.warn("%s: %s.%s has the length of a uuid, and a change of a row with any other text there flushes all these keys: %s", s.Rule.Key, s.Table, wanted.Name, cureCollation(row))
+		case unspelled:
+			return flush("%s has the collation %s, which takes several spellings for one value: %s", wanted.Name, row["collation_name"], cureCollation(row))
 		case row["data_type"] == "timestamp" && !s.Rule.Normalized:
 			return flush("%s is a timestamp, whose text depends on a session's time zone: "+
 				"add normalized = true to the rule if the program's sessions have time_zone = '+00:00'", wanted.Name)
+		case is.uuidSized && wanted.TakesAny():
+			typ += mapping.OrUUID
 		}
-		t.columns[wanted], typed.Types = is, append(typed.Types, is.typ)
+		t.columns[wanted], typed.Types = is, append(typed.Types, typ)
 	}
 	t.sources = append(t.sources, typed)
 	return typed, nil
 }
 
-// columnOf takes a row of information_schema.columns.
-func columnOf(row map[string]string, placeholder mapping.Column) (c column) {
-	kind, charset, collation := row["data_type"], row["character_set_name"], row["collation_name"]
-	switch {
-	case strings.Contains(row["extra"], "VIRTUAL"):
-	case strings.HasPrefix(row["column_type"], "tinyint(1)") && placeholder.Type == "":
-		return column{typ: mapping.NumberOrBoolean}
-	case slices.Contains([]string{"tinyint", "smallint", "mediumint", "int", "bigint"}, kind):
-		c.typ = "bigint"
-	case kind == "date":
-		c.typ = "date"
-	case kind == "datetime", kind == "timestamp":
-		c.typ = mapping.DateTime
-	case kind == "uuid":
-		if c.typ, c.length = "uuid", 16; placeholder.Type == "hex" {
-			c.typ = "bytea"
-		}
-	case kind == "binary", kind == "varbinary":
-		if c.typ = "text"; placeholder.Type == "hex" {
-			c.typ = "bytea"
-		}
-		if kind == "binary" {
-			c.length, _ = strconv.Atoi(row["character_octet_length"])
-		}
-	case !slices.Contains([]string{"char", "varchar", "tinytext", "text", "enum"}, kind):
-	case slices.Contains([]string{"utf8mb4", "utf8mb3", "utf8", "ascii", "latin1"}, charset):
-		c.latin1, c.typ = charset == "latin1", mapping.Caseless
-		if strings.HasSuffix(collation, "_0900_bin") || strings.HasSuffix(collation, "_nopad_bin") {
-			c.typ = "text"
-		} else if strings.HasSuffix(collation, "_bin") {
-			c.typ = mapping.Padded
-		}
+// cureCollation does not advise a binary collation, because the server refuses to change one under a foreign key.
+func cureCollation(row map[string]string) string {
+	const normalize = "add normalized = true to the rule if the program names each value in lower case"
+	if columnOf(row, mapping.Column{Type: "uuid"}).typ == "" {
+		return normalize
 	}
-	if !placeholder.Takes(c.typ) {
-		return column{}
+	return "if it holds uuids, say so in its placeholder, as in {id:uuid}; otherwise " + normalize
+}
+
+func (c *catalog) warn(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(c.warnings, text) {
+		c.warnings = append(c.warnings, text)
 	}
-	return c
 }

@@ -1,7 +1,6 @@
 package mysql
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"regexp"
@@ -13,6 +12,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 )
 
 // decoder reads the events of the log, in the library's goroutine. The log has only whole transactions, so it needs no buffer.
@@ -40,7 +40,8 @@ func newDecoder(ctx context.Context, s *session) *decoder {
 // begin lets the events in, once there is a catalog.
 func (d *decoder) begin(changes *follow.Changes) {
 	d.changes, d.tables = changes, d.catalog.Load().tables
-	if changes.Cure = "set binlog_row_image = FULL, also in the writer's session"; d.conn.mariaDB {
+	changes.Cure = "set binlog_row_image = FULL, also in the writer's session"
+	if d.conn.mariaDB {
 		changes.KeepRecent()
 	}
 	close(d.begun)
@@ -94,7 +95,7 @@ func (d *decoder) decode(e *replication.BinlogEvent) error {
 	case *replication.RowsEvent:
 		return d.rows(event, verbOf(e.Header.EventType, event))
 	case *replication.QueryEvent:
-		d.statement(event.Query)
+		d.statement(string(event.Query), string(event.Schema))
 	default:
 		if !slices.Contains(harmless, e.Header.EventType) {
 			d.flushAll(fmt.Sprintf("an event of the type %d (%s)", e.Header.EventType, e.Header.EventType))
@@ -116,7 +117,7 @@ func (d *decoder) beginGTID(e *replication.GTIDEvent) error {
 	if e.GNO == 0 || len(e.SID) != 16 {
 		return refuse("a transaction has no GTID: set gtid_mode = ON")
 	}
-	origin := fmt.Sprintf("%x-%x-%x-%x-%x", e.SID[:4], e.SID[4:6], e.SID[6:8], e.SID[8:10], e.SID[10:])
+	origin := string(mapping.FormatUUID(e.SID))
 	if tag := e.Tag.String(); tag != "" {
 		origin += ":" + tag
 	}
@@ -131,20 +132,36 @@ var (
 	firstWord = regexp.MustCompile(`^(?:\s|/\*(?s:.*?)\*/)*((?:XA )?[A-Za-z]{0,16})`)
 )
 
-// statement flushes. It may have changed any table, whatever its default database is.
-func (d *decoder) statement(text []byte) {
-	if controlsTransaction.Match(text) {
+// statement flushes, unless it is certain that no followed row and no cascade has changed.
+func (d *decoder) statement(text, schema string) {
+	if controlsTransaction.MatchString(text) {
 		return
 	}
-	reason := "a statement: " + strings.ToUpper(string(firstWord.FindSubmatch(text)[1]))
-	if !bytes.HasPrefix(text, []byte(xaCommit+"X'")) {
+	if r, known := reachOf(text, schema); known && !d.concernedBy(r) {
+		return
+	}
+	reason := "a statement: " + strings.ToUpper(firstWord.FindStringSubmatch(text)[1])
+	if !strings.HasPrefix(text, xaCommit+"X'") {
 		d.flushAll(reason)
 		return
 	}
-	if d.flush(reason); d.conn.mariaDB {
-		d.changes.Begin(follow.Commit{Origin: string(text)})
+	d.flush(reason)
+	if d.conn.mariaDB {
+		d.changes.Begin(follow.Commit{Origin: text})
 		d.flush("")
 	}
+}
+
+func (d *decoder) concernedBy(r reach) bool {
+	if d.tables == nil {
+		return len(r.tables)+len(r.databases) > 0
+	}
+	for name := range d.tables {
+		if r.includes(name) {
+			return true
+		}
+	}
+	return r.includes(tableName{d.Config.DBName, heartbeatTable}.key())
 }
 
 // flushAll is for an event that may also have changed the catalog.
@@ -257,13 +274,18 @@ func (d *decoder) change(verb string, name tableName, t *table, e *replication.R
 		second = nil
 	}
 	for i := 0; i+len(images) <= len(e.Rows); i += len(images) {
-		if first.values, first.skipped = e.Rows[i], e.SkippedColumns[i]; second != nil {
+		first.values, first.skipped = e.Rows[i], e.SkippedColumns[i]
+		if second != nil {
 			second.values, second.skipped = e.Rows[i+1], e.SkippedColumns[i+1]
 		}
 		d.changes.Change(t.sources, images)
 		for _, c := range t.cascades {
-			if verb != "INSERT" && c.follows(first, second) {
-				d.flushSome("a cascade from "+name.String(), cureCascade, c.prefixes)
+			switch {
+			case verb == "INSERT" || !c.follows(first, second):
+			case c.source.Flush:
+				d.flushSome("a cascade from "+name.String(), cureCascade, c.source.Prefixes)
+			default:
+				d.changes.Cascade([]mapping.Typed{c.source}, append(images, nullRow{}))
 			}
 		}
 		d.changes.Trace(verb, name.schema, name.name)

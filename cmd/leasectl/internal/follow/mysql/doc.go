@@ -1,10 +1,5 @@
-// Package mysql lets a follower read the binary log of MySQL or MariaDB. It parses no statement: whatever is not a plain row flushes.
+// Package mysql lets a follower read the binary log of MySQL or MariaDB. A row invalidates its keys. Anything else flushes, unless it
+// certainly concerns no followed table.
 //
-//	database.go   connects, and checks the server
-//	catalog.go    the mapping's tables, and how their columns are spelled
-//	cascades.go   the foreign keys that change rows without a trace in the log
-//	install.go    the table for the heartbeats, and the warnings
-//	session.go    the follow.Stream
-//	flavor.go     where the log ends, and when a commit is visible; that is all that differs between the two servers
-//	decoder.go    reads the log's events; row.go reads their rows
+// Start with session.go, which is the follow.Stream, and decoder.go, which reads the events with the help of a catalog.
 package mysql

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
-	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -102,7 +101,7 @@ func (d *Database) install(ctx context.Context, c *conn, p *follow.Plan) error {
 	if err := c.checkServer(ctx); err != nil {
 		return err
 	}
-	tables, err := d.readCatalog(ctx, c)
+	tables, err := d.readCatalog(ctx, c.schema())
 	if err != nil {
 		return err
 	}
@@ -120,11 +119,11 @@ func (d *Database) install(ctx context.Context, c *conn, p *follow.Plan) error {
 	}
 	p.Mapping, p.Notes = d.describe(c, id), tables.warnings
 	p.DescribeKeys(d.Mapping, tables.sources)
-	if slices.ContainsFunc(d.Sources, func(s *mapping.Source) bool { return s.Rule.HasQuery() && !s.Rule.Trust }) {
-		p.Note("on this database, from is not compared with the query: check that each entry names the columns that the query compares, and run `leasectl verify`")
+	if err := d.noteMissingTables(ctx, c, p); err != nil {
+		return err
 	}
-	p.Note("these flush all followed keys, from any database of the server: DDL, also a swap of tables by gh-ost; TRUNCATE; ANALYZE TABLE; GRANT; XA COMMIT; " +
-		"and each write of a session whose binlog_format is not ROW")
+	p.Note("these flush all followed keys: DDL, TRUNCATE and ANALYZE TABLE of a followed table; XA COMMIT; and each write of a session whose binlog_format is not ROW")
+	p.Note("run mysqldump or mariadb-dump with --single-transaction: otherwise it locks %s, and the followed keys are read from the database until it ends", heartbeatTable)
 	return d.noteMinimalImages(ctx, c, tables.tables, p)
 }
 
@@ -160,7 +159,8 @@ func (d *Database) noteMinimalImages(ctx context.Context, c *conn, tables map[ta
 
 func (d *Database) uninstall(ctx context.Context, c *conn, p *follow.Plan) error {
 	id, err := d.identity(ctx, c)
-	if p.Mapping = (api.Mapping{Namespace: d.Namespace, Database: d.describe(c, id).Database}); id == "" {
+	p.Mapping = api.Mapping{Namespace: d.Namespace, Database: d.describe(c, id).Database}
+	if id == "" {
 		return err
 	}
 	if is, err := c.settings(ctx); err != nil {
@@ -169,7 +169,8 @@ func (d *Database) uninstall(ctx context.Context, c *conn, p *follow.Plan) error
 		return errReplica
 	}
 	others, err := c.show(ctx, "SELECT 1 FROM "+heartbeatTable+" WHERE namespace <> "+d.namespace()+" LIMIT 1")
-	if p.Statements = []string{"DROP TABLE " + heartbeatTable}; len(others) > 0 {
+	p.Statements = []string{"DROP TABLE " + heartbeatTable}
+	if len(others) > 0 {
 		p.Statements = []string{"DELETE FROM " + heartbeatTable + " WHERE namespace = " + d.namespace()}
 	}
 	return err

@@ -1,16 +1,12 @@
 package mysql
 
 import (
-	"encoding/hex"
-	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/go-mysql-org/go-mysql/replication"
-	"golang.org/x/text/encoding/charmap"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
 )
@@ -64,7 +60,8 @@ func (r *row) Text(wanted mapping.Column) (text []byte, logged bool) {
 	case !v.IsValid():
 		return nil, true
 	case r.labels[i] != nil && v.CanInt():
-		if text = []byte{}; v.Int() >= 1 && v.Int() <= int64(len(r.labels[i])) { // 0 is the empty text
+		text = []byte{}
+		if v.Int() >= 1 && v.Int() <= int64(len(r.labels[i])) { // 0 is the empty text
 			text = []byte(r.labels[i][v.Int()-1])
 		}
 	case v.CanInt():
@@ -79,30 +76,4 @@ func (r *row) Text(wanted mapping.Column) (text []byte, logged bool) {
 		return nil, false
 	}
 	return c.spell(text), true
-}
-
-func (c column) spell(text []byte) []byte {
-	text = append(text, make([]byte, max(0, c.length-len(text)))...)
-	switch {
-	case c.typ == "bytea":
-		return hex.AppendEncode([]byte(`\x`), text)
-	case c.typ == "uuid" && len(text) == 16:
-		return fmt.Appendf(nil, "%x-%x-%x-%x-%x", text[:4], text[4:6], text[6:8], text[8:10], text[10:])
-	case c.latin1:
-		return fromLatin1(text)
-	}
-	return text
-}
-
-// fromLatin1 converts as the server does: its latin1 is Windows-1252, whose five gaps stand for themselves.
-func fromLatin1(text []byte) []byte {
-	converted := make([]byte, 0, len(text))
-	for _, b := range text {
-		r := charmap.Windows1252.DecodeByte(b)
-		if r == utf8.RuneError {
-			r = rune(b)
-		}
-		converted = utf8.AppendRune(converted, r)
-	}
-	return converted
 }

@@ -91,7 +91,8 @@ func (s *session) Close() {
 		s.hangUp()
 		s.log.Close()
 	}
-	if s.conn.close(); s.heart != nil {
+	s.conn.close()
+	if s.heart != nil {
 		s.heart.close()
 	}
 }
@@ -114,10 +115,11 @@ func (s *session) Start(ctx context.Context) error {
 	s.log = replication.NewBinlogSyncer(config)
 	stop := context.AfterFunc(ctx, s.hangUp)
 	s.events, err = s.flavor.start(ctx, s.conn, s.log)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return s.explain(err)
 	}
-	c, err := s.readCatalog(ctx, s.conn)
+	c, err := s.readCatalog(ctx, s.conn.schema())
 	s.catalog.Store(c)
 	return err
 }
@@ -183,7 +185,8 @@ func (s *session) AwaitVisible(ctx context.Context, commits []follow.Commit) err
 	for began := time.Now(); ; {
 		limited, cancel := context.WithTimeout(ctx, follow.QueryTimeout)
 		visible, err := s.flavor.shows(limited, s.conn, commits)
-		if cancel(); visible || err != nil {
+		cancel()
+		if visible || err != nil {
 			return err
 		}
 		if err := follow.Sleep(ctx, min(time.Since(began)/4, 100*time.Millisecond)); err != nil {
@@ -249,7 +252,7 @@ func (s *session) AwaitOlder(ctx context.Context) error {
 // Inspect reads the catalog again after a statement. The decoder takes it when this heartbeat arrives.
 func (s *session) Inspect(ctx context.Context, b *follow.Beat) error {
 	if n := s.statements.Load(); n != s.readAfter {
-		c, err := s.readCatalog(ctx, s.heart)
+		c, err := s.readCatalog(ctx, s.heart.schema())
 		if err != nil {
 			return err
 		}
@@ -270,12 +273,11 @@ func (s *session) Emit(ctx context.Context, nonce string) error {
 	update := "UPDATE " + heartbeatTable + " SET nonce = ? WHERE namespace = " + s.namespace() +
 		" AND slot = ? AND concat(@@global.read_only) IN ('0', 'OFF') AND @@session.sql_log_bin"
 	result, err := s.heart.ExecContext(ctx, update, nonce, s.slot)
-	for hasCode(err, codeLockTimeout) { // a backup's short lock is not worth a flush
-		result, err = s.heart.ExecContext(ctx, update, nonce, s.slot)
-	}
 	switch {
+	case hasCode(err, codeLockTimeout):
+		return fmt.Errorf("%w: if a dump has locked it, run mysqldump or mariadb-dump with --single-transaction", follow.ErrLocked)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("a heartbeat has not committed within %v, as under a backup's lock or without a semi-synchronous replica", follow.QueryTimeout)
+		return fmt.Errorf("a heartbeat has not committed within %v; the server may be waiting for a semi-synchronous replica", follow.QueryTimeout)
 	case lacksRight(err):
 		return refuse("the user may not send heartbeats: run `GRANT UPDATE ON %s.%s TO %s` (%w)", quote(s.Config.DBName), heartbeatTable, s.heart.user, err)
 	case hasCode(err, codeNoTable):
