@@ -25,6 +25,7 @@ from asgiref.sync import sync_to_async
 from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache, InvalidCacheKey
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections, router
+from django.db.backends.signals import connection_created
 
 __all__ = ["CacheError", "Leasecache"]
 
@@ -139,6 +140,8 @@ class Connection:
 
     def ended(self) -> bool:
         """Tell whether the node has closed this idle connection."""
+        if not hasattr(select, "poll"):  # Windows. Elsewhere, select fails for descriptors above 1023.
+            return bool(select.select([self.socket], [], [], 0)[0])
         poll = select.poll()
         poll.register(self.socket, select.POLLIN)
         return bool(poll.poll(0))
@@ -415,6 +418,79 @@ def current_load() -> "Load | None":
     return load if load and load.running else None  # a task may outlive the function that has started it
 
 
+HAS_WRITTEN = "may have written", "read cached values before the first write, or outside of the transaction"
+HAS_SNAPSHOT = "may keep a snapshot", "use READ COMMITTED, or read outside of the transaction, as in a view with non_atomic_requests"
+
+
+class MySQLSession:
+    """Finds out whether the open transaction of a connection has only read, at READ COMMITTED.
+
+    The server does not say so. But it counts the statements of a session, also those inside functions and triggers. It does not show a
+    level of isolation that is set for one transaction, so this is also an execute wrapper, which counts such a statement as a write.
+    """
+
+    WRITES = (
+        "Com_insert", "Com_insert_select", "Com_replace", "Com_replace_select", "Com_load",
+        "Com_update", "Com_update_multi", "Com_delete", "Com_delete_multi",
+    )
+    ENDS = "Com_commit", "Com_rollback"
+    SETS_LEVEL = re.compile(r"isolation(\s+level|`?\s*:?=)", re.IGNORECASE)
+
+    def __init__(self, new: bool) -> None:
+        self.levels_set = 0
+        # What the last check has found. Behind a proxy, the server's session can change.
+        self.id: int | None = None
+        self.writes, self.ends, self.clean = 0 if new else -1, 0, new
+
+    def __call__(self, execute: Callable[..., Any], sql: str, *arguments: Any) -> Any:
+        self.levels_set += bool(self.SETS_LEVEL.search(str(sql)))
+        return execute(sql, *arguments)
+
+    @classmethod
+    def of(cls, db: Any) -> "MySQLSession":
+        if not (session := next((wrapper for wrapper in db.execute_wrappers if isinstance(wrapper, cls)), None)):
+            db.execute_wrappers.insert(0, session := cls(new=False))
+        return session
+
+    @classmethod
+    def connected(cls, connection: Any, **_: Any) -> None:
+        if connection.vendor == "mysql":
+            wrappers = connection.execute_wrappers
+            wrappers[wrappers.index(cls.of(connection))] = cls(new=True)
+
+    def obstacle(self, cursor: Any, mariadb: bool) -> tuple[str, str] | None:
+        cursor.execute(f"SELECT connection_id(), @@session.{'tx' if mariadb else 'transaction'}_isolation")
+        session, level = cursor.fetchone()
+        if level != "READ-COMMITTED":
+            return HAS_SNAPSHOT
+        cursor.execute(f"SHOW SESSION STATUS WHERE variable_name IN {self.WRITES + self.ENDS}")
+        counts = {name: int(value) for name, value in cursor.fetchall()}
+        if len(counts) != len(self.WRITES + self.ENDS):
+            return HAS_WRITTEN
+        writes, ends = self.levels_set + sum(counts[name] for name in self.WRITES), sum(counts[name] for name in self.ENDS)
+        self.clean = self.id in (None, session) and writes == self.writes and (self.clean or ends > self.ends)
+        self.id, self.writes, self.ends = session, writes, ends
+        return None if self.clean else HAS_WRITTEN
+
+
+connection_created.connect(MySQLSession.connected)
+
+
+def transaction_obstacle(db: Any) -> tuple[str, str] | None:
+    """Return why the reads of an open transaction must not be cached, and the cure."""
+    if db.vendor not in ("postgresql", "mysql"):
+        return HAS_SNAPSHOT
+    try:
+        with closing(db.connection.cursor()) as cursor:  # not Django's cursor, whose queries tests count
+            if db.vendor == "mysql":
+                return MySQLSession.of(db).obstacle(cursor, db.mysql_is_mariadb)
+            cursor.execute("SELECT pg_current_xact_id_if_assigned(), current_setting('transaction_isolation')")
+            written, level = cursor.fetchone()
+    except db.Database.Error as error:
+        return "cannot be examined", str(error)
+    return HAS_SNAPSHOT if level != "read committed" else HAS_WRITTEN if written is not None else None
+
+
 class Load:
     """Surrounds the function of a get_or_set, and finds out whether it has read the latest commits."""
 
@@ -451,16 +527,8 @@ class Load:
     def latest(self) -> bool:
         """Tell whether the queries saw no replica, no older snapshot, and no writes that may be rolled back."""
         for db in self.databases:
-            if db.connection is None or db.autocommit:
-                continue
-            if db.vendor != "postgresql":
-                return False
-            try:
-                with db.connection.cursor() as cursor:  # not Django's cursor, whose queries tests count
-                    cursor.execute("SELECT pg_current_xact_id_if_assigned(), current_setting('transaction_isolation')")
-                    if tuple(cursor.fetchone()) != (None, "read committed"):
-                        return False
-            except db.Database.Error:
+            if db.connection is not None and not db.autocommit and (obstacle := transaction_obstacle(db)):
+                warn(f"a value is not cached, because it was read inside a transaction on {db.alias!r} that {obstacle[0]}", obstacle[1])
                 return False
         return self.replica is None
 

@@ -8,12 +8,12 @@ export class Leasecache {
      * @param {string} key
      * @param {() => T | Promise<T>} load queries the primary, outside of any transaction
      * @param {{ ttl?: number, tags?: string | string[] }} [options] ttl is in seconds [600]
-     * @returns {Promise<T>}
+     * @returns {Promise<Cached<T>>}
      */
     get<T>(key: string, load: () => T | Promise<T>, options?: {
         ttl?: number;
         tags?: string | string[];
-    }): Promise<T>;
+    }): Promise<Cached<T>>;
     /**
      * Drops a value. Call it after a commit to read your own write. It throws if no node confirms it.
      * @param {string} key
@@ -47,3 +47,12 @@ export type Options = {
      */
     poolSize?: number | undefined;
 };
+/**
+ * What a value is after it has passed through JSON: undefined becomes null, a Date becomes a string, and methods are lost.
+ * NaN and the infinities also become null, which their type cannot show.
+ */
+export type Cached<T> = unknown extends T ? T : T extends {
+    toJSON(): infer Result;
+} ? Cached<Result> : T extends string | number | boolean | null ? T : T extends Omitted ? null : T extends bigint ? never : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | RegExp | Promise<unknown> ? {} : T extends ArrayBufferView ? Record<number, number> : T extends readonly (infer Item)[] ? (Item[] extends T ? Cached<Item>[] : { -readonly [I in keyof T]: Cached<T[I]>; }) : { [K in keyof T as unknown extends T[K] ? K : T[K] extends Omitted ? never : Exclude<K, symbol>]: CachedField<T[K]>; };
+export type CachedField<T> = T extends Omitted ? undefined : Cached<T>;
+export type Omitted = undefined | void | symbol | Function;

@@ -17,6 +17,29 @@ import tls from 'node:tls'
  * @property {number} [poolSize] connections to each node [2]
  */
 
+/**
+ * What a value is after it has passed through JSON: undefined becomes null, a Date becomes a string, and methods are lost.
+ * NaN and the infinities also become null, which their type cannot show.
+ * @template T
+ * @typedef {unknown extends T ? T
+ *   : T extends { toJSON(): infer Result } ? Cached<Result>
+ *   : T extends string | number | boolean | null ? T
+ *   : T extends Omitted ? null
+ *   : T extends bigint ? never
+ *   : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | RegExp | Promise<unknown> ? {}
+ *   : T extends ArrayBufferView ? Record<number, number>
+ *   : T extends readonly (infer Item)[] ? (Item[] extends T ? Cached<Item>[] : { -readonly [I in keyof T]: Cached<T[I]> })
+ *   : { [K in keyof T as unknown extends T[K] ? K : T[K] extends Omitted ? never : Exclude<K, symbol>]: CachedField<T[K]> }
+ * } Cached
+ */
+
+/**
+ * @template T
+ * @typedef {T extends Omitted ? undefined : Cached<T>} CachedField
+ */
+
+/** @typedef {undefined | void | symbol | Function} Omitted */
+
 // All times are in ms.
 const WAIT = 5000 // for the load of another reader
 const RETRY_FOR = 10_000 // an invalidation is repeated for so long while its key has no owner
@@ -407,8 +430,12 @@ function decode(reply) {
   }
 }
 
-/** @type {AsyncLocalStorage<{ running: boolean }>} is set while a load runs, and remains in the timers and sockets that it opens */
-const loading = new AsyncLocalStorage()
+/**
+ * It is set while a load runs, and remains in the timers and sockets that the load opens. A program that both imports and requires this
+ * package has its code twice, and the two share this.
+ * @type {AsyncLocalStorage<{ running: boolean }>}
+ */
+const loading = (/** @type {any} */ (globalThis)[Symbol.for('leasecache.loading')] ??= new AsyncLocalStorage())
 
 /** Runs a load, and returns its result as JSON. @param {() => unknown} load */
 async function loadJSON(load) {
@@ -446,7 +473,7 @@ export class Leasecache {
    * @param {string} key
    * @param {() => T | Promise<T>} load queries the primary, outside of any transaction
    * @param {{ ttl?: number, tags?: string | string[] }} [options] ttl is in seconds [600]
-   * @returns {Promise<T>}
+   * @returns {Promise<Cached<T>>}
    */
   async get(key, load, options = {}) {
     const name = spellKey(this.#namespace, key)

@@ -164,7 +164,16 @@ func TestSchedule_L18_WhatCannotBeMappedFlushes(t *testing.T) {
 				w.session("SET SESSION binlog_format = " + format + "; LOAD DATA LOCAL INFILE 'Reader::" + t.Name() + "' REPLACE INTO TABLE product")
 			})
 		}
-		check("a backup's lock", false, func() { w.session("FLUSH TABLES WITH READ LOCK; DO sleep(2.5); UNLOCK TABLES; " + update) })
+		check("a dump's lock", false, func() {
+			dump, err := w.db.Conn(t.Context())
+			require.NoError(t, err)
+			defer dump.Close()
+			_, err = dump.ExecContext(t.Context(), w.either("LOCK TABLES leasecache_heartbeat READ", "FLUSH TABLES WITH READ LOCK"))
+			require.NoError(t, err)
+			f.says(1, "--single-transaction")
+			_, err = dump.ExecContext(t.Context(), "UNLOCK TABLES; "+update)
+			require.NoError(t, err)
+		})
 		if kind == database.MySQL {
 			w.exec(`ALTER TABLE product ADD j json; UPDATE product SET j = json_object('a', 1, 'b', repeat('x', 100))`)
 			check("a part of JSON", false, func() {
@@ -187,10 +196,13 @@ func TestSchedule_L18_WhatCannotBeMappedFlushes(t *testing.T) {
 	})
 }
 
+// unloggedCascades makes MySQL 9.6 behave like the other servers, which ignore it.
+const unloggedCascades = "loose-innodb-native-foreign-keys=ON"
+
 // L19: 1 A parent is deleted. 2 The server deletes its children, and logs only the parent.
 func TestSchedule_L19_Cascades(t *testing.T) {
 	onServers(t, mysqlDatabases, func(t *testing.T, kind *database.Kind) {
-		w := newFollowedWorldOn(t, kind)
+		w := newFollowedWorldOn(t, kind, unloggedCascades)
 		w.exec("CREATE DATABASE other; CREATE TABLE other.`ma``ker` (id int PRIMARY KEY, name text); INSERT INTO other.`ma``ker` VALUES (1, ''), (2, '');" +
 			"ALTER TABLE brand ADD maker int; UPDATE brand SET maker = id")
 		require.Contains(t, w.follow(0, "install"), "product:{id:int}: each DELETE in shop.brand flushes all these keys")
@@ -209,12 +221,12 @@ func TestSchedule_L19_Cascades(t *testing.T) {
 		awaitHit(w, w.products, 2, noRow)
 		require.NoError(t, heartbeats.Rollback())
 
-		f.says(2, "each DELETE and each change of id in other.ma`ker")
+		f.says(2, "each DELETE in other.ma`ker")
 		w.settle()
 		for _, c := range []struct {
 			write string
 			keeps bool
-		}{{"UPDATE other.`ma``ker` SET name = 'x'", true}, {"UPDATE other.`ma``ker` SET id = 5", false}, {"DELETE FROM other.`ma``ker`", false}} {
+		}{{"UPDATE other.`ma``ker` SET name = 'x'", true}, {"UPDATE other.`ma``ker` SET id = 5", true}, {"DELETE FROM other.`ma``ker`", false}} {
 			awaitHit(w, w.products, 1, 120)
 			w.exec(c.write)
 			w.settle()
@@ -246,6 +258,15 @@ func TestSchedule_L20_SpellingsOfKeys(t *testing.T) {
 			{"timestamp NULL", "{k}", "'2024-02-29 10:00:00'", "2024-02-29T10:00:00Z", "normalized = true"},
 			{"varbinary(8)", "{k:hex}", "'ab'", "6162", "[[rule]]\nkey = 'text:{k}'\nfrom = [{ table = 't15' }]"},
 		}
+		const id, digits = "7d444840-9dc0-41d1-b245-5ffdce74fa00", "7d4448409dc041d1b2455ffdce74fa00"
+		for _, placeholder := range []string{"{k}", "{k:uuid}"} {
+			columns = append(columns,
+				column{"binary(16)", placeholder, "X'" + digits + "'", id, ""},
+				column{"binary(16)", placeholder, "X'41d19dc07d444840b2455ffdce74fa00'", id, ""}, // from UUID_TO_BIN(id, 1)
+				column{"char(32)", placeholder, "'" + digits + "'", id, "normalized = true"},
+				column{"char(36)", placeholder, "'" + id + "'", strings.ToUpper(id), ""},
+				column{w.either("uuid", "varchar(36) COLLATE utf8mb4_bin"), placeholder, "'" + id + "'", digits, ""})
+		}
 		flushing := []column{{"varchar(20) CHARACTER SET utf8mb4", "{k}", "'bob'", "BÖB", ""}, {"timestamp NULL", "{k}", "'2024-02-29 10:00:00'", "2024-02-29T12:00:00Z", ""}}
 		if kind == database.MariaDB {
 			for _, id := range []string{"01234567-89ab-1def-8123-456789abcd00", "01234567-89ab-4def-9123-456789abcdef", "01234567-89ab-7def-a123-456789abcdef"} {
@@ -273,6 +294,13 @@ func TestSchedule_L20_SpellingsOfKeys(t *testing.T) {
 		for i, c := range columns {
 			assert.False(t, w.has(fmt.Sprintf("t%d:%s", i, c.key)), c.typ)
 			assert.Equal(t, i < exact, w.has(fmt.Sprintf("t%d:1234", i)), c.typ)
+		}
+		ids := cacheOf[string](w, "t19", "SELECT count(*) FROM t19 WHERE k = $1")
+		awaitHit(w, ids, strings.ToUpper(id), 1)
+		for _, unusual := range []string{"7D" + id[2:], id + " "} {
+			_, err := ids.Get(t.Context(), unusual)
+			require.NoError(t, err)
+			require.False(t, w.has(ids.Key(unusual)), unusual)
 		}
 	})
 }
@@ -312,7 +340,7 @@ func TestSchedule_L18_MisleadingRowsOfMariaDB(t *testing.T) {
 
 func TestFollowRefusalsOfMySQL(t *testing.T) {
 	onServers(t, mysqlDatabases, func(t *testing.T, kind *database.Kind) {
-		w := newFollowedWorldOn(t, kind)
+		w := newFollowedWorldOn(t, kind, unloggedCascades)
 		w.exec(`CREATE TABLE plain (id int) ENGINE = MyISAM; CREATE VIEW branded AS SELECT * FROM brand; CREATE TABLE price (id decimal(5, 2));
 			CREATE USER f IDENTIFIED BY 'secret'`)
 		tables := func() string {
@@ -333,6 +361,11 @@ func TestFollowRefusalsOfMySQL(t *testing.T) {
 			w.mapping = followMapping + "[[rule]]\nkey = 'k:{id}'\nfrom = [{table = " + entry + "}]"
 			refused("install", cure)
 		}
+		w.mapping = "[[rule]]\nkey = 'k:{id:int}'\nquery = 'SELECT 1 FROM product p, branded WHERE p.id = {id}'\nfrom = [{ table = 'product' }]"
+		entry := regexp.MustCompile(`the query reads shop.brand, which from lacks.* add (\{.*\})`).FindStringSubmatch(w.follow(0, "install", "--print"))
+		require.NotNil(t, entry)
+		w.mapping = strings.Replace(w.mapping, "}]", "}, "+entry[1]+"]", 1)
+		require.NotContains(t, w.follow(0, "install", "--print"), "which from lacks")
 		w.mapping = `tables = ["*"]`
 		refused("install", "cached queries need PostgreSQL")
 		refused("run", "cached queries need PostgreSQL")

@@ -218,11 +218,19 @@ func TestEverydayKeyColumns(t *testing.T) {
 		w.exec(fmt.Sprintf("CREATE TABLE %s (k %s PRIMARY KEY, v int); INSERT INTO %[1]s VALUES ('%[3]s', 1)", table, column[0], column[1]))
 		w.mapping += fmt.Sprintf("[[rule]]\nkey = '%s:{k}'\nfrom = [{table = '%[1]s'}]\n", table)
 	}
+	const id = "7d444840-9dc0-41d1-b245-5ffdce74fad2"
+	for table, typ := range map[string]string{"uuids": "uuid", "uuid_texts": "varchar(36)"} {
+		w.exec(fmt.Sprintf("CREATE TABLE %s (k %s PRIMARY KEY, v int); INSERT INTO %[1]s VALUES ('%[3]s', 1)", table, typ, id))
+		w.mapping += fmt.Sprintf("[[rule]]\nkey = '%s:{k:uuid}'\nquery = 'SELECT v FROM %[1]s WHERE k = {k}'\nfrom = [{table = '%[1]s'}]\n", table)
+	}
 	out := w.follow(0, "install")
+	require.NotContains(t, out, "flushes")
 	require.Contains(t, out, "cache.Normalize(strings.ToLower)")
 	require.Contains(t, out, "cache.Normalize(time.Time.UTC)")
 	w.spawn().says(1, "msg=following")
 	day := time.Date(2024, 2, 29, 0, 0, 0, 0, time.UTC)
+	followsColumn(w, "uuids", strings.ToUpper(id))
+	followsColumn(w, "uuid_texts", id)
 	followsColumn(w, "flags", true)
 	followsColumn(w, "days", "2024-02-29")
 	followsColumn(w, "days", day)

@@ -47,6 +47,7 @@ func TestLeases(t *testing.T) {
 	s := startShop(t)
 	s.run("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", "--loglevel=error")
 	require.NoError(t, os.CopyFS(s.dir+"/dashboard", os.DirFS("../../dashboard/page"))) // it has no linters of its own
+	require.NoError(t, os.CopyFS(s.dir+"/node_modules/leasecache", os.DirFS("../../../client/node")))
 	s.run("npm", "run", "lint")
 	require.Equal(t, s.read(s.dir+"/types/leasecache.d.mts"), s.read("../../../client/node/leasecache.d.mts"), "copy the declarations that tsc writes")
 	s.run(tools+"/ruff", "check", "--exclude", "node_modules")

@@ -32,14 +32,17 @@ func TestPackages(t *testing.T) {
 			s := newShop(t)
 			s.env = append(s.env, "ADDRESS="+process.Start(t, process.Options{}).Listen)
 			s.env = append(s.env, "FULL="+startFullNode(t))
-			s.env = append(s.env, startHungCluster(t)...)
-			if program[0] != "node" && database.MariaDB.Wanted(t) {
-				server, err := database.MariaDB.Start()
+			for variable, kind := range map[string]*database.Kind{"MARIADB_PORT": database.MariaDB, "MYSQL_PORT": database.MySQL} {
+				if program[0] == "node" || !kind.Wanted(t) {
+					continue
+				}
+				server, err := kind.Start()
 				require.NoError(t, err)
 				t.Cleanup(func() { require.NoError(t, server.Stop()) })
 				_, port, _ := net.SplitHostPort(server.Addr())
-				s.env = append(s.env, "MARIADB_PORT="+port)
+				s.env = append(s.env, variable+"="+port)
 			}
+			s.env = append(s.env, startHungCluster(t)...) // last, because its time runs
 			s.run(program[0], program[1])
 		})
 	}

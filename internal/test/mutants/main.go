@@ -62,6 +62,7 @@ var suites = []suite{
 	{dir: "client/sqlcache/internal/connector", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "internal/sqldeps", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "cmd/leasectl/internal/follow", tests: "^TestSchedule_"},
+	{dir: "cmd/leasectl/internal/follow/mysql", tests: "^TestSchedule_"},
 	{dir: "cmd/leasectl/internal/follow/postgres", tests: "^TestSchedule_"},
 }
 

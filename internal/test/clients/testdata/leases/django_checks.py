@@ -5,6 +5,7 @@ import hashlib
 import importlib
 import os
 import pickle
+import select
 import signal
 import socket
 import threading
@@ -21,7 +22,7 @@ from django.core.cache import cache
 from django.core.cache.backends.base import InvalidCacheKey
 from django.core.cache.backends.memcached import PyMemcacheCache
 from django.core.exceptions import ImproperlyConfigured
-from django.db import connections, models
+from django.db import connections, models, transaction
 from django.test import override_settings
 
 from leasecache_django import CacheError, Connection, Leasecache, warned
@@ -31,9 +32,11 @@ PARAMS = {"KEY_PREFIX": "shop", "OPTIONS": {"timeout": 60}}  # a busy machine mu
 DATABASES: dict[str, dict[str, Any]] = {
     alias: {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"} for alias in ("default", "replica")
 }
-if port := os.environ.get("MARIADB_PORT"):
+SERVERS = [alias for alias in ("mariadb", "mysql") if f"{alias.upper()}_PORT" in os.environ]
+for alias in SERVERS:
     importlib.import_module("pymysql").install_as_MySQLdb()
-    DATABASES["mariadb"] = {"ENGINE": "django.db.backends.mysql", "NAME": "mysql", "USER": "root", "HOST": "127.0.0.1", "PORT": port}
+    port = os.environ[f"{alias.upper()}_PORT"]
+    DATABASES[alias] = {"ENGINE": "django.db.backends.mysql", "NAME": "mysql", "USER": "root", "HOST": "127.0.0.1", "PORT": port}
 settings.configure(
     CACHES={"default": {"BACKEND": "leasecache_django.Leasecache", "LOCATION": ADDRESS, **PARAMS}},
     DATABASES=DATABASES,
@@ -261,9 +264,60 @@ class Functions(Check):
 
         self.assertEqual((cache.get_or_set("primary", lambda: run("SELECT 1")), cache.has_key("primary")), (1, True))
         run("SET GLOBAL read_only = ON")
+        self.addCleanup(run, "SET GLOBAL read_only = OFF")
         with self.assertLogs("leasecache") as logs:
             self.assertEqual((cache.get_or_set("demoted", lambda: run("SELECT 1")), cache.has_key("demoted")), (1, False))
         self.assertIn("replica", logs.output[0])
+
+
+class Transactions(Check):
+    def caches(self, alias: str, *statements: str) -> bool:
+        """Tell whether a value is cached that a transaction reads after some statements."""
+        cache.delete("atomic")
+        with transaction.atomic(alias), connections[alias].cursor() as cursor:
+            for statement in statements:
+                cursor.execute(statement)
+            for _ in range(2):
+                cache.get_or_set("atomic", lambda: bool(cursor.execute("SELECT 1")))
+        return "atomic" in cache
+
+    def test_sqlite_warns(self) -> None:
+        with self.assertLogs("leasecache") as logs:
+            self.assertFalse(self.caches("default"))
+        self.assertIn("non_atomic_requests", logs.output[0])
+
+    @unittest.skipUnless(SERVERS, "neither MariaDB nor MySQL is installed")
+    def test_mysql_caches_what_has_only_read(self) -> None:
+        for alias in SERVERS:
+            db = connections[alias]
+            with db.cursor() as cursor:
+                cursor.execute("CREATE DATABASE s")
+                cursor.execute("CREATE TABLE s.t (id int PRIMARY KEY, n int) SELECT 1 AS id, 0 AS n")
+                cursor.execute("CREATE FUNCTION s.writes() RETURNS int DETERMINISTIC BEGIN UPDATE s.t SET n = n + 1; RETURN 1; END")
+            db.close()
+            self.assertTrue(self.caches(alias, "SELECT * FROM s.t"), "on a new connection")
+            for statement in [
+                "UPDATE s.t SET n = 5", "SELECT s.writes()", "REPLACE INTO s.t SELECT 2, 2", "DELETE a FROM s.t a, s.t b WHERE a.id > b.id",
+                "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ",
+            ]:
+                warned.clear()
+                with self.assertLogs("leasecache"):
+                    self.assertFalse(self.caches(alias, statement, "SAVEPOINT p", "ROLLBACK TO p"), (alias, statement))
+                self.assertTrue(self.caches(alias), (alias, "the transaction after", statement))
+            db.execute_wrappers.clear()  # as if the connection were older than the import of the backend
+            self.assertEqual([self.caches(alias), self.caches(alias)], [False, True])
+            with mock.patch.dict(db.settings_dict["OPTIONS"], isolation_level="repeatable read"):
+                db.close()
+                self.assertFalse(self.caches(alias))
+            db.close()
+
+
+class Windows(Check):
+    def test_without_poll(self) -> None:
+        with mock.patch.dict(vars(select)):
+            del vars(select)["poll"]
+            cache.set("no poll", 1)
+            self.assertEqual(cache.get("no poll"), 1)
 
 
 unittest.main()
