@@ -110,7 +110,8 @@ lint: ## check format, vet and staticcheck
 	$(STATIC) ./...
 	$(GO) mod tidy -diff
 
-RELEASES := 46df20f 41f4336 6c02892 4de848f 6d10388
+# The commits in the table of versions.
+RELEASES = $(shell sed -n 's/^| [0-9.]* | `\([0-9a-f]*\)` |.*/\1/p' docs/install/upgrade.md)
 
 apidiff: ## compare the exported API of client/..., server and shard/single with that of the releases
 	.ci/apidiff $(RELEASES)

@@ -13,4 +13,6 @@
 // A reader's right to fill a key is a lease; a writer announces a change by an intent. A
 // fenced intent that expires becomes a doubt, which only a fence in the source, or the
 // intent's own writer, can end.
+//
+// The Go API of this package may change in any release.
 package lease

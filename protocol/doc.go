@@ -9,4 +9,6 @@
 //
 // A verb is one row in the table of verb.go and one parse function in the file
 // of its family.
+//
+// The wire protocol stays compatible, but the Go API of this package may change in any release.
 package protocol

@@ -8,4 +8,6 @@
 // request passes only through the parts: transport carries its bytes, internal/command executes it, owner applies the rules of its
 // key, and internal/forward sends it to another node. DESIGN.md has the mechanisms, and
 // docs/design/architecture.md the whole picture.
+//
+// [New] with a keeper from single.Open stays compatible. The Go API of the packages below this one may change in any release.
 package server

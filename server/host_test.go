@@ -53,7 +53,10 @@ func TestClientsWaitForTheFirstSession(t *testing.T) {
 		s, _ := startWithoutSession(t, loops)
 		h, p := s.Host(), dial(t, s)
 		p.send("lg k\n")
-		time.Sleep(50 * time.Millisecond) // without the wait, the request would be rejected now
+		require.NoError(t, p.nc.SetReadDeadline(time.Now().Add(50*time.Millisecond)))
+		_, err := p.r.Peek(1)
+		require.ErrorIs(t, err, os.ErrDeadlineExceeded, "the request is held")
+		require.NoError(t, p.nc.SetReadDeadline(time.Now().Add(time.Minute)))
 		require.True(t, h.Extend(1, farFuture, farFuture))
 		p.expect("SERVER_ERROR unavailable: this node does not own the shard; nothing was done") // there is no map
 	})
@@ -130,7 +133,6 @@ func TestRepliesOfAPausedBatchAreDropped(t *testing.T) {
 		pause := func() {
 			m.pause.Store(nil)
 			close(paused)
-			time.Sleep(50 * time.Millisecond) // so that other connections are in the same batch
 			_, wall := h.Clock()
 			require.True(t, h.Extend(1, farFuture, wall))
 		}

@@ -42,10 +42,10 @@ func TestStopReachesABusyConnection(t *testing.T) {
 	value := strings.Repeat("v", 1<<20)
 	p.send(fmt.Sprintf("set big 0 0 %d\n%s\n", len(value), value))
 	p.expect("STORED")
-	p.send("get b") // sets a deadline for the rest of the request
-	time.Sleep(50 * time.Millisecond)
+	p.send("mn\nget b") // sets a deadline for the rest of the request
+	p.expect("MN")
 	p.send("ig\n" + strings.Repeat("get big\n", 40))
-	time.Sleep(200 * time.Millisecond) // the server is writing, and the client does not read
+	p.awaitReply()
 	took := make(chan time.Duration)
 	go func() { took <- stop(8 * time.Second) }()
 	require.Eventually(t, func() bool { return s.ctx.Err() != nil }, time.Second, time.Millisecond)
@@ -112,7 +112,7 @@ func TestStopAnswersReceivedRequests(t *testing.T) {
 	p.expect("STORED")
 	const gets = 40
 	p.send(strings.Repeat("get big\n", gets) + "mn\n")
-	time.Sleep(200 * time.Millisecond) // the server is writing, and the client does not read
+	p.awaitReply()
 	stopped := make(chan struct{})
 	go func() { defer close(stopped); stop(8 * time.Second) }()
 	require.Eventually(t, func() bool { return s.ctx.Err() != nil }, time.Second, time.Millisecond)
@@ -151,4 +151,11 @@ func TestStopInterruptsAGet(t *testing.T) {
 		p.expect("MN")
 		<-stopped
 	})
+}
+
+// awaitReply returns when the server has begun to write, and leaves the reply unread.
+func (p *testClient) awaitReply() {
+	require.NoError(p.t, p.nc.SetReadDeadline(time.Now().Add(time.Minute)))
+	_, err := p.r.Peek(1)
+	require.NoError(p.t, err)
 }

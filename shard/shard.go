@@ -1,6 +1,8 @@
 // Package shard defines the basic types of sharding: which shard a key belongs
 // to, and which owner serves a shard at which epoch. It does no I/O and reads
 // no clock.
+//
+// The Go API of this package may change in any release.
 package shard
 
 import "github.com/cespare/xxhash/v2"

@@ -65,7 +65,7 @@ func TestValueFromBeforeTagged(t *testing.T) {
 	require.Equal(t, 130, get(t, tagged, 1))
 }
 
-// These are the flags of 41f4336 and 6c02892.
+// These are the flags of 0.2.0 and 0.3.0.
 func TestValuesWithoutAFingerprintAreHits(t *testing.T) {
 	c := strict(t, testnode.Start(t))
 	for version, flags := range []uint32{0, 1<<28 | 1} {

@@ -1,15 +1,20 @@
-// Package sqlcache caches the results of any SELECT on PostgreSQL, and finds out by itself what they depend on.
+// Package sqlcache caches the results of any SELECT on PostgreSQL, and finds out by itself what they depend on. [Connector] does that for
+// all queries of a program, which then also reads its own writes:
+//
+//	db := sql.OpenDB(sqlcache.Connector(c, inner, sqlcache.Options{}))
+//
+// [Load] does it for the loader of one typed cache, and leaves all other statements as they are:
 //
 //	db := sqlcache.Postgres(c, pool, sqlcache.Options{})
 //	orders := cache.New(c, "order", sqlcache.Load(db, func(ctx context.Context, q sqlcache.Conn, id int64) (Order, error) {
 //		return queries.New(q).GetOrder(ctx, id)
 //	}))
 //
-// It needs a follower, `leasectl follow run`, whose mapping has tables = ["public.*"]. Any program may then write. Old values usually end
+// Both need a follower, `leasectl follow run`, whose mapping has tables = ["public.*"]. Any program may then write. Old values usually end
 // within milliseconds of the COMMIT, and within the follower's bound even if that is dead. [DB.Wait] lets a writer read its own commit.
 //
 // What it does not understand is never cached, such as the clock or the program's own functions. The statement still runs, and the client's
 // log has one warning with the reason and the cure.
 //
-// Package pgxcache has the same for pgx's own pool. docs/client/queries.md is the manual.
+// Package pgxcache has Load for pgx's own pool. docs/client/connector.md and queries.md are the manual.
 package sqlcache

@@ -5,6 +5,8 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
+	"io"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -428,4 +430,23 @@ func TestSchedule_Q4_ForgottenTransaction(t *testing.T) {
 		w.Exec("UPDATE author SET name = 'Ben' WHERE id = 2")
 		p.awaitCached(names, 2, "Ben")
 	}
+}
+
+// The examples need a database, so `go test` does not run them by itself.
+func TestExamples(t *testing.T) {
+	w := followed.New(t, database.Postgres, smallSchema).Start()
+	t.Setenv("CACHE_ADDR", w.Node.Listen)
+	t.Setenv("DATABASE_URL", w.Server.DSN("postgres"))
+	output, input, err := os.Pipe()
+	require.NoError(t, err)
+	defer output.Close()
+	stdout := os.Stdout
+	os.Stdout = input
+	ExampleConnector()
+	ExampleLoad()
+	os.Stdout = stdout
+	require.NoError(t, input.Close())
+	printed, err := io.ReadAll(output)
+	require.NoError(t, err)
+	require.Equal(t, "Anna\nAnnie\nBob <nil>\nBobby <nil>\n", string(printed))
 }

@@ -72,7 +72,7 @@ func TestTableThatRejectsWrites(t *testing.T) {
 	const partitioned = `DROP TABLE product; CREATE TABLE product (id int NOT NULL, category text NOT NULL, cents int) PARTITION BY RANGE (id);
 		CREATE UNIQUE INDEX by_id ON product (id, category); CREATE TABLE low PARTITION OF product FOR VALUES FROM (0) TO (10);
 		INSERT INTO product VALUES (1, 'office', 120); ALTER TABLE low REPLICA IDENTITY FULL; `
-	// As 4de848f installed it.
+	// As 0.4.0 installed it.
 	const publishParent = `DO $$DECLARE p name := (SELECT pubname FROM pg_publication); BEGIN EXECUTE format('ALTER PUBLICATION %I SET TABLE product', p); END$$; `
 	const newPartition = publishParent + "CREATE TABLE high PARTITION OF product FOR VALUES FROM (10) TO (20)"
 	for name, c := range map[string]struct {

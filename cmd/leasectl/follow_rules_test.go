@@ -49,6 +49,7 @@ type checkedRule struct{ key, query, from, notes string }
 
 // exactRules have the from that `follow explain` prints.
 var exactRules = []checkedRule{
+	{"{uid:uuid}", "SELECT id FROM account WHERE uid = {uid}", `{ table = "account" }`, ""},
 	{"{id:int}", "SELECT cents, now(), CURRENT_DATE FROM product WHERE id = {id} AND cents > 0; ", `{ table = "product" }`, ""},
 	{"{id:int}", "SELECT * FROM rated WHERE id = {id}", `{ table = "review", id = "product_id" }`, ""},
 	{"{id:int}", "SELECT * FROM product p LEFT JOIN review r ON r.product_id = p.id WHERE p.id = {id}", `{ table = "product" }, { table = "review", id = "product_id" }`, ""},

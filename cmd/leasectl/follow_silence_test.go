@@ -109,19 +109,19 @@ func TestInstallForAnotherDatabase(t *testing.T) {
 func TestFollowerTakesTheTablesThatInstallFound(t *testing.T) {
 	const swap = `CREATE SCHEMA import; CREATE TABLE import.product (LIKE app.product INCLUDING ALL); INSERT INTO import.product VALUES (1, 'office', 5);
 		ALTER SCHEMA app RENAME TO yesterday; ALTER SCHEMA import RENAME TO app`
-	for _, installer := range []string{"this release", "4de848f"} {
+	for _, installer := range []string{"this release", "0.4.0"} {
 		t.Run(installer, func(t *testing.T) {
 			w := newFollowedWorld(t)
 			w.db.SetMaxIdleConns(0)
 			w.exec(`CREATE SCHEMA app; ALTER TABLE product SET SCHEMA app; ALTER DATABASE postgres SET search_path = app, public; CREATE ROLE follower LOGIN REPLICATION`)
 			w.follow(0, "install")
-			if installer == "4de848f" {
+			if installer == "0.4.0" {
 				w.exec("COMMENT ON PUBLICATION " + w.text("SELECT pubname FROM pg_publication") + ` IS '[{"schema":"app","table":"product"}]'`)
 			} else {
 				w.exec("CREATE TABLE public.product (LIKE app.product INCLUDING ALL)")
 			}
 			f := w.spawn("--postgres", w.dsn+"&user=follower").says(1, "msg=following")
-			require.Equal(t, installer == "4de848f", strings.Contains(f.String(), "does not say which tables"))
+			require.Equal(t, installer == "0.4.0", strings.Contains(f.String(), "does not say which tables"))
 			w.followsAgain()
 			w.exec(swap)
 			f.says(1, "lacks changes of app.product")
@@ -221,10 +221,9 @@ func TestEverydayKeyColumns(t *testing.T) {
 	const id = "7d444840-9dc0-41d1-b245-5ffdce74fad2"
 	for table, typ := range map[string]string{"uuids": "uuid", "uuid_texts": "varchar(36)"} {
 		w.exec(fmt.Sprintf("CREATE TABLE %s (k %s PRIMARY KEY, v int); INSERT INTO %[1]s VALUES ('%[3]s', 1)", table, typ, id))
-		w.mapping += fmt.Sprintf("[[rule]]\nkey = '%s:{k:uuid}'\nquery = 'SELECT v FROM %[1]s WHERE k = {k}'\nfrom = [{table = '%[1]s'}]\n", table)
+		w.mapping += fmt.Sprintf("[[rule]]\nkey = '%s:{k:uuid}'\nfrom = [{table = '%[1]s'}]\n", table)
 	}
 	out := w.follow(0, "install")
-	require.NotContains(t, out, "flushes")
 	require.Contains(t, out, "cache.Normalize(strings.ToLower)")
 	require.Contains(t, out, "cache.Normalize(time.Time.UTC)")
 	w.spawn().says(1, "msg=following")

@@ -5,6 +5,14 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"strings"
+)
+
+const (
+	// Next is the number of the coming release; docs/install/upgrade.md lists the earlier ones.
+	Next = "0.6.0"
+	// Development is the version of a build whose commit is unknown. The manifests of the packages have it until `make package` replaces it.
+	Development = Next + "-dev"
 )
 
 // stamped is set by the linker in `make package`.
@@ -16,10 +24,21 @@ func Version() string {
 		return stamped
 	}
 	info, ok := debug.ReadBuildInfo()
-	if !ok || info.Main.Version == "" {
-		return "(devel)"
+	if !ok {
+		return named("")
 	}
-	return info.Main.Version
+	return named(info.Main.Version)
+}
+
+// named gives a number to a version for which Go has found no tag.
+func named(recorded string) string {
+	if commit, untagged := strings.CutPrefix(recorded, "v0.0.0-"); untagged {
+		return "v" + Next + "-0." + commit
+	}
+	if !strings.HasPrefix(recorded, "v") {
+		return "v" + Development
+	}
+	return recorded
 }
 
 // Line is what a program says of its version.

@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"github.com/BurntSushi/toml"
+
+	"github.com/leasecache/leasecache/internal/build"
 )
 
 // clientPackages returns the wheel for Django and the tarball for Node.
@@ -40,7 +42,7 @@ func (r release) nodeTarball(licence []byte) ([]byte, error) {
 	if err := json.Unmarshal(text, &manifest); err != nil {
 		return nil, fmt.Errorf("package.json: %w", err)
 	}
-	t := tree{"package.json": bytes.Replace(text, []byte("0.0.0"), []byte(r.version), 1), "LICENSE": licence}
+	t := tree{"package.json": bytes.Replace(text, []byte(build.Development), []byte(r.version), 1), "LICENSE": licence}
 	for _, name := range manifest.Files {
 		if t[name], err = os.ReadFile("client/node/" + name); err != nil {
 			return nil, err

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/build"
 )
 
 // The packages themselves are tested in internal/test/install.
@@ -15,7 +17,7 @@ import (
 func TestVersions(t *testing.T) {
 	commit := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	for _, c := range []struct{ described, version, debian string }{
-		{"abc", "0.0.0-20260102030405-abc", "0.0.0~20260102030405.abc"},
+		{"abc", build.Next + "-0.20260102030405-abc", build.Next + "~0.20260102030405.abc"},
 		{"v1.2.3-rc.1-0-gabc", "1.2.3-rc.1", "1.2.3~rc.1"},
 		{"v1.2.3-rc.1-4-gabc", "1.2.3-rc.1.0.20260102030405-abc", "1.2.3~rc.1.0.20260102030405.abc"},
 		{"v1.2.3-0-gabc", "1.2.3", "1.2.3"},

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/build"
 )
 
 // release is what all packages of one run have in common.
@@ -43,7 +45,7 @@ func versionOf(described string, commit time.Time) string {
 	stamp := commit.Format("20060102150405-")
 	m := afterTag.FindStringSubmatch(described)
 	if m == nil {
-		return "0.0.0-" + stamp + described
+		return build.Next + "-0." + stamp + described
 	}
 	tag, distance, id, dirty := m[1], m[2], m[3], m[4]
 	parts := versionSyntax.FindStringSubmatch(tag)

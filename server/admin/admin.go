@@ -1,5 +1,7 @@
 // Package admin serves the admin port of a node over HTTP: health, metrics and the API of leasectl.
 // It uses only exported methods of the server, and no client's command depends on it.
+//
+// The Go API of this package may change in any release.
 package admin
 
 import (

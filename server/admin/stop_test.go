@@ -161,7 +161,7 @@ func TestStopWithSilentConnection(t *testing.T) {
 	nc, err := net.Dial("tcp", n.admin.Addr().String())
 	require.NoError(t, err)
 	defer nc.Close()
-	time.Sleep(50 * time.Millisecond) // until it is accepted
+	get[api.Status](n, api.PathStatus) // connections are accepted in order, so the silent one is open now
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	begun := time.Now()

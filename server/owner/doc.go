@@ -24,4 +24,6 @@
 //
 // Lock order: bucket, then the reply queue of a connection (locked by a Reader that gets
 // its answer) or the disk tier. No code locks two buckets at once, and nothing blocks under a bucket's lock.
+//
+// The Go API of this package may change in any release.
 package owner

@@ -101,7 +101,7 @@ func storedFrames(t *testing.T, name string) (saved ownerlab.Frames) {
 	return saved
 }
 
-// Commit 4de848f saved floors without a root. The first frame has one for "a:". The second has two values from before that
+// Version 0.4.0 saved floors without a root. The first frame has one for "a:". The second has two values from before that
 // flush, as rows on disk would be.
 func TestPrefixFloorsSavedWithoutARoot(t *testing.T) {
 	n := ownerlab.Start(t, ownerlab.Options{Saved: storedFrames(t, "rootless")}).Serve(3, nil)

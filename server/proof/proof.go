@@ -7,6 +7,8 @@
 //
 // So no two clocks are compared, and a delay at any step only shortens the proof. A proof speaks for the whole cluster, so
 // it also covers shards that arrive later. It is kept only in memory.
+//
+// The Go API of this package may change in any release.
 package proof
 
 import (

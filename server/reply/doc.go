@@ -8,4 +8,6 @@
 //	Budget      the limit on the memory that all connections hold
 //
 // The package knows neither what a request means nor where a reply comes from.
+//
+// The Go API of this package may change in any release.
 package reply

@@ -19,4 +19,6 @@
 //
 // On a port with TLS a connection begins in tls_handshake.go, and continues in either transport. The
 // limits are in admission.go (connections), probation.go (before the login) and loop_overload_linux.go.
+//
+// The Go API of this package may change in any release.
 package transport

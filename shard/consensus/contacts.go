@@ -54,9 +54,9 @@ type locations struct {
 	// Asker is what the sender knows about the receiver, in a reply.
 	Asker     *presence `json:",omitempty"`
 	Release   string    `json:",omitempty"` // of the sender
-	Kinds     int       `json:",omitempty"` // its control.KnownKinds; 0 up to 6c02892
+	Kinds     int       `json:",omitempty"` // its control.KnownKinds; 0 up to 0.3.0
 	Zone      string    `json:",omitempty"`
-	Unrenewed bool      `json:",omitempty"` // see Node.unrenewed; never set up to 6d10388
+	Unrenewed bool      `json:",omitempty"` // see Node.unrenewed; never set up to 0.5.0
 }
 
 // findNodes asks other nodes while there is no leader. It always asks the addresses of --join

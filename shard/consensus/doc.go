@@ -16,4 +16,6 @@
 // The data directory has the node's id and the directory's random id, called its birth
 // (identity.go), and raft's log, vote and snapshots. It is locked while the process runs. Package
 // internal/raftio adapts the Raft library to that directory and to the cluster port.
+//
+// The Go API of this package may change in any release.
 package consensus

@@ -39,7 +39,7 @@ func TestSchedule_L11_FollowingNeedsNewReleases(t *testing.T) {
 
 		refused := ""
 		for _, n := range nodes {
-			refused += n.admit(peer.Hello{Node: "d", Birth: "d"}, []byte(`{"Peer":"d:1","Release":"6c02892"}`)).Refused
+			refused += n.admit(peer.Hello{Node: "d", Birth: "d"}, []byte(`{"Peer":"d:1","Release":"0.3.0"}`)).Refused
 		}
 		require.Contains(t, refused, "which the release of d does not know")
 	})

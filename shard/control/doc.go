@@ -27,4 +27,6 @@
 //	  own term: everything that an older one committed was sent before that.
 //	3 Expire, which the leader then proposes, names the renewal that it waited for. If a newer
 //	  renewal came into the log before it, Expire has no effect.
+//
+// The Go API of this package may change in any release.
 package control

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The leasecached of commit 46df20f wrote the snapshot, with --shards 4, after n1 was forgotten and an "lw k F".
+// The leasecached of version 0.1.0 wrote the snapshot, with --shards 4, after n1 was forgotten and an "lw k F".
 func TestSnapshotOfTheFirstRelease(t *testing.T) {
 	data, err := os.ReadFile("testdata/released.snapshot")
 	require.NoError(t, err)
@@ -21,7 +21,7 @@ func TestSnapshotOfTheFirstRelease(t *testing.T) {
 	require.Equal(t, data, st.Snapshot(), "without users, that release still reads it")
 }
 
-// Commit 6c02892 made the snapshot from the one above, with one entry of users.
+// Version 0.3.0 made the snapshot from the one above, with one entry of users.
 func TestSnapshotWithUsersGetsFollowedKeys(t *testing.T) {
 	data, err := os.ReadFile("testdata/users.snapshot")
 	require.NoError(t, err)

@@ -1,6 +1,8 @@
 // Package placement computes which node should own which shard: evenly by weight,
 // with as few moves as possible. It is pure arithmetic. The caller lists the nodes
 // in the same order every time.
+//
+// The Go API of this package may change in any release.
 package placement
 
 import (

@@ -17,7 +17,7 @@ var (
 	exampleFunction = regexp.MustCompile(`(?ms)^func Example.*?^}`)
 
 	makesClient = regexp.MustCompile(`\bclient\.New\(`)
-	makesTyped  = regexp.MustCompile(`\bcache\.New(Batch)?\(`)
+	hasDefault  = regexp.MustCompile(`\bcache\.New(Batch)?\(|\bsqlcache\.Connector\(`)
 	readsBytes  = regexp.MustCompile(`\bc\.Get(Multi)?\(ctx`)
 	setsTTL     = regexp.MustCompile(`\bTTL: [^0]`)
 	givesReason = regexp.MustCompile(`psql|bypass(es)? the (client|cache)`)
@@ -26,7 +26,7 @@ var (
 // TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy: a write that bypasses the client invalidates nothing, and Options.TTL is no
 // limit by default. So a program that was copied from an example would serve the old value for ever.
 //
-// A typed cache has a time to live by default, as TestWriteByAnotherProgram of the guide's program shows.
+// A typed cache has a time to live by default, as TestWriteByAnotherProgram of the guide's program shows. So has the connector.
 func TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy(t *testing.T) {
 	found := make(map[*regexp.Regexp]int)
 	const root = "../../.."
@@ -50,7 +50,7 @@ func TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy(t *testing.T) {
 		require.NoError(t, err)
 		for _, example := range form.FindAllString(string(text), -1) {
 			switch {
-			case makesTyped.MatchString(example):
+			case hasDefault.MatchString(example):
 			case !makesClient.MatchString(example), form == goBlock && !readsBytes.Match(text): // other pages lead to typed caches
 				continue
 			case !setsTTL.MatchString(example) || !givesReason.MatchString(example):

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/build"
 )
 
 // TestKubernetes has a real API server validate and store the objects, and then plays the kubelet and the DNS for them.
@@ -88,7 +90,7 @@ func checkChart(t *testing.T, m *machine) {
 	const template = "helm template leasecache leasecache-*.tgz "
 	const validate = " | kubectl -n cache create --dry-run=server --validate=strict --warnings-as-errors -f -"
 	m.run("helm lint --strict leasecache-*.tgz; cp /usr/share/doc/leasecache/install/kubernetes.yaml .")
-	_, err := m.try(template + "--set image.tag=0.0.0 | diff --ignore-blank-lines - kubernetes.yaml")
+	_, err := m.try(template + "--set image.tag=" + build.Development + " | diff --ignore-blank-lines - kubernetes.yaml")
 	require.NoError(t, err, "run make manifests")
 
 	m.run("kubectl label namespace cache pod-security.kubernetes.io/warn=restricted")

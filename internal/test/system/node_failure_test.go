@@ -5,6 +5,7 @@
 package system
 
 import (
+	"io"
 	"net"
 	"regexp"
 	"strings"
@@ -94,18 +95,14 @@ func (s *scenario) outlastSession(t *testing.T, victim int, limit time.Duration)
 		requests = append(requests, "lg "+key+" v\r\n")
 	}
 	late := dial(t, s.Listen(victim))
-	done := make(chan [][]string, 1)
-	go func() {
-		var both [][]string
-		for _, c := range []net.Conn{idle, late} {
-			both = append(both, firstLines(t, c, requests))
-		}
-		done <- both
-	}()
-	time.Sleep(100 * time.Millisecond) // until the requests of the first connection have arrived
+	for _, c := range []net.Conn{idle, late} {
+		_, err := io.WriteString(c, strings.Join(requests, ""))
+		require.NoError(t, err)
+	}
 	begun := time.Now()
 	s.resume(t, victim)
-	for _, replies := range <-done {
+	for _, c := range []net.Conn{idle, late} {
+		replies := readFirstLines(t, c, len(requests))
 		for i, line := range replies {
 			require.NotContains(t, line, "VA ", "%q, from a node without a session", requests[i])
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-// The directory is that of commit 46df20f with --shards 4 --cluster-id released, killed after its reply to "lw k F".
+// The directory is that of version 0.1.0 with --shards 4 --cluster-id released, killed after its reply to "lw k F".
 func TestDirectoryOfTheFirstRelease(t *testing.T) {
 	process.NeedsInstalled(t, "tar and gzip")
 	t.Parallel()

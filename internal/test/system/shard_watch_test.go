@@ -126,13 +126,17 @@ func (w *shardWatch) awaitAll(t *testing.T, shards []int, limit time.Duration, m
 }
 
 // firstLines sends requests in one piece. It returns the first line of each reply and skips values.
-func firstLines(t *testing.T, c net.Conn, requests []string) (lines []string) {
+func firstLines(t *testing.T, c net.Conn, requests []string) []string {
 	if _, err := io.WriteString(c, strings.Join(requests, "")); err != nil {
 		t.Error(err)
 		return nil
 	}
+	return readFirstLines(t, c, len(requests))
+}
+
+func readFirstLines(t *testing.T, c net.Conn, replies int) (lines []string) {
 	r := bufio.NewReader(c)
-	for range requests {
+	for range replies {
 		line, err := r.ReadString('\n')
 		if err == nil && strings.HasPrefix(line, "VA ") {
 			_, err = r.ReadString('\n')

@@ -10,6 +10,8 @@
 //   - Every reply with a status other than 200 has an [Error].
 //
 // New fields may be added. The meaning of a field never changes.
+//
+// The routes and their JSON stay compatible, but the Go API of this package may change in any release.
 package api
 
 // Paths of the interface. All are GET but [PathInvalidate], [PathMove], [PathDrain], [PathSet], [PathForget], [PathFlush] and

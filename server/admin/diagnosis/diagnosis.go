@@ -3,6 +3,8 @@
 //
 // The package is pure: its only input is the overview, which includes the time. A check reports the
 // cause of a problem and not its symptoms, and reports nothing for a healthy cluster, however idle or busy.
+//
+// The Go API of this package may change in any release.
 package diagnosis
 
 import (

@@ -66,12 +66,12 @@ type Config struct {
 // Denied are the commands that clients may not use, as in server.Denied.
 type Denied struct{ Flush, Dump, Watch bool }
 
-// denied rejects the command if is is set.
-func (e *executor) denied(req *protocol.Request, is bool, text string) bool {
-	if is {
+// denied replies with text if the command is switched off, and reports whether it is.
+func (e *executor) denied(req *protocol.Request, off bool, text string) bool {
+	if off {
 		e.replyLine(req, text+"\r\n", stats.Error)
 	}
-	return is
+	return off
 }
 
 // Node has what all connections share. Any goroutine may use it after Init.

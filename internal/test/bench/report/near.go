@@ -2,6 +2,7 @@ package report
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -13,10 +14,21 @@ import (
 const nearFile = "near.txt"
 
 const nearMethod = "## Copies in the client\n\n" +
-	"One client reads a small struct through [`cache.Near`](../client/caches.md#copies-in-your-process), or through `DoCache` of rueidis with Valkey and JSON. Another writes it\n" +
-	"200 times, and `%old` is the share of old values among the first reads after the acknowledgements. Hits are read by 1 or 8 goroutines.\n" +
-	"The struct with references has a pointer and a slice. Clients and servers share two cores, in one run of\n" +
+	"One client reads a small struct through [`cache.Near`](../client/caches.md#copies-in-your-process), or through `DoCache` of rueidis with\n" +
+	"Valkey and JSON. Another client writes it 200 times, and the first one reads after each acknowledgement. The struct with references has a\n" +
+	"pointer and a slice. Clients and servers share two cores, in one run of\n" +
 	"`go -C internal/test/bench/clients test -run - -bench Near > docs/reference/benchmarks/" + nearFile + "`.\n"
+
+var nearRows = []struct{ title, benchmark, unit, format string }{
+	{"old values among the reads after a write", "after_a_write/%s", "%old", "%.0f %%"},
+	{"a write", "after_a_write/%s", "ms/write", "%.1f ms"},
+	{"a hit", "hit/%s/1", "ns/op", "%.0f ns"},
+	{"a hit, with 8 goroutines", "hit/%s/8", "ns/op", "%.0f ns"},
+	{"a hit of the struct with references", "hit/%s_with_references/1", "ns/op", "%.0f ns"},
+	{"a hit that returns bytes, without decoding", "hit/%s_without_decoding/1", "ns/op", "%.0f ns"},
+	{"allocations for a hit", "hit/%s/1", "allocs/op", "%.0f"},
+	{"allocations for a hit with references", "hit/%s_with_references/1", "allocs/op", "%.0f"},
+}
 
 var nearResult = regexp.MustCompile(`(?m)^BenchmarkNear/(\S+?)(?:-\d+)?\s+\d+\s+(.*)$`)
 
@@ -26,13 +38,32 @@ func nearSection(dir string) (string, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
-	var rows [][]string
+	figures := make(map[[2]string]float64) // by benchmark and unit
 	for _, m := range nearResult.FindAllStringSubmatch(string(output), -1) {
-		figures := strings.Join(strings.Fields(strings.ReplaceAll(m[2], "\t", ", ")), " ")
-		rows = append(rows, []string{strings.NewReplacer("_", " ", "/", ", ").Replace(m[1]), figures})
+		for text := range strings.SplitSeq(m[2], "\t") {
+			var value float64
+			var unit string
+			if _, err := fmt.Sscan(text, &value, &unit); err != nil {
+				return "", fmt.Errorf("%s: %s: %w", nearFile, m[1], err)
+			}
+			figures[[2]string{m[1], unit}] = value
+		}
+	}
+	var rows [][]string
+	for _, r := range nearRows {
+		row := []string{r.title}
+		for _, library := range []string{"leasecache", "rueidis"} {
+			cell := "–"
+			if value, ok := figures[[2]string{fmt.Sprintf(r.benchmark, library), r.unit}]; ok {
+				cell = fmt.Sprintf(r.format, value)
+			}
+			row = append(row, cell)
+		}
+		rows = append(rows, row)
 	}
 	var w writer
 	w.WriteString(nearMethod)
-	w.table([]string{"", "result"}, rows)
+	w.table([]string{"", "Leasecache", "rueidis"}, rows)
+	fmt.Fprintf(&w, "Ten clients that read one key without a pause send %.0f requests a second together.\n\n", figures[[2]string{"ten_clients", "requests/s"}])
 	return w.String(), err
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// What an installation must remember is in the comment of its publication, as one list in JSON. This is a stored format. 4de848f
+// What an installation must remember is in the comment of its publication, as one list in JSON. This is a stored format. 0.4.0
 // knows only the former identities, and takes the other entries for those of tables that do not exist.
 
 // formerIdentity is a replica identity that an installation has replaced by FULL.

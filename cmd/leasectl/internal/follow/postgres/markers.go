@@ -76,7 +76,7 @@ func (c *catalog) endsQueriesOf(old *catalog) bool {
 	return c.version != old.version
 }
 
-// A follower of 6d10388 has only the basic markers, and its proofs count for all keys. So the others are announced only while no such follower has
+// A follower of 0.5.0 has only the basic markers, and its proofs count for all keys. So the others are announced only while no such follower has
 // a slot. One that starts flushes all cached queries, unless it finds the heartbeat of a current proof in the log, which newerTag prevents.
 const newerTag = "2_"
 

@@ -116,7 +116,7 @@ func (d *Database) checkRules(ctx context.Context, p *plan, c *catalog) (flushin
 				"rewrite it, or add trust = true to the rule", rule.Key)
 		default:
 			more, err := d.checkRule(ctx, p, c, rule)
-			if rule.Ignore && errors.As(err, new(follow.Refusal)) { // 4de848f did not look at its query
+			if rule.Ignore && errors.As(err, new(follow.Refusal)) { // 0.4.0 did not look at its query
 				p.Note("%s: %v", rule.Key, err)
 			} else if err != nil {
 				return nil, fmt.Errorf("%s: %w", rule.Key, err)

@@ -26,7 +26,7 @@ For the cached queries of the Go client, which need PostgreSQL, the mapping only
 
   tables = ["public.*"]
 
-It may also have the rules of "leasectl verify". A rule is followed if it names its tables:
+For keys of your own, it has a rule for each kind of key. "from" lists the tables whose rows make those keys:
 
   [[rule]]
   key   = "product:{id:int}"

@@ -20,12 +20,12 @@ func newFollowExplain(o *cli.Options) *cobra.Command {
 	var f followed
 	c := &cobra.Command{
 		Use:   "explain [MAPPING] [SQL] --postgres DSN",
-		Short: "Show what a cached query depends on, or the from that a rule needs",
-		Long: `For a statement in a loader of sqlcache, show the rows whose changes invalidate it. For a table of which any row does, it says what
-would narrow that. If the result is not cached at all, it shows the reason, and the exit code is 1. The mapping is needed only if several
-namespaces follow this database.
+		Short: "Show what a cached query depends on, or which tables a rule must list",
+		Long: `Given an SQL statement, show which changes invalidate its cached result. If the result depends on a whole table, the output says
+how to make it depend on fewer rows. If it cannot be cached, the output has the reason, and the exit code is 1. Add the mapping
+only if several namespaces follow this database.
 
-For a mapping alone, show the from that the query of each rule needs. The same goes for a statement with placeholders such as {id}.
+Given only a mapping, or a statement with placeholders such as {id}, print the "from" setting that each rule needs.
 
 Statements are planned, but never run. Connect as the program does, because its role and search_path decide what the names mean.`,
 		Example: `  leasectl follow explain 'SELECT * FROM orders WHERE id = $1' --postgres "$DATABASE_URL"

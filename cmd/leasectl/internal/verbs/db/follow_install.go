@@ -20,7 +20,7 @@ import (
 
 const (
 	printUsage   = "only print the SQL, and change nothing"
-	replaceUsage = "go on even if that ends the following of keys that were installed for another database"
+	replaceUsage = "replace this namespace's mapping even if it was installed for another database"
 )
 
 func newFollowInstall(o *cli.Options) *cobra.Command {
@@ -29,19 +29,20 @@ func newFollowInstall(o *cli.Options) *cobra.Command {
 	c := f.command(&cobra.Command{
 		Use:   "install",
 		Short: "Check a mapping, and publish the changes of its tables",
-		Long: `Check the mapping against the database, and prepare that for a follower. Repeat the command when the mapping changes.
+		Long: `Check the mapping against the database, and prepare the database for a follower. Repeat the command when the mapping changes,
+or when you have created a table that it covers.
 
-On MySQL and MariaDB it creates the table leasecache_heartbeat, and says which changes will flush.
+On PostgreSQL, connect as the owner of the tables. The command:
+  - creates a publication, and says which tables it must leave out, and why;
+  - sets REPLICA IDENTITY FULL on tables that need more than their primary key logged, and resets it when they no longer do;
+  - repairs a followed table that rejects writes after a migration;
+  - compares the "from" of each rule with its query. If a changed row cannot tell which keys to invalidate, each change of that
+    table flushes all keys of the rule, and a note says so. "trust = true" in a rule skips this check.
 
-On PostgreSQL it creates a publication, so connect as the owner of the tables. A table whose keys need columns outside its primary key
-gets REPLICA IDENTITY FULL. It also repairs a followed table that rejects writes after a migration, and takes back a FULL that it no
-longer needs. It compares each rule's from with its query. If it cannot show that a table's changed rows name all keys that they concern, each change
-of that table flushes the rule, and a note says so. trust = true keeps a rule as it is written.
+On MySQL and MariaDB, it creates the table leasecache_heartbeat, and says which changes will flush.
 
-With tables in the mapping, it says which of them it leaves out, and why. A table that comes later needs this command again.
-
-The cluster learns the prefixes of the keys. From then on it serves them only while "leasectl follow run" proves that they are
-up to date, and its nodes cannot go back to a release without followers.`,
+From then on, the cluster serves the followed keys only while "leasectl follow run" is running and up to date. Its nodes cannot
+be downgraded below version 0.4.0 afterwards.`,
 	}, func(c *cobra.Command) error {
 		plan, err := f.db.PlanInstall(c.Context())
 		if err != nil {

@@ -33,9 +33,9 @@ func newFollowRun(o *cli.Options) *cobra.Command {
 		Use:   "run",
 		Short: "Keep running, and invalidate the keys of each change",
 		Long: `Keep running until SIGTERM or ctrl-C, and invalidate the keys of each changed row. On PostgreSQL, the user needs only the right
-REPLICATION. docs/operate/follow.md lists those for MySQL and MariaDB.
+REPLICATION. docs/operate/mysql.md lists the rights for MySQL and MariaDB.
 
-Several times a second it proves to the nodes that it is up to date. Without a proof for --bound, they send the readers of the
+Several times a second, it tells the nodes that it is up to date. If that stops for --bound, they send the readers of the
 followed keys to the database. So run two followers in production.
 
 The database, the nodes and this program may restart at any time. It keeps no position in the log, so it flushes the followed
@@ -84,8 +84,8 @@ keys when it starts, unless another follower is up to date. TRUNCATE and ALTER T
 	})
 	c.Flags().BoolVar(&dry, "dry-run", false, "print what each change would invalidate, and do not connect to the cache")
 	c.Flags().StringVar(&cluster.Addr, "addr", "", cli.AddrUsage)
-	c.Flags().DurationVar(&cluster.Bound, "bound", 10*time.Second, "the longest time for which a hit may lack a commit, even if the follower is dead")
-	c.Flags().StringVar(&maxKeptLog, "max-kept-log", "", "on PostgreSQL, give up the slot when it keeps more of the database's log than this, as behind an open transaction; default: twice max_wal_size, and at least 1GiB")
+	c.Flags().DurationVar(&cluster.Bound, "bound", 10*time.Second, "how long an old value may be served after a commit, even if the follower is dead")
+	c.Flags().StringVar(&maxKeptLog, "max-kept-log", "", "on PostgreSQL, drop the replication slot if it retains more WAL than this, as during a long transaction; default: twice max_wal_size, and at least 1GiB")
 	c.Flags().BoolVar(&cluster.Unbounded, "unbounded", false, "give up the bound, for a node without a data directory: while the follower is down, old values are served")
 	c.Flags().BoolVar(&fence, "fence", false, "also do the work of \"leasectl fence watch\"")
 	c.Flags().StringVar(&f.flags.Schema, "schema", "", "with --fence, the schema of leasecache_fence; default: where search_path finds it")

@@ -24,8 +24,8 @@ const (
 func newFollowWait(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "wait [MAPPING]",
-		Short: "Wait until all that was committed before is invalidated",
-		Long: `Wait until all that was committed before this command is invalidated, for example after a migration or an import. With a
+		Short: "Wait until the follower has processed all earlier commits",
+		Long: `Wait until the follower has invalidated the keys of all earlier commits, for example after a migration or an import. With a
 mapping it waits only for that namespace. It fails after a minute, or after --timeout if that is given.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -291,13 +291,13 @@ class Transactions(Check):
         for alias in SERVERS:
             db = connections[alias]
             with db.cursor() as cursor:
-                cursor.execute("CREATE DATABASE s")
-                cursor.execute("CREATE TABLE s.t (id int PRIMARY KEY, n int) SELECT 1 AS id, 0 AS n")
-                cursor.execute("CREATE FUNCTION s.writes() RETURNS int DETERMINISTIC BEGIN UPDATE s.t SET n = n + 1; RETURN 1; END")
+                cursor.execute("CREATE DATABASE d")
+                cursor.execute("CREATE TABLE d.t (id int PRIMARY KEY, n int) SELECT 1 AS id, 0 AS n")
+                cursor.execute("CREATE FUNCTION d.writes() RETURNS int DETERMINISTIC BEGIN UPDATE d.t SET n = n + 1; RETURN 1; END")
             db.close()
-            self.assertTrue(self.caches(alias, "SELECT * FROM s.t"), "on a new connection")
+            self.assertTrue(self.caches(alias, "SELECT * FROM d.t"), "on a new connection")
             for statement in [
-                "UPDATE s.t SET n = 5", "SELECT s.writes()", "REPLACE INTO s.t SELECT 2, 2", "DELETE a FROM s.t a, s.t b WHERE a.id > b.id",
+                "UPDATE d.t SET n = 5", "SELECT d.writes()", "REPLACE INTO d.t SELECT 2, 2", "DELETE a FROM d.t a, d.t b WHERE a.id > b.id",
                 "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ",
             ]:
                 warned.clear()
