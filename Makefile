@@ -13,7 +13,7 @@ export GORACE ?= clear_shadow_mmap_threshold=1073741824 atexit_sleep_ms=0
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test test-all mutants models race race-build transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench microbench microdiff microbase lint short-fuzz demos newest check package manifests cleanroot installs
+.PHONY: help build run demo cluster test test-all mutants models race race-build transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench microbench microdiff microbase lint lint-workflows vulncheck apidiff short-fuzz demos newest check package manifests cleanroot installs
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -51,26 +51,26 @@ test-all: ## run all tests, with the databases and clients that are installed
 mutants: ## plant known bugs one at a time, and see that a test catches each
 	$(IN_MEMORY) $(GO) run ./internal/test/mutants
 
-models: ## check the protocols with Spin; internal/test/models/README.md
-	$(GO) run ./internal/test/models
+models: ## check the protocols with Spin; SHORT=1 leaves out the longest searches. internal/test/models/README.md
+	$(GO) run ./internal/test/models $(if $(SHORT),-short)
 
 race: ## run all tests under the race detector
-	@$(MAKE) test-all TESTFLAGS=-race
+	@$(MAKE) test-all TESTFLAGS='-race $(TESTFLAGS)'
 
 race-build: # fills the build cache while CI installs the tools of the tests
 	$(GO) build -race ./...
 
-transports: ## run the tests of the server on its other transports: a goroutine for each connection, one loop without io_uring
-	@$(MAKE) --jobs=3 $(if $(filter output-sync,$(.FEATURES)),--output-sync) one-loop goroutines goroutines-in-processes # they mostly wait
+transports: ## run the tests of the server on its other transports: a goroutine for each connection, one loop without io_uring; SHORT=1 runs fewer
+	@$(MAKE) --keep-going --jobs=3 $(if $(filter output-sync,$(.FEATURES)),--output-sync) one-loop goroutines goroutines-in-processes # they mostly wait
 
 one-loop:
 	$(GOTEST) -count=1 -cpu 1 ./server ./server/transport -server.ring=false # GOMAXPROCS=1
 
 goroutines:
-	$(GOTEST) -race -timeout 20m ./server ./server/transport -server.loops 0
+	$(GOTEST) -race -timeout 20m $(if $(SHORT),,./server) ./server/transport -server.loops 0
 
 goroutines-in-processes:
-	LEASECACHE_TEST_IO=goroutines $(GOTEST) -count=1 -timeout 20m ./internal/test/system
+	LEASECACHE_TEST_IO=goroutines $(GOTEST) -count=1 -timeout 20m $(if $(SHORT),-short) ./internal/test/system
 
 fuzz: ## fuzz every target for FUZZTIME each (10s), or those in the directories FUZZ
 	@grep -rn '^func Fuzz' --include='*_test.go' $(FUZZ) | sed -E 's,^(.*)/[^/]*:[0-9]+:func (Fuzz[A-Za-z0-9_]*)\(.*,\1 \2,' | sort | \
@@ -110,6 +110,12 @@ lint: ## check format, vet and staticcheck
 	$(STATIC) ./...
 	$(GO) mod tidy -diff
 
+lint-workflows: ## check the workflow of the hosted CI with actionlint
+	actionlint .github/workflows/*.yml
+
+vulncheck: ## look for known vulnerabilities in the code that the programs and the client call; needs the network
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@latest ./cmd/... ./client/...
+
 # The commits in the table of versions.
 RELEASES = $(shell sed -n 's/^| [0-9.]* | `\([0-9a-f]*\)` |.*/\1/p' docs/install/upgrade.md)
 
@@ -120,7 +126,7 @@ cluster: build ## run three nodes on this machine and show who owns what, until 
 	$(BIN)/leasectl cluster --dir leasecached.cluster $(ARGS)
 
 simulations: ## run the simulations with all their seeds; other targets try fewer
-	$(IN_MEMORY) $(GOTEST) -count=1 -timeout 20m -run TestSimulation ./shard/consensus ./shard/control ./lease
+	$(IN_MEMORY) $(GOTEST) -count=1 -timeout 60m -run TestSimulation ./shard/consensus ./shard/control ./lease
 
 # files-with TEXT: the test files that contain a text. tests-with TEXT FILES: a pattern for -run, of the tests in these files
 # that have the text in their first line or their body.
@@ -150,7 +156,7 @@ torture: ## search for stale reads under load and faults, for MINUTES (1); SEED=
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl ./internal/test/torture
 	exec env $(IN_MEMORY) $(BIN)/torture -minutes $(MINUTES) -seed $(SEED) -leasectl $(BIN)/leasectl -server '$(SERVER)'$(if $(BYPASS), -bypass=$(BYPASS))$(if $(MARIADB), -mariadb=$(MARIADB))$(if $(LOGS), -logs '$(LOGS)')$(if $(ONLY), -only '$(ONLY)')
 
-check: lint apidiff mutants transports simulations unraced timed short-fuzz demos ## run lint, apidiff, mutants, other transports, simulations, unraced tests, promised times, a short fuzz, the demo on SQLite and PostgreSQL
+check: lint apidiff mutants models transports simulations unraced timed short-fuzz demos ## run lint, apidiff, mutants, models, other transports, simulations, unraced tests, promised times, a short fuzz, the demo on SQLite and PostgreSQL
 
 short-fuzz:
 	$(MAKE) fuzz FUZZTIME=3000x FUZZ="./protocol ./lease ./internal/peer ./internal/sqldeps ./shard/control" # a count: Go's fuzzer may take the end of a time for a failure

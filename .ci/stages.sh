@@ -1,47 +1,55 @@
-# Stages of .ci/run, for bash. The times of all, and the tests that failed, are printed at the end.
+# Stages of .ci/run, for bash. A failed stage stops nothing, but the script then exits with 1.
 
 logs=$(mktemp -d)
-declare -A running
+group=
 
 # stage NAME COMMAND... runs a command.
 stage() {
-  local name=$1 start=$SECONDS status=0 result=ok
+  local name=$1 start=$SECONDS result=ok summary
   shift
   echo "==== $name"
-  (TIMEFORMAT='%0U s in programs, %0S s in the kernel' && time "$@" 2>&1) > >(tee "$logs/$name.out") 2>"$logs/$name.cpu" || { status=$? result=FAILED; }
-  [ $status = 0 ] || failures "$logs/$name.out" >>"$logs/failures"
-  printf '==== %-11s began at %4d s, took %4d s (%s): %s\n' "$name" $start $((SECONDS - start)) "$(<"$logs/$name.cpu")" $result | tee -a "$logs/times"
-  return $status
+  (TIMEFORMAT='%0U s in programs, %0S s in the kernel' && time "$@" 2>&1) > >(tee "$logs/$name.out") 2>"$logs/$name.cpu" || result=FAILED
+  printf -v summary '==== %-11s began at %4d s, took %4d s (%s): %s' "$name" $start $((SECONDS - start)) "$(<"$logs/$name.cpu")" $result
+  echo "$summary" | tee -a "$logs/times"
+  [ $result = ok ] || echo "$name $summary" >>"$logs/failed"
 }
 
-# failures FILE prints the lines of `go test` that name the tests that failed or did not end.
+# failures FILE prints the lines that name the tests and mutants that failed, or else the end of the output.
 failures() {
-  grep -E -m 12 '^ *--- FAIL|^FAIL\s|^panic:|^fatal error:|^\s+(Test|Fuzz)\S+ \([0-9hms.]+\)$|Error Trace:' "$1" || true
+  grep -E -m 20 -B 1 '^ +(SURVIVED|UNDECIDED)' "$1" ||
+    grep -E -m 40 '^ *--- FAIL|^FAIL\s|^panic:|^fatal error:|^\s+(Test|Fuzz)\S+ \([0-9hms.]+\)$|\s(Error Trace|Error|Messages):\s' "$1" ||
+    tail -n 15 "$1"
 }
 
-# begin NAME COMMAND... runs a stage in the background, as a process group.
-begin() {
+# background COMMAND... runs stages as a process group, until await.
+background() {
   set -m
-  stage "$@" </dev/null >"$logs/$1.log" 2>&1 &
-  running[$1]=$!
+  "$@" </dev/null >"$logs/background" 2>&1 &
+  group=$!
   set +m
 }
 
-# await NAME prints the output of such a stage when it has ended, and fails if it failed.
+# await prints the output of those stages when they have ended.
 await() {
-  local status=0
-  wait "${running[$1]}" || status=$?
-  unset "running[$1]"
-  cat "$logs/$1.log"
-  return $status
+  wait "$group" || exit # they were killed
+  group=
+  cat "$logs/background"
 }
 
 finish() {
+  local status=$? name summary
+  [ -z "$group" ] || kill -- "-$group" 2>/dev/null
   echo "==== all stages: $SECONDS s"
-  cat "$logs/times" "$logs/failures" 2>/dev/null || true
-  for group in "${running[@]}"; do
-    kill -- "-$group" 2>/dev/null || true
-  done
+  cat "$logs/times"
+  if [ -e "$logs/failed" ]; then
+    status=1
+    while read -r name summary; do
+      printf '\n%s\n' "$summary"
+      failures "$logs/$name.out" | cut -c 1-300
+    done <"$logs/failed"
+  fi
   rm -r "$logs"
+  exit $status
 }
 trap finish EXIT
+trap 'exit 1' INT TERM

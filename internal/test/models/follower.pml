@@ -6,7 +6,7 @@
  * bounds: FOLLOWERS=1 BEATS=2 COMMITS=2 BOUNDS=2 MOVES=1 WAITS=0
  * bounds: FOLLOWERS=1 BEATS=2 COMMITS=2 BOUNDS=1 MOVES=0 WAITS=1
  * bounds: FOLLOWERS=2 BEATS=1 COMMITS=1 BOUNDS=1 MOVES=0 WAITS=0
- * bounds: FOLLOWERS=2 BEATS=1 COMMITS=1 BOUNDS=0 MOVES=0 WAITS=1
+ * long bounds: FOLLOWERS=2 BEATS=1 COMMITS=1 BOUNDS=0 MOVES=0 WAITS=1
  */
 mtype = { Nothing,
 	NeedProof,     /* a node serves a followed key only with a proof */

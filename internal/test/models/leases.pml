@@ -5,7 +5,7 @@
  * bounds: WRITERS=1 READS=1 CRASHES=2 MOVES=1 PLAIN=1 FENCER=0
  * bounds: WRITERS=2 READS=2 CRASHES=0 MOVES=0 PLAIN=0 FENCER=1
  * bounds: WRITERS=1 READS=2 CRASHES=1 MOVES=1 PLAIN=1 FENCER=1
- * bounds: WRITERS=2 READS=2 CRASHES=1 MOVES=1 PLAIN=0 FENCER=0
+ * long bounds: WRITERS=2 READS=2 CRASHES=1 MOVES=1 PLAIN=0 FENCER=0
  */
 mtype = { Nothing,
 	VoidLease,     /* an invalidation or an intent ends the lease */

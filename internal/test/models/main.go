@@ -17,6 +17,8 @@ import (
 
 const directory = "internal/test/models"
 
+var short = flag.Bool("short", false, "use the long bounds only to find the counterexamples")
+
 func main() {
 	only := flag.String("run", "", "only the models whose names contain this")
 	flag.Parse()
@@ -42,11 +44,12 @@ type model struct {
 	file   string
 	lines  []string
 	bounds []string // each is the definitions for one search
+	long   []string // those of them that take minutes
 	rules  []string
 }
 
 var (
-	boundsLine = regexp.MustCompile(`(?m)^ \* bounds: (.*)$`)
+	boundsLine = regexp.MustCompile(`(?m)^ \* (long )?bounds: (.*)$`)
 	ruleLine   = regexp.MustCompile(`(?m)^\t([A-Z]\w+),? *\/\*`)
 )
 
@@ -55,7 +58,10 @@ func readModel(file string) (*model, error) {
 	head, _, _ := strings.Cut(string(text), "};")
 	m := &model{file: file, lines: strings.Split(string(text), "\n")}
 	for _, found := range boundsLine.FindAllStringSubmatch(head, -1) {
-		m.bounds = append(m.bounds, found[1])
+		m.bounds = append(m.bounds, found[2])
+		if found[1] != "" {
+			m.long = append(m.long, found[2])
+		}
 	}
 	for _, found := range ruleLine.FindAllStringSubmatch(head, -1) {
 		m.rules = append(m.rules, found[1])
@@ -100,6 +106,9 @@ func (m *model) search(bounds, without string) (*result, error) {
 func (m *model) checkDesign() error {
 	var unreached []step
 	for i, bounds := range m.bounds {
+		if *short && slices.Contains(m.long, bounds) {
+			continue
+		}
 		r, err := m.search(bounds, "")
 		if err != nil {
 			return err

@@ -111,17 +111,17 @@ func run(ctx context.Context, only string) error {
 	began := time.Now()
 	var jobs []job
 	mutants := 0
+	sound := make(map[string]bool) // by command line: tests that fail without a mutant catch none
 	for i, s := range suites {
 		if s.postgres && os.Getenv("LEASECACHE_NO_POSTGRES") == "1" {
 			fmt.Printf("PostgreSQL is not installed: skipping the mutants of %s\n", s.dir)
 			continue
 		}
-		sound := make(map[string]bool) // by arguments: tests that fail without a mutant catch none
 		for _, b := range bugs {
 			if b.pkg != pkgs[i] || !chosen.MatchString(s.dir+" "+b.name) {
 				continue
 			}
-			if args := fmt.Sprint(b.args); !sound[args] {
+			if args := fmt.Sprint(s.by, s.tests, s.args, s.sound, b.args); !sound[args] {
 				sound[args] = true
 				jobs = append(jobs, job{dir: dir, suite: s, args: b.args})
 			}

@@ -1,0 +1,38 @@
+# The targets of .ci/run that need no root, each on a machine of its own. Tests skip the programs that are not installed here.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "0 4 * * 1" # vulnerabilities also appear without a commit
+
+permissions:
+  contents: read
+
+jobs:
+  make:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        targets:
+          - test lint apidiff
+          - vulncheck
+          - race
+          - transports unraced timed
+          - mutants short-fuzz
+          - models simulations
+          - demos torture package
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # apidiff needs the released commits
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - run: sudo apt-get update && sudo apt-get install -y memcached pgbouncer postgresql spin
+      - run: make --keep-going ${{ matrix.targets }}
