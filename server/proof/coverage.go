@@ -44,21 +44,6 @@ func (c Coverage) Covers(key []byte) bool {
 	return slices.ContainsFunc(c, func(m coveredKeys) bool { return hasPrefix(key, m.Prefixes) && (m.keys == nil || m.keys.Match(key)) })
 }
 
-// uuidText also takes an escaped space behind a uuid, which most collations ignore.
-var uuidText = regexp.MustCompile(`(?i)(?:[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{32})(?:%20)?`)
-
-// MisspellsUUID reports whether a key of MySQL's follower has a uuid in mixed case, or with a space at its end. The database finds the
-// row by such an id, but the follower invalidates only the usual spellings.
-func (c Coverage) MisspellsUUID(key []byte) bool {
-	ofMySQL := func(m coveredKeys) bool {
-		return strings.HasPrefix(m.Database, api.MySQLDatabase) && hasPrefix(key, m.Prefixes)
-	}
-	unusual := func(text []byte) bool {
-		return bytes.ContainsAny(text, "ABCDEF") && bytes.ContainsAny(text, "abcdef") || bytes.Contains(text, []byte("%20"))
-	}
-	return slices.ContainsFunc(c, ofMySQL) && unusual(key) && slices.ContainsFunc(uuidText.FindAll(key, -1), unusual)
-}
-
 // Follows reports whether a key has a followed prefix.
 func (c Coverage) Follows(key []byte) bool {
 	return slices.ContainsFunc(c, func(m coveredKeys) bool { return hasPrefix(key, m.Prefixes) })

@@ -14,7 +14,7 @@ import (
 
 // catalog is what the database says about the mapping's tables at one time. It is never changed.
 type catalog struct {
-	tables   map[tableKey]*table // also those that only have cascades
+	tables   map[tableKey]*table // also the parents whose cascades reach them, and the views beside them
 	sources  []mapping.Typed
 	warnings []string // of the changes that flush
 }
@@ -122,6 +122,20 @@ func (d *Database) readCatalog(ctx context.Context, r *schemaReader) (*catalog, 
 		t := c.table(name)
 		t.oldTimes = t.oldTimes || oldTime.MatchString(definition)
 		t.replaces = t.replaces || r.mariaDB && strings.Contains(definition, "UNIQUE KEY")
+	}
+	// A loader may read a view, which RENAME TABLE can replace.
+	schemas := make(map[string]bool)
+	for name := range described {
+		schemas[name.schema] = true
+	}
+	for schema := range schemas {
+		views, err := r.show(ctx, "SELECT table_name FROM information_schema.views WHERE table_schema = ?", schema)
+		if err != nil {
+			return nil, err
+		}
+		for _, view := range views {
+			c.table(tableName{schema, view["table_name"]})
+		}
 	}
 	return c, nil
 }

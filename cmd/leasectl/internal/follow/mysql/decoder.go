@@ -26,15 +26,16 @@ type decoder struct {
 	// tables is nil from a statement until a heartbeat has read the catalog after it. Meanwhile each changed row flushes:
 	//
 	//	1 ALTER TABLE adds a cascade. 2 The flush. 3 R fills a child. 4 Its parent is deleted, and the old catalog has no cascade.
-	tables  map[tableKey]*table
-	place   follow.Commit        // in MariaDB's log
-	logged  map[string]time.Time // when a flush last had a reason
-	hurried time.Time
+	tables   map[tableKey]*table
+	newViews map[tableKey]bool    // which the catalog may lack
+	place    follow.Commit        // in MariaDB's log
+	logged   map[string]time.Time // when a flush last had a reason
+	hurried  time.Time
 }
 
 func newDecoder(ctx context.Context, s *session) *decoder {
 	ctx, stop := context.WithCancel(ctx)
-	return &decoder{session: s, ctx: ctx, stop: stop, begun: make(chan struct{}), logged: make(map[string]time.Time)}
+	return &decoder{session: s, ctx: ctx, stop: stop, begun: make(chan struct{}), newViews: make(map[tableKey]bool), logged: make(map[string]time.Time)}
 }
 
 // begin lets the events in, once there is a catalog.
@@ -138,6 +139,9 @@ func (d *decoder) statement(text, schema string) {
 		return
 	}
 	if r, known := reachOf(text, schema); known && !d.concernedBy(r) {
+		if r.newView.name != "" {
+			d.newViews[r.newView.key()] = true
+		}
 		return
 	}
 	reason := "a statement: " + strings.ToUpper(firstWord.FindStringSubmatch(text)[1])
@@ -161,7 +165,7 @@ func (d *decoder) concernedBy(r reach) bool {
 			return true
 		}
 	}
-	return r.includes(tableName{d.Config.DBName, heartbeatTable}.key())
+	return r.includes(tableName{d.Config.DBName, heartbeatTable}.key()) || slices.ContainsFunc(r.tables, func(n tableName) bool { return d.newViews[n.key()] })
 }
 
 // flushAll is for an event that may also have changed the catalog.

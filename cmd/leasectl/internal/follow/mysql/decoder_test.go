@@ -34,6 +34,7 @@ CREATE TABLE tree (id int PRIMARY KEY, up int, FOREIGN KEY (up) REFERENCES tree 
 CREATE TABLE word (id varchar(9) PRIMARY KEY);
 CREATE TABLE quote (id int PRIMARY KEY, word varchar(9), FOREIGN KEY (word) REFERENCES word (id) ON DELETE CASCADE);
 CREATE TABLE ticket (id char(32) PRIMARY KEY);
+CREATE VIEW sold AS SELECT * FROM sale;
 CREATE TABLE other.sale (id int PRIMARY KEY);
 INSERT INTO country VALUES (1); INSERT INTO firm VALUES (1); INSERT INTO customer VALUES (1, '', 1, 1), (2, '', 1, 1), (3, '', 1, 1);
 INSERT INTO shelf VALUES (1, 2); INSERT INTO box VALUES (1, 2, 1); INSERT INTO tree VALUES (1, NULL), (2, 1), (3, 2);
@@ -67,6 +68,8 @@ var recordedWrites = []struct{ sql, invalidates, onMySQL string }{
 	{"INSERT INTO ticket VALUES ('no uuid')", "ticket:*", ""},
 	{"FLUSH SLOW LOGS; CREATE VIEW v AS SELECT 1; CREATE USER u; USE other; TRUNCATE sale; CREATE TABLE t SELECT 1 AS n; DROP TABLE t", "", ""},
 	{"SET binlog_format = STATEMENT; INSERT INTO other.sale VALUES (1)", everything, ""},
+	{"RENAME TABLE sold TO unsold", everything, ""},
+	{"CREATE VIEW young AS SELECT 1; RENAME TABLE young TO grown", everything, ""},
 	{"USE other; TRUNCATE shop.sale", everything, ""},
 	{"ANALYZE TABLE leasecache_heartbeat", everything, ""},
 	{"DROP DATABASE shop", everything, ""},

@@ -10,6 +10,7 @@ import (
 type reach struct {
 	tables    []tableName
 	databases []string
+	newView   tableName // which a later statement may change
 }
 
 // maxStatement limits the time for reading one.
@@ -56,11 +57,14 @@ func reachOfDDL(tokens []token) (_ reach, known bool) {
 	for len(rest) > 0 && rest[0].is("IF", "NOT", "EXISTS") {
 		rest = rest[1:]
 	}
+	isNew := verb.is("CREATE") && !tokens[1].is("OR") // a loader may use a view or a routine that exists
 	switch {
 	case kind.is("USER", "ROLE", "EVENT", "TRIGGER"): // what these write later is logged then
 		return reach{}, true
-	case kind.is("VIEW", "FUNCTION", "PROCEDURE"): // a loader may use one that exists
-		return reach{}, verb.is("CREATE") && !tokens[1].is("OR")
+	case kind.is("FUNCTION", "PROCEDURE"):
+		return reach{}, isNew
+	case kind.is("VIEW") && len(rest) > 0:
+		return reach{newView: rest[0].name}, isNew && sure(rest[:1]) && indexOf(rest, ".") != 1
 	case len(rest) == 0 || !sure(rest):
 		return reach{}, false
 	case kind.is("DATABASE", "SCHEMA"): // ALTER may omit the name, but changes no row
