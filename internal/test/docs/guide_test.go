@@ -2,12 +2,16 @@ package docs
 
 import (
 	"database/sql"
+	"io"
+	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 	"github.com/stretchr/testify/require"
@@ -39,7 +43,7 @@ import (
 // the tests in testdata with it. Without -short, the guide's code also runs on PostgreSQL.
 func TestProgramsOfTheGuide(t *testing.T) {
 	process.NeedsTime(t)
-	blocks := codeBlocks(t, "guide.md", "go")[1:] // without the cached join
+	blocks := codeBlocks(t, "guide.md", "go")[1:] // without the connector
 	require.Greater(t, len(blocks), 2, "the program, its extensions, and its test")
 	last := len(blocks) - 1
 	program := replaceOnce(t, strings.Join(blocks[:last], "\n"), "import (\n", guideImports)
@@ -70,7 +74,7 @@ func TestProgramsOfTheGuide(t *testing.T) {
 
 func TestMain(m *testing.M) { os.Exit(process.Main(m)) }
 
-func TestCachedJoinOfTheGuide(t *testing.T) {
+func TestConnectorOfTheGuide(t *testing.T) {
 	dsn := startPostgres(t, "wal_level=logical")
 	if dsn == "" {
 		t.SkipNow()
@@ -85,7 +89,16 @@ func TestCachedJoinOfTheGuide(t *testing.T) {
 	t.Setenv("LEASECTL_SERVER", node.Admin)
 	mapping, program := filepath.Join(dir, "shop.toml"), filepath.Join(dir, "main")
 	require.NoError(t, os.WriteFile(mapping, []byte(codeBlocks(t, "guide.md", "toml")[0]), 0o600))
-	require.NoError(t, os.WriteFile(program+".go", []byte(replaceOnce(t, codeBlocks(t, "guide.md", "go")[0], "127.0.0.1:11211", node.Listen)), 0o600))
+	code := replaceOnce(t, codeBlocks(t, "guide.md", "go")[0], "127.0.0.1:11211", node.Listen)
+	// The program inherits its port, so that no other process can take that.
+	code = replaceOnce(t, code, `log.Fatal(http.ListenAndServe("127.0.0.1:8544", nil))`, `ln, _ := net.FileListener(os.NewFile(3, "")); log.Fatal(http.Serve(ln, nil))`)
+	require.NoError(t, os.WriteFile(program+".go", []byte(replaceOnce(t, code, `"log"`, `"log"; "net"`)), 0o600))
+	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	require.NoError(t, err)
+	defer ln.Close()
+	port, err := ln.File()
+	require.NoError(t, err)
+	defer port.Close()
 	run := func(name string, args ...string) string {
 		out, err := exec.Command(name, args...).CombinedOutput()
 		require.NoError(t, err, "%s", out)
@@ -94,17 +107,34 @@ func TestCachedJoinOfTheGuide(t *testing.T) {
 	run("go", "build", "-o", program, program+".go")
 	run(leasectl, "follow", "install", mapping, "--postgres", dsn)
 	follower := exec.CommandContext(t.Context(), leasectl, "follow", "run", mapping, "--postgres", dsn)
-	require.NoError(t, follower.Start())
-	t.Cleanup(func() { _ = follower.Wait() }) // it was killed
+	shop := exec.CommandContext(t.Context(), program)
+	shop.ExtraFiles = []*os.File{port}
+	for _, cmd := range []*exec.Cmd{follower, shop} {
+		require.NoError(t, cmd.Start())
+		t.Cleanup(func() { _ = cmd.Wait() }) // it was killed
+	}
 	read := func(after string) string {
 		_, err := db.Exec(after)
 		require.NoError(t, err)
 		run(leasectl, "follow", "wait")
-		return run(program)
+		reply, err := (&http.Client{Timeout: time.Minute}).Get("http://" + ln.Addr().String() + "/buyer/7")
+		require.NoError(t, err)
+		defer reply.Body.Close()
+		text, err := io.ReadAll(reply.Body)
+		require.NoError(t, err)
+		return string(text)
 	}
-	require.Equal(t, "from the database: Ann <nil>\n", read("SELECT"))
-	require.Equal(t, "Ann <nil>\n", read("UPDATE customer SET name = 'Bobby' WHERE id = 2"))
-	require.Equal(t, "from the database: Anna <nil>\n", read("UPDATE customer SET name = 'Anna' WHERE id = 1"))
+	for end := time.Now().Add(time.Minute); read("SELECT") != "Ann, cached: true\n"; {
+		require.True(t, time.Now().Before(end), "the query is not cached")
+	}
+	require.Equal(t, "Ann, cached: true\n", read("UPDATE customer SET name = 'Bobby' WHERE id = 2"))
+	require.Equal(t, "Anna, cached: false\n", read("UPDATE customer SET name = 'Anna' WHERE id = 1"))
+
+	explain := []string{"follow", "explain", "SELECT id FROM orders WHERE customer_id = $1", "--postgres", dsn}
+	require.Contains(t, run(leasectl, explain...), "public.orders: any row")
+	require.NoError(t, os.WriteFile(mapping, []byte(codeBlocks(t, "guide.md", "toml")[0]+`by_index = ["orders"]`), 0o600))
+	run(leasectl, "follow", "install", mapping, "--postgres", dsn)
+	require.Contains(t, run(leasectl, explain...), "public.orders: rows with customer_id = $1")
 }
 
 // codeAfterMigration returns a file with the Leasecache code of each library. The functions all have the same name, so each
