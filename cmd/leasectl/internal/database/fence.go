@@ -51,6 +51,16 @@ func (s *Source) Tokens(ctx context.Context, cluster string) map[shard.ID]uint64
 	return tokens
 }
 
+// LacksFence reports whether PostgreSQL certainly has no table for the fence. Unlike a query of that table, it leaves no error in the server's log.
+func (s *Source) LacksFence(ctx context.Context) bool {
+	if s.Dialect != Postgres {
+		return false
+	}
+	var absent bool
+	err := s.DB.QueryRowContext(ctx, "SELECT count(*) = 0 FROM pg_class WHERE relname = 'leasecache_fence'").Scan(&absent)
+	return err == nil && absent
+}
+
 // RowCounts returns the number of fence rows of each cluster.
 func (s *Source) RowCounts(ctx context.Context) (map[string]int64, error) {
 	counts, err := readPairs[string, int64](ctx, s, "SELECT cluster, count(*) FROM "+s.table+" GROUP BY cluster")

@@ -66,6 +66,7 @@ func (f *Follower) Run(ctx context.Context) error {
 		}
 		switch text := render.OneLine(errors.New(neterror.Text(err))); {
 		case ctx.Err() != nil:
+			f.Log.Info("stopped")
 			return nil
 		case !followed && errors.As(err, new(Refusal)):
 			return err

@@ -82,7 +82,7 @@ func (p *plan) alterIdentities(changes []identityChange) {
 // before it runs. A write need not be executed for the server to check it. A table without columns has no UPDATE.
 func (p *plan) guard(publication string) {
 	if len(p.Statements) > 0 {
-		p.add(`DO $$DECLARE t regclass; BEGIN FOR t IN SELECT format('%%I.%%I', schemaname, tablename) FROM pg_publication_tables WHERE pubname = '%s' `+
+		p.add(`DO /* only checks that the tables still accept writes */ $$DECLARE t regclass; BEGIN FOR t IN SELECT format('%%I.%%I', schemaname, tablename) FROM pg_publication_tables WHERE pubname = '%s' `+
 			`LOOP BEGIN EXECUTE format('EXPLAIN DELETE FROM ONLY %%s; EXPLAIN UPDATE ONLY %%1$s SET %%I = DEFAULT', t, `+
 			`(SELECT min(attname::text) FROM pg_attribute WHERE attrelid = t AND attnum > 0 AND NOT attisdropped)); `+
 			`EXCEPTION WHEN insufficient_privilege OR null_value_not_allowed THEN NULL; END; END LOOP; END$$`, publication)

@@ -48,7 +48,7 @@ func (r *risks) note(p *plan, version int, publication string) {
 	} else {
 		warn(r.generated, "after an upgrade to PostgreSQL 18, a generated column makes the table reject UPDATE and DELETE until this command is repeated")
 		warn(slices.DeleteFunc(r.full, func(name string) bool { return slices.Contains(r.generated, name) }),
-			"with REPLICA IDENTITY FULL, a generated column that is added later would make the table reject UPDATE and DELETE on PostgreSQL 18: repeat this command after that upgrade")
+			"with REPLICA IDENTITY FULL, a generated column that is added later would make the table reject UPDATE and DELETE on PostgreSQL 18: repeat this command if you upgrade to 18")
 	}
 	warn(r.virtual, fmt.Sprintf("SET EXPRESSION of a virtual generated column fails in a published table: put it between `ALTER PUBLICATION %s DROP TABLE` and `ADD TABLE`, in one transaction", publication))
 	warn(r.byLeaves, "without a primary key, a new partition is not published, because it would reject UPDATE and DELETE: the followed keys are then not cached until this command is repeated")

@@ -135,6 +135,10 @@ func examineFollowed(ctx context.Context, o *cli.Options, db database.Options) (
 
 func examineFence(ctx context.Context, o *cli.Options, src *database.Source, v *api.Overview, out *diagnosis.Outside) {
 	out.Database = src.Name
+	if src.LacksFence(ctx) {
+		out.Fence, out.FenceError = diagnosis.FenceAbsent, errors.New("the table leasecache_fence does not exist")
+		return
+	}
 	switch out.FenceError = src.Fence.Installed(ctx, v.Cluster, uint32(v.Shards)); {
 	case errors.Is(out.FenceError, sqlfence.ErrNotInstalled):
 		out.Fence = diagnosis.FenceMissing

@@ -68,7 +68,7 @@ func prefixText(prefix api.Name) string {
 }
 
 func kindsTable(kinds []api.Kind) *render.Table {
-	t := render.NewTable("READS#", "HITS#", "LOAD#", "MISSES", "KIND")
+	t := render.NewTable("READS#", "HITS#", "LOAD#", "WHY IT MISSES", "KIND OR STATEMENT")
 	for _, k := range kinds[:min(len(kinds), topKinds)] {
 		cause, source := diagnosis.MainCause(&k)
 		t.Add(k.Reads, shareText(float64(k.Hits), float64(k.Reads)), microsText(k.LoadUS/max(1, k.Loads)), cmp.Or(source, cause, "-"), strings.TrimSpace(k.Prefix+" "+k.Statement))
