@@ -419,6 +419,7 @@ def current_load() -> "Load | None":
 
 
 HAS_WRITTEN = "may have written", "read cached values before the first write, or outside of the transaction"
+UNWATCHED = "began before the first use of the cache", "this happens once, and needs no action"
 HAS_SNAPSHOT = "may keep a snapshot", "use READ COMMITTED, or read outside of the transaction, as in a view with non_atomic_requests"
 
 
@@ -468,9 +469,10 @@ class MySQLSession:
         if len(counts) != len(self.WRITES + self.ENDS):
             return HAS_WRITTEN
         writes, ends = self.levels_set + sum(counts[name] for name in self.WRITES), sum(counts[name] for name in self.ENDS)
+        unwatched = self.writes < 0
         self.clean = self.id in (None, session) and writes == self.writes and (self.clean or ends > self.ends)
         self.id, self.writes, self.ends = session, writes, ends
-        return None if self.clean else HAS_WRITTEN
+        return None if self.clean else UNWATCHED if unwatched else HAS_WRITTEN
 
 
 connection_created.connect(MySQLSession.connected)

@@ -103,18 +103,18 @@ func TestLargeDump(t *testing.T) {
 	t.Parallel()
 	p := process.Start(t, process.Options{Flags: []string{"--memory", "256MiB"}})
 	c, r := dialBuffered(t, p)
-	const items = 200_000
-	go func() {
-		w := bufio.NewWriterSize(c, 1<<20)
-		for i := range items {
-			fmt.Fprintf(w, "set %0100d 0 0 1 noreply\r\nx\r\n", i)
+	const items, batch = 200_000, 10_000 // under the race detector, a busy machine needs longer for all than one reply may take
+	for first := 0; first < items; first += batch {
+		var sets []byte
+		for i := range batch {
+			sets = fmt.Appendf(sets, "set %0100d 0 0 1 noreply\r\nx\r\n", first+i)
 		}
-		_, _ = w.WriteString("mn\r\n")
-		_ = w.Flush() // if it fails, the reply to mn is missing
-	}()
-	line, err := r.ReadString('\n')
-	require.NoError(t, err)
-	require.Equal(t, "MN\r\n", line)
+		_, err := c.Write(append(sets, "mn\r\n"...))
+		require.NoError(t, err)
+		line, err := r.ReadString('\n')
+		require.NoError(t, err)
+		require.Equal(t, "MN\r\n", line)
+	}
 
 	writer, _ := dialBuffered(t, p)
 	written := make(chan struct{})
@@ -126,9 +126,9 @@ func TestLargeDump(t *testing.T) {
 			}
 		}
 	}()
-	_, err = io.WriteString(c, "lru_crawler mgdump all\r\n")
+	_, err := io.WriteString(c, "lru_crawler mgdump all\r\n")
 	require.NoError(t, err)
-	line, err = r.ReadString('\n')
+	line, err := r.ReadString('\n')
 	require.NoError(t, err)
 	require.Equal(t, "OK\r\n", line)
 	seen := make(map[string]bool, items)
