@@ -119,8 +119,8 @@ vulncheck: ## look for known vulnerabilities in the code that the programs and t
 # The commits in the table of versions.
 RELEASES = $(shell sed -n 's/^| [0-9.]* | `\([0-9a-f]*\)` |.*/\1/p' docs/install/upgrade.md)
 
-apidiff: ## compare the exported API of client/..., server and shard/single with that of the releases
-	.ci/apidiff $(RELEASES)
+apidiff: ## compare the exported API of client/..., server and shard/single with that of the releases; SHORT=1 takes the last, which was compared with the others
+	.ci/apidiff $(if $(SHORT),$(firstword $(RELEASES)),$(RELEASES))
 
 cluster: build ## run three nodes on this machine and show who owns what, until ctrl-C; ARGS="--port 21211" takes other ports than 11211 to 11233
 	$(BIN)/leasectl cluster --dir leasecached.cluster $(ARGS)
