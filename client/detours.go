@@ -62,23 +62,35 @@ func (d *detours) close(why error, drop func(detour, *conn.Pool) bool) {
 	}
 }
 
-// endWaits follows the adoption of a map. It ends the requests that wait for a lost node whose shards have new owners, so that they go there.
-func (c *Client) endWaits(before *table) {
-	now := c.table.Load()
-	if !slices.Equal(now.serving, before.serving) {
-		c.gaveUp.Store(nil)
+// endWaits follows the adoption of a map. It ends the requests that wait for a node that hangs and whose shards have new owners, so that they go there.
+//
+// Detours to a node that has stopped or crashed get their replies, because the forwarding node is about to try the new owner:
+//
+//	1: n1 has lw for a key of n3, which has stopped. 2: W closes the connection, repeats lw at the new owner, writes, and ends the intent.
+//	3: n1 repeats lw too. Nobody ends that intent, and the key is not cached until it expires.
+func (c *Client) endWaits(before, now *table) {
+	if slices.Equal(now.serving, before.serving) {
+		return
 	}
-	hung := func(n *node) bool { return n.health.inTrouble() && n.health.replied.Load() }
+	c.gaveUp.Store(nil)
 	for _, n := range before.serving {
-		if hung(n) && !slices.Contains(now.serving, n) {
+		if n.health.hangs() && !slices.Contains(now.serving, n) {
 			for _, via := range []lane{readLane, writeLane, parkedLane} {
 				n.pool(via).Abort(errNodeRemoved)
 			}
 		}
 	}
-	for _, n := range now.nodes {
+	now.closeDetours(func(owner *node, _ *conn.Pool) bool { return owner.health.hangs() })
+	if sleep(c.nodes.ctx, c.o.RequestTimeout) { // until then, a request that was routed by the old map may take an idle connection
+		c.table.Load().closeDetours(func(owner *node, p *conn.Pool) bool { return !slices.Contains(now.serving, owner) && p.Load() == 0 })
+	}
+}
+
+// closeDetours closes those detours to former owners for which drop returns true.
+func (t *table) closeDetours(drop func(owner *node, p *conn.Pool) bool) {
+	for _, n := range t.nodes {
 		n.detours.close(errNodeRemoved, func(to detour, p *conn.Pool) bool {
-			return to.owner != nil && !slices.Contains(now.serving, to.owner) && (hung(to.owner) || p.Load() == 0)
+			return to.owner != nil && !slices.Contains(t.serving, to.owner) && drop(to.owner, p)
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -68,4 +69,80 @@ func TestIntentsBeginAnewAfterALongWait(t *testing.T) {
 		require.WithinRange(t, in.Deadline(), takeover.Add(5*time.Second), time.Now().Add(5*time.Second))
 		return nil
 	}))
+}
+
+// takeoverDuringDetour begins an intent on a key of the second of three nodes, which must be out of service. While another node has the request,
+// the client learns that the first node owns all shards. The detour gets its reply, with token 1, when reply is called.
+func takeoverDuringDetour(t *testing.T, fs *fakes, c *Client) (begun <-chan Intent, reply func()) {
+	forwarded, result := make(chan struct{}, 2), make(chan Intent, 1)
+	held, reply := context.WithCancel(t.Context())
+	for _, i := range []int{0, 2} {
+		fs.serve(i, fs.list[i], func(q query) (string, bool) {
+			if q.verb != "lw" || q.has("n") {
+				return "", false
+			}
+			forwarded <- struct{}{}
+			<-held.Done()
+			return "HD L1 e60000", true
+		})
+	}
+	go func() {
+		in, err := c.BeginIntent(t.Context(), fs.key(1, 0), IntentOptions{Length: time.Minute})
+		assert.NoError(t, err)
+		result <- in
+	}()
+	<-forwarded
+	fs.change(all(0))
+	c.wantMap(2)
+	require.Eventually(t, func() bool { return c.table.Load().version == 2 }, time.Minute, time.Millisecond)
+	return result, reply
+}
+
+func TestDetoursAtATakeover(t *testing.T) {
+	start := func(t *testing.T) (*fakes, *Client) {
+		fs := newFakes(t, 3)
+		c := fs.client(func(o *Options) { o.RequestTimeout, o.StallTimeout, o.RetryFor = time.Minute, time.Minute, time.Minute })
+		get(t, c, fs.key(1, 0))
+		return fs, c
+	}
+	t.Run("they get their replies if the owner has stopped", func(t *testing.T) {
+		fs, c := start(t)
+		fs.list[1].stop()
+		begun, reply := takeoverDuringDetour(t, fs, c)
+		time.AfterFunc(100*time.Millisecond, reply) // time for a wrong repetition
+		require.EqualValues(t, 1, (<-begun).Token)
+	})
+	t.Run("they are repeated if the owner hangs", func(t *testing.T) {
+		fs, c := start(t)
+		fs.list[1].handle(func(query) (string, bool) {
+			<-t.Context().Done()
+			return "", false
+		})
+		c.table.Load().nodes[1].health.state.Store(stateSilent) // as after a probe of a minute
+		begun, _ := takeoverDuringDetour(t, fs, c)
+		require.EqualValues(t, 77, (<-begun).Token)
+	})
+}
+
+func TestANodeHangsFromATimeoutUntilItsNextReply(t *testing.T) {
+	fs := newFakes(t, 2)
+	c := fs.client()
+	key := fs.key(1, 0)
+	get(t, c, key)
+	paused, resume := context.WithCancel(t.Context())
+	defer resume()
+	fs.list[1].handle(func(query) (string, bool) {
+		<-paused.Done()
+		return "", false
+	})
+	health := &c.table.Load().owner([]byte(key)).health
+	require.Eventually(t, func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		_, err := c.Peek(ctx, key)
+		return err != nil && health.hangs() && health.late.Load()
+	}, time.Minute, time.Millisecond)
+	fs.serve(1, fs.list[1], nil)
+	resume()
+	require.Eventually(t, func() bool { return !health.hangs() && !health.late.Load() }, time.Minute, time.Millisecond)
 }

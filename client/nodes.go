@@ -199,6 +199,7 @@ func (s *nodes) close() {
 type health struct {
 	state   atomic.Int32
 	replied atomic.Bool               // at least once
+	late    atomic.Bool               // a request has timed out since the last reply
 	probed  atomic.Bool               // a probe is under way
 	lost    atomic.Pointer[time.Time] // since when no node serves its shards; see noteLoss
 }
@@ -220,6 +221,11 @@ func (h *health) is(state int32) bool { return h.state.Load() == state }
 // inTrouble reports whether a request to the node got no reply, and none has got one since.
 func (h *health) inTrouble() bool { return h.trouble() > 0 }
 
+// hangs reports whether a node that used to reply lets requests wait. One that has stopped or crashed does not: it closes its connections.
+func (h *health) hangs() bool {
+	return h.replied.Load() && (h.is(stateSilent) || h.inTrouble() && h.late.Load())
+}
+
 // trouble is 0 for a node that is not in trouble, and else higher the worse it is.
 func (h *health) trouble() int32 { return max(h.state.Load()-stateReplying, 0) }
 
@@ -230,6 +236,7 @@ func (c *Client) heard(n *node) {
 	}
 	c.lost.Store(nil)
 	n.health.replied.Store(true)
+	n.health.late.Store(false)
 	if n.health.state.Swap(stateReplying) == stateSilent {
 		c.o.Logger.Info("leasecache: the node is replying again", "addr", n.shared.Addr)
 	}
@@ -244,6 +251,9 @@ func (c *Client) unanswered(n *node, err error) {
 	}
 	now := time.Now()
 	c.lost.CompareAndSwap(nil, &now)
+	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) {
+		n.health.late.Store(true)
+	}
 	if !n.health.inTrouble() {
 		c.startProbe(n, stateSuspect)
 	}

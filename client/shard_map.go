@@ -183,7 +183,7 @@ func (c *Client) adopt(info *ClusterInfo, m *shard.Map) error {
 	next.serving = slices.DeleteFunc(byIndex, func(n *node) bool { return n == nil || !slices.Contains(next.owners, n) })
 	c.table.Store(next)
 	close(now.replaced)
-	c.nodes.start(func() { c.endWaits(now) })
+	c.nodes.start(func() { c.endWaits(now, next) })
 	c.nodes.prune(m.Version)
 	return nil
 }
