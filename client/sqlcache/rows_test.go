@@ -31,16 +31,25 @@ func shopWorld(t *testing.T, kind *database.Kind) *followed.World {
 	return w.Start()
 }
 
-// dependencies returns the names of a statement's tables, and the text for shopStatement.dependsOn.
-func dependencies(t *testing.T, w *followed.World, text string) (tables []string, dependsOn string) {
+// dependencies returns the names of a statement's tables, and the text for shopStatement.dependsOn. The derivation must leave the settings as they are.
+func dependencies(t *testing.T, w *followed.World, text string, settings ...string) (tables []string, dependsOn string) {
 	conn, err := w.Admin.Conn(t.Context())
 	require.NoError(t, err)
 	defer conn.Close()
 	tx, publication := sqldeps.SQLSession{Conn: conn}, ""
 	require.NoError(t, tx.Query(t.Context(), "SELECT pubname FROM pg_publication", nil, []any{&publication}, nil))
 	require.NoError(t, tx.Exec(t.Context(), sqldeps.Begin))
+	for _, setting := range settings {
+		require.NoError(t, tx.Exec(t.Context(), "SET LOCAL "+setting))
+	}
 	s, err := sqldeps.Derive(t.Context(), tx, publication, text, false)
 	require.NoError(t, err, text)
+	for _, setting := range settings {
+		name, want, _ := strings.Cut(setting, "=")
+		var got string
+		require.NoError(t, tx.Query(t.Context(), "SHOW "+name, nil, []any{&got}, nil))
+		require.Equal(t, want, got, name)
+	}
 	require.NoError(t, tx.Exec(t.Context(), "ROLLBACK"))
 	for _, table := range s.Tables {
 		var columns []string
@@ -64,6 +73,8 @@ func TestWhatStatementsDependOn(t *testing.T) {
 			for _, s := range shopStatements {
 				if _, got := dependencies(t, w, s.text); s.dependsOn != "" {
 					assert.Equal(t, s.dependsOn, got, s.text)
+					_, got = dependencies(t, w, s.text, "quote_all_identifiers=on", "standard_conforming_strings=off")
+					assert.Equal(t, s.dependsOn, got, "with other quoting: %s", s.text)
 				}
 			}
 		})

@@ -223,6 +223,7 @@ func TestEverydayKeyColumns(t *testing.T) {
 		w.exec(fmt.Sprintf("CREATE TABLE %s (k %s PRIMARY KEY, v int); INSERT INTO %[1]s VALUES ('%[3]s', 1)", table, typ, id))
 		w.mapping += fmt.Sprintf("[[rule]]\nkey = '%s:{k:uuid}'\nfrom = [{table = '%[1]s'}]\n", table)
 	}
+	require.Contains(t, w.follow(0, "explain", "SELECT v FROM uuids WHERE k = {k}"), `from = [{ table = "uuids" }]`)
 	out := w.follow(0, "install")
 	require.Contains(t, out, "cache.Normalize(strings.ToLower)")
 	require.Contains(t, out, "cache.Normalize(time.Time.UTC)")

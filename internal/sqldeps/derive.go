@@ -91,7 +91,7 @@ const AllTables = "*"
 // Derive returns the dependencies of a statement, or a *Refusal. It needs only the right to see the statement's tables, and never runs it.
 // tx has just run Begin. After any other error but LockNotAvailable, its connection must be closed, because PREPARE outlives a rollback.
 // With basic, it uses only the markers that every follower has.
-func Derive(ctx context.Context, tx Session, publication, text string, basic bool) (*Statement, error) {
+func Derive(ctx context.Context, tx Session, publication, text string, basic bool) (_ *Statement, err error) {
 	var used words
 	if err := used.add(text); err != nil {
 		return nil, err
@@ -100,6 +100,11 @@ func Derive(ctx context.Context, tx Session, publication, text string, basic boo
 	if err != nil {
 		return nil, err
 	}
+	defer func() { // the caller may go on to read SessionState
+		if p.quotedAll && (err == nil || errors.As(err, new(*Refusal))) {
+			err = cmp.Or(tx.Exec(ctx, "SET LOCAL quote_all_identifiers = on"), err)
+		}
+	}()
 	if p.writes {
 		return nil, refuse(cureWrite, "it writes or locks rows")
 	}
@@ -149,6 +154,7 @@ type prepared struct {
 	writes             bool
 	types              []string // of the parameters
 	standardStrings    bool
+	quotedAll          bool // quote_all_identifiers was on; prepare turns it off, because the names of types would get quotes too
 	utf8               bool
 	version            int // the major one
 	ownLocks, allLocks int // the room in the server's table of locks, for each connection and in all
@@ -171,10 +177,16 @@ func prepare(ctx context.Context, tx Session, text string) (p prepared, err erro
 			(SELECT to_json(parameter_types::text[])::text FROM pg_prepared_statement() WHERE name = $1::text),
 			current_setting('standard_conforming_strings')::bool, getdatabaseencoding() = 'UTF8' AND pg_client_encoding() = 'UTF8',
 			current_setting('server_version_num')::int / 10000, current_setting('max_locks_per_transaction')::int,
-			current_setting('max_locks_per_transaction')::int8 * current_setting('max_connections')::int
+			current_setting('max_locks_per_transaction')::int8 * current_setting('max_connections')::int, current_setting('quote_all_identifiers')::bool
 		FROM pg_lock_status() WHERE pid = pg_backend_pid() AND locktype = 'relation'`
 	var types string
-	if err := tx.Query(ctx, query, []any{name}, []any{&p.locked, &p.writes, &types, &p.standardStrings, &p.utf8, &p.version, &p.ownLocks, &p.allLocks}, nil); err != nil {
+	read := func(quotedAll *bool) error {
+		return tx.Query(ctx, query, []any{name}, []any{&p.locked, &p.writes, &types, &p.standardStrings, &p.utf8, &p.version, &p.ownLocks, &p.allLocks, quotedAll}, nil)
+	}
+	if err = read(&p.quotedAll); err == nil && p.quotedAll {
+		err = cmp.Or(tx.Exec(ctx, "SET LOCAL quote_all_identifiers = off"), read(new(bool)))
+	}
+	if err != nil {
 		return p, err
 	}
 	err = cmp.Or(tx.Exec(ctx, "DEALLOCATE "+name), json.Unmarshal([]byte(types), &p.types))

@@ -78,12 +78,10 @@ func (why noPlan) Error() string { return string(why) }
 const notUnderstood = noPlan("its plan is not understood")
 
 // planSettings make a plan that holds for all arguments, shows each partition, and does each join as a lookup with the other side's column.
-// Their last lines make it print in one way.
 var planSettings = strings.Fields(`plan_cache_mode=force_generic_plan enable_partition_pruning=off constraint_exclusion=off
 	max_parallel_workers_per_gather=0
 	enable_hashjoin=off enable_mergejoin=off enable_seqscan=off enable_bitmapscan=off enable_material=off enable_memoize=off
-	random_page_cost=0 seq_page_cost=0 cpu_operator_cost=0 cpu_index_tuple_cost=1
-	quote_all_identifiers=off standard_conforming_strings=on`)
+	random_page_cost=0 seq_page_cost=0 cpu_operator_cost=0 cpu_index_tuple_cost=1`)
 
 // shift moves the statement's parameters out of the way. Before version 17, a plan prints the results of its subqueries as $0, $1 and so on too.
 const shift = 1000
@@ -92,13 +90,17 @@ const shift = 1000
 var passingErrors = []string{"08", "40", "53", "55", "57", "58"}
 
 // explain returns a plan in JSON. It keeps the locks on the partitions, so that no index of these goes before the transaction ends.
-func explain(ctx context.Context, tx Session, text string, parameters int) (plan string, _ error) {
+func explain(ctx context.Context, tx Session, text string, prep *prepared) (plan string, _ error) {
 	const name = preparedName
 	var set, reset string
+	if !prep.standardStrings { // literals must print in one way
+		set, reset = "SET LOCAL standard_conforming_strings = on; ", "SET LOCAL standard_conforming_strings = off; "
+	}
 	for _, setting := range planSettings {
 		variable, _, _ := strings.Cut(setting, "=")
 		set, reset = set+"SET LOCAL "+setting+"; ", reset+"SET LOCAL "+variable+" = DEFAULT; "
 	}
+	parameters := len(prep.types)
 	padding := 100 - parameters%100 // so that EXPLAIN has few different texts
 	types := "(int" + strings.Repeat(", int", shift-1) + strings.Repeat(", unknown", parameters) + strings.Repeat(", int", padding) + ")"
 	nulls := "(NULL" + strings.Repeat(", NULL", shift+parameters+padding-1) + ")"
@@ -196,7 +198,7 @@ func readPlan(ctx context.Context, tx Session, text string, prep *prepared, rela
 	if err := reserveLocks(ctx, tx, prep, relations); err != nil {
 		return nil, err
 	}
-	printed, err := explain(ctx, tx, text, len(prep.types))
+	printed, err := explain(ctx, tx, text, prep)
 	if err != nil {
 		return nil, err
 	}
