@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 
 	"github.com/leasecache/leasecache/client"
@@ -38,6 +39,7 @@ type row[V any] struct {
 // does not keep the others out. ctx is that of a client's loader.
 func (c *Cache[K, V]) load(ctx context.Context, keys []string, ids []K) (map[string]client.Value, error) {
 	return interruptible(ctx, func() (map[string]client.Value, error) {
+		growStack()
 		query := c.queryEach
 		if c.loadBatch != nil {
 			query = c.queryBatch
@@ -257,4 +259,13 @@ func interruptible[T any](ctx context.Context, load func() (T, error)) (T, error
 		var none T
 		return none, ctx.Err()
 	}
+}
+
+// growStack gives a new goroutine the stack that a database driver needs, while there are few frames to copy. Otherwise the runtime
+// doubles it several times during each load.
+//
+//go:noinline
+func growStack() {
+	var frame [12 << 10]byte
+	runtime.KeepAlive(&frame)
 }
