@@ -15,9 +15,9 @@ import (
 //  2. The node panics, and Go exits with code 2.
 //  3. systemd takes the crash for a wrong setting, and does not restart the node.
 //
-// The first process of a container still exits with code 2, because the kernel does not let it
-// kill itself with a signal. The restart policies of Docker and Kubernetes do not treat that code
-// differently from other failures.
+// The kernel does not let the first process of a container kill itself with a signal. That process
+// exits with code 134, or with code 2 if Go 1.26 has built it. The restart policies of Docker and
+// Kubernetes treat all failures alike.
 func abortOnCrash() {
 	if os.Getenv("GOTRACEBACK") != "crash" { // Go's way to ask for a core dump
 		preventCoreDumps()

@@ -51,5 +51,6 @@ func TestCrashAsFirstProcess(t *testing.T) {
 	_, _, log := startProgram(t, cmd)
 	require.NoError(t, cmd.Process.Signal(syscall.SIGQUIT))
 	require.Contains(t, log(), "SIGQUIT: quit")
-	require.EqualError(t, cmd.Wait(), "exit status 2")
+	require.Error(t, cmd.Wait())
+	require.Contains(t, []int{2, 128 + int(syscall.SIGABRT)}, cmd.ProcessState.ExitCode(), "the codes of Go 1.26 and of Go 1.27")
 }
