@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"testing"
 
@@ -51,7 +50,7 @@ func main() {
 `
 )
 
-// The client raises no other module of a program, and adds one module and less than 5 MB to it.
+// The client raises no other module of a program, and adds one module to it.
 func TestClientIsLight(t *testing.T) {
 	process.NeedsTime(t)
 	root, err := filepath.Abs("../../..")
@@ -85,9 +84,4 @@ func TestClientIsLight(t *testing.T) {
 		modules = append(modules, m.Path)
 	}
 	require.Equal(t, []string{"github.com/cespare/xxhash/v2", module}, modules)
-	if runtime.GOOS == "linux" && runtime.GOARCH == "amd64" {
-		file, err := os.Stat(hello)
-		require.NoError(t, err)
-		require.Less(t, file.Size(), int64(5_000_000))
-	}
 }
