@@ -24,7 +24,10 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-func TestMain(m *testing.M) { os.Exit(process.Main(m)) }
+func TestMain(m *testing.M) {
+	database.SideBySide(4)
+	os.Exit(process.Main(m))
+}
 
 const smallSchema = `
 CREATE TABLE author (id int PRIMARY KEY, name text);

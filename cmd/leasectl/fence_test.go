@@ -22,7 +22,10 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-func TestMain(m *testing.M) { os.Exit(database.Run(tests{m})) }
+func TestMain(m *testing.M) {
+	database.SideBySide(4)
+	os.Exit(database.Run(tests{m}))
+}
 
 // tests removes the binaries after the tests.
 type tests struct{ m *testing.M }

@@ -64,10 +64,10 @@ func (s *Server) Upgrade(to *Kind) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return to.create(func(bin, data string) []string {
+	return to.create(func(next *Server) error {
 		const script = `old=$1 from=$2 new=$3 to=$4; shift 4; "$@" --no-data-checksums &&
 			"$new/pg_upgrade" --no-sync -U postgres -b "$old" -d "$from" -D "$to" -O '-c wal_level=logical'`
-		return append([]string{"sh", "-c", script, "sh", filepath.Dir(initdb), s.data(), bin, data}, to.install(bin, data)...)
+		return next.run(append([]string{"sh", "-c", script, "sh", filepath.Dir(initdb), s.data(), next.bin, next.data()}, to.install(next.bin, next.data())...)...)
 	}, s.settings)
 }
 

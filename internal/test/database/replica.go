@@ -71,7 +71,7 @@ func (s *Server) Clone(flags ...string) (*Server, error) {
 		return nil, err
 	}
 	backup := filepath.Join(filepath.Dir(initdb), "pg_basebackup")
-	return s.kind.create(func(_, data string) []string {
-		return append([]string{backup, "-d", s.DSN(s.kind.admin), "-D", data, "-X", "stream", "-c", "fast", "--no-sync"}, flags...)
+	return s.kind.create(func(clone *Server) error {
+		return clone.run(append([]string{backup, "-d", s.DSN(s.kind.admin), "-D", clone.data(), "-X", "stream", "-c", "fast", "--no-sync"}, flags...)...)
 	}, s.settings)
 }

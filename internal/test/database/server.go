@@ -42,10 +42,12 @@ if [ -e "$dir/over" ]; then rm -rf "$dir"; fi`
 
 // Start installs a server in a new directory, and returns when it replies. The server does not wait for the disk.
 // Settings (NAME=VALUE) override those of this package.
-func (k *Kind) Start(settings ...string) (*Server, error) { return k.create(k.install, settings) }
+func (k *Kind) Start(settings ...string) (*Server, error) {
+	return k.create((*Server).copyTemplate, settings)
+}
 
-// create starts a server whose data directory is filled by the command that install returns.
-func (k *Kind) create(install func(bin, data string) []string, settings []string) (_ *Server, err error) {
+// create starts a server whose data directory is made by fill.
+func (k *Kind) create(fill func(*Server) error, settings []string) (_ *Server, err error) {
 	if quickTier() {
 		return nil, fmt.Errorf("%w: ask Wanted first", errQuickTier)
 	}
@@ -70,9 +72,8 @@ func (k *Kind) create(install func(bin, data string) []string, settings []string
 		return nil, fmt.Errorf("%s: %w", k.name, err)
 	}
 	s := &Server{kind: k, bin: bin, dir: dir, settings: settings}
-	fill := s.command(install(bin, s.data()))
-	if out, err := fill.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("%s: %s: %w: %s", k.name, fill.Args[0], err, out)
+	if err := fill(s); err != nil {
+		return nil, fmt.Errorf("%s: %w", k.name, err)
 	}
 	if err := s.startOnFreePort(); err != nil {
 		return nil, err
@@ -93,6 +94,14 @@ func (s *Server) command(args []string) *exec.Cmd {
 	cmd.Dir, cmd.SysProcAttr = s.dir, runAs(s.kind.user)
 	cmd.Env = append(os.Environ(), "TMPDIR="+s.dir)
 	return cmd
+}
+
+// run runs a command as the server's user.
+func (s *Server) run(args ...string) error {
+	if out, err := s.command(args).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", args[0], err, out)
+	}
+	return nil
 }
 
 var errPortTaken = errors.New("another process has the port")

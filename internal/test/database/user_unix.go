@@ -3,8 +3,10 @@
 package database
 
 import (
+	"io/fs"
 	"os"
 	"os/user"
+	"path/filepath"
 	"strconv"
 	"syscall"
 )
@@ -32,10 +34,16 @@ func runAs(name string) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Credential: credential(name)}
 }
 
-// chown makes the user the owner of a directory.
+// chown makes the user the owner of a directory and its contents.
 func chown(dir, name string) error {
-	if c := credential(name); c != nil {
-		return os.Chown(dir, int(c.Uid), int(c.Gid))
+	c := credential(name)
+	if c == nil {
+		return nil
 	}
-	return nil
+	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return os.Chown(path, int(c.Uid), int(c.Gid))
+	})
 }
