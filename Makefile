@@ -13,7 +13,7 @@ export GORACE ?= clear_shadow_mmap_threshold=1073741824 atexit_sleep_ms=0
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test test-all mutants models race race-build transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench microbench microdiff microbase lint lint-workflows vulncheck apidiff short-fuzz demos newest check package manifests cleanroot installs
+.PHONY: help build run demo cluster test test-cached test-uncached test-all mutants models race race-build transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench microbench microdiff microbase lint lint-workflows vulncheck apidiff short-fuzz demos newest newest-build check package manifests cleanroot installs
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -35,29 +35,40 @@ export LEASECACHE_NO_POSTGRES ?= $(if $(LEASECACHE_PG_BIN)$(shell command -v ini
 # syncs of all others.
 IN_MEMORY := $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 { free = $$4 } END { exit (free < 8000000) }' && ! grep -q '/dev/shm .*noexec' /proc/mounts && echo TMPDIR=/dev/shm)
 
-# Many tests wait, so more packages than cores run at a time, and the longest ones begin. Results are not taken from the
-# cache, which does not know about the programs that some tests build.
-PACKAGES  := $(shell expr $$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2) + $(if $(filter -race,$(TESTFLAGS)),1,4))
+# Many tests wait, so more packages than cores run at a time, and the longest ones begin.
+PACKAGES  := $(shell expr $$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2) + 2)
 LONGEST   := ./internal/test/system ./cmd/leasectl ./server ./client ./client/sqlfence ./client/sqlcache ./shard/consensus ./server/transport
-ALLTESTS   = $(IN_MEMORY) $(GOTEST) -p $(PACKAGES) -count=1 -timeout 45m $(TESTFLAGS)
+TESTS      = $(IN_MEMORY) $(GOTEST) -p $(PACKAGES) -timeout 45m $(TESTFLAGS)
+
+# The quick tests of these packages build programs, or run the go command. Go's cache of results does not see their inputs.
+UNCACHED  := ./internal/test/system ./cmd/leasectl ./internal/test/archtest ./internal/test/docs
+# The quick tier has all other packages, except the machinery of the tests.
+CACHED     = $(filter-out ./internal/test/% ./internal/packaging $(UNCACHED),$(LONGEST) $(patsubst $(shell $(GO) list -m)/%,./%,$(shell $(GO) list ./...)))
 
 test: ## run the quick tests, which need nothing installed
-	$(ALLTESTS) -short $(LONGEST) ./...
+	$(GO) build ./cmd/... # once, or each package that starts the programs would compile them too
+	@$(MAKE) --no-print-directory --keep-going --jobs=2 test-uncached test-cached
+
+test-uncached:
+	@$(TESTS) -short -count=1 $(UNCACHED)
+
+test-cached:
+	@$(TESTS) -short $(CACHED)
 
 test-all: ## run all tests, with the databases and clients that are installed
 	$(if $(filter 1,$(LEASECACHE_NO_POSTGRES)),@echo "PostgreSQL is not installed: skipping its tests")
-	$(ALLTESTS) $(LONGEST) ./...
+	$(TESTS) -count=1 $(LONGEST) ./...
 
 mutants: ## plant known bugs one at a time, and see that a test catches each
-	$(IN_MEMORY) $(GO) run ./internal/test/mutants
+	$(IN_MEMORY) $(GO) run ./internal/test/mutants $(ARGS)
 
 models: ## check the protocols with Spin; SHORT=1 leaves out the longest searches. internal/test/models/README.md
 	$(GO) run ./internal/test/models $(if $(SHORT),-short)
 
-race: ## run all tests under the race detector
+race: race-build ## run all tests under the race detector
 	@$(MAKE) test-all TESTFLAGS='-race $(TESTFLAGS)'
 
-race-build: # fills the build cache while CI installs the tools of the tests
+race-build: # as in the target test
 	$(GO) build -race ./...
 
 transports: ## run the tests of the server on its other transports: a goroutine for each connection, one loop without io_uring; SHORT=1 runs fewer
@@ -97,7 +108,7 @@ $(BASELINE):
 	@echo "there is no $@: \`make microbase\`, on the commit to compare with, writes it"; exit 1
 
 microdiff: $(BASELINE) microbench ## run them and compare with the baseline of make microbase (benchstat)
-	$(GO) run golang.org/x/perf/cmd/benchstat@latest $(BASELINE) $(BIN)/micro.txt
+	$(GO) run golang.org/x/perf/cmd/benchstat@v0.0.0-20260929162123-406019bb8b68 $(BASELINE) $(BIN)/micro.txt
 
 microbase: microbench ## run them and make that the baseline
 	cp $(BIN)/micro.txt $(BASELINE)
@@ -114,7 +125,7 @@ lint-workflows: ## check the workflow of the hosted CI with actionlint
 	actionlint .github/workflows/*.yml
 
 vulncheck: ## look for known vulnerabilities in the code that the programs and the client call; needs the network
-	$(GO) run golang.org/x/vuln/cmd/govulncheck@latest ./cmd/... ./client/...
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/... ./client/...
 
 # The commits in the table of versions.
 RELEASES = $(shell sed -n 's/^| [0-9.]* | `\([0-9a-f]*\)` |.*/\1/p' docs/install/upgrade.md)
@@ -125,8 +136,11 @@ apidiff: ## compare the exported API of client/..., server and shard/single with
 cluster: build ## run three nodes on this machine and show who owns what, until ctrl-C; ARGS="--port 21211" takes other ports than 11211 to 11233
 	$(BIN)/leasectl cluster --dir leasecached.cluster $(ARGS)
 
-simulations: ## run the simulations with all their seeds; other targets try fewer
-	$(IN_MEMORY) $(GOTEST) -count=1 -timeout 60m -run TestSimulation ./shard/consensus ./shard/control ./lease
+SIMULATE = $(IN_MEMORY) $(GOTEST) -count=1 -timeout 60m -run TestSimulation
+
+simulations: ## run the simulations with all their seeds, or with SHORT=1 a fifth; other targets try fewer
+	$(SIMULATE) ./shard/consensus ./shard/control $(if $(SHORT),-runs 200)
+	$(SIMULATE) ./lease $(if $(SHORT),-runs 5000)
 
 # files-with TEXT: the test files that contain a text. tests-with TEXT FILES: a pattern for -run, of the tests in these files
 # that have the text in their first line or their body.
@@ -167,15 +181,26 @@ demos: build
 
 # These are the modules whose interfaces the client implements. They are upgraded in a copy of go.mod, because programs that use the
 # client get at least the versions in the real one.
-ADAPTED := github.com/jackc/pgx/v5 github.com/lib/pq github.com/prometheus/client_golang $(addprefix go.opentelemetry.io/,otel otel/metric otel/trace otel/sdk otel/sdk/metric)
+ADAPTED := github.com/jackc/pgx/v5@v5.13.0 github.com/lib/pq@v1.12.3 github.com/prometheus/client_golang@v1.25.0 \
+  $(patsubst %,go.opentelemetry.io/%@v1.48.0,otel otel/metric otel/trace otel/sdk otel/sdk/metric)
+NEWEST_GO := go1.27.3
+ADAPTERS  := ./client/sqlfence/... ./client/sqlcache/... ./client/clientprom ./client/clientotel
+NEWEST     = env $(if $(LATEST),,GOTOOLCHAIN=$(NEWEST_GO)) $(IN_MEMORY) $(GO)
+NEWEST_TEST = $(NEWEST) test -vet=off -modfile=$(BIN)/newest.mod -mod=mod -p $(PACKAGES) -count=1 -timeout 30m
 
-newest: ## test the client's adapters with the newest drivers, Prometheus and OpenTelemetry, on the PostgreSQL whose programs are in NEWEST_PG_BIN
-	@test -x "$(NEWEST_PG_BIN)/initdb" || { echo "set NEWEST_PG_BIN to the directory of the programs of PostgreSQL 17 or newer"; exit 1; }
+newest-build:
 	@mkdir -p $(BIN)
 	cp go.mod $(BIN)/newest.mod && cp go.sum $(BIN)/newest.sum
-	$(GO) get -modfile=$(BIN)/newest.mod $(addsuffix @latest,$(ADAPTED))
-	$(IN_MEMORY) LEASECACHE_PG_BIN=$(NEWEST_PG_BIN) LEASECACHE_NO_POSTGRES= LEASECACHE_MYSQL_BIN= \
-	  $(GOTEST) -modfile=$(BIN)/newest.mod -mod=mod -count=1 -timeout 30m -skip 'MariaDB|MySQL|SQLite|.*/(mariadb|sqlite|^18$$)' $(TESTFLAGS) ./client/sqlfence/... ./client/sqlcache/... ./client/clientprom ./client/clientotel
+	$(NEWEST) get -modfile=$(BIN)/newest.mod $(if $(LATEST),$(foreach m,$(ADAPTED),$(firstword $(subst @, ,$(m)))@latest),$(ADAPTED))
+	$(NEWEST) list -modfile=$(BIN)/newest.mod -mod=mod -test -export ./client/... >/dev/null # compiles them
+
+newest: export LEASECACHE_TEST_PROGRAMS = $(abspath $(BIN))/for-newest
+newest: newest-build ## test the client with newer Go, drivers, Prometheus and OpenTelemetry, on the PostgreSQL in NEWEST_PG_BIN; LATEST=1 takes today's modules and the installed Go
+	@test -x "$(NEWEST_PG_BIN)/initdb" || { echo "set NEWEST_PG_BIN to the directory of the programs of PostgreSQL 17 or newer"; exit 1; }
+	$(MAKE) build BIN='$(LEASECACHE_TEST_PROGRAMS)'
+	$(NEWEST_TEST) -short ./client ./client/cache/... ./client/internal/... ./client/clienttest ./client/clienttls
+	LEASECACHE_PG_BIN=$(NEWEST_PG_BIN) LEASECACHE_NO_POSTGRES= LEASECACHE_MYSQL_BIN= \
+	  $(NEWEST_TEST) -skip 'MariaDB|MySQL|SQLite|.*/(mariadb|sqlite|^18$$)' $(TESTFLAGS) $(ADAPTERS)
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 VERSION   :=

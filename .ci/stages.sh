@@ -1,7 +1,7 @@
 # Stages of .ci/run, for bash. A failed stage stops nothing, but the script then exits with 1.
 
 logs=$(mktemp -d)
-group=
+declare -A lanes
 
 # stage NAME COMMAND... runs a command.
 stage() {
@@ -21,24 +21,24 @@ failures() {
     tail -n 15 "$1"
 }
 
-# background COMMAND... runs stages as a process group, until await.
-background() {
+# lane FUNCTION runs the stages of a function in the background, as a process group.
+lane() {
   set -m
-  "$@" </dev/null >"$logs/background" 2>&1 &
-  group=$!
+  "$1" </dev/null >"$logs/$1.lane" 2>&1 &
+  lanes[$1]=$!
   set +m
 }
 
-# await prints the output of those stages when they have ended.
+# await FUNCTION prints the output of those stages when they have ended.
 await() {
-  wait "$group" || exit # they were killed
-  group=
-  cat "$logs/background"
+  wait "${lanes[$1]}" || exit # they were killed
+  unset "lanes[$1]"
+  cat "$logs/$1.lane"
 }
 
 finish() {
-  local status=$? name summary
-  [ -z "$group" ] || kill -- "-$group" 2>/dev/null
+  local status=$? group name summary
+  for group in "${lanes[@]}"; do kill -- "-$group" 2>/dev/null; done
   echo "==== all stages: $SECONDS s"
   cat "$logs/times"
   if [ -e "$logs/failed" ]; then

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/access"
 	"github.com/leasecache/leasecache/internal/reserved"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/reply"
@@ -130,6 +131,7 @@ func TestFailedRequestsLeaveOtherTenantsAlone(t *testing.T) {
 }
 
 func TestManyFlushesLeaveOtherTenantsAlone(t *testing.T) {
+	process.NeedsTime(t)
 	s := start(t, nil)
 	const tenants = 2 * lease.ExactPrefixFloors
 	users := []string{"shop administer=shop:", "nested invalidate=shop:own:"}

@@ -6,7 +6,7 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "0 4 * * 1" # vulnerabilities also appear without a commit
+    - cron: "0 4 * * 1" # vulnerabilities and new releases also appear without a commit
 
 permissions:
   contents: read
@@ -36,3 +36,16 @@ jobs:
           check-latest: true
       - run: sudo apt-get update && sudo apt-get install -y memcached pgbouncer postgresql spin
       - run: make --keep-going ${{ matrix.targets }}
+
+  latest:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          check-latest: true
+      - run: sudo /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y && sudo apt-get install -y pgbouncer postgresql-18
+      - run: make --keep-going test newest LATEST=1 NEWEST_PG_BIN=/usr/lib/postgresql/18/bin

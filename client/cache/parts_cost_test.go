@@ -15,6 +15,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
@@ -102,6 +103,7 @@ func TestHitWithPartsIsOneSmallRoundTrip(t *testing.T) {
 }
 
 func TestCheckedPartsAreNotEvicted(t *testing.T) {
+	process.NeedsTime(t)
 	node := testnode.Start(t, func(o *testnode.Options) { o.Server.Memory = 16 << 20 })
 	c, loads := connect(t, node), 0
 	large := constant(strings.Repeat("x", 10_000))

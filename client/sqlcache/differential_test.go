@@ -19,8 +19,16 @@ import (
 
 var (
 	seed  = flag.Uint64("seed", 1, "of the differential test")
-	steps = flag.Int("steps", 80, "how many changes the differential test makes")
+	steps = flag.Int("steps", defaultSteps(), "how many changes the differential test makes")
 )
+
+// defaultSteps leaves the full length to runs without the race detector, such as `make newest`.
+func defaultSteps() int {
+	if process.RaceEnabled {
+		return 24
+	}
+	return 80
+}
 
 const librarySchema = `
 CREATE TYPE state AS ENUM ('new', 'worn');
@@ -149,7 +157,7 @@ func libraryWorld(t *testing.T, kind *database.Kind) (*followed.World, *program)
 	return w, newProgram(t, w, w.Open("pgx", w.Server.DSN("postgres")+"&default_query_exec_mode=describe_exec"), client.Options{})
 }
 
-// versions has only one server under the race detector, where each takes minutes. `make newest` runs all tests on the other.
+// versions has only one server under the race detector. `make newest` runs all tests on the other.
 var versions = func() map[string]*database.Kind {
 	all := map[string]*database.Kind{"installed": database.Postgres}
 	if !process.RaceEnabled {
@@ -185,6 +193,7 @@ func TestSchedule_Q6_Differential(t *testing.T) {
 				}
 			}
 			compare("the start")
+			reloads := reads * int64(1+len(migrations)) // each of them empties the cache
 			require.Empty(t, p.log.String(), "each statement is cached")
 			for step, every := 1, *steps/(len(migrations)+1); step <= *steps; step++ {
 				change := randomWrite(rng)
@@ -196,7 +205,7 @@ func TestSchedule_Q6_Differential(t *testing.T) {
 				compare(change)
 			}
 			t.Logf("%d reads, %d changed results, %d loads", reads, changes, p.loads.Load())
-			require.Less(t, p.loads.Load(), reads/2)
+			require.Less(t, p.loads.Load()-reloads, (reads-reloads)/2, "apart from the start and the migrations, most reads hit")
 		})
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // founders is a set of nodes that start, stop, are paused, and lose their directories in any
@@ -85,6 +87,7 @@ func newFounders(t *testing.T, seed uint64, count, expect int) *founders {
 }
 
 func TestFoundingFormsOneCluster(t *testing.T) {
+	process.NeedsTime(t)
 	for seed := range uint64(3000) {
 		expect := 1 + int(seed%5)
 		f := newFounders(t, seed, expect+int(seed/5)%((expect+1)/2), expect)

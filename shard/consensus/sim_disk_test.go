@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
 )
@@ -123,6 +124,7 @@ func (s *sim) always(what string, d time.Duration, holds func() bool) {
 }
 
 func TestSlowLeaderGivesUpTheLead(t *testing.T) {
+	process.NeedsTime(t)
 	withDisks(t, func(s *sim, write time.Duration) {
 		slow := s.leader()
 		other := s.another(slow)
@@ -155,6 +157,7 @@ func TestSlowNodeGetsNoShards(t *testing.T) {
 }
 
 func TestAllDisksAreSlow(t *testing.T) {
+	process.NeedsTime(t)
 	withDisks(t, func(s *sim, write time.Duration) {
 		n := s.nodes[0]
 		before := n.sessions()

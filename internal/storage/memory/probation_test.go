@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // fullOfRead returns a partition that is full of items that were read once, and their number.
@@ -26,6 +28,7 @@ func fullOfRead(t *testing.T, size int, change func(i int, it *Item)) (*Partitio
 }
 
 func TestItemsThatAreReadLaterReplaceIdleOnes(t *testing.T) {
+	process.NeedsTime(t)
 	for _, size := range []int{500, 4000, 100_000} {
 		p, n := fullOfRead(t, size, func(int, *Item) {})
 		hits := 0

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // weighted is a cache whose partitions get keys in proportion to their weights.
@@ -205,6 +207,7 @@ func TestRestoreFillsHolesBeforeItEvicts(t *testing.T) {
 }
 
 func TestPartitionWithoutKeysReturnsItsIndex(t *testing.T) {
+	process.NeedsTime(t)
 	w := newWeighted(t, Options{Bytes: 8 * mib, MaxItem: kib})
 	empty := w.Stats().Index
 	w.weigh(1)
@@ -240,6 +243,7 @@ func TestPutWhileTheOnlySegmentIsEmptied(t *testing.T) {
 
 // Random weights, budgets and items, in partitions that have as little as one segment.
 func TestModelWithBalance(t *testing.T) {
+	process.NeedsTime(t)
 	for seed := range uint64(4) {
 		const largest = 30_000
 		w := newWeighted(t, Options{Bytes: 2200 * kib, MaxItem: largest, Reserve: 8 * mib})

@@ -32,24 +32,25 @@ type suite struct {
 	args  []string // of each run
 	sound []string // of a run without a mutant, which has to pass
 
-	postgres bool // its tests need that
+	postgres  bool // its tests need that
+	simulated bool // its tests use no real clock, so they can run at any priority
 }
 
 // The longest runs come first, so that no core is idle at the end.
 var suites = []suite{
 	{
 		dir: "shard/consensus", tests: "^TestSimulation$",
-		args: []string{"-runs=4000", "-one"}, sound: []string{"-runs=3"},
+		args: []string{"-runs=4000", "-one"}, sound: []string{"-runs=3"}, simulated: true,
 	},
 	{
 		dir: "shard/control", tests: "^(TestSchedule_|TestSimulation$)",
-		args: []string{"-mutant"}, sound: []string{"-runs=100"},
+		args: []string{"-mutant"}, sound: []string{"-runs=100"}, simulated: true,
 	},
 	{
 		// With -promises, the simulation checks only what clients see, not the table's bookkeeping. That
 		// must be enough to catch mutants.
 		dir: "lease", tests: "^(TestSchedule_|TestHole_|TestRule_|TestSimulation$|Test.*Memory)",
-		args: []string{"-promises"},
+		args: []string{"-promises"}, simulated: true,
 	},
 	{dir: "shard/consensus/internal/raftio", tests: "^TestFollowerCatchesUp"},
 	{dir: "server/owner", tests: "^Test(Schedule_(H14[^e]|H15|H16|R8)|Hole_C)"},
@@ -65,6 +66,8 @@ var suites = []suite{
 	{dir: "cmd/leasectl/internal/follow/mysql", tests: "^TestSchedule_"},
 	{dir: "cmd/leasectl/internal/follow/postgres", tests: "^TestSchedule_"},
 }
+
+var clocks = flag.String("clocks", "", "only mutants whose tests use \"real\" or \"simulated\" clocks")
 
 func main() {
 	only := flag.String("run", "", "only mutants whose package and name match this regular expression")
@@ -83,6 +86,9 @@ func main() {
 }
 
 func run(ctx context.Context, only string) error {
+	if !slices.Contains([]string{"", "real", "simulated"}, *clocks) {
+		return errors.New("-clocks must be real or simulated")
+	}
 	chosen, err := regexp.Compile(only)
 	if err != nil {
 		return err
@@ -100,19 +106,13 @@ func run(ctx context.Context, only string) error {
 	if err != nil {
 		return err
 	}
-	build := []string{"test", "-c", "-overlay", changes, "-vet=off", "-o", dir + string(filepath.Separator)}
-	for _, s := range suites {
-		build = append(build, "./"+s.by)
-	}
-	if out, err := exec.CommandContext(ctx, "go", build...).CombinedOutput(); err != nil {
-		return fmt.Errorf("cannot compile the mutants: %w\n%s", err, out)
-	}
-
-	began := time.Now()
 	var jobs []job
 	mutants := 0
 	sound := make(map[string]bool) // by command line: tests that fail without a mutant catch none
 	for i, s := range suites {
+		if *clocks != "" && s.simulated != (*clocks == "simulated") {
+			continue
+		}
 		if s.postgres && os.Getenv("LEASECACHE_NO_POSTGRES") == "1" {
 			fmt.Printf("PostgreSQL is not installed: skipping the mutants of %s\n", s.dir)
 			continue
@@ -135,11 +135,15 @@ func run(ctx context.Context, only string) error {
 			mutants++
 		}
 	}
+	if err := compile(ctx, dir, changes, jobs); err != nil {
+		return err
+	}
+	began := time.Now()
 	var mu sync.Mutex
 	var failed int
 	var workers sync.WaitGroup
 	next := make(chan job)
-	for range runtime.NumCPU() {
+	for range 2 * runtime.NumCPU() { // many tests wait
 		workers.Go(func() {
 			for j := range next {
 				result, ok := j.run(ctx)
@@ -161,6 +165,21 @@ func run(ctx context.Context, only string) error {
 		return fmt.Errorf("%d of %d runs had the wrong result", failed, len(jobs))
 	}
 	fmt.Printf("%d mutants, all caught, in %v\n", mutants, time.Since(began).Round(time.Second))
+	return nil
+}
+
+// compile builds the test binaries of some jobs into a directory.
+func compile(ctx context.Context, dir, overlay string, jobs []job) error {
+	if len(jobs) == 0 {
+		return errors.New("no mutant matches")
+	}
+	args := []string{"test", "-c", "-overlay", overlay, "-vet=off", "-o", dir + string(filepath.Separator)}
+	for _, j := range jobs {
+		args = append(args, "./"+j.suite.by)
+	}
+	if out, err := exec.CommandContext(ctx, "go", slices.Compact(args)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("cannot compile the mutants: %w\n%s", err, out)
+	}
 	return nil
 }
 
@@ -207,7 +226,7 @@ type job struct {
 
 // run describes the result of a run, and reports whether it is the right one.
 func (j job) run(ctx context.Context) (result string, ok bool) {
-	args := slices.Concat([]string{"-test.run=" + j.suite.tests, "-test.failfast", "-test.timeout=10m"}, j.suite.args, j.args)
+	args := slices.Concat([]string{"-test.run=" + j.suite.tests, "-test.failfast", "-test.timeout=30m"}, j.suite.args, j.args)
 	if j.name == "" {
 		args = append(args, j.suite.sound...)
 	}

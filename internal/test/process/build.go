@@ -12,6 +12,9 @@ import (
 
 const modulePath = "github.com/leasecache/leasecache"
 
+// programsVariable names a directory with the built programs, for tests of the client that use another version of Go.
+const programsVariable = "LEASECACHE_TEST_PROGRAMS"
+
 // built holds the binaries of this test run, by command name.
 var built struct {
 	sync.Mutex
@@ -36,6 +39,9 @@ func Main(m *testing.M) int {
 // run, with the race detector if the test has it, and returns the binary's path.
 func Binary(t TB, command string) string {
 	t.Helper()
+	if dir := os.Getenv(programsVariable); dir != "" {
+		return filepath.Join(dir, command)
+	}
 	built.Lock()
 	defer built.Unlock()
 	if path, ok := built.paths[command]; ok {

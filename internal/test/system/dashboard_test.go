@@ -152,6 +152,7 @@ func TestDoctorWhileNodesFail(t *testing.T) {
 }
 
 func TestOverviewNamesTheClientsAtFault(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	ca := process.NewCA(t)
 	p := process.Start(t, process.Options{TLS: ca, Flags: []string{"--memory", "32MiB"}})

@@ -149,6 +149,7 @@ func TestLargeDump(t *testing.T) {
 }
 
 func TestDumpsListAllNodesAndTheDisk(t *testing.T) {
+	process.NeedsTime(t)
 	t.Parallel()
 	c := process.StartCluster(t, warmNode(withTier(t.TempDir())...), warmNode(withTier(t.TempDir())...))
 	c.AwaitEven()

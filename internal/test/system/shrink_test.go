@@ -14,6 +14,7 @@ import (
 
 // n2 has only just joined, so it is not stable enough for a vote yet.
 func TestTwoNodesShrinkToTheOneWithoutAVote(t *testing.T) {
+	process.NeedsTime(t)
 	for way, via := range map[string]int{"forget at the voter": 0, "forget at the other": 1, "leave on stop": -1} {
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()
