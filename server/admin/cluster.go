@@ -70,7 +70,7 @@ func (s *Server) nodes(r *http.Request) (any, error) {
 		n := api.Node{
 			ID: m.ID, Clients: m.Client, Admin: m.Admin, Peers: m.Peer, Version: m.Release, Zone: m.Zone,
 			Leads: m.ID == v.Leader, Votes: m.Votes, Draining: m.Draining, Forgotten: m.Removed,
-			Shards: int64(m.Shards), MemoryBytes: int64(m.Weight), HeardMS: -1,
+			Shards: int64(m.Shards), MemoryBytes: int64(m.Memory()), HeardMS: -1,
 		}
 		if m.Heard >= 0 {
 			n.HeardMS = m.Heard.Milliseconds()

@@ -57,6 +57,7 @@ func (s *Server) status(*http.Request) (any, error) {
 		g := s.cluster.Gauges()
 		out.SessionMS, out.DiskError = g.SessionLeft.Milliseconds(), g.Disk
 		out.SlowWriteMS = g.SlowWrite.Milliseconds()
+		out.DataDirVanished, out.Crashes = g.DirVanished, g.Crashes
 	}
 	if err := s.ready(); err != nil {
 		out.Ready, out.NotReady = false, err.Error()

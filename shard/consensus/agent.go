@@ -55,7 +55,8 @@ type agent struct {
 	routeAt    control.Mono // when it may get the next one
 	owned      int          // an own shard at the last look of isDrained
 	recheck    bool         // check all shards again
-	sent       control.Mono // start of the period in which the holder last sent
+	sent       control.Mono // start of the period in which the holder was last due to send
+	renewed    control.Mono // when it last did
 	requested  control.Mono // when resets and releases were last requested
 	failed     control.Mono // when a shard last failed to open
 	draining   bool         // before a clean stop: the shards are handed over
@@ -108,13 +109,15 @@ func (a *agent) run(drain, stop <-chan struct{}) {
 func (a *agent) wake() time.Duration {
 	var now control.Reading
 	var ttl time.Duration
-	ready, every := false, idleEvery
+	ready, alone, unpublished, every := false, false, false, idleEvery
 	a.n.fsm.view(func(st *control.State) {
 		now = a.n.cfg.Clock() // after the State's entries were applied
 		a.holder.Applied(now, st)
 		if a.suspended == a.holder.Suspended() && a.n.decidesAlone(st) {
 			a.holder.Prolong(now, st)
+			alone = len(st.Members) == 1
 		}
+		unpublished = a.n.crashes.resting.Load() && st.Members[a.n.id.Node].Weight != a.n.weight()
 		if ready = st.Cluster != ""; !ready {
 			return
 		}
@@ -131,6 +134,9 @@ func (a *agent) wake() time.Duration {
 			a.finishDrain()
 		}
 		return idleEvery
+	}
+	if alone || a.openShards > 0 { // no healthy node could take the shards
+		a.n.crashes.resting.Store(false)
 	}
 	a.giveUpIfBehind(now.Mono, ttl)
 	a.n.gauges.suspended.Store(a.holder.Suspended())
@@ -166,8 +172,14 @@ func (a *agent) wake() time.Duration {
 	if now.Mono >= a.sent+control.Mono(every) {
 		// Nodes whose wall clocks agree renew at the same moments, and share one entry.
 		a.sent = now.Mono - control.Mono(tick.Past(int64(now.Wall), every))
-		for _, e := range a.holder.Send(now) {
-			a.send(e)
+		switch {
+		case alone && a.needsNoRenewal(now.Mono):
+		case !alone && unpublished && a.session == 0: // a session would get shards by the former weight
+		default:
+			a.renewed = now.Mono
+			for _, e := range a.holder.Send(now) {
+				a.send(e)
+			}
 		}
 	}
 	if now.Mono >= a.requested+control.Mono(idleEvery) {

@@ -51,6 +51,8 @@ type Config struct {
 	// KeepValues is how long a node that cannot renew its session keeps its values, if no other node takes its shards. It keeps them for
 	// the length of a session in any case.
 	KeepValues time.Duration
+	// CrashRest is how long a node that keeps crashing leaves its shards to others at first. With 0 it never does.
+	CrashRest time.Duration
 
 	// MoveRate limits the values that planned moves send from this node, in bytes a second. With 0 they send none.
 	MoveRate int64

@@ -13,6 +13,7 @@ type gauges struct {
 	moved, stayed atomic.Uint64 // planned moves of this node's shards: completed, cancelled
 	until         atomic.Int64  // end of its session by the monotonic clock; 0: no session
 	suspended     atomic.Bool
+	vanished      atomic.Bool // see watchDirectory
 }
 
 func (t *gauges) countMove(stays bool) {
@@ -58,6 +59,7 @@ func (c countingHost) Rest(s shard.Session) []shard.ID {
 func (p Operator) Gauges() control.Gauges {
 	n := p.n
 	g := control.Gauges{Moved: n.gauges.moved.Load(), Stayed: n.gauges.stayed.Load(), SlowWrite: n.io.SlowWrite()}
+	g.Crashes, g.DirVanished = n.crashes.count.Load(), n.gauges.vanished.Load()
 	n.fsm.view(func(st *control.State) {
 		g.Applied = st.Index
 		session := st.Members[n.id.Node].Session

@@ -14,6 +14,7 @@ import (
 	"github.com/leasecache/leasecache/internal/atomicfile"
 	"github.com/leasecache/leasecache/internal/filelock"
 	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 )
 
 // identity is the content of a data directory's node.json. Birth is created with the directory:
@@ -110,7 +111,7 @@ func readIdentity(dir string, c *Config) (identity, error) {
 	path := filepath.Join(dir, identityName)
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
-		if _, err := os.Lstat(filepath.Join(dir, "raft.db")); err == nil {
+		if _, err := os.Lstat(filepath.Join(dir, raftio.LogName)); err == nil {
 			return identity{}, fmt.Errorf("data directory %s has a log but no %s: restore that file, or start on an empty directory under another --node-id",
 				dir, identityName)
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -76,7 +77,7 @@ func clearLeft(dir string) error {
 	if err != nil || json.Unmarshal(data, &id) != nil || id.Phase != leftCluster {
 		return nil // readIdentity returns the error of a damaged file
 	}
-	for _, name := range []string{"raft.db", "snapshots", identityName} {
+	for _, name := range []string{raftio.LogName, "snapshots", identityName} {
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
 			return fmt.Errorf("data directory: %w", err)
 		}

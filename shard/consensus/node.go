@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -53,6 +54,7 @@ type Node struct {
 	contacts contacts
 	releases releases
 	gauges   gauges
+	crashes  crashes
 	// imports has what other nodes have handed over to this node.
 	imports imports
 	pacer   pacer
@@ -141,6 +143,7 @@ func Open(cfg Config) (*Node, error) {
 	})
 	n.fsm = newFSM(func() { wakeLoops(); n.io.Committed() }, n.end)
 	n.leader = &leader{n: n}
+	n.crashes.path = filepath.Join(cfg.Dir, crashesName)
 	n.peers = peer.Config{MaxPayload: max(cfg.MaxItem, 1<<20) + requestOverhead, MaxReceived: largestItem + requestOverhead, Hello: n.hello, CheckName: shard.CheckName, Known: n.known, Removed: n.wasRemoved, OnRemoved: func(peer.Hello) { n.markRemoved(true) }, OnSuperseded: n.markSuperseded, OnStranger: n.claimAddress, BeforeRaft: n.waitUntilEntered, Address: n.address, Dial: cfg.dial, TLS: cfg.TLS, Log: cfg.Logger}
 	n.port = peer.Listen(n.ln, n.peers)
 	return n, nil
@@ -240,6 +243,7 @@ func (n *Node) Run(h Host) error {
 		return n.err()
 	}
 	n.host = h
+	n.countCrashes()
 	close(n.started)
 	n.warnIfAlone()
 	n.servePort()
@@ -248,6 +252,7 @@ func (n *Node) Run(h Host) error {
 	n.spawn(n.manageServers)
 	n.spawn(n.findNodes)
 	n.spawn(n.publish)
+	n.spawn(n.watchDirectory)
 
 	a := newAgent(n, countingHost{h, &n.gauges})
 	a.run(n.drain, n.stop) // returns when the node stops or ends, and serves nothing

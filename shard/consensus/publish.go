@@ -21,7 +21,7 @@ func (n *Node) self() control.PutMember {
 	}
 	return control.PutMember{
 		Node: n.id.Node, Birth: n.id.Birth, Peer: n.advertisedAddr(), Client: text(n.cfg.ClientAddr), Admin: text(n.cfg.AdminAddr),
-		Weight: uint64(max(n.cfg.Memory, 0)),
+		Weight: n.weight(),
 	}
 }
 

@@ -32,7 +32,7 @@ func (p *renewalTimes) update(st *control.State, now time.Time) {
 		switch b, ok := p.of[id]; {
 		case !ok && first:
 			p.of[id] = renewalTime{seq: s.Seq}
-		case !ok, b.seq != s.Seq:
+		case !ok, b.seq != s.Seq, len(st.Members) == 1: // the only member needs no renewals
 			p.of[id] = renewalTime{s.Seq, now}
 		}
 	}

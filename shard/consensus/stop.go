@@ -28,6 +28,7 @@ const drainLimit = 10 * time.Second
 // of the context's time is for the moves. It returns when Run has returned, or the cause
 // when the context ends.
 func (n *Node) Stop(ctx context.Context) error {
+	n.crashes.forget()
 	n.mu.Lock()
 	n.drainLocked(ctx)
 	if !n.stopping {
@@ -55,6 +56,7 @@ func (n *Node) Stop(ctx context.Context) error {
 // passed, or when the node ends. The node stays a member, and gets shards again after its next
 // start.
 func (n *Node) Drain(ctx context.Context) {
+	n.crashes.forget()
 	n.awaitResume(ctx)
 	n.mu.Lock()
 	n.drainLocked(ctx)

@@ -10,10 +10,11 @@ import (
 
 const (
 	maxVoters = 5
-	// stableFor is how long a node must be healthy before it votes, deadFor how long a voter
-	// must be silent before another one may replace it.
+	// stableFor is how long a node must be healthy before it votes.
 	stableFor = 3 * time.Second
-	deadFor   = time.Minute
+	// A voter that is silent for replaceAfter gives its vote to a ready spare. Only after deadFor may the number of voters fall for its sake.
+	replaceAfter = 8 * time.Second
+	deadFor      = time.Minute
 )
 
 // memberStatus is a member as the leader sees it.
@@ -57,6 +58,7 @@ func nextVoterChange(self string, members []memberStatus) (voterChange, bool) {
 	if slices.ContainsFunc(members, func(m memberStatus) bool { return m.unasked && (m.well > 0 || m.voter && !m.dead(self)) }) {
 		return voterChange{}, false
 	}
+	members = withReplaceableDead(self, members)
 	if wanted := wantedVoters(self, members); wanted != nil {
 		return stepTowards(self, members, wanted)
 	}
@@ -99,6 +101,35 @@ func nextVoterChange(self string, members []memberStatus) (voterChange, bool) {
 		return voterChange{}, false
 	}
 	return voterChange{longest(ready, func(m memberStatus) time.Duration { return m.well }), true}, true
+}
+
+// withReplaceableDead counts one silent voter as dead early, if a spare can take its vote at once, and the votes stay spread over the zones.
+func withReplaceableDead(self string, members []memberStatus) []memberStatus {
+	voters, healthy, spare := 0, 0, false
+	for _, m := range members {
+		if !m.voter {
+			spare = spare || m.well > 0
+			continue
+		}
+		voters++
+		if m.node == self || m.silent <= maxSilence {
+			healthy++
+		}
+	}
+	if !spare || voters%2 == 0 || healthy <= voters/2 { // with an even number, the spare gets a vote first
+		return members
+	}
+	for i, m := range members {
+		if !m.voter || m.node == self || m.silent < replaceAfter {
+			continue
+		}
+		assumed := slices.Clone(members)
+		assumed[i].silent = max(m.silent, deadFor)
+		if len(wantedVoters(self, assumed)) >= len(wantedVoters(self, members)) {
+			return assumed
+		}
+	}
+	return members
 }
 
 func voters(c raft.Configuration) int {

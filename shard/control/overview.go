@@ -107,4 +107,6 @@ type Gauges struct {
 	Moved, Stayed uint64        // planned moves of its shards: completed, cancelled
 	Disk          string        // why it cannot write to its data directory; "": it can
 	SlowWrite     time.Duration // how long its writes to the log take, if that is slow; otherwise 0
+	DirVanished   bool          // its data directory has lost its files
+	Crashes       int64         // in a row, if it keeps crashing; otherwise 0
 }

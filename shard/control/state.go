@@ -41,13 +41,26 @@ type Member struct {
 	Peer     string // host:port for other nodes
 	Client   string // host:port for clients
 	Admin    string // host:port, or "" without one
-	Weight   uint64 // its share of the shards, in bytes of memory
+	Weight   uint64 // its share of the shards, in bytes of memory; but see RestingWeight
 	Draining bool   // shall own nothing
 	Removed  bool   // gets no more renewals, and is deleted with its last session
 	Session  shard.Session
 	// Of the newest registration, even if its session has ended: a random number of the
 	// process, and the count of its registrations.
 	Life, Count uint64
+}
+
+const mebibyte = 1 << 20
+
+// RestingWeight is the weight of a node that wants shards only if no other node can take them: its memory in MiB. No node has so few bytes.
+func RestingWeight(memory uint64) uint64 { return min(memory/mebibyte, mebibyte-1) }
+
+// Memory returns the bytes that the member's weight stands for.
+func (m Member) Memory() uint64 {
+	if m.Weight < mebibyte {
+		return m.Weight * mebibyte
+	}
+	return m.Weight
 }
 
 // Session is a node's right to serve for a limited time. Its number is the index of its

@@ -17,6 +17,9 @@ type Status struct {
 	DiskError   string `json:"disk_error,omitempty"`    // why this node cannot write to its data directory; empty = it can
 	SlowWriteMS int64  `json:"slow_write_ms,omitempty"` // how long a write to its log takes, if that is slow
 
+	DataDirVanished bool  `json:"data_dir_vanished,omitempty"` // the files of its data directory were removed while it ran
+	Crashes         int64 `json:"crashes,omitempty"`           // in a row, if it keeps crashing
+
 	MaxItemBytes int64 `json:"max_item_bytes,omitempty"` // --max-item-size; older releases do not report it
 
 	Memory      Memory      `json:"memory"`

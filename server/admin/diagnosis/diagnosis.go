@@ -22,6 +22,8 @@ var checks = []struct {
 }{
 	{"quorum", quorum},
 	{"data-disk", eachReport(dataDisk)},
+	{"data-directory", eachReport(vanishedDirectory)},
+	{"crashes", eachReport(crashLoop)},
 	{"certificate", certificates},
 	{"partition", partitions},
 	{"node", eachMember(lostNode)},

@@ -59,6 +59,31 @@ func dataDisk(_ *api.Overview, m *api.Member) findings {
 	}}
 }
 
+func vanishedDirectory(_ *api.Overview, m *api.Member) findings {
+	if !m.Report.Status.DataDirVanished {
+		return nil
+	}
+	return findings{{
+		Severity: api.Critical,
+		Problem:  "The data directory of " + m.ID + " has vanished",
+		Detail:   "The node serves on, but after a restart it would have lost its identity, its votes and its notes of open writes.",
+		Cure:     "Find what has removed the files. Then replace the node while it runs: let a new one join, drain this one, and forget it.",
+		Command:  "leasectl drain " + quote(m.ID),
+	}}
+}
+
+func crashLoop(_ *api.Overview, m *api.Member) findings {
+	if m.Report.Status.Crashes == 0 {
+		return nil
+	}
+	return findings{{
+		Problem: fmt.Sprintf("%s keeps crashing: %d times in a row", m.ID, m.Report.Status.Crashes),
+		Detail:  "A crash loses the node's values. So after each one it leaves its shards to healthy nodes for up to 16 minutes.",
+		Cure:    "Read its log, and compare its memory limit with --memory. After the fix, a clean restart gives it shards at once.",
+		Command: "journalctl -u leasecached",
+	}}
+}
+
 func slowDisk(m *api.Member) findings {
 	took := m.Report.Status.SlowWriteMS
 	if took == 0 {

@@ -57,6 +57,7 @@ func (c *Command) openMember(ctx context.Context) (*member, error) {
 		Zone:            cfg.Zone,
 		TLS:             nodeTLS(cfg, c.certs),
 		KeepValues:      cfg.WarmRestart,
+		CrashRest:       time.Minute,
 		LeaveOnStop:     cfg.LeaveOnStop,
 		ClientAddr: func() string {
 			addr, ok := certifiedAddr(c.certs, cfg.Advertise, m.byName(c.certs, m.clientAddr(), cfg.Listen), cfg.Listen)

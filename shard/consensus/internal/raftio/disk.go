@@ -18,6 +18,9 @@ import (
 // full. With the snapshots of config.go, a log of renewals needs 2 MiB.
 const logSpace = 4 << 20
 
+// LogName is the name of the log's file.
+const LogName = "raft.db"
+
 // Disk has raft's files in a data directory: raft.db with the log and the vote, and the folder snapshots.
 type Disk struct {
 	bolt  *raftboltdb.BoltStore
@@ -30,15 +33,15 @@ type Disk struct {
 func OpenDisk(dir string, logger *slog.Logger) (*Disk, error) {
 	log := raftLog(logger)
 	bolt, err := raftboltdb.New(raftboltdb.Options{
-		Path: filepath.Join(dir, "raft.db"),
+		Path: filepath.Join(dir, LogName),
 		// Without the first two options, a file that grew and shrank again writes all of its
 		// free pages with every entry. NoSync stays false, because votes are in here.
 		BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: time.Second},
 	})
 	if err != nil {
-		return nil, fmt.Errorf("cannot open %s: %w", filepath.Join(dir, "raft.db"), err)
+		return nil, fmt.Errorf("cannot open %s: %w", filepath.Join(dir, LogName), err)
 	}
-	if err := reserveSpace(filepath.Join(dir, "raft.db")); err != nil {
+	if err := reserveSpace(filepath.Join(dir, LogName)); err != nil {
 		log.Warn("cannot allocate disk space for the log in advance", "need", logSpace, "error", err)
 	}
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, log)
