@@ -39,6 +39,10 @@ type pausingConn struct {
 }
 
 func (d pausingConn) Serve(q internode.Request, r internode.Reply) {
+	if older := d.node.older.Load(); (older != nil || d.node.basic.Load()) && regexp.MustCompile(`^[\x03\x04]`).Match(q.Payload) {
+		r.Fail(forward.NotForwarded) // a sender, or repeated removals
+		return
+	}
 	if older := d.node.older.Load(); older != nil && regexp.MustCompile(`^l[wca] .* G\b|^lp `).Match(q.Payload) && (*older)() {
 		r.Fail("a request cannot be read, or is not for others to do")
 		return

@@ -149,6 +149,7 @@ func New(cfg Config) (*Server, error) {
 func (s *Server) initCommands() {
 	cfg := &s.cfg
 	s.forwarder = &forward.Node{Config: forward.Config{
+		Context: s.ctx, Log: s.log,
 		ID: cfg.Keeper.Node(), Shards: cfg.Keeper.Shards(), Peers: cfg.Peers, Routes: s.routes, Clock: s.clock, Session: s.session,
 		Budget: s.budget, Stats: s.stats, Timeout: cfg.forwardTimeout, MaxHeld: s.heldLimit(), ServeLocal: s.commands.ServeLocal,
 	}}

@@ -18,8 +18,9 @@ import (
 // Caller is the Owner for one client. It has the commands that change a key, whose events name the client.
 type Caller struct {
 	*Owner
-	By   string        // opaque; may be empty
-	hold time.Duration // see TakeHold
+	By     string // opaque; may be empty
+	Sender Sender
+	hold   time.Duration // see TakeHold
 }
 
 // lockToChange is lockForEvents for a command that can change the key's value.
@@ -33,11 +34,21 @@ func (w *Caller) lockToChange(needsValue bool, now int64, hash uint64, key []byt
 	return s, err
 }
 
+// lockToRemove is lockToChange for a command that voids the key's value.
+func (w *Caller) lockToRemove(needsValue bool, now int64, hash uint64, key []byte) (*localShard, error) {
+	s, err := w.lockToChange(needsValue, now, hash, key)
+	if err == nil {
+		w.noteRemoval(s, now, hash)
+	}
+	return s, err
+}
+
 // lockToTouch is lockToChange for a command that changes at most the expiry of an existing value.
 func (w *Caller) lockToTouch(now int64, hash uint64, key []byte, expires int64) (*localShard, error) {
 	s, err := w.lockForEvents(true, now, hash, key)
 	if err == nil {
 		w.holdReply(s, now, hash)
+		w.noteExpiry(s, now, hash, expires)
 	} else {
 		w.dropIfExpiring(err, now, hash, key, expires)
 	}

@@ -186,7 +186,7 @@ func (w *Owner) Open(id shard.ID, st Start) error {
 	}
 	s.table.Restart(uint32(st.Epoch), start)
 	had := s.kept
-	s.adoptKept(&st)
+	s.openedEmpty = !s.adoptKept(&st)
 	if s.knownFloor = s.table.Floor(); had.epoch != 0 && had.floor != s.knownFloor { // the kept values were not adopted
 		w.sweepSoon(b)
 	}

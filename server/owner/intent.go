@@ -43,7 +43,7 @@ func (w *Caller) Begin(now int64, hash uint64, key []byte, in Intent) (lease.Tok
 	if err := w.keeper.Intents(); err != nil {
 		return 0, 0, unavailable("%w", err)
 	}
-	s, err := w.lockToChange(false, now, hash, key)
+	s, err := w.lockToRemove(false, now, hash, key)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -51,13 +51,13 @@ func (s *localShard) floorOf(key []byte) lease.Token {
 // epoch. Copied ones are not, and need the handover with the last changes:
 //
 //	1 A copies k=v0 to B. 2 A acknowledges an invalidation of k. 3 A dies, and B gets the next epoch.
-func (s *localShard) adoptKept(st *Start) {
+func (s *localShard) adoptKept(st *Start) (adopted bool) {
 	k := s.kept
 	s.kept = kept{}
 	complete := !k.moved || st.Moved != nil && k.batches > 0 && st.Moved.Batches == k.batches
 	if k.epoch == 0 || st.Epoch != k.epoch+1 || !complete {
 		s.store.rows.Clear()
-		return
+		return false
 	}
 	s.table.Keep(k.floor, k.prefixFloors)
 	if st.Moved != nil {
@@ -65,6 +65,7 @@ func (s *localShard) adoptKept(st *Start) {
 			s.store.Delete(shard.Hash(key), key)
 		}
 	}
+	return true
 }
 
 // DropOvertaken frees the kept values of the shards that have begun a later epoch without this node, by a map. They can

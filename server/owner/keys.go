@@ -97,7 +97,7 @@ func (w *Caller) GiveBack(now int64, hash uint64, key []byte, token lease.Token)
 // Invalidate voids the key's value and its lease. For keepStale nanoseconds the value remains
 // available to readers that accept stale values.
 func (w *Caller) Invalidate(now int64, hash uint64, key []byte, keepStale int64) (lease.Token, error) {
-	s, err := w.lockToChange(keepStale > 0, now, hash, key)
+	s, err := w.lockToRemove(keepStale > 0, now, hash, key)
 	if err != nil {
 		return 0, err
 	}
@@ -108,25 +108,41 @@ func (w *Caller) Invalidate(now int64, hash uint64, key []byte, keepStale int64)
 
 // Put is a plain store. The version is 0 if nothing was stored. The error may also be the
 // store's: there is no room for the value, and the old value is gone.
-func (w *Caller) Put(now int64, hash uint64, key []byte, mode lease.Mode, it lease.Item) (_ lease.Token, err error) {
-	var s *localShard
+func (w *Caller) Put(now int64, hash uint64, key []byte, mode lease.Mode, it lease.Item) (lease.Token, error) {
+	s, err := w.lockToStore(mode, now, hash, key)
+	if err != nil {
+		return 0, err
+	}
+	version, err := s.table.Put(now, hash, key, mode, it)
+	if version != 0 {
+		w.noteStore(s, now, hash)
+		w.noteExpiry(s, now, hash, it.Expires)
+	}
+	w.unlock(s)
+	return version, err
+}
+
+// lockToStore is lockToChange for a plain store of a whole value. It may return ErrOvertaken.
+func (w *Caller) lockToStore(mode lease.Mode, now int64, hash uint64, key []byte) (s *localShard, err error) {
 	if mode == lease.Add { // it changes no existing value, which may be another client's lock
 		s, err = w.lockToTouch(now, hash, key, 0)
 	} else {
 		s, err = w.lockToChange(mode != lease.Set, now, hash, key)
 	}
-	if err != nil {
-		return 0, err
+	if err != nil || !w.overtaken(s, now, hash, key) {
+		return s, err
 	}
-	version, err := s.table.Put(now, hash, key, mode, it)
+	if mode != lease.Add {
+		w.removeOvertaken(s, now, hash, key)
+	}
 	w.unlock(s)
-	return version, err
+	return nil, ErrOvertaken
 }
 
 // Delete is a plain delete. It reports whether there was a value. One on disk counts without a read, though
 // it may have expired.
 func (w *Caller) Delete(now int64, hash uint64, key []byte) (bool, error) {
-	s, err := w.lockToChange(false, now, hash, key)
+	s, err := w.lockToRemove(false, now, hash, key)
 	if err != nil {
 		return false, err
 	}
@@ -149,7 +165,7 @@ func (w *Caller) Touch(now int64, hash uint64, key []byte, expires int64) (bool,
 
 // End ends a write intent by its token.
 func (w *Caller) End(now int64, hash uint64, key []byte, token lease.Token) (lease.Outcome, error) {
-	s, err := w.lockToChange(false, now, hash, key)
+	s, err := w.lockToRemove(false, now, hash, key)
 	if err != nil {
 		return 0, err
 	}
@@ -179,6 +195,7 @@ func (w *Caller) Abort(now int64, hash uint64, key []byte, by lease.Ends) (out l
 	}
 	if gaveBack = s.table.GiveBack(now, hash, key, by.Token); !gaveBack {
 		w.holdReply(s, now, hash)
+		w.noteRemoval(s, now, hash)
 		by.Aborted = true
 		out = s.table.End(now, hash, key, by)
 	}
@@ -189,17 +206,7 @@ func (w *Caller) Abort(now int64, hash uint64, key []byte, by lease.Ends) (out l
 // Edit lets an Editor read and change a key; see lease.Table.Edit. The error may also be the
 // store's.
 func (w *Caller) Edit(now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
-	return w.edit(true, now, hash, key, by)
-}
-
-// Overwrite is Edit for an Editor that ignores the current value, which need not come from disk.
-func (w *Caller) Overwrite(now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
-	return w.edit(false, now, hash, key, by)
-}
-
-// Add is Edit for an Editor that changes no existing value. That may be another client's lock, so a rejection does not remove it.
-func (w *Caller) Add(now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
-	s, err := w.lockToTouch(now, hash, key, 0)
+	s, err := w.lockToChange(true, now, hash, key)
 	if err != nil {
 		return 0, err
 	}
@@ -207,14 +214,28 @@ func (w *Caller) Add(now int64, hash uint64, key []byte, by lease.Editor) (shown
 	return s.table.Edit(now, hash, key, by)
 }
 
-func (w *Caller) edit(needsValue bool, now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
-	s, err := w.lockToChange(needsValue, now, hash, key)
+// EditToStore is Edit for an Editor that does what Put does in this mode.
+func (w *Caller) EditToStore(now int64, hash uint64, key []byte, mode lease.Mode, by lease.Editor) (shown uint64, err error) {
+	s, err := w.lockToStore(mode, now, hash, key)
 	if err != nil {
 		return 0, err
 	}
+	defer w.unlock(s)
 	shown, err = s.table.Edit(now, hash, key, by)
-	w.unlock(s)
+	if shown != 0 {
+		w.noteStore(s, now, hash)
+	}
 	return shown, err
+}
+
+// EditToRemove is Edit for an Editor that deletes or invalidates.
+func (w *Caller) EditToRemove(now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
+	s, err := w.lockToRemove(true, now, hash, key)
+	if err != nil {
+		return 0, err
+	}
+	defer w.unlock(s)
+	return s.table.Edit(now, hash, key, by)
 }
 
 // Meta handles a meta read; see lease.Table.Meta.
@@ -228,6 +249,7 @@ func (w *Caller) Meta(now int64, hash uint64, key []byte, q lease.Meta, v lease.
 	}
 	if q.Touch {
 		w.holdReply(s, now, hash)
+		w.noteExpiry(s, now, hash, q.Expires)
 	}
 	found := s.table.Meta(now, hash, key, q, v)
 	w.unlock(s)

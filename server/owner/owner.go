@@ -102,6 +102,7 @@ type bucket struct {
 	shards  []*localShard
 	listing listing
 	near    nearNotes
+	changes recentChanges
 	_       [64]byte // keeps the locks of two buckets out of one cache line
 }
 
@@ -131,10 +132,12 @@ type localShard struct {
 	opened  int64       // when this tenure began
 	opening uint64      // Owner.openings when this tenure began
 
-	overtaken  shard.Epoch   // batches of earlier epochs are late; see DropOvertaken
-	emptied    uint32        // the last epoch in which dropUnserved has run out of tokens
-	knownFloor lease.Token   // see followFloor
-	nearEnd    time.Duration // of its last near copy
+	flushes     lastChange
+	openedEmpty bool          // this tenure began without values
+	overtaken   shard.Epoch   // batches of earlier epochs are late; see DropOvertaken
+	emptied     uint32        // the last epoch in which dropUnserved has run out of tokens
+	knownFloor  lease.Token   // see followFloor
+	nearEnd     time.Duration // of its last near copy
 }
 
 // Options of an Owner. Limits are those of one shard, except that all shards share the tags.

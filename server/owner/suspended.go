@@ -35,7 +35,7 @@ func (w *Owner) dropRejected(err error, now int64, hash uint64, key []byte) {
 
 // dropIfExpiring is dropRejected for a new expiry. Only one in the past stands for a delete; the others come with reads.
 func (w *Owner) dropIfExpiring(err error, now int64, hash uint64, key []byte, expires int64) {
-	if expires != 0 && expires <= now {
+	if expired(now, expires) {
 		w.dropRejected(err, now, hash, key)
 	}
 }

@@ -71,17 +71,23 @@ func (w *Caller) flushEachShard(now int64, done func(shard.ID), flush func(*loca
 		if s.suspended(now) {
 			w.dropUnserved(s, now, func() { flush(s) })
 		}
-		if err := s.checkGate(now); err != nil {
-			return err
-		}
-		if err := w.checkTokens(s); err != nil {
-			return err
-		}
-		flush(s)
-		w.followFloor(s)
-		w.wake(s.bucket, s.table.NextDue())
-		return nil
+		return w.flushShard(s, now, flush)
 	})
+}
+
+// flushShard calls flush if the shard is served. The bucket is locked.
+func (w *Caller) flushShard(s *localShard, now int64, flush func(*localShard)) error {
+	if err := s.checkGate(now); err != nil {
+		return err
+	}
+	if err := w.checkTokens(s); err != nil {
+		return err
+	}
+	flush(s)
+	s.flushes.merge(lastChange{conn: w.Sender.Conn, at: now})
+	w.followFloor(s)
+	w.wake(s.bucket, s.table.NextDue())
+	return nil
 }
 
 // forEachShard calls f for each shard that is served here, one bucket after the other. It continues

@@ -30,9 +30,15 @@ func NewConnWriter(conn net.Conn, timeout time.Duration, sent *atomic.Uint64, ma
 	w := &ConnWriter{conn: conn, sent: sent}
 	w.Init(w, maxHeld, budget)
 	w.StallTimeout = timeout
-	w.Unread = func() int { return UnreadOf(conn) }
+	w.SetSocket(conn)
 	w.drained = sync.NewCond(&w.mu)
 	return w
+}
+
+// SetSocket names the connection that Unread and Readable ask, which with TLS is below the one that is written.
+func (w *ConnWriter) SetSocket(conn net.Conn) {
+	w.Unread = func() int { return UnreadOf(conn) }
+	w.Readable = func() bool { return askSocket(conn, Readable, false) }
 }
 
 // Resume adds replies that another transport of the connection has not written.
@@ -145,14 +151,17 @@ func Send(conn net.Conn, b []byte, timeout time.Duration) (sent int, err error) 
 }
 
 // UnreadOf is Unread for a connection.
-func UnreadOf(conn net.Conn) int {
-	n := math.MaxInt
+func UnreadOf(conn net.Conn) int { return askSocket(conn, Unread, math.MaxInt) }
+
+// askSocket calls ask with the descriptor of a connection. Without one, it returns the fallback.
+func askSocket[T any](conn net.Conn, ask func(fd int) T, fallback T) T {
+	result := fallback
 	if c, ok := conn.(syscall.Conn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { n = Unread(int(fd)) }) // fails if it is closed, like the next write
+			_ = raw.Control(func(fd uintptr) { result = ask(int(fd)) }) // fails if it is closed, like the next write
 		}
 	}
-	return n
+	return result
 }
 
 // NotRead is the error of a connection whose client read nothing for the timeout.

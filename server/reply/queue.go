@@ -23,6 +23,8 @@ import (
 type Queue struct {
 	// Unread calls the function Unread for the connection. It is nil without a socket.
 	Unread func() int
+	// Readable does the same for the function Readable.
+	Readable func() bool
 	// StallTimeout is how long the client may read nothing.
 	StallTimeout time.Duration
 	// Written grows with the writes that may have had to wait for the client.

@@ -23,8 +23,19 @@ const (
 // Low reports whether only the last quarter is left.
 func (b *Budget) Low() bool { return b.used.Load() > b.limit/4*3 }
 
-// Reserve counts n bytes if they fit, and nobody waits.
-func (b *Budget) Reserve(n int) bool { return b.waiters.Load() == 0 && b.reserve(n) }
+// Reserve counts n bytes if they fit, and nobody waits. A moderate size passes the line, within a share of the last quarter. The smaller of two
+// sizes has the larger share, so that it also passes slow uploads of the other.
+func (b *Budget) Reserve(n int) bool {
+	total := b.used.Load() + int64(n)
+	if n <= 32<<10 && total <= b.limit/16*14 || n <= 128<<10 && total <= b.limit/16*13 {
+		b.Add(n)
+		return true
+	}
+	return !b.Awaited() && b.reserve(n)
+}
+
+// Awaited reports whether some connection waits for memory.
+func (b *Budget) Awaited() bool { return b.waiters.Load() > 0 }
 
 func (b *Budget) reserve(n int) bool {
 	used := b.used.Load()
@@ -86,6 +97,9 @@ func (q *Queue) Backlog() int {
 	}
 	return 0
 }
+
+// HasInput reports whether the client has sent more than was read, as far as the system says.
+func (q *Queue) HasInput() bool { return q.Readable != nil && q.Readable() }
 
 // CaughtUp reports whether the client has taken nearly all replies. Then the socket has room for the next one, which need not stay in memory.
 func (q *Queue) CaughtUp() bool { return q.Backlog() <= KeepBuffer }

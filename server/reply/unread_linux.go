@@ -26,3 +26,9 @@ func isReset(fd int) bool {
 	ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd)}}, 0) // an error gives -1
 	return ready > 0
 }
+
+// Readable reports whether the socket has received bytes that were not read yet.
+func Readable(fd int) bool {
+	n, err := unix.IoctlGetInt(fd, unix.SIOCINQ)
+	return err == nil && n > 0
+}

@@ -3,6 +3,8 @@ package route
 import (
 	"encoding/binary"
 	"errors"
+	"iter"
+	"math/bits"
 
 	"github.com/leasecache/leasecache/shard"
 )
@@ -70,6 +72,46 @@ func (s Shards) Add(id shard.ID) { s[id/8] |= 1 << (id % 8) }
 // Has reports whether the shard is in the set.
 func (s Shards) Has(id shard.ID) bool { return s[id/8]&(1<<(id%8)) != 0 }
 
+// All returns the shards of the set.
+func (s Shards) All() iter.Seq[shard.ID] {
+	return func(yield func(shard.ID) bool) {
+		for i, rest := range s {
+			for ; rest != 0; rest &= rest - 1 {
+				if !yield(shard.ID(8*i + bits.TrailingZeros8(rest))) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// AddAll adds the shards of a set of the same size.
+func (s Shards) AddAll(other Shards) {
+	for i := range other {
+		s[i] |= other[i]
+	}
+}
+
+// RemoveAll removes the shards of a set of the same size.
+func (s Shards) RemoveAll(other Shards) {
+	for i := range other {
+		s[i] &^= other[i]
+	}
+}
+
+// Overlaps reports whether two sets of the same size have a shard in common.
+func (s Shards) Overlaps(other Shards) bool {
+	for i := range other {
+		if s[i]&other[i] != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// Empty reports whether the set has no shard.
+func (s Shards) Empty() bool { return !s.Overlaps(s) }
+
 // AppendCovered appends a complete Covered reply. For lt, number is the token of the tag's own shard, if that is covered. For lp with H, it is
 // how many milliseconds the writer must wait. Otherwise it is 0.
 func AppendCovered(dst []byte, number uint64, in Shards) []byte {
@@ -81,8 +123,6 @@ func ReadCovered(b []byte, to Shards) (number uint64, err error) {
 	if len(b) != 8+len(to) {
 		return 0, ErrAnswer
 	}
-	for i, bits := range b[8:] {
-		to[i] |= bits
-	}
+	to.AddAll(b[8:])
 	return binary.BigEndian.Uint64(b), nil
 }

@@ -28,6 +28,7 @@ func (c *connState) room(buf []byte, have int) (_ []byte, lacks int, ok bool) {
 		if more := size - len(buf); c.granted < more {
 			if !c.t.Budget.Reserve(more) {
 				c.recount(len(buf))
+				c.handler.AwaitsMemory()
 				return buf, more, true
 			}
 			c.granted += more

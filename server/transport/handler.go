@@ -57,6 +57,8 @@ type Handler interface {
 	Want() int
 	// Size returns the length of the incomplete request, or 0 if that is not known yet.
 	Size() int
+	// AwaitsMemory reports that the connection pauses until the budget has room.
+	AwaitsMemory()
 	// Grant lets the next Feed compose the reply for which Batch.Room has asked.
 	Grant()
 	// ReleaseMemory releases the memory of the last request, because a connection may be idle for hours.

@@ -191,7 +191,8 @@ func (h *handshake) continueInGoroutine(secure *tlsConn) {
 		nc, w = secure, &secure.wire
 	}
 	c := newGoroutineConn(h.t, nc)
-	c.wire, c.queue.Unread = w, func() int { return reply.UnreadOf(h.Conn) }
+	c.wire = w
+	c.queue.SetSocket(h.Conn)
 	h.become(c, secure)
 	go c.serve()
 }

@@ -54,6 +54,7 @@ func pauseOne(r *run, rng *rand.Rand) bool {
 func partition(r *run, rng *rand.Rand) bool {
 	order := rng.Perm(nodeCount)
 	a, b, c := order[0], order[1], order[2]
+	doomed := r.storeDoomed(rng, a)
 	for _, cut := range pick(rng,
 		[][2]int{{a, b}, {b, a}, {a, c}, {c, a}},                 // a is alone
 		[][2]int{{a, b}, {a, c}},                                 // a cannot send
@@ -64,9 +65,11 @@ func partition(r *run, rng *rand.Rand) bool {
 		r.timeline.fault("packets from %s to %s are dropped", nodeName(cut[0]), nodeName(cut[1]))
 		r.lab.Cut(cut[0], cut[1])
 	}
+	doomed.delete()
 	r.sleep(sessionTTL/2 + outage(rng))
 	r.lab.Heal()
 	r.timeline.fault("the partition ends")
 	r.awaitRecovery()
+	doomed.awaitGone()
 	return true
 }

@@ -100,6 +100,7 @@ func lanesOf(r *run) []lane {
 	nodes := lane{"nodes", 4 * time.Second, stormWaves, []fault{
 		{"kill of one node", killOne},
 		{"kill of all nodes", killAll},
+		{"hung uploads", hangUploads},
 		{"pause of a node", pauseOne},
 		{"restart of one node", restartOne},
 		{"restart of all nodes", restartAll},

@@ -44,13 +44,13 @@ func (c *clientConn) beginAuth() {
 
 func (a *authState) setUser(user *access.Identity) {
 	a.user, a.certified = user, a.certified && user != nil
-	a.client.identify()
 	if user != nil || !a.table.Required() {
 		a.login = nil
 	} else if a.login == nil {
 		a.login = new(protocol.Login)
 	}
 	a.restricted = a.certified || a.table.Lags() || user != nil && user.Grants.On(nil)&access.Administer == 0
+	a.client.identify()
 }
 
 // waits reports whether the connection pauses for a login.
@@ -212,8 +212,9 @@ func (a *authState) logsInAgain(req *protocol.Request) bool {
 	return a.login != nil
 }
 
-// identify sets the origin of the client's requests.
+// identify sets the origin of the client's requests, and what may be flushed for them.
 func (e *executor) identify() {
 	e.owner.By = forward.EncodeOrigin(forward.Origin{Client: e.auth.from(), User: e.userName()})
 	e.conn.SetOrigin(e.owner.By)
+	e.conn.MayFlush = e.auth.flushablePrefixes()
 }

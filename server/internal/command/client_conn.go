@@ -34,6 +34,7 @@ func (w *worker) NewHandler(remote, local net.Addr, queue *reply.Queue) transpor
 	c.activity.Store(-w.node.Clock.Now())
 	c.onRefused = c.refused
 	c.number = w.node.lastConnNumber.Add(1)
+	c.owner.Sender.Conn = w.node.firstConnID + uint64(c.number)
 	c.conn.Calls, c.conn.Lane = &w.calls, w.thread
 	if w.thread == transport.OwnGoroutine {
 		c.conn.Lane = int(c.number)
@@ -62,6 +63,7 @@ type clientConn struct {
 	executor
 	remote, local net.Addr
 	foreign       bool
+	waits         waits
 	certificate   *stats.CertificateUse // nil is none
 
 	// activity is the time of the last batch, for stats conns. It is negative while no batch is
@@ -93,6 +95,7 @@ func (c *clientConn) Feed(buf, room []byte) transport.Batch {
 	at := c.node.Session.Read()
 	c.activity.Store(at.Now)
 	c.out, c.room.scarce = room[:0], c.node.Budget.Tight()
+	c.waits.beginBatch(at.Now, len(buf), &c.owner.Sender)
 	used, state := c.feed(buf, at)
 	c.activity.Store(-at.Now)
 	b := transport.Batch{
@@ -101,14 +104,25 @@ func (c *clientConn) Feed(buf, room []byte) transport.Batch {
 	}
 	b.Room = c.room.endBatch(state)
 	c.out = nil
+	c.waits.endBatch(&b)
+	if c.owner.Sender.Waited && used == len(buf) && !c.conn.Queue.HasInput() {
+		c.waits.caughtUp()
+	}
 	return b
 }
+
+func (c *clientConn) AwaitsMemory() { c.waits.forMemory = true }
 
 func (c *clientConn) Blocked() bool {
 	return c.disk.reading.Load() || c.auth.waits() || c.conn.Blocked()
 }
 
-func (c *clientConn) HungUp(rest []byte) { c.disconnected(rest, c.node.Session.Read()) }
+func (c *clientConn) HungUp(rest []byte) {
+	if by := &c.owner.Sender; !by.Waited { // the rest may wait for seconds yet
+		by.Waited, by.Since, by.ForMemory = true, c.waits.lastBatch, c.waits.forMemory
+	}
+	c.disconnected(rest, c.node.Session.Read())
+}
 
 func (c *clientConn) Opened() { c.notifyConnection(protocol.WatchConnNew, "") }
 

@@ -41,7 +41,7 @@ func (e *executor) onAllShards(req *protocol.Request, local forward.Operation) {
 		e.fail(req, err)
 		return
 	}
-	e.conn.SendToAll(all, e.rawRequest())
+	e.conn.SendToAll(all, req, e.rawRequest())
 	node, kept := e.node, &protocol.Request{Verb: req.Verb, Echo: req.Echo.Clone(), NoReply: req.NoReply}
 	e.inBackground(func(ctx context.Context, by *owner.Caller) []byte {
 		err := all.Finish(ctx, by)

@@ -131,7 +131,7 @@ func (e *executor) init(node *Node, queue *reply.Queue) {
 	e.countdown = node.Stats.Sampler.Next()
 	e.parser.Limits = node.Limits
 	e.reader.executor, e.viewer.executor = e, e
-	e.conn.Init(node.Forwarder, queue, &e.out)
+	e.conn.Init(node.Forwarder, queue, &e.out, &e.owner.Sender)
 }
 
 // Want returns how many more bytes are useful to read.
@@ -191,7 +191,7 @@ func (e *executor) executeAll(buf []byte, at clock.Reading) (used int, state tra
 	}
 	e.at, e.batch, e.batchBytes = at, buf, e.node.Budget.Batch()
 	e.watched.kinds = e.node.Watchers.Wanted()
-	e.conn.BeginBatch(at.Now)
+	e.conn.BeginBatch(at)
 	if e.resume {
 		if e.conn.NoRoom() {
 			return 0, transport.Blocked

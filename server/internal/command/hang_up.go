@@ -47,7 +47,7 @@ func (e *executor) disconnected(rest []byte, at clock.Reading) {
 	if len(changes) > 0 && e.node.Budget.Take(len(changes)) {
 		successor := newExecutor(e.node, reply.Discard(e.node.Budget))
 		successor.conn.Succeed(&e.conn)
-		successor.number, successor.owner.By = e.number, e.owner.By
+		successor.number, successor.owner.By, successor.owner.Sender = e.number, e.owner.By, e.owner.Sender
 		e.node.background.Go(func() { successor.executeUnanswered(changes) })
 	}
 }

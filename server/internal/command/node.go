@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 
@@ -78,6 +79,7 @@ func (e *executor) denied(req *protocol.Request, off bool, text string) bool {
 type Node struct {
 	Config
 
+	firstConnID    uint64 // random; see owner.Sender
 	lastConnNumber atomic.Int64
 	stopsSoon      atomic.Bool
 	background     sync.WaitGroup // commands that wait for the keeper, the disk or other nodes
@@ -100,6 +102,7 @@ type Node struct {
 func (n *Node) Init(cfg Config) {
 	n.Config, n.shutdown, n.peerConns = cfg, make(chan struct{}), make(map[*peerConn]struct{})
 	n.lastConnNumber.Store(int64(cfg.Listeners - 1))
+	n.firstConnID = rand.Uint64()
 	n.selfConn = n.newPeerConn()
 }
 

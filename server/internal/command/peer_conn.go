@@ -33,7 +33,7 @@ type peerResult struct {
 // after requests of other clients:
 //
 //   - set, delete, touch and memcached's other changes may undo the store of another client,
-//     like a request that was slow on the network. Their clients know that.
+//     like a request that was slow on the network. A store that has waited in the other node says so: see owner.Sender.
 //   - ls: 1 L is granted; the old value is read. 2 `ls L old` is sent. 3 The key is
 //     invalidated, or an intent begins, and the writer gets its reply. 4 ls arrives. L is void,
 //     also if a newer lease was granted, and nothing is stored.
@@ -190,8 +190,13 @@ func (c *peerConn) serve(payload []byte, read uint64, from replyTarget) {
 	if read == 0 || read != c.read {
 		c.at, c.read = c.node.Session.Read(), read
 	}
+	if removals, ok := forward.ReadRemovals(payload); ok {
+		from.send(headDone, c.node.executeRemovals(c.at.Now, removals))
+		return
+	}
 	var request []byte
 	e.owner.By, request = forward.CutOrigin(payload, e.owner.By)
+	e.owner.Sender, request = forward.CutSender(request, c.at.Now)
 	whole, ok := c.execute(e, request)
 	if !ok {
 		from.fail(forward.NotForwarded)

@@ -2,6 +2,7 @@ package edit
 
 import (
 	"bytes"
+	"errors"
 	"strconv"
 
 	"github.com/leasecache/leasecache/lease"
@@ -45,19 +46,46 @@ var _ lease.Editor = (*Editor)(nil)
 // Apply executes cas, append, prepend, incr, decr, ms, md or ma. It returns the version that clients see.
 func (ed *Editor) Apply(by *owner.Caller, req *protocol.Request, at clock.Reading, maxItem int) (shown uint64, err error) {
 	ed.req, ed.at, ed.maxItem = req, at, maxItem
-	switch {
-	case req.Verb == protocol.VerbMS && Mode(req) == 'S':
-		shown, err = by.Overwrite(at.Now, shard.Hash(req.Key), req.Key, ed)
-	case req.Verb == protocol.VerbMS && Mode(req) == 'E':
-		shown, err = by.Add(at.Now, shard.Hash(req.Key), req.Key, ed)
+	hash := shard.Hash(req.Key)
+	switch mode, whole := storeMode(req); {
+	case whole:
+		shown, err = by.EditToStore(at.Now, hash, req.Key, mode, ed)
+		if errors.Is(err, owner.ErrOvertaken) {
+			ed.Result, ed.OldSize, ed.NewSize, err = OvertakenResult(mode), -1, len(req.Body), nil
+		}
+	case req.Verb == protocol.VerbMD:
+		shown, err = by.EditToRemove(at.Now, hash, req.Key, ed)
 	default:
-		shown, err = by.Edit(at.Now, shard.Hash(req.Key), req.Key, ed)
+		shown, err = by.Edit(at.Now, hash, req.Key, ed)
 	}
 	ed.req = nil
 	if cap(ed.scratch) > reply.FirstBuffer {
 		ed.scratch = nil
 	}
 	return shown, err
+}
+
+// storeMode returns the mode of an ms that stores a whole value without a comparison.
+func storeMode(req *protocol.Request) (lease.Mode, bool) {
+	if req.Verb == protocol.VerbMS {
+		switch Mode(req) {
+		case 'S':
+			return lease.Set, true
+		case 'E':
+			return lease.Add, true
+		case 'R':
+			return lease.Replace, true
+		}
+	}
+	return 0, false
+}
+
+// OvertakenResult is what a client learns of owner.ErrOvertaken. A set cannot fail, so it counts as stored before the other client's change.
+func OvertakenResult(mode lease.Mode) Result {
+	if mode == lease.Set {
+		return Stored
+	}
+	return NotStored
 }
 
 // Edit is called by the owner, under the bucket's lock.

@@ -45,6 +45,9 @@ type AllShards struct {
 	covered  route.Shards
 	changes  *openKeys // of the connection, if it must wait for the request
 	queue    *reply.Queue
+	sender   owner.Sender // of a flush by a client
+	removal  attempt
+	name     string // the tag or the prefix
 
 	Token      lease.Token // for lt
 	HoldMillis uint16      // for lp with H: the longest wait that another owner has asked for
@@ -72,16 +75,17 @@ func (n *Node) BeginOnAllShards(by *owner.Caller, verb protocol.Verb, now int64,
 }
 
 // SendToAll sends raw, the request of a client, to the owners of the missing shards, before the connection's next requests.
-func (c *Conn) SendToAll(r *AllShards, raw []byte) {
+func (c *Conn) SendToAll(r *AllShards, req *protocol.Request, raw []byte) {
 	r.raw, r.lane = bytes.Clone(raw), c.Lane
-	c.SendReads()
-	r.send()
+	r.removal, r.name = c.attemptOf(req), string(req.Key)
 	// A flush that is repeated after a move must not remove what the connection stores next.
 	if r.verb == protocol.VerbFlushAll || r.verb == protocol.VerbLP {
 		r.changes, r.queue = &c.forwarding().changes, c.Queue
 		r.changes.begin()
-		r.changes.all = true
+		r.changes.all, r.sender.Conn = true, c.sender.Conn
 	}
+	c.SendReads()
+	r.send()
 }
 
 // OnAllShards executes a request in every shard, and waits for that. read is nil, or reads the reply of another owner to a request
@@ -131,7 +135,7 @@ func (r *AllShards) send() {
 	}
 	r.asked = nil
 	for node := range nodes {
-		r.asked = append(r.asked, r.node.ask(node, r.lane, r.deadline, r.requestFor(node)))
+		r.asked = append(r.asked, r.node.askFor(r.sender, node, r.lane, r.deadline, r.requestFor(node)))
 	}
 }
 
@@ -150,9 +154,13 @@ func (r *AllShards) askAgain(node string, raw []byte) {
 	r.forOlder[node], r.retryUseful = raw, true
 }
 
-func (r *AllShards) addReply(node string, a result) {
+func (r *AllShards) addReply(q pendingCall) {
+	node, a := q.node, <-q.results
 	reply, err := a.done()
 	switch {
+	case r.node.rejectedSender(q, err):
+		r.retryUseful = true
+		return
 	case unknownCall(err):
 		r.addOlderRelease(node)
 		return
@@ -217,6 +225,7 @@ func (r *AllShards) Finish(ctx context.Context, by *owner.Caller) error {
 	if err == nil || Final(err) {
 		return err
 	}
+	r.node.keepMissing(r.removal, r.name, r.covered)
 	return doneInPart(err)
 }
 
@@ -226,7 +235,7 @@ func (r *AllShards) finish(ctx context.Context, by *owner.Caller) error {
 	retries := route.Retry{Persistent: true}
 	for {
 		for _, q := range r.asked {
-			r.addReply(q.node, <-q.results)
+			r.addReply(q)
 		}
 		if r.rejected != nil {
 			return r.rejected

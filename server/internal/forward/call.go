@@ -39,8 +39,9 @@ type result struct {
 
 // pendingCall is a call whose caller waits for the result. That of another node arrives by the deadline.
 type pendingCall struct {
-	node    string
-	results chan result
+	node       string
+	results    chan result
+	withSender bool
 }
 
 // ask is call for a caller that waits for the result later, in a goroutine that may block.
@@ -49,7 +50,7 @@ func (n *Node) ask(node string, lane int, deadline time.Time, payload ...[]byte)
 	n.call(internode.Call{Node: node, Lane: lane, Deadline: deadline, Payload: payload, Done: func(reply []byte, sent bool, err error) {
 		results <- result{bytes.Clone(reply), sent, err}
 	}})
-	return pendingCall{node, results}
+	return pendingCall{node: node, results: results}
 }
 
 // await returns the result, or else the error of the context.

@@ -5,6 +5,8 @@ import (
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/server/transport"
@@ -17,35 +19,41 @@ type Conn struct {
 	Lane  int              // for calls to other nodes. It is the number of the loop, so that the calls of a loop leave together
 	Calls *internode.Batch // calls that leave before the thread sleeps; nil to send them at once
 
+	// MayFlush has the prefixes of the keys that the client may flush. See undelivered.
+	MayFlush []string
+
 	// The current batch of requests.
 	Routes  route.View // for its plain reads; zero if nothing is forwarded
 	Waiting int        // its replies that must wait
-	now     int64
+	at      clock.Reading
 	window  int // see windowSize
 
 	node        *Node
-	out         *[]byte      // the executor's replies since the last late one
-	readBatch   *readBatch   // the open one
-	outstanding *outstanding // nil before the first forwarded or held reply
-	paused      bool         // the requests that have arrived had to wait for other nodes, or the disk
+	out         *[]byte       // the executor's replies since the last late one
+	sender      *owner.Sender // the executor's
+	readBatch   *readBatch    // the open one
+	outstanding *outstanding  // nil before the first forwarded or held reply
+	paused      bool          // the requests that have arrived had to wait for other nodes, or the disk
 	origin      string
 	originHead  []byte // see originFor
 }
 
 // Init prepares a connection whose executor appends its replies to out. A late reply moves those to the queue, and goes behind them.
-func (c *Conn) Init(n *Node, queue *reply.Queue, out *[]byte) { c.node, c.Queue, c.out = n, queue, out }
+func (c *Conn) Init(n *Node, queue *reply.Queue, out *[]byte, sender *owner.Sender) {
+	c.node, c.Queue, c.out, c.sender = n, queue, out, sender
+}
 
 // SetOrigin sets the encoded origin of the connection's requests.
 func (c *Conn) SetOrigin(origin string) { c.origin, c.originHead = origin, nil }
 
 // Succeed makes the requests of c wait for those that a closed connection has at other nodes.
 func (c *Conn) Succeed(closed *Conn) {
-	c.outstanding, c.Lane, c.origin = closed.outstanding, closed.Lane, closed.origin
+	c.outstanding, c.Lane, c.origin, c.MayFlush = closed.outstanding, closed.Lane, closed.origin, closed.MayFlush
 }
 
 // BeginBatch comes before the requests that are executed at one time.
-func (c *Conn) BeginBatch(now int64) {
-	c.now, c.Waiting = now, 0
+func (c *Conn) BeginBatch(at clock.Reading) {
+	c.at, c.Waiting = at, 0
 	if c.outstanding != nil && !c.paused && c.outstanding.gaveUp.Load() {
 		c.outstanding.gaveUp.Store(false)
 	}
@@ -110,7 +118,7 @@ func (c *Conn) HoldUntil(until time.Time) {
 }
 
 // Deadline returns until when another node may reply to a request of this batch.
-func (c *Conn) Deadline() time.Time { return c.node.Clock.TimeOf(c.now).Add(c.node.Timeout) }
+func (c *Conn) Deadline() time.Time { return c.node.Clock.TimeOf(c.at.Now).Add(c.node.Timeout) }
 
 // forwarding returns the outstanding requests of a connection that is about to forward one.
 func (c *Conn) forwarding() *outstanding {

@@ -32,6 +32,8 @@ type MultiGet struct {
 	slot        *reply.Slot
 	ordered     bool // see route.InOrder
 	deadline    time.Time
+	removal     attempt
+	sender      owner.Sender // if it removes values
 
 	asked       []groupCall
 	missing     []int // keys without an answer, by index
@@ -50,6 +52,10 @@ type groupCall struct {
 func (c *Conn) BeginMultiGet(req *protocol.Request, keys [][]byte, lookUp func(key []byte) error) *MultiGet {
 	g := &MultiGet{node: c.node, req: protocol.Request{Verb: req.Verb, Exptime: req.Exptime}, lane: c.Lane, deadline: c.Deadline()}
 	g.copyKeys(keys)
+	g.removal = c.attemptOf(req)
+	if g.removal.target != noTarget {
+		g.sender.Conn = c.sender.Conn
+	}
 	// The slot takes the replies so far. What is composed after it are values for the MultiGet.
 	g.outstanding, g.slot = c.countOutstanding(), c.Reserve(nil)
 	g.outstanding.window.charge(0, 1)
@@ -149,7 +155,7 @@ func (g *MultiGet) send() {
 		for n, k := range group.Keys {
 			group.Keys[n] = places[k]
 		}
-		g.asked = append(g.asked, groupCall{g.node.ask(group.Node, g.lane, g.deadline, g.request(group.Keys)), group.Keys})
+		g.asked = append(g.asked, groupCall{g.node.askFor(g.sender, group.Node, g.lane, g.deadline, g.request(group.Keys)), group.Keys})
 	}
 }
 
@@ -208,6 +214,10 @@ var errOwnersSilent = errors.New("the owners of the keys did not reply in time")
 // the request.
 func (g *MultiGet) addReply(q groupCall, a result) error {
 	keys := q.keys
+	if g.node.rejectedSender(q.pendingCall, a.err) {
+		g.missing, g.retryUseful = append(g.missing, keys...), true
+		return nil
+	}
 	if a.err != nil {
 		if a.sent && !route.Repeatable(&g.req) {
 			return a.err
@@ -259,6 +269,9 @@ func (g *MultiGet) assemble() []byte {
 func (g *MultiGet) errorReply() []byte {
 	g.node.Stats.Add(g.req.Verb, stats.Unavailable)
 	g.node.CountRejection(g.err)
+	for _, key := range g.keys {
+		g.node.keepKey(g.removal, key)
+	}
 	if errors.Is(g.err, errValuesTooLarge) {
 		return protocol.AppendServerError(nil, g.err.Error())
 	}

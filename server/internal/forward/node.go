@@ -1,8 +1,11 @@
 package forward
 
 import (
+	"context"
 	"errors"
+	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +30,8 @@ const BatchBytes = 48 << 10
 
 // Config has what a Node works with.
 type Config struct {
+	Context context.Context // ends when the server stops
+	Log     *slog.Logger
 	ID      string // of this node
 	Shards  uint32
 	Peers   Peers // nil without a cluster
@@ -48,8 +53,10 @@ type Node struct {
 	Drained     atomic.Bool  // this node served no shard when it began to stop
 	RemoteWaits atomic.Int32 // reads that are parked at other nodes; see maxRemoteWaits
 
-	signals atomic.Pointer[map[string]*peerSignals]
-	queries queries
+	signals        atomic.Pointer[map[string]*peerSignals]
+	queries        queries
+	withoutSenders sync.Map // by node: until when it gets no markSender, by Clock
+	undelivered    undelivered
 }
 
 // NotOwner reports whether this node rejected a request that another one may execute. A stopping node

@@ -17,6 +17,8 @@ const (
 	markQuery  byte = iota // a query follows
 	markProbe              // nothing follows; the reply is empty
 	markOrigin             // the length of an Origin, that Origin and a request follow
+	markSender             // an owner.Sender and a request follow; this may come after an Origin
+	markRepeat             // removals follow; see repeat.go
 )
 
 const (

@@ -10,6 +10,7 @@ import (
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/internal/stats"
+	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
@@ -35,7 +36,10 @@ type forwardedRequest struct {
 	lane        int
 	deadline    time.Time
 	request     []byte
-	payload     [2][]byte // of the call: the origin, if it has one, and request
+	payload     [3][]byte // of the call: the origin and the sender, if it has them, and request
+	sender      owner.Sender
+	senderHead  [senderSize]byte
+	removal     attempt
 	timing      stats.Timing
 	done        internode.Done
 
@@ -99,6 +103,10 @@ func (c *Conn) Forward(req *protocol.Request, place route.Place, raw, instead []
 	f.deadline = c.Deadline().Add(req.Wait)
 	f.request = f.buf[:len(raw):len(raw)]
 	f.payload[0], f.timing = c.originFor(place.Node.ID), timing
+	f.sender, f.removal = *c.sender, c.attemptOf(req)
+	if !f.sender.Waited {
+		f.sender.Since = c.at.Now // for a retry
+	}
 	if f.ordered {
 		outstanding.changes.begin()
 		outstanding.changes.add(f.hash)
@@ -125,7 +133,10 @@ func (c *Conn) Forward(req *protocol.Request, place route.Place, raw, instead []
 
 // send sends the request to the owner, with the batch of calls if there is one. Afterwards f may already be in use again.
 func (f *forwardedRequest) send(with *internode.Batch) {
-	f.payload[1] = f.request
+	if f.ordered {
+		f.payload[1] = f.node.appendSender(f.senderHead[:0], f.place.Node.ID, f.sender)
+	}
+	f.payload[2] = f.request
 	call := internode.Call{Node: f.place.Node.ID, Lane: f.lane, Deadline: f.deadline, Payload: f.payload[:], Done: f.done, Batch: with}
 	if f.retries.Hurried {
 		call.Patience = f.node.readPatience()
@@ -143,6 +154,11 @@ func (f *forwardedRequest) handleReply(reply []byte, sent bool, err error) {
 		sent = true
 	}
 	if unknownCall(err) {
+		if len(f.payload[1]) > 0 {
+			f.node.noteRejectedSender(f.place.Node.ID)
+			f.send(nil)
+			return
+		}
 		if basic := withoutOptionalFlags(f.request); basic != nil {
 			f.node.noteBasic(f.place.Node.ID)
 			f.node.Budget.Add(len(basic) - len(f.request))
@@ -162,6 +178,7 @@ func (f *forwardedRequest) handleReply(reply []byte, sent bool, err error) {
 // retryLater retries at once if the owner has changed or a connection was lost. It pauses if
 // the same node would give the same answer.
 func (f *forwardedRequest) retryLater(err error) {
+	f.sender.Waited = true
 	f.payload[0] = nil // the next owner may run an older release
 	if p := f.node.peer(f.place.Node.ID); p != nil && unknownCall(err) {
 		p.current.Store(false)
@@ -244,6 +261,7 @@ func (f *forwardedRequest) fail(err error) {
 	} else {
 		f.node.Stats.ForwardsRefused.Add(1)
 	}
+	f.node.keepKey(f.removal, f.key)
 	f.finish()
 	defer f.Release()
 	if f.noReply {

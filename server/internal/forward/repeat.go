@@ -1,0 +1,114 @@
+package forward
+
+import (
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/server/route"
+)
+
+const (
+	repeatEvery = 100 * time.Millisecond
+	// repeatBytes limits one call, which delays the other requests of its lane.
+	repeatBytes = 64 << 10
+)
+
+// Removal is an undelivered removal as its owner gets it. A call has markRepeat and a list of them in JSON. The reply has, for each, the set of the
+// shards in which it is done or needless.
+type Removal struct {
+	Target Target       `json:"target"`
+	Name   []byte       `json:"name"`
+	Age    int64        `json:"age"`              // nanoseconds since the client sent it
+	Shards route.Shards `json:"shards,omitempty"` // not for a key
+}
+
+// ReadRemovals returns the removals of a call, or false for any other call.
+func ReadRemovals(payload []byte) (removals []Removal, ok bool) {
+	if len(payload) == 0 || payload[0] != markRepeat {
+		return nil, false
+	}
+	var list []Removal // it escapes, so other calls must not come this far
+	err := json.Unmarshal(payload[1:], &list)
+	return list, err == nil
+}
+
+// repeatUndelivered runs while the node owes removals.
+func (n *Node) repeatUndelivered() {
+	for began := time.Now(); clock.Sleep(n.Context, repeatEvery); {
+		owing := n.undelivered.shards(n.Shards)
+		if owing.Empty() {
+			return
+		}
+		if time.Since(began) > time.Minute {
+			began = time.Now()
+			n.Log.Warn("invalidations wait for owners that this node cannot reach; a restart would lose them", "invalidations", n.Undelivered())
+		}
+		var round sync.WaitGroup
+		for node, shards := range n.byOwner(owing) {
+			round.Go(func() {
+				for n.repeatAt(node, shards) {
+				}
+			})
+		}
+		round.Wait()
+	}
+}
+
+func (n *Node) byOwner(shards route.Shards) map[string]route.Shards {
+	owned := make(map[string]route.Shards)
+	for id := range shards.All() {
+		at, _ := n.Routes.Route(id)
+		if owned[at.Node.ID] == nil {
+			owned[at.Node.ID] = route.NewShards(n.Shards)
+		}
+		owned[at.Node.ID].Add(id)
+	}
+	return owned
+}
+
+// repeatAt sends some removals to the owner of their shards, and reports whether it has done any.
+func (n *Node) repeatAt(node string, shards route.Shards) bool {
+	batch, removals := n.undelivered.next(n.Clock.Now(), shards)
+	if len(batch) == 0 {
+		return false
+	}
+	list, _ := json.Marshal(removals) // its types cannot fail
+	reply, err := n.ask(node, 0, time.Now().Add(n.Timeout), []byte{markRepeat}, list).await(n.Context).done()
+	switch {
+	case unknownCall(err):
+		return n.undelivered.settle(batch, n.repeatAtOlder(node, shards, removals))
+	case err != nil, len(reply) != len(batch)*len(shards):
+		return false
+	}
+	return n.undelivered.settle(batch, slices.Collect(slices.Chunk(route.Shards(reply), len(shards))))
+}
+
+// repeatAtOlder sends ld and lt to a node of an older release. Such a node cannot flush single shards, nor say whether that is needed.
+func (n *Node) repeatAtOlder(node string, shards route.Shards, removals []Removal) (done []route.Shards) {
+	deadline := time.Now().Add(n.Timeout)
+	for _, r := range removals {
+		covered := route.NewShards(n.Shards)
+		done = append(done, covered)
+		req := protocol.Request{Verb: protocol.VerbLD, Key: r.Name}
+		if r.Target == Tag {
+			req.Verb = protocol.VerbLT
+		}
+		raw, err := protocol.AppendRequest(nil, &req)
+		if r.Target == Prefix || err != nil {
+			n.Log.Warn("cannot repeat failed invalidations at a node of an older release; if it has kept the values, run leasectl flush", "node", node)
+			covered.AddAll(shards)
+			continue
+		}
+		a := n.ask(node, 0, deadline, raw).await(n.Context)
+		if _, err := a.done(); err == nil {
+			covered.AddAll(shards)
+		} else if a.err == nil && len(a.reply) > 0 && a.reply[0] == route.Covered {
+			_, _ = route.ReadCovered(a.reply[1:], covered) // a malformed reply covers nothing
+		}
+	}
+	return done
+}

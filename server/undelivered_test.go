@@ -1,0 +1,109 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	internode "github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/server/owner"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// cutOff starts three nodes, of which the first reaches no other, and has room for some hundred undelivered removals. heal returns when it has
+// repeated them.
+func cutOff(t *testing.T) (nodes []*node, heal func()) {
+	t.Parallel()
+	m := &callInterceptor{}
+	nodes = startNodes(t, 3, 2, func(c *Config) { c.connMemory = 1 << 20; m.install(c) })
+	m.intercept.Store(new(func(internode.Call) (bool, error) { return true, internode.ErrUnreachable }))
+	return nodes, func() {
+		m.intercept.Store(nil)
+		require.Eventually(t, func() bool { return nodes[0].forwarder.Undelivered() == 0 }, time.Minute, time.Millisecond)
+	}
+}
+
+// each returns a request for each key, which K stands for.
+func each(request string, keys ...string) string {
+	var all strings.Builder
+	for _, key := range keys {
+		all.WriteString(strings.ReplaceAll(request, "K", key))
+	}
+	return all.String()
+}
+
+func (p *testClient) storeAll(keys ...string) {
+	require.Empty(p.t, p.exchange(each("ms K 1 q\n1\n", keys...)))
+}
+
+func (p *testClient) hits(keys ...string) int {
+	return strings.Count(p.exchange(each("mg K\n", keys...)), "HD")
+}
+
+// R21: 1 A node cannot forward a removal. 2 Its client does not repeat it. 3 The owner can be reached again, and has kept its values.
+func TestSchedule_R21_UndeliveredRemovalsAreRepeated(t *testing.T) {
+	for _, older := range []bool{false, true} {
+		t.Run(fmt.Sprint("older=", older), func(t *testing.T) {
+			nodes, heal := cutOff(t)
+			nodes[1].basic.Store(older)
+			p, direct := dial(t, nodes[0].Server), dial(t, nodes[1].Server)
+			removes := []string{"delete K noreply\n", "md K\n", "ld K\n", "lc K L7\n", "set K 0 0 1\n2\n", "incr K 1\n", "touch K -1\n", "mg K T-1\n",
+				"gat -1 K\n", "gat -1 K K\n", "lt K\n"}
+			requests := append(removes, "add K 0 0 1\n2\n", "ms K 1 ME\n2\n", "touch K 100\n", "gat 100 K K\n", "get K\n", "lg K\n", "ls K 1 L7\n2\n")
+			keys := keysOf("k", 1, 3, len(requests))
+			for i, key := range keys {
+				direct.exchange(each("ls K 1 GK L"+direct.lease(key)+"\n1\n", key))
+				p.exchange(each(requests[i], key))
+			}
+			require.Equal(t, len(keys), direct.hits(keys...))
+			heal()
+			for i, key := range keys {
+				require.Equal(t, i < len(removes), direct.hits(key) == 0, requests[i])
+			}
+		})
+	}
+}
+
+func TestSchedule_R21_ALaterStoreStays(t *testing.T) {
+	nodes, heal := cutOff(t)
+	key, direct := keysOf("lock", 1, 3, 1)[0], dial(t, nodes[1].Server)
+	dial(t, nodes[0].Server).exchange(each("delete K\n", key))
+	time.Sleep(transit)
+	require.Equal(t, "STORED\n", direct.exchange(each("add K 0 0 1\n1\n", key)))
+	heal()
+	require.Equal(t, 1, direct.hits(key))
+}
+
+func TestSchedule_R21_AnOverflowFlushesWithinTheRights(t *testing.T) {
+	nodes, heal := cutOff(t)
+	setUsers(t, nodes[0].Server, "shop invalidate=shop:")
+	direct, deleted := dial(t, nodes[1].Server), keysOf("shop:", 1, 3, 1000)
+	spared := append(keysOf("blog:", 1, 3, 50), keysOf("shop:", 2, 3, 50)...)
+	direct.storeAll(deleted...)
+	direct.storeAll(spared...)
+	dialAs(t, nodes[0].Server, "shop").exchange(each("delete K noreply\n", deleted...))
+	require.Less(t, nodes[0].forwarder.Undelivered(), len(deleted))
+	heal()
+	require.Zero(t, direct.hits(deleted...))
+	require.Equal(t, len(spared), direct.hits(spared...))
+}
+
+func TestSchedule_R21_ACrashFlushesNothing(t *testing.T) {
+	nodes, heal := cutOff(t)
+	direct, kept, lost := dial(t, nodes[2].Server), keysOf("k", 2, 3, 50), keysOf("k", 1, 3, 1000)
+	direct.storeAll(kept...)
+	dial(t, nodes[0].Server).exchange(each("delete K noreply\n", lost...))
+	time.Sleep(transit)
+	for id := shard.ID(1); id < 16; id += 3 {
+		require.NoError(t, nodes[2].Host().Open(id, owner.Start{Epoch: 6}))
+	}
+	for _, n := range nodes {
+		require.NoError(t, n.Host().Route(mapOf(2, nodes, func(id shard.ID) int { return 2 * min(int(id)%3, 1) })))
+	}
+	direct.storeAll(lost...)
+	heal()
+	require.Equal(t, len(kept)+len(lost), direct.hits(kept...)+direct.hits(lost...))
+}
