@@ -199,10 +199,10 @@ func TestCutConnections(t *testing.T) {
 		nodes := startNodes(t, 2, loops, nil)
 		nodes[1].pauses.Store(true)
 		var clients sync.WaitGroup
-		var stored, unknown atomic.Int32
+		var stored, unknown, found atomic.Int32
 		var done atomic.Bool
 		for c := range 4 {
-			w := &cutWriter{t: t, stored: &stored, unknown: &unknown, p: dial(t, nodes[0].Server), key: keysOf(fmt.Sprintf("c%d", c), 1, 2, 1)[0]}
+			w := &cutWriter{t: t, stored: &stored, unknown: &unknown, found: &found, p: dial(t, nodes[0].Server), key: keysOf(fmt.Sprintf("c%d", c), 1, 2, 1)[0]}
 			clients.Go(func() {
 				for !done.Load() && w.store() && w.read() {
 				}
@@ -216,18 +216,21 @@ func TestCutConnections(t *testing.T) {
 		clients.Wait()
 		require.NotZero(t, stored.Load())
 		require.NotZero(t, unknown.Load())
+		require.NotZero(t, found.Load())
 		t.Logf("loops %d: %d stored, %d unknown", loops, stored.Load(), unknown.Load())
 	})
 }
 
 // cutWriter is the only writer of a key. It stores growing numbers and reads them back.
 type cutWriter struct {
-	t               *testing.T
-	p               *testClient
-	key             string
-	n, sure         int
-	maybe           map[int]bool // numbers that may be stored instead of sure
-	stored, unknown *atomic.Int32
+	t             *testing.T
+	p             *testClient
+	key           string
+	n, sure       int
+	maybe         map[int]bool // numbers that may be stored instead of sure
+	mayHaveFailed bool         // the node repeats the removal of a failed store, which can hit a later value
+
+	stored, unknown, found *atomic.Int32
 }
 
 // store stores the next number, sometimes after another one with noreply.
@@ -249,6 +252,8 @@ func (w *cutWriter) store() bool {
 	case !strings.HasSuffix(line, "nothing was done"):
 		w.t.Errorf("%q", line)
 		return false
+	default:
+		w.mayHaveFailed = true
 	}
 	return true
 }
@@ -258,13 +263,13 @@ func (w *cutWriter) unsure() {
 	if w.maybe == nil {
 		w.maybe = map[int]bool{}
 	}
-	w.maybe[w.n] = true
+	w.maybe[w.n], w.mayHaveFailed = true, true
 }
 
 func (w *cutWriter) read() bool {
 	w.p.send("gat 0 " + w.key + "\n") // unlike get, it reports a failure
 	line := w.p.line()
-	if strings.HasPrefix(line, "SERVER_ERROR unavailable") || line == "END" && w.sure == 0 {
+	if strings.HasPrefix(line, "SERVER_ERROR unavailable") || line == "END" && w.mayHaveFailed {
 		return true
 	}
 	if !strings.HasPrefix(line, "VALUE") {
@@ -279,6 +284,7 @@ func (w *cutWriter) read() bool {
 	}
 	// Earlier stores were executed before this one, or never will be.
 	w.sure = value
+	w.found.Add(1)
 	for n := range w.maybe {
 		if n <= value {
 			delete(w.maybe, n)

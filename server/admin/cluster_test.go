@@ -48,7 +48,7 @@ func (f *fakeCluster) Overview() control.Overview {
 	v := control.Overview{
 		Node: "n1", Cluster: "c1", Leader: "n1", Term: 7,
 		Nodes: []control.NodeStatus{
-			{ID: "n1", Member: control.Member{Client: "h:1", Admin: "h:2", Peer: "h:3", Weight: 9, Session: 4}, Votes: true, Shards: 1, Heard: 400 * time.Millisecond},
+			{ID: "n1", Member: control.Member{Client: "h:1", Admin: "h:2", Peer: "h:3", Weight: 9 << 20, Session: 4}, Votes: true, Shards: 1, Heard: 400 * time.Millisecond},
 			{ID: "n2", Member: control.Member{Draining: true, Removed: true}, Heard: -1},
 		},
 		Shards: []control.ShardStatus{{Owner: "n1", Epoch: 5, To: "n2"}},
@@ -97,7 +97,7 @@ func TestOperatorCommands(t *testing.T) {
 	require.Contains(t, e.Error, "start it with --data-dir")
 	n.admin.cluster = f
 	require.Equal(t, api.Nodes{Node: "n1", Cluster: "c1", Leader: "n1", Term: 7, DiskError: "it is full", Nodes: []api.Node{
-		{ID: "n1", Clients: "h:1", Admin: "h:2", Peers: "h:3", Alive: new(true), Leads: true, Votes: true, Shards: 1, MemoryBytes: 9, HeardMS: 400},
+		{ID: "n1", Clients: "h:1", Admin: "h:2", Peers: "h:3", Alive: new(true), Leads: true, Votes: true, Shards: 1, MemoryBytes: 9 << 20, HeardMS: 400},
 		{ID: "n2", Alive: new(false), Draining: true, Forgotten: true, HeardMS: -1},
 	}}, get[api.Nodes](n, api.PathNodes))
 	require.Equal(t, []api.Owner{{Node: "n1", Epoch: 5, MovesTo: "n2"}}, get[api.Owners](n, api.PathOwners).Shards)

@@ -33,7 +33,7 @@ func TestSchedule_R19_RejectedChanges(t *testing.T) {
 		"flush_all": {func() error { return w.Flush(now, now, nil) }, []bool{false, false}},
 		"get":       {func() error { return errorOf(w.Get(now, hash, key, nil)) }, []bool{true, true}},
 		"gat":       {func() error { return errorOf(w.GetAndTouch(now, hash, key, math.MaxInt64, nil)) }, []bool{true, true}},
-		"ms ME":     {func() error { return errorOf(w.Add(now, hash, key, nil)) }, []bool{true, true}},
+		"ms ME":     {func() error { return errorOf(w.EditToStore(now, hash, key, lease.Add, nil)) }, []bool{true, true}},
 		"add":       {func() error { return errorOf(w.Put(now, hash, key, lease.Add, lease.Item{})) }, []bool{true, true}},
 	} {
 		w, now = newOwner(t, newKeeper(1)), realTime()
