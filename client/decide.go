@@ -208,6 +208,7 @@ func (k *call) load(r *reader, cause MissCause, lease *Lease) {
 	}
 	r.event.Cause = cmp.Or(r.event.Cause, cause)
 	r.wake, r.lease, r.until = k.wake, k.o.lease, k.came.Add(cmp.Or(max(k.o.maxWait, 0), defaultMaxWait))
+	r.hurried = k.o.typed() != nil && k.o.typed().Hurried
 	r.alone = r.alone || mustNotWait(k.ctx, k.c, r.key)
 	k.c.reads.enter(r, lease)
 }

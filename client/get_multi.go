@@ -197,7 +197,7 @@ func (m *multi) next(mayAsk bool) []*sharedLoad {
 // wait returns when a reader may have a result or a load to run, or false when ctx has ended.
 func (m *multi) wait(ctx context.Context) bool {
 	var late <-chan time.Time
-	if left := time.Until(m.readers[0].until); left > 0 {
+	if left := time.Until(m.readers[0].until); left > 0 || m.readers[0].hurried {
 		timer := time.NewTimer(left)
 		defer timer.Stop()
 		late = timer.C

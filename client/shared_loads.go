@@ -54,15 +54,16 @@ type missedKey struct {
 type reader struct {
 	decision
 
-	ctx    context.Context
-	key    string
-	came   time.Time     // before its first request
-	until  time.Time     // how long it waits for others; see maxLoads
-	lease  time.Duration // the requested length of a lease
-	kind   string        // see WithKind
-	direct bool          // see hook.Scope
-	hit    *LeaseResult  // the result if it cannot load, or nil
-	wake   chan struct{} // has room for one signal; the readers of one GetMulti share it
+	ctx     context.Context
+	key     string
+	came    time.Time     // before its first request
+	until   time.Time     // how long it waits for others; see maxLoads
+	lease   time.Duration // the requested length of a lease
+	kind    string        // see WithKind
+	direct  bool          // see hook.Scope
+	hurried bool          // at until, it also leaves the load of another reader
+	hit     *LeaseResult  // the result if it cannot load, or nil
+	wake    chan struct{} // has room for one signal; the readers of one GetMulti share it
 
 	// Guarded by sharedReads.mu.
 	alone  bool        // begins a load at once, and shares it with nobody
@@ -174,6 +175,12 @@ func (s *sharedReads) nextOf(readers []*reader, mayAsk bool) (done, waiting []*r
 // advance finds something to wait for, or returns a load that the reader must run.
 func (s *sharedReads) advance(r *reader, now time.Time, mayAsk bool) *sharedLoad {
 	late := !now.Before(r.until)
+	if late && r.hurried && r.result == nil && (r.load == nil || r.load.owner != r) {
+		if r.load != nil {
+			r.load.leave()
+		}
+		r.load, r.alone = nil, true
+	}
 	if r.result != nil || r.load != nil || r.asked && !late {
 		return nil
 	}

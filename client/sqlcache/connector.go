@@ -16,6 +16,9 @@ type Options struct {
 	WriteWait time.Duration
 	// TTL is how long a result is kept if its rows do not change [10 min].
 	TTL time.Duration
+	// TransparentWrappers declares that the wrappers between the connector and the driver change no statement, session or result. Without it, the
+	// connector caches only if they are tracers that it knows, such as otelsql.
+	TransparentWrappers bool
 }
 
 // Connector caches the queries of a program that uses package database/sql. inner is the connector of pgx's stdlib or of lib/pq:
@@ -24,12 +27,14 @@ type Options struct {
 //
 // A query outside of a transaction is cached by its text and arguments, until a row changes that it may have read. All else passes to the driver.
 // A write returns once every instance of the program will read it. If the follower does not confirm that within Options.WriteWait, the write
-// returns all the same, and this connector reads the database meanwhile.
+// returns all the same, and the connectors of this client read the database meanwhile. They also do so for a moment after a lock is granted, so
+// that the program reads what the last holder has written.
 //
 // The connector opens up to two connections of its own, which end with the sql.DB. In sql.Conn.Raw, Unwrap returns the driver's connection. With
 // invalid arguments, each use of the sql.DB fails with client.ErrInvalid.
 func Connector(c *client.Client, inner driver.Connector, o Options) driver.Connector {
-	return connector.New(c, inner, cmp.Or(o.WriteWait, 250*time.Millisecond), cmp.Or(o.TTL, 10*time.Minute))
+	o.WriteWait, o.TTL = cmp.Or(o.WriteWait, 250*time.Millisecond), cmp.Or(o.TTL, 10*time.Minute)
+	return connector.New(c, inner, connector.Options(o))
 }
 
 // Fresh returns a context whose queries through a Connector always ask the database. Use it after a NOTIFY, or a write that has bypassed the

@@ -5,6 +5,14 @@ const (
 	// Identity names the database. It is the same after a failover, and differs for a restored dump.
 	Identity = `(SELECT system_identifier || '/' || oid FROM pg_control_system(), pg_database WHERE datname = current_database())`
 
+	// Server names the running server. Unlike Identity, it differs between a primary and its standby.
+	Server = `extract(epoch FROM pg_postmaster_start_time())::text`
+
+	// ExtensionSettings is a JSON object with the defaults of the settings that the session's libraries have defined, and that may change a result.
+	// SessionState has those of pg_trgm.
+	ExtensionSettings = `(SELECT coalesce(json_object_agg(name, coalesce(boot_val, '')), '{}')::text FROM pg_settings
+		WHERE name ~ '^[[:alnum:]_]+[.][[:alnum:]_.]+$' AND name !~ '^(pg_trgm|plpgsql|auto_explain|pg_stat_statements|pgaudit)[.]' AND context IN ('user', 'superuser'))`
+
 	// SearchPath is a number for the database and the schemas in which this session looks up names. Unlike the others, it depends on the role.
 	SearchPath = `hashtextextended(current_database() || current_schemas(false)::text, 0)`
 

@@ -14,9 +14,13 @@ const (
 	ChangesCatalog
 	ChangesSession
 	DefinesFunctions // by its own words, so Functions must be read again
+	TakesLock
+	LocksRows    // only if it finds any
+	LocksSession // with a lock that outlasts the transaction
 
+	Locks = TakesLock | LocksRows
 	// Anything is what a function of the program may do.
-	Anything = WritesRows | ChangesCatalog | ChangesSession
+	Anything = WritesRows | ChangesCatalog | ChangesSession | TakesLock
 )
 
 // TxState says whether a connection is in a transaction.
@@ -36,6 +40,10 @@ type Text struct {
 	Shape   string // of a query: its text without comments, literals and the lengths of lists
 	Table   string // of a query: the first name after FROM
 
+	MayReadTable bool // it has the word FROM or TABLE
+	TriesLock    bool // it selects only whether it has got an advisory lock
+	Fetches      bool // it moves a cursor
+
 	Controls bool    // it begins or ends a transaction
 	Leaves   TxState // the state after its success, if it does
 
@@ -50,7 +58,7 @@ func Classify(text string) *Text {
 	t := new(Text)
 	all, ok := tokenizeAny(text)
 	if !ok {
-		return &Text{Effects: Anything | DefinesFunctions, Controls: true, Leaves: MaybeInTransaction}
+		return &Text{Effects: Anything | DefinesFunctions | LocksSession, Controls: true, Leaves: MaybeInTransaction}
 	}
 	statements, isQuery := 0, false
 	for rest := all; len(rest) > 0; {
@@ -71,12 +79,19 @@ func Classify(text string) *Text {
 		*list = slices.Clone(slices.Compact(*list))
 	}
 	t.Single = statements == 1
+	if !t.Single && t.Effects&LocksRows != 0 { // drivers count only the rows of the last statement
+		t.Effects |= TakesLock
+	}
 	t.IsQuery = t.Single && isQuery && t.Effects == 0
+	t.MayReadTable = hasWord(all, "from", "table")
+	t.TriesLock = t.Effects&TakesLock != 0 && onlyTriesLock.MatchString(shapeOf(all))
 	if t.IsQuery {
 		t.Shape, t.Table = shapeOf(all), firstTable(all)
 	}
 	return t
 }
+
+var onlyTriesLock = regexp.MustCompile(`^select (pg_catalog\.)?pg_try_advisory\w+ \(([^()]*|hashtext \([^()]*\))\)( as \w+)?( ;)?$`)
 
 var escapedLiteral = regexp.MustCompile(`(?s)^(?:[eE]'(?:[^'\\]|\\.|'')*'|[uU]&'(?:[^']|'')*')`)
 
@@ -138,8 +153,16 @@ func (t *Text) add(all []token) (isQuery bool) {
 	case first.isWord("set", "reset", "discard", "load"):
 		t.Effects |= ChangesSession
 	case first.isWord("explain") && !hasWord(all, "analyze", "analyse"),
-		first.isWord("show", "savepoint", "release", "lock", "listen", "unlisten", "notify", "prepare", "deallocate", "fetch", "move", "close", "analyze"):
-	case first.isWord("call", "execute", "truncate", "refresh"):
+		first.isWord("show", "savepoint", "release", "listen", "unlisten", "notify", "prepare", "deallocate", "close", "analyze"):
+	case first.isWord("lock"):
+		t.Effects |= TakesLock
+	case first.isWord("fetch", "move"):
+		t.Fetches = true
+	case first.isWord("call", "execute"):
+		t.Effects |= Anything | LocksSession
+	case first.isWord("do"):
+		t.Effects |= Anything | DefinesFunctions | LocksSession
+	case first.isWord("truncate", "refresh"):
 		t.Effects |= Anything
 	default:
 		t.Effects |= Anything | DefinesFunctions
@@ -149,6 +172,7 @@ func (t *Text) add(all []token) (isQuery bool) {
 
 // addWords looks for writes inside a statement, and collects the names that may lead to functions.
 func (t *Text) addWords(all []token) {
+	t.Effects |= locksOf(all)
 	var before token
 	for i, now := range all {
 		switch {
@@ -156,7 +180,7 @@ func (t *Text) addWords(all []token) {
 			t.Effects |= WritesRows
 		case now.isWord("into") && !before.isWord("insert", "merge"): // it creates a table
 			t.Effects |= Anything
-		case now.isWord("pg_settings") && t.Effects != 0:
+		case now.isWord("pg_settings") && t.Effects&WritesRows != 0:
 			t.Effects |= ChangesSession
 		case now.isName() && i+1 < len(all) && all[i+1].is("(") && !before.is(")") && !before.isWord("as", "into", "ordinality") && !namesQuery(all[i:]):
 			t.calls = append(t.calls, now.text+"(")
@@ -167,6 +191,32 @@ func (t *Text) addWords(all []token) {
 		}
 		before = now
 	}
+}
+
+// locksOf returns the locks that the words of one statement ask for.
+func locksOf(all []token) (effects Effects) {
+	depth := 0
+	for i, t := range all[:len(all)-1] {
+		switch next := all[i+1]; {
+		case t.is("("):
+			depth++
+		case t.is(")"):
+			depth--
+		case t.isWord("for") && next.isWord("update", "share", "no", "key"):
+			effects |= LocksRows
+			if depth > 0 && !hasWord(all[i:], "skip") || hasWord(all, "offset") { // it may lock rows that it does not return
+				effects |= TakesLock
+			}
+		case t.isName() && next.is("("):
+			effects |= advisoryLocks[strings.TrimSuffix(t.text, "_shared")]
+		}
+	}
+	return effects
+}
+
+var advisoryLocks = map[string]Effects{
+	"pg_advisory_lock": TakesLock | LocksSession, "pg_try_advisory_lock": TakesLock | LocksSession,
+	"pg_advisory_xact_lock": TakesLock, "pg_try_advisory_xact_lock": TakesLock,
 }
 
 // namesQuery reports whether tokens begin with `name(a, b) AS (`, as in a WITH.

@@ -7,10 +7,13 @@ import (
 )
 
 func TestEffects(t *testing.T) {
-	functions := Functions{"count(": 0, "values(": 0, "as(": 0, "on(": 0, "unnest(": 0, "bump(": Anything, "bumping": Anything, "set_config(": ChangesSession}
+	functions := Functions{"pg_advisory_lock_shared(": 0, "count(": 0, "values(": 0, "as(": 0, "on(": 0, "unnest(": 0, "bump(": Anything, "bumping": Anything, "set_config(": ChangesSession}
 	for text, want := range map[string]Effects{
-		"SELECT count(*), 'insert' FROM t FOR NO KEY UPDATE -- delete": 0,
-		"WITH a AS (TABLE t), b(x) AS (SELECT bump) TABLE b":           0,
+		"SELECT count(*), 'insert' FROM t FOR NO KEY UPDATE -- delete": LocksRows,
+		"WITH a AS (TABLE t FOR SHARE) SELECT FROM a WHERE false":      Locks,
+		"LOCK t":                            TakesLock,
+		"SELECT pg_advisory_lock_shared(1)": TakesLock | LocksSession,
+		"WITH a AS (TABLE t), b(x) AS (SELECT bump) TABLE b": 0,
 		"SET LOCAL ROLE a":                                     0,
 		"SELECT id FROM unnest($1) k(id)":                      0,
 		`INSERT INTO t (a) VALUES (E'\'; DROP')`:               WritesRows,
@@ -20,7 +23,7 @@ func TestEffects(t *testing.T) {
 		"/* */ set search_path = a":                            ChangesSession,
 		`SELECT DISTINCT ON (a) "bump"()`:                      Anything,
 		"SELECT * FROM bumping":                                Anything,
-		"SELECT just_created()":                                Anything,
+		"SELECT just_created()":                                Anything | LocksSession,
 		"SELECT 1 INTO TEMP t":                                 Anything,
 		"EXPLAIN ANALYZE DELETE FROM t":                        Anything | DefinesFunctions,
 		"COMMIT PREPARED 'a'":                                  Anything | DefinesFunctions,

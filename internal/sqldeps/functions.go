@@ -11,52 +11,61 @@ type Functions map[string]Effects
 // triggers stands in Functions for what a write may do besides.
 const triggers = ""
 
-// functionsQuery takes a function of the program that is VOLATILE for one that does anything, and so any function whose body names it. A STABLE
-// one may change the session. No built-in function writes a table. The names without effects tell a call of a new function from the rest.
-var functionsQuery = fmt.Sprintf(`
-WITH RECURSIVE procs AS (SELECT oid, proname, oid >= 16384 AND pronargs = 1 AND (SELECT typtype = 'c' FROM pg_type WHERE oid = proargtypes[0]) AS of_row, CASE
+// objectsQuery returns the id, the name and the own effects of each function, view and operator, and the body of a function that is not VOLATILE.
+//
+// A function of the program that is VOLATILE may do anything, and a STABLE one may change the session. No built-in function writes a table. The
+// names without effects tell a call of a new function from the rest.
+var objectsQuery = fmt.Sprintf(`
+WITH locks AS MATERIALIZED (SELECT ':hasForUpdate true|:funcid (' || string_agg(oid::text, '|') || ') ' AS in_tree,
+		CASE WHEN EXISTS (SELECT FROM pg_proc WHERE oid >= 16384 AND strpos(lower(prosrc COLLATE "C"), 'advisory_lock') > 0) THEN %[4]d ELSE 0 END AS of_session
+	FROM pg_proc WHERE proname ~ '^pg_(try_)?advisory_(xact_)?lock')
+SELECT oid::int8, proname || '(', CASE
 		WHEN oid < 16384 THEN CASE WHEN proname = 'set_config' THEN %[2]d WHEN proname ~ '_to_xml|^ts_(stat|rewrite)$' THEN %[1]d ELSE 0 END
+		WHEN prosqlbody::text ~ in_tree THEN %[1]d | %[4]d
 		WHEN provolatile = 'i' OR prorettype = 'trigger'::regtype OR probin ~ '(pgcrypto|uuid-ossp|unaccent)$' THEN 0
-		WHEN provolatile = 'v' THEN %[1]d WHEN probin IS NULL THEN %[2]d ELSE 0 END AS effects FROM pg_proc),
-	bodies AS MATERIALIZED (SELECT oid, translate(lower(prosrc), '" ', '') AS body FROM pg_proc WHERE oid >= 16384 AND provolatile <> 'v' AND probin IS NULL),
-	callers(class, oid, effects) AS (SELECT 'pg_proc'::regclass, oid, effects FROM procs WHERE oid >= 16384 AND effects > 0
-		UNION SELECT caller.*, effects FROM callers c, LATERAL (
-			SELECT CASE WHEN r.oid IS NULL THEN classid::regclass ELSE 'pg_class' END, coalesce(ev_class, objid)
-			FROM pg_depend LEFT JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND r.oid = objid
-			WHERE refclassid = class AND refobjid = c.oid AND (r.oid IS NOT NULL OR classid IN ('pg_operator'::regclass, 'pg_proc'::regclass))
-			UNION ALL SELECT class, b.oid FROM bodies b WHERE class = 'pg_proc'::regclass AND effects = %[1]d
-				AND strpos(body, (SELECT lower(proname) || '(' FROM pg_proc WHERE oid = c.oid)) > 0) caller)
-SELECT name, bit_or(effects) FROM (
-	SELECT proname || '(', effects FROM procs
-	UNION ALL SELECT proname || ending, c.effects FROM callers c JOIN procs USING (oid), unnest('{(,""}'::text[]) ending
-		WHERE class = 'pg_proc'::regclass AND (of_row OR ending = '(')
-	UNION ALL SELECT relname::text, effects FROM callers JOIN pg_class USING (oid) WHERE class = 'pg_class'::regclass AND relkind <> 'm'
-	UNION ALL SELECT oprname::text, effects FROM callers JOIN pg_operator USING (oid) WHERE class = 'pg_operator'::regclass
-		AND oprname NOT IN (SELECT oprname FROM pg_operator WHERE oid < 16384)
-	UNION ALL SELECT '', %[2]d FROM pg_proc WHERE oid >= 16384 AND prorettype = 'trigger'::regtype
-		AND prosrc ~* 'set_config|set +(session|role|search_path|time ?zone)|create +temp'
-	UNION ALL SELECT typname || '(', 0 FROM pg_type WHERE typcategory <> 'A'
-	UNION ALL SELECT word || '(', 0 FROM pg_get_keywords()) names(name, effects) GROUP BY name`, Anything, ChangesSession)
+		WHEN provolatile = 'v' THEN %[1]d | of_session WHEN probin IS NULL THEN %[2]d ELSE 0 END,
+	CASE WHEN oid >= 16384 AND provolatile <> 'v' AND probin IS NULL THEN prosrc ELSE '' END FROM pg_proc, locks
+UNION ALL SELECT p.oid::int8, proname::text, 0, '' FROM pg_proc p JOIN pg_type t ON t.oid = proargtypes[0] WHERE p.oid >= 16384 AND pronargs = 1 AND typtype = 'c'
+UNION ALL SELECT c.oid::int8, relname::text, CASE WHEN ev_action::text ~ in_tree THEN %[3]d | %[4]d ELSE 0 END, ''
+	FROM pg_rewrite JOIN pg_class c ON c.oid = ev_class, locks WHERE ev_class >= 16384 AND relkind <> 'm'
+UNION ALL SELECT oid::int8, oprname::text, 0, '' FROM pg_operator WHERE oid >= 16384 AND oprname NOT IN (SELECT oprname FROM pg_operator WHERE oid < 16384)
+UNION ALL SELECT -1, '', CASE WHEN prosrc ~* 'set_config|set +(session|role|search_path|time ?zone)|create +temp' THEN %[2]d ELSE 0 END
+		| CASE WHEN prosrc ~* 'advisory_(xact_)?lock' THEN %[3]d | of_session ELSE 0 END, ''
+	FROM pg_proc, locks WHERE oid >= 16384 AND prorettype = 'trigger'::regtype
+UNION ALL SELECT 0, typname || '(', 0, '' FROM pg_type WHERE typcategory <> 'A'
+UNION ALL SELECT 0, word || '(', 0, '' FROM pg_get_keywords()`, Anything, ChangesSession, TakesLock, LocksSession)
+
+// usesQuery returns the ids of an object and of one that uses it, as far as the catalog records that.
+const usesQuery = `
+SELECT DISTINCT refobjid::int8, coalesce(ev_class, objid)::int8 FROM pg_depend LEFT JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND r.oid = objid
+WHERE refobjid >= 16384 AND classid IN ('pg_rewrite'::regclass, 'pg_operator'::regclass, 'pg_proc'::regclass)
+	AND refclassid IN ('pg_class'::regclass, 'pg_operator'::regclass, 'pg_proc'::regclass)`
 
 // ReadFunctions needs a transaction with NoJIT.
 func ReadFunctions(ctx context.Context, tx Session) (Functions, error) {
-	all := make(Functions)
-	var name string
-	var effects int
-	if err := tx.Query(ctx, functionsQuery, nil, []any{&name, &effects}, func() { all[name] = Effects(effects) }); err != nil {
+	g := callGraph{objects: make(map[int64]*object), callers: make(map[string][]*object)}
+	var id, user, effects int64
+	var name, body string
+	if err := tx.Query(ctx, objectsQuery, nil, []any{&id, &name, &effects, &body}, func() { g.add(id, name, Effects(effects), body) }); err != nil {
 		return nil, err
 	}
-	return all, nil
+	if err := tx.Query(ctx, usesQuery, nil, []any{&id, &user}, func() { g.object(id).users = append(g.object(id).users, g.object(user)) }); err != nil {
+		return nil, err
+	}
+	return g.functions(), nil
 }
 
 // MayCall reports whether the effects of the text depend on the catalog.
 func (t *Text) MayCall() bool { return len(t.calls)+len(t.names) > 0 && t.Effects&Anything != Anything }
 
-// EffectsOf returns those of the functions that a text may call. f is nil if they are unknown.
+// EffectsOf returns the effects of the functions that a text may call. f is nil if they are unknown.
 func (f Functions) EffectsOf(t *Text) (effects Effects) {
 	for _, name := range t.calls {
 		own, known := f[name]
-		if !known {
+		switch {
+		case !known && t.IsQuery:
+			return Anything | LocksSession
+		case !known:
 			return Anything
 		}
 		effects |= own

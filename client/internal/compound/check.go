@@ -23,6 +23,8 @@ import (
 // Checker compares lists of parts with the cache. A hit should neither move its parts nor wait for a second round trip, so it remembers what it
 // has seen. Whatever it forgets costs only time.
 type Checker struct {
+	Unconfirmed Unconfirmed
+
 	client       hook.Client
 	seen         *recent.Map[seenPart] // by the key of a part
 	lists        *recent.Map[partList] // the last one of a value, by its key

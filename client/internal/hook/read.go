@@ -13,6 +13,8 @@ type Read struct {
 	Along []Part
 	// Sparing means that a miss takes a lease only if the Judge admits it.
 	Sparing bool
+	// Hurried means that MaxWait also ends the wait for a load of this client.
+	Hurried bool
 	Grant   *Grant // nil unless the reader wants a near copy
 }
 

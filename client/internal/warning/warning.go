@@ -65,6 +65,8 @@ var (
 		"remove the option; for a value that may be old, use a plain loader with cache.IgnoreParts and a short cache.TTL"}
 	LateWrite = &Cause{"late write", "the follower has not confirmed a write in time, so this connector reads the database, and others may show the write later",
 		"check the follower and the cache with `leasectl doctor`, or raise sqlcache.Options.WriteWait"}
+	Wrapper = &Cause{"wrapper", "the connector does not know what a layer between it and the driver does, so it caches nothing",
+		"put that layer around the connector; if it changes no statement, session or result, set sqlcache.Options.TransparentWrappers"}
 	Statement  = &Cause{Name: "statement", Message: "a query does something whose changes cannot be followed, so its result is not cached"}
 	NoFollower = &Cause{Name: "no follower", Message: "no follower covers the queries of sqlcache, so they are not cached"}
 	NoFence    = &Cause{"no fence", "nothing is cached, because the database does not confirm the fence",

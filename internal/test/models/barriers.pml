@@ -2,7 +2,7 @@
  *
  * The follower is reduced to what follower.pml and markers.pml show: it passes the commits in order, a hit lacks none that it has passed, and it
  * confirms a barrier only after all commits from before its sending. A read through this connector must show each write that has returned. A read
- * elsewhere must show each one whose barrier was confirmed.
+ * elsewhere must show each one whose barrier was confirmed. A lock counts like a returned write for all commits before its grant.
  *
  * bounds: WRITES=2 FAILURES=1
  */
@@ -11,6 +11,8 @@ mtype = { Nothing,
 	OnlyUnsent,    /* it shares only a barrier that is not sent yet */
 	PassThrough,   /* after a write without confirmation, the connector reads the database */
 	LastWrite,     /* it does so until the barrier of the last such write has succeeded */
+	AfterGrant,    /* a lock asks for its barrier after its grant */
+	OweForLock,    /* until that has passed, the connector reads the database */
 	OnlySuccess    /* a barrier that has failed does not count */
 };
 #include "rules.h"
@@ -41,6 +43,14 @@ active [2] proctype Writer() {  /* conn.settle */
 		returned = MAX(returned, commit); commit = 0; own = 0
 	   }
 	od
+}
+
+active proctype Locker() {      /* conn.gotLock */
+	byte before, own;
+	when(without(AfterGrant), request(own));
+	before = commits;
+	when(rule(AfterGrant), request(own));
+	atomic { when(rule(OweForLock), owed = MAX(owed, own)); returned = MAX(returned, before); before = 0; own = 0 }
 }
 
 active proctype Sender() {      /* barriers.run */

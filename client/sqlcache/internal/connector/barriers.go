@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,19 +9,27 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 )
 
 // barriers lets writes wait until the follower has passed them. One barrier is under way at a time.
 //
-// INVARIANT: a write counts only on a barrier that is sent after its commit.
+// INVARIANT: a write counts only on a barrier that is sent after its commit, and a lock on one that is sent after its grant.
 //
-// INVARIANT: from when a write returns without its barrier until that or a later one has succeeded, isBehind is true.
+// INVARIANT: from when a write returns without its barrier, or a lock is granted, isBehind is true until that barrier or a later one has
+// succeeded, or the follower's bound has passed.
 type barriers struct {
-	ctx      context.Context
-	pass     func(ctx context.Context, catalog bool) error
-	patience time.Duration
-	warnings *warning.Log
+	ctx        context.Context
+	pass       func(context.Context, scope) error
+	longestLag func() time.Duration
+	courier    *courier
+	shared     *compound.Writer // shows isBehind to the client's other connectors
+	strayed    *compound.Writer // for writes on a server that no barrier reaches; it never catches up
+	patience   time.Duration
+	warnings   *warning.Log
 
 	owed, passed atomic.Uint64 // the numbers of the last barrier that a write has left, and of the last that has succeeded
 
@@ -32,9 +41,26 @@ type barriers struct {
 }
 
 type barrier struct {
-	number  uint64
+	number uint64
+	scope
+	asked time.Time // by the last write or lock
+	done  chan struct{}
+}
+
+// scope is what a barrier must cover.
+type scope struct {
 	catalog bool
-	done    chan struct{}
+	server  string // empty for any
+}
+
+func (s *scope) add(other scope) {
+	s.catalog = s.catalog || other.catalog
+	switch {
+	case s.server == "":
+		s.server = other.server
+	case other.server != "" && other.server != s.server:
+		s.server = "several" // so the barrier fails
+	}
 }
 
 const (
@@ -47,28 +73,41 @@ var errLate = errors.New("no reply within WriteWait")
 // isBehind reports whether the cache may lack a write of this connector that has returned.
 func (b *barriers) isBehind() bool { return b.owed.Load() > b.passed.Load() }
 
-// await follows a commit, and never fails.
-func (b *barriers) await(ctx context.Context, catalog bool) {
+// ask follows a commit, and returns its barrier. Either await or owe must follow before the program learns of the commit.
+func (b *barriers) ask(needs scope) *barrier {
 	b.mu.Lock()
-	own, waits := b.request(catalog), b.trouble == nil
-	b.mu.Unlock()
-	late := false
-	if waits {
-		limit := within(ctx, b.patience)
-		select {
-		case <-own.done:
-		case <-time.After(limit):
-			late = limit == b.patience
-		case <-ctx.Done():
-		}
-	}
+	defer b.mu.Unlock()
+	return b.request(needs, time.Now())
+}
+
+// owe sends reads to the database until a barrier has passed. It reports whether that is still to come.
+func (b *barriers) owe(own *barrier) bool {
 	b.mu.Lock()
+	defer b.mu.Unlock()
 	if b.passed.Load() >= own.number {
-		b.mu.Unlock()
-		return
+		return false
 	}
 	b.owed.Store(max(b.owed.Load(), own.number))
-	if late && b.trouble == nil {
+	if !b.isForeign() {
+		b.shared.FallBehind()
+	}
+	return true
+}
+
+// isForeign reports whether the connector's database is not the followed one. Its writes then concern no other connector.
+func (b *barriers) isForeign() bool { return errors.Is(b.trouble, client.ErrInvalid) }
+
+// await never fails. spare is the writer's connection if the barrier may use it, and otherwise nil.
+func (b *barriers) await(ctx context.Context, own *barrier, spare track.Conn) {
+	b.mu.Lock()
+	waits := b.trouble == nil || spare != nil && b.courier.starved.Load()
+	b.mu.Unlock()
+	late := waits && b.wait(ctx, own, spare)
+	if !b.owe(own) {
+		return
+	}
+	b.mu.Lock()
+	if late && b.trouble == nil && b.passed.Load() < own.number {
 		b.trouble = errLate
 	}
 	trouble := b.trouble
@@ -78,13 +117,40 @@ func (b *barriers) await(ctx context.Context, catalog bool) {
 	}
 }
 
+// wait reports whether the barrier has taken all of patience.
+func (b *barriers) wait(ctx context.Context, own *barrier, spare track.Conn) (late bool) {
+	var errands chan errand
+	if spare != nil {
+		errands = b.courier.errands
+	}
+	limit := within(ctx, b.patience)
+	timeout := time.After(limit)
+	for {
+		select {
+		case e := <-errands:
+			limited, cancel := context.WithTimeout(b.ctx, b.patience) // the writer's cancellation would close the connection
+			e.run(limited, spare)
+			cancel()
+		case <-own.done:
+			return false
+		case <-timeout:
+			return limit == b.patience
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
 // request is called under the lock.
-func (b *barriers) request(catalog bool) *barrier {
+func (b *barriers) request(needs scope, asked time.Time) *barrier {
 	if b.next == nil {
 		b.count++
 		b.next = &barrier{number: b.count, done: make(chan struct{})}
 	}
-	b.next.catalog = b.next.catalog || catalog
+	b.next.add(needs)
+	if asked.After(b.next.asked) {
+		b.next.asked = asked
+	}
 	if !b.running {
 		b.running = true
 		go b.run()
@@ -128,9 +194,9 @@ func (b *barriers) send(sent *barrier) (err error) {
 			err = fmt.Errorf("panic: %v", p)
 		}
 	}()
-	ctx, cancel := context.WithTimeout(b.ctx, barrierTimeout)
+	ctx, cancel := context.WithTimeout(b.ctx, cmp.Or(2*b.longestLag(), barrierTimeout))
 	defer cancel()
-	return b.pass(ctx, sent.catalog)
+	return b.pass(ctx, sent.scope)
 }
 
 // finish reports whether the barrier had no trouble.
@@ -139,14 +205,33 @@ func (b *barriers) finish(sent *barrier, err error, took time.Duration) bool {
 	defer b.mu.Unlock()
 	defer close(sent.done)
 	b.trouble = err
-	if err == nil {
-		b.passed.Store(sent.number)
-	}
 	if err == nil && took > b.patience {
 		b.trouble = errLate
 	}
-	if b.trouble != nil {
-		b.request(sent.catalog && err != nil)
+	if errors.Is(err, errOtherServer) { // only the bound covers those writes, so a repetition is of no use to them
+		b.strayed.FallBehind()
+		sent.server = ""
+	}
+	expired := b.isCovered(sent.asked)
+	passed := expired || err == nil
+	if passed {
+		b.passed.Store(sent.number)
+		sent.scope = scope{}
+	}
+	if !b.isBehind() || b.isForeign() {
+		b.shared.CatchUp()
+	}
+	if expired && err != nil && b.next == nil && !b.isForeign() { // the next write tries again
+		b.trouble = nil
+	}
+	if !passed || b.trouble == errLate {
+		b.request(sent.scope, sent.asked)
 	}
 	return b.trouble == nil
+}
+
+// isCovered reports whether the follower's bound has passed since a time.
+func (b *barriers) isCovered(at time.Time) bool {
+	lag := b.longestLag()
+	return lag > 0 && time.Since(at) > lag
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
@@ -19,6 +20,7 @@ import (
 // follower confirms barriers after a delay.
 type follower struct {
 	barriers
+	unconfirmed            compound.Unconfirmed
 	delay, sent, ofCatalog atomic.Int64
 	down                   atomic.Bool
 }
@@ -28,7 +30,8 @@ func withFollower(t *testing.T, play func(*testing.T, *follower)) {
 		f := new(follower)
 		f.delay.Store(int64(10 * time.Millisecond))
 		f.barriers = barriers{ctx: t.Context(), patience: 250 * time.Millisecond, warnings: &warning.Log{Own: slog.New(slog.DiscardHandler)}}
-		f.pass = func(ctx context.Context, catalog bool) error {
+		f.shared, f.longestLag = f.unconfirmed.NewWriter(), func() time.Duration { return time.Hour }
+		f.pass = func(ctx context.Context, needs scope) error {
 			f.sent.Add(1)
 			select {
 			case <-time.After(time.Duration(f.delay.Load())):
@@ -37,7 +40,7 @@ func withFollower(t *testing.T, play func(*testing.T, *follower)) {
 			if f.down.Load() {
 				return io.EOF
 			}
-			if catalog {
+			if needs.catalog {
 				f.ofCatalog.Add(1)
 			}
 			return ctx.Err()
@@ -49,7 +52,7 @@ func withFollower(t *testing.T, play func(*testing.T, *follower)) {
 // write returns the milliseconds that it has waited.
 func (f *follower) write(ctx context.Context) int {
 	began := time.Now()
-	f.await(ctx, false)
+	f.await(ctx, f.ask(scope{}), nil)
 	return int(time.Since(began).Milliseconds())
 }
 
@@ -90,7 +93,7 @@ func TestSchedule_Q22_LateBarriers(t *testing.T) {
 func TestSchedule_Q22_FailedAndCancelled(t *testing.T) {
 	withFollower(t, func(t *testing.T, f *follower) {
 		f.down.Store(true)
-		f.await(t.Context(), true)
+		f.await(t.Context(), f.ask(scope{catalog: true}), nil)
 		time.Sleep(time.Minute)
 		require.True(t, f.isBehind())
 		f.down.Store(false)
@@ -104,5 +107,18 @@ func TestSchedule_Q22_FailedAndCancelled(t *testing.T) {
 		require.True(t, f.isBehind())
 		require.Positive(t, f.write(t.Context()), "other writes still wait")
 		require.False(t, f.isBehind())
+	})
+}
+
+func TestFailingBarriersEndWithTheBound(t *testing.T) {
+	withFollower(t, func(t *testing.T, f *follower) {
+		f.down.Store(true)
+		f.write(t.Context())
+		require.True(t, f.unconfirmed.Since(time.Hour))
+		time.Sleep(time.Hour + time.Minute)
+		require.False(t, f.isBehind() || f.unconfirmed.Since(time.Hour))
+		sent := f.sent.Load()
+		time.Sleep(time.Hour)
+		require.Equal(t, sent, f.sent.Load())
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql/driver"
 
+	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
@@ -20,12 +21,15 @@ type driverConn interface {
 type conn struct {
 	connector *connector
 	inner     driverConn
-	hooked    bool // see hasResetHook
+	layers
+	opaque    bool // see opacity
+	server    server
 	unwrapped bool // the program may use inner itself, until it returns the connection
 
 	state   sqldeps.TxState
 	pending sqldeps.Effects // of the statements that no barrier has followed since their transaction has ended
 	session session
+	locked  bool // the session may hold an advisory lock
 	altered bool // the program may have changed its session
 }
 
@@ -36,7 +40,7 @@ type validatedConn struct {
 
 // Unwrap is for sqlcache.Unwrap.
 func (c *conn) Unwrap() driver.Conn {
-	c.unwrapped = true
+	c.unwrapped, c.locked = true, true
 	return c.inner
 }
 
@@ -61,15 +65,35 @@ func (c *conn) ResetSession(ctx context.Context) error {
 		c.session, c.altered, c.unwrapped = session{}, true, false
 	}
 	if resetter, ok := c.inner.(driver.SessionResetter); ok {
-		return resetter.ResetSession(ctx)
+		if err := resetter.ResetSession(ctx); err != nil {
+			return err
+		}
+	}
+	c.resolveState(ctx)
+	if c.state == sqldeps.Idle && c.identify(ctx) != nil {
+		return driver.ErrBadConn
 	}
 	return nil
 }
 
+// resolveState asks the server if the texts have left it open whether the connection is in a transaction. Only the first statement of a transaction
+// has its time. After an error, the transaction has failed or the connection is lost.
+func (c *conn) resolveState(ctx context.Context) {
+	if c.state != sqldeps.MaybeInTransaction {
+		return
+	}
+	switch rows, err := (borrowed{c.inner}).Count(ctx, "SELECT WHERE now() = statement_timestamp()"); {
+	case err != nil:
+	case rows == 1:
+		c.state, c.pending = sqldeps.Idle, 0
+	default:
+		c.state = sqldeps.InTransaction
+	}
+}
+
 func (c *conn) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
 	result, err := c.inner.ExecContext(ctx, text, args)
-	s := c.connector.statements.get(text)
-	c.ran(ctx, s, c.effectsOf(ctx, s), err)
+	c.executed(ctx, c.connector.statements.get(text), result, err)
 	return result, err
 }
 
@@ -78,35 +102,66 @@ func (c *conn) QueryContext(ctx context.Context, text string, args []driver.Name
 	return q.run(ctx)
 }
 
-// effectsOf comes after the statement was sent, so the catalog can be read meanwhile.
+// effectsOf may wait for the catalog.
 func (c *conn) effectsOf(ctx context.Context, s *statement) sqldeps.Effects {
 	switch {
+	case s.Fetches && c.pending&sqldeps.Locks != 0: // a cursor locks its rows only now
+		return s.Effects | sqldeps.TakesLock | c.connector.functions.await(ctx).EffectsOf(s.Text)
 	case !s.MayCall():
 		return s.Effects
 	case c.pending&sqldeps.DefinesFunctions != 0: // no other connection sees those yet
-		return s.Effects | sqldeps.Anything
+		return s.Effects | sqldeps.Anything | sqldeps.LocksSession
 	}
 	return s.Effects | c.connector.functions.await(ctx).EffectsOf(s.Text)
 }
 
-// ran follows each statement that has passed through. A failed one counts too:
+// executed follows each Exec.
+func (c *conn) executed(ctx context.Context, s *statement, result driver.Result, err error) {
+	effects := c.effectsOf(ctx, s)
+	found := err == nil
+	if found && effects&sqldeps.LocksRows != 0 {
+		rows, unknown := result.RowsAffected()
+		found = rows > 0 || unknown != nil
+	}
+	c.await(ctx, c.ran(s, effects, found, err))
+}
+
+// ran follows each statement that has passed through, and returns the barrier for await, or nil. found says whether it had any rows. A failed
+// statement counts too:
 //
 //	1: psql inserts a row. 2: A's SELECT hits "no rows". 3: A's INSERT meets the unique key. 4: A reads again, and must find the row.
-func (c *conn) ran(ctx context.Context, s *statement, effects sqldeps.Effects, err error) {
+func (c *conn) ran(s *statement, effects sqldeps.Effects, found bool, err error) (own *barrier) {
+	if err == driver.ErrSkip { // package sql prepares it instead
+		return nil
+	}
 	c.pending |= effects
+	c.locked = c.locked || effects&sqldeps.LocksSession != 0
 	switch {
 	case s.Controls && err == nil:
 		c.state = s.Leaves
 	case s.Controls:
 		c.state = sqldeps.MaybeInTransaction
-	case c.state == sqldeps.InTransaction, effects == 0:
-		return
 	}
-	c.settle(ctx)
+	if s.Controls || c.state != sqldeps.InTransaction && effects != 0 {
+		own = c.settle()
+	}
+	granted := effects&sqldeps.TakesLock != 0 || effects&sqldeps.LocksRows != 0 && found
+	if granted && own == nil {
+		c.gotLock()
+	}
+	return own
 }
 
-// settle is called whenever the pending effects may have been committed.
-func (c *conn) settle(ctx context.Context) {
+// gotLock lets the program read what the last holder of a lock has written. It does not wait, because others may wait for the lock.
+//
+//	1: A commits, which frees its lock, and waits for its barrier. 2: B gets the lock. 3: B reads through the pool, and hits. 4: B overwrites A's change.
+func (c *conn) gotLock() {
+	b := &c.connector.barriers
+	b.owe(b.ask(scope{server: c.server.name}))
+}
+
+// settle is called whenever the pending effects may have been committed. It returns their barrier, or nil.
+func (c *conn) settle() (own *barrier) {
 	if c.pending&sqldeps.ChangesSession != 0 {
 		c.session, c.altered = session{}, true
 	}
@@ -114,11 +169,24 @@ func (c *conn) settle(ctx context.Context) {
 		c.connector.functions.forget()
 	}
 	if c.pending&sqldeps.WritesRows != 0 {
-		c.connector.barriers.await(ctx, c.pending&sqldeps.ChangesCatalog != 0)
+		own = c.connector.barriers.ask(scope{c.pending&sqldeps.ChangesCatalog != 0, c.server.name})
 	}
 	if c.state == sqldeps.Idle {
 		c.pending = 0
 	}
+	return own
+}
+
+// await waits for a barrier, which may be nil.
+func (c *conn) await(ctx context.Context, own *barrier) {
+	if own == nil {
+		return
+	}
+	var spare track.Conn
+	if c.state == sqldeps.Idle && !c.locked {
+		spare = borrowed{c.inner}
+	}
+	c.connector.barriers.await(ctx, own, spare)
 }
 
 func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(), driver.TxOptions{}) }
@@ -144,6 +212,6 @@ func (t *tx) Rollback() error { return t.ended(t.inner.Rollback()) }
 // ended relies on the drivers, which give up a connection whose transaction they could not end.
 func (t *tx) ended(err error) error {
 	t.conn.state = sqldeps.Idle
-	t.conn.settle(t.ctx)
+	t.conn.await(t.ctx, t.conn.settle())
 	return err
 }

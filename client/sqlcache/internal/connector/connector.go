@@ -9,48 +9,74 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 )
+
+// Options are sqlcache.Options, with their defaults.
+type Options struct {
+	WriteWait, TTL      time.Duration
+	TransparentWrappers bool
+}
 
 // connector is the state that the connections of one sql.DB share.
 type connector struct {
 	inner   driver.Connector
 	client  *client.Client
 	hooks   hook.Client
-	ttl     time.Duration
+	options Options
 	tracked *track.Connector
 	own     [2]*sql.DB // for derivations, and for barriers
 	stop    context.CancelFunc
 
-	statements *statements
-	functions  functions
-	barriers   barriers
+	statements   *statements
+	functions    functions
+	barriers     barriers
+	courier      courier
+	servers      servers
+	unconfirmed  *compound.Unconfirmed
+	scansColumns atomic.Bool // the driver's rows are a driver.RowsColumnScanner
 }
 
 // New returns the connector of sqlcache.Connector.
-func New(c *client.Client, inner driver.Connector, writeWait, ttl time.Duration) driver.Connector {
-	if c == nil || inner == nil || writeWait < 0 || ttl < 0 {
+func New(c *client.Client, inner driver.Connector, o Options) driver.Connector {
+	if c == nil || inner == nil || o.WriteWait < 0 || o.TTL < 0 {
 		return invalid{}
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	k := &connector{inner: inner, client: c, hooks: hook.Of(c), ttl: ttl, stop: stop}
+	k := &connector{inner: inner, client: c, hooks: hook.Of(c), options: o, stop: stop}
+	k.unconfirmed, k.servers.pooled = &compound.CheckerOf(k.hooks).Unconfirmed, takesFromPool(inner)
 	for i := range k.own {
 		k.own[i] = sql.OpenDB(struct{ driver.Connector }{inner}) // without its method Close
 		k.own[i].SetMaxOpenConns(1)
 		k.own[i].SetConnMaxLifetime(track.ConnectionLife)
-		if takesFromPool(inner) {
+		if k.servers.pooled {
 			k.own[i].SetMaxIdleConns(0)
 		}
 	}
-	k.tracked = track.NewConnector(c, track.IsPgx(inner.Driver()), track.SQLPool(k.own[0]), track.SQLPool(k.own[1]))
+	k.tracked = track.NewConnector(c, track.IsPgx(inner.Driver()), track.SQLPool(k.own[0]))
 	k.statements = newStatements(k.hooks, k.tracked)
-	k.functions = functions{ctx: ctx, tracked: k.tracked, patience: writeWait}
-	k.barriers = barriers{ctx: ctx, pass: k.tracked.Barrier, patience: writeWait, warnings: k.hooks.Warnings()}
+	k.functions = functions{ctx: ctx, tracked: k.tracked, patience: o.WriteWait}
+	k.courier = courier{ctx: ctx, pool: track.SQLPool(k.own[1]), patience: o.WriteWait / 5, errands: make(chan errand)}
+	if k.servers.pooled { // the writers may hold all its connections
+		k.courier.patience = 2 * time.Millisecond
+	}
+	k.barriers = barriers{
+		ctx: ctx, pass: k.pass, longestLag: k.tracked.LongestLag, patience: o.WriteWait,
+		courier: &k.courier, shared: k.unconfirmed.NewWriter(), strayed: k.unconfirmed.NewWriter(), warnings: k.hooks.Warnings(),
+	}
 	return k
+}
+
+// isBehind reports whether the cache may lack something that the program must read.
+func (k *connector) isBehind() bool {
+	return k.barriers.isBehind() || k.unconfirmed.Since(k.tracked.LongestLag())
 }
 
 func (k *connector) Driver() driver.Driver { return k.inner.Driver() }
@@ -65,7 +91,15 @@ func (k *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	if !ok {
 		return nil, errors.Join(fmt.Errorf("%w: sqlcache.Connector needs pgx's stdlib or lib/pq, but has got a %T", client.ErrInvalid, inner), inner.Close())
 	}
-	c := &conn{connector: k, inner: modern, hooked: hasResetHook(inner)}
+	c := &conn{connector: k, inner: modern, layers: layersOf(inner)}
+	if err := c.identify(ctx); err != nil {
+		_ = inner.Close() // it is broken
+		return nil, err
+	}
+	if err := c.opacity(); err != nil {
+		c.opaque = true
+		_ = k.hooks.Warnings().Warn(warning.Wrapper, "", err) // the program is correct, so even a strict client goes on
+	}
 	if validator, ok := inner.(driver.Validator); ok { // package sql treats such a connection differently after a cancelled transaction
 		return validatedConn{c, validator}, nil
 	}

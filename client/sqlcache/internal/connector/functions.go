@@ -37,7 +37,7 @@ func (f *functions) current() *reading {
 		return last
 	}
 	next := &reading{nonce: nonce, began: time.Now(), done: make(chan struct{})}
-	if last != nil && (nonce == last.nonce || nonce == "" || last.nonce == "") {
+	if last != nil && (nonce == last.nonce || nonce == "" || last.nonce == "" && time.Since(last.began) < functionsRetry) {
 		next.found.Store(last.found.Load())
 	}
 	if !f.last.CompareAndSwap(last, next) {
@@ -61,12 +61,15 @@ func (r *reading) isOutdated(nonce string) bool {
 		age := time.Since(r.began)
 		return age > functionsLife || age > functionsRetry && r.found.Load() == nil || nonce != "" && nonce != r.nonce
 	default:
-		return false
+		return nonce != "" && r.nonce != "" && nonce != r.nonce
 	}
 }
 
 // await returns nil if they are not known in time. The statement then counts as a write, which would wait about as long.
 func (f *functions) await(ctx context.Context) sqldeps.Functions {
+	if !f.tracked.CatchUp(ctx, within(ctx, f.patience)) {
+		return nil
+	}
 	r := f.current()
 	if r.found.Load() == nil {
 		select {

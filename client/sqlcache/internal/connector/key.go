@@ -28,10 +28,10 @@ var drivers = sync.OnceValue(func() string {
 })
 
 // keyOf returns false if an argument cannot be spelled exactly. No marker has such a key, because the name of a kind has no dot.
-func keyOf(s *statement, conn driver.Conn, session string, args []driver.NamedValue) (key string, ok bool) {
+func keyOf(s *statement, layers, session string, args []driver.NamedValue) (key string, ok bool) {
 	w := writer{bytes: append(make([]byte, 0, 512), s.digest[:]...)}
 	w.text(drivers())
-	w.text(reflect.TypeOf(conn).String())
+	w.text(layers)
 	w.text(session)
 	for _, arg := range args {
 		w.failed = w.failed || arg.Name != ""

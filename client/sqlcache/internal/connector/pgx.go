@@ -5,53 +5,69 @@ import (
 	"reflect"
 	"runtime"
 	"strings"
+	"weak"
 )
 
-// pgx offers no way to ask for these two things, and this package must not import it.
+// pgx offers no way to ask for these things, and this package must not import it. If its private fields change, each answer errs on the safe side.
 
-// hasResetHook reports whether pgx calls a function of the program before each use of a connection, which may set a tenant's search path there.
-func hasResetHook(c driver.Conn) bool {
-	conn := find(reflect.ValueOf(c), "stdlib.Conn", 0)
-	if !conn.IsValid() {
-		return false
+// hasResetHook takes a stdlib.Conn. It reports whether pgx may give the connection to a function of the program before each use, which may set
+// a tenant's search path there.
+func hasResetHook(conn reflect.Value) bool {
+	if conn.Kind() != reflect.Struct || conn.FieldByName("resetSessionFunc").Kind() != reflect.Func {
+		return true
 	}
-	hook := conn.FieldByName("resetSessionFunc")
-	if hook.Kind() != reflect.Func || hook.IsNil() {
-		return hook.Kind() != reflect.Func
+	for field, hook := range conn.Fields() {
+		if hook.Kind() != reflect.Func || hook.IsNil() || field.Name == "close" || field.Name == "shouldPing" {
+			continue
+		}
+		file, _ := runtime.FuncForPC(hook.Pointer()).FileLine(hook.Pointer())
+		if !strings.Contains(file, "jackc/pgx") || !strings.HasSuffix(file, "/stdlib/sql.go") {
+			return true
+		}
 	}
-	file, _ := runtime.FuncForPC(hook.Pointer()).FileLine(hook.Pointer())
-	return !strings.HasSuffix(file, "/stdlib/sql.go")
+	return false
 }
 
 // takesFromPool reports whether a connector is from stdlib.GetPoolConnector. An idle connection would then be missing in the program's pool.
-func takesFromPool(c driver.Connector) bool {
-	connector := find(reflect.ValueOf(c), "stdlib.connector", 0)
-	if !connector.IsValid() {
-		return false
-	}
-	pool := connector.FieldByName("pool")
-	return pool.IsValid() && !pool.IsZero()
+func takesFromPool(c driver.Connector) (pooled bool) {
+	walk(reflect.ValueOf(c), 0, func(layer reflect.Value) bool {
+		if layer.Kind() == reflect.Struct {
+			for field, value := range layer.Fields() {
+				pooled = pooled || field.Type.String() == "*pgxpool.Pool" && !value.IsNil()
+			}
+		}
+		return true
+	})
+	return pooled
 }
 
-// find returns the struct of a type, also inside the wrappers of tracing libraries, or the zero Value.
-func find(v reflect.Value, name string, depth int) reflect.Value {
-	const maxDepth = 6
-	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
-		v = v.Elem()
-	}
-	if v.Kind() != reflect.Struct || depth == maxDepth {
-		return reflect.Value{}
-	}
-	if v.Type().String() == name {
-		return v
-	}
-	for field, value := range v.Fields() {
-		if !field.Anonymous && !field.Type.Implements(reflect.TypeFor[driver.Conn]()) && !field.Type.Implements(reflect.TypeFor[driver.Connector]()) {
-			continue
-		}
-		if found := find(value, name, depth+1); found.IsValid() {
-			return found
+// physical identifies the *pgx.Conn below a connection, or is zero.
+func (l *layers) physical() (id weak.Pointer[byte]) {
+	if l.driver.Kind() == reflect.Struct {
+		for field, value := range l.driver.Fields() {
+			if field.Type.String() == "*pgx.Conn" {
+				return weak.Make((*byte)(value.UnsafePointer()))
+			}
 		}
 	}
-	return reflect.Value{}
+	return id
+}
+
+// typeMap is the pgtype.Map of a connection.
+type typeMap struct {
+	Codec codec
+	OIDs  map[string]uint32 // by the names that columns have had
+}
+
+type codec interface {
+	Scan(oid uint32, format int16, from []byte, into any) error
+	Encode(oid uint32, format int16, value any, to []byte) ([]byte, error)
+}
+
+// typeMapOf takes a stdlib.Conn, and returns nil if it has no such map.
+func typeMapOf(conn reflect.Value) *typeMap {
+	defer func() { _ = recover() }()                                    // of reflection, if pgx has other methods
+	exported := reflect.NewAt(conn.Type(), conn.Addr().UnsafePointer()) // a tracer may have it in a private field
+	found := exported.MethodByName("Conn").Call(nil)[0].MethodByName("TypeMap").Call(nil)[0]
+	return &typeMap{found.Interface().(codec), make(map[string]uint32)}
 }

@@ -32,13 +32,20 @@ type withoutContext interface {
 	Query([]driver.Value) (driver.Rows, error)
 }
 
+func (p *prepared) CheckNamedValue(v *driver.NamedValue) error {
+	if checker, ok := p.Stmt.(driver.NamedValueChecker); ok {
+		return checker.CheckNamedValue(v)
+	}
+	return p.conn.CheckNamedValue(v)
+}
+
 func (p *prepared) ExecContext(ctx context.Context, args []driver.NamedValue) (result driver.Result, err error) {
 	if inner, ok := p.Stmt.(driver.StmtExecContext); ok {
 		result, err = inner.ExecContext(ctx, args)
 	} else if err = ctx.Err(); err == nil {
 		result, err = withoutContext(p.Stmt).Exec(valuesOf(args))
 	}
-	p.conn.ran(ctx, p.statement, p.conn.effectsOf(ctx, p.statement), err)
+	p.conn.executed(ctx, p.statement, result, err)
 	return result, err
 }
 

@@ -42,18 +42,37 @@ type query struct {
 }
 
 func (q *query) run(ctx context.Context) (driver.Rows, error) {
+	if q.statement.IsQuery {
+		q.conn.resolveState(ctx)
+	}
 	// A loader of a typed cache, or a write function, must see the present rows.
 	if q.statement.kind == nil || q.conn.state != sqldeps.Idle || hook.ScopeOf(ctx) != nil || ctx.Err() != nil {
 		return q.pass(ctx)
 	}
 	key, cause := q.key(ctx)
 	if cause == "" {
-		return q.get(ctx, key)
+		result, err := q.get(ctx, key)
+		if copied, ok := result.(*rows); ok {
+			return q.withScanner(ctx, copied)
+		}
+		return result, err
 	}
 	began := time.Now()
-	inner, err := q.send(ctx)
+	rows, err := q.pass(ctx)
 	q.conn.connector.hooks.CountDirect(ctx, q.statement.kind.Name, string(cause), began, err)
-	return q.passed(ctx, inner, err)
+	return rows, err
+}
+
+// withScanner returns rows that scan as the driver's do. If the copied rows cannot, it asks the database.
+func (q *query) withScanner(ctx context.Context, copied *rows) (driver.Rows, error) {
+	if scanning, ok := q.conn.scanning(copied); ok {
+		return scanning, nil
+	}
+	q.statement.unscannable.Store(true)
+	if err := copied.Close(); err != nil {
+		return nil, err
+	}
+	return q.pass(ctx)
 }
 
 // key returns the key of the query, or why it is not cached.
@@ -62,9 +81,11 @@ func (q *query) key(ctx context.Context) (string, client.MissCause) {
 	switch nonce := k.tracked.Nonce(); {
 	case ctx.Value(freshKey{}) != nil, q.conn.unwrapped:
 		return "", client.MissBypassed
+	case q.conn.opaque, s.unscannable.Load():
+		return "", client.MissRefused
 	case nonce == "":
 		return "", client.MissUnavailable
-	case k.barriers.isBehind():
+	case k.isBehind():
 		return "", client.MissUnconfirmed
 	case !k.statements.isRipe(s, nonce):
 		return "", client.MissNew
@@ -78,13 +99,15 @@ func (q *query) key(ctx context.Context) (string, client.MissCause) {
 		return "", client.MissRefused
 	case accepted.Statement == nil:
 		return "", client.MissNew
+	case len(accepted.Tables) == 0: // the program wants to hear from the server, as with SELECT 1
+		return "", client.MissRefused
 	case accepted.Session == "" || accepted.Session != q.conn.sessionState(ctx):
 		if !q.conn.altered { // the settings of the role may have changed since the derivation
 			k.tracked.Doubt(s.plain)
 		}
 		return "", client.MissSession
 	}
-	key, ok := keyOf(s, q.conn.inner, accepted.Session, q.args)
+	key, ok := keyOf(s, q.conn.name, accepted.Session+q.conn.session.settings, q.args)
 	if !ok {
 		return "", client.MissRefused
 	}
@@ -99,24 +122,19 @@ func (q *query) send(ctx context.Context) (driver.Rows, error) {
 	return q.conn.inner.QueryContext(ctx, q.text, q.args)
 }
 
+// pass asks the database. It finds the effects first, because package sql fails the rows of a committed write if its context ends during a wait.
 func (q *query) pass(ctx context.Context) (driver.Rows, error) {
-	inner, err := q.send(ctx)
-	return q.passed(ctx, inner, err)
-}
-
-// passed takes the result of send. A query with effects is complete only at the end of its rows.
-func (q *query) passed(ctx context.Context, inner driver.Rows, err error) (driver.Rows, error) {
 	c, s := q.conn, q.statement
 	effects := c.effectsOf(ctx, s)
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	inner, err := q.send(ctx)
 	if err != nil || effects == 0 && !s.Controls {
-		c.ran(ctx, s, effects, err)
+		c.await(ctx, c.ran(s, effects, false, err))
 		return inner, err
 	}
-	r := &watchedRows{columns: columnsOf(inner), inner: inner, closed: func(err error) { c.ran(ctx, s, effects, err) }}
-	if s.Single && c.state != sqldeps.InTransaction {
-		r.readAhead()
-	}
-	return r, nil
+	return c.watch(ctx, s, effects, inner), nil
 }
 
 // get uses GetMulti, because that calls the loader in the caller's goroutine, and so never beyond the call.
@@ -124,9 +142,13 @@ func (q *query) get(ctx context.Context, key string) (driver.Rows, error) {
 	k, kind := q.conn.connector, q.statement.kind
 	q.read.Begin(ctx, &kind.Source, q)
 	q.read.Guess(key)
+	patience := k.hooks.Patience(ctx)
+	if timeout := q.conn.session.timeout; timeout > 0 {
+		patience, q.read.Hurried = min(patience, timeout), true
+	}
 	results, err := k.client.GetMulti(ctx, []string{key}, func(loading context.Context, _ []string) (map[string]client.Value, error) {
 		return map[string]client.Value{key: q.load(ctx, loading, key)}, nil
-	}, client.WithKind(kind.Name), client.WithMaxWait(within(ctx, k.hooks.Patience(ctx))), hook.WithRead[client.GetOption](&q.read.Read))
+	}, client.WithKind(kind.Name), client.WithMaxWait(within(ctx, patience)), hook.WithRead[client.GetOption](&q.read.Read))
 	v := results[key].Value
 	if err == nil && q.err == nil {
 		q.read.End(ctx, key, &v)
@@ -187,7 +209,7 @@ func (q *query) load(ctx, loading context.Context, key string) client.Value {
 	}
 	q.rows = &rows{columns: described, next: tracked.Next, close: tracked.Close}
 	all, ok := tracked.All()
-	v := client.Value{TTL: c.connector.ttl - rand.N(c.connector.ttl/10+1)}
+	v := client.Value{TTL: c.connector.options.TTL - rand.N(c.connector.options.TTL/10+1)}
 	if ok {
 		v.Data, ok = encode(described, all)
 	}

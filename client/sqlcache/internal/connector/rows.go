@@ -63,6 +63,16 @@ func (all columns) ColumnTypePrecisionScale(i int) (precision, scale int64, know
 	return all[i].precision, all[i].scale, all[i].hasPrecision
 }
 
+// fullRows has the optional interfaces that all versions of Go know.
+type fullRows interface {
+	driver.RowsNextResultSet
+	driver.RowsColumnTypeScanType
+	driver.RowsColumnTypeDatabaseTypeName
+	driver.RowsColumnTypeLength
+	driver.RowsColumnTypeNullable
+	driver.RowsColumnTypePrecisionScale
+}
+
 // rows are those of a hit or a load.
 type rows struct {
 	columns
@@ -71,6 +81,9 @@ type rows struct {
 }
 
 func (r *rows) Close() error { return r.close() }
+
+func (r *rows) HasNextResultSet() bool { return false }
+func (r *rows) NextResultSet() error   { return io.EOF }
 
 func (r *rows) Next(values []driver.Value) error {
 	row, err := r.next()
@@ -96,74 +109,4 @@ func (s source) Read() (row []driver.Value, size int, err error) {
 		}
 	}
 	return row, size + 16*len(row), err
-}
-
-// watchedRows are those of a statement with effects.
-type watchedRows struct {
-	columns
-	inner  driver.Rows // nil once readAhead has closed them
-	ahead  [][]driver.Value
-	end    error // of inner.Next
-	failed error
-	closed func(error)
-}
-
-func (r *watchedRows) note(err error) error {
-	if err != nil && err != io.EOF {
-		r.failed = err
-	}
-	return err
-}
-
-// readAhead completes the statement unless its result is large. A program may read again while it still has the rows of an UPDATE … RETURNING.
-func (r *watchedRows) readAhead() {
-	for size := 0; size < maxResult; {
-		row, bytes, err := source{r.inner, len(r.columns)}.Read()
-		if err != nil {
-			r.end = r.note(err)
-			_ = r.Close() // it notes its error
-			r.inner = nil
-			return
-		}
-		r.ahead, size = append(r.ahead, row), size+bytes+1
-	}
-}
-
-func (r *watchedRows) Next(values []driver.Value) error {
-	switch {
-	case len(r.ahead) > 0:
-		copy(values, r.ahead[0])
-		r.ahead = r.ahead[1:]
-		return nil
-	case r.inner == nil:
-		return r.end
-	}
-	return r.note(r.inner.Next(values))
-}
-
-// Close also returns an error that Next has not reached, as the drivers do.
-func (r *watchedRows) Close() error {
-	if r.inner == nil {
-		return r.failed
-	}
-	err := r.note(r.inner.Close())
-	r.closed(r.failed)
-	return err
-}
-
-func (r *watchedRows) HasNextResultSet() bool {
-	sets, ok := r.inner.(driver.RowsNextResultSet)
-	return ok && sets.HasNextResultSet()
-}
-
-func (r *watchedRows) NextResultSet() error {
-	sets, ok := r.inner.(driver.RowsNextResultSet)
-	if !ok {
-		return io.EOF
-	}
-	err := r.note(sets.NextResultSet())
-	if err == nil {
-		r.columns = columnsOf(r.inner)
-	}
-	return err
 }

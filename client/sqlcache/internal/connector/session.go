@@ -4,9 +4,13 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"time"
 
+	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
@@ -16,6 +20,10 @@ import (
 type session struct {
 	state string    // empty if nothing can be cached
 	read  time.Time // zero if it is unknown
+
+	settings string        // of extensions, where they differ from their defaults
+	known    int           // how many of those were asked for
+	timeout  time.Duration // the shorter of statement_timeout and lock_timeout; 0 is none
 }
 
 // sessionLife is for what changes without a statement that shows it, such as a reload of the server's configuration.
@@ -23,14 +31,42 @@ const sessionLife = 10 * time.Second
 
 // sessionState is called only outside of transactions, because their end undoes SET LOCAL.
 func (c *conn) sessionState(ctx context.Context) string {
-	if time.Since(c.session.read) > sessionLife {
-		var state sql.NullString
-		if err := (borrowed{c.inner}).Query(ctx, "SELECT "+sqldeps.SessionState, nil, []any{&state}, nil); err != nil {
-			return "" // the program's statement will fail too
-		}
-		c.session = session{state.String, time.Now()}
+	settings := c.connector.tracked.Settings()
+	outdated := time.Since(c.session.read) > sessionLife || c.session.known != len(settings)
+	if outdated && c.readSession(ctx, settings) != nil {
+		return "" // the program's statement will fail too
 	}
 	return c.session.state
+}
+
+const (
+	timeoutMillis = `(1000 * extract(epoch FROM least(nullif(current_setting('statement_timeout'), '0')::interval, nullif(current_setting('lock_timeout'), '0')::interval)))::int8`
+	holdsLock     = `EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid())`
+)
+
+func (c *conn) readSession(ctx context.Context, settings track.Settings) error {
+	var state sql.NullString
+	var timeout sql.NullInt64
+	var locked sql.NullBool
+	text, into := "SELECT "+sqldeps.SessionState+", "+timeoutMillis, []any{&state, &timeout}
+	if c.locked {
+		text, into = text+", "+holdsLock, append(into, &locked)
+	}
+	names, values := slices.Sorted(maps.Keys(settings)), make([]sql.NullString, len(settings))
+	for i, name := range names {
+		text, into = text+", current_setting('"+name+"', true)", append(into, &values[i])
+	}
+	if err := (borrowed{c.inner}).Query(ctx, text, nil, into, nil); err != nil {
+		return err
+	}
+	c.locked = locked.Bool
+	c.session = session{state: state.String, read: time.Now(), known: len(names), timeout: time.Duration(timeout.Int64) * time.Millisecond}
+	for i, name := range names {
+		if values[i].Valid && values[i].String != settings[name] {
+			c.session.settings += fmt.Sprintf(" %s=%q", name, values[i].String)
+		}
+	}
+	return nil
 }
 
 // borrowed is a connection of the program as a track.Conn.
@@ -49,7 +85,7 @@ func (b borrowed) Count(ctx context.Context, text string) (int64, error) {
 	return result.RowsAffected()
 }
 
-// Query reads one column into a sql.Scanner.
+// Query reads each column into a sql.Scanner.
 func (b borrowed) Query(ctx context.Context, text string, args, into []any, each func()) error {
 	named := make([]driver.NamedValue, len(args))
 	for i, arg := range args {
@@ -59,9 +95,14 @@ func (b borrowed) Query(ctx context.Context, text string, args, into []any, each
 	if err != nil {
 		return err
 	}
-	for row := make([]driver.Value, 1); err == nil; {
-		if err = rows.Next(row); err == nil {
-			err = into[0].(sql.Scanner).Scan(row[0])
+	return readRows(rows, into, each)
+}
+
+func readRows(rows driver.Rows, into []any, each func()) (err error) {
+	for row := make([]driver.Value, len(into)); err == nil; {
+		err = rows.Next(row)
+		for i := 0; err == nil && i < len(row); i++ {
+			err = into[i].(sql.Scanner).Scan(row[i])
 		}
 		if err == nil && each != nil {
 			each()

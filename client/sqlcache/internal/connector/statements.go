@@ -28,10 +28,11 @@ type statement struct {
 	*sqldeps.Text
 
 	// Only for a query.
-	kind      *kind
-	plain     string // without comments
-	digest    [sha256.Size]byte
-	sightings atomic.Pointer[sightings]
+	kind        *kind
+	plain       string // without comments
+	digest      [sha256.Size]byte
+	sightings   atomic.Pointer[sightings]
+	unscannable atomic.Bool // see conn.scanning
 }
 
 // kind has the queries with one shape.
@@ -81,7 +82,7 @@ func (all *statements) get(text string) *statement {
 	}
 	text = strings.Clone(text) // some query builders use its memory again
 	s := &statement{Text: sqldeps.Classify(text)}
-	if s.IsQuery {
+	if s.IsQuery && s.MayReadTable {
 		s.kind, s.plain, s.digest = all.kindOf(s.Text), text, sha256.Sum256([]byte(text))
 	}
 	all.byText.Put(text, s)

@@ -13,34 +13,67 @@ import (
 // Connector is a DB for package connector, whose requests wait neither for derivations nor for an absent cache.
 type Connector struct {
 	*DB
-	barriers Pool
-	looking  atomic.Bool
-	looked   atomic.Pointer[time.Time]
+	look atomic.Pointer[look]
 }
 
-// NewConnector takes a pool for derivations, and one for Barrier.
-func NewConnector(c *client.Client, pgx bool, derivations, barriers Pool) *Connector {
-	return &Connector{DB: newDB(c, pgx, derivations), barriers: barriers}
+// NewConnector takes a pool for derivations.
+func NewConnector(c *client.Client, pgx bool, derivations Pool) *Connector {
+	return &Connector{DB: newDB(c, pgx, derivations)}
 }
 
 // How often the announcement is read in the background, with one and without one.
 const lookEvery, searchEvery = time.Second, 50 * time.Millisecond
 
-// Nonce returns that of the last announcement, or "" if the last look has found none.
+// look is one such read.
+type look struct {
+	began     time.Time
+	afterIdle bool // the look before it is too old to be trusted
+	done      chan struct{}
+	ended     atomic.Pointer[time.Time]
+}
+
+// Nonce returns the nonce of the last announcement, or "" if the last look has found none. It starts the next look when that is due.
 func (c *Connector) Nonce() (nonce string) {
 	pause := searchEvery
 	if a := c.last.Load(); a != nil {
 		nonce, pause = a.Nonce, lookEvery
 	}
-	if looked := c.looked.Load(); (looked == nil || time.Since(*looked) > pause) && !c.looking.Swap(true) {
-		go func() {
-			defer c.looking.Store(false)
-			_, err := c.announcement(context.Background())
-			_ = c.Warn("", err) // no call fails for it
-			c.looked.Store(new(time.Now()))
-		}()
+	last := c.look.Load()
+	if last == nil {
+		c.startLook(nil, false)
+	} else if ended := last.ended.Load(); ended != nil && time.Since(*ended) > pause {
+		c.startLook(last, time.Since(*ended) > 2*lookEvery)
 	}
 	return nonce
+}
+
+func (c *Connector) startLook(last *look, afterIdle bool) {
+	next := &look{began: time.Now(), afterIdle: afterIdle, done: make(chan struct{})}
+	if !c.look.CompareAndSwap(last, next) {
+		return
+	}
+	go func() {
+		defer close(next.done)
+		_, err := c.announcement(context.Background())
+		_ = c.Warn("", err) // no call fails for it
+		next.ended.Store(new(time.Now()))
+	}()
+}
+
+// CatchUp reports whether Nonce is recent. After an idle time, it waits for a new look until that is as old as patience.
+func (c *Connector) CatchUp(ctx context.Context, patience time.Duration) bool {
+	c.Nonce()
+	l := c.look.Load()
+	if !l.afterIdle || l.ended.Load() != nil {
+		return true
+	}
+	select {
+	case <-l.done:
+		return true
+	case <-time.After(patience - time.Since(l.began)):
+	case <-ctx.Done():
+	}
+	return false
 }
 
 // Accepted is a statement that can be cached on connections with a session.
@@ -72,7 +105,7 @@ func (c *Connector) Doubt(text string) {
 	}
 }
 
-// ConnectionLife is that of the connections of a Connector's pools. So they follow a failover, and new settings of the role.
+// ConnectionLife is the lifetime of the connections of a Connector's pools. So they follow a failover, and new settings of the role.
 const ConnectionLife = time.Minute
 
 // Borrow returns a Load for one Query on the caller's connection. Its rows may outlive the loader, if they have more than some bytes.
@@ -82,7 +115,7 @@ func (c *Connector) Borrow(ctx context.Context, conn Conn, session string, bytes
 	return l
 }
 
-// Functions reads those of the catalog.
+// Functions reads the effects of the catalog's functions.
 func (c *Connector) Functions(ctx context.Context) (sqldeps.Functions, error) {
 	conn, err := c.pool(ctx)
 	if err != nil {
@@ -97,8 +130,8 @@ func (c *Connector) Functions(ctx context.Context) (sqldeps.Functions, error) {
 }
 
 // Barrier is Wait, but returns as soon as no old value can be a hit. Without catalog, it does not cover DDL.
-func (c *Connector) Barrier(ctx context.Context, catalog bool) error {
-	w, a := c.newWait(c.barriers), c.last.Load()
+func (c *Connector) Barrier(ctx context.Context, catalog bool, sender Sender) error {
+	w, a := c.newWait(sender), c.last.Load()
 	w.eager, w.onlyRows = true, !catalog && a != nil && a.Schema != ""
 	if a == nil { // probably nobody would get a message
 		if done, err := w.look(ctx); done || err != nil {

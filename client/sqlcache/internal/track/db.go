@@ -44,6 +44,7 @@ type DB struct {
 	trouble atomic.Pointer[time.Time]    // see settling
 
 	identity atomic.Pointer[string] // of the pool's database, when it was last asked; see sqldeps.Identity
+	settings atomic.Pointer[Settings]
 
 	identities  *jobs[struct{}]
 	derivations *jobs[*derivation]

@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/sha256"
 	"database/sql"
+	"encoding/json"
 	"errors"
+	"maps"
 	"sync/atomic"
 	"time"
 
@@ -112,13 +114,16 @@ func (db *DB) ask(ctx context.Context, a *announcement, text string) (*derivatio
 		return nil, err
 	}
 	announced, version := a.Version()
-	state := "SELECT " + sqldeps.Identity + ", " + version + ", " + sqldeps.SearchPath + ", " + withoutPooler + ", " + sqldeps.SessionState
-	var database, catalog string
+	state := "SELECT " + sqldeps.Identity + ", " + version + ", " + sqldeps.SearchPath + ", " + withoutPooler + ", " + sqldeps.SessionState + ", " + sqldeps.ExtensionSettings
+	var database, catalog, settings string
 	var unpooled bool
-	if err := tx.Query(ctx, state, []any{a.Publication}, []any{&database, &catalog, &d.searchPath, &unpooled, &d.session}, nil); err != nil {
+	if err := tx.Query(ctx, state, []any{a.Publication}, []any{&database, &catalog, &d.searchPath, &unpooled, &d.session, &settings}, nil); err != nil {
 		return nil, err
 	}
 	if err := db.identify(a, database); err != nil {
+		return nil, err
+	}
+	if err := db.addSettings(settings); err != nil {
 		return nil, err
 	}
 	if catalog != announced {
@@ -128,6 +133,26 @@ func (db *DB) ask(ctx context.Context, a *announcement, text string) (*derivatio
 		d.guard = d.statement.Guard(d.searchPath)
 	}
 	return d, nil
+}
+
+// Settings has the defaults of extensions' settings, by name. It is never changed.
+type Settings map[string]string
+
+// addSettings takes sqldeps.ExtensionSettings. A session shows those only once it has loaded their library, as planning a statement does.
+func (db *DB) addSettings(found string) error {
+	all := make(Settings)
+	maps.Copy(all, db.Settings())
+	err := json.Unmarshal([]byte(found), &all)
+	db.settings.Store(&all) // one derivation runs at a time
+	return err
+}
+
+// Settings returns the settings on which the derived statements may depend. Their number only grows.
+func (db *DB) Settings() Settings {
+	if all := db.settings.Load(); all != nil {
+		return *all
+	}
+	return nil
 }
 
 // withoutPooler is true if the server has got the first message of lib/pq itself. Behind a pooler, that driver needs a transaction:

@@ -71,12 +71,17 @@ func (tx transaction) end() {
 
 // queryRow runs a statement outside of a transaction.
 func (pool Pool) queryRow(ctx context.Context, text string, args []any, into ...any) error {
+	return pool.use(ctx, func(ctx context.Context, conn Conn) error { return conn.Query(ctx, text, args, into, nil) })
+}
+
+// use calls f with a connection, and with another one if that was lost.
+func (pool Pool) use(ctx context.Context, f func(context.Context, Conn) error) error {
 	for lost := 0; ; lost++ {
 		conn, err := pool(ctx)
 		if err != nil {
 			return err
 		}
-		err = conn.Query(ctx, text, args, into, nil)
+		err = f(ctx, conn)
 		again := err != nil && conn.Lost(err) && ctx.Err() == nil && lost < maxLostConns
 		conn.Release()
 		if !again {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"database/sql"
 	"errors"
 	"fmt"
 	"slices"
@@ -27,11 +28,48 @@ func (db *DB) Wait(ctx context.Context) error {
 	if db == nil {
 		return errIncomplete
 	}
-	return db.newWait(db.pool).run(ctx)
+	return db.newWait(func(ctx context.Context, m *Message) error {
+		err := db.pool.use(ctx, m.Send)
+		if err == nil && m.OnReplica {
+			return errReplica
+		}
+		return err
+	}).run(ctx)
 }
 
-func (db *DB) newWait(pool Pool) *wait {
-	return &wait{db: db, pool: pool, began: time.Now(), keys: []hook.Part{{Key: sqldeps.AnnouncementKey}}}
+// Sender chooses the connection for a Message, and sends it.
+type Sender func(context.Context, *Message) error
+
+// Message asks the follower for a reply.
+type Message struct {
+	text     string
+	args     []any
+	database string // empty unless the text asks for it
+
+	// Where it was sent. A replica has no log for it.
+	Server    string // see sqldeps.Server
+	OnReplica bool
+}
+
+// Send commits the message.
+func (m *Message) Send(ctx context.Context, on Conn) error {
+	var database, server, position sql.NullString
+	err := on.Query(ctx, m.text, m.args, []any{&database, &server, &position}, nil)
+	m.database, m.Server, m.OnReplica = database.String, server.String, !position.Valid
+	return err
+}
+
+// LongestLag returns the time after a commit from which no hit lacks it, by P8. It is 0 until a follower has announced its bound.
+func (db *DB) LongestLag() time.Duration {
+	found := db.found.Load()
+	if found == nil {
+		return 0
+	}
+	return time.Duration(found.BoundMS) * time.Millisecond / 4 * 5 // for clocks that differ in speed
+}
+
+func (db *DB) newWait(sender Sender) *wait {
+	return &wait{db: db, sender: sender, began: time.Now(), keys: []hook.Part{{Key: sqldeps.AnnouncementKey}}}
 }
 
 func (w *wait) run(ctx context.Context) error {
@@ -56,7 +94,7 @@ func (w *wait) run(ctx context.Context) error {
 // wait is one call of Wait.
 type wait struct {
 	db       *DB
-	pool     Pool
+	sender   Sender
 	eager    bool // it does not wait until queries are cached again after a migration
 	onlyRows bool // its next message is a sqldeps.RowsMessage
 	began    time.Time
@@ -77,8 +115,12 @@ func (w *wait) send(ctx context.Context) error {
 	if !w.db.pgx { // see withoutPooler
 		content, args = fmt.Sprintf("decode('%x', 'hex')", args[0]), nil
 	}
-	const emit = "SELECT %s FROM set_config('synchronous_commit', 'local', true), pg_logical_emit_message(true, '%s', %s)"
-	return w.pool.queryRow(ctx, fmt.Sprintf(emit, identity, prefix, content), args, &w.database)
+	const emit = `SELECT %s, %s, CASE WHEN NOT pg_is_in_recovery() THEN pg_logical_emit_message(true, '%s', %s)::text END
+		FROM set_config('synchronous_commit', 'local', true)`
+	m := Message{text: fmt.Sprintf(emit, identity, sqldeps.Server, prefix, content), args: args}
+	err := w.sender(ctx, &m)
+	w.database = m.database
+	return err
 }
 
 // look reports whether no value from before the call can be a hit any more.
@@ -114,10 +156,8 @@ func (w *wait) look(ctx context.Context) (done bool, _ error) {
 			return false, err
 		}
 	}
-	found := db.found.Load()
-	if found == nil || errors.Is(announced.Err, client.ErrClosed) {
+	if db.LongestLag() == 0 || errors.Is(announced.Err, client.ErrClosed) {
 		return false, fmt.Errorf("leasecache: cannot read the follower's announcement: %w", cmp.Or(announced.Err, hook.ErrAbsent))
 	}
-	bound := time.Duration(found.BoundMS) * time.Millisecond
-	return time.Since(w.began) > bound+bound/4, nil // for clocks that differ in speed
+	return time.Since(w.began) > db.LongestLag(), nil
 }

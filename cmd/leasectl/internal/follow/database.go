@@ -45,8 +45,8 @@ type Stream interface {
 
 // QueryStream is that of a database that has cached queries.
 type QueryStream interface {
-	// CatalogVersion is called by the goroutine of AwaitVisible.
-	CatalogVersion(context.Context) (string, error)
+	// CatalogState changes with all that can end cached queries and is not in the log. It is called by the goroutine of AwaitVisible.
+	CatalogState(context.Context) (string, error)
 	Publication() string
 	// HasOlderPeer reports whether a follower runs that has only the basic markers. It is called by the goroutine of Inspect.
 	HasOlderPeer(context.Context) (bool, error)

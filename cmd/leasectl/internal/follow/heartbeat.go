@@ -26,6 +26,7 @@ type Beat struct {
 	api.Proof
 	began           time.Time // before it read the catalog
 	Catalog, Schema string    // the versions that it found
+	State           string    // see QueryStream.CatalogState
 	sent            time.Time
 	flushes         batch     // due when it arrives
 	copiesEnd       time.Time // of the keys that were invalidated before it

@@ -12,7 +12,7 @@ import (
 type waits struct {
 	nonces    []string
 	arrived   time.Time
-	catalog   string // the version after their arrival; empty if they wait only for rows
+	catalog   string // its state after their arrival; empty if they wait only for rows
 	copiesEnd time.Time
 }
 
@@ -32,7 +32,7 @@ func (s *session) queueWaits(ctx context.Context, nonces []string, catalog bool)
 	defer cancel()
 	w := waits{nonces: nonces, arrived: time.Now(), copiesEnd: s.copies.End()}
 	if catalog {
-		if w.catalog, err = s.stream.(QueryStream).CatalogVersion(ctx); err != nil {
+		if w.catalog, err = s.stream.(QueryStream).CatalogState(ctx); err != nil {
 			return err
 		}
 	}
@@ -47,7 +47,7 @@ func (s *session) queueWaits(ctx context.Context, nonces []string, catalog bool)
 //
 //	1 W replaces a view, and waits. 2 The follower replies, because no row has changed. 3 W reads the old result.
 func (w *waits) coveredBy(b *Beat) bool {
-	return b != nil && (w.catalog == "" || b.Catalog == w.catalog || b.began.After(w.arrived))
+	return b != nil && (w.catalog == "" || b.State == w.catalog || b.began.After(w.arrived))
 }
 
 // reply answers the waits in their order.

@@ -28,9 +28,13 @@ WITH RECURSIVE tree AS (SELECT unnest($1::oid[]) AS oid
 	UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid JOIN pg_class ON pg_class.oid = inhrelid WHERE relispartition)
 SELECT c.oid, ` + sqldeps.NameOfRoot + ` FROM pg_class c WHERE oid = ANY (ARRAY(SELECT oid FROM tree))`
 
-func (d *Database) catalogVersion(ctx context.Context, conn *pgx.Conn) (version string, err error) {
-	err = conn.QueryRow(ctx, "SELECT "+sqldeps.CatalogVersion, d.Publication()).Scan(&version)
-	return version, err
+// catalogState is sqldeps.CatalogVersion with the attributes of roles, which released clients do not expect there.
+const catalogState = sqldeps.CatalogVersion + ` || ' ' || (SELECT bit_xor(hashtextextended(concat(rolsuper, rolinherit, rolbypassrls), oid::int8)) FROM pg_roles)
+	|| ' ' || (SELECT datdba FROM pg_database WHERE datname = current_database())`
+
+func (d *Database) catalogState(ctx context.Context, conn *pgx.Conn) (state string, err error) {
+	err = conn.QueryRow(ctx, "SELECT "+catalogState, d.Publication()).Scan(&state)
+	return state, err
 }
 
 // currentCatalog returns old, which may be nil, if nothing has changed. With cached queries, one query tells that for any number of tables.
@@ -38,24 +42,24 @@ func (s *session) currentCatalog(ctx context.Context, conn *pgx.Conn, old *catal
 	if !s.HasMarkers() {
 		return s.readCatalog(ctx, conn, s.tableNames)
 	}
-	version, err := s.catalogVersion(ctx, conn)
+	state, err := s.catalogState(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
-	if old != nil && old.fullVersion == version {
+	if old != nil && old.state == state {
 		return old, checkSettings(ctx, conn)
 	}
 	var schema string
 	var roles map[string]string
-	const query = "SELECT " + sqldeps.CatalogVersion + ", " + sqldeps.SchemaVersion + ", " + memberships
-	if err := conn.QueryRow(ctx, query, s.Publication()).Scan(&version, &schema, &roles); err != nil {
+	const query = "SELECT " + catalogState + ", " + sqldeps.SchemaVersion + ", " + memberships
+	if err := conn.QueryRow(ctx, query, s.Publication()).Scan(&state, &schema, &roles); err != nil {
 		return nil, err
 	}
 	c, err := s.readCatalog(ctx, conn, s.tableNames)
 	if err != nil {
 		return nil, err
 	}
-	c.fullVersion, c.version, c.roles = version, schema, roles
+	c.state, c.version, c.roles = state, schema, roles
 	if old != nil && old.version == schema { // markers that are read now might be those of a later version
 		c.markers = old.markers
 		return c, nil
@@ -64,7 +68,10 @@ func (s *session) currentCatalog(ctx context.Context, conn *pgx.Conn, old *catal
 	return c, err
 }
 
-const memberships = `(SELECT json_object_agg(r.oid, ARRAY(SELECT roleid || ' ' || xmin FROM pg_auth_members WHERE member = r.oid ORDER BY 1)::text) FROM pg_roles r)`
+// memberships has all that gives each role its rights, except the grants on objects.
+const memberships = `(SELECT json_object_agg(r.oid, ARRAY(SELECT roleid || ' ' || xmin FROM pg_auth_members WHERE member = r.oid
+	UNION ALL SELECT 'superuser' WHERE rolsuper UNION ALL SELECT 'noinherit' WHERE NOT rolinherit UNION ALL SELECT 'bypassrls' WHERE rolbypassrls
+	UNION ALL SELECT 'owner' FROM pg_database WHERE datname = current_database() AND datdba = r.oid ORDER BY 1)::text) FROM pg_roles r)`
 
 // endsQueriesOf reports whether cached queries may have other results than under an earlier catalog. A new role has cached nothing.
 func (c *catalog) endsQueriesOf(old *catalog) bool {

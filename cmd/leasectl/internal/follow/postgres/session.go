@@ -121,8 +121,8 @@ func (s *session) AwaitVisible(ctx context.Context, commits []follow.Commit) (er
 	return err
 }
 
-func (s *session) CatalogVersion(ctx context.Context) (string, error) {
-	return s.catalogVersion(ctx, s.conn)
+func (s *session) CatalogState(ctx context.Context) (string, error) {
+	return s.catalogState(ctx, s.conn)
 }
 
 func (s *session) Reconnect(ctx context.Context) error {
@@ -157,7 +157,8 @@ func (s *session) Inspect(ctx context.Context, b *follow.Beat) error {
 		return err
 	}
 	old := s.catalog.Swap(c)
-	b.Catalog, b.Schema = c.fullVersion, c.version
+	b.State, b.Schema = c.state, c.version
+	b.Catalog, _, _ = strings.Cut(c.state, " ")
 	b.Flush("a table has changed", c.changedSince(old))
 	if c.endsQueriesOf(old) {
 		s.follower.Log.Info("the catalog has changed, so all cached queries are invalidated")

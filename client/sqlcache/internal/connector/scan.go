@@ -1,0 +1,129 @@
+//go:build go1.27
+
+package connector
+
+import (
+	"database/sql"
+	"database/sql/driver"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// From Go 1.27 on, a driver may scan a column into the program's variable itself, and pgx does so for slices, maps and structs. The connector has
+// only copies of the values, so it turns them back into what the server has sent, and gives that to the type map of the connection.
+
+func scansColumns(r driver.Rows) bool {
+	_, ok := r.(driver.RowsColumnScanner)
+	return ok
+}
+
+// scanning returns copied rows that scan as the driver's do, or false if that is not possible.
+func (c *conn) scanning(r fullRows) (driver.Rows, bool) {
+	if !c.connector.scansColumns.Load() {
+		return r, true
+	}
+	if c.types == nil {
+		return nil, false
+	}
+	count := len(r.Columns())
+	s := &scanningRows{r, c.types, make([]uint32, count), make([]driver.Value, count)}
+	for i := range s.oids {
+		s.oids[i] = c.types.oidOf(r.ColumnTypeDatabaseTypeName(i))
+		if s.oids[i] == 0 {
+			return nil, false
+		}
+	}
+	return s, true
+}
+
+// oidOf takes the name that pgx gives a column's type, and returns 0 if it cannot find that type.
+func (m *typeMap) oidOf(name string) uint32 {
+	if oid, known := m.OIDs[name]; known {
+		return oid
+	}
+	oid, err := strconv.ParseUint(name, 10, 32) // of a type that pgx does not know
+	if err != nil {
+		defer func() { _ = recover() }() // of reflection, if there is no such type
+		found := reflect.ValueOf(m.Codec).MethodByName("TypeForName").Call([]reflect.Value{reflect.ValueOf(strings.ToLower(name))})
+		oid = found[0].Elem().FieldByName("OID").Uint()
+	}
+	m.OIDs[name] = uint32(oid)
+	return uint32(oid)
+}
+
+type scanningRows struct {
+	fullRows
+	types *typeMap
+	oids  []uint32
+	row   []driver.Value
+}
+
+func (r *scanningRows) NextRow() error { return r.Next(r.row) }
+
+func (r *scanningRows) ScanColumn(ctx driver.ScanContext, i int, into any) error {
+	const text, binary, bytea = 0, 1, 17
+	if target := reflect.ValueOf(into); !target.IsValid() || target.Kind() == reflect.Pointer && target.IsNil() || isPlain(target.Type()) {
+		return sql.ConvertAssign(ctx, into, r.row[i])
+	}
+	oid, codec := r.oids[i], r.types.Codec
+	switch value := r.row[i].(type) {
+	case nil:
+		return codec.Scan(oid, text, nil, into)
+	case string:
+		return codec.Scan(oid, text, append([]byte{}, value...), into)
+	case []byte:
+		if oid != bytea {
+			return codec.Scan(oid, text, value, into)
+		}
+	}
+	sent, err := codec.Encode(oid, binary, r.row[i], []byte{})
+	if err != nil {
+		return err
+	}
+	return codec.Scan(oid, binary, sent, into)
+}
+
+// isPlain reports whether pgx leaves a destination of this type to package sql.
+func isPlain(t reflect.Type) bool {
+	const maxPointers = 8
+	for range maxPointers {
+		if t.Implements(reflect.TypeFor[sql.Scanner]()) {
+			return true
+		}
+		if t.Implements(reflect.TypeFor[interface{ ScanBytes([]byte) error }]()) || t.Implements(reflect.TypeFor[interface{ ScanIndexType() any }]()) {
+			return false
+		}
+		switch kind := t.Kind(); kind {
+		case reflect.Pointer:
+			t = t.Elem()
+		case reflect.Slice:
+			return t.Elem().Kind() == reflect.Uint8
+		case reflect.Struct:
+			return t.ConvertibleTo(reflect.TypeFor[time.Time]())
+		default:
+			return kind <= reflect.Float64 || kind == reflect.String || kind == reflect.Interface
+		}
+	}
+	return false
+}
+
+// streaming returns rows that were not read ahead, and that the driver scans itself.
+func streaming(r *watchedRows) driver.Rows {
+	if scanner, ok := r.inner.(driver.RowsColumnScanner); ok {
+		return streamingRows{r, scanner}
+	}
+	return r
+}
+
+type streamingRows struct {
+	*watchedRows
+	scanner driver.RowsColumnScanner
+}
+
+func (r streamingRows) NextRow() error { return r.advanced(r.scanner.NextRow()) }
+
+func (r streamingRows) ScanColumn(ctx driver.ScanContext, i int, into any) error {
+	return r.scanner.ScanColumn(ctx, i, into)
+}

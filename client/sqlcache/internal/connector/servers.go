@@ -1,0 +1,118 @@
+package connector
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"weak"
+
+	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
+	"github.com/leasecache/leasecache/internal/sqldeps"
+)
+
+// A barrier counts only if it goes through the server that has the write:
+//
+//	1: a standby is promoted, and the old primary lives on. 2: W writes on a new connection. 3: the barrier uses its old connection, and the
+//	follower confirms it from the old primary. 4: W reads the old row.
+//
+// So each connection asks for its server before the program uses it. After a commit, that query could be cancelled, and close the connection.
+
+// servers has what a connector knows about the servers of its connections.
+type servers struct {
+	pooled bool          // see takesFromPool
+	doubts atomic.Uint64 // counts the barriers that could not reach the server of their writes, which a pooler may have replaced
+
+	mu    sync.Mutex
+	known map[weak.Pointer[byte]]server // of pgx's pool, which hands out the same connections again and again
+}
+
+type server struct {
+	name   string // see sqldeps.Server
+	doubts uint64 // at the time of the query
+}
+
+const maxKnownConns = 4096
+
+// identify makes sure that the connection knows its server.
+func (c *conn) identify(ctx context.Context) error {
+	all := &c.connector.servers
+	doubts, physical := all.doubts.Load(), weak.Pointer[byte]{}
+	if all.pooled {
+		physical = c.physical()
+		c.server = all.get(physical)
+	}
+	if c.server.name != "" && c.server.doubts == doubts {
+		return nil
+	}
+	// Like a barrier, the query calls set_config. So a proxy sends both to the primary.
+	rows, err := c.inner.QueryContext(ctx, "SELECT "+sqldeps.Server+" FROM set_config('synchronous_commit', 'local', true)", nil)
+	if err != nil {
+		return err
+	}
+	c.connector.scansColumns.Store(scansColumns(rows))
+	var name sql.NullString
+	if err := readRows(rows, []any{&name}, nil); err != nil {
+		return err
+	}
+	c.server = server{name.String, doubts}
+	all.put(physical, c.server)
+	return nil
+}
+
+func (all *servers) get(physical weak.Pointer[byte]) server {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return all.known[physical]
+}
+
+func (all *servers) put(physical weak.Pointer[byte], s server) {
+	if physical.Value() == nil {
+		return
+	}
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.known == nil || len(all.known) == maxKnownConns {
+		all.known = make(map[weak.Pointer[byte]]server)
+	}
+	all.known[physical] = s
+}
+
+var (
+	errOtherServer = errors.New("the barrier has reached another server than the write, as after a failover")
+	errOnReplica   = errors.New("a replica has no writes")
+)
+
+// pass sends a barrier, and waits for the follower.
+func (k *connector) pass(ctx context.Context, needs scope) error {
+	var unsent error
+	sender := func(ctx context.Context, m *track.Message) error {
+		unsent = k.courier.deliver(ctx, func(ctx context.Context, conn track.Conn) error { return sendTo(ctx, conn, m, needs.server) })
+		return unsent
+	}
+	err := k.tracked.Barrier(ctx, needs.catalog, sender)
+	if unsent != nil && unsent != errOnReplica {
+		// The courier has closed that connection. The barrier begins anew, because a reply to its first message must not count.
+		err = k.tracked.Barrier(ctx, needs.catalog, sender)
+	}
+	switch {
+	case errors.Is(err, errOnReplica):
+		return nil
+	case errors.Is(err, errOtherServer):
+		k.servers.doubts.Add(1)
+	}
+	return err
+}
+
+func sendTo(ctx context.Context, conn track.Conn, m *track.Message, server string) error {
+	switch err := m.Send(ctx, conn); {
+	case err != nil:
+		return err
+	case server != "" && m.Server != server:
+		return errOtherServer
+	case m.OnReplica:
+		return errOnReplica
+	}
+	return nil
+}
