@@ -73,6 +73,6 @@ func TestBatchesAddConnections(t *testing.T) {
 	defer cancel()
 	require.Eventually(t, func() bool {
 		calls.Go(func() { _, _ = c.GetMulti(ctx, keys, own) })
-		return c.table.Load().owner([]byte(keys[1])).shared.Complete()
+		return c.router.Owner([]byte(keys[1])).Reads.Complete()
 	}, time.Minute, 10*time.Millisecond)
 }

@@ -2,13 +2,13 @@ package client
 
 import (
 	"context"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/loglimit"
 )
@@ -23,46 +23,28 @@ type Client struct {
 	// of that, no caller may get a value older than the database holds, and a cache that is unreachable must not stop
 	// reads.
 	//
-	// A call passes through four layers.
-	//
-	//   1. Get and Update follow the protocol of leases and intents, and call the program's loader or write function.
-	//   2. Routing (do, doAll) finds the owner of the key in table. It follows moved shards, and retries at other nodes.
-	//   3. Each node has a pool of connections for each lane: reads, writes, and reads that the server parks.
-	//   4. A connection (package internal/conn) pipelines the calls of many goroutines, and matches each reply with its request.
+	// This package follows the protocol of leases and intents, and calls the program's loaders and write functions. DESIGN.md shows
+	// the layers below it.
 	//
 	// The client keeps no values beyond the calls that want them, except for the time that a node grants (cache.Near). It
 	// keeps these invariants:
 	//
 	//   - A reader shares only a load that began after its own call (sharedReads).
-	//   - A fill that may have arrived is never repeated, because its lease is valid once (idempotent).
+	//   - A fill that may have arrived is never repeated, because its lease is valid once.
 	//   - Update ends an intent only if it knows the outcome of the write. Otherwise the intent expires, and readers must
 	//     raise the fence before they fill the key (Client.write).
-	//   - The client never mixes two clusters, because an invalidation in one does not reach the other (adopt).
 	//   - If the Fencer can tell, nothing is filled unless the fence is installed and the cluster caches this client's
 	//     database (checkFence, checkDatabase).
 	//
-	// An outdated table costs time but not correctness: a node that does not own a shard names the owner, or forwards the
-	// request. So requests read the table without a lock.
-	//
-	// There is no lock for the whole client; each group of fields below guards itself. checkingAddrs and adopting are never
-	// held together, and each is taken before nodes.mu.
+	// There is no lock for the whole client; each group of fields below guards itself.
 
 	o Options // with their defaults; never changed after New
 
-	// The cluster, and the way to its nodes.
-	nodes         nodes                       // the known nodes, with their pools
-	table         atomic.Pointer[table]       // the owner of each shard; replaced as a whole
-	gaveUp        atomic.Pointer[time.Time]   // when an update last stopped waiting for a takeover
-	adopting      sync.Mutex                  // serializes adopt
-	bound         atomic.Pointer[ClusterInfo] // the only cluster that the client accepts; nil until it is known, see adopt
-	last          atomic.Pointer[ClusterInfo] // the cluster that a server named last; see likelyCluster
-	checkingAddrs sync.Mutex                  // serializes checkAddrs
-	refresher     refresher                   // reads the shard map again
-
 	// Used by every request.
-	closing atomic.Bool // Close was called, so no read may take a lease
-	stats   counters
-	wire    conn.Factory
+	router    *routing.Router
+	lateLease routing.LateReply // releaseLateLease, so that no request allocates the method value
+	closing   atomic.Bool       // Close was called, so no read may take a lease
+	stats     counters
 
 	// Keeping the cache consistent with the database.
 	fences    fences               // the fences that readers are raising
@@ -70,10 +52,8 @@ type Client struct {
 	installed installation         // whether the fence is installed
 	ownership ownership            // whether the cluster caches this client's database
 
-	// Outages, and what the log has said about them.
-	lost      atomic.Pointer[time.Time] // when the first request got no reply, if none has got one since; see awayFor
-	denied    loglimit.Limiter          // see logDenied
-	forwarded atomic.Bool               // the log says that a configured address forwards the requests
+	gaveUp atomic.Pointer[time.Time] // when an update last stopped waiting for a takeover
+	denied loglimit.Limiter          // see logDenied
 
 	// Readers that have missed.
 	uncacheable uncacheableKeys
@@ -105,43 +85,33 @@ func New(o Options) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{o: o, warnings: warnings, ownership: ownership{turn: make(chan struct{}, 1)}}
-	c.refresher.wake = make(chan struct{}, 1)
 	c.reads.c, c.hookHandle = c, hook.NewHandle(hooks{c})
 	c.near.Free.Store(int64(o.NearBytes))
-	c.wire.Init(conn.Config{
-		Dial: o.Dial, DialTimeout: o.DialTimeout, StallTimeout: o.StallTimeout, MaxValue: o.MaxValue,
-		Username: o.Username, Password: o.Password, Namespace: conn.Namespace(o.Namespace),
-		NewError: func(addr string, sent bool, cause error) error {
-			return &TransportError{Addr: addr, Sent: sent, Err: cause}
-		},
-	})
-	c.nodes.init(o.StallTimeout, func(ctx context.Context, addr string) *node {
-		out := &conn.Outage{Log: c.o.Logger, Addr: addr}
-		shared := c.wire.NewPool(ctx, out, o.PoolSize, false, c.verify)
-		return &node{
-			detours: detours{pools: make(map[detour]*conn.Pool), create: func() *conn.Pool {
-				return c.wire.NewPool(shared.Context(), out, o.PoolSize, false, c.verify) // so it ends with the node
-			}},
-			shared: shared,
-			writes: c.wire.NewPool(ctx, out, o.PoolSize, false, c.verify),
-			parked: c.wire.NewPool(ctx, out, o.WaitConns, true, c.verify),
-		}
-	})
-	t := &table{replaced: make(chan struct{}), first: rand.IntN(1 << 16), namespace: conn.Namespace(o.Namespace)}
-	for _, addr := range o.Addrs {
-		t.nodes = append(t.nodes, c.nodes.at(addr, 0))
-	}
-	c.table.Store(t)
+	c.router, c.lateLease = routing.New(c.routingConfig()), c.releaseLateLease
 	return c, nil
 }
 
-// unlimited is for requests that only their context's deadline limits.
-const unlimited = 24 * time.Hour
+func (c *Client) routingConfig() routing.Config {
+	o := &c.o
+	return routing.Config{
+		Config: conn.Config{
+			Dial: o.Dial, DialTimeout: o.DialTimeout, StallTimeout: o.StallTimeout, MaxValue: o.MaxValue,
+			Username: o.Username, Password: o.Password, Namespace: conn.Namespace(o.Namespace),
+			NewError: func(addr string, sent bool, cause error) error {
+				return &TransportError{Addr: addr, Sent: sent, Err: cause}
+			},
+		},
+		Addrs: o.Addrs, PoolSize: o.PoolSize, WaitConns: o.WaitConns, RequireCache: o.RequireCache, Logger: o.Logger,
+		RequestTimeout: o.RequestTimeout, RetryFor: o.RetryFor, MapEvery: o.MapEvery,
+		Unanswered: transportOutcome, ReplyError: replyError, Admit: c.admitRead,
+		Regularly: c.checkDatabaseAgain, OwnersChanged: func() { c.gaveUp.Store(nil) },
+	}
+}
 
 // limit returns how long one request with this context may take.
 func (c *Client) limit(ctx context.Context) time.Duration {
 	if _, ok := ctx.Deadline(); ok {
-		return unlimited
+		return routing.Unlimited
 	}
 	return c.o.RequestTimeout
 }
@@ -156,13 +126,13 @@ var (
 // most half a second. It then closes all connections and waits for the client's goroutines. Requests that are still under
 // way, and later ones, fail with ErrClosed. It may be called more than once.
 func (c *Client) Close() error {
-	if !c.closing.Swap(true) {
-		defer c.near.Generation.Add(1)
-		c.giveLeasesBack()
-	}
-	c.nodes.close()
+	defer c.near.Generation.Add(1)
+	c.router.Close(func() {
+		if !c.closing.Swap(true) {
+			c.giveLeasesBack()
+		}
+	})
 	c.reads.close()
-	c.refresher.end.Wait() // only connections start it, and all are closed
 	return nil
 }
 
@@ -174,22 +144,22 @@ const (
 // giveLeasesBack also waits for the requests under way: a read may bring another lease, and the release of a cancelled load
 // may still be in a queue.
 func (c *Client) giveLeasesBack() {
-	ctx, cancel := context.WithTimeout(c.nodes.ctx, closeTimeout)
+	ctx, cancel := context.WithTimeout(c.router.Context(), closeTimeout)
 	defer cancel()
 	released := make(map[heldLease]bool)
 	for {
-		var releases []item
+		var releases []routing.Item
 		for _, l := range c.reads.leases() {
 			if !released[l] {
 				released[l] = true
-				releases = append(releases, item{req: releaseRequest(l.key, l.token)})
+				releases = append(releases, routing.Item{Request: releaseRequest(l.key, l.token)})
 			}
 		}
-		if len(releases) == 0 && !c.nodes.busy() {
+		if len(releases) == 0 && !c.router.Busy() {
 			return
 		}
-		c.doAll(ctx, readLane, releases, closeTimeout, nil) // after an error the leases expire
-		if !sleep(ctx, closePause) {
+		c.router.DoAll(ctx, routing.ReadLane, releases, closeTimeout, nil) // after an error the leases expire
+		if !routing.Sleep(ctx, closePause) {
 			return
 		}
 	}

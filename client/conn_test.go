@@ -185,7 +185,7 @@ func TestClosedIdleConnectionIsReplaced(t *testing.T) {
 	_, err := c.GetWithLease(testCtx(t), "a", LeaseOptions{})
 	require.NoError(t, err)
 	f.hangUpAll()
-	require.Eventually(t, func() bool { return only(c).shared.LeastLoaded() == nil }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return only(c).Reads.LeastLoaded() == nil }, time.Minute, time.Millisecond)
 	_, err = c.GetWithLease(testCtx(t), "b", LeaseOptions{})
 	require.NoError(t, err)
 	require.Equal(t, uint64(2), c.Stats().Dials)
@@ -198,14 +198,14 @@ func TestSilentServer(t *testing.T) {
 	c := f.client(func(o *Options) { o.RequestTimeout = 20 * time.Millisecond; o.StallTimeout = 2 * time.Second })
 	_, err := c.GetWithLease(t.Context(), "k", LeaseOptions{})
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
-	require.NotNil(t, only(c).shared.LeastLoaded(), "a late reply does not end the connection")
+	require.NotNil(t, only(c).Reads.LeastLoaded(), "a late reply does not end the connection")
 
 	start := time.Now()
 	_, err = c.GetWithLease(testCtx(t), "k", LeaseOptions{}) // has a longer deadline of its own
 	require.ErrorIs(t, err, ErrUnavailable)
 	require.ErrorContains(t, err, "stopped replying")
 	require.Less(t, time.Since(start), 20*time.Second)
-	require.Nil(t, only(c).shared.LeastLoaded())
+	require.Nil(t, only(c).Reads.LeastLoaded())
 }
 
 func TestSilentServerDoesNotGrowMemory(t *testing.T) {
@@ -214,12 +214,11 @@ func TestSilentServerDoesNotGrowMemory(t *testing.T) {
 	c := f.client(func(o *Options) { o.RequestTimeout = time.Millisecond })
 	_, err := c.GetWithLease(t.Context(), "k", LeaseOptions{})
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
-	on := only(c).shared.LeastLoaded()
+	on := only(c).Reads.LeastLoaded()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	r := c.readRequest("k", &LeaseOptions{}, flagsAll)
 	for range 2 * conn.MaxPending {
-		_, err := c.doOn(ctx, on, r, time.Now(), time.Second, nil)
+		_, err := c.router.ClusterOf(ctx, on) // a request on this connection
 		require.ErrorIs(t, err, context.Canceled)
 	}
 	require.LessOrEqual(t, on.Load(), conn.MaxPending)
@@ -340,7 +339,7 @@ func TestServerWithTooManyConnections(t *testing.T) {
 	_, err := c.GetWithLease(testCtx(t), "k", LeaseOptions{})
 	require.ErrorIs(t, err, ErrUnavailable)
 	require.ErrorContains(t, err, "Too many open connections")
-	require.Nil(t, only(c).shared.LeastLoaded())
+	require.Nil(t, only(c).Reads.LeastLoaded())
 }
 
 // TestConnectionThatEndsAtOnceSaysWhy: the connection may have ended before the first request reaches it.

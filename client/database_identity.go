@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
@@ -123,7 +124,7 @@ func (id identity) differs(stored string) error {
 // unknown.
 func (c *Client) storedIdentity(ctx context.Context, id identity) string {
 	res, err := c.GetWithLease(ctx, id.key, LeaseOptions{CanFence: true})
-	for err == nil && res.Status == Wait && sleep(ctx, minPause) { // another client is storing one
+	for err == nil && res.Status == Wait && routing.Sleep(ctx, minPause) { // another client is storing one
 		res, err = c.GetWithLease(ctx, id.key, LeaseOptions{CanFence: true})
 	}
 	switch {

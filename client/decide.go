@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/checksum"
 )
 
@@ -168,19 +169,19 @@ func (k *call) ask(readers []*reader, limit time.Duration) {
 	if along := k.o.along(); len(along) > 0 {
 		c.readParts(k.ctx, items, along)
 	} else {
-		c.doAll(k.ctx, readLane, items, limit, nil)
+		c.router.DoAll(k.ctx, routing.ReadLane, items, limit, nil)
 	}
 	for i, r := range readers {
-		if r.reply, r.err = (LeaseResult{}), items[i].err; r.err == nil {
-			r.reply, r.err = leaseResult(items[i].on, r.key, &items[i].rep, sent)
+		if r.reply, r.err = (LeaseResult{}), items[i].Err; r.err == nil {
+			r.reply, r.err = leaseResult(items[i].On, r.key, &items[i].Reply, sent)
 		}
 	}
 }
 
-func (k *call) requests(readers []*reader) []item {
+func (k *call) requests(readers []*reader) []routing.Item {
 	options := k.o.read(k.c.o.Fencer != nil)
 	usual := k.c.readRequest("", &options, flagsValue)
-	items := make([]item, len(readers))
+	items := make([]routing.Item, len(readers))
 	for i, r := range readers {
 		req := usual
 		if r.peek || r.unusable != 0 || r.older {
@@ -190,7 +191,7 @@ func (k *call) requests(readers []*reader) []item {
 		if r.older {
 			req.Unusable, req.HasRefresh, req.RefreshBelow = 0, true, maxRefresh
 		}
-		items[i] = item{req: req, key: []byte(r.key), late: orphanedLease}
+		items[i] = routing.Item{Request: req, Key: []byte(r.key), Late: k.c.lateLease}
 	}
 	return items
 }

@@ -40,7 +40,7 @@ func TestDeniedRequests(t *testing.T) {
 
 	require.Len(t, f.seen("lg", "ld", "lw"), 4, "nothing is retried")
 	require.EqualValues(t, 2, c.Stats().Dials) // one for reads, one for writes
-	require.False(t, only(c).health.inTrouble())
+	require.False(t, only(c).InTrouble)
 
 	_, err = f.client(func(o *Options) { o.RequireCache = true }).Get(ctx, "k", l.load)
 	require.ErrorIs(t, err, ErrDenied)

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"net"
 	"sync"
 	"testing"
 	"time"
@@ -50,10 +51,10 @@ func TestALostOwnerGetsNoMoreDetours(t *testing.T) {
 	}
 	require.False(t, refusedByOwner())
 	require.Eventually(t, refusedByOwner, time.Minute, time.Millisecond)
-	require.Positive(t, c.lostFor())
+	require.Positive(t, c.router.Status().LostFor)
 
 	fs.change(all(0))
-	require.Eventually(t, func() bool { return c.lostFor() == 0 }, time.Minute, time.Millisecond, "it notices the takeover without a request")
+	require.Eventually(t, func() bool { return c.router.Status().LostFor == 0 }, time.Minute, time.Millisecond, "it notices the takeover without a request")
 }
 
 func TestIntentsBeginAnewAfterALongWait(t *testing.T) {
@@ -93,15 +94,24 @@ func takeoverDuringDetour(t *testing.T, fs *fakes, c *Client) (begun <-chan Inte
 	}()
 	<-forwarded
 	fs.change(all(0))
-	c.wantMap(2)
-	require.Eventually(t, func() bool { return c.table.Load().version == 2 }, time.Minute, time.Millisecond)
+	c.router.RefreshSoon()
+	require.Eventually(t, func() bool { return c.router.Status().MapVersion == 2 }, time.Minute, time.Millisecond)
 	return result, reply
 }
 
 func TestDetoursAtATakeover(t *testing.T) {
+	var hung sync.Map // addresses
 	start := func(t *testing.T) (*fakes, *Client) {
 		fs := newFakes(t, 3)
-		c := fs.client(func(o *Options) { o.RequestTimeout, o.StallTimeout, o.RetryFor = time.Minute, time.Minute, time.Minute })
+		c := fs.client(func(o *Options) {
+			o.RequestTimeout, o.StallTimeout, o.RetryFor = time.Minute, time.Minute, time.Minute
+			o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				if _, hangs := hung.Load(addr); hangs {
+					<-ctx.Done()
+				}
+				return new(net.Dialer).DialContext(ctx, "tcp", addr)
+			}
+		})
 		get(t, c, fs.key(1, 0))
 		return fs, c
 	}
@@ -118,7 +128,15 @@ func TestDetoursAtATakeover(t *testing.T) {
 			<-t.Context().Done()
 			return "", false
 		})
-		c.table.Load().nodes[1].health.state.Store(stateSilent) // as after a probe of a minute
+		key := fs.key(1, 0)
+		hung.Store(c.router.Owner([]byte(key)).Reads.Addr, true)
+		require.Eventually(t, func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+			defer cancel()
+			_, err := c.Peek(ctx, key)
+			return err != nil && c.router.Owner([]byte(key)).InTrouble
+		}, time.Minute, time.Millisecond)
+		require.Eventually(t, func() bool { return c.router.Owner([]byte(key)).Silent }, time.Minute, time.Millisecond)
 		begun, _ := takeoverDuringDetour(t, fs, c)
 		require.EqualValues(t, 77, (<-begun).Token)
 	})
@@ -135,14 +153,14 @@ func TestANodeHangsFromATimeoutUntilItsNextReply(t *testing.T) {
 		<-paused.Done()
 		return "", false
 	})
-	health := &c.table.Load().owner([]byte(key)).health
+	hangs := func() bool { return c.router.Owner([]byte(key)).Hangs }
 	require.Eventually(t, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
 		_, err := c.Peek(ctx, key)
-		return err != nil && health.hangs() && health.late.Load()
+		return err != nil && hangs()
 	}, time.Minute, time.Millisecond)
 	fs.serve(1, fs.list[1], nil)
 	resume()
-	require.Eventually(t, func() bool { return !health.hangs() && !health.late.Load() }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return !hangs() }, time.Minute, time.Millisecond)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -20,10 +21,10 @@ var (
 	// ErrUnavailable means that the cache could not be reached, or replied that it
 	// cannot serve the request now. It matches [*ServerError] with such a reply, and
 	// [*TransportError] unless the caller's own context ended or the client was closed.
-	ErrUnavailable = errors.New("leasecache: cache unavailable")
+	ErrUnavailable = routing.ErrUnavailable
 
 	// ErrClosed means that the client was closed.
-	ErrClosed = errors.New("leasecache: client closed")
+	ErrClosed = routing.ErrClosed
 
 	// ErrRefused means that a fill was rejected. [*RefusedError] has the reason.
 	ErrRefused = errors.New("leasecache: fill refused")
@@ -58,6 +59,12 @@ var (
 	ErrLogin = conn.ErrLogin
 )
 
+// ErrOtherCluster means that a server belongs to a different cluster than the one the
+// client uses. It is wrapped in the TransportError of the requests that failed for
+// this reason. An invalidation in one cluster leaves the values of another unchanged, so
+// a client must not mix them.
+var ErrOtherCluster = routing.ErrOtherCluster
+
 // ErrStrict is wrapped by the errors that are only warnings without Options.Strict.
 var ErrStrict = warning.ErrStrict
 
@@ -86,6 +93,12 @@ func (e *TransportError) Unwrap() error { return e.Err }
 // Is matches ErrUnavailable, unless the caller's context ended or the client was closed.
 func (e *TransportError) Is(target error) bool {
 	return target == ErrUnavailable && !isContextEnd(e.Err) && !errors.Is(e.Err, ErrClosed)
+}
+
+// transportOutcome reports whether err is a TransportError, and whether its request was sent.
+func transportOutcome(err error) (sent, ok bool) {
+	te, ok := errors.AsType[*TransportError](err)
+	return ok && te.Sent, ok
 }
 
 func isContextEnd(err error) bool {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -88,11 +89,11 @@ func (e *extension) send() {
 	ctx, cancel := context.WithCancel(e.ctx)
 	defer cancel()
 	e.cancel = cancel
-	var items []item
+	var items []routing.Item
 	var of []int // the lease of each item
 	for i, l := range e.live {
 		if !l.final {
-			items = append(items, item{req: extendRequest(e.leases[i])})
+			items = append(items, routing.Item{Request: extendRequest(e.leases[i])})
 			of = append(of, i)
 		}
 	}
@@ -100,7 +101,7 @@ func (e *extension) send() {
 
 	c := e.c
 	sent := time.Now()
-	c.doAll(ctx, readLane, items, c.o.RequestTimeout, func(on *conn.Conn) error {
+	c.router.DoAll(ctx, routing.ReadLane, items, c.o.RequestTimeout, func(on *conn.Conn) error {
 		if _, older := c.noExtension.Load(on); older {
 			return errNoExtension
 		}
@@ -115,16 +116,16 @@ func (e *extension) send() {
 	for n, it := range items {
 		l := &e.live[of[n]]
 		switch {
-		case errors.Is(it.err, errNoExtension):
+		case errors.Is(it.Err, errNoExtension):
 			l.final = true
-		case it.err != nil:
-		case it.rep.Code == protocol.CodeHD:
-			l.deadline = sent.Add(it.rep.Length)
-		case it.rep.Code == protocol.CodeEX:
+		case it.Err != nil:
+		case it.Reply.Code == protocol.CodeHD:
+			l.deadline = sent.Add(it.Reply.Length)
+		case it.Reply.Code == protocol.CodeEX:
 			l.deadline, l.final = sent, true
-		case it.rep.Code == protocol.CodeError:
+		case it.Reply.Code == protocol.CodeError:
 			l.final = true
-			c.withoutExtension(it.on)
+			c.withoutExtension(it.On)
 		}
 	}
 	e.schedule()

@@ -141,7 +141,7 @@ func (fs *fakes) client(change ...func(*Options)) *Client {
 	}}, change...)...)
 	_, err := c.Cluster(testCtx(fs.t))
 	require.NoError(fs.t, err)
-	require.Eventually(fs.t, func() bool { return c.table.Load().owners != nil }, time.Minute, time.Millisecond)
+	require.Eventually(fs.t, func() bool { return c.router.Status().Routed }, time.Minute, time.Millisecond)
 	return c
 }
 

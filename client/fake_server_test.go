@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/test/database"
 	"github.com/leasecache/leasecache/internal/test/process"
 )
@@ -251,7 +252,7 @@ func (f *fake) client(change ...func(*Options)) *Client {
 }
 
 // only returns the only node of the client.
-func only(c *Client) *node { return c.table.Load().nodes[0] }
+func only(c *Client) routing.Owner { return c.router.Owner(nil) }
 
 func testCtx(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
@@ -83,8 +84,8 @@ const (
 )
 
 var (
-	errNoFence   = errors.New("the database did not confirm the fence of cluster")
-	errFenceSlow = fmt.Errorf("%w: the database has not confirmed the fence yet", ErrUnavailable)
+	errNoFence         = errors.New("the database did not confirm the fence of cluster")
+	errFenceSlow error = routing.BatchError{Err: fmt.Errorf("%w: the database has not confirmed the fence yet", ErrUnavailable)}
 )
 
 // noFenceError is an errNoFence that says only what to do.
@@ -143,7 +144,7 @@ func (c *Client) askFence(ctx context.Context, checker FenceChecker, info *Clust
 	ask := func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.o.RequestTimeout)
 		defer cancel()
-		defer context.AfterFunc(c.nodes.ctx, cancel)()
+		defer context.AfterFunc(c.router.Context(), cancel)()
 		err := c.confirmFence(ctx, checker, info, known)
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -151,7 +152,7 @@ func (c *Client) askFence(ctx context.Context, checker FenceChecker, info *Clust
 		s.asking = nil
 		close(done)
 	}
-	if s.last.Load() == known && c.nodes.start(ask) {
+	if s.last.Load() == known && c.router.Go(ask) {
 		s.asking = done
 	} else {
 		close(done)
@@ -191,7 +192,7 @@ func (c *Client) confirmFence(ctx context.Context, checker FenceChecker, info *C
 		err = fmt.Errorf("%w %s: run `leasectl fence install` with --postgres, --mysql or --sqlite (after a lost data directory: `leasectl fence install --retire OLD-CLUSTER-ID`): %w",
 			errNoFence, info.ID, err)
 	}
-	if was == nil && c.nodes.ctx.Err() == nil {
+	if was == nil && c.router.Context().Err() == nil {
 		c.warnings.Logger().Warn("leasecache: nothing is cached and no update is possible until the fence is installed", "error", err)
 	}
 	return err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/loglimit"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -40,7 +41,7 @@ func (c *Client) CheckFreshness(o FreshnessOptions) {
 	setDefault(&o.Pause, time.Second)
 	setDefault(&o.Grace, time.Second)
 	f := &freshness{c: c, o: o, hits: make(chan sampledHit), old: make(map[string]oldValue)}
-	if c.nodes.start(f.run) {
+	if c.router.Go(f.run) {
 		c.Observe(Observer{hit: f.sample})
 	}
 }
@@ -103,8 +104,8 @@ func (f *freshness) sample(ctx context.Context, key string, load Loader) {
 // run makes one comparison after the other. At the end of the client it does not wait for a loader, as Close
 // does not.
 func (f *freshness) run() {
-	closed := f.c.nodes.ctx
-	for sleep(closed, f.o.Pause) {
+	closed := f.c.router.Context()
+	for routing.Sleep(closed, f.o.Pause) {
 		select {
 		case h := <-f.hits:
 			done := make(chan struct{})
@@ -124,7 +125,7 @@ func (f *freshness) run() {
 // compare makes the three steps. It reports nothing if the value has changed meanwhile, or if a step fails.
 func (f *freshness) compare(h sampledHit) {
 	c := f.c
-	first, err := c.Peek(c.nodes.ctx, h.key)
+	first, err := c.Peek(c.router.Context(), h.key)
 	if err != nil || first.Status != Hit {
 		return
 	}
@@ -145,10 +146,10 @@ func (f *freshness) compare(h sampledHit) {
 	if known.version != first.Version {
 		known = oldValue{version: first.Version, since: time.Now()}
 	}
-	if !sleep(c.nodes.ctx, time.Until(known.since.Add(f.o.Grace))) {
+	if !routing.Sleep(c.router.Context(), time.Until(known.since.Add(f.o.Grace))) {
 		return
 	}
-	again, err := c.Peek(c.nodes.ctx, h.key)
+	again, err := c.Peek(c.router.Context(), h.key)
 	if err != nil || again.Status != Hit || again.Version != first.Version {
 		return
 	}
@@ -171,7 +172,7 @@ func (f *freshness) load(h sampledHit) (v Value, err error) {
 	defer func() { _ = recover() }() // run has logged it
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), comparisonTime)
 	defer cancel()
-	defer context.AfterFunc(f.c.nodes.ctx, cancel)()
+	defer context.AfterFunc(f.c.router.Context(), cancel)()
 	k := &call{c: f.c, ctx: ctx, came: time.Now()}
 	r := k.begin(&reader{alone: true}, h.key)
 	k.load(r, MissBypassed, nil)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -46,7 +47,7 @@ func (c *Client) Get(ctx context.Context, key string, load Loader, opts ...GetOp
 	}
 	var first firstRead
 	first.do(ctx, c, key, &o)
-	if first.takeHit(ctx, c, o.grant()) && o.typed() == nil {
+	if first.hit && o.typed() == nil {
 		c.stats.hits.Add(1)
 		c.countGet(ctx, key, load, &ReadEvent{Result: ReadHit, Kind: o.kind, Keys: 1}, came)
 		return Value{Data: first.data, Flags: first.flags, Cached: true}, nil
@@ -245,10 +246,10 @@ func (c *Client) fill(ctx context.Context, lease Lease, kind string, data []byte
 // nobody waits for the reply, and the connection is nil.
 func (c *Client) end(ctx context.Context, r *protocol.Request) (rep conn.Reply, on *conn.Conn, err error) {
 	if err = ctx.Err(); err == nil {
-		rep, on, err = c.do(ctx, readLane, r, c.o.RequestTimeout, nil)
+		rep, on, err = c.router.Do(ctx, routing.ReadLane, r, c.o.RequestTimeout, nil)
 	}
 	if ctx.Err() != nil && unsent(err) {
-		c.post(r)
+		c.router.Post(r)
 		return conn.Reply{}, nil, nil
 	}
 	return rep, on, err
@@ -278,12 +279,12 @@ func (c *Client) filled(r *protocol.Request, kind string, err error) error {
 		}
 	case r.Followed && errors.As(err, new(*RequestError)) && !errors.Is(err, ErrDenied):
 		c.uncacheable.add(string(r.Key))
-		c.post(releaseRequest(string(r.Key), r.Token))
+		c.router.Post(releaseRequest(string(r.Key), r.Token))
 		return c.warnings.Warn(warning.NoRule, kind, fmt.Errorf("upgrade the nodes, because this one cannot tell: %w", err))
 	case errors.Is(err, ErrDenied): // the lease is still open, and other readers wait for it
 		c.stats.errors.Add(1)
 		c.logDenied(err)
-		c.post(releaseRequest(string(r.Key), r.Token))
+		c.router.Post(releaseRequest(string(r.Key), r.Token))
 	default:
 		c.stats.errors.Add(1)
 	}
@@ -313,6 +314,6 @@ func (c *Client) releaseLease(ctx context.Context, lease Lease) {
 func (c *Client) postRelease(lease *Lease) {
 	if !lease.expired() {
 		c.stats.givenBack.Add(1)
-		c.post(releaseRequest(lease.Key, lease.Token))
+		c.router.Post(releaseRequest(lease.Key, lease.Token))
 	}
 }

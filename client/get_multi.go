@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -99,10 +100,18 @@ func (m *multi) all() map[string]Result {
 	return m.out
 }
 
-// hit takes a plain hit of a low-level read. It does not copy the value from function to function.
-func (m *multi) hit(key string, rep *conn.Reply) {
-	m.all()[key] = Result{Value: Value{Data: rep.Value, Flags: rep.Flags, Cached: true}}
-	m.plainHits++
+// listed implements routing.Listed. A plain hit of a low-level read needs no reader.
+func (m *multi) listed(key string, on *conn.Conn, sent time.Time, rep *conn.Reply, err error) {
+	switch {
+	case err != nil:
+		m.add(key).err = err
+	case plainHit(rep) && m.o.typed() == nil:
+		m.all()[key] = Result{Value: Value{Data: rep.Value, Flags: rep.Flags, Cached: true}}
+		m.plainHits++
+	default:
+		r := m.add(key)
+		r.reply, r.err = leaseResult(on, key, rep, sent)
+	}
 }
 
 // add returns the reader for any other reply.
@@ -149,12 +158,7 @@ func (m *multi) readAll(keys []string) {
 	c, limit := m.c, m.c.o.RequestTimeout
 	read := m.o.read(c.o.Fencer != nil)
 	if !m.o.source && !m.o.sparing() && c.mayList(&read, len(keys)) {
-		var w route
-		r := c.readRequest("", &read, flagsValue)
-		limit = c.leaveTime(m.ctx, r, limit, &w)
-		s := lists{m: m, ctx: m.ctx, req: r, limit: limit, until: w.until}
-		s.read(keys)
-		keys, limit = s.rest, max(limit-time.Since(m.came), 0)
+		keys, limit = c.router.ReadLists(m.ctx, c.readRequest("", &read, flagsValue), keys, c.lateLease, m.listed)
 	}
 	listed := len(m.replied)
 	for _, key := range sorted(keys) {
@@ -356,23 +360,23 @@ func (e *endings) send(ctx context.Context) {
 	}
 	if ctx.Err() != nil {
 		for _, end := range e.list {
-			e.c.post(end.req)
+			e.c.router.Post(end.req)
 		}
 		return
 	}
-	items := make([]item, len(e.list))
+	items := make([]routing.Item, len(e.list))
 	for i := range e.list {
-		items[i].req = e.list[i].req
+		items[i].Request = e.list[i].req
 	}
-	e.c.doAll(ctx, readLane, items, e.c.o.RequestTimeout, nil)
+	e.c.router.DoAll(ctx, routing.ReadLane, items, e.c.o.RequestTimeout, nil)
 	for i, end := range e.list {
-		err := items[i].err
+		err := items[i].Err
 		if ctx.Err() != nil && unsent(err) {
-			e.c.post(end.req)
+			e.c.router.Post(end.req)
 			continue
 		}
 		if err == nil {
-			err = end.outcome(e.c, items[i].on, &items[i].rep)
+			err = end.outcome(e.c, items[i].On, &items[i].Reply)
 		}
 		if end.fill {
 			if failure := e.c.filled(end.req, e.kind, err); end.then != nil {
@@ -423,4 +427,14 @@ func sorted(keys []string) []string {
 	keys = slices.Clone(keys)
 	slices.Sort(keys)
 	return keys
+}
+
+// minList is the number of keys from which a GetMulti uses lists; two or three cost the same by lg.
+const minList = 4
+
+// mayList reports whether lists can replace lg. A client that never reads the shard map does not know
+// whether its node owns the keys. If the node cannot reach an owner, the leases that others have granted for
+// the same lease-get are lost.
+func (c *Client) mayList(o *LeaseOptions, keys int) bool {
+	return keys >= minList && o.Length == 0 && o.Refresh == 0 && !o.Stale && c.o.MapEvery > 0
 }

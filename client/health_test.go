@@ -63,7 +63,7 @@ func TestSilentCacheLeavesTimeForSource(t *testing.T) {
 	start := time.Now()
 	require.Equal(t, "loaded", read(4*time.Second), "the first reader does not know yet")
 	first := time.Since(start)
-	require.Eventually(t, func() bool { return only(c).health.is(stateSilent) }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return only(c).Silent }, time.Minute, time.Millisecond)
 
 	sent := len(f.seen("lg"))
 	start = time.Now()
@@ -132,7 +132,7 @@ func TestSlowCacheIsNotSilent(t *testing.T) {
 		_, _ = c.Get(ctx, "k", func(context.Context, string) (Value, error) { return Value{}, nil })
 		cancel()
 		require.Equal(t, "cached", get(t, c, "k"))
-		require.False(t, only(c).health.is(stateSilent))
+		require.False(t, only(c).Silent)
 	}
 }
 
@@ -148,10 +148,9 @@ func TestSilentOwnerIsReplacedByForwarding(t *testing.T) {
 	if err != nil { // it had no time left to ask another node
 		require.ErrorIs(t, err, ErrUnavailable)
 	}
-	owner := c.table.Load().owner([]byte(key))
 	require.Eventually(t, func() bool {
 		_, _ = c.Peek(testCtx(t), "x")
-		return owner.health.is(stateSilent)
+		return c.router.Owner([]byte(key)).Silent
 	}, time.Minute, time.Millisecond)
 	sent := len(fs.list[1].seen("lg"))
 	require.NotContains(t, get(t, c, key), "of 1")
@@ -188,8 +187,8 @@ func TestMappedPortIsEnough(t *testing.T) {
 		require.NoError(t, c.Invalidate(testCtx(t), fs.key(i, 0)))
 	}
 	fs.change(func(m *shard.Map) { m.Owners[0] = 2 }) // a new map names the same addresses
-	c.refreshSoon()
-	require.Eventually(t, func() bool { return c.table.Load().version == 2 }, time.Minute, time.Millisecond)
+	c.router.RefreshSoon()
+	require.Eventually(t, func() bool { return c.router.Status().MapVersion == 2 }, time.Minute, time.Millisecond)
 	for i := range 30 {
 		require.Equal(t, fs.key(i%3, 0)+" of 0", get(t, c, fs.key(i%3, 0)))
 	}

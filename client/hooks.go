@@ -32,7 +32,7 @@ func (h hooks) Patience(ctx context.Context) time.Duration {
 func (h hooks) Namespace() string { return h.c.o.Namespace }
 
 func (h hooks) IsTest() bool {
-	cluster := h.c.last.Load()
+	cluster := h.c.router.LastCluster()
 	return cluster != nil && strings.HasPrefix(cluster.ID, reserved.TestCluster)
 }
 
@@ -74,7 +74,7 @@ func (h hooks) SharesKeys(other hook.Client) bool {
 	if a.o.Namespace != b.o.Namespace {
 		return false
 	}
-	first, second := a.last.Load(), b.last.Load()
+	first, second := a.router.LastCluster(), b.router.LastCluster()
 	return slices.Equal(a.o.Addrs, b.o.Addrs) || first != nil && second != nil && first.ID == second.ID
 }
 

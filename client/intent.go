@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -96,11 +97,10 @@ func ends(verb protocol.Verb, list []Intent) []*protocol.Request {
 // settleAll is endAll for the end of an update. Its time counts from the beginning of an outage, so that only the first updates wait.
 func (c *Client) settleAll(ctx context.Context, reqs []*protocol.Request) []error {
 	needsLostOwner := func(r *protocol.Request) bool {
-		owner := c.table.Load().owner(r.Key)
-		return r.OnTag || owner == nil || owner.health.lost.Load() != nil
+		return r.OnTag || c.router.Owner(r.Key).Lost
 	}
 	return c.endAll(ctx, func() bool {
-		return c.awayFor() < c.o.SettleTimeout && (c.lostFor() < c.o.SettleTimeout || !slices.ContainsFunc(reqs, needsLostOwner))
+		return c.router.Status().AwayFor < c.o.SettleTimeout && (c.router.Status().LostFor < c.o.SettleTimeout || !slices.ContainsFunc(reqs, needsLostOwner))
 	}, reqs)
 }
 
@@ -134,17 +134,17 @@ type pendingIntent struct {
 	got   *Intent
 	err   error
 
-	late lateReply
+	late routing.LateReply
 }
 
 // orphanedIntent aborts an intent whose reply arrives after beginAll has failed, because
 // the abort by nonce may have reached the server too early to find it. It does nothing
 // before that: the late reply to a first request names the same intent as the reply to its
 // retry, which the write uses.
-func orphanedIntent(failed *atomic.Bool) lateReply {
-	return func(c *Client, key []byte, rep conn.Reply) {
+func (c *Client) orphanedIntent(failed *atomic.Bool) routing.LateReply {
+	return func(key []byte, rep conn.Reply) {
 		if failed.Load() && rep.Code == protocol.CodeHD {
-			c.post(&protocol.Request{Verb: protocol.VerbLA, Key: key, Token: rep.Token, HasToken: true})
+			c.router.Post(&protocol.Request{Verb: protocol.VerbLA, Key: key, Token: rep.Token, HasToken: true})
 		}
 	}
 }
@@ -168,7 +168,7 @@ func (c *Client) beginAll(ctx context.Context, keys []string, o IntentOptions, u
 	failed := new(atomic.Bool)
 	for i, key := range keys {
 		nonce := newNonce()
-		all[i].nonce, all[i].late = nonce, orphanedIntent(failed)
+		all[i].nonce, all[i].late = nonce, c.orphanedIntent(failed)
 		all[i].req = &protocol.Request{
 			Verb: protocol.VerbLW, Key: []byte(key), LeaseFor: o.Length,
 			FencedWriter: !o.Bounded, Bounded: o.Bounded, Nonce: []byte(nonce),
@@ -246,16 +246,16 @@ func (c *Client) left(p patience) time.Duration {
 	if p.fixed {
 		return p.limit - waited
 	}
-	return min(p.limit-max(waited, c.awayFor()), p.takeover-c.lostFor())
+	return min(p.limit-max(waited, c.router.Status().AwayFor), p.takeover-c.router.Status().LostFor)
 }
 
 // beginRounds sends requests until all intents are open, a request is rejected permanently, or
 // the time is over.
 func (c *Client) beginRounds(ctx context.Context, all []pendingIntent, p patience) error {
-	for pauses := (backoff{}); ; {
+	for pauses := (routing.Backoff{}); ; {
 		began := time.Now()
 		c.beginRound(ctx, all, p.round)
-		c.awaySince(began)
+		c.router.AwaySince(began)
 		var lastErr error
 		for i := range all {
 			err := all[i].err
@@ -271,7 +271,7 @@ func (c *Client) beginRounds(ctx context.Context, all []pendingIntent, p patienc
 			return sameCluster(all)
 		}
 		left := c.left(p)
-		if left <= 0 || !pauses.wait(ctx, c, 2*left) {
+		if left <= 0 || !pauses.Wait(ctx, c.router, 2*left) {
 			return lastErr
 		}
 	}
@@ -282,23 +282,23 @@ func (c *Client) beginRounds(ctx context.Context, all []pendingIntent, p patienc
 func (c *Client) mayBegin(err error) bool {
 	var te *TransportError
 	if !errors.As(err, &te) {
-		return c.table.Load().owners != nil && errors.Is(err, ErrUnavailable)
+		return c.router.Status().Routed && errors.Is(err, ErrUnavailable)
 	}
 	return retryable(err) && !errors.Is(err, conn.ErrGarbage)
 }
 
 // beginRound sends the requests for the intents that are not open yet.
 func (c *Client) beginRound(ctx context.Context, all []pendingIntent, limit time.Duration) {
-	var items []item
+	var items []routing.Item
 	var at []int
 	for i := range all {
 		if b := &all[i]; b.got == nil {
-			items = append(items, item{req: b.req, late: b.late, sent: b.sent})
+			items = append(items, routing.Item{Request: b.req, Late: b.late, Sent: b.sent})
 			at = append(at, i)
 		}
 	}
 	// Ask for the cluster first, where it is not known yet: an intent without it is useless.
-	c.doWrites(ctx, items, limit, func(on *conn.Conn) error {
+	c.router.DoWrites(ctx, items, limit, func(on *conn.Conn) error {
 		info, err := c.clusterOf(ctx, on)
 		if err == nil && all[0].req.FencedWriter {
 			err = c.checkFence(ctx, info, false)
@@ -307,10 +307,10 @@ func (c *Client) beginRound(ctx context.Context, all []pendingIntent, limit time
 	})
 	for n, i := range at {
 		it, b := &items[n], &all[i]
-		b.sent = it.sent
-		err := it.err
+		b.sent = it.Sent
+		err := it.Err
 		if err == nil {
-			b.got, err = c.openedIntent(it.on, (*ClusterInfo)(it.on.Cluster.Load()), b, &it.rep)
+			b.got, err = c.openedIntent(it.On, (*ClusterInfo)(it.On.Cluster.Load()), b, &it.Reply)
 		}
 		if err != nil {
 			err = keepCause(err, b.err)
@@ -376,7 +376,7 @@ func (c *Client) abortPending(ctx context.Context, all []pendingIntent) {
 	}
 	if ctx.Err() != nil { // the caller has left: do not wait
 		for _, r := range reqs {
-			c.post(r)
+			c.router.Post(r)
 		}
 		return
 	}

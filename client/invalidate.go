@@ -89,7 +89,7 @@ func (c *Client) invalidateInAllShards(ctx context.Context, verb protocol.Verb, 
 	req := &protocol.Request{Verb: verb, Key: []byte(name)}
 	err := c.retry(ctx, []*protocol.Request{req}, func(on *conn.Conn, _ int, rep *conn.Reply) error {
 		if verb == protocol.VerbLP && rep.Code == protocol.CodeError {
-			return c.doOnNewerNode(ctx, on, req)
+			return c.router.DoOnNewerNode(ctx, on, req, func(on *conn.Conn, rep *conn.Reply) error { return ackError(on, 0, rep) })
 		}
 		return ackError(on, 0, rep)
 	})[0]
@@ -99,33 +99,6 @@ func (c *Client) invalidateInAllShards(ctx context.Context, verb protocol.Verb, 
 	}
 	c.stats.invalidations.Add(1)
 	return nil
-}
-
-// doOnNewerNode sends a request to one node after the other, until one knows it.
-func (c *Client) doOnNewerNode(ctx context.Context, older *conn.Conn, req *protocol.Request) error {
-	var last error = &RequestError{Message: "no node knows the command " + req.Verb.String() + ": upgrade them"}
-	if c.o.MapEvery > 0 { // a new client may not have the map yet
-		info, m, err := c.askMap(ctx, older)
-		if err == nil {
-			err = c.adopt(info, m)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	for _, n := range c.table.Load().nodes {
-		var rep conn.Reply
-		on, err := c.connectTo(ctx, writeLane, &route{node: n}, true)
-		if err == nil {
-			rep, err = c.doOn(ctx, on, req, time.Now(), c.o.RequestTimeout, nil)
-		}
-		if err != nil {
-			last = err
-		} else if rep.Code != protocol.CodeError {
-			return ackError(on, 0, &rep)
-		}
-	}
-	return last
 }
 
 // ReportFence reports that the fence of the key's shard was committed at token. The server

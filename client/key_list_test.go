@@ -206,7 +206,7 @@ func TestListWithGarbage(t *testing.T) {
 				return echo(q)
 			})
 			c := listing(t, f, func(o *Options) { o.RequireCache = true })
-			on := only(c).shared.LeastLoaded()
+			on := only(c).Reads.LeastLoaded()
 			out, _ := c.GetMulti(testCtx(t), numbered(20), nil)
 			for _, key := range numbered(20) {
 				if err := out[key].Err; err != nil {
@@ -280,7 +280,7 @@ func TestListLearnsNewMap(t *testing.T) {
 	require.Equal(t, []int{2, 1, 1}, fs.asked("lease-get"), "only nodes that have replied before")
 	fs.change(all(2))
 	read()
-	require.Eventually(t, func() bool { return c.table.Load().version == 2 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return c.router.Status().MapVersion == 2 }, time.Minute, time.Millisecond)
 	read()
 	require.Equal(t, []int{3, 2, 3}, fs.asked("lease-get"))
 	require.Positive(t, c.Stats().Moved)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -112,7 +113,7 @@ func (c *Client) GetWithLease(ctx context.Context, key string, o LeaseOptions) (
 func (c *Client) Peek(ctx context.Context, key string) (LeaseResult, error) {
 	r := protocol.Request{Verb: protocol.VerbLG, Key: []byte(key), Peek: true}
 	r.Echo.Flags = flagsAll
-	rep, on, err := c.do(ctx, readLane, &r, c.limit(ctx), nil)
+	rep, on, err := c.router.Do(ctx, routing.ReadLane, &r, c.limit(ctx), nil)
 	if err != nil {
 		return LeaseResult{}, err
 	}
@@ -142,19 +143,19 @@ const maxRefresh = 1<<32 - 1
 // leaseRead reads a key, and does not wait for other readers.
 func (c *Client) leaseRead(ctx context.Context, key string, o LeaseOptions, flags []byte, limit time.Duration) (LeaseResult, error) {
 	sent := time.Now()
-	rep, on, err := c.do(ctx, readLane, c.readRequest(key, &o, flags), limit, orphanedLease)
+	rep, on, err := c.router.Do(ctx, routing.ReadLane, c.readRequest(key, &o, flags), limit, c.lateLease)
 	if err != nil {
 		return LeaseResult{}, err
 	}
 	return leaseResult(on, key, &rep, sent)
 }
 
-// orphanedLease releases a lease whose reader has left. Otherwise no reader could load
+// releaseLateLease releases a lease whose reader has left. Otherwise no reader could load
 // the key until the lease expires.
-func orphanedLease(c *Client, key []byte, rep conn.Reply) {
+func (c *Client) releaseLateLease(key []byte, rep conn.Reply) {
 	if rep.Code == protocol.CodeLE || rep.Won {
 		c.stats.givenBack.Add(1)
-		c.post(releaseRequest(string(key), rep.Token))
+		c.router.Post(releaseRequest(string(key), rep.Token))
 	}
 }
 
@@ -215,7 +216,7 @@ type FillOptions struct {
 // It is low level, a single step of a read. The recommended way to read is Get of a cache from cache.New.
 func (c *Client) SetIfLeaseValid(ctx context.Context, key string, value []byte, lease Lease, o FillOptions) error {
 	r := c.fillRequest(key, value, &lease, &o)
-	rep, on, err := c.do(ctx, readLane, r, c.limit(ctx), nil)
+	rep, on, err := c.router.Do(ctx, routing.ReadLane, r, c.limit(ctx), nil)
 	if err != nil {
 		return err
 	}
@@ -269,7 +270,7 @@ func (c *Client) GiveBack(ctx context.Context, lease Lease) error {
 	if lease.expired() {
 		return nil
 	}
-	rep, on, err := c.do(ctx, readLane, releaseRequest(lease.Key, lease.Token), c.limit(ctx), nil)
+	rep, on, err := c.router.Do(ctx, routing.ReadLane, releaseRequest(lease.Key, lease.Token), c.limit(ctx), nil)
 	if err != nil {
 		return err
 	}

@@ -6,8 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/conn"
-	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/client/internal/routing"
 )
 
 // Observer is notified of what a client does, for metrics and traces. Any field may be nil. The client calls the
@@ -141,91 +140,19 @@ func (c *Client) Observe(o Observer) {
 		if old != nil {
 			list = slices.Clip(*old)
 		}
-		if list = append(list, o); c.observers.CompareAndSwap(old, &list) {
-			return
+		list = append(list, o)
+		if c.observers.CompareAndSwap(old, &list) {
+			break
 		}
+	}
+	if o.Request != nil {
+		c.router.Observe(func(ctx context.Context, e routing.Event) { c.observers.Load().request(ctx, RequestEvent(e)) })
 	}
 }
 
 // observers are those of a client, whose pointer to them is nil if there are none. Then the client does not read
 // the clock for them, and allocates nothing.
 type observers []Observer
-
-// clock returns the time if there are observers, and else the zero time.
-func (c *Client) clock() (now time.Time) {
-	if c.observers.Load() != nil {
-		now = time.Now()
-	}
-	return now
-}
-
-// nodeError returns the error of a reply, unless the value is to blame.
-func nodeError(rep *conn.Reply) error {
-	if err := replyError(rep); !isTooLarge(err) {
-		return err
-	}
-	return nil
-}
-
-// requested is called when a request has a reply or an error.
-func (c *Client) requested(ctx context.Context, addr string, r *protocol.Request, began time.Time, rep *conn.Reply, err error) {
-	if list := c.observers.Load(); list != nil {
-		if err == nil {
-			err = nodeError(rep)
-		}
-		list.request(ctx, RequestEvent{Command: commandOf(r), Node: addr, Keys: 1, Duration: time.Since(began), Err: err})
-	}
-}
-
-// requestedAll is requested for the requests of a part. Those with the same verb are one event.
-func (c *Client) requestedAll(ctx context.Context, p *part) {
-	list := c.observers.Load()
-	if list == nil {
-		return
-	}
-	took := time.Since(p.call.Began)
-	for i, first := range p.items {
-		same := func(it *item) bool { return it.req.Verb == first.req.Verb }
-		if slices.ContainsFunc(p.items[:i], same) {
-			continue
-		}
-		e := RequestEvent{Command: commandOf(first.req), Node: p.on.Addr, Duration: took}
-		for _, it := range p.items[i:] {
-			if !same(it) {
-				continue
-			}
-			e.Keys++
-			if e.Err == nil {
-				e.Err = it.err
-			}
-			if e.Err == nil {
-				e.Err = nodeError(&it.rep)
-			}
-		}
-		list.request(ctx, e)
-	}
-}
-
-// unconnected is called when there was no connection for a request. began is from clock.
-func (c *Client) unconnected(ctx context.Context, n *node, began time.Time, err error) {
-	if !began.IsZero() {
-		c.observers.Load().request(ctx, RequestEvent{Command: "connect", Node: n.shared.Addr, Duration: time.Since(began), Err: err})
-	}
-}
-
-// listed is requested for a list.
-func (c *Client) listed(ctx context.Context, l *list, began time.Time, err error) {
-	if list := c.observers.Load(); list != nil {
-		list.request(ctx, RequestEvent{Command: "lease-get", Node: l.on.Addr, Keys: len(l.call.Names), Duration: time.Since(began), Err: err})
-	}
-}
-
-func commandOf(r *protocol.Request) string {
-	if r.Wait > 0 {
-		return "lg w"
-	}
-	return r.Verb.String()
-}
 
 func (list observers) request(ctx context.Context, e RequestEvent) {
 	for i := range list {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
 )
 
 // parkedConns are the connections on which a request is parked. No other request is sent there,
@@ -64,7 +65,7 @@ func (c *Client) waitRead(ctx context.Context, key string, o LeaseOptions, flags
 		if err != nil || res.Status != Wait {
 			return res, err
 		}
-		if rest := min(conn.Jitter(pause), time.Until(end)) - time.Since(asked); rest > 0 && !sleep(ctx, rest) {
+		if rest := min(conn.Jitter(pause), time.Until(end)) - time.Since(asked); rest > 0 && !routing.Sleep(ctx, rest) {
 			return LeaseResult{}, ctx.Err()
 		}
 		if o.Wait = time.Until(end); o.Wait <= 0 {
@@ -78,9 +79,9 @@ func (c *Client) parkedRead(ctx context.Context, key string, o LeaseOptions, fla
 	defer func() { c.parked.release(taken) }()
 	r := c.readRequest(key, &o, flags)
 	r.Wait = o.Wait
-	items := []item{{req: r, late: orphanedLease}}
+	items := []routing.Item{{Request: r, Late: c.lateLease}}
 	sent := time.Now()
-	c.doAll(ctx, parkedLane, items, limit+o.Wait, func(on *conn.Conn) error {
+	c.router.DoAll(ctx, routing.ParkedLane, items, limit+o.Wait, func(on *conn.Conn) error {
 		if slices.Contains(taken, on) { // a node has rejected the request, which is sent again
 			return nil
 		}
@@ -90,10 +91,10 @@ func (c *Client) parkedRead(ctx context.Context, key string, o LeaseOptions, fla
 		taken = append(taken, on)
 		return nil
 	})
-	if err := items[0].err; err != nil {
+	if err := items[0].Err; err != nil {
 		return LeaseResult{}, err
 	}
-	return leaseResult(items[0].on, key, &items[0].rep, sent)
+	return leaseResult(items[0].On, key, &items[0].Reply, sent)
 }
 
 // cutShort reports whether a wait for another reader's fill ended early although the cache works,
@@ -138,5 +139,5 @@ func (u *uncacheableKeys) has(key string) bool {
 
 func isTooLarge(err error) bool {
 	se, ok := errors.AsType[*ServerError](err)
-	return ok && strings.HasPrefix(se.Message, "object too large")
+	return ok && strings.HasPrefix(se.Message, routing.TooLarge)
 }

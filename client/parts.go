@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -39,7 +40,7 @@ func (h hooks) ReadParts(ctx context.Context, list []hook.Part) {
 			}
 		}
 		waited := time.Since(began)
-		if len(busy) == 0 || waited > markerPatience || !sleep(ctx, waited/2) {
+		if len(busy) == 0 || waited > markerPatience || !routing.Sleep(ctx, waited/2) {
 			return
 		}
 		h.c.readParts(ctx, nil, busy)
@@ -52,7 +53,7 @@ func (h hooks) ReadParts(ctx context.Context, list []hook.Part) {
 // partBatch is the memory of one call of readParts.
 type partBatch struct {
 	requests [hook.WantMarker + 1]protocol.Request
-	items    []item
+	items    []routing.Item
 	keys     []byte
 }
 
@@ -65,7 +66,7 @@ func (b *partBatch) release() {
 }
 
 // readParts makes one attempt. others are further requests for the same round trip.
-func (c *Client) readParts(ctx context.Context, others []item, list []hook.Part) {
+func (c *Client) readParts(ctx context.Context, others []routing.Item, list []hook.Part) {
 	b := partBatches.Get().(*partBatch)
 	defer b.release()
 	for want := range b.requests {
@@ -78,22 +79,22 @@ func (c *Client) readParts(ctx context.Context, others []item, list []hook.Part)
 	for i := range list {
 		start := len(b.keys)
 		b.keys = append(b.keys, list[i].Key...)
-		b.items = append(b.items, item{req: &b.requests[list[i].Want], key: b.keys[start:], late: orphanedLease})
+		b.items = append(b.items, routing.Item{Request: &b.requests[list[i].Want], Key: b.keys[start:], Late: c.lateLease})
 	}
-	c.doAll(ctx, readLane, b.items, c.o.RequestTimeout, func(on *conn.Conn) error {
+	c.router.DoAll(ctx, routing.ReadLane, b.items, c.o.RequestTimeout, func(on *conn.Conn) error {
 		_, err := c.clusterOf(ctx, on)
 		return err
 	})
 	reads := b.items[copy(others, b.items):]
-	var fills []item
+	var fills []routing.Item
 	var made []*hook.Part
 	for i := range reads {
 		p := &list[i]
 		setResult(p, &reads[i])
-		if p.Err == nil && reads[i].rep.Code == protocol.CodeLE {
+		if p.Err == nil && reads[i].Reply.Code == protocol.CodeLE {
 			p.Data = []byte(newNonce())
-			fill := c.fillRequest(p.Key, p.Data, &Lease{Token: reads[i].rep.Token}, &FillOptions{TTL: maxTTL})
-			fills, made = append(fills, item{req: fill}), append(made, p)
+			fill := c.fillRequest(p.Key, p.Data, &Lease{Token: reads[i].Reply.Token}, &FillOptions{TTL: maxTTL})
+			fills, made = append(fills, routing.Item{Request: fill}), append(made, p)
 		}
 	}
 	if len(made) > 0 {
@@ -101,17 +102,17 @@ func (c *Client) readParts(ctx context.Context, others []item, list []hook.Part)
 	}
 }
 
-func setResult(p *hook.Part, it *item) {
-	*p = hook.Part{Key: p.Key, Want: p.Want, Err: it.err}
-	switch rep := &it.rep; {
-	case it.err != nil, rep.Code == protocol.CodeLE && p.Want == hook.WantMarker:
+func setResult(p *hook.Part, it *routing.Item) {
+	*p = hook.Part{Key: p.Key, Want: p.Want, Err: it.Err}
+	switch rep := &it.Reply; {
+	case it.Err != nil, rep.Code == protocol.CodeLE && p.Want == hook.WantMarker:
 	case rep.Code == protocol.CodeVA, rep.Code == protocol.CodeHD && p.Want == hook.WantIdentity:
 		p.Flags, p.Data = rep.Flags, rep.Value
 		if rep.Identity != 0 {
-			p.Identity = hook.Identity{Cluster: it.on.Cluster.Load().ID, Token: rep.Identity}
+			p.Identity = hook.Identity{Cluster: it.On.Cluster.Load().ID, Token: rep.Identity}
 		}
 		if rep.NearMillis > 0 {
-			p.CopyEnd = it.sent.Add(time.Duration(rep.NearMillis) * time.Millisecond)
+			p.CopyEnd = it.Sent.Add(time.Duration(rep.NearMillis) * time.Millisecond)
 		}
 	case rep.Code == protocol.CodeEN:
 		p.Err = hook.ErrAbsent
@@ -122,22 +123,22 @@ func setResult(p *hook.Part, it *item) {
 	case rep.Code == protocol.CodeQU:
 		p.Err = hook.ErrUnproven
 	default:
-		p.Err = unexpected(it.on, rep)
+		p.Err = unexpected(it.On, rep)
 	}
 }
 
-func (c *Client) fillMarkers(ctx context.Context, fills []item, made []*hook.Part) {
-	c.doAll(ctx, readLane, fills, c.o.RequestTimeout, nil)
+func (c *Client) fillMarkers(ctx context.Context, fills []routing.Item, made []*hook.Part) {
+	c.router.DoAll(ctx, routing.ReadLane, fills, c.o.RequestTimeout, nil)
 	for i, p := range made {
 		it := &fills[i]
-		if p.Err = it.err; p.Err == nil {
-			p.Err = c.fillError(it.on, it.req, &it.rep)
+		if p.Err = it.Err; p.Err == nil {
+			p.Err = c.fillError(it.On, it.Request, &it.Reply)
 		}
 		switch {
-		case it.err == nil && it.rep.Code == protocol.CodeNS: // its table has just changed
+		case it.Err == nil && it.Reply.Code == protocol.CodeNS: // its table has just changed
 			p.Err = hook.ErrBusy
-		case unsent(it.err) || isRejected(p.Err):
-			c.post(releaseRequest(p.Key, it.req.Token))
+		case unsent(it.Err) || isRejected(p.Err):
+			c.router.Post(releaseRequest(p.Key, it.Request.Token))
 		}
 	}
 }

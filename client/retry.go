@@ -1,13 +1,13 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -29,7 +29,7 @@ func (c *Client) retryWhile(ctx context.Context, more func() bool, reqs []*proto
 	for i := range open {
 		open[i] = i
 	}
-	for pauses := (backoff{}); ; {
+	for pauses := (routing.Backoff{}); ; {
 		c.round(ctx, reqs, open, errs, accept)
 		failed := open[:0]
 		for _, i := range open {
@@ -38,7 +38,7 @@ func (c *Client) retryWhile(ctx context.Context, more func() bool, reqs []*proto
 			}
 		}
 		open = failed
-		if len(open) == 0 || !more() || !pauses.wait(ctx, c, unlimited) {
+		if len(open) == 0 || !more() || !pauses.Wait(ctx, c.router, routing.Unlimited) {
 			return errs
 		}
 	}
@@ -46,16 +46,16 @@ func (c *Client) retryWhile(ctx context.Context, more func() bool, reqs []*proto
 
 // round sends the open requests once, all at once.
 func (c *Client) round(ctx context.Context, reqs []*protocol.Request, open []int, errs []error, accept func(*conn.Conn, int, *conn.Reply) error) {
-	items := make([]item, len(open))
+	items := make([]routing.Item, len(open))
 	for n, i := range open {
-		items[n].req = reqs[i]
+		items[n].Request = reqs[i]
 	}
-	c.doWrites(ctx, items, c.o.RequestTimeout, nil)
+	c.router.DoWrites(ctx, items, c.o.RequestTimeout, nil)
 	for n, i := range open {
 		it := &items[n]
-		err := it.err
+		err := it.Err
 		if err == nil {
-			err = accept(it.on, i, &it.rep)
+			err = accept(it.On, i, &it.Reply)
 		}
 		if err != nil {
 			err = keepCause(err, errs[i])
@@ -93,37 +93,15 @@ func (c *Client) retryContext(ctx context.Context) (context.Context, context.Can
 	return context.WithTimeout(ctx, c.o.RetryFor)
 }
 
-// backoff has the pauses between attempts. They double from minBackoff to a second, and begin anew with each new shard map.
-type backoff struct {
-	next  time.Duration
-	table *table // at the end of the last pause
-}
-
-// wait waits for the next pause, but no longer than most. It returns false if ctx ended first.
-func (b *backoff) wait(ctx context.Context, c *Client, most time.Duration) bool {
-	pause := max(conn.MinBackoff, b.next)
-	b.next = min(2*pause, time.Second)
-	timer := time.NewTimer(conn.Jitter(min(pause, most)))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-cmp.Or(b.table, c.table.Load()).replaced:
-		b.next = 0
-	case <-ctx.Done():
+// awaitsTakeover reports whether an update that began at some time should go on waiting, because other nodes may still take over.
+func (c *Client) awaitsTakeover(began time.Time, o *updateOptions) bool {
+	if o.retryFor >= 0 {
+		return time.Since(began) < o.retryFor
+	}
+	// Intents on tags have no owner that could count as lost. So while updates keep giving up, the next one does not wait either.
+	if last := c.gaveUp.Load(); time.Since(began) >= c.o.RetryFor || last != nil && time.Since(*last) < c.o.RetryFor {
+		c.gaveUp.Store(new(time.Now()))
 		return false
 	}
-	b.table = c.table.Load()
-	return true
-}
-
-// sleep waits for d. It returns false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return c.router.Status().Routed && c.router.Status().LostFor < c.o.RetryFor && c.router.Status().AwayFor < c.o.SettleTimeout
 }

@@ -367,7 +367,7 @@ func (s *sharedReads) ask(k *missedKey, r *reader) {
 	o := LeaseOptions{Length: r.lease, Wait: time.Until(r.until), CanFence: s.c.o.Fencer != nil}
 	s.asks.Go(func() {
 		sent := time.Now()
-		res, err := s.c.waitRead(s.c.nodes.ctx, r.key, o, flagsValue, s.c.o.RequestTimeout)
+		res, err := s.c.waitRead(s.c.router.Context(), r.key, o, flagsValue, s.c.o.RequestTimeout)
 		s.asked(r.key, sent, &res, err)
 	})
 }
@@ -376,7 +376,7 @@ func (s *sharedReads) ask(k *missedKey, r *reader) {
 // ones ask again: the value may have been replaced while the reply was on its way.
 func (s *sharedReads) asked(key string, sent time.Time, res *LeaseResult, err error) {
 	var failed error
-	if s.c.nodes.ctx.Err() != nil {
+	if s.c.router.Context().Err() != nil {
 		failed = ErrClosed
 	} else if err != nil && !cutShort(err) {
 		failed = s.c.bypassAllowed(context.Background(), err)

@@ -49,7 +49,7 @@ type counters struct {
 	hits, negativeHits, staleHits, misses, refreshes, waits, bypasses atomic.Uint64
 	loads, loadErrors, fills, givenBack, fences, fenceErrors          atomic.Uint64
 	invalidations, updates, committed, aborted, fencedOff, unknown    atomic.Uint64
-	unsettled, errors, moved, maps                                    atomic.Uint64
+	unsettled, errors                                                 atomic.Uint64
 	withoutCache, leftStale, shared                                   atomic.Uint64
 
 	refused [256]atomic.Uint64 // by Reason
@@ -83,7 +83,7 @@ func (c *stripedCounter) sum() (n uint64) {
 // Stats returns the counters. They are read one by one, so sums may differ by what
 // happens meanwhile.
 func (c *Client) Stats() Stats {
-	n := &c.stats
+	n, routed := &c.stats, c.router.Status()
 	kinds, copyHits := n.kinds.stats()
 	s := Stats{
 		Hits: n.hits.Load() + copyHits, CopyHits: copyHits, NegativeHits: n.negativeHits.Load(), StaleHits: n.staleHits.Load(),
@@ -93,9 +93,9 @@ func (c *Client) Stats() Stats {
 		Fences: n.fences.Load(), FenceErrors: n.fenceErrors.Load(), Invalidations: n.invalidations.Load(),
 		Updates: n.updates.Load(), Committed: n.committed.Load(), Aborted: n.aborted.Load(), FencedOff: n.fencedOff.Load(),
 		Unknown: n.unknown.Load(), Unsettled: n.unsettled.Load(), Errors: n.errors.Load(),
-		Dials: c.wire.Dials.Load(), DialErrors: c.wire.DialErrors.Load(),
+		Dials: routed.Dials, DialErrors: routed.DialErrors,
 		WithoutCache: n.withoutCache.Load(), LeftStale: n.leftStale.Load(),
-		Moved: n.moved.Load(), Maps: n.maps.Load(),
+		Moved: routed.Moved, Maps: routed.Maps,
 		Refused: make(map[Reason]uint64), Warnings: c.warnings.Counts(), Kinds: kinds,
 	}
 	for r := range n.refused {

@@ -49,20 +49,11 @@ func (c *Client) report(k *kindCounters) {
 		prefix = reserved.MarkerPrefix + prefix
 	}
 	r := &protocol.Request{Verb: protocol.VerbLS, Key: []byte(prefix), HasToken: true, Usage: true, Body: usageBetween(&before, &now)}
-	t := c.table.Load()
-	for _, n := range append([]*node{t.owner(r.Key)}, t.nodes...) {
-		if n == nil || n.health.inTrouble() {
-			continue
+	c.router.Offer(r, func(_ int, rep conn.Reply) {
+		if rep.Code == protocol.CodeClientError {
+			c.stats.kinds.reportRejected.Store(new(time.Now()))
 		}
-		if on := n.shared.LeastLoaded(); on != nil && !on.Older.Load() {
-			c.postOn(on, r, func(_ int, rep conn.Reply) {
-				if rep.Code == protocol.CodeClientError {
-					c.stats.kinds.reportRejected.Store(new(time.Now()))
-				}
-			})
-			return
-		}
-	}
+	})
 }
 
 func usageBetween(before, now *KindStats) []byte {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -102,7 +103,7 @@ func (c *Client) beginTags(ctx context.Context, tags []string, length time.Durat
 			Verb: protocol.VerbLW, Key: []byte(tag), OnTag: true, FencedWriter: true, LeaseFor: length, Nonce: []byte(list[i].nonce),
 		}
 	}
-	more := func() bool { return full == nil && c.lostFor() < c.o.RetryFor }
+	more := func() bool { return full == nil && c.router.Status().LostFor < c.o.RetryFor }
 	errs := c.retryWhile(ctx, more, reqs, func(on *conn.Conn, i int, rep *conn.Reply) error {
 		if full = cmp.Or(full, fullShardOf(replyError(rep))); rep.Code != protocol.CodeVA {
 			return unexpected(on, rep)
@@ -161,7 +162,7 @@ func (c *Client) endTags(ctx context.Context, verb protocol.Verb, list []tagInte
 	for i, in := range list {
 		reqs[i] = &protocol.Request{Verb: verb, Key: []byte(in.tag), OnTag: true, Nonce: []byte(in.nonce)}
 	}
-	for i, err := range c.retryWhile(ctx, func() bool { return c.lostFor() < c.o.RetryFor }, reqs, ackError) {
+	for i, err := range c.retryWhile(ctx, func() bool { return c.router.Status().LostFor < c.o.RetryFor }, reqs, ackError) {
 		if err != nil && !isRejected(err) { // a server that rejects the request has no such intent
 			c.stats.unsettled.Add(1)
 			c.o.Logger.Warn("leasecache: cannot end an intent on a tag; its values are read from the database until the fence is raised",
@@ -173,7 +174,7 @@ func (c *Client) endTags(ctx context.Context, verb protocol.Verb, list []tagInte
 // raiseShardAbove is raiseAbove for a shard in which the update may have no key.
 func (c *Client) raiseShardAbove(ctx context.Context, err error) {
 	var fe *FencedError
-	info := c.last.Load()
+	info := c.likelyCluster(nil)
 	if !errors.As(err, &fe) || info == nil || fe.Shard >= info.Shards {
 		return
 	}
@@ -240,7 +241,7 @@ func (c *Client) awaitTags(ctx context.Context, tags []string, length time.Durat
 	end, _ := ctx.Deadline()
 	patientUntil := end.Add(-time.Until(end) / 2)
 	var noRoom error
-	for pauses := (backoff{}); ; {
+	for pauses := (routing.Backoff{}); ; {
 		list, full, err := c.beginTags(ctx, tags, length)
 		room.unavailable = err != nil && full == nil && noRoom == nil && ctx.Err() != nil
 		if full == nil {
@@ -249,7 +250,7 @@ func (c *Client) awaitTags(ctx context.Context, tags []string, length time.Durat
 		noRoom = fmt.Errorf("%w; %s", err, c.tagsFullRemedy(len(tags)))
 		c.endTags(ctx, protocol.VerbLA, list)
 		room.needsFences = room.mayFence && full.needsFence(list, time.Now().Before(patientUntil))
-		if room.needsFences || len(tags) > protocol.MaxTagIntents || !pauses.wait(ctx, c, max(conn.MinBackoff, time.Until(end)/2)) {
+		if room.needsFences || len(tags) > protocol.MaxTagIntents || !pauses.Wait(ctx, c.router, max(conn.MinBackoff, time.Until(end)/2)) {
 			return nil, noRoom
 		}
 	}
@@ -313,11 +314,11 @@ func (c *Client) fenceShardsOf(ctx context.Context, keys []string) (done int, er
 func (c *Client) reportFences(ctx context.Context, list []Intent) error {
 	ctx, cancel := c.settleContext(ctx)
 	defer cancel()
-	reports := make([]item, len(list))
+	reports := make([]routing.Item, len(list))
 	for i, in := range list {
-		reports[i].req = reportFence(in.Key, in.Token)
+		reports[i].Request = reportFence(in.Key, in.Token)
 	}
-	c.doAll(ctx, writeLane, reports, c.o.RequestTimeout, func(on *conn.Conn) error {
+	c.router.DoAll(ctx, routing.WriteLane, reports, c.o.RequestTimeout, func(on *conn.Conn) error {
 		info, err := c.clusterOf(ctx, on)
 		if err == nil && info.ID != list[0].Cluster {
 			err = fmt.Errorf("the server changed from cluster %s to cluster %s", list[0].Cluster, info.ID)
@@ -326,10 +327,10 @@ func (c *Client) reportFences(ctx context.Context, list []Intent) error {
 	})
 	for i := range reports {
 		it := &reports[i]
-		if it.err != nil {
-			return it.err
+		if it.Err != nil {
+			return it.Err
 		}
-		if err := ackError(it.on, i, &it.rep); err != nil {
+		if err := ackError(it.On, i, &it.Reply); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -160,7 +161,7 @@ func (c *Client) Update(ctx context.Context, keys []string, write WriteFunc, opt
 			return err
 		}
 		// Two transactions that stopped each other must not start again at the same time.
-		if conflict && !sleep(ctx, conn.Jitter(time.Duration(attempt)*conn.MinBackoff)) {
+		if conflict && !routing.Sleep(ctx, conn.Jitter(time.Duration(attempt)*conn.MinBackoff)) {
 			return err
 		}
 		keys = in.allKeys(keys)

@@ -126,7 +126,7 @@ func FromSource() GetOption { return func(o *getOptions) { o.source = true } }
 // sourceResult is the result of a read that sends no request, because of FromSource.
 func (c *Client) sourceResult(ctx context.Context) (LeaseResult, error) {
 	err := ctx.Err()
-	if err == nil && c.nodes.ctx.Err() != nil {
+	if err == nil && c.router.Context().Err() != nil {
 		err = ErrClosed
 	}
 	return LeaseResult{Status: UseSource}, err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -125,7 +126,7 @@ func (c *Client) beginOrSkip(ctx, caller context.Context, all []pendingIntent, p
 		case unreachable && (c.left(p) <= 0 || ctx.Err() != nil && !p.fixed):
 			err = sameCluster(all)
 			return err == nil, err
-		case !unreachable && !c.mayBegin(err), !sleep(ctx, conn.Jitter(conn.MinBackoff)):
+		case !unreachable && !c.mayBegin(err), !routing.Sleep(ctx, conn.Jitter(conn.MinBackoff)):
 			return false, err
 		}
 	}
@@ -139,7 +140,7 @@ func (c *Client) beginOrSkip(ctx, caller context.Context, all []pendingIntent, p
 //
 // So it also reads the keys, and not behind the intents, which may be waiting for near copies.
 func (c *Client) unreachable(ctx context.Context, all []pendingIntent, limit time.Duration) bool {
-	var items []item
+	var items []routing.Item
 	for i := range all {
 		b := &all[i]
 		if b.got != nil {
@@ -148,13 +149,13 @@ func (c *Client) unreachable(ctx context.Context, all []pendingIntent, limit tim
 		if isRejected(b.err) || wrongServer(b.err) {
 			return false
 		}
-		items = append(items, item{req: &protocol.Request{Verb: protocol.VerbLG, Key: b.req.Key, Peek: true}})
+		items = append(items, routing.Item{Request: &protocol.Request{Verb: protocol.VerbLG, Key: b.req.Key, Peek: true}})
 	}
-	c.doAll(ctx, readLane, items, limit, nil)
+	c.router.DoAll(ctx, routing.ReadLane, items, limit, nil)
 	for i := range items {
-		err := items[i].err
+		err := items[i].Err
 		if err == nil {
-			err = replyError(&items[i].rep)
+			err = replyError(&items[i].Reply)
 		}
 		if !notServed(err) || wrongServer(err) {
 			return false
@@ -263,7 +264,7 @@ func (c *Client) invalidateLater(key string, d pendingKey) {
 	}
 	o.keys[key] = d
 	if !o.busy {
-		o.busy = c.nodes.start(c.sendPending)
+		o.busy = c.router.Go(c.sendPending)
 	}
 }
 
@@ -291,8 +292,8 @@ func (o *pendingInvalidations) remove(key string, d pendingKey) {
 
 // sendPending repeats the requests until each has a reply.
 func (c *Client) sendPending() {
-	ctx := c.nodes.ctx
-	for pauses := (backoff{}); pauses.wait(ctx, c, unlimited); {
+	ctx := c.router.Context()
+	for pauses := (routing.Backoff{}); pauses.Wait(ctx, c.router, routing.Unlimited); {
 		keys, entries := c.pending.some()
 		if len(keys) == 0 {
 			return
@@ -313,7 +314,7 @@ func (c *Client) sendPending() {
 				continue
 			}
 			c.pending.remove(key, entries[i])
-			pauses = backoff{}
+			pauses = routing.Backoff{}
 			if errs[i] == nil {
 				c.stats.invalidations.Add(1)
 			} else {

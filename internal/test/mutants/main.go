@@ -58,6 +58,7 @@ var suites = []suite{
 	{dir: "server/internal/forward", by: "server", tests: "^TestSchedule_K1[34]_"},
 	{dir: "client", by: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/internal/compound", by: "client/cache", tests: "^TestSchedule_"},
+	{dir: "client/internal/routing", by: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/sqlcache/internal/track", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "client/sqlcache/internal/connector", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},

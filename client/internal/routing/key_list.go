@@ -1,4 +1,4 @@
-package client
+package routing
 
 import (
 	"context"
@@ -23,23 +23,14 @@ type list struct {
 	call  *conn.Call
 }
 
-// minList is the number of keys from which a GetMulti uses lists; two or three cost the same by lg.
-const minList = 4
-
-// mayList reports whether lists can replace lg. A client that never reads the shard map does not know
-// whether its node owns the keys. If the node cannot reach an owner, the leases that others have granted for
-// the same lease-get are lost.
-func (c *Client) mayList(o *LeaseOptions, keys int) bool {
-	return keys >= minList && o.Length == 0 && o.Refresh == 0 && !o.Stale && c.o.MapEvery > 0
-}
-
-// lists are the lists of one GetMulti.
+// lists are the lists of one call of ReadLists.
 type lists struct {
-	m     *multi
-	ctx   context.Context
-	req   *protocol.Request // the lg
-	limit time.Duration
-	until time.Time // see route
+	router *Router
+	late   LateReply
+	ctx    context.Context
+	req    *protocol.Request // the lg
+	limit  time.Duration
+	until  time.Time // see route
 
 	open []*list // not sent yet, one for each node
 	sent []*list
@@ -48,9 +39,20 @@ type lists struct {
 	name [protocol.MaxKey]byte // memory for a key with its namespace
 }
 
-// read reads keys, and notes their results in m or adds them to rest.
-func (s *lists) read(keys []string) {
-	t := s.m.c.table.Load()
+// Listed takes the reply for a key of a list, or the reason why there is none. The reply is valid only during the call.
+type Listed func(key string, on *conn.Conn, sent time.Time, rep *conn.Reply, err error)
+
+// ReadLists reads keys as the request lg would. It returns the keys that the caller must still read with lg, and the time that is left for that.
+func (rt *Router) ReadLists(ctx context.Context, lg *protocol.Request, keys []string, late LateReply, each Listed) (rest []string, left time.Duration) {
+	var w route
+	began, limit := time.Now(), rt.leaveTime(ctx, lg, rt.config.RequestTimeout, &w)
+	s := lists{router: rt, ctx: ctx, req: lg, late: late, limit: limit, until: w.until}
+	s.read(keys, each)
+	return s.rest, max(limit-time.Since(began), 0)
+}
+
+func (s *lists) read(keys []string, each Listed) {
+	t := s.router.table.Load()
 	first := rand.IntN(len(keys))
 	longest := protocol.MaxKey - len(t.namespace) // Options.Namespace is plain
 	for _, part := range [][]string{keys[first:], keys[:first]} {
@@ -65,7 +67,7 @@ func (s *lists) read(keys []string) {
 		s.send(l, alone)
 	}
 	for _, l := range s.sent {
-		s.receive(l)
+		s.receive(l, each)
 	}
 }
 
@@ -83,7 +85,7 @@ func (s *lists) add(t *table, key string) bool {
 		return false
 	}
 	if l.call == nil {
-		k := s.m.c.wire.NewCall(1, time.Now(), s.limit)
+		k := s.router.wire.NewCall(1, time.Now(), s.limit)
 		s.req.NoForward = l.route.direct
 		if k.BeginList(s.req, key) != nil {
 			k.Release()
@@ -108,9 +110,10 @@ func (s *lists) of(n *node, direct bool) *list {
 	}
 	l := &list{route: route{node: n, direct: direct, batched: direct, until: s.until}}
 	s.open = append(s.open, l)
-	if c := s.m.c; n.health.is(stateReplying) {
-		on, err := c.connectTo(s.ctx, readLane, &l.route, false)
-		if err == nil && c.admitRead(s.ctx, on, s.req) == nil && !s.req.Peek {
+	rt := s.router
+	if n.health.is(stateReplying) {
+		on, err := rt.connectTo(s.ctx, ReadLane, &l.route, false)
+		if err == nil && rt.config.Admit(s.ctx, on, s.req) == nil && !s.req.Peek {
 			l.on = on
 		}
 	}
@@ -138,49 +141,36 @@ func (s *lists) send(l *list, alone bool) {
 }
 
 // receive waits for the replies to a list.
-func (s *lists) receive(l *list) {
-	c, k := s.m.c, l.call
-	began := k.Began
+func (s *lists) receive(l *list, each Listed) {
+	rt, k := s.router, l.call
+	began, orphaned := k.Began, s.late
 	late := func(i int, rep conn.Reply) {
 		if i < len(k.Names) {
-			orphanedLease(c, []byte(k.Names[i]), rep)
+			orphaned([]byte(k.Names[i]), rep)
 		}
 	}
 	arrived, err := l.on.Await(s.ctx, k, func() conn.Orphan { return late })
-	c.listed(s.ctx, l, began, err)
+	rt.listed(s.ctx, l, began, err)
 	again := false
 	if err == nil {
-		c.heard(l.route.node)
+		rt.heard(l.route.node)
 	} else {
-		again = c.shouldRetry(s.ctx, &l.route, true, l.on, err)
+		again = rt.shouldRetry(s.ctx, &l.route, true, l.on, err)
 	}
 	for i, key := range k.Names {
 		switch {
-		case i < arrived && plainHit(&k.Replies[i]) && s.m.o.typed() == nil:
-			s.m.hit(key, &k.Replies[i])
-		case i < arrived:
-			s.take(l, key, &k.Replies[i], began)
-		case again:
+		case i >= arrived && !again:
+			each(key, l.on, began, nil, err)
+		case i >= arrived, k.Replies[i].Code == protocol.CodeLValue, k.Replies[i].Code.Failed():
+			s.rest = append(s.rest, key)
+		case k.Replies[i].Code == protocol.CodeMV:
+			rt.followMove(&l.route, &k.Replies[i])
 			s.rest = append(s.rest, key)
 		default:
-			s.m.add(key).err = err
+			each(key, l.on, began, &k.Replies[i], nil)
 		}
 	}
 	if err == nil {
 		k.Release()
-	}
-}
-
-// take handles the reply for a key.
-func (s *lists) take(l *list, key string, rep *conn.Reply, sent time.Time) {
-	switch {
-	case rep.Code == protocol.CodeMV:
-		s.m.c.followMove(&l.route, rep)
-		s.rest = append(s.rest, key)
-	case rep.Code == protocol.CodeLValue, rep.Code.Failed():
-		s.rest = append(s.rest, key)
-	default:
-		r := s.m.add(key)
-		r.reply, r.err = leaseResult(l.on, key, rep, sent)
 	}
 }

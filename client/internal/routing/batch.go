@@ -1,4 +1,4 @@
-package client
+package routing
 
 import (
 	"cmp"
@@ -10,81 +10,83 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// item is one of several requests that are sent together.
-type item struct {
-	req  *protocol.Request
-	key  []byte // instead of req.Key, for items with the same req
-	late lateReply
-	sent time.Time // a time before the first send that may have arrived; zero if there was none
+// Item is one of several requests that are sent together.
+type Item struct {
+	Request *protocol.Request
+	Key     []byte // instead of Request.Key, for items that share a request
+	Late    LateReply
+	Sent    time.Time // a time before the first send that may have arrived; zero if there was none
 
-	on    *conn.Conn // the connection that replied
-	rep   conn.Reply
-	err   error
+	On    *conn.Conn // the connection that replied
+	Reply conn.Reply
+	Err   error
+
 	route route
 	open  bool
 
 	copiesEnd time.Time // by the flag H of a reply
 }
 
-// doAll sends requests to the owners of their keys all at once, over one connection to
+// DoAll sends requests to the owners of their keys all at once, over one connection to
 // each owner, and waits for the replies. Requests that must go elsewhere, or may be
 // retried, are sent again in the next round, until limit has passed. ready, which may be
 // nil, checks each connection before the requests are sent.
-func (c *Client) doAll(ctx context.Context, via lane, items []item, limit time.Duration, ready func(*conn.Conn) error) {
-	first := route{persistent: via == allShardsLane, batched: via != parkedLane && len(items) > 1 && c.table.Load().owners != nil}
+func (rt *Router) DoAll(ctx context.Context, via Lane, items []Item, limit time.Duration, ready func(*conn.Conn) error) {
+	first := route{persistent: via == allShardsLane, batched: via != ParkedLane && len(items) > 1 && rt.table.Load().owners != nil}
 	if len(items) > 0 {
-		limit = c.leaveTime(ctx, items[0].req, limit, &first)
+		limit = rt.leaveTime(ctx, items[0].Request, limit, &first)
 	}
 	due := time.Now().Add(limit)
 	for i := range items {
 		items[i].open, items[i].route = true, first
-		items[i].route.removes = items[i].req.Verb == protocol.VerbLD || items[i].req.Verb == protocol.VerbLC
+		items[i].route.removes = items[i].Request.Verb == protocol.VerbLD || items[i].Request.Verb == protocol.VerbLC
 	}
 	for more := true; more; {
-		c.sendAll(ctx, via, items, max(time.Until(due), 0), ready)
+		rt.sendAll(ctx, via, items, max(time.Until(due), 0), ready)
 		more = false
 		for i := range items {
 			it := &items[i]
 			if !it.open {
 				continue
 			}
-			it.open = it.on != nil && c.shouldResend(ctx, &it.route, it.req, it.on, &it.rep, it.err)
+			it.open = it.On != nil && rt.shouldResend(ctx, &it.route, it.Request, it.On, &it.Reply, it.Err)
 			if it.open && !time.Now().Before(due) {
-				it.open, it.err = false, timeoutError(it.on, it.err)
+				it.open, it.Err = false, rt.timeoutError(it.On, it.Err)
 			}
 			if !it.open {
-				c.postUnrepeated(&it.route, it.req, it.err)
+				rt.postUnrepeated(&it.route, it.Request, it.Err)
 			}
 			more = more || it.open
 		}
 	}
 }
 
-// doWrites is doAll for requests that may change keys. A node replies at once if a key has near copies, and says how long they last. Only this
+// DoWrites is DoAll for requests that may change keys. A node replies at once if a key has near copies, and says how long they last. Only this
 // call waits then, and not the others on its connections. A request whose wait is cut short has failed, like one without a reply:
 //
 //	1: C has a copy. 2: lw is answered early. 3: W commits. 4: C reads the old copy.
-func (c *Client) doWrites(ctx context.Context, items []item, limit time.Duration, ready func(*conn.Conn) error) {
-	via := writeLane
+func (rt *Router) DoWrites(ctx context.Context, items []Item, limit time.Duration, ready func(*conn.Conn) error) {
+	via := WriteLane
 	for i := range items {
-		r := items[i].req
+		r := items[i].Request
 		r.Echo.Early = r.Verb.MayReplyEarly() && !r.OnTag
-		if r.OnTag || routingKey(r) == nil {
+		if r.OnTag || routingKey(r, r.Key) == nil {
 			via = allShardsLane
 		}
 	}
-	c.doAll(ctx, via, items, limit, ready)
+	rt.DoAll(ctx, via, items, limit, ready)
 	var end time.Time
 	for i := range items {
 		it := &items[i]
-		if it.req.Echo.Early = false; it.err == nil && it.copiesEnd.After(end) {
+		it.Request.Echo.Early = false
+		if it.Err == nil && it.copiesEnd.After(end) {
 			end = it.copiesEnd
 		}
 	}
 	if err := copywait.Until(ctx, end); err != nil {
 		for i := range items {
-			if it := &items[i]; it.err == nil && time.Now().Before(it.copiesEnd) {
-				it.err = &TransportError{Addr: it.on.Addr, Sent: true, Err: err}
+			if it := &items[i]; it.Err == nil && time.Now().Before(it.copiesEnd) {
+				it.Err = rt.config.NewError(it.On.Addr, true, err)
 			}
 		}
 	}
@@ -92,28 +94,25 @@ func (c *Client) doWrites(ctx context.Context, items []item, limit time.Duration
 
 // sendAll sends the open requests and waits for the replies. An item without a connection has an error,
 // and is not retried.
-func (c *Client) sendAll(ctx context.Context, via lane, items []item, limit time.Duration, ready func(*conn.Conn) error) {
-	round := round{c: c, ctx: ctx, limit: limit, to: make([]destination, 0, min(len(items), 8))} // one for each node
-	t := c.table.Load()
-	var refused error // so that a batch waits for the database only once
+func (rt *Router) sendAll(ctx context.Context, via Lane, items []Item, limit time.Duration, ready func(*conn.Conn) error) {
+	round := round{rt: rt, ctx: ctx, limit: limit, to: make([]destination, 0, min(len(items), 8))} // one for each node
+	t := rt.table.Load()
+	var refused error
 	for i := range items {
 		it := &items[i]
 		if !it.open {
 			continue
 		}
-		it.on, it.err = nil, nil
-		if it.key == nil {
-			it.key = it.req.Key
+		it.On, it.Err = nil, nil
+		if it.Key == nil {
+			it.Key = it.Request.Key
 		}
-		key := it.key
-		if routingKey(it.req) == nil {
-			key = nil
-		}
+		key := routingKey(it.Request, it.Key)
 		to := it.route
-		c.choose(t, key, &to)
+		rt.choose(t, key, &to)
 		s := round.find(&to)
 		if s == nil {
-			on, err := c.connect(ctx, via, key, &it.route)
+			on, err := rt.connect(ctx, via, key, &it.route)
 			if err == nil && ready != nil {
 				err = ready(on)
 			}
@@ -126,12 +125,14 @@ func (c *Client) sendAll(ctx context.Context, via lane, items []item, limit time
 			to.key = s.route.key
 			it.route = to
 		}
-		if it.on, it.err = s.on, cmp.Or(s.err, refused); it.err == nil {
-			if it.err = c.admitRead(ctx, it.on, it.req); it.err == errFenceSlow {
-				refused = it.err
+		it.On, it.Err = s.on, cmp.Or(s.err, refused)
+		if it.Err == nil {
+			it.Err = rt.config.Admit(ctx, it.On, it.Request)
+			if _, all := it.Err.(BatchError); all {
+				refused = it.Err
 			}
 		}
-		if it.err == nil {
+		if it.Err == nil {
 			round.add(s, it, len(items)-i)
 		}
 	}
@@ -140,7 +141,7 @@ func (c *Client) sendAll(ctx context.Context, via lane, items []item, limit time
 
 // round is one round of sendAll.
 type round struct {
-	c     *Client
+	rt    *Router
 	ctx   context.Context
 	limit time.Duration
 	to    []destination
@@ -162,7 +163,7 @@ type destination struct {
 type part struct {
 	on    *conn.Conn
 	call  *conn.Call
-	items []*item
+	items []*Item
 }
 
 func (r *round) find(w *route) *destination {
@@ -176,14 +177,14 @@ func (r *round) find(w *route) *destination {
 
 // add adds a request to the next call to its destination. left is the number of requests that may follow,
 // with this one.
-func (r *round) add(to *destination, it *item, left int) {
+func (r *round) add(to *destination, it *Item, left int) {
 	p := &to.next
 	if p.call == nil {
 		left = min(left, conn.MaxBatch)
-		*p = part{on: to.on, call: r.c.wire.NewCall(left, time.Now(), r.limit), items: make([]*item, 0, left)}
+		*p = part{on: to.on, call: r.rt.wire.NewCall(left, time.Now(), r.limit), items: make([]*Item, 0, left)}
 	}
-	it.req.NoForward = it.route.direct
-	if it.err = p.call.Add(it.route.spell(it.req, to.on), it.key); it.err != nil {
+	it.Request.NoForward = it.route.direct
+	if it.Err = p.call.Add(it.route.spell(it.Request, to.on), it.Key); it.Err != nil {
 		return
 	}
 	p.items = append(p.items, it)
@@ -198,14 +199,14 @@ func (r *round) send(p *part, submit func(context.Context, *conn.Call) error) {
 		began := p.call.Began
 		if err := submit(r.ctx, p.call); err != nil {
 			for _, it := range p.items {
-				it.err = err
+				it.Err = err
 			}
-			r.c.requestedAll(r.ctx, p)
+			r.rt.requestedAll(r.ctx, p)
 			p.call.Release()
 		} else {
 			for _, it := range p.items {
-				if it.sent.IsZero() {
-					it.sent = began
+				if it.Sent.IsZero() {
+					it.Sent = began
 				}
 			}
 			r.sent = append(r.sent, *p)
@@ -228,33 +229,33 @@ func (r *round) finish() {
 		}
 	}
 	for i := range r.sent {
-		r.sent[i].await(r.c, r.ctx)
+		r.sent[i].await(r.rt, r.ctx)
 	}
 }
 
 // await waits until all replies have arrived or the rest is not worth waiting for.
-func (p *part) await(c *Client, ctx context.Context) {
+func (p *part) await(rt *Router, ctx context.Context) {
 	k := p.call
-	arrived, err := p.on.Await(ctx, k, func() conn.Orphan { return p.orphan(c) })
+	arrived, err := p.on.Await(ctx, k, func() conn.Orphan { return p.orphan(rt) })
 	for i, it := range p.items[:arrived] {
-		if it.rep = k.Replies[i]; it.rep.HoldMillis > 0 {
-			it.copiesEnd = time.Now().Add(time.Duration(it.rep.HoldMillis) * time.Millisecond)
+		if it.Reply = k.Replies[i]; it.Reply.HoldMillis > 0 {
+			it.copiesEnd = time.Now().Add(time.Duration(it.Reply.HoldMillis) * time.Millisecond)
 		}
 	}
 	for _, it := range p.items[arrived:] {
-		it.err = err
+		it.Err = err
 	}
-	c.requestedAll(ctx, p)
+	rt.requestedAll(ctx, p)
 	if err == nil {
 		k.Release()
 	}
 }
 
 // orphan returns the receiver of the replies for which the caller does not wait.
-func (p *part) orphan(c *Client) conn.Orphan {
+func (p *part) orphan(rt *Router) conn.Orphan {
 	each := make([]conn.Orphan, len(p.items))
 	for i, it := range p.items {
-		each[i] = c.orphanOf(p.on, it.req, it.key, it.late)
+		each[i] = rt.orphanOf(p.on, it.Request, it.Key, it.Late)
 	}
 	return func(i int, rep conn.Reply) {
 		if each[i] != nil {

@@ -1,7 +1,6 @@
-package client
+package routing
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -25,7 +24,7 @@ type detours struct {
 
 type detour struct {
 	owner *node // nil if the shard has none, and for allShardsLane
-	via   lane
+	via   Lane
 }
 
 func (d *detours) pool(to detour) *conn.Pool {
@@ -68,21 +67,21 @@ func (d *detours) close(why error, drop func(detour, *conn.Pool) bool) {
 //
 //	1: n1 has lw for a key of n3, which has stopped. 2: W closes the connection, repeats lw at the new owner, writes, and ends the intent.
 //	3: n1 repeats lw too. Nobody ends that intent, and the key is not cached until it expires.
-func (c *Client) endWaits(before, now *table) {
+func (rt *Router) endWaits(before, now *table) {
 	if slices.Equal(now.serving, before.serving) {
 		return
 	}
-	c.gaveUp.Store(nil)
+	rt.config.OwnersChanged()
 	for _, n := range before.serving {
 		if n.health.hangs() && !slices.Contains(now.serving, n) {
-			for _, via := range []lane{readLane, writeLane, parkedLane} {
+			for _, via := range []Lane{ReadLane, WriteLane, ParkedLane} {
 				n.pool(via).Abort(errNodeRemoved)
 			}
 		}
 	}
 	now.closeDetours(func(owner *node, _ *conn.Pool) bool { return owner.health.hangs() })
-	if sleep(c.nodes.ctx, c.o.RequestTimeout) { // until then, a request that was routed by the old map may take an idle connection
-		c.table.Load().closeDetours(func(owner *node, p *conn.Pool) bool { return !slices.Contains(now.serving, owner) && p.Load() == 0 })
+	if Sleep(rt.nodes.ctx, rt.config.RequestTimeout) { // until then, a request that was routed by the old map may take an idle connection
+		rt.table.Load().closeDetours(func(owner *node, p *conn.Pool) bool { return !slices.Contains(now.serving, owner) && p.Load() == 0 })
 	}
 }
 
@@ -106,47 +105,35 @@ func (w *route) skipsDetours() bool {
 }
 
 // noteLoss is called when the last attempt of a request was not served.
-func (c *Client) noteLoss(w *route) {
+func (rt *Router) noteLoss(w *route) {
 	owner := w.owner
 	if owner != nil && !w.direct && !w.persistent && owner.health.lost.CompareAndSwap(nil, new(time.Now())) {
 		key := w.key
-		c.nodes.start(func() { c.probeDetour(owner, key) })
+		rt.nodes.start(func() { rt.probeDetour(owner, key) })
 	}
 }
 
 // probeDetour looks at a key of a lost owner until some node serves it, or the map has another owner.
-func (c *Client) probeDetour(owner *node, key []byte) {
+func (rt *Router) probeDetour(owner *node, key []byte) {
 	defer owner.health.lost.Store(nil)
 	ctx := owner.shared.Context() // ends with the node
-	for pauses := (backoff{}); c.table.Load().owner(key) == owner; {
+	for pauses := (Backoff{}); rt.table.Load().owner(key) == owner; {
 		w, r := route{persistent: true}, &protocol.Request{Verb: protocol.VerbLG, Key: key, Peek: true}
-		a := c.try(ctx, readLane, r, &w, c.o.RequestTimeout, nil)
-		c.resend(ctx, readLane, r, &w, c.o.RequestTimeout, nil, &a)
-		if !notServed(cmp.Or(a.err, replyError(&a.rep))) || !pauses.wait(ctx, c, unlimited) {
+		a := rt.try(ctx, ReadLane, r, &w, rt.config.RequestTimeout, nil)
+		rt.resend(ctx, ReadLane, r, &w, rt.config.RequestTimeout, nil, &a)
+		served := !errors.Is(a.err, ErrUnavailable) && !unavailable(&a.rep)
+		if served || !pauses.Wait(ctx, rt, Unlimited) {
 			return
 		}
 	}
 }
 
 // lostFor returns for how long some owner has been lost.
-func (c *Client) lostFor() (longest time.Duration) {
-	for _, n := range c.table.Load().serving {
+func (rt *Router) lostFor() (longest time.Duration) {
+	for _, n := range rt.table.Load().serving {
 		if since := n.health.lost.Load(); since != nil {
 			longest = max(longest, time.Since(*since))
 		}
 	}
 	return longest
-}
-
-// awaitsTakeover reports whether an update that began at some time should go on waiting, because other nodes may still take over.
-func (c *Client) awaitsTakeover(began time.Time, o *updateOptions) bool {
-	if o.retryFor >= 0 {
-		return time.Since(began) < o.retryFor
-	}
-	// Intents on tags have no owner that could count as lost. So while updates keep giving up, the next one does not wait either.
-	if last := c.gaveUp.Load(); time.Since(began) >= c.o.RetryFor || last != nil && time.Since(*last) < c.o.RetryFor {
-		c.gaveUp.Store(new(time.Now()))
-		return false
-	}
-	return c.table.Load().owners != nil && c.lostFor() < c.o.RetryFor && c.awayFor() < c.o.SettleTimeout
 }

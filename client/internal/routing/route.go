@@ -1,4 +1,4 @@
-package client
+package routing
 
 import (
 	"bytes"
@@ -46,11 +46,11 @@ func (w *route) left(limit time.Duration) time.Duration {
 }
 
 // detour returns which pool of its node the request needs, if it may wait for another node there.
-func (w *route) detour(via lane) (_ detour, ok bool) {
+func (w *route) detour(via Lane) (_ detour, ok bool) {
 	if via == allShardsLane {
 		return detour{via: via}, w.routed
 	}
-	return detour{w.owner, via}, w.routed && !w.direct && w.key != nil && via != parkedLane
+	return detour{w.owner, via}, w.routed && !w.direct && w.key != nil && via != ParkedLane
 }
 
 // spell returns a request as the node of a connection knows it.
@@ -83,30 +83,75 @@ const (
 
 // connect returns a connection for a request with this key, or for a request that any
 // node can handle if key is nil. After an error, nothing was sent.
-func (c *Client) connect(ctx context.Context, via lane, key []byte, w *route) (*conn.Conn, error) {
+func (rt *Router) connect(ctx context.Context, via Lane, key []byte, w *route) (*conn.Conn, error) {
 	for {
-		t := c.table.Load()
-		c.choose(t, key, w)
+		t := rt.table.Load()
+		rt.choose(t, key, w)
 		if !w.direct && w.skipsDetours() {
-			return nil, &TransportError{Addr: w.owner.shared.Addr, Err: errOwnerLost}
+			return nil, rt.config.NewError(w.owner.shared.Addr, false, errOwnerLost)
 		}
-		began := c.clock()
-		on, err := c.connectTo(ctx, via, w, len(t.nodes) == 1)
+		began := rt.clock()
+		on, err := rt.connectTo(ctx, via, w, len(t.nodes) == 1)
 		if err == nil {
 			return on, nil
 		}
-		c.unconnected(ctx, w.node, began, err)
-		if !c.shouldRetry(ctx, w, true, nil, err) {
+		rt.unconnected(ctx, w.node, began, err)
+		if !rt.shouldRetry(ctx, w, true, nil, err) {
 			if w.refusals > 0 && ctx.Err() == nil {
-				c.noteLoss(w)
+				rt.noteLoss(w)
 			}
 			return nil, err
 		}
 	}
 }
 
+// leaveTime returns how long a read through the cache may take, at most limit, and notes in w when it ends.
+// A caller with a deadline must have time left to ask the database, even if it is the first to find that the
+// cache does not reply. A read that waits for another reader's load is not limited: the cache has replied to
+// it just before. Nor is one with RequireCache, which does not ask the database.
+func (rt *Router) leaveTime(ctx context.Context, r *protocol.Request, limit time.Duration, w *route) time.Duration {
+	end, ok := ctx.Deadline()
+	if !ok || rt.config.RequireCache || r.Verb != protocol.VerbLG || r.Wait > 0 || limit >= Unlimited { // an unlimited read is not for Get
+		return limit
+	}
+	part := time.Until(end) / 2
+	w.until = end.Add(-part)
+	return min(limit, part)
+}
+
+// connectTo returns a connection to the node of w. After an error, nothing was sent.
+func (rt *Router) connectTo(ctx context.Context, via Lane, w *route, patient bool) (*conn.Conn, error) {
+	if w.node.health.is(stateSilent) {
+		return nil, rt.config.NewError(w.node.shared.Addr, false, errSilent)
+	}
+	p := w.node.pool(via)
+	if to, ok := w.detour(via); ok {
+		p = w.node.detours.pool(to)
+	}
+	if w.batched {
+		if on := p.GetAtOnce(); on != nil {
+			return on, nil
+		}
+	}
+	if p == w.node.writes && p.LeastLoaded() == nil {
+		if spare := w.node.shared.LeastLoaded(); spare != nil {
+			return p.GetOr(ctx, spare), nil
+		}
+	}
+	if w.until.IsZero() || p.Complete() {
+		return p.Get(ctx, patient)
+	}
+	within, cancel := context.WithDeadline(ctx, w.until)
+	defer cancel()
+	on, err := p.Get(within, patient)
+	if err != nil && within.Err() != nil && ctx.Err() == nil {
+		err = rt.config.NewError(p.Addr, false, fmt.Errorf("timed out waiting for a connection: %w", os.ErrDeadlineExceeded))
+	}
+	return on, err
+}
+
 // choose sets the node to which the request goes next.
-func (c *Client) choose(t *table, key []byte, w *route) {
+func (rt *Router) choose(t *table, key []byte, w *route) {
 	last := w.node
 	w.routed = t.owners != nil
 	if key != nil {
@@ -122,13 +167,13 @@ func (c *Client) choose(t *table, key []byte, w *route) {
 			return
 		}
 		if t.owners != nil && (owner == nil || owner.health.replied.Load()) {
-			c.refreshSoon() // the map has no owner, or no address of the owner, or the owner is lost
+			rt.RefreshSoon() // the map has no owner, or no address of the owner, or the owner is lost
 		}
 		if owner != nil {
 			last = owner
 		}
 	}
-	w.node, w.direct = c.other(t, last), false
+	w.node, w.direct = rt.other(t, last), false
 	if w.routed && w.key == nil {
 		w.key = bytes.Clone(key)
 	}
@@ -139,16 +184,16 @@ func (c *Client) choose(t *table, key []byte, w *route) {
 //
 // A request that may have arrived is repeated only if it is idempotent. With a single
 // server nothing is repeated, because no other node could handle it.
-func (c *Client) shouldRetry(ctx context.Context, w *route, repeats bool, on *conn.Conn, err error) bool {
-	var te *TransportError
-	if !errors.As(err, &te) || c.closing.Load() {
+func (rt *Router) shouldRetry(ctx context.Context, w *route, repeats bool, on *conn.Conn, err error) bool {
+	sent, unanswered := rt.config.Unanswered(err)
+	if !unanswered || rt.closing.Load() {
 		return false
 	}
-	c.unanswered(w.node, err)
-	t := c.table.Load()
+	rt.unanswered(w.node, err)
+	t := rt.table.Load()
 	alone := len(t.nodes) == 1 && t.owners == nil
 	if !alone && !errors.Is(err, context.Canceled) {
-		c.refreshSoon()
+		rt.RefreshSoon()
 	}
 	if ctx.Err() != nil || errors.Is(err, conn.ErrGarbage) {
 		return false
@@ -167,7 +212,7 @@ func (c *Client) shouldRetry(ctx context.Context, w *route, repeats bool, on *co
 	switch w.failures++; {
 	case w.failures > limit:
 		return false
-	case te.Sent && (alone || !repeats):
+	case sent && (alone || !repeats):
 		return false
 	case alone && (on == nil || on.Alive()):
 		return false
@@ -179,42 +224,41 @@ func (c *Client) shouldRetry(ctx context.Context, w *route, repeats bool, on *co
 
 // followMove handles the reply MV: another node is the owner, and nothing was done. It
 // reports whether to send the request there.
-func (c *Client) followMove(w *route, rep *conn.Reply) bool {
+func (rt *Router) followMove(w *route, rep *conn.Reply) bool {
 	if !w.direct {
 		return false
 	}
-	c.stats.moved.Add(1)
-	c.wantMap(rep.Version)
+	rt.moved.Add(1)
+	rt.wantMap(rep.Version)
 	w.moves++
 	if _, _, err := net.SplitHostPort(rep.Text); err != nil || w.moves >= maxMoves {
 		w.next, w.forward = nil, true
 		return true
 	}
-	w.next = c.nodes.at(rep.Text, rep.Version)
+	w.next = rt.nodes.at(rep.Text, rep.Version)
 	return true
 }
 
 // idempotent reports whether a request may be done twice. A fill may not, because its
-// lease is valid once. An intent may if it carries a nonce.
+// lease is valid once. An lw may if it carries a nonce.
 func idempotent(r *protocol.Request) bool {
 	return r.Verb != protocol.VerbLS && (r.Verb != protocol.VerbLW || len(r.Nonce) > 0)
 }
 
-// routingKey returns the key that selects the owner, or nil if any node can handle the
-// request.
-func routingKey(r *protocol.Request) []byte {
+// routingKey returns the key that selects the owner, or nil if any node can handle the request.
+func routingKey(r *protocol.Request, key []byte) []byte {
 	if r.Verb == protocol.VerbLT || r.Verb == protocol.VerbLP || r.Verb == protocol.VerbLM {
 		return nil
 	}
-	return r.Key
+	return key
 }
 
-// do sends one request to the owner of its key and waits for the reply.
-func (c *Client) do(ctx context.Context, via lane, r *protocol.Request, limit time.Duration, late lateReply) (conn.Reply, *conn.Conn, error) {
+// Do sends one request to the owner of its key and waits for the reply.
+func (rt *Router) Do(ctx context.Context, via Lane, r *protocol.Request, limit time.Duration, late LateReply) (conn.Reply, *conn.Conn, error) {
 	var w route
-	limit = c.leaveTime(ctx, r, limit, &w)
-	a := c.try(ctx, via, r, &w, limit, late)
-	c.resend(ctx, via, r, &w, limit, late, &a)
+	limit = rt.leaveTime(ctx, r, limit, &w)
+	a := rt.try(ctx, via, r, &w, limit, late)
+	rt.resend(ctx, via, r, &w, limit, late, &a)
 	return a.rep, a.on, a.err
 }
 
@@ -227,58 +271,63 @@ type attempt struct {
 }
 
 // try sends a request once.
-func (c *Client) try(ctx context.Context, via lane, r *protocol.Request, w *route, limit time.Duration, late lateReply) (a attempt) {
-	if a.on, a.err = c.connect(ctx, via, routingKey(r), w); a.err != nil {
+func (rt *Router) try(ctx context.Context, via Lane, r *protocol.Request, w *route, limit time.Duration, late LateReply) (a attempt) {
+	if a.on, a.err = rt.connect(ctx, via, routingKey(r, r.Key), w); a.err != nil {
 		return a
 	}
 	r.NoForward, a.began = w.direct, time.Now()
-	a.rep, a.err = c.doOn(ctx, a.on, w.spell(r, a.on), a.began, w.left(limit), late)
-	c.requested(ctx, a.on.Addr, r, a.began, &a.rep, a.err)
+	a.rep, a.err = rt.doOn(ctx, a.on, w.spell(r, a.on), a.began, w.left(limit), late)
+	rt.requested(ctx, a.on.Addr, r, a.began, &a.rep, a.err)
 	return a
 }
 
 // resend replaces the first attempt by the last one that is needed. limit is for all of them together.
-func (c *Client) resend(ctx context.Context, via lane, r *protocol.Request, w *route, limit time.Duration, late lateReply, a *attempt) {
-	for began := a.began; a.on != nil && c.shouldResend(ctx, w, r, a.on, &a.rep, a.err); {
+func (rt *Router) resend(ctx context.Context, via Lane, r *protocol.Request, w *route, limit time.Duration, late LateReply, a *attempt) {
+	for began := a.began; a.on != nil && rt.shouldResend(ctx, w, r, a.on, &a.rep, a.err); {
 		if left := limit - time.Since(began); left > 0 {
-			*a = c.try(ctx, via, r, w, left, late)
+			*a = rt.try(ctx, via, r, w, left, late)
 		} else {
-			*a = attempt{err: timeoutError(a.on, a.err)}
+			*a = attempt{err: rt.timeoutError(a.on, a.err)}
 		}
 	}
-	c.postUnrepeated(w, r, a.err)
+	rt.postUnrepeated(w, r, a.err)
 }
 
 // shouldResend reports whether to send a request again after this reply or error.
-func (c *Client) shouldResend(ctx context.Context, w *route, r *protocol.Request, on *conn.Conn, rep *conn.Reply, err error) bool {
+func (rt *Router) shouldResend(ctx context.Context, w *route, r *protocol.Request, on *conn.Conn, rep *conn.Reply, err error) bool {
 	if err == nil {
-		c.heard(w.node)
+		rt.heard(w.node)
 	}
 	switch {
 	case err != nil:
-		again := c.shouldRetry(ctx, w, idempotent(r), on, err)
+		again := rt.shouldRetry(ctx, w, idempotent(r), on, err)
 		if !again && ctx.Err() == nil && errors.Is(err, os.ErrDeadlineExceeded) {
-			c.noteLoss(w)
+			rt.noteLoss(w)
 		}
 		return again
 	case rep.Code == protocol.CodeMV:
-		return c.followMove(w, rep)
+		return rt.followMove(w, rep)
 	case w.rejected == nil && rejectedOptionalFlag(on, rep):
 		w.rejected = on
 		return true
-	case c.table.Load().owners != nil && notServed(replyError(rep)):
+	case rt.table.Load().owners != nil && unavailable(rep):
 		limit := maxSearchRefusals
 		if w.direct || r.Wait > 0 {
 			limit = maxOwnerRefusals
 		}
 		if w.refusals >= limit || w.skipsDetours() {
-			c.refreshSoon()
-			c.noteLoss(w)
+			rt.RefreshSoon()
+			rt.noteLoss(w)
 			return false
 		}
-		return c.retryElsewhere(ctx, w, idempotent(r), rep.Text)
+		return rt.retryElsewhere(ctx, w, idempotent(r), rep.Text)
 	}
 	return false
+}
+
+// unavailable reports whether a node does not serve the key. An overloaded node does, and a repetition would add to its load.
+func unavailable(rep *conn.Reply) bool {
+	return rep.Code == protocol.CodeServerError && strings.HasPrefix(rep.Text, "unavailable")
 }
 
 // retryElsewhere handles SERVER_ERROR unavailable. From an owner: the shard is being moved, or
@@ -286,8 +335,8 @@ func (c *Client) shouldResend(ctx context.Context, w *route, r *protocol.Request
 // request goes to another node, which waits a moment for the new owner; the old owner could not
 // forward it, because of the flag n. From a node that was to forward: it found no owner, or it
 // is stopping.
-func (c *Client) retryElsewhere(ctx context.Context, w *route, repeats bool, text string) bool {
-	c.refreshSoon()
+func (rt *Router) retryElsewhere(ctx context.Context, w *route, repeats bool, text string) bool {
+	rt.RefreshSoon()
 	if ctx.Err() != nil || !repeats && mayBeDone(text) {
 		return false
 	}
@@ -298,76 +347,28 @@ func (c *Client) retryElsewhere(ctx context.Context, w *route, repeats bool, tex
 
 // timeoutError returns the last error of a request whose time is over, or a new one if it
 // was only sent from node to node.
-func timeoutError(on *conn.Conn, err error) error {
+func (rt *Router) timeoutError(on *conn.Conn, err error) error {
 	if err == nil {
-		err = &TransportError{Addr: on.Addr, Err: fmt.Errorf("cannot find the owner of the shard: %w", os.ErrDeadlineExceeded)}
+		err = rt.config.NewError(on.Addr, false, fmt.Errorf("cannot find the owner of the shard: %w", os.ErrDeadlineExceeded))
 	}
 	return err
-}
-
-// post sends a request without waiting for the reply, if a connection has room. It never
-// blocks. The node that receives the request forwards it to the owner.
-func (c *Client) post(r *protocol.Request) {
-	t := c.table.Load()
-	via := readLane
-	if len(r.Nonce) > 0 { // the end of an intent
-		via = writeLane
-	}
-	send := func(on *conn.Conn) {
-		r.NoForward, r.Echo.Early = false, r.Verb == protocol.VerbLA && !on.Older.Load() // it confirms nothing to anybody
-		c.postOn(on, r, c.orphanOf(on, r, r.Key, nil))
-	}
-	var on *conn.Conn
-	owner := t.owner(r.Key)
-	if owner != nil && !owner.health.inTrouble() {
-		on = owner.anyConn(via)
-	}
-	switch {
-	case on != nil:
-	case owner == nil || !owner.health.inTrouble():
-		on = c.other(t, nil).anyConn(via)
-	default:
-		pool := c.other(t, owner).detours.pool(detour{owner, via})
-		if on = pool.LeastLoaded(); on == nil {
-			r = new(*r)
-			r.Key, r.Body = bytes.Clone(r.Key), bytes.Clone(r.Body)
-			c.nodes.start(func() {
-				if on, err := pool.Get(c.nodes.ctx, false); err == nil {
-					send(on)
-				}
-			})
-		}
-	}
-	if on != nil {
-		send(on)
-	}
-}
-
-func (c *Client) postOn(on *conn.Conn, r *protocol.Request, replied conn.Orphan) {
-	if k := c.wire.NewCall(1, time.Now(), unlimited); k.AddCopy(r) == nil {
-		on.Post(k, replied)
-	}
 }
 
 // mayBeDone reports whether a node that rejected a request as unavailable may have done
 // it. Nodes write either "nothing was done" or "it is unknown whether it was done".
 func mayBeDone(text string) bool { return strings.Contains(text, "unknown") }
 
-// lateReply handles a reply that arrives after its caller has left. The connection's reader calls it,
-// so it must not block.
-type lateReply func(c *Client, key []byte, rep conn.Reply)
-
 // doOn sends one request on a connection and waits for the reply until ctx ends, at most for limit. It begins now.
-func (c *Client) doOn(ctx context.Context, on *conn.Conn, r *protocol.Request, now time.Time, limit time.Duration, late lateReply) (conn.Reply, error) {
-	if err := c.admitRead(ctx, on, r); err != nil {
+func (rt *Router) doOn(ctx context.Context, on *conn.Conn, r *protocol.Request, now time.Time, limit time.Duration, late LateReply) (conn.Reply, error) {
+	if err := rt.config.Admit(ctx, on, r); err != nil {
 		return conn.Reply{}, err
 	}
-	k := c.wire.NewCall(1, now, limit)
+	k := rt.wire.NewCall(1, now, limit)
 	if err := k.AddCopy(r); err != nil {
 		k.Release()
 		return conn.Reply{}, err
 	}
-	if err := on.Do(ctx, k, func() conn.Orphan { return c.orphanOf(on, r, r.Key, late) }); err != nil {
+	if err := on.Do(ctx, k, func() conn.Orphan { return rt.orphanOf(on, r, r.Key, late) }); err != nil {
 		return conn.Reply{}, err
 	}
 	rep := k.Replies[0]
@@ -375,48 +376,29 @@ func (c *Client) doOn(ctx context.Context, on *conn.Conn, r *protocol.Request, n
 	return rep, nil
 }
 
-// orphanOf is orphan for any request. If an older node rejects its optional flag, it sends it again without.
-func (c *Client) orphanOf(on *conn.Conn, r *protocol.Request, key []byte, late lateReply) conn.Orphan {
-	basic := unattended(r)
-	if basic == nil {
-		return c.orphan(key, late)
-	}
-	return func(_ int, rep conn.Reply) {
-		if rejectedOptionalFlag(on, &rep) {
-			c.postOn(on, basic, nil)
+// DoOnNewerNode sends a request to one node after the other, until one knows it.
+func (rt *Router) DoOnNewerNode(ctx context.Context, older *conn.Conn, req *protocol.Request, accept func(*conn.Conn, *conn.Reply) error) error {
+	last := rt.config.ReplyError(&conn.Reply{Code: protocol.CodeClientError, Text: "no node knows the command " + req.Verb.String() + ": upgrade them"})
+	if rt.config.MapEvery > 0 { // a new client may not have the map yet
+		info, m, err := rt.askMap(ctx, older)
+		if err == nil {
+			err = rt.adopt(info, m)
+		}
+		if err != nil {
+			return err
 		}
 	}
-}
-
-// postUnrepeated does the same for a request that has ended with err, if its caller left between the rejection and the repetition.
-func (c *Client) postUnrepeated(w *route, r *protocol.Request, err error) {
-	if w.rejected == nil || err == nil {
-		return
+	for _, n := range rt.table.Load().nodes {
+		var rep conn.Reply
+		on, err := rt.connectTo(ctx, WriteLane, &route{node: n}, true)
+		if err == nil {
+			rep, err = rt.doOn(ctx, on, req, time.Now(), rt.config.RequestTimeout, nil)
+		}
+		if err != nil {
+			last = err
+		} else if rep.Code != protocol.CodeError {
+			return accept(on, &rep)
+		}
 	}
-	if te, ok := errors.AsType[*TransportError](err); ok && te.Sent {
-		return
-	}
-	if basic := unattended(r); basic != nil {
-		c.postOn(w.rejected, basic, nil)
-	}
-}
-
-// unattended returns the request to send if a node has rejected the optional flag of r and the caller has left, or nil. An invalidation or a
-// release that has left the client should have its effect, even if nobody waits for that.
-func unattended(r *protocol.Request) *protocol.Request {
-	if !r.Echo.Early || r.Verb == protocol.VerbLW {
-		return nil
-	}
-	basic := r.WithoutOptionalFlags()
-	basic.NoForward = false
-	return basic
-}
-
-// orphan makes late the receiver of the reply to a request that is left.
-func (c *Client) orphan(key []byte, late lateReply) conn.Orphan {
-	if late == nil {
-		return nil
-	}
-	key = bytes.Clone(key)
-	return func(_ int, rep conn.Reply) { late(c, key, rep) }
+	return last
 }

@@ -1,0 +1,104 @@
+package routing
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
+)
+
+// Cluster asks the server which cluster it belongs to.
+func (rt *Router) Cluster(ctx context.Context) (conn.Cluster, error) {
+	var w route
+	for {
+		on, err := rt.connect(ctx, ReadLane, nil, &w)
+		if err != nil {
+			return conn.Cluster{}, err
+		}
+		info, err := rt.ClusterOf(ctx, on)
+		if err == nil {
+			return *info, nil
+		}
+		if !rt.shouldRetry(ctx, &w, true, on, err) {
+			return conn.Cluster{}, err
+		}
+	}
+}
+
+// ClusterOf returns the cluster of the server process at the other end of a connection.
+// The result is cached for the connection, not for the client:
+//
+//	1: the client knows cluster A. 2: the server is set up again, as cluster B.
+//	3: the client reconnects and opens an intent, of B. 4: its transaction checks
+//	the fence rows of A, which no recoverer raises any more.
+func (rt *Router) ClusterOf(ctx context.Context, on *conn.Conn) (*conn.Cluster, error) {
+	if info := on.Cluster.Load(); info != nil {
+		return info, nil
+	}
+	info, _, err := rt.askMap(ctx, on)
+	if err != nil {
+		return nil, err
+	}
+	on.Cluster.Store(info)
+	return info, nil
+}
+
+// checkAddrs asks the other configured addresses which cluster they belong to, before the
+// client uses any of them. info is the cluster of on.
+//
+//	1: one address of three belongs to another cluster. 2: this client starts there, another
+//	client elsewhere. 3: the other client invalidates a key, which this one still reads.
+//
+// While addresses contradict each other the client uses none, because it cannot know which
+// of them is wrong. An address that does not reply within half of RequestTimeout contradicts
+// none. If it replies later with another cluster, adopt rejects it.
+//
+// The lock is held meanwhile, so the first connections wait for one check.
+func (rt *Router) checkAddrs(on *conn.Conn, info *conn.Cluster) error {
+	rt.checkingAddrs.Lock()
+	defer rt.checkingAddrs.Unlock()
+	if len(rt.config.Addrs) == 1 || rt.bound.Load() != nil {
+		return nil
+	}
+	// The remaining time of the dial may be too short to find a contradiction.
+	ctx, cancel := context.WithTimeout(rt.nodes.ctx, rt.config.RequestTimeout/2)
+	defer cancel()
+	found := make([]*conn.Cluster, len(rt.config.Addrs))
+	var asked sync.WaitGroup
+	for i, addr := range rt.config.Addrs {
+		if addr != on.Addr {
+			asked.Go(func() { found[i], _ = rt.clusterAt(ctx, addr, rt.config.Logger) })
+		}
+	}
+	asked.Wait()
+	for i, other := range found {
+		if other != nil && *other != *info {
+			err := fmt.Errorf("%w: %s belongs to %s with %d shards, but %s belongs to %s with %d", ErrOtherCluster,
+				rt.config.Addrs[i], other.ID, other.Shards, on.Addr, info.ID, info.Shards)
+			for _, addr := range rt.config.Addrs { // none is used, also those without an attempt to connect
+				rt.nodes.at(addr, 0).shared.Outage.Failed(err)
+			}
+			return err
+		}
+	}
+	rt.bound.CompareAndSwap(nil, info)
+	return nil
+}
+
+// clusterAt asks an address over a separate connection.
+func (rt *Router) clusterAt(ctx context.Context, addr string, log *slog.Logger) (*conn.Cluster, error) {
+	p := rt.wire.NewPool(ctx, &conn.Outage{Log: log, Addr: addr}, 1, false, nil)
+	defer p.Close(ErrClosed)
+	on, err := p.Get(ctx, true)
+	if err != nil {
+		return nil, err
+	}
+	info, _, err := rt.askMap(ctx, on)
+	return info, err
+}
+
+// LastCluster returns the cluster to which the router is bound, or else the last one that a server named. It may be nil.
+func (rt *Router) LastCluster() *conn.Cluster { return cmp.Or(rt.bound.Load(), rt.last.Load()) }

@@ -1,0 +1,119 @@
+package routing
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/protocol"
+)
+
+// This file handles requests for whose reply nobody waits.
+
+// LateReply handles a reply that arrives after its caller has left. The connection's reader calls it,
+// so it must not block.
+type LateReply func(key []byte, rep conn.Reply)
+
+// Post sends a request without waiting for the reply, if a connection has room. It never
+// blocks. The node that receives the request forwards it to the owner.
+func (rt *Router) Post(r *protocol.Request) {
+	t := rt.table.Load()
+	via := ReadLane
+	if len(r.Nonce) > 0 { // it must follow the write with that nonce
+		via = WriteLane
+	}
+	send := func(on *conn.Conn) {
+		r.NoForward, r.Echo.Early = false, r.Verb == protocol.VerbLA && !on.Older.Load() // it confirms nothing to anybody
+		rt.postOn(on, r, rt.orphanOf(on, r, r.Key, nil))
+	}
+	var on *conn.Conn
+	owner := t.owner(r.Key)
+	if owner != nil && !owner.health.inTrouble() {
+		on = owner.anyConn(via)
+	}
+	switch {
+	case on != nil:
+	case owner == nil || !owner.health.inTrouble():
+		on = rt.other(t, nil).anyConn(via)
+	default:
+		pool := rt.other(t, owner).detours.pool(detour{owner, via})
+		if on = pool.LeastLoaded(); on == nil {
+			r = new(*r)
+			r.Key, r.Body = bytes.Clone(r.Key), bytes.Clone(r.Body)
+			rt.nodes.start(func() {
+				if on, err := pool.Get(rt.nodes.ctx, false); err == nil {
+					send(on)
+				}
+			})
+		}
+	}
+	if on != nil {
+		send(on)
+	}
+}
+
+func (rt *Router) postOn(on *conn.Conn, r *protocol.Request, replied conn.Orphan) {
+	if k := rt.wire.NewCall(1, time.Now(), Unlimited); k.AddCopy(r) == nil {
+		on.Post(k, replied)
+	}
+}
+
+// Offer sends a request that may be lost, if a node has a connection and knows optional flags. It prefers the owner of the key.
+func (rt *Router) Offer(r *protocol.Request, replied conn.Orphan) {
+	t := rt.table.Load()
+	for _, n := range append([]*node{t.owner(r.Key)}, t.nodes...) {
+		if n == nil || n.health.inTrouble() {
+			continue
+		}
+		if on := n.shared.LeastLoaded(); on != nil && !on.Older.Load() {
+			rt.postOn(on, r, replied)
+			return
+		}
+	}
+}
+
+// orphanOf is orphan for any request. If an older node rejects its optional flag, it sends it again without.
+func (rt *Router) orphanOf(on *conn.Conn, r *protocol.Request, key []byte, late LateReply) conn.Orphan {
+	basic := unattended(r)
+	if basic == nil {
+		return rt.orphan(key, late)
+	}
+	return func(_ int, rep conn.Reply) {
+		if rejectedOptionalFlag(on, &rep) {
+			rt.postOn(on, basic, nil)
+		}
+	}
+}
+
+// postUnrepeated does the same for a request that has ended with err, if its caller left between the rejection and the repetition.
+func (rt *Router) postUnrepeated(w *route, r *protocol.Request, err error) {
+	if w.rejected == nil || err == nil {
+		return
+	}
+	if sent, _ := rt.config.Unanswered(err); sent {
+		return
+	}
+	if basic := unattended(r); basic != nil {
+		rt.postOn(w.rejected, basic, nil)
+	}
+}
+
+// unattended returns the request to send if a node has rejected the optional flag of r and the caller has left, or nil. An invalidation or a
+// release that has left the client should have its effect, even if nobody waits for that.
+func unattended(r *protocol.Request) *protocol.Request {
+	if !r.Echo.Early || r.Verb == protocol.VerbLW {
+		return nil
+	}
+	basic := r.WithoutOptionalFlags()
+	basic.NoForward = false
+	return basic
+}
+
+// orphan makes late the receiver of the reply to a request that is left.
+func (rt *Router) orphan(key []byte, late LateReply) conn.Orphan {
+	if late == nil {
+		return nil
+	}
+	key = bytes.Clone(key)
+	return func(_ int, rep conn.Reply) { late(key, rep) }
+}
