@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/routing"
@@ -67,8 +68,7 @@ type Client struct {
 	observers atomic.Pointer[observers] // nil if there are none
 	hookHandle
 	warnings *warning.Log
-	near     hook.Near
-	checker  atomic.Value
+	parts    *compound.Checker
 	followed sync.Map     // the kinds, as in keys, whose fills are only for keys that a follower covers
 	resolver atomic.Value // a hook.KeyResolver, once the client has a typed cache
 }
@@ -86,8 +86,11 @@ func New(o Options) (*Client, error) {
 	}
 	c := &Client{o: o, warnings: warnings, ownership: ownership{turn: make(chan struct{}, 1)}}
 	c.reads.c, c.hookHandle = c, hook.NewHandle(hooks{c})
-	c.near.Free.Store(int64(o.NearBytes))
 	c.router, c.lateLease = routing.New(c.routingConfig()), c.releaseLateLease
+	c.parts = compound.NewChecker(compound.Config{
+		Router: c.router, Addrs: o.Addrs, Namespace: o.Namespace, RequestTimeout: o.RequestTimeout, NearBytes: o.NearBytes,
+		Warnings: warnings, LateLease: c.lateLease, EndDoubt: c.endDoubt,
+	})
 	return c, nil
 }
 
@@ -126,7 +129,7 @@ var (
 // most half a second. It then closes all connections and waits for the client's goroutines. Requests that are still under
 // way, and later ones, fail with ErrClosed. It may be called more than once.
 func (c *Client) Close() error {
-	defer c.near.Generation.Add(1)
+	defer c.parts.Near.Generation.Add(1)
 	c.router.Close(func() {
 		if !c.closing.Swap(true) {
 			c.giveLeasesBack()

@@ -211,6 +211,7 @@ func TestSilentServer(t *testing.T) {
 func TestSilentServerDoesNotGrowMemory(t *testing.T) {
 	f := newFake(t)
 	f.on("lg", silent)
+	f.on("lm", silent)
 	c := f.client(func(o *Options) { o.RequestTimeout = time.Millisecond })
 	_, err := c.GetWithLease(t.Context(), "k", LeaseOptions{})
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)

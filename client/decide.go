@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/checksum"
 )
@@ -21,19 +21,29 @@ type call struct {
 	o    getOptions
 	came time.Time     // before its first request
 	wake chan struct{} // of its readers; nil until one has missed
-	hits []*hook.Hit   // memory for judge
+
+	loader compound.Loader // of a low-level read
+	check  compound.Check  // of a typed read
+	hits   []*compound.Hit // memory for judge
+}
+
+// init prepares an empty call.
+func (k *call) init(ctx context.Context, c *Client, loader compound.Loader, o *getOptions, came time.Time) {
+	k.c, k.ctx, k.loader, k.o, k.came = c, ctx, loader, *o, came
+	if o.typed != nil {
+		k.check.Source = o.typed.Source
+	}
 }
 
 // decision is what a call has found out about one key. Only the call's goroutine uses it.
 type decision struct {
-	peek     bool   // the request takes no lease
 	unusable uint64 // the checksum of a value that the request drops first, or 0
 	older    bool   // the node cannot drop it, so the request asks for the lease to refresh it
 
 	reply      LeaseResult
-	verdict    hook.Hit // if the reply is a hit
+	verdict    compound.Hit // if the reply is a hit
 	rejections int
-	impatient  bool // see hook.Hit.Rival
+	impatient  bool // see hook.ErrRival
 	waited     bool // the reply is from the load of another client
 
 	done  bool
@@ -67,7 +77,7 @@ func (k *call) decideOne(r *reader) bool {
 	case r.unusable != 0 && !r.older && isRejected(r.err):
 		r.older = true
 		return false
-	case r.err != nil, res.Status == Empty && !r.peek: // for the second, see admitRead
+	case r.err != nil, res.Status == Empty && !r.direct: // for the second, see admitRead
 		r.event.Cause, r.event.Part = MissUnavailable, ""
 		if err := c.readWithoutCache(r); err != nil {
 			r.end(ReadFailed, Value{}, err)
@@ -85,13 +95,7 @@ func (k *call) decideOne(r *reader) bool {
 	case res.Status == Leased:
 		c.stats.misses.Add(1)
 		k.load(r, MissAbsent, new(res.Lease))
-	case res.Status == Empty && k.o.typed().Judge.Admit(r.key):
-		r.peek, r.unusable = false, 0
-		return false
-	case k.o.sparing():
-		r.direct = true
-		k.load(r, MissBypassed, nil)
-	case k.o.source:
+	case k.o.source, r.direct:
 		k.load(r, MissBypassed, nil)
 	case res.Status == Wait:
 		if !r.waited && !r.impatient && !c.uncacheable.has(r.key) {
@@ -125,35 +129,14 @@ func (k *call) reject(r *reader) (decided bool) {
 	switch {
 	case k.ctx.Err() != nil:
 		r.end(ReadFailed, Value{}, k.ctx.Err())
-	case r.older && r.peek && !r.verdict.Keep:
-		res.Status = Empty
-		return k.decideOne(r)
-	case r.verdict.Keep, r.older, r.rejections == maxRejections:
+	case r.verdict.Keep, r.direct, r.older, r.rejections == maxRejections:
 		k.load(r, cause, nil)
 	default:
 		r.rejections++
-		r.impatient = r.verdict.Rival
 		r.unusable = checksum.Of(res.Flags, res.Value)
 		return false
 	}
 	return true
-}
-
-// judge lets a typed cache look at the hits.
-func (k *call) judge(readers []*reader) {
-	typed := k.o.typed()
-	if typed == nil {
-		return
-	}
-	k.hits = k.hits[:0]
-	for _, r := range readers {
-		r.verdict = hook.Hit{Key: r.key, Flags: r.reply.Flags, Data: r.reply.Value, Waited: r.waited}
-		if r.reply.Status == Hit && !isNegative(r.reply.Value, r.reply.Flags) {
-			k.hits = append(k.hits, &r.verdict)
-		}
-	}
-	typed.Judge.Check(k.ctx, k.hits)
-	typed.Along = nil
 }
 
 // ask gets each reader a reply, in one round trip.
@@ -166,13 +149,14 @@ func (k *call) ask(readers []*reader, limit time.Duration) {
 		return
 	}
 	items, sent := k.requests(readers), time.Now()
-	if along := k.o.along(); len(along) > 0 {
-		c.readParts(k.ctx, items, along)
+	if k.check.HasGuess() {
+		k.check.SendWithGuess(k.ctx, items, limit)
 	} else {
 		c.router.DoAll(k.ctx, routing.ReadLane, items, limit, nil)
 	}
 	for i, r := range readers {
-		if r.reply, r.err = (LeaseResult{}), items[i].Err; r.err == nil {
+		r.reply, r.err = LeaseResult{}, items[i].Err
+		if r.err == nil {
 			r.reply, r.err = leaseResult(items[i].On, r.key, &items[i].Reply, sent)
 		}
 	}
@@ -184,9 +168,9 @@ func (k *call) requests(readers []*reader) []routing.Item {
 	items := make([]routing.Item, len(readers))
 	for i, r := range readers {
 		req := usual
-		if r.peek || r.unusable != 0 || r.older {
+		if r.direct || r.unusable != 0 || r.older {
 			req = new(*usual)
-			req.Peek, req.Unusable = r.peek, r.unusable
+			req.Peek, req.Unusable = r.direct, r.unusable
 		}
 		if r.older {
 			req.Unusable, req.HasRefresh, req.RefreshBelow = 0, true, maxRefresh
@@ -198,7 +182,7 @@ func (k *call) requests(readers []*reader) []routing.Item {
 
 // begin prepares an empty reader.
 func (k *call) begin(r *reader, key string) *reader {
-	r.ctx, r.key, r.came, r.kind, r.peek = k.ctx, key, k.came, k.o.kind, k.o.sparing()
+	r.ctx, r.key, r.came, r.kind, r.direct = k.ctx, key, k.came, k.o.kind, k.o.direct
 	return r
 }
 
@@ -209,7 +193,7 @@ func (k *call) load(r *reader, cause MissCause, lease *Lease) {
 	}
 	r.event.Cause = cmp.Or(r.event.Cause, cause)
 	r.wake, r.lease, r.until = k.wake, k.o.lease, k.came.Add(cmp.Or(max(k.o.maxWait, 0), defaultMaxWait))
-	r.hurried = k.o.typed() != nil && k.o.typed().Hurried
+	r.hurried = k.o.typed != nil && k.o.typed.Timeout > 0
 	r.alone = r.alone || mustNotWait(k.ctx, k.c, r.key)
 	k.c.reads.enter(r, lease)
 }
@@ -240,16 +224,23 @@ func (k *call) take(r *reader) {
 		k.serve(r, r.hit)
 	case isFailure(out.err):
 		r.end(ReadFailed, v, out.err)
-	case out.by != r:
-		r.end(ReadShared, v, out.err)
-	case r.event.Cause == MissUnavailable:
-		r.end(ReadWithoutCache, v, out.err)
 	default:
-		if r.event.Cause == MissAbsent && !v.Cached && k.c.uncacheable.has(r.key) {
+		if out.by == r && r.event.Cause == MissAbsent && !v.Cached && k.c.uncacheable.has(r.key) {
 			r.event.Cause = MissRefused
 		}
-		r.end(ReadLoaded, v, out.err)
+		r.end(r.resultOfLoad(), v, out.err)
+		k.decodeLoaded(r)
 	}
+}
+
+func (r *reader) resultOfLoad() ReadResult {
+	switch {
+	case r.result.by != r:
+		return ReadShared
+	case r.event.Cause == MissUnavailable:
+		return ReadWithoutCache
+	}
+	return ReadLoaded
 }
 
 // serve ends a read with a value from the cache.

@@ -142,3 +142,16 @@ func (c *Client) shardOf(ctx context.Context, lease *Lease) (fencedShard, error)
 	}
 	return fencedShard{cluster: info.ID, shard: c.shard(info, lease.Key)}, nil
 }
+
+// endDoubt raises the fence of a key's shard, if this client can. A follower cannot, so it could never fill its announcement there.
+func (c *Client) endDoubt(ctx context.Context, key string) bool {
+	if c.o.Fencer == nil {
+		return false
+	}
+	res, err := c.leaseRead(ctx, key, LeaseOptions{CanFence: true}, flagsValue, c.o.RequestTimeout)
+	if err != nil || res.Status != Leased {
+		return false
+	}
+	defer c.releaseLease(ctx, res.Lease)
+	return !res.Lease.Doubt || c.fenceForRead(ctx, &res.Lease) && c.ReportFence(ctx, key, res.Lease.Token) == nil
+}

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
@@ -29,20 +30,20 @@ type FreshnessOptions struct {
 	Equal func(cached, loaded Value) bool
 }
 
-// CheckFreshness begins to compare hits of Get with the database, to measure whether the cache returns old values. It
+// CheckFreshness begins to compare hits of Get and of sqlcache.Connector with the database, to measure whether the cache returns old values. It
 // finds writes that bypass the cache, and would find a fault of the cache. Observer.Freshness gets the results, and the
 // log has the keys of old values, at most one a minute.
 //
 // A comparison runs in the background, one at a time, and delays no caller. It calls the loader that was given to Get,
 // perhaps after Get has returned. Loaders must allow that anyway, because calls share their results. Hits of GetMulti,
-// and of a Get inside a loader or a write function, are not compared.
+// and of a Get inside a loader or a write function, are not compared. The connector repeats the query on a connection of its own.
 func (c *Client) CheckFreshness(o FreshnessOptions) {
 	o.Share = cmp.Or(o.Share, 0.01)
 	setDefault(&o.Pause, time.Second)
 	setDefault(&o.Grace, time.Second)
 	f := &freshness{c: c, o: o, hits: make(chan sampledHit), old: make(map[string]oldValue)}
 	if c.router.Go(f.run) {
-		c.Observe(Observer{hit: f.sample})
+		c.Observe(Observer{sampler: f})
 	}
 }
 
@@ -75,7 +76,7 @@ type freshness struct {
 type sampledHit struct {
 	ctx  context.Context
 	key  string
-	load Loader
+	load compound.Loader // nil if the hit cannot be compared
 }
 
 // oldValue is a value that differed from the database.
@@ -89,14 +90,36 @@ const (
 	comparisonTime = 10 * time.Second // of the loader, at most
 )
 
-// sample is called for each hit of Get. Inside a write function, or another loader, the loader may use a transaction that
+// sampler returns the check that wants to compare a hit, or nil. Inside a write function, or another loader, the loader may use a transaction that
 // ends with it. The identity of the database is no value of the program.
-func (f *freshness) sample(ctx context.Context, key string, load Loader) {
-	if rand.Float64() >= f.o.Share || hook.ScopeOf(ctx) != nil || reserved.NamesDatabase(key) {
+func (c *Client) sampler(ctx context.Context, key string) *freshness {
+	if list := c.observers.Load(); list != nil {
+		for i := range *list {
+			if f := (*list)[i].sampler; f != nil && rand.Float64() < f.o.Share && hook.ScopeOf(ctx) == nil && !reserved.NamesDatabase(key) {
+				return f
+			}
+		}
+	}
+	return nil
+}
+
+// laterLoader returns the loader of a low-level or a typed read for a comparison, or nil.
+func laterLoader(lowLevel compound.Loader, typed *hook.Read) compound.Loader {
+	if typed == nil {
+		return lowLevel
+	}
+	if load := typed.Caller.Loader(true); load != nil {
+		return compound.Load{Source: typed.Source, Loader: load, Comparing: true}.Run
+	}
+	return nil
+}
+
+func (f *freshness) offer(h sampledHit) {
+	if h.load == nil {
 		return
 	}
 	select {
-	case f.hits <- sampledHit{ctx: ctx, key: key, load: load}:
+	case f.hits <- h:
 	default:
 	}
 }
@@ -169,14 +192,14 @@ func (f *freshness) compare(h sampledHit) {
 // cache. A panic of the loader is an error like others, as no caller waits for it.
 func (f *freshness) load(h sampledHit) (v Value, err error) {
 	err = errNotReturned
-	defer func() { _ = recover() }() // run has logged it
+	defer func() { _ = recover() }() // loadInBackground has logged it
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), comparisonTime)
 	defer cancel()
 	defer context.AfterFunc(f.c.router.Context(), cancel)()
-	k := &call{c: f.c, ctx: ctx, came: time.Now()}
+	k := &call{c: f.c, ctx: ctx, came: time.Now(), loader: h.load}
 	r := k.begin(&reader{alone: true}, h.key)
 	k.load(r, MissBypassed, nil)
-	k.await(r, h.load)
+	k.await(r)
 	return r.value, r.err
 }
 

@@ -3,15 +3,10 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
-	"runtime/debug"
 	"sync"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/conn"
-	"github.com/leasecache/leasecache/client/internal/routing"
-	"github.com/leasecache/leasecache/client/internal/warning"
-	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/client/internal/compound"
 )
 
 // Get returns the value of a key, from the cache or from load:
@@ -42,20 +37,31 @@ import (
 func (c *Client) Get(ctx context.Context, key string, load Loader, opts ...GetOption) (Value, error) {
 	o := c.getOptions(opts)
 	came := time.Now()
-	if o.source || o.sparing() || len(o.along()) > 0 {
-		return c.getDecided(ctx, key, load, &o, came, nil)
-	}
 	var first firstRead
-	first.do(ctx, c, key, &o)
-	if first.hit && o.typed() == nil {
+	if !o.source {
+		first.do(ctx, c, key, &o)
+	}
+	if first.hit {
 		c.stats.hits.Add(1)
-		c.countGet(ctx, key, load, &ReadEvent{Result: ReadHit, Kind: o.kind, Keys: 1}, came)
+		if f := c.sampler(ctx, key); f != nil {
+			f.offer(sampledHit{ctx: ctx, key: key, load: load.ofMany})
+		}
+		c.countRead(ctx, &ReadEvent{Result: ReadHit, Kind: o.kind, Keys: 1}, came)
 		return Value{Data: first.data, Flags: first.flags, Cached: true}, nil
 	}
-	return c.getDecided(ctx, key, load, &o, came, &first)
+	k := c.newSingle(ctx, key, load.ofMany, &o, came)
+	defer k.release()
+	k.resume(&first)
+	return k.reader.value, k.reader.err
 }
 
-// single is the memory of a call of Get. That of a hit is used again.
+// ofMany is the loader as a compound.Loader.
+func (load Loader) ofMany(ctx context.Context, keys []string) ([]compound.Result, error) {
+	v, err := load(ctx, keys[0])
+	return []compound.Result{{Value: compound.Value(v), Err: err}}, err
+}
+
+// single is a call for one key. After a hit, its memory is used again.
 type single struct {
 	call
 	reader reader
@@ -63,32 +69,49 @@ type single struct {
 
 var singles = sync.Pool{New: func() any { return new(single) }}
 
-// getDecided goes on with a Get that is more than a plain hit. first is nil if it has sent nothing yet.
-func (c *Client) getDecided(ctx context.Context, key string, load Loader, o *getOptions, came time.Time, first *firstRead) (Value, error) {
+func (c *Client) newSingle(ctx context.Context, key string, loader compound.Loader, o *getOptions, came time.Time) *single {
 	k := singles.Get().(*single)
-	k.c, k.ctx, k.o, k.came = c, ctx, *o, came
-	r := k.begin(&k.reader, key)
-	if first == nil {
-		k.ask([]*reader{r}, c.o.RequestTimeout)
-	} else {
-		r.reply, r.err = first.result(ctx, c, key, o, came)
-	}
-	for !r.done {
-		if k.decide(r); !r.done {
-			k.await(r, load)
-		}
-	}
-	c.countGet(ctx, key, load, &r.event, came)
-	v, err := r.value, r.err
+	k.init(ctx, c, loader, o, came)
+	k.begin(&k.reader, key)
+	return k
+}
+
+func (k *single) release() {
 	if k.wake == nil { // no other goroutine knows the reader
 		*k = single{call: call{hits: k.hits}}
 		singles.Put(k)
 	}
-	return v, err
+}
+
+// resume goes on with a Get that is more than a plain hit.
+func (k *single) resume(first *firstRead) {
+	r := &k.reader
+	if k.o.source {
+		r.reply, r.err = k.c.sourceResult(k.ctx)
+	} else {
+		r.reply, r.err = first.result(k.ctx, k.c, r.key, &k.o, k.came)
+	}
+	k.complete()
+}
+
+// complete leads the reader from its first reply to its result.
+func (k *single) complete() {
+	r := &k.reader
+	for !r.done {
+		k.decide(r)
+		if !r.done {
+			k.await(r)
+		}
+	}
+	k.record(r)
+	if f := k.c.sampler(k.ctx, r.key); f != nil && r.event.Result == ReadHit {
+		f.offer(sampledHit{ctx: k.ctx, key: r.key, load: laterLoader(k.loader, k.o.typed)})
+	}
+	k.c.countRead(k.ctx, &r.event, k.came)
 }
 
 // await takes the outcome of a reader, and runs its loader if no other load serves it.
-func (k *call) await(r *reader, load Loader) {
+func (k *call) await(r *reader) {
 	c, ended := k.c, r.ctx.Done()
 	var late <-chan time.Time
 	for {
@@ -97,9 +120,13 @@ func (k *call) await(r *reader, load Loader) {
 			k.take(r)
 			return
 		}
-		if own != nil {
-			go c.run(c.reads.newContext(own), own, load)
-		} else if late == nil {
+		switch {
+		case own != nil && k.o.typed != nil && k.o.typed.InCaller:
+			k.loadInCaller(own)
+			continue
+		case own != nil:
+			go c.loadInBackground(c.reads.newContext(own), own, k.loaderFor(own))
+		case late == nil:
 			late = time.After(time.Until(r.until))
 		}
 		select {
@@ -115,35 +142,6 @@ func (k *call) await(r *reader, load Loader) {
 	}
 }
 
-// run calls a loader for all readers that want its result. If it panics, or calls runtime.Goexit, so
-// does the goroutine of its owner.
-func (c *Client) run(ctx context.Context, l *sharedLoad, load Loader) {
-	out := &outcome{own: true, exited: true}
-	defer func() {
-		if out.exited {
-			if out.panicked = recover(); out.panicked != nil {
-				c.o.Logger.Error("leasecache: a loader panicked", "key", warning.WithoutID(l.owner.key), "panic", out.panicked, "stack", string(debug.Stack()))
-			}
-		}
-		l.cancel()
-		c.reads.finish(l, out)
-	}()
-	begin := func(ctx context.Context, key string) (Value, error) {
-		c.reads.begun(l)
-		defer func() { out.took = time.Since(l.began) }()
-		return load(ctx, key)
-	}
-	var v Value
-	var err error
-	if l.lease == nil {
-		v, err = c.bypass(ctx, l.owner.key, begin)
-	} else {
-		v, err = c.loadAndFill(ctx, l, begin)
-	}
-	failed := err != nil && !errors.Is(err, ErrNotFound)
-	*out = outcome{v: v, err: err, took: out.took, own: failed && l.owner.ctx.Err() != nil}
-}
-
 // bypassAllowed returns nil if a read may go on without the cache after err.
 func (c *Client) bypassAllowed(ctx context.Context, err error) error {
 	if ctx.Err() != nil || errors.Is(err, ErrClosed) || errors.Is(err, ErrInvalid) {
@@ -155,165 +153,4 @@ func (c *Client) bypassAllowed(ctx context.Context, err error) error {
 	}
 	c.logDenied(err)
 	return nil
-}
-
-// bypass loads a value without a lease, so it cannot be filled.
-func (c *Client) bypass(ctx context.Context, key string, load Loader) (Value, error) {
-	c.stats.bypasses.Add(1)
-	return c.load(ctx, key, load)
-}
-
-func (c *Client) load(ctx context.Context, key string, load Loader) (Value, error) {
-	c.stats.loads.Add(1)
-	if list := c.observers.Load(); list != nil {
-		load = list.load(load)
-	}
-	v, err := load(ctx, key)
-	switch {
-	case errors.Is(err, ErrNotFound):
-		// Only the tags are stored with a negative entry.
-		return Value{Tags: v.Tags}, err
-	case err != nil:
-		c.stats.loadErrors.Add(1)
-		return Value{}, err
-	}
-	v.Cached, v.Stale = false, false
-	return v, nil
-}
-
-// loadAndFill loads and fills a value under a lease. The lease always ends, by a fill or a
-// release, even if the loader panics.
-func (c *Client) loadAndFill(ctx context.Context, l *sharedLoad, load Loader) (Value, error) {
-	lease, kind, open := *l.lease, l.owner.kind, true
-	defer func() {
-		if open {
-			c.releaseLease(ctx, lease)
-		}
-	}()
-	if lease.Doubt {
-		if !c.fenceForRead(ctx, &lease) {
-			open = false
-			c.releaseLease(ctx, lease)
-			if ctx.Err() != nil {
-				return Value{}, ctx.Err()
-			}
-			return c.bypass(ctx, lease.Key, load)
-		}
-	}
-	extended := c.extend(ctx, &lease)
-	defer extended.stop()
-	v, err := c.load(ctx, lease.Key, load)
-	extended.stop()
-	fill := FillOptions{TTL: v.TTL, Flags: v.Flags, Tags: v.Tags, Fenced: lease.Doubt}
-	switch {
-	case err == nil:
-		if err := checkValue(&v); err != nil {
-			return Value{}, err
-		}
-		if !v.cacheable() || c.reads.isPrivate(l) {
-			c.uncacheable.add(lease.Key)
-			return v, nil
-		}
-	case errors.Is(err, ErrNotFound) && c.o.NegativeTTL > 0 && !c.reads.isPrivate(l):
-		fill.TTL, fill.Flags = c.o.NegativeTTL, negativeFlag
-	default:
-		return Value{}, err
-	}
-	open = false
-	stored, fillErr := c.fill(ctx, lease, kind, v.Data, fill)
-	if fillErr != nil {
-		open = errors.Is(fillErr, ErrInvalid) // nothing was sent
-		return Value{}, fillErr
-	}
-	v.Cached = stored
-	return v, err
-}
-
-// fill stores a loaded value if the cache accepts it. Its errors are those of filled.
-func (c *Client) fill(ctx context.Context, lease Lease, kind string, data []byte, o FillOptions) (stored bool, err error) {
-	r := c.fillRequest(lease.Key, data, &lease, &o)
-	rep, on, err := c.end(ctx, r)
-	if on == nil && err == nil {
-		return false, nil
-	}
-	if err == nil {
-		err = c.fillError(on, r, &rep)
-	}
-	return err == nil, c.filled(r, kind, err)
-}
-
-// end sends a request that ends a lease. If ctx ends before it was sent, it is sent all the same, but
-// nobody waits for the reply, and the connection is nil.
-func (c *Client) end(ctx context.Context, r *protocol.Request) (rep conn.Reply, on *conn.Conn, err error) {
-	if err = ctx.Err(); err == nil {
-		rep, on, err = c.router.Do(ctx, routing.ReadLane, r, c.o.RequestTimeout, nil)
-	}
-	if ctx.Err() != nil && unsent(err) {
-		c.router.Post(r)
-		return conn.Reply{}, nil, nil
-	}
-	return rep, on, err
-}
-
-// unsent reports whether no server received the request that failed with err.
-func unsent(err error) bool {
-	var te *TransportError
-	return err != nil && !(errors.As(err, &te) && te.Sent)
-}
-
-// filled handles the outcome of a fill, and returns an error if the read must fail: the protocol cannot carry the value, or
-// the client is strict.
-func (c *Client) filled(r *protocol.Request, kind string, err error) error {
-	var rejected *RefusedError
-	switch {
-	case err == nil:
-		c.stats.fills.Add(1)
-		c.uncacheable.remove(r.Key)
-	case isTooLarge(err):
-		c.uncacheable.add(string(r.Key))
-		return c.warnings.Warn(warning.TooLarge, kind, fmt.Errorf("%s has %d bytes", warning.WithoutID(string(r.Key)), len(r.Body)))
-	case errors.As(err, &rejected):
-		if c.stats.refused[rejected.Reason].Add(1); rejected.Reason == ReasonNoRule {
-			c.uncacheable.add(string(r.Key))
-			return c.warnings.Warn(warning.NoRule, kind, errors.New(c.o.Namespace+warning.WithoutID(string(r.Key))))
-		}
-	case r.Followed && errors.As(err, new(*RequestError)) && !errors.Is(err, ErrDenied):
-		c.uncacheable.add(string(r.Key))
-		c.router.Post(releaseRequest(string(r.Key), r.Token))
-		return c.warnings.Warn(warning.NoRule, kind, fmt.Errorf("upgrade the nodes, because this one cannot tell: %w", err))
-	case errors.Is(err, ErrDenied): // the lease is still open, and other readers wait for it
-		c.stats.errors.Add(1)
-		c.logDenied(err)
-		c.router.Post(releaseRequest(string(r.Key), r.Token))
-	default:
-		c.stats.errors.Add(1)
-	}
-	if errors.Is(err, ErrInvalid) {
-		return err
-	}
-	return nil
-}
-
-// releaseLease releases a lease for a reader. While the reader's context lasts, it waits for
-// the reply, so that the reader's next read finds the key free.
-func (c *Client) releaseLease(ctx context.Context, lease Lease) {
-	if lease.expired() {
-		return
-	}
-	c.stats.givenBack.Add(1)
-	rep, on, err := c.end(ctx, releaseRequest(lease.Key, lease.Token))
-	if err == nil && on != nil {
-		err = endError(on, &rep)
-	}
-	if err != nil {
-		c.stats.errors.Add(1)
-	}
-}
-
-// postRelease releases a lease, and does not wait for the reply.
-func (c *Client) postRelease(lease *Lease) {
-	if !lease.expired() {
-		c.stats.givenBack.Add(1)
-		c.router.Post(releaseRequest(lease.Key, lease.Token))
-	}
 }

@@ -1,8 +1,8 @@
 package client
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"hash/maphash"
 	"maps"
@@ -10,9 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/conn"
-	"github.com/leasecache/leasecache/client/internal/routing"
-	"github.com/leasecache/leasecache/protocol"
 )
 
 // MultiLoader reads many keys from the database at once, in one snapshot. The rules of
@@ -52,8 +51,32 @@ type Result struct {
 // GetMulti is low level. The recommended way to read many values is GetMany of a cache from cache.New or
 // cache.NewBatch.
 func (c *Client) GetMulti(ctx context.Context, keys []string, load MultiLoader, opts ...GetOption) (map[string]Result, error) {
+	o := c.getOptions(opts)
+	return c.getMulti(ctx, keys, load.inOrder, &o)
+}
+
+// inOrder is the loader as a compound.Loader.
+func (load MultiLoader) inOrder(ctx context.Context, keys []string) ([]compound.Result, error) {
+	values, err := load(ctx, slices.Clone(keys)) // it may sort them
+	failed, inPart := err.(LoadErrors)
+	if err != nil && !inPart {
+		return nil, err
+	}
+	results := make([]compound.Result, len(keys))
+	for i, key := range keys {
+		v, found := values[key]
+		results[i] = compound.Result{Value: compound.Value(v), Err: failed[key]}
+		if !found {
+			results[i].Err = cmp.Or(failed[key], ErrNotFound)
+		}
+	}
+	return results, err
+}
+
+func (c *Client) getMulti(ctx context.Context, keys []string, loader compound.Loader, o *getOptions) (map[string]Result, error) {
 	keys = distinct(keys)
-	m := multi{call: call{c: c, ctx: ctx, o: c.getOptions(opts), came: time.Now()}, loader: load, keys: len(keys)}
+	m := multi{keys: len(keys)}
+	m.init(ctx, c, loader, o, time.Now())
 	defer m.leave() // if the loader panics
 	defer m.count()
 	m.readAll(keys)
@@ -62,7 +85,7 @@ func (c *Client) GetMulti(ctx context.Context, keys []string, load MultiLoader, 
 		loads := m.next(mayAsk)
 		switch {
 		case len(loads) > 0:
-			m.loadAll(ctx, loads)
+			m.loadInCaller(loads...)
 		case len(m.replied) > 0:
 		case len(m.readers) == 0:
 			return m.all(), m.err
@@ -79,7 +102,6 @@ func (c *Client) GetMulti(ctx context.Context, keys []string, load MultiLoader, 
 // multi is one call of GetMulti.
 type multi struct {
 	call
-	loader  MultiLoader
 	keys    int
 	out     map[string]Result // see all
 	err     error             // the first failure
@@ -105,7 +127,7 @@ func (m *multi) listed(key string, on *conn.Conn, sent time.Time, rep *conn.Repl
 	switch {
 	case err != nil:
 		m.add(key).err = err
-	case plainHit(rep) && m.o.typed() == nil:
+	case plainHit(rep) && m.o.typed == nil:
 		m.all()[key] = Result{Value: Value{Data: rep.Value, Flags: rep.Flags, Cached: true}}
 		m.plainHits++
 	default:
@@ -126,6 +148,7 @@ func (m *multi) add(key string) *reader {
 
 func (m *multi) done(r *reader) {
 	m.all()[r.key] = Result{Value: r.value, Err: r.err}
+	m.record(r)
 	m.addEvent(&r.event)
 	if m.err == nil && isFailure(r.err) {
 		m.err = r.err
@@ -157,7 +180,7 @@ func (m *multi) count() {
 func (m *multi) readAll(keys []string) {
 	c, limit := m.c, m.c.o.RequestTimeout
 	read := m.o.read(c.o.Fencer != nil)
-	if !m.o.source && !m.o.sparing() && c.mayList(&read, len(keys)) {
+	if !m.o.source && !m.o.direct && c.mayList(&read, len(keys)) {
 		keys, limit = c.router.ReadLists(m.ctx, c.readRequest("", &read, flagsValue), keys, c.lateLease, m.listed)
 	}
 	listed := len(m.replied)
@@ -189,7 +212,8 @@ func (m *multi) next(mayAsk bool) []*sharedLoad {
 	arrived, waiting, loads := m.c.reads.nextOf(m.readers, mayAsk)
 	m.readers = waiting
 	for _, r := range arrived {
-		if m.take(r); r.done {
+		m.take(r)
+		if r.done {
 			m.done(r)
 		} else {
 			m.replied = append(m.replied, r)
@@ -201,7 +225,7 @@ func (m *multi) next(mayAsk bool) []*sharedLoad {
 // wait returns when a reader may have a result or a load to run, or false when ctx has ended.
 func (m *multi) wait(ctx context.Context) bool {
 	var late <-chan time.Time
-	if left := time.Until(m.readers[0].until); left > 0 || m.readers[0].hurried {
+	if left := time.Until(m.readers[0].until); left > 0 {
 		timer := time.NewTimer(left)
 		defer timer.Stop()
 		late = timer.C
@@ -219,180 +243,6 @@ func (m *multi) leave() {
 	for _, r := range m.readers {
 		m.c.reads.leave(r)
 	}
-}
-
-// loadAll loads keys, and ends all their leases, by a fill or a release, even if the loader
-// panics.
-func (m *multi) loadAll(ctx context.Context, loads []*sharedLoad) {
-	c := m.c
-	outs := make([]outcome, len(loads))
-	for i := range outs {
-		outs[i] = outcome{own: true, exited: true}
-	}
-	ends := endings{c: c, kind: m.o.kind}
-	var took time.Duration
-	defer func() {
-		for i, l := range loads {
-			if outs[i].exited {
-				ends.release(l.lease)
-			}
-		}
-		ends.send(ctx)
-		for i, l := range loads {
-			outs[i].took = took / time.Duration(len(loads))
-			c.reads.finish(l, &outs[i])
-		}
-	}()
-	var keys []string
-	var leases []*Lease
-	for _, l := range loads {
-		if l.lease != nil && l.lease.Doubt && !c.fenceForRead(ctx, l.lease) {
-			ends.release(l.lease)
-			l.lease = nil
-		}
-		if l.lease == nil {
-			c.stats.bypasses.Add(1)
-		} else {
-			leases = append(leases, l.lease)
-		}
-		keys = append(keys, l.owner.key)
-	}
-	c.stats.loads.Add(1)
-	load := m.loader
-	if list := c.observers.Load(); list != nil {
-		load = list.loadMulti(load)
-	}
-	c.reads.begun(loads...)
-	extended := c.extend(ctx, leases...)
-	defer extended.stop()
-	values, err := load(c.reads.markLoading(ctx, loads...), keys)
-	took = time.Since(loads[0].began)
-	extended.stop()
-	if err != nil {
-		c.stats.loadErrors.Add(1)
-	}
-	some, inPart := err.(LoadErrors)
-	for i, l := range loads {
-		if inPart {
-			err = some[l.owner.key]
-		}
-		if l.lease != nil && c.reads.isPrivate(l) {
-			c.uncacheable.add(l.owner.key)
-			ends.release(l.lease)
-			l.lease = nil
-		}
-		v, found := values[l.owner.key]
-		switch out := &outs[i]; {
-		case err != nil:
-			*out = outcome{err: err, own: ctx.Err() != nil}
-			ends.release(l.lease)
-		case !found:
-			*out = outcome{err: ErrNotFound}
-			if c.o.NegativeTTL > 0 {
-				ends.fill(l.lease, nil, FillOptions{TTL: c.o.NegativeTTL, Flags: negativeFlag}, nil)
-			} else {
-				ends.release(l.lease)
-			}
-		default:
-			m.loaded(l.lease, v, out, &ends)
-		}
-	}
-}
-
-func (m *multi) loaded(lease *Lease, v Value, out *outcome, ends *endings) {
-	if err := checkValue(&v); err != nil {
-		*out = outcome{err: err}
-		ends.release(lease)
-		return
-	}
-	v.Cached, v.Stale = false, false
-	*out = outcome{v: v}
-	if !v.cacheable() {
-		if lease != nil {
-			m.c.uncacheable.add(lease.Key)
-		}
-		ends.release(lease)
-		return
-	}
-	ends.fill(lease, v.Data, FillOptions{TTL: v.TTL, Flags: v.Flags, Tags: v.Tags}, func(stored bool, failure error) {
-		if out.v.Cached = stored; failure != nil {
-			*out = outcome{err: failure}
-		}
-		if errors.Is(failure, ErrInvalid) {
-			m.c.postRelease(lease) // the protocol cannot carry the fill
-		}
-	})
-}
-
-// endings are the fills and releases of one batch of leases, which are sent together.
-type endings struct {
-	c    *Client
-	kind string
-	list []ending
-}
-
-type ending struct {
-	req  *protocol.Request
-	fill bool
-	then func(stored bool, failure error) // gets the outcome of a fill; may be nil
-}
-
-func (e *endings) release(lease *Lease) {
-	if lease == nil || lease.expired() {
-		return
-	}
-	e.c.stats.givenBack.Add(1)
-	e.list = append(e.list, ending{req: releaseRequest(lease.Key, lease.Token)})
-}
-
-func (e *endings) fill(lease *Lease, data []byte, o FillOptions, then func(bool, error)) {
-	if lease == nil {
-		return
-	}
-	o.Fenced = lease.Doubt
-	e.list = append(e.list, ending{req: e.c.fillRequest(lease.Key, data, lease, &o), fill: true, then: then})
-}
-
-// send sends everything at once. While the caller's context lasts, it waits for the replies.
-func (e *endings) send(ctx context.Context) {
-	if len(e.list) == 0 {
-		return
-	}
-	if ctx.Err() != nil {
-		for _, end := range e.list {
-			e.c.router.Post(end.req)
-		}
-		return
-	}
-	items := make([]routing.Item, len(e.list))
-	for i := range e.list {
-		items[i].Request = e.list[i].req
-	}
-	e.c.router.DoAll(ctx, routing.ReadLane, items, e.c.o.RequestTimeout, nil)
-	for i, end := range e.list {
-		err := items[i].Err
-		if ctx.Err() != nil && unsent(err) {
-			e.c.router.Post(end.req)
-			continue
-		}
-		if err == nil {
-			err = end.outcome(e.c, items[i].On, &items[i].Reply)
-		}
-		if end.fill {
-			if failure := e.c.filled(end.req, e.kind, err); end.then != nil {
-				end.then(err == nil, failure)
-			}
-		} else if err != nil {
-			e.c.stats.errors.Add(1)
-		}
-	}
-}
-
-func (e *ending) outcome(c *Client, on *conn.Conn, rep *conn.Reply) error {
-	if e.fill {
-		return c.fillError(on, e.req, rep)
-	}
-	return endError(on, rep)
 }
 
 var distinctSeed = maphash.MakeSeed()

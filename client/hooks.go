@@ -2,20 +2,16 @@ package client
 
 import (
 	"context"
-	"slices"
-	"strings"
-	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
-	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // These aliases are embedded, so that package hook finds its parts without an exported name.
 type (
 	hookHandle        = hook.Handle
-	hookGetOptions    = hook.GetOptions
 	hookUpdateOptions = hook.UpdateOptions
 )
 
@@ -29,22 +25,16 @@ func (h hooks) Patience(ctx context.Context) time.Duration {
 	return h.c.o.MaxWait
 }
 
-func (h hooks) Namespace() string { return h.c.o.Namespace }
-
-func (h hooks) IsTest() bool {
-	cluster := h.c.router.LastCluster()
-	return cluster != nil && strings.HasPrefix(cluster.ID, reserved.TestCluster)
-}
-
-func (h hooks) Uncacheable(key string) bool { return h.c.uncacheable.has(key) }
-
 func (h hooks) RequireRule(kind string) { h.c.followed.Store(kind, true) }
 
 func (h hooks) Warnings() *warning.Log { return h.c.warnings }
 
-func (h hooks) Near() *hook.Near { return &h.c.near }
+func (h hooks) Parts() *compound.Checker { return h.c.parts }
 
-func (h hooks) Checker() *atomic.Value { return &h.c.checker }
+func (h hooks) NewKind(name, statement string, coldLoads int64) *compound.Kind {
+	h.c.stats.kinds.reports.Store(h.c.o.MapEvery >= 0)
+	return h.c.parts.NewKind(name, coldLoads, h.c.stats.kinds.declare(name, statement))
+}
 
 func (h hooks) CopyCounter(kind string) func(context.Context) {
 	counts := h.c.stats.kinds.of(kind)
@@ -65,17 +55,6 @@ func (h hooks) CountDirect(ctx context.Context, kind, cause string, began time.T
 		e.Result = ReadWithoutCache
 	}
 	h.c.countRead(ctx, &e, began)
-}
-
-func (h hooks) Describe(kind, statement string) { h.c.stats.kinds.describe(kind, statement) }
-
-func (h hooks) SharesKeys(other hook.Client) bool {
-	a, b := h.c, other.(hooks).c
-	if a.o.Namespace != b.o.Namespace {
-		return false
-	}
-	first, second := a.router.LastCluster(), b.router.LastCluster()
-	return slices.Equal(a.o.Addrs, b.o.Addrs) || first != nil && second != nil && first.ID == second.ID
 }
 
 func (h hooks) KeyResolver(create func(hook.Client) hook.KeyResolver) hook.KeyResolver {

@@ -62,11 +62,11 @@ type loadingKey struct{}
 
 func (s *sharedReads) markLoading(ctx context.Context, loads ...*sharedLoad) context.Context {
 	outer, _ := ctx.Value(loadingKey{}).(*loading)
-	keys, direct := make(map[string]bool, len(loads)), true
+	keys := make(map[string]bool, len(loads))
 	for _, l := range loads {
-		keys[l.owner.key], direct = true, direct && l.owner.direct && l.token == 0
+		keys[l.owner.key] = true
 	}
-	ctx = hook.EnterShared(ctx, direct, func() { s.unshare(loads) })
+	ctx = hook.EnterShared(ctx, func() { s.unshare(loads) })
 	return context.WithValue(ctx, loadingKey{}, &loading{c: s.c, keys: keys, outer: outer})
 }
 

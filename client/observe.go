@@ -29,7 +29,7 @@ type Observer struct {
 	// staleFor is 0 if they were equal. Otherwise the cache has kept an old value for at least this time.
 	Freshness func(ctx context.Context, key string, staleFor time.Duration)
 
-	hit func(ctx context.Context, key string, load Loader) // is for CheckFreshness
+	sampler *freshness // is for CheckFreshness
 }
 
 // RequestEvent describes requests that were sent together to one node.
@@ -183,18 +183,6 @@ func (c *Client) countRead(ctx context.Context, e *ReadEvent, came time.Time) {
 	}
 }
 
-// countGet is countRead for Get, whose hits CheckFreshness samples.
-func (c *Client) countGet(ctx context.Context, key string, load Loader, e *ReadEvent, came time.Time) {
-	if list := c.observers.Load(); list != nil && e.Result == ReadHit {
-		for _, o := range *list {
-			if o.hit != nil {
-				o.hit(ctx, key, load)
-			}
-		}
-	}
-	c.countRead(ctx, e, came)
-}
-
 func (list observers) freshness(ctx context.Context, key string, staleFor time.Duration) {
 	for i := range list {
 		if fn := list[i].Freshness; fn != nil {
@@ -222,26 +210,6 @@ func (list observers) begin(ctx context.Context, of func(*Observer) around, keys
 		for _, end := range slices.Backward(ends) {
 			end(err)
 		}
-	}
-}
-
-// load returns a loader that the observers see.
-func (list observers) load(fn Loader) Loader {
-	return func(ctx context.Context, key string) (v Value, err error) {
-		ctx, end := list.begin(ctx, ofLoad, []string{key})
-		err = errNotReturned
-		defer func() { end(orNotFound(err)) }()
-		return fn(ctx, key)
-	}
-}
-
-// loadMulti is load for GetMulti.
-func (list observers) loadMulti(fn MultiLoader) MultiLoader {
-	return func(ctx context.Context, keys []string) (values map[string]Value, err error) {
-		ctx, end := list.begin(ctx, ofLoad, keys)
-		err = errNotReturned
-		defer func() { end(orNotFound(err)) }()
-		return fn(ctx, keys)
 	}
 }
 

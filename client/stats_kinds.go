@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasecache/leasecache/client/internal/compound"
 )
 
 // KindStats has the reads of one kind of value. Each key of each call counts once.
@@ -30,7 +32,7 @@ type kindTable struct {
 	byName sync.Map // of *kindCounters
 	size   atomic.Int32
 
-	report         atomic.Pointer[func(*kindCounters)] // nil without typed caches, so that small programs lack that code
+	reports        atomic.Bool // the client reports its reads to the nodes
 	reportRejected atomic.Pointer[time.Time]
 }
 
@@ -39,6 +41,7 @@ type kindCounters struct {
 	reportDue atomic.Bool
 	hits      atomic.Uint64
 	copyHits  stripedCounter
+	account   compound.Account
 
 	mu       sync.Mutex
 	misses   KindStats // its Hits are those that Saved has so far
@@ -58,13 +61,14 @@ func (t *kindTable) of(kind string) *kindCounters {
 	return found.(*kindCounters)
 }
 
-func (t *kindTable) describe(kind, statement string) {
+func (t *kindTable) declare(kind, statement string) *compound.Account {
 	k := t.of(kind)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if _, own := t.byName.Load(kind); own {
 		k.misses.Statement = statement
 	}
+	return &k.account
 }
 
 func (k *kindCounters) add(e *ReadEvent) {
@@ -116,6 +120,9 @@ func (t *kindTable) stats() (all map[string]KindStats, copyHits uint64) {
 		k.mu.Lock()
 		s, copies := k.statsLocked()
 		k.mu.Unlock()
+		if s.Reads == 0 && s.Statement == "" {
+			continue
+		}
 		if all == nil {
 			all = make(map[string]KindStats)
 		}

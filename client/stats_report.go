@@ -19,21 +19,14 @@ const (
 	reportPause = 10 * time.Minute
 )
 
-func (h hooks) ReportKinds() {
-	if h.c.o.MapEvery >= 0 {
-		h.c.stats.kinds.report.Store(new(h.c.report))
-	}
-}
-
 // reportSoon is called for each read. An idle client has no timers.
 func (c *Client) reportSoon(k *kindCounters) {
-	report := c.stats.kinds.report.Load()
-	if report == nil || k.reportDue.Load() || k.reportDue.Swap(true) {
+	if !c.stats.kinds.reports.Load() || k.reportDue.Load() || k.reportDue.Swap(true) {
 		return
 	}
 	time.AfterFunc(reportDelay+time.Duration(c.stats.kinds.size.Load())*reportSpacing, func() {
 		k.reportDue.Store(false)
-		(*report)(k)
+		c.report(k)
 	})
 }
 

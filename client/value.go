@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -68,7 +67,9 @@ type getOptions struct {
 	stale   bool
 	source  bool              // see FromSource
 	renew   *func(Value) bool // see WithRefreshIf; nil: always
-	hookGetOptions
+
+	typed  *hook.Read // nil for a low-level read
+	direct bool       // a miss is not worth a fill
 }
 
 // WithRefresh lets one reader load the value again, in its own call, when less than d
@@ -105,14 +106,13 @@ func (c *Client) getOptions(opts []GetOption) getOptions {
 	return o
 }
 
-// typed returns nil for a low-level read.
-func (o *getOptions) typed() *hook.Read { return hook.ReadOf(o.hookGetOptions) }
-
-var lowLevel hook.Read
-
-func (o *getOptions) grant() *hook.Grant { return cmp.Or(o.typed(), &lowLevel).Grant }
-func (o *getOptions) along() []hook.Part { return cmp.Or(o.typed(), &lowLevel).Along }
-func (o *getOptions) sparing() bool      { return cmp.Or(o.typed(), &lowLevel).Sparing }
+// grant returns nil unless the reader wants a near copy.
+func (o *getOptions) grant() *hook.Grant {
+	if o.typed == nil {
+		return nil
+	}
+	return o.typed.Grant
+}
 
 func (o *getOptions) read(canFence bool) LeaseOptions {
 	return LeaseOptions{Length: o.lease, Stale: o.stale, Refresh: o.refresh, CanFence: canFence}

@@ -35,7 +35,7 @@ type Cache[K comparable, V any] struct {
 //
 // If the arguments are invalid, each call of the cache returns an error that wraps client.ErrInvalid.
 func New[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, id K) (V, error), options ...Option) *Cache[K, V] {
-	cache := newCache[K, V](c, kind, compound.IsMarked(load), options)
+	cache := newCache[K, V](c, kind, compound.IsMarked(load), false, options)
 	cache.loadOne = load
 	return cache
 }
@@ -44,12 +44,12 @@ func New[K comparable, V any](c *client.Client, kind string, load func(ctx conte
 // makes such a loader too. load returns the rows by their ids, for example with ByID. An id that is not in the map is
 // missing in the database.
 func NewBatch[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, ids []K) (map[K]V, error), options ...Option) *Cache[K, V] {
-	cache := newCache[K, V](c, kind, compound.IsMarked(load), options)
+	cache := newCache[K, V](c, kind, compound.IsMarked(load), true, options)
 	cache.loadBatch = load
 	return cache
 }
 
-func newCache[K comparable, V any](c *client.Client, kind string, marked bool, options []Option) *Cache[K, V] {
+func newCache[K comparable, V any](c *client.Client, kind string, marked, batches bool, options []Option) *Cache[K, V] {
 	cache := &Cache[K, V]{client: c, kind: kind, settings: defaults(), use: new(kindUse), readings: new(sync.Pool)}
 	cache.marked = marked
 	for _, option := range options {
@@ -59,7 +59,7 @@ func newCache[K comparable, V any](c *client.Client, kind string, marked bool, o
 	cache.keys, err = newKeys[K](kind)
 	if cache.err = errors.Join(err, cache.check(), cache.setNormalize()); cache.err == nil && c != nil {
 		cache.use = resolverOf(c).declare(kind, cache.keys.kind, cache.normalize != nil)
-		cache.source = &compound.Source{Kind: cache.use.values}
+		cache.source = &compound.Source{Kind: cache.use.values, Version: cache.version, Batches: batches, IgnoreParts: cache.ignoreParts}
 		if cache.followed && !marked {
 			hook.Of(c).RequireRule(cache.keys.kind)
 		}

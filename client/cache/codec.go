@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache/internal/compare"
 	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -63,18 +63,6 @@ func Codec(marshal func(value any) ([]byte, error), unmarshal func(data []byte, 
 	}
 }
 
-// valueState says whether this release can use a cached value.
-type valueState uint8
-
-const (
-	current   valueState = iota // this release can use the value
-	missing                     // there is no such row
-	outdated                    // an earlier release has stored it, or nobody can read it
-	ahead                       // the cached value was stored by a later release
-	otherType                   // it has the same version, but another fingerprint
-	undecided                   // the context ended first
-)
-
 // flags returns the client flags of an uncompressed value.
 func (s *settings) flags() uint32 {
 	if s.version == 0 {
@@ -84,7 +72,7 @@ func (s *settings) flags() uint32 {
 }
 
 // encode returns a value as it is stored.
-func encode[V any](s *settings, value V) (v client.Value, err error) {
+func encode[V any](s *settings, value V) (v compound.Value, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: %w", ErrCodec, panicked(p))
@@ -104,14 +92,9 @@ func encode[V any](s *settings, value V) (v client.Value, err error) {
 	return v, nil
 }
 
-// isAhead reports whether a later release has stored a value.
-func (s *settings) isAhead(flags uint32) bool {
-	return flags&^(reserved.FlagParts|reserved.FlagCompressed|reserved.MaskFingerprint|reserved.MaskVersion) == reserved.FlagVersion && uint16(flags) > s.version
-}
-
 // lacksMarkers reports whether a hit in a cache of sqlcache was stored by another loader, so that nothing invalidates it.
-func (s *settings) lacksMarkers(v *client.Value) bool {
-	if !s.marked || !compound.IsHit(v) {
+func (s *settings) lacksMarkers(v *compound.Value) bool {
+	if !s.marked || !v.IsHit() {
 		return false
 	}
 	list, _, _ := reserved.SplitParts(v.Flags, v.Data)
@@ -121,58 +104,63 @@ func (s *settings) lacksMarkers(v *client.Value) bool {
 
 // decoded has the results of decode.
 type decoded[V any] struct {
-	value V
-	state valueState
-	err   error
+	value   V
+	missing bool // there is no such row
+	err     error
+}
+
+func (d *decoded[V]) result() (V, error) {
+	if d.missing {
+		return d.value, ErrNotFound
+	}
+	return d.value, d.err
 }
 
 // decodeWithin is decode, but runs a custom codec in a goroutine, so that it can return when ctx ends.
-func decodeWithin[V any](ctx context.Context, s *settings, v client.Value) (d decoded[V]) {
+func decodeWithin[V any](ctx context.Context, s *settings, v compound.Value) (d decoded[V]) {
 	if !s.codec.foreign || ctx.Done() == nil {
-		d.value, d.state, d.err = decode[V](s, v)
+		d.value, d.missing, d.err = decode[V](s, v)
 		return d
 	}
 	d, err := interruptible(ctx, func() (decoded[V], error) { return decodeWithin[V](context.Background(), s, v), nil })
 	if err != nil {
-		d.state, d.err = undecided, err
+		d.err = err
 	}
 	return d
 }
 
-// decode returns a stored value, whatever has become of its parts. The error says why a value is outdated.
-func decode[V any](s *settings, v client.Value) (value V, state valueState, err error) {
+// decode returns a stored value, whatever has become of its parts. The error says why this release cannot use it.
+func decode[V any](s *settings, v compound.Value) (value V, missing bool, err error) {
 	if s.lacksMarkers(&v) {
-		return value, outdated, errors.New("the cached value was stored by an earlier loader")
+		return value, false, errors.New("the cached value was stored by an earlier loader")
 	}
 	_, v.Flags, v.Data = reserved.SplitParts(v.Flags, v.Data)
 	switch flags := v.Flags &^ reserved.FlagCompressed; {
 	case flags&reserved.FlagMissing != 0:
-		return value, missing, nil
+		return value, true, nil
 	case v.Unshared != nil:
-		return *v.Unshared.(*V), current, nil
+		return *v.Unshared.(*V), false, nil
 	case flags == s.flags(), flags == s.flags()&^reserved.MaskFingerprint:
 	case (flags^s.flags())&^reserved.MaskFingerprint == 0:
-		return value, otherType, errors.New("the cached value was stored by a cache of another type")
-	case s.isAhead(v.Flags):
-		return value, ahead, errors.New("the cached value was stored by a later release")
+		return value, false, hook.ErrRival
 	default:
-		return value, outdated, errors.New("the cached value was stored by an earlier release or another program")
+		return value, false, errors.New("the cached value was stored by another release or another program")
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			state, err = outdated, panicked(p)
+			err = panicked(p)
 		}
 	}()
 	data := v.Data
 	if v.Flags&reserved.FlagCompressed != 0 {
 		if data, err = inflate(data); err != nil {
-			return value, outdated, err
+			return value, false, err
 		}
 	}
 	if value, err = unmarshal[V](&s.codec, data); err != nil {
-		return value, outdated, err
+		return value, false, err
 	}
-	return value, current, nil
+	return value, false, nil
 }
 
 func unmarshal[V any](c *codec, data []byte) (V, error) {
@@ -194,7 +182,7 @@ func unmarshal[V any](c *codec, data []byte) (V, error) {
 }
 
 // checkRoundTrip returns what would be wrong with a hit on a stored value, or nil.
-func checkRoundTrip[V any](s *settings, loaded V, stored client.Value) (*warning.Cause, error) {
+func checkRoundTrip[V any](s *settings, loaded V, stored compound.Value) (*warning.Cause, error) {
 	decoded, _, err := decode[V](s, stored)
 	if err != nil {
 		return warning.Unencodable, fmt.Errorf("%w: %w", ErrCodec, err)

@@ -19,87 +19,49 @@ import (
 
 func isMissing(err error) bool { return errors.Is(err, ErrNotFound) || errors.Is(err, sql.ErrNoRows) }
 
-// errorOf returns what an error of load means for a key.
-func errorOf(err error, key string) error {
-	if some, ok := err.(client.LoadErrors); ok {
-		return some[key]
-	}
-	return err
-}
-
 // row is what the database has for an id.
 type row[V any] struct {
 	value    V
 	err      error // ErrNotFound if it is missing
 	doubtful bool  // the loader broke a rule, so this result is not cached
-	parts    *compound.Recorder
 }
 
-// load reads rows from the database, and returns them by key, as they are to be stored. A row that cannot be loaded or stored
-// does not keep the others out. ctx is that of a client's loader.
-func (c *Cache[K, V]) load(ctx context.Context, keys []string, ids []K) (map[string]client.Value, error) {
-	return interruptible(ctx, func() (map[string]client.Value, error) {
-		growStack()
-		query := c.queryEach
-		if c.loadBatch != nil {
-			query = c.queryBatch
-		}
-		normal := make([]K, len(ids))
-		for i, id := range ids {
-			normal[i] = c.normal(id)
-		}
-		rows, err := query(c.withTenant(ctx), keys, normal)
-		if err != nil {
-			return nil, err
-		}
-		values, failed := make(map[string]client.Value, len(keys)), make(client.LoadErrors)
-		for i, key := range keys {
-			if values[key], err = c.stored(key, normal[i], &rows[i]); err != nil {
-				failed[key] = err
-			}
-		}
-		if len(failed) > 0 {
-			return values, failed
-		}
-		return values, nil
-	})
-}
-
-// record returns the context and the recorder for a loader of keys.
-func (c *Cache[K, V]) record(ctx context.Context, keys ...string) (context.Context, *compound.Recorder) {
-	if c.ignoreParts {
-		return compound.WithoutRecorder(ctx), nil
+// load reads rows from the database, and returns them as they are to be stored. A row that cannot be loaded or stored does not keep the others out.
+func (c *Cache[K, V]) load(ctx context.Context, keys []string, byKey map[string]K) ([]compound.Result, error) {
+	growStack()
+	query := c.queryOne
+	if c.loadBatch != nil {
+		query = c.queryBatch
 	}
-	return c.source.Record(ctx, keys...)
+	ids := make([]K, len(keys))
+	for i, key := range keys {
+		ids[i] = c.normal(byKey[key])
+	}
+	rows, err := query(c.withTenant(ctx), ids)
+	if err != nil {
+		return nil, err
+	}
+	results := make([]compound.Result, len(keys))
+	for i, key := range keys {
+		results[i].Value, results[i].Err = c.stored(key, ids[i], &rows[i])
+		err = cmp.Or(err, results[i].Err)
+	}
+	return results, err
 }
 
-// queryEach calls the loader of New.
-func (c *Cache[K, V]) queryEach(ctx context.Context, keys []string, ids []K) ([]row[V], error) {
-	rows := make([]row[V], len(ids))
-	for i, id := range ids {
-		r := &rows[i]
-		func() {
-			defer recovered(&r.err)
-			ctx, parts := c.record(ctx, keys[i])
-			r.parts = parts
-			r.value, r.err = c.loadOne(ctx, id)
-		}()
-		if r.err != nil && !isMissing(r.err) && ctx.Err() != nil {
-			return nil, r.err
-		}
-	}
+// queryOne calls the loader of New, for which the client passes one key at a time.
+func (c *Cache[K, V]) queryOne(ctx context.Context, ids []K) (rows []row[V], _ error) {
+	rows = make([]row[V], 1)
+	defer recovered(&rows[0].err)
+	rows[0].value, rows[0].err = c.loadOne(ctx, ids[0])
 	return rows, nil
 }
 
 // queryBatch calls the loader of NewBatch.
-func (c *Cache[K, V]) queryBatch(ctx context.Context, keys []string, ids []K) ([]row[V], error) {
-	recording, parts := c.record(ctx, keys...)
-	found, err := c.loadBatch(recording, slices.Clone(ids)) // it may sort them
-	if err == nil && len(ids) > smallBatch && parts.Count() > 2*smallBatch {
-		return c.querySmallBatches(ctx, keys, ids)
-	}
+func (c *Cache[K, V]) queryBatch(ctx context.Context, ids []K) ([]row[V], error) {
+	found, err := c.loadBatch(ctx, slices.Clone(ids)) // it may sort them
 	if err == nil {
-		return c.match(ids, found, parts)
+		return c.match(ids, found)
 	}
 	if !isMissing(err) {
 		return nil, err
@@ -112,7 +74,7 @@ func (c *Cache[K, V]) queryBatch(ctx context.Context, keys []string, ids []K) ([
 	for i := range rows {
 		rows[i].err = ErrNotFound
 		if len(ids) > 1 {
-			one, err := c.queryBatch(ctx, keys[i:i+1], ids[i:i+1])
+			one, err := c.queryBatch(ctx, ids[i:i+1])
 			if err = cmp.Or(err, ctx.Err()); err != nil {
 				return nil, err
 			}
@@ -123,26 +85,12 @@ func (c *Cache[K, V]) queryBatch(ctx context.Context, keys []string, ids []K) ([
 	return rows, nil
 }
 
-// smallBatch is the size of a batch with many parts. Each row has those of all, which takes space by the square of the size.
-const smallBatch = 64
-
-func (c *Cache[K, V]) querySmallBatches(ctx context.Context, keys []string, ids []K) (rows []row[V], _ error) {
-	for some := range slices.Chunk(ids, smallBatch) {
-		more, err := c.queryBatch(ctx, keys[len(rows):][:len(some)], some)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return nil, err
-		}
-		rows = append(rows, more...)
-	}
-	return rows, nil
-}
-
 // match finds the rows of ids in the result of a batch loader. It goes by their text, because equal ids differ for a map if
 // they have pointers, as times do. A row under another spelling counts unless the asked one has a row too.
-func (c *Cache[K, V]) match(ids []K, found map[K]V, parts *compound.Recorder) ([]row[V], error) {
+func (c *Cache[K, V]) match(ids []K, found map[K]V) ([]row[V], error) {
 	rows, texts, places := make([]row[V], len(ids)), make([]string, len(ids)), make(map[string][]int, len(ids))
 	for i, id := range ids {
-		rows[i], texts[i] = row[V]{err: ErrNotFound, parts: parts}, c.text(id)
+		rows[i], texts[i] = row[V]{err: ErrNotFound}, c.text(id)
 		text := usual(texts[i])
 		places[text] = append(places[text], i)
 	}
@@ -169,15 +117,13 @@ func (c *Cache[K, V]) match(ids []K, found map[K]V, parts *compound.Recorder) ([
 }
 
 // stored returns a row as it is to be stored, or with the mark that it must not be.
-func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v client.Value, err error) {
+func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v compound.Value, err error) {
 	defer recovered(&err)
 	switch {
 	case c.keys.part != nil && c.Key(id) != key: // through a pointer
 		return v, fmt.Errorf("%w: the id of %s was changed during its load", client.ErrInvalid, key)
-	case r.parts.Loaded(key) != nil:
-		return *r.parts.Loaded(key), nil
 	case isMissing(r.err):
-		v = client.Value{Flags: reserved.FlagMissing, TTL: lifetime(c.missing)}
+		v = compound.Value{Flags: reserved.FlagMissing, TTL: lifetime(c.missing)}
 	case r.err != nil:
 		return v, r.err
 	default:
@@ -188,15 +134,12 @@ func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v client.Value, err e
 	if r.doubtful {
 		v.TTL = notCached
 	}
-	if cause := r.parts.Join(key, &v); cause != nil && err == nil {
-		err = c.warn(warning.BadParts, cause)
-	}
 	return v, cmp.Or(err, c.checkSpelling(id))
 }
 
 // encoded returns the bytes of a value if they give it back, and otherwise the value itself. It checks every load, because a
 // loss may depend on the row: most accounts are not blocked.
-func (c *Cache[K, V]) encoded(key string, value V) (client.Value, error) {
+func (c *Cache[K, V]) encoded(key string, value V) (compound.Value, error) {
 	cause := warning.Unencodable
 	v, err := encode(&c.settings, value)
 	if v.TTL = lifetime(c.ttl); err == nil {
@@ -209,12 +152,12 @@ func (c *Cache[K, V]) encoded(key string, value V) (client.Value, error) {
 		return v, fmt.Errorf("%s: %w", key, err)
 	}
 	if cause != warning.ChangedType { // the program may rely on the decoded type
-		v = client.Value{Unshared: &value}
+		v = compound.Value{Unshared: &value}
 	}
 	return v, c.warn(cause, err)
 }
 
-func (c *Cache[K, V]) addTags(v *client.Value, tags []string) error {
+func (c *Cache[K, V]) addTags(v *compound.Value, tags []string) error {
 	names := tagNames(tags, c.keys.tenant)
 	slices.Sort(names)
 	switch names = slices.Compact(names); {

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/keyformat"
@@ -45,14 +44,14 @@ func newResolver(c hook.Client) hook.KeyResolver {
 
 func resolverOf(c *client.Client) *resolver { return hook.Of(c).KeyResolver(newResolver).(*resolver) }
 
-// coldLoads is large, because a program has chosen its kinds for keys that repeat. See compound.NewKind.
+// coldLoads is large, because a program has chosen its kinds for keys that repeat. See compound.Checker.NewKind.
 const coldLoads = 10_000
 
 // declare takes the name of a kind, and its spelling in keys.
 func (s *resolver) declare(name, kind string, normalized bool) *kindUse {
 	found, known := s.kinds.Load(kind)
 	if !known {
-		found = &kindUse{kind: kind, values: compound.NewKind(s.client, name, coldLoads)}
+		found = &kindUse{kind: kind, values: s.client.NewKind(name, "", coldLoads)}
 		if s.count.Load() < maxKinds {
 			s.count.Add(1)
 			found, _ = s.kinds.LoadOrStore(kind, found)
@@ -116,7 +115,7 @@ func (s *resolver) Announce(ctx context.Context, given []string) ([]string, erro
 // spell returns the keys and tags of names, even with an error.
 func (u *update) spell(names ...*name) (keys, tags []string, err error) {
 	for _, n := range names {
-		if len(n.ids) > 0 && n.client != nil && !u.s.client.SharesKeys(hook.Of(n.client)) {
+		if len(n.ids) > 0 && n.client != nil && !u.s.client.Parts().SharesKeys(hook.Of(n.client).Parts()) {
 			return nil, nil, fmt.Errorf("%w: kind %s belongs to a client with another namespace or cluster than the update", client.ErrInvalid, n.use.kind)
 		}
 		ids, unusual := u.spellingsOf(n)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/internal/test/testnode"
@@ -183,11 +184,11 @@ func TestSchedule_V1_PartWithANewIdentity(t *testing.T) {
 // V2: 1 A reader has the digest for a token. 2 The node is set up again as another cluster. 3 Other bytes get the same token.
 func TestSchedule_V2_IdentityNamesItsCluster(t *testing.T) {
 	s := warm(t)
-	peeks := []hook.Part{{Key: "product:1", Want: hook.WantIdentity}}
-	hook.Of(s.c).ReadParts(t.Context(), peeks)
+	peeks := []compound.Part{{Key: "product:1", Want: compound.WantIdentity}}
+	hook.Of(s.c).Parts().ReadParts(t.Context(), peeks)
 	info, err := s.c.Cluster(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, hook.Identity{Cluster: info.ID, Token: peek(t, s.c, "product:1").Version}, peeks[0].Identity)
+	require.Equal(t, compound.Identity{Cluster: info.ID, Token: peek(t, s.c, "product:1").Version}, peeks[0].Identity)
 }
 
 // V3: 1 A part is invalidated, and stays as a stale copy with its token. 2 The reader finds the token that it knows.

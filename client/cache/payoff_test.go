@@ -12,7 +12,6 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/internal/compound"
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/internal/test/testnode"
@@ -37,12 +36,12 @@ func newQueries(t *testing.T, c *client.Client, options ...cache.Option) *querie
 	q.Cache = cache.New(c, "sum", func(ctx context.Context, _ int) (float64, error) {
 		r := compound.RecorderOf(ctx)
 		r.Source.SetDatabase(q)
-		if hook.ScopeOf(ctx).Direct {
+		if r.Direct {
 			r.Uncache()
 			return q.sum, nil
 		}
 		q.tracked++
-		announcement, markers := compound.CheckerOf(r.Client).ReadMarkers(ctx, tableMarker)
+		announcement, markers := r.Source.Checker.ReadMarkers(ctx, tableMarker)
 		r.AddMarker(announcement)
 		r.AddMarker(&markers[0])
 		return q.sum, nil
@@ -80,7 +79,7 @@ func TestQueryThatSeldomHitsRunsDirectly(t *testing.T) {
 			require.Equal(t, map[string]uint64{"public.sale": s.Misses[client.MissChanged]}, s.Changed)
 			require.Equal(t, map[string]uint64{"seldom hits": 1}, q.c.Stats().Warnings)
 
-			for range 40 {
+			for range 150 {
 				q.read(ids)
 			}
 			q.write()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
@@ -28,20 +27,22 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, request *copyReques
 	if err != nil {
 		return none, err
 	}
-	r := c.beginReading(ctx)
+	r := c.beginReading()
 	defer r.release()
-	r.Guess(key)
+	r.key[0], r.id[0], r.Refresh = key, id, c.refresh()
+	r.Keys, r.ids, r.Results = r.key[:], r.id[:], r.result[:]
 	if request != nil {
 		r.Grant = &request.grant
 	}
-	v, err := c.client.Get(ctx, key, func(ctx context.Context, key string) (client.Value, error) {
-		values, err := c.load(ctx, []string{key}, []K{id})
-		return values[key], errorOf(err, key)
-	}, r.options...)
-	value, err := r.result(ctx, key, id, &v, err)
+	hook.Of(c.client).Read(ctx, &r.Read)
+	if err := r.result[0].Err; err != nil {
+		return none, err
+	}
+	v := &r.result[0].Value
+	value, err := r.last.result()
 	granted := request != nil && !request.grant.End.IsZero() && v.Flags&reserved.FlagParts == 0 // writers of its parts would not wait for this copy
-	if granted && (err == nil || err == ErrNotFound) {
-		c.copies.keep(request, value, &v, err != nil)
+	if granted {
+		c.copies.keep(request, value, v, err != nil)
 	}
 	return value, err
 }
@@ -67,16 +68,17 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm bool) (_ map[
 	if len(keys) == 0 {
 		return found, failure
 	}
-	r := c.beginReading(ctx)
+	r := c.beginReading()
 	defer r.release()
-	r.Sparing, r.decoded = r.Sparing && !warm, make(map[string]decoded[V], len(keys))
-	results, _ := c.client.GetMulti(ctx, keys, func(ctx context.Context, missed []string) (map[string]client.Value, error) {
-		return c.load(ctx, missed, idsOf(missed, keys, ids))
-	}, r.options[1:]...)
-	for i, key := range keys {
-		result := results[key]
-		if value, err := r.result(ctx, key, ids[i], &result.Value, result.Err); err == nil {
-			found[ids[i]] = value
+	r.Keys, r.ids, r.Results = keys, ids, make([]compound.Result, len(keys))
+	r.InCaller, r.decoded = true, make(map[string]decoded[V], len(keys))
+	if warm {
+		r.Plan = compound.Fill
+	}
+	hook.Of(c.client).Read(ctx, &r.Read)
+	for i, id := range ids {
+		if value, err := r.take(ctx, i); err == nil {
+			found[id] = value
 		} else if !errors.Is(err, ErrNotFound) {
 			failure = cmp.Or(failure, err)
 		}
@@ -84,119 +86,75 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm bool) (_ map[
 	return found, failure
 }
 
-// idsOf returns the ids of some of the keys.
-func idsOf[K comparable](some, keys []string, ids []K) []K {
-	byKey := make(map[string]K, len(keys))
-	for i, key := range keys {
-		byKey[key] = ids[i]
-	}
-	found := make([]K, len(some))
-	for i, key := range some {
-		found[i] = byKey[key]
-	}
-	return found
-}
-
-// reading is one call of Get or GetMany. It tells the client which hits this release can use.
+// reading is one call of Get or GetMany, and its hook.Caller.
 type reading[K comparable, V any] struct {
-	compound.Read
-	c       *Cache[K, V]
-	options []client.GetOption // the first is only for Get
+	hook.Read
+	c   *Cache[K, V]
+	ids []K // for each key
 
-	last    decoded[V]            // the hit of Get
-	decoded map[string]decoded[V] // those of GetMany
+	decoded map[string]decoded[V] // the values of GetMany
+
+	// The memory of Get.
+	key    [1]string
+	id     [1]K
+	result [1]compound.Result
+	last   decoded[V]
 }
 
-func (c *Cache[K, V]) beginReading(ctx context.Context) *reading[K, V] {
+func (c *Cache[K, V]) beginReading() *reading[K, V] {
 	c.use.noteRead(c.keys.tenant)
 	r, _ := c.readings.Get().(*reading[K, V])
 	if r == nil {
 		r = new(reading[K, V])
-		r.options = []client.GetOption{client.WithRefresh(c.refresh()), client.WithKind(c.kind), hook.WithRead[client.GetOption](&r.Read.Read)}
-		if c.stale > 0 {
-			r.options = append(r.options, client.WithStale())
-		}
 	}
-	r.c = c
-	r.Begin(ctx, c.source, r)
+	r.c, r.Source, r.Caller, r.Stale = c, c.source, r, c.stale > 0
 	return r
 }
 
 func (r *reading[K, V]) release() {
 	pool := r.c.readings
-	*r = reading[K, V]{options: r.options}
+	*r = reading[K, V]{}
 	pool.Put(r)
 }
 
-// Check implements hook.Judge. The value of a later release stays, and all others that cannot be used are replaced.
-func (r *reading[K, V]) Check(ctx context.Context, hits []*hook.Hit) {
-	for _, h := range hits {
-		if r.c.isAhead(h.Flags) {
-			compound.Skip(h, client.MissFormat)
-		}
+// Loader returns a function that does not use the reading, because it may outlive it.
+func (r *reading[K, V]) Loader(later bool) compound.Loader {
+	if later && r.InCaller {
+		return nil
 	}
-	r.CheckParts(ctx, hits)
-	for _, h := range hits {
-		if h.Cause == "" {
-			r.decodeHit(ctx, h)
-		} else if h.Part != "" && r.c.stale > 0 {
-			_ = r.c.warn(warning.StaleParts, errors.New(h.Part+" has changed")) // the result is right, so even a strict client goes on
-		}
+	c, byKey := r.c, make(map[string]K, len(r.Keys))
+	for i, key := range r.Keys {
+		byKey[key] = r.ids[i]
+	}
+	return func(ctx context.Context, keys []string) ([]compound.Result, error) {
+		return interruptible(ctx, func() ([]compound.Result, error) { return c.load(ctx, keys, byKey) })
 	}
 }
 
-func (r *reading[K, V]) decodeHit(ctx context.Context, h *hook.Hit) {
-	r.last = decodeWithin[V](ctx, &r.c.settings, client.Value{Flags: h.Flags, Data: h.Data, Cached: true})
-	switch r.last.state {
-	case current, missing:
-		if r.decoded != nil {
-			r.decoded[h.Key] = r.last
-		}
-	case undecided:
-		compound.Skip(h, client.MissFormat)
-	case otherType:
-		_ = r.c.warn(warning.OtherType, errors.New(warning.WithoutID(h.Key))) // even a strict client must get through a deploy
-		h.Rival = true
-		fallthrough
+func (r *reading[K, V]) Decode(ctx context.Context, key string, v compound.Value) error {
+	switch d := decodeWithin[V](ctx, &r.c.settings, v); {
+	case d.err == hook.ErrRival && v.IsHit():
+		_ = r.c.warn(warning.OtherType, errors.New(warning.WithoutID(key))) // even a strict client must get through a deploy
+		return d.err
+	case d.err != nil:
+		return d.err
+	case r.decoded != nil:
+		r.decoded[key] = d
 	default:
-		compound.Reject(h, client.MissFormat)
+		r.last = d
 	}
+	return nil
 }
 
-// result turns what the client has returned for a key into the caller's value.
-func (r *reading[K, V]) result(ctx context.Context, key string, id K, v *client.Value, err error) (none V, _ error) {
-	d := decoded[V]{err: err}
-	if err == nil {
-		d = r.decodeResult(ctx, key, id, v)
+// take returns a result of GetMany. Another spelling of the same id gets a value of its own.
+func (r *reading[K, V]) take(ctx context.Context, i int) (none V, _ error) {
+	if err := r.Results[i].Err; err != nil {
+		return none, err
 	}
-	if d.err != nil {
-		compound.RecorderOf(ctx).Uncache()
-		return none, d.err
+	d, first := r.decoded[r.Keys[i]]
+	delete(r.decoded, r.Keys[i])
+	if !first {
+		d = decodeWithin[V](ctx, &r.c.settings, r.Results[i].Value)
 	}
-	r.End(ctx, key, v)
-	if d.state == missing {
-		return none, ErrNotFound
-	}
-	return d.value, nil
-}
-
-func (r *reading[K, V]) decodeResult(ctx context.Context, key string, id K, v *client.Value) decoded[V] {
-	d, known := r.last, true
-	if r.decoded != nil {
-		d, known = r.decoded[key]
-		delete(r.decoded, key) // another spelling of the id gets a value of its own
-	}
-	if known && compound.IsHit(v) {
-		return d
-	}
-	if d = decodeWithin[V](ctx, &r.c.settings, *v); d.err == nil || d.state == undecided {
-		return d
-	}
-	// The call has shared the load of another cache with the same name.
-	values, err := r.c.load(hook.Enter(ctx), []string{key}, []K{id})
-	if err = errorOf(err, key); err != nil {
-		return decoded[V]{err: err}
-	}
-	*v = values[key]
-	return decodeWithin[V](ctx, &r.c.settings, *v)
+	return d.result()
 }

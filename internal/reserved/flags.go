@@ -14,3 +14,8 @@ const (
 // KindSeparators end the kind and the tenant in the key of a typed value. Package keyformat has the rest of that format, and its hash
 // would add 200 kB to a program that uses only package client.
 const KindSeparators = ":@"
+
+// HasLaterVersion reports whether flags belong to a typed value with a version above the given one.
+func HasLaterVersion(flags uint32, version uint16) bool {
+	return flags&^(FlagParts|FlagCompressed|MaskFingerprint|MaskVersion) == FlagVersion && uint16(flags) > version
+}

@@ -5,23 +5,22 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // announcementCopy is a near copy of the part that all cached queries have. Without it, that key's node would see every read of the cluster.
 type announcementCopy struct {
-	hook.Part
+	Part
 	parts.Succession
 	digest     parts.Digest
 	generation uint64
 }
 
-// copy returns nil unless there is one that lasts by both clocks. The monotonic one stands still while the machine sleeps.
+// copy returns nil unless the copy lasts by both clocks. The monotonic clock stands still while the machine sleeps.
 func (c *Checker) copy() *announcementCopy {
 	a, now := c.announcement.Load(), time.Now()
-	if a == nil || !now.Before(a.CopyEnd) || now.UnixNano() >= a.CopyEnd.UnixNano() || a.generation != c.client.Near().Generation.Load() {
+	if a == nil || !now.Before(a.CopyEnd) || now.UnixNano() >= a.CopyEnd.UnixNano() || a.generation != c.Near.Generation.Load() {
 		return nil
 	}
 	return a
@@ -33,7 +32,7 @@ func (a *announcementCopy) covers(recorded parts.Digest) bool {
 }
 
 // keepCopy takes the announcement that has just been read. generation is from before its request.
-func (c *Checker) keepCopy(p *hook.Part, generation uint64) *announcementCopy {
+func (c *Checker) keepCopy(p *Part, generation uint64) *announcementCopy {
 	a := &announcementCopy{Part: *p, digest: parts.DigestOf(p.Flags, p.Data), generation: generation}
 	if last := c.announcement.Load(); last != nil && last.digest == a.digest {
 		a.Succession = last.Succession
@@ -53,18 +52,18 @@ func (c *Checker) newest(recorded parts.Digest) parts.Digest {
 }
 
 // ReadMarkers returns the announcement and some markers. It makes the markers that are absent.
-func (c *Checker) ReadMarkers(ctx context.Context, keys ...string) (announcement *hook.Part, markers []hook.Part) {
-	list := make([]hook.Part, len(keys), len(keys)+1)
+func (c *Checker) ReadMarkers(ctx context.Context, keys ...string) (announcement *Part, markers []Part) {
+	list := make([]Part, len(keys), len(keys)+1)
 	for i, key := range keys {
-		list[i] = hook.Part{Key: key, Want: hook.WantMarker}
+		list[i] = Part{Key: key, Want: WantMarker}
 	}
 	if a := c.copy(); a != nil {
-		c.client.ReadParts(ctx, list)
+		c.ReadParts(ctx, list)
 		return &a.Part, list
 	}
-	generation := c.client.Near().Generation.Load()
-	list = append(list, hook.Part{Key: reserved.AnnouncementKey, Want: hook.WantCopy})
-	c.client.ReadParts(ctx, list)
+	generation := c.Near.Generation.Load()
+	list = append(list, Part{Key: reserved.AnnouncementKey, Want: WantCopy})
+	c.ReadParts(ctx, list)
 	c.keepCopy(&list[len(keys)], generation)
 	return &list[len(keys)], list[:len(keys)]
 }

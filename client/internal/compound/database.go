@@ -17,7 +17,7 @@ type Database interface {
 	Owns(ctx context.Context, announcement parts.Digest) bool
 }
 
-// databases are the newest ones of a client. A cache knows which of them it reads only after its first load.
+// databases are the newest databases of a client. A cache knows which of them it reads only after its first load.
 type databases struct {
 	mu  sync.Mutex // for AddDatabase
 	all atomic.Pointer[[]Database]
@@ -36,7 +36,7 @@ func (c *Checker) AddDatabase(db Database) {
 	d.all.Store(&all)
 }
 
-// Owns reports whether each of the databases does.
+// Owns reports whether all databases own the values.
 func (d *databases) Owns(ctx context.Context, announcement parts.Digest) bool {
 	all := d.all.Load()
 	return all == nil || !slices.ContainsFunc(*all, func(db Database) bool { return !db.Owns(ctx, announcement) })
@@ -56,7 +56,7 @@ func (s *Source) owns(ctx context.Context, list []byte) bool {
 	}
 	db, known := s.database.Load().(Database)
 	if !known {
-		db = &s.checker.databases
+		db = &s.Checker.databases
 	}
 	return db.Owns(ctx, announcement)
 }

@@ -3,15 +3,20 @@ package compound
 import (
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
+	"github.com/leasecache/leasecache/protocol"
 )
 
 // The mutants of this package; `make mutants` runs them with the tests of package cache.
-func _(c *check, r *Read, now *hook.Part, hits []*hook.Hit, i int) {
-	mutant.New("V1: a part with a new identity is not fetched").In((*check).complete).Never(now.Identity != c.seen[i].identity)
-	mutant.New("V4: an absent part counts as unchanged").In((*check).judge).Always(now.Err == nil)
-	mutant.New("V5: the parts of the last list stand for those of a new one").In((*Read).CheckParts).Always(r.guess.stored == string(listOf(hits[0])))
+func _(b *batch, c *Check, it *routing.Item, now *Part, hits []*Hit, i int) {
+	mutant.New("V1: a part with a new identity is not fetched").In((*batch).complete).Never(now.Identity != b.seen[i].identity)
+	mutant.New("V2: an identity counts in any cluster").In((*Checker).setResult).Replace(it.On.Cluster.Load().ID, "")
+	mutant.New("V3: a stale value has an identity").In((*Checker).readParts).
+		Replace(protocol.Request{Verb: protocol.VerbLG, Peek: true, Echo: protocol.Echo{Flags: flagsPart}},
+			protocol.Request{Verb: protocol.VerbLG, Peek: true, StaleOK: true, Echo: protocol.Echo{Flags: flagsPart}})
+	mutant.New("V4: an absent part counts as unchanged").In((*batch).judge).Always(now.Err == nil)
+	mutant.New("V5: the parts of the last list stand for those of a new one").In((*Check).Judge).Always(c.guess.stored == string(hits[0].list()))
 	mutant.New("Q17: a copy of the announcement outlasts its grant").In((*Checker).keepCopy).
-		Replace(*now, hook.Part{Key: now.Key, Data: now.Data, CopyEnd: now.CopyEnd.Add(time.Hour)})
+		Replace(*now, Part{Key: now.Key, Data: now.Data, CopyEnd: now.CopyEnd.Add(time.Hour)})
 }

@@ -2,48 +2,60 @@ package compound
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"hash/maphash"
 	"sync/atomic"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
-	"github.com/leasecache/leasecache/internal/checksum"
 )
 
-// payoff decides whether a kind of cached queries is worth caching. A miss costs the database more than the bare statement, so below about 30 %
-// hits the kind runs directly. Its reads still look into the cache, and a sample of them still fills it. What becomes of those values shows
-// when caching pays again, for one key as for millions.
+// payoff decides whether a kind of cached queries is worth caching. A hit saves the database the bare statement, and a miss costs it more than
+// that; Costs has both. While the balance is negative, the kind runs directly. A sample of its reads still fills the cache, and what becomes of
+// those values shows when caching pays again, for one key as for millions.
 //
-// A cold cache is no evidence, and neither is one change that ends many values. A load counts as wasted only if its value cannot be stored, or
-// has changed before its first hit.
+// One change that ends many values is no evidence. So the first hits of a value pay for its load, and the balance gets only the difference, at
+// the end of the value's life. A cold cache is no evidence either, so the first loads of keys have an allowance.
 type payoff struct {
-	coldLoads int32
+	coldLoads int64
 
-	waste    atomic.Int32 // rises with wasted loads, and falls with hits
-	unread   atomic.Int32 // the same for all stored values. At coldLoads the keys do not seem to repeat
-	newTexts atomic.Int32 // the same for loads with a statement that was never seen before
+	balance  atomic.Int64 // in the unit of Costs
+	unpaid   atomic.Int64 // first loads of keys for which no hits have paid, in thousandths
+	newTexts atomic.Int64 // rises with loads that have a statement that was never seen before
 	direct   atomic.Bool
-	tracked  atomic.Bool // the last load has paid for markers
+	tracked  atomic.Bool            // the last load has paid for markers
+	changed  atomic.Pointer[string] // the part that has ended a value last
 
-	skipped atomic.Int32 // misses since the last sample
-	sampled atomic.Int64 // its time, in seconds
+	wasted  atomic.Int64 // counts the values that had no hit
+	skipped atomic.Int64 // reads since the last sample
+	sampled atomic.Int64 // the time of that sample, in seconds
 }
 
 const (
-	// At 30 % hits, half of the reads are a miss after a miss. These two weights then balance.
-	wastedLoad, hitCredit = 3, 5
-	// wastedWait is for a value that has changed while its reader waited for it, which makes that read slower than without a cache.
-	wastedWait         = 6 * wastedLoad
-	minWaste, maxWaste = -32 * wastedLoad, 16 * wastedLoad
+	minBalance, maxBalance = -16 * bareStatement, 32 * bareStatement
+	oneLoad                = 1000 // in payoff.unpaid
+	// Beyond coldLoads, only keys that repeat are cached, and beyond coldFactor times as many only samples.
+	coldFactor = 4
+	// wastedWait is the cost of a value that has changed while its reader waited for it, which makes that read slower than without a cache.
+	wastedWait = 6 * bareStatement
 
-	sampleEvery = 32 // misses; and one each second
+	sampleEvery = 128 // reads; and one each second
 	maxNewTexts = 16
 )
 
+// Plan says how a read uses the cache.
+type Plan uint8
+
+const (
+	Undecided Plan = iota
+	Fill           // as usual
+	Peek           // it takes a hit, but loads directly after a miss
+	Bypass         // it does not ask the cache
+)
+
 // adjust writes nothing at a limit, where every hit of a healthy kind finds the counter. Concurrent changes may be lost.
-func adjust(n *atomic.Int32, by, low, high int32) int32 {
+func adjust(n *atomic.Int64, by, low, high int64) int64 {
 	before := n.Load()
 	after := min(max(before+by, low), high)
 	if after != before {
@@ -52,27 +64,56 @@ func adjust(n *atomic.Int32, by, low, high int32) int32 {
 	return after
 }
 
-// missTable remembers the keys whose last read was a miss. An entry has a hash of the key in its high half, and in the low half one of the last
-// value that was found changed.
-type missTable [1 << 15]atomic.Uint64
+// lifeTable remembers the keys that were read last. An entry has a hash of the key in its high half, and the following bits.
+type lifeTable [1 << 15]atomic.Uint64
 
-const lowHalf = 1<<32 - 1
+const (
+	lifeHits     = 1<<8 - 1 // the hits that have paid for the value
+	lifeStored   = 1 << 8   // the cache probably has a value
+	lifeReloaded = 1 << 9   // it is not the key's first value
+	lifeWaited   = 1 << 10  // wastedWait was charged for it
+	lifeTag      = (1<<32 - 1) << 32
+)
 
 var keySeed = maphash.MakeSeed()
 
-func (k *Kind) lastMiss(key string) (entry *atomic.Uint64, tag uint64, missed bool) {
-	table, hash := k.checker.misses(), maphash.String(keySeed, key)
-	entry, tag = &table[hash%uint64(len(table))], hash&^lowHalf
-	return entry, tag, entry.Load()&^lowHalf == tag
+// lifeOf returns the entry of a key, and its content. For an unknown key, the content has only the hash.
+func (k *Kind) lifeOf(key string) (entry *atomic.Uint64, life uint64, known bool) {
+	table, hash := k.Checker.lives(), maphash.String(keySeed, key)
+	entry = &table[hash%uint64(len(table))]
+	if life := entry.Load(); life&lifeTag == hash&lifeTag {
+		return entry, life, true
+	}
+	return entry, hash & lifeTag, false
 }
 
-func (k *Kind) sparing() bool { return k.direct.Load() || k.unread.Load() == k.coldLoads }
-
-// admit reports whether a miss of a sparing kind is cached.
-func (k *Kind) admit(key string) bool {
-	if _, _, repeats := k.lastMiss(key); repeats && !k.direct.Load() {
-		return true
+// Plan decides once for all keys of a read, because one query loads them.
+func (k *Kind) Plan(ctx context.Context, keys ...string) Plan {
+	direct, unpaid := k.direct.Load(), k.unpaid.Load()/oneLoad
+	if !direct && unpaid < k.coldLoads {
+		return Fill
 	}
+	if outer := RecorderOf(ctx); outer != nil && !outer.Direct { // each part of a cached value must be cached too
+		return Fill
+	}
+	takesRepeats, plan := !direct && unpaid < coldFactor*k.coldLoads, Bypass
+	for _, key := range keys {
+		switch entry, life, known := k.lifeOf(key); {
+		case takesRepeats && known:
+			return Fill
+		case takesRepeats:
+			entry.Store(life)
+		case life&lifeStored != 0 && k.check.Load() < bareStatement:
+			plan = Peek
+		}
+	}
+	if plan == Bypass && k.isSampleDue() {
+		return Fill
+	}
+	return plan
+}
+
+func (k *Kind) isSampleDue() bool {
 	now := time.Now().Unix()
 	if k.sampled.Swap(now) == now && k.skipped.Add(1) < sampleEvery {
 		return false
@@ -81,47 +122,86 @@ func (k *Kind) admit(key string) bool {
 	return true
 }
 
-func (k *Kind) noteHit(key string) {
-	if entry, _, missed := k.lastMiss(key); missed {
-		entry.Store(0)
+// samplesBareCost reports whether a load runs directly, to measure that. It takes only keys whose last value had no hit, so that it hardly costs one.
+func (k *Kind) samplesBareCost(key string) bool {
+	if !k.hasQueries.Load() || k.slow.Load() || k.direct.Load() || k.Checker.AlwaysCache {
+		return false
 	}
-	adjust(&k.unread, -3, 0, k.coldLoads)
+	_, life, _ := k.lifeOf(key)
+	return life&(lifeStored|lifeHits) == lifeStored && k.wasted.Add(1)%8 == 0
+}
+
+// NoteHit follows each hit.
+func (k *Kind) NoteHit(key string) {
+	if !k.hasQueries.Load() {
+		return
+	}
 	k.NoteKnownTexts()
-	if adjust(&k.waste, -hitCredit, minWaste, maxWaste) <= maxWaste/2 && k.direct.Load() {
+	entry, life, _ := k.lifeOf(key)
+	cost := k.missCost()
+	owed := min(max(cost-int64(life&lifeHits)*bareStatement, 0), bareStatement)
+	if owed > 0 {
+		entry.Store(life | lifeStored + 1)
+	}
+	if life&lifeReloaded == 0 || k.balance.Load() == maxBalance {
+		k.addUnpaid(-oneLoad * bareStatement / cost)
+	}
+	if adjust(&k.balance, bareStatement-owed, minBalance, maxBalance) >= minBalance/2 && k.direct.Load() {
 		k.direct.Store(false)
 	}
 }
 
-func (k *Kind) noteLoad(key string, stored bool) {
-	if entry, tag, missed := k.lastMiss(key); !missed {
-		entry.Store(tag)
+// NoteLoad follows each load. uncacheable means that the next value of the key cannot be stored either.
+func (k *Kind) NoteLoad(key string, stored, uncacheable bool) {
+	if !k.hasQueries.Load() || k.Checker.AlwaysCache {
+		return
 	}
-	tracked := k.tracked.Swap(false)
-	if stored {
-		adjust(&k.unread, 1, 0, k.coldLoads)
-	} else if tracked && k.checker.client.Uncacheable(key) {
-		k.noteWaste(wastedLoad, "its values cannot be stored")
+	entry, life, known := k.lifeOf(key)
+	next, tracked := life&(lifeTag|lifeReloaded), k.tracked.Swap(false)
+	if life&lifeStored != 0 {
+		next |= lifeReloaded
+		k.charge(k.missCost()-int64(life&lifeHits)*bareStatement, "")
 	}
-}
-
-// noteChange counts a value once, however many readers reject it.
-func (k *Kind) noteChange(h *hook.Hit) {
-	entry, tag, missed := k.lastMiss(h.Key)
-	tag |= checksum.Of(h.Flags, h.Data) & lowHalf
-	why := cmp.Or(h.Part, "the schema") + " changes too often"
 	switch {
-	case entry.Swap(tag) == tag:
-	case h.Waited:
-		k.noteWaste(wastedWait, why)
-	case missed:
-		k.noteWaste(wastedLoad, why)
+	case stored && next&lifeReloaded == 0:
+		k.addUnpaid(oneLoad)
+		fallthrough
+	case stored:
+		next |= lifeStored
+	case tracked && uncacheable:
+		k.charge(max(k.missCost(), bareStatement), "its values cannot be stored")
+	}
+	if known || stored {
+		entry.Store(next)
 	}
 }
 
-func (k *Kind) noteWaste(weight int32, why string) {
-	if adjust(&k.waste, weight, minWaste, maxWaste) == maxWaste && !k.direct.Swap(true) {
-		_ = k.checker.client.Warnings().Warn(warning.SeldomHits, k.Name, errors.New(why)) // the program is correct, so even a strict client goes on
+// NoteCheck takes the time of a query that even a hit needs, because its connection may have other settings at each use.
+func (k *Kind) NoteCheck(d time.Duration) {
+	k.noteCheck(d)
+	k.charge(min(k.check.Load(), 3*bareStatement), "each use of a connection must check its settings, which costs more than the hits save")
+}
+
+// noteChange counts a wasted wait once, however many readers reject the value.
+func (k *Kind) noteChange(h *Hit) {
+	k.changed.Store(new(cmp.Or(h.Part, "the schema")))
+	if entry, life, _ := k.lifeOf(h.Key); h.Waited && entry.Swap(life|lifeWaited) != life|lifeWaited {
+		k.charge(wastedWait, "")
 	}
+}
+
+func (k *Kind) addUnpaid(by int64) { adjust(&k.unpaid, by, 0, (coldFactor*k.coldLoads+16)*oneLoad) }
+
+// charge takes a loss. Without a reason, the last change is to blame.
+func (k *Kind) charge(loss int64, why string) {
+	if loss <= 0 || k.Checker.AlwaysCache || adjust(&k.balance, -loss, minBalance, maxBalance) > minBalance || k.direct.Swap(true) {
+		return
+	}
+	if part := k.changed.Load(); why == "" && part != nil {
+		why = *part + " changes too often"
+	}
+	why = cmp.Or(why, "its values end before they are read again")
+	_ = k.Checker.Warnings.Warn(warning.SeldomHits, k.Name, errors.New(why)) // the program is correct, so even a strict client goes on
 }
 
 // AdmitNewText reports whether a load may derive a statement at first sight, which costs as much as some dozen misses.
@@ -129,7 +209,7 @@ func (k *Kind) AdmitNewText() bool {
 	if adjust(&k.newTexts, 1, 0, maxNewTexts+1) <= maxNewTexts {
 		return true
 	}
-	_ = k.checker.client.Warnings().Warn(warning.NewTexts, k.Name, errors.New("a statement is now cached only once its text repeats"))
+	_ = k.Checker.Warnings.Warn(warning.NewTexts, k.Name, errors.New("a statement is now cached only once its text repeats"))
 	return false
 }
 

@@ -7,9 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+	"time"
 
-	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -20,17 +19,19 @@ const maxParts = 1024
 
 // Recorder notes the cached values that one call of a loader reads, which are the parts of its result. A nil recorder notes nothing.
 type Recorder struct {
-	Source *Source
-	Client hook.Client
-	outer  *Recorder // of the loader that has called this one, or nil
+	Load
+	outer *Recorder // of the loader that has called this one, or nil
 
 	mu     sync.Mutex
 	parts  parts.List
 	broken bool  // no hit could confirm the parts
 	cause  error // why, if the program must change
-	// nested has the keys of a batch, with the values that Gets inside its loader have loaded for them; see Loaded.
-	nested map[string]*client.Value
+	// nested has the keys of a batch, with the values that Gets inside its loader have loaded for them; see complete.
+	nested map[string]*Value
 	list   []byte // the parts as they are stored, once the loader has returned
+
+	tracked                  bool          // the loader has paid for markers
+	statements, preparations time.Duration // see AddTime
 }
 
 type recorderKey struct{}
@@ -41,55 +42,91 @@ func RecorderOf(ctx context.Context) *Recorder {
 	return r
 }
 
-// WithoutRecorder returns the context for a loader whose parts do not count.
-func WithoutRecorder(ctx context.Context) context.Context {
-	return context.WithValue(ctx, recorderKey{}, nil)
-}
-
-// Record returns the context and the Recorder for a load of keys.
-func (s *Source) Record(ctx context.Context, keys ...string) (context.Context, *Recorder) {
-	r := &Recorder{Source: s, Client: s.checker.client, outer: RecorderOf(ctx)}
+func newRecorder(l Load, outer *Recorder, keys []string) *Recorder {
+	r := &Recorder{Load: l, outer: outer}
+	r.Direct = r.Direct || outer == nil && !l.Comparing && len(keys) == 1 && l.Source.samplesBareCost(keys[0])
 	if len(keys) > 1 {
-		r.nested = make(map[string]*client.Value, len(keys))
+		r.nested = make(map[string]*Value, len(keys))
 		for _, key := range keys {
 			r.nested[key] = nil
 		}
 	}
-	return context.WithValue(ctx, recorderKey{}, r), r
+	return r
 }
 
 // Uncache keeps the loader's result out of the cache.
 func (r *Recorder) Uncache() { r.fail(nil) }
 
-// AddMarker takes one that was just read.
-func (r *Recorder) AddMarker(m *hook.Part) {
+// AddMarker takes a marker that was just read.
+func (r *Recorder) AddMarker(m *Part) {
+	digest := parts.DigestOf(m.Flags, m.Data)
+	r.Source.Checker.seen.Put(m.Key, seenPart{m.Identity, digest})
+	r.addAll(parts.List{m.Key: digest})
 	r.Source.tracked.Store(true)
-	r.addAll(parts.List{m.Key: parts.DigestOf(m.Flags, m.Data)})
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.tracked = true
 }
 
-// add notes a value that the loader has got. The loader also takes over that value's database, unless it has one of its own.
-func (r *Recorder) add(s *Source, key string, v *client.Value) {
+// AddChecked adds the markers that the reader has just found, and returns the keys of the others.
+func (r *Recorder) AddChecked(keys []string) (others []string) {
+	found := make(parts.List)
+	for _, key := range keys {
+		if digest, ok := r.Checked[key]; ok {
+			found[key] = digest
+		} else {
+			others = append(others, key)
+		}
+	}
+	r.addAll(found)
+	return others
+}
+
+// AddTime takes how long the database needed for a statement of the program, and for the statements that prepared its caching.
+func (r *Recorder) AddTime(statement, preparation time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.statements, r.preparations = r.statements+statement, r.preparations+preparation
+}
+
+func (r *Recorder) noteCosts(keys int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.statements == 0:
+	case r.tracked:
+		r.Source.noteTracked(r.statements, r.preparations, keys)
+	default:
+		r.Source.NoteBare(r.statements / time.Duration(keys))
+	}
+}
+
+// Add notes a value that the loader has got. The loader also takes over that value's database, unless it has its own database.
+func (r *Recorder) Add(s *Source, key string, v *Value) {
 	if r == nil {
 		return
 	}
 	if db, known := s.database.Load().(Database); known && r.Source.database.Load() == nil {
 		r.Source.SetDatabase(db)
 	}
-	from := s.checker.client
-	if !r.Client.SharesKeys(from) {
+	from := s.Checker
+	if !r.Source.Checker.SharesKeys(from) {
 		r.fail(fmt.Errorf("its part %s belongs to another client", warning.WithoutID(key)))
 		return
 	}
-	if v.Unshared != nil || v.TTL < 0 || !v.Cached && from.Uncacheable(key) {
+	if v.Unshared != nil || v.TTL < 0 {
 		r.fail(nil)
 		return
 	}
-	for batch := r; batch != nil && !IsHit(v) && batch.Client == from; batch = batch.outer {
+	for batch := r; batch != nil && !v.IsHit() && batch.Source.Checker == from; batch = batch.outer {
 		batch.offer(key, v)
 	}
 	list, _, _ := reserved.SplitParts(v.Flags, v.Data)
 	all, _ := parts.Parse(list) // it was checked or just made
 	all[key] = parts.DigestOf(v.Flags, v.Data)
+	if !v.IsHit() { // it has a new identity, so the next check fetches it at once
+		from.seen.Delete(key)
+	}
 	r.addAll(all)
 }
 
@@ -101,7 +138,7 @@ func (r *Recorder) addAll(all parts.List) {
 	}
 	for key, digest := range all {
 		if key == reserved.AnnouncementKey {
-			digest = r.Source.checker.newest(digest)
+			digest = r.Source.Checker.newest(digest)
 		}
 		switch before, known := r.parts[key]; {
 		case r.broken:
@@ -127,44 +164,41 @@ func (r *Recorder) fail(cause error) {
 
 // Count returns the number of parts so far.
 func (r *Recorder) Count() int {
-	if r == nil {
-		return 0
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.parts)
 }
 
-func (r *Recorder) offer(key string, v *client.Value) {
+func (r *Recorder) offer(key string, v *Value) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, wanted := r.nested[key]; wanted {
-		r.nested[key] = &client.Value{Data: bytes.Clone(v.Data), Flags: v.Flags, TTL: v.TTL, Tags: v.Tags}
+		r.nested[key] = &Value{Data: bytes.Clone(v.Data), Flags: v.Flags, TTL: v.TTL, Tags: v.Tags}
 	}
 }
 
-// Loaded returns the value of a row that is also a part of its own batch, as a parent is of its child, or nil. It must be stored
-// with the bytes that the other rows have recorded, or these would never be hits.
-func (r *Recorder) Loaded(key string) *client.Value {
-	if r == nil {
-		return nil
-	}
+// complete turns the loader's result for a key into what is stored.
+func (r *Recorder) complete(key string, result *Result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.nested[key]
+	switch {
+	case r.nested[key] != nil:
+		// The row is also a part of its own batch, as a parent is of its child. It must be stored with the bytes that the other rows have
+		// recorded, or these would never be hits.
+		*result = Result{Value: *r.nested[key]}
+	case result.Err != nil, result.Value.Unshared != nil:
+	case !r.broken:
+		r.join(key, &result.Value)
+	case r.cause != nil:
+		result.Err = r.Source.Checker.Warnings.Warn(warning.BadParts, r.Source.Name, r.cause)
+		fallthrough
+	default:
+		result.Value.TTL = -1
+	}
 }
 
-// Join adds the parts to the value of a key. The error is for a warning.
-func (r *Recorder) Join(key string, v *client.Value) error {
-	if r == nil || v.Unshared != nil {
-		return nil
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.broken {
-		v.TTL = -1
-		return r.cause
-	}
+// join adds the parts to the value of a key.
+func (r *Recorder) join(key string, v *Value) {
 	if r.list == nil {
 		r.list = r.parts.Bytes()
 	}
@@ -174,8 +208,12 @@ func (r *Recorder) Join(key string, v *client.Value) error {
 		delete(others, key)
 		list = others.Bytes()
 	}
-	if len(list) > 0 {
-		v.Flags, v.Data = reserved.JoinParts(list, v.Flags, v.Data)
+	if len(list) == 0 {
+		return
 	}
-	return nil
+	v.Flags, v.Data = reserved.JoinParts(list, v.Flags, v.Data)
+	if r.nested == nil { // for Check.Guess
+		r.Source.hasParts.Store(true)
+		r.Source.Checker.lists.Put(key, parseList(list))
+	}
 }

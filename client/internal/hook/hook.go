@@ -3,47 +3,30 @@ package hook
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
-// Client is what package cache needs of a client beyond its API.
+// Client is what typed caches and cached queries need of a client beyond its API.
 type Client interface {
-	// ReadParts reads all parts at once, and stores each result in its Part. It takes a second round trip to make markers.
-	ReadParts(ctx context.Context, list []Part)
-	Namespace() string
-	// IsTest reports whether the last reply was from a cache of package clienttest.
-	IsTest() bool
+	Read(context.Context, *Read)
+	// NewKind declares a kind of values, whose reads the client then reports to the nodes. statement is for client.KindStats.
+	NewKind(name, statement string, coldLoads int64) *compound.Kind
+	// Parts returns the layer below the client's reads.
+	Parts() *compound.Checker
+	Warnings() *warning.Log
 	// Patience returns how long a read with ctx may wait for other readers.
 	Patience(ctx context.Context) time.Duration
-	// Uncacheable reports whether the last load of a key gave a value that cannot be cached.
-	Uncacheable(key string) bool
-	// SharesKeys reports whether another client has the same cluster and namespace.
-	SharesKeys(other Client) bool
 	// RequireRule lets the keys of a kind, as it is spelled in them, be filled only if a rule of a follower covers them.
 	RequireRule(kind string)
-	Warnings() *warning.Log
-	Near() *Near
-	// Checker is where package compound keeps its state for this client.
-	Checker() *atomic.Value
 	// CopyCounter returns the function that counts a read of a kind from a near copy.
 	CopyCounter(kind string) func(context.Context)
 	// CountDirect counts a read of a kind that has not asked the cache. cause is a client.MissCause.
 	CountDirect(ctx context.Context, kind, cause string, began time.Time, err error)
-	// ReportKinds lets the client report its reads to the nodes.
-	ReportKinds()
-	// Describe sets client.KindStats.Statement.
-	Describe(kind, statement string)
-	// KeyResolver returns the client's only one. It calls create if there is none yet.
+	// KeyResolver returns the client's resolver. It calls create if there is none yet.
 	KeyResolver(create func(Client) KeyResolver) KeyResolver
-}
-
-// Near is what the near copies of a client's caches share.
-type Near struct {
-	Free       atomic.Int64  // bytes
-	Generation atomic.Uint64 // a copy is void if this has changed since before its request
 }
 
 // KeyResolver knows the typed caches of a client, and so all the keys and tags that a name in an update stands for.
@@ -55,7 +38,7 @@ type KeyResolver interface {
 }
 
 // Handle is embedded in client.Client, through an unexported alias. Its method is private to this package, so the API gains no name.
-// GetOptions and UpdateOptions are embedded in the options of a read and of an update in the same way.
+// UpdateOptions is embedded in the options of an update in the same way.
 type Handle struct{ c Client }
 
 // NewHandle returns the Handle of a client.

@@ -8,8 +8,6 @@ import (
 // Scope is one call of a loader or a write function. Contexts have the innermost one.
 type Scope struct {
 	Outer *Scope
-	// Direct means that the result of a loader is not worth caching, so it should skip all that only serves the cache.
-	Direct bool
 	// Holds is set by a fence while the function has a connection of a limited pool.
 	Holds atomic.Pointer[any]
 
@@ -19,11 +17,11 @@ type Scope struct {
 type scopeKey struct{}
 
 // Enter returns a context with a new Scope.
-func Enter(ctx context.Context) context.Context { return EnterShared(ctx, false, nil) }
+func Enter(ctx context.Context) context.Context { return EnterShared(ctx, nil) }
 
 // EnterShared is Enter for a loader whose result other callers get too, until unshare is called.
-func EnterShared(ctx context.Context, direct bool, unshare func()) context.Context {
-	return context.WithValue(ctx, scopeKey{}, &Scope{Outer: ScopeOf(ctx), Direct: direct, unshare: unshare})
+func EnterShared(ctx context.Context, unshare func()) context.Context {
+	return context.WithValue(ctx, scopeKey{}, &Scope{Outer: ScopeOf(ctx), unshare: unshare})
 }
 
 // Unshare says that the result of a loader may depend on its caller. Nobody else gets it then, nor the results of the loaders around it.

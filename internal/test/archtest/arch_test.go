@@ -56,8 +56,16 @@ var rules = []rule{
 		why:    "the client's adapters must be as light as the client",
 	},
 	{
-		from: module + "/client/internal/conn", never: []string{module + "/client/internal/hook", module + "/client/internal/warning"},
-		why: "a connection carries requests to one node. Package client knows what they mean, and chooses the node",
+		from: module + "/client/internal/conn", never: []string{module + "/client/internal/routing", module + "/client/internal/warning"},
+		why: "a connection carries requests to one node. Package routing chooses the node",
+	},
+	{
+		from: module + "/client/internal/routing", never: []string{module + "/client/internal/compound", module + "/client/internal/warning", module + "/internal/parts"},
+		why: "routing does not know why a request is sent",
+	},
+	{
+		from: module + "/client/internal/compound", never: []string{module + "/client/internal/hook", module + "/internal/sqldeps"},
+		why: "parts lie below the read, and know neither its callers nor SQL",
 	},
 	{
 		from: module + "/client/...", except: []string{module + "/client/sqlfence/pgxfence", module + "/client/sqlcache/pgxcache"}, never: sqlDrivers,

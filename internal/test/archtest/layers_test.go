@@ -28,6 +28,23 @@ func TestImportsRunDownwards(t *testing.T) {
 		"a folder may import only lower layers. Move the package, or pass what it needs through its options")
 }
 
+// The picture in client/DESIGN.md, from the bottom.
+func TestClientHasLayers(t *testing.T) {
+	g, err := load(module + "/client/...")
+	require.NoError(t, err)
+	order := []string{"/internal/conn", "/internal/routing", "/internal/compound", "/internal/hook", "", "/sqlcache/internal/track", "/sqlcache/internal/connector", "/cache"}
+	for i, lower := range order {
+		imports := g[module+"/client"+lower].imports
+		require.NotEmpty(t, imports, lower)
+		for _, higher := range order[i+1:] {
+			require.NotContains(t, imports, module+"/client"+higher, "client%s imports a higher layer", lower)
+		}
+		if i > slices.Index(order, "") {
+			require.NotContains(t, imports, module+"/client/internal/routing", "client%s skips the layers below it", lower)
+		}
+	}
+}
+
 func TestUpwardImportsAreFound(t *testing.T) {
 	imports := func(paths ...string) node {
 		n := node{imports: []string{"fmt"}}

@@ -51,7 +51,7 @@ func New(c *client.Client, inner driver.Connector, o Options) driver.Connector {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	k := &connector{inner: inner, client: c, hooks: hook.Of(c), options: o, stop: stop}
-	k.unconfirmed, k.servers.pooled = &compound.CheckerOf(k.hooks).Unconfirmed, takesFromPool(inner)
+	k.unconfirmed, k.servers.pooled = &k.hooks.Parts().Unconfirmed, takesFromPool(inner)
 	for i := range k.own {
 		k.own[i] = sql.OpenDB(struct{ driver.Connector }{inner}) // without its method Close
 		k.own[i].SetMaxOpenConns(1)

@@ -3,16 +3,10 @@ package connector
 import (
 	"context"
 	"database/sql/driver"
-	"errors"
-	"math/rand/v2"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
-	"github.com/leasecache/leasecache/client/internal/relay"
-	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
-	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
@@ -31,14 +25,6 @@ type query struct {
 	text      string
 	args      []driver.NamedValue
 	prepared  *prepared // or nil
-
-	read compound.Read
-	hit  *rows
-
-	// The result of its own load.
-	loaded bool
-	rows   driver.Rows
-	err    error
 }
 
 func (q *query) run(ctx context.Context) (driver.Rows, error) {
@@ -135,86 +121,4 @@ func (q *query) pass(ctx context.Context) (driver.Rows, error) {
 		return inner, err
 	}
 	return c.watch(ctx, s, effects, inner), nil
-}
-
-// get uses GetMulti, because that calls the loader in the caller's goroutine, and so never beyond the call.
-func (q *query) get(ctx context.Context, key string) (driver.Rows, error) {
-	k, kind := q.conn.connector, q.statement.kind
-	q.read.Begin(ctx, &kind.Source, q)
-	q.read.Guess(key)
-	patience := k.hooks.Patience(ctx)
-	if timeout := q.conn.session.timeout; timeout > 0 {
-		patience, q.read.Hurried = min(patience, timeout), true
-	}
-	results, err := k.client.GetMulti(ctx, []string{key}, func(loading context.Context, _ []string) (map[string]client.Value, error) {
-		return map[string]client.Value{key: q.load(ctx, loading, key)}, nil
-	}, client.WithKind(kind.Name), client.WithMaxWait(within(ctx, patience)), hook.WithRead[client.GetOption](&q.read.Read))
-	v := results[key].Value
-	if err == nil && q.err == nil {
-		q.read.End(ctx, key, &v)
-	}
-	switch {
-	case q.loaded:
-		return q.rows, q.err
-	case !compound.IsHit(&v):
-		q.hit = decode(v.Flags, v.Data)
-	}
-	if q.hit == nil {
-		return q.pass(ctx)
-	}
-	k.statements.noteHit()
-	return q.hit, nil
-}
-
-// Check implements hook.Judge.
-func (q *query) Check(ctx context.Context, hits []*hook.Hit) {
-	q.read.CheckParts(ctx, hits)
-	q.hit = nil
-	for _, h := range hits {
-		if h.Cause == "" {
-			if q.hit = decode(h.Flags, h.Data); q.hit == nil {
-				compound.Reject(h, client.MissFormat)
-			}
-		}
-	}
-}
-
-func (q *query) Admit(key string) bool { return q.read.Admit(key) }
-
-var errUntracked = errors.New("the query runs as it is")
-
-// load sets the caller's own result. Other callers get it only if it is complete and can be cached.
-func (q *query) load(ctx, loading context.Context, key string) client.Value {
-	c, private := q.conn, client.Value{Unshared: q}
-	loading, recorder := q.statement.kind.Record(loading, key)
-	var described columns
-	l := c.connector.tracked.Borrow(loading, borrowed{c.inner}, c.session.state, maxResult)
-	tracked, err := track.Query(loading, l, q.text, relay.Arguments(q.args), func(on track.Conn, text string) (track.Source[[]driver.Value], error) {
-		if on == nil {
-			return nil, errUntracked
-		}
-		inner, err := c.inner.QueryContext(loading, text, q.args)
-		if err != nil {
-			return nil, err
-		}
-		described = columnsOf(inner)
-		return source{inner, len(described)}, nil
-	})
-	const readOnly = "25006" // since its derivation, a view has been replaced by one that writes
-	if q.loaded, q.err = true, err; err == errUntracked || sqldeps.State(err) == readOnly {
-		q.rows, q.err = q.pass(ctx)
-	}
-	if err != nil {
-		return private
-	}
-	q.rows = &rows{columns: described, next: tracked.Next, close: tracked.Close}
-	all, ok := tracked.All()
-	v := client.Value{TTL: c.connector.options.TTL - rand.N(c.connector.options.TTL/10+1)}
-	if ok {
-		v.Data, ok = encode(described, all)
-	}
-	if !ok || recorder.Join(key, &v) != nil || v.Flags&reserved.FlagParts == 0 {
-		return private
-	}
-	return v
 }

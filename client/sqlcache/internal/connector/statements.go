@@ -58,7 +58,7 @@ const (
 	firstSightings, derivationCost = 3, 100
 	maxCredit                      = 200 * derivationCost
 
-	coldLoads = 256 // see compound.NewKind. It is low, because an argument may be the present time
+	coldLoads = 256 // see compound.Checker.NewKind. It is low, because an argument may be the present time
 )
 
 func newStatements(hooks hook.Client, tracked *track.Connector) *statements {
@@ -97,9 +97,9 @@ func (all *statements) kindOf(t *sqldeps.Text) *kind {
 	name := fmt.Sprintf("%x-%s", sum[:4], cmp.Or(plainName.FindString(t.Table), "query"))
 	k, known := all.byShape.Get(name)
 	if !known {
-		k = &kind{Source: compound.Source{Kind: compound.NewKind(all.hooks, name, coldLoads)}}
+		shown := strings.Clone(t.Shape[:min(len(t.Shape), maxShown)])
+		k = &kind{Source: compound.Source{Kind: all.hooks.NewKind(name, shown, coldLoads)}}
 		k.SetDatabase(all.tracked.DB)
-		all.hooks.Describe(name, strings.Clone(t.Shape[:min(len(t.Shape), maxShown)]))
 		all.byShape.Put(name, k)
 	}
 	return k

@@ -63,7 +63,7 @@ func New(c *client.Client, pgx bool, pool Pool) *DB {
 }
 
 func newDB(c *client.Client, pgx bool, pool Pool) *DB {
-	db := &DB{client: c, hooks: hook.Of(c), checker: compound.CheckerOf(hook.Of(c)), pool: pool, pgx: pgx}
+	db := &DB{client: c, hooks: hook.Of(c), checker: hook.Of(c).Parts(), pool: pool, pgx: pgx}
 	db.texts = recent.New(textBytes, func(struct{}) int { return 0 })
 	db.identities = newJobs(identityBytes, func(struct{}) int { return 0 })
 	db.derivations = newJobs(derivationBytes, (*derivation).size)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
@@ -55,7 +55,7 @@ func (l *Load) prepare(ctx context.Context, text string, args []any, mayGuard bo
 
 const queryCanceled = "57014"
 
-// timeoutError is that of a probe which has waited for a lock for as long as the program allows. The statement needs that lock too, and must not
+// timeoutError is the error of a probe that has waited for a lock for as long as the program allows. The statement needs that lock too, and must not
 // wait a second time.
 type timeoutError struct{ error }
 
@@ -99,10 +99,10 @@ const maxRowMarkers = 512
 // depend reads the markers that need no query. Those of a known statement are read together with the announcement that they were derived under.
 func (l *Load) depend(ctx context.Context, text string, args []any) (d *derivation, search *sqldeps.Search, _ error) {
 	db, room := l.db, max(0, maxRowMarkers-l.recorder.Count())
-	if l.scope.Direct && l.borrowed() {
+	if l.recorder.Direct && l.borrowed() {
 		return nil, nil, errDirect
 	}
-	if l.scope.Direct {
+	if l.recorder.Direct {
 		_, err := db.announcement(ctx) // whether callers may share the load depends on it
 		return nil, nil, cmp.Or(err, errDirect)
 	}
@@ -174,7 +174,7 @@ func (l *Load) probe(ctx context.Context, tx transaction, search *sqldeps.Search
 	return nil
 }
 
-func (l *Load) add(markers []hook.Part) error {
+func (l *Load) add(markers []compound.Part) error {
 	for i := range markers {
 		if markers[i].Err != nil {
 			return explain(markers[i].Err)

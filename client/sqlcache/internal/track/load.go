@@ -58,7 +58,7 @@ func (db *DB) Run(ctx context.Context, id any, fn func(*Load) error) error {
 	}
 	l.recorder.Source.SetDatabase(db)
 	l.patience.Store(int64(db.patience(ctx)))
-	if !db.hooks.SharesKeys(l.recorder.Client) {
+	if !db.checker.SharesKeys(l.recorder.Source.Checker) {
 		l.Refuse(unfollowed("its cache has a client of another cluster or namespace", "pass the same client to the database and to the cache"))
 	}
 	defer l.endQueries()

@@ -67,7 +67,7 @@ func (db *DB) checkPool(ctx context.Context, a *announcement, patience time.Dura
 	return err
 }
 
-// identify notes the identity that a connection has reported, and compares it with that of an announcement.
+// identify notes the identity that a connection has reported, and compares it with the announced identity.
 func (db *DB) identify(a *announcement, database string) error {
 	db.identity.Store(&database)
 	if database != a.Database {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
@@ -69,7 +69,7 @@ func (db *DB) LongestLag() time.Duration {
 }
 
 func (db *DB) newWait(sender Sender) *wait {
-	return &wait{db: db, sender: sender, began: time.Now(), keys: []hook.Part{{Key: sqldeps.AnnouncementKey}}}
+	return &wait{db: db, sender: sender, began: time.Now(), keys: []compound.Part{{Key: sqldeps.AnnouncementKey}}}
 }
 
 func (w *wait) run(ctx context.Context) error {
@@ -98,8 +98,8 @@ type wait struct {
 	eager    bool // it does not wait until queries are cached again after a migration
 	onlyRows bool // its next message is a sqldeps.RowsMessage
 	began    time.Time
-	database string      // the identity of the pool's; empty until a WaitMessage has asked for it
-	keys     []hook.Part // the announcement, and the reply to each message
+	database string          // the identity of the pool's database; empty until a WaitMessage has asked for it
+	keys     []compound.Part // the announcement, and the reply to each message
 
 	triedToDrop bool // the announcement
 }
@@ -110,8 +110,8 @@ func (w *wait) send(ctx context.Context) error {
 	if w.onlyRows {
 		prefix, identity, w.onlyRows = sqldeps.RowsMessage, "''", false // the follower may have been replaced when the message is repeated
 	}
-	w.keys = append(w.keys, hook.Part{Key: sqldeps.WaitPrefix + nonce})
-	content, args := "$1::text", []any{nonce + w.db.hooks.Namespace()}
+	w.keys = append(w.keys, compound.Part{Key: sqldeps.WaitPrefix + nonce})
+	content, args := "$1::text", []any{nonce + w.db.checker.Namespace}
 	if !w.db.pgx { // see withoutPooler
 		content, args = fmt.Sprintf("decode('%x', 'hex')", args[0]), nil
 	}
@@ -128,11 +128,11 @@ func (w *wait) look(ctx context.Context) (done bool, _ error) {
 	db, announced, replies := w.db, &w.keys[0], w.keys[1:]
 	early := w.eager && len(replies) > 0 && time.Since(w.began) < usualWait // so that not every write reads the announcement
 	if early {
-		db.hooks.ReadParts(ctx, replies)
+		db.checker.ReadParts(ctx, replies)
 	} else {
-		db.hooks.ReadParts(ctx, w.keys)
+		db.checker.ReadParts(ctx, w.keys)
 	}
-	if slices.ContainsFunc(replies, func(m hook.Part) bool { return m.Err == nil }) {
+	if slices.ContainsFunc(replies, func(m compound.Part) bool { return m.Err == nil }) {
 		db.trouble.Store(nil)
 		return true, nil
 	}
@@ -143,9 +143,9 @@ func (w *wait) look(ctx context.Context) (done bool, _ error) {
 	switch a, err := db.adopt(announced); {
 	case err == nil && w.database != "" && a.Database != w.database:
 		return false, fmt.Errorf("%w: %w", client.ErrInvalid, errOtherDatabase)
-	case errors.Is(announced.Err, hook.ErrAbsent):
+	case errors.Is(announced.Err, compound.ErrAbsent):
 		return w.eager || !errors.Is(err, errSettling), nil
-	case errors.Is(announced.Err, hook.ErrUnproven) && !w.triedToDrop:
+	case errors.Is(announced.Err, compound.ErrUnproven) && !w.triedToDrop:
 		if w.triedToDrop = true; db.client.Invalidate(ctx, announced.Key) == nil {
 			return true, nil
 		}
@@ -157,7 +157,7 @@ func (w *wait) look(ctx context.Context) (done bool, _ error) {
 		}
 	}
 	if db.LongestLag() == 0 || errors.Is(announced.Err, client.ErrClosed) {
-		return false, fmt.Errorf("leasecache: cannot read the follower's announcement: %w", cmp.Or(announced.Err, hook.ErrAbsent))
+		return false, fmt.Errorf("leasecache: cannot read the follower's announcement: %w", cmp.Or(announced.Err, compound.ErrAbsent))
 	}
 	return time.Since(w.began) > db.LongestLag(), nil
 }

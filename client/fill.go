@@ -1,0 +1,147 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/protocol"
+)
+
+// endings are the fills and releases of one batch of leases, which are sent together.
+type endings struct {
+	c    *Client
+	kind string
+	list []ending
+}
+
+type ending struct {
+	req   *protocol.Request
+	lease *Lease
+	out   *outcome // receives the result of a fill; nil for a release
+}
+
+func (e *endings) release(lease *Lease) {
+	if lease == nil || lease.expired() {
+		return
+	}
+	e.c.stats.givenBack.Add(1)
+	e.list = append(e.list, ending{req: releaseRequest(lease.Key, lease.Token)})
+}
+
+func (e *endings) fill(lease *Lease, data []byte, o FillOptions, out *outcome) {
+	o.Fenced = lease.Doubt
+	e.list = append(e.list, ending{req: e.c.fillRequest(lease.Key, data, lease, &o), lease: lease, out: out})
+}
+
+// send sends everything at once. While the caller's context lasts, it waits for the replies.
+func (e *endings) send(ctx context.Context) {
+	if len(e.list) == 0 {
+		return
+	}
+	defer func() { e.list = nil }()
+	if ctx.Err() != nil {
+		for _, end := range e.list {
+			e.c.router.Post(end.req)
+		}
+		return
+	}
+	items := make([]routing.Item, len(e.list))
+	for i := range e.list {
+		items[i].Request = e.list[i].req
+	}
+	e.c.router.DoAll(ctx, routing.ReadLane, items, e.c.o.RequestTimeout, nil)
+	for i, end := range e.list {
+		err := items[i].Err
+		if ctx.Err() != nil && unsent(err) {
+			e.c.router.Post(end.req)
+			continue
+		}
+		if err == nil {
+			err = end.outcome(e.c, items[i].On, &items[i].Reply)
+		}
+		if end.out != nil {
+			e.report(ctx, &end, err)
+		} else if err != nil {
+			e.c.stats.errors.Add(1)
+		}
+	}
+}
+
+// report gives the result of a fill to its readers.
+func (e *endings) report(ctx context.Context, end *ending, err error) {
+	end.out.v.Cached = err == nil
+	failure := e.c.filled(end.req, e.kind, err)
+	if failure != nil {
+		*end.out = outcome{err: failure, took: end.out.took}
+	}
+	if errors.Is(failure, ErrInvalid) { // nothing was sent
+		e.c.releaseLease(ctx, *end.lease)
+	}
+}
+
+func (e *ending) outcome(c *Client, on *conn.Conn, rep *conn.Reply) error {
+	if e.out != nil {
+		return c.fillError(on, e.req, rep)
+	}
+	return endError(on, rep)
+}
+
+// unsent reports whether no server received the request that failed with err.
+func unsent(err error) bool {
+	sent, _ := transportOutcome(err)
+	return err != nil && !sent
+}
+
+// filled handles the outcome of a fill, and returns an error if the read must fail: the protocol cannot carry the value, or
+// the client is strict.
+func (c *Client) filled(r *protocol.Request, kind string, err error) error {
+	var rejected *RefusedError
+	switch {
+	case err == nil:
+		c.stats.fills.Add(1)
+		c.uncacheable.remove(r.Key)
+	case isTooLarge(err):
+		c.uncacheable.add(string(r.Key))
+		return c.warnings.Warn(warning.TooLarge, kind, fmt.Errorf("%s has %d bytes", warning.WithoutID(string(r.Key)), len(r.Body)))
+	case errors.As(err, &rejected):
+		c.stats.refused[rejected.Reason].Add(1)
+		if rejected.Reason == ReasonNoRule {
+			c.uncacheable.add(string(r.Key))
+			return c.warnings.Warn(warning.NoRule, kind, errors.New(c.o.Namespace+warning.WithoutID(string(r.Key))))
+		}
+	case r.Followed && errors.As(err, new(*RequestError)) && !errors.Is(err, ErrDenied):
+		c.uncacheable.add(string(r.Key))
+		c.router.Post(releaseRequest(string(r.Key), r.Token))
+		return c.warnings.Warn(warning.NoRule, kind, fmt.Errorf("upgrade the nodes, because this one cannot tell: %w", err))
+	case errors.Is(err, ErrDenied): // the lease is still open, and other readers wait for it
+		c.stats.errors.Add(1)
+		c.logDenied(err)
+		c.router.Post(releaseRequest(string(r.Key), r.Token))
+	default:
+		c.stats.errors.Add(1)
+	}
+	if errors.Is(err, ErrInvalid) {
+		return err
+	}
+	return nil
+}
+
+// releaseLease releases a lease for a reader. While the reader's context lasts, it waits for
+// the reply, so that the reader's next read finds the key free.
+func (c *Client) releaseLease(ctx context.Context, lease Lease) {
+	ends := endings{c: c}
+	ends.release(&lease)
+	ends.send(ctx)
+}
+
+// postRelease releases a lease, and does not wait for the reply.
+func (c *Client) postRelease(lease *Lease) {
+	if !lease.expired() {
+		c.stats.givenBack.Add(1)
+		c.router.Post(releaseRequest(lease.Key, lease.Token))
+	}
+}

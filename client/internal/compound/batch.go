@@ -1,0 +1,117 @@
+package compound
+
+import (
+	"context"
+	"slices"
+
+	"github.com/leasecache/leasecache/internal/parts"
+	"github.com/leasecache/leasecache/internal/reserved"
+)
+
+// batch has the reads of the parts of one or more lists. It counts only for the call that has made it.
+type batch struct {
+	checker    *Checker
+	generation uint64
+	completed  bool
+	announced  *announcementCopy // nil unless the batch has read the announcement
+	parts      []Part
+	seen       []seenPart     // for each part
+	places     map[string]int // of the parts; nil if there is only one list
+}
+
+// placedList is a list in a batch.
+type placedList struct {
+	partList
+	places []int // of each key in batch.parts, or inCopy
+}
+
+const inCopy = -1
+
+func (c *Checker) newBatch() batch {
+	return batch{checker: c, generation: c.Near.Generation.Load()}
+}
+
+func (b *batch) add(list partList) placedList {
+	places := make([]int, len(list.keys))
+	b.parts, b.seen = slices.Grow(b.parts, len(places)), slices.Grow(b.seen, len(places))
+	for i, key := range list.keys {
+		if key == reserved.AnnouncementKey && b.checker.copy().covers(list.digests[i]) {
+			places[i] = inCopy
+		} else {
+			places[i] = b.place(key)
+		}
+	}
+	return placedList{list, places}
+}
+
+func (b *batch) place(key string) int {
+	if place, known := b.places[key]; known {
+		return place
+	}
+	if b.places != nil {
+		b.places[key] = len(b.parts)
+	}
+	part := Part{Key: key}
+	seen, _ := b.checker.seen.Get(key)
+	if key == reserved.AnnouncementKey {
+		part.Want = WantCopy
+	} else if seen.identity.Token != 0 {
+		part.Want = WantIdentity
+	}
+	b.parts, b.seen = append(b.parts, part), append(b.seen, seen)
+	return len(b.parts) - 1
+}
+
+// complete follows the reads. It fetches the parts that have a new identity, so that seen has the digest of each part that exists.
+func (b *batch) complete(ctx context.Context) {
+	b.completed = true
+	var fetches []Part
+	var places []int
+	for i := range b.parts {
+		if now := &b.parts[i]; now.Err == nil && now.Want == WantIdentity && now.Identity != b.seen[i].identity {
+			fetches, places = append(fetches, Part{Key: now.Key}), append(places, i)
+		}
+	}
+	if len(fetches) > 0 {
+		b.checker.ReadParts(ctx, fetches)
+		for n, i := range places {
+			b.parts[i] = fetches[n]
+		}
+	}
+	for i := range b.parts {
+		switch now := &b.parts[i]; {
+		case now.Err != nil:
+		case now.Want == WantCopy:
+			b.announced = b.checker.keepCopy(now, b.generation)
+		case now.Want == WantValue:
+			b.seen[i] = seenPart{now.Identity, parts.DigestOf(now.Flags, now.Data)}
+			b.checker.seen.Put(now.Key, b.seen[i])
+		}
+	}
+}
+
+// judge gives a hit its verdict. A changed part outweighs a part that is in doubt, because the new value may not have the doubtful part.
+func (b *batch) judge(h *Hit, list *placedList) {
+	if len(list.keys) == 0 {
+		h.Reject(Format)
+	}
+	for n, i := range list.places {
+		if i == inCopy {
+			continue
+		}
+		switch now := &b.parts[i]; {
+		case now.Want == WantCopy && b.announced.covers(list.digests[n]):
+		case now.Want != WantCopy && now.Err == nil && b.seen[i].digest == list.digests[n]:
+		case now.Err != nil && now.Err != ErrAbsent:
+			if h.Cause == "" {
+				h.Skip(unconfirmed)
+			}
+		case now.Key == reserved.AnnouncementKey:
+			h.Reject(schema)
+			return
+		case h.Part == "":
+			h.Reject(changed)
+			h.Part = parts.Source(now.Key)
+		}
+	}
+}

@@ -1,0 +1,184 @@
+package compound
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/internal/reserved"
+	"github.com/leasecache/leasecache/protocol"
+)
+
+// Part is a key that a value depends on, with the result of a read. A marker is a part too.
+type Part struct {
+	Key  string
+	Want Want
+
+	Err      error    // one of the errors below, or the error of the request
+	Identity Identity // zero if the node is too old to tell
+	Flags    uint32
+	Data     []byte
+	CopyEnd  time.Time // zero if no near copy was granted
+}
+
+// Want says how a Part is read.
+type Want uint8
+
+const (
+	WantValue    Want = iota
+	WantIdentity      // without Flags and Data
+	WantCopy          // ask for a near copy, which only the announcement gets
+	WantMarker        // if the key is absent, give it a random value
+)
+
+// Why a part has no value.
+var (
+	ErrAbsent   = errors.New("it is absent")
+	ErrBusy     = errors.New("it is changing")
+	ErrInDoubt  = errors.New("its shard is in doubt")
+	ErrUnproven = errors.New("no follower has given a proof")
+)
+
+// Identity names a stored value. Two hits of a key with the same Identity have the same bytes and flags.
+type Identity struct {
+	Cluster string // tokens are unique only within a cluster
+	Token   uint64
+}
+
+const (
+	// markerLease is short, because a marker is filled at once.
+	markerLease = time.Second
+	// markerPatience is how long to wait for another reader that fills a marker.
+	markerPatience = 50 * time.Millisecond
+	// markerSeconds is the longest time to live.
+	markerSeconds = 30 * 24 * 3600
+)
+
+var (
+	flagsIdentity = []byte("iO")
+	flagsPart     = []byte("vfiO")
+)
+
+// ReadParts reads all parts at once, and stores each result in its Part. It takes a second round trip to make markers.
+func (c *Checker) ReadParts(ctx context.Context, list []Part) {
+	began := time.Now()
+	c.readParts(ctx, nil, list, c.RequestTimeout)
+	for {
+		var busy []Part
+		var places []int
+		for i, p := range list {
+			isMarker := p.Want == WantMarker || p.Key == reserved.AnnouncementKey
+			if p.Err == ErrBusy || p.Err == ErrInDoubt && isMarker && c.EndDoubt(ctx, p.Key) {
+				busy, places = append(busy, p), append(places, i)
+			}
+		}
+		waited := time.Since(began)
+		if len(busy) == 0 || waited > markerPatience || !routing.Sleep(ctx, waited/2) {
+			return
+		}
+		c.readParts(ctx, nil, busy, c.RequestTimeout)
+		for n, i := range places {
+			list[i] = busy[n]
+		}
+	}
+}
+
+// partBatch is the memory of one call of readParts.
+type partBatch struct {
+	requests [WantMarker + 1]protocol.Request
+	items    []routing.Item
+	keys     []byte
+}
+
+var partBatches = sync.Pool{New: func() any { return new(partBatch) }}
+
+func (b *partBatch) release() {
+	clear(b.items)
+	b.items, b.keys = b.items[:0], b.keys[:0]
+	partBatches.Put(b)
+}
+
+// readParts makes one attempt. others are further requests for the same round trip.
+func (c *Checker) readParts(ctx context.Context, others []routing.Item, list []Part, limit time.Duration) {
+	b := partBatches.Get().(*partBatch)
+	defer b.release()
+	for want := range b.requests {
+		b.requests[want] = protocol.Request{Verb: protocol.VerbLG, Peek: true, Echo: protocol.Echo{Flags: flagsPart}}
+	}
+	b.requests[WantIdentity].Echo.Flags = flagsIdentity
+	b.requests[WantCopy].Near = true
+	b.requests[WantMarker].Peek, b.requests[WantMarker].LeaseFor = false, markerLease
+	b.items = append(b.items, others...)
+	for i := range list {
+		start := len(b.keys)
+		b.keys = append(b.keys, list[i].Key...)
+		b.items = append(b.items, routing.Item{Request: &b.requests[list[i].Want], Key: b.keys[start:], Late: c.LateLease})
+	}
+	c.Router.DoAll(ctx, routing.ReadLane, b.items, limit, func(on *conn.Conn) error {
+		_, err := c.Router.ClusterOf(ctx, on)
+		return err
+	})
+	reads := b.items[copy(others, b.items):]
+	var fills []routing.Item
+	var made []*Part
+	for i := range reads {
+		p := &list[i]
+		c.setResult(p, &reads[i])
+		if p.Err == nil && reads[i].Reply.Code == protocol.CodeLE {
+			p.Data = fmt.Appendf(nil, "%016x%016x", rand.Uint64(), rand.Uint64()^uint64(time.Now().UnixNano()))
+			fill := &protocol.Request{Verb: protocol.VerbLS, Key: []byte(p.Key), Body: p.Data, Token: reads[i].Reply.Token, HasToken: true, TTL: markerSeconds, HasTTL: true}
+			fills, made = append(fills, routing.Item{Request: fill}), append(made, p)
+		}
+	}
+	if len(made) > 0 {
+		c.fillMarkers(ctx, fills, made)
+	}
+}
+
+func (c *Checker) setResult(p *Part, it *routing.Item) {
+	*p = Part{Key: p.Key, Want: p.Want, Err: it.Err}
+	switch rep := &it.Reply; {
+	case it.Err != nil, rep.Code == protocol.CodeLE && p.Want == WantMarker:
+	case rep.Code == protocol.CodeVA, rep.Code == protocol.CodeHD && p.Want == WantIdentity:
+		p.Flags, p.Data = rep.Flags, rep.Value
+		if rep.Identity != 0 {
+			p.Identity = Identity{Cluster: it.On.Cluster.Load().ID, Token: rep.Identity}
+		}
+		if rep.NearMillis > 0 {
+			p.CopyEnd = it.Sent.Add(time.Duration(rep.NearMillis) * time.Millisecond)
+		}
+	case rep.Code == protocol.CodeEN:
+		p.Err = ErrAbsent
+	case rep.Code == protocol.CodeWT:
+		p.Err = ErrBusy
+	case rep.Code == protocol.CodeQU && rep.X:
+		p.Err = ErrInDoubt
+	case rep.Code == protocol.CodeQU:
+		p.Err = ErrUnproven
+	default:
+		p.Err = c.Router.Unexpected(it.On, rep)
+	}
+}
+
+func (c *Checker) fillMarkers(ctx context.Context, fills []routing.Item, made []*Part) {
+	c.Router.DoAll(ctx, routing.ReadLane, fills, c.RequestTimeout, nil)
+	for i, p := range made {
+		it := &fills[i]
+		switch {
+		case it.Err != nil:
+			p.Err = it.Err
+		case it.Reply.Code == protocol.CodeNS: // its table has just changed
+			p.Err = ErrBusy
+		case it.Reply.Code != protocol.CodeHD:
+			p.Err = c.Router.Unexpected(it.On, &it.Reply)
+		}
+		if it.Sent.IsZero() || it.Reply.Code == protocol.CodeClientError {
+			c.Router.Post(&protocol.Request{Verb: protocol.VerbLA, Key: it.Key, Token: it.Request.Token, HasToken: true})
+		}
+	}
+}

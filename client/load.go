@@ -1,0 +1,135 @@
+package client
+
+import (
+	"context"
+	"runtime/debug"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/warning"
+)
+
+// loadInBackground runs the load of a Get, which may outlive that call. If the loader panics, or calls runtime.Goexit, so does the goroutine of
+// its owner.
+func (c *Client) loadInBackground(ctx context.Context, l *sharedLoad, load compound.Loader) {
+	outs := make([]outcome, 1)
+	defer func() {
+		if p := recover(); p != nil {
+			outs[0] = outcome{own: true, exited: true, panicked: p}
+			c.o.Logger.Error("leasecache: a loader panicked", "key", warning.WithoutID(l.owner.key), "panic", p, "stack", string(debug.Stack()))
+		}
+		l.cancel()
+		c.reads.finish(l, &outs[0])
+	}()
+	c.loadAndFill(ctx, []*sharedLoad{l}, outs, load)
+}
+
+// loadInCaller runs loads with the caller's goroutine and context.
+func (k *call) loadInCaller(loads ...*sharedLoad) {
+	outs := make([]outcome, len(loads))
+	defer func() {
+		for i, l := range loads {
+			if outs[i].err != nil { // unlike Get, GetMulti does not say whether a negative entry was stored
+				outs[i].v = Value{}
+			}
+			k.c.reads.finish(l, &outs[i])
+		}
+	}()
+	k.c.loadAndFill(k.c.reads.markLoading(k.ctx, loads...), loads, outs, k.loaderFor(loads...))
+}
+
+// loadAndFill calls the loader once, and sets the outcome of each load. All leases end, by a fill or a release, even if the loader panics.
+func (c *Client) loadAndFill(ctx context.Context, loads []*sharedLoad, outs []outcome, load compound.Loader) {
+	ends := endings{c: c, kind: loads[0].owner.kind}
+	for i := range outs {
+		outs[i] = outcome{own: true, exited: true}
+	}
+	defer func() {
+		for i, l := range loads {
+			if outs[i].exited {
+				ends.release(l.lease)
+			}
+		}
+		ends.send(ctx)
+	}()
+	var results []compound.Result
+	var took time.Duration
+	err := c.fenceLeases(ctx, loads, &ends)
+	if err == nil {
+		results, err = c.callLoader(ctx, loads, load)
+		took = time.Since(loads[0].began) / time.Duration(len(loads))
+	}
+	for i, l := range loads {
+		out := &outs[i]
+		if results == nil {
+			*out = outcome{err: err}
+			ends.release(l.lease)
+		} else {
+			c.store(l, Value(results[i].Value), results[i].Err, out, &ends)
+		}
+		out.took, out.own = took, isFailure(out.err) && l.owner.ctx.Err() != nil
+	}
+}
+
+// fenceLeases raises the fences for the leases in doubt, and gives back each lease for which that fails. It fails only if ctx has ended meanwhile.
+func (c *Client) fenceLeases(ctx context.Context, loads []*sharedLoad, ends *endings) (err error) {
+	for _, l := range loads {
+		if l.lease != nil && l.lease.Doubt && !c.fenceForRead(ctx, l.lease) {
+			ends.release(l.lease)
+			l.lease, err = nil, ctx.Err()
+		}
+	}
+	ends.send(ctx)
+	return err
+}
+
+// callLoader counts and observes a load, and extends its leases meanwhile.
+func (c *Client) callLoader(ctx context.Context, loads []*sharedLoad, load compound.Loader) (results []compound.Result, err error) {
+	keys, leases := make([]string, len(loads)), make([]*Lease, 0, len(loads))
+	for i, l := range loads {
+		keys[i] = l.owner.key
+		if l.lease != nil {
+			leases = append(leases, l.lease)
+		}
+	}
+	c.stats.loads.Add(1)
+	c.stats.bypasses.Add(uint64(len(loads) - len(leases)))
+	defer c.extend(ctx, leases...).stop()
+	if list := c.observers.Load(); list != nil {
+		inner, end := list.begin(ctx, ofLoad, keys)
+		ctx, err = inner, errNotReturned
+		defer func() { end(orNotFound(err)) }()
+	}
+	c.reads.begun(loads...)
+	results, err = load(ctx, keys)
+	if isFailure(err) {
+		c.stats.loadErrors.Add(1)
+	}
+	return results, err
+}
+
+// store takes the loader's result for one key, and ends the key's lease by a fill or a release.
+func (c *Client) store(l *sharedLoad, v Value, err error, out *outcome, ends *endings) {
+	if err == nil {
+		err = checkValue(&v)
+	}
+	v.Cached, v.Stale = false, false
+	*out = outcome{v: v, err: err}
+	fill := FillOptions{TTL: v.TTL, Flags: v.Flags, Tags: v.Tags}
+	switch {
+	case isFailure(err), err != nil && c.o.NegativeTTL <= 0:
+		out.v = Value{}
+		ends.release(l.lease)
+		return
+	case err != nil:
+		out.v, fill.TTL, fill.Flags = Value{Tags: v.Tags}, c.o.NegativeTTL, negativeFlag
+	}
+	switch {
+	case l.lease == nil:
+	case out.v.cacheable() && !c.reads.isPrivate(l):
+		ends.fill(l.lease, out.v.Data, fill, out)
+	default:
+		c.uncacheable.add(l.owner.key)
+		ends.release(l.lease)
+	}
+}

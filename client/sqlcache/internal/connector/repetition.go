@@ -1,0 +1,88 @@
+package connector
+
+import (
+	"context"
+	"database/sql/driver"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/compound"
+)
+
+var errOtherSession = errors.New("the connector's own connection has other settings")
+
+// repetition returns a loader with which CheckFreshness runs the query again, on the connector's own connection. It is nil if the arguments cannot
+// be copied.
+func (q *query) repetition() compound.Loader {
+	k, original := q.conn.connector, q.conn.session
+	again := query{statement: q.statement, text: strings.Clone(q.text), args: slices.Clone(q.args)}
+	for i := range again.args {
+		if !detach(reflect.ValueOf(&again.args[i].Value).Elem()) {
+			return nil
+		}
+	}
+	return func(ctx context.Context, _ []string) ([]compound.Result, error) {
+		own, err := k.own[0].Conn(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer own.Close()
+		var result compound.Result
+		result.Err = own.Raw(func(inner any) error {
+			again.conn = &conn{connector: k, inner: inner.(driverConn)}
+			if again.conn.sessionState(ctx) != original.state || again.conn.session.settings != original.settings {
+				return errOtherSession
+			}
+			rows, v, err := again.track(ctx)
+			if err != nil {
+				return err
+			}
+			result.Value = v
+			return rows.Close()
+		})
+		return []compound.Result{result}, nil
+	}
+}
+
+// detach replaces an argument by a copy that shares no memory with the program, or returns false. keyOf has accepted the argument.
+func detach(v reflect.Value) bool {
+	switch kind := v.Kind(); {
+	case v.IsZero(), v.Type() == reflect.TypeFor[time.Time]():
+	case kind == reflect.Interface, kind == reflect.Pointer:
+		target := reflect.New(v.Elem().Type())
+		target.Elem().Set(v.Elem())
+		if !detach(target.Elem()) {
+			return kind == reflect.Interface && detachValuer(v)
+		}
+		if kind == reflect.Interface {
+			target = target.Elem()
+		}
+		v.Set(target)
+	case kind == reflect.Slice:
+		v.Set(reflect.AppendSlice(reflect.MakeSlice(v.Type(), 0, v.Len()), v))
+		fallthrough
+	case kind == reflect.Array:
+		for i := range v.Len() {
+			if !detach(v.Index(i)) {
+				return false
+			}
+		}
+	case kind == reflect.Struct, kind == reflect.Map:
+		return false
+	}
+	return true
+}
+
+// detachValuer replaces a driver.Valuer in an empty interface by its value.
+func detachValuer(v reflect.Value) bool {
+	valuer, ok := v.Interface().(driver.Valuer)
+	if !ok || v.Type().NumMethod() > 0 {
+		return false
+	}
+	value, err := valuer.Value()
+	v.Set(reflect.ValueOf(&value).Elem())
+	return err == nil && detach(v)
+}
