@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -17,8 +18,14 @@ type KindStats struct {
 	Changed   map[string]uint64    // the misses with MissChanged, by ReadEvent.Part. After 32 parts, further ones count as "other"
 	Loads     uint64               // the part of Reads whose own loader ran
 	LoadTime  time.Duration        // of those loads
-	Saved     time.Duration        // an estimate: each hit counts with the mean time of the loads so far
 	Statement string               // of a kind of sqlcache.Connector, without its literals and comments
+
+	// Saved estimates the time that the hits would have taken, less Overhead, so it can be negative. A hit of a cached query counts with the
+	// measured time of its bare statements, and any other hit with the mean time of a load.
+	Saved time.Duration
+	// Overhead is the time that the database has spent only because of cached queries: the extra cost of misses, the checks of sessions, and the
+	// barriers of the writes that came just before these reads.
+	Overhead time.Duration
 }
 
 // These limit the memory, and the series of metrics, of a program that makes its names from data.
@@ -97,9 +104,12 @@ func (k *kindCounters) add(e *ReadEvent) {
 func (k *kindCounters) statsLocked() (_ KindStats, copyHits uint64) {
 	copyHits = k.copyHits.sum()
 	hits := k.hits.Load() + copyHits
-	k.misses.Saved += k.misses.LoadTime / time.Duration(max(k.misses.Loads, 1)) * time.Duration(hits-k.misses.Hits)
+	perHit := cmp.Or(time.Duration(k.account.Bare.Load()), k.misses.LoadTime/time.Duration(max(k.misses.Loads, 1)))
+	k.misses.Saved += perHit * time.Duration(hits-k.misses.Hits)
 	k.misses.Hits = hits
 	s := k.misses
+	s.Overhead = time.Duration(k.account.Overhead.Load())
+	s.Saved -= s.Overhead
 	s.Reads, s.Misses, s.Changed = s.Reads+hits, maps.Clone(s.Misses), maps.Clone(s.Changed)
 	return s, copyHits
 }

@@ -59,6 +59,8 @@ func usageBetween(before, now *KindStats) []byte {
 	set("hits", now.Hits-before.Hits)
 	set("loads", now.Loads-before.Loads)
 	set("load_us", uint64((now.LoadTime - before.LoadTime).Microseconds()))
+	set("avoided_us", uint64((now.Saved + now.Overhead - before.Saved - before.Overhead).Microseconds()))
+	set("overhead_us", uint64((now.Overhead - before.Overhead).Microseconds()))
 	for cause, n := range now.Misses {
 		set("miss."+string(cause), n-before.Misses[cause])
 	}

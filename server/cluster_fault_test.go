@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/internal/test/process"
+	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -26,6 +28,9 @@ type callInterceptor struct {
 }
 
 func (m *callInterceptor) Call(c internode.Call) error {
+	if _, background := forward.ReadRemovals(slices.Concat(c.Payload...)); background {
+		return m.Peers.Call(c)
+	}
 	m.calls.Add(1)
 	if f := m.intercept.Load(); f != nil {
 		if seen, err := (*f)(c); seen {

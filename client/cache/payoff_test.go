@@ -20,10 +20,11 @@ import (
 // queries stands for a cache of sqlcache whose values all depend on one table.
 type queries struct {
 	*cache.Cache[int, float64]
-	t       *testing.T
-	c       *client.Client
-	sum     float64
-	tracked int // loads that have read markers
+	t                 *testing.T
+	c                 *client.Client
+	sum               float64
+	statement, probes time.Duration // as the loader reports them
+	tracked           int           // loads that have read markers
 }
 
 const tableMarker = "sql:public.sale:"
@@ -36,6 +37,7 @@ func newQueries(t *testing.T, c *client.Client, options ...cache.Option) *querie
 	q.Cache = cache.New(c, "sum", func(ctx context.Context, _ int) (float64, error) {
 		r := compound.RecorderOf(ctx)
 		r.Source.SetDatabase(q)
+		r.AddTime(q.statement, q.probes)
 		if r.Direct {
 			r.Uncache()
 			return q.sum, nil
@@ -86,6 +88,29 @@ func TestQueryThatSeldomHitsRunsDirectly(t *testing.T) {
 			q.read(ids)
 			require.Equal(t, ids, q.read(ids), "it is cached again")
 		}
+	}
+}
+
+func TestCostsDecideWhatIsCached(t *testing.T) {
+	for statement, pays := range map[time.Duration]bool{100 * time.Microsecond: false, time.Second: true} {
+		q := newQueries(t, connect(t, testnode.Start(t)))
+		q.statement, q.probes = statement, 200*time.Microsecond
+		for range 50 { // half of the reads could hit
+			q.write()
+			q.read(10)
+			q.read(10)
+		}
+		s := q.stats()
+		require.InDelta(t, time.Duration(s.Hits)*statement-time.Duration(q.tracked)*q.probes, s.Saved, float64(time.Millisecond))
+		if pays {
+			require.EqualValues(t, 500, s.Hits)
+			continue
+		}
+		require.Less(t, q.tracked, 100)
+		var requests atomic.Int64
+		q.c.Observe(client.Observer{Request: func(context.Context, client.RequestEvent) { requests.Add(1) }})
+		q.read(1000)
+		require.Less(t, requests.Load(), int64(200), "a bypassed read hardly asks the cache")
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/sqlcache"
 	"github.com/leasecache/leasecache/internal/test/database"
 	"github.com/leasecache/leasecache/internal/test/followed"
@@ -57,9 +58,12 @@ func newProgram(t testing.TB, w *followed.World, pool *sql.DB, o client.Options)
 	p := &program{t: t, pool: pool}
 	o.Logger = slog.New(slog.NewTextHandler(&p.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	p.c = w.Client(o)
+	alwaysCache(p.c, true)
 	p.db = sqlcache.Postgres(p.c, pool, sqlcache.Options{})
 	return p
 }
+
+func alwaysCache(c *client.Client, on bool) { hook.Of(c).Parts().AlwaysCache = on }
 
 // cacheOf returns a cache of a statement's rows. Its id is the argument, if there is one.
 func (p *program) cacheOf(statement string, options ...cache.Option) *cache.Cache[int, string] {

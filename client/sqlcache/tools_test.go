@@ -18,6 +18,7 @@ import (
 func TestOperatorSeesWhyValuesReload(t *testing.T) {
 	w := smallWorld(t).Start()
 	p := newProgram(t, w, w.Admin, client.Options{})
+	alwaysCache(p.c, false)
 	ctl := func(args ...string) string {
 		out, _ := w.Ctl(args...).CombinedOutput() // doctor fails if it has findings
 		return string(out)

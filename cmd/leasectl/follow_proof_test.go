@@ -169,7 +169,7 @@ func TestSchedule_L9_WaitNeedsALaterProof(t *testing.T) {
 	f := w.start("--bound=5m")
 	awaitHit(w, w.products, 1, 120)
 	require.NoError(t, f.cmd.Process.Signal(syscall.SIGSTOP))
-	w.exec("INSERT INTO product SELECT generate_series(3, 200000); UPDATE product SET cents = 130 WHERE id = 1")
+	w.exec("INSERT INTO product SELECT generate_series(3, 30000); UPDATE product SET cents = 130 WHERE id = 1")
 	w.ctl(1, "follow", "wait", "--timeout=500ms")
 	time.AfterFunc(100*time.Millisecond, func() { _ = f.cmd.Process.Signal(syscall.SIGCONT) })
 	w.ctl(0, "follow", "wait")

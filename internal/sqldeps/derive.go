@@ -31,7 +31,7 @@ func (s *Statement) Size() int {
 		n += 64 + len(t.Name) + len(t.Marker) + len(t.Whole)
 	}
 	for _, l := range s.lookups {
-		n += 192 + 8*len(l.parameters) + len(l.probe.query)
+		n += 192 + 8*len(l.parameters) + 2*len(l.probe.query)
 		for _, text := range l.constants {
 			n += 16 + len(text)
 		}

@@ -32,11 +32,13 @@ type narrowing struct {
 // a LEFT JOIN by a unique key whose columns are not used.
 func (s *Statement) narrow(p *plan, loose, basic bool) {
 	n := &narrowing{Statement: s, plan: p, loose: loose, basic: basic, chosen: make(map[*scan]*lookup)}
-	for rank := 0; rank <= lastRank; rank++ {
-		if slices.ContainsFunc(p.scans, func(sc *scan) bool { return n.choose(sc, rank) }) {
-			rank = -1 // its joins may give better ones
+	n.chooseAll()
+	for _, sc := range p.scans { // the plan's own order comes first, because its indexes suit the probes
+		if n.chosen[sc] == nil && n.alternativesOf(sc, lastRank) == nil {
+			sc.equalities = append(sc.equalities, sc.reversed...)
 		}
 	}
+	n.chooseAll()
 	for _, sc := range p.scans {
 		if n.chosen[sc] == nil && !n.addAlternatives(sc) {
 			sc.table.Whole = cmp.Or(sc.table.Whole, n.advice(sc))
@@ -50,6 +52,14 @@ func (s *Statement) narrow(p *plan, loose, basic bool) {
 }
 
 const lastRank = 4
+
+func (n *narrowing) chooseAll() {
+	for rank := 0; rank <= lastRank; rank++ {
+		if slices.ContainsFunc(n.scans, func(sc *scan) bool { return n.choose(sc, rank) }) {
+			rank = -1 // its joins may give better lookups
+		}
+	}
+}
 
 // rank is lower for an equality that probably selects fewer rows. A constant, as in state = 'open', usually selects more than an argument or a join.
 func (e *equality) rank() int {

@@ -28,6 +28,7 @@ type scan struct {
 	*relation
 	equalities   []equality   // that each of its rows meets, or else does not count
 	alternatives [][]equality // each of its rows meets all equalities of one of them
+	reversed     []equality   // like equalities, but the plan checks them at a later scan; see reverseJoin
 	optional     []equality   // those that hold if their argument is given; see assumeGiven
 	index        index        // the zero value if it uses none
 	merged       bool         // its rows are merged with others, which then go by its name
@@ -297,4 +298,5 @@ func (r *planReader) findEqualities(n *node) {
 			s.equalities, s.alternatives = append(s.equalities, joining...), bothOf(s.alternatives, [][]equality{joining})
 		}
 	}
+	r.reverseJoin(n, joining)
 }

@@ -11,7 +11,8 @@ import (
 type probe struct {
 	from       *lookup
 	column     string
-	query      string // $1 has the values of from
+	query      string // $1 is an array of the values of from
+	queryOfOne string // $1 is the only value. Unlike with an array, the server keeps its plan
 	parameters []int  // of the statement, for $2 and so on
 }
 
@@ -22,22 +23,24 @@ func (p *probe) equal(other *probe) bool {
 func (n *narrowing) probeOf(from field, source *lookup) probe {
 	sc, by := from.scan, quote(source.column.Name)
 	p := probe{from: source, column: from.column.Name}
-	p.query = fmt.Sprintf("SELECT %s::text FROM ONLY %s.%s t WHERE %s = ANY ($1::text::%s[])",
-		quote(from.column.Name), quote(sc.schema), quote(sc.name), by, source.column.spelling())
+	var rest string
 	for _, e := range n.keysOf(sc, source) {
 		if len(e.parameters) == 0 {
-			p.query += fmt.Sprintf(" AND %s = '%s'::%s", quote(e.column.Name), e.constants[0], e.kind)
+			rest += fmt.Sprintf(" AND %s = '%s'::%s", quote(e.column.Name), e.constants[0], e.kind)
 			continue
 		}
 		p.parameters = append(p.parameters, e.parameters[0])
-		p.query += fmt.Sprintf(" AND %s = $%d::%s", quote(e.column.Name), 1+len(p.parameters), n.plan.types[e.parameters[0]-1])
+		rest += fmt.Sprintf(" AND %s = $%d::%s", quote(e.column.Name), 1+len(p.parameters), n.plan.types[e.parameters[0]-1])
 	}
 	if sc.index.predicate != "" && sc.indexHas(source) {
-		p.query += " AND (" + sc.index.predicate + ")"
+		rest += " AND (" + sc.index.predicate + ")"
 	}
 	if sc.column(source.column.Name).leads { // without an order, the server would take the limit as a reason to scan the table
-		p.query += " ORDER BY t." + by
+		rest += " ORDER BY t." + by
 	}
+	start := fmt.Sprintf("SELECT %s::text FROM ONLY %s.%s t WHERE %s = ", quote(from.column.Name), quote(sc.schema), quote(sc.name), by)
+	p.query = start + "ANY ($1::text::" + source.column.spelling() + "[])" + rest
+	p.queryOfOne = start + "$1::text::" + source.column.spelling() + rest
 	return p
 }
 

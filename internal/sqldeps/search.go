@@ -49,7 +49,7 @@ func (s *Statement) Search(args []any, room int) (_ *Search, markers []string) {
 func (s *Search) Done() bool { return len(s.values) == len(s.lookups) }
 
 // Next returns the markers of the next step. Each query passes through complete, and must then get a new snapshot on the primary.
-func (s *Search) Next(ctx context.Context, tx Session, complete func(query string) string) (markers []string, _ error) {
+func (s *Search) Next(ctx context.Context, tx Session, complete func(query string) string, known Probed) (markers []string, _ error) {
 	read := maps.Clone(s.values)
 	for _, l := range s.lookups {
 		from, ready := read[l.probe.from]
@@ -63,11 +63,7 @@ func (s *Search) Next(ctx context.Context, tx Session, complete func(query strin
 			query, args := s.spellingQuery(l)
 			values, err = queryValues(ctx, tx, query, complete, args...)
 		case len(from) > 0:
-			args := []any{arrayOf(from)}
-			for _, n := range l.probe.parameters {
-				args = append(args, s.args[n-1])
-			}
-			values, err = queryValues(ctx, tx, l.probe.query, complete, args...)
+			values, err = s.probe(ctx, tx, &l.probe, from, complete, known)
 		default:
 			values = from // no rows, or all
 		}
@@ -79,12 +75,46 @@ func (s *Search) Next(ctx context.Context, tx Session, complete func(query strin
 	return markers, nil
 }
 
-// queryValues returns those that are not NULL, or nil if there are too many rows.
+// Probed has the results of the probes that have run after the markers of the earlier steps had the values that they have now.
+type Probed interface {
+	Get(probe string) ([]string, bool)
+	Put(probe string, values []string)
+}
+
+func (s *Search) probe(ctx context.Context, tx Session, p *probe, from []string, complete func(string) string, known Probed) ([]string, error) {
+	query, args := p.queryOfOne, []any{from[0]}
+	if len(from) > 1 {
+		query, args[0] = p.query, arrayOf(from)
+	}
+	for _, n := range p.parameters {
+		args = append(args, s.args[n-1])
+	}
+	name := query
+	for _, arg := range args {
+		switch arg := unwrap(arg); arg.(type) {
+		case nil, bool, int, int32, int64, string:
+			name += fmt.Sprintf(" %#v", arg)
+		default: // only the driver knows its meaning
+			return queryValues(ctx, tx, query, complete, args...)
+		}
+	}
+	if values, ok := known.Get(name); ok {
+		return slices.Clone(values), nil
+	}
+	values, err := queryValues(ctx, tx, query, complete, args...)
+	if err == nil {
+		known.Put(name, slices.Clone(values))
+	}
+	return values, err
+}
+
+// queryValues returns the values that are not NULL, or nil if there are too many rows.
 func queryValues(ctx context.Context, tx Session, query string, complete func(string) string, args ...any) ([]string, error) {
 	values, rows := []string{}, 0
 	var value sql.NullString
 	err := tx.Query(ctx, complete(fmt.Sprint(query, " LIMIT ", maxProbed+1)), args, []any{&value}, func() {
-		if rows++; value.Valid {
+		rows++
+		if value.Valid {
 			values = append(values, value.String)
 		}
 	})

@@ -162,6 +162,17 @@ func (r *Recorder) fail(cause error) {
 	}
 }
 
+// Digest stands for all parts so far. It is empty if the result cannot be cached.
+func (r *Recorder) Digest() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.broken {
+		return ""
+	}
+	digest := parts.DigestOf(0, r.parts.Bytes())
+	return string(digest[:])
+}
+
 // Count returns the number of parts so far.
 func (r *Recorder) Count() int {
 	r.mu.Lock()

@@ -98,9 +98,14 @@ var KindCounters = []KindCounter{
 			report(float64(n), part)
 		}
 	}},
-	{"saved_seconds", "The time that hits would have taken in loaders, as an estimate.", []string{"kind"}, func(k *client.KindStats, report func(float64, string)) {
+	{"saved_seconds", "The time that hits would have taken without the cache, as an estimate. Subtract the overhead.", []string{"kind"}, func(k *client.KindStats, report func(float64, string)) {
 		if k.Loads > 0 {
-			report(k.Saved.Seconds(), "")
+			report((k.Saved + k.Overhead).Seconds(), "")
+		}
+	}},
+	{"overhead_seconds", "The time that the database has spent only because of cached queries.", []string{"kind"}, func(k *client.KindStats, report func(float64, string)) {
+		if k.Overhead > 0 {
+			report(k.Overhead.Seconds(), "")
 		}
 	}},
 	{"load_seconds", "The time in loaders.", []string{"kind"}, func(k *client.KindStats, report func(float64, string)) {

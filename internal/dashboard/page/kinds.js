@@ -6,7 +6,8 @@ import { count, micros, percent } from "./format.js";
 
 /**
  * @typedef {Record<string, number>} Counts
- * @typedef {{prefix: string, statement?: string, reads: number, hits: number, loads: number, load_us: number, misses?: Counts, changed?: Counts}} Kind
+ * @typedef {{avoided_us: number, overhead_us: number}} Savings
+ * @typedef {{prefix: string, statement?: string, reads: number, hits: number, loads: number, load_us: number, misses?: Counts, changed?: Counts, savings?: Savings}} Kind
  * @typedef {{source: string, misses: number}} Change
  */
 
@@ -14,12 +15,16 @@ import { count, micros, percent } from "./format.js";
 const mostFrequent = (counts = {}) =>
   Object.entries(counts).sort((a, b) => b[1] - a[1]).slice(0, 2).map(([name, n]) => `${name} (${count(n)})`).join(", ");
 
+/** @type {(savings: Savings) => string} */
+const net = (s) => (s.avoided_us < s.overhead_us ? "−" : "") + micros(Math.abs(s.avoided_us - s.overhead_us));
+
 /** @type {{label: string, number?: boolean, hint?: string, cell: (kind: Kind) => unknown}[]} */
 const kindColumns = [
   { label: "Kind or statement", cell: (k) => html("code", { title: k.prefix }, k.statement ?? k.prefix) },
   { label: "Reads", number: true, cell: (k) => count(k.reads) },
   { label: "Hits", number: true, hint: "Values that the program could use", cell: (k) => percent(k.hits / k.reads) },
   { label: "Mean load", number: true, cell: (k) => micros(k.load_us / k.loads) },
+  { label: "Saved", number: true, hint: "Time of the database, less the cost of misses and barriers", cell: (k) => (k.savings ? net(k.savings) : "") },
   { label: "Misses", hint: "The most frequent causes", cell: (k) => mostFrequent(k.misses) },
   { label: "Changed by", hint: "The tables or kinds whose changes cause the most misses", cell: (k) => mostFrequent(k.changed) },
 ];
@@ -30,8 +35,9 @@ const changeColumns = [
   { label: "Misses in the last minute", number: true, cell: (c) => count(c.misses) },
 ];
 
-/** @param {{kinds?: Kind[], changes?: Change[]}} overview of any release */
-export function showKinds({ kinds = [], changes = [] }) {
+/** @param {{kinds?: Kind[], changes?: Change[], connectors?: {verdict: string}[]}} overview of any release */
+export function showKinds({ kinds = [], changes = [], connectors = [] }) {
+  show(byId("connectors"), html("p", {}, connectors.map((c) => c.verdict).join(" ")));
   show(byId("kinds"), kinds.length > 0 ? table(kindColumns, kinds) : muted("No Go client has reported reads of a typed cache or of the connector."));
   show(byId("changes"), changes.length > 0 ? table(changeColumns, changes) : muted("No change of a table has caused a miss of a cached query."));
 }

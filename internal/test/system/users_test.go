@@ -88,6 +88,7 @@ func TestNodeWithoutAuthFileDemandsALogin(t *testing.T) {
 	t.Parallel()
 	path := users(t, "ann:secret\n")
 	c := process.StartCluster(t, process.Options{Flags: []string{"--auth-file", path}})
+	process.Binary(t, "leasectl") // building it does not count against the patience
 	require.Eventually(t, func() bool { return strings.Contains(leasectl(t, c.Nodes[0], "user", "list"), "ann") }, patience, 100*time.Millisecond)
 	c.Add(process.Options{})
 	require.Equal(t, needsLogin, replies(t, c.Listen(1), "get foo\r\n"))

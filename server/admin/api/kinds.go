@@ -12,6 +12,25 @@ type Kind struct {
 	LoadUS  int64            `json:"load_us"`           // of all Loads
 	Misses  map[string]int64 `json:"misses,omitempty"`  // the other reads, by client.MissCause
 	Changed map[string]int64 `json:"changed,omitempty"` // misses, by the table or the kind whose change has caused them
+	Savings Savings          `json:"savings,omitzero"`
+}
+
+// Savings has the time of the database that hits have avoided, and the time that misses and barriers have added. Older clients report neither.
+type Savings struct {
+	AvoidedUS  int64 `json:"avoided_us"`
+	OverheadUS int64 `json:"overhead_us"`
+}
+
+// NetUS is negative if the cache does not pay.
+func (s Savings) NetUS() int64 { return s.AvoidedUS - s.OverheadUS }
+
+// Connector has the sums of the last minute for the statements of all connectors with one namespace.
+type Connector struct {
+	Namespace string  `json:"namespace"`
+	ForMS     int64   `json:"for_ms"`
+	Reads     int64   `json:"reads"`
+	Savings   Savings `json:"savings"`
+	Verdict   string  `json:"verdict"` // a sentence
 }
 
 // Add adds the counts of another report with the same prefix.
@@ -21,6 +40,8 @@ func (k *Kind) Add(more *Kind) {
 	k.Hits += more.Hits
 	k.Loads += more.Loads
 	k.LoadUS += more.LoadUS
+	k.Savings.AvoidedUS += more.Savings.AvoidedUS
+	k.Savings.OverheadUS += more.Savings.OverheadUS
 	k.Misses, k.Changed = addCounts(k.Misses, more.Misses), addCounts(k.Changed, more.Changed)
 }
 

@@ -32,6 +32,8 @@ type Overview struct {
 	Prefixes []PrefixMemory `json:"prefixes"` // the largest few, and then the rest
 	StepMS   int64          `json:"step_ms"`
 	History  []Activity     `json:"history,omitempty"` // one for each step, the newest first
+
+	Connectors []Connector `json:"connectors,omitempty"`
 }
 
 // Member is a node in an [Overview].

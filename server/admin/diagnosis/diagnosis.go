@@ -47,6 +47,7 @@ var checks = []struct {
 	{"hot-key", hotKey},
 	{"uncached", afterLoss(uncached)},
 	{"seldom-hits", seldomHits},
+	{"connector-cost", costlyConnectors},
 	{"hit-rate", unlessSeldomKinds(hitRate)},
 	{"item-size", itemSizes},
 	{"too-large", tooLarge},

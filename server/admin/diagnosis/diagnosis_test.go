@@ -211,6 +211,13 @@ var faults = []struct {
 			}
 		})
 	}},
+	{"connector-cost", `"shop/" costs the database more`, func(c *cluster) {
+		c.of(n2).Kinds = []api.Kind{
+			{Prefix: "shop/sql:1-a:", Statement: "a", ForMS: 50_000, Reads: 500, Hits: 300, Savings: api.Savings{AvoidedUS: 300, OverheadUS: 100}},
+			{Prefix: "shop/sql:2-sql:", Statement: "b", ForMS: 50_000, Reads: 500, Hits: 200, Savings: api.Savings{AvoidedUS: 200, OverheadUS: 900}},
+			{Prefix: "blog/sql:1-a:", Statement: "a", ForMS: 50_000, Reads: 500, Hits: 500, Savings: api.Savings{AvoidedUS: 5000}},
+		}
+	}},
 	{"seldom-hits", "not read again", func(c *cluster) {
 		c.always(api.Activity{Hits: 10, Misses: 90, Stores: 90})
 		c.of(n2).Kinds = []api.Kind{{Prefix: "search:", ForMS: 50_000, Reads: 15_000, Misses: map[string]int64{"absent": 15_000}}}

@@ -120,7 +120,8 @@ func parseUsage(prefix, report []byte) (_ *api.Kind, ok bool) {
 	k := &api.Kind{
 		Prefix: printable(string(prefix)), Statement: printable(fields.Get("statement")),
 		Reads: count("hits"), Hits: count("hits"), Loads: count("loads"), LoadUS: count("load_us"),
-		Misses: make(map[string]int64), Changed: make(map[string]int64),
+		Savings: api.Savings{AvoidedUS: count("avoided_us"), OverheadUS: count("overhead_us")},
+		Misses:  make(map[string]int64), Changed: make(map[string]int64),
 	}
 	for field := range fields {
 		switch group, name, _ := strings.Cut(field, "."); group {

@@ -28,11 +28,11 @@ type cachedQuery struct {
 }
 
 // get reads through the cache. The loader runs in the caller's goroutine, because it uses the caller's connection.
-func (q *query) get(ctx context.Context, key string) (driver.Rows, error) {
+func (q *query) get(ctx context.Context) (driver.Rows, error) {
 	k := q.conn.connector
-	c := &cachedQuery{query: *q, ctx: ctx, keys: [1]string{key}}
+	c := &cachedQuery{query: *q, ctx: ctx, keys: [1]string{q.key}}
 	c.Read = hook.Read{Source: &q.statement.kind.Source, Caller: c, Keys: c.keys[:], Results: c.results[:], InCaller: true, Timeout: q.conn.session.timeout}
-	c.MaxWait = max(within(ctx, math.MaxInt64), 1)
+	c.Plan, c.MaxWait = q.plan, max(within(ctx, math.MaxInt64), 1)
 	k.hooks.Read(ctx, &c.Read)
 	switch {
 	case c.loaded:

@@ -39,7 +39,7 @@ func TestSchedule_Q23_DifferentArgumentsHaveDifferentKeys(t *testing.T) {
 		for _, arg := range args {
 			named = append(named, driver.NamedValue{Value: arg})
 		}
-		return keyOf(s, "*pq.conn", "session", named)
+		return keyOf(s, keyScope{layers: "*pq.conn", session: "session"}, named)
 	}
 	at := time.Unix(0, 0).UTC()
 	for _, args := range [][]any{

@@ -41,7 +41,8 @@ type connector struct {
 	courier      courier
 	servers      servers
 	unconfirmed  *compound.Unconfirmed
-	scansColumns atomic.Bool // the driver's rows are a driver.RowsColumnScanner
+	barrierTime  atomic.Int64 // that the database has spent, and that no kind has got as overhead yet
+	scansColumns atomic.Bool  // the driver's rows are a driver.RowsColumnScanner
 }
 
 // New returns the connector of sqlcache.Connector.

@@ -3,7 +3,9 @@ package connector
 import (
 	"crypto/sha256"
 	"database/sql/driver"
+	"encoding"
 	"encoding/base64"
+	"hash"
 	"math"
 	"reflect"
 	"runtime/debug"
@@ -27,18 +29,53 @@ var drivers = sync.OnceValue(func() string {
 	return text
 })
 
+// keyScope is what a key has of a connection.
+type keyScope struct{ layers, session, settings string }
+
+// keyStart is the state of a key's hash before the arguments, which most of the hashed bytes precede.
+type keyStart struct {
+	keyScope
+	state []byte
+}
+
+// keyHasher is the memory for making a key.
+type keyHasher struct {
+	hash.Hash
+	writer
+	sum [sha256.Size]byte
+}
+
+var keyHashers = sync.Pool{New: func() any { return &keyHasher{Hash: sha256.New()} }}
+
 // keyOf returns false if an argument cannot be spelled exactly. No marker has such a key, because the name of a kind has no dot.
-func keyOf(s *statement, layers, session string, args []driver.NamedValue) (key string, ok bool) {
-	w := writer{bytes: append(make([]byte, 0, 512), s.digest[:]...)}
-	w.text(drivers())
-	w.text(layers)
-	w.text(session)
+func keyOf(s *statement, scope keyScope, args []driver.NamedValue) (key string, ok bool) {
+	h := keyHashers.Get().(*keyHasher)
+	defer keyHashers.Put(h)
+	h.start(s, scope)
+	h.writer = writer{bytes: h.bytes[:0]}
 	for _, arg := range args {
-		w.failed = w.failed || arg.Name != ""
-		w.argument(reflect.ValueOf(arg.Value), 0)
+		h.failed = h.failed || arg.Name != ""
+		h.argument(reflect.ValueOf(arg.Value), 0)
 	}
-	sum := sha256.Sum256(w.bytes)
-	return sqldeps.Prefix + s.kind.Name + ":" + base64.RawURLEncoding.EncodeToString(sum[:]), !w.failed
+	h.Write(h.bytes)
+	h.bytes = append(append(append(h.bytes[:0], sqldeps.Prefix...), s.kind.Name...), ':')
+	h.bytes = base64.RawURLEncoding.AppendEncode(h.bytes, h.Sum(h.sum[:0]))
+	return string(h.bytes), !h.failed
+}
+
+func (h *keyHasher) start(s *statement, scope keyScope) {
+	if last := s.keyStart.Load(); last != nil && last.keyScope == scope && h.Hash.(encoding.BinaryUnmarshaler).UnmarshalBinary(last.state) == nil {
+		return
+	}
+	h.bytes = append(h.bytes[:0], s.digest[:]...)
+	h.text(drivers())
+	h.text(scope.layers)
+	h.text(scope.session + scope.settings)
+	h.Reset()
+	h.Write(h.bytes)
+	if state, err := h.Hash.(encoding.BinaryMarshaler).MarshalBinary(); err == nil {
+		s.keyStart.Store(&keyStart{scope, state})
+	}
 }
 
 // argument writes a type and a value. lib/pq gets only the types of driver.Value, but pgx takes any.

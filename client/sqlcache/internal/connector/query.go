@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
@@ -25,6 +26,9 @@ type query struct {
 	text      string
 	args      []driver.NamedValue
 	prepared  *prepared // or nil
+
+	key  string // empty unless it can be cached
+	plan compound.Plan
 }
 
 func (q *query) run(ctx context.Context) (driver.Rows, error) {
@@ -35,9 +39,12 @@ func (q *query) run(ctx context.Context) (driver.Rows, error) {
 	if q.statement.kind == nil || q.conn.state != sqldeps.Idle || hook.ScopeOf(ctx) != nil || ctx.Err() != nil {
 		return q.pass(ctx)
 	}
-	key, cause := q.key(ctx)
+	if spent := &q.conn.connector.barrierTime; spent.Load() != 0 {
+		q.statement.kind.AddOverhead(time.Duration(spent.Swap(0)))
+	}
+	cause := q.admit(ctx)
 	if cause == "" {
-		result, err := q.get(ctx, key)
+		result, err := q.get(ctx)
 		if copied, ok := result.(*rows); ok {
 			return q.withScanner(ctx, copied)
 		}
@@ -61,10 +68,38 @@ func (q *query) withScanner(ctx context.Context, copied *rows) (driver.Rows, err
 	return q.pass(ctx)
 }
 
-// key returns the key of the query, or why it is not cached.
-func (q *query) key(ctx context.Context) (string, client.MissCause) {
+// admit sets the key and the plan of the query, or returns why it does not ask the cache.
+func (q *query) admit(ctx context.Context) client.MissCause {
+	c, s := q.conn, q.statement
+	session, cause := q.examine(ctx)
+	if cause != "" {
+		return cause
+	}
+	settings := c.session.settings
+	key, ok := keyOf(s, keyScope{c.name, session, settings}, q.args)
+	if !ok {
+		return client.MissRefused
+	}
+	q.key, q.plan = key, s.kind.Plan(ctx, key)
+	switch {
+	case q.plan == compound.Bypass:
+		return client.MissBypassed
+	case session == "" || session != c.sessionState(ctx, s.kind):
+		if !c.altered { // the settings of the role may have changed since the derivation
+			c.connector.tracked.Doubt(s.plain)
+		}
+		return client.MissSession
+	case settings != c.session.settings:
+		return q.admit(ctx)
+	}
+	return ""
+}
+
+// examine returns the session in which the statement can be cached now, or why there is none.
+func (q *query) examine(ctx context.Context) (session string, _ client.MissCause) {
 	k, s := q.conn.connector, q.statement
-	switch nonce := k.tracked.Nonce(); {
+	nonce := k.tracked.Nonce()
+	switch {
 	case ctx.Value(freshKey{}) != nil, q.conn.unwrapped:
 		return "", client.MissBypassed
 	case q.conn.opaque, s.unscannable.Load():
@@ -73,10 +108,12 @@ func (q *query) key(ctx context.Context) (string, client.MissCause) {
 		return "", client.MissUnavailable
 	case k.isBehind():
 		return "", client.MissUnconfirmed
-	case !k.statements.isRipe(s, nonce):
+	}
+	seen := s.sightingsUnder(nonce)
+	if !k.statements.isRipe(seen) {
 		return "", client.MissNew
 	}
-	accepted, err := k.tracked.Examine(ctx, s.plain)
+	accepted, err := k.tracked.Examine(ctx, seen.Examined)
 	switch {
 	case err != nil:
 		if !s.kind.warned.Swap(true) {
@@ -87,17 +124,8 @@ func (q *query) key(ctx context.Context) (string, client.MissCause) {
 		return "", client.MissNew
 	case len(accepted.Tables) == 0: // the program wants to hear from the server, as with SELECT 1
 		return "", client.MissRefused
-	case accepted.Session == "" || accepted.Session != q.conn.sessionState(ctx):
-		if !q.conn.altered { // the settings of the role may have changed since the derivation
-			k.tracked.Doubt(s.plain)
-		}
-		return "", client.MissSession
 	}
-	key, ok := keyOf(s, q.conn.name, accepted.Session+q.conn.session.settings, q.args)
-	if !ok {
-		return "", client.MissRefused
-	}
-	return key, ""
+	return accepted.Session, ""
 }
 
 // send gives the query to the driver as the program has written it.
@@ -115,10 +143,27 @@ func (q *query) pass(ctx context.Context) (driver.Rows, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	if effects == 0 && s.kind != nil && c.state == sqldeps.Idle && s.kind.WantsBare() {
+		return q.sendTimed(ctx)
+	}
 	inner, err := q.send(ctx)
 	if err != nil || effects == 0 && !s.Controls {
 		c.await(ctx, c.ran(s, effects, false, err))
 		return inner, err
 	}
 	return c.watch(ctx, s, effects, inner), nil
+}
+
+// sendTimed is send, and measures what the statement costs without the cache. If a load would read the rows ahead, so does this.
+func (q *query) sendTimed(ctx context.Context) (driver.Rows, error) {
+	began := time.Now()
+	rows, err := q.send(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if q.key != "" {
+		rows = q.conn.watch(ctx, q.statement, 0, rows)
+	}
+	q.statement.kind.NoteBare(time.Since(began))
+	return rows, nil
 }

@@ -33,7 +33,7 @@ func (q *query) repetition() compound.Loader {
 		var result compound.Result
 		result.Err = own.Raw(func(inner any) error {
 			again.conn = &conn{connector: k, inner: inner.(driverConn)}
-			if again.conn.sessionState(ctx) != original.state || again.conn.session.settings != original.settings {
+			if again.conn.readSession(ctx, k.tracked.Settings()) != nil || again.conn.session.state != original.state || again.conn.session.settings != original.settings {
 				return errOtherSession
 			}
 			rows, v, err := again.track(ctx)

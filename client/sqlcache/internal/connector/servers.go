@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 	"weak"
 
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
@@ -88,7 +89,10 @@ var (
 func (k *connector) pass(ctx context.Context, needs scope) error {
 	var unsent error
 	sender := func(ctx context.Context, m *track.Message) error {
-		unsent = k.courier.deliver(ctx, func(ctx context.Context, conn track.Conn) error { return sendTo(ctx, conn, m, needs.server) })
+		unsent = k.courier.deliver(ctx, func(ctx context.Context, conn track.Conn) error {
+			defer func(began time.Time) { k.barrierTime.Add(int64(time.Since(began))) }(time.Now())
+			return sendTo(ctx, conn, m, needs.server)
+		})
 		return unsent
 	}
 	err := k.tracked.Barrier(ctx, needs.catalog, sender)

@@ -30,11 +30,18 @@ type session struct {
 const sessionLife = 10 * time.Second
 
 // sessionState is called only outside of transactions, because their end undoes SET LOCAL.
-func (c *conn) sessionState(ctx context.Context) string {
+func (c *conn) sessionState(ctx context.Context, payer *kind) string {
 	settings := c.connector.tracked.Settings()
-	outdated := time.Since(c.session.read) > sessionLife || c.session.known != len(settings)
-	if outdated && c.readSession(ctx, settings) != nil {
+	if time.Since(c.session.read) <= sessionLife && c.session.known == len(settings) {
+		return c.session.state
+	}
+	began := time.Now()
+	if c.readSession(ctx, settings) != nil {
 		return "" // the program's statement will fail too
+	}
+	payer.AddOverhead(time.Since(began))
+	if c.hooked || c.connector.servers.pooled {
+		payer.NoteCheck(time.Since(began))
 	}
 	return c.session.state
 }

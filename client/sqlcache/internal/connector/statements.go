@@ -32,6 +32,7 @@ type statement struct {
 	plain       string // without comments
 	digest      [sha256.Size]byte
 	sightings   atomic.Pointer[sightings]
+	keyStart    atomic.Pointer[keyStart]
 	unscannable atomic.Bool // see conn.scanning
 }
 
@@ -43,7 +44,7 @@ type kind struct {
 
 // sightings counts the uses of a query under one announcement, until it is derived.
 type sightings struct {
-	nonce string
+	track.Examined
 	count atomic.Int32
 	ripe  atomic.Bool
 }
@@ -63,7 +64,7 @@ const (
 
 func newStatements(hooks hook.Client, tracked *track.Connector) *statements {
 	all := &statements{hooks: hooks, tracked: tracked}
-	all.byText = recent.New(textBytes, func(s *statement) int { return 128 + s.Size() + len(s.plain) })
+	all.byText = recent.New(textBytes, func(s *statement) int { return 512 + s.Size() + len(s.plain) })
 	all.byShape = recent.New(shapeBytes, func(*kind) int { return 256 })
 	all.credit.Store(maxCredit)
 	return all
@@ -105,13 +106,17 @@ func (all *statements) kindOf(t *sqldeps.Text) *kind {
 	return k
 }
 
-// isRipe counts a use of a query, and reports whether that is worth a derivation.
-func (all *statements) isRipe(s *statement, nonce string) bool {
+func (s *statement) sightingsUnder(nonce string) *sightings {
 	seen := s.sightings.Load()
-	if seen == nil || seen.nonce != nonce {
-		seen = &sightings{nonce: nonce}
+	if seen == nil || seen.Nonce != nonce {
+		seen = &sightings{Examined: track.NewExamined(nonce, s.plain)}
 		s.sightings.Store(seen)
 	}
+	return seen
+}
+
+// isRipe counts a use of a query, and reports whether that is worth a derivation.
+func (all *statements) isRipe(seen *sightings) bool {
 	if seen.ripe.Load() {
 		return true
 	}

@@ -82,20 +82,27 @@ type Accepted struct {
 	Session string
 }
 
+// Examined is a statement under one announcement.
+type Examined struct{ Nonce, text, key string }
+
+// NewExamined computes the digest of a text, so that Examine need not.
+func NewExamined(nonce, text string) Examined {
+	return Examined{nonce, text, derivationKey(nonce, text)}
+}
+
 // Examine starts the derivation of a statement, or returns its result. Both results are zero while it is under way.
-func (c *Connector) Examine(ctx context.Context, text string) (Accepted, error) {
+func (c *Connector) Examine(ctx context.Context, e Examined) (Accepted, error) {
 	a := c.last.Load()
-	d := c.accepted(a, text)
-	if d == nil && a != nil {
-		_, err := c.derive(ctx, a, text, 0)
-		if errors.As(err, new(*sqldeps.Refusal)) {
-			return Accepted{}, err
-		}
-	}
-	if d == nil {
+	if a == nil || a.Nonce != e.Nonce {
 		return Accepted{}, nil
 	}
-	return Accepted{d.statement, d.session.String}, nil
+	if d := c.derivations.known(e.key); d != nil && d.statement != nil && !c.disowns(a) {
+		return Accepted{d.statement, d.session.String}, nil
+	}
+	if _, err := c.derive(ctx, a, e.text, 0); errors.As(err, new(*sqldeps.Refusal)) {
+		return Accepted{}, err
+	}
+	return Accepted{}, nil
 }
 
 // Doubt lets a statement be derived again, unless its connection may still be the same.

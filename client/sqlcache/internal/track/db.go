@@ -49,6 +49,7 @@ type DB struct {
 	identities  *jobs[struct{}]
 	derivations *jobs[*derivation]
 	texts       *recent.Map[struct{}] // the statements that loaders have run, by textDigest
+	probes      *recent.Map[[]string] // see probed
 	untested    sync.Once             // says that the server is too new for markers of rows
 }
 
@@ -63,7 +64,7 @@ func New(c *client.Client, pgx bool, pool Pool) *DB {
 }
 
 func newDB(c *client.Client, pgx bool, pool Pool) *DB {
-	db := &DB{client: c, hooks: hook.Of(c), checker: hook.Of(c).Parts(), pool: pool, pgx: pgx}
+	db := &DB{client: c, hooks: hook.Of(c), checker: hook.Of(c).Parts(), pool: pool, pgx: pgx, probes: newProbeResults()}
 	db.texts = recent.New(textBytes, func(struct{}) int { return 0 })
 	db.identities = newJobs(identityBytes, func(struct{}) int { return 0 })
 	db.derivations = newJobs(derivationBytes, (*derivation).size)

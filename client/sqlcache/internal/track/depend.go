@@ -61,6 +61,7 @@ type timeoutError struct{ error }
 
 // beginChecked returns a transaction in which the statement's names mean its tables.
 func (l *Load) beginChecked(ctx context.Context, d *derivation, probes bool) (transaction, error) {
+	defer l.prepared(time.Now())
 	first := d.checkOfTables()
 	if probes {
 		first = "; SAVEPOINT probes" + ownSettings + first
@@ -111,7 +112,7 @@ func (l *Load) depend(ctx context.Context, text string, args []any) (d *derivati
 	if d = db.accepted(a, text); d != nil && d.statement.CheckArguments(args) == nil {
 		search, keys = d.statement.Search(args, room)
 	}
-	announced, markers := db.checker.ReadMarkers(ctx, keys...)
+	announced, markers := db.checker.ReadMarkers(ctx, l.recorder.AddChecked(keys)...)
 	now, err := db.adopt(announced)
 	if err != nil {
 		return d, nil, err
@@ -130,7 +131,7 @@ func (l *Load) depend(ctx context.Context, text string, args []any) (d *derivati
 			return d, nil, err
 		}
 		search, keys = d.statement.Search(args, room)
-		_, markers = db.checker.ReadMarkers(ctx, keys...)
+		_, markers = db.checker.ReadMarkers(ctx, l.recorder.AddChecked(keys)...)
 	}
 	if l.borrowed() && d.session.String != l.session {
 		return nil, nil, errPending
@@ -155,7 +156,8 @@ func (l *Load) mayDerive(text string) bool {
 // in its own order, and runs with the program's settings.
 func (l *Load) probe(ctx context.Context, tx transaction, search *sqldeps.Search, complete func(string) string) error {
 	for !search.Done() {
-		keys, err := search.Next(ctx, tx, complete)
+		known, began := probed{l.db.probes, l.recorder.Digest()}, time.Now()
+		keys, err := search.Next(ctx, tx, complete, known)
 		if err == nil && !tx.implicit {
 			undo := "ROLLBACK TO probes"
 			if !search.Done() {
@@ -163,8 +165,9 @@ func (l *Load) probe(ctx context.Context, tx transaction, search *sqldeps.Search
 			}
 			err = tx.Exec(ctx, undo)
 		}
+		l.prepared(began)
 		if err == nil {
-			_, markers := l.db.checker.ReadMarkers(ctx, keys...)
+			_, markers := l.db.checker.ReadMarkers(ctx, l.recorder.AddChecked(keys)...)
 			err = l.add(markers)
 		}
 		if err != nil {
@@ -173,6 +176,9 @@ func (l *Load) probe(ctx context.Context, tx transaction, search *sqldeps.Search
 	}
 	return nil
 }
+
+// prepared counts the time of statements that only the cache needs.
+func (l *Load) prepared(began time.Time) { l.recorder.AddTime(0, time.Since(began)) }
 
 func (l *Load) add(markers []compound.Part) error {
 	for i := range markers {

@@ -47,14 +47,14 @@ func textDigest(text string) string {
 	return string(sum[:])
 }
 
-func derivationKey(a *announcement, text string) string { return a.Nonce + textDigest(text) }
+func derivationKey(nonce, text string) string { return nonce + textDigest(text) }
 
 // accepted returns nil unless a statement was derived under an announcement, and not refused.
 func (db *DB) accepted(a *announcement, text string) *derivation {
 	if a == nil || db.disowns(a) {
 		return nil
 	}
-	if d := db.derivations.known(derivationKey(a, text)); d != nil && d.statement != nil {
+	if d := db.derivations.known(derivationKey(a.Nonce, text)); d != nil && d.statement != nil {
 		return d
 	}
 	return nil
@@ -67,7 +67,7 @@ func (db *DB) derive(ctx context.Context, a *announcement, text string, patience
 			return nil, err
 		}
 	}
-	d, err := db.derivations.get(ctx, derivationKey(a, text), patience, func(ctx context.Context) (*derivation, error) {
+	d, err := db.derivations.get(ctx, derivationKey(a.Nonce, text), patience, func(ctx context.Context) (*derivation, error) {
 		return db.ask(ctx, a, text)
 	})
 	if errors.Is(err, errOtherCatalog) {
@@ -94,7 +94,7 @@ func (db *DB) ask(ctx context.Context, a *announcement, text string) (*derivatio
 	if db.found.Load().Nonce != a.Nonce { // while the job waited for its turn
 		return nil, errSettling
 	}
-	d := &derivation{key: derivationKey(a, text), made: time.Now(), under: a, repeated: a.otherPath.Load()}
+	d := &derivation{key: derivationKey(a.Nonce, text), made: time.Now(), under: a, repeated: a.otherPath.Load()}
 	tx, _, err := db.pool.begin(ctx, ownSettings+"; SET LOCAL statement_timeout = '10s'") // the program's may be too short for any derivation
 	if err != nil {
 		return nil, err

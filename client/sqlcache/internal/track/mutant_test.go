@@ -7,18 +7,19 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(db *DB, l *Load, a *announcement, markers []compound.Part, i int, ran bool, database, catalog, announced, further, text string, result int64, d *derivation, m compound.Part) {
+func _(db *DB, l *Load, a *announcement, markers []compound.Part, i int, ran bool, database, catalog, announced, further, nonce, text string, result int64, d *derivation, m compound.Part, p probed) {
 	mutant.New("Q1: a value lacks its markers").In((*Load).add).Skip(func() { l.recorder.AddMarker(&markers[i]) }).
 		Args("-test.run=Q1_")
 	mutant.New("Q11: a value lacks the markers that a probe has found").In((*Load).probe).Replace(l.add(markers), l.add(markers[:0])).
 		Args("-test.run=Q10_/installed")
+	mutant.New("Q11: a probe's result outlives its markers").In(probed.key).Replace(p.parts, "").Args("-test.run=Q11_Probes")
 	mutant.New("Q1: a value is cached without a query").In((*Load).checkRan).Never(!ran).
 		Args("-test.run=Q3_")
 	mutant.New("Q4: a replica is read").In(Pool.begin).Replace(sqldeps.Begin+further, "BEGIN"+further).
 		Args("-test.run=Q4_")
 	mutant.New("Q5: the announcement counts for any database").In((*DB).identify).Never(database != a.Database).
 		Args("-test.run=Q5_")
-	mutant.New("Q6: a derivation outlives its catalog").In(derivationKey).Replace(a.Nonce, "").
+	mutant.New("Q6: a derivation outlives its catalog").In(derivationKey).Replace(nonce+textDigest(text), textDigest(text)).
 		Args("-test.run=Q6_Differential/installed")
 	mutant.New("Q6: a statement is derived from a catalog that the follower has not seen").In((*DB).ask).Never(catalog != announced).
 		Args("-test.run=Q5_")

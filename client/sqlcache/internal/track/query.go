@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 )
 
 // Source is the result of a statement, as the program's driver returns it.
@@ -32,6 +33,7 @@ type Rows[Row any] struct {
 	ahead  []sizedRow[Row]
 	bytes  int // in ahead
 	closed bool
+	took   time.Duration // in the driver
 }
 
 type sizedRow[Row any] struct {
@@ -107,8 +109,9 @@ func (r *Rows[Row]) start(ctx context.Context, text string, args []any, problem 
 	default:
 		l.Refuse(problem)
 	}
+	began := time.Now()
 	source, err := run(r.tx.Conn, text)
-	panicked = false
+	panicked, r.took = false, time.Since(began)
 	if err != nil {
 		r.endStatement(err)
 		return false
@@ -154,7 +157,10 @@ func (r *Rows[Row]) readAhead() {
 
 func (r *Rows[Row]) read() {
 	const overhead = 32 // of a sizedRow
-	switch row, bytes, err := r.source.Read(); err {
+	began := time.Now()
+	row, bytes, err := r.source.Read()
+	r.took += time.Since(began)
+	switch err {
 	case nil:
 		r.ahead, r.bytes = append(r.ahead, sizedRow[Row]{row, bytes + overhead}), r.bytes+bytes+overhead
 	case io.EOF:
@@ -167,7 +173,11 @@ func (r *Rows[Row]) read() {
 // endStatement is called once, when the driver has closed its rows.
 func (r *Rows[Row]) endStatement(err error) {
 	r.source, r.err = nil, err
+	if err == nil {
+		r.load.recorder.AddTime(r.took, 0)
+	}
 	if r.tx.Conn != nil {
+		defer r.load.prepared(time.Now())
 		r.tx.commit()
 	}
 }

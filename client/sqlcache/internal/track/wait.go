@@ -13,6 +13,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
@@ -80,13 +81,11 @@ func (w *wait) run(ctx context.Context) error {
 			}
 			repeat = max(firstRepeat, 2*time.Since(w.began))
 		}
-		if done, err := w.look(ctx); done || err != nil {
+		if err := nap.Sleep(ctx, min(max(time.Since(w.began)/8, minPause), maxPause)); err != nil {
 			return err
 		}
-		select {
-		case <-time.After(min(max(time.Since(w.began)/8, minPause), maxPause)):
-		case <-ctx.Done():
-			return ctx.Err()
+		if done, err := w.look(ctx); done || err != nil {
+			return err
 		}
 	}
 }

@@ -30,7 +30,7 @@ type Stream interface {
 	// AwaitVisible returns when new snapshots show the commits. It is called for each batch, also for one with only a heartbeat.
 	AwaitVisible(context.Context, []Commit) error
 
-	// Reconnect replaces the connection for the heartbeats, and checks that the address still leads to a primary.
+	// Reconnect opens a new connection, and lets the heartbeats go to the primary that it finds.
 	Reconnect(context.Context) error
 	// AwaitOlder returns when the commits from before the stream are visible.
 	AwaitOlder(context.Context) error

@@ -14,6 +14,6 @@ func _(s *session, bs *beats, nodes api.Proofs, b *Beat, w *waits, a sqldeps.Ann
 	mutant.New("K17: a heartbeat forgets the copies").In((*session).confirm).Replace(s.copies.End(), time.Time{})
 	mutant.New("Q5: an outdated follower announces").In((*heart).confirm).Always(accepted(&nodes))
 	mutant.New("Q19: new markers are announced beside an older follower").In((*heart).confirm).Skip(a.Schema)
-	mutant.New("Q7: a wait ends before a change of the catalog is invalidated").In((*waits).coveredBy).Always(b.Catalog == w.catalog)
+	mutant.New("Q7: a wait ends before a change of the catalog is invalidated").In((*waits).coveredBy).Always(b.State == w.catalog)
 	mutant.New("Q7: a wait ends while a copy lasts").In((*session).reply).Replace(w.copiesEnd, time.Time{})
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/leasecache/leasecache/internal/copywait"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
@@ -67,7 +67,7 @@ func (s *session) reply(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := copywait.Until(ctx, w.copiesEnd); err != nil {
+		if err := nap.Sleep(ctx, time.Until(w.copiesEnd)); err != nil {
 			return err
 		}
 		_ = each(ctx, w.nonces, func(ctx context.Context, nonce string) error { // a program without a reply asks again

@@ -76,22 +76,28 @@ func (d *Database) config() *pgx.ConnConfig {
 
 // connect opens an ordinary connection to the primary.
 func (d *Database) connect(ctx context.Context) (*pgx.Conn, error) {
+	conn, _, err := d.connectAndName(ctx)
+	return conn, err
+}
+
+// connectAndName also returns when the server has started, which tells a primary from its successor.
+func (d *Database) connectAndName(ctx context.Context) (_ *pgx.Conn, server string, _ error) {
 	conn, err := pgx.ConnectConfig(ctx, d.config())
 	switch {
 	case hasCode(err, "22", "28", "3D", "42"):
-		return nil, refuse("the database rejects the login: check --postgres (%w)", err)
+		return nil, "", refuse("the database rejects the login: check --postgres (%w)", err)
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return nil, refuse("cannot trust the database: check the host and sslrootcert in --postgres (%w)", err)
+		return nil, "", refuse("cannot trust the database: check the host and sslrootcert in --postgres (%w)", err)
 	case err != nil && len(d.Config.Fallbacks) == 0 && strings.Contains(err.Error(), "server refused TLS"): // the driver has no type for it
-		return nil, refuse("the database has no TLS: check sslmode in --postgres (%w)", err)
+		return nil, "", refuse("the database has no TLS: check sslmode in --postgres (%w)", err)
 	case err != nil:
-		return nil, fmt.Errorf("the database cannot be reached: check --postgres, and that it is running (%w)", err)
+		return nil, "", fmt.Errorf("the database cannot be reached: check --postgres, and that it is running (%w)", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var pid uint32
 	var standby bool
-	switch err = conn.QueryRow(ctx, "SELECT pg_backend_pid(), pg_is_in_recovery()", pgx.QueryExecModeExec).Scan(&pid, &standby); {
+	switch err = conn.QueryRow(ctx, "SELECT pg_backend_pid(), pg_is_in_recovery(), pg_postmaster_start_time()::text", pgx.QueryExecModeExec).Scan(&pid, &standby, &server); {
 	case err != nil:
 	case pid != conn.PgConn().PID():
 		err = refuse("--postgres leads to a pooler such as PgBouncer: give the address of the primary itself")
@@ -104,9 +110,9 @@ func (d *Database) connect(ctx context.Context) (*pgx.Conn, error) {
 	}
 	if err != nil {
 		hangUp(conn.PgConn())
-		return nil, err
+		return nil, "", err
 	}
-	return conn, nil
+	return conn, server, nil
 }
 
 func majorVersion(conn *pgx.Conn) (major int) {

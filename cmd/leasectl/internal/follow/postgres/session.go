@@ -42,7 +42,11 @@ type session struct {
 	conn   *pgx.Conn // for AwaitVisible
 	seen   *snapshot
 	seenAt time.Time
-	heart  *pgx.Conn
+
+	heart     *pgx.Conn
+	server    string    // of heart
+	inspected *snapshot // the catalog has all transactions that had ended in it; nil if that is unknown
+	emitted   int64     // the transaction of the last heartbeat
 
 	hasSlot    atomic.Bool
 	waitsSince atomic.Pointer[time.Time] // for older transactions; nil if it does not wait
@@ -125,12 +129,17 @@ func (s *session) CatalogState(ctx context.Context) (string, error) {
 	return s.catalogState(ctx, s.conn)
 }
 
+// Reconnect keeps the old connection if the new one has the same server, because planning the queries of the catalog costs far more than running them.
 func (s *session) Reconnect(ctx context.Context) error {
-	conn, err := s.connect(ctx)
+	conn, server, err := s.connectAndName(ctx)
 	if hasCode(err, codeTooManyConnections) {
 		return fmt.Errorf("%w: %w", follow.ErrNoConnection, err)
 	} else if err != nil {
 		return err
+	}
+	if server == s.server {
+		hangUp(conn.PgConn())
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -142,7 +151,7 @@ func (s *session) Reconnect(ctx context.Context) error {
 	if s.heart != nil {
 		hangUp(s.heart.PgConn())
 	}
-	s.heart = conn
+	s.heart, s.server, s.inspected = conn, server, nil
 	return nil
 }
 
@@ -152,7 +161,7 @@ func (s *session) AwaitOlder(ctx context.Context) error {
 
 // Inspect finds the changes that the log does not have, such as ALTER … USING cents * 100.
 func (s *session) Inspect(ctx context.Context, b *follow.Beat) error {
-	c, err := s.currentCatalog(ctx, s.heart, s.catalog.Load())
+	c, err := s.inspectCatalog(ctx)
 	if err != nil {
 		return err
 	}
@@ -177,6 +186,21 @@ func (s *session) Inspect(ctx context.Context, b *follow.Beat) error {
 	return nil
 }
 
+// inspectCatalog reads the catalog only if a transaction other than the last heartbeat has ended. The snapshot comes first, so the catalog has all
+// that it shows.
+func (s *session) inspectCatalog(ctx context.Context) (*catalog, error) {
+	before := s.inspected
+	now, err := awaitSnapshot(ctx, s.heart, func(*snapshot) bool { return true })
+	if err != nil {
+		return nil, err
+	}
+	s.inspected = now // an error ends the session
+	if before != nil && now.addsOnly(before, s.emitted) {
+		return s.catalog.Load(), checkSettings(ctx, s.heart)
+	}
+	return s.currentCatalog(ctx, s.heart, s.catalog.Load())
+}
+
 func (s *session) Emit(ctx context.Context, nonce string) error {
 	const emit = `SELECT pg_current_xact_id()::text::bigint, pg_snapshot_xmin(pg_current_snapshot())::text::bigint, pg_logical_emit_message(true, $1, $2::text)
 		FROM pg_replication_slots WHERE slot_name = $3`
@@ -192,6 +216,7 @@ func (s *session) Emit(ctx context.Context, nonce string) error {
 	case err != nil:
 		return err
 	}
+	s.emitted = passed.xid
 	s.stream.pass(passed, xmin)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
+	"github.com/leasecache/leasecache/internal/nap"
 )
 
 // snapshot says which transactions had ended at one time.
@@ -25,6 +26,19 @@ func (s *snapshot) showsAll(commits []follow.Commit) bool {
 	})
 }
 
+// addsOnly reports whether at most one given transaction has ended since an earlier snapshot. Comparing xmax is not enough:
+//
+//	1 DDL begins. 2 A heartbeat raises xmax above it. 3 The DDL commits.
+func (s *snapshot) addsOnly(before *snapshot, own int64) bool {
+	ended := func(xid int64) bool { return xid != own && !slices.Contains(s.running, xid) }
+	for xid := before.xmax; xid < s.xmax; xid++ {
+		if ended(xid) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(before.running, ended)
+}
+
 func awaitSnapshot(ctx context.Context, conn *pgx.Conn, good func(*snapshot) bool) (*snapshot, error) {
 	const query = `SELECT pg_snapshot_xmin(s)::text::bigint, pg_snapshot_xmax(s)::text::bigint, ARRAY(SELECT pg_snapshot_xip(s)::text::bigint)
 		FROM pg_current_snapshot() s`
@@ -32,10 +46,11 @@ func awaitSnapshot(ctx context.Context, conn *pgx.Conn, good func(*snapshot) boo
 		var s snapshot
 		limited, cancel := context.WithTimeout(ctx, queryTimeout)
 		err := conn.QueryRow(limited, query).Scan(&s.xmin, &s.xmax, &s.running)
-		if cancel(); err != nil || good(&s) {
+		cancel()
+		if err != nil || good(&s) {
 			return &s, err
 		}
-		if err := follow.Sleep(ctx, min(time.Since(began)/4, 100*time.Millisecond)); err != nil {
+		if err := nap.Sleep(ctx, min(time.Since(began)/4, 100*time.Millisecond)); err != nil {
 			return nil, err
 		}
 	}

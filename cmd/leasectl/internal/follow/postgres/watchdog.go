@@ -25,6 +25,7 @@ type watchdog struct {
 	oldest    string   // the id of the oldest transaction in the last round
 	tables    []api.Harm
 	tablesDue time.Time
+	tablesOf  *catalog   // the session's, when the tables were read
 	harms     []api.Harm // of the last round
 	warned    loglimit.Limiter
 }
@@ -73,10 +74,15 @@ func (w *watchdog) round(ctx context.Context, s *session) (err error) {
 	if err != nil {
 		return err
 	}
-	if began := time.Now(); began.After(w.tablesDue) {
+	began, due, known := time.Now(), w.tablesDue, s.catalog.Load()
+	if known == w.tablesOf && s.hasSlot.Load() && s.waitsSince.Load() == nil && len(w.tables) == 0 { // the heartbeats would have found DDL
+		due = due.Add(30 * time.Second)
+	}
+	if began.After(due) {
 		if w.tables, err = rejectingTables(ctx, w.conn, w.Publication()); err != nil {
 			return err
 		}
+		w.tablesOf = known
 		w.tablesDue = began.Add(min(50*time.Since(began), 30*time.Second)) // thousands of partitions must not keep the server busy
 	}
 	w.report(ctx, slices.Concat(w.tables, harms))

@@ -47,6 +47,9 @@ func addOverview(s *render.Screen, v *api.Overview) {
 	s.Table(hot)
 	s.Table(blocked)
 	s.Table(kindsTable(v.Kinds))
+	for _, c := range v.Connectors {
+		s.Line(render.Plain, c.Verdict)
+	}
 	changes := render.NewTable("MISSES#", "CAUSED BY CHANGES OF")
 	for _, c := range v.Changes {
 		changes.Add(c.Misses, c.Source)
@@ -68,15 +71,23 @@ func prefixText(prefix api.Name) string {
 }
 
 func kindsTable(kinds []api.Kind) *render.Table {
-	t := render.NewTable("READS#", "HITS#", "LOAD#", "WHY IT MISSES", "KIND OR STATEMENT")
+	t := render.NewTable("READS#", "HITS#", "LOAD#", "SAVED#", "WHY IT MISSES", "KIND OR STATEMENT")
 	for _, k := range kinds[:min(len(kinds), topKinds)] {
 		cause, source := diagnosis.MainCause(&k)
-		t.Add(k.Reads, shareText(float64(k.Hits), float64(k.Reads)), microsText(k.LoadUS/max(1, k.Loads)), cmp.Or(source, cause, "-"), strings.TrimSpace(k.Prefix+" "+k.Statement))
+		t.Add(k.Reads, shareText(float64(k.Hits), float64(k.Reads)), microsText(k.LoadUS/max(1, k.Loads)), savedText(k.Savings),
+			cmp.Or(source, cause, "-"), strings.TrimSpace(k.Prefix+" "+k.Statement))
 	}
 	if len(kinds) > topKinds {
-		t.Add("", "", "", "", fmt.Sprintf("(%d more with -o json)", len(kinds)-topKinds))
+		t.Add("", "", "", "", "", fmt.Sprintf("(%d more with -o json)", len(kinds)-topKinds))
 	}
 	return t
+}
+
+func savedText(s api.Savings) string {
+	if s.NetUS() < 0 {
+		return "-" + microsText(-s.NetUS())
+	}
+	return microsText(s.NetUS())
 }
 
 func loadsTable(loads []api.Loads) *render.Table {

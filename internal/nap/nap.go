@@ -1,0 +1,23 @@
+// Package nap has sleeps of less than a millisecond. An idle Go program on Linux rounds its timers up to that.
+package nap
+
+import (
+	"context"
+	"time"
+)
+
+const longest = 3 * time.Millisecond
+
+// Sleep returns the error of ctx if that ends first. A short sleep blocks a thread, and is not interrupted.
+func Sleep(ctx context.Context, d time.Duration) error {
+	if d < longest {
+		sleep(d)
+		return ctx.Err()
+	}
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,66 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leasecache/leasecache/internal/reserved"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// statementsByNamespace adds up the kinds of connectors. The Prefix of each sum is its namespace.
+func statementsByNamespace(kinds []api.Kind) (sums []api.Kind) {
+	for _, k := range kinds {
+		end := strings.LastIndex(strings.TrimSuffix(k.Prefix, ":"), reserved.MarkerPrefix)
+		if k.Statement == "" || end < 0 {
+			continue
+		}
+		k.Prefix = k.Prefix[:end]
+		i := slices.IndexFunc(sums, func(sum api.Kind) bool { return sum.Prefix == k.Prefix })
+		if i < 0 {
+			i, sums = len(sums), append(sums, api.Kind{})
+		}
+		sums[i].Add(&k)
+	}
+	return sums
+}
+
+func connectorOf(namespace string) string {
+	if namespace == "" {
+		return "The connector"
+	}
+	return fmt.Sprintf("The connector of the namespace %q", namespace)
+}
+
+func sumConnectors(kinds []api.Kind) (all []api.Connector) {
+	for _, sum := range statementsByNamespace(kinds) {
+		if sum.Savings == (api.Savings{}) {
+			continue
+		}
+		verdict := "pays"
+		if sum.Savings.NetUS() <= 0 {
+			verdict = "does not pay"
+		}
+		all = append(all, api.Connector{
+			Namespace: sum.Prefix, ForMS: sum.ForMS, Reads: sum.Reads, Savings: sum.Savings,
+			Verdict: fmt.Sprintf("%s %s: in the last minute, hits saved the database %s, and misses and barriers cost it %s.",
+				connectorOf(sum.Prefix), verdict, micros(sum.Savings.AvoidedUS), micros(sum.Savings.OverheadUS)),
+		})
+	}
+	return all
+}
+
+func costlyConnectors(o *api.Overview) (all findings) {
+	for _, c := range o.Connectors {
+		if c.Savings.NetUS() < 0 && c.Reads >= seldomReads && c.ForMS >= warmUpMS && !found(o, "follower", "mapping") {
+			all = append(all, api.Finding{
+				Problem: connectorOf(c.Namespace) + " costs the database more than it saves",
+				Detail:  c.Verdict + " Decoding the log for the follower costs more on top of that.",
+				Cure:    "If this is the program's usual load, and its costliest statements cannot be made to hit, remove the connector, and then its follower.",
+				Command: "leasectl top",
+			})
+		}
+	}
+	return all
+}
