@@ -27,7 +27,7 @@ type Client struct {
 	// This package follows the protocol of leases and intents, and calls the program's loaders and write functions. DESIGN.md shows
 	// the layers below it.
 	//
-	// The client keeps no values beyond the calls that want them, except for the time that a node grants (cache.Near). It
+	// The client keeps no values beyond the calls that want them, except while a node vouches for them (cache.Near, compound.Memory). It
 	// keeps these invariants:
 	//
 	//   - A reader shares only a load that began after its own call (sharedReads).

@@ -165,6 +165,9 @@ func (k *call) ask(readers []*reader, limit time.Duration) {
 func (k *call) requests(readers []*reader) []routing.Item {
 	options := k.o.read(k.c.o.Fencer != nil)
 	usual := k.c.readRequest("", &options, flagsValue)
+	if k.o.typed != nil && k.o.typed.InMemory {
+		usual.Echo.Flags = flagsAll // for the time to live
+	}
 	items := make([]routing.Item, len(readers))
 	for i, r := range readers {
 		req := usual

@@ -74,9 +74,10 @@ type freshness struct {
 
 // sampledHit is a hit that is to be compared.
 type sampledHit struct {
-	ctx  context.Context
-	key  string
-	load compound.Loader // nil if the hit cannot be compared
+	ctx      context.Context
+	key      string
+	load     compound.Loader  // nil if the hit cannot be compared
+	inMemory *compound.Source // nil unless it came from the client's memory
 }
 
 // oldValue is a value that differed from the database.
@@ -148,7 +149,7 @@ func (f *freshness) run() {
 // compare makes the three steps. It reports nothing if the value has changed meanwhile, or if a step fails.
 func (f *freshness) compare(h sampledHit) {
 	c := f.c
-	first, err := c.Peek(c.router.Context(), h.key)
+	first, err := f.read(h)
 	if err != nil || first.Status != Hit {
 		return
 	}
@@ -172,7 +173,7 @@ func (f *freshness) compare(h sampledHit) {
 	if !routing.Sleep(c.router.Context(), time.Until(known.since.Add(f.o.Grace))) {
 		return
 	}
-	again, err := c.Peek(c.router.Context(), h.key)
+	again, err := f.read(h)
 	if err != nil || again.Status != Hit || again.Version != first.Version {
 		return
 	}
@@ -186,6 +187,20 @@ func (f *freshness) compare(h sampledHit) {
 		c.o.Logger.Warn("leasecache: the cache has an older value than the database; a write may have bypassed the client",
 			"key", warning.WithoutID(h.key), "stale_for", staleFor, omitted)
 	}
+}
+
+// read returns what a reader would get from the place of the hit. A result in memory has no parts.
+func (f *freshness) read(h sampledHit) (LeaseResult, error) {
+	c, ctx := f.c, f.c.router.Context()
+	if h.inMemory == nil {
+		return c.Peek(ctx, h.key)
+	}
+	c.parts.ReadMarkers(ctx) // it renews the copy of the announcement
+	kept := c.parts.Memory.Find(ctx, h.inMemory, h.key, time.Now())
+	if kept == nil {
+		return LeaseResult{Status: Empty}, nil
+	}
+	return LeaseResult{Status: Hit, Value: []byte(kept.Stored()), Version: kept.Version}, nil
 }
 
 // load calls the loader as a read does that misses, but never takes the result of another reader, which may come from the

@@ -38,13 +38,7 @@ func (h hooks) NewKind(name, statement string, coldLoads int64) *compound.Kind {
 
 func (h hooks) CopyCounter(kind string) func(context.Context) {
 	counts := h.c.stats.kinds.of(kind)
-	return func(ctx context.Context) {
-		counts.copyHits.add()
-		h.c.reportSoon(counts)
-		if list := h.c.observers.Load(); list != nil {
-			list.read(ctx, ReadEvent{Result: ReadCopy, Kind: kind, Keys: 1})
-		}
-	}
+	return func(ctx context.Context) { h.c.countCopy(ctx, kind, counts) }
 }
 
 func (h hooks) CountDirect(ctx context.Context, kind, cause string, began time.Time, err error) {

@@ -87,7 +87,7 @@ const (
 	ReadShared                         // the loader of another call, perhaps in another client
 	ReadWithoutCache                   // the loader of this call, because the cache was unavailable
 	ReadFailed                         // nowhere: the read ended with another error
-	ReadCopy                           // a copy in this process: see cache.Near
+	ReadCopy                           // a copy in this process: see cache.Near and sqlcache.Connector
 
 	readResults
 )
@@ -180,6 +180,15 @@ func (c *Client) countRead(ctx context.Context, e *ReadEvent, came time.Time) {
 	if list := c.observers.Load(); list != nil {
 		e.Duration = time.Since(came)
 		list.read(ctx, *e)
+	}
+}
+
+// countCopy is countRead for a hit in this process.
+func (c *Client) countCopy(ctx context.Context, kind string, counts *kindCounters) {
+	counts.copyHits.add()
+	c.reportSoon(counts)
+	if list := c.observers.Load(); list != nil {
+		list.read(ctx, ReadEvent{Result: ReadCopy, Kind: kind, Keys: 1})
 	}
 }
 

@@ -86,7 +86,8 @@ type Options struct {
 	// MaxValue is the largest value accepted from the server, in bytes [64 MiB; at least
 	// 1 MiB].
 	MaxValue int
-	// NearBytes limits the copies that caches with the option cache.Near keep in this process [32 MiB].
+	// NearBytes limits the copies that caches with the option cache.Near keep in this process, together with the results that
+	// sqlcache.Connector keeps there [32 MiB; negative: none].
 	NearBytes int
 
 	// RequireCache makes Get and GetMulti fail when the cache cannot be reached, instead
@@ -143,7 +144,7 @@ func (o Options) withDefaults() (Options, error) {
 	setDefault(&o.MaxWait, defaultMaxWait)
 	setDefault(&o.Intent, 5*time.Second)
 	for name, n := range map[string]int{
-		"PoolSize": o.PoolSize, "WaitConns": o.WaitConns, "Attempts": o.Attempts, "MaxValue": o.MaxValue, "NearBytes": o.NearBytes,
+		"PoolSize": o.PoolSize, "WaitConns": o.WaitConns, "Attempts": o.Attempts, "MaxValue": o.MaxValue,
 	} {
 		if n < 0 {
 			return o, fmt.Errorf("%w: %s is negative", ErrInvalid, name)

@@ -8,7 +8,7 @@ import (
 // Stats has the counters of a client since it was created.
 type Stats struct {
 	Hits          uint64            // reads with a value, or a negative entry, from the cache
-	CopyHits      uint64            // the part of Hits that came from a copy in this process, with cache.Near
+	CopyHits      uint64            // the part of Hits that came from a copy in this process, with cache.Near or sqlcache.Connector
 	NegativeHits  uint64            // the part of Hits that were negative entries
 	StaleHits     uint64            // the part of Hits that were stale values, with WithStale
 	Misses        uint64            // reads that got a lease and no value

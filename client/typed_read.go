@@ -16,7 +16,10 @@ import (
 
 // Read implements hook.Client.
 func (h hooks) Read(ctx context.Context, read *hook.Read) {
-	c, plan := h.c, read.Plan
+	c, plan, came := h.c, read.Plan, time.Now()
+	if read.InMemory && c.serveFromMemory(ctx, read, came) {
+		return
+	}
 	if plan == compound.Undecided {
 		plan = read.Source.Plan(ctx, read.Keys...)
 	}
@@ -25,7 +28,7 @@ func (h hooks) Read(ctx context.Context, read *hook.Read) {
 	o.direct, o.source = plan != compound.Fill, plan == compound.Bypass
 	o.maxWait = min(o.maxWait, cmp.Or(read.MaxWait, maxLength), cmp.Or(read.Timeout, maxLength))
 	if len(read.Keys) == 1 {
-		read.Results[0] = c.getTyped(ctx, read.Keys[0], &o)
+		read.Results[0] = c.getTyped(ctx, read.Keys[0], &o, came)
 		return
 	}
 	results, _ := c.getMulti(ctx, read.Keys, nil, &o)
@@ -34,21 +37,39 @@ func (h hooks) Read(ctx context.Context, read *hook.Read) {
 	}
 }
 
-func (c *Client) getTyped(ctx context.Context, key string, o *getOptions) compound.Result {
-	k := c.newSingle(ctx, key, nil, o, time.Now())
+func (c *Client) serveFromMemory(ctx context.Context, read *hook.Read, came time.Time) bool {
+	key, source := read.Keys[0], read.Source
+	kept := c.parts.Memory.Find(ctx, source, key, came)
+	if kept == nil {
+		return false
+	}
+	read.Decoded = kept.Decoded
+	source.NoteHit(key)
+	if f := c.sampler(ctx, key); f != nil {
+		f.offer(sampledHit{ctx: ctx, key: key, load: laterLoader(nil, read), inMemory: source})
+	}
+	c.countCopy(ctx, source.Name, c.stats.kinds.of(source.Name))
+	return true
+}
+
+func (c *Client) getTyped(ctx context.Context, key string, o *getOptions, came time.Time) compound.Result {
+	k := c.newSingle(ctx, key, nil, o, came)
 	defer k.release()
-	r := &k.reader
+	r, mark := &k.reader, c.parts.Memory.Mark()
 	if !o.source {
 		k.check.Guess(key)
 	}
-	if o.direct || k.check.HasGuess() {
-		k.ask([]*reader{r}, c.o.RequestTimeout)
+	if o.direct || o.typed.InMemory || k.check.HasGuess() {
+		k.ask([]*reader{r}, max(c.o.RequestTimeout-time.Since(came), c.o.RequestTimeout/2))
 	} else {
 		var first firstRead
 		first.do(ctx, c, key, o)
 		r.reply, r.err = first.result(ctx, c, key, o, k.came)
 	}
 	k.complete()
+	if left := r.reply.TTL - time.Second; o.typed.InMemory && r.event.Result == ReadHit && r.err == nil && left > 0 { // the node rounds the time up
+		c.parts.Memory.Keep(&r.verdict, o.typed.Decoded, r.reply.Version, mark, came.Add(left))
+	}
 	return compound.Result{Value: compound.Value(r.value), Err: r.err}
 }
 

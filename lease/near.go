@@ -20,3 +20,6 @@ func (t *Table) grantNear(now int64, hash uint64, key []byte, q *Read, a *Answer
 	}
 	return q.Near.Grant(now, min(cmp.Or(a.Item.Expires, math.MaxInt64), t.followed.provenUntil(key)), hash)
 }
+
+// Steady reports whether the shard neither is in doubt nor has a flush pending, so that only commands void its values.
+func (t *Table) Steady() bool { return t.flushAt == 0 && t.doubtBelow == 0 }

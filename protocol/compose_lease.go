@@ -117,6 +117,11 @@ func (c *composer) ownFlags(b []byte) []byte {
 		if c.HasMapVersion {
 			b = appendFlag(b, 'm', c.MapVersion)
 		}
+	case VerbLU:
+		if c.HasAck {
+			b = appendFlag(b, 'a', c.Ack)
+		}
+		b = appendIf(b, c.Near, 'N')
 	case VerbLN:
 		if c.LeaseFor <= 0 {
 			c.fail("ln needs a duration")

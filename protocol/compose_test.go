@@ -38,6 +38,7 @@ func TestComposedLines(t *testing.T) {
 		"lp a\r\n":                {Verb: VerbLP, Key: a},
 		"lt a\r\n":                {Verb: VerbLT, Key: a},
 		"lf a L7\r\n":             {Verb: VerbLF, Key: a, Token: 7, HasToken: true},
+		"lu a a7 N\r\n":           {Verb: VerbLU, Key: a, Ack: 7, HasAck: true, Near: true},
 		"lm m7\r\n":               {Verb: VerbLM, MapVersion: 7, HasMapVersion: true},
 		"lm\r\n":                  {Verb: VerbLM},
 		"le a L9 e3000\r\n":       {Verb: VerbLE, Key: a, Token: 9, HasToken: true, LeaseFor: 3 * time.Second},

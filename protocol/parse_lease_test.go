@@ -192,6 +192,8 @@ func TestLeaseErrors(t *testing.T) {
 		"ln a":      "no duration: flag e",
 		"ln a e0":   "zero duration of flag e",
 		"ln a e1 a": "bad argument of flag a",
+		"lu":        "no key",
+		"lu a ax":   "bad argument of flag a",
 		"ln":        "no key",
 	}
 	for in, want := range withKey {

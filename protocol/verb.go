@@ -52,6 +52,7 @@ const (
 	VerbLN       // near session
 	VerbLE       // extend a lease
 	VerbLP       // flush a prefix
+	VerbLU       // list the changes under a prefix
 	verbCount
 )
 
@@ -108,6 +109,7 @@ var verbNames = [verbCount]string{
 	VerbLN:            "ln",
 	VerbLE:            "le",
 	VerbLP:            "lp",
+	VerbLU:            "lu",
 }
 
 var verbByName = func() map[string]Verb {

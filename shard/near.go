@@ -10,3 +10,11 @@ const (
 	// NearWait is when a grant is over by any other clock: it allows for 20 % drift, and 10 ms more.
 	NearWait = NearLength + NearLength/5 + 10*time.Millisecond
 )
+
+// A list of changes can bring a lease, within which a client uses all its results without asking. Writers wait for it as for a copy.
+const (
+	// ListLease is its length, by the client's clock and from the sending of its request.
+	ListLease = time.Millisecond
+	// ListWait is when it is over by any other clock.
+	ListWait = ListLease + ListLease/5
+)

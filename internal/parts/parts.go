@@ -8,6 +8,7 @@ package parts
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -54,14 +55,25 @@ func Parse(b []byte) (List, bool) {
 	return l, true
 }
 
-// Find returns the digest that a stored list has for a key.
-func Find(b []byte, key string) (_ Digest, ok bool) {
-	for len(b) > 0 && len(b) > int(b[0])+len(Digest{}) {
-		end := 1 + int(b[0])
-		if string(b[1:end]) == key {
-			return Digest(b[end:]), true
+// All returns the keys and digests of a stored list, up to any damage.
+func All(list []byte) iter.Seq2[[]byte, Digest] {
+	return func(yield func([]byte, Digest) bool) {
+		for b := list; len(b) > 0 && len(b) > int(b[0])+len(Digest{}); {
+			end := 1 + int(b[0])
+			if !yield(b[1:end], Digest(b[end:])) {
+				return
+			}
+			b = b[end+len(Digest{}):]
 		}
-		b = b[end+len(Digest{}):]
+	}
+}
+
+// Find returns the digest that a stored list has for a key.
+func Find(list []byte, key string) (_ Digest, ok bool) {
+	for part, digest := range All(list) {
+		if string(part) == key {
+			return digest, true
+		}
 	}
 	return Digest{}, false
 }

@@ -6,8 +6,9 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// followFloor frees the values of an open shard if it was flushed since the last call. The bucket is locked.
+// followFloor frees the values of an open shard if it was flushed since the last call, and tells the lists. The bucket is locked.
 func (w *Owner) followFloor(s *localShard) {
+	w.updateLists(s)
 	if floor := s.table.Floor(); floor != s.knownFloor {
 		s.knownFloor = floor
 		s.store.rows.Clear() // only to spare their reads

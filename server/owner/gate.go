@@ -3,6 +3,7 @@ package owner
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/lease"
@@ -48,6 +49,7 @@ type session struct {
 	mu    sync.Mutex
 	id    shard.Session // 0 is none
 	ended shard.Session // the newest session that has ended; calls for it and for older ones are ignored
+	until atomic.Int64  // as in the buckets, for readers without a lock
 }
 
 // Suspend closes all gates and rejects the parked readers. The values stay (but see suspended.go), and Extend
@@ -58,6 +60,7 @@ func (w *Owner) Suspend(id shard.Session) {
 	if w.session.id != id {
 		return
 	}
+	w.session.until.Store(0)
 	for i := range w.buckets {
 		b := &w.buckets[i]
 		b.mu.Lock()
@@ -85,6 +88,7 @@ func (w *Owner) Extend(id shard.Session, until int64) bool {
 	}
 	continues := w.session.id == id
 	w.session.id = id
+	w.session.until.Store(until)
 	for i := range w.buckets {
 		b := &w.buckets[i]
 		b.mu.Lock()
@@ -138,6 +142,7 @@ func (w *Owner) lapse(id shard.Session, look func(*localShard)) {
 		return
 	}
 	w.session.id = 0
+	w.session.until.Store(0)
 	for i := range w.buckets {
 		b := &w.buckets[i]
 		b.mu.Lock()
@@ -196,6 +201,7 @@ func (w *Owner) Open(id shard.ID, st Start) error {
 	}
 	s.tenure, s.noted, s.open, s.opened = st.Epoch, st.Noted, true, now
 	s.opening = w.openings.Add(1)
+	w.updateLists(s)
 	w.weigh(s)
 	return nil
 }
@@ -229,6 +235,7 @@ func (w *Owner) close(s *localShard) {
 		return
 	}
 	s.open, s.moving, s.noted = false, false, shard.Note{}
+	w.updateLists(s)
 	s.table.Close(lease.NotOwner)
 	s.table.Forget()
 	s.store.rows.Clear()

@@ -194,7 +194,7 @@ func (w *Caller) Abort(now int64, hash uint64, key []byte, by lease.Ends) (out l
 		return 0, false, err
 	}
 	if gaveBack = s.table.GiveBack(now, hash, key, by.Token); !gaveBack {
-		w.holdReply(s, now, hash)
+		w.holdReply(s, now, hash, key)
 		w.noteRemoval(s, now, hash)
 		by.Aborted = true
 		out = s.table.End(now, hash, key, by)
@@ -248,7 +248,7 @@ func (w *Caller) Meta(now int64, hash uint64, key []byte, q lease.Meta, v lease.
 		return false, err
 	}
 	if q.Touch {
-		w.holdReply(s, now, hash)
+		w.holdReply(s, now, hash, key)
 		w.noteExpiry(s, now, hash, q.Expires)
 	}
 	found := s.table.Meta(now, hash, key, q, v)

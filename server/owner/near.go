@@ -92,10 +92,12 @@ func (g nearGrants) Grant(now, end int64, hash uint64) bool {
 	return true
 }
 
-// holdReply makes the reply to a command wait for the copies of a key. The bucket is locked.
-func (w *Caller) holdReply(s *localShard, now int64, hash uint64) {
+// holdReply lists the change of a key, and makes the reply wait for its copies and for the lease of its list. The bucket is locked.
+func (w *Caller) holdReply(s *localShard, now int64, hash uint64, key []byte) {
+	w.hold = max(w.hold, w.lists.Add(key, hash))
 	notes := &s.bucket.near
-	if notes.noteChange(now, hash); notes.end != 0 {
+	notes.noteChange(now, hash)
+	if notes.end != 0 {
 		w.hold = max(w.hold, notes.endOf(w.realClock(), hash))
 	}
 }
@@ -111,6 +113,9 @@ func (w *Caller) HoldForCopies(hash uint64) {
 // holdForAll makes the next reply wait for all copies that were granted so far. It follows a flush.
 func (w *Caller) holdForAll() {
 	at := w.realClock()
+	if end := w.lists.LeaseEnd(); end > at {
+		w.hold = max(w.hold, end)
+	}
 	for i := range w.buckets {
 		b := &w.buckets[i]
 		b.mu.Lock()
@@ -123,6 +128,9 @@ func (w *Caller) holdForAll() {
 
 // Holds reports whether a command since the last TakeHold has concerned a key with copies.
 func (w *Caller) Holds() bool { return w.hold != 0 }
+
+// HoldLeft returns how long those commands must still wait.
+func (w *Caller) HoldLeft() time.Duration { return max(0, w.hold-w.realClock()) }
 
 // TakeHold returns when those commands may be acknowledged. It is rounded up to milliseconds, so that replies can share a timer.
 func (w *Caller) TakeHold() time.Time {

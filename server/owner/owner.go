@@ -13,6 +13,7 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/disk"
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/internal/changes"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -73,6 +74,7 @@ type Owner struct {
 	buckets       []bucket
 	tags          *lease.TagTable
 	followed      *lease.Followed
+	lists         *changes.Lists
 	sweep         tagSweep
 	upkeep        upkeep
 	lastBatch     atomic.Int64 // when values of a move last arrived; 0 for never
@@ -118,6 +120,7 @@ type localShard struct {
 	id      shard.ID
 	open    bool // the gate: if it is closed, no command has an effect
 	moving  bool // the gate is closed for a planned move, and the state is kept; see Leave
+	inLists bool // see updateLists
 	weighed bool // it counts for the bucket's share of the memory; see weigh
 	bucket  *bucket
 	tokens  *lease.Sequence
@@ -137,7 +140,7 @@ type localShard struct {
 	overtaken   shard.Epoch   // batches of earlier epochs are late; see DropOvertaken
 	emptied     uint32        // the last epoch in which dropUnserved has run out of tokens
 	knownFloor  lease.Token   // see followFloor
-	nearEnd     time.Duration // of its last near copy
+	nearEnd     time.Duration // of its last near copy, or of the last lease of a list that has covered it
 }
 
 // Options of an Owner. Limits are those of one shard, except that all shards share the tags.
@@ -173,6 +176,7 @@ func New(o Options) *Owner {
 		followed:     new(lease.Followed),
 	}
 	w.Caller.Owner = w
+	w.lists = changes.New(o.Keeper.Shards(), w.realClock)
 	w.initEvents(o.Events)
 	if w.checkedClock == nil {
 		w.checkedClock = w.clock
@@ -270,6 +274,7 @@ func (w *Owner) Stop(ctx context.Context) error {
 			if s.open {
 				s.table.Advance(now)
 				s.table.Close(lease.Unavailable)
+				w.updateLists(s)
 			}
 		}
 		b.mu.Unlock()

@@ -24,6 +24,7 @@ func (w *Caller) RepeatDelete(now, sent int64, hash uint64, key []byte) error {
 	w.noteRemoval(s, sent, hash)
 	replaced, _ := s.bucket.changes.store(hash).changedAfter(sent, hash, w.Sender.Conn)
 	if !replaced {
+		w.lists.Add(key, hash)
 		s.table.Delete(now, hash, key)
 	}
 	return nil
@@ -34,7 +35,7 @@ func (w *Caller) RepeatFlush(now int64, id shard.ID, prefix string, rootLength i
 	s := &w.shards[id]
 	s.bucket.mu.Lock()
 	defer s.bucket.mu.Unlock()
-	return w.flushShard(s, now, func(s *localShard) {
+	return w.flushShard(s, now, prefix, func(s *localShard) {
 		if prefix == "" {
 			s.table.Flush(now, now)
 			return

@@ -52,6 +52,7 @@ func (w *Owner) dropUnserved(s *localShard, now int64, drop func()) {
 		s.table.DropAll(now)
 		s.emptied = s.tokens.Epoch()
 	}
+	w.lists.Restart("")
 	w.followFloor(s)
 }
 

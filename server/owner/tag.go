@@ -53,30 +53,30 @@ func (w *Owner) bumpInShards(now int64, tag []byte, done func(shard.ID), f func(
 // Flush voids all values in every shard, now or at the time at. done and the errors are as for
 // BumpTag.
 func (w *Caller) Flush(now, at int64, done func(shard.ID)) error {
-	return w.flushEachShard(now, done, func(s *localShard) { s.table.Flush(now, at) })
+	return w.flushEachShard(now, "", done, func(s *localShard) { s.table.Flush(now, at) })
 }
 
 // FlushPrefix is Flush for the keys with a prefix. It voids no key outside of the root: see lease.Table.FlushPrefix.
 func (w *Caller) FlushPrefix(now int64, prefix string, rootLength int, done func(shard.ID)) error {
-	return w.flushEachShard(now, done, func(s *localShard) {
+	return w.flushEachShard(now, prefix, done, func(s *localShard) {
 		s.table.FlushPrefix(now, prefix, rootLength)
 		w.sweepSoon(s.bucket)
 	})
 }
 
 // flushEachShard also flushes the suspended shards, but does not count them as done.
-func (w *Caller) flushEachShard(now int64, done func(shard.ID), flush func(*localShard)) error {
+func (w *Caller) flushEachShard(now int64, prefix string, done func(shard.ID), flush func(*localShard)) error {
 	defer w.holdForAll()
 	return w.visitShards(done, func(s *localShard) error {
 		if s.suspended(now) {
 			w.dropUnserved(s, now, func() { flush(s) })
 		}
-		return w.flushShard(s, now, flush)
+		return w.flushShard(s, now, prefix, flush)
 	})
 }
 
 // flushShard calls flush if the shard is served. The bucket is locked.
-func (w *Caller) flushShard(s *localShard, now int64, flush func(*localShard)) error {
+func (w *Caller) flushShard(s *localShard, now int64, prefix string, flush func(*localShard)) error {
 	if err := s.checkGate(now); err != nil {
 		return err
 	}
@@ -84,6 +84,7 @@ func (w *Caller) flushShard(s *localShard, now int64, flush func(*localShard)) e
 		return err
 	}
 	flush(s)
+	w.lists.Restart(prefix)
 	s.flushes.merge(lastChange{conn: w.Sender.Conn, at: now})
 	w.followFloor(s)
 	w.wake(s.bucket, s.table.NextDue())

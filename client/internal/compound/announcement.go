@@ -18,8 +18,10 @@ type announcementCopy struct {
 }
 
 // copy returns nil unless the copy lasts by both clocks. The monotonic clock stands still while the machine sleeps.
-func (c *Checker) copy() *announcementCopy {
-	a, now := c.announcement.Load(), time.Now()
+func (c *Checker) copy() *announcementCopy { return c.copyAt(time.Now()) }
+
+func (c *Checker) copyAt(now time.Time) *announcementCopy {
+	a := c.announcement.Load()
 	if a == nil || !now.Before(a.CopyEnd) || now.UnixNano() >= a.CopyEnd.UnixNano() || a.generation != c.Near.Generation.Load() {
 		return nil
 	}

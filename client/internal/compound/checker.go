@@ -24,7 +24,8 @@ import (
 // has seen. Whatever it forgets costs only time.
 type Checker struct {
 	Config
-	Near Near
+	Memory Memory
+	Near   Near
 	// AlwaysCache is for tests of coherence, which write so often that no query would be worth caching.
 	AlwaysCache bool
 	Unconfirmed Unconfirmed
@@ -84,6 +85,7 @@ func NewChecker(config Config) *Checker {
 		lives:  sync.OnceValue(func() *lifeTable { return new(lifeTable) }),
 	}
 	c.Near.Free.Store(int64(config.NearBytes))
+	c.Memory.init(c)
 	return c
 }
 

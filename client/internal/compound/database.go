@@ -51,9 +51,10 @@ func (s *Source) SetDatabase(db Database) {
 // owns reports whether the cached queries in a value, if it has any, have read the database that the loader would read.
 func (s *Source) owns(ctx context.Context, list []byte) bool {
 	announcement, has := parts.Find(list, reserved.AnnouncementKey)
-	if !has {
-		return true
-	}
+	return !has || s.ownsUnder(ctx, announcement)
+}
+
+func (s *Source) ownsUnder(ctx context.Context, announcement parts.Digest) bool {
 	db, known := s.database.Load().(Database)
 	if !known {
 		db = &s.Checker.databases

@@ -25,6 +25,10 @@ type Read struct {
 	// Timeout ends each wait for another reader's load, also within this client. 0 is none.
 	Timeout time.Duration
 	Grant   *Grant // nil unless the reader wants a near copy
+
+	// InMemory lets the client keep the result of a single key in its memory. Decode must then set Decoded. A hit from the memory sets it instead.
+	InMemory bool
+	Decoded  compound.Decoded
 }
 
 // Caller has the two steps of a Read that the client cannot do. The client calls its methods in the goroutine of the read.

@@ -452,6 +452,8 @@ func (e *executor) execute(req *protocol.Request) bool {
 		e.shardMap(req)
 	case protocol.VerbLE:
 		e.leaseExtend(req)
+	case protocol.VerbLU:
+		e.listChanges(req)
 	case protocol.VerbLN:
 		e.nearSession(req)
 	case protocol.VerbVersion:

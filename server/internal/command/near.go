@@ -36,7 +36,8 @@ func (n *Node) takeHold(by *owner.Caller) time.Time {
 // follows a command that has succeeded. With q there may be no reply to say so.
 func (n *Node) passHold(by *owner.Caller, echo *protocol.Echo) {
 	if echo.Early && !echo.Quiet && by.Holds() {
-		left := max(0, time.Until(n.takeHold(by)))
+		left := by.HoldLeft()
+		n.takeHold(by)
 		echo.HoldMillis = max(echo.HoldMillis, uint16((left+time.Millisecond-1)/time.Millisecond))
 	}
 }

@@ -30,18 +30,22 @@ type cachedQuery struct {
 // get reads through the cache. The loader runs in the caller's goroutine, because it uses the caller's connection.
 func (q *query) get(ctx context.Context) (driver.Rows, error) {
 	k := q.conn.connector
-	c := &cachedQuery{query: *q, ctx: ctx, keys: [1]string{q.key}}
+	c := &q.conn.cached
+	defer func() { *c = cachedQuery{} }()
+	c.query, c.ctx, c.keys[0] = *q, ctx, q.key
 	c.Read = hook.Read{Source: &q.statement.kind.Source, Caller: c, Keys: c.keys[:], Results: c.results[:], InCaller: true, Timeout: q.conn.session.timeout}
-	c.Plan, c.MaxWait = q.plan, max(within(ctx, math.MaxInt64), 1)
+	c.InMemory, c.Plan, c.MaxWait = true, q.plan, max(within(ctx, math.MaxInt64), 1)
 	k.hooks.Read(ctx, &c.Read)
-	switch {
+	switch copied, tracked := c.rows.(*rows); {
+	case tracked:
+		return q.withScanner(ctx, copied)
 	case c.loaded:
 		return c.rows, c.err
 	case c.results[0].Err != nil:
 		return q.pass(ctx)
 	}
 	k.statements.noteHit()
-	return c.rows, nil
+	return q.withScanner(ctx, &cursor{result: c.Decoded.(*result)})
 }
 
 var errNoResult = errors.New("the value is no result of a query")
@@ -54,7 +58,7 @@ func (q *cachedQuery) Decode(_ context.Context, _ string, v compound.Value) erro
 	if decoded == nil {
 		return errNoResult
 	}
-	q.rows = decoded
+	q.Decoded = decoded
 	return nil
 }
 

@@ -1,10 +1,10 @@
 package connector
 
 import (
+	"bytes"
 	"cmp"
 	"database/sql/driver"
 	"encoding/binary"
-	"io"
 	"math"
 	"reflect"
 	"slices"
@@ -55,14 +55,14 @@ func encode(all columns, rows [][]driver.Value) (_ []byte, ok bool) {
 	return w.bytes, !w.failed
 }
 
-// decode takes a value with its parts, and returns nil if that is no result. The rows use the memory of data.
-func decode(flags uint32, data []byte) *rows {
+// decode takes a value with its parts, and returns nil if that is no result.
+func decode(flags uint32, data []byte) *result {
 	list, _, data := reserved.SplitParts(flags, data)
-	r := reader{rest: data, failed: list == nil}
+	r := reader{stored: string(data), rest: data, failed: list == nil}
 	all := make(columns, r.below(len(data)+1))
 	for i := range all {
 		all[i] = column{
-			name: string(r.bytes()), typeName: string(r.bytes()), scanType: scanTypes[r.below(len(scanTypes))],
+			name: r.text(), typeName: r.text(), scanType: scanTypes[r.below(len(scanTypes))],
 			length: r.number(), precision: r.number(), scale: r.number(),
 			nullable: r.flag(), hasLength: r.flag(), hasPrecision: r.flag(), hasNullable: r.flag(),
 		}
@@ -78,13 +78,7 @@ func decode(flags uint32, data []byte) *rows {
 	if r.failed || len(r.rest) > 0 {
 		return nil
 	}
-	return &rows{columns: all, close: func() error { return nil }, next: func() (row []driver.Value, _ error) {
-		if left == 0 {
-			return nil, io.EOF
-		}
-		row, values, left = values[:len(all)], values[len(all):], left-1
-		return row, nil
-	}}
+	return newResult(r.stored, all, left, values)
 }
 
 type writer struct {
@@ -175,6 +169,7 @@ func location(name string) *time.Location {
 
 // reader returns nonsense once it has failed.
 type reader struct {
+	stored string // a copy of all bytes, which the names of the columns share
 	rest   []byte
 	failed bool
 }
@@ -204,6 +199,12 @@ func (r *reader) bytes() (b []byte) {
 	return b
 }
 
+func (r *reader) text() string {
+	length := len(r.bytes())
+	end := len(r.stored) - len(r.rest)
+	return r.stored[end-length : end]
+}
+
 func (r *reader) value() driver.Value {
 	switch r.below(tagFixedTime + 1) {
 	case tagInteger:
@@ -215,7 +216,7 @@ func (r *reader) value() driver.Value {
 	case tagText:
 		return string(r.bytes())
 	case tagBytes:
-		return r.bytes()
+		return bytes.Clone(r.bytes())
 	case tagNilBytes:
 		return []byte(nil)
 	case tagTime:

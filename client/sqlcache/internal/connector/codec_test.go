@@ -21,8 +21,8 @@ func TestResultsComeBackExactly(t *testing.T) {
 		data, ok := encode(all, [][]driver.Value{{v}})
 		require.True(t, ok, v)
 		got := decode(reserved.JoinParts([]byte{0}, 0, data))
-		row, err := got.next()
-		require.NoError(t, err)
+		row := make([]driver.Value, 1)
+		require.NoError(t, (&cursor{result: got}).Next(row))
 		require.Equal(t, []any{all, []driver.Value{v}}, []any{got.columns, row})
 		for n := range data {
 			require.Nil(t, decode(reserved.JoinParts([]byte{0}, 0, data[:n])))

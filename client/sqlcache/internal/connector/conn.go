@@ -31,6 +31,8 @@ type conn struct {
 	session session
 	locked  bool // the session may hold an advisory lock
 	altered bool // the program may have changed its session
+
+	cached cachedQuery // the memory of the current one
 }
 
 type validatedConn struct {

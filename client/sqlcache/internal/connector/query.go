@@ -44,11 +44,7 @@ func (q *query) run(ctx context.Context) (driver.Rows, error) {
 	}
 	cause := q.admit(ctx)
 	if cause == "" {
-		result, err := q.get(ctx)
-		if copied, ok := result.(*rows); ok {
-			return q.withScanner(ctx, copied)
-		}
-		return result, err
+		return q.get(ctx)
 	}
 	began := time.Now()
 	rows, err := q.pass(ctx)
@@ -57,7 +53,7 @@ func (q *query) run(ctx context.Context) (driver.Rows, error) {
 }
 
 // withScanner returns rows that scan as the driver's do. If the copied rows cannot, it asks the database.
-func (q *query) withScanner(ctx context.Context, copied *rows) (driver.Rows, error) {
+func (q *query) withScanner(ctx context.Context, copied fullRows) (driver.Rows, error) {
 	if scanning, ok := q.conn.scanning(copied); ok {
 		return scanning, nil
 	}

@@ -63,6 +63,12 @@ func (all columns) ColumnTypePrecisionScale(i int) (precision, scale int64, know
 	return all[i].precision, all[i].scale, all[i].hasPrecision
 }
 
+// singleSet is for rows without a further result.
+type singleSet struct{}
+
+func (singleSet) HasNextResultSet() bool { return false }
+func (singleSet) NextResultSet() error   { return io.EOF }
+
 // fullRows has the optional interfaces that all versions of Go know.
 type fullRows interface {
 	driver.RowsNextResultSet
@@ -73,17 +79,15 @@ type fullRows interface {
 	driver.RowsColumnTypePrecisionScale
 }
 
-// rows are those of a hit or a load.
+// rows are the result of a load.
 type rows struct {
 	columns
+	singleSet
 	next  func() ([]driver.Value, error)
 	close func() error
 }
 
 func (r *rows) Close() error { return r.close() }
-
-func (r *rows) HasNextResultSet() bool { return false }
-func (r *rows) NextResultSet() error   { return io.EOF }
 
 func (r *rows) Next(values []driver.Value) error {
 	row, err := r.next()

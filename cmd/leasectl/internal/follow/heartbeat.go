@@ -17,6 +17,8 @@ import (
 
 const (
 	beatEvery = 200 * time.Millisecond
+	// After restAfter heartbeats without any other commit, they come only every restEvery.
+	restAfter, restEvery = 10, 500 * time.Millisecond
 	// maxLag ends a session that is so far behind, because it may keep the database's log.
 	maxLag = 5 * time.Minute
 )
@@ -27,6 +29,7 @@ type Beat struct {
 	began           time.Time // before it read the catalog
 	Catalog, Schema string    // the versions that it found
 	State           string    // see QueryStream.CatalogState
+	Quiet           bool      // nobody else has committed since the last heartbeat
 	sent            time.Time
 	flushes         batch     // due when it arrives
 	copiesEnd       time.Time // of the keys that were invalidated before it
@@ -101,6 +104,7 @@ type heart struct {
 	catalog                string           // the version that the last heartbeat has found
 	inspections            [2]time.Duration // how long the last ones took
 	agreed                 bool             // an announcement has had a version that it has found, so it has missed no revoked membership before that
+	quiet                  int              // heartbeats in a row with Beat.Quiet
 	refusals               int              // of proofs, in a row
 	unmapped               bool             // the cluster has had no mapping in this session
 	warned, warnedUnmapped loglimit.Limiter
@@ -143,6 +147,9 @@ func (h *heart) run(ctx context.Context) error {
 // pause returns the time between heartbeats. With thousands of tables it is longer, so that reading the catalog takes a small share of a core.
 func (h *heart) pause() time.Duration {
 	usual := min(beatEvery, h.Bound/10)
+	if h.quiet >= restAfter {
+		usual = min(restEvery, h.Bound/10)
+	}
 	if !h.HasMarkers() {
 		return usual
 	}
@@ -168,7 +175,7 @@ func (h *heart) beat(ctx context.Context) error {
 	defer cancel()
 	began, proved := time.Now(), h.beats.applied()
 	nodes, err := h.prove(ctx)
-	if err == nil && time.Since(h.connected) > h.Bound/10 {
+	if err == nil && time.Since(h.connected) > h.Bound/5 {
 		// A failure is not worth a flush while a proof lasts, or while the server has no connection to spare. Invalidations go
 		// on, and the proofs get shorter.
 		if err = h.reconnect(ctx); err != nil && ctx.Err() == nil && (time.Since(h.connected) < h.Bound || errors.Is(err, ErrNoConnection)) {
@@ -207,6 +214,10 @@ func (h *heart) inspect(ctx context.Context) error {
 	began := time.Now()
 	if err := h.stream.Inspect(ctx, h.next); err != nil {
 		return errors.Join(err, h.invalidate(ctx, &h.next.flushes))
+	}
+	h.quiet++
+	if !h.next.Quiet {
+		h.quiet = 0
 	}
 	h.catalog, h.inspections = h.next.Catalog, [2]time.Duration{h.inspections[1], time.Since(began)}
 	return nil

@@ -161,7 +161,7 @@ func (s *session) AwaitOlder(ctx context.Context) error {
 
 // Inspect finds the changes that the log does not have, such as ALTER … USING cents * 100.
 func (s *session) Inspect(ctx context.Context, b *follow.Beat) error {
-	c, err := s.inspectCatalog(ctx)
+	c, err := s.inspectCatalog(ctx, b)
 	if err != nil {
 		return err
 	}
@@ -188,14 +188,15 @@ func (s *session) Inspect(ctx context.Context, b *follow.Beat) error {
 
 // inspectCatalog reads the catalog only if a transaction other than the last heartbeat has ended. The snapshot comes first, so the catalog has all
 // that it shows.
-func (s *session) inspectCatalog(ctx context.Context) (*catalog, error) {
+func (s *session) inspectCatalog(ctx context.Context, b *follow.Beat) (*catalog, error) {
 	before := s.inspected
 	now, err := awaitSnapshot(ctx, s.heart, func(*snapshot) bool { return true })
 	if err != nil {
 		return nil, err
 	}
 	s.inspected = now // an error ends the session
-	if before != nil && now.addsOnly(before, s.emitted) {
+	b.Quiet = before != nil && now.addsOnly(before, s.emitted)
+	if b.Quiet {
 		return s.catalog.Load(), checkSettings(ctx, s.heart)
 	}
 	return s.currentCatalog(ctx, s.heart, s.catalog.Load())
