@@ -50,3 +50,15 @@ func _(s *localShard, err error, now int64, b *bucket) {
 	mutant.New("R19: a shard that was leaving keeps its values").In((*Owner).dropInTransit).Never(s.moving).Args("-test.run=R19")
 	mutant.New("R19: values arrive during a suspension").In((*Owner).Extend).Never(b.mu.until == 0).Args("-test.run=R19")
 }
+
+// The mutants of the lists of changes.
+func _(w *Owner, c *Caller, s *localShard, key []byte, hash uint64, prefix string, now, end int64) {
+	mutant.New("Q27: a change does not wait for the lease").In((*Caller).holdReply).Replace(c.lists.Add(key, hash), min(0, c.lists.Add(key, hash))).Args("-test.run=Q27")
+	mutant.New("Q27: a repeated removal is not listed").In((*Caller).RepeatDelete).Skip(c.lists.Add(key, hash)).Args("-test.run=Q27")
+	mutant.New("Q28: a flush leaves the list").In((*Caller).flushShard).Skip(func() { c.lists.Restart(prefix) }).Args("-test.run=Q28")
+	mutant.New("Q28: a list covers a shard that has left").In((*Owner).updateLists).Always(s.open).Args("-test.run=Q28")
+	mutant.New("Q28: a list covers a shard with a pending flush").In((*Owner).updateLists).Always(s.table.Steady()).Args("-test.run=Q28")
+	mutant.New("Q28: a move does not wait for the lease").In((*Owner).updateLists).Skip(w.lists.LeaseEnd()).Args("-test.run=Q28")
+	mutant.New("Q28: a list needs neither session nor proof").In((*Owner).Changes).Never(now >= end).Args("-test.run=Q28")
+	mutant.New("Q28: a lease outlasts the proof").In((*Owner).Changes).Always(now+int64(shard.ListWait) <= end).Args("-test.run=Q28")
+}

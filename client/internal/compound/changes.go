@@ -151,6 +151,7 @@ func (c *changeLists) claim(lists []*nodeList, began time.Time) (own []*nodeList
 
 // ask takes claimed lists, and reports whether all nodes have replied.
 func (c *changeLists) ask(ctx context.Context, lists []*nodeList, limit time.Duration) (all bool) {
+	defer c.release(lists) // an observer may panic
 	addrs, items := make([]string, len(lists)), make([]routing.Item, len(lists))
 	for i, l := range lists {
 		addrs[i] = l.addr
@@ -166,15 +167,22 @@ func (c *changeLists) ask(ctx context.Context, lists []*nodeList, limit time.Dur
 		case it.Err == nil && c.apply(l, &it.Reply, sent):
 		case it.Reply.Code == protocol.CodeError, it.Reply.Code == protocol.CodeClientError:
 			all, l.retry = false, time.Now().Add(rejectionPause)
-		case ctx.Err() == nil:
+		case it.Err == nil, time.Since(sent) > c.checker.RequestTimeout/listShare/2: // an impatient caller says nothing about the node
 			all, l.retry = false, time.Now().Add(failurePause)
 		default:
 			all = false
 		}
+	}
+	return all
+}
+
+func (c *changeLists) release(lists []*nodeList) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range lists {
 		close(l.flight)
 		l.flight = nil
 	}
-	return all
 }
 
 // apply returns false unless the reply is a list. The lock is held.

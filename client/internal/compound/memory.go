@@ -72,7 +72,7 @@ func (m *Memory) Find(ctx context.Context, s *Source, key string, began time.Tim
 	if !began.Before(k.expires) || !m.checker.copyAt(began).covers(k.announcement) || !s.ownsUnder(ctx, k.announcement) {
 		return nil
 	}
-	if !m.lists.confirm(ctx, k.lists, began) {
+	if !m.hasChanged(k) && !m.lists.confirm(ctx, k.lists, began) {
 		return nil
 	}
 	if m.hasChanged(k) {

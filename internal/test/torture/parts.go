@@ -62,7 +62,7 @@ func workloadsOf(o options) []workload {
 		{"pipelined deleter", 1, 300 * ms, pipelinedDeleter, []string{pipelinedDeletes}},
 		{"plain storer", 2, 20 * ms, plainStorer, []string{storesInDoubt}},
 		{followedWriter, 2, 40 * ms, sqlWriter, []string{"writes: " + followedWriter, followedFills}},
-		{cachedQueries, 1, 100 * ms, queryWriter, []string{"reads by: " + cachedQueries, queryHits, queryWaits, queryMigrations, connectorHits, connectorConfirmed}},
+		{cachedQueries, 1, 100 * ms, queryWriter, []string{"reads by: " + cachedQueries, queryHits, queryWaits, queryMigrations, connectorHits, connectorConfirmed, spinningMemoryHits}},
 		{"prefix flusher", 1, 500 * ms, prefixFlusher, []string{"writes: " + flushOfPrefix}},
 		{"flusher of many prefixes", 1, 2000 * ms, manyPrefixFlusher, []string{"writes: " + flushOfManyPrefixes}},
 		{"tag storm", 1, 10 * ms, tagStorm, []string{tagBumps}},

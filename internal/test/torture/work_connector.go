@@ -49,16 +49,20 @@ func connectorWriter(r *run, rng *rand.Rand) func() {
 			r.figures.add(connectorHits, 1)
 		}
 	}
+	besideReaders := spinningReaders(r, rng)
 	return func() {
 		writer, changed := pick(rng, r.apps...), pick(rng, r.queried.rows...)
 		r.readUntil(connectorHits, func() { read(writer, changed, 0) })
-		late := writer.client.Stats().Warnings["late write"]
-		written, err := increment(r.ctx, dbs[writer], []int64{changed.id})
-		r.committed(written, "the connector")
-		if err == nil && r.ctx.Err() == nil && writer.client.Stats().Warnings["late write"] == late {
-			changed.raise(written[changed.id], "a confirmed barrier")
-			r.figures.add(connectorConfirmed, 1)
-		}
+		var written versions
+		besideReaders(changed, func() {
+			late := writer.client.Stats().Warnings["late write"]
+			written, err = increment(r.ctx, dbs[writer], []int64{changed.id})
+			r.committed(written, "the connector")
+			if err == nil && r.ctx.Err() == nil && writer.client.Stats().Warnings["late write"] == late {
+				changed.raise(written[changed.id], "a confirmed barrier")
+				r.figures.add(connectorConfirmed, 1)
+			}
+		})
 		read(writer, changed, written[changed.id])
 		read(pick(rng, r.apps...), changed, 0)
 		for _, row := range r.queried.rows {

@@ -27,13 +27,14 @@ type holderOrder struct {
 }
 
 type holderRequest struct {
-	ID     int64
-	CutOff bool // its packets to the nodes are lost during this read
+	ID          int64
+	CutOff      bool // its packets to the nodes are lost during this read
+	Query, Spin bool // see queryReader
 }
 
 type holderReply struct {
-	Value []byte // nil after an error
-	Copy  bool
+	Value        []byte // nil after an error
+	Hits, Copies int64  // since the last reply
 }
 
 // What happens to a holder while the row of its copy is written.
@@ -72,13 +73,17 @@ func (r *run) startHolder() *holder {
 
 // read reports whether a copy has answered. A paused holder finds the request when it wakes.
 func (h *holder) read(row *row, cutOff bool) bool {
+	return h.ask(row, holderRequest{ID: row.id, CutOff: cutOff}).Copies > 0
+}
+
+func (h *holder) ask(row *row, request holderRequest) holderReply {
 	rd := beginRead(row)
 	var reply holderReply
-	h.run.must(errors.Join(h.requests.Encode(holderRequest{row.id, cutOff}), h.cmd.Process.Signal(syscall.SIGCONT), h.replies.Decode(&reply)))
+	h.run.must(errors.Join(h.requests.Encode(request), h.cmd.Process.Signal(syscall.SIGCONT), h.replies.Decode(&reply)))
 	if reply.Value != nil {
 		h.run.check(rd, reply.Value, "a holder of copies")
 	}
-	return reply.Copy
+	return reply
 }
 
 // copyWriter lets a holder take a copy, writes the row, and lets the holder read it again.
@@ -160,16 +165,27 @@ func holdCopies(text string) error {
 	r := &run{fence: fence}
 	addFamilies(&r.table)
 	a := r.newApp(c, cache.Near())
+	queries, err := newQueryReader(c, order.Database)
+	if err != nil {
+		return err
+	}
+	var before client.Stats
 	for in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout); ; {
 		var request holderRequest
 		if in.Decode(&request) != nil {
 			return nil // the run has ended
 		}
 		cut.Store(request.CutOff)
-		before := c.Stats().CopyHits
-		value, _ := a.caches[r.table.byID[request.ID].family].Get(context.Background(), request.ID) // errors are expected during faults
-		if err := out.Encode(holderReply{value, c.Stats().CopyHits > before}); err != nil {
+		var value []byte
+		if row := r.table.byID[request.ID]; request.Query {
+			value = queries.read(row, request.Spin)
+		} else {
+			value, _ = a.caches[row.family].Get(context.Background(), row.id) // errors are expected during faults
+		}
+		now := c.Stats()
+		if err := out.Encode(holderReply{value, int64(now.Hits - before.Hits), int64(now.CopyHits - before.CopyHits)}); err != nil {
 			return err
 		}
+		before = now
 	}
 }
