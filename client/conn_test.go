@@ -210,11 +210,11 @@ func TestSilentServer(t *testing.T) {
 
 func TestSilentServerDoesNotGrowMemory(t *testing.T) {
 	f := newFake(t)
-	f.on("lg", silent)
-	f.on("lm", silent)
-	c := f.client(func(o *Options) { o.RequestTimeout = time.Millisecond })
+	f.handle(echo)
+	c := f.client(func(o *Options) { o.RequestTimeout = time.Minute })
 	_, err := c.GetWithLease(t.Context(), "k", LeaseOptions{})
-	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+	require.NoError(t, err)
+	f.handle(func(query) (string, bool) { return silent, true })
 	on := only(c).Reads.LeastLoaded()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -25,10 +25,12 @@ type callInterceptor struct {
 	Peers
 	intercept atomic.Pointer[func(internode.Call) (bool, error)] // returns true if it has handled the call
 	calls     atomic.Int32
+
+	repetitions bool // it also gets the calls that repeat undelivered removals
 }
 
 func (m *callInterceptor) Call(c internode.Call) error {
-	if _, background := forward.ReadRemovals(slices.Concat(c.Payload...)); background {
+	if _, background := forward.ReadRemovals(slices.Concat(c.Payload...)); background && !m.repetitions {
 		return m.Peers.Call(c)
 	}
 	m.calls.Add(1)

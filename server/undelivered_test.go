@@ -17,7 +17,7 @@ import (
 // repeated them.
 func cutOff(t *testing.T) (nodes []*node, heal func()) {
 	t.Parallel()
-	m := &callInterceptor{}
+	m := &callInterceptor{repetitions: true}
 	nodes = startNodes(t, 3, 2, func(c *Config) { c.connMemory = 1 << 20; m.install(c) })
 	m.intercept.Store(new(func(internode.Call) (bool, error) { return true, internode.ErrUnreachable }))
 	return nodes, func() {

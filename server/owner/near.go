@@ -94,7 +94,9 @@ func (g nearGrants) Grant(now, end int64, hash uint64) bool {
 
 // holdReply lists the change of a key, and makes the reply wait for its copies and for the lease of its list. The bucket is locked.
 func (w *Caller) holdReply(s *localShard, now int64, hash uint64, key []byte) {
-	w.hold = max(w.hold, w.lists.Add(key, hash))
+	if end := w.lists.Add(key, hash); end > w.hold {
+		w.hold = end
+	}
 	notes := &s.bucket.near
 	notes.noteChange(now, hash)
 	if notes.end != 0 {

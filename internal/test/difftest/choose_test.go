@@ -3,6 +3,7 @@ package difftest
 import (
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 	"strings"
 )
 
@@ -53,7 +54,7 @@ func (s *generator) exptime() string {
 	case n < 78:
 		return s.of("-1", "-1", "-100", "-2147483648", "2592001", "${now-100}", "${now-2}", "1000000000", "2147483646")
 	case n < 92 && s.timed:
-		return "1"
+		return strconv.Itoa(shortTTL)
 	case n < 92:
 		return "0"
 	}

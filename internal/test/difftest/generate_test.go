@@ -19,6 +19,10 @@ func Generate(seed uint64, round int) []Step {
 	return out
 }
 
+// shortTTL is the time to live, in seconds, that ends during a timed round's sleep. A clock that ticks in seconds can end it a second early or
+// late. So with 1, a value could expire on one server at any step.
+const shortTTL = 3
+
 // GenerateTimed returns the steps of a round in which time passes. It has no flushes, which would disturb other
 // rounds beside it.
 func GenerateTimed(seed uint64, round int) []Step {
@@ -29,9 +33,7 @@ func GenerateTimed(seed uint64, round int) []Step {
 		for range 12 {
 			out = append(out, s.steps()...)
 		}
-		// After that, a time to live of one second has ended on every clock that ticks in seconds, and one of
-		// ten has not.
-		out = append(out, Step{Lines: []Line{{Words: []string{"mn"}}}, Sleep: 2200 * time.Millisecond})
+		out = append(out, Step{Lines: []Line{{Words: []string{"mn"}}}, Sleep: shortTTL*time.Second + 1200*time.Millisecond})
 	}
 	return out
 }
