@@ -69,6 +69,7 @@ const (
 	MissUnavailable MissCause = "unavailable" // the cache has not replied, or the connector lacks a follower
 	MissNew         MissCause = "new"         // the connector has not examined the statement yet
 	MissSession     MissCause = "session"     // its connection has other settings than a new one, or a temporary table
+	MissTransaction MissCause = "transaction" // it was inside a transaction
 	MissRefresh     MissCause = "refresh"     // the value was stale or about to expire, and this call has renewed it
 )
 

@@ -19,6 +19,7 @@ type KindStats struct {
 	Loads     uint64               // the part of Reads whose own loader ran
 	LoadTime  time.Duration        // of those loads
 	Statement string               // of a kind of sqlcache.Connector, without its literals and comments
+	Advice    string               // for such a statement: why it is refused or depends on whole tables, and the cure
 
 	// Saved estimates the time that the hits would have taken, less Overhead, so it can be negative. A hit of a cached query counts with the
 	// measured time of its bare statements, and any other hit with the mean time of a load.
@@ -109,6 +110,7 @@ func (k *kindCounters) statsLocked() (_ KindStats, copyHits uint64) {
 	k.misses.Hits = hits
 	s := k.misses
 	s.Overhead = time.Duration(k.account.Overhead.Load())
+	s.Advice = *cmp.Or(k.account.Advice.Load(), new(""))
 	s.Saved -= s.Overhead
 	s.Reads, s.Misses, s.Changed = s.Reads+hits, maps.Clone(s.Misses), maps.Clone(s.Changed)
 	return s, copyHits

@@ -17,6 +17,7 @@ const (
 	reportDelay, reportSpacing = 3 * time.Second, 50 * time.Millisecond
 	// reportPause follows a rejection by an older node.
 	reportPause = 10 * time.Minute
+	maxAdvice   = 400 // bytes
 )
 
 // reportSoon is called for each read. An idle client has no timers.
@@ -51,6 +52,9 @@ func (c *Client) report(k *kindCounters) {
 
 func usageBetween(before, now *KindStats) []byte {
 	fields := url.Values{"statement": {now.Statement}}
+	if now.Advice != "" {
+		fields.Set("advice", now.Advice[:min(len(now.Advice), maxAdvice)])
+	}
 	set := func(name string, n uint64) {
 		if n > 0 {
 			fields.Set(name, strconv.FormatUint(n, 10))

@@ -10,7 +10,7 @@ import (
 	"github.com/leasecache/leasecache/client/sqlcache/internal/connector"
 )
 
-// Options are those of Connector, with their defaults in brackets. Postgres and pgxcache.New need none.
+// Options are for Open, Register and Connector, with their defaults in brackets. Postgres and pgxcache.New need none.
 type Options struct {
 	// WriteWait is how long a write waits until all instances will read it [250 ms].
 	WriteWait time.Duration
@@ -21,7 +21,8 @@ type Options struct {
 	TransparentWrappers bool
 }
 
-// Connector caches the queries of a program that uses package database/sql. inner is the connector of pgx's stdlib or of lib/pq:
+// Connector caches the queries of a program that uses package database/sql. Open is simpler if the program has a DSN.
+// inner is the connector of pgx's stdlib or of lib/pq:
 //
 //	db := sql.OpenDB(sqlcache.Connector(c, inner, sqlcache.Options{}))
 //
@@ -33,15 +34,19 @@ type Options struct {
 // The connector opens up to two connections of its own, which end with the sql.DB. In sql.Conn.Raw, Unwrap returns the driver's connection. With
 // invalid arguments, each use of the sql.DB fails with client.ErrInvalid.
 func Connector(c *client.Client, inner driver.Connector, o Options) driver.Connector {
+	return connector.New(c, inner, o.withDefaults())
+}
+
+func (o Options) withDefaults() connector.Options {
 	o.WriteWait, o.TTL = cmp.Or(o.WriteWait, 250*time.Millisecond), cmp.Or(o.TTL, 10*time.Minute)
-	return connector.New(c, inner, connector.Options(o))
+	return connector.Options(o)
 }
 
 // Fresh returns a context whose queries through a Connector always ask the database. Use it after a NOTIFY, or a write that has bypassed the
 // connector.
 func Fresh(ctx context.Context) context.Context { return connector.Fresh(ctx) }
 
-// Unwrap takes the connection that sql.Conn.Raw passes, and returns that of the driver, such as a *stdlib.Conn. The connector does not see
+// Unwrap takes the connection that sql.Conn.Raw passes, and returns the driver's connection, such as a *stdlib.Conn. The connector does not see
 // what is written there, so cached queries show it only within the follower's bound.
 func Unwrap(conn any) any {
 	if wrapper, ok := conn.(interface{ Unwrap() driver.Conn }); ok {

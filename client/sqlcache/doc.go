@@ -1,7 +1,7 @@
-// Package sqlcache caches the results of any SELECT on PostgreSQL, and finds out by itself what they depend on. [Connector] does that for
+// Package sqlcache caches the results of any SELECT on PostgreSQL, and finds out by itself what they depend on. [Open] does that for
 // all queries of a program, which then also reads its own writes:
 //
-//	db := sql.OpenDB(sqlcache.Connector(c, inner, sqlcache.Options{}))
+//	db, err := sqlcache.Open(c, "pgx", dsn, sqlcache.Options{})
 //
 // [Load] does it for the loader of one typed cache, and leaves all other statements as they are:
 //

@@ -72,6 +72,14 @@ groups:
           summary: "The follower's newest proof is older than half of its bound"
           runbook: docs/runbook.md#leasecachefollowerbehind
 
+      - alert: LeasecacheNoSpareFollower
+        expr: max by (job, mapping) (leasecache_follow_followers) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Only one follower is alive"
+          runbook: docs/runbook.md#leasecachenosparefollower
+
       - alert: LeasecacheNodeDown
         expr: |
           up{job=~".*leasecache.*"} == 0 or leasecache_ready == 0

@@ -102,6 +102,20 @@ tests:
               summary: "The cache has served values that differ from the database"
               runbook: docs/runbook.md#leasecachestalereads
 
+  - name: one of two followers dies
+    interval: 1m
+    input_series:
+      - {series: 'leasecache_follow_followers{job="leasecache", instance="a", mapping="shop/"}', values: 2x6 1x9}
+    alert_rule_test:
+      - {alertname: LeasecacheNoSpareFollower, eval_time: 9m, exp_alerts: []}
+      - alertname: LeasecacheNoSpareFollower
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: leasecache, mapping: shop/}
+            exp_annotations:
+              summary: "Only one follower is alive"
+              runbook: docs/runbook.md#leasecachenosparefollower
+
   - name: the follower falls behind, and then dies
     interval: 1m
     input_series:

@@ -18,3 +18,7 @@ func IsInternal(key []byte) bool {
 
 // TestCluster begins the id of a cluster from package clienttest.
 const TestCluster = "clienttest-"
+
+// NewerTable ends the reason why a client refuses a table that was created after the last table of the installation. Nodes look for it in a
+// client's advice, because such a table was probably not left out on purpose.
+const NewerTable = "is not followed, and is newer than the installation"

@@ -19,6 +19,7 @@ type Column struct {
 
 	number    int
 	likely    bool // it is among the maxUnindexed columns that are most likely to select rows
+	flag      bool // it has very few values; see findFlags
 	generated bool
 	loose     bool // its collation takes different texts for equal
 	unique    bool // by itself

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // Statement is what a statement depends on, while the catalog has one version.
@@ -69,6 +71,7 @@ func refuse(cure, format string, args ...any) error {
 const (
 	cureClock = "load the expiry and compare it outside the cache, or put the rounded time into the id and pass that as an argument"
 	cureText  = "pass such texts as arguments"
+	cureTable = "repeat `leasectl follow install`, which says why it leaves a table out; first add the table to the mapping if no pattern covers it"
 	cureWrite = "a loader must only read"
 	cureRule  = "read ordinary tables instead, or write a rule for these values"
 )
@@ -207,6 +210,7 @@ type relation struct {
 	schema, name, kind, view    string
 	root                        []byte
 	logged, policies, published bool
+	newer                       bool // it was probably created after the publication's last table was added
 	related                     bool // it has a parent, or children
 	named                       bool // the statement or a view reads it, and its name alone means it
 	children                    int  // -1 if it has never had any. The first one changes the catalog's version for good
@@ -236,12 +240,13 @@ SELECT c.oid::int8, relpages::int8, (SELECT nspname::text FROM pg_namespace WHER
 	c.oid = ANY ($1::text::oid[]) AND coalesce(pg_table_is_visible(c.oid), false),
 	CASE WHEN relhassubclass THEN (SELECT count(*) FROM pg_inherits WHERE inhparent = c.oid) ELSE -1 END, (SELECT count(*) FROM pg_index WHERE indrelid = c.oid),
 	$2::text = '` + AllTables + `' AND c.oid >= 16384 OR EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = (SELECT oid FROM pg_publication WHERE pubname = $2::text::name)
-		AND prrelid = ANY (c.oid || ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid))))
+		AND prrelid = ANY (c.oid || ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)))),
+	coalesce(c.oid > (SELECT max(r.oid) FROM pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $2::text::name), false)
 FROM pg_class c WHERE oid = ANY (ARRAY(SELECT oid FROM tree)) AND relkind NOT IN ('i', 'I', 'c') ORDER BY c.oid`
 
 func readRelations(ctx context.Context, tx Session, publication, locked string) (all []*relation, _ error) {
 	var r relation
-	into := []any{&r.oid, &r.pages, &r.schema, &r.name, &r.kind, &r.view, &r.root, &r.logged, &r.policies, &r.related, &r.named, &r.children, &r.indexes, &r.published}
+	into := []any{&r.oid, &r.pages, &r.schema, &r.name, &r.kind, &r.view, &r.root, &r.logged, &r.policies, &r.related, &r.named, &r.children, &r.indexes, &r.published, &r.newer}
 	err := tx.Query(ctx, relationsQuery, []any{locked, publication}, into, func() { all = append(all, new(r)) })
 	return all, err
 }
@@ -280,7 +285,10 @@ func (s *Statement) add(r *relation, used *words) error {
 		}
 	case r.kind == "p": // it has no rows of its own
 	case !r.published:
-		return refuse("repeat `leasectl follow install`, which says why it leaves a table out; first add the table to the mapping if no pattern covers it", "%s is not followed", r)
+		if r.newer {
+			return refuse(cureTable, "%s "+reserved.NewerTable, r)
+		}
+		return refuse(cureTable, "%s is not followed", r)
 	default:
 		marker := Marker(r.root)
 		i := slices.IndexFunc(s.Tables, func(t *Table) bool { return t.Marker == marker })

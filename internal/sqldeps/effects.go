@@ -1,6 +1,7 @@
 package sqldeps
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -238,6 +239,19 @@ func shapeOf(all []token) string {
 		}
 	}
 	return tightened.Replace(strings.Join(words, " "))
+}
+
+// FromShape returns a statement with a parameter for each literal that a Shape has left out.
+func FromShape(shape string) string {
+	text, count := "", 0
+	for word := range strings.SplitAfterSeq(shape, "?") {
+		if before, found := strings.CutSuffix(word, "?"); found {
+			count++
+			word = fmt.Sprint(before, "$", count)
+		}
+		text += word
+	}
+	return text
 }
 
 // firstTable prefers the outermost FROM.

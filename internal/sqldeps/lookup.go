@@ -1,7 +1,6 @@
 package sqldeps
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -41,7 +40,9 @@ func (s *Statement) narrow(p *plan, loose, basic bool) {
 	n.chooseAll()
 	for _, sc := range p.scans {
 		if n.chosen[sc] == nil && !n.addAlternatives(sc) {
-			sc.table.Whole = cmp.Or(sc.table.Whole, n.advice(sc))
+			if advice := n.advice(sc); sc.table.Whole == "" || advice == adviceEquality { // no cure of another scan helps then
+				sc.table.Whole = advice
+			}
 		}
 	}
 	for i, l := range slices.Backward(s.lookups) {
@@ -205,33 +206,6 @@ func (n *narrowing) add(l *lookup) *lookup {
 	}
 	n.lookups = append(n.lookups, l)
 	return l
-}
-
-// advice says what would give a scan a lookup.
-func (n *narrowing) advice(sc *scan) string {
-	if sc.renamed != "" {
-		return sc.renamed
-	}
-	for _, constants := range []bool{false, true} {
-		for i := range sc.columns {
-			for _, e := range slices.Concat(sc.equalities, sc.optional, n.joins) {
-				if e.field == (field{sc, &sc.columns[i]}) && n.isKnown(e.operand) && (constants || len(e.constants) == 0) {
-					return cmp.Or(n.obstacle(e), "the server does not look its rows up by "+e.column.Name+" in this join")
-				}
-			}
-		}
-	}
-	for _, e := range sc.equalities {
-		if e.scan == sc {
-			return n.obstacle(e)
-		}
-	}
-	return adviceEquality
-}
-
-// isKnown reports whether the values come from nothing but arguments, constants and lookups.
-func (n *narrowing) isKnown(o operand) bool {
-	return !slices.ContainsFunc(o.fields, func(f field) bool { return n.chosen[f.scan] == nil })
 }
 
 // Rows describes the rows of a table that the statement depends on, unless that is all of them.

@@ -42,6 +42,7 @@ var (
 
 	proofAge    = desc("follow_proof_age_seconds", "Age of this node's newest proof for the mapping of a key namespace; without one, the time since it has learned of the mapping.", "mapping")
 	proofBound  = desc("follow_bound_seconds", "The --bound of the follower that gave that proof; 0 without one.", "mapping")
+	followers   = desc("follow_followers", "Followers that have given this node a proof within their bound. All of 0.6.0 or before count as one.", "mapping")
 	followerLag = desc("follow_lag_seconds", "How far that follower was behind the database.", "mapping")
 )
 
@@ -62,6 +63,7 @@ func (c signalCollector) Collect(to chan<- prometheus.Metric) {
 	for _, f := range c.s.srv.Proofs().State().Followed {
 		out.gauge(proofAge, float64(f.ProofAgeMS)/1000, f.Namespace)
 		out.gauge(proofBound, float64(f.BoundMS)/1000, f.Namespace)
+		out.gauge(followers, float64(f.Followers), f.Namespace)
 		out.gauge(followerLag, float64(f.LagMS)/1000, f.Namespace)
 	}
 	for cause, count := range n.Evictions {

@@ -61,6 +61,15 @@ type mapping struct {
 	mono, wall int64 // the end of its proof; 0 is none
 	reported   int64 // when its harms arrived
 	flushed    int64 // when its flushes arrived
+
+	followers map[string]int64 // until when each counts as alive
+}
+
+const maxFollowers = 64
+
+func (m *mapping) countFollowers(now int64) int {
+	maps.DeleteFunc(m.followers, func(_ string, until int64) bool { return until <= now })
+	return len(m.followers)
 }
 
 // NewTable returns a table without mappings.
@@ -96,7 +105,7 @@ func (t *Table) Install(changes uint64, document string) {
 	for _, installed := range list {
 		m := t.find(installed.Namespace)
 		if m == nil || !reflect.DeepEqual(m.Mapping, installed) {
-			m = &mapping{Followed: api.Followed{Mapping: installed}, since: now}
+			m = &mapping{Followed: api.Followed{Mapping: installed}, since: now, followers: make(map[string]int64)}
 		}
 		next = append(next, m)
 		delete(t.unmapped, m.Namespace)
@@ -132,7 +141,13 @@ func (t *Table) Prove(r *api.ProofRequest) (api.NodeProof, error) {
 	t.expire(now)
 	length := (r.BoundMS - r.SpentMS) * int64(time.Millisecond)
 	for _, s := range r.Stamps {
-		if s.Process != t.process || s.Mono > now.Mono || s.Mono <= m.Stamp.Mono {
+		if s.Process != t.process || s.Mono > now.Mono {
+			continue
+		}
+		if m.countFollowers(now.Mono) < maxFollowers {
+			m.followers[r.Sender()] = s.Mono + length
+		}
+		if s.Mono <= m.Stamp.Mono {
 			continue
 		}
 		m.Stamp, m.since, m.Heartbeat, m.BoundMS, m.LagMS = s, s.Mono, r.Heartbeat, r.BoundMS, r.LagMS
@@ -232,6 +247,7 @@ func (t *Table) State() api.Following {
 	out := api.Following{Changes: t.changes, Now: t.stamp(), Followed: []api.Followed{}}
 	t.expire(out.Now)
 	for _, m := range t.mappings {
+		m.Followers = m.countFollowers(out.Now.Mono)
 		m.ProofAgeMS = time.Duration(out.Now.Mono - m.since).Milliseconds()
 		if time.Duration(out.Now.Mono-m.reported) > api.HarmLife {
 			m.Harms = nil

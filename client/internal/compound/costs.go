@@ -24,10 +24,12 @@ type Costs struct {
 	check    atomic.Int64 // likewise
 }
 
-// Account has what the statistics need to compute the savings of a kind, in nanoseconds.
+// Account has what the statistics need of a kind. Its times are in nanoseconds.
 type Account struct {
 	Bare     atomic.Int64 // what a hit saves; 0 if it is unknown
 	Overhead atomic.Int64 // what the cache has cost the database so far
+
+	Advice atomic.Pointer[string] // see client.KindStats
 }
 
 const (
@@ -89,6 +91,13 @@ func (c *Costs) noteCheck(d time.Duration) {
 
 // AddOverhead takes time that the database would not have spent without the cache.
 func (c *Costs) AddOverhead(d time.Duration) { c.account.Overhead.Add(int64(d)) }
+
+// Advise says why the kind is not cached, or misses more often than it must, and how to cure that. An empty text ends the advice.
+func (c *Costs) Advise(text string) {
+	if last := c.account.Advice.Load(); last == nil || *last != text {
+		c.account.Advice.Store(new(text))
+	}
+}
 
 // estimate returns what a miss costs the database beyond the bare statement.
 func (c *Costs) estimate() (extra time.Duration) {

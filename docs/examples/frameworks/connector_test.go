@@ -1,15 +1,11 @@
 package frameworks
 
 import (
-	"database/sql"
 	"testing"
 	"time"
 
 	"entgo.io/ent/dialect"
 	entsql "entgo.io/ent/dialect/sql"
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/stdlib"
-	"github.com/jmoiron/sqlx"
 	"github.com/stretchr/testify/require"
 	"github.com/uptrace/bun"
 	"github.com/uptrace/bun/dialect/pgdialect"
@@ -26,11 +22,20 @@ import (
 func TestConnector(t *testing.T) {
 	w := followed.New(t, database.Postgres, schema+"INSERT INTO product (price) VALUES (0)").Start()
 	c, ctx := w.Client(client.Options{Strict: true}), t.Context()
-	config, err := pgx.ParseConfig(w.Server.DSN("postgres"))
+	dsn := w.Server.DSN("postgres")
+	db, err := sqlcache.Open(c, "pgx", dsn, sqlcache.Options{})
 	require.NoError(t, err)
-	db := sql.OpenDB(sqlcache.Connector(c, stdlib.GetConnector(*config), sqlcache.Options{}))
 	defer db.Close()
-	x, b, e, g := sqlx.NewDb(db, "pgx"), bun.NewDB(db, pgdialect.New()), entsql.OpenDB(dialect.Postgres, db), openGORM(t, db, true)
+	b, e := bun.NewDB(db, pgdialect.New()), entsql.OpenDB(dialect.Postgres, db)
+	require.NoError(t, RegisterCached(c))
+	g, err := CachedGORM(dsn)
+	require.NoError(t, err)
+	x, err := CachedSQLX(dsn)
+	require.NoError(t, err)
+	defer x.Close()
+	engine, err := CachedXORM(dsn)
+	require.NoError(t, err)
+	defer engine.Close()
 
 	type Note struct{ gorm.Model }
 	for range 3 {
@@ -49,6 +54,10 @@ func TestConnector(t *testing.T) {
 		},
 		"gorm": func(price *int64) error {
 			return g.Table("product").Select("price").Where("id = ?", 1).Take(price).Error
+		},
+		"xorm": func(price *int64) error {
+			_, err := engine.Table("product").Cols("price").Where("id = ?", 1).Get(price)
+			return err
 		},
 		"ent": func(price *int64) error {
 			query, args := build.Select("price").From(entsql.Table("product")).Where(entsql.EQ("id", 1)).Query()
@@ -70,6 +79,10 @@ func TestConnector(t *testing.T) {
 			return err
 		},
 		func(price int64) error { return g.Table("product").Where("id = ?", 1).Update("price", price).Error },
+		func(price int64) error {
+			_, err := engine.Table("product").Where("id = ?", 1).Update(map[string]any{"price": price})
+			return err
+		},
 	} {
 		require.NoError(t, write(int64(i+1)))
 		for name, read := range reads {

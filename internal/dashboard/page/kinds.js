@@ -7,7 +7,7 @@ import { count, micros, percent } from "./format.js";
 /**
  * @typedef {Record<string, number>} Counts
  * @typedef {{avoided_us: number, overhead_us: number}} Savings
- * @typedef {{prefix: string, statement?: string, reads: number, hits: number, loads: number, load_us: number, misses?: Counts, changed?: Counts, savings?: Savings}} Kind
+ * @typedef {{prefix: string, statement?: string, advice?: string, reads: number, hits: number, loads: number, load_us: number, misses?: Counts, changed?: Counts, savings?: Savings}} Kind
  * @typedef {{source: string, misses: number}} Change
  */
 
@@ -20,7 +20,7 @@ const net = (s) => (s.avoided_us < s.overhead_us ? "−" : "") + micros(Math.abs
 
 /** @type {{label: string, number?: boolean, hint?: string, cell: (kind: Kind) => unknown}[]} */
 const kindColumns = [
-  { label: "Kind or statement", cell: (k) => html("code", { title: k.prefix }, k.statement ?? k.prefix) },
+  { label: "Kind or statement", cell: (k) => html("div", {}, html("code", { title: k.prefix }, k.statement ?? k.prefix), k.advice ? muted(k.advice) : "") },
   { label: "Reads", number: true, cell: (k) => count(k.reads) },
   { label: "Hits", number: true, hint: "Values that the program could use", cell: (k) => percent(k.hits / k.reads) },
   { label: "Mean load", number: true, cell: (k) => micros(k.load_us / k.loads) },

@@ -31,6 +31,7 @@ const followerColumns = [
     (r) => (unproven(r) ? state("critical", `none for ${duration(worst(r, "proof_age_ms"))}`) : micros(1000 * worst(r, "proof_age_ms"))),
     "Followed keys are served while the follower's newest proof is within its bound",
   ),
+  reported("Followers", (r) => r.status.followed?.map((f) => f.followers ?? "–").join(", ") ?? "–", "How many are alive, for each mapping"),
   reported("Lag", (r) => (unproven(r) ? "–" : micros(1000 * worst(r, "lag_ms"))), "How far the follower is behind the database"),
 ];
 

@@ -25,8 +25,8 @@ func (m *machine) prepareFollower(admin, heading string) string {
 	_, err = db.Exec("CREATE TABLE price (id int PRIMARY KEY); CREATE ROLE follower LOGIN REPLICATION")
 	require.NoError(t, err)
 	addr := m.relayTo(server.Addr())
-	user := m.addUser(admin + "leasectl user add follower --allow administer=shop/")
-	m.run(admin + `printf '%s\n' 'namespace = "shop/"' 'rule = [{key = "price:{id}", from = [{table = "price"}]}]' >shop.toml
+	user := m.addUser(admin + "leasectl user add follower --allow administer=shop:")
+	m.run(admin + `printf '%s\n' 'namespace = "shop:"' 'rule = [{key = "price:{id}", from = [{table = "price"}]}]' >shop.toml
 		leasectl follow install shop.toml --postgres ` + quote(strings.Replace(server.DSN("postgres"), server.Addr(), addr, 1)))
 	commands := openPage(t, "operate/follow.md", "Start", "With systemd", "With Helm")(heading)
 	return "ROLE_PASSWORD=unused USER_SECRET=" + user.secret + "\n" + strings.ReplaceAll(commands, "@db/shop", "@"+addr+"/postgres")
@@ -70,4 +70,5 @@ func checkFollowerPod(m *machine) {
 			-v /srv/config:/config:ro -e LEASECTL_TOKEN=` + string(secret.Data["LEASECTL_TOKEN"]) + ` \
 			--entrypoint "$(field command)" "$(field image)" $(field 'args[*]')
 		` + admin + "leasectl follow wait || { sudo podman logs follower; false; }")
+	m.run("curl -fsS --retry 10 --retry-delay 1 http://localhost:11215/readyz")
 }

@@ -1,6 +1,9 @@
 package api
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 const (
 	// PathFollow returns a node's [Following] with GET, and installs or uninstalls a mapping with a POST of a [FollowRequest].
@@ -54,6 +57,7 @@ type Following struct {
 type Followed struct {
 	Mapping
 	Proven     bool        `json:"proven"`       // its keys are served
+	Followers  int         `json:"followers"`    // with a proof within their bound. All of 0.6.0 or before count as one
 	ProofAgeMS int64       `json:"proof_age_ms"` // without a proof: since this node has learned of the mapping
 	BoundMS    int64       `json:"bound_ms"`     // 0 without a proof
 	LagMS      int64       `json:"lag_ms"`       // from the proof's heartbeat until the follower had invalidated all before it
@@ -101,6 +105,9 @@ type Proof struct {
 	SpentMS   int64   `json:"spent_ms"` // the part of the bound that had passed before the stamps
 	LagMS     int64   `json:"lag_ms"`
 }
+
+// Sender returns the name that a follower has put before a dot in its heartbeat, or "" for an older follower. Older nodes would reject a new field.
+func (p *Proof) Sender() string { return p.Heartbeat[:max(0, strings.IndexByte(p.Heartbeat, '.'))] }
 
 // The limits of Proof.BoundMS.
 const (

@@ -4,6 +4,7 @@ package api
 type Kind struct {
 	Prefix    string `json:"prefix"`              // the namespace, the kind's name, and a colon
 	Statement string `json:"statement,omitempty"` // without its literals
+	Advice    string `json:"advice,omitempty"`    // why the statement misses, and the cure
 	ForMS     int64  `json:"for_ms"`              // about the time from the first report to the last
 
 	Reads   int64            `json:"reads"`
@@ -36,6 +37,7 @@ type Connector struct {
 // Add adds the counts of another report with the same prefix.
 func (k *Kind) Add(more *Kind) {
 	k.Prefix, k.Statement, k.ForMS = more.Prefix, more.Statement, max(k.ForMS, more.ForMS)
+	k.Advice = more.Advice
 	k.Reads += more.Reads
 	k.Hits += more.Hits
 	k.Loads += more.Loads

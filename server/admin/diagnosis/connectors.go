@@ -12,11 +12,10 @@ import (
 // statementsByNamespace adds up the kinds of connectors. The Prefix of each sum is its namespace.
 func statementsByNamespace(kinds []api.Kind) (sums []api.Kind) {
 	for _, k := range kinds {
-		end := strings.LastIndex(strings.TrimSuffix(k.Prefix, ":"), reserved.MarkerPrefix)
-		if k.Statement == "" || end < 0 {
+		if k.Statement == "" {
 			continue
 		}
-		k.Prefix = k.Prefix[:end]
+		k.Prefix = namespaceOf(&k)
 		i := slices.IndexFunc(sums, func(sum api.Kind) bool { return sum.Prefix == k.Prefix })
 		if i < 0 {
 			i, sums = len(sums), append(sums, api.Kind{})
@@ -24,6 +23,11 @@ func statementsByNamespace(kinds []api.Kind) (sums []api.Kind) {
 		sums[i].Add(&k)
 	}
 	return sums
+}
+
+// namespaceOf takes a statement.
+func namespaceOf(k *api.Kind) string {
+	return k.Prefix[:max(0, strings.LastIndex(strings.TrimSuffix(k.Prefix, ":"), reserved.MarkerPrefix))]
 }
 
 func connectorOf(namespace string) string {
@@ -53,7 +57,7 @@ func sumConnectors(kinds []api.Kind) (all []api.Connector) {
 
 func costlyConnectors(o *api.Overview) (all findings) {
 	for _, c := range o.Connectors {
-		if c.Savings.NetUS() < 0 && c.Reads >= seldomReads && c.ForMS >= warmUpMS && !found(o, "follower", "mapping") {
+		if c.Savings.NetUS() < 0 && c.Reads >= seldomReads && c.ForMS >= warmUpMS && !found(o, "follower", "mapping", "uncached-queries") {
 			all = append(all, api.Finding{
 				Problem: connectorOf(c.Namespace) + " costs the database more than it saves",
 				Detail:  c.Verdict + " Decoding the log for the follower costs more on top of that.",

@@ -46,6 +46,7 @@ var checks = []struct {
 	{"stampede", afterLoss(stampede)},
 	{"hot-key", hotKey},
 	{"uncached", afterLoss(uncached)},
+	{"uncached-queries", uncachedQueries},
 	{"seldom-hits", seldomHits},
 	{"connector-cost", costlyConnectors},
 	{"hit-rate", unlessSeldomKinds(hitRate)},

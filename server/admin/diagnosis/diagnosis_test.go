@@ -211,6 +211,9 @@ var faults = []struct {
 			}
 		})
 	}},
+	{"uncached-queries", `the cause "transaction"`, func(c *cluster) {
+		c.of(n2).Kinds = []api.Kind{{Prefix: "sql:1-a:", Statement: "a", Reads: 500, Misses: map[string]int64{"transaction": 500}}}
+	}},
 	{"connector-cost", `"shop/" costs the database more`, func(c *cluster) {
 		c.of(n2).Kinds = []api.Kind{
 			{Prefix: "shop/sql:1-a:", Statement: "a", ForMS: 50_000, Reads: 500, Hits: 300, Savings: api.Savings{AvoidedUS: 300, OverheadUS: 100}},

@@ -101,6 +101,10 @@ func seldomHits(o *api.Overview) (all findings) {
 func whySeldom(o *api.Overview, k *api.Kind) api.Finding {
 	explained := found(o, "evictions", "uncached", "flushed-rule", "follower") || len(lostValues(o, time.Minute)) > 0
 	switch cause, source := MainCause(k); {
+	case k.Statement != "" && source != "":
+		if strings.Contains(k.Advice, source+" to by_index") { // otherwise it runs directly, and needs no cure
+			return api.Finding{Problem: source + " changes too often", Cure: sentence(k.Advice)}
+		}
 	case source != "":
 		return api.Finding{
 			Problem: source + " changes too often",

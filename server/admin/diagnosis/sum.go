@@ -39,6 +39,7 @@ func sum(o *api.Overview) {
 		o.Loads = append(o.Loads, r.Loads...)
 	}
 	o.Kinds, o.Changes = sumKinds(o)
+	completeAdvice(o)
 	o.Connectors = sumConnectors(o.Kinds)
 	o.Prefixes = LargestPrefixes(o.Prefixes, maxPrefixes)
 	o.Blocked, o.Loads = WorstBlocked(o.Blocked), WorstLoads(o.Loads, maxLoads)

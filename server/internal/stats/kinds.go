@@ -96,7 +96,7 @@ func sizeOfKind(k *api.Kind) int {
 	if k.Prefix == "" {
 		return 0
 	}
-	size := 256 + len(k.Prefix) + len(k.Statement)
+	size := 256 + len(k.Prefix) + len(k.Statement) + len(k.Advice)
 	for _, counts := range []map[string]int64{k.Misses, k.Changed} {
 		for name := range counts {
 			size += 32 + len(name)
@@ -118,7 +118,7 @@ func parseUsage(prefix, report []byte) (_ *api.Kind, ok bool) {
 		return int64(n)
 	}
 	k := &api.Kind{
-		Prefix: printable(string(prefix)), Statement: printable(fields.Get("statement")),
+		Prefix: printable(string(prefix)), Statement: printable(fields.Get("statement")), Advice: printable(fields.Get("advice")),
 		Reads: count("hits"), Hits: count("hits"), Loads: count("loads"), LoadUS: count("load_us"),
 		Savings: api.Savings{AvoidedUS: count("avoided_us"), OverheadUS: count("overhead_us")},
 		Misses:  make(map[string]int64), Changed: make(map[string]int64),

@@ -107,5 +107,8 @@ func (q *query) track(loading context.Context) (driver.Rows, compound.Value, err
 			v = compound.Value{Data: data, TTL: c.connector.options.TTL - rand.N(c.connector.options.TTL/10+1)}
 		}
 	}
+	if v.Unshared != nil && tracked.Err() == nil {
+		q.statement.kind.Advise(adviceResult)
+	}
 	return &rows{columns: described, next: tracked.Next, close: tracked.Close}, v, nil
 }

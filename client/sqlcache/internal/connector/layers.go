@@ -20,6 +20,8 @@ var (
 		`|(github\.com|gopkg\.in)/DataDog/dd-trace-go(\.v1)?/contrib/database/sql)(/v\d+)?$`)
 )
 
+func isDriver(path string) bool { return path == "github.com/lib/pq" || pgxPackage.MatchString(path) }
+
 // layers is what reflection shows of a connection of the inner connector.
 type layers struct {
 	name    string        // for keys
@@ -33,7 +35,7 @@ func layersOf(conn driver.Conn) (l layers) {
 	l.name = reflect.TypeOf(conn).String()
 	walk(reflect.ValueOf(conn), 0, func(layer reflect.Value) (descend bool) {
 		switch path := layer.Type().PkgPath(); {
-		case path == "github.com/lib/pq", pgxPackage.MatchString(path):
+		case isDriver(path):
 			l.driver = layer
 			return false
 		case path != "" && !tracers.MatchString(path): // a struct without a name has no methods of its own
@@ -60,9 +62,10 @@ func (c *conn) opacity() error {
 	return fmt.Errorf("its type is %v", c.unknown)
 }
 
-// walk visits a connection or a connector, and those that it wraps.
+// walk visits a connection, a connector or a driver, and what it wraps.
 func walk(v reflect.Value, depth int, visit func(reflect.Value) (descend bool)) {
 	const maxDepth = 8
+	driverType := reflect.TypeFor[driver.Driver]()
 	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
 		v = v.Elem()
 	}
@@ -71,6 +74,7 @@ func walk(v reflect.Value, depth int, visit func(reflect.Value) (descend bool)) 
 	}
 	for field, value := range v.Fields() {
 		wraps := field.Type.Implements(reflect.TypeFor[driver.Conn]()) || field.Type.Implements(reflect.TypeFor[driver.Connector]())
+		wraps = wraps || reflect.PointerTo(v.Type()).Implements(driverType) && field.Type.Implements(driverType)
 		if wraps || field.Anonymous && field.Type.PkgPath() != "sync" {
 			walk(value, depth+1, visit)
 		}

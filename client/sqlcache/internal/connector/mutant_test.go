@@ -17,6 +17,6 @@ func _(c *conn, q *query, t *tx, k *connector, s *statement, effects sqldeps.Eff
 	mutant.New("Q20: a function only reads").In((*conn).effectsOf).Never(s.MayCall()).Args("-test.run=Q20_Every")
 	mutant.New("Q20: the barrier of a query comes before its commit").In((*query).pass).Always(effects == 0 && !s.Controls).Args("-test.run=Q20_Barrier")
 	mutant.New("Q22: a connector uses the cache after a late barrier").In((*query).examine).Never(k.isBehind()).Args("-test.run=Q20_Every")
-	mutant.New("Q23: a transaction uses the cache").In((*query).run).Never(q.conn.state != sqldeps.Idle).Args("-test.run=Q23_")
+	mutant.New("Q23: a transaction uses the cache").In((*query).examine).Never(q.conn.state != sqldeps.Idle).Args("-test.run=Q23_")
 	mutant.New("Q23: SET leaves the session as it was").In((*conn).settle).Never(c.pending&sqldeps.ChangesSession != 0).Args("-test.run=Q23_")
 }

@@ -36,7 +36,7 @@ func (q *query) run(ctx context.Context) (driver.Rows, error) {
 		q.conn.resolveState(ctx)
 	}
 	// A loader of a typed cache, or a write function, must see the present rows.
-	if q.statement.kind == nil || q.conn.state != sqldeps.Idle || hook.ScopeOf(ctx) != nil || ctx.Err() != nil {
+	if q.statement.kind == nil || hook.ScopeOf(ctx) != nil || ctx.Err() != nil {
 		return q.pass(ctx)
 	}
 	if spent := &q.conn.connector.barrierTime; spent.Load() != 0 {
@@ -74,6 +74,7 @@ func (q *query) admit(ctx context.Context) client.MissCause {
 	settings := c.session.settings
 	key, ok := keyOf(s, keyScope{c.name, session, settings}, q.args)
 	if !ok {
+		s.kind.Advise(adviceArgument)
 		return client.MissRefused
 	}
 	q.key, q.plan = key, s.kind.Plan(ctx, key)
@@ -96,9 +97,15 @@ func (q *query) examine(ctx context.Context) (session string, _ client.MissCause
 	k, s := q.conn.connector, q.statement
 	nonce := k.tracked.Nonce()
 	switch {
+	case q.conn.state != sqldeps.Idle:
+		return "", client.MissTransaction
 	case ctx.Value(freshKey{}) != nil, q.conn.unwrapped:
 		return "", client.MissBypassed
-	case q.conn.opaque, s.unscannable.Load():
+	case q.conn.opaque:
+		s.kind.Advise(adviceWrapper)
+		return "", client.MissRefused
+	case s.unscannable.Load():
+		s.kind.Advise(adviceType)
 		return "", client.MissRefused
 	case nonce == "":
 		return "", client.MissUnavailable
@@ -110,6 +117,7 @@ func (q *query) examine(ctx context.Context) (session string, _ client.MissCause
 		return "", client.MissNew
 	}
 	accepted, err := k.tracked.Examine(ctx, seen.Examined)
+	seen.advise(s.kind, accepted.Statement, err)
 	switch {
 	case err != nil:
 		if !s.kind.warned.Swap(true) {

@@ -45,8 +45,9 @@ type kind struct {
 // sightings counts the uses of a query under one announcement, until it is derived.
 type sightings struct {
 	track.Examined
-	count atomic.Int32
-	ripe  atomic.Bool
+	count   atomic.Int32
+	ripe    atomic.Bool
+	advised atomic.Bool
 }
 
 const (

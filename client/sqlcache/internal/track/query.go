@@ -132,6 +132,9 @@ func (r *Rows[Row]) All() (all []Row, ok bool) {
 	return all, true
 }
 
+// Err comes before Next. It returns the error of a statement that has failed while its rows were read ahead.
+func (r *Rows[Row]) Err() error { return r.err }
+
 // Next returns io.EOF after the last row.
 func (r *Rows[Row]) Next() (row Row, _ error) {
 	r.mu.Lock()

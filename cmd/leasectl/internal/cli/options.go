@@ -2,10 +2,13 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,7 +19,8 @@ import (
 // Options are the global flags.
 type Options struct {
 	adminclient.Client
-	output string
+	Servers []string // all addresses of --server, of which Server is the first that replies
+	output  string
 }
 
 // serverVariable is the environment variable with the default of --server.
@@ -30,11 +34,8 @@ func (o *Options) Validate() error {
 	if o.output != "text" && o.output != "json" {
 		return fmt.Errorf("-o %s: use text or json", o.output)
 	}
-	_, port, err := net.SplitHostPort(o.Server)
-	if err == nil {
-		_, err = strconv.ParseUint(port, 10, 16)
-	}
-	if err != nil {
+	o.Servers = strings.Split(strings.ReplaceAll(o.Server, ", ", ","), ",")
+	if slices.ContainsFunc(o.Servers, lacksPort) {
 		name := "--server"
 		if o.Server == os.Getenv(serverVariable) {
 			name = serverVariable
@@ -44,13 +45,38 @@ func (o *Options) Validate() error {
 	if o.Timeout <= 0 {
 		return fmt.Errorf("--timeout %v: use a duration such as 5s", o.Timeout)
 	}
+	o.Server = o.Servers[0]
 	return nil
+}
+
+func lacksPort(address string) bool {
+	_, port, _ := net.SplitHostPort(address) // it is empty after an error
+	_, err := strconv.ParseUint(port, 10, 16)
+	return err != nil
+}
+
+// chooseServer takes the first address if no node replies, so that the command reports why.
+func (o *Options) chooseServer(ctx context.Context) {
+	for _, server := range o.Servers {
+		node := o.Client
+		node.Server, node.Timeout = server, min(o.Timeout, 2*time.Second)
+		if node.CheckAlive(ctx) == nil {
+			o.Server = server
+			return
+		}
+	}
 }
 
 // Register adds the global flags to the root command.
 func (o *Options) Register(root *cobra.Command) {
-	root.PersistentPreRunE = func(*cobra.Command, []string) error { return o.Validate() }
-	root.PersistentFlags().StringVar(&o.Server, "server", cmp.Or(os.Getenv(serverVariable), "127.0.0.1:11212"), "admin address of a leasecached, HOST:ADMINPORT; or set "+serverVariable)
+	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+		err := o.Validate()
+		if err == nil && len(o.Servers) > 1 {
+			o.chooseServer(c.Context())
+		}
+		return err
+	}
+	root.PersistentFlags().StringVar(&o.Server, "server", cmp.Or(os.Getenv(serverVariable), "127.0.0.1:11212"), "admin address of a leasecached, HOST:ADMINPORT, or several with commas; or set "+serverVariable)
 	root.PersistentFlags().DurationVar(&o.Timeout, "timeout", 5*time.Second, "how long to wait for a node that does not reply; some commands then wait for the rest of the cluster")
 	root.PersistentFlags().StringVarP(&o.output, "output", "o", "text", "output format: text, or json for the server's unchanged reply")
 	o.AddFlags(root.PersistentFlags())

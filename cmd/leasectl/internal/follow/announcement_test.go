@@ -71,11 +71,11 @@ func TestSchedule_Q7_ReplyWaitsForTheCatalogAndTheCopies(t *testing.T) {
 			return c.filled["sqlwait:N"] != nil
 		}
 		require.False(t, replied(waits{catalog: "1"}), "before the first flush")
-		s.beats.announced.Store(&Beat{Catalog: "1", began: time.Now()})
+		s.beats.announced.Store(&Beat{State: "1", began: time.Now()})
 		require.True(t, replied(waits{catalog: "1"}))
 		require.False(t, replied(waits{catalog: "2"}))
 		require.False(t, replied(waits{catalog: "1", copiesEnd: time.Now().Add(time.Hour)}))
-		s.beats.announced.Store(&Beat{Catalog: "3", began: time.Now().Add(1)})
+		s.beats.announced.Store(&Beat{State: "3", began: time.Now().Add(1)})
 		require.True(t, replied(waits{catalog: "2"}), "a later heartbeat has seen it")
 	})
 }

@@ -2,9 +2,11 @@ package follow
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
@@ -40,6 +42,15 @@ type Follower struct {
 	Report func(context.Context, api.HarmReport)
 	// Trace gets each change with what it invalidates, if it is not nil.
 	Trace func(change, table string, keys, tags []string)
+
+	name   string                    // see api.Proof.Sender
+	proved atomic.Pointer[time.Time] // the beginning of the heartbeat of its last accepted proof
+}
+
+// IsUpToDate reports whether the nodes could rely on this follower alone.
+func (f *Follower) IsUpToDate() bool {
+	proved := f.proved.Load()
+	return proved != nil && time.Since(*proved) < f.Bound
 }
 
 const (
@@ -50,6 +61,7 @@ const (
 // Run follows until ctx ends, and begins anew after each failure. It returns a Refusal only if it has never followed: later,
 // the cause may be a failover or a migration that is under way.
 func (f *Follower) Run(ctx context.Context) error {
+	f.name = rand.Text()[:7]
 	ctx, stop := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()

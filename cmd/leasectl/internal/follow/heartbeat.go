@@ -186,7 +186,7 @@ func (h *heart) beat(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	proof := api.Proof{Heartbeat: rand.Text(), BoundMS: h.Bound.Milliseconds(), SpentMS: min(time.Since(h.connected), h.Bound).Milliseconds()}
+	proof := api.Proof{Heartbeat: h.name + "." + rand.Text()[:18], BoundMS: h.Bound.Milliseconds(), SpentMS: min(time.Since(h.connected), h.Bound).Milliseconds()}
 	for _, n := range nodes.Nodes {
 		proof.Stamps = append(proof.Stamps, n.Now)
 	}

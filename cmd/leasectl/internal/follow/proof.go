@@ -45,7 +45,12 @@ func (h *heart) prove(ctx context.Context) (api.Proofs, error) {
 	case len(nodes.Missing) > 0:
 		h.warn("cannot give a proof", fmt.Errorf("%s: %s", nodes.Missing[0].Node, nodes.Missing[0].Error))
 	}
-	if h.refusals = 0; applied != nil && !h.following {
+	h.refusals = 0
+	if applied == nil {
+		return nodes, nil
+	}
+	h.proved.Store(&applied.began)
+	if !h.following {
 		h.following = true
 		h.Log.Info("following", "from", h.stream.String())
 	}

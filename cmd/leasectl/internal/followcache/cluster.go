@@ -41,9 +41,14 @@ func (f *Cluster) node() *cli.Options {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	o := *f.Options
-	if f.turn %= 1 + len(f.others); f.turn > 0 {
-		o.Server = f.others[f.turn-1]
+	all := []string{o.Server}
+	for _, addr := range slices.Concat(o.Servers, f.others) {
+		if !slices.Contains(all, addr) {
+			all = append(all, addr)
+		}
 	}
+	f.turn %= len(all)
+	o.Server = all[f.turn]
 	return &o
 }
 
@@ -109,7 +114,7 @@ func (f *Cluster) post(ctx context.Context, request api.ProofRequest, limit time
 	defer f.mu.Unlock()
 	if err == nil {
 		f.others = slices.DeleteFunc(reply.Admins, func(addr string) bool {
-			return addr == f.Options.Server || cli.Loopback(addr) && !cli.Loopback(f.Options.Server)
+			return cli.Loopback(addr) && !cli.Loopback(f.Options.Server)
 		})
 	}
 	if err != nil || len(reply.Missing) > 0 {

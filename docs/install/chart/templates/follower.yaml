@@ -47,10 +47,15 @@ spec:
             - {{ printf "--postgres=%s" (required "follower.postgres or follower.mysql must name the database" .Values.follower.postgres) | quote }}
             {{- end }}
             - --server={{ .Release.Name }}.{{ .Release.Namespace }}.svc:11212
+            - --health=:11215
             - --tls-ca=/config/ca.crt
             {{- range .Values.follower.extraArgs }}
             - {{ quote . }}
             {{- end }}
+          # A follower that cannot reach its database must not replace one that can.
+          readinessProbe:
+            httpGet: {path: /readyz, port: 11215}
+            periodSeconds: 2
           envFrom:
             - secretRef: {name: {{ .Values.follower.secret | default $name | quote }}}
           # No limit, because a follower must hold the largest row of its tables.

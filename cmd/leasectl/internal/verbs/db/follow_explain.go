@@ -23,7 +23,7 @@ func newFollowExplain(o *cli.Options) *cobra.Command {
 		Short: "Show what a cached query depends on, or which tables a rule must list",
 		Long: `Given an SQL statement, show which changes invalidate its cached result. If the result depends on a whole table, the output says
 how to make it depend on fewer rows. If it cannot be cached, the output has the reason, and the exit code is 1. Add the mapping
-only if several namespaces follow this database.
+only if several namespaces follow this database. You can also give a statement or its name as "leasectl top" shows them.
 
 Given only a mapping, or a statement with placeholders such as {id}, print the "from" setting that each rule needs.
 
@@ -36,6 +36,9 @@ Statements are planned, but never run. Connect as the program does, because its 
 				return fmt.Errorf("%w: name the database with --postgres DSN: only PostgreSQL can say what a statement reads", cli.ErrUsage)
 			}
 			files, text := args[:len(args)-1], args[len(args)-1]
+			if kindName.MatchString(text) {
+				return explainReported(c, o, text)
+			}
 			if len(args) == 1 && isMapping(text) {
 				if err := f.prepare(text); err != nil && !errors.Is(err, mapping.ErrNoFrom) {
 					return err
@@ -102,6 +105,14 @@ func explainRules(c *cobra.Command, o *cli.Options, f *followed, rules []*mappin
 
 func explainStatement(c *cobra.Command, o *cli.Options, f *followed, text string) error {
 	statement, err := f.db.(*postgres.Database).Explain(c.Context(), text)
+	if strings.Contains(text, "…") || strings.Contains(text, "?") && errors.As(err, new(*sqldeps.Refusal)) { // as top shows it
+		if explainReported(c, o, text) == nil {
+			return nil
+		}
+		if guess, wrong := f.db.(*postgres.Database).Explain(c.Context(), sqldeps.FromShape(text)); wrong == nil && !strings.Contains(text, "…") {
+			statement, err = guess, nil
+		}
+	}
 	out := explanation{Tables: []explainedTable{}}
 	if why, refused := errors.AsType[*sqldeps.Refusal](err); refused {
 		out.Reason, out.Cure = why.Reason, why.Cure

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
+	"net/http"
 	"sync"
 	"time"
 
@@ -27,7 +29,7 @@ const leastKeptLog = 16 << 20
 func newFollowRun(o *cli.Options) *cobra.Command {
 	var f followed
 	var dry, fence bool
-	var maxKeptLog string
+	var maxKeptLog, health string
 	cluster := &followcache.Cluster{Options: o}
 	c := f.command(&cobra.Command{
 		Use:   "run",
@@ -36,7 +38,7 @@ func newFollowRun(o *cli.Options) *cobra.Command {
 REPLICATION. docs/operate/mysql.md lists the rights for MySQL and MariaDB.
 
 Several times a second, it tells the nodes that it is up to date. If that stops for --bound, they send the readers of the
-followed keys to the database. So run two followers in production.
+followed keys to the database. So run two followers in production, and list all nodes in --server.
 
 The database, the nodes and this program may restart at any time. It keeps no position in the log, so it flushes the followed
 keys when it starts, unless another follower is up to date. TRUNCATE and ALTER TABLE flush too.`,
@@ -64,6 +66,13 @@ keys when it starts, unless another follower is up to date. TRUNCATE and ALTER T
 			follower.Log = follower.Log.With("dry_run", true)
 			follower.Trace, follower.Connect = d.print, func(context.Context, api.Mapping) (follow.Cache, error) { return d, nil }
 		}
+		if health != "" {
+			server, err := serveReadiness(health, follower.IsUpToDate)
+			if err != nil {
+				return fmt.Errorf("--health: %w", err)
+			}
+			defer server.Close()
+		}
 		ctx, stop := context.WithCancel(c.Context())
 		var fencing sync.WaitGroup
 		defer fencing.Wait()
@@ -87,11 +96,28 @@ keys when it starts, unless another follower is up to date. TRUNCATE and ALTER T
 	c.Flags().DurationVar(&cluster.Bound, "bound", 10*time.Second, "how long an old value may be served after a commit, even if the follower is dead")
 	c.Flags().StringVar(&maxKeptLog, "max-kept-log", "", "on PostgreSQL, drop the replication slot if it retains more WAL than this, as during a long transaction; default: twice max_wal_size, and at least 1GiB")
 	c.Flags().BoolVar(&cluster.Unbounded, "unbounded", false, "give up the bound, for a node without a data directory: while the follower is down, old values are served")
+	c.Flags().StringVar(&health, "health", "", "HOST:PORT on which GET /readyz succeeds while this follower is up to date")
 	c.Flags().BoolVar(&fence, "fence", false, "also do the work of \"leasectl fence watch\"")
 	c.Flags().StringVar(&f.flags.Schema, "schema", "", "with --fence, the schema of leasecache_fence; default: where search_path finds it")
 	c.MarkFlagsMutuallyExclusive("fence", "dry-run")
 	c.MarkFlagsMutuallyExclusive("bound", "unbounded")
 	return c
+}
+
+func serveReadiness(addr string, ready func() bool) (io.Closer, error) {
+	listener, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	routes := http.NewServeMux()
+	routes.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+		if !ready() {
+			http.Error(w, "the follower is not up to date: read its log", http.StatusServiceUnavailable)
+		}
+	})
+	server := &http.Server{Handler: routes, ReadTimeout: 5 * time.Second, WriteTimeout: 5 * time.Second}
+	go func() { _ = server.Serve(listener) }() // until Close
+	return server, nil
 }
 
 // dryRun stands in for the cache.

@@ -78,12 +78,14 @@ The exit code is 0 if there are no findings, 1 if there are findings or the node
 
 // examination is the result of doctor, in the form of -o json.
 type examination struct {
-	Cluster  string         `json:"cluster"`
-	Nodes    int            `json:"nodes"`
-	Examined int            `json:"examined"`           // nodes with a report
-	Database string         `json:"database,omitempty"` // whose fence was checked
-	Findings []api.Finding  `json:"findings"`
-	Followed []api.Followed `json:"followed,omitempty"`
+	Cluster    string          `json:"cluster"`
+	Nodes      int             `json:"nodes"`
+	Examined   int             `json:"examined"`           // nodes with a report
+	Database   string          `json:"database,omitempty"` // whose fence was checked
+	Findings   []api.Finding   `json:"findings"`
+	Followed   []api.Followed  `json:"followed,omitempty"`
+	Connectors []api.Connector `json:"connectors,omitempty"`
+	Notes      []string        `json:"notes,omitempty"`
 
 	unfenced bool
 }
@@ -104,6 +106,7 @@ func examine(ctx context.Context, o *cli.Options, fence *database.Source, outsid
 	}
 	diagnosis.ExamineOutside(v, &outside)
 	e := &examination{Cluster: v.Cluster, Nodes: len(v.Nodes), Database: outside.Database, Findings: v.Findings, Followed: diagnosis.OldestProofs(v), unfenced: outside.Unfenced}
+	e.Connectors, e.Notes = v.Connectors, diagnosis.Notes(v)
 	for _, m := range v.Nodes {
 		if m.Report != nil {
 			e.Examined++
@@ -189,6 +192,12 @@ func (e *examination) text(w io.Writer) error {
 		s.Paragraph(render.Plain, "", fmt.Sprintf("Examined %d of %d nodes of cluster %s. %s", e.Examined, e.Nodes, e.Cluster, fence))
 		for _, f := range e.Followed {
 			s.Paragraph(render.Plain, "", "Followed: "+followedText(&f)+".")
+		}
+		for _, c := range e.Connectors {
+			s.Paragraph(render.Plain, "", c.Verdict)
+		}
+		for _, note := range e.Notes {
+			s.Paragraph(render.Plain, "", "Note: "+note)
 		}
 	}
 	return s.Print()

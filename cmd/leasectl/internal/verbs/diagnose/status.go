@@ -78,6 +78,9 @@ func followedText(f *api.Followed) string {
 	if f.Proven {
 		text = fmt.Sprintf("the proof is %s old, bound %s, lag %s", render.Millis(f.ProofAgeMS), render.Millis(f.BoundMS), render.Millis(f.LagMS))
 	}
+	if f.Followers > 0 {
+		text += fmt.Sprint(", followers alive: ", f.Followers)
+	}
 	return fmt.Sprintf("%s (%s)", render.Quote(strings.Join(f.Prefixes, ",")), text)
 }
 

@@ -50,6 +50,9 @@ func addOverview(s *render.Screen, v *api.Overview) {
 	for _, c := range v.Connectors {
 		s.Line(render.Plain, c.Verdict)
 	}
+	for _, note := range diagnosis.Notes(v) {
+		s.Paragraph(render.Plain, "", note)
+	}
 	changes := render.NewTable("MISSES#", "CAUSED BY CHANGES OF")
 	for _, c := range v.Changes {
 		changes.Add(c.Misses, c.Source)

@@ -32,7 +32,7 @@ Each node is a separate process. A table shows which node owns how many shards, 
 node, and its shards move to the others. The data is removed at the end, unless --dir is given.
 
 Each run without --dir is a new cluster, which needs its own "leasectl fence install", with --retire for the previous one.
-This command does not support TLS; for that, see docs/install/local-cluster.md.`,
+This command does not support TLS; for that, see docs/install/production.md.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if o.Nodes < 1 || o.Nodes > 100 {

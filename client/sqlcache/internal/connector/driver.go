@@ -1,0 +1,77 @@
+package connector
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"fmt"
+	"reflect"
+	"sync"
+
+	"github.com/leasecache/leasecache/client"
+)
+
+// Driver makes connectors from the DSNs of a registered driver.
+type Driver struct {
+	inner   driver.Driver
+	client  *client.Client
+	options Options
+
+	mu    sync.Mutex
+	byDSN map[string]driver.Connector // for Open
+}
+
+// NewDriver takes the name of pgx's or lib/pq's driver, or of a wrapper around one.
+func NewDriver(c *client.Client, name string, o Options) (*Driver, error) {
+	if c == nil || o.WriteWait < 0 || o.TTL < 0 {
+		return nil, fmt.Errorf("%w: sqlcache needs a client, and no option may be negative", client.ErrInvalid)
+	}
+	const cure = `use "pgx" of github.com/jackc/pgx/v5/stdlib, or "postgres" of github.com/lib/pq`
+	db, err := sql.Open(name, "") // package sql has no other way to find a driver
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w; %s", client.ErrInvalid, err, cure)
+	}
+	defer db.Close()
+	supported := false
+	walk(reflect.ValueOf(db.Driver()), 0, func(layer reflect.Value) bool {
+		supported = supported || isDriver(layer.Type().PkgPath())
+		return !supported
+	})
+	if !supported {
+		return nil, fmt.Errorf("%w: sqlcache does not support the driver %q (%T); %s", client.ErrInvalid, name, db.Driver(), cure)
+	}
+	return &Driver{inner: db.Driver(), client: c, options: o, byDSN: make(map[string]driver.Connector)}, nil
+}
+
+// OpenConnector is what sql.Open calls.
+func (d *Driver) OpenConnector(dsn string) (_ driver.Connector, err error) {
+	var inner driver.Connector = dsnConnector{d.inner, dsn}
+	if modern, ok := d.inner.(driver.DriverContext); ok {
+		if inner, err = modern.OpenConnector(dsn); err != nil {
+			return nil, err
+		}
+	}
+	return New(d.client, inner, d.options), nil
+}
+
+// Open is for callers that know no connectors. The connections of a DSN share one, which is never closed.
+func (d *Driver) Open(dsn string) (_ driver.Conn, err error) {
+	d.mu.Lock()
+	if d.byDSN[dsn] == nil {
+		d.byDSN[dsn], err = d.OpenConnector(dsn)
+	}
+	shared := d.byDSN[dsn]
+	d.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	return shared.Connect(context.Background())
+}
+
+type dsnConnector struct {
+	driver driver.Driver
+	dsn    string
+}
+
+func (c dsnConnector) Connect(context.Context) (driver.Conn, error) { return c.driver.Open(c.dsn) }
+func (c dsnConnector) Driver() driver.Driver                        { return c.driver }
