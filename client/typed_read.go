@@ -69,6 +69,8 @@ func (c *Client) getTyped(ctx context.Context, key string, o *getOptions, came t
 	k.complete()
 	if left := r.reply.TTL - time.Second; o.typed.InMemory && r.event.Result == ReadHit && r.err == nil && left > 0 { // the node rounds the time up
 		c.parts.Memory.Keep(&r.verdict, o.typed.Decoded, r.reply.Version, mark, came.Add(left))
+	} else if o.typed.InMemory {
+		c.parts.Memory.Forget(key)
 	}
 	return compound.Result{Value: compound.Value(r.value), Err: r.err}
 }

@@ -47,6 +47,24 @@ func TestHitsFromMemory(t *testing.T) {
 	}
 }
 
+func TestReloadDropsTheResultInMemory(t *testing.T) {
+	w := smallWorld(t).Start()
+	p := newInstance(t, w, innerOf(t, "pgx", w.Server.DSN("postgres")), time.Minute)
+	type counted struct{}
+	trips := 0
+	p.c.Observe(client.Observer{Request: func(ctx context.Context, _ client.RequestEvent) {
+		if ctx.Value(counted{}) != nil {
+			trips++
+		}
+	}})
+	p.awaitMemory("Ann", authorOfBook, 1)
+	p.exec("UPDATE author SET name = 'Amy'")
+	time.Sleep(200 * time.Millisecond) // the copy of the announcement ends, so the miss asks for no list
+	require.False(t, p.isHit(t.Context(), "Amy", authorOfBook, 1))
+	require.True(t, p.isHit(context.WithValue(t.Context(), counted{}, true), "Amy", authorOfBook, 1))
+	require.Equal(t, 1, trips)
+}
+
 func TestCheckFreshnessComparesTheConnector(t *testing.T) {
 	w := smallWorld(t)
 	w.Start("--bound=5m")

@@ -154,6 +154,15 @@ func (m *Memory) add(k *Kept) {
 	m.byKey.Store(k.key, k)
 }
 
+// Forget drops the result of a key that has missed on its node. Otherwise the next read would ask for a list only to learn that.
+func (m *Memory) Forget(key string) {
+	if k, ok := m.byKey.Load(key); ok {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.remove(k.(*Kept))
+	}
+}
+
 func (m *Memory) remove(k *Kept) {
 	if m.byKey.CompareAndDelete(k.key, k) {
 		m.order.Remove(k.place)

@@ -25,7 +25,7 @@ func _(b *batch, c *Check, it *routing.Item, now *Part, hits []*Hit, i int) {
 // The mutants of results in memory.
 func _(m *Memory, k *Kept, l *nodeList, v *listView, h *Hit, decoded Decoded, began, expires time.Time, hash, version uint64, since Mark) {
 	mutant.New("Q29: a result takes its mark after its reads").In((*Memory).Keep).
-		Replace(Kept{Decoded: decoded, Version: version, key: h.Key, since: since, expires: expires}, Kept{Decoded: decoded, Version: version, key: h.Key, since: m.Mark(), expires: expires}).
+		Replace(&Kept{Decoded: decoded, Version: version, key: h.Key, since: since, expires: expires}, &Kept{Decoded: decoded, Version: version, key: h.Key, since: m.Mark(), expires: expires}).
 		Args("-test.run=Q29_")
 	mutant.New("Q29: a list covers any shard").In((*changeLists).listOf).Always(v.served.Has(uint32(shard.OfHash(hash, v.served.Count())))).Args("-test.run=Q29_")
 	mutant.New("Q29: any list confirms a hit").In((*listView).confirms).Always(v.sent.After(began)).Args("-test.run=Q29_")
