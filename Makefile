@@ -60,6 +60,7 @@ test-all: ## run all tests, with the databases and clients that are installed
 	$(TESTS) -count=1 $(LONGEST) ./...
 
 mutants: ## plant known bugs one at a time, and see that a test catches each
+	$(GO) build ./cmd/... # as in the target test
 	$(IN_MEMORY) $(GO) run ./internal/test/mutants $(ARGS)
 
 models: ## check the protocols with Spin; SHORT=1 leaves out the longest searches. internal/test/models/README.md

@@ -59,6 +59,7 @@ func TestOperatorSeesWhyStatementsAreNotCached(t *testing.T) {
 		return strings.Join(strings.Fields(string(out)), " ")
 	}
 	long := "SELECT " + strings.Repeat("title || ", 60) + "'' FROM book WHERE title = 'x' || 'y' AND id >= 1"
+	const typed = "SELECT name::varchar(9), date '2020-01-01' FROM author WHERE id = -1"
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		tx, err := p.Begin()
 		require.NoError(c, err)
@@ -68,14 +69,14 @@ func TestOperatorSeesWhyStatementsAreNotCached(t *testing.T) {
 		}
 		require.NoError(c, tx.Commit())
 		for range 100 {
-			for _, text := range []string{"SELECT id FROM later", "SELECT now() FROM author", long} {
+			for _, text := range []string{"SELECT id FROM later", "SELECT now() FROM author", long, typed} {
 				_, err := textOf(t.Context(), p, text)
 				require.NoError(c, err)
 			}
 			stray.isHit(t.Context(), "Ann", authorOfBook, 1)
 		}
 		said := ctl("doctor")
-		for _, want := range []string{"2 problems", "public.later is not followed", `"shop:" caches nothing`, "inside a transaction", "it uses now"} {
+		for _, want := range []string{"2 problems", "public.later is not followed", `"shop:" caches nothing`, "inside a transaction", "uses the function now"} {
 			require.Contains(c, said, want)
 		}
 	}, time.Minute, time.Second)
@@ -87,6 +88,10 @@ func TestOperatorSeesWhyStatementsAreNotCached(t *testing.T) {
 	cut := shown.Kinds[slices.IndexFunc(shown.Kinds, func(k api.Kind) bool { return strings.Contains(k.Statement, "…") })]
 	require.Contains(t, explain(cut.Statement), "any row of public.book")
 	require.Contains(t, explain(cut.Prefix), "any row of public.book")
+	require.Contains(t, explain(strings.TrimPrefix(cut.Prefix, "shop/sql:")), "any row of public.book")
+	require.Contains(t, explain(sqldeps.Classify(typed).Shape), "nothing to cure")
+	require.Contains(t, explain("select date ? from book"), "give the statement's own SQL")
+	require.Contains(t, explain("SELECT to_jsonb(title) ? 'a', now() FROM book"), "uses the function now")
 
 	w.Exec("UPDATE book SET author_id = 1; ANALYZE")
 	for _, flag := range []string{"title = 'x'", "author_id = $1", "title IN (SELECT name FROM author)"} {

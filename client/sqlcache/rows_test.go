@@ -194,6 +194,9 @@ func TestSchedule_Q11_ProbesComeAfterTheirMarkers(t *testing.T) {
 			w.Exec(fmt.Sprint("UPDATE customer SET n = ", queries, " WHERE id = 1"))
 			writer.wait()
 			require.True(t, p.isCached(buyers, 6, fmt.Sprint(queries)))
+			w.Exec("UPDATE customer SET n = -n WHERE id = 1")
+			writer.wait()
+			require.True(t, p.isCached(buyers, 6, fmt.Sprint(-queries)), "the reload has not reused the earlier probe")
 		}
 	}
 }

@@ -69,7 +69,7 @@ func refuse(cure, format string, args ...any) error {
 }
 
 const (
-	cureClock = "load the expiry and compare it outside the cache, or put the rounded time into the id and pass that as an argument"
+	cureClock = "load the expiry and compare it outside the cache, or pass the rounded time as an argument, which a typed cache must have in its id"
 	cureText  = "pass such texts as arguments"
 	cureTable = "repeat `leasectl follow install`, which says why it leaves a table out; first add the table to the mapping if no pattern covers it"
 	cureWrite = "a loader must only read"

@@ -2,6 +2,7 @@ package owner
 
 import (
 	"errors"
+	"time"
 
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 	"github.com/leasecache/leasecache/lease"
@@ -52,8 +53,8 @@ func _(s *localShard, err error, now int64, b *bucket) {
 }
 
 // The mutants of the lists of changes.
-func _(w *Owner, c *Caller, s *localShard, key []byte, hash uint64, prefix string, now, end int64) {
-	mutant.New("Q27: a change does not wait for the lease").In((*Caller).holdReply).Replace(c.lists.Add(key, hash), min(0, c.lists.Add(key, hash))).Args("-test.run=Q27")
+func _(w *Owner, c *Caller, s *localShard, key []byte, hash uint64, prefix string, now, end int64, wait time.Duration) {
+	mutant.New("Q27: a change does not wait for the lease").In((*Caller).holdReply).Never(wait > c.hold).Args("-test.run=Q27")
 	mutant.New("Q27: a repeated removal is not listed").In((*Caller).RepeatDelete).Skip(c.lists.Add(key, hash)).Args("-test.run=Q27")
 	mutant.New("Q28: a flush leaves the list").In((*Caller).flushShard).Skip(func() { c.lists.Restart(prefix) }).Args("-test.run=Q28")
 	mutant.New("Q28: a list covers a shard that has left").In((*Owner).updateLists).Always(s.open).Args("-test.run=Q28")

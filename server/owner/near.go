@@ -94,8 +94,8 @@ func (g nearGrants) Grant(now, end int64, hash uint64) bool {
 
 // holdReply lists the change of a key, and makes the reply wait for its copies and for the lease of its list. The bucket is locked.
 func (w *Caller) holdReply(s *localShard, now int64, hash uint64, key []byte) {
-	if end := w.lists.Add(key, hash); end > w.hold {
-		w.hold = end
+	if wait := w.lists.Add(key, hash); wait > w.hold {
+		w.hold = wait
 	}
 	notes := &s.bucket.near
 	notes.noteChange(now, hash)

@@ -45,6 +45,9 @@ func sumConnectors(kinds []api.Kind) (all []api.Connector) {
 		verdict := "pays"
 		if sum.Savings.NetUS() <= 0 {
 			verdict = "does not pay"
+			if sum.Reads < seldomReads {
+				verdict += " yet, after only a few reads"
+			}
 		}
 		all = append(all, api.Connector{
 			Namespace: sum.Prefix, ForMS: sum.ForMS, Reads: sum.Reads, Savings: sum.Savings,

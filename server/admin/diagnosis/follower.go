@@ -50,7 +50,7 @@ func follower(o *api.Overview) (all findings) {
 		keys := list(f.Prefixes[:min(len(f.Prefixes), 3)])
 		finding := api.Finding{
 			Problem: "The follower of " + keys + " is behind",
-			Detail: fmt.Sprintf("Its newest proof is %s old, and its lag was %s then. Beyond the bound of %s, readers of the followed keys go to the database.",
+			Detail: fmt.Sprintf("Its newest proof is %s old, and its lag was %s then. Once it is older than the bound of %s, readers of the followed keys go to the database.",
 				millis(f.ProofAgeMS), millis(f.LagMS), millis(f.BoundMS)),
 			Cure: "Read the follower's log, and start one if none runs. After a large transaction it catches up by itself.", Command: runFollower,
 		}

@@ -16,7 +16,7 @@ var adviceByCause = map[string]string{
 	"transaction": "it runs inside a transaction, where nothing is cached: read outside of transactions unless you need their snapshot or locks",
 	"session":     "its connection has a temporary table, or other settings than a new connection: put the settings into the DSN",
 	"unconfirmed": "writes or locks of its program are waiting for the follower: check the follower's lag, and the program's log for late writes",
-	"unavailable": "its program finds no follower or cannot use the cache: read the logs of both",
+	"unavailable": "its program found no follower or could not use the cache: unless a follower has just started or a table was added, read the logs of both",
 }
 
 // completeAdvice replaces the advice of the statements that mostly miss for such a cause.

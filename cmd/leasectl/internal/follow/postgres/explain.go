@@ -39,9 +39,17 @@ func (d *Database) Explain(ctx context.Context, statement string) (*sqldeps.Stat
 	}
 	s, err := sqldeps.Derive(ctx, conn, name, statement, older)
 	if unprepared, ok := errors.AsType[*sqldeps.Unprepared](err); ok {
-		return nil, &sqldeps.Refusal{Reason: "the server cannot prepare it: " + unprepared.Server.Error(), Cure: "correct it, and give each parameter a type, as in $1::int"}
+		return nil, &sqldeps.Refusal{Reason: "the server cannot prepare it: " + unprepared.Server.Error(), Cure: cureInvalid}
 	}
 	return s, err
+}
+
+const cureInvalid = "correct it, and give each parameter a type, as in $1::int"
+
+// IsInvalidSQL reports whether Explain has failed because the server cannot prepare the statement.
+func IsInvalidSQL(err error) bool {
+	why, refused := errors.AsType[*sqldeps.Refusal](err)
+	return refused && why.Cure == cureInvalid
 }
 
 func (d *Database) publicationOfQueries(ctx context.Context, conn sqlSession) (string, error) {

@@ -36,10 +36,7 @@ Statements are planned, but never run. Connect as the program does, because its 
 				return fmt.Errorf("%w: name the database with --postgres DSN: only PostgreSQL can say what a statement reads", cli.ErrUsage)
 			}
 			files, text := args[:len(args)-1], args[len(args)-1]
-			if kindName.MatchString(text) {
-				return explainReported(c, o, text)
-			}
-			if len(args) == 1 && isMapping(text) {
+			if len(args) == 1 && !kindName.MatchString(text) && isMapping(text) {
 				if err := f.prepare(text); err != nil && !errors.Is(err, mapping.ErrNoFrom) {
 					return err
 				}
@@ -104,15 +101,15 @@ func explainRules(c *cobra.Command, o *cli.Options, f *followed, rules []*mappin
 }
 
 func explainStatement(c *cobra.Command, o *cli.Options, f *followed, text string) error {
-	statement, err := f.db.(*postgres.Database).Explain(c.Context(), text)
-	if strings.Contains(text, "…") || strings.Contains(text, "?") && errors.As(err, new(*sqldeps.Refusal)) { // as top shows it
-		if explainReported(c, o, text) == nil {
-			return nil
-		}
-		if guess, wrong := f.db.(*postgres.Database).Explain(c.Context(), sqldeps.FromShape(text)); wrong == nil && !strings.Contains(text, "…") {
-			statement, err = guess, nil
-		}
+	db := f.db.(*postgres.Database)
+	statement, err := db.Explain(c.Context(), text)
+	if isFromTop(text, err) {
+		return explainFromTop(c, o, db, text)
 	}
+	return printExplanation(c, o, statement, err)
+}
+
+func printExplanation(c *cobra.Command, o *cli.Options, statement *sqldeps.Statement, err error) error {
 	out := explanation{Tables: []explainedTable{}}
 	if why, refused := errors.AsType[*sqldeps.Refusal](err); refused {
 		out.Reason, out.Cure = why.Reason, why.Cure
