@@ -48,6 +48,8 @@ func BenchmarkShop(b *testing.B) {
 	byRows := newProgram(b, w.Start(), w.Admin, client.Options{})
 	byTables := newProgram(b, w, w.Open("pgx", w.Server.DSN("postgres")+onNewerServer), client.Options{})
 	byTables.kinds = 100
+	alwaysCache(byRows.c, false)
+	alwaysCache(byTables.c, false)
 	for _, s := range [][2]string{
 		{"product", "SELECT * FROM product WHERE id = $1"},
 		{"orders of customer", "SELECT * FROM orders WHERE customer_id = $1"},

@@ -241,6 +241,12 @@ func (b *Bench) rounds(ctx context.Context, name string, x float64, rounds int, 
 	return points
 }
 
+// shortRounds spreads the usual time over more rounds, so that a disturbance of the machine meets all entries alike.
+func (b *Bench) shortRounds(ctx context.Context, name string, x float64, entries []entry) {
+	const split = 3
+	b.rounds(ctx, name, x, split*b.Scale.Rounds, b.Scale.Measure/split, entries)
+}
+
 // sample measures one entry once.
 func (b *Bench) sample(p *report.Point, e entry, d time.Duration) {
 	g := must(load.New(e.s.Addr, e.w))

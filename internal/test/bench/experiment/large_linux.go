@@ -19,7 +19,7 @@ func largeValues(ctx context.Context, b *Bench) {
 		}
 		measure := func(name string, w load.Workload) {
 			w.Conns, w.Size = 16, size
-			b.rounds(ctx, name, float64(size), b.Scale.Rounds, b.Scale.ShortMeasure, b.on(servers, w))
+			b.shortRounds(ctx, name, float64(size), b.on(servers, w))
 		}
 		measure(report.GetSized, load.Workload{Keys: fit / 4})
 		for _, s := range servers {

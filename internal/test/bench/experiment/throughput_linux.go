@@ -82,7 +82,7 @@ func headline(ctx context.Context, b *Bench) {
 				entry{label: own.Name + ", " + report.NoRing, s: epoll, w: w},
 				entry{label: own.Name + ", " + report.WithLease, s: own, w: leases})
 		}
-		b.rounds(ctx, c.name, 0, b.Scale.Rounds, b.Scale.Measure, entries)
+		b.shortRounds(ctx, c.name, 0, entries)
 	}
 }
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 )
 
-// spread is a median with the smallest and the largest round; NaN if there are none.
-type spread struct{ median, low, high float64 }
+// spread is a middle value, usually the median, with the smallest and the largest round; NaN if there are none.
+type spread struct{ middle, low, high float64 }
 
 func spreadOf(rounds []float64) spread {
 	if len(rounds) == 0 {
@@ -18,13 +18,13 @@ func spreadOf(rounds []float64) spread {
 	return spread{(v[(len(v)-1)/2] + v[len(v)/2]) / 2, v[0], v[len(v)-1]}
 }
 
-func (s spread) there() bool { return !math.IsNaN(s.median) }
+func (s spread) there() bool { return !math.IsNaN(s.middle) }
 
 func (s spread) String() string {
 	if !s.there() {
 		return "–"
 	}
-	return fmt.Sprintf("**%.2f** (%.2f–%.2f)", s.median, s.low, s.high)
+	return fmt.Sprintf("**%.2f** (%.2f–%.2f)", s.middle, s.low, s.high)
 }
 
 // ratio divides a measure of one point by a measure of the same or another one, round by round: what
@@ -40,6 +40,13 @@ func ratio(a *Point, measure string, b *Point, by string) spread {
 		}
 	}
 	return spreadOf(rounds)
+}
+
+// timeRatio divides the mean processor times of two points, so it agrees with the times beside it. The range is over the rounds.
+func timeRatio(a, b *Point) spread {
+	s := ratio(a, CPU, b, CPU)
+	s.middle = a.mean(CPU) / b.mean(CPU)
+	return s
 }
 
 // round keeps so many significant digits, and rounds halves up, unlike strconv.
@@ -77,6 +84,11 @@ func wholePercent(v float64) string { return percent(v, 0) }
 func seconds(micros float64) string { return number(micros/1e6, 2) + " s" }
 
 func millis(micros float64) string { return number(micros/1e3, 1) + " ms" }
+
+func duration(micros float64) string { return scaled(micros, 1000, " µs", " ms", " s") }
+
+// factor writes a ratio with two significant digits.
+func factor(v float64) string { return trim(round(v, 2)) }
 
 // thousands writes a large count: 1500 is 1.5k.
 func thousands(v float64) string { return scaled(v, 1000, "", "k", "M", "G") }

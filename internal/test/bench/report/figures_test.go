@@ -35,3 +35,11 @@ func TestRound(t *testing.T) {
 	}
 	require.True(t, math.IsNaN(round(math.NaN(), 4)))
 }
+
+// By the medians of the times, the first point wins. By the median of the ratios, the second does.
+func TestTimesAndTheirRatioNameOneWinner(t *testing.T) {
+	a, b := &Point{Values: map[string][]float64{CPU: {2, 2, 8}}}, &Point{Values: map[string][]float64{CPU: {1, 4, 4}}}
+	require.Equal(t, []float64{4, 3}, []float64{a.mean(CPU), b.mean(CPU)})
+	require.Equal(t, spread{4.0 / 3, 0.5, 2}, timeRatio(a, b))
+	require.False(t, timeRatio(nil, b).there())
+}

@@ -1,13 +1,7 @@
 package report
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"regexp"
-	"strings"
 )
 
 // nearFile has the output of BenchmarkNear, which needs a module of its own for the other client.
@@ -20,41 +14,26 @@ const nearMethod = "## Copies in the client\n\n" +
 	"`go -C internal/test/bench/clients test -run - -bench Near > docs/reference/benchmarks/" + nearFile + "`.\n"
 
 var nearRows = []struct{ title, benchmark, unit, format string }{
-	{"old values among the reads after a write", "after_a_write/%s", "%old", "%.0f %%"},
-	{"a write", "after_a_write/%s", "ms/write", "%.1f ms"},
+	{"old values among the reads after a write", "after a write/%s", "%old", "%.0f %%"},
+	{"a write", "after a write/%s", "ms/write", "%.1f ms"},
 	{"a hit", "hit/%s/1", "ns/op", "%.0f ns"},
 	{"a hit, with 8 goroutines", "hit/%s/8", "ns/op", "%.0f ns"},
-	{"a hit of the struct with references", "hit/%s_with_references/1", "ns/op", "%.0f ns"},
-	{"a hit that returns bytes, without decoding", "hit/%s_without_decoding/1", "ns/op", "%.0f ns"},
+	{"a hit of the struct with references", "hit/%s with references/1", "ns/op", "%.0f ns"},
+	{"a hit that returns bytes, without decoding", "hit/%s without decoding/1", "ns/op", "%.0f ns"},
 	{"allocations for a hit", "hit/%s/1", "allocs/op", "%.0f"},
-	{"allocations for a hit with references", "hit/%s_with_references/1", "allocs/op", "%.0f"},
+	{"allocations for a hit with references", "hit/%s with references/1", "allocs/op", "%.0f"},
 }
 
-var nearResult = regexp.MustCompile(`(?m)^BenchmarkNear/(\S+?)(?:-\d+)?\s+\d+\s+(.*)$`)
-
-// nearSection returns the section for the results in a directory, or nothing if it has none.
-func nearSection(dir string) (string, error) {
-	output, err := os.ReadFile(filepath.Join(dir, nearFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil
-	}
-	figures := make(map[[2]string]float64) // by benchmark and unit
-	for _, m := range nearResult.FindAllStringSubmatch(string(output), -1) {
-		for text := range strings.SplitSeq(m[2], "\t") {
-			var value float64
-			var unit string
-			if _, err := fmt.Sscan(text, &value, &unit); err != nil {
-				return "", fmt.Errorf("%s: %s: %w", nearFile, m[1], err)
-			}
-			figures[[2]string{m[1], unit}] = value
-		}
+func nearSection(b goBenchmark) string {
+	if len(b.cases) == 0 {
+		return ""
 	}
 	var rows [][]string
 	for _, r := range nearRows {
 		row := []string{r.title}
 		for _, library := range []string{"leasecache", "rueidis"} {
 			cell := "–"
-			if value, ok := figures[[2]string{fmt.Sprintf(r.benchmark, library), r.unit}]; ok {
+			if value, ok := b.figures[[2]string{fmt.Sprintf(r.benchmark, library), r.unit}]; ok {
 				cell = fmt.Sprintf(r.format, value)
 			}
 			row = append(row, cell)
@@ -64,6 +43,6 @@ func nearSection(dir string) (string, error) {
 	var w writer
 	w.WriteString(nearMethod)
 	w.table([]string{"", "Leasecache", "rueidis"}, rows)
-	fmt.Fprintf(&w, "Ten clients that read one key without a pause send %.0f requests a second together.\n\n", figures[[2]string{"ten_clients", "requests/s"}])
-	return w.String(), err
+	fmt.Fprintf(&w, "Ten clients that read one key without a pause send %.0f requests a second together.\n\n", b.figures[[2]string{"ten clients", "requests/s"}])
+	return w.String()
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -34,8 +35,8 @@ func Order() []string {
 const intro = `# Benchmarks
 
 One load generator measures the servers in alternating rounds (A B C A B C …). The server has one core, and the generator another.
-Every byte of every reply is checked. Figures are medians over the rounds. **Bold** ratios are computed for each round, with the
-smallest and largest in parentheses. Compare absolute times only within one experiment.
+Every byte of every reply is checked. Unless a section says otherwise, figures are medians over the rounds, and **bold** ratios are computed
+for each round. Parentheses show the smallest and the largest round. Compare absolute times only within one experiment.
 
 Each experiment has a name, such as ` + "`headline`" + `, with which you can [repeat it](#how-to-run-it).
 `
@@ -57,17 +58,38 @@ The [stored results](benchmarks) have each run's date, machine and rounds, and f
 The [experiments](../../internal/test/bench/experiment) document the details of their methods.
 `
 
-// Render writes the page from the results beside it.
+// results are all that is stored beside the page.
+type results struct {
+	runs        []*Run
+	near, forum goBenchmark
+}
+
+func readResults(out string) (results, error) {
+	runs, errRuns := Read(filepath.Join(out, Dir))
+	near, errNear := readGoBenchmark(filepath.Join(out, Dir, nearFile))
+	forum, errForum := readGoBenchmark(filepath.Join(out, Dir, forumFile))
+	return results{runs, near, forum}, errors.Join(errRuns, errNear, errForum)
+}
+
+// files returns the page and the chart by their paths.
+func (r results) files() map[string]string {
+	return map[string]string{
+		Name:                          render(r.runs, forumSection(r.forum), nearSection(r.near)),
+		filepath.Join(Dir, chartFile): chart(queryPanel(r.forum), keyPanel(r.runs)),
+	}
+}
+
+// Render writes the page and the chart from the results in a directory.
 func Render(out string) error {
-	runs, err := Read(filepath.Join(out, Dir))
+	all, err := readResults(out)
 	if err != nil {
 		return err
 	}
-	near, err := nearSection(filepath.Join(out, Dir))
-	if err != nil {
-		return err
+	err = os.MkdirAll(filepath.Join(out, Dir), 0o755)
+	for name, text := range all.files() {
+		err = errors.Join(err, os.WriteFile(filepath.Join(out, name), []byte(text), 0o644))
 	}
-	return os.WriteFile(filepath.Join(out, Name), []byte(render(runs, near)), 0o644)
+	return err
 }
 
 func render(runs []*Run, more ...string) string {
@@ -154,7 +176,7 @@ func summary(runs []*Run) string {
 		if r.Mode != "full" {
 			add(&warnings, "**Some figures are from quick runs**, which are short.\n")
 		}
-		if others := spreadOf(r.all(Foreign)).median; others >= 0.1 {
+		if others := spreadOf(r.all(Foreign)).middle; others >= 0.1 {
 			add(&disturbed, fmt.Sprintf("`%s` (%s)", r.Experiment, wholePercent(others)))
 		}
 	}

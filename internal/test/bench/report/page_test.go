@@ -135,14 +135,13 @@ func TestFiguresOnThePage(t *testing.T) {
 }
 
 func TestReadmeChangesOnlyBetweenItsComments(t *testing.T) {
-	text, err := readme("before\n"+readmeBegin+"outdated\n"+readmeEnd+"after\n", everything())
+	text, err := readme("before\n"+readmeBegin+"outdated\n"+readmeEnd+"after\n", results{runs: everything()})
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)^before\n.*\nafter\n$`, text)
 	require.NotContains(t, text, "outdated")
-	require.Contains(t, text, "| get, 50 connections | 2.00 µs | 6.00 µs | 8.00 µs | 5.00 µs |")
-	require.Contains(t, text, "1.10 times as long with a lease, and 1.50 times without io_uring")
+	require.Contains(t, text, "get, 50 connections: 6 µs → 2 µs")
 	for _, broken := range []string{"", readmeBegin, readmeEnd, readmeEnd + readmeBegin} {
-		_, err := readme(broken, everything())
+		_, err := readme(broken, results{})
 		require.Error(t, err)
 	}
 }
@@ -160,21 +159,18 @@ func TestPageOfLittle(t *testing.T) {
 // The page and the README that are in the repository are made of the results that are.
 func TestCommittedPageIsThatOfItsResults(t *testing.T) {
 	const docs = "../../../../docs/reference"
-	runs, err := Read(filepath.Join(docs, Dir))
-	require.NoError(t, err)
-	if len(runs) == 0 {
-		require.NoFileExists(t, filepath.Join(docs, Name))
-		return // nothing was measured yet
-	}
 	const remedy = "go run ./internal/test/bench -render"
-	got, err := os.ReadFile(filepath.Join(docs, Name))
+	all, err := readResults(docs)
 	require.NoError(t, err)
-	near, err := nearSection(filepath.Join(docs, Dir))
+	require.Len(t, append(queryPanel(all.forum).pairs, keyPanel(all.runs).pairs...), 8, "the chart lacks a result")
+	for name, want := range all.files() {
+		got, err := os.ReadFile(filepath.Join(docs, name))
+		require.NoError(t, err)
+		require.Equal(t, want, string(got), remedy)
+	}
+	got, err := os.ReadFile(filepath.Join(docs, "../../README.md"))
 	require.NoError(t, err)
-	require.Equal(t, render(runs, near), string(got), remedy)
-	got, err = os.ReadFile(filepath.Join(docs, "../../README.md"))
-	require.NoError(t, err)
-	want, err := readme(string(got), runs)
+	want, err := readme(string(got), all)
 	require.NoError(t, err)
 	require.Equal(t, want, string(got), remedy)
 }

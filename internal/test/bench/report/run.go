@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -51,7 +52,18 @@ func (p *Point) Add(measure string, v float64) {
 }
 
 // Median of a measure; NaN if it was not taken.
-func (p *Point) Median(measure string) float64 { return p.spread(measure).median }
+func (p *Point) Median(measure string) float64 { return p.spread(measure).middle }
+
+// mean is NaN without rounds.
+func (p *Point) mean(measure string) (sum float64) {
+	if p == nil {
+		return math.NaN()
+	}
+	for _, v := range p.Values[measure] {
+		sum += v
+	}
+	return sum / float64(len(p.Values[measure]))
+}
 
 func (p *Point) spread(measure string) spread {
 	if p == nil {

@@ -13,7 +13,8 @@ const (
 var sections = []section{
 	{Headline, "Processor time for each key", `Each server holds one million keys of 16 bytes with values of 100 bytes, all equally popular. There are 50 connections,
 unless the row says otherwise. With *three nodes*, all requests go to one node of a cluster, which forwards two thirds of the keys.
-The three share the server core, and their times are added. A ratio is the time divided by that of leasecached alone.`, headline},
+The three share the server core, and their times are added. Here and in the next table, a time is the mean of many short rounds, and
+a ratio is that time divided by the time of leasecached alone.`, headline},
 	{Large, "Large values, and a full cache", `16 connections use servers with a limit of 256 MiB. The gets are for values that fill a quarter of that. Each set has a new key, and
 evicts.`, large},
 	{Latency, underLoad, `50 connections send gets at random times. Latency counts from when a request was due, so a stall counts against every

@@ -13,7 +13,7 @@ func updates(w *writer, r *Run) {
 		for _, x := range axis(r, c) {
 			bare := r.find(c, x, Bare)
 			rate := func(level string) string {
-				return number(ratio(r.find(c, x, level), KeysPerSecond, bare, KeysPerSecond).median, 2)
+				return number(ratio(r.find(c, x, level), KeysPerSecond, bare, KeysPerSecond).middle, 2)
 			}
 			writers, alone = append(writers, number(x, 0)), append(alone, thousands(bare.Median(KeysPerSecond)))
 			lease, intent = append(lease, rate(AtLease)), append(intent, rate(AtIntent))
@@ -45,7 +45,7 @@ The intent level is worth its cost for data that must never be stale, such as ba
 func storm(w *writer, r *Run) {
 	w.byPoint(r, []string{"", "updates/s", "reads/s", "hits", "p99, µs", "loads per update"}, func(p *Point) []string {
 		return []string{p.Server, number(p.Median(Written), 0), thousands(p.Median(KeysPerSecond)), percent(p.Median(Hits), 1),
-			number(p.Median(P99), 0), number(ratio(p, Loads, p, Written).median, 1)}
+			number(p.Median(P99), 0), number(ratio(p, Loads, p, Written).middle, 1)}
 	})
 	w.WriteString(`At the lease level, one reader loads a changed key while the others wait. At the intent level, every reader loads it during the
 transaction, so loads grow with the transaction's length and the key's popularity.

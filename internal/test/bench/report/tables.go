@@ -39,7 +39,7 @@ func withClusters(r *Run) *Run {
 
 // cost is the processor time of a server in a case, divided by that of this tree's leasecached.
 func cost(r *Run, c, server string) spread {
-	return ratio(r.find(c, 0, server), CPU, r.find(c, 0, r.Servers[0].Name), CPU)
+	return timeRatio(r.find(c, 0, server), r.find(c, 0, r.Servers[0].Name))
 }
 
 func headline(w *writer, r *Run) {
@@ -52,9 +52,9 @@ func headline(w *writer, r *Run) {
 		}
 		busy = append(busy, p.Median(Busy))
 		if s.Name == own {
-			return number(p.Median(CPU), 2)
+			return number(p.mean(CPU), 2)
 		}
-		return number(p.Median(CPU), 2) + ", " + cost(r, p.Case, s.Name).String()
+		return number(p.mean(CPU), 2) + ", " + cost(r, p.Case, s.Name).String()
 	})
 	w.printf("The servers used %s of their core (%s).\nThe same rounds measure two variants of leasecached alone:\n",
 		between(busy, wholePercent), r.Machine)
@@ -103,7 +103,7 @@ func crowds(w *writer, r *Run) {
 	labels := slices.DeleteFunc(cases(r), func(c string) bool { return c == Idling })
 	w.byServer(r.onePerRival(), "misbehaving connections", labels, func(row int, s Server) string {
 		beside, alone := r.find(labels[row], 0, s.Name), r.find(labels[row], 0, s.Name+", "+NoCrowd)
-		cell := number(ratio(beside, KeysPerSecond, alone, KeysPerSecond).median, 2)
+		cell := number(ratio(beside, KeysPerSecond, alone, KeysPerSecond).middle, 2)
 		if lost, closed := beside.Median(Lost), beside.Median(Closed); lost > 0 || closed > 0 {
 			cell += fmt.Sprintf(", lost %s of the keys, closed %s connections", percent(lost, 1), number(closed, 0))
 		}
@@ -137,7 +137,7 @@ func full(w *writer, r *Run) {
 func shares(r *Run, measure, of string) string {
 	var all []float64
 	for _, p := range r.Points {
-		all = append(all, ratio(&p, measure, &p, of).median)
+		all = append(all, ratio(&p, measure, &p, of).middle)
 	}
 	return between(all, wholePercent)
 }
@@ -203,8 +203,8 @@ func large(w *writer, r *Run) {
 	w.byServer(r, "µs per key, and ratio", labels, func(row int, s Server) string {
 		p := r.find(own[row].Case, own[row].X, s.Name)
 		if s.Name == own[row].Server {
-			return number(p.Median(CPU), 1)
+			return number(p.mean(CPU), 1)
 		}
-		return number(p.Median(CPU), 1) + ", " + ratio(p, CPU, &own[row], CPU).String()
+		return number(p.mean(CPU), 1) + ", " + timeRatio(p, &own[row]).String()
 	})
 }

@@ -42,7 +42,7 @@ func rolling(w *writer, r *Run) {
 
 func move(w *writer, r *Run) {
 	w.byPoint(r, []string{"gets go to the", "MiB/s", "p99 before, µs", "during"}, func(p *Point) []string {
-		return []string{p.Case, number(ratio(p, Moved, p, Took).median*1e6/(1<<20), 0), number(p.Median(P99Before), 0), number(p.Median(P99), 0)}
+		return []string{p.Case, number(ratio(p, Moved, p, Took).middle*1e6/(1<<20), 0), number(p.Median(P99Before), 0), number(p.Median(P99), 0)}
 	})
 }
 
