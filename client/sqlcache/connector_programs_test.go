@@ -247,6 +247,14 @@ func TestConnectorScansAsTheDriverDoes(t *testing.T) {
 	p := newInstance(t, w, innerOf(t, "pgx", w.Server.DSN("postgres")), time.Minute)
 	destinations := []any{"", int64(0), 0.0, []byte{}, []*int64{}, []string{}, map[string]any{}, struct{ A int }{}, [16]byte{}, time.Time{}, netip.Addr{},
 		pgtype.Range[int32]{}, pgtype.PreallocBytes{}, sql.NullString{}, new([]*int32)}
+	// For a NULL of a type that does not suit the destination, pgx tries its types in random order. So even the bare driver's result varies.
+	takesNull := func(column string, d any) bool {
+		switch d.(type) {
+		case struct{ A int }, netip.Addr, pgtype.Range[int32]:
+			return column == "addr" && d == netip.Addr{} || column == "range" && d == pgtype.Range[int32]{}
+		}
+		return true
+	}
 	scans := func(db *sql.DB, statement string) (all []any) {
 		rows, err := db.Query(statement)
 		require.NoError(t, err)
@@ -256,7 +264,13 @@ func TestConnectorScansAsTheDriverDoes(t *testing.T) {
 			for column, name := range names {
 				for _, d := range destinations {
 					into := slices.Repeat([]any{new(any)}, len(names))
+					var value any
+					into[column] = &value
+					require.NoError(t, rows.Scan(into...))
 					into[column] = reflect.New(reflect.TypeOf(d)).Interface()
+					if value == nil && !takesNull(name, d) {
+						continue
+					}
 					if rows.Scan(into...) == nil {
 						text, _ := json.Marshal(into[column]) // empty for NaN
 						all = append(all, fmt.Sprintf("%s into %T: %s", name, d, text))

@@ -62,6 +62,12 @@ type scanningRows struct {
 
 func (r *scanningRows) NextRow() error { return r.Next(r.row) }
 
+// pgx turns an infinite date, timestamp or timestamptz into a string. The server has sent the largest or smallest integer of the type's size.
+var (
+	timeSizes  = map[uint32]int{1082: 4, 1114: 8, 1184: 8} // by OID
+	infinities = map[string]string{"infinity": "\x7f\xff\xff\xff\xff\xff\xff\xff", "-infinity": "\x80\x00\x00\x00\x00\x00\x00\x00"}
+)
+
 func (r *scanningRows) ScanColumn(ctx driver.ScanContext, i int, into any) error {
 	const text, binary, bytea = 0, 1, 17
 	if target := reflect.ValueOf(into); !target.IsValid() || target.Kind() == reflect.Pointer && target.IsNil() || isPlain(target.Type()) {
@@ -72,6 +78,9 @@ func (r *scanningRows) ScanColumn(ctx driver.ScanContext, i int, into any) error
 	case nil:
 		return codec.Scan(oid, text, nil, into)
 	case string:
+		if size, sent := timeSizes[oid], infinities[value]; size > 0 && sent != "" {
+			return codec.Scan(oid, binary, []byte(sent[:size]), into)
+		}
 		return codec.Scan(oid, text, append([]byte{}, value...), into)
 	case []byte:
 		if oid != bytea {
