@@ -139,15 +139,23 @@ func TestLateReadersAreServedWithinTheBudget(t *testing.T) {
 	p.expect("STORED")
 	const gets = 12 // more than the sockets hold
 	late := make([]*testClient, 30)
+	// The server keeps only the rest of the reply that fills a socket. First values of different sizes spread these rests, which might otherwise all be small.
+	first := func(i int) string { return value[:1+i*len(value)/len(late)] }
+	for i := range late {
+		p.send(fmt.Sprintf("set first%d 0 0 %d\n%s\n", i, len(first(i)), first(i)))
+		p.expect("STORED")
+	}
 	for i := range late {
 		late[i] = dial(t, s)
-		late[i].send(strings.Repeat("get big\nmg big v\n", gets/2))
+		late[i].send(fmt.Sprintf("mg first%d v\n", i) + strings.Repeat("get big\nmg big v\n", gets/2))
 	}
 	require.Eventually(t, s.budget.Tight, time.Minute, time.Millisecond)
 	want := fmt.Appendf(nil, "VALUE big 0 %d\r\n%s\r\nEND\r\nVA %[1]d\r\n%s\r\n", len(value), value)
 	var reading sync.WaitGroup // all at once, because a client that keeps its memory while others wait is closed
-	for _, p := range late {
+	for i, p := range late {
 		reading.Go(func() {
+			_, err := io.CopyN(io.Discard, p.nc, int64(len(fmt.Sprintf("VA %d\r\n%s\r\n", len(first(i)), first(i)))))
+			assert.NoError(t, err)
 			got := make([]byte, len(want))
 			for range gets / 2 {
 				assert.LessOrEqual(t, s.budget.Used(), s.budget.Limit())
