@@ -114,6 +114,39 @@ func TestBadArgumentsAreNotSent(t *testing.T) {
 	require.ErrorIs(t, err, ErrInvalid)
 }
 
+func TestLeaseFillsOnlyItsKey(t *testing.T) {
+	for name, key := range map[string]string{"plain": "k", "with a prefix": "shop:user:1", "binary": "with blank\r\n"} {
+		t.Run(name, func(t *testing.T) {
+			f := newFake(t)
+			f.on("lg", "LE L1 e10000")
+			c := f.client()
+			ctx := testCtx(t)
+			res, err := c.GetWithLease(ctx, key, LeaseOptions{})
+			require.NoError(t, err)
+
+			other := key + "0"
+			err = c.SetIfLeaseValid(ctx, other, []byte("wrong"), res.Lease, FillOptions{})
+			require.ErrorIs(t, err, ErrInvalid)
+			require.ErrorContains(t, err, fmt.Sprintf("the lease is for key %q, so it cannot fill key %q", key, other))
+			require.Empty(t, f.seen("ls", "la"))
+
+			err = c.SetIfLeaseValid(ctx, key, []byte("right"), res.Lease, FillOptions{})
+			require.NoError(t, err)
+			sent := f.seen("ls", "la")
+			require.Len(t, sent, 1)
+			require.Equal(t, "right", sent[0].body)
+		})
+	}
+}
+
+func TestLeaseWithoutKeyIsAccepted(t *testing.T) {
+	f := newFake(t)
+	c := f.client()
+	err := c.SetIfLeaseValid(testCtx(t), "k", []byte("v"), Lease{Token: 1}, FillOptions{})
+	require.NoError(t, err)
+	require.Len(t, f.seen("ls"), 1)
+}
+
 func TestBinaryKeysAreSentAsBase64(t *testing.T) {
 	f := newFake(t)
 	f.on("lg", "EN")

@@ -43,7 +43,8 @@ var (
 	ErrIntentEnding = errors.New("leasecache: the write intent is about to expire")
 
 	// ErrInvalid means that the protocol cannot carry an argument: an empty or too long
-	// key, a tag with spaces, client flags with the reserved bit. Nothing was sent.
+	// key, a tag with spaces, client flags with the reserved bit. It also means that arguments
+	// do not belong together, such as a key and the lease of another key. Nothing was sent.
 	ErrInvalid = conn.ErrInvalid
 
 	// ErrDenied means that the user lacks the permission for a request. [*RequestError] with such a reply

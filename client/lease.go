@@ -15,7 +15,7 @@ import (
 // Lease is the right to fill one key once, with a value that was read from the database
 // after the lease was granted.
 type Lease struct {
-	Key   string
+	Key   string // as given to GetWithLease; the lease fills no other key
 	Token uint64
 	// Doubt means that a writer may still commit to the key. Raise the fence to Token
 	// before the read begins (see FenceSource), and set FillOptions.Fenced in the fill.
@@ -213,8 +213,15 @@ type FillOptions struct {
 // ends either way. After a *TransportError with Sent set the outcome is unknown; the fill
 // must not be repeated.
 //
+// If lease.Key names another key, the error wraps ErrInvalid, nothing is sent, and the lease does not end.
+// An empty lease.Key is accepted.
+//
 // It is low level, a single step of a read. The recommended way to read is Get of a cache from cache.New.
 func (c *Client) SetIfLeaseValid(ctx context.Context, key string, value []byte, lease Lease, o FillOptions) error {
+	// The server cannot check this, because leases on different keys may have the same token.
+	if lease.Key != "" && lease.Key != key {
+		return fmt.Errorf("%w: the lease is for key %q, so it cannot fill key %q", ErrInvalid, lease.Key, key)
+	}
 	r := c.fillRequest(key, value, &lease, &o)
 	rep, on, err := c.router.Do(ctx, routing.ReadLane, r, c.limit(ctx), nil)
 	if err != nil {
