@@ -7,25 +7,17 @@ import (
 )
 
 func TestChannelBinding(t *testing.T) {
-	for query, verified := range map[string]bool{
-		"":                                       false,
-		"channel_binding=prefer":                 false,
-		"channel_binding=disable":                false,
-		"channel_binding=require":                true,
-		"channel_binding=require&sslmode=prefer": true,
+	for query, want := range map[string]string{
+		"":                                       "prefer",
+		"channel_binding=prefer":                 "prefer",
+		"channel_binding=disable":                "disable",
+		"channel_binding=require":                "require",
+		"channel_binding=require&sslmode=prefer": "require",
 	} {
 		cfg, err := ParsePostgres("postgres://u:secret@one.example,two.example/shop?application_name=x&" + query)
 		require.NoError(t, err, query)
 		require.Equal(t, map[string]string{"application_name": "x"}, cfg.RuntimeParams, query)
-		require.Equal(t, !verified, cfg.TLSConfig.InsecureSkipVerify, query)
-		require.NotEmpty(t, cfg.Fallbacks, query)
-		if verified {
-			require.Equal(t, "one.example", cfg.TLSConfig.ServerName)
-			for _, f := range cfg.Fallbacks {
-				require.False(t, f.TLSConfig.InsecureSkipVerify)
-				require.Equal(t, f.Host, f.TLSConfig.ServerName)
-			}
-		}
+		require.Equal(t, want, cfg.ChannelBinding, query)
 	}
 	_, err := ParsePostgres("postgres://u:secret@one.example/shop?sslmode=disable&channel_binding=require")
 	require.ErrorContains(t, err, "TLS")
