@@ -1,0 +1,11 @@
+// Package plainclients checks promise P11 on three real nodes: the value of a plain client neither vanishes nor comes
+// back. The torture looks only for old values, so a cache that removed every value would pass it.
+//
+// Clients send set, add, cas, incr and delete to all nodes, also in pipelines. The nodes have ample memory, and the
+// faults lose none of it: stalls that are shorter than a session, a cut between two nodes, drains and clean restarts.
+// Each key has one client, which knows the states that the key can have, and judges each reply by them.
+//
+// It needs Linux, the command ip and root, and takes about a minute. `make unraced` runs it, and so does this:
+//
+//	go test ./internal/test/plainclients -v [-rounds 10] [-seed 7] [-server /path/to/leasecached]
+package plainclients

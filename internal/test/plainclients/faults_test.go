@@ -1,0 +1,119 @@
+//go:build !race
+
+package plainclients
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/netlab"
+	"github.com/leasecache/leasecache/internal/test/process"
+)
+
+const (
+	nodes     = 3
+	shards    = 64
+	cutLength = 7 * time.Second
+)
+
+// cluster has the faults. Its sessions and stops have so much time that a busy machine loses no memory either.
+type cluster struct {
+	*process.Cluster
+	t    *testing.T
+	lab  *netlab.Lab
+	rng  *rand.Rand
+	logs string // of the stopped processes
+}
+
+func startCluster(t *testing.T) *cluster {
+	c := &cluster{t: t, lab: netlab.New(t, nodes), rng: rand.New(rand.NewPCG(*seed, 0))}
+	var options []process.Options
+	for node := range nodes {
+		host := c.lab.Addr(node)
+		options = append(options, process.Options{Program: *server, Under: c.lab.Under(node), Flags: []string{
+			"--insecure", "--listen", host + ":11211", "--admin", host + ":11212", "--cluster", host + ":11213",
+			"--shards", fmt.Sprint(shards), "--session-ttl", "30s", "--drain-timeout", "50s", "--stop-delay", "0s",
+		}})
+	}
+	c.Cluster = process.StartCluster(t, options...)
+	c.AwaitEven()
+	c.AwaitVoters()
+	return c
+}
+
+// runFaults runs each fault once, in a random order.
+func (c *cluster) runFaults() {
+	faults := []func(){
+		func() { c.stall(300 * time.Millisecond) },
+		func() { c.stall(2300 * time.Millisecond) }, // forwarded requests fail after 2 s
+		c.cut,
+		c.drain,
+		c.restart,
+	}
+	for _, i := range c.rng.Perm(len(faults)) {
+		faults[i]()
+		c.AwaitEven()
+		time.Sleep(lateFor + 500*time.Millisecond)
+	}
+}
+
+func (c *cluster) logf(format string, args ...any) {
+	c.t.Logf(time.Now().Format("15:04:05.000 ")+format, args...)
+}
+
+func name(node int) string { return fmt.Sprint("n", node+1) }
+
+func (c *cluster) stall(length time.Duration) {
+	node := c.rng.IntN(nodes)
+	c.logf("%s stalls for %v", name(node), length)
+	process.Pause(c.t, c.Nodes[node].PID())
+	time.Sleep(length)
+	require.NoError(c.t, c.Nodes[node].Signal(syscall.SIGCONT))
+}
+
+// cut separates the two nodes that do not lead, so that both keep their sessions.
+func (c *cluster) cut() {
+	leader := c.Leader()
+	a := (leader + 1) % nodes
+	b := (leader + 2) % nodes
+	c.logf("%s and %s are cut off from each other for %v", name(a), name(b), cutLength)
+	c.lab.CutBoth(a, b)
+	time.Sleep(cutLength)
+	c.lab.Heal()
+}
+
+func (c *cluster) drain() {
+	node := name(c.rng.IntN(nodes))
+	c.logf("%s is drained, and gets its shards back", node)
+	for _, flag := range []string{"--wait", "--undo"} {
+		out, err := exec.Command(process.Binary(c.t, "leasectl"), "--server", c.Admin(0), "drain", node, flag).CombinedOutput()
+		require.NoError(c.t, err, "%s", out)
+	}
+}
+
+func (c *cluster) restart() {
+	node := c.rng.IntN(nodes)
+	c.logf("%s restarts", name(node))
+	require.NoError(c.t, c.Nodes[node].Stop())
+	c.logs += c.Nodes[node].Log()
+	c.Start(node)
+}
+
+// stopAll returns the logs of all processes. Only a stop makes a node log its latest losses at once.
+func (c *cluster) stopAll() string {
+	for _, p := range c.Nodes {
+		require.NoError(c.t, p.Signal(syscall.SIGTERM))
+	}
+	for _, p := range c.Nodes {
+		_, err := p.Wait(process.StopTimeout)
+		require.NoError(c.t, err)
+		c.logs += p.Log()
+	}
+	return c.logs
+}
