@@ -84,6 +84,7 @@ func (t *Table) Edit(now int64, hash uint64, key []byte, by Editor) (shown uint6
 	case edit.Action == FillStub:
 		token := e.lease.token
 		it.Version, it.LastBump, it.Stored = token, e.lease.lastBump, now
+		it.Filled = true
 		err = t.store.Put(hash, key, *it)
 		t.stats.Filled++
 		t.observer.Filled(now, key, token, nil, 0, now-e.lease.granted)

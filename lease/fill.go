@@ -35,6 +35,7 @@ func (t *Table) Fill(now int64, hash uint64, key []byte, token Token, item Item,
 	reason = t.judge(now, e, key, token, item.Tags, fenced)
 	if reason == Stored {
 		item.Version, item.LastBump, item.Stored = token, e.lease.lastBump, now
+		item.Filled = true
 		err = t.store.Put(hash, key, item)
 		t.stats.Filled++
 		t.observer.Filled(now, key, token, item.Tags, item.Flags, now-e.lease.granted)

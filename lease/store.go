@@ -12,6 +12,7 @@ type Item struct {
 	Flags      uint32 // the client's own flags
 	Fetched    bool   // read since it was stored
 	Marked     bool   // memcached's stale mark (md I): the value is shown, and one client refreshes it
+	Filled     bool   // stored under a lease. The mark is lost when the item leaves the Store
 	LastBump   uint64 // the newest tag bump when that lease was granted
 	Tags       []byte // as AppendTag wrote them
 	Value      []byte
@@ -24,6 +25,9 @@ func (it *Item) Shown() uint64 {
 	}
 	return uint64(it.Version)
 }
+
+// Plain reports whether the item may be a plain client's session, lock or counter, which nobody can load again.
+func (it *Item) Plain() bool { return !it.Filled && len(it.Tags) == 0 && it.StaleUntil == 0 }
 
 // stale reports whether only readers that accept stale values see this one.
 func (it *Item) stale() bool { return it.StaleUntil != 0 || it.Marked }

@@ -114,6 +114,12 @@ func (t *Table) Delete(now int64, hash uint64, key []byte) bool {
 	return found
 }
 
+// VoidLease is Delete for a key whose value stays.
+func (t *Table) VoidLease(now int64, key []byte) {
+	t.tick(now)
+	t.void(now, t.settled(now, key))
+}
+
 // Touch gives a value a new expiry (0 is never), and counts as a read. It voids the key's lease only if
 // the expiry is in the past.
 func (t *Table) Touch(now int64, hash uint64, key []byte, expires int64) bool {

@@ -13,8 +13,9 @@ type lossLog struct {
 	log *slog.Logger
 
 	mu     sync.Mutex
-	counts [owner.Losses]int
-	timer  *time.Timer // nil if there is nothing to log
+	totals [owner.Losses]uint64
+	counts [owner.Losses]int // that are not logged yet
+	timer  *time.Timer       // nil if there is nothing to log
 	logged time.Time
 }
 
@@ -29,14 +30,26 @@ var lossLines = [owner.Losses]struct{ message, unit, cure string }{
 	owner.TooLarge: {"values were lost: those above 2 MiB skip the disk tier, moves and restarts", "values", "store smaller values"},
 	owner.CutShort: {"values were lost: shards have moved before all their values were sent", "shards",
 		"run `leasectl drain --wait` before a stop, or raise --drain-timeout or --move-rate"},
+	owner.Late: {"values were lost: they changed during a move, and did not reach the next owner in time", "values",
+		"check the network and the load of that node, or move shards while clients store less"},
+	owner.FlushOrDoubt: {"values were lost: shards have moved during a flush, before a delayed one, or in doubt", "shards",
+		"wait for a delayed flush_all before a move, and end doubts early with `leasectl fence`"},
 }
 
 func (l *lossLog) add(how owner.Loss, n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.counts[how] += n; l.timer == nil {
+	l.totals[how] += uint64(n)
+	l.counts[how] += n
+	if l.timer == nil {
 		l.timer = time.AfterFunc(max(lossDelay, lossPause-time.Since(l.logged)), l.flush)
 	}
+}
+
+func (l *lossLog) sinceStart() [owner.Losses]uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.totals
 }
 
 func (l *lossLog) flush() {

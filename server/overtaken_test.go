@@ -12,6 +12,8 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
+const overtaken = "SERVER_ERROR not stored: the key may have changed while the request waited\n"
+
 // waitingForMemory returns a client whose requests wait for memory until release is called. In them, BODY stands for 20000 bytes.
 func waitingForMemory(t *testing.T, s *Server, requests string) (p *testClient, release func()) {
 	taken := int(s.budget.Limit() / 16 * 15)
@@ -29,16 +31,16 @@ func TestSchedule_R20_AStoreThatWaitsForMemory(t *testing.T) {
 		nodes := startNodes(t, 2, loops, nil)
 		other := dial(t, nodes[1].Server)
 		for i, c := range []struct{ waits, meanwhile, want string }{
-			{set, "delete K\n", "STORED\nEN\n"},
-			{set, "md K\n", "STORED\nEN\n"},
-			{set, "ld K\n", "STORED\nEN\n"},
-			{set, "touch K -1\n", "STORED\nEN\n"},
-			{set, "flush_all\n", "STORED\nEN\n"},
-			{set + set, "set K 0 0 1\nn\n", "STORED\nSTORED\nEN\n"},
-			{"ms K 20000\nBODY\n", "delete K\n", "HD\nEN\n"},
-			{"add K 0 0 20000\nBODY\n", "delete K\n", "NOT_STORED\nEN\n"},
-			{"ms K 20000 ME\nBODY\n", "delete K\nadd K 0 0 1\nn\n", "NS\nHD s1\n"},
-			{"set x 0 0 20000\nBODY\ndelete K\nset K 0 0 1\no\n", "delete K\n", "STORED\nNOT_FOUND\nSTORED\nEN\n"},
+			{set, "delete K\n", overtaken + "EN\n"},
+			{set, "md K\n", overtaken + "EN\n"},
+			{set, "ld K\n", overtaken + "EN\n"},
+			{set, "touch K -1\n", overtaken + "EN\n"},
+			{set, "flush_all\n", overtaken + "EN\n"},
+			{set + set, "set K 0 0 1\nn\n", overtaken + overtaken + "EN\n"},
+			{"ms K 20000\nBODY\n", "delete K\n", overtaken + "EN\n"},
+			{"add K 0 0 20000\nBODY\n", "delete K\n", overtaken + "EN\n"},
+			{"ms K 20000 ME\nBODY\n", "delete K\nadd K 0 0 1\nn\n", overtaken + "HD s1\n"},
+			{"set x 0 0 20000\nBODY\ndelete K\nset K 0 0 1\no\n", "delete K\n", "STORED\nNOT_FOUND\n" + overtaken + "EN\n"},
 			{set, "delete another\n", "STORED\nHD s20000\n"},
 			{set + "delete K\nflush_all\n" + set, "", "STORED\nDELETED\nOK\nSTORED\nHD s20000\n"},
 		} {
@@ -69,7 +71,7 @@ func TestSchedule_R20_AShardMovesDuringTheWait(t *testing.T) {
 	dial(t, nodes[1].Server).exchange("delete " + key + "\n")
 	require.NoError(t, nodes[0].Host().Open(shard.Of([]byte(key), 16), owner.Start{Epoch: 6}))
 	release()
-	require.Equal(t, "STORED\nEN\n", p.exchange("me "+key+"\n"))
+	require.Equal(t, overtaken+"EN\n", p.exchange("me "+key+"\n"))
 }
 
 func TestSchedule_R20_AStoreThatWaitsForAMove(t *testing.T) {
@@ -83,7 +85,8 @@ func TestSchedule_R20_AStoreThatWaitsForAMove(t *testing.T) {
 	time.Sleep(transit)
 	dial(t, nodes[1].Server).exchange(named("delete A\ndelete C\n"))
 	m.intercept.Store(nil)
-	require.Equal(t, "EN\nHD\nEN\n", p.exchange(named("mg A\nmg B\nmg C\n")))
+	require.Equal(t, overtaken+overtaken+"EN\nHD\nEN\n", p.exchange(named("mg A\nmg B\nmg C\n")))
+	require.EqualValues(t, 1, nodes[1].Snapshot().Unavailable["overtaken"])
 }
 
 func TestAStoreThatWaitsOutlivesItsClient(t *testing.T) {

@@ -61,6 +61,8 @@ type Snapshot struct {
 	Forwards struct{ Done, Refused, Unknown uint64 } // forwarded requests: executed, not executed, unknown
 
 	Unavailable map[string]uint64 // replies `unavailable`, and the misses that stand for them, by reason
+	Forgotten   map[string]uint64 // undelivered removals for which there was no room, by kind
+	Lost        [owner.Losses]uint64
 
 	Watchers     int    // connections that watch
 	WatchSent    uint64 // lines that were queued for watchers
@@ -80,6 +82,8 @@ func (s *Server) Snapshot() Snapshot {
 		Crowded:     conns.Crowded.Load(),
 		Foreign:     make(map[string]uint64),
 		Unavailable: make(map[string]uint64),
+		Forgotten:   make(map[string]uint64),
+		Lost:        s.losses.sinceStart(),
 		Logins:      c.Logins.Load(),
 		BadLogins:   c.FailedLogins.Load(),
 		BytesRead:   conns.BytesRead.Load(),
@@ -120,6 +124,9 @@ func (s *Server) Snapshot() Snapshot {
 	}
 	for r := range c.Rejected {
 		out.Unavailable[stats.Reason(r).String()] = c.Rejected[r].Load()
+	}
+	for kind := range stats.Removals {
+		out.Forgotten[kind.String()] = c.Forgotten[kind].Load()
 	}
 	for r := range c.Foreign {
 		if r := protocol.CloseReason(r); r != protocol.NoReason {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -50,9 +51,10 @@ func TestSchedule_R21_UndeliveredRemovalsAreRepeated(t *testing.T) {
 			nodes, heal := cutOff(t)
 			nodes[1].basic.Store(older)
 			p, direct := dial(t, nodes[0].Server), dial(t, nodes[1].Server)
-			removes := []string{"delete K noreply\n", "md K\n", "ld K\n", "lc K L7\n", "set K 0 0 1\n2\n", "incr K 1\n", "touch K -1\n", "mg K T-1\n",
+			removes := []string{"delete K noreply\n", "md K\n", "ld K\n", "lc K L7\n", "set K 0 0 1\n2\n", "touch K -1\n", "mg K T-1\n",
 				"gat -1 K\n", "gat -1 K K\n", "lt K\n"}
-			requests := append(removes, "add K 0 0 1\n2\n", "ms K 1 ME\n2\n", "touch K 100\n", "gat 100 K K\n", "get K\n", "lg K\n", "ls K 1 L7\n2\n")
+			requests := append(removes, "add K 0 0 1\n2\n", "ms K 1 ME\n2\n", "touch K 100\n", "gat 100 K K\n", "get K\n", "lg K\n", "ls K 1 L7\n2\n",
+				"incr K 1\n", "decr K 1\n", "ma K\n", "cas K 0 0 1 7\n2\n", "ms K 1 C7\n2\n", "md K C7\n")
 			keys := keysOf("k", 1, 3, len(requests))
 			for i, key := range keys {
 				direct.exchange(each("ls K 1 GK L"+direct.lease(key)+"\n1\n", key))
@@ -67,35 +69,65 @@ func TestSchedule_R21_UndeliveredRemovalsAreRepeated(t *testing.T) {
 	}
 }
 
-func TestSchedule_R21_ALaterStoreStays(t *testing.T) {
-	nodes, heal := cutOff(t)
-	key, direct := keysOf("lock", 1, 3, 1)[0], dial(t, nodes[1].Server)
-	dial(t, nodes[0].Server).exchange(each("delete K\n", key))
-	time.Sleep(transit)
-	require.Equal(t, "STORED\n", direct.exchange(each("add K 0 0 1\n1\n", key)))
-	heal()
-	require.Equal(t, 1, direct.hits(key))
+// R22: 1 Deletes fail. 2 The keys get newer values. 3 The repetition is under way for a while.
+func TestSchedule_R22_LaterChangesStay(t *testing.T) {
+	t.Parallel()
+	m := &callInterceptor{repetitions: true}
+	nodes := startNodes(t, 2, 2, m.install)
+	m.intercept.Store(new(func(internode.Call) (bool, error) { return true, internode.ErrUnreachable }))
+	direct := dial(t, nodes[1].Server)
+	changes := []string{"touch K 100\n", "set K 0 0 1\n2\n", "incr K 1\n", "append K 0 0 1\n2\n", "delete K\nadd K 0 0 1\n2\n"}
+	keys := keysOf("k", 1, 2, len(changes))
+	direct.storeAll(keys...)
+	nodes[1].AdvanceClock(time.Minute)
+	dial(t, nodes[0].Server).exchange(each("delete K\n", keys...))
+	for i, key := range keys {
+		direct.exchange(each(changes[i], key))
+	}
+	m.intercept.Store(new(func(internode.Call) (bool, error) {
+		time.Sleep(3 * transit)
+		return false, nil
+	}))
+	require.Eventually(t, func() bool { return nodes[0].forwarder.Undelivered() == 0 }, time.Minute, time.Millisecond)
+	require.Zero(t, direct.hits(keys[0]), "a touch does not make a value newer")
+	require.Equal(t, len(keys)-1, direct.hits(keys[1:]...))
 }
 
-func TestSchedule_R21_AnOverflowFlushesWithinTheRights(t *testing.T) {
+func TestSchedule_R21_AnOverflowForgetsStoresFirst(t *testing.T) {
 	nodes, heal := cutOff(t)
-	setUsers(t, nodes[0].Server, "shop invalidate=shop:")
-	direct, deleted := dial(t, nodes[1].Server), keysOf("shop:", 1, 3, 1000)
-	spared := append(keysOf("blog:", 1, 3, 50), keysOf("shop:", 2, 3, 50)...)
-	direct.storeAll(deleted...)
-	direct.storeAll(spared...)
-	dialAs(t, nodes[0].Server, "shop").exchange(each("delete K noreply\n", deleted...))
-	require.Less(t, nodes[0].forwarder.Undelivered(), len(deleted))
+	p, direct := dial(t, nodes[0].Server), dial(t, nodes[1].Server)
+	deleted := keysOf("deleted", 1, 3, 50)
+	others := keysOf("other", 1, 3, 50)
+	direct.storeAll(slices.Concat(deleted, others)...)
+	nodes[1].AdvanceClock(time.Minute)
+	p.exchange(each("delete K noreply\n", deleted...))
+	p.exchange(each("set K 0 0 1 noreply\n2\n", slices.Concat(deleted, keysOf("new", 1, 3, 1000))...))
+	require.EqualValues(t, 1050-nodes[0].forwarder.Undelivered(), nodes[0].Snapshot().Forgotten["store"])
+	require.Positive(t, nodes[0].Snapshot().Forgotten["store"])
 	heal()
 	require.Zero(t, direct.hits(deleted...))
-	require.Equal(t, len(spared), direct.hits(spared...))
+	require.Equal(t, len(others), direct.hits(others...))
+}
+
+func TestSchedule_R21_AnOverflowForgetsFlushesLast(t *testing.T) {
+	nodes, heal := cutOff(t)
+	direct := dial(t, nodes[1].Server)
+	flushed := keysOf("flushed", 1, 3, 50)
+	deleted := keysOf("deleted", 1, 3, 1000)
+	direct.storeAll(slices.Concat(flushed, deleted)...)
+	nodes[1].AdvanceClock(time.Minute)
+	dial(t, nodes[0].Server).exchange("lp flushed\n" + each("delete K noreply\n", deleted...))
+	heal()
+	require.Zero(t, direct.hits(flushed...))
+	require.Positive(t, direct.hits(deleted...))
+	require.EqualValues(t, direct.hits(deleted...), nodes[0].Snapshot().Forgotten["delete"])
 }
 
 func TestSchedule_R21_ACrashFlushesNothing(t *testing.T) {
 	nodes, heal := cutOff(t)
-	direct, kept, lost := dial(t, nodes[2].Server), keysOf("k", 2, 3, 50), keysOf("k", 1, 3, 1000)
+	direct, kept, lost := dial(t, nodes[2].Server), keysOf("k", 2, 3, 50), keysOf("lost", 1, 3, 1000)
 	direct.storeAll(kept...)
-	dial(t, nodes[0].Server).exchange(each("delete K noreply\n", lost...))
+	dial(t, nodes[0].Server).exchange("lp lost\n" + each("delete K noreply\n", lost...))
 	time.Sleep(transit)
 	for id := shard.ID(1); id < 16; id += 3 {
 		require.NoError(t, nodes[2].Host().Open(id, owner.Start{Epoch: 6}))

@@ -31,6 +31,8 @@ type Request struct {
 	// Read is the same for requests that arrived together, and never 0. When it changes, a
 	// reading of the clock is out of date.
 	Read uint64
+	// Deadline is the caller's, by this node's clock and never late (deadline.go). It is zero if there is none.
+	Deadline time.Time
 }
 
 // Reply replies to one request, from any goroutine, at any time. Exactly one of its methods
@@ -176,7 +178,7 @@ func (c *inbound) read(conv Conversation) error {
 		case c.from.Joining() && !f.kind.forJoining():
 			r.Fail(c.from.Node + " has not joined the cluster yet")
 		default:
-			conv.Serve(Request{Kind: f.kind, Payload: f.payload, Read: f.read}, r)
+			conv.Serve(Request{Kind: f.kind, Payload: f.payload, Read: f.read, Deadline: c.l.timeOf(f.deadline)}, r)
 		}
 	}
 }

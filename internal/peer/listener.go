@@ -49,6 +49,14 @@ func Listen(ln net.Listener, cfg Config) *Listener {
 // clock is the time for deadlines of requests; it is never 0.
 func (l *Listener) clock() int64 { return int64(time.Since(l.born)) + 1 }
 
+// timeOf is the reverse of clock. It returns the zero time for 0.
+func (l *Listener) timeOf(reading int64) time.Time {
+	if reading == 0 {
+		return time.Time{}
+	}
+	return l.born.Add(time.Duration(reading - 1))
+}
+
 // Addr is the address on which it listens.
 func (l *Listener) Addr() net.Addr { return l.ln.Addr() }
 

@@ -44,6 +44,9 @@ func (s *Server) sample() sample {
 			FailedLogins:   float64(n.BadLogins),
 			Denied:         float64(s.srv.Users().Audit.Refusals()),
 			FailedTLS:      float64(n.HandshakeFailures + n.PlaintextRejected),
+
+			ForgottenStores:  float64(n.Forgotten["store"]),
+			ForgottenDeletes: float64(n.Forgotten["delete"] + n.Forgotten["tag_or_flush"]),
 		},
 	}
 	for _, c := range n.Commands {

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasecache/leasecache/server"
+	"github.com/leasecache/leasecache/server/owner"
 )
 
 // collector reads the server's counters for each scrape, so metrics need no counters of their own
@@ -59,6 +60,9 @@ var (
 
 	movedValues = desc("moved_values_total", "Values in planned moves, by direction.", "direction")
 	movedBytes  = desc("moved_bytes_total", "Bytes of the values in planned moves, with their keys, by direction.", "direction")
+	forgotten   = desc("forgotten_removals_total", "Failed requests that this node had no room to repeat at their owners, by kind. Each may have left an old value.", "kind")
+	lostValues  = desc("lost_values_total", "Values lost in moves and stops, by cause: no_room, too_large (also for the disk tier), or late (their last change).", "cause")
+	lostShards  = desc("incomplete_moves_total", "Shards that left without some or all values, by cause: cut_short, or flush_or_doubt.", "cause")
 
 	tierOn          = desc("disk_tier_on", "Whether the disk tier is on.")
 	tierFaults      = desc("disk_tier_faults_total", "How often a fault has switched the disk tier off.")
@@ -171,6 +175,14 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	count(forwards, s.Forwards.Done, "done")
 	count(forwards, s.Forwards.Refused, "not done")
 	count(forwards, s.Forwards.Unknown, "unknown")
+	for kind, n := range s.Forgotten {
+		count(forgotten, n, kind)
+	}
+	count(lostValues, s.Lost[owner.NoRoom], "no_room")
+	count(lostValues, s.Lost[owner.TooLarge], "too_large")
+	count(lostValues, s.Lost[owner.Late], "late")
+	count(lostShards, s.Lost[owner.CutShort], "cut_short")
+	count(lostShards, s.Lost[owner.FlushOrDoubt], "flush_or_doubt")
 	for reason, n := range s.Unavailable {
 		count(unavailable, n, reason)
 	}

@@ -25,7 +25,7 @@ const (
 // then those on disk. It may end after any batch. One goroutine at a time may use it.
 //
 // INVARIANT: after the batches so far, the receiver has of each key the current value or none, unless the key is in changed,
-// one of its tags was bumped, or it was flushed. Leave reports these three under the closed gate.
+// one of its tags was bumped, or it was flushed. Leave reports these three under the closed gate; see copy_end.go.
 type Copy struct {
 	w *Owner
 	s *localShard
@@ -35,6 +35,7 @@ type Copy struct {
 	keys               []listedKey // to be sent
 	numbers            []uint64    // rows to be sent
 	batch              []byte
+	backlog            int // changed keys that the last batch had no room for
 
 	// Guarded by the bucket's lock.
 	floor        lease.Token
@@ -42,11 +43,14 @@ type Copy struct {
 	sent         []byte      // the keys, each behind its length
 	batches      uint64
 	broken       bool
-	complete     bool // Next has returned the last batch, and it was not Undelivered
+	complete     bool // Next has returned all values that the shard had
+	undelivered  bool
 	changed      map[string]struct{}
 	changedBytes int
-	tagged       []taggedKey // that were sent
-	all          []listedKey // for purge
+	tagged       []taggedKey    // that were sent
+	all          []listedKey    // for purge
+	handover     lease.Handover // as Leave made it
+	late         int            // plain values that SendChanges has not delivered
 }
 
 type taggedKey struct {
@@ -111,15 +115,18 @@ func (c *Copy) Next() (batch []byte, more bool) {
 		c.batches++
 		c.w.counts.sentBytes.Add(uint64(len(c.batch)))
 	}
+	// The closed shard has time for few changes, so the copy goes on while it gains on them.
+	gains := len(c.changed) > 0 && (!c.complete || len(c.changed) < c.backlog)
+	c.backlog = len(c.changed)
 	c.complete = len(c.keys) == 0 && len(c.numbers) == 0 && (c.listedRows || s.store.rows.Len() == 0)
-	return c.batch, !c.complete
+	return c.batch, !c.complete || gains
 }
 
-// Undelivered says that the receiver may lack the last batch. It adopts no values then, so Leave reports the loss.
+// Undelivered says that the receiver may lack the last batch. It adopts no values then.
 func (c *Copy) Undelivered() {
 	c.s.bucket.mu.Lock()
 	defer c.s.bucket.mu.Unlock()
-	c.complete = false
+	c.undelivered = true
 }
 
 // nextRows returns the rows for one batch, the newest first.
@@ -140,6 +147,9 @@ func (c *Copy) addKey(key []byte, now int64, changed bool) bool {
 		if r, ok := c.w.export(c.s, key, &it); ok {
 			return c.add(&r, now)
 		}
+	}
+	if number, ok := c.s.store.onDisk(shard.Hash(key), key); ok && c.listedRows {
+		c.numbers = append(c.numbers, number)
 	}
 	return !changed || c.add(&record{key: key, deleted: true}, now)
 }
@@ -182,43 +192,6 @@ func (c *Copy) change(key []byte) {
 	c.changed[string(key)] = struct{}{}
 	c.changedBytes += len(key)
 	c.broken = c.changedBytes > maxChangedBytes
-}
-
-// finish adds to the handover what the receiver needs to adopt the values. The gate is closed. Without the look at
-// the tags:
-//
-//	1 A copies an item with the tag x to B. 2 A acknowledges `lt x`. 3 B serves the item.
-func (c *Copy) finish(h *lease.Handover) {
-	for i := range h.Writers {
-		c.change(h.Writers[i].Key) // an intent hides the value without a change of the store
-	}
-	for _, t := range c.tagged {
-		if c.w.tags.VoidOutside(&lease.Item{LastBump: t.lastBump, Tags: t.tags}) || h.Writes(t.tags) {
-			c.change(t.key)
-		}
-	}
-	if flushes := c.s.table.PrefixFloors(); flushes.Highest() > c.began {
-		for rest := c.sent; len(rest) > 0; rest = rest[1+int(rest[0]):] {
-			if key := rest[1:][:rest[0]]; flushes.Of(key) > c.began {
-				c.change(key)
-			}
-		}
-	}
-	c.reportUnsent()
-	// A delayed flush comes later at the next owner, by the time that the handover takes. The values must not last that long.
-	if c.broken || c.batches == 0 || c.s.floor() != c.floor || h.FlushIn != 0 {
-		return
-	}
-	h.Batches = c.batches
-	for key := range c.changed {
-		h.Changed = append(h.Changed, []byte(key))
-	}
-}
-
-func (c *Copy) reportUnsent() {
-	if (c.broken || !c.complete) && c.s.store.puts > 0 && c.s.floor() == c.floor {
-		c.w.lose(CutShort, 1)
-	}
 }
 
 // purge frees the memory of a shard that has left. It knows the keys, which spares the walk of sweepFlushed.

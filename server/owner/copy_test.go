@@ -30,17 +30,24 @@ func beginMove(t *testing.T, from, to *ownerlab.Node) *move {
 	return &move{t: t, from: from, to: to, values: from.Copy(0, from.Epoch)}
 }
 
-// step sends a batch, twice.
+// deliver sends a batch, twice.
+func (m *move) deliver(batch []byte) error {
+	m.batches++
+	for range 2 {
+		synctest.Wait()
+		taken, err := m.to.Receive(0, m.from.Epoch, m.batches, batch)
+		if err != nil {
+			return err
+		}
+		require.True(m.t, taken)
+	}
+	return nil
+}
+
 func (m *move) step() (more bool) {
 	batch, more := m.values.Next()
 	if len(batch) > 0 {
-		m.batches++
-		for range 2 {
-			synctest.Wait()
-			taken, err := m.to.Receive(0, m.from.Epoch, m.batches, batch)
-			require.NoError(m.t, err)
-			require.True(m.t, taken)
-		}
+		require.NoError(m.t, m.deliver(batch))
 	}
 	return more
 }
@@ -51,10 +58,12 @@ func (m *move) copyAll() *move {
 	return m
 }
 
-func (m *move) finish() {
-	h, ok := m.from.Leave(0, m.from.Epoch)
+func (m *move) finish() { m.finishWith(m.deliver) }
+
+func (m *move) finishWith(send func(batch []byte) error) {
+	_, ok := m.from.Leave(0, m.from.Epoch)
 	require.True(m.t, ok)
-	moved, err := lease.DecodeHandover(h.Append(nil))
+	moved, err := lease.DecodeHandover(m.values.SendChanges(send))
 	require.NoError(m.t, err)
 	m.from.Close(0)
 	m.to.Serve(m.from.Epoch+1, moved)
@@ -150,7 +159,7 @@ func TestShortMoveCarriesTheHottestValues(t *testing.T) {
 func TestHole_C11_ChangeAfterTheCopy(t *testing.T) {
 	for name, change := range map[string]func(*ownerlab.Node){
 		"invalidated": func(n *ownerlab.Node) { n.Void("k") },
-		"stored":      func(n *ownerlab.Node) { n.Set("k", "v1") },
+		"filled":      func(n *ownerlab.Node) { n.Void("k"); fill(t, n, "k", grant(n, "k")) },
 		"written":     func(n *ownerlab.Node) { begin(n, "k")(n) },
 		"evicted, and not replaced": func(n *ownerlab.Node) {
 			n.Evict()
@@ -170,6 +179,7 @@ func TestHole_C11_ChangeAfterTheCopy(t *testing.T) {
 // 1 A copies k=v0 to B. 2 An intent on k begins at A. 3 B becomes the owner, and the intent ends there.
 func TestHole_C11_IntentAfterTheCopy(t *testing.T) {
 	withTwo(t, func(t *testing.T, a, b *ownerlab.Node) {
+		a.Set("k", "v0")
 		m := beginMove(t, a, b).copyAll()
 		commit := begin(a, "k")
 		m.finish()
@@ -284,7 +294,7 @@ func TestSchedule_H14f_ABatchIsDelayed(t *testing.T) {
 			require.NoError(t, err)
 			require.True(t, taken)
 		}
-		(&move{t: t, from: a, to: b}).finish()
+		(&move{t: t, from: a, to: b, values: values}).finish()
 
 		time.Sleep(time.Until(end) - time.Millisecond)
 		for _, key := range keys {

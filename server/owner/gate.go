@@ -234,6 +234,9 @@ func (w *Owner) close(s *localShard) {
 	if !s.open && !s.moving {
 		return
 	}
+	if s.moving {
+		w.reportLeftBehind(s)
+	}
 	s.open, s.moving, s.noted = false, false, shard.Note{}
 	w.updateLists(s)
 	s.table.Close(lease.NotOwner)

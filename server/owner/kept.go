@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 
+	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -54,7 +55,8 @@ func (s *localShard) floorOf(key []byte) lease.Token {
 func (s *localShard) adoptKept(st *Start) (adopted bool) {
 	k := s.kept
 	s.kept = kept{}
-	complete := !k.moved || st.Moved != nil && k.batches > 0 && st.Moved.Batches == k.batches
+	// This node may have one batch more than the sender knows of. The handover names its keys.
+	complete := !k.moved || st.Moved != nil && st.Moved.Batches > 0 && k.batches >= st.Moved.Batches
 	if k.epoch == 0 || st.Epoch != k.epoch+1 || !complete {
 		s.store.rows.Clear()
 		return false
@@ -168,6 +170,8 @@ func (w *Owner) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte
 		}
 		s.store.Delete(hash, r.key)
 		r.CAS, r.Version, r.LastBump = r.Shown(), s.kept.floor, w.tags.Last()
+		// For RepeatDelete, a value must not seem older than it is. Both nodes round this time down.
+		r.Stored = min(now, r.Stored+(now-s.kept.asked)+memory.TimeStep-1)
 		switch {
 		case r.deleted, r.expired(now):
 		case s.store.restore(hash, &r, now, r.Fetched):

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
@@ -19,11 +20,11 @@ func _(w *Owner, c *Copy, k kept, st *Start, r *record, h *lease.Handover, own *
 	mutant.New("H14: a row outlives a forgotten bump").In((*Owner).valid).Never(w.tags.VoidOutside(&r.Item))
 	mutant.New("C3: values are used after another owner").In((*localShard).adoptKept).Never(st.Epoch != k.epoch+1)
 	mutant.New("C11: values are used without the handover").In((*localShard).adoptKept).Never(!complete)
-	mutant.New("C11: values are used after a lost batch").In((*localShard).adoptKept).Always(st.Moved.Batches == k.batches)
-	mutant.New("C11: values are used after too many changes").In((*Copy).finish).Never(c.broken)
+	mutant.New("C11: values are used after a lost batch").In((*localShard).adoptKept).Always(k.batches >= st.Moved.Batches)
+	mutant.New("C11: values are used after too many changes").In((*Copy).describe).Never(c.broken)
 	mutant.New("C11: a value moves under its intent").In((*Copy).finish).Skip(h.Writers[number].Key)
 	mutant.New("H14b: a value moves after a bump").In((*Copy).finish).Skip(c.tagged)
-	mutant.New("H14b: a value moves after a flush").In((*Copy).finish).Never(c.s.floor() != c.floor)
+	mutant.New("H14b: a value moves after a flush").In((*Copy).flushed).Never(c.s.floor() != c.floor)
 	mutant.New("H14e: a shard that arrives after the bump counts as done").In((*Owner).bumpInShards).Never(s.opening > openings).
 		Args("-test.run=H14e/^lt$")
 	mutant.New("H14e: a second bump stands in for the check of the tenure").With("H14e: a shard that arrives after the bump counts as done").
@@ -34,7 +35,7 @@ func _(w *Owner, c *Copy, k kept, st *Start, r *record, h *lease.Handover, own *
 		}()
 	}).Args("-test.run=H14e/^lt$")
 	mutant.New("H14f: times to live count from the arrival").In((*Owner).Receive).Before(w.counts.receivedBytes.Add(uint64(len(batch))), func() { w.shards[id].kept.asked = w.clock() })
-	mutant.New("H14f: values move before a delayed flush").In((*Copy).finish).Never(h.FlushIn != 0)
+	mutant.New("H14f: values move before a delayed flush").In((*Copy).flushed).Never(c.handover.FlushIn != 0)
 	mutant.New("H14d: a restart forgets the bumps").In((*Owner).loadState).Skip(state.Bumps)
 	mutant.New("H14d: a restart forgets the intents on tags").In((*Owner).loadState).Skip(state.Written)
 	mutant.New("a value is saved under its intent").In((*localShard).addTo).Skip(writer.Hash)
@@ -62,4 +63,15 @@ func _(w *Owner, c *Caller, s *localShard, key []byte, hash uint64, prefix strin
 	mutant.New("Q28: a move does not wait for the lease").In((*Owner).updateLists).Skip(w.lists.LeaseEnd()).Args("-test.run=Q28")
 	mutant.New("Q28: a list needs neither session nor proof").In((*Owner).Changes).Never(now >= end).Args("-test.run=Q28")
 	mutant.New("Q28: a lease outlasts the proof").In((*Owner).Changes).Always(now+int64(shard.ListWait) <= end).Args("-test.run=Q28")
+}
+
+// The mutants of what keeps the values of plain clients.
+func _(c *Copy, s *localShard, it lease.Item, r record, by *Sender, err error) {
+	mutant.New("C11: a last batch has a value under its intent").In((*Copy).changedPlainKeys).Skip(c.handover.Writers).Args("-test.run=C11")
+	mutant.New("R23: a failed last batch counts as delivered").In((*Copy).SendChanges).Never(err != nil).Args("-test.run=R23")
+	mutant.New("R22: a repeated delete spares a fill").In((*Caller).RepeatDelete).Always(it.Plain()).Args("-test.run=R22")
+	mutant.New("R22: a repeated delete spares a lease").In((*Caller).RepeatDelete).Skip(s.table.VoidLease).Args("-test.run=R22")
+	mutant.New("R22: the time of a value counts as exact").In((*Caller).RepeatDelete).Replace(it.Stored+memory.TimeStep, it.Stored).Args("-test.run=R22")
+	mutant.New("R22: a move makes a value older").In((*Owner).Receive).Skip(r.Stored).Args("-test.run=R22")
+	mutant.New("R20: unrelated deletes make a store fail").In((*Caller).overtaken).Replace(by.ForMemory, true).Args("-test.run=R20")
 }

@@ -12,11 +12,11 @@ import (
 //	1 `set k old` waits, and its client gives up. 2 The row changes, and another client's `delete k` is acknowledged.
 //	3 The set is executed, and the old value is back.
 //
-// So each bucket remembers the times of its recent changes. A store that another client has overtaken stores nothing. It removes the
+// So each bucket remembers the times of its recent changes. A store that another client has overtaken fails. It removes the
 // key's value, which may be older still, unless it is an add.
 
 // ErrOvertaken is the result of such a store.
-var ErrOvertaken = errors.New("the key has changed while the store waited")
+var ErrOvertaken = errors.New("not stored: the key may have changed while the request waited")
 
 // Sender describes the client of a Caller's current request.
 type Sender struct {
@@ -99,19 +99,26 @@ func (w *Caller) noteExpiry(s *localShard, now int64, hash uint64, expires int64
 
 func expired(now, expires int64) bool { return expires != 0 && expires <= now }
 
-// overtaken reports whether another client may have changed a key while the current store waited. The bucket is locked.
+// overtaken reports whether another client has removed a key while the current store waited. The bucket is locked.
+//
+// After a wait for memory, which can outlast its client by far, a doubt or another client's store counts too. Other waits
+// are short, but one of them delays a whole pipeline, in which many keys share a slot with some unrelated delete.
 func (w *Caller) overtaken(s *localShard, now int64, hash uint64, key []byte) bool {
 	by := &w.Sender
 	if !by.Waited {
 		return false
 	}
-	_, removed := s.bucket.changes.removal(hash).changedAfter(by.Since, hash, by.Conn)
+	removed, maybeRemoved := s.bucket.changes.removal(hash).changedAfter(by.Since, hash, by.Conn)
 	flushed := s.flushes.notBy(by.Conn) > max(by.Since, 0)
-	moved := by.ForMemory && s.opened > by.Since // the former owner had the times
-	return removed || flushed || moved || w.replaced(s, now, hash, key)
+	if removed || flushed {
+		return true
+	}
+	moved := s.opened > by.Since // the former owner had the times
+	return by.ForMemory && (moved || maybeRemoved || w.replaced(s, now, hash, key))
 }
 
-// replaced is overtaken for the stores of other clients. They are too frequent for the slots, so the time of the value decides a doubt.
+// replaced reports whether another client stored the key meanwhile. Stores are too frequent for the slots, so the
+// time of the value decides a doubt.
 func (w *Caller) replaced(s *localShard, now int64, hash uint64, key []byte) bool {
 	after := w.Sender.Since + concurrentStores
 	surely, maybe := s.bucket.changes.store(hash).changedAfter(after, hash, w.Sender.Conn)

@@ -1,9 +1,12 @@
 package owner
 
-import "github.com/leasecache/leasecache/shard"
+import (
+	"github.com/leasecache/leasecache/internal/storage/memory"
+	"github.com/leasecache/leasecache/shard"
+)
 
-// A node repeats the removals that it could not forward; see server/internal/forward/undelivered.go. They come late, so the owner spares what it
-// knows to be newer. In these methods, sent is when the client's request reached that node.
+// A node repeats the removals that it could not forward; see server/internal/forward/undelivered.go. They come late, so the owner spares what may
+// be newer. In these methods, sent is when the client's request reached that node.
 
 // EmptiedAfter reports whether a shard is served, and whether it has also lost all values that it had at a time.
 func (w *Owner) EmptiedAfter(now, sent int64, id shard.ID) (served, emptied bool) {
@@ -14,19 +17,25 @@ func (w *Owner) EmptiedAfter(now, sent int64, id shard.ID) (served, emptied bool
 	return served, served && s.openedEmpty && s.opened > sent
 }
 
-// RepeatDelete removes a key's value, unless a plain store has replaced it since.
+// RepeatDelete voids a key's lease, and removes its value unless that is plain and may be newer than the request:
+//
+//	1 A's delete of its lock fails. 2 The lock expires, and B takes it. 3 The delete is repeated. 4 C takes the lock too.
+//
+// A newer fill does go, because its lease may be older than the request. The error may be ErrOnDisk.
 func (w *Caller) RepeatDelete(now, sent int64, hash uint64, key []byte) error {
-	s, err := w.lockForEvents(false, now, hash, key)
+	s, err := w.lockForEvents(true, now, hash, key)
 	if err != nil {
 		return err
 	}
 	defer w.unlock(s)
 	w.noteRemoval(s, sent, hash)
-	replaced, _ := s.bucket.changes.store(hash).changedAfter(sent, hash, w.Sender.Conn)
-	if !replaced {
-		w.lists.Add(key, hash)
-		s.table.Delete(now, hash, key)
+	it, found := s.store.Peek(hash, key, now)
+	if found && it.Plain() && it.Stored+memory.TimeStep > sent {
+		s.table.VoidLease(now, key)
+		return nil
 	}
+	w.lists.Add(key, hash)
+	s.table.Delete(now, hash, key)
 	return nil
 }
 

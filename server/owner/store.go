@@ -121,21 +121,21 @@ func fromMemory(it *memory.Item) lease.Item {
 		Accessed:   it.Accessed,
 		Fetched:    it.Fetched,
 		Marked:     it.Bits&bitMarked != 0,
+		Filled:     it.Bits&bitFilled != 0,
 		LastBump:   lastBump,
 		Tags:       tags,
 		Value:      it.Value,
 	}
 }
 
-// bitMarked stores lease.Item.Marked in the bits that the memory store keeps for its user.
-const bitMarked uint8 = 1
+// The marks of a lease.Item, in the bits that the memory store keeps for its user.
+const (
+	bitMarked = memory.NotPlain
+	bitFilled = memory.NotPlain << 1
+)
 
 // toMemory converts all but the tags, which an Update keeps.
 func toMemory(it *lease.Item) memory.Item {
-	var bits uint8
-	if it.Marked {
-		bits |= bitMarked
-	}
 	return memory.Item{
 		Version:    uint64(it.Version),
 		CAS:        it.CAS,
@@ -145,7 +145,7 @@ func toMemory(it *lease.Item) memory.Item {
 		Stored:     it.Stored,
 		Accessed:   it.Accessed,
 		Fetched:    it.Fetched,
-		Bits:       bits,
+		Bits:       bit(bitMarked, it.Marked) | bit(bitFilled, it.Filled),
 		Value:      it.Value,
 	}
 }

@@ -127,6 +127,9 @@ type Values interface {
 	Hurry()
 	// Undelivered reports that the receiver may lack the last batch of Next, and that no more are sent.
 	Undelivered()
+	// SendChanges follows Host.Leave. It passes further batches to send, until send fails, and returns the handover that
+	// replaces Leave's.
+	SendChanges(send func(batch []byte) error) (moved []byte)
 }
 
 func (c Config) withDefaults() Config {

@@ -14,6 +14,8 @@ const (
 	// readyLimit is how long the receiver of a planned move may take until it is ready. The
 	// shard is served meanwhile.
 	readyLimit = 2 * time.Second
+	// changesLimit is how long the last changes of the values may take. No node serves the shard meanwhile.
+	changesLimit = 300 * time.Millisecond
 	// closedLimit is how long the handover may take. No node serves the shard meanwhile.
 	closedLimit = 500 * time.Millisecond
 	// retryAfter is the pause before a receiver that lags behind is asked again.
@@ -24,7 +26,7 @@ const (
 //
 //	1 Plan is applied here. The receiver must first reply that it is ready: a node that has just
 //	  died must not interrupt the service of the shard. Then the values are copied (valueStream).
-//	2 The gate closes (Host.Leave); the handover goes to the receiver.
+//	2 The gate closes (Host.Leave); the last changes of the values go to the receiver, and then the handover.
 //	3 The receiver has everything: Moved is proposed. Or it does not in time: Cancel is.
 //	4 The State shows Moved: Close. Or it shows Cancel, or a raise: RaiseEpoch to that epoch.
 //
@@ -58,7 +60,8 @@ type stage uint8
 const (
 	checking   stage = iota // the shard is served
 	copying                 // it is still served
-	sending                 // the gate is closed from here on
+	finishing               // the gate is closed from here on
+	sending                 // the handover
 	delivered               // Moved is proposed
 	cancelling              // Cancel is proposed; the shard may be served
 )
@@ -71,10 +74,11 @@ type partReplies struct {
 }
 
 type partReply struct {
-	of      transfer
-	call    uint64
-	verdict verdict // 0: unknown
-	reason  string
+	of       transfer
+	call     uint64
+	verdict  verdict // 0: unknown
+	reason   string
+	handover []byte // at the end of the stage finishing
 }
 
 func readVerdict(reply []byte, err error) (r partReply) {
@@ -137,6 +141,9 @@ func (a *agent) handleReply(m *move, r partReply, now control.Reading) {
 	case m.stage == copying: // the receiver may have died, so it is asked again
 		a.n.cfg.Logger.Info("cannot copy the values; the shard moves without them, or stays", "shard", m.of.shard, "node", m.node, "error", r.reason)
 		m.enter(checking, now.Mono)
+	case m.stage == finishing:
+		m.data = r.handover
+		m.enter(sending, now.Mono)
 	case m.stage != checking && m.stage != sending:
 	case r.verdict == refused:
 		a.n.cfg.Logger.Info("receiver refused the shard; cancelling the move", "shard", m.of.shard, "node", m.node, "error", r.reason)
@@ -186,7 +193,12 @@ func (a *agent) closeGate(m *move, now control.Reading) {
 		return
 	}
 	m.data, m.closedAt = data, now.Mono
-	m.enter(sending, now.Mono)
+	if m.stream == nil {
+		m.enter(sending, now.Mono)
+		return
+	}
+	m.enter(finishing, now.Mono)
+	a.runStream(m, m.stream.sendChanges)
 }
 
 // continueMove does what is due for a move.

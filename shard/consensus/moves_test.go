@@ -246,11 +246,16 @@ func TestSchedule_R15_TheReceiverIsUnreachable(t *testing.T) {
 }
 
 // oneBatch is Values that call its functions.
-type oneBatch struct{ next, undelivered func() }
+type oneBatch struct {
+	next, undelivered func()
+	changes           func(send func([]byte) error) []byte
+}
 
 func (b oneBatch) Next() ([]byte, bool) { b.next(); return []byte("batch"), false }
 func (oneBatch) Hurry()                 {}
 func (b oneBatch) Undelivered()         { b.undelivered() }
+
+func (b oneBatch) SendChanges(send func([]byte) error) []byte { return b.changes(send) }
 
 // The receiver misses the last batch and then replies again. The shard moves, and its former owner knows that the values have not.
 func TestTheHostLearnsOfAnUndeliveredBatch(t *testing.T) {
@@ -258,21 +263,50 @@ func TestTheHostLearnsOfAnUndeliveredBatch(t *testing.T) {
 		o, w := newObserver(t), newNetwork()
 		leader, source, target := trio(t, o.threeOn(w))
 		id := source.anyShard(t)
+		at := source.shard(id)
 		var undelivered atomic.Bool
 		o.mu.Lock()
 		source.host.values = oneBatch{
 			next:        func() { w.cutOneWay(source.ID(), target.ID()) },
 			undelivered: func() { undelivered.Store(true); w.reconnect(source.ID(), target.ID()) },
+			changes:     func(func([]byte) error) []byte { return []byte{byte(at.Epoch)} },
 		}
 		o.mu.Unlock()
 		source.host.afterLeave(id, func() { assert.True(t, undelivered.Load(), "before the gate closes") })
-		at := source.shard(id)
 		o.plan(leader, source, target, id)
 		// The leader may move the shard back between two looks at its owner.
 		o.eventually("the shard has moved", 2*readyLimit+time.Second, func() bool { return o.hasHandover(id, at.Epoch) })
 		o.mu.Lock()
 		source.host.values = nil
 		o.mu.Unlock()
+	})
+}
+
+// R23: the last changes do not arrive in time. The shard moves all the same.
+func TestSchedule_R23_TheLastChangesAreLate(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		o, w := newObserver(t), newNetwork()
+		leader, source, target := trio(t, o.threeOn(w))
+		id := source.anyShard(t)
+		at := source.shard(id)
+		var waited atomic.Int64
+		o.mu.Lock()
+		source.host.values = oneBatch{next: func() {}, changes: func(send func([]byte) error) []byte {
+			o.mu.Lock()
+			source.host.values = nil
+			o.mu.Unlock()
+			start := time.Now()
+			assert.NoError(t, send([]byte("in time")))
+			w.cutOneWay(source.ID(), target.ID())
+			assert.Error(t, send([]byte("late")))
+			w.reconnect(source.ID(), target.ID())
+			waited.Store(int64(time.Since(start)))
+			return []byte{byte(at.Epoch)}
+		}}
+		o.mu.Unlock()
+		o.plan(leader, source, target, id)
+		o.eventually("the shard has moved", readyLimit, func() bool { return o.hasHandover(id, at.Epoch) })
+		require.InDelta(t, changesLimit, waited.Load(), float64(2*retryAfter))
 	})
 }
 

@@ -55,7 +55,7 @@ func (w *plane) save() {
 }
 
 func (w *plane) Copy(id shard.ID, at shard.Epoch) consensus.Values {
-	if w.connected() {
+	if w.connected() && w.p.machine.s.bug != bugNoIntents { // a copy would restore the intents in the handover
 		if c := w.owner.Copy(id, at); c != nil {
 			return c
 		}

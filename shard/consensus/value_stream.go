@@ -17,13 +17,15 @@ import (
 const acceptsValues = "values"
 
 // valueStream sends the values of a planned move from its own goroutine, one batch at a time. Nothing depends on its
-// success: the receiver uses the values only if it has as many batches as the handover says. A batch is made only
+// success: the receiver uses the values only if it has all the batches that the handover counts. A batch is made only
 // after the receiver has taken the one before, because the receiver counts its times to live from then.
 type valueStream struct {
 	n      *Node
 	of     transfer
 	to     shard.Session
 	node   string
+	values Values
+	number uint64 // of the latest batch
 	cancel context.CancelFunc
 	enough atomic.Bool // no more batches shall begin
 }
@@ -38,41 +40,70 @@ type pacer struct {
 // paceSlack is how far streams may be ahead of the rate, or catch up, because shorter sleeps are not exact.
 const paceSlack = 2 * time.Millisecond
 
-// startStream starts the stream of a move. Its end is the reply to a call.
 func (a *agent) startStream(m *move, values Values) {
 	if a.draining {
 		values.Hurry()
 	}
+	m.stream = &valueStream{n: a.n, of: m.of, to: m.to, node: m.node, values: values}
+	a.runStream(m, m.stream.sendValues)
+}
+
+// runStream runs a step of a move's stream in the background. Its result is the reply to a call.
+func (a *agent) runStream(m *move, step func(context.Context) partReply) {
 	ctx, cancel := a.n.untilEnded()
+	m.stream.cancel = cancel
 	a.calls++
-	s := &valueStream{n: a.n, of: m.of, to: m.to, node: m.node, cancel: cancel}
-	m.stream, m.call = s, a.calls
-	r := partReply{of: m.of, call: m.call, verdict: complete}
+	call := a.calls
+	m.call = call
 	a.n.spawn(func() {
 		defer cancel()
-		if err := s.run(ctx, values); err != nil {
-			r.verdict, r.reason = refused, err.Error()
-		}
+		r := step(ctx)
+		r.of = m.of
+		r.call = call
 		a.replies.put(r)
 		wake(a.n.agentWake)
 	})
 }
 
-func (s *valueStream) run(ctx context.Context, values Values) error {
-	for number, more := uint64(0), true; more && ctx.Err() == nil; {
+// sendValues runs while the shard is served.
+func (s *valueStream) sendValues(ctx context.Context) partReply {
+	for more := true; more && ctx.Err() == nil; {
 		var batch []byte
-		if batch, more = s.next(ctx, values); len(batch) > 0 {
-			number++
-			if err := s.send(ctx, number, batch); err != nil {
-				values.Undelivered()
-				return err
-			}
+		batch, more = s.next(ctx)
+		if len(batch) == 0 {
+			continue
+		}
+		if err := s.send(ctx, batch, time.Now().Add(readyLimit)); err != nil {
+			s.values.Undelivered()
+			return partReply{verdict: refused, reason: err.Error()}
 		}
 	}
-	return ctx.Err()
+	if err := ctx.Err(); err != nil {
+		return partReply{verdict: refused, reason: err.Error()}
+	}
+	return partReply{verdict: complete}
 }
 
-func (s *valueStream) next(ctx context.Context, values Values) (batch []byte, more bool) {
+// sendChanges runs when the gate has closed, so it does not wait for the pacer.
+func (s *valueStream) sendChanges(ctx context.Context) partReply {
+	deadline := time.Now().Add(changesLimit)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	var took time.Duration
+	handover := s.values.SendChanges(func(batch []byte) error {
+		// A receiver of 0.7.0 or before uses no values if it has taken a batch whose reply came too late.
+		if time.Until(deadline) < 2*took {
+			return errBatchLate
+		}
+		start := time.Now()
+		err := s.send(ctx, batch, deadline)
+		took = time.Since(start)
+		return err
+	})
+	return partReply{handover: handover}
+}
+
+func (s *valueStream) next(ctx context.Context) (batch []byte, more bool) {
 	p := &s.n.pacer
 	select {
 	case p.turn <- struct{}{}:
@@ -89,7 +120,7 @@ func (s *valueStream) next(ctx context.Context, values Values) (batch []byte, mo
 	if earliest := time.Now().Add(-paceSlack); p.next.Before(earliest) {
 		p.next = earliest
 	}
-	batch, more = values.Next()
+	batch, more = s.values.Next()
 	p.next = p.next.Add(time.Duration(len(batch)) * time.Second / time.Duration(s.n.cfg.MoveRate))
 	return batch, more
 }
@@ -97,10 +128,11 @@ func (s *valueStream) next(ctx context.Context, values Values) (batch []byte, mo
 var errBatchLate = errors.New("the receiver did not take them in time")
 
 // send sends a batch until the receiver has it. The payload is the head of a part, the batch's number (u64), and the batch.
-func (s *valueStream) send(ctx context.Context, number uint64, batch []byte) error {
-	payload := append((&part{of: s.of, to: s.to}).payload(), binary.BigEndian.AppendUint64(nil, number), batch)
+func (s *valueStream) send(ctx context.Context, batch []byte, deadline time.Time) error {
+	s.number++
+	payload := append((&part{of: s.of, to: s.to}).payload(), binary.BigEndian.AppendUint64(nil, s.number), batch)
 	replies := make(chan partReply, 1)
-	for deadline := time.Now().Add(readyLimit); time.Now().Before(deadline) && ctx.Err() == nil; time.Sleep(retryAfter) {
+	for ; time.Now().Before(deadline) && ctx.Err() == nil; time.Sleep(retryAfter) {
 		if err := s.n.pool.Call(peer.Call{
 			Node: s.node, Lane: int(s.of.shard), Kind: peer.KindValues, Payload: payload, Deadline: deadline,
 			Done: func(reply []byte, _ bool, err error) { replies <- readVerdict(reply, err) },

@@ -13,8 +13,9 @@ import (
 
 // MovesAtOnce returns how many planned moves run at a time: few enough that clients hardly notice
 // the closed shards, and enough for a node with hundreds of shards to stop within seconds.
+// Each move has one batch of values in flight, so over a distant network their number sets the speed.
 // Very many shards are small, and each round of moves waits for the log's disk.
-func MovesAtOnce(shards int) int { return max(16, shards/256) }
+func MovesAtOnce(shards int) int { return max(64, shards/256) }
 
 // proposeAgain is the time after which a proposal without a result is repeated. A second copy
 // has no effect.

@@ -13,6 +13,9 @@ const (
 	MaxTags = 8 + 8*65
 )
 
+// NotPlain is the one of Item.Bits that hides an item from GetPlain.
+const NotPlain uint8 = 1
+
 // Item is what the store keeps under a key. Times are nanoseconds on the caller's
 // monotonic clock ("now-times"). They may be negative for items that are older than the
 // process.

@@ -85,7 +85,7 @@ func (p *Partition) Get(hash uint64, key []byte, now int64) (Item, bool) {
 	return it, true
 }
 
-// GetPlain is Get for an item with a version of at least since, and without tags, StaleUntil or Bits. It leaves all others
+// GetPlain is Get for an item with a version of at least since, and without tags, StaleUntil or NotPlain. It leaves all others
 // alone, and reads no more of the header than it must.
 func (p *Partition) GetPlain(hash uint64, key []byte, now int64, since uint64) (value []byte, flags uint32, ok bool) {
 	p.now = max(p.now, now)
@@ -94,7 +94,7 @@ func (p *Partition) GetPlain(hash uint64, key []byte, now int64, since uint64) (
 		return nil, 0, false
 	}
 	r := record(p.mem[at:])
-	if r[0]&(hasTags|hasStale) != 0 || r[offMarks]>>itemBits != 0 || r[0]&hasExpires != 0 && r.expired(p.now) || p.versions.of(r) < since {
+	if r[0]&(hasTags|hasStale) != 0 || r[offMarks]&(NotPlain<<itemBits) != 0 || r[0]&hasExpires != 0 && r.expired(p.now) || p.versions.of(r) < since {
 		return nil, 0, false
 	}
 	if r[0]&hasFlags != 0 {

@@ -51,7 +51,8 @@ func hangUploads(r *run, rng *rand.Rand) bool {
 	return happened
 }
 
-// doomedKeys are stored before a partition, and deleted with noreply in it.
+// doomedKeys are filled before a partition, and deleted with noreply in it. Their tag shows even after a move that they
+// are no plain values, which would be spared if they were so young.
 type doomedKeys struct {
 	conn *rawConn
 	keys []string
@@ -61,7 +62,8 @@ func (r *run) storeDoomed(rng *rand.Rand, node int) doomedKeys {
 	d := doomedKeys{conn: r.dial(node)}
 	for range 16 {
 		key := fmt.Sprint("doomed:", rng.Uint64())
-		if d.conn.ask("set "+key+" 0 0 1\r\nx", "STORED", "NOT_STORED").Code() == "STORED" {
+		token, granted := d.conn.ask("lg "+key, "LE", "WT", "QU").Flag("L")
+		if granted && d.conn.ask("ls "+key+" 1 Gdoomed L"+token+"\r\nx", "HD", "NS").Code() == "HD" {
 			d.keys = append(d.keys, key)
 		}
 	}

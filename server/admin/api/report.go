@@ -105,6 +105,10 @@ type Activity struct {
 	Denied         float64 `json:"denied,omitempty"`     // logins and requests, on any port
 	FailedTLS      float64 `json:"failed_tls,omitempty"` // handshakes, and connections with TLS on one side only
 
+	// Failed requests that the node had no room to repeat at their owners.
+	ForgottenStores  float64 `json:"forgotten_stores,omitempty"`
+	ForgottenDeletes float64 `json:"forgotten_deletes,omitempty"` // also tags and flushes
+
 	// A sum has the largest of each of these.
 	P50US      int64 `json:"p50_us,omitempty"` // of commands, in microseconds
 	P99US      int64 `json:"p99_us,omitempty"`

@@ -29,6 +29,7 @@ var checks = []struct {
 	{"node", eachMember(lostNode)},
 	{"slow-node", slowNodes},
 	{"slow-network", slowNetwork},
+	{"forgotten", eachReport(forgotten)},
 	{"clock", eachReport(clock)},
 	{"files", eachReport(files)},
 	{"connections", eachReport(connections)},

@@ -252,6 +252,8 @@ var faults = []struct {
 		r.History[3].ExpiredIntents, r.Status.Doubts.Keys, r.DoubtMS, r.Abandoned = 1, 10, 45_000, api.Culprit{Count: 10, Name: api.Name{Key: "k"}, By: "job"}
 	}},
 	{"too-large", "--max-item-size", func(c *cluster) { c.of(n2).Recent.TooLarge = 1 }},
+	{"forgotten", "n2 has forgotten failed stores", func(c *cluster) { c.of(n2).Recent.ForgottenStores = 1 }},
+	{"forgotten", "failed invalidations", func(c *cluster) { c.of(n2).History[1].ForgottenDeletes = 1 }},
 
 	{"uncached", "3 keys such as report:3 are loaded repeatedly, but not cached: writers", func(c *cluster) { c.uncache(9, map[string]int64{"invalidated": 8}, "job") }},
 	{"uncached", "writers invalidate", func(c *cluster) { c.uncache(9, map[string]int64{"unknown": 8}, "job") }},

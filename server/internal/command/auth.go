@@ -212,9 +212,8 @@ func (a *authState) logsInAgain(req *protocol.Request) bool {
 	return a.login != nil
 }
 
-// identify sets the origin of the client's requests, and what may be flushed for them.
+// identify sets the origin of the client's requests.
 func (e *executor) identify() {
 	e.owner.By = forward.EncodeOrigin(forward.Origin{Client: e.auth.from(), User: e.userName()})
 	e.conn.SetOrigin(e.owner.By)
-	e.conn.MayFlush = e.auth.flushablePrefixes()
 }

@@ -74,23 +74,6 @@ func (a *authState) rightsOn(key []byte) access.Rights {
 	return has
 }
 
-var everyKey = []string{""}
-
-// flushablePrefixes returns the prefixes of the keys that the client may flush.
-func (a *authState) flushablePrefixes() (prefixes []string) {
-	if !a.restricted {
-		return everyKey
-	}
-	if a.user != nil {
-		for _, g := range a.user.Grants {
-			if g.Rights&(access.Invalidate|access.Administer) != 0 {
-				prefixes = append(prefixes, g.Prefix)
-			}
-		}
-	}
-	return prefixes
-}
-
 // missingRights returns the rights that the client lacks for a request, and the first key or tag on which it does.
 func (a *authState) missingRights(req *protocol.Request) (access.Rights, []byte) {
 	needed := neededRights(req)

@@ -6,9 +6,7 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
-	"github.com/leasecache/leasecache/server/internal/edit"
 	"github.com/leasecache/leasecache/server/internal/stats"
-	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -31,16 +29,12 @@ func (e *executor) store(req *protocol.Request, mode lease.Mode) {
 	}
 	it := lease.Item{Flags: req.ClientFlags, Expires: e.at.Expiry(req.Exptime), Value: req.Body}
 	version, err := e.owner.Put(e.at.Now, hash, req.Key, mode, it)
-	stored := version != 0
-	if errors.Is(err, owner.ErrOvertaken) {
-		stored, err = edit.OvertakenResult(mode) == edit.Stored, nil
-	}
 	switch {
 	case errors.Is(err, memory.ErrTooLarge):
 		e.replyLine(req, "SERVER_ERROR "+protocol.TextTooLarge+"\r\n", stats.TooLarge)
 	case err != nil:
 		e.fail(req, err)
-	case !stored:
+	case version == 0:
 		e.replyLine(req, protocol.LineNotStored, stats.NotStored)
 	default:
 		e.replyLine(req, protocol.LineStored, stats.Stored)

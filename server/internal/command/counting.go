@@ -88,6 +88,8 @@ func (n *Node) countLocalRejection(err error) {
 		why = stats.Moving
 	case errors.Is(err, owner.ErrStopping), errors.Is(err, forward.ErrStopping):
 		why = stats.Stopping
+	case errors.Is(err, owner.ErrOvertaken):
+		why = stats.Overtaken
 	}
 	n.Stats.Rejected[why].Add(1)
 }

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"time"
+
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
@@ -17,10 +19,10 @@ func _(e *executor, echo *protocol.Echo, all *forward.AllShards, a *lease.Answer
 	mutant.New("V1: the identity is a number that a client may choose").In(appendAnswer).Replace(uint64(a.Item.Version), a.Item.Shown())
 }
 
-func _(c *clientConn, w *waits, a *authState, r forward.Removal) {
+func _(c *clientConn, w *waits, r forward.Removal, deadline time.Time) {
 	mutant.New("R20: a wait for memory does not count").In((*clientConn).AwaitsMemory).Skip(c.waits.forMemory).Args("-test.run=R20_")
 	mutant.New("R20: a wait behind another request does not count").In((*waits).beginBatch).Never(w.paused).Args("-test.run=R20_.*AMove")
 	mutant.New("R20: a connection stays late").In((*clientConn).Feed).Skip(c.waits.caughtUp).Args("-test.run=R20_")
-	mutant.New("R21: an overflow flushes other tenants").In((*authState).flushablePrefixes).Never(a.restricted).Args("-test.run=R21")
-	mutant.New("R21: a shard is flushed after its crash").In((*Node).executeRemoval).Replace(r.Age, int64(0)).Args("-test.run=R21")
+	mutant.New("R21: a shard is flushed after its crash").In((*Node).repeatInShards).Replace(r.Age, int64(0)).Args("-test.run=R21")
+	mutant.New("R22: an age counts from the arrival of its call").In((*Node).executeRemovals).Never(!deadline.IsZero()).Args("-test.run=R22")
 }

@@ -132,7 +132,7 @@ func (c *peerConn) Serve(q internode.Request, r internode.Reply) {
 		return
 	}
 	if !c.node.Forwarder.ServeOwnCall(c.node.Context, q.Payload, r) {
-		c.serve(q.Payload, q.Read, replyTarget{peer: r})
+		c.serve(q, replyTarget{peer: r})
 	}
 }
 
@@ -179,7 +179,7 @@ var (
 
 // serve executes one request. The clock is read after the request has arrived, and once for all
 // requests of one read of the socket: see server/owner/gate.go.
-func (c *peerConn) serve(payload []byte, read uint64, from replyTarget) {
+func (c *peerConn) serve(q internode.Request, from replyTarget) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.executor
@@ -187,15 +187,15 @@ func (c *peerConn) serve(payload []byte, read uint64, from replyTarget) {
 		from.fail(forward.ErrStopping.Error())
 		return
 	}
-	if read == 0 || read != c.read {
-		c.at, c.read = c.node.Session.Read(), read
+	if q.Read == 0 || q.Read != c.read {
+		c.at, c.read = c.node.Session.Read(), q.Read
 	}
-	if removals, ok := forward.ReadRemovals(payload); ok {
-		from.send(headDone, c.node.executeRemovals(c.at.Now, removals))
+	if removals, ok := forward.ReadRemovals(q.Payload); ok {
+		from.send(headDone, c.node.executeRemovals(c.at.Now, q.Deadline, removals))
 		return
 	}
 	var request []byte
-	e.owner.By, request = forward.CutOrigin(payload, e.owner.By)
+	e.owner.By, request = forward.CutOrigin(q.Payload, e.owner.By)
 	e.owner.Sender, request = forward.CutSender(request, c.at.Now)
 	whole, ok := c.execute(e, request)
 	if !ok {
@@ -221,7 +221,7 @@ func (c *peerConn) serve(payload []byte, read uint64, from replyTarget) {
 	default:
 		from.send(headDone, out)
 	}
-	if len(payload) > reply.KeepBuffer {
+	if len(q.Payload) > reply.KeepBuffer {
 		e.ReleaseMemory() // only now, because this may release the memory of out
 	}
 }
@@ -313,7 +313,7 @@ func (n *Node) ServeLocal(request []byte, done internode.Done) {
 	if done == nil {
 		done = func([]byte, bool, error) {}
 	}
-	n.selfConn.serve(request, 0, replyTarget{local: done})
+	n.selfConn.serve(internode.Request{Payload: request}, replyTarget{local: done})
 }
 
 // forNodes reports whether another node may send a request.

@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	internode "github.com/leasecache/leasecache/internal/peer"
+
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -14,7 +16,7 @@ func TestClockIsReadOnceForEachArrival(t *testing.T) {
 	c := start(t).Conversation().(*peerConn)
 	defer c.Close()
 	ask := func(read uint64) int64 {
-		c.serve([]byte("mn\r\n"), read, replyTarget{local: func([]byte, bool, error) {}})
+		c.serve(internode.Request{Payload: []byte("mn\r\n"), Read: read}, replyTarget{local: func([]byte, bool, error) {}})
 		return c.at.Now
 	}
 	first := ask(1)
@@ -36,7 +38,7 @@ func TestOutcomeAfterAChangeOfTheSession(t *testing.T) {
 		c.at, c.read = c.node.Session.Read(), 1
 		c.at.Session = arrival
 		var got []byte
-		c.serve([]byte("delete k\r\n"), 1, replyTarget{local: func(reply []byte, _ bool, _ error) { got = reply }})
+		c.serve(internode.Request{Payload: []byte("delete k\r\n"), Read: 1}, replyTarget{local: func(reply []byte, _ bool, _ error) { got = reply }})
 		_, err := route.ReadDone(got)
 		require.Equal(t, want, err, "session %d", arrival)
 	}

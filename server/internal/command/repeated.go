@@ -1,6 +1,7 @@
 package command
 
 import (
+	"errors"
 	"time"
 
 	"github.com/leasecache/leasecache/lease"
@@ -13,26 +14,56 @@ import (
 // repeatedOrigin stands in the events of removals that a node has repeated.
 var repeatedOrigin = forward.EncodeOrigin(forward.Origin{Via: "a node that repeats a failed request"})
 
-// executeRemovals returns the reply to the removals that a node repeats. No client waits for them, so they need not wait for near copies.
-func (n *Node) executeRemovals(now int64, removals []forward.Removal) (reply []byte) {
+// repeatedReadsFor is how long one call may read values from disk. Other requests wait behind it.
+const repeatedReadsFor = 20 * time.Millisecond
+
+// executeRemovals returns the reply to the removals that a node repeats, in a call with the given deadline. No client
+// waits for them, so they need not wait for near copies.
+func (n *Node) executeRemovals(now int64, deadline time.Time, removals []forward.Removal) (reply []byte) {
 	by := &owner.Caller{Owner: n.Owner, By: repeatedOrigin}
+	// The ages count from when the call was made, which its deadline shows. If they counted from now:
+	//
+	//	1 A delete fails, and a newer value is stored. 2 The repetition waits in the socket while this node stalls.
+	//	3 The delete seems newer than the value.
+	called := now
+	if !deadline.IsZero() {
+		called = min(now, n.Clock.Of(deadline)-int64(n.Forwarder.Timeout))
+	}
 	for _, r := range removals {
-		reply = append(reply, n.executeRemoval(by, now, r)...)
+		done := route.NewShards(n.Forwarder.Shards)
+		if r.Target != forward.Key {
+			n.repeatInShards(by, now, r, done)
+		} else if n.repeatDelete(by, now, called-r.Age, r.Name) {
+			done.Add(shard.Of(r.Name, n.Forwarder.Shards))
+		}
+		reply = append(reply, done...)
 	}
 	return reply
 }
 
-// executeRemoval spares the shards that have lost their values anyway, as those of a crashed node have.
-func (n *Node) executeRemoval(by *owner.Caller, now int64, r forward.Removal) (done route.Shards) {
-	count, sent := n.Forwarder.Shards, now-r.Age
-	done = route.NewShards(count)
-	if r.Target == forward.Key {
-		r.Shards = route.NewShards(count)
-		r.Shards.Add(shard.Of(r.Name, count))
+// repeatDelete reports whether the removal of a key is done or needless. Otherwise the next call has it again.
+func (n *Node) repeatDelete(by *owner.Caller, now, sent int64, key []byte) bool {
+	if _, emptied := by.EmptiedAfter(now, sent, shard.Of(key, n.Forwarder.Shards)); emptied {
+		return true
 	}
+	err := by.RepeatDelete(now, sent, shard.Hash(key), key)
+	if errors.Is(err, owner.ErrOnDisk) && n.Clock.Now()-now < int64(repeatedReadsFor) {
+		fetch := by.NewFetch(0)
+		fetch.Add(now, key)
+		fetch.Read(peerDiskReadLimit)
+		fetch.Promote(now, key)
+		err = by.RepeatDelete(now, sent, shard.Hash(key), key)
+	}
+	return err == nil
+}
+
+// repeatInShards repeats a tag or a flush, and adds the shards to done. It spares those that have lost their values
+// anyway, as the shards of a crashed node have.
+func (n *Node) repeatInShards(by *owner.Caller, now int64, r forward.Removal, done route.Shards) {
+	sent := now - r.Age
 	var needed []shard.ID
 	for id := range r.Shards.All() {
-		if uint32(id) >= count {
+		if uint32(id) >= n.Forwarder.Shards {
 			break
 		}
 		switch served, emptied := by.EmptiedAfter(now, sent, id); {
@@ -43,13 +74,9 @@ func (n *Node) executeRemoval(by *owner.Caller, now int64, r forward.Removal) (d
 		}
 	}
 	if len(needed) == 0 {
-		return done
+		return
 	}
 	switch r.Target {
-	case forward.Key:
-		if by.RepeatDelete(now, sent, shard.Hash(r.Name), r.Name) == nil {
-			done.Add(needed[0])
-		}
 	case forward.Tag:
 		_, _ = by.BumpTag(now, r.Name, done.Add) // the caller sees which shards are missing
 	case forward.Prefix:
@@ -57,7 +84,7 @@ func (n *Node) executeRemoval(by *owner.Caller, now int64, r forward.Removal) (d
 		root := n.Users.Table().NarrowestGrant(prefix)
 		by.RecordForAll(now, lease.EventFlushed, r.Name)
 		if omitted, ok := n.flushLog.Allow(time.Unix(0, now)); ok {
-			n.Log.Warn("flushing shards that have missed a flush, or too many invalidations, while they could not be reached", "shards", len(needed), "prefix", prefix, omitted)
+			n.Log.Warn("flushing shards that have missed a flush while they could not be reached", "shards", len(needed), "prefix", prefix, omitted)
 		}
 		for _, id := range needed {
 			if by.RepeatFlush(now, id, prefix, len(root)) == nil {
@@ -65,5 +92,4 @@ func (n *Node) executeRemoval(by *owner.Caller, now int64, r forward.Removal) (d
 			}
 		}
 	}
-	return done
 }

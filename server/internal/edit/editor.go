@@ -2,7 +2,6 @@ package edit
 
 import (
 	"bytes"
-	"errors"
 	"strconv"
 
 	"github.com/leasecache/leasecache/lease"
@@ -50,9 +49,6 @@ func (ed *Editor) Apply(by *owner.Caller, req *protocol.Request, at clock.Readin
 	switch mode, whole := storeMode(req); {
 	case whole:
 		shown, err = by.EditToStore(at.Now, hash, req.Key, mode, ed)
-		if errors.Is(err, owner.ErrOvertaken) {
-			ed.Result, ed.OldSize, ed.NewSize, err = OvertakenResult(mode), -1, len(req.Body), nil
-		}
 	case req.Verb == protocol.VerbMD:
 		shown, err = by.EditToRemove(at.Now, hash, req.Key, ed)
 	default:
@@ -78,14 +74,6 @@ func storeMode(req *protocol.Request) (lease.Mode, bool) {
 		}
 	}
 	return 0, false
-}
-
-// OvertakenResult is what a client learns of owner.ErrOvertaken. A set cannot fail, so it counts as stored before the other client's change.
-func OvertakenResult(mode lease.Mode) Result {
-	if mode == lease.Set {
-		return Stored
-	}
-	return NotStored
 }
 
 // Edit is called by the owner, under the bucket's lock.

@@ -19,9 +19,6 @@ type Conn struct {
 	Lane  int              // for calls to other nodes. It is the number of the loop, so that the calls of a loop leave together
 	Calls *internode.Batch // calls that leave before the thread sleeps; nil to send them at once
 
-	// MayFlush has the prefixes of the keys that the client may flush. See undelivered.
-	MayFlush []string
-
 	// The current batch of requests.
 	Routes  route.View // for its plain reads; zero if nothing is forwarded
 	Waiting int        // its replies that must wait
@@ -48,7 +45,7 @@ func (c *Conn) SetOrigin(origin string) { c.origin, c.originHead = origin, nil }
 
 // Succeed makes the requests of c wait for those that a closed connection has at other nodes.
 func (c *Conn) Succeed(closed *Conn) {
-	c.outstanding, c.Lane, c.origin, c.MayFlush = closed.outstanding, closed.Lane, closed.origin, closed.MayFlush
+	c.outstanding, c.Lane, c.origin = closed.outstanding, closed.Lane, closed.origin
 }
 
 // BeginBatch comes before the requests that are executed at one time.

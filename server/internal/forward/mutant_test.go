@@ -11,11 +11,11 @@ func _(basic []byte) {
 	mutant.New("K14: a request with H fails at an older owner").In((*forwardedRequest).handleReply).Never(basic != nil)
 }
 
-func _(f *forwardedRequest, r *AllShards, g *MultiGet, u *undelivered, req *protocol.Request) {
+func _(f *forwardedRequest, r *AllShards, g *MultiGet, o *owed, req *protocol.Request) {
 	mutant.New("R20: a retried store does not say that it has waited").In((*forwardedRequest).retryLater).Skip(f.sender.Waited).Args("-test.run=R20_.*AMove")
 	mutant.New("R21: a failed delete is forgotten").In((*forwardedRequest).fail).Skip(f.node.keepKey).Args("-test.run=R21")
 	mutant.New("R21: a failed gat is forgotten").In((*MultiGet).errorReply).Skip(g.node.keepKey).Args("-test.run=R21")
 	mutant.New("R21: a failed lt is forgotten").In((*AllShards).Finish).Skip(r.node.keepMissing).Args("-test.run=R21")
-	mutant.New("R21: a failed add removes a lock").In((*Conn).targetOf).Replace(req.Mode != 'E', true).Args("-test.run=R21")
-	mutant.New("R21: an overflow flushes nothing").In((*undelivered).widen).Skip(u.merge).Args("-test.run=R21")
+	mutant.New("R21: a failed add removes a lock").In((*Conn).attemptOf).Replace(req.Mode != 'E', true).Args("-test.run=R21")
+	mutant.New("R21: a store makes a delete the first to be forgotten").In((*undelivered).merge).Skip(o.kind).Args("-test.run=R21")
 }

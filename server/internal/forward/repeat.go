@@ -72,12 +72,14 @@ func (n *Node) byOwner(shards route.Shards) map[string]route.Shards {
 
 // repeatAt sends some removals to the owner of their shards, and reports whether it has done any.
 func (n *Node) repeatAt(node string, shards route.Shards) bool {
-	batch, removals := n.undelivered.next(n.Clock.Now(), shards)
+	now := n.Clock.Now()
+	deadline := n.Clock.TimeOf(now).Add(n.Timeout) // the owner derives from it when the ages were taken
+	batch, removals := n.undelivered.next(now, shards)
 	if len(batch) == 0 {
 		return false
 	}
 	list, _ := json.Marshal(removals) // its types cannot fail
-	reply, err := n.ask(node, 0, time.Now().Add(n.Timeout), []byte{markRepeat}, list).await(n.Context).done()
+	reply, err := n.ask(node, 0, deadline, []byte{markRepeat}, list).await(n.Context).done()
 	switch {
 	case unknownCall(err):
 		return n.undelivered.settle(batch, n.repeatAtOlder(node, shards, removals))

@@ -3,10 +3,10 @@ package forward
 import (
 	"container/list"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -30,39 +30,43 @@ const (
 
 // attempt is what a forwarded request removes, whatever else it does.
 type attempt struct {
-	target   Target
-	sent     int64
-	mayFlush []string
+	target Target
+	kind   stats.Removal
+	sent   int64
 }
 
+// attemptOf leaves out the requests that depend on the value: add, arithmetic, and those that compare a version. Their
+// failure does not make the value old, and it may be a counter or another client's lock.
 func (c *Conn) attemptOf(req *protocol.Request) attempt {
-	return attempt{c.targetOf(req), c.at.Now, c.MayFlush}
-}
-
-// targetOf follows an owner without a session, which removes the values whose change it rejects: see server/owner/suspended.go.
-func (c *Conn) targetOf(req *protocol.Request) Target {
 	past := func(exptime int64) bool { return exptime != 0 && c.at.Expiry(exptime) <= c.at.Now }
-	target, removes := Key, false
+	a := attempt{target: Key, kind: stats.FailedDelete, sent: c.at.Now}
+	removes := false
 	switch req.Verb {
-	case protocol.VerbSet, protocol.VerbReplace, protocol.VerbAppend, protocol.VerbPrepend, protocol.VerbCAS, protocol.VerbIncr, protocol.VerbDecr,
-		protocol.VerbDelete, protocol.VerbMD, protocol.VerbMA, protocol.VerbLD, protocol.VerbLW, protocol.VerbLC, protocol.VerbLA, protocol.VerbLT:
+	case protocol.VerbSet, protocol.VerbReplace, protocol.VerbAppend, protocol.VerbPrepend, protocol.VerbMS:
+		a.kind = stats.FailedStore
+		removes = req.Mode != 'E' && !req.HasCompareCAS
+	case protocol.VerbDelete, protocol.VerbLD, protocol.VerbLW, protocol.VerbLC, protocol.VerbLA, protocol.VerbLT:
 		removes = true
-	case protocol.VerbMS:
-		removes = req.Mode != 'E' // an add leaves an existing value, which may be another client's lock
+	case protocol.VerbMD:
+		removes = !req.HasCompareCAS
 	case protocol.VerbTouch, protocol.VerbGat, protocol.VerbGats:
 		removes = past(req.Exptime)
 	case protocol.VerbMG:
 		removes = req.HasTTL && past(req.TTL)
 	case protocol.VerbLP, protocol.VerbFlushAll:
-		target, removes = Prefix, req.Exptime <= 0
+		a.target = Prefix
+		removes = req.Exptime <= 0
 	}
-	switch {
-	case !removes:
-		return noTarget
-	case req.OnTag, req.Verb == protocol.VerbLT:
-		return Tag
+	if !removes {
+		return attempt{}
 	}
-	return target
+	if req.OnTag || req.Verb == protocol.VerbLT {
+		a.target = Tag
+	}
+	if a.target != Key {
+		a.kind = stats.FailedTagOrFlush
+	}
+	return a
 }
 
 // keepKey remembers a failed request for a key.
@@ -87,7 +91,7 @@ func (n *Node) keepMissing(a attempt, name string, done route.Shards) {
 }
 
 func (n *Node) keep(o *owed) {
-	if n.undelivered.add(o, n.Budget.Limit()/8, n.Shards) {
+	if n.undelivered.add(o, n.Budget.Limit()/8, n.Stats) {
 		go n.repeatUndelivered()
 	}
 }
@@ -106,7 +110,7 @@ type owed struct {
 	home    shard.ID     // of a key
 	missing route.Shards // for the other targets
 
-	place *list.Element // in undelivered.order; nil for the flush of an overflow
+	place *list.Element // in undelivered.order
 }
 
 type owedName struct {
@@ -133,17 +137,17 @@ func (o *owed) addShardsTo(set route.Shards) {
 	set.AddAll(o.missing)
 }
 
-// undelivered has the removals that a node owes. If they take too much memory, the oldest become flushes of their shards, within the prefixes that
-// their clients may flush. Those need no limit, because there is at most one for each grant of a user.
+// undelivered has the removals that a node owes. If they take too much memory, it forgets the oldest of the least
+// important kind. A flush in their place would take the sessions and locks of a healthy owner.
 type undelivered struct {
 	mu    sync.Mutex
-	all   map[owedName]*owed // nil unless a goroutine repeats them
-	order list.List          // the oldest first
-	bytes int64              // of those in order
+	all   map[owedName]*owed        // nil unless a goroutine repeats them
+	order [stats.Removals]list.List // by kind, the oldest first
+	bytes int64
 }
 
 // add reports whether the caller has to start the repetitions.
-func (u *undelivered) add(o *owed, limit int64, shards uint32) (first bool) {
+func (u *undelivered) add(o *owed, limit int64, counters *stats.Counters) (first bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	first = u.all == nil
@@ -151,10 +155,13 @@ func (u *undelivered) add(o *owed, limit int64, shards uint32) (first bool) {
 		u.all = make(map[owedName]*owed)
 	}
 	u.merge(o)
-	o.place = u.order.PushBack(o)
+	o.place = u.order[o.kind].PushBack(o)
 	u.bytes += o.size()
-	for u.bytes > limit {
-		u.widen(u.order.Front().Value.(*owed), shards)
+	for kind := range stats.Removals {
+		for u.bytes > limit && u.order[kind].Len() > 0 {
+			u.remove(u.order[kind].Front().Value.(*owed))
+			counters.Forgotten[kind].Add(1)
+		}
 	}
 	return first
 }
@@ -165,32 +172,15 @@ func (u *undelivered) merge(o *owed) {
 		u.remove(earlier)
 		o.sent = max(o.sent, earlier.sent)
 		o.missing.AddAll(earlier.missing)
-		if len(o.mayFlush) == 0 {
-			o.mayFlush = earlier.mayFlush
-		}
+		o.kind = max(o.kind, earlier.kind)
 	}
 	u.all[o.id()] = o
 }
 
 func (u *undelivered) remove(o *owed) {
 	delete(u.all, o.id())
-	if o.place != nil {
-		u.order.Remove(o.place)
-		u.bytes -= o.size()
-	}
-}
-
-// widen replaces a removal by flushes.
-func (u *undelivered) widen(o *owed, shards uint32) {
-	u.remove(o)
-	for _, prefix := range o.mayFlush {
-		if o.target != Tag && !strings.HasPrefix(o.name, prefix) {
-			continue
-		}
-		flush := &owed{attempt: attempt{target: Prefix, sent: o.sent}, name: prefix, missing: route.NewShards(shards)}
-		o.addShardsTo(flush.missing)
-		u.merge(flush)
-	}
+	u.order[o.kind].Remove(o.place)
+	u.bytes -= o.size()
 }
 
 // next returns a call's worth of the removals for some shards, and the same in the form for their owner.
@@ -240,7 +230,7 @@ func (u *undelivered) shards(count uint32) route.Shards {
 	}
 	if all.Empty() {
 		u.all, u.bytes = nil, 0
-		u.order.Init()
+		clear(u.order[:])
 	}
 	return all
 }

@@ -49,6 +49,7 @@ type Counters struct {
 	// Requests that were forwarded: executed, not executed, unknown.
 	Forwarded, ForwardsRefused, ForwardsUnknown atomic.Uint64
 	Rejected                                    [Reasons]atomic.Uint64
+	Forgotten                                   [Removals]atomic.Uint64
 	Flushes                                     atomic.Uint64
 	Copies                                      atomic.Uint64                        // near copies that were granted
 	Foreign                                     [protocol.CloseReasons]atomic.Uint64 // connections of clients that do not speak the protocol

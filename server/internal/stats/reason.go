@@ -12,7 +12,7 @@ const (
 	NoSession                  // of this node, or of the owner
 	OverCapacity               // too many requests wait, here or for the owner
 	Stopping                   // this node is stopping
-	_                          // "overtaken" is always 0; released dashboards ask for it
+	Overtaken                  // a store has waited, and its key may have changed meanwhile
 	NotAgreed                  // the keeper could not store the note or epoch
 	Reasons
 )
