@@ -23,7 +23,7 @@ import (
 )
 
 var (
-	rounds = flag.Int("rounds", 2, "how often each fault happens")
+	rounds = flag.Int("rounds", 3, "how often each fault happens")
 	seed   = flag.Uint64("seed", rand.Uint64N(1e9), "seed of the random choices")
 	server = flag.String("server", "", "the program of the nodes, if it is not built from this source")
 )
