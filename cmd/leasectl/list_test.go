@@ -4,11 +4,14 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/process"
+	"github.com/leasecache/leasecache/internal/test/wire"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -57,6 +60,9 @@ func TestListsOfAllNodes(t *testing.T) {
 	code, out, errs = leasectl(t, "leases", "--server", addr)
 	require.Zero(t, code, errs)
 	require.Equal(t, "no lease is live\n", out)
+	require.Empty(t, errs)
+	_, _, errs = leasectl(t, "intents", "a", "--server", addr)
+	require.Contains(t, errs, "older release, which lists all its keys")
 
 	// n2 is on another machine, so its loopback address is another node here.
 	nodes.Nodes[1].Peers = "10.0.0.2:11213"
@@ -65,4 +71,24 @@ func TestListsOfAllNodes(t *testing.T) {
 	require.Contains(t, out, "  a\n")
 	require.NotContains(t, out, "  b\n")
 	require.Contains(t, errs, "n2 has no admin port that can be reached from here: also run this command on its machine")
+}
+
+func TestListsByPrefixAndKeysFromWindows(t *testing.T) {
+	node := process.Start(t, process.Options{})
+	conn := wire.Pipeline{Addr: node.Listen, Timeout: time.Minute}
+	defer conn.Close()
+	for _, request := range []string{"lg user:1 e60000", "lg shop:1 e60000", "lw user:2 F e60000", "lw shop:2 F e60000"} {
+		require.NoError(t, conn.Send([]byte(request+"\r\n")))
+		_, err := conn.Receive()
+		require.NoError(t, err)
+	}
+	for _, verb := range []string{"leases", "intents"} {
+		_, out, errs := leasectl(t, verb, "user:", "--limit", "1", "--server", node.Admin)
+		require.Regexp(t, `KEY\n.* user:\d\n$`, out)
+		require.Empty(t, errs)
+	}
+	for _, args := range [][]string{{"user:1\r", "user:3\r"}, {"\ufeffuser:1"}, {"user:1"}} {
+		_, _, errs := leasectl(t, append([]string{"invalidate", "--server", node.Admin}, args...)...)
+		require.Equal(t, args[0] != "user:1", strings.Contains(errs, `is not "user:1": it has a carriage return`), errs)
+	}
 }

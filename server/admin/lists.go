@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"math"
 	"net/http"
 	"slices"
@@ -12,15 +13,22 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// list calls pick for each key with lease state. It returns the results up to the request's limit,
-// their total number, and whether some were cut.
+// list calls pick for each key with lease state and the request's prefix. It returns the results up to the
+// request's limit, their total number, and whether some were cut.
 func list[T any](s *Server, r *http.Request, pick func(shard.ID, *lease.KeyState) []T) (kept []T, total int64, cut bool, err error) {
 	limit, err := limitOf(r, api.DefaultLimit, api.MaxLimit)
 	if err != nil {
 		return nil, 0, false, err
 	}
+	prefix, err := prefixOf(r.URL.Query())
+	if err != nil {
+		return nil, 0, false, err
+	}
 	kept = []T{}
 	s.srv.Keys(func(id shard.ID, k lease.KeyState) bool {
+		if !bytes.HasPrefix(k.Key, prefix) {
+			return true
+		}
 		found := pick(id, &k)
 		total += int64(len(found))
 		kept = append(kept, found[:min(len(found), limit-len(kept))]...)
@@ -28,6 +36,8 @@ func list[T any](s *Server, r *http.Request, pick func(shard.ID, *lease.KeyState
 	})
 	return kept, total, total > int64(len(kept)), nil
 }
+
+func filterOf(r *http.Request) api.Filter { return api.Filter{ByPrefix: r.URL.Query().Has("prefix")} }
 
 func leaseJSON(id shard.ID, k *lease.KeyState, refresh bool) *api.Lease {
 	if k.Lease == 0 || k.LeaseLeft <= 0 {
@@ -77,7 +87,7 @@ func (s *Server) leases(r *http.Request) (any, error) {
 		}
 	}
 	s.nameHolders(all...)
-	return api.Leases{Leases: kept, Total: total, Truncated: cut}, err
+	return api.Leases{Leases: kept, Total: total, Truncated: cut, Filter: filterOf(r)}, err
 }
 
 // nameHolders finds the grants among the events, so a lease needs no memory for its holder.
@@ -99,7 +109,7 @@ func (s *Server) nameHolders(leases ...*api.Lease) {
 
 func (s *Server) intents(r *http.Request) (any, error) {
 	kept, total, cut, err := list(s, r, intentsJSON)
-	return api.Intents{Intents: kept, Total: total, Truncated: cut}, err
+	return api.Intents{Intents: kept, Total: total, Truncated: cut, Filter: filterOf(r)}, err
 }
 
 func (s *Server) doubts(r *http.Request) (any, error) {
@@ -110,7 +120,10 @@ func (s *Server) doubts(r *http.Request) (any, error) {
 		return []api.Doubt{{Name: api.NameOf(k.Key), Shard: uint32(id), Tokens: tokensJSON(k.Doubts)}}
 	})
 	_, cluster, _ := s.srv.Node()
-	out := api.Doubts{Cluster: cluster, ShardCount: s.srv.ShardCount(), Shards: []api.ShardInDoubt{}, Keys: kept, Total: total, Truncated: cut}
+	out := api.Doubts{
+		Cluster: cluster, ShardCount: s.srv.ShardCount(), Shards: []api.ShardInDoubt{},
+		Keys: kept, Total: total, Truncated: cut, Filter: filterOf(r),
+	}
 	for _, v := range s.srv.Shards() {
 		if below := max(v.State.DoubtBelow, v.State.TagDoubtBelow); below != 0 {
 			out.Shards = append(out.Shards, api.ShardInDoubt{Shard: uint32(v.ID), Epoch: uint64(v.State.Epoch), Below: api.Token(below)})

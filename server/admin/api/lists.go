@@ -35,6 +35,7 @@ type Leases struct {
 	Leases    []Lease `json:"leases"`
 	Total     int64   `json:"total"`
 	Truncated bool    `json:"truncated"`
+	Filter
 }
 
 // Lease is a reader's right to fill one key.
@@ -54,6 +55,7 @@ type Intents struct {
 	Intents   []Intent `json:"intents"`
 	Total     int64    `json:"total"`
 	Truncated bool     `json:"truncated"`
+	Filter
 }
 
 // Kinds of an intent.
@@ -81,6 +83,7 @@ type Doubts struct {
 	Keys      []Doubt        `json:"keys"`
 	Total     int64          `json:"total"` // number of keys in doubt
 	Truncated bool           `json:"truncated"`
+	Filter
 }
 
 // ShardInDoubt is a shard in doubt, or with tags in doubt. It is cleared by one fence of the shard's row at Below or above.
@@ -95,4 +98,9 @@ type Doubt struct {
 	Name
 	Shard  uint32  `json:"shard"`
 	Tokens []Token `json:"tokens"`
+}
+
+// Filter says whether a list has only the keys with the request's parameter prefix. Nodes of 0.7.0 and before ignore it.
+type Filter struct {
+	ByPrefix bool `json:"by_prefix,omitempty"`
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/base64"
 	"fmt"
+	"net/url"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -52,3 +54,40 @@ func (k *KeyFlags) Name(arg string) (api.Name, error) {
 }
 
 const maxKey = 250
+
+// PrefixQuery returns the URL parameters for an optional prefix.
+func (k *KeyFlags) PrefixQuery(c *cobra.Command, args []string) (url.Values, error) {
+	switch {
+	case len(args) > 1:
+		return nil, fmt.Errorf("%w: give one prefix or none, not %d", ErrUsage, len(args))
+	case len(args) == 0 || args[0] == "":
+		return url.Values{}, nil
+	}
+	name, err := k.Name(args[0])
+	if err != nil {
+		return nil, err
+	}
+	if strings.Contains(args[0], "*") {
+		c.PrintErrln("a prefix is not a pattern: * matches only itself")
+	}
+	WarnOfStrayCharacters(c, args[0])
+	prefix, err := name.Bytes()
+	return url.Values{"prefix": {string(prefix)}}, err
+}
+
+// WarnOfStrayCharacters warns of the first key, tag or prefix with an invisible character from a Windows text file.
+// Such a name is valid, so the command would succeed, and miss the key that was meant.
+func WarnOfStrayCharacters(c *cobra.Command, names ...string) {
+	for _, name := range names {
+		if meant := WithoutStrayCharacters(name); meant != name {
+			c.PrintErrf("warning: %q is not %q: it has a carriage return or a byte order mark; "+
+				"convert your list with dos2unix, and repeat the command\n", name, meant)
+			return
+		}
+	}
+}
+
+// WithoutStrayCharacters removes a byte order mark at the start of a name, and a carriage return at its end.
+func WithoutStrayCharacters(name string) string {
+	return strings.TrimPrefix(strings.TrimRight(name, "\r"), "\ufeff")
+}

@@ -17,16 +17,25 @@ import (
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
-// newList makes c a command that shows a list of the whole cluster. add appends one node's part to the list.
+// newList makes c a command that shows a list of the whole cluster, or its keys with a prefix.
+// add appends one node's part to the list.
 func newList[T any](o *cli.Options, c *cobra.Command, path string, add func(all, part *T), text func(io.Writer, *T) error) *cobra.Command {
 	var limit int
 	c.Flags().IntVar(&limit, "limit", api.DefaultLimit, fmt.Sprintf("maximum number of entries to show, up to %d", api.MaxLimit))
-	c.Args = cobra.NoArgs
-	c.RunE = func(c *cobra.Command, _ []string) error {
+	var format cli.KeyFlags
+	format.Register(c)
+	c.Use += " [PREFIX]"
+	c.Args = cobra.ArbitraryArgs
+	c.RunE = func(c *cobra.Command, args []string) error {
 		if limit < 1 || limit > api.MaxLimit {
 			return fmt.Errorf("%w: --limit must be from 1 to %d", cli.ErrUsage, api.MaxLimit)
 		}
-		return list(c, o, path, url.Values{"limit": {strconv.Itoa(limit)}}, add, text)
+		q, err := format.PrefixQuery(c, args)
+		if err != nil {
+			return err
+		}
+		q.Set("limit", strconv.Itoa(limit))
+		return list(c, o, path, q, add, text)
 	}
 	return c
 }
@@ -47,6 +56,9 @@ func list[T any](c *cobra.Command, o *cli.Options, path string, q url.Values, ad
 		node, part := *o, *new(T)
 		node.Server = server
 		one, err := node.Request(c.Context(), http.MethodGet, path, q, nil, &part)
+		if err == nil && q.Has("prefix") && !isFiltered(one) {
+			c.PrintErrf("%s runs an older release, which lists all its keys, whatever the prefix\n", server)
+		}
 		switch {
 		case err != nil:
 			failed = errors.Join(failed, err)
@@ -63,6 +75,11 @@ func list[T any](c *cobra.Command, o *cli.Options, path string, q url.Values, ad
 		return failed
 	}
 	return cmp.Or(o.Show(c.OutOrStdout(), reply, func(w io.Writer) error { return text(w, &all) }), failed)
+}
+
+func isFiltered(reply []byte) bool {
+	var list api.Filter
+	return json.Unmarshal(reply, &list) == nil && list.ByPrefix
 }
 
 func addIntents(all, part *api.Intents) {

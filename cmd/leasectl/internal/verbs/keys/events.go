@@ -34,7 +34,7 @@ PREFIX selects keys and tags. Hits are not events; "leasectl hotkeys" shows the 
 	format.Register(c)
 	past := c.Flags().Bool("past", false, "begin with the recent events that the nodes remember")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		q, err := prefixQuery(c, &format, args)
+		q, err := format.PrefixQuery(c, args)
 		if err != nil {
 			return err
 		}

@@ -45,6 +45,7 @@ repeat it.`,
 				if !protocol.PlainKey([]byte(prefix)) || !utf8.ValidString(prefix) {
 					return fmt.Errorf("%w: --prefix needs 1 to %d bytes of text without spaces, as `leasectl keys` spells them", cli.ErrUsage, protocol.MaxKey)
 				}
+				cli.WarnOfStrayCharacters(c, prefix)
 				request.Prefix, what = &prefix, "every value with the prefix "+render.Quote(prefix)
 			}
 			if !yes && !o.JSON() && render.IsTerminal(c.InOrStdin()) {

@@ -33,6 +33,9 @@ write a space as %20 and % as %25, and put the client's namespace first.`,
 			if err != nil {
 				return err
 			}
+			if !c.Flags().Changed("base64") { // which ignores line ends
+				cli.WarnOfStrayCharacters(c, append(args, tag)...)
+			}
 			var done api.Invalidated
 			reply, err := o.Command(c.Context(), api.PathInvalidate, req, &done)
 			if err != nil {
@@ -102,6 +105,9 @@ func invalidatedText(w io.Writer, d *api.Invalidated) error {
 
 // spellingHint returns a line that names the typed spelling of a key or tag, unless the given name is such a spelling already.
 func spellingHint(given, typed string) string {
+	if cli.WithoutStrayCharacters(given) != given { // the warning has the likelier cause
+		return ""
+	}
 	if plain, err := keyformat.Unescape(given); typed == given || err == nil && plain != given || strings.Contains(given, ":%h") {
 		return ""
 	}

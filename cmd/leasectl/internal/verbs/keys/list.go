@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -32,7 +31,7 @@ With -o json, each page is one line.`,
 	limit := c.Flags().Int("limit", api.DefaultLimit, "stop after this many keys; 0 lists all")
 	cursor := c.Flags().String("cursor", "", "continue an earlier list")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		q, err := prefixQuery(c, &format, args)
+		q, err := format.PrefixQuery(c, args)
 		if err != nil {
 			return err
 		}
@@ -89,23 +88,4 @@ func showKeys(w io.Writer, o *cli.Options, t *render.StreamTable, page *api.Keys
 		t.Add(render.Millis(k.AgeMS), ttl, render.Size(int64(k.Size)), k.Tier, render.Quote(k.Node), k.Name)
 	}
 	return t.Flush(w)
-}
-
-// prefixQuery returns the URL parameters for an optional prefix.
-func prefixQuery(c *cobra.Command, k *cli.KeyFlags, args []string) (url.Values, error) {
-	switch {
-	case len(args) > 1:
-		return nil, fmt.Errorf("%w: give one prefix or none, not %d", cli.ErrUsage, len(args))
-	case len(args) == 0 || args[0] == "":
-		return url.Values{}, nil
-	}
-	name, err := k.Name(args[0])
-	if err != nil {
-		return nil, err
-	}
-	if strings.Contains(args[0], "*") {
-		c.PrintErrln("a prefix is not a pattern: * matches only itself")
-	}
-	prefix, err := name.Bytes()
-	return url.Values{"prefix": {string(prefix)}}, err
 }
