@@ -11,6 +11,7 @@ const columns = [
   { label: "Node", cell: (n) => [html("strong", {}, n.id), html("small", { class: "muted" }, n.clients)] },
   { label: "State", cell: (n) => (n.state === "ok" && n.finding ? state(n.finding.severity, "has a problem") : state(toneOf(n), n.state)) },
   { label: "Role", cell: (n) => (n.leads ? "leader" : n.votes ? "voter" : "–") + (n.zone ? ` (${n.zone})` : "") },
+  { label: "Shards", number: true, cell: (n) => count(n.shards) },
   reported("Requests/s", (r) => count(r.recent.requests)),
   reported("Hit rate", (r) => percent(hitRate(r.recent))),
   reported("p99", (r) => micros(r.recent.p99_us), "Latency of commands, including the wait for other nodes"),
