@@ -25,7 +25,7 @@ run: ## build and run a one-node server on loopback, ports 11211 to 11213, or wi
 	$(GO) build -o $(BIN)/ ./cmd/leasecached
 	$(BIN)/leasecached $(ARGS)
 
-demo: build ## show stale reads without leases, and none with them, in front of SQLite
+demo: build ## count stale reads in front of SQLite: with a plain cache, with leases, and with Update
 	$(BIN)/leasectl demo
 
 # Without PostgreSQL, `make test-all` skips its tests and says so. CI requires it.

@@ -1,8 +1,16 @@
 // Package client is the Go library of Leasecache: a cache in front of a database that never serves a value older than
 // the database holds.
 //
-// The recommended way to use it is cache.New with sqlfence.Load and Fence.Write, from the packages
-// [github.com/leasecache/leasecache/client/cache] and [github.com/leasecache/leasecache/client/sqlfence]:
+// The README has a table of [which way to take]. The simplest is a typed cache from
+// [github.com/leasecache/leasecache/client/cache], which reads under a lease:
+//
+//	c, err := client.New(client.Options{Addr: "127.0.0.1:11211"})
+//	prices := cache.New(c, "price", queryPrice)
+//	cents, err := prices.Get(ctx, 7)
+//	err = prices.Invalidate(ctx, 7) // after a commit
+//
+// Update also closes the gap between the commit and the invalidation. It needs a fence from
+// [github.com/leasecache/leasecache/client/sqlfence]:
 //
 //	fence := sqlfence.Postgres(db, sqlfence.Options{}) // or MySQL, or SQLite
 //	c, err := client.New(client.Options{Addr: "127.0.0.1:11211", Fencer: fence})
@@ -19,7 +27,7 @@
 //	}))
 //
 // Once the database has committed the update, no reader gets the old price. Other writers need `leasectl follow`,
-// with which a program that only reads needs no fence.
+// with which a program that only reads needs no fence. Package sqlcache builds on that, and caches SQL queries.
 //
 // From this package, most programs need only [New], [Options] and the errors. [Client.Update] is for a write that
 // changes several keys, and [Announce] for keys that are known only inside the transaction. Package sqlfence describes
@@ -84,4 +92,6 @@
 // goroutines in which loaders run.
 //
 // To read the source, begin with the overview in client.go, then read get.go and update.go.
+//
+// [which way to take]: https://github.com/leasecache/leasecache#which-way-to-take
 package client

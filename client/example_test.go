@@ -44,7 +44,7 @@ func exampleShop() (*sql.DB, func()) {
 	}
 }
 
-// The recommended way: cache.New with sqlfence.Load and Fence.Write.
+// Values that are never old: cache.New with sqlfence.Load and Fence.Write.
 func Example() {
 	db, done := exampleShop()
 	defer done()

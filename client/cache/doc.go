@@ -1,4 +1,4 @@
-// Package cache has typed caches, which are the recommended way to use Leasecache. A cache holds one kind of value,
+// Package cache has typed caches. A cache holds one kind of value,
 // such as a struct, a list or the settings of a tenant.
 //
 //	products := cache.New(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (p Product, err error) {

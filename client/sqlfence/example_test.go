@@ -18,7 +18,7 @@ import (
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
-// The recommended way: cache.New with sqlfence.Load and Fence.Write.
+// Values that are never old: cache.New with sqlfence.Load and Fence.Write.
 //
 // Values expire after ten minutes, which limits how long readers miss a write that bypasses the client.
 func Example() {

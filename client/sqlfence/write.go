@@ -6,7 +6,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 )
 
-// Write is the recommended way to write. It returns a write function for Update, of a cache or of the client, that
+// Write returns a write function for Update, of a cache or of the client, that
 // begins a transaction, checks the fence, calls fn and commits:
 //
 //	err := products.Update(ctx, id, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
@@ -33,7 +33,7 @@ func (f *Fence) Write(fn func(ctx context.Context, tx Conn) error) client.WriteF
 	}
 }
 
-// Load is the recommended way to read. It returns a loader for cache.New or cache.NewBatch that calls fn in a
+// Load returns a loader for cache.New or cache.NewBatch that calls fn in a
 // transaction with a new snapshot:
 //
 //	products := cache.New(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (Product, error) {

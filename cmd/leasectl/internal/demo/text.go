@@ -16,7 +16,7 @@ func (r *Report) WriteText(w io.Writer, color bool) error {
 	fmt.Fprintf(&b, "%d readers, %d writers, %s for each mode, cold start included, seed %d, %s\n\n",
 		r.Readers, r.Writers, time.Duration(r.DurationMS)*time.Millisecond, r.Seed, r.Popularity)
 	r.summary(&b, p)
-	b.WriteString("\nIn detail. Leasecache is \"intents\". \"leases\" only invalidates after the commit, so it\npromises nothing until that is acknowledged.\n\n")
+	b.WriteString("\nIn detail, where Update is called \"intents\", and the writer's return \"ack\":\n\n")
 	r.table(&b, p)
 	b.WriteByte('\n')
 	r.charts(&b, p)
@@ -73,16 +73,21 @@ func (p painter) right(c cell, width int) string {
 
 // summary is the table of the README.
 func (r *Report) summary(b *strings.Builder, p painter) {
-	names := map[Mode]string{Plain: "ordinary cache-aside", Intents: "Leasecache"}
-	for i, row := range []string{"", "reads", "stale reads"} {
-		fmt.Fprintf(b, "%-12s", row)
+	names := map[Mode]string{Plain: "plain", Leases: "leases", Intents: "Update"}
+	for i, row := range []string{"", "reads", "stale after the commit", "stale after the writer's return"} {
+		fmt.Fprintf(b, "%-31s", row)
 		for _, m := range r.Modes {
-			if name, ok := names[m.Mode]; ok {
-				b.WriteString(p.right([]cell{{name, bold}, {text: thousands(m.Reads)}, count(m.AfterCommit.Reads, m.Promise.AfterCommit)}[i], 22))
+			column := []cell{
+				{names[m.Mode], bold},
+				{text: thousands(m.Reads)},
+				count(m.AfterCommit.Reads, m.Promise.AfterCommit),
+				count(m.AfterAck.Reads, m.Promise.AfterAck),
 			}
+			b.WriteString(" " + p.right(column[i], 10))
 		}
 		b.WriteByte('\n')
 	}
+	b.WriteString("With leases, the old value lasts until the writer invalidates it; Update hides it before the commit.\n")
 }
 
 // table has a column for each mode.

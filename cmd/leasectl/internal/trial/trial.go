@@ -86,7 +86,7 @@ func Start(o Options) (*Cluster, error) {
 	nodes := make([]*Node, o.Nodes)
 	for i := range nodes {
 		at := func(offset int) string { return "127.0.0.1:" + strconv.Itoa(o.Port+i*portStep+offset) }
-		nodes[i] = &Node{ID: fmt.Sprintf("n%d", i+1), Client: at(0), Admin: at(1), Cluster: at(2), exited: make(chan struct{})}
+		nodes[i] = &Node{ID: fmt.Sprintf("n%d", i+1), Client: at(0), Admin: at(1), Cluster: at(2)}
 		if err := nodes[i].portsFree(); err != nil {
 			return c, err
 		}
@@ -144,19 +144,24 @@ func (n *Node) start(binary string, args []string) error {
 		return err
 	}
 	defer log.Close() // the process has its own copy
-	n.cmd = exec.Command(binary, args...)
-	n.cmd.Stderr = log
+	cmd := exec.Command(binary, args...)
+	cmd.Stderr = log
 	// With a process group of its own the node does not get the terminal's ctrl-C. Stop ends the nodes instead.
-	n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := n.cmd.Start(); err != nil {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("%s: %w", binary, err)
 	}
+	n.cmd = cmd
+	n.exited = make(chan struct{})
 	go func() {
 		n.err = n.cmd.Wait()
 		close(n.exited)
 	}()
 	return nil
 }
+
+// Restart starts a node that has exited, with its former flags and data directory.
+func (n *Node) Restart() error { return n.start(n.cmd.Path, n.cmd.Args[1:]) }
 
 // stopTimeout is how long the processes may take to stop before they are killed.
 const stopTimeout = 15 * time.Second

@@ -28,8 +28,9 @@ func Cluster() *cobra.Command {
 		Short: "Run a cluster of three nodes on this machine, to try it out",
 		Long: `Run a cluster of three nodes on this machine until ctrl-C, to try it out.
 
-Each node is a separate process. A table shows which node owns how many shards, and is printed again after each change: stop a
-node, and its shards move to the others. The data is removed at the end, unless --dir is given.
+Each node is a separate process. A table shows which node owns how many shards, and is printed again after each change: kill a
+node, and the others take over its shards. The signal USR1 to this command starts all ended nodes again.
+The data is removed at the end, unless --dir is given.
 
 Each run without --dir is a new cluster, which needs its own "leasectl fence install", with --retire for the previous one.
 This command does not support TLS; for that, see docs/install/production.md.`,
@@ -69,11 +70,16 @@ This command does not support TLS; for that, see docs/install/production.md.`,
 func watchCluster(ctx context.Context, nodes *trial.Cluster, out io.Writer) error {
 	tick := time.NewTicker(cli.PollInterval)
 	defer tick.Stop()
+	restart := make(chan os.Signal, 1)
+	signal.Notify(restart, syscall.SIGUSR1)
+	defer signal.Stop(restart)
 	reported := make(map[string]bool) // by node id: its exit was printed
 	printHints := sync.OnceFunc(func() {
 		first := nodes.Nodes[0]
 		fmt.Fprintf(out, "dashboard: http://%s/ and on each other admin port\n", first.Admin)
 		fmt.Fprintf(out, "in a terminal: leasectl --server %s top, or doctor\n", first.Admin)
+		fmt.Fprintf(out, "to crash a node, once `leasectl nodes` shows three votes: kill -9 PID\n")
+		fmt.Fprintf(out, "to bring it back: kill -USR1 %d\n", os.Getpid())
 		fmt.Fprintf(out, "logs: %s and so on; ctrl-C stops all\n", first.Log)
 	})
 	var shown, last string
@@ -82,6 +88,7 @@ func watchCluster(ctx context.Context, nodes *trial.Cluster, out io.Writer) erro
 			if ended, err := n.Exited(); ended && !reported[n.ID] {
 				reported[n.ID] = true
 				fmt.Fprintf(out, "%s %s ended: %v; the last line of its log: %s\n", time.Now().Format("15:04:05"), n.ID, err, n.LastLogLine())
+				fmt.Fprintf(out, "to bring it back: kill -USR1 %d\n", os.Getpid())
 			}
 		}
 		if len(reported) == len(nodes.Nodes) {
@@ -102,10 +109,25 @@ func watchCluster(ctx context.Context, nodes *trial.Cluster, out io.Writer) erro
 		last = text
 		select {
 		case <-tick.C:
+		case <-restart:
+			if err := restartEnded(nodes); err != nil {
+				return err
+			}
+			clear(reported)
 		case <-ctx.Done():
 			return nil
 		}
 	}
+}
+
+func restartEnded(nodes *trial.Cluster) error {
+	var errs []error
+	for _, n := range nodes.Nodes {
+		if ended, _ := n.Exited(); ended {
+			errs = append(errs, n.Restart())
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // ownersTable has a row for each node, even if the map does not contain it yet.
