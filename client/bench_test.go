@@ -12,10 +12,10 @@ import (
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
-// BenchmarkGetHit reads 100 bytes from a server in the same process, with 1 or 64 goroutines
+// BenchmarkGetHit reads 100 bytes from a server in the same process, with 1 to 500 goroutines
 // for each processor.
 func BenchmarkGetHit(b *testing.B) {
-	for name, each := range map[string]int{"1": 1, "64": 64} {
+	for name, each := range map[string]int{"1": 1, "64": 64, "500": 500} {
 		b.Run("goroutines="+name, func(b *testing.B) {
 			c := testnode.Start(b).Client(b)
 			ctx := context.Background()

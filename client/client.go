@@ -2,13 +2,16 @@ package client
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/admission"
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/loglimit"
@@ -27,7 +30,7 @@ type Client struct {
 	// This package follows the protocol of leases and intents, and calls the program's loaders and write functions. DESIGN.md shows
 	// the layers below it.
 	//
-	// The client keeps no values beyond the calls that want them, except while a node vouches for them (cache.Near, compound.Memory). It
+	// The client keeps no values beyond the calls that want them, except while a node vouches for them (cache.Near, local.Memory). It
 	// keeps these invariants:
 	//
 	//   - A reader shares only a load that began after its own call (sharedReads).
@@ -68,7 +71,11 @@ type Client struct {
 	observers atomic.Pointer[observers] // nil if there are none
 	hookHandle
 	warnings *warning.Log
-	parts    *compound.Checker
+	checker  *deps.Checker
+	policy   admission.Policy
+	memory   *local.Memory
+	near     local.Near
+	shared   sync.Map     // see hook.Client.Share
 	followed sync.Map     // the kinds, as in keys, whose fills are only for keys that a follower covers
 	resolver atomic.Value // a hook.KeyResolver, once the client has a typed cache
 }
@@ -87,10 +94,16 @@ func New(o Options) (*Client, error) {
 	c := &Client{o: o, warnings: warnings, ownership: ownership{turn: make(chan struct{}, 1)}}
 	c.reads.c, c.hookHandle = c, hook.NewHandle(hooks{c})
 	c.router, c.lateLease = routing.New(c.routingConfig()), c.releaseLateLease
-	c.parts = compound.NewChecker(compound.Config{
-		Router: c.router, Addrs: o.Addrs, Namespace: o.Namespace, RequestTimeout: o.RequestTimeout, NearBytes: o.NearBytes,
+	c.checker = deps.NewChecker(deps.Config{
+		Router: c.router, Addrs: o.Addrs, Namespace: o.Namespace, RequestTimeout: o.RequestTimeout, Generation: &c.near.Generation,
 		Warnings: warnings, LateLease: c.lateLease, EndDoubt: c.endDoubt,
 	})
+	c.memory = local.New(c.checker, local.Config{
+		Router: c.router, Namespace: o.Namespace, RequestTimeout: o.RequestTimeout, NearBytes: o.NearBytes, Near: &c.near,
+	})
+	c.policy.SeldomHits = func(kind, reason string) {
+		_ = warnings.Warn(warning.SeldomHits, kind, errors.New(reason)) // the program is correct, so even a strict client goes on
+	}
 	return c, nil
 }
 
@@ -129,7 +142,7 @@ var (
 // most half a second. It then closes all connections and waits for the client's goroutines. Requests that are still under
 // way, and later ones, fail with ErrClosed. It may be called more than once.
 func (c *Client) Close() error {
-	defer c.parts.Near.Generation.Add(1)
+	defer c.near.Generation.Add(1)
 	c.router.Close(func() {
 		if !c.closing.Swap(true) {
 			c.giveLeasesBack()

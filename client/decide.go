@@ -9,7 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/base"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/checksum"
 )
@@ -22,13 +23,13 @@ type call struct {
 	came time.Time     // before its first request
 	wake chan struct{} // of its readers; nil until one has missed
 
-	loader compound.Loader // of a low-level read
-	check  compound.Check  // of a typed read
-	hits   []*compound.Hit // memory for judge
+	loader base.Loader // of a low-level read
+	check  deps.Check  // of a typed read
+	hits   []*deps.Hit // memory for judge
 }
 
 // init prepares an empty call.
-func (k *call) init(ctx context.Context, c *Client, loader compound.Loader, o *getOptions, came time.Time) {
+func (k *call) init(ctx context.Context, c *Client, loader base.Loader, o *getOptions, came time.Time) {
 	k.c, k.ctx, k.loader, k.o, k.came = c, ctx, loader, *o, came
 	if o.typed != nil {
 		k.check.Source = o.typed.Source
@@ -41,7 +42,7 @@ type decision struct {
 	older    bool   // the node cannot drop it, so the request asks for the lease to refresh it
 
 	reply      LeaseResult
-	verdict    compound.Hit // if the reply is a hit
+	verdict    deps.Hit // if the reply is a hit
 	rejections int
 	impatient  bool // see hook.ErrRival
 	waited     bool // the reply is from the load of another client

@@ -7,7 +7,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/base"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
@@ -76,8 +77,8 @@ type freshness struct {
 type sampledHit struct {
 	ctx      context.Context
 	key      string
-	load     compound.Loader  // nil if the hit cannot be compared
-	inMemory *compound.Source // nil unless it came from the client's memory
+	load     base.Loader  // nil if the hit cannot be compared
+	inMemory *deps.Source // nil unless it came from the client's memory
 }
 
 // oldValue is a value that differed from the database.
@@ -105,14 +106,19 @@ func (c *Client) sampler(ctx context.Context, key string) *freshness {
 }
 
 // laterLoader returns the loader of a low-level or a typed read for a comparison, or nil.
-func laterLoader(lowLevel compound.Loader, typed *hook.Read) compound.Loader {
+func laterLoader(lowLevel base.Loader, typed *hook.Read) base.Loader {
 	if typed == nil {
 		return lowLevel
 	}
-	if load := typed.Caller.Loader(true); load != nil {
-		return compound.Load{Source: typed.Source, Loader: load, Comparing: true}.Run
+	load := typed.Caller.Loader(true)
+	if load == nil {
+		return nil
 	}
-	return nil
+	payoff := typed.Payoff
+	return typed.Source.Recording(func(ctx context.Context, keys []string) ([]base.Result, error) {
+		ctx, _ = payoff.StartLoad(ctx, false) // the costs of a comparison do not count
+		return load(ctx, keys)
+	}, nil)
 }
 
 func (f *freshness) offer(h sampledHit) {
@@ -195,8 +201,8 @@ func (f *freshness) read(h sampledHit) (LeaseResult, error) {
 	if h.inMemory == nil {
 		return c.Peek(ctx, h.key)
 	}
-	c.parts.ReadMarkers(ctx) // it renews the copy of the announcement
-	kept := c.parts.Memory.Find(ctx, h.inMemory, h.key, time.Now())
+	c.checker.ReadMarkers(ctx) // it renews the copy of the announcement
+	kept := c.memory.Find(ctx, h.inMemory, h.key, time.Now())
 	if kept == nil {
 		return LeaseResult{Status: Empty}, nil
 	}

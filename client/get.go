@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/base"
 )
 
 // Get returns the value of a key, from the cache or from load:
@@ -55,10 +55,10 @@ func (c *Client) Get(ctx context.Context, key string, load Loader, opts ...GetOp
 	return k.reader.value, k.reader.err
 }
 
-// ofMany is the loader as a compound.Loader.
-func (load Loader) ofMany(ctx context.Context, keys []string) ([]compound.Result, error) {
+// ofMany is the loader as a base.Loader.
+func (load Loader) ofMany(ctx context.Context, keys []string) ([]base.Result, error) {
 	v, err := load(ctx, keys[0])
-	return []compound.Result{{Value: compound.Value(v), Err: err}}, err
+	return []base.Result{{Value: base.Value(v), Err: err}}, err
 }
 
 // single is a call for one key. After a hit, its memory is used again.
@@ -69,7 +69,7 @@ type single struct {
 
 var singles = sync.Pool{New: func() any { return new(single) }}
 
-func (c *Client) newSingle(ctx context.Context, key string, loader compound.Loader, o *getOptions, came time.Time) *single {
+func (c *Client) newSingle(ctx context.Context, key string, loader base.Loader, o *getOptions, came time.Time) *single {
 	k := singles.Get().(*single)
 	k.init(ctx, c, loader, o, came)
 	k.begin(&k.reader, key)

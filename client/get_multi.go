@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/conn"
 )
 
@@ -55,17 +55,17 @@ func (c *Client) GetMulti(ctx context.Context, keys []string, load MultiLoader, 
 	return c.getMulti(ctx, keys, load.inOrder, &o)
 }
 
-// inOrder is the loader as a compound.Loader.
-func (load MultiLoader) inOrder(ctx context.Context, keys []string) ([]compound.Result, error) {
+// inOrder is the loader as a base.Loader.
+func (load MultiLoader) inOrder(ctx context.Context, keys []string) ([]base.Result, error) {
 	values, err := load(ctx, slices.Clone(keys)) // it may sort them
 	failed, inPart := err.(LoadErrors)
 	if err != nil && !inPart {
 		return nil, err
 	}
-	results := make([]compound.Result, len(keys))
+	results := make([]base.Result, len(keys))
 	for i, key := range keys {
 		v, found := values[key]
-		results[i] = compound.Result{Value: compound.Value(v), Err: failed[key]}
+		results[i] = base.Result{Value: base.Value(v), Err: failed[key]}
 		if !found {
 			results[i].Err = cmp.Or(failed[key], ErrNotFound)
 		}
@@ -73,7 +73,7 @@ func (load MultiLoader) inOrder(ctx context.Context, keys []string) ([]compound.
 	return results, err
 }
 
-func (c *Client) getMulti(ctx context.Context, keys []string, loader compound.Loader, o *getOptions) (map[string]Result, error) {
+func (c *Client) getMulti(ctx context.Context, keys []string, loader base.Loader, o *getOptions) (map[string]Result, error) {
 	keys = distinct(keys)
 	m := multi{keys: len(keys)}
 	m.init(ctx, c, loader, o, time.Now())

@@ -2,11 +2,16 @@ package client
 
 import (
 	"context"
+	"reflect"
+	"strings"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/admission"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // These aliases are embedded, so that package hook finds its parts without an exported name.
@@ -29,11 +34,30 @@ func (h hooks) RequireRule(kind string) { h.c.followed.Store(kind, true) }
 
 func (h hooks) Warnings() *warning.Log { return h.c.warnings }
 
-func (h hooks) Parts() *compound.Checker { return h.c.parts }
+func (h hooks) Checker() *deps.Checker { return h.c.checker }
 
-func (h hooks) NewKind(name, statement string, coldLoads int64) *compound.Kind {
+func (h hooks) Policy() *admission.Policy { return &h.c.policy }
+
+func (h hooks) Memory() *local.Memory { return h.c.memory }
+
+func (h hooks) Near() *local.Near { return &h.c.near }
+
+func (h hooks) Namespace() string { return h.c.o.Namespace }
+
+func (h hooks) UsesTestCache() bool {
+	cluster := h.c.router.LastCluster()
+	return cluster != nil && strings.HasPrefix(cluster.ID, reserved.TestCluster)
+}
+
+func (h hooks) Share(value any) any {
+	first, _ := h.c.shared.LoadOrStore(reflect.TypeOf(value), value)
+	return first
+}
+
+func (h hooks) NewKind(name, statement string, coldLoads int64) (*deps.Kind, *admission.Kind) {
 	h.c.stats.kinds.reports.Store(h.c.o.MapEvery >= 0)
-	return h.c.parts.NewKind(name, coldLoads, h.c.stats.kinds.declare(name, statement))
+	account := h.c.stats.kinds.declare(name, statement)
+	return h.c.checker.NewKind(name), h.c.policy.NewKind(name, coldLoads, account)
 }
 
 func (h hooks) CopyCounter(kind string) func(context.Context) {

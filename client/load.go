@@ -5,13 +5,13 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
 // loadInBackground runs the load of a Get, which may outlive that call. If the loader panics, or calls runtime.Goexit, so does the goroutine of
 // its owner.
-func (c *Client) loadInBackground(ctx context.Context, l *sharedLoad, load compound.Loader) {
+func (c *Client) loadInBackground(ctx context.Context, l *sharedLoad, load base.Loader) {
 	outs := make([]outcome, 1)
 	defer func() {
 		if p := recover(); p != nil {
@@ -39,7 +39,7 @@ func (k *call) loadInCaller(loads ...*sharedLoad) {
 }
 
 // loadAndFill calls the loader once, and sets the outcome of each load. All leases end, by a fill or a release, even if the loader panics.
-func (c *Client) loadAndFill(ctx context.Context, loads []*sharedLoad, outs []outcome, load compound.Loader) {
+func (c *Client) loadAndFill(ctx context.Context, loads []*sharedLoad, outs []outcome, load base.Loader) {
 	ends := endings{c: c, kind: loads[0].owner.kind}
 	for i := range outs {
 		outs[i] = outcome{own: true, exited: true}
@@ -52,7 +52,7 @@ func (c *Client) loadAndFill(ctx context.Context, loads []*sharedLoad, outs []ou
 		}
 		ends.send(ctx)
 	}()
-	var results []compound.Result
+	var results []base.Result
 	var took time.Duration
 	err := c.fenceLeases(ctx, loads, &ends)
 	if err == nil {
@@ -84,7 +84,7 @@ func (c *Client) fenceLeases(ctx context.Context, loads []*sharedLoad, ends *end
 }
 
 // callLoader counts and observes a load, and extends its leases meanwhile.
-func (c *Client) callLoader(ctx context.Context, loads []*sharedLoad, load compound.Loader) (results []compound.Result, err error) {
+func (c *Client) callLoader(ctx context.Context, loads []*sharedLoad, load base.Loader) (results []base.Result, err error) {
 	keys, leases := make([]string, len(loads)), make([]*Lease, 0, len(loads))
 	for i, l := range loads {
 		keys[i] = l.owner.key

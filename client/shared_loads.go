@@ -60,7 +60,7 @@ type reader struct {
 	until   time.Time     // how long it waits for others; see maxLoads
 	lease   time.Duration // the requested length of a lease
 	kind    string        // see WithKind
-	direct  bool          // its request takes no lease; see compound.Load
+	direct  bool          // its request takes no lease; see admission.Meter.Direct
 	hurried bool          // at until, it also leaves the load of another reader
 	hit     *LeaseResult  // the result if it cannot load, or nil
 	wake    chan struct{} // has room for one signal; the readers of one GetMulti share it

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/admission"
 )
 
 // KindStats has the reads of one kind of value. Each key of each call counts once.
@@ -49,7 +49,7 @@ type kindCounters struct {
 	reportDue atomic.Bool
 	hits      atomic.Uint64
 	copyHits  stripedCounter
-	account   compound.Account
+	account   admission.Account
 
 	mu       sync.Mutex
 	misses   KindStats // its Hits are those that Saved has so far
@@ -69,7 +69,7 @@ func (t *kindTable) of(kind string) *kindCounters {
 	return found.(*kindCounters)
 }
 
-func (t *kindTable) declare(kind, statement string) *compound.Account {
+func (t *kindTable) declare(kind, statement string) *admission.Account {
 	k := t.of(kind)
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -111,7 +111,7 @@ func (k *kindCounters) statsLocked() (_ KindStats, copyHits uint64) {
 	s := k.misses
 	s.Overhead = time.Duration(k.account.Overhead.Load())
 	s.Advice = *cmp.Or(k.account.Advice.Load(), new(""))
-	s.Saved -= s.Overhead
+	s.Saved += time.Duration(k.account.Costly.Load()) - s.Overhead
 	s.Reads, s.Misses, s.Changed = s.Reads+hits, maps.Clone(s.Misses), maps.Clone(s.Changed)
 	return s, copyHits
 }

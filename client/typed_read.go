@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/admission"
+	"github.com/leasecache/leasecache/client/internal/base"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
@@ -20,12 +22,12 @@ func (h hooks) Read(ctx context.Context, read *hook.Read) {
 	if read.InMemory && c.serveFromMemory(ctx, read, came) {
 		return
 	}
-	if plan == compound.Undecided {
-		plan = read.Source.Plan(ctx, read.Keys...)
+	if plan == admission.Undecided {
+		plan = planOf(ctx, read, came)
 	}
 	o := c.getOptions(nil)
 	o.typed, o.kind, o.refresh, o.stale = read, read.Source.Name, read.Refresh, read.Stale
-	o.direct, o.source = plan != compound.Fill, plan == compound.Bypass
+	o.direct, o.source = plan != admission.Fill, plan == admission.Bypass
 	o.maxWait = min(o.maxWait, cmp.Or(read.MaxWait, maxLength), cmp.Or(read.Timeout, maxLength))
 	if len(read.Keys) == 1 {
 		read.Results[0] = c.getTyped(ctx, read.Keys[0], &o, came)
@@ -33,18 +35,26 @@ func (h hooks) Read(ctx context.Context, read *hook.Read) {
 	}
 	results, _ := c.getMulti(ctx, read.Keys, nil, &o)
 	for i, key := range read.Keys {
-		read.Results[i] = compound.Result{Value: compound.Value(results[key].Value), Err: results[key].Err}
+		read.Results[i] = base.Result{Value: base.Value(results[key].Value), Err: results[key].Err}
 	}
+}
+
+func planOf(ctx context.Context, read *hook.Read, now time.Time) admission.Plan {
+	plan := read.Payoff.Plan(now, read.Keys...)
+	if plan != admission.Fill && deps.RecorderOf(ctx) != nil && !admission.MeterOf(ctx).Direct {
+		return admission.Fill // each part of a cached value must be cached too
+	}
+	return plan
 }
 
 func (c *Client) serveFromMemory(ctx context.Context, read *hook.Read, came time.Time) bool {
 	key, source := read.Keys[0], read.Source
-	kept := c.parts.Memory.Find(ctx, source, key, came)
+	kept := c.memory.Find(ctx, source, key, came)
 	if kept == nil {
 		return false
 	}
 	read.Decoded = kept.Decoded
-	source.NoteHit(key)
+	read.Payoff.NoteHit(key)
 	if f := c.sampler(ctx, key); f != nil {
 		f.offer(sampledHit{ctx: ctx, key: key, load: laterLoader(nil, read), inMemory: source})
 	}
@@ -52,10 +62,10 @@ func (c *Client) serveFromMemory(ctx context.Context, read *hook.Read, came time
 	return true
 }
 
-func (c *Client) getTyped(ctx context.Context, key string, o *getOptions, came time.Time) compound.Result {
+func (c *Client) getTyped(ctx context.Context, key string, o *getOptions, came time.Time) base.Result {
 	k := c.newSingle(ctx, key, nil, o, came)
 	defer k.release()
-	r, mark := &k.reader, c.parts.Memory.Mark()
+	r, mark := &k.reader, c.memory.Mark()
 	if !o.source {
 		k.check.Guess(key)
 	}
@@ -68,11 +78,11 @@ func (c *Client) getTyped(ctx context.Context, key string, o *getOptions, came t
 	}
 	k.complete()
 	if left := r.reply.TTL - time.Second; o.typed.InMemory && r.event.Result == ReadHit && r.err == nil && left > 0 { // the node rounds the time up
-		c.parts.Memory.Keep(&r.verdict, o.typed.Decoded, r.reply.Version, mark, came.Add(left))
+		c.memory.Keep(&r.verdict, o.typed.Decoded, r.reply.Version, mark, came.Add(left))
 	} else if o.typed.InMemory {
-		c.parts.Memory.Forget(key)
+		c.memory.Forget(key)
 	}
-	return compound.Result{Value: compound.Value(r.value), Err: r.err}
+	return base.Result{Value: base.Value(r.value), Err: r.err}
 }
 
 // judge gives each hit a verdict. It checks the parts, and lets the caller decode the value.
@@ -82,14 +92,18 @@ func (k *call) judge(readers []*reader) {
 	}
 	k.hits = k.hits[:0]
 	for _, r := range readers {
-		r.verdict = compound.Hit{Key: r.key, Flags: r.reply.Flags, Data: r.reply.Value, Waited: r.waited}
+		r.verdict = deps.Hit{Key: r.key, Flags: r.reply.Flags, Data: r.reply.Value}
 		if r.hasValue() {
 			k.hits = append(k.hits, &r.verdict)
 		}
 	}
 	k.check.Judge(k.ctx, k.hits)
 	for _, r := range readers {
-		switch h := &r.verdict; {
+		h := &r.verdict
+		if h.Cause != "" && !h.Keep && k.check.Source.HasQueries() {
+			k.o.typed.Payoff.NoteChange(r.key, h.Part, r.waited)
+		}
+		switch {
 		case h.Cause == "" && r.hasValue():
 			k.decodeHit(r)
 		case h.Part != "" && k.o.stale:
@@ -103,12 +117,12 @@ func (r *reader) hasValue() bool {
 }
 
 func (k *call) decodeHit(r *reader) {
-	switch err := k.o.typed.Caller.Decode(k.ctx, r.key, compound.Value{Flags: r.reply.Flags, Data: r.reply.Value, Cached: true}); {
+	switch err := k.o.typed.Caller.Decode(k.ctx, r.key, base.Value{Flags: r.reply.Flags, Data: r.reply.Value, Cached: true}); {
 	case err == nil:
 	case k.ctx.Err() != nil:
-		r.verdict.Skip(compound.Format)
+		r.verdict.Skip(deps.Format)
 	default:
-		r.verdict.Reject(compound.Format)
+		r.verdict.Reject(deps.Format)
 		r.impatient = err == hook.ErrRival
 	}
 }
@@ -118,7 +132,7 @@ func (k *call) decodeLoaded(r *reader) {
 	if k.o.typed == nil || r.err != nil {
 		return
 	}
-	switch err := k.o.typed.Caller.Decode(k.ctx, r.key, compound.Value(r.value)); {
+	switch err := k.o.typed.Caller.Decode(k.ctx, r.key, base.Value(r.value)); {
 	case err == nil:
 	case r.event.Result == ReadShared && k.ctx.Err() == nil:
 		r.done, r.reply, r.alone = false, LeaseResult{Status: UseSource}, true
@@ -129,12 +143,28 @@ func (k *call) decodeLoaded(r *reader) {
 }
 
 // loaderFor returns the loader for some loads. The loader of a typed read records the parts.
-func (k *call) loaderFor(loads ...*sharedLoad) compound.Loader {
+func (k *call) loaderFor(loads ...*sharedLoad) base.Loader {
 	if k.loader != nil {
 		return k.loader
 	}
 	direct := !slices.ContainsFunc(loads, func(l *sharedLoad) bool { return !l.owner.direct || l.token != 0 })
-	return compound.Load{Source: k.check.Source, Loader: k.o.typed.Caller.Loader(false), Direct: direct, Checked: k.check.Found()}.Run
+	read := k.o.typed
+	if !direct && len(loads) == 1 && read.Source.HasQueries() && deps.RecorderOf(k.ctx) == nil {
+		direct = read.Payoff.WantsDirectLoad(loads[0].owner.key)
+	}
+	return read.Source.Recording(metered(read.Caller.Loader(false), read.Payoff, direct), k.check.Found())
+}
+
+// metered returns a loader that calls load, and reports the time of its queries.
+func metered(load base.Loader, payoff *admission.Kind, direct bool) base.Loader {
+	return func(ctx context.Context, keys []string) ([]base.Result, error) {
+		ctx, meter := payoff.StartLoad(ctx, direct)
+		results, err := load(ctx, keys)
+		if err == nil {
+			meter.Finish(keys)
+		}
+		return results, err
+	}
 }
 
 // record takes a reader that is done. Inside a loader, its value becomes a part.
@@ -143,7 +173,7 @@ func (k *call) record(r *reader) {
 	if source == nil {
 		return
 	}
-	v, outer := (*compound.Value)(&r.value), compound.RecorderOf(k.ctx)
+	v, outer := (*base.Value)(&r.value), deps.RecorderOf(k.ctx)
 	if r.err != nil {
 		outer.Uncache()
 		return
@@ -153,10 +183,13 @@ func (k *call) record(r *reader) {
 	if uncacheable {
 		outer.Uncache()
 	}
+	if !source.HasQueries() {
+		return
+	}
 	switch {
 	case v.IsHit():
-		source.NoteHit(r.key)
+		k.o.typed.Payoff.NoteHit(r.key)
 	case r.event.Result == ReadLoaded:
-		source.NoteLoad(r.key, v.Cached, uncacheable)
+		k.o.typed.Payoff.NoteLoad(r.key, v.Cached, uncacheable)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache/internal/typeinfo"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
 )
 
@@ -22,7 +22,7 @@ type Cache[K comparable, V any] struct {
 	keys      keys[K]
 	normalize func(K) K // nil: ids count as they are given
 	use       *kindUse
-	source    *compound.Source
+	source    *deps.Source
 	readings  *sync.Pool    // of *reading[K, V], so that a hit allocates only its value
 	copies    *copies[K, V] // nil without Near
 	settings
@@ -35,7 +35,7 @@ type Cache[K comparable, V any] struct {
 //
 // If the arguments are invalid, each call of the cache returns an error that wraps client.ErrInvalid.
 func New[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, id K) (V, error), options ...Option) *Cache[K, V] {
-	cache := newCache[K, V](c, kind, compound.IsMarked(load), false, options)
+	cache := newCache[K, V](c, kind, deps.IsMarked(load), false, options)
 	cache.loadOne = load
 	return cache
 }
@@ -44,7 +44,7 @@ func New[K comparable, V any](c *client.Client, kind string, load func(ctx conte
 // makes such a loader too. load returns the rows by their ids, for example with ByID. An id that is not in the map is
 // missing in the database.
 func NewBatch[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, ids []K) (map[K]V, error), options ...Option) *Cache[K, V] {
-	cache := newCache[K, V](c, kind, compound.IsMarked(load), true, options)
+	cache := newCache[K, V](c, kind, deps.IsMarked(load), true, options)
 	cache.loadBatch = load
 	return cache
 }
@@ -59,7 +59,7 @@ func newCache[K comparable, V any](c *client.Client, kind string, marked, batche
 	cache.keys, err = newKeys[K](kind)
 	if cache.err = errors.Join(err, cache.check(), cache.setNormalize()); cache.err == nil && c != nil {
 		cache.use = resolverOf(c).declare(kind, cache.keys.kind, cache.normalize != nil)
-		cache.source = &compound.Source{Kind: cache.use.values, Version: cache.version, Batches: batches, IgnoreParts: cache.ignoreParts}
+		cache.source = &deps.Source{Kind: cache.use.values, Version: cache.version, Batches: batches, IgnoreParts: cache.ignoreParts}
 		if cache.followed && !marked {
 			hook.Of(c).RequireRule(cache.keys.kind)
 		}

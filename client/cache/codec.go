@@ -10,7 +10,7 @@ import (
 	"reflect"
 
 	"github.com/leasecache/leasecache/client/cache/internal/compare"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/parts"
@@ -72,7 +72,7 @@ func (s *settings) flags() uint32 {
 }
 
 // encode returns a value as it is stored.
-func encode[V any](s *settings, value V) (v compound.Value, err error) {
+func encode[V any](s *settings, value V) (v base.Value, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: %w", ErrCodec, panicked(p))
@@ -93,7 +93,7 @@ func encode[V any](s *settings, value V) (v compound.Value, err error) {
 }
 
 // lacksMarkers reports whether a hit in a cache of sqlcache was stored by another loader, so that nothing invalidates it.
-func (s *settings) lacksMarkers(v *compound.Value) bool {
+func (s *settings) lacksMarkers(v *base.Value) bool {
 	if !s.marked || !v.IsHit() {
 		return false
 	}
@@ -117,7 +117,7 @@ func (d *decoded[V]) result() (V, error) {
 }
 
 // decodeWithin is decode, but runs a custom codec in a goroutine, so that it can return when ctx ends.
-func decodeWithin[V any](ctx context.Context, s *settings, v compound.Value) (d decoded[V]) {
+func decodeWithin[V any](ctx context.Context, s *settings, v base.Value) (d decoded[V]) {
 	if !s.codec.foreign || ctx.Done() == nil {
 		d.value, d.missing, d.err = decode[V](s, v)
 		return d
@@ -130,7 +130,7 @@ func decodeWithin[V any](ctx context.Context, s *settings, v compound.Value) (d 
 }
 
 // decode returns a stored value, whatever has become of its parts. The error says why this release cannot use it.
-func decode[V any](s *settings, v compound.Value) (value V, missing bool, err error) {
+func decode[V any](s *settings, v base.Value) (value V, missing bool, err error) {
 	if s.lacksMarkers(&v) {
 		return value, false, errors.New("the cached value was stored by an earlier loader")
 	}
@@ -182,7 +182,7 @@ func unmarshal[V any](c *codec, data []byte) (V, error) {
 }
 
 // checkRoundTrip returns what would be wrong with a hit on a stored value, or nil.
-func checkRoundTrip[V any](s *settings, loaded V, stored compound.Value) (*warning.Cause, error) {
+func checkRoundTrip[V any](s *settings, loaded V, stored base.Value) (*warning.Cause, error) {
 	decoded, _, err := decode[V](s, stored)
 	if err != nil {
 		return warning.Unencodable, fmt.Errorf("%w: %w", ErrCodec, err)

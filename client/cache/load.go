@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -27,7 +27,7 @@ type row[V any] struct {
 }
 
 // load reads rows from the database, and returns them as they are to be stored. A row that cannot be loaded or stored does not keep the others out.
-func (c *Cache[K, V]) load(ctx context.Context, keys []string, byKey map[string]K) ([]compound.Result, error) {
+func (c *Cache[K, V]) load(ctx context.Context, keys []string, byKey map[string]K) ([]base.Result, error) {
 	growStack()
 	query := c.queryOne
 	if c.loadBatch != nil {
@@ -41,7 +41,7 @@ func (c *Cache[K, V]) load(ctx context.Context, keys []string, byKey map[string]
 	if err != nil {
 		return nil, err
 	}
-	results := make([]compound.Result, len(keys))
+	results := make([]base.Result, len(keys))
 	for i, key := range keys {
 		results[i].Value, results[i].Err = c.stored(key, ids[i], &rows[i])
 		err = cmp.Or(err, results[i].Err)
@@ -117,13 +117,13 @@ func (c *Cache[K, V]) match(ids []K, found map[K]V) ([]row[V], error) {
 }
 
 // stored returns a row as it is to be stored, or with the mark that it must not be.
-func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v compound.Value, err error) {
+func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v base.Value, err error) {
 	defer recovered(&err)
 	switch {
 	case c.keys.part != nil && c.Key(id) != key: // through a pointer
 		return v, fmt.Errorf("%w: the id of %s was changed during its load", client.ErrInvalid, key)
 	case isMissing(r.err):
-		v = compound.Value{Flags: reserved.FlagMissing, TTL: lifetime(c.missing)}
+		v = base.Value{Flags: reserved.FlagMissing, TTL: lifetime(c.missing)}
 	case r.err != nil:
 		return v, r.err
 	default:
@@ -139,7 +139,7 @@ func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v compound.Value, err
 
 // encoded returns the bytes of a value if they give it back, and otherwise the value itself. It checks every load, because a
 // loss may depend on the row: most accounts are not blocked.
-func (c *Cache[K, V]) encoded(key string, value V) (compound.Value, error) {
+func (c *Cache[K, V]) encoded(key string, value V) (base.Value, error) {
 	cause := warning.Unencodable
 	v, err := encode(&c.settings, value)
 	if v.TTL = lifetime(c.ttl); err == nil {
@@ -152,12 +152,12 @@ func (c *Cache[K, V]) encoded(key string, value V) (compound.Value, error) {
 		return v, fmt.Errorf("%s: %w", key, err)
 	}
 	if cause != warning.ChangedType { // the program may rely on the decoded type
-		v = compound.Value{Unshared: &value}
+		v = base.Value{Unshared: &value}
 	}
 	return v, c.warn(cause, err)
 }
 
-func (c *Cache[K, V]) addTags(v *compound.Value, tags []string) error {
+func (c *Cache[K, V]) addTags(v *base.Value, tags []string) error {
 	names := tagNames(tags, c.keys.tenant)
 	slices.Sort(names)
 	switch names = slices.Compact(names); {

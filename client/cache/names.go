@@ -44,14 +44,15 @@ func newResolver(c hook.Client) hook.KeyResolver {
 
 func resolverOf(c *client.Client) *resolver { return hook.Of(c).KeyResolver(newResolver).(*resolver) }
 
-// coldLoads is large, because a program has chosen its kinds for keys that repeat. See compound.Checker.NewKind.
+// coldLoads is large, because a program has chosen its kinds for keys that repeat. See admission.Policy.NewKind.
 const coldLoads = 10_000
 
 // declare takes the name of a kind, and its spelling in keys.
 func (s *resolver) declare(name, kind string, normalized bool) *kindUse {
 	found, known := s.kinds.Load(kind)
 	if !known {
-		found = &kindUse{kind: kind, values: s.client.NewKind(name, "", coldLoads)}
+		values, payoff := s.client.NewKind(name, "", coldLoads)
+		found = &kindUse{kind: kind, values: values, payoff: payoff}
 		if s.count.Load() < maxKinds {
 			s.count.Add(1)
 			found, _ = s.kinds.LoadOrStore(kind, found)
@@ -115,7 +116,7 @@ func (s *resolver) Announce(ctx context.Context, given []string) ([]string, erro
 // spell returns the keys and tags of names, even with an error.
 func (u *update) spell(names ...*name) (keys, tags []string, err error) {
 	for _, n := range names {
-		if len(n.ids) > 0 && n.client != nil && !u.s.client.Parts().SharesKeys(hook.Of(n.client).Parts()) {
+		if len(n.ids) > 0 && n.client != nil && !u.s.client.Checker().SharesKeys(hook.Of(n.client).Checker()) {
 			return nil, nil, fmt.Errorf("%w: kind %s belongs to a client with another namespace or cluster than the update", client.ErrInvalid, n.use.kind)
 		}
 		ids, unusual := u.spellingsOf(n)

@@ -10,8 +10,9 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/cache/internal/clone"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -23,7 +24,7 @@ func Near() Option { return func(s *settings) { s.near = true } }
 // copies are those of a cache and its tenants.
 type copies[K comparable, V any] struct {
 	count   func(context.Context)
-	shared  *compound.Near
+	shared  *local.Near
 	flatIDs bool      // see clone.IsFlat
 	clone   func(V) V // nil if each hit must decode the value
 	byHash  sync.Map  // a *nearCopy[K, V] for the hash of each name. The map itself would hash a struct by reflection
@@ -71,7 +72,7 @@ const copyOverhead = 640
 func (c *Cache[K, V]) setCopies() {
 	if c.near && c.client != nil {
 		of := hook.Of(c.client)
-		c.copies = &copies[K, V]{count: of.CopyCounter(c.kind), shared: &of.Parts().Near, flatIDs: clone.IsFlat(reflect.TypeFor[K]())}
+		c.copies = &copies[K, V]{count: of.CopyCounter(c.kind), shared: of.Near(), flatIDs: clone.IsFlat(reflect.TypeFor[K]())}
 		if !c.codec.foreign || clone.IsFlat(reflect.TypeFor[V]()) {
 			c.copies.clone = clone.For[V]()
 		}
@@ -103,7 +104,7 @@ func (c *Cache[K, V]) getNear(ctx context.Context, id K) (value V, err error) {
 	case all.clone != nil:
 		return all.clone(found.value), nil
 	}
-	d := decodeWithin[V](ctx, &c.settings, compound.Value{Flags: found.flags, Data: bytes.Clone(found.data)})
+	d := decodeWithin[V](ctx, &c.settings, base.Value{Flags: found.flags, Data: bytes.Clone(found.data)})
 	return d.value, d.err
 }
 
@@ -144,7 +145,7 @@ func (c *nearCopy[K, V]) awaitRenewal(ctx context.Context) {
 }
 
 // keep makes a copy of a value that was granted one, if the budget has room.
-func (s *copies[K, V]) keep(ask *copyRequest[K], value V, stored *compound.Value, missing bool) {
+func (s *copies[K, V]) keep(ask *copyRequest[K], value V, stored *base.Value, missing bool) {
 	end, name := ask.grant.End, ask.name
 	c := &nearCopy[K, V]{name: name, hash: name.hash(), end: end, wallEnd: end.UnixNano(), generation: ask.generation, missing: missing, gone: make(chan struct{})}
 	if s.clone != nil {

@@ -6,12 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/local"
 )
 
 // K9: 1 C's machine sleeps, and W is answered. 2 C wakes. 3 One of its clocks says that the copy lasts.
 func TestSchedule_K9_EitherClockEndsACopy(t *testing.T) {
-	all := copies[int, int]{shared: new(compound.Near)}
+	all := copies[int, int]{shared: new(local.Near)}
 	for _, mono := range []time.Duration{-time.Hour, time.Hour} {
 		for _, wall := range []time.Duration{-time.Hour, time.Hour} {
 			all.byHash.Store(copyName[int]{}.hash(), &nearCopy[int, int]{end: time.Now().Add(mono), wallEnd: time.Now().Add(wall).UnixNano()})

@@ -150,7 +150,7 @@ func TestCopiesKeepToTheirBudget(t *testing.T) {
 			require.Equal(t, want, s.c.Stats().CopyHits)
 			time.Sleep(time.Second)
 		}
-		require.EqualValues(t, 100_000, hook.Of(s.c).Parts().Near.Free.Load())
+		require.EqualValues(t, 100_000, hook.Of(s.c).Near().Free.Load())
 	})
 }
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/internal/test/testnode"
@@ -184,11 +184,11 @@ func TestSchedule_V1_PartWithANewIdentity(t *testing.T) {
 // V2: 1 A reader has the digest for a token. 2 The node is set up again as another cluster. 3 Other bytes get the same token.
 func TestSchedule_V2_IdentityNamesItsCluster(t *testing.T) {
 	s := warm(t)
-	peeks := []compound.Part{{Key: "product:1", Want: compound.WantIdentity}}
-	hook.Of(s.c).Parts().ReadParts(t.Context(), peeks)
+	peeks := []deps.Part{{Key: "product:1", Want: deps.WantIdentity}}
+	hook.Of(s.c).Checker().ReadParts(t.Context(), peeks)
 	info, err := s.c.Cluster(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, compound.Identity{Cluster: info.ID, Token: peek(t, s.c, "product:1").Version}, peeks[0].Identity)
+	require.Equal(t, deps.Identity{Cluster: info.ID, Token: peek(t, s.c, "product:1").Version}, peeks[0].Identity)
 }
 
 // V3: 1 A part is invalidated, and stays as a stale copy with its token. 2 The reader finds the token that it knows.

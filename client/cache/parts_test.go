@@ -19,7 +19,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
@@ -257,13 +257,13 @@ func TestFormerPartInDoubt(t *testing.T) {
 
 // markedLoader stands for sqlcache.Load.
 func markedLoader(t *testing.T, c *client.Client, value string) func(context.Context, int) (string, error) {
-	announcement := &compound.Part{Key: reserved.AnnouncementKey, Data: []byte("x")}
+	announcement := &deps.Part{Key: reserved.AnnouncementKey, Data: []byte("x")}
 	store(t, c, announcement.Key, "x", client.FillOptions{})
 	load := func(ctx context.Context, _ int) (string, error) {
-		compound.RecorderOf(ctx).AddMarker(announcement)
+		deps.RecorderOf(ctx).AddMarker(announcement)
 		return value, nil
 	}
-	compound.MarkLoader(load)
+	deps.MarkLoader(load)
 	return load
 }
 

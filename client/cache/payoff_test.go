@@ -11,7 +11,9 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/admission"
+	"github.com/leasecache/leasecache/client/internal/deps"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/internal/test/testnode"
@@ -35,15 +37,19 @@ func newQueries(t *testing.T, c *client.Client, options ...cache.Option) *querie
 	q := &queries{t: t, c: c}
 	store(t, c, reserved.AnnouncementKey, "x", client.FillOptions{})
 	q.Cache = cache.New(c, "sum", func(ctx context.Context, _ int) (float64, error) {
-		r := compound.RecorderOf(ctx)
-		r.Source.SetDatabase(q)
-		r.AddTime(q.statement, q.probes)
-		if r.Direct {
+		r := deps.RecorderOf(ctx)
+		checker := hook.Of(c).Checker()
+		r.UseDatabase(q, checker)
+		meter := admission.MeterOf(ctx)
+		meter.AddStatement(q.statement)
+		meter.AddPreparation(q.probes)
+		if meter.Direct {
 			r.Uncache()
 			return q.sum, nil
 		}
 		q.tracked++
-		announcement, markers := r.Source.Checker.ReadMarkers(ctx, tableMarker)
+		meter.NoteMarkers()
+		announcement, markers := checker.ReadMarkers(ctx, tableMarker)
 		r.AddMarker(announcement)
 		r.AddMarker(&markers[0])
 		return q.sum, nil

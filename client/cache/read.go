@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/admission"
+	"github.com/leasecache/leasecache/client/internal/base"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -62,7 +64,7 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm bool) (_ map[
 			ids, keys = append(ids, id), append(keys, key)
 		} else {
 			failure = cmp.Or(failure, err)
-			compound.RecorderOf(ctx).Uncache()
+			deps.RecorderOf(ctx).Uncache()
 		}
 	}
 	if len(keys) == 0 {
@@ -70,10 +72,10 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm bool) (_ map[
 	}
 	r := c.beginReading()
 	defer r.release()
-	r.Keys, r.ids, r.Results = keys, ids, make([]compound.Result, len(keys))
+	r.Keys, r.ids, r.Results = keys, ids, make([]base.Result, len(keys))
 	r.InCaller, r.decoded = true, make(map[string]decoded[V], len(keys))
 	if warm {
-		r.Plan = compound.Fill
+		r.Plan = admission.Fill
 	}
 	hook.Of(c.client).Read(ctx, &r.Read)
 	for i, id := range ids {
@@ -97,7 +99,7 @@ type reading[K comparable, V any] struct {
 	// The memory of Get.
 	key    [1]string
 	id     [1]K
-	result [1]compound.Result
+	result [1]base.Result
 	last   decoded[V]
 }
 
@@ -108,6 +110,7 @@ func (c *Cache[K, V]) beginReading() *reading[K, V] {
 		r = new(reading[K, V])
 	}
 	r.c, r.Source, r.Caller, r.Stale = c, c.source, r, c.stale > 0
+	r.Payoff = c.use.payoff
 	return r
 }
 
@@ -118,7 +121,7 @@ func (r *reading[K, V]) release() {
 }
 
 // Loader returns a function that does not use the reading, because it may outlive it.
-func (r *reading[K, V]) Loader(later bool) compound.Loader {
+func (r *reading[K, V]) Loader(later bool) base.Loader {
 	if later && r.InCaller {
 		return nil
 	}
@@ -126,12 +129,12 @@ func (r *reading[K, V]) Loader(later bool) compound.Loader {
 	for i, key := range r.Keys {
 		byKey[key] = r.ids[i]
 	}
-	return func(ctx context.Context, keys []string) ([]compound.Result, error) {
-		return interruptible(ctx, func() ([]compound.Result, error) { return c.load(ctx, keys, byKey) })
+	return func(ctx context.Context, keys []string) ([]base.Result, error) {
+		return interruptible(ctx, func() ([]base.Result, error) { return c.load(ctx, keys, byKey) })
 	}
 }
 
-func (r *reading[K, V]) Decode(ctx context.Context, key string, v compound.Value) error {
+func (r *reading[K, V]) Decode(ctx context.Context, key string, v base.Value) error {
 	switch d := decodeWithin[V](ctx, &r.c.settings, v); {
 	case d.err == hook.ErrRival && v.IsHit():
 		_ = r.c.warn(warning.OtherType, errors.New(warning.WithoutID(key))) // even a strict client must get through a deploy

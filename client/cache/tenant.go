@@ -6,7 +6,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/admission"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/keyformat"
 	"github.com/leasecache/leasecache/protocol"
@@ -94,7 +95,8 @@ func (u *update) tenantsOf(n *name) []string {
 // kindUse is how the caches of one client use a kind.
 type kindUse struct {
 	kind   string // escaped
-	values *compound.Kind
+	values *deps.Kind
+	payoff *admission.Kind
 
 	hasTenants, readWithoutTenant, tagged, normalized atomic.Bool
 }

@@ -158,6 +158,28 @@ func TestBarriersWithoutAConnectionOfTheirOwn(t *testing.T) {
 	require.False(t, limited.isHit(t.Context(), "Ada", authorOfBook, 1))
 }
 
+func TestOverAPgxPoolOnlySlowQueriesAreCached(t *testing.T) {
+	w := smallWorld(t).Start()
+	pool, err := pgxpool.New(t.Context(), w.Server.DSN("postgres"))
+	require.NoError(t, err)
+	t.Cleanup(pool.Close)
+	p := newInstance(t, w, stdlib.GetPoolConnector(pool), time.Minute)
+	p.SetMaxIdleConns(0)
+	alwaysCache(p.c, false)
+	hitShare := func(reads int, want, statement string) float64 {
+		p.awaitHit(want, statement, 1)
+		before := p.c.Stats().Hits
+		for range reads {
+			p.isHit(t.Context(), want, statement, 1)
+		}
+		share := float64(p.c.Stats().Hits-before) / float64(reads)
+		t.Log(statement, share)
+		return share
+	}
+	require.Less(t, hitShare(2000, "Ann", "SELECT name FROM author WHERE id = $1"), 0.5)
+	require.Greater(t, hitShare(100, "Ann", "SELECT max(name) FROM author, generate_series(1, 500000) WHERE id = $1"), 0.5)
+}
+
 type (
 	wrapping    struct{ driver.Connector }
 	wrappedConn struct{ *stdlib.Conn }

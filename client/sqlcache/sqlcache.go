@@ -6,7 +6,7 @@ import (
 	"database/sql"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 )
 
@@ -62,6 +62,6 @@ func Load[K, V any](db *DB, fn func(ctx context.Context, q Conn, id K) (V, error
 		})
 		return v, err
 	}
-	compound.MarkLoader(loader)
+	deps.MarkLoader(loader)
 	return loader
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/admission"
+	"github.com/leasecache/leasecache/client/internal/deps"
+	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
@@ -13,9 +15,18 @@ import (
 type Client interface {
 	Read(context.Context, *Read)
 	// NewKind declares a kind of values, whose reads the client then reports to the nodes. statement is for client.KindStats.
-	NewKind(name, statement string, coldLoads int64) *compound.Kind
-	// Parts returns the layer below the client's reads.
-	Parts() *compound.Checker
+	NewKind(name, statement string, coldLoads int64) (*deps.Kind, *admission.Kind)
+	// These return the layers below the client's reads.
+	Checker() *deps.Checker
+	Policy() *admission.Policy
+	Memory() *local.Memory
+	Near() *local.Near
+	// Namespace returns client.Options.Namespace.
+	Namespace() string
+	// UsesTestCache reports whether the server is one of package clienttest.
+	UsesTestCache() bool
+	// Share returns the first value of this type that any caller has passed. So the connectors of a client find each other.
+	Share(value any) any
 	Warnings() *warning.Log
 	// Patience returns how long a read with ctx may wait for other readers.
 	Patience(ctx context.Context) time.Duration

@@ -5,19 +5,23 @@ import (
 	"errors"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/admission"
+	"github.com/leasecache/leasecache/client/internal/base"
+	"github.com/leasecache/leasecache/client/internal/deps"
+	"github.com/leasecache/leasecache/client/internal/local"
 )
 
 // Read is one read of a typed cache or of the connector. The client checks the parts of hits, and records the parts of loads.
 type Read struct {
-	Source  *compound.Source
+	Source  *deps.Source
+	Payoff  *admission.Kind
 	Caller  Caller
 	Keys    []string
-	Results []compound.Result // receives a result for each key
+	Results []base.Result // receives a result for each key
 
-	Plan    compound.Plan // if the caller has decided
-	Refresh time.Duration // see client.WithRefresh
-	Stale   bool          // see client.WithStale
+	Plan    admission.Plan // if the caller has decided
+	Refresh time.Duration  // see client.WithRefresh
+	Stale   bool           // see client.WithStale
 	// InCaller lets the loader run in the caller's goroutine, and so never beyond the call. With several keys it always does.
 	InCaller bool
 	// MaxWait lowers client.Options.MaxWait, unless it is 0.
@@ -28,16 +32,16 @@ type Read struct {
 
 	// InMemory lets the client keep the result of a single key in its memory. Decode must then set Decoded. A hit from the memory sets it instead.
 	InMemory bool
-	Decoded  compound.Decoded
+	Decoded  local.Decoded
 }
 
 // Caller has the two steps of a Read that the client cannot do. The client calls its methods in the goroutine of the read.
 type Caller interface {
 	// Loader returns the function that reads the database. With later, it is for CheckFreshness, which calls it after the read has ended; the
 	// result may then be nil.
-	Loader(later bool) compound.Loader
+	Loader(later bool) base.Loader
 	// Decode takes a hit or a loaded value. The last value that it accepts for a key is the key's result.
-	Decode(ctx context.Context, key string, v compound.Value) error
+	Decode(ctx context.Context, key string, v base.Value) error
 }
 
 // ErrRival is an error of Decode. Another release keeps storing such values, so a load that is under way is not worth waiting for.

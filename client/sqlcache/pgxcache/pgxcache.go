@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/sqlcache"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 )
@@ -64,6 +64,6 @@ func Load[K, V any](db *DB, fn func(ctx context.Context, q Conn, id K) (V, error
 		})
 		return v, err
 	}
-	compound.MarkLoader(loader)
+	deps.MarkLoader(loader)
 	return loader
 }

@@ -60,12 +60,20 @@ var rules = []rule{
 		why: "a connection carries requests to one node. Package routing chooses the node",
 	},
 	{
-		from: module + "/client/internal/routing", never: []string{module + "/client/internal/compound", module + "/client/internal/warning", module + "/internal/parts"},
+		from: module + "/client/internal/routing", never: []string{module + "/client/internal/deps", module + "/client/internal/warning", module + "/internal/parts"},
 		why: "routing does not know why a request is sent",
 	},
 	{
-		from: module + "/client/internal/compound", never: []string{module + "/client/internal/hook", module + "/internal/sqldeps"},
-		why: "parts lie below the read, and know neither its callers nor SQL",
+		from: module + "/client/internal/deps", never: []string{module + "/client/internal/admission", module + "/internal/sqldeps"},
+		why: "the checks of parts know neither SQL nor what it costs",
+	},
+	{
+		from: module + "/client/internal/admission", never: []string{"net", module + "/client/internal/warning", module + "/protocol"},
+		why: "the cost model has no network, so that tables can test it",
+	},
+	{
+		from: module + "/client/internal/local", never: []string{module + "/client/internal/admission", module + "/internal/sqldeps"},
+		why: "the program's memory keeps any value, and the client decides which",
 	},
 	{
 		from: module + "/client/...", except: []string{module + "/client/sqlfence/pgxfence", module + "/client/sqlcache/pgxcache"}, never: sqlDrivers,

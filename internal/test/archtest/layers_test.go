@@ -32,7 +32,10 @@ func TestImportsRunDownwards(t *testing.T) {
 func TestClientHasLayers(t *testing.T) {
 	g, err := load(module + "/client/...")
 	require.NoError(t, err)
-	order := []string{"/internal/conn", "/internal/routing", "/internal/compound", "/internal/hook", "", "/sqlcache/internal/track", "/sqlcache/internal/connector", "/cache"}
+	order := []string{
+		"/internal/base", "/internal/admission", "/internal/conn", "/internal/routing", "/internal/deps", "/internal/local", "/internal/hook",
+		"", "/sqlcache/internal/track", "/sqlcache/internal/barrier", "/sqlcache/internal/connector", "/cache",
+	}
 	for i, lower := range order {
 		imports := g[module+"/client"+lower].imports
 		require.NotEmpty(t, imports, lower)

@@ -20,9 +20,9 @@ func (s *sightings) advise(k *kind, accepted *sqldeps.Statement, err error) {
 		return
 	}
 	if why, refused := errors.AsType[*sqldeps.Refusal](err); refused {
-		k.Advise(why.Reason + ": " + why.Cure) // a later attempt may succeed
+		k.payoff.Advise(why.Reason + ": " + why.Cure) // a later attempt may succeed
 	} else if accepted != nil {
-		k.Advise(accepted.Advice())
+		k.payoff.Advise(accepted.Advice())
 		s.advised.Store(true)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/relay"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
@@ -20,7 +20,7 @@ type cachedQuery struct {
 	hook.Read
 	ctx     context.Context // the program's, which does not mark a loader
 	keys    [1]string
-	results [1]compound.Result
+	results [1]base.Result
 
 	loaded bool // rows and err are from its own load
 	rows   driver.Rows
@@ -33,8 +33,18 @@ func (q *query) get(ctx context.Context) (driver.Rows, error) {
 	c := &q.conn.cached
 	defer func() { *c = cachedQuery{} }()
 	c.query, c.ctx, c.keys[0] = *q, ctx, q.key
-	c.Read = hook.Read{Source: &q.statement.kind.Source, Caller: c, Keys: c.keys[:], Results: c.results[:], InCaller: true, Timeout: q.conn.session.timeout}
-	c.InMemory, c.Plan, c.MaxWait = true, q.plan, max(within(ctx, math.MaxInt64), 1)
+	c.Read = hook.Read{
+		Source:   &q.statement.kind.Source,
+		Payoff:   q.statement.kind.payoff,
+		Caller:   c,
+		Keys:     c.keys[:],
+		Results:  c.results[:],
+		Plan:     q.plan,
+		InCaller: true,
+		InMemory: true,
+		MaxWait:  max(track.Within(ctx, math.MaxInt64), 1),
+		Timeout:  q.conn.session.timeout,
+	}
 	k.hooks.Read(ctx, &c.Read)
 	switch copied, tracked := c.rows.(*rows); {
 	case tracked:
@@ -50,7 +60,7 @@ func (q *query) get(ctx context.Context) (driver.Rows, error) {
 
 var errNoResult = errors.New("the value is no result of a query")
 
-func (q *cachedQuery) Decode(_ context.Context, _ string, v compound.Value) error {
+func (q *cachedQuery) Decode(_ context.Context, _ string, v base.Value) error {
 	if q.loaded {
 		return q.err
 	}
@@ -62,7 +72,7 @@ func (q *cachedQuery) Decode(_ context.Context, _ string, v compound.Value) erro
 	return nil
 }
 
-func (q *cachedQuery) Loader(later bool) compound.Loader {
+func (q *cachedQuery) Loader(later bool) base.Loader {
 	if later {
 		return q.repetition()
 	}
@@ -70,22 +80,22 @@ func (q *cachedQuery) Loader(later bool) compound.Loader {
 }
 
 // load sets the caller's own result. Other callers get it only if it is complete and can be cached.
-func (q *cachedQuery) load(loading context.Context, _ []string) ([]compound.Result, error) {
+func (q *cachedQuery) load(loading context.Context, _ []string) ([]base.Result, error) {
 	const readOnly = "25006" // since its derivation, a view has been replaced by one that writes
-	var v compound.Value
+	var v base.Value
 	q.loaded = true
 	q.rows, v, q.err = q.track(loading)
 	if q.err == errUntracked || sqldeps.State(q.err) == readOnly {
 		q.rows, q.err = q.pass(q.ctx)
 	}
-	return []compound.Result{{Value: v}}, nil
+	return []base.Result{{Value: v}}, nil
 }
 
 var errUntracked = errors.New("the query runs as it is")
 
 // track runs the query after it has read the markers. It returns the rows, and the same as a value for the cache.
-func (q *query) track(loading context.Context) (driver.Rows, compound.Value, error) {
-	c, v := q.conn, compound.Value{Unshared: true}
+func (q *query) track(loading context.Context) (driver.Rows, base.Value, error) {
+	c, v := q.conn, base.Value{Unshared: true}
 	var described columns
 	l := c.connector.tracked.Borrow(loading, borrowed{c.inner}, c.session.state, maxResult)
 	tracked, err := track.Query(loading, l, q.text, relay.Arguments(q.args), func(on track.Conn, text string) (track.Source[[]driver.Value], error) {
@@ -104,11 +114,11 @@ func (q *query) track(loading context.Context) (driver.Rows, compound.Value, err
 	}
 	if all, complete := tracked.All(); complete {
 		if data, exact := encode(described, all); exact {
-			v = compound.Value{Data: data, TTL: c.connector.options.TTL - rand.N(c.connector.options.TTL/10+1)}
+			v = base.Value{Data: data, TTL: c.connector.options.TTL - rand.N(c.connector.options.TTL/10+1)}
 		}
 	}
 	if v.Unshared != nil && tracked.Err() == nil {
-		q.statement.kind.Advise(adviceResult)
+		q.statement.kind.payoff.Advise(adviceResult)
 	}
 	return &rows{columns: described, next: tracked.Next, close: tracked.Close}, v, nil
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
@@ -33,7 +33,7 @@ func TestResultsComeBackExactly(t *testing.T) {
 }
 
 func TestSchedule_Q23_DifferentArgumentsHaveDifferentKeys(t *testing.T) {
-	s, keys := &statement{kind: &kind{Source: compound.Source{Kind: new(compound.Kind)}}}, make(map[string]bool)
+	s, keys := &statement{kind: &kind{Source: deps.Source{Kind: new(deps.Kind)}}}, make(map[string]bool)
 	key := func(args ...any) (string, bool) {
 		var named []driver.NamedValue
 		for _, arg := range args {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql/driver"
 
+	"github.com/leasecache/leasecache/client/sqlcache/internal/barrier"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
@@ -132,7 +133,7 @@ func (c *conn) executed(ctx context.Context, s *statement, result driver.Result,
 // statement counts too:
 //
 //	1: psql inserts a row. 2: A's SELECT hits "no rows". 3: A's INSERT meets the unique key. 4: A reads again, and must find the row.
-func (c *conn) ran(s *statement, effects sqldeps.Effects, found bool, err error) (own *barrier) {
+func (c *conn) ran(s *statement, effects sqldeps.Effects, found bool, err error) (own *barrier.Barrier) {
 	if err == driver.ErrSkip { // package sql prepares it instead
 		return nil
 	}
@@ -158,12 +159,12 @@ func (c *conn) ran(s *statement, effects sqldeps.Effects, found bool, err error)
 //
 //	1: A commits, which frees its lock, and waits for its barrier. 2: B gets the lock. 3: B reads through the pool, and hits. 4: B overwrites A's change.
 func (c *conn) gotLock() {
-	b := &c.connector.barriers
-	b.owe(b.ask(scope{server: c.server.name}))
+	b := c.connector.barriers
+	b.Owe(b.Request(barrier.Scope{Server: c.server.name}))
 }
 
 // settle is called whenever the pending effects may have been committed. It returns their barrier, or nil.
-func (c *conn) settle() (own *barrier) {
+func (c *conn) settle() (own *barrier.Barrier) {
 	if c.pending&sqldeps.ChangesSession != 0 {
 		c.session, c.altered = session{}, true
 	}
@@ -171,7 +172,7 @@ func (c *conn) settle() (own *barrier) {
 		c.connector.functions.forget()
 	}
 	if c.pending&sqldeps.WritesRows != 0 {
-		own = c.connector.barriers.ask(scope{c.pending&sqldeps.ChangesCatalog != 0, c.server.name})
+		own = c.connector.barriers.Request(barrier.Scope{Catalog: c.pending&sqldeps.ChangesCatalog != 0, Server: c.server.name})
 	}
 	if c.state == sqldeps.Idle {
 		c.pending = 0
@@ -180,7 +181,7 @@ func (c *conn) settle() (own *barrier) {
 }
 
 // await waits for a barrier, which may be nil.
-func (c *conn) await(ctx context.Context, own *barrier) {
+func (c *conn) await(ctx context.Context, own *barrier.Barrier) {
 	if own == nil {
 		return
 	}
@@ -188,7 +189,7 @@ func (c *conn) await(ctx context.Context, own *barrier) {
 	if c.state == sqldeps.Idle && !c.locked {
 		spare = borrowed{c.inner}
 	}
-	c.connector.barriers.await(ctx, own, spare)
+	c.connector.barriers.Await(ctx, own, spare)
 }
 
 func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(), driver.TxOptions{}) }

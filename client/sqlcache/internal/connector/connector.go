@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/compound"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/client/sqlcache/internal/barrier"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 )
 
@@ -37,12 +37,9 @@ type connector struct {
 
 	statements   *statements
 	functions    functions
-	barriers     barriers
-	courier      courier
+	barriers     *barrier.Queue
 	servers      servers
-	unconfirmed  *compound.Unconfirmed
-	barrierTime  atomic.Int64 // that the database has spent, and that no kind has got as overhead yet
-	scansColumns atomic.Bool  // the driver's rows are a driver.RowsColumnScanner
+	scansColumns atomic.Bool // the driver's rows are a driver.RowsColumnScanner
 }
 
 // New returns the connector of sqlcache.Connector.
@@ -52,7 +49,7 @@ func New(c *client.Client, inner driver.Connector, o Options) driver.Connector {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	k := &connector{inner: inner, client: c, hooks: hook.Of(c), options: o, stop: stop}
-	k.unconfirmed, k.servers.pooled = &k.hooks.Parts().Unconfirmed, takesFromPool(inner)
+	k.servers.pooled = takesFromPool(inner)
 	for i := range k.own {
 		k.own[i] = sql.OpenDB(struct{ driver.Connector }{inner}) // without its method Close
 		k.own[i].SetMaxOpenConns(1)
@@ -64,20 +61,14 @@ func New(c *client.Client, inner driver.Connector, o Options) driver.Connector {
 	k.tracked = track.NewConnector(c, track.IsPgx(inner.Driver()), track.SQLPool(k.own[0]))
 	k.statements = newStatements(k.hooks, k.tracked)
 	k.functions = functions{ctx: ctx, tracked: k.tracked, patience: o.WriteWait}
-	k.courier = courier{ctx: ctx, pool: track.SQLPool(k.own[1]), patience: o.WriteWait / 5, errands: make(chan errand)}
-	if k.servers.pooled { // the writers may hold all its connections
-		k.courier.patience = 2 * time.Millisecond
-	}
-	k.barriers = barriers{
-		ctx: ctx, pass: k.pass, longestLag: k.tracked.LongestLag, patience: o.WriteWait,
-		courier: &k.courier, shared: k.unconfirmed.NewWriter(), strayed: k.unconfirmed.NewWriter(), warnings: k.hooks.Warnings(),
-	}
+	k.barriers = barrier.NewQueue(ctx, barrier.Config{
+		Client:     k.hooks,
+		Follower:   k.tracked,
+		Pool:       track.SQLPool(k.own[1]),
+		SharedPool: k.servers.pooled,
+		WriteWait:  o.WriteWait,
+	})
 	return k
-}
-
-// isBehind reports whether the cache may lack something that the program must read.
-func (k *connector) isBehind() bool {
-	return k.barriers.isBehind() || k.unconfirmed.Since(k.tracked.LongestLag())
 }
 
 func (k *connector) Driver() driver.Driver { return k.inner.Driver() }

@@ -67,14 +67,14 @@ func (r *reading) isOutdated(nonce string) bool {
 
 // await returns nil if they are not known in time. The statement then counts as a write, which would wait about as long.
 func (f *functions) await(ctx context.Context) sqldeps.Functions {
-	if !f.tracked.CatchUp(ctx, within(ctx, f.patience)) {
+	if !f.tracked.CatchUp(ctx, track.Within(ctx, f.patience)) {
 		return nil
 	}
 	r := f.current()
 	if r.found.Load() == nil {
 		select {
 		case <-r.done:
-		case <-time.After(within(ctx, f.patience-time.Since(r.began))):
+		case <-time.After(track.Within(ctx, f.patience-time.Since(r.began))):
 		case <-ctx.Done():
 		}
 	}
@@ -82,12 +82,4 @@ func (f *functions) await(ctx context.Context) sqldeps.Functions {
 		return *found
 	}
 	return nil
-}
-
-// within limits a wait to half of the caller's time. Package sql would fail the rows of a statement that has succeeded if its context ended.
-func within(ctx context.Context, wait time.Duration) time.Duration {
-	if end, ok := ctx.Deadline(); ok {
-		return min(wait, time.Until(end)/2)
-	}
-	return wait
 }

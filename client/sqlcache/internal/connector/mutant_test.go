@@ -1,22 +1,19 @@
 package connector
 
 import (
-	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 )
 
 // The mutants of this package; `make mutants` runs them with the tests of package sqlcache.
-func _(c *conn, q *query, t *tx, k *connector, s *statement, effects sqldeps.Effects, m *track.Message, server string) {
+func _(c *conn, q *query, t *tx, k *connector, s *statement, effects sqldeps.Effects) {
 	mutant.New("Q24: a lock needs no barrier").In((*conn).ran).Skip(c.gotLock).Args("-test.run=Q24_")
-	mutant.New("Q24: a connector ignores the client's other connectors").In((*connector).isBehind).Never(k.unconfirmed.Since(k.tracked.LongestLag())).Args("-test.run=Q24_")
-	mutant.New("Q25: a barrier counts on any server").In(sendTo).Never(m.Server != server).Args("-test.run=Q25_")
 	mutant.New("Q26: any wrapper is transparent").In((*query).examine).Never(q.conn.opaque).Args("-test.run=Q26_")
 	mutant.New("Q20: a write returns without a barrier").In((*conn).settle).Never(c.pending&sqldeps.WritesRows != 0).Args("-test.run=Q20_Every")
 	mutant.New("Q20: a commit returns without a barrier").In((*tx).ended).Skip(func() { t.conn.await(t.ctx, t.conn.settle()) }).Args("-test.run=Q20_Every")
 	mutant.New("Q20: a function only reads").In((*conn).effectsOf).Never(s.MayCall()).Args("-test.run=Q20_Every")
 	mutant.New("Q20: the barrier of a query comes before its commit").In((*query).pass).Always(effects == 0 && !s.Controls).Args("-test.run=Q20_Barrier")
-	mutant.New("Q22: a connector uses the cache after a late barrier").In((*query).examine).Never(k.isBehind()).Args("-test.run=Q20_Every")
+	mutant.New("Q22: a connector uses the cache after a late barrier").In((*query).examine).Never(k.barriers.IsBehind()).Args("-test.run=Q20_Every")
 	mutant.New("Q23: a transaction uses the cache").In((*query).examine).Never(q.conn.state != sqldeps.Idle).Args("-test.run=Q23_")
 	mutant.New("Q23: SET leaves the session as it was").In((*conn).settle).Never(c.pending&sqldeps.ChangesSession != 0).Args("-test.run=Q23_")
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/admission"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
@@ -28,7 +28,7 @@ type query struct {
 	prepared  *prepared // or nil
 
 	key  string // empty unless it can be cached
-	plan compound.Plan
+	plan admission.Plan
 }
 
 func (q *query) run(ctx context.Context) (driver.Rows, error) {
@@ -39,8 +39,8 @@ func (q *query) run(ctx context.Context) (driver.Rows, error) {
 	if q.statement.kind == nil || hook.ScopeOf(ctx) != nil || ctx.Err() != nil {
 		return q.pass(ctx)
 	}
-	if spent := &q.conn.connector.barrierTime; spent.Load() != 0 {
-		q.statement.kind.AddOverhead(time.Duration(spent.Swap(0)))
+	if spent := q.conn.connector.barriers.TakeDatabaseTime(); spent != 0 {
+		q.statement.kind.payoff.AddOverhead(spent)
 	}
 	cause := q.admit(ctx)
 	if cause == "" {
@@ -74,16 +74,17 @@ func (q *query) admit(ctx context.Context) client.MissCause {
 	settings := c.session.settings
 	key, ok := keyOf(s, keyScope{c.name, session, settings}, q.args)
 	if !ok {
-		s.kind.Advise(adviceArgument)
+		s.kind.payoff.Advise(adviceArgument)
 		return client.MissRefused
 	}
-	q.key, q.plan = key, s.kind.Plan(ctx, key)
+	q.key = key
+	q.plan = s.kind.payoff.Plan(time.Now(), key)
 	switch {
-	case q.plan == compound.Bypass:
+	case q.plan == admission.Bypass:
 		return client.MissBypassed
-	case session == "" || session != c.sessionState(ctx, s.kind):
+	case session == "" || session != c.sessionState(ctx, s.kind.payoff, key):
 		if !c.altered { // the settings of the role may have changed since the derivation
-			c.connector.tracked.Doubt(s.plain)
+			c.connector.tracked.ForgetDerivation(s.plain)
 		}
 		return client.MissSession
 	case settings != c.session.settings:
@@ -102,14 +103,14 @@ func (q *query) examine(ctx context.Context) (session string, _ client.MissCause
 	case ctx.Value(freshKey{}) != nil, q.conn.unwrapped:
 		return "", client.MissBypassed
 	case q.conn.opaque:
-		s.kind.Advise(adviceWrapper)
+		s.kind.payoff.Advise(adviceWrapper)
 		return "", client.MissRefused
 	case s.unscannable.Load():
-		s.kind.Advise(adviceType)
+		s.kind.payoff.Advise(adviceType)
 		return "", client.MissRefused
 	case nonce == "":
 		return "", client.MissUnavailable
-	case k.isBehind():
+	case k.barriers.IsBehind():
 		return "", client.MissUnconfirmed
 	}
 	seen := s.sightingsUnder(nonce)
@@ -147,10 +148,14 @@ func (q *query) pass(ctx context.Context) (driver.Rows, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if effects == 0 && s.kind != nil && c.state == sqldeps.Idle && s.kind.WantsBare() {
+	if effects == 0 && s.kind != nil && c.state == sqldeps.Idle && s.kind.payoff.WantsBare() {
 		return q.sendTimed(ctx)
 	}
+	start := time.Now()
 	inner, err := q.send(ctx)
+	if err == nil && q.plan == admission.Bypass {
+		s.kind.payoff.NoteBypass(q.key, time.Since(start))
+	}
 	if err != nil || effects == 0 && !s.Controls {
 		c.await(ctx, c.ran(s, effects, false, err))
 		return inner, err
@@ -168,6 +173,6 @@ func (q *query) sendTimed(ctx context.Context) (driver.Rows, error) {
 	if q.key != "" {
 		rows = q.conn.watch(ctx, q.statement, 0, rows)
 	}
-	q.statement.kind.NoteBare(time.Since(began))
+	q.statement.kind.payoff.NoteBare(q.key, time.Since(began))
 	return rows, nil
 }

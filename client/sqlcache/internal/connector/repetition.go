@@ -9,14 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/base"
 )
 
 var errOtherSession = errors.New("the connector's own connection has other settings")
 
 // repetition returns a loader with which CheckFreshness runs the query again, on the connector's own connection. It is nil if the arguments cannot
 // be copied.
-func (q *query) repetition() compound.Loader {
+func (q *query) repetition() base.Loader {
 	k, original := q.conn.connector, q.conn.session
 	again := query{statement: q.statement, text: strings.Clone(q.text), args: slices.Clone(q.args)}
 	for i := range again.args {
@@ -24,13 +24,13 @@ func (q *query) repetition() compound.Loader {
 			return nil
 		}
 	}
-	return func(ctx context.Context, _ []string) ([]compound.Result, error) {
+	return func(ctx context.Context, _ []string) ([]base.Result, error) {
 		own, err := k.own[0].Conn(ctx)
 		if err != nil {
 			return nil, err
 		}
 		defer own.Close()
-		var result compound.Result
+		var result base.Result
 		result.Err = own.Raw(func(inner any) error {
 			again.conn = &conn{connector: k, inner: inner.(driverConn)}
 			if again.conn.readSession(ctx, k.tracked.Settings()) != nil || again.conn.session.state != original.state || again.conn.session.settings != original.settings {
@@ -43,7 +43,7 @@ func (q *query) repetition() compound.Loader {
 			result.Value = v
 			return rows.Close()
 		})
-		return []compound.Result{result}, nil
+		return []base.Result{result}, nil
 	}
 }
 

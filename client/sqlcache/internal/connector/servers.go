@@ -3,13 +3,9 @@ package connector
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"sync"
-	"sync/atomic"
-	"time"
 	"weak"
 
-	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
@@ -22,8 +18,7 @@ import (
 
 // servers has what a connector knows about the servers of its connections.
 type servers struct {
-	pooled bool          // see takesFromPool
-	doubts atomic.Uint64 // counts the barriers that could not reach the server of their writes, which a pooler may have replaced
+	pooled bool // see takesFromPool
 
 	mu    sync.Mutex
 	known map[weak.Pointer[byte]]server // of pgx's pool, which hands out the same connections again and again
@@ -39,7 +34,8 @@ const maxKnownConns = 4096
 // identify makes sure that the connection knows its server.
 func (c *conn) identify(ctx context.Context) error {
 	all := &c.connector.servers
-	doubts, physical := all.doubts.Load(), weak.Pointer[byte]{}
+	doubts := c.connector.barriers.Misdirected() // a pooler may have replaced the server since
+	var physical weak.Pointer[byte]
 	if all.pooled {
 		physical = c.physical()
 		c.server = all.get(physical)
@@ -78,45 +74,4 @@ func (all *servers) put(physical weak.Pointer[byte], s server) {
 		all.known = make(map[weak.Pointer[byte]]server)
 	}
 	all.known[physical] = s
-}
-
-var (
-	errOtherServer = errors.New("the barrier has reached another server than the write, as after a failover")
-	errOnReplica   = errors.New("a replica has no writes")
-)
-
-// pass sends a barrier, and waits for the follower.
-func (k *connector) pass(ctx context.Context, needs scope) error {
-	var unsent error
-	sender := func(ctx context.Context, m *track.Message) error {
-		unsent = k.courier.deliver(ctx, func(ctx context.Context, conn track.Conn) error {
-			defer func(began time.Time) { k.barrierTime.Add(int64(time.Since(began))) }(time.Now())
-			return sendTo(ctx, conn, m, needs.server)
-		})
-		return unsent
-	}
-	err := k.tracked.Barrier(ctx, needs.catalog, sender)
-	if unsent != nil && unsent != errOnReplica {
-		// The courier has closed that connection. The barrier begins anew, because a reply to its first message must not count.
-		err = k.tracked.Barrier(ctx, needs.catalog, sender)
-	}
-	switch {
-	case errors.Is(err, errOnReplica):
-		return nil
-	case errors.Is(err, errOtherServer):
-		k.servers.doubts.Add(1)
-	}
-	return err
-}
-
-func sendTo(ctx context.Context, conn track.Conn, m *track.Message, server string) error {
-	switch err := m.Send(ctx, conn); {
-	case err != nil:
-		return err
-	case server != "" && m.Server != server:
-		return errOtherServer
-	case m.OnReplica:
-		return errOnReplica
-	}
-	return nil
 }

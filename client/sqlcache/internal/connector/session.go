@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/admission"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
@@ -30,7 +31,7 @@ type session struct {
 const sessionLife = 10 * time.Second
 
 // sessionState is called only outside of transactions, because their end undoes SET LOCAL.
-func (c *conn) sessionState(ctx context.Context, payer *kind) string {
+func (c *conn) sessionState(ctx context.Context, payer *admission.Kind, key string) string {
 	settings := c.connector.tracked.Settings()
 	if time.Since(c.session.read) <= sessionLife && c.session.known == len(settings) {
 		return c.session.state
@@ -41,7 +42,7 @@ func (c *conn) sessionState(ctx context.Context, payer *kind) string {
 	}
 	payer.AddOverhead(time.Since(began))
 	if c.hooked || c.connector.servers.pooled {
-		payer.NoteCheck(time.Since(began))
+		payer.NoteCheck(key, time.Since(began))
 	}
 	return c.session.state
 }

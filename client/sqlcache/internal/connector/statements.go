@@ -8,7 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/admission"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/recent"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
@@ -38,7 +39,8 @@ type statement struct {
 
 // kind has the queries with one shape.
 type kind struct {
-	compound.Source
+	deps.Source
+	payoff *admission.Kind
 	warned atomic.Bool
 }
 
@@ -51,7 +53,7 @@ type sightings struct {
 }
 
 const (
-	textBytes, shapeBytes = 16 << 20, 2 << 20
+	textBytes, shapeBytes = 16 << 20, 8 << 20
 	maxText               = 64 << 10 // a longer one is not remembered
 	maxShown              = 2000     // bytes of a shape in statistics
 
@@ -60,13 +62,13 @@ const (
 	firstSightings, derivationCost = 3, 100
 	maxCredit                      = 200 * derivationCost
 
-	coldLoads = 256 // see compound.Checker.NewKind. It is low, because an argument may be the present time
+	coldLoads = 256 // see admission.Policy.NewKind. It is low, because an argument may be the present time
 )
 
 func newStatements(hooks hook.Client, tracked *track.Connector) *statements {
 	all := &statements{hooks: hooks, tracked: tracked}
 	all.byText = recent.New(textBytes, func(s *statement) int { return 512 + s.Size() + len(s.plain) })
-	all.byShape = recent.New(shapeBytes, func(*kind) int { return 256 })
+	all.byShape = recent.New(shapeBytes, func(*kind) int { return 2304 })
 	all.credit.Store(maxCredit)
 	return all
 }
@@ -100,7 +102,8 @@ func (all *statements) kindOf(t *sqldeps.Text) *kind {
 	k, known := all.byShape.Get(name)
 	if !known {
 		shown := strings.Clone(t.Shape[:min(len(t.Shape), maxShown)])
-		k = &kind{Source: compound.Source{Kind: all.hooks.NewKind(name, shown, coldLoads)}}
+		values, payoff := all.hooks.NewKind(name, shown, coldLoads)
+		k = &kind{Source: deps.Source{Kind: values}, payoff: payoff}
 		k.SetDatabase(all.tracked.DB)
 		all.byShape.Put(name, k)
 	}

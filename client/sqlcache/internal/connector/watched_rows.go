@@ -5,6 +5,7 @@ import (
 	"database/sql/driver"
 	"io"
 
+	"github.com/leasecache/leasecache/client/sqlcache/internal/barrier"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
@@ -21,7 +22,7 @@ type watchedRows struct {
 	found   bool  // it had a row
 	end     error // of inner.Next
 	failed  error
-	barrier *barrier // for which Close waits, or nil
+	barrier *barrier.Barrier // for which Close waits, or nil
 }
 
 func (c *conn) watch(ctx context.Context, s *statement, effects sqldeps.Effects, inner driver.Rows) driver.Rows {
@@ -66,7 +67,7 @@ func (r *watchedRows) readAhead() {
 	case r.ctx.Done() == nil:
 		r.await()
 	default: // if the context ended during the wait, package sql would fail the rows
-		r.conn.connector.barriers.owe(r.barrier)
+		r.conn.connector.barriers.Owe(r.barrier)
 	}
 }
 

@@ -6,14 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/internal/parts"
-	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
@@ -42,7 +40,7 @@ func (db *DB) announcement(ctx context.Context) (*announcement, error) {
 }
 
 // adopt returns the announcement in the outcome of a read. It is the same pointer as before if it has not changed.
-func (db *DB) adopt(m *compound.Part) (*announcement, error) {
+func (db *DB) adopt(m *deps.Part) (*announcement, error) {
 	known := db.found.Load()
 	if m.Err == nil && known != nil && bytes.Equal(known.stored, m.Data) {
 		db.last.Store(known)
@@ -60,10 +58,10 @@ func (db *DB) adopt(m *compound.Part) (*announcement, error) {
 		return a, nil
 	}
 	db.last.Store(nil)
-	if m.Err != nil && !errors.Is(m.Err, compound.ErrAbsent) {
+	if m.Err != nil && !errors.Is(m.Err, deps.ErrAbsent) {
 		return nil, explain(m.Err)
 	}
-	if cluster := db.checker.Router.LastCluster(); cluster != nil && strings.HasPrefix(cluster.ID, reserved.TestCluster) {
+	if db.hooks.UsesTestCache() {
 		return nil, errTestCache
 	}
 	return nil, db.settling(unfollowed("no follower has announced tables in this client's namespace",
@@ -73,9 +71,9 @@ func (db *DB) adopt(m *compound.Part) (*announcement, error) {
 // explain adds the cure to an error of a marker that will not pass by itself.
 func explain(err error) error {
 	switch {
-	case errors.Is(err, compound.ErrUnproven):
+	case errors.Is(err, deps.ErrUnproven):
 		return unfollowed(err.Error(), "start `leasectl follow run`, or look at its log")
-	case errors.Is(err, compound.ErrInDoubt):
+	case errors.Is(err, deps.ErrInDoubt):
 		return unfollowed("a marker's shard is in doubt", "run `leasectl fence run --all`, or give the client a fence")
 	case errors.Is(err, client.ErrDenied):
 		return unfollowed("the client's user may not use the markers", cureRights)

@@ -105,8 +105,8 @@ func (c *Connector) Examine(ctx context.Context, e Examined) (Accepted, error) {
 	return Accepted{}, nil
 }
 
-// Doubt lets a statement be derived again, unless its connection may still be the same.
-func (c *Connector) Doubt(text string) {
+// ForgetDerivation lets a statement be derived again, unless its connection may still be the same.
+func (c *Connector) ForgetDerivation(text string) {
 	if d := c.accepted(c.last.Load(), text); d != nil && time.Since(d.made) > ConnectionLife {
 		c.derivations.forget(d.key)
 	}
@@ -146,4 +146,12 @@ func (c *Connector) Barrier(ctx context.Context, catalog bool, sender Sender) er
 		}
 	}
 	return w.run(ctx)
+}
+
+// Within limits a wait to half of the caller's time. Package sql would fail the rows of a statement that has succeeded if its context ended.
+func Within(ctx context.Context, wait time.Duration) time.Duration {
+	if end, ok := ctx.Deadline(); ok {
+		return min(wait, time.Until(end)/2)
+	}
+	return wait
 }

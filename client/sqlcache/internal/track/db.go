@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/recent"
 	"github.com/leasecache/leasecache/internal/sqldeps"
@@ -35,7 +35,7 @@ type Conn interface {
 type DB struct {
 	client  *client.Client
 	hooks   hook.Client
-	checker *compound.Checker
+	checker *deps.Checker
 	pool    Pool
 	pgx     bool // the driver sends a statement and its arguments in one step, or prepares it under a name
 
@@ -64,7 +64,7 @@ func New(c *client.Client, pgx bool, pool Pool) *DB {
 }
 
 func newDB(c *client.Client, pgx bool, pool Pool) *DB {
-	db := &DB{client: c, hooks: hook.Of(c), checker: hook.Of(c).Parts(), pool: pool, pgx: pgx, probes: newProbeResults()}
+	db := &DB{client: c, hooks: hook.Of(c), checker: hook.Of(c).Checker(), pool: pool, pgx: pgx, probes: newProbeResults()}
 	db.texts = recent.New(textBytes, func(struct{}) int { return 0 })
 	db.identities = newJobs(identityBytes, func(struct{}) int { return 0 })
 	db.derivations = newJobs(derivationBytes, (*derivation).size)

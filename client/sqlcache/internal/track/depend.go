@@ -3,11 +3,13 @@ package track
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/deps"
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
@@ -100,10 +102,10 @@ const maxRowMarkers = 512
 // depend reads the markers that need no query. Those of a known statement are read together with the announcement that they were derived under.
 func (l *Load) depend(ctx context.Context, text string, args []any) (d *derivation, search *sqldeps.Search, _ error) {
 	db, room := l.db, max(0, maxRowMarkers-l.recorder.Count())
-	if l.recorder.Direct && l.borrowed() {
+	if l.meter.Direct && l.borrowed() {
 		return nil, nil, errDirect
 	}
-	if l.recorder.Direct {
+	if l.meter.Direct {
 		_, err := db.announcement(ctx) // whether callers may share the load depends on it
 		return nil, nil, cmp.Or(err, errDirect)
 	}
@@ -136,6 +138,7 @@ func (l *Load) depend(ctx context.Context, text string, args []any) (d *derivati
 	if l.borrowed() && d.session.String != l.session {
 		return nil, nil, errPending
 	}
+	l.meter.NoteMarkers()
 	l.recorder.AddMarker(announced)
 	return d, search, l.add(markers)
 }
@@ -149,7 +152,12 @@ func (l *Load) mayDerive(text string) bool {
 		return true
 	}
 	l.db.texts.Put(digest, struct{}{})
-	return l.newText.Swap(true) || l.recorder.Source.AdmitNewText()
+	if l.newText.Swap(true) || l.meter.AdmitNewText() {
+		return true
+	}
+	detail := errors.New("a statement is now cached only once its text repeats")
+	_ = l.db.hooks.Warnings().Warn(warning.NewTexts, l.recorder.KindName(), detail) // the result is right
+	return false
 }
 
 // probe finds and reads the other markers. The probes' locks and settings end before it waits for the cache. So the statement takes its locks
@@ -178,9 +186,9 @@ func (l *Load) probe(ctx context.Context, tx transaction, search *sqldeps.Search
 }
 
 // prepared counts the time of statements that only the cache needs.
-func (l *Load) prepared(began time.Time) { l.recorder.AddTime(0, time.Since(began)) }
+func (l *Load) prepared(began time.Time) { l.meter.AddPreparation(time.Since(began)) }
 
-func (l *Load) add(markers []compound.Part) error {
+func (l *Load) add(markers []deps.Part) error {
 	for i := range markers {
 		if markers[i].Err != nil {
 			return explain(markers[i].Err)

@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/admission"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/sqldeps"
@@ -23,7 +24,8 @@ type Load struct {
 	pool      Pool   // for its statements
 	session   string // of the connection, if that is the caller's; see Connector.Borrow
 	readAhead int    // bytes
-	recorder  *compound.Recorder
+	recorder  *deps.Recorder
+	meter     *admission.Meter
 	scope     *hook.Scope
 	id        any
 	began     time.Time
@@ -39,8 +41,8 @@ type Load struct {
 
 func (db *DB) newLoad(ctx context.Context) *Load {
 	return &Load{
-		db: db, pool: db.pool, readAhead: readAheadBytes, recorder: compound.RecorderOf(ctx), scope: hook.ScopeOf(ctx),
-		began: time.Now(), open: make(map[io.Closer]bool),
+		db: db, pool: db.pool, readAhead: readAheadBytes, recorder: deps.RecorderOf(ctx), scope: hook.ScopeOf(ctx),
+		meter: admission.MeterOf(ctx), began: time.Now(), open: make(map[io.Closer]bool),
 	}
 }
 
@@ -56,16 +58,15 @@ func (db *DB) Run(ctx context.Context, id any, fn func(*Load) error) error {
 	if l.recorder == nil {
 		return fmt.Errorf("%w: the loader of cached queries works only in a cache from cache.New or cache.NewBatch, without cache.IgnoreParts", client.ErrInvalid)
 	}
-	l.recorder.Source.SetDatabase(db)
 	l.patience.Store(int64(db.patience(ctx)))
-	if !db.checker.SharesKeys(l.recorder.Source.Checker) {
+	if !l.recorder.UseDatabase(db, db.checker) {
 		l.Refuse(unfollowed("its cache has a client of another cluster or namespace", "pass the same client to the database and to the cache"))
 	}
 	defer l.endQueries()
 	err := fn(l)
 	l.checkRan()
 	if !l.newText.Load() {
-		l.recorder.Source.NoteKnownTexts()
+		l.meter.NoteKnownTexts()
 	}
 	if err != nil && !errors.Is(err, sql.ErrNoRows) && !errors.Is(err, client.ErrNotFound) {
 		return err // nothing is cached anyway
@@ -113,7 +114,7 @@ func (l *Load) warn() error {
 	if problem == nil && present != nil {
 		return l.warnOfTime(present)
 	}
-	return l.db.Warn(l.recorder.Source.Name, problem)
+	return l.db.Warn(l.recorder.KindName(), problem)
 }
 
 // Warn takes the reason why a kind is not cached, and returns an error only for a strict client.

@@ -1,13 +1,13 @@
 package track
 
 import (
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(db *DB, l *Load, a *announcement, markers []compound.Part, i int, ran bool, database, catalog, announced, further, nonce, text string, result int64, d *derivation, m compound.Part, p probed) {
+func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, database, catalog, announced, further, nonce, text string, result int64, d *derivation, m deps.Part, p probed) {
 	mutant.New("Q1: a value lacks its markers").In((*Load).add).Skip(func() { l.recorder.AddMarker(&markers[i]) }).
 		Args("-test.run=Q1_")
 	mutant.New("Q11: a value lacks the markers that a probe has found").In((*Load).probe).Replace(l.add(markers), l.add(markers[:0])).

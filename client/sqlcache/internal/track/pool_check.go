@@ -28,7 +28,7 @@ var (
 // identityBytes has room for the results under the last few announcements.
 const identityBytes = 8 << 10
 
-// Owns implements compound.Database. Checking the loads is not enough:
+// Owns implements deps.Database. Checking the loads is not enough:
 //
 //	1: staging has its own database, but the cache and namespace of production. 2: production fills a key. 3: staging gets a hit.
 func (db *DB) Owns(ctx context.Context, announcement parts.Digest) bool {

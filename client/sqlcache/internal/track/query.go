@@ -177,7 +177,7 @@ func (r *Rows[Row]) read() {
 func (r *Rows[Row]) endStatement(err error) {
 	r.source, r.err = nil, err
 	if err == nil {
-		r.load.recorder.AddTime(r.took, 0)
+		r.load.meter.AddStatement(r.took)
 	}
 	if r.tx.Conn != nil {
 		defer r.load.prepared(time.Now())

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/sqldeps"
@@ -70,7 +70,7 @@ func (db *DB) LongestLag() time.Duration {
 }
 
 func (db *DB) newWait(sender Sender) *wait {
-	return &wait{db: db, sender: sender, began: time.Now(), keys: []compound.Part{{Key: sqldeps.AnnouncementKey}}}
+	return &wait{db: db, sender: sender, began: time.Now(), keys: []deps.Part{{Key: sqldeps.AnnouncementKey}}}
 }
 
 func (w *wait) run(ctx context.Context) error {
@@ -97,8 +97,8 @@ type wait struct {
 	eager    bool // it does not wait until queries are cached again after a migration
 	onlyRows bool // its next message is a sqldeps.RowsMessage
 	began    time.Time
-	database string          // the identity of the pool's database; empty until a WaitMessage has asked for it
-	keys     []compound.Part // the announcement, and the reply to each message
+	database string      // the identity of the pool's database; empty until a WaitMessage has asked for it
+	keys     []deps.Part // the announcement, and the reply to each message
 
 	triedToDrop bool // the announcement
 }
@@ -109,8 +109,8 @@ func (w *wait) send(ctx context.Context) error {
 	if w.onlyRows {
 		prefix, identity, w.onlyRows = sqldeps.RowsMessage, "''", false // the follower may have been replaced when the message is repeated
 	}
-	w.keys = append(w.keys, compound.Part{Key: sqldeps.WaitPrefix + nonce})
-	content, args := "$1::text", []any{nonce + w.db.checker.Namespace}
+	w.keys = append(w.keys, deps.Part{Key: sqldeps.WaitPrefix + nonce})
+	content, args := "$1::text", []any{nonce + w.db.hooks.Namespace()}
 	if !w.db.pgx { // see withoutPooler
 		content, args = fmt.Sprintf("decode('%x', 'hex')", args[0]), nil
 	}
@@ -131,7 +131,7 @@ func (w *wait) look(ctx context.Context) (done bool, _ error) {
 	} else {
 		db.checker.ReadParts(ctx, w.keys)
 	}
-	if slices.ContainsFunc(replies, func(m compound.Part) bool { return m.Err == nil }) {
+	if slices.ContainsFunc(replies, func(m deps.Part) bool { return m.Err == nil }) {
 		db.trouble.Store(nil)
 		return true, nil
 	}
@@ -142,9 +142,9 @@ func (w *wait) look(ctx context.Context) (done bool, _ error) {
 	switch a, err := db.adopt(announced); {
 	case err == nil && w.database != "" && a.Database != w.database:
 		return false, fmt.Errorf("%w: %w", client.ErrInvalid, errOtherDatabase)
-	case errors.Is(announced.Err, compound.ErrAbsent):
+	case errors.Is(announced.Err, deps.ErrAbsent):
 		return w.eager || !errors.Is(err, errSettling), nil
-	case errors.Is(announced.Err, compound.ErrUnproven) && !w.triedToDrop:
+	case errors.Is(announced.Err, deps.ErrUnproven) && !w.triedToDrop:
 		if w.triedToDrop = true; db.client.Invalidate(ctx, announced.Key) == nil {
 			return true, nil
 		}
@@ -156,7 +156,7 @@ func (w *wait) look(ctx context.Context) (done bool, _ error) {
 		}
 	}
 	if db.LongestLag() == 0 || errors.Is(announced.Err, client.ErrClosed) {
-		return false, fmt.Errorf("leasecache: cannot read the follower's announcement: %w", cmp.Or(announced.Err, compound.ErrAbsent))
+		return false, fmt.Errorf("leasecache: cannot read the follower's announcement: %w", cmp.Or(announced.Err, deps.ErrAbsent))
 	}
 	return time.Since(w.began) > db.LongestLag(), nil
 }

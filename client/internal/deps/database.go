@@ -1,4 +1,4 @@
-package compound
+package deps
 
 import (
 	"context"
@@ -51,13 +51,14 @@ func (s *Source) SetDatabase(db Database) {
 // owns reports whether the cached queries in a value, if it has any, have read the database that the loader would read.
 func (s *Source) owns(ctx context.Context, list []byte) bool {
 	announcement, has := parts.Find(list, reserved.AnnouncementKey)
-	return !has || s.ownsUnder(ctx, announcement)
+	return !has || s.OwnsUnder(ctx, announcement)
 }
 
-func (s *Source) ownsUnder(ctx context.Context, announcement parts.Digest) bool {
+// OwnsUnder reports whether the values that were loaded under an announcement are what the loader would read.
+func (s *Source) OwnsUnder(ctx context.Context, announcement parts.Digest) bool {
 	db, known := s.database.Load().(Database)
 	if !known {
-		db = &s.Checker.databases
+		db = &s.checker.databases
 	}
 	return db.Owns(ctx, announcement)
 }

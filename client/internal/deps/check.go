@@ -1,4 +1,4 @@
-package compound
+package deps
 
 import (
 	"context"
@@ -24,19 +24,20 @@ func (c *Check) Guess(key string) {
 	if !c.Source.hasParts.Load() {
 		return
 	}
-	if list, known := c.Source.Checker.lists.Get(key); known {
-		c.batch = c.Source.Checker.newBatch()
-		c.guess, c.guessed = c.batch.add(list), true
+	if list, known := c.Source.checker.lists.Get(key); known {
+		c.batch = c.Source.checker.newBatch()
+		c.guess = c.batch.add(list)
+		c.guessed = true
 	}
 }
 
 // HasGuess reports whether the request for the value must go through SendWithGuess.
 func (c *Check) HasGuess() bool { return c.guessed }
 
-// SendWithGuess reads the value and its likely parts in one round trip. Either may arrive first: both are sent after the read has begun, so both
-// show every write that was acknowledged before it.
+// SendWithGuess reads the value and its likely parts in one round trip. Either may arrive first: both are sent after
+// the read has begun, so both show every write that was acknowledged before it.
 func (c *Check) SendWithGuess(ctx context.Context, items []routing.Item, limit time.Duration) {
-	c.Source.Checker.readParts(ctx, items, c.batch.parts, limit)
+	c.Source.checker.readParts(ctx, items, c.batch.parts, limit)
 }
 
 // Judge gives a verdict to each hit whose parts are not all current.
@@ -54,7 +55,7 @@ func (c *Check) Judge(ctx context.Context, hits []*Hit) {
 			c.judge(ctx, hits[0], &c.guess)
 			return
 		}
-		c.Source.Checker.lists.Delete(hits[0].Key)
+		c.Source.checker.lists.Delete(hits[0].Key)
 	}
 	if slices.ContainsFunc(hits, func(h *Hit) bool { return h.list() != nil }) {
 		c.judgeAll(ctx, hits)
@@ -62,7 +63,7 @@ func (c *Check) Judge(ctx context.Context, hits []*Hit) {
 }
 
 func (c *Check) judgeAll(ctx context.Context, hits []*Hit) {
-	checker := c.Source.Checker
+	checker := c.Source.checker
 	c.Source.hasParts.Store(true)
 	c.batch = checker.newBatch()
 	c.batch.places = make(map[string]int)
@@ -88,11 +89,8 @@ func (c *Check) judgeAll(ctx context.Context, hits []*Hit) {
 
 func (c *Check) judge(ctx context.Context, h *Hit, list *placedList) {
 	c.batch.judge(h, list)
-	switch {
-	case h.Cause == "" && !c.Source.owns(ctx, h.list()):
+	if h.Cause == "" && !c.Source.owns(ctx, h.list()) {
 		h.Skip(Format)
-	case h.Cause != "" && !h.Keep && c.Source.hasQueries.Load():
-		c.Source.noteChange(h)
 	}
 }
 

@@ -1,4 +1,4 @@
-package compound
+package deps
 
 import (
 	"bytes"
@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"sync"
-	"time"
 
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -17,9 +17,10 @@ import (
 // maxParts limits the keys that a hit must check.
 const maxParts = 1024
 
-// Recorder notes the cached values that one call of a loader reads, which are the parts of its result. A nil recorder notes nothing.
+// Recorder notes the cached values that one call of a loader reads, which are the parts of its result.
+// Add and Uncache of a nil Recorder do nothing.
 type Recorder struct {
-	Load
+	recording
 	outer *Recorder // of the loader that has called this one, or nil
 
 	mu     sync.Mutex
@@ -27,11 +28,8 @@ type Recorder struct {
 	broken bool  // no hit could confirm the parts
 	cause  error // why, if the program must change
 	// nested has the keys of a batch, with the values that Gets inside its loader have loaded for them; see complete.
-	nested map[string]*Value
+	nested map[string]*base.Value
 	list   []byte // the parts as they are stored, once the loader has returned
-
-	tracked                  bool          // the loader has paid for markers
-	statements, preparations time.Duration // see AddTime
 }
 
 type recorderKey struct{}
@@ -42,16 +40,25 @@ func RecorderOf(ctx context.Context) *Recorder {
 	return r
 }
 
-func newRecorder(l Load, outer *Recorder, keys []string) *Recorder {
-	r := &Recorder{Load: l, outer: outer}
-	r.Direct = r.Direct || outer == nil && !l.Comparing && len(keys) == 1 && l.Source.samplesBareCost(keys[0])
+func newRecorder(l recording, outer *Recorder, keys []string) *Recorder {
+	r := &Recorder{recording: l, outer: outer}
 	if len(keys) > 1 {
-		r.nested = make(map[string]*Value, len(keys))
+		r.nested = make(map[string]*base.Value, len(keys))
 		for _, key := range keys {
 			r.nested[key] = nil
 		}
 	}
 	return r
+}
+
+// KindName returns the name of the kind that is being loaded.
+func (r *Recorder) KindName() string { return r.source.Name }
+
+// UseDatabase names the database of the loader's queries, whose markers a checker reads. It returns false if the
+// loader's own client cannot check those markers.
+func (r *Recorder) UseDatabase(db Database, checker *Checker) bool {
+	r.source.SetDatabase(db)
+	return checker.SharesKeys(r.source.checker)
 }
 
 // Uncache keeps the loader's result out of the cache.
@@ -60,19 +67,15 @@ func (r *Recorder) Uncache() { r.fail(nil) }
 // AddMarker takes a marker that was just read.
 func (r *Recorder) AddMarker(m *Part) {
 	digest := parts.DigestOf(m.Flags, m.Data)
-	r.Source.Checker.seen.Put(m.Key, seenPart{m.Identity, digest})
+	r.source.checker.seen.Put(m.Key, seenPart{m.Identity, digest})
 	r.addAll(parts.List{m.Key: digest})
-	r.Source.tracked.Store(true)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.tracked = true
 }
 
 // AddChecked adds the markers that the reader has just found, and returns the keys of the others.
 func (r *Recorder) AddChecked(keys []string) (others []string) {
 	found := make(parts.List)
 	for _, key := range keys {
-		if digest, ok := r.Checked[key]; ok {
+		if digest, ok := r.checked[key]; ok {
 			found[key] = digest
 		} else {
 			others = append(others, key)
@@ -82,35 +85,17 @@ func (r *Recorder) AddChecked(keys []string) (others []string) {
 	return others
 }
 
-// AddTime takes how long the database needed for a statement of the program, and for the statements that prepared its caching.
-func (r *Recorder) AddTime(statement, preparation time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.statements, r.preparations = r.statements+statement, r.preparations+preparation
-}
-
-func (r *Recorder) noteCosts(keys int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	switch {
-	case r.statements == 0:
-	case r.tracked:
-		r.Source.noteTracked(r.statements, r.preparations, keys)
-	default:
-		r.Source.NoteBare(r.statements / time.Duration(keys))
-	}
-}
-
-// Add notes a value that the loader has got. The loader also takes over that value's database, unless it has its own database.
-func (r *Recorder) Add(s *Source, key string, v *Value) {
+// Add notes a value that the loader has got. The loader also takes over that value's database, unless
+// it has its own database.
+func (r *Recorder) Add(s *Source, key string, v *base.Value) {
 	if r == nil {
 		return
 	}
-	if db, known := s.database.Load().(Database); known && r.Source.database.Load() == nil {
-		r.Source.SetDatabase(db)
+	if db, known := s.database.Load().(Database); known && r.source.database.Load() == nil {
+		r.source.SetDatabase(db)
 	}
-	from := s.Checker
-	if !r.Source.Checker.SharesKeys(from) {
+	from := s.checker
+	if !r.source.checker.SharesKeys(from) {
 		r.fail(fmt.Errorf("its part %s belongs to another client", warning.WithoutID(key)))
 		return
 	}
@@ -118,7 +103,7 @@ func (r *Recorder) Add(s *Source, key string, v *Value) {
 		r.fail(nil)
 		return
 	}
-	for batch := r; batch != nil && !v.IsHit() && batch.Source.Checker == from; batch = batch.outer {
+	for batch := r; batch != nil && !v.IsHit() && batch.source.checker == from; batch = batch.outer {
 		batch.offer(key, v)
 	}
 	list, _, _ := reserved.SplitParts(v.Flags, v.Data)
@@ -138,15 +123,17 @@ func (r *Recorder) addAll(all parts.List) {
 	}
 	for key, digest := range all {
 		if key == reserved.AnnouncementKey {
-			digest = r.Source.Checker.newest(digest)
+			digest = r.source.checker.newest(digest)
 		}
-		switch before, known := r.parts[key]; {
+		before, known := r.parts[key]
+		switch {
 		case r.broken:
 			return
 		case known:
 			r.broken = digest != before
 		case len(r.parts) == maxParts:
-			r.broken, r.cause = true, fmt.Errorf("its loader has read more than %d", maxParts)
+			r.broken = true
+			r.cause = fmt.Errorf("its loader has read more than %d", maxParts)
 		default:
 			r.parts[key] = digest
 		}
@@ -158,7 +145,8 @@ func (r *Recorder) fail(cause error) {
 	if r != nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.broken, r.cause = true, cmp.Or(r.cause, cause)
+		r.broken = true
+		r.cause = cmp.Or(r.cause, cause)
 	}
 }
 
@@ -180,28 +168,28 @@ func (r *Recorder) Count() int {
 	return len(r.parts)
 }
 
-func (r *Recorder) offer(key string, v *Value) {
+func (r *Recorder) offer(key string, v *base.Value) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, wanted := r.nested[key]; wanted {
-		r.nested[key] = &Value{Data: bytes.Clone(v.Data), Flags: v.Flags, TTL: v.TTL, Tags: v.Tags}
+		r.nested[key] = &base.Value{Data: bytes.Clone(v.Data), Flags: v.Flags, TTL: v.TTL, Tags: v.Tags}
 	}
 }
 
 // complete turns the loader's result for a key into what is stored.
-func (r *Recorder) complete(key string, result *Result) {
+func (r *Recorder) complete(key string, result *base.Result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case r.nested[key] != nil:
-		// The row is also a part of its own batch, as a parent is of its child. It must be stored with the bytes that the other rows have
-		// recorded, or these would never be hits.
-		*result = Result{Value: *r.nested[key]}
+		// The row is also a part of its own batch, as a parent is of its child. It must be stored with the bytes
+		// that the other rows have recorded, or those rows would never be hits.
+		*result = base.Result{Value: *r.nested[key]}
 	case result.Err != nil, result.Value.Unshared != nil:
 	case !r.broken:
 		r.join(key, &result.Value)
 	case r.cause != nil:
-		result.Err = r.Source.Checker.Warnings.Warn(warning.BadParts, r.Source.Name, r.cause)
+		result.Err = r.source.checker.config.Warnings.Warn(warning.BadParts, r.source.Name, r.cause)
 		fallthrough
 	default:
 		result.Value.TTL = -1
@@ -209,7 +197,7 @@ func (r *Recorder) complete(key string, result *Result) {
 }
 
 // join adds the parts to the value of a key.
-func (r *Recorder) join(key string, v *Value) {
+func (r *Recorder) join(key string, v *base.Value) {
 	if r.list == nil {
 		r.list = r.parts.Bytes()
 	}
@@ -224,7 +212,7 @@ func (r *Recorder) join(key string, v *Value) {
 	}
 	v.Flags, v.Data = reserved.JoinParts(list, v.Flags, v.Data)
 	if r.nested == nil { // for Check.Guess
-		r.Source.hasParts.Store(true)
-		r.Source.Checker.lists.Put(key, parseList(list))
+		r.source.hasParts.Store(true)
+		r.source.checker.lists.Put(key, parseList(list))
 	}
 }

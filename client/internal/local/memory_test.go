@@ -1,4 +1,4 @@
-package cache_test
+package local_test
 
 import (
 	"bufio"
@@ -16,8 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/compound"
+	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/shard"
@@ -25,12 +26,14 @@ import (
 
 // keptResult is a result in the memory of a client whose node follows a script.
 type keptResult struct {
-	*compound.Checker
-	list  atomic.Pointer[[2]string] // the line and the data of the reply to lu
-	asked atomic.Int32
+	*deps.Checker
+	Memory *local.Memory
+	list   atomic.Pointer[[2]string] // the line and the data of the reply to lu
+	asked  atomic.Int32
 }
 
 const (
+	tableMarker                = "sql:public.sale:"
 	resultKey                  = "sql:1-sale:x"
 	servesShard, servesNoShard = "\x00\x00\x00\x01\x01", "\x00\x00\x00\x01\x00"
 )
@@ -66,15 +69,15 @@ func (k *keptResult) next(flags, data string) {
 	k.list.Store(&[2]string{flags, data})
 }
 
-func (k *keptResult) keep(since compound.Mark, ttl time.Duration) {
-	h := compound.Hit{Key: resultKey}
+func (k *keptResult) keep(since local.Mark, ttl time.Duration) {
+	h := deps.Hit{Key: resultKey}
 	h.Flags, h.Data = reserved.JoinParts(parts.List{tableMarker: {}, reserved.AnnouncementKey: parts.DigestOf(0, []byte("x"))}.Bytes(), 0, nil)
 	k.Memory.Keep(&h, k, 1, since, time.Now().Add(ttl))
 	synctest.Wait()
 }
 
 func (k *keptResult) hits() bool {
-	return k.Memory.Find(context.Background(), &compound.Source{Kind: k.NewKind("", 1, nil)}, resultKey, time.Now()) != nil
+	return k.Memory.Find(context.Background(), &deps.Source{Kind: k.NewKind("")}, resultKey, time.Now()) != nil
 }
 
 // Q29: 1 A client keeps a result. 2 It misses a change, or its list no longer vouches for the result. 3 It still hits.
@@ -110,7 +113,8 @@ func TestSchedule_Q29_ResultsInMemory(t *testing.T) {
 			}})
 			require.NoError(t, err)
 			defer c.Close()
-			k.Checker = hook.Of(c).Parts()
+			k.Checker = hook.Of(c).Checker()
+			k.Memory = hook.Of(c).Memory()
 			k.ReadMarkers(t.Context())
 			k.next("c10 X", servesShard)
 			k.keep(k.Memory.Mark(), time.Hour)

@@ -1,4 +1,4 @@
-package compound
+package local
 
 import (
 	"context"
@@ -22,7 +22,7 @@ import (
 //
 //	1: R checks a marker. 2: W invalidates it. 3: another reader applies the list. 4: R keeps its result with the newer Mark.
 type changeLists struct {
-	checker *Checker
+	config  Config
 	replies atomic.Uint64
 	changed func() *changeTable
 
@@ -71,7 +71,7 @@ func (v *listView) confirms(began time.Time) bool {
 
 // listOf returns the list that has covered a key since a mark. If there is none, it asks for one in the background, and returns nil.
 func (c *changeLists) listOf(key string, hash uint64, since Mark) *nodeList {
-	owner := c.checker.Router.Owner([]byte(key))
+	owner := c.config.Router.Owner([]byte(key))
 	if owner.InTrouble {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (c *changeLists) listOf(key string, hash uint64, since Mark) *nodeList {
 	case v.served != nil && v.served.Has(uint32(shard.OfHash(hash, v.served.Count()))):
 		return l
 	case l.flight == nil && time.Since(v.sent) > failurePause && time.Now().After(l.retry):
-		if c.checker.Router.Go(func() { c.ask(c.checker.Router.Context(), []*nodeList{l}, c.checker.RequestTimeout/listShare) }) {
+		if c.config.Router.Go(func() { c.ask(c.config.Router.Context(), []*nodeList{l}, c.config.RequestTimeout/listShare) }) {
 			l.flight = make(chan struct{})
 		}
 	}
@@ -101,7 +101,7 @@ func (c *changeLists) listOf(key string, hash uint64, since Mark) *nodeList {
 // confirm brings lists up to the time when a call began, or returns false. Calls share their requests.
 func (c *changeLists) confirm(ctx context.Context, lists []*nodeList, began time.Time) bool {
 	for slices.ContainsFunc(lists, func(l *nodeList) bool { return !l.view.Load().confirms(began) }) {
-		limit := c.checker.RequestTimeout
+		limit := c.config.RequestTimeout
 		if end, ok := ctx.Deadline(); ok {
 			limit = min(limit, end.Sub(began))
 		}
@@ -158,7 +158,7 @@ func (c *changeLists) ask(ctx context.Context, lists []*nodeList, limit time.Dur
 		items[i].Request = &protocol.Request{Verb: protocol.VerbLU, Key: []byte(reserved.MarkerPrefix), Ack: l.view.Load().position, HasAck: true, Near: true}
 	}
 	sent := time.Now()
-	c.checker.Router.AskNodes(ctx, addrs, items, limit)
+	c.config.Router.AskNodes(ctx, addrs, items, limit)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all = true
@@ -167,7 +167,7 @@ func (c *changeLists) ask(ctx context.Context, lists []*nodeList, limit time.Dur
 		case it.Err == nil && c.apply(l, &it.Reply, sent):
 		case it.Reply.Code == protocol.CodeError, it.Reply.Code == protocol.CodeClientError:
 			all, l.retry = false, time.Now().Add(rejectionPause)
-		case it.Err == nil, time.Since(sent) > c.checker.RequestTimeout/listShare/2: // an impatient caller says nothing about the node
+		case it.Err == nil, time.Since(sent) > c.config.RequestTimeout/listShare/2: // an impatient caller says nothing about the node
 			all, l.retry = false, time.Now().Add(failurePause)
 		default:
 			all = false

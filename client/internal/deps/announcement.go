@@ -1,4 +1,4 @@
-package compound
+package deps
 
 import (
 	"context"
@@ -22,7 +22,7 @@ func (c *Checker) copy() *announcementCopy { return c.copyAt(time.Now()) }
 
 func (c *Checker) copyAt(now time.Time) *announcementCopy {
 	a := c.announcement.Load()
-	if a == nil || !now.Before(a.CopyEnd) || now.UnixNano() >= a.CopyEnd.UnixNano() || a.generation != c.Near.Generation.Load() {
+	if a == nil || !now.Before(a.CopyEnd) || now.UnixNano() >= a.CopyEnd.UnixNano() || a.generation != c.config.Generation.Load() {
 		return nil
 	}
 	return a
@@ -63,9 +63,14 @@ func (c *Checker) ReadMarkers(ctx context.Context, keys ...string) (announcement
 		c.ReadParts(ctx, list)
 		return &a.Part, list
 	}
-	generation := c.Near.Generation.Load()
+	generation := c.config.Generation.Load()
 	list = append(list, Part{Key: reserved.AnnouncementKey, Want: WantCopy})
 	c.ReadParts(ctx, list)
 	c.keepCopy(&list[len(keys)], generation)
 	return &list[len(keys)], list[:len(keys)]
+}
+
+// HoldsAnnouncement reports whether the client has a copy of the announcement, under which a recorded one is valid.
+func (c *Checker) HoldsAnnouncement(now time.Time, recorded parts.Digest) bool {
+	return c.copyAt(now).covers(recorded)
 }

@@ -1,4 +1,5 @@
-package compound
+// Package local keeps values in the program's own memory, for as long as their nodes vouch for them.
+package local
 
 import (
 	"container/list"
@@ -9,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/deps"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/shard"
@@ -17,7 +20,8 @@ import (
 // Memory keeps decoded results of the connector in this process. A result is served only while the lists of changes show that the nodes would
 // serve it too. It is safe for concurrent use.
 type Memory struct {
-	checker *Checker
+	checker *deps.Checker
+	config  Config
 	lists   changeLists
 	byKey   sync.Map // of *Kept
 
@@ -53,9 +57,29 @@ func (k *Kept) size() int64 {
 	return int64(384 + len(k.key) + 2*cap(k.slots) + 8*cap(k.lists) + k.Size())
 }
 
-func (m *Memory) init(c *Checker) {
-	m.checker, m.lists.checker, m.lists.byAddr = c, c, make(map[string]*nodeList)
+// Near is what the near copies of a client's caches share.
+type Near struct {
+	Free       atomic.Int64  // bytes
+	Generation atomic.Uint64 // a copy is void if this has changed since before its request
+}
+
+// Config is what a Memory needs of its client.
+type Config struct {
+	Router         *routing.Router
+	Namespace      string
+	RequestTimeout time.Duration
+	NearBytes      int
+	Near           *Near
+}
+
+// New returns an empty Memory.
+func New(checker *deps.Checker, config Config) *Memory {
+	m := &Memory{checker: checker, config: config}
+	m.lists.config = config
+	m.lists.byAddr = make(map[string]*nodeList)
 	m.lists.changed = sync.OnceValue(func() *changeTable { return new(changeTable) })
+	config.Near.Free.Store(int64(config.NearBytes))
+	return m
 }
 
 // Find returns the result for a call that began at some time, or nil.
@@ -63,13 +87,13 @@ func (m *Memory) init(c *Checker) {
 // It needs a live copy of the announcement, because an eviction is in no list:
 //
 //	1: the announcement is evicted. 2: a barrier finds none, and returns. 3: R hits.
-func (m *Memory) Find(ctx context.Context, s *Source, key string, began time.Time) *Kept {
+func (m *Memory) Find(ctx context.Context, s *deps.Source, key string, began time.Time) *Kept {
 	found, ok := m.byKey.Load(key)
 	if !ok {
 		return nil
 	}
 	k := found.(*Kept)
-	if !began.Before(k.expires) || !m.checker.copyAt(began).covers(k.announcement) || !s.ownsUnder(ctx, k.announcement) {
+	if !began.Before(k.expires) || !m.checker.HoldsAnnouncement(began, k.announcement) || !s.OwnsUnder(ctx, k.announcement) {
 		return nil
 	}
 	if !m.hasChanged(k) && !m.lists.confirm(ctx, k.lists, began) {
@@ -97,15 +121,16 @@ func (m *Memory) hasChanged(k *Kept) bool {
 func (m *Memory) Mark() Mark { return Mark(m.lists.replies.Load()) }
 
 // Keep takes a hit whose value and markers were read after a mark.
-func (m *Memory) Keep(h *Hit, decoded Decoded, version uint64, since Mark, expires time.Time) {
-	if decoded.Size() > m.checker.NearBytes/8 || m.checker.copy() == nil {
+func (m *Memory) Keep(h *deps.Hit, decoded Decoded, version uint64, since Mark, expires time.Time) {
+	if decoded.Size() > m.config.NearBytes/8 {
 		return
 	}
 	k := &Kept{Decoded: decoded, Version: version, key: h.Key, since: since, expires: expires}
 	if !m.cover(k, h.Key) {
 		return
 	}
-	for key, digest := range parts.All(h.list()) {
+	list, _, _ := reserved.SplitParts(h.Flags, h.Data)
+	for key, digest := range parts.All(list) {
 		if string(key) == reserved.AnnouncementKey {
 			k.announcement = digest
 		} else if !m.cover(k, string(key)) {
@@ -117,7 +142,7 @@ func (m *Memory) Keep(h *Hit, decoded Decoded, version uint64, since Mark, expir
 
 // cover lets a result depend on a key, or returns false if no list covers the key.
 func (m *Memory) cover(k *Kept, key string) bool {
-	hash := shard.Hash([]byte(m.checker.Namespace + key))
+	hash := shard.Hash([]byte(m.config.Namespace + key))
 	l := m.lists.listOf(key, hash, k.since)
 	if l == nil || !strings.HasPrefix(key, reserved.MarkerPrefix) {
 		return false
@@ -136,8 +161,8 @@ func (m *Memory) add(k *Kept) {
 	if old, ok := m.byKey.Load(k.key); ok {
 		m.remove(old.(*Kept))
 	}
-	free := &m.checker.Near.Free
-	for spared := 0; free.Load()-k.size() < int64(m.checker.NearBytes/4); {
+	free := &m.config.Near.Free
+	for spared := 0; free.Load()-k.size() < int64(m.config.NearBytes/4); {
 		oldest := m.order.Front()
 		switch {
 		case oldest == nil:
@@ -166,6 +191,6 @@ func (m *Memory) Forget(key string) {
 func (m *Memory) remove(k *Kept) {
 	if m.byKey.CompareAndDelete(k.key, k) {
 		m.order.Remove(k.place)
-		m.checker.Near.Free.Add(k.size())
+		m.config.Near.Free.Add(k.size())
 	}
 }

@@ -1,4 +1,4 @@
-package compound
+package deps
 
 import (
 	"context"
@@ -53,8 +53,8 @@ type Identity struct {
 const (
 	// markerLease is short, because a marker is filled at once.
 	markerLease = time.Second
-	// markerPatience is how long to wait for another reader that fills a marker.
-	markerPatience = 50 * time.Millisecond
+	// markerTimeout is how long to wait for another reader that fills a marker.
+	markerTimeout = 50 * time.Millisecond
 	// markerSeconds is the longest time to live.
 	markerSeconds = 30 * 24 * 3600
 )
@@ -67,21 +67,22 @@ var (
 // ReadParts reads all parts at once, and stores each result in its Part. It takes a second round trip to make markers.
 func (c *Checker) ReadParts(ctx context.Context, list []Part) {
 	began := time.Now()
-	c.readParts(ctx, nil, list, c.RequestTimeout)
+	c.readParts(ctx, nil, list, c.config.RequestTimeout)
 	for {
 		var busy []Part
 		var places []int
 		for i, p := range list {
 			isMarker := p.Want == WantMarker || p.Key == reserved.AnnouncementKey
-			if p.Err == ErrBusy || p.Err == ErrInDoubt && isMarker && c.EndDoubt(ctx, p.Key) {
-				busy, places = append(busy, p), append(places, i)
+			if p.Err == ErrBusy || p.Err == ErrInDoubt && isMarker && c.config.EndDoubt(ctx, p.Key) {
+				busy = append(busy, p)
+				places = append(places, i)
 			}
 		}
 		waited := time.Since(began)
-		if len(busy) == 0 || waited > markerPatience || !routing.Sleep(ctx, waited/2) {
+		if len(busy) == 0 || waited > markerTimeout || !routing.Sleep(ctx, waited/2) {
 			return
 		}
-		c.readParts(ctx, nil, busy, c.RequestTimeout)
+		c.readParts(ctx, nil, busy, c.config.RequestTimeout)
 		for n, i := range places {
 			list[i] = busy[n]
 		}
@@ -99,7 +100,8 @@ var partBatches = sync.Pool{New: func() any { return new(partBatch) }}
 
 func (b *partBatch) release() {
 	clear(b.items)
-	b.items, b.keys = b.items[:0], b.keys[:0]
+	b.items = b.items[:0]
+	b.keys = b.keys[:0]
 	partBatches.Put(b)
 }
 
@@ -112,15 +114,16 @@ func (c *Checker) readParts(ctx context.Context, others []routing.Item, list []P
 	}
 	b.requests[WantIdentity].Echo.Flags = flagsIdentity
 	b.requests[WantCopy].Near = true
-	b.requests[WantMarker].Peek, b.requests[WantMarker].LeaseFor = false, markerLease
+	b.requests[WantMarker].Peek = false
+	b.requests[WantMarker].LeaseFor = markerLease
 	b.items = append(b.items, others...)
 	for i := range list {
 		start := len(b.keys)
 		b.keys = append(b.keys, list[i].Key...)
-		b.items = append(b.items, routing.Item{Request: &b.requests[list[i].Want], Key: b.keys[start:], Late: c.LateLease})
+		b.items = append(b.items, routing.Item{Request: &b.requests[list[i].Want], Key: b.keys[start:], Late: c.config.LateLease})
 	}
-	c.Router.DoAll(ctx, routing.ReadLane, b.items, limit, func(on *conn.Conn) error {
-		_, err := c.Router.ClusterOf(ctx, on)
+	c.config.Router.DoAll(ctx, routing.ReadLane, b.items, limit, func(on *conn.Conn) error {
+		_, err := c.config.Router.ClusterOf(ctx, on)
 		return err
 	})
 	reads := b.items[copy(others, b.items):]
@@ -142,10 +145,12 @@ func (c *Checker) readParts(ctx context.Context, others []routing.Item, list []P
 
 func (c *Checker) setResult(p *Part, it *routing.Item) {
 	*p = Part{Key: p.Key, Want: p.Want, Err: it.Err}
-	switch rep := &it.Reply; {
+	rep := &it.Reply
+	switch {
 	case it.Err != nil, rep.Code == protocol.CodeLE && p.Want == WantMarker:
 	case rep.Code == protocol.CodeVA, rep.Code == protocol.CodeHD && p.Want == WantIdentity:
-		p.Flags, p.Data = rep.Flags, rep.Value
+		p.Flags = rep.Flags
+		p.Data = rep.Value
 		if rep.Identity != 0 {
 			p.Identity = Identity{Cluster: it.On.Cluster.Load().ID, Token: rep.Identity}
 		}
@@ -161,12 +166,12 @@ func (c *Checker) setResult(p *Part, it *routing.Item) {
 	case rep.Code == protocol.CodeQU:
 		p.Err = ErrUnproven
 	default:
-		p.Err = c.Router.Unexpected(it.On, rep)
+		p.Err = c.config.Router.Unexpected(it.On, rep)
 	}
 }
 
 func (c *Checker) fillMarkers(ctx context.Context, fills []routing.Item, made []*Part) {
-	c.Router.DoAll(ctx, routing.ReadLane, fills, c.RequestTimeout, nil)
+	c.config.Router.DoAll(ctx, routing.ReadLane, fills, c.config.RequestTimeout, nil)
 	for i, p := range made {
 		it := &fills[i]
 		switch {
@@ -175,10 +180,10 @@ func (c *Checker) fillMarkers(ctx context.Context, fills []routing.Item, made []
 		case it.Reply.Code == protocol.CodeNS: // its table has just changed
 			p.Err = ErrBusy
 		case it.Reply.Code != protocol.CodeHD:
-			p.Err = c.Router.Unexpected(it.On, &it.Reply)
+			p.Err = c.config.Router.Unexpected(it.On, &it.Reply)
 		}
 		if it.Sent.IsZero() || it.Reply.Code == protocol.CodeClientError {
-			c.Router.Post(&protocol.Request{Verb: protocol.VerbLA, Key: it.Key, Token: it.Request.Token, HasToken: true})
+			c.config.Router.Post(&protocol.Request{Verb: protocol.VerbLA, Key: it.Key, Token: it.Request.Token, HasToken: true})
 		}
 	}
 }

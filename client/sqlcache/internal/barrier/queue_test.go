@@ -1,4 +1,4 @@
-package connector
+package barrier
 
 import (
 	"context"
@@ -12,15 +12,15 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasecache/leasecache/client/internal/compound"
-	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
 // follower confirms barriers after a delay.
 type follower struct {
-	barriers
-	unconfirmed            compound.Unconfirmed
+	*Queue
 	delay, sent, ofCatalog atomic.Int64
 	down                   atomic.Bool
 }
@@ -29,30 +29,35 @@ func withFollower(t *testing.T, play func(*testing.T, *follower)) {
 	bubble.Test(t, func(t *testing.T) {
 		f := new(follower)
 		f.delay.Store(int64(10 * time.Millisecond))
-		f.barriers = barriers{ctx: t.Context(), patience: 250 * time.Millisecond, warnings: &warning.Log{Own: slog.New(slog.DiscardHandler)}}
-		f.shared, f.longestLag = f.unconfirmed.NewWriter(), func() time.Duration { return time.Hour }
-		f.pass = func(ctx context.Context, needs scope) error {
-			f.sent.Add(1)
-			select {
-			case <-time.After(time.Duration(f.delay.Load())):
-			case <-ctx.Done():
-			}
-			if f.down.Load() {
-				return io.EOF
-			}
-			if needs.catalog {
-				f.ofCatalog.Add(1)
-			}
-			return ctx.Err()
-		}
+		c, err := client.New(client.Options{Logger: slog.New(slog.DiscardHandler)})
+		require.NoError(t, err)
+		defer c.Close()
+		f.Queue = NewQueue(t.Context(), Config{Client: hook.Of(c), Follower: f, WriteWait: 250 * time.Millisecond})
 		play(t, f)
 	})
+}
+
+func (*follower) LongestLag() time.Duration { return time.Hour }
+
+func (f *follower) Barrier(ctx context.Context, catalog bool, _ track.Sender) error {
+	f.sent.Add(1)
+	select {
+	case <-time.After(time.Duration(f.delay.Load())):
+	case <-ctx.Done():
+	}
+	if f.down.Load() {
+		return io.EOF
+	}
+	if catalog {
+		f.ofCatalog.Add(1)
+	}
+	return ctx.Err()
 }
 
 // write returns the milliseconds that it has waited.
 func (f *follower) write(ctx context.Context) int {
 	began := time.Now()
-	f.await(ctx, f.ask(scope{}), nil)
+	f.Await(ctx, f.Request(Scope{}), nil)
 	return int(time.Since(began).Milliseconds())
 }
 
@@ -67,7 +72,7 @@ func TestSchedule_Q21_WritesShareOnlyALaterBarrier(t *testing.T) {
 		}
 		writers.Wait()
 		require.EqualValues(t, 2, f.sent.Load())
-		require.False(t, f.isBehind())
+		require.False(t, f.IsBehind())
 	})
 }
 
@@ -78,7 +83,7 @@ func TestSchedule_Q22_LateBarriers(t *testing.T) {
 		require.Equal(t, 250, f.write(t.Context()))
 		require.Zero(t, f.write(t.Context()))
 		time.Sleep(time.Second)
-		require.True(t, f.isBehind())
+		require.True(t, f.IsBehind())
 
 		f.delay.Store(int64(10 * time.Millisecond))
 		for range 1000 {
@@ -86,27 +91,27 @@ func TestSchedule_Q22_LateBarriers(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		require.Equal(t, 10, f.write(t.Context()), "that state ends under steady writes")
-		require.False(t, f.isBehind())
+		require.False(t, f.IsBehind())
 	})
 }
 
 func TestSchedule_Q22_FailedAndCancelled(t *testing.T) {
 	withFollower(t, func(t *testing.T, f *follower) {
 		f.down.Store(true)
-		f.await(t.Context(), f.ask(scope{catalog: true}), nil)
+		f.Await(t.Context(), f.Request(Scope{Catalog: true}), nil)
 		time.Sleep(time.Minute)
-		require.True(t, f.isBehind())
+		require.True(t, f.IsBehind())
 		f.down.Store(false)
 		time.Sleep(2 * time.Second)
-		require.False(t, f.isBehind())
+		require.False(t, f.IsBehind())
 		require.EqualValues(t, 1, f.ofCatalog.Load())
 
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
 		require.Zero(t, f.write(ended))
-		require.True(t, f.isBehind())
+		require.True(t, f.IsBehind())
 		require.Positive(t, f.write(t.Context()), "other writes still wait")
-		require.False(t, f.isBehind())
+		require.False(t, f.IsBehind())
 	})
 }
 
@@ -114,9 +119,9 @@ func TestFailingBarriersEndWithTheBound(t *testing.T) {
 	withFollower(t, func(t *testing.T, f *follower) {
 		f.down.Store(true)
 		f.write(t.Context())
-		require.True(t, f.unconfirmed.Since(time.Hour))
+		require.True(t, f.unconfirmed.since(time.Hour))
 		time.Sleep(time.Hour + time.Minute)
-		require.False(t, f.isBehind() || f.unconfirmed.Since(time.Hour))
+		require.False(t, f.IsBehind())
 		sent := f.sent.Load()
 		time.Sleep(time.Hour)
 		require.Equal(t, sent, f.sent.Load())

@@ -1,16 +1,18 @@
-// Package compound is for values that are made from parts: other cached values, or the markers of queries. It records the parts during a load,
-// checks them at each hit, and notices when that does not pay.
+// Package deps keeps a value from outliving what it was made from: other cached values, or the markers of the rows that
+// a query has read. These are its parts.
+//
+// During a load, a Recorder notes the key and a digest of each part, and stores that list with the value. At each hit,
+// a Check reads the parts again, and rejects the value if one has changed.
 //
 // Writers know nothing of this. Tags on the value would save the check, but are not safe:
 //
-//	1: W commits under an intent on the part. 2: it dies before it invalidates the tag. 3: the value stays old.
-package compound
+//	1: W commits under an intent on the part. 2: W dies before it invalidates the tag. 3: the value stays old.
+package deps
 
 import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,21 +22,15 @@ import (
 	"github.com/leasecache/leasecache/internal/parts"
 )
 
-// Checker compares lists of parts with the cache. A hit should neither move its parts nor wait for a second round trip, so it remembers what it
-// has seen. Whatever it forgets costs only time.
+// Checker reads the parts of one client's values. A hit should neither fetch its parts nor wait for a second round trip,
+// so the Checker remembers what it has seen. Whatever it forgets costs only time.
 type Checker struct {
-	Config
-	Memory Memory
-	Near   Near
-	// AlwaysCache is for tests of coherence, which write so often that no query would be worth caching.
-	AlwaysCache bool
-	Unconfirmed Unconfirmed
+	config Config
 
 	seen         *recent.Map[seenPart] // by the key of a part
 	lists        *recent.Map[partList] // the last list of a value, by its key
 	announcement atomic.Pointer[announcementCopy]
 	databases    databases
-	lives        func() *lifeTable
 }
 
 // Config is what a Checker needs of its client.
@@ -43,7 +39,7 @@ type Config struct {
 	Addrs          []string
 	Namespace      string
 	RequestTimeout time.Duration
-	NearBytes      int
+	Generation     *atomic.Uint64 // see local.Near
 	Warnings       *warning.Log
 	// LateLease releases a lease whose reader has left.
 	LateLease routing.LateReply
@@ -51,13 +47,8 @@ type Config struct {
 	EndDoubt func(ctx context.Context, key string) bool
 }
 
-// Near is what the near copies of a client's caches share.
-type Near struct {
-	Free       atomic.Int64  // bytes
-	Generation atomic.Uint64 // a copy is void if this has changed since before its request
-}
-
-// seenPart is the digest of a value that a check has fetched. While the key's value has that identity, it need not be fetched again.
+// seenPart is the digest of a value that a check has fetched. While the key's value has that identity, the value
+// need not be fetched again.
 type seenPart struct {
 	identity Identity
 	digest   parts.Digest
@@ -78,21 +69,24 @@ const (
 
 // NewChecker returns the Checker for a client.
 func NewChecker(config Config) *Checker {
-	c := &Checker{
-		Config: config,
+	return &Checker{
+		config: config,
 		seen:   recent.New(seenBytes, func(seenPart) int { return 0 }),
 		lists:  recent.New(listBytes, func(l partList) int { return 2*len(l.stored) + 16*len(l.keys) }),
-		lives:  sync.OnceValue(func() *lifeTable { return new(lifeTable) }),
 	}
-	c.Near.Free.Store(int64(config.NearBytes))
-	c.Memory.init(c)
-	return c
 }
 
 // SharesKeys reports whether another client has the same cluster and namespace.
 func (c *Checker) SharesKeys(other *Checker) bool {
-	first, second := c.Router.LastCluster(), other.Router.LastCluster()
-	return c.Namespace == other.Namespace && (slices.Equal(c.Addrs, other.Addrs) || first != nil && second != nil && first.ID == second.ID)
+	if c.config.Namespace != other.config.Namespace {
+		return false
+	}
+	if slices.Equal(c.config.Addrs, other.config.Addrs) {
+		return true
+	}
+	ours := c.config.Router.LastCluster()
+	theirs := other.config.Router.LastCluster()
+	return ours != nil && theirs != nil && ours.ID == theirs.ID
 }
 
 func parseList(stored []byte) partList {

@@ -1,4 +1,4 @@
-package compound
+package deps
 
 import (
 	"context"
@@ -28,12 +28,13 @@ type placedList struct {
 const inCopy = -1
 
 func (c *Checker) newBatch() batch {
-	return batch{checker: c, generation: c.Near.Generation.Load()}
+	return batch{checker: c, generation: c.config.Generation.Load()}
 }
 
 func (b *batch) add(list partList) placedList {
 	places := make([]int, len(list.keys))
-	b.parts, b.seen = slices.Grow(b.parts, len(places)), slices.Grow(b.seen, len(places))
+	b.parts = slices.Grow(b.parts, len(places))
+	b.seen = slices.Grow(b.seen, len(places))
 	for i, key := range list.keys {
 		if key == reserved.AnnouncementKey && b.checker.copy().covers(list.digests[i]) {
 			places[i] = inCopy
@@ -58,18 +59,22 @@ func (b *batch) place(key string) int {
 	} else if seen.identity.Token != 0 {
 		part.Want = WantIdentity
 	}
-	b.parts, b.seen = append(b.parts, part), append(b.seen, seen)
+	b.parts = append(b.parts, part)
+	b.seen = append(b.seen, seen)
 	return len(b.parts) - 1
 }
 
-// complete follows the reads. It fetches the parts that have a new identity, so that seen has the digest of each part that exists.
+// complete follows the reads. It fetches the parts that have a new identity, so that seen has the digest of each
+// part that exists.
 func (b *batch) complete(ctx context.Context) {
 	b.completed = true
 	var fetches []Part
 	var places []int
 	for i := range b.parts {
-		if now := &b.parts[i]; now.Err == nil && now.Want == WantIdentity && now.Identity != b.seen[i].identity {
-			fetches, places = append(fetches, Part{Key: now.Key}), append(places, i)
+		now := &b.parts[i]
+		if now.Err == nil && now.Want == WantIdentity && now.Identity != b.seen[i].identity {
+			fetches = append(fetches, Part{Key: now.Key})
+			places = append(places, i)
 		}
 	}
 	if len(fetches) > 0 {
@@ -79,7 +84,8 @@ func (b *batch) complete(ctx context.Context) {
 		}
 	}
 	for i := range b.parts {
-		switch now := &b.parts[i]; {
+		now := &b.parts[i]
+		switch {
 		case now.Err != nil:
 		case now.Want == WantCopy:
 			b.announced = b.checker.keepCopy(now, b.generation)
@@ -90,7 +96,8 @@ func (b *batch) complete(ctx context.Context) {
 	}
 }
 
-// judge gives a hit its verdict. A changed part outweighs a part that is in doubt, because the new value may not have the doubtful part.
+// judge gives a hit its verdict. A changed part outweighs a part that is in doubt, because the new value
+// may not have the doubtful part.
 func (b *batch) judge(h *Hit, list *placedList) {
 	if len(list.keys) == 0 {
 		h.Reject(Format)
@@ -99,7 +106,8 @@ func (b *batch) judge(h *Hit, list *placedList) {
 		if i == inCopy {
 			continue
 		}
-		switch now := &b.parts[i]; {
+		now := &b.parts[i]
+		switch {
 		case now.Want == WantCopy && b.announced.covers(list.digests[n]):
 		case now.Want != WantCopy && now.Err == nil && b.seen[i].digest == list.digests[n]:
 		case now.Err != nil && now.Err != ErrAbsent:

@@ -1,0 +1,86 @@
+package deps
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/leasecache/leasecache/client/internal/base"
+	"github.com/leasecache/leasecache/internal/parts"
+)
+
+// Kind is what a client has learned about the parts of one kind of values.
+type Kind struct {
+	Name string
+
+	checker    *Checker
+	hasParts   atomic.Bool
+	hasQueries atomic.Bool
+}
+
+// NewKind returns a kind of which nothing is known yet.
+func (c *Checker) NewKind(name string) *Kind { return &Kind{Name: name, checker: c} }
+
+// HasQueries reports whether a loader of the kind has run cached queries.
+func (k *Kind) HasQueries() bool { return k.hasQueries.Load() }
+
+// Source is one loader of a Kind.
+type Source struct {
+	*Kind
+	Version     uint16 // of its values. A value with a higher version stays for the release that has stored it
+	Batches     bool   // the loader takes many keys at once
+	IgnoreParts bool
+
+	database atomic.Value // the Database of its last load with cached queries
+}
+
+// Recording returns a loader that calls load, and adds to each value the parts that load has read. checked has the
+// parts that the reader has just found in the cache, and may be nil.
+func (s *Source) Recording(load base.Loader, checked parts.List) base.Loader {
+	return recording{source: s, load: load, checked: checked}.run
+}
+
+type recording struct {
+	source  *Source
+	load    base.Loader
+	checked parts.List
+}
+
+// smallBatch is the size of a batch with many parts. Each row has the parts of all rows, so the space grows with the
+// square of the size.
+const smallBatch = 64
+
+func (l recording) run(ctx context.Context, keys []string) ([]base.Result, error) {
+	if len(keys) > 1 && !l.source.Batches {
+		return l.runInChunks(ctx, keys, 1)
+	}
+	if l.source.IgnoreParts {
+		return l.load(context.WithValue(ctx, recorderKey{}, nil), keys)
+	}
+	r := newRecorder(l, RecorderOf(ctx), keys)
+	results, err := l.load(context.WithValue(ctx, recorderKey{}, r), keys)
+	if results == nil {
+		return nil, err
+	}
+	if len(keys) > smallBatch && r.Count() > 2*smallBatch {
+		return l.runInChunks(ctx, keys, smallBatch)
+	}
+	for i, key := range keys {
+		r.complete(key, &results[i])
+		err = cmp.Or(err, results[i].Err)
+	}
+	return results, err
+}
+
+func (l recording) runInChunks(ctx context.Context, keys []string, size int) (all []base.Result, firstErr error) {
+	for chunk := range slices.Chunk(keys, size) {
+		results, err := l.run(ctx, chunk)
+		if results == nil || ctx.Err() != nil {
+			return nil, cmp.Or(err, ctx.Err())
+		}
+		all = append(all, results...)
+		firstErr = cmp.Or(firstErr, err)
+	}
+	return all, firstErr
+}
