@@ -122,6 +122,13 @@ func (c *Copy) Next() (batch []byte, more bool) {
 	return c.batch, !c.complete || gains
 }
 
+// CountEmptyBatch says that the receiver gets a numbered batch without values.
+func (c *Copy) CountEmptyBatch() {
+	c.s.bucket.mu.Lock()
+	defer c.s.bucket.mu.Unlock()
+	c.batches++
+}
+
 // Undelivered says that the receiver may lack the last batch. It adopts no values then.
 func (c *Copy) Undelivered() {
 	c.s.bucket.mu.Lock()

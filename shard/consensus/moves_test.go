@@ -247,11 +247,12 @@ func TestSchedule_R15_TheReceiverIsUnreachable(t *testing.T) {
 
 // oneBatch is Values that call its functions.
 type oneBatch struct {
-	next, undelivered func()
-	changes           func(send func([]byte) error) []byte
+	next, undelivered, empty func()
+	changes                  func(send func([]byte) error) []byte
 }
 
 func (b oneBatch) Next() ([]byte, bool) { b.next(); return []byte("batch"), false }
+func (b oneBatch) CountEmptyBatch()     { b.empty() }
 func (oneBatch) Hurry()                 {}
 func (b oneBatch) Undelivered()         { b.undelivered() }
 
@@ -280,6 +281,36 @@ func TestTheHostLearnsOfAnUndeliveredBatch(t *testing.T) {
 		source.host.values = nil
 		o.mu.Unlock()
 	})
+}
+
+// The receiver counts the times to live from the batch before. After a long wait for the pacer, locks would expire early.
+func TestAnEmptyBatchFollowsALongWait(t *testing.T) {
+	for bytesAhead, wantEmpty := range map[int]int32{0: 0, 1 << 20: 1} {
+		bubble.Test(t, func(t *testing.T) {
+			o := newObserver(t)
+			leader, source, target := trio(t, o.threeOn(newNetwork()))
+			id := source.anyShard(t)
+			at := source.shard(id)
+			var empty, emptyBefore atomic.Int32
+			o.mu.Lock()
+			source.host.values = oneBatch{
+				empty: func() { empty.Add(1) },
+				next:  func() { emptyBefore.Store(empty.Load()) },
+				changes: func(func([]byte) error) []byte {
+					o.mu.Lock()
+					defer o.mu.Unlock()
+					source.host.values = nil
+					return []byte{byte(at.Epoch)}
+				},
+			}
+			o.mu.Unlock()
+			source.pacer.wait()
+			source.pacer.charge(bytesAhead)
+			o.plan(leader, source, target, id)
+			o.eventually("the shard has moved", 2*readyLimit, func() bool { return o.hasHandover(id, at.Epoch) })
+			require.Equal(t, wantEmpty, emptyBefore.Load())
+		})
+	}
 }
 
 // R23: the last changes do not arrive in time. The shard moves all the same.

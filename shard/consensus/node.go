@@ -57,7 +57,7 @@ type Node struct {
 	crashes  crashes
 	// imports has what other nodes have handed over to this node.
 	imports imports
-	pacer   pacer
+	pacer   *pacer
 
 	// For warm restarts: the mark of the former process; the session whose shards no other node could take
 	// in the drain; the one that must not be released.
@@ -128,7 +128,7 @@ func Open(cfg Config) (*Node, error) {
 		cfg: cfg, id: id, lock: lock, locked: time.Now(),
 		agentWake: make(chan struct{}, 1), leaderWake: make(chan struct{}, 1), membersWake: make(chan struct{}, 1), commitWake: make(chan struct{}, 1),
 		claimed: make(chan claim, 1), entered: make(chan struct{}), started: make(chan struct{}), ended: make(chan struct{}), drain: make(chan struct{}), drained: make(chan struct{}), stop: make(chan struct{}), done: make(chan struct{}),
-		removal: newRemoval(), releases: releases{of: make(map[string]release)}, pacer: pacer{turn: make(chan struct{}, 1)},
+		removal: newRemoval(), releases: releases{of: make(map[string]release)}, pacer: newPacer(cfg.MoveRate),
 	}
 	if err := n.beginWith(former); err != nil {
 		return nil, errors.Join(err, lock.Close())

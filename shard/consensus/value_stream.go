@@ -25,26 +25,20 @@ type valueStream struct {
 	to     shard.Session
 	node   string
 	values Values
-	number uint64 // of the latest batch
+	number uint64    // of the latest batch
+	taken  time.Time // when the receiver took it, or was ready
 	cancel context.CancelFunc
 	enough atomic.Bool // no more batches shall begin
 }
 
-// pacer makes the streams of a node take turns, so that together they use one core at most, and keep to
-// Config.MoveRate.
-type pacer struct {
-	turn chan struct{} // of capacity 1; guards next
-	next time.Time
-}
-
-// paceSlack is how far streams may be ahead of the rate, or catch up, because shorter sleeps are not exact.
-const paceSlack = 2 * time.Millisecond
+// maxPause is how long after the last batch the next one may be made. Its values expire so much earlier.
+const maxPause = 100 * time.Millisecond
 
 func (a *agent) startStream(m *move, values Values) {
 	if a.draining {
 		values.Hurry()
 	}
-	m.stream = &valueStream{n: a.n, of: m.of, to: m.to, node: m.node, values: values}
+	m.stream = &valueStream{n: a.n, of: m.of, to: m.to, node: m.node, values: values, taken: time.Now()}
 	a.runStream(m, m.stream.sendValues)
 }
 
@@ -69,11 +63,12 @@ func (a *agent) runStream(m *move, step func(context.Context) partReply) {
 func (s *valueStream) sendValues(ctx context.Context) partReply {
 	for more := true; more && ctx.Err() == nil; {
 		var batch []byte
-		batch, more = s.next(ctx)
-		if len(batch) == 0 {
-			continue
+		var err error
+		batch, more, err = s.next(ctx)
+		if len(batch) > 0 {
+			err = s.send(ctx, batch, time.Now().Add(readyLimit))
 		}
-		if err := s.send(ctx, batch, time.Now().Add(readyLimit)); err != nil {
+		if err != nil {
 			s.values.Undelivered()
 			return partReply{verdict: refused, reason: err.Error()}
 		}
@@ -103,26 +98,26 @@ func (s *valueStream) sendChanges(ctx context.Context) partReply {
 	return partReply{handover: handover}
 }
 
-func (s *valueStream) next(ctx context.Context) (batch []byte, more bool) {
-	p := &s.n.pacer
-	select {
-	case p.turn <- struct{}{}:
-		defer func() { <-p.turn }()
-	case <-ctx.Done():
-		return nil, false
+// next makes a batch when the pacer allows it. After a long wait, an empty batch first tells the receiver from when to count.
+func (s *valueStream) next(ctx context.Context) (batch []byte, more bool, err error) {
+	p := s.n.pacer
+	if !p.awaitTurn(ctx, &s.enough) {
+		return nil, false, nil
 	}
-	for time.Until(p.next) > paceSlack && !s.enough.Load() && ctx.Err() == nil {
-		time.Sleep(min(time.Until(p.next), retryAfter))
-	}
-	if s.enough.Load() {
-		return nil, false
-	}
-	if earliest := time.Now().Add(-paceSlack); p.next.Before(earliest) {
-		p.next = earliest
+	if time.Since(s.taken) <= maxPause {
+		defer p.endTurn()
+	} else {
+		p.charge(usualBatch) // the other streams go on during the round trip
+		defer p.charge(-usualBatch)
+		p.endTurn()
+		s.values.CountEmptyBatch()
+		if err := s.send(ctx, nil, time.Now().Add(readyLimit)); err != nil {
+			return nil, false, err
+		}
 	}
 	batch, more = s.values.Next()
-	p.next = p.next.Add(time.Duration(len(batch)) * time.Second / time.Duration(s.n.cfg.MoveRate))
-	return batch, more
+	p.charge(len(batch))
+	return batch, more, nil
 }
 
 var errBatchLate = errors.New("the receiver did not take them in time")
@@ -143,6 +138,7 @@ func (s *valueStream) send(ctx context.Context, batch []byte, deadline time.Time
 		case r := <-replies:
 			switch r.verdict {
 			case partAccepted:
+				s.taken = time.Now()
 				return nil
 			case refused:
 				return fmt.Errorf("the receiver refused them: %s", r.reason)

@@ -182,7 +182,7 @@ func (ed *Editor) concat(cur *lease.Current, mode byte, matches bool) lease.Edit
 // changedItem returns the old item with the value in scratch.
 func (ed *Editor) changedItem(old *lease.Item) lease.Item {
 	ed.tags = append(ed.tags[:0], old.Tags...)
-	return lease.Item{Flags: old.Flags, Expires: old.Expires, Value: ed.scratch, Tags: ed.tags, CAS: ed.newCAS()}
+	return lease.Item{Flags: old.Flags, Expires: old.Expires, Value: ed.scratch, Tags: ed.tags, Filled: old.Filled, CAS: ed.newCAS()}
 }
 
 // count executes incr, decr and ma.

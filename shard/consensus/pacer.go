@@ -1,0 +1,63 @@
+package consensus
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// paceSlack is how far streams may be ahead of the rate, or catch up, because shorter sleeps are not exact.
+	paceSlack = 2 * time.Millisecond
+	// usualBatch stands for the bytes of a batch that is not made yet.
+	usualBatch = 64 << 10
+)
+
+// pacer makes the value streams of a node take turns, so that together they use about one core, and keep to Config.MoveRate.
+type pacer struct {
+	rate int64
+	turn chan struct{} // of capacity 1
+
+	mu   sync.Mutex
+	next time.Time // when the rate allows a batch
+}
+
+func newPacer(rate int64) *pacer { return &pacer{rate: rate, turn: make(chan struct{}, 1)} }
+
+// awaitTurn returns false, without the turn, if the context ends or enough is set.
+func (p *pacer) awaitTurn(ctx context.Context, enough *atomic.Bool) bool {
+	select {
+	case p.turn <- struct{}{}:
+	case <-ctx.Done():
+		return false
+	}
+	for !enough.Load() && ctx.Err() == nil {
+		wait := p.wait()
+		if wait <= paceSlack {
+			return true
+		}
+		time.Sleep(min(wait, retryAfter))
+	}
+	p.endTurn()
+	return false
+}
+
+func (p *pacer) endTurn() { <-p.turn }
+
+// wait returns the time until the rate allows a batch. Unused time is not saved up.
+func (p *pacer) wait() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if earliest := time.Now().Add(-paceSlack); p.next.Before(earliest) {
+		p.next = earliest
+	}
+	return time.Until(p.next)
+}
+
+// charge counts bytes against the rate. A negative number takes a charge back.
+func (p *pacer) charge(bytes int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.next = p.next.Add(time.Duration(bytes) * time.Second / time.Duration(p.rate))
+}
