@@ -21,8 +21,7 @@ help: ## list the targets
 build: ## build leasecached and leasectl into bin/
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl
 
-run: ## build and run a one-node server on loopback, ports 11211 to 11213, or with ARGS="--listen 127.0.0.1:21211 --admin 127.0.0.1:21212 --cluster 127.0.0.1:21213"; ctrl-C stops it
-	$(GO) build -o $(BIN)/ ./cmd/leasecached
+run: build ## build and run a one-node server on loopback, ports 11211 to 11213, or with ARGS="--listen 127.0.0.1:21211 --admin 127.0.0.1:21212 --cluster 127.0.0.1:21213"; ctrl-C stops it
 	$(BIN)/leasecached $(ARGS)
 
 demo: build ## count stale reads in front of SQLite: with a plain cache, with leases, and with Update

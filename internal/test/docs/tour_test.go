@@ -93,11 +93,11 @@ func (r *tour) awaitTable(offset int, pattern string) {
 func (r *tour) run(command string) (output string) {
 	printed := r.terminal.String()
 	switch command {
-	case "kill -9 PID":
+	case "kill -9 NODE_PID":
 		owner := r.find(`(n\d) +granted`, r.run("bin/leasectl trace price:7"))
 		r.kill(r.find(owner+` +\S+ +\S+ +(\d+)`, printed), syscall.SIGKILL)
 		r.awaitTable(len(printed), `alive +512\n(.+\n)?.* alive +512\n`)
-	case "kill -USR1 PID":
+	case "kill -USR1 CLUSTER_PID":
 		r.kill(r.find(`kill -USR1 (\d+)`, printed), syscall.SIGUSR1)
 		r.awaitTable(len(printed), balanced)
 	default:
