@@ -12,7 +12,10 @@ const module = "github.com/leasecache/leasecache"
 
 // pure are the packages whose rules must be the same in a test, in a model and in a server: the caller passes time and
 // random numbers, and they read and write nothing.
-var pure = []string{module + "/protocol", module + "/lease", module + "/shard", module + "/shard/control", module + "/shard/placement", module + "/server/admin/diagnosis"}
+var pure = []string{
+	module + "/protocol", module + "/lease", module + "/shard", module + "/shard/control", module + "/shard/placement",
+	module + "/server/admin/diagnosis", module + "/client/internal/admission",
+}
 
 var sqlDrivers = []string{"modernc.org/sqlite", "github.com/jackc/pgx", "github.com/lib/pq", "github.com/go-sql-driver/mysql"}
 
