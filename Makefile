@@ -90,10 +90,13 @@ fuzz: ## fuzz every target for FUZZTIME each (10s), or those in the directories 
 	  $(GOTEST) -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) $$pkg </dev/null || exit 1; \
 	done
 
+# With RTT=1ms, each round trip over loopback takes that long. It needs root.
+DISTANT = $(if $(RTT),$(GO) run ./internal/test/distant $(RTT))
+
 # Only a full run writes the page in docs/. A quick one writes to bin/bench.
 BENCH     ?= full
-bench: ## measure beside memcached and Valkey or Redis, into docs/reference/benchmarks.md; BENCH=quick takes only minutes
-	$(GO) run ./internal/test/bench -mode $(BENCH)
+bench: ## measure beside memcached and Valkey or Redis, into docs/reference/benchmarks.md; BENCH=quick takes only minutes, and so does RTT=1ms, which delays packets
+	$(DISTANT) $(GO) run ./internal/test/bench -mode $(if $(RTT),quick,$(BENCH))
 
 # As many runs of each as benchstat wants, and short ones.
 MICRO     := $(GOTEST) -run '^$$' -bench . -benchmem -count 6 -benchtime 200ms ./protocol ./lease ./internal/storage/memory ./server ./server/internal/command
@@ -166,9 +169,9 @@ MARIADB   :=
 LOGS      :=
 ONLY      :=
 
-torture: ## search for stale reads under load and faults, for MINUTES (1); SEED= repeats the choices of a run. internal/test/torture/README.md
+torture: ## search for stale reads under load and faults, for MINUTES (1); SEED= repeats the choices of a run, and RTT=1ms delays packets. internal/test/torture/README.md
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl ./internal/test/torture
-	exec env $(IN_MEMORY) $(BIN)/torture -minutes $(MINUTES) -seed $(SEED) -leasectl $(BIN)/leasectl -server '$(SERVER)'$(if $(BYPASS), -bypass=$(BYPASS))$(if $(MARIADB), -mariadb=$(MARIADB))$(if $(LOGS), -logs '$(LOGS)')$(if $(ONLY), -only '$(ONLY)')
+	exec env $(IN_MEMORY) $(DISTANT) $(BIN)/torture -minutes $(MINUTES) -seed $(SEED) -leasectl $(BIN)/leasectl -server '$(SERVER)'$(if $(BYPASS), -bypass=$(BYPASS))$(if $(MARIADB), -mariadb=$(MARIADB))$(if $(LOGS), -logs '$(LOGS)')$(if $(ONLY), -only '$(ONLY)')
 
 check: lint apidiff mutants models transports simulations unraced timed short-fuzz demos ## run lint, apidiff, mutants, models, other transports, simulations, unraced tests, promised times, a short fuzz, the demo on SQLite and PostgreSQL
 
