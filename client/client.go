@@ -74,7 +74,6 @@ type Client struct {
 	checker  *deps.Checker
 	policy   admission.Policy
 	memory   *local.Memory
-	near     local.Near
 	shared   sync.Map     // see hook.Client.Share
 	followed sync.Map     // the kinds, as in keys, whose fills are only for keys that a follower covers
 	resolver atomic.Value // a hook.KeyResolver, once the client has a typed cache
@@ -95,12 +94,10 @@ func New(o Options) (*Client, error) {
 	c.reads.c, c.hookHandle = c, hook.NewHandle(hooks{c})
 	c.router, c.lateLease = routing.New(c.routingConfig()), c.releaseLateLease
 	c.checker = deps.NewChecker(deps.Config{
-		Router: c.router, Addrs: o.Addrs, Namespace: o.Namespace, RequestTimeout: o.RequestTimeout, Generation: &c.near.Generation,
+		Router: c.router, Addrs: o.Addrs, Namespace: o.Namespace, RequestTimeout: o.RequestTimeout,
 		Warnings: warnings, LateLease: c.lateLease, EndDoubt: c.endDoubt,
 	})
-	c.memory = local.New(c.checker, local.Config{
-		Router: c.router, Namespace: o.Namespace, RequestTimeout: o.RequestTimeout, NearBytes: o.NearBytes, Near: &c.near,
-	})
+	c.memory = local.New(local.Config{Checker: c.checker, Bytes: o.NearBytes, RequestTimeout: o.RequestTimeout, Admit: c.admitCopy})
 	c.policy.SeldomHits = func(kind, reason string) {
 		_ = warnings.Warn(warning.SeldomHits, kind, errors.New(reason)) // the program is correct, so even a strict client goes on
 	}
@@ -142,7 +139,6 @@ var (
 // most half a second. It then closes all connections and waits for the client's goroutines. Requests that are still under
 // way, and later ones, fail with ErrClosed. It may be called more than once.
 func (c *Client) Close() error {
-	defer c.near.Generation.Add(1)
 	c.router.Close(func() {
 		if !c.closing.Swap(true) {
 			c.giveLeasesBack()

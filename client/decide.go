@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/base"
+	"github.com/leasecache/leasecache/client/internal/claims"
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/checksum"
@@ -33,6 +34,7 @@ func (k *call) init(ctx context.Context, c *Client, loader base.Loader, o *getOp
 	k.c, k.ctx, k.loader, k.o, k.came = c, ctx, loader, *o, came
 	if o.typed != nil {
 		k.check.Source = o.typed.Source
+		k.check.WantsCopies = o.typed.WantsCopies && c.o.NearBytes > 0
 	}
 }
 
@@ -43,6 +45,7 @@ type decision struct {
 
 	reply      LeaseResult
 	verdict    deps.Hit // if the reply is a hit
+	claim      claims.Claim
 	rejections int
 	impatient  bool // see hook.ErrRival
 	waited     bool // the reply is from the load of another client
@@ -116,10 +119,6 @@ func (k *call) reject(r *reader) (decided bool) {
 	if r.event.Cause == "" {
 		r.event.Cause, r.event.Part = cause, r.verdict.Part
 	}
-	if g := k.o.grant(); g != nil {
-		g.End = time.Time{}
-		g.Refused()
-	}
 	if res.Won && !r.verdict.Keep {
 		res.Status = Leased
 		return k.decideOne(r)
@@ -157,6 +156,7 @@ func (k *call) ask(readers []*reader, limit time.Duration) {
 	}
 	for i, r := range readers {
 		r.reply, r.err = LeaseResult{}, items[i].Err
+		r.claim = items[i].Claim()
 		if r.err == nil {
 			r.reply, r.err = leaseResult(items[i].On, r.key, &items[i].Reply, sent)
 		}
@@ -166,8 +166,8 @@ func (k *call) ask(readers []*reader, limit time.Duration) {
 func (k *call) requests(readers []*reader) []routing.Item {
 	options := k.o.read(k.c.o.Fencer != nil)
 	usual := k.c.readRequest("", &options, flagsValue)
-	if k.o.typed != nil && k.o.typed.InMemory {
-		usual.Echo.Flags = flagsAll // for the time to live
+	if k.check.WantsCopies {
+		usual.Echo.Flags = flagsAll // for the version
 	}
 	items := make([]routing.Item, len(readers))
 	for i, r := range readers {
@@ -179,7 +179,7 @@ func (k *call) requests(readers []*reader) []routing.Item {
 		if r.older {
 			req.Unusable, req.HasRefresh, req.RefreshBelow = 0, true, maxRefresh
 		}
-		items[i] = routing.Item{Request: req, Key: []byte(r.key), Late: k.c.lateLease}
+		items[i] = routing.Item{Request: req, Key: []byte(r.key), Late: k.c.lateLease, WantsCopy: k.check.WantsCopies}
 	}
 	return items
 }

@@ -25,11 +25,6 @@ func (f *firstRead) do(ctx context.Context, c *Client, key string, o *getOptions
 	f.prepare(ctx, c, key, o)
 	rep := f.Send(ctx, key, c.lateLease)
 	f.hit = rep != nil && plainHit(rep) && !rep.Won
-	if g := o.grant(); g != nil && f.hit && rep.NearMillis > 0 {
-		g.End = f.Began.Add(time.Duration(rep.NearMillis) * time.Millisecond)
-	} else if g != nil {
-		g.Refused()
-	}
 	if f.hit {
 		f.data, f.flags = rep.Value, rep.Flags
 		f.Accept(ctx)
@@ -43,7 +38,6 @@ func (f *firstRead) prepare(ctx context.Context, c *Client, key string, o *getOp
 	*r = protocol.Request{}
 	r.Key, r.Echo.Flags = append(own.Room[:0], key...), flagsValue
 	c.setRead(r, &read)
-	r.Near = o.grant() != nil
 	f.Prepare(ctx, c.router, r)
 	f.peek = r.Peek
 }

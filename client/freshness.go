@@ -10,6 +10,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/loglimit"
@@ -75,10 +76,11 @@ type freshness struct {
 
 // sampledHit is a hit that is to be compared.
 type sampledHit struct {
-	ctx      context.Context
-	key      string
-	load     base.Loader  // nil if the hit cannot be compared
-	inMemory *deps.Source // nil unless it came from the client's memory
+	ctx    context.Context
+	key    string
+	load   base.Loader  // nil if the hit cannot be compared
+	copy   *local.Copy  // nil unless it came from the client's memory
+	source *deps.Source // of the copy
 }
 
 // oldValue is a value that differed from the database.
@@ -195,18 +197,20 @@ func (f *freshness) compare(h sampledHit) {
 	}
 }
 
-// read returns what a reader would get from the place of the hit. A result in memory has no parts.
+// read returns what a reader would get from the place of the hit. A copy has no parts.
 func (f *freshness) read(h sampledHit) (LeaseResult, error) {
 	c, ctx := f.c, f.c.router.Context()
-	if h.inMemory == nil {
+	if h.copy == nil {
 		return c.Peek(ctx, h.key)
 	}
-	c.checker.ReadMarkers(ctx) // it renews the copy of the announcement
-	kept := c.memory.Find(ctx, h.inMemory, h.key, time.Now())
-	if kept == nil {
+	if h.source.HasQueries() {
+		c.checker.ReadMarkers(ctx) // it renews the copy of the announcement
+	}
+	if !c.memory.Confirms(ctx, h.source, h.copy, time.Now()) {
 		return LeaseResult{Status: Empty}, nil
 	}
-	return LeaseResult{Status: Hit, Value: []byte(kept.Stored()), Version: kept.Version}, nil
+	flags, data := h.copy.Value.Stored()
+	return LeaseResult{Status: Hit, Value: []byte(data), Flags: flags, Version: h.copy.Version}, nil
 }
 
 // load calls the loader as a read does that misses, but never takes the result of another reader, which may come from the

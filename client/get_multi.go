@@ -180,7 +180,7 @@ func (m *multi) count() {
 func (m *multi) readAll(keys []string) {
 	c, limit := m.c, m.c.o.RequestTimeout
 	read := m.o.read(c.o.Fencer != nil)
-	if !m.o.source && !m.o.direct && c.mayList(&read, len(keys)) {
+	if !m.o.source && !m.o.direct && !m.check.WantsCopies && c.mayList(&read, len(keys)) {
 		keys, limit = c.router.ReadLists(m.ctx, c.readRequest("", &read, flagsValue), keys, c.lateLease, m.listed)
 	}
 	listed := len(m.replied)

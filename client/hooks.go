@@ -40,8 +40,6 @@ func (h hooks) Policy() *admission.Policy { return &h.c.policy }
 
 func (h hooks) Memory() *local.Memory { return h.c.memory }
 
-func (h hooks) Near() *local.Near { return &h.c.near }
-
 func (h hooks) Namespace() string { return h.c.o.Namespace }
 
 func (h hooks) UsesTestCache() bool {
@@ -58,11 +56,6 @@ func (h hooks) NewKind(name, statement string, coldLoads int64) (*deps.Kind, *ad
 	h.c.stats.kinds.reports.Store(h.c.o.MapEvery >= 0)
 	account := h.c.stats.kinds.declare(name, statement)
 	return h.c.checker.NewKind(name), h.c.policy.NewKind(name, coldLoads, account)
-}
-
-func (h hooks) CopyCounter(kind string) func(context.Context) {
-	counts := h.c.stats.kinds.of(kind)
-	return func(ctx context.Context) { h.c.countCopy(ctx, kind, counts) }
 }
 
 func (h hooks) CountDirect(ctx context.Context, kind, cause string, began time.Time, err error) {

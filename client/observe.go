@@ -184,15 +184,6 @@ func (c *Client) countRead(ctx context.Context, e *ReadEvent, came time.Time) {
 	}
 }
 
-// countCopy is countRead for a hit in this process.
-func (c *Client) countCopy(ctx context.Context, kind string, counts *kindCounters) {
-	counts.copyHits.add()
-	c.reportSoon(counts)
-	if list := c.observers.Load(); list != nil {
-		list.read(ctx, ReadEvent{Result: ReadCopy, Kind: kind, Keys: 1})
-	}
-}
-
 func (list observers) freshness(ctx context.Context, key string, staleFor time.Duration) {
 	for i := range list {
 		if fn := list[i].Freshness; fn != nil {

@@ -19,9 +19,6 @@ import (
 // Read implements hook.Client.
 func (h hooks) Read(ctx context.Context, read *hook.Read) {
 	c, plan, came := h.c, read.Plan, time.Now()
-	if read.InMemory && c.serveFromMemory(ctx, read, came) {
-		return
-	}
 	if plan == admission.Undecided {
 		plan = planOf(ctx, read, came)
 	}
@@ -47,29 +44,14 @@ func planOf(ctx context.Context, read *hook.Read, now time.Time) admission.Plan 
 	return plan
 }
 
-func (c *Client) serveFromMemory(ctx context.Context, read *hook.Read, came time.Time) bool {
-	key, source := read.Keys[0], read.Source
-	kept := c.memory.Find(ctx, source, key, came)
-	if kept == nil {
-		return false
-	}
-	read.Decoded = kept.Decoded
-	read.Payoff.NoteHit(key)
-	if f := c.sampler(ctx, key); f != nil {
-		f.offer(sampledHit{ctx: ctx, key: key, load: laterLoader(nil, read), inMemory: source})
-	}
-	c.countCopy(ctx, source.Name, c.stats.kinds.of(source.Name))
-	return true
-}
-
 func (c *Client) getTyped(ctx context.Context, key string, o *getOptions, came time.Time) base.Result {
 	k := c.newSingle(ctx, key, nil, o, came)
 	defer k.release()
-	r, mark := &k.reader, c.memory.Mark()
+	r := &k.reader
 	if !o.source {
 		k.check.Guess(key)
 	}
-	if o.direct || o.typed.InMemory || k.check.HasGuess() {
+	if o.direct || k.check.WantsCopies || k.check.HasGuess() {
 		k.ask([]*reader{r}, max(c.o.RequestTimeout-time.Since(came), c.o.RequestTimeout/2))
 	} else {
 		var first firstRead
@@ -77,11 +59,6 @@ func (c *Client) getTyped(ctx context.Context, key string, o *getOptions, came t
 		r.reply, r.err = first.result(ctx, c, key, o, k.came)
 	}
 	k.complete()
-	if left := r.reply.TTL - time.Second; o.typed.InMemory && r.event.Result == ReadHit && r.err == nil && left > 0 { // the node rounds the time up
-		c.memory.Keep(&r.verdict, o.typed.Decoded, r.reply.Version, mark, came.Add(left))
-	} else if o.typed.InMemory {
-		c.memory.Forget(key)
-	}
 	return base.Result{Value: base.Value(r.value), Err: r.err}
 }
 
@@ -178,6 +155,7 @@ func (k *call) record(r *reader) {
 		outer.Uncache()
 		return
 	}
+	k.offerCopy(r)
 	outer.Add(source, r.key, v)
 	uncacheable := !v.Cached && k.c.uncacheable.has(r.key)
 	if uncacheable {

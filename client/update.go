@@ -229,7 +229,7 @@ func margin(length time.Duration) time.Duration { return min(500*time.Millisecon
 func (c *Client) write(ctx context.Context, in Intents, write WriteFunc, o *updateOptions) error {
 	c.stats.updates.Add(1)
 	if in.missed != nil {
-		defer c.near.Generation.Add(1) // no node has let this write wait
+		defer c.router.VoidCopies() // no node has let this write wait
 		c.stats.withoutCache.Add(1)
 		in.missed.report.Keys = in.Without()
 	}

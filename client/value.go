@@ -106,14 +106,6 @@ func (c *Client) getOptions(opts []GetOption) getOptions {
 	return o
 }
 
-// grant returns nil unless the reader wants a near copy.
-func (o *getOptions) grant() *hook.Grant {
-	if o.typed == nil {
-		return nil
-	}
-	return o.typed.Grant
-}
-
 func (o *getOptions) read(canFence bool) LeaseOptions {
 	return LeaseOptions{Length: o.lease, Stale: o.stale, Refresh: o.refresh, CanFence: canFence}
 }

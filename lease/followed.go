@@ -64,6 +64,20 @@ func (f *Followed) provenUntil(key []byte) int64 {
 	return until
 }
 
+// UnprovenAt returns the prefixes whose proofs end before a time.
+func (f *Followed) UnprovenAt(at int64) (prefixes []string) {
+	s := f.state.Load()
+	if s == nil || at <= s.until {
+		return nil
+	}
+	for _, p := range s.prefixes {
+		if p.Until < at {
+			prefixes = append(prefixes, p.Prefix)
+		}
+	}
+	return prefixes
+}
+
 // ProofOf returns the end of the proof for the keys with a prefix, or 0 unless exactly that prefix is followed.
 func (f *Followed) ProofOf(prefix []byte) int64 {
 	s := f.state.Load()

@@ -78,6 +78,7 @@ func (c *composer) ownFlags(b []byte) []byte {
 		b = appendIf(b, c.Peek, 'p')
 		b = appendIf(b, c.CanFence, 'D')
 		b = appendIf(b, c.Near, 'N')
+		b = c.holder(b)
 		if c.Unusable != 0 {
 			b = appendFlag(b, 'U', c.Unusable)
 		}
@@ -123,15 +124,25 @@ func (c *composer) ownFlags(b []byte) []byte {
 		}
 		b = appendIf(b, c.Near, 'N')
 	case VerbLN:
-		if c.LeaseFor <= 0 {
-			c.fail("ln needs a duration")
+		if c.Leave && c.Holder == 0 {
+			c.fail("only a holder can leave")
 		}
+		b = c.holder(b)
+		b = appendIf(b, c.Near, 'N')
+		b = appendIf(b, c.Leave, 'X')
 		b = c.leaseFor(b)
 		if c.HasAck {
 			b = appendFlag(b, 'a', c.Ack)
 		}
 	}
 	return b
+}
+
+func (c *composer) holder(b []byte) []byte {
+	if c.Holder == 0 {
+		return b
+	}
+	return appendFlag(b, 'h', c.Holder)
 }
 
 func (c *composer) fill(b []byte) []byte {

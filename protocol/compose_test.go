@@ -42,6 +42,8 @@ func TestComposedLines(t *testing.T) {
 		"lm m7\r\n":               {Verb: VerbLM, MapVersion: 7, HasMapVersion: true},
 		"lm\r\n":                  {Verb: VerbLM},
 		"le a L9 e3000\r\n":       {Verb: VerbLE, Key: a, Token: 9, HasToken: true, LeaseFor: 3 * time.Second},
+		"ln a h7 N X\r\n":         {Verb: VerbLN, Key: a, Holder: 7, Near: true, Leave: true},
+		"lg a h7\r\n":             {Verb: VerbLG, Key: a, Holder: 7},
 		"ln a e3000 a12\r\n":      {Verb: VerbLN, Key: a, LeaseFor: 3 * time.Second, Ack: 12, HasAck: true},
 	} {
 		got, err := AppendRequest([]byte("before "), &r)
@@ -68,7 +70,7 @@ func TestComposeErrors(t *testing.T) {
 		{Verb: VerbLG, Key: a, Echo: Echo{Flags: []byte("O"), Opaque: evil}},
 		{Verb: VerbLD, Key: a, Echo: Echo{Flags: []byte("v")}}, {Verb: VerbLM, Echo: Echo{Flags: []byte("k")}},
 		{Verb: VerbLT, Key: evil}, {Verb: VerbLT, Key: []byte(strings.Repeat("t", 65))},
-		{Verb: VerbLS, Key: a}, {Verb: VerbLC, Key: a}, {Verb: VerbLA, Key: a}, {Verb: VerbLF, Key: a}, {Verb: VerbLN, Key: a},
+		{Verb: VerbLS, Key: a}, {Verb: VerbLC, Key: a}, {Verb: VerbLA, Key: a}, {Verb: VerbLF, Key: a}, {Verb: VerbLN, Key: a, Leave: true},
 		{Verb: VerbLA, Key: a, Nonce: []byte{}},
 		{Verb: VerbLW, Key: a, FencedWriter: true, OnTag: true}, {Verb: VerbLW, Key: a, Bounded: true, OnTag: true, Nonce: a}, {Verb: VerbLC, Key: a, OnTag: true}, {Verb: VerbLA, Key: a, OnTag: true},
 		{Verb: VerbLC, Key: []byte(strings.Repeat("t", 65)), OnTag: true, Nonce: a},

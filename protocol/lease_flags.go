@@ -156,3 +156,11 @@ func (p *Parser) nonce(arg []byte) {
 	}
 	p.req.Nonce = arg
 }
+
+func (p *Parser) holder(arg []byte) {
+	id, ok := parseUint(arg)
+	if !ok || id == 0 {
+		p.badArg('h')
+	}
+	p.req.Holder = id
+}

@@ -24,6 +24,8 @@ func (p *Parser) parseLG() {
 			r.CanFence = p.bare(flag, arg)
 		case 'N':
 			r.Near = p.bare(flag, arg)
+		case 'h':
+			p.holder(arg)
 		case 'U':
 			if r.Unusable, _ = parseUint(arg); r.Unusable == 0 {
 				p.badArg(flag)

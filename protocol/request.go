@@ -50,7 +50,7 @@ type Request struct {
 	HasRefresh   bool
 	Peek         bool   // p of lg
 	CanFence     bool   // D of lg: this reader can fence the source
-	Near         bool   // N of lg: ask for a near copy; of lu, for a lease
+	Near         bool   // N of lg: ask for a timed copy; of lu and ln, for a lease
 	Unusable     uint64 // U of lg: first drop the value if it has this checksum.Of; 0 is none
 
 	Followed  bool     // P of ls: store only if a rule of a follower covers the key
@@ -69,6 +69,8 @@ type Request struct {
 	MapVersion    uint64 // m of lm
 	HasMapVersion bool
 
-	Ack    uint64 // a of ln; of lu, the position
+	Ack    uint64 // a of ln and lu: the position
 	HasAck bool
+	Holder uint64 // h of lg and ln; 0 is none
+	Leave  bool   // X of ln
 }

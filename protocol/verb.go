@@ -49,7 +49,7 @@ const (
 	VerbLT       // invalidate a tag
 	VerbLF       // report a fence
 	VerbLM       // the map
-	VerbLN       // near session
+	VerbLN       // notices for a holder of copies
 	VerbLE       // extend a lease
 	VerbLP       // flush a prefix
 	VerbLU       // list the changes under a prefix

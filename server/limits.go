@@ -131,7 +131,7 @@ const mebibyte = 1 << 20
 func (s *Server) setMemory(bytes int64) error {
 	s.resizing.Lock()
 	defer s.resizing.Unlock()
-	other := nonValueMemory(s.cfg.Memory) + s.cfg.Disk.Memory()
+	other := s.otherMemory()
 	err := s.owner.Resize(bytes - other)
 	var refused *memory.BudgetError
 	if errors.As(err, &refused) {
@@ -146,6 +146,24 @@ func (s *Server) setMemory(bytes int64) error {
 	s.memory.Store(bytes)
 	s.log.Info("changed the memory limit", "bytes", bytes)
 	return nil
+}
+
+// otherMemory is the part of the limit that values do not get. The caller holds resizing.
+func (s *Server) otherMemory() int64 {
+	return nonValueMemory(s.cfg.Memory) + s.cfg.Disk.Memory() + s.forHolders
+}
+
+// holderShareOf: the table of copies in clients may take a sixteenth of the memory.
+const holderShareOf = 16
+
+// reserveForHolders takes that memory from the values as the table grows, so a node without holders loses none.
+func (s *Server) reserveForHolders(bytes int64) {
+	s.resizing.Lock()
+	defer s.resizing.Unlock()
+	s.forHolders = max(s.forHolders, bytes)
+	if err := s.owner.Resize(s.memory.Load() - s.otherMemory()); err != nil {
+		s.log.Debug("cannot take the memory for holders from the values", "bytes", bytes, "error", err)
+	}
 }
 
 // heldLimit returns how many bytes of replies are kept for a client that does not read them.

@@ -52,10 +52,11 @@ type Server struct {
 	losses  lossLog
 	traced  <-chan struct{} // closed after the last line for Config.Trace
 
-	memory    atomic.Int64 // Config.Memory, or the value of cache_memlimit
-	resizing  sync.Mutex
-	statsBase atomic.Pointer[statCounts]
-	resetting sync.Mutex
+	memory     atomic.Int64 // Config.Memory, or the value of cache_memlimit
+	resizing   sync.Mutex
+	forHolders int64 // bytes of memory; guarded by resizing
+	statsBase  atomic.Pointer[statCounts]
+	resetting  sync.Mutex
 
 	hasSession   chan struct{} // closed by the first session
 	sessionOnce  sync.Once
@@ -132,6 +133,9 @@ func New(cfg Config) (*Server, error) {
 		Clock:   s.clock.Now,
 		Lost:    s.losses.add,
 		Reading: func() int64 { return s.session.Read().Now },
+
+		HolderBytes:  cfg.Memory / holderShareOf,
+		HoldersGrown: func(bytes int64) { go s.reserveForHolders(bytes) },
 	})
 	s.proofs = proof.NewTable(s.owner.Followed(), s.Host().Clock, s.log)
 	s.session = clock.NewSession(s.clock, s.owner, s.proofs)

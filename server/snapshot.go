@@ -11,6 +11,7 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/internal/command"
+	"github.com/leasecache/leasecache/server/internal/holders"
 	"github.com/leasecache/leasecache/server/internal/hotkeys"
 	"github.com/leasecache/leasecache/server/internal/stats"
 	"github.com/leasecache/leasecache/server/owner"
@@ -63,6 +64,7 @@ type Snapshot struct {
 	Unavailable map[string]uint64 // replies `unavailable`, and the misses that stand for them, by reason
 	Forgotten   map[string]uint64 // undelivered removals for which there was no room, by kind
 	Lost        [owner.Losses]uint64
+	Holders     holders.Counts
 
 	Watchers     int    // connections that watch
 	WatchSent    uint64 // lines that were queued for watchers
@@ -107,6 +109,7 @@ func (s *Server) Snapshot() Snapshot {
 		MaxItem:     s.cfg.MaxItem,
 		Flushes:     c.Flushes.Load(),
 		Copies:      c.Copies.Load(),
+		Holders:     s.owner.Holders().Counts(),
 		Unusable:    c.Unusable.Load(),
 
 		Watchers:     s.watchers.Count(),
@@ -169,6 +172,9 @@ func (s *Server) Inspect(key []byte) (v owner.KeyView, now int64, err error) {
 	}
 	return v, now, err
 }
+
+// LateHolders returns the clients that often delay writers, the worst first.
+func (s *Server) LateHolders() []holders.View { return s.owner.Holders().OftenLate() }
 
 // Context returns a context that ends when the server stops.
 func (s *Server) Context() context.Context { return s.ctx }

@@ -2,8 +2,8 @@ package shard
 
 import "time"
 
-// A client may keep a near copy of a value for a time that the owner grants. Until that is over, the owner acknowledges no write of
-// the key, and does not give up its shard. These are the leases of Gray and Cheriton (1989).
+// A client may use its copies of a node's values for a time that the node grants. Until that is over, or the client has dropped
+// its copy, the node acknowledges no write of the key, and does not give up its shard. These are the leases of Gray and Cheriton (1989).
 const (
 	// NearLength is the length of a grant, by the client's clock and from the sending of its request.
 	NearLength = 50 * time.Millisecond
@@ -11,7 +11,7 @@ const (
 	NearWait = NearLength + NearLength/5 + 10*time.Millisecond
 )
 
-// A list of changes can bring a lease, within which a client uses all its results without asking. Writers wait for it as for a copy.
+// A list of changes can bring a lease, within which a client of 0.7.0 uses all its results without asking. Writers wait for it as for a copy.
 const (
 	// ListLease is its length, by the client's clock and from the sending of its request.
 	ListLease = time.Millisecond

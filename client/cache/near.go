@@ -1,33 +1,30 @@
 package cache
 
 import (
-	"bytes"
 	"context"
 	"hash/maphash"
 	"reflect"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client/cache/internal/clone"
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/local"
-	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
-// Near lets Get keep a copy of a value in this process for 50 ms at a time. A copy is never old, because every writer of its key
-// waits until it is over, for up to 70 ms. Use it for keys that are read all the time and seldom written. Values with tags or parts
-// get no copies. See client.Options.NearBytes.
+// Near lets Get and GetMany keep copies of values in this process, so that a hit asks no node. A copy is never old, because
+// every writer of its key or of its parts waits until this process has dropped it. That takes a round trip, or up to 70 ms
+// if the process does not reply. Values with tags get no copies. See client.Options.NearBytes.
 func Near() Option { return func(s *settings) { s.near = true } }
 
-// copies are those of a cache and its tenants.
+// copies is what a cache and its tenants need for their copies.
 type copies[K comparable, V any] struct {
-	count   func(context.Context)
-	shared  *local.Near
+	memory  *local.Memory
+	count   hook.CopyCounter
+	seed    maphash.Seed
 	flatIDs bool      // see clone.IsFlat
 	clone   func(V) V // nil if each hit must decode the value
-	byHash  sync.Map  // a *nearCopy[K, V] for the hash of each name. The map itself would hash a struct by reflection
 }
 
 // copyName is a tenant and an id, so that a hit need not make the key. If ids are not flat, it is the key and no id.
@@ -36,152 +33,96 @@ type copyName[K comparable] struct {
 	id   K
 }
 
-var nameSeed = maphash.MakeSeed()
-
-func (n copyName[K]) hash() uint64 { return maphash.Comparable(nameSeed, n) }
-
-// nearCopy stays for a while after its end, so that its readers send one request to renew it, and not one each.
-type nearCopy[K comparable, V any] struct {
-	name       copyName[K]
-	hash       uint64
-	end        time.Time
-	wallEnd    int64
-	generation uint64
-
+// nearValue is a local.Value.
+type nearValue[K comparable, V any] struct {
+	of      *copies[K, V]
+	name    copyName[K]
 	missing bool
-	value   V      // if it can be cloned
-	flags   uint32 // otherwise these
-	data    []byte
-
-	size     int64
-	timer    *time.Timer
-	renewing atomic.Bool
-	gone     chan struct{} // closed when it was replaced or dropped
+	value   V // if it can be cloned
+	flags   uint32
+	data    string
 }
 
-// copyRequest is a read that asks for a copy.
-type copyRequest[K comparable] struct {
-	name       copyName[K]
-	generation uint64
-	grant      hook.Grant
+func (v *nearValue[K, V]) Size() int {
+	const fields = 48
+	return fields + clone.Size(v.name) + clone.Size(v.value) + len(v.data)
 }
 
-// copyOverhead is the memory of a copy without its id and value: the struct, its timer and channel, and its place in the map.
-const copyOverhead = 640
+func (v *nearValue[K, V]) Stored() (uint32, string) { return v.flags, v.data }
 
 func (c *Cache[K, V]) setCopies() {
-	if c.near && c.client != nil {
-		of := hook.Of(c.client)
-		c.copies = &copies[K, V]{count: of.CopyCounter(c.kind), shared: of.Near(), flatIDs: clone.IsFlat(reflect.TypeFor[K]())}
-		if !c.codec.foreign || clone.IsFlat(reflect.TypeFor[V]()) {
-			c.copies.clone = clone.For[V]()
-		}
+	if !c.near || c.source == nil {
+		return
+	}
+	of := hook.Of(c.client)
+	c.copies = &copies[K, V]{
+		memory:  of.Memory(),
+		count:   of.CopyCounter(c.source.Kind, c.use.payoff),
+		seed:    maphash.MakeSeed(),
+		flatIDs: clone.IsFlat(reflect.TypeFor[K]()),
+	}
+	if !c.codec.foreign || clone.IsFlat(reflect.TypeFor[V]()) {
+		c.copies.clone = clone.For[V]()
 	}
 }
 
-func (c *Cache[K, V]) getNear(ctx context.Context, id K) (value V, err error) {
-	all, name := c.copies, copyName[K]{c.keys.tenant, c.normal(id)}
-	if !all.flatIDs {
-		name = copyName[K]{text: c.Key(id)}
+// usesCopies is false inside a loader, which must record its parts, and inside a write function.
+func (c *Cache[K, V]) usesCopies(ctx context.Context) bool {
+	return c.copies != nil && c.err == nil && hook.ScopeOf(ctx) == nil
+}
+
+func (c *Cache[K, V]) copyName(id K) copyName[K] {
+	if c.copies.flatIDs {
+		return copyName[K]{c.keys.tenant, c.normal(id)}
 	}
-	found, lasts := all.find(name)
-	if found != nil && !lasts && found.renewing.Swap(true) {
-		found.awaitRenewal(ctx)
-		if found, lasts = all.find(name); !lasts {
-			found = nil
-		}
+	return copyName[K]{text: c.Key(id)}
+}
+
+// findCopy returns nil unless it has found and counted a hit.
+func (c *Cache[K, V]) findCopy(ctx context.Context, id K, began time.Time) *nearValue[K, V] {
+	all := c.copies
+	name := c.copyName(id)
+	hit := all.memory.Find(ctx, c.source, maphash.Comparable(all.seed, name), began)
+	if hit == nil || ctx.Err() != nil {
+		return nil
 	}
-	if !lasts {
-		return c.askForCopy(ctx, id, name, found)
+	v, ok := hit.Value.(*nearValue[K, V])
+	if !ok || v.of != all || v.name != name {
+		return nil
 	}
-	if err := ctx.Err(); err != nil {
-		return value, err
+	if compare := all.count(ctx, hit); compare != nil {
+		r := c.beginReadingOne(hit.Key, id)
+		compare(&r.Read)
+		r.release()
 	}
-	all.count(ctx)
+	return v
+}
+
+// valueOf returns a value that the caller may change.
+func (c *Cache[K, V]) valueOf(ctx context.Context, v *nearValue[K, V]) (none V, _ error) {
 	switch {
-	case found.missing:
-		return value, ErrNotFound
-	case all.clone != nil:
-		return all.clone(found.value), nil
+	case v.missing:
+		return none, ErrNotFound
+	case v.of.clone != nil:
+		return v.of.clone(v.value), nil
 	}
-	d := decodeWithin[V](ctx, &c.settings, base.Value{Flags: found.flags, Data: bytes.Clone(found.data)})
+	d := decodeWithin[V](ctx, &c.settings, base.Value{Flags: v.flags, Data: []byte(v.data)})
 	return d.value, d.err
 }
 
-// askForCopy reads a value from its node. old is the copy that this renews, or nil.
-func (c *Cache[K, V]) askForCopy(ctx context.Context, id K, name copyName[K], old *nearCopy[K, V]) (V, error) {
-	all := c.copies
-	if old == nil && all.shared.Free.Load() < copyOverhead { // a grant would only let writers wait
-		return c.getFromNode(ctx, id, nil)
+// keepCopy keeps one result of a read, if a copy was granted. The caller has not got the value yet.
+func (r *reading[K, V]) keepCopy(i int, d *decoded[V]) {
+	granted := r.Copies[r.Keys[i]]
+	if granted == nil {
+		return
 	}
-	dropOld := func() { all.drop(old) }
-	defer dropOld()
-	return c.getFromNode(ctx, id, &copyRequest[K]{name: name, generation: all.shared.Generation.Load(), grant: hook.Grant{Refused: dropOld}})
-}
-
-// find returns a copy, or nil, and whether it lasts. It reads both clocks anew:
-//
-//	1: the machine sleeps, and its monotonic clock with it. 2: a writer is acknowledged. 3: the machine wakes.
-func (s *copies[K, V]) find(name copyName[K]) (_ *nearCopy[K, V], lasts bool) {
-	found, ok := s.byHash.Load(name.hash())
-	if !ok || found.(*nearCopy[K, V]).name != name {
-		return nil, false
+	all := r.c.copies
+	stored := &r.Results[i].Value
+	_, flags, data := reserved.SplitParts(stored.Flags, stored.Data)
+	value, err := d.result()
+	v := &nearValue[K, V]{of: all, name: r.c.copyName(r.ids[i]), missing: err != nil, flags: flags, data: string(data)}
+	if all.clone != nil {
+		v.value = all.clone(value)
 	}
-	c, now := found.(*nearCopy[K, V]), time.Now()
-	return c, now.Before(c.end) && now.UnixNano() < c.wallEnd && c.generation == s.shared.Generation.Load()
-}
-
-// awaitRenewal waits at most until the copy's timer drops it, and leaves the caller time to read elsewhere.
-func (c *nearCopy[K, V]) awaitRenewal(ctx context.Context) {
-	var late <-chan time.Time
-	if end, ok := ctx.Deadline(); ok {
-		late = time.After(time.Until(end) / 4)
-	}
-	select {
-	case <-c.gone:
-	case <-late:
-	case <-ctx.Done():
-	}
-}
-
-// keep makes a copy of a value that was granted one, if the budget has room.
-func (s *copies[K, V]) keep(ask *copyRequest[K], value V, stored *base.Value, missing bool) {
-	end, name := ask.grant.End, ask.name
-	c := &nearCopy[K, V]{name: name, hash: name.hash(), end: end, wallEnd: end.UnixNano(), generation: ask.generation, missing: missing, gone: make(chan struct{})}
-	if s.clone != nil {
-		c.value = s.clone(value) // the caller may change its own
-	} else {
-		c.flags, c.data = stored.Flags, bytes.Clone(stored.Data)
-	}
-	c.size = int64(copyOverhead + 2*clone.Size(name) + clone.Size(c.value) + cap(c.data))
-	if !s.reserve(c.size) {
-		if ask.grant.Refused(); !s.reserve(c.size) { // the copy that it renews has made room
-			return
-		}
-	}
-	c.timer = time.AfterFunc(time.Hour, func() { s.drop(c) })
-	if old, ok := s.byHash.Swap(c.hash, c); ok {
-		s.release(old.(*nearCopy[K, V]))
-	}
-	c.timer.Reset(time.Until(end) + shard.NearLength) // only now can it find the copy
-}
-
-func (s *copies[K, V]) reserve(size int64) bool {
-	if s.shared.Free.Add(-size) < 0 {
-		s.shared.Free.Add(size)
-		return false
-	}
-	return true
-}
-
-func (s *copies[K, V]) drop(c *nearCopy[K, V]) {
-	if c != nil && s.byHash.CompareAndDelete(c.hash, c) {
-		s.release(c)
-	}
-}
-
-func (s *copies[K, V]) release(c *nearCopy[K, V]) {
-	c.timer.Stop()
-	s.shared.Free.Add(c.size)
-	close(c.gone)
+	all.memory.Keep(maphash.Comparable(all.seed, v.name), granted, v)
 }

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -15,7 +17,6 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/clienttest"
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -48,6 +49,15 @@ func getsCopy[K comparable, V any](s *nearShop, from *cache.Cache[K, V], id K) b
 	return s.c.Stats().CopyHits > before
 }
 
+// cutHolder lets the client take a copy and breaks its connections, so that it hears of no change for 20 ms.
+func (s *nearShop) cutHolder(t *testing.T) {
+	time.Sleep(10 * time.Second) // it repays its debt
+	require.True(t, getsCopy(s, s.products, 1))
+	s.node.SetFaults(clienttest.Faults{Away: true})
+	synctest.Wait()
+	s.node.SetFaults(clienttest.Faults{})
+}
+
 func TestCopyIsNeverOld(t *testing.T) {
 	inNearShop(t, func(t *testing.T, s *nearShop) {
 		writer := s.node.Client(client.Options{})
@@ -59,7 +69,7 @@ func TestCopyIsNeverOld(t *testing.T) {
 				require.Equal(t, want, get(t, s.products, id))
 				return nil
 			}))
-			require.Equal(t, shard.NearWait, time.Since(began))
+			require.Zero(t, time.Since(began), "the holder has replied at once")
 		}
 		for i, bypass := range []func(){
 			s.node.Flush,
@@ -120,52 +130,118 @@ func TestHitOfACopyAllocatesNothing(t *testing.T) {
 	})
 }
 
-func TestReadersShareTheRenewalOfACopy(t *testing.T) {
+func TestHitsAskNobody(t *testing.T) {
 	inNearShop(t, func(t *testing.T, s *nearShop) {
 		require.True(t, getsCopy(s, s.products, 1))
-		s.node.SetFaults(clienttest.Faults{Delay: 3 * time.Millisecond})
+		s.node.SetFaults(clienttest.Faults{Delay: 10 * time.Millisecond})
+		time.Sleep(time.Second)
 		before, end := s.c.Stats(), time.Now().Add(time.Second)
 		var all sync.WaitGroup
 		for range 8 {
 			all.Go(func() {
 				for ; time.Now().Before(end); time.Sleep(time.Millisecond) {
+					began := time.Now()
 					_, err := s.products.Get(t.Context(), 1)
 					assert.NoError(t, err)
+					assert.Zero(t, time.Since(began))
 				}
 			})
 		}
 		all.Wait()
 		after := s.c.Stats()
-		require.InDelta(t, 20, after.Hits-after.CopyHits-(before.Hits-before.CopyHits), 1)
+		require.Equal(t, after.Hits-before.Hits, after.CopyHits-before.CopyHits)
 	})
 }
 
 func TestCopiesKeepToTheirBudget(t *testing.T) {
 	inNearShop(t, func(t *testing.T, s *nearShop) {
 		texts := cache.New(s.c, "text", constant(strings.Repeat("x", 30_000)), cache.Near(), cache.Compress(1))
-		for _, want := range []uint64{0, 3, 6} {
-			for id := range 20 {
-				get(t, texts, id/2)
-			}
-			require.Equal(t, want, s.c.Stats().CopyHits)
-			time.Sleep(time.Second)
+		for id := range 10 {
+			require.True(t, getsCopy(s, texts, id))
 		}
-		require.EqualValues(t, 100_000, hook.Of(s.c).Near().Free.Load())
+		before := s.c.Stats().CopyHits
+		_, err := texts.GetMany(t.Context(), []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9})
+		require.NoError(t, err)
+		require.EqualValues(t, 3, s.c.Stats().CopyHits-before)
 	})
 }
 
-// K9: 1 The reply with the grant is slow. 2 W is answered. 3 C counts from the reply.
-func TestSchedule_K9_GrantCountsFromItsRequest(t *testing.T) {
+func TestGetManyUsesCopies(t *testing.T) {
 	inNearShop(t, func(t *testing.T, s *nearShop) {
-		s.node.SetFaults(clienttest.Faults{Delay: shard.NearLength})
-		require.False(t, getsCopy(s, s.products, 1))
+		for i, copies := range []uint64{0, 0, 5, 4, 4, 5} {
+			want := product{ID: 1, Cents: 100 + int64(i/3)}
+			if i == 3 {
+				require.NoError(t, s.products.Update(t.Context(), 1, s.db.put(want)))
+			}
+			before := s.c.Stats().CopyHits
+			found, err := s.products.GetMany(t.Context(), []int64{1, 2, 3, 4, 5})
+			require.NoError(t, err)
+			require.Equal(t, map[int64]product{1: want}, found)
+			require.Equal(t, copies, s.c.Stats().CopyHits-before, i)
+			time.Sleep(time.Second)
+		}
 	})
+}
+
+func TestClosedHolderDelaysNobody(t *testing.T) {
+	inNearShop(t, func(t *testing.T, s *nearShop) {
+		require.True(t, getsCopy(s, s.products, 1))
+		require.NoError(t, s.c.Close())
+		began := time.Now()
+		require.NoError(t, s.node.Client(client.Options{}).Invalidate(t.Context(), s.products.Key(1)))
+		require.Zero(t, time.Since(began))
+	})
+}
+
+func TestCheckFreshnessComparesCopies(t *testing.T) {
+	inNearShop(t, func(t *testing.T, s *nearShop) {
+		require.True(t, getsCopy(s, s.products, 1))
+		compared := make(chan time.Duration)
+		s.c.Observe(client.Observer{Freshness: func(_ context.Context, _ string, staleFor time.Duration) { compared <- staleFor }})
+		s.c.CheckFreshness(client.FreshnessOptions{Share: 1})
+		for _, old := range []bool{false, true} {
+			time.Sleep(2 * time.Second)
+			get(t, s.products, 1)
+			require.Equal(t, old, <-compared > 0)
+			s.db.set(product{ID: 1, Cents: 200})
+		}
+	})
+}
+
+type retiringFence struct {
+	client.Fencer
+	retired atomic.Bool
+}
+
+func (f *retiringFence) Installed(context.Context, string, uint32) error {
+	if f.retired.Load() {
+		return client.ErrRetired
+	}
+	return nil
+}
+
+// K23: 1 Cluster B retires A, which still runs. 2 W commits through B. 3 C sends no read, and so never asks the database.
+func TestSchedule_K23_RetiredClusterLosesItsCopies(t *testing.T) {
+	for _, pause := range []time.Duration{time.Second, time.Minute} {
+		inNearShop(t, func(t *testing.T, s *nearShop) {
+			fence := new(retiringFence)
+			s.c = s.node.Client(client.Options{Fencer: fence})
+			products := cache.New(s.c, "product", s.db.one, cache.Near())
+			require.True(t, getsCopy(s, products, 1))
+			fence.retired.Store(true)
+			s.db.set(product{ID: 1, Cents: 200})
+			for began := time.Now(); time.Since(began) < 25*time.Second; time.Sleep(pause) {
+				get(t, products, 1)
+			}
+			require.EqualValues(t, 200, get(t, products, 1).Cents)
+		})
+	}
 }
 
 // K10: 1 W's ld waits. 2 The replies to W's reads of other keys wait behind it.
 func TestSchedule_K10_ReadsPassAWaitingWrite(t *testing.T) {
 	inNearShop(t, func(t *testing.T, s *nearShop) {
-		require.True(t, getsCopy(s, s.products, 1))
+		s.cutHolder(t)
 		done := make(chan error)
 		go func() { done <- s.products.Invalidate(t.Context(), 1) }()
 		time.Sleep(time.Millisecond)
@@ -177,9 +253,17 @@ func TestSchedule_K10_ReadsPassAWaitingWrite(t *testing.T) {
 }
 
 // K11: 1 C holds a page that was made from k. 2 W's `lw k` waits only for copies of k. 3 C reads the old page.
-func TestSchedule_K11_ValueWithPartsGetsNoCopy(t *testing.T) {
+func TestSchedule_K11_CopyHasClaimsOnItsParts(t *testing.T) {
 	inNearShop(t, func(t *testing.T, s *nearShop) {
-		require.False(t, getsCopy(s, cache.New(s.c, "page", s.products.Get, cache.Near()), 1))
+		pages := cache.New(s.c, "page", s.products.Get)
+		books := cache.New(s.c, "book", pages.Get, cache.Near())
+		for cents := range int64(3) {
+			require.True(t, getsCopy(s, books, 1))
+			require.NoError(t, s.products.Update(t.Context(), 1, s.db.put(product{ID: 1, Cents: cents})))
+			require.Equal(t, cents, get(t, books, 1).Cents)
+		}
+		tagged := cache.New(s.c, "tagged", s.db.one).Tagged(func(int64, product) []string { return []string{"x"} })
+		require.False(t, getsCopy(s, cache.New(s.c, "list", tagged.Get, cache.Near()), 1))
 	})
 }
 
@@ -197,7 +281,7 @@ func TestSchedule_K12_LoaderIgnoresCopies(t *testing.T) {
 func TestWaitForCopyIsNoOutage(t *testing.T) {
 	inNearShop(t, func(t *testing.T, s *nearShop) {
 		hasty := s.node.Client(client.Options{PoolSize: 1, RequestTimeout: 10 * time.Millisecond})
-		require.True(t, getsCopy(s, s.products, 1))
+		s.cutHolder(t)
 		var without client.WithoutCache
 		err := hasty.Update(t.Context(), []string{s.products.Key(1)}, func(context.Context, client.Intents) error {
 			s.db.set(product{ID: 1, Cents: 200})
@@ -228,14 +312,17 @@ func TestSchedule_K15_WriterWaitsItself(t *testing.T) {
 			"Invalidate":  func(ctx context.Context, _ func()) error { return writer.Invalidate(ctx, keys...) },
 			"FlushPrefix": func(ctx context.Context, _ func()) error { return writer.FlushPrefix(ctx, "product:") },
 		} {
-			require.True(t, getsCopy(s, s.products, 1))
-			began := time.Now()
-			waited := func() { require.GreaterOrEqual(t, time.Since(began), shard.NearWait, name) }
+			s.cutHolder(t)
+			before := s.c.Stats().CopyHits
+			waited := func() {
+				get(t, s.products, 1)
+				require.Equal(t, before, s.c.Stats().CopyHits, name)
+			}
 			require.NoError(t, write(t.Context(), waited), name)
 			waited()
 
-			require.True(t, getsCopy(s, s.products, 1))
-			short, cancel := context.WithTimeout(t.Context(), shard.NearLength/2)
+			s.cutHolder(t)
+			short, cancel := context.WithTimeout(t.Context(), 15*time.Millisecond)
 			require.ErrorContains(t, write(short, func() { t.Error(name, "has begun to write") }), context.DeadlineExceeded.Error(), name)
 			cancel()
 			time.Sleep(shard.NearWait)
@@ -247,13 +334,13 @@ func TestSchedule_K15_WriterWaitsItself(t *testing.T) {
 func TestSchedule_K16_WritesPassAWaitingWrite(t *testing.T) {
 	inNearShop(t, func(t *testing.T, s *nearShop) {
 		require.NoError(t, s.products.Update(t.Context(), 2, noWrite))
-		require.True(t, getsCopy(s, s.products, 1))
+		s.cutHolder(t)
 		done := make(chan error)
 		go func() { done <- s.products.Update(t.Context(), 1, noWrite) }()
 		time.Sleep(time.Millisecond)
 		began := time.Now()
 		assert.NoError(t, s.products.Update(t.Context(), 2, noWrite))
-		assert.Zero(t, time.Since(began))
+		assert.Less(t, time.Since(began), 10*time.Millisecond)
 		require.NoError(t, <-done)
 	})
 }
@@ -263,7 +350,7 @@ func TestSchedule_K16_ReadsPassTheReleaseOfAVoidLease(t *testing.T) {
 		void, err := s.c.GetWithLease(t.Context(), s.products.Key(1), client.LeaseOptions{})
 		require.NoError(t, err)
 		require.NoError(t, s.products.Invalidate(t.Context(), 1))
-		require.True(t, getsCopy(s, s.products, 1))
+		s.cutHolder(t)
 		began := time.Now()
 		require.NoError(t, s.c.GiveBack(t.Context(), void.Lease))
 		get(t, cache.New(s.c, "other", constant(1)), 1)

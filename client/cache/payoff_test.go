@@ -157,3 +157,15 @@ func TestSchedule_Q17_CopyOfTheAnnouncement(t *testing.T) {
 	require.Zero(t, q.read(1))
 	require.EqualValues(t, 1, q.stats().Misses[client.MissSchema])
 }
+
+func TestSchedule_Q17_CopyOfAQuery(t *testing.T) {
+	inNearShop(t, func(t *testing.T, s *nearShop) {
+		q := newQueries(t, s.c, cache.Near())
+		for _, key := range []string{tableMarker, reserved.AnnouncementKey} {
+			require.True(t, getsCopy(s, q.Cache, 0))
+			q.sum++
+			require.NoError(t, q.c.Invalidate(t.Context(), key))
+			require.Zero(t, q.read(1), key)
+		}
+	})
+}

@@ -4,49 +4,43 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/leasecache/leasecache/client/internal/admission"
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
-	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // Get returns a row, from the cache or the database. The error is ErrNotFound if there is no such row, or the error of
 // the loader. See [client.Client.Get] for shared loads and the other errors. Inside a loader, the row becomes a part of that
 // loader's value, which is then loaded again when the row changes.
 func (c *Cache[K, V]) Get(ctx context.Context, id K) (V, error) {
-	if c.copies != nil && c.err == nil && hook.ScopeOf(ctx) == nil { // a loader must record its parts, and a copy has no record
-		return c.getNear(ctx, id)
+	near := c.usesCopies(ctx)
+	if near {
+		if v := c.findCopy(ctx, id, time.Now()); v != nil {
+			return c.valueOf(ctx, v)
+		}
 	}
-	return c.getFromNode(ctx, id, nil)
+	return c.getFromNode(ctx, id, near)
 }
 
-// getFromNode is Get without a look at the copies. request is nil if it shall not make one either.
-func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, request *copyRequest[K]) (none V, err error) {
+func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, wantsCopy bool) (none V, err error) {
 	key, err := c.key(id)
 	if err != nil {
 		return none, err
 	}
-	r := c.beginReading()
+	r := c.beginReadingOne(key, id)
 	defer r.release()
-	r.key[0], r.id[0], r.Refresh = key, id, c.refresh()
-	r.Keys, r.ids, r.Results = r.key[:], r.id[:], r.result[:]
-	if request != nil {
-		r.Grant = &request.grant
-	}
+	r.Refresh = c.refresh()
+	r.WantsCopies = wantsCopy
 	hook.Of(c.client).Read(ctx, &r.Read)
 	if err := r.result[0].Err; err != nil {
 		return none, err
 	}
-	v := &r.result[0].Value
-	value, err := r.last.result()
-	granted := request != nil && !request.grant.End.IsZero() && v.Flags&reserved.FlagParts == 0 // writers of its parts would not wait for this copy
-	if granted {
-		c.copies.keep(request, value, v, err != nil)
-	}
-	return value, err
+	r.keepCopy(0, &r.last)
+	return r.last.result()
 }
 
 // GetMany returns the rows of many ids, and omits those that do not exist. With NewBatch, one call of the loader reads
@@ -59,7 +53,23 @@ func (c *Cache[K, V]) GetMany(ctx context.Context, ids []K) (map[K]V, error) {
 // getMany with warm also caches the values of a kind that seldom hits.
 func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm bool) (_ map[K]V, failure error) {
 	found, ids, keys := make(map[K]V, len(given)), make([]K, 0, len(given)), make([]string, 0, len(given))
+	add := func(id K, value V, err error) {
+		if err == nil {
+			found[id] = value
+		} else if !errors.Is(err, ErrNotFound) {
+			failure = cmp.Or(failure, err)
+		}
+	}
+	near := !warm && c.usesCopies(ctx)
+	began := time.Now()
 	for _, id := range given {
+		if near {
+			if v := c.findCopy(ctx, id, began); v != nil {
+				value, err := c.valueOf(ctx, v)
+				add(id, value, err)
+				continue
+			}
+		}
 		if key, err := c.key(id); err == nil {
 			ids, keys = append(ids, id), append(keys, key)
 		} else {
@@ -74,16 +84,14 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm bool) (_ map[
 	defer r.release()
 	r.Keys, r.ids, r.Results = keys, ids, make([]base.Result, len(keys))
 	r.InCaller, r.decoded = true, make(map[string]decoded[V], len(keys))
+	r.WantsCopies = near
 	if warm {
 		r.Plan = admission.Fill
 	}
 	hook.Of(c.client).Read(ctx, &r.Read)
 	for i, id := range ids {
-		if value, err := r.take(ctx, i); err == nil {
-			found[id] = value
-		} else if !errors.Is(err, ErrNotFound) {
-			failure = cmp.Or(failure, err)
-		}
+		value, err := r.take(ctx, i)
+		add(id, value, err)
 	}
 	return found, failure
 }
@@ -111,6 +119,14 @@ func (c *Cache[K, V]) beginReading() *reading[K, V] {
 	}
 	r.c, r.Source, r.Caller, r.Stale = c, c.source, r, c.stale > 0
 	r.Payoff = c.use.payoff
+	return r
+}
+
+func (c *Cache[K, V]) beginReadingOne(key string, id K) *reading[K, V] {
+	r := c.beginReading()
+	r.Keys = append(r.key[:0], key)
+	r.ids = append(r.id[:0], id)
+	r.Results = r.result[:]
 	return r
 }
 
@@ -156,7 +172,9 @@ func (r *reading[K, V]) take(ctx context.Context, i int) (none V, _ error) {
 	}
 	d, first := r.decoded[r.Keys[i]]
 	delete(r.decoded, r.Keys[i])
-	if !first {
+	if first {
+		r.keepCopy(i, &d)
+	} else {
 		d = decodeWithin[V](ctx, &r.c.settings, r.Results[i].Value)
 	}
 	return d.result()

@@ -7,7 +7,10 @@ import (
 	"slices"
 
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/internal/forward"
+	"github.com/leasecache/leasecache/server/internal/holders"
 	"github.com/leasecache/leasecache/server/owner"
 )
 
@@ -58,6 +61,7 @@ func (s *Server) inspect(r *http.Request) (any, error) {
 		Parked: int64(v.Lease.Waiting), Intents: intentsJSON(v.Shard.ID, &v.Lease), Doubts: tokensJSON(v.Lease.Doubts),
 		LastVoid: api.Token(v.Lease.Void), ShardState: stateOf(&v.Shard.State),
 		DoubtBelow: api.Token(v.Shard.State.DoubtBelow), ClosedForMS: millis(v.Shard.State.ClosedFor),
+		Copies: holdersJSON(v.Holders),
 	}
 	if out.Lease != nil {
 		s.nameHolders(out.Lease)
@@ -66,6 +70,19 @@ func (s *Server) inspect(r *http.Request) (any, error) {
 		s.addParts(r, key, &out)
 	}
 	return out, nil
+}
+
+func holdersJSON(views []holders.View) (list []api.Holder) {
+	for _, v := range views {
+		list = append(list, api.Holder{
+			Name:    api.NameOf([]byte(v.Name)),
+			Client:  clientOf(server.Origin(forward.DecodeOrigin(v.Origin))),
+			IdleMS:  v.Idle.Milliseconds(),
+			LateMS:  v.Debt.Milliseconds(),
+			Demoted: v.Demoted,
+		})
+	}
+	return list
 }
 
 // answerOf derives what an lg without flags would get from the reply to a peek: for such a

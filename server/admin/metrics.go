@@ -64,6 +64,13 @@ var (
 	lostValues  = desc("lost_values_total", "Values lost in moves and stops, by cause: no_room, too_large (also for the disk tier), or late (their last change).", "cause")
 	lostShards  = desc("incomplete_moves_total", "Shards that left without some or all values, by cause: cut_short, or flush_or_doubt.", "cause")
 
+	holderCount    = desc("holders", "Clients that keep copies, by state: active, demoted (often late, so with short leases), or idle.", "state")
+	holderBytes    = desc("holder_table_bytes", "Memory of the table of copies in clients.")
+	refusedHolders = desc("holders_refused_total", "Requests of clients beyond the limit of holders.")
+	recalls        = desc("recalls_total", "Copies that were recalled, one for each key and client.")
+	lateRecalls    = desc("recalls_late_total", "Waits for a client that took more than 10 ms to drop its copies.")
+	displacedKeys  = desc("holder_table_evictions_total", "Keys whose copies were recalled because the table was full.")
+
 	tierOn          = desc("disk_tier_on", "Whether the disk tier is on.")
 	tierFaults      = desc("disk_tier_faults_total", "How often a fault has switched the disk tier off.")
 	tierBytes       = desc("disk_tier_bytes", "Size of the files of the disk tier, by kind.", "kind")
@@ -175,6 +182,14 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	count(forwards, s.Forwards.Done, "done")
 	count(forwards, s.Forwards.Refused, "not done")
 	count(forwards, s.Forwards.Unknown, "unknown")
+	gauge(holderCount, float64(s.Holders.Active), "active")
+	gauge(holderCount, float64(s.Holders.Demoted), "demoted")
+	gauge(holderCount, float64(s.Holders.Idle), "idle")
+	gauge(holderBytes, float64(s.Holders.Bytes))
+	count(refusedHolders, s.Holders.Refused)
+	count(recalls, s.Holders.Recalls)
+	count(lateRecalls, s.Holders.Late)
+	count(displacedKeys, s.Holders.Displaced)
 	for kind, n := range s.Forgotten {
 		count(forgotten, n, kind)
 	}

@@ -40,6 +40,8 @@ func (p *reporter) record() {
 	}
 }
 
+const reportedHolders = 5
+
 func (p *reporter) report(r *http.Request) (any, error) {
 	status, err := p.s.status(r)
 	if err != nil {
@@ -51,6 +53,8 @@ func (p *reporter) report(r *http.Request) (any, error) {
 	}
 	out.BusiestHost, out.ClientCertificates, out.Prefixes = p.s.srv.BusiestHost(), p.s.srv.ClientCertificates(), memoryByPrefix(p.s.srv.SampleValues)
 	out.Kinds = p.s.srv.Kinds()
+	late := p.s.srv.LateHolders()
+	out.LateHolders = holdersJSON(late[:min(len(late), reportedHolders)])
 	p.events.describe(p.s.srv.RecentEvents, p.s.srv.Proofs().Coverage(), eventsWait, &out)
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -14,13 +14,3 @@ func (w *Owner) Changes(now int64, prefix []byte, since uint64, lease bool) (pro
 	}
 	return w.lists.Read(prefix, since, lease && now+int64(shard.ListWait) <= end)
 }
-
-// updateLists follows whatever can change whether the lists cover a shard. The bucket is locked.
-func (w *Owner) updateLists(s *localShard) {
-	covered := s.open && !s.bucket.mu.stopped && s.table.Steady()
-	if covered != s.inLists {
-		s.inLists = covered
-		w.lists.SetServed(s.id, covered)
-		s.nearEnd = max(s.nearEnd, w.lists.LeaseEnd())
-	}
-}

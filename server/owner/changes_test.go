@@ -58,7 +58,7 @@ func TestSchedule_Q27_ChangesAreListed(t *testing.T) {
 		require.NoError(t, r.invalidate("blog/sql:public.book:"))
 		require.False(t, r.Holds())
 		require.NoError(t, r.invalidate(marker))
-		require.Equal(t, shard.ListWait, r.HoldLeft())
+		require.Equal(t, shard.ListWait, r.TakeHold().Left())
 		require.NoError(t, r.RepeatDelete(r.clock(), r.clock(), hash, key))
 		require.NoError(t, errorOf(r.Put(r.clock(), hash, key, lease.Set, lease.Item{})))
 		got := r.read()
@@ -78,7 +78,7 @@ func TestSchedule_Q28_ListRestarts(t *testing.T) {
 	}{
 		"flush": {func(r *listReader) {
 			require.NoError(r.t, r.FlushPrefix(r.clock(), "shop/", 0, nil))
-			require.Equal(r.t, shard.ListWait, r.HoldLeft())
+			require.Equal(r.t, shard.ListWait, r.TakeHold().Left())
 		}, true},
 		"flush of a table": {func(r *listReader) { require.NoError(r.t, r.RepeatFlush(r.clock(), 0, markers+"public.book", 0)) }, true},
 		"pending flush":    {func(r *listReader) { require.NoError(r.t, r.Flush(r.clock(), r.clock()+1e9, nil)) }, false},

@@ -125,7 +125,7 @@ func (w *Owner) raiseTo(s *localShard, from, to shard.Epoch) bool {
 	}
 	s.table.Raise(now, uint32(to))
 	s.open, s.moving = true, false
-	w.updateLists(s)
+	w.updateVouching(s)
 	s.store.copy = nil // a move belongs to its epoch
 	w.wake(s.bucket, s.table.NextDue())
 	return true

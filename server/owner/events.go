@@ -20,7 +20,8 @@ type Caller struct {
 	*Owner
 	By     string // opaque; may be empty
 	Sender Sender
-	hold   time.Duration // see TakeHold
+	Prompt bool // the held reply may leave early, if it says how long its writer must wait
+	hold   Hold
 }
 
 // lockToChange is lockForEvents for a command that can change the key's value.

@@ -8,7 +8,7 @@ import (
 
 // followFloor frees the values of an open shard if it was flushed since the last call, and tells the lists. The bucket is locked.
 func (w *Owner) followFloor(s *localShard) {
-	w.updateLists(s)
+	w.updateVouching(s)
 	if floor := s.table.Floor(); floor != s.knownFloor {
 		s.knownFloor = floor
 		s.store.rows.Clear() // only to spare their reads

@@ -201,7 +201,7 @@ func (w *Owner) Open(id shard.ID, st Start) error {
 	}
 	s.tenure, s.noted, s.open, s.opened = st.Epoch, st.Noted, true, now
 	s.opening = w.openings.Add(1)
-	w.updateLists(s)
+	w.updateVouching(s)
 	w.weigh(s)
 	return nil
 }
@@ -238,7 +238,7 @@ func (w *Owner) close(s *localShard) {
 		w.reportLeftBehind(s)
 	}
 	s.open, s.moving, s.noted = false, false, shard.Note{}
-	w.updateLists(s)
+	w.updateVouching(s)
 	s.table.Close(lease.NotOwner)
 	s.table.Forget()
 	s.store.rows.Clear()

@@ -75,6 +75,9 @@ func (w *Caller) Fill(now int64, hash uint64, key []byte, token lease.Token, it 
 	}
 	reason, cleared, err := s.table.Fill(now, hash, key, token, it, fenced)
 	s.bucket.near.noteChange(now, hash)
+	if reason == lease.Stored { // copies outlive an eviction and a refresh. A fill promises nothing, so it does not wait
+		w.holders.Recall(&s.copied, hash)
+	}
 	if cleared {
 		w.keeper.Fenced(s.id, uint64(token))
 	}

@@ -30,7 +30,7 @@ func (w *Owner) Leave(id shard.ID, epoch shard.Epoch) (lease.Handover, bool) {
 		return lease.Handover{}, false
 	}
 	s.open, s.moving = false, true
-	w.updateLists(s)
+	w.updateVouching(s)
 	h := s.table.HandOver(now)
 	if c := s.store.copy; c != nil {
 		c.finish(&h)

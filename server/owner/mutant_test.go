@@ -55,12 +55,12 @@ func _(s *localShard, err error, now int64, b *bucket) {
 
 // The mutants of the lists of changes.
 func _(w *Owner, c *Caller, s *localShard, key []byte, hash uint64, prefix string, now, end int64, wait time.Duration) {
-	mutant.New("Q27: a change does not wait for the lease").In((*Caller).holdReply).Never(wait > c.hold).Args("-test.run=Q27")
+	mutant.New("Q27: a change does not wait for the lease").In((*Caller).holdUntil).Never(wait > c.hold.until).Args("-test.run=Q27")
 	mutant.New("Q27: a repeated removal is not listed").In((*Caller).RepeatDelete).Skip(c.lists.Add(key, hash)).Args("-test.run=Q27")
 	mutant.New("Q28: a flush leaves the list").In((*Caller).flushShard).Skip(func() { c.lists.Restart(prefix) }).Args("-test.run=Q28")
-	mutant.New("Q28: a list covers a shard that has left").In((*Owner).updateLists).Always(s.open).Args("-test.run=Q28")
-	mutant.New("Q28: a list covers a shard with a pending flush").In((*Owner).updateLists).Always(s.table.Steady()).Args("-test.run=Q28")
-	mutant.New("Q28: a move does not wait for the lease").In((*Owner).updateLists).Skip(w.lists.LeaseEnd()).Args("-test.run=Q28")
+	mutant.New("Q28: a list covers a shard that has left").In((*Owner).updateVouching).Always(s.open).Args("-test.run=Q28")
+	mutant.New("Q28: a list covers a shard with a pending flush").In((*Owner).updateVouching).Always(s.table.Steady()).Args("-test.run=Q28")
+	mutant.New("Q28: a move does not wait for the lease").In((*Owner).updateVouching).Skip(w.lists.LeaseEnd()).Args("-test.run=Q28")
 	mutant.New("Q28: a list needs neither session nor proof").In((*Owner).Changes).Never(now >= end).Args("-test.run=Q28")
 	mutant.New("Q28: a lease outlasts the proof").In((*Owner).Changes).Always(now+int64(shard.ListWait) <= end).Args("-test.run=Q28")
 }
@@ -74,4 +74,19 @@ func _(c *Copy, s *localShard, it lease.Item, r record, by *Sender, err error) {
 	mutant.New("R22: the time of a value counts as exact").In((*Caller).RepeatDelete).Replace(it.Stored+memory.TimeStep, it.Stored).Args("-test.run=R22")
 	mutant.New("R22: a move makes a value older").In((*Owner).Receive).Skip(r.Stored).Args("-test.run=R22")
 	mutant.New("R20: unrelated deletes make a store fail").In((*Caller).overtaken).Replace(by.ForMemory, true).Args("-test.run=R20")
+}
+
+// The mutants of recalls.
+func _(w *Owner, c *Caller, s *localShard, leaseEnd, end int64) {
+	mutant.New("K2: a change recalls nothing").In((*Caller).holdReply).Always(s.copied.Empty()).Args("-test.run=K2_")
+	mutant.New("K2: a flush leaves the holders").In((*Caller).holdForAll).Skip(c.holdFor).Args("-test.run=K2_")
+	mutant.New("Q18: an absent announcement recalls nothing").In((*Caller).HoldForCopies).Skip(c.holdFor).Args("-test.run=K2_")
+	mutant.New("K7: a holder's lease outlasts the session").In((*Owner).Vouch).Replace(w.session.until.Load(), int64(1<<62)).Args("-test.run=K7_")
+	mutant.New("K7: a copy is granted at the end of its proof").In((*HolderCopy).Grant).Never(leaseEnd > end).Args("-test.run=K7_")
+	mutant.New("K22: a fill recalls nothing").In((*Caller).Fill).Skip(c.holders.Recall).Args("-test.run=K22")
+	mutant.New("K22: a repeated delete recalls nothing").In((*Caller).RepeatDelete).Skip(c.holders.Recall).Args("-test.run=K22")
+	mutant.New("K22: a repeated flush recalls nothing").In((*Caller).RepeatFlush).Skip(c.holders.RecallAll).Args("-test.run=K22")
+	mutant.New("K22: a rejected change recalls nothing").In((*Owner).dropUnserved).Skip(w.holders.RecallAll).Args("-test.run=K22")
+	mutant.New("K22: a shard leaves without a recall").In((*Owner).updateVouching).Skip(w.holders.RecallAll).Args("-test.run=K22")
+	mutant.New("K22: a move does not wait for its recall").In((*Owner).NearCopiesLeft).Never(s.copied.Recalling()).Args("-test.run=K22")
 }

@@ -7,8 +7,7 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// Near copies; shard.NearLength has the idea. Nothing is pushed and no client is tracked, so a dead one needs no handling. A command
-// has its effect at once, and leaves in its Caller how long the reply must wait.
+// The timed copies of `lg N`, which clients up to 0.7.0 ask for. No client is tracked, so a writer waits until they are over.
 
 const (
 	// maxNearKeys limits the keys of a bucket that get copies within shard.NearWait.
@@ -16,9 +15,6 @@ const (
 	// settleTime is how long after a change a key gets no copies, so that frequent writers do not wait.
 	settleTime = 100 * time.Millisecond
 )
-
-// realClock is the clock of copies. Unlike Options.Clock, nothing can move it ahead.
-func (w *Owner) realClock() time.Duration { return time.Since(w.created) }
 
 // nearNotes has the ends of a bucket's copies by realClock, by the hashes of their keys. A note stays until its end, whatever
 // happens to the value or to the shard's tenure, and however many writers have found it.
@@ -90,68 +86,4 @@ func (g nearGrants) Grant(now, end int64, hash uint64) bool {
 	}
 	s.nearEnd = notes.end
 	return true
-}
-
-// holdReply lists the change of a key, and makes the reply wait for its copies and for the lease of its list. The bucket is locked.
-func (w *Caller) holdReply(s *localShard, now int64, hash uint64, key []byte) {
-	if wait := w.lists.Add(key, hash); wait > w.hold {
-		w.hold = wait
-	}
-	notes := &s.bucket.near
-	notes.noteChange(now, hash)
-	if notes.end != 0 {
-		w.hold = max(w.hold, notes.endOf(w.realClock(), hash))
-	}
-}
-
-// HoldForCopies makes the next reply wait for the copies of a key that were granted so far.
-func (w *Caller) HoldForCopies(hash uint64) {
-	b := w.shardOf(hash).bucket
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	w.hold = max(w.hold, b.near.endOf(w.realClock(), hash))
-}
-
-// holdForAll makes the next reply wait for all copies that were granted so far. It follows a flush.
-func (w *Caller) holdForAll() {
-	at := w.realClock()
-	if end := w.lists.LeaseEnd(); end > at {
-		w.hold = max(w.hold, end)
-	}
-	for i := range w.buckets {
-		b := &w.buckets[i]
-		b.mu.Lock()
-		if b.near.end > at {
-			w.hold = max(w.hold, b.near.end)
-		}
-		b.mu.Unlock()
-	}
-}
-
-// Holds reports whether a command since the last TakeHold has concerned a key with copies.
-func (w *Caller) Holds() bool { return w.hold != 0 }
-
-// HoldLeft returns how long those commands must still wait.
-func (w *Caller) HoldLeft() time.Duration { return max(0, w.hold-w.realClock()) }
-
-// TakeHold returns when those commands may be acknowledged. It is rounded up to milliseconds, so that replies can share a timer.
-func (w *Caller) TakeHold() time.Time {
-	hold := (w.hold + time.Millisecond - 1).Truncate(time.Millisecond)
-	w.hold = 0
-	return w.created.Add(hold)
-}
-
-// AwaitNearCopies returns when all copies are over that were granted so far.
-func (w *Owner) AwaitNearCopies() {
-	all := Caller{Owner: w}
-	all.holdForAll()
-	time.Sleep(time.Until(all.TakeHold()))
-}
-
-// NearCopiesLeft returns how long the copies of a shard may still last.
-func (w *Owner) NearCopiesLeft(id shard.ID) time.Duration {
-	s := &w.shards[id]
-	s.bucket.mu.Lock()
-	defer s.bucket.mu.Unlock()
-	return max(0, s.nearEnd-w.realClock())
 }

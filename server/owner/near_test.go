@@ -55,7 +55,7 @@ func TestSchedule_K2_NoteOutlivesTheValue(t *testing.T) {
 		require.False(t, by.Holds(), "readers, and writers of other keys, do not wait")
 		_, err = by.Invalidate(w.clock(), hash, key, 0)
 		require.NoError(t, err)
-		require.Equal(t, shard.NearWait, time.Until(by.TakeHold()))
+		require.Equal(t, shard.NearWait, by.TakeHold().Left())
 	})
 }
 

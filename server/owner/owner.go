@@ -14,6 +14,7 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/internal/changes"
+	"github.com/leasecache/leasecache/server/internal/holders"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -75,6 +76,7 @@ type Owner struct {
 	tags          *lease.TagTable
 	followed      *lease.Followed
 	lists         *changes.Lists
+	holders       *holders.Table
 	sweep         tagSweep
 	upkeep        upkeep
 	lastBatch     atomic.Int64 // when values of a move last arrived; 0 for never
@@ -120,7 +122,7 @@ type localShard struct {
 	id      shard.ID
 	open    bool // the gate: if it is closed, no command has an effect
 	moving  bool // the gate is closed for a planned move, and the state is kept; see Leave
-	inLists bool // see updateLists
+	vouched bool // see updateVouching
 	weighed bool // it counts for the bucket's share of the memory; see weigh
 	bucket  *bucket
 	tokens  *lease.Sequence
@@ -128,6 +130,7 @@ type localShard struct {
 	store   store
 	kept    kept
 	coming  coming
+	copied  holders.Keys
 	tenure  shard.Epoch // the first epoch of this tenure
 	noted   shard.Note  // what the keeper has recorded for this tenure
 	raising bool        // a call to the keeper for a higher epoch is in progress
@@ -156,6 +159,10 @@ type Options struct {
 	Reading func() int64
 	// Lost is called under a bucket's lock, and may be nil.
 	Lost func(how Loss, n int)
+
+	// See holders.Config.
+	HolderBytes  int64
+	HoldersGrown func(bytes int64)
 }
 
 // New makes an Owner that has no session and no open shards.
@@ -177,6 +184,7 @@ func New(o Options) *Owner {
 	}
 	w.Caller.Owner = w
 	w.lists = changes.New(o.Keeper.Shards(), w.realClock)
+	w.holders = holders.New(holders.Config{Clock: w.realClock, Bytes: o.HolderBytes, Grown: o.HoldersGrown})
 	w.initEvents(o.Events)
 	if w.checkedClock == nil {
 		w.checkedClock = w.clock
@@ -274,7 +282,7 @@ func (w *Owner) Stop(ctx context.Context) error {
 			if s.open {
 				s.table.Advance(now)
 				s.table.Close(lease.Unavailable)
-				w.updateLists(s)
+				w.updateVouching(s)
 			}
 		}
 		b.mu.Unlock()

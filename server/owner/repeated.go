@@ -35,6 +35,7 @@ func (w *Caller) RepeatDelete(now, sent int64, hash uint64, key []byte) error {
 		return nil
 	}
 	w.lists.Add(key, hash)
+	w.holders.Recall(&s.copied, hash)
 	s.table.Delete(now, hash, key)
 	return nil
 }
@@ -45,6 +46,7 @@ func (w *Caller) RepeatFlush(now int64, id shard.ID, prefix string, rootLength i
 	s.bucket.mu.Lock()
 	defer s.bucket.mu.Unlock()
 	return w.flushShard(s, now, prefix, func(s *localShard) {
+		w.holders.RecallAll(&s.copied)
 		if prefix == "" {
 			s.table.Flush(now, now)
 			return

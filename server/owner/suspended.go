@@ -53,6 +53,7 @@ func (w *Owner) dropUnserved(s *localShard, now int64, drop func()) {
 		s.emptied = s.tokens.Epoch()
 	}
 	w.lists.Restart("")
+	w.holders.RecallAll(&s.copied)
 	w.followFloor(s)
 }
 

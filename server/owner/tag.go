@@ -66,7 +66,7 @@ func (w *Caller) FlushPrefix(now int64, prefix string, rootLength int, done func
 
 // flushEachShard also flushes the suspended shards, but does not count them as done.
 func (w *Caller) flushEachShard(now int64, prefix string, done func(shard.ID), flush func(*localShard)) error {
-	defer w.holdForAll()
+	defer w.holdForAll(prefix)
 	return w.visitShards(done, func(s *localShard) error {
 		if s.suspended(now) {
 			w.dropUnserved(s, now, func() { flush(s) })

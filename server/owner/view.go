@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/internal/holders"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -82,12 +83,13 @@ func (w *Owner) Keys(now int64, f func(shard.ID, lease.KeyState) bool) {
 
 // KeyView describes one key. Its slices belong to the caller.
 type KeyView struct {
-	Shard  ShardView
-	Lease  lease.KeyState
-	Answer lease.Answer // the answer to a peek
-	Found  bool         // Item holds the value, which may be stale
-	Item   lease.Item
-	OnDisk bool // the value had to be fetched; the caller of Inspect sets it
+	Shard   ShardView
+	Lease   lease.KeyState
+	Answer  lease.Answer // the answer to a peek
+	Found   bool         // Item holds the value, which may be stale
+	Item    lease.Item
+	Holders []holders.View
+	OnDisk  bool // the value had to be fetched; the caller of Inspect sets it
 }
 
 // Inspect describes a key. It changes nothing, but expires what is due. The error may be ErrOnDisk.
@@ -98,8 +100,9 @@ func (w *Owner) Inspect(now int64, hash uint64, key []byte) (KeyView, error) {
 	}
 	defer w.unlock(s)
 	v := KeyView{
-		Shard: ShardView{ID: s.id, State: s.table.Shard(now), Stats: s.table.Stats(), Noted: s.noted},
-		Lease: s.table.Inspect(now, hash, key),
+		Shard:   ShardView{ID: s.id, State: s.table.Shard(now), Stats: s.table.Stats(), Noted: s.noted},
+		Lease:   s.table.Inspect(now, hash, key),
+		Holders: w.holders.Of(&s.copied, hash),
 	}
 	peek := peeker{&v}
 	s.store.looking = true

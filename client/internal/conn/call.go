@@ -101,6 +101,9 @@ func (k *Call) Add(r *protocol.Request, key []byte) error {
 	k.want++
 	k.Replies = append(k.Replies, Reply{})
 	k.park = max(k.park, r.Wait)
+	if r.Verb == protocol.VerbLN {
+		k.park = r.LeaseFor
+	}
 	return nil
 }
 

@@ -30,7 +30,7 @@ func (ns Namespace) Check() error {
 
 // qualify puts the prefix before the key and the tags of a request. It appends the new key to room.
 func (ns Namespace) qualify(r *protocol.Request, room []byte) {
-	if r.Verb == protocol.VerbLM {
+	if r.Verb == protocol.VerbLM || r.Verb == protocol.VerbLN {
 		return
 	}
 	if len(r.Key) > 0 && !reserved.NamesDatabase(string(r.Key)) { // an empty key stays an error
@@ -47,9 +47,15 @@ func (ns Namespace) qualify(r *protocol.Request, room []byte) {
 
 // Shard returns the shard of a key among count shards.
 func (ns Namespace) Shard(key []byte, count uint32) uint32 {
+	return uint32(shard.OfHash(ns.Hash(key), count))
+}
+
+// Hash returns shard.Hash of a key as the nodes see it.
+func (ns Namespace) Hash(key []byte) uint64 {
 	if ns == "" || reserved.NamesDatabase(string(key)) {
-		return uint32(shard.Of(key, count))
+		return shard.Hash(key)
 	}
 	var room [protocol.MaxKey]byte
-	return uint32(shard.Of(append(append(room[:0], ns...), key...), count))
+	whole := append(room[:0], ns...)
+	return shard.Hash(append(whole, key...))
 }

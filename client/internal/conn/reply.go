@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/protocol"
-	"github.com/leasecache/leasecache/shard"
 )
 
 // DefaultLease is the length of a lease for which the request has named none.
@@ -28,7 +27,7 @@ type Reply struct {
 	Length     time.Duration // e
 	Identity   uint64        // i; 0 if there is none
 	HoldMillis uint16        // H
-	NearMillis uint8         // N
+	NearMillis uint32        // N
 	Won        bool          // W
 	X          bool          // X
 	Leased     bool          // Z
@@ -42,9 +41,10 @@ func (r *Reply) set(from *protocol.Reply) {
 	r.Code, r.Flags, r.Version, r.TTL, r.Token, r.Length = from.Code, from.ClientFlags, from.Version, from.TTL, from.Token, from.For
 	r.Won, r.X, r.Leased, r.Doubt, r.Reason = from.Won, from.X, from.Leased, from.Doubt, from.Reason
 	r.Identity, r.HoldMillis = from.Identity, uint16(min(from.Hold/time.Millisecond, math.MaxUint16))
+	r.NearMillis = uint32(min(from.NearFor/time.Millisecond, math.MaxUint32))
 	switch {
 	case from.Code == protocol.CodeVA:
-		r.Value, r.NearMillis = from.Value, uint8(min(from.NearFor, shard.NearLength).Milliseconds())
+		r.Value = from.Value
 	case from.Code == protocol.CodeValue:
 		r.Code, r.Value, r.TTL = protocol.CodeVA, from.Value, -1
 	case from.Code == protocol.CodeLValue && from.Token != protocol.HotMiss:

@@ -5,24 +5,23 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/claims"
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
-// announcementCopy is a near copy of the part that all cached queries have. Without it, that key's node would see every read of the cluster.
+// announcementCopy is a copy of the part that all cached queries have. Without it, that key's node would see every read of
+// the cluster.
 type announcementCopy struct {
 	Part
 	parts.Succession
-	digest     parts.Digest
-	generation uint64
+	digest parts.Digest
 }
 
-// copy returns nil unless the copy lasts by both clocks. The monotonic clock stands still while the machine sleeps.
-func (c *Checker) copy() *announcementCopy { return c.copyAt(time.Now()) }
-
-func (c *Checker) copyAt(now time.Time) *announcementCopy {
+// copy returns nil unless the claim on the copy holds.
+func (c *Checker) copy() *announcementCopy {
 	a := c.announcement.Load()
-	if a == nil || !now.Before(a.CopyEnd) || now.UnixNano() >= a.CopyEnd.UnixNano() || a.generation != c.config.Generation.Load() {
+	if a == nil || !a.claim.Holds(claims.At(time.Now())) {
 		return nil
 	}
 	return a
@@ -33,11 +32,14 @@ func (a *announcementCopy) covers(recorded parts.Digest) bool {
 	return a != nil && (a.digest == recorded || a.Continues(recorded))
 }
 
-// keepCopy takes the announcement that has just been read. generation is from before its request.
-func (c *Checker) keepCopy(p *Part, generation uint64) *announcementCopy {
-	a := &announcementCopy{Part: *p, digest: parts.DigestOf(p.Flags, p.Data), generation: generation}
+// keepCopy takes the announcement that has just been read.
+func (c *Checker) keepCopy(p *Part) *announcementCopy {
+	a := &announcementCopy{Part: *p, digest: parts.DigestOf(p.Flags, p.Data)}
 	if last := c.announcement.Load(); last != nil && last.digest == a.digest {
 		a.Succession = last.Succession
+		if a.claim.IsZero() {
+			a.claim = last.claim // it may hold again with the next lease
+		}
 	} else {
 		_ = json.Unmarshal(p.Data, &a.Succession) // otherwise it continues none
 	}
@@ -63,14 +65,16 @@ func (c *Checker) ReadMarkers(ctx context.Context, keys ...string) (announcement
 		c.ReadParts(ctx, list)
 		return &a.Part, list
 	}
-	generation := c.config.Generation.Load()
-	list = append(list, Part{Key: reserved.AnnouncementKey, Want: WantCopy})
+	list = append(list, Part{Key: reserved.AnnouncementKey, Want: WantAnnouncement})
 	c.ReadParts(ctx, list)
-	c.keepCopy(&list[len(keys)], generation)
+	c.keepCopy(&list[len(keys)])
 	return &list[len(keys)], list[:len(keys)]
 }
 
-// HoldsAnnouncement reports whether the client has a copy of the announcement, under which a recorded one is valid.
-func (c *Checker) HoldsAnnouncement(now time.Time, recorded parts.Digest) bool {
-	return c.copyAt(now).covers(recorded)
+// AnnouncementClaim returns the claim on the copy of the announcement, or nil unless a recorded one is valid under it.
+func (c *Checker) AnnouncementClaim(recorded parts.Digest) *claims.Claim {
+	if a := c.announcement.Load(); a.covers(recorded) {
+		return &a.claim
+	}
+	return nil
 }

@@ -10,13 +10,13 @@ import (
 
 // batch has the reads of the parts of one or more lists. It counts only for the call that has made it.
 type batch struct {
-	checker    *Checker
-	generation uint64
-	completed  bool
-	announced  *announcementCopy // nil unless the batch has read the announcement
-	parts      []Part
-	seen       []seenPart     // for each part
-	places     map[string]int // of the parts; nil if there is only one list
+	checker     *Checker
+	wantsCopies bool
+	completed   bool
+	announced   *announcementCopy // nil unless the batch has read the announcement
+	parts       []Part
+	seen        []seenPart     // for each part
+	places      map[string]int // of the parts; nil if there is only one list
 }
 
 // placedList is a list in a batch.
@@ -26,10 +26,6 @@ type placedList struct {
 }
 
 const inCopy = -1
-
-func (c *Checker) newBatch() batch {
-	return batch{checker: c, generation: c.config.Generation.Load()}
-}
 
 func (b *batch) add(list partList) placedList {
 	places := make([]int, len(list.keys))
@@ -52,10 +48,10 @@ func (b *batch) place(key string) int {
 	if b.places != nil {
 		b.places[key] = len(b.parts)
 	}
-	part := Part{Key: key}
+	part := Part{Key: key, wantsCopy: b.wantsCopies}
 	seen, _ := b.checker.seen.Get(key)
 	if key == reserved.AnnouncementKey {
-		part.Want = WantCopy
+		part.Want = WantAnnouncement
 	} else if seen.identity.Token != 0 {
 		part.Want = WantIdentity
 	}
@@ -73,7 +69,7 @@ func (b *batch) complete(ctx context.Context) {
 	for i := range b.parts {
 		now := &b.parts[i]
 		if now.Err == nil && now.Want == WantIdentity && now.Identity != b.seen[i].identity {
-			fetches = append(fetches, Part{Key: now.Key})
+			fetches = append(fetches, Part{Key: now.Key, wantsCopy: b.wantsCopies})
 			places = append(places, i)
 		}
 	}
@@ -87,8 +83,8 @@ func (b *batch) complete(ctx context.Context) {
 		now := &b.parts[i]
 		switch {
 		case now.Err != nil:
-		case now.Want == WantCopy:
-			b.announced = b.checker.keepCopy(now, b.generation)
+		case now.Want == WantAnnouncement:
+			b.announced = b.checker.keepCopy(now)
 		case now.Want == WantValue:
 			b.seen[i] = seenPart{now.Identity, parts.DigestOf(now.Flags, now.Data)}
 			b.checker.seen.Put(now.Key, b.seen[i])
@@ -108,8 +104,11 @@ func (b *batch) judge(h *Hit, list *placedList) {
 		}
 		now := &b.parts[i]
 		switch {
-		case now.Want == WantCopy && b.announced.covers(list.digests[n]):
-		case now.Want != WantCopy && now.Err == nil && b.seen[i].digest == list.digests[n]:
+		case now.Want == WantAnnouncement && b.announced.covers(list.digests[n]):
+		case now.Want != WantAnnouncement && now.Err == nil && b.seen[i].digest == list.digests[n]:
+			if b.wantsCopies {
+				h.Claims = append(h.Claims, now.claim)
+			}
 		case now.Err != nil && now.Err != ErrAbsent:
 			if h.Cause == "" {
 				h.Skip(unconfirmed)

@@ -12,7 +12,8 @@ import (
 
 // Check compares the parts of the hits of one read with the cache. With a nil Source, it has nothing to do.
 type Check struct {
-	Source *Source
+	Source      *Source
+	WantsCopies bool
 
 	batch   batch // the last one
 	guess   placedList
@@ -25,11 +26,13 @@ func (c *Check) Guess(key string) {
 		return
 	}
 	if list, known := c.Source.checker.lists.Get(key); known {
-		c.batch = c.Source.checker.newBatch()
+		c.beginBatch()
 		c.guess = c.batch.add(list)
 		c.guessed = true
 	}
 }
+
+func (c *Check) beginBatch() { c.batch = batch{checker: c.Source.checker, wantsCopies: c.WantsCopies} }
 
 // HasGuess reports whether the request for the value must go through SendWithGuess.
 func (c *Check) HasGuess() bool { return c.guessed }
@@ -65,7 +68,7 @@ func (c *Check) Judge(ctx context.Context, hits []*Hit) {
 func (c *Check) judgeAll(ctx context.Context, hits []*Hit) {
 	checker := c.Source.checker
 	c.Source.hasParts.Store(true)
-	c.batch = checker.newBatch()
+	c.beginBatch()
 	c.batch.places = make(map[string]int)
 	lists := make(map[string]placedList) // the rows of one load have the same list
 	for _, h := range hits {
@@ -101,7 +104,7 @@ func (c *Check) Found() parts.List {
 	}
 	found := make(parts.List, len(c.batch.parts))
 	for i := range c.batch.parts {
-		if p := &c.batch.parts[i]; p.Err == nil && p.Want != WantCopy {
+		if p := &c.batch.parts[i]; p.Err == nil && p.Want != WantAnnouncement {
 			found[p.Key] = c.batch.seen[i].digest
 		}
 	}

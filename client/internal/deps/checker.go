@@ -39,7 +39,6 @@ type Config struct {
 	Addrs          []string
 	Namespace      string
 	RequestTimeout time.Duration
-	Generation     *atomic.Uint64 // see local.Near
 	Warnings       *warning.Log
 	// LateLease releases a lease whose reader has left.
 	LateLease routing.LateReply

@@ -1,6 +1,7 @@
 package deps
 
 import (
+	"github.com/leasecache/leasecache/client/internal/claims"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
@@ -13,6 +14,8 @@ type Hit struct {
 	Cause Cause  // empty if the value can be used
 	Part  string // the table or the kind that has changed
 	Keep  bool   // other readers may still use the value, so it is not replaced
+
+	Claims []claims.Claim // with Check.WantsCopies: one for each part except the announcement
 }
 
 // Cause is the client.MissCause of a hit that cannot be used.

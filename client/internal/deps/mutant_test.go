@@ -3,6 +3,7 @@ package deps
 import (
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/claims"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 	"github.com/leasecache/leasecache/protocol"
@@ -17,6 +18,6 @@ func _(b *batch, c *Check, it *routing.Item, now *Part, hits []*Hit, i int) {
 			protocol.Request{Verb: protocol.VerbLG, Peek: true, StaleOK: true, Echo: protocol.Echo{Flags: flagsPart}})
 	mutant.New("V4: an absent part counts as unchanged").In((*batch).judge).Always(now.Err == nil)
 	mutant.New("V5: the parts of the last list stand for those of a new one").In((*Check).Judge).Always(c.guess.stored == string(hits[0].list()))
-	mutant.New("Q17: a copy of the announcement outlasts its grant").In((*Checker).keepCopy).
-		Replace(*now, Part{Key: now.Key, Data: now.Data, CopyEnd: now.CopyEnd.Add(time.Hour)})
+	mutant.New("Q17: a copy of the announcement outlasts its claim").In((*Checker).copy).Always(now.claim.Holds(claims.At(time.Now())))
+	mutant.New("K11: a copy has no claims on its parts").In((*batch).judge).Never(b.wantsCopies)
 }

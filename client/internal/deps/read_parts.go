@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/claims"
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -16,24 +17,25 @@ import (
 
 // Part is a key that a value depends on, with the result of a read. A marker is a part too.
 type Part struct {
-	Key  string
-	Want Want
+	Key       string
+	Want      Want
+	wantsCopy bool
 
 	Err      error    // one of the errors below, or the error of the request
 	Identity Identity // zero if the node is too old to tell
 	Flags    uint32
 	Data     []byte
-	CopyEnd  time.Time // zero if no near copy was granted
+	claim    claims.Claim
 }
 
 // Want says how a Part is read.
 type Want uint8
 
 const (
-	WantValue    Want = iota
-	WantIdentity      // without Flags and Data
-	WantCopy          // ask for a near copy, which only the announcement gets
-	WantMarker        // if the key is absent, give it a random value
+	WantValue        Want = iota
+	WantIdentity          // without Flags and Data
+	WantAnnouncement      // its value, and always a copy
+	WantMarker            // if the key is absent, give it a random value
 )
 
 // Why a part has no value.
@@ -113,14 +115,18 @@ func (c *Checker) readParts(ctx context.Context, others []routing.Item, list []P
 		b.requests[want] = protocol.Request{Verb: protocol.VerbLG, Peek: true, Echo: protocol.Echo{Flags: flagsPart}}
 	}
 	b.requests[WantIdentity].Echo.Flags = flagsIdentity
-	b.requests[WantCopy].Near = true
 	b.requests[WantMarker].Peek = false
 	b.requests[WantMarker].LeaseFor = markerLease
 	b.items = append(b.items, others...)
 	for i := range list {
 		start := len(b.keys)
 		b.keys = append(b.keys, list[i].Key...)
-		b.items = append(b.items, routing.Item{Request: &b.requests[list[i].Want], Key: b.keys[start:], Late: c.config.LateLease})
+		b.items = append(b.items, routing.Item{
+			Request:   &b.requests[list[i].Want],
+			Key:       b.keys[start:],
+			Late:      c.config.LateLease,
+			WantsCopy: list[i].wantsCopy || list[i].Want == WantAnnouncement,
+		})
 	}
 	c.config.Router.DoAll(ctx, routing.ReadLane, b.items, limit, func(on *conn.Conn) error {
 		_, err := c.config.Router.ClusterOf(ctx, on)
@@ -144,7 +150,7 @@ func (c *Checker) readParts(ctx context.Context, others []routing.Item, list []P
 }
 
 func (c *Checker) setResult(p *Part, it *routing.Item) {
-	*p = Part{Key: p.Key, Want: p.Want, Err: it.Err}
+	*p = Part{Key: p.Key, Want: p.Want, wantsCopy: p.wantsCopy, Err: it.Err}
 	rep := &it.Reply
 	switch {
 	case it.Err != nil, rep.Code == protocol.CodeLE && p.Want == WantMarker:
@@ -154,9 +160,7 @@ func (c *Checker) setResult(p *Part, it *routing.Item) {
 		if rep.Identity != 0 {
 			p.Identity = Identity{Cluster: it.On.Cluster.Load().ID, Token: rep.Identity}
 		}
-		if rep.NearMillis > 0 {
-			p.CopyEnd = it.Sent.Add(time.Duration(rep.NearMillis) * time.Millisecond)
-		}
+		p.claim = it.Claim()
 	case rep.Code == protocol.CodeEN:
 		p.Err = ErrAbsent
 	case rep.Code == protocol.CodeWT:

@@ -20,7 +20,6 @@ type Client interface {
 	Checker() *deps.Checker
 	Policy() *admission.Policy
 	Memory() *local.Memory
-	Near() *local.Near
 	// Namespace returns client.Options.Namespace.
 	Namespace() string
 	// UsesTestCache reports whether the server is one of package clienttest.
@@ -32,13 +31,17 @@ type Client interface {
 	Patience(ctx context.Context) time.Duration
 	// RequireRule lets the keys of a kind, as it is spelled in them, be filled only if a rule of a follower covers them.
 	RequireRule(kind string)
-	// CopyCounter returns the function that counts a read of a kind from a near copy.
-	CopyCounter(kind string) func(context.Context)
+	// CopyCounter returns the function that counts the hits of a kind on copies.
+	CopyCounter(*deps.Kind, *admission.Kind) CopyCounter
 	// CountDirect counts a read of a kind that has not asked the cache. cause is a client.MissCause.
 	CountDirect(ctx context.Context, kind, cause string, began time.Time, err error)
 	// KeyResolver returns the client's resolver. It calls create if there is none yet.
 	KeyResolver(create func(Client) KeyResolver) KeyResolver
 }
+
+// CopyCounter counts a hit on a copy. If CheckFreshness wants to compare it, the caller must pass the read that it has
+// spared to compare, which is otherwise nil.
+type CopyCounter func(context.Context, *local.Copy) (compare func(*Read))
 
 // KeyResolver knows the typed caches of a client, and so all the keys and tags that a name in an update stands for.
 type KeyResolver interface {

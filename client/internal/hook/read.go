@@ -28,11 +28,10 @@ type Read struct {
 	MaxWait time.Duration
 	// Timeout ends each wait for another reader's load, also within this client. 0 is none.
 	Timeout time.Duration
-	Grant   *Grant // nil unless the reader wants a near copy
 
-	// InMemory lets the client keep the result of a single key in its memory. Decode must then set Decoded. A hit from the memory sets it instead.
-	InMemory bool
-	Decoded  local.Decoded
+	// WantsCopies asks for the right to keep the hits. Copies receives those that are granted, for local.Memory.Keep.
+	WantsCopies bool
+	Copies      map[string]*local.Copy
 }
 
 // Caller has the two steps of a Read that the client cannot do. The client calls its methods in the goroutine of the read.
@@ -46,9 +45,3 @@ type Caller interface {
 
 // ErrRival is an error of Decode. Another release keeps storing such values, so a load that is under way is not worth waiting for.
 var ErrRival = errors.New("the cached value was stored by a cache of another type")
-
-// Grant is the outcome of a request for a near copy.
-type Grant struct {
-	End     time.Time // zero if there is none
-	Refused func()    // is called as soon as that is known
-}

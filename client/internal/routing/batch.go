@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/claims"
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/internal/copywait"
 	"github.com/leasecache/leasecache/protocol"
@@ -12,10 +13,11 @@ import (
 
 // Item is one of several requests that are sent together.
 type Item struct {
-	Request *protocol.Request
-	Key     []byte // instead of Request.Key, for items that share a request
-	Late    LateReply
-	Sent    time.Time // a time before the first send that may have arrived; zero if there was none
+	Request   *protocol.Request
+	Key       []byte // instead of Request.Key, for items that share a request
+	Late      LateReply
+	WantsCopy bool      // see Claim
+	Sent      time.Time // a time before the first send that may have arrived; zero if there was none
 
 	On    *conn.Conn // the connection that replied
 	Reply conn.Reply
@@ -23,6 +25,7 @@ type Item struct {
 
 	route route
 	open  bool
+	claim claims.Claim
 
 	copiesEnd time.Time // by the flag H of a reply
 }
@@ -50,6 +53,10 @@ func (rt *Router) DoAll(ctx context.Context, via Lane, items []Item, limit time.
 				continue
 			}
 			it.open = it.On != nil && rt.shouldResend(ctx, &it.route, it.Request, it.On, &it.Reply, it.Err)
+			if it.copyRejected() {
+				it.WantsCopy = false
+				it.open = true
+			}
 			if it.open && !time.Now().Before(due) {
 				it.open, it.Err = false, rt.timeoutError(it.On, it.Err)
 			}
@@ -184,6 +191,7 @@ func (r *round) add(to *destination, it *Item, left int) {
 		*p = part{on: to.on, call: r.rt.wire.NewCall(left, time.Now(), r.limit), items: make([]*Item, 0, left)}
 	}
 	it.Request.NoForward = it.route.direct
+	r.rt.askForCopy(it)
 	if it.Err = p.call.Add(it.route.spell(it.Request, to.on), it.Key); it.Err != nil {
 		return
 	}

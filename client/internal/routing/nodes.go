@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/claims"
 	"github.com/leasecache/leasecache/client/internal/conn"
 )
 
@@ -15,6 +16,7 @@ type node struct {
 	shared  *conn.Pool // for requests that get their reply at once
 	writes  *conn.Pool // for those whose reply may wait for near copies, so that reads do not wait behind them
 	parked  *conn.Pool // for reads that may wait for a fill
+	holder  *claims.Holder
 	detours detours
 	health  health
 
@@ -49,6 +51,7 @@ func (n *node) close(why error) {
 	n.shared.Close(why)
 	n.writes.Close(why)
 	n.parked.Close(why)
+	n.holder.Pool.Close(why)
 	n.detours.close(why, func(detour, *conn.Pool) bool { return true })
 }
 
@@ -126,6 +129,15 @@ func (s *nodes) busy() bool {
 		}
 	}
 	return false
+}
+
+func (s *nodes) holders() (all []*claims.Holder) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.mu.byAddr {
+		all = append(all, n.holder)
+	}
+	return all
 }
 
 // prune removes the nodes that no map since this version has named.

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/claims"
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -61,6 +62,7 @@ func (e BatchError) Unwrap() error { return e.Err }
 type Router struct {
 	config Config
 	wire   conn.Factory
+	claims claims.Set
 
 	nodes         nodes                        // the known nodes, with their pools
 	table         atomic.Pointer[table]        // the owner of each shard; replaced as a whole
@@ -83,6 +85,7 @@ func New(o Config) *Router {
 	rt := &Router{config: o}
 	rt.refresher.wake = make(chan struct{}, 1)
 	rt.wire.Init(o.Config)
+	rt.claims = claims.Set{Wire: &rt.wire, Logger: o.Logger, Go: rt.Go}
 	rt.nodes.init(o.StallTimeout, func(ctx context.Context, addr string) *node {
 		out := &conn.Outage{Log: rt.config.Logger, Addr: addr}
 		shared := rt.wire.NewPool(ctx, out, o.PoolSize, false, rt.verify)
@@ -91,6 +94,7 @@ func New(o Config) *Router {
 				return rt.wire.NewPool(shared.Context(), out, o.PoolSize, false, rt.verify) // so it ends with the node
 			}},
 			shared: shared,
+			holder: rt.claims.NewHolder(rt.wire.NewPool(ctx, out, 1, false, rt.verify)),
 			writes: rt.wire.NewPool(ctx, out, o.PoolSize, false, rt.verify),
 			parked: rt.wire.NewPool(ctx, out, o.WaitConns, true, rt.verify),
 		}
@@ -106,6 +110,7 @@ func New(o Config) *Router {
 // Close ends all repetitions, and calls finish, which may still send requests. It then closes the connections, and waits for all goroutines.
 func (rt *Router) Close(finish func()) {
 	rt.closing.Store(true)
+	rt.claims.Close(rt.Context(), rt.nodes.holders())
 	finish()
 	rt.nodes.close()
 	rt.refresher.end.Wait() // only connections start it, and all are closed

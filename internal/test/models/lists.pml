@@ -47,7 +47,7 @@ active proctype Fault() {
 	:: evicted = true
 	:: atomic { listed = false; restarted = restarted || rule(GapRestarts) }
 	:: atomic { lease == 0 -> session = false; elsewhere = true }
-	:: atomic { owns = false; restarted = restarted || rule(MoveRestarts); held = lease }      /* Owner.updateLists */
+	:: atomic { owns = false; restarted = restarted || rule(MoveRestarts); held = lease }      /* Owner.updateVouching */
 	   atomic { held == 0 || lease != held || without(MoveAwaits) -> elsewhere = true }
 	fi
 }

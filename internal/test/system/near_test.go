@@ -49,7 +49,6 @@ func TestSchedule_H7b_NearCopyAfterRestart(t *testing.T) {
 	t.Parallel()
 	o := process.Options{DataDir: process.DataDir(t)}
 	p := process.Start(t, o)
-	require.Contains(t, sendTo(t, p, "ln client-1 e3000"), "SERVER_ERROR unavailable")
 	for _, stop := range []func(*process.Process) error{(*process.Process).Kill, (*process.Process).Stop} {
 		end := takeCopy(t, p)
 		require.NoError(t, stop(p))

@@ -16,6 +16,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/internal/test/process"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // A process with this variable, a holderOrder in JSON, keeps near copies. It answers each holderRequest on its standard input.
@@ -28,7 +29,7 @@ type holderOrder struct {
 
 type holderRequest struct {
 	ID          int64
-	CutOff      bool // its packets to the nodes are lost during this read
+	CutOff      bool // the packets from the nodes are lost until the next read
 	Query, Spin bool // see queryReader
 }
 
@@ -107,6 +108,8 @@ func copyWriter(r *run, rng *rand.Rand) func() {
 			_, h = h.cmd.Wait(), nil // it reports the kill
 		} else if fate == holderPaused {
 			r.must(h.cmd.Process.Signal(syscall.SIGSTOP))
+		} else if fate == holderCutOff {
+			h.read(row, true)
 		}
 		if rng.IntN(4) == 0 {
 			r.move(rng.IntN(nodeCount), row.shard)
@@ -124,21 +127,24 @@ func copyWriter(r *run, rng *rand.Rand) func() {
 		}
 		if r.figures.add(fate, 1); h != nil {
 			h.read(row, fate == holderCutOff)
+			r.sleep(time.Duration(rng.Int64N(int64(shard.NearWait))))
+			h.read(row, false) // with a later lease
 		}
 	}
 }
 
-// lossyConn is a connection that loses what is written while cut is set.
+// lossyConn is a connection whose packets are lost while cut is set. As with TCP, they arrive after the cut.
 type lossyConn struct {
 	net.Conn
 	cut *atomic.Bool
 }
 
-func (c lossyConn) Write(p []byte) (int, error) {
-	if c.cut.Load() {
-		return len(p), nil
+func (c lossyConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	for began := time.Now(); c.cut.Load() && time.Since(began) < time.Second; {
+		time.Sleep(time.Millisecond)
 	}
-	return c.Conn.Write(p)
+	return n, err
 }
 
 // holdCopies is the main function of a holder's process.

@@ -21,7 +21,7 @@ const (
 	spinningPaused     = "cached queries: writes beside a paused reader"
 )
 
-// spinningReaders returns a function that surrounds a write. Meanwhile, two processes read its row without pause, so they hold the leases of their lists.
+// spinningReaders returns a function that surrounds a write. Meanwhile, two processes read its row without pause, so they keep their leases.
 func spinningReaders(r *run, rng *rand.Rand) func(changed *row, write func()) {
 	holders := []*holder{r.startHolder(), r.startHolder()}
 	read := func(row *row, spin bool) {

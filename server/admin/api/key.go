@@ -33,8 +33,20 @@ type Inspect struct {
 	DoubtBelow  Token  `json:"doubt_below"`
 	ClosedForMS int64  `json:"closed_for_ms"`
 
-	Parts []Part `json:"parts,omitempty"` // those that cause a load first
+	Parts  []Part   `json:"parts,omitempty"`  // those that cause a load first
+	Copies []Holder `json:"copies,omitempty"` // the clients that a change would notify
 }
+
+// Holder is a client that keeps copies in its own memory.
+type Holder struct {
+	Name    Name   `json:"name"`    // as it calls itself
+	Client  string `json:"client"`  // its user and address
+	IdleMS  int64  `json:"idle_ms"` // since its last request; 0 while it renews its lease
+	LateMS  int64  `json:"late_ms"` // the recent delay of its acknowledgements
+	Demoted bool   `json:"demoted"` // it gets only short leases, because it was often late
+}
+
+func (h Holder) String() string { return h.Name.String() + " at " + h.Client }
 
 // Part is a marker or another value, from which a value was made.
 type Part struct {

@@ -21,8 +21,9 @@ type Report struct {
 	BusiestHost ClientHost   `json:"busiest_host,omitzero"` // with the most connections
 	Loads       []Loads      `json:"loads,omitempty"`
 	Kinds       []Kind       `json:"kinds,omitempty"`
-	Flushed     Culprit      `json:"flushed,omitzero"`   // flushes that this node received
-	Abandoned   Culprit      `json:"abandoned,omitzero"` // intents that expired
+	Flushed     Culprit      `json:"flushed,omitzero"`       // flushes that this node received
+	Abandoned   Culprit      `json:"abandoned,omitzero"`     // intents that expired
+	LateHolders []Holder     `json:"late_holders,omitempty"` // a few, the worst first
 	Unfollowed  []Unfollowed `json:"unfollowed,omitempty"`
 
 	Prefixes           []PrefixMemory `json:"prefixes,omitempty"`

@@ -29,6 +29,7 @@ var checks = []struct {
 	{"node", eachMember(lostNode)},
 	{"slow-node", slowNodes},
 	{"slow-network", slowNetwork},
+	{"late-holder", lateHolders},
 	{"forgotten", eachReport(forgotten)},
 	{"clock", eachReport(clock)},
 	{"files", eachReport(files)},

@@ -113,6 +113,7 @@ func TestHealthyClustersHaveNoFindings(t *testing.T) {
 			c.all(func(r *api.Report) { r.Recent, r.History[0] = a, a })
 		},
 		"writers of copied keys":    func(c *cluster) { c.misses(api.Activity{Bypasses: 900, Copies: 20}) },
+		"lasting copies":            func(c *cluster) { c.always(api.Activity{Hits: 200, Copies: 200, Misses: 300, Stores: 300}) },
 		"copies from the start":     func(c *cluster) { c.always(api.Activity{Hits: 20, Copies: 15, Misses: 300, Bypasses: 290, Stores: 5}) },
 		"idle":                      func(c *cluster) { c.always(api.Activity{}) },
 		"a few misses at night":     func(c *cluster) { c.all(func(r *api.Report) { r.Recent = api.Activity{Misses: 2} }) },
@@ -252,6 +253,9 @@ var faults = []struct {
 		r.History[3].ExpiredIntents, r.Status.Doubts.Keys, r.DoubtMS, r.Abandoned = 1, 10, 45_000, api.Culprit{Count: 10, Name: api.Name{Key: "k"}, By: "job"}
 	}},
 	{"too-large", "--max-item-size", func(c *cluster) { c.of(n2).Recent.TooLarge = 1 }},
+	{"late-holder", "web-1/7 at shop@10.0.0.9:4000 delays", func(c *cluster) {
+		c.of(n2).LateHolders = []api.Holder{{Name: api.NameOf([]byte("web-1/7")), Client: "shop@10.0.0.9:4000", LateMS: 160}}
+	}},
 	{"forgotten", "n2 has forgotten failed stores", func(c *cluster) { c.of(n2).Recent.ForgottenStores = 1 }},
 	{"forgotten", "failed invalidations", func(c *cluster) { c.of(n2).History[1].ForgottenDeletes = 1 }},
 

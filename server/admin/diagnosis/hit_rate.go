@@ -38,6 +38,8 @@ func hitRate(o *api.Overview) findings {
 	now, usual := hitShare(o.Recent), usualHitRate(o.History)
 	var f api.Finding
 	switch {
+	case o.Recent.Copies > 0 && 4*o.Recent.Copies >= o.Recent.Misses:
+		return nil // of a key with copies, the nodes see one miss and one hit for each change
 	case fallen(usual, now):
 		good := slices.IndexFunc(o.History, func(a api.Activity) bool { return reads(a) >= minReads && !fallen(usual, hitShare(a)) })
 		before := o.History[min(good+1, len(o.History)-1)]

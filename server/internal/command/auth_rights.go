@@ -24,7 +24,7 @@ func neededRights(req *protocol.Request) access.Rights {
 		return 0
 	}
 	switch req.Verb {
-	case protocol.VerbGet, protocol.VerbGets, protocol.VerbME, protocol.VerbLeaseGet, protocol.VerbLU:
+	case protocol.VerbGet, protocol.VerbGets, protocol.VerbME, protocol.VerbLeaseGet, protocol.VerbLU, protocol.VerbLN:
 		return access.Read
 	case protocol.VerbLG: // the release of a lease for a refresh can remove the value: see forward.VoidFill
 		return access.Read | with(req.HasRefresh || req.Unusable != 0, access.Write)
@@ -45,7 +45,7 @@ func neededRights(req *protocol.Request) access.Rights {
 		return access.Intend
 	case protocol.VerbLF:
 		return access.Fence
-	case protocol.VerbVersion, protocol.VerbMN, protocol.VerbQuit, protocol.VerbLM, protocol.VerbLN, protocol.VerbUnknown:
+	case protocol.VerbVersion, protocol.VerbMN, protocol.VerbQuit, protocol.VerbLM, protocol.VerbUnknown:
 		return 0
 	case protocol.VerbStats:
 		return with(len(req.Args) > 0 && !publicStats[string(req.Args[0])], access.Administer)
@@ -74,11 +74,24 @@ func (a *authState) rightsOn(key []byte) access.Rights {
 	return has
 }
 
+func (a *authState) rightsOnAnyKey() access.Rights {
+	has := a.rightsOn(nil)
+	if a.user != nil && !a.table.Lags() {
+		for _, g := range a.user.Grants {
+			has |= g.Rights
+		}
+	}
+	return has
+}
+
 // missingRights returns the rights that the client lacks for a request, and the first key or tag on which it does.
 func (a *authState) missingRights(req *protocol.Request) (access.Rights, []byte) {
 	needed := neededRights(req)
 	if needed == access.Administer {
 		return needed &^ a.rightsOn(nil), nil
+	}
+	if req.Verb == protocol.VerbLN {
+		return needed &^ a.rightsOnAnyKey(), nil
 	}
 	for _, keys := range [...][][]byte{{req.Key}, req.Keys, req.Tags} {
 		for _, key := range keys {

@@ -15,7 +15,7 @@ func (e *executor) listChanges(req *protocol.Request) {
 		e.out = protocol.AppendClientError(e.out, "the prefix of a list of changes must end with "+reserved.MarkerPrefix)
 		return
 	}
-	changes, ok := e.owner.Changes(e.at.Now, req.Key, req.Ack, req.Near && e.mayGrantNear())
+	changes, ok := e.owner.Changes(e.at.Now, req.Key, req.Ack, req.Near && e.node.mayGrantNear())
 	if !ok {
 		e.count(req.Verb, stats.Miss)
 		e.out = protocol.AppendNoList(e.out, &req.Echo)

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"errors"
 	"time"
 
@@ -29,18 +30,15 @@ func (e *executor) leaseGet(req *protocol.Request) {
 		Peek:     req.Peek,
 		CanFence: req.CanFence,
 		By:       e.owner.By,
+		Near:     e.copyFor(req),
 	}
 	if e.node.Budget.Spent() {
 		q.Wait = 0 // the reply says how long to wait
 	}
-	announcement := req.Peek && reserved.IsAnnouncement(req.Key)
-	if req.Near && (!req.Peek || announcement) && e.mayGrantNear() {
-		q.Near = e.owner.NearCopies()
-	}
 	if req.HasRefresh {
 		q.RefreshBelow = int64(req.RefreshBelow) * clock.Second
 	}
-	e.reader.echo, e.reader.key = &req.Echo, req.Key
+	e.reader.req = req
 	e.reader.hash = shard.Hash(req.Key)
 	e.reader.isCheck = req.Peek && req.Echo.Wants('i') || reserved.IsInternal(req.Key)
 	if err := e.owner.Lease(e.at.Now, e.reader.hash, req.Key, q, &e.reader); err != nil {
@@ -53,7 +51,8 @@ func (e *executor) leaseGet(req *protocol.Request) {
 	// sqlcache's Wait sends such a peek, and takes an absent announcement as proof that no cached query is a hit:
 	//
 	//	1 B has a copy of the announcement. 2 It is evicted. 3 A's Wait finds none, and returns. 4 B gets an old hit.
-	if announcement && !req.Near && !req.StaleOK && e.reader.answered == lease.Empty {
+	plainPeek := req.Peek && !req.Near && req.Holder == 0 && !req.StaleOK
+	if plainPeek && e.reader.answered == lease.Empty && reserved.IsAnnouncement(req.Key) {
 		e.owner.HoldForCopies(e.reader.hash)
 	}
 }
@@ -62,8 +61,8 @@ func (e *executor) leaseGet(req *protocol.Request) {
 // each command, so that hits allocate nothing.
 type reader struct {
 	executor *executor
-	echo     *protocol.Echo
-	key      []byte
+	req      *protocol.Request
+	copy     owner.HolderCopy
 	hash     uint64
 	isCheck  bool
 	answered lease.Kind
@@ -83,13 +82,17 @@ func (r *reader) Answer(a *lease.Answer) {
 			e.node.Stats.Copies.Add(1)
 		}
 	}
-	e.out = appendAnswer(e.out, r.echo, a, e.at)
+	var life time.Duration
+	if a.Near {
+		life = copyLife(r.req, e.at.Now, a.Item.Expires)
+	}
+	e.out = appendAnswer(e.out, &r.req.Echo, a, e.at, life)
 }
 
 // Park reserves the place of the reply, and copies what it needs of the request.
 func (r *reader) Park() lease.Reader {
 	e := r.executor
-	p := &parked{executor: e, echo: r.echo.Clone(), key: append([]byte(nil), r.key...), hash: r.hash, since: e.at.Now}
+	p := &parked{executor: e, echo: r.req.Echo.Clone(), key: bytes.Clone(r.req.Key), hash: r.hash, since: e.at.Now}
 	if e.peerResult != nil {
 		p.delayed = e.peerResult.delayed
 	}
@@ -133,7 +136,7 @@ func (p *parked) Answer(a *lease.Answer) {
 	p.notifyWatchers(a)
 	at := node.Clock.Read()
 	node.Stats.Latencies.Waits.Add(time.Duration(at.Now-p.since), 1)
-	p.slot.Fill(appendAnswer(nil, &p.echo, a, at))
+	p.slot.Fill(appendAnswer(nil, &p.echo, a, at, 0))
 }
 
 func (p *parked) cancel() {
@@ -167,7 +170,7 @@ func readOutcome(a *lease.Answer) stats.Outcome {
 }
 
 // appendAnswer composes the reply to lg.
-func appendAnswer(dst []byte, e *protocol.Echo, a *lease.Answer, at clock.Reading) []byte {
+func appendAnswer(dst []byte, e *protocol.Echo, a *lease.Answer, at clock.Reading, copyLife time.Duration) []byte {
 	r := protocol.LeaseReply{Token: uint64(a.Token), For: time.Duration(a.For), Doubt: a.Doubt}
 	switch a.Kind {
 	case lease.Hit:
@@ -175,9 +178,7 @@ func appendAnswer(dst []byte, e *protocol.Echo, a *lease.Answer, at clock.Readin
 		r.Value, r.ClientFlags, r.Version = a.Item.Value, a.Item.Flags, a.Item.Shown()
 		r.TTL, r.Identity = at.TTL(a.Item.Expires), uint64(a.Item.Version)
 		r.Won, r.Stale, r.Leased = a.Won, a.Stale, a.Taken
-		if a.Near {
-			r.NearFor = shard.NearLength
-		}
+		r.NearFor = copyLife
 	case lease.Granted:
 		r.Kind = protocol.LeaseGranted
 	case lease.Busy:

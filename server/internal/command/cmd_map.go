@@ -24,9 +24,3 @@ func (e *executor) shardMap(req *protocol.Request) {
 	e.count(req.Verb, stats.OK)
 	e.out = protocol.AppendMap(e.out, &req.Echo, m.Version, text)
 }
-
-// nearSession rejects ln, which the protocol reserves. Near copies need no session.
-func (e *executor) nearSession(req *protocol.Request) {
-	e.count(req.Verb, stats.Unavailable)
-	e.out = protocol.AppendUnavailable(e.out, "this server gives no near sessions; nothing was done")
-}

@@ -33,7 +33,7 @@ func (e *executor) invalidate(req *protocol.Request) {
 		return
 	}
 	e.count(req.Verb, stats.OK)
-	e.node.passHold(&e.owner, &req.Echo)
+	e.node.passHoldSoon(&e.owner, &req.Echo)
 	e.out = protocol.AppendInvalidated(e.out, &req.Echo, uint64(token))
 }
 
@@ -94,7 +94,7 @@ func (n *Node) appendIntent(dst []byte, by *owner.Caller, e *protocol.Echo, toke
 		return appendFailure(dst, err)
 	}
 	n.Stats.Add(protocol.VerbLW, stats.OK)
-	n.passHold(by, e)
+	n.passHoldSoon(by, e)
 	return protocol.AppendIntent(dst, e, uint64(token), left)
 }
 
@@ -113,7 +113,7 @@ func (e *executor) later(work func(context.Context, *owner.Caller) []byte, deliv
 		ctx, cancel := context.WithTimeoutCause(node.Context, keeperTimeout, errKeeperSilent)
 		defer cancel()
 		reply := work(ctx, &by)
-		node.awaitHold(&by)
+		reply = node.awaitHold(&by, reply)
 		node.Stats.Latencies.Replied(timing)
 		deliver(reply)
 	})
@@ -153,7 +153,11 @@ func (e *executor) replyIntentEnd(req *protocol.Request, out lease.Outcome, err 
 		e.fail(req, err)
 		return
 	}
-	e.node.passHold(&e.owner, &req.Echo)
+	if req.Verb == protocol.VerbLA { // readers release their leases on the connections for reads
+		e.node.passHold(&e.owner, &req.Echo)
+	} else {
+		e.node.passHoldSoon(&e.owner, &req.Echo)
+	}
 	switch out {
 	case lease.Ended:
 		e.count(req.Verb, stats.OK)

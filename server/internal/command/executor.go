@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
@@ -69,10 +68,11 @@ type executor struct {
 	out           []byte        // its replies that need not wait
 	batchBytes    int           // size at which out is full, also within a list of keys
 	room          replyRoom
-	executed      int       // requests before the current one
-	overdue       int       // see overload.go
-	heldUntil     time.Time // see holdReply
-	stopRequested bool      // by the command shutdown
+	executed      int        // requests before the current one
+	overdue       int        // see overload.go
+	lastHold      owner.Hold // for which all later replies wait
+	recalled      bool       // this batch has notices for holders
+	stopRequested bool       // by the command shutdown
 
 	// The current request.
 	raw       span           // its place in batch
@@ -149,7 +149,7 @@ func (e *executor) Size() int { return e.parser.Size() }
 func (e *executor) ReleaseMemory() {
 	e.parser.Forget()
 	e.batch = nil
-	e.reader.key, e.viewer.key, e.mcrouter.key = nil, nil, nil
+	e.reader.copy.Key, e.viewer.key, e.mcrouter.key = nil, nil, nil
 	if cap(e.out) > e.node.Budget.Keep() {
 		e.out = nil
 	}
@@ -177,6 +177,7 @@ func (e *executor) feed(buf []byte, at clock.Reading) (used int, state transport
 	if state == transport.ReadMore || state == transport.Close || state == transport.Stream {
 		e.disk.fetch = nil
 	}
+	e.deliverNotices()
 	e.conn.EndBatch(state)
 	e.tally.Flush()
 	return used, state
@@ -455,7 +456,7 @@ func (e *executor) execute(req *protocol.Request) bool {
 	case protocol.VerbLU:
 		e.listChanges(req)
 	case protocol.VerbLN:
-		e.nearSession(req)
+		e.pollNotices(req)
 	case protocol.VerbVersion:
 		e.out = protocol.AppendVersion(e.out, e.node.Version)
 		e.count(req.Verb, stats.OK)

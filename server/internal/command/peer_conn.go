@@ -3,7 +3,6 @@ package command
 import (
 	"slices"
 	"sync"
-	"time"
 
 	internode "github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/protocol"
@@ -140,13 +139,13 @@ func (c *peerConn) Serve(q internode.Request, r internode.Reply) {
 type replyTarget struct {
 	peer  internode.Reply
 	local internode.Done
-	hold  time.Time // until when send waits for near copies; zero if it need not
+	hold  *heldReply // nil if send need not wait
 }
 
 func (t *replyTarget) send(parts ...[]byte) {
-	if !t.hold.IsZero() {
-		later, whole := replyTarget{peer: t.peer, local: t.local}, slices.Concat(parts...)
-		time.AfterFunc(time.Until(t.hold), func() { later.send(whole) })
+	if t.hold != nil {
+		later := replyTarget{peer: t.peer, local: t.local}
+		t.hold.release(slices.Concat(parts...), func(reply []byte) { go later.send(reply) })
 		return
 	}
 	if t.local == nil {
@@ -202,14 +201,16 @@ func (c *peerConn) serve(q internode.Request, from replyTarget) {
 		from.fail(forward.NotForwarded)
 		return
 	}
-	if e.owner.Holds() {
-		from.hold = c.node.takeHold(&e.owner)
+	if e.owner.Recalls() {
+		e.owner.Holders().Deliver()
 	}
+	from.hold = c.node.takeHold(&e.owner)
 	out := e.takeReplies()
 	switch result := e.peerResult; {
 	case e.conn.Waiting > 0:
 		c.delay(out, from)
 	case c.at.Session.Ended(c.node.Session.Live()):
+		from.hold = nil // this reply acknowledges nothing
 		from.send(headUnknown)
 	case result.covered != nil:
 		from.send(route.AppendCovered(nil, result.number, result.covered))

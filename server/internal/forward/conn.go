@@ -104,14 +104,16 @@ func (c *Conn) place(at *reply.Slot) {
 	c.Waiting++
 }
 
-// HoldUntil holds back all later replies until a time. That counts as outstanding, so that a connection with much behind it pauses.
-func (c *Conn) HoldUntil(until time.Time) {
+// Hold holds back all later replies until release is called with the reply that precedes them. That counts as outstanding,
+// so that a connection with much behind it pauses.
+func (c *Conn) Hold() (release func(reply []byte)) {
 	c.window = windowSize(c.node.Budget)
-	outstanding, slot := c.countOutstanding(), c.Reserve(nil)
-	time.AfterFunc(time.Until(until), func() {
+	outstanding := c.countOutstanding()
+	slot := c.Reserve(nil)
+	return func(reply []byte) {
 		outstanding.finished(slot)
-		slot.Fill(nil)
-	})
+		slot.Fill(reply)
+	}
 }
 
 // Deadline returns until when another node may reply to a request of this batch.

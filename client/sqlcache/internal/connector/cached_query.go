@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql/driver"
 	"errors"
+	"hash/maphash"
 	"math"
 	"math/rand/v2"
 
@@ -21,31 +22,65 @@ type cachedQuery struct {
 	ctx     context.Context // the program's, which does not mark a loader
 	keys    [1]string
 	results [1]base.Result
+	decoded *result
 
 	loaded bool // rows and err are from its own load
 	rows   driver.Rows
 	err    error
 }
 
-// get reads through the cache. The loader runs in the caller's goroutine, because it uses the caller's connection.
+// get reads through the cache.
 func (q *query) get(ctx context.Context) (driver.Rows, error) {
 	k := q.conn.connector
-	c := &q.conn.cached
-	defer func() { *c = cachedQuery{} }()
-	c.query, c.ctx, c.keys[0] = *q, ctx, q.key
-	c.Read = hook.Read{
-		Source:   &q.statement.kind.Source,
-		Payoff:   q.statement.kind.payoff,
-		Caller:   c,
-		Keys:     c.keys[:],
-		Results:  c.results[:],
-		Plan:     q.plan,
-		InCaller: true,
-		InMemory: true,
-		MaxWait:  max(track.Within(ctx, math.MaxInt64), 1),
-		Timeout:  q.conn.session.timeout,
+	kind := q.statement.kind
+	hit := k.hooks.Memory().Find(ctx, &kind.Source, copyName(q.key), q.admitted)
+	if hit == nil || hit.Key != q.key {
+		return q.getFromNodes(ctx)
 	}
-	k.hooks.Read(ctx, &c.Read)
+	if compare := kind.countCopy(ctx, hit); compare != nil {
+		c := q.beginRead(ctx)
+		compare(&c.Read)
+		c.release()
+	}
+	return q.serve(ctx, hit.Value.(*result))
+}
+
+var nameSeed = maphash.MakeSeed()
+
+func copyName(key string) uint64 { return maphash.String(nameSeed, key) }
+
+func (q *query) serve(ctx context.Context, hit *result) (driver.Rows, error) {
+	q.conn.connector.statements.noteHit()
+	return q.withScanner(ctx, &cursor{result: hit})
+}
+
+// beginRead lets the loader run in the caller's goroutine, because it uses the caller's connection.
+func (q *query) beginRead(ctx context.Context) *cachedQuery {
+	c := &q.conn.cached
+	c.query = *q
+	c.ctx = ctx
+	c.Read = hook.Read{
+		Source:      &q.statement.kind.Source,
+		Payoff:      q.statement.kind.payoff,
+		Caller:      c,
+		Keys:        append(c.keys[:0], q.key),
+		Results:     c.results[:],
+		Plan:        q.plan,
+		InCaller:    true,
+		WantsCopies: true,
+		MaxWait:     max(track.Within(ctx, math.MaxInt64), 1),
+		Timeout:     q.conn.session.timeout,
+	}
+	return c
+}
+
+func (q *cachedQuery) release() { *q = cachedQuery{} }
+
+func (q *query) getFromNodes(ctx context.Context) (driver.Rows, error) {
+	hooks := q.conn.connector.hooks
+	c := q.beginRead(ctx)
+	defer c.release()
+	hooks.Read(ctx, &c.Read)
 	switch copied, tracked := c.rows.(*rows); {
 	case tracked:
 		return q.withScanner(ctx, copied)
@@ -54,8 +89,10 @@ func (q *query) get(ctx context.Context) (driver.Rows, error) {
 	case c.results[0].Err != nil:
 		return q.pass(ctx)
 	}
-	k.statements.noteHit()
-	return q.withScanner(ctx, &cursor{result: c.Decoded.(*result)})
+	if granted := c.Copies[q.key]; granted != nil {
+		hooks.Memory().Keep(copyName(q.key), granted, c.decoded)
+	}
+	return q.serve(ctx, c.decoded)
 }
 
 var errNoResult = errors.New("the value is no result of a query")
@@ -68,7 +105,7 @@ func (q *cachedQuery) Decode(_ context.Context, _ string, v base.Value) error {
 	if decoded == nil {
 		return errNoResult
 	}
-	q.Decoded = decoded
+	q.decoded = decoded
 	return nil
 }
 

@@ -27,8 +27,9 @@ type query struct {
 	args      []driver.NamedValue
 	prepared  *prepared // or nil
 
-	key  string // empty unless it can be cached
-	plan admission.Plan
+	key      string // empty unless it can be cached
+	plan     admission.Plan
+	admitted time.Time // after the look at the barriers, because a copy must have all that they have confirmed
 }
 
 func (q *query) run(ctx context.Context) (driver.Rows, error) {
@@ -78,7 +79,8 @@ func (q *query) admit(ctx context.Context) client.MissCause {
 		return client.MissRefused
 	}
 	q.key = key
-	q.plan = s.kind.payoff.Plan(time.Now(), key)
+	q.admitted = time.Now()
+	q.plan = s.kind.payoff.Plan(q.admitted, key)
 	switch {
 	case q.plan == admission.Bypass:
 		return client.MissBypassed

@@ -37,8 +37,8 @@ func newResult(stored string, all columns, count int, values []driver.Value) *re
 	return &result{all, stored, count, values, size + size/8} // the allocator rounds up
 }
 
-func (r *result) Size() int      { return r.size }
-func (r *result) Stored() string { return r.stored }
+func (r *result) Size() int                { return r.size }
+func (r *result) Stored() (uint32, string) { return 0, r.stored }
 
 // cursor is one caller's rows of a result.
 type cursor struct {

@@ -40,8 +40,9 @@ type statement struct {
 // kind has the queries with one shape.
 type kind struct {
 	deps.Source
-	payoff *admission.Kind
-	warned atomic.Bool
+	payoff    *admission.Kind
+	countCopy hook.CopyCounter
+	warned    atomic.Bool
 }
 
 // sightings counts the uses of a query under one announcement, until it is derived.
@@ -103,7 +104,7 @@ func (all *statements) kindOf(t *sqldeps.Text) *kind {
 	if !known {
 		shown := strings.Clone(t.Shape[:min(len(t.Shape), maxShown)])
 		values, payoff := all.hooks.NewKind(name, shown, coldLoads)
-		k = &kind{Source: deps.Source{Kind: values}, payoff: payoff}
+		k = &kind{Source: deps.Source{Kind: values}, payoff: payoff, countCopy: all.hooks.CopyCounter(values, payoff)}
 		k.SetDatabase(all.tracked.DB)
 		all.byShape.Put(name, k)
 	}

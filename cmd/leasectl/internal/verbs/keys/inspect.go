@@ -27,6 +27,7 @@ shard      the shard of the key, its epoch, which grows with every start of the 
 reader     what a reader would get
 value      the stored value: its size, the client's flags, its version
 parts      the markers of rows and tables, and the other values, from which it was made; if one has changed, a reader loads again
+copies     the clients that have taken a copy into their own memory; a writer waits for those that are not idle
 tier       where the value was found: memory or disk
 lease      the right to fill the key: its token, its remaining time, the number of readers that wait for the value (parked), and its holder
 intents    writers that have announced a change and have not finished; no reader can fill the key meanwhile
@@ -81,6 +82,11 @@ func inspectText(w io.Writer, i *api.Inspect) error {
 		pairs = append(pairs, label, fmt.Sprintf("%s: %s (%s)", p.State, p.Source, p.Name))
 		label = ""
 	}
+	label = "copies"
+	for _, h := range i.Copies {
+		pairs = append(pairs, label, holderText(h))
+		label = ""
+	}
 	if v := i.Value; v != nil && v.Tier != "" {
 		pairs = append(pairs, "tier", v.Tier)
 	}
@@ -103,6 +109,16 @@ func inspectText(w io.Writer, i *api.Inspect) error {
 	}
 	pairs = append(pairs, "doubts", cmp.Or(render.Tokens(i.Doubts), "none"), "last void", render.Token(i.LastVoid))
 	return render.Facts(w, pairs...)
+}
+
+func holderText(h api.Holder) string {
+	switch {
+	case h.IdleMS > 0:
+		return h.String() + ", idle for " + render.Millis(h.IdleMS)
+	case h.Demoted:
+		return h.String() + ", often late"
+	}
+	return h.String()
 }
 
 func valueText(v *api.Value) string {

@@ -1,0 +1,67 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/admission"
+	"github.com/leasecache/leasecache/client/internal/deps"
+	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/local"
+)
+
+// The steps of reads that concern copies in this process. Package local keeps those.
+
+// offerCopy takes a reader that is done, and passes the right to keep its hit to the caller.
+func (k *call) offerCopy(r *reader) {
+	if r.event.Result != ReadHit {
+		return
+	}
+	granted := local.NewCopy(&r.verdict, r.claim, r.reply.Version)
+	if granted == nil {
+		return
+	}
+	read := k.o.typed
+	if read.Copies == nil {
+		read.Copies = make(map[string]*local.Copy)
+	}
+	read.Copies[r.key] = granted
+}
+
+// admitCopy is admitRead for a hit that sends no request. In any doubt it returns false, and leaves the decision to admitRead.
+func (c *Client) admitCopy(ctx context.Context, now time.Time) bool {
+	a := c.installed.last.Load()
+	if a == nil { // the client has no FenceChecker
+		return true
+	}
+	age := now.Sub(a.at)
+	if age >= confirmEvery {
+		c.askFence(ctx, c.o.Fencer.(FenceChecker), &a.of, a)
+	}
+	return a.err == nil && age < confirmedFor && c.ownership.confirmed.Load() != nil
+}
+
+// CopyCounter implements hook.Client.
+func (h hooks) CopyCounter(kind *deps.Kind, payoff *admission.Kind) hook.CopyCounter {
+	c := h.c
+	counts := c.stats.kinds.of(kind.Name)
+	return func(ctx context.Context, hit *local.Copy) func(*hook.Read) {
+		counts.copyHits.add()
+		c.reportSoon(counts)
+		if kind.HasQueries() {
+			payoff.NoteHit(hit.Key)
+		}
+		list := c.observers.Load()
+		if list == nil {
+			return nil
+		}
+		list.read(ctx, ReadEvent{Result: ReadCopy, Kind: kind.Name, Keys: 1})
+		f := c.sampler(ctx, hit.Key)
+		if f == nil {
+			return nil
+		}
+		return func(read *hook.Read) {
+			f.offer(sampledHit{ctx: ctx, key: hit.Key, load: laterLoader(nil, read), copy: hit, source: read.Source})
+		}
+	}
+}

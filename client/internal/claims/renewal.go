@@ -1,0 +1,127 @@
+package claims
+
+import (
+	"context"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/shard"
+)
+
+const (
+	// idleAfter is the time without a use after which the lease is no longer renewed.
+	idleAfter = 5 * time.Second
+	// renewEarly is how long before the end of a lease the next one should arrive.
+	renewEarly = 12 * time.Millisecond
+	// shortPark is for a request that only waits for notices.
+	shortPark = 5 * time.Millisecond
+
+	// These pauses follow a request without a reply, a reply without a lease, and an error reply.
+	failurePause   = 20 * time.Millisecond
+	refusalPause   = 50 * time.Millisecond
+	rejectionPause = 2 * time.Second
+)
+
+// renewal is the state of the goroutine that keeps a request at the node. It runs no code of the program.
+type renewal struct {
+	*Holder
+	ctx      context.Context
+	lastUse  time.Time
+	leaseEnd time.Time     // of the last full lease
+	owedEnd  time.Time     // until then writers may wait for this holder, so it must listen
+	trip     time.Duration // the usual round trip
+}
+
+func (h *Holder) run() {
+	defer h.fail()
+	r := renewal{Holder: h, ctx: h.Pool.Context()}
+	for r.ctx.Err() == nil && !h.set.closed() {
+		if h.used.Swap(false) {
+			r.lastUse = time.Now()
+		}
+		wanted := time.Since(r.lastUse) < idleAfter
+		if wanted || r.owes() {
+			r.poll(wanted)
+		} else {
+			r.await(h.woken, nil)
+		}
+	}
+}
+
+func (r *renewal) owes() bool { return time.Now().Before(r.owedEnd) }
+
+// poll acknowledges the last reply, and takes the next one.
+func (r *renewal) poll(wanted bool) {
+	select {
+	case <-r.demand: // this request meets it
+	default:
+	}
+	last := r.last.Load()
+	req := protocol.Request{Holder: last.id, Ack: last.position, HasAck: true, Near: wanted, LeaseFor: r.park(wanted)}
+	rep, sent := r.send(r.ctx, &req)
+	switch {
+	case rep.Code.Failed():
+		r.rejected(&rep)
+	case rep.Code != protocol.CodeVA || len(rep.Value)%hashBytes != 0:
+		r.fail()
+		r.await(nil, time.After(failurePause))
+	default:
+		r.failing.Store(wanted && rep.Length == 0)
+		r.publish(&rep, sent)
+		r.follow(&rep, sent)
+	}
+}
+
+// park returns how long the node may keep the next request.
+func (r *renewal) park(wanted bool) time.Duration {
+	left := time.Until(r.leaseEnd) - r.trip - renewEarly
+	switch {
+	case left >= time.Millisecond:
+		return left.Truncate(time.Millisecond)
+	case r.owes() && (!wanted || r.failing.Load()):
+		return shortPark
+	}
+	return 0
+}
+
+// follow notes a full lease, or waits until another request is worth sending.
+func (r *renewal) follow(rep *conn.Reply, sent time.Time) {
+	short := rep.Leased
+	switch {
+	case rep.Length > 0 && !short:
+		now := time.Now()
+		r.leaseEnd = sent.Add(rep.Length)
+		r.owedEnd = now.Add(shard.NearWait)
+		parked := (rep.Length - shard.NearLength) * 5 / 4
+		trip := min(now.Sub(sent)-parked, shard.NearLength/2) // a pause of the process is no round trip
+		r.trip += (trip - r.trip) / 8
+	case short && r.owes():
+		r.leaseEnd = time.Time{}
+		r.await(r.demand, time.After(time.Millisecond))
+	case short:
+		r.await(r.demand, time.After(time.Second))
+	case r.failing.Load() && !r.owes():
+		r.await(nil, time.After(refusalPause))
+	}
+}
+
+// rejected follows an error reply. The holder begins anew after a pause, and its client reads without copies meanwhile.
+func (r *renewal) rejected(rep *conn.Reply) {
+	r.failing.Store(true)
+	r.publish(new(conn.Reply), time.Time{})
+	if protocol.RejectsHolder(rep.Text) {
+		r.set.olderNode.Do(func() {
+			r.set.Logger.Warn("leasecache: a node is too old for copies in memory, so each read asks it; upgrade the nodes", "addr", r.Pool.Addr)
+		})
+	}
+	r.await(nil, time.After(rejectionPause))
+}
+
+func (r *renewal) await(signal <-chan struct{}, late <-chan time.Time) {
+	select {
+	case <-signal:
+	case <-late:
+	case <-r.ctx.Done():
+	}
+}

@@ -1,0 +1,48 @@
+package protocol
+
+import (
+	"bytes"
+	"strconv"
+	"time"
+)
+
+// Notices is the reply to ln.
+type Notices struct {
+	Holder   uint64        // for h of later requests
+	Position uint64        // for a of the next ln
+	Hashes   []byte        // shard.Hash of each recalled key, in eight bytes with the highest first
+	All      bool          // all copies are recalled
+	Lease    time.Duration // from the sending of the request; 0 is none
+	Short    bool          // the lease is not worth renewing in advance
+}
+
+// AppendNotices appends the reply to ln.
+func AppendNotices(dst []byte, e *Echo, n *Notices) []byte {
+	dst = append(dst, "VA "...)
+	dst = strconv.AppendInt(dst, int64(len(n.Hashes)), 10)
+	dst = e.appendTo(dst, nil)
+	dst = appendFlag(dst, 'L', n.Holder)
+	dst = appendFlag(dst, 'c', n.Position)
+	dst = appendIf(dst, n.All, 'X')
+	if n.Lease > 0 {
+		dst = appendMillis(dst, 'e', n.Lease)
+		dst = appendIf(dst, n.Short, 'Z')
+	}
+	dst = append(dst, "\r\n"...)
+	return appendData(dst, n.Hashes)
+}
+
+// AddHold adds the flag H to the line at the end of a reply, unless the wait is 0.
+func AddHold(reply []byte, millis uint16) []byte {
+	if millis == 0 {
+		return reply
+	}
+	reply = bytes.TrimSuffix(reply, []byte("\r\n"))
+	reply = appendFlag(reply, 'H', uint64(millis))
+	return append(reply, "\r\n"...)
+}
+
+// RejectsHolder reports whether the text of a CLIENT_ERROR says that the node knows no holders.
+func RejectsHolder(text string) bool {
+	return text == textInvalidFlag+" h" || text == textInvalidFlag+" N"
+}

@@ -1,0 +1,130 @@
+package holders
+
+import (
+	"maps"
+	"slices"
+)
+
+// Keys has the holders of each copied key of a shard, by the key's hash. The lock of the shard's bucket guards it.
+//
+// An entry outlives the eviction of its value, because the copies do.
+type Keys struct {
+	entries  map[uint64]entry
+	peak     int // of the entries in this map, whose memory does not shrink
+	recalled map[uint64]*Recall
+	order    []recalledKey
+}
+
+type recalledKey struct {
+	hash   uint64
+	recall *Recall
+}
+
+// Recalling reports whether a recall is under way. It forgets those that are over.
+func (k *Keys) Recalling() bool {
+	for len(k.order) > 0 && k.order[0].recall.over() {
+		first := k.order[0]
+		k.order = k.order[1:]
+		if k.recalled[first.hash] == first.recall {
+			delete(k.recalled, first.hash)
+		}
+		if len(k.order) == 0 {
+			k.order = nil
+			k.recalled = nil
+		}
+	}
+	return len(k.order) > 0
+}
+
+// Empty reports whether no change of the shard concerns a holder.
+func (k *Keys) Empty() bool { return len(k.entries) == 0 && len(k.order) == 0 }
+
+func (k *Keys) lastRecall(hash uint64) *Recall {
+	if !k.Recalling() {
+		return nil
+	}
+	return k.recalled[hash]
+}
+
+// shrink frees the memory of a map that has lost a third of its entries.
+func (k *Keys) shrink() {
+	if len(k.entries) <= k.peak*2/3 {
+		k.entries = maps.Collect(maps.All(k.entries))
+		k.peak = len(k.entries)
+	}
+}
+
+// Keep notes a copy under the lock of its hit, and reports whether the holder may keep it. The key has none of the
+// prefixes in unproven. During its recall a key gets no copy, so that a further writer has only that recall to wait for.
+func (t *Table) Keep(k *Keys, id Identity, hash uint64, key []byte, unproven []string) bool {
+	if !k.lastRecall(hash).over() {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h := t.find(id)
+	if h == nil {
+		return false
+	}
+	t.makeRoom(k, hash)
+	if k.entries == nil {
+		k.entries = make(map[uint64]entry)
+	}
+	before := k.entries[hash]
+	after := t.withHolder(before, h)
+	k.entries[hash] = after
+	k.peak = max(k.peak, len(k.entries))
+	t.addBytes(after.bytes() - before.bytes())
+	h.scope.add(key, unproven)
+	return true
+}
+
+// Recall is called under the lock under which a key changes. A second writer gets the recall of the first one.
+func (t *Table) Recall(k *Keys, hash uint64) *Recall {
+	last := k.lastRecall(hash)
+	if _, copied := k.entries[hash]; !copied {
+		return last
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.recall(k, hash)
+}
+
+// RecallAll is for a shard that this node no longer vouches for.
+func (t *Table) RecallAll(k *Keys) {
+	if len(k.entries) == 0 {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.recall(k, slices.Collect(maps.Keys(k.entries))...)
+}
+
+// recall takes keys that have entries.
+func (t *Table) recall(k *Keys, hashes ...uint64) *Recall {
+	now := t.config.Clock()
+	r := new(Recall)
+	maxNotices := t.maxNotices()
+	for _, hash := range hashes {
+		e := k.entries[hash]
+		delete(k.entries, hash)
+		t.addBytes(-e.bytes())
+		for h := range t.holdersOf(e) {
+			t.counts.Recalls++
+			h.notify(hash, maxNotices)
+			t.await(r, h, now)
+		}
+	}
+	k.shrink()
+	if r.over() {
+		return nil
+	}
+	if k.recalled == nil {
+		k.recalled = make(map[uint64]*Recall)
+	}
+	for _, hash := range hashes {
+		k.recalled[hash] = r
+		k.order = append(k.order, recalledKey{hash, r})
+	}
+	return r
+}

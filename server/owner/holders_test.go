@@ -1,0 +1,123 @@
+package owner
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/internal/holders"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// testHolder is a client that keeps the key k, and acknowledges only when it polls.
+type testHolder struct {
+	*Caller
+	t      *testing.T
+	last   protocol.Notices
+	answer lease.Answer
+}
+
+func (h *testHolder) Answer(a *lease.Answer) { h.answer = *a }
+func (h *testHolder) Park() lease.Reader     { return h }
+
+func (h *testHolder) poll() protocol.Notices {
+	require.NoError(h.t, h.holders.Poll(holders.Request{
+		Identity: holders.Identity{ID: h.last.Holder}, Position: h.last.Position, WantsLease: true, Vouch: h.Vouch,
+		Reply: func(n *protocol.Notices) { h.last = *n },
+	}))
+	return h.last
+}
+
+func (h *testHolder) isRecalled() bool {
+	n := h.poll()
+	return n.All || len(n.Hashes) > 0
+}
+
+func (h *testHolder) read() lease.Answer {
+	hash, key := hashOf("k")
+	q := lease.Read{Near: &HolderCopy{Owner: h.Owner, Holder: holders.Identity{ID: h.last.Holder}, Key: key}}
+	require.NoError(h.t, h.Lease(h.clock(), hash, key, q, h))
+	return h.answer
+}
+
+func withHolder(t *testing.T, test func(t *testing.T, h *testHolder)) {
+	withValue(t, func(t *testing.T, w *Owner, _ func() bool) {
+		h := &testHolder{Caller: &Caller{Owner: w}, t: t}
+		h.poll()
+		require.True(t, h.read().Near)
+		require.False(t, h.isRecalled())
+		test(t, h)
+	})
+}
+
+// K22: 1 A value ends without an acknowledged write of its key at this node. 2 C renews its lease, and reads its copy.
+func TestSchedule_K22_WhateverEndsAValueRecallsIt(t *testing.T) {
+	hash, key := hashOf("k")
+	for name, end := range map[string]func(h *testHolder) error{
+		"repeated delete": func(h *testHolder) error { return h.RepeatDelete(h.clock(), h.clock()+1e9, hash, key) },
+		"repeated flush":  func(h *testHolder) error { return h.RepeatFlush(h.clock(), 0, "k", 0) },
+		"pending flush":   func(h *testHolder) error { return h.Flush(h.clock(), h.clock()+1e9, nil) },
+		"fill after an eviction": func(h *testHolder) error {
+			h.shards[0].store.Delete(hash, key)
+			token := h.read().Token
+			require.False(h.t, h.isRecalled())
+			return errorOf(h.Fill(h.clock(), hash, key, token, lease.Item{}, false))
+		},
+		"rejected delete": func(h *testHolder) error {
+			h.Suspend(1)
+			require.ErrorIs(h.t, errorOf(h.Delete(h.clock(), hash, key)), ErrNoSession)
+			h.Extend(1, math.MaxInt64)
+			return nil
+		},
+		"move": func(h *testHolder) error {
+			h.Leave(0, h.shards[0].tenure)
+			time.Sleep(shard.NearWait - time.Millisecond)
+			require.Positive(h.t, h.NearCopiesLeft(0))
+			time.Sleep(2 * time.Millisecond)
+			require.Zero(h.t, h.NearCopiesLeft(0))
+			return nil
+		},
+		"doubt": func(h *testHolder) error {
+			h.Close(0)
+			return h.Open(0, Start{Epoch: 99, DoubtBelow: uint64(lease.FirstToken(99))})
+		},
+	} {
+		withHolder(t, func(t *testing.T, h *testHolder) {
+			require.NoError(t, end(h), name)
+			require.True(t, h.isRecalled(), name)
+		})
+	}
+}
+
+func TestSchedule_K2_EntryOutlivesItsValue(t *testing.T) {
+	hash, key := hashOf("k")
+	for _, wait := range []func(h *testHolder){
+		func(h *testHolder) { require.NoError(h.t, errorOf(h.Delete(h.clock(), hash, key))) },
+		func(h *testHolder) { require.NoError(h.t, h.FlushPrefix(h.clock(), "k", 0, nil)) },
+		func(h *testHolder) { h.HoldForCopies(hash) },
+	} {
+		withHolder(t, func(t *testing.T, h *testHolder) {
+			h.shards[0].store.Delete(hash, key)
+			wait(h)
+			require.Equal(t, shard.NearWait, h.TakeHold().Left())
+		})
+	}
+}
+
+func TestSchedule_K7_LeaseNeedsSessionAndProof(t *testing.T) {
+	withHolder(t, func(t *testing.T, h *testHolder) {
+		soon := h.clock() + int64(shard.NearLength)
+		h.Extend(1, soon)
+		require.Zero(t, h.poll().Lease)
+		h.Suspend(1)
+		h.Extend(1, math.MaxInt64)
+		require.False(t, h.isRecalled(), "a suspension alone keeps the copies")
+		h.Followed().Set([]lease.FollowedPrefix{{Prefix: "k", Until: soon}})
+		require.True(t, h.isRecalled())
+		require.False(t, h.read().Near)
+	})
+}
