@@ -84,7 +84,7 @@ func withClaim(t *testing.T, test func(t *testing.T, s *script, c Claim)) {
 		s.Holder = set.NewHolder(set.Wire.NewPool(t.Context(), &conn.Outage{Log: set.Logger}, 1, false, nil))
 		defer s.Pool.Close(net.ErrClosed)
 		require.Zero(t, s.claim(), "the node may be too old")
-		s.answer("L7 c1 X e50")
+		require.Regexp(t, " N a0$", s.answer("L7 c1 X e50"), "without a lease, it asks for a reply at once")
 		c := s.claim()
 		require.Contains(t, s.answer("L7 c2 e50", otherHash), "h7 N e38 a1")
 		require.True(t, holds(c))

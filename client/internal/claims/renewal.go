@@ -75,7 +75,7 @@ func (r *renewal) poll(wanted bool) {
 
 // park returns how long the node may keep the next request.
 func (r *renewal) park(wanted bool) time.Duration {
-	left := time.Until(r.leaseEnd) - r.trip - renewEarly
+	left := time.Until(r.leaseEnd.Add(-r.trip - renewEarly))
 	switch {
 	case left >= time.Millisecond:
 		return left.Truncate(time.Millisecond)
