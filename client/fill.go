@@ -54,6 +54,28 @@ func (e *endings) send(ctx context.Context) {
 		items[i].Request = e.list[i].req
 	}
 	e.c.router.DoAll(ctx, routing.ReadLane, items, e.c.o.RequestTimeout, nil)
+	e.takeReplies(ctx, items)
+}
+
+// likelyFill reports whether there is only one fill, which will probably succeed.
+func (e *endings) likelyFill(ctx context.Context) bool {
+	if len(e.list) != 1 || e.list[0].out == nil || ctx.Err() != nil {
+		return false
+	}
+	return e.c.checker.FillsWork() && !e.c.uncacheable.has(e.list[0].lease.Key)
+}
+
+// sendAhead lets its readers take that fill for accepted.
+func (e *endings) sendAhead(ctx context.Context) {
+	later := *e
+	fill := &later.list[0]
+	fill.out.v.Cached = true
+	fill.out = new(outcome)
+	items := []routing.Item{{Request: fill.req}}
+	e.c.router.FillAhead(ctx, items, func() { later.takeReplies(context.WithoutCancel(ctx), items) })
+}
+
+func (e *endings) takeReplies(ctx context.Context, items []routing.Item) {
 	for i, end := range e.list {
 		err := items[i].Err
 		if ctx.Err() != nil && unsent(err) {

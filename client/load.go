@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/base"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
@@ -40,6 +41,8 @@ func (k *call) loadInCaller(loads ...*sharedLoad) {
 
 // loadAndFill calls the loader once, and sets the outcome of each load. All leases end, by a fill or a release, even if the loader panics.
 func (c *Client) loadAndFill(ctx context.Context, loads []*sharedLoad, outs []outcome, load base.Loader) {
+	ctx, cleanup := hook.WithCleanup(ctx)
+	defer cleanup.Wait()
 	ends := endings{c: c, kind: loads[0].owner.kind}
 	for i := range outs {
 		outs[i] = outcome{own: true, exited: true}
@@ -50,7 +53,11 @@ func (c *Client) loadAndFill(ctx context.Context, loads []*sharedLoad, outs []ou
 				ends.release(l.lease)
 			}
 		}
-		ends.send(ctx)
+		if loads[0].owner.fillsAhead && ends.likelyFill(ctx) {
+			ends.sendAhead(ctx)
+		} else {
+			ends.send(ctx)
+		}
 	}()
 	var results []base.Result
 	var took time.Duration

@@ -54,16 +54,17 @@ type missedKey struct {
 type reader struct {
 	decision
 
-	ctx     context.Context
-	key     string
-	came    time.Time     // before its first request
-	until   time.Time     // how long it waits for others; see maxLoads
-	lease   time.Duration // the requested length of a lease
-	kind    string        // see WithKind
-	direct  bool          // its request takes no lease; see admission.Meter.Direct
-	hurried bool          // at until, it also leaves the load of another reader
-	hit     *LeaseResult  // the result if it cannot load, or nil
-	wake    chan struct{} // has room for one signal; the readers of one GetMulti share it
+	ctx        context.Context
+	key        string
+	came       time.Time     // before its first request
+	until      time.Time     // how long it waits for others; see maxLoads
+	lease      time.Duration // the requested length of a lease
+	kind       string        // see WithKind
+	direct     bool          // its request takes no lease; see admission.Meter.Direct
+	hurried    bool          // at until, it also leaves the load of another reader
+	fillsAhead bool          // it need not wait for the reply to its fill
+	hit        *LeaseResult  // the result if it cannot load, or nil
+	wake       chan struct{} // has room for one signal; the readers of one GetMulti share it
 
 	// Guarded by sharedReads.mu.
 	alone  bool        // begins a load at once, and shares it with nobody

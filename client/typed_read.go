@@ -48,6 +48,11 @@ func (c *Client) getTyped(ctx context.Context, key string, o *getOptions, came t
 	k := c.newSingle(ctx, key, nil, o, came)
 	defer k.release()
 	r := &k.reader
+	if o.typed.Query != nil && !o.direct {
+		c.router.AwaitFills(ctx, key)
+		k.check.Query = o.typed.Query
+		r.fillsAhead = true
+	}
 	if !o.source {
 		k.check.Guess(key)
 	}

@@ -46,6 +46,14 @@ func (o Options) withDefaults() connector.Options {
 // connector.
 func Fresh(ctx context.Context) context.Context { return connector.Fresh(ctx) }
 
+// Eventual returns a context for a write that nobody must read at once, such as a stamp of the last visit. The write sends no
+// barrier, and so costs what it costs with the bare driver. Cached queries, also those of this program, show it as they show
+// the writes of psql: usually after some milliseconds, and at the latest after the follower's bound.
+//
+// Only a statement's own context counts, not that of BeginTx. DDL, locks, failed statements, and the other writes of a
+// transaction keep their barriers.
+func Eventual(ctx context.Context) context.Context { return connector.Eventual(ctx) }
+
 // Unwrap takes the connection that sql.Conn.Raw passes, and returns the driver's connection, such as a *stdlib.Conn. The connector does not see
 // what is written there, so cached queries show it only within the follower's bound.
 func Unwrap(conn any) any {

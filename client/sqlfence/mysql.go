@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 	"github.com/leasecache/leasecache/client/sqlfence/migrations"
 )
@@ -347,7 +348,8 @@ func (m *mysql) read(ctx context.Context, fn func(Conn) error) error {
 	if err != nil {
 		return err
 	}
-	defer tx.release()
+	defer hook.CleanupOf(ctx).Go(tx.release)
+	defer tx.closeOpen()
 	return fn(tx)
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 )
 
@@ -21,16 +22,18 @@ func (p *postgres) read(ctx context.Context, fn func(Conn) error) error {
 	}
 	tx := &pgRead{connQueries{conn: conn}}
 	tx.rules = tx
-	defer func() {
-		tx.closeOpen()
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		if _, err := conn.ExecContext(ctx, "ROLLBACK"); err != nil {
-			discard(conn)
-		}
-		_ = conn.Close() // an error means that the connection is already lost
-	}()
+	defer hook.CleanupOf(ctx).Go(func() { endRead(conn) })
+	defer tx.closeOpen()
 	return pgsql.ExplainPool(fn(tx))
+}
+
+func endRead(conn *sql.Conn) {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	if _, err := conn.ExecContext(ctx, "ROLLBACK"); err != nil {
+		discard(conn)
+	}
+	_ = conn.Close() // an error means that the connection is already lost
 }
 
 // maxLostConns is how many lost connections of the pool a loader discards before it gives up.

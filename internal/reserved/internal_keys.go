@@ -13,8 +13,11 @@ func IsInternal(key []byte) bool {
 	_, marker, _ := bytes.Cut(key, []byte(MarkerPrefix))
 	table, row, complete := bytes.Cut(marker, []byte(":"))
 	isMarker := complete && bytes.IndexByte(table, '.') > 0 && (len(row) == 0 || bytes.IndexByte(row, '=') > 0)
-	return isMarker || IsAnnouncement(key) || bytes.Contains(key, []byte(WaitPrefix))
+	return isMarker || IsAnnouncement(key) || IsWait(key)
 }
+
+// IsWait guesses whether a key is for a follower's reply.
+func IsWait(key []byte) bool { return bytes.Contains(key, []byte(WaitPrefix)) }
 
 // TestCluster begins the id of a cluster from package clienttest.
 const TestCluster = "clienttest-"

@@ -3,6 +3,7 @@ package owner
 import (
 	"time"
 
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/lease"
 )
 
@@ -73,6 +74,10 @@ func (w *Caller) Fill(now int64, hash uint64, key []byte, token lease.Token, it 
 	if err != nil {
 		return 0, err
 	}
+	if reserved.IsWait(key) && s.isFilled(now, hash, key, token) { // a second follower replies too, which is no late fill
+		w.unlock(s)
+		return lease.Unknown, nil
+	}
 	reason, cleared, err := s.table.Fill(now, hash, key, token, it, fenced)
 	s.bucket.near.noteChange(now, hash)
 	if reason == lease.Stored { // copies outlive an eviction and a refresh. A fill promises nothing, so it does not wait
@@ -83,6 +88,12 @@ func (w *Caller) Fill(now int64, hash uint64, key []byte, token lease.Token, it 
 	}
 	w.unlock(s)
 	return reason, err
+}
+
+// isFilled reports whether a key has the value of a lease. The bucket is locked.
+func (s *localShard) isFilled(now int64, hash uint64, key []byte, token lease.Token) bool {
+	it, found := s.store.part.Peek(hash, key, now)
+	return found && it.Version == uint64(token)
 }
 
 // GiveBack releases a lease whose holder will not fill the key. It reports whether the token was

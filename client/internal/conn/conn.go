@@ -185,10 +185,14 @@ func (c *Conn) writeLoop() {
 		}
 		// Let callers that are ready to run add their requests to this batch.
 		runtime.Gosched()
-		if err := c.flush(); err != nil {
-			c.fail(fmt.Errorf("write: %w", err))
-			return
-		}
+		c.Flush()
+	}
+}
+
+// Flush returns when the queued requests have left the process, or the connection has ended.
+func (c *Conn) Flush() {
+	if err := c.flush(); err != nil {
+		c.fail(fmt.Errorf("write: %w", err))
 	}
 }
 

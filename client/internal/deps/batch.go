@@ -3,6 +3,7 @@ package deps
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -10,13 +11,14 @@ import (
 
 // batch has the reads of the parts of one or more lists. It counts only for the call that has made it.
 type batch struct {
-	checker     *Checker
-	wantsCopies bool
-	completed   bool
-	announced   *announcementCopy // nil unless the batch has read the announcement
-	parts       []Part
-	seen        []seenPart     // for each part
-	places      map[string]int // of the parts; nil if there is only one list
+	checker      *Checker
+	wantsCopies  bool
+	makesMarkers bool // that are absent, for the load that will follow
+	completed    bool
+	announced    *announcementCopy // nil unless the batch has read the announcement
+	parts        []Part
+	seen         []seenPart     // for each part
+	places       map[string]int // of the parts; nil if there is only one list
 }
 
 // placedList is a list in a batch.
@@ -50,9 +52,12 @@ func (b *batch) place(key string) int {
 	}
 	part := Part{Key: key, wantsCopy: b.wantsCopies}
 	seen, _ := b.checker.seen.Get(key)
-	if key == reserved.AnnouncementKey {
+	switch {
+	case key == reserved.AnnouncementKey:
 		part.Want = WantAnnouncement
-	} else if seen.identity.Token != 0 {
+	case b.makesMarkers && strings.HasPrefix(key, reserved.MarkerPrefix):
+		part.Want = WantMarker
+	case seen.identity.Token != 0:
 		part.Want = WantIdentity
 	}
 	b.parts = append(b.parts, part)
@@ -82,10 +87,12 @@ func (b *batch) complete(ctx context.Context) {
 	for i := range b.parts {
 		now := &b.parts[i]
 		switch {
+		case now.Err == ErrBusy && now.Want == WantMarker: // another reader is making a new one
+			now.Err = ErrAbsent
 		case now.Err != nil:
 		case now.Want == WantAnnouncement:
 			b.announced = b.checker.keepCopy(now)
-		case now.Want == WantValue:
+		case now.Want == WantValue, now.Want == WantMarker && !b.seen[i].is(now.Identity):
 			b.seen[i] = seenPart{now.Identity, parts.DigestOf(now.Flags, now.Data)}
 			b.checker.seen.Put(now.Key, b.seen[i])
 		}

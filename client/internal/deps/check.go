@@ -14,25 +14,44 @@ import (
 type Check struct {
 	Source      *Source
 	WantsCopies bool
+	Query       Query // or nil. With one, the check makes the absent markers, so that a load can begin at once
 
 	batch   batch // the last one
 	guess   placedList
 	guessed bool // batch has the parts of guess, and no hit was judged yet
 }
 
-// Guess prepares the check of the parts that a key's value had last time.
+// Query is a read whose statement is known before its load.
+type Query interface {
+	// FirstMarkers returns the markers that the load would read before any probe.
+	FirstMarkers() []string
+}
+
+// Guess prepares the check of the parts that a key's value had last time, or else of the first markers of its query.
 func (c *Check) Guess(key string) {
-	if !c.Source.hasParts.Load() {
+	if !c.Source.hasParts.Load() && c.Query == nil {
 		return
 	}
-	if list, known := c.Source.checker.lists.Get(key); known {
-		c.beginBatch()
+	checker := c.Source.checker
+	list, known := checker.lists.Get(key)
+	c.guessed = known || c.Query != nil
+	c.beginBatch()
+	switch {
+	case known:
 		c.guess = c.batch.add(list)
-		c.guessed = true
+	case c.Query != nil:
+		for _, marker := range c.Query.FirstMarkers() {
+			c.batch.place(marker)
+		}
+		if checker.copy() == nil {
+			c.batch.place(reserved.AnnouncementKey)
+		}
 	}
 }
 
-func (c *Check) beginBatch() { c.batch = batch{checker: c.Source.checker, wantsCopies: c.WantsCopies} }
+func (c *Check) beginBatch() {
+	c.batch = batch{checker: c.Source.checker, wantsCopies: c.WantsCopies, makesMarkers: c.Query != nil}
+}
 
 // HasGuess reports whether the request for the value must go through SendWithGuess.
 func (c *Check) HasGuess() bool { return c.guessed }
@@ -52,7 +71,7 @@ func (c *Check) Judge(ctx context.Context, hits []*Hit) {
 	}
 	guessed := c.guessed
 	c.guessed = false
-	if guessed && len(hits) == 1 {
+	if guessed && len(hits) == 1 && c.guess.stored != "" {
 		if c.guess.stored == string(hits[0].list()) {
 			c.batch.complete(ctx)
 			c.judge(ctx, hits[0], &c.guess)
@@ -60,16 +79,26 @@ func (c *Check) Judge(ctx context.Context, hits []*Hit) {
 		}
 		c.Source.checker.lists.Delete(hits[0].Key)
 	}
-	if slices.ContainsFunc(hits, func(h *Hit) bool { return h.list() != nil }) {
+	switch {
+	case slices.ContainsFunc(hits, func(h *Hit) bool { return h.list() != nil }):
+		if !guessed || slices.ContainsFunc(c.batch.parts, func(p Part) bool { return p.Err != nil }) {
+			c.beginBatch()
+		}
 		c.judgeAll(ctx, hits)
+	case guessed && c.Query != nil:
+		c.batch.complete(ctx) // for Found
 	}
 }
 
+// judgeAll reads the parts that the batch does not have yet.
 func (c *Check) judgeAll(ctx context.Context, hits []*Hit) {
 	checker := c.Source.checker
 	c.Source.hasParts.Store(true)
-	c.beginBatch()
+	read := len(c.batch.parts)
 	c.batch.places = make(map[string]int)
+	for i := range read {
+		c.batch.places[c.batch.parts[i].Key] = i
+	}
 	lists := make(map[string]placedList) // the rows of one load have the same list
 	for _, h := range hits {
 		stored := h.list()
@@ -81,7 +110,7 @@ func (c *Check) judgeAll(ctx context.Context, hits []*Hit) {
 			}
 		}
 	}
-	checker.ReadParts(ctx, c.batch.parts)
+	checker.ReadParts(ctx, c.batch.parts[read:])
 	c.batch.complete(ctx)
 	for _, h := range hits {
 		if stored := h.list(); stored != nil {

@@ -31,6 +31,7 @@ type Checker struct {
 	lists        *recent.Map[partList] // the last list of a value, by its key
 	announcement atomic.Pointer[announcementCopy]
 	databases    databases
+	fillsWork    atomic.Bool
 }
 
 // Config is what a Checker needs of its client.
@@ -52,6 +53,8 @@ type seenPart struct {
 	identity Identity
 	digest   parts.Digest
 }
+
+func (s seenPart) is(id Identity) bool { return id.Token != 0 && id == s.identity }
 
 // partList is a stored list, and what it says. A damaged list says nothing.
 type partList struct {

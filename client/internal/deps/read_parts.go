@@ -3,8 +3,6 @@ package deps
 import (
 	"context"
 	"errors"
-	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -57,8 +55,6 @@ const (
 	markerLease = time.Second
 	// markerTimeout is how long to wait for another reader that fills a marker.
 	markerTimeout = 50 * time.Millisecond
-	// markerSeconds is the longest time to live.
-	markerSeconds = 30 * 24 * 3600
 )
 
 var (
@@ -66,7 +62,7 @@ var (
 	flagsPart     = []byte("vfiO")
 )
 
-// ReadParts reads all parts at once, and stores each result in its Part. It takes a second round trip to make markers.
+// ReadParts reads all parts at once, and stores each result in its Part.
 func (c *Checker) ReadParts(ctx context.Context, list []Part) {
 	began := time.Now()
 	c.readParts(ctx, nil, list, c.config.RequestTimeout)
@@ -133,20 +129,15 @@ func (c *Checker) readParts(ctx context.Context, others []routing.Item, list []P
 		return err
 	})
 	reads := b.items[copy(others, b.items):]
-	var fills []routing.Item
-	var made []*Part
+	var made newMarkers
 	for i := range reads {
 		p := &list[i]
 		c.setResult(p, &reads[i])
 		if p.Err == nil && reads[i].Reply.Code == protocol.CodeLE {
-			p.Data = fmt.Appendf(nil, "%016x%016x", rand.Uint64(), rand.Uint64()^uint64(time.Now().UnixNano()))
-			fill := &protocol.Request{Verb: protocol.VerbLS, Key: []byte(p.Key), Body: p.Data, Token: reads[i].Reply.Token, HasToken: true, TTL: markerSeconds, HasTTL: true}
-			fills, made = append(fills, routing.Item{Request: fill}), append(made, p)
+			made.add(p, reads[i].Reply.Token)
 		}
 	}
-	if len(made) > 0 {
-		c.fillMarkers(ctx, fills, made)
-	}
+	c.fillMarkers(ctx, made)
 }
 
 func (c *Checker) setResult(p *Part, it *routing.Item) {
@@ -171,23 +162,5 @@ func (c *Checker) setResult(p *Part, it *routing.Item) {
 		p.Err = ErrUnproven
 	default:
 		p.Err = c.config.Router.Unexpected(it.On, rep)
-	}
-}
-
-func (c *Checker) fillMarkers(ctx context.Context, fills []routing.Item, made []*Part) {
-	c.config.Router.DoAll(ctx, routing.ReadLane, fills, c.config.RequestTimeout, nil)
-	for i, p := range made {
-		it := &fills[i]
-		switch {
-		case it.Err != nil:
-			p.Err = it.Err
-		case it.Reply.Code == protocol.CodeNS: // its table has just changed
-			p.Err = ErrBusy
-		case it.Reply.Code != protocol.CodeHD:
-			p.Err = c.config.Router.Unexpected(it.On, &it.Reply)
-		}
-		if it.Sent.IsZero() || it.Reply.Code == protocol.CodeClientError {
-			c.config.Router.Post(&protocol.Request{Verb: protocol.VerbLA, Key: it.Key, Token: it.Request.Token, HasToken: true})
-		}
 	}
 }

@@ -66,6 +66,7 @@ func (l recording) run(ctx context.Context, keys []string) ([]base.Result, error
 	if len(keys) > smallBatch && r.Count() > 2*smallBatch {
 		return l.runInChunks(ctx, keys, smallBatch)
 	}
+	r.awaitMarkers(ctx)
 	for i, key := range keys {
 		r.complete(key, &results[i])
 		err = cmp.Or(err, results[i].Err)

@@ -29,6 +29,9 @@ type Read struct {
 	// Timeout ends each wait for another reader's load, also within this client. 0 is none.
 	Timeout time.Duration
 
+	// Query is set for a statement of the connector. Its read does not wait for the reply to its fill.
+	Query deps.Query
+
 	// WantsCopies asks for the right to keep the hits. Copies receives those that are granted, for local.Memory.Keep.
 	WantsCopies bool
 	Copies      map[string]*local.Copy

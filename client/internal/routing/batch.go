@@ -23,9 +23,10 @@ type Item struct {
 	Reply conn.Reply
 	Err   error
 
-	route route
-	open  bool
-	claim claims.Claim
+	route   route
+	open    bool
+	claim   claims.Claim
+	written func() // of the first item; see FillAhead
 
 	copiesEnd time.Time // by the flag H of a reply
 }
@@ -143,7 +144,9 @@ func (rt *Router) sendAll(ctx context.Context, via Lane, items []Item, limit tim
 			round.add(s, it, len(items)-i)
 		}
 	}
-	round.finish()
+	if len(items) > 0 {
+		round.finish(items[0].written)
+	}
 }
 
 // round is one round of sendAll.
@@ -223,9 +226,9 @@ func (r *round) send(p *part, submit func(context.Context, *conn.Call) error) {
 	*p = part{}
 }
 
-// finish sends what is left, and waits for all replies.
-func (r *round) finish() {
-	alone := len(r.to) == 1 && len(r.sent) == 0
+// finish sends what is left, and waits for all replies. In between it calls written, unless that is nil.
+func (r *round) finish(written func()) {
+	alone := len(r.to) == 1 && len(r.sent) == 0 && written == nil
 	for i := range r.to {
 		p := &r.to[i].next
 		switch {
@@ -235,6 +238,12 @@ func (r *round) finish() {
 		default:
 			r.send(p, p.on.Submit)
 		}
+	}
+	if written != nil {
+		for i := range r.sent {
+			r.sent[i].on.Flush()
+		}
+		written()
 	}
 	for i := range r.sent {
 		r.sent[i].await(r.rt, r.ctx)

@@ -16,6 +16,7 @@ type node struct {
 	shared  *conn.Pool // for requests that get their reply at once
 	writes  *conn.Pool // for those whose reply may wait for near copies, so that reads do not wait behind them
 	parked  *conn.Pool // for reads that may wait for a fill
+	mailbox *conn.Pool // for barriers, which must not wait behind the slow load of a parked read
 	holder  *claims.Holder
 	detours detours
 	health  health
@@ -31,11 +32,12 @@ const (
 	ReadLane Lane = iota
 	WriteLane
 	ParkedLane
+	MailboxLane
 	allShardsLane // for requests that wait for every owner of a cluster
 )
 
 func (n *node) pool(via Lane) *conn.Pool {
-	return [...]*conn.Pool{n.shared, n.writes, n.parked, n.writes}[via]
+	return [...]*conn.Pool{n.shared, n.writes, n.parked, n.mailbox, n.writes}[via]
 }
 
 // anyConn returns a live connection on which nothing is parked, or nil. It prefers those of a lane.
@@ -44,13 +46,14 @@ func (n *node) anyConn(via Lane) *conn.Conn {
 }
 
 func (n *node) load() int {
-	return n.shared.Load() + n.writes.Load() + n.parked.Load() + n.detours.load()
+	return n.shared.Load() + n.writes.Load() + n.parked.Load() + n.mailbox.Load() + n.detours.load()
 }
 
 func (n *node) close(why error) {
 	n.shared.Close(why)
 	n.writes.Close(why)
 	n.parked.Close(why)
+	n.mailbox.Close(why)
 	n.holder.Pool.Close(why)
 	n.detours.close(why, func(detour, *conn.Pool) bool { return true })
 }

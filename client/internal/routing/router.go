@@ -76,6 +76,8 @@ type Router struct {
 	lost      atomic.Pointer[time.Time] // when the first request got no reply, if none has got one since; see awayFor
 	forwarded atomic.Bool               // the log says that a configured address forwards the requests
 
+	ahead sync.Map // see FillAhead: a channel for each key, which is closed at the reply
+
 	observer    atomic.Pointer[func(context.Context, Event)]
 	moved, maps atomic.Uint64
 }
@@ -93,10 +95,11 @@ func New(o Config) *Router {
 			detours: detours{pools: make(map[detour]*conn.Pool), create: func() *conn.Pool {
 				return rt.wire.NewPool(shared.Context(), out, o.PoolSize, false, rt.verify) // so it ends with the node
 			}},
-			shared: shared,
-			holder: rt.claims.NewHolder(rt.wire.NewPool(ctx, out, 1, false, rt.verify)),
-			writes: rt.wire.NewPool(ctx, out, o.PoolSize, false, rt.verify),
-			parked: rt.wire.NewPool(ctx, out, o.WaitConns, true, rt.verify),
+			shared:  shared,
+			holder:  rt.claims.NewHolder(rt.wire.NewPool(ctx, out, 1, false, rt.verify)),
+			writes:  rt.wire.NewPool(ctx, out, o.PoolSize, false, rt.verify),
+			mailbox: rt.wire.NewPool(ctx, out, 1, false, rt.verify),
+			parked:  rt.wire.NewPool(ctx, out, o.WaitConns, true, rt.verify),
 		}
 	})
 	t := &table{replaced: make(chan struct{}), first: rand.IntN(1 << 16), namespace: o.Namespace}

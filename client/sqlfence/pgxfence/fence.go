@@ -33,6 +33,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
@@ -313,13 +314,16 @@ func (f *Fence) snapshot(ctx context.Context, fn func(tx pgx.Tx) error) error {
 	if err != nil {
 		return err
 	}
-	defer conn.Release()
 	tx, err := conn.BeginTx(ctx, pgx.TxOptions{BeginQuery: pgsql.BeginRead})
 	if err != nil {
 		_ = conn.Conn().Close(ctx) // the next connection may lead to the primary
+		conn.Release()
 		return pgsql.ExplainReplica(err)
 	}
-	defer rollback(tx)
+	defer hook.CleanupOf(ctx).Go(func() {
+		rollback(tx)
+		conn.Release()
+	})
 	return pgsql.ExplainPool(fn(tx))
 }
 

@@ -5,6 +5,7 @@
  *
  * bounds: FOLLOWERS=1 BEATS=2 COMMITS=2 BOUNDS=2 MOVES=1 WAITS=0
  * bounds: FOLLOWERS=1 BEATS=2 COMMITS=2 BOUNDS=1 MOVES=0 WAITS=1
+ * bounds: FOLLOWERS=1 BEATS=1 COMMITS=2 BOUNDS=0 MOVES=0 WAITS=2
  * bounds: FOLLOWERS=2 BEATS=1 COMMITS=1 BOUNDS=1 MOVES=0 WAITS=0
  * long bounds: FOLLOWERS=2 BEATS=1 COMMITS=1 BOUNDS=0 MOVES=0 WAITS=1
  */
@@ -19,6 +20,9 @@ mtype = { Nothing,
 	AwaitArrival,  /* a heartbeat counts only when all before it in the log is invalidated */
 	WaitForLater,  /* `follow wait` needs a stamp from after its own request */
 	ReplyAfterFlush, /* the reply to Wait needs a heartbeat of the same session */
+	OvertakeKeys,  /* a wait that overtakes a commit first invalidates its key */
+	AgainForWait,  /* each such wait does that */
+	AgainIfVisible, /* and so does the commit's own round */
 	WaitWholeBound /* without a reply, Wait takes the bound */
 };
 #include "rules.h"
@@ -34,7 +38,8 @@ byte floor;                     /* no hit may be older: P8, and what a wait has 
 byte value = 0; bit leased, owner, moved;  /* the cache has the first version from the beginning */
 byte proof[2];                  /* the newest proved stamp of each node */
 byte arrived[FOLLOWERS];        /* heartbeats */
-bit flushDue[FOLLOWERS], replied;
+bit flushDue[FOLLOWERS];
+byte messages, messageAt, replied;  /* the waiter sends one after the other */
 
 #define PROVEN(node) (proof[node] >= boundBegan)
 #define SERVED (PROVEN(owner) || without(NeedProof) || without(OwnProof) && moved)  /* Followed.Unproven */
@@ -59,13 +64,19 @@ active proctype Reader() {      /* Table.grant, the loader, Table.Fill */
 }
 
 proctype Apply(byte f; byte at; byte version) {  /* Stream.Receive, session.apply and session.reply */
-	bit waits;
+	byte waits; bit early;
 	do
-	:: atomic { at < end && log[at] == COMMIT && (visible > version || without(AwaitVisible)) -> invalidate(); version++; at++ }
+	:: atomic {                 /* pipeline.overtake, for the last message */
+		at < end && log[at] == COMMIT && messageAt > at && waits < messages ->
+		when(rule(OvertakeKeys) && (!early || rule(AgainForWait)), invalidate()); early = 1; waits = messages
+	   }
+	:: atomic { at < end && log[at] == COMMIT && (visible > version || without(AwaitVisible)) ->
+		when(!early || rule(AgainIfVisible), invalidate()); early = 0; version++; at++
+	   }
 	:: atomic { at < end && log[at] == HEARTBEAT(f) -> when(flushDue[f], invalidate()); flushDue[f] = 0; arrived[f]++; at++ }
 	:: atomic { at < end && log[at] == HEARTBEAT(1 - f) -> at++ }
-	:: atomic { at < end && log[at] == MESSAGE -> waits = 1; at++ }
-	:: atomic { waits && (arrived[f] > 0 || without(ReplyAfterFlush)) -> replied = 1; waits = 0 }  /* waits.coveredBy */
+	:: atomic { at < end && log[at] == MESSAGE -> when(at == messageAt, waits = messages); at++ }
+	:: atomic { waits > replied && (arrived[f] > 0 || without(ReplyAfterFlush)) -> replied = waits }  /* waits.coveredBy */
 	od
 }
 
@@ -103,14 +114,16 @@ active proctype Move() {        /* with the value, as leases.pml shows */
 }
 
 active proctype Waiter() {
-	byte since, committed;
-	atomic { WAITS -> clock++; since = clock; committed = visible }
-	if
-	:: proof[0] >= since || without(WaitForLater) && PROVEN(0)         /* awaitProofs, for `follow wait` */
-	:: atomic { append(MESSAGE) }                                      /* DB.Wait */
-	   replied || boundBegan > since || without(WaitWholeBound)
-	fi;
-	atomic { promise(committed); since = 0; committed = 0 }
+	byte since, committed, n;
+	do
+	:: atomic { n < WAITS -> n++; clock++; since = clock; committed = visible }
+	   if
+	   :: proof[0] >= since || without(WaitForLater) && PROVEN(0)      /* awaitProofs, for `follow wait` */
+	   :: atomic { messages++; messageAt = end; append(MESSAGE) }      /* DB.Wait, and a barrier */
+	      replied == messages || boundBegan > since || without(WaitWholeBound)
+	   fi;
+	   atomic { promise(committed); since = 0; committed = 0 }
+	od
 }
 
 active proctype Check() {       /* any read, at any moment */

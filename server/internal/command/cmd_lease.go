@@ -126,7 +126,6 @@ func (p *parked) Answer(a *lease.Answer) {
 	if p.delayed != nil && (a.Kind == lease.NotOwner || a.Kind == lease.Unavailable) {
 		p.delayed.moved = true // the other node forwards the read to the next owner
 	}
-	node.Stats.Add(protocol.VerbLG, readOutcome(a))
 	switch {
 	case a.Kind == lease.Unavailable:
 		node.countLocalRejection(forward.ErrStopping)
@@ -135,7 +134,12 @@ func (p *parked) Answer(a *lease.Answer) {
 	}
 	p.notifyWatchers(a)
 	at := node.Clock.Read()
-	node.Stats.Latencies.Waits.Add(time.Duration(at.Now-p.since), 1)
+	if reserved.IsWait(p.key) { // a barrier, and no reader
+		node.Stats.Add(protocol.VerbLG, stats.Check)
+	} else {
+		node.Stats.Add(protocol.VerbLG, readOutcome(a))
+		node.Stats.Latencies.Waits.Add(time.Duration(at.Now-p.since), 1)
+	}
 	p.slot.Fill(appendAnswer(nil, &p.echo, a, at, 0))
 }
 

@@ -9,7 +9,10 @@ import (
 )
 
 // IsBehind reports whether the cache may lack something that the program must read.
-func (q *Queue) IsBehind() bool { return q.owes() || q.unconfirmed.since(q.follower.LongestLag()) }
+// It looks at the open rows first, because their debt may just be turning into a lasting one.
+func (q *Queue) IsBehind() bool {
+	return q.unconfirmed.openRows.Load() > 0 || q.owes() || q.unconfirmed.since(q.follower.LongestLag())
+}
 
 func (q *Queue) owes() bool { return q.owed.Load() > q.passed.Load() }
 
@@ -17,12 +20,47 @@ func (q *Queue) owes() bool { return q.owed.Load() > q.passed.Load() }
 func (q *Queue) Owe(b *Barrier) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.owe(b)
+}
+
+// owe is called under the lock.
+func (q *Queue) owe(b *Barrier) {
 	if q.hasPassed(b) {
 		return
 	}
 	q.owed.Store(max(q.owed.Load(), b.number))
 	if !q.isForeign() {
 		q.shared.fallBehind()
+	}
+}
+
+// OweForNow is Owe for a write whose rows are still open. The writer may call lift once, just before Await. That ends only
+// this debt, and Await restores it if the barrier does not pass.
+func (q *Queue) OweForNow(b *Barrier) (lift func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.trouble != nil || q.ctx.Err() != nil || b.failure != nil || q.hasPassed(b) {
+		q.owe(b)
+		return func() {}
+	}
+	q.addOpenRows(b, 1)
+	return func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.addOpenRows(b, -min(b.openRows, 1))
+	}
+}
+
+func (q *Queue) addOpenRows(b *Barrier, n int) {
+	b.openRows += n
+	q.unconfirmed.openRows.Add(int64(n))
+}
+
+// settleOpenRows takes a barrier that has ended, under the lock.
+func (q *Queue) settleOpenRows(b *Barrier) {
+	if b.openRows > 0 {
+		q.owe(b)
+		q.addOpenRows(b, -b.openRows)
 	}
 }
 

@@ -18,6 +18,7 @@ type conns struct {
 	pool    track.Pool
 	timeout time.Duration // for the pool
 	jobs    chan job      // for writers
+	turn    chan struct{} // of capacity 1, for use
 
 	starved    atomic.Bool // it waits for a writer
 	connecting atomic.Bool // also during the pause after a failure
@@ -40,8 +41,10 @@ func (j job) run(ctx context.Context, conn track.Conn) {
 	err = j.work(ctx, conn)
 }
 
-// use calls work with a connection. It closes its own connection after a failure. One goroutine at a time calls it.
+// use calls work with a connection. It closes its own connection after a failure.
 func (c *conns) use(ctx context.Context, work func(context.Context, track.Conn) error) error {
+	c.turn <- struct{}{}
+	defer func() { <-c.turn }()
 	opened := make(chan track.Conn)
 	over := make(chan struct{})
 	defer close(over)

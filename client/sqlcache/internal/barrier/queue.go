@@ -6,6 +6,7 @@
 package barrier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -21,6 +22,7 @@ import (
 // Follower is the other end of the barriers; see track.Connector.
 type Follower interface {
 	Barrier(ctx context.Context, catalog bool, sender track.Sender) error
+	ExpectBarrier()
 	LongestLag() time.Duration
 }
 
@@ -33,7 +35,7 @@ type Config struct {
 	WriteWait  time.Duration
 }
 
-// Queue has the barriers of one connector. One barrier is under way at a time.
+// Queue has the barriers of one connector. The next barrier leaves when the message of the last one is committed.
 //
 // INVARIANT: a write counts only on a barrier that is sent after its commit, and a lock on one that is sent after its grant.
 //
@@ -55,11 +57,14 @@ type Queue struct {
 	misdirected  atomic.Uint64
 	databaseTime atomic.Int64
 
-	mu      sync.Mutex
-	count   uint64
-	next    *Barrier // not sent yet; nil if nobody needs one
-	running bool
-	trouble error // why barriers are not worth waiting for, or nil
+	mu       sync.Mutex
+	count    uint64
+	next     *Barrier // not sent yet; nil if nobody needs one
+	sending  *Barrier // whose message is not committed yet, or nil
+	last     *Barrier // the newest one that was sent; nil once it has finished
+	underWay int
+	pause    time.Duration // after the next trouble
+	trouble  error         // why barriers are not worth waiting for, or nil
 }
 
 // Barrier serves all writes and locks that have requested it.
@@ -67,7 +72,9 @@ type Barrier struct {
 	number    uint64
 	scope     Scope
 	requested time.Time // by the last of them
+	openRows  int       // see OweForNow
 	done      chan struct{}
+	failure   error // valid once done is closed; nil if it has passed
 }
 
 // Scope is what a barrier must cover.
@@ -92,6 +99,9 @@ const (
 	maxPause = time.Second
 )
 
+// maxUnderWay is enough, because a barrier takes three or four round trips, and its message one.
+const maxUnderWay = 4
+
 var errLate = errors.New("no reply within WriteWait")
 
 // NewQueue returns a queue that works until ctx ends.
@@ -100,7 +110,7 @@ func NewQueue(ctx context.Context, config Config) *Queue {
 	q := &Queue{
 		ctx:         ctx,
 		follower:    config.Follower,
-		conns:       conns{ctx: ctx, pool: config.Pool, timeout: config.WriteWait / 5, jobs: make(chan job)},
+		conns:       conns{ctx: ctx, pool: config.Pool, timeout: config.WriteWait / 5, jobs: make(chan job), turn: make(chan struct{}, 1)},
 		writeWait:   config.WriteWait,
 		warnings:    config.Client.Warnings(),
 		unconfirmed: all,
@@ -110,14 +120,27 @@ func NewQueue(ctx context.Context, config Config) *Queue {
 	if config.SharedPool {
 		q.conns.timeout = 2 * time.Millisecond
 	}
+	context.AfterFunc(ctx, q.abandonNext)
 	return q
+}
+
+// abandonNext follows the end of the queue. The client's other connectors must not wait for a barrier that is never sent.
+func (q *Queue) abandonNext() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.next != nil {
+		q.settleOpenRows(q.next)
+	}
 }
 
 // Request follows a commit, and returns its barrier. Await or Owe must follow before the program learns of the commit.
 func (q *Queue) Request(scope Scope) *Barrier {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.request(scope, time.Now())
+	q.follower.ExpectBarrier()
+	b := q.request(scope, time.Now())
+	q.sendNext()
+	return b
 }
 
 // request is called under the lock.
@@ -130,46 +153,64 @@ func (q *Queue) request(scope Scope, at time.Time) *Barrier {
 	if at.After(q.next.requested) {
 		q.next.requested = at
 	}
-	if !q.running {
-		q.running = true
-		go q.run()
-	}
 	return q.next
 }
 
-// run sends barriers while any is requested. After trouble it goes on until one is quick, so that writes wait again.
-func (q *Queue) run() {
-	var pause time.Duration
-	for b := q.take(); b != nil; b = q.take() {
-		start := time.Now()
-		err := q.send(b)
-		if q.finish(b, err, time.Since(start)) {
-			pause = 0
-			continue
-		}
+// sendNext is called under the lock. During trouble, barriers do not overlap.
+func (q *Queue) sendNext() {
+	full := q.underWay == maxUnderWay || q.underWay > 0 && q.trouble != nil
+	if q.next == nil || q.sending != nil || full || q.ctx.Err() != nil {
+		return
+	}
+	b := q.next
+	go q.run(b, q.last)
+	q.next = nil
+	q.sending = b
+	q.last = b
+	q.underWay++
+}
+
+// run finishes a barrier after the one before it, which may be nil. It also fails with that one, whose scope it lacks:
+//
+//	1 The barrier of DDL is late. 2 That of a later row passes. 3 The program reads the old view.
+func (q *Queue) run(b, before *Barrier) {
+	start := time.Now()
+	err := q.send(b)
+	if before != nil {
+		<-before.done
+		err = cmp.Or(err, before.failure)
+	}
+	if pause := q.finish(b, err, time.Since(start)); pause > 0 {
 		select {
 		case <-time.After(pause):
-			pause = min(max(2*pause, minPause), maxPause)
 		case <-q.ctx.Done():
-			return
 		}
 	}
+	q.mu.Lock()
+	q.underWay--
+	q.mu.Unlock()
+	q.makeWay(b)
 }
 
-func (q *Queue) take() *Barrier {
+// makeWay lets the next barrier leave.
+func (q *Queue) makeWay(b *Barrier) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	b := q.next
-	q.next = nil
-	q.running = b != nil
-	return b
+	if q.sending == b {
+		q.sending = nil
+	}
+	q.sendNext()
 }
 
-// finish takes the result of a barrier, and reports whether it had no trouble.
-func (q *Queue) finish(b *Barrier, err error, took time.Duration) bool {
+// finish takes the result of a barrier, and returns the pause before the next one. After trouble, barriers go on until one
+// is quick, so that writes wait again.
+func (q *Queue) finish(b *Barrier, err error, took time.Duration) (pause time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	defer close(b.done)
+	if q.last == b {
+		q.last = nil
+	}
 	q.trouble = err
 	if err == nil && took > q.writeWait {
 		q.trouble = errLate
@@ -185,7 +226,10 @@ func (q *Queue) finish(b *Barrier, err error, took time.Duration) bool {
 	if passed {
 		q.passed.Store(b.number)
 		b.scope = Scope{}
+	} else {
+		b.failure = err
 	}
+	q.settleOpenRows(b)
 	if !q.owes() || q.isForeign() {
 		q.shared.catchUp()
 	}
@@ -195,7 +239,13 @@ func (q *Queue) finish(b *Barrier, err error, took time.Duration) bool {
 	if !passed || q.trouble == errLate {
 		q.request(b.scope, b.requested)
 	}
-	return q.trouble == nil
+	if q.trouble == nil {
+		q.pause = 0
+		return 0
+	}
+	pause = q.pause
+	q.pause = min(max(2*pause, minPause), maxPause)
+	return pause
 }
 
 // isForeign reports whether the connector's database is not the followed one. Its writes then concern no other connector.

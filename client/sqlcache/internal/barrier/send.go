@@ -31,6 +31,9 @@ func (q *Queue) send(b *Barrier) (err error) {
 			defer func() { q.databaseTime.Add(int64(time.Since(start))) }()
 			return sendTo(ctx, conn, m, b.scope.Server)
 		})
+		if sendErr == nil {
+			q.makeWay(b)
+		}
 		return sendErr
 	}
 	err = q.follower.Barrier(ctx, b.scope.Catalog, sender)

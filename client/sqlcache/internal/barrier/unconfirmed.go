@@ -12,6 +12,8 @@ type unconfirmed struct {
 	mu     sync.Mutex
 	all    map[*writer]time.Time
 	newest atomic.Pointer[time.Time] // nil if there is none
+
+	openRows atomic.Int64 // see Queue.OweForNow
 }
 
 // writer stands for one connector. It is separate, so that a closed connector leaves no more than this behind.

@@ -63,6 +63,7 @@ func (q *query) beginRead(ctx context.Context) *cachedQuery {
 		Source:      &q.statement.kind.Source,
 		Payoff:      q.statement.kind.payoff,
 		Caller:      c,
+		Query:       c,
 		Keys:        append(c.keys[:0], q.key),
 		Results:     c.results[:],
 		Plan:        q.plan,
@@ -107,6 +108,10 @@ func (q *cachedQuery) Decode(_ context.Context, _ string, v base.Value) error {
 	}
 	q.decoded = decoded
 	return nil
+}
+
+func (q *cachedQuery) FirstMarkers() []string {
+	return q.conn.connector.tracked.FirstMarkers(q.text, relay.Arguments(q.args))
 }
 
 func (q *cachedQuery) Loader(later bool) base.Loader {

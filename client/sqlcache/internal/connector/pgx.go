@@ -2,6 +2,7 @@ package connector
 
 import (
 	"database/sql/driver"
+	"fmt"
 	"reflect"
 	"runtime"
 	"strings"
@@ -51,6 +52,21 @@ func (l *layers) physical() (id weak.Pointer[byte]) {
 		}
 	}
 	return id
+}
+
+// unprepared returns the argument with which pgx sends a new text in one round trip, or nil. lib/pq does that anyway.
+func (l *layers) unprepared() []driver.NamedValue {
+	if l.types == nil || l.unknown != nil {
+		return nil
+	}
+	defer func() { _ = recover() }() // of reflection, if pgx has other fields
+	const execMode = 4               // the lower ones describe a statement first
+	configured := l.driver.FieldByName("connConfig").FieldByName("DefaultQueryExecMode")
+	mode := reflect.ValueOf(execMode).Convert(configured.Type()).Interface()
+	if configured.Int() >= execMode || fmt.Sprint(mode) != "exec" {
+		return nil
+	}
+	return []driver.NamedValue{{Ordinal: 1, Value: mode}}
 }
 
 // typeMap is the pgtype.Map of a connection.

@@ -40,6 +40,7 @@ func (p *prepared) CheckNamedValue(v *driver.NamedValue) error {
 }
 
 func (p *prepared) ExecContext(ctx context.Context, args []driver.NamedValue) (result driver.Result, err error) {
+	p.conn.beforeStatement(ctx, p.statement)
 	if inner, ok := p.Stmt.(driver.StmtExecContext); ok {
 		result, err = inner.ExecContext(ctx, args)
 	} else if err = ctx.Err(); err == nil {

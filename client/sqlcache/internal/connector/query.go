@@ -146,6 +146,7 @@ func (q *query) send(ctx context.Context) (driver.Rows, error) {
 // pass asks the database. It finds the effects first, because package sql fails the rows of a committed write if its context ends during a wait.
 func (q *query) pass(ctx context.Context) (driver.Rows, error) {
 	c, s := q.conn, q.statement
+	c.beforeStatement(ctx, s)
 	effects := c.effectsOf(ctx, s)
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -159,7 +160,7 @@ func (q *query) pass(ctx context.Context) (driver.Rows, error) {
 		s.kind.payoff.NoteBypass(q.key, time.Since(start))
 	}
 	if err != nil || effects == 0 && !s.Controls {
-		c.await(ctx, c.ran(s, effects, false, err))
+		c.await(ctx, c.ran(ctx, s, effects, false, err))
 		return inner, err
 	}
 	return c.watch(ctx, s, effects, inner), nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"sync"
+	"sync/atomic"
 	"weak"
 
 	"github.com/leasecache/leasecache/internal/sqldeps"
@@ -18,7 +19,8 @@ import (
 
 // servers has what a connector knows about the servers of its connections.
 type servers struct {
-	pooled bool // see takesFromPool
+	pooled  bool        // see takesFromPool
+	caching atomic.Bool // a connection has needed its session, so the next one probably will
 
 	mu    sync.Mutex
 	known map[weak.Pointer[byte]]server // of pgx's pool, which hands out the same connections again and again
@@ -43,19 +45,40 @@ func (c *conn) identify(ctx context.Context) error {
 	if c.server.name != "" && c.server.doubts == doubts {
 		return nil
 	}
-	// Like a barrier, the query calls set_config. So a proxy sends both to the primary.
-	rows, err := c.inner.QueryContext(ctx, "SELECT "+sqldeps.Server+" FROM set_config('synchronous_commit', 'local', true)", nil)
+	name, err := c.askForServer(ctx)
 	if err != nil {
 		return err
 	}
-	c.connector.scansColumns.Store(scansColumns(rows))
-	var name sql.NullString
-	if err := readRows(rows, []any{&name}, nil); err != nil {
-		return err
-	}
-	c.server = server{name.String, doubts}
+	c.server = server{name, doubts}
 	all.put(physical, c.server)
 	return nil
+}
+
+// askForServer also reads the session, so that a hit on a new connection needs no further question.
+func (c *conn) askForServer(ctx context.Context) (string, error) {
+	all := &c.connector.servers
+	var name sql.NullString
+	list := sqldeps.Server
+	into := []any{&name}
+	var question *sessionQuestion
+	if all.caching.Load() && !all.pooled && !c.hooked {
+		question = c.newSessionQuestion(c.connector.tracked.Settings())
+		list += ", " + question.list
+		into = append(into, question.into...)
+	}
+	// Like a barrier, the query calls set_config. So a proxy sends both to the primary.
+	rows, err := c.inner.QueryContext(ctx, "SELECT "+list+" FROM set_config('synchronous_commit', 'local', true)", c.unprepared())
+	if err != nil {
+		return "", err
+	}
+	c.connector.scansColumns.Store(scansColumns(rows))
+	if err := readRows(rows, into, nil); err != nil {
+		return "", err
+	}
+	if question != nil {
+		c.takeAnswer(question)
+	}
+	return name.String, nil
 }
 
 func (all *servers) get(physical weak.Pointer[byte]) server {

@@ -40,6 +40,7 @@ func (c *conn) sessionState(ctx context.Context, payer *admission.Kind, key stri
 	if c.readSession(ctx, settings) != nil {
 		return "" // the program's statement will fail too
 	}
+	c.connector.servers.caching.Store(true)
 	payer.AddOverhead(time.Since(began))
 	if c.hooked || c.connector.servers.pooled {
 		payer.NoteCheck(key, time.Since(began))
@@ -52,28 +53,55 @@ const (
 	holdsLock     = `EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid())`
 )
 
-func (c *conn) readSession(ctx context.Context, settings track.Settings) error {
-	var state sql.NullString
-	var timeout sql.NullInt64
-	var locked sql.NullBool
-	text, into := "SELECT "+sqldeps.SessionState+", "+timeoutMillis, []any{&state, &timeout}
+// sessionQuestion has the columns that describe a session, and receives their values.
+type sessionQuestion struct {
+	list string
+	into []any
+
+	defaults track.Settings
+	names    []string
+	values   []sql.NullString
+	state    sql.NullString
+	timeout  sql.NullInt64
+	locked   sql.NullBool
+}
+
+func (c *conn) newSessionQuestion(settings track.Settings) *sessionQuestion {
+	q := &sessionQuestion{list: sqldeps.SessionState, defaults: settings, names: slices.Sorted(maps.Keys(settings))}
+	q.into = []any{&q.state}
+	q.add(timeoutMillis, &q.timeout)
 	if c.locked {
-		text, into = text+", "+holdsLock, append(into, &locked)
+		q.add(holdsLock, &q.locked)
 	}
-	names, values := slices.Sorted(maps.Keys(settings)), make([]sql.NullString, len(settings))
-	for i, name := range names {
-		text, into = text+", current_setting('"+name+"', true)", append(into, &values[i])
+	q.values = make([]sql.NullString, len(q.names))
+	for i, name := range q.names {
+		q.add("current_setting('"+name+"', true)", &q.values[i])
 	}
-	if err := (borrowed{c.inner}).Query(ctx, text, nil, into, nil); err != nil {
-		return err
-	}
-	c.locked = locked.Bool
-	c.session = session{state: state.String, read: time.Now(), known: len(names), timeout: time.Duration(timeout.Int64) * time.Millisecond}
-	for i, name := range names {
-		if values[i].Valid && values[i].String != settings[name] {
-			c.session.settings += fmt.Sprintf(" %s=%q", name, values[i].String)
+	return q
+}
+
+func (q *sessionQuestion) add(column string, into sql.Scanner) {
+	q.list += ", " + column
+	q.into = append(q.into, into)
+}
+
+func (c *conn) takeAnswer(q *sessionQuestion) {
+	timeout := time.Duration(q.timeout.Int64) * time.Millisecond
+	c.locked = q.locked.Bool
+	c.session = session{state: q.state.String, read: time.Now(), known: len(q.names), timeout: timeout}
+	for i, name := range q.names {
+		if value := q.values[i]; value.Valid && value.String != q.defaults[name] {
+			c.session.settings += fmt.Sprintf(" %s=%q", name, value.String)
 		}
 	}
+}
+
+func (c *conn) readSession(ctx context.Context, settings track.Settings) error {
+	q := c.newSessionQuestion(settings)
+	if err := (borrowed{c.inner}).Query(ctx, "SELECT "+q.list, nil, q.into, nil); err != nil {
+		return err
+	}
+	c.takeAnswer(q)
 	return nil
 }
 

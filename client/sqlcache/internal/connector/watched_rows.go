@@ -17,12 +17,13 @@ type watchedRows struct {
 	statement *statement
 	effects   sqldeps.Effects
 
-	inner   driver.Rows // nil once the statement is complete
-	ahead   [][]driver.Value
-	found   bool  // it had a row
-	end     error // of inner.Next
-	failed  error
-	barrier *barrier.Barrier // for which Close waits, or nil
+	inner    driver.Rows // nil once the statement is complete
+	ahead    [][]driver.Value
+	found    bool  // it had a row
+	end      error // of inner.Next
+	failed   error
+	barrier  *barrier.Barrier // for which Close waits, or nil
+	liftDebt func()           // or nil
 }
 
 func (c *conn) watch(ctx context.Context, s *statement, effects sqldeps.Effects, inner driver.Rows) driver.Rows {
@@ -64,20 +65,29 @@ func (r *watchedRows) readAhead() {
 	_ = r.complete() // it notes its error
 	switch {
 	case r.barrier == nil:
-	case r.ctx.Done() == nil:
+	case r.ctx.Done() == nil: // if a context ended during the wait, package sql would fail the rows
 		r.await()
-	default: // if the context ended during the wait, package sql would fail the rows
+	case grantsLock(r.effects, r.found):
 		r.conn.connector.barriers.Owe(r.barrier)
+	default:
+		r.liftDebt = r.conn.connector.barriers.OweForNow(r.barrier)
 	}
 }
 
 func (r *watchedRows) complete() error {
 	err := r.note(r.inner.Close())
-	r.inner, r.barrier = nil, r.conn.ran(r.statement, r.effects, r.found || r.end == nil, r.failed)
+	r.inner = nil
+	r.barrier = r.conn.ran(r.ctx, r.statement, r.effects, r.found || r.end == nil, r.failed)
 	return err
 }
 
+// await lets other readers use the cache while the writer waits. But after the end of the context, package sql closes the
+// rows in the background, and the writer may be reading already.
 func (r *watchedRows) await() {
+	if r.liftDebt != nil && r.ctx.Err() == nil {
+		r.liftDebt()
+		r.liftDebt = nil
+	}
 	r.conn.await(r.ctx, r.barrier)
 	r.barrier = nil
 }

@@ -13,7 +13,8 @@ import (
 // Connector is a DB for package connector, whose requests wait neither for derivations nor for an absent cache.
 type Connector struct {
 	*DB
-	look atomic.Pointer[look]
+	look    atomic.Pointer[look]
+	mailbox atomic.Pointer[mailbox] // for the next barrier
 }
 
 // NewConnector takes a pool for derivations.
@@ -105,6 +106,16 @@ func (c *Connector) Examine(ctx context.Context, e Examined) (Accepted, error) {
 	return Accepted{}, nil
 }
 
+// FirstMarkers returns those that a load of the statement would read before any probe.
+func (c *Connector) FirstMarkers(text string, args []any) []string {
+	d := c.accepted(c.last.Load(), text)
+	if d == nil || d.statement.CheckArguments(args) != nil {
+		return nil
+	}
+	_, keys := d.statement.Search(args, maxRowMarkers)
+	return keys
+}
+
 // ForgetDerivation lets a statement be derived again, unless its connection may still be the same.
 func (c *Connector) ForgetDerivation(text string) {
 	if d := c.accepted(c.last.Load(), text); d != nil && time.Since(d.made) > ConnectionLife {
@@ -142,6 +153,11 @@ func (c *Connector) Barrier(ctx context.Context, catalog bool, sender Sender) er
 	w.eager, w.onlyRows = true, !catalog && a != nil && a.Schema != ""
 	if a == nil { // probably nobody would get a message
 		if done, err := w.look(ctx); done || err != nil {
+			return err
+		}
+	}
+	if m := c.takeMailbox(); m != nil {
+		if replied, err := w.tryMailbox(ctx, m); replied || err != nil {
 			return err
 		}
 	}

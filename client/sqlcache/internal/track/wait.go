@@ -74,12 +74,12 @@ func (db *DB) newWait(sender Sender) *wait {
 }
 
 func (w *wait) run(ctx context.Context) error {
-	for repeat := time.Duration(0); ; {
-		if time.Since(w.began) >= repeat {
-			if err := w.send(ctx); err != nil {
-				return fmt.Errorf("leasecache: cannot send a message to the follower: %w", err)
+	for {
+		if time.Since(w.began) >= w.repeat {
+			if err := w.send(ctx, rand.Text()[:26]); err != nil {
+				return err
 			}
-			repeat = max(firstRepeat, 2*time.Since(w.began))
+			w.repeat = max(firstRepeat, 2*time.Since(w.began))
 		}
 		if err := nap.Sleep(ctx, min(max(time.Since(w.began)/8, minPause), maxPause)); err != nil {
 			return err
@@ -97,15 +97,17 @@ type wait struct {
 	eager    bool // it does not wait until queries are cached again after a migration
 	onlyRows bool // its next message is a sqldeps.RowsMessage
 	began    time.Time
-	database string      // the identity of the pool's database; empty until a WaitMessage has asked for it
-	keys     []deps.Part // the announcement, and the reply to each message
+	repeat   time.Duration // when the next message is due
+	mailbox  *mailbox      // nil unless it is among the keys
+	database string        // the identity of the pool's database; empty until a WaitMessage has asked for it
+	keys     []deps.Part   // the announcement, and the reply to each message
 
 	triedToDrop bool // the announcement
 }
 
 // send needs no standby to confirm its commit. But the server streams only what is on its disk.
-func (w *wait) send(ctx context.Context) error {
-	nonce, prefix, identity := rand.Text()[:26], sqldeps.WaitMessage, sqldeps.Identity
+func (w *wait) send(ctx context.Context, nonce string) error {
+	prefix, identity := sqldeps.WaitMessage, sqldeps.Identity
 	if w.onlyRows {
 		prefix, identity, w.onlyRows = sqldeps.RowsMessage, "''", false // the follower may have been replaced when the message is repeated
 	}
@@ -117,9 +119,11 @@ func (w *wait) send(ctx context.Context) error {
 	const emit = `SELECT %s, %s, CASE WHEN NOT pg_is_in_recovery() THEN pg_logical_emit_message(true, '%s', %s)::text END
 		FROM set_config('synchronous_commit', 'local', true)`
 	m := Message{text: fmt.Sprintf(emit, identity, sqldeps.Server, prefix, content), args: args}
-	err := w.sender(ctx, &m)
+	if err := w.sender(ctx, &m); err != nil {
+		return fmt.Errorf("leasecache: cannot send a message to the follower: %w", err)
+	}
 	w.database = m.database
-	return err
+	return nil
 }
 
 // look reports whether no value from before the call can be a hit any more.
@@ -131,7 +135,8 @@ func (w *wait) look(ctx context.Context) (done bool, _ error) {
 	} else {
 		db.checker.ReadParts(ctx, w.keys)
 	}
-	if slices.ContainsFunc(replies, func(m deps.Part) bool { return m.Err == nil }) {
+	if i := slices.IndexFunc(replies, w.isReply); i >= 0 {
+		db.knowsMailboxes.Store(string(replies[i].Data) != sqldeps.OlderReply)
 		db.trouble.Store(nil)
 		return true, nil
 	}

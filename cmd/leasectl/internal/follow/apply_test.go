@@ -96,6 +96,60 @@ func TestSchedule_K17_HeartbeatsWaitForCopies(t *testing.T) {
 	})
 }
 
+// standby is a database whose commits become visible when visible is closed.
+type standby struct {
+	Stream
+	visible chan struct{}
+}
+
+func (s standby) AwaitVisible(ctx context.Context, _ []Commit) error {
+	select {
+	case <-s.visible:
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// Q30: 1 X waits for a standby. 2 Another barrier has its key invalidated. 3 R fills the old row. 4 X becomes visible, and
+// its barrier or its round skips the key.
+func TestSchedule_Q30_WaitsOvertakeTheCheck(t *testing.T) {
+	behind := func(first batch, test func(t *testing.T, s *session, invalidated func() string)) {
+		bubble.Test(t, func(t *testing.T) {
+			c := lostNode{invalidated: make(chan string, 8)}
+			s := &session{cache: c, stream: standby{visible: make(chan struct{})}, batches: make(chan batch), waits: make(chan waits, 8)}
+			go func() { _ = s.apply(t.Context()) }()
+			first.commits = []Commit{{Number: 1}}
+			s.give(first)
+			s.give(batch{commits: []Commit{{Number: 2}}, keys: []string{"y"}})
+			test(t, s, func() (keys string) {
+				for synctest.Wait(); len(c.invalidated) > 0; {
+					keys += <-c.invalidated
+				}
+				return keys
+			})
+		})
+	}
+	behind(batch{keys: []string{"x"}}, func(t *testing.T, s *session, invalidated func() string) {
+		s.give(batch{beat: new(Beat)})
+		require.Empty(t, invalidated())
+		for i := range 2 {
+			s.give(batch{waits: []string{"N"}})
+			require.Equal(t, "xy", invalidated())
+			require.Len(t, s.waits, i+1)
+		}
+		require.Nil(t, s.beats.applied(), "a heartbeat stands for all commits")
+		close(s.stream.(standby).visible)
+		require.Contains(t, []string{"xy", "yx"}, invalidated())
+		require.NotNil(t, s.beats.applied())
+	})
+	for catalog, first := range map[bool]batch{false: {prefixes: []string{"p"}}, true: {}} {
+		behind(first, func(t *testing.T, s *session, _ func() string) {
+			s.give(batch{waits: []string{"N"}, waitsForCatalog: catalog})
+			require.Empty(t, s.waits)
+		})
+	}
+}
+
 func TestARoundKeepsTheReasonOfEachFlush(t *testing.T) {
 	var round batch
 	for _, reason := range []string{"a statement: CREATE", "", "a statement: RENAME", "a statement: CREATE"} {

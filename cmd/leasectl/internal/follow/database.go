@@ -45,7 +45,7 @@ type Stream interface {
 
 // QueryStream is that of a database that has cached queries.
 type QueryStream interface {
-	// CatalogState changes with all that can end cached queries and is not in the log. It is called by the goroutine of AwaitVisible.
+	// CatalogState changes with all that can end cached queries and is not in the log. It is never called during AwaitVisible.
 	CatalogState(context.Context) (string, error)
 	Publication() string
 	// HasOlderPeer reports whether a follower runs that has only the basic markers. It is called by the goroutine of Inspect.

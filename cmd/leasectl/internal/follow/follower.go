@@ -24,6 +24,8 @@ type Cache interface {
 	Read(ctx context.Context, key string) ([]byte, error)
 	// Fill calls value if it gets the lease of a key, and stores the result unless that is nil.
 	Fill(ctx context.Context, key string, ttl time.Duration, value func() ([]byte, error)) error
+	// Deliver fills a key under the lease of another client.
+	Deliver(ctx context.Context, key string, token uint64, ttl time.Duration, value []byte) error
 	// Replace stores a value if the key still has the old one, without a moment in which it is absent.
 	Replace(ctx context.Context, key string, ttl time.Duration, old, value []byte) error
 	// Prove gives a proof to all nodes that it reaches, and returns their new stamps.
@@ -96,6 +98,7 @@ func (f *Follower) Run(ctx context.Context) error {
 type session struct {
 	*Follower
 	stream    Stream
+	asking    sync.Mutex // AwaitVisible and CatalogState share a connection
 	cache     Cache
 	described api.Mapping
 	batches   chan batch

@@ -2,6 +2,7 @@ package follow
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/nap"
@@ -19,6 +20,7 @@ type waits struct {
 const (
 	hurryFor     = time.Second // how long a wait for heartbeats makes them come faster
 	maxWaits     = 1024        // rounds in the queue. A program without a reply asks again
+	maxReplies   = 64          // rounds whose replies are under way
 	replyTimeout = time.Second
 	replyLife    = 10 * time.Second
 )
@@ -28,11 +30,9 @@ func (s *session) queueWaits(ctx context.Context, nonces []string, catalog bool)
 	if len(nonces) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
-	defer cancel()
 	w := waits{nonces: nonces, arrived: time.Now(), copiesEnd: s.copies.End()}
 	if catalog {
-		if w.catalog, err = s.stream.(QueryStream).CatalogState(ctx); err != nil {
+		if w.catalog, err = s.catalogState(ctx); err != nil {
 			return err
 		}
 	}
@@ -41,6 +41,14 @@ func (s *session) queueWaits(ctx context.Context, nonces []string, catalog bool)
 	default:
 	}
 	return nil
+}
+
+func (s *session) catalogState(ctx context.Context) (string, error) {
+	s.asking.Lock()
+	defer s.asking.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	return s.stream.(QueryStream).CatalogState(ctx)
 }
 
 // coveredBy reports whether a heartbeat has invalidated what the log does not show: the commits from before the session, and DDL.
@@ -52,6 +60,9 @@ func (w *waits) coveredBy(b *Beat) bool {
 
 // reply answers the waits in their order.
 func (s *session) reply(ctx context.Context) error {
+	var replies sync.WaitGroup
+	defer replies.Wait()
+	slots := make(chan struct{}, maxReplies)
 	for {
 		var w waits
 		select {
@@ -70,10 +81,20 @@ func (s *session) reply(ctx context.Context) error {
 		if err := nap.Sleep(ctx, time.Until(w.copiesEnd)); err != nil {
 			return err
 		}
-		_ = each(ctx, w.nonces, func(ctx context.Context, nonce string) error { // a program without a reply asks again
-			ctx, cancel := context.WithTimeout(ctx, replyTimeout)
-			defer cancel()
-			return s.cache.Fill(ctx, s.Namespace+sqldeps.WaitPrefix+nonce, replyLife, func() ([]byte, error) { return []byte("1"), nil })
+		slots <- struct{}{}
+		replies.Go(func() {
+			_ = each(ctx, w.nonces, s.replyTo) // a program without a reply asks again
+			<-slots
 		})
 	}
+}
+
+func (s *session) replyTo(ctx context.Context, nonce string) error {
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
+	defer cancel()
+	if box, ok := sqldeps.ParseMailbox(nonce); ok {
+		return s.cache.Deliver(ctx, s.Namespace+box.Key(), box.Token, replyLife, []byte(nonce))
+	}
+	reply := func() ([]byte, error) { return []byte(sqldeps.KnowsMailboxes), nil }
+	return s.cache.Fill(ctx, s.Namespace+sqldeps.WaitPrefix+nonce, replyLife, reply)
 }

@@ -161,6 +161,10 @@ func (f *Cluster) Fill(ctx context.Context, key string, ttl time.Duration, value
 	return f.store(ctx, res.Lease, ttl, data)
 }
 
+func (f *Cluster) Deliver(ctx context.Context, key string, token uint64, ttl time.Duration, value []byte) error {
+	return f.store(ctx, client.Lease{Key: key, Token: token}, ttl, value)
+}
+
 func (f *Cluster) Replace(ctx context.Context, key string, ttl time.Duration, old, value []byte) error {
 	res, err := f.GetWithLease(ctx, key, client.LeaseOptions{Length: time.Second, Refresh: 2 * ttl})
 	switch {

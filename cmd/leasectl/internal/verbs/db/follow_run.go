@@ -161,3 +161,5 @@ func (*dryRun) Close() error                                         { return ni
 func (*dryRun) Fill(context.Context, string, time.Duration, func() ([]byte, error)) error { return nil }
 
 func (*dryRun) Replace(context.Context, string, time.Duration, []byte, []byte) error { return nil }
+
+func (*dryRun) Deliver(context.Context, string, uint64, time.Duration, []byte) error { return nil }

@@ -1,0 +1,128 @@
+package connector
+
+import (
+	"context"
+	"database/sql/driver"
+
+	"github.com/leasecache/leasecache/client/sqlcache/internal/barrier"
+	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
+	"github.com/leasecache/leasecache/internal/sqldeps"
+)
+
+// What follows from the statements that pass through a connection: barriers, and changes of its session.
+
+type eventualKey struct{}
+
+// Eventual is sqlcache.Eventual.
+func Eventual(ctx context.Context) context.Context {
+	return context.WithValue(ctx, eventualKey{}, true)
+}
+
+func isEventual(ctx context.Context) bool { return ctx.Value(eventualKey{}) != nil }
+
+// effectsOf may wait for the catalog.
+func (c *conn) effectsOf(ctx context.Context, s *statement) sqldeps.Effects {
+	switch {
+	case s.Fetches && c.pending&sqldeps.Locks != 0: // a cursor locks its rows only now
+		return s.Effects | sqldeps.TakesLock | c.connector.functions.await(ctx).EffectsOf(s.Text)
+	case !s.MayCall():
+		return s.Effects
+	case c.pending&sqldeps.DefinesFunctions != 0: // no other connection sees those yet
+		return s.Effects | sqldeps.Anything | sqldeps.LocksSession
+	}
+	return s.Effects | c.connector.functions.await(ctx).EffectsOf(s.Text)
+}
+
+// beforeStatement prepares the barrier of a statement that will commit a write.
+func (c *conn) beforeStatement(ctx context.Context, s *statement) {
+	if c.state == sqldeps.Idle && s.Effects&sqldeps.WritesRows != 0 && !isEventual(ctx) {
+		c.connector.tracked.ExpectBarrier()
+	}
+}
+
+// executed follows each Exec.
+func (c *conn) executed(ctx context.Context, s *statement, result driver.Result, err error) {
+	effects := c.effectsOf(ctx, s)
+	found := err == nil
+	if found && effects&sqldeps.LocksRows != 0 {
+		rows, unknown := result.RowsAffected()
+		found = rows > 0 || unknown != nil
+	}
+	c.await(ctx, c.ran(ctx, s, effects, found, err))
+}
+
+// ran follows each statement that has passed through, and returns the barrier for await, or nil. found says whether it had any rows. A failed
+// statement counts too:
+//
+//	1: psql inserts a row. 2: A's SELECT hits "no rows". 3: A's INSERT meets the unique key. 4: A reads again, and must find the row.
+func (c *conn) ran(ctx context.Context, s *statement, effects sqldeps.Effects, found bool, err error) (own *barrier.Barrier) {
+	if err == driver.ErrSkip { // package sql prepares it instead
+		return nil
+	}
+	granted := grantsLock(effects, found)
+	if isEventual(ctx) && err == nil && !granted && effects&^sqldeps.LocksRows == sqldeps.WritesRows {
+		c.eventual = true
+	} else {
+		c.pending |= effects
+	}
+	c.locked = c.locked || effects&sqldeps.LocksSession != 0
+	switch {
+	case s.Controls && err == nil:
+		c.state = s.Leaves
+	case s.Controls:
+		c.state = sqldeps.MaybeInTransaction
+	}
+	if s.Controls || c.state != sqldeps.InTransaction && effects != 0 {
+		own = c.settle(err)
+	}
+	if granted && own == nil {
+		c.gotLock()
+	}
+	return own
+}
+
+func grantsLock(effects sqldeps.Effects, found bool) bool {
+	return effects&sqldeps.TakesLock != 0 || effects&sqldeps.LocksRows != 0 && found
+}
+
+// gotLock lets the program read what the last holder of a lock has written. It does not wait, because others may wait for the lock.
+//
+//	1: A commits, which frees its lock, and waits for its barrier. 2: B gets the lock. 3: B reads through the pool, and hits. 4: B overwrites A's change.
+func (c *conn) gotLock() {
+	b := c.connector.barriers
+	b.Owe(b.Request(barrier.Scope{Server: c.server.name}))
+}
+
+// settle is called whenever the pending effects may have been committed, with the error of that step. It returns their
+// barrier, or nil.
+func (c *conn) settle(err error) (own *barrier.Barrier) {
+	if c.eventual && err != nil { // a deferred constraint has met a row that the cache may lack
+		c.pending |= sqldeps.WritesRows
+	}
+	if c.pending&sqldeps.ChangesSession != 0 {
+		c.session, c.altered = session{}, true
+	}
+	if c.pending&sqldeps.DefinesFunctions != 0 {
+		c.connector.functions.forget()
+	}
+	if c.pending&sqldeps.WritesRows != 0 {
+		own = c.connector.barriers.Request(barrier.Scope{Catalog: c.pending&sqldeps.ChangesCatalog != 0, Server: c.server.name})
+	}
+	if c.state == sqldeps.Idle {
+		c.pending = 0
+		c.eventual = false
+	}
+	return own
+}
+
+// await waits for a barrier, which may be nil.
+func (c *conn) await(ctx context.Context, own *barrier.Barrier) {
+	if own == nil {
+		return
+	}
+	var spare track.Conn
+	if c.state == sqldeps.Idle && !c.locked {
+		spare = borrowed{c.inner}
+	}
+	c.connector.barriers.Await(ctx, own, spare)
+}

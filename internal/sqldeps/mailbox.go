@@ -1,0 +1,53 @@
+package sqldeps
+
+import (
+	"crypto/rand"
+	"encoding/base32"
+	endian "encoding/binary"
+	"strings"
+)
+
+// Mailbox is a key for the reply to one wait. The program takes its lease in advance, names both in its nonce, and parks a
+// read there. The follower then replies with one fill, whose value is the nonce.
+//
+// An older follower replies under the nonce's own key, which must therefore be free of that lease.
+type Mailbox struct {
+	name  string
+	Token uint64
+}
+
+// The replies under a nonce's own key.
+const (
+	OlderReply     = "1" // up to 0.7.0
+	KnowsMailboxes = "2"
+)
+
+const (
+	mailboxTag    = "MAILBX"
+	mailboxLength = 13 // half of a nonce
+)
+
+var letters = base32.StdEncoding.WithPadding(base32.NoPadding)
+
+// NewMailbox returns one without a token.
+func NewMailbox() Mailbox { return Mailbox{name: (mailboxTag + rand.Text())[:mailboxLength]} }
+
+// Key is without the namespace.
+func (m Mailbox) Key() string { return WaitPrefix + m.name }
+
+// Nonce is for a WaitMessage.
+func (m Mailbox) Nonce() string {
+	return m.name + letters.EncodeToString(endian.BigEndian.AppendUint64(nil, m.Token))
+}
+
+// ParseMailbox takes a nonce from ParseWait.
+func ParseMailbox(nonce string) (Mailbox, bool) {
+	if len(nonce) != 2*mailboxLength || !strings.HasPrefix(nonce, mailboxTag) {
+		return Mailbox{}, false
+	}
+	token, err := letters.DecodeString(nonce[mailboxLength:])
+	if err != nil {
+		return Mailbox{}, false
+	}
+	return Mailbox{name: nonce[:mailboxLength], Token: endian.BigEndian.Uint64(token)}, true
+}
