@@ -28,7 +28,7 @@ type node struct {
 	pool     *internode.Pool
 	listener *cuttableListener
 	pauses   atomic.Bool                 // its connections from other nodes are delayed at random
-	basic    atomic.Bool                 // it acts as a release that does not know the flags H and i
+	basic    atomic.Bool                 // it acts as a release that does not know the flags H, h and i
 	older    atomic.Pointer[func() bool] // reports whether it acts as a release that does not know intents on tags, nor lp
 }
 
@@ -47,7 +47,7 @@ func (d pausingConn) Serve(q internode.Request, r internode.Reply) {
 		r.Fail("a request cannot be read, or is not for others to do")
 		return
 	}
-	if d.node.basic.Load() && regexp.MustCompile(`l[a-z] \S+ (.* )?[Hi]\s`).Match(q.Payload) {
+	if d.node.basic.Load() && regexp.MustCompile(`l[a-z] \S+ (.* )?([Hi]|h\d+)\s`).Match(q.Payload) {
 		r.Fail(forward.NotForwarded)
 		return
 	}

@@ -153,8 +153,8 @@ func (s *Server) otherMemory() int64 {
 	return nonValueMemory(s.cfg.Memory) + s.cfg.Disk.Memory() + s.forHolders
 }
 
-// holderShareOf: the table of copies in clients may take a sixteenth of the memory.
-const holderShareOf = 16
+// holderShareOf: the table of copies in clients may take an eighth of the memory.
+const holderShareOf = 8
 
 // reserveForHolders takes that memory from the values as the table grows, so a node without holders loses none.
 func (s *Server) reserveForHolders(bytes int64) {

@@ -275,6 +275,7 @@ func TestSchedule_K14_OlderOwnerGetsNoOptionalFlags(t *testing.T) {
 		require.Regexp(t, "^HD[^H]*$", writer.exchange(strings.Replace(request, "K", key, 1)))
 		requireOver(t, end, request)
 	}
+	require.Equal(t, "HD s1\n", writer.exchange("lg "+other+" s "+writer.join()+"\n"))
 	require.Equal(t, "HD s1\n", writer.exchange("lg "+other+" p i s\n"))
 }
 

@@ -9,6 +9,8 @@ const (
 	NearLength = 50 * time.Millisecond
 	// NearWait is when a grant is over by any other clock: it allows for 20 % drift, and 10 ms more.
 	NearWait = NearLength + NearLength/5 + 10*time.Millisecond
+	// PromptReply is how long a request with the flag H waits for holders. Its writer waits for the rest.
+	PromptReply = 10 * time.Millisecond
 )
 
 // A list of changes can bring a lease, within which a client of 0.7.0 uses all its results without asking. Writers wait for it as for a copy.

@@ -183,6 +183,21 @@ func TestGetManyUsesCopies(t *testing.T) {
 	})
 }
 
+func TestWriteOverASlowNetworkTakesOneMoreRoundTrip(t *testing.T) {
+	inNearShop(t, func(t *testing.T, s *nearShop) {
+		const trip = 12 * time.Millisecond
+		s.node.SetFaults(clienttest.Faults{Delay: trip})
+		for i := range 20 {
+			require.True(t, getsCopy(s, s.products, 1))
+			began := time.Now()
+			require.NoError(t, s.products.Invalidate(t.Context(), 1))
+			if i > 0 {
+				require.LessOrEqual(t, time.Since(began), 3*trip, "a renewal may be under way")
+			}
+		}
+	})
+}
+
 func TestClosedHolderDelaysNobody(t *testing.T) {
 	inNearShop(t, func(t *testing.T, s *nearShop) {
 		require.True(t, getsCopy(s, s.products, 1))

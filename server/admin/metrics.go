@@ -68,7 +68,7 @@ var (
 	holderBytes    = desc("holder_table_bytes", "Memory of the table of copies in clients.")
 	refusedHolders = desc("holders_refused_total", "Requests of clients beyond the limit of holders.")
 	recalls        = desc("recalls_total", "Copies that were recalled, one for each key and client.")
-	lateRecalls    = desc("recalls_late_total", "Waits for a client that took more than 10 ms to drop its copies.")
+	lateRecalls    = desc("recalls_late_total", "Waits for a client that dropped its copies more than 10 ms late.")
 	displacedKeys  = desc("holder_table_evictions_total", "Keys whose copies were recalled because the table was full.")
 
 	tierOn          = desc("disk_tier_on", "Whether the disk tier is on.")

@@ -63,7 +63,11 @@ func AwaitLeases(ctx context.Context, all []Claim, now Instant, limit time.Durat
 	if slices.ContainsFunc(all, func(c Claim) bool { return c.Lost(now) }) {
 		return
 	}
-	late := time.NewTimer(limit)
+	own := limit
+	if end, ok := ctx.Deadline(); ok { // the caller may still have to ask the nodes and the database
+		own = min(limit, time.Until(end)/10)
+	}
+	late := time.NewTimer(own)
 	defer late.Stop()
 	for {
 		awaited, replied := demandLeases(all, now)
@@ -73,7 +77,9 @@ func AwaitLeases(ctx context.Context, all []Claim, now Instant, limit time.Durat
 		select {
 		case <-replied:
 		case <-late.C:
-			awaited.failing.Store(true)
+			if own == limit {
+				awaited.failing.Store(true)
+			}
 			return
 		case <-ctx.Done():
 			return

@@ -87,10 +87,6 @@ func (m *Memory) holdsSoon(ctx context.Context, c *Copy, now claims.Instant) boo
 		}
 		needed = append(slices.Clip(needed), *announced)
 	}
-	limit := m.config.RequestTimeout
-	if end, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(end))
-	}
-	claims.AwaitLeases(ctx, needed, now, limit/20)
+	claims.AwaitLeases(ctx, needed, now, m.config.RequestTimeout/20)
 	return m.holds(c, now)
 }

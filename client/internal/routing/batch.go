@@ -69,15 +69,16 @@ func (rt *Router) DoAll(ctx context.Context, via Lane, items []Item, limit time.
 	}
 }
 
-// DoWrites is DoAll for requests that may change keys. A node replies at once if a key has near copies, and says how long they last. Only this
+// DoWrites is DoAll for requests that may change keys. A node replies soon even if copies of a key are left, and says how long they last. Only this
 // call waits then, and not the others on its connections. A request whose wait is cut short has failed, like one without a reply:
 //
 //	1: C has a copy. 2: lw is answered early. 3: W commits. 4: C reads the old copy.
 func (rt *Router) DoWrites(ctx context.Context, items []Item, limit time.Duration, ready func(*conn.Conn) error) {
 	via := WriteLane
+	early := rt.wantsEarlyReplies(limit)
 	for i := range items {
 		r := items[i].Request
-		r.Echo.Early = r.Verb.MayReplyEarly() && !r.OnTag
+		r.Echo.Early = early && r.Verb.MayReplyEarly() && !r.OnTag
 		if r.OnTag || routingKey(r, r.Key) == nil {
 			via = allShardsLane
 		}
@@ -89,6 +90,7 @@ func (rt *Router) DoWrites(ctx context.Context, items []Item, limit time.Duratio
 		it.Request.Echo.Early = false
 		if it.Err == nil && it.copiesEnd.After(end) {
 			end = it.copiesEnd
+			rt.noteEarlyReply(it)
 		}
 	}
 	if err := copywait.Until(ctx, end); err != nil {

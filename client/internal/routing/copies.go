@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/claims"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // askForCopy lets an item name this client as a holder at its node, if it wants a copy.
@@ -16,7 +17,7 @@ func (rt *Router) askForCopy(it *Item) {
 	}
 }
 
-// copyRejected reports whether the read has reached an older node, after a downgrade or because it was forwarded.
+// copyRejected reports whether the read has reached an older node, after a downgrade or behind a load balancer.
 func (it *Item) copyRejected() bool {
 	return it.WantsCopy && it.Err == nil && it.Reply.Code == protocol.CodeClientError && protocol.RejectsHolder(it.Reply.Text)
 }
@@ -31,3 +32,19 @@ func (it *Item) Claim() claims.Claim {
 
 // VoidCopies voids the claims of all reads that were sent so far.
 func (rt *Router) VoidCopies() { rt.claims.VoidAll() }
+
+// slowHoldersFor is how long writes ask for no early reply, after a holder has missed the time that a node waits for one.
+// Over a slow network, each such write would otherwise wait for the whole lease, and not for the holder's round trip.
+const slowHoldersFor = 10 * time.Second
+
+func (rt *Router) wantsEarlyReplies(limit time.Duration) bool {
+	since := rt.slowHolders.Load()
+	return since == nil || time.Since(*since) >= slowHoldersFor || limit < 4*shard.NearWait
+}
+
+// noteEarlyReply takes a write whose copies were not over at its reply.
+func (rt *Router) noteEarlyReply(it *Item) {
+	if it.Request.Verb != protocol.VerbLP && time.Since(it.Sent) >= shard.PromptReply {
+		rt.slowHolders.Store(new(time.Now()))
+	}
+}

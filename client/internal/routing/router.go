@@ -72,9 +72,10 @@ type Router struct {
 	checkingAddrs sync.Mutex                   // serializes checkAddrs
 	refresher     refresher                    // reads the shard map again
 
-	closing   atomic.Bool               // no request is repeated any more
-	lost      atomic.Pointer[time.Time] // when the first request got no reply, if none has got one since; see awayFor
-	forwarded atomic.Bool               // the log says that a configured address forwards the requests
+	closing     atomic.Bool               // no request is repeated any more
+	lost        atomic.Pointer[time.Time] // when the first request got no reply, if none has got one since; see awayFor
+	slowHolders atomic.Pointer[time.Time] // see slowHoldersFor
+	forwarded   atomic.Bool               // the log says that a configured address forwards the requests
 
 	ahead sync.Map // see FillAhead: a channel for each key, which is closed at the reply
 

@@ -7,14 +7,12 @@ import (
 
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/owner"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // The replies to writers wait until the copies of their keys are over; see server/owner/hold.go. A command only changes
 // keys through an owner.Caller, which notes the wait. It is done wherever a reply leaves: in endRequest for clients, in
 // peerConn.serve for other nodes, in later for commands in the background, and in asCaller for operators.
-
-// promptReply is how long a request with H waits for holders. Its writer waits for the rest.
-const promptReply = 10 * time.Millisecond
 
 // heldReply is the wait of one reply.
 type heldReply struct {
@@ -45,7 +43,7 @@ func (h *heldReply) release(reply []byte, send func([]byte)) {
 		h.Then(end)
 		return
 	}
-	late := time.AfterFunc(promptReply, end)
+	late := time.AfterFunc(shard.PromptReply, end)
 	h.AfterRecalls(func() {
 		late.Stop()
 		end()

@@ -89,6 +89,13 @@ func (c *Conn) Forward(req *protocol.Request, place route.Place, raw, instead []
 			req, raw = &at, once
 		}
 	}
+	if req.Holder != 0 { // a forwarded read gets no copy, and an older owner would reject the flag
+		plain := *req
+		plain.Holder = 0
+		if text, err := protocol.AppendRequest(nil, &plain); err == nil {
+			req, raw = &plain, text
+		}
+	}
 	if req.HasOptionalFlags() && c.node.needsBasic(place.Node.ID) {
 		if basic, err := protocol.AppendRequest(nil, req.WithoutOptionalFlags()); err == nil {
 			raw = basic

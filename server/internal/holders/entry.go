@@ -14,7 +14,7 @@ type entry struct {
 
 // bytes includes the entry's place in a map. TestKeysKeepToTheirMemory measures it.
 func (e *entry) bytes() int64 {
-	const inMap, ofOthers = 80, 128
+	const inMap, ofOthers = 64, 128
 	switch {
 	case e.serial == 0:
 		return 0

@@ -1,9 +1,7 @@
 package holders
 
 import (
-	"bytes"
 	"encoding/binary"
-	"slices"
 	"time"
 )
 
@@ -14,6 +12,7 @@ type holder struct {
 	serial   uint64
 	users    any // see Request.Users
 	asked    time.Duration
+	answered time.Duration
 	leaseEnd time.Duration
 	parked   *poll
 	notified bool // it is in Table.notified
@@ -63,53 +62,3 @@ func (h *holder) acknowledge(position uint64) {
 		h.hashes = h.hashes[len(h.hashes)-left:]
 	}
 }
-
-// scope is what the keys of a holder have in common, because the table has only their hashes.
-type scope struct {
-	hasCopies bool
-	prefix    []byte
-	excluded  []string // no key has one of these prefixes
-}
-
-// add takes a key, and some prefixes that it does not have.
-func (s *scope) add(key []byte, excluded []string) {
-	if !s.hasCopies {
-		*s = scope{hasCopies: true, prefix: bytes.Clone(key), excluded: slices.Clone(excluded)}
-	}
-	for !bytes.HasPrefix(key, s.prefix) {
-		s.prefix = s.prefix[:len(s.prefix)-1]
-	}
-	s.excluded = slices.DeleteFunc(s.excluded, func(prefix string) bool { return bytes.HasPrefix(key, []byte(prefix)) })
-}
-
-func (s *scope) mayHave(prefix string) bool {
-	n := min(len(prefix), len(s.prefix))
-	return s.hasCopies && prefix[:n] == string(s.prefix[:n]) && !slices.Contains(s.excluded, prefix)
-}
-
-const (
-	// grace is the time that an acknowledgement may take without adding to the debt.
-	grace = 10 * time.Millisecond
-	// maxDebt is the debt above which a holder gets only short leases.
-	maxDebt = 150 * time.Millisecond
-	// repayment is how much longer it takes to repay a debt than to make it. So a holder stalls writers for 1 % of the time.
-	repayment = 100
-)
-
-// debt is the time for which a holder has been late.
-type debt struct {
-	charged time.Duration // waits that overlap count once
-	repaid  time.Duration // when nothing is left
-}
-
-// charge reports whether a wait was late.
-func (d *debt) charge(from, to time.Duration) bool {
-	late := to - max(from+grace, d.charged)
-	if late > 0 {
-		d.charged = to
-		d.repaid = max(d.repaid, to) + late*repayment
-	}
-	return to > from+grace
-}
-
-func (d *debt) at(now time.Duration) time.Duration { return max(0, d.repaid-now) / repayment }

@@ -3,6 +3,7 @@ package holders
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"runtime"
 	"strconv"
 	"testing"
@@ -199,7 +200,7 @@ func TestSchedule_K19_AllCopiesAreRecalled(t *testing.T) {
 func TestSchedule_K2_FullTableRecalls(t *testing.T) {
 	withCopy(t, func(t *testing.T, n *node, c *client) {
 		n.config.Bytes = 16 << 10
-		const keys = 200
+		const keys = 250
 		for i := range keys {
 			require.True(t, c.keep(strconv.Itoa(i)))
 		}
@@ -244,6 +245,31 @@ func TestSchedule_K21_LateHolderIsDemoted(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		require.Equal(t, shard.NearLength, c.poll().Lease)
 	})
+}
+
+func TestDistantHolderIsNotDemoted(t *testing.T) {
+	withCopy(t, func(t *testing.T, n *node, _ *client) {
+		c := &client{n: n}
+		for i := range 200 {
+			require.False(t, c.poll().Short)
+			c.keep(strconv.Itoa(i))
+			n.change(strconv.Itoa(i))
+			time.Sleep(maxTrip)
+		}
+	})
+}
+
+func TestScopeHasEveryKeyAndTellsKindsApart(t *testing.T) {
+	var s scope
+	var keys []string
+	for i := range 3000 {
+		keys = append(keys, fmt.Sprintf("shop:%c:%d", 'p'+i/1000, i*7919%1000))
+		s.add([]byte(keys[i]), nil)
+	}
+	for _, key := range keys {
+		require.True(t, s.mayHave(key), key)
+	}
+	require.False(t, s.mayHave("shop:z:"))
 }
 
 func TestLimitsOfHolders(t *testing.T) {

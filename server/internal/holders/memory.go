@@ -1,13 +1,13 @@
 package holders
 
-// Three quarters of Config.Bytes are for the keys, and a quarter is for the notices.
+// Seven eighths of Config.Bytes are for the keys, and an eighth is for the notices.
 
 // recalledForRoom is how many keys a full table recalls at once, so that not every new copy wakes a holder.
 const recalledForRoom = 8
 
 // makeRoom recalls random keys of a shard if the table is full, except the one that needs the room.
 func (t *Table) makeRoom(k *Keys, spared uint64) {
-	if t.keyBytes < t.config.Bytes/4*3 {
+	if t.keyBytes < t.config.Bytes/8*7 {
 		return
 	}
 	var hashes []uint64
@@ -26,16 +26,16 @@ func (t *Table) makeRoom(k *Keys, spared uint64) {
 // maxNotices limits the notices that one holder has not acknowledged.
 func (t *Table) maxNotices() int {
 	const fewest, most = 64, 8192
-	share := int(t.config.Bytes) / 4 / hashBytes / len(t.seats)
+	share := int(t.config.Bytes) / 8 / hashBytes / len(t.seats)
 	return min(max(share, fewest), most)
 }
 
 // bytes includes room for the notices of the keys.
-func (t *Table) bytes() int64 { return t.keyBytes / 3 * 4 }
+func (t *Table) bytes() int64 { return t.keyBytes / 7 * 8 }
 
 func (t *Table) addBytes(n int64) {
 	t.keyBytes += n
-	if t.config.Grown != nil && t.bytes() >= t.reported+t.config.Bytes/16 {
+	if t.config.Grown != nil && t.bytes() >= t.reported+t.config.Bytes/32 {
 		t.reported = t.bytes()
 		t.config.Grown(t.reported)
 	}

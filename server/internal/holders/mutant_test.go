@@ -1,14 +1,14 @@
 package holders
 
 import (
-	"bytes"
+	"slices"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(t *Table, h *holder, k *Keys, w wait, q Request, key []byte, prefix string, id Identity, hash uint64, now, spent time.Duration) {
+func _(t *Table, h *holder, k *Keys, w wait, q Request, s *scope, begins func(string) bool, id Identity, hash uint64, now, spent time.Duration) {
 	mutant.New("K18: a writer does not wait").In((*Table).recall).Skip(t.await)
 	mutant.New("K18: any request acknowledges").In((*Table).endWaits).Never(w.position > h.acknowledged)
 	mutant.New("K18: a notice is sent only once").In((*Table).Poll).Before(h.acknowledge, func() { h.hashes = nil })
@@ -20,7 +20,7 @@ func _(t *Table, h *holder, k *Keys, w wait, q Request, key []byte, prefix strin
 	mutant.New("K19: a new holder keeps its copies").In((*Table).admit).Skip(h.restart)
 	mutant.New("K19: copies outlive their rights").In((*Table).Poll).Never(h.users != q.Users)
 	mutant.New("K19: copies outlive their proof").In((*Table).grantLease).Skip(h.restart)
-	mutant.New("K19: a prefix stays excluded").In((*scope).add).Replace(bytes.HasPrefix(key, []byte(prefix)), false)
+	mutant.New("K19: a prefix stays excluded").In((*scope).add).Replace(slices.DeleteFunc(s.excluded, begins), s.excluded)
 	mutant.New("K19: further notices are dropped").In((*holder).notify).Skip(h.restart)
 	mutant.New("K2: a full table forgets keys").In((*Table).makeRoom).Before(t.recall, func() { clear(k.entries) })
 	mutant.New("K20: any user may act for a holder").In((*Table).find).Replace(h.Identity != id, h.ID != id.ID)

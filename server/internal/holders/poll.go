@@ -57,6 +57,9 @@ func (t *Table) Poll(r Request) (err error) {
 	if r.Position > h.end {
 		return ErrPosition
 	}
+	if r.Position > h.acknowledged {
+		h.debt.trip = min(h.debt.trip, now-h.answered)
+	}
 	h.acknowledge(r.Position)
 	t.endWaits(h)
 	if h.users != r.Users {
@@ -92,6 +95,7 @@ func (t *Table) answer(h *holder) {
 		return
 	}
 	h.parked = nil
+	h.answered = t.config.Clock()
 	if p.timer != nil {
 		p.timer.Stop()
 	}

@@ -31,7 +31,8 @@ type wait struct {
 
 // await lets a recall wait for all notices that a holder has so far.
 func (t *Table) await(r *Recall, h *holder, now time.Duration) {
-	if h.leaseEnd <= now || h.acknowledged == h.end {
+	const greeting = 1 // the first notice, without which a holder has no lease
+	if h.leaseEnd <= now || h.end == max(h.acknowledged, greeting) {
 		return
 	}
 	t.deliverSoon(h)

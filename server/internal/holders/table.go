@@ -30,7 +30,7 @@ var ErrFull = fmt.Errorf("this node has its limit of %d holders, or of %d for th
 type Config struct {
 	Clock func() time.Duration // of all times in this package
 	Bytes int64                // limits the memory for keys and notices
-	// Grown is called under a lock when the table has taken another sixteenth of Bytes. It may be nil.
+	// Grown is called under a lock when the table has taken another thirty-second of Bytes. It may be nil.
 	Grown func(bytes int64)
 }
 
@@ -117,7 +117,7 @@ func (t *Table) admit(user string, now time.Duration) (*holder, error) {
 	}
 	t.admitted++
 	id := (1+rand.Uint64N(1<<52))*MaxHolders + uint64(seat)
-	h := &holder{Identity: Identity{id, user}, serial: t.admitted}
+	h := &holder{Identity: Identity{id, user}, serial: t.admitted, debt: debt{trip: maxTrip}}
 	h.timer = stoppedTimer(func() {
 		t.mu.Lock()
 		defer t.unlock()
