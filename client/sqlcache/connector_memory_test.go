@@ -59,7 +59,6 @@ func TestReloadDropsTheResultInMemory(t *testing.T) {
 	}})
 	p.awaitMemory("Ann", authorOfBook, 1)
 	p.exec("UPDATE author SET name = 'Amy'")
-	time.Sleep(200 * time.Millisecond) // the copy of the announcement ends, so the miss asks for no list
 	require.False(t, p.isHit(t.Context(), "Amy", authorOfBook, 1))
 	require.True(t, p.isHit(context.WithValue(t.Context(), counted{}, true), "Amy", authorOfBook, 1))
 	require.Equal(t, 1, trips)

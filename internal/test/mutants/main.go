@@ -66,7 +66,7 @@ var suites = []suite{
 	{dir: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/sqlcache/internal/track", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "client/sqlcache/internal/connector", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
-	{dir: "client/sqlcache/internal/barrier", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
+	{dir: "client/sqlcache/internal/barrier", tests: "^TestSchedule_", simulated: true},
 	{dir: "internal/sqldeps", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "cmd/leasectl/internal/follow", tests: "^TestSchedule_"},
 	{dir: "cmd/leasectl/internal/follow/mysql", tests: "^TestSchedule_"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -49,13 +50,30 @@ func connectorWriter(r *run, rng *rand.Rand) func() {
 			r.figures.add(connectorHits, 1)
 		}
 	}
+	writeBeside := func(a *app, row *row, eventual bool) { // so that barriers overlap and overtake
+		ctx := r.ctx
+		if eventual {
+			ctx = sqlcache.Eventual(ctx)
+		}
+		written, _ := increment(ctx, dbs[a], []int64{row.id}) // after an error there are none
+		r.committed(written, "the connector")
+		if !eventual {
+			read(a, row, written[row.id])
+		}
+	}
 	besideReaders := spinningReaders(r, rng)
 	return func() {
 		writer, changed := pick(rng, r.apps...), pick(rng, r.queried.rows...)
 		r.readUntil(connectorHits, func() { read(writer, changed, 0) })
 		var written versions
+		var others sync.WaitGroup
+		defer others.Wait()
 		besideReaders(changed, func() {
 			late := writer.client.Stats().Warnings["late write"]
+			for i := range rng.IntN(4) {
+				other := pick(rng, r.queried.rows...)
+				others.Go(func() { writeBeside(writer, other, i == 2) })
+			}
 			written, err = increment(r.ctx, dbs[writer], []int64{changed.id})
 			r.committed(written, "the connector")
 			if err == nil && r.ctx.Err() == nil && writer.client.Stats().Warnings["late write"] == late {

@@ -5,9 +5,12 @@ import (
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 )
 
-// The mutants of this package; `make mutants` runs them with the tests of package sqlcache.
-func _(q *Queue, m *track.Message, server string) {
+// The mutants of this package; `make mutants` runs them.
+func _(q *Queue, before *Barrier, m *track.Message, server string) {
 	mutant.New("Q24: a connector ignores the client's other connectors").In((*Queue).IsBehind).
-		Never(q.unconfirmed.since(q.follower.LongestLag())).Args("-test.run=Q24_")
-	mutant.New("Q25: a barrier counts on any server").In(sendTo).Never(m.Server != server).Args("-test.run=Q25_")
+		Never(q.unconfirmed.since(q.follower.LongestLag()))
+	mutant.New("Q25: a barrier counts on any server").In(sendTo).Never(m.Server != server)
+	mutant.New("Q31: a barrier finishes before an earlier one").In((*Queue).run).Never(before != nil)
+	mutant.New("Q31: a barrier passes after an earlier one has failed").In((*Queue).run).Skip(before.failure)
+	mutant.New("Q33: the debt of open rows ends with a failed barrier").In((*Queue).settleOpenRows).Skip(q.owe)
 }

@@ -37,6 +37,8 @@ func withFollower(t *testing.T, play func(*testing.T, *follower)) {
 	})
 }
 
+func (*follower) ExpectBarrier() {}
+
 func (*follower) LongestLag() time.Duration { return time.Hour }
 
 func (f *follower) Barrier(ctx context.Context, catalog bool, _ track.Sender) error {

@@ -1,17 +1,15 @@
 package connector
 
 import (
-	"context"
-
 	"github.com/leasecache/leasecache/internal/sqldeps"
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 )
 
 // The mutants of this package; `make mutants` runs them with the tests of package sqlcache.
-func _(ctx context.Context, c *conn, q *query, t *tx, k *connector, s *statement, r *watchedRows, effects sqldeps.Effects, err error) {
+func _(c *conn, q *query, t *tx, k *connector, s *statement, r *watchedRows, effects sqldeps.Effects, err error) {
 	mutant.New("Q33: open rows owe nothing").In((*watchedRows).readAhead).Skip(r.liftDebt).Args("-test.run=Q33_")
 	mutant.New("Q33: Close lifts the debt of a lock").In((*watchedRows).readAhead).Never(grantsLock(r.effects, r.found)).Args("-test.run=Q33_")
-	mutant.New("Q34: Eventual covers a failed statement").In((*conn).ran).Replace(isEventual(ctx) && err == nil, isEventual(ctx)).Args("-test.run=Q34_")
+	mutant.New("Q34: Eventual covers DDL").In((*conn).ran).Always(effects&^sqldeps.LocksRows == sqldeps.WritesRows).Args("-test.run=Q34_")
 	mutant.New("Q34: Eventual covers a failed commit").In((*conn).settle).Never(c.eventual && err != nil).Args("-test.run=Q34_")
 	mutant.New("Q24: a lock needs no barrier").In((*conn).ran).Skip(c.gotLock).Args("-test.run=Q24_")
 	mutant.New("Q26: any wrapper is transparent").In((*query).examine).Never(q.conn.opaque).Args("-test.run=Q26_")

@@ -36,3 +36,7 @@ func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, d
 	mutant.New("Q7: Wait does not wait for the reply").In((*wait).look).Always(m.Err == nil).
 		Args("-test.run=Q7_|Q9_Names")
 }
+
+func _(m *mailbox, value []byte) {
+	mutant.New("Q32: any end of the parked read is a reply").In((*wait).tryMailbox).Always(string(value) == m.Nonce()).Args("-test.run=Q32_")
+}
