@@ -1,7 +1,6 @@
 package holders
 
 import (
-	"maps"
 	"slices"
 )
 
@@ -9,8 +8,7 @@ import (
 //
 // An entry outlives the eviction of its value, because the copies do.
 type Keys struct {
-	entries  map[uint64]entry
-	peak     int // of the entries in this map, whose memory does not shrink
+	entries  entries
 	recalled map[uint64]*Recall
 	order    []recalledKey
 }
@@ -37,21 +35,13 @@ func (k *Keys) Recalling() bool {
 }
 
 // Empty reports whether no change of the shard concerns a holder.
-func (k *Keys) Empty() bool { return len(k.entries) == 0 && len(k.order) == 0 }
+func (k *Keys) Empty() bool { return k.entries.len() == 0 && len(k.order) == 0 }
 
 func (k *Keys) lastRecall(hash uint64) *Recall {
 	if !k.Recalling() {
 		return nil
 	}
 	return k.recalled[hash]
-}
-
-// shrink frees the memory of a map that has lost a third of its entries.
-func (k *Keys) shrink() {
-	if len(k.entries) <= k.peak*2/3 {
-		k.entries = maps.Collect(maps.All(k.entries))
-		k.peak = len(k.entries)
-	}
 }
 
 // Keep notes a copy under the lock of its hit, and reports whether the holder may keep it. The key has none of the
@@ -67,13 +57,9 @@ func (t *Table) Keep(k *Keys, id Identity, hash uint64, key []byte, unproven []s
 		return false
 	}
 	t.makeRoom(k, hash)
-	if k.entries == nil {
-		k.entries = make(map[uint64]entry)
-	}
-	before := k.entries[hash]
+	before := k.entries.get(hash)
 	after := t.withHolder(before, h)
-	k.entries[hash] = after
-	k.peak = max(k.peak, len(k.entries))
+	k.entries.put(hash, after)
 	t.addBytes(after.bytes() - before.bytes())
 	h.scope.add(key, unproven)
 	return true
@@ -82,7 +68,7 @@ func (t *Table) Keep(k *Keys, id Identity, hash uint64, key []byte, unproven []s
 // Recall is called under the lock under which a key changes. A second writer gets the recall of the first one.
 func (t *Table) Recall(k *Keys, hash uint64) *Recall {
 	last := k.lastRecall(hash)
-	if _, copied := k.entries[hash]; !copied {
+	if k.entries.get(hash) == (entry{}) {
 		return last
 	}
 	t.mu.Lock()
@@ -92,12 +78,12 @@ func (t *Table) Recall(k *Keys, hash uint64) *Recall {
 
 // RecallAll is for a shard that this node no longer vouches for.
 func (t *Table) RecallAll(k *Keys) {
-	if len(k.entries) == 0 {
+	if k.entries.len() == 0 {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.recall(k, slices.Collect(maps.Keys(k.entries))...)
+	t.recall(k, slices.Collect(k.entries.hashes())...)
 }
 
 // recall takes keys that have entries.
@@ -106,8 +92,7 @@ func (t *Table) recall(k *Keys, hashes ...uint64) *Recall {
 	r := new(Recall)
 	maxNotices := t.maxNotices()
 	for _, hash := range hashes {
-		e := k.entries[hash]
-		delete(k.entries, hash)
+		e := k.entries.take(hash)
 		t.addBytes(-e.bytes())
 		for h := range t.holdersOf(e) {
 			t.counts.Recalls++
@@ -115,7 +100,7 @@ func (t *Table) recall(k *Keys, hashes ...uint64) *Recall {
 			t.await(r, h, now)
 		}
 	}
-	k.shrink()
+	k.entries.shrink()
 	if r.over() {
 		return nil
 	}

@@ -11,7 +11,7 @@ func (t *Table) makeRoom(k *Keys, spared uint64) {
 		return
 	}
 	var hashes []uint64
-	for hash := range k.entries {
+	for hash := range k.entries.hashes() {
 		if hash != spared {
 			hashes = append(hashes, hash)
 		}

@@ -22,7 +22,7 @@ func _(t *Table, h *holder, k *Keys, w wait, q Request, s *scope, begins func(st
 	mutant.New("K19: copies outlive their proof").In((*Table).grantLease).Skip(h.restart)
 	mutant.New("K19: a prefix stays excluded").In((*scope).add).Replace(slices.DeleteFunc(s.excluded, begins), s.excluded)
 	mutant.New("K19: further notices are dropped").In((*holder).notify).Skip(h.restart)
-	mutant.New("K2: a full table forgets keys").In((*Table).makeRoom).Before(t.recall, func() { clear(k.entries) })
+	mutant.New("K2: a full table forgets keys").In((*Table).makeRoom).Before(t.recall, func() { clear(k.entries.first) })
 	mutant.New("K20: any user may act for a holder").In((*Table).find).Replace(h.Identity != id, h.ID != id.ID)
 	mutant.New("K21: a late holder keeps its full lease").In((*Table).grantLease).Replace(h.debt.at(now), time.Duration(0))
 }

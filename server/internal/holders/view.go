@@ -59,7 +59,7 @@ func (t *Table) Of(k *Keys, hash uint64) (list []View) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.config.Clock()
-	for h := range t.holdersOf(k.entries[hash]) {
+	for h := range t.holdersOf(k.entries.get(hash)) {
 		list = append(list, h.view(now))
 	}
 	return list
