@@ -128,7 +128,7 @@ var migrations = []string{
 	"ALTER TYPE state RENAME VALUE 'new' TO 'mint'",
 	"ALTER TABLE book RENAME n TO swap; ALTER TABLE book RENAME ref TO n; ALTER TABLE book RENAME swap TO ref",
 	"ALTER TABLE loan DETACH PARTITION loan_high; CREATE TABLE loan_new PARTITION OF loan FOR VALUES FROM (3) TO (100); INSERT INTO loan VALUES (3, 7, 1), (4, 7, 2)",
-	"TRUNCATE visit",
+	"TRUNCATE visit, loan_low",
 	"ALTER TEXT SEARCH CONFIGURATION english ALTER MAPPING FOR asciiword WITH simple",
 	"ALTER TABLE author ADD born int DEFAULT 1900",
 	"CREATE SCHEMA postgres; CREATE TABLE postgres.visit (id int PRIMARY KEY, n int, ref int); INSERT INTO visit VALUES (1, 1, 1)", // it hides the other one

@@ -56,29 +56,7 @@ const (
 			WHERE (counts OR relispartition) AND (indisunique OR relreplident = 'f')
 		UNION ALL SELECT setrole, -13, setdatabase || ' ' || xmin::text FROM pg_db_role_setting
 		UNION ALL SELECT member, -14, roleid || ' ' || xmin::text FROM pg_auth_members
-		` + otherObjects
-
-	// SchemaVersion is CatalogVersion without what cannot change a cached statement: the settings of other databases, and relations that are not
-	// followed, are not related to one that counts, and hide neither such a relation nor a type. It also lacks the memberships of roles, which
-	// the follower compares itself.
-	SchemaVersion = `(WITH own AS (SELECT xmin, oid FROM pg_publication WHERE pubname = $1::text::name),
-		members AS (SELECT oid, prrelid FROM pg_publication_rel WHERE prpubid = (SELECT oid FROM own)),
-		relations AS MATERIALIZED (SELECT xmin, oid, relname, relnamespace, relkind, relreplident,
-				relkind IN ('p', 'v', 'c') OR oid IN (SELECT prrelid FROM members) OR relispartition AND EXISTS (
-					SELECT FROM pg_partition_ancestors(c.oid) a WHERE (SELECT true FROM pg_publication_rel WHERE prrelid = a.relid AND prpubid = (SELECT oid FROM own))) AS counts
-			FROM pg_class c WHERE oid >= 16384 AND relpersistence <> 't' AND relkind NOT IN ('i', 'I', 't')),
-		counted AS (SELECT * FROM relations WHERE counts)
-	SELECT coalesce(bit_xor(hashtextextended(state, id::int8 * 65536 + part)), 0)::text FROM (
-		SELECT oid, 0, CASE WHEN counts THEN xmin::text ELSE relnamespace || '.' || relname END FROM relations
-			WHERE counts OR relname IN (SELECT relname FROM counted) OR relname IN (SELECT typname FROM pg_type WHERE typrelid = 0 AND typcategory <> 'A')
-		UNION ALL SELECT attrelid, attnum, xmin::text FROM pg_attribute WHERE attrelid = ANY (ARRAY(SELECT oid FROM counted)) AND attnum > 0
-		UNION ALL SELECT oid, -1, xmin::text FROM pg_rewrite WHERE ev_class = ANY (ARRAY(SELECT oid FROM counted WHERE relkind = 'v'))
-		UNION ALL SELECT inhrelid, -100 - inhseqno, xmin::text FROM pg_inherits
-			WHERE inhrelid IN (SELECT oid FROM counted) OR inhrelid IN (SELECT oid FROM relations) AND inhparent IN (SELECT oid FROM counted)
-		UNION ALL SELECT indexrelid, -15, i.xmin::text FROM pg_index i JOIN counted ON oid = indrelid WHERE indisunique OR relreplident = 'f'
-		UNION ALL SELECT setrole, -13, setdatabase || ' ' || xmin::text FROM pg_db_role_setting
-			WHERE setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
-		` + otherObjects
+		` + otherObjects + publicationComment + lastObjects
 
 	otherObjects = `UNION ALL SELECT oid, -2, xmin::text FROM pg_type WHERE oid >= 16384 AND typtype IN ('d', 'e', 'r')
 		UNION ALL SELECT oid, -3, xmin::text FROM pg_enum
@@ -90,6 +68,44 @@ const (
 		UNION ALL SELECT oid, -9, xmin::text FROM pg_ts_dict
 		UNION ALL SELECT mapcfg, maptokentype * 256 + mapseqno, xmin::text FROM pg_ts_config_map
 		UNION ALL SELECT oid, -12, xmin::text FROM pg_ts_config
-		UNION ALL SELECT oid, -10, concat(xmin, obj_description(oid, 'pg_publication')) FROM own
+		UNION ALL SELECT oid, -10, concat(xmin, `
+	publicationComment = `obj_description(oid, 'pg_publication')`
+	lastObjects        = `) FROM own
 		UNION ALL SELECT oid, -11, '' FROM members) objects(id, part, state))`
 )
+
+// SchemaVersion is CatalogVersion without what cannot change a cached statement: the settings of other databases, and relations that are not
+// followed, are not related to one that counts, and hide neither such a relation nor a type. It also lacks the memberships of roles, which
+// the follower compares itself.
+var SchemaVersion = schemaVersion("", "xmin::text", publicationComment)
+
+// Meaning returns an expression like SchemaVersion that stays as it is if a table only gets new files, as by TRUNCATE, or its
+// first trigger. It also lacks the publication's comment. members is an array with the oids of the rows of
+// pg_publication_rel that count, or NULL for all. So it can tell that a change has done no more than add tables.
+func Meaning(members string) string {
+	const definition = `CASE WHEN relkind NOT IN ('r', 'p') THEN xmin::text ELSE (SELECT (to_jsonb(t) - '{relfilenode, reltoastrelid,
+		relpages, reltuples, relallvisible, relallfrozen, relfrozenxid, relminmxid, relhastriggers, relhasindex, relhasrules,
+		relhassubclass}'::text[])::text FROM pg_class t WHERE t.oid = relations.oid) END`
+	return schemaVersion(" AND coalesce(oid = ANY ("+members+"::oid[]), true)", definition, "''")
+}
+
+func schemaVersion(onlyMembers, relationState, comment string) string {
+	return `(WITH own AS (SELECT xmin, oid FROM pg_publication WHERE pubname = $1::text::name),
+		members AS (SELECT oid, prrelid FROM pg_publication_rel WHERE prpubid = (SELECT oid FROM own)` + onlyMembers + `),
+		relations AS MATERIALIZED (SELECT xmin, oid, relname, relnamespace, relkind, relreplident,
+				relkind IN ('p', 'v', 'c') OR oid IN (SELECT prrelid FROM members) OR relispartition AND EXISTS (
+					SELECT FROM pg_partition_ancestors(c.oid) a WHERE (SELECT true FROM pg_publication_rel WHERE prrelid = a.relid AND prpubid = (SELECT oid FROM own)` + onlyMembers + `)) AS counts
+			FROM pg_class c WHERE oid >= 16384 AND relpersistence <> 't' AND relkind NOT IN ('i', 'I', 't')),
+		counted AS (SELECT * FROM relations WHERE counts)
+	SELECT coalesce(bit_xor(hashtextextended(state, id::int8 * 65536 + part)), 0)::text FROM (
+		SELECT oid, 0, CASE WHEN counts THEN ` + relationState + ` ELSE relnamespace || '.' || relname END FROM relations
+			WHERE counts OR relname IN (SELECT relname FROM counted) OR relname IN (SELECT typname FROM pg_type WHERE typrelid = 0 AND typcategory <> 'A')
+		UNION ALL SELECT attrelid, attnum, xmin::text FROM pg_attribute WHERE attrelid = ANY (ARRAY(SELECT oid FROM counted)) AND attnum > 0
+		UNION ALL SELECT oid, -1, xmin::text FROM pg_rewrite WHERE ev_class = ANY (ARRAY(SELECT oid FROM counted WHERE relkind = 'v'))
+		UNION ALL SELECT inhrelid, -100 - inhseqno, xmin::text FROM pg_inherits
+			WHERE inhrelid IN (SELECT oid FROM counted) OR inhrelid IN (SELECT oid FROM relations) AND inhparent IN (SELECT oid FROM counted)
+		UNION ALL SELECT indexrelid, -15, i.xmin::text FROM pg_index i JOIN counted ON oid = indrelid WHERE indisunique OR relreplident = 'f'
+		UNION ALL SELECT setrole, -13, setdatabase || ' ' || xmin::text FROM pg_db_role_setting
+			WHERE setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+		` + otherObjects + comment + lastObjects
+}

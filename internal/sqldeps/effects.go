@@ -38,7 +38,7 @@ type Text struct {
 	Effects Effects
 	Single  bool   // it is one statement
 	IsQuery bool   // it is one statement that only reads, unless a function does more
-	Shape   string // of a query: its text without comments, literals and the lengths of lists
+	Shape   string // of a query or a plain write: its text without comments, literals and the lengths of lists
 	Table   string // of a query: the first name after FROM
 
 	MayReadTable bool // it has the word FROM or TABLE
@@ -88,6 +88,8 @@ func Classify(text string) *Text {
 	t.TriesLock = t.Effects&TakesLock != 0 && onlyTriesLock.MatchString(shapeOf(all))
 	if t.IsQuery {
 		t.Shape, t.Table = shapeOf(all), firstTable(all)
+	} else if t.Effects&(WritesRows|ChangesCatalog) == WritesRows {
+		t.Shape = shapeOf(all)
 	}
 	return t
 }

@@ -27,6 +27,9 @@ func Marker(name []byte) string {
 	return keyformat.Key(kind, append(keyformat.Escape([]byte(Prefix), string(name), keyformat.KindSeparators), ':'))
 }
 
+// MarkerPrefixes returns prefixes that cover all markers of a table, whose own marker is given. Long keys have lost its name.
+func MarkerPrefixes(table string) []string { return []string{table, keyformat.HashedPrefix(kind)} }
+
 // Marker returns the key for the rows in which the column has a value, as the log spells it. table is the table's marker. All but integers are
 // hashed, because keys show in listings.
 func (c *Column) Marker(table string, value []byte) string {
@@ -49,6 +52,8 @@ type Announcement struct {
 
 	// Schema is the SchemaVersion. It is empty while a follower runs that has only the basic markers; see Column.basic.
 	Schema string `json:"schema,omitempty"`
+	// Meaning is the result of that function, for the followers. It is empty without a Schema, and from followers up to 0.7.0.
+	Meaning string `json:"meaning,omitempty"`
 	parts.Succession
 }
 

@@ -3,6 +3,7 @@ package connector
 import (
 	"context"
 	"database/sql/driver"
+	"time"
 
 	"github.com/leasecache/leasecache/client/sqlcache/internal/barrier"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
@@ -63,7 +64,7 @@ func (c *conn) ran(ctx context.Context, s *statement, effects sqldeps.Effects, f
 	if isEventual(ctx) && err == nil && !granted && effects&^sqldeps.LocksRows == sqldeps.WritesRows {
 		c.eventual = true
 	} else {
-		c.pending |= effects
+		c.addPending(s, effects)
 	}
 	c.locked = c.locked || effects&sqldeps.LocksSession != 0
 	switch {
@@ -79,6 +80,13 @@ func (c *conn) ran(ctx context.Context, s *statement, effects sqldeps.Effects, f
 		c.gotLock()
 	}
 	return own
+}
+
+func (c *conn) addPending(s *statement, effects sqldeps.Effects) {
+	if c.pending&sqldeps.WritesRows == 0 && effects&sqldeps.WritesRows != 0 {
+		c.write = s.Shape
+	}
+	c.pending |= effects
 }
 
 func grantsLock(effects sqldeps.Effects, found bool) bool {
@@ -122,7 +130,9 @@ func (c *conn) await(ctx context.Context, own *barrier.Barrier) {
 	}
 	var spare track.Conn
 	if c.state == sqldeps.Idle && !c.locked {
-		spare = borrowed{c.inner}
+		spare = c.borrowed()
 	}
+	began := time.Now()
 	c.connector.barriers.Await(ctx, own, spare)
+	c.connector.payback.Wait(c.write, time.Since(began))
 }

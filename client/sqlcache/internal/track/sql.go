@@ -18,8 +18,13 @@ func SQLPool(pool *sql.DB) Pool {
 	}
 }
 
-// IsPgx returns the argument of New for a driver of package sql.
-func IsPgx(d driver.Driver) bool { return fmt.Sprintf("%T", d) == "*stdlib.Driver" }
+// IsPgx returns the argument of New for a driver of package sql, which may be that of a registered connector.
+func IsPgx(d driver.Driver) bool {
+	if registered, ok := d.(interface{ Inner() driver.Driver }); ok {
+		d = registered.Inner()
+	}
+	return fmt.Sprintf("%T", d) == "*stdlib.Driver"
+}
 
 // SQLConn is a connection of an SQLPool.
 type SQLConn struct{ sqldeps.SQLSession }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/parts"
@@ -34,12 +35,42 @@ func (h *heart) announce(ctx context.Context, proved *Beat) {
 		Database: h.described.Database, Publication: h.stream.(QueryStream).Publication(),
 		Catalog: proved.Catalog, Schema: proved.Schema, BoundMS: h.Bound.Milliseconds(),
 	}
-	if err := h.renewAnnouncement(ctx, own); err != nil {
+	if n := len(proved.Meanings); n > 0 {
+		own.Meaning = proved.Meanings[n-1]
+	}
+	if err := h.renewAnnouncement(ctx, own, proved.Meanings); err != nil {
 		h.warn("cannot announce the tables, so queries are not cached", err)
 	}
 }
 
-func (h *heart) renewAnnouncement(ctx context.Context, own sqldeps.Announcement) error {
+// checkMeaning follows a new version of the schema. The announcement may be for a catalog that this follower has not seen:
+//
+//	1 A table is renamed. 2 Another follower announces that, and dies. 3 The table gets its name back. 4 This one finds no change.
+func (h *heart) checkMeaning(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, h.Bound/4)
+	defer cancel()
+	var found sqldeps.Announcement
+	stored, err := h.cache.Read(ctx, h.AnnouncementKey())
+	if err != nil || json.Unmarshal(stored, &found) != nil || !slices.Contains(h.next.Meanings, found.Meaning) {
+		h.next.Invalidate(h.AnnouncementKey())
+	}
+}
+
+// successorOf returns an announcement for the present catalog, under which the values of a stored one stay valid.
+func successorOf(stored []byte, found, own sqldeps.Announcement) []byte {
+	if found.Schema != own.Schema && found.Meaning != own.Meaning { // so that clients derive the statements of new tables again
+		found.Nonce = rand.Text()
+	}
+	found.Catalog = own.Catalog
+	found.Schema = own.Schema
+	found.Meaning = own.Meaning
+	found.Add(parts.DigestOf(0, stored))
+	next, _ := json.Marshal(found) // only texts and numbers
+	return next
+}
+
+// renewAnnouncement keeps the values of an announcement that has one of some meanings.
+func (h *heart) renewAnnouncement(ctx context.Context, own sqldeps.Announcement, meanings []string) error {
 	key := h.AnnouncementKey()
 	old, err := h.cache.Read(ctx, key)
 	if err != nil {
@@ -51,11 +82,8 @@ func (h *heart) renewAnnouncement(ctx context.Context, own sqldeps.Announcement)
 	case found.Schema == own.Schema && found.Catalog == own.Catalog:
 		h.agreed = true
 		return nil
-	case found.Schema == own.Schema && h.agreed: // after DDL that concerns only older clients
-		found.Catalog = own.Catalog
-		found.Add(parts.DigestOf(0, old))
-		next, _ := json.Marshal(found) // only texts and numbers
-		return h.cache.Replace(ctx, key, announcementLife, old, next)
+	case h.agreed && (found.Schema == own.Schema || slices.Contains(meanings, found.Meaning)):
+		return h.cache.Replace(ctx, key, announcementLife, old, successorOf(old, found, own))
 	case found.Schema == "" && found.Catalog == own.Catalog:
 		if older, err := h.stream.(QueryStream).HasOlderPeer(ctx); older || err != nil {
 			return err
@@ -84,6 +112,7 @@ func (h *heart) confirm(ctx context.Context, a sqldeps.Announcement) ([]byte, er
 	}
 	if older {
 		a.Schema = ""
+		a.Meaning = ""
 	}
 	a.Nonce, h.agreed = rand.Text(), true
 	return json.Marshal(a)

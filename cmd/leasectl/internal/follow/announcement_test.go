@@ -90,3 +90,21 @@ func TestSchedule_Q19_OlderFollower(t *testing.T) {
 		require.Equal(t, !older, strings.Contains(string(c.filled["sql:schema"]), `"schema":"2"`))
 	}
 }
+
+type announced struct {
+	Cache
+	stored string
+}
+
+func (c announced) Read(context.Context, string) ([]byte, error) { return []byte(c.stored), nil }
+
+// The schedule is at checkMeaning.
+func TestSchedule_Q35_AnnouncementOfAnUnseenCatalog(t *testing.T) {
+	for stored, stays := range map[string]bool{`{"meaning":"1"}`: true, `{"meaning":"3"}`: false, `{}`: false, ``: false} {
+		s, _ := sessionWithMarkers()
+		s.cache = announced{stored: stored}
+		h := &heart{session: s, next: &Beat{Meanings: []string{"1", "2"}}}
+		h.checkMeaning(t.Context())
+		require.Equal(t, stays, h.next.flushes.isEmpty(), stored)
+	}
+}

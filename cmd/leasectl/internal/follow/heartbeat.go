@@ -28,8 +28,11 @@ type Beat struct {
 	api.Proof
 	began           time.Time // before it read the catalog
 	Catalog, Schema string    // the versions that it found
+	Number          int       // counts the values of Schema in this session
+	Meanings        []string  // of the catalogs whose cached queries are still valid, the present one last
 	State           string    // see QueryStream.CatalogState
 	Quiet           bool      // nobody else has committed since the last heartbeat
+	newSchema       bool
 	sent            time.Time
 	flushes         batch     // due when it arrives
 	copiesEnd       time.Time // of the keys that were invalidated before it
@@ -102,6 +105,7 @@ type heart struct {
 	connected              time.Time
 	next                   *Beat            // collects its flushes
 	catalog                string           // the version that the last heartbeat has found
+	number                 int              // likewise
 	inspections            [2]time.Duration // how long the last ones took
 	agreed                 bool             // an announcement has had a version that it has found, so it has missed no revoked membership before that
 	quiet                  int              // heartbeats in a row with Beat.Quiet
@@ -214,6 +218,11 @@ func (h *heart) inspect(ctx context.Context) error {
 	began := time.Now()
 	if err := h.stream.Inspect(ctx, h.next); err != nil {
 		return errors.Join(err, h.invalidate(ctx, &h.next.flushes))
+	}
+	if h.next.Number != h.number {
+		h.number = h.next.Number
+		h.next.newSchema = true
+		h.checkMeaning(ctx)
 	}
 	h.quiet++
 	if !h.next.Quiet {

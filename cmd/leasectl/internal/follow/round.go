@@ -44,7 +44,7 @@ func (s *session) confirm(ctx context.Context, r *round) error {
 		r.beat.LagMS = time.Since(r.beat.sent).Milliseconds()
 		s.beats.acknowledged(r.beat, s.copies.End())
 	}
-	if r.beat != nil && len(r.beat.flushes.keys) > 0 { // the announcement: no query is cached until the next heartbeat
+	if r.beat != nil && (r.beat.newSchema || len(r.beat.flushes.keys) > 0) { // no new query is cached until the next heartbeat
 		s.hurryHeart()
 	}
 	return s.queueWaits(ctx, r.waits, r.waitsForCatalog)

@@ -22,10 +22,8 @@ type catalog struct {
 	loggedAsNull map[uint32][]string        // likewise
 
 	// Only for cached queries.
-	state   string              // catalogState, from before the rest was read
-	version string              // sqldeps.SchemaVersion, of the same moment
-	roles   map[string]string   // the memberships of each role, likewise
-	markers map[uint32]*markers // by the oid of each published table and partition
+	catalogVersion
+	lineage
 }
 
 type publication struct {

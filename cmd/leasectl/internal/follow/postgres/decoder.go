@@ -15,7 +15,7 @@ type decoder struct {
 	*session
 	changes   *follow.Changes
 	relations map[uint32]*pglogrepl.RelationMessage // as they were when the changes were made
-	version   string                                // of the catalog, as the last heartbeat has found it
+	number    int                                   // of the catalog, as the last heartbeat has found it
 
 	old, new tuple
 	rows     [4]row
@@ -59,9 +59,11 @@ func (d *decoder) truncate(oids []uint32) {
 			d.changes.Flush("TRUNCATE", s.Prefixes)
 			d.changes.CountFlush("TRUNCATE of "+s.Table, "Use DELETE, which names the rows.", s.Prefixes)
 		}
-	}
-	if d.HasMarkers() { // the next heartbeat would do that anyway
-		d.changes.KeyOnce(d.AnnouncementKey())
+		if m := d.markersOf(oid); m != nil {
+			d.changes.Flush("", m.prefixes(d.Namespace))
+		} else if d.HasMarkers() {
+			d.changes.KeyOnce(d.AnnouncementKey())
+		}
 	}
 }
 
@@ -69,7 +71,7 @@ func (d *decoder) message(m *pglogrepl.LogicalDecodingMessage) {
 	switch {
 	case m.Transactional && m.Prefix == messagePrefix:
 		if own := d.changes.Heartbeat(strings.TrimPrefix(string(m.Content), newerTag)); own != nil {
-			d.version = own.Schema
+			d.number = own.Number
 		}
 	case m.Transactional && (m.Prefix == sqldeps.WaitMessage || m.Prefix == sqldeps.RowsMessage) && d.HasMarkers():
 		if nonce, namespace, ok := sqldeps.ParseWait(m.Content); ok && namespace == d.Namespace {

@@ -20,6 +20,14 @@ import (
 type markers struct {
 	table   string           // without the namespace
 	columns []sqldeps.Column // that have a marker for each value
+	since   int              // the number of the first catalog that has them
+}
+
+func (m *markers) prefixes(namespace string) (all []string) {
+	for _, prefix := range sqldeps.MarkerPrefixes(m.table) {
+		all = append(all, namespace+prefix)
+	}
+	return all
 }
 
 // markersQuery returns each table and partition whose changes the publication $1 sends.
@@ -49,23 +57,24 @@ func (s *session) currentCatalog(ctx context.Context, conn *pgx.Conn, old *catal
 	if old != nil && old.state == state {
 		return old, checkSettings(ctx, conn)
 	}
-	var schema string
-	var roles map[string]string
-	const query = "SELECT " + catalogState + ", " + sqldeps.SchemaVersion + ", " + memberships
-	if err := conn.QueryRow(ctx, query, s.Publication()).Scan(&state, &schema, &roles); err != nil {
+	v, err := s.readVersion(ctx, conn, old)
+	if err != nil {
 		return nil, err
 	}
 	c, err := s.readCatalog(ctx, conn, s.tableNames)
 	if err != nil {
 		return nil, err
 	}
-	c.state, c.version, c.roles = state, schema, roles
-	if old != nil && old.version == schema { // markers that are read now might be those of a later version
-		c.markers = old.markers
+	c.catalogVersion = v
+	if old != nil && old.version == c.version { // markers that are read now might be those of a later version
+		c.lineage = old.lineage
 		return c, nil
 	}
-	c.markers, err = readMarkers(ctx, conn, c.publication.tables)
-	return c, err
+	if c.markers, err = readMarkers(ctx, conn, c.publication.tables); err != nil {
+		return nil, err
+	}
+	c.succeed(old)
+	return c, nil
 }
 
 // memberships has all that gives each role its rights, except the grants on objects.
@@ -80,7 +89,7 @@ func (c *catalog) endsQueriesOf(old *catalog) bool {
 			return true
 		}
 	}
-	return c.version != old.version
+	return c.founded != old.founded
 }
 
 // A follower of 0.5.0 has only the basic markers, and its proofs count for all keys. So the others are announced only while no such follower has
@@ -115,15 +124,22 @@ func readMarkers(ctx context.Context, conn *pgx.Conn, published []uint32) (map[u
 	return all, err
 }
 
-// mark adds the markers of a changed row, for its old and its new values. If it cannot name them all, all cached queries go.
-//
-// It cannot for a table that is newer than the catalog. Nor can it from a change of the catalog until the heartbeat that has found that:
+// markersOf returns nil for a table that is newer than the catalog, and from a change of its markers until the heartbeat that
+// has found that:
 //
 //	1 W commits. 2 An index is dropped. 3 The change is decoded without that column. 4 A heartbeat between 1 and 2 is proved.
+func (d *decoder) markersOf(oid uint32) *markers {
+	m := d.catalog.Load().markers[oid]
+	if m == nil || m.since > d.number {
+		return nil
+	}
+	return m
+}
+
+// mark adds the markers of a changed row, for its old and its new values. If it cannot name them all, all cached queries go.
 func (d *decoder) mark(to keySet, oid uint32, images []follow.Row) {
-	c := d.catalog.Load()
-	m := c.markers[oid]
-	if m == nil || c.version != d.version {
+	m := d.markersOf(oid)
+	if m == nil {
 		to.KeyOnce(d.AnnouncementKey())
 		return
 	}

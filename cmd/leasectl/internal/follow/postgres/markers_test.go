@@ -16,8 +16,8 @@ func (l *keyList) Key(key string)     { *l = append(*l, key) }
 func (l *keyList) KeyOnce(key string) { l.Key(key) }
 
 func decoderWithMarkers() *decoder {
-	d := &decoder{session: &session{Database: &Database{Mapping: new(follow.Mapping)}}, version: "1"}
-	d.catalog.Store(&catalog{version: "1", markers: map[uint32]*markers{7: {table: "sql:public.t:", columns: []sqldeps.Column{{Name: "n", Type: "integer"}}}}})
+	d := &decoder{session: &session{Database: &Database{Mapping: new(follow.Mapping)}}}
+	d.catalog.Store(&catalog{lineage: lineage{markers: map[uint32]*markers{7: {table: "sql:public.t:", columns: []sqldeps.Column{{Name: "n", Type: "integer"}}}}}})
 	return d
 }
 
@@ -40,6 +40,6 @@ func TestSchedule_Q13_OldAndNewValues(t *testing.T) {
 	require.Equal(t, []string{"sql:public.t:", "sql:public.t:n=1", "sql:public.t:n=2"}, marked(d, 7, 1))
 	require.Contains(t, marked(d, 7, 0), "sql:schema", "the column has left the identity, and no heartbeat has seen that")
 
-	d.catalog.Store(&catalog{version: "2", markers: map[uint32]*markers{7: {table: "sql:public.t:"}}})
+	d.catalog.Store(&catalog{lineage: lineage{markers: map[uint32]*markers{7: {table: "sql:public.t:", since: 1}}}})
 	require.Contains(t, marked(d, 7, 1), "sql:schema", "values of the old catalog depend on the column")
 }

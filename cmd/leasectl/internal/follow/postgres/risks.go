@@ -42,7 +42,9 @@ func (r *risks) note(p *plan, version int, publication string) {
 			p.Note("%s: %s", names, text)
 		}
 	}
-	warn(r.keyed, "if a later migration drops the primary key or the index of the replica identity, it must add the new one in the same transaction, because a followed table without one rejects UPDATE and DELETE")
+	warn(r.keyed, "without its primary key or the index of its replica identity, a followed table rejects UPDATE and DELETE: a migration that replaces "+
+		"it must fill the new columns before it drops the old key, or else set REPLICA IDENTITY FULL before that and restore the former identity "+
+		"after the new key, all in one transaction")
 	if version >= 18 {
 		warn(r.full, "with REPLICA IDENTITY FULL, a virtual generated column makes the table reject UPDATE and DELETE: declare new generated columns STORED, and let its other publications send them")
 	} else {
@@ -50,6 +52,7 @@ func (r *risks) note(p *plan, version int, publication string) {
 		warn(slices.DeleteFunc(r.full, func(name string) bool { return slices.Contains(r.generated, name) }),
 			"with REPLICA IDENTITY FULL, a generated column that is added later would make the table reject UPDATE and DELETE on PostgreSQL 18: repeat this command if you upgrade to 18")
 	}
+	warn(r.virtual, "REPLICA IDENTITY FULL does not help a migration of a table with a virtual generated column: fill the new columns first")
 	warn(r.virtual, fmt.Sprintf("SET EXPRESSION of a virtual generated column fails in a published table: put it between `ALTER PUBLICATION %s DROP TABLE` and `ADD TABLE`, in one transaction", publication))
 	warn(r.byLeaves, "without a primary key, a new partition is not published, because it would reject UPDATE and DELETE: the followed keys are then not cached until this command is repeated")
 	warn(r.newPartitionsFlush, "a new partition lacks REPLICA IDENTITY FULL, so its changes invalidate more than their own rows until this command is repeated")

@@ -37,7 +37,6 @@ type session struct {
 	charset  charset
 	stream   *stream
 	catalog  atomic.Pointer[catalog]
-	first    string // the version of the first catalog
 
 	conn   *pgx.Conn // for AwaitVisible
 	seen   *snapshot
@@ -81,7 +80,6 @@ func (s *session) check(ctx context.Context) (m api.Mapping, _ error) {
 		return m, err
 	}
 	s.catalog.Store(c)
-	s.first = c.version
 	s.pinNames(c)
 	if s.charset, err = readCharset(ctx, s.conn); err != nil {
 		return m, err
@@ -110,7 +108,7 @@ func (s *session) Receive(ctx context.Context, changes *follow.Changes) error {
 	defer confirming.Wait()
 	confirming.Go(func() { s.end(s.stream.confirm(ctx)) })
 	changes.Cure = "run `leasectl follow install` again"
-	d := &decoder{session: s, changes: changes, relations: make(map[uint32]*pglogrepl.RelationMessage), version: s.first}
+	d := &decoder{session: s, changes: changes, relations: make(map[uint32]*pglogrepl.RelationMessage)}
 	err := s.stream.receive(ctx, d.decode)
 	s.end(err)
 	return err
@@ -167,18 +165,23 @@ func (s *session) Inspect(ctx context.Context, b *follow.Beat) error {
 	}
 	old := s.catalog.Swap(c)
 	b.State, b.Schema = c.state, c.version
+	b.Number = c.number
+	b.Meanings = c.meanings
 	b.Catalog, _, _ = strings.Cut(c.state, " ")
 	b.Flush("a table has changed", c.changedSince(old))
 	if c.endsQueriesOf(old) {
 		s.follower.Log.Info("the catalog has changed, so all cached queries are invalidated")
 		b.Invalidate(s.AnnouncementKey())
+	} else if c.version != old.version {
+		b.Flush("", c.touchedSince(old, s.Namespace))
 	}
 	if err := c.checkInstalled(); err != nil {
 		return err
 	}
 	if c.publication.grewSince(&old.publication) {
-		// A flush is not enough: a transaction that wrote while its table was not published may still be open.
-		return errors.New("the publication has changed")
+		if err := s.adoptNewTables(ctx, c, old); err != nil {
+			return err
+		}
 	}
 	if c.publication.comment != old.publication.comment && !slices.Equal(c.publication.flushing(), old.publication.flushing()) {
 		return errors.New("an installation has changed which tables flush their rules")
