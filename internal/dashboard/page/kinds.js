@@ -24,7 +24,7 @@ const kindColumns = [
   { label: "Reads", number: true, cell: (k) => count(k.reads) },
   { label: "Hits", number: true, hint: "Values that the program could use", cell: (k) => percent(k.hits / k.reads) },
   { label: "Mean load", number: true, cell: (k) => micros(k.load_us / k.loads) },
-  { label: "Saved", number: true, hint: "Time of the database, less the cost of misses and barriers", cell: (k) => (k.savings ? net(k.savings) : "") },
+  { label: "Saved", number: true, hint: "Time of the avoided statements with their round trips, less that of added ones; without the waits for the cache", cell: (k) => (k.savings ? net(k.savings) : "") },
   { label: "Misses", hint: "The most frequent causes", cell: (k) => mostFrequent(k.misses) },
   { label: "Changed by", hint: "The tables or kinds whose changes cause the most misses", cell: (k) => mostFrequent(k.changed) },
 ];

@@ -1,5 +1,7 @@
 package api
 
+import "cmp"
+
 // Kind has the reads of the last minute for one kind of values, or for one statement of the connector, as Go clients have reported them.
 type Kind struct {
 	Prefix    string `json:"prefix"`              // the namespace, the kind's name, and a colon
@@ -14,9 +16,37 @@ type Kind struct {
 	Misses  map[string]int64 `json:"misses,omitempty"`  // the other reads, by client.MissCause
 	Changed map[string]int64 `json:"changed,omitempty"` // misses, by the table or the kind whose change has caused them
 	Savings Savings          `json:"savings,omitzero"`
+
+	// Payback makes this an entry for all statements of a namespace, without other counts. Only a Report has such entries.
+	Payback *Payback `json:"payback,omitempty"`
 }
 
-// Savings has the time of the database that hits have avoided, and the time that misses and barriers have added. Older clients report neither.
+// Payback is client.ConnectorStats. Its times are those of the program's callers.
+type Payback struct {
+	AvoidedUS int64            `json:"avoided_us"`
+	HitUS     int64            `json:"hit_us"`
+	MissUS    int64            `json:"miss_us"`
+	WaitUS    int64            `json:"wait_us"`
+	Spared    int64            `json:"spared"` // statements
+	Added     int64            `json:"added"`
+	Waits     map[string]int64 `json:"waits_us,omitempty"` // the largest parts of WaitUS, by the first write of each transaction
+}
+
+// NetUS is negative if the program has become slower.
+func (p *Payback) NetUS() int64 { return p.AvoidedUS - p.HitUS - p.MissUS - p.WaitUS }
+
+func (p *Payback) add(more *Payback) {
+	p.AvoidedUS += more.AvoidedUS
+	p.HitUS += more.HitUS
+	p.MissUS += more.MissUS
+	p.WaitUS += more.WaitUS
+	p.Spared += more.Spared
+	p.Added += more.Added
+	p.Waits = addCounts(p.Waits, more.Waits)
+}
+
+// Savings has the time of the statements that hits have avoided, and of those that misses and barriers have added, each with
+// its round trip. It lacks the waits for the cache. Clients up to 0.6.0 report neither.
 type Savings struct {
 	AvoidedUS  int64 `json:"avoided_us"`
 	OverheadUS int64 `json:"overhead_us"`
@@ -27,11 +57,12 @@ func (s Savings) NetUS() int64 { return s.AvoidedUS - s.OverheadUS }
 
 // Connector has the sums of the last minute for the statements of all connectors with one namespace.
 type Connector struct {
-	Namespace string  `json:"namespace"`
-	ForMS     int64   `json:"for_ms"`
-	Reads     int64   `json:"reads"`
-	Savings   Savings `json:"savings"`
-	Verdict   string  `json:"verdict"` // a sentence
+	Namespace string   `json:"namespace"`
+	ForMS     int64    `json:"for_ms"`
+	Reads     int64    `json:"reads"`
+	Savings   Savings  `json:"savings"`
+	Payback   *Payback `json:"payback,omitempty"` // nil for clients up to 0.7.0
+	Verdict   string   `json:"verdict"`           // some sentences
 }
 
 // Add adds the counts of another report with the same prefix.
@@ -44,6 +75,10 @@ func (k *Kind) Add(more *Kind) {
 	k.LoadUS += more.LoadUS
 	k.Savings.AvoidedUS += more.Savings.AvoidedUS
 	k.Savings.OverheadUS += more.Savings.OverheadUS
+	if more.Payback != nil {
+		k.Payback = cmp.Or(k.Payback, new(Payback))
+		k.Payback.add(more.Payback)
+	}
 	k.Misses, k.Changed = addCounts(k.Misses, more.Misses), addCounts(k.Changed, more.Changed)
 }
 

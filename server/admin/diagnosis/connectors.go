@@ -12,7 +12,7 @@ import (
 // statementsByNamespace adds up the kinds of connectors. The Prefix of each sum is its namespace.
 func statementsByNamespace(kinds []api.Kind) (sums []api.Kind) {
 	for _, k := range kinds {
-		if k.Statement == "" {
+		if k.Statement == "" && k.Payback == nil {
 			continue
 		}
 		k.Prefix = namespaceOf(&k)
@@ -39,32 +39,74 @@ func connectorOf(namespace string) string {
 
 func sumConnectors(kinds []api.Kind) (all []api.Connector) {
 	for _, sum := range statementsByNamespace(kinds) {
-		if sum.Savings == (api.Savings{}) {
+		if sum.Savings == (api.Savings{}) && sum.Payback == nil {
 			continue
 		}
-		verdict := "pays"
-		if sum.Savings.NetUS() <= 0 {
-			verdict = "does not pay"
-			if sum.Reads < seldomReads {
-				verdict += " yet, after only a few reads"
-			}
-		}
 		all = append(all, api.Connector{
-			Namespace: sum.Prefix, ForMS: sum.ForMS, Reads: sum.Reads, Savings: sum.Savings,
-			Verdict: fmt.Sprintf("%s %s: in the last minute, hits saved the database %s, and misses and barriers cost it %s.",
-				connectorOf(sum.Prefix), verdict, micros(sum.Savings.AvoidedUS), micros(sum.Savings.OverheadUS)),
+			Namespace: sum.Prefix, ForMS: sum.ForMS, Reads: sum.Reads, Savings: sum.Savings, Payback: sum.Payback,
+			Verdict: connectorOf(sum.Prefix) + " " + verdictOn(&sum),
 		})
 	}
 	return all
 }
 
+func verdictOn(sum *api.Kind) string {
+	p := sum.Payback
+	if p == nil {
+		return fmt.Sprintf("answered %d of %d queries from the cache in the last minute. "+
+			"To learn whether the program has become faster, upgrade its client and the nodes.", sum.Hits, sum.Reads)
+	}
+	verdict := fmt.Sprintf("pays: the program is faster, and its callers waited %s less", micros(p.NetUS()))
+	if p.NetUS() <= 0 {
+		verdict = "does not pay"
+		if sum.Reads < seldomReads {
+			verdict += " yet, after only a few reads"
+		}
+		verdict += fmt.Sprintf(": the program is slower, and its callers waited %s longer", micros(-p.NetUS()))
+	}
+	verdict += fmt.Sprintf(" in the last minute. Hits took %s instead of %s, misses and new connections added %s, and writes waited %s.",
+		micros(p.HitUS), micros(p.AvoidedUS), micros(p.MissUS), micros(p.WaitUS))
+	verdict += fmt.Sprintf(" The database was spared %d statements, and got %d others.", p.Spared, p.Added)
+	if waitsDecide(p) {
+		verdict += slowestWrites(p) + " " + cureWaits
+	}
+	return verdict
+}
+
+// waitsDecide reports whether the connector would pay without the waits of writes, or loses mainly by them.
+func waitsDecide(p *api.Payback) bool { return p.NetUS() < 0 && 2*p.WaitUS >= -p.NetUS() }
+
+const cureWaits = "A write with the context sqlcache.Eventual does not wait, but even its own program may then read the old rows: " +
+	"usually for milliseconds, and at most for the follower's bound."
+
+func slowestWrites(p *api.Payback) string {
+	const shown = 3
+	var list []string
+	for _, statement := range byCount(p.Waits)[:min(len(p.Waits), shown)] {
+		list = append(list, fmt.Sprintf("`%s` (%s)", statement, micros(p.Waits[statement])))
+	}
+	if list == nil {
+		return ""
+	}
+	return " These writes waited longest: " + strings.Join(list, ", ") + "."
+}
+
+// loses also knows older clients, for which the time of the statements alone can show a loss.
+func loses(c *api.Connector) bool {
+	if c.Payback != nil {
+		return c.Payback.NetUS() < 0
+	}
+	return c.Savings.NetUS() < 0
+}
+
 func costlyConnectors(o *api.Overview) (all findings) {
 	for _, c := range o.Connectors {
-		if c.Savings.NetUS() < 0 && c.Reads >= seldomReads && c.ForMS >= warmUpMS && !found(o, "follower", "mapping", "uncached-queries") {
+		if loses(&c) && c.Reads >= seldomReads && c.ForMS >= warmUpMS && !found(o, "follower", "mapping", "uncached-queries") {
 			all = append(all, api.Finding{
-				Problem: connectorOf(c.Namespace) + " costs the database more than it saves",
-				Detail:  c.Verdict + " Decoding the log for the follower costs more on top of that.",
-				Cure:    "If this is the program's usual load, and its costliest statements cannot be made to hit, remove the connector, and then its follower.",
+				Problem: connectorOf(c.Namespace) + " makes its program slower",
+				Detail:  c.Verdict,
+				Cure: "If this is the program's usual load, its costliest statements cannot be made to hit, and the database needs no relief, " +
+					"remove the connector, and then its follower.",
 				Command: "leasectl top",
 			})
 		}

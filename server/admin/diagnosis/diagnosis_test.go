@@ -215,7 +215,7 @@ var faults = []struct {
 	{"uncached-queries", `the cause "transaction"`, func(c *cluster) {
 		c.of(n2).Kinds = []api.Kind{{Prefix: "sql:1-a:", Statement: "a", Reads: 500, Misses: map[string]int64{"transaction": 500}}}
 	}},
-	{"connector-cost", `"shop/" costs the database more`, func(c *cluster) {
+	{"connector-cost", `"shop/" makes its program slower`, func(c *cluster) {
 		c.of(n2).Kinds = []api.Kind{
 			{Prefix: "shop/sql:1-a:", Statement: "a", ForMS: 50_000, Reads: 500, Hits: 300, Savings: api.Savings{AvoidedUS: 300, OverheadUS: 100}},
 			{Prefix: "shop/sql:2-sql:", Statement: "b", ForMS: 50_000, Reads: 500, Hits: 200, Savings: api.Savings{AvoidedUS: 200, OverheadUS: 900}},

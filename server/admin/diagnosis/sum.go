@@ -39,8 +39,9 @@ func sum(o *api.Overview) {
 		o.Loads = append(o.Loads, r.Loads...)
 	}
 	o.Kinds, o.Changes = sumKinds(o)
-	completeAdvice(o)
 	o.Connectors = sumConnectors(o.Kinds)
+	o.Kinds = slices.DeleteFunc(o.Kinds, func(k api.Kind) bool { return k.Payback != nil })
+	completeAdvice(o)
 	o.Prefixes = LargestPrefixes(o.Prefixes, maxPrefixes)
 	o.Blocked, o.Loads = WorstBlocked(o.Blocked), WorstLoads(o.Loads, maxLoads)
 }

@@ -2,6 +2,7 @@ package stats
 
 import (
 	"cmp"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -80,7 +81,7 @@ func (k *Kinds) LastMinute(now int64) (all []api.Kind) {
 			sum.ForMS = (number - seen[prefix].step) * kindStep.Milliseconds()
 		}
 	}
-	slices.SortFunc(all, func(a, b api.Kind) int { return cmp.Compare(b.LoadUS, a.LoadUS) })
+	slices.SortFunc(all, func(a, b api.Kind) int { return cmp.Compare(weightOf(&b), weightOf(&a)) })
 	room := maxKindList
 	return slices.DeleteFunc(all, func(kind api.Kind) bool {
 		size := sizeOfKind(&kind)
@@ -92,12 +93,19 @@ func (k *Kinds) LastMinute(now int64) (all []api.Kind) {
 	})
 }
 
+func weightOf(k *api.Kind) int64 {
+	if k.Payback != nil {
+		return math.MaxInt64
+	}
+	return k.LoadUS
+}
+
 func sizeOfKind(k *api.Kind) int {
 	if k.Prefix == "" {
 		return 0
 	}
 	size := 256 + len(k.Prefix) + len(k.Statement) + len(k.Advice)
-	for _, counts := range []map[string]int64{k.Misses, k.Changed} {
+	for _, counts := range []map[string]int64{k.Misses, k.Changed, cmp.Or(k.Payback, new(api.Payback)).Waits} {
 		for name := range counts {
 			size += 32 + len(name)
 		}
@@ -123,11 +131,20 @@ func parseUsage(prefix, report []byte) (_ *api.Kind, ok bool) {
 		Savings: api.Savings{AvoidedUS: count("avoided_us"), OverheadUS: count("overhead_us")},
 		Misses:  make(map[string]int64), Changed: make(map[string]int64),
 	}
+	payback := &api.Payback{
+		AvoidedUS: count("bare_us"), HitUS: count("hit_us"), MissUS: count("miss_us"), WaitUS: count("wait_us"),
+		Spared: count("spared"), Added: count("added"), Waits: make(map[string]int64),
+	}
+	if fields.Has("spared") {
+		k.Payback = payback
+	}
 	for field := range fields {
 		switch group, name, _ := strings.Cut(field, "."); group {
 		case "miss":
 			k.Misses[printable(name)] += count(field)
 			k.Reads += count(field)
+		case "wait":
+			payback.Waits[printable(name)] += count(field)
 		case "changed":
 			k.Changed[printable(name)] += count(field)
 		}
