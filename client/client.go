@@ -98,6 +98,7 @@ func New(o Options) (*Client, error) {
 		Warnings: warnings, LateLease: c.lateLease, EndDoubt: c.endDoubt,
 	})
 	c.memory = local.New(local.Config{Checker: c.checker, Bytes: o.NearBytes, RequestTimeout: o.RequestTimeout, Admit: c.admitCopy})
+	c.stats.payback.Changed = c.reportPaybackSoon
 	c.policy.SeldomHits = func(kind, reason string) {
 		_ = warnings.Warn(warning.SeldomHits, kind, errors.New(reason)) // the program is correct, so even a strict client goes on
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/local"
+	"github.com/leasecache/leasecache/client/internal/payback"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
@@ -37,6 +38,8 @@ func (h hooks) Warnings() *warning.Log { return h.c.warnings }
 func (h hooks) Checker() *deps.Checker { return h.c.checker }
 
 func (h hooks) Policy() *admission.Policy { return &h.c.policy }
+
+func (h hooks) Payback() *payback.Ledger { return &h.c.stats.payback }
 
 func (h hooks) Memory() *local.Memory { return h.c.memory }
 

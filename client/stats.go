@@ -3,6 +3,9 @@ package client
 import (
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/payback"
 )
 
 // Stats has the counters of a client since it was created.
@@ -43,6 +46,19 @@ type Stats struct {
 	Warnings map[string]uint64
 	// Kinds has the reads of each typed cache, and of each name given to WithKind. After 500 names, further ones count as "other".
 	Kinds map[string]KindStats
+	// Connector has the sums for all users of sqlcache.Connector.
+	Connector ConnectorStats
+}
+
+// ConnectorStats says whether the connector has made the program faster, which it has if Avoided exceeds the other times
+// together. They are the callers' times, with the network.
+type ConnectorStats struct {
+	Avoided   time.Duration // what the statements of the hits would have taken, estimated from their faster runs
+	HitTime   time.Duration // what the hits took
+	MissTime  time.Duration // what misses and new connections took beyond the bare driver's time
+	WriteWait time.Duration // what writes waited for their barriers
+	Spared    uint64        // statements that the database did not get
+	Added     uint64        // probes, barriers and checks of sessions that it got instead; without derivations
 }
 
 type counters struct {
@@ -54,6 +70,7 @@ type counters struct {
 
 	refused [256]atomic.Uint64 // by Reason
 	kinds   kindTable
+	payback payback.Ledger
 }
 
 // stripedCounter is for an event that costs less than a counter which all processors share.
@@ -86,7 +103,8 @@ func (c *Client) Stats() Stats {
 	n, routed := &c.stats, c.router.Status()
 	kinds, copyHits := n.kinds.stats()
 	s := Stats{
-		Hits: n.hits.Load() + copyHits, CopyHits: copyHits, NegativeHits: n.negativeHits.Load(), StaleHits: n.staleHits.Load(),
+		Connector: ConnectorStats(n.payback.Totals()),
+		Hits:      n.hits.Load() + copyHits, CopyHits: copyHits, NegativeHits: n.negativeHits.Load(), StaleHits: n.staleHits.Load(),
 		Misses: n.misses.Load(), Refreshes: n.refreshes.Load(), Waits: n.waits.Load(), Bypasses: n.bypasses.Load(),
 		Shared: n.shared.Load(),
 		Loads:  n.loads.Load(), LoadErrors: n.loadErrors.Load(), Fills: n.fills.Load(), GivenBack: n.givenBack.Load(),

@@ -24,7 +24,7 @@ type KindStats struct {
 	// Saved estimates the time that the hits would have taken, less Overhead, so it can be negative. A hit of a cached query counts with the
 	// measured time of its bare statements, and any other hit with the mean time of a load.
 	Saved time.Duration
-	// Overhead is the time that the database has spent only because of cached queries: the extra cost of misses, the checks of sessions, and the
+	// Overhead is the time of the statements that only cached queries need, with their round trips: the extra cost of misses, the checks of sessions, and the
 	// barriers of the writes that came just before these reads.
 	Overhead time.Duration
 }

@@ -31,18 +31,32 @@ func (c *Client) reportSoon(k *kindCounters) {
 	})
 }
 
-// report opens no connection and repeats nothing. It prefers the owner of the kind's prefix, so that one node has the whole sum.
+// reportPaybackSoon reports under a prefix that no statement has.
+func (c *Client) reportPaybackSoon() {
+	if c.o.MapEvery >= 0 {
+		time.AfterFunc(reportDelay, func() { c.sendReport(reserved.MarkerPrefix+"all:", c.stats.payback.Report()) })
+	}
+}
+
 func (c *Client) report(k *kindCounters) {
 	now, before := k.takeUnreported()
-	rejected := c.stats.kinds.reportRejected.Load()
-	if c.closing.Load() || now.Reads == before.Reads || rejected != nil && time.Since(*rejected) < reportPause {
+	if now.Reads == before.Reads {
 		return
 	}
 	prefix := k.name + ":"
 	if now.Statement != "" {
 		prefix = reserved.MarkerPrefix + prefix
 	}
-	r := &protocol.Request{Verb: protocol.VerbLS, Key: []byte(prefix), HasToken: true, Usage: true, Body: usageBetween(&before, &now)}
+	c.sendReport(prefix, usageBetween(&before, &now))
+}
+
+// sendReport opens no connection and repeats nothing. It prefers the owner of the prefix, so that one node has the whole sum.
+func (c *Client) sendReport(prefix string, report []byte) {
+	rejected := c.stats.kinds.reportRejected.Load()
+	if c.closing.Load() || rejected != nil && time.Since(*rejected) < reportPause {
+		return
+	}
+	r := &protocol.Request{Verb: protocol.VerbLS, Key: []byte(prefix), HasToken: true, Usage: true, Body: report}
 	c.router.Offer(r, func(_ int, rep conn.Reply) {
 		if rep.Code == protocol.CodeClientError {
 			c.stats.kinds.reportRejected.Store(new(time.Now()))

@@ -124,10 +124,10 @@ func (m *meter) counters(from metric.Meter, c *client.Client) {
 		in := made(from.Int64ObservableCounter("leasecache.client."+counter.Name, metric.WithDescription(counter.Help)))
 		list, all = append(list, in), append(all, in)
 	}
-	var ofKinds []metric.Float64ObservableCounter
-	for _, counter := range metrics.KindCounters {
+	var costs []metric.Float64ObservableCounter
+	for _, counter := range metrics.CostCounters {
 		in := made(from.Float64ObservableCounter("leasecache.client."+counter.Name, metric.WithDescription(counter.Help)))
-		ofKinds, all = append(ofKinds, in), append(all, in)
+		costs, all = append(costs, in), append(all, in)
 	}
 	callback := made(from.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		c := observed.Value()
@@ -135,13 +135,13 @@ func (m *meter) counters(from metric.Meter, c *client.Client) {
 			return nil
 		}
 		stats := c.Stats()
-		for i, counter := range metrics.KindCounters {
+		for i, counter := range metrics.CostCounters {
 			for labels, value := range counter.Values(&stats) {
 				var attributes []attribute.KeyValue
 				for n, name := range counter.Labels {
 					attributes = append(attributes, attribute.String("leasecache."+name, labels[n]))
 				}
-				o.ObserveFloat64(ofKinds[i], value, m.with(attributes...))
+				o.ObserveFloat64(costs[i], value, m.with(attributes...))
 			}
 		}
 		for i, counter := range metrics.Counters {

@@ -54,8 +54,8 @@ func New(c *client.Client) prometheus.Collector {
 		}
 		m.counters = append(m.counters, prometheus.NewDesc(prefix+counter.Name+"_total", counter.Help, labels, nil))
 	}
-	for _, counter := range metrics.KindCounters {
-		m.ofKinds = append(m.ofKinds, prometheus.NewDesc(prefix+counter.Name+"_total", counter.Help, counter.Labels, nil))
+	for _, counter := range metrics.CostCounters {
+		m.costs = append(m.costs, prometheus.NewDesc(prefix+counter.Name+"_total", counter.Help, counter.Labels, nil))
 	}
 	for _, staleFor := range []time.Duration{0, 1} {
 		m.freshness.WithLabelValues(metrics.Freshness(staleFor)) // begins at 0, so that an alert sees the first old value
@@ -79,7 +79,7 @@ type collector struct {
 	nodes                         *prometheus.SummaryVec
 	known, kinds                  knownLabels
 	counters                      []*prometheus.Desc // like metrics.Counters
-	ofKinds                       []*prometheus.Desc // like metrics.KindCounters
+	costs                         []*prometheus.Desc // like metrics.CostCounters
 }
 
 func (m *collector) vectors() []prometheus.Collector {
@@ -91,7 +91,7 @@ func (m *collector) Describe(out chan<- *prometheus.Desc) {
 	for _, v := range m.vectors() {
 		v.Describe(out)
 	}
-	for _, d := range slices.Concat(m.counters, m.ofKinds) {
+	for _, d := range slices.Concat(m.counters, m.costs) {
 		out <- d
 	}
 }
@@ -102,9 +102,9 @@ func (m *collector) Collect(out chan<- prometheus.Metric) {
 		v.Collect(out)
 	}
 	stats := m.c.Stats()
-	for i, counter := range metrics.KindCounters {
+	for i, counter := range metrics.CostCounters {
 		for labels, value := range counter.Values(&stats) {
-			out <- prometheus.MustNewConstMetric(m.ofKinds[i], prometheus.CounterValue, value, labels[:len(counter.Labels)]...)
+			out <- prometheus.MustNewConstMetric(m.costs[i], prometheus.CounterValue, value, labels[:len(counter.Labels)]...)
 		}
 	}
 	for i, counter := range metrics.Counters {

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
@@ -141,4 +143,20 @@ func TestRequestsOfAMiss(t *testing.T) {
 		fewest = min(fewest, reads.Load())
 	}
 	require.EqualValues(t, 2, fewest)
+}
+
+func TestStatsHaveTheWaitsOfWrites(t *testing.T) {
+	w := smallWorld(t)
+	p := newInstance(t, w.Start("--bound=1m"), innerOf(t, "pgx", w.Server.DSN("postgres")), 100*time.Millisecond)
+	p.awaitHit("Ann", authorOfBook, 1)
+	defer w.PauseFollower()()
+	p.exec("UPDATE book SET title = 'secret'")
+	stats := p.c.Stats().Connector
+	require.EqualValues(t, 1, stats.Spared)
+	require.Positive(t, min(stats.Avoided, stats.HitTime, stats.MissTime))
+	require.GreaterOrEqual(t, stats.WriteWait, 100*time.Millisecond)
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		out, _ := w.Ctl("doctor").Output() // it may have findings
+		assert.Regexp(t, `(?i)slower.*update book set title = \?.*Eventual`, strings.Join(strings.Fields(string(out)), " "))
+	}, 30*time.Second, time.Second)
 }

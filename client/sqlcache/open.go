@@ -21,7 +21,7 @@ func Open(c *client.Client, driverName, dsn string, o Options) (*sql.DB, error) 
 	if err != nil {
 		return nil, err
 	}
-	cached, err := d.OpenConnector(dsn)
+	cached, err := d.Connector(dsn)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ var registering sync.Mutex
 //	err := sqlcache.Register("cached", c, "pgx", sqlcache.Options{})
 //
 // A framework that chooses its dialect by the name must be told that this one means PostgreSQL. Register has the errors of Open, and also fails if
-// the name is taken.
+// the name is taken. A tracer may take the name too, because sql.DB.Driver of such a pool returns the caching driver.
 func Register(name string, c *client.Client, driverName string, o Options) error {
 	d, err := connector.NewDriver(c, driverName, o.withDefaults())
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlcache"
+	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
@@ -33,7 +34,11 @@ func TestOpenAndRegister(t *testing.T) {
 		require.NoError(t, err)
 		defer opened.Close()
 		require.NoError(t, sqlcache.Register(name+dsn, c, name, sqlcache.Options{}))
-		for i, db := range []*sql.DB{opened, w.Open(name+dsn, dsn)} {
+		require.IsType(t, w.Open(name, dsn).Driver(), opened.Driver())
+		registered := w.Open(name+dsn, dsn)
+		require.Equal(t, name == "pgx", track.IsPgx(registered.Driver()))
+		sql.Register("traced"+name+dsn, struct{ driver.Driver }{w.Open(name+dsn, "").Driver()})
+		for i, db := range []*sql.DB{opened, registered, w.Open("traced"+name+dsn, dsn)} {
 			p := &instance{db, t, c}
 			p.exec(fmt.Sprint("UPDATE author SET name = ", i))
 			p.awaitMemory(fmt.Sprint(i), authorOfBook, 1)

@@ -27,6 +27,7 @@ type samples struct {
 	last  [sampleCount]time.Duration
 	count int
 	usual time.Duration // their mean without the slowest quarter, which has the waits for locks and processors
+	quick time.Duration // their lower quartile, which also lacks the runs that had to prepare the statement
 }
 
 func (s *samples) add(d time.Duration) {
@@ -36,6 +37,7 @@ func (s *samples) add(d time.Duration) {
 	sorted := copied[:min(s.count, sampleCount)]
 	slices.Sort(sorted)
 	fastest := sorted[:max(1, len(sorted)*3/4)]
+	s.quick = sorted[(len(sorted)-1)/4]
 	s.usual = 0
 	for _, d := range fastest {
 		s.usual += d / time.Duration(len(fastest))
@@ -52,6 +54,7 @@ type costs struct {
 
 	// The estimates. Each is 0 while it is unknown.
 	bareTime  atomic.Int64 // in nanoseconds
+	quickTime atomic.Int64 // a cautious one
 	extraCost atomic.Int64 // of a miss, beyond the bare statement
 	checkCost atomic.Int64
 }
@@ -92,11 +95,22 @@ func (c *costs) estimate() (extra time.Duration) {
 	}
 	extra = guarded - bare + c.preparations.usual
 	leastExtra := min(bare/4, requestsTime)
+	c.quickTime.Store(int64(c.quick()))
 	c.bareTime.Store(int64(bare))
 	c.extraCost.Store(1 + int64(bareStatement*max(extra, leastExtra)/bare))
 	// Over a network, a check takes about as long as a cheap statement. The margin keeps that tie from counting as a gain.
 	c.checkCost.Store(int64(bareStatement * c.checks.usual * 3 / 2 / bare))
 	return extra
+}
+
+// quick prefers the guarded runs once there are many, because the bare ones may be old.
+func (c *costs) quick() time.Duration {
+	guarded := cmp.Or(c.guardedRuns.quick, c.bareRuns.quick)
+	quick := min(cmp.Or(c.bareRuns.quick, guarded), guarded)
+	if c.guardedRuns.count >= sampleCount {
+		quick = max(quick, guarded-maxGuardTime)
+	}
+	return quick
 }
 
 // missCost returns what a miss costs beyond the bare statement.

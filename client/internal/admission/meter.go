@@ -133,3 +133,20 @@ func (k *Kind) classify(key string, d time.Duration) *ledger {
 	}
 	return &k.ledgers[h.ledger]
 }
+
+// BareTime returns a cautious estimate of a key's statement without the cache. guarded is the time of the same statement
+// in the load that has just run, or 0.
+func (k *Kind) BareTime(key string, guarded time.Duration) time.Duration {
+	l := &k.ledgers[0]
+	if k.hasCostly.Load() {
+		l = &k.ledgers[k.policy.historyOf(key).ledger]
+	}
+	usual := time.Duration(l.quickTime.Load())
+	if guarded == 0 {
+		return usual
+	}
+	return min(max(usual, guarded-maxGuardTime), guarded)
+}
+
+// StatementTime returns the sum of AddStatement so far.
+func (m *Meter) StatementTime() time.Duration { return time.Duration(m.statements.Load()) }

@@ -8,6 +8,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/admission"
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/local"
+	"github.com/leasecache/leasecache/client/internal/payback"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
@@ -19,6 +20,7 @@ type Client interface {
 	// These return the layers below the client's reads.
 	Checker() *deps.Checker
 	Policy() *admission.Policy
+	Payback() *payback.Ledger
 	Memory() *local.Memory
 	// Namespace returns client.Options.Namespace.
 	Namespace() string

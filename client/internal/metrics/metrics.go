@@ -57,6 +57,13 @@ var Counters = []Counter{
 		}},
 	{Name: "warnings", Help: "Values that were changed or not cached. The log has the cure.", Label: "cause",
 		Values: func(s *client.Stats) map[string]uint64 { return s.Warnings }},
+	{Name: "connector_statements", Help: "Statements that the connector has spared the database, or added.", Label: "effect",
+		Values: func(s *client.Stats) map[string]uint64 {
+			if s.Connector == (client.ConnectorStats{}) {
+				return nil
+			}
+			return map[string]uint64{"spared": s.Connector.Spared, "added": s.Connector.Added}
+		}},
 	{Name: "invalidations", Help: "Keys and tags whose invalidation was acknowledged.",
 		Values: one(func(s *client.Stats) uint64 { return s.Invalidations })},
 	{Name: "fences", Help: "Fences raised in the database, to end a doubt.", Label: "result",
@@ -79,49 +86,65 @@ func one(of func(*client.Stats) uint64) func(*client.Stats) map[string]uint64 {
 	return func(s *client.Stats) map[string]uint64 { return map[string]uint64{"": of(s)} }
 }
 
-// KindCounter is a counter of client.KindStats. Its first label is the kind.
-type KindCounter struct {
+// CostCounter is a counter with one or two labels.
+type CostCounter struct {
 	Name, Help string
 	Labels     []string
-	Each       func(k *client.KindStats, report func(value float64, label string))
+	Values     func(*client.Stats) map[[2]string]float64 // by labels
 }
 
-// KindCounters say what each kind costs, and why.
-var KindCounters = []KindCounter{
-	{"misses", "Reads that were no hit, by their cause.", []string{"kind", "cause"}, func(k *client.KindStats, report func(float64, string)) {
+// CostCounters say what the connector and each kind cost, and why.
+var CostCounters = []CostCounter{
+	{"connector_seconds", "The callers' time that hits have avoided, and the time of hits, misses and writes' waits to subtract from it.", []string{"part"}, connectorTimes},
+	{"misses", "Reads that were no hit, by their cause.", []string{"kind", "cause"}, eachKind(func(k *client.KindStats, report func(float64, string)) {
 		for cause, n := range k.Misses {
 			report(float64(n), string(cause))
 		}
-	}},
-	{"changes", "Misses by the table, or the kind of the part, that had changed.", []string{"kind", "part"}, func(k *client.KindStats, report func(float64, string)) {
+	})},
+	{"changes", "Misses by the table, or the kind of the part, that had changed.", []string{"kind", "part"}, eachKind(func(k *client.KindStats, report func(float64, string)) {
 		for part, n := range k.Changed {
 			report(float64(n), part)
 		}
-	}},
-	{"saved_seconds", "The time that hits would have taken without the cache, as an estimate. Subtract the overhead.", []string{"kind"}, func(k *client.KindStats, report func(float64, string)) {
+	})},
+	{"saved_seconds", "The time that hits would have taken without the cache, as an estimate. Subtract the overhead.", []string{"kind"}, eachKind(func(k *client.KindStats, report func(float64, string)) {
 		if k.Loads > 0 {
 			report((k.Saved + k.Overhead).Seconds(), "")
 		}
-	}},
-	{"overhead_seconds", "The time that the database has spent only because of cached queries.", []string{"kind"}, func(k *client.KindStats, report func(float64, string)) {
+	})},
+	{"overhead_seconds", "The time of the statements that only cached queries need, with their round trips.", []string{"kind"}, eachKind(func(k *client.KindStats, report func(float64, string)) {
 		if k.Overhead > 0 {
 			report(k.Overhead.Seconds(), "")
 		}
-	}},
-	{"load_seconds", "The time in loaders.", []string{"kind"}, func(k *client.KindStats, report func(float64, string)) {
+	})},
+	{"load_seconds", "The time in loaders.", []string{"kind"}, eachKind(func(k *client.KindStats, report func(float64, string)) {
 		if k.Loads > 0 {
 			report(k.LoadTime.Seconds(), "")
 		}
-	}},
+	})},
 }
 
-// Values returns the series of the counter by their labels. Names that Text makes equal are one series.
-func (c *KindCounter) Values(s *client.Stats) map[[2]string]float64 {
-	values := make(map[[2]string]float64)
-	for kind, k := range s.Kinds {
-		c.Each(&k, func(value float64, label string) {
-			values[[2]string{Text(kind), Text(label)}] += value
-		})
+// eachKind makes the kind the first label. Names that Text makes equal are one series.
+func eachKind(of func(k *client.KindStats, report func(value float64, label string))) func(*client.Stats) map[[2]string]float64 {
+	return func(s *client.Stats) map[[2]string]float64 {
+		values := make(map[[2]string]float64)
+		for kind, k := range s.Kinds {
+			of(&k, func(value float64, label string) {
+				values[[2]string{Text(kind), Text(label)}] += value
+			})
+		}
+		return values
 	}
-	return values
+}
+
+func connectorTimes(s *client.Stats) map[[2]string]float64 {
+	c := s.Connector
+	if c == (client.ConnectorStats{}) {
+		return nil
+	}
+	return map[[2]string]float64{
+		{"avoided"}: c.Avoided.Seconds(),
+		{"hits"}:    c.HitTime.Seconds(),
+		{"misses"}:  c.MissTime.Seconds(),
+		{"writes"}:  c.WriteWait.Seconds(),
+	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/payback"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 )
@@ -47,6 +48,7 @@ type Queue struct {
 	conns     conns
 	writeWait time.Duration
 	warnings  *warning.Log
+	payback   *payback.Ledger
 
 	unconfirmed *unconfirmed // of all connectors of the client
 	shared      *writer      // shows this connector's debt to the others
@@ -113,6 +115,7 @@ func NewQueue(ctx context.Context, config Config) *Queue {
 		conns:       conns{ctx: ctx, pool: config.Pool, timeout: config.WriteWait / 5, jobs: make(chan job), turn: make(chan struct{}, 1)},
 		writeWait:   config.WriteWait,
 		warnings:    config.Client.Warnings(),
+		payback:     config.Client.Payback(),
 		unconfirmed: all,
 		shared:      all.newWriter(),
 		strayed:     all.newWriter(),

@@ -7,7 +7,9 @@ import (
 	"hash/maphash"
 	"math"
 	"math/rand/v2"
+	"time"
 
+	"github.com/leasecache/leasecache/client/internal/admission"
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/relay"
@@ -24,7 +26,8 @@ type cachedQuery struct {
 	results [1]base.Result
 	decoded *result
 
-	loaded bool // rows and err are from its own load
+	loaded bool          // rows and err are from its own load
+	bare   time.Duration // what that would have taken without the cache
 	rows   driver.Rows
 	err    error
 }
@@ -51,6 +54,7 @@ func copyName(key string) uint64 { return maphash.String(nameSeed, key) }
 
 func (q *query) serve(ctx context.Context, hit *result) (driver.Rows, error) {
 	q.conn.connector.statements.noteHit()
+	q.conn.connector.payback.Hit(time.Since(q.admitted), q.statement.kind.payoff.BareTime(q.key, 0))
 	return q.withScanner(ctx, &cursor{result: hit})
 }
 
@@ -82,6 +86,9 @@ func (q *query) getFromNodes(ctx context.Context) (driver.Rows, error) {
 	c := q.beginRead(ctx)
 	defer c.release()
 	hooks.Read(ctx, &c.Read)
+	if c.loaded || c.results[0].Err != nil {
+		q.conn.connector.payback.Miss(time.Since(q.admitted) - c.bare)
+	}
 	switch copied, tracked := c.rows.(*rows); {
 	case tracked:
 		return q.withScanner(ctx, copied)
@@ -126,9 +133,16 @@ func (q *cachedQuery) load(loading context.Context, _ []string) ([]base.Result, 
 	const readOnly = "25006" // since its derivation, a view has been replaced by one that writes
 	var v base.Value
 	q.loaded = true
+	began := time.Now()
 	q.rows, v, q.err = q.track(loading)
+	q.bare = time.Since(began) // of a statement that has failed, or has more rows
+	if guarded := admission.MeterOf(loading).StatementTime(); guarded > 0 {
+		q.bare = q.Payoff.BareTime(q.key, guarded)
+	}
 	if q.err == errUntracked || sqldeps.State(q.err) == readOnly {
+		began = time.Now()
 		q.rows, q.err = q.pass(q.ctx)
+		q.bare = time.Since(began)
 	}
 	return []base.Result{{Value: v}}, nil
 }
@@ -139,7 +153,7 @@ var errUntracked = errors.New("the query runs as it is")
 func (q *query) track(loading context.Context) (driver.Rows, base.Value, error) {
 	c, v := q.conn, base.Value{Unshared: true}
 	var described columns
-	l := c.connector.tracked.Borrow(loading, borrowed{c.inner}, c.session.state, maxResult)
+	l := c.connector.tracked.Borrow(loading, c.borrowed(), c.session.state, maxResult)
 	tracked, err := track.Query(loading, l, q.text, relay.Arguments(q.args), func(on track.Conn, text string) (track.Source[[]driver.Value], error) {
 		if on == nil {
 			return nil, errUntracked

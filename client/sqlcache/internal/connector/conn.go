@@ -28,6 +28,7 @@ type conn struct {
 	state    sqldeps.TxState
 	pending  sqldeps.Effects // of the statements that no barrier has followed since their transaction has ended
 	eventual bool            // those include a write that needs no barrier if its commit succeeds
+	write    string          // the shape of the first write in pending, for statistics
 	session  session
 	locked   bool // the session may hold an advisory lock
 	altered  bool // the program may have changed its session
@@ -84,7 +85,7 @@ func (c *conn) resolveState(ctx context.Context) {
 	if c.state != sqldeps.MaybeInTransaction {
 		return
 	}
-	switch rows, err := (borrowed{c.inner}).Count(ctx, "SELECT WHERE now() = statement_timestamp()"); {
+	switch rows, err := c.borrowed().Count(ctx, "SELECT WHERE now() = statement_timestamp()"); {
 	case err != nil:
 	case rows == 1:
 		c.state, c.pending = sqldeps.Idle, 0

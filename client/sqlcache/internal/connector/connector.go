@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/payback"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/barrier"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
@@ -28,8 +29,10 @@ type Options struct {
 // connector is the state that the connections of one sql.DB share.
 type connector struct {
 	inner   driver.Connector
+	driver  driver.Driver // that it shows
 	client  *client.Client
 	hooks   hook.Client
+	payback *payback.Ledger
 	options Options
 	tracked *track.Connector
 	own     [2]*sql.DB // for derivations, and for barriers
@@ -48,7 +51,8 @@ func New(c *client.Client, inner driver.Connector, o Options) driver.Connector {
 		return invalid{}
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	k := &connector{inner: inner, client: c, hooks: hook.Of(c), options: o, stop: stop}
+	k := &connector{inner: inner, driver: inner.Driver(), client: c, hooks: hook.Of(c), options: o, stop: stop}
+	k.payback = k.hooks.Payback()
 	k.servers.pooled = takesFromPool(inner)
 	for i := range k.own {
 		k.own[i] = sql.OpenDB(struct{ driver.Connector }{inner}) // without its method Close
@@ -71,7 +75,7 @@ func New(c *client.Client, inner driver.Connector, o Options) driver.Connector {
 	return k
 }
 
-func (k *connector) Driver() driver.Driver { return k.inner.Driver() }
+func (k *connector) Driver() driver.Driver { return k.driver }
 
 func (k *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	k.functions.current() // it reads them meanwhile

@@ -43,8 +43,22 @@ func NewDriver(c *client.Client, name string, o Options) (*Driver, error) {
 	return &Driver{inner: db.Driver(), client: c, options: o, byDSN: make(map[string]driver.Connector)}, nil
 }
 
-// OpenConnector is what sql.Open calls.
-func (d *Driver) OpenConnector(dsn string) (_ driver.Connector, err error) {
+// OpenConnector is what sql.Open calls for a registered name. Tracers find the driver of a name by sql.DB.Driver, so that
+// must be this one. With the inner driver, their pools would send no barriers.
+func (d *Driver) OpenConnector(dsn string) (driver.Connector, error) {
+	k, err := d.Connector(dsn)
+	if err != nil {
+		return nil, err
+	}
+	k.(*connector).driver = d
+	return k, nil
+}
+
+// Inner returns the driver that reaches the database.
+func (d *Driver) Inner() driver.Driver { return d.inner }
+
+// Connector returns one that shows the inner driver, by whose type some frameworks choose their dialect.
+func (d *Driver) Connector(dsn string) (_ driver.Connector, err error) {
 	var inner driver.Connector = dsnConnector{d.inner, dsn}
 	if modern, ok := d.inner.(driver.DriverContext); ok {
 		if inner, err = modern.OpenConnector(dsn); err != nil {

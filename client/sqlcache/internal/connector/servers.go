@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"sync"
 	"sync/atomic"
+	"time"
 	"weak"
 
 	"github.com/leasecache/leasecache/internal/sqldeps"
@@ -45,7 +46,10 @@ func (c *conn) identify(ctx context.Context) error {
 	if c.server.name != "" && c.server.doubts == doubts {
 		return nil
 	}
+	began := time.Now()
 	name, err := c.askForServer(ctx)
+	c.connector.payback.Miss(time.Since(began))
+	c.connector.payback.Statement()
 	if err != nil {
 		return err
 	}
