@@ -4,22 +4,9 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
-	"os"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/prometheus/procfs"
-	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
-
-	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/sqlcache"
-	"github.com/leasecache/leasecache/internal/test/database"
-	"github.com/leasecache/leasecache/internal/test/followed"
 )
 
 const forumSchema = `
@@ -39,40 +26,8 @@ const (
 	bestMembers = "SELECT name, sum(likes), count(*) FROM post JOIN member m ON m.id = member_id GROUP BY name ORDER BY 2 DESC, 1 LIMIT $1"
 )
 
-// forum is the database code of a small web application, with a PostgreSQL of its own.
-type forum struct {
-	db               *sql.DB
-	database, others func() int // clocks, see ticksOf
-}
-
-func newForum(b *testing.B, driver string, cached bool) *forum {
-	w := followed.New(b, database.Postgres, forumSchema, "fsync=on", "full_page_writes=on")
-	f := &forum{db: w.Open(driver, w.Server.DSN("postgres")), database: ticksOf(b, w)}
-	pids := []int{os.Getpid()}
-	if cached {
-		w.Map("tables = ['*']\nby_index = ['*']")
-		db, err := sqlcache.Open(w.Start().Client(client.Options{Logger: slog.New(slog.DiscardHandler)}), driver, w.Server.DSN("postgres"), sqlcache.Options{})
-		require.NoError(b, err)
-		b.Cleanup(func() { require.NoError(b, db.Close()) })
-		f.db, pids = db, append(pids, w.Node.PID())
-	}
-	f.db.SetMaxIdleConns(16)
-	f.others = func() (n int) {
-		for _, pid := range pids {
-			n += ownTicks(b, pid)
-		}
-		return n
-	}
-	return f
-}
-
-func ownTicks(b *testing.B, pid int) int {
-	proc, err := procfs.NewProc(pid)
-	require.NoError(b, err)
-	s, err := proc.Stat()
-	require.NoError(b, err)
-	return int(s.UTime + s.STime)
-}
+// forum is one instance of a small web application.
+type forum struct{ db *sql.DB }
 
 func (f *forum) read(statement string, arg any, into ...any) error {
 	rows, err := f.db.Query(statement, arg)
@@ -116,69 +71,42 @@ func page(writeEvery int) forumRequest {
 	}
 }
 
-// forumTotals are the sums of some rounds.
-type forumTotals struct {
-	requests         atomic.Int64
-	took             time.Duration
-	database, others int
-}
-
-func (f *forum) serve(b *testing.B, request forumRequest, callers int, length time.Duration, sum *forumTotals) {
-	database, others, began := f.database(), f.others(), time.Now()
-	var all sync.WaitGroup
-	for range callers {
-		all.Go(func() {
-			for time.Since(began) < length && assert.NoError(b, request(f, rand.N(500))) {
-				sum.requests.Add(1)
-			}
-		})
-	}
-	all.Wait()
-	sum.took += time.Since(began)
-	sum.others += f.others() - others
-	sum.database += f.database() - database
-}
-
-// BenchmarkForum runs the bare driver and the connector in turns; each iteration is a round of both. docs/reference/benchmarks.md has the method, and is
-// written from this output. It needs Linux.
+// BenchmarkForum runs the bare driver and the connector in turns; each iteration is a round of both. `make netbench` runs it, and
+// docs/reference/benchmarks.md has the method.
 func BenchmarkForum(b *testing.B) {
+	sites := []*site{newSite(b), newSite(b).withCache()}
+	usual := traffic{callers: 8, pause: 20 * time.Millisecond}
+	rush := traffic{callers: 16}
 	for _, c := range []struct {
 		name, driver string
 		request      forumRequest
-		callers      int
+		traffic      traffic
 	}{
-		{"a row by its key", "pgx", (*forum).topic, 1},
-		{"a join of 20 rows", "pgx", (*forum).posts, 1},
-		{"a report over 10,000 rows", "pgx", (*forum).ranking, 1},
-		{"a write", "pgx", (*forum).like, 1},
-		{"a write, 16 callers", "pgx", (*forum).like, 16},
-		{"a page, 1 in 100 writes", "pgx", page(100), 1},
-		{"a page, 1 in 20 writes", "pgx", page(20), 1},
-		{"a page, 1 in 2 writes", "pgx", page(2), 1},
-		{"a page, 1 in 100 writes, 16 callers", "pgx", page(100), 16},
-		{"a page, 1 in 20 writes, 16 callers", "pgx", page(20), 16},
-		{"a page, 1 in 2 writes, 16 callers", "pgx", page(2), 16},
-		{"a page, 1 in 20 writes, lib/pq", "postgres", page(20), 1},
-		{"a page, 1 in 2 writes, lib/pq", "postgres", page(2), 1},
+		{"a row by its key", "pgx", (*forum).topic, usual},
+		{"a join of 20 rows", "pgx", (*forum).posts, usual},
+		{"a report over 10,000 rows", "pgx", (*forum).ranking, usual},
+		{"a page, 1 in 100 writes", "pgx", page(100), usual},
+		{"a page, 1 in 20 writes", "pgx", page(20), usual},
+		{"a page, 1 in 20 writes, lib/pq", "postgres", page(20), usual},
+		{"a page, 1 in 20 writes, rush", "pgx", page(20), rush},
+		{"a page, 1 in 2 writes", "pgx", page(2), usual},
+		{"a page, 1 in 2 writes, rush", "pgx", page(2), rush},
+		{"a write", "pgx", (*forum).like, usual},
+		{"a write, rush", "pgx", (*forum).like, rush},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			forums := []*forum{newForum(b, c.driver, false), newForum(b, c.driver, true)}
-			for _, f := range forums {
-				f.serve(b, c.request, c.callers, 3*time.Second, new(forumTotals))
+			for _, s := range sites {
+				s.instances = []*forum{s.newForum(b, c.driver), s.newForum(b, c.driver)}
+				s.serve(b, c.request, rush, 2*time.Second, new(siteTotals))
 			}
-			var sums [2]forumTotals
+			var sums [2]siteTotals
 			for b.Loop() {
-				for i, f := range forums {
-					f.serve(b, c.request, c.callers, 400*time.Millisecond, &sums[i])
+				for i, s := range sites {
+					s.serve(b, c.request, c.traffic, time.Second, &sums[i])
 				}
 			}
-			for i, way := range []string{"bare", "cached"} {
-				const microsPerTick = 10_000
-				sum, requests := &sums[i], float64(sums[i].requests.Load())
-				b.ReportMetric(requests/sum.took.Seconds(), way+"-requests/s")
-				b.ReportMetric(float64(sum.database)*microsPerTick/requests, way+"-database-µs")
-				b.ReportMetric(float64(sum.database+sum.others)*microsPerTick/requests, way+"-all-µs")
-			}
+			sums[0].report(b, "bare")
+			sums[1].report(b, "cached")
 			b.ReportMetric(0, "ns/op")
 		})
 	}

@@ -53,7 +53,7 @@ func TestSchedule_Q35_TruncateKeepsOtherTables(t *testing.T) {
 				{"VACUUM FULL book", "book|nested"},
 				{`ALTER TABLE "Shelf: à" ADD FOREIGN KEY (ref) REFERENCES author`, "author|chosen|nested"},
 				{"TRUNCATE author CASCADE; INSERT INTO author VALUES (1, 8, 1)", "author|chosen|nested"},
-				{"TRUNCATE visit; ALTER TABLE book ALTER n TYPE int USING n + 1", "."},
+				{"TRUNCATE visit; ALTER TABLE loan ALTER n TYPE int USING n + 1", "."},
 				{"TRUNCATE visit; CREATE OR REPLACE VIEW chosen AS SELECT id, n FROM loan", "."},
 				{"UPDATE loan SET n = 6", "loan|chosen|nested"},
 			} {

@@ -54,6 +54,15 @@ func New(t testing.TB, kind *database.Kind, schema string, settings ...string) *
 	return w
 }
 
+// WithThreeNodes replaces the node, before Start. Node is the first of the result.
+func (w *World) WithThreeNodes() []*process.Process {
+	require.NoError(w.t, w.Node.Kill())
+	cluster := process.StartCluster(w.t, make([]process.Options, 3)...)
+	cluster.AwaitEven()
+	w.Node = cluster.Nodes[0]
+	return cluster.Nodes
+}
+
 // Map replaces the mapping's file.
 func (w *World) Map(text string) {
 	require.NoError(w.t, os.WriteFile(w.mapping, []byte(`namespace = "`+Namespace+`"`+"\n"+text), 0o600))

@@ -1,0 +1,139 @@
+package sqlcache_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/sqlcache"
+	"github.com/leasecache/leasecache/client/sqlfence"
+)
+
+// operation is timed for a topic that nobody has used, after the steps before it.
+type operation struct {
+	name   string
+	before []step
+	timed  step
+}
+
+type step = func(topic int) error
+
+const (
+	titleByID   = "SELECT title FROM topic WHERE id = $1"
+	renameTopic = "UPDATE topic SET title = title || '!' WHERE id = $1"
+)
+
+// BenchmarkTrips divides the median time of each operation by the time of a bare query. With the long delay of `make netbench`,
+// that counts the round trips that follow one another. It has topics for 20 iterations.
+func BenchmarkTrips(b *testing.B) {
+	s := newSite(b).withCache()
+	bare := &forum{s.Admin}
+	topic := 0
+	timeOf := func(b *testing.B, run step) time.Duration {
+		began := time.Now()
+		require.NoError(b, run(topic))
+		return time.Since(began)
+	}
+	median := func(times []time.Duration) float64 {
+		slices.Sort(times)
+		return times[len(times)/2].Seconds()
+	}
+	for _, o := range append(typedOperations(b, s), connectorOperations(b, s)...) {
+		b.Run(o.name, func(b *testing.B) {
+			var times, trips []time.Duration
+			for b.Loop() {
+				topic++
+				trips = append(trips, timeOf(b, bare.topic))
+				for _, prepare := range o.before {
+					require.NoError(b, prepare(topic))
+				}
+				times = append(times, timeOf(b, o.timed))
+			}
+			b.ReportMetric(median(times)/median(trips), "trips")
+			b.ReportMetric(0, "ns/op")
+		})
+	}
+}
+
+func typedOperations(b *testing.B, s *site) []operation {
+	ctx := b.Context()
+	s.Admin.SetMaxIdleConns(16)
+	fence := sqlfence.Postgres(s.Admin, sqlfence.Options{})
+	c := s.newClient(b, fence)
+	cluster, err := c.Cluster(ctx)
+	require.NoError(b, err)
+	require.NoError(b, fence.Install(ctx, cluster.ID, cluster.Shards))
+	query := func(ctx context.Context, q sqlfence.Conn, id int) (title string, err error) {
+		err = q.QueryRowContext(ctx, titleByID, id%500).Scan(&title)
+		return title, err
+	}
+	load := func(ctx context.Context, id int) (string, error) { return query(ctx, s.Admin, id) }
+	get := func(titles *cache.Cache[int, string]) step {
+		return func(id int) error {
+			_, err := titles.Get(ctx, id)
+			return err
+		}
+	}
+	plain := cache.New(c, "title", load)
+	near := get(cache.New(s.newClient(b, fence), "title", load, cache.Near()))
+	fenced := cache.New(c, "fenced", sqlfence.Load(fence, query))
+	invalidate := func(id int) error { return plain.Invalidate(ctx, id) }
+	getTen := func(id int) error {
+		var ids []int
+		for i := range 10 {
+			ids = append(ids, id+500*i)
+		}
+		_, err := fenced.GetMany(ctx, ids)
+		return err
+	}
+	update := func(id int) error {
+		return fenced.Update(ctx, id, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
+			_, err := tx.ExecContext(ctx, renameTopic, id)
+			return err
+		}))
+	}
+	return []operation{
+		{"Get: a hit", []step{get(plain)}, get(plain)},
+		{"Get: a hit on a copy", []step{near, near, near}, near},
+		{"Get: a miss, with its query", nil, get(plain)},
+		{"Get: a miss through sqlfence.Load", nil, get(fenced)},
+		{"GetMany: ten hits", []step{getTen}, getTen},
+		{"GetMany: ten such misses, without a batch loader", nil, getTen},
+		{"Invalidate", []step{get(plain)}, invalidate},
+		{"Invalidate of a copied key", []step{near, near, near}, invalidate},
+		{"Update with one statement", []step{get(fenced)}, update},
+	}
+}
+
+func connectorOperations(b *testing.B, s *site) []operation {
+	one := s.newForum(b, "pgx")
+	other := s.newForum(b, "pgx")
+	keepCached := func(int) (err error) { // statements without hits would go to the database
+		for range 30 {
+			err = errors.Join(err, one.topic(0), one.posts(0), other.topic(0))
+		}
+		return err
+	}
+	writeWith := func(ctx context.Context) step {
+		return func(id int) error {
+			_, err := one.db.ExecContext(ctx, renameTopic, id)
+			return err
+		}
+	}
+	write := writeWith(b.Context())
+	return []operation{
+		{"connector: a hit on a copy", []step{keepCached, one.topic, one.topic, one.topic}, one.topic},
+		{"connector: a first hit in another instance", []step{keepCached, one.topic}, other.topic},
+		{"connector: a miss of a row", []step{keepCached}, one.topic},
+		{"connector: a reload of a changed row", []step{keepCached, one.topic, one.topic, write}, one.topic},
+		{"connector: a miss of a join", []step{keepCached}, one.posts},
+		{"connector: a write", nil, write},
+		{"connector: a write of a copied row", []step{keepCached, other.topic, other.topic, other.topic}, write},
+		{"connector: a write with Eventual", nil, writeWith(sqlcache.Eventual(b.Context()))},
+	}
+}
