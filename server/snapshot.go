@@ -11,6 +11,7 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/internal/command"
+	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/internal/holders"
 	"github.com/leasecache/leasecache/server/internal/hotkeys"
 	"github.com/leasecache/leasecache/server/internal/stats"
@@ -175,6 +176,9 @@ func (s *Server) Inspect(key []byte) (v owner.KeyView, now int64, err error) {
 
 // LateHolders returns the clients that often delay writers, the worst first.
 func (s *Server) LateHolders() []holders.View { return s.owner.Holders().OftenLate() }
+
+// OriginOfHolder returns who holds copies.
+func OriginOfHolder(v holders.View) Origin { return Origin(forward.DecodeOrigin(v.Origin)) }
 
 // Context returns a context that ends when the server stops.
 func (s *Server) Context() context.Context { return s.ctx }

@@ -9,7 +9,6 @@ import (
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin/api"
-	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/internal/holders"
 	"github.com/leasecache/leasecache/server/owner"
 )
@@ -76,7 +75,7 @@ func holdersJSON(views []holders.View) (list []api.Holder) {
 	for _, v := range views {
 		list = append(list, api.Holder{
 			Name:    api.NameOf([]byte(v.Name)),
-			Client:  clientOf(server.Origin(forward.DecodeOrigin(v.Origin))),
+			Client:  clientOf(server.OriginOfHolder(v)),
 			IdleMS:  v.Idle.Milliseconds(),
 			LateMS:  v.Debt.Milliseconds(),
 			Demoted: v.Demoted,

@@ -22,7 +22,7 @@ byte count, next, nextScope, last, owed, passed, failures;
 bool finished[MOST + 1], failed[MOST + 1];
 byte open[2];                   /* the barrier of each writer's open rows */
 
-inline request(scope) { when(next == 0, count++; next = count); nextScope = nextScope | scope | ROWS }
+inline request(more) { when(next == 0, count++; next = count); nextScope = nextScope | more | ROWS }
 
 active [2] proctype Writer() {
 	byte change = (_pid == 0 -> ROWS : CATALOG), own;
@@ -46,7 +46,7 @@ active [2] proctype Sender() {  /* Queue.run */
 		failed[own] = !ok || failed[before] && rule(FailTogether); finished[own] = true;
 		when(last == own, last = 0);
 		if
-		:: failed[own] -> request((rule(KeepScope) -> scope : ROWS))
+		:: failed[own] -> when(without(KeepScope), scope = ROWS); request(scope)
 		:: else -> passed = own
 		fi;
 		own = 0; scope = 0; before = 0; ok = false

@@ -1,13 +1,15 @@
 package track
 
 import (
+	"slices"
+
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, database, catalog, announced, further, nonce, text string, result int64, d *derivation, m deps.Part, p probed) {
+func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, database, catalog, announced, further, nonce, text string, result int64, d *derivation, replies []deps.Part, w *wait, p probed) {
 	mutant.New("Q1: a value lacks its markers").In((*Load).add).Skip(func() { l.recorder.AddMarker(&markers[i]) }).
 		Args("-test.run=Q1_")
 	mutant.New("Q11: a value lacks the markers that a probe has found").In((*Load).probe).Replace(l.add(markers), l.add(markers[:0])).
@@ -33,7 +35,7 @@ func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, d
 		Args("-test.run=Q15_")
 	mutant.New("Q16: a pool takes hits before its database is known").In((*DB).Owns).Always(db.identity.Load() != nil).
 		Args("-test.run=Q16_")
-	mutant.New("Q7: Wait does not wait for the reply").In((*wait).look).Always(m.Err == nil).
+	mutant.New("Q7: Wait does not wait for the reply").In((*wait).look).Replace(slices.IndexFunc(replies, w.isReply), len(replies)-1).
 		Args("-test.run=Q7_|Q9_Names")
 }
 
