@@ -62,9 +62,15 @@ func TestSchedule_Q35_TruncateKeepsOtherTables(t *testing.T) {
 					require.Regexp(t, step[1], statement, step[0])
 				}
 			}
-			for _, change := range []string{"GRANT SELECT ON private TO PUBLIC", "ALTER TABLE private RENAME TO secret"} {
-				w.Exec("TRUNCATE private; " + change)
-				require.Equal(t, cachedStatements, c.loaded(change))
+			for _, change := range []string{
+				"GRANT SELECT ON place TO PUBLIC",
+				"ALTER TABLE room RENAME TO hall",
+				"ALTER TABLE visit ENABLE ROW LEVEL SECURITY; ALTER TABLE visit DISABLE ROW LEVEL SECURITY", // it has no markers
+				"ALTER TABLE other.fee INHERIT author; ALTER TABLE other.fee NO INHERIT author",             // guards must now look for children
+				"CREATE RULE locks AS ON DELETE TO book DO ALSO SELECT pg_advisory_xact_lock(1)",
+			} {
+				w.Exec("TRUNCATE place; " + change)
+				require.Equal(t, cachedStatements, c.loaded(change), change)
 			}
 		})
 	}
@@ -102,4 +108,20 @@ func TestSchedule_Q36_InstallAddsATable(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestConnectorKeepsHittingThroughAnInstall(t *testing.T) {
+	w := smallWorld(t).Start()
+	w.Exec("CREATE TABLE medal (id int PRIMARY KEY); INSERT INTO medal VALUES (1)")
+	p := newInstance(t, w, innerOf(t, "pgx", w.Server.DSN("postgres")), time.Minute)
+	const medal = "SELECT id FROM medal"
+	p.awaitHit("Ann", authorOfBook, 1)
+	for range 20 {
+		require.False(t, p.isHit(t.Context(), "1", medal))
+		time.Sleep(10 * time.Millisecond)
+	}
+	out, err := w.Follow("install")
+	require.NoError(t, err, out)
+	p.awaitHit("1", medal)
+	require.True(t, p.isHit(t.Context(), "Ann", authorOfBook, 1))
 }

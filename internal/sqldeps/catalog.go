@@ -82,10 +82,12 @@ var SchemaVersion = schemaVersion("", "xmin::text", publicationComment)
 // Meaning returns an expression like SchemaVersion that stays as it is if a table only gets new files, as by TRUNCATE, or its
 // first trigger. It also lacks the publication's comment. members is an array with the oids of the rows of
 // pg_publication_rel that count, or NULL for all. So it can tell that a change has done no more than add tables.
+//
+// A partitioned table counts with its version, because it may have no markers to flush for a change that was undone.
 func Meaning(members string) string {
-	const definition = `CASE WHEN relkind NOT IN ('r', 'p') THEN xmin::text ELSE (SELECT (to_jsonb(t) - '{relfilenode, reltoastrelid,
-		relpages, reltuples, relallvisible, relallfrozen, relfrozenxid, relminmxid, relhastriggers, relhasindex, relhasrules,
-		relhassubclass}'::text[])::text FROM pg_class t WHERE t.oid = relations.oid) END`
+	const definition = `CASE WHEN relkind <> 'r' THEN xmin::text ELSE (SELECT (to_jsonb(t) - '{relfilenode, reltoastrelid,
+		relpages, reltuples, relallvisible, relallfrozen, relfrozenxid, relminmxid, relhastriggers,
+		relhasindex}'::text[])::text FROM pg_class t WHERE t.oid = relations.oid) END`
 	return schemaVersion(" AND coalesce(oid = ANY ("+members+"::oid[]), true)", definition, "''")
 }
 

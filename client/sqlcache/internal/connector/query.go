@@ -98,7 +98,7 @@ func (q *query) admit(ctx context.Context) client.MissCause {
 // examine returns the session in which the statement can be cached now, or why there is none.
 func (q *query) examine(ctx context.Context) (session string, _ client.MissCause) {
 	k, s := q.conn.connector, q.statement
-	nonce := k.tracked.Nonce()
+	lineage := k.tracked.Lineage()
 	switch {
 	case q.conn.state != sqldeps.Idle:
 		return "", client.MissTransaction
@@ -110,12 +110,12 @@ func (q *query) examine(ctx context.Context) (session string, _ client.MissCause
 	case s.unscannable.Load():
 		s.kind.payoff.Advise(adviceType)
 		return "", client.MissRefused
-	case nonce == "":
+	case lineage == "":
 		return "", client.MissUnavailable
 	case k.barriers.IsBehind():
 		return "", client.MissUnconfirmed
 	}
-	seen := s.sightingsUnder(nonce)
+	seen := s.sightingsUnder(lineage)
 	if !k.statements.isRipe(seen) {
 		return "", client.MissNew
 	}

@@ -45,7 +45,7 @@ type kind struct {
 	warned    atomic.Bool
 }
 
-// sightings counts the uses of a query under one announcement, until it is derived.
+// sightings counts the uses of a query in one lineage of announcements, until it is derived.
 type sightings struct {
 	track.Examined
 	count   atomic.Int32
@@ -111,10 +111,10 @@ func (all *statements) kindOf(t *sqldeps.Text) *kind {
 	return k
 }
 
-func (s *statement) sightingsUnder(nonce string) *sightings {
+func (s *statement) sightingsUnder(lineage string) *sightings {
 	seen := s.sightings.Load()
-	if seen == nil || seen.Nonce != nonce {
-		seen = &sightings{Examined: track.NewExamined(nonce, s.plain)}
+	if seen == nil || seen.Lineage != lineage {
+		seen = &sightings{Examined: track.NewExamined(lineage, s.plain)}
 		s.sightings.Store(seen)
 	}
 	return seen

@@ -23,8 +23,10 @@ type announcement struct {
 	*findings
 }
 
-// findings last as long as the nonce of their announcement.
+// findings last as long as the cached values: through all announcements that continue one another.
 type findings struct {
+	lineage string // the first nonce among those
+
 	otherPath, mixedPaths atomic.Bool // see failedCheck
 	guardFailed           atomic.Bool // so statements run in transactions, which a proxy sends to the primary, and which tell what is wrong
 }
@@ -48,7 +50,8 @@ func (db *DB) adopt(m *deps.Part) (*announcement, error) {
 	}
 	a := &announcement{stored: m.Data, digest: parts.DigestOf(m.Flags, m.Data), findings: new(findings)}
 	if m.Err == nil && json.Unmarshal(m.Data, &a.Announcement) == nil && a.Nonce != "" && a.BoundMS > 0 {
-		if known != nil && known.Nonce == a.Nonce {
+		a.lineage = a.Nonce
+		if known != nil && (known.Nonce == a.Nonce || a.Continues(known.digest)) {
 			a.findings = known.findings
 		}
 		if !db.found.CompareAndSwap(known, a) {

@@ -33,11 +33,28 @@ type look struct {
 	ended     atomic.Pointer[time.Time]
 }
 
-// Nonce returns the nonce of the last announcement, or "" if the last look has found none. It starts the next look when that is due.
-func (c *Connector) Nonce() (nonce string) {
-	pause := searchEvery
-	if a := c.last.Load(); a != nil {
-		nonce, pause = a.Nonce, lookEvery
+// Nonce returns the nonce of the last announcement, or "" if the last look has found none.
+func (c *Connector) Nonce() string {
+	if a := c.recent(); a != nil {
+		return a.Nonce
+	}
+	return ""
+}
+
+// Lineage is like Nonce, but stays the same if further tables are followed.
+func (c *Connector) Lineage() string {
+	if a := c.recent(); a != nil {
+		return a.lineage
+	}
+	return ""
+}
+
+// recent returns the last announcement, or nil. It starts the next look when that is due.
+func (c *Connector) recent() *announcement {
+	a := c.last.Load()
+	pause := lookEvery
+	if a == nil {
+		pause = searchEvery
 	}
 	last := c.look.Load()
 	if last == nil {
@@ -45,7 +62,7 @@ func (c *Connector) Nonce() (nonce string) {
 	} else if ended := last.ended.Load(); ended != nil && time.Since(*ended) > pause {
 		c.startLook(last, time.Since(*ended) > 2*lookEvery)
 	}
-	return nonce
+	return a
 }
 
 func (c *Connector) startLook(last *look, afterIdle bool) {
@@ -63,7 +80,7 @@ func (c *Connector) startLook(last *look, afterIdle bool) {
 
 // CatchUp reports whether Nonce is recent. After an idle time, it waits for a new look until that is as old as patience.
 func (c *Connector) CatchUp(ctx context.Context, patience time.Duration) bool {
-	c.Nonce()
+	c.recent()
 	l := c.look.Load()
 	if !l.afterIdle || l.ended.Load() != nil {
 		return true
@@ -83,18 +100,18 @@ type Accepted struct {
 	Session string
 }
 
-// Examined is a statement under one announcement.
-type Examined struct{ Nonce, text, key string }
+// Examined is a statement in one lineage.
+type Examined struct{ Lineage, text, key string }
 
 // NewExamined computes the digest of a text, so that Examine need not.
-func NewExamined(nonce, text string) Examined {
-	return Examined{nonce, text, derivationKey(nonce, text)}
+func NewExamined(lineage, text string) Examined {
+	return Examined{lineage, text, derivationKey(lineage, text)}
 }
 
 // Examine starts the derivation of a statement, or returns its result. Both results are zero while it is under way.
 func (c *Connector) Examine(ctx context.Context, e Examined) (Accepted, error) {
 	a := c.last.Load()
-	if a == nil || a.Nonce != e.Nonce {
+	if a == nil || a.lineage != e.Lineage {
 		return Accepted{}, nil
 	}
 	if d := c.derivations.known(e.key); d != nil && d.statement != nil && !c.disowns(a) {

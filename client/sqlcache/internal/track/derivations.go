@@ -13,7 +13,7 @@ import (
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
-// derivation has what a statement depends on, or why it is refused. It counts only under the announcement that it was made for:
+// derivation has what a statement depends on, or why it is refused. It counts only in the lineage of its announcement:
 //
 //	1: a view reads the table a. 2: it is replaced by one that reads b. 3: its statement still depends on a. 4: b changes.
 type derivation struct {
@@ -47,14 +47,14 @@ func textDigest(text string) string {
 	return string(sum[:])
 }
 
-func derivationKey(nonce, text string) string { return nonce + textDigest(text) }
+func derivationKey(lineage, text string) string { return lineage + textDigest(text) }
 
 // accepted returns nil unless a statement was derived under an announcement, and not refused.
 func (db *DB) accepted(a *announcement, text string) *derivation {
 	if a == nil || db.disowns(a) {
 		return nil
 	}
-	if d := db.derivations.known(derivationKey(a.Nonce, text)); d != nil && d.statement != nil {
+	if d := db.derivations.known(derivationKey(a.lineage, text)); d != nil && d.statement != nil {
 		return d
 	}
 	return nil
@@ -67,7 +67,11 @@ func (db *DB) derive(ctx context.Context, a *announcement, text string, patience
 			return nil, err
 		}
 	}
-	d, err := db.derivations.get(ctx, derivationKey(a.Nonce, text), patience, func(ctx context.Context) (*derivation, error) {
+	key := derivationKey(a.lineage, text)
+	if d := db.derivations.known(key); d != nil && d.refusal != nil && d.under.Nonce != a.Nonce {
+		db.derivations.forget(key) // its tables may be followed now
+	}
+	d, err := db.derivations.get(ctx, key, patience, func(ctx context.Context) (*derivation, error) {
 		return db.ask(ctx, a, text)
 	})
 	if errors.Is(err, errOtherCatalog) {
@@ -94,7 +98,7 @@ func (db *DB) ask(ctx context.Context, a *announcement, text string) (*derivatio
 	if db.found.Load().Nonce != a.Nonce { // while the job waited for its turn
 		return nil, errSettling
 	}
-	d := &derivation{key: derivationKey(a.Nonce, text), made: time.Now(), under: a, repeated: a.otherPath.Load()}
+	d := &derivation{key: derivationKey(a.lineage, text), made: time.Now(), under: a, repeated: a.otherPath.Load()}
 	tx, _, err := db.pool.begin(ctx, ownSettings+"; SET LOCAL statement_timeout = '10s'") // the program's may be too short for any derivation
 	if err != nil {
 		return nil, err

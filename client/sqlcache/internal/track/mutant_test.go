@@ -9,7 +9,7 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, database, catalog, announced, further, nonce, text string, result int64, d *derivation, replies []deps.Part, w *wait, p probed) {
+func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, database, catalog, announced, further, lineage, text string, result int64, d *derivation, replies []deps.Part, w *wait, p probed) {
 	mutant.New("Q1: a value lacks its markers").In((*Load).add).Skip(func() { l.recorder.AddMarker(&markers[i]) }).
 		Args("-test.run=Q1_")
 	mutant.New("Q11: a value lacks the markers that a probe has found").In((*Load).probe).Replace(l.add(markers), l.add(markers[:0])).
@@ -21,7 +21,7 @@ func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, d
 		Args("-test.run=Q4_")
 	mutant.New("Q5: the announcement counts for any database").In((*DB).identify).Never(database != a.Database).
 		Args("-test.run=Q5_")
-	mutant.New("Q6: a derivation outlives its catalog").In(derivationKey).Replace(nonce+textDigest(text), textDigest(text)).
+	mutant.New("Q6: a derivation outlives its catalog").In(derivationKey).Replace(lineage+textDigest(text), textDigest(text)).
 		Args("-test.run=Q6_Differential/installed")
 	mutant.New("Q6: a statement is derived from a catalog that the follower has not seen").In((*DB).ask).Never(catalog != announced).
 		Args("-test.run=Q5_")
