@@ -11,7 +11,7 @@ import (
 // Rights is a set of rights.
 type Rights uint8
 
-// The rights. docs/operate/access.md lists the commands of each.
+// The rights. DESIGN.md lists the commands of each.
 const (
 	Read Rights = 1 << iota
 	Write

@@ -42,7 +42,7 @@ func (s *Server) flush(r *http.Request) (any, error) {
 	}
 	if s.cluster == nil {
 		return nil, httpError{http.StatusConflict, "this node stores nothing on disk, so it cannot record doubts: " +
-			"stop it, start it with another --cluster-id, and retire the old id in the fence table (docs/operate/recovery.md, \"Start a new cluster\")"}
+			"stop it, start it with another --cluster-id, and retire the old id in the fence table (docs/runbook.md, \"Start a new cluster\")"}
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), time.Duration(req.WaitMS)*time.Millisecond)
 	defer cancel()

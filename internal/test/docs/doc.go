@@ -1,3 +1,3 @@
-// Package docs compares pages with the code: it runs the programs in docs/guide.md and docs/client/migrating.md, and checks
+// Package docs compares pages with the code: it runs the programs in docs/guide.md and docs/client/README.md, and checks
 // that the tests in docs/design/schedules.md exist.
 package docs

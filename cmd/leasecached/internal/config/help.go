@@ -9,7 +9,7 @@ const helpHead = `leasecached runs one node of a Leasecache cluster. Without fla
 one-node cluster on loopback.
 
 Usage: leasecached [flags]
-       leasecached memcached [memcached's flags]   replaces memcached: docs/operate/standin.md
+       leasecached memcached [memcached's flags]   see docs/reference/compatibility.md
 
 Each flag can also be set as an environment variable (LEASECACHED_DATA_DIR for --data-dir)
 or as a key (data-dir) in the file that --config names. Flags take precedence over the

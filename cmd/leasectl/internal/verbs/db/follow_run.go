@@ -35,7 +35,7 @@ func newFollowRun(o *cli.Options) *cobra.Command {
 		Use:   "run",
 		Short: "Keep running, and invalidate the keys of each change",
 		Long: `Keep running until SIGTERM or ctrl-C, and invalidate the keys of each changed row. On PostgreSQL, the user needs only the right
-REPLICATION. docs/operate/mysql.md lists the rights for MySQL and MariaDB.
+REPLICATION. docs/operate/follow.md lists the rights for MySQL and MariaDB.
 
 Several times a second, it tells the nodes that it is up to date. If that stops for --bound, they send the readers of the
 followed keys to the database. So run two followers in production, and list all nodes in --server.
