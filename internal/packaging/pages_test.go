@@ -36,7 +36,7 @@ func TestRewriteLinks(t *testing.T) {
 		{"docs/design/architecture.md", "[a](../../lease/DESIGN.md#b)", "[a](" + repository + "/blob/main/lease/DESIGN.md#b)"},
 		{"docs/guide.md", "[a](examples)", "[a](" + repository + "/blob/main/docs/examples)"},
 		{"docs/reference/benchmarks.md", "![a](benchmarks/b.svg)", "![a](" + repository + "/raw/main/docs/reference/benchmarks/b.svg)"},
-		{"docs/operate/settings.md", "[a](../../SECURITY.md)", "[a](../SECURITY.md)"},
+		{"docs/operate/cluster.md", "[a](../../SECURITY.md)", "[a](../SECURITY.md)"},
 		{"SECURITY.md", "[a](docs/operate/tls.md)", "[a](operate/tls.md)"},
 		{"docs/guide.md", "[a](https://example.com/b) [a](#b) New[int](c)", "[a](https://example.com/b) [a](#b) New[int](c)"},
 	} {
