@@ -18,12 +18,14 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence"
 )
 
-// TestPageShowsTheTestedPrograms checks that each program of docs/client/caches.md is a part of
+// TestPageShowsTheTestedPrograms checks that each typed cache of docs/client/README.md is a part of
 // TestProgramsOfTheDocumentation, and that it stays short.
 func TestPageShowsTheTestedPrograms(t *testing.T) {
-	page, err := os.ReadFile("../../docs/client/caches.md")
+	page, err := os.ReadFile("../../docs/client/README.md")
 	require.NoError(t, err)
-	programs := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(page), -1)
+	_, section, _ := strings.Cut(string(page), "\n## Typed caches\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	programs := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(section, -1)
 	tested, err := os.ReadFile("docs_test.go")
 	require.NoError(t, err)
 	maxLines := []int{6, 5, 3, 1, 8} // a struct, a list, a write by tag, a write by keys, a batch

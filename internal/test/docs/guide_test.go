@@ -39,7 +39,7 @@ import (
 )
 `
 
-// TestProgramsOfTheGuide compiles all Go code of docs/guide.md and the Leasecache code of docs/client/migrating.md, and runs
+// TestProgramsOfTheGuide compiles all Go code of docs/guide.md and the migrated code of docs/client/README.md, and runs
 // the tests in testdata with it. Without -short, the guide's code also runs on PostgreSQL.
 func TestProgramsOfTheGuide(t *testing.T) {
 	process.NeedsTime(t)
@@ -140,7 +140,8 @@ func TestConnectorOfTheGuide(t *testing.T) {
 // codeAfterMigration returns a file with the Leasecache code of each library. The functions all have the same name, so each
 // becomes a method of a type that is named after its library.
 func codeAfterMigration(t *testing.T) string {
-	blocks := codeBlocks(t, "client/migrating.md", "go")
+	_, section, _ := strings.Cut(readPage(t, "client/README.md"), "\n## Coming from another library\n")
+	blocks := blocksIn(section, "go")
 	libraries := []string{"gomemcache", "redisCache", "rueidisaside", "rockscache"}
 	require.Len(t, blocks, 2*len(libraries), "for each library, the code before and after")
 	file := afterHeader
@@ -162,10 +163,18 @@ func startPostgres(t *testing.T, settings ...string) string {
 }
 
 // codeBlocks returns the code blocks in a language from a page below docs.
-func codeBlocks(t *testing.T, page, language string) (blocks []string) {
+func codeBlocks(t *testing.T, page, language string) []string {
+	return blocksIn(readPage(t, page), language)
+}
+
+func readPage(t *testing.T, page string) string {
 	text, err := os.ReadFile("../../../docs/" + page)
 	require.NoError(t, err)
-	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+	return string(text)
+}
+
+func blocksIn(text, language string) (blocks []string) {
+	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(text, -1) {
 		blocks = append(blocks, match[1])
 	}
 	return blocks
