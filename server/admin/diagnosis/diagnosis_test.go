@@ -375,7 +375,7 @@ func TestCommandsReachTheExaminedCluster(t *testing.T) {
 }
 
 func TestEveryCheckIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/operate/dashboard.md")
+	page, err := os.ReadFile("../../../docs/operate/leasectl.md")
 	require.NoError(t, err)
 	for _, c := range checks {
 		require.Contains(t, string(page), "\n| `"+c.name+"` |")
