@@ -15,7 +15,12 @@ func TestCommandsOfTheRunbookExist(t *testing.T) {
 	require.NoError(t, err)
 	manual, err := os.ReadFile("../../docs/operate/leasectl.md")
 	require.NoError(t, err)
-	page = append(page, manual...)
+	production, err := os.ReadFile("../../docs/install/production.md")
+	require.NoError(t, err)
+	_, checklist, found := strings.Cut(string(production), "\n## Before production\n")
+	require.True(t, found)
+	_, commands, _ := strings.Cut(string(manual), "\n") // the title is no command
+	page = append(page, commands+checklist...)
 	lines := regexp.MustCompile("leasectl [^`#\n]+").FindAllString(strings.ReplaceAll(string(page), "PEAK", "1"), -1)
 	require.NotEmpty(t, lines)
 	for _, line := range lines {
