@@ -12,7 +12,8 @@ import (
 func TestBinaryAndSystemd(t *testing.T) {
 	t.Parallel()
 	m := boot(t, []string{"cache1"})[0]
-	page := openPage(t, "install/binary.md")
+	page := openPage(t, "install/README.md",
+		"Load the image", "Certificates", "Run a node", "The first user", "Renew the certificates", "Remove the container")
 	require.Contains(t, m.run(page("Install")), "leasecached v"+version(t)+" ")
 	m.run(page("Try it"))
 	checkManuals(t, m)

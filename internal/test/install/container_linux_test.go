@@ -9,7 +9,8 @@ import (
 func TestContainer(t *testing.T) {
 	t.Parallel()
 	m := boot(t, []string{"cache1"})[0]
-	page := openPage(t, "install/container.md")
+	page := openPage(t, "install/README.md",
+		"Install", "Try it", "Run it as a service", "Remove", "Change a setting", "Change the unit", "Forbid io_uring")
 	m.run(page("Load the image"))
 	require.Contains(t, m.run("sudo docker run --rm --network none localhost/leasecache --version"), version(t))
 	shop := m.addUser(page("Certificates") + page("Run a node") + page("The first user"))
@@ -23,7 +24,7 @@ func TestContainer(t *testing.T) {
 
 	m.run("ln -s /mnt new\n" + upgrade(t, "Container") + page("Run a node"))
 	shop.reads(m, "cache1")
-	m.run(page("Remove"))
+	m.run(page("Remove the container"))
 
 	// The archive is valid in both of its formats.
 	m.run("for format in oci docker; do sudo podman pull -q $format-archive:$(ls leasecache_*_image_$(dpkg --print-architecture).tar); done")
