@@ -12,20 +12,21 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-var update = flag.Bool("update", false, "write the lists of differences into their pages")
+var update = flag.Bool("update", false, "write the lists of differences into their page")
 
-// TestCompatibilityPage keeps the lists of differences in the pages equal to the tables of this package.
+// TestCompatibilityPage keeps the lists of differences in the manual equal to the tables of this package.
 func TestCompatibilityPage(t *testing.T) {
-	for _, list := range []struct{ file, mark, text string }{
-		{"differences.md", "deliberate", Sections(Deliberate, "memcached 1.6.45", "leasecached")},
-		{"memcached-versions.md", "versions", Sections(Versions, "memcached 1.6.18", "memcached 1.6.45")},
+	const file = "../../../docs/reference/compatibility.md"
+	for _, list := range []struct{ mark, text string }{
+		{"deliberate", markdownTable(Deliberate, "memcached 1.6.45", "leasecached")},
+		{"versions", markdownTable(Versions, "memcached 1.6.18", "memcached 1.6.45")},
 	} {
 		t.Run(list.mark, func(t *testing.T) {
-			was, err := os.ReadFile(list.file)
+			was, err := os.ReadFile(file)
 			require.NoError(t, err)
 			page := between(t, string(was), list.mark, list.text)
 			if *update {
-				require.NoError(t, os.WriteFile(list.file, []byte(page), 0o644))
+				require.NoError(t, os.WriteFile(file, []byte(page), 0o644))
 				return
 			}
 			require.Equal(t, page, string(was), "run: go test ./internal/test/difftest -run TestCompatibilityPage -update")

@@ -107,9 +107,9 @@ func expect(expected []Difference, f *Finding) *Difference {
 	return &expected[i]
 }
 
-// Sections formats differences as Markdown: for each a heading, the explanation, and a table with the example.
-func Sections(differences []Difference, ref, ours string) string {
-	var sections []string
+// markdownTable gives each difference a row, with its explanation and its example.
+func markdownTable(differences []Difference, ref, ours string) string {
+	rows := []string{fmt.Sprintf("| subject | difference | requests | %s | %s |\n|---|---|---|---|---|\n", ref, ours)}
 	replied := func(text string) string {
 		switch text {
 		case "":
@@ -128,10 +128,9 @@ func Sections(differences []Difference, ref, ours string) string {
 			sent += s.text()
 		}
 		requests := code(strings.TrimSuffix(strings.ReplaceAll(sent, "\r\n", "\n"), "\n"))
-		sections = append(sections, fmt.Sprintf("### %s\n\n%s\n\n| requests | %s | %s |\n|---|---|---|\n| %s | %s | %s |\n",
-			d.Name, d.Why, ref, ours, requests, replied(d.Ref), replied(d.Ours)))
+		rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s | %s |\n", d.Name, d.Why, requests, replied(d.Ref), replied(d.Ours)))
 	}
-	return strings.Join(sections, "\n")
+	return strings.Join(rows, "")
 }
 
 var (
