@@ -90,6 +90,7 @@ func TestSchedule_Q34_Eventual(t *testing.T) {
 		{name: "a lock", run: exec(stamp + " WHERE id = (SELECT id FROM stamp FOR UPDATE SKIP LOCKED)"), barrier: true},
 		{name: "a failed statement", run: exec("INSERT INTO stamp VALUES (1)"), barrier: true, fails: true},
 		{name: "a failed commit", run: transaction("INSERT INTO stamp VALUES (2, 1)", eventual), barrier: true, fails: true},
+		{name: "a setting", run: exec("UPDATE pg_settings SET setting = 'stamps' WHERE name = 'application_name'"), barrier: true},
 		{name: "DDL", run: exec("ALTER TABLE stamp ADD note text"), barrier: true},
 	} {
 		p.awaitHit("Ann", authorOfBook, 1)

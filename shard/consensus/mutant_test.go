@@ -19,7 +19,7 @@ func _(a *agent, m *move, j shardTask, now control.Reading) {
 	mutant.New("a move is agreed on before all has arrived, and the receiver opens the shard").
 		With("R6: a shard is served without its transfer").
 		Args("-faults=drained").
-		In((*agent).closeGate).
+		In((*agent).handleReply).
 		After(func() { m.enter(sending, now.Mono) }, func() { m.enter(delivered, now.Mono) })
 	mutant.New("a shard is opened again at an epoch that is spent").
 		Args("-faults=no memory,killed,healed").

@@ -20,7 +20,7 @@ func _(t *Table, h *holder, k *Keys, w wait, q Request, s *scope, begins func(st
 	mutant.New("K19: a new holder keeps its copies").In((*Table).admit).Skip(h.restart)
 	mutant.New("K19: copies outlive their rights").In((*Table).Poll).Never(h.users != q.Users)
 	mutant.New("K19: copies outlive their proof").In((*Table).grantLease).Skip(h.restart)
-	mutant.New("K19: a prefix stays excluded").In((*scope).add).Replace(slices.DeleteFunc(s.excluded, begins), s.excluded)
+	mutant.New("K19: a prefix stays excluded").In((*scope).add).Skip(func() { s.excluded = slices.DeleteFunc(s.excluded, begins) })
 	mutant.New("K19: further notices are dropped").In((*holder).notify).Skip(h.restart)
 	mutant.New("K2: a full table forgets keys").In((*Table).makeRoom).Before(t.recall, func() { clear(k.entries.first) })
 	mutant.New("K20: any user may act for a holder").In((*Table).find).Replace(h.Identity != id, h.ID != id.ID)

@@ -9,7 +9,7 @@ import (
 func _(c *conn, q *query, t *tx, k *connector, s *statement, r *watchedRows, effects sqldeps.Effects, err error) {
 	mutant.New("Q33: open rows owe nothing").In((*watchedRows).readAhead).Skip(r.liftDebt).Args("-test.run=Q33_")
 	mutant.New("Q33: Close lifts the debt of a lock").In((*watchedRows).readAhead).Never(grantsLock(r.effects, r.found)).Args("-test.run=Q33_")
-	mutant.New("Q34: Eventual covers DDL").In((*conn).ran).Always(effects&^sqldeps.LocksRows == sqldeps.WritesRows).Args("-test.run=Q34_")
+	mutant.New("Q34: Eventual covers more than rows").In((*conn).ran).Always(effects&^sqldeps.LocksRows == sqldeps.WritesRows).Args("-test.run=Q34_")
 	mutant.New("Q34: Eventual covers a failed commit").In((*conn).settle).Never(c.eventual && err != nil).Args("-test.run=Q34_")
 	mutant.New("Q24: a lock needs no barrier").In((*conn).ran).Skip(c.gotLock).Args("-test.run=Q24_")
 	mutant.New("Q26: any wrapper is transparent").In((*query).examine).Never(q.conn.opaque).Args("-test.run=Q26_")
