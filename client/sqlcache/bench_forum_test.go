@@ -76,12 +76,14 @@ func page(writeEvery int) forumRequest {
 func BenchmarkForum(b *testing.B) {
 	sites := []*site{newSite(b), newSite(b).withCache()}
 	usual := traffic{callers: 8, pause: 20 * time.Millisecond}
-	rush := traffic{callers: 16}
+	cold := usual
+	cold.cold = true
 	for _, c := range []struct {
 		name, driver string
 		request      forumRequest
 		traffic      traffic
 	}{
+		{"a page, 1 in 100 writes, cold start", "pgx", page(100), cold},
 		{"a row by its key", "pgx", (*forum).topic, usual},
 		{"a join of 20 rows", "pgx", (*forum).posts, usual},
 		{"a report over 10,000 rows", "pgx", (*forum).ranking, usual},
@@ -97,7 +99,9 @@ func BenchmarkForum(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			for _, s := range sites {
 				s.instances = []*forum{s.newForum(b, c.driver), s.newForum(b, c.driver)}
-				s.serve(b, c.request, rush, 2*time.Second, new(siteTotals))
+				if !c.traffic.cold {
+					s.warmUp(b, c.request)
+				}
 			}
 			var sums [2]siteTotals
 			for b.Loop() {

@@ -83,6 +83,20 @@ func ownTicks(b *testing.B, pid int) int {
 type traffic struct {
 	callers int
 	pause   time.Duration // the mean before each request
+	cold    bool          // without warming up
+}
+
+var rush = traffic{callers: 16}
+
+// warmUp lets each instance see each topic several times. The bare driver only needs its connections.
+func (s *site) warmUp(b *testing.B, request forumRequest) {
+	var sum siteTotals
+	for range 6 {
+		s.serve(b, request, rush, time.Second, &sum)
+		if s.nodes == nil || len(sum.times) >= 10_000 {
+			return
+		}
+	}
 }
 
 // serve adds a round to sum. Meanwhile another program likes ten posts a second, without the connector.

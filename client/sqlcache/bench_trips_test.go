@@ -106,7 +106,8 @@ func typedOperations(b *testing.B, s *site) []operation {
 		{"GetMany: ten such misses, without a batch loader", nil, getTen},
 		{"Invalidate", []step{get(plain)}, invalidate},
 		{"Invalidate of a copied key", []step{near, near, near}, invalidate},
-		{"Update with one statement", []step{get(fenced)}, update},
+		{"Update: the first in a quiet shard", []step{get(fenced)}, update},
+		{"Update with one statement", []step{update, get(fenced)}, update},
 	}
 }
 
