@@ -13,7 +13,7 @@ export GORACE ?= clear_shadow_mmap_threshold=1073741824 atexit_sleep_ms=0
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test test-cached test-uncached test-all mutants models race race-build transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench microbench microdiff microbase lint lint-workflows vulncheck apidiff short-fuzz demos newest newest-build check package manifests cleanroot installs
+.PHONY: help build run demo cluster test test-cached test-uncached test-all mutants models race race-build transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench microbench microdiff microbase lint lint-workflows vulncheck apidiff short-fuzz demos newest newest-build check package manifests cleanroot installs
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -97,6 +97,17 @@ DISTANT = $(if $(RTT),$(GO) run ./internal/test/distant $(RTT))
 BENCH     ?= full
 bench: ## measure beside memcached and Valkey or Redis, into docs/reference/benchmarks.md; BENCH=quick takes only minutes, and so does RTT=1ms, which delays packets
 	$(DISTANT) $(GO) run ./internal/test/bench -mode $(if $(RTT),quick,$(BENCH))
+
+RESULTS   := docs/reference/benchmarks
+netbench: ## as root: measure the connector, round trips and copies with delayed packets, into docs/reference/benchmarks.md
+	$(GO) build -o $(BIN)/ ./internal/test/distant
+	$(GO) -C internal/test/bench/clients mod download # the benchmarks cannot reach the network
+	$(GO) mod download
+	$(BIN)/distant 0.3ms $(GOTEST) ./client/sqlcache -run - -bench Forum -benchtime 4x > $(RESULTS)/forum-0.3ms.txt
+	$(BIN)/distant 1ms $(GOTEST) ./client/sqlcache -run - -bench Forum -benchtime 4x > $(RESULTS)/forum-1ms.txt
+	$(BIN)/distant 10ms $(GOTEST) ./client/sqlcache -run - -bench Trips -benchtime 9x > $(RESULTS)/trips.txt
+	$(BIN)/distant 0.3ms $(GO) -C internal/test/bench/clients test -run - -bench Near > $(RESULTS)/near.txt
+	$(GO) run ./internal/test/bench -render
 
 # As many runs of each as benchstat wants, and short ones.
 MICRO     := $(GOTEST) -run '^$$' -bench . -benchmem -count 6 -benchtime 200ms ./protocol ./lease ./internal/storage/memory ./server ./server/internal/command

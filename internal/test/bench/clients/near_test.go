@@ -51,24 +51,21 @@ func BenchmarkNear(b *testing.B) {
 	ctx, dir := b.Context(), b.TempDir()
 	var servers sync.WaitGroup
 	b.Cleanup(servers.Wait)
-	start := func(program string, args ...string) string {
-		addr, _, err := startServer(ctx, &servers, program, args...)
-		return must(addr, err)
+	start := func(program string, args ...string) (addr string, pid int) {
+		addr, pid, err := startServer(ctx, &servers, program, args...)
+		return must(addr, err), pid
 	}
-	node := start(must(buildLeasecached(ctx, dir)), "--listen", "127.0.0.1:$PORT", "--admin", "none", "--cluster", "127.0.0.1:"+must(freePort()),
+	node, nodePID := start(must(buildLeasecached(ctx, dir)), "--listen", "127.0.0.1:$PORT", "--admin", "none", "--cluster", "127.0.0.1:"+must(freePort()),
 		"--data-dir", dir+"/data", "--log-level", "warn")
-	valkey := start("valkey-server", "--bind", "127.0.0.1", "--port", "$PORT", "--save", "", "--loglevel", "warning")
+	valkey, valkeyPID := start("valkey-server", "--bind", "127.0.0.1", "--port", "$PORT", "--save", "", "--loglevel", "warning")
 
-	var row, requests atomic.Int64
-	newProducts := func(observers ...client.Observer) *cache.Cache[int64, product] {
+	var row atomic.Int64
+	newProducts := func(b *testing.B) *cache.Cache[int64, product] {
 		c := must(client.New(client.Options{Addr: node, RequireCache: true, RequestTimeout: timeout}))
 		b.Cleanup(func() { _ = c.Close() })
-		for _, o := range observers {
-			c.Observe(o)
-		}
 		return cache.New(c, "product", func(context.Context, int64) (product, error) { return product{"pencil", row.Load()}, nil }, cache.Near())
 	}
-	reader, writer := newProducts(), newProducts()
+	reader, writer := newProducts(b), newProducts(b)
 	ours := nearLibrary{
 		name:  "leasecache",
 		read:  func() (int64, error) { p, err := reader.Get(ctx, 7); return p.Cents, err },
@@ -81,11 +78,12 @@ func BenchmarkNear(b *testing.B) {
 		name: "leasecache with references",
 		read: func() (int64, error) { _, err := offers.Get(ctx, 7); return 0, err },
 	}
-	for range 100 { // until the node serves, and the value is old enough for a copy
+	for range 100 { // until the node serves
 		_, _ = withReferences.read()
 		time.Sleep(30 * time.Millisecond)
 	}
-	for _, l := range append([]nearLibrary{ours, withReferences}, rueidisLibraries(b, valkey)...) {
+	theirs := rueidisLibraries(b, valkey)
+	for _, l := range append([]nearLibrary{ours, withReferences}, theirs...) {
 		if l.write != nil {
 			b.Run("after a write/"+l.name, l.countOldReads)
 		}
@@ -95,15 +93,53 @@ func BenchmarkNear(b *testing.B) {
 			})
 		}
 	}
-	var ten [10]*cache.Cache[int64, product]
-	for i := range ten {
-		ten[i] = newProducts(client.Observer{Request: func(context.Context, client.RequestEvent) { requests.Add(1) }})
-	}
-	b.Run("ten clients", func(b *testing.B) {
-		requests.Store(0)
-		inParallel(b, 8, func(i int) { must(ten[i%len(ten)].Get(ctx, 7)) })
-		b.ReportMetric(float64(requests.Load())/b.Elapsed().Seconds(), "requests/s")
+	b.Run("200 clients/leasecache", func(b *testing.B) {
+		ours.serveCrowd(b, nodePID, func() func() {
+			products := newProducts(b)
+			return func() { must(products.Get(ctx, 7)) }
+		})
 	})
+	b.Run("200 clients/rueidis", func(b *testing.B) {
+		theirs[0].serveCrowd(b, valkeyPID, func() func() {
+			c := must(rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{valkey}}))
+			b.Cleanup(c.Close)
+			return func() { must(c.DoCache(ctx, c.B().Get().Key("product:7").Cache(), time.Hour).AsBytes()) }
+		})
+	})
+}
+
+// serveCrowd lets 200 clients read the product every 20 ms. It measures the server without writes, and then a write.
+func (l nearLibrary) serveCrowd(b *testing.B, server int, newReader func() (read func())) {
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	reading, stop := context.WithCancel(b.Context())
+	defer stop()
+	for range 200 {
+		read := newReader()
+		readers.Go(func() {
+			for reading.Err() == nil {
+				read()
+				time.Sleep(20 * time.Millisecond)
+			}
+		})
+		time.Sleep(5 * time.Millisecond)
+	}
+	time.Sleep(time.Second)
+	const length = 4 * time.Second
+	before := serverTime(server)
+	time.Sleep(length)
+	b.ReportMetric(100*(serverTime(server)-before).Seconds()/length.Seconds(), "%core")
+
+	const writes = 20
+	var took time.Duration
+	for cents := range int64(writes) {
+		began := time.Now()
+		must(0, l.write(cents))
+		took += time.Since(began)
+		time.Sleep(200 * time.Millisecond)
+	}
+	b.ReportMetric(took.Seconds()*1000/writes, "ms/write")
+	b.ReportMetric(0, "ns/op")
 }
 
 func rueidisLibraries(b *testing.B, addr string) []nearLibrary {
@@ -149,8 +185,10 @@ func (l nearLibrary) countOldReads(b *testing.B) {
 		if must(l.read()) != cents {
 			old++
 		}
-		time.Sleep(110 * time.Millisecond) // a younger value gets no copy
-		must(l.read())
+		for range 3 { // until it has a copy again
+			time.Sleep(5 * time.Millisecond)
+			must(l.read())
+		}
 	}
 	b.ReportMetric(100*float64(old)/writes, "%old")
 	b.ReportMetric(took.Seconds()*1000/writes, "ms/write")

@@ -8,7 +8,9 @@ import (
 // chartFile is the README's chart, beside the results.
 const chartFile = "headline.svg"
 
-// panel is one half of the chart.
+const conditions = "Shorter is better. Requests: three nodes, two instances, callers that pause, and another writer in the database, all on two cores."
+
+// panel is one part of the chart.
 type panel struct {
 	title, rival, ours string
 	pairs              []pair
@@ -20,18 +22,18 @@ type pair struct {
 	rival, ours float64
 }
 
-func queryPanel(forum goBenchmark) panel {
-	p := panel{title: "Time of a request", rival: "PostgreSQL alone", ours: "with Leasecache"}
-	for _, name := range []string{"a row by its key", "a report over 10,000 rows", "a page, 1 in 100 writes", "a write"} {
-		if bare, cached := bothWays(forum, name, "requests/s"); bare > 0 {
-			p.pairs = append(p.pairs, pair{name, 1e6 / bare, 1e6 / cached})
+func queryPanel(roundTrip string, forum goBenchmark) panel {
+	p := panel{title: "Time of a request, round trip of " + roundTrip, rival: "PostgreSQL alone", ours: "with Leasecache"}
+	for _, name := range []string{"a page, 1 in 100 writes", "a page, 1 in 20 writes", "a page, 1 in 2 writes", "a write"} {
+		if bare, cached := bothWays(forum, name, "mean-µs"); bare > 0 {
+			p.pairs = append(p.pairs, pair{name, bare, cached})
 		}
 	}
 	return p
 }
 
 func keyPanel(runs []*Run) panel {
-	p := panel{title: "Processor time for a key", ours: "leasecached"}
+	p := panel{title: "Processor time for a key, over loopback", ours: "leasecached"}
 	add := func(label, experiment, name string, size float64) {
 		r := runOf(runs, experiment)
 		if r == nil {
@@ -52,7 +54,7 @@ func keyPanel(runs []*Run) panel {
 
 // chart draws panels side by side. Each pair of bars has its own scale.
 func chart(panels ...panel) string {
-	const width, labels, longest, grey, blue = 420, 175, 165, "#a8b0b8", "#0969da"
+	const width, labels, longest, grey, blue = 315, 150, 95, "#a8b0b8", "#0969da"
 	var w writer
 	text := func(x, y int, attributes, s string) {
 		w.printf(`<text x="%d" y="%d"%s>%s</text>`+"\n", x, y, attributes, html.EscapeString(s))
@@ -61,11 +63,11 @@ func chart(panels ...panel) string {
 		w.printf(`<rect x="%d" y="%d" width="%d" height="11" fill="%s"/>`, x, y, length, colour)
 		text(x+length+5, y+10, "", label)
 	}
-	w.printf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="195" viewBox="0 0 %[1]d 195" font-family="sans-serif" font-size="12" fill="#1f2328">`+"\n", width*len(panels))
+	w.printf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="215" viewBox="0 0 %[1]d 215" font-family="sans-serif" font-size="12" fill="#1f2328">`+"\n", width*len(panels))
 	w.WriteString(`<rect width="100%" height="100%" rx="6" fill="#fff"/>` + "\n")
 	for i, p := range panels {
 		x := 10 + i*width
-		text(x, 18, ` font-weight="bold"`, p.title+" (shorter is better)")
+		text(x, 18, ` font-weight="bold"`, p.title)
 		bar(x, 27, 11, grey, p.rival)
 		bar(x+labels, 27, 11, blue, p.ours)
 		for row, times := range p.pairs {
@@ -75,5 +77,6 @@ func chart(panels ...panel) string {
 			bar(x+labels, y+13, int(math.Ceil(times.ours*scale)), blue, duration(times.ours))
 		}
 	}
+	text(10, 205, "", conditions)
 	return w.String() + "</svg>\n"
 }

@@ -14,6 +14,7 @@ func overload(w *writer, r *Run) {
 	w.byPoint(r, []string{"pipelined", "capacity, requests/s", "goodput"}, func(p *Point) []string {
 		return []string{p.Case, thousands(p.Median(Capacity)), wholePercent(ratio(p, Goodput, p, Capacity).middle)}
 	})
-	w.printf("%s of the requests get a value or an error in time. With `--overload-delay 0`, goodput is %s.\n",
+	w.printf("Values and errors that arrive in time match the offered rate: %s, where the edges of the measured interval add a little.\n"+
+		"With `--overload-delay 0`, goodput is %s.\n",
 		shares(r, InTime, Rate), shares(r, GoodputWithout, Capacity))
 }

@@ -8,14 +8,15 @@ import (
 const nearFile = "near.txt"
 
 const nearMethod = "## Copies in the client\n\n" +
-	"One client reads a small struct through [`cache.Near`](../client/caches.md#copies-in-your-process), or through `DoCache` of rueidis with\n" +
+	"One client reads a small struct through [`cache.Near`](../client/README.md#copies-in-your-process), or through `DoCache` of rueidis with\n" +
 	"Valkey and JSON. Another client writes it 200 times, and the first one reads after each acknowledgement. The struct with references has a\n" +
-	"pointer and a slice. Clients and servers share two cores, in one run of\n" +
-	"`go -C internal/test/bench/clients test -run - -bench Near > docs/reference/benchmarks/" + nearFile + "`.\n"
+	"pointer and a slice. Each has one server, a round trip takes 0.3 ms, and all processes share two cores.\n"
 
 var nearRows = []struct{ title, benchmark, unit, format string }{
 	{"old values among the reads after a write", "after a write/%s", "%old", "%.0f %%"},
 	{"a write", "after a write/%s", "ms/write", "%.1f ms"},
+	{"a write, if 200 clients hold copies", "200 clients/%s", "ms/write", "%.1f ms"},
+	{"the server's share of a core, while 200 clients read every 20 ms", "200 clients/%s", "%core", "%.1f %%"},
 	{"a hit", "hit/%s/1", "ns/op", "%.0f ns"},
 	{"a hit, with 8 goroutines", "hit/%s/8", "ns/op", "%.0f ns"},
 	{"a hit of the struct with references", "hit/%s with references/1", "ns/op", "%.0f ns"},
@@ -43,6 +44,6 @@ func nearSection(b goBenchmark) string {
 	var w writer
 	w.WriteString(nearMethod)
 	w.table([]string{"", "Leasecache", "rueidis"}, rows)
-	fmt.Fprintf(&w, "Ten clients that read one key without a pause send %.0f requests a second together.\n\n", b.figures[[2]string{"ten clients", "requests/s"}])
+	w.WriteString("A client renews its lease at each node whose copies it reads, so further nodes do not divide that share.\n\n")
 	return w.String()
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -32,7 +33,13 @@ func Order() []string {
 	return out
 }
 
-const intro = `# Benchmarks
+const heading = `# Benchmarks
+
+The first sections measure programs, and the [later ones](#the-servers) the servers. The [commands](#how-to-run-it) are at the end.
+
+`
+
+const intro = `## The servers
 
 One load generator measures the servers in alternating rounds (A B C A B C …). The server has one core, and the generator another.
 Every byte of every reply is checked. Unless a section says otherwise, figures are medians over the rounds, and **bold** ratios are computed
@@ -44,7 +51,8 @@ Each experiment has a name, such as ` + "`headline`" + `, with which you can [re
 const footer = `## How to run it
 
 ` + "```" + `
-make bench               # everything, in about 45 minutes; rewrites this page
+make netbench            # the connector, round trips and copies, in about eight minutes; needs root and Valkey
+make bench               # the servers, in about 45 minutes; rewrites this page
 make bench BENCH=quick   # a few minutes; writes to bin/bench
 MEMCACHED=path REDIS=path/to/valkey-server go run ./internal/test/bench -run headline,tls
 go run ./internal/test/bench -render   # this page, from the stored results
@@ -58,24 +66,41 @@ The [stored results](benchmarks) have each run's date, machine and rounds, and f
 The [experiments](../../internal/test/bench/experiment) document the details of their methods.
 `
 
+// parts has the sections whose figures are entered by hand.
+//
+//go:embed parts.txt
+var parts string
+
 // results are all that is stored beside the page.
 type results struct {
-	runs        []*Run
-	near, forum goBenchmark
+	runs                               []*Run
+	copies, nearForum, farForum, trips goBenchmark
 }
 
-func readResults(out string) (results, error) {
-	runs, errRuns := Read(filepath.Join(out, Dir))
-	near, errNear := readGoBenchmark(filepath.Join(out, Dir, nearFile))
-	forum, errForum := readGoBenchmark(filepath.Join(out, Dir, forumFile))
-	return results{runs, near, forum}, errors.Join(errRuns, errNear, errForum)
+func readResults(out string) (r results, err error) {
+	files := map[string]*goBenchmark{nearFile: &r.copies, nearForumFile: &r.nearForum, farForumFile: &r.farForum, tripsFile: &r.trips}
+	for file, into := range files {
+		if *into, err = readGoBenchmark(filepath.Join(out, Dir, file)); err != nil {
+			return r, err
+		}
+	}
+	r.runs, err = Read(filepath.Join(out, Dir))
+	return r, err
+}
+
+func (r results) panels() []panel {
+	return []panel{queryPanel("0.3 ms", r.nearForum), queryPanel("1 ms", r.farForum), keyPanel(r.runs)}
 }
 
 // files returns the page and the chart by their paths.
 func (r results) files() map[string]string {
+	programs := forumSection(r.nearForum, r.farForum) + tripsSection(r.trips) + nearSection(r.copies)
+	if programs != "" { // not in a quick run
+		programs += parts + "\n"
+	}
 	return map[string]string{
-		Name:                          render(r.runs, forumSection(r.forum), nearSection(r.near)),
-		filepath.Join(Dir, chartFile): chart(queryPanel(r.forum), keyPanel(r.runs)),
+		Name:                          render(r.runs, programs),
+		filepath.Join(Dir, chartFile): chart(r.panels()...),
 	}
 }
 
@@ -92,7 +117,7 @@ func Render(out string) error {
 	return err
 }
 
-func render(runs []*Run, more ...string) string {
+func render(runs []*Run, programs ...string) string {
 	w, title := &writer{}, ""
 	for _, s := range sections {
 		r := runOf(runs, s.experiment)
@@ -107,7 +132,7 @@ func render(runs []*Run, more ...string) string {
 		s.write(w, r)
 		w.endParagraph()
 	}
-	return intro + summary(runs) + w.String() + strings.Join(more, "") + footer
+	return heading + strings.Join(programs, "") + intro + summary(runs) + w.String() + footer
 }
 
 // runOf returns the run of an experiment, or nil.

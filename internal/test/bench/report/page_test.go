@@ -162,7 +162,9 @@ func TestCommittedPageIsThatOfItsResults(t *testing.T) {
 	const remedy = "go run ./internal/test/bench -render"
 	all, err := readResults(docs)
 	require.NoError(t, err)
-	require.Len(t, append(queryPanel(all.forum).pairs, keyPanel(all.runs).pairs...), 8, "the chart lacks a result")
+	for _, p := range all.panels() {
+		require.Len(t, p.pairs, 4, "the chart lacks a result")
+	}
 	for name, want := range all.files() {
 		got, err := os.ReadFile(filepath.Join(docs, name))
 		require.NoError(t, err)

@@ -38,7 +38,7 @@ func readme(text string, all results) (string, error) {
 		return "", errors.New("the comments around the figures are missing")
 	}
 	var w writer
-	for _, p := range []panel{queryPanel(all.forum), keyPanel(all.runs)} {
+	for _, p := range all.panels() {
 		var each []string
 		for _, times := range p.pairs {
 			each = append(each, fmt.Sprintf("%s: %s → %s", times.label, duration(times.rival), duration(times.ours)))

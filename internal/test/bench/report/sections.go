@@ -23,7 +23,7 @@ request that it delayed. The load is a share of the slowest server's peak, or of
 	{HotKey, underLoad, `1000 connections get either one key or all keys.`, hotKey},
 	{Crowds, underLoad, `The share of their throughput that 50 connections keep beside misbehaving ones.`, crowds},
 	{TLS, "What TLS costs", `Processor time for a key with TLS 1.3, divided by that without. Values have 100 bytes, and handshakes do not count.`, tlsCost},
-	{Overload, "Overload", `Gets arrive at three times the *capacity*, the highest rate served without [shedding load](../operate/settings.md#overload).
+	{Overload, "Overload", `Gets arrive at three times the *capacity*, the highest rate served without [shedding load](../operate/cluster.md#overload).
 *Goodput* is the rate of values that arrive within 250 ms, as a share of the capacity, after two seconds of overload.`, overload},
 	{Memory, inMemory, `The bytes of an item beyond its key and value, including the index. They come from the growth of resident memory, without the
 program's file, up to one million items, or 1 GiB of values.`, memory},
