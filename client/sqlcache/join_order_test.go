@@ -18,7 +18,7 @@ func TestSchedule_Q10_JoinOrder(t *testing.T) {
 	w.Exec(`CREATE TABLE folder (id int PRIMARY KEY, n int); CREATE TABLE letter (id int PRIMARY KEY, member int, folder int); CREATE INDEX ON letter (member, folder);
 		INSERT INTO folder SELECT i, i FROM generate_series(0, 5) i; INSERT INTO letter SELECT i, i % 3, i % 4 FROM generate_series(0, 5) i`)
 	w.Map("tables = ['*']\nby_index = ['*']")
-	p := newProgram(t, w.Start(), w.Open("pgx", w.Server.DSN("postgres")), client.Options{})
+	p := newProgram(t, w.Start("--bound=1m"), w.Open("pgx", w.Server.DSN("postgres")), client.Options{}) // the INSERT may take long to follow
 	w.Exec("INSERT INTO letter SELECT i, 3 + i % 2, i FROM generate_series(6, 5000) i; ANALYZE")
 	const own = " l.folder = f.id AND l.member = $1"
 	caches := make(map[string]*cache.Cache[int, string])

@@ -363,7 +363,9 @@ func TestInstallation(t *testing.T) {
 	} {
 		assert.Regexp(t, note, out)
 	}
-	assert.NotContains(t, out, "REPLICA IDENTITY FULL")
+	var withFullIdentity int
+	require.NoError(t, w.Admin.QueryRow("SELECT count(*) FROM pg_class WHERE relreplident = 'f'").Scan(&withFullIdentity))
+	assert.Zero(t, withFullIdentity)
 	w.Exec("CREATE TABLE no_columns (); ALTER TABLE no_columns REPLICA IDENTITY FULL")
 	out, err = w.Follow("install")
 	require.NoError(t, err, out)
