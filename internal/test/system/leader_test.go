@@ -47,7 +47,7 @@ func TestLeaderWithoutShards(t *testing.T) {
 	end := make(chan struct{})
 	var clients sync.WaitGroup
 	for i := range 4 {
-		clients.Go(func() { dataCommands(t, c.Listen(others[i%2]), end, &done, &failed) })
+		clients.Go(func() { dataCommands(t, i, c.Listen(others[i%2]), end, &done, &failed) })
 	}
 	require.Eventually(t, func() bool { return done.Load() > 1000 }, patience, time.Millisecond)
 	require.NoError(t, c.Nodes[leader].Kill())
@@ -64,7 +64,7 @@ func TestLeaderWithoutShards(t *testing.T) {
 }
 
 // dataCommands sends data commands until end is closed.
-func dataCommands(t *testing.T, addr string, end chan struct{}, done, failed *atomic.Int64) {
+func dataCommands(t *testing.T, client int, addr string, end chan struct{}, done, failed *atomic.Int64) {
 	for n := 0; ; n++ {
 		select {
 		case <-end:
@@ -72,7 +72,7 @@ func dataCommands(t *testing.T, addr string, end chan struct{}, done, failed *at
 		default:
 		}
 		c := dial(t, addr)
-		for _, line := range firstLines(t, c, dataRequests(n)) {
+		for _, line := range firstLines(t, c, dataRequests(client, n)) {
 			done.Add(1)
 			if strings.Contains(line, "ERROR") {
 				t.Error(line)
@@ -84,10 +84,11 @@ func dataCommands(t *testing.T, addr string, end chan struct{}, done, failed *at
 	}
 }
 
-// dataRequests returns requests for keys of many shards.
-func dataRequests(n int) (requests []string) {
+// dataRequests returns requests for keys of many shards. Each client has its own, because another one's invalidation may
+// fail a store that has waited.
+func dataRequests(client, n int) (requests []string) {
 	for i := range 8 {
-		key := fmt.Sprintf("key%d", n*8+i)
+		key := fmt.Sprintf("key%d-%d", client, n*8+i)
 		requests = append(requests, "set "+key+" 0 0 1\r\nv\r\n", "touch "+key+" 60\r\n", "ld "+key+"\r\n", "lg "+key+"\r\n", "ls "+key+" 1 L1\r\nv\r\n")
 	}
 	return requests
