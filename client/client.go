@@ -97,8 +97,7 @@ func New(o Options) (*Client, error) {
 		Router: c.router, Addrs: o.Addrs, Namespace: o.Namespace, RequestTimeout: o.RequestTimeout,
 		Warnings: warnings, LateLease: c.lateLease, EndDoubt: c.endDoubt,
 	})
-	forCopies := o.NearBytes - o.NearBytes/8 // the rest is for the tables of claims, and the buffers of their connections
-	c.memory = local.New(local.Config{Checker: c.checker, Bytes: forCopies, RequestTimeout: o.RequestTimeout, Admit: c.admitCopy})
+	c.memory = local.New(local.Config{Checker: c.checker, Bytes: o.NearBytes, RequestTimeout: o.RequestTimeout, Admit: c.admitCopy})
 	c.stats.payback.Changed = c.reportPaybackSoon
 	c.policy.SeldomHits = func(kind, reason string) {
 		_ = warnings.Warn(warning.SeldomHits, kind, errors.New(reason)) // the program is correct, so even a strict client goes on

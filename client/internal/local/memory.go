@@ -74,7 +74,8 @@ func (m *Memory) Keep(name uint64, c *Copy, v Value) {
 
 // makeRoom evicts the copies that were not used since their last turn.
 func (m *Memory) makeRoom(size int) {
-	for spared := 0; m.bytes+size > m.config.Bytes; {
+	limit := m.config.Bytes - m.config.Bytes/16 // the rest is for the buffers of the connections that bring copies
+	for spared := 0; m.bytes+size > limit; {
 		oldest := m.order.Front().Value.(*Copy)
 		if oldest.used.Swap(false) && spared < m.order.Len() {
 			m.order.MoveToBack(oldest.place)
