@@ -132,7 +132,7 @@ func (c *Copy) makeLastBatch(keys []string) []string {
 func (w *Owner) reportLeftBehind(s *localShard) {
 	c := s.store.copy
 	switch {
-	case s.store.puts == 0:
+	case !s.store.used:
 	case s.table.PlainInDoubt(), c != nil && c.flushed():
 		w.lose(FlushOrDoubt, 1)
 	case c == nil: // one of the nodes moves no values

@@ -66,9 +66,11 @@ func _(w *Owner, c *Caller, s *localShard, key []byte, hash uint64, prefix strin
 }
 
 // The mutants of what keeps the values of plain clients.
-func _(c *Copy, s *localShard, it lease.Item, r record, by *Sender, err error) {
+func _(c *Copy, s *localShard, own *store, it lease.Item, r record, by *Sender, err error) {
 	mutant.New("C11: a last batch has a value under its intent").In((*Copy).changedPlainKeys).Skip(c.handover.Writers).Args("-test.run=C11")
 	mutant.New("R23: a failed last batch counts as delivered").In((*Copy).SendChanges).Never(err != nil).Args("-test.run=R23")
+	mutant.New("R24: a listing lacks the newer keys").In((*store).noteItem).Never(own.listed != nil).Args("-test.run=R24")
+	mutant.New("R24: an outdated listing is used").In((*Owner).takeListed).Never(s.store.listed.outdated).Args("-test.run=R24")
 	mutant.New("R22: a repeated delete spares a fill").In((*Caller).RepeatDelete).Always(it.Plain()).Args("-test.run=R22")
 	mutant.New("R22: a repeated delete spares a lease").In((*Caller).RepeatDelete).Skip(s.table.VoidLease).Args("-test.run=R22")
 	mutant.New("R22: the time of a value counts as exact").In((*Caller).RepeatDelete).Replace(it.Stored+memory.TimeStep, it.Stored).Args("-test.run=R22")

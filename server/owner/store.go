@@ -15,8 +15,9 @@ type store struct {
 	looking bool           // an inspection is reading: items are not marked as used
 	staged  *memory.Staged // a large value that the next Put may store; nil is none
 	rows    disk.Index
-	copy    *Copy // for the next owner; nil is none
-	puts    int   // counts the items that were stored
+	copy    *Copy        // for the next owner; nil is none
+	listed  *listedShard // for a move that may come; nil is none
+	used    bool         // an item was stored at some time
 }
 
 var _ lease.Store = (*store)(nil)
@@ -42,9 +43,9 @@ func (s *store) Peek(hash uint64, key []byte, now int64) (lease.Item, bool) {
 
 func (s *store) Put(hash uint64, key []byte, it lease.Item) error {
 	defer s.changed(hash, key)
-	s.puts++
 	it.Accessed = it.Stored // an item that was never read counts as used when it was stored
 	stored := toMemory(&it)
+	s.noteItem(hash, key, &stored)
 	if len(it.Tags) > 0 {
 		stored.Tags = appendTags(make([]byte, 0, memory.MaxTags), &it)
 	}
@@ -78,6 +79,14 @@ func (s *store) changed(hash uint64, key []byte) {
 	}
 }
 
+// noteItem is called for each item that goes into memory.
+func (s *store) noteItem(hash uint64, key []byte, it *memory.Item) {
+	s.used = true
+	if s.listed != nil {
+		s.listed.addNewer(key, heat(hash, it))
+	}
+}
+
 // onDisk returns the row of a key that is not in memory.
 func (s *store) onDisk(hash uint64, key []byte) (number uint64, ok bool) {
 	if s.rows.Len() == 0 || s.part.Has(hash, key) {
@@ -88,11 +97,11 @@ func (s *store) onDisk(hash uint64, key []byte) (number uint64, ok bool) {
 
 // restore puts the current value of a key into memory, and reports whether it fits. Its row stays valid.
 func (s *store) restore(hash uint64, r *record, now int64, hot bool) bool {
-	s.puts++
 	if s.copy != nil {
 		s.copy.change(r.key) // so that it is sent: the rows of keys in memory are not
 	}
 	stored := toMemory(&r.Item)
+	s.noteItem(hash, r.key, &stored)
 	if len(r.Tags) > 0 {
 		stored.Tags = appendTags(make([]byte, 0, memory.MaxTags), &r.Item)
 	}
