@@ -21,6 +21,7 @@ type tenant struct {
 	time       time.Duration // of its statement
 	writeEvery int           // a write invalidates all its keys after so many reads; 0 is never
 	stallEvery int           // one run in so many waits 100 ms for a lock; 0 is none
+	slowRuns   [2]int        // the runs after the first number, up to the second, take 15 ms on a busy machine
 
 	// The least share of its reads that must hit, or must bypass the cache.
 	hits, bypasses float64
@@ -43,6 +44,8 @@ func (p *program) run() time.Duration {
 	switch {
 	case p.stallEvery > 0 && p.runs%p.stallEvery == 0:
 		return 100 * ms
+	case p.runs > p.slowRuns[0] && p.runs <= p.slowRuns[1]:
+		return 15 * ms
 	case p.runs <= 3:
 		return p.time + 2*ms
 	}
@@ -114,10 +117,16 @@ func TestWhatIsCached(t *testing.T) {
 			{reads: 10, time: 5 * ms, writeEvery: 1, bypasses: 0.9},
 			{reads: 1, time: 280 * ms, writeEvery: 10, hits: 0.88},
 		}},
-		"a lookup behind a check":   {check: 200 * us, tenants: []tenant{{reads: 10, time: 100 * us, bypasses: 0.95}}},
-		"the same over a network":   {check: 1100 * us, tenants: []tenant{{reads: 10, time: 1150 * us, bypasses: 0.95}}},
-		"a join behind a check":     {check: 200 * us, tenants: []tenant{{reads: 10, time: 2 * ms, hits: 0.98}}},
-		"a report is never sampled": {check: 200 * us, tenants: []tenant{{reads: 10, time: 280 * ms, hits: 0.999}}},
+		"a lookup behind a check": {check: 200 * us, tenants: []tenant{{reads: 10, time: 100 * us, bypasses: 0.95}}},
+		"the same over a network": {check: 1100 * us, tenants: []tenant{{reads: 10, time: 1150 * us, bypasses: 0.95}}},
+		"a join behind a check":   {check: 200 * us, tenants: []tenant{{reads: 10, time: 2 * ms, hits: 0.98}}},
+		"a report behind a check": {check: 200 * us, tenants: []tenant{{reads: 10, time: 280 * ms, hits: 0.999}}},
+		"a lookup whose first runs were slow": {check: 200 * us, tenants: []tenant{
+			{reads: 10, time: 100 * us, slowRuns: [2]int{0, 1}, bypasses: 0.85},
+		}},
+		"a lookup that was slow for a moment": {check: 200 * us, tenants: []tenant{
+			{reads: 10, time: 100 * us, slowRuns: [2]int{40, 42}, bypasses: 0.85},
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			policy := Policy{SeldomHits: func(string, string) {}}

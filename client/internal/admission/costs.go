@@ -20,6 +20,9 @@ const (
 	requestsTime = 500 * time.Microsecond
 
 	sampleCount = 16
+
+	// A statement is measured again when its checks have taken this multiple of its time. That bounds the cost of samples.
+	checksPerSample = 10
 )
 
 // samples has the last measurements of a time.
@@ -52,6 +55,9 @@ type costs struct {
 	preparations samples // of the probes and transactions of such a load
 	checks       samples // see Kind.NoteCheck
 
+	checkedFor time.Duration // since the last sample was due
+	sampleDue  atomic.Bool   // see Kind.fillOrMeasure
+
 	// The estimates. Each is 0 while it is unknown.
 	bareTime  atomic.Int64 // in nanoseconds
 	quickTime atomic.Int64 // a cautious one
@@ -64,6 +70,9 @@ func (c *costs) addBare(d time.Duration) {
 	defer c.mu.Unlock()
 	c.bareRuns.add(d)
 	c.estimate()
+	if d < c.checkTime() { // that run has cost no more than a hit, so the next one may follow at once
+		c.sampleDue.Store(true)
+	}
 }
 
 // addGuarded returns how much longer than the bare statement such a load usually takes.
@@ -80,7 +89,16 @@ func (c *costs) addCheck(d time.Duration) {
 	defer c.mu.Unlock()
 	c.checks.add(d)
 	c.estimate()
+	c.checkedFor += d
+	bare := time.Duration(c.bareTime.Load())
+	if bare > 0 && c.checkedFor >= checksPerSample*bare {
+		c.checkedFor = 0
+		c.sampleDue.Store(true)
+	}
 }
+
+// checkTime has a margin. Over a network, a check takes about as long as a cheap statement, and that tie is no gain.
+func (c *costs) checkTime() time.Duration { return c.checks.usual * 3 / 2 }
 
 // estimate updates the estimates, and returns the time of a miss beyond the bare statement.
 func (c *costs) estimate() (extra time.Duration) {
@@ -98,8 +116,7 @@ func (c *costs) estimate() (extra time.Duration) {
 	c.quickTime.Store(int64(c.quick()))
 	c.bareTime.Store(int64(bare))
 	c.extraCost.Store(1 + int64(bareStatement*max(extra, leastExtra)/bare))
-	// Over a network, a check takes about as long as a cheap statement. The margin keeps that tie from counting as a gain.
-	c.checkCost.Store(int64(bareStatement * c.checks.usual * 3 / 2 / bare))
+	c.checkCost.Store(int64(bareStatement * c.checkTime() / bare))
 	return extra
 }
 

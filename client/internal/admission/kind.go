@@ -23,7 +23,6 @@ type Kind struct {
 
 	// These select the samples.
 	bareRuns      atomic.Int64
-	checkedReads  atomic.Int64
 	uselessValues atomic.Int64
 	bypassedReads atomic.Int64 // since the last sample
 	sampledSecond atomic.Int64
@@ -53,7 +52,7 @@ const (
 // Plan decides once for all keys of a read, because one query loads them.
 func (k *Kind) Plan(now time.Time, keys ...string) Plan {
 	usual := &k.ledgers[0]
-	if !usual.bypassed.Load() && !k.hasCostly.Load() && usual.checkCost.Load() == 0 && !k.hasUnpaid(k.coldLoads) {
+	if !usual.bypassed.Load() && !k.hasCostly.Load() && !usual.sampleDue.Load() && !k.hasUnpaid(k.coldLoads) {
 		return Fill
 	}
 	plan := Bypass
@@ -90,13 +89,12 @@ func (k *Kind) admits(h *history) bool {
 }
 
 // fillOrMeasure lets some reads bypass the cache if even hits need a check. Otherwise the checks would be compared for
-// ever with the statement's first runs, which include its preparation.
+// ever with the statement's first runs, which include its preparation, or with the runs of a busy moment.
+//
+// Once the estimates show a loss, the checks go on until the balance shows it too.
 func (k *Kind) fillOrMeasure(l *ledger) Plan {
-	if l.checkCost.Load() == 0 || l.isSlow() || k.policy.AlwaysCache {
-		return Fill
-	}
-	reads := k.checkedReads.Add(1)
-	if reads%sampleEvery == 0 || reads%4 == 0 && reads <= 4*sampleCount {
+	due := l.sampleDue.Load() && l.sampleDue.Swap(false)
+	if due && l.checkCost.Load() <= bareStatement && !k.policy.AlwaysCache {
 		return Bypass
 	}
 	return Fill

@@ -100,9 +100,11 @@ func (k *Kind) NoteBare(key string, d time.Duration) {
 	k.account.Bare.Store(k.ledgers[0].bareTime.Load())
 }
 
-// NoteBypass takes the time until the first row of any other such run. It only serves to find costly keys.
+// NoteBypass takes the time until the first row of any other such run. It only serves to find the keys that have become
+// costly, or cheap again.
 func (k *Kind) NoteBypass(key string, d time.Duration) {
-	if !k.ledgers[0].fits(d) {
+	wasCostly := k.hasCostly.Load() && k.policy.historyOf(key).ledger > 0
+	if wasCostly || !k.ledgers[0].fits(d) {
 		k.NoteBare(key, d)
 	}
 }
