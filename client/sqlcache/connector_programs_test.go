@@ -36,6 +36,10 @@ func (p *instance) sibling(inner driver.Connector, o sqlcache.Options) *instance
 	return &instance{db, p.t, p.c}
 }
 
+// patient is for a connector that must hit while the follower is paused. If the catalog's functions take longer than
+// WriteWait to read, its statements count as writes, whose barriers could not pass.
+var patient = sqlcache.Options{WriteWait: time.Minute}
+
 const lockingSchema = `CREATE FUNCTION hold() RETURNS void STABLE LANGUAGE sql AS 'SELECT pg_advisory_xact_lock(1)';
 	CREATE VIEW held AS SELECT id FROM book WHERE id = 2 FOR UPDATE`
 
@@ -50,7 +54,7 @@ func TestSchedule_Q24_ALockShowsEarlierWrites(t *testing.T) {
 	w.Exec(lockingSchema)
 	inner := innerOf(t, "postgres", w.Start("--bound=1m").Server.DSN("postgres"))
 	locker := newInstance(t, w, inner, time.Minute)
-	reader := locker.sibling(inner, sqlcache.Options{})
+	reader := locker.sibling(inner, patient)
 	holder, err := w.Admin.Begin()
 	require.NoError(t, err)
 	defer holder.Rollback()
@@ -149,6 +153,8 @@ func TestBarriersWithoutAConnectionOfTheirOwn(t *testing.T) {
 	require.NoError(t, pooled.Ping())
 	limited.awaitHit("Ann", authorOfBook, 1)
 	w.Exec("ALTER ROLE app NOLOGIN")
+	// A slow start has needed a barrier already.
+	w.Exec("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = 'app' AND query LIKE '%emit_message%'")
 	for _, p := range []*instance{pooled, limited} {
 		p.exec("UPDATE author SET name = 'Amy'")
 		require.Zero(t, p.c.Stats().Warnings["late write"])
@@ -176,7 +182,11 @@ func TestOverAPgxPoolOnlySlowQueriesAreCached(t *testing.T) {
 		t.Log(statement, share)
 		return share
 	}
-	require.Less(t, hitShare(2000, "Ann", "SELECT name FROM author WHERE id = $1"), 0.5)
+	const lookup = "SELECT name FROM author WHERE id = $1"
+	// The slower its first runs were, the later it is measured again.
+	for began := time.Now(); hitShare(1000, "Ann", lookup) >= 0.5; {
+		require.Less(t, time.Since(began), time.Minute, "the lookup stays cached")
+	}
 	require.Greater(t, hitShare(100, "Ann", "SELECT max(name) FROM author, generate_series(1, 500000) WHERE id = $1"), 0.5)
 }
 

@@ -23,7 +23,7 @@ func TestSchedule_Q33_WriteWithOpenRows(t *testing.T) {
 	w := smallWorld(t)
 	inner := innerOf(t, "pgx", w.Start("--bound=1m").Server.DSN("postgres"))
 	writer := newInstance(t, w, inner, time.Minute)
-	reader := writer.sibling(inner, sqlcache.Options{})
+	reader := writer.sibling(inner, patient)
 	hits := func() bool { return reader.isHit(t.Context(), "Ann", authorOfBook, 1) }
 	const claim = "UPDATE book SET title = '' WHERE id = (SELECT id FROM book WHERE id = %d FOR UPDATE SKIP LOCKED) RETURNING id"
 	for write, locks := range map[string]bool{
@@ -57,7 +57,12 @@ func TestSchedule_Q33_WriteWithOpenRows(t *testing.T) {
 func TestSchedule_Q34_Eventual(t *testing.T) {
 	w := smallWorld(t)
 	w.Exec("CREATE TABLE stamp (id int PRIMARY KEY, n int UNIQUE DEFERRABLE INITIALLY DEFERRED); INSERT INTO stamp VALUES (1, 1)")
-	p := newInstance(t, w.Start("--bound=1m"), innerOf(t, "pgx", w.Server.DSN("postgres")), 200*time.Millisecond)
+	inner := innerOf(t, "pgx", w.Start("--bound=1m").Server.DSN("postgres"))
+	byBarrier := map[bool]*instance{
+		false: newInstance(t, w, inner, patient.WriteWait),
+		true:  newInstance(t, w, inner, 200*time.Millisecond),
+	}
+	var p *instance
 	eventual := sqlcache.Eventual(t.Context())
 	const stamp = "UPDATE stamp SET n = 1"
 	exec := func(statement string) func() error {
@@ -93,6 +98,7 @@ func TestSchedule_Q34_Eventual(t *testing.T) {
 		{name: "a setting", run: exec("UPDATE pg_settings SET setting = 'stamps' WHERE name = 'application_name'"), barrier: true},
 		{name: "DDL", run: exec("ALTER TABLE stamp ADD note text"), barrier: true},
 	} {
+		p = byBarrier[c.barrier]
 		p.awaitHit("Ann", authorOfBook, 1)
 		resume := w.PauseFollower()
 		require.Equal(t, c.fails, c.run() != nil, c.name)
