@@ -24,7 +24,7 @@ byte returned, confirmed;       /* the newest such commits */
 
 #define MAX(a, b) (a > b -> a : b)
 
-inline request(own) {           /* barriers.request */
+inline request(own) {           /* Queue.Request */
 	atomic { when(next == 0, count++; next = count); own = (sent && without(OnlyUnsent) -> sent : next) }
 }
 
@@ -35,7 +35,7 @@ active [2] proctype Writer() {  /* conn.settle */
 	   when(without(AfterCommit), request(own));
 	   atomic { commits++; commit = commits }
 	   when(rule(AfterCommit), request(own));
-	   atomic {                 /* barriers.await, which may stop waiting at any time */
+	   atomic {                 /* Queue.Await, which may stop waiting at any time */
 		if
 		:: passed >= own -> confirmed = MAX(confirmed, commit)
 		:: else -> when(rule(LastWrite) || owed <= passed, owed = MAX(owed, own))
@@ -53,12 +53,12 @@ active proctype Locker() {      /* conn.gotLock */
 	atomic { when(rule(OweForLock), owed = MAX(owed, own)); returned = MAX(returned, before); before = 0; own = 0 }
 }
 
-active proctype Sender() {      /* barriers.run */
+active proctype Sender() {      /* Queue.run */
 	byte position, failures;
 	do
 	:: atomic { next -> sent = next; next = 0 }
 	   position = commits;
-	   atomic {                 /* barriers.finish */
+	   atomic {                 /* Queue.finish */
 		if
 		:: followed >= position -> passed = sent
 		:: failures < FAILURES -> failures++; request(position);
@@ -75,6 +75,6 @@ active proctype Follower() {
 	od
 }
 
-active proctype Read() {        /* query.key, at any moment */
+active proctype Read() {        /* query.examine, at any moment */
 	assert(followed >= confirmed && (followed >= returned || owed > passed && rule(PassThrough)))
 }

@@ -1,4 +1,4 @@
-/* Copies in the client: one key, one holder of copies, two writers, and an owner that may change. Any process may pause between two steps,
+/* Copies in a client of 0.7.0: one key, one holder of copies, two writers, and an owner that may change. Any process may pause between two steps,
  * while time goes on.
  *
  * Each timer has the ticks that it has left. A grant lasts LENGTH by the holder's clock, which may be one tick slower than all others.
@@ -52,14 +52,14 @@ active proctype Time() {
 
 #define startClocks() monotonic = LENGTH; wall = LENGTH; if :: slow = 1 :: slow = 0 fi
 
-active proctype Holder() {      /* Cache.askForCopy */
+active proctype Holder() {      /* a client of 0.7.0, which sends lg N */
 	byte granted = NONE, n;
 	do
 	:: atomic { n < GRANTS -> n++; copy = NONE; startClocks() }
 	   atomic { SERVES && !intents && value != NONE && (session >= WAIT || without(WithinSession)) ->  /* Table.grantNear, nearGrants.Grant */
 		granted = value; note = WAIT
 	   }
-	   atomic { copy = granted; granted = NONE; when(without(FromRequest), startClocks()) }  /* copies.keep */
+	   atomic { copy = granted; granted = NONE; when(without(FromRequest), startClocks()) }
 	od
 }
 
@@ -105,6 +105,6 @@ active proctype Owners() {
 	od
 }
 
-active proctype Check() {       /* copies.find, at any moment */
+active proctype Check() {       /* a hit of that client, at any moment */
 	atomic { copy != NONE && monotonic > 0 && (wall > 0 || without(BothClocks)) -> assert(copy >= floor) }
 }
