@@ -31,9 +31,29 @@ func (x *index) wanted() int {
 	case x.count >= x.high/64*growAt:
 		return x.high + x.high/growBy
 	case x.count < x.high/64*shrinkAt && x.high > x.least:
-		return max(x.least, x.count*3/2)
+		if count := x.densestCount(); count < x.high/64*shrinkAt {
+			return max(x.least, count*3/2)
+		}
 	}
 	return x.high
+}
+
+// densestCount returns the number of entries, or the number that the table would have if it were as dense as its end. A walk
+// that removes entries comes to the end last. In a table for the mere count, the entries there would find no place.
+func (x *index) densestCount() int {
+	const enoughEntries, mostSlots = 256, 1 << 14
+	entries, slots := 0, 0
+	for entries < enoughEntries && slots < min(x.high, mostSlots) {
+		slots++
+		if x.load(x.high-slots) != 0 {
+			entries++
+		}
+	}
+	byEnd := entries * x.high / slots
+	if byEnd < x.count*5/4 { // that much is chance, and fits
+		return x.count
+	}
+	return byEnd
 }
 
 // change starts to change the size of the table.

@@ -139,3 +139,33 @@ func TestOnEvictOfCollidingKeys(t *testing.T) {
 	}
 	require.Equal(t, []string{"k0"}, evicted)
 }
+
+// A walk that removes most items leaves the end of the index as dense as before, until it gets there.
+func TestASweepEvictsNothing(t *testing.T) {
+	p := newCache(t, Options{Bytes: 256 * mib, MaxItem: 4 * kib, MaxPartitions: 1}).Partition(0)
+	for i := range 100_000 {
+		put(t, p, fmt.Sprint(i), Item{Flags: uint32(i % 10)})
+	}
+	takeLocks := func(n int) { // only new keys resize the index
+		for range n {
+			put(t, p, "lock", Item{})
+			p.Delete(p.hashOf([]byte("lock")), []byte("lock"))
+		}
+	}
+	slots := p.index.high
+	for at, more := (Place{}), true; more; {
+		var void []string
+		at, more = p.Walk(at, 1, func(key []byte, it Item) {
+			if it.Flags != 0 {
+				void = append(void, string(key))
+			}
+		})
+		for _, key := range void {
+			p.Delete(p.hashOf([]byte(key)), []byte(key))
+		}
+		takeLocks(4)
+	}
+	takeLocks(2000)
+	require.Zero(t, p.evictions)
+	require.Less(t, p.index.high, slots/4, "the index has shrunk afterwards")
+}
