@@ -7,13 +7,16 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	internode "github.com/leasecache/leasecache/internal/peer"
 )
 
 // executeLate executes a request that another node sent late, for a disconnected client.
 func (n *node) executeLate(t *testing.T, cmd string) string {
 	t.Helper()
 	got := make(chan string, 1)
-	n.commands.ServeLocal([]byte(strings.ReplaceAll(cmd, "\n", "\r\n")), func(reply []byte, _ bool, err error) {
+	request := internode.Request{Payload: []byte(strings.ReplaceAll(cmd, "\n", "\r\n"))}
+	n.commands.ServeLocal(request, func(reply []byte, _ bool, err error) {
 		if err != nil {
 			reply = []byte(err.Error())
 		}

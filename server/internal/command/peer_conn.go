@@ -310,11 +310,11 @@ func (p *delayedReply) send(replies []byte) {
 }
 
 // ServeLocal executes a request that this node has forwarded, and whose shard has moved here.
-func (n *Node) ServeLocal(request []byte, done internode.Done) {
+func (n *Node) ServeLocal(request internode.Request, done internode.Done) {
 	if done == nil {
 		done = func([]byte, bool, error) {}
 	}
-	n.selfConn.serve(internode.Request{Payload: request}, replyTarget{local: done})
+	n.selfConn.serve(request, replyTarget{local: done})
 }
 
 // forNodes reports whether another node may send a request.

@@ -19,7 +19,8 @@ func (n *Node) call(c internode.Call) {
 	case c.Node == "":
 		err = errNoOwner
 	case c.Node == n.ID:
-		go n.ServeLocal(slices.Concat(c.Payload...), c.Done) // the caller may hold a lock, or be the Done of such a call
+		request := internode.Request{Payload: slices.Concat(c.Payload...), Deadline: c.Deadline}
+		go n.ServeLocal(request, c.Done) // the caller may hold a lock, or be the Done of such a call
 	case n.Peers == nil:
 		err = internode.ErrUnreachable
 	default:

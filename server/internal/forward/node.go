@@ -44,7 +44,7 @@ type Config struct {
 	MaxHeld int           // the longest reply that a client may get
 
 	// ServeLocal executes a forwarded request whose shard has moved to this node, as an owner would. It may block. done may be nil.
-	ServeLocal func(request []byte, done internode.Done)
+	ServeLocal func(request internode.Request, done internode.Done)
 }
 
 // Node asks the other nodes of a cluster. Any goroutine may use it.
