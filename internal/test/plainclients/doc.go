@@ -7,5 +7,5 @@
 //
 // It needs Linux, the command ip and root, and takes about a minute. `make unraced` runs it, and so does this:
 //
-//	go test ./internal/test/plainclients -v [-rounds 10] [-seed 7] [-server /path/to/leasecached]
+//	go test ./internal/test/plainclients -v [-rounds 10] [-moves] [-seed 7] [-server /path/to/leasecached]
 package plainclients

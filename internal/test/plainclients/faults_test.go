@@ -63,6 +63,15 @@ func (c *cluster) runFaults() {
 	}
 }
 
+// runMoves is for the faults that show in few moves.
+func (c *cluster) runMoves() {
+	for _, fault := range []func(){c.restart, c.drain, c.restart} {
+		fault()
+		c.AwaitEven()
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
 func (c *cluster) logf(format string, args ...any) {
 	c.t.Logf(time.Now().Format("15:04:05.000 ")+format, args...)
 }

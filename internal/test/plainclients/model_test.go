@@ -123,7 +123,7 @@ func (m *model) acknowledged(r request, reply string, sent, answered time.Time) 
 		}
 	}
 	if len(m.states) == 0 {
-		if _, ifAbsent := r.execute(absent); reply == ifAbsent {
+		if m.lossExplains(r, reply) {
 			return vanished
 		}
 		return wrong
@@ -135,6 +135,18 @@ func (m *model) acknowledged(r request, reply string, sent, answered time.Time) 
 		m.allowEffect(late.request)
 	}
 	return right
+}
+
+// lossExplains reports whether a reply would be right if the key had lost its value, also before a late request.
+func (m *model) lossExplains(r request, reply string) bool {
+	lost := newModel()
+	for _, late := range m.late {
+		lost.allowEffect(late.request)
+	}
+	return slices.ContainsFunc(lost.possible(), func(s state) bool {
+		_, expected := r.execute(s.value)
+		return reply == expected
+	})
 }
 
 func TestModel(t *testing.T) {
@@ -158,6 +170,7 @@ func TestModel(t *testing.T) {
 	}{
 		"changes":                      {[]step{{cas, "STORED"}, {incr, "401"}, {cas, "EXISTS"}}, right},
 		"a second holder":              {[]step{{add, "STORED"}}, vanished},
+		"an unanswered second holder":  {[]step{{add, unknown}, {read, "300"}}, vanished},
 		"a value outlives its delete":  {[]step{{remove, "DELETED"}, {read, "100"}}, wrong},
 		"a counter goes back":          {[]step{{incr, "101"}, {incr, "101"}}, wrong},
 		"a failed delete comes late":   {[]step{{remove, rejected}, {read, "100"}, {read, "NOT_FOUND"}}, right},

@@ -7,6 +7,7 @@ package plainclients
 import (
 	"context"
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -25,6 +26,7 @@ import (
 var (
 	rounds = flag.Int("rounds", 3, "how often each fault happens")
 	seed   = flag.Uint64("seed", rand.Uint64N(1e9), "seed of the random choices")
+	moves  = flag.Bool("moves", false, "only drain and restart nodes, in quick succession")
 	server = flag.String("server", "", "the program of the nodes, if it is not built from this source")
 )
 
@@ -37,7 +39,11 @@ func TestPlainValuesNeitherVanishNorReturn(t *testing.T) {
 	clients, stop := startClients(c)
 	defer stop()
 	for range *rounds {
-		c.runFaults()
+		if *moves {
+			c.runMoves()
+		} else {
+			c.runFaults()
+		}
 	}
 	stop()
 
@@ -120,12 +126,10 @@ func outsideWorstShards(keys []*key, n int) (count int) {
 
 // report fails the test if there are keys, which have one verdict, and shows the last requests of a few.
 func report(t *testing.T, keys []*key) {
-	if len(keys) > 0 {
-		t.Errorf("%s, in %d keys", keys[0].verdict, len(keys))
-	}
 	for i := 0; i < len(keys); i += len(keys)/5 + 1 {
-		t.Log(keys[i].name)
-		for _, e := range keys[i].history {
+		k := keys[i]
+		assert.Fail(t, fmt.Sprintf("%s, in %s and %d other keys", k.verdict, k.name, len(keys)-1), "%v", k.history[len(k.history)-1])
+		for _, e := range k.history {
 			t.Log("    ", e)
 		}
 	}
