@@ -1,9 +1,8 @@
 package owner
 
 import (
-	"cmp"
+	"math"
 	"slices"
-	"time"
 
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
@@ -17,8 +16,6 @@ const (
 	// maxChangedBytes limits the keys that have changed and are not sent yet. Beyond it the shard moves without
 	// values.
 	maxChangedBytes = 2 << 20
-
-	copyReadLimit = time.Second
 )
 
 // Copy sends the values of a shard to its next owner, while this node still serves it: those in memory, the hottest first, and
@@ -37,6 +34,11 @@ type Copy struct {
 	batch              []byte
 	backlog            int // changed keys that the last batch had no room for
 
+	// The receiver counts the times of a batch from when it took the batch before; see Receive. So each expiry gets the
+	// pause that has certainly passed since then.
+	delivered int64 // when this node learned that the receiver was ready for a batch; the end of time until then
+	pause     int64
+
 	// Guarded by the bucket's lock.
 	floor        lease.Token
 	began        lease.Token // the shard's newest then
@@ -47,6 +49,7 @@ type Copy struct {
 	undelivered  bool
 	changed      map[string]struct{}
 	changedBytes int
+	rewritten    []uint64       // the new numbers of rows that a compaction has moved
 	tagged       []taggedKey    // that were sent
 	all          []listedKey    // for purge
 	handover     lease.Handover // as Leave made it
@@ -58,16 +61,17 @@ type taggedKey struct {
 	lastBump  uint64
 }
 
-// Copy begins to copy a shard. It returns nil unless the shard is open at that epoch, is not being copied, and has
-// values that may leave the node. If they come to be stored under a doubt later, the flush before that ends the copy.
+// Copy begins to copy a shard, once its receiver is ready. It returns nil unless the shard is open at that epoch, is not being
+// copied, and has values that may leave the node. If they come to be stored under a doubt later, the flush before that ends the copy.
 func (w *Owner) Copy(id shard.ID, at shard.Epoch) *Copy {
+	now := w.clock()
 	s := &w.shards[id]
 	s.bucket.mu.Lock()
 	defer s.bucket.mu.Unlock()
 	if !s.open || uint32(at) != s.tokens.Epoch() || s.store.copy != nil || s.table.PlainInDoubt() {
 		return nil
 	}
-	s.store.copy = &Copy{w: w, s: s, floor: s.floor(), began: s.table.Last(), changed: make(map[string]struct{})}
+	s.store.copy = &Copy{w: w, s: s, delivered: now, floor: s.floor(), began: s.table.Last(), changed: make(map[string]struct{})}
 	return s.store.copy
 }
 
@@ -84,7 +88,7 @@ func (c *Copy) Next() (batch []byte, more bool) {
 	var rows [][]byte
 	if len(c.keys) == 0 && c.w.tier != nil {
 		numbers = c.nextRows()
-		rows = c.w.tier.Read(numbers, copyReadLimit)
+		rows = c.readRows(numbers)
 	}
 	now := c.w.clock()
 	s := c.s
@@ -96,7 +100,9 @@ func (c *Copy) Next() (batch []byte, more bool) {
 	if !c.listed {
 		c.listed, c.all = true, c.keys
 	}
-	c.batch = c.batch[:0]
+	c.numbers = append(c.numbers, c.rewritten...)
+	c.rewritten = nil
+	c.beginBatch(now)
 	records := 0
 	for key := range c.changed {
 		if records++; records > batchRecords || len(c.batch) > batchBytes/2 || !c.addKey([]byte(key), now, true) {
@@ -113,7 +119,7 @@ func (c *Copy) Next() (batch []byte, more bool) {
 	}
 	if len(c.batch) > 0 {
 		c.batches++
-		c.w.counts.sentBytes.Add(uint64(len(c.batch)))
+		c.endBatch()
 	}
 	// The closed shard has time for few changes, so the copy goes on while it gains on them.
 	gains := len(c.changed) > 0 && (!c.complete || len(c.changed) < c.backlog)
@@ -122,11 +128,19 @@ func (c *Copy) Next() (batch []byte, more bool) {
 	return c.batch, !c.complete || gains
 }
 
-// CountEmptyBatch says that the receiver gets a numbered batch without values.
-func (c *Copy) CountEmptyBatch() {
-	c.s.bucket.mu.Lock()
-	defer c.s.bucket.mu.Unlock()
-	c.batches++
+// Delivered says that the receiver has taken the last batch.
+func (c *Copy) Delivered() { c.delivered = c.w.clock() }
+
+// beginBatch empties the batch, whose times count from now.
+func (c *Copy) beginBatch(now int64) {
+	c.batch = c.batch[:0]
+	c.pause = max(now-c.delivered, 0)
+}
+
+// endBatch follows a batch that is not empty.
+func (c *Copy) endBatch() {
+	c.delivered = math.MaxInt64
+	c.w.counts.sentBytes.Add(uint64(len(c.batch)))
 }
 
 // Undelivered says that the receiver may lack the last batch. It adopts no values then.
@@ -136,18 +150,7 @@ func (c *Copy) Undelivered() {
 	c.undelivered = true
 }
 
-// nextRows returns the rows for one batch, the newest first.
-func (c *Copy) nextRows() []uint64 {
-	if b := c.s.bucket; !c.listedRows {
-		b.mu.Lock()
-		c.numbers, c.listedRows = c.s.store.rows.Numbers(func() { c.work.pause(b) }), true
-		b.mu.Unlock()
-		sortAsChore(&c.work, c.numbers, func(x, y uint64) int { return cmp.Compare(y, x) })
-	}
-	return c.numbers[:min(len(c.numbers), c.w.tier.RowsIn(batchBytes*3/4), batchRecords)]
-}
-
-// addKey, addRow and add return false if the batch has no room.
+// addKey and add return false if the batch has no room.
 
 func (c *Copy) addKey(key []byte, now int64, changed bool) bool {
 	if it, ok := c.s.store.part.Peek(shard.Hash(key), key, now); ok {
@@ -161,24 +164,13 @@ func (c *Copy) addKey(key []byte, now int64, changed bool) bool {
 	return !changed || c.add(&record{key: key, deleted: true}, now)
 }
 
-func (c *Copy) addRow(number uint64, row []byte, now int64) bool {
-	var r record
-	if _, ok := r.read(row, c.w.origin); !ok || !c.w.valid(c.s, &r, now) {
-		return true
-	}
-	if current, ok := c.s.store.onDisk(shard.Hash(r.key), r.key); !ok || current != number {
-		return true
-	}
-	r.Fetched = false // it must not displace the values that came from memory
-	return c.add(&r, now)
-}
-
 func (c *Copy) add(r *record, now int64) bool {
 	// Frames between nodes have room for the largest value and batchBytes. So a large value may follow some changes, which
 	// would otherwise hold it up for ever.
 	if len(c.batch) > batchBytes*3/4 && len(c.batch)+len(r.Value) > batchBytes {
 		return false
 	}
+	r.postpone(c.pause)
 	c.batch = r.append(c.batch, now)
 	if len(r.Tags) > 0 {
 		both := slices.Concat(r.key, r.Tags)

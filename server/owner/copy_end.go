@@ -71,6 +71,7 @@ func (c *Copy) SendChanges(send func(batch []byte) error) (handover []byte) {
 		if err != nil {
 			break
 		}
+		c.Delivered()
 		c.batches++
 		for _, key := range inBatch {
 			delete(c.changed, key)
@@ -118,12 +119,12 @@ func (c *Copy) changedPlainKeys() []string {
 // makeLastBatch fills c.batch, and returns the keys for which it had room. The bucket is locked.
 func (c *Copy) makeLastBatch(keys []string) []string {
 	now := c.w.clock()
-	c.batch = c.batch[:0]
+	c.beginBatch(now)
 	n := 0
 	for n < len(keys) && c.addKey([]byte(keys[n]), now, true) {
 		n++
 	}
-	c.w.counts.sentBytes.Add(uint64(len(c.batch)))
+	c.endBatch()
 	return keys[:n]
 }
 

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/ownerlab"
+	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/owner"
 )
 
@@ -103,4 +105,42 @@ func TestOnlyACompletedMoveCountsItsLoss(t *testing.T) {
 			require.Empty(t, lost)
 		})
 	}
+}
+
+// 1 B takes a batch. 2 A pauses, for its rate or its disk. 3 A sends a lock whose time is shorter than that pause.
+func TestSchedule_H14f_APauseChangesNoExpiry(t *testing.T) {
+	const ttl = 2 * time.Second
+	for batch, size := range map[string]int{"first": 1, "later": 1, "last": 30_000} {
+		withTwo(t, func(t *testing.T, a, b *ownerlab.Node) {
+			m := beginMove(t, a, b)
+			if batch != "first" {
+				time.Sleep(time.Second)
+				m.copyAll()
+			}
+			time.Sleep(3 * time.Second)
+			locks := []string{"a", "b", "c"} // large ones need two batches
+			for _, key := range locks {
+				a.Store(key, lease.Set, lease.Item{Value: make([]byte, size), Expires: a.Now() + int64(ttl)})
+			}
+			if batch != "last" {
+				m.copyAll()
+			}
+			m.finish()
+			for _, key := range locks {
+				require.InDelta(t, ttl, b.Item(key).Expires-b.Now(), float64(time.Millisecond), "%s batch", batch)
+			}
+		})
+	}
+}
+
+func TestAStopCountsTheLossOfItsLastMove(t *testing.T) {
+	afterTheCopy(t, []string{"k"}, func(t *testing.T, m *move, lost losses) {
+		m.values.Undelivered()
+		m.from.Leave(0, m.from.Epoch)
+		for range 2 {
+			require.NoError(t, m.from.Stop(t.Context()))
+		}
+		m.from.Close(0)
+		require.Equal(t, losses{owner.CutShort: 1}, lost)
+	})
 }

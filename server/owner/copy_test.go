@@ -48,6 +48,7 @@ func (m *move) step() (more bool) {
 	batch, more := m.values.Next()
 	if len(batch) > 0 {
 		require.NoError(m.t, m.deliver(batch))
+		m.values.Delivered()
 	}
 	return more
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 
-	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -124,8 +123,8 @@ func (w *Owner) Expect(id shard.ID, at shard.Epoch) {
 // this node has of earlier tenures and failed moves, and below the next epoch.
 //
 // The times in a batch count from the moment when the sender made it, which this node does not know. It counts them from
-// the last moment that was certainly earlier: when it took the batch before, or from Expect. So a value may expire early by
-// the pause between two batches, and never expires late. If the times counted from the arrival:
+// the last moment that was certainly earlier: when it took the batch before, or from Expect. The sender adds its own pause
+// since the reply. So a value may expire early by the time of that reply, and never late. If the times counted from the arrival:
 //
 //	1 A makes a batch in which k has 8 s left. 2 B is paused for 2 s. 3 B takes the batch, and serves k for 8 s more.
 func (w *Owner) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte) (taken bool, err error) {
@@ -170,8 +169,8 @@ func (w *Owner) Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte
 		}
 		s.store.Delete(hash, r.key)
 		r.CAS, r.Version, r.LastBump = r.Shown(), s.kept.floor, w.tags.Last()
-		// For RepeatDelete, a value must not seem older than it is. Both nodes round this time down.
-		r.Stored = min(now, r.Stored+(now-s.kept.asked)+memory.TimeStep-1)
+		r.Stored += now - s.kept.asked
+		r.roundStoredUp(now)
 		switch {
 		case r.deleted, r.expired(now):
 		case s.store.restore(hash, &r, now, r.Fetched):

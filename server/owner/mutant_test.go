@@ -75,6 +75,9 @@ func _(c *Copy, s *localShard, own *store, it lease.Item, r record, by *Sender, 
 	mutant.New("R22: a repeated delete spares a lease").In((*Caller).RepeatDelete).Skip(s.table.VoidLease).Args("-test.run=R22")
 	mutant.New("R22: the time of a value counts as exact").In((*Caller).RepeatDelete).Replace(it.Stored+memory.TimeStep, it.Stored).Args("-test.run=R22")
 	mutant.New("R22: a move makes a value older").In((*Owner).Receive).Skip(r.Stored).Args("-test.run=R22")
+	mutant.New("R22: a restart makes a value older").In((*Owner).loadValues).Skip(r.roundStoredUp).Args("-test.run=R22")
+	mutant.New("H14f: a pause shortens the times to live").In((*Copy).add).Skip(c.pause).Args("-test.run=H14f")
+	mutant.New("H14f: a pause counts from an older batch").In((*Copy).endBatch).Skip(c.delivered).Args("-test.run=H14f")
 	mutant.New("R20: unrelated deletes make a store fail").In((*Caller).overtaken).Replace(by.ForMemory, true).Args("-test.run=R20")
 }
 

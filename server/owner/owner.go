@@ -276,9 +276,13 @@ func (w *Owner) Stop(ctx context.Context) error {
 	for i := range w.buckets {
 		b := &w.buckets[i]
 		b.mu.Lock()
+		first := !b.mu.stopped
 		b.mu.stopped, b.mu.until = true, 0
 		b.mu.timer.Stop()
 		for _, s := range b.shards {
+			if s.moving && first { // its Close would come too late
+				w.reportLeftBehind(s)
+			}
 			if s.open {
 				s.table.Advance(now)
 				s.table.Close(lease.Unavailable)

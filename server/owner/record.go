@@ -2,6 +2,7 @@ package owner
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
@@ -101,6 +102,19 @@ func (r *record) read(b []byte, origin int64) (rest []byte, ok bool) {
 	}
 	return b, len(r.key) > 0 && end == len(r.Tags)
 }
+
+// postpone lets the record expire later.
+func (r *record) postpone(by int64) {
+	for _, at := range []*int64{&r.Expires, &r.StaleUntil} {
+		if *at != 0 {
+			*at = min(*at, math.MaxInt64-by) + by
+		}
+	}
+}
+
+// roundStoredUp is for a record from another process. For RepeatDelete, a value must not seem older than it is, and each
+// process rounds that time down.
+func (r *record) roundStoredUp(now int64) { r.Stored = min(now, r.Stored+memory.TimeStep-1) }
 
 func (r *record) expired(now int64) bool {
 	return r.Expires != 0 && r.Expires <= now || r.StaleUntil != 0 && r.StaleUntil <= now

@@ -42,9 +42,9 @@ func repeatDelete(n *ownerlab.Node, sent time.Time, key string) {
 	})
 }
 
-// 1 A delete fails. 2 A plain store is acknowledged. 3 The value goes to disk, or to another node. 4 The delete is repeated.
+// 1 A delete fails. 2 A plain store is acknowledged. 3 The value goes to disk, or to another process. 4 The delete is repeated.
 func TestSchedule_R22_ANewerPlainValueStays(t *testing.T) {
-	for _, place := range []string{"memory", "disk", "another node"} {
+	for _, place := range []string{"memory", "disk", "another node", "the next process"} {
 		withTier(t, func(t *testing.T, n *ownerlab.Node, _ *memdisk.Dir) {
 			n.Set("older", "v0")
 			time.Sleep(5 * time.Second)
@@ -63,6 +63,13 @@ func TestSchedule_R22_ANewerPlainValueStays(t *testing.T) {
 				time.Sleep(time.Second)
 				m.copyAll().finish()
 				n = m.to
+			case "the next process":
+				for range 3 {
+					const pause = 100 * time.Millisecond
+					saved := n.StopCleanly()
+					time.Sleep(pause)
+					n = ownerlab.Start(t, ownerlab.Options{Saved: saved, Age: pause}).Serve(n.Epoch+1, nil)
+				}
 			}
 			repeatDelete(n, sent, "older")
 			repeatDelete(n, sent, "newer")

@@ -238,6 +238,7 @@ func (w *Owner) loadValues(frame []byte) (loaded int) {
 		for w.tier.Busy() {
 			time.Sleep(time.Millisecond)
 		}
+		r.roundStoredUp(now)
 		hash := shard.Hash(r.key)
 		s := w.shardOf(hash)
 		s.bucket.mu.Lock()

@@ -143,7 +143,11 @@ func (u tierUser) Compact(number uint64, row []byte) {
 	s := u.w.shardOf(hash)
 	s.bucket.mu.Lock()
 	defer s.bucket.mu.Unlock()
-	if u.w.valid(s, &r, now) {
-		s.store.rows.Rewrite(hash, number, row)
+	if !u.w.valid(s, &r, now) {
+		return
+	}
+	next, rewritten := s.store.rows.Rewrite(hash, number, row)
+	if rewritten && s.store.copy != nil {
+		s.store.copy.followRow(next)
 	}
 }

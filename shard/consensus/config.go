@@ -102,7 +102,7 @@ type Host interface {
 	// Expect is called before the owner of a shard learns that this node is ready for it, and so before
 	// that owner makes the first batch. It may be called several times for one move.
 	Expect(id shard.ID, at shard.Epoch)
-	// Receive keeps a batch of another node's Copy for Open. Batches have the numbers
+	// Receive keeps a batch of another node's Copy for Open. Batches that are not empty have the numbers
 	// from 1 on, and may be repeated. False without an error asks for a repetition.
 	Receive(id shard.ID, at shard.Epoch, number uint64, batch []byte) (taken bool, err error)
 	// Leave closes a shard's gate for a planned move and returns the handover, which is never
@@ -123,8 +123,8 @@ type Host interface {
 type Values interface {
 	// Next returns a batch, which may be empty and is valid until the next call. It may wait for a disk.
 	Next() (batch []byte, more bool)
-	// CountEmptyBatch reports that the receiver gets a numbered batch without values.
-	CountEmptyBatch()
+	// Delivered reports that the receiver has taken the last batch of Next.
+	Delivered()
 	// Hurry comes before Next if the node stops: then its time counts more than the latency of its commands.
 	Hurry()
 	// Undelivered reports that the receiver may lack the last batch of Next, and that no more are sent.

@@ -247,12 +247,12 @@ func TestSchedule_R15_TheReceiverIsUnreachable(t *testing.T) {
 
 // oneBatch is Values that call its functions.
 type oneBatch struct {
-	next, undelivered, empty func()
-	changes                  func(send func([]byte) error) []byte
+	next, delivered, undelivered func()
+	changes                      func(send func([]byte) error) []byte
 }
 
 func (b oneBatch) Next() ([]byte, bool) { b.next(); return []byte("batch"), false }
-func (b oneBatch) CountEmptyBatch()     { b.empty() }
+func (b oneBatch) Delivered()           { b.delivered() }
 func (oneBatch) Hurry()                 {}
 func (b oneBatch) Undelivered()         { b.undelivered() }
 
@@ -269,6 +269,7 @@ func TestTheHostLearnsOfAnUndeliveredBatch(t *testing.T) {
 		o.mu.Lock()
 		source.host.values = oneBatch{
 			next:        func() { w.cutOneWay(source.ID(), target.ID()) },
+			delivered:   func() {},
 			undelivered: func() { undelivered.Store(true); w.reconnect(source.ID(), target.ID()) },
 			changes:     func(func([]byte) error) []byte { return []byte{byte(at.Epoch)} },
 		}
@@ -283,36 +284,6 @@ func TestTheHostLearnsOfAnUndeliveredBatch(t *testing.T) {
 	})
 }
 
-// The receiver counts the times to live from the batch before. After a long wait for the pacer, locks would expire early.
-func TestAnEmptyBatchFollowsALongWait(t *testing.T) {
-	for bytesAhead, wantEmpty := range map[int]int32{0: 0, 1 << 20: 1} {
-		bubble.Test(t, func(t *testing.T) {
-			o := newObserver(t)
-			leader, source, target := trio(t, o.threeOn(newNetwork()))
-			id := source.anyShard(t)
-			at := source.shard(id)
-			var empty, emptyBefore atomic.Int32
-			o.mu.Lock()
-			source.host.values = oneBatch{
-				empty: func() { empty.Add(1) },
-				next:  func() { emptyBefore.Store(empty.Load()) },
-				changes: func(func([]byte) error) []byte {
-					o.mu.Lock()
-					defer o.mu.Unlock()
-					source.host.values = nil
-					return []byte{byte(at.Epoch)}
-				},
-			}
-			o.mu.Unlock()
-			source.pacer.wait()
-			source.pacer.charge(bytesAhead)
-			o.plan(leader, source, target, id)
-			o.eventually("the shard has moved", 2*readyLimit, func() bool { return o.hasHandover(id, at.Epoch) })
-			require.Equal(t, wantEmpty, emptyBefore.Load())
-		})
-	}
-}
-
 // R23: the last changes do not arrive in time. The shard moves all the same.
 func TestSchedule_R23_TheLastChangesAreLate(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
@@ -321,8 +292,10 @@ func TestSchedule_R23_TheLastChangesAreLate(t *testing.T) {
 		id := source.anyShard(t)
 		at := source.shard(id)
 		var waited atomic.Int64
+		var delivered atomic.Bool
 		o.mu.Lock()
-		source.host.values = oneBatch{next: func() {}, changes: func(send func([]byte) error) []byte {
+		source.host.values = oneBatch{next: func() {}, delivered: func() { delivered.Store(true) }, changes: func(send func([]byte) error) []byte {
+			assert.True(t, delivered.Load())
 			o.mu.Lock()
 			source.host.values = nil
 			o.mu.Unlock()

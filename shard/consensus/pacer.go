@@ -2,25 +2,18 @@ package consensus
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 )
 
-const (
-	// paceSlack is how far streams may be ahead of the rate, or catch up, because shorter sleeps are not exact.
-	paceSlack = 2 * time.Millisecond
-	// usualBatch stands for the bytes of a batch that is not made yet.
-	usualBatch = 64 << 10
-)
+// paceSlack is how far streams may be ahead of the rate, or catch up, because shorter sleeps are not exact.
+const paceSlack = 2 * time.Millisecond
 
 // pacer makes the value streams of a node take turns, so that together they use about one core, and keep to Config.MoveRate.
 type pacer struct {
 	rate int64
 	turn chan struct{} // of capacity 1
-
-	mu   sync.Mutex
-	next time.Time // when the rate allows a batch
+	next time.Time     // when the rate allows a batch; guarded by the turn
 }
 
 func newPacer(rate int64) *pacer { return &pacer{rate: rate, turn: make(chan struct{}, 1)} }
@@ -47,17 +40,13 @@ func (p *pacer) endTurn() { <-p.turn }
 
 // wait returns the time until the rate allows a batch. Unused time is not saved up.
 func (p *pacer) wait() time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	if earliest := time.Now().Add(-paceSlack); p.next.Before(earliest) {
 		p.next = earliest
 	}
 	return time.Until(p.next)
 }
 
-// charge counts bytes against the rate. A negative number takes a charge back.
+// charge counts bytes against the rate. The caller has the turn.
 func (p *pacer) charge(bytes int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	p.next = p.next.Add(time.Duration(bytes) * time.Second / time.Duration(p.rate))
 }

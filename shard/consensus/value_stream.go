@@ -25,20 +25,16 @@ type valueStream struct {
 	to     shard.Session
 	node   string
 	values Values
-	number uint64    // of the latest batch
-	taken  time.Time // when the receiver took it, or was ready
+	number uint64 // of the latest batch
 	cancel context.CancelFunc
 	enough atomic.Bool // no more batches shall begin
 }
-
-// maxPause is how long after the last batch the next one may be made. Its values expire so much earlier.
-const maxPause = 100 * time.Millisecond
 
 func (a *agent) startStream(m *move, values Values) {
 	if a.draining {
 		values.Hurry()
 	}
-	m.stream = &valueStream{n: a.n, of: m.of, to: m.to, node: m.node, values: values, taken: time.Now()}
+	m.stream = &valueStream{n: a.n, of: m.of, to: m.to, node: m.node, values: values}
 	a.runStream(m, m.stream.sendValues)
 }
 
@@ -63,15 +59,15 @@ func (a *agent) runStream(m *move, step func(context.Context) partReply) {
 func (s *valueStream) sendValues(ctx context.Context) partReply {
 	for more := true; more && ctx.Err() == nil; {
 		var batch []byte
-		var err error
-		batch, more, err = s.next(ctx)
-		if len(batch) > 0 {
-			err = s.send(ctx, batch, time.Now().Add(readyLimit))
+		batch, more = s.next(ctx)
+		if len(batch) == 0 {
+			continue
 		}
-		if err != nil {
+		if err := s.send(ctx, batch, time.Now().Add(readyLimit)); err != nil {
 			s.values.Undelivered()
 			return partReply{verdict: refused, reason: err.Error()}
 		}
+		s.values.Delivered()
 	}
 	if err := ctx.Err(); err != nil {
 		return partReply{verdict: refused, reason: err.Error()}
@@ -98,26 +94,16 @@ func (s *valueStream) sendChanges(ctx context.Context) partReply {
 	return partReply{handover: handover}
 }
 
-// next makes a batch when the pacer allows it. After a long wait, an empty batch first tells the receiver from when to count.
-func (s *valueStream) next(ctx context.Context) (batch []byte, more bool, err error) {
+// next makes a batch when the pacer allows it.
+func (s *valueStream) next(ctx context.Context) (batch []byte, more bool) {
 	p := s.n.pacer
 	if !p.awaitTurn(ctx, &s.enough) {
-		return nil, false, nil
+		return nil, false
 	}
-	if time.Since(s.taken) <= maxPause {
-		defer p.endTurn()
-	} else {
-		p.charge(usualBatch) // the other streams go on during the round trip
-		defer p.charge(-usualBatch)
-		p.endTurn()
-		s.values.CountEmptyBatch()
-		if err := s.send(ctx, nil, time.Now().Add(readyLimit)); err != nil {
-			return nil, false, err
-		}
-	}
+	defer p.endTurn()
 	batch, more = s.values.Next()
 	p.charge(len(batch))
-	return batch, more, nil
+	return batch, more
 }
 
 var errBatchLate = errors.New("the receiver did not take them in time")
@@ -138,7 +124,6 @@ func (s *valueStream) send(ctx context.Context, batch []byte, deadline time.Time
 		case r := <-replies:
 			switch r.verdict {
 			case partAccepted:
-				s.taken = time.Now()
 				return nil
 			case refused:
 				return fmt.Errorf("the receiver refused them: %s", r.reason)

@@ -61,20 +61,22 @@ func (x *Index) Admit(hash uint64, reused bool, head, rest []byte) {
 	}
 }
 
-// Rewrite moves a row to the end of the log, if it is still that of the key.
-func (x *Index) Rewrite(hash, number uint64, row []byte) {
+// Rewrite moves a row to the end of the log, if the key still has that row, and returns its new number.
+func (x *Index) Rewrite(hash, number uint64, row []byte) (next uint64, done bool) {
 	if current, ok := x.Find(hash); !ok || current != number {
-		return
+		return 0, false
 	}
 	t := x.tier
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.vol == nil {
-		return
+		return 0, false
 	}
-	if number, ok := t.append(2*t.bufferBytes(), row, nil); ok {
-		x.set(hash, number)
+	next, done = t.append(2*t.bufferBytes(), row, nil)
+	if done {
+		x.set(hash, next)
 	}
+	return next, done
 }
 
 func (x *Index) set(hash, number uint64) {
