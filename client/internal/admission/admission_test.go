@@ -84,7 +84,7 @@ func (p *program) read(now time.Time) {
 
 func (p *program) bypass(key string) {
 	p.bypassed++
-	if p.kind.WantsBare() {
+	if p.kind.WantsBare(key) {
 		p.kind.NoteBare(key, p.run())
 	} else {
 		p.kind.NoteBypass(key, p.run())

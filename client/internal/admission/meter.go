@@ -89,7 +89,11 @@ func (k *Kind) WantsDirectLoad(key string) bool {
 }
 
 // WantsBare reports whether a statement that bypasses the cache should be timed up to its last row, for NoteBare.
-func (k *Kind) WantsBare() bool {
+// The key may be empty.
+func (k *Kind) WantsBare(key string) bool {
+	if k.hasCostly.Load() && k.policy.historyOf(key).ledger > 0 { // it may have become cheap again
+		return true
+	}
 	runs := k.bareRuns.Add(1)
 	return runs <= sampleCount || runs%8 == 0 || k.ledgers[0].checkCost.Load() != 0 && !k.ledgers[0].bypassed.Load()
 }
@@ -100,11 +104,9 @@ func (k *Kind) NoteBare(key string, d time.Duration) {
 	k.account.Bare.Store(k.ledgers[0].bareTime.Load())
 }
 
-// NoteBypass takes the time until the first row of any other such run. It only serves to find the keys that have become
-// costly, or cheap again.
+// NoteBypass takes the time until the first row of any other such run. It only serves to find costly keys.
 func (k *Kind) NoteBypass(key string, d time.Duration) {
-	wasCostly := k.hasCostly.Load() && k.policy.historyOf(key).ledger > 0
-	if wasCostly || !k.ledgers[0].fits(d) {
+	if !k.ledgers[0].fits(d) {
 		k.NoteBare(key, d)
 	}
 }

@@ -151,7 +151,7 @@ func (q *query) pass(ctx context.Context) (driver.Rows, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if effects == 0 && s.kind != nil && c.state == sqldeps.Idle && s.kind.payoff.WantsBare() {
+	if effects == 0 && s.kind != nil && c.state == sqldeps.Idle && s.kind.payoff.WantsBare(q.key) {
 		return q.sendTimed(ctx)
 	}
 	start := time.Now()
