@@ -50,6 +50,7 @@ type Copy struct {
 	changed      map[string]struct{}
 	changedBytes int
 	rewritten    []uint64       // the new numbers of rows that a compaction has moved
+	followsLeft  int            // see followRow
 	tagged       []taggedKey    // that were sent
 	all          []listedKey    // for purge
 	handover     lease.Handover // as Leave made it

@@ -137,7 +137,7 @@ func (w *Owner) reportLeftBehind(s *localShard) {
 	case s.table.PlainInDoubt(), c != nil && c.flushed():
 		w.lose(FlushOrDoubt, 1)
 	case c == nil: // one of the nodes moves no values
-	case c.broken || c.undelivered || !c.complete:
+	case c.broken || c.undelivered || !c.complete || c.lostRows():
 		w.lose(CutShort, 1)
 	default:
 		w.lose(Late, c.late)

@@ -17,6 +17,7 @@ func (c *Copy) nextRows() []uint64 {
 	if b := c.s.bucket; !c.listedRows {
 		b.mu.Lock()
 		c.listedRows = true
+		c.followsLeft = 2*c.s.store.rows.Len() + batchRecords
 		c.numbers = c.s.store.rows.Numbers(func() { c.work.pause(b) })
 		b.mu.Unlock()
 		sortAsChore(&c.work, c.numbers, func(x, y uint64) int { return cmp.Compare(y, x) })
@@ -46,9 +47,16 @@ func (c *Copy) addRow(number uint64, row []byte, now int64) bool {
 	return c.add(&r, now)
 }
 
-// followRow is called when a compaction has given a row a new number. The bucket is locked.
+// followRow is called when a compaction has given a row a new number. It gives up at some point, because a move that is
+// slower than the compactions would never end. The bucket is locked.
 func (c *Copy) followRow(number uint64) {
-	if c.listedRows {
+	if !c.listedRows {
+		return
+	}
+	c.followsLeft--
+	if !c.lostRows() {
 		c.rewritten = append(c.rewritten, number)
 	}
 }
+
+func (c *Copy) lostRows() bool { return c.followsLeft < 0 }

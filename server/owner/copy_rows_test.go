@@ -8,8 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/memdisk"
 	"github.com/leasecache/leasecache/internal/test/ownerlab"
+	"github.com/leasecache/leasecache/server/owner"
 )
 
 // amidTheRows runs a test with a move that has begun to read the disk. The rows of k and of other are the last ones.
@@ -60,5 +62,33 @@ func TestAMoveRepeatsALateRead(t *testing.T) {
 		for i := range fillers {
 			require.NotEmpty(t, m.to.Value(fmt.Sprint("filler", i+1)), i)
 		}
+	})
+}
+
+func TestAMoveEndsAlthoughCompactionsAreFaster(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		lost := make(losses)
+		count := func(how owner.Loss, n int) { lost[how] += n }
+		a := ownerlab.Start(t, ownerlab.Options{Dir: new(memdisk.Dir), Lost: count}).Serve(5, nil)
+		value := strings.Repeat("v", 8<<10)
+		otherShard := a.Tier.NewIndex()
+		overwrite := func(times int) {
+			for range times {
+				otherShard.Delete(0)
+				otherShard.Admit(0, true, []byte{255}, []byte(value))
+				time.Sleep(time.Millisecond)
+			}
+		}
+		for i := range 170 {
+			a.Set(fmt.Sprint("cold", i), value)
+			overwrite(4)
+		}
+		m := beginMove(t, a, ownerlab.Start(t, ownerlab.Options{}))
+		for steps := 0; m.step(); steps++ {
+			require.Less(t, steps, 300)
+			overwrite(40)
+		}
+		m.finish()
+		require.Equal(t, losses{owner.CutShort: 1}, lost)
 	})
 }

@@ -114,7 +114,7 @@ func (r *record) postpone(by int64) {
 
 // roundStoredUp is for a record from another process. For RepeatDelete, a value must not seem older than it is, and each
 // process rounds that time down.
-func (r *record) roundStoredUp(now int64) { r.Stored = min(now, r.Stored+memory.TimeStep-1) }
+func (r *record) roundStoredUp(latest int64) { r.Stored = min(latest, r.Stored+memory.TimeStep-1) }
 
 func (r *record) expired(now int64) bool {
 	return r.Expires != 0 && r.Expires <= now || r.StaleUntil != 0 && r.StaleUntil <= now

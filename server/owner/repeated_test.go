@@ -79,6 +79,23 @@ func TestSchedule_R22_ANewerPlainValueStays(t *testing.T) {
 	}
 }
 
+// 1 A value is stored just before its node stops. 2 Its delete fails. 3 The node starts, and the delete is repeated.
+func TestSchedule_R22_AValueIsNoNewerThanItsStop(t *testing.T) {
+	for phase := range time.Duration(10) {
+		withTwo(t, func(t *testing.T, n, _ *ownerlab.Node) {
+			n.Set("plain", "v0")
+			stopped := time.Now()
+			saved := n.StopCleanly()
+			time.Sleep(600 * time.Millisecond)
+			sent := time.Now()
+			time.Sleep(phase * 60 * time.Millisecond)
+			n = ownerlab.Start(t, ownerlab.Options{Saved: saved, Age: time.Since(stopped)}).Serve(6, nil)
+			repeatDelete(n, sent, "plain")
+			require.Empty(t, n.Value("plain"))
+		})
+	}
+}
+
 // 1 A reader gets a lease, and reads the old row. 2 The writer's delete fails. 3 The fill comes before or after its repetition.
 func TestSchedule_R22_FillsAndLeasesGo(t *testing.T) {
 	withTwo(t, func(t *testing.T, n, _ *ownerlab.Node) {

@@ -169,7 +169,7 @@ func (w *Owner) Load(read func() ([]byte, error), age time.Duration) (values int
 		next()
 	}
 	for frame := next(); err == nil; frame = next() {
-		values += w.loadValues(frame)
+		values += w.loadValues(frame, savedAt)
 	}
 	if errors.Is(err, io.EOF) {
 		err = nil
@@ -230,7 +230,7 @@ func (w *Owner) loadState(frame []byte, savedAt int64) (state savedState, err er
 	return state, nil
 }
 
-func (w *Owner) loadValues(frame []byte) (loaded int) {
+func (w *Owner) loadValues(frame []byte, savedAt int64) (loaded int) {
 	now := w.clock()
 	var r record
 	for rest, ok := r.read(frame, w.origin); ok; rest, ok = r.read(rest, w.origin) {
@@ -238,7 +238,7 @@ func (w *Owner) loadValues(frame []byte) (loaded int) {
 		for w.tier.Busy() {
 			time.Sleep(time.Millisecond)
 		}
-		r.roundStoredUp(now)
+		r.roundStoredUp(savedAt)
 		hash := shard.Hash(r.key)
 		s := w.shardOf(hash)
 		s.bucket.mu.Lock()
