@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -22,8 +23,14 @@ func cutOff(t *testing.T) (nodes []*node, heal func()) {
 	nodes = startNodes(t, 3, 2, func(c *Config) { c.connMemory = 1 << 20; m.install(c) })
 	m.intercept.Store(new(func(internode.Call) (bool, error) { return true, internode.ErrUnreachable }))
 	return nodes, func() {
-		m.intercept.Store(nil)
+		// The next call to each node fails too. It may have been made before the list forgot some of its removals.
+		var called sync.Map
+		m.intercept.Store(new(func(c internode.Call) (bool, error) {
+			_, before := called.LoadOrStore(c.Node, true)
+			return !before, internode.ErrUnreachable
+		}))
 		require.Eventually(t, func() bool { return nodes[0].forwarder.Undelivered() == 0 }, time.Minute, time.Millisecond)
+		m.intercept.Store(nil)
 	}
 }
 
