@@ -1,6 +1,8 @@
 package server
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -355,4 +357,30 @@ func TestDisconnectedReaderGetsNoLeaseAfterAMove(t *testing.T) {
 		require.Eventually(t, func() bool { return nodes[0].forwarder.RemoteWaits.Load() == 0 }, time.Minute, time.Millisecond)
 		require.Eventually(t, func() bool { return strings.HasPrefix(other.exchange("lg "+key+"\n"), "LE L") }, 2*time.Second, 10*time.Millisecond)
 	})
+}
+
+func TestAPageOfKeysBearsOneLateReply(t *testing.T) {
+	t.Parallel()
+	nodes := startNodes(t, 2, 2, nil)
+	dial(t, nodes[1].Server).storeAll(keysOf("k", 1, 2, 3)...)
+	var lateReplies atomic.Int32
+	nodes[1].HandleQueries(func(context.Context, string) ([]byte, error) {
+		if lateReplies.Add(-1) >= 0 {
+			time.Sleep(pagePatience)
+			return nil, context.DeadlineExceeded
+		}
+		page, err := nodes[1].OwnPage(0, nil, 10)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(page)
+	})
+	lateReplies.Store(1)
+	keys, _, err := nodes[0].ClusterPage(t.Context(), 0, nil, 10)
+	require.NoError(t, err)
+	require.Len(t, keys, 3)
+
+	lateReplies.Store(2)
+	_, _, err = nodes[0].ClusterPage(t.Context(), 0, nil, 10)
+	require.ErrorContains(t, err, "cannot list the keys of")
 }

@@ -20,8 +20,8 @@ import (
 const (
 	// KeysPerNode is how many of the longest keys fit into a node's reply.
 	KeysPerNode = 1500
-	// movePatience is how long a page waits for a shard that no node serves.
-	movePatience = time.Second
+	// pagePatience is how long a page is tried again after its first failure, as for a shard that no node serves.
+	pagePatience = time.Second
 )
 
 // NodePage is a node's part of a page of keys, and its reply to a query of api.PathKeys.
@@ -44,13 +44,17 @@ func (s *Server) OwnPage(from owner.Position, prefix []byte, limit int) (NodePag
 
 // ClusterPage lists the keys of all nodes from a position on, and returns the next position. It fails rather than leave out a shard.
 func (s *Server) ClusterPage(ctx context.Context, from owner.Position, prefix []byte, limit int) ([]OwnedKey, owner.Position, error) {
-	for giveUp := time.Now().Add(movePatience); ; {
+	var giveUp time.Time
+	for {
 		parts, missing := s.askForPages(ctx, from, prefix, limit)
 		keys, next, gap := mergePages(parts, s.ShardCount(), from, limit)
 		if gap == nil {
 			return keys, next, nil
 		}
-		if time.Now().After(giveUp) || !clock.Sleep(ctx, movePatience/20) {
+		if giveUp.IsZero() {
+			giveUp = time.Now().Add(pagePatience)
+		}
+		if time.Now().After(giveUp) || !clock.Sleep(ctx, pagePatience/20) {
 			return nil, from, cmp.Or(missing, gap)
 		}
 	}
