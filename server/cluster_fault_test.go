@@ -363,15 +363,13 @@ func TestAPageOfKeysBearsOneLateReply(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 2, 2, nil)
 	dial(t, nodes[1].Server).storeAll(keysOf("k", 1, 2, 3)...)
+	page, err := nodes[1].OwnPage(0, nil, 10) // beside busy tests, its walk could outlast a query
+	require.NoError(t, err)
 	var lateReplies atomic.Int32
 	nodes[1].HandleQueries(func(context.Context, string) ([]byte, error) {
 		if lateReplies.Add(-1) >= 0 {
 			time.Sleep(pagePatience)
 			return nil, context.DeadlineExceeded
-		}
-		page, err := nodes[1].OwnPage(0, nil, 10)
-		if err != nil {
-			return nil, err
 		}
 		return json.Marshal(page)
 	})
