@@ -72,7 +72,14 @@ func (w *Owner) Copy(id shard.ID, at shard.Epoch) *Copy {
 	if !s.open || uint32(at) != s.tokens.Epoch() || s.store.copy != nil || s.table.PlainInDoubt() {
 		return nil
 	}
-	s.store.copy = &Copy{w: w, s: s, delivered: now, floor: s.floor(), began: s.table.Last(), changed: make(map[string]struct{})}
+	s.store.copy = &Copy{
+		w:         w,
+		s:         s,
+		delivered: now,
+		floor:     s.floor(),
+		began:     s.table.Last(),
+		changed:   make(map[string]struct{}),
+	}
 	return s.store.copy
 }
 
