@@ -62,8 +62,9 @@ type taggedKey struct {
 	lastBump  uint64
 }
 
-// Copy begins to copy a shard, once its receiver is ready. It returns nil unless the shard is open at that epoch, is not being
-// copied, and has values that may leave the node. If they come to be stored under a doubt later, the flush before that ends the copy.
+// Copy begins to copy a shard, once its receiver is ready. It returns nil unless the shard is open at that epoch, is not
+// being copied, and has values that may leave the node. If they come to be stored under a doubt later, the flush before
+// that ends the copy.
 func (w *Owner) Copy(id shard.ID, at shard.Epoch) *Copy {
 	now := w.clock()
 	s := &w.shards[id]
