@@ -13,7 +13,7 @@ export GORACE ?= clear_shadow_mmap_threshold=1073741824 atexit_sleep_ms=0
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test test-cached test-uncached test-all mutants models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff short-fuzz demos newest newest-build check package manifests cleanroot installs
+.PHONY: help build run demo cluster test test-cached test-uncached test-all mutants models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff short-fuzz demos newest newest-build long-forms package manifests cleanroot installs
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -189,14 +189,16 @@ tests-with = $(shell awk -F '[^A-Za-z0-9_]' '/^func /{name=$$2} /$(1)/{printf "%
 
 QUIET_FILES   = $(call files-with,process.NeedsQuiet(t))
 QUIET_TESTS   = $(call tests-with,process.NeedsQuiet.t.$$,$(QUIET_FILES))
+LIMITED_FILES = $(call files-with,process.CheckTime)
+LIMITED_TESTS = $(call tests-with,process.CheckTime,$(LIMITED_FILES))
 UNRACED_FILES = $(call files-with,^//go:build.*!race)
 
 unraced: ## run the tests that are not built under the race detector, except those of `make timed`
 	$(GOTEST) -p 1 -count=1 -timeout 20m -run '$(call tests-with,^func Test,$(UNRACED_FILES))' -skip '$(QUIET_TESTS)' $(sort $(dir $(UNRACED_FILES)))
 
 timed: export LEASECACHE_QUIET_MACHINE = 1
-timed: ## on a machine that is not busy: check the promised times of failover and restart, and crash writers at full length
-	$(GOTEST) -p 1 -count=1 -timeout 20m -run '$(QUIET_TESTS)' $(sort $(dir $(QUIET_FILES)))
+timed: ## on a machine that is not busy: check the limits on real time, as for failover and restart, and crash writers at full length
+	$(GOTEST) -p 1 -count=1 -timeout 20m -run '$(QUIET_TESTS)|$(LIMITED_TESTS)' $(sort $(dir $(QUIET_FILES) $(LIMITED_FILES)))
 
 MINUTES   := 1
 SEED      := 0
@@ -210,7 +212,8 @@ torture: ## search for stale reads under load and faults, for MINUTES (1); SEED=
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl ./internal/test/torture
 	exec env $(IN_MEMORY) $(DISTANT) $(BIN)/torture -minutes $(MINUTES) -seed $(SEED) -leasectl $(BIN)/leasectl -server '$(SERVER)'$(if $(BYPASS), -bypass=$(BYPASS))$(if $(MARIADB), -mariadb=$(MARIADB))$(if $(LOGS), -logs '$(LOGS)')$(if $(ONLY), -only '$(ONLY)')
 
-check: lint apidiff race mutants models transports simulations unraced timed short-fuzz demos small-market package $(if $(NEWEST_PG_BIN),newest) ## before a release: all checks that need no root, in their long forms
+long-forms: apidiff simulations transports ## run in full what the landing gate shortens with SHORT=1
+	CGO_ENABLED=1 $(TESTS) -race -count=1 $(SEQUENTIAL)
 
 FUZZED := ./protocol ./lease ./internal/peer ./internal/sqldeps ./shard/control
 
@@ -240,7 +243,7 @@ newest: export LEASECACHE_TEST_PROGRAMS = $(abspath $(BIN))/for-newest
 newest: newest-build ## test the client with newer Go, drivers, Prometheus and OpenTelemetry, on the PostgreSQL in NEWEST_PG_BIN; LATEST=1 takes today's modules and the installed Go
 	@test -x "$(NEWEST_PG_BIN)/initdb" || { echo "set NEWEST_PG_BIN to the directory of the programs of PostgreSQL 17 or newer"; exit 1; }
 	$(MAKE) build BIN='$(LEASECACHE_TEST_PROGRAMS)'
-	$(NEWEST_TEST) -short ./client ./client/cache/... ./client/internal/... ./client/clienttest ./client/clienttls
+	$(NEWEST_TEST) -short ./client ./client/cache/... ./client/internal/... ./client/store ./client/clienttest ./client/clienttls
 	LEASECACHE_PG_BIN=$(NEWEST_PG_BIN) LEASECACHE_NO_POSTGRES= LEASECACHE_MYSQL_BIN= \
 	  $(NEWEST_TEST) -skip 'MariaDB|MySQL|SQLite|.*/(mariadb|sqlite|^18$$)' $(TESTFLAGS) $(ADAPTERS)
 

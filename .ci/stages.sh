@@ -1,16 +1,38 @@
-# Stages of .ci/run, for bash. A failed stage stops nothing, but the script then exits with 1.
+# Gates and stages of .ci/run, for bash. After a failed stage the others still run, and the script then exits with 1.
 
-logs=$(mktemp -d)
-declare -A lanes subjects
+declare -A lanes chosen
 
-# stage NAME COMMAND... runs a command, unless the paths in subjects[NAME] are as in the last release.
+# run_gate FUNCTION [STAGE...] runs the named stages of a function, or all of them.
+run_gate() {
+  local gate=$1 known name
+  shift
+  known=$(declare -f "$gate" | awk '$1 == "stage" { printf " %s", $2 }')
+  for name in ${*:-$known}; do
+    if [[ "$known " != *" $name "* ]]; then
+      echo "the $gate gate has no stage $name; it has:$known" >&2
+      exit 2
+    fi
+    chosen[$name]=1
+  done
+  logs=$(mktemp -d)
+  trap finish EXIT
+  trap 'exit 1' INT TERM
+  "$gate"
+}
+
+# stage NAME COMMAND... runs a command if its stage is chosen.
 stage() {
+  [ -z "${chosen[$1]:-}" ] || measure "$@"
+}
+
+stop_if_failed() {
+  [ ! -e "$logs/failed" ] || exit 1
+}
+
+# measure NAME COMMAND... runs a command, and records its time and result.
+measure() {
   local name=$1 start=$SECONDS result=ok summary
   shift
-  if [ -n "${subjects[$name]:-}" ] && .ci/unchanged ${subjects[$name]}; then
-    printf '==== %-11s skipped: unchanged since the last release\n' "$name" | tee -a "$logs/times"
-    return
-  fi
   echo "==== $name"
   (TIMEFORMAT='%0U s in programs, %0S s in the kernel' && time "$@" 2>&1) > >(tee "$logs/$name.out") 2>"$logs/$name.cpu" || result=FAILED
   printf -v summary '==== %-11s began at %4d s, took %4d s (%s): %s' "$name" $start $((SECONDS - start)) "$(<"$logs/$name.cpu")" $result
@@ -55,5 +77,3 @@ finish() {
   rm -r "$logs"
   exit $status
 }
-trap finish EXIT
-trap 'exit 1' INT TERM

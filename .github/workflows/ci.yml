@@ -1,4 +1,4 @@
-# The targets of .ci/run that need no root, each on a machine of its own. Tests skip the programs that are not installed here.
+# Both gates of .ci/run, and the checks that need the network.
 name: CI
 
 on:
@@ -13,30 +13,39 @@ permissions:
   contents: read
 
 jobs:
-  make:
+  gate:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
+    container: # .ci/run needs root on Debian, network namespaces and io_uring
+      image: golang:1.26-bookworm
+      options: --privileged --init
+    env:
+      GOTOOLCHAIN: auto # `make newest` downloads a newer Go
     strategy:
       fail-fast: false
       matrix:
-        targets:
-          - test lint apidiff
-          - vulncheck
-          - race
-          - transports unraced timed
-          - mutants short-fuzz
-          - models simulations
-          - demos small-market torture package
+        command: [.ci/run, .ci/run --release]
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # apidiff needs the released commits
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - uses: mamba-org/setup-micromamba@v2
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: ${{ matrix.command }}
+
+  vulncheck:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
           check-latest: true
-      - run: sudo apt-get update && sudo apt-get install -y memcached pgbouncer postgresql spin valkey-server
-      - run: make --keep-going ${{ matrix.targets }}
+      - run: make vulncheck
 
   newest:
     runs-on: ubuntu-24.04
@@ -52,7 +61,7 @@ jobs:
 
   release:
     if: github.ref_type == 'tag'
-    needs: [make, newest]
+    needs: [gate, vulncheck, newest]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:

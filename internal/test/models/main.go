@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -18,10 +17,7 @@ import (
 
 const directory = "internal/test/models"
 
-var (
-	short   = flag.Bool("short", false, "use the long bounds only to find the counterexamples")
-	changed = flag.Bool("changed", false, "only the models that have changed since the last release")
-)
+var short = flag.Bool("short", false, "use the long bounds only to find the counterexamples")
 
 func main() {
 	only := flag.String("run", "", "only the models whose names contain this")
@@ -30,9 +26,6 @@ func main() {
 	if len(files) == 0 {
 		fmt.Fprintln(os.Stderr, "models: there is no such model in", directory)
 		os.Exit(2)
-	}
-	if *changed {
-		files = slices.DeleteFunc(files, isUnchanged)
 	}
 	errs := make([]error, len(files))
 	var all sync.WaitGroup
@@ -44,12 +37,6 @@ func main() {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-}
-
-// isUnchanged reports whether a model, its header and the arguments for Spin are as in the last release.
-func isUnchanged(file string) bool {
-	compare := exec.Command(".ci/unchanged", file, filepath.Join(directory, "rules.h"), filepath.Join(directory, "spin.go"))
-	return compare.Run() == nil
 }
 
 // model is a file, with what its head says.

@@ -77,20 +77,7 @@ var suites = []suite{
 	{dir: "cmd/leasectl/internal/follow/postgres", tests: "^TestSchedule_"},
 }
 
-var (
-	clocks  = flag.String("clocks", "", "only mutants whose tests use \"real\" or \"simulated\" clocks")
-	changed = flag.Bool("changed", false, "only mutants whose package or tests have changed since the last release")
-)
-
-// untouched reports whether the Go files and test data of a suite are those of the last release.
-func (s suite) untouched() bool {
-	var paths []string
-	for _, dir := range []string{s.dir, s.by} {
-		paths = append(paths, ":(glob)"+dir+"/*.go", dir+"/testdata")
-	}
-	err := exec.Command(".ci/unchanged", paths...).Run()
-	return err == nil
-}
+var clocks = flag.String("clocks", "", "only mutants whose tests use \"real\" or \"simulated\" clocks")
 
 func main() {
 	only := flag.String("run", "", "only mutants whose package and name match this regular expression")
@@ -136,10 +123,6 @@ func run(ctx context.Context, only string) error {
 		if *clocks != "" && s.simulated != (*clocks == "simulated") {
 			continue
 		}
-		if *changed && s.untouched() {
-			fmt.Printf("unchanged since the last release: skipping the mutants of %s\n", s.dir)
-			continue
-		}
 		if s.postgres && os.Getenv("LEASECACHE_NO_POSTGRES") == "1" {
 			fmt.Printf("PostgreSQL is not installed: skipping the mutants of %s\n", s.dir)
 			continue
@@ -161,9 +144,6 @@ func run(ctx context.Context, only string) error {
 			jobs = append(jobs, job{dir: dir, suite: s, args: b.args, name: b.name, ids: on})
 			mutants++
 		}
-	}
-	if len(jobs) == 0 && *changed {
-		return nil
 	}
 	if err := compile(ctx, dir, changes, jobs); err != nil {
 		return err
