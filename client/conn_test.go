@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // echo answers every read with its own key.
@@ -319,7 +320,7 @@ func TestServerThatIsDown(t *testing.T) {
 		_, err := c.GetWithLease(testCtx(t), "k", LeaseOptions{})
 		require.ErrorIs(t, err, ErrUnavailable)
 	}
-	require.Less(t, time.Since(start), 3*time.Second)
+	process.CheckTime(t, time.Since(start), 3*time.Second)
 	require.Less(t, c.Stats().Dials, uint64(50), "it pauses between dials")
 
 	ln, err := net.Listen("tcp", addr)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
@@ -84,7 +85,7 @@ func TestLoginTimeout(t *testing.T) {
 	require.ErrorIs(t, err, client.ErrUnavailable)
 	require.NotErrorIs(t, err, context.DeadlineExceeded)
 	require.NoError(t, c.Close())
-	require.Less(t, time.Since(begun), 5*time.Second)
+	process.CheckTime(t, time.Since(begun), 5*time.Second)
 }
 
 func TestInvalidLogins(t *testing.T) {

@@ -102,7 +102,7 @@ func TestMemLimitDoesNotStopReaders(t *testing.T) {
 	reading.Wait()
 	t.Logf("180 MiB returned in %v; %d reads during that, the longest %v", took, reads, longest)
 	require.Positive(t, reads)
-	require.Less(t, longest, 5*time.Second) // the machine may be busy; package owner tests how long the lock is held
+	process.CheckTime(t, longest, 5*time.Second) // package owner tests how long the lock is held
 }
 
 func TestMemLimitOfAStoppedServer(t *testing.T) {

@@ -57,7 +57,7 @@ func TestFloodDoesNotStarveOthers(t *testing.T) {
 		}
 	}
 	t.Logf("longest wait %v", longest)
-	require.Less(t, longest, 2*time.Second)
+	process.CheckTime(t, longest, 2*time.Second)
 	require.Greater(t, s.Snapshot().BytesRead, before, "the flood continued")
 }
 

@@ -22,7 +22,7 @@ func startIdle(t *testing.T) *Server {
 func (p *testClient) expectClose() time.Duration {
 	p.t.Helper()
 	begun := time.Now()
-	require.NoError(p.t, p.nc.SetReadDeadline(begun.Add(5*time.Second)))
+	require.NoError(p.t, p.nc.SetReadDeadline(begun.Add(time.Minute)))
 	rest, err := io.ReadAll(p.r)
 	require.NoError(p.t, err)
 	require.Empty(p.t, string(rest))
@@ -38,7 +38,7 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 	used.expect("MN")
 	took := used.expectClose()
 	require.Greater(t, time.Since(begun), idleTime*9/10)
-	require.Less(t, took, 2*idleTime)
+	process.CheckTime(t, took, 2*idleTime)
 	fresh.expectClose()
 	require.EqualValues(t, 2, s.Snapshot().Idle)
 	require.Zero(t, s.Snapshot().Stalled)

@@ -281,7 +281,7 @@ func TestSlowClientDelaysOnlyItself(t *testing.T) {
 		begun := time.Now()
 		other.send("mn\n")
 		other.expect("MN")
-		require.Less(t, time.Since(begun), time.Second)
+		process.CheckTime(t, time.Since(begun), time.Second)
 		time.Sleep(5 * time.Millisecond)
 	}
 	require.Eventually(t, func() bool { return s.connections() == 1 }, time.Minute, 10*time.Millisecond)

@@ -104,7 +104,7 @@ func TestStatsClusterNamesSilentNodes(t *testing.T) {
 	began := time.Now()
 	got := clusterStats(t, p)
 	require.Greater(t, time.Since(began), forward.DefaultTimeout*4/5)
-	require.Less(t, time.Since(began), 2*forward.DefaultTimeout)
+	process.CheckTime(t, time.Since(began), 2*forward.DefaultTimeout)
 	require.Equal(t, []string{"4", "2", "n2,n4", "1"}, []string{got["nodes"], got["nodes_answered"], got["not_answered"], got["curr_items"]})
 
 	nodes[2].commands.Stop()

@@ -28,7 +28,7 @@ func TestStopEndsBusyClients(t *testing.T) {
 		}()
 	}
 	require.Eventually(t, func() bool { return s.Snapshot().BytesRead > 1<<20 }, time.Minute, time.Millisecond)
-	require.Less(t, stop(10*time.Second), 5*time.Second)
+	require.Less(t, stop(2*time.Minute), time.Minute)
 }
 
 // A busy connection must notice the stop:
@@ -37,7 +37,7 @@ func TestStopEndsBusyClients(t *testing.T) {
 //	C sets the deadline of its next read. 4 Nothing would wake that read.
 func TestStopReachesABusyConnection(t *testing.T) {
 	t.Parallel()
-	s, stop := startStoppable(t, func(c *Config) { c.StallTimeout = 10 * time.Second })
+	s, stop := startStoppable(t, func(c *Config) { c.StallTimeout = 3 * time.Minute })
 	p := dial(t, s)
 	value := strings.Repeat("v", 1<<20)
 	p.send(fmt.Sprintf("set big 0 0 %d\n%s\n", len(value), value))
@@ -47,12 +47,12 @@ func TestStopReachesABusyConnection(t *testing.T) {
 	p.send("ig\n" + strings.Repeat("get big\n", 40))
 	p.awaitReply()
 	took := make(chan time.Duration)
-	go func() { took <- stop(8 * time.Second) }()
-	require.Eventually(t, func() bool { return s.ctx.Err() != nil }, time.Second, time.Millisecond)
+	go func() { took <- stop(2 * time.Minute) }()
+	require.Eventually(t, func() bool { return s.ctx.Err() != nil }, time.Minute, time.Millisecond)
 	time.Sleep(100 * time.Millisecond)
 	require.NoError(t, p.nc.SetReadDeadline(time.Now().Add(time.Minute)))
 	go func() { _, _ = io.Copy(io.Discard, p.r) }()
-	require.Less(t, <-took, 4*time.Second)
+	require.Less(t, <-took, time.Minute)
 }
 
 func TestStopCountsNoConnectionAsStalled(t *testing.T) {

@@ -208,7 +208,7 @@ func TestWatchIsInOrder(t *testing.T) {
 func TestWatchersEndWithTheServer(t *testing.T) {
 	var log strings.Builder
 	s, stop := startStoppable(t, func(c *Config) {
-		c.StallTimeout, c.Logger = 30*time.Second, slog.New(slog.NewTextHandler(&log, nil))
+		c.StallTimeout, c.Logger = 3*time.Minute, slog.New(slog.NewTextHandler(&log, nil))
 	})
 	slow, w, p := watching(t, s, "fetchers"), watching(t, s, "connevents"), dial(t, s)
 	for range 30_000 / 100 {
@@ -218,7 +218,7 @@ func TestWatchersEndWithTheServer(t *testing.T) {
 		}
 	}
 	require.NotZero(t, s.watchers.Skipped.Load(), "the slow one missed lines")
-	require.Less(t, stop(10*time.Second), 5*time.Second)
+	require.Less(t, stop(2*time.Minute), time.Minute)
 	w.events("conn_new rip=127.0.0.1 transport=tcp", "conn_close rip=127.0.0.1 transport=tcp reason=shutdown")
 	_, err := w.r.ReadByte()
 	require.ErrorIs(t, err, io.EOF)

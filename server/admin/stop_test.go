@@ -61,10 +61,10 @@ func TestStopUnderLoad(t *testing.T) {
 			})
 		}
 		time.Sleep(time.Duration(20+30*round) * time.Millisecond)
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		begun := time.Now()
 		require.NoError(t, srv.Stop(ctx))
-		require.Less(t, time.Since(begun), 3*time.Second)
+		process.CheckTime(t, time.Since(begun), 3*time.Second)
 		time.Sleep(20 * time.Millisecond) // the admin port is still in use
 		stopOperators()
 		require.NoError(t, a.Stop(ctx))
@@ -166,5 +166,5 @@ func TestStopWithSilentConnection(t *testing.T) {
 	defer cancel()
 	begun := time.Now()
 	require.NoError(t, n.admin.Stop(ctx))
-	require.Less(t, time.Since(begun), 3*time.Second)
+	process.CheckTime(t, time.Since(begun), 3*time.Second)
 }

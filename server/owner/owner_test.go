@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/storage/memory"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/single"
@@ -288,7 +289,7 @@ func TestTimerIsNotLateAfterAnOldReading(t *testing.T) {
 	b := read(t, w, "b", lease.Read{Wait: int64(100 * time.Millisecond)})
 	require.Equal(t, lease.Granted, waiting.now(t).Kind)
 	require.Equal(t, lease.Busy, b.now(t).Kind)
-	require.Less(t, time.Since(begun), time.Second)
+	process.CheckTime(t, time.Since(begun), time.Second)
 }
 
 // R12: a fence above the shard's last token, from a former cluster, raises the epoch above it.

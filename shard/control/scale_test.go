@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -107,7 +108,7 @@ func TestScale(t *testing.T) {
 	require.NoError(t, err)
 	t.Logf("a round of 1000 renewals %v, a look at all duties %v, a lost node with %d shards %v; snapshot of %d KiB written in %v, read in %v",
 		renewals/time.Duration(rounds), looks/time.Duration(rounds*5), owned, took, len(snapshot)>>10, wrote, time.Since(start))
-	require.Less(t, renewals/time.Duration(rounds)+took, DefaultSettings().TTL/3)
+	process.CheckTime(t, renewals/time.Duration(rounds)+took, DefaultSettings().TTL/3)
 }
 
 func BenchmarkRenewalRound(b *testing.B) {

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+	"time"
 )
 
 // The tests have two tiers. The quick one (`make test`, which passes -short) starts no database server, needs nothing
@@ -41,7 +42,7 @@ func NeedsCluster(t testing.TB) {
 }
 
 // NeedsQuiet marks a test that checks promised times, which it can do only on a QuietMachine. The quick tier skips it.
-// `make timed` runs exactly the tests whose own body has the statement process.NeedsQuiet(t).
+// `make timed` runs the tests whose own body has the statement process.NeedsQuiet(t).
 func NeedsQuiet(t testing.TB) {
 	t.Helper()
 	skipIfQuick(t, "it checks times")
@@ -62,3 +63,12 @@ func skipIfQuick(t testing.TB, because string) {
 // cannot change: the order of events, or a bound so far above the promised time that only a product
 // without the feature misses it.
 func QuietMachine() bool { return os.Getenv("LEASECACHE_QUIET_MACHINE") == "1" && !RaceEnabled }
+
+// CheckTime enforces a limit on real time, but only on a QuietMachine. The rest of its test can so run in any tier.
+// `make timed` runs the tests whose own body calls it.
+func CheckTime(t testing.TB, took, limit time.Duration) {
+	t.Helper()
+	if QuietMachine() && took >= limit {
+		t.Fatalf("it took %v, and the limit is %v", took, limit)
+	}
+}

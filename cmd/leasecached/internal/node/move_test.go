@@ -144,5 +144,5 @@ func TestPlannedMove(t *testing.T) {
 	slices.Sort(updates)
 	t.Logf("longest read of each of %d moves: median %v, maximum %v; invalidation: %v, %v; %d errors",
 		moves, reads[moves/2], reads[moves-1], updates[moves/2], updates[moves-1], failed)
-	require.Less(t, reads[moves/2], 500*time.Millisecond)
+	process.CheckTime(t, reads[moves/2], 500*time.Millisecond)
 }

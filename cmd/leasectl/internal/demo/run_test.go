@@ -8,9 +8,10 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	testdb "github.com/leasecache/leasecache/internal/test/database"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	testdb "github.com/leasecache/leasecache/internal/test/database"
 
 	"github.com/leasecache/leasecache/internal/test/process"
 )
@@ -43,7 +44,7 @@ func requireNothingLeft(t *testing.T, o Options) {
 }
 
 // runShort runs the demo and checks its promises. It does not require that plain becomes stale, which a second on a busy machine may be
-// too short for. CI runs leasectl demo --check for that.
+// too short for. `make demos` runs leasectl demo --check for that.
 func runShort(t *testing.T, o Options) *Report {
 	t.Helper()
 	report, err := Run(t.Context(), o)
@@ -112,7 +113,7 @@ func TestInterruptedRunLeavesNothing(t *testing.T) {
 			o.Duration, o.Postgres = time.Hour, c.dsn
 			start := time.Now()
 			require.ErrorIs(t, c.run(ctx, o), ErrInterrupted)
-			require.Less(t, time.Since(start), c.after+5*time.Second)
+			process.CheckTime(t, time.Since(start), c.after+5*time.Second)
 			requireNothingLeft(t, o)
 			goleak.VerifyNone(t, before)
 		})

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/internal/test/bubble"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // fake is a cache and a database in memory, whose faults are chosen by the test. A fill is rejected if the key was invalidated since the
@@ -153,7 +154,7 @@ func TestCancelledRunEndsAtOnce(t *testing.T) {
 	w := (&fake{}).workload(Options{Products: 3, Readers: 1, Writers: 1, Duration: time.Hour, Delays: UsualDelays()})
 	start := time.Now()
 	require.ErrorIs(t, w.run(ctx), context.Canceled)
-	require.Less(t, time.Since(start), 2*time.Second)
+	process.CheckTime(t, time.Since(start), 2*time.Second)
 }
 
 func TestLeftInCache(t *testing.T) {
