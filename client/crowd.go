@@ -16,7 +16,7 @@ import (
 // An update waits for its turn on a crowded key, and for room in a full shard. It holds no intent during either wait.
 
 const (
-	// writersPerKey is more than one, or each commit on a hot row would wait for the round trips to the cache.
+	// writersPerKey is what a key begins with. With one, each commit on a hot row would wait for the round trips to the cache.
 	writersPerKey = 4
 	maxRoomPause  = 200 * time.Millisecond
 )

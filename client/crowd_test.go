@@ -52,11 +52,11 @@ func TestAnUpdateInTheQueueHasNoIntent(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	err := c.Update(ctx, []string{"cart", "hot"}, writeNothing)
+	err := c.Update(ctx, []string{"hot"}, writeNothing)
 	require.ErrorIs(t, err, ErrIntentUnavailable)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.Len(t, f.seen("lw", "la"), writersPerKey)
-	require.NoError(t, c.Update(t.Context(), []string{"cart"}, writeNothing))
+	require.NoError(t, c.Update(t.Context(), []string{"cart", "hot"}, writeNothing), "it may write another row")
 
 	release()
 	require.NoError(t, c.Update(t.Context(), []string{"hot"}, writeNothing))

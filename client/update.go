@@ -86,8 +86,8 @@ func RestoreAssumingAtomicWrite() UpdateOption { return func(o *updateOptions) {
 // do not matter. A write that fails drops the cached values too, unless the call has the option
 // RestoreAssumingAtomicWrite.
 //
-// Four updates of one client write a key at a time. Further ones wait in order, without intents, until ctx ends. An update inside
-// a write function or a loader never waits for other writers.
+// Four updates of one client write a key at a time, and more as long as that does not slow their commits. Further ones wait in
+// order, without intents, until ctx ends. An update inside a write function or a loader never waits for other writers.
 //
 // With cache.New, use the cache's Update, which also carries a tenant. In both cases, make write with sqlfence.Fence.Write.
 //
@@ -161,6 +161,9 @@ func (c *Client) attemptUpdate(ctx context.Context, keys, tags []string, write W
 			turn.NoteProgress()
 		}
 		err = c.write(ctx, in, write, o)
+		if err == nil {
+			turn.NoteCommit()
+		}
 		if room.needsFences && ctx.Err() == nil {
 			// The intents on the keys have ended. The fences would reject them, so the next attempt opens new ones.
 			resumed := c.fences.nextShard.Load() > 0

@@ -1,14 +1,24 @@
-// Package turns lets only a few callers of one client write a key at a time. The others wait in order.
+// Package turns lets only as many callers of one client write a key at a time as can make progress. The others wait in order.
 //
 // A crowd on one row can only commit one after the other. If all its writers opened their intents at once, they would
 // fill the shard, and most intents would expire before their writers had the row.
 //
+// # A key is no row
+//
+// The writers of many rows may all name the key of their list, and must not wait for each other. They look just like the buyers of
+// one product who each name their cart. Three rules tell the two apart:
+//
+//   - A key gains places while more writers do not make its commits slower; see window.
+//   - Holders that name the same keys count as one for a caller with other keys. So the writers of one locked row do not fill the list's places.
+//   - If nothing commits for some time, one caller with a key of its own is let in. If it commits quickly, the key gains a place.
+//
 // # No deadlock
 //
-// A caller waits for one key at most, and holds no place meanwhile. Of its other keys it takes the places that are free,
-// and does without the rest. If it waited for those too:
+// A caller waits in one queue at a time, and holds no place meanwhile. It takes the places of all its keys at once. Otherwise:
 //
 //	1: A has the last place of k, and waits for one of j. 2: B has the last place of j, and waits for one of k.
+//
+// Two busy keys may never have room at the same moment. So a caller that has had to pass up a place may later take one beyond the limit.
 //
 // A place ends after a time, because its holder may wait for a caller in the queue in a way that nobody can see. The queue is then
 // slow, but it moves:
@@ -19,24 +29,19 @@ package turns
 import (
 	"container/list"
 	"context"
+	"hash/maphash"
+	"slices"
 	"sync"
 	"time"
 )
 
 // Queues has the queue of each key that is being written.
 type Queues struct {
-	Places int // for each key
+	Places int // that each key has at least
 
-	mu    sync.Mutex
-	byKey map[string]*queue
-}
-
-// INVARIANT: a queue has waiters only if all its places are taken, and it exists only while one is.
-type queue struct {
-	key      string
-	taken    int
-	waiting  list.List // of *Turn, the oldest first
-	progress time.Time // when a turn ended last whose caller the cache had served
+	mu       sync.Mutex
+	byKey    map[string]*queue
+	arrivals uint64
 }
 
 // Turn is the right of one caller to write.
@@ -47,33 +52,35 @@ type Turn struct {
 
 	queues   *Queues
 	keys     []string
-	admitted chan struct{} // nil unless it has waited
+	keysHash uint64
+	limit    time.Duration
+	admitted chan struct{}
 	expiry   *time.Timer
 
 	// Queues.mu guards these.
+	arrival    uint64
+	waitsIn    *queue
+	element    *list.Element // in waitsIn
+	passedUp   []*queue
 	places     []*queue
+	began      time.Time
+	hadOwnKey  bool
 	progressed bool
 }
 
+var seed = maphash.MakeSeed()
+
 // Await returns a turn that lasts until End, or at most for limit. It fails only if ctx ends. The keys must be distinct.
 func (q *Queues) Await(ctx context.Context, keys []string, limit time.Duration) (*Turn, error) {
-	t := &Turn{Since: time.Now(), queues: q, keys: keys}
-	q.mu.Lock()
-	longest := q.longestFull(keys)
-	if longest == nil {
-		q.takeFreePlaces(t)
-		q.mu.Unlock()
-	} else {
-		t.admitted = make(chan struct{})
-		queued := longest.waiting.PushBack(t)
-		q.mu.Unlock()
+	t := &Turn{Since: time.Now(), queues: q, keys: keys, limit: limit, admitted: make(chan struct{})}
+	for _, key := range keys {
+		t.keysHash += maphash.String(seed, key)
+	}
+	if !q.arrive(t) {
 		select {
 		case <-t.admitted:
 		case <-ctx.Done():
-			q.mu.Lock()
-			defer q.mu.Unlock()
-			longest.waiting.Remove(queued) // unless it was admitted meanwhile
-			q.release(t)
+			t.release()
 			return nil, ctx.Err()
 		}
 	}
@@ -81,60 +88,107 @@ func (q *Queues) Await(ctx context.Context, keys []string, limit time.Duration) 
 	return t, nil
 }
 
-// longestFull returns the longest queue without a free place, or nil.
-func (q *Queues) longestFull(keys []string) (longest *queue) {
-	for _, key := range keys {
-		line := q.byKey[key]
-		if line == nil || line.taken < q.Places {
-			continue
-		}
-		if longest == nil || line.waiting.Len() > longest.waiting.Len() {
-			longest = line
-		}
+func (q *Queues) arrive(t *Turn) (admitted bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.arrivals++
+	t.arrival = q.arrivals
+	full := q.obstacle(t)
+	if full != nil {
+		q.enqueue(t, full)
+		return false
 	}
-	return longest
+	q.admit(t)
+	return true
 }
 
-func (q *Queues) takeFreePlaces(t *Turn) {
+// obstacle returns a queue without room for a turn, or nil. It prefers the one whose holders differ least, which is a row
+// rather than a list, and then the one in which the turn waits.
+func (q *Queues) obstacle(t *Turn) (full *queue) {
+	for _, key := range t.keys {
+		line := q.byKey[key]
+		switch {
+		case line == nil || line.hasRoom(t):
+		case full == nil, len(line.holders) < len(full.holders):
+			full = line
+		case line == t.waitsIn && len(line.holders) == len(full.holders):
+			full = line
+		}
+	}
+	return full
+}
+
+func (q *Queues) hasOwnKey(t *Turn) bool {
+	return slices.ContainsFunc(t.keys, func(key string) bool { return q.byKey[key] == nil })
+}
+
+func (q *Queues) enqueue(t *Turn, line *queue) {
+	line.insert(t)
+	if line.stall == nil && len(t.keys) > 1 {
+		line.stall = time.AfterFunc(minStall, func() { q.checkStall(line) })
+	}
+}
+
+func (q *Queues) admit(t *Turn) {
 	if q.byKey == nil {
 		q.byKey = make(map[string]*queue)
 	}
+	t.began = time.Now()
+	t.hadOwnKey = q.hasOwnKey(t)
 	for _, key := range t.keys {
 		line := q.byKey[key]
 		if line == nil {
-			line = &queue{key: key}
+			line = newQueue(key, q.Places)
 			q.byKey[key] = line
 		}
-		if line.taken < q.Places {
-			line.taken++
-			t.places = append(t.places, line)
+		line.take(t)
+	}
+	close(t.admitted)
+}
+
+// dispatch admits the first waiters of a queue, or moves them to the queue that holds them up.
+func (q *Queues) dispatch(line *queue) {
+	for line.waiting.Len() > 0 {
+		t := line.waiting.Front().Value.(*Turn)
+		full := q.obstacle(t)
+		if full == line {
+			return
 		}
+		line.remove(t)
+		if full == nil {
+			q.admit(t)
+			continue
+		}
+		if line.hasRoom(t) && !slices.Contains(t.passedUp, line) {
+			t.passedUp = append(t.passedUp, line)
+		}
+		q.enqueue(t, full)
+	}
+	if line.taken == 0 {
+		delete(q.byKey, line.key)
 	}
 }
 
-// release gives each place of a turn to the next waiter.
-func (q *Queues) release(t *Turn) {
-	for _, line := range t.places {
-		line.taken--
-		if t.progressed {
-			line.progress = time.Now()
-		}
-		if first := line.waiting.Front(); first != nil {
-			q.admit(line.waiting.Remove(first).(*Turn), line)
-		}
-		if line.taken == 0 {
-			delete(q.byKey, line.key)
+// checkStall lets one more caller in if the holders of a key seem stuck. It repeats itself while the key has waiters.
+func (q *Queues) checkStall(line *queue) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if line.waiting.Len() == 0 {
+		line.stall = nil
+		return
+	}
+	line.stall.Reset(minStall)
+	if !line.isStalled() {
+		return
+	}
+	for e := line.waiting.Front(); e != nil; e = e.Next() {
+		t := e.Value.(*Turn)
+		if q.hasOwnKey(t) && q.obstacle(t) == line {
+			line.remove(t)
+			q.admit(t)
+			return
 		}
 	}
-	t.places = nil
-}
-
-func (q *Queues) admit(next *Turn, from *queue) {
-	if from.progress.After(next.Since) {
-		next.Since = from.progress
-	}
-	q.takeFreePlaces(next)
-	close(next.admitted)
 }
 
 // NoteProgress says that the cache has served the caller. It does nothing for a nil Turn.
@@ -146,6 +200,18 @@ func (t *Turn) NoteProgress() {
 	}
 }
 
+// NoteCommit says that the caller has committed. Its keys gain or lose places by the time that it took. It does nothing for a nil Turn.
+func (t *Turn) NoteCommit() {
+	if t == nil {
+		return
+	}
+	t.queues.mu.Lock()
+	defer t.queues.mu.Unlock()
+	for _, line := range t.places {
+		line.window.committed(t, line.taken, line.waiting.Len() > 0)
+	}
+}
+
 // End may be called more than once, and for a nil Turn.
 func (t *Turn) End() {
 	if t != nil {
@@ -154,8 +220,21 @@ func (t *Turn) End() {
 	}
 }
 
+// release takes a turn out of its queue, or gives its places to the next waiters.
 func (t *Turn) release() {
-	t.queues.mu.Lock()
-	defer t.queues.mu.Unlock()
-	t.queues.release(t)
+	q := t.queues
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	line := t.waitsIn
+	if line != nil {
+		line.remove(t)
+		q.dispatch(line)
+	}
+	for _, line := range t.places {
+		line.free(t)
+	}
+	for _, line := range t.places {
+		q.dispatch(line)
+	}
+	t.places = nil
 }

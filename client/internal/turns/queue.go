@@ -1,0 +1,86 @@
+package turns
+
+import (
+	"container/list"
+	"slices"
+	"time"
+)
+
+// queue has the holders and the waiters of one key. Queues.mu guards it.
+//
+// INVARIANT: it has no room for its first waiter, and it exists only while it has a holder.
+type queue struct {
+	key      string
+	window   window
+	taken    int
+	holders  map[uint64]int // counts them by Turn.keysHash
+	waiting  list.List      // of *Turn, the oldest first
+	progress time.Time      // when a turn ended last whose caller the cache had served
+	moved    time.Time      // when a turn began or ended last
+	stall    *time.Timer    // calls Queues.checkStall
+}
+
+// minStall is how long a key must stand still before its holders count as stuck.
+const minStall = 200 * time.Millisecond
+
+func newQueue(key string, places int) *queue {
+	return &queue{key: key, window: window{least: places}, holders: make(map[uint64]int)}
+}
+
+func (line *queue) hasRoom(t *Turn) bool {
+	places := line.window.places()
+	if slices.Contains(t.passedUp, line) {
+		places++
+	}
+	if line.holders[t.keysHash] == 0 {
+		return len(line.holders) < places
+	}
+	return line.taken < places
+}
+
+// isStalled allows for slow commits, as on a row that many instances write.
+func (line *queue) isStalled() bool {
+	return time.Since(line.moved) >= max(minStall*9/10, 2*line.window.last)
+}
+
+func (line *queue) take(t *Turn) {
+	line.taken++
+	line.holders[t.keysHash]++
+	line.moved = t.began
+	t.places = append(t.places, line)
+}
+
+func (line *queue) free(t *Turn) {
+	line.taken--
+	line.holders[t.keysHash]--
+	if line.holders[t.keysHash] == 0 {
+		delete(line.holders, t.keysHash)
+	}
+	line.moved = time.Now()
+	if t.progressed {
+		line.progress = line.moved
+	}
+}
+
+// insert keeps the order of arrival, also for a turn that comes from another queue.
+func (line *queue) insert(t *Turn) {
+	t.waitsIn = line
+	isOlder := func(e *list.Element) bool { return e.Value.(*Turn).arrival < t.arrival }
+	if line.waiting.Len() == 0 || !isOlder(line.waiting.Front()) {
+		t.element = line.waiting.PushFront(t)
+		return
+	}
+	before := line.waiting.Back()
+	for !isOlder(before) {
+		before = before.Prev()
+	}
+	t.element = line.waiting.InsertAfter(t, before)
+}
+
+func (line *queue) remove(t *Turn) {
+	line.waiting.Remove(t.element)
+	t.waitsIn = nil
+	if line.progress.After(t.Since) {
+		t.Since = line.progress
+	}
+}
