@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
@@ -28,6 +29,8 @@ type connTx struct {
 	discard bool          // the connection must not be reused
 	restore string        // a statement that restores the session's settings
 	turn    chan struct{} // if not nil, holds a token until release
+	// migrated means that a statement has failed with myTableChanged, whatever the program has made of that.
+	migrated atomic.Bool
 
 	mu    sync.Mutex // guards the fields below
 	risk  risk       // what the statements since the last question may have done
@@ -102,6 +105,9 @@ const mark = "leasecache_mark"
 
 // after records the error of a statement.
 func (t *connTx) after(err error) error {
+	if myNumber(err) == myTableChanged {
+		t.migrated.Store(true)
+	}
 	if err != nil && !t.db.keepsOpen(err) {
 		t.mu.Lock()
 		defer t.mu.Unlock()

@@ -5,9 +5,8 @@
 //	c, err := client.New(client.Options{Fencer: fence})
 //	cluster, err := c.Cluster(ctx)
 //	err = fence.Install(ctx, cluster.ID, cluster.Shards) // once, or by `leasectl fence install`
-//	products := cache.New(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (Product, error) {
-//		…
-//	}))
+//	products := cache.New(c, "product", sqlfence.Query[int64](fence,
+//		"SELECT name, cents FROM product WHERE id = $1", sqlfence.RowTo[Product]))
 //	p, err := products.Get(ctx, 7)
 //	err = products.Update(ctx, 7, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
 //		_, err := tx.ExecContext(ctx, "UPDATE …")
@@ -24,8 +23,8 @@
 //
 // # Which form to use
 //
-// Read with [Load] and write with [Fence.Write]. The [Conn] that they pass works with plain SQL, and with the queries
-// of sqlc, GORM and bun. The other forms are for these cases:
+// Read with [Query], [QueryList] or [QueryBatch], and write with [Fence.Write]. [Load] is the loader for several statements and for
+// ORMs. The [Conn] of Load and Write works with plain SQL, and with the queries of sqlc, GORM and bun. The other forms are for these cases:
 //
 //   - [WriteTx]: an ORM needs a transaction of its own type, as sqlx, bun and ent do.
 //   - [Fence.WriteVia]: an ORM or a middleware begins and commits the transaction itself.

@@ -98,7 +98,12 @@ type dialect interface {
 	fence(ctx context.Context, cluster string, shard uint32, token int64) error
 	// retire raises all rows of a cluster to the highest token, after its writers have ended.
 	retire(ctx context.Context, cluster string) error
+	// read runs fn in a transaction on the primary that has one new snapshot.
 	read(ctx context.Context, fn func(Conn) error) error
+	// readOne is read for one statement.
+	readOne(ctx context.Context, fn func(Conn) error) error
+	// checkMigration returns the result of a loader, or rules.ErrMigrated in its place. It may end the transaction.
+	checkMigration(ctx context.Context, tx Conn, attempt rules.Attempt, result error) error
 	// dropStandbys calls rules.DropStandbys if a write has failed because its server is read-only.
 	dropStandbys(ctx context.Context, err error)
 
@@ -260,33 +265,6 @@ func (f *Fence) Fence(ctx context.Context, cluster string, shard uint32, token u
 	err := f.d.fence(ctx, cluster, shard, int64(token))
 	f.d.dropStandbys(ctx, err)
 	return rules.Fenced(shard, token, err)
-}
-
-// Read runs fn in a read-only transaction with a new snapshot, as a loader needs it. It always reads the primary,
-// and returns ErrReplica without calling fn if that server is a replica.
-//
-// Read is low level, for a client.Loader or client.MultiLoader written by hand. The recommended form is [Load] with
-// cache.New.
-func (f *Fence) Read(ctx context.Context, fn func(tx Tx) error) error {
-	return f.read(ctx, false, func(_ context.Context, tx Conn) error { return fn(tx) })
-}
-
-func (f *Fence) read(ctx context.Context, repeatable bool, fn func(context.Context, Conn) error) error {
-	return f.gate.Read(ctx, repeatable, func(ctx context.Context, begun func()) error {
-		return f.d.read(ctx, func(tx Conn) error {
-			begun()
-			return fn(ctx, tx)
-		})
-	})
-}
-
-// Loader returns a loader for client.Get that calls fn with a transaction to read in. The transaction
-// has a new snapshot, opened after the server has replied and, for a lease in doubt, after the fence
-// was committed. ctx cancels the statements of fn.
-//
-// Loader is low level, for raw bytes under your own keys. The recommended form is [Load] with cache.New.
-func (f *Fence) Loader(fn func(ctx context.Context, tx Tx, key string) (client.Value, error)) client.Loader {
-	return Load(f, func(ctx context.Context, tx Conn, key string) (client.Value, error) { return fn(ctx, tx, key) })
 }
 
 // scan reads rows of (shard, token).

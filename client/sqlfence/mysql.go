@@ -84,6 +84,7 @@ const (
 	myChanged       = 1020 // MariaDB: changed after the snapshot
 	myReadOnly      = 1290 // the server has read_only
 	myNoSavepoint   = 1305
+	myTableChanged  = 1412 // after the snapshot
 	myInTransaction = 1568 // the reply to SET TRANSACTION in a transaction
 	myLocked        = 3572 // MySQL: NOWAIT; MariaDB returns myLockTimeout
 	myRolledBack    = 3101 // group replication, in COMMIT
@@ -352,6 +353,17 @@ func (m *mysql) read(ctx context.Context, fn func(Conn) error) error {
 	defer hook.CleanupOf(ctx).Go(tx.release)
 	defer tx.closeOpen()
 	return fn(tx)
+}
+
+func (m *mysql) readOne(ctx context.Context, fn func(Conn) error) error { return m.read(ctx, fn) }
+
+// checkMigration relies on InnoDB, which refuses to read a table that was built after the snapshot.
+func (m *mysql) checkMigration(_ context.Context, conn Conn, _ rules.Attempt, result error) error {
+	tx := conn.(*connTx)
+	if tx.migrated.Load() || myNumber(result) == myTableChanged {
+		return fmt.Errorf("%w (error %d)", rules.ErrMigrated, myTableChanged)
+	}
+	return result
 }
 
 // myText returns a string literal whose meaning does not depend on sql_mode.

@@ -14,9 +14,14 @@ import (
 // How a transaction starts. A recoverer takes no snapshot: with MariaDB's snapshot isolation, it could not change a row
 // that another one has raised since. It is READ WRITE, because readers raise the fence also while transaction_read_only stops
 // the writers.
+//
+// A loader's first read takes its snapshot, after it has locked its tables. WITH CONSISTENT SNAPSHOT would be too early:
+//
+//	1: a migration locks the table. 2: the snapshot is taken. 3: the migration completes its copy, and swaps the two.
+//	4: the loader reads the incomplete copy.
 const (
 	myStart    = "START TRANSACTION READ WRITE"
-	mySnapshot = "START TRANSACTION WITH CONSISTENT SNAPSHOT"
+	mySnapshot = "START TRANSACTION"
 )
 
 // begin starts the transaction of a writer, which keeps the session's access mode.

@@ -19,15 +19,16 @@ import (
 func Postgres(db *sql.DB, o Options) *Fence {
 	o = o.Filled()
 	p := &postgres{db: db, o: o, schema: pgsql.Schema(o.Schema)}
-	return &Fence{d: p, o: &o, gate: gateOf(db), replicas: replicas.New(replicas.Postgres{}, poolOf(db))}
+	return &Fence{d: p, o: &o, gate: gateOf(db), replicas: replicas.New(replicas.Postgres{Schema: p.schema}, poolOf(db))}
 }
 
 // postgres is the fence in PostgreSQL. Package pgsql has the statements, and explains the locks.
 type postgres struct {
 	transactional
-	db     *sql.DB
-	o      Options
-	schema pgsql.Schema
+	db      *sql.DB
+	o       Options
+	schema  pgsql.Schema
+	catalog pgsql.Catalog
 }
 
 // pgSession sends the fence's statements through database/sql.

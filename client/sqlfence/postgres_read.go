@@ -5,52 +5,74 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
-	"time"
 
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 )
 
 // pgRead is the transaction of a loader. It is no sql.Tx, because drivers cannot send its BEGIN, which
 // finds out in the same round trip whether the server is the primary.
-type pgRead struct{ connQueries }
+type pgRead struct {
+	connQueries
+	pooled       *poolConn
+	oneStatement bool
+}
 
-func newPgRead(conn *sql.Conn) *pgRead {
-	tx := &pgRead{connQueries{conn: conn}}
+func newPgRead(c *poolConn, oneStatement bool) *pgRead {
+	tx := &pgRead{connQueries: connQueries{conn: c.conn}, pooled: c, oneStatement: oneStatement}
 	tx.rules = tx
 	return tx
 }
 
 func (p *postgres) read(ctx context.Context, fn func(Conn) error) error {
-	conn, err := p.beginRead(ctx)
+	return p.readAfter(ctx, pgsql.BeginRead, fn)
+}
+
+func (p *postgres) readOne(ctx context.Context, fn func(Conn) error) error {
+	return p.readAfter(ctx, pgsql.BeginQuery, fn)
+}
+
+func (p *postgres) readAfter(ctx context.Context, begin string, fn func(Conn) error) error {
+	conn, err := p.beginRead(ctx, begin)
 	if err != nil {
 		return err
 	}
-	tx := newPgRead(conn)
-	defer hook.CleanupOf(ctx).Go(func() { endRead(conn) })
+	tx := newPgRead(&poolConn{conn: conn}, begin == pgsql.BeginQuery)
+	defer hook.CleanupOf(ctx).Go(tx.release)
 	defer tx.closeOpen()
-	return pgsql.ExplainPool(fn(tx))
+	return fn(tx)
 }
 
-func endRead(conn *sql.Conn) {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	if _, err := conn.ExecContext(ctx, "ROLLBACK"); err != nil {
-		discard(conn)
+func (p *postgres) checkMigration(ctx context.Context, conn Conn, attempt rules.Attempt, result error) error {
+	tx := conn.(*pgRead)
+	if tx.oneStatement {
+		return pgsql.QueryError(result)
 	}
-	_ = conn.Close() // an error means that the connection is already lost
+	tx.closeOpen()
+	return p.catalog.Check(ctx, attempt, result, tx.pooled.end)
+}
+
+func (t *pgRead) release() {
+	ctx, cancel := context.WithTimeout(context.Background(), endTimeout)
+	defer cancel()
+	if t.pooled.Rollback(ctx) != nil {
+		t.pooled.Discard()
+		return
+	}
+	t.pooled.Release()
 }
 
 // maxLostConns is how many lost connections of the pool a loader discards before it gives up.
 const maxLostConns = 10
 
-func (p *postgres) beginRead(ctx context.Context) (*sql.Conn, error) {
+func (p *postgres) beginRead(ctx context.Context, begin string) (*sql.Conn, error) {
 	for lost := 0; ; lost++ {
 		conn, err := p.db.Conn(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if _, err = conn.ExecContext(ctx, pgsql.BeginRead); err == nil {
+		if _, err = conn.ExecContext(ctx, begin); err == nil {
 			return conn, nil
 		}
 		discard(conn) // the next connection may lead to the primary

@@ -6,18 +6,17 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/replicas"
 )
 
-// UseReplicas lets the loaders of [Load] read replicas of the database, in turn. A load asks the primary for its position,
+// UseReplicas lets the loaders of [Query] and [Load] read replicas of the database, in turn. A load asks the primary for its position,
 // and runs on a replica only if that has come as far, so no value is older for it. Otherwise it runs on the primary, as do
 // fences, writes, and the loads of keys that are being written.
 //
 // A loader may then be called a second time, on the primary: if the replica has failed it, or if its key was written meanwhile.
 //
 // On PostgreSQL, the role needs pg_read_all_stats. MySQL needs gtid_mode=ON, and the right to read performance_schema.
-// Replicas of MySQL and MariaDB need read_only, and no filters. The client's log says what is missing, and
+// Replicas of MySQL and MariaDB need read_only, and may filter only system tables. The client's log says what is missing, and
 // client.Stats.Replicas where the loads have run.
 //
 // Each call replaces the replicas of the last one. The program closes the pools.
@@ -33,34 +32,23 @@ func (f *Fence) UseReplicas(dbs ...*sql.DB) {
 	f.replicas.Use(pools)
 }
 
-// load runs the function of a loader on a replica or on the primary.
-func (f *Fence) load(ctx context.Context, fn func(context.Context, Conn) error) error {
-	if f.replicas != nil {
-		done, err := f.replicas.Load(ctx, func(ctx context.Context, c *poolConn) error { return f.readOn(ctx, c.conn, fn) })
-		if done {
-			return err
-		}
-	}
-	return f.read(ctx, true, fn)
-}
-
 // readOn calls fn with the transaction that is open on a replica's connection.
-func (f *Fence) readOn(ctx context.Context, conn *sql.Conn, fn func(context.Context, Conn) error) error {
+func (f *Fence) readOn(ctx context.Context, c *poolConn, oneStatement bool, fn func(context.Context, Conn) error) error {
 	if m, ok := f.d.(*mysql); ok {
-		tx := newConnTx(conn, m)
+		tx := newConnTx(c.conn, m)
 		defer tx.closeOpen()
 		return fn(ctx, tx)
 	}
-	tx := newPgRead(conn)
+	tx := newPgRead(c, oneStatement)
 	defer tx.closeOpen()
-	return pgsql.ExplainPool(fn(ctx, tx))
+	return fn(ctx, tx)
 }
 
 func poolOf(db *sql.DB) replicas.Pool[*poolConn] {
 	return replicas.Pool[*poolConn]{
 		Connect: func(ctx context.Context) (*poolConn, error) {
 			conn, err := db.Conn(ctx)
-			return &poolConn{conn}, err
+			return &poolConn{conn: conn}, err
 		},
 		Limit: func() int { return db.Stats().MaxOpenConnections },
 		InUse: func() int { return db.Stats().InUse },
@@ -68,7 +56,10 @@ func poolOf(db *sql.DB) replicas.Pool[*poolConn] {
 }
 
 // poolConn implements replicas.Conn.
-type poolConn struct{ conn *sql.Conn }
+type poolConn struct {
+	conn  *sql.Conn
+	ended bool // the loader's transaction is over
+}
 
 func (c *poolConn) Row(ctx context.Context, query string, into ...*string) error {
 	fields := make([]any, len(into))
@@ -82,7 +73,21 @@ func (c *poolConn) Exec(ctx context.Context, statements ...string) (int64, error
 	return pgSession{c.conn}.Exec(ctx, statements...)
 }
 
+func (c *poolConn) Guard(ctx context.Context, begin []string, guard string, args ...string) (int64, error) {
+	return c.Exec(ctx, replicas.Unprepared(begin, guard, args)...)
+}
+
+// end is a pgsql.EndFunc.
+func (c *poolConn) end(ctx context.Context, statements ...string) (int64, error) {
+	rows, err := c.Exec(ctx, statements...)
+	c.ended = err == nil
+	return rows, err
+}
+
 func (c *poolConn) Rollback(ctx context.Context) error {
+	if c.ended {
+		return nil
+	}
 	_, err := c.conn.ExecContext(ctx, "ROLLBACK")
 	return err
 }

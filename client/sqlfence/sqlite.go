@@ -252,6 +252,13 @@ func (s *sqlite) read(ctx context.Context, fn func(Conn) error) error {
 	return fn(tx)
 }
 
+func (s *sqlite) readOne(ctx context.Context, fn func(Conn) error) error { return s.read(ctx, fn) }
+
+// checkMigration has nothing to check, because a snapshot of SQLite includes the schema.
+func (*sqlite) checkMigration(_ context.Context, _ Conn, _ rules.Attempt, result error) error {
+	return result
+}
+
 // connect waits for the turn and takes a connection.
 func (s *sqlite) connect(ctx context.Context) (*connTx, error) {
 	select {

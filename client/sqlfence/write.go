@@ -32,24 +32,3 @@ func (f *Fence) Write(fn func(ctx context.Context, tx Conn) error) client.WriteF
 		return write(ctx, in)
 	}
 }
-
-// Load returns a loader for cache.New or cache.NewBatch that calls fn in a
-// transaction with a new snapshot:
-//
-//	products := cache.New(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (Product, error) {
-//		return queries.New(tx).GetProduct(ctx, id)
-//	}))
-//
-// fn must only read, through tx or by a Get with its ctx; see ErrPoolExhausted. It runs on the primary, or on a replica
-// from [Fence.UseReplicas]. If the primary's pool leads to a replica, the loader returns ErrReplica and does not call fn.
-//
-// The cache gives the values a time to live, because the fence cannot notice a write that bypasses the client.
-func Load[K, V any](f *Fence, fn func(ctx context.Context, tx Conn, id K) (V, error)) func(context.Context, K) (V, error) {
-	return func(ctx context.Context, id K) (v V, err error) {
-		err = f.load(ctx, func(ctx context.Context, tx Conn) error {
-			v, err = fn(ctx, tx, id)
-			return err
-		})
-		return v, err
-	}
-}

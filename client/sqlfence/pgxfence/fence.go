@@ -1,12 +1,11 @@
 // Package pgxfence keeps the fence of a Leasecache cluster in PostgreSQL, for programs that use pgx without
 // database/sql. It has the types of pgx where package sqlfence has those of database/sql, and uses the same rows. As
-// there, the recommended way is cache.New with [Load] and [Fence.Write]:
+// there, the recommended way is cache.New with [Query] and [Fence.Write]:
 //
 //	fence := pgxfence.New(pool, sqlfence.Options{})
 //	c, err := client.New(client.Options{Fencer: fence})
-//	products := cache.New(c, "product", pgxfence.Load(fence, func(ctx context.Context, tx pgx.Tx, id int64) (Product, error) {
-//		…
-//	}))
+//	products := cache.New(c, "product", pgxfence.Query[int64](fence,
+//		"SELECT name, cents FROM product WHERE id = $1", pgx.RowToStructByPos[Product]))
 //	err = products.Update(ctx, 7, fence.Write(func(ctx context.Context, tx pgx.Tx) error {
 //		_, err := tx.Exec(ctx, "UPDATE …")
 //		return err
@@ -14,6 +13,7 @@
 //
 // Values expire after ten minutes, which limits how long readers miss a write that bypasses the client.
 //
+// [Load] is the loader for several statements.
 // [Fence.Batch] and [Fence.Exec] are the fast path: they save round trips if the statements are known in advance.
 // [Fence.InTx], [Fence.Loader] and [Fence.Read] are low level.
 package pgxfence
@@ -32,7 +32,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
@@ -51,6 +50,11 @@ type Fence struct {
 
 	replicas   *replicas.Set[*poolConn]
 	unprepared *atomic.Bool // a pool such as PgBouncer has lost a prepared statement
+	catalog    *pgsql.Catalog
+
+	// These say whether loads must not share trips; see seesCallers.
+	primaryHooks bool
+	replicaHooks *atomic.Bool
 }
 
 var _ client.Fencer = (*Fence)(nil)
@@ -61,7 +65,8 @@ func New(pool *pgxpool.Pool, o sqlfence.Options) *Fence {
 	primary := poolOf(pool)
 	return &Fence{
 		pool: pool, gate: gate.New(primary.Limit), o: o.Filled(), schema: schema, check: schema.Prepared(),
-		replicas: replicas.New(replicas.Postgres{}, primary), unprepared: new(atomic.Bool),
+		replicas: replicas.New(replicas.Postgres{Schema: schema}, primary), unprepared: new(atomic.Bool),
+		catalog: new(pgsql.Catalog), primaryHooks: seesCallers(pool), replicaHooks: new(atomic.Bool),
 	}
 }
 
@@ -116,7 +121,7 @@ func (f *Fence) Install(ctx context.Context, cluster string, shards uint32) erro
 
 // Installed returns nil if the cluster may be used, as sqlfence.Fence.Installed does.
 func (f *Fence) Installed(ctx context.Context, cluster string, shards uint32) error {
-	err := f.snapshot(ctx, func(tx pgx.Tx) error { return f.schema.Installed(ctx, through(tx), cluster, shards) })
+	err := f.snapshot(ctx, func(tx *readTx) error { return f.schema.Installed(ctx, through(tx), cluster, shards) })
 	if errors.Is(err, rules.ErrNotInstalled) {
 		order, _ := f.order(ctx) // the table may be missing
 		err = rules.WithCure(err, cluster, order, "--postgres DSN", string(f.schema))
@@ -129,7 +134,7 @@ func (f *Fence) Installed(ctx context.Context, cluster string, shards uint32) er
 
 // Identity returns the identity of the database, as sqlfence.Fence.Identity does.
 func (f *Fence) Identity(ctx context.Context) (id string, err error) {
-	err = f.snapshot(ctx, func(tx pgx.Tx) error {
+	err = f.snapshot(ctx, func(tx *readTx) error {
 		id, err = f.schema.Identity(ctx, through(tx))
 		return err
 	})
@@ -141,7 +146,7 @@ func (f *Fence) Identity(ctx context.Context) (id string, err error) {
 
 // Instance tells the database from a restored dump of it, as sqlfence.Fence.Instance does.
 func (f *Fence) Instance(ctx context.Context) (id string, err error) {
-	err = f.snapshot(ctx, func(tx pgx.Tx) error {
+	err = f.snapshot(ctx, func(tx *readTx) error {
 		id, err = f.schema.Instance(ctx, through(tx))
 		return err
 	})
@@ -161,7 +166,7 @@ func (f *Fence) LaterClusters(ctx context.Context, cluster string) ([]string, er
 }
 
 func (f *Fence) order(ctx context.Context) (order [][]string, err error) {
-	err = f.snapshot(ctx, func(tx pgx.Tx) (err error) {
+	err = f.snapshot(ctx, func(tx *readTx) (err error) {
 		order, err = f.schema.Order(ctx, through(tx))
 		return err
 	})
@@ -196,7 +201,7 @@ func (f *Fence) write(ctx context.Context, in client.Intents, begin beginFunc, f
 // dropStandbys calls rules.DropStandbys if a write has failed because its server is read-only. It returns err.
 func (f *Fence) dropStandbys(ctx context.Context, err error) error {
 	if err != nil && pgsql.ReadOnly(err) {
-		rules.DropStandbys(ctx, int(f.pool.Stat().IdleConns()), func(ctx context.Context) error { return f.snapshot(ctx, func(pgx.Tx) error { return nil }) })
+		rules.DropStandbys(ctx, int(f.pool.Stat().IdleConns()), func(ctx context.Context) error { return f.snapshot(ctx, func(*readTx) error { return nil }) })
 	}
 	return err
 }
@@ -292,65 +297,6 @@ func (f *Fence) change(ctx context.Context, fn func(session) error) error {
 		return err
 	}
 	return pgsql.GivenUp(tx.Commit(ctx), ctx.Err())
-}
-
-// Read runs fn in a read-only transaction with a new snapshot, as a loader needs it. It always reads the primary,
-// and returns sqlfence.ErrReplica without calling fn if that server is a replica.
-//
-// Read is low level, for a client.Loader or client.MultiLoader written by hand. The recommended form is [Load] with
-// cache.New.
-func (f *Fence) Read(ctx context.Context, fn func(tx pgx.Tx) error) error {
-	return f.read(ctx, false, func(_ context.Context, tx pgx.Tx) error { return fn(tx) })
-}
-
-func (f *Fence) read(ctx context.Context, repeatable bool, fn func(context.Context, pgx.Tx) error) error {
-	return f.gate.Read(ctx, repeatable, func(ctx context.Context, begun func()) error {
-		return f.snapshot(ctx, func(tx pgx.Tx) error {
-			begun()
-			return fn(ctx, tx)
-		})
-	})
-}
-
-// snapshot is Read without the gate, for the fence's own short queries.
-func (f *Fence) snapshot(ctx context.Context, fn func(tx pgx.Tx) error) error {
-	conn, err := f.pool.Acquire(ctx)
-	if err != nil {
-		return err
-	}
-	tx, err := conn.BeginTx(ctx, pgx.TxOptions{BeginQuery: pgsql.BeginRead})
-	if err != nil {
-		_ = conn.Conn().Close(ctx) // the next connection may lead to the primary
-		conn.Release()
-		return pgsql.ExplainReplica(err)
-	}
-	defer hook.CleanupOf(ctx).Go(func() {
-		rollback(tx)
-		conn.Release()
-	})
-	return pgsql.ExplainPool(fn(tx))
-}
-
-// Loader returns a loader for client.Get that calls fn with a transaction to read in. The transaction
-// has a new snapshot, opened after the server has replied and, for a lease in doubt, after the fence
-// was committed.
-//
-// Loader is low level, for raw bytes under your own keys. The recommended form is [Load] with cache.New.
-func (f *Fence) Loader(fn func(ctx context.Context, tx pgx.Tx, key string) (client.Value, error)) client.Loader {
-	return Load(f, fn)
-}
-
-// Load is sqlfence.Load for pgx, and the recommended way to read with it. It returns a loader for cache.New or
-// cache.NewBatch that calls fn in a read-only transaction with a new snapshot, on the primary or on a replica from
-// [Fence.UseReplicas]. If the primary's pool leads to a replica, the loader returns sqlfence.ErrReplica and does not call fn.
-func Load[K, V any](f *Fence, fn func(ctx context.Context, tx pgx.Tx, id K) (V, error)) func(context.Context, K) (V, error) {
-	return func(ctx context.Context, id K) (v V, err error) {
-		err = f.load(ctx, func(ctx context.Context, tx pgx.Tx) error {
-			v, err = fn(ctx, tx, id)
-			return err
-		})
-		return v, err
-	}
 }
 
 // rollback has its own timeout, because an open transaction blocks every fence of its shards. If it

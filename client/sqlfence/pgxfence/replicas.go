@@ -9,11 +9,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/replicas"
 )
 
-// UseReplicas lets the loaders of [Load] read replicas of the database, as sqlfence.Fence.UseReplicas does.
+// UseReplicas lets the loaders of [Query] and [Load] read replicas of the database, as sqlfence.Fence.UseReplicas does.
 func (f *Fence) UseReplicas(pools ...*pgxpool.Pool) {
 	if slices.Contains(pools, nil) {
 		slog.Error("leasecache: UseReplicas is ignored, because a pool is nil")
@@ -23,22 +22,8 @@ func (f *Fence) UseReplicas(pools ...*pgxpool.Pool) {
 	for i, pool := range pools {
 		all[i] = poolOf(pool)
 	}
+	f.replicaHooks.Store(slices.ContainsFunc(pools, seesCallers))
 	f.replicas.Use(all)
-}
-
-// load runs the function of a loader on a replica or on the primary.
-func (f *Fence) load(ctx context.Context, fn func(context.Context, pgx.Tx) error) error {
-	done, err := f.replicas.Load(ctx, func(ctx context.Context, c *poolConn) (err error) {
-		conn := c.conn.Conn()
-		if c.tx, err = stateOf(conn).nextTx(ctx, conn); err != nil {
-			return err
-		}
-		return pgsql.ExplainPool(fn(ctx, c.tx))
-	})
-	if done {
-		return err
-	}
-	return f.read(ctx, true, fn)
 }
 
 func poolOf(pool *pgxpool.Pool) replicas.Pool[*poolConn] {
@@ -55,7 +40,7 @@ func poolOf(pool *pgxpool.Pool) replicas.Pool[*poolConn] {
 // poolConn implements replicas.Conn.
 type poolConn struct {
 	conn *pgxpool.Conn
-	tx   *batchTx // nil until a loader gets it
+	tx   *readTx // nil until a loader gets it
 }
 
 // Row lets pgx prepare the query if it does so for loaders, because planning takes longer than the query.
@@ -74,9 +59,20 @@ func (c *poolConn) Exec(ctx context.Context, statements ...string) (int64, error
 	return session{c.conn.Conn().PgConn()}.Exec(ctx, statements...)
 }
 
+// Guard lets pgx prepare the statements, as Row does.
+func (c *poolConn) Guard(ctx context.Context, begin []string, guard string, args ...string) (rows int64, err error) {
+	if !stateOf(c.conn.Conn()).prepares {
+		return c.Exec(ctx, replicas.Unprepared(begin, guard, args)...)
+	}
+	return execPrepared(ctx, c.conn.Conn(), append(slices.Clip(begin), guard), args...)
+}
+
 func (c *poolConn) Rollback(ctx context.Context) error {
 	if c.tx != nil {
-		return c.tx.endRead(ctx)
+		_ = c.tx.Rollback(ctx) // the loader may have called it; a lost connection shows below
+	}
+	if c.conn.Conn().PgConn().TxStatus() == 'I' {
+		return nil
 	}
 	_, err := c.Exec(ctx, "ROLLBACK")
 	return err

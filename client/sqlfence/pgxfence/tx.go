@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // connState is what the fence keeps with a connection.
@@ -14,8 +13,11 @@ import (
 type connState struct {
 	prepares bool   // the program lets pgx keep prepared statements
 	open     pgx.Tx // for the next transaction; nil if there is none
+	reading  pgx.Tx // the same for a readTx
 	closed   pgx.Tx // rejects all statements
 }
+
+const noStatement = ";"
 
 const stateKey = "github.com/leasecache/leasecache/client/sqlfence/pgxfence"
 
@@ -36,7 +38,7 @@ const minStatementCache = 3
 // nextTx returns the pgx.Tx for a transaction that the caller begins.
 func (s *connState) nextTx(ctx context.Context, conn *pgx.Conn) (_ *batchTx, err error) {
 	var tx pgx.Tx
-	nothing := pgx.TxOptions{BeginQuery: ";", CommitQuery: ";"}
+	nothing := pgx.TxOptions{BeginQuery: noStatement, CommitQuery: noStatement}
 	if s.closed == nil {
 		if tx, err = conn.BeginTx(ctx, nothing); err == nil {
 			err = tx.Commit(ctx)
@@ -82,26 +84,12 @@ func (t *batchTx) Commit(ctx context.Context) error {
 	if t.next == nil {
 		return t.Tx.Commit(ctx)
 	}
-	tag, err := t.endWith(ctx, "commit")
+	tag, err := t.Exec(ctx, "commit")
+	t.next.open = t.Tx
+	t.Tx = t.next.closed
+	t.next = nil
 	if err == nil && tag.String() == "ROLLBACK" {
 		return pgx.ErrTxCommitRollback
 	}
 	return err // the pool closes a connection that is still in a transaction
-}
-
-// endRead is Rollback for a loader, whose Tx may serve the next transaction.
-func (t *batchTx) endRead(ctx context.Context) error {
-	if t.next == nil {
-		return t.Tx.Rollback(ctx)
-	}
-	_, err := t.endWith(ctx, "rollback")
-	return err
-}
-
-// endWith ends the transaction with a statement, and keeps Tx for the next one.
-func (t *batchTx) endWith(ctx context.Context, statement string) (pgconn.CommandTag, error) {
-	tag, err := t.Exec(ctx, statement)
-	s := t.next
-	s.open, t.Tx, t.next = t.Tx, s.closed, nil
-	return tag, err
 }

@@ -12,12 +12,16 @@ import (
 )
 
 const (
+	notSupported         = "0A000"
+	invalidText          = "22P02"
 	readOnly             = "25006"
+	failedTransaction    = "25P02"
 	idleTimeout          = "25P03"
 	transactionTimeout   = "25P04"
 	serializationFailure = "40001"
 	deadlock             = "40P01"
 	noRight              = "42501"
+	noFunction           = "42883"
 	lockNotAvailable     = "55P03"
 )
 
@@ -48,10 +52,15 @@ func explain(err error) error {
 
 // ExplainReplica returns rules.ErrReplica if a transaction that must be able to write has reached a replica.
 func ExplainReplica(err error) error {
-	if State(err) == "0A000" { // READ WRITE is not possible during recovery
+	if State(err) == notSupported && !outdatedPlan(err) { // READ WRITE is not possible during recovery
 		return fmt.Errorf("%w; connect to the primary, for example with target_session_attrs=read-write: %w", rules.ErrReplica, err)
 	}
 	return err
+}
+
+// SerializableOnStandby reports whether a standby has rejected a statement because of the session's isolation level.
+func SerializableOnStandby(err error) bool {
+	return State(err) == notSupported && field(err, "File") == "predicate.c"
 }
 
 // ReadOnly reports whether a write has failed because its server is a replica, or may be one.

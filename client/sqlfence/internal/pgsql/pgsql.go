@@ -58,6 +58,10 @@ func (s Schema) Table() string {
 // The first level is there to be changed: that fails if the connection was left in a transaction with a snapshot.
 const BeginRead = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED, READ WRITE; BEGIN ISOLATION LEVEL REPEATABLE READ; SET LOCAL transaction_read_only = on`
 
+// BeginQuery is BeginRead for one statement. At READ COMMITTED, a statement takes its snapshot after its locks, so it needs no
+// check by Catalog.
+const BeginQuery = `SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ WRITE; BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL transaction_read_only = on`
+
 // readWrite is the first statement of a transaction that writes. It fails on a replica, and Pgpool-II sends what follows
 // to the primary. The user's default may be another one, because readers also raise the fence.
 const readWrite = `SET TRANSACTION READ WRITE`

@@ -36,13 +36,13 @@ type problem struct {
 	cure  string
 }
 
-func placeOf(trouble error) hook.Place {
+func placeOf(replicaErr error) hook.Place {
 	switch {
-	case trouble == nil:
+	case replicaErr == nil:
 		return hook.OnReplica
-	case trouble == errLagging:
+	case replicaErr == errLagging:
 		return hook.Lagging
-	case errors.As(trouble, new(*warning.Cured)):
+	case errors.As(replicaErr, new(*warning.Cured)):
 		return hook.Unproven
 	}
 	return hook.Failed
@@ -62,39 +62,39 @@ func (h *health) status(now time.Time) (_ hook.Place, probe bool) {
 }
 
 // loaded takes the outcome of a load. Once loads avoid the replica, only a probe counts.
-func (h *health) loaded(trouble error, now time.Time, log *slog.Logger) {
+func (h *health) loaded(replicaErr error, now time.Time, log *slog.Logger) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
 	case h.failures == maxFailures:
-	case trouble == nil:
+	case replicaErr == nil:
 		h.failures, h.pause = 0, 0
-	case h.failures == maxFailures-1, placeOf(trouble) == hook.Unproven, errors.Is(trouble, errNoAnswer):
-		h.avoid(trouble, now, log)
+	case h.failures == maxFailures-1, placeOf(replicaErr) == hook.Unproven, errors.Is(replicaErr, errNoAnswer):
+		h.avoid(replicaErr, now, log)
 	default:
 		h.failures++
 	}
 }
 
 // probed takes the outcome of a probe. After a success, one more failure is enough.
-func (h *health) probed(trouble error, now time.Time, log *slog.Logger) {
+func (h *health) probed(replicaErr error, now time.Time, log *slog.Logger) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.probing = false
-	if trouble == nil {
+	if replicaErr == nil {
 		h.failures = maxFailures - 1
 	} else {
-		h.avoid(trouble, now, log)
+		h.avoid(replicaErr, now, log)
 	}
 }
 
-func (h *health) avoid(trouble error, now time.Time, log *slog.Logger) {
-	h.failures, h.cause = maxFailures, placeOf(trouble)
+func (h *health) avoid(replicaErr error, now time.Time, log *slog.Logger) {
+	h.failures, h.cause = maxFailures, placeOf(replicaErr)
 	h.pause = min(max(2*h.pause, minPause), maxPause)
 	h.nextProbe = now.Add(h.pause)
 
 	p := problem{h.cause, "none; loads return when the replica has recovered"}
-	if cured, ok := errors.AsType[*warning.Cured](trouble); ok {
+	if cured, ok := errors.AsType[*warning.Cured](replicaErr); ok {
 		p.cure = cured.Cure
 	}
 	if h.logged[p] {
@@ -104,5 +104,5 @@ func (h *health) avoid(trouble error, now time.Time, log *slog.Logger) {
 		h.logged = make(map[problem]bool)
 	}
 	h.logged[p] = true
-	log.Warn("leasecache: loads avoid a replica", "replica", h.number, "error", trouble, "cure", p.cure)
+	log.Warn("leasecache: loads avoid a replica", "replica", h.number, "error", replicaErr, "cure", p.cure)
 }

@@ -1,7 +1,10 @@
 package replicas
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/leasecache/leasecache/client/internal/warning"
@@ -23,10 +26,13 @@ const (
 
 	// myReplica has the filters, because a transaction that is filtered out still counts as executed. MySQL shows none without performance_schema.
 	myReplica = `SELECT coalesce(DATABASE(), ''), @@read_only, @@log_bin,
-		/*M! 'MariaDB', @@server_id, @@gtid_slave_pos, concat(@@hostname, ':', @@port), concat_ws('', @@replicate_do_db, @@replicate_ignore_db,
-			@@replicate_do_table, @@replicate_ignore_table, @@replicate_wild_do_table, @@replicate_wild_ignore_table) */
+		/*M! 'MariaDB', @@server_id, @@gtid_slave_pos, concat(@@hostname, ':', @@port),
+			concat_ws('', @@replicate_do_db, @@replicate_do_table, @@replicate_wild_do_table),
+			concat_ws(',', @@replicate_ignore_db, @@replicate_ignore_table, @@replicate_wild_ignore_table) */
 		/*!80001 @@gtid_mode, @@server_uuid, @@GLOBAL.gtid_executed, '',
-			(SELECT if(@@performance_schema, coalesce(max(filter_rule), ''), '?') FROM performance_schema.replication_applier_filters) */`
+			(SELECT if(@@performance_schema, coalesce(max(filter_rule), ''), '?') ` + myFilters + ` NOT LIKE '%IGNORE%'),
+			(SELECT coalesce(json_arrayagg(filter_rule), '') ` + myFilters + ` LIKE '%IGNORE%') */`
+	myFilters = `FROM performance_schema.replication_applier_filters WHERE filter_name`
 
 	mariaDB = "MariaDB"
 )
@@ -52,8 +58,9 @@ func (m MySQL) primary(ctx context.Context, c Conn) (position, error) {
 }
 
 func (m MySQL) replica(ctx context.Context, c Conn) (position, error) {
-	var database, readOnly, logs, mode, server, applied, address, filters string
-	err := c.Row(ctx, myReplica, &database, &readOnly, &logs, &mode, &server, &applied, &address, &filters)
+	var database, readOnly, logs, mode, server, applied, address, filters, ignored string
+	err := c.Row(ctx, myReplica, &database, &readOnly, &logs, &mode, &server, &applied, &address, &filters, &ignored)
+	filters = cmp.Or(filters, ignoredUserTable(ignored))
 	switch {
 	case err != nil && m.StateOf(err) == "42000":
 		return position{}, &warning.Cured{Err: err, Cure: "on the primary, GRANT SELECT ON performance_schema.replication_applier_filters to the user"}
@@ -73,6 +80,29 @@ func (m MySQL) replica(ctx context.Context, c Conn) (position, error) {
 	return p, err
 }
 
+// systemSchemas hold no rows of an application. The replicas of hosted services ignore some of their tables.
+var systemSchemas = []string{"mysql", "sys", "performance_schema", "information_schema", "innodb_memcache"}
+
+// ignoredUserTable returns the first rule that may ignore a table outside of systemSchemas, or "". MariaDB lists its rules with
+// commas. MySQL has a JSON array of such lists, because group_concat would cut them.
+func ignoredUserTable(rules string) string {
+	var lists []string
+	if json.Unmarshal([]byte(rules), &lists) == nil {
+		rules = strings.Join(lists, ",")
+	}
+	for rule := range strings.SplitSeq(rules, ",") {
+		schema, _, _ := strings.Cut(rule, ".")
+		schema = strings.ReplaceAll(schema, `\_`, "_")
+		if rule != "" && !slices.Contains(systemSchemas, schema) {
+			return rule
+		}
+	}
+	return ""
+}
+
+// flush has nothing to do, because the position has only commits, which the primary sends at once.
+func (MySQL) flush(context.Context, Conn) error { return nil }
+
 func myPosition(database, mode, server, gtids string) (position, error) {
 	parse := parseMySQL
 	if mode == mariaDB {
@@ -82,9 +112,9 @@ func myPosition(database, mode, server, gtids string) (position, error) {
 	return position{history: "database `" + database + "`", server: server, applied: applied}, err
 }
 
-func (m MySQL) begin(ctx context.Context, c Conn, _ position, chain bool) (position, error) {
+func (m MySQL) begin(ctx context.Context, c Conn, _ position, _, chain bool) (position, error) {
 	// SET TRANSACTION fails if the connection was left in a transaction.
-	statements := []string{"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"}
+	statements := []string{"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", "START TRANSACTION READ ONLY"}
 	if chain {
 		statements = []string{"ROLLBACK AND CHAIN"}
 	}

@@ -15,16 +15,18 @@ import (
 func TestSchedule_A4_AReplicaOfMySQL(t *testing.T) {
 	testGTIDs(t, database.MySQL, func(host, port string) string {
 		return fmt.Sprintf("CHANGE REPLICATION SOURCE TO source_host='%s', source_port=%s, source_user='root', source_auto_position=1", host, port)
-	}, "CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = (shop.other)", "CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = ()")
+	}, "CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = (mysql.plugin, shop.other)",
+		"CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = (mysql.plugin, mysql.rds_sysinfo), REPLICATE_WILD_IGNORE_TABLE = ('sys.%')")
 }
 
 func TestSchedule_A4_AReplicaOfMariaDB(t *testing.T) {
 	testGTIDs(t, database.MariaDB, func(host, port string) string {
 		return fmt.Sprintf("CHANGE MASTER TO master_host='%s', master_port=%s, master_user='root', master_use_gtid=slave_pos", host, port)
-	}, "SET GLOBAL replicate_ignore_table = 'shop.other'", "SET GLOBAL replicate_ignore_table = ''")
+	}, "SET GLOBAL replicate_ignore_table = 'mysql.plugin,shop.other'",
+		"SET GLOBAL replicate_ignore_table = 'mysql.plugin,mysql.rds_sysinfo', GLOBAL replicate_wild_ignore_table = 'sys.%'")
 }
 
-func testGTIDs(t *testing.T, kind *database.Kind, follow func(host, port string) string, filter, noFilter string) {
+func testGTIDs(t *testing.T, kind *database.Kind, follow func(host, port string) string, filter, systemFilter string) {
 	if !kind.Wanted(t) {
 		return
 	}
@@ -61,7 +63,7 @@ func testGTIDs(t *testing.T, kind *database.Kind, follow func(host, port string)
 	s.awaitLog("it is behind the primary")
 	run(t, admin, filter, "START REPLICA")
 	s.awaitLog("it filters the primary's changes")
-	run(t, admin, "STOP REPLICA", noFilter, "START REPLICA")
+	run(t, admin, "STOP REPLICA", systemFilter, "START REPLICA")
 	s.awaitReplica()
 
 	run(t, admin, "STOP REPLICA", "SET GLOBAL read_only = 0", "UPDATE shop.stock SET version = -1")

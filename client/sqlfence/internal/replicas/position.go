@@ -14,6 +14,7 @@ type position struct {
 	server  string // its id
 	address string // tells the servers behind a balancer apart, if their ids may be equal
 	applied commits
+	sent    commits // of a primary that holds back the end of its log: the part before that
 	// unmistakable means that server names one start of one server, and so positions of it never go back.
 	unmistakable bool
 }
@@ -50,6 +51,11 @@ func (c commits) contains(other commits) bool {
 // covers reports whether the primary had everything that the replica has.
 func (primary position) covers(replica position) bool {
 	return primary.history == replica.history && primary.applied.contains(replica.applied)
+}
+
+// lacksOnlyUnsent reports whether a replica that is behind has everything that the primary has sent.
+func (replica position) lacksOnlyUnsent(primary position) bool {
+	return primary.sent != nil && replica.applied.contains(primary.sent)
 }
 
 // follows returns an error if a server is no replica of this primary.

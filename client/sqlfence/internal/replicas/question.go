@@ -22,20 +22,22 @@ type question[T any] struct {
 }
 
 type answer[T any] struct {
-	done  chan struct{}
-	value T
-	err   error
+	before []func() // called before the question is sent
+	done   chan struct{}
+	value  T
+	err    error
 }
 
 var errNoAnswer = errors.New("the server does not answer in time")
 
-// next does not wait.
-func (q *question[T]) next() *answer[T] {
+// next returns the pending answer to a question that is sent after this call, and after the functions have run.
+func (q *question[T]) next(before ...func()) *answer[T] {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.coming == nil {
 		q.coming = &answer[T]{done: make(chan struct{})}
 	}
+	q.coming.before = append(q.coming.before, before...)
 	if !q.asking {
 		q.asking = true
 		go q.run()
@@ -45,6 +47,9 @@ func (q *question[T]) next() *answer[T] {
 
 func (q *question[T]) run() {
 	for a := q.take(); a != nil; a = q.take() {
+		for _, step := range a.before {
+			step()
+		}
 		a.value, a.err = within(context.Background(), q.limit(), q.ask, func(T) {})
 		close(a.done)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 	"github.com/leasecache/leasecache/internal/nap"
 )
 
@@ -22,7 +23,7 @@ type replica[C Conn] struct {
 	gate   *gate.Gate
 	pings  question[position]
 	health health
-	seen   atomic.Pointer[sighting] // spares loads the check while the primary has not moved on
+	seen   atomic.Pointer[lastPosition] // spares loads the check while the primary has not moved on
 }
 
 // stepLimit is how long a load waits for its transaction, and for the end of it.
@@ -59,12 +60,12 @@ func (r *replica[C]) status(log *slog.Logger) hook.Place {
 // probe takes the steps of a load, without a loader.
 func (r *replica[C]) probe() error {
 	ctx := context.Background()
-	wanted, err := r.set.position()(ctx)
+	wanted, err := awaitPosition(ctx, r.set.positions.next())
 	if err != nil {
 		return err
 	}
 	tx, err := within(ctx, 2*answerLimit, func(ctx context.Context) (*transaction[C], error) {
-		return r.begin(ctx, wanted, true)
+		return r.begin(ctx, wanted, purpose{probe: true})
 	}, (*transaction[C]).end)
 	if err != nil {
 		return err
@@ -74,11 +75,15 @@ func (r *replica[C]) probe() error {
 	return err
 }
 
-// load returns the error of fn with hook.OnReplica, or else the reason why the load belongs on the primary.
-func (r *replica[C]) load(ctx context.Context, log *slog.Logger, fn func(context.Context, C) error) (place hook.Place, result error) {
-	wanted, err := r.set.position()(ctx)
-	if err != nil {
-		return r.report(ctx, err, log), nil
+// load is Set.Run for this replica. A single load asks for the position at once. A group asks when it is admitted, so that
+// it stays open while it waits.
+func (r *replica[C]) load(ctx context.Context, log *slog.Logger, job Job[C]) (place hook.Place, result error) {
+	var pending *answer[position]
+	if job.CloseGroup == nil {
+		pending = r.set.positions.next()
+		if _, err := awaitPosition(ctx, pending); err != nil {
+			return r.report(ctx, err, log), nil
+		}
 	}
 	place = hook.Failed
 	admitted := false
@@ -89,23 +94,30 @@ func (r *replica[C]) load(ctx context.Context, log *slog.Logger, fn func(context
 			return nil
 		}
 		admitted = true
-		if place = r.status(log); place == hook.OnReplica { // it may have failed meanwhile
-			var trouble error
-			result, trouble = r.run(ctx, wanted, fn)
-			place = r.report(ctx, trouble, log)
+		place = r.status(log) // it may have failed meanwhile
+		if place != hook.OnReplica {
+			return nil
 		}
+		if pending == nil {
+			pending = r.set.positions.next(job.CloseGroup)
+		}
+		wanted, replicaErr := awaitPosition(ctx, pending)
+		if replicaErr == nil {
+			result, replicaErr = r.run(ctx, wanted, job)
+		}
+		place = r.report(ctx, replicaErr, log)
 		return nil
 	})
 	return place, result
 }
 
-func (r *replica[C]) report(ctx context.Context, trouble error, log *slog.Logger) hook.Place {
-	if ctx.Err() == nil && trouble != errHurried {
-		r.health.loaded(trouble, time.Now(), log)
-	} else if trouble != nil {
+func (r *replica[C]) report(ctx context.Context, replicaErr error, log *slog.Logger) hook.Place {
+	if ctx.Err() == nil && replicaErr != errHurried {
+		r.health.loaded(replicaErr, time.Now(), log)
+	} else if replicaErr != nil {
 		go r.lookForHang(log)
 	}
-	return placeOf(trouble)
+	return placeOf(replicaErr)
 }
 
 var errHurried = errors.New("the load cannot wait any longer")
@@ -118,13 +130,13 @@ func (r *replica[C]) lookForHang(log *slog.Logger) {
 }
 
 // open begins the transaction of a load, and leaves half of the caller's time for the primary.
-func (r *replica[C]) open(ctx context.Context, wanted position) (*transaction[C], error) {
+func (r *replica[C]) open(ctx context.Context, wanted position, job Job[C]) (*transaction[C], error) {
 	limit := stepLimit
-	if end, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(end)/2)
+	if !job.Deadline.IsZero() {
+		limit = min(limit, time.Until(job.Deadline)/2)
 	}
 	tx, err := within(ctx, limit, func(ctx context.Context) (*transaction[C], error) {
-		return r.begin(ctx, wanted, false)
+		return r.begin(ctx, wanted, purpose{oneStatement: job.OneStatement})
 	}, (*transaction[C]).end)
 	if err == errNoAnswer && limit < stepLimit {
 		return nil, errHurried
@@ -132,22 +144,22 @@ func (r *replica[C]) open(ctx context.Context, wanted position) (*transaction[C]
 	return tx, err
 }
 
-// run returns the error of fn, which counts only if there was no trouble.
-func (r *replica[C]) run(ctx context.Context, wanted position, fn func(context.Context, C) error) (result, trouble error) {
-	tx, trouble := r.open(ctx, wanted)
-	if trouble != nil {
-		return nil, trouble
+// run returns the error of the job, which counts only if the replica had none.
+func (r *replica[C]) run(ctx context.Context, wanted position, job Job[C]) (result, replicaErr error) {
+	tx, replicaErr := r.open(ctx, wanted, job)
+	if replicaErr != nil {
+		return nil, replicaErr
 	}
-	defer func() { r.finish(ctx, tx, trouble) }()
+	defer func() { r.finish(ctx, tx, replicaErr) }()
 	confirm := r.confirmation(wanted, tx.at)
 	watched, stop := r.watch(ctx)
 	defer stop()
-	result = fn(watched, tx.conn)
+	result = job.Read(watched, tx.conn)
 	if result != nil && ctx.Err() != nil {
 		return nil, ctx.Err() // not even a missing row is confirmed
 	}
-	if trouble = r.blame(watched, tx, result); trouble != nil {
-		return nil, trouble
+	if replicaErr = r.blame(watched, tx, result); replicaErr != nil {
+		return nil, replicaErr
 	}
 	return result, confirm(ctx)
 }
@@ -157,9 +169,9 @@ func (r *replica[C]) confirmation(earlier, at position) func(context.Context) er
 	if earlier.covers(at) {
 		return func(context.Context) error { return nil }
 	}
-	await := r.set.position()
+	pending := r.set.positions.next()
 	return func(ctx context.Context) error {
-		later, err := await(ctx)
+		later, err := awaitPosition(ctx, pending)
 		if err == nil && !later.covers(at) {
 			return errAhead
 		}
@@ -189,7 +201,7 @@ var ownStates = []string{"21", "22", "23", "45", "P0"}
 
 // blame returns an error if the replica may have caused the error of a loader.
 func (r *replica[C]) blame(ctx context.Context, tx *transaction[C], err error) error {
-	if err == nil || errors.Is(err, client.ErrNotFound) || errors.Is(err, sql.ErrNoRows) {
+	if err == nil || errors.Is(err, client.ErrNotFound) || errors.Is(err, sql.ErrNoRows) || errors.Is(err, rules.ErrMigrated) {
 		return nil
 	}
 	if ctx.Err() != nil {
@@ -208,11 +220,11 @@ func (r *replica[C]) blame(ctx context.Context, tx *transaction[C], err error) e
 }
 
 // finish ends a transaction beside the fill of its value.
-func (r *replica[C]) finish(ctx context.Context, tx *transaction[C], trouble error) {
+func (r *replica[C]) finish(ctx context.Context, tx *transaction[C], replicaErr error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if trouble == errAhead || trouble == errNoAnswer {
+		if replicaErr == errAhead || replicaErr == errNoAnswer {
 			tx.conn.Discard()
 		} else {
 			tx.end()

@@ -13,6 +13,7 @@ package replicas
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +26,9 @@ type Conn interface {
 	Row(ctx context.Context, query string, into ...*string) error
 	// Exec runs statements in one round trip, and returns the number of rows of the last one.
 	Exec(ctx context.Context, statements ...string) (int64, error)
+	// Guard is Exec for the statements that begin a transaction on PostgreSQL, and a last one with parameters.
+	Guard(ctx context.Context, begin []string, guard string, args ...string) (int64, error)
+	// Rollback does nothing if the loader has ended the transaction.
 	Rollback(ctx context.Context) error
 	Release()
 	// Discard closes the connection, so that the next one may lead to another server.
@@ -46,7 +50,9 @@ type Dialect interface {
 	replica(ctx context.Context, c Conn) (position, error)
 	// begin begins a read-only transaction, and returns the position of its server. That may be the zero value for another
 	// server than the checked one. With chain, it replaces an open transaction, which keeps it on that server.
-	begin(ctx context.Context, c Conn, checked position, chain bool) (position, error)
+	begin(ctx context.Context, c Conn, checked position, oneStatement, chain bool) (position, error)
+	// flush makes the primary send all of its log.
+	flush(ctx context.Context, c Conn) error
 	// state returns the SQLSTATE of a driver's error, or "".
 	state(err error) string
 }
@@ -55,6 +61,7 @@ type Dialect interface {
 type Set[C Conn] struct {
 	dialect   Dialect
 	positions question[position]
+	flushes   question[struct{}]
 	replicas  atomic.Pointer[[]*replica[C]]
 	turn      atomic.Uint32
 }
@@ -73,19 +80,25 @@ func New[C Conn](d Dialect, primary Pool[C]) *Set[C] {
 		}
 		return p, err
 	}
+	s.flushes.limit = s.positions.limit
+	s.flushes.ask = func(ctx context.Context) (struct{}, error) {
+		conn, err := primary.Connect(ctx)
+		if err != nil {
+			return struct{}{}, err
+		}
+		defer conn.Release()
+		return struct{}{}, d.flush(ctx, conn)
+	}
 	return s
 }
 
-// position asks the primary. The function waits for the answer.
-func (s *Set[C]) position() func(context.Context) (position, error) {
-	answer := s.positions.next()
-	return func(ctx context.Context) (position, error) {
-		p, err := answer.wait(ctx)
-		if err != nil {
-			err = fmt.Errorf("the primary's position: %w", err)
-		}
-		return p, err
+// awaitPosition waits for an answer of the primary.
+func awaitPosition(ctx context.Context, pending *answer[position]) (position, error) {
+	p, err := pending.wait(ctx)
+	if err != nil {
+		err = fmt.Errorf("the primary's position: %w", err)
 	}
+	return p, err
 }
 
 // Use replaces the replicas.
@@ -97,8 +110,27 @@ func (s *Set[C]) Use(pools []Pool[C]) {
 	s.replicas.Store(&list)
 }
 
-// Load calls fn in a transaction on a replica. Unless it is done, the caller must run the load on the primary.
-func (s *Set[C]) Load(ctx context.Context, fn func(context.Context, C) error) (done bool, err error) {
+// Job is the work of one transaction on a replica.
+type Job[C Conn] struct {
+	Read func(context.Context, C) error
+	// OneStatement means that the statements of Read need no common snapshot.
+	OneStatement bool
+	// Deadline is when the caller gives up, or zero.
+	Deadline time.Time
+	// CloseGroup is set if the job serves a group of loads. It is called just before the primary is asked for its position.
+	CloseGroup func()
+}
+
+// Load runs the job of one loader on a replica. Unless it is done, the caller must run the load on the primary.
+func (s *Set[C]) Load(ctx context.Context, job Job[C]) (done bool, err error) {
+	return s.Route(ctx, func(log *slog.Logger) (hook.Place, error) {
+		job.Deadline, _ = ctx.Deadline()
+		return s.Run(ctx, log, job)
+	})
+}
+
+// Route is Load for a caller that gets its result from Run in some way of its own. It calls run only if the load may use a replica.
+func (s *Set[C]) Route(ctx context.Context, run func(*slog.Logger) (hook.Place, error)) (done bool, err error) {
 	list, route := s.replicas.Load(), hook.RouteOf(ctx)
 	if list == nil || len(*list) == 0 || route == nil {
 		return false, nil
@@ -107,10 +139,7 @@ func (s *Set[C]) Load(ctx context.Context, fn func(context.Context, C) error) (d
 		route.Record(hook.NoLease)
 		return false, nil
 	}
-	r, place := s.pick(*list, route)
-	if r != nil {
-		place, err = r.load(ctx, route.Logger, fn)
-	}
+	place, err := run(route.Logger)
 	if place != hook.OnReplica && ctx.Err() != nil {
 		return true, ctx.Err()
 	}
@@ -118,13 +147,22 @@ func (s *Set[C]) Load(ctx context.Context, fn func(context.Context, C) error) (d
 	return place == hook.OnReplica, err
 }
 
+// Run returns the error of a job with hook.OnReplica, or else the reason why the job belongs on the primary.
+func (s *Set[C]) Run(ctx context.Context, log *slog.Logger, job Job[C]) (hook.Place, error) {
+	r, place := s.pick(log)
+	if r == nil {
+		return place, nil
+	}
+	return r.load(ctx, log, job)
+}
+
 // pick returns the next replica that is in use, or else why the last one is not.
-func (s *Set[C]) pick(list []*replica[C], route *hook.Route) (*replica[C], hook.Place) {
+func (s *Set[C]) pick(log *slog.Logger) (*replica[C], hook.Place) {
 	var few [4]*replica[C]
 	usable := few[:0]
-	var place hook.Place
-	for _, r := range list {
-		if place = r.status(route.Logger); place == hook.OnReplica {
+	place := hook.Failed
+	for _, r := range *s.replicas.Load() {
+		if place = r.status(log); place == hook.OnReplica {
 			usable = append(usable, r)
 		}
 	}

@@ -12,13 +12,23 @@ import (
 // patience is how long a load waits for a replica that is behind.
 const patience = 20 * time.Millisecond
 
+// flushAfter is how long a load hopes that a commit of somebody else makes the primary send its log.
+const flushAfter = time.Millisecond
+
 var errLagging = errors.New("it is behind the primary by more than " + patience.String())
 
 // transaction serves one load on a replica.
 type transaction[C Conn] struct {
+	purpose
 	conn C
 	open bool
 	at   position
+}
+
+// purpose is what a transaction is begun for.
+type purpose struct {
+	probe        bool
+	oneStatement bool // see Job
 }
 
 // maxLostConns is how many lost connections of a pool are discarded before a load gives up.
@@ -41,20 +51,21 @@ func firstUse[C Conn](ctx context.Context, pool Pool[C], ask func(context.Contex
 	}
 }
 
-// sighting is the position that a replica has had.
-type sighting struct {
+// lastPosition is the position that a replica has had.
+type lastPosition struct {
 	position
 	at time.Time
 }
 
-// sightingLife limits how long a server is trusted without a new look at its history.
-const sightingLife = time.Second
+// positionLife limits how long a server is trusted without a new look at its history.
+const positionLife = time.Second
 
 // begin returns a transaction whose snapshot has all commits of a position. A probe always asks for the replica's position, and keeps
 // no connection to a server that lags.
-func (r *replica[C]) begin(ctx context.Context, wanted position, probe bool) (_ *transaction[C], err error) {
-	t, seen := new(transaction[C]), r.seen.Load()
-	if !probe && seen != nil && time.Since(seen.at) < sightingLife && seen.applied.contains(wanted.applied) {
+func (r *replica[C]) begin(ctx context.Context, wanted position, p purpose) (_ *transaction[C], err error) {
+	t := &transaction[C]{purpose: p}
+	seen := r.seen.Load()
+	if !p.probe && seen != nil && time.Since(seen.at) < positionLife && seen.applied.contains(wanted.applied) {
 		t.at = seen.position
 		t.conn, err = r.pool.Connect(ctx)
 	} else {
@@ -64,20 +75,20 @@ func (r *replica[C]) begin(ctx context.Context, wanted position, probe bool) (_ 
 	if err != nil {
 		return nil, err
 	}
-	switch err = t.catchUp(ctx, r.set.dialect, wanted); {
+	switch err = t.catchUp(ctx, r.set, wanted); {
 	case err == nil:
 		if seen == nil && t.at.unmistakable {
-			r.seen.Store(&sighting{t.at, time.Now()})
+			r.seen.Store(&lastPosition{t.at, time.Now()})
 		}
 		return t, nil
-	case err == errLagging && !probe:
+	case err == errLagging && !p.probe:
 		t.end()
 	default:
 		t.conn.Discard()
 	}
 	r.seen.Store(nil)
 	if seen != nil && errors.Is(err, driver.ErrBadConn) {
-		return r.begin(ctx, wanted, probe)
+		return r.begin(ctx, wanted, p)
 	}
 	return nil, err
 }
@@ -87,7 +98,9 @@ func (r *replica[C]) begin(ctx context.Context, wanted position, probe bool) (_ 
 //	1: the snapshot is taken. 2: the commit is replayed. 3: the check passes.
 //
 // A pooler may give the transaction to another server than the check. It then serves to keep that server for the next check.
-func (t *transaction[C]) catchUp(ctx context.Context, d Dialect, wanted position) (err error) {
+func (t *transaction[C]) catchUp(ctx context.Context, set *Set[C], wanted position) (err error) {
+	d := set.dialect
+	flushed := false
 	for began := time.Now(); ; {
 		if err := t.at.follows(wanted); err != nil {
 			return err
@@ -101,6 +114,10 @@ func (t *transaction[C]) catchUp(ctx context.Context, d Dialect, wanted position
 		case waited >= patience:
 			return errLagging
 		default:
+			if !flushed && waited >= flushAfter && t.at.lacksOnlyUnsent(wanted) {
+				flushed = true
+				set.flushes.next() // the replica's position shows the result
+			}
 			if err := nap.Sleep(ctx, max(waited/2, patience/40)); err != nil {
 				return err
 			}
@@ -116,7 +133,7 @@ var errUnsteady = unproven("the statements of one transaction reach different se
 func (t *transaction[C]) beginOnChecked(ctx context.Context, d Dialect) (same bool, err error) {
 	chain := t.open
 	t.open = true
-	at, err := d.begin(ctx, t.conn, t.at, chain)
+	at, err := d.begin(ctx, t.conn, t.at, t.oneStatement, chain)
 	switch {
 	case err != nil:
 		return false, err

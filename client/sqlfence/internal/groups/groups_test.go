@@ -1,0 +1,105 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/bubble"
+)
+
+const ms = time.Millisecond
+
+// afterWait returns a trip that waits a millisecond for its connection, and then calls work for each id.
+func afterWait(trips *atomic.Int64, work func(ctx context.Context, id int) error) Trip[int, int] {
+	return func(ctx context.Context, closeGroup func() []int) ([]int, error) {
+		trips.Add(1)
+		time.Sleep(ms)
+		for _, id := range closeGroup() {
+			if err := work(ctx, id); err != nil {
+				return nil, err
+			}
+		}
+		return closeGroup(), nil
+	}
+}
+
+func load(t *testing.T, q *Queue[int, int], id int, trip Trip[int, int]) {
+	got, err := q.Do(t.Context(), id, trip)
+	assert.NoError(t, err)
+	assert.Equal(t, id, got)
+}
+
+func TestSizeFollowsCost(t *testing.T) {
+	for cost, want := range map[time.Duration]int64{ms / 100: 1, ms: 4, 50 * ms: 20} {
+		bubble.Test(t, func(t *testing.T) {
+			var q Queue[int, int]
+			q.Measured(1, cost)
+			var trips atomic.Int64
+			var all sync.WaitGroup
+			for id := range 20 {
+				all.Go(func() { load(t, &q, id, afterWait(&trips, func(context.Context, int) error { return nil })) })
+			}
+			all.Wait()
+			require.Equal(t, want, trips.Load())
+		})
+	}
+}
+
+func TestSchedule_A17_NoLoadJoinsATripUnderWay(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		q := &Queue[int, int]{size: maxSize}
+		var trips atomic.Int64
+		trip := afterWait(&trips, func(context.Context, int) error {
+			time.Sleep(10 * ms)
+			return nil
+		})
+		go load(t, q, 1, trip)
+		time.Sleep(2 * ms)
+		load(t, q, 2, trip)
+		require.EqualValues(t, 2, trips.Load())
+	})
+}
+
+func TestOneLoadHarmsNoOther(t *testing.T) {
+	for want, fault := range map[string]func(context.Context) error{
+		"failed":   func(context.Context) error { return errors.New("failed") },
+		"panicked": func(context.Context) error { panic(errors.New("panicked")) },
+		"deadline": func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			q := &Queue[int, int]{size: maxSize}
+			trip := afterWait(new(atomic.Int64), func(ctx context.Context, id int) error {
+				if id == 0 {
+					return fault(ctx)
+				}
+				return nil
+			})
+			result := make(chan any)
+			go func() {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				var err error
+				defer func() { result <- cmp.Or(recover(), any(err)) }()
+				_, err = q.Do(ctx, 0, trip)
+			}()
+			synctest.Wait()
+			began := time.Now()
+			load(t, q, 1, trip)
+			require.LessOrEqual(t, time.Since(began), maxDelay+2*ms)
+			require.Contains(t, fmt.Sprint(<-result), want)
+		})
+	}
+}

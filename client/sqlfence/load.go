@@ -1,0 +1,87 @@
+package sqlfence
+
+import (
+	"context"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/replicas"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
+)
+
+// Load returns a loader for cache.New or cache.NewBatch that calls fn in a
+// transaction with a new snapshot. Use it for several statements and for ORMs, and otherwise [Query]:
+//
+//	products := cache.New(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (Product, error) {
+//		return queries.New(tx).GetProduct(ctx, id)
+//	}))
+//
+// fn must only read, through tx or by a Get with its ctx; see ErrPoolExhausted. It runs on the primary, or on a replica
+// from [Fence.UseReplicas]. If the primary's pool leads to a replica, the loader returns ErrReplica and does not call fn.
+// fn runs again if a migration has changed a table meanwhile.
+//
+// The cache gives the values a time to live, because the fence cannot notice a write that bypasses the client.
+func Load[K, V any](f *Fence, fn func(ctx context.Context, tx Conn, id K) (V, error)) func(context.Context, K) (V, error) {
+	return func(ctx context.Context, id K) (v V, err error) {
+		err = f.load(ctx, false, func(ctx context.Context, tx Conn) error {
+			v, err = fn(ctx, tx, id)
+			return err
+		})
+		return v, err
+	}
+}
+
+// Loader returns a loader for client.Get that calls fn with a transaction to read in. The transaction
+// has a new snapshot, opened after the server has replied and, for a lease in doubt, after the fence
+// was committed. ctx cancels the statements of fn.
+//
+// Loader is low level, for raw bytes under your own keys. The recommended form is [Query] or [Load] with cache.New.
+func (f *Fence) Loader(fn func(ctx context.Context, tx Tx, key string) (client.Value, error)) client.Loader {
+	return Load(f, func(ctx context.Context, tx Conn, key string) (client.Value, error) { return fn(ctx, tx, key) })
+}
+
+// Read runs fn in a read-only transaction with a new snapshot, as a loader needs it. It always reads the primary,
+// and returns ErrReplica without calling fn if that server is a replica. It calls fn at most once, and so fails if a migration
+// has changed one of its tables meanwhile.
+//
+// Read is low level, for a client.Loader or client.MultiLoader written by hand. The recommended form is [Query] or [Load] with
+// cache.New.
+func (f *Fence) Read(ctx context.Context, fn func(tx Tx) error) error {
+	return f.gate.Read(ctx, false, func(ctx context.Context, begun func()) error {
+		return f.d.read(ctx, func(tx Conn) error {
+			begun()
+			return f.d.checkMigration(ctx, tx, rules.Only, fn(tx))
+		})
+	})
+}
+
+// load runs the function of a loader until no migration has disturbed it.
+func (f *Fence) load(ctx context.Context, oneStatement bool, fn func(context.Context, Conn) error) error {
+	return rules.RepeatMigrated(ctx, func(attempt rules.Attempt) error {
+		return f.loadOnce(ctx, oneStatement, func(ctx context.Context, tx Conn) error {
+			return f.d.checkMigration(ctx, tx, attempt, fn(ctx, tx))
+		})
+	})
+}
+
+// loadOnce runs fn on a replica or on the primary.
+func (f *Fence) loadOnce(ctx context.Context, oneStatement bool, fn func(context.Context, Conn) error) error {
+	if f.replicas != nil {
+		done, err := f.replicas.Load(ctx, replicas.Job[*poolConn]{
+			OneStatement: oneStatement,
+			Read:         func(ctx context.Context, c *poolConn) error { return f.readOn(ctx, c, oneStatement, fn) },
+		})
+		if done {
+			return err
+		}
+	}
+	read := f.d.read
+	if oneStatement {
+		read = f.d.readOne
+	}
+	return f.gate.Read(ctx, true, func(ctx context.Context, begun func()) error {
+		return read(ctx, func(tx Conn) error {
+			begun()
+			return fn(ctx, tx)
+		})
+	})
+}

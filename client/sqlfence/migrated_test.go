@@ -1,0 +1,202 @@
+package sqlfence_test
+
+import (
+	"context"
+	"database/sql"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
+	"github.com/leasecache/leasecache/internal/test/database"
+)
+
+const (
+	countItems  = "SELECT count(*) FROM item WHERE id > $1"
+	createItems = "CREATE TABLE item AS SELECT generate_series(1, 10) AS id"
+)
+
+// pgMigrations leave ten rows in item at every moment.
+var pgMigrations = map[string]struct{ setup, change string }{
+	"rewrite":          {createItems, "ALTER TABLE item ALTER id TYPE bigint"},
+	"volatile default": {createItems, "ALTER TABLE item ADD r float DEFAULT random()"},
+	"reload":           {createItems, "TRUNCATE item; INSERT INTO item SELECT generate_series(1, 10)"},
+	"drop and create":  {createItems, "DROP TABLE item; " + createItems},
+	"swapped tables": {
+		createItems + "; CREATE TABLE next (id int)",
+		"INSERT INTO next TABLE item; ALTER TABLE item RENAME TO former; ALTER TABLE next RENAME TO item",
+	},
+	"replaced view": {
+		createItems + "; ALTER TABLE item RENAME TO former; CREATE TABLE next (id int); CREATE VIEW item AS TABLE former",
+		"INSERT INTO next TABLE former; CREATE OR REPLACE VIEW item AS TABLE next",
+	},
+	"swapped partitions": {
+		`CREATE TABLE item (id int) PARTITION BY LIST (id); CREATE TABLE former PARTITION OF item DEFAULT;
+		INSERT INTO item SELECT generate_series(1, 10); CREATE TABLE next (id int)`,
+		"INSERT INTO next TABLE item; ALTER TABLE item DETACH PARTITION former; ALTER TABLE item ATTACH PARTITION next DEFAULT",
+	},
+	"swapped schemas": {
+		createItems + "; CREATE SCHEMA next; CREATE TABLE next.item (id int)",
+		"LOCK item; INSERT INTO next.item TABLE item; ALTER SCHEMA public RENAME TO former; ALTER SCHEMA next RENAME TO public",
+	},
+}
+
+type loader = func(context.Context, int) (int64, error)
+
+// pgLoaders returns each kind of loader for a statement with one number.
+func pgLoaders(t *testing.T, dsn, statement string) map[string]loader {
+	pool, err := pgxpool.New(t.Context(), dsn)
+	require.NoError(t, err)
+	t.Cleanup(pool.Close)
+	native := pgxfence.New(pool, sqlfence.Options{})
+	all := map[string]loader{
+		"pgxfence.Query": pgxfence.Query[int](native, statement, pgx.RowTo[int64]),
+		"pgxfence.Load": pgxfence.Load(native, func(ctx context.Context, tx pgx.Tx, id int) (n int64, err error) {
+			defer func() { _ = tx.Rollback(ctx) }() // a habit that must not end the snapshot before its check
+			err = tx.QueryRow(ctx, statement, id).Scan(&n)
+			return n, err
+		}),
+	}
+	for _, driver := range []string{"pgx", "postgres"} {
+		fence := sqlfence.Postgres(open(t, driver, dsn), sqlfence.Options{})
+		all[driver+" Query"] = sqlfence.Query[int](fence, statement, sqlfence.RowTo[int64])
+		all[driver+" Load"] = loadAfter(fence, statement, func(sqlfence.Conn) {})
+	}
+	return all
+}
+
+func loadAfter(fence *sqlfence.Fence, statement string, first func(sqlfence.Conn)) loader {
+	return sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int) (n int64, err error) {
+		first(tx)
+		err = tx.QueryRowContext(ctx, statement, id).Scan(&n)
+		return n, err
+	})
+}
+
+// expectTen starts all loaders. The function waits for them.
+func expectTen(t *testing.T, loaders map[string]loader) (wait func()) {
+	var all sync.WaitGroup
+	for name, load := range loaders {
+		all.Go(func() {
+			n, err := load(ctx(t), 0)
+			assert.NoError(t, err, name)
+			assert.EqualValues(t, 10, n, name)
+		})
+	}
+	return all.Wait
+}
+
+func awaitNumber(t *testing.T, db *sql.DB, query string, want int) {
+	for began := time.Now(); number(t, db, query) != int64(want); time.Sleep(5 * time.Millisecond) {
+		require.Less(t, time.Since(began), time.Minute, query)
+	}
+}
+
+// A21: 1 a migration locks a table. 2 a loader takes its snapshot, and waits. 3 the migration commits. 4 the loader finds no rows.
+func TestSchedule_A21_ALoadWaitsForAMigration(t *testing.T) {
+	t.Parallel()
+	const inflate = `BEGIN; CREATE TABLE filler ();
+		DO $$ BEGIN FOR i IN 1..6000 LOOP ALTER TABLE filler SET (fillfactor = 50); END LOOP; END $$; COMMIT;
+		CREATE SCHEMA last; CREATE TABLE last.page ()`
+	for catalogue, setup := range map[string]string{"small": "SELECT", "large": inflate} {
+		dsn, ok := database.Postgres.DSN(t)
+		if !ok {
+			return
+		}
+		db := open(t, "pgx", dsn)
+		run(t, db, setup)
+		require.Equal(t, catalogue == "large", number(t, db, "SELECT pg_relation_size('pg_class')") > 1<<20)
+		for name, m := range pgMigrations {
+			t.Run(catalogue+" catalogue, "+name, func(t *testing.T) {
+				run(t, db, "DROP SCHEMA IF EXISTS public, former CASCADE; CREATE SCHEMA public", m.setup)
+				loaders := pgLoaders(t, dsn, countItems)
+				expectTen(t, loaders)()
+				migration, err := db.BeginTx(ctx(t), nil)
+				require.NoError(t, err)
+				_, err = migration.Exec(m.change)
+				require.NoError(t, err)
+				defer expectTen(t, loaders)()
+				awaitNumber(t, db, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'relation' AND datname = current_database()", len(loaders))
+				require.NoError(t, migration.Commit())
+			})
+		}
+	}
+}
+
+func TestAWidenedColumnFailsNoLoad(t *testing.T) {
+	dsn, ok := database.Postgres.DSN(t)
+	if !ok {
+		return
+	}
+	db := open(t, "pgx", dsn)
+	run(t, db, createItems)
+	loaders := pgLoaders(t, dsn, "SELECT max(id) FROM item WHERE id > $1")
+	expectTen(t, loaders)()
+	run(t, db, pgMigrations["rewrite"].change)
+	expectTen(t, loaders)()
+}
+
+func TestMigrationsBetweenTwoStatements(t *testing.T) {
+	onPostgres(t, func(t *testing.T, s *source) {
+		run(t, s.db, createItems)
+		runs := func(during string, times int) (n int) {
+			expectTen(t, map[string]loader{during: loadAfter(&s.Fence, countItems, func(tx sqlfence.Conn) {
+				assert.NoError(t, exec(t, tx, "SELECT 1"))
+				n++
+				if n <= times {
+					run(t, s.db, during)
+				}
+			})})()
+			return n
+		}
+		require.Equal(t, 4, runs(pgMigrations["reload"].change, 3))
+		require.Equal(t, 2, runs("TRUNCATE value", 1000), "DDL on another table causes one repetition at most")
+		require.Equal(t, 1, runs("BEGIN; TRUNCATE item; ROLLBACK", 1000))
+		require.Equal(t, 1, runs("VACUUM ANALYZE item", 1000))
+
+		read := func(during string) error {
+			return s.Read(ctx(t), func(tx sqlfence.Tx) error {
+				require.NoError(t, exec(t, tx, "SELECT 1"))
+				run(t, s.db, during)
+				return exec(t, tx, "TABLE item")
+			})
+		}
+		require.NoError(t, read("TRUNCATE value"))
+		require.ErrorContains(t, read("TRUNCATE item"), "a migration has changed a table")
+	})
+}
+
+func TestALoaderMayTakeAnErrorForAMissingRow(t *testing.T) {
+	onPostgres(t, func(t *testing.T, s *source) {
+		_, err := sqlfence.Load(&s.Fence, func(_ context.Context, tx sqlfence.Conn, _ int) (int, error) {
+			require.Error(t, exec(t, tx, "SELECT 'no uuid'::uuid"))
+			return 0, client.ErrNotFound
+		})(ctx(t), 1)
+		require.ErrorIs(t, err, client.ErrNotFound)
+	})
+}
+
+func TestMigrationsOfMySQL(t *testing.T) {
+	onMySQL(t, func(t *testing.T, s *source) {
+		const count = "SELECT count(*) FROM item WHERE id > ?"
+		run(t, s.db, "CREATE TABLE item (id int PRIMARY KEY)", "INSERT INTO item VALUES (1), (2), (3), (4), (5), (6), (7), (8), (9), (10)")
+		rebuild := sync.OnceFunc(func() { run(t, s.db, "ALTER TABLE item MODIFY id bigint") })
+		expectTen(t, map[string]loader{"rebuild": loadAfter(&s.Fence, count, func(tx sqlfence.Conn) {
+			assert.NoError(t, exec(t, tx, "SELECT * FROM things"))
+			rebuild()
+		})})()
+
+		run(t, s.db, "CREATE TABLE copy LIKE item")
+		swap := sync.OnceFunc(func() {
+			run(t, s.db, "INSERT INTO copy SELECT * FROM item", "RENAME TABLE item TO former, copy TO item")
+		})
+		expectTen(t, map[string]loader{"swap": loadAfter(&s.Fence, count, func(sqlfence.Conn) { swap() })})()
+	})
+}
