@@ -23,7 +23,7 @@ type app struct {
 	pages, books *cache.Cache[int64, []byte]
 }
 
-func clientOptions(addrs []string, fence *sqlfence.Fence) client.Options {
+func clientOptions(addrs []string, fence client.Fencer) client.Options {
 	return client.Options{
 		Addrs: addrs, Fencer: fence, Intent: intentLength,
 		Lease: 2 * time.Second, MaxWait: 200 * time.Millisecond, RetryFor: 2 * time.Second,

@@ -77,9 +77,12 @@ func (c counts) print(w io.Writer) {
 const fullRun = time.Minute
 
 // required returns the figures without which a run of this length has shown too little.
-func required(length time.Duration, workloads []workload, faults []fault) []string {
+func required(o options, workloads []workload, faults []fault) []string {
 	names := []string{memoryHits, diskHits, faultsOf}
-	if length < fullRun {
+	if o.only != "" {
+		names = []string{"reads"}
+	}
+	if o.length < fullRun {
 		return names
 	}
 	for _, w := range workloads {

@@ -18,6 +18,7 @@ type families struct {
 	queried                 *family // see queryWriter
 	hot                     *family // see crowd
 	replicated              *family // see readerOfReplica
+	migrated                *family // see sharedTripper
 	rejected                *family // see stallDisks
 }
 
@@ -35,6 +36,7 @@ func addFamilies(t *table) families {
 		rejected:      t.add(family{name: "rejected", level: leaseLevel, count: 32, size: 32}),
 		hot:           t.add(family{name: "hot", level: intentLevel, count: 2, size: 32}),
 		replicated:    t.add(family{name: "replicated", level: intentLevel, count: 16, size: 32}),
+		migrated:      t.add(family{name: "migrated", level: leaseLevel, count: 24, size: 32}),
 		storm:         t.add(family{name: "storm", level: leaseLevel, count: stormRows, size: 16, tagged: stormRows, perTag: 1, shards: stormShards}),
 	}
 }
@@ -58,6 +60,7 @@ func workloadsOf(o options) []workload {
 		{"raw reader", 2, 10 * ms, rawReader, []string{"reads by: lg", "reads by: get"}},
 		{"reader of large rows", 1, 50 * ms, largeReader, nil},
 		{replicaReader, 1, 30 * ms, readerOfReplica, []string{loadsOnReplica}},
+		{sharedTrips, 1, 400 * ms, sharedTripper, []string{loadsInCompany, tableRewrites}},
 		{"auditor", 1, 50 * ms, auditor, []string{"audits"}},
 		{"intent writer", 3, 30 * ms, intentWriter, []string{"writes: " + updateKey, "writes: " + updateTag}},
 		{"crowd", 1, 6000 * ms, crowd, []string{"writes: " + updateInCrowd}},

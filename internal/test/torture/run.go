@@ -112,7 +112,7 @@ func (r *run) play() {
 		faults = append(faults, l.faults...)
 		r.tasks.Go(func() { r.causeFaults(l) })
 	}
-	r.watch(required(r.length, workloads, faults))
+	r.watch(required(r.options, workloads, faults))
 }
 
 // random returns the random numbers of one actor, which depend on the seed and its name alone.

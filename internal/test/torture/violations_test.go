@@ -54,7 +54,7 @@ func TestMemoryDoesNotGrowWithTheRun(t *testing.T) {
 
 func TestARunThatShowsTooLittleFails(t *testing.T) {
 	workloads, faults := []workload{{shows: []string{"writes: "}}}, []fault{{name: "kill"}, {name: "pause"}}
-	short, full := required(fullRun/2, workloads, faults), required(fullRun, workloads, faults)
+	short, full := required(options{length: fullRun / 2}, workloads, faults), required(options{length: fullRun}, workloads, faults)
 	require.Equal(t, []string{memoryHits, diskHits, faultsOf}, counts{diskHits: 0}.missing(short))
 
 	c := counts{memoryHits: 1, diskHits: 1, faultsOf + "kill": 1}

@@ -68,6 +68,7 @@ var suites = []suite{
 	{dir: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/store", tests: "^TestSchedule_S5", simulated: true},
 	{dir: "client/sqlfence/internal/replicas", tests: "^TestSchedule_A(4_ALagging|18|20)", postgres: true},
+	{dir: "client/sqlfence/pgxfence", by: "internal/test/torture", tests: "^TestShortRun$", postgres: true},
 	{dir: "client/sqlcache/internal/track", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "client/sqlcache/internal/connector", by: "client/sqlcache", tests: "^TestSchedule_", postgres: true},
 	{dir: "client/sqlcache/internal/barrier", tests: "^TestSchedule_", simulated: true},

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
+)
+
+const (
+	sharedTrips      = "shared trips"
+	loadsInCompany   = "loads that shared a trip"
+	tableRewrites    = "rewrites of a table"
+	migratedRowQuery = "SELECT id, version, now() FROM migrated WHERE id = $1"
+)
+
+// sharedTripper lets many callers each write a row, invalidate it and read it again, through so few connections that their loads
+// share trips. In some rounds, a rewrite of the table takes the place of the writes.
+func sharedTripper(r *run, rng *rand.Rand) func() {
+	_, err := r.db.ExecContext(r.ctx, "CREATE TABLE migrated (id bigint PRIMARY KEY, version bigint NOT NULL)")
+	r.must(err)
+	_, err = r.db.ExecContext(r.ctx, "INSERT INTO migrated SELECT unnest($1::bigint[]), 1", idsOf(r.migrated.rows))
+	r.must(err)
+	caches := r.migratedCaches()
+	return func() {
+		var callers sync.WaitGroup
+		defer callers.Wait()
+		migrates := rng.IntN(4) == 0
+		if migrates {
+			commit := r.beginRewrite()
+			defer commit()
+		}
+		for i, row := range r.migrated.rows {
+			delay := between(rng, 0, 15*time.Millisecond)
+			callers.Go(func() {
+				r.sleep(delay)
+				if !migrates {
+					r.writeMigrated(row)
+				}
+				r.reloadMigrated(caches[i%len(caches)], row)
+			})
+		}
+		r.sleep(between(rng, 10*time.Millisecond, 100*time.Millisecond))
+	}
+}
+
+// migratedCaches returns mostly the cache with Query, and once the cache with Load.
+func (r *run) migratedCaches() []*cache.Cache[int64, []byte] {
+	pool := func(dsn string) *pgxpool.Pool {
+		pool, err := pgxpool.New(r.ctx, dsn+"&pool_max_conns=3")
+		r.must(err)
+		r.Cleanup(pool.Close)
+		return pool
+	}
+	fence := pgxfence.New(pool(r.postgres.DSN("postgres")), sqlfence.Options{LockTimeout: time.Second})
+	fence.UseReplicas(pool(r.standby.server.Load().DSNThrough(r.standby.proxy, "postgres")))
+	c, err := client.New(clientOptions(r.listen[:], fence))
+	r.must(err)
+	r.Cleanup(func() { _ = c.Close() }) // the nodes are killed next
+
+	var lastTransaction atomic.Int64
+	scan := func(row pgx.CollectableRow) ([]byte, error) {
+		var id, version int64
+		var began time.Time
+		if err := row.Scan(&id, &version, &began); err != nil {
+			return nil, err
+		}
+		if lastTransaction.Swap(began.UnixNano()) == began.UnixNano() {
+			r.figures.add(loadsInCompany, 1)
+		}
+		return r.table.byID[id].value(version), nil
+	}
+	query := cache.New(c, r.migrated.name, pgxfence.Query[int64](fence, migratedRowQuery, scan))
+	load := cache.New(c, r.migrated.name, pgxfence.Load(fence, func(ctx context.Context, tx pgx.Tx, id int64) ([]byte, error) {
+		rows, _ := tx.Query(ctx, migratedRowQuery, id) // the rows have the error
+		return pgx.CollectOneRow(rows, scan)
+	}))
+	return []*cache.Cache[int64, []byte]{query, query, query, load}
+}
+
+func (r *run) writeMigrated(row *row) {
+	written, err := scanVersions(r.db.QueryContext(r.ctx, "UPDATE migrated SET version = version + 1 WHERE id = $1 RETURNING id, version", row.id))
+	if err == nil {
+		r.committed(written, sharedTrips)
+	}
+}
+
+func (r *run) reloadMigrated(rows *cache.Cache[int64, []byte], row *row) {
+	invalidation := beginInvalidation(row)
+	if rows.Invalidate(r.ctx, row.id) == nil {
+		invalidation.acknowledged("Invalidate")
+	}
+	read := beginRead(row)
+	value, err := rows.Get(r.ctx, row.id)
+	if err == nil || errors.Is(err, cache.ErrNotFound) { // the oracle takes a missing row for a damaged value
+		r.check(read, value, sharedTrips)
+	}
+}
+
+func (r *run) beginRewrite() (commit func()) {
+	tx, err := r.db.BeginTx(r.ctx, nil)
+	if err != nil {
+		return func() {}
+	}
+	_, _ = tx.ExecContext(r.ctx, "ALTER TABLE migrated ALTER version TYPE bigint USING version + 0") // after an error, the commit fails
+	return func() {
+		if tx.Commit() == nil {
+			r.figures.add(tableRewrites, 1)
+		}
+	}
+}
