@@ -31,7 +31,7 @@ type Cache[K comparable, V any] struct {
 }
 
 // New returns a cache of the values that load reads from the database, one at a time. load may be a plain function that
-// queries the primary. sqlfence.Load adds a snapshot and replicas, and sqlcache.Load lets a follower invalidate the values.
+// queries the primary. sqlfence.Query and Load add guards and replicas, and sqlcache.Load lets a follower invalidate the values.
 //
 // kind is the prefix of their keys; no other type of value may use it. An id is a string, an integer, an array such as
 // a UUID, a struct of these or of pointers to them, or a type with a method MarshalText.
@@ -43,8 +43,8 @@ func New[K comparable, V any](c *client.Client, kind string, load func(ctx conte
 	return cache
 }
 
-// NewBatch is New with a loader that reads many rows in one query. Use it if the program calls GetMany; sqlfence.Load
-// makes such a loader too. load returns the rows by their ids, for example with ByID. An id that is not in the map is
+// NewBatch is New with a loader that reads many rows in one query. Use it if the program calls GetMany; sqlfence.QueryBatch
+// makes such a loader. load returns the rows by their ids, for example with ByID. An id that is not in the map is
 // missing in the database.
 func NewBatch[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, ids []K) (map[K]V, error), options ...Option) *Cache[K, V] {
 	cache := newCache[K, V](c, kind, deps.IsMarked(load), true, options)

@@ -1,10 +1,8 @@
 // Package cache has typed caches. A cache holds one kind of value,
 // such as a struct, a list or the settings of a tenant.
 //
-//	products := cache.New(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (p Product, err error) {
-//		err = tx.QueryRowContext(ctx, "SELECT name, cents FROM product WHERE id = $1", id).Scan(&p.Name, &p.Cents)
-//		return p, err
-//	}))
+//	products := cache.New(c, "product", sqlfence.Query[int64](fence,
+//		"SELECT name, cents FROM product WHERE id = $1", sqlfence.RowTo[Product]))
 //	p, err := products.Get(ctx, 7) // errors.Is(err, cache.ErrNotFound) if there is no such row
 //	err = products.Update(ctx, 7, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
 //		_, err := tx.ExecContext(ctx, "UPDATE product SET cents = 150 WHERE id = 7")
@@ -16,7 +14,7 @@
 // # Loaders
 //
 // The rules of [client.Loader] apply: a loader reads current rows, in a snapshot of its own, and returns the same value
-// for all callers. sqlfence.Load provides that snapshot. sql.ErrNoRows and [ErrNotFound] mean that there is no such
+// for all callers. sqlfence.Query and Load provide that snapshot. sql.ErrNoRows and [ErrNotFound] mean that there is no such
 // row. The cache remembers that too, so an INSERT also needs an Update. Any other error is returned, and nothing is
 // cached.
 //

@@ -3,7 +3,6 @@ package cache_test
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -40,28 +39,6 @@ func TestPageShowsTheTestedPrograms(t *testing.T) {
 
 func TestProgramsOfTheDocumentation(t *testing.T) {
 	type Product struct{ ID, Cents int64 }
-	selectProducts := func(ctx context.Context, tx sqlfence.Conn, where string, arg any) (list []Product, err error) {
-		if ids, ok := arg.([]int64); ok { // SQLite has no arrays
-			text, err := json.Marshal(ids)
-			if err != nil {
-				return nil, err
-			}
-			arg = string(text)
-		}
-		rows, err := tx.QueryContext(ctx, "SELECT id, cents FROM product WHERE "+where, arg)
-		if err != nil {
-			return nil, err
-		}
-		defer rows.Close()
-		for rows.Next() {
-			var p Product
-			if err := rows.Scan(&p.ID, &p.Cents); err != nil {
-				return nil, err
-			}
-			list = append(list, p)
-		}
-		return list, rows.Err()
-	}
 	setPrice := func(ctx context.Context, tx sqlfence.Conn, id, cents int64) error {
 		_, err := tx.ExecContext(ctx, "UPDATE product SET cents = $1 WHERE id = $2", cents, id)
 		return err
@@ -75,17 +52,15 @@ func TestProgramsOfTheDocumentation(t *testing.T) {
 	fence := sqlfence.SQLite(db, sqlfence.Options{})
 	ctx, c := t.Context(), clienttest.Start(t).Client(client.Options{Fencer: fence, Strict: true})
 
-	products := cache.New(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, id int64) (p Product, err error) {
-		err = tx.QueryRowContext(ctx, "SELECT id, cents FROM product WHERE id = $1", id).Scan(&p.ID, &p.Cents)
-		return p, err
-	}))
+	products := cache.New(c, "product", sqlfence.Query[int64](fence,
+		"SELECT id, cents FROM product WHERE id = $1", sqlfence.RowTo[Product]))
 	p, err := products.Get(ctx, 7)
 	require.NoError(t, err)
 	require.Equal(t, Product{7, 120}, p)
 
-	lists := cache.New(c, "list", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, category string) ([]Product, error) {
-		return selectProducts(ctx, tx, "category = $1", category)
-	})).Tagged(func(category string, _ []Product) []string { return []string{"category:" + category} })
+	lists := cache.New(c, "list", sqlfence.QueryList[string](fence,
+		"SELECT id, cents FROM product WHERE category = $1 ORDER BY id", sqlfence.RowTo[Product]),
+	).Tagged(func(category string, _ []Product) []string { return []string{"category:" + category} })
 	list, err := lists.Get(ctx, "office")
 	require.NoError(t, err)
 	require.Equal(t, []Product{{7, 120}, {8, 90}}, list)
@@ -110,10 +85,8 @@ func TestProgramsOfTheDocumentation(t *testing.T) {
 	require.NoError(t, err)
 	requirePrice(140)
 
-	products = cache.NewBatch(c, "product", sqlfence.Load(fence, func(ctx context.Context, tx sqlfence.Conn, ids []int64) (map[int64]Product, error) {
-		list, err := selectProducts(ctx, tx, "id IN (SELECT value FROM json_each($1))", ids)
-		return cache.ByID(list, func(p Product) int64 { return p.ID }), err
-	}))
+	products = cache.NewBatch(c, "product", sqlfence.QueryBatch(fence,
+		"SELECT id, cents FROM product WHERE id IN ($1)", sqlfence.RowTo[Product], func(p Product) int64 { return p.ID }))
 	found, err := products.GetMany(ctx, []int64{7, 8, 9, 10})
 	require.NoError(t, err)
 	require.Equal(t, map[int64]Product{7: {7, 140}, 8: {8, 90}, 9: {9, 800}}, found)

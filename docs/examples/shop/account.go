@@ -25,11 +25,7 @@ func (s *Shop) Balance(ctx context.Context, customer int64) (Account, error) {
 	return s.accounts.Get(ctx, customer)
 }
 
-func loadAccount(ctx context.Context, tx sqlfence.Conn, customer int64) (a Account, err error) {
-	err = tx.QueryRowContext(ctx, `SELECT customer, cents, version FROM account WHERE customer = $1`, customer).
-		Scan(&a.Customer, &a.Cents, &a.Version)
-	return a, err
-}
+const selectAccount = `SELECT customer, cents, version FROM account WHERE customer = $1`
 
 // TopUp adds a deposit to the customer's account, and opens the account if necessary.
 // After an error, the deposit may have been added or not. Send it again with the same

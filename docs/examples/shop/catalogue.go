@@ -25,11 +25,7 @@ func (s *Shop) Product(ctx context.Context, id int64) (Product, error) {
 	return s.products.Get(ctx, id)
 }
 
-func loadProduct(ctx context.Context, tx sqlfence.Conn, id int64) (p Product, err error) {
-	err = tx.QueryRowContext(ctx, `SELECT id, category, name, cents, stock, version FROM product WHERE id = $1`, id).
-		Scan(&p.ID, &p.Category, &p.Name, &p.Cents, &p.Stock, &p.Version)
-	return p, err
-}
+const selectProduct = `SELECT id, category, name, cents, stock, version FROM product WHERE id = $1`
 
 // Category returns the products of a category, none if there is no such category. The
 // list is derived from many rows: a writer that changes one of them names its key too.
@@ -40,22 +36,7 @@ func (s *Shop) Category(ctx context.Context, category string) ([]Product, error)
 	return s.categories.Get(ctx, category)
 }
 
-func loadCategory(ctx context.Context, tx sqlfence.Conn, category string) ([]Product, error) {
-	rows, err := tx.QueryContext(ctx, `SELECT id, category, name, cents, stock, version FROM product WHERE category = $1 ORDER BY id`, category)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var list []Product
-	for rows.Next() {
-		var p Product
-		if err := rows.Scan(&p.ID, &p.Category, &p.Name, &p.Cents, &p.Stock, &p.Version); err != nil {
-			return nil, err
-		}
-		list = append(list, p)
-	}
-	return list, rows.Err()
-}
+const selectCategory = `SELECT id, category, name, cents, stock, version FROM product WHERE category = $1 ORDER BY id`
 
 // Offer adds a product to the catalogue, or changes its name and price. Only a new
 // product takes its stock from p. The category never changes, because Buy names the

@@ -1,5 +1,5 @@
 // Package shop is a small shop on PostgreSQL, to read and to copy. It shows how an
-// application uses cache.New, sqlfence.Load and Fence.Write, so that no page is ever older
+// application uses cache.New, sqlfence.Query and Fence.Write, so that no page is ever older
 // than what the database has committed.
 //
 //	db, err := sql.Open("pgx", dsn) // the primary; other drivers work too

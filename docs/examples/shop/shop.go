@@ -26,17 +26,17 @@ type Shop struct {
 // New returns a shop on the fence's database. The client must have the fence as its
 // Options.Fencer.
 //
-// Each kind of value has a cache. After a miss, sqlfence.Load calls the loader in a
-// transaction with a new snapshot, on a replica if the fence has one that is current.
+// Each kind of value has a cache. After a miss, sqlfence.Query runs its statement
+// with a new snapshot, on a replica if the fence has one that is current.
 // Values expire after ten minutes, which limits how long the shop shows an old value
 // after a write that bypasses it, such as an UPDATE in psql.
 func New(fence *sqlfence.Fence, c *client.Client) *Shop {
 	return &Shop{
 		client:     c,
 		fence:      fence,
-		products:   cache.New(c, "product", sqlfence.Load(fence, loadProduct)),
-		categories: cache.New(c, "category", sqlfence.Load(fence, loadCategory)),
-		accounts:   cache.New(c, "account", sqlfence.Load(fence, loadAccount)),
+		products:   cache.New(c, "product", sqlfence.Query[int64](fence, selectProduct, sqlfence.RowTo[Product])),
+		categories: cache.New(c, "category", sqlfence.QueryList[string](fence, selectCategory, sqlfence.RowTo[Product])),
+		accounts:   cache.New(c, "account", sqlfence.Query[int64](fence, selectAccount, sqlfence.RowTo[Account])),
 		carts:      store.New[int64, Cart](c, "cart", cartLife).Sliding(),
 	}
 }
