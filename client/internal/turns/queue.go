@@ -18,6 +18,7 @@ type queue struct {
 	progress time.Time      // when a turn ended last whose caller the cache had served
 	moved    time.Time      // when a turn began or ended last
 	stall    *time.Timer    // calls Queues.checkStall
+	probes   int            // since the last commit
 }
 
 // minStall is how long a key must stand still before its holders count as stuck.
@@ -38,9 +39,11 @@ func (line *queue) hasRoom(t *Turn) bool {
 	return line.taken < places
 }
 
-// isStalled allows for slow commits, as on a row that many instances write.
+// isStalled allows for slow commits, as on a row that many instances write. Each probe that gets stuck too takes a connection,
+// so it delays the next one.
 func (line *queue) isStalled() bool {
-	return time.Since(line.moved) >= max(minStall*9/10, 2*line.window.last)
+	pause := time.Duration(1+min(line.probes, 4))*minStall - minStall/10
+	return time.Since(line.moved) >= max(pause, 2*line.window.last)
 }
 
 func (line *queue) take(t *Turn) {

@@ -64,6 +64,7 @@ type Turn struct {
 	passedUp   []*queue
 	places     []*queue
 	began      time.Time
+	isProbe    bool // it was let in by checkStall
 	hadOwnKey  bool
 	progressed bool
 }
@@ -181,9 +182,16 @@ func (q *Queues) checkStall(line *queue) {
 	if !line.isStalled() {
 		return
 	}
-	for e := line.waiting.Front(); e != nil; e = e.Next() {
+	// The oldest waiters may all want locked rows, and so may the newest.
+	first, next := line.waiting.Back(), (*list.Element).Prev
+	if line.probes%2 == 1 {
+		first, next = line.waiting.Front(), (*list.Element).Next
+	}
+	for e := first; e != nil; e = next(e) {
 		t := e.Value.(*Turn)
 		if q.hasOwnKey(t) && q.obstacle(t) == line {
+			line.probes++
+			t.isProbe = true
 			line.remove(t)
 			q.admit(t)
 			return
@@ -208,6 +216,7 @@ func (t *Turn) NoteCommit() {
 	t.queues.mu.Lock()
 	defer t.queues.mu.Unlock()
 	for _, line := range t.places {
+		line.probes = 0
 		line.window.committed(t, line.taken, line.waiting.Len() > 0)
 	}
 }

@@ -91,6 +91,8 @@ func TestBuyersOfOneRowStayFew(t *testing.T) {
 					instances[i].Places = 4
 				}
 				row := make(chan struct{}, 1)
+				row <- struct{}{} // a slow start must not count as usual
+				time.AfterFunc(400*ms, func() { <-row })
 				var writing atomic.Int64
 				var most int
 				var longest time.Duration
