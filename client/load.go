@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"runtime/debug"
 	"time"
 
@@ -105,6 +106,9 @@ func (c *Client) fenceLeases(ctx context.Context, loads []*sharedLoad, ends *end
 	return err
 }
 
+// maxMigratedLoads is how often a loader runs whose own Fence.Read keeps meeting migrations.
+const maxMigratedLoads = 10
+
 // callLoader counts and observes a load, and extends its leases meanwhile.
 func (c *Client) callLoader(ctx context.Context, loads []*sharedLoad, load base.Loader) (results []base.Result, err error) {
 	keys, leases := make([]string, len(loads)), make([]*Lease, 0, len(loads))
@@ -124,6 +128,9 @@ func (c *Client) callLoader(ctx context.Context, loads []*sharedLoad, load base.
 	}
 	c.reads.begun(loads...)
 	results, err = load(ctx, keys)
+	for runs := 1; errors.Is(err, hook.ErrMigrated) && runs < maxMigratedLoads; runs++ {
+		results, err = load(ctx, keys)
+	}
 	if isFailure(err) {
 		c.stats.loadErrors.Add(1)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/clienttest"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
 	"github.com/leasecache/leasecache/internal/test/database"
@@ -41,6 +42,15 @@ var pgMigrations = map[string]struct{ setup, change string }{
 		`CREATE TABLE item (id int) PARTITION BY LIST (id); CREATE TABLE former PARTITION OF item DEFAULT;
 		INSERT INTO item SELECT generate_series(1, 10); CREATE TABLE next (id int)`,
 		"INSERT INTO next TABLE item; ALTER TABLE item DETACH PARTITION former; ALTER TABLE item ATTACH PARTITION next DEFAULT",
+	},
+	"removed partition": {
+		`CREATE TABLE item (id int) PARTITION BY RANGE (id); CREATE TABLE former PARTITION OF item FOR VALUES FROM (0) TO (99);
+		CREATE TABLE rest PARTITION OF item DEFAULT; INSERT INTO item SELECT generate_series(1, 10)`,
+		"ALTER TABLE item DETACH PARTITION former; INSERT INTO item TABLE former; DROP TABLE former",
+	},
+	"swapped columns": {
+		createItems + "; ALTER TABLE item ADD wide bigint",
+		"UPDATE item SET wide = id; ALTER TABLE item DROP id; ALTER TABLE item RENAME wide TO id",
 	},
 	"swapped schemas": {
 		createItems + "; CREATE SCHEMA next; CREATE TABLE next.item (id int)",
@@ -102,9 +112,9 @@ func awaitNumber(t *testing.T, db *sql.DB, query string, want int) {
 // A21: 1 a migration locks a table. 2 a loader takes its snapshot, and waits. 3 the migration commits. 4 the loader finds no rows.
 func TestSchedule_A21_ALoadWaitsForAMigration(t *testing.T) {
 	t.Parallel()
-	const inflate = `BEGIN; CREATE TABLE filler ();
-		DO $$ BEGIN FOR i IN 1..6000 LOOP ALTER TABLE filler SET (fillfactor = 50); END LOOP; END $$; COMMIT;
-		CREATE SCHEMA last; CREATE TABLE last.page ()`
+	const inflate = `CREATE SCHEMA filler; DO $$ BEGIN FOR i IN 1..20 LOOP
+		EXECUTE format('CREATE TABLE filler.t%s (%s)', i, (SELECT string_agg('c' || n || ' int', ',') FROM generate_series(1, 1000) n));
+		END LOOP; END $$`
 	for catalogue, setup := range map[string]string{"small": "SELECT", "large": inflate} {
 		dsn, ok := database.Postgres.DSN(t)
 		if !ok {
@@ -112,7 +122,7 @@ func TestSchedule_A21_ALoadWaitsForAMigration(t *testing.T) {
 		}
 		db := open(t, "pgx", dsn)
 		run(t, db, setup)
-		require.Equal(t, catalogue == "large", number(t, db, "SELECT pg_relation_size('pg_class')") > 1<<20)
+		require.Equal(t, catalogue == "large", number(t, db, "SELECT pg_relation_size('pg_attribute')") > 2<<20)
 		for name, m := range pgMigrations {
 			t.Run(catalogue+" catalogue, "+name, func(t *testing.T) {
 				run(t, db, "DROP SCHEMA IF EXISTS public, former CASCADE; CREATE SCHEMA public", m.setup)
@@ -170,6 +180,14 @@ func TestMigrationsBetweenTwoStatements(t *testing.T) {
 		}
 		require.NoError(t, read("TRUNCATE value"))
 		require.ErrorContains(t, read("TRUNCATE item"), "a migration has changed a table")
+
+		changes := []string{"SELECT", "TRUNCATE item"}
+		_, err := clienttest.Start(t).Client(client.Options{}).Get(ctx(t), "k", func(context.Context, string) (client.Value, error) {
+			last := changes[len(changes)-1]
+			changes = changes[:len(changes)-1]
+			return client.Value{}, read(last)
+		})
+		require.NoError(t, err, "the client repeats a loader that was written by hand")
 	})
 }
 

@@ -19,6 +19,11 @@ func WithCleanup(ctx context.Context) (context.Context, *Cleanup) {
 	return context.WithValue(ctx, cleanupKey{}, c), c
 }
 
+// WithoutWaiting returns the context for a question to a fence whose caller does not wait for the end of its transaction.
+func WithoutWaiting(ctx context.Context) context.Context {
+	return context.WithValue(ctx, cleanupKey{}, new(Cleanup))
+}
+
 // CleanupOf returns nil outside of a loader.
 func CleanupOf(ctx context.Context) *Cleanup {
 	c, _ := ctx.Value(cleanupKey{}).(*Cleanup)

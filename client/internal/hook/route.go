@@ -2,6 +2,7 @@ package hook
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync/atomic"
 )
@@ -54,3 +55,6 @@ func (r *Route) Record(p Place) {
 
 // UsedReplica reports whether the loader's result comes from a replica, at least in part.
 func (r *Route) UsedReplica() bool { return r.usedReplica.Load() }
+
+// ErrMigrated is the error of a fence whose read must be repeated. The client does that for a loader that returns it.
+var ErrMigrated = errors.New("sqlfence: a migration has changed a table during the read")

@@ -15,7 +15,7 @@ import (
 // Load is sqlfence.Load for pgx: the loader for several statements, or for sqlc. It returns a loader for cache.New or
 // cache.NewBatch that calls fn in a read-only transaction with a new snapshot, on the primary or on a replica from
 // [Fence.UseReplicas]. If the primary's pool leads to a replica, the loader returns sqlfence.ErrReplica and does not call fn.
-// fn runs again if a migration has changed a table meanwhile.
+// fn runs again if a migration has changed a table meanwhile, and on PostgreSQL once more if it has ignored a failed statement.
 func Load[K, V any](f *Fence, fn func(ctx context.Context, tx pgx.Tx, id K) (V, error)) func(context.Context, K) (V, error) {
 	return func(ctx context.Context, id K) (v V, err error) {
 		err = rules.RepeatMigrated(ctx, func(attempt rules.Attempt) error {

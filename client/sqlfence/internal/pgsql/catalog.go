@@ -34,23 +34,35 @@ const (
 	relationChanged = `c.xmax <> '0' AND (currtid2('pg_catalog.pg_class', c.ctid) <> c.ctid OR pg_table_is_visible(c.oid) IS NULL)`
 	viewChanged     = `r.xmax <> '0' AND currtid2('pg_catalog.pg_rewrite', r.ctid) <> r.ctid`
 	schemaChanged   = `n.xmax <> '0' AND currtid2('pg_catalog.pg_namespace', n.ctid) <> n.ctid`
+	columnChanged   = `a.xmax <> '0' AND currtid2('pg_catalog.pg_attribute', a.ctid) <> a.ctid`
+
+	// anyEnded is false if no writer has ended since the snapshot. age counts the ids that were given out since, unless this
+	// transaction has one. A standby's snapshot does not list the writers that were running.
+	anyEnded = `(SELECT txid_current_if_assigned() IS NOT NULL OR pg_is_in_recovery() AND txid_snapshot_xmin(s) < next OR EXISTS (
+			SELECT FROM (SELECT txid_snapshot_xip(s) UNION ALL SELECT generate_series(next, next + age((next % 4294967296)::text::xid) - 1)) AS w (id)
+			WHERE txid_status(id) IS DISTINCT FROM 'in progress')
+		FROM txid_current_snapshot() AS s, txid_snapshot_xmax(s) AS next)`
 
 	anyChanged = `(EXISTS (SELECT FROM pg_class c WHERE c.oid >= 16384 AND c.relpersistence <> 't' AND ` + relationChanged + `)
+		OR EXISTS (SELECT FROM (SELECT xmax, ctid FROM pg_attribute WHERE attrelid >= 16384 AND attnum > 0 ORDER BY attrelid) a WHERE ` + columnChanged + `)
 		OR EXISTS (SELECT FROM pg_rewrite r WHERE ` + viewChanged + `) OR EXISTS (SELECT FROM pg_namespace n WHERE ` + schemaChanged + `))`
 
 	// lockedChanged also counts a relation that the snapshot lacks. Its subqueries are scalar, so that they always use the indexes.
-	lockedChanged = `EXISTS (SELECT FROM pg_locks WHERE pid = pg_backend_pid() AND relation >= 16384 AND (
+	lockedChanged = `EXISTS (SELECT FROM (SELECT relation FROM pg_locks WHERE pid = pg_backend_pid() AND relation >= 16384 OFFSET 0) AS l WHERE (
 		SELECT ` + relationChanged + `
 			OR (SELECT ` + schemaChanged + ` FROM pg_namespace n WHERE n.oid = c.relnamespace)
-			OR c.relkind = 'v' AND (SELECT ` + viewChanged + ` FROM pg_rewrite r WHERE r.ev_class = c.oid AND r.rulename = '_RETURN')
+			OR (SELECT count(*) > 0 FROM pg_attribute a WHERE a.attrelid = relation AND ` + columnChanged + `)
+			OR c.relkind = 'v' AND (SELECT ` + viewChanged + ` FROM pg_rewrite r WHERE r.ev_class = relation AND r.rulename = '_RETURN')
+			OR c.relhassubclass AND (SELECT count(*) > 0 FROM pg_inherits i WHERE i.inhparent = relation AND i.xmax <> '0'
+				AND (SELECT ` + relationChanged + ` FROM pg_class c WHERE c.oid = i.inhrelid))
 		FROM pg_class c WHERE c.oid = relation) IS NOT FALSE)`
 
 	// failIf fails with invalidText, because database/sql shows only the last result of several statements. The text is for the
 	// server's log. It is no constant, which the planner would evaluate.
-	failIf = `SELECT concat('leasecache repeats a load that has met a migration')::integer WHERE `
+	failIf = `SELECT concat('leasecache repeats a load that has met a migration')::integer WHERE ` + anyEnded + ` AND `
 
-	// isLarge has a row if the catalogue has more than about 5,000 relations.
-	isLarge      = `SELECT WHERE pg_relation_size('pg_catalog.pg_class') > 1048576`
+	// isLarge has a row if the catalogue has more than some hundred tables.
+	isLarge      = `SELECT WHERE pg_relation_size('pg_catalog.pg_attribute') > 2097152`
 	measureEvery = time.Minute
 )
 

@@ -103,21 +103,23 @@ func (s Schema) Install(ctx context.Context, run Session, cluster string, shards
 
 // Installed returns rules.ErrNotInstalled if a shard of the cluster has no row, else the result of rules.MayFill.
 func (s Schema) Installed(ctx context.Context, run Session, cluster string, shards uint32) error {
-	found, err := run.Query(ctx, fmt.Sprintf(`SELECT count(*) FROM %s WHERE cluster = %s AND shard < %d`, s.Table(), text(cluster), shards))
+	// One statement, because the first reads of each new client wait for it.
+	found, err := run.Query(ctx, fmt.Sprintf(`SELECT coalesce(o.name, '%s'), coalesce(o.highest, 0),
+		(SELECT count(*) FROM %s WHERE cluster = %s AND shard < %d), (true%s)::integer FROM (SELECT) AS one LEFT JOIN (%s) AS o (name, highest) ON true`,
+		rules.Database, s.Table(), text(cluster), shards, s.unlessOthers(), rules.Order(s.Table())))
 	if err != nil {
 		return explain(err)
 	}
-	if found[0][0] != strconv.FormatUint(uint64(shards), 10) {
+	const rowsColumn, aloneColumn = 2, 3
+	if found[0][rowsColumn] != strconv.FormatUint(uint64(shards), 10) {
 		return s.missing(ctx, run, rules.NoRow(cluster, shards-1, s.clusters(ctx, run)))
 	}
-	if err := s.alone(ctx, run, cluster); err != nil {
-		return err
+	if found[0][aloneColumn] == "0" {
+		if err := s.alone(ctx, run, cluster); err != nil {
+			return err
+		}
 	}
-	order, err := s.Order(ctx, run)
-	if err != nil {
-		return err
-	}
-	return rules.MayFill(cluster, order)
+	return rules.MayFill(cluster, found)
 }
 
 // Order returns the rows of rules.Order.

@@ -3,10 +3,13 @@ package rules
 import (
 	"context"
 	"errors"
+	"fmt"
+
+	"github.com/leasecache/leasecache/client/internal/hook"
 )
 
 // ErrMigrated means that a table has changed its definition or its storage during a load. The load's result must not be used.
-var ErrMigrated = errors.New("sqlfence: a migration has changed a table during the read; repeat the read")
+var ErrMigrated = hook.ErrMigrated
 
 // maxLoads is how often a loader runs at most. Each run may meet the next statement of a long migration, or the next
 // connection whose prepared statement is outdated.
@@ -27,7 +30,10 @@ const (
 // RepeatMigrated calls load until its error is not ErrMigrated.
 func RepeatMigrated(ctx context.Context, load func(Attempt) error) error {
 	err := load(First)
-	for runs := 1; errors.Is(err, ErrMigrated) && runs < maxLoads; runs++ {
+	for runs := 1; errors.Is(err, ErrMigrated); runs++ {
+		if runs == maxLoads {
+			return fmt.Errorf("%v, %d times", err, runs) // %v, so that nobody repeats it further
+		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
