@@ -1,4 +1,5 @@
-// Package nap has sleeps of less than a millisecond. An idle Go program on Linux rounds its timers up to that.
+// Package nap has waits that Go's timers cannot do: those of less than a millisecond, which an idle program on Linux rounds up, and
+// those that leave out the program's own delays.
 package nap
 
 import (

@@ -57,29 +57,32 @@ func (c *Claim) recalled() bool {
 	return c.slot.Load() > c.since || h.last.Load().restarted > c.since || h.set.voided.Load() > c.since
 }
 
-// AwaitLeases waits for the leases that some claims lack at a time. It gives up after limit, and at once if that cannot
-// make all of them hold.
+// AwaitLeases waits for the leases that some claims lack at a time. It gives up if a node is late by limit, and at once if
+// no lease can make all claims hold. A delay of this process does not count:
+//
+//	1 The process lacks processor time, and reads a renewal late. 2 Its readers give up, and ask the nodes. 3 That takes ten
+//	times the processor time of a copy, so the next renewal is later still.
 func AwaitLeases(ctx context.Context, all []Claim, now Instant, limit time.Duration) {
 	if slices.ContainsFunc(all, func(c Claim) bool { return c.Lost(now) }) {
 		return
 	}
-	own := limit
-	if end, ok := ctx.Deadline(); ok { // the caller may still have to ask the nodes and the database
-		own = min(limit, time.Until(end)/10)
+	// A timer for each reader would cost as much as its read, so only a reader in a hurry gets one.
+	var late <-chan time.Time
+	end, hasDeadline := ctx.Deadline()
+	if hasDeadline && time.Until(end) < 2*maxStretch*limit {
+		late = time.After(time.Until(end) / 4) // the caller may still have to ask the nodes and the database
 	}
-	late := time.NewTimer(own)
-	defer late.Stop()
 	for {
-		awaited, replied := demandLeases(all, now)
-		if awaited == nil {
+		next := demandLeases(all, now)
+		if next == nil {
 			return
 		}
 		select {
-		case <-replied:
-		case <-late.C:
-			if own == limit {
-				awaited.failing.Store(true)
+		case <-next.arrivedOrOverdue(limit):
+			if next.overdue.Load() {
+				return
 			}
+		case <-late:
 			return
 		case <-ctx.Done():
 			return
@@ -87,8 +90,8 @@ func AwaitLeases(ctx context.Context, all []Claim, now Instant, limit time.Durat
 	}
 }
 
-// demandLeases asks for all missing leases at once. It returns one of their holders, or nil if there is nothing to wait for.
-func demandLeases(all []Claim, now Instant) (awaited *Holder, replied <-chan struct{}) {
+// demandLeases asks for all missing leases at once. It returns one of their replies, or nil if there is nothing to wait for.
+func demandLeases(all []Claim, now Instant) (awaited *nextReply) {
 	for i := range all {
 		h := all[i].holder
 		last := h.last.Load()
@@ -97,9 +100,9 @@ func demandLeases(all []Claim, now Instant) (awaited *Holder, replied <-chan str
 		}
 		h.demandLease()
 		if h.failing.Load() {
-			return nil, nil
+			return nil
 		}
-		awaited, replied = h, last.replaced
+		awaited = last.next
 	}
-	return awaited, replied
+	return awaited
 }

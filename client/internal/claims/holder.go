@@ -30,23 +30,28 @@ type reply struct {
 	number       uint64
 	restarted    uint64 // the number of the last reply that has recalled everything
 	leaseEnd     Instant
-	replaced     chan struct{}
+	next         *nextReply
 }
 
-// NewHolder returns a holder, which does nothing before its first Ask. It ends with its pool.
+// NewHolder returns a holder, which does nothing before Start or Ask. It ends with its pool.
 func (s *Set) NewHolder(pool *conn.Pool) *Holder {
 	h := &Holder{Pool: pool, set: s, woken: make(chan struct{}, 1), demand: make(chan struct{}, 1)}
-	h.last.Store(&reply{replaced: make(chan struct{})})
+	h.last.Store(&reply{next: newNextReply()})
 	return h
+}
+
+// Start asks the node for a lease, unless the holder is doing that.
+func (h *Holder) Start() {
+	if !h.asked.Load() && !h.asked.Swap(true) {
+		h.set.Go(h.run)
+	}
+	h.noteUse()
 }
 
 // Ask comes before the read of a key with this shard.Hash. It returns the argument for the flag h, or 0, and the claim
 // that Claim.Granted completes.
 func (h *Holder) Ask(hash uint64) (id uint64, c Claim) {
-	if !h.asked.Load() && !h.asked.Swap(true) {
-		h.set.Go(h.run)
-	}
-	h.noteUse()
+	h.Start()
 	last := h.last.Load()
 	if last.id == 0 {
 		return 0, Claim{}
@@ -63,7 +68,7 @@ func (h *Holder) Ask(hash uint64) (id uint64, c Claim) {
 func (h *Holder) AwaitSeat(ctx context.Context) {
 	if last := h.last.Load(); last.id == 0 && h.asked.Load() && !h.failing.Load() {
 		select {
-		case <-last.replaced:
+		case <-last.next.arrived:
 		case <-ctx.Done():
 		}
 	}
@@ -103,6 +108,7 @@ func (h *Holder) send(ctx context.Context, r *protocol.Request) (rep conn.Reply,
 	r.Verb = protocol.VerbLN
 	sent = time.Now()
 	call := h.set.Wire.NewCall(1, sent, unlimited)
+	call.Urgent = true
 	if call.Add(r, processName()) != nil || on.Do(ctx, call, func() conn.Orphan { return nil }) != nil {
 		return rep, sent
 	}
@@ -115,7 +121,7 @@ func (h *Holder) send(ctx context.Context, r *protocol.Request) (rep conn.Reply,
 //	1 The reply is delayed. 2 The lease ends for the node, which acknowledges a write. 3 The reply arrives.
 func (h *Holder) publish(rep *conn.Reply, sent time.Time) {
 	last := h.last.Load()
-	next := &reply{id: rep.Token, position: rep.Version, restarted: last.restarted, replaced: make(chan struct{})}
+	next := &reply{id: rep.Token, position: rep.Version, restarted: last.restarted, next: newNextReply()}
 	next.number = h.set.recall(rep.Value)
 	if rep.X || next.id != last.id {
 		next.restarted = next.number
@@ -124,15 +130,15 @@ func (h *Holder) publish(rep *conn.Reply, sent time.Time) {
 		next.leaseEnd = At(sent.Add(rep.Length))
 	}
 	h.last.Store(next)
-	close(last.replaced)
+	last.next.arrive()
 }
 
 // fail follows a request without notices. It keeps the claims, and lets the waiting readers go.
 func (h *Holder) fail() {
 	h.failing.Store(true)
 	last := h.last.Load()
-	next := *last
-	next.replaced = make(chan struct{})
-	h.last.Store(&next)
-	close(last.replaced)
+	same := *last
+	same.next = newNextReply()
+	h.last.Store(&same)
+	last.next.arrive()
 }

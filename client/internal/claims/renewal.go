@@ -2,6 +2,7 @@ package claims
 
 import (
 	"context"
+	"runtime/metrics"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
@@ -14,6 +15,10 @@ const (
 	idleAfter = 5 * time.Second
 	// renewEarly is how long before the end of a lease the next one should arrive.
 	renewEarly = 12 * time.Millisecond
+	// renewShortEarly is the same for a short lease.
+	renewShortEarly = 1500 * time.Microsecond
+	// leastShortPark keeps a busy process from renewing all the time.
+	leastShortPark = 3 * time.Millisecond
 	// shortPark is for a request that only waits for notices.
 	shortPark = 5 * time.Millisecond
 
@@ -31,6 +36,7 @@ type renewal struct {
 	leaseEnd time.Time     // of the last full lease
 	owedEnd  time.Time     // until then writers may wait for this holder, so it must listen
 	trip     time.Duration // the usual round trip
+	shortEnd time.Time     // of a short lease that is renewed in advance, or zero
 }
 
 func (h *Holder) run() {
@@ -59,7 +65,9 @@ func (r *renewal) poll(wanted bool) {
 	}
 	last := r.last.Load()
 	req := protocol.Request{Holder: last.id, Ack: last.position, HasAck: true, Near: wanted, LeaseFor: r.park(wanted)}
+	r.pollIfBusy()
 	rep, sent := r.send(r.ctx, &req)
+	r.shortEnd = time.Time{}
 	switch {
 	case rep.Code.Failed():
 		r.rejected(&rep)
@@ -73,10 +81,23 @@ func (r *renewal) poll(wanted bool) {
 	}
 }
 
+// pollIfBusy keeps acknowledgements quick while goroutines queue for the processors. Late ones would lead to short leases.
+func (r *renewal) pollIfBusy() {
+	const manyGoroutines = 32
+	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
+	metrics.Read(runnable)
+	on := r.Pool.LeastLoaded()
+	if on != nil && runnable[0].Value.Uint64() >= manyGoroutines {
+		on.PollFor(time.Second)
+	}
+}
+
 // park returns how long the node may keep the next request.
 func (r *renewal) park(wanted bool) time.Duration {
 	left := time.Until(r.leaseEnd.Add(-r.trip - renewEarly))
 	switch {
+	case !r.shortEnd.IsZero():
+		return max(time.Until(r.shortEnd)-renewShortEarly, leastShortPark).Truncate(time.Millisecond)
 	case left >= time.Millisecond:
 		return left.Truncate(time.Millisecond)
 	case r.owes() && (!wanted || r.failing.Load()):
@@ -96,6 +117,12 @@ func (r *renewal) follow(rep *conn.Reply, sent time.Time) {
 		parked := (rep.Length - shard.NearLength) * 5 / 4
 		trip := min(now.Sub(sent)-parked, shard.NearLength/2) // a pause of the process is no round trip
 		r.trip += (trip - r.trip) / 8
+	case short && r.used.Load(): // copies were read during this request, so they will be during the next one
+		r.leaseEnd = time.Time{}
+		r.shortEnd = sent.Add(rep.Length)
+		if r.owedEnd.Before(r.shortEnd) {
+			r.owedEnd = r.shortEnd
+		}
 	case short && r.owes():
 		r.leaseEnd = time.Time{}
 		r.await(r.demand, time.After(time.Millisecond))

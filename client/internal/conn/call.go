@@ -40,6 +40,10 @@ type Call struct {
 	orphan Orphan
 	posted bool // it has never had a caller
 
+	// Urgent lets the caller of Do write the request, because the connection's writer waits behind all goroutines that can run.
+	// The request must be short, and alone on its connection.
+	Urgent bool
+
 	Began time.Time
 	limit time.Duration // from then on the call is late
 	park  time.Duration // how long the server may keep a request parked

@@ -39,7 +39,11 @@ const (
 // the loop takes over, and the caller can notice the end of its context.
 func (c *Conn) Exchange(ctx context.Context, k *Call) error {
 	if !c.startAlone(k) {
-		return c.Submit(ctx, k)
+		err := c.Submit(ctx, k)
+		if k.Urgent {
+			c.Flush()
+		}
+		return err
 	}
 	_, err := c.lone.Write(k.req)
 	c.writer.Unlock()

@@ -61,6 +61,7 @@ type Conn struct {
 		room     chan struct{} // closed when there is room for more; nil if no caller waits for that
 		reading  reading       // which goroutine reads
 		alone    int           // calls that callers have read themselves, see Exchange
+		trips    int           // the samples of leastTrip
 		heard    time.Time     // when the last replies with more to come arrived, or the writer took the first call after them
 		alarm    time.Time     // when the timer ends; zero if it is not set
 		err      error         // why the connection ended; nil while it is open
@@ -69,6 +70,9 @@ type Conn struct {
 
 	hasReplied atomic.Bool  // whether any reply has arrived
 	crowdLimit atomic.Int32 // the load up to which the pool prefers this connection; see noteCrowd
+	leastTrip  atomic.Int64 // a time.Duration
+	bulkyUntil atomic.Int64 // since origin
+	pollsUntil atomic.Int64 // the same
 
 	maxItem       atomic.Int64  // see Factory.MaxItem; 0 until it is known
 	askingMaxItem chan struct{} // holds a token meanwhile
@@ -158,6 +162,7 @@ func (c *Conn) enqueue(k *Call) (full <-chan struct{}, err error) {
 		return full, nil
 	}
 	c.startLocked(k)
+	c.noteBytes(len(k.req))
 	c.mu.pending = append(c.mu.pending, k)
 	c.mu.Unlock()
 	select {
@@ -188,6 +193,7 @@ func (c *Conn) writeLoop() {
 		case <-c.quit:
 			return
 		}
+		c.linger()
 		// Let callers that are ready to run add their requests to this batch.
 		runtime.Gosched()
 		c.Flush()

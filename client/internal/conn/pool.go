@@ -42,6 +42,7 @@ type place struct {
 		sync.Mutex
 		dial  chan struct{} // closed when the dial under way has ended; nil if there is none
 		err   error
+		used  bool // it has dialled before
 		fails int
 		until time.Time
 	}
@@ -66,13 +67,16 @@ func (p *Pool) Get(ctx context.Context, patient bool) (*Conn, error) {
 	if p.ctx.Err() != nil {
 		return nil, p.factory.NewError(p.Addr, false, context.Cause(p.ctx))
 	}
-	if c := p.crowded(); c != nil {
+	if c := p.Shared(); c != nil {
 		return c, nil
 	}
 	if c := p.idle(); c != nil {
 		return c, nil
 	}
 	pl := p.nextPlace()
+	if p.isNew() { // its first requests share one dial
+		pl = &p.places[0]
+	}
 	if p.spread {
 		if pl = p.empty(); pl == nil {
 			if c := p.LeastLoaded(); c != nil {
@@ -93,7 +97,7 @@ func (p *Pool) Get(ctx context.Context, patient bool) (*Conn, error) {
 // GetAtOnce is get without the wait for a dial: it returns a busy connection while the place dials for
 // later requests, and nil if there is no connection.
 func (p *Pool) GetAtOnce() *Conn {
-	if c := p.crowded(); c != nil {
+	if c := p.Shared(); c != nil {
 		return c
 	}
 	least := p.LeastLoaded()
@@ -116,27 +120,14 @@ func (p *Pool) GetOr(ctx context.Context, spare *Conn) *Conn {
 	return spare
 }
 
-func (p *Pool) nextPlace() *place { return &p.places[p.next.Add(1)%uint32(len(p.places))] }
-
-const (
-	crowd        = 4            // callers whose replies arrive together
-	maxCrowd     = 512          // unfinished requests
-	maxListCrowd = 4 * maxCrowd // the same if the callers send lists, whose keys cost a fraction of a request
-)
-
-// crowded returns a connection that serves many callers at a time, and has room for one more, or nil. One
-// large batch costs less than several small ones on separate connections.
-func (p *Pool) crowded() *Conn {
-	if p.spread {
-		return nil
-	}
-	for i := range p.places {
-		if c := p.places[i].live(); c != nil && c.Load() < int(c.crowdLimit.Load()) {
-			return c
-		}
-	}
-	return nil
+func (p *Pool) isNew() bool {
+	first := &p.places[0]
+	first.mu.Lock()
+	defer first.mu.Unlock()
+	return !first.mu.used
 }
+
+func (p *Pool) nextPlace() *place { return &p.places[p.next.Add(1)%uint32(len(p.places))] }
 
 // idle returns a live connection without unfinished calls, or nil.
 func (p *Pool) idle() *Conn {
@@ -253,6 +244,10 @@ func (pl *place) dial(p *Pool) {
 
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
+	if err != nil || pl.mu.used {
+		p.factory.Redials.Add(1)
+	}
+	pl.mu.used = true
 	defer func() { close(pl.mu.dial); pl.mu.dial = nil }()
 	if err == nil && p.ctx.Err() != nil { // closed while dialling
 		err = context.Cause(p.ctx)

@@ -43,11 +43,11 @@ func TestListsAreACrowd(t *testing.T) {
 
 	p := Pool{places: make([]place, 1)}
 	p.places[0].conn.Store(on)
-	require.Eventually(t, func() bool { return p.crowded() == on }, 20*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return on.crowdLimit.Load() > 0 }, 20*time.Second, time.Millisecond)
 	on.unfinished.Store(maxCrowd)
-	require.Same(t, on, p.crowded(), "keys of lists count less than requests")
+	require.Same(t, on, p.Shared(), "keys of lists count less than requests")
 	on.unfinished.Store(maxListCrowd)
-	require.Nil(t, p.crowded())
+	require.Nil(t, p.Shared())
 }
 
 // However many connections a node has, the log has one line for the start of an outage and one for its end.

@@ -59,26 +59,10 @@ func (c *Conn) receive(src io.Reader, own *Call) error {
 			return err
 		case own != nil && own.matched == own.want:
 			return nil
-		case own == nil && r.calm >= calmReplies && c.startRest():
+		case own == nil && r.calm >= calmReplies && !c.polls() && c.startRest():
 			return nil
 		}
 	}
-}
-
-// noteCrowd is called when all replies of a read are delivered, and notes whether they were for many callers. One call of
-// match cannot tell, because receiveHits interrupts it in each list.
-func (c *Conn) noteCrowd() {
-	r := &c.receiver
-	switch {
-	case r.ended == 0:
-	case r.ended < crowd:
-		c.crowdLimit.Store(0)
-	case 2*r.lists > r.ended:
-		c.crowdLimit.Store(maxListCrowd)
-	default:
-		c.crowdLimit.Store(maxCrowd)
-	}
-	r.ended, r.lists = 0, 0
 }
 
 // match finds the requests to which replies belong. After an error, only the first n have one.
@@ -98,8 +82,10 @@ func (c *Conn) match(arrived []arrival) (n int, err error) {
 		k := c.mu.inflight.head()
 		a.to, a.i, a.n = k, k.matched, k.endedBy(a)
 		replies += a.n
+		c.noteBytes(len(a.Value) * k.want)
 		if k.matched += a.n; k.matched == k.want {
 			c.mu.inflight.pop()
+			c.noteTripLocked(k)
 			ended++
 			if k.keys != nil {
 				c.receiver.lists++
@@ -152,7 +138,7 @@ func (c *Conn) checkLocked(a *arrival) error {
 // readLoop reads replies whenever no caller does.
 func (c *Conn) readLoop() {
 	for {
-		if err := c.receive(c.nc, nil); err != nil {
+		if err := c.receive(pollingReader{c}, nil); err != nil {
 			c.fail(readError(err))
 			return
 		}

@@ -65,7 +65,7 @@ func workloadsOf(o options) []workload {
 		{"intent writer", 3, 30 * ms, intentWriter, []string{"writes: " + updateKey, "writes: " + updateTag}},
 		{"crowd", 1, 6000 * ms, crowd, []string{"writes: " + updateInCrowd}},
 		{"lease writer", 2, 30 * ms, leaseWriter, leaseWrites()},
-		{"writer of copies", 2, 20 * ms, copyWriter, []string{holderRuns, holderPaused, holderCutOff, holderKilled, earlyReply}},
+		{"writer of copies", 2, 20 * ms, copyWriter, []string{holderRuns, holderPaused, holderCutOff, holderKilled, holderStarved, earlyReply}},
 		{"failing writer", 2, 50 * ms, failingWriter, []string{"failed writes: " + rollback, "failed writes: " + secondTx, "failed writes: " + outsideTx}},
 		{"writer with a cut connection", 2, 100 * ms, cutWriter, []string{"failed writes: " + cutAtCommit}},
 		{"pipelined deleter", 1, 300 * ms, pipelinedDeleter, []string{pipelinedDeletes}},

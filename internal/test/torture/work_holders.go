@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"runtime"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -30,6 +31,7 @@ type holderOrder struct {
 type holderRequest struct {
 	ID          int64
 	CutOff      bool // the packets from the nodes are lost until the next read
+	Starve      bool // other goroutines then keep its processors busy for a while
 	Query, Spin bool // see queryReader
 }
 
@@ -40,10 +42,11 @@ type holderReply struct {
 
 // What happens to a holder while the row of its copy is written.
 const (
-	holderRuns   = "copies: of a holder that runs"
-	holderPaused = "copies: of a paused holder"
-	holderCutOff = "copies: of a holder that is cut off"
-	holderKilled = "copies: of a killed holder"
+	holderRuns    = "copies: of a holder that runs"
+	holderPaused  = "copies: of a paused holder"
+	holderCutOff  = "copies: of a holder that is cut off"
+	holderStarved = "copies: of a starved holder"
+	holderKilled  = "copies: of a killed holder"
 )
 
 // earlyReply counts those to raw requests. The typed client and the follower ask for them too.
@@ -106,6 +109,9 @@ func copyWriter(r *run, rng *rand.Rand) func() {
 			fate = holderKilled
 			r.must(h.cmd.Process.Kill())
 			_, h = h.cmd.Wait(), nil // it reports the kill
+		} else if done%10 == 5 {
+			fate = holderStarved
+			h.ask(row, holderRequest{ID: row.id, Starve: true})
 		} else if fate == holderPaused {
 			r.must(h.cmd.Process.Signal(syscall.SIGSTOP))
 		} else if fate == holderCutOff {
@@ -193,5 +199,25 @@ func holdCopies(text string) error {
 			return err
 		}
 		before = now
+		if request.Starve {
+			starve()
+		}
+	}
+}
+
+// starve makes each goroutine of this process wait longer for its turn than a lease lasts.
+func starve() {
+	const others = 70
+	runtime.GOMAXPROCS(1)
+	end := time.Now().Add(3 * shard.NearWait)
+	time.AfterFunc(time.Until(end), runtime.SetDefaultGOMAXPROCS)
+	for range others {
+		go func() {
+			for time.Now().Before(end) {
+				for began := time.Now(); time.Since(began) < time.Millisecond; {
+				}
+				runtime.Gosched()
+			}
+		}()
 	}
 }

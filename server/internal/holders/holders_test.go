@@ -246,6 +246,7 @@ func TestSchedule_K21_LateHolderIsDemoted(t *testing.T) {
 			time.Sleep(100*time.Millisecond - waited)
 		}
 		require.InDelta(t, time.Second+maxDebt, stalled, float64(shard.NearWait))
+		require.Less(t, listeningWait, grace, "a holder with short leases can repay its debt")
 		time.Sleep(10 * time.Second)
 		require.Equal(t, shard.NearLength, c.poll().Lease)
 	})

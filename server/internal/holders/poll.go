@@ -13,6 +13,10 @@ const (
 	// shortLease is for a holder with too much debt. Its readers then share renewals, which still costs less than reads.
 	shortLease = 2 * time.Millisecond
 	shortWait  = shortLease + shortLease/5
+	// listeningLease is for such a holder if it waits for notices meanwhile, so that most writers need not outwait the lease.
+	// The others wait for less than the grace.
+	listeningLease = 8 * time.Millisecond
+	listeningWait  = listeningLease + listeningLease/5
 )
 
 // ErrPosition rejects the acknowledgement of a notice that does not exist.
@@ -124,7 +128,10 @@ func (t *Table) grantLease(h *holder, p *poll, n *protocol.Notices) {
 	}
 	length, wait := shard.NearLength, shard.NearWait
 	n.Short = h.debt.at(now) > maxDebt
-	if n.Short {
+	switch {
+	case n.Short && p.Park > 0 && p.Park <= listeningLease:
+		length, wait = listeningLease, listeningWait
+	case n.Short:
 		length, wait = shortLease, shortWait
 	}
 	spent := now - p.arrived
