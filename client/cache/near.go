@@ -98,6 +98,11 @@ func (c *Cache[K, V]) findCopy(ctx context.Context, id K, began time.Time) *near
 	return v
 }
 
+// wantsCopy follows a findCopy without a hit.
+func (c *Cache[K, V]) wantsCopy(id K) bool {
+	return c.copies.memory.Wants(maphash.Comparable(c.copies.seed, c.copyName(id)))
+}
+
 // valueOf returns a value that the caller may change.
 func (c *Cache[K, V]) valueOf(ctx context.Context, v *nearValue[K, V]) (none V, _ error) {
 	switch {

@@ -402,3 +402,30 @@ func TestSchedule_K16_ReadsPassTheReleaseOfAVoidLease(t *testing.T) {
 		require.Zero(t, time.Since(began))
 	})
 }
+
+func TestAScanDisplacesNoCopies(t *testing.T) {
+	inNearShop(t, func(t *testing.T, s *nearShop) {
+		same := func(_ context.Context, id int) (int, error) { return id, nil }
+		ids := make([]int, 2000)
+		for i := range ids {
+			ids[i] = i
+		}
+		require.NoError(t, cache.New(s.c, "number", same).Warm(t.Context(), ids, 1e6))
+		numbers := cache.New(s.c, "number", same, cache.Near())
+		copies := func(ids []int) uint64 {
+			before := s.c.Stats().CopyHits
+			for _, id := range ids {
+				_, err := numbers.Get(t.Context(), id)
+				require.NoError(t, err)
+			}
+			return s.c.Stats().CopyHits - before
+		}
+		require.NoError(t, s.c.Ready(t.Context()))
+		require.NoError(t, numbers.Warm(t.Context(), ids[:100], 1e6))
+		require.Zero(t, copies(ids[200:1000]))
+		_, err := numbers.GetMany(t.Context(), ids[1000:])
+		require.NoError(t, err)
+		require.EqualValues(t, 100, copies(ids[:100]))
+		require.NotZero(t, copies([]int{100, 100, 100}), "a key that becomes popular gets its copy")
+	})
+}

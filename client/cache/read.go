@@ -23,7 +23,7 @@ func (c *Cache[K, V]) Get(ctx context.Context, id K) (V, error) {
 			return c.valueOf(ctx, v)
 		}
 	}
-	return c.getFromNode(ctx, id, near)
+	return c.getFromNode(ctx, id, near && c.wantsCopy(id))
 }
 
 func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, wantsCopy bool) (none V, err error) {
@@ -62,6 +62,7 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm *warming[K]) 
 		}
 	}
 	near := c.usesCopies(ctx)
+	var unwanted []string // the keys that get no copy
 	began := time.Now()
 	for _, id := range given {
 		if near {
@@ -73,6 +74,9 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm *warming[K]) 
 		}
 		if key, err := c.key(id); err == nil {
 			ids, keys = append(ids, id), append(keys, key)
+			if near && warm == nil && !c.wantsCopy(id) {
+				unwanted = append(unwanted, key)
+			}
 		} else {
 			failure = cmp.Or(failure, err)
 			deps.RecorderOf(ctx).Uncache()
@@ -85,11 +89,14 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm *warming[K]) 
 	defer r.release()
 	r.Keys, r.ids, r.Results = keys, ids, make([]base.Result, len(keys))
 	r.InCaller, r.decoded = true, make(map[string]decoded[V], len(keys))
-	r.WantsCopies = near
+	r.WantsCopies = near && len(unwanted) < len(keys)
 	if warm != nil {
 		r.Plan = admission.Fill
 	}
 	hook.Of(c.client).Read(ctx, &r.Read)
+	for _, key := range unwanted {
+		delete(r.Copies, key)
+	}
 	for i, id := range ids {
 		value, err := r.take(ctx, i)
 		add(id, value, err)

@@ -6,6 +6,7 @@ import (
 	"container/list"
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/deps"
@@ -14,7 +15,8 @@ import (
 // Memory is safe for concurrent use.
 type Memory struct {
 	config Config
-	byName sync.Map // of *Copy
+	byName sync.Map                    // of *Copy
+	missed atomic.Pointer[recentNames] // nil while there is plenty of room
 
 	mu    sync.Mutex // for changes of byName
 	order list.List  // of *Copy; the front is evicted first
@@ -42,6 +44,7 @@ func (m *Memory) Find(ctx context.Context, s *deps.Source, name uint64, began ti
 	}
 	c := found.(*Copy)
 	if !m.Confirms(ctx, s, c, began) {
+		m.Wants(name) // it has had its first read
 		return nil
 	}
 	if !c.used.Load() {
@@ -70,6 +73,9 @@ func (m *Memory) Keep(name uint64, c *Copy, v Value) {
 	m.bytes += c.size
 	c.place = m.order.PushBack(c)
 	m.byName.Store(name, c)
+	if m.bytes > m.config.Bytes/freeShare && m.missed.Load() == nil {
+		m.missed.Store(newRecentNames(m.config.Bytes))
+	}
 }
 
 // makeRoom evicts the copies that were not used since their last turn.

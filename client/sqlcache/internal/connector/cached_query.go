@@ -72,7 +72,7 @@ func (q *query) beginRead(ctx context.Context) *cachedQuery {
 		Results:     c.results[:],
 		Plan:        q.plan,
 		InCaller:    true,
-		WantsCopies: true,
+		WantsCopies: q.conn.connector.hooks.Memory().Wants(copyName(q.key)),
 		MaxWait:     max(track.Within(ctx, math.MaxInt64), 1),
 		Budget:      q.budget(),
 		Timeout:     q.conn.session.timeout,
