@@ -51,6 +51,8 @@ type Client struct {
 	closing   atomic.Bool       // Close was called, so no read may take a lease
 	stats     counters
 
+	wantsCopies, hasStores atomic.Bool // which connections Ready opens
+
 	// Keeping the cache consistent with the database.
 	fences    fences               // the fences that readers are raising
 	pending   pendingInvalidations // keys that were written without the cache, or not invalidated

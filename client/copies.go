@@ -44,6 +44,7 @@ func (c *Client) admitCopy(ctx context.Context, now time.Time) bool {
 // CopyCounter implements hook.Client.
 func (h hooks) CopyCounter(kind *deps.Kind, payoff *admission.Kind) hook.CopyCounter {
 	c := h.c
+	c.wantsCopies.Store(true)
 	counts := c.stats.kinds.of(kind.Name)
 	return func(ctx context.Context, hit *local.Copy) func(*hook.Read) {
 		counts.copyHits.add()

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
@@ -74,19 +77,33 @@ func (c *Client) checkDatabase(ctx context.Context, info *ClusterInfo) error {
 type identity struct{ key, own string }
 
 // identities returns those that are known. The next loads and updates report what is wrong with the database.
-func (c *Client) identities(ctx context.Context) (list []identity) {
-	add := func(key string, ask func(context.Context) (string, error)) {
-		if own, err := ask(ctx); err == nil && own != "" {
-			list = append(list, identity{key, own})
-		}
+func (c *Client) identities(ctx context.Context) []identity {
+	list := []identity{{key: reserved.DatabaseKey}, {key: reserved.InstanceKey}}
+	var questions sync.WaitGroup
+	ask := func(id *identity, source func(context.Context) (string, error)) {
+		questions.Go(func() {
+			if own, err := source(hook.WithoutWaiting(ctx)); err == nil {
+				id.own = own
+			}
+		})
 	}
 	if source, ok := c.o.Fencer.(DatabaseIdentifier); ok {
-		add(reserved.DatabaseKey, source.Identity)
+		ask(&list[0], source.Identity)
 	}
 	if source, ok := c.o.Fencer.(instanceIdentifier); ok {
-		add(reserved.InstanceKey, source.Instance)
+		ask(&list[1], source.Instance)
 	}
-	return list
+	questions.Wait()
+	return slices.DeleteFunc(list, func(id identity) bool { return id.own == "" })
+}
+
+// recentIdentities spares a new client its second questions.
+func (c *Client) recentIdentities(ctx context.Context) []identity {
+	a := c.installed.last.Load()
+	if a != nil && len(a.identities) > 0 && time.Since(a.at) < checkEvery {
+		return a.identities
+	}
+	return c.identities(ctx)
 }
 
 // compareDatabase compares the identities of the client's database with those that the cluster has. It stores a missing one
@@ -94,10 +111,18 @@ func (c *Client) identities(ctx context.Context) (list []identity) {
 func (c *Client) compareDatabase(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, c.o.RequestTimeout)
 	defer cancel()
+	own := c.recentIdentities(ctx)
+	found := make([]LeaseResult, len(own))
+	errs := make([]error, len(own))
+	var peeks sync.WaitGroup
+	for i, id := range own {
+		peeks.Go(func() { found[i], errs[i] = c.Peek(ctx, id.key) })
+	}
+	peeks.Wait()
 	var missing []identity
-	for _, id := range c.identities(ctx) {
-		switch res, err := c.Peek(ctx, id.key); {
-		case err != nil:
+	for i, id := range own {
+		switch res := found[i]; {
+		case errs[i] != nil:
 		case res.Status != Hit:
 			missing = append(missing, id)
 		case string(res.Value) != id.own:

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -63,6 +64,8 @@ type fenceAnswer struct {
 	of  ClusterInfo
 	err error // nil, an ErrMustNotFill or an errNoFence
 	at  time.Time
+
+	identities []identity // come with the first answer
 }
 
 // installed reports whether the answer, which may be nil, says that the fence of this cluster has its rows.
@@ -141,10 +144,10 @@ func (c *Client) askFence(ctx context.Context, checker FenceChecker, info *Clust
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.o.RequestTimeout)
 		defer cancel()
 		defer context.AfterFunc(c.router.Context(), cancel)()
-		err := c.confirmFence(ctx, checker, info, known)
+		answer := c.surveyDatabase(ctx, checker, info, known)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.last.Store(&fenceAnswer{of: *info, err: err, at: time.Now()})
+		s.last.Store(answer)
 		s.asking = nil
 		close(done)
 	}
@@ -154,6 +157,26 @@ func (c *Client) askFence(ctx context.Context, checker FenceChecker, info *Clust
 		close(done)
 	}
 	return done
+}
+
+// surveyDatabase returns the answer that follows before. All reads of a new client wait for the first one, so it asks its
+// questions at once, and connects to the nodes meanwhile.
+func (c *Client) surveyDatabase(ctx context.Context, checker FenceChecker, info *ClusterInfo, before *fenceAnswer) *fenceAnswer {
+	answer := &fenceAnswer{of: *info}
+	findLater := sync.OnceValue(func() []string { return c.laterClusters(hook.WithoutWaiting(ctx), info.ID) })
+	var others sync.WaitGroup
+	if before == nil {
+		c.router.Go(func() { _ = c.router.ConnectAll(c.router.Context(), c.keepsCopies(), routing.ReadLane) }) // requests report errors
+		others.Go(func() { findLater() })
+		others.Go(func() { answer.identities = c.identities(ctx) })
+	}
+	answer.err = c.confirmFence(hook.WithoutWaiting(ctx), checker, info, before)
+	others.Wait()
+	if answer.err == nil {
+		c.warnOfLaterClusters(info.ID, findLater())
+	}
+	answer.at = time.Now()
+	return answer
 }
 
 // confirmFence returns the error for the answer that follows before, and logs what has changed.
@@ -168,7 +191,6 @@ func (c *Client) confirmFence(ctx context.Context, checker FenceChecker, info *C
 		if c.installed.confirmed = info.ID; was != nil {
 			c.warnings.Logger().Info("leasecache: the fence is installed; the cache is used again", "cluster", info.ID)
 		}
-		c.warnOfLaterClusters(ctx, info.ID)
 		return nil
 	case errors.Is(err, ErrMustNotFill):
 		if was == nil || was.Error() != err.Error() {
@@ -194,15 +216,20 @@ func (c *Client) confirmFence(ctx context.Context, checker FenceChecker, info *C
 	return err
 }
 
-// warnOfLaterClusters only warns, because one stray installation must not switch a cache off.
-func (c *Client) warnOfLaterClusters(ctx context.Context, cluster string) {
-	finder, ok := c.o.Fencer.(successorFinder)
-	if !ok {
-		return
+// laterClusters returns the known ones if the database does not tell, because the next question follows soon.
+func (c *Client) laterClusters(ctx context.Context, cluster string) []string {
+	if finder, ok := c.o.Fencer.(successorFinder); ok {
+		if later, err := finder.LaterClusters(ctx, cluster); err == nil {
+			return later
+		}
 	}
-	later, err := finder.LaterClusters(ctx, cluster)
-	if err != nil || slices.Equal(later, c.installed.later) {
-		return // the next question follows soon
+	return c.installed.later
+}
+
+// warnOfLaterClusters only warns, because one stray installation must not switch a cache off.
+func (c *Client) warnOfLaterClusters(cluster string, later []string) {
+	if slices.Equal(later, c.installed.later) {
+		return
 	}
 	if c.installed.later = later; len(later) > 0 {
 		c.warnings.Logger().Warn("leasecache: another cluster was installed in this database after this one; writes through it leave old values here",

@@ -36,8 +36,8 @@ type Options struct {
 	// users [none]. They are sent without encryption, unless Dial adds it.
 	Username, Password string
 
-	// PoolSize is the maximum number of connections to each node for reads, and again for writes [4].
-	// Hundreds of goroutines can share one connection, which has 128 KiB of buffers.
+	// PoolSize is the maximum number of connections to each node for reads, again for writes, and again for package store [4].
+	// Small requests share the first one, and the others serve beside large values and slow replies. Each has 128 KiB of buffers.
 	PoolSize int
 	// WaitConns is the maximum number of connections to each node for requests that the
 	// server parks [16]. They are opened when needed, one for each key that another client is

@@ -24,7 +24,10 @@ type plainSender struct {
 	counts *storeCounters
 }
 
-func (h hooks) Plain(name string) hook.Plain { return plainSender{h.c, h.c.stats.stores.of(name)} }
+func (h hooks) Plain(name string) hook.Plain {
+	h.c.hasStores.Store(true)
+	return plainSender{h.c, h.c.stats.stores.of(name)}
+}
 
 func (p plainSender) RetryFor() time.Duration { return p.c.o.RetryFor }
 
@@ -63,7 +66,7 @@ func (c *Client) sendPlain(ctx context.Context, r *protocol.Request) (conn.Reply
 	if r.Verb == protocol.VerbMG {
 		limit = c.o.RequestTimeout
 	}
-	rep, _, err := c.router.Do(ctx, routing.ReadLane, r, limit, nil)
+	rep, _, err := c.router.Do(ctx, routing.StoreLane, r, limit, nil)
 	sent, _ := transportOutcome(err)
 	if err == nil {
 		err = replyError(&rep)

@@ -111,7 +111,7 @@ func (c *Client) confirmStored(ctx context.Context, r *protocol.Request, stored 
 // peekState is Peek without the value.
 func (c *Client) peekState(ctx context.Context, key string) (LeaseResult, error) {
 	r := protocol.Request{Verb: protocol.VerbLG, Key: []byte(key), Peek: true}
-	rep, on, err := c.router.Do(ctx, routing.ReadLane, &r, c.o.RequestTimeout, nil)
+	rep, on, err := c.router.Do(ctx, routing.StoreLane, &r, c.o.RequestTimeout, nil)
 	switch {
 	case err != nil:
 		return LeaseResult{}, err

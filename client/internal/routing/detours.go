@@ -82,7 +82,7 @@ func (rt *Router) endWaits(before, now *table) {
 	rt.config.OwnersChanged()
 	for _, n := range before.serving {
 		if n.health.hangs() && !slices.Contains(now.serving, n) {
-			for _, via := range []Lane{ReadLane, WriteLane, ParkedLane} {
+			for _, via := range []Lane{ReadLane, WriteLane, StoreLane, ParkedLane} {
 				n.pool(via).Abort(errNodeRemoved)
 			}
 		}

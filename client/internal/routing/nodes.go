@@ -15,6 +15,7 @@ import (
 type node struct {
 	shared  *conn.Pool // for requests that get their reply at once
 	writes  *conn.Pool // for those whose reply may wait for near copies, so that reads do not wait behind them
+	stores  *conn.Pool // for plain values, whose requests may wait for a takeover
 	parked  *conn.Pool // for reads that may wait for a fill
 	mailbox *conn.Pool // for barriers, which must not wait behind the slow load of a parked read
 	holder  *claims.Holder
@@ -31,13 +32,14 @@ type Lane uint8
 const (
 	ReadLane Lane = iota
 	WriteLane
+	StoreLane
 	ParkedLane
 	MailboxLane
 	allShardsLane // for requests that wait for every owner of a cluster
 )
 
 func (n *node) pool(via Lane) *conn.Pool {
-	return [...]*conn.Pool{n.shared, n.writes, n.parked, n.mailbox, n.writes}[via]
+	return [...]*conn.Pool{n.shared, n.writes, n.stores, n.parked, n.mailbox, n.writes}[via]
 }
 
 // anyConn returns a live connection on which nothing is parked, or nil. It prefers those of a lane.
@@ -46,15 +48,17 @@ func (n *node) anyConn(via Lane) *conn.Conn {
 }
 
 func (n *node) load() int {
-	return n.shared.Load() + n.writes.Load() + n.parked.Load() + n.mailbox.Load() + n.detours.load()
+	return n.shared.Load() + n.writes.Load() + n.stores.Load() + n.parked.Load() + n.mailbox.Load() + n.detours.load()
 }
 
 // silentFor leaves out the pools whose replies may wait by right.
-func (n *node) silentFor() time.Duration { return max(n.shared.SilentFor(), n.writes.SilentFor()) }
+func (n *node) silentFor() time.Duration {
+	return max(n.shared.SilentFor(), n.writes.SilentFor(), n.stores.SilentFor())
+}
 
 // replaceConns leaves the holder's connection, which finds out by its own requests.
 func (n *node) replaceConns() {
-	for _, p := range []*conn.Pool{n.shared, n.writes, n.parked, n.mailbox} {
+	for _, p := range []*conn.Pool{n.shared, n.writes, n.stores, n.parked, n.mailbox} {
 		p.Replace()
 	}
 	n.detours.replaceConns()
@@ -63,6 +67,7 @@ func (n *node) replaceConns() {
 func (n *node) close(why error) {
 	n.shared.Close(why)
 	n.writes.Close(why)
+	n.stores.Close(why)
 	n.parked.Close(why)
 	n.mailbox.Close(why)
 	n.holder.Pool.Close(why)
@@ -138,7 +143,7 @@ func (s *nodes) busy() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, n := range s.mu.byAddr {
-		if n.shared.Load()+n.writes.Load()+n.detours.load() > 0 {
+		if n.shared.Load()+n.writes.Load()+n.stores.Load()+n.detours.load() > 0 {
 			return true
 		}
 	}

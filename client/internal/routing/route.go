@@ -129,6 +129,9 @@ func (rt *Router) connectTo(ctx context.Context, via Lane, w *route, patient boo
 	if to, ok := w.detour(via); ok {
 		p = w.node.detours.pool(to)
 	}
+	if on := p.Shared(); on != nil {
+		return on, nil
+	}
 	if w.batched {
 		if on := p.GetAtOnce(); on != nil {
 			return on, nil

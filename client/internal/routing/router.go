@@ -103,6 +103,7 @@ func New(o Config) *Router {
 			shared:  shared,
 			holder:  rt.claims.NewHolder(rt.wire.NewPool(ctx, out, 1, false, rt.verify)),
 			writes:  rt.wire.NewPool(ctx, out, o.PoolSize, false, rt.verify),
+			stores:  rt.wire.NewPool(ctx, out, o.PoolSize, false, rt.verify),
 			mailbox: rt.wire.NewPool(ctx, out, 1, false, rt.verify),
 			parked:  rt.wire.NewPool(ctx, out, o.WaitConns, true, rt.verify),
 		}
