@@ -123,11 +123,12 @@ netbench: ## as root: measure the connector, round trips and copies with delayed
 
 MARKET    := $(GO) -C internal/test/bench/market
 VALKEY    ?= valkey-server
-market: ## as root: run a marketplace on Leasecache and on rueidis with Valkey, in about ten minutes, into docs/reference/benchmarks.md
+market: ## as root: run a marketplace on Leasecache and on rueidis with Valkey, in about ten minutes, into docs/reference/benchmarks.md; ONLY=burst prints one situation of a small one
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./internal/test/distant
 	$(MARKET) build -o $(abspath $(BIN))/ .
-	$(IN_MEMORY) $(BIN)/distant 0.3ms $(BIN)/market -leasecached $(BIN)/leasecached -valkey $(VALKEY) -out $(RESULTS)/market.txt
-	$(GO) run ./internal/test/bench -render
+	$(IN_MEMORY) $(BIN)/distant 0.3ms $(BIN)/market -leasecached $(BIN)/leasecached -valkey $(VALKEY) \
+	  $(if $(ONLY),-small -stacks '^Leasecache$$' -situations '$(ONLY)',-out $(RESULTS)/market.txt) $(ARGS)
+	$(if $(ONLY),,$(GO) run ./internal/test/bench -render)
 
 small-market: ## run that marketplace for some seconds, as a test
 	$(IN_MEMORY) $(MARKET) test -count=1 .

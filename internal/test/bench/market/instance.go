@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/pprof"
-	"slices"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 )
@@ -30,10 +29,8 @@ type setup struct {
 type order struct {
 	Shift *shift
 	Fill  *share
+	Warm  bool
 }
-
-// share is one instance's part of all rows.
-type share struct{ Part, Of int }
 
 func isInstance() bool { return os.Getenv(setupVariable) != "" }
 
@@ -52,7 +49,7 @@ func serve() int {
 }
 
 func (s *setup) serve(ctx context.Context) error {
-	book, err := openLedger(s.Ledger, s.Scale)
+	book, err := openLedger(s.Ledger, s.Scale, s.Stack.Number)
 	if err != nil {
 		return err
 	}
@@ -65,7 +62,8 @@ func (s *setup) serve(ctx context.Context) error {
 	var reply, reported tally
 	for {
 		loads, copies := own.counts()
-		total := tally{Loads: int64(loads), Copies: int64(copies), Processor: ownProcessorTime()}
+		total := tally{Loads: int64(loads), Copies: int64(copies)}
+		total.Processor, reply.Memory = ownUsage()
 		reply.Loads, reply.Copies, reply.Processor = total.Loads-reported.Loads, total.Copies-reported.Copies, total.Processor-reported.Processor
 		reported = total
 		var o order
@@ -74,10 +72,15 @@ func (s *setup) serve(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		if o.Fill != nil {
-			reply, err = tally{}, s.fill(ctx, own, *o.Fill)
-		} else {
-			reply, err = s.work(&traffic{scale: s.Scale, shop: own, ledger: book}, *o.Shift)
+		reply = tally{}
+		t := &traffic{scale: s.Scale, shop: own, ledger: book}
+		switch {
+		case o.Fill != nil:
+			err = t.fill(ctx, *o.Fill)
+		case o.Warm:
+			err = t.warm(ctx)
+		default:
+			reply, err = s.work(t, *o.Shift)
 		}
 		if err != nil {
 			return err
@@ -96,17 +99,20 @@ func (s *setup) openShop(ctx context.Context) (shop, error) {
 			return nil, err
 		}
 	}
-	if s.Stack.Rival {
-		return newAsideShop(s.Addrs, primary, source)
+	if err := errors.Join(primary.Ping(ctx), source.Ping(ctx)); err != nil {
+		return nil, err
 	}
-	return newLeaseShop(ctx, s.Addrs, primary, source)
+	if s.Stack.Nodes == 0 {
+		return newAsideShop(s, primary, source)
+	}
+	return newLeaseShop(ctx, s, primary, source)
 }
 
 func (s *setup) work(t *traffic, sh shift) (tally, error) {
-	if s.Profiles == "" {
+	if s.Profiles == "" || sh.Profile == "" {
 		return t.run(sh), nil
 	}
-	name := fmt.Sprintf("%s-%.0f-%d.pprof", sh.From.Format("150405"), sh.Rate, os.Getpid())
+	name := fmt.Sprintf("%s-%s-%s-%d.pprof", sh.Profile, s.Stack.Name, sh.From.Format("150405.0"), os.Getpid())
 	file, err := os.Create(filepath.Join(s.Profiles, name))
 	if err != nil {
 		return tally{}, err
@@ -117,19 +123,4 @@ func (s *setup) work(t *traffic, sh shift) (tally, error) {
 	result := t.run(sh)
 	pprof.StopCPUProfile()
 	return result, file.Close()
-}
-
-func (s *setup) fill(ctx context.Context, own shop, part share) error {
-	for t, rows := range [tables]int{s.Scale.Products, s.Scale.Products, s.Scale.Users} {
-		var ids []int
-		for id := rows*part.Part/part.Of + 1; id <= rows*(part.Part+1)/part.Of; id++ {
-			ids = append(ids, id)
-		}
-		for batch := range slices.Chunk(ids, 1000) {
-			if err := own.fill(ctx, table(t), batch); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

@@ -7,16 +7,17 @@ import (
 	"unsafe"
 )
 
-// ledger is memory that all instances share.
+// ledger is memory that all instances of a stack share. The stacks write the same rows, so they share the numbers of writes too.
 type ledger struct {
 	issued   [tables][]atomic.Int32 // the number of each row's writes
 	returned [tables][]atomic.Int32 // the highest version of a write that has returned
 	carts    []atomic.Int32         // the number of acknowledged items
 }
 
-func openLedger(path string, s scale) (*ledger, error) {
+func openLedger(path string, s scale, stack int) (*ledger, error) {
 	ids := max(s.Products, s.Users) + 1
-	bytes := 4 * ids * int(2*tables+1)
+	perStack := ids * int(tables+1)
+	bytes := 4 * perStack * (1 + len(stacks))
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
@@ -30,10 +31,12 @@ func openLedger(path string, s scale) (*ledger, error) {
 		return nil, err
 	}
 	cells, l := unsafe.Slice((*atomic.Int32)(unsafe.Pointer(&memory[0])), bytes/4), new(ledger)
-	for t := range tables {
-		l.issued[t], l.returned[t], cells = cells[:ids], cells[ids:2*ids], cells[2*ids:]
+	own := cells[(1+stack)*perStack:]
+	for t := range int(tables) {
+		l.issued[t] = cells[t*ids:][:ids]
+		l.returned[t] = own[t*ids:][:ids]
 	}
-	l.carts = cells
+	l.carts = own[int(tables)*ids:][:ids]
 	return l, nil
 }
 

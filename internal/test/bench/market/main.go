@@ -13,8 +13,9 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"regexp"
+	"slices"
 	"syscall"
-	"time"
 
 	"github.com/leasecache/leasecache/internal/test/database"
 )
@@ -23,20 +24,20 @@ import (
 type scale struct {
 	Products, Users int // a hundredth of the products is popular
 	Instances       int
-	Rate            float64       // requests a second, at which the stacks are compared
-	Trial           time.Duration // of one rate in one situation
-	Searches        bool          // for the highest rate
+	CopyBytes       int     // of each instance
+	Pace            float64 // multiplies the length of each turn
+	MaxRounds       int
 }
 
 var (
-	full  = scale{Products: 1_000_000, Users: 20_000, Instances: 4, Rate: 2000, Trial: 5 * time.Second, Searches: true}
-	quick = scale{Products: 20_000, Users: 200, Instances: 2, Rate: 600, Trial: 1500 * time.Millisecond}
+	full  = scale{Products: 1_000_000, Users: 20_000, Instances: 4, CopyBytes: 100 << 20, Pace: 1, MaxRounds: 15}
+	small = scale{Products: 100_000, Users: 2000, Instances: 4, CopyBytes: 10 << 20, Pace: 1, MaxRounds: 9}
 )
 
 type options struct {
 	scale
 	leasecached, valkey string
-	only                string // a part of the name of the stacks to run
+	stacks, situations  *regexp.Regexp // choose by name
 	profiles            string
 	progress            io.Writer
 }
@@ -45,16 +46,17 @@ func main() {
 	if isInstance() {
 		os.Exit(serve())
 	}
-	o := options{scale: full, progress: os.Stdout}
+	o := options{scale: full, stacks: regexp.MustCompile(""), situations: regexp.MustCompile(""), progress: os.Stdout}
 	flag.StringVar(&o.leasecached, "leasecached", "leasecached", "the program of the nodes")
 	flag.StringVar(&o.valkey, "valkey", "valkey-server", "the rival's server")
-	flag.StringVar(&o.only, "only", "", "run only the stacks whose names contain this")
+	flag.TextVar(o.stacks, "stacks", o.stacks, "run only the rival, and the stacks whose names match this")
+	flag.TextVar(o.situations, "situations", o.situations, "measure only the capacity, and the situations whose names match this")
 	flag.StringVar(&o.profiles, "profiles", "", "a directory for a profile of each instance's processor time")
 	out := flag.String("out", "", "a file for the results, in the format of Go's benchmarks")
-	short := flag.Bool("quick", false, "a small marketplace for some seconds, whose figures mean little")
+	short := flag.Bool("small", false, "a tenth of the products, users and memory for copies")
 	flag.Parse()
 	if *short {
-		o.scale = quick
+		o.scale = small
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	all, err := compare(ctx, o)
@@ -85,13 +87,9 @@ func compare(ctx context.Context, o options) (all results, _ error) {
 	if err := o.missing(); err != nil {
 		return nil, err
 	}
-	err := inScope(ctx, func(s *scope) {
-		w := startWorld(s, o)
-		for _, k := range stacks {
-			if k.isSelected(o.only) {
-				s.must(inScope(ctx, func(s *scope) { all = append(all, startRun(s, w, k).measure()...) }))
-			}
-		}
-	})
+	if !slices.ContainsFunc(situations, func(s situation) bool { return o.situations.MatchString(s.name) }) {
+		return nil, fmt.Errorf("no situation matches %q; docs/reference/benchmarks.md lists them", o.situations)
+	}
+	err := inScope(ctx, func(s *scope) { all = startContest(s, startWorld(s, o)).measure() })
 	return all, err
 }

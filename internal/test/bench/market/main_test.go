@@ -3,6 +3,8 @@ package main
 import (
 	"os"
 	"os/exec"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,7 +20,12 @@ func TestMain(m *testing.M) {
 }
 
 func TestASmallMarket(t *testing.T) {
-	o := options{scale: quick, leasecached: process.Binary(t, "leasecached"), valkey: "valkey-server", progress: t.Output()}
+	tiny := scale{Products: 20_000, Users: 200, Instances: 2, CopyBytes: 2 << 20, Pace: 0.25, MaxRounds: 1}
+	every := regexp.MustCompile("")
+	o := options{
+		scale: tiny, stacks: every, situations: every,
+		leasecached: process.Binary(t, "leasecached"), valkey: "valkey-server", progress: t.Output(),
+	}
 	if _, err := exec.LookPath(o.valkey); err != nil && os.Getenv("LEASECACHE_REQUIRE_TOOLS") != "1" {
 		t.Skip(err)
 	}
@@ -27,11 +34,11 @@ func TestASmallMarket(t *testing.T) {
 	all.printTable(t.Output())
 	require.Len(t, all, len(stacks)*len(situations))
 	for _, r := range all {
-		require.Greater(t, r.first.Requests, r.first.Failed, "%s, %s", r.stack, r.situation)
-		require.Zero(t, r.first.oversold)
-		if r.stack == "Leasecache" {
-			require.Zero(t, r.oldInAll, r.situation)
-			require.True(t, r.first.LostCarts == 0 || r.situation == "a crash", r.situation)
+		require.Greater(t, r.sum().Requests, r.sum().Failed, "%s, %s", r.stack, r.situation)
+		require.Zero(t, r.sum().oversold)
+		if strings.HasPrefix(r.stack, "Leasecache") {
+			require.Zero(t, r.sum().Old, r.situation)
+			require.True(t, r.sum().LostCarts == 0 || r.situation == "a crash", r.situation)
 		}
 	}
 }

@@ -30,8 +30,8 @@ func processorTime(pid int) (sum time.Duration) {
 	return sum
 }
 
-func ownProcessorTime() time.Duration {
+func ownUsage() (processor time.Duration, peakBytes int64) {
 	var usage syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // its arguments are valid
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano()), usage.Maxrss << 10
 }

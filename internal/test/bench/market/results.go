@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -12,13 +13,40 @@ import (
 // result is one stack in one situation.
 type result struct {
 	stack, situation string
-	first            trial   // at scale.Rate
-	highest          float64 // 0 if no rate was quick enough
-	oldInAll         int64   // of the trials
-	warmAfter        int     // see run.coldStart
+	turns            []*turn // one for each round
+	rival            *result
 }
 
-type results []result
+type results []*result
+
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+
+func (r *result) median(of func(*turn) float64) float64 {
+	var values []float64
+	for _, t := range r.turns {
+		values = append(values, of(t))
+	}
+	return median(values)
+}
+
+// ratios compares the timely replies of each round with the rival's.
+func (r *result) ratios() (all []float64) {
+	for round, t := range r.turns {
+		all = append(all, t.rate()/max(r.rival.turns[round].rate(), 1))
+	}
+	return all
+}
+
+func (r *result) sum() *turn {
+	sum := new(turn)
+	for _, t := range r.turns {
+		sum.add(&t.tally)
+		sum.add(&t.after)
+		sum.usage = sum.usage.plus(t.usage)
+		sum.oversold += t.oversold
+	}
+	return sum
+}
 
 type figure struct {
 	unit  string
@@ -27,46 +55,46 @@ type figure struct {
 
 // figures has times and statements for each request.
 func (r *result) figures() []figure {
-	t := &r.first
+	t := r.sum()
+	ratios := r.ratios()
 	each := func(total float64) float64 { return total / float64(t.Requests) }
 	micros := func(total time.Duration) float64 { return each(float64(total.Microseconds())) }
 	return []figure{
-		{"highest/s", r.highest},
-		{"p99-µs", float64(t.p99().Microseconds())},
+		{"timely/s", r.median((*turn).rate)},
+		{"ratio", median(ratios)},
+		{"least", slices.Min(ratios)},
+		{"most", slices.Max(ratios)},
+		{"p99-µs", r.median(func(t *turn) float64 { return float64(t.p99().Microseconds()) })},
+		{"after-µs", r.median(func(t *turn) float64 { return float64(t.after.p99().Microseconds()) })},
 		{"instances-µs", micros(t.Processor)},
 		{"cache-µs", micros(t.cache)},
 		{"database-µs", micros(t.database)},
 		{"on-primary", each(float64(t.onPrimary))},
 		{"on-replica", each(float64(t.onReplica))},
 		{"old", float64(t.Old)},
-		{"old-in-all", float64(r.oldInAll)},
 		{"failed", float64(t.Failed)},
+		{"failed-pages", float64(t.FailedPages)},
 		{"lost-carts", float64(t.LostCarts)},
 		{"oversold", float64(t.oversold)},
 		{"%hits", 100 * t.hitShare()},
 		{"%copies", 100 * float64(t.Copies) / float64(t.Reads)},
-		{"warm-s", float64(r.warmAfter)},
+		{"MiB", float64(t.Memory >> 20)},
 	}
 }
 
 func (all results) printTable(to io.Writer) {
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	defer w.Flush()
-	for i, r := range all {
-		if i%len(situations) == 0 {
-			fmt.Fprintf(w, "\n%s", r.stack)
-			for _, f := range r.figures() {
-				fmt.Fprintf(w, "\t%s", f.unit)
-			}
-		}
-		fmt.Fprintf(w, "\n  %s", r.situation)
+	for _, f := range all[0].figures() {
+		fmt.Fprintf(w, "\t%s", f.unit)
+	}
+	for _, r := range all {
+		fmt.Fprintf(w, "\n%s: %s", r.situation, r.stack)
 		for _, f := range r.figures() {
 			fmt.Fprintf(w, "\t%s", rounded(f.value))
 		}
-		if i%len(situations) == len(situations)-1 {
-			fmt.Fprintln(w)
-		}
 	}
+	fmt.Fprintln(w)
 }
 
 func rounded(value float64) string {

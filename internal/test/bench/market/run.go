@@ -14,10 +14,11 @@ import (
 type run struct {
 	*scope
 	*world
-	stack     stack
-	servers   servers
-	instances []*instance
-	killed    time.Duration // the processor time of killed servers
+	stack            stack
+	servers          servers
+	instances        []*instance
+	killed           time.Duration // the processor time of killed servers
+	isFilled, isWarm bool          // see warm
 }
 
 // instance is the handle of a process.
@@ -30,14 +31,11 @@ type instance struct {
 func startRun(s *scope, w *world, k stack) *run {
 	w.say("%s: the servers start", k.Name)
 	r := &run{scope: s, world: w, stack: k}
-	if k.Rival {
+	if k.Nodes == 0 {
 		r.servers = startValkey(s, w)
 	} else {
-		r.servers = startNodes(s, w)
+		r.servers = startNodes(s, w, k)
 	}
-	book, err := openLedger(filepath.Join(w.dir, "ledger"), w.scale)
-	s.must(err)
-	clear(book.carts) // unlike the rows, they have gone with the last stack
 	w.awaitReplica(s)
 	for range w.Instances {
 		in := r.spawn()
@@ -88,15 +86,6 @@ func (r *run) collect(sum *tally) {
 	}
 }
 
-// fill puts all rows into the cache's servers, as a long time in service would.
-func (r *run) fill() {
-	r.awaitReplica(r.scope)
-	for i, in := range r.instances {
-		r.send(in, order{Fill: &share{i, len(r.instances)}})
-	}
-	r.collect(new(tally))
-}
-
 // newShift returns one instance's part of a rate, from shortly after now.
 func (r *run) newShift(rate float64, length time.Duration) shift {
 	from := time.Now().Add(10 * time.Millisecond)
@@ -126,4 +115,8 @@ func (r *run) usage() usage {
 
 func (u usage) since(before usage) usage {
 	return usage{u.cache - before.cache, u.database - before.database, u.onPrimary - before.onPrimary, u.onReplica - before.onReplica}
+}
+
+func (u usage) plus(more usage) usage {
+	return usage{u.cache + more.cache, u.database + more.database, u.onPrimary + more.onPrimary, u.onReplica + more.onReplica}
 }

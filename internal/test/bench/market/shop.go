@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
 )
 
 // shop is the part of the marketplace that depends on the stack.
@@ -28,7 +29,6 @@ type shop interface {
 
 const (
 	ttl        = time.Hour
-	copyBytes  = 100 << 20
 	poolParams = "&pool_max_conns=8"
 )
 
@@ -58,6 +58,8 @@ var selects = [tables]string{
 	"SELECT id, name, '', 0, version FROM role",
 }
 
+const byID, byIDs = " WHERE id = $1", " WHERE id = ANY($1)"
+
 const nextVersion = "version = greatest(version + 1, $2) WHERE id = $1"
 
 var writes = [tables]string{
@@ -72,22 +74,18 @@ func isSoldOut(err error) bool {
 	return ok && failure.Code == "23514"
 }
 
-type querier interface {
-	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
-}
-
 func scanRow(from pgx.CollectableRow) (r row, err error) {
 	err = from.Scan(&r.ID, &r.Name, &r.About, &r.Amount, &r.Version)
 	return r, err
 }
 
-func (t table) load(ctx context.Context, from querier, id int) (row, error) {
-	rows, _ := from.Query(ctx, selects[t]+" WHERE id = $1", id) // rows has the error
+func (t table) load(ctx context.Context, from *pgxpool.Pool, id int) (row, error) {
+	rows, _ := from.Query(ctx, selects[t]+byID, id) // rows has the error
 	return pgx.CollectOneRow(rows, scanRow)
 }
 
-func (t table) loadMany(ctx context.Context, from querier, ids []int) ([]row, error) {
-	rows, _ := from.Query(ctx, selects[t]+" WHERE id = ANY($1)", ids)
+func (t table) loadMany(ctx context.Context, from *pgxpool.Pool, ids []int) ([]row, error) {
+	rows, _ := from.Query(ctx, selects[t]+byIDs, ids)
 	return pgx.CollectRows(rows, scanRow)
 }
 

@@ -5,12 +5,10 @@ import (
 	"errors"
 	"log/slog"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
-	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
 	"github.com/leasecache/leasecache/client/store"
 )
@@ -24,10 +22,10 @@ type leaseShop struct {
 	carts         *store.Store[int, []int]
 }
 
-func newLeaseShop(ctx context.Context, addrs []string, primary, replica *pgxpool.Pool) (shop, error) {
-	fence := pgxfence.New(primary, sqlfence.Options{})
+func newLeaseShop(ctx context.Context, config *setup, primary, replica *pgxpool.Pool) (shop, error) {
+	fence := pgxfence.New(primary, config.Stack.fenceOptions())
 	fence.UseReplicas(replica)
-	c, err := client.New(client.Options{Addrs: addrs, Fencer: fence, NearBytes: copyBytes, Logger: slog.New(slog.DiscardHandler)})
+	c, err := client.New(client.Options{Addrs: config.Addrs, Fencer: fence, NearBytes: config.Scale.CopyBytes, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, err
 	}
@@ -38,20 +36,12 @@ func newLeaseShop(ctx context.Context, addrs []string, primary, replica *pgxpool
 		carts:    store.New[int, []int](c, "cart", ttl),
 	}
 	for t := range tables {
-		s.rows[t] = cache.New(c, tableNames[t], pgxfence.Load(fence, func(ctx context.Context, tx pgx.Tx, id int) (row, error) {
-			return t.load(ctx, tx, id)
-		}), cache.TTL(ttl), cache.Near())
-		s.batches[t] = cache.NewBatch(c, tableNames[t], pgxfence.Load(fence, func(ctx context.Context, tx pgx.Tx, ids []int) (map[int]row, error) {
-			found, err := t.loadMany(ctx, tx, ids)
-			byID := make(map[int]row, len(found))
-			for _, r := range found {
-				byID[r.ID] = r
-			}
-			return byID, err
-		}), cache.TTL(ttl))
+		one := pgxfence.Query[int](fence, selects[t]+byID, scanRow)
+		many := pgxfence.QueryBatch(fence, selects[t]+byIDs, scanRow, func(r row) int { return r.ID })
+		s.rows[t] = cache.New(c, tableNames[t], one, cache.TTL(ttl), cache.Near())
+		s.batches[t] = cache.NewBatch(c, tableNames[t], many, cache.TTL(ttl))
 	}
-	_, err = c.Cluster(ctx)
-	return s, err
+	return s, c.Ready(ctx)
 }
 
 func (s *leaseShop) read(ctx context.Context, t table, id int) (row, error) {

@@ -22,11 +22,11 @@ type asideShop struct {
 	loads           atomic.Uint64
 }
 
-func newAsideShop(addrs []string, primary, source *pgxpool.Pool) (shop, error) {
+func newAsideShop(config *setup, primary, source *pgxpool.Pool) (shop, error) {
 	options := rueidisaside.ClientOption{ClientOption: rueidis.ClientOption{
-		InitAddress:       addrs,
+		InitAddress:       config.Addrs,
 		PipelineMultiplex: -1, // one connection, so that all memory is in one cache
-		CacheSizeEachConn: copyBytes,
+		CacheSizeEachConn: config.Scale.CopyBytes,
 		MaxFlushDelay:     20 * time.Microsecond, // its manual's advice to save processor time
 		DisableRetry:      true,
 		Dialer:            net.Dialer{Timeout: 100 * time.Millisecond},

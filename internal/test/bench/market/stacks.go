@@ -2,9 +2,10 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"os/exec"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
@@ -15,17 +16,23 @@ import (
 // stack is one way to build the marketplace.
 type stack struct {
 	Name           string
-	Rival          bool
+	Nodes          int // 0 for Valkey
 	LoadsOnReplica bool
+	Number         int // its place in stacks
 }
 
+// stacks begins with the rival, with which all are compared.
 var stacks = []stack{
-	{Name: "Leasecache", LoadsOnReplica: true},
-	{Name: "rueidis, primary", Rival: true},
-	{Name: "rueidis, replica", Rival: true, LoadsOnReplica: true},
+	{Name: "rueidis, primary"},
+	{Name: "rueidis, replica", LoadsOnReplica: true},
+	{Name: "Leasecache", Nodes: 3, LoadsOnReplica: true},
+	{Name: "Leasecache, one node", Nodes: 1, LoadsOnReplica: true},
 }
 
-func (k stack) isSelected(part string) bool { return strings.Contains(k.Name, part) }
+// fenceOptions gives each cluster a fence table of its own.
+func (k stack) fenceOptions() sqlfence.Options {
+	return sqlfence.Options{Schema: fmt.Sprint("fence", k.Number)}
+}
 
 // servers are those of a stack's cache.
 type servers interface {
@@ -42,28 +49,40 @@ type nodes struct {
 }
 
 // startNodes also installs the fence.
-func startNodes(s *scope, w *world) nodes {
+func startNodes(s *scope, w *world, k stack) nodes {
 	o := process.Options{Program: w.leasecached, Flags: []string{"--memory", "1GiB"}}
-	n := nodes{process.StartCluster(s, o, o, o), s}
+	n := nodes{process.StartCluster(s, slices.Repeat([]process.Options{o}, k.Nodes)...), s}
 	n.awaitWhole()
 	c, err := client.New(client.Options{Addrs: n.addrs()})
 	s.must(err)
 	defer c.Close()
 	cluster, err := c.Cluster(s.ctx)
 	s.must(err)
-	s.must(sqlfence.Postgres(w.primary.DB, sqlfence.Options{}).Install(s.ctx, cluster.ID, cluster.Shards))
+	w.primary.exec(s, "CREATE SCHEMA "+k.fenceOptions().Schema)
+	s.must(sqlfence.Postgres(w.primary.DB, k.fenceOptions()).Install(s.ctx, cluster.ID, cluster.Shards))
 	return n
 }
 
-func (n nodes) addrs() []string { return []string{n.Listen(0), n.Listen(1), n.Listen(2)} }
-func (n nodes) pids() []int     { return []int{n.Nodes[victim].PID(), n.Nodes[0].PID(), n.Nodes[1].PID()} }
-func (n nodes) kill()           { n.s.must(n.Nodes[victim].Kill()) }
-func (n nodes) restart()        { n.Spawn(victim) }
+func (n nodes) addrs() (all []string) {
+	for i := range n.Nodes {
+		all = append(all, n.Listen(i))
+	}
+	return all
+}
 
-const victim = 2
+func (n nodes) pids() (all []int) {
+	for _, node := range slices.Backward(n.Nodes) {
+		all = append(all, node.PID())
+	}
+	return all
+}
+
+func (n nodes) victim() int { return len(n.Nodes) - 1 }
+func (n nodes) kill()       { n.s.must(n.Nodes[n.victim()].Kill()) }
+func (n nodes) restart()    { n.Spawn(n.victim()) }
 
 func (n nodes) awaitWhole() {
-	n.AwaitReady(victim)
+	n.AwaitReady(n.victim())
 	n.AwaitVoters()
 	n.AwaitEven()
 }

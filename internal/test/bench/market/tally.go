@@ -9,9 +9,11 @@ import (
 // tally has the counts of one or more shifts.
 type tally struct {
 	Requests, Failed      int64
+	Timely, FailedPages   int64
 	Reads, Old, LostCarts int64
 	Loads, Copies         int64 // see shop.counts
 	Processor             time.Duration
+	Memory                int64              // the peak of the largest instance, in bytes
 	Times                 [timeBuckets]int64 // of the requests that have succeeded
 	FirstError            string
 }
@@ -26,6 +28,9 @@ func (t *tally) note(took time.Duration, err error) {
 		t.FirstError = cmp.Or(t.FirstError, err.Error())
 		return
 	}
+	if took <= timely {
+		t.Timely++
+	}
 	bucket := math.Ceil(math.Log(float64(max(took.Microseconds(), 1))) / math.Log(growth))
 	t.Times[min(int(bucket), timeBuckets-1)]++
 }
@@ -33,11 +38,14 @@ func (t *tally) note(took time.Duration, err error) {
 func (t *tally) add(more *tally) {
 	t.Requests += more.Requests
 	t.Failed += more.Failed
+	t.Timely += more.Timely
+	t.FailedPages += more.FailedPages
 	t.Reads += more.Reads
 	t.Old += more.Old
 	t.LostCarts += more.LostCarts
 	t.Loads += more.Loads
 	t.Copies += more.Copies
+	t.Memory = max(t.Memory, more.Memory)
 	t.Processor += more.Processor
 	t.FirstError = cmp.Or(t.FirstError, more.FirstError)
 	for i, n := range more.Times {
@@ -47,6 +55,9 @@ func (t *tally) add(more *tally) {
 
 // p99 counts a failed request as one that took until its timeout.
 func (t *tally) p99() time.Duration {
+	if t.Requests == 0 {
+		return 0
+	}
 	left := t.Requests - t.Requests/100
 	for i, n := range t.Times {
 		if left -= n; left <= 0 {

@@ -12,6 +12,8 @@ import (
 const (
 	buyersPerSecond = 300
 	requestTimeout  = 2 * time.Second
+	timely          = 100 * time.Millisecond
+	callers         = 48   // of one instance, in a shift without a rate
 	maxUnderWay     = 2000 // in one instance, which sheds further requests
 )
 
@@ -20,6 +22,7 @@ type shift struct {
 	From, To     time.Time
 	Rate, Buyers float64 // a second
 	Sale         int     // the product of the buyers
+	Profile      string  // names the profile, if the shift is measured
 }
 
 // traffic makes the requests of a shift, and judges their results.
@@ -31,6 +34,7 @@ type traffic struct {
 	underWay          atomic.Int32
 	requests          sync.WaitGroup
 	reads, old, carts atomic.Int64
+	failedPages       atomic.Int64 // without the requests that were shed
 
 	mu    sync.Mutex
 	tally tally
@@ -39,13 +43,18 @@ type traffic struct {
 // run returns when the last request has ended.
 func (t *traffic) run(s shift) tally {
 	var arrivals sync.WaitGroup
-	arrivals.Go(func() { t.arrive(s, s.Rate, t.visit) })
+	if s.Rate > 0 {
+		arrivals.Go(func() { t.arrive(s, s.Rate, t.visit) })
+	} else {
+		t.saturate(s)
+	}
 	if s.Buyers > 0 {
 		arrivals.Go(func() { t.arrive(s, s.Buyers, func(ctx context.Context) error { return t.buyInSale(ctx, s.Sale) }) })
 	}
 	arrivals.Wait()
 	t.requests.Wait()
 	t.tally.Reads, t.tally.Old, t.tally.LostCarts = t.reads.Load(), t.old.Load(), t.carts.Load()
+	t.tally.FailedPages = t.failedPages.Load()
 	return t.tally
 }
 
@@ -60,12 +69,32 @@ func (t *traffic) arrive(s shift, rate float64, request func(context.Context) er
 			t.ended(due, errShed)
 			continue
 		}
+		t.requests.Go(func() { t.serve(due, request) })
+	}
+}
+
+// saturate keeps a fixed number of requests under way. As in a server, each has a new goroutine.
+func (t *traffic) saturate(s shift) {
+	time.Sleep(time.Until(s.From))
+	places := make(chan struct{}, callers)
+	for {
+		places <- struct{}{}
+		due := time.Now()
+		if due.After(s.To) {
+			return
+		}
+		t.underWay.Add(1)
 		t.requests.Go(func() {
-			ctx, cancel := context.WithDeadline(context.Background(), due.Add(requestTimeout))
-			defer cancel()
-			t.ended(due, request(ctx))
+			t.serve(due, t.visit)
+			<-places
 		})
 	}
+}
+
+func (t *traffic) serve(due time.Time, request func(context.Context) error) {
+	ctx, cancel := context.WithDeadline(context.Background(), due.Add(requestTimeout))
+	defer cancel()
+	t.ended(due, request(ctx))
 }
 
 func (t *traffic) ended(due time.Time, err error) {
@@ -79,7 +108,11 @@ func (t *traffic) ended(due time.Time, err error) {
 func (t *traffic) visit(ctx context.Context) error {
 	switch kind := rand.Float64(); {
 	case kind < 0.945:
-		return t.showPage(ctx)
+		err := t.showPage(ctx)
+		if err != nil {
+			t.failedPages.Add(1)
+		}
+		return err
 	case kind < 0.995:
 		return t.addToCart(ctx)
 	}

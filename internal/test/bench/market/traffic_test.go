@@ -23,7 +23,7 @@ func TestTheLedgerFindsOldReadsAndLostCarts(t *testing.T) {
 	size, path := scale{Products: 1000, Users: 1}, filepath.Join(t.TempDir(), "ledger")
 	var instances [2]traffic
 	for i := range instances {
-		book, err := openLedger(path, size)
+		book, err := openLedger(path, size, 0)
 		require.NoError(t, err)
 		in := &instances[i]
 		in.scale, in.shop, in.ledger = size, forgetful{}, book

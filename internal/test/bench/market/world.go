@@ -41,8 +41,8 @@ ALTER TABLE product ADD PRIMARY KEY (id);
 ALTER TABLE stock ADD PRIMARY KEY (id), ADD CHECK (pieces >= 0);
 ALTER TABLE role ADD PRIMARY KEY (id)`
 
-// salePieces are sold out after two thirds of a trial.
-func (s scale) salePieces() int { return int(buyersPerSecond * s.Trial.Seconds() * 2 / 3) }
+// salePieces are sold out after two thirds of a turn.
+func (s scale) salePieces() int { return int(buyersPerSecond * s.paced(saleLength).Seconds() * 2 / 3) }
 
 func startWorld(s *scope, o options) *world {
 	w := &world{options: o, began: time.Now()}
@@ -52,7 +52,7 @@ func startWorld(s *scope, o options) *world {
 	s.Cleanup(func() { _ = os.RemoveAll(w.dir) })
 
 	w.say("PostgreSQL gets %d products, and a replica", o.Products)
-	primary, err := database.Postgres.Start("shared_buffers=512MB", "shared_preload_libraries=pg_stat_statements")
+	primary, err := database.Postgres.Start("shared_buffers=512MB", "max_connections=300", "shared_preload_libraries=pg_stat_statements")
 	w.primary = adopt(s, primary, err)
 	w.primary.exec(s, fmt.Sprintf(schema, o.Products, o.Users, saleProducts, o.salePieces()))
 	w.primary.exec(s, "VACUUM (FREEZE, ANALYZE)")

@@ -45,8 +45,8 @@ func marketSection(market goBenchmark) string {
 	var w writer
 	w.WriteString(method)
 	w.table([]string{
-		"", "highest rate", "p99", "µs of instances + cache + database", "statements on primary + replica",
-		"old reads; in all trials", "failed", "lost carts", "oversold",
+		"", "timely replies", "ratio (range)", "p99", "µs of instances + cache + database", "statements on primary + replica",
+		"old reads", "failed", "lost carts",
 	}, rows)
 	return w.String() + meaning + "\n"
 }
@@ -60,24 +60,29 @@ func marketRow(market goBenchmark, name, title string) []string {
 		}
 		return strings.Join(each, separator)
 	}
-	highest := "none"
-	if of("highest/s") > 0 {
-		highest = thousands(of("highest/s")) + "/s"
+	p99 := duration(of("p99-µs"))
+	if of("after-µs") > 0 {
+		p99 += "; then " + duration(of("after-µs"))
+	}
+	ratio := number(of("ratio"), 2)
+	if of("least") != of("most") {
+		ratio += " (" + joined("–", 2, "least", "most") + ")"
 	}
 	return []string{
-		title, highest, duration(of("p99-µs")), joined(" + ", 0, "instances-µs", "cache-µs", "database-µs"), joined(" + ", 2, "on-primary", "on-replica"),
-		joined("; ", 0, "old", "old-in-all"), number(of("failed"), 0), number(of("lost-carts"), 0), number(of("oversold"), 0),
+		title, thousands(of("timely/s")) + "/s", ratio, p99,
+		joined(" + ", 0, "instances-µs", "cache-µs", "database-µs"), joined(" + ", 2, "on-primary", "on-replica"),
+		thousands(of("old")), thousands(of("failed")), thousands(of("lost-carts")),
 	}
 }
 
-// marketPanel leaves out the crash, after which both stacks reach the timeout of requests.
+// marketPanel has the situations in which requests arrive at a rate that both stacks can bear.
 func marketPanel(market goBenchmark) panel {
 	p := panel{title: "A marketplace: p99 of a request", rival: "rueidis and Valkey", ours: marketOurs}
 	p99 := func(situation, stack string) float64 {
 		return market.figures[[2]string{situation + "/" + stack, "p99-µs"}]
 	}
 	for _, situation := range situationsOf(market) {
-		if situation != "a crash" {
+		if slices.Contains([]string{"steady", "a flash sale", "a lagging replica", "a deploy"}, situation) {
 			p.pairs = append(p.pairs, pair{situation, p99(situation, marketRival), p99(situation, marketOurs)})
 		}
 	}

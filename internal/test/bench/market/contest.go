@@ -1,0 +1,108 @@
+package main
+
+import (
+	"time"
+)
+
+// contest runs all stacks at once, and lets them take short turns. The speed of a shared machine changes from minute to minute, so
+// only the turns of one round can be compared.
+type contest struct {
+	*world
+	runs     []*run  // the rival's is the first
+	capacity float64 // of the rival, in requests a second
+}
+
+func startContest(s *scope, w *world) *contest {
+	c := &contest{world: w}
+	for i, k := range stacks {
+		if i == 0 || w.stacks.MatchString(k.Name) {
+			k.Number = i
+			c.runs = append(c.runs, startRun(s, w, k))
+		}
+	}
+	return c
+}
+
+func (c *contest) measure() (all results) {
+	for i, s := range situations {
+		if i == 0 || c.situations.MatchString(s.name) {
+			all = append(all, c.play(s)...)
+			c.capacity = all[0].median((*turn).rate)
+		}
+	}
+	return all
+}
+
+// play returns a result for each stack. Each round begins with another one.
+func (c *contest) play(s situation) results {
+	all := make(results, len(c.runs))
+	for i, r := range c.runs {
+		all[i] = &result{stack: r.stack.Name, situation: s.name}
+		all[i].rival = all[0]
+		r.warm()
+	}
+	rate := s.rate + s.share*c.capacity
+	for round := range min(s.rounds, c.MaxRounds) {
+		for n := range c.runs {
+			i := (round + n) % len(c.runs)
+			all[i].turns = append(all[i].turns, c.runs[i].takeTurn(s, rate))
+		}
+	}
+	for _, r := range all {
+		sum := r.sum()
+		c.say("%s, %s: %.0f timely replies a second, %d failed, %d old  %.120s",
+			s.name, r.stack, r.median((*turn).rate), sum.Failed, sum.Old, sum.FirstError)
+	}
+	return all
+}
+
+// turn is one stack's part of a round.
+type turn struct {
+	tally
+	usage
+	length   time.Duration
+	after    tally // the recovery from a burst
+	oversold int
+}
+
+// rate returns the timely replies a second.
+func (t *turn) rate() float64 { return float64(t.Timely) / t.length.Seconds() }
+
+func (r *run) takeTurn(s situation, rate float64) *turn {
+	if !r.isWarm {
+		r.warm()
+	}
+	r.awaitReplica(r.scope)
+	r.steady(r.newShift(lowRate, 100*time.Millisecond), new(turn)) // the stack has been idle during the other turns
+	t := &turn{length: r.paced(s.length)}
+	before := r.usage()
+	next := r.newShift(rate, t.length)
+	next.Profile = s.name
+	s.play(r, next, t)
+	t.usage = r.usage().since(before)
+	return t
+}
+
+func (s scale) paced(length time.Duration) time.Duration {
+	return time.Duration(s.Pace * float64(length))
+}
+
+// warm brings a stack into the state of a long time in service: its servers have all rows, and its instances the popular ones.
+func (r *run) warm() {
+	if !r.isFilled {
+		r.say("%s: the servers get all rows", r.stack.Name)
+		r.servers.awaitWhole()
+		r.awaitReplica(r.scope)
+		for i, in := range r.instances {
+			r.send(in, order{Fill: &share{i, len(r.instances)}})
+		}
+		r.collect(new(tally))
+	}
+	for _, in := range r.instances {
+		r.send(in, order{Warm: true})
+	}
+	r.collect(new(tally))
+	r.steady(r.newShift(0, r.paced(time.Second/2)), new(turn))
+	r.isFilled = true
+	r.isWarm = true
+}
