@@ -193,7 +193,6 @@ func (c *Conn) writeLoop() {
 		case <-c.quit:
 			return
 		}
-		c.linger()
 		// Let callers that are ready to run add their requests to this batch.
 		runtime.Gosched()
 		c.Flush()

@@ -1,11 +1,8 @@
 package conn
 
 import (
-	"context"
 	"sync/atomic"
 	"time"
-
-	"github.com/leasecache/leasecache/internal/nap"
 )
 
 // A packet costs both sides more than a small request does, so requests share one connection of a pool where they can. But a server
@@ -20,7 +17,7 @@ const (
 const (
 	// A request or a value above bulkyBytes makes requests spread for bulkyFor.
 	bulkyBytes = 16 << 10
-	bulkyFor   = time.Second
+	bulkyFor   = 100 * time.Millisecond
 	// slowReply is how much longer than two round trips a reply may take before requests avoid its connection.
 	slowReply = 2 * time.Millisecond
 )
@@ -101,20 +98,4 @@ func (c *Conn) noteCrowd() {
 		c.crowdLimit.Store(maxCrowd)
 	}
 	r.ended, r.lists = 0, 0
-}
-
-// linger delays a packet by an eighth of a round trip if replies have just arrived and more are due, because their callers probably
-// send again. On a quick network, so short a sleep would cost more than the packet.
-func (c *Conn) linger() {
-	const shortest, longest = 100 * time.Microsecond, 250 * time.Microsecond
-	pause := min(time.Duration(c.leastTrip.Load())/8, longest)
-	if pause < shortest {
-		return
-	}
-	c.mu.Lock()
-	expectsMore := c.mu.inflight.len() > 0 && len(c.mu.pending) > 0 && time.Since(c.mu.heard) < pause
-	c.mu.Unlock()
-	if expectsMore {
-		_ = nap.Sleep(context.Background(), pause) // that context does not end
-	}
 }
