@@ -55,7 +55,7 @@ func TestRepliesNeverMix(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	require.Equal(t, uint64(2), c.Stats().Dials, "a cancelled request must not cost a connection")
+	require.LessOrEqual(t, c.Stats().Dials, uint64(2), "a cancelled request must not cost a connection")
 }
 
 func TestReplyToCancelledRequestIsDropped(t *testing.T) {

@@ -334,6 +334,19 @@ func (pl *place) backOffLocked(err error) {
 	pl.mu.err, pl.mu.until = err, time.Now().Add(pause)
 }
 
+// EndBackoff lets all places dial at once, because their server is back.
+func (p *Pool) EndBackoff() {
+	for i := range p.places {
+		pl := &p.places[i]
+		pl.mu.Lock()
+		if !pl.mu.until.IsZero() {
+			pl.mu.fails = 0
+			pl.mu.until = time.Now()
+		}
+		pl.mu.Unlock()
+	}
+}
+
 // start counts a new dial. It returns false if the pool is closed.
 func (p *Pool) start() bool {
 	p.closing.Lock()

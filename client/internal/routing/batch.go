@@ -199,7 +199,8 @@ func (r *round) add(to *destination, it *Item, left int) {
 	p := &to.next
 	if p.call == nil {
 		left = min(left, conn.MaxBatch)
-		*p = part{on: to.on, call: r.rt.wire.NewCall(left, time.Now(), r.limit), items: make([]*Item, 0, left)}
+		limit := max(it.route.left(r.limit), r.limit/8) // a dial to a node that hangs may have taken its time
+		*p = part{on: to.on, call: r.rt.wire.NewCall(left, time.Now(), limit), items: make([]*Item, 0, left)}
 	}
 	it.Request.NoForward = it.route.direct
 	r.rt.askForCopy(it)

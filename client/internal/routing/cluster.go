@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // Cluster asks the server which cluster it belongs to.
@@ -106,4 +107,13 @@ func (rt *Router) LastCluster() *conn.Cluster { return cmp.Or(rt.bound.Load(), r
 // MaxItem returns --max-item-size of the server process at the other end of a connection.
 func (rt *Router) MaxItem(ctx context.Context, on *conn.Conn) (int, error) {
 	return rt.wire.MaxItem(ctx, on)
+}
+
+// MapAt returns the map of the server at the other end of a connection, or nil.
+func (rt *Router) MapAt(ctx context.Context, on *conn.Conn) *shard.Map {
+	info, m, err := rt.askMap(ctx, on)
+	if err != nil || rt.adopt(info, m) != nil {
+		return nil
+	}
+	return m
 }

@@ -112,18 +112,28 @@ func (w *route) skipsDetours() bool {
 	return w.owner != nil && !w.persistent && w.owner.health.lost.Load() != nil && (!w.removes || w.owner.health.replied.Load())
 }
 
+// confirmsLoss reports whether a refusal shows that another node misses the owner too. A read then takes no second detour.
+func (w *route) confirmsLoss(refusal *conn.Reply) bool {
+	if !w.optional || w.direct || w.owner == nil || isStopping(refusal) {
+		return false
+	}
+	return w.owner.health.replied.Load() && w.owner.health.inTrouble()
+}
+
 // noteLoss is called when the last attempt of a request was not served.
 func (rt *Router) noteLoss(w *route) {
 	owner := w.owner
 	if owner != nil && !w.direct && !w.persistent && owner.health.lost.CompareAndSwap(nil, new(time.Now())) {
 		key := w.key
-		rt.nodes.start(func() { rt.probeDetour(owner, key) })
+		rt.nodes.start(func() {
+			defer owner.health.lost.Store(nil)
+			rt.awaitServed(owner, key)
+		})
 	}
 }
 
-// probeDetour looks at a key of a lost owner until some node serves it, or the map has another owner.
-func (rt *Router) probeDetour(owner *node, key []byte) {
-	defer owner.health.lost.Store(nil)
+// awaitServed looks at a key of an owner until some node serves it, or the map has another owner.
+func (rt *Router) awaitServed(owner *node, key []byte) {
 	ctx := owner.shared.Context() // ends with the node
 	for pauses := (Backoff{}); rt.table.Load().owner(key) == owner; {
 		w, r := route{persistent: true}, &protocol.Request{Verb: protocol.VerbLG, Key: key, Peek: true}

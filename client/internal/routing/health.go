@@ -28,6 +28,8 @@ type health struct {
 	late    atomic.Bool               // a request has timed out since the last reply
 	probed  atomic.Bool               // a probe is under way
 	lost    atomic.Pointer[time.Time] // since when no node serves its shards; see noteLoss
+
+	watched, heardLately, mute atomic.Bool // see skipsMuteOwner
 }
 
 const (
@@ -57,13 +59,20 @@ func (h *health) trouble() int32 { return max(h.state.Load()-stateReplying, 0) }
 
 // heard is called for each reply.
 func (rt *Router) heard(n *node) {
+	if !n.health.heardLately.Load() {
+		n.health.heardLately.Store(true)
+		n.health.mute.Store(false)
+	}
 	if n.health.is(stateReplying) && rt.lost.Load() == nil {
 		return
 	}
 	rt.lost.Store(nil)
 	n.health.replied.Store(true)
 	n.health.late.Store(false)
-	if n.health.state.Swap(stateReplying) == stateSilent {
+	switch n.health.state.Swap(stateReplying) {
+	case stateUnreachable:
+		n.endBackoff()
+	case stateSilent:
 		rt.config.Logger.Info("leasecache: the node is replying again", "addr", n.shared.Addr)
 	}
 }
@@ -117,6 +126,9 @@ func (rt *Router) probe(n *node) {
 			pause = min(pause, maxProbePause)
 		} else {
 			pause = min(pause, 30*maxProbePause)
+		}
+		if n.health.replied.Load() && n.health.is(stateUnreachable) && time.Since(began) < rt.config.RetryFor {
+			pause = min(pause, takeoverInterval/2) // it may be restarting
 		}
 		before := n.health.state.Load()
 		now := rt.probeOnce(ctx, n)

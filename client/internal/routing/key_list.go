@@ -111,7 +111,7 @@ func (s *lists) of(n *node, direct bool) *list {
 	l := &list{route: route{node: n, direct: direct, batched: direct, until: s.until}}
 	s.open = append(s.open, l)
 	rt := s.router
-	if n.health.is(stateReplying) {
+	if n.health.is(stateReplying) && !n.health.mute.Load() && !rt.isSlow(n) {
 		on, err := rt.connectTo(s.ctx, ReadLane, &l.route, false)
 		if err == nil && rt.config.Admit(s.ctx, on, s.req) == nil && !s.req.Peek {
 			l.on = on

@@ -64,6 +64,12 @@ func (n *node) replaceConns() {
 	n.detours.replaceConns()
 }
 
+func (n *node) endBackoff() {
+	for _, p := range []*conn.Pool{n.shared, n.writes, n.stores, n.parked, n.mailbox, n.holder.Pool} {
+		p.EndBackoff()
+	}
+}
+
 func (n *node) close(why error) {
 	n.shared.Close(why)
 	n.writes.Close(why)

@@ -30,6 +30,7 @@ type route struct {
 	key        []byte // a copy, if the request is a detour
 	owner      *node  // by the map, or nil
 	persistent bool   // it takes a detour even if the owner is lost
+	optional   bool   // it is a read whose caller can ask the database instead
 	once       bool   // it is not sent to a second node, whose refusal would leave in doubt whether the value is still there
 	removes    bool   // it has its effect even if the owner rejects it
 
@@ -91,6 +92,9 @@ func (rt *Router) connect(ctx context.Context, via Lane, key []byte, w *route) (
 		if !w.direct && w.skipsDetours() {
 			return nil, rt.config.NewError(w.owner.shared.Addr, false, errOwnerLost)
 		}
+		if w.optional && via == ReadLane && rt.skipsMuteOwner(w.owner, key) {
+			return nil, rt.config.NewError(w.owner.shared.Addr, false, errMute)
+		}
 		began := rt.clock()
 		on, err := rt.connectTo(ctx, via, w, len(t.nodes) == 1)
 		if err == nil {
@@ -111,8 +115,9 @@ func (rt *Router) connect(ctx context.Context, via Lane, key []byte, w *route) (
 // cache does not reply. A read that waits for another reader's load is not limited: the cache has replied to
 // it just before. Nor is one with RequireCache, which does not ask the database.
 func (rt *Router) leaveTime(ctx context.Context, r *protocol.Request, limit time.Duration, w *route) time.Duration {
+	w.optional = !rt.config.RequireCache && r.Verb == protocol.VerbLG && r.Wait == 0 && limit < Unlimited // an unlimited read is not for Get
 	end, ok := ctx.Deadline()
-	if !ok || rt.config.RequireCache || r.Verb != protocol.VerbLG || r.Wait > 0 || limit >= Unlimited { // an unlimited read is not for Get
+	if !ok || !w.optional {
 		return limit
 	}
 	part := time.Until(end) / 2
@@ -261,8 +266,10 @@ func DependsOnValue(r *protocol.Request) bool { return r.Verb == protocol.VerbMA
 // MayHaveRemoved reports whether such a request was refused, perhaps by an owner without a session. That owner removes the value,
 // so a repetition would succeed on an empty key. A node that stops removes nothing.
 func MayHaveRemoved(r *protocol.Request, rep *conn.Reply) bool {
-	return DependsOnValue(r) && unavailable(rep) && !strings.Contains(rep.Text, "stopping")
+	return DependsOnValue(r) && unavailable(rep) && !isStopping(rep)
 }
+
+func isStopping(rep *conn.Reply) bool { return strings.Contains(rep.Text, "stopping") }
 
 // routingKey returns the key that selects the owner, or nil if any node can handle the request.
 func routingKey(r *protocol.Request, key []byte) []byte {
@@ -336,7 +343,7 @@ func (rt *Router) shouldResend(ctx context.Context, w *route, r *protocol.Reques
 		if w.direct || r.Wait > 0 {
 			limit = maxOwnerRefusals
 		}
-		if w.refusals >= limit || w.skipsDetours() {
+		if w.refusals >= limit || w.skipsDetours() || w.confirmsLoss(rep) {
 			rt.RefreshSoon()
 			rt.noteLoss(w)
 			return false
