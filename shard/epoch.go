@@ -24,3 +24,6 @@ func (e Epoch) Base() uint64 { return uint64(e) << SequenceBits }
 
 // Token joins the epoch with a sequence of at most MaxSequence.
 func (e Epoch) Token(sequence uint64) uint64 { return e.Base() | sequence }
+
+// EpochOf returns the epoch of a token.
+func EpochOf(token uint64) Epoch { return Epoch(token >> SequenceBits) }

@@ -40,6 +40,8 @@ type agent struct {
 	holder *control.Holder
 	life   uint64
 
+	endedLives []uint64 // see signLock
+
 	session    shard.Session // of the Host; 0: it serves nothing
 	suspended  bool          // the Host rejects all requests until the session is confirmed
 	until      control.Deadline
@@ -77,7 +79,7 @@ func newAgent(n *Node, h Host) *agent {
 	holder := control.NewHolder(n.id.Node, n.id.Birth, life)
 	holder.Patience = n.cfg.KeepValues
 	return &agent{
-		n: n, host: h, life: life, holder: holder,
+		n: n, host: h, life: life, holder: holder, endedLives: signLock(n.lock, life),
 		usedEpochs: make(map[shard.ID]shard.Epoch), moves: make(map[shard.ID]*move),
 		sent: longAgo, requested: longAgo, failed: longAgo,
 	}
@@ -281,7 +283,7 @@ func (a *agent) extend(now control.Reading) {
 		a.logResumption(now)
 	}
 	fresh := session != a.session
-	if fresh && a.n.resumed.Session != 0 {
+	if fresh && (a.n.resumed.Session != 0 || len(a.endedLives) > 0) {
 		a.requested = longAgo
 	}
 	if !a.host.Extend(session, until) {
@@ -441,17 +443,7 @@ func (a *agent) sendRequests() {
 		if a.resuming = next != nil; a.resuming {
 			out = append(out, next)
 		}
-		if len(st.Members) == 1 {
-			// This process has the lock of the data directory, so the former one has ended.
-			for id, s := range st.Sessions {
-				if s.Node == a.n.id.Node && s.Life != a.life && id != a.n.resumed.Session {
-					a.resuming = true
-					if time.Since(a.n.locked) >= shard.NearWait { // its near copies are over too
-						out = append(out, control.Release{Node: s.Node, Session: id, ByLock: true})
-					}
-				}
-			}
-		}
+		out = append(out, a.endPredecessors(st)...)
 	})
 	for _, e := range out {
 		a.send(e)

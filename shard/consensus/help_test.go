@@ -319,6 +319,7 @@ func (r *running) kill() {
 	r.host.o.mu.Unlock()
 	r.end(errKilled)
 	<-r.done
+	CopyLock(r.host.o.t, r.cfg.Dir)
 }
 
 func (o *observer) eventually(what string, limit time.Duration, ok func() bool) time.Duration {

@@ -1,7 +1,11 @@
 package consensus
 
 import (
+	"slices"
+	"time"
+
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
+	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -26,4 +30,13 @@ func _(a *agent, m *move, j shardTask, now control.Reading) {
 		In((*agent).do).
 		Skip(a.usedEpochs[j.id]).
 		Before(a.usedEpochs[j.id], func() { a.recheck = true })
+}
+
+// The mutants of the quick restart.
+func _(a *agent, s control.Session, here, there string) {
+	mutant.New("R28: the lock of a copy proves the end of a process").Args("-faults=zombie,healed").In(signLock).Always(there == here)
+	mutant.New("R28: a process ends any session of its node").Args("-faults=zombie,healed").
+		In((*agent).endPredecessors).Always(slices.Contains(a.endedLives, s.Life))
+	mutant.New("R28: a process does not wait for the copies of its predecessor").Args("-test.run=^TestSchedule_R28").
+		In((*agent).endPredecessors).Never(time.Since(a.n.locked) < shard.NearWait)
 }

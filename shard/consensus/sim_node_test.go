@@ -194,7 +194,7 @@ func (p *simProc) hasEnded() bool {
 }
 
 // kill ends the process. A zombie still serves clients until its session expires: no node can
-// reach it, and another process may lock its directory.
+// reach it, and another process may lock a copy of its directory.
 func (p *simProc) kill(zombie bool) {
 	s := p.machine.s
 	p.machine.catchUp()
@@ -209,6 +209,9 @@ func (p *simProc) kill(zombie bool) {
 		p.node.Kill()
 	}
 	<-p.done
+	if zombie {
+		consensus.CopyLock(s.t, p.machine.dir)
+	}
 	p.machine.proc = nil
 }
 

@@ -1,0 +1,74 @@
+package consensus
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasecache/leasecache/internal/filelock"
+	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/shard/control"
+)
+
+// A process that can prove that its predecessor serves no more ends that session at once.
+//
+// Each process writes its life into the file LOCK, with the identity of that file. It holds the lock for as long as it serves, and
+// meanwhile no other file has that identity. So a process that locks a file with the same identity knows that this life is over.
+// The lock alone proves nothing:
+//
+//	1 P serves. 2 Q locks a copy of the directory. 3 Q ends the session of P, and both serve.
+
+// rememberedLives is for processes that crash before they have ended the former session.
+const rememberedLives = 8
+
+// signLock records a life before it registers, and returns the lives that have certainly ended. It ignores errors, because a lost line
+// costs only the usual wait.
+func signLock(lock *filelock.File, life uint64) (ended []uint64) {
+	const format = "%d %s .\n" // the full stop shows that the line is whole
+	here := lock.Identity()
+	if here == "" {
+		return nil
+	}
+	text, _ := io.ReadAll(io.NewSectionReader(lock, 0, 4096))
+	lines := fmt.Sprintf(format, life, here)
+	for line := range strings.Lines(string(text)) {
+		var former uint64
+		var there string
+		_, err := fmt.Sscanf(line, format, &former, &there)
+		if err == nil && there == here && len(ended) < rememberedLives {
+			ended = append(ended, former)
+			lines += line
+		}
+	}
+	if lock.Truncate(0) == nil {
+		_, _ = lock.WriteAt([]byte(lines), 0)
+	}
+	return ended
+}
+
+// endPredecessors returns the entries that end the sessions of former processes. Their notes become doubts, as after any crash.
+// It waits until their copies are over:
+//
+//	1 P grants a lease for copies, and dies. 2 Q acknowledges a write. 3 The client reads its copy.
+func (a *agent) endPredecessors(st *control.State) (entries []control.Entry) {
+	alone := len(st.Members) == 1 // no other node could take a copy of the directory for this one
+	for id, s := range st.Sessions {
+		if s.Node != a.n.id.Node || s.Life == a.life || id == a.n.resumed.Session {
+			continue
+		}
+		if !alone && !slices.Contains(a.endedLives, s.Life) { // it may run on a copy
+			continue
+		}
+		a.resuming = true
+		switch {
+		case time.Since(a.n.locked) < shard.NearWait:
+		case alone:
+			entries = append(entries, control.Release{Node: s.Node, Session: id, ByLock: true})
+		case a.session != 0: // so the leader can give the shards back to this node
+			entries = append(entries, control.Expire{Session: id, Seq: s.Seq})
+		}
+	}
+	return entries
+}
