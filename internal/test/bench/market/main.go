@@ -38,6 +38,7 @@ type options struct {
 	scale
 	leasecached, valkey string
 	stacks, situations  *regexp.Regexp // choose by name
+	leader, hang        bool           // of the victim
 	profiles            string
 	progress            io.Writer
 }
@@ -52,6 +53,8 @@ func main() {
 	flag.TextVar(o.stacks, "stacks", o.stacks, "run only the rival, and the stacks whose names match this")
 	flag.TextVar(o.situations, "situations", o.situations, "measure only the capacity, and the situations whose names match this")
 	flag.StringVar(&o.profiles, "profiles", "", "a directory for a profile of each instance's processor time")
+	flag.BoolVar(&o.leader, "leader", false, "the node that crashes or is lost is the leader")
+	flag.BoolVar(&o.hang, "hang", false, "the lost node hangs")
 	out := flag.String("out", "", "a file for the results, in the format of Go's benchmarks")
 	short := flag.Bool("small", false, "a tenth of the products, users and memory for copies")
 	flag.Parse()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"syscall"
 	"time"
 )
 
@@ -23,6 +24,7 @@ var situations = []situation{
 	{name: "a lagging replica", rounds: 3, length: 2 * time.Second, share: 0.6, play: (*run).laggingReplica},
 	{name: "a deploy", rounds: 3, length: 5 * time.Second, share: 0.4, play: (*run).deploy},
 	{name: "a crash", rounds: 1, length: 8 * time.Second, rate: lowRate, play: (*run).crash},
+	{name: "a lost node", rounds: 1, length: 8 * time.Second, rate: lowRate, play: (*run).lose},
 }
 
 const (
@@ -84,11 +86,32 @@ func (r *run) laggingReplica(s shift, t *turn) {
 // crash kills one server, and starts it again as a supervisor would.
 func (r *run) crash(s shift, t *turn) {
 	r.isFilled = false
+	r.servers.chooseVictim(r.leader)
 	r.sendAll(s)
 	r.killed += processorTime(r.servers.pids()[0])
 	r.servers.kill()
 	r.sleepUntil(s.From.Add(restartAfter))
 	r.servers.restart()
 	r.collect(&t.tally)
+	r.servers.awaitWhole()
+}
+
+// lose is crash for a server that does not return during the turn.
+func (r *run) lose(s shift, t *turn) {
+	r.isFilled = false
+	r.servers.chooseVictim(r.leader)
+	r.sendAll(s)
+	victim := r.servers.pids()[0]
+	r.killed += processorTime(victim)
+	if r.hang {
+		r.must(syscall.Kill(victim, syscall.SIGSTOP))
+	} else {
+		r.servers.kill()
+	}
+	r.collect(&t.tally)
+	if r.hang {
+		r.servers.kill()
+	}
+	r.servers.restart()
 	r.servers.awaitWhole()
 }

@@ -38,6 +38,7 @@ func (k stack) fenceOptions() sqlfence.Options {
 type servers interface {
 	addrs() []string
 	pids() []int // the first one is the victim of kill
+	chooseVictim(leader bool)
 	kill()
 	restart() // does not wait
 	awaitWhole()
@@ -45,13 +46,14 @@ type servers interface {
 
 type nodes struct {
 	*process.Cluster
-	s *scope
+	s      *scope
+	victim int
 }
 
 // startNodes also installs the fence.
-func startNodes(s *scope, w *world, k stack) nodes {
+func startNodes(s *scope, w *world, k stack) *nodes {
 	o := process.Options{Program: w.leasecached, Flags: []string{"--memory", "1GiB"}}
-	n := nodes{process.StartCluster(s, slices.Repeat([]process.Options{o}, k.Nodes)...), s}
+	n := &nodes{Cluster: process.StartCluster(s, slices.Repeat([]process.Options{o}, k.Nodes)...), s: s}
 	n.awaitWhole()
 	c, err := client.New(client.Options{Addrs: n.addrs()})
 	s.must(err)
@@ -63,26 +65,32 @@ func startNodes(s *scope, w *world, k stack) nodes {
 	return n
 }
 
-func (n nodes) addrs() (all []string) {
+func (n *nodes) addrs() (all []string) {
 	for i := range n.Nodes {
 		all = append(all, n.Listen(i))
 	}
 	return all
 }
 
-func (n nodes) pids() (all []int) {
-	for _, node := range slices.Backward(n.Nodes) {
-		all = append(all, node.PID())
+func (n *nodes) pids() (all []int) {
+	for i := range n.Nodes {
+		all = append(all, n.Nodes[(n.victim+i)%len(n.Nodes)].PID())
 	}
 	return all
 }
 
-func (n nodes) victim() int { return len(n.Nodes) - 1 }
-func (n nodes) kill()       { n.s.must(n.Nodes[n.victim()].Kill()) }
-func (n nodes) restart()    { n.Spawn(n.victim()) }
+func (n *nodes) chooseVictim(leader bool) {
+	n.victim = n.Leader()
+	if !leader {
+		n.victim = (n.victim + 1) % len(n.Nodes)
+	}
+}
 
-func (n nodes) awaitWhole() {
-	n.AwaitReady(n.victim())
+func (n *nodes) kill()    { n.s.must(n.Nodes[n.victim].Kill()) }
+func (n *nodes) restart() { n.Spawn(n.victim) }
+
+func (n *nodes) awaitWhole() {
+	n.AwaitReady(n.victim)
 	n.AwaitVoters()
 	n.AwaitEven()
 }
@@ -104,6 +112,8 @@ func startValkey(s *scope, w *world) *valkey {
 
 func (v *valkey) addrs() []string { return []string{v.addr} }
 func (v *valkey) pids() []int     { return []int{v.cmd.Process.Pid} }
+
+func (*valkey) chooseVictim(bool) {}
 
 func (v *valkey) kill() {
 	_ = v.cmd.Process.Kill() // it may have ended
