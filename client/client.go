@@ -10,6 +10,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/admission"
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/deps"
+	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/client/internal/routing"
@@ -54,7 +55,8 @@ type Client struct {
 	wantsCopies, hasStores atomic.Bool // which connections Ready opens
 
 	// Keeping the cache consistent with the database.
-	fences    fences               // the fences that readers are raising
+	fences    fences               // the shards that are being fenced
+	raiser    *fencing.Raiser      // the fences that readers need
 	pending   pendingInvalidations // keys that were written without the cache, or not invalidated
 	writers   turns.Queues         // the updates of each key
 	clear     clearShards          // for plain values
@@ -99,6 +101,7 @@ func New(o Options) (*Client, error) {
 	c.writers.Places = writersPerKey
 	c.reads.c, c.hookHandle = c, hook.NewHandle(hooks{c})
 	c.router, c.lateLease = routing.New(c.routingConfig()), c.releaseLateLease
+	c.raiser = c.newRaiser()
 	c.checker = deps.NewChecker(deps.Config{
 		Router: c.router, Addrs: o.Addrs, Namespace: o.Namespace, RequestTimeout: o.RequestTimeout,
 		Warnings: warnings, LateLease: c.lateLease, EndDoubt: c.endDoubt,

@@ -3,17 +3,17 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/fencing"
 )
 
-// fences lets readers of a shard share one fence. Each reader needs a fence at or above its
-// own token, committed before its read begins. A fence at the highest waiting token is
-// enough for all of them.
-//
-// 1: readers of a hundred keys of one shard hold doubt leases 1 … 100. 2: the first one
-// fences at 1, the others wait. 3: the second one fences at 100. 4: the others find the row
-// at 100 and read at once.
+// fences keeps the promise of Fencer, that one shard is not fenced twice at a time. Callers that wait for a shard share one
+// fence, at the highest of their tokens.
 type fences struct {
 	mu     sync.Mutex
 	shards map[fencedShard]*fenceState
@@ -68,32 +68,66 @@ var errNoFencer = errors.New("leasecache: the lease is in doubt, and Options.Fen
 
 // FenceSource raises the fence for a lease in doubt, with Options.Fencer. If it returns nil, the caller may read
 // the database, and sets FillOptions.Fenced in its fill. It gives up at the lease's Deadline.
-func (c *Client) FenceSource(ctx context.Context, lease Lease) error { return c.fence(ctx, &lease) }
-
-// fenceForRead reports whether it has raised the fence. Inside a write function it does not try, because the fence may wait for that
-// write's own transaction.
-func (c *Client) fenceForRead(ctx context.Context, lease *Lease) bool {
-	return !isWriting(ctx, c) && c.fence(ctx, lease) == nil
+func (c *Client) FenceSource(ctx context.Context, lease Lease) error {
+	limit := time.Until(lease.Deadline)
+	err := c.fence(ctx, &lease, limit, limit)
+	if err == fencing.ErrNotYet {
+		return fmt.Errorf("leasecache: %w: %w", err, context.DeadlineExceeded)
+	}
+	return err
 }
 
-func (c *Client) fence(ctx context.Context, lease *Lease) error {
-	if c.o.Fencer == nil {
-		return errNoFencer
+// fenceForRead reports whether it has raised the fence. It leaves half of the reader's time for a load without a fill. Inside a write
+// function it does not try, because the fence may wait for that write's own transaction.
+func (c *Client) fenceForRead(ctx context.Context, lease *Lease) bool {
+	limit := time.Until(lease.Deadline)
+	if end, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(end)/2)
 	}
-	at, err := c.shardOf(ctx, lease)
+	return !isWriting(ctx, c) && c.fence(ctx, lease, limit, c.o.RequestTimeout/4) == nil
+}
+
+func (c *Client) fence(ctx context.Context, lease *Lease, limit, maxQueued time.Duration) error {
+	switch {
+	case c.o.Fencer == nil:
+		return errNoFencer
+	case lease.on == nil:
+		return errors.New("leasecache: the lease was not granted to this client")
+	}
+	cluster, err := c.router.ClusterOf(ctx, lease.on) // that of the process which has granted the lease
 	if err != nil {
 		return err
 	}
-	// A database that does not commit, for example because its standby is unreachable, delays the
-	// reader at most until another reader may try. Then it reads without a fill.
-	ctx, cancel := context.WithDeadline(ctx, lease.Deadline)
-	defer cancel()
-	if err = c.raiseFence(ctx, at, lease.Token); err != nil {
-		c.stats.fenceErrors.Add(1)
-		c.o.Logger.Warn("leasecache: cannot fence the database; keys of this shard stay uncached",
-			"shard", at.shard, "token", lease.Token, "error", err)
-	}
-	return err
+	need := fencing.Need{Cluster: *cluster, On: lease.on, Key: lease.Key, Token: lease.Token, Length: time.Until(lease.Deadline)}
+	return c.raiser.Raise(ctx, need, limit, maxQueued)
+}
+
+// sweeper is a Fencer that can fence many shards at once, as sqlfence.Fence does.
+type sweeper interface {
+	FenceMany(ctx context.Context, cluster string, tokens map[uint32]uint64) ([]uint32, error)
+}
+
+func (c *Client) newRaiser() *fencing.Raiser {
+	return fencing.New(fencing.Config{
+		Router: c.router, Namespace: conn.Namespace(c.o.Namespace), RequestTimeout: c.o.RequestTimeout,
+		One: func(ctx context.Context, cluster string, shard uint32, token uint64) error {
+			err := c.raiseFence(ctx, fencedShard{cluster, shard}, token)
+			if err != nil && !c.closing.Load() {
+				c.stats.fenceErrors.Add(1)
+				c.o.Logger.Warn("leasecache: cannot fence the database; keys of this shard stay uncached", "shard", shard, "token", token, "error", err)
+			}
+			return err
+		},
+		Many: func(ctx context.Context, cluster string, tokens map[uint32]uint64) ([]uint32, error) {
+			fencer, ok := c.o.Fencer.(sweeper)
+			if !ok {
+				return nil, errors.ErrUnsupported
+			}
+			raised, err := fencer.FenceMany(ctx, cluster, tokens)
+			c.stats.fences.Add(uint64(len(raised)))
+			return raised, err
+		},
+	})
 }
 
 // raiseFence is fences.raise by Options.Fencer.
@@ -126,19 +160,6 @@ func (f *fences) raise(ctx context.Context, at fencedShard, token uint64, fence 
 	}
 	s.done = highest
 	return nil
-}
-
-// shardOf returns the fence row of a lease, in the cluster of the server process that
-// granted it.
-func (c *Client) shardOf(ctx context.Context, lease *Lease) (fencedShard, error) {
-	if lease.on == nil {
-		return fencedShard{}, errors.New("leasecache: the lease was not granted to this client")
-	}
-	info, err := c.clusterOf(ctx, lease.on)
-	if err != nil {
-		return fencedShard{}, err
-	}
-	return fencedShard{cluster: info.ID, shard: c.shard(info, lease.Key)}, nil
 }
 
 // endDoubt raises the fence of a key's shard, if this client can. A follower cannot, so it could never fill its announcement there.

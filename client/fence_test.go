@@ -3,11 +3,8 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -96,47 +93,4 @@ func TestDoubtLeaseWithoutFencer(t *testing.T) {
 	require.False(t, v.Cached)
 	require.Empty(t, f.seen("ls"))
 	require.Len(t, f.seen("la"), 1)
-}
-
-func TestReadersShareFence(t *testing.T) {
-	f := newFake(t)
-	release, began := make(chan struct{}), make(chan struct{}, 100)
-	fen := fencer{during: func() { began <- struct{}{}; <-release }}
-	var token atomic.Int64
-	f.handle(func(q query) (string, bool) {
-		if q.verb == "lg" {
-			n := token.Add(1)
-			return fmt.Sprintf("LE L%d e10000 D%d", n, n), true
-		}
-		return "", false
-	})
-	c := f.client(func(o *Options) { o.Fencer = &fen })
-	// Keys of one shard.
-	var keys []string
-	for i := 0; len(keys) < 20; i++ {
-		if key := fmt.Sprint("k", i); (ClusterInfo{Shards: 16}).Shard(key) == 3 {
-			keys = append(keys, key)
-		}
-	}
-	var wg sync.WaitGroup
-	get := func(key string) {
-		v, err := c.Get(context.WithoutCancel(t.Context()), key, (&loads{value: Value{Data: []byte("v")}}).load)
-		if err != nil || !v.Cached {
-			t.Error(v, err)
-		}
-	}
-	wg.Go(func() { get(keys[0]) })
-	<-began
-	for _, key := range keys[1:] {
-		wg.Go(func() { get(key) })
-	}
-	require.Eventually(t, func() bool {
-		c.fences.mu.Lock()
-		defer c.fences.mu.Unlock()
-		return c.fences.shards[fencedShard{"c1", 3}].users == 20
-	}, time.Minute, time.Millisecond)
-	close(release)
-	wg.Wait()
-	require.Equal(t, []uint64{1, 20}, fen.tokens, "the first reader's token, then the highest one")
-	require.Empty(t, c.fences.shards)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/base"
@@ -96,8 +97,16 @@ func (c *Client) loadOnce(ctx context.Context, loads []*sharedLoad, outs []outco
 
 // fenceLeases raises the fences for the leases in doubt, and gives back each lease for which that fails. It fails only if ctx has ended meanwhile.
 func (c *Client) fenceLeases(ctx context.Context, loads []*sharedLoad, ends *endings) (err error) {
-	for _, l := range loads {
-		if l.lease != nil && l.lease.Doubt && !c.fenceForRead(ctx, l.lease) {
+	failed := make([]bool, len(loads))
+	var fences sync.WaitGroup
+	for i, l := range loads {
+		if l.lease != nil && l.lease.Doubt {
+			fences.Go(func() { failed[i] = !c.fenceForRead(ctx, l.lease) })
+		}
+	}
+	fences.Wait()
+	for i, l := range loads {
+		if failed[i] {
 			ends.release(l.lease)
 			l.lease, err = nil, ctx.Err()
 		}

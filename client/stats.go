@@ -25,7 +25,7 @@ type Stats struct {
 	Fills         uint64            // accepted fills
 	Refused       map[Reason]uint64 // rejected fills
 	GivenBack     uint64            // released leases
-	Fences        uint64            // acknowledged fences for leases in doubt
+	Fences        uint64            // acknowledged fences, one for each shard
 	FenceErrors   uint64            // fences that failed or have an unknown outcome
 	Invalidations uint64            // keys and tags whose invalidation was acknowledged
 	Updates       uint64            // calls of write functions

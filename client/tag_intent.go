@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
@@ -280,7 +280,8 @@ func (c *Client) fenceAllShards(ctx context.Context, tag string) error {
 	}
 	return c.fences.raise(ctx, fencedShard{cluster: info.ID, shard: allShards}, 1, func(uint64) error {
 		c.o.Logger.Warn("leasecache: a shard has too many intents on tags; raising the fences of all shards", "tag", warning.WithoutID(tag), "shards", info.Shards)
-		keys := c.keyOfEachShard(&info, tag+":fence:") // a user that is limited to a prefix has it in its tags too
+		// A user that is limited to a prefix has it in its tags too.
+		keys := c.keyOfEachShard(&info, tag+":fence:")
 		next := &c.fences.nextShard
 		for round := range slices.Chunk(keys[min(next.Load(), info.Shards):], shardsPerRound) {
 			done, err := c.fenceShardsOf(ctx, round)
@@ -358,15 +359,6 @@ func (c *Client) fenceAbove(ctx context.Context, list []Intent) (done int, err e
 	return done, nil
 }
 
-// keyOfEachShard returns keys that begin with prefix, by shard.
 func (c *Client) keyOfEachShard(info *ClusterInfo, prefix string) []string {
-	keys := make([]string, info.Shards)
-	for i, missing := 0, len(keys); missing > 0; i++ {
-		key := prefix + strconv.Itoa(i)
-		if shard := c.shard(info, key); keys[shard] == "" {
-			keys[shard] = key
-			missing--
-		}
-	}
-	return keys
+	return fencing.KeyOfEachShard(conn.Namespace(c.o.Namespace), prefix, info.Shards)
 }

@@ -262,9 +262,21 @@ func (f *Fence) Fence(ctx context.Context, cluster string, shard uint32, token u
 	if err := rules.Token(token); err != nil {
 		return err
 	}
-	err := f.d.fence(ctx, cluster, shard, int64(token))
+	err := f.gate.Fence(ctx, func() error { return f.d.fence(ctx, cluster, shard, int64(token)) })
 	f.d.dropStandbys(ctx, err)
 	return rules.Fenced(shard, token, err)
+}
+
+// FenceMany is Fence for many shards in one transaction, but it skips each shard that has a writer. It returns the shards that
+// are fenced, in ascending order. Only PostgreSQL has it; on other databases the error is errors.ErrUnsupported.
+//
+// It is low level: a client calls it after a takeover.
+func (f *Fence) FenceMany(ctx context.Context, cluster string, tokens map[uint32]uint64) ([]uint32, error) {
+	p, ok := f.d.(*postgres)
+	if !ok {
+		return nil, errors.ErrUnsupported
+	}
+	return p.sweep().Raise(ctx, cluster, tokens)
 }
 
 // scan reads rows of (shard, token).

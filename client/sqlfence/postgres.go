@@ -150,6 +150,17 @@ func (p *postgres) fence(ctx context.Context, cluster string, shard uint32, toke
 	return p.change(ctx, func(s pgSession) error { return p.schema.Raise(ctx, s, cluster, shard, token, p.o.LockTimeout) })
 }
 
+func (p *postgres) sweep() pgsql.Sweep {
+	return pgsql.Sweep{
+		Schema:      p.schema,
+		LockTimeout: p.o.LockTimeout,
+		Commit:      pgSession{p.db}.Exec,
+		Read: func(ctx context.Context, fn func(pgsql.Session) error) error {
+			return p.read(ctx, func(tx Conn) error { return fn(pgSession{tx}) })
+		},
+	}
+}
+
 func (p *postgres) retire(ctx context.Context, cluster string) error {
 	return p.change(ctx, func(s pgSession) error { return p.schema.Retire(ctx, s, cluster) })
 }

@@ -271,10 +271,25 @@ func (f *Fence) Fence(ctx context.Context, cluster string, shard uint32, token u
 	if err := rules.Token(token); err != nil {
 		return err
 	}
-	err := f.change(ctx, func(s session) error {
-		return f.schema.Raise(ctx, s, cluster, shard, int64(token), f.o.LockTimeout)
-	})
+	raise := func(s session) error { return f.schema.Raise(ctx, s, cluster, shard, int64(token), f.o.LockTimeout) }
+	err := f.gate.Fence(ctx, func() error { return f.change(ctx, raise) })
 	return rules.Fenced(shard, token, f.dropStandbys(ctx, err))
+}
+
+// FenceMany raises the rows of many shards in one transaction, as sqlfence.Fence.FenceMany does.
+func (f *Fence) FenceMany(ctx context.Context, cluster string, tokens map[uint32]uint64) ([]uint32, error) {
+	sweep := pgsql.Sweep{
+		Schema:      f.schema,
+		LockTimeout: f.o.LockTimeout,
+		Commit: func(ctx context.Context, statements ...string) (int64, error) {
+			tag, err := f.pool.Exec(ctx, strings.Join(statements, "; ")) // without arguments, pgx prepares nothing
+			return tag.RowsAffected(), err
+		},
+		Read: func(ctx context.Context, fn func(pgsql.Session) error) error {
+			return f.snapshot(ctx, func(tx *readTx) error { return fn(through(tx)) })
+		},
+	}
+	return sweep.Raise(ctx, cluster, tokens)
 }
 
 // Retire permanently rejects all writers of a cluster, as sqlfence.Fence.Retire does.

@@ -31,10 +31,28 @@ func clientOptions(addrs []string, fence client.Fencer) client.Options {
 	}
 }
 
+const sweptShards = "shards that were fenced together"
+
+// sqlFence is embedded under another name than its method Fence.
+type sqlFence = sqlfence.Fence
+
+type countingFence struct {
+	*sqlFence
+	run *run
+}
+
+func (f countingFence) FenceMany(ctx context.Context, cluster string, tokens map[uint32]uint64) ([]uint32, error) {
+	raised, err := f.sqlFence.FenceMany(ctx, cluster, tokens)
+	if len(raised) > 1 {
+		f.run.figures.add(sweptShards, int64(len(raised)))
+	}
+	return raised, err
+}
+
 // startApps installs the fence, and makes two instances: the writes of one must reach the readers of the other.
 func (r *run) startApps() {
 	for _, options := range [][]cache.Option{nil, {cache.Near()}} {
-		c, err := client.New(clientOptions(r.listen[:], r.fence))
+		c, err := client.New(clientOptions(r.listen[:], countingFence{r.fence, r}))
 		r.must(err)
 		r.Cleanup(func() { _ = c.Close() }) // the nodes are killed next
 		if r.clusterID == "" {

@@ -13,6 +13,11 @@ func killOne(r *run, rng *rand.Rand) bool {
 	return r.restart(syscall.SIGKILL, outage(rng), rng.IntN(nodeCount))
 }
 
+// killAndRestart leaves the old session for the new process to end.
+func killAndRestart(r *run, rng *rand.Rand) bool {
+	return r.restart(syscall.SIGKILL, 0, rng.IntN(nodeCount))
+}
+
 func killAll(r *run, rng *rand.Rand) bool {
 	return r.restart(syscall.SIGKILL, 0, rng.Perm(nodeCount)...)
 }

@@ -55,7 +55,7 @@ type workload struct {
 func workloadsOf(o options) []workload {
 	const ms = time.Millisecond
 	list := []workload{
-		{"typed reader", 4, 10 * ms, typedReader, []string{"reads by: the typed client"}},
+		{"typed reader", 4, 10 * ms, typedReader, []string{"reads by: the typed client", sweptShards}},
 		{"page reader", 2, 10 * ms, pageReader, []string{"reads by: " + valueWithParts}},
 		{"raw reader", 2, 10 * ms, rawReader, []string{"reads by: lg", "reads by: get"}},
 		{"reader of large rows", 1, 50 * ms, largeReader, nil},
@@ -109,6 +109,7 @@ func lanesOf(r *run) []lane {
 	// Only this lane may start and stop nodes.
 	nodes := lane{name: "nodes", calm: 4 * time.Second, progress: []string{stormWaves}, keepsTruce: true, faults: []fault{
 		{"kill of one node", killOne},
+		{"kill and quick restart", killAndRestart},
 		{"kill of all nodes", killAll},
 		{"hung uploads", hangUploads},
 		{"pause of a node", pauseOne},

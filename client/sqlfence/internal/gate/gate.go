@@ -57,9 +57,10 @@ type Gate struct {
 
 	mu       sync.Mutex
 	used     int
-	levels   []*level  // by depth
-	progress time.Time // when a transaction ended last
-	lent     time.Time // see shortStall
+	levels   []*level      // by depth
+	progress time.Time     // when a transaction ended last
+	lent     time.Time     // see shortStall
+	fences   chan struct{} // has a token for each running fence
 }
 
 type level struct {

@@ -72,9 +72,15 @@ func fenceShards(ctx context.Context, o *cli.Options, src *database.Source, clus
 	if len(tokens) > workers {
 		rows = src.Tokens(ctx, cluster)
 	}
+	swept := sweep(ctx, src, cluster, tokens)
 	var mu sync.Mutex // guards ids, done and failed
 	var failed []error
-	ids := slices.Sorted(maps.Keys(tokens))
+	ids := slices.Sorted(maps.Keys(swept)) // their reports must not wait behind the fences of stuck writers
+	for _, id := range slices.Sorted(maps.Keys(tokens)) {
+		if !swept[id] {
+			ids = append(ids, id)
+		}
+	}
 	next := func() (id shard.ID, ok bool) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -88,7 +94,7 @@ func fenceShards(ctx context.Context, o *cli.Options, src *database.Source, clus
 	for range workers {
 		working.Go(func() {
 			for id, ok := next(); ok; id, ok = next() {
-				token, err := fenceShard(ctx, o, src, cluster, id, tokens[id], rows)
+				token, err := fenceShard(ctx, o, src, cluster, id, tokens[id], swept[id], rows)
 				mu.Lock()
 				if err != nil {
 					failed = append(failed, err)
@@ -102,6 +108,22 @@ func fenceShards(ctx context.Context, o *cli.Options, src *database.Source, clus
 	working.Wait()
 	slices.SortFunc(done, func(a, b fenced) int { return cmp.Compare(a.shard, b.shard) })
 	return done, errors.Join(failed[:min(len(failed), maxFailures)]...)
+}
+
+// sweep raises the rows without a writer in one transaction, if the database can do that. It returns their shards.
+func sweep(ctx context.Context, src *database.Source, cluster string, tokens map[shard.ID]api.Token) map[shard.ID]bool {
+	ctx, cancel := context.WithTimeout(ctx, shardTimeout)
+	defer cancel()
+	wanted := make(map[uint32]uint64, len(tokens))
+	for id, token := range tokens {
+		wanted[uint32(id)] = uint64(token)
+	}
+	raised, _ := src.Fence.FenceMany(ctx, cluster, wanted) // the single fences explain an error
+	swept := make(map[shard.ID]bool, len(raised))
+	for _, id := range raised {
+		swept[shard.ID(id)] = true
+	}
+	return swept
 }
 
 // shardTimeout bounds the work on one shard, because a connection to a lost database may hang.
@@ -134,17 +156,19 @@ func fenceTokens(d *api.Doubts, keys [][]byte) map[shard.ID]api.Token {
 	return tokens
 }
 
-// fenceShard raises the row in the database. After the commit it reports the fence to the owner. rows may hold the tokens that
+// fenceShard raises the row in the database, unless it was swept. After the commit it reports the fence to the owner. rows may hold the tokens that
 // were read earlier. A row that was lower than token then need not be read again.
 //
 // The row may already be higher. Another recoverer may have raised it, which does not matter. Or an earlier cluster with the
 // same id has left it. Then fenceShard reports the row's own token, so that the owner raises its epoch above it, or rejects a token that
 // is impossibly high.
-func fenceShard(ctx context.Context, o *cli.Options, src *database.Source, cluster string, id shard.ID, token api.Token, rows map[shard.ID]uint64) (api.Token, error) {
+func fenceShard(ctx context.Context, o *cli.Options, src *database.Source, cluster string, id shard.ID, token api.Token, swept bool, rows map[shard.ID]uint64) (api.Token, error) {
 	ctx, cancel := context.WithTimeout(ctx, shardTimeout)
 	defer cancel()
-	if err := src.Raise(ctx, cluster, id, uint64(token)); err != nil {
-		return 0, err
+	if !swept {
+		if err := src.Raise(ctx, cluster, id, uint64(token)); err != nil {
+			return 0, err
+		}
 	}
 	if before, ok := rows[id]; !ok || before > uint64(token) {
 		row, err := src.Token(ctx, cluster, id)
