@@ -105,6 +105,10 @@ func (a *agent) run(drain, stop <-chan struct{}) {
 		}
 		timer.Reset(a.wake())
 	}
+	if a.session != 0 { // it was granted during the last wake. Nothing may be served once the directory is unlocked
+		a.holder.Stop()
+		a.endSession()
+	}
 }
 
 // wake does what is due and returns when to look again.
