@@ -68,11 +68,11 @@ type Conn struct {
 	}
 	timer *time.Timer // runs checkTimes
 
-	hasReplied atomic.Bool  // whether any reply has arrived
-	crowdLimit atomic.Int32 // the load up to which the pool prefers this connection; see noteCrowd
-	leastTrip  atomic.Int64 // a time.Duration
-	bulkyUntil atomic.Int64 // since origin
-	pollsUntil atomic.Int64 // the same
+	replies    atomic.Uint64 // how many have arrived
+	crowdLimit atomic.Int32  // the load up to which the pool prefers this connection; see noteCrowd
+	leastTrip  atomic.Int64  // a time.Duration
+	bulkyUntil atomic.Int64  // since origin
+	pollsUntil atomic.Int64  // the same
 
 	maxItem       atomic.Int64  // see Factory.MaxItem; 0 until it is known
 	askingMaxItem chan struct{} // holds a token meanwhile

@@ -211,7 +211,7 @@ func (pl *place) open(p *Pool, patient bool) (*Conn, <-chan struct{}, error) {
 	}
 	if old := pl.conn.Swap(nil); old != nil {
 		pl.mu.err = old.cause()
-		if old.hasReplied.Load() {
+		if old.replies.Load() > 0 {
 			pl.mu.fails = 0
 		} else { // it ended without a single reply: do not dial again at once
 			pl.backOffLocked(pl.mu.err)

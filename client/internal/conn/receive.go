@@ -94,7 +94,7 @@ func (c *Conn) match(arrived []arrival) (n int, err error) {
 	}
 	if err == nil {
 		n = len(arrived)
-		c.hasReplied.Store(true)
+		c.replies.Add(uint64(n))
 	}
 	c.finishLocked(replies)
 	c.receiver.ended += ended

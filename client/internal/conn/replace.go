@@ -18,6 +18,16 @@ func (p *Pool) SilentFor() (longest time.Duration) {
 	return longest
 }
 
+// Replies returns how many replies the live connections have had.
+func (p *Pool) Replies() (sum uint64) {
+	for i := range p.places {
+		if c := p.places[i].live(); c != nil {
+			sum += c.replies.Load()
+		}
+	}
+	return sum
+}
+
 // Replace makes later requests use new connections. The present ones may be healthy, so their requests still get their replies.
 func (p *Pool) Replace() {
 	for i := range p.places {

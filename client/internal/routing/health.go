@@ -29,7 +29,7 @@ type health struct {
 	probed  atomic.Bool               // a probe is under way
 	lost    atomic.Pointer[time.Time] // since when no node serves its shards; see noteLoss
 
-	watched, heardLately, mute atomic.Bool // see skipsMuteOwner
+	watched, mute atomic.Bool // see skipsMuteOwner
 }
 
 const (
@@ -59,8 +59,7 @@ func (h *health) trouble() int32 { return max(h.state.Load()-stateReplying, 0) }
 
 // heard is called for each reply.
 func (rt *Router) heard(n *node) {
-	if !n.health.heardLately.Load() {
-		n.health.heardLately.Store(true)
+	if n.health.mute.Load() {
 		n.health.mute.Store(false)
 	}
 	if n.health.is(stateReplying) && rt.lost.Load() == nil {

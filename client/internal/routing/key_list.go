@@ -80,7 +80,7 @@ func (s *lists) add(t *table, key string) bool {
 	if n == nil {
 		return false
 	}
-	l := s.of(n, t.owners != nil)
+	l := s.of(n, t.owners != nil, key)
 	if l.on == nil {
 		return false
 	}
@@ -102,7 +102,7 @@ func (s *lists) add(t *table, key string) bool {
 }
 
 // of returns the open list for a node. It uses only nodes that reply.
-func (s *lists) of(n *node, direct bool) *list {
+func (s *lists) of(n *node, direct bool, key string) *list {
 	for _, l := range s.open {
 		if l.route.node == n {
 			return l
@@ -111,7 +111,8 @@ func (s *lists) of(n *node, direct bool) *list {
 	l := &list{route: route{node: n, direct: direct, batched: direct, until: s.until}}
 	s.open = append(s.open, l)
 	rt := s.router
-	if n.health.is(stateReplying) && !n.health.mute.Load() && !rt.isSlow(n) {
+	skips := direct && !rt.config.RequireCache && rt.skipsMuteOwner(n, []byte(key))
+	if n.health.is(stateReplying) && !skips {
 		on, err := rt.connectTo(s.ctx, ReadLane, &l.route, false)
 		if err == nil && rt.config.Admit(s.ctx, on, s.req) == nil && !s.req.Peek {
 			l.on = on

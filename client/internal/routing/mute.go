@@ -23,14 +23,12 @@ func (rt *Router) skipsMuteOwner(owner *node, key []byte) bool {
 		return false
 	}
 	h := &owner.health
-	if !h.watched.Load() && h.replied.Load() && rt.isSlow(owner) && !h.watched.Swap(true) {
+	if !h.watched.Load() && h.replied.Load() && owner.owesFor() > rt.config.RequestTimeout/20 && !h.watched.Swap(true) {
 		key := bytes.Clone(key)
 		rt.nodes.start(func() { rt.watch(owner, key) })
 	}
 	return h.mute.Load()
 }
-
-func (rt *Router) isSlow(n *node) bool { return n.owesFor() > rt.config.RequestTimeout/20 }
 
 // owesFor returns how long a read has been waiting for any reply on its connection.
 func (n *node) owesFor() time.Duration {
@@ -40,14 +38,17 @@ func (n *node) owesFor() time.Duration {
 	return n.shared.SilentFor()
 }
 
+// replies changes with each reply, also to a caller that has left.
+func (n *node) replies() uint64 { return n.shared.Replies() + n.writes.Replies() + n.stores.Replies() }
+
 // watch finds out whether an owner is mute, and ends that when one of its keys is served in any way.
 func (rt *Router) watch(owner *node, key []byte) {
 	h := &owner.health
 	defer h.watched.Store(false)
 	ctx := owner.shared.Context()
 	limit := rt.config.RequestTimeout * 3 / 20
-	h.heardLately.Store(false)
-	isSilent := func() bool { return !h.heardLately.Load() && owner.owesFor() > limit }
+	before := owner.replies()
+	isSilent := func() bool { return owner.replies() == before && owner.owesFor() > limit }
 	if !nap.Outwait(ctx.Done(), limit) || !isSilent() {
 		return
 	}
