@@ -95,7 +95,7 @@ type dialect interface {
 	// inTx runs fn in a transaction after it has checked the fence rows. Its error is marked by
 	// client.RolledBack if the rollback is certain.
 	inTx(ctx context.Context, in client.Intents, fn func(Conn) error) error
-	fence(ctx context.Context, cluster string, shard uint32, token int64) error
+	fence(ctx context.Context, cluster string, shard uint32, token int64, wait time.Duration) error
 	// retire raises all rows of a cluster to the highest token, after its writers have ended.
 	retire(ctx context.Context, cluster string) error
 	// read runs fn in a transaction on the primary that has one new snapshot.
@@ -262,7 +262,9 @@ func (f *Fence) Fence(ctx context.Context, cluster string, shard uint32, token u
 	if err := rules.Token(token); err != nil {
 		return err
 	}
-	err := f.gate.Fence(ctx, func() error { return f.d.fence(ctx, cluster, shard, int64(token)) })
+	err := f.gate.Fence(ctx, f.o.LockTimeout, func(wait time.Duration) error {
+		return f.d.fence(ctx, cluster, shard, int64(token), wait)
+	})
 	f.d.dropStandbys(ctx, err)
 	return rules.Fenced(shard, token, err)
 }

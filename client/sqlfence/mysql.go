@@ -278,12 +278,12 @@ func (m *mysql) check(ctx context.Context, tx ExecQuerier, in client.Intents, lo
 	return rules.Check(in, rows, func() []string { return clusters(tx.QueryContext(ctx, myOthers)) })
 }
 
-func (m *mysql) fence(ctx context.Context, cluster string, shard uint32, token int64) error {
+func (m *mysql) fence(ctx context.Context, cluster string, shard uint32, token int64, wait time.Duration) error {
 	// If the client stops waiting, the server may not notice, and the waiting UPDATE would hold up writers.
 	// The server's own limit is in whole seconds.
-	ctx, cancel := context.WithTimeout(ctx, m.o.LockTimeout+durableWithin)
+	ctx, cancel := context.WithTimeout(ctx, wait+durableWithin)
 	defer cancel()
-	others, err := m.raise(ctx, fmt.Sprintf("%s AND shard = %d", myText(cluster), shard), token, m.o.LockTimeout)
+	others, err := m.raise(ctx, fmt.Sprintf("%s AND shard = %d", myText(cluster), shard), token, wait)
 	if err == errNoRows {
 		return rules.NoRow(cluster, shard, others)
 	}

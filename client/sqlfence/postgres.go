@@ -146,8 +146,8 @@ func (p *postgres) openAfterError(ctx context.Context, tx ExecQuerier) error {
 
 func (p *postgres) mark(err error) error { return pgsql.WriteError(client.RolledBack(err)) }
 
-func (p *postgres) fence(ctx context.Context, cluster string, shard uint32, token int64) error {
-	return p.change(ctx, func(s pgSession) error { return p.schema.Raise(ctx, s, cluster, shard, token, p.o.LockTimeout) })
+func (p *postgres) fence(ctx context.Context, cluster string, shard uint32, token int64, wait time.Duration) error {
+	return p.change(ctx, func(s pgSession) error { return p.schema.Raise(ctx, s, cluster, shard, token, wait) })
 }
 
 func (p *postgres) sweep() pgsql.Sweep {

@@ -167,8 +167,8 @@ func (s *sqlite) installed(ctx context.Context, cluster string, shards uint32) e
 	return usable(ctx, s.db, cluster, shards, rows, liteOthers)
 }
 
-func (s *sqlite) fence(ctx context.Context, cluster string, shard uint32, token int64) error {
-	ctx, cancel := context.WithTimeout(ctx, s.o.LockTimeout)
+func (s *sqlite) fence(ctx context.Context, cluster string, shard uint32, token int64, wait time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	others, err := s.raise(ctx, cluster, int64(shard), int64(shard), token)
 	if err == errNoRows {

@@ -78,19 +78,24 @@ func TestSchedule_U18_APausedSweepHoldsNoLock(t *testing.T) {
 	}
 }
 
-func TestWaitingFencesLeaveHalfOfThePool(t *testing.T) {
+func TestWaitingFencesHoldUpNeitherLoadsNorOtherShards(t *testing.T) {
 	onPostgres(t, func(t *testing.T, s *source) {
 		s.installed(t).db.SetMaxOpenConns(6)
 		fence := s.fence(sqlfence.Options{LockTimeout: time.Hour})
 		writer, err := s.db.BeginTx(ctx(t), nil)
 		require.NoError(t, err)
-		require.NoError(t, exec(t, writer, "SELECT FROM leasecache_fence FOR SHARE"))
+		require.NoError(t, exec(t, writer, "SELECT FROM leasecache_fence WHERE shard < 8 FOR SHARE"))
 		var fences sync.WaitGroup
-		for id := range uint32(shards) {
+		for id := range uint32(8) {
 			fences.Go(func() { assert.NoError(t, fence.Fence(ctx(t), cluster, id, 1)) })
 		}
 		awaitNumber(t, s.db, "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND datname = current_database()", 3)
 		require.Zero(t, s.value(t))
+		require.Eventually(t, func() bool {
+			brief, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			return fence.Fence(brief, cluster, 8, 1) == nil
+		}, 20*time.Second, time.Millisecond, "a shard without a writer")
 		require.NoError(t, writer.Rollback())
 		fences.Wait()
 	})

@@ -73,6 +73,7 @@ type job struct {
 	first    Need
 	tokens   map[uint32]uint64
 	keys     map[uint32]string // for the reports
+	length   time.Duration     // the longest of its needs
 	hasBegun bool
 
 	done   chan struct{}
@@ -138,6 +139,7 @@ func (r *Raiser) join(ctx context.Context, to target, need Need, work func(conte
 	id := r.shardOf(need.Cluster, need.Key)
 	j.tokens[id] = max(j.tokens[id], need.Token)
 	j.keys[id] = need.Key
+	j.length = max(j.length, need.Length)
 	return j
 }
 

@@ -26,7 +26,7 @@ func (r *Raiser) fenceSingly(ctx context.Context, j *job) {
 	defer time.AfterFunc(stuckAfter, leave).Stop()
 
 	r.begin(j)
-	ctx, cancel := context.WithTimeout(ctx, j.first.Length)
+	ctx, cancel := context.WithTimeout(ctx, j.length)
 	defer cancel()
 	id := r.shardOf(j.first.Cluster, j.first.Key)
 	j.err = r.config.One(ctx, j.first.Cluster.ID, id, j.tokens[id])

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
@@ -13,15 +14,15 @@ import (
 
 // sweep ignores an error, because the single fences that follow find its cause.
 func (r *Raiser) sweep(ctx context.Context, j *job) {
-	ctx, cancel := context.WithTimeout(ctx, j.first.Length)
-	defer cancel()
 	cluster := j.first.Cluster
 	if _, err := r.config.Many(ctx, cluster.ID, nil); errors.Is(err, errors.ErrUnsupported) {
 		r.onlySingly.Store(true)
 		return
 	}
-	neighbours := r.lookAround(ctx, j.first)
+	neighbours := r.lookAround(j.first)
 	r.begin(j)
+	ctx, cancel := context.WithTimeout(ctx, j.length)
+	defer cancel()
 	for _, n := range neighbours {
 		if n.inDoubt && j.tokens[n.shard] == 0 {
 			j.tokens[n.shard] = n.epoch.Base() // a higher token would also reject the writers of the new owner
@@ -47,11 +48,15 @@ type neighbour struct {
 }
 
 // lookAround finds the doubts of the neighbours, once in each of their epochs.
-func (r *Raiser) lookAround(ctx context.Context, need Need) (found []neighbour) {
+func (r *Raiser) lookAround(need Need) (found []neighbour) {
 	own := r.shardOf(need.Cluster, need.Key)
 	if r.wasSwept(target{need.Cluster, own}, shard.EpochOf(need.Token)) {
 		return nil
 	}
+	// The readers of all nodes wait meanwhile. A deadline in the context would make the router blame this node.
+	ctx, cancel := context.WithCancel(r.config.Router.Context())
+	defer cancel()
+	defer time.AfterFunc(r.config.RequestTimeout/4, cancel).Stop()
 	m := r.config.Router.MapAt(ctx, need.On)
 	if m == nil {
 		return nil
@@ -68,7 +73,7 @@ func (r *Raiser) lookAround(ctx context.Context, need Need) (found []neighbour) 
 			peeks = append(peeks, routing.Item{Request: &protocol.Request{Verb: protocol.VerbLG, Key: []byte(key), Peek: true}})
 		}
 	}
-	r.config.Router.DoAll(r.config.Router.Context(), routing.ReadLane, peeks, r.config.RequestTimeout, nil)
+	r.config.Router.DoAll(ctx, routing.ReadLane, peeks, r.config.RequestTimeout, nil)
 	for i, n := range asked {
 		reply := &peeks[i].Reply
 		if peeks[i].Err == nil && !reply.Code.Failed() {

@@ -271,8 +271,9 @@ func (f *Fence) Fence(ctx context.Context, cluster string, shard uint32, token u
 	if err := rules.Token(token); err != nil {
 		return err
 	}
-	raise := func(s session) error { return f.schema.Raise(ctx, s, cluster, shard, int64(token), f.o.LockTimeout) }
-	err := f.gate.Fence(ctx, func() error { return f.change(ctx, raise) })
+	err := f.gate.Fence(ctx, f.o.LockTimeout, func(wait time.Duration) error {
+		return f.change(ctx, func(s session) error { return f.schema.Raise(ctx, s, cluster, shard, int64(token), wait) })
+	})
 	return rules.Fenced(shard, token, f.dropStandbys(ctx, err))
 }
 

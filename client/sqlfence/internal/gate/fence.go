@@ -1,20 +1,41 @@
 package gate
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
-// Fence runs a transaction that raises a fence. It does not queue behind loads and writes, which may need that fence. But it may wait
-// long for a writer, so fences get only half of the pool.
-func (g *Gate) Fence(ctx context.Context, tx func() error) error {
+// briefWait is how long a fence waits for writers on the extra place.
+const briefWait = 100 * time.Millisecond
+
+// Fence runs a transaction that raises a fence, and that waits for writers as long as its argument says. It does not queue behind
+// loads and writes, which may need that fence. But writers may be stuck, so fences get only half of the pool. One more fence may try
+// briefly meanwhile, so that stuck writers hold up only their own shards.
+func (g *Gate) Fence(ctx context.Context, wait time.Duration, tx func(wait time.Duration) error) error {
 	places := g.fencePlaces()
 	if places == nil {
-		return tx()
+		return tx(wait)
+	}
+	run := func(place chan struct{}, wait time.Duration) error {
+		defer func() { <-place }()
+		return tx(wait)
 	}
 	select {
 	case places <- struct{}{}:
-		defer func() { <-places }()
-		return tx()
-	case <-ctx.Done():
-		return ctx.Err()
+		return run(places, wait)
+	default:
+	}
+	for extra := g.extraFence; ; extra = nil {
+		select {
+		case places <- struct{}{}:
+			return run(places, wait)
+		case extra <- struct{}{}:
+			if run(extra, min(wait, briefWait)) == nil {
+				return nil
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 

@@ -53,7 +53,8 @@ const (
 
 // Gate is the gate of one pool.
 type Gate struct {
-	size func() int // 0 means no limit
+	size       func() int    // 0 means no limit
+	extraFence chan struct{} // see Fence
 
 	mu       sync.Mutex
 	used     int
@@ -85,7 +86,7 @@ type place struct {
 }
 
 // New returns the gate of a pool whose limit may change.
-func New(size func() int) *Gate { return &Gate{size: size} }
+func New(size func() int) *Gate { return &Gate{size: size, extraFence: make(chan struct{}, 1)} }
 
 // Read runs a loader's transaction, which calls begun when it has its connection. If it is repeatable, it may run more than once.
 func (g *Gate) Read(ctx context.Context, repeatable bool, tx func(ctx context.Context, begun func()) error) error {
