@@ -82,6 +82,8 @@ func typedOperations(b *testing.B, s *site) []operation {
 	plain := cache.New(c, "title", load)
 	near := get(cache.New(s.newClient(b, fence), "title", load, cache.Near()))
 	fenced := cache.New(c, "fenced", sqlfence.Load(fence, query))
+	byQuery := sqlfence.Query[int](fence, titleByID, sqlfence.RowTo[string])
+	queried := cache.New(c, "queried", func(ctx context.Context, id int) (string, error) { return byQuery(ctx, id%500) })
 	invalidate := func(id int) error { return plain.Invalidate(ctx, id) }
 	getTen := func(id int) error {
 		var ids []int
@@ -101,6 +103,7 @@ func typedOperations(b *testing.B, s *site) []operation {
 		{"Get: a hit", []step{get(plain)}, get(plain)},
 		{"Get: a hit on a copy", []step{near, near, near}, near},
 		{"Get: a miss, with its query", nil, get(plain)},
+		{"Get: a miss through sqlfence.Query", nil, get(queried)},
 		{"Get: a miss through sqlfence.Load", nil, get(fenced)},
 		{"GetMany: ten hits", []step{getTen}, getTen},
 		{"GetMany: ten such misses, without a batch loader", nil, getTen},
