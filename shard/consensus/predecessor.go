@@ -14,17 +14,17 @@ import (
 
 // A process that can prove that its predecessor serves no more ends that session at once.
 //
-// Each process writes its life into the file LOCK, with the identity of that file. It holds the lock for as long as it serves, and
-// meanwhile no other file has that identity. So a process that locks a file with the same identity knows that this life is over.
-// The lock alone proves nothing:
+// Each process writes its life into the file LOCK, with the identity of that file. It holds the lock for as long as it
+// serves, and meanwhile no other file has that identity. So a process that locks a file with the same identity knows that
+// this life is over. The lock alone proves nothing:
 //
 //	1 P serves. 2 Q locks a copy of the directory. 3 Q ends the session of P, and both serve.
 
 // rememberedLives is for processes that crash before they have ended the former session.
 const rememberedLives = 8
 
-// signLock records a life before it registers, and returns the lives that have certainly ended. It ignores errors, because a lost line
-// costs only the usual wait.
+// signLock records a life before it registers, and returns the lives that have certainly ended. It ignores errors, because
+// a lost line costs only the usual wait.
 func signLock(lock *filelock.File, life uint64) (ended []uint64) {
 	const format = "%d %s .\n" // the full stop shows that the line is whole
 	here := lock.Identity()

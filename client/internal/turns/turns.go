@@ -5,11 +5,12 @@
 //
 // # A key is no row
 //
-// The writers of many rows may all name the key of their list, and must not wait for each other. They look just like the buyers of
-// one product who each name their cart. Three rules tell the two apart:
+// The writers of many rows may all name the key of their list, and must not wait for each other. They look just like the
+// buyers of one product who each name their cart. Three rules tell the two apart:
 //
 //   - A key gains places while more writers do not make its commits slower; see window.
-//   - Holders that name the same keys count as one for a caller with other keys. So the writers of one locked row do not fill the list's places.
+//   - Holders that name the same keys count as one for a caller with other keys. So the writers of one locked row do not
+//     fill the list's places.
 //   - If nothing commits for some time, one caller with a key of its own is let in. If it commits quickly, the key gains a place.
 //
 // # No deadlock
@@ -18,10 +19,11 @@
 //
 //	1: A has the last place of k, and waits for one of j. 2: B has the last place of j, and waits for one of k.
 //
-// Two busy keys may never have room at the same moment. So a caller that has had to pass up a place may later take one beyond the limit.
+// Two busy keys may never have room at the same moment. So a caller that has had to pass up a place may later take one
+// beyond the limit.
 //
-// A place ends after a time, because its holder may wait for a caller in the queue in a way that nobody can see. The queue is then
-// slow, but it moves:
+// A place ends after a time, because its holder may wait for a caller in the queue in a way that nobody can see. The queue
+// is then slow, but it moves:
 //
 //	1: A has the last place of k. 2: its write function updates k, with a context that is not derived from its own.
 package turns
@@ -208,7 +210,8 @@ func (t *Turn) NoteProgress() {
 	}
 }
 
-// NoteCommit says that the caller has committed. Its keys gain or lose places by the time that it took. It does nothing for a nil Turn.
+// NoteCommit says that the caller has committed. Its keys gain or lose places by the time that it took. It does nothing for
+// a nil Turn.
 func (t *Turn) NoteCommit() {
 	if t == nil {
 		return

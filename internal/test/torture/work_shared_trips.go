@@ -89,7 +89,8 @@ func (r *run) migratedCaches() []*cache.Cache[int64, []byte] {
 }
 
 func (r *run) writeMigrated(row *row) {
-	written, err := scanVersions(r.db.QueryContext(r.ctx, "UPDATE migrated SET version = version + 1 WHERE id = $1 RETURNING id, version", row.id))
+	const update = "UPDATE migrated SET version = version + 1 WHERE id = $1 RETURNING id, version"
+	written, err := scanVersions(r.db.QueryContext(r.ctx, update, row.id))
 	if err == nil {
 		r.committed(written, sharedTrips)
 	}
@@ -112,7 +113,8 @@ func (r *run) beginRewrite() (commit func()) {
 	if err != nil {
 		return func() {}
 	}
-	_, _ = tx.ExecContext(r.ctx, "ALTER TABLE migrated ALTER version TYPE bigint USING version + 0") // after an error, the commit fails
+	// After an error, the commit fails.
+	_, _ = tx.ExecContext(r.ctx, "ALTER TABLE migrated ALTER version TYPE bigint USING version + 0")
 	return func() {
 		if tx.Commit() == nil {
 			r.figures.add(tableRewrites, 1)

@@ -39,16 +39,20 @@ const (
 	// anyEnded is false if no writer has ended since the snapshot. age counts the ids that were given out since, unless this
 	// transaction has one. A standby's snapshot does not list the writers that were running.
 	anyEnded = `(SELECT txid_current_if_assigned() IS NOT NULL OR pg_is_in_recovery() AND txid_snapshot_xmin(s) < next OR EXISTS (
-			SELECT FROM (SELECT txid_snapshot_xip(s) UNION ALL SELECT generate_series(next, next + age((next % 4294967296)::text::xid) - 1)) AS w (id)
+			SELECT FROM (SELECT txid_snapshot_xip(s)
+				UNION ALL SELECT generate_series(next, next + age((next % 4294967296)::text::xid) - 1)) AS w (id)
 			WHERE txid_status(id) IS DISTINCT FROM 'in progress')
 		FROM txid_current_snapshot() AS s, txid_snapshot_xmax(s) AS next)`
 
 	anyChanged = `(EXISTS (SELECT FROM pg_class c WHERE c.oid >= 16384 AND c.relpersistence <> 't' AND ` + relationChanged + `)
-		OR EXISTS (SELECT FROM (SELECT xmax, ctid FROM pg_attribute WHERE attrelid >= 16384 AND attnum > 0 ORDER BY attrelid) a WHERE ` + columnChanged + `)
-		OR EXISTS (SELECT FROM pg_rewrite r WHERE ` + viewChanged + `) OR EXISTS (SELECT FROM pg_namespace n WHERE ` + schemaChanged + `))`
+		OR EXISTS (SELECT FROM (SELECT xmax, ctid FROM pg_attribute WHERE attrelid >= 16384 AND attnum > 0 ORDER BY attrelid) a
+			WHERE ` + columnChanged + `)
+		OR EXISTS (SELECT FROM pg_rewrite r WHERE ` + viewChanged + `)
+		OR EXISTS (SELECT FROM pg_namespace n WHERE ` + schemaChanged + `))`
 
 	// lockedChanged also counts a relation that the snapshot lacks. Its subqueries are scalar, so that they always use the indexes.
-	lockedChanged = `EXISTS (SELECT FROM (SELECT relation FROM pg_locks WHERE pid = pg_backend_pid() AND relation >= 16384 OFFSET 0) AS l WHERE (
+	lockedChanged = `EXISTS (SELECT
+		FROM (SELECT relation FROM pg_locks WHERE pid = pg_backend_pid() AND relation >= 16384 OFFSET 0) AS l WHERE (
 		SELECT ` + relationChanged + `
 			OR (SELECT ` + schemaChanged + ` FROM pg_namespace n WHERE n.oid = c.relnamespace)
 			OR (SELECT count(*) > 0 FROM pg_attribute a WHERE a.attrelid = relation AND ` + columnChanged + `)

@@ -69,8 +69,9 @@ func (Postgres) primary(ctx context.Context, c Conn) (position, error) {
 	return p, nil
 }
 
-// flush commits a transaction. PostgreSQL sends only flushed records, and flushes none for a transaction that is open, or that has
-// pruned a page and rolled back. A commit waits for the disk only if it has logged something, such as the lock of a row.
+// flush commits a transaction. PostgreSQL sends only flushed records, and flushes none for a transaction that is open, or
+// that has pruned a page and rolled back. A commit waits for the disk only if it has logged something, such as the lock of
+// a row.
 func (p Postgres) flush(ctx context.Context, c Conn) error {
 	const commit = `SELECT txid_current()`
 	lock := `SELECT FROM ` + p.Schema.Table() + ` WHERE cluster = '` + rules.Database + `' FOR KEY SHARE SKIP LOCKED`
@@ -81,8 +82,8 @@ func (p Postgres) flush(ctx context.Context, c Conn) error {
 	return err
 }
 
-// withoutPageHeader moves a position in the header of a page to its start. The next record begins after the header, but a standby reports
-// the end of the last one. No whole record fits before that offset.
+// withoutPageHeader moves a position in the header of a page to its start. The next record begins after the header, but a
+// standby reports the end of the last one. No whole record fits before that offset.
 func withoutPageHeader(lsn, pageSize uint64) uint64 {
 	const longestHeader = 40
 	if pageSize > 0 && lsn%pageSize <= longestHeader {
@@ -142,7 +143,10 @@ func pgExplain(err error) error {
 		if pgsql.SerializableOnStandby(err) {
 			return &warning.Cured{Err: err, Cure: "default_transaction_isolation is serializable; lower it in the replica's DSN"}
 		}
-		return &warning.Cured{Err: err, Cure: "this service, like Amazon Aurora, does not show how its readers follow the log; remove UseReplicas"}
+		return &warning.Cured{
+			Err:  err,
+			Cure: "this service, like Amazon Aurora, does not show how its readers follow the log; remove UseReplicas",
+		}
 	}
 	return pgsql.ExplainPool(err)
 }
