@@ -13,10 +13,12 @@ import (
 	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/local"
+	"github.com/leasecache/leasecache/client/internal/plain"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/turns"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/loglimit"
+	"github.com/leasecache/leasecache/protocol"
 )
 
 // Client sends requests to a Leasecache server, or to all nodes of a cluster, over a
@@ -59,7 +61,6 @@ type Client struct {
 	raiser    *fencing.Raiser      // the fences that readers need
 	pending   pendingInvalidations // keys that were written without the cache, or not invalidated
 	writers   turns.Queues         // the updates of each key
-	clear     clearShards          // for plain values
 	installed installation         // whether the fence is installed
 	ownership ownership            // whether the cluster caches this client's database
 
@@ -77,6 +78,7 @@ type Client struct {
 
 	observers atomic.Pointer[observers] // nil if there are none
 	hookHandle
+	plain    plain.Transport
 	warnings *warning.Log
 	checker  *deps.Checker
 	policy   admission.Policy
@@ -101,6 +103,7 @@ func New(o Options) (*Client, error) {
 	c.writers.Places = writersPerKey
 	c.reads.c, c.hookHandle = c, hook.NewHandle(hooks{c})
 	c.router, c.lateLease = routing.New(c.routingConfig()), c.releaseLateLease
+	c.plain.Config = c.plainConfig()
 	c.raiser = c.newRaiser()
 	c.checker = deps.NewChecker(deps.Config{
 		Router: c.router, Addrs: o.Addrs, Namespace: o.Namespace, RequestTimeout: o.RequestTimeout,
@@ -129,6 +132,14 @@ func (c *Client) routingConfig() routing.Config {
 		Unanswered: transportOutcome, ReplyError: replyError, Admit: c.admit,
 		Regularly: c.checkDatabaseAgain, OwnersChanged: func() { c.gaveUp.Store(nil) },
 	}
+}
+
+// admit is routing.Config.Admit.
+func (c *Client) admit(ctx context.Context, on *conn.Conn, r *protocol.Request) error {
+	if r.Verb == protocol.VerbMS {
+		return c.plain.AdmitSize(ctx, on, len(r.Body))
+	}
+	return c.admitRead(ctx, on, r)
 }
 
 // limit returns how long one request with this context may take.

@@ -11,6 +11,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/client/internal/payback"
+	"github.com/leasecache/leasecache/client/internal/plain"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
@@ -42,6 +43,11 @@ func (h hooks) Policy() *admission.Policy { return &h.c.policy }
 func (h hooks) Payback() *payback.Ledger { return &h.c.stats.payback }
 
 func (h hooks) Memory() *local.Memory { return h.c.memory }
+
+func (h hooks) Plain(name string) plain.Sender {
+	h.c.hasStores.Store(true)
+	return h.c.plain.Sender(name)
+}
 
 func (h hooks) Namespace() string { return h.c.o.Namespace }
 

@@ -75,7 +75,6 @@ type counters struct {
 
 	refused [256]atomic.Uint64 // by Reason
 	kinds   kindTable
-	stores  storeTable
 	places  hook.Places
 	payback payback.Ledger
 }
@@ -121,7 +120,7 @@ func (c *Client) Stats() Stats {
 		Dials: routed.Dials, DialErrors: routed.DialErrors,
 		WithoutCache: n.withoutCache.Load(), LeftStale: n.leftStale.Load(),
 		Moved: routed.Moved, Maps: routed.Maps,
-		Refused: make(map[Reason]uint64), Warnings: c.warnings.Counts(), Kinds: kinds, Stores: n.stores.stats(),
+		Refused: make(map[Reason]uint64), Warnings: c.warnings.Counts(), Kinds: kinds, Stores: c.storeStats(),
 		Replicas: replicaStats(&n.places),
 	}
 	for r := range n.refused {

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/plain"
 	"github.com/leasecache/leasecache/client/internal/typed"
 )
 
@@ -18,10 +18,10 @@ var (
 	ErrExists = errors.New("leasecache: the value exists")
 
 	// ErrOutcomeUnknown means that a change was sent, and its reply was lost. It may have been made, or may still be.
-	ErrOutcomeUnknown = hook.ErrOutcomeUnknown
+	ErrOutcomeUnknown = plain.ErrOutcomeUnknown
 
 	// ErrTooLarge means that a value exceeds --max-item-size of its node. The stored value stays.
-	ErrTooLarge = hook.ErrTooLarge
+	ErrTooLarge = plain.ErrTooLarge
 
 	// ErrCodec means that a value cannot be encoded without a loss, or that the stored one cannot be decoded. The stored value
 	// stays. It is cache.ErrCodec.

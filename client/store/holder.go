@@ -9,7 +9,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/conn"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/plain"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -76,7 +76,7 @@ func (h *holder) addLock(ctx context.Context) error {
 			return h.confirm(ctx, sent)
 		case errors.Is(err, ErrExists):
 			return h.reclaim(ctx)
-		case !errors.Is(err, ErrOutcomeUnknown), time.Since(began) >= h.plain.RetryFor(), !pause.wait(ctx):
+		case !errors.Is(err, ErrOutcomeUnknown), time.Since(began) >= h.plain.RetryFor, !pause.wait(ctx):
 			return err
 		}
 	}
@@ -134,7 +134,7 @@ func (h *holder) renew(ctx context.Context) error {
 		sent := time.Now()
 		version, err := h.swap(ctx, h.key, h.lock)
 		switch {
-		case errors.Is(err, hook.ErrRemoved):
+		case errors.Is(err, plain.ErrRemoved):
 			return fmt.Errorf("%w: %w", ErrLockLost, err)
 		case err != nil:
 			return err

@@ -12,6 +12,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/plain"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/turns"
 	"github.com/leasecache/leasecache/client/internal/typed"
@@ -28,7 +29,7 @@ type space[K comparable] struct {
 
 // remote is the part of a space that does not depend on the type of ids.
 type remote struct {
-	plain   hook.Plain
+	plain   plain.Sender
 	seconds int64 // the time to live; 0 is none
 	// callers lets one caller of the client at a time compete for a key. The others would only cause conflicts.
 	callers *turns.Queues
@@ -184,7 +185,7 @@ func (r *remote) whileClosed(ctx context.Context, try func() (closed bool, _ err
 		switch {
 		case !closed || err != nil:
 			return err
-		case time.Since(began) >= r.plain.RetryFor():
+		case time.Since(began) >= r.plain.RetryFor:
 			return errClosed
 		case !pause.wait(ctx):
 			return fmt.Errorf("%w; then: %w", errClosed, ctx.Err())

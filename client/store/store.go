@@ -10,6 +10,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/plain"
 	"github.com/leasecache/leasecache/client/internal/typed"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -116,7 +117,7 @@ func (s *Store[K, V]) Change(ctx context.Context, id K, change func(value *V) er
 			return none, err
 		case stored:
 			return value, nil
-		case !hasDeadline && time.Since(began) >= s.space.plain.RetryFor():
+		case !hasDeadline && time.Since(began) >= s.space.plain.RetryFor:
 			return none, cmp.Or(attempts.refusal, errConflicts)
 		case !pause.wait(ctx):
 			return none, fmt.Errorf("%w; then: %w", cmp.Or(attempts.refusal, errConflicts), ctx.Err())
@@ -169,7 +170,7 @@ func (a *changeAttempts[K, V]) next(ctx context.Context) (value V, stored bool, 
 		version, err = s.space.add(ctx, a.key, it)
 	}
 	switch {
-	case errors.Is(err, hook.ErrRemoved):
+	case errors.Is(err, plain.ErrRemoved):
 		a.refusal = err
 	case err != nil && !errors.Is(err, ErrExists):
 		return value, false, err

@@ -9,6 +9,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/client/internal/payback"
+	"github.com/leasecache/leasecache/client/internal/plain"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
@@ -40,7 +41,7 @@ type Client interface {
 	// CountDirect counts a read of a kind that has not asked the cache. cause is a client.MissCause.
 	CountDirect(ctx context.Context, kind, cause string, began time.Time, err error)
 	// Plain returns the sender for a store with this name.
-	Plain(name string) Plain
+	Plain(name string) plain.Sender
 	// KeyResolver returns the client's resolver. It calls create if there is none yet.
 	KeyResolver(create func(Client) KeyResolver) KeyResolver
 }

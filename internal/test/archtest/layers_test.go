@@ -34,7 +34,7 @@ func TestClientHasLayers(t *testing.T) {
 	require.NoError(t, err)
 	order := []string{
 		"/internal/base", "/internal/admission", "/internal/conn", "/internal/claims", "/internal/routing", "/internal/deps",
-		"/internal/local", "/internal/hook",
+		"/internal/local", "/internal/plain", "/internal/hook",
 		"", "/sqlcache/internal/track", "/sqlcache/internal/barrier", "/sqlcache/internal/connector", "/cache",
 	}
 	for i, lower := range order {

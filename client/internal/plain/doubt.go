@@ -1,4 +1,4 @@
-package client
+package plain
 
 import (
 	"context"
@@ -7,10 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -56,89 +54,84 @@ func (s *clearShards) forget(shard uint32) {
 }
 
 var errStaysInDoubt = fmt.Errorf("%w: the key's shard is in doubt, and the client cannot raise the fence, which would remove the value later",
-	ErrUnavailable)
+	routing.ErrUnavailable)
 
-// storeOutsideDoubt is sendPlain for a request that stores.
-func (c *Client) storeOutsideDoubt(ctx context.Context, r *protocol.Request) (conn.Reply, error) {
-	key := string(r.Key)
-	info := (*ClusterInfo)(c.router.LastCluster())
+// storeOutsideDoubt is send for a request that stores.
+func (t *Transport) storeOutsideDoubt(ctx context.Context, r *protocol.Request) (conn.Reply, error) {
+	info := t.Router.LastCluster()
 	if info == nil {
-		found, err := c.Cluster(ctx)
+		found, err := t.Router.Cluster(ctx)
 		if err != nil {
 			return conn.Reply{}, err
 		}
 		info = &found
 	}
-	shard, changes := c.shard(info, key), c.router.Changes()
-	known, ok := c.clear.get(shard)
-	if !ok || known.changes != changes || c.router.Owner(r.Key).InTrouble {
-		if err := c.endShardDoubt(ctx, info, key); err != nil {
+	shard, changes := t.Namespace.Shard(r.Key, info.Shards), t.Router.Changes()
+	known, ok := t.clear.get(shard)
+	if !ok || known.changes != changes || t.Router.Owner(r.Key).InTrouble {
+		if err := t.endShardDoubt(ctx, info, r.Key); err != nil {
 			return conn.Reply{}, err
 		}
 		known = clearShard{changes: changes}
-		c.clear.set(shard, known)
+		t.clear.set(shard, known)
 	}
-	rep, err := c.sendPlain(ctx, r)
-	epoch := rep.Version >> 40
+	rep, err := t.send(ctx, r)
+	epoch := epochOf(rep.Version)
 	switch {
 	case err != nil:
-		c.clear.forget(shard)
+		t.clear.forget(shard)
 	case epoch == 0, epoch == known.epoch:
 	case known.epoch == 0:
-		c.clear.set(shard, clearShard{changes, epoch})
+		t.clear.set(shard, clearShard{changes, epoch})
 	default:
-		c.clear.forget(shard)
-		return c.confirmStored(ctx, r, rep)
+		t.clear.forget(shard)
+		return t.confirmStored(ctx, r, rep)
 	}
 	return rep, err
 }
 
 // confirmStored follows a store in an unexpected epoch. If the shard is in doubt, the fence will certainly remove that value, so
 // repeating the request does not apply it twice.
-func (c *Client) confirmStored(ctx context.Context, r *protocol.Request, stored conn.Reply) (conn.Reply, error) {
-	found, err := c.peekState(ctx, string(r.Key))
+func (t *Transport) confirmStored(ctx context.Context, r *protocol.Request, stored conn.Reply) (conn.Reply, error) {
+	found, err := t.peek(ctx, r.Key)
 	switch {
 	case err != nil:
-		return conn.Reply{}, fmt.Errorf("%w: %w", hook.ErrOutcomeUnknown, err)
-	case found.InDoubt:
-		return c.storeOutsideDoubt(ctx, r)
-	case found.Status == Empty:
-		return conn.Reply{}, fmt.Errorf("%w: the value was stored, but a fence may have removed it", hook.ErrOutcomeUnknown)
+		return conn.Reply{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
+	case inDoubt(&found):
+		return t.storeOutsideDoubt(ctx, r)
+	case found.Code == protocol.CodeEN:
+		return conn.Reply{}, fmt.Errorf("%w: the value was stored, but a fence may have removed it", ErrOutcomeUnknown)
 	}
 	return stored, nil
 }
 
-// peekState is Peek without the value.
-func (c *Client) peekState(ctx context.Context, key string) (LeaseResult, error) {
-	r := protocol.Request{Verb: protocol.VerbLG, Key: []byte(key), Peek: true}
-	rep, on, err := c.router.Do(ctx, routing.StoreLane, &r, c.o.RequestTimeout, nil)
-	switch {
-	case err != nil:
-		return LeaseResult{}, err
-	case rep.Code == protocol.CodeHD:
-		return LeaseResult{Status: Hit}, nil
-	}
-	return leaseResult(on, key, &rep, time.Time{})
+// peek asks for the state of a key, without its value.
+func (t *Transport) peek(ctx context.Context, key []byte) (conn.Reply, error) {
+	return t.send(ctx, &protocol.Request{Verb: protocol.VerbLG, Key: key, Peek: true})
 }
+
+func inDoubt(peeked *conn.Reply) bool { return peeked.Code == protocol.CodeQU && peeked.X }
+
+func epochOf(version uint64) uint64 { return version >> 40 }
 
 // endShardDoubt returns nil if the shard of a key is not in doubt, or no longer. Inside a write function, the fence may wait for
 // that write's own transaction until its time is up.
-func (c *Client) endShardDoubt(ctx context.Context, info *ClusterInfo, key string) error {
-	found, err := c.peekState(ctx, key)
-	if err != nil || !found.InDoubt {
+func (t *Transport) endShardDoubt(ctx context.Context, info *conn.Cluster, key []byte) error {
+	found, err := t.peek(ctx, key)
+	if err != nil || !inDoubt(&found) {
 		return err
 	}
-	if !c.endDoubt(context.WithValue(ctx, announcementKey{}, nil), c.unusedNeighbour(info, key)) {
+	if !t.EndDoubt(ctx, t.unusedNeighbour(info, key)) {
 		return errStaysInDoubt
 	}
 	return nil
 }
 
 // unusedNeighbour returns a key with the same kind and shard that no id has. The release of a lease on the key itself could remove its value.
-func (c *Client) unusedNeighbour(info *ClusterInfo, key string) string {
-	prefix, _, _ := strings.Cut(key, ":")
-	for shard, n := c.shard(info, key), rand.Uint64(); ; n++ {
-		if other := prefix + ":%s" + strconv.FormatUint(n, 36); c.shard(info, other) == shard {
+func (t *Transport) unusedNeighbour(info *conn.Cluster, key []byte) string {
+	prefix, _, _ := strings.Cut(string(key), ":")
+	for shard, n := t.Namespace.Shard(key, info.Shards), rand.Uint64(); ; n++ {
+		if other := prefix + ":%s" + strconv.FormatUint(n, 36); t.Namespace.Shard([]byte(other), info.Shards) == shard {
 			return other
 		}
 	}

@@ -1,0 +1,138 @@
+// Package plain sends the requests of package store, which are memcached's meta commands. Their values are no copies, so a
+// change is repeated only if it certainly had no effect:
+//
+//	1: a counter is raised, and the reply is lost. 2: it is raised again.
+package plain
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/deps"
+	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/protocol"
+)
+
+// The errors of Sender.Do, beside the router's. Package store exports the first two, and describes them.
+var (
+	ErrOutcomeUnknown = errors.New("leasecache: it is unknown whether the change was made")
+	ErrTooLarge       = errors.New("leasecache: the value is too large")
+	// ErrRemoved follows a request that depends on the stored value, and that was not executed.
+	ErrRemoved = errors.New("the node may have removed the value")
+)
+
+// Config has what a Transport needs of its client.
+type Config struct {
+	Router                   *routing.Router
+	Namespace                conn.Namespace
+	RequestTimeout, RetryFor time.Duration
+	MaxValue                 int
+
+	// These two are as in routing.Config.
+	Unanswered func(error) (sent, ok bool)
+	ReplyError func(*conn.Reply) error
+	// Transient reports whether a request that has failed may succeed soon.
+	Transient func(error) bool
+	// EndDoubt raises the fence of a key's shard, and reports success. It is nil if the client has no Fencer.
+	EndDoubt func(ctx context.Context, key string) bool
+}
+
+// Transport serves all stores of a client. It is safe for concurrent use.
+type Transport struct {
+	Config
+	clear  clearShards
+	stores storeTable
+}
+
+// Sender sends the requests of one store.
+type Sender struct {
+	*Transport
+	counts *counters
+}
+
+// Sender returns the sender for a store with this name.
+func (t *Transport) Sender(name string) Sender {
+	return Sender{Transport: t, counts: t.stores.of(name)}
+}
+
+// Do sends a meta command to the owner of its key. It goes on through a takeover. An error line is an error.
+func (s Sender) Do(ctx context.Context, r *protocol.Request) (conn.Reply, error) {
+	deps.RecorderOf(ctx).Uncache() // nothing would invalidate a loader's value when this one changes
+	began := time.Now()
+	for pauses := (routing.Backoff{}); ; {
+		rep, err := s.try(ctx, r)
+		again := err != nil && s.mayRepeat(&rep, err) && max(time.Since(began), s.Router.LostFor(r.Key)) < s.RetryFor
+		if again && !pauses.Wait(ctx, s.Router, routing.Unlimited) {
+			again, err = false, fmt.Errorf("%w; then: %w", err, ctx.Err())
+		}
+		if !again {
+			s.counts.add(r.Verb, rep.Code, err)
+			return rep, err
+		}
+	}
+}
+
+func (t *Transport) try(ctx context.Context, r *protocol.Request) (conn.Reply, error) {
+	if routing.DependsOnValue(r) && t.Router.Owner(r.Key).InTrouble { // a refusal would be final, so a read finds out first
+		if _, err := t.peek(ctx, r.Key); err != nil {
+			return conn.Reply{}, err
+		}
+	}
+	if t.EndDoubt != nil && (r.Verb == protocol.VerbMS || r.Verb == protocol.VerbMA) {
+		return t.storeOutsideDoubt(ctx, r)
+	}
+	return t.send(ctx, r)
+}
+
+// send turns an error line into an error, and marks what has become of a change that has failed.
+func (t *Transport) send(ctx context.Context, r *protocol.Request) (conn.Reply, error) {
+	reads := r.Verb == protocol.VerbMG || r.Verb == protocol.VerbLG
+	limit := t.RequestTimeout
+	if _, hasDeadline := ctx.Deadline(); hasDeadline && !reads { // giving up would leave the outcome unknown
+		limit = routing.Unlimited
+	}
+	rep, _, err := t.Router.Do(ctx, routing.StoreLane, r, limit, nil)
+	sent, _ := t.Unanswered(err)
+	if err == nil {
+		err = t.ReplyError(&rep)
+	}
+	switch {
+	case err == nil, reads:
+	case sent, routing.MayBeDone(rep.Text):
+		err = fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
+	case routing.MayHaveRemoved(r, &rep):
+		err = fmt.Errorf("%w; %w", err, ErrRemoved)
+	}
+	return rep, err
+}
+
+// mayRepeat reports whether a request has had no effect, and may succeed soon.
+func (t *Transport) mayRepeat(rep *conn.Reply, err error) bool {
+	if errors.Is(err, ErrOutcomeUnknown) || errors.Is(err, ErrRemoved) {
+		return false
+	}
+	return rep.Text == protocol.TextOvertaken || t.Transient(err)
+}
+
+// leastMaxItem is the lowest --max-item-size.
+const leastMaxItem = 1 << 10
+
+// AdmitSize keeps a value from a node that would reject it, because the node would also remove the stored one.
+func (t *Transport) AdmitSize(ctx context.Context, on *conn.Conn, size int) error {
+	if size <= leastMaxItem {
+		return nil
+	}
+	limit, err := t.Router.MaxItem(ctx, on)
+	switch {
+	case err != nil:
+		return err
+	case size > limit:
+		return fmt.Errorf("%w: it has %d bytes, and --max-item-size of %s is %d", ErrTooLarge, size, on.Addr, limit)
+	case size > t.MaxValue:
+		return fmt.Errorf("%w: it has %d bytes, and Options.MaxValue is %d", ErrTooLarge, size, t.MaxValue)
+	}
+	return nil
+}
