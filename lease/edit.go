@@ -55,11 +55,20 @@ type Editor interface {
 //
 // err is the Store's; the key has no value then.
 func (t *Table) Edit(now int64, hash uint64, key []byte, by Editor) (shown uint64, err error) {
+	return t.edit(now, hash, key, by, false)
+}
+
+// EditOriginal is Edit for a value that is no copy of a row; see sealed.
+func (t *Table) EditOriginal(now int64, hash uint64, key []byte, by Editor) (shown uint64, err error) {
+	return t.edit(now, hash, key, by, true)
+}
+
+func (t *Table) edit(now int64, hash uint64, key []byte, by Editor, original bool) (shown uint64, err error) {
 	t.tick(now)
 	e := t.settled(now, key)
 	cur := &t.current
-	*cur = Current{Barred: t.barred(e, key, now)}
-	hidden := t.hidden(e, key, now)
+	barred, hidden := t.sealed(e, key, now, original)
+	*cur = Current{Barred: barred}
 	if !hidden {
 		it, ok := t.lookup(now, hash, key, false)
 		if ok && it.StaleUntil == 0 {
@@ -98,7 +107,9 @@ func (t *Table) Edit(now int64, hash uint64, key []byte, by Editor) (shown uint6
 		t.observer.Happened(now, key, EventStored, 0)
 		return it.Shown(), t.store.Put(hash, key, *it)
 	}
-	e = t.admitPlain(now, e, key)
+	if !original {
+		e = t.admitPlain(now, e, key)
+	}
 	token := t.tokens.Next()
 	// Tags belong to the lease under which they were read, also after a change.
 	it.Version, it.LastBump = token, cur.Item.LastBump

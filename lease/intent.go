@@ -225,3 +225,13 @@ func (t *Table) barred(e *entry, key []byte, now int64) bool {
 func (t *Table) hidden(e *entry, key []byte, now int64) bool {
 	return t.doubtHides() || t.barred(e, key, now)
 }
+
+// sealed is barred and hidden for a meta command. The doubt and the quarantine of a whole shard stand for unknown writers of
+// rows, so they do not concern an original, which is a value that its client declares to be no copy of a row.
+func (t *Table) sealed(e *entry, key []byte, now int64, original bool) (barred, hidden bool) {
+	if !original {
+		return t.barred(e, key, now), t.hidden(e, key, now)
+	}
+	barred = e != nil && len(e.doubts)+len(e.intents) > 0 || t.followed.Unproven(now, key)
+	return barred, barred
+}

@@ -25,6 +25,7 @@ type Meta struct {
 	Touch        bool   // T: a new time to live
 	Expires      int64
 	Unmarked     bool   // u: the read leaves no trace
+	Original     bool   // see Table.sealed
 	By           string // the reader, for the Observer
 }
 
@@ -55,11 +56,11 @@ func (t *Table) Meta(now int64, hash uint64, key []byte, q Meta, v MetaViewer) b
 func (t *Table) readMeta(now int64, hash uint64, key []byte, q *Meta, v MetaViewer) bool {
 	t.tick(now)
 	e := t.settled(now, key)
-	if t.hidden(e, key, now) {
+	if _, hidden := t.sealed(e, key, now, q.Original); hidden {
 		return false
 	}
 	view := &t.view
-	leases := !t.inDoubt(e) // a meta reader cannot fence the source
+	leases := !t.inDoubt(e) && now >= t.closedUntil // a meta reader cannot fence the source
 	*view = MetaView{Taken: leases && t.leaseLive(e, now)}
 	read := Read{By: q.By}
 	switch it, ok := t.lookup(now, hash, key, !q.Unmarked); {

@@ -25,6 +25,14 @@ func (c *composer) meta(b []byte) []byte {
 		b = append(b, " q"...)
 		words++
 	}
+	if c.Original {
+		b = append(b, " "+hintOriginal...)
+		words++
+	}
+	if c.NoForward {
+		b = append(b, " "+hintDirect...)
+		words++
+	}
 	if words > maxMetaWords {
 		c.fail("too many flags")
 	}

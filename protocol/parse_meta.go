@@ -8,6 +8,9 @@ package protocol
 // maxMetaWords is how many words the line of a meta command may have, with the command.
 const maxMetaWords = 20
 
+// These have the form of hints for a proxy, which memcached and older nodes ignore.
+const hintOriginal, hintDirect = "Plc:store", "Llc:direct"
+
 const badToken = "bad token in command line format"
 
 // parseMeta parses mg and md, which have no modes: <key> <flags>*.
@@ -162,6 +165,8 @@ func (p *Parser) metaFlags(key []byte) (wrong string) {
 		ok, text := true, badToken
 		switch flag {
 		case 'P', 'L': // hints for a proxy
+			r.Original = r.Original || string(word) == hintOriginal
+			r.NoForward = r.NoForward || string(word) == hintDirect
 			continue
 		case 'k', 's', 't', 'c', 'f', 'v', 'h', 'l':
 		case 'O':

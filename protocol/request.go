@@ -22,7 +22,8 @@ type Request struct {
 	Delta       uint64 // incr decr, D of meta; 1 if not given to ma
 
 	Echo      Echo // lease commands, meta, me: what the reply returns
-	NoForward bool // n
+	NoForward bool // n, or the hint Llc:direct of meta
+	Original  bool // the hint Plc:store of meta: the value is no copy of a row
 
 	CompareCAS    uint64 // cas, C of meta
 	HasCompareCAS bool

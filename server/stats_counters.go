@@ -187,7 +187,7 @@ func (s *Server) statCounts(mem *memory.Stats, l *lease.Stats) (t statCounts) {
 	}
 	gets := []protocol.Verb{protocol.VerbGet, protocol.VerbGets, protocol.VerbMG}
 	sum(getHits, gets, stats.Hit)
-	sum(getMisses, gets, stats.Miss)
+	sum(getMisses, gets, stats.Miss, stats.Absent)
 	t[cmdGet] = t[getHits] + t[getMisses]
 
 	// gat counts as a touch, not as a get. So does mg with a new expiry, unless it misses.

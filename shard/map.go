@@ -30,6 +30,8 @@ type Map struct {
 	// keeps the epoch it had.
 	Owners []Owner `json:"owners"`
 	Epochs []Epoch `json:"epochs"`
+	// Ephemeral says that the node has no data directory, so its epochs may fall at a restart.
+	Ephemeral bool `json:"ephemeral,omitempty"`
 }
 
 // ParseMap reads the JSON form and checks it. The error wraps ErrMap.

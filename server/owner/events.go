@@ -18,10 +18,11 @@ import (
 // Caller is the Owner for one client. It has the commands that change a key, whose events name the client.
 type Caller struct {
 	*Owner
-	By     string // opaque; may be empty
-	Sender Sender
-	Prompt bool // the held reply may leave early, if it says how long its writer must wait
-	hold   Hold
+	By       string // opaque; may be empty
+	Sender   Sender
+	Prompt   bool // the held reply may leave early, if it says how long its writer must wait
+	Original bool // the next Edit concerns a value that is no copy of a row
+	hold     Hold
 }
 
 // lockToChange is lockForEvents for a command that can change the key's value.

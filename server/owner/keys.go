@@ -231,7 +231,19 @@ func (w *Caller) Edit(now int64, hash uint64, key []byte, by lease.Editor) (show
 		return 0, err
 	}
 	defer w.unlock(s)
-	return s.table.Edit(now, hash, key, by)
+	return w.edit(s, now, hash, key, by)
+}
+
+// edit counts the change of an original as a use. Otherwise a scan of rows would evict new carts and held locks first.
+func (w *Caller) edit(s *localShard, now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
+	if !w.Original {
+		return s.table.Edit(now, hash, key, by)
+	}
+	shown, err = s.table.EditOriginal(now, hash, key, by)
+	if shown != 0 {
+		s.store.part.Get(hash, key, now)
+	}
+	return shown, err
 }
 
 // EditToStore is Edit for an Editor that does what Put does in this mode.
@@ -241,7 +253,7 @@ func (w *Caller) EditToStore(now int64, hash uint64, key []byte, mode lease.Mode
 		return 0, err
 	}
 	defer w.unlock(s)
-	shown, err = s.table.Edit(now, hash, key, by)
+	shown, err = w.edit(s, now, hash, key, by)
 	if shown != 0 {
 		w.noteStore(s, now, hash)
 	}
@@ -255,7 +267,7 @@ func (w *Caller) EditToRemove(now int64, hash uint64, key []byte, by lease.Edito
 		return 0, err
 	}
 	defer w.unlock(s)
-	return s.table.Edit(now, hash, key, by)
+	return w.edit(s, now, hash, key, by)
 }
 
 // Meta handles a meta read; see lease.Table.Meta.

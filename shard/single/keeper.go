@@ -27,6 +27,7 @@ import (
 type Keeper struct {
 	published atomic.Pointer[state]
 	noIntents error // why this node grants no intents at all; nil if it does
+	ephemeral bool
 
 	mu struct {
 		sync.Mutex
@@ -85,6 +86,7 @@ func (k *Keeper) Map(addr string) shard.Map {
 	st := k.published.Load()
 	m := shard.Map{
 		Version: st.version, Cluster: st.cluster, Shards: st.settings.shards, Hash: shard.HashName,
+		Ephemeral:  k.ephemeral,
 		SessionTTL: st.sessionTTL.Milliseconds(),
 		Nodes:      []shard.Node{{ID: st.node, Addr: addr, State: shard.Alive}},
 		Owners:     make([]shard.Owner, len(st.shards)), // all of them node 0

@@ -135,5 +135,7 @@ func Ephemeral(o Options, volatileIntents bool) (*Keeper, error) {
 		noIntents = ErrNoIntents
 	}
 	save := func(*state) error { return nil }
-	return newKeeper(st, save, io.NopCloser(nil), noIntents), nil
+	k := newKeeper(st, save, io.NopCloser(nil), noIntents)
+	k.ephemeral = true
+	return k, nil
 }

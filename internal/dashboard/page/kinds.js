@@ -9,6 +9,7 @@ import { count, micros, percent } from "./format.js";
  * @typedef {{avoided_us: number, overhead_us: number}} Savings
  * @typedef {{prefix: string, statement?: string, advice?: string, reads: number, hits: number, loads: number, load_us: number, misses?: Counts, changed?: Counts, savings?: Savings}} Kind
  * @typedef {{source: string, misses: number}} Change
+ * @typedef {{prefix: string, store: {found: number, absent: number, writes: number, failed: number}}} Store
  */
 
 /** @type {(counts?: Counts) => string} */
@@ -35,9 +36,19 @@ const changeColumns = [
   { label: "Misses in the last minute", number: true, cell: (c) => count(c.misses) },
 ];
 
-/** @param {{kinds?: Kind[], changes?: Change[], connectors?: {verdict: string}[]}} overview of any release */
-export function showKinds({ kinds = [], changes = [], connectors = [] }) {
+/** @type {{label: string, number?: boolean, hint?: string, cell: (store: Store) => unknown}[]} */
+const storeColumns = [
+  { label: "Store, counter or lock", cell: (s) => html("code", {}, s.prefix) },
+  { label: "Found", number: true, cell: (s) => count(s.store.found) },
+  { label: "Absent", number: true, hint: "These reads are no cache misses", cell: (s) => count(s.store.absent) },
+  { label: "Writes", number: true, cell: (s) => count(s.store.writes) },
+  { label: "Failed", number: true, cell: (s) => count(s.store.failed) },
+];
+
+/** @param {{kinds?: Kind[], stores?: Store[], changes?: Change[], connectors?: {verdict: string}[]}} overview of any release */
+export function showKinds({ kinds = [], stores = [], changes = [], connectors = [] }) {
   show(byId("connectors"), html("p", {}, connectors.map((c) => c.verdict).join(" ")));
   show(byId("kinds"), kinds.length > 0 ? table(kindColumns, kinds) : muted("No Go client has reported reads of a typed cache or of the connector."));
+  show(byId("stores"), stores.length > 0 ? table(storeColumns, stores) : html("span", {}));
   show(byId("changes"), changes.length > 0 ? table(changeColumns, changes) : muted("No change of a table has caused a miss of a cached query."));
 }

@@ -20,6 +20,26 @@ type Kind struct {
 
 	// Payback makes this an entry for all statements of a namespace, without other counts. Only a Report has such entries.
 	Payback *Payback `json:"payback,omitempty"`
+	// Store makes this an entry for a store, counter or lock, without other counts.
+	Store *StoreUse `json:"store,omitempty"`
+}
+
+// StoreUse has the requests of package store. They do not count for the hit rate.
+type StoreUse struct {
+	Found  int64 `json:"found"` // reads
+	Absent int64 `json:"absent"`
+	Writes int64 `json:"writes"`
+	Failed int64 `json:"failed"` // with an error, or an unknown outcome
+}
+
+// Requests returns the sum of all counts.
+func (u *StoreUse) Requests() int64 { return u.Found + u.Absent + u.Writes + u.Failed }
+
+func (u *StoreUse) add(more *StoreUse) {
+	u.Found += more.Found
+	u.Absent += more.Absent
+	u.Writes += more.Writes
+	u.Failed += more.Failed
 }
 
 // Payback is client.ConnectorStats. Its times are those of the program's callers.
@@ -77,6 +97,10 @@ func (k *Kind) Add(more *Kind) {
 	k.LoadUS += more.LoadUS
 	k.Savings.AvoidedUS += more.Savings.AvoidedUS
 	k.Savings.OverheadUS += more.Savings.OverheadUS
+	if more.Store != nil {
+		k.Store = cmp.Or(k.Store, new(StoreUse))
+		k.Store.add(more.Store)
+	}
 	if more.Payback != nil {
 		k.Payback = cmp.Or(k.Payback, new(Payback))
 		k.Payback.add(more.Payback)

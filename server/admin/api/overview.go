@@ -24,12 +24,13 @@ type Overview struct {
 	Findings []Finding      `json:"findings"` // the worst first
 	Recent   Activity       `json:"recent"`   // of the last step
 	Pending  Pending        `json:"pending"`
-	HotKeys  []HotKey       `json:"hot_keys"` // the hottest first
-	Blocked  []Blocked      `json:"blocked"`  // a few of each kind, the worst first
-	Loads    []Loads        `json:"loads"`    // a few prefixes: those with uncached keys, then those with the most loads
-	Kinds    []Kind         `json:"kinds"`    // those with the most load time first
-	Changes  []Change       `json:"changes"`  // the few that cause the most misses
-	Prefixes []PrefixMemory `json:"prefixes"` // the largest few, and then the rest
+	HotKeys  []HotKey       `json:"hot_keys"`         // the hottest first
+	Blocked  []Blocked      `json:"blocked"`          // a few of each kind, the worst first
+	Loads    []Loads        `json:"loads"`            // a few prefixes: those with uncached keys, then those with the most loads
+	Kinds    []Kind         `json:"kinds"`            // those with the most load time first
+	Stores   []Kind         `json:"stores,omitempty"` // each has Store; the busiest first
+	Changes  []Change       `json:"changes"`          // the few that cause the most misses
+	Prefixes []PrefixMemory `json:"prefixes"`         // the largest few, and then the rest
 	StepMS   int64          `json:"step_ms"`
 	History  []Activity     `json:"history,omitempty"` // one for each step, the newest first
 

@@ -58,6 +58,17 @@ func isSeldom(k *api.Kind) bool {
 	return k.Reads >= seldomReads && float64(k.Hits) < seldomShare*float64(k.Reads)
 }
 
+// splitStores separates the entries of package store from the cached kinds.
+func splitStores(all []api.Kind) (kinds, stores []api.Kind) {
+	for _, k := range all {
+		if k.Store != nil {
+			stores = append(stores, k)
+		}
+	}
+	slices.SortStableFunc(stores, func(a, b api.Kind) int { return cmp.Compare(b.Store.Requests(), a.Store.Requests()) })
+	return slices.DeleteFunc(all, func(k api.Kind) bool { return k.Store != nil && k.Reads == 0 }), stores
+}
+
 // unlessSeldomKinds is for a check that guesses the cause of misses. It is silent if those of seldomHits are most of them.
 func unlessSeldomKinds(run check) check {
 	return func(o *api.Overview) findings {

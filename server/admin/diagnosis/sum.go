@@ -39,6 +39,7 @@ func sum(o *api.Overview) {
 		o.Loads = append(o.Loads, r.Loads...)
 	}
 	o.Kinds, o.Changes = sumKinds(o)
+	o.Kinds, o.Stores = splitStores(o.Kinds)
 	o.Connectors = sumConnectors(o.Kinds)
 	o.Kinds = slices.DeleteFunc(o.Kinds, func(k api.Kind) bool { return k.Payback != nil })
 	completeAdvice(o)

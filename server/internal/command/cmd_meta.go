@@ -20,6 +20,7 @@ func (e *executor) metaGet(req *protocol.Request) {
 	}
 	q := lease.Meta{
 		Vivify:     req.HasVivify,
+		Original:   req.Original,
 		Unmarked:   req.NoBump,
 		Touch:      req.HasTTL,
 		TouchFirst: req.Echo.Before('T', 'R'),
@@ -46,6 +47,9 @@ func (e *executor) metaGet(req *protocol.Request) {
 		e.count(req.Verb, stats.Touched)
 	case found:
 		e.count(req.Verb, stats.Hit)
+	case req.Original:
+		e.count(req.Verb, stats.Absent)
+		e.out = protocol.AppendMetaMiss(e.out, &req.Echo)
 	default:
 		e.count(req.Verb, stats.Miss)
 		e.out = protocol.AppendMetaMiss(e.out, &req.Echo)
@@ -151,7 +155,9 @@ type metaViewer struct {
 
 func (v *metaViewer) ViewMeta(m *lease.MetaView) {
 	e, req, it := v.executor, v.req, &m.Item
-	e.tally.AddMetaFound(m.Stub, m.Stale)
+	if !req.Original { // the hit rate is about the reads that spare the database
+		e.tally.AddMetaFound(m.Stub, m.Stale)
+	}
 	if !m.Stub || !m.Won {
 		e.prepareHit(it.Value)
 	}

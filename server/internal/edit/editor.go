@@ -45,6 +45,7 @@ var _ lease.Editor = (*Editor)(nil)
 // Apply executes cas, append, prepend, incr, decr, ms, md or ma. It returns the version that clients see.
 func (ed *Editor) Apply(by *owner.Caller, req *protocol.Request, at clock.Reading, maxItem int) (shown uint64, err error) {
 	ed.req, ed.at, ed.maxItem = req, at, maxItem
+	by.Original = req.Original
 	hash := shard.Hash(req.Key)
 	switch mode, whole := storeMode(req); {
 	case whole:

@@ -73,7 +73,7 @@ func (n *Node) Destination(req *protocol.Request, hash uint64) (route.Place, boo
 		return route.Place{}, false
 	}
 	at, ok := n.Routes.RouteHash(hash)
-	if at.Local && req.NoForward {
+	if at.Local && req.NoForward && !req.Original { // its client could not repeat every change
 		ok = false
 	}
 	return at, ok

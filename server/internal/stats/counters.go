@@ -31,13 +31,14 @@ const (
 	Late     // an intent ended after it had expired
 	Error    // an error of the client
 	Unavailable
-	Check // a read that no program has asked for: of a part, or of an internal key
+	Check  // a read that no program has asked for: of a part, or of an internal key
+	Absent // package store has no such value, which sends nobody to the database
 	Outcomes
 )
 
 var outcomeNames = [Outcomes]string{
 	"ok", "hit", "stale", "miss", "granted", "busy", "quarantined", "doubt", "unproven",
-	"touched", "stored", "not_stored", "broken", "too_large", "gave_back", "late", "error", "unavailable", "check",
+	"touched", "stored", "not_stored", "broken", "too_large", "gave_back", "late", "error", "unavailable", "check", "absent",
 }
 
 func (o Outcome) String() string { return outcomeNames[o] }

@@ -142,6 +142,9 @@ func parseUsage(prefix, report []byte) (_ *api.Kind, ok bool) {
 	if fields.Has("spared") {
 		k.Payback = payback
 	}
+	if fields.Has("absent") {
+		k.Store = &api.StoreUse{Found: count("found"), Absent: count("absent"), Writes: count("writes"), Failed: count("failed")}
+	}
 	for field := range fields {
 		switch group, name, _ := strings.Cut(field, "."); group {
 		case "miss":

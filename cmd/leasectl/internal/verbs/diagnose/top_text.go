@@ -47,6 +47,7 @@ func addOverview(s *render.Screen, v *api.Overview) {
 	s.Table(hot)
 	s.Table(blocked)
 	s.Table(kindsTable(v.Kinds))
+	s.Table(storesTable(v.Stores))
 	for _, c := range v.Connectors {
 		s.Line(render.Plain, c.Verdict)
 	}
@@ -82,6 +83,14 @@ func kindsTable(kinds []api.Kind) *render.Table {
 	}
 	if len(kinds) > topKinds {
 		t.Add("", "", "", "", "", fmt.Sprintf("(%d more with -o json)", len(kinds)-topKinds))
+	}
+	return t
+}
+
+func storesTable(stores []api.Kind) *render.Table {
+	t := render.NewTable("FOUND#", "ABSENT#", "WRITES#", "FAILED#", "STORE, COUNTER OR LOCK")
+	for _, k := range stores[:min(len(stores), topKinds)] {
+		t.Add(k.Store.Found, k.Store.Absent, k.Store.Writes, k.Store.Failed, k.Prefix)
 	}
 	return t
 }
