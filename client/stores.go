@@ -31,10 +31,13 @@ func (c *Client) storeStats() map[string]StoreStats {
 
 func (c *Client) plainConfig() plain.Config {
 	config := plain.Config{
-		Router: c.router, Namespace: conn.Namespace(c.o.Namespace),
+		Router: c.router, Warnings: c.warnings, Namespace: conn.Namespace(c.o.Namespace),
 		RequestTimeout: c.o.RequestTimeout, RetryFor: c.o.RetryFor, MaxValue: c.o.MaxValue,
 		Unanswered: transportOutcome, ReplyError: replyError,
 		Transient: func(err error) bool { return notServed(err) && !wrongServer(err) },
+	}
+	if c.o.MapEvery >= 0 {
+		config.Report = c.sendReport
 	}
 	if c.o.Fencer != nil {
 		config.EndDoubt = func(ctx context.Context, key string) bool {

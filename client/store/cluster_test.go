@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"regexp"
 	"sync"
 	"testing"
 	"time"
@@ -125,8 +126,7 @@ func TestSchedule_S4_ADoubtWithoutASign(t *testing.T) {
 		_, err := s.visits.Add(t.Context(), id, 1)
 		require.NoError(t, err)
 	}
-	out, err := exec.Command(process.Binary(t, "leasectl"), "--server", node.Admin, "flush", "--doubt").CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	leasectl(t, node.Admin, "flush", "--doubt")
 
 	for want := range uint64(2) {
 		sum, err := s.visits.Add(t.Context(), 7, 1)
@@ -134,4 +134,89 @@ func TestSchedule_S4_ADoubtWithoutASign(t *testing.T) {
 		require.Equal(t, want+1, sum)
 		require.NoError(t, s.readPrice(t.Context(), 7))
 	}
+}
+
+func TestACleanRestartWithOpenUpdatesHidesOnlyRows(t *testing.T) {
+	process.NeedsCluster(t)
+	for _, kind := range []string{"F", "B"} {
+		nodes := process.StartCluster(t, process.Options{Flags: []string{"--shards", "1"}})
+		addr := nodes.Listen(0)
+		require.NoError(t, newShop(t, addr).carts.Set(t.Context(), 1, Cart{[]int{1}}))
+		ask(t, addr, "set price:2 0 0 1\r\n5")
+		ask(t, addr, "lw price:1 e60000 "+kind)
+		require.NoError(t, nodes.Nodes[0].Stop())
+		nodes.Start(0)
+		addr = nodes.Listen(0)
+
+		c, err := client.New(client.Options{Addr: addr, RequestTimeout: time.Minute}) // it has no Fencer
+		require.NoError(t, err)
+		carts := store.New[int, Cart](c, "cart", time.Hour)
+		requireItems(t, carts.Sliding(), 1, 1)
+		require.NoError(t, carts.Set(t.Context(), 2, Cart{[]int{2}}))
+		require.Equal(t, "EN", ask(t, addr, "mg price:2 v"))
+		require.NoError(t, newShop(t, addr).readPrice(t.Context(), 1))
+		requireItems(t, carts, 1, 1)
+		requireItems(t, carts, 2, 2)
+		require.NoError(t, c.Close())
+	}
+}
+
+func TestRequestsLearnOfAMove(t *testing.T) {
+	nodes := startCluster(t)
+	s := newShop(t, nodes.Listen(0))
+	count := func(ctx context.Context, id int) error {
+		_, err := s.visits.Add(ctx, id, 1)
+		return err
+	}
+	s.forAll(count)
+	leasectl(t, nodes.Admin(0), "drain", "n2", "--wait")
+	require.Regexp(t, "^MV ", ask(t, nodes.Listen(1), "ma visit:1 Plc:store Llc:direct"))
+	s.forAll(count)
+	require.NoError(t, nodes.Nodes[1].Kill())
+	s.forAll(func(ctx context.Context, id int) error {
+		sum, _, err := s.visits.Get(ctx, id)
+		assert.EqualValues(t, 2, sum)
+		return err
+	})
+}
+
+func leasectl(t *testing.T, admin string, args ...string) string {
+	out, err := exec.Command(process.Binary(t, "leasectl"), append([]string{"--server", admin}, args...)...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return string(out)
+}
+
+func TestAnAbsentCartIsNoCacheMiss(t *testing.T) {
+	process.NeedsTime(t)
+	node := process.Start(t, process.Options{})
+	requireItems(t, newShop(t, node.Listen).carts, 1)
+	require.Contains(t, leasectl(t, node.Admin, "status"), " 0 misses")
+	require.Eventually(t, func() bool {
+		return regexp.MustCompile(`0 +1 +0 +0 +cart:`).MatchString(leasectl(t, node.Admin, "top"))
+	}, time.Minute, 500*time.Millisecond)
+}
+
+func TestACrawlEvictsNeitherNewCartsNorHotRows(t *testing.T) {
+	process.NeedsTime(t)
+	s := newShop(t, process.Start(t, process.Options{}).Listen)
+	show := func(from, to int) (loads int) {
+		for id := from; id < to; id++ {
+			_, err := s.Get(t.Context(), fmt.Sprint("product:", id), func(context.Context, string) (client.Value, error) {
+				loads++
+				return client.Value{Data: make([]byte, 8000)}, nil
+			})
+			require.NoError(t, err)
+		}
+		return loads
+	}
+	for id := range 8000 {
+		show(id, id+1)
+		show(id, id+1)
+	}
+	s.forAll(func(ctx context.Context, id int) error { return s.carts.Set(ctx, id, Cart{[]int{id}}) })
+	show(10_000, 12_000)
+	for id := range ids {
+		requireItems(t, s.carts, id, id)
+	}
+	require.Zero(t, show(7900, 8000))
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/plain"
 	"github.com/leasecache/leasecache/client/internal/routing"
-	"github.com/leasecache/leasecache/protocol"
 )
 
 // holder is one call of Lock.Do.
@@ -21,34 +20,73 @@ import (
 //
 //	1: A pauses. 2: its lock expires, and B takes it. 3: A wakes, and deletes B's lock.
 //
-// They are not even sent once the lock's time is over, because a node without a session removes the value of a request that it
-// refuses. After a lost reply the holder does not know the version. It then recognizes its lock by the random value.
+// Once the lock may have another holder, neither is sent without a look, because a node without a session removes
+// the value of a request that it refuses. After a lost reply the holder does not know the version. It then
+// recognizes its lock by the random value.
 type holder struct {
-	*remote
-	key    string
-	lock   item
-	token  uint64
-	unsure bool      // an add with an unknown outcome may have stored the lock, or may still
-	until  time.Time // the lock certainly lasts until then, unless its node loses it
+	contest
+	lock      item
+	token     uint64
+	unsure    bool       // an add with an unknown outcome may have stored the lock, or may still
+	stored    bool       // the node may still have the lock from an acknowledged request
+	abandoned chan error // gets the result of an attempt whose caller has left; nil if there is none
+	until     time.Time  // the lock certainly lasts until then, unless its node loses it
 }
 
 // validFor is how long a lock lasts from before its request. The clocks of two machines may differ in speed by a fifth.
 func (h *holder) validFor() time.Duration { return time.Duration(h.seconds) * time.Second / 5 * 4 }
 
-// await is acquire for a caller that waits.
+// await is attempt for a caller that waits.
 func (h *holder) await(ctx context.Context) error {
 	turn, err := h.callers.Await(ctx, []string{h.key}, routing.Unlimited)
 	if err != nil {
 		return err
 	}
 	defer turn.End()
-	for pause := new(pauses); ; {
-		if err := h.acquire(ctx); !errors.Is(err, ErrLocked) {
+	h.enter(ctx)
+	defer h.leave()
+	for {
+		if err := h.attempt(ctx); !errors.Is(err, ErrLocked) {
 			return err
 		}
-		if !pause.wait(ctx) {
+		if !h.waitAfterLoss(ctx) {
 			return fmt.Errorf("%w; then: %w", ErrLocked, ctx.Err())
 		}
+	}
+}
+
+// try is attempt for a caller that does not wait.
+func (h *holder) try(ctx context.Context) error {
+	h.enter(ctx)
+	return h.attempt(ctx)
+}
+
+// attempt is acquire, but its request outlives a caller that gives up, so that end learns the outcome.
+func (h *holder) attempt(ctx context.Context) error {
+	switch {
+	case h.plain.Locks.Closed():
+		return client.ErrClosed
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case ctx.Done() == nil:
+		return h.acquire(ctx)
+	}
+	detached, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	result := make(chan error, 1)
+	go func() {
+		defer cancel()
+		result <- h.acquire(detached)
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		h.abandoned = result
+		time.AfterFunc(maxRelease, cancel)
+		if h.plain.Router.Owner([]byte(h.key)).InTrouble {
+			return fmt.Errorf("%w; then: %w", client.ErrUnavailable, ctx.Err())
+		}
+		return ctx.Err()
 	}
 }
 
@@ -100,6 +138,7 @@ func (h *holder) reclaim(ctx context.Context) error {
 
 // confirm sets the time of a new lock. It renews one that is not fresh, as after a wait for a takeover.
 func (h *holder) confirm(ctx context.Context, sent time.Time) error {
+	h.stored = true
 	h.until = sent.Add(h.validFor())
 	if time.Since(sent) < h.renewEvery() {
 		return nil
@@ -169,6 +208,7 @@ func (h *holder) run(ctx context.Context, fn func(context.Context, uint64) error
 		if lost == nil {
 			lost = h.release(context.WithoutCancel(ctx))
 		}
+		h.noteWin()
 		if lost != nil {
 			err = errors.Join(lost, err)
 		}
@@ -204,27 +244,4 @@ func (h *holder) keep(ctx context.Context, lose context.CancelCauseFunc) error {
 		return errNotRenewed
 	}
 	return nil
-}
-
-// maxRelease limits how long an outage holds up a caller that has done its work.
-const maxRelease = 2 * time.Second
-
-// release returns an error only if the lock was lost, or the user may not delete it. After other failures it expires.
-func (h *holder) release(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, min(maxRelease, time.Until(h.until)))
-	defer cancel()
-	for {
-		req := request(protocol.VerbMD, h.key, flagsRelease)
-		req.CompareCAS, req.HasCompareCAS = h.lock.version, true
-		rep, err := h.plain.Do(ctx, req)
-		if err == nil && rep.Code != protocol.CodeHD {
-			if err = h.recognize(ctx); err == nil {
-				continue // the reply to a renewal was lost
-			}
-		}
-		if errors.Is(err, ErrLockLost) || errors.Is(err, client.ErrDenied) {
-			return err
-		}
-		return nil
-	}
 }

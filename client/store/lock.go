@@ -15,10 +15,13 @@ import (
 // that would do harm, let the database reject the older token.
 type Lock[K comparable] struct{ space space[K] }
 
+// longestLock keeps the times of a holder from overflowing.
+const longestLock = 100 * 365 * 24 * time.Hour
+
 // NewLock returns locks whose keys are as in [New]. ttl is how long the lock of a holder that has died stays taken. It is rounded
 // up to seconds, and must be positive.
 func NewLock[K comparable](c *client.Client, name string, ttl time.Duration) *Lock[K] {
-	l := &Lock[K]{newSpace[K](c, "lock", name, ttl)}
+	l := &Lock[K]{newSpace[K](c, "lock", name, min(ttl, longestLock))}
 	if ttl == 0 {
 		l.space.err = fmt.Errorf("%w: the lock %s needs a time to live", client.ErrInvalid, name)
 	}
@@ -32,33 +35,35 @@ func (l *Lock[K]) Tenant(name string) *Lock[K] { return &Lock[K]{l.space.ofTenan
 // context of fn ends before the lock can expire, and Do returns an error that matches ErrLockLost, and also the error of fn.
 //
 // token grows from one holder of an id to the next, also across crashes of nodes, and fits into a signed 64-bit column. A new cluster
-// begins with other tokens, which may be lower. A lock is not reentrant, and its waiters get it in no particular order.
+// begins with other tokens, which may be lower, and so does each start of a node with --ephemeral. A lock is not reentrant. Its
+// waiters get it in no particular order, but an instance that keeps taking it lets the others in.
 //
-// The lock stays taken for its time to live after ErrOutcomeUnknown, and if an outage prevents its release, which is no error.
+// If a request fails or its caller gives up, the client frees the lock in the background. The lock stays taken for its time to live
+// only if the client ends, or cannot reach the node. A release that fails is no error.
 func (l *Lock[K]) Do(ctx context.Context, id K, fn func(ctx context.Context, token uint64) error) error {
-	h, err := l.newHolder(id)
-	if err == nil {
-		err = h.await(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	return h.run(ctx, fn)
+	return l.do(ctx, id, (*holder).await, fn)
 }
 
 // TryDo is Do, but returns ErrLocked if the lock is taken.
 func (l *Lock[K]) TryDo(ctx context.Context, id K, fn func(ctx context.Context, token uint64) error) error {
-	h, err := l.newHolder(id)
-	if err == nil {
-		err = h.acquire(ctx)
-	}
+	return l.do(ctx, id, (*holder).try, fn)
+}
+
+func (l *Lock[K]) do(
+	ctx context.Context, id K, take func(*holder, context.Context) error, fn func(context.Context, uint64) error,
+) error {
+	key, err := l.space.key(id)
 	if err != nil {
 		return err
 	}
+	if !l.space.plain.Locks.Begin() {
+		return client.ErrClosed
+	}
+	h := &holder{contest: contest{remote: &l.space.remote, key: key}, lock: item{data: []byte(rand.Text())}}
+	defer h.end()
+	if err := take(h, ctx); err != nil {
+		return err
+	}
+	h.plain.WarnOfFallingTokens(ctx)
 	return h.run(ctx, fn)
-}
-
-func (l *Lock[K]) newHolder(id K) (*holder, error) {
-	key, err := l.space.key(id)
-	return &holder{remote: &l.space.remote, key: key, lock: item{data: []byte(rand.Text())}}, err
 }

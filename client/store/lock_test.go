@@ -2,8 +2,10 @@ package store_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,6 +18,7 @@ import (
 	"github.com/leasecache/leasecache/client/clienttest"
 	"github.com/leasecache/leasecache/client/store"
 	"github.com/leasecache/leasecache/internal/test/bubble"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
@@ -151,4 +154,107 @@ func TestSchedule_S3_ARefusedRenewalLosesTheLock(t *testing.T) {
 	})
 	require.ErrorIs(t, err, store.ErrLockLost)
 	require.ErrorIs(t, err, context.Canceled)
+}
+
+func TestALockWithoutAHolderIsFreed(t *testing.T) {
+	for name, leave := range map[string]func(*testing.T, *clienttest.Cache, *store.Lock[string]){
+		"the caller gives up": func(t *testing.T, server *clienttest.Cache, jobs *store.Lock[string]) {
+			server.SetFaults(clienttest.Faults{Delay: 20 * time.Millisecond})
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Millisecond)
+			defer cancel()
+			require.ErrorIs(t, jobs.Do(ctx, "report", nil), context.DeadlineExceeded)
+			time.Sleep(time.Second)
+		},
+		"its replies are lost": func(t *testing.T, server *clienttest.Cache, jobs *store.Lock[string]) {
+			server.SetFaults(clienttest.Faults{LoseReplies: true})
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Millisecond)
+			defer cancel()
+			require.Error(t, jobs.Do(ctx, "report", nil))
+			time.Sleep(3 * time.Second)
+		},
+		"the release fails": func(t *testing.T, server *clienttest.Cache, jobs *store.Lock[string]) {
+			require.NoError(t, jobs.Do(t.Context(), "report", func(context.Context, uint64) error {
+				server.SetFaults(clienttest.Faults{Away: true})
+				return nil
+			}))
+		},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			server := clienttest.Start(t)
+			jobs := newLock(server)
+			require.NoError(t, jobs.TryDo(t.Context(), "other", doNothing))
+			leave(t, server, jobs)
+			server.SetFaults(clienttest.Faults{})
+			require.NoError(t, doWithin(t, newLock(server), 4*time.Second, func(ctx context.Context, _ uint64) error {
+				time.Sleep(lockFor) // the cleanup must spare this holder
+				return nil
+			}), name)
+		})
+	}
+}
+
+func doWithin(t *testing.T, jobs *store.Lock[string], limit time.Duration, fn func(context.Context, uint64) error) error {
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	defer cancel()
+	return jobs.Do(ctx, "report", fn)
+}
+
+func TestCloseWaitsBrieflyForReleases(t *testing.T) {
+	for work, want := range map[time.Duration]error{20 * time.Millisecond: nil, time.Second: store.ErrLocked} {
+		bubble.Test(t, func(t *testing.T) {
+			server := clienttest.Start(t)
+			c := server.Client(client.Options{})
+			var closing sync.WaitGroup
+			_ = store.NewLock[string](c, "job", math.MaxInt64).Do(t.Context(), "report", func(context.Context, uint64) error {
+				closing.Go(func() { _ = c.Close() })
+				time.Sleep(work)
+				return nil
+			})
+			closing.Wait()
+			require.Equal(t, want, newLock(server).TryDo(t.Context(), "report", doNothing))
+		})
+	}
+}
+
+func TestABusyWorkerLetsOthersIn(t *testing.T) {
+	for _, workers := range []int{1, 3} {
+		bubble.Test(t, func(t *testing.T) {
+			const item = 100 * time.Millisecond
+			server := clienttest.Start(t)
+			worker, web := newLock(server), newLock(server)
+			ctx, stop := context.WithCancel(t.Context())
+			var items atomic.Int64
+			var working sync.WaitGroup
+			for range workers {
+				working.Go(func() {
+					for ctx.Err() == nil {
+						_ = worker.Do(ctx, "report", func(context.Context, uint64) error {
+							items.Add(1)
+							time.Sleep(item)
+							return nil
+						})
+					}
+				})
+			}
+			time.Sleep(20*item + item/2)
+			if workers == 1 {
+				assert.EqualValues(t, 21, items.Load(), "without rivals it never pauses")
+			}
+			for range 5 {
+				assert.NoError(t, doWithin(t, web, 50*item, doNothing))
+				time.Sleep(item)
+			}
+			stop()
+			working.Wait()
+		})
+	}
+}
+
+func TestAnEphemeralNodeWarnsOfFallingTokens(t *testing.T) {
+	process.NeedsTime(t)
+	for want, flags := range [][]string{nil, {"--ephemeral"}} {
+		s := newShop(t, process.Start(t, process.Options{Flags: flags}).Listen)
+		require.NoError(t, errors.Join(s.runJob(t.Context(), 1), s.runJob(t.Context(), 2)))
+		require.EqualValues(t, want, s.Stats().Warnings["falling tokens"])
+	}
 }

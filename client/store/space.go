@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -33,6 +32,7 @@ type remote struct {
 	seconds int64 // the time to live; 0 is none
 	// callers lets one caller of the client at a time compete for a key. The others would only cause conflicts.
 	callers *turns.Queues
+	streaks *streaks
 }
 
 // reservedNames are those of the connector's keys, which followers flush, and of the client's own.
@@ -52,7 +52,8 @@ func newSpace[K comparable](c *client.Client, use, name string, ttl time.Duratio
 		hooks := hook.Of(c)
 		s.err = hooks.Share(new(typed.Names)).(*typed.Names).Claim(name, use)
 		s.plain = hooks.Plain(name)
-		s.seconds = int64(ttl/time.Second) + int64(min(ttl%time.Second, 1))
+		s.seconds = plain.Seconds(ttl)
+		s.streaks = hooks.Share(new(streaks)).(*streaks)
 		s.callers = hooks.Share(&turns.Queues{Places: 1}).(*turns.Queues)
 	}
 	return s
@@ -88,27 +89,20 @@ func (s *space[K]) delete(ctx context.Context, id K) error {
 //
 //	1: the owner is cut off. 2: Get returns ErrNotFound. 3: the program starts an empty cart. 4: the owner returns.
 var (
-	flagsRead    = []byte("vfcRO")
-	flagsSlide   = []byte("vfcTO")
-	flagsExists  = []byte("RO")
-	flagsStore   = []byte("FTMcO")
-	flagsSwap    = []byte("FTCcO")
-	flagsCount   = []byte("NJDvcO")
-	flagsDelete  = []byte("O")
-	flagsRelease = []byte("CO")
+	flagsRead   = []byte("vfcRO")
+	flagsSlide  = []byte("vfcTO")
+	flagsExists = []byte("RO")
+	flagsStore  = []byte("FTMcO")
+	flagsSwap   = []byte("FTCcO")
+	flagsCount  = []byte("NJDvctO")
+	flagsRefund = []byte("MDvctO")
+	flagsSum    = []byte("vtRO")
+	flagsDelete = []byte("O")
+	flagsRemove = []byte("CO")
 )
 
 func request(verb protocol.Verb, key string, flags []byte) *protocol.Request {
-	return &protocol.Request{Verb: verb, Key: []byte(key), Echo: protocol.Echo{Flags: flags}}
-}
-
-// exptime returns the time to live as the protocol has it, which reads more than 30 days as a date.
-func (r *remote) exptime() int64 {
-	const longestRelative = 30 * 24 * 60 * 60
-	if r.seconds > longestRelative {
-		return min(time.Now().Unix()+r.seconds, math.MaxInt32)
-	}
-	return r.seconds
+	return &protocol.Request{Verb: verb, Key: []byte(key), Original: true, Echo: protocol.Echo{Flags: flags}}
 }
 
 // item is a value as it is stored.
@@ -121,7 +115,7 @@ type item struct {
 // read fails with ErrNotFound only if the owner says so.
 func (r *remote) read(ctx context.Context, key string, flags []byte) (item, error) {
 	req := request(protocol.VerbMG, key, flags)
-	req.TTL = r.exptime()
+	req.TTL = plain.Exptime(r.seconds)
 	rep, err := r.plain.Do(ctx, req)
 	if err == nil && rep.Code == protocol.CodeEN {
 		err = ErrNotFound
@@ -136,7 +130,7 @@ func (r *remote) storeRequest(key string, it item, mode byte) *protocol.Request 
 	req := request(protocol.VerbMS, key, flagsStore)
 	req.Body = it.data
 	req.ClientFlags = it.flags
-	req.TTL = r.exptime()
+	req.TTL = plain.Exptime(r.seconds)
 	req.Mode = mode
 	return req
 }
@@ -172,6 +166,19 @@ func (r *remote) swap(ctx context.Context, key string, it item) (version uint64,
 	req.CompareCAS, req.HasCompareCAS = it.version, true
 	rep, err := r.plain.Do(ctx, req)
 	return rep.Version, err
+}
+
+// removal deletes the value that has a version.
+func removal(key string, version uint64) *protocol.Request {
+	req := request(protocol.VerbMD, key, flagsRemove)
+	req.CompareCAS, req.HasCompareCAS = version, true
+	return req
+}
+
+// remove reports whether the key had the value with this version, and has lost it.
+func (r *remote) remove(ctx context.Context, key string, version uint64) (bool, error) {
+	rep, err := r.plain.Do(ctx, removal(key, version))
+	return err == nil && rep.Code == protocol.CodeHD, err
 }
 
 var errClosed = fmt.Errorf("%w: the key accepts no stores: it is quarantined, or lies under a followed prefix or one of --lease-only",

@@ -10,7 +10,6 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/internal/hook"
-	"github.com/leasecache/leasecache/client/internal/plain"
 	"github.com/leasecache/leasecache/client/internal/typed"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -56,6 +55,14 @@ func (s *Store[K, V]) Sliding() *Store[K, V] {
 	return &own
 }
 
+// Until returns a copy of the store whose writes, and sliding reads, let a value expire at end, rounded up to seconds.
+// A time in the past removes the value. The zero time stands for the store's time to live.
+func (s *Store[K, V]) Until(end time.Time) *Store[K, V] {
+	own := *s
+	own.space.plain.End = end
+	return &own
+}
+
 // Get returns a value, or ErrNotFound.
 func (s *Store[K, V]) Get(ctx context.Context, id K) (value V, _ error) {
 	key, err := s.space.key(id)
@@ -90,93 +97,6 @@ func (s *Store[K, V]) Add(ctx context.Context, id K, value V) error {
 
 // Delete removes a value. It is no error if there is none.
 func (s *Store[K, V]) Delete(ctx context.Context, id K) error { return s.space.delete(ctx, id) }
-
-// Change changes a value atomically, and returns the result. If there is no value, change gets the zero value. If change returns an
-// error, nothing is stored, and Change returns that error.
-//
-// If another caller changes the value meanwhile, change runs again with the new one. So it must have no other effects.
-// The calls of one client for one id take turns.
-func (s *Store[K, V]) Change(ctx context.Context, id K, change func(value *V) error) (V, error) {
-	var none V
-	key, err := s.space.key(id)
-	if err != nil {
-		return none, err
-	}
-	turn, err := s.space.callers.Await(ctx, []string{key}, maxTurn)
-	if err != nil {
-		return none, err
-	}
-	defer turn.End()
-	attempts := changeAttempts[K, V]{store: s, key: key, change: change}
-	began := time.Now()
-	for pause := new(pauses); ; {
-		value, stored, err := attempts.next(ctx)
-		_, hasDeadline := ctx.Deadline()
-		switch {
-		case err != nil:
-			return none, err
-		case stored:
-			return value, nil
-		case !hasDeadline && time.Since(began) >= s.space.plain.RetryFor:
-			return none, cmp.Or(attempts.refusal, errConflicts)
-		case !pause.wait(ctx):
-			return none, fmt.Errorf("%w; then: %w", cmp.Or(attempts.refusal, errConflicts), ctx.Err())
-		}
-	}
-}
-
-// maxTurn lets the next caller begin beside one that is slow, or that waits for it.
-const maxTurn = time.Second
-
-var errConflicts = errors.New("leasecache: other callers keep changing the value; nothing was stored")
-
-// changeAttempts is one call of Change.
-type changeAttempts[K comparable, V any] struct {
-	store  *Store[K, V]
-	key    string
-	change func(*V) error
-
-	// refusal is set once a node may have removed the value. The call then must not start from the zero value:
-	//
-	//	1: the owner's session is suspended. 2: it refuses the change, and removes the cart. 3: the next attempt stores an empty one.
-	refusal error
-}
-
-func (a *changeAttempts[K, V]) next(ctx context.Context) (value V, stored bool, _ error) {
-	s := a.store
-	old, err := s.space.read(ctx, a.key, flagsRead)
-	exists := err == nil
-	switch {
-	case exists:
-		value, err = s.decode(old)
-	case errors.Is(err, ErrNotFound):
-		err = a.refusal
-	}
-	if err != nil {
-		return value, false, err
-	}
-	if err := a.change(&value); err != nil {
-		return value, false, err
-	}
-	it, err := s.encode(value)
-	if err != nil {
-		return value, false, err
-	}
-	var version uint64
-	if exists {
-		it.version = old.version
-		version, err = s.space.swap(ctx, a.key, it)
-	} else {
-		version, err = s.space.add(ctx, a.key, it)
-	}
-	switch {
-	case errors.Is(err, plain.ErrRemoved):
-		a.refusal = err
-	case err != nil && !errors.Is(err, ErrExists):
-		return value, false, err
-	}
-	return value, version != 0, nil
-}
 
 func (s *Store[K, V]) prepare(id K, value V) (key string, it item, err error) {
 	if key, err = s.space.key(id); err == nil {

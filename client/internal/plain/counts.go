@@ -2,8 +2,10 @@ package plain
 
 import (
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -14,7 +16,14 @@ type Counts struct{ Hits, Misses, Writes, Conflicts, Errors, Unknown uint64 }
 // These limit the memory, and the series of metrics, of a program that makes its names from data.
 const maxStores, otherName = 500, "other"
 
-type counters struct{ hits, misses, writes, conflicts, errors, unknown atomic.Uint64 }
+type counters struct {
+	name                                             string
+	hits, misses, writes, conflicts, errors, unknown atomic.Uint64
+
+	reportDue atomic.Bool // whoever sets it may use reported
+	reported  Counts
+	warned    atomic.Bool
+}
 
 func (s *counters) add(verb protocol.Verb, code protocol.Code, err error) {
 	switch {
@@ -53,7 +62,7 @@ func (t *storeTable) of(name string) *counters {
 		name = otherName
 	}
 	if t.byName[name] == nil {
-		t.byName[name] = new(counters)
+		t.byName[name] = &counters{name: name}
 	}
 	return t.byName[name]
 }
@@ -67,4 +76,22 @@ func (t *Transport) Counts() map[string]Counts {
 		all[name] = s.load()
 	}
 	return all
+}
+
+const reportDelay = 3 * time.Second
+
+// reportSoon is called for each request. An idle store has no timer.
+func (s Sender) reportSoon() {
+	c := s.counts
+	if s.Report == nil || c.reportDue.Load() || c.reportDue.Swap(true) {
+		return
+	}
+	time.AfterFunc(reportDelay, func() {
+		now, before := c.load(), c.reported
+		c.reported = now
+		c.reportDue.Store(false)
+		failed := now.Errors + now.Unknown - before.Errors - before.Unknown
+		s.Report(c.name+":", fmt.Appendf(nil, "found=%d&absent=%d&writes=%d&failed=%d",
+			now.Hits-before.Hits, now.Misses-before.Misses, now.Writes-before.Writes, failed))
+	})
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// A client with a Fencer ends the doubt of a shard before it stores a plain value there, because the fence flushes the shard:
+// A client with a Fencer ends the doubt of a shard before it stores a plain value there, because the fence flushes the shard
+// if other plain clients have stored in it, or if its owner runs 0.9.0:
 //
 //	1: a takeover leaves a doubt. 2: carts are stored. 3: minutes later a miss raises the fence, and the carts vanish.
 //
@@ -80,29 +81,28 @@ func (t *Transport) storeOutsideDoubt(ctx context.Context, r *protocol.Request) 
 	switch {
 	case err != nil:
 		t.clear.forget(shard)
-	case epoch == 0, epoch == known.epoch:
+	case epoch == 0, r.TTL < 0, epoch == known.epoch:
 	case known.epoch == 0:
 		t.clear.set(shard, clearShard{changes, epoch})
 	default:
 		t.clear.forget(shard)
-		return t.confirmStored(ctx, r, rep)
+		err = t.confirmStored(ctx, info, r.Key)
 	}
 	return rep, err
 }
 
-// confirmStored follows a store in an unexpected epoch. If the shard is in doubt, the fence will certainly remove that value, so
-// repeating the request does not apply it twice.
-func (t *Transport) confirmStored(ctx context.Context, r *protocol.Request, stored conn.Reply) (conn.Reply, error) {
-	found, err := t.peek(ctx, r.Key)
-	switch {
-	case err != nil:
-		return conn.Reply{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
-	case inDoubt(&found):
-		return t.storeOutsideDoubt(ctx, r)
-	case found.Code == protocol.CodeEN:
-		return conn.Reply{}, fmt.Errorf("%w: the value was stored, but a fence may have removed it", ErrOutcomeUnknown)
+// confirmStored follows a store in an unexpected epoch. It returns nil if no fence has removed the value, or will.
+func (t *Transport) confirmStored(ctx context.Context, info *conn.Cluster, key []byte) error {
+	if err := t.endShardDoubt(ctx, info, key); err != nil {
+		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 	}
-	return stored, nil
+	switch found, err := t.peek(ctx, key); {
+	case err != nil:
+		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
+	case found.Code == protocol.CodeEN:
+		return fmt.Errorf("%w: the value was stored, but a fence may have removed it", ErrOutcomeUnknown)
+	}
+	return nil
 }
 
 // peek asks for the state of a key, without its value.

@@ -13,6 +13,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -27,6 +28,7 @@ var (
 // Config has what a Transport needs of its client.
 type Config struct {
 	Router                   *routing.Router
+	Warnings                 *warning.Log
 	Namespace                conn.Namespace
 	RequestTimeout, RetryFor time.Duration
 	MaxValue                 int
@@ -38,11 +40,14 @@ type Config struct {
 	Transient func(error) bool
 	// EndDoubt raises the fence of a key's shard, and reports success. It is nil if the client has no Fencer.
 	EndDoubt func(ctx context.Context, key string) bool
+	// Report sends counts for the dashboard. It may be nil.
+	Report func(prefix string, report []byte)
 }
 
 // Transport serves all stores of a client. It is safe for concurrent use.
 type Transport struct {
 	Config
+	Locks  Locks
 	clear  clearShards
 	stores storeTable
 }
@@ -50,6 +55,7 @@ type Transport struct {
 // Sender sends the requests of one store.
 type Sender struct {
 	*Transport
+	End    time.Time // unless it is zero, it replaces the time to live of each attempt
 	counts *counters
 }
 
@@ -63,6 +69,9 @@ func (s Sender) Do(ctx context.Context, r *protocol.Request) (conn.Reply, error)
 	deps.RecorderOf(ctx).Uncache() // nothing would invalidate a loader's value when this one changes
 	began := time.Now()
 	for pauses := (routing.Backoff{}); ; {
+		if !s.End.IsZero() {
+			r.TTL = exptimeAt(s.End)
+		}
 		rep, err := s.try(ctx, r)
 		again := err != nil && s.mayRepeat(&rep, err) && max(time.Since(began), s.Router.LostFor(r.Key)) < s.RetryFor
 		if again && !pauses.Wait(ctx, s.Router, routing.Unlimited) {
@@ -70,9 +79,24 @@ func (s Sender) Do(ctx context.Context, r *protocol.Request) (conn.Reply, error)
 		}
 		if !again {
 			s.counts.add(r.Verb, rep.Code, err)
+			s.reportSoon()
 			return rep, err
 		}
 	}
+}
+
+// Offer is Do for a request that may be left out. It makes one short attempt, and returns the zero Reply if that fails.
+func (t *Transport) Offer(ctx context.Context, r *protocol.Request) conn.Reply {
+	if t.Router.Owner(r.Key).InTrouble {
+		return conn.Reply{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.RequestTimeout/4)
+	defer cancel()
+	rep, err := t.try(ctx, r)
+	if err != nil {
+		return conn.Reply{}
+	}
+	return rep
 }
 
 func (t *Transport) try(ctx context.Context, r *protocol.Request) (conn.Reply, error) {

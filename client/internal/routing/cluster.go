@@ -104,6 +104,14 @@ func (rt *Router) clusterAt(ctx context.Context, addr string, log *slog.Logger) 
 // LastCluster returns the cluster to which the router is bound, or else the last one that a server named. It may be nil.
 func (rt *Router) LastCluster() *conn.Cluster { return cmp.Or(rt.bound.Load(), rt.last.Load()) }
 
+// LastMap returns the last shard map that a server has sent, or nil. The caller must not change it.
+func (rt *Router) LastMap() *shard.Map {
+	if last := rt.decoded.Load(); last != nil {
+		return &last.m
+	}
+	return nil
+}
+
 // MaxItem returns --max-item-size of the server process at the other end of a connection.
 func (rt *Router) MaxItem(ctx context.Context, on *conn.Conn) (int, error) {
 	return rt.wire.MaxItem(ctx, on)

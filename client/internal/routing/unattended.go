@@ -2,6 +2,7 @@ package routing
 
 import (
 	"bytes"
+	"cmp"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
@@ -65,7 +66,7 @@ func (rt *Router) Offer(r *protocol.Request, replied conn.Orphan) {
 		if n == nil || n.health.inTrouble() {
 			continue
 		}
-		if on := n.shared.LeastLoaded(); on != nil && !on.Older.Load() {
+		if on := cmp.Or(n.shared.LeastLoaded(), n.stores.LeastLoaded()); on != nil && !on.Older.Load() {
 			rt.postOn(on, r, replied)
 			return
 		}

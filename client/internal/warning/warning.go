@@ -69,6 +69,8 @@ var (
 		"put that layer around the connector; if it changes no statement, session or result, set sqlcache.Options.TransparentWrappers"}
 	OwnQuestion = &Cause{"own question", "the database rejects a question that cached queries need, so they are not cached",
 		"grant the role the function or catalog that the error names"}
+	FallingTokens = &Cause{"falling tokens", "the tokens of a lock can fall when the node restarts",
+		"if the database compares these tokens, give the node a --data-dir"}
 	Statement  = &Cause{Name: "statement", Message: "a query does something whose changes cannot be followed, so its result is not cached"}
 	NoFollower = &Cause{Name: "no follower", Message: "no follower covers the queries of sqlcache, so they are not cached"}
 	NoFence    = &Cause{"no fence", "nothing is cached, because the database does not confirm the fence",

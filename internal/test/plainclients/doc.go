@@ -4,7 +4,7 @@
 // Clients send set, add, cas, incr and delete to all nodes, also in pipelines. The nodes have ample memory, and the
 // faults lose none of it: stalls that are shorter than a session, a cut between two nodes, drains and clean restarts.
 // Each key has one client, which knows the states that the key can have, and judges each reply by them.
-// Beside them, two Go clients share the carts, counters and locks of package store.
+// Beside them, two Go clients share the carts, counters, one-time tickets and locks of package store. Some callers give up.
 //
 // It needs Linux, the command ip and root, and takes about a minute. `make unraced` runs it, and so does this:
 //

@@ -1,0 +1,21 @@
+package plain
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/reserved"
+)
+
+// WarnOfFallingTokens is called by the holder of a lock. The program may not use the token, so even a strict client goes on.
+func (s Sender) WarnOfFallingTokens(ctx context.Context) {
+	if s.Router.LastMap() == nil {
+		_, _ = s.Router.Cluster(ctx) // after an error, the next holder asks
+	}
+	m := s.Router.LastMap()
+	if m != nil && m.Ephemeral && !strings.HasPrefix(m.Cluster, reserved.TestCluster) && !s.counts.warned.Swap(true) {
+		_ = s.Warnings.Warn(warning.FallingTokens, s.counts.name, errors.New("the node runs with --ephemeral"))
+	}
+}

@@ -1,0 +1,129 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// contest is one call that competes with other instances for a lock or a value.
+//
+// Losers pause and winners do not, so a busy instance would win for ever. A caller that has lost for a while therefore leaves a
+// mark under another key. An instance with a streak of wins looks for that mark now and then, and waits until it is gone. Other
+// calls send no further request, and correctness does not depend on marks.
+type contest struct {
+	*remote
+	key    string
+	pauses pauses
+
+	looked   time.Time // when the streak began, or last looked for a mark
+	nextMark time.Time
+	mark     uint64 // the version of this call's mark; 0 is none
+}
+
+const (
+	streakGap   = 50 * time.Millisecond  // a longer gap gives the losers their chance
+	lookEvery   = 250 * time.Millisecond // also the longest wait for a mark
+	markSeconds = 2
+)
+
+// markKey has the kind and tenant of the key, and no id has it.
+func (c *contest) markKey() string {
+	prefix, _, _ := strings.Cut(c.key, ":")
+	return prefix + ":%w" + strconv.FormatUint(shard.Hash([]byte(c.key)), 36)
+}
+
+// enter precedes the first attempt.
+func (c *contest) enter(ctx context.Context) {
+	c.looked = c.streaks.take(c.key)
+	if time.Since(c.looked) >= lookEvery {
+		c.yield(ctx)
+		c.looked = time.Now()
+	}
+	c.nextMark = time.Now().Add(streakGap)
+}
+
+// yield leaves its caller half of its time.
+func (c *contest) yield(ctx context.Context) {
+	limit := lookEvery
+	if end, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(end)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	read := request(protocol.VerbMG, c.markKey(), flagsRead)
+	mark := c.plain.Offer(ctx, read).Version
+	for mark != 0 && routing.Sleep(ctx, streakGap/10) {
+		if c.plain.Offer(ctx, read).Version != mark {
+			return
+		}
+	}
+}
+
+// waitAfterLoss returns false if ctx has ended.
+func (c *contest) waitAfterLoss(ctx context.Context) bool {
+	c.looked = time.Now()
+	end, hasDeadline := ctx.Deadline()
+	leavesSoon := hasDeadline && time.Until(end) < streakGap // it could not remove its mark
+	if c.looked.After(c.nextMark) && !leavesSoon {
+		c.nextMark = c.looked.Add(lookEvery)
+		add := c.storeRequest(c.markKey(), item{}, modeAdd)
+		add.TTL = markSeconds
+		c.mark = cmp.Or(c.plain.Offer(ctx, add).Version, c.mark)
+	}
+	return c.pauses.wait(ctx)
+}
+
+// leave follows the last attempt.
+func (c *contest) leave() {
+	if c.mark != 0 {
+		go c.plain.Offer(context.Background(), removal(c.markKey(), c.mark))
+	}
+}
+
+// noteWin is called when other callers can win again.
+func (c *contest) noteWin() { c.streaks.put(c.key, c.looked) }
+
+// streaks has contest.looked for the keys that a client has just won. It forgets them after one or two streakGap.
+type streaks struct {
+	mu           sync.Mutex
+	newer, older map[string]time.Time
+	rotated      time.Time
+}
+
+// take returns the present time if the key has no streak.
+func (s *streaks) take(key string) time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rotate()
+	looked := cmp.Or(s.newer[key], s.older[key], time.Now())
+	delete(s.newer, key)
+	delete(s.older, key)
+	return looked
+}
+
+func (s *streaks) put(key string, looked time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rotate()
+	s.newer[key] = looked
+}
+
+func (s *streaks) rotate() {
+	age := time.Since(s.rotated)
+	if age < streakGap {
+		return
+	}
+	s.older, s.newer = s.newer, make(map[string]time.Time)
+	s.rotated = time.Now()
+	if age >= 2*streakGap {
+		s.older = nil
+	}
+}
