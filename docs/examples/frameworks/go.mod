@@ -6,6 +6,7 @@ replace github.com/leasecache/leasecache => ../../..
 
 require (
 	entgo.io/ent v0.14.6
+	github.com/alexedwards/scs/v2 v2.9.0
 	github.com/jackc/pgx/v5 v5.14.1
 	github.com/jmoiron/sqlx v1.4.0
 	github.com/leasecache/leasecache v0.0.0-00010101000000-000000000000
