@@ -28,8 +28,9 @@ type Map struct {
 	Nodes      []Node `json:"nodes"`
 	// Owners and Epochs have one entry a shard. A shard without an owner
 	// keeps the epoch it had.
-	Owners []Owner `json:"owners"`
-	Epochs []Epoch `json:"epochs"`
+	Owners  []Owner  `json:"owners"`
+	Epochs  []Epoch  `json:"epochs"`
+	Durable Prefixes `json:"durable,omitempty"`
 	// Ephemeral says that the node has no data directory, so its epochs may fall at a restart.
 	Ephemeral bool `json:"ephemeral,omitempty"`
 }

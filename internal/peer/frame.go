@@ -24,6 +24,7 @@ const (
 	KindFind                // addresses of nodes, while there is no leader
 	KindClaim               // a member of another cluster says that this address belongs to its cluster
 	KindValues              // a batch of the values of a planned move
+	KindChanges             // a batch of durable values for their backup
 	kinds
 
 	replyBit Kind = 0x80

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,6 +48,12 @@ type Call struct {
 	Batch *Batch
 }
 
+// These lanes share their connections with no other lane.
+const (
+	LaneHeld    = math.MinInt + iota // requests that may wait for seconds, and so could use up Config.MaxCalls
+	LaneBackups                      // the changes for which those requests wait
+)
+
 // Pool keeps connections to other nodes and opens them when they are needed.
 type Pool struct {
 	cfg   Config
@@ -81,7 +88,11 @@ func (p *Pool) Call(call Call) error {
 	if !ok {
 		lanes = p.add(call.Node)
 	}
-	return lanes[uint(call.Lane)%uint(len(lanes))].call(&call, size)
+	lane := int(uint(call.Lane) % uint(p.cfg.Lanes))
+	if call.Lane <= LaneBackups {
+		lane = p.cfg.Lanes + call.Lane - LaneHeld
+	}
+	return lanes[lane].call(&call, size)
 }
 
 func (p *Pool) add(node string) []*lane {
@@ -91,7 +102,7 @@ func (p *Pool) add(node string) []*lane {
 	if lanes, ok := old[node]; ok {
 		return lanes
 	}
-	lanes := make([]*lane, p.cfg.Lanes)
+	lanes := make([]*lane, p.cfg.Lanes+2) // with LaneHeld and LaneBackups
 	for i := range lanes {
 		lanes[i] = newLane(p, node)
 	}

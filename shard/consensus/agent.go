@@ -53,6 +53,7 @@ type agent struct {
 	replies    partReplies
 	repeats    repeats
 	trouble    trouble
+	backups    backupState
 	routed     uint64       // version of the Host's map
 	routeAt    control.Mono // when it may get the next one
 	owned      int          // an own shard at the last look of isDrained
@@ -88,8 +89,14 @@ func newAgent(n *Node, h Host) *agent {
 func (a *agent) run(drain, stop <-chan struct{}) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var news <-chan struct{}
+	if a.n.backups != nil {
+		news = a.n.backups.News()
+	}
 	for !a.stop {
 		select {
+		case <-news:
+			a.backups.news = true
 		case <-timer.C:
 		case <-a.n.agentWake:
 		case <-drain:
@@ -192,6 +199,9 @@ func (a *agent) wake() time.Duration {
 		a.requested = now.Mono
 		a.sendRequests()
 	}
+	if a.session != 0 && !a.suspended && a.backups.active() {
+		return min(a.tendBackups(), a.next(now, every))
+	}
 	return a.next(now, every)
 }
 
@@ -285,6 +295,7 @@ func (a *agent) extend(now control.Reading) {
 	}
 	if a.suspended {
 		a.logResumption(now)
+		a.dropOldCopies(now)
 	}
 	fresh := session != a.session
 	if fresh && (a.n.resumed.Session != 0 || len(a.endedLives) > 0) {
@@ -320,14 +331,17 @@ func (a *agent) reconcile() {
 	}
 	a.recheck = false
 	var jobs []shardTask
+	var durable roles
 	a.n.fsm.view(func(st *control.State) {
 		a.n.imports.sweep(st)
+		durable = a.newRoles(st)
 		look := func(id shard.ID) {
+			a.addRole(&durable, st, id)
 			if j, ok := a.nextTask(st, id); ok {
 				jobs = append(jobs, j)
 			}
 		}
-		if !all {
+		if !all && !durable.isNew {
 			slices.Sort(changes.ids)
 			for _, id := range slices.Compact(changes.ids) {
 				look(id)
@@ -338,6 +352,7 @@ func (a *agent) reconcile() {
 			look(id)
 		}
 	})
+	a.assume(&durable)
 	for _, j := range jobs {
 		a.do(j)
 	}

@@ -52,6 +52,8 @@ func (t *portConversation) Serve(q peer.Request, r peer.Reply) {
 	case peer.KindValues:
 		said, why := t.n.receiveValues(q.Payload)
 		r.Send([]byte{byte(said)}, []byte(why))
+	case peer.KindChanges:
+		r.Send(t.n.backups.Receive(q.Payload))
 	case peer.KindJoin:
 		data := slices.Clone(q.Payload)
 		t.n.spawn(func() { reply(r, t.n.admit(t.from, data)) })

@@ -30,15 +30,15 @@ func (a *agent) stopServing() {
 	}
 }
 
-// isDrained reports whether a clean stop need not wait any more: this node owns nothing, or no
-// other node can take its shards, or the time is up. A shard that is moving here counts: its
+// isDrained reports whether a clean stop need not wait any more: this node owns nothing and no backup is due,
+// or no other node can take its shards, or the time is up. A shard that is moving here counts: its
 // owner may have proposed Moved before the stop began, and then no node would serve it until
 // this process ends. Later handovers are refused: see receivePart.
 func (a *agent) isDrained() bool {
 	if a.session == 0 || a.suspended || !time.Now().Before(a.drainBy) {
 		return true
 	}
-	owns := false
+	owns, needed := false, false
 	a.n.fsm.view(func(st *control.State) {
 		// The search begins where the last one ended, so that it passes each shard that has left once.
 		for i := range st.Shards {
@@ -48,9 +48,10 @@ func (a *agent) isDrained() bool {
 				break
 			}
 		}
+		needed = owns || st.BackupsDue() > 0
 	})
 	if a.othersTakeShards() {
-		return !owns
+		return !needed
 	}
 	return a.movesHaveEnded()
 }

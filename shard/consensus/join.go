@@ -218,11 +218,12 @@ func (n *Node) admit(from peer.Hello, data []byte) joinReply {
 	a := joinReply{Cluster: n.id.Cluster, Incarnation: n.id.Incarnation}
 	// The vote of a removed directory must not pass to the new one of that name, which does not
 	// know for which node it was.
-	var leaving, hasUsers, followed bool
+	var leaving, hasUsers, followed, declared bool
 	n.fsm.view(func(st *control.State) {
 		if len(st.Members) > 0 {
 			a.Incarnation, a.Shards = st.Incarnation, uint32(len(st.Shards))
 		}
+		declared = st.Durable.Changes > 0
 		m, there := st.Members[from.Node]
 		leaving, hasUsers, followed = m.Removed || !there, st.Users.Changes > 0, st.Followed.Changes > 0
 	})
@@ -238,6 +239,9 @@ func (n *Node) admit(from peer.Hello, data []byte) joinReply {
 		return joinReply{Refused: fmt.Sprintf("cluster %s has users, which the release of %s does not know: upgrade it", a.Cluster, from.Node)}
 	case followed && !control.KnowsFollowed(ask.Kinds):
 		return joinReply{Refused: fmt.Sprintf("cluster %s has had a follower, which the release of %s does not know: upgrade it", a.Cluster, from.Node)}
+	case declared && !control.KnowsDurable(ask.Kinds):
+		return joinReply{Refused: fmt.Sprintf("cluster %s has had durable keys, which the release of %s does not know: upgrade it",
+			a.Cluster, from.Node)}
 	case leaving && n.inRaft(from.Node):
 		return joinReply{Why: fmt.Sprintf("the removal of the former %s is not complete: wait a moment", from.Node)}
 	}

@@ -210,7 +210,7 @@ func (a *agent) continueMove(m *move, now control.Mono) {
 	case m.stage == copying:
 		a.limitStream(m, now)
 	}
-	if now < m.retryAt {
+	if now < m.retryAt || a.awaitsBackup(m, now) {
 		return
 	}
 	switch m.stage {

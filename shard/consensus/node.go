@@ -38,14 +38,15 @@ type Node struct {
 	// takeover is what the cluster that this directory forms begins with; nil: with nothing.
 	takeover *Takeover
 
-	fsm    *fsm
-	disk   *raftio.Disk
-	io     *raftio.Adapter
-	port   *peer.Listener
-	host   Host
-	pool   *peer.Pool
-	raft   *raft.Raft
-	leader *leader
+	fsm     *fsm
+	disk    *raftio.Disk
+	io      *raftio.Adapter
+	port    *peer.Listener
+	host    Host
+	backups Backups // nil without UseBackups
+	pool    *peer.Pool
+	raft    *raft.Raft
+	leader  *leader
 	// transferTerm is the term of the last leadership transfer; see transferLeadership.
 	transferTerm atomic.Uint64
 
@@ -62,6 +63,7 @@ type Node struct {
 	// For warm restarts: the mark of the former process; the session whose shards no other node could take
 	// in the drain; the one that must not be released.
 	resumed               Mark
+	loadedDurable         int
 	stranded, keptSession atomic.Uint64
 	unclaimed             atomic.Bool // the session of resumed may still own shards
 

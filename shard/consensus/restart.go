@@ -15,8 +15,8 @@ import (
 // at their very next epochs; only then does its Host use the values. If it comes too late, the session has expired like that of a
 // dead node.
 //
-// The entry is an Expire, which every release knows. Its proposer need not wait, because a Mark exists only after the gates of its
-// session were closed for good. That stays true for a copy of it.
+// The entry is an Expire, which every release knows, or a Resume if keys are durable. Its proposer need not wait, because a
+// Mark exists only after the gates of its session were closed for good. That stays true for a copy of it.
 
 // Mark is what a process that has stopped serving leaves for the next one.
 type Mark struct {
@@ -56,6 +56,9 @@ func (n *Node) Resume(m Mark) error {
 	return nil
 }
 
+// LoadedDurable follows Resume: the Host has the durable values of so many shards, counted from the first.
+func (n *Node) LoadedDurable(shards int) { n.loadedDurable = shards }
+
 // awaitResume delays a stop until the marked session has ended, for at most a third of the time for moves. Without that:
 //
 //	1 A process loads the saved values, which deletes their file. 2 It stops before it has a shard, so it saves nothing.
@@ -88,6 +91,9 @@ func (a *agent) resume(st *control.State) control.Entry {
 		return s.Session == m.Session && s.Epoch == q.Epoch && s.Notes == q.Notes && s.Noted != (shard.Note{})
 	}) {
 		return m.Quiet
+	}
+	if st.HasDurable() {
+		return control.Resume{From: m.Session, To: a.session, Loaded: uint64(a.n.loadedDurable)}
 	}
 	end := control.Expire{Session: m.Session, Seq: former.Seq}
 	for i := range st.Shards {

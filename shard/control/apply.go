@@ -44,6 +44,14 @@ func (st *State) Apply(index uint64, e Entry) Result {
 		r = st.applySet(e)
 	case Followed:
 		r = st.applyFollowed(e)
+	case Declare:
+		r = st.applyDeclare(e)
+	case Fill:
+		r = st.applyFills(e, st.setNext)
+	case Filled:
+		r = st.applyFills(Fill(e), promoteNext)
+	case Resume:
+		r = st.applyResume(e)
 	case Users:
 		r = st.applyUsers(e)
 	case Register:

@@ -71,12 +71,10 @@ func (st *State) applyRelease(e Release) Result {
 	if e.ByLock {
 		near = st.Settings.Near
 	}
-	changed := st.shardsOf(e.Session)
-	for _, id := range changed {
+	for _, id := range st.shardsOf(e.Session) {
 		st.Shards[id].NearWait = near
 	}
-	st.endSession(e.Session, nil)
-	return Result{Changed: changed}
+	return Result{Changed: st.endSession(e.Session, nil)}
 }
 
 // applyDrainSession marks a session that shall own nothing.
@@ -100,7 +98,7 @@ func (st *State) endSession(from shard.Session, owners []Assignment) []shard.ID 
 	for _, id := range changed {
 		st.changeOwner(id, st.newOwner(owners, id))
 	}
-	return changed
+	return append(changed, st.dropReplicas(from)...)
 }
 
 func (st *State) applyAssign(e Assign) Result {

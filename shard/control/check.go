@@ -92,5 +92,5 @@ func (st *State) checkShard(s *Shard) error {
 	case (s.Transfer.ID == 0) != (s.Transfer.To == 0), s.Transfer.ID != 0 && s.Session == 0:
 		return fmt.Errorf("incomplete transfer")
 	}
-	return nil
+	return st.checkReplicas(s)
 }

@@ -30,6 +30,10 @@ const (
 	kindInitAfter // an Init with a Version
 	kindUsers
 	kindFollowed
+	kindDeclare
+	kindFill
+	kindFilled
+	kindResume
 	kindEnd
 )
 
@@ -101,6 +105,14 @@ func (d *decoder) entry(kind uint64) Entry {
 		return DrainSession{d.session()}
 	case kindFollowed:
 		return d.followed()
+	case kindDeclare:
+		return Declare{d.number(), readList(d, 1, d.text)}
+	case kindFill:
+		return d.fill()
+	case kindFilled:
+		return Filled(d.fill())
+	case kindResume:
+		return Resume{d.session(), d.session(), d.number()}
 	case kindUsers:
 		return d.users()
 	case kindInitAfter:

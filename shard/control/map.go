@@ -12,6 +12,7 @@ func (st *State) Map() shard.Map {
 	m := shard.Map{
 		Version: st.Version, Cluster: st.Cluster, Shards: uint32(len(st.Shards)), Hash: shard.HashName,
 		SessionTTL: st.Settings.TTL.Milliseconds(),
+		Durable:    st.Durable.Prefixes,
 		Nodes:      []shard.Node{},
 		Owners:     make([]shard.Owner, len(st.Shards)),
 		Epochs:     make([]shard.Epoch, len(st.Shards)),

@@ -19,6 +19,9 @@ type Overview struct {
 	Settings Settings
 	Nodes    []NodeStatus // by id
 	Shards   []ShardStatus
+
+	Durable    shard.Declaration
+	BackupsDue int // see State.BackupsDue
 }
 
 // NodeStatus is the status of a member.
@@ -38,9 +41,10 @@ type NodeStatus struct {
 
 // ShardStatus is the place of a shard.
 type ShardStatus struct {
-	Owner string // "": none
-	Epoch shard.Epoch
-	To    string // receiver of the current move, or ""
+	Owner  string // "": none
+	Epoch  shard.Epoch
+	To     string // receiver of the current move, or ""
+	Backup string // "": none
 }
 
 // Refusal rejects an operator's request. Text is a sentence that says what to do.
@@ -51,10 +55,12 @@ func (r *Refusal) Error() string { return r.Text }
 // Overview shows what is agreed on; the caller fills in the rest.
 func (st *State) Overview() Overview {
 	o := Overview{Cluster: st.Cluster, Settings: st.Settings, Shards: make([]ShardStatus, len(st.Shards))}
+	o.Durable, o.BackupsDue = st.Durable, st.BackupsDue()
 	owned := make(map[string]int)
 	for i := range st.Shards {
 		s := &st.Shards[i]
 		o.Shards[i] = ShardStatus{Owner: st.Sessions[s.Session].Node, Epoch: s.Epoch, To: st.Sessions[s.Transfer.To].Node}
+		o.Shards[i].Backup = st.Sessions[s.Backup.On].Node
 		owned[o.Shards[i].Owner]++
 	}
 	for _, id := range slices.Sorted(maps.Keys(st.Members)) {

@@ -42,6 +42,7 @@ func (st *State) Recover(incarnation uint64) bool {
 		s.DoubtBelow = s.Epoch.Base()
 		s.TagFloor = s.Epoch.Base()
 		s.Noted = shard.Note{Bounded: MaxIntent}
+		st.dropValues(s)
 		s.NearWait = 0 // near sessions end within their owners' sessions
 	}
 	st.Version += 1 << 32 // above the versions of maps that lost nodes gave to clients

@@ -36,5 +36,5 @@ type Result struct {
 	Code    Code
 	Items   []Code
 	Epoch   shard.Epoch // of the shard, after Raise, Moved and Cancel
-	Changed []shard.ID  // shards with a new owner, epoch or transfer
+	Changed []shard.ID  // shards with a new owner, epoch, transfer or replica
 }

@@ -13,14 +13,17 @@ import (
 
 // A snapshot is its magic, the xxhash64 of the rest, the format version, and the state with its
 // maps in ascending order. Version 2 ends with the removed nodes, version 3 with those and the
-// users, version 4 also with the followed keys. The lowest version that holds the state is written.
+// users, version 4 also with the followed keys, and version 5 also with the durable keys and the backups.
+// The lowest version that holds the state is written.
 const (
 	snapshotMagic      = "leasecache-ctl\n"
-	maxSnapshotVersion = 4
+	maxSnapshotVersion = 5
 )
 
 func (st *State) snapshotVersion() uint64 {
 	switch {
+	case st.Durable.Changes > 0:
+		return 5
 	case st.Followed.Changes > 0:
 		return 4
 	case st.Users.Changes > 0:
@@ -87,6 +90,9 @@ func (st *State) Snapshot() []byte {
 	if st.snapshotVersion() > 3 {
 		e.followed(st.Followed)
 	}
+	if st.snapshotVersion() > 4 {
+		e.durable(st)
+	}
 	binary.BigEndian.PutUint64(e.b[len(snapshotMagic):], xxhash.Sum64(e.b[len(snapshotMagic)+8:]))
 	return e.b
 }
@@ -151,6 +157,9 @@ func restore(body []byte) (*State, error) {
 	}
 	if version > 3 {
 		st.Followed = d.followed()
+	}
+	if version > 4 {
+		d.durable(st)
 	}
 	if version != st.snapshotVersion() {
 		d.fail("format %d with %d removed nodes", version, len(st.Removed))

@@ -32,6 +32,7 @@ type State struct {
 	Removed  []RemovedNode // the newest last
 	Users    Users
 	Followed Followed
+	Durable  shard.Declaration
 }
 
 // Member is a node. Birth is the random id of its data directory: another directory under the
@@ -90,6 +91,11 @@ type Shard struct {
 	TagFloor   uint64        // tagged items with an older token are invalid
 	NearWait   time.Duration // how long near sessions of the former owner may still last
 	Transfer   Transfer      // the current planned move
+
+	// These are zero while no key is durable.
+	Values uint64  // the id of the owner's durable values
+	Backup Replica // it has every change that the owner has acknowledged
+	Next   Replica // it is being filled, to replace Backup
 }
 
 // Transfer is a planned move of a shard. ID is the index of the entry that planned it; other
@@ -100,7 +106,7 @@ type Transfer struct {
 }
 
 // changeOwner gives the shard a new epoch and the session as its owner; 0 is none. What the
-// former owner had in memory is lost.
+// former owner had in memory is lost. A shard with a backup goes there instead.
 //
 // Why a shard in doubt stays in doubt:
 //
@@ -113,9 +119,13 @@ type Transfer struct {
 // and for the whole time, as no node knows how much of it has passed.
 func (st *State) changeOwner(id shard.ID, to shard.Session) {
 	s := &st.Shards[id]
+	if to != s.Session {
+		to = st.inherit(s, to)
+	}
 	s.Session, s.Via, s.Transfer = to, 0, Transfer{}
 	if s.Epoch >= shard.MaxEpoch {
 		s.Session = 0 // its tokens are used up: no node may serve it
+		st.dropValues(s)
 		return
 	}
 	s.Epoch++
