@@ -1,0 +1,74 @@
+package durable
+
+import (
+	"github.com/leasecache/leasecache/shard"
+)
+
+// A batch is the receiver's session (u64), and then sections. Each follows its length (u32):
+//
+//	shard (u32) · the owner's epoch (u32) · the replica's id (u64) · Declaration.Changes (u64) · records
+//
+// The reply has a byte that is 1 if the receiver is crowded, and for each section a byte that is 1 if it was taken.
+const (
+	batchHead   = 8
+	sectionHead = 24
+	batchBytes  = 60 << 10 // one more record of any size still fits into a call
+)
+
+// appendSection appends as many records as fit, and sets p.keys. The shard is locked.
+func (p *part) appendSection(b []byte, now int64) []byte {
+	s, start := p.shard, len(b)
+	b = little.AppendUint32(b, 0)
+	b = little.AppendUint32(b, uint32(s.number))
+	b = little.AppendUint32(b, uint32(s.epoch))
+	b = little.AppendUint64(b, p.id)
+	b = little.AppendUint64(b, s.declared.Changes)
+	keys := p.pending()
+	for p.keys = 0; p.keys < len(keys) && len(b) < batchBytes; p.keys++ {
+		key := keys[p.keys]
+		if !s.Covers(key) { // its prefix was removed
+			continue
+		}
+		if r := s.spaceOf(key).records[string(key)]; r != nil {
+			b = r.appendTo(b, now)
+		} else {
+			b = appendDeletion(b, key)
+		}
+	}
+	little.PutUint32(b[start:], uint32(len(b)-start-4))
+	return b
+}
+
+// Receive takes a batch from an owner, and returns the reply. That is empty if the batch is malformed, or for another session.
+func (d *Store) Receive(batch []byte) []byte {
+	if len(batch) < batchHead || little.Uint64(batch) != d.session.Load() {
+		return nil
+	}
+	now, reply := d.Clock(), make([]byte, 1, 64)
+	for batch = batch[batchHead:]; len(batch) > 0; {
+		section, rest, ok := cutBlock(batch)
+		if !ok || len(section) < sectionHead || uint64(little.Uint32(section)) >= uint64(len(d.shards)) {
+			return nil
+		}
+		taken := d.shards[little.Uint32(section)].receive(section, now)
+		reply, batch = append(reply, bit(1, taken)), rest
+	}
+	reply[0] = bit(1, d.room.crowded())
+	return reply
+}
+
+// receive does not need a role, because the owner's state may be ahead. It refuses a former owner:
+//
+//	1 A's batch with k is delayed. 2 B takes over, deletes k, and hands the shard to C. 3 The batch arrives. 4 C dies.
+func (s *Shard) receive(section []byte, now int64) bool {
+	epoch := shard.Epoch(little.Uint32(section[4:]))
+	id := little.Uint64(section[8:])
+	declared := little.Uint64(section[16:])
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.owns || epoch <= s.epoch || id < s.id || declared != s.declared.Changes || s.store.isStopped() {
+		return false
+	}
+	s.relabel(id)
+	return s.apply(section[sectionHead:], now)
+}

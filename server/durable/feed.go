@@ -1,0 +1,191 @@
+package durable
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/leasecache/leasecache/shard"
+)
+
+// sending is the state of a Shard that only an owner uses. Changes have consecutive numbers, over all tenures.
+type sending struct {
+	changes      uint64
+	lastDeletion uint64
+	lostUpTo     uint64 // a tenure has ended before the backup had this change
+	feeds        []*feed
+	waiters      []waiter
+}
+
+// feed has the keys whose state a receiver may lack. A batch has their present records, or their absence, so repeating it needs
+// no log. The shard's lock guards it.
+type feed struct {
+	shard *Shard
+	id    uint64
+	link  *link // nil after its end
+
+	confirmed uint64   // the last change that the receiver has
+	changed   [][]byte // the keys of the later ones
+	due       bool     // the link knows of changed
+	refusals  int      // in a row
+
+	// A new receiver also gets all keys. Writers do not wait for it until it has those. From then on they must, because the owner
+	// learns late that it has become the backup.
+	awaited  bool
+	listed   bool
+	rest     [][]byte // the keys of the list that it lacks
+	complete uint64   // the last change that was acknowledged without it
+}
+
+// setFeeds lets the waits for a former receiver succeed: its session has ended, or its successor is complete.
+func (s *Shard) setFeeds(backup, next shard.Receiver) {
+	former := s.feeds
+	s.feeds = nil
+	for _, to := range []shard.Receiver{backup, next} {
+		if to.ID == 0 {
+			continue
+		}
+		f := &feed{shard: s, id: to.ID, confirmed: s.changes, awaited: to == backup} // after a move, the backup lacks nothing
+		if i := slices.IndexFunc(former, func(f *feed) bool { return f.id == to.ID }); i >= 0 {
+			f = former[i]
+			former = slices.Delete(former, i, i+1)
+		}
+		s.feeds = append(s.feeds, f)
+		if f.link == nil || f.link.session != to.Session { // another session after a warm restart of the receiver
+			f.detach()
+			f.attach(s.store.useLink(to))
+		}
+	}
+	for _, f := range former {
+		f.detach()
+	}
+	s.release()
+}
+
+// resign ends a tenure.
+func (s *Shard) resign() {
+	if s.safe() < s.changes {
+		s.lostUpTo = s.changes
+	}
+	s.owns = false
+	s.setFeeds(shard.Receiver{}, shard.Receiver{})
+}
+
+func (f *feed) attach(l *link) {
+	f.link = l
+	f.schedule()
+	if !f.awaited {
+		l.add(part{feed: f, fills: true})
+	}
+}
+
+func (f *feed) detach() {
+	if f.link != nil {
+		f.link.users.Add(-1)
+	}
+	f.link, f.due = nil, false
+}
+
+func (f *feed) schedule() {
+	if !f.due && len(f.changed) > 0 {
+		f.due = true
+		f.link.add(part{feed: f})
+	}
+}
+
+// noteChange follows each change by the owner.
+func (s *Shard) noteChange(r record) {
+	const small = 512
+	s.changes++
+	little.PutUint64(r[atChange:], s.changes)
+	key := r.key()
+	if len(s.feeds) > 0 && cap(r) > small { // a queue must not keep deleted values in memory
+		key = bytes.Clone(key)
+	}
+	for _, f := range s.feeds {
+		f.changed = append(f.changed, key)
+		f.schedule()
+	}
+}
+
+// safe returns the last change that survives this node.
+func (s *Shard) safe() uint64 {
+	last := s.changes
+	for _, f := range s.feeds {
+		if f.awaited {
+			last = min(last, f.confirmed)
+		}
+	}
+	return last
+}
+
+func (f *feed) filled() bool { return f.awaited && f.confirmed >= f.complete }
+
+// Filled reports whether the replica with an id may become the backup of a shard.
+func (d *Store) Filled(id shard.ID, replica uint64) bool {
+	s := &d.shards[id]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.feeds, func(f *feed) bool { return f.id == replica && f.filled() })
+}
+
+// Settled reports whether the backup of an own shard has all changes.
+func (d *Store) Settled(id shard.ID) bool {
+	s := &d.shards[id]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.owns && s.safe() == s.changes
+}
+
+// part is the work of a feed in one batch: its first changes, or the first keys of its list.
+type part struct {
+	*feed
+	fills bool
+	keys  int
+}
+
+// pending returns the keys that the part is taken from.
+func (p *part) pending() [][]byte {
+	if !p.fills {
+		return p.changed
+	}
+	if !p.listed {
+		p.rest, p.listed = p.shard.Keys(), true
+	}
+	return p.rest
+}
+
+// confirm follows a batch in which the receiver has taken the part.
+func (p *part) confirm() {
+	s, wasFilled := p.shard, p.filled()
+	p.refusals = 0
+	switch {
+	case !p.fills:
+		p.confirmed += uint64(p.keys)
+		p.changed = dropFirst(p.changed, p.keys)
+		p.due = false
+		p.schedule()
+		s.release()
+	case p.keys < len(p.rest):
+		p.rest = dropFirst(p.rest, p.keys)
+		p.link.addFirst(*p)
+	default:
+		p.rest = nil
+		p.awaited, p.complete = true, s.changes
+	}
+	if !wasFilled && p.filled() {
+		signal(s.store.News)
+	}
+}
+
+// dropFirst keeps the memory of a short queue.
+func dropFirst[T any](queue []T, n int) []T {
+	const short = 16
+	if cap(queue) <= short {
+		return slices.Delete(queue, 0, n)
+	}
+	if n == len(queue) {
+		return nil
+	}
+	clear(queue[:n])
+	return queue[n:]
+}

@@ -1,0 +1,88 @@
+package durable
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasecache/leasecache/shard"
+)
+
+// The parts of a node's memory, in percent.
+const (
+	fullPercent    = 33 // from here on, an owner lets no value grow. The rest is for the shards of a lost node
+	crowdedPercent = 55 // from here on, the owners of its backups do not either, and they send no new backups
+	stepPercent    = 2  // of what the cached rows give up
+)
+
+// room counts the memory of all durable values on a node, backups included.
+type room struct {
+	used, reserved atomic.Int64
+	memory         func() int64
+	grown          chan struct{}
+}
+
+func (r *room) percent(n int64) int64 { return r.memory() / 100 * n }
+
+func (r *room) full() bool { return r.used.Load() >= r.percent(fullPercent) }
+
+func (r *room) crowded() bool { return r.used.Load() >= r.percent(crowdedPercent) }
+
+func (r *room) add(bytes int64) {
+	if r.used.Add(bytes) > r.reserved.Load() {
+		signal(r.grown)
+	}
+}
+
+func (s *Shard) lacksRoom() bool {
+	return s.store.room.full() || slices.ContainsFunc(s.feeds, func(f *feed) bool { return f.awaited && f.link.crowded.Load() })
+}
+
+// shrinkEvery is long, because giving memory back takes a garbage collection.
+const shrinkEvery = 5 * time.Second
+
+// keepReserve takes memory from the cached rows as the values grow, and gives it back.
+func (d *Store) keepReserve() {
+	r, ticker := &d.room, time.NewTicker(shrinkEvery)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-r.grown:
+		case <-ticker.C:
+		case <-d.stopped:
+			return
+		}
+		used, reserved, step := r.used.Load(), r.reserved.Load(), r.percent(stepPercent)
+		wanted := used + min(used, step)
+		if used > reserved || wanted < reserved-min(step, reserved/2) {
+			r.reserved.Store(wanted)
+			d.Reserve(wanted)
+		}
+	}
+}
+
+// Usage describes the durable values of a node.
+type Usage struct {
+	Declared   shard.Declaration
+	Used, Room int64   // bytes, with the backups
+	Owned      []Count // by prefix
+}
+
+// Count has some values, of which a few may have expired, and their memory.
+type Count struct{ Values, Bytes int64 }
+
+// Usage takes the lock of each shard.
+func (d *Store) Usage() Usage {
+	declared := d.declared.Load()
+	u := Usage{*declared, d.room.used.Load(), d.room.percent(fullPercent), make([]Count, len(declared.Prefixes))}
+	d.each(func(s *Shard) {
+		if !s.owns || s.declared != declared {
+			return
+		}
+		for i, in := range s.spaces {
+			u.Owned[i].Values += int64(len(in.records))
+			u.Owned[i].Bytes += in.bytes
+		}
+	})
+	return u
+}
