@@ -38,6 +38,7 @@ type Answer struct {
 	Quarantined bool // with UseSource: a writer's intent is open, or the whole shard is quarantined
 	InDoubt     bool // with UseSource: a former writer may still commit
 	Unproven    bool // with UseSource: see Followed; For is only a hint
+	Durable     bool // with UseSource: the key takes no fills. Only the caller of a Table knows that
 }
 
 // Reader gets exactly one Answer, under the key's lock. Its methods must neither block

@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"runtime/debug"
 
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
@@ -155,7 +156,7 @@ func (s *Server) setMemory(bytes int64) error {
 
 // otherMemory is the part of the limit that values do not get. The caller holds resizing.
 func (s *Server) otherMemory() int64 {
-	return nonValueMemory(s.cfg.Memory) + s.cfg.Disk.Memory() + s.forHolders
+	return nonValueMemory(s.cfg.Memory) + s.cfg.Disk.Memory() + s.forHolders + s.forDurable
 }
 
 // holderShareOf: the table of copies in clients may take an eighth of the memory.
@@ -166,8 +167,28 @@ func (s *Server) reserveForHolders() {
 	s.resizing.Lock()
 	defer s.resizing.Unlock()
 	s.forHolders = s.owner.Holders().Reserved()
-	if err := s.owner.Resize(s.memory.Load() - s.otherMemory()); err != nil {
-		s.log.Debug("cannot take the memory for holders from the values", "bytes", s.forHolders, "error", err)
+	s.fitCache()
+}
+
+// reserveForDurable does the same for the durable values. Their memory goes back to the system before the cache grows.
+func (s *Server) reserveForDurable(bytes int64) {
+	s.resizing.Lock()
+	defer s.resizing.Unlock()
+	if bytes < s.forDurable {
+		debug.FreeOSMemory()
+	}
+	s.forDurable = bytes
+	s.fitCache()
+}
+
+// fitCache gives the cache what is left of the memory, or the least that it needs. The caller holds resizing.
+func (s *Server) fitCache() {
+	err := s.owner.Resize(s.memory.Load() - s.otherMemory())
+	if refused, ok := errors.AsType[*memory.BudgetError](err); ok && refused.Least > 0 {
+		err = s.owner.Resize(refused.Least)
+	}
+	if err != nil {
+		s.log.Debug("cannot take memory from the cached values", "bytes", s.otherMemory(), "error", err)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/leasecache/leasecache/internal/access"
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/durable"
 	"github.com/leasecache/leasecache/server/internal/clock"
 	"github.com/leasecache/leasecache/server/internal/command"
 	"github.com/leasecache/leasecache/server/internal/forward"
@@ -52,11 +53,12 @@ type Server struct {
 	losses  lossLog
 	traced  <-chan struct{} // closed after the last line for Config.Trace
 
-	memory     atomic.Int64 // Config.Memory, or the value of cache_memlimit
-	resizing   sync.Mutex
-	forHolders int64 // bytes of memory; guarded by resizing
-	statsBase  atomic.Pointer[statCounts]
-	resetting  sync.Mutex
+	memory                 atomic.Int64 // Config.Memory, or the value of cache_memlimit
+	resizing               sync.Mutex
+	forHolders, forDurable int64 // bytes of memory; guarded by resizing
+	backupNews             chan struct{}
+	statsBase              atomic.Pointer[statCounts]
+	resetting              sync.Mutex
 
 	hasSession   chan struct{} // closed by the first session
 	sessionOnce  sync.Once
@@ -101,6 +103,7 @@ func New(cfg Config) (*Server, error) {
 		cache:      cache,
 		routes:     route.NewTable(cfg.Keeper.Shards()),
 		users:      users,
+		backupNews: make(chan struct{}, 1),
 		hasSession: make(chan struct{}),
 	}
 	s.stats = stats.New(s.clock, hotKeyMemory(cfg.Memory))
@@ -136,6 +139,8 @@ func New(cfg Config) (*Server, error) {
 
 		HolderBytes:    cfg.Memory / holderShareOf,
 		HoldersResized: func() { go s.reserveForHolders() },
+
+		Durable: durable.Node{News: s.backupNews, Call: s.callPeer, Memory: s.memory.Load, Reserve: s.reserveForDurable},
 	})
 	s.proofs = proof.NewTable(s.owner.Followed(), s.Host().Clock, s.log)
 	s.session = clock.NewSession(s.clock, s.owner, s.proofs)

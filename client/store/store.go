@@ -125,11 +125,8 @@ func (s *Store[K, V]) encode(value V) (it item, _ error) {
 	}
 }
 
-// cacheFlags are those that only the values of typed caches have. Other clients use the low bits for the type of a value.
-const cacheFlags = reserved.FlagMissing | reserved.FlagVersion | reserved.FlagParts | reserved.MaskFingerprint
-
 func (s *Store[K, V]) decode(it item) (none V, _ error) {
-	if it.flags&cacheFlags != 0 {
+	if it.flags&reserved.CacheFlags != 0 {
 		return none, decodeError{s.name, errors.New("it belongs to a typed cache with the same name")}
 	}
 	value, err := typed.Decode[V](&s.format, it.data, it.flags&reserved.FlagCompressed != 0)

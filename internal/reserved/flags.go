@@ -9,6 +9,9 @@ const (
 	FlagParts       uint32 = 1 << 27       // see JoinParts
 	MaskFingerprint uint32 = 1<<27 - 1<<16 // of the value's type; 0 is none
 	MaskVersion     uint32 = 1<<16 - 1
+
+	// CacheFlags are those that only the values of typed caches have. Other clients use the low bits for the type of a value.
+	CacheFlags = FlagMissing | FlagVersion | FlagParts | MaskFingerprint
 )
 
 // KindSeparators end the kind and the tenant in the key of a typed value. Package keyformat has the rest of that format, and its hash

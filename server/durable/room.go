@@ -15,6 +15,9 @@ const (
 	stepPercent    = 2  // of what the cached rows give up
 )
 
+// Room returns how much of a node's memory durable values may take.
+func Room(memory int64) int64 { return memory / 100 * fullPercent }
+
 // room counts the memory of all durable values on a node, backups included.
 type room struct {
 	used, reserved atomic.Int64
@@ -24,7 +27,7 @@ type room struct {
 
 func (r *room) percent(n int64) int64 { return r.memory() / 100 * n }
 
-func (r *room) full() bool { return r.used.Load() >= r.percent(fullPercent) }
+func (r *room) full() bool { return r.used.Load() >= Room(r.memory()) }
 
 func (r *room) crowded() bool { return r.used.Load() >= r.percent(crowdedPercent) }
 
@@ -74,7 +77,7 @@ type Count struct{ Values, Bytes int64 }
 // Usage takes the lock of each shard.
 func (d *Store) Usage() Usage {
 	declared := d.declared.Load()
-	u := Usage{*declared, d.room.used.Load(), d.room.percent(fullPercent), make([]Count, len(declared.Prefixes))}
+	u := Usage{*declared, d.room.used.Load(), Room(d.Memory()), make([]Count, len(declared.Prefixes))}
 	d.each(func(s *Shard) {
 		if !s.owns || s.declared != declared {
 			return

@@ -19,16 +19,15 @@ const (
 )
 
 // Save follows Stop. It writes the values of all roles, until the context ends. write must not keep a frame.
-func (d *Store) Save(ctx context.Context, write func(frame []byte) error) (shards int, err error) {
+func (d *Store) Save(ctx context.Context, write func(frame []byte) error) error {
 	now, declared := d.Clock(), d.declared.Load()
 	frame, err := json.Marshal(declared)
 	if err == nil {
 		err = write(frame)
 	}
-	for ; err == nil && ctx.Err() == nil && shards < len(d.shards); shards++ {
-		s := &d.shards[shards]
+	for i := 0; err == nil && ctx.Err() == nil && i < len(d.shards); i++ {
+		s := &d.shards[i]
 		s.mu.Lock()
-		s.declare(declared) // the last Declare may still be under way
 		spaces := slices.Clone(s.spaces)
 		frame = append(little.AppendUint64(frame[:0], s.id), 0)
 		s.mu.Unlock()
@@ -38,7 +37,7 @@ func (d *Store) Save(ctx context.Context, write func(frame []byte) error) (shard
 					continue
 				}
 				if err := write(frame); err != nil {
-					return shards, err
+					return err
 				}
 				frame = frame[:frameHead]
 			}
@@ -46,7 +45,7 @@ func (d *Store) Save(ctx context.Context, write func(frame []byte) error) (shard
 		frame[frameHead-1] = 1
 		err = write(frame)
 	}
-	return shards, err
+	return err
 }
 
 var errMalformed = errors.New("the durable values are malformed")

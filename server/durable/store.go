@@ -42,6 +42,8 @@ type Store struct {
 	stopped  chan struct{}
 	stop     func()
 
+	declaring sync.Mutex // taken before a shard's lock, so that Stop waits for Declare
+
 	mu    sync.Mutex
 	links map[shard.Session]*link
 }
@@ -79,17 +81,14 @@ func (d *Store) each(f func(*Shard)) {
 
 // Declare sets the prefixes, and the session that gets the next roles.
 func (d *Store) Declare(session shard.Session, ttl time.Duration, next shard.Declaration) {
-	d.mu.Lock()
-	stopped := d.isStopped()
-	if !stopped {
-		d.declared.Store(&next)
-	}
-	d.mu.Unlock()
-	if stopped {
+	d.declaring.Lock()
+	defer d.declaring.Unlock()
+	if d.isStopped() {
 		return
 	}
 	d.patience.Store(int64(shard.TakeoverWait(ttl)))
 	d.each(func(s *Shard) { s.declare(&next) })
+	d.declared.Store(&next)
 	d.session.Store(uint64(session))
 }
 
@@ -122,9 +121,9 @@ func (d *Store) EndSession() {
 
 // Stop is EndSession for good. The values stay as they are, for Save.
 func (d *Store) Stop() {
-	d.mu.Lock()
+	d.declaring.Lock()
 	d.stop()
-	d.mu.Unlock()
+	d.declaring.Unlock()
 	d.EndSession()
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/durable"
 	"github.com/leasecache/leasecache/server/internal/journal"
 	"github.com/leasecache/leasecache/server/internal/latency"
 	"github.com/leasecache/leasecache/shard"
@@ -23,6 +24,7 @@ type Caller struct {
 	Prompt   bool // the held reply may leave early, if it says how long its writer must wait
 	Original bool // the next Edit concerns a value that is no copy of a row
 	hold     Hold
+	backups  durable.Wait
 }
 
 // lockToChange is lockForEvents for a command that can change the key's value.
@@ -62,7 +64,7 @@ func (w *Caller) lockForEvents(needsValue bool, now int64, hash uint64, key []by
 	if needsValue {
 		s, err = w.lockValue(now, hash, key)
 	} else {
-		s, err = w.lock(now, hash)
+		s, err = w.lockKey(now, hash, key)
 	}
 	if err == nil {
 		s.bucket.events.by = w.By

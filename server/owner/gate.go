@@ -155,6 +155,9 @@ func (w *Owner) lapse(id shard.Session, look func(*localShard)) {
 		b.mu.until = 0
 		b.mu.Unlock()
 	}
+	if store := w.Durable(); store != nil {
+		store.EndSession()
+	}
 }
 
 // Start is the state in which a shard begins to be served.
@@ -192,6 +195,10 @@ func (w *Owner) Open(id shard.ID, st Start) error {
 	s.table.Restart(uint32(st.Epoch), start)
 	had := s.kept
 	s.openedEmpty = !s.adoptKept(&st)
+	if s.durable != nil {
+		s.durable.table.Forget()
+		s.durable.unadopted = !s.openedEmpty
+	}
 	if s.knownFloor = s.table.Floor(); had.epoch != 0 && had.floor != s.knownFloor { // the kept values were not adopted
 		w.sweepSoon(b)
 	}

@@ -17,16 +17,16 @@ type Viewer interface {
 }
 
 // Get shows v the value that plain commands see, and reports whether there is one.
-func (w *Owner) Get(now int64, hash uint64, key []byte, v Viewer) (bool, error) {
+func (w *Caller) Get(now int64, hash uint64, key []byte, v Viewer) (bool, error) {
 	s, err := w.lockValue(now, hash, key)
 	if err != nil {
 		return false, err
 	}
 	var ok bool
-	if s.item, ok = s.table.Get(now, hash, key); ok {
+	if s.item, ok = s.tableOf(now, hash, key).Get(now, hash, key); ok {
 		v.View(&s.item)
 	}
-	w.unlock(s)
+	w.finish(s, key)
 	return ok, nil
 }
 
@@ -37,12 +37,13 @@ func (w *Caller) GetAndTouch(now int64, hash uint64, key []byte, expires int64, 
 	if err != nil {
 		return false, err
 	}
+	table := s.tableOf(now, hash, key)
 	var ok bool
-	if s.item, ok = s.table.Get(now, hash, key); ok {
+	if s.item, ok = table.Get(now, hash, key); ok {
 		v.View(&s.item)
 	}
-	s.table.Touch(now, hash, key, expires)
-	w.unlock(s)
+	table.Touch(now, hash, key, expires)
+	w.finish(s, key)
 	return ok, nil
 }
 
@@ -52,7 +53,11 @@ func (w *Owner) Lease(now int64, hash uint64, key []byte, q lease.Read, r lease.
 	if err != nil {
 		return err
 	}
-	s.table.Lease(now, hash, key, q, r)
+	if s.isDurable(key) {
+		r.Answer(&lease.Answer{Kind: lease.UseSource, Durable: true, For: int64(time.Second)})
+	} else {
+		s.table.Lease(now, hash, key, q, r)
+	}
 	w.unlock(s)
 	return nil
 }
@@ -73,6 +78,9 @@ func (w *Caller) Fill(now int64, hash uint64, key []byte, token lease.Token, it 
 	s, err := w.lockForEvents(false, now, hash, key)
 	if err != nil {
 		return 0, err
+	}
+	if s.isDurable(key) { // its lease is from before the declaration
+		s.table.VoidLease(now, key)
 	}
 	if reserved.IsWait(key) && s.isFilled(now, hash, key, token) { // a second follower replies too, which is no late fill
 		w.unlock(s)
@@ -116,23 +124,24 @@ func (w *Caller) Invalidate(now int64, hash uint64, key []byte, keepStale int64)
 		return 0, err
 	}
 	token := s.table.Invalidate(now, hash, key, keepStale)
-	w.unlock(s)
+	s.invalidateDurable(hash, key)
+	w.finish(s, key)
 	return token, nil
 }
 
 // Put is a plain store. The version is 0 if nothing was stored. The error may also be the
-// store's: there is no room for the value, and the old value is gone.
+// store's: there is no room for the value, and the old value is gone unless the key is durable.
 func (w *Caller) Put(now int64, hash uint64, key []byte, mode lease.Mode, it lease.Item) (lease.Token, error) {
 	s, err := w.lockToStore(mode, now, hash, key)
 	if err != nil {
 		return 0, err
 	}
-	version, err := s.table.Put(now, hash, key, mode, it)
+	version, err := s.tableOf(now, hash, key).Put(now, hash, key, mode, it)
 	if version != 0 {
 		w.noteStore(s, now, hash)
 		w.noteExpiry(s, now, hash, it.Expires)
 	}
-	w.unlock(s)
+	w.finish(s, key)
 	return version, err
 }
 
@@ -146,7 +155,7 @@ func (w *Caller) lockToStore(mode lease.Mode, now int64, hash uint64, key []byte
 	if err != nil || !w.overtaken(s, now, hash, key) {
 		return s, err
 	}
-	if mode != lease.Add {
+	if mode != lease.Add && !s.isDurable(key) {
 		w.removeOvertaken(s, now, hash, key)
 	}
 	w.unlock(s)
@@ -160,16 +169,18 @@ func (w *Caller) Delete(now int64, hash uint64, key []byte) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if w.Sender.Resent && w.outlivesDelete(s, now, hash, key) {
+	defer w.finish(s, key)
+	_, onDisk := s.store.onDisk(hash, key)
+	table := s.tableOf(now, hash, key)
+	switch {
+	case w.Sender.Resent && table != s.table:
+		return s.deleteUnlessNewer(now, w.Sender.Since, hash, key), nil
+	case w.Sender.Resent && w.outlivesDelete(s, now, hash, key):
 		s.table.VoidLease(now, key)
-		w.unlock(s)
 		return false, nil
 	}
 	w.noteRemoval(s, now, hash)
-	_, onDisk := s.store.onDisk(hash, key)
-	found := s.table.Delete(now, hash, key) || onDisk
-	w.unlock(s)
-	return found, nil
+	return table.Delete(now, hash, key) || onDisk, nil
 }
 
 // Touch changes the expiry of a value. It reports whether there was a value.
@@ -178,8 +189,8 @@ func (w *Caller) Touch(now int64, hash uint64, key []byte, expires int64) (bool,
 	if err != nil {
 		return false, err
 	}
-	found := s.table.Touch(now, hash, key, expires)
-	w.unlock(s)
+	found := s.tableOf(now, hash, key).Touch(now, hash, key, expires)
+	w.finish(s, key)
 	return found, nil
 }
 
@@ -190,7 +201,8 @@ func (w *Caller) End(now int64, hash uint64, key []byte, token lease.Token) (lea
 		return 0, err
 	}
 	out := s.table.End(now, hash, key, lease.Ends{Token: token})
-	w.unlock(s)
+	s.invalidateDurable(hash, key)
+	w.finish(s, key)
 	return out, nil
 }
 
@@ -230,14 +242,14 @@ func (w *Caller) Edit(now int64, hash uint64, key []byte, by lease.Editor) (show
 	if err != nil {
 		return 0, err
 	}
-	defer w.unlock(s)
+	defer w.finish(s, key)
 	return w.edit(s, now, hash, key, by)
 }
 
 // edit counts the change of an original as a use. Otherwise a scan of rows would evict new carts and held locks first.
 func (w *Caller) edit(s *localShard, now int64, hash uint64, key []byte, by lease.Editor) (shown uint64, err error) {
-	if !w.Original {
-		return s.table.Edit(now, hash, key, by)
+	if table := s.tableOf(now, hash, key); table != s.table || !w.Original {
+		return table.Edit(now, hash, key, by)
 	}
 	shown, err = s.table.EditOriginal(now, hash, key, by)
 	if shown != 0 {
@@ -252,7 +264,7 @@ func (w *Caller) EditToStore(now int64, hash uint64, key []byte, mode lease.Mode
 	if err != nil {
 		return 0, err
 	}
-	defer w.unlock(s)
+	defer w.finish(s, key)
 	shown, err = w.edit(s, now, hash, key, by)
 	if shown != 0 {
 		w.noteStore(s, now, hash)
@@ -266,7 +278,7 @@ func (w *Caller) EditToRemove(now int64, hash uint64, key []byte, by lease.Edito
 	if err != nil {
 		return 0, err
 	}
-	defer w.unlock(s)
+	defer w.finish(s, key)
 	return w.edit(s, now, hash, key, by)
 }
 
@@ -283,8 +295,8 @@ func (w *Caller) Meta(now int64, hash uint64, key []byte, q lease.Meta, v lease.
 		w.holdReply(s, now, hash, key)
 		w.noteExpiry(s, now, hash, q.Expires)
 	}
-	found := s.table.Meta(now, hash, key, q, v)
-	w.unlock(s)
+	found := s.tableOf(now, hash, key).Meta(now, hash, key, q, v)
+	w.finish(s, key)
 	return found, nil
 }
 

@@ -115,7 +115,7 @@ func (w *Caller) overtaken(s *localShard, now int64, hash uint64, key []byte) bo
 	}
 	removed, maybeRemoved := s.bucket.changes.removal(hash).changedAfter(by.Since, hash, by.Conn)
 	flushed := w.flushes.after(by.Since, key, by.Conn) || s.repeated.after(by.Since, key, by.Conn)
-	if removed || flushed {
+	if removed || flushed && !s.isDurable(key) {
 		return true
 	}
 	moved := s.opened > by.Since // the former owner had the times

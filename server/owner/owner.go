@@ -13,6 +13,7 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/disk"
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/durable"
 	"github.com/leasecache/leasecache/server/internal/changes"
 	"github.com/leasecache/leasecache/server/internal/holders"
 	"github.com/leasecache/leasecache/shard"
@@ -80,6 +81,7 @@ type Owner struct {
 	flushes       recentFlushes
 	sweep         tagSweep
 	upkeep        upkeep
+	durable       durableState
 	lastBatch     atomic.Int64 // when values of a move last arrived; 0 for never
 	balancedBatch atomic.Int64 // lastBatch at the start of the last balance
 	lastStaged    atomic.Uint64
@@ -128,6 +130,7 @@ type localShard struct {
 	bucket  *bucket
 	tokens  *lease.Sequence
 	table   *lease.Table
+	durable *durableShard
 	store   store
 	kept    kept
 	coming  coming
@@ -164,6 +167,8 @@ type Options struct {
 	// See holders.Config.
 	HolderBytes    int64
 	HoldersResized func()
+
+	Durable durable.Node // needed only for UseDurable
 }
 
 // New makes an Owner that has no session and no open shards.
@@ -184,6 +189,7 @@ func New(o Options) *Owner {
 		followed:     new(lease.Followed),
 	}
 	w.Caller.Owner = w
+	w.durable.create = sync.OnceValue(func() *durable.Store { return w.newDurable(o.Durable, o.Limits) })
 	w.lists = changes.New(o.Keeper.Shards(), w.realClock)
 	w.holders = holders.New(holders.Config{Clock: w.realClock, Bytes: o.HolderBytes, Resized: o.HoldersResized, Sweep: w.sweepHolders})
 	w.initEvents(o.Events)
@@ -293,6 +299,9 @@ func (w *Owner) Stop(ctx context.Context) error {
 		b.mu.Unlock()
 	}
 	w.sweep.Unlock()
+	if store := w.Durable(); store != nil {
+		store.Stop()
+	}
 	w.AwaitNearCopies() // the next process does not know them
 	if err := w.keeper.Quiet(ctx, w.Quiet()); err != nil {
 		return fmt.Errorf("clear the notes of shards without writers: %w", err)

@@ -74,13 +74,19 @@ type pager struct {
 	now         int64
 	prefix      []byte
 	limit       int
-	steps, rows int // so far
+	unadopted   bool // only the durable keys that are still in the cache
+	steps, rows int  // so far
 }
 
 // Page lists keys from a position on: at most limit, unless more have one position. It marks no value as read, and leaves
 // those on disk there. It may wait for the disk. An error wraps ErrUnavailable.
 func (w *Owner) Page(from Position, prefix []byte, limit int) (Page, error) {
-	p := pager{Page: Page{Next: from}, w: w, now: w.checkedClock(), prefix: prefix, limit: limit}
+	return w.page(&pager{Page: Page{Next: from}, prefix: prefix, limit: limit})
+}
+
+func (w *Owner) page(p *pager) (Page, error) {
+	from := p.Next
+	p.w, p.now = w, w.checkedClock()
 	before := w.ServedEpochs(p.now)
 	for p.Next < EndPosition(uint32(len(w.shards))) && !p.full() {
 		if err := p.addGroup(); err != nil {
@@ -139,8 +145,14 @@ func (p *pager) full() bool {
 func (p *pager) addGroup() error {
 	from := p.Next
 	b := &p.w.buckets[from.group()%len(p.w.buckets)]
-	if err := p.addMemory(b, from); err != nil || p.w.tier == nil {
+	if err := p.addMemory(b, from); err != nil {
 		return err
+	}
+	if p.w.Durable() != nil && !p.unadopted {
+		p.addDurable(b, from)
+	}
+	if p.w.tier == nil {
+		return nil
 	}
 	for rows := range slices.Chunk(p.findRows(b, from), p.w.tier.RowsIn(bytesPerRead)) {
 		if err := p.addRows(rows); err != nil {
@@ -183,7 +195,7 @@ func (p *pager) addMemory(b *bucket, from Position) error {
 // add adds a key if plain commands see its item. The bucket is locked.
 func (p *pager) add(key []byte, it lease.Item, onDisk bool) {
 	s := p.w.shardOf(shard.Hash(key))
-	if !s.open || s.table.Sight(p.now, key, &it) != lease.Seen {
+	if !s.open || p.unadopted && !s.isDurable(key) || s.table.Sight(p.now, key, &it) != lease.Seen {
 		return
 	}
 	k := Describe(p.now, bytes.Clone(key), &it)

@@ -29,6 +29,10 @@ func (w *Caller) RepeatDelete(now, sent int64, hash uint64, key []byte) error {
 	}
 	defer w.unlock(s)
 	w.noteRemoval(s, sent, hash)
+	if s.tableOf(now, hash, key) != s.table {
+		s.deleteUnlessNewer(now, sent, hash, key)
+		return nil
+	}
 	it, found := s.store.Peek(hash, key, now)
 	if found && it.Plain() && it.Stored+memory.TimeStep > sent {
 		s.table.VoidLease(now, key)
@@ -40,7 +44,7 @@ func (w *Caller) RepeatDelete(now, sent int64, hash uint64, key []byte) error {
 	return nil
 }
 
-// RepeatFlush is FlushPrefix for one shard, or Flush if the prefix is empty.
+// RepeatFlush is FlushPrefix for one shard, or Flush if the prefix is empty. It spares durable keys.
 func (w *Caller) RepeatFlush(now int64, id shard.ID, prefix string, rootLength int) error {
 	s := &w.shards[id]
 	s.bucket.mu.Lock()

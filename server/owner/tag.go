@@ -50,7 +50,7 @@ func (w *Owner) bumpInShards(now int64, tag []byte, done func(shard.ID), f func(
 	})
 }
 
-// Flush voids all values in every shard, now or at the time at. done and the errors are as for
+// Flush voids all values but the durable ones in every shard, now or at the time at. done and the errors are as for
 // BumpTag.
 func (w *Caller) Flush(now, at int64, done func(shard.ID)) error {
 	return w.flushEachShard(now, "", done, func(s *localShard) { s.table.Flush(now, at) })
@@ -72,7 +72,10 @@ func (w *Caller) flushEachShard(now int64, prefix string, done func(shard.ID), f
 		if s.suspended(now) {
 			w.dropUnserved(s, now, func() { flush(s) })
 		}
-		return w.flushShard(s, now, prefix, flush)
+		if err := w.flushShard(s, now, prefix, flush); err != nil {
+			return err
+		}
+		return w.flushDurable(s, prefix)
 	})
 }
 

@@ -21,7 +21,7 @@ var ErrOnDisk = errors.New("the value is on disk")
 
 // lockValue is lock for a command that needs the key's value.
 func (w *Owner) lockValue(now int64, hash uint64, key []byte) (*localShard, error) {
-	s, err := w.lock(now, hash)
+	s, err := w.lockKey(now, hash, key)
 	// A hit in memory does not look at the shard's rows, not even at their number, which is rarely in the processor's cache.
 	if err == nil && w.tier != nil && !s.store.part.Has(hash, key) {
 		if _, ok := s.store.rows.Find(hash); ok {

@@ -105,6 +105,10 @@ func (w *Owner) Inspect(now int64, hash uint64, key []byte) (KeyView, error) {
 		Holders: w.holders.Of(&s.copied, hash),
 	}
 	peek := peeker{&v}
+	if it, ok := s.lookDurable(now, key); ok {
+		peek.Answer(&lease.Answer{Kind: lease.Hit, Item: it})
+		return v, nil
+	}
 	s.store.looking = true
 	defer func() { s.store.looking = false }()
 	s.table.Lease(now, hash, key, lease.Read{Peek: true, StaleOK: true}, peek)

@@ -45,6 +45,10 @@ func (w *Owner) Walk(at Place, now int64, f func(key []byte, it *lease.Item)) (n
 // Sample calls f for some thousand values in memory, with the bytes of the keys and values that each stands for. It has the
 // rules of Walk, whose order is that of the hashes.
 func (w *Owner) Sample(f func(key []byte, bytes float64)) {
+	w.sample(func(key []byte, size int, times float64) { f(key, float64(size)*times) })
+}
+
+func (w *Owner) sample(f func(key []byte, size int, times float64)) {
 	const valuesPerNode, stepsPerNode = 16 << 10, 4 << 10
 	now := w.checkedClock()
 	for i := range w.buckets {
@@ -61,7 +65,7 @@ func (w *Owner) Sample(f func(key []byte, bytes float64)) {
 			b.mu.Unlock()
 		}
 		for key, size := range sizes {
-			f([]byte(key), float64(size)/share)
+			f([]byte(key), size, 1/share)
 		}
 	}
 }
@@ -88,6 +92,9 @@ func (w *Owner) Look(now int64, hash uint64, key []byte) (Found, int, error) {
 		return Absent, 0, err
 	}
 	defer w.unlock(s)
+	if it, ok := s.lookDurable(now, key); ok {
+		return Present, len(it.Value), nil
+	}
 	s.table.Advance(now)
 	it, ok, expired := s.store.part.Look(hash, key, now)
 	if !ok {

@@ -1,6 +1,7 @@
 package reply
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -30,9 +31,18 @@ func NewConnWriter(conn net.Conn, timeout time.Duration, sent *atomic.Uint64, ma
 	w := &ConnWriter{conn: conn, sent: sent}
 	w.Init(w, maxHeld, budget)
 	w.StallTimeout = timeout
+	w.Kill = func() { go w.kill() }
 	w.SetSocket(conn)
 	w.drained = sync.NewCond(&w.mu)
 	return w
+}
+
+func (w *ConnWriter) kill() {
+	_ = w.conn.Close()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.err = cmp.Or(w.err, net.ErrClosed)
+	w.drained.Broadcast()
 }
 
 // SetSocket names the connection that Unread and Readable ask, which with TLS is below the one that is written.

@@ -25,6 +25,8 @@ type Queue struct {
 	Unread func() int
 	// Readable does the same for the function Readable.
 	Readable func() bool
+	// Kill closes the connection without further replies, and does not block. It is nil without a socket.
+	Kill func()
 	// StallTimeout is how long the client may read nothing.
 	StallTimeout time.Duration
 	// Written grows with the writes that may have had to wait for the client.
@@ -118,6 +120,13 @@ func (q *Queue) append(batch []byte) {
 
 // Fill completes a slot with a reply that the slot may keep. It never blocks.
 func (s *Slot) Fill(reply []byte) { s.fill(reply, true, true) }
+
+// Abort is called in place of Fill. Neither this reply nor a later one may leave, so the connection is closed.
+func (s *Slot) Abort() {
+	if s.queue.Kill != nil {
+		s.queue.Kill()
+	}
+}
 
 // FillCopy is Fill for a reply whose memory the caller uses again. It returns false if the
 // client has disconnected.

@@ -24,6 +24,7 @@ const (
 // after 20 attempts, which take about 0.7 s.
 type Retry struct {
 	Persistent bool // go on until the deadline, because the request is a change or concerns many shards
+	Patient    bool // go on until the deadline even if the owner is lost, because the key is durable
 	Hurried    bool // do not wait for a lost owner, because an earlier request of the client has done so in vain
 	AtOnce     bool // the first retry needs no pause, because it goes to another node or over a new connection
 
@@ -37,6 +38,9 @@ func (r *Retry) Next(left time.Duration, ownerLost bool) (time.Duration, bool) {
 	pause := min(firstPause<<min(r.tries, maxTries), maxPause)
 	if r.tries++; r.tries == 1 && r.AtOnce {
 		pause = 0
+	}
+	if r.Patient {
+		return pause, pause < left
 	}
 	if ownerLost {
 		if r.LookupOver() {

@@ -61,6 +61,7 @@ func newLoopConn(l *loop, fd int, addr, local net.Addr) *loopConn {
 	c.queue.StallTimeout = l.t.StallTimeout
 	c.connState = newConnState(l.t, addr)
 	c.replies, c.queue.Unread = &c.queue, func() int { return reply.Unread(fd) }
+	c.queue.Kill = c.kill
 	c.queue.Readable = func() bool { return reply.Readable(fd) }
 	c.handler = l.worker.NewHandler(addr, local, &c.queue)
 	return c

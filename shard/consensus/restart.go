@@ -28,6 +28,9 @@ type Mark struct {
 // Mark returns the mark of a node whose Host has stopped serving for good, with the shards that had no outstanding
 // writer. ok is false if the shards should go to other nodes.
 func (n *Node) Mark(quiet []shard.ID) (m Mark, ok bool) {
+	if n.unclaimed.Load() && n.loadedDurable == int(n.id.Shards) { // this process has not taken over yet, so the next one can
+		return n.resumed, true
+	}
 	m = Mark{Cluster: n.id.Cluster, Birth: n.id.Birth, Session: shard.Session(n.stranded.Load())}
 	m.Quiet.Session = m.Session
 	n.fsm.view(func(st *control.State) {

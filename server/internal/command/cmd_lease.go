@@ -160,6 +160,9 @@ func readOutcome(a *lease.Answer) stats.Outcome {
 	case lease.Busy:
 		return stats.Busy
 	case lease.UseSource:
+		if a.Durable {
+			return stats.Check
+		}
 		if a.Quarantined {
 			return stats.Quarantined
 		}

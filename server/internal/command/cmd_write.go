@@ -114,12 +114,16 @@ func (e *executor) inBackground(work func(context.Context, *owner.Caller) []byte
 // command has changed, before and during work.
 func (e *executor) later(work func(context.Context, *owner.Caller) []byte, deliver func(reply []byte)) {
 	node, timing, by := e.node, e.takeTiming(), e.owner
-	e.owner.TakeHold() // by has it now
+	e.owner.TakeHold() // by has both waits now
+	e.owner.TakeBackups()
 	node.background.Go(func() {
 		ctx, cancel := context.WithTimeoutCause(node.Context, keeperTimeout, errKeeperSilent)
 		defer cancel()
 		reply := work(ctx, &by)
-		reply = node.awaitHold(&by, reply)
+		reply, err := node.awaitHold(&by, reply)
+		if err != nil {
+			reply = protocol.AppendUnavailable(nil, err.Error())
+		}
 		node.Stats.Latencies.Replied(timing)
 		deliver(reply)
 	})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/durable"
 	"github.com/leasecache/leasecache/server/internal/edit"
 	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/internal/stats"
@@ -91,6 +92,8 @@ func (n *Node) countLocalRejection(err error) {
 		why = stats.Stopping
 	case errors.Is(err, owner.ErrOvertaken):
 		why = stats.Overtaken
+	case errors.Is(err, durable.ErrFull), errors.Is(err, durable.ErrTooLarge):
+		why = stats.OverCapacity
 	case errors.Is(err, lease.ErrFull):
 		why = stats.IntentsFull
 	}

@@ -198,6 +198,7 @@ func (e *executor) executeAll(buf []byte, at clock.Reading) (used int, state tra
 			return 0, transport.Blocked
 		}
 		if !e.continueRequest() {
+			e.holdPart(replyStart{})
 			return 0, e.unfinished()
 		}
 		e.endRequest(replyStart{})
@@ -264,6 +265,7 @@ func (e *executor) executeAll(buf []byte, at clock.Reading) (used int, state tra
 				e.auditAct(req)
 			}
 			if !e.executeNext(req) {
+				e.holdPart(start)
 				return used + e.parser.Skipped(), e.unfinished()
 			}
 			switch {
@@ -491,7 +493,7 @@ func (e *executor) execute(req *protocol.Request) bool {
 }
 
 // rejectMalformed replies to a request with a syntax error. A malformed fill releases its
-// lease, and a value that is too large removes the old one.
+// lease, and a value that is too large removes the old one, unless that is durable.
 func (e *executor) rejectMalformed(req *protocol.Request) {
 	answered := false
 	if req.Err.Cause != protocol.CauseLine {
@@ -504,7 +506,7 @@ func (e *executor) rejectMalformed(req *protocol.Request) {
 		case protocol.VerbLS, protocol.VerbLeaseSet:
 			_, err = e.owner.GiveBack(e.at.Now, hash, req.Key, lease.Token(req.Token))
 		case protocol.VerbSet, protocol.VerbMS: // only these, as in memcached
-			if req.Err.Cause == protocol.CauseTooLarge {
+			if req.Err.Cause == protocol.CauseTooLarge && !e.node.Forwarder.IsDurable(req.Key) {
 				_, err = e.owner.Delete(e.at.Now, hash, req.Key)
 			}
 		}
@@ -542,7 +544,7 @@ func (e *executor) reject(req *protocol.Request, err error) {
 	e.count(req.Verb, stats.Unavailable)
 	e.node.countLocalRejection(err)
 	switch {
-	case route.PlainRead(req):
+	case route.PlainRead(req) && !e.node.Forwarder.NamesDurable(req):
 		e.out = route.AppendMiss(e.out, req)
 	case !req.NoReply:
 		e.out = appendFailure(e.out, err)

@@ -19,6 +19,10 @@ import (
 func (e *executor) get() bool {
 	req := e.parser.Request()
 	e.resume = false
+	if e.next == 0 && len(req.Keys) > 1 && !e.conn.Routes.Alone() && e.node.Forwarder.NamesDurable(req) {
+		e.getFromOwners(req, req.Keys) // no part of its reply leaves before all waits are over
+		return true
+	}
 	spread := !e.conn.Routes.Alone() && route.PlainRead(req) // other nodes may own some keys
 	for prepared := e.next; e.next < len(req.Keys); {
 		if len(e.out) >= e.batchBytes || e.conn.Waiting > 0 && e.conn.NoRoom() || e.room.scarce && e.lacksRoom(req.Keys[e.next]) {
@@ -59,13 +63,16 @@ func (e *executor) getFailed(req *protocol.Request, err error) (goOn bool) {
 	case e.resume:
 	case len(req.Keys) > 1 && e.forwards(err):
 		e.getFromOwners(req, keys)
+	case len(req.Keys) > 1 && e.peerResult == nil && e.node.Forwarder.NamesDurable(req) && e.node.Forwarder.NotOwner(err):
+		e.getFromOwners(req, keys) // this node has no map yet
 	default:
 		e.failAfter(req, e.next, err)
 	}
 	return false
 }
 
-// getFromOwners answers the last keys of a gat, gats or lease-get, of which another node owns the first.
+// getFromOwners answers the last keys of a gat, gats or lease-get, of which another node owns the first, and
+// lists with durable keys.
 func (e *executor) getFromOwners(req *protocol.Request, keys [][]byte) {
 	if e.node.Budget.Spent() {
 		e.rejectOverload(req)

@@ -2,42 +2,61 @@ package command
 
 import (
 	"bytes"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/durable"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
 
-// The replies to writers wait until the copies of their keys are over; see server/owner/hold.go. A command only changes
-// keys through an owner.Caller, which notes the wait. It is done wherever a reply leaves: in endRequest for clients, in
+// The replies to writers wait until the copies of their keys are over; see server/owner/hold.go. A reply about a durable key
+// waits for its backup; see durable.Wait. A command only changes keys through an owner.Caller, which notes the wait.
+// It is done wherever a reply leaves: in endRequest for clients, in
 // peerConn.serve for other nodes, in later for commands in the background, and in asCaller for operators.
 
 // heldReply is the wait of one reply.
 type heldReply struct {
 	owner.Hold
-	node   *Node
-	prompt bool
+	copies  bool // Hold is not empty
+	backups durable.Wait
+	node    *Node
+	prompt  bool
 }
 
 // takeHold returns nil if the commands of a caller may be acknowledged at once.
 func (n *Node) takeHold(by *owner.Caller) *heldReply {
-	if !by.Holds() {
+	if !by.Holds() && !by.AwaitsBackups() {
 		return nil
 	}
-	h := &heldReply{Hold: by.TakeHold(), node: n, prompt: by.Prompt}
+	h := &heldReply{copies: by.Holds(), Hold: by.TakeHold(), backups: by.TakeBackups(), node: n, prompt: by.Prompt}
 	by.Prompt = false
 	return h
 }
 
-// release passes a reply to send after the wait. It takes over the reply's memory.
-func (h *heldReply) release(reply []byte, send func([]byte)) {
+// release passes a reply to send after the wait. It takes over the reply's memory. Without ok, the reply must not leave.
+func (h *heldReply) release(reply []byte, send func(reply []byte, ok bool)) {
+	if len(h.backups) == 0 {
+		h.afterCopies(reply, send)
+		return
+	}
+	h.backups.Then(func(ok bool) {
+		if ok && h.copies {
+			go h.afterCopies(reply, send)
+		} else {
+			send(reply, ok)
+		}
+	})
+}
+
+func (h *heldReply) afterCopies(reply []byte, send func(reply []byte, ok bool)) {
 	began := time.Now()
 	end := sync.OnceFunc(func() {
 		left := h.Left()
 		h.node.Stats.Latencies.Near.Add(time.Since(began)+left, 1)
-		send(protocol.AddHold(reply, millisOf(left)))
+		send(protocol.AddHold(reply, millisOf(left)), true)
 	})
 	if !h.prompt {
 		h.Then(end)
@@ -71,16 +90,24 @@ func (n *Node) passHoldSoon(by *owner.Caller, echo *protocol.Echo) {
 	}
 }
 
-// awaitHold is for a caller with a goroutine of its own. The wait is short, so nothing ends it early.
-func (n *Node) awaitHold(by *owner.Caller, reply []byte) []byte {
+var errNoBackup = errors.New("the backup has not confirmed the request; it is unknown whether it was done")
+
+// awaitHold is for a caller with a goroutine of its own. The wait is bounded, so nothing ends it early.
+func (n *Node) awaitHold(by *owner.Caller, reply []byte) ([]byte, error) {
 	h := n.takeHold(by)
 	if h == nil {
-		return reply
+		return reply, nil
 	}
-	released := make(chan []byte, 1)
-	h.release(reply, func(reply []byte) { released <- reply })
+	confirmed := make(chan bool, 1)
+	h.release(reply, func(final []byte, ok bool) {
+		reply = final
+		confirmed <- ok
+	})
 	n.Owner.Holders().Deliver()
-	return <-released
+	if !<-confirmed {
+		return nil, errNoBackup
+	}
+	return reply, nil
 }
 
 // replyStart is where the reply to a request begins.
@@ -90,7 +117,14 @@ func (e *executor) replyStart() replyStart { return replyStart{len(e.out), e.con
 
 // endRequest follows each request of a client, so that no command has to think of the copies.
 func (e *executor) endRequest(start replyStart) {
-	if e.owner.Holds() {
+	if e.owner.Holds() || e.owner.AwaitsBackups() {
+		e.holdReply(start)
+	}
+}
+
+// holdPart is endRequest for the beginning of a long reply, which may show durable values.
+func (e *executor) holdPart(start replyStart) {
+	if e.owner.AwaitsBackups() {
 		e.holdReply(start)
 	}
 }
@@ -100,16 +134,20 @@ func (e *executor) endRequest(start replyStart) {
 func (e *executor) holdReply(start replyStart) {
 	e.recalled = e.recalled || e.owner.Recalls()
 	h := e.node.takeHold(&e.owner)
-	if h.Within(e.lastHold) {
+	if len(h.backups) == 0 && h.Within(e.lastHold) {
 		e.node.Stats.Latencies.Near.Add(h.Left(), 1)
 		return
 	}
 	if e.conn.Waiting != start.slots {
 		start.offset = 0 // a slot of this request has taken the earlier replies
 	}
+	if e.conn.HasGapAfter(start.offset) { // a prefix was declared in the middle of a list of keys
+		e.conn.SendReads()
+		start.offset = 0
+	}
 	own := bytes.Clone(e.out[start.offset:])
 	e.out = e.out[:start.offset]
-	if h.prompt {
+	if h.prompt || len(h.backups) > 0 {
 		h.release(own, e.conn.Hold())
 		return
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/leasecache/leasecache/server/reply"
 )
 
-// keyWalk visits every key that a get finds, for the dumps. A node that has them all in its memory walks through that. Any other
+// keyWalk visits every key that a get finds, for the dumps. A node that has them all in its cache's memory walks through that. Any other
 // one pauses the connection for each Server.Page.
 type keyWalk struct {
 	epochs []uint32 // of all shards when a walk through memory began; nil for pages
@@ -34,6 +34,9 @@ var (
 )
 
 func (w *keyWalk) begin(e *executor) {
+	if e.owner.Durable() != nil {
+		return
+	}
 	if epochs := e.owner.ServedEpochs(e.at.Now); !e.node.HasDisk && (e.node.Forwarder.Peers == nil || !slices.Contains(epochs, 0)) {
 		w.epochs = epochs
 	}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/leasecache/leasecache/lease"
@@ -47,6 +48,7 @@ func (n *Node) runOnAllShards(ctx context.Context, from forward.Origin, req *pro
 // asCaller executes a command of an operator, and returns when the near copies that it concerns are over.
 func (n *Node) asCaller(from forward.Origin, command func(by *owner.Caller) (lease.Token, error)) (lease.Token, error) {
 	by := &owner.Caller{Owner: n.Owner, By: forward.EncodeOrigin(from)}
-	defer n.awaitHold(by, nil)
-	return command(by)
+	token, err := command(by)
+	_, unconfirmed := n.awaitHold(by, nil)
+	return token, cmp.Or(err, unconfirmed)
 }

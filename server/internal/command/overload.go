@@ -23,7 +23,7 @@ func (c *clientConn) Overdue(n int) { c.overdue = n }
 // It extends e.raw over the overdue reads of the same verb that follow, and rejects them without parsing:
 // at three times the capacity, a rejection may cost only a tenth of a read.
 func (e *executor) shed(req *protocol.Request) bool {
-	if !route.MereRead(req) {
+	if !route.MereRead(req) || e.node.Forwarder.NamesDurable(req) {
 		return false
 	}
 	more := 0
@@ -31,7 +31,10 @@ func (e *executor) shed(req *protocol.Request) bool {
 		e.out = route.AppendMiss(e.out, req)
 	} else {
 		var size int
-		more, size = leadingLines(e.batch[e.raw.to:], req.Verb.String()+" ", e.overdue-e.raw.to, (e.batchBytes-len(e.out))/len(overloaded))
+		if !e.node.Forwarder.HasDurable() || !route.PlainRead(req) {
+			most := (e.batchBytes - len(e.out)) / len(overloaded)
+			more, size = leadingLines(e.batch[e.raw.to:], req.Verb.String()+" ", e.overdue-e.raw.to, most)
+		}
 		e.raw.to += size
 		for left := (1 + more) * len(overloaded); left > 0; left -= len(manyOverloaded) {
 			e.out = append(e.out, manyOverloaded[:min(left, len(manyOverloaded))]...)

@@ -145,7 +145,17 @@ type replyTarget struct {
 func (t *replyTarget) send(parts ...[]byte) {
 	if t.hold != nil {
 		later := replyTarget{peer: t.peer, local: t.local}
-		t.hold.release(slices.Concat(parts...), func(reply []byte) { go later.send(reply) })
+		copies := t.hold.copies
+		t.hold.release(slices.Concat(parts...), func(reply []byte, ok bool) {
+			switch {
+			case !ok:
+				later.send(headUnknown)
+			case copies:
+				go later.send(reply)
+			default:
+				later.send(reply)
+			}
+		})
 		return
 	}
 	if t.local == nil {

@@ -52,7 +52,7 @@ func (n *Node) callTime(now int64, deadline time.Time) int64 {
 func (n *Node) repeatDelete(by *owner.Caller, now, called int64, r forward.Removal) bool {
 	key, sent := r.Name, called-r.Age
 	sentAtLatest := sent + (now - called)
-	if _, emptied := by.EmptiedAfter(now, sentAtLatest, shard.Of(key, n.Forwarder.Shards)); emptied {
+	if _, emptied := by.EmptiedAfter(now, sentAtLatest, shard.Of(key, n.Forwarder.Shards)); emptied && !n.Forwarder.IsDurable(key) {
 		return true
 	}
 	err := by.RepeatDelete(now, sent, shard.Hash(key), key)

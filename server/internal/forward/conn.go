@@ -54,6 +54,7 @@ func (c *Conn) BeginBatch(at clock.Reading) {
 	c.at, c.Waiting = at, 0
 	if c.outstanding != nil && !c.paused && c.outstanding.gaveUp.Load() {
 		c.outstanding.gaveUp.Store(false)
+		c.outstanding.waitedInVain.Store(false)
 	}
 	if c.node.Peers != nil {
 		c.Routes, c.window = c.node.Routes.View(), windowSize(c.node.Budget)
@@ -127,14 +128,19 @@ func (c *Conn) place(at *reply.Slot) {
 }
 
 // Hold holds back all later replies until release is called with the reply that precedes them. That counts as outstanding,
-// so that a connection with much behind it pauses.
-func (c *Conn) Hold() (release func(reply []byte)) {
+// so that a connection with much behind it pauses. Without ok, the connection is closed,
+// because noreply has no line for an error.
+func (c *Conn) Hold() (release func(reply []byte, ok bool)) {
 	c.window = windowSize(c.node.Budget)
 	outstanding := c.countOutstanding()
 	slot := c.Reserve(nil)
-	return func(reply []byte) {
+	return func(reply []byte, ok bool) {
 		outstanding.finished(slot)
-		slot.Fill(reply)
+		if ok {
+			slot.Fill(reply)
+		} else {
+			slot.Abort()
+		}
 	}
 }
 

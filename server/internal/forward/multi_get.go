@@ -18,22 +18,24 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// MultiGet is a gat, gats or lease-get of several keys of which other nodes own some. This node looks up its own
+// MultiGet is a gat, gats or lease-get of several keys of which other nodes own some, or a get with durable keys.
+// This node looks up its own
 // keys, requests the others from their owners, and puts the values together in the order of the
 // keys. Unlike a plain read it has effects and may fail, so its reply is not streamed, and is limited.
 type MultiGet struct {
-	node        *Node
-	req         protocol.Request // has only the verb and the time to live
-	keys        [][]byte
-	values      [][]byte // the part of the reply for each key; nil for a miss
-	size        int      // of all values
-	lane        int
-	outstanding *outstanding
-	slot        *reply.Slot
-	ordered     bool // see route.InOrder
-	deadline    time.Time
-	removal     attempt
-	sender      owner.Sender // if it removes values
+	node                *Node
+	req                 protocol.Request // has only the verb and the time to live
+	keys                [][]byte
+	values              [][]byte // the part of the reply for each key; nil for a miss
+	size                int      // of all values
+	lane                int
+	outstanding         *outstanding
+	slot                *reply.Slot
+	ordered             bool // see route.InOrder
+	durable, repeatable bool
+	deadline            time.Time
+	removal             attempt
+	sender              owner.Sender // if it removes values
 
 	asked       []groupCall
 	missing     []int // keys without an answer, by index
@@ -51,6 +53,11 @@ type groupCall struct {
 // which appends the reply to the executor's, or returns the error of this node's owner.
 func (c *Conn) BeginMultiGet(req *protocol.Request, keys [][]byte, lookUp func(key []byte) error) *MultiGet {
 	g := &MultiGet{node: c.node, req: protocol.Request{Verb: req.Verb, Exptime: req.Exptime}, lane: c.Lane, deadline: c.Deadline()}
+	g.repeatable = route.Repeatable(req)
+	if g.durable = c.node.NamesDurable(req); g.durable {
+		g.lane, g.deadline = internode.LaneHeld, c.takeoverDeadline()
+		g.repeatable = c.repeatsDurable(req)
+	}
 	g.copyKeys(keys)
 	g.removal = c.attemptOf(req)
 	if g.removal.target != noTarget {
@@ -59,7 +66,7 @@ func (c *Conn) BeginMultiGet(req *protocol.Request, keys [][]byte, lookUp func(k
 	// The slot takes the replies so far. What is composed after it are values for the MultiGet.
 	g.outstanding, g.slot = c.countOutstanding(), c.Reserve(nil)
 	g.outstanding.window.charge(0, 1)
-	if g.ordered = route.InOrder(req); g.ordered {
+	if g.ordered = route.InOrder(req) || g.durable; g.ordered {
 		g.outstanding.changes.begin()
 		for _, key := range g.keys {
 			g.outstanding.changes.add(shard.Hash(key))
@@ -151,11 +158,15 @@ func (g *MultiGet) send() {
 		at, _ := g.node.Routes.RouteHash(shard.Hash(keys[n]))
 		return at.Node.ID
 	})
+	deadline := g.deadline
+	if g.durable && g.repeatable {
+		deadline = g.node.attemptDeadline(deadline)
+	}
 	for _, group := range groups {
 		for n, k := range group.Keys {
 			group.Keys[n] = places[k]
 		}
-		g.asked = append(g.asked, groupCall{g.node.askFor(g.sender, group.Node, g.lane, g.deadline, g.request(group.Keys)), group.Keys})
+		g.asked = append(g.asked, groupCall{g.node.askFor(g.sender, group.Node, g.lane, deadline, g.request(group.Keys)), group.Keys})
 	}
 }
 
@@ -199,8 +210,12 @@ func (g *MultiGet) Finish() []byte {
 			return g.assemble()
 		}
 		slices.Sort(g.missing)
+		retries.Patient = g.durable && g.node.Context.Err() == nil
 		// Without any answer, an immediate retry would get the same result.
 		if len(g.missing) == left && !pause(context.Background(), &retries, g.deadline, !g.retryUseful) {
+			if g.durable {
+				g.outstanding.noteVainWait()
+			}
 			g.err = g.lastErr
 			return g.errorReply()
 		}
@@ -219,10 +234,10 @@ func (g *MultiGet) addReply(q groupCall, a result) error {
 		return nil
 	}
 	if a.err != nil {
-		if a.sent && !route.Repeatable(&g.req) {
+		if a.sent && !g.repeatable {
 			return a.err
 		}
-		if errors.Is(a.err, internode.ErrDeadline) || errors.Is(a.err, ErrStopping) {
+		if errors.Is(a.err, internode.ErrDeadline) && !g.durable || errors.Is(a.err, ErrStopping) {
 			return a.err
 		}
 		g.lastErr, g.retryUseful = a.err, g.retryUseful || !g.node.ownerLost(a.err)

@@ -16,6 +16,7 @@ import (
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/reply"
 	"github.com/leasecache/leasecache/server/route"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // Peers sends calls to other nodes, as an internode.Pool does.
@@ -55,6 +56,7 @@ type Node struct {
 
 	signals        atomic.Pointer[map[string]*peerSignals]
 	queries        queries
+	durable        atomic.Pointer[shard.Prefixes]
 	withoutSenders sync.Map // by node: until when it gets no markSender, by Clock
 	undelivered    undelivered
 }
@@ -73,6 +75,9 @@ func (n *Node) Destination(req *protocol.Request, hash uint64) (route.Place, boo
 		return route.Place{}, false
 	}
 	at, ok := n.Routes.RouteHash(hash)
+	if n.NamesDurable(req) { // without a session, this node may never learn of a takeover, but a client with a map does
+		return at, !(at.Local && req.NoForward && n.Session.Live() == 0)
+	}
 	if at.Local && req.NoForward && !req.Original { // its client could not repeat every change
 		ok = false
 	}

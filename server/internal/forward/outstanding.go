@@ -27,13 +27,19 @@ type outstanding struct {
 
 	// gaveUp is set when a request has waited in vain for a lost or silent owner. Requests queued behind it then fail without waiting again,
 	// or their waits would add up.
-	gaveUp atomic.Bool
+	gaveUp       atomic.Bool
+	waitedInVain atomic.Bool // the same for durable keys
 }
 
 // maxOutstanding limits the requests of a connection at other nodes. At the limit, no more
 // requests of the connection are read. Parked reads do not count, because their fill may be
 // among the requests that are not read.
 const maxOutstanding = 256
+
+func (o *outstanding) noteVainWait() {
+	o.waitedInVain.Store(true)
+	o.gaveUp.Store(true)
+}
 
 func (o *outstanding) full() bool { return o.open.requests.Load() >= maxOutstanding }
 

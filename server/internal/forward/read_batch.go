@@ -111,6 +111,11 @@ func (c *Conn) LeaveGap(req *protocol.Request, raw, key []byte, hash uint64, nod
 	}
 }
 
+// HasGapAfter reports whether the executor's replies have a gap behind an offset.
+func (c *Conn) HasGapAfter(offset int) bool {
+	return c.readBatch != nil && c.readBatch.gaps[len(c.readBatch.gaps)-1].at > offset
+}
+
 func (b *readBatch) callTo(node string, verb protocol.Verb) *readCall {
 	for _, c := range b.calls {
 		if c.verb == verb && c.node == node {

@@ -57,7 +57,9 @@ func (c *Conn) attemptOf(req *protocol.Request) attempt {
 		a.target = Prefix
 		removes = req.Exptime <= 0
 	}
-	if !removes {
+	// The old value of a durable key is no old copy of a row.
+	spared := a.kind == stats.FailedStore || !req.OnTag && (req.Verb == protocol.VerbLW || req.Verb == protocol.VerbLA)
+	if !removes || spared && c.node.IsDurable(req.Key) {
 		return attempt{}
 	}
 	if req.OnTag || req.Verb == protocol.VerbLT {

@@ -102,6 +102,7 @@ func (c *Command) openMember(ctx context.Context) (*member, error) {
 // setServer sets the server that serves this node's shards. Call it before serve.
 func (m *member) setServer(srv *server.Server, adminAddr string) {
 	m.srv, m.adminAddr = srv, adminAddr
+	m.UseBackups(m.newBackupHost())
 	srv.Host().OnStop(m.saveValues)
 }
 

@@ -23,6 +23,8 @@ type warmHead struct {
 	// ServedUntil is when the node stopped accepting invalidations. The files of the first
 	// releases do not have it; At, which is usually milliseconds later, takes its place.
 	ServedUntil time.Time
+
+	Durable bool `json:",omitempty"` // the frames of the durable values come first
 }
 
 // warnLargeItems warns if values may be too large to leave memory.
@@ -38,17 +40,26 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 	if !ok && values.HasValues() {
 		m.log.Warn("values were lost: shards did not move before the stop", "shards", values.Serving(), "cure", "run `leasectl drain --wait` before a stop, or raise --drain-timeout")
 	}
-	if !ok || m.warmFor == 0 || !values.HasValues() {
+	durable := values.Durable() != nil && len(values.Durable().Declared().Prefixes) > 0
+	cached := m.warmFor != 0 && values.HasValues()
+	if !ok || !durable && !cached {
 		return
 	}
 	began := time.Now()
 	var saved owner.Saved
 	err := warmfile.Write(m.dir, func(write func([]byte) error) error {
-		head, err := json.Marshal(warmHead{mark, began, m.servedUntil})
+		head, err := json.Marshal(warmHead{mark, began, m.servedUntil, durable})
 		if err == nil {
 			err = write(head)
 		}
-		if err == nil {
+		if err == nil && durable {
+			err = values.Durable().Save(ctx, write)
+			if saved.Cut = ctx.Err() != nil; saved.Cut {
+				m.log.Error("durable values may not have been saved in time; increase --drain-timeout")
+				return err
+			}
+		}
+		if err == nil && cached {
 			saved, err = values.Save(ctx, write)
 		}
 		return err
@@ -120,6 +131,9 @@ func (m *member) takeValues() (file *warmfile.Reader, head warmHead, age time.Du
 	if err == nil {
 		err = m.Resume(head.Mark)
 	}
+	if err == nil && head.Durable {
+		err = m.loadDurable(file, head.At)
+	}
 	switch age = time.Since(head.At); {
 	case err != nil:
 	case m.warmFor == 0:
@@ -132,4 +146,15 @@ func (m *member) takeValues() (file *warmfile.Reader, head warmHead, age time.Du
 		return file, head, age, nil
 	}
 	return nil, head, 0, errors.Join(err, file.Close())
+}
+
+// loadDurable ignores --warm-restart, because these values can miss no invalidation.
+func (m *member) loadDurable(file *warmfile.Reader, savedAt time.Time) error {
+	shards, err := m.srv.Host().Backups().Load(file.Read, max(0, time.Since(savedAt)))
+	m.LoadedDurable(shards)
+	if err != nil {
+		return fmt.Errorf("only %d shards have their durable values; the others go to their backups: %w", shards, err)
+	}
+	m.log.Info("loaded the durable values")
+	return nil
 }

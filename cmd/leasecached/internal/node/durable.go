@@ -1,0 +1,51 @@
+package node
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasecache/leasecache/internal/atomicfile"
+	"github.com/leasecache/leasecache/server"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// durableName is a file with the durable prefixes, one in each line. A node that starts needs them before it can read its log.
+const durableName = "durable"
+
+// backupHost adapts a server to consensus.Backups.
+type backupHost struct {
+	server.Backups
+	path string
+	log  *slog.Logger
+
+	newest  atomic.Pointer[shard.Prefixes]
+	writing sync.Mutex
+}
+
+func (m *member) newBackupHost() *backupHost {
+	h := &backupHost{Backups: m.srv.Host().Backups(), path: filepath.Join(m.dir, durableName), log: m.log}
+	if text, err := os.ReadFile(h.path); err == nil {
+		h.Expect(strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' }))
+	}
+	return h
+}
+
+func (h *backupHost) Declare(s shard.Session, ttl time.Duration, d shard.Declaration) {
+	h.Backups.Declare(s, ttl, d)
+	h.newest.Store(&d.Prefixes)
+	go h.writePrefixes() // the caller renews the session, so it must not wait for a disk
+}
+
+func (h *backupHost) writePrefixes() {
+	h.writing.Lock()
+	defer h.writing.Unlock()
+	text := strings.Join(*h.newest.Load(), "\n")
+	if err := atomicfile.Write(h.path, []byte(text), atomicfile.Options{TempSuffix: ".tmp"}); err != nil {
+		h.log.Warn("cannot note the durable prefixes; after a restart, their reads may miss until this node has a session", "error", err)
+	}
+}

@@ -1,0 +1,89 @@
+package server
+
+import (
+	"time"
+
+	"github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/server/durable"
+	"github.com/leasecache/leasecache/server/owner"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// Backups is the part of a Host for durable keys. Its methods are those of durable.Store, which Declare or Load creates.
+type Backups struct{ srv *Server }
+
+// Backups returns that part.
+func (h Host) Backups() Backups { return Backups(h) }
+
+func (s *Server) callPeer(c peer.Call) error { return s.cfg.Peers.Call(c) }
+
+// Expect tells a node that starts which keys were durable, so that their reads wait for its first session, and do not miss.
+func (b Backups) Expect(prefixes shard.Prefixes) { b.srv.forwarder.SetDurable(prefixes) }
+
+// Declare sets the durable keys for a session.
+func (b Backups) Declare(s shard.Session, ttl time.Duration, d shard.Declaration) {
+	b.srv.forwarder.SetDurable(d.Prefixes)
+	b.srv.owner.Declare(s, ttl, d)
+}
+
+// Assume sets the role for a shard.
+func (b Backups) Assume(r shard.Role) { b.srv.owner.Durable().Assume(r) }
+
+// Filled reports whether a replica may become the backup.
+func (b Backups) Filled(id shard.ID, replica uint64) bool {
+	return b.srv.owner.Durable().Filled(id, replica)
+}
+
+// Settled reports whether the backup of a shard has all changes.
+func (b Backups) Settled(id shard.ID) bool { return b.srv.owner.Durable().Settled(id) }
+
+// Health returns what this node has seen of a receiver.
+func (b Backups) Health(s shard.Session) shard.Health { return b.srv.owner.Durable().Health(s) }
+
+// News is signalled when the result of Filled or Health may have changed.
+func (b Backups) News() <-chan struct{} { return b.srv.backupNews }
+
+// Receive takes a batch from an owner, and returns the reply. Any goroutine may call it.
+func (b Backups) Receive(batch []byte) []byte {
+	if store := b.srv.owner.Durable(); store != nil {
+		return store.Receive(batch)
+	}
+	return nil
+}
+
+// Load reads the saved durable values, before Serve.
+func (b Backups) Load(read func() ([]byte, error), age time.Duration) (shards int, err error) {
+	return b.srv.owner.UseDurable().Load(read, age)
+}
+
+// DropCopies removes all values that are not durable, while the session is suspended.
+func (b Backups) DropCopies() {
+	by, now := owner.Caller{Owner: b.srv.owner}, b.srv.clock.Now()
+	_ = by.Flush(now, now, nil) // it reports the suspended shards as not served, but flushes them
+}
+
+// IsDurable reports whether a key is durable.
+func (s *Server) IsDurable(key []byte) bool { return s.forwarder.IsDurable(key) }
+
+// DurableUsage describes the durable values of this node.
+func (s *Server) DurableUsage() durable.Usage {
+	if store := s.owner.Durable(); store != nil {
+		return store.Usage()
+	}
+	return durable.Usage{Room: durable.Room(s.memory.Load())}
+}
+
+// Adopt continues to make existing values durable. It returns the shards in which that is complete, and has reached the backup.
+func (s *Server) Adopt() ([]shard.ID, error) {
+	if err := s.owner.TakeAdoptionError(); err != nil {
+		return nil, err
+	}
+	s.owner.AdoptValues()
+	return s.owner.Adopted(), nil
+}
+
+// AdoptionCost estimates the memory that the values with some prefixes would take as durable ones.
+func (s *Server) AdoptionCost(prefixes shard.Prefixes) int64 { return s.owner.AdoptionCost(prefixes) }
+
+// LeaseOnly returns Config.LeaseOnly.
+func (s *Server) LeaseOnly() []string { return s.cfg.LeaseOnly }

@@ -1,0 +1,156 @@
+package owner
+
+import (
+	"bytes"
+	"sync"
+	"sync/atomic"
+
+	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/durable"
+	"github.com/leasecache/leasecache/shard"
+)
+
+// The commands on durable keys use a second table of their shard, with the same tokens. Doubts, fences, tags, flushes, eviction
+// and the precautions of suspended.go all concern the first one, so they spare these keys without a rule.
+
+// durableShard exists from the cluster's first declaration on.
+type durableShard struct {
+	*durable.Shard
+	table     *lease.Table
+	unadopted bool // the cache may have values of durable keys; see adopt.go
+}
+
+// durableState is the part of an Owner for durable keys.
+type durableState struct {
+	store    atomic.Pointer[durable.Store]
+	create   func() *durable.Store // once
+	adopting atomic.Bool
+	failure  atomic.Pointer[error] // of the last adoption
+}
+
+// Durable returns the durable values, or nil before the first UseDurable.
+func (w *Owner) Durable() *durable.Store { return w.durable.store.Load() }
+
+// UseDurable is Durable for the control plane. A node without declarations does not pay for them.
+func (w *Owner) UseDurable() *durable.Store { return w.durable.create() }
+
+func (w *Owner) newDurable(node durable.Node, limits lease.Limits) *durable.Store {
+	store := durable.New(durable.Config{
+		Shards: len(w.shards), Clock: w.clock, Node: node,
+		Lock:   func(id shard.ID) sync.Locker { return &w.shards[id].bucket.mu },
+		Serves: func(id shard.ID, now int64) bool { return w.shards[id].checkGate(now) == nil },
+	})
+	w.eachShard(func(s *localShard) {
+		s.durable = &durableShard{Shard: store.Shard(s.id)}
+		s.durable.table = lease.New(s.tokens, s.durable.Shard, w.tags, limits, lease.Start{})
+		s.durable.table.Observe(&s.bucket.events)
+	})
+	w.durable.store.Store(store)
+	return store
+}
+
+// eachShard calls f for every shard, under its lock.
+func (w *Owner) eachShard(f func(*localShard)) {
+	_ = w.visitShards(nil, func(s *localShard) error {
+		f(s)
+		return nil
+	})
+}
+
+func (s *localShard) isDurable(key []byte) bool { return s.durable != nil && s.durable.Covers(key) }
+
+// lockKey is lock for a command on a key. A durable one also needs the role of its owner, or its changes would reach no backup.
+func (w *Owner) lockKey(now int64, hash uint64, key []byte) (*localShard, error) {
+	s, err := w.lock(now, hash)
+	if err == nil && s.isDurable(key) && !s.durable.Owned() {
+		s.bucket.mu.Unlock()
+		return nil, errMoving
+	}
+	return s, err
+}
+
+// tableOf returns the table for a plain command. A value that cannot be adopted stays an ordinary one.
+func (s *localShard) tableOf(now int64, hash uint64, key []byte) *lease.Table {
+	if s.isDurable(key) && s.adoptValue(now, hash, key) == nil {
+		return s.durable.table
+	}
+	return s.table
+}
+
+// finish is unlock for a command whose reply shows the state of a key.
+func (w *Caller) finish(s *localShard, key []byte) {
+	if s.isDurable(key) {
+		w.backups.AddKey(s.durable.Shard, key)
+	}
+	w.unlock(s)
+}
+
+// AwaitsBackups reports whether a command since the last TakeBackups has met a change that its backup lacks.
+func (w *Caller) AwaitsBackups() bool { return len(w.backups) > 0 }
+
+// TakeBackups returns the wait of the commands since its last call.
+func (w *Caller) TakeBackups() (wait durable.Wait) {
+	wait, w.backups = w.backups, nil
+	return wait
+}
+
+// invalidateDurable is the part of ld and lc for a durable key.
+func (s *localShard) invalidateDurable(hash uint64, key []byte) {
+	if s.isDurable(key) {
+		s.durable.Delete(hash, key)
+	}
+}
+
+// deleteUnlessNewer is a repeated delete of a durable key. It takes effect at most once, because each later value is newer than
+// the first attempt.
+func (s *localShard) deleteUnlessNewer(now, sent int64, hash uint64, key []byte) bool {
+	it, found := s.durable.Peek(hash, key, now)
+	return found && it.Stored <= sent && s.durable.table.Delete(now, hash, key)
+}
+
+// flushDurable deletes the keys with a prefix that lies within a declaration. The shard is served.
+func (w *Caller) flushDurable(s *localShard, prefix string) error {
+	switch {
+	case !s.isDurable([]byte(prefix)):
+	case !s.durable.Owned():
+		return errMoving
+	default:
+		s.durable.DeletePrefix(prefix)
+		w.backups.AddShard(s.durable.Shard)
+	}
+	return nil
+}
+
+// addDurable adds the durable keys of a group from a position up to Next. It moves Next back if they are too many.
+func (p *pager) addDurable(b *bucket, from Position) {
+	shards := uint32(len(p.w.shards))
+	var found []PageKey
+	for id := from.group(); id < len(p.w.shards); id += groups {
+		b.mu.Lock()
+		keys := p.w.shards[id].durable.Keys()
+		b.mu.Unlock()
+		p.steps += len(keys) / 64
+		for _, key := range keys {
+			if at := positionOf(key, shards); at >= from && at < p.Next && bytes.HasPrefix(key, p.prefix) {
+				found = append(found, PageKey{Key: key, Position: at})
+			}
+		}
+	}
+	found, p.Next = CutPage(found, func(k PageKey) PageKey { return k }, p.Next, p.limit+1)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, k := range found {
+		if it, ok := p.w.shardOf(shard.Hash(k.Key)).lookDurable(p.now, k.Key); ok {
+			described := Describe(p.now, bytes.Clone(k.Key), &it)
+			described.Position = k.Position
+			p.Keys = append(p.Keys, described)
+		}
+	}
+}
+
+func (s *localShard) lookDurable(now int64, key []byte) (lease.Item, bool) {
+	if !s.open || !s.isDurable(key) {
+		return lease.Item{}, false
+	}
+	return s.durable.Look(key, now)
+}
