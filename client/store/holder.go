@@ -152,6 +152,14 @@ func (h *holder) confirm(ctx context.Context, sent time.Time) error {
 
 func (h *holder) renewEvery() time.Duration { return h.validFor() / 4 }
 
+// renewalPause is shorter for a lock that can outlast a takeover, so that more of its time is left for that.
+func (h *holder) renewalPause() time.Duration {
+	if h.plain.Router.IsDurable([]byte(h.key)) {
+		return h.renewEvery() / 2
+	}
+	return h.renewEvery()
+}
+
 // recognize learns the version of the lock, or returns ErrLockLost.
 func (h *holder) recognize(ctx context.Context) error {
 	found, err := h.read(ctx, h.key, flagsRead)
@@ -222,7 +230,7 @@ var errNotRenewed = fmt.Errorf("%w: it could not be renewed in time", ErrLockLos
 func (h *holder) keep(ctx context.Context, lose context.CancelCauseFunc) error {
 	expiry := time.AfterFunc(time.Until(h.until), func() { lose(errNotRenewed) })
 	defer expiry.Stop()
-	pause := time.Until(h.until.Add(h.renewEvery() - h.validFor()))
+	pause := time.Until(h.until.Add(h.renewalPause() - h.validFor()))
 	for routing.Sleep(ctx, pause) && time.Now().Before(h.until) {
 		// An attempt on a dead connection must leave time for another.
 		attempt, cancel := context.WithTimeout(ctx, min(h.renewEvery(), time.Until(h.until)))
@@ -237,7 +245,7 @@ func (h *holder) keep(ctx context.Context, lose context.CancelCauseFunc) error {
 			return errNotRenewed
 		default:
 			expiry.Reset(time.Until(h.until))
-			pause = h.renewEvery()
+			pause = h.renewalPause()
 		}
 	}
 	if !time.Now().Before(h.until) {

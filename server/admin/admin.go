@@ -148,6 +148,8 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("POST "+api.PathProofs, s.json(s.proofs))
 	mux.HandleFunc("POST "+api.PathHarms, s.json(s.harms))
 	mux.HandleFunc("GET "+pathNodeProof, s.json(s.nodeProof))
+	mux.HandleFunc("GET "+api.PathDurable, s.json(s.durable))
+	mux.HandleFunc("POST "+api.PathDurable, s.json(s.changeDurable))
 	s.countVerified(mux)
 	s.serveDashboard(mux)
 	mux.HandleFunc("/", s.json(func(r *http.Request) (any, error) {

@@ -32,6 +32,8 @@ type Cluster interface {
 	CanFollow(ctx context.Context) error
 	// ChangeFollowed is ChangeUsers for the followed keys.
 	ChangeFollowed(ctx context.Context, change func(text string) (string, error)) (control.Followed, error)
+	// ChangeDurable is ChangeUsers for the durable prefixes. It calls before ahead of a change.
+	ChangeDurable(ctx context.Context, change func(shard.Prefixes) (shard.Prefixes, error), before func() error) error
 	// HoldRollout returns why no other node should be stopped yet, or nil.
 	HoldRollout() error
 	// Doubt gives every shard a new epoch in doubt. It returns the new epochs by shard, with a 0
@@ -66,6 +68,7 @@ func (s *Server) nodes(r *http.Request) (any, error) {
 	}
 	v := s.cluster.Overview()
 	out := api.Nodes{Node: v.Node, Cluster: v.Cluster, Leader: v.Leader, NoLeader: v.Why, Term: v.Term, Nodes: []api.Node{}, DiskError: s.cluster.Gauges().Disk}
+	out.BackupsDue = int64(v.BackupsDue)
 	for _, m := range v.Nodes {
 		n := api.Node{
 			ID: m.ID, Clients: m.Client, Admin: m.Admin, Peers: m.Peer, Version: m.Release, Zone: m.Zone,

@@ -42,6 +42,10 @@ func (f *fakeCluster) ChangeUsers(_ context.Context, change func(string, []strin
 	return f.users, err
 }
 
+func (f *fakeCluster) ChangeDurable(context.Context, func(shard.Prefixes) (shard.Prefixes, error), func() error) error {
+	return errors.ErrUnsupported
+}
+
 func (f *fakeCluster) HoldRollout() error { return f.hold }
 
 func (f *fakeCluster) Overview() control.Overview {

@@ -43,6 +43,10 @@ func (s *Server) changeFollowed(r *http.Request) (any, error) {
 			return nil, badRequest("the prefix %.80q must begin with the namespace, and have 1 to 250 bytes without spaces", p)
 		}
 	}
+	if followed, durable, found := overlap(req.Prefixes, s.cluster.Overview().Durable.Prefixes); found {
+		return nil, agreementError(refuse("the followed prefix %q overlaps the durable prefix %q, whose keys are no copies of rows",
+			followed, durable))
+	}
 	for _, patterns := range [][]string{req.Keys, req.Ignored} {
 		if _, err := proof.Compile(patterns); err != nil {
 			return nil, badRequest("a pattern of keys: %v", err)

@@ -55,6 +55,9 @@ func (s *Server) status(*http.Request) (any, error) {
 	if s.cluster != nil {
 		v := s.cluster.Overview()
 		out.Leader, out.NoLeader = v.Leader, v.Why
+		if len(v.Durable.Prefixes) > 0 {
+			out.Durable = new(s.durablePart(&v).DurableNode)
+		}
 		g := s.cluster.Gauges()
 		out.SessionMS, out.DiskError = g.SessionLeft.Milliseconds(), g.Disk
 		out.SlowWriteMS = g.SlowWrite.Milliseconds()

@@ -100,12 +100,14 @@ func (t *Transport) Offer(ctx context.Context, r *protocol.Request) conn.Reply {
 }
 
 func (t *Transport) try(ctx context.Context, r *protocol.Request) (conn.Reply, error) {
-	if routing.DependsOnValue(r) && t.Router.Owner(r.Key).InTrouble { // a refusal would be final, so a read finds out first
+	durable := t.Router.IsDurable(r.Key)
+	careful := routing.DependsOnValue(r) || durable && r.Verb != protocol.VerbMG
+	if careful && t.Router.Owner(r.Key).InTrouble { // a failure would be final, so a read finds out first
 		if _, err := t.peek(ctx, r.Key); err != nil {
 			return conn.Reply{}, err
 		}
 	}
-	if t.EndDoubt != nil && (r.Verb == protocol.VerbMS || r.Verb == protocol.VerbMA) {
+	if t.EndDoubt != nil && !durable && (r.Verb == protocol.VerbMS || r.Verb == protocol.VerbMA) {
 		return t.storeOutsideDoubt(ctx, r)
 	}
 	return t.send(ctx, r)
@@ -115,8 +117,12 @@ func (t *Transport) try(ctx context.Context, r *protocol.Request) (conn.Reply, e
 func (t *Transport) send(ctx context.Context, r *protocol.Request) (conn.Reply, error) {
 	reads := r.Verb == protocol.VerbMG || r.Verb == protocol.VerbLG
 	limit := t.RequestTimeout
-	if _, hasDeadline := ctx.Deadline(); hasDeadline && !reads { // giving up would leave the outcome unknown
+	switch _, hasDeadline := ctx.Deadline(); {
+	case reads:
+	case hasDeadline: // giving up would leave the outcome unknown
 		limit = routing.Unlimited
+	case t.Router.IsDurable(r.Key): // the owner may have to replace its backup
+		limit = max(limit, t.RetryFor)
 	}
 	rep, _, err := t.Router.Do(ctx, routing.StoreLane, r, limit, nil)
 	sent, _ := t.Unanswered(err)
@@ -127,7 +133,7 @@ func (t *Transport) send(ctx context.Context, r *protocol.Request) (conn.Reply, 
 	case err == nil, reads:
 	case sent, routing.MayBeDone(rep.Text):
 		err = fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
-	case routing.MayHaveRemoved(r, &rep):
+	case routing.MayHaveRemoved(r, &rep) && !t.Router.IsDurable(r.Key):
 		err = fmt.Errorf("%w; %w", err, ErrRemoved)
 	}
 	return rep, err

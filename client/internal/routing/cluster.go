@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -110,6 +111,16 @@ func (rt *Router) LastMap() *shard.Map {
 		return &last.m
 	}
 	return nil
+}
+
+// IsDurable reports whether a key is durable by the last map.
+func (rt *Router) IsDurable(key []byte) bool {
+	m := rt.LastMap()
+	if m == nil || len(m.Durable) == 0 {
+		return false
+	}
+	whole := append(make([]byte, 0, protocol.MaxKey), rt.config.Namespace...)
+	return m.Durable.Cover(append(whole, key...))
 }
 
 // MaxItem returns --max-item-size of the server process at the other end of a connection.

@@ -8,6 +8,8 @@ type Nodes struct {
 	NoLeader string `json:"no_leader,omitempty"` // why there is no known leader
 	Term     uint64 `json:"term"`
 	Nodes    []Node `json:"nodes"`
+	// BackupsDue counts the shards that still wait for a backup on a node that stays.
+	BackupsDue int64 `json:"backups_due,omitempty"`
 	// DiskError is why the requested node cannot write to its data directory; empty: it can.
 	DiskError string `json:"disk_error,omitempty"`
 }

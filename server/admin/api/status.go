@@ -23,16 +23,17 @@ type Status struct {
 	MaxItemBytes int64 `json:"max_item_bytes,omitempty"` // --max-item-size; older releases do not report it
 	PrefixMerges int64 `json:"prefix_merges,omitempty"`  // flushes that took other keys too, one for each shard
 
-	Memory      Memory      `json:"memory"`
-	Disk        *Disk       `json:"disk,omitempty"` // missing without --disk
-	Connections Connections `json:"connections"`
-	Reads       Reads       `json:"reads"`
-	Leases      LeaseStats  `json:"leases"`
-	Intents     IntentStats `json:"intents"`
-	Doubts      DoubtStats  `json:"doubts"`
-	Shards      ShardCounts `json:"shards"`
-	Followed    []Followed  `json:"followed,omitempty"`
-	Unmapped    []string    `json:"unmapped,omitempty"` // namespaces without a mapping, whose followers have just sent proofs
+	Memory      Memory       `json:"memory"`
+	Disk        *Disk        `json:"disk,omitempty"` // missing without --disk
+	Connections Connections  `json:"connections"`
+	Reads       Reads        `json:"reads"`
+	Leases      LeaseStats   `json:"leases"`
+	Intents     IntentStats  `json:"intents"`
+	Doubts      DoubtStats   `json:"doubts"`
+	Shards      ShardCounts  `json:"shards"`
+	Followed    []Followed   `json:"followed,omitempty"`
+	Durable     *DurableNode `json:"durable,omitempty"`  // missing without durable keys
+	Unmapped    []string     `json:"unmapped,omitempty"` // namespaces without a mapping, whose followers have just sent proofs
 
 	Commands map[string]int64 `json:"commands"` // by verb: "get", "lg", …
 }

@@ -10,6 +10,7 @@ import (
 
 // shardMap executes lm: the reply is the map, or that the client has the current one.
 func (e *executor) shardMap(req *protocol.Request) {
+	e.conn.HasMap = true
 	m := e.node.Server.ShardMap()
 	if req.HasMapVersion && req.MapVersion == m.Version {
 		e.count(req.Verb, stats.OK)

@@ -19,6 +19,8 @@ type Conn struct {
 	Lane  int              // for calls to other nodes. It is the number of the loop, so that the calls of a loop leave together
 	Calls *internode.Batch // calls that leave before the thread sleeps; nil to send them at once
 
+	HasMap bool // the client has asked for the shard map
+
 	// The current batch of requests.
 	Routes  route.View // for its plain reads; zero if nothing is forwarded
 	Waiting int        // its replies that must wait

@@ -27,7 +27,7 @@ type forwardedRequest struct {
 	verb        protocol.Verb
 	repeatable  bool // it is safe to execute it twice
 	ordered     bool // see route.InOrder
-	durable     bool
+	patient     bool // it waits for a takeover
 	waits       bool // it is a parked read
 	values      int  // 1 if its reply may have a value, and counts in the window
 	noReply     bool
@@ -115,8 +115,11 @@ func (c *Conn) Forward(req *protocol.Request, place route.Place, raw, instead []
 	if !f.sender.Waited {
 		f.sender.Since = c.at.Now // for a retry
 	}
-	if f.durable = c.node.NamesDurable(req); f.durable {
-		f.lane, f.deadline = internode.LaneHeld, c.takeoverDeadline()
+	if c.node.NamesDurable(req) {
+		f.lane = internode.LaneHeld
+		if f.patient = !c.waitsItself(req); f.patient {
+			f.deadline = c.takeoverDeadline()
+		}
 		f.repeatable = c.repeatsDurable(req)
 		f.ordered = true // a later change must not overtake the repetition of a read
 	}
@@ -124,7 +127,7 @@ func (c *Conn) Forward(req *protocol.Request, place route.Place, raw, instead []
 		outstanding.changes.begin()
 		outstanding.changes.add(f.hash)
 	}
-	f.retries.Hurried = c.paused && !f.durable && req.Wait == 0 && outstanding.gaveUp.Load()
+	f.retries.Hurried = c.paused && !f.patient && req.Wait == 0 && outstanding.gaveUp.Load()
 	if f.waits = req.Wait > 0; f.waits {
 		f.slot.Cancel = func() {} // the client still gets a reply in this place
 		c.node.RemoteWaits.Add(1)
@@ -151,7 +154,7 @@ func (f *forwardedRequest) send(with *internode.Batch) {
 	}
 	f.payload[2] = f.request
 	call := internode.Call{Node: f.place.Node.ID, Lane: f.lane, Deadline: f.deadline, Payload: f.payload[:], Done: f.done, Batch: with}
-	if f.durable && f.repeatable {
+	if f.patient && f.repeatable {
 		call.Deadline = f.node.attemptDeadline(f.deadline)
 	}
 	if f.retries.Hurried {
@@ -208,7 +211,7 @@ func (f *forwardedRequest) retryLater(err error) {
 	// A change waits for a slow move until its deadline, because its client may never see the error.
 	f.retries.Persistent = f.ordered && errors.Is(err, internode.ErrMoved)
 	f.retries.AtOnce = f.place.Node.ID != was.Node.ID || !errors.Is(err, internode.ErrMoved) && !errors.Is(err, errNoOwner)
-	f.retries.Patient = f.durable && f.node.Context.Err() == nil
+	f.retries.Patient = f.patient && f.node.Context.Err() == nil
 	switch pause, again := f.retries.Next(time.Until(f.deadline), f.node.ownerLost(err)); {
 	case !again || errors.Is(err, internode.ErrDeadline) && !f.retries.Patient:
 		f.fail(err)
@@ -277,7 +280,7 @@ func (f *forwardedRequest) fail(err error) {
 	if f.retries.LookupOver() || why == stats.OwnerSilent {
 		f.outstanding.gaveUp.Store(true)
 	}
-	if f.durable && time.Until(f.deadline) < f.node.Timeout/4 {
+	if f.patient && time.Until(f.deadline) < f.node.Timeout/4 {
 		f.outstanding.noteVainWait()
 	}
 	if f.maybeDone {

@@ -72,7 +72,8 @@ func Drain(o *cli.Options) *cobra.Command {
 		Short: "Move all shards of a node to the other nodes",
 		Long: `Move all shards of a node to the other nodes, with their values. The node gets no shards until --undo.
 
-On a terminal, or with --wait, the command shows the progress and returns when the node owns no shard. Ctrl-C does not cancel the drain.
+On a terminal, or with --wait, the command shows the progress and returns when the node owns no shard, and other nodes have
+its backups. Ctrl-C does not cancel the drain.
 
 A clean stop drains the node automatically and sends as many values as time allows. The node then gets shards again after its next start.`,
 		Args:              cli.Exactly(1),
@@ -122,7 +123,7 @@ func leftToDrain(node string) func(*api.Nodes) (int64, error) {
 		if n.Moves == nil {
 			return n.Shards, nil
 		}
-		return n.Shards + n.Moves.Arriving, nil
+		return max(n.Shards+n.Moves.Arriving, all.BackupsDue), nil
 	}
 }
 
@@ -152,7 +153,7 @@ func Moves(o *cli.Options) *cobra.Command {
 			return cli.Get(c, o, api.PathNodes, withMoves, movesText)
 		},
 	}
-	c.Flags().BoolVar(&wait, "wait", false, "show the progress until the nodes are balanced")
+	c.Flags().BoolVar(&wait, "wait", false, "show the progress until the nodes are balanced, and the shards have their backups")
 	return c
 }
 
@@ -163,7 +164,7 @@ func leftToBalance(o *cli.Options, all *api.Nodes) (left int64, err error) {
 		}
 		left += n.Moves.Left
 	}
-	return left, nil
+	return max(left, all.BackupsDue), nil
 }
 
 func movesText(w io.Writer, all *api.Nodes) error {

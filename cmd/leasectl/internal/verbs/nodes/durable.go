@@ -1,0 +1,140 @@
+package nodes
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
+	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// Durable returns the command durable.
+func Durable(o *cli.Options) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "durable",
+		Short: "Show or declare the keys that survive the loss of a node: sessions, carts and locks",
+		Long: `Show the durable prefixes, the room that their values use, and the shards without a backup.
+
+A durable value is in the memory of two nodes, and on no disk. Eviction, fences and wider flushes spare it.`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return cli.Get(c, o, api.PathDurable, nil, durableText) },
+	}
+	c.AddCommand(addDurable(o), removeDurable(o))
+	return c
+}
+
+func addDurable(o *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "add PREFIX...",
+		Short: "Make the keys with these prefixes durable",
+		Long: `Make the keys with these prefixes durable. Their values stay, and the command returns when the backups have them.
+
+A prefix includes the namespace. It must not cover cached rows, which would not be cached any more.
+After the first declaration, no node can go back to a release before 0.10.0.`,
+		Example: "  leasectl durable add shop:cart: :1:django.contrib.sessions.cache",
+		Args:    somePrefixes,
+		RunE: func(c *cobra.Command, args []string) error {
+			if i := slices.IndexFunc(args, func(p string) bool { return strings.HasSuffix(p, "*") }); i >= 0 {
+				return fmt.Errorf("%w: a prefix is no pattern, so leave out the * of %s", cli.ErrUsage, render.Quote(args[i]))
+			}
+			return declare(c, o, api.DurableRequest{Prefixes: args}, "durable: ")
+		},
+	}
+}
+
+func removeDurable(o *cli.Options) *cobra.Command {
+	var force bool
+	c := &cobra.Command{
+		Use:   "remove PREFIX...",
+		Short: "End the declaration of prefixes, and delete their values",
+		Args:  somePrefixes,
+		RunE: func(c *cobra.Command, args []string) error {
+			var all api.Durable
+			if _, err := o.Request(c.Context(), http.MethodGet, api.PathDurable, nil, nil, &all); err != nil {
+				return err
+			}
+			for _, prefix := range args {
+				if !slices.ContainsFunc(all.Prefixes, func(p api.DurablePrefix) bool { return p.Prefix == prefix }) {
+					return fmt.Errorf("%s was not declared: `leasectl durable` lists the prefixes", render.Quote(prefix))
+				}
+			}
+			return declare(c, o, api.DurableRequest{Prefixes: args, Remove: true, Force: force}, "no longer durable: ")
+		},
+	}
+	c.Flags().BoolVar(&force, "force", false, "remove a prefix even if it has values; for sessions, that logs everybody out")
+	return c
+}
+
+func somePrefixes(_ *cobra.Command, args []string) error {
+	invalid := func(p string) bool { return !protocol.PlainKey([]byte(p)) || !utf8.ValidString(p) }
+	if len(args) == 0 || slices.ContainsFunc(args, invalid) {
+		return fmt.Errorf("%w: name prefixes of 1 to %d bytes without spaces, as `leasectl keys` spells them", cli.ErrUsage, protocol.MaxKey)
+	}
+	return nil
+}
+
+// declareLimit is how long a declaration may show no progress. A node reports none while it walks through its values.
+const declareLimit = 10 * time.Minute
+
+// declare repeats a request until all nodes have followed it.
+func declare(c *cobra.Command, o *cli.Options, req api.DurableRequest, done string) error {
+	cli.WarnOfNames(c, req.Prefixes...)
+	var left int64
+	for advanced, printed := time.Now(), time.Now(); time.Since(advanced) < declareLimit; {
+		var d api.Declared
+		reply, err := o.Command(c.Context(), api.PathDurable, req, &d)
+		switch {
+		case err != nil:
+			return err
+		case d.Left == 0:
+			return o.ShowDone(c, reply, api.Done{OK: d.OK, Says: d.Says}, done+strings.Join(req.Prefixes, " "))
+		case d.Left != left:
+			left, advanced = d.Left, time.Now()
+		}
+		if time.Since(printed) > 2*time.Second {
+			c.PrintErrln("shards left:", left)
+			printed = time.Now()
+		}
+		select {
+		case <-time.After(cli.PollInterval):
+		case <-c.Context().Done():
+			return errors.New("interrupted; the change is agreed on: repeat the command to complete it")
+		}
+	}
+	return fmt.Errorf("the change is agreed on, but %d shards lack it or their backup: see `leasectl doctor`, and repeat the command", left)
+}
+
+func durableText(w io.Writer, d *api.Durable) error {
+	prefixes := render.NewTable("PREFIX", "VALUES#", "MEMORY#")
+	for _, p := range d.Prefixes {
+		prefixes.Add(render.Quote(p.Prefix), p.Values, render.Size(p.Bytes))
+	}
+	if err := prefixes.Write(w, "no key is durable: `leasectl durable add PREFIX` declares some"); err != nil || len(d.Prefixes) == 0 {
+		return err
+	}
+	nodes := render.NewTable("NODE", "SHARDS#", "BACKUPS#", "USED#", "ROOM#", "FULL#")
+	for _, n := range d.Nodes {
+		full := fmt.Sprintf("%d%%", 100*n.UsedBytes/max(1, n.RoomBytes))
+		nodes.Add(n.Node, n.Shards, n.Backups, render.Size(n.UsedBytes), render.Size(n.RoomBytes), full)
+	}
+	fmt.Fprintln(w)
+	if err := nodes.Write(w, "no node replies"); err != nil {
+		return err
+	}
+	if d.WithoutBackup == 0 {
+		fmt.Fprintf(w, "\nall %d shards have a backup\n", d.Shards)
+	} else {
+		fmt.Fprintf(w, "\n%d of %d shards have no backup: a crash of their node loses their durable values\n", d.WithoutBackup, d.Shards)
+	}
+	return cli.MissingError(d.Missing)
+}

@@ -1,0 +1,45 @@
+package api
+
+// PathDurable returns [Durable]. It takes a POST of a [DurableRequest], which returns [Declared].
+const PathDurable = "/api/v1/durable"
+
+// Durable describes the durable keys of a cluster.
+type Durable struct {
+	Prefixes      []DurablePrefix `json:"prefixes"`
+	Shards        int64           `json:"shards"`
+	WithoutBackup int64           `json:"without_backup"` // shards; 0 without prefixes
+	Nodes         []DurableNode   `json:"nodes"`
+	Missing       []NodeError     `json:"missing,omitempty"`
+}
+
+// DurablePrefix counts the values on their owners. A few may have expired.
+type DurablePrefix struct {
+	Prefix string `json:"prefix"`
+	Values int64  `json:"values"`
+	Bytes  int64  `json:"bytes"` // of memory
+}
+
+// DurableNode is the part of one node.
+type DurableNode struct {
+	Node          string          `json:"node"`
+	Prefixes      []DurablePrefix `json:"prefixes"`
+	UsedBytes     int64           `json:"used_bytes"` // with its backups
+	RoomBytes     int64           `json:"room_bytes"`
+	Shards        int64           `json:"shards"`         // that it owns
+	WithoutBackup int64           `json:"without_backup"` // of those
+	Backups       int64           `json:"backups"`        // of other nodes' shards
+}
+
+// DurableRequest adds prefixes, or removes them with their values. It is safe to repeat.
+type DurableRequest struct {
+	Prefixes []string `json:"prefixes"`
+	Remove   bool     `json:"remove,omitempty"`
+	Force    bool     `json:"force,omitempty"` // remove prefixes that have values
+}
+
+// Declared says that the change is agreed on. Repeat the request until Left is 0.
+type Declared struct {
+	OK   bool   `json:"ok"`
+	Left int64  `json:"left"` // shards that lack the change, or their backup
+	Says string `json:"says,omitempty"`
+}

@@ -1,0 +1,119 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/route"
+	"github.com/leasecache/leasecache/shard/control"
+)
+
+// durablePart is a node's reply to another one.
+type durablePart struct {
+	api.DurableNode
+	Changes uint64 // of its declaration
+
+	// With the parameter add, before a declaration.
+	Hidden    int // shards whose values plain commands do not see
+	Cost      int64
+	LeaseOnly []string
+	Followed  []string
+
+	// With the parameter adopt, after it.
+	Adopted route.Shards
+	Failure string
+}
+
+func (s *Server) durablePart(v *control.Overview) durablePart {
+	usage := s.srv.DurableUsage()
+	node := api.DurableNode{Node: v.Node, Prefixes: []api.DurablePrefix{}, UsedBytes: usage.Used, RoomBytes: usage.Room}
+	for i, prefix := range usage.Declared.Prefixes {
+		node.Prefixes = append(node.Prefixes, api.DurablePrefix{Prefix: prefix, Values: usage.Owned[i].Values, Bytes: usage.Owned[i].Bytes})
+	}
+	for _, sh := range v.Shards {
+		if sh.Backup == v.Node {
+			node.Backups++
+		}
+		if sh.Owner == v.Node {
+			node.Shards++
+		}
+		if sh.Owner == v.Node && sh.Backup == "" && len(v.Durable.Prefixes) > 0 {
+			node.WithoutBackup++
+		}
+	}
+	return durablePart{DurableNode: node, Changes: usage.Declared.Changes}
+}
+
+func (s *Server) durable(r *http.Request) (any, error) {
+	if s.cluster == nil {
+		return nil, noClusterError()
+	}
+	v := s.cluster.Overview()
+	if fromNode(r.Context()) {
+		return s.replyDurable(&v, r.URL.Query()), nil
+	}
+	if s.lagsBehindLog() {
+		return nil, httpError{http.StatusServiceUnavailable, "this node has no session, so it may not know the backups: ask another node"}
+	}
+	parts, missing := s.askDurable(r.Context(), nil)
+	out := api.Durable{Prefixes: []api.DurablePrefix{}, Shards: int64(len(v.Shards)), Missing: missing}
+	replied := make(map[string]bool)
+	for _, part := range parts {
+		out.Nodes, replied[part.Node] = append(out.Nodes, part.DurableNode), true
+	}
+	for _, prefix := range v.Durable.Prefixes {
+		out.Prefixes = append(out.Prefixes, sumPrefix(parts, prefix))
+	}
+	for _, sh := range v.Shards {
+		if len(out.Prefixes) > 0 && !(replied[sh.Owner] && replied[sh.Backup]) {
+			out.WithoutBackup++
+		}
+	}
+	return out, nil
+}
+
+func (s *Server) askDurable(ctx context.Context, query url.Values) ([]durablePart, []api.NodeError) {
+	return decodeReplies[durablePart](s.ask(ctx, s.liveMembers(), api.PathDurable, query))
+}
+
+func sumPrefix(parts []durablePart, prefix string) api.DurablePrefix {
+	sum := api.DurablePrefix{Prefix: prefix}
+	for _, part := range parts {
+		for _, p := range part.Prefixes {
+			if p.Prefix == prefix {
+				sum.Values += p.Values
+				sum.Bytes += p.Bytes
+			}
+		}
+	}
+	return sum
+}
+
+func (s *Server) replyDurable(v *control.Overview, query url.Values) durablePart {
+	part := s.durablePart(v)
+	if query.Has("add") {
+		part.Cost = s.srv.AdoptionCost(query["add"])
+		part.LeaseOnly = s.srv.LeaseOnly()
+		for _, f := range s.srv.Proofs().State().Followed {
+			part.Followed = append(part.Followed, f.Prefixes...)
+		}
+		for _, sh := range s.srv.Shards() {
+			if sh.State.DoubtBelow != 0 || sh.State.ClosedFor > 0 {
+				part.Hidden++
+			}
+		}
+	}
+	if query.Has("adopt") {
+		adopted, err := s.srv.Adopt()
+		if err != nil {
+			part.Failure = err.Error()
+		}
+		part.Adopted = route.NewShards(uint32(len(v.Shards)))
+		for _, id := range adopted {
+			part.Adopted.Add(id)
+		}
+	}
+	return part
+}

@@ -1,0 +1,160 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/leasecache/leasecache/internal/reserved"
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/route"
+	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/shard/control"
+)
+
+func refuse(format string, args ...any) error {
+	return &control.Refusal{Text: fmt.Sprintf(format, args...)}
+}
+
+// changeDurable adds or removes prefixes, and reports how far the nodes have followed.
+func (s *Server) changeDurable(r *http.Request) (any, error) {
+	var req api.DurableRequest
+	if err := decodeBody(r, &req); err != nil {
+		return nil, err
+	}
+	if s.cluster == nil {
+		return nil, noClusterError()
+	}
+	for _, p := range req.Prefixes {
+		if !protocol.PlainKey([]byte(p)) {
+			return nil, badRequest("the prefix %.80q must have 1 to %d bytes without spaces", p, protocol.MaxKey)
+		}
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), agreementTimeout)
+	defer cancel()
+	change, progress := s.addDurable, url.Values{"adopt": {"1"}}
+	if req.Remove {
+		change, progress = s.removeDurable, nil
+	}
+	if err := change(ctx, &req); err != nil {
+		return nil, agreementError(err)
+	}
+	return s.declared(ctx, progress)
+}
+
+// overlap returns the first two prefixes that have keys in common.
+func overlap(some, others []string) (one, other string, found bool) {
+	for _, one := range some {
+		for _, other := range others {
+			if strings.HasPrefix(one, other) || strings.HasPrefix(other, one) {
+				return one, other, true
+			}
+		}
+	}
+	return "", "", false
+}
+
+func (s *Server) addDurable(ctx context.Context, req *api.DurableRequest) error {
+	var added shard.Prefixes
+	return s.cluster.ChangeDurable(ctx, func(all shard.Prefixes) (shard.Prefixes, error) {
+		added = nil
+		for _, p := range slices.Sorted(slices.Values(req.Prefixes)) {
+			if all.Cover([]byte(p)) {
+				continue
+			}
+			if _, narrower, found := overlap([]string{p}, all); found {
+				return nil, refuse("%q contains the durable prefix %q: name the other prefixes beside it", p, narrower)
+			}
+			added, all = append(added, p), append(all, p)
+			slices.Sort(all)
+		}
+		return all, nil
+	}, func() error { return s.checkAdded(ctx, added) })
+}
+
+// ownPrefixes are those of the keys that Leasecache's clients fill for themselves, without a namespace.
+var ownPrefixes = []string{reserved.MarkerPrefix, "sqlwait:", "leasecache:"}
+
+func (s *Server) checkAdded(ctx context.Context, added shard.Prefixes) error {
+	if p, own, found := overlap(added, ownPrefixes); found {
+		return refuse("%q overlaps %q, which Leasecache uses itself: name a longer prefix", p, own)
+	}
+	parts, err := s.askAllDurable(ctx, url.Values{"add": added})
+	if err != nil {
+		return err
+	}
+	for _, part := range parts {
+		if p, other, found := overlap(added, part.Followed); found {
+			return refuse("%q overlaps the followed prefix %q, whose keys are copies of rows", p, other)
+		}
+		if p, other, found := overlap(added, part.LeaseOnly); found {
+			return refuse("%q overlaps --lease-only %s of %s, where nothing could be stored", p, other, part.Node)
+		}
+		if part.Hidden > 0 {
+			return refuse("%d shards of %s are in doubt or quarantined, which hides their values: "+
+				"run `leasectl fence run --all`, or wait for the quarantine to end, and repeat the command", part.Hidden, part.Node)
+		}
+		copies := int64(min(len(parts), 2))
+		if needed := part.UsedBytes + copies*part.Cost; part.Cost > 0 && needed > part.RoomBytes {
+			return refuse("%s would need about %d MiB for durable values, and has room for %d MiB, a third of its --memory: "+
+				"raise that, or add nodes", part.Node, needed>>20, part.RoomBytes>>20)
+		}
+	}
+	return nil
+}
+
+func (s *Server) askAllDurable(ctx context.Context, query url.Values) ([]durablePart, error) {
+	parts, missing := s.askDurable(ctx, query)
+	if len(missing) > 0 {
+		return nil, fmt.Errorf("nothing was done, because %s does not reply: %s", missing[0].Node, missing[0].Error)
+	}
+	return parts, nil
+}
+
+func (s *Server) removeDurable(ctx context.Context, req *api.DurableRequest) error {
+	return s.cluster.ChangeDurable(ctx, func(all shard.Prefixes) (shard.Prefixes, error) {
+		return slices.DeleteFunc(all, func(p string) bool { return slices.Contains(req.Prefixes, p) }), nil
+	}, func() error {
+		if req.Force {
+			return nil
+		}
+		parts, err := s.askAllDurable(ctx, nil)
+		for _, p := range req.Prefixes {
+			if n := sumPrefix(parts, p).Values; n > 0 {
+				return refuse("%q has %d values, which its removal deletes: pass --force if that is meant", p, n)
+			}
+		}
+		return err
+	})
+}
+
+// declared asks the nodes how far they have followed the newest declaration.
+func (s *Server) declared(ctx context.Context, query url.Values) (any, error) {
+	parts, missing := s.askDurable(ctx, query)
+	v := s.cluster.Overview()
+	out := api.Declared{OK: true, Left: int64(len(missing))}
+	adopted := route.NewShards(uint32(len(v.Shards)))
+	for _, part := range parts {
+		switch {
+		case part.Failure != "":
+			return nil, agreementError(refuse("the prefixes are declared, but some values on %s stay ordinary ones (%s): "+
+				"delete values or raise --memory, and repeat the command", part.Node, part.Failure))
+		case part.Changes < v.Durable.Changes:
+			out.Left++
+		default:
+			adopted.AddAll(part.Adopted)
+		}
+	}
+	if query.Has("adopt") {
+		unadopted := len(v.Shards) - len(slices.Collect(adopted.All()))
+		out.Left = max(out.Left, int64(unadopted), int64(v.BackupsDue))
+		if len(parts) == 1 {
+			out.Says = "a single node has no backup, so its crash still loses these values"
+		}
+	}
+	return out, nil
+}
