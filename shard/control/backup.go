@@ -83,9 +83,12 @@ func promoteNext(s *Shard, _ shard.Session) Code {
 	return OK
 }
 
+func (s *Shard) dropBackups() { s.Backup, s.Next = Replica{}, Replica{} }
+
 // dropValues lets a shard begin without durable values: no node has any under the new id.
 func (st *State) dropValues(s *Shard) {
-	s.Values, s.Backup, s.Next = 0, Replica{}, Replica{}
+	s.Values = 0
+	s.dropBackups()
 	if st.HasDurable() {
 		s.Values = st.Index
 	}
@@ -134,7 +137,7 @@ func (st *State) applyResume(e Resume) (r Result) {
 		switch {
 		case s.Session == e.From && loaded:
 			s.Session = e.To
-			s.Backup, s.Next = Replica{}, Replica{}
+			s.dropBackups()
 			st.changeOwner(id, e.To)
 		case s.Session == e.From:
 			st.changeOwner(id, e.To)

@@ -37,6 +37,10 @@ func oneOfEach() []Entry {
 		Init{"c", 7, DefaultSettings(), []InitialShard{{Epoch: 6}}, 99},
 		Users{1, "{}"},
 		Followed{1, "[]"},
+		Declare{1, shard.Prefixes{"a:", "b:"}},
+		Fill{2, []FillShard{{1, 2, 3, 4, 5}}},
+		Filled{2, []FillShard{{1, 2, 3, 4, 5}}},
+		Resume{2, 3, 4},
 	}
 }
 

@@ -160,3 +160,16 @@ func _(st *State, h *Holder, g *Grantor, s *Shard, session *Session, settings *S
 		In((*State).Recover).
 		Before(s.DoubtBelow, func() { s.Session = 0 })
 }
+
+func _(st *State, s *Shard, backup, r Replica, f FillShard, moved Moved, resume Resume, ended shard.Session) {
+	mutant.New("D1: a takeover ignores the backup").In((*State).inherit).Always(backup.ID == 0)
+	mutant.New("D1: an ended session stays a backup").In((*State).dropReplicas).Never(r.On == ended)
+	mutant.New("D3: Filled counts for a later fill").In((*State).applyFills).Never(s.Next.ID != f.Next)
+	mutant.New("D1: a shard moves to a node that is not its backup").
+		In((*State).applyMoved).Never(st.Shards[moved.Shard].Backup.On != moved.To)
+	mutant.New("D1: a move keeps the ids").In((*State).applyMoved).Skip(s.swapWithBackup)
+	mutant.New("D7: Resume keeps a backup that lacks a change").In((*State).applyResume).Skip(s.dropBackups)
+	mutant.New("D7: Resume claims values that were not loaded").In((*State).applyResume).Replace(resume.Loaded, uint64(shard.MaxCount))
+	mutant.New("D1: a recovery keeps the replicas").In((*State).Recover).Skip(st.dropValues)
+	mutant.New("D1: the first declaration gives no ids").In((*State).applyDeclare).Skip(st.dropValues)
+}

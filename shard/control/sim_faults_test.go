@@ -70,6 +70,8 @@ func (s *sim) injectFault() {
 		n = 60 + n*4/10
 	}
 	switch {
+	case n < 6 && p.st.HasDurable():
+		s.restartWarm(p)
 	case n < 12:
 		d := s.upTo(6 * simSecond)
 		s.logf("%s is stopped for %v", p, time.Duration(d))

@@ -130,7 +130,9 @@ func (s *sim) commit(data []byte, term uint64) {
 		s.failf("entry %d: %w", l.state.Index+1, err)
 		return
 	}
+	before := slices.Clone(l.state.Shards)
 	r := l.state.Apply(l.state.Index+1, e)
+	s.noteLosses(e, before)
 	s.logf("agreed: %d of term %d: %T%+v: %v %v", l.state.Index, term, e, e, r.Code, r.Items)
 	s.countResult(e, r)
 	if err := l.state.Check(); err != nil {

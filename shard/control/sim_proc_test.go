@@ -39,6 +39,8 @@ type simProc struct {
 	open    map[shard.ID]*simShard
 	imports map[simTransfer]*simImport
 	resets  map[shard.ID]bool
+	values  [maxSimShards]simValues
+	resumes Resume
 }
 
 func (p *simProc) String() string { return fmt.Sprintf("n%d/%d", p.node, p.life) }
@@ -146,6 +148,7 @@ func (p *simProc) tick() {
 	}
 	p.lead()
 	p.work()
+	p.tendBackups()
 }
 
 func (p *simProc) birthID() string { return fmt.Sprintf("b%d", p.birth) }
@@ -299,7 +302,7 @@ func (p *simProc) prolong() {
 // processes have ended.
 func (p *simProc) releasePredecessor() {
 	for id, session := range p.st.Sessions {
-		if session.Node == name(p.node) && id != p.holder.session {
+		if session.Node == name(p.node) && id != p.holder.session && id != p.resumes.From {
 			p.send(Release{Node: name(p.node), Session: id, ByLock: true})
 		}
 	}

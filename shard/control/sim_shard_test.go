@@ -66,6 +66,7 @@ func (p *simProc) reconcile() {
 	clear(p.resets)
 	for i := range p.st.Shards {
 		id, rec := shard.ID(i), &p.st.Shards[i]
+		p.assume(id, mine)
 		at := shard.Epoch(0)
 		if sh := p.open[id]; sh != nil {
 			at = sh.epoch
@@ -152,7 +153,7 @@ func (p *simProc) move(id shard.ID, sh *simShard, t Transfer) {
 			if !s.noFaults && s.oneIn(20) { // the receiver loses it
 				s.after(to, s.delay(), func() { delete(to.imports, simTransfer{id, t.ID}) })
 			}
-			s.mail(to, p, func() { p.send(moved) })
+			s.mail(to, p, func() { p.proposeMove(moved) })
 		})
 	}
 }

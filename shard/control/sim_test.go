@@ -82,6 +82,7 @@ var simMustSee = []string{
 	"registered again", "session resumed", "two processes of a node", "intent", "intent of an owner that is gone", "note refused",
 	"doubt fenced", "moved with an intent", "opened closed", "quiet", "quiet refused", "cancelled", "snapshot taken over",
 	"recovered", "TTL changed", "drained", "session drained", "removed", "late renewal granted nothing", "shards even at the end",
+	"moved to the backup", "values resumed", "backup took over",
 }
 
 const simSecond = int64(time.Second)
@@ -99,6 +100,8 @@ type sim struct {
 	fences     bool // a node in doubt soon fences the source
 	fewIntents bool // intents are rare
 	noFaults   bool // except drifting clocks and a slow network
+	declares   bool // durable keys
+	shown      [maxSimShards]simShown
 	log        simLog
 	writers    []*simIntent // those that may still commit
 
@@ -146,11 +149,12 @@ func newSim(seed uint64) *sim {
 	}
 	s.nodes = []int{1, 2, 3, 3, 3, 5}[s.rng.IntN(6)]
 	s.noFaults, s.fences, s.fewIntents = s.oneIn(6), !s.oneIn(3), s.oneIn(3)
+	s.declares = seed%3 == 0
 	settings := DefaultSettings()
 	settings.TTL = time.Duration(1+s.rng.Int64N(4)) * time.Second
 	settings.Intent = 5 * time.Second
 	first := Init{Cluster: "c", Incarnation: 1, Settings: settings}
-	for range 1 + s.rng.IntN(6) {
+	for range 1 + s.rng.IntN(maxSimShards) {
 		first.Shards = append(first.Shards, InitialShard{Epoch: 5})
 	}
 	s.log.base = new(State).Snapshot()
@@ -269,6 +273,9 @@ func (s *sim) settle() {
 		if s.served(shard.ID(id)) == nil {
 			s.failf("no node serves shard %d although everything was healed: %+v", id, s.log.state.Shards[id])
 		}
+	}
+	if due := s.log.state.BackupsDue(); due > 0 {
+		s.failf("%d shards have no backup at the end", due)
 	}
 	g := Grantor{}
 	g.Elected(0, s.log.state)

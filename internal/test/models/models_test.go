@@ -31,7 +31,7 @@ func TestModelsNameWhatExists(t *testing.T) {
 	}
 	files, err := filepath.Glob("*.pml")
 	require.NoError(t, err)
-	require.Len(t, files, 9)
+	require.Len(t, files, 10)
 	for _, file := range files {
 		m, err := readModel(file)
 		require.NoError(t, err)

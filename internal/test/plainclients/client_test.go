@@ -48,13 +48,14 @@ type client struct {
 	acknowledged, failed int
 }
 
-func newClient(number, keys int, addr func(node int) string) *client {
+func newClient(number, keys int, in *cluster) *client {
 	c := &client{rng: rand.New(rand.NewPCG(*seed, uint64(number)))}
 	for node := range c.conns {
-		c.conns[node] = wire.Pipeline{Addr: addr(node), Timeout: time.Minute}
+		c.conns[node] = wire.Pipeline{Addr: in.Listen(node), Timeout: time.Minute}
 	}
 	for i := range keys {
 		c.keys = append(c.keys, &key{name: fmt.Sprintf("client%d:%d", number, i), model: newModel()})
+		c.keys[i].model.durable = in.durable
 	}
 	return c
 }
@@ -104,7 +105,10 @@ func (c *client) prepare(verb string, k *key) exchange {
 func (e *exchange) appendRequest(b []byte) []byte {
 	value := strconv.FormatUint(e.value, 10)
 	switch e.verb {
-	case "read": // with a touch, because a mere read reports an unreachable owner as a miss
+	case "read": // with a touch, because a mere read reports an unreachable owner as a miss, unless the key is durable
+		if e.key.model.durable {
+			return fmt.Appendf(b, "mg %s v c\r\n", e.key.name)
+		}
 		return fmt.Appendf(b, "mg %s v c T0\r\n", e.key.name)
 	case "delete":
 		return fmt.Appendf(b, "delete %s\r\n", e.key.name)

@@ -6,7 +6,10 @@
 // Each key has one client, which knows the states that the key can have, and judges each reply by them.
 // Beside them, two Go clients share the carts, counters, one-time tickets and locks of package store. Some callers give up.
 //
-// It needs Linux, the command ip and root, and takes about a minute. `make unraced` runs it, and so does this:
+// A second run declares all keys durable, and checks P12. It adds crashes, a hang, a node that is cut off, a restart of all
+// nodes and flushes, one at a time, and excuses no loss.
+//
+// It needs Linux, the command ip and root, and takes three minutes. `make unraced` runs it, and so does this:
 //
 //	go test ./internal/test/plainclients -v [-rounds 10] [-moves] [-seed 7] [-server /path/to/leasecached]
 package plainclients

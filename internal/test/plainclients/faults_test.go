@@ -29,21 +29,30 @@ type cluster struct {
 	lab  *netlab.Lab
 	rng  *rand.Rand
 	logs string // of the stopped processes
+
+	durable bool // all keys are declared, and further faults end sessions
 }
 
-func startCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, lab: netlab.New(t, nodes), rng: rand.New(rand.NewPCG(*seed, 0))}
+func startCluster(t *testing.T, durable bool) *cluster {
+	session := 30 * time.Second
+	if durable {
+		session = durableSession
+	}
+	c := &cluster{t: t, durable: durable, lab: netlab.New(t, nodes), rng: rand.New(rand.NewPCG(*seed, 0))}
 	var options []process.Options
 	for node := range nodes {
 		host := c.lab.Addr(node)
 		options = append(options, process.Options{Program: *server, Under: c.lab.Under(node), Flags: []string{
 			"--insecure", "--listen", host + ":11211", "--admin", host + ":11212", "--cluster", host + ":11213",
-			"--shards", fmt.Sprint(shards), "--session-ttl", "30s", "--drain-timeout", "50s", "--stop-delay", "0s",
+			"--shards", fmt.Sprint(shards), "--session-ttl", session.String(), "--drain-timeout", "50s", "--stop-delay", "0s",
 		}})
 	}
 	c.Cluster = process.StartCluster(t, options...)
 	c.AwaitEven()
 	c.AwaitVoters()
+	if durable {
+		c.leasectl("durable", "add", "client", "cart:", "visit:", "job:", "ticket:", "account:")
+	}
 	return c
 }
 
@@ -56,9 +65,13 @@ func (c *cluster) runFaults() {
 		c.drain,
 		c.restart,
 	}
+	if c.durable {
+		faults = append(faults, c.durableFaults()...)
+	}
 	for _, i := range c.rng.Perm(len(faults)) {
 		faults[i]()
 		c.AwaitEven()
+		c.leasectl("moves", "--wait") // and for the backups
 		time.Sleep(lateFor + 500*time.Millisecond)
 	}
 }
@@ -101,9 +114,13 @@ func (c *cluster) drain() {
 	node := name(c.rng.IntN(nodes))
 	c.logf("%s is drained, and gets its shards back", node)
 	for _, flag := range []string{"--wait", "--undo"} {
-		out, err := exec.Command(process.Binary(c.t, "leasectl"), "--server", c.Admin(0), "drain", node, flag).CombinedOutput()
-		require.NoError(c.t, err, "%s", out)
+		c.leasectl("drain", node, flag)
 	}
+}
+
+func (c *cluster) leasectl(args ...string) {
+	out, err := exec.Command(process.Binary(c.t, "leasectl"), append([]string{"--server", c.Admin(0)}, args...)...).CombinedOutput()
+	require.NoError(c.t, err, "%s", out)
 }
 
 func (c *cluster) restart() {

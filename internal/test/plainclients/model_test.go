@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/shard"
 )
 
 // All values are numbers, and no key has the same number twice. So a number also identifies a version, for cas.
@@ -42,7 +44,9 @@ func (r request) execute(value uint64) (next uint64, reply string) {
 }
 
 // removesIfFailed reports whether a node may repeat the failed request as a removal.
-func (r request) removesIfFailed() bool { return r.verb == "set" || r.verb == "delete" }
+func (m *model) removesIfFailed(r request) bool {
+	return r.verb == "set" && !m.durable || r.verb == "delete"
+}
 
 // state is a value that a key may have.
 type state struct {
@@ -60,10 +64,14 @@ type lateRequest struct {
 // lateFor is how long after its stall an owner may still complete a lateRequest.
 const lateFor = time.Second
 
+const durableSession = 3 * time.Second
+
 // model has the states that P11 allows for a key after the replies so far.
 type model struct {
 	states map[state]bool
 	late   []lateRequest
+
+	durable bool // P12 applies
 }
 
 func newModel() model { return model{states: map[state]bool{{value: absent}: true}} }
@@ -76,7 +84,7 @@ func (m *model) failed(r request, maybeDone bool) {
 		m.late = append(m.late, lateRequest{request: r})
 		m.allowEffect(r)
 	}
-	if r.removesIfFailed() {
+	if m.removesIfFailed(r) {
 		for _, s := range m.possible() {
 			m.states[state{s.value, true}] = true
 		}
@@ -86,14 +94,18 @@ func (m *model) failed(r request, maybeDone bool) {
 func (m *model) allowEffect(r request) {
 	for _, s := range m.possible() {
 		next, _ := r.execute(s.value)
-		m.states[state{next, s.removable || r.removesIfFailed()}] = true
+		m.states[state{next, s.removable || m.removesIfFailed(r)}] = true
 	}
 }
 
 // allowLateEffects adds what failed requests may have done before the next request, which was sent at the given time.
 func (m *model) allowLateEffects(sent time.Time) {
+	limit := lateFor
+	if m.durable { // a node goes on waiting for a takeover after its client's connection has ended
+		limit += shard.TakeoverWait(durableSession)
+	}
 	m.late = slices.DeleteFunc(m.late, func(r lateRequest) bool {
-		return !r.answered.IsZero() && sent.Sub(r.answered) > lateFor
+		return !r.answered.IsZero() && sent.Sub(r.answered) > limit
 	})
 	for _, r := range m.late {
 		m.allowEffect(r.request)

@@ -24,7 +24,7 @@ import (
 )
 
 var (
-	rounds = flag.Int("rounds", 3, "how often each fault happens")
+	rounds = flag.Int("rounds", 3, "how often each fault happens; a third of that with durable keys")
 	seed   = flag.Uint64("seed", rand.Uint64N(1e9), "seed of the random choices")
 	moves  = flag.Bool("moves", false, "only drain and restart nodes, in quick succession")
 	server = flag.String("server", "", "the program of the nodes, if it is not built from this source")
@@ -32,13 +32,17 @@ var (
 
 func TestMain(m *testing.M) { os.Exit(process.Main(m)) }
 
-func TestPlainValuesNeitherVanishNorReturn(t *testing.T) {
+func TestPlainValuesNeitherVanishNorReturn(t *testing.T) { check(t, false, *rounds) }
+
+func TestDurableValuesSurviveEachFault(t *testing.T) { check(t, true, max(1, *rounds/3)) }
+
+func check(t *testing.T, durable bool, rounds int) {
 	process.NeedsCluster(t)
 	t.Logf("-seed %d", *seed)
-	c := startCluster(t)
+	c := startCluster(t, durable)
 	clients, stores, stop := startClients(c)
 	defer stop()
-	for range *rounds {
+	for range rounds {
 		if *moves {
 			c.runMoves()
 		} else {
@@ -67,7 +71,7 @@ func TestPlainValuesNeitherVanishNorReturn(t *testing.T) {
 	report(t, byVerdict[wrong])
 	lostValues, lostShards := countedLosses(c.stopAll())
 	t.Logf("the nodes have counted %d lost values and %d incomplete shards", lostValues, lostShards)
-	if outsideWorstShards(byVerdict[vanished], lostShards) > lostValues {
+	if durable || outsideWorstShards(byVerdict[vanished], lostShards) > lostValues {
 		report(t, byVerdict[vanished])
 	}
 }
@@ -77,7 +81,7 @@ func startClients(c *cluster) (clients []*client, _ *stores, stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	start := func(keys int, step func(*client)) {
-		client := newClient(len(clients)+1, keys, c.Listen)
+		client := newClient(len(clients)+1, keys, c)
 		clients = append(clients, client)
 		running.Go(func() {
 			for ctx.Err() == nil {

@@ -1,0 +1,184 @@
+package control
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/leasecache/leasecache/shard"
+)
+
+// A third of the runs declare durable keys. Each shard then has one value, a number that only grows; 0 is a lost value.
+
+// simValues stands for the durable store of a process, in one shard.
+type simValues struct {
+	id, value uint64
+	role      shard.Role
+	served    shard.Epoch
+	loaded    bool
+	confirmed map[uint64]uint64 // by replica: the value that it has
+	lastBatch uint64            // a lane keeps the order
+}
+
+// simShown is the newest value that a reply has shown.
+type simShown struct {
+	value, incarnation uint64
+	epoch, lostAt      shard.Epoch // lostAt: the last epoch that began after an owner without a backup
+}
+
+const maxSimShards = 6
+
+func (v *simValues) relabel(id uint64) {
+	if v.loaded = false; v.id != id {
+		v.id, v.value = id, 0
+	}
+}
+
+func (v *simValues) receivers() []shard.Receiver {
+	return slices.DeleteFunc([]shard.Receiver{v.role.Backup, v.role.Next}, func(r shard.Receiver) bool { return r.ID == 0 })
+}
+
+func (v *simValues) reached(replica uint64) bool {
+	value, ok := v.confirmed[replica]
+	return ok && value == v.value
+}
+
+func (v *simValues) settled() bool {
+	return !slices.ContainsFunc(v.receivers(), func(r shard.Receiver) bool { return !v.reached(r.ID) })
+}
+
+func (p *simProc) assume(id shard.ID, mine shard.Session) {
+	v, role := &p.values[id], p.st.Role(id, mine)
+	if mine == 0 || p.st.Role(id, p.resumes.From).Values != 0 {
+		v.role = shard.Role{}
+		return
+	}
+	if role.Owns || v.id <= role.Index || v.loaded {
+		v.relabel(cmp.Or(role.Values, role.Index))
+	}
+	if role.Owns && !v.role.Owns {
+		v.confirmed = map[uint64]uint64{role.Backup.ID: v.value} // a backup that a tenure begins with lacks nothing
+	}
+	v.role, v.served = role, max(v.served, role.Epoch)
+}
+
+// tendBackups is the work of the agent, the links and the clients.
+func (p *simProc) tendBackups() {
+	s, mine := p.s, p.live()
+	if mine == 0 || !s.declares {
+		return
+	}
+	if !p.st.HasDurable() {
+		if s.oneIn(50) {
+			p.send(Declare{1, shard.Prefixes{"cart:"}})
+		}
+		return
+	}
+	if p.resumes.To = mine; p.st.live(p.resumes.From) {
+		p.send(p.resumes)
+	}
+	for id := range shard.ID(len(p.st.Shards)) {
+		if v := &p.values[id]; v.role.Owns {
+			p.useValue(id, v)
+			p.sendValue(id, v)
+		}
+	}
+	candidates := p.st.Candidates(mine)
+	for i := range candidates {
+		candidates[i].Silent = !s.log.settled && s.oneIn(20)
+	}
+	begin, finish := p.st.BackupSteps(mine, candidates)
+	if len(begin) > 0 {
+		p.send(Fill{mine, begin})
+	}
+	if finish = slices.DeleteFunc(finish, func(f FillShard) bool { return !p.values[f.Shard].reached(f.Next) }); len(finish) > 0 {
+		p.send(Filled{mine, finish})
+	}
+}
+
+func (p *simProc) useValue(id shard.ID, v *simValues) {
+	s, shown := p.s, &p.s.shown[id]
+	if p.serves(id) == nil {
+		return
+	}
+	mayBeLost := shown.lostAt > shown.epoch || shown.incarnation != p.st.Incarnation
+	if v.value < shown.value && !(v.value == 0 && mayBeLost) {
+		s.failf("P12: %s has the value %d in shard %d, after %+v was shown", p, v.value, id, *shown)
+	}
+	if v.value != 0 && v.settled() {
+		shown.value, shown.epoch, shown.incarnation = v.value, v.role.Epoch, p.st.Incarnation
+	}
+	if s.oneIn(10) {
+		p.changeValue(v)
+	}
+}
+
+func (p *simProc) changeValue(v *simValues) {
+	p.s.order++
+	v.value = p.s.order
+}
+
+func (p *simProc) sendValue(id shard.ID, v *simValues) {
+	s := p.s
+	s.order++
+	batch, value, epoch, confirmed := s.order, v.value, v.role.Epoch, v.confirmed
+	for _, r := range v.receivers() {
+		i := slices.IndexFunc(s.procs, func(q *simProc) bool { return q.holder.session == r.Session && q.orphan == p.orphan })
+		if i < 0 || v.reached(r.ID) {
+			continue
+		}
+		to := s.procs[i]
+		s.mail(p, to, func() {
+			w := &to.values[id]
+			if to.live() != r.Session || w.role.Owns || epoch <= w.served || r.ID < w.id || batch < w.lastBatch {
+				return
+			}
+			w.relabel(r.ID)
+			w.value, w.lastBatch = value, batch
+			s.mail(to, p, func() { confirmed[r.ID] = max(confirmed[r.ID], value) })
+		})
+	}
+}
+
+// proposeMove waits until the receiver is the backup, and has the last change.
+func (p *simProc) proposeMove(m Moved) {
+	switch v := &p.values[m.Shard]; {
+	case !p.st.HasDurable(), v.role.Backup.Session == m.To && v.settled():
+		p.send(m)
+	case p.st.Shards[m.Shard].Epoch == m.Epoch:
+		p.s.after(p, simSecond/20, func() { p.proposeMove(m) })
+	}
+}
+
+// restartWarm hands the values to the next process, which may not be able to read them all.
+func (s *sim) restartWarm(p *simProc) {
+	resume := Resume{From: p.live(), Loaded: s.rng.Uint64N(2 * maxSimShards)}
+	for id := range shard.ID(len(p.st.Shards)) {
+		if p.serves(id) != nil {
+			p.changeValue(&p.values[id]) // it is never sent
+		}
+	}
+	s.kill(p)
+	next := s.start(p.node)
+	next.resumes = resume
+	for id, v := range p.values[:min(resume.Loaded, maxSimShards)] {
+		next.values[id] = simValues{id: v.id, value: v.value, loaded: true}
+	}
+}
+
+// noteLosses follows an entry, and finds the shards for which P12 allows a loss.
+func (s *sim) noteLosses(e Entry, before []Shard) {
+	resume, _ := e.(Resume)
+	for id, was := range before {
+		switch now := &s.log.state.Shards[id]; {
+		case was.Values == 0, was.Session == now.Session:
+		case s.log.state.live(was.Session):
+			s.count("moved to the backup")
+		case uint64(id) < resume.Loaded:
+			s.count("values resumed")
+		case was.Backup.ID != 0:
+			s.count("backup took over")
+		default:
+			s.shown[id].lostAt = now.Epoch
+		}
+	}
+}
