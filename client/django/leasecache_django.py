@@ -6,6 +6,7 @@ The manual is https://github.com/leasecache/leasecache/blob/main/docs/client/dja
 
 import hashlib
 import itertools
+import json
 import logging
 import math
 import os
@@ -38,10 +39,15 @@ PROBE_LASTS = 5  # seconds for which a failed probe keeps reads away from its no
 MONTH = 30 * 24 * 3600  # the server takes a longer time to live for a date
 BATCH = 256  # requests that are sent before any reply is read; more might fill the socket's buffers in both directions
 MAX_TAGS = 8
+MAP_EVERY = 5  # seconds between two questions for the durable prefixes
 
 
 class CacheError(OSError):
     """The cache has not confirmed a change."""
+
+
+class MayBeDone(CacheError):
+    """A change was sent, and its reply is lost."""
 
 
 warned: dict[str, float] = {}
@@ -209,12 +215,48 @@ def start_thread(work: Callable[[], None]) -> bool:
     return True
 
 
+class DurableKeys:
+    """Which keys are durable, by the shard map. Their requests wait for a takeover, because Django ends a session after one miss."""
+
+    def __init__(self) -> None:
+        self.prefixes: tuple[bytes, ...] = ()
+        self.version = 0
+        self.takeover = 0.0  # seconds
+        self.asked = self.gave_up = -math.inf
+
+    def refresh(self, connection: Connection) -> None:
+        if time.monotonic() < self.asked + MAP_EVERY:
+            return
+        [reply] = connection.exchange([request(f"lm m{self.version}" if self.version else "lm")])
+        if reply.code == "VA":
+            shards = json.loads(reply.data)
+            self.prefixes = tuple(prefix.encode() for prefix in shards.get("durable", ()))
+            self.version = shards["version"]
+            self.takeover = 2 * (shards["session_ttl_ms"] or 3000) / 1000 + 1
+        self.asked = time.monotonic()
+
+    def named_by(self, requests: Sequence[bytes]) -> bool:
+        return bool(self.prefixes) and any(
+            text.startswith((b"m", b"delete")) and text.startswith(self.prefixes, text.find(b" ") + 1) for text in requests
+        )
+
+    def wait(self, began: float) -> bool:
+        """Pause before a repetition, or return False. While requests keep failing, later ones do not wait."""
+        now = time.monotonic()
+        if now > began + self.takeover or began - 1 < self.gave_up < began:
+            self.gave_up = now
+            return False
+        time.sleep(0.1)
+        return True
+
+
 class Cluster:
     """Sends each request to any node, which forwards it to the owner of its key."""
 
     def __init__(self, addresses: list[str], options: Options) -> None:
         self.addresses, self.options = addresses, options
         self.turns = itertools.count(os.getpid())
+        self.durable = DurableKeys()
         self.reset()
 
     def reset(self) -> None:
@@ -234,31 +276,57 @@ class Cluster:
 
     def send(self, requests: Sequence[bytes], wait: float = 0, optional: bool = False, repeatable: bool = False) -> list[Reply]:
         """Return the replies, which may be errors, or raise CacheError. Optional requests do not try nodes that are down."""
+        began = time.monotonic()
+        while True:
+            try:
+                replies = self.send_once(requests, wait, optional, repeatable)
+            except CacheError as error:
+                if isinstance(error, MayBeDone) or not (self.durable.named_by(requests) and self.durable.wait(began)):
+                    raise
+                continue
+            if not self.durable.named_by(requests):
+                return replies
+            errors = [reply.error() for reply in replies]
+            again = any("unavailable" in e for e in errors) if optional else all(e.endswith("nothing was done") for e in errors)
+            if not (again and self.durable.wait(began)):
+                return replies
+
+    def send_once(self, requests: Sequence[bytes], wait: float, optional: bool, repeatable: bool) -> list[Reply]:
         failure: object = "no node replies"
         for node in self.best_first():
             if optional and node.down():
                 break
-            connection = None
+            sent = False
             try:
                 connection = node.take()
+                self.durable.refresh(connection)
+                if not optional and self.durable.named_by(requests):
+                    wait, repeatable = self.durable.takeover, False
+                    connection.exchange([request("mn")])  # if this node is dead, the change can still go to another one
+                sent = True
                 return node.exchange(connection, requests, wait)
             except OSError as error:
                 failure, node.suspect = error, True
                 node.start_probe()
                 warn(f"a request to the cache at {node.address} has failed", error)
-                may_be_done = connection and not isinstance(error, ConnectionRefusedError)
-                if (may_be_done and not repeatable) or (isinstance(error, TimeoutError) and (optional or node.down())):
+                if sent and not repeatable and not isinstance(error, ConnectionRefusedError):
+                    raise MayBeDone(str(error)) from error
+                if isinstance(error, TimeoutError) and (optional or node.down()):
                     break
         raise CacheError(str(failure))
 
     def attempt(self, *requests: bytes, wait: float = 0) -> list[Reply]:
-        """Send requests that a read can do without, and that are safe to repeat."""
+        """Send requests that a read can do without, and that are safe to repeat. A durable key never misses falsely."""
         try:
             replies = self.send(requests, wait, optional=True, repeatable=True)
         except CacheError:
+            if self.durable.named_by(requests):
+                raise
             return [NO_REPLY] * len(requests)
-        for reply in replies:
+        for asked, reply in zip(requests, replies, strict=True):
             if reply.code.endswith("ERROR"):
+                if self.durable.named_by([asked]):
+                    raise CacheError(reply.error())
                 warn(f"the cache has rejected a request with {reply.code}", reply.error())
         return replies
 
@@ -271,17 +339,21 @@ class Cluster:
 
     def invalidate(self, *lines: str) -> list[Reply]:
         """Repeat requests while some node replies, until the keys of a lost node have a new owner."""
-        end = time.monotonic() + RETRY_FOR
+        end, requests = time.monotonic() + RETRY_FOR, [request(line) for line in lines]
+
+        def over() -> bool:
+            return time.monotonic() > end or self.durable.named_by(requests)  # a second delete could hit a newer value
+
         while True:
             try:
-                replies = self.send([request(line) for line in lines], repeatable=True)
+                replies = self.send(requests, repeatable=True)
             except CacheError:
-                if time.monotonic() > end or not self.any_replies():
+                if over() or not self.any_replies():
                     raise
             else:
                 if not (errors := [reply for reply in replies if reply.error()]):
                     return replies
-                if time.monotonic() > end or any(reply.code != "SERVER_ERROR" for reply in errors):
+                if over() or any(reply.code != "SERVER_ERROR" for reply in errors):
                     raise CacheError(errors[0].error())
             time.sleep(0.1)
 
@@ -577,7 +649,7 @@ def stop_waiting_for(name: str) -> None:
 
 
 class Leasecache(BaseCache):
-    """If the cache is unreachable, reads miss, and changes raise CacheError.
+    """If the cache is unreachable, reads miss, and changes raise CacheError. So do reads of durable keys.
 
     The OPTIONS are username, password, tls_context, timeout (1 second) and pool_size (16 idle connections for each node).
     """
@@ -654,7 +726,7 @@ class Leasecache(BaseCache):
         for batch in self._batches(data, version):
             replies = self._cluster.send([request(*self._store(name, data[key], timeout, "S")) for key, name in batch])
             for (key, _), reply in zip(batch, replies, strict=True):
-                if "too large" in reply.error():  # the old value is gone
+                if "too large" in reply.error():  # the old value is gone, unless it is durable
                     failed.append(key)
                 elif reply.error():
                     raise CacheError(reply.error())
@@ -680,7 +752,7 @@ class Leasecache(BaseCache):
             self._cluster.invalidate(*(f"delete {name}" for _, name in batch))
 
     def clear(self) -> None:
-        """Flush all keys that begin as those of this cache do, whatever their version."""
+        """Flush all keys that begin as those of this cache do, whatever their version. Narrower durable prefixes stay."""
         prefix = self._beginning([*self._SAMPLES, "k" * 1000], [self.version, 0, 987654321])
         self.validate_key(prefix)
         self._cluster.invalidate(f"lp {prefix}" if prefix else "flush_all")
