@@ -138,7 +138,9 @@ func (c *Client) compareDatabase(ctx context.Context) error {
 }
 
 func (id identity) differs(stored string) error {
-	return fmt.Errorf("%w, with the identity %s; this client's database has %s. Use a cluster for each database, also for a copy. If this database has replaced the other one, run `leasectl flush`",
+	return fmt.Errorf("%w, with the identity %s; this client's database has %s. "+
+		"Use a cluster for each database, also for a copy. If this database has replaced the other one, run `leasectl flush`, "+
+		"which also ends the sessions that are not durable",
 		ErrOtherDatabase, stored, id.own)
 }
 

@@ -30,6 +30,14 @@ func (h hooks) Read(ctx context.Context, read *hook.Read) {
 	if read.Budget > 0 {
 		ctx = routing.WithBudget(ctx, read.Budget)
 	}
+	if len(read.Keys) > 0 && c.router.IsDurable([]byte(read.Keys[0])) {
+		if err := c.warnings.Warn(warning.Durable, o.kind, errors.New(c.o.Namespace+warning.WithoutID(read.Keys[0]))); err != nil {
+			for i := range read.Keys {
+				read.Results[i] = base.Result{Err: err}
+			}
+			return
+		}
+	}
 	if len(read.Keys) == 1 {
 		read.Results[0] = c.getTyped(ctx, read.Keys[0], &o, came)
 		return

@@ -62,8 +62,8 @@ func (b Backups) DropCopies() {
 	_ = by.Flush(now, now, nil) // it reports the suspended shards as not served, but flushes them
 }
 
-// IsDurable reports whether a key is durable.
-func (s *Server) IsDurable(key []byte) bool { return s.forwarder.IsDurable(key) }
+// Durable returns the prefixes of the durable keys, which the caller must not change.
+func (s *Server) Durable() shard.Prefixes { return s.forwarder.Durable() }
 
 // DurableUsage describes the durable values of this node.
 func (s *Server) DurableUsage() durable.Usage {

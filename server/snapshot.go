@@ -120,6 +120,9 @@ func (s *Server) Snapshot() Snapshot {
 		WatchSent:    s.watchers.Sent.Load(),
 		WatchSkipped: s.watchers.Skipped.Load(),
 	}
+	for _, owned := range s.DurableUsage().Owned {
+		out.Memory.Items += owned.Values
+	}
 	out.Misdirected = c.ForwardedCopies.Load() + out.Holders.Strangers
 	out.Forwards.Done, out.Forwards.Refused, out.Forwards.Unknown = c.Forwarded.Load(), c.ForwardsRefused.Load(), c.ForwardsUnknown.Load()
 	out.MetaFound.Values, out.MetaFound.Stale, out.MetaFound.Stubs = c.MetaFound.Values.Load(), c.MetaFound.Stale.Load(), c.MetaFound.Stubs.Load()

@@ -121,6 +121,23 @@ groups:
           summary: "{{ $labels.instance }} cannot use its data directory or its disk tier"
           runbook: docs/runbook.md#leasecachediskfailing
 
+      - alert: LeasecacheBackupsMissing
+        # A single node can have no backup.
+        expr: leasecache_shards_without_backup > 0 and on (job, instance) sum by (job, instance) (leasecache_nodes) > 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Shards of {{ $labels.instance }} have no backup"
+          runbook: docs/runbook.md#leasecachebackupsmissing
+
+      - alert: LeasecacheDurableRoomLow
+        expr: leasecache_durable_used_bytes / leasecache_durable_room_bytes > 0.6
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses over 60 % of its room for durable values"
+          runbook: docs/runbook.md#leasecachedurableroomlow
+
       - alert: LeasecacheHitRateFalls
         expr: |
           (

@@ -495,3 +495,31 @@ tests:
             exp_annotations:
               summary: "The node certificate of a expires within two days, or has expired"
               runbook: docs/runbook.md#leasecachecertificateexpires
+
+  - name: one of two nodes is lost, beside a single node
+    interval: 1m
+    input_series:
+      - {series: 'leasecache_shards_without_backup{job="leasecache", instance="a"}', values: 512x10}
+      - {series: 'leasecache_nodes{job="leasecache", instance="a", state="alive"}', values: 1x10}
+      - {series: 'leasecache_nodes{job="leasecache", instance="a", state="down"}', values: 1x10}
+      - {series: 'leasecache_shards_without_backup{job="single", instance="b"}', values: 1024x10}
+      - {series: 'leasecache_nodes{job="single", instance="b", state="alive"}', values: 1x10}
+      - {series: 'leasecache_durable_used_bytes{job="leasecache", instance="a"}', values: 59x2 61x8}
+      - {series: 'leasecache_durable_room_bytes{job="leasecache", instance="a"}', values: 100x10}
+    alert_rule_test:
+      - {alertname: LeasecacheBackupsMissing, eval_time: 1m, exp_alerts: []}
+      - alertname: LeasecacheBackupsMissing
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: leasecache, instance: a}
+            exp_annotations:
+              summary: "Shards of a have no backup"
+              runbook: docs/runbook.md#leasecachebackupsmissing
+      - {alertname: LeasecacheDurableRoomLow, eval_time: 7m, exp_alerts: []}
+      - alertname: LeasecacheDurableRoomLow
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: leasecache, instance: a}
+            exp_annotations:
+              summary: "a uses over 60 % of its room for durable values"
+              runbook: docs/runbook.md#leasecachedurableroomlow

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -35,7 +36,7 @@ func (s *Server) flush(r *http.Request) (any, error) {
 		if err := s.srv.Flush(r.Context()); err != nil {
 			return nil, httpError{http.StatusServiceUnavailable, err.Error()}
 		}
-		return api.Flushed{Shards: int64(s.srv.ShardCount())}, nil
+		return api.Flushed{Shards: int64(s.srv.ShardCount()), Spared: s.spared("")}, nil
 	}
 	if s.cluster == nil {
 		return nil, httpError{http.StatusConflict, "this node stores nothing on disk, so it cannot record doubts: " +
@@ -51,12 +52,18 @@ func (s *Server) flushPrefix(ctx context.Context, prefix string) (any, error) {
 	if err := s.srv.FlushPrefix(ctx, prefix); err != nil {
 		return nil, httpError{http.StatusServiceUnavailable, err.Error()}
 	}
-	done := api.Flushed{Shards: int64(s.srv.ShardCount())}
+	done := api.Flushed{Shards: int64(s.srv.ShardCount()), Spared: s.spared(prefix)}
 	for node, merges := range s.prefixMerges(ctx) {
 		was, known := before[node]
 		done.Merged = done.Merged || known && merges > was
 	}
 	return done, nil
+}
+
+// spared returns the durable prefixes that are narrower than a flushed one.
+func (s *Server) spared(flushed string) []string {
+	all := slices.Clone(s.srv.Durable())
+	return slices.DeleteFunc(all, func(p string) bool { return p == flushed || !strings.HasPrefix(p, flushed) })
 }
 
 // prefixMerges returns the counters of the nodes that reply soon. The others must not hold up a flush.
@@ -104,7 +111,7 @@ func (s *Server) flushIntoDoubt(ctx context.Context) (any, error) {
 	if missing.shards > 0 {
 		return nil, httpError{http.StatusServiceUnavailable, missing.sentence(len(epochs))}
 	}
-	return api.Flushed{Shards: int64(len(epochs)), Doubt: true}, nil
+	return api.Flushed{Shards: int64(len(epochs)), Doubt: true, Spared: s.spared("")}, nil
 }
 
 // missingShards groups the shards that are not done by their state.

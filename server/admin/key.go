@@ -62,6 +62,9 @@ func (s *Server) inspect(r *http.Request) (any, error) {
 		DoubtBelow: api.Token(v.Shard.State.DoubtBelow), ClosedForMS: millis(v.Shard.State.ClosedFor),
 		Copies: holdersJSON(v.Holders),
 	}
+	if out.Durable = s.srv.Durable().Cover(key); out.Durable {
+		out.Backup = s.cluster.Overview().Shards[v.Shard.ID].Backup
+	}
 	if out.Lease != nil {
 		s.nameHolders(out.Lease)
 	}

@@ -47,7 +47,7 @@ func (s *Server) keys(r *http.Request) (any, error) {
 func listedKey(k *server.OwnedKey, shards uint32) api.Key {
 	out := api.Key{
 		Name: api.NameOf(k.Key), Shard: uint32(shard.Of(k.Key, shards)), Node: k.Node,
-		Size: k.Size, AgeMS: millis(k.Age), TTLMS: cmp.Or(millis(k.TTL), -1), Tier: api.TierMemory,
+		Size: k.Size, AgeMS: millis(k.Age), TTLMS: cmp.Or(millis(k.TTL), -1), Tier: api.TierMemory, Durable: k.Durable,
 	}
 	if k.OnDisk {
 		out.Tier = api.TierDisk

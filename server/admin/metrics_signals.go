@@ -40,6 +40,10 @@ var (
 	raftVoters     = desc("raft_voters", "Members that vote.")
 	memberStates   = desc("nodes", "Members of the cluster as this node last knew them, by state: alive (with a session) or down.", "state")
 
+	withoutBackup = desc("shards_without_backup", "Shards of this node whose durable values have no backup; 0 without durable keys.")
+	durableUsed   = desc("durable_used_bytes", "Memory of the durable values on this node, with its backups.")
+	durableRoom   = desc("durable_room_bytes", "Memory of durable values from which this node refuses new ones.")
+
 	proofAge    = desc("follow_proof_age_seconds", "Age of this node's newest proof for the mapping of a key namespace; without one, the time since it has learned of the mapping.", "mapping")
 	proofBound  = desc("follow_bound_seconds", "The --bound of the follower that gave that proof; 0 without one.", "mapping")
 	followers   = desc("follow_followers", "Followers that have given this node a proof within their bound. All of 0.6.0 or before count as one.", "mapping")
@@ -84,7 +88,15 @@ func (c signalCollector) Collect(to chan<- prometheus.Metric) {
 	c.certificates(out)
 	if c.s.cluster != nil {
 		c.members(out)
+		c.durable(out)
 	}
+}
+
+func (c signalCollector) durable(out metricSink) {
+	own := c.s.durablePart(new(c.s.cluster.Overview()))
+	out.gauge(withoutBackup, float64(own.WithoutBackup))
+	out.gauge(durableUsed, float64(own.UsedBytes))
+	out.gauge(durableRoom, float64(own.RoomBytes))
 }
 
 func (c signalCollector) certificates(out metricSink) {

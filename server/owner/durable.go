@@ -142,7 +142,7 @@ func (p *pager) addDurable(b *bucket, from Position) {
 	for _, k := range found {
 		if it, ok := p.w.shardOf(shard.Hash(k.Key)).lookDurable(p.now, k.Key); ok {
 			described := Describe(p.now, bytes.Clone(k.Key), &it)
-			described.Position = k.Position
+			described.Position, described.Durable = k.Position, true
 			p.Keys = append(p.Keys, described)
 		}
 	}

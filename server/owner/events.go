@@ -150,11 +150,16 @@ func (w *Owner) Events(cursor uint64, of EventFilter, f func(journal.Event)) (ne
 	read := func(ring *journal.Ring, lock sync.Locker, match func([]byte) bool) {
 		lost = ring.Read(lock, journal.Query{From: cursor, To: next, Match: match}, f) || lost
 	}
+	var declared shard.Prefixes // a wider flush does not concern them
+	if store := w.Durable(); store != nil {
+		declared = store.Declared().Prefixes
+	}
 	read(&w.events.flushes, w.events, func(prefix []byte) bool {
 		if len(of.Key) > 0 {
-			return bytes.HasPrefix(of.Key, prefix)
+			return bytes.HasPrefix(of.Key, prefix) && declared.Cover(of.Key) == declared.Cover(prefix)
 		}
-		return bytes.HasPrefix(of.Prefix, prefix) || bytes.HasPrefix(prefix, of.Prefix)
+		return bytes.HasPrefix(of.Prefix, prefix) && declared.Cover(of.Prefix) == declared.Cover(prefix) ||
+			bytes.HasPrefix(prefix, of.Prefix)
 	})
 	if len(of.Key) > 0 {
 		b := w.shardOf(shard.Hash(of.Key)).bucket

@@ -172,12 +172,14 @@ func (w *Caller) Delete(now int64, hash uint64, key []byte) (bool, error) {
 	defer w.finish(s, key)
 	_, onDisk := s.store.onDisk(hash, key)
 	table := s.tableOf(now, hash, key)
-	switch {
-	case w.Sender.Resent && table != s.table:
-		return s.deleteUnlessNewer(now, w.Sender.Since, hash, key), nil
-	case w.Sender.Resent && w.outlivesDelete(s, now, hash, key):
-		s.table.VoidLease(now, key)
-		return false, nil
+	if w.Sender.Resent {
+		if table != s.table {
+			return s.deleteUnlessNewer(now, w.Sender.Since, hash, key), nil
+		}
+		if w.outlivesDelete(s, now, hash, key) {
+			s.table.VoidLease(now, key)
+			return false, nil
+		}
 	}
 	w.noteRemoval(s, now, hash)
 	return table.Delete(now, hash, key) || onDisk, nil

@@ -65,6 +65,7 @@ type PageKey struct {
 	CAS     uint64
 	Flags   uint32
 	Fetched bool
+	Durable bool
 }
 
 // pager makes a Page.

@@ -109,6 +109,10 @@ func (w *Owner) Inspect(now int64, hash uint64, key []byte) (KeyView, error) {
 		peek.Answer(&lease.Answer{Kind: lease.Hit, Item: it})
 		return v, nil
 	}
+	if s.isDurable(key) && !s.store.part.Has(hash, key) { // no doubt concerns it
+		v.Answer.Kind = lease.Empty
+		return v, nil
+	}
 	s.store.looking = true
 	defer func() { s.store.looking = false }()
 	s.table.Lease(now, hash, key, lease.Read{Peek: true, StaleOK: true}, peek)

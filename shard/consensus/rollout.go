@@ -1,9 +1,13 @@
 package consensus
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/control"
@@ -11,8 +15,9 @@ import (
 
 // rollout is what HoldRollout remembers.
 type rollout struct {
-	mu      sync.Mutex
-	settled bool
+	mu       sync.Mutex
+	settled  bool
+	backedUp atomic.Bool
 	// first has the newest renewals when this node had its own session. Only a node with a newer
 	// one has been running since then.
 	first map[shard.Session]uint64
@@ -22,8 +27,8 @@ type rollout struct {
 // that waits for others at the leader, and one whose commit was not announced yet.
 const onTheirWay = 2
 
-// HoldRollout returns why no other node should be stopped yet, or nil. Only a node that has
-// joined since it started reports that, until it is over:
+// HoldRollout returns why no other node should be stopped yet, or nil. Backups may be missing. And a node that has
+// joined since it started reports missing voters, until it is over:
 //
 //	1 n1, n2 and n3 vote, and their directories do not survive a restart. 2 n3 is replaced by n4,
 //	  which serves at once, but has no vote yet. 3 If n2 were replaced next, n1 would be the only
@@ -32,6 +37,9 @@ const onTheirWay = 2
 // With fewer than three nodes no loss can be survived, so there is nothing to wait for.
 func (p Operator) HoldRollout() error {
 	n := p.n
+	if err := n.awaitsBackups(); err != nil {
+		return err
+	}
 	if !n.joined {
 		return nil
 	}
@@ -76,5 +84,28 @@ func (p Operator) HoldRollout() error {
 		return fmt.Errorf("this node has joined, but the cluster cannot lose another one yet: %s", why)
 	}
 	n.rollout.settled = true
+	return nil
+}
+
+// backupsLimit keeps a cluster without room for its backups from being unready for ever.
+const backupsLimit = 5 * time.Minute
+
+// awaitsBackups returns an error until the shards have had their backups once since this node's start.
+func (n *Node) awaitsBackups() error {
+	if n.rollout.backedUp.Load() || n.gauges.until.Load() == 0 || time.Since(n.locked) > backupsLimit {
+		return nil
+	}
+	due, candidate, durable := 0, false, false
+	n.fsm.view(func(st *control.State) {
+		due, durable = st.BackupsDue(), st.HasDurable()
+		candidate = slices.ContainsFunc(st.Candidates(0), func(c control.Candidate) bool { return c.Node == n.id.Node })
+	})
+	switch {
+	case due > 0:
+		return fmt.Errorf("the cluster cannot lose another node yet: %d shards wait for their backups", due)
+	case durable && !candidate:
+		return errors.New("the cluster cannot lose another node yet: the former session of this one has not ended")
+	}
+	n.rollout.backedUp.Store(true)
 	return nil
 }

@@ -90,7 +90,8 @@ func (a *agent) suspend(now control.Reading) {
 // logResumption is called before the new end of a suspended session is noted.
 func (a *agent) logResumption(now control.Reading) {
 	a.n.cfg.Logger.Info("the cluster has confirmed the session: this node serves again, with its values. It has removed those whose change it rejected; "+
-		"if invalidations could not reach this node meanwhile, and nobody repeats them, run leasectl flush",
+		"if invalidations could not reach this node meanwhile, and nobody repeats them, run leasectl flush, "+
+		"which also ends the sessions that are not durable",
 		"suspended_for", max(0, time.Duration(now.Mono-a.until.Mono)).Round(time.Millisecond))
 }
 

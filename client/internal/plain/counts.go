@@ -22,7 +22,8 @@ type counters struct {
 
 	reportDue atomic.Bool // whoever sets it may use reported
 	reported  Counts
-	warned    atomic.Bool
+
+	warnedOfTokens, warnedOfLoss atomic.Bool
 }
 
 func (s *counters) add(verb protocol.Verb, code protocol.Code, err error) {

@@ -80,6 +80,7 @@ func (s Sender) Do(ctx context.Context, r *protocol.Request) (conn.Reply, error)
 		if !again {
 			s.counts.add(r.Verb, rep.Code, err)
 			s.reportSoon()
+			s.warnIfNotDurable(r.Key)
 			return rep, err
 		}
 	}

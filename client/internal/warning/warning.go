@@ -71,6 +71,10 @@ var (
 		"grant the role the function or catalog that the error names"}
 	FallingTokens = &Cause{"falling tokens", "the tokens of a lock can fall when the node restarts",
 		"if the database compares these tokens, give the node a --data-dir"}
+	NotDurable = &Cause{Name: "not durable",
+		Message: "the values of a store are not durable, so a crash, a flush or a full node loses them"}
+	Durable = &Cause{"durable", "the keys of a cache are durable, so it caches nothing",
+		"give the cache a name outside of the prefixes that `leasectl durable` lists"}
 	Statement  = &Cause{Name: "statement", Message: "a query does something whose changes cannot be followed, so its result is not cached"}
 	NoFollower = &Cause{Name: "no follower", Message: "no follower covers the queries of sqlcache, so they are not cached"}
 	NoFence    = &Cause{"no fence", "nothing is cached, because the database does not confirm the fence",

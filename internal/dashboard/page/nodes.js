@@ -39,11 +39,25 @@ const followerColumns = [
   reported("Lag", (r) => (unproven(r) ? "–" : micros(1000 * worst(r, "lag_ms"))), "How far the follower is behind the database"),
 ];
 
+/** @typedef {{status: {durable?: {used_bytes: number, room_bytes: number, without_backup: number}}}} DurableReport */
+
+/** @type {(report: DurableReport) => string | undefined} */
+const durableRoom = ({ status: { durable: d } }) => d && `${percent(d.used_bytes / d.room_bytes)} of ${bytes(d.room_bytes)}`;
+
+/** @type {(report: DurableReport) => unknown} */
+const backups = ({ status: { durable: d } }) => d && (d.without_backup ? state("warning", `${d.without_backup} missing`) : "all");
+
+const durableColumns = [
+  reported("Durable", durableRoom, "The room for durable values that is used, with the backups of other nodes"),
+  reported("Backups", backups, "Whether the shards of this node have their backups"),
+];
+
 export function showNodes({ nodes, findings, recent }) {
   const copyHitsPerRead = (recent?.copy_hits ?? 0) / (readsOf(recent) || 1);
   const rows = nodes.map((n) => ({ ...n, copyHitsPerRead, finding: findings.find((f) => f.nodes?.includes(n.id)) }));
   const shown = nodes.some((n) => n.report?.status.followed) ? columns.toSpliced(-2, 0, ...followerColumns) : columns;
-  show(byId("nodes"), table(shown, rows, (n) => ({ class: toneOf(n), "data-node": n.id })));
+  const all = nodes.some((n) => n.report?.status.durable) ? shown.toSpliced(-2, 0, ...durableColumns) : shown;
+  show(byId("nodes"), table(all, rows, (n) => ({ class: toneOf(n), "data-node": n.id })));
 }
 
 export function showShards({ nodes, shards, unowned }) {

@@ -20,6 +20,7 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/disk"
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/durable"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -96,7 +97,10 @@ func Start(t testing.TB, o Options) *Node {
 	}
 	limits := lease.DefaultLimits()
 	limits.Tags = cmp.Or(o.Tags, 64)
-	n.Owner = owner.New(owner.Options{Keeper: keeper{}, Cache: cache, Tier: n.Tier, Limits: limits, Clock: n.Now, Lost: o.Lost})
+	n.Owner = owner.New(owner.Options{
+		Keeper: keeper{}, Cache: cache, Tier: n.Tier, Limits: limits, Clock: n.Now, Lost: o.Lost,
+		Durable: durable.Node{Memory: func() int64 { return 64 << 20 }, Reserve: func(int64) {}},
+	})
 	_, err = n.Load(o.Saved.Reader(), o.Age)
 	require.NoError(t, err)
 	n.Extend(1, math.MaxInt64)

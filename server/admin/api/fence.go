@@ -23,6 +23,8 @@ type Flushed struct {
 	Shards int64 `json:"shards"`
 	Doubt  bool  `json:"doubt"`            // the shards are also in doubt
 	Merged bool  `json:"merged,omitempty"` // the prefix was merged with earlier ones, so other keys may be gone too
+
+	Spared []string `json:"spared,omitempty"` // the durable prefixes within the flush, whose keys stay
 }
 
 // AvoidPrefixMerges is the advice after such a flush.

@@ -35,6 +35,9 @@ type Inspect struct {
 
 	Parts  []Part   `json:"parts,omitempty"`  // those that cause a load first
 	Copies []Holder `json:"copies,omitempty"` // the clients that a change would notify
+
+	Durable bool   `json:"durable,omitempty"`
+	Backup  string `json:"backup,omitempty"` // the node that has the backup of a durable key
 }
 
 // Holder is a client that keeps copies in its own memory.

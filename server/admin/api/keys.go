@@ -22,4 +22,6 @@ type Key struct {
 	AgeMS int64  `json:"age_ms"` // since it was stored
 	TTLMS int64  `json:"ttl_ms"` // -1: none
 	Tier  string `json:"tier"`   // TierMemory or TierDisk
+
+	Durable bool `json:"durable,omitempty"`
 }

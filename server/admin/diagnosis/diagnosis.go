@@ -27,6 +27,8 @@ var checks = []struct {
 	{"certificate", certificates},
 	{"partition", partitions},
 	{"node", eachMember(lostNode)},
+	{"durable-room", eachReport(durableRoom)},
+	{"backups", missingBackups},
 	{"slow-node", slowNodes},
 	{"slow-network", slowNetwork},
 	{"late-holder", lateHolders},

@@ -25,7 +25,7 @@ func forgotten(_ *api.Overview, m *api.Member) findings {
 		Detail: "It could not reach their owners, and had no room to remember them all. Unless the clients have repeated them, " +
 			"those keys keep their old values until they expire. Update and the follower are not affected.",
 		Cure: "Once all nodes reach each other, flush the prefixes that hold copies of rows; a flush of all keys would also " +
-			"end sessions and locks. This finding stays for an hour, even after a flush.",
+			"end the sessions and locks that are not durable. This finding stays for an hour, even after a flush.",
 		Command: "leasectl flush --prefix PREFIX",
 	}}
 }

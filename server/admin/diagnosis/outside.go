@@ -117,8 +117,10 @@ func sharing(out *Outside) (list findings) {
 			Severity: api.Critical,
 			Problem:  "The cluster caches another database, so nothing is cached for " + out.Database,
 			Detail:   "A client of another database, or of a restored copy, has used the cluster first. Clients of this one bypass the cache.",
-			Cure:     "Give each database its own cluster. When the other clients are gone, or if this database has replaced theirs, flush.",
-			Command:  "leasectl flush",
+			Cure: "Give each database its own cluster. When the other clients are gone, " +
+				"or if this database has replaced theirs, flush. " +
+				"That also ends the sessions and locks that are not durable.",
+			Command: "leasectl flush",
 		})
 	}
 	if later := strings.Join(out.LaterClusters, ","); later != "" {

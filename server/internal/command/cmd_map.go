@@ -17,6 +17,9 @@ func (e *executor) shardMap(req *protocol.Request) {
 		e.out = protocol.AppendMapCurrent(e.out, &req.Echo, m.Version)
 		return
 	}
+	if e.at.Session == 0 && len(m.Durable) == 0 { // a node that starts may not have read its log yet
+		m.Durable = e.node.Forwarder.Durable()
+	}
 	text, err := json.Marshal(m)
 	if err != nil {
 		e.fail(req, fmt.Errorf("cannot encode the shard map: %w", err))

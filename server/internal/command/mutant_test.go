@@ -15,7 +15,7 @@ func _(e *executor, echo *protocol.Echo, all *forward.AllShards, a *lease.Answer
 	mutant.New("Q18: the announcement is absent while a copy lasts").In((*executor).leaseGet).Skip(func() { e.owner.HoldForCopies(e.reader.hash) })
 	mutant.New("K13: an early reply has no time").In((*Node).passHold).Skip(echo.HoldMillis)
 	mutant.New("K13: a quiet request leaves the wait to its writer").In((*Node).passHold).Never(echo.Quiet)
-	mutant.New("K13: a prompt reply omits the rest of the lease").In((*heldReply).release).Replace(millisOf(left), uint16(0))
+	mutant.New("K13: a prompt reply omits the rest of the lease").In((*heldReply).afterCopies).Replace(millisOf(left), uint16(0))
 	mutant.New("K13: a quiet request gets a prompt reply").In((*Node).passHoldSoon).Never(echo.Quiet)
 	mutant.New("K7: a holder's copy outlives its value").In(copyLife).Replace(left/5*4, 2*left).Args("-test.run=K7_")
 	mutant.New("K7: a holder's lease ignores the wall clock").In((*Node).vouch).Always(n.mayGrantNear()).Args("-test.run=K7_")

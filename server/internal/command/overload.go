@@ -31,7 +31,7 @@ func (e *executor) shed(req *protocol.Request) bool {
 		e.out = route.AppendMiss(e.out, req)
 	} else {
 		var size int
-		if !e.node.Forwarder.HasDurable() || !route.PlainRead(req) {
+		if len(e.node.Forwarder.Durable()) == 0 || !route.PlainRead(req) {
 			most := (e.batchBytes - len(e.out)) / len(overloaded)
 			more, size = leadingLines(e.batch[e.raw.to:], req.Verb.String()+" ", e.overdue-e.raw.to, most)
 		}

@@ -15,21 +15,20 @@ import (
 // SetDurable sets the prefixes of the durable keys.
 func (n *Node) SetDurable(prefixes shard.Prefixes) { n.durable.Store(&prefixes) }
 
-// HasDurable reports whether any key is durable.
-func (n *Node) HasDurable() bool {
-	prefixes := n.durable.Load()
-	return prefixes != nil && len(*prefixes) > 0
+// Durable returns those prefixes.
+func (n *Node) Durable() shard.Prefixes {
+	if prefixes := n.durable.Load(); prefixes != nil {
+		return *prefixes
+	}
+	return nil
 }
 
 // IsDurable reports whether a key is durable.
-func (n *Node) IsDurable(key []byte) bool {
-	prefixes := n.durable.Load()
-	return prefixes != nil && prefixes.Cover(key)
-}
+func (n *Node) IsDurable(key []byte) bool { return n.Durable().Cover(key) }
 
 // NamesDurable reports whether a request reads or changes the value of a durable key.
 func (n *Node) NamesDurable(req *protocol.Request) bool {
-	if !n.HasDurable() || req.OnTag {
+	if len(n.Durable()) == 0 || req.OnTag {
 		return false
 	}
 	switch req.Verb {

@@ -112,7 +112,8 @@ func (m *member) logOutage() {
 	}
 	m.unreachableSince = time.Time{}
 	m.log.Info("invalidations could not reach this node while it was down, and it has loaded values from before that time; "+
-		"if the database was changed meanwhile without a successful invalidation, run leasectl flush to drop the stale values",
+		"if the database was changed meanwhile without a successful invalidation, run leasectl flush to drop the stale values, "+
+		"which also ends the sessions that are not durable",
 		"unreachable_for", time.Since(since).Round(time.Millisecond), "since", since)
 }
 

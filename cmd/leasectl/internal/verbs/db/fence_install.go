@@ -42,6 +42,7 @@ time, also while writers are active. Without --cluster and --shards it asks --se
 After the loss of its data directories, a cluster comes back empty and with a new id, and writers of the old one may still commit.
 --retire OLD-ID rejects those writers permanently. It waits for their open transactions, and only then creates the new rows.
 It also flushes the cluster that remains, whose values may miss writes that went through the retired one.
+That ends its sessions and locks, unless they are durable.
 Until an earlier cluster is retired, updates work, but clients cache nothing.
 
 --print postgres, mysql or sqlite does not connect to a database. It prints the SQL, which you can add to your own migrations.
@@ -166,7 +167,9 @@ func (i *installation) install(ctx context.Context, o *cli.Options, flags diagno
 			return nil, fmt.Errorf("%s: nothing was installed: %w", name, err)
 		}
 		if done.Flushed = flushErr == nil; !done.Flushed {
-			done.NotFlushed = fmt.Sprintf("%v. If cluster %s has values, they may be old: run `leasectl flush --server HOST:ADMINPORT%s` with one of its nodes",
+			done.NotFlushed = fmt.Sprintf("%v. If cluster %s has values, they may be old: "+
+				"run `leasectl flush --server HOST:ADMINPORT%s` "+
+				"with one of its nodes, which also ends the sessions that are not durable",
 				flushErr, i.cluster, flags.Login)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -29,6 +30,9 @@ func Flush(o *cli.Options) *cobra.Command {
 confirmation. --prefix drops only the keys that begin with it, in a time that does not depend on their number.
 After more than 128 different prefixes, it may also drop keys that begin much like them. The command then warns.
 
+A flush logs users out, and ends carts and locks, unless their keys are durable. Durable keys go only by a --prefix that lies
+within their declaration; see "leasectl durable".
+
 --doubt is for a database that lost acknowledged commits, for example by a failover to a standby that lagged, or by restoring a backup.
 Its fence rows may be old too, so writers that were fenced off could commit again. Every shard gets a new epoch, loses its values and is
 in doubt: readers load from the database and fill nothing until a client with a fence, or "leasectl fence", has fenced the shard. Run it
@@ -50,7 +54,7 @@ repeat it.`,
 				request.Prefix, what = &prefix, "every value with the prefix "+render.Quote(prefix)
 			}
 			if !yes && !o.JSON() && render.IsTerminal(c.InOrStdin()) {
-				if err := confirm(c, "Drop "+what+" of the cluster of "+o.Server+"?"); err != nil {
+				if err := confirm(c, effectOnSessions(c, o, prefix)+"\nDrop "+what+" of the cluster of "+o.Server+"?"); err != nil {
 					return err
 				}
 			}
@@ -76,6 +80,9 @@ repeat it.`,
 				if doubt {
 					text += " and in doubt; clients with a fence clear the doubt, or run `leasectl fence run --all`"
 				}
+				if len(done.Spared) > 0 {
+					text += "\nthe durable keys stay: " + strings.Join(done.Spared, " ")
+				}
 				_, err := fmt.Fprintln(w, text)
 				return err
 			})
@@ -87,6 +94,26 @@ repeat it.`,
 	c.Flags().StringVar(&prefix, "prefix", "", "drop only the keys that begin with this text, including their namespace")
 	c.MarkFlagsMutuallyExclusive("prefix", "doubt")
 	return c
+}
+
+// effectOnSessions is for the question before a flush.
+func effectOnSessions(c *cobra.Command, o *cli.Options, prefix string) string {
+	var durable api.Durable
+	_, _ = o.Request(c.Context(), http.MethodGet, api.PathDurable, nil, nil, &durable) // an older node has none
+	var spared []string
+	for _, p := range durable.Prefixes {
+		if strings.HasPrefix(prefix, p.Prefix) {
+			return "These keys are durable, and nobody can load them again. If they are sessions, their users are logged out."
+		}
+		if strings.HasPrefix(p.Prefix, prefix) {
+			spared = append(spared, p.Prefix)
+		}
+	}
+	const others = "Sessions, carts and locks that are not durable end too, which logs their users out."
+	if len(spared) == 0 {
+		return others
+	}
+	return others + " The durable keys stay: " + strings.Join(spared, " ")
 }
 
 func confirm(c *cobra.Command, question string) error {

@@ -72,11 +72,18 @@ func inspectText(w io.Writer, i *api.Inspect) error {
 	if i.ClosedForMS > 0 {
 		state += " for " + render.Millis(i.ClosedForMS)
 	}
+	reader := cmp.Or(readerAnswers[i.Answer], i.Answer)
+	if i.Durable {
+		reader = "plain commands see the value; a reader with leases would load from the database and not fill"
+	}
 	pairs := []string{
 		"key", i.Name.String(),
 		"shard", fmt.Sprintf("%d, epoch %d, %s", i.Shard, i.Epoch, state),
-		"reader", cmp.Or(readerAnswers[i.Answer], i.Answer),
+		"reader", reader,
 		"value", valueText(i.Value),
+	}
+	if i.Durable {
+		pairs = append(pairs, "durable", "yes; backup: "+cmp.Or(i.Backup, "none"))
 	}
 	label := "parts"
 	for _, p := range i.Parts {

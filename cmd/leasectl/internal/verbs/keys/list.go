@@ -85,6 +85,9 @@ func showKeys(w io.Writer, o *cli.Options, t *render.StreamTable, page *api.Keys
 		if k.TTLMS >= 0 {
 			ttl = render.Millis(k.TTLMS)
 		}
+		if k.Durable {
+			k.Tier = "durable"
+		}
 		t.Add(render.Millis(k.AgeMS), ttl, render.Size(int64(k.Size)), k.Tier, render.Quote(k.Node), k.Name)
 	}
 	return t.Flush(w)

@@ -3,6 +3,7 @@ package nodes
 import (
 	"cmp"
 	"io"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,13 +76,36 @@ func Forget(o *cli.Options) *cobra.Command {
 		Short: "Remove a node permanently",
 		Long: `Remove a node permanently, because it will not return or its data directory is lost. If it still runs, it serves until its session ends.
 
-A new node with an empty data directory can use the name again. The command fails if too few live voters would remain.`,
+A new node with an empty data directory can use the name again. The command fails if too few live voters would remain.
+With durable keys, it returns when the other nodes have all backups.`,
 		Args:              cli.Exactly(1),
 		ValidArgsFunction: completeNode(o, 0),
 		RunE: func(c *cobra.Command, args []string) error {
-			return order(c, o, api.PathForget, api.ForgetRequest{Node: args[0]}, args[0]+" is removed")
+			return forget(c, o, args[0])
 		},
 	}
+}
+
+// forget lets a drained node pass its backups on first.
+func forget(c *cobra.Command, o *cli.Options, node string) error {
+	drained := func(n api.Node) bool { return n.ID == node && n.Draining }
+	if err := awaitBackups(c, o, func(all *api.Nodes) bool { return slices.ContainsFunc(all.Nodes, drained) }); err != nil {
+		return err
+	}
+	if err := order(c, o, api.PathForget, api.ForgetRequest{Node: node}, node+" is removed"); err != nil {
+		return err
+	}
+	return awaitBackups(c, o, func(all *api.Nodes) bool { return all.Node != node }) // a removed node is about to end
+}
+
+// awaitBackups leaves a node that does not reply to the next request.
+func awaitBackups(c *cobra.Command, o *cli.Options, applies func(*api.Nodes) bool) error {
+	var all api.Nodes
+	_, err := o.Request(c.Context(), http.MethodGet, api.PathNodes, nil, nil, &all)
+	if err != nil || all.BackupsDue == 0 || !applies(&all) {
+		return nil
+	}
+	return newProgress(c, o, "").follow(c.Context(), func(all *api.Nodes) (int64, error) { return all.BackupsDue, nil })
 }
 
 // order sends an operator's command, and prints done when the server confirms it.

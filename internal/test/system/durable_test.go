@@ -1,0 +1,159 @@
+package system
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/store"
+	"github.com/leasecache/leasecache/internal/test/process"
+)
+
+func durableNode(flags ...string) process.Options {
+	return process.Options{Flags: append([]string{"--shards", "16"}, flags...)}
+}
+
+func durableCluster(t *testing.T, nodes ...process.Options) *process.Cluster {
+	process.NeedsCluster(t)
+	t.Parallel()
+	c := process.StartCluster(t, nodes...)
+	c.AwaitEven()
+	if len(nodes) > 2 {
+		c.AwaitVoters()
+	}
+	return c
+}
+
+func requireRefusal(t *testing.T, p *process.Process, reason string, args ...string) {
+	t.Helper()
+	said, err := exec.Command(process.Binary(t, "leasectl"), append(args, "--server", p.Admin)...).CombinedOutput()
+	require.Error(t, err, "%s", said)
+	require.Contains(t, string(said), reason)
+}
+
+func TestDeclaringAndRemoving(t *testing.T) {
+	p := durableCluster(t, durableNode("--lease-only", "price:")).Nodes[0]
+	carts, rows := storeValues(t, p, numbered("cart:", 100)), storeValues(t, p, numbered("car", 100))
+	require.Contains(t, leasectl(t, p, "durable", "add", "cart:", "cart:1", "job:"), "a single node has no backup")
+	for reason, prefix := range map[string]string{
+		"--lease-only": "price:7", "contains the durable": "car", "uses itself": "s", "without spaces": "a b", "no pattern": "a*",
+	} {
+		requireRefusal(t, p, reason, "durable", "add", prefix)
+	}
+	require.Contains(t, leasectl(t, p, "flush", "--prefix", "car"), "the durable keys stay: cart:")
+	require.Zero(t, hitsOf(t, p, rows))
+	leasectl(t, p, "flush", "--doubt")
+	requireRefusal(t, p, "leasectl fence run --all", "durable", "add", "other:")
+	require.Equal(t, 100, hitsOf(t, p, carts))
+	require.Equal(t, "QU e1000\r\n", replies(t, p.Listen, "lg cart:1 p\r\n"), "it shows no doubt")
+	require.Equal(t, 100, strings.Count(leasectl(t, p, "keys"), "durable"))
+	require.Equal(t, 100, strings.Count(replies(t, p.Listen, "lru_crawler metadump all\r\n"), "key=cart"))
+	require.Contains(t, leasectl(t, p, "inspect", carts[0]), "backup: none")
+	require.Contains(t, leasectl(t, p, "get", carts[0]), valueOf(carts[0]))
+	require.NotContains(t, leasectl(t, p, "trace", carts[0]), "flush")
+
+	leasectl(t, p, "flush", "--prefix", carts[99])
+	invalidateValues(t, p, carts[:1])
+	requireRefusal(t, p, "has 98 values", "durable", "remove", "cart:")
+	requireRefusal(t, p, "was not declared", "durable", "remove", "cart")
+	leasectl(t, p, "durable", "remove", "job:")
+	require.Equal(t, 98, hitsOf(t, p, carts))
+	leasectl(t, p, "durable", "remove", "cart:", "--force")
+	require.Zero(t, hitsOf(t, p, carts))
+}
+
+func TestRefusedStoresLeaveTheDurableValue(t *testing.T) {
+	p := durableCluster(t, durableNode()).Nodes[0]
+	leasectl(t, p, "durable", "add", "cart:")
+	set := func(id, size int) string {
+		return replies(t, p.Listen, fmt.Sprintf("set cart:%d 0 0 %d\r\n%s\r\n", id, size, strings.Repeat("x", size)))
+	}
+	for id := 0; set(id, 500_000) == "STORED\r\n"; id++ {
+		require.Less(t, id, 50)
+	}
+	require.Contains(t, set(0, 900_000), "the room for durable keys is full")
+	require.Contains(t, set(0, 2_000_000), "too large")
+	require.Equal(t, "HD s500000\r\nDELETED\r\n", replies(t, p.Listen, "mg cart:0 s\r\ndelete cart:1\r\n"))
+	require.Equal(t, "STORED\r\n", set(0, 900_000))
+}
+
+// 1 A node starts with its saved values. 2 A session is deleted. 3 The node crashes, and starts again.
+func TestSchedule_D7_SavedValuesAreUsedOnce(t *testing.T) {
+	c := durableCluster(t, durableNode("--warm-restart", "0s"))
+	leasectl(t, c.Nodes[0], "durable", "add", "cart:")
+	carts, rows := storeValues(t, c.Nodes[0], numbered("cart:", 100)), storeValues(t, c.Nodes[0], numbered("row:", 100))
+	require.NoError(t, c.Nodes[0].Stop())
+	c.Start(0)
+	require.Equal(t, 100, hitsOf(t, c.Nodes[0], carts))
+	require.Zero(t, hitsOf(t, c.Nodes[0], rows))
+	invalidateValues(t, c.Nodes[0], carts)
+	require.NoError(t, c.Nodes[0].Kill())
+	c.Start(0)
+	require.Zero(t, hitsOf(t, c.Nodes[0], carts))
+}
+
+func TestTheSecondNodeOutwaitsTheOnlyVoter(t *testing.T) {
+	c := durableCluster(t, durableNode("--warm-restart", "0s"), durableNode("--warm-restart", "0s"))
+	voter := c.Leader()
+	other := c.Nodes[1-voter]
+	carts, rows := storeValues(t, other, numbered("cart:", 100)), storeValues(t, other, numbered("row:", 100))
+	leasectl(t, other, "durable", "add", "cart:")
+	require.NoError(t, c.Nodes[voter].Kill())
+	require.Contains(t, send(t, dial(t, other.Listen), "get "+strings.Join(carts, " ")+"\r\n", 1)[0], "SERVER_ERROR unavailable")
+	c.Start(voter)
+	require.Equal(t, 100, hitsOf(t, other, carts))
+	require.Zero(t, hitsOf(t, other, rows), "--warm-restart still limits the copies")
+}
+
+func TestAListOfDurableKeysWaitsForTheTakeover(t *testing.T) {
+	for _, fault := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
+		t.Run(fault.String(), func(t *testing.T) {
+			c := durableCluster(t, durableNode(), durableNode(), durableNode())
+			leader := c.Leader()
+			p, lost := c.Nodes[leader], c.Nodes[(leader+1)%3]
+			get := "gets " + strings.Join(storeValues(t, p, numbered("cart:", 100)), " ") + "\r\n"
+			before := replies(t, p.Listen, get)
+			leasectl(t, p, "durable", "add", "cart:")
+			require.Contains(t, leasectl(t, p, "durable"), "all 16 shards have a backup")
+			if fault == syscall.SIGSTOP {
+				process.Pause(t, lost.PID())
+				defer func() { require.NoError(t, lost.Kill()) }()
+			} else {
+				require.NoError(t, lost.Kill())
+			}
+			after := send(t, dial(t, p.Listen), get, strings.Count(before, "\n"))
+			require.Equal(t, strings.Fields(before), strings.Fields(strings.Join(after, " ")), "with the same CAS numbers")
+			leasectl(t, p, "forget", fmt.Sprint("n", (leader+1)%3+1))
+			require.Contains(t, leasectl(t, p, "durable"), "all 16 shards have a backup")
+		})
+	}
+}
+
+func TestTheClientNamesWhatIsDeclaredWrongly(t *testing.T) {
+	p := durableCluster(t, durableNode()).Nodes[0]
+	leasectl(t, p, "durable", "add", "shop:cart:", "shop:price:")
+	var log bytes.Buffer
+	c, err := client.New(client.Options{
+		Addr: p.Listen, Namespace: "shop:", RequestTimeout: patience, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+	})
+	require.NoError(t, err)
+	ctx, carts := t.Context(), store.New[int, int](c, "cart", 0)
+	require.NoError(t, c.Ready(ctx))
+	require.NoError(t, carts.Set(ctx, 1, 1))
+	require.Empty(t, c.Stats().Warnings)
+	require.NoError(t, errors.Join(carts.Tenant("a").Set(ctx, 1, 1), carts.Tenant("b").Set(ctx, 1, 1)))
+	_, err = cache.New(c, "price", func(context.Context, int) (int, error) { return 1, nil }).Get(ctx, 1)
+	require.NoError(t, errors.Join(err, c.Close()))
+	require.Equal(t, 1, strings.Count(log.String(), "`leasectl durable add shop:cart@`"))
+	require.Contains(t, log.String(), "so it caches nothing")
+}
