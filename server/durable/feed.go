@@ -107,11 +107,14 @@ func (s *Shard) noteChange(r record) {
 	}
 }
 
+// maxBacklog is how many changes a new receiver may lack before writers wait for it, which bounds its queue.
+const maxBacklog = 1024
+
 // safe returns the last change that survives this node.
 func (s *Shard) safe() uint64 {
 	last := s.changes
 	for _, f := range s.feeds {
-		if f.awaited {
+		if f.awaited || len(f.changed) > maxBacklog {
 			last = min(last, f.confirmed)
 		}
 	}

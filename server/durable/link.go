@@ -24,7 +24,7 @@ const (
 )
 
 // link sends the feeds for one session from its own goroutine, one batch at a time. Its lane keeps their order, also after a
-// failure. Changes go before the keys for a new backup, which go one shard after the other.
+// failure. The keys for new backups go one shard after the other, and in at least every second batch.
 type link struct {
 	store   *Store
 	session shard.Session
@@ -105,11 +105,11 @@ func (l *link) addFirst(p part) {
 }
 
 // next takes a part from the queues.
-func (l *link) next() (p part, ok bool) {
+func (l *link) next(fillsFirst bool) (p part, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	queue := &l.changes
-	if len(l.changes) == 0 && !l.crowded.Load() {
+	if (len(l.changes) == 0 || fillsFirst && len(l.fills) > 0) && !l.crowded.Load() {
 		queue = &l.fills
 	}
 	if len(*queue) == 0 {
@@ -145,10 +145,11 @@ func (l *link) run() {
 }
 
 func (l *link) compose() {
+	fillsFirst := !slices.ContainsFunc(l.parts, func(p part) bool { return p.fills }) // so a flood of changes cannot starve them
 	clear(l.parts)
 	l.batch, l.parts = little.AppendUint64(l.batch[:0], uint64(l.session)), l.parts[:0]
 	for now := l.store.Clock(); len(l.batch) < batchBytes; {
-		p, ok := l.next()
+		p, ok := l.next(fillsFirst)
 		if !ok {
 			return
 		}

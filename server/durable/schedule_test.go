@@ -97,6 +97,21 @@ func TestSchedule_D3_TheNextBackupLacksNothing(t *testing.T) {
 	})
 }
 
+func TestChangesDoNotStarveAFill(t *testing.T) {
+	withNodes(t, func(t *testing.T, a, _, c *node) {
+		large := strings.Repeat("x", batchBytes)
+		a.set("cart:1", large)
+		a.set("cart:2", large)
+		c.delay.Store(int64(time.Millisecond))
+		a.own(1, 10, none, c.as(12))
+		for range 20 {
+			a.set("cart:1", large)
+			time.Sleep(time.Millisecond)
+		}
+		require.True(t, a.Filled(0, 12))
+	})
+}
+
 func TestSchedule_D4_LateBatchesAreRefused(t *testing.T) {
 	for name, then := range map[string]func(b *node){
 		"it was the owner meanwhile": func(b *node) {

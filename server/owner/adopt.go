@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/internal/reserved"
+	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/durable"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -35,13 +36,21 @@ func (s *localShard) adoptValue(now int64, hash uint64, key []byte) error {
 		s.store.changed(hash, key)
 		return nil
 	}
-	if it, ok := s.table.Get(now, hash, key); ok && it.Plain() && !it.Marked && it.Flags&reserved.CacheFlags == 0 {
+	if it, ok := s.table.Get(now, hash, key); ok && !s.isCopy(hash, &it) {
 		if err := s.durable.Put(hash, key, it); err != nil {
 			return err
 		}
 	}
 	s.store.Delete(hash, key)
 	return nil
+}
+
+// isCopy reports whether an item is a copy of a row. One that has moved, or was on a disk, has lost the mark of a fill. Only
+// the flags of a typed cache show it then.
+func (s *localShard) isCopy(hash uint64, it *lease.Item) bool {
+	_, wasOnDisk := s.store.rows.Find(hash)
+	unmarked := wasOnDisk || shard.Epoch(it.Version.Epoch()) < s.tenure
+	return !it.Plain() || it.Marked || unmarked && it.Flags&reserved.CacheFlags != 0
 }
 
 // AdoptValues begins a walk if one is needed and none runs.

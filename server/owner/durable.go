@@ -111,7 +111,7 @@ func (s *localShard) deleteUnlessNewer(now, sent int64, hash uint64, key []byte)
 // flushDurable deletes the keys with a prefix that lies within a declaration. The shard is served.
 func (w *Caller) flushDurable(s *localShard, prefix string) error {
 	switch {
-	case !s.isDurable([]byte(prefix)):
+	case !s.isDurable([]byte(prefix)), w.Flushed != nil && w.Flushed(s.id):
 	case !s.durable.Owned():
 		return errMoving
 	default:

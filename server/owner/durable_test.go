@@ -1,6 +1,7 @@
 package owner_test
 
 import (
+	"math"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/leasecache/leasecache/internal/test/memdisk"
 	"github.com/leasecache/leasecache/internal/test/ownerlab"
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -24,7 +26,7 @@ func TestDeclaringAdoptsOnlyVisiblePlainValues(t *testing.T) {
 		n.Set("cart:disk", "v")
 		n.Store("cart:typed", lease.Set, lease.Item{Value: []byte("v"), Flags: reserved.FlagVersion})
 		n.Evict()
-		n.Set("cart:memory", "v")
+		n.Store("cart:memory", lease.Set, lease.Item{Value: []byte("v"), Flags: math.MaxUint32})
 		n.Set("cart:flushed", "v")
 		require.NoError(t, n.FlushPrefix(n.Now(), "cart:fl", 0, nil))
 		fill(t, n, "cart:filled", grant(n, "cart:filled"))
@@ -54,6 +56,8 @@ func TestSchedule_D6_ARepeatedDeleteSparesANewerValue(t *testing.T) {
 		})
 		repeatDelete(n, sent, "cart:older")
 		repeatDelete(n, sent, "cart:newer")
+		repetition := owner.Caller{Owner: n.Owner, Flushed: func(shard.ID) bool { return true }}
+		require.NoError(t, repetition.FlushPrefix(n.Now(), "cart:", 0, nil))
 		require.NoError(t, n.RepeatFlush(n.Now(), 0, "cart:", 0))
 		require.Equal(t, "v1", n.Value("cart:older")+n.Value("cart:newer"))
 	})

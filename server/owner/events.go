@@ -21,8 +21,9 @@ type Caller struct {
 	*Owner
 	By       string // opaque; may be empty
 	Sender   Sender
-	Prompt   bool // the held reply may leave early, if it says how long its writer must wait
-	Original bool // the next Edit concerns a value that is no copy of a row
+	Prompt   bool                // the held reply may leave early, if it says how long its writer must wait
+	Original bool                // the next Edit concerns a value that is no copy of a row
+	Flushed  func(shard.ID) bool // the shards that have executed the current flush before; may be nil
 	hold     Hold
 	backups  durable.Wait
 }

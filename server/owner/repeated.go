@@ -27,7 +27,7 @@ func (w *Caller) RepeatDelete(now, sent int64, hash uint64, key []byte) error {
 	if err != nil {
 		return err
 	}
-	defer w.unlock(s)
+	defer w.finish(s, key)
 	w.noteRemoval(s, sent, hash)
 	if s.tableOf(now, hash, key) != s.table {
 		s.deleteUnlessNewer(now, sent, hash, key)

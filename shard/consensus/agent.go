@@ -297,6 +297,7 @@ func (a *agent) extend(now control.Reading) {
 		a.logResumption(now)
 		a.dropOldCopies(now)
 	}
+	a.n.hadSession.Store(true)
 	fresh := session != a.session
 	if fresh && (a.n.resumed.Session != 0 || len(a.endedLives) > 0) {
 		a.requested = longAgo

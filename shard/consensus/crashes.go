@@ -28,6 +28,7 @@ const (
 type crashes struct {
 	count   atomic.Int64 // in a row, before this process; 0 below restFrom
 	resting atomic.Bool
+	last    bool // the process before this one has crashed
 
 	mu   sync.Mutex
 	path string // "" after a clean stop has begun
@@ -59,6 +60,7 @@ func (n *Node) countCrashes() {
 	}
 	text, _ := os.ReadFile(filepath.Join(n.cfg.Dir, crashesName)) // there is none after a clean stop
 	count, _ := strconv.Atoi(string(text))
+	n.crashes.last = count > 0
 	n.crashes.save(count + 1)
 	var rest time.Duration
 	if count >= restFrom {

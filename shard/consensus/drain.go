@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"slices"
 	"time"
 
 	"github.com/leasecache/leasecache/shard/control"
@@ -11,7 +12,7 @@ import (
 // finishDrain reports that the drain is complete and, if the node shall stop, stops serving.
 func (a *agent) finishDrain() {
 	a.drained.Do(func() {
-		if a.suspended || !a.othersTakeShards() {
+		if a.suspended || !a.othersTakeShards() || a.mustSaveDurable() {
 			a.n.stranded.Store(uint64(a.session))
 		}
 		close(a.n.drained)
@@ -19,6 +20,29 @@ func (a *agent) finishDrain() {
 	if a.stopping {
 		a.stopServing()
 	}
+}
+
+// mustSaveDurable reports whether the session has durable values that exist nowhere else, or has backups while its stop ends the
+// majority. Without the second rule:
+//
+//	1 A and B stop, so C has all shards, and saves them at its stop. 2 A and B start without values, and must wait for C.
+func (a *agent) mustSaveDurable() (must bool) {
+	if !a.backups.active() || a.session == 0 {
+		return false
+	}
+	voters := a.n.voterIDs()
+	a.n.fsm.view(func(st *control.State) {
+		remaining := 0
+		for _, c := range st.Candidates(a.session) {
+			if slices.Contains(voters, c.Node) {
+				remaining++
+			}
+		}
+		must = slices.ContainsFunc(st.Shards, func(s control.Shard) bool {
+			return s.Session == a.session && s.Backup.ID == 0 || s.Backup.On == a.session && remaining <= len(voters)/2
+		})
+	})
+	return must
 }
 
 // stopServing ends the session for good.

@@ -1,6 +1,8 @@
 package consensus
 
 import (
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,6 +28,7 @@ const (
 type leader struct {
 	n            *Node
 	grantor      control.Grantor
+	awaited      []string // as last logged
 	events       clusterEvents
 	term         uint64         // in which this node leads, as far as it knows; 0: it does not
 	leads        bool           // its Term entry was applied here
@@ -167,6 +170,9 @@ func (l *leader) duties(st *control.State) []control.Entry {
 	case !l.leads:
 		l.leads = true
 		l.grantor.Elected(now, st)
+		if !l.n.crashes.last && !l.n.hadSession.Load() {
+			l.grantor.Restarted(now, st)
+		}
 		l.events = clusterEvents{lost: make(map[shard.Session]bool)}
 	}
 	if l.n.gauges.suspended.Load() && l.n.io.SlowWrite() > 0 {
@@ -178,7 +184,16 @@ func (l *leader) duties(st *control.State) []control.Entry {
 	duties := l.grantor.Duties(now, st)
 	l.expiry = l.grantor.NextExpiry(now, st)
 	l.events.look(st, duties)
+	l.logAwaited(l.grantor.Awaited(now, st))
 	return duties
+}
+
+func (l *leader) logAwaited(nodes []string) {
+	if len(nodes) > 0 && !slices.Equal(nodes, l.awaited) {
+		l.n.cfg.Logger.Warn("waiting for nodes that may have saved the only copies of durable values; their shards are not served",
+			"node", strings.Join(nodes, ","), "for", control.AbsentWait, "cure", "start them, or give them up with `leasectl forget`")
+	}
+	l.awaited = nodes
 }
 
 func (l *leader) depose(term uint64) {

@@ -56,6 +56,9 @@ type Node struct {
 	releases releases
 	gauges   gauges
 	crashes  crashes
+
+	hadSession atomic.Bool
+
 	// imports has what other nodes have handed over to this node.
 	imports imports
 	pacer   *pacer

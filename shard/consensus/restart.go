@@ -95,6 +95,9 @@ func (a *agent) resume(st *control.State) control.Entry {
 	}) {
 		return m.Quiet
 	}
+	if st.HasDurable() && a.draining { // Mark leaves the former session to the next process
+		return nil
+	}
 	if st.HasDurable() {
 		return control.Resume{From: m.Session, To: a.session, Loaded: uint64(a.n.loadedDurable)}
 	}

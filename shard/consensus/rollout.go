@@ -92,7 +92,7 @@ const backupsLimit = 5 * time.Minute
 
 // awaitsBackups returns an error until the shards have had their backups once since this node's start.
 func (n *Node) awaitsBackups() error {
-	if n.rollout.backedUp.Load() || n.gauges.until.Load() == 0 || time.Since(n.locked) > backupsLimit {
+	if n.rollout.backedUp.Load() || !n.hadSession.Load() || time.Since(n.locked) > backupsLimit {
 		return nil
 	}
 	due, candidate, durable := 0, false, false

@@ -1,7 +1,9 @@
 package control
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -32,4 +34,26 @@ func TestWhoGetsTheBackups(t *testing.T) {
 		}
 		require.InDelta(t, c.share, got/shards, 0.05, name)
 	}
+}
+
+func TestARestartedClusterAwaitsOnlyTheLastCopies(t *testing.T) {
+	s := newScript(t)
+	a := s.register("A", 1)
+	s.assign(0, a)
+	var g Grantor
+	g.Elected(0, s.st)
+	g.Restarted(0, s.st)
+	expires := func(at time.Duration) bool { return slices.Contains(g.expired(Mono(at), s.st), a) }
+	require.True(t, expires(time.Minute), "no key is durable")
+	s.must(Declare{1, shard.Prefixes{"cart:"}})
+	require.False(t, expires(time.Minute))
+	require.True(t, expires(AbsentWait))
+	s.register("A", 2)
+	require.False(t, expires(time.Minute), "the next process is about to resume")
+
+	step := FillShard{Epoch: s.st.Shards[0].Epoch, To: s.register("B", 1)}
+	s.must(Fill{a, []FillShard{step}})
+	step.Next = s.st.Index
+	s.must(Filled{a, []FillShard{step}})
+	require.True(t, expires(time.Minute), "a running node has the backup")
 }

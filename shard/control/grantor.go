@@ -33,7 +33,8 @@ type Grantor struct {
 	leads    bool
 	renewals map[shard.Session]seenRenewal
 	excused  map[shard.Session]uint64 // the last renewal before a stall; see Stalled
-	sole     shard.Session            // the session that needed no renewals at the last look; see Holder.Prolong
+	absent   absentNodes
+	sole     shard.Session // the session that needed no renewals at the last look; see Holder.Prolong
 
 	proposed map[shard.Session]Mono // when Expire was proposed
 	last     basis                  // of the last look
@@ -182,7 +183,7 @@ func (g *Grantor) expired(now Mono, st *State) []shard.Session {
 	var due []shard.Session
 	for id, h := range g.renewals {
 		at, asked := g.proposed[id]
-		if SurelyExpired(h.at, st.Sessions[id].Wait, now) && !(asked && now < at+proposeAgain) {
+		if SurelyExpired(h.at, st.Sessions[id].Wait, now) && !(asked && now < at+proposeAgain) && !g.awaits(now, st, id) {
 			due = append(due, id)
 		}
 	}

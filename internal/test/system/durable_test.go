@@ -7,10 +7,14 @@ import (
 	"fmt"
 	"log/slog"
 	"os/exec"
+	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
@@ -156,4 +160,62 @@ func TestTheClientNamesWhatIsDeclaredWrongly(t *testing.T) {
 	require.NoError(t, errors.Join(err, c.Close()))
 	require.Equal(t, 1, strings.Count(log.String(), "`leasectl durable add shop:cart@`"))
 	require.Contains(t, log.String(), "so it caches nothing")
+}
+
+func TestNodesStopAndStartInTurn(t *testing.T) {
+	for _, nodes := range []int{3, 5} {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			c := durableCluster(t, slices.Repeat([]process.Options{durableNode()}, nodes)...)
+			leasectl(t, c.Nodes[0], "durable", "add", "cart:")
+			carts := storeValues(t, c.Nodes[0], numbered("cart:", 100))
+			for _, p := range c.Nodes {
+				require.NoError(t, p.Stop())
+			}
+			for i := range nodes {
+				if c.Spawn(i); i == nodes/2 {
+					time.Sleep(8 * time.Second) // the sessions of the others would expire
+				}
+			}
+			for i := range nodes {
+				c.AwaitReady(i)
+			}
+			require.Equal(t, 100, hitsOf(t, c.Nodes[0], carts))
+		})
+	}
+}
+
+func TestDurableValuesAreSavedIfTheRowsDoNotFit(t *testing.T) {
+	process.NeedsInstalled(t, "prlimit")
+	node := durableNode()
+	node.Under = []string{"prlimit", "--fsize=" + fmt.Sprint(20<<20)}
+	c := durableCluster(t, node)
+	leasectl(t, c.Nodes[0], "durable", "add", "cart:")
+	carts := storeValues(t, c.Nodes[0], numbered("cart:", 100))
+	storeValues(t, c.Nodes[0], numbered("row:", 25<<20/valueBytes))
+	require.NoError(t, c.Nodes[0].Stop())
+	require.Contains(t, c.Nodes[0].Log(), "saving only the durable ones")
+	c.Start(0)
+	require.Equal(t, 100, hitsOf(t, c.Nodes[0], carts))
+}
+
+func TestAnAbandonedDurableStoreDoesNotComeLate(t *testing.T) {
+	c := durableCluster(t, durableNode(), durableNode(), durableNode())
+	leader := c.Leader()
+	p, carts := c.Nodes[leader], numbered("cart:", 60)
+	leasectl(t, p, "durable", "add", "cart:")
+	require.NoError(t, c.Nodes[(leader+1)%3].Kill())
+	time.Sleep(200 * time.Millisecond)
+	var visitors sync.WaitGroup
+	for _, key := range carts {
+		impatient, next := dial(t, p.Listen), dial(t, p.Listen)
+		visitors.Go(func() {
+			fmt.Fprintf(impatient, "set %s 0 0 3\r\nold\r\n", key)
+			time.Sleep(time.Second)
+			assert.NoError(t, impatient.Close())
+			send(t, next, fmt.Sprintf("set %s 0 0 %d\r\n%s\r\n", key, valueBytes, valueOf(key)), 1)
+		})
+	}
+	visitors.Wait()
+	time.Sleep(200 * time.Millisecond)
+	require.Equal(t, len(carts), hitsOf(t, p, carts))
 }

@@ -21,6 +21,7 @@ const lastChangesFor = 5 * time.Second
 //	1 A client sends `get k` and `delete k noreply`, and closes. 2 The delete waits for the get. 3 The reply to the get
 //	cannot be written. A node alone would have executed the delete by then.
 func (e *executor) disconnected(rest []byte, at clock.Reading) {
+	e.conn.HangUp()
 	e.unstage()
 	e.closeLong()
 	if e.watcher != nil {

@@ -200,12 +200,17 @@ func (c *peerConn) serve(q internode.Request, from replyTarget) {
 		c.at, c.read = c.node.Session.Read(), q.Read
 	}
 	if removals, ok := forward.ReadRemovals(q.Payload); ok {
-		from.send(headDone, c.node.executeRemovals(c.at.Now, q.Deadline, removals))
+		done, backups := c.node.executeRemovals(c.at.Now, q.Deadline, removals)
+		if len(backups) > 0 {
+			from.hold = &heldReply{backups: backups}
+		}
+		from.send(headDone, done)
 		return
 	}
 	var request []byte
 	e.owner.By, request = forward.CutOrigin(q.Payload, e.owner.By)
 	e.owner.Sender, request = forward.CutSender(request, c.at.Now)
+	e.owner.Flushed, request = c.node.Forwarder.CutFlushed(request)
 	if by := &e.owner.Sender; by.Resent { // its age lacks the time for which the call has waited for a connection
 		by.Since = min(by.Since, c.node.callTime(c.at.Now, q.Deadline))
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/durable"
 	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/server/route"
@@ -18,8 +19,8 @@ var repeatedOrigin = forward.EncodeOrigin(forward.Origin{Via: "a node that repea
 const repeatedReadsFor = 20 * time.Millisecond
 
 // executeRemovals returns the reply to the removals that a node repeats, in a call with the given deadline. No client
-// waits for them, so they need not wait for near copies.
-func (n *Node) executeRemovals(now int64, deadline time.Time, removals []forward.Removal) (reply []byte) {
+// waits for them, so they need not wait for near copies, but only for backups.
+func (n *Node) executeRemovals(now int64, deadline time.Time, removals []forward.Removal) (reply []byte, _ durable.Wait) {
 	by := &owner.Caller{Owner: n.Owner, By: repeatedOrigin}
 	// The ages count from when the call was made, which its deadline shows. If they counted from now:
 	//
@@ -35,7 +36,7 @@ func (n *Node) executeRemovals(now int64, deadline time.Time, removals []forward
 		}
 		reply = append(reply, done...)
 	}
-	return reply
+	return reply, by.TakeBackups()
 }
 
 // callTime returns when another node has begun a call with a deadline.

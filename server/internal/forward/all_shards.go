@@ -97,7 +97,7 @@ func (n *Node) OnAllShards(ctx context.Context, by *owner.Caller, req *protocol.
 	}
 	r, err := n.BeginOnAllShards(by, req.Verb, n.Session.Read().Now, local)
 	if n.OthersMayOwn(err) {
-		r.raw, r.read = raw, read
+		r.raw, r.read, r.name = raw, read, string(req.Key)
 		r.send()
 		if err = r.Finish(ctx, by); err != nil {
 			return 0, err
@@ -142,6 +142,9 @@ func (r *AllShards) send() {
 func (r *AllShards) requestFor(node string) []byte {
 	if raw, ok := r.forOlder[node]; ok {
 		return raw
+	}
+	if r.verb == protocol.VerbLP && r.node.IsDurable([]byte(r.name)) {
+		return append(appendFlushed(nil, r.covered), r.raw...)
 	}
 	return r.raw
 }
@@ -233,6 +236,7 @@ func (r *AllShards) Finish(ctx context.Context, by *owner.Caller) error {
 // shards; it is safe to do it twice.
 func (r *AllShards) finish(ctx context.Context, by *owner.Caller) error {
 	retries := route.Retry{Persistent: true}
+	by.Flushed = r.covered.Has
 	for {
 		for _, q := range r.asked {
 			r.addReply(q)

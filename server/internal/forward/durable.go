@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -72,9 +73,44 @@ func (c *Conn) repeatsDurable(req *protocol.Request) bool {
 }
 
 // attemptDeadline lets a request that can be repeated turn from an owner that hangs to its successor.
-func (n *Node) attemptDeadline(deadline time.Time) time.Time {
-	if soon := time.Now().Add(n.Timeout / 2); soon.Before(deadline) {
+func attemptDeadline(length time.Duration, deadline time.Time) time.Time {
+	if soon := time.Now().Add(length); soon.Before(deadline) {
 		return soon
 	}
 	return deadline
+}
+
+// HangUp says that the client sends no more requests.
+func (c *Conn) HangUp() {
+	if c.outstanding != nil {
+		c.outstanding.hungUp.Store(true)
+	}
+}
+
+var errAbandoned = errors.New("the connection was closed during the wait")
+
+// abandoned reports whether the client has given up on a change that waits for a takeover. It must not be executed then:
+//
+//	1 `set k old` waits. 2 Its client times out, and sends `set k new`. 3 After the takeover, the two arrive in any order.
+//
+// A shorter wait is for a move, and its client may have closed only its own direction.
+func (f *forwardedRequest) abandoned() bool {
+	const short = int64(100 * time.Millisecond)
+	return f.patient && !f.repeatable && !f.noReply && f.outstanding.hungUp.Load() && f.node.Clock.Now()-f.sender.Since > short
+}
+
+// appendFlushed precedes the repetition of a flush of durable keys with the shards that have executed it:
+//
+//	1 `lp job:` deletes a lock. 2 B takes it. 3 The flush is repeated for a shard that was moving. 4 C takes the lock too.
+func appendFlushed(dst []byte, done route.Shards) []byte {
+	return append(append(dst, markFlushed), done...)
+}
+
+// CutFlushed returns those shards, or nil, and the request.
+func (n *Node) CutFlushed(payload []byte) (done func(shard.ID) bool, request []byte) {
+	end := 1 + int(n.Shards+7)/8
+	if len(payload) < end || payload[0] != markFlushed {
+		return nil, payload
+	}
+	return route.Shards(payload[1:end]).Has, payload[end:]
 }

@@ -160,7 +160,7 @@ func (g *MultiGet) send() {
 	})
 	deadline := g.deadline
 	if g.durable && g.repeatable {
-		deadline = g.node.attemptDeadline(deadline)
+		deadline = attemptDeadline(g.node.Timeout/2, deadline)
 	}
 	for _, group := range groups {
 		for n, k := range group.Keys {

@@ -29,6 +29,7 @@ type outstanding struct {
 	// or their waits would add up.
 	gaveUp       atomic.Bool
 	waitedInVain atomic.Bool // the same for durable keys
+	hungUp       atomic.Bool // the client sends no more requests
 }
 
 // maxOutstanding limits the requests of a connection at other nodes. At the limit, no more

@@ -14,11 +14,12 @@ import (
 // request is forwarded only after it was parsed, so it begins with a verb or a blank. Older releases reject
 // these calls as malformed, and do nothing.
 const (
-	markQuery  byte = iota // a query follows
-	markProbe              // nothing follows; the reply is empty
-	markOrigin             // the length of an Origin, that Origin and a request follow
-	markSender             // an owner.Sender and a request follow; this may come after an Origin
-	markRepeat             // removals follow; see repeat.go
+	markQuery   byte = iota // a query follows
+	markProbe               // nothing follows; the reply is empty
+	markOrigin              // the length of an Origin, that Origin and a request follow
+	markSender              // an owner.Sender and a request follow; this may come after an Origin
+	markRepeat              // removals follow; see repeat.go
+	markFlushed             // a set of shards and a request follow; this comes last, see durable.go
 )
 
 const (

@@ -155,7 +155,11 @@ func (f *forwardedRequest) send(with *internode.Batch) {
 	f.payload[2] = f.request
 	call := internode.Call{Node: f.place.Node.ID, Lane: f.lane, Deadline: f.deadline, Payload: f.payload[:], Done: f.done, Batch: with}
 	if f.patient && f.repeatable {
-		call.Deadline = f.node.attemptDeadline(f.deadline)
+		length := f.node.Timeout / 2
+		if f.verb == protocol.VerbDelete { // the owner computes its age from the deadline
+			length = f.node.Timeout
+		}
+		call.Deadline = attemptDeadline(length, f.deadline)
 	}
 	if f.retries.Hurried {
 		call.Patience = f.node.readPatience()
@@ -224,6 +228,10 @@ func (f *forwardedRequest) retryLater(err error) {
 
 // retry sends the request by the newest map, which may have changed during the pause.
 func (f *forwardedRequest) retry() {
+	if f.abandoned() {
+		f.fail(errAbandoned)
+		return
+	}
 	f.place, _ = f.node.Routes.RouteHash(f.hash)
 	f.send(nil)
 }

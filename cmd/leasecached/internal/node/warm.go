@@ -46,24 +46,16 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 		return
 	}
 	began := time.Now()
-	var saved owner.Saved
-	err := warmfile.Write(m.dir, func(write func([]byte) error) error {
-		head, err := json.Marshal(warmHead{mark, began, m.servedUntil, durable})
-		if err == nil {
-			err = write(head)
-		}
-		if err == nil && durable {
-			err = values.Durable().Save(ctx, write)
-			if saved.Cut = ctx.Err() != nil; saved.Cut {
-				m.log.Error("durable values may not have been saved in time; increase --drain-timeout")
-				return err
-			}
-		}
-		if err == nil && cached {
-			saved, err = values.Save(ctx, write)
-		}
-		return err
-	})
+	head := warmHead{Mark: mark, ServedUntil: m.servedUntil, Durable: durable}
+	saved, err := m.writeValues(ctx, values, head, cached)
+	if err != nil && durable && cached {
+		m.log.Warn("cannot save the cached values; saving only the durable ones", "error", err)
+		saved, err = m.writeValues(context.WithoutCancel(ctx), values, head, false)
+	}
+	if err != nil && durable {
+		m.log.Error("cannot save the durable values; those without a backup are lost", "error", err)
+		return
+	}
 	if err != nil {
 		m.log.Warn("cannot save the values; the next start is cold", "error", err)
 		return
@@ -73,6 +65,29 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 	if saved.Cut {
 		m.log.Warn("not all values were saved in time; the rest will be misses after the next start; increase --drain-timeout to save more")
 	}
+}
+
+// writeValues writes the durable values if the head says so, and then the cached ones if those are wanted.
+func (m *member) writeValues(ctx context.Context, values *owner.Owner, head warmHead, cached bool) (saved owner.Saved, err error) {
+	err = warmfile.Write(m.dir, func(write func([]byte) error) error {
+		head.At = time.Now()
+		frame, err := json.Marshal(head)
+		if err == nil {
+			err = write(frame)
+		}
+		if err == nil && head.Durable {
+			err = values.Durable().Save(ctx, write)
+			if ctx.Err() != nil {
+				m.log.Error("some durable values may not have been saved in time; increase --drain-timeout")
+				return err
+			}
+		}
+		if err == nil && cached {
+			saved, err = values.Save(ctx, write)
+		}
+		return err
+	})
+	return saved, err
 }
 
 // loadValues starts the disk tier, and loads what the last stop has saved. m may be nil.
