@@ -11,8 +11,8 @@ import (
 
 // Lock has locks of one kind, such as one for each job. It is safe for concurrent use.
 //
-// A lock is a value in the cache, so a crash of its node can admit a second holder, as can a holder that pauses for too long. Where
-// that would do harm, let the database reject the older token.
+// A holder that pauses for too long can admit a second one. So can a crash of the lock's node, unless the lock is durable and has
+// a backup. Where that would do harm, let the database reject the older token.
 type Lock[K comparable] struct{ space space[K] }
 
 // longestLock keeps the times of a holder from overflowing.
