@@ -78,6 +78,9 @@ const SlabClass = 1
 // TextTooLarge is the text of the SERVER_ERROR for a value above the limit.
 const TextTooLarge = "object too large for cache"
 
+// TextDurableFull follows SERVER_ERROR if a durable value has no room.
+const TextDurableFull = "out of memory storing object: the room for durable keys is full; the old value stays"
+
 // TextOvertaken is the SERVER_ERROR for a store that has waited in a node while its key may have changed.
 const TextOvertaken = "not stored: the key may have changed while the request waited"
 

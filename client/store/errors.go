@@ -20,8 +20,11 @@ var (
 	// ErrOutcomeUnknown means that a change was sent, and its reply was lost. It may have been made, or may still be.
 	ErrOutcomeUnknown = plain.ErrOutcomeUnknown
 
-	// ErrTooLarge means that a value exceeds --max-item-size of its node. The stored value stays.
+	// ErrTooLarge means that a value exceeds --max-item-size of its node, or 1 MiB if it is durable. The stored value stays.
 	ErrTooLarge = plain.ErrTooLarge
+
+	// ErrFull means that a node has no room for more durable values. The stored value stays, and Delete still works.
+	ErrFull = plain.ErrFull
 
 	// ErrCodec means that a value cannot be encoded without a loss, or that the stored one cannot be decoded. The stored value
 	// stays. It is cache.ErrCodec.

@@ -67,7 +67,7 @@ func (s *Server) addDurable(ctx context.Context, req *api.DurableRequest) error 
 				continue
 			}
 			if _, narrower, found := overlap([]string{p}, all); found {
-				return nil, refuse("%q contains the durable prefix %q: name the other prefixes beside it", p, narrower)
+				return nil, refuse("%q contains the durable prefix %q: declare longer prefixes for the other keys", p, narrower)
 			}
 			added, all = append(added, p), append(all, p)
 			slices.Sort(all)

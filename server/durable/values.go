@@ -9,6 +9,7 @@ import (
 	"unsafe"
 
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -17,7 +18,7 @@ const MaxValue = 1 << 20
 
 // The errors of Put. Their texts are sent to clients, and begin as memcached's do.
 var (
-	ErrFull     = errors.New("out of memory storing object: the room for durable keys is full; the old value stays")
+	ErrFull     = errors.New(protocol.TextDurableFull)
 	ErrTooLarge = errors.New("object too large for cache: a durable value has at most 1 MiB; the old value stays")
 )
 

@@ -32,6 +32,13 @@ type Backups interface {
 // UseBackups must precede Run if keys can be declared durable.
 func (n *Node) UseBackups(b Backups) { n.backups = b }
 
+// logLoss is silent for the entries that a start applies again.
+func (n *Node) logLoss(shards int, at time.Time) {
+	if at.After(n.locked) {
+		n.cfg.Logger.Error("durable values are lost: their owner has failed, and their shards had no backup", "shards", shards)
+	}
+}
+
 // backupState is the agent's part for durable keys.
 type backupState struct {
 	session  shard.Session // of the last Declare

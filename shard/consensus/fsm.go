@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -34,6 +35,8 @@ import (
 type fsm struct {
 	applied func()      // called after every change, outside of mu; must not block
 	endNode func(error) // ends the node
+	// lost may be nil. It is called like applied, if shards have lost their durable values.
+	lost func(shards int, at time.Time)
 
 	mu      sync.RWMutex
 	st      *control.State
@@ -98,7 +101,11 @@ func (f *fsm) Apply(l *raft.Log) any {
 		}
 		f.wake()
 	}
+	emptied := f.st.Emptied(r)
 	f.mu.Unlock()
+	if emptied > 0 && f.lost != nil {
+		f.lost(emptied, l.AppendedAt)
+	}
 	if err != nil {
 		f.endNode(err)
 		return err

@@ -147,6 +147,7 @@ func Open(cfg Config) (*Node, error) {
 		WrapLog: cfg.logStore, WrapVotes: cfg.voteStore,
 	})
 	n.fsm = newFSM(func() { wakeLoops(); n.io.Committed() }, n.end)
+	n.fsm.lost = n.logLoss
 	n.leader = &leader{n: n}
 	n.crashes.path = filepath.Join(cfg.Dir, crashesName)
 	n.peers = peer.Config{MaxPayload: max(cfg.MaxItem, 1<<20) + requestOverhead, MaxReceived: largestItem + requestOverhead, Hello: n.hello, CheckName: shard.CheckName, Known: n.known, Removed: n.wasRemoved, OnRemoved: func(peer.Hello) { n.markRemoved(true) }, OnSuperseded: n.markSuperseded, OnStranger: n.claimAddress, BeforeRaft: n.waitUntilEntered, Address: n.address, Dial: cfg.dial, TLS: cfg.TLS, Log: cfg.Logger}

@@ -94,6 +94,17 @@ func (st *State) dropValues(s *Shard) {
 	}
 }
 
+// Emptied counts the shards that have lost their durable values by the last entry, whose result is r.
+func (st *State) Emptied(r Result) int {
+	emptied := make(map[shard.ID]bool)
+	for _, id := range r.Changed {
+		if st.Shards[id].Values == st.Index {
+			emptied[id] = true
+		}
+	}
+	return len(emptied)
+}
+
 // inherit returns the next owner of a shard that has lost its owner: its backup, or else the assigned session.
 func (st *State) inherit(s *Shard, assigned shard.Session) shard.Session {
 	backup := s.Backup

@@ -57,3 +57,19 @@ func TestARestartedClusterAwaitsOnlyTheLastCopies(t *testing.T) {
 	s.must(Filled{a, []FillShard{step}})
 	require.True(t, expires(time.Minute), "a running node has the backup")
 }
+
+// 1 A has filled B, and its Filled is delayed. 2 It begins to fill C instead. 3 The entry arrives.
+func TestSchedule_D3_ALateFilledPromotesNoOtherReplica(t *testing.T) {
+	s := newScript(t)
+	a := s.register("A", 1)
+	s.assign(0, a)
+	s.must(Declare{1, shard.Prefixes{"cart:"}})
+	toB := FillShard{Epoch: s.st.Shards[0].Epoch, To: s.register("B", 1)}
+	s.must(Fill{a, []FillShard{toB}})
+	toB.Next = s.st.Index
+	toC := toB
+	toC.To = s.register("C", 1)
+	s.must(Fill{a, []FillShard{toC}})
+	s.refused(Stale, Filled{a, []FillShard{toB}})
+	require.Zero(t, s.st.Shards[0].Backup)
+}

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
@@ -17,10 +18,11 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// The errors of Sender.Do, beside the router's. Package store exports the first two, and describes them.
+// The errors of Sender.Do, beside the router's. Package store exports the first three, and describes them.
 var (
 	ErrOutcomeUnknown = errors.New("leasecache: it is unknown whether the change was made")
 	ErrTooLarge       = errors.New("leasecache: the value is too large")
+	ErrFull           = errors.New("leasecache: the room for durable values is full")
 	// ErrRemoved follows a request that depends on the stored value, and that was not executed.
 	ErrRemoved = errors.New("the node may have removed the value")
 )
@@ -132,6 +134,10 @@ func (t *Transport) send(ctx context.Context, r *protocol.Request) (conn.Reply, 
 	}
 	switch {
 	case err == nil, reads:
+	case rep.Text == protocol.TextDurableFull:
+		err = ErrFull
+	case strings.HasPrefix(rep.Text, protocol.TextTooLarge) && t.Router.IsDurable(r.Key):
+		err = fmt.Errorf("%w: %w", ErrTooLarge, err)
 	case sent, routing.MayBeDone(rep.Text):
 		err = fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 	case routing.MayHaveRemoved(r, &rep) && !t.Router.IsDurable(r.Key):

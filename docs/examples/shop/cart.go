@@ -9,7 +9,7 @@ import (
 )
 
 // Cart has the pieces of each product that a customer has chosen. It exists only in the cache,
-// so a crash of a node may empty it.
+// so declare it with `leasectl durable add cart:`, or a crash of a node may empty it.
 type Cart map[int64]int64
 
 // cartLife counts from the last use of a cart.

@@ -76,6 +76,18 @@ func TestDeclaringAndRemoving(t *testing.T) {
 	require.Zero(t, hitsOf(t, p, carts))
 }
 
+func TestFollowedAndDurablePrefixesStayApart(t *testing.T) {
+	p := durableCluster(t, durableNode()).Nodes[0]
+	follow := func(prefix string) string {
+		_, reply := postAdmin(t, p, "follow", `{"rules": "r", "database": "d", "prefixes": ["`+prefix+`"]}`)
+		return reply
+	}
+	leasectl(t, p, "durable", "add", "cart:")
+	require.Contains(t, follow("car"), "overlaps the durable prefix")
+	follow("product:")
+	requireRefusal(t, p, "overlaps the followed prefix", "durable", "add", "product:7")
+}
+
 func TestRefusedStoresLeaveTheDurableValue(t *testing.T) {
 	p := durableCluster(t, durableNode()).Nodes[0]
 	leasectl(t, p, "durable", "add", "cart:")
@@ -87,6 +99,10 @@ func TestRefusedStoresLeaveTheDurableValue(t *testing.T) {
 	}
 	require.Contains(t, set(0, 900_000), "the room for durable keys is full")
 	require.Contains(t, set(0, 2_000_000), "too large")
+	c, err := client.New(client.Options{Addr: p.Listen, RequestTimeout: time.Minute})
+	require.NoError(t, err)
+	defer c.Close()
+	require.ErrorIs(t, store.New[int, []byte](c, "cart", 0).Set(t.Context(), 0, make([]byte, 900_000)), store.ErrFull)
 	require.Equal(t, "HD s500000\r\nDELETED\r\n", replies(t, p.Listen, "mg cart:0 s\r\ndelete cart:1\r\n"))
 	require.Equal(t, "STORED\r\n", set(0, 900_000))
 }
@@ -101,9 +117,12 @@ func TestSchedule_D7_SavedValuesAreUsedOnce(t *testing.T) {
 	require.Equal(t, 100, hitsOf(t, c.Nodes[0], carts))
 	require.Zero(t, hitsOf(t, c.Nodes[0], rows))
 	invalidateValues(t, c.Nodes[0], carts)
+	require.NotContains(t, c.Nodes[0].Log(), "durable values are lost")
 	require.NoError(t, c.Nodes[0].Kill())
 	c.Start(0)
 	require.Zero(t, hitsOf(t, c.Nodes[0], carts))
+	require.NoError(t, c.Nodes[0].Stop())
+	require.Regexp(t, "durable values are lost.* shards=16", c.Nodes[0].Log())
 }
 
 func TestTheSecondNodeOutwaitsTheOnlyVoter(t *testing.T) {

@@ -20,10 +20,15 @@ func durableRoom(_ *api.Overview, m *api.Member) findings {
 		Cure:    "Raise --memory, of which the room is a third, add a node, or shorten the times to live.",
 		Command: "leasectl durable",
 	}
-	if d.UsedBytes >= d.RoomBytes {
+	if lacksDurableRoom(m) {
 		f.Severity = api.Critical
 	}
 	return findings{f}
+}
+
+func lacksDurableRoom(m *api.Member) bool {
+	d := m.Report.Status.Durable
+	return d != nil && d.UsedBytes >= d.RoomBytes
 }
 
 // missingBackups is silent for a single node, which can have none.

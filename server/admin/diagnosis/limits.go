@@ -81,6 +81,9 @@ func overload(_ *api.Overview, m *api.Member) findings {
 
 // unavailable keeps a cluster that rejects requests from looking healthy, if no other check knows why.
 func unavailable(o *api.Overview) findings {
+	if slices.ContainsFunc(reporting(o), lacksDurableRoom) {
+		return nil
+	}
 	unexplained := o.Recent.Unavailable - o.Recent.RefusedIntents
 	if unexplained < max(1, minRejected*o.Recent.Requests) || found(o, "quorum", "data-disk", "node", "partition", "slow-node", "overload") {
 		return nil

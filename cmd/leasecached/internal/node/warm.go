@@ -61,6 +61,9 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 		return
 	}
 	m.KeepSession(mark)
+	if head.Durable {
+		m.log.Info("saved the durable values", "memory_bytes", values.Durable().Usage().Used)
+	}
 	m.log.Info("saved the values for the next start", "in_memory", saved.Values, "on_disk", saved.Rows, "took", time.Since(began).Round(time.Millisecond))
 	if saved.Cut {
 		m.log.Warn("not all values were saved in time; the rest will be misses after the next start; increase --drain-timeout to save more")
@@ -171,6 +174,6 @@ func (m *member) loadDurable(file *warmfile.Reader, savedAt time.Time) error {
 	if err != nil {
 		return fmt.Errorf("only %d shards have their durable values; the others go to their backups: %w", shards, err)
 	}
-	m.log.Info("loaded the durable values")
+	m.log.Info("loaded the durable values", "shards", shards)
 	return nil
 }

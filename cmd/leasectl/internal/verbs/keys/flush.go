@@ -81,7 +81,7 @@ repeat it.`,
 					text += " and in doubt; clients with a fence clear the doubt, or run `leasectl fence run --all`"
 				}
 				if len(done.Spared) > 0 {
-					text += "\nthe durable keys stay: " + strings.Join(done.Spared, " ")
+					text += "; only the durable keys stay: " + strings.Join(done.Spared, " ")
 				}
 				_, err := fmt.Fprintln(w, text)
 				return err

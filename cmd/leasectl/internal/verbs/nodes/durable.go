@@ -47,7 +47,7 @@ After the first declaration, no node can go back to a release before 0.10.0.`,
 			if i := slices.IndexFunc(args, func(p string) bool { return strings.HasSuffix(p, "*") }); i >= 0 {
 				return fmt.Errorf("%w: a prefix is no pattern, so leave out the * of %s", cli.ErrUsage, render.Quote(args[i]))
 			}
-			return declare(c, o, api.DurableRequest{Prefixes: args}, "durable: ")
+			return declare(c, o, api.DurableRequest{Prefixes: args}, "are durable")
 		},
 	}
 }
@@ -68,7 +68,7 @@ func removeDurable(o *cli.Options) *cobra.Command {
 					return fmt.Errorf("%s was not declared: `leasectl durable` lists the prefixes", render.Quote(prefix))
 				}
 			}
-			return declare(c, o, api.DurableRequest{Prefixes: args, Remove: true, Force: force}, "no longer durable: ")
+			return declare(c, o, api.DurableRequest{Prefixes: args, Remove: true, Force: force}, "are deleted, and no longer durable")
 		},
 	}
 	c.Flags().BoolVar(&force, "force", false, "remove a prefix even if it has values; for sessions, that logs everybody out")
@@ -97,7 +97,7 @@ func declare(c *cobra.Command, o *cli.Options, req api.DurableRequest, done stri
 		case err != nil:
 			return err
 		case d.Left == 0:
-			return o.ShowDone(c, reply, api.Done{OK: d.OK, Says: d.Says}, done+strings.Join(req.Prefixes, " "))
+			return o.ShowDone(c, reply, api.Done{OK: d.OK, Says: d.Says}, "the values under "+strings.Join(req.Prefixes, " ")+" "+done)
 		case d.Left != left:
 			left, advanced = d.Left, time.Now()
 		}

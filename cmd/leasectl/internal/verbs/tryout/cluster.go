@@ -1,6 +1,7 @@
 package tryout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,6 +88,7 @@ func watchCluster(ctx context.Context, nodes *trial.Cluster, out io.Writer) erro
 		for _, n := range nodes.Nodes {
 			if ended, err := n.Exited(); ended && !reported[n.ID] {
 				reported[n.ID] = true
+				err = cmp.Or(err, errors.New("it was stopped"))
 				fmt.Fprintf(out, "%s %s ended: %v; the last line of its log: %s\n", time.Now().Format("15:04:05"), n.ID, err, n.LastLogLine())
 				fmt.Fprintf(out, "to bring it back: kill -USR1 %d\n", os.Getpid())
 			}
