@@ -1,3 +1,3 @@
 // Package docs compares pages with the code: it runs the programs in docs/guide.md and docs/client/README.md, and checks
-// that the tests in docs/design/schedules.md exist.
+// that the tests in internal/test/schedules.md exist.
 package docs

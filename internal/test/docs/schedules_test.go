@@ -17,11 +17,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Each row of docs/design/schedules.md names exactly the packages that have tests with its number. Other rows and single tests
+// Each row of internal/test/schedules.md names exactly the packages that have tests with its number. Other rows and single tests
 // that it names exist.
 func TestSchedulesNameTheirTests(t *testing.T) {
 	tests := testsOf(t, "../../..")
-	page, err := os.ReadFile("../../../docs/design/schedules.md")
+	page, err := os.ReadFile("../schedules.md")
 	require.NoError(t, err)
 	rows := rowsOf(string(page))
 

@@ -2,7 +2,7 @@
 // have what differs between databases.
 //
 // A follower keeps no position. So it cannot fill the database's disk after its death, and a failover needs no preparation. In return each
-// session begins with a flush. docs/design/schedules.md lists what each rule prevents.
+// session begins with a flush. internal/test/schedules.md lists what each rule prevents.
 //
 //	database.go      what it needs of a database
 //	mapping.go       what is followed; plan.go is an installation of that
