@@ -2,6 +2,7 @@ package docs
 
 import (
 	"database/sql"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -20,61 +21,59 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-// guideImports are the imports that the guide tells its readers to add to its second program.
-const guideImports = `import (
-	"errors"
-	"net/http"
-`
-
-// afterHeader begins the file with the functions that replace those for another library.
-const afterHeader = `package main
-
-import (
-	"context"
-	"time"
-
-	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/cache"
-	"github.com/leasecache/leasecache/client/sqlfence"
-)
-`
-
-// TestProgramsOfTheGuide compiles all Go code of docs/guide.md and the migrated code of docs/client/README.md, and runs
-// the tests in testdata with it. Without -short, the guide's code also runs on PostgreSQL.
-func TestProgramsOfTheGuide(t *testing.T) {
-	process.NeedsTime(t)
-	blocks := codeBlocks(t, "guide.md", "go")[1:] // without the connector
-	require.Greater(t, len(blocks), 2, "the program, its extensions, and its test")
-	last := len(blocks) - 1
-	program := replaceOnce(t, strings.Join(blocks[:last], "\n"), "import (\n", guideImports)
-	files := map[string]string{
-		"main.go":      replaceOnce(t, program, `"127.0.0.1:11211"`, "cacheAddr"),
-		"main_test.go": blocks[last],
-		"after.go":     codeAfterMigration(t),
+// programOfTheGuide returns main.go after each of the guide's steps.
+func programOfTheGuide(t *testing.T) []string {
+	blocks := codeBlocks(t, "guide.md", "go")
+	require.Len(t, blocks, 3)
+	importing := func(code, name string) string {
+		return replaceOnce(t, code, `"os"`, `"os"; "github.com/leasecache/leasecache/client/`+name+`"`)
 	}
-	for _, name := range []string{"shop_test.go", "after_test.go"} {
-		text, err := os.ReadFile("testdata/" + name)
-		require.NoError(t, err)
-		files[name] = string(text)
-	}
-
-	dir := t.TempDir()
-	cmd := exec.Command("go", "test", "-count=1")
-	for name, text := range files {
-		path := filepath.Join(dir, name)
-		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-		cmd.Args = append(cmd.Args, path)
-	}
-	output := codeBlocks(t, "guide.md", "text")
-	require.Len(t, output, 1, "the output of the program")
-	cmd.Env = append(os.Environ(), "GUIDE_OUTPUT="+output[0], "DATABASE_URL="+startPostgres(t))
-	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	head, _, _ := strings.Cut(blocks[0], "// The cache")
+	_, routes, _ := strings.Cut(blocks[0], "// The routes")
+	head = importing(head, "sqlfence") + blocks[1]
+	return []string{blocks[0], head + routes, importing(head, "sqlcache") + blocks[2] + routes}
 }
 
 func TestMain(m *testing.M) { os.Exit(process.Main(m)) }
 
-func TestConnectorOfTheGuide(t *testing.T) {
+func run(t *testing.T, name string, args ...string) string {
+	out, err := exec.Command(name, args...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return string(out)
+}
+
+// startShop runs a program of the guide, and returns a function that sends it a request.
+func startShop(t *testing.T, code, node string) func(method, path string) string {
+	program := filepath.Join(t.TempDir(), "main")
+	code = replaceOnce(t, code, "127.0.0.1:11211", node)
+	// The program inherits its port, so that no other process can take that.
+	code = replaceOnce(t, code, `log.Fatal(http.ListenAndServe("127.0.0.1:8544", nil))`,
+		`ln, _ := net.FileListener(os.NewFile(3, "")); log.Fatal(http.Serve(ln, nil))`)
+	require.NoError(t, os.WriteFile(program+".go", []byte(replaceOnce(t, code, `"log"`, `"log"; "net"`)), 0o600))
+	run(t, "go", "build", "-o", program, program+".go")
+	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	require.NoError(t, err)
+	defer ln.Close()
+	port, err := ln.File()
+	require.NoError(t, err)
+	defer port.Close()
+	shop := exec.CommandContext(t.Context(), program)
+	shop.ExtraFiles = []*os.File{port}
+	require.NoError(t, shop.Start())
+	t.Cleanup(func() { _ = shop.Wait() }) // it was killed
+	return func(method, path string) string {
+		request, err := http.NewRequest(method, "http://"+ln.Addr().String()+path, nil)
+		require.NoError(t, err)
+		reply, err := (&http.Client{Timeout: time.Minute}).Do(request)
+		require.NoError(t, err)
+		defer reply.Body.Close()
+		text, err := io.ReadAll(reply.Body)
+		require.NoError(t, err)
+		return string(text)
+	}
+}
+
+func TestStepsOfTheGuide(t *testing.T) {
 	dsn := startPostgres(t, "wal_level=logical")
 	if dsn == "" {
 		t.SkipNow()
@@ -84,45 +83,32 @@ func TestConnectorOfTheGuide(t *testing.T) {
 	defer db.Close()
 	_, err = db.Exec(codeBlocks(t, "guide.md", "sql")[0])
 	require.NoError(t, err)
-	node, leasectl, dir := process.Start(t, process.Options{}), process.Binary(t, "leasectl"), t.TempDir()
+	node, leasectl, steps := process.Start(t, process.Options{}), process.Binary(t, "leasectl"), programOfTheGuide(t)
 	t.Setenv("DATABASE_URL", dsn)
 	t.Setenv("LEASECTL_SERVER", node.Admin)
-	mapping, program := filepath.Join(dir, "shop.toml"), filepath.Join(dir, "main")
+
+	for step, cents := range []int{120, 130} {
+		ask := startShop(t, steps[step], node.Listen)
+		for end := time.Now().Add(time.Minute); ask("GET", "/price/1") != fmt.Sprint(cents, ", cached: true\n"); {
+			require.True(t, time.Now().Before(end), "the price is not cached")
+		}
+		require.Equal(t, "raised, cached: false\n", ask("POST", "/raise/1"))
+		require.Equal(t, fmt.Sprint(cents+10, ", cached: false\n"), ask("GET", "/price/1"))
+		run(t, leasectl, "fence", "install", "--postgres", dsn)
+	}
+
+	mapping := filepath.Join(t.TempDir(), "shop.toml")
 	require.NoError(t, os.WriteFile(mapping, []byte(codeBlocks(t, "guide.md", "toml")[0]), 0o600))
-	code := replaceOnce(t, codeBlocks(t, "guide.md", "go")[0], "127.0.0.1:11211", node.Listen)
-	// The program inherits its port, so that no other process can take that.
-	code = replaceOnce(t, code, `log.Fatal(http.ListenAndServe("127.0.0.1:8544", nil))`, `ln, _ := net.FileListener(os.NewFile(3, "")); log.Fatal(http.Serve(ln, nil))`)
-	require.NoError(t, os.WriteFile(program+".go", []byte(replaceOnce(t, code, `"log"`, `"log"; "net"`)), 0o600))
-	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	require.NoError(t, err)
-	defer ln.Close()
-	port, err := ln.File()
-	require.NoError(t, err)
-	defer port.Close()
-	run := func(name string, args ...string) string {
-		out, err := exec.Command(name, args...).CombinedOutput()
-		require.NoError(t, err, "%s", out)
-		return string(out)
-	}
-	run("go", "build", "-o", program, program+".go")
-	run(leasectl, "follow", "install", mapping, "--postgres", dsn)
+	run(t, leasectl, "follow", "install", mapping, "--postgres", dsn)
 	follower := exec.CommandContext(t.Context(), leasectl, "follow", "run", mapping, "--postgres", dsn)
-	shop := exec.CommandContext(t.Context(), program)
-	shop.ExtraFiles = []*os.File{port}
-	for _, cmd := range []*exec.Cmd{follower, shop} {
-		require.NoError(t, cmd.Start())
-		t.Cleanup(func() { _ = cmd.Wait() }) // it was killed
-	}
+	require.NoError(t, follower.Start())
+	t.Cleanup(func() { _ = follower.Wait() }) // it was killed
+	ask := startShop(t, steps[2], node.Listen)
 	read := func(after string) string {
 		_, err := db.Exec(after)
 		require.NoError(t, err)
-		run(leasectl, "follow", "wait")
-		reply, err := (&http.Client{Timeout: time.Minute}).Get("http://" + ln.Addr().String() + "/buyer/7")
-		require.NoError(t, err)
-		defer reply.Body.Close()
-		text, err := io.ReadAll(reply.Body)
-		require.NoError(t, err)
-		return string(text)
+		run(t, leasectl, "follow", "wait")
+		return ask("GET", "/buyer/7")
 	}
 	for end := time.Now().Add(time.Minute); read("SELECT") != "Ann, cached: true\n"; {
 		require.True(t, time.Now().Before(end), "the query is not cached")
@@ -131,24 +117,10 @@ func TestConnectorOfTheGuide(t *testing.T) {
 	require.Equal(t, "Anna, cached: false\n", read("UPDATE customer SET name = 'Anna' WHERE id = 1"))
 
 	explain := []string{"follow", "explain", "SELECT id FROM orders WHERE customer_id = $1", "--postgres", dsn}
-	require.Contains(t, run(leasectl, explain...), "public.orders: any row")
+	require.Contains(t, run(t, leasectl, explain...), "public.orders: any row")
 	require.NoError(t, os.WriteFile(mapping, []byte(codeBlocks(t, "guide.md", "toml")[0]+`by_index = ["orders"]`), 0o600))
-	run(leasectl, "follow", "install", mapping, "--postgres", dsn)
-	require.Contains(t, run(leasectl, explain...), "public.orders: rows with customer_id = $1")
-}
-
-// codeAfterMigration returns a file with the Leasecache code of each library. The functions all have the same name, so each
-// becomes a method of a type that is named after its library.
-func codeAfterMigration(t *testing.T) string {
-	_, section, _ := strings.Cut(readPage(t, "client/README.md"), "\n## Coming from another library\n")
-	blocks := blocksIn(section, "go")
-	libraries := []string{"gomemcache", "redisCache", "rueidisaside", "rockscache"}
-	require.Len(t, blocks, 2*len(libraries), "for each library, the code before and after")
-	file := afterHeader
-	for i, library := range libraries {
-		file += replaceOnce(t, "\n"+blocks[2*i+1], "\nfunc ", "\nfunc ("+library+") ")
-	}
-	return file
+	run(t, leasectl, "follow", "install", mapping, "--postgres", dsn)
+	require.Contains(t, run(t, leasectl, explain...), "public.orders: rows with customer_id = $1")
 }
 
 // startPostgres returns the address of an empty database, or "" if the tests run without PostgreSQL.

@@ -26,7 +26,8 @@ func TestRecipeForProduction(t *testing.T) {
 	}
 	dir := t.TempDir()
 	elsewhere := strings.NewReplacer("127.0.0.1", fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(250), rand.IntN(250)))
-	code := replaceOnce(t, codeBlocks(t, "guide.md", "go")[0], `c, err := client.New(client.Options{Addr: "127.0.0.1:11211"})`, codeBlocks(t, page, "go")[0])
+	const connect = `c, err := client.New(client.Options{Addr: "127.0.0.1:11211", Fencer: fence})`
+	code := replaceOnce(t, programOfTheGuide(t)[2], connect, codeBlocks(t, page, "go")[0])
 	code = replaceOnce(t, code, `"log"`, `"log"; "github.com/leasecache/leasecache/client/clienttls"`)
 	require.NoError(t, os.WriteFile(dir+"/shop.go", []byte(elsewhere.Replace(code)), 0o600))
 	out, err := exec.Command("go", "build", "-o", dir+"/shop", dir+"/shop.go").CombinedOutput()

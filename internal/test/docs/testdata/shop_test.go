@@ -3,14 +3,14 @@ package main
 import (
 	"context"
 	"database/sql"
-	"errors"
-	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	_ "github.com/jackc/pgx/v5/stdlib"
 	"github.com/stretchr/testify/require"
+	_ "modernc.org/sqlite"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
@@ -18,39 +18,9 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence"
 )
 
-// cacheAddr replaces the address in the guide's main function.
-var cacheAddr string
-
-func TestProgramPrintsWhatTheGuideSays(t *testing.T) {
-	if os.Getenv("DATABASE_URL") == "" {
-		t.Skip("it needs PostgreSQL")
-	}
-	t.Chdir(t.TempDir())
-	server := clienttest.Start(t)
-	cacheAddr = server.Addr()
-	fence, err := openPostgres(t.Context())
-	require.NoError(t, err)
-	c := server.Client(client.Options{Fencer: fence}) // installs the fence
-
-	out, err := os.Create("out")
-	require.NoError(t, err)
-	stdout := os.Stdout
-	os.Stdout = out
-	main()
-	os.Stdout = stdout
-	require.NoError(t, out.Close())
-	printed, err := os.ReadFile("out")
-	require.NoError(t, err)
-	require.Equal(t, os.Getenv("GUIDE_OUTPUT"), string(printed))
-
-	res, err := c.Peek(t.Context(), "product:1")
-	require.NoError(t, err)
-	require.Equal(t, client.Hit, res.Status)
-}
-
-// fixture is the guide's shop with a new cache and new tables.
+// fixture is the page's shop with a new cache and new tables.
 type fixture struct {
-	catalogue
+	shop
 	*testing.T
 	server *clienttest.Cache
 	db     *sql.DB // for writes that bypass the cache
@@ -58,24 +28,25 @@ type fixture struct {
 
 // onEachDatabase runs a test on SQLite, and on PostgreSQL if there is one.
 func onEachDatabase(t *testing.T, test func(ctx context.Context, f *fixture)) {
-	run := func(driver, dsn string, open func(context.Context) (*sqlfence.Fence, error)) {
+	run := func(driver, dsn, serial string, newFence func(*sql.DB, sqlfence.Options) *sqlfence.Fence) {
 		t.Run(driver, func(t *testing.T) {
 			db, err := sql.Open(driver, dsn)
 			require.NoError(t, err)
 			defer db.Close()
 			f := &fixture{T: t, server: clienttest.Start(t), db: db}
 			f.exec("DROP TABLE IF EXISTS product")
-			fence, err := open(t.Context())
-			require.NoError(t, err)
+			f.exec("CREATE TABLE product (id " + serial + " PRIMARY KEY, name text, category text, cents bigint)")
+			f.exec("INSERT INTO product (name, category, cents) VALUES ('pencil', 'office', 120)")
+			fence := newFence(db, sqlfence.Options{})
 			c := f.server.Client(client.Options{Fencer: fence, RequestTimeout: time.Minute, Intent: time.Minute})
-			f.catalogue = newCatalogue(newShop(c, fence))
+			f.shop = newShop(c, fence)
 			test(t.Context(), f)
 		})
 	}
 	file := filepath.Join(t.TempDir(), "shop.db")
-	run("sqlite", file, func(ctx context.Context) (*sqlfence.Fence, error) { return openSQLite(ctx, file) })
+	run("sqlite", file+"?_pragma=journal_mode(WAL)&_pragma=busy_timeout(5000)", "integer", sqlfence.SQLite)
 	if dsn := os.Getenv("DATABASE_URL"); dsn != "" {
-		run("pgx", dsn, openPostgres)
+		run("pgx", dsn, "serial", sqlfence.Postgres)
 	}
 }
 
@@ -111,8 +82,9 @@ func (f *fixture) requireExists(id int64, want bool) {
 
 func TestUpdateReplacesTheValue(t *testing.T) {
 	onEachDatabase(t, func(ctx context.Context, f *fixture) {
+		f.shop = newTestShop(f.T, f.fence)
 		f.requirePrice(1, 120)
-		require.NoError(f, f.setPrice(ctx, 1, 130))
+		require.NoError(f, f.changeProduct(ctx, 1, 130, "office"))
 		f.requirePrice(1, 130)
 	})
 }
@@ -126,10 +98,6 @@ func TestRowAndItsList(t *testing.T) {
 		require.EqualValues(f, 2, id)
 		f.requireList("office", 1, 2)
 		f.requireExists(2, true)
-
-		require.NoError(f, f.removeProduct(ctx, 2))
-		f.requireList("office", 1)
-		f.requireExists(2, false)
 	})
 }
 
@@ -142,7 +110,7 @@ func TestRowMovesToAnotherList(t *testing.T) {
 		f.requirePrice(1, 130)
 		f.requireList("office")
 		f.requireList("art", 1)
-		require.Equal(f, http.StatusNotFound, statusOf(f.changeProduct(ctx, 9, 130, "art")))
+		require.ErrorIs(f, f.changeProduct(ctx, 9, 130, "art"), cache.ErrNotFound)
 	})
 }
 
@@ -161,19 +129,18 @@ func TestWriteByAnotherProgram(t *testing.T) {
 	})
 }
 
-func TestStatusOfErrors(t *testing.T) {
-	onEachDatabase(t, func(ctx context.Context, f *fixture) {
-		require.Equal(f, http.StatusOK, statusOf(f.setPrice(ctx, 1, 130)))
-		require.Equal(f, http.StatusNotFound, statusOf(f.removeProduct(ctx, 9)))
-		failing := f.fence.Write(func(context.Context, sqlfence.Conn) error { return errors.New("sold out") })
-		require.Equal(f, http.StatusInternalServerError, statusOf(f.products.Update(ctx, 1, failing)))
-		unknown := func(context.Context, client.Intents) error { return cache.ErrNotFound }
-		require.Equal(f, http.StatusBadGateway, statusOf(f.products.Update(ctx, 9, unknown)))
-
-		impatient := newShop(f.server.Client(client.Options{Fencer: f.fence, RetryFor: 50 * time.Millisecond}), f.fence)
-		f.server.SetFaults(clienttest.Faults{Away: true})
-		require.Equal(f, http.StatusServiceUnavailable, statusOf(impatient.setPrice(ctx, 1, 140)))
-		f.shop = impatient
-		f.requirePrice(1, 130)
-	})
+func TestShownStockIsYoung(t *testing.T) {
+	now := func(context.Context, int64) (int64, error) { return time.Now().UnixNano(), nil }
+	shown := newShownStock(clienttest.Start(t).Client(client.Options{}), now)
+	reads, firstSeen := 0, map[int64]time.Time{}
+	for len(firstSeen) < 10 {
+		began := time.Now()
+		value, err := shown.Get(t.Context(), 1)
+		require.NoError(t, err)
+		if reads++; firstSeen[value].IsZero() {
+			firstSeen[value] = time.Now()
+		}
+		require.LessOrEqual(t, began.Sub(firstSeen[value]).Milliseconds(), int64(100))
+	}
+	require.Greater(t, reads, len(firstSeen))
 }
