@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"time"
 )
 
@@ -8,14 +9,15 @@ import (
 // only the turns of one round can be compared.
 type contest struct {
 	*world
-	runs     []*run  // the rival's is the first
-	capacity float64 // of the rival, in requests a second
+	runs     []*run  // in the order of stacks
+	capacity float64 // of the first stack, in requests a second
 }
 
 func startContest(s *scope, w *world) *contest {
 	c := &contest{world: w}
 	for i, k := range stacks {
-		if i == 0 || w.stacks.MatchString(k.Name) {
+		needsIt := func(other stack) bool { return w.stacks.MatchString(other.Name) && (other == k || other.rival() == i) }
+		if i == 0 || slices.ContainsFunc(stacks, needsIt) {
 			k.Number = i
 			c.runs = append(c.runs, startRun(s, w, k))
 		}
@@ -38,7 +40,8 @@ func (c *contest) play(s situation) results {
 	all := make(results, len(c.runs))
 	for i, r := range c.runs {
 		all[i] = &result{stack: r.stack.Name, situation: s.name}
-		all[i].rival = all[0]
+		rival := slices.IndexFunc(c.runs, func(other *run) bool { return other.stack.Number == r.stack.rival() })
+		all[i].rival = all[rival]
 		r.warm()
 	}
 	rate := s.rate + s.share*c.capacity

@@ -50,7 +50,7 @@ func main() {
 	o := options{scale: full, stacks: regexp.MustCompile(""), situations: regexp.MustCompile(""), progress: os.Stdout}
 	flag.StringVar(&o.leasecached, "leasecached", "leasecached", "the program of the nodes")
 	flag.StringVar(&o.valkey, "valkey", "valkey-server", "the rival's server")
-	flag.TextVar(o.stacks, "stacks", o.stacks, "run only the rival, and the stacks whose names match this")
+	flag.TextVar(o.stacks, "stacks", o.stacks, "run only the stacks whose names match this, and their rivals")
 	flag.TextVar(o.situations, "situations", o.situations, "measure only the capacity, and the situations whose names match this")
 	flag.StringVar(&o.profiles, "profiles", "", "a directory for a profile of each instance's processor time")
 	flag.BoolVar(&o.leader, "leader", false, "the node that crashes or is lost is the leader")

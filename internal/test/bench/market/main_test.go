@@ -38,7 +38,8 @@ func TestASmallMarket(t *testing.T) {
 		require.Zero(t, r.sum().oversold)
 		if strings.HasPrefix(r.stack, "Leasecache") {
 			require.Zero(t, r.sum().Old, r.situation)
-			require.True(t, r.sum().LostCarts == 0 || r.situation == "a crash" || r.situation == "a lost node", r.situation)
+			mayLose := r.stack != "Leasecache, durable" && (r.situation == "a crash" || r.situation == "a lost node")
+			require.True(t, r.sum().LostCarts == 0 || mayLose, "%s, %s", r.stack, r.situation)
 		}
 	}
 }

@@ -31,10 +31,13 @@ type instance struct {
 func startRun(s *scope, w *world, k stack) *run {
 	w.say("%s: the servers start", k.Name)
 	r := &run{scope: s, world: w, stack: k}
-	if k.Nodes == 0 {
-		r.servers = startValkey(s, w)
-	} else {
+	switch {
+	case k.Nodes > 0:
 		r.servers = startNodes(s, w, k)
+	case k.Durable:
+		r.servers = startValkeyPair(s, w)
+	default:
+		r.servers = startValkey(s, w, "")
 	}
 	w.awaitReplica(s)
 	for range w.Instances {

@@ -10,7 +10,7 @@ type situation struct {
 	name   string
 	rounds int
 	length time.Duration
-	// Requests arrive at a share of the rival's capacity, or at a fixed rate. Without both, a request begins when another one ends.
+	// Requests arrive at a share of Valkey's capacity, or at a fixed rate. Without both, a request begins when another one ends.
 	share, rate float64
 	// play gives all instances a shift, and notes what it sees.
 	play func(r *run, s shift, t *turn)
@@ -32,6 +32,7 @@ const (
 	saleLength   = 2 * time.Second
 	lag          = 200 * time.Millisecond
 	restartAfter = time.Second
+	lostAfter    = 3 * time.Second // as long as the session of a node
 )
 
 func (r *run) steady(s shift, t *turn) {
@@ -91,6 +92,7 @@ func (r *run) crash(s shift, t *turn) {
 	r.killed += processorTime(r.servers.pids()[0])
 	r.servers.kill()
 	r.sleepUntil(s.From.Add(restartAfter))
+	r.servers.failOver()
 	r.servers.restart()
 	r.collect(&t.tally)
 	r.servers.awaitWhole()
@@ -108,6 +110,8 @@ func (r *run) lose(s shift, t *turn) {
 	} else {
 		r.servers.kill()
 	}
+	r.sleepUntil(s.From.Add(lostAfter))
+	r.servers.failOver()
 	r.collect(&t.tally)
 	if r.hang {
 		r.servers.kill()

@@ -1,16 +1,15 @@
 package main
 
 import (
-	"context"
+	"bytes"
+	"encoding/json"
 	"fmt"
-	"net"
-	"os/exec"
 	"slices"
-	"time"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/internal/test/process"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 // stack is one way to build the marketplace.
@@ -18,15 +17,22 @@ type stack struct {
 	Name           string
 	Nodes          int // 0 for Valkey
 	LoadsOnReplica bool
-	Number         int // its place in stacks
+	Durable        bool // carts and sessions are on two servers
+	Number         int  // its place in stacks
 }
 
-// stacks begins with the rival, with which all are compared.
 var stacks = []stack{
-	{Name: "rueidis, primary"},
-	{Name: "rueidis, replica", LoadsOnReplica: true},
+	{Name: "Valkey"},
+	{Name: "Valkey, loads on the standby", LoadsOnReplica: true},
 	{Name: "Leasecache", Nodes: 3, LoadsOnReplica: true},
 	{Name: "Leasecache, one node", Nodes: 1, LoadsOnReplica: true},
+	{Name: "Valkey with a replica", Durable: true},
+	{Name: "Leasecache, durable", Nodes: 3, LoadsOnReplica: true, Durable: true},
+}
+
+// rival returns the number of the stack with which this one is compared.
+func (k stack) rival() int {
+	return slices.IndexFunc(stacks, func(other stack) bool { return other.Durable == k.Durable })
 }
 
 // fenceOptions gives each cluster a fence table of its own.
@@ -40,14 +46,16 @@ type servers interface {
 	pids() []int // the first one is the victim of kill
 	chooseVictim(leader bool)
 	kill()
-	restart() // does not wait
+	failOver() // does the work of a supervisor, if the stack needs one
+	restart()  // does not wait
 	awaitWhole()
 }
 
 type nodes struct {
 	*process.Cluster
-	s      *scope
-	victim int
+	s       *scope
+	victim  int
+	durable []string
 }
 
 // startNodes also installs the fence.
@@ -62,6 +70,10 @@ func startNodes(s *scope, w *world, k stack) *nodes {
 	s.must(err)
 	w.primary.exec(s, "CREATE SCHEMA "+k.fenceOptions().Schema)
 	s.must(sqlfence.Postgres(w.primary.DB, k.fenceOptions()).Install(s.ctx, cluster.ID, cluster.Shards))
+	if k.Durable {
+		n.durable = []string{"cart:", "session:"}
+		n.awaitWhole()
+	}
 	return n
 }
 
@@ -87,55 +99,32 @@ func (n *nodes) chooseVictim(leader bool) {
 }
 
 func (n *nodes) kill()    { n.s.must(n.Nodes[n.victim].Kill()) }
+func (*nodes) failOver()  {}
 func (n *nodes) restart() { n.Spawn(n.victim) }
 
 func (n *nodes) awaitWhole() {
 	n.AwaitReady(n.victim)
 	n.AwaitVoters()
 	n.AwaitEven()
+	if n.durable != nil {
+		n.s.await("the durable keys have their backups", n.declare)
+	}
 }
 
-// valkey is one server without a replica or a disk, as the nodes' values have neither.
-type valkey struct {
-	s             *scope
-	program, addr string
-	cmd           *exec.Cmd
-}
-
-func startValkey(s *scope, w *world) *valkey {
-	v := &valkey{s: s, program: w.valkey, addr: process.ReserveAddr(s)}
-	v.restart()
-	s.Cleanup(v.kill)
-	v.awaitWhole()
-	return v
-}
-
-func (v *valkey) addrs() []string { return []string{v.addr} }
-func (v *valkey) pids() []int     { return []int{v.cmd.Process.Pid} }
-
-func (*valkey) chooseVictim(bool) {}
-
-func (v *valkey) kill() {
-	_ = v.cmd.Process.Kill() // it may have ended
-	_ = v.cmd.Wait()
-}
-
-func (v *valkey) restart() {
-	host, port, err := net.SplitHostPort(v.addr)
-	v.s.must(err)
-	cmd := exec.Command(v.program, "--bind", host, "--port", port, "--save", "", "--maxmemory", "3gb", "--maxmemory-policy", "allkeys-lru")
-	v.s.must(cmd.Start())
-	v.cmd = cmd
-}
-
-func (v *valkey) awaitWhole() {
-	v.s.await("Valkey accepts connections", func() error {
-		ctx, cancel := context.WithTimeout(v.s.ctx, time.Second)
-		defer cancel()
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", v.addr)
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	})
+func (n *nodes) declare() error {
+	request, err := json.Marshal(api.DurableRequest{Prefixes: n.durable})
+	n.s.must(err)
+	reply, err := n.Nodes[0].HTTP().Post(n.Nodes[0].URL(api.PathDurable), "application/json", bytes.NewReader(request))
+	if err != nil {
+		return err
+	}
+	defer reply.Body.Close()
+	var declared api.Declared
+	if err := json.NewDecoder(reply.Body).Decode(&declared); err != nil {
+		return err
+	}
+	if !declared.OK || declared.Left > 0 {
+		return fmt.Errorf("%s, %d shards left", reply.Status, declared.Left)
+	}
+	return nil
 }

@@ -58,6 +58,8 @@ func startWorld(s *scope, o options) *world {
 	w.primary.exec(s, "VACUUM (FREEZE, ANALYZE)")
 	replica, err := primary.Clone("--write-recovery-conf")
 	w.replica = adopt(s, replica, err)
+	w.replica.exec(s, "ALTER SYSTEM SET hot_standby_feedback = on") // as the manual advises
+	w.setLag(s, 0)
 	return w
 }
 
