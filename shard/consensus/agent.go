@@ -297,7 +297,9 @@ func (a *agent) extend(now control.Reading) {
 		a.logResumption(now)
 		a.dropOldCopies(now)
 	}
-	a.n.hadSession.Store(true)
+	if !a.n.hadSession.Swap(true) {
+		a.n.fsm.view(func(st *control.State) { a.n.noteAbsent(now.Mono, st) })
+	}
 	fresh := session != a.session
 	if fresh && (a.n.resumed.Session != 0 || len(a.endedLives) > 0) {
 		a.requested = longAgo

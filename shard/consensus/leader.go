@@ -170,9 +170,7 @@ func (l *leader) duties(st *control.State) []control.Entry {
 	case !l.leads:
 		l.leads = true
 		l.grantor.Elected(now, st)
-		if !l.n.crashes.last && !l.n.hadSession.Load() {
-			l.grantor.Restarted(now, st)
-		}
+		l.grantor.Await(l.n.noteAbsent(now, st))
 		l.events = clusterEvents{lost: make(map[shard.Session]bool)}
 	}
 	if l.n.gauges.suspended.Load() && l.n.io.SlowWrite() > 0 {

@@ -58,6 +58,8 @@ type Node struct {
 	crashes  crashes
 
 	hadSession atomic.Bool
+	absentOnce sync.Once
+	absent     control.Absent
 
 	// imports has what other nodes have handed over to this node.
 	imports imports

@@ -62,6 +62,16 @@ func (n *Node) Resume(m Mark) error {
 // LoadedDurable follows Resume: the Host has the durable values of so many shards, counted from the first.
 func (n *Node) LoadedDurable(shards int) { n.loadedDurable = shards }
 
+// noteAbsent returns what this node has found at its first session or election.
+func (n *Node) noteAbsent(now control.Mono, st *control.State) control.Absent {
+	n.absentOnce.Do(func() {
+		if !n.crashes.last {
+			n.absent = control.NewAbsent(now, st)
+		}
+	})
+	return n.absent
+}
+
 // awaitResume delays a stop until the marked session has ended, for at most a third of the time for moves. Without that:
 //
 //	1 A process loads the saved values, which deletes their file. 2 It stops before it has a shard, so it saves nothing.

@@ -11,8 +11,8 @@ import (
 //
 //	1 Five nodes stop in turn, so the last two get all shards, and save them. 2 The first three start, and end those sessions.
 
-// absentNodes has the sessions that a leader has found when the cluster started, with their last renewals.
-type absentNodes struct {
+// Absent has the sessions that a node has found at its start, with their last renewals. The zero value has none.
+type Absent struct {
 	seq   map[shard.Session]uint64
 	until Mono
 }
@@ -20,15 +20,19 @@ type absentNodes struct {
 // AbsentWait is how long it waits.
 const AbsentWait = 5 * time.Minute
 
-// Restarted follows Elected if this node has had no session since a clean stop.
-func (g *Grantor) Restarted(now Mono, st *State) {
-	g.absent = absentNodes{make(map[shard.Session]uint64), now + Mono(AbsentWait)}
+// NewAbsent is for the first current State after a clean stop. Each node keeps its own, because the leader may change during the wait.
+func NewAbsent(now Mono, st *State) Absent {
+	a := Absent{make(map[shard.Session]uint64), now + Mono(AbsentWait)}
 	for id, s := range st.Sessions {
-		g.absent.seq[id] = s.Seq
+		a.seq[id] = s.Seq
 	}
+	return a
 }
 
-func (a *absentNodes) has(st *State, id shard.Session) bool {
+// Await follows Elected.
+func (g *Grantor) Await(a Absent) { g.absent = a }
+
+func (a *Absent) has(st *State, id shard.Session) bool {
 	seq, known := a.seq[id]
 	return known && st.Sessions[id].Seq == seq
 }

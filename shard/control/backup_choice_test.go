@@ -42,7 +42,7 @@ func TestARestartedClusterAwaitsOnlyTheLastCopies(t *testing.T) {
 	s.assign(0, a)
 	var g Grantor
 	g.Elected(0, s.st)
-	g.Restarted(0, s.st)
+	g.Await(NewAbsent(0, s.st))
 	expires := func(at time.Duration) bool { return slices.Contains(g.expired(Mono(at), s.st), a) }
 	require.True(t, expires(time.Minute), "no key is durable")
 	s.must(Declare{1, shard.Prefixes{"cart:"}})

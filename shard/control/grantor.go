@@ -33,7 +33,7 @@ type Grantor struct {
 	leads    bool
 	renewals map[shard.Session]seenRenewal
 	excused  map[shard.Session]uint64 // the last renewal before a stall; see Stalled
-	absent   absentNodes
+	absent   Absent
 	sole     shard.Session // the session that needed no renewals at the last look; see Holder.Prolong
 
 	proposed map[shard.Session]Mono // when Expire was proposed

@@ -192,7 +192,13 @@ func TestNodesStopAndStartInTurn(t *testing.T) {
 			}
 			for i := range nodes {
 				if c.Spawn(i); i == nodes/2 {
-					time.Sleep(8 * time.Second) // the sessions of the others would expire
+					time.Sleep(8 * time.Second)       // the sessions of the others would expire
+					for _, p := range c.Nodes[:i+1] { // the majority is lost, so another election follows
+						process.Pause(t, p.PID())
+						time.Sleep(time.Second)
+						require.NoError(t, syscall.Kill(p.PID(), syscall.SIGCONT))
+					}
+					time.Sleep(6 * time.Second)
 				}
 			}
 			for i := range nodes {

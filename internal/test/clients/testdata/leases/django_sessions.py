@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import django
 from django.conf import settings
+from django.contrib.sessions.backends.base import SessionBase
 from django.core.cache import cache
 from django.core.servers.basehttp import ThreadedWSGIServer, WSGIRequestHandler
 from django.core.wsgi import get_wsgi_application
@@ -27,14 +28,18 @@ settings.configure(
 django.setup()
 
 
-def log_in(request: HttpRequest, user: str) -> HttpResponse:
+class Visit(HttpRequest):
+    session: SessionBase
+
+
+def log_in(request: Visit, user: str) -> HttpResponse:
     request.session.cycle_key()
     request.session["user"] = user
     cache.set(f"pages:{user}", 0)
     return HttpResponse()
 
 
-def page(request: HttpRequest) -> HttpResponse:
+def page(request: Visit) -> HttpResponse:
     if "user" not in request.session:
         return HttpResponse("logged out")
     request.session["pages"] = cache.incr(f"pages:{request.session['user']}")
