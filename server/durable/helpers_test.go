@@ -127,7 +127,10 @@ func (n *node) get(key string) reply {
 
 func (n *node) item(key string) (it lease.Item) {
 	synctest.Wait()
-	n.each(func(s *Shard) { it, _ = s.Look([]byte(key), n.Clock()) })
+	n.each(func(s *Shard) {
+		it, _ = s.Look([]byte(key), n.Clock())
+		it.Value = bytes.Clone(it.Value) // it is valid only under the lock
+	})
 	return it
 }
 
