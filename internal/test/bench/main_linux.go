@@ -207,6 +207,6 @@ func (o *options) measure(ctx context.Context, b *experiment.Bench, missing []st
 			return err
 		}
 	}
-	o.logf("done after %v: %s", time.Since(began).Round(time.Second), filepath.Join(o.out, report.Name))
+	o.logf("done after %v: %s", time.Since(began).Round(time.Second), filepath.Join(o.out, report.ServersPage))
 	return errors.Join(failed...)
 }

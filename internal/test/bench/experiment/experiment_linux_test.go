@@ -75,7 +75,7 @@ func TestEveryExperimentRuns(t *testing.T) {
 		}
 	}
 	require.NoError(t, report.Render(dir))
-	page, err := os.ReadFile(filepath.Join(dir, report.Name))
+	page, err := os.ReadFile(filepath.Join(dir, report.ServersPage))
 	require.NoError(t, err)
 	require.NotContains(t, string(page), "NaN")
 }

@@ -1,82 +1,98 @@
 package report
 
 import (
+	"fmt"
 	"html"
 	"math"
+	"slices"
+	"strings"
 )
 
 // chartFile is the README's chart, beside the results.
 const chartFile = "headline.svg"
 
-const conditions = "Shorter is better. Each pair of bars has its own scale, so compare only within a pair. Requests use three nodes, and all processes share two cores."
+// chartStacks are two pairs of a rival and Leasecache.
+var chartStacks = []string{"Valkey", "Leasecache", "Valkey with a replica", "Leasecache, durable"}
 
-// panel is one part of the chart.
-type panel struct {
-	title, rival, ours string
-	pairs              []pair
+// measure is a figure of the marketplace. All its bars have one scale.
+type measure struct{ unit, title string }
+
+var (
+	oldReads  = measure{"old", "old reads"}
+	timely    = measure{"timely/s", "replies a second within 100 ms"}
+	lostCarts = measure{"lost-carts", "lost carts"}
+	failed    = measure{"failed", "failed requests"}
+)
+
+// panels are the rows of the chart. The figures of a row come from the same turns.
+var panels = []struct {
+	situation, title string
+	measures         []measure
+}{
+	{"capacity", "Full load", []measure{oldReads, timely}},
+	{"a burst", "A burst", []measure{oldReads, timely}},
+	{"a crash", "A server crashes", []measure{lostCarts, failed}},
 }
 
-// pair has two times in µs.
-type pair struct {
-	label       string
-	rival, ours float64
+func (m measure) of(market goBenchmark, situation, stack string) float64 {
+	return market.figures[[2]string{situation + "/" + stack, m.unit}]
 }
 
-func queryPanel(roundTrip string, forum goBenchmark) panel {
-	p := panel{title: "The connector, round trip of " + roundTrip, rival: "PostgreSQL alone", ours: "with Leasecache"}
-	for _, name := range []string{"a page, 1 in 100 writes", "a page, 1 in 20 writes", "a page, 1 in 2 writes", "a write"} {
-		if bare, cached := bothWays(forum, name, "mean-µs"); bare > 0 {
-			p.pairs = append(p.pairs, pair{name, bare, cached})
-		}
-	}
-	return p
-}
-
-func keyPanel(runs []*Run) panel {
-	p := panel{title: "Processor time for a key, over loopback", ours: "leasecached"}
-	add := func(label, experiment, name string, size float64) {
-		r := runOf(runs, experiment)
-		if r == nil {
-			return
-		}
-		for _, s := range r.onePerRival().Servers {
-			if rival := r.find(name, size, s.Name); s.Family == "memcached" && rival != nil {
-				p.rival, p.pairs = s.Name, append(p.pairs, pair{label, rival.mean(CPU), r.find(name, size, r.Servers[0].Name).mean(CPU)})
+func (m measure) largest(market goBenchmark) float64 {
+	largest := 1.0
+	for _, p := range panels {
+		for _, stack := range chartStacks {
+			if slices.Contains(p.measures, m) {
+				largest = max(largest, m.of(market, p.situation, stack))
 			}
 		}
 	}
-	for _, name := range []string{Get50, Pipelined, Set50} {
-		add(name, Headline, name, 0)
-	}
-	add("set of 100 kB", Large, SetFull, 100_000)
-	return p
+	return largest
 }
 
-// chart draws panels side by side. Each pair of bars has its own scale.
-func chart(panels ...panel) string {
-	const width, labels, longest, grey, blue = 315, 150, 95, "#a8b0b8", "#0969da"
+func chart(market goBenchmark) string {
+	const width, panelHeight, labels, column, longest = 740, 116, 175, 275, 210
+	const grey, blue = "#a8b0b8", "#0969da"
 	var w writer
-	text := func(x, y int, attributes, s string) {
-		w.printf(`<text x="%d" y="%d"%s>%s</text>`+"\n", x, y, attributes, html.EscapeString(s))
+	text := func(x, y int, weight, s string) {
+		w.printf(`<text x="%d" y="%d" font-weight="%s">%s</text>`+"\n", x, y, weight, html.EscapeString(s))
 	}
-	bar := func(x, y, length int, colour, label string) {
-		w.printf(`<rect x="%d" y="%d" width="%d" height="11" fill="%s"/>`, x, y, length, colour)
-		text(x+length+5, y+10, "", label)
-	}
-	w.printf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="215" viewBox="0 0 %[1]d 215" font-family="sans-serif" font-size="12" fill="#1f2328">`+"\n", width*len(panels))
+	w.printf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d"`, width, panelHeight*len(panels))
+	w.WriteString(` font-family="sans-serif" font-size="13" fill="#1f2328">` + "\n")
 	w.WriteString(`<rect width="100%" height="100%" rx="6" fill="#fff"/>` + "\n")
-	for i, p := range panels {
-		x := 10 + i*width
-		text(x, 18, ` font-weight="bold"`, p.title)
-		bar(x, 27, 11, grey, p.rival)
-		bar(x+labels, 27, 11, blue, p.ours)
-		for row, times := range p.pairs {
-			y, scale := 54+35*row, longest/max(times.rival, times.ours)
-			text(x, y+16, "", times.label)
-			bar(x+labels, y, int(math.Ceil(times.rival*scale)), grey, duration(times.rival))
-			bar(x+labels, y+13, int(math.Ceil(times.ours*scale)), blue, duration(times.ours))
+	for row, p := range panels {
+		top := 22 + row*panelHeight
+		text(12, top, "bold", p.title)
+		for i, m := range p.measures {
+			text(labels+i*column, top, "bold", m.title)
+		}
+		for n, stack := range chartStacks {
+			y, colour := top+21+17*n+7*(n/2), []string{grey, blue}[n%2]
+			text(12, y, "normal", stack)
+			for i, m := range p.measures {
+				x, value := labels+i*column, m.of(market, p.situation, stack)
+				length := int(math.Ceil(longest * value / m.largest(market)))
+				w.printf(`<rect x="%d" y="%d" width="%d" height="13" fill="%s"/>`, x, y-11, length, colour)
+				text(x+length+5, y, "normal", thousands(value))
+			}
 		}
 	}
-	text(10, 205, "", conditions)
 	return w.String() + "</svg>\n"
+}
+
+// chartText has the figures of the chart for readers who cannot see it.
+func chartText(market goBenchmark) string {
+	text := strings.Join(chartStacks, "/") + "."
+	for _, p := range panels {
+		var parts []string
+		for _, m := range p.measures {
+			var values []string
+			for _, stack := range chartStacks {
+				values = append(values, thousands(m.of(market, p.situation, stack)))
+			}
+			parts = append(parts, strings.Join(values, "/")+" "+m.title)
+		}
+		text += fmt.Sprintf("\n%s: %s.", p.title, strings.Join(parts, ", "))
+	}
+	return text
 }

@@ -16,9 +16,6 @@ var marketText string
 
 const marketTables = "<!-- tables -->\n"
 
-// The stacks that the chart compares.
-const marketOurs, marketRival = "Leasecache", "rueidis, primary"
-
 // situationsOf returns the first part of the names of cases, in their order.
 func situationsOf(market goBenchmark) (all []string) {
 	for _, name := range market.cases {
@@ -73,18 +70,4 @@ func marketRow(market goBenchmark, name, title string) []string {
 		joined(" + ", 0, "instances-µs", "cache-µs", "database-µs"), joined(" + ", 2, "on-primary", "on-replica"),
 		thousands(of("old")), thousands(of("failed")), thousands(of("lost-carts")),
 	}
-}
-
-// marketPanel has the situations in which requests arrive at a rate that both stacks can bear.
-func marketPanel(market goBenchmark) panel {
-	p := panel{title: "A marketplace: p99 of a request", rival: "rueidis and Valkey", ours: marketOurs}
-	p99 := func(situation, stack string) float64 {
-		return market.figures[[2]string{situation + "/" + stack, "p99-µs"}]
-	}
-	for _, situation := range situationsOf(market) {
-		if slices.Contains([]string{"steady", "a flash sale", "a lagging replica", "a deploy"}, situation) {
-			p.pairs = append(p.pairs, pair{situation, p99(situation, marketRival), p99(situation, marketOurs)})
-		}
-	}
-	return p
 }

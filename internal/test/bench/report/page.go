@@ -14,6 +14,8 @@ const (
 	// Name is the page's file, Dir the directory beside it for the results.
 	Name = "benchmarks.md"
 	Dir  = "benchmarks"
+	// ServersPage has the experiments with the servers.
+	ServersPage = Dir + "/README.md"
 )
 
 // section describes one experiment on the page.
@@ -35,28 +37,28 @@ func Order() []string {
 
 const heading = `# Benchmarks
 
-The first sections measure programs, and the [later ones](#the-servers) the servers. The [commands](#how-to-run-it) are at the end.
+This page measures programs, and ends with a summary of [the servers](#the-servers). The [commands](#how-to-run-it) are at the end.
 
 `
 
-const intro = `## The servers
+const intro = `# Benchmarks of the servers
 
 One load generator measures the servers in alternating rounds (A B C A B C …). The server has one core, and the generator another.
 Every byte of every reply is checked. Unless a section says otherwise, figures are medians over the rounds, and **bold** ratios are computed
 for each round. Parentheses show the smallest and the largest round. Compare absolute times only within one experiment.
 
-Each experiment has a name, such as ` + "`headline`" + `, with which you can [repeat it](#how-to-run-it).
+Each experiment has a name, such as ` + "`headline`" + `, with which you can [repeat it](../benchmarks.md#how-to-run-it).
 `
 
 const footer = `## How to run it
 
 ` + "```" + `
-make market              # the marketplace, in about ten minutes; needs root and Valkey
+make market              # the marketplace, in about 20 minutes; needs root and Valkey
 make netbench            # the connector, round trips and copies, in about eight minutes; needs root and Valkey
-make bench               # the servers, in about 45 minutes; rewrites this page
+make bench               # the servers, in about 45 minutes
 make bench BENCH=quick   # a few minutes; writes to bin/bench
 MEMCACHED=path REDIS=path/to/valkey-server go run ./internal/test/bench -run headline,tls
-go run ./internal/test/bench -render   # this page, from the stored results
+go run ./internal/test/bench -render   # the pages, from the stored results
 ` + "```" + `
 
 ` + "`-base path`" + ` adds another build of leasecached. The benchmarks need Linux, two cores and 6 GiB in ` + "`TMPDIR`" + `, where PostgreSQL also
@@ -91,19 +93,16 @@ func readResults(out string) (r results, err error) {
 	return r, err
 }
 
-func (r results) panels() []panel {
-	return []panel{marketPanel(r.market), queryPanel("0.3 ms", r.nearForum), keyPanel(r.runs)}
-}
-
-// files returns the page and the chart by their paths.
+// files returns the two pages and the chart by their paths.
 func (r results) files() map[string]string {
 	programs := marketSection(r.market) + forumSection(r.nearForum, r.farForum) + tripsSection(r.trips) + nearSection(r.copies)
 	if programs != "" { // not in a quick run
 		programs += parts + "\n"
 	}
 	return map[string]string{
-		Name:                          render(r.runs, programs),
-		filepath.Join(Dir, chartFile): chart(r.panels()...),
+		Name:                          heading + programs + serversInShort(r.runs) + footer,
+		ServersPage:                   render(r.runs),
+		filepath.Join(Dir, chartFile): chart(r.market),
 	}
 }
 
@@ -120,7 +119,26 @@ func Render(out string) error {
 	return err
 }
 
-func render(runs []*Run, programs ...string) string {
+// serversInShort repeats the main times of one experiment.
+func serversInShort(runs []*Run) string {
+	var w writer
+	w.printf("## The servers\n\nThis is a server's processor time for a value of 100 bytes, over loopback. ")
+	w.printf("[The servers' own page](%s) has the method, and\n", ServersPage)
+	w.printf("large values, latency, TLS, memory, the disk tier, restarts, takeovers and the cost of an update.\n\n")
+	if r := runOf(runs, Headline); r != nil {
+		labels := []string{Get50, Pipelined, Set50, SetPiped}
+		w.byServer(withClusters(r), "µs per key", labels, func(row int, s Server) string {
+			if p := r.find(labels[row], 0, s.Name); p != nil {
+				return number(p.mean(CPU), 2)
+			}
+			return "–"
+		})
+	}
+	return w.String()
+}
+
+// render returns the servers' page.
+func render(runs []*Run) string {
 	w, title := &writer{}, ""
 	for _, s := range sections {
 		r := runOf(runs, s.experiment)
@@ -135,7 +153,7 @@ func render(runs []*Run, programs ...string) string {
 		s.write(w, r)
 		w.endParagraph()
 	}
-	return heading + strings.Join(programs, "") + intro + summary(runs) + w.String() + footer
+	return strings.TrimSpace(intro+summary(runs)+w.String()) + "\n"
 }
 
 // runOf returns the run of an experiment, or nil.

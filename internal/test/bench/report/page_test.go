@@ -135,11 +135,12 @@ func TestFiguresOnThePage(t *testing.T) {
 }
 
 func TestReadmeChangesOnlyBetweenItsComments(t *testing.T) {
-	text, err := readme("before\n"+readmeBegin+"outdated\n"+readmeEnd+"after\n", results{runs: everything()})
+	market := goBenchmark{figures: map[[2]string]float64{{"a burst/Valkey", "old"}: 45, {"a burst/Leasecache", "timely/s"}: 33200}}
+	text, err := readme("before\n"+readmeBegin+"outdated\n"+readmeEnd+"after\n", results{market: market})
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)^before\n.*\nafter\n$`, text)
 	require.NotContains(t, text, "outdated")
-	require.Contains(t, text, "get, 50 connections: 6 µs → 2 µs")
+	require.Contains(t, text, "A burst: 45/0/0/0 old reads, 0/33.2k/0/0 replies")
 	for _, broken := range []string{"", readmeBegin, readmeEnd, readmeEnd + readmeBegin} {
 		_, err := readme(broken, results{})
 		require.Error(t, err)
@@ -162,8 +163,10 @@ func TestCommittedPageIsThatOfItsResults(t *testing.T) {
 	const remedy = "go run ./internal/test/bench -render"
 	all, err := readResults(docs)
 	require.NoError(t, err)
-	for _, p := range all.panels() {
-		require.Len(t, p.pairs, 4, "the chart lacks a result")
+	for _, p := range panels {
+		for _, stack := range chartStacks {
+			require.Contains(t, all.market.cases, p.situation+"/"+stack, "the chart lacks a result")
+		}
 	}
 	for name, want := range all.files() {
 		got, err := os.ReadFile(filepath.Join(docs, name))

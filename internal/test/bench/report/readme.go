@@ -37,14 +37,6 @@ func readme(text string, all results) (string, error) {
 	if !found {
 		return "", errors.New("the comments around the figures are missing")
 	}
-	var w writer
-	for _, p := range all.panels() {
-		var each []string
-		for _, times := range p.pairs {
-			each = append(each, fmt.Sprintf("%s: %s → %s", times.label, duration(times.rival), duration(times.ours)))
-		}
-		w.printf("%s, %s → %s:\n%s.\n", p.title, p.rival, p.ours, strings.Join(each, "; "))
-	}
-	image := fmt.Sprintf("\n![%s](docs/reference/%s/%s)\n\n", strings.TrimSpace(w.String()), Dir, chartFile)
+	image := fmt.Sprintf("\n![%s](docs/reference/%s/%s)\n\n", chartText(all.market), Dir, chartFile)
 	return before + readmeBegin + image + readmeEnd + after, nil
 }

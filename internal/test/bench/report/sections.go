@@ -23,7 +23,7 @@ request that it delayed. The load is a share of the slowest server's peak, or of
 	{HotKey, underLoad, `1000 connections get either one key or all keys.`, hotKey},
 	{Crowds, underLoad, `The share of their throughput that 50 connections keep beside misbehaving ones.`, crowds},
 	{TLS, "What TLS costs", `Processor time for a key with TLS 1.3, divided by that without. Values have 100 bytes, and handshakes do not count.`, tlsCost},
-	{Overload, "Overload", `Gets arrive at three times the *capacity*, the highest rate served without [shedding load](../operate/cluster.md#overload).
+	{Overload, "Overload", `Gets arrive at three times the *capacity*, the highest rate served without [shedding load](../../operate/cluster.md#overload).
 *Goodput* is the rate of values that arrive within 250 ms, as a share of the capacity, after two seconds of overload.`, overload},
 	{Memory, inMemory, `The bytes of an item beyond its key and value, including the index. They come from the growth of resident memory, without the
 program's file, up to one million items, or 1 GiB of values.`, memory},
@@ -48,9 +48,9 @@ does not refill misses.`, rolling},
 	{Takeover, "When a node is lost", `One of three nodes is killed or hangs. A Go client with default options begins 100 updates and 1000 reads a second, each on 300
 keys of their own. Loads and writes take no time. A read is *affected* if it takes over 0.1 s or goes to the database. Each row is one run.`, takeover},
 	{Updates, "What an update costs", `Each transaction changes one row and commits durably. The database has its own core, and the writers share the other with
-leasecached. The columns of the [levels](../guarantees.md#the-levels) show their rate divided by that of the UPDATE alone.`, updates},
+leasecached. The columns of the [levels](../../guarantees.md#the-levels) show their rate divided by that of the UPDATE alone.`, updates},
 	{Storm, "Reads during many writes", `16 readers call ` + "`client.Get`" + `, while 8 writers on the same core change the rows, at half of their peak rate at the intent level.
 Popularity follows Zipf's law with exponent 1.1.`, storm},
 	{Deaths, "After a writer dies", `A writer's connections close in the middle of its transaction. Reads go to the database until its
-[intent](../client/writes.md#long-writes) expires, because it might still commit. Then the first reader with a ` + "`Fencer`" + ` fences it.`, deaths},
+[intent](../../client/writes.md#long-writes) expires, because it might still commit. Then the first reader with a ` + "`Fencer`" + ` fences it.`, deaths},
 }

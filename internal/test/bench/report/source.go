@@ -28,7 +28,7 @@ func updates(w *writer, r *Run) {
 	w.table([]string{"PostgreSQL " + between(r.all(Postgres), trim), "writers", Bare + ", per second", AtLease, AtIntent}, rows)
 	took := func(c, level string) string { return number(r.find(c, 1, level).Median(P50)/1e3, 2) + " ms" }
 	w.printf(`A single writer's median latency is %s for the UPDATE alone, %s at the lease level and %s at the intent level.
-Rows without [`+"`pgxfence`"+`](../client/writes.md#the-fast-path-with-pgx), which saves round trips and planning, use `+"`database/sql`"+`. The UPDATE alone and the
+Rows without [`+"`pgxfence`"+`](../../client/writes.md#the-fast-path-with-pgx), which saves round trips and planning, use `+"`database/sql`"+`. The UPDATE alone and the
 lease level send BEGIN, UPDATE and COMMIT one by one, except beside autocommit.
 
 The lease level adds one request to the cache, and no work for the database. The intent level adds two requests, and the check of the
@@ -59,7 +59,7 @@ func deaths(w *writer, r *Run) {
 		rows = append(rows, []string{fmt.Sprintf("%g s", x), seconds(1e3 * p.Median(Cached)), millis(1e3 * p.Median(Fencing))})
 	}
 	w.table([]string{"intent", "from its start until cached again", "of that, the fence"}, rows)
-	w.WriteString(`Without a ` + "`Fencer`" + `, the key stays uncached until another client or [` + "`leasectl fence`" + `](../client/writes.md#fencing-without-a-client) fences.
-If the writer's machine disappears, the fence waits until the database [closes its connections](../client/writes.md#configure-the-database).
+	w.WriteString(`Without a ` + "`Fencer`" + `, the key stays uncached until another client or [` + "`leasectl fence`" + `](../../client/writes.md#fencing-without-a-client) fences.
+If the writer's machine disappears, the fence waits until the database [closes its connections](../../client/writes.md#configure-the-database).
 `)
 }
