@@ -220,8 +220,7 @@ func TestSilentServerDoesNotGrowMemory(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for range 2 * conn.MaxPending {
-		_, err := c.router.ClusterOf(ctx, on) // a request on this connection
-		require.ErrorIs(t, err, context.Canceled)
+		require.Nil(t, c.router.MapAt(ctx, on)) // a request on this connection
 	}
 	require.LessOrEqual(t, on.Load(), conn.MaxPending)
 }

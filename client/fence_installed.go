@@ -250,7 +250,7 @@ func (c *Client) admitRead(ctx context.Context, on *conn.Conn, r *protocol.Reque
 	if _, ok := c.o.Fencer.(FenceChecker); !ok {
 		return nil
 	}
-	info, err := c.clusterOf(ctx, on)
+	info, err := c.clusterForRead(ctx, on)
 	if err != nil || reserved.NamesDatabase(string(r.Key)) {
 		return err
 	}

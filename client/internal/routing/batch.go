@@ -147,6 +147,9 @@ func (rt *Router) sendAll(ctx context.Context, via Lane, items []Item, limit tim
 			if _, all := it.Err.(BatchError); all {
 				refused = it.Err
 			}
+			if _, unanswered := rt.config.Unanswered(it.Err); unanswered { // the next request would wait as long
+				s.err = it.Err
+			}
 		}
 		if it.Err == nil {
 			round.add(s, it, len(items)-i)

@@ -40,12 +40,47 @@ func (rt *Router) ClusterOf(ctx context.Context, on *conn.Conn) (*conn.Cluster, 
 	if info := on.Cluster.Load(); info != nil {
 		return info, nil
 	}
-	info, _, err := rt.askMap(ctx, on)
-	if err != nil {
-		return nil, err
+	shared := rt.identify(ctx, on)
+	select {
+	case <-shared.done:
+		return shared.cluster, shared.err
+	case <-ctx.Done():
+		return nil, rt.config.NewError(on.Addr, false, ctx.Err())
 	}
-	on.Cluster.Store(info)
-	return info, nil
+}
+
+// identification is the request for the cluster of a connection.
+type identification struct {
+	done    chan struct{}
+	cluster *conn.Cluster
+	err     error
+}
+
+// identify returns the request that is under way on a connection, or begins one. It outlives its caller, and others share it, because
+// the reply is the whole map:
+//
+//	1: the only node restarts. 2: a thousand readers each ask for the map. 3: their reads time out behind those replies.
+func (rt *Router) identify(ctx context.Context, on *conn.Conn) *identification {
+	own := &identification{done: make(chan struct{})}
+	if earlier, found := rt.identifying.LoadOrStore(on, own); found {
+		return earlier.(*identification)
+	}
+	finish := func() {
+		rt.identifying.Delete(on)
+		close(own.done)
+	}
+	started := rt.Go(func() {
+		defer finish()
+		own.cluster, _, own.err = rt.askMap(context.WithoutCancel(ctx), on)
+		if own.err == nil {
+			on.Cluster.Store(own.cluster)
+		}
+	})
+	if !started {
+		own.err = rt.config.NewError(on.Addr, false, ErrClosed)
+		finish()
+	}
+	return own
 }
 
 // checkAddrs asks the other configured addresses which cluster they belong to, before the

@@ -69,6 +69,7 @@ type Router struct {
 	adopting      sync.Mutex                   // serializes adopt
 	bound         atomic.Pointer[conn.Cluster] // the only cluster that the router accepts; nil until it is known, see adopt
 	last          atomic.Pointer[conn.Cluster] // the cluster that a server named last
+	identifying   sync.Map                     // an *identification for each *conn.Conn on which one is under way
 	checkingAddrs sync.Mutex                   // serializes checkAddrs
 	refresher     refresher                    // reads the shard map again
 
