@@ -102,11 +102,13 @@ func TestAStoreThatWaitsOutlivesItsClient(t *testing.T) {
 }
 
 func TestSmallRequestsPassTheLineForMemory(t *testing.T) {
-	s := start(t, nil)
-	s.budget.Add(int(s.budget.Limit() / 4 * 3))
-	dial(t, s).send("set large 0 0 1000000\n" + strings.Repeat("v", 10000))
-	require.Eventually(t, s.budget.Awaited, time.Minute, time.Millisecond)
-	value := strings.Repeat("v", 20000)
-	require.Equal(t, "HD\nVA 20000\n"+value+"\n", dial(t, s).exchange("ms k 20000\n"+value+"\nmg k v\n"))
-	require.True(t, s.budget.Awaited(), "the large one still waits")
+	eachTransport(t, 2, func(t *testing.T, loops int) {
+		s := start(t, func(c *Config) { c.Loops = loops })
+		s.budget.Add(int(s.budget.Limit() / 4 * 3))
+		dial(t, s).send("set large 0 0 1000000\n" + strings.Repeat("v", 10000))
+		require.Eventually(t, s.budget.Awaited, time.Minute, time.Millisecond)
+		value := strings.Repeat("v", 20000)
+		require.Equal(t, "HD\nVA 20000\n"+value+"\n", dial(t, s).exchange("ms k 20000\n"+value+"\nmg k v\n"))
+		require.True(t, s.budget.Awaited(), "the large one still waits")
+	})
 }

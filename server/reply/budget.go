@@ -9,9 +9,10 @@ import "sync/atomic"
 // The first few KiB of each connection are not counted, because the number of connections is
 // limited.
 type Budget struct {
-	limit int64
-	used  atomic.Int64
-	grown func()
+	limit     int64
+	used      atomic.Int64
+	composing atomic.Int64 // see BeginBatch
+	grown     func()
 
 	// Contended is called again and again while some connection waits for room. It may be nil, and is set before the first wait.
 	Contended func()
@@ -74,9 +75,21 @@ func (b *Budget) Take(n int) bool {
 // Spent reports whether there is no room.
 func (b *Budget) Spent() bool { return b.used.Load() >= b.limit }
 
-// Tight reports whether half of the budget is used. Then connections keep no spare buffers, and
-// replies are written in smaller batches.
-func (b *Budget) Tight() bool { return b.used.Load() >= b.limit/2 }
+// Tight reports whether half of the budget is used, or may be by the batches of other goroutines. Then connections keep no spare
+// buffers, and replies are written in smaller batches.
+func (b *Budget) Tight() bool {
+	others := max(b.composing.Load()-1, 0)
+	return b.used.Load()+others*LargestBatch >= b.limit/2
+}
+
+// BeginBatch announces a batch of replies whose size is not known yet. Event loops are few and need not call it, but a
+// connection's own goroutine does:
+//
+//	1: a hundred goroutines find the budget empty. 2: they wait for the lock of one large value. 3: each copies that value.
+func (b *Budget) BeginBatch() { b.composing.Add(1) }
+
+// EndBatch follows BeginBatch when the batch is counted.
+func (b *Budget) EndBatch() { b.composing.Add(-1) }
 
 // Keep returns how large a buffer an idle connection may keep.
 func (b *Budget) Keep() int {

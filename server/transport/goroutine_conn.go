@@ -126,18 +126,28 @@ func (c *goroutineConn) makeRoom(buf *[]byte, have int) bool {
 	}
 }
 
-// flush writes a batch. A large one counts in the budget meanwhile, in place of its reservation.
+// compose lets the handler make a batch. A large one counts in the budget until it is written, in place of its reservation.
+func (c *goroutineConn) compose(b *Batch, requests []byte) {
+	c.t.Budget.BeginBatch()
+	defer c.t.Budget.EndBatch()
+	c.feedHandler(b, requests, c.out)
+	if size := cap(b.Replies); size > reply.LargeReply || c.granted > 0 {
+		c.t.Budget.Add(size - c.granted)
+		c.granted = size
+	}
+}
+
+// flush writes the batch from compose.
 func (c *goroutineConn) flush(batch []byte) error {
 	c.out = batch[:0]
-	if cap(batch) <= reply.LargeReply && c.granted == 0 {
+	if c.granted == 0 {
 		return c.queue.Flush(batch)
 	}
-	c.t.Budget.Add(cap(batch) - c.granted)
-	c.granted = 0
 	c.progress.await(true)
 	err := c.queue.Flush(batch)
 	c.progress.await(false)
-	c.t.Budget.Add(-cap(batch))
+	c.t.Budget.Add(-c.granted)
+	c.granted = 0
 	if cap(batch) > 2*c.t.Budget.Batch() {
 		buffers.Put(batch)
 		c.out = nil
@@ -150,7 +160,7 @@ func (c *goroutineConn) flush(batch []byte) error {
 func (c *goroutineConn) execute(buf *[]byte, have *int) (used int, state State) {
 	for {
 		var b Batch
-		c.feedHandler(&b, (*buf)[used:*have], c.out)
+		c.compose(&b, (*buf)[used:*have])
 		used += b.Used
 		if b.Session.Ended(c.t.host.Session()) {
 			c.sessionEnded()
