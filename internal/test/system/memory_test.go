@@ -2,6 +2,7 @@ package system
 
 import (
 	"fmt"
+	"math"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,25 +15,32 @@ func smallNode() process.Options {
 	return warmNode("--shards", "256", "--memory", "16MiB", "--max-item-size", "64KiB", "--session-ttl", "5s")
 }
 
-// fillUntilEviction stores values until a node evicts one, and returns their keys.
-func fillUntilEviction(t *testing.T, nodes ...*process.Process) (keys []string) {
-	evictions := func() (n float64) {
-		for _, p := range nodes {
-			n += metric(t, p, "leasecache_evictions_total")
+// fillUntilEviction stores values until each node has evicted one. It returns the fewest values that a node held at its first eviction.
+// The sum at that moment would also depend on which shards each node has got, because the keys do not spread quite evenly.
+func fillUntilEviction(t *testing.T, nodes ...*process.Process) (fewest int) {
+	const evictions = "leasecache_evictions_total"
+	filling := make(map[*process.Process]float64) // with their evictions so far
+	for _, p := range nodes {
+		filling[p] = metric(t, p, evictions)
+	}
+	fewest = math.MaxInt
+	for round := 0; len(filling) > 0; round++ {
+		storeValues(t, nodes[0], numbered(fmt.Sprint(round, "-"), 25*len(nodes)))
+		for p, before := range filling {
+			if metric(t, p, evictions) > before {
+				fewest = min(fewest, int(metric(t, p, "leasecache_items")))
+				delete(filling, p)
+			}
 		}
-		return n
 	}
-	for before := evictions(); evictions() == before; {
-		keys = append(keys, storeValues(t, nodes[0], numbered(fmt.Sprint(len(keys), "-"), 25*len(nodes)))...)
-	}
-	return keys
+	return fewest
 }
 
 func TestClusterUsesItsMemory(t *testing.T) {
 	process.NeedsCluster(t)
 	t.Parallel()
 	c := process.StartCluster(t, smallNode())
-	alone := len(fillUntilEviction(t, c.Nodes[0]))
+	alone := fillUntilEviction(t, c.Nodes[0])
 	require.Greater(t, alone*valueBytes, 10<<20)
 	flush := func() {
 		require.Equal(t, "OK", sendTo(t, c.Nodes[0], "flush_all"))
@@ -50,7 +58,7 @@ func TestClusterUsesItsMemory(t *testing.T) {
 	c.Add(smallNode())
 	c.Add(smallNode())
 	c.AwaitEven()
-	require.Greater(t, len(fillUntilEviction(t, c.Nodes...)), 3*alone*9/10, "after joins")
+	require.Greater(t, fillUntilEviction(t, c.Nodes...), alone*9/10, "after joins")
 
 	flush()
 	c.AwaitVoters()
@@ -75,5 +83,5 @@ func TestClusterUsesItsMemory(t *testing.T) {
 		c.AwaitReady(i)
 	}
 	c.AwaitEven()
-	require.Greater(t, len(fillUntilEviction(t, c.Nodes...)), 4*alone*9/10, "after a crash of all")
+	require.Greater(t, fillUntilEviction(t, c.Nodes...), alone*9/10, "after a crash of all")
 }
