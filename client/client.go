@@ -135,11 +135,11 @@ func (c *Client) routingConfig() routing.Config {
 }
 
 // admit is routing.Config.Admit.
-func (c *Client) admit(ctx context.Context, on *conn.Conn, r *protocol.Request) error {
+func (c *Client) admit(ctx context.Context, on *conn.Conn, r *protocol.Request, due time.Time) error {
 	if r.Verb == protocol.VerbMS {
 		return c.plain.AdmitSize(ctx, on, len(r.Body))
 	}
-	return c.admitRead(ctx, on, r)
+	return c.admitRead(ctx, on, r, due)
 }
 
 // limit returns how long one request with this context may take.

@@ -2,9 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
-	"os"
-	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/shard"
@@ -35,24 +32,6 @@ func (c *Client) Cluster(ctx context.Context) (ClusterInfo, error) {
 func (c *Client) clusterOf(ctx context.Context, on *conn.Conn) (*ClusterInfo, error) {
 	info, err := c.router.ClusterOf(ctx, on)
 	return (*ClusterInfo)(info), err
-}
-
-// clusterForRead is clusterOf, but leaves half of the caller's time for the database.
-func (c *Client) clusterForRead(ctx context.Context, on *conn.Conn) (*ClusterInfo, error) {
-	if known := on.Cluster.Load(); known != nil {
-		return (*ClusterInfo)(known), nil
-	}
-	end, hasDeadline := ctx.Deadline()
-	if !hasDeadline || c.o.RequireCache {
-		return c.clusterOf(ctx, on)
-	}
-	within, cancel := context.WithTimeout(ctx, time.Until(end)/2)
-	defer cancel()
-	info, err := c.clusterOf(within, on)
-	if isContextEnd(err) && ctx.Err() == nil {
-		err = &TransportError{Addr: on.Addr, Err: fmt.Errorf("the server has not named its cluster: %w", os.ErrDeadlineExceeded)}
-	}
-	return info, err
 }
 
 // likelyCluster returns the cluster of a write whose intents are partly missing: the one

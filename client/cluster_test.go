@@ -3,12 +3,15 @@ package client
 import (
 	"context"
 	"fmt"
+	"io"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // withChecker makes each read need the cluster of its connection.
@@ -58,35 +61,60 @@ func TestFailedRequestForTheClusterIsRepeated(t *testing.T) {
 	require.Equal(t, "cached", get(t, c, "k"))
 }
 
-// TestUnknownClusterLeavesTimeForTheDatabase: a node that hangs still accepts connections.
+// hungOnNewConnections returns a client whose node has replied before, and now only accepts connections.
+func hungOnNewConnections(t *testing.T) *Client {
+	f := newFake(t)
+	f.on("lg", va("cached", "f0"))
+	c := f.client(withChecker)
+	require.Equal(t, "cached", get(t, c, "k"))
+	f.on("lm", silent)
+	only(c).Reads.Abort(io.EOF)
+	return c
+}
+
 func TestUnknownClusterLeavesTimeForTheDatabase(t *testing.T) {
+	process.NeedsTime(t)
+	t.Parallel()
+	const timeout = 8 * time.Second
 	keys := make([]string, 100)
 	for i := range keys {
 		keys[i] = fmt.Sprint("k", i)
 	}
-	for name, read := range map[string]func(context.Context, *Client) error{
-		"Get": func(ctx context.Context, c *Client) error {
-			_, err := c.Get(ctx, "k", func(ctx context.Context, _ string) (Value, error) { return Value{}, ctx.Err() })
+	for name, read := range map[string]func(ctx context.Context, c *Client, loading func()) error{
+		"Get": func(ctx context.Context, c *Client, loading func()) error {
+			_, err := c.Get(ctx, "k", func(context.Context, string) (Value, error) {
+				loading()
+				return Value{}, nil
+			})
 			return err
 		},
-		"GetMulti": func(ctx context.Context, c *Client) error {
-			_, err := c.GetMulti(ctx, keys, func(ctx context.Context, _ []string) (map[string]Value, error) {
-				select {
-				case <-ctx.Done():
-				case <-time.After(100 * time.Millisecond):
-				}
-				return nil, ctx.Err()
+		"GetMulti": func(ctx context.Context, c *Client, loading func()) error {
+			_, err := c.GetMulti(ctx, keys, func(context.Context, []string) (map[string]Value, error) {
+				loading()
+				return nil, nil
 			})
 			return err
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newFake(t)
-			f.on("lm", silent)
-			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+			c := hungOnNewConnections(t)
+			end := time.Now().Add(timeout)
+			ctx, cancel := context.WithDeadline(t.Context(), end)
 			defer cancel()
-			require.NoError(t, read(ctx, f.client(withChecker)))
+			var left time.Duration
+			require.NoError(t, read(ctx, c, func() { left = time.Until(end) }))
+			require.Greater(t, left, timeout/4, "a second wait would take half of the rest")
 		})
 	}
+}
+
+// TestPeekWaitsForTheClusterUntilItsDeadline: it has no use for the rest of its time, and an early error would pass for an unknown database.
+func TestPeekWaitsForTheClusterUntilItsDeadline(t *testing.T) {
+	c := hungOnNewConnections(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	_, err := c.Peek(ctx, "k")
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	require.Error(t, ctx.Err())
 }

@@ -240,7 +240,7 @@ func (c *Client) warnOfLaterClusters(cluster string, later []string) {
 // admitRead returns an error if a read must not use the cache: the client is closing, the cluster is retired or the database
 // is still to say so, or the cluster caches another database. If the fence is merely missing, or the database is down, it turns the
 // read into one that gets no lease, and so fills nothing. It admits all other requests.
-func (c *Client) admitRead(ctx context.Context, on *conn.Conn, r *protocol.Request) error {
+func (c *Client) admitRead(ctx context.Context, on *conn.Conn, r *protocol.Request, due time.Time) error {
 	if r.Verb != protocol.VerbLG || r.Peek && !r.Echo.Wants('v') && !r.Echo.Wants('i') {
 		return nil
 	}
@@ -250,10 +250,11 @@ func (c *Client) admitRead(ctx context.Context, on *conn.Conn, r *protocol.Reque
 	if _, ok := c.o.Fencer.(FenceChecker); !ok {
 		return nil
 	}
-	info, err := c.clusterForRead(ctx, on)
+	cluster, err := c.router.ClusterBy(ctx, on, due)
 	if err != nil || reserved.NamesDatabase(string(r.Key)) {
 		return err
 	}
+	info := (*ClusterInfo)(cluster)
 	switch err := c.checkFence(ctx, info, true); {
 	case err == nil:
 		return c.checkDatabase(ctx, info)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"runtime"
 	"strings"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
@@ -197,4 +199,38 @@ func TestContextEndsAtEachStep(t *testing.T) {
 		}
 	}
 	require.Greater(t, failed, 3, "that ended some reads")
+}
+
+// A node that hangs still accepts connections. The check of the parts must not wait all the time for its first reply.
+func TestHungNodeLeavesTimeToLoadAValueWithParts(t *testing.T) {
+	process.NeedsTime(t)
+	t.Parallel()
+	node := testnode.Start(t)
+	hung, err := net.Listen("tcp", process.ReserveAddr(t))
+	require.NoError(t, err)
+	defer hung.Close()
+	var hangs atomic.Bool
+	c := node.Client(t, func(o *client.Options) {
+		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			if hangs.Load() {
+				addr = hung.Addr().String()
+			}
+			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		}
+	})
+	prices := cache.New(c, "price", constant(100))
+	pages := cache.New(c, "page", prices.Get)
+	for range 2 {
+		require.Equal(t, 100, get(t, pages, 1))
+	}
+
+	hangs.Store(true)
+	require.NoError(t, node.Stop())
+	for range 2 { // the first read may only find that its connection has ended
+		ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+		cents, err := pages.Get(ctx, 1)
+		cancel()
+		require.NoError(t, err)
+		require.Equal(t, 100, cents)
+	}
 }

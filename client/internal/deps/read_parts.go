@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/claims"
-	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
@@ -118,16 +117,14 @@ func (c *Checker) readParts(ctx context.Context, others []routing.Item, list []P
 		start := len(b.keys)
 		b.keys = append(b.keys, list[i].Key...)
 		b.items = append(b.items, routing.Item{
-			Request:   &b.requests[list[i].Want],
-			Key:       b.keys[start:],
-			Late:      c.config.LateLease,
-			WantsCopy: list[i].wantsCopy || list[i].Want == WantAnnouncement,
+			Request:      &b.requests[list[i].Want],
+			Key:          b.keys[start:],
+			Late:         c.config.LateLease,
+			WantsCopy:    list[i].wantsCopy || list[i].Want == WantAnnouncement,
+			NeedsCluster: true,
 		})
 	}
-	c.config.Router.DoAll(ctx, routing.ReadLane, b.items, limit, func(on *conn.Conn) error {
-		_, err := c.config.Router.ClusterOf(ctx, on)
-		return err
-	})
+	c.config.Router.DoAll(ctx, routing.ReadLane, b.items, limit, nil)
 	reads := b.items[copy(others, b.items):]
 	var made newMarkers
 	for i := range reads {

@@ -13,11 +13,12 @@ import (
 
 // Item is one of several requests that are sent together.
 type Item struct {
-	Request   *protocol.Request
-	Key       []byte // instead of Request.Key, for items that share a request
-	Late      LateReply
-	WantsCopy bool      // see Claim
-	Sent      time.Time // a time before the first send that may have arrived; zero if there was none
+	Request      *protocol.Request
+	Key          []byte // instead of Request.Key, for items that share a request
+	Late         LateReply
+	WantsCopy    bool      // see Claim
+	NeedsCluster bool      // it is sent only when On.Cluster is set
+	Sent         time.Time // a time before the first send that may have arrived; zero if there was none
 
 	On    *conn.Conn // the connection that replied
 	Reply conn.Reply
@@ -113,6 +114,7 @@ func (rt *Router) DoWrites(ctx context.Context, items []Item, limit time.Duratio
 func (rt *Router) sendAll(ctx context.Context, via Lane, items []Item, limit time.Duration, ready func(*conn.Conn) error) {
 	round := round{rt: rt, ctx: ctx, limit: limit, to: make([]destination, 0, min(len(items), 8))} // one for each node
 	t := rt.table.Load()
+	due := time.Now().Add(limit)
 	var refused error
 	for i := range items {
 		it := &items[i]
@@ -143,7 +145,7 @@ func (rt *Router) sendAll(ctx context.Context, via Lane, items []Item, limit tim
 		}
 		it.On, it.Err = s.on, cmp.Or(s.err, refused)
 		if it.Err == nil {
-			it.Err = rt.config.Admit(ctx, it.On, it.Request)
+			it.Err = rt.admitItem(ctx, it, due)
 			if _, all := it.Err.(BatchError); all {
 				refused = it.Err
 			}
@@ -158,6 +160,15 @@ func (rt *Router) sendAll(ctx context.Context, via Lane, items []Item, limit tim
 	if len(items) > 0 {
 		round.finish(items[0].written)
 	}
+}
+
+func (rt *Router) admitItem(ctx context.Context, it *Item, due time.Time) error {
+	if it.NeedsCluster {
+		if _, err := rt.ClusterBy(ctx, it.On, due); err != nil {
+			return err
+		}
+	}
+	return rt.config.Admit(ctx, it.On, it.Request, due)
 }
 
 // round is one round of sendAll.
@@ -202,7 +213,7 @@ func (r *round) add(to *destination, it *Item, left int) {
 	p := &to.next
 	if p.call == nil {
 		left = min(left, conn.MaxBatch)
-		limit := max(it.route.left(r.limit), r.limit/8) // a dial to a node that hangs may have taken its time
+		limit := it.route.leftInBatch(r.limit)
 		*p = part{on: to.on, call: r.rt.wire.NewCall(left, time.Now(), limit), items: make([]*Item, 0, left)}
 	}
 	it.Request.NoForward = it.route.direct

@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"sync"
+	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/protocol"
@@ -37,6 +39,11 @@ func (rt *Router) Cluster(ctx context.Context) (conn.Cluster, error) {
 //	3: the client reconnects and opens an intent, of B. 4: its transaction checks
 //	the fence rows of A, which no recoverer raises any more.
 func (rt *Router) ClusterOf(ctx context.Context, on *conn.Conn) (*conn.Cluster, error) {
+	return rt.ClusterBy(ctx, on, time.Now().Add(Unlimited))
+}
+
+// ClusterBy is ClusterOf for a request whose reply is due at some time. A read thus keeps its time for the database.
+func (rt *Router) ClusterBy(ctx context.Context, on *conn.Conn, due time.Time) (*conn.Cluster, error) {
 	if info := on.Cluster.Load(); info != nil {
 		return info, nil
 	}
@@ -44,10 +51,14 @@ func (rt *Router) ClusterOf(ctx context.Context, on *conn.Conn) (*conn.Cluster, 
 	select {
 	case <-shared.done:
 		return shared.cluster, shared.err
+	case <-time.After(time.Until(due)):
+		return nil, rt.config.NewError(on.Addr, false, errUnidentified)
 	case <-ctx.Done():
 		return nil, rt.config.NewError(on.Addr, false, ctx.Err())
 	}
 }
+
+var errUnidentified = fmt.Errorf("the server has not named its cluster: %w", os.ErrDeadlineExceeded)
 
 // identification is the request for the cluster of a connection.
 type identification struct {
@@ -71,6 +82,9 @@ func (rt *Router) identify(ctx context.Context, on *conn.Conn) *identification {
 	}
 	started := rt.Go(func() {
 		defer finish()
+		if own.cluster = on.Cluster.Load(); own.cluster != nil { // an earlier request has just ended
+			return
+		}
 		own.cluster, _, own.err = rt.askMap(context.WithoutCancel(ctx), on)
 		if own.err == nil {
 			on.Cluster.Store(own.cluster)

@@ -30,7 +30,7 @@ func (f *FirstAttempt) Prepare(ctx context.Context, rt *Router, r *protocol.Requ
 	}
 	f.Began = time.Now()
 	limit := f.route.left(f.limit)
-	if f.err = rt.config.Admit(ctx, f.on, r); f.err != nil {
+	if f.err = rt.config.Admit(ctx, f.on, r, f.Began.Add(limit)); f.err != nil {
 		return
 	}
 	r.NoForward = f.route.direct

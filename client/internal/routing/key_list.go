@@ -30,6 +30,7 @@ type lists struct {
 	ctx    context.Context
 	req    *protocol.Request // the lg
 	limit  time.Duration
+	due    time.Time // the end of limit
 	until  time.Time // see route
 
 	open []*list // not sent yet, one for each node
@@ -46,9 +47,9 @@ type Listed func(key string, on *conn.Conn, sent time.Time, rep *conn.Reply, err
 func (rt *Router) ReadLists(ctx context.Context, lg *protocol.Request, keys []string, late LateReply, each Listed) (rest []string, left time.Duration) {
 	var w route
 	began, limit := time.Now(), rt.leaveTime(ctx, lg, rt.config.RequestTimeout, &w)
-	s := lists{router: rt, ctx: ctx, req: lg, late: late, limit: limit, until: w.until}
+	s := lists{router: rt, ctx: ctx, req: lg, late: late, limit: limit, due: began.Add(limit), until: w.until}
 	s.read(keys, each)
-	return s.rest, max(limit-time.Since(began), 0)
+	return s.rest, max(time.Until(s.due), 0)
 }
 
 func (s *lists) read(keys []string, each Listed) {
@@ -85,7 +86,7 @@ func (s *lists) add(t *table, key string) bool {
 		return false
 	}
 	if l.call == nil {
-		k := s.router.wire.NewCall(1, time.Now(), s.limit)
+		k := s.router.wire.NewCall(1, time.Now(), l.route.leftInBatch(s.limit))
 		s.req.NoForward = l.route.direct
 		if k.BeginList(s.req, key) != nil {
 			k.Release()
@@ -114,7 +115,7 @@ func (s *lists) of(n *node, direct bool, key string) *list {
 	skips := direct && !rt.config.RequireCache && rt.skipsMuteOwner(n, []byte(key))
 	if n.health.is(stateReplying) && !skips {
 		on, err := rt.connectTo(s.ctx, ReadLane, &l.route, false)
-		if err == nil && rt.config.Admit(s.ctx, on, s.req) == nil && !s.req.Peek {
+		if err == nil && rt.config.Admit(s.ctx, on, s.req, s.due) == nil && !s.req.Peek {
 			l.on = on
 		}
 	}

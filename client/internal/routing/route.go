@@ -47,6 +47,9 @@ func (w *route) left(limit time.Duration) time.Duration {
 	return min(limit, max(time.Until(w.until), 0))
 }
 
+// leftInBatch is left, but never nothing: a dial to another node that hangs may have taken the time.
+func (w *route) leftInBatch(limit time.Duration) time.Duration { return max(w.left(limit), limit/8) }
+
 // detour returns which pool of its node the request needs, if it may wait for another node there.
 func (w *route) detour(via Lane) (_ detour, ok bool) {
 	if via == allShardsLane {
@@ -390,7 +393,7 @@ func MayBeDone(text string) bool { return strings.Contains(text, "unknown") }
 
 // doOn sends one request on a connection and waits for the reply until ctx ends, at most for limit. It begins now.
 func (rt *Router) doOn(ctx context.Context, on *conn.Conn, r *protocol.Request, now time.Time, limit time.Duration, late LateReply) (conn.Reply, error) {
-	if err := rt.config.Admit(ctx, on, r); err != nil {
+	if err := rt.config.Admit(ctx, on, r, now.Add(limit)); err != nil {
 		return conn.Reply{}, err
 	}
 	k := rt.wire.NewCall(1, now, limit)

@@ -44,8 +44,8 @@ type Config struct {
 	Unanswered func(error) (sent, ok bool)
 	// ReplyError returns the error of an error line, or nil.
 	ReplyError func(*conn.Reply) error
-	// Admit may reject or change a request just before it is sent.
-	Admit func(context.Context, *conn.Conn, *protocol.Request) error
+	// Admit may reject or change a request just before it is sent. Its reply is due at the given time.
+	Admit func(context.Context, *conn.Conn, *protocol.Request, time.Time) error
 	// Regularly is called about every MapEvery while there are requests.
 	Regularly func(context.Context)
 	// OwnersChanged is called when a node has got its first shard, or lost its last one.
