@@ -77,9 +77,12 @@ func (b *Budget) Spent() bool { return b.used.Load() >= b.limit }
 
 // Tight reports whether half of the budget is used, or may be by the batches of other goroutines. Then connections keep no spare
 // buffers, and replies are written in smaller batches.
-func (b *Budget) Tight() bool {
+func (b *Budget) Tight() bool { return b.TightFor(0) }
+
+// TightFor is Tight if each of those batches may end with a value of this size.
+func (b *Budget) TightFor(value int) bool {
 	others := max(b.composing.Load()-1, 0)
-	return b.used.Load()+others*LargestBatch >= b.limit/2
+	return b.used.Load()+others*int64(FullBatch+value) >= b.limit/2
 }
 
 // BeginBatch announces a batch of replies whose size is not known yet. Event loops are few and need not call it, but a

@@ -8,26 +8,24 @@ import (
 
 // All goroutines look at the budget before any of them has counted its batch.
 func TestUncountedBatchesMakeTheBudgetTight(t *testing.T) {
-	b := NewBudget(8*LargestBatch, func() {})
-	const goroutines = 100
-	unlimited := 0
+	const goroutines, largest = 1000, 16 << 20
+	b := NewBudget(100<<20, func() {})
+	fullBatches, largeValues := 0, 0
 	for range goroutines {
 		b.BeginBatch()
 		if !b.Tight() {
-			unlimited++
+			fullBatches++
+		}
+		if !b.TightFor(largest) {
+			largeValues++
 		}
 	}
-	require.Equal(t, 4, unlimited, "their largest batches fill half of the budget")
+	require.Equal(t, 200, fullBatches, "they fill half of the budget")
+	require.Equal(t, 4, largeValues, "the last one passes that half")
 	require.False(t, b.Spent(), "no connection is closed for them")
 
-	for range goroutines {
+	for range goroutines - 1 {
 		b.EndBatch()
 	}
-	require.False(t, b.Tight())
-}
-
-func TestALoneBatchLeavesASmallBudgetLoose(t *testing.T) {
-	b := NewBudget(LargestBatch, func() {})
-	b.BeginBatch()
-	require.Equal(t, FullBatch, b.Batch())
+	require.False(t, b.TightFor(100<<20), "a goroutine does not count its own batch")
 }
