@@ -10,7 +10,10 @@
 //	reached the position, but not the commit, and R fills the old row.
 //
 // The database runs the statements of a trip one after the other, and stops at the first error. So the size of a group follows
-// the cost of the statement, and a load runs alone if its trip fails or is slow.
+// the cost of the statement, and a load runs alone if its trip fails or is slow. Only a few loads at a time leave slow trips, because
+// on an overloaded machine all trips are slow:
+//
+//	1: a trip is late. 2: its 64 loads run alone. 3: the next trips wait behind them, and are late too.
 package groups
 
 import (
@@ -27,8 +30,9 @@ const (
 	maxGather = time.Millisecond
 	// workPerTrip is how long the database should work for a full group.
 	workPerTrip = 5 * time.Millisecond
-	// maxDelay is how long a load waits for a shared trip that is under way.
-	maxDelay = 250 * time.Millisecond
+	// After maxDelay, the loads of a shared trip that is under way begin to run alone, maxLeavers at a time.
+	maxDelay   = 250 * time.Millisecond
+	maxLeavers = 4
 	// grace is how long a shared trip goes on without members, because cancelling it costs its connection.
 	grace = time.Second
 )
@@ -51,6 +55,7 @@ type Queue[K, V any] struct {
 	size     int // of a full group
 	open     *group[K, V]
 	underWay chan struct{} // has a token for each of the first busyTrips
+	leavers  chan struct{} // has a token for each load that has just left a slow trip
 }
 
 type group[K, V any] struct {
@@ -84,12 +89,17 @@ func (q *Queue[K, V]) Do(ctx context.Context, id K, trip Trip[K, V]) (result V, 
 	}
 	select {
 	case <-ctx.Done():
+	case <-g.done:
+	case <-g.late:
+		if release, ok := q.awaitTurn(ctx, g); ok {
+			defer release()
+			q.leave(g)
+			return trip.Alone(ctx, id)
+		}
+	}
+	if ctx.Err() != nil {
 		q.leave(g)
 		return result, ctx.Err()
-	case <-g.late:
-		q.leave(g)
-		return trip.Alone(ctx, id)
-	case <-g.done:
 	}
 	switch g.err {
 	case nil:
@@ -98,6 +108,23 @@ func (q *Queue[K, V]) Do(ctx context.Context, id K, trip Trip[K, V]) (result V, 
 		return trip.Alone(ctx, id)
 	}
 	return result, g.err
+}
+
+// awaitTurn lets a load leave a late trip, unless that or ctx ends first. A load that is slow by itself passes its turn on.
+func (q *Queue[K, V]) awaitTurn(ctx context.Context, g *group[K, V]) (release func(), ok bool) {
+	select {
+	case <-ctx.Done():
+		return nil, false
+	case <-g.done:
+		return nil, false
+	case q.leavers <- struct{}{}:
+	}
+	passOn := sync.OnceFunc(func() { <-q.leavers })
+	slow := time.AfterFunc(g.patience/2, passOn)
+	return func() {
+		slow.Stop()
+		passOn()
+	}, true
 }
 
 // join returns nil if the statement is slow, or not measured yet.
@@ -110,6 +137,7 @@ func (q *Queue[K, V]) join(ctx context.Context, id K, trip Trip[K, V]) (_ *group
 	}
 	if q.underWay == nil {
 		q.underWay = make(chan struct{}, busyTrips)
+		q.leavers = make(chan struct{}, maxLeavers)
 	}
 	g := q.open
 	if g == nil || g.closed || g.waiting == 0 || len(g.ids) >= q.size {

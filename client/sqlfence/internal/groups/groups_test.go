@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
@@ -102,4 +104,48 @@ func TestOneLoadHarmsNoOther(t *testing.T) {
 			require.Contains(t, fmt.Sprint(<-result), want)
 		})
 	}
+}
+
+// loadAll loads each id of a full group at once, and returns when each one has ended.
+func loadAll(t *testing.T, trip Trip[int, int]) (took [maxSize]time.Duration) {
+	q := &Queue[int, int]{size: maxSize}
+	began := time.Now()
+	var all sync.WaitGroup
+	for id := range maxSize {
+		all.Go(func() {
+			load(t, q, id, trip)
+			took[id] = time.Since(began)
+		})
+	}
+	all.Wait()
+	return took
+}
+
+func TestOverloadDoesNotMultiplyTrips(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const slowTrip = 400 * ms // however many loads it has
+		var trips atomic.Int64
+		loadAll(t, func(_ context.Context, closeGroup func() []int) ([]int, error) {
+			trips.Add(1)
+			time.Sleep(ms)
+			ids := closeGroup()
+			time.Sleep(slowTrip)
+			return ids, nil
+		})
+		require.EqualValues(t, 1+2*maxLeavers, trips.Load())
+	})
+}
+
+func TestQuickLoadsPassSeveralSlowOnes(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const slowIDs = maxLeavers + 1
+		took := loadAll(t, afterWait(new(atomic.Int64), func(ctx context.Context, id int) error {
+			if id >= slowIDs {
+				return nil
+			}
+			return nap.Sleep(ctx, time.Minute)
+		}))
+		require.Less(t, slices.Max(took[slowIDs:]), 2*maxDelay)
+		time.Sleep(grace) // the shared trip ends
+	})
 }
