@@ -75,12 +75,13 @@ func (b *Budget) Take(n int) bool {
 // Spent reports whether there is no room.
 func (b *Budget) Spent() bool { return b.used.Load() >= b.limit }
 
-// Tight reports whether half of the budget is used, or may be by the batches of other goroutines. Then connections keep no spare
-// buffers, and replies are written in smaller batches.
-func (b *Budget) Tight() bool { return b.TightFor(0) }
+// Tight reports whether half of the budget is used. Then connections keep no spare buffers, and
+// replies are written in smaller batches.
+func (b *Budget) Tight() bool { return b.used.Load() >= b.limit/2 }
 
-// TightFor is Tight if each of those batches may end with a value of this size.
-func (b *Budget) TightFor(value int) bool {
+// MayGetTight also counts the batches that other goroutines are composing, as if each were full and ended with a value of this size.
+// Then large values reserve their memory. Small ones go on as usual, because smaller batches would more than halve their rate.
+func (b *Budget) MayGetTight(value int) bool {
 	others := max(b.composing.Load()-1, 0)
 	return b.used.Load()+others*int64(FullBatch+value) >= b.limit/2
 }

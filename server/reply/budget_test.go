@@ -7,25 +7,22 @@ import (
 )
 
 // All goroutines look at the budget before any of them has counted its batch.
-func TestUncountedBatchesMakeTheBudgetTight(t *testing.T) {
+func TestUncountedBatchesLimitLargeValues(t *testing.T) {
 	const goroutines, largest = 1000, 16 << 20
 	b := NewBudget(100<<20, func() {})
-	fullBatches, largeValues := 0, 0
+	largeValues := 0
 	for range goroutines {
 		b.BeginBatch()
-		if !b.Tight() {
-			fullBatches++
-		}
-		if !b.TightFor(largest) {
+		if !b.MayGetTight(largest) {
 			largeValues++
 		}
 	}
-	require.Equal(t, 200, fullBatches, "they fill half of the budget")
-	require.Equal(t, 4, largeValues, "the last one passes that half")
+	require.Equal(t, 4, largeValues, "the last one passes half of the budget")
+	require.Equal(t, FullBatch, b.Batch(), "small values keep their batches")
 	require.False(t, b.Spent(), "no connection is closed for them")
 
 	for range goroutines - 1 {
 		b.EndBatch()
 	}
-	require.False(t, b.TightFor(100<<20), "a goroutine does not count its own batch")
+	require.False(t, b.MayGetTight(100<<20), "a goroutine does not count its own batch")
 }

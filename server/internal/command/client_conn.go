@@ -94,7 +94,7 @@ func Describe(h transport.Handler) Client {
 func (c *clientConn) Feed(buf, room []byte) transport.Batch {
 	at := c.node.Session.Read()
 	c.activity.Store(at.Now)
-	c.out, c.room.scarce = room[:0], c.node.Budget.TightFor(c.node.Limits.MaxBody)
+	c.out, c.room.scarce = room[:0], c.node.Budget.MayGetTight(c.node.Limits.MaxBody)
 	c.waits.beginBatch(at.Now, len(buf), &c.owner.Sender)
 	used, state := c.feed(buf, at)
 	c.activity.Store(-at.Now)
