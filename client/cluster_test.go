@@ -109,7 +109,7 @@ func TestUnknownClusterLeavesTimeForTheDatabase(t *testing.T) {
 	}
 }
 
-// TestPeekWaitsForTheClusterUntilItsDeadline: it has no use for the rest of its time, and an early error would pass for an unknown database.
+// Peek has no use for the rest of its time, and an early error would pass for an unknown database.
 func TestPeekWaitsForTheClusterUntilItsDeadline(t *testing.T) {
 	c := hungOnNewConnections(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)

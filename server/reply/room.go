@@ -104,12 +104,16 @@ func (q *Queue) HasInput() bool { return q.Readable != nil && q.Readable() }
 // CaughtUp reports whether the client has taken nearly all replies. Then the socket has room for the next one, which need not stay in memory.
 func (q *Queue) CaughtUp() bool { return q.Backlog() <= KeepBuffer }
 
-// AwaitRoom is Budget.Reserve or else Budget.Await, for a reply. It first lets the client catch up, so that memory goes to clients that read.
+// AwaitRoom is Budget.Reserve or else Budget.Await, for a reply. It first lets the client catch up, so that memory
+// goes to clients that read.
 func (q *Queue) AwaitRoom(ctx context.Context, n, held int) bool {
 	if !q.neverCaughtUp.Load() && !poll(ctx, q.StallTimeout, func() bool { return q.Failed() != nil || q.CaughtUp() }) {
 		q.neverCaughtUp.Store(true) // its replies may fill the socket now, so that it counts as stalled
 	}
-	return q.Failed() == nil && (n == 0 || q.budget.Reserve(n) || q.budget.Await(ctx, n, held))
+	if q.Failed() != nil {
+		return false
+	}
+	return n == 0 || q.budget.Reserve(n) || q.budget.Await(ctx, n, held)
 }
 
 // AwaitRoom is that of the slot's queue.

@@ -67,8 +67,8 @@ type identification struct {
 	err     error
 }
 
-// identify returns the request that is under way on a connection, or begins one. It outlives its caller, and others share it, because
-// the reply is the whole map:
+// identify returns the request that is under way on a connection, or begins one. It outlives its caller, and others
+// share it, because the reply is the whole map:
 //
 //	1: the only node restarts. 2: a thousand readers each ask for the map. 3: their reads time out behind those replies.
 func (rt *Router) identify(ctx context.Context, on *conn.Conn) *identification {

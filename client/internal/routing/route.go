@@ -47,7 +47,7 @@ func (w *route) left(limit time.Duration) time.Duration {
 	return min(limit, max(time.Until(w.until), 0))
 }
 
-// leftInBatch is left, but never nothing: a dial to another node that hangs may have taken the time.
+// leftInBatch is left, but at least an eighth of the limit: a dial to another node that hangs may have taken the time.
 func (w *route) leftInBatch(limit time.Duration) time.Duration { return max(w.left(limit), limit/8) }
 
 // detour returns which pool of its node the request needs, if it may wait for another node there.

@@ -15,8 +15,9 @@ func smallNode() process.Options {
 	return warmNode("--shards", "256", "--memory", "16MiB", "--max-item-size", "64KiB", "--session-ttl", "5s")
 }
 
-// fillUntilEviction stores values until each node has evicted one. It returns the fewest values that a node held at its first eviction.
-// The sum at that moment would also depend on which shards each node has got, because the keys do not spread quite evenly.
+// fillUntilEviction stores values until each node has evicted one. It returns the fewest values that a node held at its
+// first eviction. The cluster's sum would also depend on which shards each node has got, because the keys do not spread
+// quite evenly.
 func fillUntilEviction(t *testing.T, nodes ...*process.Process) (fewest int) {
 	const evictions = "leasecache_evictions_total"
 	filling := make(map[*process.Process]float64) // with their evictions so far

@@ -10,8 +10,8 @@
 //	reached the position, but not the commit, and R fills the old row.
 //
 // The database runs the statements of a trip one after the other, and stops at the first error. So the size of a group follows
-// the cost of the statement, and a load runs alone if its trip fails or is slow. Only a few loads at a time leave slow trips, because
-// on an overloaded machine all trips are slow:
+// the cost of the statement, and a load runs alone if its trip fails or is slow. Only a few loads at a time leave slow
+// trips, because on an overloaded machine all trips are slow:
 //
 //	1: a trip is late. 2: its 64 loads run alone. 3: the next trips wait behind them, and are late too.
 package groups
