@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/tick"
 	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -224,7 +225,7 @@ func (l *leader) submit(e control.Entry) raft.Future {
 
 // announce waits for a result of submit.
 func (l *leader) announce(f raft.Future) {
-	if f != nil && f.Error() == nil {
+	if f != nil && raftio.Await(f, l.n.ended) == nil {
 		l.n.announceCommit()
 	}
 }

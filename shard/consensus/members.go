@@ -109,7 +109,7 @@ func (n *Node) updateServers(before uint64) uint64 {
 		return term
 	}
 	if change := n.nextChange(c, at, members, leaving); change != nil {
-		if err := change().Error(); err != nil {
+		if err := raftio.Await(change(), n.ended); err != nil {
 			n.cfg.Logger.Warn("cannot change raft's configuration; retrying", "error", err)
 		} else {
 			wake(n.membersWake)

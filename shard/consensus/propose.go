@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasecache/leasecache/internal/peer"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -229,7 +230,7 @@ func (n *Node) addsMember(e control.Entry) (is bool) {
 // agree proposes encoded data to raft and waits for the result.
 func (n *Node) agree(data []byte) proposalReply {
 	f := n.raft.Apply(data, requestLimit)
-	switch err := f.Error(); {
+	switch err := raftio.Await(f, n.ended); {
 	case err == nil:
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return proposalReply{Why: err.Error()} // it is not in the log

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -174,7 +175,7 @@ func (n *Node) release(release *control.Release, quiet control.Quiet) {
 	}
 	if ctx.Err() == nil && n.leads() && voters(raft.Configuration{Servers: n.servers()}) > 1 {
 		if result, asked := n.transferLeadership(); asked {
-			_ = result.Error() // without a transfer there is an election
+			_ = raftio.Await(result, n.ended) // without a transfer there is an election
 		}
 	}
 }

@@ -27,5 +27,6 @@
 //	stream.go             connects to a node, and checks that the right node replies
 //	transport.go          orders and corrects raft's messages
 //	heartbeats.go         reduces the messages of an idle leader
+//	future.go             ends the wait for a result that raft drops at its shutdown
 //	log_writer.go         passes raft's log lines to the node's logger
 package raftio
