@@ -12,6 +12,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/claims"
 	"github.com/leasecache/leasecache/client/internal/deps"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/internal/checksum"
 )
@@ -199,6 +200,7 @@ func (k *call) load(r *reader, cause MissCause, lease *Lease) {
 	r.wake, r.lease, r.until = k.wake, k.o.lease, k.came.Add(cmp.Or(max(k.o.maxWait, 0), defaultMaxWait))
 	if read := k.o.typed; read != nil {
 		r.hurried, r.budget = read.Timeout > 0, read.Budget
+		r.alone = r.alone || read.Alone
 	}
 	r.alone = r.alone || mustNotWait(k.ctx, k.c, r.key)
 	k.c.reads.enter(r, lease)
@@ -215,6 +217,9 @@ func (k *call) take(r *reader) {
 	}
 	if out.by == r {
 		r.event.Load = out.took
+	}
+	if out.uncached {
+		hook.RouteOf(k.ctx).Uncache()
 	}
 	switch {
 	case out.panicked != nil:

@@ -75,15 +75,21 @@ func (c *Client) loadOnce(ctx context.Context, loads []*sharedLoad, outs []outco
 	}()
 	var results []base.Result
 	var took time.Duration
+	uncached := false
 	err := c.fenceLeases(ctx, loads, &ends)
 	if err == nil {
 		route := c.routeOf(loads)
 		results, err = c.callLoader(hook.WithRoute(ctx, route), loads, load)
 		usedReplica = route.UsedReplica()
+		uncached = route.Uncached()
 		took = time.Since(loads[0].began) / time.Duration(len(loads))
 	}
 	for i, l := range loads {
 		out := &outs[i]
+		if uncached {
+			ends.release(l.lease)
+			l.lease = nil
+		}
 		if results == nil {
 			*out = outcome{err: err}
 			ends.release(l.lease)
@@ -91,6 +97,7 @@ func (c *Client) loadOnce(ctx context.Context, loads []*sharedLoad, outs []outco
 			c.store(l, Value(results[i].Value), results[i].Err, out, &ends)
 		}
 		out.took, out.own = took, isFailure(out.err) && l.owner.ctx.Err() != nil
+		out.uncached = uncached
 	}
 	return nil
 }

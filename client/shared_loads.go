@@ -104,6 +104,8 @@ type outcome struct {
 	filled  bool          // v is from the cache, where another client has stored it
 	skipped bool          // the reader could have refreshed its hit, but enough loads are running
 	copied  bool          // several readers get it, so each makes its own copy
+	// uncached means that neither v nor a value that is made from it may be filled.
+	uncached bool
 
 	by *reader // the reader that brought the loader; nil if the parked request brought the outcome
 

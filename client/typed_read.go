@@ -20,7 +20,9 @@ import (
 // Read implements hook.Client.
 func (h hooks) Read(ctx context.Context, read *hook.Read) {
 	c, plan, came := h.c, read.Plan, time.Now()
-	if plan == admission.Undecided {
+	if read.Alone {
+		plan = admission.Bypass
+	} else if plan == admission.Undecided {
 		plan = planOf(ctx, read, came)
 	}
 	o := c.getOptions(nil)

@@ -34,7 +34,8 @@ type Cache[K comparable, V any] struct {
 // queries the primary. sqlfence.Query and Load add guards and replicas, and sqlcache.Load lets a follower invalidate the values.
 //
 // kind is the prefix of their keys; no other type of value may use it. An id is a string, an integer, an array such as
-// a UUID, a struct of these or of pointers to them, or a type with a method MarshalText.
+// a UUID, a struct of these or of pointers to them, or a type with a method MarshalText. A struct that has this method only
+// from an embedded field would lose its other fields, so its cache warns and caches nothing.
 //
 // If the arguments are invalid, each call of the cache returns an error that wraps client.ErrInvalid.
 func New[K comparable, V any](c *client.Client, kind string, load func(ctx context.Context, id K) (V, error), options ...Option) *Cache[K, V] {

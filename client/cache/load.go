@@ -132,7 +132,7 @@ func (c *Cache[K, V]) stored(key string, id K, r *row[V]) (v base.Value, err err
 			err = c.addTags(&v, c.tags(id, r.value))
 		}
 	}
-	if r.doubtful {
+	if r.doubtful || c.keys.Loss != nil {
 		v.TTL = notCached
 	}
 	return v, cmp.Or(err, c.checkSpelling(id))

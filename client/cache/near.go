@@ -51,7 +51,7 @@ func (v *nearValue[K, V]) Size() int {
 func (v *nearValue[K, V]) Stored() (uint32, string) { return v.flags, v.data }
 
 func (c *Cache[K, V]) setCopies() {
-	if !c.near || c.source == nil {
+	if !c.near || c.source == nil || c.keys.Loss != nil {
 		return
 	}
 	of := hook.Of(c.client)

@@ -34,6 +34,13 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, wantsCopy bool) (no
 	}
 	r := c.beginReadingOne(key, id)
 	defer r.release()
+	if c.keys.Loss != nil {
+		r.Alone = true
+		if err := c.warn(warning.LostField, c.keys.Loss); err != nil {
+			deps.RecorderOf(ctx).Uncache()
+			return none, err
+		}
+	}
 	r.Refresh = c.refresh()
 	r.WantsCopies = wantsCopy
 	hook.Of(c.client).Read(ctx, &r.Read)
@@ -60,6 +67,13 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm *warming[K]) 
 		} else if !errors.Is(err, ErrNotFound) {
 			failure = cmp.Or(failure, err)
 		}
+	}
+	if c.keys.Loss != nil {
+		for _, id := range given {
+			value, err := c.Get(ctx, id)
+			add(id, value, err)
+		}
+		return found, failure
 	}
 	near := c.usesCopies(ctx)
 	var unwanted []string // the keys that get no copy

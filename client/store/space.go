@@ -15,6 +15,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/turns"
 	"github.com/leasecache/leasecache/client/internal/typed"
+	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -51,6 +52,9 @@ func newSpace[K comparable](c *client.Client, use, name string, ttl time.Duratio
 	default:
 		hooks := hook.Of(c)
 		s.err = hooks.Share(new(typed.Names)).(*typed.Names).Claim(name, use)
+		if s.keys.Loss != nil {
+			_ = hooks.Warnings().Warn(warning.LostField, name, s.keys.Loss) // even a strict client must reach its stored values
+		}
 		s.plain = hooks.Plain(name)
 		s.seconds = plain.Seconds(ttl)
 		s.streaks = hooks.Share(new(streaks)).(*streaks)

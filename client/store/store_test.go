@@ -33,6 +33,20 @@ func requireItems(t *testing.T, carts *store.Store[int, Cart], id int, items ...
 	require.Equal(t, items, cart.Items)
 }
 
+func TestAnIDThatLosesAFieldKeepsItsKey(t *testing.T) {
+	type day struct {
+		Shop int
+		time.Time
+	}
+	c := testnode.Start(t).Client(t)
+	totals := store.New[day, int](c, "total", time.Hour)
+	require.EqualValues(t, 1, c.Stats().Warnings["lost field"])
+	require.NoError(t, totals.Set(t.Context(), day{Shop: 1}, 5))
+	stored, err := store.New[time.Time, int](c, "total", time.Hour).Get(t.Context(), time.Time{})
+	require.NoError(t, err)
+	require.Equal(t, 5, stored)
+}
+
 func TestCallsAndTheirRequests(t *testing.T) {
 	ctx, c := t.Context(), newTampering(t, testnode.Start(t))
 	carts := store.New[int, Cart](c.Client, "cart", time.Hour)

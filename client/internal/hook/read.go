@@ -22,6 +22,8 @@ type Read struct {
 	Plan    admission.Plan // if the caller has decided
 	Refresh time.Duration  // see client.WithRefresh
 	Stale   bool           // see client.WithStale
+	// Alone means that the key does not identify the value, so the read neither uses the cache nor shares its load.
+	Alone bool
 	// InCaller lets the loader run in the caller's goroutine, and so never beyond the call. With several keys it always does.
 	InCaller bool
 	// MaxWait lowers client.Options.MaxWait, unless it is 0.

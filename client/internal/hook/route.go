@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 )
 
-// Route is what the client and a fence with replicas tell each other about one call of a loader.
+// Route is what the client and a fence tell each other about one call of a loader.
 type Route struct {
 	// AllowsReplica is false if a writer may have an intent on one of the keys.
 	AllowsReplica bool
@@ -15,6 +15,7 @@ type Route struct {
 	Counts        *Places
 
 	usedReplica atomic.Bool
+	uncached    atomic.Bool
 }
 
 // Place says whether a load has run on a replica, or why not.
@@ -55,6 +56,16 @@ func (r *Route) Record(p Place) {
 
 // UsedReplica reports whether the loader's result comes from a replica, at least in part.
 func (r *Route) UsedReplica() bool { return r.usedReplica.Load() }
+
+// Uncache keeps the loader's result out of the cache, and each value that is made from it. Outside of a loader it does nothing.
+func (r *Route) Uncache() {
+	if r != nil {
+		r.uncached.Store(true)
+	}
+}
+
+// Uncached reports whether Uncache was called.
+func (r *Route) Uncached() bool { return r.uncached.Load() }
 
 // ErrMigrated is the error of a fence whose read must be repeated. The client does that for a loader that returns it.
 var ErrMigrated = errors.New("sqlfence: a migration has changed a table during the read")

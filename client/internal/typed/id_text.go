@@ -2,6 +2,7 @@ package typed
 
 import (
 	"bytes"
+	"cmp"
 	"encoding"
 	"encoding/hex"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/leasecache/leasecache/client/internal/typeinfo"
 	"github.com/leasecache/leasecache/internal/keyformat"
 )
 
@@ -26,16 +28,35 @@ func isInteger(t reflect.Type) bool { return t.Kind() >= reflect.Int && t.Kind()
 type spelling struct {
 	follow bool           // as what they point to
 	within []reflect.Type // the pointers that lead here
+	loss   *error         // receives the first field that the text lacks
 }
 
 // idPart returns the part for a whole id. It follows pointers only if String methods do not cover them, because those
 // spellings are a stored format.
-func idPart(t reflect.Type) (part, error) {
-	p, err := spelling{}.partOf(t, true, "")
+func idPart(t reflect.Type) (p part, loss, err error) {
+	p, err = spelling{loss: &loss}.partOf(t, true, "")
 	if err != nil && t.Kind() != reflect.Pointer {
-		return spelling{follow: true}.partOf(t, true, "")
+		loss = nil
+		p, err = spelling{follow: true, loss: &loss}.partOf(t, true, "")
 	}
-	return p, err
+	return p, loss, err
+}
+
+func marshalText(t reflect.Type) (reflect.Method, bool)  { return t.MethodByName("MarshalText") }
+func stringMethod(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("String") }
+
+// lostField returns an error if a struct has the method for its text from one of its fields, which knows nothing of the others.
+func lostField(t reflect.Type, method typeinfo.Method) error {
+	outer := typeinfo.Pointee(t)
+	for _, embedded := range method.Promotion(t) {
+		for f := range outer.Fields() {
+			if f.Name != embedded.Name && f.Name != "_" && f.Type.Size() > 0 {
+				return fmt.Errorf("%v takes its text from the embedded %v, and so loses its field %s", outer, embedded.Type, f.Name)
+			}
+		}
+		outer = typeinfo.Pointee(embedded.Type)
+	}
+	return nil
 }
 
 // orNil writes keyformat.Nil for a nil pointer whose method cannot handle that.
@@ -63,6 +84,7 @@ func (s spelling) partOf(t reflect.Type, exported bool, separator string) (part,
 			return keyformat.Escape(dst, v.String(), separator), nil
 		}, nil
 	case exported && t.Implements(textMarshaler):
+		*s.loss = cmp.Or(*s.loss, lostField(t, marshalText))
 		return orNil(func(dst []byte, v reflect.Value) ([]byte, error) {
 			text, err := v.Interface().(encoding.TextMarshaler).MarshalText()
 			return keyformat.Escape(dst, string(text), separator), err
@@ -76,8 +98,10 @@ func (s spelling) partOf(t reflect.Type, exported bool, separator string) (part,
 	case kind == reflect.Array && t.Elem().Kind() == reflect.Uint8:
 		return appendBytes, nil
 	}
+	earlierLoss := *s.loss
 	all, err := s.partsOf(t, exported)
 	if err != nil && exported && t.Implements(stringer) {
+		*s.loss = cmp.Or(earlierLoss, lostField(t, stringMethod))
 		return orNil(func(dst []byte, v reflect.Value) ([]byte, error) {
 			return keyformat.Escape(dst, v.Interface().(fmt.Stringer).String(), separator), nil
 		}), nil

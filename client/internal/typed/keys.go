@@ -16,10 +16,15 @@ const maxKind = 64
 // Keys makes the keys of a kind. Package keyformat defines their spelling.
 //
 // INVARIANT: two different ids never have the same key, also if they belong to different kinds or tenants. Otherwise one
-// customer could read the data of another.
+// customer could read the data of another. Loss is the one exception.
 type Keys[K comparable] struct {
 	Kind   string // escaped
 	Tenant string
+	// Loss names a field of the ids that the keys lack, or is nil. Such keys keep their spelling all the same:
+	//
+	//	1: a deploy changes a key. 2: a new instance invalidates the new key. 3: an old instance still reads the old one.
+	Loss error
+
 	prefix string
 	part   part // of ids that are neither strings nor integers; nil for these
 }
@@ -36,7 +41,7 @@ func NewKeys[K comparable](kind string) (Keys[K], error) {
 		return k, nil
 	}
 	var err error
-	if k.part, err = idPart(t); err != nil {
+	if k.part, k.Loss, err = idPart(t); err != nil {
 		return k, fmt.Errorf("%w: cannot make keys from the id type of kind %s: %w", conn.ErrInvalid, kind, err)
 	}
 	return k, nil

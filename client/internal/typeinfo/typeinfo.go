@@ -1,4 +1,4 @@
-// Package typeinfo answers what both the fingerprint and the comparison of values ask about a type.
+// Package typeinfo answers the questions about types that several packages of the client have.
 package typeinfo
 
 import (

@@ -53,6 +53,8 @@ var (
 		"write through Cache.Tenant, and name further values with Cache.Also"}
 	IDSpelling = &Cause{"id spelling", "an id has other spellings, and a write under one of them does not reach its value",
 		"pass cache.Normalize to cache.New"}
+	LostField = &Cause{"lost field", "the key of an id lacks one of its fields, so a cache caches nothing, and a store mixes up such ids",
+		"give the id's type its own MarshalText, which can keep today's keys, or name the embedded field, which gives new keys"}
 	NoRule = &Cause{"no rule", "no rule of a follower covers a key, so it is not cached",
 		"compare the key with the mapping, and run `leasectl follow install`"}
 	TimeArgument = &Cause{"time argument", "a loader of sqlcache seems to pass the present time to a statement, but its value does not end when time passes",
