@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/fencing"
+	"github.com/leasecache/leasecache/client/internal/typeinfo"
 )
 
 // fences keeps the promise of Fencer, that one shard is not fenced twice at a time. Callers that wait for a shard share one
@@ -107,7 +109,22 @@ type sweeper interface {
 	FenceMany(ctx context.Context, cluster string, tokens map[uint32]uint64) ([]uint32, error)
 }
 
+// sweeperOf returns nil unless a Fencer can sweep. One that embeds a sweeper and replaces only Fence must see each fence.
+func sweeperOf(f Fencer) sweeper {
+	s, ok := f.(sweeper)
+	if !ok {
+		return nil
+	}
+	one := typeinfo.Method(func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("Fence") })
+	many := typeinfo.Method(func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("FenceMany") })
+	if t := reflect.TypeOf(f); len(one.Promotion(t)) < len(many.Promotion(t)) {
+		return nil
+	}
+	return s
+}
+
 func (c *Client) newRaiser() *fencing.Raiser {
+	sweeper := sweeperOf(c.o.Fencer)
 	return fencing.New(fencing.Config{
 		Router: c.router, Namespace: conn.Namespace(c.o.Namespace), RequestTimeout: c.o.RequestTimeout,
 		One: func(ctx context.Context, cluster string, shard uint32, token uint64) error {
@@ -119,11 +136,10 @@ func (c *Client) newRaiser() *fencing.Raiser {
 			return err
 		},
 		Many: func(ctx context.Context, cluster string, tokens map[uint32]uint64) ([]uint32, error) {
-			fencer, ok := c.o.Fencer.(sweeper)
-			if !ok {
+			if sweeper == nil {
 				return nil, errors.ErrUnsupported
 			}
-			raised, err := fencer.FenceMany(ctx, cluster, tokens)
+			raised, err := sweeper.FenceMany(ctx, cluster, tokens)
 			c.stats.fences.Add(uint64(len(raised)))
 			return raised, err
 		},

@@ -106,7 +106,7 @@ type Options struct {
 }
 
 // A Fencer keeps writers with old tokens out of the database. If it also has the method FenceMany of
-// sqlfence.Fence, the client prefers that. So a type that embeds such a fence and replaces Fence must replace FenceMany too.
+// sqlfence.Fence, the client prefers that, unless the type embeds such a fence and replaces only Fence.
 type Fencer interface {
 	// Fence raises the fence of a shard of a cluster to at least token. It returns nil
 	// only after the database has acknowledged the commit; an unknown outcome is an
