@@ -36,7 +36,7 @@ func (c *Client) admitCopy(ctx context.Context, now time.Time) bool {
 	}
 	age := now.Sub(a.at)
 	if age >= confirmEvery {
-		c.askFence(ctx, c.o.Fencer.(FenceChecker), &a.of, a)
+		c.askFence(ctx, c.o.Fencer.(FenceChecker), &a.of, a, c.o.RequestTimeout)
 	}
 	return a.err == nil && age < confirmedFor && c.ownership.confirmed.Load() != nil
 }

@@ -77,14 +77,18 @@ func (c *Client) checkDatabase(ctx context.Context, info *ClusterInfo) error {
 type identity struct{ key, own string }
 
 // identities returns those that are known. The next loads and updates report what is wrong with the database.
-func (c *Client) identities(ctx context.Context) []identity {
+func (c *Client) identities(ctx context.Context) (known []identity, complete bool) {
 	list := []identity{{key: reserved.DatabaseKey}, {key: reserved.InstanceKey}}
 	var questions sync.WaitGroup
+	var failed atomic.Bool
 	ask := func(id *identity, source func(context.Context) (string, error)) {
 		questions.Go(func() {
-			if own, err := source(hook.WithoutWaiting(ctx)); err == nil {
-				id.own = own
+			own, err := source(hook.WithoutWaiting(ctx))
+			if err != nil {
+				failed.Store(true)
+				return
 			}
+			id.own = own
 		})
 	}
 	if source, ok := c.o.Fencer.(DatabaseIdentifier); ok {
@@ -94,7 +98,7 @@ func (c *Client) identities(ctx context.Context) []identity {
 		ask(&list[1], source.Instance)
 	}
 	questions.Wait()
-	return slices.DeleteFunc(list, func(id identity) bool { return id.own == "" })
+	return slices.DeleteFunc(list, func(id identity) bool { return id.own == "" }), !failed.Load()
 }
 
 // recentIdentities spares a new client its second questions.
@@ -103,7 +107,8 @@ func (c *Client) recentIdentities(ctx context.Context) []identity {
 	if a != nil && len(a.identities) > 0 && time.Since(a.at) < checkEvery {
 		return a.identities
 	}
-	return c.identities(ctx)
+	known, _ := c.identities(ctx)
+	return known
 }
 
 // compareDatabase compares the identities of the client's database with those that the cluster has. It stores a missing one

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -65,7 +66,7 @@ type fenceAnswer struct {
 	err error // nil, an ErrMustNotFill or an errNoFence
 	at  time.Time
 
-	identities []identity // come with the first answer
+	identities []identity // come with the first answer, if the database has told all of them
 }
 
 // installed reports whether the answer, which may be nil, says that the fence of this cluster has its rows.
@@ -105,7 +106,7 @@ func (c *Client) checkFence(ctx context.Context, info *ClusterInfo, read bool) e
 	switch {
 	case a.installed(info) && (!read || a.err == nil && time.Since(a.at) < confirmedFor):
 		if time.Since(a.at) >= confirmEvery {
-			c.askFence(ctx, checker, info, a)
+			c.askFence(ctx, checker, info, a, c.o.RequestTimeout)
 		}
 		return nil
 	case read && a != nil && a.of == *info && time.Since(a.at) < checkEvery:
@@ -116,7 +117,7 @@ func (c *Client) checkFence(ctx context.Context, info *ClusterInfo, read bool) e
 		limit = min(limit, time.Until(end)/2)
 	}
 	select {
-	case <-c.askFence(ctx, checker, info, a):
+	case <-c.askFence(ctx, checker, info, a, c.o.RequestTimeout):
 	case <-time.After(limit):
 	case <-ctx.Done():
 		return ctx.Err()
@@ -131,8 +132,8 @@ func (c *Client) checkFence(ctx context.Context, info *ClusterInfo, read bool) e
 }
 
 // askFence asks the database for a newer answer than known, unless that is under way or has happened. The question outlives
-// its caller, so that it gets its answer even if all callers have short deadlines.
-func (c *Client) askFence(ctx context.Context, checker FenceChecker, info *ClusterInfo, known *fenceAnswer) (answered <-chan struct{}) {
+// its caller, so that it gets its answer even if all callers have short deadlines. The channel is closed after the answer.
+func (c *Client) askFence(ctx context.Context, checker FenceChecker, info *ClusterInfo, known *fenceAnswer, limit time.Duration) <-chan struct{} {
 	s := &c.installed
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,7 +142,7 @@ func (c *Client) askFence(ctx context.Context, checker FenceChecker, info *Clust
 	}
 	done := make(chan struct{})
 	ask := func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.o.RequestTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 		defer cancel()
 		defer context.AfterFunc(c.router.Context(), cancel)()
 		answer := c.surveyDatabase(ctx, checker, info, known)
@@ -168,10 +169,18 @@ func (c *Client) surveyDatabase(ctx context.Context, checker FenceChecker, info 
 	if before == nil {
 		c.router.Go(func() { _ = c.router.ConnectAll(c.router.Context(), c.keepsCopies(), routing.ReadLane) }) // requests report errors
 		others.Go(func() { findLater() })
-		others.Go(func() { answer.identities = c.identities(ctx) })
+		others.Go(func() {
+			if all, complete := c.identities(ctx); complete {
+				answer.identities = all
+			}
+		})
 	}
-	answer.err = c.confirmFence(hook.WithoutWaiting(ctx), checker, info, before)
+	err := checker.Installed(hook.WithoutWaiting(ctx), info.ID, info.Shards)
 	others.Wait()
+	if before == nil && isUnanswered(err) && ctx.Err() == nil { // the other questions may have taken the role's last connections
+		err = checker.Installed(hook.WithoutWaiting(ctx), info.ID, info.Shards)
+	}
+	answer.err = c.confirmFence(ctx, info, before, err)
 	if answer.err == nil {
 		c.warnOfLaterClusters(info.ID, findLater())
 	}
@@ -179,13 +188,17 @@ func (c *Client) surveyDatabase(ctx context.Context, checker FenceChecker, info 
 	return answer
 }
 
-// confirmFence returns the error for the answer that follows before, and logs what has changed.
-func (c *Client) confirmFence(ctx context.Context, checker FenceChecker, info *ClusterInfo, before *fenceAnswer) error {
+// isUnanswered reports whether an error of a FenceChecker says nothing about the fence, so that another attempt may succeed.
+func isUnanswered(err error) bool {
+	return errors.As(err, new(hook.Unanswered)) || errors.As(err, new(net.Error)) || isContextEnd(err)
+}
+
+// confirmFence takes the error of Installed. It returns the error for the answer that follows before, and logs what has changed.
+func (c *Client) confirmFence(ctx context.Context, info *ClusterInfo, before *fenceAnswer, err error) error {
 	var was error
 	if before != nil && before.of == *info {
 		was = before.err
 	}
-	err := checker.Installed(ctx, info.ID, info.Shards)
 	switch {
 	case err == nil:
 		if c.installed.confirmed = info.ID; was != nil {
@@ -202,16 +215,23 @@ func (c *Client) confirmFence(ctx context.Context, checker FenceChecker, info *C
 	case ctx.Err() != nil && !isContextEnd(err):
 		err = fmt.Errorf("%w: %w", ctx.Err(), err) // some drivers have their own error for that
 	}
-	if cured, ok := errors.AsType[*warning.Cured](err); ok {
+	until := "the fence is installed"
+	cured, hasCure := errors.AsType[*warning.Cured](err)
+	switch old := c.installed.confirmed; {
+	case hasCure:
 		err = &noFenceError{cured}
-	} else if old := c.installed.confirmed; old != "" {
+	case isUnanswered(err):
+		until = "the database confirms the fence"
+		err = fmt.Errorf("%w %s: %w", errNoFence, info.ID, err)
+	case old != "":
 		err = fmt.Errorf("%w %s: run `leasectl fence install --retire %s`, with --postgres, --mysql or --sqlite: %w", errNoFence, info.ID, old, err)
-	} else {
+	default:
 		err = fmt.Errorf("%w %s: run `leasectl fence install` with --postgres, --mysql or --sqlite (after a lost data directory: `leasectl fence install --retire OLD-CLUSTER-ID`): %w",
 			errNoFence, info.ID, err)
 	}
-	if was == nil && c.router.Context().Err() == nil {
-		c.warnings.Logger().Warn("leasecache: nothing is cached and no update is possible until the fence is installed", "error", err)
+	isNew := was == nil || isUnanswered(was) && !isUnanswered(err)
+	if isNew && c.router.Context().Err() == nil {
+		c.warnings.Logger().Warn("leasecache: nothing is cached and no update is possible until "+until, "error", err)
 	}
 	return err
 }

@@ -4,21 +4,40 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
+	"time"
 
 	"github.com/leasecache/leasecache/client/internal/routing"
 )
 
 // Ready does what the first requests would have to wait for: it connects to the nodes, and checks the fence in the database. Call
-// it after making the caches and stores, and before the program takes traffic.
+// it after making the caches and stores, and before the program takes traffic. If ctx has a deadline, Ready keeps trying until
+// then, as long as no node replies or the database does not answer.
 //
 // Its error names what a successful Get hides by reading the database: an address that does not reply, a rejected login or
 // certificate, or a fence that is missing or belongs to another database. The client works without Ready, and also after
 // it has failed. So a program that must start while a node is down logs the error, and goes on.
 func (c *Client) Ready(ctx context.Context) error {
+	_, hasDeadline := ctx.Deadline()
+	var pauses routing.Backoff
+	mayPass, err := c.tryReady(ctx)
+	for mayPass && hasDeadline && pauses.Wait(ctx, c.router, routing.Unlimited) {
+		cause := err
+		mayPass, err = c.tryReady(ctx)
+		if err != nil && ctx.Err() != nil { // the last attempt may have had no time to find the cause
+			return cause
+		}
+	}
+	return err
+}
+
+// tryReady is one attempt. mayPass means that another one may succeed.
+func (c *Client) tryReady(ctx context.Context) (mayPass bool, err error) {
 	info, err := c.Cluster(ctx)
 	if err != nil {
-		return err
+		rejected := errors.Is(err, ErrLogin) || errors.Is(err, ErrTLS) || errors.Is(err, ErrOtherCluster)
+		return errors.Is(err, ErrUnavailable) && !rejected, err
 	}
 	lanes := []routing.Lane{routing.ReadLane, routing.WriteLane}
 	if c.hasStores.Load() {
@@ -30,20 +49,35 @@ func (c *Client) Ready(ctx context.Context) error {
 	connecting.Go(func() { nodeErr = c.router.ConnectAll(ctx, c.keepsCopies(), lanes...) })
 	fenceErr := c.checkFenceNow(ctx, &info)
 	connecting.Wait()
-	return errors.Join(cmp.Or(addrErr, nodeErr), fenceErr)
+	return isUnanswered(fenceErr), errors.Join(cmp.Or(addrErr, nodeErr), fenceErr)
 }
 
 func (c *Client) keepsCopies() bool { return c.wantsCopies.Load() && c.o.NearBytes > 0 }
 
-// checkFenceNow makes the checks of a read, but does not trust an earlier failure.
+// slowestLogin limits one question of Ready to the database, because the client asks no other meanwhile.
+const slowestLogin = 30 * time.Second
+
+// checkFenceNow makes the checks of a read, but does not trust an earlier failure, and gives the database all of the caller's time.
 func (c *Client) checkFenceNow(ctx context.Context, info *ClusterInfo) error {
-	if _, ok := c.o.Fencer.(FenceChecker); !ok {
+	checker, ok := c.o.Fencer.(FenceChecker)
+	if !ok {
 		return nil
 	}
-	for _, read := range []bool{false, true} {
-		if err := c.checkFence(ctx, info, read); err != nil {
-			return err
+	limit := c.o.RequestTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = max(limit, min(time.Until(deadline), slowestLogin))
+	}
+	if known := c.installed.last.Load(); !known.installed(info) {
+		select {
+		case <-c.askFence(ctx, checker, info, known, limit):
+		case <-time.After(2 * limit): // the checker ignores its context
+			return fmt.Errorf("%w %s: %w", errNoFence, info.ID, context.DeadlineExceeded)
+		case <-ctx.Done():
+			return fmt.Errorf("%w %s: %w", errNoFence, info.ID, ctx.Err())
 		}
+	}
+	if err := c.checkFence(ctx, info, true); err != nil {
+		return err
 	}
 	return c.checkDatabase(ctx, info)
 }

@@ -163,10 +163,7 @@ func (f *Fence) Installed(ctx context.Context, cluster string, shards uint32) er
 		order, _ := f.order(ctx) // the table may be missing
 		err = rules.WithCure(err, cluster, order, f.flag(ctx), f.o.Schema)
 	}
-	if err != nil {
-		return fmt.Errorf("sqlfence: installed: %w", err)
-	}
-	return nil
+	return rules.Installed(err)
 }
 
 // flag returns the flag of leasectl for this database. A DSN is not known here, and might have a password.

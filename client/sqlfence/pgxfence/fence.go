@@ -126,10 +126,7 @@ func (f *Fence) Installed(ctx context.Context, cluster string, shards uint32) er
 		order, _ := f.order(ctx) // the table may be missing
 		err = rules.WithCure(err, cluster, order, "--postgres DSN", string(f.schema))
 	}
-	if err != nil {
-		return fmt.Errorf("sqlfence: installed: %w", err)
-	}
-	return nil
+	return rules.Installed(err)
 }
 
 // Identity returns the identity of the database, as sqlfence.Fence.Identity does.

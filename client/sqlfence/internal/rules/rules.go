@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/hook"
 )
 
 // ErrNotInstalled is sqlfence.ErrNotInstalled.
@@ -34,6 +35,18 @@ func Install(cluster string, shards uint32) error {
 		return fmt.Errorf("sqlfence: install: invalid cluster %q with %d shards", cluster, shards)
 	}
 	return nil
+}
+
+// Installed returns the error of Installed for that of its statements.
+func Installed(err error) error {
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("sqlfence: installed: %w", err)
+	if errors.Is(err, ErrNotInstalled) || errors.Is(err, client.ErrMustNotFill) {
+		return err
+	}
+	return hook.Unanswered{Err: err}
 }
 
 // Writer returns an error if a transaction must not begin under these intents. It is marked by
