@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/clienttest"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
@@ -220,4 +222,28 @@ func TestEndWithWaitingClient(t *testing.T) {
 	})
 	<-ended // with the lease of the client that is closed, or without an answer
 	require.NoError(t, waiting.Close())
+}
+
+func TestBatchesOfEachSizeAreCached(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := clienttest.Start(t).Client(client.Options{})
+		load := func(_ context.Context, ids []int) (map[int]int, error) {
+			return cache.ByID(ids, func(id int) int { return id }), nil
+		}
+		rows := cache.NewBatch(c, strings.Repeat("k", 60), load)
+		began := time.Now()
+		var ids []int
+		for size := 10; size <= 120; size += 10 {
+			for range 10 { // after some single requests, the caller writes its own
+				ids = append(ids, len(ids))
+				_, err := rows.Get(t.Context(), -len(ids))
+				require.NoError(t, err)
+			}
+			require.NoError(t, rows.Invalidate(t.Context(), ids...))
+			_, err := rows.GetMany(t.Context(), ids)
+			require.NoError(t, err)
+		}
+		require.Zero(t, c.Stats().Errors)
+		require.Less(t, time.Since(began), time.Second)
+	})
 }

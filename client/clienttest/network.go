@@ -1,6 +1,7 @@
 package clienttest
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"net"
@@ -77,7 +78,7 @@ func (n *network) acceptFrom(ln net.Listener) {
 
 // connect gives the server its end of a new connection, which has the faults, or closes it.
 func (n *network) connect(ctx context.Context, nc net.Conn) error {
-	c := &conn{Conn: nc, network: n}
+	c := &conn{Conn: nc, network: n, received: bufio.NewReaderSize(nc, socketBuffer)}
 	n.mu.Lock()
 	away := n.faults.Away
 	if !away {
@@ -122,15 +123,19 @@ func (n *network) set(f Faults) (changed <-chan struct{}) {
 	return n.changed
 }
 
+// socketBuffer makes up for the buffer that a pipe lacks. A client writes up to 8 KiB of requests before it reads the first reply.
+const socketBuffer = 16 << 10
+
 // conn is the server's end of a connection.
 type conn struct {
 	net.Conn
-	network *network
-	asked   time.Time // when the last request arrived; guarded by network.mu
+	received *bufio.Reader
+	network  *network
+	asked    time.Time // when the last request arrived; guarded by network.mu
 }
 
 func (c *conn) Read(b []byte) (int, error) {
-	read, err := c.Conn.Read(b)
+	read, err := c.received.Read(b)
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
 	c.asked = time.Now()
