@@ -215,13 +215,11 @@ func (c *Client) confirmFence(ctx context.Context, info *ClusterInfo, before *fe
 	case ctx.Err() != nil && !isContextEnd(err):
 		err = fmt.Errorf("%w: %w", ctx.Err(), err) // some drivers have their own error for that
 	}
-	until := "the fence is installed"
 	cured, hasCure := errors.AsType[*warning.Cured](err)
 	switch old := c.installed.confirmed; {
 	case hasCure:
 		err = &noFenceError{cured}
 	case isUnanswered(err):
-		until = "the database confirms the fence"
 		err = fmt.Errorf("%w %s: %w", errNoFence, info.ID, err)
 	case old != "":
 		err = fmt.Errorf("%w %s: run `leasectl fence install --retire %s`, with --postgres, --mysql or --sqlite: %w", errNoFence, info.ID, old, err)
@@ -230,8 +228,12 @@ func (c *Client) confirmFence(ctx context.Context, info *ClusterInfo, before *fe
 			errNoFence, info.ID, err)
 	}
 	isNew := was == nil || isUnanswered(was) && !isUnanswered(err)
-	if isNew && c.router.Context().Err() == nil {
-		c.warnings.Logger().Warn("leasecache: nothing is cached and no update is possible until "+until, "error", err)
+	switch {
+	case !isNew || c.router.Context().Err() != nil:
+	case isUnanswered(err):
+		c.warnings.Logger().Warn("leasecache: nothing is cached and no update is possible until the database answers", "error", err)
+	default:
+		c.warnings.Logger().Warn("leasecache: nothing is cached and no update is possible until the fence is installed", "error", err)
 	}
 	return err
 }
