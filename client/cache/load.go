@@ -64,6 +64,9 @@ func (c *Cache[K, V]) queryBatch(ctx context.Context, ids []K) ([]row[V], error)
 	if err == nil {
 		return c.match(ids, found)
 	}
+	if bad, ok := errors.AsType[*hook.BadIDs](err); ok {
+		return c.queryOthers(ctx, ids, bad)
+	}
 	if !isMissing(err) {
 		return nil, err
 	}
@@ -82,6 +85,29 @@ func (c *Cache[K, V]) queryBatch(ctx context.Context, ids []K) ([]row[V], error)
 			rows[i] = one[0]
 		}
 		rows[i].doubtful = true
+	}
+	return rows, nil
+}
+
+// queryOthers gives the bad ids their errors, and loads the others.
+func (c *Cache[K, V]) queryOthers(ctx context.Context, ids []K, bad *hook.BadIDs) (_ []row[V], err error) {
+	others := slices.DeleteFunc(slices.Clone(ids), func(id K) bool { return bad.Errs[id] != nil })
+	if len(others) == len(ids) { // a function around the loader has passed it other ids
+		return nil, bad
+	}
+	var loaded []row[V]
+	if len(others) > 0 {
+		if loaded, err = c.queryBatch(ctx, others); err != nil {
+			return nil, err
+		}
+	}
+	rows := make([]row[V], len(ids))
+	for i, id := range ids {
+		rows[i].err = bad.Errs[id]
+		if rows[i].err == nil {
+			rows[i] = loaded[0]
+			loaded = loaded[1:]
+		}
 	}
 	return rows, nil
 }

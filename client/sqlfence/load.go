@@ -17,7 +17,8 @@ import (
 //
 // fn must only read, through tx or by a Get with its ctx; see ErrPoolExhausted. It runs on the primary, or on a replica
 // from [Fence.UseReplicas]. If the primary's pool leads to a replica, the loader returns ErrReplica and does not call fn.
-// fn runs again if a migration has changed a table meanwhile, and on PostgreSQL once more if it has ignored a failed statement.
+// fn runs again if a migration has changed a table meanwhile. On PostgreSQL it also runs once more if it has ignored a failed
+// statement, or if its session has ended before it returns. If the session ends again, the result is returned and not cached.
 //
 // The cache gives the values a time to live, because the fence cannot notice a write that bypasses the client.
 func Load[K, V any](f *Fence, fn func(ctx context.Context, tx Conn, id K) (V, error)) func(context.Context, K) (V, error) {
@@ -41,7 +42,7 @@ func (f *Fence) Loader(fn func(ctx context.Context, tx Tx, key string) (client.V
 
 // Read runs fn in a read-only transaction with a new snapshot, as a loader needs it. It always reads the primary,
 // and returns ErrReplica without calling fn if that server is a replica. It calls fn at most once, and so fails if a migration
-// has changed one of its tables meanwhile. The client repeats a loader that returns this error.
+// has rewritten, renamed or reshaped one of its tables meanwhile. The client repeats a loader that returns this error.
 //
 // Read is low level, for a client.Loader or client.MultiLoader written by hand. The recommended form is [Query] or [Load] with
 // cache.New.
@@ -49,7 +50,7 @@ func (f *Fence) Read(ctx context.Context, fn func(tx Tx) error) error {
 	return f.gate.Read(ctx, false, func(ctx context.Context, begun func()) error {
 		return f.d.read(ctx, func(tx Conn) error {
 			begun()
-			return f.d.checkMigration(ctx, tx, rules.Only, fn(tx))
+			return f.d.checkMigration(ctx, tx, rules.Attempt{}, fn(tx))
 		})
 	})
 }

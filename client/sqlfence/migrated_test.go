@@ -3,6 +3,7 @@ package sqlfence_test
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"sync"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/clienttest"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
@@ -47,6 +49,10 @@ var pgMigrations = map[string]struct{ setup, change string }{
 		`CREATE TABLE item (id int) PARTITION BY RANGE (id); CREATE TABLE former PARTITION OF item FOR VALUES FROM (0) TO (99);
 		CREATE TABLE rest PARTITION OF item DEFAULT; INSERT INTO item SELECT generate_series(1, 10)`,
 		"ALTER TABLE item DETACH PARTITION former; INSERT INTO item TABLE former; DROP TABLE former",
+	},
+	"disinherited child": {
+		"CREATE TABLE item (id int); CREATE TABLE former () INHERITS (item); INSERT INTO former SELECT generate_series(1, 10)",
+		"ALTER TABLE former NO INHERIT item; INSERT INTO item TABLE former; DELETE FROM former",
 	},
 	"swapped columns": {
 		createItems + "; ALTER TABLE item ADD wide bigint",
@@ -127,7 +133,9 @@ func TestSchedule_A21_ALoadWaitsForAMigration(t *testing.T) {
 			t.Run(catalogue+" catalogue, "+name, func(t *testing.T) {
 				run(t, db, "DROP SCHEMA IF EXISTS public, former CASCADE; CREATE SCHEMA public", m.setup)
 				loaders := pgLoaders(t, dsn, countItems)
-				expectTen(t, loaders)()
+				for range 4 { // until the sessions need no catalogue
+					expectTen(t, loaders)()
+				}
 				migration, err := db.BeginTx(ctx(t), nil)
 				require.NoError(t, err)
 				_, err = migration.Exec(m.change)
@@ -167,7 +175,7 @@ func TestMigrationsBetweenTwoStatements(t *testing.T) {
 			return n
 		}
 		require.Equal(t, 4, runs(pgMigrations["reload"].change, 3))
-		require.Equal(t, 2, runs("TRUNCATE value", 1000), "DDL on another table causes one repetition at most")
+		require.LessOrEqual(t, runs("TRUNCATE value", 1000), 2, "DDL on another table causes one repetition at most")
 		require.Equal(t, 1, runs("BEGIN; TRUNCATE item; ROLLBACK", 1000))
 		require.Equal(t, 1, runs("VACUUM ANALYZE item", 1000))
 
@@ -188,6 +196,136 @@ func TestMigrationsBetweenTwoStatements(t *testing.T) {
 			return client.Value{}, read(last)
 		})
 		require.NoError(t, err, "the client repeats a loader that was written by hand")
+	})
+}
+
+func TestHarmlessDDLRepeatsNoLoad(t *testing.T) {
+	onPostgres(t, func(t *testing.T, s *source) {
+		run(t, s.db, createItems, "CREATE MATERIALIZED VIEW total AS TABLE item", "CREATE UNIQUE INDEX ON total (id)")
+		const statement = "SELECT count(*) FROM item JOIN total USING (id) WHERE id > $1"
+		for _, change := range []string{
+			"GRANT SELECT ON item TO PUBLIC", "GRANT SELECT (id) ON item TO PUBLIC", "GRANT CREATE ON SCHEMA public TO PUBLIC",
+			"REFRESH MATERIALIZED VIEW CONCURRENTLY total", "ALTER TABLE item SET (fillfactor = 50)", "CREATE INDEX ON item (id)",
+		} {
+			runs := 0
+			during := func(tx sqlfence.Tx) {
+				runs++
+				assert.NoError(t, exec(t, tx, "SET LOCAL enable_seqscan = off"))
+				assert.NoError(t, exec(t, tx, "SELECT 1"))
+				run(t, s.db, change)
+			}
+			expectTen(t, map[string]loader{change: loadAfter(&s.Fence, statement, func(tx sqlfence.Conn) { during(tx) })})()
+			require.NoError(t, s.Read(ctx(t), func(tx sqlfence.Tx) error {
+				during(tx)
+				return exec(t, tx, "TABLE item UNION TABLE total")
+			}), change)
+			require.Equal(t, 2, runs, change)
+		}
+	})
+}
+
+// The check for migrations must cost little in the usual case, however many tables there are.
+func TestAWarmSessionReadsNoCatalogue(t *testing.T) {
+	onPostgres(t, func(t *testing.T, s *source) {
+		run(t, s.db, createItems)
+		s.db.SetMaxOpenConns(1)
+		var searches int64
+		load := sqlfence.Load(&s.Fence, func(ctx context.Context, tx sqlfence.Conn, id int) (n int64, err error) {
+			const statement = "SELECT count(*), pg_stat_get_xact_blocks_fetched(1259) FROM item WHERE id > $1"
+			err = tx.QueryRowContext(ctx, statement, id).Scan(&n, &searches)
+			return n, err
+		})
+		for began, inARow := time.Now(), 0; inARow < 20; inARow++ {
+			require.Less(t, time.Since(began), time.Minute)
+			expectTen(t, map[string]loader{"load": load})()
+			if searches > 0 {
+				inARow = 0
+			}
+		}
+	})
+}
+
+// A session that knows both tables finds the new one without a search in pg_class.
+func TestSchedule_A21_AWarmSessionMeetsSwappedSchemas(t *testing.T) {
+	onPostgres(t, func(t *testing.T, s *source) {
+		run(t, s.db, createItems, "CREATE SCHEMA next", "CREATE TABLE next.item (id int)")
+		other, err := s.db.Conn(ctx(t))
+		require.NoError(t, err)
+		defer other.Close()
+		s.db.SetMaxOpenConns(2)
+		change := "SELECT"
+		load := loadAfter(&s.Fence, countItems+" + 0 * (SELECT count(*) FROM value)", func(tx sqlfence.Conn) {
+			assert.NoError(t, exec(t, tx, "SELECT 1"))
+			_, err := other.ExecContext(ctx(t), change)
+			assert.NoError(t, err)
+			change = "SELECT"
+		})
+		run(t, s.db, "CREATE SCHEMA fixed", "ALTER TABLE value SET SCHEMA fixed", "SET search_path = public, fixed", "TABLE next.item")
+		for range 5 {
+			expectTen(t, map[string]loader{"warm": load})()
+		}
+		change = "INSERT INTO next.item TABLE item; ALTER SCHEMA public RENAME TO former; ALTER SCHEMA next RENAME TO public"
+		expectTen(t, map[string]loader{"swap": load})()
+	})
+}
+
+func TestSchedule_A21_ASessionEndsBeforeTheCheck(t *testing.T) {
+	onPostgres(t, func(t *testing.T, s *source) {
+		c := clienttest.Start(t).Client(client.Options{})
+		runs, ends := 0, 0
+		rows := cache.New(c, "row", sqlfence.Load(&s.Fence, func(_ context.Context, tx sqlfence.Conn, id int) (int, error) {
+			runs++
+			if runs <= ends {
+				_ = exec(t, tx, "SELECT pg_terminate_backend(pg_backend_pid())")
+			}
+			if id < 0 {
+				return 0, sql.ErrNoRows
+			}
+			return id, nil
+		}))
+		pages := cache.New(c, "page", rows.Get, cache.IgnoreParts())
+		get := func(id, endingRuns int) (fills uint64) {
+			runs, ends = 0, endingRuns
+			before := c.Stats().Fills
+			got, err := pages.Get(ctx(t), id)
+			require.Equal(t, id < 0, errors.Is(err, cache.ErrNotFound), err)
+			require.Equal(t, max(id, 0), got)
+			require.Equal(t, 2, runs)
+			return c.Stats().Fills - before
+		}
+		require.EqualValues(t, 2, get(1, 1))
+		require.Zero(t, get(2, 2), "neither the row nor the value that is made from it")
+		require.Zero(t, get(-1, 2))
+
+		runs, ends = 0, 2
+		hurried := sqlfence.Load(&s.Fence, func(ctx context.Context, tx sqlfence.Conn, id int) (int, error) {
+			runs++
+			_ = exec(t, tx, "SELECT pg_terminate_backend(pg_backend_pid())")
+			deadline, _ := ctx.Deadline()
+			time.Sleep(time.Until(deadline) / 2)
+			return id, nil
+		})
+		brief, cancel := context.WithTimeout(ctx(t), 2*time.Second)
+		defer cancel()
+		_, err := hurried(brief, 1)
+		require.NoError(t, err)
+		require.Equal(t, 1, runs, "a repetition would miss the deadline")
+	})
+}
+
+// PgBouncer prepares statements under such names, and keeps them.
+func TestAnOutdatedPlanInAPooler(t *testing.T) {
+	onPostgres(t, func(t *testing.T, s *source) {
+		s.db.SetMaxOpenConns(1)
+		run(t, s.db, createItems, "PREPARE pgbouncer_1 AS TABLE item", pgMigrations["rewrite"].change)
+		runs := 0
+		_, err := sqlfence.Load(&s.Fence, func(_ context.Context, tx sqlfence.Conn, _ int) (int, error) {
+			runs++
+			return 0, exec(t, tx, "EXECUTE pgbouncer_1")
+		})(ctx(t), 0)
+		require.ErrorContains(t, err, "RECONNECT")
+		require.ErrorContains(t, err, "cached plan must not change result type")
+		require.Equal(t, 2, runs)
 	})
 }
 

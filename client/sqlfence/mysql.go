@@ -88,7 +88,12 @@ const (
 	myInTransaction = 1568 // the reply to SET TRANSACTION in a transaction
 	myLocked        = 3572 // MySQL: NOWAIT; MariaDB returns myLockTimeout
 	myRolledBack    = 3101 // group replication, in COMMIT
+
+	myReadOnlyTransaction = 1792
 )
+
+// myBusy has the numbers of timeouts, of an interruption, and of too many connections.
+var myBusy = []int{myLockTimeout, 1969, 3024, 1317, 1040, 1203, 1226}
 
 func (m *mysql) install(ctx context.Context, cluster string, shards uint32) error {
 	if len(cluster) > 64 {
@@ -356,6 +361,23 @@ func (m *mysql) read(ctx context.Context, fn func(Conn) error) error {
 }
 
 func (m *mysql) readOne(ctx context.Context, fn func(Conn) error) error { return m.read(ctx, fn) }
+
+// tryReadOnly runs a statement in a read-only transaction, and discards its rows. So a proxy may send it to a replica.
+func (m *mysql) tryReadOnly(ctx context.Context, begun func(), statement string, args []any) error {
+	tx, err := m.connect(ctx, func(t *connTx) error {
+		return t.start(ctx, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", "START TRANSACTION READ ONLY")
+	})
+	if err != nil {
+		return err
+	}
+	defer tx.release()
+	begun()
+	rows, err := tx.conn.QueryContext(ctx, statement, args...)
+	if err != nil {
+		return err
+	}
+	return rows.Close()
+}
 
 // checkMigration relies on InnoDB, which refuses to read a table that was built after the snapshot.
 func (m *mysql) checkMigration(_ context.Context, conn Conn, _ rules.Attempt, result error) error {

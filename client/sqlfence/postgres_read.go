@@ -46,11 +46,11 @@ func (p *postgres) readAfter(ctx context.Context, begin string, fn func(Conn) er
 
 func (p *postgres) checkMigration(ctx context.Context, conn Conn, attempt rules.Attempt, result error) error {
 	tx := conn.(*pgRead)
-	if tx.oneStatement {
-		return pgsql.QueryError(result)
-	}
 	tx.closeOpen()
-	return p.catalog.Check(ctx, attempt, result, tx.pooled.end)
+	if tx.oneStatement {
+		return pgsql.QueryError(ctx, pgSession{tx.conn}, result)
+	}
+	return p.catalog.Check(ctx, attempt, result, pgSession{tx.conn})
 }
 
 func (t *pgRead) release() {

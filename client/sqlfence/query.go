@@ -3,14 +3,12 @@ package sqlfence
 import (
 	"context"
 	"database/sql"
-	"math/bits"
-	"regexp"
-	"slices"
-	"strconv"
-	"strings"
+	"fmt"
+	"sync/atomic"
 
-	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/sqltext"
 )
 
 // Query returns a loader for cache.New that reads one row with one statement. It is the recommended loader:
@@ -21,12 +19,15 @@ import (
 // The id is the statement's parameter. A struct with only exported fields gives a parameter for each, so struct{} gives none.
 // scan converts the current row. The loader returns the first row, or sql.ErrNoRows.
 //
-// It has the guarantees of [Load], with one exception on PostgreSQL: a table that only a STABLE function reads, also in a policy,
-// can look empty while a migration rewrites it. Use Load for such a statement.
+// A statement that writes is refused, because a loader's transaction is always rolled back. On MySQL and MariaDB, each load of a CALL
+// therefore runs twice.
+//
+// It has the guarantees of [Load], with one exception on PostgreSQL: a table that only a STABLE or IMMUTABLE function reads, also in a
+// policy, can look empty while a migration rewrites it. Use Load for such a statement.
 func Query[K, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error)) func(context.Context, K) (V, error) {
-	list := QueryList[K](f, statement, scan)
+	q := newQuery(f, statement, scan)
 	return func(ctx context.Context, id K) (first V, err error) {
-		rows, err := list(ctx, id)
+		rows, err := q.run(ctx, statement, rules.Arguments(id, q.takesSeveral), true)
 		if err != nil {
 			return first, err
 		}
@@ -39,63 +40,57 @@ func Query[K, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error)
 
 // QueryList is [Query] for all rows of the statement. Without rows, the list is nil.
 func QueryList[K, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error)) func(context.Context, K) ([]V, error) {
+	q := newQuery(f, statement, scan)
 	return func(ctx context.Context, id K) ([]V, error) {
-		return queryRows(ctx, f, statement, rules.Arguments(id), scan)
+		return q.run(ctx, statement, rules.Arguments(id, q.takesSeveral), false)
 	}
 }
 
-// QueryBatch is [Query] for cache.NewBatch. The function id returns the id of a row:
-//
-//	products := cache.NewBatch(c, "product", sqlfence.QueryBatch(fence,
-//		"SELECT id, name FROM product WHERE id IN ($1)", sqlfence.RowTo[Product], func(p Product) int64 { return p.ID }))
-//
-// "IN ($1)" or "IN (?)" gets a parameter for each id. Any other statement gets the slice of ids, if its driver accepts that.
-func QueryBatch[K comparable, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error), id func(row V) K) func(context.Context, []K) (map[K]V, error) {
-	return func(ctx context.Context, ids []K) (map[K]V, error) {
-		if len(ids) == 0 {
-			return nil, nil
-		}
-		expanded, args := expandIn(statement, ids)
-		rows, err := queryRows(ctx, f, expanded, args, scan)
-		return cache.ByID(rows, id), err
-	}
+// query is the statement of one loader.
+type query[V any] struct {
+	fence        *Fence
+	statement    *sqltext.Statement
+	scan         func(*sql.Rows) (V, error)
+	takesSeveral bool
+	onlyReads    atomic.Bool
 }
 
-var inList = regexp.MustCompile(`(?i)\bIN\s*\(\s*(\$1|\?)\s*\)`)
-
-// expandIn fills the list up to a power of two with its last id, so that a driver prepares few statements.
-func expandIn[K any](statement string, ids []K) (string, []any) {
-	lists := inList.FindAllStringSubmatch(statement, -1)
-	if lists == nil {
-		return statement, []any{ids}
-	}
-	args := make([]any, 1<<bits.Len(uint(len(ids)-1)))
-	markers := make([]string, len(args))
-	for i := range args {
-		args[i] = ids[min(i, len(ids)-1)]
-		markers[i] = "$" + strconv.Itoa(i+1)
-	}
-	if lists[0][1] == "?" {
-		markers = slices.Repeat([]string{"?"}, len(args))
-		args = slices.Repeat(args, len(lists))
-	}
-	return inList.ReplaceAllLiteralString(statement, "IN ("+strings.Join(markers, ",")+")"), args
+func newQuery[V any](f *Fence, text string, scan func(*sql.Rows) (V, error)) *query[V] {
+	statement := sqltext.Parse(text, f.dialect())
+	return &query[V]{fence: f, statement: statement, scan: scan, takesSeveral: statement.TakesSeveral()}
 }
 
-func queryRows[V any](ctx context.Context, f *Fence, statement string, args []any, scan func(*sql.Rows) (V, error)) (list []V, err error) {
-	err = f.load(ctx, true, func(ctx context.Context, tx Conn) error {
+func (f *Fence) dialect() sqltext.Dialect {
+	switch f.d.(type) {
+	case *mysql:
+		return sqltext.MySQL
+	case *sqlite:
+		return sqltext.SQLite
+	}
+	return sqltext.Postgres
+}
+
+// run takes the text of the statement, which for a batch has a list of parameters.
+func (q *query[V]) run(ctx context.Context, text string, args []any, onlyFirst bool) (list []V, err error) {
+	if err := q.refuseWrite(ctx, text, args); err != nil {
+		return nil, err
+	}
+	err = q.fence.load(ctx, true, func(ctx context.Context, tx Conn) error {
 		list = nil
-		rows, err := tx.QueryContext(ctx, statement, args...)
+		rows, err := tx.QueryContext(ctx, text, args...)
 		if err != nil {
 			return err
 		}
 		defer rows.Close()
 		for rows.Next() {
-			row, err := scan(rows)
+			row, err := q.scan(rows)
 			if err != nil {
 				return err
 			}
 			list = append(list, row)
+			if onlyFirst {
+				return rows.Close()
+			}
 		}
 		return rows.Err()
 	})
@@ -103,4 +98,35 @@ func queryRows[V any](ctx context.Context, f *Fence, statement string, args []an
 		return nil, err
 	}
 	return list, nil
+}
+
+var errWrites = fmt.Errorf("%w: the statement of a loader must only read, because its transaction is rolled back; write with Update", client.ErrInvalid)
+
+// refuseWrite leaves PostgreSQL to its read-only transactions. In SQLite, the text shows each write. MySQL also has
+// functions and procedures, so it tries the statement in a read-only transaction. Even EXPLAIN then fails for a function that
+// might write, but a procedure fails only if it does.
+func (q *query[V]) refuseWrite(ctx context.Context, text string, args []any) error {
+	if q.onlyReads.Load() {
+		return nil
+	}
+	if q.fence.dialect() != sqltext.Postgres && q.statement.Writes() {
+		return errWrites
+	}
+	m, isMySQL := q.fence.d.(*mysql)
+	if isMySQL && !q.statement.LocksRows() { // a read-only transaction would refuse the lock too
+		if q.statement.IsSelect() {
+			text = "EXPLAIN " + text
+		}
+		err := q.fence.gate.Read(ctx, true, func(ctx context.Context, begun func()) error {
+			return m.tryReadOnly(ctx, begun, text, args)
+		})
+		if myNumber(err) == myReadOnlyTransaction {
+			return fmt.Errorf("%w: %w", errWrites, err)
+		}
+		if err != nil || q.statement.CallsProcedure() {
+			return nil // the load itself reports any other error
+		}
+	}
+	q.onlyReads.Store(true)
+	return nil
 }

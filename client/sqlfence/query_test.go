@@ -2,12 +2,16 @@ package sqlfence_test
 
 import (
 	"database/sql"
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
 	"github.com/leasecache/leasecache/internal/test/database"
 )
 
@@ -47,6 +51,57 @@ func TestQueryForms(t *testing.T) {
 	})
 }
 
+func TestQueryRefusesWrites(t *testing.T) {
+	onAll(t, func(t *testing.T, s *source, q func(string) string) {
+		run(t, s.db, "CREATE TABLE tag (name varchar(9))")
+		for _, statement := range []string{
+			"/* get or create */ INSERT INTO tag VALUES (?) RETURNING name",
+			"WITH old AS (SELECT 'x' AS name) DELETE FROM tag WHERE name = ? RETURNING name",
+		} {
+			_, err := sqlfence.Query[string](&s.Fence, q(statement), sqlfence.RowTo[string])(ctx(t), "red")
+			require.Regexp(t, "must only read|read-only", err, statement)
+		}
+		name, err := sqlfence.Query[string](&s.Fence, q("SELECT (replace(?, 'UPDATE', 'a')) -- INSERT"), sqlfence.RowTo[string])(ctx(t), "red")
+		require.NoError(t, err)
+		require.Equal(t, "red", name)
+	})
+	onMySQL(t, func(t *testing.T, s *source) {
+		run(t, s.db,
+			`CREATE FUNCTION created(wanted text) RETURNS int DETERMINISTIC BEGIN
+				IF wanted <> 'a' THEN INSERT INTO things VALUES (wanted, 0); END IF; RETURN 0; END`,
+			`CREATE PROCEDURE creates(wanted text) BEGIN
+				IF wanted <> 'a' THEN INSERT INTO things VALUES (wanted, 0); END IF; SELECT 0; END`)
+		for statement, reads := range map[string]bool{
+			"SELECT created(?)":                           false,
+			"SELECT created(?) FROM things WHERE n = 0":   false,
+			"CALL creates(?)":                             true,
+			"SELECT n FROM things WHERE k = ? FOR UPDATE": true,
+		} {
+			load := sqlfence.Query[string](&s.Fence, statement, sqlfence.RowTo[int])
+			_, err := load(ctx(t), "a")
+			require.Equal(t, reads, err == nil, "%s: %v", statement, err)
+			if strings.Contains(statement, "create") {
+				_, err = load(ctx(t), "new")
+				require.ErrorIs(t, err, client.ErrInvalid, statement)
+			}
+		}
+	})
+}
+
+func TestAnIDThatEmbedsItsValue(t *testing.T) {
+	type id struct {
+		N int
+		sql.NullString
+	}
+	onAll(t, func(t *testing.T, s *source, q func(string) string) {
+		for _, statement := range []string{"SELECT k FROM things WHERE k = ?", "SELECT k FROM things WHERE n = ? AND k = ?"} {
+			k, err := sqlfence.Query[id](&s.Fence, q(statement), sqlfence.RowTo[string])(ctx(t), id{0, sql.NullString{String: "a", Valid: true}})
+			require.NoError(t, err, statement)
+			require.Equal(t, "a", k)
+		}
+	})
+}
+
 func TestLoadersReachOnlyThePrimary(t *testing.T) {
 	if !database.Postgres.Wanted(t) {
 		return
@@ -71,6 +126,17 @@ func TestLoadersReachOnlyThePrimary(t *testing.T) {
 		if c.proxy == nil {
 			continue
 		}
+		t.Run(name+", shared trips", func(t *testing.T) {
+			fence := pgxfence.New(openPool(t, dsn(c.proxy.Addr)+c.mode+"&pool_max_conns=1"), sqlfence.Options{})
+			load := pgxfence.Query[int](fence, statement, pgx.RowTo[int64])
+			crowd := make(map[string]loader)
+			for i := range 50 {
+				crowd[fmt.Sprint("load ", i)] = load
+			}
+			for range 3 {
+				expectTen(t, crowd)()
+			}
+		})
 		t.Run(name, func(t *testing.T) {
 			for name, load := range pgLoaders(t, dsn(c.proxy.Addr)+c.mode, statement) {
 				if c.mode != "" && strings.HasPrefix(name, "postgres") { // lib/pq rejects that parameter

@@ -57,8 +57,7 @@ func poolOf(db *sql.DB) replicas.Pool[*poolConn] {
 
 // poolConn implements replicas.Conn.
 type poolConn struct {
-	conn  *sql.Conn
-	ended bool // the loader's transaction is over
+	conn *sql.Conn
 }
 
 func (c *poolConn) Row(ctx context.Context, query string, into ...*string) error {
@@ -77,17 +76,7 @@ func (c *poolConn) Guard(ctx context.Context, begin []string, guard string, args
 	return c.Exec(ctx, replicas.Unprepared(begin, guard, args)...)
 }
 
-// end is a pgsql.EndFunc.
-func (c *poolConn) end(ctx context.Context, statements ...string) (int64, error) {
-	rows, err := c.Exec(ctx, statements...)
-	c.ended = err == nil
-	return rows, err
-}
-
 func (c *poolConn) Rollback(ctx context.Context) error {
-	if c.ended {
-		return nil
-	}
 	_, err := c.conn.ExecContext(ctx, "ROLLBACK")
 	return err
 }

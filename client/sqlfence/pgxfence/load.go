@@ -15,13 +15,13 @@ import (
 // Load is sqlfence.Load for pgx: the loader for several statements, or for sqlc. It returns a loader for cache.New or
 // cache.NewBatch that calls fn in a read-only transaction with a new snapshot, on the primary or on a replica from
 // [Fence.UseReplicas]. If the primary's pool leads to a replica, the loader returns sqlfence.ErrReplica and does not call fn.
-// fn runs again if a migration has changed a table meanwhile, and on PostgreSQL once more if it has ignored a failed statement.
+// fn may run again, as with sqlfence.Load.
 func Load[K, V any](f *Fence, fn func(ctx context.Context, tx pgx.Tx, id K) (V, error)) func(context.Context, K) (V, error) {
 	return func(ctx context.Context, id K) (v V, err error) {
 		err = rules.RepeatMigrated(ctx, func(attempt rules.Attempt) error {
 			return f.load(ctx, func(ctx context.Context, tx *readTx) error {
 				v, err = fn(ctx, tx, id)
-				return f.checkMigration(ctx, tx, attempt, err)
+				return f.catalog.Check(ctx, attempt, err, tx.session())
 			})
 		})
 		return v, err
@@ -43,19 +43,8 @@ func (f *Fence) Loader(fn func(ctx context.Context, tx pgx.Tx, key string) (clie
 // cache.New.
 func (f *Fence) Read(ctx context.Context, fn func(tx pgx.Tx) error) error {
 	return f.read(ctx, false, func(ctx context.Context, tx *readTx) error {
-		return f.catalog.Check(ctx, rules.Only, fn(tx), tx.end)
+		return f.catalog.Check(ctx, rules.Attempt{}, fn(tx), tx.session())
 	})
-}
-
-// checkMigration prepares the check if it can, because planning takes longer than the check.
-func (f *Fence) checkMigration(ctx context.Context, tx *readTx, attempt rules.Attempt, result error) error {
-	tx.preparesEnd = stateOf(tx.conn).prepares && !f.unprepared.Load()
-	err := f.catalog.Check(ctx, attempt, result, tx.end)
-	if tx.preparesEnd && pgsql.OtherSession(err) && !pgsql.OtherSession(result) {
-		f.unprepared.Store(true)
-		return rules.ErrMigrated // nobody knows
-	}
-	return err
 }
 
 // load runs the function of a loader on a replica or on the primary.

@@ -2,12 +2,13 @@ package pgxfence
 
 import (
 	"context"
-	"slices"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/batch"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/sqltext"
 )
 
 // Query is sqlfence.Query for pgx, and the recommended loader. It reads one row with one statement:
@@ -18,15 +19,15 @@ import (
 // The id is the statement's parameter. A struct with only exported fields gives a parameter for each, so struct{} gives none.
 // The loader returns the first row, or pgx.ErrNoRows. scan must only convert the row: it may run in another goroutine, and twice.
 //
-// A load takes one round trip on the primary. Loads of a quick statement that wait for a connection share the next trip, unless the
-// pool has a tracer, PrepareConn or BeforeAcquire, which need each caller's context.
+// A load takes one round trip on the primary. Concurrent loads of a quick statement may share a trip, each in its own transaction.
+// They do not if the pool has a tracer, PrepareConn or BeforeAcquire, which need each caller's context.
 //
-// It has the guarantees of [Load], with one exception: a table that only a STABLE function reads, also in a policy, can look
-// empty while a migration rewrites it. Use Load for such a statement.
+// It has the guarantees of [Load], with one exception: a table that only a STABLE or IMMUTABLE function reads, also in a policy, can
+// look empty while a migration rewrites it. Use Load for such a statement.
 func Query[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(context.Context, K) (V, error) {
-	list := QueryList[K](f, statement, scan)
+	q := newQuery(f, statement, scan)
 	return func(ctx context.Context, id K) (first V, err error) {
-		rows, err := list(ctx, id)
+		rows, err := q.load(ctx, request{args: rules.Arguments(id, q.takesSeveral), onlyFirst: true})
 		if err != nil {
 			return first, err
 		}
@@ -39,25 +40,41 @@ func Query[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(con
 
 // QueryList is [Query] for all rows of the statement. Without rows, the list is nil.
 func QueryList[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(context.Context, K) ([]V, error) {
-	q := &query[V]{fence: f, statement: statement, scan: scan}
-	return func(ctx context.Context, id K) (rows []V, err error) {
-		args := rules.Arguments(id)
-		err = rules.RepeatMigrated(ctx, func(rules.Attempt) error {
-			rows, err = q.load(ctx, args)
-			return err
-		})
-		return rows, err
+	q := newQuery(f, statement, scan)
+	return func(ctx context.Context, id K) ([]V, error) {
+		return q.load(ctx, request{args: rules.Arguments(id, q.takesSeveral)})
 	}
 }
 
-// QueryBatch is [Query] for cache.NewBatch. The parameter is the array of ids, and the function id returns the id of a row:
+// QueryBatch is [Query] for cache.NewBatch, with the rules of sqlfence.QueryBatch. The parameter is the array of ids, and the
+// function id returns the id of a row:
 //
 //	products := cache.NewBatch(c, "product", pgxfence.QueryBatch(fence,
 //		"SELECT id, name FROM product WHERE id = ANY($1)", pgx.RowToStructByPos[Product], func(p Product) int64 { return p.ID }))
 func QueryBatch[K comparable, V any](f *Fence, statement string, scan pgx.RowToFunc[V], id func(row V) K) func(context.Context, []K) (map[K]V, error) {
-	list := QueryList[[]K](f, statement, scan)
-	return func(ctx context.Context, ids []K) (map[K]V, error) {
-		rows, err := list(ctx, slices.Clone(ids)) // a shared trip may outlast this call
-		return cache.ByID(rows, id), err
+	form, err := sqltext.Parse(statement, sqltext.Postgres).Batch()
+	if err == nil && form.Form == sqltext.List {
+		err = sqltext.Refusal("IN takes $1 for one value, and gets the array of all ids", sqltext.ArrayCure)
 	}
+	if err != nil {
+		return func(context.Context, []K) (map[K]V, error) { return nil, err }
+	}
+	q := newQuery(f, statement, batch.Recovering(scan))
+	source := batch.Source[K, V]{ID: id, Plain: form.Plain, IsBusy: pgsql.Busy}
+	source.Read = func(ctx context.Context, ids []K) ([]V, error) { return q.load(ctx, requestOfMany(ids)) }
+	if form.Form == sqltext.Array {
+		return source.Load
+	}
+	var parameter pgsql.ArrayCheck
+	return func(ctx context.Context, ids []K) (map[K]V, error) {
+		if err := parameter.Check(ctx, statement, f.readSession); err != nil {
+			return nil, err
+		}
+		return source.Load(ctx, ids)
+	}
+}
+
+// readSession is a pgsql.ReadFunc.
+func (f *Fence) readSession(ctx context.Context, fn func(pgsql.Session) error) error {
+	return f.read(ctx, true, func(_ context.Context, tx *readTx) error { return fn(tx.session()) })
 }

@@ -21,12 +21,12 @@ func TestRoundTripsOfLoaders(t *testing.T) {
 	withWriter(t, pgx.QueryExecModeCacheStatement, func(w *writer) {
 		for trips, load := range map[int]func(context.Context, int) (int, error){
 			1: pgxfence.Query[int](w.f, "SELECT $1::int", pgx.RowTo[int]),
-			3: pgxfence.Load(w.f, func(ctx context.Context, tx pgx.Tx, id int) (n int, err error) {
+			4: pgxfence.Load(w.f, func(ctx context.Context, tx pgx.Tx, id int) (n int, err error) {
 				err = tx.QueryRow(ctx, "SELECT $1::int", id).Scan(&n)
 				return n, err
 			}),
 		} {
-			for id := range 2 {
+			for id := range 3 { // the first loads of a session look at the catalogue
 				w.writes.Store(0)
 				n, err := load(t.Context(), id)
 				require.NoError(t, err)
@@ -84,6 +84,27 @@ func TestQueuedLoadsShareTripsButNoErrors(t *testing.T) {
 		}
 		require.Eventually(t, func() bool { return crowd(1) < 25 }, time.Minute, time.Millisecond)
 		crowd(-50)
+	})
+}
+
+// A22: 1 An editor's load sets a local variable. 2 A guest's load follows in the same transaction. 3 Row security shows it a draft.
+func TestSchedule_A22_EachLoadOfATripHasItsOwnTransaction(t *testing.T) {
+	withWriter(t, pgx.QueryExecModeCacheStatement, func(w *writer) {
+		load := pgxfence.Query[int](w.f, `SELECT concat(current_setting('app.editor', true), set_config('app.editor', $1::int::text, true),
+			current_setting('transaction_read_only'), ', ', current_setting('transaction_isolation'))`, pgx.RowTo[string])
+		require.Eventually(t, func() bool {
+			w.writes.Store(0)
+			var all sync.WaitGroup
+			for id := range 100 {
+				all.Go(func() {
+					got, err := load(t.Context(), id)
+					assert.NoError(t, err)
+					assert.Equal(t, fmt.Sprint(id, "on, read committed"), got)
+				})
+			}
+			all.Wait()
+			return w.writes.Load() < 25
+		}, time.Minute, time.Millisecond)
 	})
 }
 

@@ -1,6 +1,7 @@
 package pgxfence
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -15,23 +16,34 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/replicas"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/sqltext"
 )
 
 // query runs the loads of one statement. Each route has its own groups, because a key that is being written must not be read on a replica.
 type query[V any] struct {
-	fence     *Fence
-	statement string
-	scan      pgx.RowToFunc[V]
+	fence        *Fence
+	statement    string
+	scan         pgx.RowToFunc[V]
+	takesSeveral bool
+	parameters   parameters
 
-	primary, replica groups.Queue[arguments, loaded[V]]
+	primary, replica groups.Queue[request, loaded[V]]
 }
 
-// arguments are the parameters of one load.
-type arguments = []any
+func newQuery[V any](f *Fence, statement string, scan pgx.RowToFunc[V]) *query[V] {
+	text := sqltext.Parse(statement, sqltext.Postgres)
+	q := &query[V]{fence: f, statement: statement, scan: scan, takesSeveral: text.TakesSeveral()}
+	q.parameters.statement = statement
+	q.parameters.isName = text.IsName()
+	q.primary.HasRoom = func() bool { return f.gate.HasRoom() }
+	q.replica.HasRoom = func() bool { return f.replicas.HasRoom() }
+	return q
+}
 
 // loaded is the result of one load.
 type loaded[V any] struct {
 	rows  []V
+	err   error      // of its arguments
 	place hook.Place // of a trip to a replica; it has rows only with hook.OnReplica
 }
 
@@ -44,12 +56,20 @@ func seesCallers(pool *pgxpool.Pool) bool {
 	return config.BeforeAcquire != nil || config.PrepareConn != nil || config.ConnConfig.Tracer != nil
 }
 
-func (q *query[V]) load(ctx context.Context, args arguments) ([]V, error) {
-	run := func(queue *groups.Queue[arguments, loaded[V]], hooks bool, trip groups.Trip[arguments, loaded[V]]) (loaded[V], error) {
+func (q *query[V]) load(ctx context.Context, r request) (rows []V, err error) {
+	err = rules.RepeatMigrated(ctx, func(rules.Attempt) error {
+		rows, err = q.loadOnce(ctx, r)
+		return err
+	})
+	return rows, err
+}
+
+func (q *query[V]) loadOnce(ctx context.Context, r request) ([]V, error) {
+	run := func(queue *groups.Queue[request, loaded[V]], hooks bool, trip groups.Trip[request, loaded[V]]) (loaded[V], error) {
 		if hooks || hook.HoldsConnection(ctx) { // the gate must know that a load is nested
-			return trip.Alone(ctx, args)
+			return trip.Alone(ctx, r)
 		}
-		return queue.Do(ctx, args, trip)
+		return queue.Do(ctx, r, trip)
 	}
 	var result loaded[V]
 	done, err := q.fence.replicas.Route(ctx, func(log *slog.Logger) (_ hook.Place, err error) {
@@ -63,11 +83,11 @@ func (q *query[V]) load(ctx context.Context, args arguments) ([]V, error) {
 	if !done {
 		result, err = run(&q.primary, q.fence.primaryHooks, q.tripToPrimary)
 	}
-	return result.rows, err
+	return result.rows, cmp.Or(err, result.err)
 }
 
-func (q *query[V]) tripToReplica(deadline time.Time, log *slog.Logger) groups.Trip[arguments, loaded[V]] {
-	return func(ctx context.Context, closeGroup func() []arguments) (results []loaded[V], _ error) {
+func (q *query[V]) tripToReplica(deadline time.Time, log *slog.Logger) groups.Trip[request, loaded[V]] {
+	return func(ctx context.Context, closeGroup func() []request) (results []loaded[V], _ error) {
 		place, err := q.fence.replicas.Run(ctx, log, replicas.Job[*poolConn]{
 			OneStatement: true,
 			Deadline:     deadline,
@@ -87,7 +107,7 @@ func (q *query[V]) tripToReplica(deadline time.Time, log *slog.Logger) groups.Tr
 var errLeftOpen = errors.New("sqlfence: closed a connection of the pool, because a transaction was left open on it")
 
 // tripToPrimary has the guards of pgsql.BeginQuery.
-func (q *query[V]) tripToPrimary(ctx context.Context, closeGroup func() []arguments) (results []loaded[V], err error) {
+func (q *query[V]) tripToPrimary(ctx context.Context, closeGroup func() []request) (results []loaded[V], err error) {
 	err = q.fence.gate.Read(ctx, false, func(ctx context.Context, begun func()) error {
 		conn, err := q.fence.pool.Acquire(ctx)
 		if err != nil {
@@ -117,28 +137,69 @@ func (q *query[V]) tripToPrimary(ctx context.Context, closeGroup func() []argume
 
 const (
 	beginQuery = `BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE`
+	// nextTransaction keeps the level and the server of the last one.
+	nextTransaction = `ROLLBACK AND CHAIN`
 	// serverClock is in microseconds. It measures a statement without the delays of the network and of this process.
 	serverClock = `SELECT (date_part('epoch', clock_timestamp()) * 1000000)::bigint`
 	// startReading calls a volatile function, after which Pgpool-II sends the whole transaction to the primary.
 	startReading = serverClock + ` WHERE set_config('transaction_read_only', 'on', true) = 'on'`
 )
 
-// send adds the loads and the transaction's end to a batch, and sends it.
-func (q *query[V]) send(ctx context.Context, c *poolConn, batch *pgx.Batch, loads []arguments, queue *groups.Queue[arguments, loaded[V]]) ([]loaded[V], error) {
+// send adds the loads and the transaction's end to a batch, and sends it. Each load gets its own transaction:
+//
+//	1: an editor's load sets a local variable. 2: a guest's load follows in the same transaction. 3: row security shows it the draft.
+func (q *query[V]) send(ctx context.Context, c *poolConn, batch *pgx.Batch, loads []request, queue *groups.Queue[request, loaded[V]]) ([]loaded[V], error) {
+	conn := c.conn.Conn()
 	var began, ended int64
 	results := make([]loaded[V], len(loads))
-	batch.Queue(startReading).QueryRow(func(row pgx.Row) error { return row.Scan(&began) })
-	for i, args := range loads {
+	queued := 0
+	for i, r := range loads {
+		args, invalid, err := q.parameters.prepare(ctx, conn, r)
+		if err != nil {
+			return nil, err
+		}
+		if invalid != nil {
+			results[i].err = invalid
+			continue
+		}
+		if queued == 0 {
+			batch.Queue(startReading).QueryRow(func(row pgx.Row) error { return row.Scan(&began) })
+		} else {
+			batch.Queue(nextTransaction)
+			batch.Queue(startReading)
+		}
+		queued++
 		batch.Queue(q.statement, args...).Query(func(rows pgx.Rows) (err error) {
-			results[i].rows, err = pgx.AppendRows(results[i].rows, rows, q.scan)
+			results[i].rows, err = q.collect(rows, r.onlyFirst)
 			return err
 		})
 	}
+	if queued == 0 {
+		return results, nil
+	}
 	batch.Queue(serverClock).QueryRow(func(row pgx.Row) error { return row.Scan(&ended) })
 	batch.Queue("ROLLBACK")
-	if err := c.conn.SendBatch(ctx, batch).Close(); err != nil {
-		return nil, pgsql.QueryError(err)
+	if err := conn.SendBatch(ctx, batch).Close(); err != nil {
+		if errors.As(err, new(pgx.ErrPreprocessingBatch)) { // the types may be from before a migration
+			q.parameters.types.Store(nil)
+		}
+		return nil, pgsql.QueryError(ctx, session{conn.PgConn()}, err)
 	}
-	queue.Measured(len(loads), time.Duration(ended-began)*time.Microsecond)
+	queue.Measured(queued, time.Duration(ended-began)*time.Microsecond)
 	return results, nil
+}
+
+func (q *query[V]) collect(rows pgx.Rows, onlyFirst bool) (list []V, _ error) {
+	defer rows.Close()
+	for rows.Next() {
+		row, err := q.scan(rows)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, row)
+		if onlyFirst {
+			rows.Close()
+		}
+	}
+	return list, rows.Err()
 }

@@ -10,12 +10,11 @@ import (
 )
 
 // readTx is the transaction of a loader. Its Commit and Rollback only make it reject further statements. The fence ends the
-// transaction in the database, together with the check for migrations.
+// transaction in the database, after the check for migrations.
 type readTx struct {
 	pgx.Tx
-	conn        *pgx.Conn
-	reusable    bool // Tx is open, and nothing refers to it
-	preparesEnd bool
+	conn     *pgx.Conn
+	reusable bool // Tx is open, and nothing refers to it
 }
 
 // beginRead sends begin. With noStatement, the transaction has begun already.
@@ -57,15 +56,17 @@ func (t *readTx) Commit(ctx context.Context) error {
 	return nil
 }
 
-// end is a pgsql.EndFunc.
-func (t *readTx) end(ctx context.Context, statements ...string) (int64, error) {
-	if t.conn.PgConn().IsBusy() {
+// session is for the check for migrations.
+func (t *readTx) session() pgsql.Session { return idleSession{session{t.conn.PgConn()}} }
+
+// idleSession is a session whose first statement finds out whether the loader has left rows open.
+type idleSession struct{ session }
+
+func (s idleSession) Exec(ctx context.Context, statements ...string) (int64, error) {
+	if s.conn.IsBusy() {
 		return 0, pgsql.ErrBusy
 	}
-	if t.preparesEnd {
-		return execPrepared(ctx, t.conn, statements)
-	}
-	return session{t.conn.PgConn()}.Exec(ctx, statements...)
+	return s.session.Exec(ctx, statements...)
 }
 
 // execPrepared is session.Exec with prepared statements. args are those of the last one.

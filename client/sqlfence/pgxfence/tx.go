@@ -11,10 +11,11 @@ import (
 // pgx makes a pgx.Tx only with a round trip of its own, so there is none for a BEGIN in a batch. But a pgx.Tx only passes
 // statements to its connection until its Commit or Rollback is called. So one of them serves many transactions.
 type connState struct {
-	prepares bool   // the program lets pgx keep prepared statements
-	open     pgx.Tx // for the next transaction; nil if there is none
-	reading  pgx.Tx // the same for a readTx
-	closed   pgx.Tx // rejects all statements
+	prepares  bool   // the program lets pgx keep prepared statements
+	describes bool   // pgx encodes arguments for the types that the server has named
+	open      pgx.Tx // for the next transaction; nil if there is none
+	reading   pgx.Tx // the same for a readTx
+	closed    pgx.Tx // rejects all statements
 }
 
 const noStatement = ";"
@@ -27,6 +28,7 @@ func stateOf(conn *pgx.Conn) *connState {
 	if !ok {
 		config := conn.Config()
 		s = &connState{prepares: config.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement && config.StatementCacheCapacity >= minStatementCache}
+		s.describes = config.DefaultQueryExecMode != pgx.QueryExecModeExec && config.DefaultQueryExecMode != pgx.QueryExecModeSimpleProtocol
 		data[stateKey] = s
 	}
 	return s

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,10 +19,12 @@ import (
 )
 
 const (
-	sharedTrips      = "shared trips"
-	loadsInCompany   = "loads that shared a trip"
-	tableRewrites    = "rewrites of a table"
-	migratedRowQuery = "SELECT id, version, now() FROM migrated WHERE id = $1"
+	sharedTrips    = "shared trips"
+	loadsInCompany = "loads that shared a trip"
+	tableRewrites  = "rewrites of a table"
+	// migratedRowQuery leaves a local setting, and hides its row from a load that finds one, as row security would.
+	migratedRowQuery = `SELECT id, version, set_config('torture.reader', id::text, true) FROM migrated
+		WHERE id = $1 AND (SELECT coalesce(current_setting('torture.reader', true), '') = '')`
 )
 
 // sharedTripper lets many callers each write a row, invalidate it and read it again, through so few connections that their loads
@@ -54,10 +57,31 @@ func sharedTripper(r *run, rng *rand.Rand) func() {
 	}
 }
 
+// tripConn counts the rows of each round trip.
+type tripConn struct {
+	net.Conn
+	rows atomic.Int64
+}
+
+func (c *tripConn) Write(b []byte) (int, error) {
+	c.rows.Store(0)
+	return c.Conn.Write(b)
+}
+
 // migratedCaches returns mostly the cache with Query, and once the cache with Load.
 func (r *run) migratedCaches() []*cache.Cache[int64, []byte] {
 	pool := func(dsn string) *pgxpool.Pool {
-		pool, err := pgxpool.New(r.ctx, dsn+"&pool_max_conns=3")
+		config, err := pgxpool.ParseConfig(dsn + "&pool_max_conns=3")
+		r.must(err)
+		dial := config.ConnConfig.DialFunc
+		config.ConnConfig.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			nc, err := dial(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			return &tripConn{Conn: nc}, nil
+		}
+		pool, err := pgxpool.NewWithConfig(r.ctx, config)
 		r.must(err)
 		r.Cleanup(pool.Close)
 		return pool
@@ -68,14 +92,13 @@ func (r *run) migratedCaches() []*cache.Cache[int64, []byte] {
 	r.must(err)
 	r.Cleanup(func() { _ = c.Close() }) // the nodes are killed next
 
-	var lastTransaction atomic.Int64
 	scan := func(row pgx.CollectableRow) ([]byte, error) {
 		var id, version int64
-		var began time.Time
-		if err := row.Scan(&id, &version, &began); err != nil {
+		if err := row.Scan(&id, &version, nil); err != nil {
 			return nil, err
 		}
-		if lastTransaction.Swap(began.UnixNano()) == began.UnixNano() {
+		conn := row.(pgx.Rows).Conn().PgConn().Conn().(*tripConn)
+		if conn.rows.Add(1) > 1 {
 			r.figures.add(loadsInCompany, 1)
 		}
 		return r.table.byID[id].value(version), nil

@@ -255,14 +255,27 @@ func (g *Gate) deepest(size int) int {
 	return 0
 }
 
-// dispatch admits the waiters for which there is room, the deepest first.
-func (g *Gate) dispatch(size int) {
-	size = cmp.Or(size, math.MaxInt)
+// plan returns the depth for which roots must leave room.
+func (g *Gate) plan(size int) int {
 	plan := g.deepest(size)
 	if time.Since(g.lent) >= remembered {
 		plan = max(plan, 1)
 	}
-	plan = min(plan, size-1)
+	return min(plan, size-1)
+}
+
+// HasRoom reports whether a root would be admitted at once.
+func (g *Gate) HasRoom() bool {
+	size := cmp.Or(g.size(), math.MaxInt)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.used < size-g.plan(size)
+}
+
+// dispatch admits the waiters for which there is room, the deepest first.
+func (g *Gate) dispatch(size int) {
+	size = cmp.Or(size, math.MaxInt)
+	plan := g.plan(size)
 	for depth, l := range slices.Backward(g.levels) {
 		for l.waiting.Len() > 0 && g.used < size-max(plan-depth, 0) {
 			g.admit(l.waiting.Front().Value.(*place), plan)

@@ -10,8 +10,11 @@
 //	reached the position, but not the commit, and R fills the old row.
 //
 // The database runs the statements of a trip one after the other, and stops at the first error. So the size of a group follows
-// the cost of the statement, and a load runs alone if its trip fails or is slow. Only a few loads at a time leave slow
-// trips, because on an overloaded machine all trips are slow:
+// the cost of the statement, and each load runs alone if its trip fails.
+//
+// One id may be far slower than the others. So while connections are free, loads leave a trip that is late, and a statement shares
+// no trips if it is late now or has recently been slow. Without free connections only a few loads at a time leave, and only after
+// a longer wait, because on an overloaded machine all trips are late:
 //
 //	1: a trip is late. 2: its 64 loads run alone. 3: the next trips wait behind them, and are late too.
 package groups
@@ -30,7 +33,11 @@ const (
 	maxGather = time.Millisecond
 	// workPerTrip is how long the database should work for a full group.
 	workPerTrip = 5 * time.Millisecond
-	// After maxDelay, the loads of a shared trip that is under way begin to run alone, maxLeavers at a time.
+	// A trip is late if it takes lateBy longer than two usual ones. A trip is slow if the database has worked that long.
+	lateBy = 25 * time.Millisecond
+	// slowFor is how long a statement counts as slow afterwards.
+	slowFor = 10 * time.Second
+	// After maxDelay, the loads of a late trip leave it even without free connections, maxLeavers at a time.
 	maxDelay   = 250 * time.Millisecond
 	maxLeavers = 4
 	// grace is how long a shared trip goes on without members, because cancelling it costs its connection.
@@ -51,11 +58,17 @@ func (trip Trip[K, V]) Alone(ctx context.Context, id K) (result V, err error) {
 
 // Queue forms the groups of one statement on one route.
 type Queue[K, V any] struct {
-	mu       sync.Mutex
-	size     int // of a full group
-	open     *group[K, V]
-	underWay chan struct{} // has a token for each of the first busyTrips
-	leavers  chan struct{} // has a token for each load that has just left a slow trip
+	// HasRoom reports whether a trip would get a connection at once.
+	HasRoom func() bool
+
+	mu        sync.Mutex
+	size      int           // of a full group
+	usual     time.Duration // of a trip, from the closing of its group
+	lateTrips int           // that are under way
+	slowAt    time.Time
+	open      *group[K, V]
+	underWay  chan struct{} // has a token for each of the first busyTrips
+	leavers   chan struct{} // has a token for each load that has just left a late trip without a free connection
 }
 
 type group[K, V any] struct {
@@ -68,9 +81,10 @@ type group[K, V any] struct {
 	ids       []K
 	waiting   int
 	patience  time.Duration // for the trip, from the closing
-	closed    bool
+	closedAt  time.Time     // zero while loads may join
 	lateTimer *time.Timer
 	late      chan struct{}
+	isLate    bool
 }
 
 // Measured takes the time for which the database has worked on some loads. One slow trip only halves the size.
@@ -79,6 +93,9 @@ func (q *Queue[K, V]) Measured(loads int, work time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.size = min(max(fitting, q.size/2), maxSize)
+	if work > lateBy {
+		q.slowAt = time.Now()
+	}
 }
 
 // Do returns the result for an id. If the load opens a group, its trip serves all members, without the values of ctx.
@@ -112,27 +129,39 @@ func (q *Queue[K, V]) Do(ctx context.Context, id K, trip Trip[K, V]) (result V, 
 
 // awaitTurn lets a load leave a late trip, unless that or ctx ends first. A load that is slow by itself passes its turn on.
 func (q *Queue[K, V]) awaitTurn(ctx context.Context, g *group[K, V]) (release func(), ok bool) {
-	select {
-	case <-ctx.Done():
-		return nil, false
-	case <-g.done:
-		return nil, false
-	case q.leavers <- struct{}{}:
+	for !q.HasRoom() {
+		var turns chan struct{}
+		pause := lateBy
+		if left := g.patience - time.Since(g.closedAt); left > 0 {
+			pause = min(pause, left)
+		} else {
+			turns = q.leavers
+		}
+		select {
+		case <-ctx.Done():
+			return nil, false
+		case <-g.done:
+			return nil, false
+		case <-time.After(pause):
+		case turns <- struct{}{}:
+			passOn := sync.OnceFunc(func() { <-q.leavers })
+			slow := time.AfterFunc(g.patience/2, passOn)
+			return func() {
+				slow.Stop()
+				passOn()
+			}, true
+		}
 	}
-	passOn := sync.OnceFunc(func() { <-q.leavers })
-	slow := time.AfterFunc(g.patience/2, passOn)
-	return func() {
-		slow.Stop()
-		passOn()
-	}, true
+	return func() {}, true
 }
 
-// join returns nil if the statement is slow, or not measured yet.
+// join returns nil if the load must run alone. So does the first one, which measures the statement.
 func (q *Queue[K, V]) join(ctx context.Context, id K, trip Trip[K, V]) (_ *group[K, V], index int) {
 	deadline, hasDeadline := ctx.Deadline()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.size <= 1 {
+	isSlow := q.lateTrips > 0 || time.Since(q.slowAt) < slowFor
+	if q.size <= 1 || isSlow && q.HasRoom() {
 		return nil, 0
 	}
 	if q.underWay == nil {
@@ -140,7 +169,7 @@ func (q *Queue[K, V]) join(ctx context.Context, id K, trip Trip[K, V]) (_ *group
 		q.leavers = make(chan struct{}, maxLeavers)
 	}
 	g := q.open
-	if g == nil || g.closed || g.waiting == 0 || len(g.ids) >= q.size {
+	if g == nil || !g.closedAt.IsZero() || g.waiting == 0 || len(g.ids) >= q.size {
 		shared, cancel := context.WithCancel(context.Background())
 		g = &group[K, V]{cancel: cancel, done: make(chan struct{}), late: make(chan struct{}), patience: maxDelay}
 		q.open = g
@@ -173,11 +202,26 @@ func (g *group[K, V]) isShared() bool { return g.lateTimer != nil }
 func (q *Queue[K, V]) close(g *group[K, V]) []K {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !g.closed && len(g.ids) > 1 {
-		g.lateTimer = time.AfterFunc(g.patience, func() { close(g.late) })
+	if !g.closedAt.IsZero() {
+		return g.ids
 	}
-	g.closed = true
+	g.closedAt = time.Now()
+	if len(g.ids) > 1 {
+		g.lateTimer = time.AfterFunc(min(2*q.usual+lateBy, g.patience), func() { q.markLate(g) })
+	}
 	return g.ids
+}
+
+func (q *Queue[K, V]) markLate(g *group[K, V]) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	select {
+	case <-g.done:
+	default:
+		g.isLate = true
+		q.lateTrips++
+		close(g.late)
+	}
 }
 
 var errRepeatAlone = errors.New("each load of the group must run alone")
@@ -197,6 +241,14 @@ func (q *Queue[K, V]) run(ctx context.Context, g *group[K, V], trip Trip[K, V]) 
 func (q *Queue[K, V]) finish(g *group[K, V]) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if g.isLate {
+		q.lateTrips--
+	}
+	if g.err == nil { // it falls at once, and rises slowly
+		q.usual = min(time.Since(g.closedAt), q.usual+q.usual/8+time.Millisecond)
+	} else if g.isLate {
+		q.slowAt = time.Now()
+	}
 	if g.isShared() {
 		g.lateTimer.Stop()
 		if g.err != nil {
@@ -206,7 +258,6 @@ func (q *Queue[K, V]) finish(g *group[K, V]) {
 	if q.open == g {
 		q.open = nil
 	}
-	g.closed = true
 	g.cancel()
 	close(g.done)
 }

@@ -21,6 +21,8 @@ import (
 
 const ms = time.Millisecond
 
+func noRoom() bool { return false }
+
 // afterWait returns a trip that waits a millisecond for its connection, and then calls work for each id.
 func afterWait(trips *atomic.Int64, work func(ctx context.Context, id int) error) Trip[int, int] {
 	return func(ctx context.Context, closeGroup func() []int) ([]int, error) {
@@ -44,7 +46,7 @@ func load(t *testing.T, q *Queue[int, int], id int, trip Trip[int, int]) {
 func TestSizeFollowsCost(t *testing.T) {
 	for cost, want := range map[time.Duration]int64{ms / 100: 1, ms: 4, 50 * ms: 20} {
 		bubble.Test(t, func(t *testing.T) {
-			var q Queue[int, int]
+			q := Queue[int, int]{HasRoom: noRoom}
 			q.Measured(1, cost)
 			var trips atomic.Int64
 			var all sync.WaitGroup
@@ -59,7 +61,7 @@ func TestSizeFollowsCost(t *testing.T) {
 
 func TestSchedule_A17_NoLoadJoinsATripUnderWay(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		q := &Queue[int, int]{size: maxSize}
+		q := &Queue[int, int]{size: maxSize, HasRoom: noRoom}
 		var trips atomic.Int64
 		trip := afterWait(&trips, func(context.Context, int) error {
 			time.Sleep(10 * ms)
@@ -82,7 +84,7 @@ func TestOneLoadHarmsNoOther(t *testing.T) {
 		},
 	} {
 		bubble.Test(t, func(t *testing.T) {
-			q := &Queue[int, int]{size: maxSize}
+			q := &Queue[int, int]{size: maxSize, HasRoom: noRoom}
 			trip := afterWait(new(atomic.Int64), func(ctx context.Context, id int) error {
 				if id == 0 {
 					return fault(ctx)
@@ -108,7 +110,7 @@ func TestOneLoadHarmsNoOther(t *testing.T) {
 
 // loadAll loads each id of a full group at once, and returns when each one has ended.
 func loadAll(t *testing.T, trip Trip[int, int]) (took [maxSize]time.Duration) {
-	q := &Queue[int, int]{size: maxSize}
+	q := &Queue[int, int]{size: maxSize, HasRoom: noRoom}
 	began := time.Now()
 	var all sync.WaitGroup
 	for id := range maxSize {
@@ -147,5 +149,49 @@ func TestQuickLoadsPassSeveralSlowOnes(t *testing.T) {
 		}))
 		require.Less(t, slices.Max(took[slowIDs:]), 2*maxDelay)
 		time.Sleep(grace) // the shared trip ends
+	})
+}
+
+func TestASlowIDHoldsUpNobodyWhileConnectionsAreFree(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var room atomic.Bool
+		q := &Queue[int, int]{size: maxSize, HasRoom: room.Load}
+		var trips, slowRuns atomic.Int64
+		trip := afterWait(&trips, func(_ context.Context, id int) error {
+			if id == 0 {
+				slowRuns.Add(1)
+				time.Sleep(time.Second)
+				q.Measured(maxSize, time.Second)
+			}
+			return nil
+		})
+		var all sync.WaitGroup
+		page := func(limit time.Duration, firstID int) {
+			trips.Store(0)
+			for id := firstID; id < firstID+10; id++ {
+				all.Go(func() {
+					began := time.Now()
+					load(t, q, id, trip)
+					assert.True(t, id == 0 || time.Since(began) <= limit, time.Since(began))
+				})
+			}
+			time.Sleep(100 * ms)
+		}
+		room.Store(true)
+		page(lateBy+2*ms, 0)
+		page(ms, 0) // while the first trip is late
+		all.Wait()
+		page(ms, 0)
+		all.Wait()
+		require.EqualValues(t, 4, slowRuns.Load(), "only the first slow load runs twice")
+
+		q.Measured(maxSize, ms)
+		room.Store(false)
+		page(2*ms, 1)
+		require.EqualValues(t, 1, trips.Load(), "loads that would wait for a connection still share")
+		room.Store(true)
+		time.Sleep(slowFor)
+		page(2*ms, 1)
+		require.EqualValues(t, 1, trips.Load(), "the statement is quick again")
 	})
 }

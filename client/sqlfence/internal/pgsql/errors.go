@@ -13,7 +13,6 @@ import (
 
 const (
 	notSupported         = "0A000"
-	invalidText          = "22P02"
 	readOnly             = "25006"
 	failedTransaction    = "25P02"
 	idleTimeout          = "25P03"
@@ -97,6 +96,12 @@ func WriteError(err error) error {
 func Conflict(err error) bool {
 	state := State(err)
 	return state == serializationFailure || state == deadlock
+}
+
+// Busy reports whether an error is a timeout, or says that the server lacks resources or is shutting down.
+func Busy(err error) bool {
+	state := State(err)
+	return strings.HasPrefix(state, "53") || strings.HasPrefix(state, "57") || state == lockNotAvailable || state == transactionTimeout
 }
 
 // ExplainPool explains the error of an application's prepared statement behind a pool.

@@ -38,6 +38,9 @@ type Session interface {
 	Query(ctx context.Context, statement string) ([][]string, error)
 }
 
+// ReadFunc calls fn with a read-only transaction.
+type ReadFunc func(ctx context.Context, fn func(Session) error) error
+
 // Schema is the schema of the fence's table. If it is empty, search_path finds the table.
 type Schema string
 

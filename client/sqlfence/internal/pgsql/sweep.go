@@ -17,7 +17,7 @@ type Sweep struct {
 	// Commit sends statements in one message, outside of a transaction, and returns the number of rows of the last one.
 	Commit func(ctx context.Context, statements ...string) (int64, error)
 	// Read calls fn with a new snapshot of the primary.
-	Read func(ctx context.Context, fn func(Session) error) error
+	Read ReadFunc
 }
 
 // skipLocked leaves a shard with a writer to Schema.Raise. Otherwise:

@@ -14,6 +14,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -28,7 +29,6 @@ type Conn interface {
 	Exec(ctx context.Context, statements ...string) (int64, error)
 	// Guard is Exec for the statements that begin a transaction on PostgreSQL, and a last one with parameters.
 	Guard(ctx context.Context, begin []string, guard string, args ...string) (int64, error)
-	// Rollback does nothing if the loader has ended the transaction.
 	Rollback(ctx context.Context) error
 	Release()
 	// Discard closes the connection, so that the next one may lead to another server.
@@ -154,6 +154,12 @@ func (s *Set[C]) Run(ctx context.Context, log *slog.Logger, job Job[C]) (hook.Pl
 		return place, nil
 	}
 	return r.load(ctx, log, job)
+}
+
+// HasRoom reports whether a replica has a free connection for a load.
+func (s *Set[C]) HasRoom() bool {
+	list := s.replicas.Load()
+	return list != nil && slices.ContainsFunc(*list, func(r *replica[C]) bool { return r.gate.HasRoom() })
 }
 
 // pick returns the next replica that is in use, or else why the last one is not.

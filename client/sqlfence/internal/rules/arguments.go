@@ -6,11 +6,14 @@ import (
 	"reflect"
 )
 
-// Arguments returns the parameters of a statement for an id: the fields of a plain struct in their order, or else the id itself.
-func Arguments(id any) []any {
+// Arguments returns the parameters of a statement for an id: the fields of a struct in their order, or else the id itself. A struct
+// that can convert itself does so, unless the statement takes several arguments. It may have that method from an embedded UUID.
+func Arguments(id any, several bool) []any {
 	switch id.(type) {
 	case driver.Valuer, encoding.TextMarshaler:
-		return []any{id}
+		if !several {
+			return []any{id}
+		}
 	}
 	value := reflect.ValueOf(id)
 	if value.Kind() != reflect.Struct {

@@ -1,0 +1,105 @@
+package pgxfence
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
+)
+
+// request is one load.
+type request struct {
+	args      []any
+	onlyFirst bool // no other row is converted
+	// elements has the ids of a batch as Query would send them. It is nil for other loads, and for ids with several fields.
+	elements []any
+}
+
+func requestOfMany[K any](ids []K) request {
+	r := request{args: []any{append([]K{}, ids...)}, onlyFirst: len(ids) == 1, elements: make([]any, len(ids))}
+	for i, id := range ids {
+		args := rules.Arguments(id, false)
+		if len(args) != 1 {
+			r.elements = nil
+			break
+		}
+		r.elements[i] = args[0]
+	}
+	return r
+}
+
+// parameters tries the arguments of a statement before they join a batch. There, an id that pgx cannot encode would fail all
+// loads, and close the connection.
+type parameters struct {
+	statement string
+	isName    bool // of a statement that the program has prepared, whose text is not known here
+	types     atomic.Pointer[pgconn.StatementDescription]
+}
+
+// prepare returns the arguments to send. invalid is an error of the request alone, and err one of the statement or the connection.
+func (p *parameters) prepare(ctx context.Context, conn *pgx.Conn, r request) (args []any, invalid, err error) {
+	if !stateOf(conn).describes {
+		if array, ok := r.arrayText(conn.TypeMap()); ok {
+			return array, nil, nil
+		}
+		return r.args, nil, nil // in these modes, an error of encoding leaves the connection open
+	}
+	if p.isName || r.isRewritten() {
+		return r.args, nil, nil
+	}
+	if types := p.types.Load(); types != nil {
+		if args, invalid = r.encodable(conn.TypeMap(), types); invalid == nil {
+			return args, nil, nil
+		}
+	}
+	types, err := conn.PgConn().Prepare(ctx, "", p.statement, nil) // also after an error, as a migration may have widened the column
+	if err != nil {
+		return nil, nil, err
+	}
+	types.Fields = nil
+	p.types.Store(types)
+	args, invalid = r.encodable(conn.TypeMap(), types)
+	return args, invalid, nil
+}
+
+func (r request) isRewritten() bool {
+	if len(r.args) == 0 {
+		return false
+	}
+	_, ok := r.args[0].(pgx.QueryRewriter)
+	return ok
+}
+
+func (r request) encodable(m *pgtype.Map, types *pgconn.StatementDescription) ([]any, error) {
+	err := new(pgx.ExtendedQueryBuilder).Build(m, types, r.args)
+	if err == nil {
+		return r.args, nil
+	}
+	if array, ok := r.arrayText(m); ok {
+		return array, nil
+	}
+	return nil, err
+}
+
+// arrayText returns the argument of a batch as a text. pgx can encode more types of ids than slices of them.
+func (r request) arrayText(m *pgtype.Map) (args []any, ok bool) {
+	if r.elements == nil {
+		return nil, false
+	}
+	texts := make([]*string, len(r.elements))
+	for i, element := range r.elements {
+		text, err := m.Encode(0, pgtype.TextFormatCode, element, []byte{})
+		if err != nil {
+			return nil, false
+		}
+		if text != nil {
+			texts[i] = new(string(text))
+		}
+	}
+	return []any{pgsql.ArrayText(texts)}, true
+}
