@@ -177,6 +177,7 @@ func compareAll(t *testing.T, w way) {
 		"WITH found AS (SELECT * FROM entry WHERE id @) SELECT id, note FROM found ORDER BY version;",
 		"SELECT id, note FROM entry WHERE id @" + newest + ", id LIMIT 1",
 		"SELECT id, max(note) FROM entry WHERE id @ GROUP BY id",
+		"SELECT id, note FROM entry WHERE id @ ORDER BY version LIMIT 9 OFFSET 1",
 		"SELECT e.id, f.note FROM entry e LEFT JOIN entry f ON f.id = e.id + 7 AND f.version = 1 WHERE e.id @",
 	} {
 		compare[int64, strictRow[int64]](t, w, statement, numbers)

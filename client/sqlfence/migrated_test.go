@@ -161,6 +161,24 @@ func TestAWidenedColumnFailsNoLoad(t *testing.T) {
 	expectTen(t, loaders)()
 }
 
+func TestAWidenedIDFailsNoQuery(t *testing.T) {
+	dsn, ok := database.Postgres.DSN(t)
+	if !ok {
+		return
+	}
+	db := open(t, "pgx", dsn)
+	run(t, db, createItems)
+	load := pgLoaders(t, dsn, "SELECT count(*) FROM item WHERE id < $1")["pgxfence.Query"]
+	_, err := load(ctx(t), 1)
+	require.NoError(t, err)
+	_, err = load(ctx(t), 1<<40)
+	require.ErrorContains(t, err, "int4")
+	run(t, db, pgMigrations["rewrite"].change)
+	n, err := load(ctx(t), 1<<40)
+	require.NoError(t, err)
+	require.EqualValues(t, 10, n)
+}
+
 func TestMigrationsBetweenTwoStatements(t *testing.T) {
 	onPostgres(t, func(t *testing.T, s *source) {
 		run(t, s.db, createItems)

@@ -3,6 +3,7 @@ package sqlfence
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -100,7 +101,8 @@ func (q *query[V]) run(ctx context.Context, text string, args []any, onlyFirst b
 	return list, nil
 }
 
-var errWrites = fmt.Errorf("%w: the statement of a loader must only read, because its transaction is rolled back; write with Update", client.ErrInvalid)
+var errWrites = fmt.Errorf("%w: the statement of a loader must only read, because its transaction is rolled back; "+
+	"write with Update, and fill temporary tables with Load", client.ErrInvalid)
 
 // refuseWrite leaves PostgreSQL to its read-only transactions. In SQLite, the text shows each write. MySQL also has
 // functions and procedures, so it tries the statement in a read-only transaction. Even EXPLAIN then fails for a function that
@@ -112,14 +114,20 @@ func (q *query[V]) refuseWrite(ctx context.Context, text string, args []any) err
 	if q.fence.dialect() != sqltext.Postgres && q.statement.Writes() {
 		return errWrites
 	}
-	m, isMySQL := q.fence.d.(*mysql)
-	if isMySQL && !q.statement.LocksRows() { // a read-only transaction would refuse the lock too
-		if q.statement.IsSelect() {
-			text = "EXPLAIN " + text
+	if m, isMySQL := q.fence.d.(*mysql); isMySQL {
+		try := func(text string) error {
+			return q.fence.gate.Read(ctx, true, func(ctx context.Context, begun func()) error {
+				return m.tryReadOnly(ctx, begun, text, args)
+			})
 		}
-		err := q.fence.gate.Read(ctx, true, func(ctx context.Context, begun func()) error {
-			return m.tryReadOnly(ctx, begun, text, args)
-		})
+		text = sqltext.Parse(text, sqltext.MySQL).WithoutLocks() // a read-only transaction would refuse these too
+		err := errors.ErrUnsupported
+		if q.statement.IsSelect() {
+			err = try("EXPLAIN " + text)
+		}
+		if err == errors.ErrUnsupported || myNumber(err) == myNoRightToExplain {
+			err = try(text)
+		}
 		if myNumber(err) == myReadOnlyTransaction {
 			return fmt.Errorf("%w: %w", errWrites, err)
 		}

@@ -74,6 +74,7 @@ func TestQueryRefusesWrites(t *testing.T) {
 		for statement, reads := range map[string]bool{
 			"SELECT created(?)":                           false,
 			"SELECT created(?) FROM things WHERE n = 0":   false,
+			"SELECT created(?) FROM things FOR UPDATE":    false,
 			"CALL creates(?)":                             true,
 			"SELECT n FROM things WHERE k = ? FOR UPDATE": true,
 		} {

@@ -69,29 +69,36 @@ func hasColumns(t reflect.Type) bool {
 
 // inOrderOf returns the field for each column. It leaves different counts to the error of Scan.
 func inOrderOf(columns []string, fields []rowField) []rowField {
-	if len(columns) != len(fields) {
+	if len(columns) != len(fields) || isInOrder(columns, fields) {
 		return fields
 	}
 	ordered := make([]rowField, len(columns))
 	placed := make([]bool, len(fields))
-	// A join may have two columns of one name, so a field that fits its own place comes first.
-	for _, fits := range []func(field, column int) bool{
-		func(f, c int) bool { return f == c && fields[f].column == columns[c] },
-		func(f, c int) bool { return fields[f].column == columns[c] },
-		func(f, c int) bool { return f == c && strings.EqualFold(fields[f].column, columns[c]) },
-		func(f, c int) bool { return strings.EqualFold(fields[f].column, columns[c]) },
-		func(int, int) bool { return true },
-	} {
-		for f := range fields {
+	equal := func(tag, column string) bool { return tag == column }
+	anyColumn := func(string, string) bool { return true }
+	for _, fits := range []func(tag, column string) bool{equal, strings.EqualFold, anyColumn} {
+		for f, field := range fields {
 			for c := 0; c < len(columns) && !placed[f]; c++ {
-				if ordered[c].target == nil && fits(f, c) {
-					ordered[c] = fields[f]
+				if ordered[c].target == nil && fits(field.column, columns[c]) {
+					ordered[c] = field
 					placed[f] = true
 				}
 			}
 		}
 	}
 	return ordered
+}
+
+// isInOrder reports whether each tag that names a column names the one at its own place. A join may have several of one name.
+func isInOrder(columns []string, fields []rowField) bool {
+	for i, f := range fields {
+		isNamed := func(column string) bool { return strings.EqualFold(column, f.column) }
+		fits := f.column == columns[i] || isNamed(columns[i]) && !slices.Contains(columns, f.column)
+		if !fits && slices.ContainsFunc(columns, isNamed) {
+			return false
+		}
+	}
+	return true
 }
 
 // targetOf lets Scan copy the bytes for a sql.RawBytes, because the next row overwrites them.

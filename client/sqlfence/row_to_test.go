@@ -36,6 +36,12 @@ func TestRowToObeysTags(t *testing.T) {
 	}
 	require.Equal(t, &want, rowOf[*Product](t, s, "1, 3 AS stock, 2 AS cents"))
 	require.Equal(t, &want, rowOf[struct{ *Product }](t, s, "1, 3 AS stock, 2 AS cents").Product)
+	type joined struct {
+		ID      int    `db:"id"`
+		Name    string `db:"name"`
+		OtherID int    `db:"id"`
+	}
+	require.Equal(t, joined{1, "a", 2}, rowOf[joined](t, s, "'a' AS name, 1 AS id, 2 AS id"))
 	require.Nil(t, rowOf[*int](t, s, "NULL"))
 }
 

@@ -2,6 +2,8 @@ package pgxfence
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
@@ -65,6 +67,13 @@ func (p *parameters) prepare(ctx context.Context, conn *pgx.Conn, r request) (ar
 	p.types.Store(types)
 	args, invalid = r.encodable(conn.TypeMap(), types)
 	return args, invalid, nil
+}
+
+// disagree reports whether pgx has failed to encode arguments that prepare has accepted. Then one of the two has the types from before
+// a migration, and both forget them.
+func (p *parameters) disagree(err error) bool {
+	failed, ok := errors.AsType[pgx.ErrPreprocessingBatch](err)
+	return ok && strings.HasPrefix(failed.Error(), "error preprocessing batch (build)") && p.types.Swap(nil) != nil
 }
 
 func (r request) isRewritten() bool {

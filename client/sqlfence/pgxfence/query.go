@@ -60,7 +60,7 @@ func QueryBatch[K comparable, V any](f *Fence, statement string, scan pgx.RowToF
 		return func(context.Context, []K) (map[K]V, error) { return nil, err }
 	}
 	q := newQuery(f, statement, batch.Recovering(scan))
-	source := batch.Source[K, V]{ID: id, Plain: form.Plain, IsBusy: pgsql.Busy}
+	source := batch.Source[K, V]{ID: id, Text: form, IsBusy: pgsql.Busy}
 	source.Read = func(ctx context.Context, ids []K) ([]V, error) { return q.load(ctx, requestOfMany(ids)) }
 	if form.Form == sqltext.Array {
 		return source.Load

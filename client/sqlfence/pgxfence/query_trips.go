@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"time"
@@ -180,8 +181,8 @@ func (q *query[V]) send(ctx context.Context, c *poolConn, batch *pgx.Batch, load
 	batch.Queue(serverClock).QueryRow(func(row pgx.Row) error { return row.Scan(&ended) })
 	batch.Queue("ROLLBACK")
 	if err := conn.SendBatch(ctx, batch).Close(); err != nil {
-		if errors.As(err, new(pgx.ErrPreprocessingBatch)) { // the types may be from before a migration
-			q.parameters.types.Store(nil)
+		if q.parameters.disagree(err) {
+			return nil, fmt.Errorf("%w: %w", rules.ErrMigrated, err)
 		}
 		return nil, pgsql.QueryError(ctx, session{conn.PgConn()}, err)
 	}

@@ -6,10 +6,12 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"log/slog"
 	"math/bits"
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
@@ -17,6 +19,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/typed"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/sqltext"
 )
 
 // maxIDs is the size of one statement. It is far below the databases' limits for parameters.
@@ -28,15 +31,25 @@ type Source[K comparable, V any] struct {
 	Read func(ctx context.Context, ids []K) ([]V, error)
 	// ID returns the id of a row.
 	ID func(V) K
-	// Plain is sqltext.Batch.Plain.
-	Plain bool
+	// Text is what the statement's text shows.
+	Text *sqltext.Batch
 	// IsBusy reports whether an error is a timeout, or another sign of an overloaded database. Further statements would add to that.
 	IsBusy func(error) bool
+
+	warn sync.Once
 }
 
 // Load returns the first row of each id. If only some ids fail, it returns the rows of the others, with a *hook.BadIDs.
 func (s *Source[K, V]) Load(ctx context.Context, ids []K) (map[K]V, error) {
-	l := load[K, V]{Source: s, found: make(map[K]V, len(ids)), parts: partition(ids)}
+	size := maxIDs
+	if s.Text.Mixes != "" {
+		size = 1
+		s.warn.Do(func() {
+			slog.Warn("leasecache: QueryBatch runs a statement for each id alone, because it may mix the rows of several",
+				"error", s.Text.Mixes, "cure", "use GROUP BY or PARTITION BY with the id")
+		})
+	}
+	l := load[K, V]{Source: s, found: make(map[K]V, len(ids)), parts: partition(ids, size)}
 	for len(l.parts) > 0 {
 		part := l.parts[0]
 		l.parts = l.parts[1:]
@@ -69,7 +82,7 @@ type load[K comparable, V any] struct {
 }
 
 // partition keeps ids apart that the database may take for the same, so that each row of a statement belongs to one id.
-func partition[K comparable](ids []K) (parts [][]K) {
+func partition[K comparable](ids []K, size int) (parts [][]K) {
 	var rounds [][]K
 	seen := make(map[K]bool, len(ids))
 	similar := make(map[any]int, len(ids))
@@ -87,13 +100,13 @@ func partition[K comparable](ids []K) (parts [][]K) {
 		rounds[round] = append(rounds[round], id)
 	}
 	for _, round := range rounds {
-		parts = slices.AppendSeq(parts, slices.Chunk(round, maxIDs))
+		parts = slices.AppendSeq(parts, slices.Chunk(round, size))
 	}
 	return parts
 }
 
-// fold returns the same for the common spellings of an id: in another case, padded, a UUID without hyphens, an instant in another zone.
-func fold(id any) any {
+// driverValue returns the id itself if only its driver can convert it.
+func driverValue(id any) any {
 	args := rules.Arguments(id, false)
 	if len(args) != 1 {
 		return id
@@ -102,7 +115,12 @@ func fold(id any) any {
 	if err != nil {
 		return id
 	}
-	switch value := value.(type) {
+	return value
+}
+
+// fold returns the same for the common spellings of an id: in another case, padded, a UUID without hyphens, an instant in another zone.
+func fold(id any) any {
+	switch value := driverValue(id).(type) {
 	case string:
 		const uuidLength = 36
 		text := strings.ToLower(strings.TrimRight(value, " "))
@@ -120,6 +138,19 @@ func fold(id any) any {
 	return id
 }
 
+// readings returns the folded ids of the rows that an id may find. A column may take an instant, its clock time, or only its date:
+//
+//	1: the ids are 10:00 and 11:00 in zone +01:00. 2: the column has no zone. 3: the row of 10:00 has the instant of the second id.
+func readings(id any) []any {
+	folded := fold(id)
+	if _, isTime := folded.(time.Time); !isTime {
+		return []any{folded}
+	}
+	_, offset := driverValue(id).(time.Time).Zone()
+	clockTime := folded.(time.Time).Add(time.Duration(offset) * time.Second)
+	return slices.Compact([]any{folded, clockTime, clockTime.Truncate(24 * time.Hour)})
+}
+
 // assign gives the rows of a statement to its ids. An id without a row is asked for again, until it is alone or no row comes.
 // Otherwise a row in a spelling that only the database knows, or one beyond a LIMIT, would be cached as missing.
 func (l *load[K, V]) assign(part []K, rows []V) {
@@ -130,21 +161,32 @@ func (l *load[K, V]) assign(part []K, rows []V) {
 		l.found[part[0]] = rows[0]
 		return
 	}
+	claims := make(map[any]int, len(part))
+	for _, id := range part {
+		for _, reading := range readings(id) {
+			claims[reading]++
+		}
+	}
 	first := make(map[any]V, len(part))
 	for _, row := range slices.Backward(rows) {
 		first[fold(l.ID(row))] = row
 	}
 	var missing []K
 	for _, id := range part {
-		if row, ok := first[fold(id)]; ok {
-			l.found[id] = row
+		own := readings(id)
+		i := slices.IndexFunc(own, func(reading any) bool {
+			_, hasRow := first[reading]
+			return hasRow && claims[reading] == 1
+		})
+		if i >= 0 {
+			l.found[id] = first[own[i]]
 		} else {
 			missing = append(missing, id)
 		}
 	}
 	allAssigned := len(first) == len(part)-len(missing)
 	switch {
-	case len(missing) == 0, allAssigned && l.Plain && hasOneSpelling(reflect.TypeFor[K]()):
+	case len(missing) == 0, allAssigned && l.Text.Plain && hasOneSpelling(reflect.TypeFor[K]()):
 	case len(missing) < len(part):
 		l.parts = append(l.parts, missing)
 	default:

@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/sqltext"
 )
 
 var errBusy = errors.New("timeout")
@@ -22,7 +24,7 @@ func count[K comparable](t *testing.T, ids []K, read func([]K) ([]K, error)) (fo
 			return read(slices.Clone(ids))
 		},
 		ID:     func(row K) K { return row },
-		Plain:  true,
+		Text:   &sqltext.Batch{Plain: true},
 		IsBusy: func(err error) bool { return err == errBusy },
 	}
 	found, err = source.Load(t.Context(), ids)
@@ -67,4 +69,28 @@ func TestStatementsOfABatch(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"A": "a", "B ": "b", "c": "c"}, texts)
 	require.Equal(t, 2, statements)
+}
+
+func TestATimeGetsNoOtherTimesRow(t *testing.T) {
+	zone := time.FixedZone("", 3600)
+	var ids []time.Time
+	for hour := range 30 {
+		ids = append(ids, time.Date(2027, 1, 1, hour, 0, 0, 0, zone))
+	}
+	for column, stored := range map[string]func(time.Time) time.Time{
+		"timestamptz": time.Time.UTC,
+		"timestamp":   func(id time.Time) time.Time { return id.Add(time.Hour).UTC() },
+		"date":        func(id time.Time) time.Time { return time.Date(2027, 1, id.Day(), 0, 0, 0, 0, time.UTC) },
+	} {
+		found, _, err := count(t, ids, func(ids []time.Time) ([]time.Time, error) {
+			for i := range ids {
+				ids[i] = stored(ids[i])
+			}
+			return ids, nil
+		})
+		require.NoError(t, err)
+		for _, id := range ids {
+			require.Equal(t, stored(id), found[id], column)
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package sqltext
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -26,6 +27,8 @@ type Batch struct {
 	Form Form
 	// Plain means that the statement returns the rows of all ids that have some. A LIMIT, for example, may cut off others.
 	Plain bool
+	// Mixes says why the row of one id may depend on the other ids. It is empty if the text shows nothing of that kind.
+	Mixes string
 
 	s     *Statement
 	lists []int // the indexes of their opening parentheses
@@ -39,7 +42,7 @@ func Refusal(reason, cure string) error {
 // ArrayCure is the cure for a statement that gets an array, and uses it as one value.
 const ArrayCure = "write id = ANY($1)"
 
-// Batch returns an error if the statement would not give each id the rows that the id gets alone.
+// Batch returns an error if the statement cannot take the ids.
 func (s *Statement) Batch() (*Batch, error) {
 	cure := "write id IN (?), and use the parameter nowhere else"
 	if s.dialect == Postgres {
@@ -61,9 +64,7 @@ func (s *Statement) Batch() (*Batch, error) {
 		case !s.is(i-1, "(") || !s.is(i-2, "ANY", "SOME", "UNNEST"):
 			b.Form = Unknown
 		}
-		if reason := s.mixesIDs(i); reason != "" {
-			return nil, Refusal(reason, "use GROUP BY or PARTITION BY with the id, or load the ids with Query")
-		}
+		b.Mixes = cmp.Or(b.Mixes, s.mixesIDs(i))
 	}
 	switch {
 	case len(parameters) == 0 && s.dialect == Postgres && s.IsName():
@@ -106,12 +107,11 @@ func (s *Statement) closing(open int) int {
 }
 
 func (s *Statement) isOnlyItem(list int) bool {
-	hasComma := slices.ContainsFunc(s.tokens, func(t token) bool { return t.open == list && t.text == "," })
 	hasList := false
 	for i := list + 1; i < s.closing(list); i++ {
 		hasList = hasList || s.is(i, "IN", "SELECT")
 	}
-	return !hasComma && !hasList && !s.is(list-2, "NOT") && s.closing(list) >= 0
+	return !s.hasComma(list) && !hasList && !s.is(list-2, "NOT") && s.closing(list) >= 0
 }
 
 // queryOf returns the opening parenthesis of the subquery that has a token, or -1 for the statement itself.
@@ -132,9 +132,9 @@ func (s *Statement) mixesIDs(parameter int) string {
 			case s.queryOf(i) != query:
 			case s.is(i, "OFFSET") && s.isPositive(i+1), s.is(i, "LIMIT") && s.isPositive(i+1) && s.is(i+2, ","):
 				return "it skips rows of all ids together"
-			case s.is(i, "OVER") && s.is(i+1, "(") && s.is(i+2, ")", "ORDER"):
+			case s.is(i, "OVER") && s.is(i+1, "(") && s.is(i+2, ")", "ORDER", "ROWS"), s.is(i, "WINDOW") && s.is(i+4, ")", "ORDER", "ROWS"):
 				return "its window covers the rows of all ids"
-			case s.is(i, "COUNT", "SUM", "AVG") && s.is(i+1, "("):
+			case s.isAggregate(i):
 				aggregates = true
 			case s.is(i, "GROUP", "OVER"):
 				groups = true
@@ -147,6 +147,21 @@ func (s *Statement) mixesIDs(parameter int) string {
 			return ""
 		}
 	}
+}
+
+// isAggregate knows the common ones. In SQLite, MIN and MAX with several arguments are none.
+func (s *Statement) isAggregate(i int) bool {
+	if !s.is(i+1, "(") {
+		return false
+	}
+	if s.is(i, "MIN", "MAX") {
+		return !s.hasComma(i + 1)
+	}
+	return s.is(i, "COUNT", "SUM", "AVG", "GROUP_CONCAT", "JSON_GROUP_ARRAY") || strings.HasSuffix(s.tokens[i].text, "AGG")
+}
+
+func (s *Statement) hasComma(open int) bool {
+	return slices.ContainsFunc(s.tokens, func(t token) bool { return t.open == open && t.text == "," })
 }
 
 func (s *Statement) isPositive(i int) bool {

@@ -39,13 +39,21 @@ func TestWhichBatchesAreServed(t *testing.T) {
 		"SELECT 1 WHERE a IN ($1) AND b = $2",
 		"SELECT 1 WHERE a IN ($1) OR b = $1",
 		"SELECT 1 WHERE a IN ($1",
+	} {
+		_, err := Parse(text, Postgres).Batch()
+		require.ErrorIs(t, err, client.ErrInvalid, text)
+	}
+	for _, text := range []string{
+		"SELECT min(a), max(b) WHERE a IN ($1)",
+		"SELECT a, count(*) OVER w WHERE a IN ($1) WINDOW w AS (ORDER BY a)",
 		"SELECT 1 WHERE a = ANY($1) OFFSET 1",
 		"SELECT 1 WHERE a IN ($1) LIMIT 1, 1",
 		"SELECT a, coalesce(sum(b), 0) WHERE a IN ($1)",
 		"WITH w AS (SELECT a WHERE a IN ($1)) SELECT a, rank() OVER (ORDER BY b) FROM w",
 	} {
-		_, err := Parse(text, Postgres).Batch()
-		require.ErrorIs(t, err, client.ErrInvalid, text)
+		b, err := Parse(text, Postgres).Batch()
+		require.NoError(t, err, text)
+		require.NotEmpty(t, b.Mixes, text)
 	}
 	_, err := Parse("SELECT 1 WHERE a = ?", MySQL).Batch()
 	require.ErrorContains(t, err, "write id IN (?)")
@@ -63,6 +71,7 @@ func TestWhichBatchesAreServed(t *testing.T) {
 		b, err := Parse(text, Postgres).Batch()
 		require.NoError(t, err, text)
 		require.Equal(t, plain, b.Plain, text)
+		require.Empty(t, b.Mixes, text)
 	}
 }
 
@@ -91,6 +100,7 @@ func TestAnyTextIsAnalysed(t *testing.T) {
 		}
 		s := Parse(text.String(), Dialect(random.IntN(3)))
 		s.Writes()
+		s.WithoutLocks()
 		b, err := s.Batch()
 		if err != nil {
 			continue

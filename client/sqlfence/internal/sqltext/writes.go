@@ -1,5 +1,7 @@
 package sqltext
 
+import "strings"
+
 // Writes reports whether the text of a statement for MySQL or SQLite shows that it does not only read.
 func (s *Statement) Writes() bool {
 	for i := range s.tokens {
@@ -22,12 +24,18 @@ func (s *Statement) IsSelect() bool { return s.is(0, "SELECT", "WITH", "(") }
 // CallsProcedure reports whether the statement is a CALL.
 func (s *Statement) CallsProcedure() bool { return s.is(0, "CALL") }
 
-// LocksRows reports whether the statement has FOR UPDATE.
-func (s *Statement) LocksRows() bool {
-	for i := range s.tokens {
-		if s.is(i, "FOR") && s.is(i+1, "UPDATE") {
-			return true
+// WithoutLocks returns the text without FOR UPDATE and its options.
+func (s *Statement) WithoutLocks() string {
+	var text strings.Builder
+	done := 0
+	for i, t := range s.tokens {
+		if t.start < done || !s.is(i, "FOR") || !s.is(i+1, "UPDATE") {
+			continue
+		}
+		text.WriteString(s.text[done:t.start])
+		for last := i; last < len(s.tokens) && !s.is(last, ")", ";", "UNION"); last++ {
+			done = s.tokens[last].end
 		}
 	}
-	return false
+	return text.String() + s.text[done:]
 }
