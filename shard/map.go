@@ -31,6 +31,8 @@ type Map struct {
 	Owners  []Owner  `json:"owners"`
 	Epochs  []Epoch  `json:"epochs"`
 	Durable Prefixes `json:"durable,omitempty"`
+	// DurableUnknown says that the node is starting, and that further prefixes may be durable.
+	DurableUnknown bool `json:"durable_unknown,omitempty"`
 	// Ephemeral says that the node has no data directory, so its epochs may fall at a restart.
 	Ephemeral bool `json:"ephemeral,omitempty"`
 }

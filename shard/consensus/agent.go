@@ -53,6 +53,7 @@ type agent struct {
 	replies    partReplies
 	repeats    repeats
 	trouble    trouble
+	serving    servingNodes
 	backups    backupState
 	routed     uint64       // version of the Host's map
 	routeAt    control.Mono // when it may get the next one
@@ -82,7 +83,8 @@ func newAgent(n *Node, h Host) *agent {
 	return &agent{
 		n: n, host: h, life: life, holder: holder, endedLives: signLock(n.lock, life),
 		usedEpochs: make(map[shard.ID]shard.Epoch), moves: make(map[shard.ID]*move),
-		sent: longAgo, requested: longAgo, failed: longAgo,
+		serving: servingNodes{served: make(map[string]time.Time)},
+		sent:    longAgo, requested: longAgo, failed: longAgo,
 	}
 }
 
@@ -171,9 +173,13 @@ func (a *agent) wake() time.Duration {
 	if a.session != 0 && !a.suspended {
 		a.checkResumed()
 		a.reconcile()
+		a.n.current.Store(true)
 		a.continueMoves()
 	} else {
 		every = min(every, idleEvery)
+	}
+	if a.draining && a.backups.active() {
+		a.askOthers() // for the end of the drain
 	}
 	if a.draining && a.isDrained() {
 		a.finishDrain()

@@ -32,12 +32,9 @@ type Backups interface {
 // UseBackups must precede Run if keys can be declared durable.
 func (n *Node) UseBackups(b Backups) { n.backups = b }
 
-// logLoss is silent for the entries that a start applies again.
-func (n *Node) logLoss(shards int, at time.Time) {
-	if at.After(n.locked) {
-		n.cfg.Logger.Error("durable values are lost: their owner has failed, and their shards had no backup", "shards", shards)
-	}
-}
+// KnowsPrefixes reports whether the Host has the newest durable prefixes. A node that has just started may have missed a
+// declaration, unless it is the only member.
+func (n *Node) KnowsPrefixes() bool { return n.current.Load() }
 
 // backupState is the agent's part for durable keys.
 type backupState struct {

@@ -12,7 +12,9 @@ import (
 // finishDrain reports that the drain is complete and, if the node shall stop, stops serving.
 func (a *agent) finishDrain() {
 	a.drained.Do(func() {
-		if a.suspended || !a.othersTakeShards() || a.mustSaveDurable() {
+		lastCopies := a.hasLastCopies()
+		a.n.lastCopies.Store(lastCopies)
+		if a.suspended || !a.othersTakeShards() || lastCopies || a.endsMajorityWithBackups() {
 			a.n.stranded.Store(uint64(a.session))
 		}
 		close(a.n.drained)
@@ -22,11 +24,10 @@ func (a *agent) finishDrain() {
 	}
 }
 
-// mustSaveDurable reports whether the session has durable values that exist nowhere else, or has backups while its stop ends the
-// majority. Without the second rule:
+// endsMajorityWithBackups reports whether the session has backups while its stop ends the majority. If it did not save them:
 //
 //	1 A and B stop, so C has all shards, and saves them at its stop. 2 A and B start without values, and must wait for C.
-func (a *agent) mustSaveDurable() (must bool) {
+func (a *agent) endsMajorityWithBackups() (ends bool) {
 	if !a.backups.active() || a.session == 0 {
 		return false
 	}
@@ -38,11 +39,10 @@ func (a *agent) mustSaveDurable() (must bool) {
 				remaining++
 			}
 		}
-		must = slices.ContainsFunc(st.Shards, func(s control.Shard) bool {
-			return s.Session == a.session && s.Backup.ID == 0 || s.Backup.On == a.session && remaining <= len(voters)/2
-		})
+		hasBackups := slices.ContainsFunc(st.Shards, func(s control.Shard) bool { return s.Backup.On == a.session })
+		ends = hasBackups && remaining <= len(voters)/2
 	})
-	return must
+	return ends
 }
 
 // stopServing ends the session for good.

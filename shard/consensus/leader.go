@@ -29,7 +29,8 @@ const (
 type leader struct {
 	n            *Node
 	grantor      control.Grantor
-	awaited      []string // as last logged
+	awaited      []string  // as last logged
+	handedOver   time.Time // see handsOver
 	events       clusterEvents
 	term         uint64         // in which this node leads, as far as it knows; 0: it does not
 	leads        bool           // its Term entry was applied here
@@ -105,9 +106,10 @@ func (l *leader) step() {
 	}
 	var duties []control.Entry
 	sessions := 0
+	voters := l.n.voterIDs()
 	l.n.fsm.view(func(st *control.State) {
 		sessions = len(st.Sessions)
-		duties = l.duties(st)
+		duties = l.duties(st, voters)
 	})
 	l.events.log(l.n.cfg.Logger)
 	for _, e := range duties {
@@ -154,7 +156,7 @@ func (l *leader) logLeadership() {
 //	1 Raft reports that B leads. 2 B has not applied the last entries of A's term yet, and
 //	  counts all sessions from what it knows. 3 One of those entries registers C, which serves
 //	  already. 4 B assigns C's shards to others, as if they had no owner.
-func (l *leader) duties(st *control.State) []control.Entry {
+func (l *leader) duties(st *control.State, voters []string) []control.Entry {
 	now := l.n.cfg.Clock().Mono
 	gap := time.Since(l.looked) // it only makes waits longer, so it needs no checked clock
 	if gap > 2*dutiesEvery {
@@ -180,6 +182,9 @@ func (l *leader) duties(st *control.State) []control.Entry {
 	}
 	l.grantor.Slow = l.n.io.SlowNodes()
 	l.grantor.Applied(now, st)
+	if l.handsOver(l.grantor.Unheard(now, st, voters)) {
+		return nil
+	}
 	duties := l.grantor.Duties(now, st)
 	l.expiry = l.grantor.NextExpiry(now, st)
 	l.events.look(st, duties)
@@ -187,10 +192,29 @@ func (l *leader) duties(st *control.State) []control.Entry {
 	return duties
 }
 
+// handsOver reports whether the other nodes cannot reach this leader, so that it must end no session. It transfers the leadership
+// at most once a minute, and gives up after a minute, because each election lets all sessions count anew:
+//
+//	1 A voter is dead, and another one cannot reach the leader. 2 Each transfer fails. 3 The dead node keeps its shards for ever.
+func (l *leader) handsOver(unheard time.Duration) bool {
+	if unheard == 0 || unheard >= control.SilentWait {
+		return false
+	}
+	if unheard < control.SilentWait/2 && time.Since(l.handedOver) >= control.SilentWait {
+		l.handedOver = time.Now()
+		l.futures.Go(func() {
+			l.n.cfg.Logger.Warn("most voters follow this leader, but their renewals do not arrive; handing the leadership over",
+				"cure", "check that the other nodes can connect to this node's cluster port")
+			l.n.transferLeadership()
+		})
+	}
+	return true
+}
+
 func (l *leader) logAwaited(nodes []string) {
 	if len(nodes) > 0 && !slices.Equal(nodes, l.awaited) {
-		l.n.cfg.Logger.Warn("waiting for nodes that may have saved the only copies of durable values; their shards are not served",
-			"node", strings.Join(nodes, ","), "for", control.AbsentWait, "cure", "start them, or give them up with `leasectl forget`")
+		l.n.cfg.Logger.Warn("waiting for nodes that may have the only copies of durable values; their shards are not served",
+			"node", strings.Join(nodes, ","), "cure", "start them, or give them up with `leasectl forget`")
 	}
 	l.awaited = nodes
 }

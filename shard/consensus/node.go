@@ -71,6 +71,10 @@ type Node struct {
 	loadedDurable         int
 	stranded, keptSession atomic.Uint64
 	unclaimed             atomic.Bool // the session of resumed may still own shards
+	lastCopies            atomic.Bool // see HasLastCopies
+
+	losses  losses
+	current atomic.Bool // see KnowsPrefixes
 
 	agentWake, leaderWake, membersWake, commitWake chan struct{}
 
@@ -149,7 +153,7 @@ func Open(cfg Config) (*Node, error) {
 		WrapLog: cfg.logStore, WrapVotes: cfg.voteStore,
 	})
 	n.fsm = newFSM(func() { wakeLoops(); n.io.Committed() }, n.end)
-	n.fsm.lost = n.logLoss
+	n.fsm.lost = n.noteLoss
 	n.leader = &leader{n: n}
 	n.crashes.path = filepath.Join(cfg.Dir, crashesName)
 	n.peers = peer.Config{MaxPayload: max(cfg.MaxItem, 1<<20) + requestOverhead, MaxReceived: largestItem + requestOverhead, Hello: n.hello, CheckName: shard.CheckName, Known: n.known, Removed: n.wasRemoved, OnRemoved: func(peer.Hello) { n.markRemoved(true) }, OnSuperseded: n.markSuperseded, OnStranger: n.claimAddress, BeforeRaft: n.waitUntilEntered, Address: n.address, Dial: cfg.dial, TLS: cfg.TLS, Log: cfg.Logger}
@@ -302,11 +306,13 @@ func (n *Node) start() error {
 			return fmt.Errorf("data directory %s: %w", n.cfg.Dir, err)
 		}
 	}
+	n.current.Store(n.id.Phase == forming)
 	if n.id.Phase == member {
 		known, err := n.io.StoredServers(n.disk, newFSM(func() {}, func(error) {}))
 		if err != nil {
 			return fmt.Errorf("data directory %s: %w", n.cfg.Dir, err)
 		}
+		n.current.Store(len(known) == 1)
 		if err := n.waitForFormerProcess(known); err != nil {
 			return err
 		}

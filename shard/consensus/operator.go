@@ -30,6 +30,7 @@ func (p Operator) Overview() control.Overview {
 	var o control.Overview
 	n.fsm.view(func(st *control.State) { o = st.Overview() })
 	o.Node = n.id.Node
+	o.Losses = n.losses.get()
 	if o.Cluster == "" {
 		o.Cluster = n.id.Cluster
 	}

@@ -28,7 +28,7 @@ type Mark struct {
 // Mark returns the mark of a node whose Host has stopped serving for good, with the shards that had no outstanding
 // writer. ok is false if the shards should go to other nodes.
 func (n *Node) Mark(quiet []shard.ID) (m Mark, ok bool) {
-	if n.unclaimed.Load() && n.loadedDurable == int(n.id.Shards) { // this process has not taken over yet, so the next one can
+	if n.IsResuming() { // the next process can take over in place of this one
 		return n.resumed, true
 	}
 	m = Mark{Cluster: n.id.Cluster, Birth: n.id.Birth, Session: shard.Session(n.stranded.Load())}
@@ -42,6 +42,12 @@ func (n *Node) Mark(quiet []shard.ID) (m Mark, ok bool) {
 	})
 	return m, m.Session != 0 && !n.cfg.LeaveOnStop && !n.isRemoved()
 }
+
+// IsResuming reports whether this process has loaded durable values, and their session may still be live.
+func (n *Node) IsResuming() bool { return n.unclaimed.Load() && n.loadedDurable > 0 }
+
+// HasLastCopies reports, after the drain of a stop, whether some durable values would be lost unless they are saved.
+func (n *Node) HasLastCopies() bool { return n.lastCopies.Load() }
 
 // KeepSession makes Stop leave the session of a Mark for the next process.
 func (n *Node) KeepSession(m Mark) { n.keptSession.Store(uint64(m.Session)) }
@@ -65,7 +71,7 @@ func (n *Node) LoadedDurable(shards int) { n.loadedDurable = shards }
 // noteAbsent returns what this node has found at its first session or election.
 func (n *Node) noteAbsent(now control.Mono, st *control.State) control.Absent {
 	n.absentOnce.Do(func() {
-		if !n.crashes.last {
+		if !n.crashes.last || n.IsResuming() {
 			n.absent = control.NewAbsent(now, st)
 		}
 	})
@@ -74,7 +80,7 @@ func (n *Node) noteAbsent(now control.Mono, st *control.State) control.Absent {
 
 // awaitResume delays a stop until the marked session has ended, for at most a third of the time for moves. Without that:
 //
-//	1 A process loads the saved values, which deletes their file. 2 It stops before it has a shard, so it saves nothing.
+//	1 A process loads the saved rows, which deletes their file. 2 It stops before it has a shard, so it saves nothing.
 func (n *Node) awaitResume(ctx context.Context) {
 	end := time.Now().Add(time.Until(drainBy(ctx)) / 3)
 	for n.unclaimed.Load() && !n.isEnded() && ctx.Err() == nil && time.Now().Before(end) {

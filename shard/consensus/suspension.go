@@ -1,47 +1,18 @@
 package consensus
 
 import (
-	"encoding/json"
-	"sync/atomic"
 	"time"
 
-	"github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
 // A node that cannot renew its session serves nothing, but keeps its values. If the whole cluster has the problem, that lets it continue with a
-// warm cache. If only this node has it, the node gives its shards up. It asks the other nodes which is the case, because its own State lags.
+// warm cache. If only this node has it, the node gives its shards up. partners.go finds out which is the case.
 
 // trouble is a period in which the session is suspended, all the time or again and again.
 type trouble struct {
 	last   control.Mono  // the last look at a suspended session
 	behind time.Duration // for how long it was suspended while another node served
-	asked  time.Time
-
-	served atomic.Pointer[time.Time] // when another node last replied that it gets its renewals
-}
-
-const askOthersEvery = 200 * time.Millisecond
-
-// othersServe reports whether another node has just replied that it gets its renewals. It also asks them again, and does not wait for that.
-func (a *agent) othersServe() bool {
-	t := &a.trouble
-	if time.Since(t.asked) >= askOthersEvery {
-		t.asked = time.Now()
-		for _, id := range a.n.others() {
-			_ = a.n.pool.Call(peer.Call{ // the next round repeats it
-				Node: id, Kind: peer.KindFind, Deadline: time.Now().Add(recent), Payload: [][]byte{[]byte("{}")},
-				Done: func(reply []byte, _ bool, err error) {
-					var w locations
-					if err == nil && json.Unmarshal(reply, &w) == nil && !w.Unrenewed {
-						t.served.Store(new(time.Now()))
-					}
-				},
-			})
-		}
-	}
-	served := t.served.Load()
-	return served != nil && time.Since(*served) < 2*askOthersEvery
 }
 
 // unrenewed reports whether this node has less than half of a session left.
@@ -55,6 +26,8 @@ func (n *Node) unrenewed() bool {
 // giveUpIfBehind ends a session that was suspended for a whole TTL while other nodes served:
 //
 //	1 A's disk is slow, so A applies each of its renewals too late. 2 The leader sees them in time. 3 Nobody ever serves A's shards.
+//
+// With the last copies of durable values, it waits as long as the leader would.
 func (a *agent) giveUpIfBehind(now control.Mono, ttl time.Duration) {
 	t := &a.trouble
 	if !a.holder.Suspended() {
@@ -68,7 +41,7 @@ func (a *agent) giveUpIfBehind(now control.Mono, ttl time.Duration) {
 	if a.n.leaderID() != "" && a.othersServe() {
 		t.behind += min(passed, idleEvery)
 	}
-	if t.behind >= ttl {
+	if t.behind >= control.SilentWait || t.behind >= ttl && !a.hasLastCopies() {
 		t.behind = 0
 		a.holder.Stop()
 	}
@@ -106,7 +79,7 @@ func (a *agent) waitForDisk(now control.Reading, renewEvery time.Duration) time.
 		return idleEvery
 	}
 	left := time.Duration(a.until.Mono - now.Mono)
-	if a.othersServe() && left <= renewEvery {
+	if a.othersServe() && left <= renewEvery && !a.hasLastCopies() {
 		a.n.cfg.Logger.Warn("this node cannot write to its data directory, so its session ends, and its values are dropped; other nodes take over its shards")
 		a.yields = true
 		a.holder.Stop()

@@ -7,18 +7,27 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// After a stop of the whole cluster, the first majority waits for the nodes that may have saved the only copies of durable values:
+// A silent session expires only after a longer wait if it may have the last copies of durable values. Its node may be cut off, or
+// have saved them:
+//
+//	1 An owner and its backup are cut off. 2 Their sessions expire, and the shard begins empty. 3 Both return with all values.
+//
+// The whole session waits, because its node may renew it at any time. After a stop of the whole cluster, the wait is longer still:
 //
 //	1 Five nodes stop in turn, so the last two get all shards, and save them. 2 The first three start, and end those sessions.
+
+const (
+	// SilentWait is how long a running cluster waits for such a session.
+	SilentWait = time.Minute
+	// AbsentWait is how long a cluster waits after its start.
+	AbsentWait = 5 * time.Minute
+)
 
 // Absent has the sessions that a node has found at its start, with their last renewals. The zero value has none.
 type Absent struct {
 	seq   map[shard.Session]uint64
 	until Mono
 }
-
-// AbsentWait is how long it waits.
-const AbsentWait = 5 * time.Minute
 
 // NewAbsent is for the first current State after a clean stop. Each node keeps its own, because the leader may change during the wait.
 func NewAbsent(now Mono, st *State) Absent {
@@ -32,24 +41,56 @@ func NewAbsent(now Mono, st *State) Absent {
 // Await follows Elected.
 func (g *Grantor) Await(a Absent) { g.absent = a }
 
-func (a *Absent) has(st *State, id shard.Session) bool {
+// has reports whether a session is still awaited, and has had no renewal since the start.
+func (a *Absent) has(now Mono, st *State, id shard.Session) bool {
 	seq, known := a.seq[id]
-	return known && st.Sessions[id].Seq == seq
+	return known && st.Sessions[id].Seq == seq && now < a.until
+}
+
+func (g *Grantor) silence(now Mono, id shard.Session) time.Duration {
+	return time.Duration(now - g.renewals[id].at)
+}
+
+// isMissing reports whether a session may be about to end, so that its copies do not count.
+func (g *Grantor) isMissing(now Mono, st *State, id shard.Session) bool {
+	return g.absent.has(now, st, id) || g.silence(now, id) > st.Sessions[id].TTL/2
 }
 
 // resumeWithin is the number of renewals within which a new process claims its former session, if it has saved values.
 const resumeWithin = 5
 
-// awaits reports whether a session must not expire yet. The start or the removal of its node ends that.
-func (g *Grantor) awaits(now Mono, st *State, id shard.Session) bool {
+// mayReturn reports whether it is still worth waiting for a session. The start or the removal of its node ends that.
+func (g *Grantor) mayReturn(now Mono, st *State, id shard.Session) bool {
 	m, isMember := st.Members[st.Sessions[id].Node]
 	unclaimed := m.Session != id && st.Sessions[m.Session].Seq > resumeWithin
-	if !st.HasDurable() || now >= g.absent.until || !g.absent.has(st, id) || unclaimed || !isMember || m.Removed {
+	return isMember && !m.Removed && !unclaimed && (g.absent.has(now, st, id) || g.silence(now, id) < SilentWait)
+}
+
+// awaits reports whether a session must not expire yet.
+func (g *Grantor) awaits(now Mono, st *State, id shard.Session) bool {
+	if !st.HasDurable() || !g.mayReturn(now, st, id) {
 		return false
 	}
-	return slices.ContainsFunc(st.Shards, func(s Shard) bool {
-		return s.Session == id && (s.Backup.ID == 0 || g.absent.has(st, s.Backup.On))
+	return slices.ContainsFunc(st.Partners(id), func(partner shard.Session) bool {
+		return partner == 0 || g.isMissing(now, st, partner)
 	})
+}
+
+// Partners returns the sessions that have the other copy of some durable values of a session. It has 0 if a shard has no backup.
+func (st *State) Partners(of shard.Session) (partners []shard.Session) {
+	for i := range st.Shards {
+		s := &st.Shards[i]
+		partner := s.Backup.On
+		if s.Backup.On == of {
+			partner = s.Session
+		} else if s.Session != of {
+			continue
+		}
+		if !slices.Contains(partners, partner) {
+			partners = append(partners, partner)
+		}
+	}
+	return partners
 }
 
 // Awaited returns the nodes whose sessions would have expired without that wait.

@@ -46,6 +46,8 @@ func (st *State) Apply(index uint64, e Entry) Result {
 		r = st.applyFollowed(e)
 	case Declare:
 		r = st.applyDeclare(e)
+	case Narrow:
+		r = st.applyNarrow(e)
 	case Fill:
 		r = st.applyFills(e, st.setNext)
 	case Filled:

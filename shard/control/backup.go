@@ -96,6 +96,9 @@ func (st *State) dropValues(s *Shard) {
 
 // Emptied counts the shards that have lost their durable values by the last entry, whose result is r.
 func (st *State) Emptied(r Result) int {
+	if len(r.Items) > 0 { // such an entry ends no session. An Assign would count the shards without an owner again
+		return 0
+	}
 	emptied := make(map[shard.ID]bool)
 	for _, id := range r.Changed {
 		if st.Shards[id].Values == st.Index {

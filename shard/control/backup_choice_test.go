@@ -55,6 +55,7 @@ func TestARestartedClusterAwaitsOnlyTheLastCopies(t *testing.T) {
 	s.must(Fill{a, []FillShard{step}})
 	step.Next = s.st.Index
 	s.must(Filled{a, []FillShard{step}})
+	g.Applied(Mono(time.Minute), s.st)
 	require.True(t, expires(time.Minute), "a running node has the backup")
 }
 

@@ -41,6 +41,7 @@ func oneOfEach() []Entry {
 		Fill{2, []FillShard{{1, 2, 3, 4, 5}}},
 		Filled{2, []FillShard{{1, 2, 3, 4, 5}}},
 		Resume{2, 3, 4},
+		Narrow{2, shard.Prefixes{"a:1"}},
 	}
 }
 

@@ -34,6 +34,7 @@ const (
 	kindFill
 	kindFilled
 	kindResume
+	kindNarrow
 	kindEnd
 )
 
@@ -107,6 +108,8 @@ func (d *decoder) entry(kind uint64) Entry {
 		return d.followed()
 	case kindDeclare:
 		return Declare{d.number(), readList(d, 1, d.text)}
+	case kindNarrow:
+		return Narrow{d.number(), readList(d, 1, d.text)}
 	case kindFill:
 		return d.fill()
 	case kindFilled:

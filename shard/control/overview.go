@@ -22,6 +22,14 @@ type Overview struct {
 
 	Durable    shard.Declaration
 	BackupsDue int // see State.BackupsDue
+	Losses     Losses
+}
+
+// Losses has what a node has seen of shards that lost their durable values.
+type Losses struct {
+	Shards     int       // since the node's start
+	LastAt     time.Time // zero if its log shows none
+	LastShards int
 }
 
 // NodeStatus is the status of a member.
