@@ -20,6 +20,9 @@ func (s *Server) callPeer(c peer.Call) error { return s.cfg.Peers.Call(c) }
 // Expect tells a node that starts which keys were durable, so that their reads wait for its first session, and do not miss.
 func (b Backups) Expect(prefixes shard.Prefixes) { b.srv.forwarder.SetDurable(prefixes) }
 
+// KnowPrefixesWhen makes each read that no owner serves fail in place of a miss, until knows returns true. Call it before Serve.
+func (b Backups) KnowPrefixesWhen(knows func() bool) { b.srv.forwarder.KnowPrefixesWhen(knows) }
+
 // Declare sets the durable keys for a session.
 func (b Backups) Declare(s shard.Session, ttl time.Duration, d shard.Declaration) {
 	b.srv.forwarder.SetDurable(d.Prefixes)
@@ -84,6 +87,20 @@ func (s *Server) Adopt() ([]shard.ID, error) {
 
 // AdoptionCost estimates the memory that the values with some prefixes would take as durable ones.
 func (s *Server) AdoptionCost(prefixes shard.Prefixes) int64 { return s.owner.AdoptionCost(prefixes) }
+
+// FindFilled returns the beginning of a key with one of the prefixes whose value is a copy of a row, or "".
+func (s *Server) FindFilled(prefixes shard.Prefixes) string { return s.owner.FindFilled(prefixes) }
+
+// RefusedLeases returns the kinds of the durable keys for which readers have lately asked for a lease.
+func (s *Server) RefusedLeases() []string { return s.owner.RefusedLeases() }
+
+// DurableOutside counts the values of this node that the narrowing of a prefix would delete.
+func (s *Server) DurableOutside(prefix string, narrower shard.Prefixes) int64 {
+	if store := s.owner.Durable(); store != nil {
+		return store.CountOutside(prefix, narrower)
+	}
+	return 0
+}
 
 // LeaseOnly returns Config.LeaseOnly.
 func (s *Server) LeaseOnly() []string { return s.cfg.LeaseOnly }

@@ -130,6 +130,14 @@ groups:
           summary: "Shards of {{ $labels.instance }} have no backup"
           runbook: docs/runbook.md#leasecachebackupsmissing
 
+      - alert: LeasecacheDurableValuesLost
+        # A counter would miss the loss that restarts all nodes.
+        expr: time() - max by (job) (leasecache_durable_last_loss_timestamp_seconds > 0) < 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "Sessions, carts and locks of {{ $labels.job }} were lost"
+          runbook: docs/runbook.md#leasecachedurablevalueslost
+
       - alert: LeasecacheDurableRoomLow
         expr: leasecache_durable_used_bytes / leasecache_durable_room_bytes > 0.6
         for: 5m

@@ -523,3 +523,19 @@ tests:
             exp_annotations:
               summary: "a uses over 60 % of its room for durable values"
               runbook: docs/runbook.md#leasecachedurableroomlow
+
+  - name: durable values are lost in the tenth minute
+    interval: 1m
+    input_series:
+      - {series: 'leasecache_durable_last_loss_timestamp_seconds{job="leasecache", instance="a"}', values: 0x9 600x70}
+      - {series: 'leasecache_durable_last_loss_timestamp_seconds{job="leasecache", instance="b"}', values: 0x9 600x70}
+    alert_rule_test:
+      - {alertname: LeasecacheDurableValuesLost, eval_time: 9m, exp_alerts: []}
+      - alertname: LeasecacheDurableValuesLost
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: leasecache}
+            exp_annotations:
+              summary: "Sessions, carts and locks of leasecache were lost"
+              runbook: docs/runbook.md#leasecachedurablevalueslost
+      - {alertname: LeasecacheDurableValuesLost, eval_time: 71m, exp_alerts: []}

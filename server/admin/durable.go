@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/route"
@@ -20,6 +21,10 @@ type durablePart struct {
 	Cost      int64
 	LeaseOnly []string
 	Followed  []string
+	Filled    string // see server.Server.FindFilled
+
+	// With the parameters narrow and to.
+	Outside int64
 
 	// With the parameter adopt, after it.
 	Adopted route.Shards
@@ -29,6 +34,11 @@ type durablePart struct {
 func (s *Server) durablePart(v *control.Overview) durablePart {
 	usage := s.srv.DurableUsage()
 	node := api.DurableNode{Node: v.Node, Prefixes: []api.DurablePrefix{}, UsedBytes: usage.Used, RoomBytes: usage.Room}
+	node.CachesWithin = s.srv.RefusedLeases()
+	node.LostShards = int64(v.Losses.Shards)
+	if !v.Losses.LastAt.IsZero() {
+		node.LastLoss = &api.DurableLoss{AgoMS: max(0, time.Since(v.Losses.LastAt).Milliseconds()), Shards: int64(v.Losses.LastShards)}
+	}
 	for i, prefix := range usage.Declared.Prefixes {
 		node.Prefixes = append(node.Prefixes, api.DurablePrefix{Prefix: prefix, Values: usage.Owned[i].Values, Bytes: usage.Owned[i].Bytes})
 	}
@@ -93,7 +103,11 @@ func sumPrefix(parts []durablePart, prefix string) api.DurablePrefix {
 
 func (s *Server) replyDurable(v *control.Overview, query url.Values) durablePart {
 	part := s.durablePart(v)
+	if query.Has("narrow") {
+		part.Outside = s.srv.DurableOutside(query.Get("narrow"), query["to"])
+	}
 	if query.Has("add") {
+		part.Filled = s.srv.FindFilled(query["add"])
 		part.Cost = s.srv.AdoptionCost(query["add"])
 		part.LeaseOnly = s.srv.LeaseOnly()
 		for _, f := range s.srv.Proofs().State().Followed {

@@ -20,7 +20,7 @@ func refuse(format string, args ...any) error {
 	return &control.Refusal{Text: fmt.Sprintf(format, args...)}
 }
 
-// changeDurable adds or removes prefixes, and reports how far the nodes have followed.
+// changeDurable adds, removes or narrows prefixes, and reports how far the nodes have followed.
 func (s *Server) changeDurable(r *http.Request) (any, error) {
 	var req api.DurableRequest
 	if err := decodeBody(r, &req); err != nil {
@@ -37,13 +37,35 @@ func (s *Server) changeDurable(r *http.Request) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), agreementTimeout)
 	defer cancel()
 	change, progress := s.addDurable, url.Values{"adopt": {"1"}}
-	if req.Remove {
+	switch {
+	case req.Narrow != "" && (req.Remove || len(req.Prefixes) == 0):
+		return nil, badRequest("narrow needs the longer prefixes, and no remove")
+	case req.Narrow != "":
+		change = s.narrowDurable
+	case req.Remove:
 		change, progress = s.removeDurable, nil
 	}
 	if err := change(ctx, &req); err != nil {
 		return nil, agreementError(err)
 	}
-	return s.declared(ctx, progress)
+	out, err := s.declared(ctx, progress)
+	if err != nil {
+		return nil, err
+	}
+	if note := alreadyCovered(req.Prefixes, s.cluster.Overview().Durable.Prefixes); note != "" && !req.Remove {
+		out.Says = strings.TrimSuffix(note+"; "+out.Says, "; ")
+	}
+	return out, nil
+}
+
+// alreadyCovered names a prefix whose declaration has no effect.
+func alreadyCovered(added []string, declared shard.Prefixes) string {
+	for _, p := range added {
+		if i := declared.Of([]byte(p)); i >= 0 && declared[i] != p {
+			return fmt.Sprintf("%q adds nothing, because it is within the durable prefix %q, which `leasectl durable narrow` can replace", p, declared[i])
+		}
+	}
+	return ""
 }
 
 // overlap returns the first two prefixes that have keys in common.
@@ -73,13 +95,13 @@ func (s *Server) addDurable(ctx context.Context, req *api.DurableRequest) error 
 			slices.Sort(all)
 		}
 		return all, nil
-	}, func() error { return s.checkAdded(ctx, added) })
+	}, func() error { return s.checkAdded(ctx, added, req.Force) })
 }
 
 // ownPrefixes are those of the keys that Leasecache's clients fill for themselves, without a namespace.
 var ownPrefixes = []string{reserved.MarkerPrefix, "sqlwait:", "leasecache:"}
 
-func (s *Server) checkAdded(ctx context.Context, added shard.Prefixes) error {
+func (s *Server) checkAdded(ctx context.Context, added shard.Prefixes, force bool) error {
 	if p, own, found := overlap(added, ownPrefixes); found {
 		return refuse("%q overlaps %q, which Leasecache uses itself: name a longer prefix", p, own)
 	}
@@ -93,6 +115,10 @@ func (s *Server) checkAdded(ctx context.Context, added shard.Prefixes) error {
 		}
 		if p, other, found := overlap(added, part.LeaseOnly); found {
 			return refuse("%q overlaps --lease-only %s of %s, where nothing could be stored", p, other, part.Node)
+		}
+		if part.Filled != "" && !force {
+			return refuse("cached rows have keys that begin with %q, and would not be cached any more: "+
+				"name longer prefixes, or pass --force if no cache uses these keys", part.Filled)
 		}
 		if part.Hidden > 0 {
 			return refuse("%d shards of %s are in doubt or quarantined, which hides their values: "+
@@ -132,8 +158,44 @@ func (s *Server) removeDurable(ctx context.Context, req *api.DurableRequest) err
 	})
 }
 
+func (s *Server) narrowDurable(ctx context.Context, req *api.DurableRequest) error {
+	var narrower shard.Prefixes
+	for _, p := range slices.Sorted(slices.Values(req.Prefixes)) {
+		if p == req.Narrow || !strings.HasPrefix(p, req.Narrow) {
+			return refuse("%q does not narrow %q: name longer prefixes that begin with it", p, req.Narrow)
+		}
+		if !narrower.Cover([]byte(p)) {
+			narrower = append(narrower, p)
+		}
+	}
+	return s.cluster.ChangeDurable(ctx, func(all shard.Prefixes) (shard.Prefixes, error) {
+		if i := slices.Index(all, req.Narrow); i >= 0 {
+			return slices.Replace(all, i, i+1, narrower...), nil
+		}
+		isMissing := func(p string) bool { return !slices.Contains(all, p) }
+		if slices.ContainsFunc(narrower, isMissing) {
+			return nil, refuse("%q was not declared: `leasectl durable` lists the prefixes", req.Narrow)
+		}
+		return all, nil // the request is repeated
+	}, func() error {
+		if req.Force {
+			return nil
+		}
+		parts, err := s.askAllDurable(ctx, url.Values{"narrow": {req.Narrow}, "to": narrower})
+		var outside int64
+		for _, part := range parts {
+			outside += part.Outside
+		}
+		if outside > 0 {
+			return refuse("%q has %d values outside of these prefixes, which would be deleted: "+
+				"name their prefixes too, or pass --force if that is meant", req.Narrow, outside)
+		}
+		return err
+	})
+}
+
 // declared asks the nodes how far they have followed the newest declaration.
-func (s *Server) declared(ctx context.Context, query url.Values) (any, error) {
+func (s *Server) declared(ctx context.Context, query url.Values) (api.Declared, error) {
 	parts, missing := s.askDurable(ctx, query)
 	v := s.cluster.Overview()
 	out := api.Declared{OK: true, Left: int64(len(missing))}
@@ -141,7 +203,7 @@ func (s *Server) declared(ctx context.Context, query url.Values) (any, error) {
 	for _, part := range parts {
 		switch {
 		case part.Failure != "":
-			return nil, agreementError(refuse("the prefixes are declared, but some values on %s stay ordinary ones (%s): "+
+			return out, agreementError(refuse("the prefixes are declared, but some values on %s stay ordinary ones (%s): "+
 				"delete values or raise --memory, and repeat the command", part.Node, part.Failure))
 		case part.Changes < v.Durable.Changes:
 			out.Left++

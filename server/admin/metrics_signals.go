@@ -42,6 +42,8 @@ var (
 
 	withoutBackup = desc("shards_without_backup", "Shards of this node whose durable values have no backup; 0 without durable keys.")
 	durableUsed   = desc("durable_used_bytes", "Memory of the durable values on this node, with its backups.")
+	durableLost   = desc("durable_lost_shards_total", "Shards of the cluster that have lost their durable values since this node's start. Each node counts the same ones.")
+	durableLostAt = desc("durable_last_loss_timestamp_seconds", "When shards of the cluster last lost their durable values; 0 if this node knows of no loss.")
 	durableRoom   = desc("durable_room_bytes", "Memory of durable values from which this node refuses new ones.")
 
 	proofAge    = desc("follow_proof_age_seconds", "Age of this node's newest proof for the mapping of a key namespace; without one, the time since it has learned of the mapping.", "mapping")
@@ -93,7 +95,10 @@ func (c signalCollector) Collect(to chan<- prometheus.Metric) {
 }
 
 func (c signalCollector) durable(out metricSink) {
-	own := c.s.durablePart(new(c.s.cluster.Overview()))
+	v := c.s.cluster.Overview()
+	own := c.s.durablePart(&v)
+	out.counter(durableLost, own.LostShards)
+	out.gauge(durableLostAt, float64(max(0, v.Losses.LastAt.Unix())))
 	out.gauge(withoutBackup, float64(own.WithoutBackup))
 	out.gauge(durableUsed, float64(own.UsedBytes))
 	out.gauge(durableRoom, float64(own.RoomBytes))

@@ -21,5 +21,6 @@ func _(d *Store, s *Shard, f *feed, p *part, r shard.Role, next *shard.Declarati
 	mutant.New("D4: a former declaration's batch is taken").In((*Shard).receive).Never(n != s.declared.Changes)
 	mutant.New("D4: another session's batch is taken").In((*Store).Receive).Never(little.Uint64(b) != d.session.Load())
 	mutant.New("D4: a skipped removal keeps its values").In((*Shard).declare).Always(next.Since[i] == s.declared.Since[old])
+	mutant.New("D6: a replaced value counts as new").In((*Shard).Put).Skip(s.keepCreation)
 	mutant.New("D5: an expiry is not sent").In((*Shard).find).Skip(s.Delete)
 }

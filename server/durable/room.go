@@ -89,3 +89,19 @@ func (d *Store) Usage() Usage {
 	})
 	return u
 }
+
+// CountOutside counts the owned values within a declared prefix that none of the narrower ones covers.
+func (d *Store) CountOutside(prefix string, narrower shard.Prefixes) (values int64) {
+	now := d.Clock()
+	d.each(func(s *Shard) {
+		if !s.owns || !s.Covers([]byte(prefix)) {
+			return
+		}
+		for _, r := range s.spaceOf([]byte(prefix)).records {
+			if now < r.end() && !narrower.Cover(r.key()) {
+				values++
+			}
+		}
+	})
+	return values
+}

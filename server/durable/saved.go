@@ -19,14 +19,15 @@ const (
 )
 
 // Save follows Stop. It writes the values of all roles, until the context ends. write must not keep a frame.
-func (d *Store) Save(ctx context.Context, write func(frame []byte) error) error {
+func (d *Store) Save(ctx context.Context, write func(frame []byte) error) (complete bool, _ error) {
 	now, declared := d.Clock(), d.declared.Load()
 	frame, err := json.Marshal(declared)
 	if err == nil {
 		err = write(frame)
 	}
-	for i := 0; err == nil && ctx.Err() == nil && i < len(d.shards); i++ {
-		s := &d.shards[i]
+	saved := 0
+	for ; err == nil && ctx.Err() == nil && saved < len(d.shards); saved++ {
+		s := &d.shards[saved]
 		s.mu.Lock()
 		spaces := slices.Clone(s.spaces)
 		frame = append(little.AppendUint64(frame[:0], s.id), 0)
@@ -37,7 +38,7 @@ func (d *Store) Save(ctx context.Context, write func(frame []byte) error) error 
 					continue
 				}
 				if err := write(frame); err != nil {
-					return err
+					return false, err
 				}
 				frame = frame[:frameHead]
 			}
@@ -45,7 +46,7 @@ func (d *Store) Save(ctx context.Context, write func(frame []byte) error) error 
 		frame[frameHead-1] = 1
 		err = write(frame)
 	}
-	return err
+	return saved == len(d.shards), err
 }
 
 var errMalformed = errors.New("the durable values are malformed")

@@ -144,6 +144,38 @@ func TestSchedule_D4_ASkippedRemovalDropsItsValues(t *testing.T) {
 	})
 }
 
+func TestSchedule_D4_NarrowingKeepsTheValuesWithin(t *testing.T) {
+	withNodes(t, func(t *testing.T, a, b, _ *node) {
+		for _, key := range []string{"cart:a:1", "cart:b:1", "cart:c:1", "job:1"} {
+			a.set(key, key)
+		}
+		narrower := shard.Prefixes{"cart:a:", "cart:c:", "job:"}
+		require.EqualValues(t, 1, a.CountOutside("cart:", narrower))
+		before := b.Usage().Used
+		b.Declare(b.number, testTTL, shard.Declaration{Changes: 2, Prefixes: narrower, Since: []uint64{1, 1, 1}})
+		require.Equal(t, "cart:a:1cart:c:1job:1", b.value("cart:a:1")+b.value("cart:c:1")+b.value("job:1"))
+		require.Less(t, b.Usage().Used, before)
+
+		b.Declare(b.number, testTTL, shard.Declaration{Changes: 5, Prefixes: shard.Prefixes{"cart:a:1"}, Since: []uint64{4}})
+		require.Zero(t, b.Usage().Used, "a removal lies in between")
+	})
+}
+
+// 1 A logout's delete fails. 2 A second tab replaces the session. 3 The repetition takes that for a new value.
+func TestSchedule_D6_OnlyANewValueHasANewTime(t *testing.T) {
+	withNodes(t, func(t *testing.T, a, b, _ *node) {
+		a.set("cart:1", "x")
+		created, copied := a.item("cart:1").Stored, b.item("cart:1").Stored
+		time.Sleep(time.Second)
+		_, err := a.put("cart:1", lease.Item{Value: make([]byte, 999), Continues: true})
+		require.NoError(t, err)
+		require.Equal(t, created, a.item("cart:1").Stored)
+		require.Equal(t, copied, b.item("cart:1").Stored)
+		a.set("cart:1", "y")
+		require.Greater(t, a.item("cart:1").Stored, created)
+	})
+}
+
 func TestSchedule_D5_OnlyTheOwnerExpiresAValue(t *testing.T) {
 	withNodes(t, func(t *testing.T, a, b, _ *node) {
 		const delay = 100 * time.Millisecond
@@ -193,10 +225,12 @@ func TestSavedValuesAge(t *testing.T) {
 		require.NoError(t, err)
 		a.Stop()
 		frames := make(chan []byte, 2)
-		require.NoError(t, a.Save(t.Context(), func(frame []byte) error {
+		complete, err := a.Save(t.Context(), func(frame []byte) error {
 			frames <- bytes.Clone(frame)
 			return nil
-		}))
+		})
+		require.NoError(t, err)
+		require.True(t, complete)
 		shards, err := c.Load(func() ([]byte, error) { return <-frames, nil }, time.Minute)
 		require.NoError(t, err)
 		require.Equal(t, 1, shards)

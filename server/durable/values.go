@@ -108,9 +108,22 @@ func (s *Shard) Put(_ uint64, key []byte, it lease.Item) error {
 	case s.lacksRoom() && atKey+len(key)+len(it.Value) > cap(s.spaceOf(key).records[string(key)]):
 		return ErrFull
 	default:
+		s.keepCreation(key, &it)
 		s.noteChange(s.write(key, &it))
 	}
 	return nil
+}
+
+// keepCreation lets Stored be the time at which a value was created, by which a repeated delete knows the value that it has meant:
+//
+//	1 A logout's delete fails. 2 A second tab replaces the session. 3 The repetition takes that for a new value.
+func (s *Shard) keepCreation(key []byte, it *lease.Item) {
+	if !it.Continues {
+		return
+	}
+	if old := s.spaceOf(key).records[string(key)]; old != nil {
+		it.Stored = old.time(atStored)
+	}
 }
 
 // Update is part of lease.Store.
@@ -226,15 +239,40 @@ func (s *Shard) relabel(id uint64) {
 	clear(s.spaces)
 }
 
-// declare keeps the values of the prefixes that were declared all the time.
+// declare keeps the values whose keys were durable all the time.
 func (s *Shard) declare(next *shard.Declaration) {
 	spaces := make([]space, len(next.Prefixes))
 	for old, prefix := range s.declared.Prefixes {
-		if i, found := slices.BinarySearch(next.Prefixes, prefix); found && next.Since[i] == s.declared.Since[old] {
-			spaces[i] = s.spaces[old]
-		} else {
-			s.store.room.add(-s.spaces[old].bytes)
+		var heirs []int // the prefix itself, or those to which it was narrowed
+		for i, _ := slices.BinarySearch(next.Prefixes, prefix); i < len(spaces) && strings.HasPrefix(next.Prefixes[i], prefix); i++ {
+			if next.Since[i] == s.declared.Since[old] {
+				heirs = append(heirs, i)
+			}
 		}
+		from := &s.spaces[old]
+		if len(heirs) == 1 && next.Prefixes[heirs[0]] == prefix {
+			spaces[heirs[0]] = *from
+			continue
+		}
+		for _, i := range heirs {
+			spaces[i] = from.cut(next.Prefixes[i])
+		}
+		s.store.room.add(-from.bytes)
 	}
 	s.declared, s.spaces = next, spaces
+}
+
+// cut moves the records with a prefix into a new space.
+func (in *space) cut(prefix string) space {
+	part := space{records: make(map[string]record), firstEnd: in.firstEnd}
+	for key, r := range in.records {
+		if strings.HasPrefix(key, prefix) {
+			part.records[key] = r
+			part.bytes += cost(cap(r))
+			delete(in.records, key)
+		}
+	}
+	part.most = len(part.records)
+	in.bytes -= part.bytes
+	return part
 }

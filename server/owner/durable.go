@@ -26,6 +26,7 @@ type durableState struct {
 	create   func() *durable.Store // once
 	adopting atomic.Bool
 	failure  atomic.Pointer[error] // of the last adoption
+	refused  refusedLeases
 }
 
 // Durable returns the durable values, or nil before the first UseDurable.
@@ -101,8 +102,8 @@ func (s *localShard) invalidateDurable(hash uint64, key []byte) {
 	}
 }
 
-// deleteUnlessNewer is a repeated delete of a durable key. It takes effect at most once, because each later value is newer than
-// the first attempt.
+// deleteUnlessNewer is a repeated delete of a durable key. It spares a value that set or add has stored since the first attempt, and
+// so takes effect at most once.
 func (s *localShard) deleteUnlessNewer(now, sent int64, hash uint64, key []byte) bool {
 	it, found := s.durable.Peek(hash, key, now)
 	return found && it.Stored <= sent && s.durable.table.Delete(now, hash, key)

@@ -54,6 +54,9 @@ func (w *Owner) Lease(now int64, hash uint64, key []byte, q lease.Read, r lease.
 		return err
 	}
 	if s.isDurable(key) {
+		if !q.Peek {
+			w.durable.refused.note(now, key)
+		}
 		r.Answer(&lease.Answer{Kind: lease.UseSource, Durable: true, For: int64(time.Second)})
 	} else {
 		s.table.Lease(now, hash, key, q, r)

@@ -28,13 +28,25 @@ type DurableNode struct {
 	Shards        int64           `json:"shards"`         // that it owns
 	WithoutBackup int64           `json:"without_backup"` // of those
 	Backups       int64           `json:"backups"`        // of other nodes' shards
+
+	LostShards int64        `json:"lost_shards,omitempty"` // in the cluster, since this node's start
+	LastLoss   *DurableLoss `json:"last_loss,omitempty"`
+	// CachesWithin has the prefixes of durable keys for which readers have lately asked for a lease, as a typed cache does.
+	CachesWithin []string `json:"caches_within,omitempty"`
 }
 
-// DurableRequest adds prefixes, or removes them with their values. It is safe to repeat.
+// DurableLoss says that shards have lost their durable values.
+type DurableLoss struct {
+	AgoMS  int64 `json:"ago_ms"`
+	Shards int64 `json:"shards"`
+}
+
+// DurableRequest adds prefixes, removes them with their values, or lets them replace a shorter one. It is safe to repeat.
 type DurableRequest struct {
 	Prefixes []string `json:"prefixes"`
 	Remove   bool     `json:"remove,omitempty"`
-	Force    bool     `json:"force,omitempty"` // remove prefixes that have values
+	Narrow   string   `json:"narrow,omitempty"` // the prefix that they replace
+	Force    bool     `json:"force,omitempty"`  // even if values are deleted, or cached rows are covered
 }
 
 // Declared says that the change is agreed on. Repeat the request until Left is 0.

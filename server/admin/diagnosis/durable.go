@@ -2,8 +2,12 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // tightRoom leaves two of three nodes the room for the third one's values.
@@ -48,4 +52,67 @@ func missingBackups(o *api.Overview) findings {
 		Cure:    "Stop no node now. If it lasts, start the nodes that are down, and see that the others reach each other and have room.",
 		Command: "leasectl durable",
 	}}
+}
+
+// lossShownFor is how long a loss stays a finding.
+const lossShownFor = time.Hour
+
+// durableLoss goes by the node that knows the most, because one that has just joined may know nothing.
+func durableLoss(o *api.Overview) findings {
+	var loss api.DurableLoss
+	for _, m := range reporting(o) {
+		d := m.Report.Status.Durable
+		if d != nil && d.LastLoss != nil && d.LastLoss.AgoMS < lossShownFor.Milliseconds() && d.LastLoss.Shards > loss.Shards {
+			loss = *d.LastLoss
+		}
+	}
+	if loss.Shards == 0 {
+		return nil
+	}
+	ago := (time.Duration(loss.AgoMS) * time.Millisecond).Round(time.Second)
+	return findings{{
+		Problem: fmt.Sprintf("the durable values of %d shards were lost %v ago", loss.Shards, ago),
+		Detail:  "Their sessions and carts are gone, their counters began at zero, and a lock may have had two holders.",
+		Cure: "Check the work that ran under locks at that time. The nodes' logs show which of them had failed together. " +
+			"This finding stays for an hour.",
+		Command: "leasectl nodes",
+	}}
+}
+
+func cachesWithinDurable(o *api.Overview) findings {
+	var kinds []string
+	var declared shard.Prefixes
+	for _, m := range reporting(o) {
+		d := m.Report.Status.Durable
+		if d == nil || len(d.CachesWithin) == 0 {
+			continue
+		}
+		kinds = append(kinds, d.CachesWithin...)
+		declared = nil
+		for _, p := range d.Prefixes {
+			declared = append(declared, p.Prefix)
+		}
+	}
+	if len(kinds) == 0 {
+		return nil
+	}
+	slices.Sort(kinds)
+	wide := "PREFIX"
+	if i := declared.Of([]byte(kinds[0])); i >= 0 {
+		wide = quote(declared[i])
+	}
+	return findings{{
+		Problem: fmt.Sprintf("nothing is cached under %s, because these keys are durable", strings.Join(slices.Compact(kinds), ", ")),
+		Detail:  "A typed cache, or another reader with leases, has asked for them within five minutes. Each of its reads goes to the database.",
+		Cure:    "Replace the durable prefix by those of the sessions, carts and locks, which keep their values. Or give the cache another name.",
+		Command: "leasectl durable narrow " + wide + " LONGER-PREFIX",
+	}}
+}
+
+// durableNotes are no findings, because a single node may be what its operator wants.
+func durableNotes(o *api.Overview) []string {
+	if all := reporting(o); len(o.Nodes) == 1 && len(all) == 1 && all[0].Report.Status.Durable != nil {
+		return []string{"Durable values do not survive a crash of this node, because a single node has no backup. Run three nodes for that."}
+	}
+	return nil
 }

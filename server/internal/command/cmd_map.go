@@ -20,6 +20,7 @@ func (e *executor) shardMap(req *protocol.Request) {
 	if e.at.Session == 0 && len(m.Durable) == 0 { // a node that starts may not have read its log yet
 		m.Durable = e.node.Forwarder.Durable()
 	}
+	m.DurableUnknown = e.node.Forwarder.MayLackPrefixes()
 	text, err := json.Marshal(m)
 	if err != nil {
 		e.fail(req, fmt.Errorf("cannot encode the shard map: %w", err))

@@ -544,7 +544,7 @@ func (e *executor) reject(req *protocol.Request, err error) {
 	e.count(req.Verb, stats.Unavailable)
 	e.node.countLocalRejection(err)
 	switch {
-	case route.PlainRead(req) && !e.node.Forwarder.NamesDurable(req):
+	case route.PlainRead(req) && !e.node.Forwarder.MayNameDurable(req):
 		e.out = route.AppendMiss(e.out, req)
 	case !req.NoReply:
 		e.out = appendFailure(e.out, err)

@@ -90,7 +90,7 @@ func (e *executor) forwards(err error) bool {
 
 // readElsewhere leaves a gap for a key of a plain read if the map gives it to another node.
 func (e *executor) readElsewhere(req *protocol.Request, key []byte) bool {
-	if e.node.Forwarder.IsDurable(key) { // a gap may end as a miss
+	if e.node.Forwarder.MayBeDurable(key) { // a gap may end as a miss
 		return false
 	}
 	hash := shard.Hash(key)
@@ -103,7 +103,7 @@ func (e *executor) readElsewhere(req *protocol.Request, key []byte) bool {
 
 // readLater leaves a gap for a key of a plain read that this node has rejected, if some node may serve it soon.
 func (e *executor) readLater(req *protocol.Request, key []byte, err error) bool {
-	later := route.PlainRead(req) && e.forwards(err) && !e.node.Forwarder.IsDurable(key)
+	later := route.PlainRead(req) && e.forwards(err) && !e.node.Forwarder.MayBeDurable(key)
 	if later {
 		e.conn.LeaveGap(req, e.rawRequest(), key, shard.Hash(key), "", e.takeTiming())
 	}

@@ -23,7 +23,7 @@ func (c *clientConn) Overdue(n int) { c.overdue = n }
 // It extends e.raw over the overdue reads of the same verb that follow, and rejects them without parsing:
 // at three times the capacity, a rejection may cost only a tenth of a read.
 func (e *executor) shed(req *protocol.Request) bool {
-	if !route.MereRead(req) || e.node.Forwarder.NamesDurable(req) {
+	if !route.MereRead(req) || e.node.Forwarder.MayNameDurable(req) {
 		return false
 	}
 	more := 0

@@ -83,13 +83,18 @@ func (ed *Editor) Edit(cur *lease.Current) lease.Edit {
 	if cur.Found {
 		ed.OldSize = len(cur.Item.Value)
 	}
+	var edit lease.Edit
 	switch ed.req.Verb {
 	case protocol.VerbIncr, protocol.VerbDecr, protocol.VerbMA:
-		return ed.count(cur)
+		edit = ed.count(cur)
 	case protocol.VerbMD:
-		return ed.remove(cur)
+		edit = ed.remove(cur)
+	default:
+		edit = ed.store(cur)
 	}
-	return ed.store(cur)
+	mode, whole := storeMode(ed.req)
+	edit.Item.Continues = cur.Found && !(whole && mode == lease.Set)
+	return edit
 }
 
 func (ed *Editor) reject(r Result) lease.Edit {

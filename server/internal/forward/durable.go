@@ -27,6 +27,22 @@ func (n *Node) Durable() shard.Prefixes {
 // IsDurable reports whether a key is durable.
 func (n *Node) IsDurable(key []byte) bool { return n.Durable().Cover(key) }
 
+// KnowPrefixesWhen sets the function that reports whether SetDurable has had the cluster's prefixes. Call it before the node serves.
+func (n *Node) KnowPrefixesWhen(knows func() bool) { n.knowsPrefixes = knows }
+
+// MayLackPrefixes reports whether further prefixes may be durable.
+func (n *Node) MayLackPrefixes() bool { return n.knowsPrefixes != nil && !n.knowsPrefixes() }
+
+// MayBeDurable reports whether a read of a key must fail rather than miss, if no owner serves it:
+//
+//	1 A node is down during a declaration. 2 It starts, and has no leader yet. 3 Its miss logs a visitor out.
+func (n *Node) MayBeDurable(key []byte) bool { return n.IsDurable(key) || n.MayLackPrefixes() }
+
+// MayNameDurable is MayBeDurable for a request.
+func (n *Node) MayNameDurable(req *protocol.Request) bool {
+	return n.NamesDurable(req) || n.MayLackPrefixes()
+}
+
 // NamesDurable reports whether a request reads or changes the value of a durable key.
 func (n *Node) NamesDurable(req *protocol.Request) bool {
 	if len(n.Durable()) == 0 || req.OnTag {

@@ -57,7 +57,8 @@ type Node struct {
 	signals        atomic.Pointer[map[string]*peerSignals]
 	queries        queries
 	durable        atomic.Pointer[shard.Prefixes]
-	withoutSenders sync.Map // by node: until when it gets no markSender, by Clock
+	knowsPrefixes  func() bool // nil: it does
+	withoutSenders sync.Map    // by node: until when it gets no markSender, by Clock
 	undelivered    undelivered
 }
 

@@ -29,27 +29,62 @@ A durable value is in the memory of two nodes, and on no disk. Eviction, fences 
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return cli.Get(c, o, api.PathDurable, nil, durableText) },
 	}
-	c.AddCommand(addDurable(o), removeDurable(o))
+	c.AddCommand(addDurable(o), narrowDurable(o), removeDurable(o))
 	return c
 }
 
 func addDurable(o *cli.Options) *cobra.Command {
-	return &cobra.Command{
+	var force bool
+	c := &cobra.Command{
 		Use:   "add PREFIX...",
 		Short: "Make the keys with these prefixes durable",
 		Long: `Make the keys with these prefixes durable. Their values stay, and the command returns when the backups have them.
 
-A prefix includes the namespace. It must not cover cached rows, which would not be cached any more.
+A prefix includes the namespace. The command refuses one that covers cached rows, which would not be cached any more.
 After the first declaration, no node can go back to a release before 0.10.0.`,
 		Example: "  leasectl durable add shop:cart: :1:django.contrib.sessions.cache",
 		Args:    somePrefixes,
 		RunE: func(c *cobra.Command, args []string) error {
-			if i := slices.IndexFunc(args, func(p string) bool { return strings.HasSuffix(p, "*") }); i >= 0 {
-				return fmt.Errorf("%w: a prefix is no pattern, so leave out the * of %s", cli.ErrUsage, render.Quote(args[i]))
+			if err := noPatterns(args); err != nil {
+				return err
 			}
-			return declare(c, o, api.DurableRequest{Prefixes: args}, "are durable")
+			return declare(c, o, api.DurableRequest{Prefixes: args, Force: force}, "are durable")
 		},
 	}
+	c.Flags().BoolVar(&force, "force", false, "declare a prefix even if it has cached rows; they are dropped")
+	return c
+}
+
+func narrowDurable(o *cli.Options) *cobra.Command {
+	var force bool
+	c := &cobra.Command{
+		Use:   "narrow PREFIX LONGER-PREFIX...",
+		Short: "Replace a durable prefix by longer ones, which keep their values",
+		Long: `Replace a durable prefix by longer ones that begin with it. The values within these stay, and the other keys can be cached again.
+
+Afterwards, no node can go back to a release before 0.11.0.`,
+		Example: "  leasectl durable narrow shop: shop:cart: shop:session:",
+		Args:    somePrefixes,
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) < 2 {
+				return fmt.Errorf("%w: name the durable prefix, and then the longer ones that replace it", cli.ErrUsage)
+			}
+			if err := noPatterns(args); err != nil {
+				return err
+			}
+			req := api.DurableRequest{Narrow: args[0], Prefixes: args[1:], Force: force}
+			return declare(c, o, req, "stay durable, and the other keys under "+args[0]+" are ordinary again")
+		},
+	}
+	c.Flags().BoolVar(&force, "force", false, "delete the values outside of the longer prefixes")
+	return c
+}
+
+func noPatterns(prefixes []string) error {
+	if i := slices.IndexFunc(prefixes, func(p string) bool { return strings.HasSuffix(p, "*") }); i >= 0 {
+		return fmt.Errorf("%w: a prefix is no pattern, so leave out the * of %s", cli.ErrUsage, render.Quote(prefixes[i]))
+	}
+	return nil
 }
 
 func removeDurable(o *cli.Options) *cobra.Command {
@@ -135,6 +170,16 @@ func durableText(w io.Writer, d *api.Durable) error {
 		fmt.Fprintf(w, "\nall %d shards have a backup\n", d.Shards)
 	} else {
 		fmt.Fprintf(w, "\n%d of %d shards have no backup: a crash of their node loses their durable values\n", d.WithoutBackup, d.Shards)
+	}
+	var last api.DurableLoss
+	for _, n := range d.Nodes {
+		if n.LastLoss != nil && n.LastLoss.Shards > last.Shards {
+			last = *n.LastLoss
+		}
+	}
+	if last.Shards > 0 {
+		ago := (time.Duration(last.AgoMS) * time.Millisecond).Round(time.Second)
+		fmt.Fprintf(w, "the durable values of %d shards were lost %v ago\n", last.Shards, ago)
 	}
 	return cli.MissingError(d.Missing)
 }
