@@ -1,7 +1,7 @@
-// Package warmfile writes and reads the file in which a clean stop saves values for the next start. The file can be read only
-// once, and a copy of it is rejected, because its values may have been invalidated since.
+// Package warmfile writes and reads the files in which a clean stop saves values for the next start. A copy of such a file is
+// rejected, because its values may have been invalidated since.
 //
-// The file is a list of frames: length (u32), CRC-32C (u32), bytes. The first frame contains the version of the format and the
+// A file is a list of frames: length (u32), CRC-32C (u32), bytes. The first frame contains the version of the format and the
 // identity of the file.
 package warmfile
 
@@ -20,10 +20,15 @@ import (
 	"github.com/leasecache/leasecache/internal/atomicfile"
 )
 
+// The names of the files in their directory.
 const (
-	// Name is the file's name in its directory.
+	// Name has the cached values. It is read only once.
 	Name = "values"
+	// DurableName has the durable values.
+	DurableName = "durable-values"
+)
 
+const (
 	tempSuffix = ".tmp"
 	format     = "leasecache values 1 "
 	frameHead  = 8
@@ -39,14 +44,13 @@ var (
 	errForeign = errors.New("the file is a copy, or was written in another format")
 )
 
-// Write creates the file in dir from the frames that fill writes. After an error it leaves no file.
-func Write(dir string, fill func(write func(frame []byte) error) error) error {
+// Write creates a file in dir from the frames that fill writes. After an error it leaves no new file.
+func Write(dir, name string, fill func(write func(frame []byte) error) error) error {
 	o := atomicfile.Options{Durability: atomicfile.SyncContent, TempSuffix: tempSuffix}
-	if err := atomicfile.WriteFunc(filepath.Join(dir, Name), o, func(f *os.File) error { return writeFrames(f, fill) }); err != nil {
+	if err := atomicfile.WriteFunc(filepath.Join(dir, name), o, func(f *os.File) error { return writeFrames(f, fill) }); err != nil {
 		return err
 	}
-	_ = atomicfile.SyncDir(dir) // losing the file only causes a cold start
-	return nil
+	return atomicfile.SyncDir(dir)
 }
 
 // writeFrames writes the frame with the identity of f, and then the frames of fill.
@@ -75,25 +79,36 @@ type Reader struct {
 	frame []byte
 }
 
-// Take opens the file in dir and durably deletes it. The error wraps fs.ErrNotExist if there is none.
-func Take(dir string) (*Reader, error) {
-	_ = os.Remove(filepath.Join(dir, Name+tempSuffix)) // left by a process that was killed while saving
-	f, err := os.Open(filepath.Join(dir, Name))
+// Open opens a file in dir, and deletes one that it rejects. The error wraps fs.ErrNotExist if there is none.
+func Open(dir, name string) (*Reader, error) {
+	_ = os.Remove(filepath.Join(dir, name+tempSuffix)) // left by a process that was killed while saving
+	f, err := os.Open(filepath.Join(dir, name))
 	if err != nil {
 		return nil, err
 	}
-	want := format + identity(f)
 	info, err := f.Stat()
-	if err := errors.Join(err, os.Remove(f.Name()), atomicfile.SyncDir(dir)); err != nil {
+	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	r := &Reader{f: f, left: info.Size()}
-	if first, err := r.Read(); err != nil {
-		return nil, errors.Join(errDamaged, f.Close())
-	} else if string(first) != want {
-		return nil, errors.Join(errForeign, f.Close())
+	switch first, err := r.Read(); {
+	case err != nil:
+		return nil, errors.Join(errDamaged, r.Remove(), f.Close())
+	case string(first) != format+identity(f):
+		return nil, errors.Join(errForeign, r.Remove(), f.Close())
 	}
 	return r, nil
+}
+
+// Remove durably deletes the file, which can still be read.
+func (r *Reader) Remove() error {
+	return errors.Join(os.Remove(r.f.Name()), atomicfile.SyncDir(filepath.Dir(r.f.Name())))
+}
+
+// Rename durably gives the file another name in its directory.
+func (r *Reader) Rename(name string) error {
+	dir := filepath.Dir(r.f.Name())
+	return errors.Join(os.Rename(r.f.Name(), filepath.Join(dir, name)), atomicfile.SyncDir(dir))
 }
 
 // Read returns the next frame, which is valid until the next call, or io.EOF.

@@ -16,7 +16,7 @@ var frames = []string{"one", "", "three"}
 
 // write makes the file, and returns its bytes.
 func write(t *testing.T, dir string) []byte {
-	require.NoError(t, Write(dir, func(write func([]byte) error) (err error) {
+	require.NoError(t, Write(dir, Name, func(write func([]byte) error) (err error) {
 		for _, frame := range frames {
 			err = errors.Join(err, write([]byte(frame)))
 		}
@@ -29,11 +29,14 @@ func write(t *testing.T, dir string) []byte {
 
 func take(dir string) ([]string, error) {
 	got := []string{}
-	r, err := Take(dir)
+	r, err := Open(dir, Name)
 	if err != nil {
 		return got, err
 	}
 	defer r.Close()
+	if err := r.Remove(); err != nil {
+		return got, err
+	}
 	for {
 		frame, err := r.Read()
 		if err != nil {
@@ -75,7 +78,7 @@ func TestDamageEndsTheFrames(t *testing.T) {
 
 func TestFailedWriteLeavesNothing(t *testing.T) {
 	dir := t.TempDir()
-	require.ErrorIs(t, Write(dir, func(func([]byte) error) error { return syscall.ENOSPC }), syscall.ENOSPC)
+	require.ErrorIs(t, Write(dir, Name, func(func([]byte) error) error { return syscall.ENOSPC }), syscall.ENOSPC)
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	require.Empty(t, left)

@@ -46,6 +46,6 @@ func (h *backupHost) writePrefixes() {
 	defer h.writing.Unlock()
 	text := strings.Join(*h.newest.Load(), "\n")
 	if err := atomicfile.Write(h.path, []byte(text), atomicfile.Options{TempSuffix: ".tmp"}); err != nil {
-		h.log.Warn("cannot note the durable prefixes; after a restart, their reads may miss until this node has a session", "error", err)
+		h.log.Warn("cannot note the durable prefixes; after a restart, their reads do not wait for this node's first session", "error", err)
 	}
 }

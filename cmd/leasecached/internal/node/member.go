@@ -36,6 +36,9 @@ type member struct {
 
 	servedUntil      time.Time // set by a clean stop, for saveValues
 	unreachableSince time.Time // set by a warm start, until logOutage has logged it
+	unsaved          error     // set by saveValues; it makes the stop fail
+	resumed          bool      // the session of the saved values has ended
+	durableRemoved   sync.Once
 }
 
 // joinPatience is how long a joining node waits for other nodes before it tells systemd that it has started.
@@ -103,6 +106,7 @@ func (c *Command) openMember(ctx context.Context) (*member, error) {
 func (m *member) setServer(srv *server.Server, adminAddr string) {
 	m.srv, m.adminAddr = srv, adminAddr
 	m.UseBackups(m.newBackupHost())
+	srv.Host().Backups().KnowPrefixesWhen(m.KnowsPrefixes)
 	srv.Host().OnStop(m.saveValues)
 }
 
@@ -210,6 +214,10 @@ func (p shardHost) Extend(s shard.Session, until control.Deadline) bool {
 	extended := p.Host.Extend(s, int64(until.Mono), int64(until.Wall))
 	if extended {
 		p.member.logOutage()
+	}
+	if !p.member.resumed && !p.member.IsResuming() {
+		p.member.resumed = true
+		go p.member.removeDurableFile() // the caller renews the session, so it must not wait for a disk
 	}
 	return extended
 }

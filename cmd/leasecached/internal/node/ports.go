@@ -96,7 +96,7 @@ func listen(c *Command) (service, error) {
 	if m != nil {
 		m.setServer(clients, p.AdminAddr())
 	}
-	m.loadValues(clients.Host()) // last, because the saved values can be read only once
+	m.loadValues(clients.Host()) // last, because the saved rows can be read only once
 	return p, nil
 }
 

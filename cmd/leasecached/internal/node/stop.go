@@ -114,7 +114,7 @@ func (p ports) Stop(ctx context.Context) error {
 	}
 	err := errors.Join(p.clients.Stop(reading), p.unlockDisk())
 	if p.member != nil {
-		err = errors.Join(err, p.member.Stop(ctx))
+		err = errors.Join(err, p.member.unsaved, p.member.Stop(ctx))
 	}
 	if p.admin != nil {
 		err = errors.Join(err, p.admin.Stop(ctx))

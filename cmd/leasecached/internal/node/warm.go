@@ -24,7 +24,8 @@ type warmHead struct {
 	// releases do not have it; At, which is usually milliseconds later, takes its place.
 	ServedUntil time.Time
 
-	Durable bool `json:",omitempty"` // the frames of the durable values come first
+	// Durable means that the frames of the durable values follow. Release 0.10.0 has put them before the cached values, into one file.
+	Durable bool `json:",omitempty"`
 }
 
 // warnLargeItems warns if values may be too large to leave memory.
@@ -40,63 +41,69 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 	if !ok && values.HasValues() {
 		m.log.Warn("values were lost: shards did not move before the stop", "shards", values.Serving(), "cure", "run `leasectl drain --wait` before a stop, or raise --drain-timeout")
 	}
-	durable := values.Durable() != nil && len(values.Durable().Declared().Prefixes) > 0
-	cached := m.warmFor != 0 && values.HasValues()
-	if !ok || !durable && !cached {
+	head := warmHead{Mark: mark, ServedUntil: m.servedUntil}
+	m.unsaved = m.saveDurable(ctx, values.Durable(), head, ok)
+	if !ok || m.warmFor == 0 || !values.HasValues() {
 		return
 	}
 	began := time.Now()
-	head := warmHead{Mark: mark, ServedUntil: m.servedUntil, Durable: durable}
-	saved, err := m.writeValues(ctx, values, head, cached)
-	if err != nil && durable && cached {
-		m.log.Warn("cannot save the cached values; saving only the durable ones", "error", err)
-		saved, err = m.writeValues(context.WithoutCancel(ctx), values, head, false)
-	}
-	if err != nil && durable {
-		m.log.Error("cannot save the durable values; those without a backup are lost", "error", err)
-		return
-	}
+	var saved owner.Saved
+	err := m.writeFile(warmfile.Name, head, func(write func([]byte) error) (err error) {
+		saved, err = values.Save(ctx, write)
+		return err
+	})
 	if err != nil {
 		m.log.Warn("cannot save the values; the next start is cold", "error", err)
 		return
 	}
 	m.KeepSession(mark)
-	if head.Durable {
-		m.log.Info("saved the durable values", "memory_bytes", values.Durable().Usage().Used)
-	}
 	m.log.Info("saved the values for the next start", "in_memory", saved.Values, "on_disk", saved.Rows, "took", time.Since(began).Round(time.Millisecond))
 	if saved.Cut {
 		m.log.Warn("not all values were saved in time; the rest will be misses after the next start; increase --drain-timeout to save more")
 	}
 }
 
-// writeValues writes the durable values if the head says so, and then the cached ones if those are wanted.
-func (m *member) writeValues(ctx context.Context, values *owner.Owner, head warmHead, cached bool) (saved owner.Saved, err error) {
-	err = warmfile.Write(m.dir, func(write func([]byte) error) error {
+// writeFile writes the head, and then the frames of save.
+func (m *member) writeFile(name string, head warmHead, save func(write func([]byte) error) error) error {
+	return warmfile.Write(m.dir, name, func(write func([]byte) error) error {
 		head.At = time.Now()
 		frame, err := json.Marshal(head)
-		if err == nil {
-			err = write(frame)
+		if err != nil {
+			return err
 		}
-		if err == nil && head.Durable {
-			err = values.Durable().Save(ctx, write)
-			if ctx.Err() != nil {
-				m.log.Error("some durable values may not have been saved in time; increase --drain-timeout")
-				return err
-			}
+		if err := write(frame); err != nil {
+			return err
 		}
-		if err == nil && cached {
-			saved, err = values.Save(ctx, write)
-		}
-		return err
+		return save(write)
 	})
-	return saved, err
+}
+
+// savedFile is an open file whose head has been read.
+type savedFile struct {
+	*warmfile.Reader
+	head warmHead
+}
+
+func (m *member) openFile(name string) (*savedFile, error) {
+	r, err := warmfile.Open(m.dir, name)
+	if err != nil {
+		return nil, err
+	}
+	file := &savedFile{Reader: r}
+	frame, err := r.Read()
+	if err == nil {
+		err = json.Unmarshal(frame, &file.head)
+	}
+	if err != nil {
+		return nil, errors.Join(err, r.Remove(), r.Close())
+	}
+	return file, nil
 }
 
 // loadValues starts the disk tier, and loads what the last stop has saved. m may be nil.
 func (m *member) loadValues(host server.Host) {
 	began := time.Now()
-	file, head, age, err := m.takeValues()
+	file, age, err := m.takeValues()
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			m.log.Warn("cannot use the saved values; starting cold", "error", err)
@@ -111,7 +118,7 @@ func (m *member) loadValues(host server.Host) {
 	}
 	m.log.Info("loaded the saved values; the node uses them only for shards that no other node has owned since the stop",
 		"in_memory", values, "age", age.Round(time.Millisecond), "took", time.Since(began).Round(time.Millisecond))
-	m.unreachableSince = cmp.Or(head.ServedUntil, head.At)
+	m.unreachableSince = cmp.Or(file.head.ServedUntil, file.head.At)
 }
 
 // logOutage tells the operator, once after a warm start, for how long invalidations could not
@@ -135,25 +142,23 @@ func (m *member) logOutage() {
 		"unreachable_for", time.Since(since).Round(time.Millisecond), "since", since)
 }
 
-// takeValues opens the saved values, and returns their head and how old they are.
-func (m *member) takeValues() (file *warmfile.Reader, head warmHead, age time.Duration, err error) {
+// takeValues loads the durable values. It returns the file of the cached ones, which it has deleted, and their age.
+func (m *member) takeValues() (file *savedFile, age time.Duration, err error) {
 	if m == nil {
-		return nil, head, 0, fs.ErrNotExist
+		return nil, 0, fs.ErrNotExist
 	}
-	if file, err = warmfile.Take(m.dir); err != nil {
-		return nil, head, 0, err
+	file, err = m.openFile(warmfile.Name)
+	if err != nil {
+		m.loadDurableFile(0)
+		return nil, 0, err
 	}
-	frame, err := file.Read()
-	if err == nil {
-		err = json.Unmarshal(frame, &head)
+	if file.head.Durable { // the next start reads only the durable values of this file
+		err = errors.Join(file.Rename(warmfile.DurableName), m.loadDurable(file))
+	} else {
+		err = errors.Join(file.Remove(), m.Resume(file.head.Mark))
+		m.loadDurableFile(file.head.Mark.Session)
 	}
-	if err == nil {
-		err = m.Resume(head.Mark)
-	}
-	if err == nil && head.Durable {
-		err = m.loadDurable(file, head.At)
-	}
-	switch age = time.Since(head.At); {
+	switch age = time.Since(file.head.At); {
 	case err != nil:
 	case m.warmFor == 0:
 		err = fs.ErrNotExist // the operator wants a cold start
@@ -162,18 +167,7 @@ func (m *member) takeValues() (file *warmfile.Reader, head warmHead, age time.Du
 	case age > m.warmFor:
 		err = fmt.Errorf("they are %v old, and --warm-restart allows %v", age.Round(time.Millisecond), m.warmFor)
 	default:
-		return file, head, age, nil
+		return file, age, nil
 	}
-	return nil, head, 0, errors.Join(err, file.Close())
-}
-
-// loadDurable ignores --warm-restart, because these values can miss no invalidation.
-func (m *member) loadDurable(file *warmfile.Reader, savedAt time.Time) error {
-	shards, err := m.srv.Host().Backups().Load(file.Read, max(0, time.Since(savedAt)))
-	m.LoadedDurable(shards)
-	if err != nil {
-		return fmt.Errorf("only %d shards have their durable values; the others go to their backups: %w", shards, err)
-	}
-	m.log.Info("loaded the durable values", "shards", shards)
-	return nil
+	return nil, 0, errors.Join(err, file.Close())
 }

@@ -93,7 +93,7 @@ func TestWarmStartLogsTheOutage(t *testing.T) {
 // editHead changes the first frame of the saved values in dir.
 func editHead(t *testing.T, dir string, edit func(head map[string]any)) {
 	t.Helper()
-	file, err := warmfile.Take(dir)
+	file, err := warmfile.Open(dir, warmfile.Name)
 	require.NoError(t, err)
 	defer file.Close()
 	frame, err := file.Read()
@@ -103,7 +103,7 @@ func editHead(t *testing.T, dir string, edit func(head map[string]any)) {
 	decoder.UseNumber()
 	require.NoError(t, decoder.Decode(&head))
 	edit(head)
-	require.NoError(t, warmfile.Write(dir, func(write func([]byte) error) error {
+	require.NoError(t, warmfile.Write(dir, warmfile.Name, func(write func([]byte) error) error {
 		frame, err := json.Marshal(head)
 		for ; err == nil; frame, err = file.Read() {
 			require.NoError(t, write(frame))
