@@ -40,6 +40,7 @@ MONTH = 30 * 24 * 3600  # the server takes a longer time to live for a date
 BATCH = 256  # requests that are sent before any reply is read; more might fill the socket's buffers in both directions
 MAX_TAGS = 8
 MAP_EVERY = 5  # seconds between two questions for the durable prefixes
+SESSION_REQUEST = re.compile(rb"(m.|delete) \S*django\.contrib\.sessions\.cache(?!d_db)")  # cached_db can load a session again
 
 
 class CacheError(OSError):
@@ -216,10 +217,14 @@ def start_thread(work: Callable[[], None]) -> bool:
 
 
 class DurableKeys:
-    """Which keys are durable, by the shard map. Their requests wait for a takeover, because Django ends a session after one miss."""
+    """Which keys are durable, by the shard map. Their requests wait for a takeover, because Django ends a session after one miss.
+
+    Until a node has given the map, the keys of sessions count as durable.
+    """
 
     def __init__(self) -> None:
         self.prefixes: tuple[bytes, ...] = ()
+        self.known = False
         self.version = 0
         self.takeover = 0.0  # seconds
         self.asked = self.gave_up = -math.inf
@@ -230,12 +235,18 @@ class DurableKeys:
         [reply] = connection.exchange([request(f"lm m{self.version}" if self.version else "lm")])
         if reply.code == "VA":
             shards = json.loads(reply.data)
-            self.prefixes = tuple(prefix.encode() for prefix in shards.get("durable", ()))
-            self.version = shards["version"]
+            prefixes = tuple(prefix.encode() for prefix in shards.get("durable", ()))
             self.takeover = 2 * (shards["session_ttl_ms"] or 3000) / 1000 + 1
+            if shards.get("durable_unknown"):  # the node is starting, so the next request asks again
+                self.prefixes = self.prefixes or prefixes
+                return
+            self.prefixes, self.version = prefixes, shards["version"]
+        self.known = True
         self.asked = time.monotonic()
 
     def named_by(self, requests: Sequence[bytes]) -> bool:
+        if not self.known and any(SESSION_REQUEST.match(text) for text in requests):
+            return True
         return bool(self.prefixes) and any(
             text.startswith((b"m", b"delete")) and text.startswith(self.prefixes, text.find(b" ") + 1) for text in requests
         )
@@ -311,7 +322,8 @@ class Cluster:
                 warn(f"a request to the cache at {node.address} has failed", error)
                 if sent and not repeatable and not isinstance(error, ConnectionRefusedError):
                     raise MayBeDone(str(error)) from error
-                if isinstance(error, TimeoutError) and (optional or node.down()):
+                lacks_map = not sent and not self.durable.known  # another node can tell whether the key is durable
+                if isinstance(error, TimeoutError) and (optional or node.down()) and not lacks_map:
                     break
         raise CacheError(str(failure))
 
