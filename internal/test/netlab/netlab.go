@@ -46,7 +46,7 @@ type Lab struct {
 	link   string // the test's end of its cable
 	third  string // "198.18.7.", the start of all addresses
 	nodes  int
-	cuts   map[[2]int]bool
+	cuts   map[cut]bool
 	remove []func()
 }
 
@@ -70,7 +70,7 @@ func Try(t TB, nodes int) (*Lab, error) {
 		t.Fatalf("%d nodes do not fit into the network of a test", nodes)
 	}
 	number := int(labs.Add(1))
-	l := &Lab{t: t, number: number, nodes: nodes, cuts: make(map[[2]int]bool)}
+	l := &Lab{t: t, number: number, nodes: nodes, cuts: make(map[cut]bool)}
 	l.name, l.link = fmt.Sprintf("lcl%d-%d", os.Getpid(), number), fmt.Sprintf("lcl%d-%d", os.Getpid(), number%1000)
 	sweep()
 	t.Cleanup(l.close)
@@ -190,16 +190,30 @@ func (l *Lab) Under(node int) []string {
 	return []string{"ip", "netns", "exec", l.name + "-" + strconv.Itoa(node)}
 }
 
+// cut is for one port of the receiver, or for all packets if that is 0.
+type cut struct{ from, to, port int }
+
 // Cut drops all packets from one node to another. The other direction still works.
 func (l *Lab) Cut(from, to int) {
 	l.t.Helper()
-	if l.cuts[[2]int{from, to}] {
+	l.add(cut{from: from, to: to})
+}
+
+// CutPort drops the packets from one node to a TCP port of another, as a firewall does. That node's own connections still work.
+func (l *Lab) CutPort(from, to, port int) {
+	l.t.Helper()
+	l.add(cut{from, to, port})
+}
+
+func (l *Lab) add(c cut) {
+	l.t.Helper()
+	if l.cuts[c] {
 		return
 	}
-	if err := l.rule("add", from, to); err != nil {
+	if err := l.rule("add", c); err != nil {
 		l.t.Fatal(err)
 	}
-	l.cuts[[2]int{from, to}] = true
+	l.cuts[c] = true
 }
 
 // CutBoth drops all packets between two nodes.
@@ -212,16 +226,20 @@ func (l *Lab) CutBoth(a, b int) {
 // Heal ends all cuts.
 func (l *Lab) Heal() {
 	l.t.Helper()
-	for cut := range l.cuts {
-		if err := l.rule("del", cut[0], cut[1]); err != nil {
+	for c := range l.cuts {
+		if err := l.rule("del", c); err != nil {
 			l.t.Fatal(err)
 		}
-		delete(l.cuts, cut)
+		delete(l.cuts, c)
 	}
 }
 
-func (l *Lab) rule(verb string, from, to int) error {
-	return ip("-n", l.name+"-r", "rule", verb, "from", l.Addr(from), "to", l.Addr(to), "blackhole")
+func (l *Lab) rule(verb string, c cut) error {
+	args := []string{"-n", l.name + "-r", "rule", verb, "from", l.Addr(c.from), "to", l.Addr(c.to)}
+	if c.port != 0 {
+		args = append(args, "ipproto", "tcp", "dport", strconv.Itoa(c.port))
+	}
+	return ip(append(args, "blackhole")...)
 }
 
 // sweep removes the namespaces of processes that were killed.

@@ -3,6 +3,8 @@
 package plainclients
 
 import (
+	"errors"
+	"strings"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -17,6 +19,8 @@ func (c *cluster) durableFaults() []func() {
 		func() { c.crash(c.Leader(), takeover) },
 		func() { c.stall(takeover) },
 		c.isolate,
+		c.blockLeader,
+		c.restartTwo,
 		c.restartAll,
 		func() {
 			c.logf("all shards are flushed, and come into doubt")
@@ -43,13 +47,47 @@ func (c *cluster) isolate() {
 	c.lab.Heal()
 }
 
+// blockLeader leaves the leader its own connections, so raft sees no fault, while no other node can renew its session.
+func (c *cluster) blockLeader() {
+	leader := c.Leader()
+	c.logf("the cluster port of the leader %s drops packets for %v", name(leader), takeover)
+	c.lab.CutPort((leader+1)%nodes, leader, clusterPort)
+	c.lab.CutPort((leader+2)%nodes, leader, clusterPort)
+	time.Sleep(takeover)
+	c.lab.Heal()
+	require.Contains(c.t, c.Nodes[leader].Log(), "handing the leadership over")
+}
+
+func (c *cluster) restartTwo() {
+	two := c.rng.Perm(nodes)[:2]
+	c.logf("%s and %s stop at once, and start after %v", name(two[0]), name(two[1]), takeover)
+	c.stop(two...)
+	time.Sleep(takeover)
+	c.start(two...)
+}
+
+// restartAll also kills each node while it has loaded its values, and waits alone for a majority.
 func (c *cluster) restartAll() {
-	c.logf("all nodes restart at once")
-	c.stopAll()
+	c.logf("all nodes stop at once, and each is killed in its first start")
+	c.stop(allNodes...)
 	for node := range nodes {
 		c.Spawn(node)
+		c.Await("the saved values", func() error {
+			if !strings.Contains(c.Nodes[node].Log(), "loaded the durable values") {
+				return errors.New("not loaded")
+			}
+			return nil
+		})
+		require.NoError(c.t, c.Nodes[node].Kill())
 	}
-	for node := range nodes {
+	c.start(allNodes...)
+}
+
+func (c *cluster) start(some ...int) {
+	for _, node := range some {
+		c.Spawn(node)
+	}
+	for _, node := range some {
 		c.AwaitReady(node)
 	}
 }

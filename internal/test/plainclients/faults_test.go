@@ -20,7 +20,11 @@ const (
 	nodes     = 3
 	shards    = 64
 	cutLength = 7 * time.Second
+
+	clusterPort = 11213
 )
+
+var allNodes = []int{0, 1, 2}
 
 // cluster has the faults. Its sessions and stops have so much time that a busy machine loses no memory either.
 type cluster struct {
@@ -43,7 +47,7 @@ func startCluster(t *testing.T, durable bool) *cluster {
 	for node := range nodes {
 		host := c.lab.Addr(node)
 		options = append(options, process.Options{Program: *server, Under: c.lab.Under(node), Flags: []string{
-			"--insecure", "--listen", host + ":11211", "--admin", host + ":11212", "--cluster", host + ":11213",
+			"--insecure", "--listen", host + ":11211", "--admin", host + ":11212", "--cluster", fmt.Sprint(host, ":", clusterPort),
 			"--shards", fmt.Sprint(shards), "--session-ttl", session.String(), "--drain-timeout", "50s", "--stop-delay", "0s",
 		}})
 	}
@@ -126,20 +130,20 @@ func (c *cluster) leasectl(args ...string) {
 func (c *cluster) restart() {
 	node := c.rng.IntN(nodes)
 	c.logf("%s restarts", name(node))
-	require.NoError(c.t, c.Nodes[node].Stop())
-	c.logs += c.Nodes[node].Log()
+	c.stop(node)
 	c.Start(node)
 }
 
-// stopAll returns the logs of all processes. Only a stop makes a node log its latest losses at once.
-func (c *cluster) stopAll() string {
-	for _, p := range c.Nodes {
-		require.NoError(c.t, p.Signal(syscall.SIGTERM))
+// stop stops nodes at once, and keeps their logs. Only a stop makes a node log its latest losses at once.
+func (c *cluster) stop(some ...int) {
+	for _, node := range some {
+		require.NoError(c.t, c.Nodes[node].Signal(syscall.SIGTERM))
 	}
-	for _, p := range c.Nodes {
-		_, err := p.Wait(process.StopTimeout)
+	for _, node := range some {
+		p := c.Nodes[node]
+		code, err := p.Wait(process.StopTimeout)
 		require.NoError(c.t, err)
+		require.Zero(c.t, code, p.Log())
 		c.logs += p.Log()
 	}
-	return c.logs
 }

@@ -69,7 +69,8 @@ func check(t *testing.T, durable bool, rounds int) {
 	assert.Greater(t, acknowledged, failed, "the run has shown too little")
 
 	report(t, byVerdict[wrong])
-	lostValues, lostShards := countedLosses(c.stopAll())
+	c.stop(allNodes...)
+	lostValues, lostShards := countedLosses(c.logs)
 	t.Logf("the nodes have counted %d lost values and %d incomplete shards", lostValues, lostShards)
 	if durable || outsideWorstShards(byVerdict[vanished], lostShards) > lostValues {
 		report(t, byVerdict[vanished])
