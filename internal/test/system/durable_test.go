@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os/exec"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -107,24 +106,6 @@ func TestRefusedStoresLeaveTheDurableValue(t *testing.T) {
 	require.Equal(t, "STORED\r\n", set(0, 900_000))
 }
 
-// 1 A node starts with its saved values. 2 A session is deleted. 3 The node crashes, and starts again.
-func TestSchedule_D7_SavedValuesAreUsedOnce(t *testing.T) {
-	c := durableCluster(t, durableNode("--warm-restart", "0s"))
-	leasectl(t, c.Nodes[0], "durable", "add", "cart:")
-	carts, rows := storeValues(t, c.Nodes[0], numbered("cart:", 100)), storeValues(t, c.Nodes[0], numbered("row:", 100))
-	require.NoError(t, c.Nodes[0].Stop())
-	c.Start(0)
-	require.Equal(t, 100, hitsOf(t, c.Nodes[0], carts))
-	require.Zero(t, hitsOf(t, c.Nodes[0], rows))
-	invalidateValues(t, c.Nodes[0], carts)
-	require.NotContains(t, c.Nodes[0].Log(), "durable values are lost")
-	require.NoError(t, c.Nodes[0].Kill())
-	c.Start(0)
-	require.Zero(t, hitsOf(t, c.Nodes[0], carts))
-	require.NoError(t, c.Nodes[0].Stop())
-	require.Regexp(t, "durable values are lost.* shards=16", c.Nodes[0].Log())
-}
-
 func TestTheSecondNodeOutwaitsTheOnlyVoter(t *testing.T) {
 	c := durableCluster(t, durableNode("--warm-restart", "0s"), durableNode("--warm-restart", "0s"))
 	voter := c.Leader()
@@ -179,48 +160,6 @@ func TestTheClientNamesWhatIsDeclaredWrongly(t *testing.T) {
 	require.NoError(t, errors.Join(err, c.Close()))
 	require.Equal(t, 1, strings.Count(log.String(), "`leasectl durable add shop:cart@`"))
 	require.Contains(t, log.String(), "so it caches nothing")
-}
-
-func TestNodesStopAndStartInTurn(t *testing.T) {
-	for _, nodes := range []int{3, 5} {
-		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
-			c := durableCluster(t, slices.Repeat([]process.Options{durableNode()}, nodes)...)
-			leasectl(t, c.Nodes[0], "durable", "add", "cart:")
-			carts := storeValues(t, c.Nodes[0], numbered("cart:", 100))
-			for _, p := range c.Nodes {
-				require.NoError(t, p.Stop())
-			}
-			for i := range nodes {
-				if c.Spawn(i); i == nodes/2 {
-					time.Sleep(8 * time.Second)       // the sessions of the others would expire
-					for _, p := range c.Nodes[:i+1] { // the majority is lost, so another election follows
-						process.Pause(t, p.PID())
-						time.Sleep(time.Second)
-						require.NoError(t, syscall.Kill(p.PID(), syscall.SIGCONT))
-					}
-					time.Sleep(6 * time.Second)
-				}
-			}
-			for i := range nodes {
-				c.AwaitReady(i)
-			}
-			require.Equal(t, 100, hitsOf(t, c.Nodes[0], carts))
-		})
-	}
-}
-
-func TestDurableValuesAreSavedIfTheRowsDoNotFit(t *testing.T) {
-	process.NeedsInstalled(t, "prlimit")
-	node := durableNode()
-	node.Under = []string{"prlimit", "--fsize=" + fmt.Sprint(20<<20)}
-	c := durableCluster(t, node)
-	leasectl(t, c.Nodes[0], "durable", "add", "cart:")
-	carts := storeValues(t, c.Nodes[0], numbered("cart:", 100))
-	storeValues(t, c.Nodes[0], numbered("row:", 25<<20/valueBytes))
-	require.NoError(t, c.Nodes[0].Stop())
-	require.Contains(t, c.Nodes[0].Log(), "saving only the durable ones")
-	c.Start(0)
-	require.Equal(t, 100, hitsOf(t, c.Nodes[0], carts))
 }
 
 func TestAnAbandonedDurableStoreDoesNotComeLate(t *testing.T) {

@@ -84,6 +84,17 @@ class AHungNode(Check):
         threading.Timer(4, os.kill, [int(os.environ["HUNG_PID"]), signal.SIGCONT]).start()
         cluster.delete(hung[0])
 
+    def test_new_worker_takes_no_silence_for_a_missing_session(self) -> None:
+        session = SessionStore.cache_key_prefix + "visitor"
+        cache.set(session, "logged in")
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            hung = f"127.0.0.1:{silent.getsockname()[1]}"
+            for nodes in f"{hung},{ADDRESS}", f"{ADDRESS},{hung}":
+                self.assertEqual(backend(nodes, OPTIONS={}).get(session), "logged in")
+            alone = backend(hung, OPTIONS={})
+            self.assertIsNone(alone.get("row"))
+            self.assertRaises(CacheError, alone.get, session)
+
     def test_full_node_is_passed_over(self) -> None:
         cluster = backend(os.environ["FULL"] + "," + ADDRESS)
         for n in range(6):
