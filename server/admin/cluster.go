@@ -79,7 +79,7 @@ func (s *Server) nodes(r *http.Request) (any, error) {
 			n.HeardMS = m.Heard.Milliseconds()
 		}
 		if v.Leader != "" {
-			n.Alive = new(m.Session != 0)
+			n.Alive = new(m.Session != 0 && m.Heard <= 2*m.TTL) // a silent session outlasts that if it has the last copies
 		}
 		out.Nodes = append(out.Nodes, n)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -141,6 +142,21 @@ func TestAListOfDurableKeysWaitsForTheTakeover(t *testing.T) {
 			require.Contains(t, leasectl(t, p, "durable"), "all 16 shards have a backup")
 		})
 	}
+}
+
+func TestForgetEndsTheWaitForTheOnlyCopies(t *testing.T) {
+	c := durableCluster(t, slices.Repeat([]process.Options{durableNode("--shards", "64")}, 5)...)
+	leader := c.Leader()
+	p, one, other := c.Nodes[leader], (leader+1)%5, (leader+2)%5
+	leasectl(t, p, "durable", "add", "cart:")
+	require.NoError(t, errors.Join(c.Nodes[one].Kill(), c.Nodes[other].Kill()))
+	require.Eventually(t, func() bool { return strings.Count(leasectl(t, p, "nodes"), "down") == 2 }, patience, 100*time.Millisecond)
+	require.Zero(t, metric(t, p, "leasecache_durable_lost_shards_total"))
+
+	require.Contains(t, leasectl(t, p, "forget", fmt.Sprint("n", one+1)), fmt.Sprint("n", other+1, " is down too"))
+	leasectl(t, p, "forget", fmt.Sprint("n", other+1))
+	require.Contains(t, leasectl(t, p, "durable"), "all 64 shards have a backup")
+	require.Positive(t, metric(t, p, "leasecache_durable_lost_shards_total"))
 }
 
 func TestTheClientNamesWhatIsDeclaredWrongly(t *testing.T) {

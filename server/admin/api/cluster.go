@@ -22,7 +22,7 @@ type Node struct {
 	Peers       string `json:"peers"`
 	Version     string `json:"version"` // of its program; empty if unknown
 	Zone        string `json:"zone,omitempty"`
-	Alive       *bool  `json:"alive"` // whether it has a session; null if unknown, because there is no leader
+	Alive       *bool  `json:"alive"` // whether it has a session and renews it; null if unknown, because there is no leader
 	Leads       bool   `json:"leads"`
 	Votes       bool   `json:"votes"`
 	Draining    bool   `json:"draining"` // its shards move to other nodes

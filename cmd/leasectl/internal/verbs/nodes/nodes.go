@@ -77,7 +77,7 @@ func Forget(o *cli.Options) *cobra.Command {
 		Long: `Remove a node permanently, because it will not return or its data directory is lost. If it still runs, it serves until its session ends.
 
 A new node with an empty data directory can use the name again. The command fails if too few live voters would remain.
-With durable keys, it returns when the other nodes have all backups.`,
+With durable keys, it returns when the other nodes have all backups, or names another node that is down and prevents that.`,
 		Args:              cli.Exactly(1),
 		ValidArgsFunction: completeNode(o, 0),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -105,8 +105,22 @@ func awaitBackups(c *cobra.Command, o *cli.Options, applies func(*api.Nodes) boo
 	if err != nil || all.BackupsDue == 0 || !applies(&all) {
 		return nil
 	}
-	return newProgress(c, o, "").follow(c.Context(), func(all *api.Nodes) (int64, error) { return all.BackupsDue, nil })
+	awaited := ""
+	err = newProgress(c, o, "").follow(c.Context(), func(all *api.Nodes) (int64, error) {
+		if i := slices.IndexFunc(all.Nodes, isAwaited); i >= 0 {
+			awaited = all.Nodes[i].ID
+			return 0, nil
+		}
+		return all.BackupsDue, nil
+	})
+	if awaited != "" {
+		c.PrintErrf("%s is down too, and its shards wait for it: start it, or run `leasectl forget %[1]s`\n", awaited)
+	}
+	return err
 }
+
+// isAwaited reports whether a silent node keeps its shards, as it does with the only copies of durable values. They get no backup meanwhile.
+func isAwaited(n api.Node) bool { return n.Alive != nil && !*n.Alive && n.Shards > 0 && !n.Forgotten }
 
 // order sends an operator's command, and prints done when the server confirms it.
 func order(c *cobra.Command, o *cli.Options, path string, in any, done string) error {
