@@ -76,7 +76,7 @@ const forever = 10 * 365 * 24 * time.Hour
 func (a *agent) assume(r *roles) {
 	if r.isNew {
 		if a.backups.session == 0 && a.n.loadedDurable > 0 && !a.n.unclaimed.Load() {
-			a.n.cfg.Logger.Warn("other nodes have taken over since the stop, so the saved durable values are dropped; " +
+			a.n.cfg.Logger.Warn("the saved durable values are dropped, because their shards have been served since the stop; " +
 				"those without a backup are lost")
 		}
 		a.backups = backupState{session: a.session, declared: r.declared}

@@ -131,5 +131,5 @@ func TestAStopFailsIfItCannotSaveTheOnlyCopies(t *testing.T) {
 	c := nodeWithSmallFiles(t)
 	storeValues(t, c.Nodes[0], numbered("cart:", 25<<20/valueBytes))
 	require.ErrorContains(t, c.Nodes[0].Stop(), "exit code 1")
-	require.Contains(t, c.Nodes[0].Log(), "those without another copy are lost")
+	require.Contains(t, c.Nodes[0].Log(), "cannot save the durable values, which are lost")
 }

@@ -39,7 +39,7 @@ func (m *member) saveDurable(ctx context.Context, store *durable.Store, head war
 	case err == nil:
 		m.log.Info("saved the durable values", "memory_bytes", store.Usage().Used)
 	case m.HasLastCopies() && store.Usage().Used > 0:
-		return fmt.Errorf("cannot save the durable values, and those without another copy are lost: %w", err)
+		return fmt.Errorf("cannot save the durable values, which are lost unless another node has saved them: %w", err)
 	case mayResume:
 		m.log.Warn("cannot save the durable values; other nodes have copies of them", "error", err)
 	}
@@ -90,7 +90,7 @@ func (m *member) loadDurable(file *savedFile) error {
 	shards, err := m.srv.Host().Backups().Load(file.Read, max(0, time.Since(file.head.At)))
 	m.LoadedDurable(shards)
 	if err != nil {
-		m.log.Error("only some shards have their saved durable values; the others go to their backups", "shards", shards, "error", err)
+		m.log.Error("only some shards have their saved durable values; the others are lost unless they have a backup", "shards", shards, "error", err)
 		return err
 	}
 	m.log.Info("loaded the durable values", "shards", shards)
