@@ -52,7 +52,7 @@ func (f *fakeCluster) Overview() control.Overview {
 	v := control.Overview{
 		Node: "n1", Cluster: "c1", Leader: "n1", Term: 7,
 		Nodes: []control.NodeStatus{
-			{ID: "n1", Member: control.Member{Client: "h:1", Admin: "h:2", Peer: "h:3", Weight: 9 << 20, Session: 4}, Votes: true, Shards: 1, Heard: 400 * time.Millisecond},
+			{ID: "n1", Member: control.Member{Client: "h:1", Admin: "h:2", Peer: "h:3", Weight: 9 << 20, Session: 4}, Votes: true, Shards: 1, TTL: time.Second, Heard: 400 * time.Millisecond},
 			{ID: "n2", Member: control.Member{Draining: true, Removed: true}, Heard: -1},
 		},
 		Shards: []control.ShardStatus{{Owner: "n1", Epoch: 5, To: "n2"}},
