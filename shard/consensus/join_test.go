@@ -272,7 +272,7 @@ func TestALaggingNodeGetsASnapshot(t *testing.T) {
 		c := leader.raft.ReloadableConfig()
 		c.TrailingLogs = 1
 		require.NoError(t, leader.raft.ReloadConfig(c))
-		time.Sleep(time.Second) // some renewals
+		time.Sleep(5 * time.Second) // the transport holds one request until the node returns, and more renewals must follow its entries
 		require.NoError(t, leader.raft.Snapshot().Error())
 		time.Sleep(time.Second)
 
