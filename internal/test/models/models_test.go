@@ -31,7 +31,14 @@ func TestModelsNameWhatExists(t *testing.T) {
 	}
 	files, err := filepath.Glob("*.pml")
 	require.NoError(t, err)
-	require.Len(t, files, 10)
+	readme, err := os.ReadFile("README.md")
+	require.NoError(t, err)
+	var listed []string
+	for _, row := range regexp.MustCompile(`(?m)^\| \[[^]]+\]\((\w+\.pml)\)`).FindAllSubmatch(readme, -1) {
+		listed = append(listed, string(row[1]))
+	}
+	require.NotEmpty(t, listed)
+	require.ElementsMatch(t, listed, files, "the README has a row for each model")
 	for _, file := range files {
 		m, err := readModel(file)
 		require.NoError(t, err)
