@@ -20,12 +20,16 @@ import (
 //		"SELECT id, name FROM product WHERE id IN ($1)", sqlfence.RowTo[Product], func(p Product) int64 { return p.ID }))
 //
 // "IN ($1)" or "IN (?)" gets an item for each id, also with a cast or a function around the parameter. On PostgreSQL, the
-// parameter may instead be the array of the ids, as in "= ANY($1)". Any other form is refused with client.ErrInvalid. Each row must belong
-// to one id, and must not depend on the other ids. If the statement shows otherwise, as by an OFFSET, it runs for each id alone.
+// parameter may instead be the array of the ids, as in "= ANY($1)". Any other form is refused with client.ErrInvalid.
 //
-// Each id gets its first row. One statement reads up to 1,024 ids. Further statements ask for the ids that may have a row in another
-// spelling, and find an id or a row that causes an error. That id fails alone, but a timeout fails all ids.
-func QueryBatch[K comparable, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error), id func(row V) K) func(context.Context, []K) (map[K]V, error) {
+// Each row must belong to one id, and must not depend on the other ids. If the statement shows otherwise, as by an OFFSET,
+// it runs for each id alone.
+//
+// Each id gets its first row. One statement reads up to 1,024 ids. Further statements ask for the ids that may have a row
+// in another spelling, and find an id or a row that causes an error. That id fails alone, but a timeout fails all ids.
+func QueryBatch[K comparable, V any](
+	f *Fence, statement string, scan func(*sql.Rows) (V, error), id func(row V) K,
+) func(context.Context, []K) (map[K]V, error) {
 	q := newQuery(f, statement, batch.Recovering(scan))
 	form, err := q.statement.Batch()
 	hasOneField := len(rules.Arguments(*new(K), false)) == 1

@@ -101,10 +101,13 @@ func cachesWithinDurable(o *api.Overview) findings {
 	if i := declared.Of([]byte(kinds[0])); i >= 0 {
 		wide = quote(declared[i])
 	}
+	names := strings.Join(slices.Compact(kinds), ", ")
 	return findings{{
-		Problem: fmt.Sprintf("nothing is cached under %s, because these keys are durable", strings.Join(slices.Compact(kinds), ", ")),
-		Detail:  "A typed cache, or another reader with leases, has asked for them within five minutes. Each of its reads goes to the database.",
-		Cure:    "Replace the durable prefix by those of the sessions, carts and locks, which keep their values. Or give the cache another name.",
+		Problem: fmt.Sprintf("nothing is cached under %s, because these keys are durable", names),
+		Detail: "A typed cache, or another reader with leases, has asked for them within five minutes. " +
+			"Each of its reads goes to the database.",
+		Cure: "Replace the durable prefix by those of the sessions, carts and locks, which keep their values. " +
+			"Or give the cache another name.",
 		Command: "leasectl durable narrow " + wide + " LONGER-PREFIX",
 	}}
 }
@@ -112,7 +115,9 @@ func cachesWithinDurable(o *api.Overview) findings {
 // durableNotes are no findings, because a single node may be what its operator wants.
 func durableNotes(o *api.Overview) []string {
 	if all := reporting(o); len(o.Nodes) == 1 && len(all) == 1 && all[0].Report.Status.Durable != nil {
-		return []string{"Durable values do not survive a crash of this node, because a single node has no backup. Run three nodes for that."}
+		return []string{
+			"Durable values do not survive a crash of this node, because a single node has no backup. Run three nodes for that.",
+		}
 	}
 	return nil
 }

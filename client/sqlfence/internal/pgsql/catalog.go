@@ -24,9 +24,9 @@ import (
 //
 //  1. Has the session read the catalogue since the transaction began? If not, it has used only definitions that it knew
 //     before the snapshot.
-//  2. Which relations have rows in the catalogue with a newer version than the snapshot's? This scans a small catalogue. In a large one
-//     it looks up the relations that the transaction has locked. So does a repeated load, or DDL on other tables could make it
-//     repeat without end.
+//  2. Which relations have rows in the catalogue with a newer version than the snapshot's? This scans a small
+//     catalogue. In a large one it looks up the relations that the transaction has locked. So does a repeated load, or DDL
+//     on other tables could make it repeat without end.
 //  3. Does a new snapshot show other definitions of these relations? After a GRANT or a concurrent REFRESH it does not.
 type Catalog struct {
 	server    atomic.Pointer[server]
@@ -82,7 +82,8 @@ func (c *Catalog) uncache(ctx context.Context, cause error) {
 	route.Uncache()
 	if route != nil && ctx.Err() == nil {
 		c.warn.Do(func() {
-			slog.Warn("leasecache: a loader's session has ended before the check for migrations, so its result is not cached", "error", cause,
+			slog.Warn("leasecache: a loader's session has ended before the check for migrations, so its result is not cached",
+				"error", cause,
 				"cure", "call slow services outside of the loader's transaction, and cancel none of its statements")
 		})
 	}
@@ -126,7 +127,8 @@ func (c *Catalog) describe(ctx context.Context, tx Session) (*server, error) {
 
 // definitionsDiffer replaces the loader's transaction. The chain keeps a pooler from taking the new snapshot on another server.
 func definitionsDiffer(ctx context.Context, tx Session, changed string) (bool, error) {
-	old, err := tx.Query(ctx, `SELECT ids::text, `+definitionsOf("ids")+` FROM (SELECT ARRAY(`+changed+`) AS ids OFFSET 0) AS changed`)
+	digest := `SELECT ids::text, ` + definitionsOf("ids") + ` FROM (SELECT ARRAY(` + changed + `) AS ids OFFSET 0) AS changed`
+	old, err := tx.Query(ctx, digest)
 	if err != nil {
 		return false, err
 	}

@@ -64,9 +64,12 @@ func (m *member) writeDurable(ctx context.Context, store *durable.Store, head wa
 	return nil
 }
 
-// loadDurableFile takes the session that the file of the cached values names, or 0. It must not join the two files of different stops:
+// loadDurableFile takes the session that the file of the cached values names, or 0. It must not join the two files of
+// different stops, or this could happen:
 //
-//	1 A stop cannot replace the file of an earlier one. 2 Its cached values name the newer session. 3 That revives the old durable values.
+//  1. A stop fails to replace the durable file of an earlier stop.
+//  2. The file of its cached values names the newer session.
+//  3. That session revives the old durable values.
 func (m *member) loadDurableFile(marked shard.Session) {
 	file, err := m.openFile(warmfile.DurableName)
 	if err != nil {
@@ -90,7 +93,8 @@ func (m *member) loadDurable(file *savedFile) error {
 	shards, err := m.srv.Host().Backups().Load(file.Read, max(0, time.Since(file.head.At)))
 	m.LoadedDurable(shards)
 	if err != nil {
-		m.log.Error("only some shards have their saved durable values; the others are lost unless they have a backup", "shards", shards, "error", err)
+		m.log.Error("only some shards have their saved durable values; the others are lost unless they have a backup",
+			"shards", shards, "error", err)
 		return err
 	}
 	m.log.Info("loaded the durable values", "shards", shards)
