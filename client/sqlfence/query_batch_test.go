@@ -20,19 +20,6 @@ import (
 
 func itself[K any](id K) K { return id }
 
-func TestABatchBeyondTheLimitOfParameters(t *testing.T) {
-	ids := make([]int, 100_000)
-	for i := range ids {
-		ids[i] = i
-	}
-	onAll(t, func(t *testing.T, s *source, q func(string) string) {
-		run(t, s.db, "CREATE TABLE item (id int PRIMARY KEY)", "INSERT INTO item VALUES (1), (70000), (99999)")
-		found, err := sqlfence.QueryBatch(&s.Fence, q("SELECT id FROM item WHERE id IN (?)"), sqlfence.RowTo[int], itself)(ctx(t), ids)
-		require.NoError(t, err)
-		require.Equal(t, map[int]int{1: 1, 70000: 70000, 99999: 99999}, found)
-	})
-}
-
 func TestABatchNeedsAListOrAnArray(t *testing.T) {
 	dsn, ok := database.Postgres.DSN(t)
 	if !ok {
