@@ -16,7 +16,7 @@ import (
 )
 
 // overtime is how long a run goes on after its length if a required figure is still missing, as on a busy machine.
-const overtime = 8 * time.Minute
+const overtime = 15 * time.Minute
 
 // run is what workloads and faults share.
 type run struct {

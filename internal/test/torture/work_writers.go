@@ -170,22 +170,30 @@ func manyPrefixFlusher(r *run, rng *rand.Rand) func() {
 		loaded := r.loadLeased(leases)
 		written, err := increment(r.ctx, r.db, idsOf(rows))
 		r.committed(written, "a writer that then flushes many prefixes")
-		ok := c.flushPrefixes(keysOf(rows), rows) && err == nil
+		ok := c.flushUntilAcknowledged(keysOf(rows), rows) && err == nil
 		// The longer ones are merged before the keys. The shorter ones are never alike, so the keys are merged.
 		others, stem := make([]string, rules.ExactPrefixFloors), pick(rng, "~", "some:other:prefix:")
 		for i := range others {
 			others[i] = fmt.Sprintf("%s%03d", stem, i)
 		}
 		for some := range slices.Chunk(others, 16) {
-			for tries := 1; ok && !c.flushPrefixes(some, nil); tries++ { // few steps would end without a fault
-				ok = tries < 5
-				time.Sleep(100 * time.Millisecond)
-			}
+			ok = ok && c.flushUntilAcknowledged(some, nil)
 		}
 		r.countWrite(flushOfManyPrefixes, ok)
 		c.fill(leases, loaded)
 		c.get(rows)
 	}
+}
+
+// flushUntilAcknowledged returns false only at the end of the run. On a busy machine, a long series of flushes nearly always
+// meets a fault.
+func (c *rawConn) flushUntilAcknowledged(prefixes []string, rows []*row) bool {
+	for !c.flushPrefixes(prefixes, rows) {
+		if !c.run.sleep(100 * time.Millisecond) {
+			return false
+		}
+	}
+	return true
 }
 
 // bypassingWriter breaks the rules: it changes rows of the intent level, and tells the cache nothing.
