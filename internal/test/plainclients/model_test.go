@@ -48,6 +48,11 @@ func (m *model) removesIfFailed(r request) bool {
 	return r.verb == "set" && !m.durable || r.verb == "delete"
 }
 
+// continues reports whether a request that changes a value leaves it the same value for the repetition of an earlier delete.
+func (m *model) continues(r request) bool {
+	return m.durable && (r.verb == "cas" || r.verb == "incr")
+}
+
 // state is a value that a key may have.
 type state struct {
 	value     uint64
@@ -131,7 +136,8 @@ func (m *model) acknowledged(r request, reply string, sent, answered time.Time) 
 	for _, s := range before {
 		next, expected := r.execute(s.value)
 		if reply == expected {
-			m.states[state{next, s.removable && next == s.value}] = true
+			isSameValue := next == s.value || m.continues(r)
+			m.states[state{next, s.removable && isSameValue}] = true
 		}
 	}
 	if len(m.states) == 0 {
@@ -203,5 +209,29 @@ func TestModel(t *testing.T) {
 			got = m.acknowledged(s.request, s.reply, now, now)
 		}
 		require.Equal(t, c.want, got, name)
+	}
+}
+
+func TestModelOfARepeatedDeleteOfADurableValue(t *testing.T) {
+	for _, c := range []struct {
+		changes []request // between the failed delete and a miss
+		want    verdict
+	}{
+		{[]request{{verb: "incr"}}, right},
+		{[]request{{verb: "cas", value: 200, compared: 100}, {verb: "incr"}}, right},
+		{[]request{{verb: "set", value: 200}}, vanished},
+		{[]request{{verb: "set", value: 200}, {verb: "incr"}}, vanished},
+		{[]request{{verb: "delete"}, {verb: "add", value: 200}}, vanished},
+	} {
+		m := model{states: map[state]bool{{value: 100}: true}, durable: true}
+		m.failed(request{verb: "delete"}, false)
+		now := time.Now()
+		value := uint64(100)
+		for _, r := range c.changes {
+			var reply string
+			value, reply = r.execute(value)
+			require.Equal(t, right, m.acknowledged(r, reply, now, now), c.changes)
+		}
+		require.Equal(t, c.want, m.acknowledged(request{verb: "read"}, "NOT_FOUND", now, now), c.changes)
 	}
 }
