@@ -36,6 +36,7 @@ require (
 require (
 	github.com/cockroachdb/pebble/v2 v2.1.7
 	github.com/go-mysql-org/go-mysql v1.17.1
+	github.com/google/btree v1.1.3
 	github.com/jackc/pglogrepl v0.0.0-20251213150135-2e8d0df862c1
 	golang.org/x/sync v0.24.0
 	golang.org/x/text v0.41.0

@@ -24,19 +24,35 @@ func (p *part) appendSection(b []byte, now int64) []byte {
 	b = little.AppendUint64(b, p.id)
 	b = little.AppendUint64(b, s.declared.Changes)
 	keys := p.pending()
-	for p.keys = 0; p.keys < len(keys) && len(b) < batchBytes; p.keys++ {
+	for p.keys, p.heads = 0, false; p.keys < len(keys) && len(b) < batchBytes; p.keys++ {
 		key := keys[p.keys]
 		if !s.Covers(key) { // its prefix was removed
 			continue
 		}
-		if r := s.spaceOf(key).records[string(key)]; r != nil {
-			b = r.appendTo(b, now)
-		} else {
+		switch r := s.record(key); {
+		case r == nil:
 			b = appendDeletion(b, key)
+		case p.needsOnlyHead(r):
+			b, p.heads = r.appendHead(b, now), true
+		default:
+			b = r.appendTo(b, now)
 		}
+	}
+	if !p.fills {
+		s.composed = max(s.composed, p.confirmed+uint64(p.keys))
 	}
 	little.PutUint32(b[start:], uint32(len(b)-start-4))
 	return b
+}
+
+// needsOnlyHead reports whether the receiver has the bytes of a record. It must have confirmed the last change that wrote them:
+//
+//	1 A touch waits for its batch. 2 A set follows. 3 The batch has the touch, and the head of the set. 4 The owner dies.
+//
+// After a refusal it gets whole records, because it may run 0.10.0. Small ones are not worth that second batch.
+func (p *part) needsOnlyHead(r record) bool {
+	const small = 1 << 10
+	return p.awaited && p.refusals == 0 && len(r) > small && r.written() <= p.confirmed
 }
 
 // Receive takes a batch from an owner, and returns the reply. That is empty if the batch is malformed, or for another session.

@@ -10,6 +10,7 @@ import (
 // sending is the state of a Shard that only an owner uses. Changes have consecutive numbers, over all tenures.
 type sending struct {
 	changes      uint64
+	composed     uint64 // no batch has had a later change yet
 	lastDeletion uint64
 	lostUpTo     uint64 // a tenure has ended before the backup had this change
 	feeds        []*feed
@@ -39,7 +40,7 @@ type feed struct {
 // setFeeds lets the waits for a former receiver succeed: its session has ended, or its successor is complete.
 func (s *Shard) setFeeds(backup, next shard.Receiver) {
 	former := s.feeds
-	s.feeds = nil
+	s.feeds, s.composed = nil, s.changes
 	for _, to := range []shard.Receiver{backup, next} {
 		if to.ID == 0 {
 			continue
@@ -92,15 +93,17 @@ func (f *feed) schedule() {
 	}
 }
 
-// noteChange follows each change by the owner.
+// noteChange follows each change by the owner. A change that no batch has had yet stands for the later ones of its key.
 func (s *Shard) noteChange(r record) {
-	const small = 512
+	if r.change() > s.composed {
+		return
+	}
 	s.changes++
 	little.PutUint64(r[atChange:], s.changes)
-	key := r.key()
-	if len(s.feeds) > 0 && cap(r) > small { // a queue must not keep deleted values in memory
-		key = bytes.Clone(key)
+	if len(s.feeds) == 0 {
+		return
 	}
+	key := bytes.Clone(r.key()) // a queue must not keep pages in memory
 	for _, f := range s.feeds {
 		f.changed = append(f.changed, key)
 		f.schedule()
@@ -144,6 +147,7 @@ type part struct {
 	*feed
 	fills bool
 	keys  int
+	heads bool // some of its records lack their bytes
 }
 
 // pending returns the keys that the part is taken from.
@@ -152,9 +156,20 @@ func (p *part) pending() [][]byte {
 		return p.changed
 	}
 	if !p.listed {
-		p.rest, p.listed = p.shard.Keys(), true
+		p.rest, p.listed = p.shard.keys(), true
 	}
 	return p.rest
+}
+
+// keys returns copies of all keys, also of expired values.
+func (s *Shard) keys() (keys [][]byte) {
+	for i := range s.spaces {
+		keys = slices.Grow(keys, s.spaces[i].len())
+		for r := range s.spaces[i].all() {
+			keys = append(keys, bytes.Clone(r.key()))
+		}
+	}
+	return keys
 }
 
 // confirm follows a batch in which the receiver has taken the part.

@@ -35,6 +35,8 @@ type node struct {
 	cut, closed atomic.Bool  // it gets no batches; its gate is closed
 	delay       atomic.Int64 // of the batches that it gets
 	lastBatch   atomic.Pointer[[]byte]
+	received    atomic.Int64 // bytes
+	older       atomic.Bool  // it refuses records without their bytes, as 0.10.0 does
 }
 
 // withNodes runs a test in which a owns the shard, and b is its backup.
@@ -47,7 +49,8 @@ func withNodes(t *testing.T, test func(t *testing.T, a, b, c *node)) {
 				return peer.ErrUnreachable
 			}
 			to.lastBatch.Store(&batch)
-			time.AfterFunc(time.Duration(to.delay.Load()), func() { c.Done(to.Receive(batch), true, nil) })
+			to.received.Add(int64(len(batch)))
+			time.AfterFunc(time.Duration(to.delay.Load()), func() { c.Done(to.receive(batch), true, nil) })
 			return nil
 		}
 		for i := range nodes {
@@ -73,6 +76,14 @@ func newNode(t *testing.T, number shard.Session, call func(peer.Call) error) *no
 	})
 	n.Declare(number, testTTL, carts)
 	return n
+}
+
+func (n *node) receive(batch []byte) []byte {
+	const firstKeyLen = batchHead + 4 + sectionHead + 4 + atKeyLen - atVersion
+	if n.older.Load() && len(batch) > firstKeyLen && batch[firstKeyLen] == 0 {
+		return []byte{0, 0}
+	}
+	return n.Receive(batch)
 }
 
 func (n *node) as(id uint64) shard.Receiver {
@@ -119,6 +130,14 @@ func (n *node) set(key, value string) reply {
 
 func (n *node) delete(key string) reply {
 	return n.command(key, func(s *Shard, key []byte) { s.Delete(0, key) })
+}
+
+func (n *node) touch(key string, ttl time.Duration) reply {
+	return n.command(key, func(s *Shard, key []byte) {
+		it, _ := s.Peek(0, key, n.Clock())
+		it.Expires = n.Clock() + int64(ttl)
+		s.Update(0, key, it)
+	})
 }
 
 func (n *node) get(key string) reply {

@@ -204,7 +204,7 @@ func (l *link) call() []byte {
 	return nil
 }
 
-// settle repeats a refused part after a pause. Usually the receiver has not applied a move yet.
+// settle repeats a refused part with whole records, and then after pauses. Usually the receiver has not applied a move yet.
 func (l *link) settle(p part, taken bool) {
 	p.shard.mu.Lock()
 	defer p.shard.mu.Unlock()
@@ -212,6 +212,9 @@ func (l *link) settle(p part, taken bool) {
 	case p.link != l:
 	case taken:
 		p.confirm()
+	case p.heads:
+		p.refusals++
+		l.add(p)
 	default:
 		if p.refusals++; p.refusals >= silentRefusals {
 			l.noteSilence()

@@ -7,13 +7,15 @@ import (
 
 // The mutants of this package; `make mutants` runs them.
 func _(d *Store, s *Shard, f *feed, p *part, r shard.Role, next *shard.Declaration, epoch shard.Epoch,
-	n uint64, i, old int, b []byte,
+	n uint64, i, old int, b []byte, rec record,
 ) {
 	mutant.New("D1: values stay under another id").In((*Shard).relabel).Always(s.id == n)
 	mutant.New("D1: a lagging state drops newer values").In((*Store).Assume).Never(s.id > r.Index)
 	mutant.New("D2: a miss does not wait").In((*Wait).AddKey).Replace(s.lastDeletion, uint64(0))
 	mutant.New("D2: held replies outlive the tenure").In((*Shard).resign).Never(s.safe() < s.changes)
 	mutant.New("D2: a confirmation covers later changes").In((*part).confirm).Replace(uint64(p.keys), uint64(len(p.changed)))
+	mutant.New("D2: a change joins one that is under way").In((*part).appendSection).Never(!p.fills)
+	mutant.New("D2: a head goes with older bytes").In((*part).needsOnlyHead).Always(rec.written() <= p.confirmed)
 	mutant.New("D3: a fill ends with its first batch").In((*part).confirm).Never(p.keys < len(p.rest))
 	mutant.New("D3: a fill lacks the last changes").In((*feed).filled).Always(f.confirmed >= f.complete)
 	mutant.New("D4: a former owner's batch is taken").In((*Shard).receive).Never(epoch <= s.epoch)
@@ -21,6 +23,6 @@ func _(d *Store, s *Shard, f *feed, p *part, r shard.Role, next *shard.Declarati
 	mutant.New("D4: a former declaration's batch is taken").In((*Shard).receive).Never(n != s.declared.Changes)
 	mutant.New("D4: another session's batch is taken").In((*Store).Receive).Never(little.Uint64(b) != d.session.Load())
 	mutant.New("D4: a skipped removal keeps its values").In((*Shard).declare).Always(next.Since[i] == s.declared.Since[old])
-	mutant.New("D6: a replaced value counts as new").In((*Shard).Put).Skip(s.keepCreation)
+	mutant.New("D6: a replaced value counts as new").In((*Shard).Put).Skip(keepCreation)
 	mutant.New("D5: an expiry is not sent").In((*Shard).find).Skip(s.Delete)
 }

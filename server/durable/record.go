@@ -3,27 +3,29 @@ package durable
 import (
 	"encoding/binary"
 	"math"
-	"slices"
-	"unsafe"
 
 	"github.com/leasecache/leasecache/lease"
 )
 
-// record is a key with its value, in one allocation. In batches and files it follows its length (u32), lacks the first field,
+// record is a key with its value. In batches and files it follows its length (u32), begins with the version,
 // and its times count from the moment of writing.
 type record []byte
 
 // The offsets of a record's fields. Numbers are little-endian.
 const (
-	atChange  = 0 // the number of its last change by this owner
-	atVersion = 8
-	atCAS     = 16
-	atExpires = 24
-	atStored  = 32
-	atFlags   = 40
-	atBits    = 44
-	atKeyLen  = 45
-	atKey     = 46
+	atPage    = 0  // the number of its page; 0 if it has its own allocation, or is freed
+	atSlot    = 4  // its capacity in the page
+	atShard   = 6  // for compaction
+	atChange  = 8  // the number of its last change by this owner
+	atWritten = 16 // that of the last one that gave it other bytes
+	atVersion = 24
+	atCAS     = 32
+	atExpires = 40
+	atStored  = 48
+	atFlags   = 56
+	atBits    = 60
+	atKeyLen  = 61 // in a batch, 0 means that the key has the rest, and the value's bytes stay
+	atKey     = 62
 )
 
 const (
@@ -35,21 +37,29 @@ const (
 
 var little = binary.LittleEndian
 
-// newRecord has the capacity that the allocator gives it.
-func newRecord(size int) record { return slices.Grow(record(nil), size)[:size] }
-
-// cost is about the memory that a record with this capacity takes, with its entry in a map and its share of the garbage.
-func cost(capacity int) int64 { return int64(capacity+80) * 5 / 4 }
+// cost is about the memory that a record with this capacity takes, with its entry in an index and its share of the garbage.
+func cost(capacity int) int64 { return int64(capacity+64) * 5 / 4 }
 
 // Cost estimates the memory for a durable key and its value, which have so many bytes together.
 func Cost(bytes int) int64 { return cost(atKey + bytes + bytes/16 + 8) }
 
+// cost is 0 for nil.
+func (r record) cost() int64 {
+	if r == nil {
+		return 0
+	}
+	return cost(cap(r))
+}
+
 func (r record) key() []byte { return r[atKey:][:r[atKeyLen]] }
 
-// name aliases the key, which never changes.
-func (r record) name() string { return unsafe.String(&r[atKey], r[atKeyLen]) }
+func (r record) value() []byte { return r[atKey+len(r.key()):] }
+
+func (r record) page() uint32 { return little.Uint32(r[atPage:]) }
 
 func (r record) change() uint64 { return little.Uint64(r[atChange:]) }
+
+func (r record) written() uint64 { return little.Uint64(r[atWritten:]) }
 
 func (r record) time(at int) int64 { return int64(little.Uint64(r[at:])) }
 
@@ -63,7 +73,7 @@ func (r record) end() int64 {
 	return r.time(atExpires)
 }
 
-func (r record) item() lease.Item { return r.itemWith(r[atKey+len(r.key()):]) }
+func (r record) item() lease.Item { return r.itemWith(r.value()) }
 
 func (r record) itemWith(value []byte) lease.Item {
 	it := lease.Item{
@@ -77,12 +87,12 @@ func (r record) itemWith(value []byte) lease.Item {
 	return it
 }
 
-// setHead leaves the time of storing alone.
 func (r record) setHead(it *lease.Item) {
 	little.PutUint64(r[atVersion:], uint64(it.Version))
 	little.PutUint64(r[atCAS:], it.CAS)
 	little.PutUint32(r[atFlags:], it.Flags)
 	r.setTime(atExpires, it.Expires)
+	r.setTime(atStored, it.Stored)
 	r[atBits] = bit(bitExpires, it.Expires != 0) | bit(bitFetched, it.Fetched) | bit(bitMarked, it.Marked)
 }
 
@@ -93,14 +103,26 @@ func bit(b byte, set bool) byte {
 	return 0
 }
 
-// appendTo appends the record to a batch or a frame, which has a head of at least four bytes.
+// appendTo appends the record to a batch or a frame.
 func (r record) appendTo(b []byte, now int64) []byte {
-	b = little.AppendUint32(b, uint32(len(r)-atVersion))
-	b = append(b, r[atVersion:]...)
-	sent := record(b[len(b)-len(r):])
+	return append(r.appendStart(b, len(r), r[atKeyLen], now), r[atKey:]...)
+}
+
+// appendHead appends the record without the bytes of its value. Release 0.10.0 refuses that as malformed.
+func (r record) appendHead(b []byte, now int64) []byte {
+	return append(r.appendStart(b, atKey+len(r.key()), 0, now), r.key()...)
+}
+
+// appendStart appends what precedes the key of a record with this size.
+func (r record) appendStart(b []byte, size int, keyLen byte, now int64) []byte {
+	var head [atKey]byte
+	copy(head[atVersion:], r[atVersion:])
+	sent := record(head[:])
 	sent.setTime(atExpires, r.time(atExpires)-now)
 	sent.setTime(atStored, r.time(atStored)-now)
-	return b
+	sent[atKeyLen] = keyLen
+	b = little.AppendUint32(b, uint32(size-atVersion))
+	return append(b, sent[atVersion:]...)
 }
 
 func appendDeletion(b, key []byte) []byte {
@@ -111,9 +133,10 @@ func appendDeletion(b, key []byte) []byte {
 
 // written is a record in a batch or a file.
 type written struct {
-	key     []byte
-	item    lease.Item
-	deleted bool
+	key      []byte
+	item     lease.Item
+	deleted  bool
+	onlyHead bool
 }
 
 // cutRecord reads the record at the beginning of b, whose times count from now. So a value ends late by the delay of its batch,
@@ -127,13 +150,17 @@ func cutRecord(b []byte, now int64) (w written, rest []byte, ok bool) {
 	var head [atKey]byte
 	copy(head[atVersion:], body)
 	keyEnd := headSize + int(head[atKeyLen])
-	if keyEnd == headSize || keyEnd > len(body) {
+	if w.onlyHead = keyEnd == headSize; w.onlyHead {
+		keyEnd = len(body)
+	}
+	if keyEnd > min(len(body), headSize+math.MaxUint8) {
 		return w, nil, false
 	}
 	r := record(head[:])
 	r.setTime(atExpires, max(1, now+min(r.time(atExpires), math.MaxInt64-max(now, 0))))
 	r.setTime(atStored, now+r.time(atStored))
-	return written{key: body[headSize:keyEnd], item: r.itemWith(body[keyEnd:]), deleted: head[atBits]&bitDeleted != 0}, rest, true
+	w.key, w.item, w.deleted = body[headSize:keyEnd], r.itemWith(body[keyEnd:]), head[atBits]&bitDeleted != 0
+	return w, rest, true
 }
 
 // cutBlock cuts off bytes that follow their length.

@@ -23,7 +23,11 @@ type room struct {
 	used, reserved atomic.Int64
 	memory         func() int64
 	grown          chan struct{}
+	pages          pages
 }
+
+// taken is the memory that the cached rows must leave. The gaps in the pages count here, but take no room from the values.
+func (r *room) taken() int64 { return r.used.Load() + r.pages.gaps.Load()*5/4 }
 
 func (r *room) percent(n int64) int64 { return r.memory() / 100 * n }
 
@@ -32,7 +36,8 @@ func (r *room) full() bool { return r.used.Load() >= Room(r.memory()) }
 func (r *room) crowded() bool { return r.used.Load() >= r.percent(crowdedPercent) }
 
 func (r *room) add(bytes int64) {
-	if r.used.Add(bytes) > r.reserved.Load() {
+	r.used.Add(bytes)
+	if r.taken() > r.reserved.Load() {
 		signal(r.grown)
 	}
 }
@@ -55,9 +60,9 @@ func (d *Store) keepReserve() {
 		case <-d.stopped:
 			return
 		}
-		used, reserved, step := r.used.Load(), r.reserved.Load(), r.percent(stepPercent)
-		wanted := used + min(used, step)
-		if used > reserved || wanted < reserved-min(step, reserved/2) {
+		taken, reserved, step := r.taken(), r.reserved.Load(), r.percent(stepPercent)
+		wanted := taken + min(taken, step)
+		if taken > reserved || wanted < reserved-min(step, reserved/2) {
 			r.reserved.Store(wanted)
 			d.Reserve(wanted)
 		}
@@ -83,7 +88,7 @@ func (d *Store) Usage() Usage {
 			return
 		}
 		for i, in := range s.spaces {
-			u.Owned[i].Values += int64(len(in.records))
+			u.Owned[i].Values += int64(in.len())
 			u.Owned[i].Bytes += in.bytes
 		}
 	})
@@ -97,7 +102,7 @@ func (d *Store) CountOutside(prefix string, narrower shard.Prefixes) (values int
 		if !s.owns || !s.Covers([]byte(prefix)) {
 			return
 		}
-		for _, r := range s.spaceOf([]byte(prefix)).records {
+		for r := range s.spaceOf([]byte(prefix)).all() {
 			if now < r.end() && !narrower.Cover(r.key()) {
 				values++
 			}

@@ -33,7 +33,7 @@ func (d *Store) Save(ctx context.Context, write func(frame []byte) error) (compl
 		frame = append(little.AppendUint64(frame[:0], s.id), 0)
 		s.mu.Unlock()
 		for _, in := range spaces {
-			for _, r := range in.records {
+			for r := range in.all() {
 				if frame = r.appendTo(frame, now); len(frame) < frameBytes {
 					continue
 				}

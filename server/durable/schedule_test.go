@@ -104,8 +104,8 @@ func TestChangesDoNotStarveAFill(t *testing.T) {
 		a.set("cart:2", large)
 		c.delay.Store(int64(time.Millisecond))
 		a.own(1, 10, none, c.as(12))
-		for range 20 {
-			a.set("cart:1", large)
+		for i := range 20 {
+			a.set("cart:1", fmt.Sprint(large, i))
 			time.Sleep(time.Millisecond)
 		}
 		require.True(t, a.Filled(0, 12))
@@ -145,16 +145,19 @@ func TestSchedule_D4_ASkippedRemovalDropsItsValues(t *testing.T) {
 }
 
 func TestSchedule_D4_NarrowingKeepsTheValuesWithin(t *testing.T) {
-	withNodes(t, func(t *testing.T, a, b, _ *node) {
+	withNodes(t, func(t *testing.T, a, b, c *node) {
 		for _, key := range []string{"cart:a:1", "cart:b:1", "cart:c:1", "job:1"} {
 			a.set(key, key)
 		}
 		narrower := shard.Prefixes{"cart:a:", "cart:c:", "job:"}
 		require.EqualValues(t, 1, a.CountOutside("cart:", narrower))
-		before := b.Usage().Used
 		b.Declare(b.number, testTTL, shard.Declaration{Changes: 2, Prefixes: narrower, Since: []uint64{1, 1, 1}})
 		require.Equal(t, "cart:a:1cart:c:1job:1", b.value("cart:a:1")+b.value("cart:c:1")+b.value("job:1"))
-		require.Less(t, b.Usage().Used, before)
+		c.Declare(c.number, testTTL, shard.Declaration{Changes: 2, Prefixes: narrower, Since: []uint64{1, 1, 1}})
+		for _, key := range []string{"cart:a:1", "cart:c:1", "job:1"} {
+			c.set(key, key)
+		}
+		require.Equal(t, c.Usage().Used, b.Usage().Used)
 
 		b.Declare(b.number, testTTL, shard.Declaration{Changes: 5, Prefixes: shard.Prefixes{"cart:a:1"}, Since: []uint64{4}})
 		require.Zero(t, b.Usage().Used, "a removal lies in between")

@@ -51,8 +51,8 @@ type Store struct {
 // New returns a store without prefixes. Stop ends its goroutines.
 func New(c Config) *Store {
 	d := &Store{
-		Config: c, shards: make([]Shard, c.Shards), room: room{memory: c.Memory, grown: make(chan struct{}, 1)},
-		stopped: make(chan struct{}), links: make(map[shard.Session]*link),
+		Config: c, shards: make([]Shard, c.Shards), stopped: make(chan struct{}), links: make(map[shard.Session]*link),
+		room: room{memory: c.Memory, grown: make(chan struct{}, 1), pages: newPages()},
 	}
 	d.stop = sync.OnceFunc(func() { close(d.stopped) })
 	d.declared.Store(new(shard.Declaration))
@@ -61,6 +61,7 @@ func New(c Config) *Store {
 	}
 	go d.keepReserve()
 	go d.sweep()
+	go d.compact()
 	return d
 }
 

@@ -1,7 +1,6 @@
 package durable
 
 import (
-	"maps"
 	"math"
 	"runtime"
 	"time"
@@ -43,19 +42,24 @@ func (s *Shard) sweep(now int64) (seen int) {
 	id, declared := s.id, s.declared
 	for i := range s.spaces {
 		in := &s.spaces[i]
-		in.shrink()
-		if now < in.firstEnd || !s.serves(now) {
+		if now < in.firstEnd || in.len() == 0 || !s.serves(now) {
 			continue
 		}
 		in.firstEnd = math.MaxInt64
-		for _, r := range in.records {
-			if now >= r.end() {
+		for at := Place(0); ; {
+			var expired []record
+			at = in.walk(at, EndPlace, sweptAtOnce, func(_ Place, r record) {
+				if seen++; now >= r.end() {
+					expired = append(expired, r)
+				} else {
+					in.firstEnd = min(in.firstEnd, r.end())
+				}
+			})
+			for _, r := range expired {
 				s.Delete(0, r.key())
-			} else {
-				in.firstEnd = min(in.firstEnd, r.end())
 			}
-			if seen++; seen%sweptAtOnce != 0 {
-				continue
+			if at == EndPlace {
+				break
 			}
 			s.mu.Unlock()
 			runtime.Gosched()
@@ -74,15 +78,5 @@ func (s *Shard) serves(now int64) bool { return s.owns && s.store.Serves(s.numbe
 func (s *Shard) sweepAgain() {
 	for i := range s.spaces {
 		s.spaces[i].firstEnd = 0
-	}
-}
-
-// shrink replaces a map that has lost most of its records.
-func (in *space) shrink() {
-	const small = 16
-	if in.most > small && len(in.records) < in.most/2 {
-		records := make(map[string]record, len(in.records))
-		maps.Copy(records, in.records)
-		in.records, in.most = records, len(records)
 	}
 }

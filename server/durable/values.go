@@ -1,12 +1,11 @@
 package durable
 
 import (
+	"bytes"
 	"errors"
-	"math"
 	"slices"
 	"strings"
 	"sync"
-	"unsafe"
 
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
@@ -44,14 +43,6 @@ type Shard struct {
 
 var _ lease.Store = (*Shard)(nil)
 
-// space has the values of one prefix, so that removing the prefix needs no search.
-type space struct {
-	records  map[string]record
-	bytes    int64
-	most     int   // records since the map was made, which does not shrink
-	firstEnd int64 // no record expires earlier
-}
-
 // Covers reports whether a key is durable.
 func (s *Shard) Covers(key []byte) bool { return s.declared.Prefixes.Cover(key) }
 
@@ -60,9 +51,12 @@ func (s *Shard) Owned() bool { return s.owns }
 
 func (s *Shard) spaceOf(key []byte) *space { return &s.spaces[s.declared.Prefixes.Of(key)] }
 
+// record returns nil if the key has none.
+func (s *Shard) record(key []byte) record { return s.spaceOf(key).get(key) }
+
 // Look returns a value that has not expired, and changes nothing.
 func (s *Shard) Look(key []byte, now int64) (lease.Item, bool) {
-	if r := s.spaceOf(key).records[string(key)]; r != nil && now < r.end() {
+	if r := s.record(key); r != nil && now < r.end() {
 		return r.item(), true
 	}
 	return lease.Item{}, false
@@ -70,7 +64,7 @@ func (s *Shard) Look(key []byte, now int64) (lease.Item, bool) {
 
 // find deletes an expired value, which is a change like any other. Otherwise the backup, whose value ends later, could show it again.
 func (s *Shard) find(key []byte, now int64) record {
-	r := s.spaceOf(key).records[string(key)]
+	r := s.record(key)
 	if r != nil && now >= r.end() {
 		s.Delete(0, key)
 		return nil
@@ -100,16 +94,21 @@ func (s *Shard) Peek(_ uint64, key []byte, now int64) (lease.Item, bool) {
 // Put is part of lease.Store. A value that needs no more memory than the old one always has room.
 func (s *Shard) Put(_ uint64, key []byte, it lease.Item) error {
 	it.Stored = s.store.Clock() // the command's own reading may be older than a delete that it follows
-	switch {
+	switch old := s.record(key); {
 	case it.Expires != 0 && it.Expires <= it.Stored:
 		s.Delete(0, key)
 	case len(it.Value) > MaxValue:
 		return ErrTooLarge
-	case s.lacksRoom() && atKey+len(key)+len(it.Value) > cap(s.spaceOf(key).records[string(key)]):
+	case atKey+len(key)+len(it.Value) > cap(old) && s.lacksRoom():
 		return ErrFull
 	default:
-		s.keepCreation(key, &it)
-		s.noteChange(s.write(key, &it))
+		keepCreation(old, &it)
+		sameBytes := old != nil && bytes.Equal(old.value(), it.Value)
+		r := s.write(old, key, &it)
+		s.noteChange(r)
+		if !sameBytes {
+			little.PutUint64(r[atWritten:], r.change())
+		}
 	}
 	return nil
 }
@@ -117,22 +116,18 @@ func (s *Shard) Put(_ uint64, key []byte, it lease.Item) error {
 // keepCreation lets Stored be the time at which a value was created, by which a repeated delete knows the value that it has meant:
 //
 //	1 A logout's delete fails. 2 A second tab replaces the session. 3 The repetition takes that for a new value.
-func (s *Shard) keepCreation(key []byte, it *lease.Item) {
-	if !it.Continues {
-		return
-	}
-	if old := s.spaceOf(key).records[string(key)]; old != nil {
+func keepCreation(old record, it *lease.Item) {
+	if it.Continues && old != nil {
 		it.Stored = old.time(atStored)
 	}
 }
 
 // Update is part of lease.Store.
 func (s *Shard) Update(_ uint64, key []byte, it lease.Item) bool {
-	in := s.spaceOf(key)
-	r := in.records[string(key)]
+	r := s.record(key)
 	if r != nil {
-		r.setHead(&it)
-		in.firstEnd = min(in.firstEnd, r.end())
+		it.Stored = r.time(atStored)
+		s.writeHead(r, &it)
 		s.noteChange(r)
 	}
 	return r != nil
@@ -143,83 +138,105 @@ func (s *Shard) Delete(_ uint64, key []byte) bool {
 	r := s.erase(key)
 	if r != nil {
 		s.noteChange(r)
-		s.lastDeletion = s.changes
+		s.lastDeletion = max(s.lastDeletion, r.change())
 	}
 	return r != nil
 }
 
 // DeletePrefix deletes the keys that begin with a prefix, which the shard Covers.
 func (s *Shard) DeletePrefix(prefix string) {
-	for key, r := range s.spaceOf([]byte(prefix)).records {
-		if strings.HasPrefix(key, prefix) {
-			s.Delete(0, r.key())
-		}
+	for _, r := range s.spaceOf([]byte(prefix)).within(prefix) {
+		s.Delete(0, r.key())
 	}
 }
 
-// Keys returns all keys, also of expired values. They stay valid without the lock, and must not be changed.
-func (s *Shard) Keys() [][]byte {
-	var keys [][]byte
-	for i := range s.spaces {
-		keys = slices.Grow(keys, len(s.spaces[i].records))
-		for key := range s.spaces[i].records {
-			keys = append(keys, unsafe.Slice(unsafe.StringData(key), len(key)))
+// Walk visits the values with a prefix from one place up to, but without, the next. It returns an earlier next place if it has
+// looked at the most values of a declared prefix. It also returns how many it has looked at in all.
+func (s *Shard) Walk(prefix []byte, from, next Place, most int, now int64, visit func(Place, []byte, lease.Item)) (_ Place, seen int) {
+	for i, declared := range s.declared.Prefixes {
+		if shorter := min(len(prefix), len(declared)); string(prefix[:shorter]) != declared[:shorter] {
+			continue
 		}
+		next = s.spaces[i].walk(from, next, most, func(at Place, r record) {
+			if seen++; now < r.end() && bytes.HasPrefix(r.key(), prefix) {
+				visit(at, r.key(), r.item())
+			}
+		})
 	}
-	return keys
+	return next, seen
 }
 
-// write uses the old record again if the new one fits well, so that a busy key makes no garbage.
-func (s *Shard) write(key []byte, it *lease.Item) record {
-	in, size := s.spaceOf(key), atKey+len(key)+len(it.Value)
-	old := in.records[string(key)]
-	r := old
-	if size > cap(old) || size < cap(old)/4*3 {
-		s.erase(key)
-		r = newRecord(size)
+// write uses the old record again if the new one fits well, so that a busy key leaves no gaps. old may be nil.
+func (s *Shard) write(old record, key []byte, it *lease.Item) record {
+	size := atKey + len(key) + len(it.Value)
+	var r record
+	if size <= cap(old) && size >= cap(old)/4*3 {
+		r = old[:size]
+	} else {
+		r = s.store.room.pages.allocate(s.number, size)
+		if old != nil {
+			copy(r[atChange:atVersion], old[atChange:])
+		}
 		r[atKeyLen] = byte(copy(r[atKey:], key))
-		s.charge(in, cost(cap(r)))
 	}
-	r = r[:size]
+	copy(r.value(), it.Value)
 	r.setHead(it)
-	r.setTime(atStored, it.Stored)
-	copy(r[atKey+len(key):], it.Value)
-	if in.records == nil {
-		in.records, in.firstEnd = make(map[string]record), math.MaxInt64
-	}
-	in.records[r.name()] = r
-	in.most = max(in.most, len(in.records))
-	in.firstEnd = min(in.firstEnd, r.end())
+	s.insert(s.spaceOf(key), r)
 	return r
+}
+
+func (s *Shard) writeHead(r record, it *lease.Item) {
+	r.setHead(it)
+	in := s.spaceOf(r.key())
+	in.firstEnd = min(in.firstEnd, r.end())
+}
+
+// insert frees the record that r replaces, unless r has its memory.
+func (s *Shard) insert(in *space, r record) {
+	before := in.bytes
+	if old := in.put(r); old != nil && &old[0] != &r[0] {
+		s.store.room.pages.free(old)
+	}
+	s.store.room.add(in.bytes - before)
 }
 
 // erase returns the record that it has removed, or nil.
 func (s *Shard) erase(key []byte) record {
 	in := s.spaceOf(key)
-	r := in.records[string(key)]
+	before := in.bytes
+	r := in.remove(key)
 	if r != nil {
-		delete(in.records, r.name())
-		s.charge(in, -cost(cap(r)))
+		s.store.room.pages.free(r)
+		s.store.room.add(in.bytes - before)
 	}
 	return r
 }
 
-func (s *Shard) charge(in *space, bytes int64) {
-	in.bytes += bytes
-	s.store.room.add(bytes)
+// drop frees all records of a space.
+func (s *Shard) drop(in *space) {
+	for r := range in.all() {
+		s.store.room.pages.free(r)
+	}
+	s.store.room.add(-in.bytes)
+	*in = space{}
 }
 
-// apply executes the records of a batch or a file. It returns false if they are malformed.
+// apply executes the records of a batch or a file. It returns false if they are malformed, or a head has no value here.
 func (s *Shard) apply(records []byte, now int64) bool {
 	for len(records) > 0 {
 		w, rest, ok := cutRecord(records, now)
-		switch {
-		case !ok || !s.Covers(w.key):
+		if !ok || !s.Covers(w.key) {
 			return false
+		}
+		switch old := s.record(w.key); {
 		case w.deleted:
 			s.erase(w.key)
+		case !w.onlyHead:
+			s.write(old, w.key, &w.item)
+		case old != nil:
+			s.writeHead(old, &w.item)
 		default:
-			s.write(w.key, &w.item)
+			return false
 		}
 		records = rest
 	}
@@ -234,9 +251,8 @@ func (s *Shard) relabel(id uint64) {
 	}
 	s.id = id
 	for i := range s.spaces {
-		s.store.room.add(-s.spaces[i].bytes)
+		s.drop(&s.spaces[i])
 	}
-	clear(s.spaces)
 }
 
 // declare keeps the values whose keys were durable all the time.
@@ -255,24 +271,19 @@ func (s *Shard) declare(next *shard.Declaration) {
 			continue
 		}
 		for _, i := range heirs {
-			spaces[i] = from.cut(next.Prefixes[i])
+			s.transfer(next.Prefixes[i], from, &spaces[i])
 		}
-		s.store.room.add(-from.bytes)
+		s.drop(from)
 	}
 	s.declared, s.spaces = next, spaces
 }
 
-// cut moves the records with a prefix into a new space.
-func (in *space) cut(prefix string) space {
-	part := space{records: make(map[string]record), firstEnd: in.firstEnd}
-	for key, r := range in.records {
-		if strings.HasPrefix(key, prefix) {
-			part.records[key] = r
-			part.bytes += cost(cap(r))
-			delete(in.records, key)
-		}
+// transfer gives the records with a prefix to another space.
+func (s *Shard) transfer(prefix string, from, to *space) {
+	before := from.bytes + to.bytes
+	for _, r := range from.within(prefix) {
+		from.remove(r.key())
+		to.put(r)
 	}
-	part.most = len(part.records)
-	in.bytes -= part.bytes
-	return part
+	s.store.room.add(from.bytes + to.bytes - before)
 }

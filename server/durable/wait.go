@@ -30,7 +30,7 @@ func (w *Wait) AddKey(s *Shard, key []byte) {
 		return
 	}
 	last := s.lastDeletion
-	if r := s.spaceOf(key).records[string(key)]; r != nil {
+	if r := s.record(key); r != nil {
 		last = r.change()
 	}
 	w.add(s, last)

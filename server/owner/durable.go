@@ -124,28 +124,21 @@ func (w *Caller) flushDurable(s *localShard, prefix string) error {
 
 // addDurable adds the durable keys of a group from a position up to Next. It moves Next back if they are too many.
 func (p *pager) addDurable(b *bucket, from Position) {
-	shards := uint32(len(p.w.shards))
-	var found []PageKey
+	group := Position(from.group()) << 32
+	most := (p.limit + 1) / ((len(p.w.shards) + groups - 1) / groups) // of each shard, so that they fill a page together
 	for id := from.group(); id < len(p.w.shards); id += groups {
 		b.mu.Lock()
-		keys := p.w.shards[id].durable.Keys()
+		if s := &p.w.shards[id]; s.open {
+			next, seen := s.durable.Walk(p.prefix, durable.Place(from-group), durable.Place(p.Next-group), max(most, 64), p.now,
+				func(at durable.Place, key []byte, it lease.Item) {
+					described := Describe(p.now, bytes.Clone(key), &it)
+					described.Position, described.Durable = group+Position(at), true
+					p.Keys = append(p.Keys, described)
+				})
+			p.Next = group + Position(next)
+			p.steps += seen / 16
+		}
 		b.mu.Unlock()
-		p.steps += len(keys) / 64
-		for _, key := range keys {
-			if at := positionOf(key, shards); at >= from && at < p.Next && bytes.HasPrefix(key, p.prefix) {
-				found = append(found, PageKey{Key: key, Position: at})
-			}
-		}
-	}
-	found, p.Next = CutPage(found, func(k PageKey) PageKey { return k }, p.Next, p.limit+1)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, k := range found {
-		if it, ok := p.w.shardOf(shard.Hash(k.Key)).lookDurable(p.now, k.Key); ok {
-			described := Describe(p.now, bytes.Clone(k.Key), &it)
-			described.Position, described.Durable = k.Position, true
-			p.Keys = append(p.Keys, described)
-		}
 	}
 }
 

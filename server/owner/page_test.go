@@ -49,3 +49,26 @@ func TestPagesHaveEachVisibleKeyOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestPagesOfDurableKeysAreFullAndHaveEachKeyOnce(t *testing.T) {
+	withTier(t, func(t *testing.T, n *ownerlab.Node, _ *memdisk.Dir) {
+		declare(n)
+		var want, got []string
+		for i := range 3000 {
+			want = append(want, fmt.Sprint("cart:a", i))
+			n.Set(want[i], "v")
+			n.Set(fmt.Sprint("cart:b", i), "v")
+		}
+		pages := 0
+		for at := owner.Position(0); at < owner.EndPosition(1); pages++ {
+			page, err := n.Page(at, []byte("cart:a"), 100)
+			require.NoError(t, err)
+			for _, k := range page.Keys {
+				got = append(got, string(k.Key))
+			}
+			at = page.Next
+		}
+		require.ElementsMatch(t, want, got)
+		require.Less(t, pages, 40)
+	})
+}

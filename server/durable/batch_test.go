@@ -1,0 +1,70 @@
+package durable
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/lease"
+)
+
+func TestUnchangedBytesAreNotSentAgain(t *testing.T) {
+	withNodes(t, func(t *testing.T, a, b, c *node) {
+		large := strings.Repeat("x", 100_000)
+		a.set("cart:1", large)
+		before := b.received.Load()
+		for range 10 {
+			require.Equal(t, "left", a.set("cart:1", large)())
+			require.Equal(t, "left", a.touch("cart:1", time.Hour)())
+		}
+		require.Less(t, b.received.Load()-before, int64(len(large)/10))
+		require.Equal(t, large, b.value("cart:1"))
+		require.EqualValues(t, time.Hour, b.item("cart:1").Expires-b.Clock())
+
+		a.own(1, 10, b.as(11), c.as(12))
+		require.Equal(t, large, c.value("cart:1"), "a new backup gets the bytes")
+	})
+}
+
+func TestWaitingChangesOfAKeyAreSentOnce(t *testing.T) {
+	withNodes(t, func(t *testing.T, a, b, _ *node) {
+		b.delay.Store(int64(time.Millisecond))
+		var last reply
+		for i := range 100 {
+			a.set("cart:1", strings.Repeat("x", 100_000+i))
+			last = a.set("cart:2", strings.Repeat("y", 100_000+i))
+		}
+		require.Equal(t, "waits", last())
+		time.Sleep(3 * time.Millisecond)
+		require.Equal(t, "left", last())
+		require.Equal(t, []int{100_099, 100_099}, []int{len(b.value("cart:1")), len(b.value("cart:2"))})
+		require.Less(t, b.received.Load(), int64(310_000))
+	})
+}
+
+// 1 A touch waits for its batch. 2 A set follows. 3 The batch has the touch, and the head of the set. 4 The owner dies.
+func TestSchedule_D2_AHeadGoesWithItsBytes(t *testing.T) {
+	withNodes(t, func(t *testing.T, a, b, _ *node) {
+		a.set("cart:1", strings.Repeat("x", 2000))
+		b.cut.Store(true)
+		touched := a.touch("cart:1", time.Hour)
+		_, err := a.put("cart:1", lease.Item{Value: []byte(strings.Repeat("y", 2000)), Flags: 7})
+		require.NoError(t, err)
+		b.cut.Store(false)
+		time.Sleep(time.Second)
+		require.Equal(t, "left", touched())
+		require.Equal(t, strings.Repeat("y", 2000), b.value("cart:1"))
+		require.EqualValues(t, 7, b.item("cart:1").Flags)
+	})
+}
+
+func TestAnOlderBackupGetsWholeRecordsAtOnce(t *testing.T) {
+	withNodes(t, func(t *testing.T, a, b, _ *node) {
+		b.older.Store(true)
+		a.set("cart:1", strings.Repeat("x", 2000))
+		require.Equal(t, "left", a.touch("cart:1", time.Hour)())
+		require.EqualValues(t, time.Hour, b.item("cart:1").Expires-b.Clock())
+	})
+}
