@@ -17,13 +17,15 @@ func LimitHeap(bytes int64) {
 		return
 	}
 	debug.SetMemoryLimit(bytes)
-	h := &heap{least: bytes, limit: bytes, live: []metrics.Sample{{Name: "/gc/heap/live:bytes"}}}
+	h := &heap{least: bytes, limit: bytes, needs: []metrics.Sample{{Name: liveBytes}, {Name: stackBytes}}}
 	h.await()
 }
 
+const liveBytes, stackBytes = "/gc/heap/live:bytes", "/memory/classes/heap/stacks:bytes"
+
 type heap struct {
 	least, limit int64
-	live         []metrics.Sample
+	needs        []metrics.Sample
 }
 
 // await makes collected run after the next collection, which finds the mark unreachable.
@@ -33,8 +35,9 @@ func (h *heap) await() {
 }
 
 func (h *heap) collected() {
-	metrics.Read(h.live)
-	limit := bound(h.least, int64(h.live[0].Value.Uint64()))
+	metrics.Read(h.needs)
+	live, stacks := h.needs[0].Value.Uint64(), h.needs[1].Value.Uint64()
+	limit := bound(h.least, int64(live+stacks))
 	// Setting the limit stops the program for a moment, so small changes are skipped.
 	if d := limit - h.limit; d > h.limit/16 || d < 0 && (limit == h.least || -d > h.limit/16) {
 		h.limit = limit
@@ -43,8 +46,8 @@ func (h *heap) collected() {
 	h.await()
 }
 
-// bound returns the limit for a live heap: a quarter more, so that the collector does
-// not run all the time, and a constant for memory outside of the heap, such as stacks.
+// bound returns the limit for a live heap with its stacks: a quarter more, so that the collector does
+// not run all the time, and a constant for the runtime's own memory.
 func bound(least, live int64) int64 {
 	const noHeap = 8 << 20
 	return max(least, live+live/4+noHeap)
