@@ -78,6 +78,7 @@ func (h Host) Route(m shard.Map) error {
 		return err
 	}
 	h.srv.owner.DropOvertaken(&m, self)
+	h.srv.forwarder.MapChanged()
 	return nil
 }
 

@@ -76,6 +76,14 @@ func (c *Conn) takeoverDeadline() time.Time {
 
 const defaultSession = 3 * time.Second
 
+// pauseIfTight follows a request that may wait for a takeover. Further ones wait in the socket then, where they take no memory
+// from other clients.
+func (c *Conn) pauseIfTight() {
+	if c.node.Budget.Tight() {
+		c.outstanding.window.charge(c.window, 0)
+	}
+}
+
 // repeatsDurable reports whether a request for durable keys may be executed twice: it only reads or renews, or it is a delete
 // whose repetition spares a newer value.
 func (c *Conn) repeatsDurable(req *protocol.Request) bool {

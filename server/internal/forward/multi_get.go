@@ -28,6 +28,7 @@ type MultiGet struct {
 	keys                [][]byte
 	values              [][]byte // the part of the reply for each key; nil for a miss
 	size                int      // of all values
+	fixed               int      // what else it has of the budget
 	lane                int
 	outstanding         *outstanding
 	slot                *reply.Slot
@@ -42,7 +43,13 @@ type MultiGet struct {
 	err         error
 	lastErr     error // the last failure of an owner in this round
 	retryUseful bool  // a retry may find the missing shards open
+
+	inLine bool // it has waited in a line for its first missing key
+	line   shard.ID
 }
+
+// waitingStack is about the memory of the goroutine that waits for a takeover.
+const waitingStack = 4 << 10
 
 type groupCall struct {
 	pendingCall
@@ -66,6 +73,11 @@ func (c *Conn) BeginMultiGet(req *protocol.Request, keys [][]byte, lookUp func(k
 	// The slot takes the replies so far. What is composed after it are values for the MultiGet.
 	g.outstanding, g.slot = c.countOutstanding(), c.Reserve(nil)
 	g.outstanding.window.charge(0, 1)
+	if g.durable {
+		g.fixed += waitingStack
+		c.pauseIfTight()
+	}
+	g.node.Budget.Add(g.fixed)
 	if g.ordered = route.InOrder(req) || g.durable; g.ordered {
 		g.outstanding.changes.begin()
 		for _, key := range g.keys {
@@ -100,7 +112,7 @@ func (g *MultiGet) copyKeys(keys [][]byte) {
 		own = append(own, key...)
 		g.keys[i] = own[len(own)-len(key) : len(own) : len(own)]
 	}
-	g.node.Budget.Add(size)
+	g.fixed = size
 }
 
 // lookUpLocal looks up the keys of this node.
@@ -186,11 +198,8 @@ func (g *MultiGet) request(keys []int) []byte {
 // that: the map with the last moves of this node may be about to arrive.
 func (g *MultiGet) Finish() []byte {
 	defer func() {
-		n := g.size
-		for _, key := range g.keys {
-			n += len(key)
-		}
-		g.node.Budget.Add(-n)
+		g.node.Budget.Add(-g.size - g.fixed)
+		g.leaveLine()
 	}()
 	retries := route.Retry{Persistent: true}
 	for {
@@ -212,7 +221,7 @@ func (g *MultiGet) Finish() []byte {
 		slices.Sort(g.missing)
 		retries.Patient = g.durable && g.node.Context.Err() == nil
 		// Without any answer, an immediate retry would get the same result.
-		if len(g.missing) == left && !pause(context.Background(), &retries, g.deadline, !g.retryUseful) {
+		if len(g.missing) == left && !g.pause(&retries) {
 			if g.durable {
 				g.outstanding.noteVainWait()
 			}
@@ -220,6 +229,31 @@ func (g *MultiGet) Finish() []byte {
 			return g.errorReply()
 		}
 		g.send()
+	}
+}
+
+// pause waits before the next attempt. It returns false if there is none.
+func (g *MultiGet) pause(retries *route.Retry) bool {
+	if !retries.Patient {
+		return pause(context.Background(), retries, g.deadline, !g.retryUseful)
+	}
+	id := shard.OfHash(shard.Hash(g.keys[g.missing[0]]), g.node.Shards)
+	if id != g.line {
+		g.leaveLine()
+	}
+	turn := make(chan struct{})
+	if !g.node.lines.wait(id, g.deadline, func() { close(turn) }) {
+		return false
+	}
+	g.inLine, g.line = true, id
+	<-turn
+	return true
+}
+
+func (g *MultiGet) leaveLine() {
+	if g.inLine {
+		g.inLine = false
+		g.node.lines.pass(g.line)
 	}
 }
 

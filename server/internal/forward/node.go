@@ -60,6 +60,7 @@ type Node struct {
 	knowsPrefixes  func() bool // nil: it does
 	withoutSenders sync.Map    // by node: until when it gets no markSender, by Clock
 	undelivered    undelivered
+	lines          lines
 }
 
 // NotOwner reports whether this node rejected a request that another one may execute. A stopping node

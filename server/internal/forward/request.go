@@ -47,6 +47,7 @@ type forwardedRequest struct {
 	place     route.Place
 	retries   route.Retry
 	maybeDone bool // the owner may have executed it
+	inLine    bool // it has waited in the line of its shard
 
 	buf []byte // holds payload and key
 }
@@ -138,6 +139,9 @@ func (c *Conn) Forward(req *protocol.Request, place route.Place, raw, instead []
 		}
 		c.countOutstanding().window.charge(len(f.buf), f.values)
 	}
+	if f.patient {
+		c.pauseIfTight()
+	}
 	c.node.Budget.Add(len(f.buf))
 	c.place(&f.slot)
 	if place.Local { // the shard is closed for a moment
@@ -221,10 +225,17 @@ func (f *forwardedRequest) retryLater(err error) {
 		f.fail(err)
 	case pause == 0:
 		f.retry()
+	case f.retries.Patient:
+		f.inLine = true
+		if !f.node.lines.wait(f.shard(), f.deadline, f.retry) {
+			f.fail(err)
+		}
 	default:
 		time.AfterFunc(pause, f.retry)
 	}
 }
+
+func (f *forwardedRequest) shard() shard.ID { return shard.OfHash(f.hash, f.node.Shards) }
 
 // retry sends the request by the newest map, which may have changed during the pause.
 func (f *forwardedRequest) retry() {
@@ -271,6 +282,9 @@ func (f *forwardedRequest) finish() {
 		}
 	}
 	f.node.Budget.Add(-len(f.request) - len(f.key))
+	if f.inLine {
+		f.node.lines.pass(f.shard())
+	}
 	if f.ordered {
 		f.outstanding.changes.end(&f.slot)
 	}
