@@ -1,9 +1,12 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"time"
 
+	"github.com/leasecache/leasecache/server/internal/clock"
 	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -23,6 +26,25 @@ func (s *Server) Ready() error {
 
 // AnnounceStop makes Ready report that this node stops. Requests are executed until Stop.
 func (s *Server) AnnounceStop() { s.commands.AnnounceStop() }
+
+// AwaitNewMaps follows the move of the last shard before a stop. It returns when clients and nodes have stopped taking this node
+// for an owner, or after two seconds. Nobody can know whether a request was executed that meets the closing of its connection:
+//
+//	1 The last shard moves. 2 A client, whose map is 50 ms old, sends a count. 3 The node closes the connection.
+func (s *Server) AwaitNewMaps(ctx context.Context) {
+	const quiet, limit = 200 * time.Millisecond, 2 * time.Second
+	if s.owner.Serving() > 0 || len(s.forwarder.Others()) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for {
+		before := s.commands.Misdirected()
+		if !clock.Sleep(ctx, quiet) || s.commands.Misdirected() == before {
+			return
+		}
+	}
+}
 
 // begun returns nil if all shards of this node have been open once in the session.
 //

@@ -22,6 +22,7 @@ func (e *executor) forwardToOwner(req *protocol.Request, err error) bool {
 	// owner.
 	if e.peerResult != nil && (errors.Is(err, owner.ErrNotOwner) || errors.Is(err, owner.ErrStopping)) {
 		e.peerResult.moved = true
+		e.node.misdirected.Add(1)
 		return true
 	}
 	if !e.node.Forwarder.NotOwner(err) || route.To(req.Verb) == route.Here {
@@ -34,6 +35,7 @@ func (e *executor) forwardToOwner(req *protocol.Request, err error) bool {
 	// The client address of a node that has just joined may be unknown.
 	if req.NoForward && !place.Local && place.Node.Addr != "" {
 		e.out = protocol.AppendMoved(e.out, &req.Echo, uint32(place.Shard), place.Version, place.Node.Addr)
+		e.node.misdirected.Add(1)
 		return true
 	}
 	e.forward(req, place, e.rawRequest(), nil)

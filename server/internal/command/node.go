@@ -82,6 +82,7 @@ type Node struct {
 	firstConnID    uint64 // random; see owner.Sender
 	lastConnNumber atomic.Int64
 	stopsSoon      atomic.Bool
+	misdirected    atomic.Uint64  // requests whose senders took this node for the owner
 	background     sync.WaitGroup // commands that wait for the keeper, the disk or other nodes
 	foreign        [foreignKinds]transport.LogLimit
 	flushLog       loglimit.Limiter
@@ -111,6 +112,9 @@ func (n *Node) AnnounceStop() { n.stopsSoon.Store(true) }
 
 // StopsSoon reports whether AnnounceStop was called.
 func (n *Node) StopsSoon() bool { return n.stopsSoon.Load() }
+
+// Misdirected counts the requests of clients and nodes that took this node for the owner.
+func (n *Node) Misdirected() uint64 { return n.misdirected.Load() }
 
 // Stop returns when no command runs any more. The connections of clients must be closed before.
 func (n *Node) Stop() {

@@ -122,8 +122,8 @@ func (p ports) Stop(ctx context.Context) error {
 	return err
 }
 
-// retire makes /readyz report the stop, and keeps the node serving until its shards have moved. If something
-// polls /readyz, it also waits for the stop delay, so that load balancers stop sending clients.
+// retire makes /readyz report the stop, and keeps the node serving until its shards have moved and its clients know that.
+// If something polls /readyz, it also waits for the stop delay, so that load balancers stop sending clients.
 func (p ports) retire(ctx context.Context, end time.Time) {
 	p.clients.AnnounceStop()
 	delay := time.Duration(0)
@@ -133,6 +133,9 @@ func (p ports) retire(ctx context.Context, end time.Time) {
 	noticed := time.After(delay)
 	if p.member != nil {
 		p.member.Drain(ctx)
+		serving, cancel := context.WithDeadline(ctx, end)
+		defer cancel()
+		p.clients.AwaitNewMaps(serving)
 	}
 	select {
 	case <-noticed:
