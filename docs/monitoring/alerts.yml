@@ -139,11 +139,14 @@ groups:
           runbook: docs/runbook.md#leasecachedurablevalueslost
 
       - alert: LeasecacheDurableRoomLow
-        expr: leasecache_durable_used_bytes / leasecache_durable_room_bytes > 0.6
+        expr: |
+          leasecache_durable_share_after_loss * on (job) group_left sum by (job) (leasecache_durable_owned_bytes)
+            / leasecache_durable_room_bytes > 0.9
+          or leasecache_durable_used_bytes / leasecache_durable_room_bytes > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses over 60 % of its room for durable values"
+          summary: "{{ $labels.instance }} is short of room for durable values, or would be without another node"
           runbook: docs/runbook.md#leasecachedurableroomlow
 
       - alert: LeasecacheHitRateFalls

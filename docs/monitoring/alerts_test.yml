@@ -504,7 +504,15 @@ tests:
       - {series: 'leasecache_nodes{job="leasecache", instance="a", state="down"}', values: 1x10}
       - {series: 'leasecache_shards_without_backup{job="single", instance="b"}', values: 1024x10}
       - {series: 'leasecache_nodes{job="single", instance="b", state="alive"}', values: 1x10}
-      - {series: 'leasecache_durable_used_bytes{job="leasecache", instance="a"}', values: 59x2 61x8}
+      - {series: 'leasecache_durable_used_bytes{job="leasecache", instance="a"}', values: 50x10}
+      - {series: 'leasecache_durable_owned_bytes{job="leasecache", instance="a"}', values: 20x10}
+      - {series: 'leasecache_durable_share_after_loss{job="leasecache", instance="a"}', values: 0.5x10}
+      - {series: 'leasecache_durable_owned_bytes{job="leasecache", instance="large"}', values: 150x2 170x8}
+      - {series: 'leasecache_durable_share_after_loss{job="leasecache", instance="large"}', values: 1x10}
+      - {series: 'leasecache_durable_used_bytes{job="leasecache", instance="large"}', values: 210x10}
+      - {series: 'leasecache_durable_room_bytes{job="leasecache", instance="large"}', values: 300x10}
+      - {series: 'leasecache_durable_used_bytes{job="single", instance="b"}', values: 89x2 91x8}
+      - {series: 'leasecache_durable_room_bytes{job="single", instance="b"}', values: 100x10}
       - {series: 'leasecache_durable_room_bytes{job="leasecache", instance="a"}', values: 100x10}
     alert_rule_test:
       - {alertname: LeasecacheBackupsMissing, eval_time: 1m, exp_alerts: []}
@@ -521,7 +529,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: leasecache, instance: a}
             exp_annotations:
-              summary: "a uses over 60 % of its room for durable values"
+              summary: "a is short of room for durable values, or would be without another node"
+              runbook: docs/runbook.md#leasecachedurableroomlow
+          - exp_labels: {severity: warning, job: single, instance: b}
+            exp_annotations:
+              summary: "b is short of room for durable values, or would be without another node"
               runbook: docs/runbook.md#leasecachedurableroomlow
 
   - name: durable values are lost in the tenth minute

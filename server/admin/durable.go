@@ -35,6 +35,9 @@ func (s *Server) durablePart(v *control.Overview) durablePart {
 	usage := s.srv.DurableUsage()
 	node := api.DurableNode{Node: v.Node, Prefixes: []api.DurablePrefix{}, UsedBytes: usage.Used, RoomBytes: usage.Room}
 	node.CachesWithin = s.srv.RefusedLeases()
+	if len(v.Durable.Prefixes) > 0 {
+		node.ShareAfterLoss, node.WorstLoss = v.ShareAfterLoss(v.Node)
+	}
 	node.LostShards = int64(v.Losses.Shards)
 	if !v.Losses.LastAt.IsZero() {
 		node.LastLoss = &api.DurableLoss{AgoMS: max(0, time.Since(v.Losses.LastAt).Milliseconds()), Shards: int64(v.Losses.LastShards)}

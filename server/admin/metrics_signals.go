@@ -42,6 +42,8 @@ var (
 
 	withoutBackup = desc("shards_without_backup", "Shards of this node whose durable values have no backup; 0 without durable keys.")
 	durableUsed   = desc("durable_used_bytes", "Memory of the durable values on this node, with its backups.")
+	durableOwned  = desc("durable_owned_bytes", "Memory of the durable values on this node, without its backups.")
+	durableShare  = desc("durable_share_after_loss", "Share of the cluster's durable values that this node holds after the worst loss of one other node.")
 	durableLost   = desc("durable_lost_shards_total", "Shards of the cluster that have lost their durable values since this node's start. Each node counts the same ones.")
 	durableLostAt = desc("durable_last_loss_timestamp_seconds", "When shards of the cluster last lost their durable values; 0 if this node knows of no loss.")
 	durableRoom   = desc("durable_room_bytes", "Memory of durable values from which this node refuses new ones.")
@@ -101,6 +103,8 @@ func (c signalCollector) durable(out metricSink) {
 	out.gauge(durableLostAt, float64(max(0, v.Losses.LastAt.Unix())))
 	out.gauge(withoutBackup, float64(own.WithoutBackup))
 	out.gauge(durableUsed, float64(own.UsedBytes))
+	out.gauge(durableOwned, float64(own.OwnedBytes()))
+	out.gauge(durableShare, own.ShareAfterLoss)
 	out.gauge(durableRoom, float64(own.RoomBytes))
 }
 

@@ -29,10 +29,28 @@ type DurableNode struct {
 	WithoutBackup int64           `json:"without_backup"` // of those
 	Backups       int64           `json:"backups"`        // of other nodes' shards
 
+	// ShareAfterLoss is the share of the cluster's values of which the node has a copy after it loses WorstLoss. That is the other
+	// node for which this share is the largest. Releases before 0.11.0 leave both out.
+	ShareAfterLoss float64 `json:"share_after_loss,omitempty"`
+	WorstLoss      string  `json:"worst_loss,omitempty"`
+
 	LostShards int64        `json:"lost_shards,omitempty"` // in the cluster, since this node's start
 	LastLoss   *DurableLoss `json:"last_loss,omitempty"`
 	// CachesWithin has the prefixes of durable keys for which readers have lately asked for a lease, as a typed cache does.
 	CachesWithin []string `json:"caches_within,omitempty"`
+}
+
+// OwnedBytes is the memory of the node's values, without its backups.
+func (n *DurableNode) OwnedBytes() (bytes int64) {
+	for _, p := range n.Prefixes {
+		bytes += p.Bytes
+	}
+	return bytes
+}
+
+// FullAfterLoss returns the share of its room that the node needs after WorstLoss. all is the sum of OwnedBytes in the cluster.
+func (n *DurableNode) FullAfterLoss(all int64) float64 {
+	return max(float64(n.UsedBytes), n.ShareAfterLoss*float64(all)) / float64(max(n.RoomBytes, 1))
 }
 
 // DurableLoss says that shards have lost their durable values.

@@ -10,24 +10,42 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// tightRoom leaves two of three nodes the room for the third one's values.
-const tightRoom = 0.6
+// tightRoom leaves a margin, because values are not spread evenly.
+const tightRoom = 0.9
 
-func durableRoom(_ *api.Overview, m *api.Member) findings {
+// durableRoom finds the nodes whose room is tight now, or would be after the loss of another node.
+func durableRoom(o *api.Overview, m *api.Member) findings {
 	d := m.Report.Status.Durable
-	if d == nil || float64(d.UsedBytes) < tightRoom*float64(d.RoomBytes) {
+	if d == nil {
 		return nil
 	}
+	now, afterLoss := d.FullAfterLoss(0), d.FullAfterLoss(durableBytes(o))
 	f := api.Finding{
-		Problem: fmt.Sprintf("%s uses %s of its room for durable values", m.ID, percent(float64(d.UsedBytes)/float64(d.RoomBytes))),
-		Detail:  "When that is full, new sessions, carts and locks are refused. The loss of another node can fill it at once.",
-		Cure:    "Raise --memory, of which the room is a third, add a node, or shorten the times to live.",
+		Problem: fmt.Sprintf("%s uses %s of its room for durable values", m.ID, percent(now)),
+		Detail:  "When that is full, new sessions, carts and locks are refused.",
+		Cure:    fmt.Sprintf("Raise the --memory of %s, of which the room is a third, add a node, or shorten the times to live.", m.ID),
 		Command: "leasectl durable",
 	}
-	if lacksDurableRoom(m) {
+	switch {
+	case afterLoss < tightRoom:
+		return nil
+	case lacksDurableRoom(m):
 		f.Severity = api.Critical
+	case now < tightRoom && d.WorstLoss != "":
+		f.Problem = fmt.Sprintf("without %s, %s would need %s of its room for durable values", d.WorstLoss, m.ID, percent(afterLoss))
+		f.Detail = fmt.Sprintf("While %s restarts or is down, new sessions, carts and locks may be refused, and shards may lack a backup.",
+			d.WorstLoss)
 	}
 	return findings{f}
+}
+
+func durableBytes(o *api.Overview) (all int64) {
+	for _, m := range reporting(o) {
+		if d := m.Report.Status.Durable; d != nil {
+			all += d.OwnedBytes()
+		}
+	}
+	return all
 }
 
 func lacksDurableRoom(m *api.Member) bool {

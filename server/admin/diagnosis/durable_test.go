@@ -25,9 +25,23 @@ func TestDurableFindings(t *testing.T) {
 	node := api.Member{Report: &api.Report{Status: api.Status{Durable: state}}}
 	require.Empty(t, missingBackups(&api.Overview{Nodes: []api.Member{node}}))
 	require.Equal(t, "7 shards have no backup", missingBackups(&api.Overview{Nodes: []api.Member{node, {}}})[0].Problem)
-	require.Empty(t, durableRoom(nil, &node))
-	for used, severity := range map[int64]string{61: "", 100: api.Critical} {
-		state.UsedBytes = used
-		require.Equal(t, severity, durableRoom(nil, &node)[0].Severity)
+}
+
+func TestTheRoomMustSufficeWithoutAnotherNode(t *testing.T) {
+	member := func(id string, d *api.DurableNode) api.Member {
+		return api.Member{Node: api.Node{ID: id}, Report: &api.Report{Status: api.Status{Durable: d}}}
+	}
+	large := &api.DurableNode{UsedBytes: 700, RoomBytes: 1000, Prefixes: []api.DurablePrefix{{Bytes: 300}}, ShareAfterLoss: 1}
+	small := &api.DurableNode{UsedBytes: 50, RoomBytes: 100, Prefixes: []api.DurablePrefix{{Bytes: 20}}, ShareAfterLoss: 0.25}
+	small.WorstLoss = "large"
+	o := &api.Overview{Nodes: []api.Member{member("large", large), member("small", small)}}
+	require.Empty(t, durableRoom(o, &o.Nodes[0]), "70 % are no fault")
+	require.Empty(t, durableRoom(o, &o.Nodes[1]))
+
+	small.ShareAfterLoss = 1
+	require.Equal(t, "without large, small would need 320 % of its room for durable values", durableRoom(o, &o.Nodes[1])[0].Problem)
+	for used, severity := range map[int64]string{91: "", 100: api.Critical} {
+		small.UsedBytes, small.ShareAfterLoss = used, 0 // an older release
+		require.Equal(t, severity, durableRoom(o, &o.Nodes[1])[0].Severity)
 	}
 }

@@ -151,16 +151,22 @@ func declare(c *cobra.Command, o *cli.Options, req api.DurableRequest, done stri
 
 func durableText(w io.Writer, d *api.Durable) error {
 	prefixes := render.NewTable("PREFIX", "VALUES#", "MEMORY#")
+	var all int64
 	for _, p := range d.Prefixes {
 		prefixes.Add(render.Quote(p.Prefix), p.Values, render.Size(p.Bytes))
+		all += p.Bytes
 	}
 	if err := prefixes.Write(w, "no key is durable: `leasectl durable add PREFIX` declares some"); err != nil || len(d.Prefixes) == 0 {
 		return err
 	}
-	nodes := render.NewTable("NODE", "SHARDS#", "BACKUPS#", "USED#", "ROOM#", "FULL#")
+	nodes := render.NewTable("NODE", "SHARDS#", "BACKUPS#", "USED#", "ROOM#", "FULL#", "AFTER A LOSS#")
 	for _, n := range d.Nodes {
 		full := fmt.Sprintf("%d%%", 100*n.UsedBytes/max(1, n.RoomBytes))
-		nodes.Add(n.Node, n.Shards, n.Backups, render.Size(n.UsedBytes), render.Size(n.RoomBytes), full)
+		afterLoss := "-"
+		if n.WorstLoss != "" {
+			afterLoss = fmt.Sprintf("%d%%", int(100*n.FullAfterLoss(all)))
+		}
+		nodes.Add(n.Node, n.Shards, n.Backups, render.Size(n.UsedBytes), render.Size(n.RoomBytes), full, afterLoss)
 	}
 	fmt.Fprintln(w)
 	if err := nodes.Write(w, "no node replies"); err != nil {
