@@ -17,6 +17,7 @@ type key struct {
 	name    string
 	model   model
 	verdict verdict // of its first violation
+	large   bool    // see largeValue
 
 	readValue   uint64 // of the last hit
 	readVersion string
@@ -94,30 +95,53 @@ func (c *client) sendToAllKeys(node int, verb string) {
 	c.send(node, pipeline)
 }
 
+// valueStep is so large that no counter reaches the next value.
+const valueStep = 1_000_000
+
 func (c *client) prepare(verb string, k *key) exchange {
-	if verb == "cas" && k.readVersion == "" {
+	if verb == "cas" && k.readVersion == "" || verb == "incr" && k.large {
 		verb = "read"
 	}
-	c.lastValue += 1_000_000 // no counter gets that far
+	c.lastValue += valueStep
 	return exchange{key: k, request: request{verb, c.lastValue, k.readValue}}
 }
 
 func (e *exchange) appendRequest(b []byte) []byte {
-	value := strconv.FormatUint(e.value, 10)
+	value, flags := strconv.FormatUint(e.value, 10), "0"
+	if e.key.large {
+		value, flags = largeValue(e.value)
+	}
 	switch e.verb {
 	case "read": // with a touch, because a mere read reports an unreachable owner as a miss, unless the key is durable
-		if e.key.model.durable {
+		if e.key.model.durable && !e.key.large {
 			return fmt.Appendf(b, "mg %s v c\r\n", e.key.name)
 		}
-		return fmt.Appendf(b, "mg %s v c T0\r\n", e.key.name)
+		return fmt.Appendf(b, "mg %s v c f T0\r\n", e.key.name)
 	case "delete":
 		return fmt.Appendf(b, "delete %s\r\n", e.key.name)
 	case "incr":
 		return fmt.Appendf(b, "incr %s 1\r\n", e.key.name)
 	case "cas":
-		return fmt.Appendf(b, "cas %s 0 0 %d %s\r\n%s\r\n", e.key.name, len(value), e.key.readVersion, value)
+		return fmt.Appendf(b, "cas %s %s 0 %d %s\r\n%s\r\n", e.key.name, flags, len(value), e.key.readVersion, value)
 	}
-	return fmt.Appendf(b, "%s %s 0 0 %d\r\n%s\r\n", e.verb, e.key.name, len(value), value)
+	return fmt.Appendf(b, "%s %s %s 0 %d\r\n%s\r\n", e.verb, e.key.name, flags, len(value), value)
+}
+
+// largeValue repeats a number, in one of several sizes, and has flags that belong to it. A touch sends only the flags to a backup,
+// and changing sizes make the nodes compact their values.
+func largeValue(number uint64) (value, flags string) {
+	serial := number / valueStep
+	return strings.Repeat(fmt.Sprint(number, " "), int(200+serial%8*200)), fmt.Sprint(serial)
+}
+
+// numberIn returns the number of a large value, or what is wrong with it.
+func numberIn(value, flags string) string {
+	first, _, _ := strings.Cut(value, " ")
+	number, _ := strconv.ParseUint(first, 10, 64) // the comparison rejects any other text
+	if wantValue, wantFlags := largeValue(number); value != wantValue || flags != wantFlags {
+		return fmt.Sprintf("%d damaged bytes of %.20s with the flags %s", len(value), first, flags)
+	}
+	return first
 }
 
 func (c *client) send(node int, pipeline []exchange) {
@@ -156,9 +180,13 @@ func (k *key) receive(conn *wire.Pipeline) string {
 	case reply.Code() == "EN":
 		return "NOT_FOUND"
 	case reply.Code() == "VA":
-		k.readValue, _ = strconv.ParseUint(string(reply.Data), 10, 64) // the model rejects any other text
+		number := string(reply.Data)
+		if flags, _ := reply.Flag("f"); k.large {
+			number = numberIn(number, flags)
+		}
+		k.readValue, _ = strconv.ParseUint(number, 10, 64) // the model rejects any other text
 		k.readVersion, _ = reply.Flag("c")
-		return string(reply.Data)
+		return number
 	}
 	return reply.String()
 }

@@ -81,8 +81,11 @@ func check(t *testing.T, durable bool, rounds int) {
 func startClients(c *cluster) (clients []*client, _ *stores, stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	start := func(keys int, step func(*client)) {
+	start := func(keys int, large bool, step func(*client)) {
 		client := newClient(len(clients)+1, keys, c)
+		for _, k := range client.keys {
+			k.large = large
+		}
 		clients = append(clients, client)
 		running.Go(func() {
 			for ctx.Err() == nil {
@@ -90,11 +93,11 @@ func startClients(c *cluster) (clients []*client, _ *stores, stop func()) {
 			}
 		})
 	}
-	for range 24 {
-		start(200, (*client).useSessions)
+	for i := range 24 {
+		start(200, c.durable && i%4 == 0, (*client).useSessions)
 	}
 	for node := range nodes {
-		start(15000, func(job *client) {
+		start(15000, false, func(job *client) {
 			for _, verb := range []string{"set", "delete", "add", "read"} {
 				job.sendToAllKeys(node, verb)
 				time.Sleep(300 * time.Millisecond)
