@@ -169,6 +169,11 @@ func (s *Shard) Walk(prefix []byte, from, next Place, most int, now int64, visit
 // write uses the old record again if the new one fits well, so that a busy key leaves no gaps. old may be nil.
 func (s *Shard) write(old record, key []byte, it *lease.Item) record {
 	size := atKey + len(key) + len(it.Value)
+	if size == len(old) {
+		copy(old.value(), it.Value)
+		s.writeHead(old, it)
+		return old
+	}
 	var r record
 	if size <= cap(old) && size >= cap(old)/4*3 {
 		r = old[:size]
