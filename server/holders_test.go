@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/leasecache/leasecache/shard"
 )
 
 // join makes a holder with a lease, and returns its flag h.
@@ -16,24 +14,6 @@ func (p *testClient) join() string {
 	reply := p.exchange("ln test N\n")
 	require.Regexp(p.t, `^VA 0 L\d+ c1 X e\d+\n\n$`, reply)
 	return "h" + strings.Fields(reply)[2][1:]
-}
-
-// copyTaker is takeCopy or holdCopy.
-type copyTaker func(p *testClient, s *Server, key string) time.Time
-
-// holdCopy is takeCopy for a holder that acknowledges no recall.
-func holdCopy(p *testClient, _ *Server, key string) time.Time {
-	p.exchange("set " + key + " 0 0 1\n5\n")
-	holder := p.join()
-	require.Equal(p.t, "HD N86400000\n", p.exchange("lg "+key+" "+holder+"\n"))
-	end := time.Now().Add(shard.NearWait)
-	require.Regexp(p.t, `^VA 0 L\d+ c1 e\d+\n`, p.exchange("ln test a1 N "+holder+"\n"))
-	return end
-}
-
-func eachKindOfCopy(t *testing.T, test func(*testing.T, copyTaker)) {
-	t.Run("timed", func(t *testing.T) { test(t, takeCopy) })
-	t.Run("recalled", func(t *testing.T) { test(t, holdCopy) })
 }
 
 func TestSchedule_K7_CopyEndsBeforeItsValue(t *testing.T) {

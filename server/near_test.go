@@ -17,17 +17,19 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// grantsNear reports whether a read of a key gets a copy.
-func (p *testClient) grantsNear(key string) bool {
-	return strings.HasSuffix(p.exchange("lg "+key+" S N\n"), " N50\n")
+// grantsNear reports whether a holder's read of a key gets a copy.
+func (p *testClient) grantsNear(key, holder string) bool {
+	return strings.Contains(p.exchange("lg "+key+" S "+holder+"\n"), " N")
 }
 
-// takeCopy stores a value, takes a copy of it, and returns the earliest time at which a writer may have its reply.
-func takeCopy(p *testClient, s *Server, key string) time.Time {
+// takeCopy stores a value, and takes a copy of it for a holder that acknowledges no recall. It returns the earliest time at which
+// a writer may have its reply.
+func takeCopy(p *testClient, key string) time.Time {
 	p.exchange("set " + key + " 0 0 1\n5\n")
-	s.clock.Advance(time.Second / 10)
+	holder := p.join()
+	require.Equal(p.t, "HD N86400000\n", p.exchange("lg "+key+" "+holder+"\n"))
 	end := time.Now().Add(shard.NearWait)
-	require.True(p.t, p.grantsNear(key))
+	require.Regexp(p.t, `^VA 0 L\d+ c1 e\d+\n`, p.exchange("ln test a1 N "+holder+"\n"))
 	return end
 }
 
@@ -43,174 +45,155 @@ func startNear(t *testing.T) (*Server, *testClient) {
 
 // K3: 1 Only lc waits. 2 W commits under its intent. 3 R reads v1 from the database. 4 Later C reads v0.
 func TestSchedule_K3_EveryWriterWaits(t *testing.T) {
-	eachKindOfCopy(t, func(t *testing.T, takeCopy copyTaker) {
-		for via := range 2 {
-			t.Run([]string{"direct", "forwarded"}[via], func(t *testing.T) {
-				t.Parallel()
-				nodes := startNodes(t, 2, *loops, func(c *Config) { c.MaxItem = 1024 })
-				reader := dial(t, nodes[0].Server)
-				requests := []string{
-					"ld K", "ld K S5", "lc K L9", "la K L9", "la K Uabc", "set K 0 0 1\nx", "add K 0 0 1\nx", "replace K 0 0 1\nx", "append K 0 0 1\nx",
-					"cas K 0 0 1 1\nx", "incr K 1", "delete K", "touch K -1", "prepend K 0 0 1\nx", "decr K 1",
-					"gat -1 K", "gat -1 K OTHER", "gats -1 OTHER K", "mg K T-1", "ms K 1\nx",
-					"md K", "md K I", "ma K", "flush_all", "lp K", "set K 0 0 2000\n" + strings.Repeat("x", 2000), "lw K F", "lw K B",
+	for via := range 2 {
+		t.Run([]string{"direct", "forwarded"}[via], func(t *testing.T) {
+			t.Parallel()
+			nodes := startNodes(t, 2, *loops, func(c *Config) { c.MaxItem = 1024 })
+			reader := dial(t, nodes[0].Server)
+			requests := []string{
+				"ld K", "ld K S5", "lc K L9", "la K L9", "la K Uabc", "set K 0 0 1\nx", "add K 0 0 1\nx", "replace K 0 0 1\nx", "append K 0 0 1\nx",
+				"cas K 0 0 1 1\nx", "incr K 1", "delete K", "touch K -1", "prepend K 0 0 1\nx", "decr K 1",
+				"gat -1 K", "gat -1 K OTHER", "gats -1 OTHER K", "mg K T-1", "ms K 1\nx",
+				"md K", "md K I", "ma K", "flush_all", "lp K", "set K 0 0 2000\n" + strings.Repeat("x", 2000), "lw K F", "lw K B",
+			}
+			requireAllWriters(t, requests)
+			for i, key := range keysOf("k", 0, 2, len(requests)) {
+				writer := dial(t, nodes[via].Server)
+				end := takeCopy(reader, key)
+				writer.send(strings.NewReplacer("K", key, "OTHER", keysOf("k", 1, 2, 1)[0]).Replace(requests[i]) + "\n")
+				for line := writer.line(); strings.HasPrefix(requests[i], "gat") && line != "END"; {
+					line = writer.line()
 				}
-				requireAllWriters(t, requests)
-				for i, key := range keysOf("k", 0, 2, len(requests)) {
-					writer := dial(t, nodes[via].Server)
-					end := takeCopy(reader, nodes[0].Server, key)
-					writer.send(strings.NewReplacer("K", key, "OTHER", keysOf("k", 1, 2, 1)[0]).Replace(requests[i]) + "\n")
-					for line := writer.line(); strings.HasPrefix(requests[i], "gat") && line != "END"; {
-						line = writer.line()
-					}
-					requireOver(t, end, requests[i])
-				}
-				key, admin := keysOf("admin", 0, 2, 1)[0], nodes[via].Server
-				for name, call := range map[string]func() error{
-					"Invalidate":  func() error { _, err := admin.Invalidate(t.Context(), []byte(key)); return err },
-					"Flush":       func() error { return admin.Flush(t.Context()) },
-					"FlushPrefix": func() error { return admin.FlushPrefix(t.Context(), key) },
-				} {
-					end := takeCopy(reader, nodes[0].Server, key)
-					require.NoError(t, call())
-					requireOver(t, end, name)
-				}
-				require.Positive(t, nodes[0].Latencies().NearWait.Count())
-			})
-		}
-	})
+				requireOver(t, end, requests[i])
+			}
+			key, admin := keysOf("admin", 0, 2, 1)[0], nodes[via].Server
+			for name, call := range map[string]func() error{
+				"Invalidate":  func() error { _, err := admin.Invalidate(t.Context(), []byte(key)); return err },
+				"Flush":       func() error { return admin.Flush(t.Context()) },
+				"FlushPrefix": func() error { return admin.FlushPrefix(t.Context(), key) },
+			} {
+				end := takeCopy(reader, key)
+				require.NoError(t, call())
+				requireOver(t, end, name)
+			}
+			require.Positive(t, nodes[0].Latencies().NearWait.Count())
+		})
+	}
 }
 
 // K1: 1 C holds a value with the tag x. 2 `lt x` knows no keys, and is answered. 3 C reads v0.
 func TestSchedule_K1_ValuesWithoutCopies(t *testing.T) {
-	s, p := startNear(t)
+	_, p := startNear(t)
 	p.exchange("ls tagged 1 Gx L" + p.lease("tagged") + "\nv\nms stale 1\nv\nld stale S600\nms refreshed 1 T600\nv\nlg refreshed R900 e60000\nms plain 1\nv\n")
-	s.AdvanceClock(time.Second)
-	for _, key := range []string{"tagged", "stale", "refreshed", "plain p"} {
-		require.Regexp(t, "^HD[^N]*$", p.exchange("lg "+key+" S N\n"), key)
-	}
 	holder := p.join()
 	for _, key := range []string{"tagged", "stale", "refreshed"} {
 		require.Regexp(t, "^HD[^N]*$", p.exchange("lg "+key+" S "+holder+"\n"), key)
 	}
-	require.True(t, p.grantsNear("plain"))
+	require.True(t, p.grantsNear("plain", holder))
 	p.exchange("flush_all 600\n")
-	require.False(t, p.grantsNear("plain"), "a flush is pending")
-	require.Equal(t, "HD\n", p.exchange("lg plain "+holder+"\n"))
+	require.False(t, p.grantsNear("plain", holder), "a flush is pending")
 }
 
 func TestNodesThatGrantNoCopies(t *testing.T) {
 	nodes, key := startNodes(t, 2, *loops, nil), keysOf("k", 0, 2, 1)[0]
 	p := dial(t, nodes[0].Server)
-	takeCopy(p, nodes[0].Server, key)
-	require.False(t, dial(t, nodes[1].Server).grantsNear(key), "forwarded")
+	p.exchange("ms " + key + " 1\nv\n")
+	holder := p.join()
+	require.True(t, p.grantsNear(key, holder))
+	require.False(t, dial(t, nodes[1].Server).grantsNear(key, holder), "forwarded")
 	nodes[0].AnnounceStop()
-	require.False(t, p.grantsNear(key), "stopping")
+	require.False(t, p.grantsNear(key, holder), "stopping")
 
-	s := start(t, nil)
-	p = dial(t, s)
-	p.exchange("ms k 1\nv\n")
-	s.AdvanceClock(time.Second)
-	require.False(t, p.grantsNear("k"), "its successor would not wait")
+	p = dial(t, start(t, nil)) // its successor would not wait
 	require.Contains(t, p.exchange("ln test N\n"), "grants no copies")
 }
 
 // K4: 1 `lw k` removes the note and waits. 2 Another `lw k` finds none, is answered and commits. 3 C reads v0.
 func TestSchedule_K4_SecondWriterWaits(t *testing.T) {
-	eachKindOfCopy(t, func(t *testing.T, takeCopy copyTaker) {
-		s, p := startNear(t)
-		first := dial(t, s)
-		first.exchange("lw k F Ua\n") // the first intent of a shard takes another path
-		first.exchange("la k Ua\n")
-		end := takeCopy(p, s, "k")
-		first.send("lw k F Ub\n")
-		for !strings.HasPrefix(p.exchange("lg k p\n"), "QU") {
-		}
-		require.Contains(t, p.exchange("lw k F Ub\n"), "HD L")
-		requireOver(t, end, "the repeated lw")
-	})
+	s, p := startNear(t)
+	first := dial(t, s)
+	first.exchange("lw k F Ua\n") // the first intent of a shard takes another path
+	first.exchange("la k Ua\n")
+	end := takeCopy(p, "k")
+	first.send("lw k F Ub\n")
+	for !strings.HasPrefix(p.exchange("lg k p\n"), "QU") {
+	}
+	require.Contains(t, p.exchange("lw k F Ub\n"), "HD L")
+	requireOver(t, end, "the repeated lw")
 }
 
 // K5: 1 W sends `delete k noreply`, then `mn`. 2 MN is not held back. 3 C reads v0.
 func TestSchedule_K5_RepliesBehindASilentWriteWait(t *testing.T) {
-	eachKindOfCopy(t, func(t *testing.T, takeCopy copyTaker) {
-		nodes, key := startNodes(t, 2, *loops, nil), keysOf("k", 0, 2, 1)[0]
-		for _, via := range nodes {
-			p := dial(t, via.Server)
-			for _, request := range []string{"delete " + key + " noreply\n", "md " + key + " q\n", "flush_all noreply\n"} {
-				end := takeCopy(dial(t, nodes[0].Server), nodes[0].Server, key)
-				require.Empty(t, p.exchange(request))
-				requireOver(t, end, request)
-			}
+	nodes, key := startNodes(t, 2, *loops, nil), keysOf("k", 0, 2, 1)[0]
+	for _, via := range nodes {
+		p := dial(t, via.Server)
+		for _, request := range []string{"delete " + key + " noreply\n", "md " + key + " q\n", "flush_all noreply\n"} {
+			end := takeCopy(dial(t, nodes[0].Server), key)
+			require.Empty(t, p.exchange(request))
+			requireOver(t, end, request)
 		}
-	})
+	}
 }
 
 func TestLongPipelineBehindAHeldReply(t *testing.T) {
-	eachKindOfCopy(t, func(t *testing.T, takeCopy copyTaker) {
-		eachTransport(t, 1, func(t *testing.T, loops int) {
-			s := start(t, func(c *Config) { c.NoSuccessor, c.Loops = true, loops })
-			p, large := dial(t, s), strings.Repeat("x", 500_000)
-			p.exchange("ms large 500000\n" + large + "\n")
-			takeCopy(p, s, "k")
-			p.send(strings.Repeat("ld k q\n", command.MaxWaitingReplies+1) + strings.Repeat("mg large v\n", 50))
-			for range 50 {
-				p.expect("VA 500000", large)
-			}
-		})
+	eachTransport(t, 1, func(t *testing.T, loops int) {
+		s := start(t, func(c *Config) { c.NoSuccessor, c.Loops = true, loops })
+		p, large := dial(t, s), strings.Repeat("x", 500_000)
+		p.exchange("ms large 500000\n" + large + "\n")
+		takeCopy(p, "k")
+		p.send(strings.Repeat("ld k q\n", command.MaxWaitingReplies+1) + strings.Repeat("mg large v\n", 50))
+		for range 50 {
+			p.expect("VA 500000", large)
+		}
 	})
 }
 
 // K6: 1 A flush returns. 2 C reads a value that the database has lost.
 func TestSchedule_K6_FlushesWait(t *testing.T) {
-	eachKindOfCopy(t, func(t *testing.T, takeCopy copyTaker) {
-		s, p := startNear(t)
-		for name, flush := range map[string]func(){
-			"flush_all":     func() { p.exchange("flush_all\n") },
-			"flush":         func() { require.NoError(t, s.Flush(t.Context())) },
-			"flush --doubt": func() { require.Empty(t, s.Settled(t.Context(), make([]shard.Epoch, 16))) },
-		} {
-			end := takeCopy(p, s, "k")
-			flush()
-			requireOver(t, end, name)
-		}
-	})
+	s, p := startNear(t)
+	for name, flush := range map[string]func(){
+		"flush_all":     func() { p.exchange("flush_all\n") },
+		"flush":         func() { require.NoError(t, s.Flush(t.Context())) },
+		"flush --doubt": func() { require.Empty(t, s.Settled(t.Context(), make([]shard.Epoch, 16))) },
+	} {
+		end := takeCopy(p, "k")
+		flush()
+		requireOver(t, end, name)
+	}
 }
 
 // K8: 1 The clock of the keys jumps ahead. 2 The owner answers W while C still reads.
 func TestSchedule_K8_ClockJumps(t *testing.T) {
-	eachKindOfCopy(t, func(t *testing.T, takeCopy copyTaker) {
-		s, p := startNear(t)
-		end := takeCopy(p, s, "k")
-		s.clock.Advance(time.Minute)
-		p.exchange("ld k\n")
-		requireOver(t, end, "ld")
-	})
+	s, p := startNear(t)
+	end := takeCopy(p, "k")
+	s.clock.Advance(time.Minute)
+	p.exchange("ld k\n")
+	requireOver(t, end, "ld")
 }
 
 // K7: after the machine has slept, only the wall clock shows that the session is about to end.
 func TestSchedule_K7_SessionEndsByTheWallClock(t *testing.T) {
 	n := startNodes(t, 1, *loops, nil)[0]
 	p := dial(t, n.Server)
-	takeCopy(p, n.Server, "k")
+	p.exchange("ms k 1\nv\n")
+	holder := p.join()
+	require.True(t, p.grantsNear("k", holder))
 	n.Host().Extend(1, farFuture, time.Now().Add(shard.NearWait).UnixNano())
-	require.False(t, p.grantsNear("k n"))
+	require.False(t, p.grantsNear("k n", holder))
 	require.NotContains(t, p.exchange("ln test N\n"), " e")
 }
 
 func TestSchedule_H7_OwnerWaitsBeforeItGivesUp(t *testing.T) {
-	eachKindOfCopy(t, func(t *testing.T, takeCopy copyTaker) {
-		for name, giveUp := range map[string]func(*Server){
-			"Lapse": func(s *Server) { s.Host().Lapse(s.session.Live()) },
-			"Rest":  func(s *Server) { s.Host().Rest(s.session.Live()) },
-			"Stop":  func(s *Server) { require.NoError(t, s.owner.Stop(t.Context())) },
-		} {
-			s, p := startNear(t)
-			end := takeCopy(p, s, "k")
-			giveUp(s)
-			requireOver(t, end, name)
-		}
-	})
+	for name, giveUp := range map[string]func(*Server){
+		"Lapse": func(s *Server) { s.Host().Lapse(s.session.Live()) },
+		"Rest":  func(s *Server) { s.Host().Rest(s.session.Live()) },
+		"Stop":  func(s *Server) { require.NoError(t, s.owner.Stop(t.Context())) },
+	} {
+		s, p := startNear(t)
+		end := takeCopy(p, "k")
+		giveUp(s)
+		requireOver(t, end, name)
+	}
 }
 
 // requireAllWriters fails if a verb is missing among the requests, so that a new command is tested or else listed here.
@@ -230,37 +213,35 @@ var holdFlag = regexp.MustCompile(` H(\d+)`)
 
 // K13: 1 C has a copy. 2 A request with H is answered at once, but the time gets lost between the nodes. 3 W goes on. 4 C reads v0.
 func TestSchedule_K13_EarlyReplyHasTheWait(t *testing.T) {
-	eachKindOfCopy(t, func(t *testing.T, takeCopy copyTaker) {
-		nodes := startNodes(t, 2, *loops, nil)
-		reader := dial(t, nodes[0].Server)
-		requests := []string{"ld K H", "lc K L9 H", "la K Uabc H", "lp K H", "lw K F H", "lw K B H"}
-		keys := keysOf("k", 0, 2, 2*len(requests))
-		for i, key := range keys {
-			writer, request := dial(t, nodes[i%2].Server), strings.Replace(requests[i/2], "K", key, 1)+"\n"
-			for early, began := false, time.Now(); !early; { // on a busy machine, the copy may be over before the request
-				require.Less(t, time.Since(began), 20*time.Second, "%q is never answered early", request)
-				end := takeCopy(reader, nodes[0].Server, key)
-				reply := writer.exchange(request)
-				require.Regexp(t, "^(HD|EX)", reply)
-				if early = time.Now().Before(end); early {
-					require.Regexp(t, holdFlag, reply, request)
-					wait, err := time.ParseDuration(holdFlag.FindStringSubmatch(reply)[1] + "ms")
-					require.NoError(t, err)
-					require.LessOrEqual(t, wait, shard.NearWait+time.Millisecond)
-					time.Sleep(wait)
-				}
-				requireOver(t, end, request)
-				if token := regexp.MustCompile(`L\d+`).FindString(reply); strings.HasPrefix(request, "lw") {
-					writer.exchange("lc " + key + " " + token + "\n")
-				}
+	nodes := startNodes(t, 2, *loops, nil)
+	reader := dial(t, nodes[0].Server)
+	requests := []string{"ld K H", "lc K L9 H", "la K Uabc H", "lp K H", "lw K F H", "lw K B H"}
+	keys := keysOf("k", 0, 2, 2*len(requests))
+	for i, key := range keys {
+		writer, request := dial(t, nodes[i%2].Server), strings.Replace(requests[i/2], "K", key, 1)+"\n"
+		for early, began := false, time.Now(); !early; { // on a busy machine, the copy may be over before the request
+			require.Less(t, time.Since(began), 20*time.Second, "%q is never answered early", request)
+			end := takeCopy(reader, key)
+			reply := writer.exchange(request)
+			require.Regexp(t, "^(HD|EX)", reply)
+			if early = time.Now().Before(end); early {
+				require.Regexp(t, holdFlag, reply, request)
+				wait, err := time.ParseDuration(holdFlag.FindStringSubmatch(reply)[1] + "ms")
+				require.NoError(t, err)
+				require.LessOrEqual(t, wait, shard.NearWait+time.Millisecond)
+				time.Sleep(wait)
+			}
+			requireOver(t, end, request)
+			if token := regexp.MustCompile(`L\d+`).FindString(reply); strings.HasPrefix(request, "lw") {
+				writer.exchange("lc " + key + " " + token + "\n")
 			}
 		}
-		end := takeCopy(reader, nodes[0].Server, keys[0])
-		require.Empty(t, reader.exchange("ld "+keys[0]+" H q\n"))
-		requireOver(t, end, "with q")
-		require.NotRegexp(t, holdFlag, reader.exchange("ld "+keys[0]+" H\n"), "no copy is left")
-		require.Positive(t, nodes[0].Snapshot().Copies)
-	})
+	}
+	end := takeCopy(reader, keys[0])
+	require.Empty(t, reader.exchange("ld "+keys[0]+" H q\n"))
+	requireOver(t, end, "with q")
+	require.NotRegexp(t, holdFlag, reader.exchange("ld "+keys[0]+" H\n"), "no copy is left")
+	require.Positive(t, nodes[0].Snapshot().Copies)
 }
 
 // K14: 1 The owner is too old for H. 2 Its refusal is taken to mean that it does not know the command. 3 lp flushes all its values.
@@ -271,7 +252,7 @@ func TestSchedule_K14_OlderOwnerGetsNoOptionalFlags(t *testing.T) {
 	key, other := keysOf("k", 0, 2, 1)[0], keysOf("other", 0, 2, 1)[0]
 	reader.exchange("ms " + other + " 1\nx\n")
 	for _, request := range []string{"ld K H\n", "lp K H\n", "lw K F H\n"} {
-		end := takeCopy(reader, nodes[0].Server, key)
+		end := takeCopy(reader, key)
 		require.Regexp(t, "^HD[^H]*$", writer.exchange(strings.Replace(request, "K", key, 1)))
 		requireOver(t, end, request)
 	}
@@ -295,20 +276,23 @@ func TestSchedule_V1_NoClientChoosesTheIdentity(t *testing.T) {
 
 // Q18: 1 B has a copy of the announcement. 2 It is evicted. 3 A's Wait finds none, and returns. 4 B gets an old hit.
 func TestSchedule_Q18_AbsentAnnouncementWaitsForItsCopies(t *testing.T) {
-	eachKindOfCopy(t, func(t *testing.T, takeCopy copyTaker) {
-		s, p := startNear(t)
-		const key = "shop/sql:schema"
-		end := takeCopy(p, s, key)
-		require.Equal(t, "EN\n", p.exchange(fmt.Sprintf("lg %s p N U%d\n", key, checksum.Of(0, []byte("5")))))
-		require.Equal(t, "EN\n", p.exchange("lg "+key+" p v\n"))
-		requireOver(t, end, "the peek")
-	})
+	_, p := startNear(t)
+	const key = "shop/sql:schema"
+	end := takeCopy(p, key)
+	require.Equal(t, "EN\n", p.exchange(fmt.Sprintf("lg %s p N U%d\n", key, checksum.Of(0, []byte("5")))))
+	require.Equal(t, "EN\n", p.exchange("lg "+key+" p v\n"))
+	requireOver(t, end, "the peek")
 }
 
-func TestPeekGetsATimedCopyOfTheAnnouncement(t *testing.T) {
+// Clients of 0.7.0 ask for a copy for a fixed time, and for a list of changes. They work without both.
+func TestOlderWaysToCopyAreDeclined(t *testing.T) {
 	s, p := startNear(t)
-	takeCopy(p, s, "shop/sql:schema")
-	require.True(t, p.grantsNear("shop/sql:schema p"))
+	p.exchange("ms k 1\nv\nms sql:schema 1\n5\n")
+	s.AdvanceClock(time.Second)
+	require.Equal(t, "VA 1\nv\n", p.exchange("lg k v N\n"))
+	require.Equal(t, "VA 1\n5\n", p.exchange("lg sql:schema p v N\n"))
+	require.Equal(t, "EN\nEN\n", p.exchange("lu shop/sql:\nlu shop/sql: a7 N\n"))
+	require.Regexp(t, "^CLIENT_ERROR", p.exchange("lu shop/\n"))
 }
 
 func TestReaderDropsAValueThatItCannotUse(t *testing.T) {

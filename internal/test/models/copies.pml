@@ -1,5 +1,5 @@
-/* Copies in a client of 0.7.0: one key, one holder of copies, two writers, and an owner that may change. Any process may pause between two steps,
- * while time goes on.
+/* The times of a holder's lease: one key, one holder that acknowledges no recall, two writers, and an owner that may change. Any process may pause
+ * between two steps, while time goes on. recalls.pml has the notices.
  *
  * Each timer has the ticks that it has left. A grant lasts LENGTH by the holder's clock, which may be one tick slower than all others.
  *
@@ -52,11 +52,11 @@ active proctype Time() {
 
 #define startClocks() monotonic = LENGTH; wall = LENGTH; if :: slow = 1 :: slow = 0 fi
 
-active proctype Holder() {      /* a client of 0.7.0, which sends lg N */
+active proctype Holder() {      /* each grant is a copy with its lease */
 	byte granted = NONE, n;
 	do
 	:: atomic { n < GRANTS -> n++; copy = NONE; startClocks() }
-	   atomic { SERVES && !intents && value != NONE && (session >= WAIT || without(WithinSession)) ->  /* Table.grantNear, nearGrants.Grant */
+	   atomic { SERVES && !intents && value != NONE && (session >= WAIT || without(WithinSession)) ->  /* Table.grantNear, Owner.Vouch */
 		granted = value; note = WAIT
 	   }
 	   atomic { copy = granted; granted = NONE; when(without(FromRequest), startClocks()) }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,8 +19,10 @@ func takeCopy(t *testing.T, p *process.Process) time.Time {
 	c := dial(t, p.Listen)
 	require.Equal(t, "STORED", send(t, c, "set k 0 0 2\r\nv0\r\n", 1)[0])
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+		holder := "h" + strings.Fields(send(t, c, "ln test N\r\n", 2)[0])[2][1:]
+		copied := strings.HasPrefix(send(t, c, "lg k "+holder+"\r\n", 1)[0], "HD N")
 		end := time.Now().Add(shard.NearWait)
-		if send(t, c, "lg k N\r\n", 1)[0] == "HD N50" {
+		if renewed := send(t, c, "ln test a1 N "+holder+"\r\n", 2)[0]; copied && strings.HasSuffix(renewed, " c1 e50") {
 			return end
 		}
 		require.Less(t, time.Since(began), time.Minute, "no copy is granted")

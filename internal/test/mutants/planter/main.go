@@ -56,7 +56,6 @@ var suites = []suite{
 	},
 	{dir: "shard/consensus/internal/raftio", tests: "^TestFollowerCatchesUp"},
 	{dir: "server/owner", tests: "^Test(Schedule_(H14[^e]|H15|H16|R8)|Hole_C)"},
-	{dir: "server/internal/changes", by: "server/owner", tests: "^TestSchedule_Q2[78]_", simulated: true},
 	{dir: "server/durable", tests: "^TestSchedule_", simulated: true},
 	{dir: "server/internal/holders", tests: "^TestSchedule_", simulated: true},
 	{dir: "server/internal/command", by: "server", tests: "^TestSchedule_(K5|K13|Q18|V1)_"},
