@@ -101,6 +101,9 @@ type Table struct {
 	view    MetaView
 }
 
+// ReleaseValue forgets the value that the last command has seen, which may keep much memory of its Store alive.
+func (t *Table) ReleaseValue() { t.decided, t.current, t.view = Answer{}, Current{}, MetaView{} }
+
 // New returns the table of a shard at the start of an epoch. The tables of a node share tags.
 func New(tokens *Sequence, store Store, tags *TagTable, limits Limits, start Start) *Table {
 	return &Table{

@@ -12,7 +12,6 @@ import (
 // space has the records of one prefix in one shard. They are ordered by their Place, so that a walk can continue anywhere.
 type space struct {
 	index    *btree.BTreeG[entry] // nil without records
-	recent   record               // the last one found or put, because a command looks for its key several times
 	bytes    int64
 	firstEnd int64 // no record expires earlier
 }
@@ -68,11 +67,8 @@ func (in *space) get(key []byte) record {
 	if in.index == nil {
 		return nil
 	}
-	if in.recent == nil || !bytes.Equal(in.recent.key(), key) {
-		e, _ := in.index.Get(entryFor(key))
-		in.recent = e.bytes
-	}
-	return in.recent
+	e, _ := in.index.Get(entryFor(key))
+	return e.bytes
 }
 
 // put returns the record that r replaces, or nil.
@@ -82,7 +78,6 @@ func (in *space) put(r record) record {
 		in.bytes, in.firstEnd = indexBytes, r.end()
 	}
 	old, _ := in.index.ReplaceOrInsert(entryOf(r))
-	in.recent = r
 	in.bytes += r.cost() - record(old.bytes).cost()
 	in.firstEnd = min(in.firstEnd, r.end())
 	return old.bytes
@@ -94,7 +89,6 @@ func (in *space) remove(key []byte) record {
 		return nil
 	}
 	old, _ := in.index.Delete(entryFor(key))
-	in.recent = nil
 	in.bytes -= record(old.bytes).cost()
 	if in.index.Len() == 0 {
 		*in = space{}

@@ -33,6 +33,7 @@ type Shard struct {
 
 	declared *shard.Declaration
 	spaces   []space // by prefix
+	recent   record  // the last one found or inserted, because a command looks for its key several times
 	id       uint64  // of the values; taking another id drops them
 	loaded   bool    // id is from a file, and no role has confirmed it yet
 
@@ -52,7 +53,12 @@ func (s *Shard) Owned() bool { return s.owns }
 func (s *Shard) spaceOf(key []byte) *space { return &s.spaces[s.declared.Prefixes.Of(key)] }
 
 // record returns nil if the key has none.
-func (s *Shard) record(key []byte) record { return s.spaceOf(key).get(key) }
+func (s *Shard) record(key []byte) record {
+	if s.recent == nil || !bytes.Equal(s.recent.key(), key) {
+		s.recent = s.spaceOf(key).get(key)
+	}
+	return s.recent
+}
 
 // Look returns a value that has not expired, and changes nothing.
 func (s *Shard) Look(key []byte, now int64) (lease.Item, bool) {
@@ -199,6 +205,7 @@ func (s *Shard) writeHead(r record, it *lease.Item) {
 // insert frees the record that r replaces, unless r has its memory.
 func (s *Shard) insert(in *space, r record) {
 	before := in.bytes
+	s.recent = r
 	if old := in.put(r); old != nil && &old[0] != &r[0] {
 		s.store.room.pages.free(old)
 	}
@@ -209,6 +216,7 @@ func (s *Shard) insert(in *space, r record) {
 func (s *Shard) erase(key []byte) record {
 	in := s.spaceOf(key)
 	before := in.bytes
+	s.recent = nil
 	r := in.remove(key)
 	if r != nil {
 		s.store.room.pages.free(r)
@@ -223,7 +231,7 @@ func (s *Shard) drop(in *space) {
 		s.store.room.pages.free(r)
 	}
 	s.store.room.add(-in.bytes)
-	*in = space{}
+	*in, s.recent = space{}, nil
 }
 
 // apply executes the records of a batch or a file. It returns false if they are malformed, or a head has no value here.

@@ -82,6 +82,8 @@ func (s *localShard) tableOf(now int64, hash uint64, key []byte) *lease.Table {
 func (w *Caller) finish(s *localShard, key []byte) {
 	if s.isDurable(key) {
 		w.backups.AddKey(s.durable.Shard, key)
+		s.item = lease.Item{} // it would keep the value's whole page in memory
+		s.durable.table.ReleaseValue()
 	}
 	w.unlock(s)
 }

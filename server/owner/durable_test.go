@@ -2,8 +2,11 @@ package owner_test
 
 import (
 	"math"
+	"runtime"
+	"strings"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/stretchr/testify/require"
 
@@ -62,3 +65,35 @@ func TestSchedule_D6_ARepeatedDeleteSparesANewerValue(t *testing.T) {
 		require.Equal(t, "v1", n.Value("cart:older")+n.Value("cart:newer"))
 	})
 }
+
+// A durable value lies in a page with many others, so a reference to it would keep them all.
+func TestNoCommandKeepsADeletedValueInMemory(t *testing.T) {
+	withTier(t, func(t *testing.T, n *ownerlab.Node, _ *memdisk.Dir) {
+		declare(n)
+		for name, command := range map[string]func(now int64, hash uint64, key []byte) error{
+			"get": func(int64, uint64, []byte) error { n.Value("cart:1"); return nil },
+			"edit": func(now int64, hash uint64, key []byte) error {
+				_, err := n.Edit(now, hash, key, keeping{})
+				return err
+			},
+			"meta": func(now int64, hash uint64, key []byte) error {
+				_, err := n.Meta(now, hash, key, lease.Meta{}, keeping{})
+				return err
+			},
+		} {
+			n.Set("cart:1", strings.Repeat("v", 40_000)) // it has its own allocation
+			it, _ := n.Durable().Shard(0).Look([]byte("cart:1"), n.Now())
+			memory := weak.Make(&it.Value[0])
+			n.Do("cart:1", command)
+			n.Void("cart:1")
+			runtime.GC()
+			require.Nil(t, memory.Value(), name)
+		}
+	})
+}
+
+// keeping looks at a value, and leaves it.
+type keeping struct{}
+
+func (keeping) Edit(*lease.Current) lease.Edit { return lease.Edit{} }
+func (keeping) ViewMeta(*lease.MetaView)       {}

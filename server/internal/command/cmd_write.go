@@ -119,8 +119,12 @@ func (e *executor) later(work func(context.Context, *owner.Caller) []byte, deliv
 	node.background.Go(func() {
 		ctx, cancel := context.WithTimeoutCause(node.Context, keeperTimeout, errKeeperSilent)
 		defer cancel()
+		confirmed := startWait(by.TakeBackups()) // or its time would begin after that of the work
 		reply := work(ctx, &by)
 		reply, err := node.awaitHold(&by, reply)
+		if !<-confirmed {
+			err = errNoBackup
+		}
 		if err != nil {
 			reply = protocol.AppendUnavailable(nil, err.Error())
 		}

@@ -324,5 +324,6 @@ func (g *MultiGet) errorReply() []byte {
 	if errors.Is(g.err, errValuesTooLarge) {
 		return protocol.AppendServerError(nil, g.err.Error())
 	}
-	return protocol.AppendUnavailable(nil, g.err.Error()+"; it is unknown for which keys it was done")
+	why := strings.TrimPrefix(g.err.Error(), owner.ErrUnavailable.Error()+": ")
+	return protocol.AppendUnavailable(nil, why+"; it is unknown for which keys it was done")
 }
