@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/turns"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -24,7 +24,7 @@ const (
 // isNested reports whether a loader or a write function has called. Such an update never waits for other writers:
 //
 //	1: W has locked a row. 2: the writers of k wait for that row. 3: W updates k, and waits for them.
-func isNested(ctx context.Context) bool { return hook.ScopeOf(ctx) != nil }
+func isNested(ctx context.Context) bool { return scope.Of(ctx) != nil }
 
 // awaitTurn returns nil for a nested update, and when the caller's time for retries has begun.
 func (c *Client) awaitTurn(ctx context.Context, keys []string, o *updateOptions) (_ *turns.Turn, since time.Time, _ error) {

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
@@ -83,7 +83,7 @@ func (c *Client) identities(ctx context.Context) (known []identity, complete boo
 	var failed atomic.Bool
 	ask := func(id *identity, source func(context.Context) (string, error)) {
 		questions.Go(func() {
-			own, err := source(hook.WithoutWaiting(ctx))
+			own, err := source(scope.WithoutWaiting(ctx))
 			if err != nil {
 				failed.Store(true)
 				return

@@ -12,8 +12,8 @@ import (
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/claims"
 	"github.com/leasecache/leasecache/client/internal/deps"
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/internal/checksum"
 )
 
@@ -219,7 +219,7 @@ func (k *call) take(r *reader) {
 		r.event.Load = out.took
 	}
 	if out.uncached {
-		hook.RouteOf(k.ctx).Uncache()
+		scope.Of(k.ctx).Uncache()
 	}
 	switch {
 	case out.panicked != nil:

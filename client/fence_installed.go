@@ -13,8 +13,9 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
@@ -164,7 +165,7 @@ func (c *Client) askFence(ctx context.Context, checker FenceChecker, info *Clust
 // questions at once, and connects to the nodes meanwhile.
 func (c *Client) surveyDatabase(ctx context.Context, checker FenceChecker, info *ClusterInfo, before *fenceAnswer) *fenceAnswer {
 	answer := &fenceAnswer{of: *info}
-	findLater := sync.OnceValue(func() []string { return c.laterClusters(hook.WithoutWaiting(ctx), info.ID) })
+	findLater := sync.OnceValue(func() []string { return c.laterClusters(scope.WithoutWaiting(ctx), info.ID) })
 	var others sync.WaitGroup
 	if before == nil {
 		c.router.Go(func() { _ = c.router.ConnectAll(c.router.Context(), c.keepsCopies(), routing.ReadLane) }) // requests report errors
@@ -175,10 +176,10 @@ func (c *Client) surveyDatabase(ctx context.Context, checker FenceChecker, info 
 			}
 		})
 	}
-	err := checker.Installed(hook.WithoutWaiting(ctx), info.ID, info.Shards)
+	err := checker.Installed(scope.WithoutWaiting(ctx), info.ID, info.Shards)
 	others.Wait()
 	if before == nil && isUnanswered(err) && ctx.Err() == nil { // the other questions may have taken the role's last connections
-		err = checker.Installed(hook.WithoutWaiting(ctx), info.ID, info.Shards)
+		err = checker.Installed(scope.WithoutWaiting(ctx), info.ID, info.Shards)
 	}
 	answer.err = c.confirmFence(ctx, info, before, err)
 	if answer.err == nil {
@@ -190,7 +191,7 @@ func (c *Client) surveyDatabase(ctx context.Context, checker FenceChecker, info 
 
 // isUnanswered reports whether an error of a FenceChecker says nothing about the fence, so that another attempt may succeed.
 func isUnanswered(err error) bool {
-	return errors.As(err, new(hook.Unanswered)) || errors.As(err, new(net.Error)) || isContextEnd(err)
+	return errors.As(err, new(fencing.Unanswered)) || errors.As(err, new(net.Error)) || isContextEnd(err)
 }
 
 // confirmFence takes the error of Installed. It returns the error for the answer that follows before, and logs what has changed.

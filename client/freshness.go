@@ -12,6 +12,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/loglimit"
 	"github.com/leasecache/leasecache/internal/reserved"
@@ -99,7 +100,7 @@ const (
 func (c *Client) sampler(ctx context.Context, key string) *freshness {
 	if list := c.observers.Load(); list != nil {
 		for i := range *list {
-			if f := (*list)[i].sampler; f != nil && rand.Float64() < f.o.Share && hook.ScopeOf(ctx) == nil && !reserved.NamesDatabase(key) {
+			if f := (*list)[i].sampler; f != nil && rand.Float64() < f.o.Share && scope.Of(ctx) == nil && !reserved.NamesDatabase(key) {
 				return f
 			}
 		}

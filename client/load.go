@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/base"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
@@ -38,21 +38,22 @@ func (k *call) loadInCaller(loads ...*sharedLoad) {
 			k.c.reads.finish(l, &outs[i])
 		}
 	}()
-	k.c.loadAndFill(k.c.reads.markLoading(k.ctx, loads...), loads, outs, k.loaderFor(loads...))
+	k.c.loadAndFill(k.ctx, loads, outs, k.loaderFor(loads...))
 }
 
 // loadAndFill sets the outcome of each load.
 func (c *Client) loadAndFill(ctx context.Context, loads []*sharedLoad, outs []outcome, load base.Loader) {
-	if lost := c.loadOnce(ctx, loads, outs, load); len(lost) > 0 {
+	if lost := c.loadOnce(ctx, loads, loads, outs, load); len(lost) > 0 {
 		c.repeatOnPrimary(ctx, loads, outs, lost, load)
 	}
 }
 
-// loadOnce calls the loader. All leases end, by a fill or a release, even if the loader panics. If the loader has read a replica, the result
+// loadOnce calls the loader for some of all loads. Their leases end, by a fill or a release, even if the loader panics. If the loader has read a replica, the result
 // has the keys whose leases were lost meanwhile.
-func (c *Client) loadOnce(ctx context.Context, loads []*sharedLoad, outs []outcome, load base.Loader) (lost []string) {
-	ctx, cleanup := hook.WithCleanup(ctx)
-	defer cleanup.Wait()
+func (c *Client) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs []outcome, load base.Loader) (lost []string) {
+	scope.Of(ctx).AwaitCleanup()
+	var own *scope.Scope
+	defer func() { own.AwaitCleanup() }()
 	ends := endings{c: c, kind: loads[0].owner.kind}
 	usedReplica := false
 	for i := range outs {
@@ -78,10 +79,11 @@ func (c *Client) loadOnce(ctx context.Context, loads []*sharedLoad, outs []outco
 	uncached := false
 	err := c.fenceLeases(ctx, loads, &ends)
 	if err == nil {
-		route := c.routeOf(loads)
-		results, err = c.callLoader(hook.WithRoute(ctx, route), loads, load)
-		usedReplica = route.UsedReplica()
-		uncached = route.Uncached()
+		inner := scope.EnterLoader(ctx, c.loaderOf(loads, all))
+		own = scope.Of(inner)
+		results, err = c.callLoader(inner, loads, load)
+		usedReplica = own.Loader().UsedReplica()
+		uncached = own.Loader().Uncached()
 		took = time.Since(loads[0].began) / time.Duration(len(loads))
 	}
 	for i, l := range loads {
@@ -144,7 +146,7 @@ func (c *Client) callLoader(ctx context.Context, loads []*sharedLoad, load base.
 	}
 	c.reads.begun(loads...)
 	results, err = load(ctx, keys)
-	for runs := 1; errors.Is(err, hook.ErrMigrated) && runs < maxMigratedLoads; runs++ {
+	for runs := 1; errors.Is(err, scope.ErrMigrated) && runs < maxMigratedLoads; runs++ {
 		results, err = load(ctx, keys)
 	}
 	if isFailure(err) {

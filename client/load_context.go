@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 )
 
 // loadContext is the context of a shared load. It has the values of the owner's context, and ends
@@ -18,7 +18,7 @@ type loadContext struct {
 func (s *sharedReads) newContext(l *sharedLoad) context.Context {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(l.owner.ctx))
 	l.cancel = cancel
-	return s.markLoading(loadContext{Context: ctx, s: s, l: l}, l)
+	return loadContext{Context: ctx, s: s, l: l}
 }
 
 // Deadline returns the last deadline of the readers, or none if one of them has none. It is for
@@ -51,34 +51,16 @@ func (s *sharedReads) waiting(l *sharedLoad) (list []context.Context) {
 	return list
 }
 
-// loading marks the context of a loader with its keys, and with those of the loaders around it.
-type loading struct {
-	c     *Client
-	keys  map[string]bool
-	outer *loading
-}
-
-type loadingKey struct{}
-
-func (s *sharedReads) markLoading(ctx context.Context, loads ...*sharedLoad) context.Context {
-	outer, _ := ctx.Value(loadingKey{}).(*loading)
-	keys := make(map[string]bool, len(loads))
-	for _, l := range loads {
+// loaderOf describes a call of the loader for some of the loads that it has begun with. Their leases are final.
+func (c *Client) loaderOf(loads, all []*sharedLoad) *scope.Loader {
+	keys := make(map[string]bool, len(all))
+	for _, l := range all {
 		keys[l.owner.key] = true
 	}
-	ctx = hook.EnterShared(ctx, func() { s.unshare(loads) })
-	return context.WithValue(ctx, loadingKey{}, &loading{c: s.c, keys: keys, outer: outer})
-}
-
-// isLoading reports whether a loader of this key has called, directly or not.
-func isLoading(ctx context.Context, c *Client, key string) bool {
-	in, _ := ctx.Value(loadingKey{}).(*loading)
-	for ; in != nil; in = in.outer {
-		if in.keys[key] && in.c == c {
-			return true
-		}
+	return &scope.Loader{
+		Client: c, Keys: keys, Unshare: func() { c.reads.unshare(all) },
+		AllowsReplica: c.allowsReplica(loads), Logger: c.o.Logger, Counts: &c.stats.places,
 	}
-	return false
 }
 
 // isWriting reports whether a write function of this client has called, directly or not.
@@ -90,5 +72,6 @@ func isWriting(ctx context.Context, c *Client) bool {
 // mustNotWait reports whether a read must load by itself, because other readers of its key may be waiting for its caller: for the
 // caller's load, connection or locks. Inside a write function it may also load uncommitted rows, which no other reader may share.
 func mustNotWait(ctx context.Context, c *Client, key string) bool {
-	return isWriting(ctx, c) || hook.HoldsConnection(ctx) || isLoading(ctx, c, key)
+	around := scope.Of(ctx)
+	return isWriting(ctx, c) || around.HoldsConnection() || around.Loads(c, key)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
@@ -54,7 +55,7 @@ func (r rowReader) Loader(bool) base.Loader {
 	return func(ctx context.Context, _ []string) ([]base.Result, error) {
 		r.row.loads.Add(1)
 		if r.result != "shared" {
-			hook.ScopeOf(ctx).Unshare()
+			scope.Of(ctx).Unshare()
 		}
 		<-r.row.unlocked
 		return []base.Result{{Value: base.Value{Data: []byte(r.result)}}}, nil

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/test/process"
 )
@@ -69,7 +69,7 @@ func (k *failingChecker) Installed(ctx context.Context, _ string, _ uint32) erro
 
 func TestReadyKeepsTrying(t *testing.T) {
 	t.Parallel()
-	refused := hook.Unanswered{Err: errors.New("too many connections")}
+	refused := fencing.Unanswered{Err: errors.New("too many connections")}
 	clientWith := func(fail func(context.Context, int32) error) *Client {
 		return newFake(t).client(func(o *Options) {
 			o.Fencer = &failingChecker{fail: fail}

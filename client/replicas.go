@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/leasecache/leasecache/client/internal/base"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 )
 
 // ReplicaStats says where the loads of a fence with replicas have run. All but the first kind ran on the primary.
@@ -17,28 +17,28 @@ type ReplicaStats struct {
 	Unproven  uint64 // the server could not prove that it follows the primary; the log says why
 }
 
-func replicaStats(n *hook.Places) ReplicaStats {
+func replicaStats(n *scope.Places) ReplicaStats {
 	return ReplicaStats{
-		OnReplica: n[hook.OnReplica].Load(), NoLease: n[hook.NoLease].Load(), Lagging: n[hook.Lagging].Load(),
-		Failed: n[hook.Failed].Load(), Unproven: n[hook.Unproven].Load(),
+		OnReplica: n[scope.OnReplica].Load(), NoLease: n[scope.NoLease].Load(), Lagging: n[scope.Lagging].Load(),
+		Failed: n[scope.Failed].Load(), Unproven: n[scope.Unproven].Load(),
 	}
 }
 
-// routeOf allows a replica if no key can have an open intent, or if the cache is down, so that nobody knows. A replica can be ahead of what
+// allowsReplica is true if no key can have an open intent, or if the cache is down, so that nobody knows. A replica can be ahead of what
 // the primary shows:
 //
 //	1: it replays a commit, for which the primary still awaits its synchronous standby. 2: R1 reads v2 there. 3: R2 reads v1 on the primary.
-func (c *Client) routeOf(loads []*sharedLoad) *hook.Route {
+func (c *Client) allowsReplica(loads []*sharedLoad) bool {
 	needsPrimary := func(l *sharedLoad) bool {
 		if l.lease == nil {
 			return !l.withoutCache
 		}
 		return c.uncacheable.has(l.owner.key) // the rejection of its fill would not say whether the lease has lasted
 	}
-	return &hook.Route{AllowsReplica: !slices.ContainsFunc(loads, needsPrimary), Logger: c.o.Logger, Counts: &c.stats.places}
+	return !slices.ContainsFunc(loads, needsPrimary)
 }
 
-// repeatOnPrimary loads the keys again whose leases have not outlasted their load on a replica. The intent in the schedule of routeOf may have
+// repeatOnPrimary loads the keys again whose leases have not outlasted their load on a replica. The intent in the schedule of allowsReplica may have
 // begun after the lease.
 func (c *Client) repeatOnPrimary(ctx context.Context, loads []*sharedLoad, outs []outcome, lost []string, load base.Loader) {
 	var again []*sharedLoad
@@ -59,5 +59,5 @@ func (c *Client) repeatOnPrimary(ctx context.Context, loads []*sharedLoad, outs 
 			outs[place] = repeated[i]
 		}
 	}()
-	c.loadOnce(ctx, again, repeated, load)
+	c.loadOnce(ctx, again, loads, repeated, load)
 }

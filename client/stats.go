@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/payback"
+	"github.com/leasecache/leasecache/client/internal/scope"
 )
 
 // Stats has the counters of a client since it was created.
@@ -75,7 +75,7 @@ type counters struct {
 
 	refused [256]atomic.Uint64 // by Reason
 	kinds   kindTable
-	places  hook.Places
+	places  scope.Places
 	payback payback.Ledger
 }
 

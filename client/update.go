@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -271,7 +271,7 @@ func (c *Client) write(ctx context.Context, in Intents, write WriteFunc, o *upda
 	}
 	wctx, cancel := context.WithDeadlineCause(ctx, in.Deadline().Add(-margin(o.length)), ErrIntentEnding)
 	defer cancel()
-	wctx = context.WithValue(hook.Enter(wctx), announcementKey{}, in.announced)
+	wctx = context.WithValue(scope.Enter(wctx), announcementKey{}, in.announced)
 
 	returned := false
 	defer func() {

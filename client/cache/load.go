@@ -64,7 +64,7 @@ func (c *Cache[K, V]) queryBatch(ctx context.Context, ids []K) ([]row[V], error)
 	if err == nil {
 		return c.match(ids, found)
 	}
-	if bad, ok := errors.AsType[*hook.BadIDs](err); ok {
+	if bad, ok := errors.AsType[*base.BadIDs](err); ok {
 		return c.queryOthers(ctx, ids, bad)
 	}
 	if !isMissing(err) {
@@ -90,7 +90,7 @@ func (c *Cache[K, V]) queryBatch(ctx context.Context, ids []K) ([]row[V], error)
 }
 
 // queryOthers gives the bad ids their errors, and loads the others.
-func (c *Cache[K, V]) queryOthers(ctx context.Context, ids []K, bad *hook.BadIDs) (_ []row[V], err error) {
+func (c *Cache[K, V]) queryOthers(ctx context.Context, ids []K, bad *base.BadIDs) (_ []row[V], err error) {
 	others := slices.DeleteFunc(slices.Clone(ids), func(id K) bool { return bad.Errs[id] != nil })
 	if len(others) == len(ids) { // a function around the loader has passed it other ids
 		return nil, bad

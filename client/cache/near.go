@@ -10,6 +10,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/local"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
@@ -68,7 +69,7 @@ func (c *Cache[K, V]) setCopies() {
 
 // usesCopies is false inside a loader, which must record its parts, and inside a write function.
 func (c *Cache[K, V]) usesCopies(ctx context.Context) bool {
-	return c.copies != nil && c.err == nil && hook.ScopeOf(ctx) == nil
+	return c.copies != nil && c.err == nil && scope.Of(ctx) == nil
 }
 
 func (c *Cache[K, V]) copyName(id K) copyName[K] {

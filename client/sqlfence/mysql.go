@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/replicas"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 	"github.com/leasecache/leasecache/client/sqlfence/migrations"
@@ -356,7 +356,7 @@ func (m *mysql) read(ctx context.Context, fn func(Conn) error) error {
 	if err != nil {
 		return err
 	}
-	defer hook.CleanupOf(ctx).Go(tx.release)
+	defer scope.Of(ctx).CleanUp(tx.release)
 	defer tx.closeOpen()
 	return fn(tx)
 }

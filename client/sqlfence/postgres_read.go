@@ -6,7 +6,7 @@ import (
 	"database/sql/driver"
 	"errors"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 )
@@ -39,7 +39,7 @@ func (p *postgres) readAfter(ctx context.Context, begin string, fn func(Conn) er
 		return err
 	}
 	tx := newPgRead(&poolConn{conn: conn}, begin == pgsql.BeginQuery)
-	defer hook.CleanupOf(ctx).Go(tx.release)
+	defer scope.Of(ctx).CleanUp(tx.release)
 	defer tx.closeOpen()
 	return fn(tx)
 }

@@ -28,3 +28,22 @@ type Result struct {
 
 // Loader returns a result for each key. If it returns none, its error counts for all keys.
 type Loader func(ctx context.Context, keys []string) ([]Result, error)
+
+// BadIDs is the error of a batch loader that has failed only for some ids. The typed cache then asks it for the others. It does not
+// take their rows from the failed call, because a function around the loader may have left these unfinished.
+type BadIDs struct {
+	Errs  map[any]error
+	first error
+}
+
+// With adds an id, also to nil.
+func (e *BadIDs) With(id any, err error) *BadIDs {
+	if e == nil {
+		e = &BadIDs{Errs: make(map[any]error), first: err}
+	}
+	e.Errs[id] = err
+	return e
+}
+
+func (e *BadIDs) Error() string { return e.first.Error() }
+func (e *BadIDs) Unwrap() error { return e.first }

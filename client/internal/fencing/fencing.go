@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -145,7 +145,7 @@ func (r *Raiser) join(ctx context.Context, to target, need Need, work func(conte
 
 // run keeps the values of the first caller's context.
 func (r *Raiser) run(ctx context.Context, to target, before, j *job, work func(context.Context, *job)) {
-	ctx, cancel := context.WithCancel(hook.WithoutWaiting(context.WithoutCancel(ctx)))
+	ctx, cancel := context.WithCancel(scope.WithoutWaiting(context.WithoutCancel(ctx)))
 	defer cancel()
 	defer context.AfterFunc(r.config.Router.Context(), cancel)()
 	defer r.finish(to, j)
@@ -198,3 +198,9 @@ func (r *Raiser) report(j *job) {
 		return err
 	})
 }
+
+// Unanswered marks an error of a fence's Installed that says nothing about the fence, such as a failed login.
+type Unanswered struct{ Err error }
+
+func (e Unanswered) Error() string { return e.Err.Error() }
+func (e Unanswered) Unwrap() error { return e.Err }

@@ -97,9 +97,3 @@ func WithName[Option ~func(P), P interface{ update() *UpdateOptions }](name Name
 
 // NamesOf returns the arguments of WithName, or nil.
 func NamesOf(o UpdateOptions) *Names { return o.names }
-
-// Unanswered marks an error of a fence's Installed that says nothing about the fence, such as a failed login.
-type Unanswered struct{ Err error }
-
-func (e Unanswered) Error() string { return e.Err.Error() }
-func (e Unanswered) Unwrap() error { return e.Err }

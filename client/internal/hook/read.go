@@ -52,22 +52,3 @@ type Caller interface {
 
 // ErrRival is an error of Decode. Another release keeps storing such values, so a load that is under way is not worth waiting for.
 var ErrRival = errors.New("the cached value was stored by a cache of another type")
-
-// BadIDs is the error of a batch loader that has failed only for some ids. The typed cache then asks it for the others. It does not
-// take their rows from the failed call, because a function around the loader may have left these unfinished.
-type BadIDs struct {
-	Errs  map[any]error
-	first error
-}
-
-// With adds an id, also to nil.
-func (e *BadIDs) With(id any, err error) *BadIDs {
-	if e == nil {
-		e = &BadIDs{Errs: make(map[any]error), first: err}
-	}
-	e.Errs[id] = err
-	return e
-}
-
-func (e *BadIDs) Error() string { return e.first.Error() }
-func (e *BadIDs) Unwrap() error { return e.first }

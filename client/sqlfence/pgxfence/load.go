@@ -6,7 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/replicas"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
@@ -86,7 +86,7 @@ func (f *Fence) snapshot(ctx context.Context, fn func(*readTx) error) error {
 		conn.Release()
 		return pgsql.ExplainReplica(err)
 	}
-	defer hook.CleanupOf(ctx).Go(func() {
+	defer scope.Of(ctx).CleanUp(func() {
 		rollback(pooled)
 		pooled.Release()
 	})

@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/groups"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/replicas"
@@ -44,8 +44,8 @@ func newQuery[V any](f *Fence, statement string, scan pgx.RowToFunc[V]) *query[V
 // loaded is the result of one load.
 type loaded[V any] struct {
 	rows  []V
-	err   error      // of its arguments
-	place hook.Place // of a trip to a replica; it has rows only with hook.OnReplica
+	err   error       // of its arguments
+	place scope.Place // of a trip to a replica; it has rows only with scope.OnReplica
 }
 
 // seesCallers reports whether a pool has hooks that get the context of each caller. Its loads share no trips:
@@ -67,17 +67,17 @@ func (q *query[V]) load(ctx context.Context, r request) (rows []V, err error) {
 
 func (q *query[V]) loadOnce(ctx context.Context, r request) ([]V, error) {
 	run := func(queue *groups.Queue[request, loaded[V]], hooks bool, trip groups.Trip[request, loaded[V]]) (loaded[V], error) {
-		if hooks || hook.HoldsConnection(ctx) { // the gate must know that a load is nested
+		if hooks || scope.Of(ctx).HoldsConnection() { // the gate must know that a load is nested
 			return trip.Alone(ctx, r)
 		}
 		return queue.Do(ctx, r, trip)
 	}
 	var result loaded[V]
-	done, err := q.fence.replicas.Route(ctx, func(log *slog.Logger) (_ hook.Place, err error) {
+	done, err := q.fence.replicas.Route(ctx, func(log *slog.Logger) (_ scope.Place, err error) {
 		deadline, _ := ctx.Deadline()
 		result, err = run(&q.replica, q.fence.replicaHooks.Load(), q.tripToReplica(deadline, log))
 		if err != nil && ctx.Err() != nil {
-			return hook.Failed, err
+			return scope.Failed, err
 		}
 		return result.place, err
 	})
@@ -98,7 +98,7 @@ func (q *query[V]) tripToReplica(deadline time.Time, log *slog.Logger) groups.Tr
 				return err
 			},
 		})
-		if place != hook.OnReplica {
+		if place != scope.OnReplica {
 			return slices.Repeat([]loaded[V]{{place: place}}, len(closeGroup())), nil
 		}
 		return results, err

@@ -33,8 +33,8 @@ func TestClientHasLayers(t *testing.T) {
 	g, err := load(module + "/client/...")
 	require.NoError(t, err)
 	order := []string{
-		"/internal/base", "/internal/admission", "/internal/conn", "/internal/claims", "/internal/routing", "/internal/deps",
-		"/internal/local", "/internal/plain", "/internal/hook",
+		"/internal/base", "/internal/scope", "/internal/admission", "/internal/conn", "/internal/claims", "/internal/routing", "/internal/deps",
+		"/internal/local", "/internal/plain", "/internal/fencing", "/internal/hook",
 		"", "/sqlcache/internal/track", "/sqlcache/internal/barrier", "/sqlcache/internal/connector", "/cache",
 	}
 	for i, lower := range order {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/admission"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 
@@ -37,7 +37,7 @@ func (q *query) run(ctx context.Context) (driver.Rows, error) {
 		q.conn.resolveState(ctx)
 	}
 	// A loader of a typed cache, or a write function, must see the present rows.
-	if q.statement.kind == nil || hook.ScopeOf(ctx) != nil || ctx.Err() != nil {
+	if q.statement.kind == nil || scope.Of(ctx) != nil || ctx.Err() != nil {
 		return q.pass(ctx)
 	}
 	if spent := q.conn.connector.barriers.TakeDatabaseTime(); spent != 0 {

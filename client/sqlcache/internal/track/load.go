@@ -14,7 +14,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/admission"
 	"github.com/leasecache/leasecache/client/internal/deps"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
@@ -27,7 +27,7 @@ type Load struct {
 	readAhead int    // bytes
 	recorder  *deps.Recorder
 	meter     *admission.Meter
-	scope     *hook.Scope
+	scope     *scope.Scope
 	id        any
 	began     time.Time
 	patience  atomic.Int64 // how long it may still wait for derivations, as a time.Duration
@@ -43,7 +43,7 @@ type Load struct {
 
 func (db *DB) newLoad(ctx context.Context) *Load {
 	return &Load{
-		db: db, pool: db.pool, readAhead: readAheadBytes, recorder: deps.RecorderOf(ctx), scope: hook.ScopeOf(ctx),
+		db: db, pool: db.pool, readAhead: readAheadBytes, recorder: deps.RecorderOf(ctx), scope: scope.Of(ctx),
 		meter: admission.MeterOf(ctx), began: time.Now(), open: make(map[io.Closer]bool),
 	}
 }

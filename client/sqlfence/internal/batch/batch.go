@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/typed"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
@@ -39,7 +39,7 @@ type Source[K comparable, V any] struct {
 	warn sync.Once
 }
 
-// Load returns the first row of each id. If only some ids fail, it returns the rows of the others, with a *hook.BadIDs.
+// Load returns the first row of each id. If only some ids fail, it returns the rows of the others, with a *base.BadIDs.
 func (s *Source[K, V]) Load(ctx context.Context, ids []K) (map[K]V, error) {
 	size := maxIDs
 	if s.Text.Mixes != "" {
@@ -77,7 +77,7 @@ type load[K comparable, V any] struct {
 	*Source[K, V]
 	parts    [][]K // the ids of each statement that is still to run
 	found    map[K]V
-	bad      *hook.BadIDs
+	bad      *base.BadIDs
 	failures uint
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/sqltext"
 )
 
@@ -48,7 +48,7 @@ func TestStatementsOfABatch(t *testing.T) {
 		}
 		return ids, nil
 	})
-	require.Equal(t, map[any]error{7: failure}, err.(*hook.BadIDs).Errs)
+	require.Equal(t, map[any]error{7: failure}, err.(*base.BadIDs).Errs)
 	require.Len(t, found, maxIDs-1)
 	require.Less(t, statements, 25)
 

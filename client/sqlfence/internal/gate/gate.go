@@ -34,7 +34,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 )
 
@@ -90,7 +90,7 @@ func New(size func() int) *Gate { return &Gate{size: size, extraFence: make(chan
 
 // Read runs a loader's transaction, which calls begun when it has its connection. If it is repeatable, it may run more than once.
 func (g *Gate) Read(ctx context.Context, repeatable bool, tx func(ctx context.Context, begun func()) error) error {
-	hook.CleanupOf(ctx).Wait()
+	scope.Of(ctx).AwaitCleanup()
 	if g.size() == 0 {
 		return tx(ctx, func() {})
 	}
@@ -158,7 +158,7 @@ func (g *Gate) newPlace(ctx context.Context, repeatable bool) *place {
 	p := &place{gate: g, repeatable: repeatable}
 	p.root = p
 	// What the innermost scope holds runs beside this transaction, not around it.
-	for s := hook.ScopeOf(ctx); s != nil && s.Outer != nil && p.depth == 0; s = s.Outer {
+	for s := scope.Of(ctx); s != nil && s.Outer != nil && p.depth == 0; s = s.Outer {
 		if held := s.Outer.Holds.Load(); held != nil {
 			if outer := (*held).(*place); outer.gate == g {
 				p.depth, p.root = outer.depth+1, outer.root
@@ -179,13 +179,13 @@ func (g *Gate) hold(ctx context.Context, p *place, tx func(context.Context) erro
 		g.progress, again = time.Now(), p.again
 		g.dispatch(size)
 	}()
-	held, own := any(p), hook.Enter(ctx)
-	for _, s := range []*hook.Scope{hook.ScopeOf(ctx), hook.ScopeOf(own)} {
+	held, own := any(p), scope.Enter(ctx)
+	for _, s := range []*scope.Scope{scope.Of(ctx), scope.Of(own)} {
 		if s != nil && s.Holds.CompareAndSwap(nil, &held) {
 			defer s.Holds.Store(nil)
 		}
 	}
-	return false, tx(hook.Enter(own))
+	return false, tx(scope.Enter(own))
 }
 
 // patience returns how long a transaction waits without progress. A nested one leaves its callers time to report the cause.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 )
 
@@ -78,9 +78,9 @@ func (c *Catalog) Check(ctx context.Context, attempt rules.Attempt, result error
 
 // uncache is for a result that could not be checked, mostly because its session has ended.
 func (c *Catalog) uncache(ctx context.Context, cause error) {
-	route := hook.RouteOf(ctx)
-	route.Uncache()
-	if route != nil && ctx.Err() == nil {
+	around := scope.Of(ctx)
+	around.Uncache()
+	if around.Loader() != nil && ctx.Err() == nil {
 		c.warn.Do(func() {
 			slog.Warn("leasecache: a loader's session has ended before the check for migrations, so its result is not cached",
 				"error", cause,

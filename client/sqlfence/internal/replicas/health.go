@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
@@ -24,7 +24,7 @@ type health struct {
 
 	mu        sync.Mutex
 	failures  int
-	cause     hook.Place // of the last failure
+	cause     scope.Place // of the last failure
 	pause     time.Duration
 	nextProbe time.Time
 	probing   bool
@@ -32,28 +32,28 @@ type health struct {
 }
 
 type problem struct {
-	place hook.Place
+	place scope.Place
 	cure  string
 }
 
-func placeOf(replicaErr error) hook.Place {
+func placeOf(replicaErr error) scope.Place {
 	switch {
 	case replicaErr == nil:
-		return hook.OnReplica
+		return scope.OnReplica
 	case replicaErr == errLagging:
-		return hook.Lagging
+		return scope.Lagging
 	case errors.As(replicaErr, new(*warning.Cured)):
-		return hook.Unproven
+		return scope.Unproven
 	}
-	return hook.Failed
+	return scope.Failed
 }
 
-// status returns hook.OnReplica, or why loads avoid the replica. With probe, the caller must call probed later.
-func (h *health) status(now time.Time) (_ hook.Place, probe bool) {
+// status returns scope.OnReplica, or why loads avoid the replica. With probe, the caller must call probed later.
+func (h *health) status(now time.Time) (_ scope.Place, probe bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.failures < maxFailures {
-		return hook.OnReplica, false
+		return scope.OnReplica, false
 	}
 	if probe = !h.probing && !now.Before(h.nextProbe); probe {
 		h.probing = true
@@ -69,7 +69,7 @@ func (h *health) loaded(replicaErr error, now time.Time, log *slog.Logger) {
 	case h.failures == maxFailures:
 	case replicaErr == nil:
 		h.failures, h.pause = 0, 0
-	case h.failures == maxFailures-1, placeOf(replicaErr) == hook.Unproven, errors.Is(replicaErr, errNoAnswer):
+	case h.failures == maxFailures-1, placeOf(replicaErr) == scope.Unproven, errors.Is(replicaErr, errNoAnswer):
 		h.avoid(replicaErr, now, log)
 	default:
 		h.failures++

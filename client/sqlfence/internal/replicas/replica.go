@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 	"github.com/leasecache/leasecache/internal/nap"
@@ -48,8 +48,8 @@ func newReplica[C Conn](s *Set[C], pool Pool[C], number int) *replica[C] {
 	return r
 }
 
-// status returns hook.OnReplica if loads may try the replica. If not, it may start a probe.
-func (r *replica[C]) status(log *slog.Logger) hook.Place {
+// status returns scope.OnReplica if loads may try the replica. If not, it may start a probe.
+func (r *replica[C]) status(log *slog.Logger) scope.Place {
 	place, probe := r.health.status(time.Now())
 	if probe {
 		go func() { r.health.probed(r.probe(), time.Now(), log) }()
@@ -77,7 +77,7 @@ func (r *replica[C]) probe() error {
 
 // load is Set.Run for this replica. A single load asks for the position at once. A group asks when it is admitted, so that
 // it stays open while it waits.
-func (r *replica[C]) load(ctx context.Context, log *slog.Logger, job Job[C]) (place hook.Place, result error) {
+func (r *replica[C]) load(ctx context.Context, log *slog.Logger, job Job[C]) (place scope.Place, result error) {
 	var pending *answer[position]
 	if job.CloseGroup == nil {
 		pending = r.set.positions.next()
@@ -85,7 +85,7 @@ func (r *replica[C]) load(ctx context.Context, log *slog.Logger, job Job[C]) (pl
 			return r.report(ctx, err, log), nil
 		}
 	}
-	place = hook.Failed
+	place = scope.Failed
 	admitted := false
 	// If the gate fails, its pool is exhausted. It would also repeat a load whose nested loads have had to use the primary.
 	_ = r.gate.Read(ctx, true, func(ctx context.Context, begun func()) error {
@@ -95,7 +95,7 @@ func (r *replica[C]) load(ctx context.Context, log *slog.Logger, job Job[C]) (pl
 		}
 		admitted = true
 		place = r.status(log) // it may have failed meanwhile
-		if place != hook.OnReplica {
+		if place != scope.OnReplica {
 			return nil
 		}
 		if pending == nil {
@@ -111,7 +111,7 @@ func (r *replica[C]) load(ctx context.Context, log *slog.Logger, job Job[C]) (pl
 	return place, result
 }
 
-func (r *replica[C]) report(ctx context.Context, replicaErr error, log *slog.Logger) hook.Place {
+func (r *replica[C]) report(ctx context.Context, replicaErr error, log *slog.Logger) scope.Place {
 	if ctx.Err() == nil && replicaErr != errHurried {
 		r.health.loaded(replicaErr, time.Now(), log)
 	} else if replicaErr != nil {
@@ -230,7 +230,7 @@ func (r *replica[C]) finish(ctx context.Context, tx *transaction[C], replicaErr 
 			tx.end()
 		}
 	}()
-	hook.CleanupOf(ctx).Go(func() {
+	scope.Of(ctx).CleanUp(func() {
 		select {
 		case <-done:
 		case <-time.After(stepLimit):

@@ -18,7 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 )
 
 // Conn is a connection of a pool. Release or Discard ends its use.
@@ -123,32 +123,32 @@ type Job[C Conn] struct {
 
 // Load runs the job of one loader on a replica. Unless it is done, the caller must run the load on the primary.
 func (s *Set[C]) Load(ctx context.Context, job Job[C]) (done bool, err error) {
-	return s.Route(ctx, func(log *slog.Logger) (hook.Place, error) {
+	return s.Route(ctx, func(log *slog.Logger) (scope.Place, error) {
 		job.Deadline, _ = ctx.Deadline()
 		return s.Run(ctx, log, job)
 	})
 }
 
 // Route is Load for a caller that gets its result from Run in some way of its own. It calls run only if the load may use a replica.
-func (s *Set[C]) Route(ctx context.Context, run func(*slog.Logger) (hook.Place, error)) (done bool, err error) {
-	list, route := s.replicas.Load(), hook.RouteOf(ctx)
-	if list == nil || len(*list) == 0 || route == nil {
+func (s *Set[C]) Route(ctx context.Context, run func(*slog.Logger) (scope.Place, error)) (done bool, err error) {
+	list, loader := s.replicas.Load(), scope.Of(ctx).Loader()
+	if list == nil || len(*list) == 0 || loader == nil {
 		return false, nil
 	}
-	if !route.AllowsReplica {
-		route.Record(hook.NoLease)
+	if !loader.AllowsReplica {
+		loader.Record(scope.NoLease)
 		return false, nil
 	}
-	place, err := run(route.Logger)
-	if place != hook.OnReplica && ctx.Err() != nil {
+	place, err := run(loader.Logger)
+	if place != scope.OnReplica && ctx.Err() != nil {
 		return true, ctx.Err()
 	}
-	route.Record(place)
-	return place == hook.OnReplica, err
+	loader.Record(place)
+	return place == scope.OnReplica, err
 }
 
-// Run returns the error of a job with hook.OnReplica, or else the reason why the job belongs on the primary.
-func (s *Set[C]) Run(ctx context.Context, log *slog.Logger, job Job[C]) (hook.Place, error) {
+// Run returns the error of a job with scope.OnReplica, or else the reason why the job belongs on the primary.
+func (s *Set[C]) Run(ctx context.Context, log *slog.Logger, job Job[C]) (scope.Place, error) {
 	r, place := s.pick(log)
 	if r == nil {
 		return place, nil
@@ -163,17 +163,17 @@ func (s *Set[C]) HasRoom() bool {
 }
 
 // pick returns the next replica that is in use, or else why the last one is not.
-func (s *Set[C]) pick(log *slog.Logger) (*replica[C], hook.Place) {
+func (s *Set[C]) pick(log *slog.Logger) (*replica[C], scope.Place) {
 	var few [4]*replica[C]
 	usable := few[:0]
-	place := hook.Failed
+	place := scope.Failed
 	for _, r := range *s.replicas.Load() {
-		if place = r.status(log); place == hook.OnReplica {
+		if place = r.status(log); place == scope.OnReplica {
 			usable = append(usable, r)
 		}
 	}
 	if len(usable) == 0 {
 		return nil, place
 	}
-	return usable[s.turn.Add(1)%uint32(len(usable))], hook.OnReplica
+	return usable[s.turn.Add(1)%uint32(len(usable))], scope.OnReplica
 }

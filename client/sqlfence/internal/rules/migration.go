@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/scope"
 )
 
 // ErrMigrated means that a table has changed its definition or its storage during a load. The load's result must not be used.
-var ErrMigrated = hook.ErrMigrated
+var ErrMigrated = scope.ErrMigrated
 
 // OutdatedPlan is the ErrMigrated of a prepared statement whose columns have other types now. The driver then prepares it again.
 type OutdatedPlan struct {

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/fencing"
 )
 
 // ErrNotInstalled is sqlfence.ErrNotInstalled.
@@ -46,7 +46,7 @@ func Installed(err error) error {
 	if errors.Is(err, ErrNotInstalled) || errors.Is(err, client.ErrMustNotFill) {
 		return err
 	}
-	return hook.Unanswered{Err: err}
+	return fencing.Unanswered{Err: err}
 }
 
 // Writer returns an error if a transaction must not begin under these intents. It is marked by

@@ -1,0 +1,124 @@
+// Package scope has the value that the context of a loader or a write function carries. The client and the fences tell each other
+// through it what the function may do, and what it has done.
+//
+// Scopes nest, and a context has the innermost one. A nested loader inherits these from the scopes around it:
+//
+//   - The keys that they load and the connections that they hold, so it does not wait for a reader that waits for it.
+//   - Their readers. If its result depends on its caller, so do theirs, and Unshare reaches them all.
+//
+// It has its own route to a replica, its own mark from Uncache, and its own cleanup. The client passes that mark on when the nested read
+// returns. Any other scope, such as that of a transaction, uses these three of the loader around it.
+package scope
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+)
+
+// Scope is one call of a loader, of a write function, or of a function in a transaction. Its methods accept nil, which is outside of
+// all those.
+type Scope struct {
+	Outer *Scope
+	// Holds is set by a fence while the function has a connection of a limited pool.
+	Holds atomic.Pointer[any]
+
+	loader  *Loader // the innermost one
+	cleanup *cleanup
+}
+
+// Loader describes one call of a loader.
+type Loader struct {
+	Client  any
+	Keys    map[string]bool
+	Unshare func() // keeps its result from other callers
+
+	// AllowsReplica is false if a writer may have an intent on one of the keys.
+	AllowsReplica bool
+	Logger        *slog.Logger
+	Counts        *Places
+
+	usedReplica, uncached atomic.Bool
+}
+
+type key struct{}
+
+// Of returns the innermost scope, or nil.
+func Of(ctx context.Context) *Scope {
+	s, _ := ctx.Value(key{}).(*Scope)
+	return s
+}
+
+// Enter returns the context for a function that is no loader.
+func Enter(ctx context.Context) context.Context { return enter(ctx, nil, nil) }
+
+// EnterLoader returns the context for a loader.
+func EnterLoader(ctx context.Context, l *Loader) context.Context { return enter(ctx, l, new(cleanup)) }
+
+// WithoutWaiting returns the context for a question to a fence whose caller does not wait for the end of its transaction.
+func WithoutWaiting(ctx context.Context) context.Context { return enter(ctx, nil, new(cleanup)) }
+
+// enter inherits what is nil.
+func enter(ctx context.Context, l *Loader, c *cleanup) context.Context {
+	s := &Scope{Outer: Of(ctx), loader: l, cleanup: c}
+	if s.Outer != nil {
+		s.loader, s.cleanup = cmp.Or(l, s.Outer.loader), cmp.Or(c, s.Outer.cleanup)
+	}
+	return context.WithValue(ctx, key{}, s)
+}
+
+// Loader returns the innermost loader, or nil.
+func (s *Scope) Loader() *Loader {
+	if s == nil {
+		return nil
+	}
+	return s.loader
+}
+
+// loaders returns the innermost loader, and those around it. It may repeat one.
+func (s *Scope) loaders(yield func(*Loader) bool) {
+	for ; s.Loader() != nil && yield(s.loader); s = s.Outer {
+	}
+}
+
+// Loads reports whether a client's loader of this key has called, directly or not.
+func (s *Scope) Loads(client any, key string) bool {
+	for l := range s.loaders {
+		if l.Client == client && l.Keys[key] {
+			return true
+		}
+	}
+	return false
+}
+
+// Unshare says that the result of a loader may depend on its caller. Nobody else gets it then, nor the results of the loaders around it.
+func (s *Scope) Unshare() {
+	for l := range s.loaders {
+		l.Unshare()
+	}
+}
+
+// HoldsConnection reports whether a function that has called, directly or not, has a connection of a limited pool.
+func (s *Scope) HoldsConnection() bool {
+	for ; s != nil; s = s.Outer {
+		if s.Holds.Load() != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// Uncache keeps the result of the innermost loader out of the cache, and each value that is made from it.
+func (s *Scope) Uncache() {
+	if l := s.Loader(); l != nil {
+		l.uncached.Store(true)
+	}
+}
+
+// Uncached reports whether Uncache was called.
+func (l *Loader) Uncached() bool { return l.uncached.Load() }
+
+// ErrMigrated is the error of a fence whose read must be repeated. The client does that for a loader that returns it.
+var ErrMigrated = errors.New("sqlfence: a migration has changed a table during the read")
