@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -96,7 +97,7 @@ func (in Intents) OpenAnnounced(ctx context.Context) (Intents, error) {
 	if rest := a.unopened(in); len(rest) > 0 {
 		// One attempt: the next one of Update waits for the cache without holding locks.
 		list, _, err := a.c.beginAll(ctx, rest, IntentOptions{Length: a.length}, &updateOptions{})
-		if err != nil && (isRejected(err) || errors.Is(err, errNoFence) || ctx.Err() != nil) {
+		if err != nil && (isRejected(err) || errors.Is(err, fencing.ErrNoFence) || ctx.Err() != nil) {
 			return Intents{}, RolledBack(err)
 		}
 		if err != nil {

@@ -42,7 +42,7 @@ type Client struct {
 	//   - Update ends an intent only if it knows the outcome of the write. Otherwise the intent expires, and readers must
 	//     raise the fence before they fill the key (Client.write).
 	//   - If the Fencer can tell, nothing is filled unless the fence is installed and the cluster caches this client's
-	//     database (checkFence, checkDatabase).
+	//     database (package fencing).
 	//
 	// There is no lock for the whole client; each group of fields below guards itself.
 
@@ -57,12 +57,9 @@ type Client struct {
 	wantsCopies, hasStores atomic.Bool // which connections Ready opens
 
 	// Keeping the cache consistent with the database.
-	fences    fences               // the shards that are being fenced
-	raiser    *fencing.Raiser      // the fences that readers need
-	pending   pendingInvalidations // keys that were written without the cache, or not invalidated
-	writers   turns.Queues         // the updates of each key
-	installed installation         // whether the fence is installed
-	ownership ownership            // whether the cluster caches this client's database
+	fences  *fencing.Fences
+	pending pendingInvalidations // keys that were written without the cache, or not invalidated
+	writers turns.Queues         // the updates of each key
 
 	gaveUp atomic.Pointer[time.Time] // when an update last stopped waiting for a takeover
 	denied loglimit.Limiter          // see logDenied
@@ -99,17 +96,17 @@ func New(o Options) (*Client, error) {
 	if err := conn.Namespace(o.Namespace).Check(); err != nil {
 		return nil, err
 	}
-	c := &Client{o: o, warnings: warnings, ownership: ownership{turn: make(chan struct{}, 1)}}
+	c := &Client{o: o, warnings: warnings}
 	c.writers.Places = writersPerKey
 	c.reads.c, c.hookHandle = c, hook.NewHandle(hooks{c})
 	c.router, c.lateLease = routing.New(c.routingConfig()), c.releaseLateLease
+	c.fences = fencing.New(c.fencingConfig())
 	c.plain.Config = c.plainConfig()
-	c.raiser = c.newRaiser()
 	c.checker = deps.NewChecker(deps.Config{
 		Router: c.router, Addrs: o.Addrs, Namespace: o.Namespace, RequestTimeout: o.RequestTimeout,
-		Warnings: warnings, LateLease: c.lateLease, EndDoubt: c.endDoubt,
+		Warnings: warnings, LateLease: c.lateLease, EndDoubt: c.fences.EndDoubt,
 	})
-	c.memory = local.New(local.Config{Checker: c.checker, Bytes: o.NearBytes, RequestTimeout: o.RequestTimeout, Admit: c.admitCopy})
+	c.memory = local.New(local.Config{Checker: c.checker, Bytes: o.NearBytes, RequestTimeout: o.RequestTimeout, Admit: c.fences.AdmitCopy})
 	c.stats.payback.Changed = c.reportPaybackSoon
 	c.policy.SeldomHits = func(kind, reason string) {
 		_ = warnings.Warn(warning.SeldomHits, kind, errors.New(reason)) // the program is correct, so even a strict client goes on
@@ -130,16 +127,22 @@ func (c *Client) routingConfig() routing.Config {
 		Addrs: o.Addrs, PoolSize: o.PoolSize, WaitConns: o.WaitConns, RequireCache: o.RequireCache, Logger: o.Logger,
 		RequestTimeout: o.RequestTimeout, RetryFor: o.RetryFor, MapEvery: o.MapEvery,
 		Unanswered: transportOutcome, ReplyError: replyError, Admit: c.admit,
-		Regularly: c.checkDatabaseAgain, OwnersChanged: func() { c.gaveUp.Store(nil) },
+		Regularly:     func(ctx context.Context) { c.fences.CheckDatabaseAgain(ctx) },
+		OwnersChanged: func() { c.gaveUp.Store(nil) },
 	}
 }
 
 // admit is routing.Config.Admit.
 func (c *Client) admit(ctx context.Context, on *conn.Conn, r *protocol.Request, due time.Time) error {
-	if r.Verb == protocol.VerbMS {
+	switch {
+	case r.Verb == protocol.VerbMS:
 		return c.plain.AdmitSize(ctx, on, len(r.Body))
+	case r.Verb != protocol.VerbLG, r.Peek && !r.Echo.Wants('v') && !r.Echo.Wants('i'):
+		return nil
+	case c.closing.Load():
+		return &TransportError{Addr: on.Addr, Err: ErrClosed}
 	}
-	return c.admitRead(ctx, on, r, due)
+	return c.fences.AdmitRead(ctx, on, r, due)
 }
 
 // limit returns how long one request with this context may take.
@@ -186,7 +189,7 @@ func (c *Client) giveLeasesBack() {
 		for _, l := range c.reads.leases() {
 			if !released[l] {
 				released[l] = true
-				releases = append(releases, routing.Item{Request: releaseRequest(l.key, l.token)})
+				releases = append(releases, routing.Item{Request: routing.LeaseRelease(l.key, l.token)})
 			}
 		}
 		if len(releases) == 0 && !c.router.Busy() {

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"time"
 
 	"github.com/leasecache/leasecache/client/internal/admission"
 	"github.com/leasecache/leasecache/client/internal/deps"
@@ -26,19 +25,6 @@ func (k *call) offerCopy(r *reader) {
 		read.Copies = make(map[string]*local.Copy)
 	}
 	read.Copies[r.key] = granted
-}
-
-// admitCopy is admitRead for a hit that sends no request. In any doubt it returns false, and leaves the decision to admitRead.
-func (c *Client) admitCopy(ctx context.Context, now time.Time) bool {
-	a := c.installed.last.Load()
-	if a == nil { // the client has no FenceChecker
-		return true
-	}
-	age := now.Sub(a.at)
-	if age >= confirmEvery {
-		c.askFence(ctx, c.o.Fencer.(FenceChecker), &a.of, a, c.o.RequestTimeout)
-	}
-	return a.err == nil && age < confirmedFor && c.ownership.confirmed.Load() != nil
 }
 
 // CopyCounter implements hook.Client.

@@ -82,7 +82,7 @@ func (k *call) decideOne(r *reader) bool {
 	case r.unusable != 0 && !r.older && isRejected(r.err):
 		r.older = true
 		return false
-	case r.err != nil, res.Status == Empty && !r.direct: // for the second, see admitRead
+	case r.err != nil, res.Status == Empty && !r.direct: // for the second, see fencing.Fences.AdmitRead
 		r.event.Cause, r.event.Part = MissUnavailable, ""
 		if err := c.readWithoutCache(r); err != nil {
 			r.end(ReadFailed, Value{}, err)
@@ -229,7 +229,7 @@ func (k *call) take(r *reader) {
 	case out.filled:
 		r.reply, r.err, r.waited = LeaseResult{Status: Hit, Value: v.Data, Flags: v.Flags}, nil, true
 		r.result, r.hit, r.wait = nil, nil, false
-	case ended != nil && isContextEnd(out.err):
+	case ended != nil && base.IsContextEnd(out.err):
 		r.end(ReadFailed, Value{}, ended)
 	case out.skipped, isFailure(out.err) && ended == nil && r.hit != nil:
 		k.serve(r, r.hit)
@@ -281,9 +281,9 @@ func (r *reader) end(result ReadResult, v Value, err error) {
 func (c *Client) readWithoutCache(r *reader) error {
 	switch {
 	case r.err == nil:
-		return c.unfenced(r.kind)
+		return c.fences.CountUnfenced(r.kind)
 	case errors.Is(r.err, ErrRetired):
-		return cmp.Or(c.bypassAllowed(r.ctx, r.err), c.unfenced(r.kind))
+		return cmp.Or(c.bypassAllowed(r.ctx, r.err), c.fences.CountUnfenced(r.kind))
 	}
 	return c.bypassAllowed(r.ctx, r.err)
 }

@@ -1,11 +1,11 @@
 package client
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
@@ -93,17 +93,13 @@ func (e *TransportError) Unwrap() error { return e.Err }
 
 // Is matches ErrUnavailable, unless the caller's context ended or the client was closed.
 func (e *TransportError) Is(target error) bool {
-	return target == ErrUnavailable && !isContextEnd(e.Err) && !errors.Is(e.Err, ErrClosed)
+	return target == ErrUnavailable && !base.IsContextEnd(e.Err) && !errors.Is(e.Err, ErrClosed)
 }
 
 // transportOutcome reports whether err is a TransportError, and whether its request was sent.
 func transportOutcome(err error) (sent, ok bool) {
 	te, ok := errors.AsType[*TransportError](err)
 	return ok && te.Sent, ok
-}
-
-func isContextEnd(err error) bool {
-	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
 // ServerError is a SERVER_ERROR reply: the server understood the request and could not

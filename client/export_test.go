@@ -14,7 +14,5 @@ func Waiting(c *Client) (n int) {
 
 // AgeFenceAnswer lets time pass for what the database has said about the fence.
 func AgeFenceAnswer(c *Client, by time.Duration) {
-	a := *c.installed.last.Load()
-	a.at = a.at.Add(-by)
-	c.installed.last.Store(&a)
+	c.fences.AgeAnswer(by)
 }

@@ -34,7 +34,7 @@ func (e *endings) release(lease *Lease) {
 		return
 	}
 	e.c.stats.givenBack.Add(1)
-	e.list = append(e.list, ending{req: releaseRequest(lease.Key, lease.Token), lease: lease})
+	e.list = append(e.list, ending{req: routing.LeaseRelease(lease.Key, lease.Token), lease: lease})
 }
 
 func (e *endings) fill(lease *Lease, data []byte, o FillOptions, out *outcome) {
@@ -148,13 +148,13 @@ func (c *Client) filled(r *protocol.Request, kind string, err error) error {
 		}
 	case r.Followed && errors.As(err, new(*RequestError)) && !errors.Is(err, ErrDenied):
 		c.uncacheable.add(string(r.Key))
-		c.router.Post(releaseRequest(string(r.Key), r.Token))
+		c.router.Post(routing.LeaseRelease(string(r.Key), r.Token))
 		return c.warnings.Warn(warning.NoRule, kind, fmt.Errorf("upgrade the nodes, because this one cannot tell: %w", err))
 	case errors.Is(err, ErrDenied): // the lease is still open, and other readers wait for it
 		c.stats.errors.Add(1)
 		c.logDenied(err)
 		c.uncacheable.add(string(r.Key))
-		c.router.Post(releaseRequest(string(r.Key), r.Token))
+		c.router.Post(routing.LeaseRelease(string(r.Key), r.Token))
 	default:
 		c.stats.errors.Add(1)
 	}
@@ -176,6 +176,6 @@ func (c *Client) releaseLease(ctx context.Context, lease Lease) {
 func (c *Client) postRelease(lease *Lease) {
 	if !lease.expired() {
 		c.stats.givenBack.Add(1)
-		c.router.Post(releaseRequest(lease.Key, lease.Token))
+		c.router.Post(routing.LeaseRelease(lease.Key, lease.Token))
 	}
 }

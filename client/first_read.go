@@ -12,7 +12,7 @@ import (
 // firstRead is the first request of Get, which is all that a plain hit needs.
 type firstRead struct {
 	routing.FirstAttempt
-	peek bool // see admitRead
+	peek bool // see fencing.Fences.AdmitRead
 
 	// A plain hit.
 	hit   bool

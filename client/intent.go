@@ -303,7 +303,7 @@ func (c *Client) beginRound(ctx context.Context, all []pendingIntent, limit time
 	c.router.DoWrites(ctx, items, limit, func(on *conn.Conn) error {
 		info, err := c.clusterOf(ctx, on)
 		if err == nil && all[0].req.FencedWriter {
-			err = c.checkFence(ctx, info, false)
+			err = c.fences.AdmitWrite(ctx, conn.Cluster(*info))
 		}
 		return err
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -116,11 +117,7 @@ func (c *Client) invalidateInAllShards(ctx context.Context, verb protocol.Verb, 
 func (c *Client) ReportFence(ctx context.Context, key string, token uint64) error {
 	ctx, cancel := c.retryContext(ctx)
 	defer cancel()
-	return c.retry(ctx, []*protocol.Request{reportFence(key, token)}, ackError)[0]
-}
-
-func reportFence(key string, token uint64) *protocol.Request {
-	return &protocol.Request{Verb: protocol.VerbLF, Key: []byte(key), Token: token, HasToken: true}
+	return c.retry(ctx, []*protocol.Request{routing.FenceReport(key, token)}, ackError)[0]
 }
 
 // ackError returns nil for the reply HD.

@@ -153,7 +153,7 @@ func (c *Client) leaseRead(ctx context.Context, key string, o LeaseOptions, flag
 func (c *Client) releaseLateLease(key []byte, rep conn.Reply) {
 	if rep.Code == protocol.CodeLE || rep.Won {
 		c.stats.givenBack.Add(1)
-		c.router.Post(releaseRequest(string(key), rep.Token))
+		c.router.Post(routing.LeaseRelease(string(key), rep.Token))
 	}
 }
 
@@ -271,7 +271,7 @@ func (c *Client) GiveBack(ctx context.Context, lease Lease) error {
 	if lease.expired() {
 		return nil
 	}
-	rep, on, err := c.router.Do(ctx, routing.ReadLane, releaseRequest(lease.Key, lease.Token), c.limit(ctx), nil)
+	rep, on, err := c.router.Do(ctx, routing.ReadLane, routing.LeaseRelease(lease.Key, lease.Token), c.limit(ctx), nil)
 	if err != nil {
 		return err
 	}
@@ -282,12 +282,6 @@ func (c *Client) GiveBack(ctx context.Context, lease Lease) error {
 // server no longer knows the lease, it takes the token for an intent's, and drops the value
 // that another reader has filled.
 func (l *Lease) expired() bool { return !l.Deadline.IsZero() && !time.Now().Before(l.Deadline) }
-
-// releaseRequest asks for an early reply, because a node takes a void lease for an intent, and would hold the reads behind the request. A release
-// has written nothing, so nobody waits for the copies.
-func releaseRequest(key string, token uint64) *protocol.Request {
-	return &protocol.Request{Verb: protocol.VerbLA, Key: []byte(key), Token: token, HasToken: true, Echo: protocol.Echo{Early: true}}
-}
 
 // endError returns nil for the successful replies to lc and la.
 func endError(on *conn.Conn, rep *conn.Reply) error {

@@ -110,7 +110,7 @@ func (c *Client) fenceLeases(ctx context.Context, loads []*sharedLoad, ends *end
 	var fences sync.WaitGroup
 	for i, l := range loads {
 		if l.lease != nil && l.lease.Doubt {
-			fences.Go(func() { failed[i] = !c.fenceForRead(ctx, l.lease) })
+			fences.Go(func() { failed[i] = !c.fences.RaiseForRead(ctx, l.lease.inDoubt()) })
 		}
 	}
 	fences.Wait()

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
-	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/routing"
 )
 
@@ -47,37 +47,9 @@ func (c *Client) tryReady(ctx context.Context) (mayPass bool, err error) {
 	var connecting sync.WaitGroup
 	connecting.Go(func() { addrErr = c.router.TryAddrs(ctx) })
 	connecting.Go(func() { nodeErr = c.router.ConnectAll(ctx, c.keepsCopies(), lanes...) })
-	fenceErr := c.checkFenceNow(ctx, &info)
+	fenceErr := c.fences.CheckNow(ctx, conn.Cluster(info))
 	connecting.Wait()
-	return isUnanswered(fenceErr), errors.Join(cmp.Or(addrErr, nodeErr), fenceErr)
+	return fencing.IsUnanswered(fenceErr), errors.Join(cmp.Or(addrErr, nodeErr), fenceErr)
 }
 
 func (c *Client) keepsCopies() bool { return c.wantsCopies.Load() && c.o.NearBytes > 0 }
-
-// slowestLogin limits one question of Ready to the database, because the client asks no other meanwhile.
-const slowestLogin = 30 * time.Second
-
-// checkFenceNow makes the checks of a read, but does not trust an earlier failure, and gives the database all of the caller's time.
-func (c *Client) checkFenceNow(ctx context.Context, info *ClusterInfo) error {
-	checker, ok := c.o.Fencer.(FenceChecker)
-	if !ok {
-		return nil
-	}
-	limit := c.o.RequestTimeout
-	if deadline, ok := ctx.Deadline(); ok {
-		limit = max(limit, min(time.Until(deadline), slowestLogin))
-	}
-	if known := c.installed.last.Load(); !known.installed(info) {
-		select {
-		case <-c.askFence(ctx, checker, info, known, limit):
-		case <-time.After(2 * limit): // the checker ignores its context
-			return fmt.Errorf("%w %s: %w", errNoFence, info.ID, context.DeadlineExceeded)
-		case <-ctx.Done():
-			return fmt.Errorf("%w %s: %w", errNoFence, info.ID, ctx.Err())
-		}
-	}
-	if err := c.checkFence(ctx, info, true); err != nil {
-		return err
-	}
-	return c.checkDatabase(ctx, info)
-}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/protocol"
@@ -76,7 +77,7 @@ func (c *Client) round(ctx context.Context, reqs []*protocol.Request, open []int
 
 // keepCause keeps the previous error if the new one only reports that a context ended.
 func keepCause(err, before error) error {
-	if before != nil && isContextEnd(err) && !isContextEnd(before) {
+	if before != nil && base.IsContextEnd(err) && !base.IsContextEnd(before) {
 		return fmt.Errorf("%w; before that: %w", err, before)
 	}
 	return err
@@ -88,7 +89,7 @@ func retryable(err error) bool {
 	var te *TransportError
 	switch {
 	case errors.As(err, &te):
-		return !errors.Is(err, ErrClosed) && !isContextEnd(err)
+		return !errors.Is(err, ErrClosed) && !base.IsContextEnd(err)
 	case errors.As(err, &se):
 		return true
 	}

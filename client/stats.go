@@ -68,7 +68,7 @@ type ConnectorStats struct {
 
 type counters struct {
 	hits, negativeHits, staleHits, misses, refreshes, waits, bypasses atomic.Uint64
-	loads, loadErrors, fills, givenBack, fences, fenceErrors          atomic.Uint64
+	loads, loadErrors, fills, givenBack                               atomic.Uint64
 	invalidations, updates, committed, aborted, fencedOff, unknown    atomic.Uint64
 	unsettled, errors                                                 atomic.Uint64
 	withoutCache, leftStale, shared                                   atomic.Uint64
@@ -114,7 +114,7 @@ func (c *Client) Stats() Stats {
 		Misses: n.misses.Load(), Refreshes: n.refreshes.Load(), Waits: n.waits.Load(), Bypasses: n.bypasses.Load(),
 		Shared: n.shared.Load(),
 		Loads:  n.loads.Load(), LoadErrors: n.loadErrors.Load(), Fills: n.fills.Load(), GivenBack: n.givenBack.Load(),
-		Fences: n.fences.Load(), FenceErrors: n.fenceErrors.Load(), Invalidations: n.invalidations.Load(),
+		Fences: c.fences.Raised.Load(), FenceErrors: c.fences.Failed.Load(), Invalidations: n.invalidations.Load(),
 		Updates: n.updates.Load(), Committed: n.committed.Load(), Aborted: n.aborted.Load(), FencedOff: n.fencedOff.Load(),
 		Unknown: n.unknown.Load(), Unsettled: n.unsettled.Load(), Errors: n.errors.Load(),
 		Dials: routed.Dials, DialErrors: routed.DialErrors,

@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
@@ -44,7 +43,7 @@ func WithTags(tags ...string) UpdateOption {
 //
 // A shard has room for 16 intents on tags, and the tag of a writer that has died takes one place until the shard is fenced. The
 // update waits for places that live writers hold. If those of dead ones leave too few, a client with Options.Fencer raises the fences of
-// all shards, one transaction for each, and continues.
+// all shards, and continues.
 // Without a Fencer the error is ErrIntentUnavailable, and `leasectl fence run --all` makes room.
 //
 // UpdateTags takes tags as they are spelled in the cache. With cache.New, use Cache.UpdateTag or
@@ -178,7 +177,7 @@ func (c *Client) raiseShardAbove(ctx context.Context, err error) {
 	if !errors.As(err, &fe) || info == nil || fe.Shard >= info.Shards {
 		return
 	}
-	key := c.keyOfEachShard(info, "")[fe.Shard]
+	key := fencing.KeyOfEachShard(conn.Namespace(c.o.Namespace), "", info.Shards)[fe.Shard]
 	_ = c.raiseAbove(ctx, Intents{list: []Intent{{Key: key, Shard: fe.Shard}}}, err) // it logs the error
 }
 
@@ -194,14 +193,6 @@ type tagRoom struct {
 	needsFences bool // by the last attempt
 	unavailable bool // the last attempt has used up its time, because some shard was not served
 }
-
-const (
-	shardsPerRound = 64 // are fenced and reported together
-	fencesAtOnce   = 4  // each takes a connection of the database
-
-	// allShards is no shard. Calls that want to fence all of them share the work under this number.
-	allShards = math.MaxUint32
-)
 
 // fullShard has the intents on tags of a shard that has no room for another. An older server does not tell them, so both are 0.
 type fullShard struct{ open, inDoubt int }
@@ -265,100 +256,4 @@ func (c *Client) tagsFullRemedy(tags int) string {
 		return "if writers by tag have died, run `leasectl fence run --all`, or set Options.Fencer so that the client raises the fences itself"
 	}
 	return "retry when other writes by tag have ended"
-}
-
-// fenceAllShards ends all doubts of the cluster, those of tags among them. If it is interrupted, the next call goes on at the
-// same shard, so that callers with short deadlines get through all shards too.
-func (c *Client) fenceAllShards(ctx context.Context, tag string) error {
-	info, err := c.Cluster(ctx)
-	if err != nil {
-		return err
-	}
-	// A fence in another database would end doubts whose writers can still commit.
-	if err := c.checkDatabase(ctx, &info); err != nil {
-		return err
-	}
-	return c.fences.raise(ctx, fencedShard{cluster: info.ID, shard: allShards}, 1, func(uint64) error {
-		c.o.Logger.Warn("leasecache: a shard has too many intents on tags; raising the fences of all shards", "tag", warning.WithoutID(tag), "shards", info.Shards)
-		// A user that is limited to a prefix has it in its tags too.
-		keys := c.keyOfEachShard(&info, tag+":fence:")
-		next := &c.fences.nextShard
-		for round := range slices.Chunk(keys[min(next.Load(), info.Shards):], shardsPerRound) {
-			done, err := c.fenceShardsOf(ctx, round)
-			if next.Add(uint32(done)); err != nil {
-				return err
-			}
-		}
-		next.Store(0)
-		return nil
-	})
-}
-
-// fenceShardsOf fences the shards of some keys above all their intents so far, and reports that. It gets the tokens from
-// intents that it aborts at once, because every writer has the right to those.
-//
-// done is the number of keys at the beginning whose shards are fenced and reported, also after an error.
-func (c *Client) fenceShardsOf(ctx context.Context, keys []string) (done int, err error) {
-	list, _, err := c.beginAll(ctx, keys, IntentOptions{}, nil)
-	if err != nil {
-		return 0, err
-	}
-	c.settle(ctx, notCalled, Intents{list: list})
-	done, err = c.fenceAbove(ctx, list)
-	if reportErr := c.reportFences(ctx, list[:done]); reportErr != nil {
-		return 0, cmp.Or(err, reportErr)
-	}
-	return done, err
-}
-
-// reportFences reports the fences at the tokens of some intents, even if the caller's time is over.
-func (c *Client) reportFences(ctx context.Context, list []Intent) error {
-	ctx, cancel := c.settleContext(ctx)
-	defer cancel()
-	reports := make([]routing.Item, len(list))
-	for i, in := range list {
-		reports[i].Request = reportFence(in.Key, in.Token)
-	}
-	c.router.DoAll(ctx, routing.WriteLane, reports, c.o.RequestTimeout, func(on *conn.Conn) error {
-		info, err := c.clusterOf(ctx, on)
-		if err == nil && info.ID != list[0].Cluster {
-			err = fmt.Errorf("the server changed from cluster %s to cluster %s", list[0].Cluster, info.ID)
-		}
-		return err
-	})
-	for i := range reports {
-		it := &reports[i]
-		if it.Err != nil {
-			return it.Err
-		}
-		if err := ackError(it.On, i, &it.Reply); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// fenceAbove raises the fence of each intent's shard to its token, in their order. It stops at the first error, and returns how
-// many at the beginning of the list are raised.
-func (c *Client) fenceAbove(ctx context.Context, list []Intent) (done int, err error) {
-	for group := range slices.Chunk(list, fencesAtOnce) {
-		errs := make([]error, len(group))
-		var workers sync.WaitGroup
-		for i, in := range group {
-			workers.Go(func() { errs[i] = c.raiseFence(ctx, fencedShard{cluster: in.Cluster, shard: in.Shard}, in.Token) })
-		}
-		workers.Wait()
-		for _, err := range errs {
-			if err != nil {
-				c.stats.fenceErrors.Add(1)
-				return done, err
-			}
-			done++
-		}
-	}
-	return done, nil
-}
-
-func (c *Client) keyOfEachShard(info *ClusterInfo, prefix string) []string {
-	return fencing.KeyOfEachShard(conn.Namespace(c.o.Namespace), prefix, info.Shards)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/warning"
@@ -166,8 +167,8 @@ func (c *Client) attemptUpdate(ctx context.Context, keys, tags []string, write W
 		}
 		if room.needsFences && ctx.Err() == nil {
 			// The intents on the keys have ended. The fences would reject them, so the next attempt opens new ones.
-			resumed := c.fences.nextShard.Load() > 0
-			if fenceErr := c.fenceAllShards(ctx, tags[0]); fenceErr != nil {
+			resumed, fenceErr := c.fences.RaiseAll(ctx, tags[0])
+			if fenceErr != nil {
 				return fmt.Errorf("%w; cannot raise the fences: %v", err, fenceErr) // %v, because err alone decides the outcome of the write
 			}
 			*room = tagRoom{mayFence: resumed} // the shards that an earlier call has fenced may have new doubts
@@ -233,7 +234,7 @@ func (c *Client) begin(ctx context.Context, keys []string, since time.Time, o *u
 // beginOnce opens intents, and checks that there is time left to write.
 func (c *Client) beginOnce(ctx context.Context, keys []string, o *updateOptions) (Intents, error) {
 	list, missed, err := c.beginAll(ctx, keys, IntentOptions{Length: o.length}, o)
-	if errors.Is(err, errNoFence) {
+	if errors.Is(err, fencing.ErrNoFence) {
 		err = RolledBack(err) // as when the transaction finds no fence row
 	}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
@@ -166,7 +167,7 @@ func (c *Client) unreachable(ctx context.Context, all []pendingIntent, limit tim
 
 // wrongServer reports whether the client reached something, but not its cache.
 func wrongServer(err error) bool {
-	for _, why := range []error{conn.ErrGarbage, errNoFence, ErrOtherCluster, ErrLogin, ErrTLS, ErrClosed} {
+	for _, why := range []error{conn.ErrGarbage, fencing.ErrNoFence, ErrOtherCluster, ErrLogin, ErrTLS, ErrClosed} {
 		if errors.Is(err, why) {
 			return true
 		}

@@ -3,6 +3,7 @@ package base
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -47,3 +48,8 @@ func (e *BadIDs) With(id any, err error) *BadIDs {
 
 func (e *BadIDs) Error() string { return e.first.Error() }
 func (e *BadIDs) Unwrap() error { return e.first }
+
+// IsContextEnd reports whether an error is that of a context.
+func IsContextEnd(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
+}

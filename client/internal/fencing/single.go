@@ -14,23 +14,28 @@ const (
 	stuckAfter = 250 * time.Millisecond
 )
 
-func (r *Raiser) fenceSingly(ctx context.Context, j *job) {
+func (f *Fences) fenceSingly(ctx context.Context, j *job) {
 	select {
-	case r.places <- struct{}{}:
+	case f.places <- struct{}{}:
 	case <-ctx.Done():
 		j.err = routing.ErrClosed
 		return
 	}
-	leave := sync.OnceFunc(func() { <-r.places })
+	leave := sync.OnceFunc(func() { <-f.places })
 	defer leave()
 	defer time.AfterFunc(stuckAfter, leave).Stop()
 
-	r.begin(j)
+	f.begin(j)
 	ctx, cancel := context.WithTimeout(ctx, j.length)
 	defer cancel()
-	id := r.shardOf(j.first.Cluster, j.first.Key)
-	j.err = r.config.One(ctx, j.first.Cluster.ID, id, j.tokens[id])
+	id := f.shardOf(j.first.cluster, j.first.key)
+	j.err = f.config.Fencer.Fence(ctx, j.first.cluster.ID, id, j.tokens[id])
 	if j.err == nil {
+		f.Raised.Add(1)
 		j.raised = []uint32{id}
+	} else if f.config.Router.Context().Err() == nil {
+		f.Failed.Add(1)
+		f.config.Logger.Warn("leasecache: cannot fence the database; keys of this shard stay uncached",
+			"shard", id, "token", j.tokens[id], "error", j.err)
 	}
 }

@@ -2,7 +2,6 @@ package fencing
 
 import (
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -19,6 +18,13 @@ import (
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
+type fencerFunc func(token uint64)
+
+func (f fencerFunc) Fence(_ context.Context, _ string, _ uint32, token uint64) error {
+	f(token)
+	return nil
+}
+
 func TestReadersShareTheNextFence(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		router := routing.New(routing.Config{
@@ -30,24 +36,22 @@ func TestReadersShareTheNextFence(t *testing.T) {
 			Unanswered: func(error) (sent, ok bool) { return false, false },
 		})
 		var tokens []uint64
-		r := New(Config{
-			Router: router,
-			Many:   func(context.Context, string, map[uint32]uint64) ([]uint32, error) { return nil, errors.ErrUnsupported },
-			One: func(_ context.Context, _ string, _ uint32, token uint64) error {
-				time.Sleep(time.Second)
-				tokens = append(tokens, token)
-				return nil
-			},
-		})
+		f := New(Config{Router: router, Fencer: fencerFunc(func(token uint64) {
+			time.Sleep(time.Second)
+			tokens = append(tokens, token)
+		})})
 		defer router.Close(func() {})
 		var readers sync.WaitGroup
 		for token := uint64(1); token <= 20; token++ {
-			need := Need{Cluster: conn.Cluster{Shards: 1}, Key: "k", Token: token, Length: time.Hour}
-			readers.Go(func() { assert.NoError(t, r.Raise(t.Context(), need, time.Hour, time.Hour)) })
+			wanted := need{cluster: conn.Cluster{Shards: 1}, key: "k", token: token, length: time.Hour}
+			readers.Go(func() {
+				_, err := f.raise(t.Context(), wanted, time.Hour, time.Hour)
+				assert.NoError(t, err)
+			})
 			synctest.Wait()
 		}
 		readers.Wait()
 		require.Equal(t, []uint64{1, 20}, tokens, "the first reader's token, then the highest one")
-		require.Empty(t, r.last)
+		require.Empty(t, f.last)
 	})
 }

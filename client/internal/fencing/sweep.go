@@ -3,24 +3,46 @@ package fencing
 import (
 	"context"
 	"errors"
+	"reflect"
 	"strconv"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/typeinfo"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/shard"
 )
 
+// sweeper is a Fencer that can fence many shards at once, as sqlfence.Fence does.
+// It returns the shards that it has fenced, or errors.ErrUnsupported. Without tokens, it asks no database.
+type sweeper interface {
+	FenceMany(ctx context.Context, cluster string, tokens map[uint32]uint64) ([]uint32, error)
+}
+
+// sweeperOf returns nil unless a Fencer can sweep. One that embeds a sweeper and replaces only Fence must see each fence.
+func sweeperOf(f Fencer) sweeper {
+	s, ok := f.(sweeper)
+	if !ok {
+		return nil
+	}
+	one := typeinfo.Method(func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("Fence") })
+	many := typeinfo.Method(func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("FenceMany") })
+	if t := reflect.TypeOf(f); len(one.Promotion(t)) < len(many.Promotion(t)) {
+		return nil
+	}
+	return s
+}
+
 // sweep ignores an error, because the single fences that follow find its cause.
-func (r *Raiser) sweep(ctx context.Context, j *job) {
-	cluster := j.first.Cluster
-	if _, err := r.config.Many(ctx, cluster.ID, nil); errors.Is(err, errors.ErrUnsupported) {
-		r.onlySingly.Store(true)
+func (f *Fences) sweep(ctx context.Context, j *job) {
+	cluster := j.first.cluster
+	if _, err := f.sweeper.FenceMany(ctx, cluster.ID, nil); errors.Is(err, errors.ErrUnsupported) {
+		f.onlySingly.Store(true)
 		return
 	}
-	neighbours := r.lookAround(j.first)
-	r.begin(j)
+	neighbours := f.lookAround(j.first)
+	f.begin(j)
 	ctx, cancel := context.WithTimeout(ctx, j.length)
 	defer cancel()
 	for _, n := range neighbours {
@@ -29,13 +51,14 @@ func (r *Raiser) sweep(ctx context.Context, j *job) {
 			j.keys[n.shard] = n.key
 		}
 	}
-	raised, err := r.config.Many(ctx, cluster.ID, j.tokens)
+	raised, err := f.sweeper.FenceMany(ctx, cluster.ID, j.tokens)
 	if err != nil {
 		return
 	}
 	j.raised = raised
+	f.Raised.Add(uint64(len(raised)))
 	for _, n := range neighbours {
-		r.swept.Store(target{cluster, n.shard}, n.epoch)
+		f.swept.Store(target{cluster, n.shard}, n.epoch)
 	}
 }
 
@@ -48,32 +71,32 @@ type neighbour struct {
 }
 
 // lookAround finds the doubts of the neighbours, once in each of their epochs.
-func (r *Raiser) lookAround(need Need) (found []neighbour) {
-	own := r.shardOf(need.Cluster, need.Key)
-	if r.wasSwept(target{need.Cluster, own}, shard.EpochOf(need.Token)) {
+func (f *Fences) lookAround(wanted need) (found []neighbour) {
+	own := f.shardOf(wanted.cluster, wanted.key)
+	if wanted.on == nil || f.wasSwept(target{wanted.cluster, own}, shard.EpochOf(wanted.token)) {
 		return nil
 	}
 	// The readers of all nodes wait meanwhile. A deadline in the context would make the router blame this node.
-	ctx, cancel := context.WithCancel(r.config.Router.Context())
+	ctx, cancel := context.WithCancel(f.config.Router.Context())
 	defer cancel()
-	defer time.AfterFunc(r.config.RequestTimeout/4, cancel).Stop()
-	m := r.config.Router.MapAt(ctx, need.On)
+	defer time.AfterFunc(f.config.RequestTimeout/4, cancel).Stop()
+	m := f.config.Router.MapAt(ctx, wanted.on)
 	if m == nil {
 		return nil
 	}
 	// A user that may read the lease's key may also read longer ones.
 	const maxPrefix = 100
-	prefix := need.Key[:min(len(need.Key), maxPrefix)] + ":fence:"
+	prefix := wanted.key[:min(len(wanted.key), maxPrefix)] + ":fence:"
 	var asked []neighbour
 	var peeks []routing.Item
-	for id, key := range KeyOfEachShard(r.config.Namespace, prefix, m.Shards) {
+	for id, key := range KeyOfEachShard(f.config.Namespace, prefix, m.Shards) {
 		n := neighbour{shard: uint32(id), epoch: m.Epochs[id], key: key}
-		if m.Owners[id] == m.Owners[own] && !r.wasSwept(target{need.Cluster, n.shard}, n.epoch) {
+		if m.Owners[id] == m.Owners[own] && !f.wasSwept(target{wanted.cluster, n.shard}, n.epoch) {
 			asked = append(asked, n)
 			peeks = append(peeks, routing.Item{Request: &protocol.Request{Verb: protocol.VerbLG, Key: []byte(key), Peek: true}})
 		}
 	}
-	r.config.Router.DoAll(ctx, routing.ReadLane, peeks, r.config.RequestTimeout, nil)
+	f.config.Router.DoAll(ctx, routing.ReadLane, peeks, f.config.RequestTimeout, nil)
 	for i, n := range asked {
 		reply := &peeks[i].Reply
 		if peeks[i].Err == nil && !reply.Code.Failed() {
@@ -84,8 +107,8 @@ func (r *Raiser) lookAround(need Need) (found []neighbour) {
 	return found
 }
 
-func (r *Raiser) wasSwept(at target, epoch shard.Epoch) bool {
-	last, ok := r.swept.Load(at)
+func (f *Fences) wasSwept(at target, epoch shard.Epoch) bool {
+	last, ok := f.swept.Load(at)
 	return ok && last.(shard.Epoch) >= epoch
 }
 

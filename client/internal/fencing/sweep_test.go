@@ -1,4 +1,4 @@
-package client
+package fencing
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-type sweeping struct{ checker }
+type sweeping struct{}
 
 func (*sweeping) Fence(context.Context, string, uint32, uint64) error { return nil }
 
@@ -32,7 +32,7 @@ func TestNoSweepPassesAReplacedFence(t *testing.T) {
 	for _, f := range []Fencer{new(sweeping), replacesNothing{}, new(replacesBoth), struct{ *replacesBoth }{}} {
 		require.NotNil(t, sweeperOf(f), "%T", f)
 	}
-	for _, f := range []Fencer{nil, new(checker), replacesOne{}, new(replacesOne), struct{ replacesOne }{}} {
+	for _, f := range []Fencer{nil, fencerFunc(nil), replacesOne{}, new(replacesOne), struct{ replacesOne }{}} {
 		require.Nil(t, sweeperOf(f), "%T", f)
 	}
 }
