@@ -9,6 +9,8 @@ BIN       := bin
 # The race detector clears its memory for a large allocation instead of mapping it again, which costs page faults, and
 # does not sleep for a second when a process exits.
 export GORACE ?= clear_shadow_mmap_threshold=1073741824 atexit_sleep_ms=0
+# As in the packages. With cgo, the first build would also compile a C library of Pebble's. The race detector needs it.
+export CGO_ENABLED ?= $(if $(findstring -race,$(TESTFLAGS)),1,0)
 # `make lint` vets.
 GOTEST    := $(GO) test -vet=off
 
@@ -21,10 +23,12 @@ help: ## list the targets
 build: ## build leasecached and leasectl into bin/
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl
 
-run: build ## build and run a one-node server on loopback, ports 11211 to 11213, or with ARGS="--listen 127.0.0.1:21211 --admin 127.0.0.1:21212 --cluster 127.0.0.1:21213"; ctrl-C stops it
+run: ## build and run a one-node server on loopback, ports 11211 to 11213, or with ARGS="--listen 127.0.0.1:21211 --admin 127.0.0.1:21212 --cluster 127.0.0.1:21213"; ctrl-C stops it
+	$(GO) build -o $(BIN)/ ./cmd/leasecached
 	$(BIN)/leasecached $(ARGS)
 
-demo: build ## count stale reads in front of SQLite: with a plain cache, with leases, and with Update
+demo: ## count stale reads in front of SQLite: with a plain cache, with leases, and with Update
+	$(GO) build -o $(BIN)/ ./cmd/leasectl
 	$(BIN)/leasectl demo
 
 # Without PostgreSQL, `make test-all` skips its tests and says so. CI requires it.
