@@ -237,9 +237,11 @@ func TestSchedule_K13_EarlyReplyHasTheWait(t *testing.T) {
 			}
 		}
 	}
-	end := takeCopy(reader, keys[0])
-	require.Empty(t, reader.exchange("ld "+keys[0]+" H q\n"))
-	requireOver(t, end, "with q")
+	for _, request := range []string{"ld K H q\n", "lp K H q\n"} {
+		end := takeCopy(reader, keys[0])
+		require.Empty(t, reader.exchange(strings.Replace(request, "K", keys[0], 1)))
+		requireOver(t, end, request)
+	}
 	require.NotRegexp(t, holdFlag, reader.exchange("ld "+keys[0]+" H\n"), "no copy is left")
 	require.Positive(t, nodes[0].Snapshot().Copies)
 }
