@@ -1,7 +1,7 @@
 package turns
 
 import (
-	"container/list"
+	"container/heap"
 	"slices"
 	"time"
 )
@@ -14,11 +14,11 @@ type queue struct {
 	window   window
 	taken    int
 	holders  map[uint64]int // counts them by Turn.keysHash
-	waiting  list.List      // of *Turn, the oldest first
-	progress time.Time      // when a turn ended last whose caller the cache had served
-	moved    time.Time      // when a turn began or ended last
-	stall    *time.Timer    // calls Queues.checkStall
-	probes   int            // since the last commit
+	waiting  waiters
+	progress time.Time   // when a turn ended last whose caller the cache had served
+	moved    time.Time   // when a turn began or ended last
+	stall    *time.Timer // calls Queues.checkStall
+	probes   int         // since the last commit
 }
 
 // minStall is how long a key must stand still before its holders count as stuck.
@@ -65,23 +65,37 @@ func (line *queue) free(t *Turn) {
 	}
 }
 
-// insert keeps the order of arrival, also for a turn that comes from another queue.
+// waiters is a heap by arrival, because a turn that comes from another queue keeps its place in the order.
+type waiters []*Turn
+
+func (w waiters) Len() int           { return len(w) }
+func (w waiters) Less(i, j int) bool { return w[i].arrival < w[j].arrival }
+
+func (w waiters) Swap(i, j int) {
+	w[i], w[j] = w[j], w[i]
+	w[i].index, w[j].index = i, j
+}
+
+func (w *waiters) Push(turn any) {
+	t := turn.(*Turn)
+	t.index = len(*w)
+	*w = append(*w, t)
+}
+
+func (w *waiters) Pop() any {
+	last := len(*w) - 1
+	t := (*w)[last]
+	*w = slices.Delete(*w, last, last+1)
+	return t
+}
+
 func (line *queue) insert(t *Turn) {
 	t.waitsIn = line
-	isOlder := func(e *list.Element) bool { return e.Value.(*Turn).arrival < t.arrival }
-	if line.waiting.Len() == 0 || !isOlder(line.waiting.Front()) {
-		t.element = line.waiting.PushFront(t)
-		return
-	}
-	before := line.waiting.Back()
-	for !isOlder(before) {
-		before = before.Prev()
-	}
-	t.element = line.waiting.InsertAfter(t, before)
+	heap.Push(&line.waiting, t)
 }
 
 func (line *queue) remove(t *Turn) {
-	line.waiting.Remove(t.element)
+	heap.Remove(&line.waiting, t.index)
 	t.waitsIn = nil
 	if line.progress.After(t.Since) {
 		t.Since = line.progress

@@ -29,7 +29,6 @@
 package turns
 
 import (
-	"container/list"
 	"context"
 	"hash/maphash"
 	"slices"
@@ -62,7 +61,7 @@ type Turn struct {
 	// Queues.mu guards these.
 	arrival    uint64
 	waitsIn    *queue
-	element    *list.Element // in waitsIn
+	index      int // in waitsIn
 	passedUp   []*queue
 	places     []*queue
 	began      time.Time
@@ -152,7 +151,7 @@ func (q *Queues) admit(t *Turn) {
 // dispatch admits the first waiters of a queue, or moves them to the queue that holds them up.
 func (q *Queues) dispatch(line *queue) {
 	for line.waiting.Len() > 0 {
-		t := line.waiting.Front().Value.(*Turn)
+		t := line.waiting[0]
 		full := q.obstacle(t)
 		if full == line {
 			return
@@ -185,19 +184,19 @@ func (q *Queues) checkStall(line *queue) {
 		return
 	}
 	// The oldest waiters may all want locked rows, and so may the newest.
-	first, next := line.waiting.Back(), (*list.Element).Prev
-	if line.probes%2 == 1 {
-		first, next = line.waiting.Front(), (*list.Element).Next
-	}
-	for e := first; e != nil; e = next(e) {
-		t := e.Value.(*Turn)
-		if q.hasOwnKey(t) && q.obstacle(t) == line {
-			line.probes++
-			t.isProbe = true
-			line.remove(t)
-			q.admit(t)
-			return
+	wantsOldest := line.probes%2 == 1
+	var probe *Turn
+	for _, t := range line.waiting {
+		isBetter := probe == nil || wantsOldest == (t.arrival < probe.arrival)
+		if isBetter && q.hasOwnKey(t) && q.obstacle(t) == line {
+			probe = t
 		}
+	}
+	if probe != nil {
+		line.probes++
+		probe.isProbe = true
+		line.remove(probe)
+		q.admit(probe)
 	}
 }
 
