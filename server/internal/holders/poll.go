@@ -82,8 +82,15 @@ func (t *Table) Poll(r Request) (err error) {
 	return nil
 }
 
+// Parked requests end together at a tick, because waking threads costs more than a reply. An early reply is always allowed.
+const parkTick = 6 * time.Millisecond
+
 func (t *Table) answerLater(h *holder, p *poll) {
-	p.timer = time.AfterFunc(min(p.Park, shard.NearWait), func() {
+	wait := min(p.Park, shard.NearWait)
+	if wait >= 2*parkTick {
+		wait = (p.arrived + wait).Truncate(parkTick) - p.arrived
+	}
+	p.timer = time.AfterFunc(wait, func() {
 		t.mu.Lock()
 		defer t.unlock()
 		if h.parked == p {
