@@ -15,6 +15,12 @@
 // for that level. If one of their nested transactions has to wait, it fails, and its root rolls back and begins again under the new
 // plan. A root that must not run twice waits instead. The gate forgets a level ten seconds after its last use.
 //
+// # Overload
+//
+// A root load that has waited for half of its time lets all others pass. Otherwise a cold cache stays cold:
+//
+//	1: the database cannot keep up. 2: each load is admitted just before its deadline. 3: it is cancelled, and fills nothing.
+//
 // # Lending
 //
 // A program that nests nothing should have its whole pool. So if a root has waited for a second and nothing is nested, the spare
@@ -59,6 +65,7 @@ type Gate struct {
 	mu       sync.Mutex
 	used     int
 	levels   []*level      // by depth
+	late     list.List     // of *place: the roots that let others pass, the oldest first
 	progress time.Time     // when a transaction ended last
 	lent     time.Time     // see shortStall
 	fences   chan struct{} // has a token for each running fence
@@ -76,9 +83,11 @@ type place struct {
 	depth      int    // how many transactions of its callers are open
 	root       *place // the outermost of these, or itself
 	repeatable bool
+	needs      time.Duration // of a root load with a deadline: it is late with less time than this
 
 	decided  chan struct{} // closed when it is admitted or must begin again
 	queued   *list.Element
+	isLate   bool // queued is in Gate.late
 	admitted bool
 	planned  int  // of a root: the depth for which all its transactions have left room
 	again    bool // of a root: it must begin again
@@ -95,6 +104,9 @@ func (g *Gate) Read(ctx context.Context, repeatable bool, tx func(ctx context.Co
 		return tx(ctx, func() {})
 	}
 	p := g.newPlace(ctx, repeatable)
+	if end, ok := ctx.Deadline(); ok && p.depth == 0 {
+		p.needs = time.Until(end) / 2
+	}
 	bounded := func(ctx context.Context) error { // the program may use the pool without the fence, too
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
@@ -228,14 +240,7 @@ func (g *Gate) enter(ctx context.Context, p *place, patience time.Duration) erro
 		} else if stall >= patience || ctx.Err() != nil {
 			g.dequeue(p)
 		} else {
-			g.mu.Unlock()
-			select {
-			case <-p.decided:
-			case <-ctx.Done():
-			case <-time.After(min(shortStall, patience-stall)):
-			}
-			size = g.size()
-			g.mu.Lock()
+			size = g.await(ctx, p, min(shortStall, patience-stall))
 		}
 	}
 	g.mu.Unlock()
@@ -243,6 +248,43 @@ func (g *Gate) enter(ctx context.Context, p *place, patience time.Duration) erro
 		return nil
 	}
 	return rules.Ended(ctx, fmt.Errorf("%w: %s", ErrExhausted, p.cure()))
+}
+
+// await releases the lock for some time, or until something happens to a waiter. It returns the size of the pool.
+func (g *Gate) await(ctx context.Context, p *place, limit time.Duration) (size int) {
+	wasLate := p.isLate
+	g.mu.Unlock()
+	if !wasLate {
+		limit = min(limit, p.untilLate(ctx))
+	}
+	select {
+	case <-p.decided:
+	case <-ctx.Done():
+	case <-time.After(limit):
+	}
+	size, isLate := g.size(), p.untilLate(ctx) <= 0
+	g.mu.Lock()
+	if p.queued != nil && isLate != wasLate {
+		g.queueOf(p).Remove(p.queued)
+		p.isLate = isLate
+		p.queued = g.queueOf(p).PushBack(p)
+	}
+	return size
+}
+
+// untilLate reads the deadline each time, because that of a shared load moves as readers join.
+func (p *place) untilLate(ctx context.Context) time.Duration {
+	if end, ok := ctx.Deadline(); ok && p.needs > 0 {
+		return time.Until(end) - p.needs
+	}
+	return math.MaxInt64
+}
+
+func (g *Gate) queueOf(p *place) *list.List {
+	if p.isLate {
+		return &g.late
+	}
+	return &g.levels[p.depth].waiting
 }
 
 // deepest returns the deepest level in use. Those that are merely remembered get at most half of the pool.
@@ -288,6 +330,9 @@ func (g *Gate) dispatch(size int) {
 			}
 		}
 	}
+	for g.late.Len() > 0 && g.used < size-plan {
+		g.admit(g.late.Back().Value.(*place), plan) // it has the most time left
+	}
 }
 
 func (g *Gate) admit(p *place, plan int) {
@@ -297,7 +342,7 @@ func (g *Gate) admit(p *place, plan int) {
 }
 
 func (g *Gate) dequeue(p *place) {
-	g.levels[p.depth].waiting.Remove(p.queued)
-	p.queued = nil
+	g.queueOf(p).Remove(p.queued)
+	p.queued, p.isLate = nil, false
 	close(p.decided)
 }

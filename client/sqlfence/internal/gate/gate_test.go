@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
@@ -108,4 +110,64 @@ func TestNewLevelsInABusyPool(t *testing.T) {
 			require.Equal(t, 100*time.Millisecond, time.Since(began), "half of the pool is open again")
 		})
 	}
+}
+
+// 1 The database cannot keep up. 2 Each load is admitted just before its deadline. 3 It is cancelled, and fills nothing.
+func TestAnOverloadedPoolStillFinishesItsLoads(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := ofSize(3)
+		var begun, finished atomic.Int64
+		var all sync.WaitGroup
+		for range 1000 {
+			all.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), 800*time.Millisecond)
+				defer cancel()
+				_ = g.Read(ctx, true, func(ctx context.Context, connected func()) error { // most of them time out
+					connected()
+					begun.Add(1)
+					if nap.Sleep(ctx, 100*time.Millisecond) == nil {
+						finished.Add(1)
+					}
+					return nil
+				})
+			})
+			time.Sleep(10 * time.Millisecond)
+		}
+		all.Wait()
+		require.Greater(t, finished.Load(), int64(190))
+		require.InDelta(t, begun.Load(), finished.Load(), 3)
+		require.Zero(t, g.used+g.late.Len())
+	})
+}
+
+func TestOnlyALateLoadLosesItsTurn(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := ofSize(1)
+		var order []string
+		var all sync.WaitGroup
+		start := func(name string, within time.Duration, run func(context.Context, func(context.Context) error) error) {
+			all.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), within)
+				defer cancel()
+				assert.NoError(t, run(ctx, func(context.Context) error {
+					order = append(order, name)
+					time.Sleep(600 * time.Millisecond / time.Duration(len(order)*len(order)))
+					return nil
+				}))
+			})
+			time.Sleep(time.Millisecond)
+		}
+		read := func(ctx context.Context, tx func(context.Context) error) error {
+			return g.Read(ctx, true, func(ctx context.Context, begun func()) error {
+				begun()
+				return tx(ctx)
+			})
+		}
+		start("first", time.Minute, read)
+		start("late", time.Second, read)
+		start("write", time.Second, g.Write)
+		start("patient", time.Minute, read)
+		all.Wait()
+		require.Equal(t, []string{"first", "write", "patient", "late"}, order)
+	})
 }
