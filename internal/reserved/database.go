@@ -13,6 +13,9 @@ const (
 // NamesDatabase reports whether a key is one of these.
 func NamesDatabase(key string) bool { return key == DatabaseKey || key == InstanceKey }
 
+// SweepPrefix begins, behind the namespace, the keys by whose leases clients take turns in raising the fences of a node.
+const SweepPrefix = "leasecache:sweep:"
+
 // AnnouncementKey is a part of every value of a cached query; see package sqldeps. It has the client's namespace.
 const AnnouncementKey = "sql:schema"
 

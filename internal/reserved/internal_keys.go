@@ -8,7 +8,7 @@ const WaitPrefix = "sqlwait:"
 // IsInternal guesses whether a key is one that only Leasecache uses, in any namespace. That is good enough for statistics.
 func IsInternal(key []byte) bool {
 	if !bytes.Contains(key, []byte("sql")) {
-		return NamesDatabase(string(key))
+		return NamesDatabase(string(key)) || bytes.Contains(key, []byte(SweepPrefix))
 	}
 	_, marker, _ := bytes.Cut(key, []byte(MarkerPrefix))
 	table, row, complete := bytes.Cut(marker, []byte(":"))

@@ -1,6 +1,7 @@
 package fencing
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -19,7 +20,7 @@ import (
 // cluster caches another database. If the fence is merely missing, or the database is down, it turns the read into one that gets
 // no lease, and so fills nothing.
 func (f *Fences) AdmitRead(ctx context.Context, on *conn.Conn, r *protocol.Request, due time.Time) error {
-	if f.checker == nil {
+	if f.checker == nil || bytes.HasPrefix(r.Key, []byte(reserved.SweepPrefix)) { // checkDatabase may be waiting for that sweep
 		return nil
 	}
 	cluster, err := f.config.Router.ClusterBy(ctx, on, due)

@@ -8,7 +8,7 @@
 //	reports a fence. 4: the next miss fences the same shard again.
 //
 // If the database can, one sweep raises all fences that callers wait for, and those of their owner's other shards in doubt.
-// It skips a shard with a writer. Such a shard gets a single fence, which waits for that writer.
+// Only one client at a time does the latter. A sweep skips a shard with a writer. Such a shard gets a single fence, which waits for that writer.
 package fencing
 
 import (

@@ -59,12 +59,12 @@ func (f *sweeping) FenceMany(_ context.Context, _ string, tokens map[uint32]uint
 
 var keys = fencing.KeyOfEachShard("shop:", "k", shards)
 
-// afterCrash returns a client of a node whose shards are all in doubt.
-func afterCrash(t *testing.T, fencer client.Fencer) *client.Client {
+// afterCrash returns a client of a node whose shards are all in doubt, and a function that makes further ones.
+func afterCrash(t *testing.T, fencer client.Fencer) (_ *client.Client, connect func() *client.Client) {
 	process.NeedsTime(t)
 	t.Parallel()
 	nodes := process.StartCluster(t, process.Options{Flags: []string{"--shards", fmt.Sprint(shards)}})
-	connect := func() *client.Client {
+	connect = func() *client.Client {
 		nodes.AwaitEven()
 		c, err := client.New(client.Options{Addr: nodes.Listen(0), Namespace: "shop:", Fencer: fencer, RequestTimeout: time.Minute})
 		require.NoError(t, err)
@@ -76,7 +76,7 @@ func afterCrash(t *testing.T, fencer client.Fencer) *client.Client {
 	nodes.Start(0)
 	c := connect()
 	require.Eventually(t, func() bool { return len(inDoubt(t, c)) == shards }, time.Minute, 10*time.Millisecond)
-	return c
+	return c, connect
 }
 
 func inDoubt(t *testing.T, c *client.Client) (ids []int) {
@@ -99,7 +99,7 @@ func failingLoad(context.Context, string) (client.Value, error) { return client.
 // U18: 1 W has locked the row of its shard. 2 A sweep skips that row, but counts it. 3 R fills v1. 4 W commits v2.
 func TestSchedule_U18_ASweepSparesOnlyTheStuckShard(t *testing.T) {
 	fencer := new(sweeping)
-	c := afterCrash(t, fencer)
+	c, _ := afterCrash(t, fencer)
 	_, err := c.Get(t.Context(), keys[0], failingLoad)
 	require.ErrorIs(t, err, io.EOF)
 	requireOnlyStuck(t, c)
@@ -115,7 +115,7 @@ func TestSchedule_U18_ASweepSparesOnlyTheStuckShard(t *testing.T) {
 
 func TestSchedule_U18_SingleFencesDoNotFeedThemselves(t *testing.T) {
 	fencer := new(singly)
-	c := afterCrash(t, fencer)
+	c, _ := afterCrash(t, fencer)
 	var readers sync.WaitGroup
 	for _, key := range keys {
 		readers.Go(func() {
@@ -128,4 +128,40 @@ func TestSchedule_U18_SingleFencesDoNotFeedThemselves(t *testing.T) {
 	time.Sleep(100 * time.Millisecond) // for a wrong report
 	requireOnlyStuck(t, c)
 	require.Equal(t, shards-1, fencer.transactions)
+}
+
+// stalling is a Fencer whose sweeps of many shards wait.
+type stalling struct {
+	sweeping
+	began chan time.Time
+}
+
+func (f *stalling) FenceMany(ctx context.Context, cluster string, tokens map[uint32]uint64) ([]uint32, error) {
+	if len(tokens) > 1 {
+		f.began <- time.Now()
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return f.sweeping.FenceMany(ctx, cluster, tokens)
+}
+
+// U18: 1 A's sweep is under way. 2 B relies on it, and fills v1. 3 The sweep fails, and W commits v2.
+func TestSchedule_U18_OneClientSweepsAndEachFencesItsOwnLease(t *testing.T) {
+	fencer := &stalling{began: make(chan time.Time, 8)}
+	first, connect := afterCrash(t, fencer)
+	second := connect()
+	load := func(context.Context, string) (client.Value, error) { return client.Value{}, nil }
+	turnEnds := time.Now().Add(time.Second)                      // or later
+	go func() { _, _ = first.Get(t.Context(), keys[0], load) }() // it ends with the test
+	<-fencer.began
+
+	value, err := second.Get(t.Context(), keys[1], load)
+	require.NoError(t, err)
+	if len(fencer.began) > 0 {
+		require.True(t, (<-fencer.began).After(turnEnds), "the second client has swept during the first one's turn")
+		t.Skip("the machine is too slow for this schedule")
+	}
+	require.True(t, value.Cached)
+	require.Positive(t, fencer.rows[1])
+	require.Zero(t, fencer.rows[2])
 }

@@ -148,9 +148,9 @@ func (id identity) differs(stored string) error {
 // unknown.
 func (f *Fences) storedIdentity(ctx context.Context, id identity) string {
 	const pause = 5 * time.Millisecond
-	rep, lease, err := f.read(ctx, id.key)
+	rep, lease, err := f.read(ctx, id.key, f.config.Lease)
 	for err == nil && rep.Code == protocol.CodeWT && routing.Sleep(ctx, pause) { // another client is storing one
-		rep, lease, err = f.read(ctx, id.key)
+		rep, lease, err = f.read(ctx, id.key, f.config.Lease)
 	}
 	switch {
 	case err == nil && rep.Code == protocol.CodeVA:

@@ -60,7 +60,7 @@ func (f *Fences) EndDoubt(ctx context.Context, key string) bool {
 	if f.config.Fencer == nil {
 		return false
 	}
-	rep, lease, err := f.read(ctx, key)
+	rep, lease, err := f.read(ctx, key, f.config.Lease)
 	if err != nil || rep.Code != protocol.CodeLE {
 		return false
 	}
@@ -69,8 +69,8 @@ func (f *Fences) EndDoubt(ctx context.Context, key string) bool {
 }
 
 // read returns a value, or a lease if the reply is LE.
-func (f *Fences) read(ctx context.Context, key string) (conn.Reply, Lease, error) {
-	r := &protocol.Request{Verb: protocol.VerbLG, Key: []byte(key), LeaseFor: f.config.Lease, CanFence: true, Echo: wantsValue}
+func (f *Fences) read(ctx context.Context, key string, length time.Duration) (conn.Reply, Lease, error) {
+	r := &protocol.Request{Verb: protocol.VerbLG, Key: []byte(key), LeaseFor: length, CanFence: true, Echo: wantsValue}
 	sent := time.Now()
 	rep, on, err := f.config.Router.Do(ctx, routing.ReadLane, r, f.config.RequestTimeout, f.config.LateLease)
 	return rep, Lease{On: on, Key: key, Token: rep.Token, Deadline: sent.Add(rep.Length)}, err

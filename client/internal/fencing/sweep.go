@@ -10,6 +10,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/typeinfo"
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -80,6 +81,9 @@ func (f *Fences) lookAround(wanted need) (found []neighbour) {
 	ctx, cancel := context.WithCancel(f.config.Router.Context())
 	defer cancel()
 	defer time.AfterFunc(f.config.RequestTimeout/4, cancel).Stop()
+	if f.anotherSweeps(ctx, wanted.on) {
+		return nil
+	}
 	m := f.config.Router.MapAt(ctx, wanted.on)
 	if m == nil {
 		return nil
@@ -105,6 +109,20 @@ func (f *Fences) lookAround(wanted need) (found []neighbour) {
 		}
 	}
 	return found
+}
+
+// sweepTurn is how long the clients leave the neighbours to one of them.
+const sweepTurn = time.Second
+
+// anotherSweeps reports whether another client has the turn for the shards of a node. The turn is a lease on a key that nobody fills.
+// It says nothing about any fence, so each reader still raises its own.
+func (f *Fences) anotherSweeps(ctx context.Context, on *conn.Conn) bool {
+	key := reserved.SweepPrefix + on.Addr
+	rep, lease, err := f.read(ctx, key, 2*sweepTurn)
+	if err == nil && rep.Code == protocol.CodeLE {
+		time.AfterFunc(sweepTurn, func() { f.release(f.config.Router.Context(), lease) })
+	}
+	return err == nil && rep.Code == protocol.CodeWT
 }
 
 func (f *Fences) wasSwept(at target, epoch shard.Epoch) bool {
