@@ -52,9 +52,7 @@ type Fence struct {
 	unprepared *atomic.Bool // a pool such as PgBouncer has lost a prepared statement
 	catalog    *pgsql.Catalog
 
-	// These say whether loads must not share trips; see seesCallers.
-	primaryHooks bool
-	replicaHooks *atomic.Bool
+	toPrimary, toReplicas *route
 }
 
 var _ client.Fencer = (*Fence)(nil)
@@ -63,11 +61,14 @@ var _ client.Fencer = (*Fence)(nil)
 func New(pool *pgxpool.Pool, o sqlfence.Options) *Fence {
 	schema := pgsql.Schema(o.Schema)
 	primary := poolOf(pool)
-	return &Fence{
+	f := &Fence{
 		pool: pool, gate: gate.New(primary.Limit), o: o.Filled(), schema: schema, check: schema.Prepared(),
 		replicas: replicas.New(replicas.Postgres{Schema: schema}, primary), unprepared: new(atomic.Bool),
-		catalog: new(pgsql.Catalog), primaryHooks: seesCallers(pool), replicaHooks: new(atomic.Bool),
+		catalog: new(pgsql.Catalog),
 	}
+	f.toPrimary, f.toReplicas = newRoute(0, f.gate.HasRoom), newRoute(1, f.replicas.HasRoom)
+	f.toPrimary.use(pool)
+	return f
 }
 
 // session sends the fence's statements through pgx, which does not prepare them.

@@ -19,15 +19,15 @@ import (
 // The id is the statement's parameter. A struct with only exported fields gives a parameter for each, so struct{} gives none.
 // The loader returns the first row, or pgx.ErrNoRows. scan must only convert the row: it may run in another goroutine, and twice.
 //
-// A load takes one round trip on the primary. Concurrent loads of a quick statement may share a trip, each in its own transaction.
+// A load takes one round trip on the primary. Concurrent loads of quick statements may share a trip, each in its own transaction.
 // They do not if the pool has a tracer, PrepareConn or BeforeAcquire, which need each caller's context.
 //
 // It has the guarantees of [Load], with one exception: a table that only a STABLE or IMMUTABLE function reads, also in a policy, can
 // look empty while a migration rewrites it. Use Load for such a statement.
 func Query[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(context.Context, K) (V, error) {
-	q := newQuery(f, statement, scan)
+	q := newQuery(statement, scan)
 	return func(ctx context.Context, id K) (first V, err error) {
-		rows, err := q.load(ctx, request{args: rules.Arguments(id, q.takesSeveral), onlyFirst: true})
+		rows, err := rowsOf[V](ctx, f, q, request{args: rules.Arguments(id, q.takesSeveral), onlyFirst: true})
 		if err != nil {
 			return first, err
 		}
@@ -40,9 +40,9 @@ func Query[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(con
 
 // QueryList is [Query] for all rows of the statement. Without rows, the list is nil.
 func QueryList[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(context.Context, K) ([]V, error) {
-	q := newQuery(f, statement, scan)
+	q := newQuery(statement, scan)
 	return func(ctx context.Context, id K) ([]V, error) {
-		return q.load(ctx, request{args: rules.Arguments(id, q.takesSeveral)})
+		return rowsOf[V](ctx, f, q, request{args: rules.Arguments(id, q.takesSeveral)})
 	}
 }
 
@@ -59,9 +59,9 @@ func QueryBatch[K comparable, V any](f *Fence, statement string, scan pgx.RowToF
 	if err != nil {
 		return func(context.Context, []K) (map[K]V, error) { return nil, err }
 	}
-	q := newQuery(f, statement, batch.Recovering(scan))
+	q := newQuery(statement, batch.Recovering(scan))
 	source := batch.Source[K, V]{ID: id, Text: form, IsBusy: pgsql.Busy}
-	source.Read = func(ctx context.Context, ids []K) ([]V, error) { return q.load(ctx, requestOfMany(ids)) }
+	source.Read = func(ctx context.Context, ids []K) ([]V, error) { return rowsOf[V](ctx, f, q, requestOfMany(ids)) }
 	if form.Form == sqltext.Array {
 		return source.Load
 	}

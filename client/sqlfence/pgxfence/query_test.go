@@ -108,6 +108,67 @@ func TestSchedule_A22_EachLoadOfATripHasItsOwnTransaction(t *testing.T) {
 	})
 }
 
+// A23: 1 A migration locks table a. 2 A trip reads or prepares b, and waits for a. 3 The migration waits for b, and is aborted.
+func TestSchedule_A23_AMixedTripHoldsNoLockWhileItWaits(t *testing.T) {
+	for mode := pgx.QueryExecModeCacheStatement; mode <= pgx.QueryExecModeSimpleProtocol; mode++ {
+		t.Run(mode.String(), func(t *testing.T) { migrateBesideAMixedTrip(t, mode) })
+	}
+}
+
+func migrateBesideAMixedTrip(t *testing.T, mode pgx.QueryExecMode) {
+	withWriter(t, mode, func(w *writer) {
+		ctx := t.Context()
+		_, err := w.pool.Exec(ctx, "CREATE TABLE a AS SELECT 1 AS n; CREATE TABLE b AS SELECT 2 AS n", pgx.QueryExecModeSimpleProtocol)
+		require.NoError(t, err)
+		config := w.pool.Config()
+		config.MaxConns = 1
+		pool, err := pgxpool.NewWithConfig(ctx, config)
+		require.NoError(t, err)
+		defer pool.Close()
+		fence := pgxfence.New(pool, sqlfence.Options{})
+		fromA := pgxfence.Query[struct{}](fence, "SELECT n FROM a", pgx.RowTo[int])
+		fromB := pgxfence.Query[struct{}](fence, "SELECT n FROM b", pgx.RowTo[int])
+		var loads sync.WaitGroup
+		load := func(from func(context.Context, struct{}) (int, error), want int) {
+			loads.Go(func() {
+				n, err := from(ctx, struct{}{})
+				assert.NoError(t, err)
+				assert.Equal(t, want, n)
+			})
+		}
+		for _, isNew := range []bool{false, true} {
+			for range 3 { // they count as quick afterwards
+				load(fromA, 1)
+				load(fromB, 2)
+				loads.Wait()
+			}
+			if isNew {
+				pool.Reset()
+			}
+			migration, err := w.pool.Begin(ctx)
+			require.NoError(t, err)
+			_, err = migration.Exec(ctx, "LOCK a")
+			require.NoError(t, err)
+			require.NoError(t, fence.Read(ctx, func(pgx.Tx) error { // it has the connection, so both loads wait in one group
+				load(fromB, 2)
+				time.Sleep(20 * time.Millisecond)
+				load(fromA, 1)
+				time.Sleep(20 * time.Millisecond)
+				return nil
+			}))
+			require.Eventually(t, func() bool {
+				var waits bool
+				err := migration.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_locks WHERE relation = 'a'::regclass AND NOT granted)").Scan(&waits)
+				return err == nil && waits
+			}, time.Minute, time.Millisecond)
+			_, err = migration.Exec(ctx, "LOCK b NOWAIT")
+			assert.NoError(t, err, "%v, on a new connection: %v", mode, isNew)
+			require.NoError(t, migration.Rollback(ctx))
+			loads.Wait()
+		}
+	})
+}
+
 func TestHooksOfThePoolSeeEachCaller(t *testing.T) {
 	type tenantKey struct{}
 	withWriter(t, pgx.QueryExecModeCacheStatement, func(w *writer) {

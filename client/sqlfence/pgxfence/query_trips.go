@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -20,32 +20,79 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence/internal/sqltext"
 )
 
-// query runs the loads of one statement. Each route has its own groups, because a key that is being written must not be read on a replica.
-type query[V any] struct {
-	fence        *Fence
+// query is the statement of one loader.
+type query struct {
 	statement    string
-	scan         pgx.RowToFunc[V]
 	takesSeveral bool
 	parameters   parameters
-
-	primary, replica groups.Queue[request, loaded[V]]
+	collect      func(rows pgx.Rows, onlyFirst bool) (any, error) // returns a slice
+	costs        [2]groups.Statement                              // by route.number
 }
 
-func newQuery[V any](f *Fence, statement string, scan pgx.RowToFunc[V]) *query[V] {
+func newQuery[V any](statement string, scan pgx.RowToFunc[V]) *query {
 	text := sqltext.Parse(statement, sqltext.Postgres)
-	q := &query[V]{fence: f, statement: statement, scan: scan, takesSeveral: text.TakesSeveral()}
+	q := &query{statement: statement, takesSeveral: text.TakesSeveral()}
 	q.parameters.statement = statement
 	q.parameters.isName = text.IsName()
-	q.primary.HasRoom = func() bool { return f.gate.HasRoom() }
-	q.replica.HasRoom = func() bool { return f.replicas.HasRoom() }
+	q.collect = func(rows pgx.Rows, onlyFirst bool) (any, error) { return collect(rows, scan, onlyFirst) }
 	return q
 }
 
+func collect[V any](rows pgx.Rows, scan pgx.RowToFunc[V], onlyFirst bool) (list []V, _ error) {
+	defer rows.Close()
+	for rows.Next() {
+		row, err := scan(rows)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, row)
+		if onlyFirst {
+			rows.Close()
+		}
+	}
+	return list, rows.Err()
+}
+
+// load is one run of a query.
+type load struct {
+	*query
+	request
+}
+
 // loaded is the result of one load.
-type loaded[V any] struct {
-	rows  []V
+type loaded struct {
+	rows  any
 	err   error       // of its arguments
 	place scope.Place // of a trip to a replica; it has rows only with scope.OnReplica
+}
+
+// route is the way to the primary, or to the replicas. Each has its own groups, because a key that is being written must not be read
+// on a replica.
+type route struct {
+	groups.Queue[load, loaded]
+	number                int
+	hasHooks, preparesAll atomic.Bool // of one of its pools
+}
+
+func newRoute(number int, hasRoom func() bool) *route {
+	r := &route{number: number}
+	r.HasRoom = hasRoom
+	r.Mixes = func() bool { return !r.preparesAll.Load() }
+	return r
+}
+
+func (r *route) use(pools ...*pgxpool.Pool) {
+	r.hasHooks.Store(slices.ContainsFunc(pools, seesCallers))
+	r.preparesAll.Store(slices.ContainsFunc(pools, func(pool *pgxpool.Pool) bool {
+		return pool.Config().ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeDescribeExec // see sending.split
+	}))
+}
+
+func (r *route) run(ctx context.Context, l load, trip groups.Trip[load, loaded]) (loaded, error) {
+	if r.hasHooks.Load() || scope.Of(ctx).HoldsConnection() { // the gate must know that a load is nested
+		return trip.Alone(ctx, l)
+	}
+	return r.Do(ctx, &l.costs[r.number], l, trip)
 }
 
 // seesCallers reports whether a pool has hooks that get the context of each caller. Its loads share no trips:
@@ -57,49 +104,44 @@ func seesCallers(pool *pgxpool.Pool) bool {
 	return config.BeforeAcquire != nil || config.PrepareConn != nil || config.ConnConfig.Tracer != nil
 }
 
-func (q *query[V]) load(ctx context.Context, r request) (rows []V, err error) {
+// rowsOf runs a query that was made with a scan for V.
+func rowsOf[V any](ctx context.Context, f *Fence, q *query, r request) (rows []V, err error) {
 	err = rules.RepeatMigrated(ctx, func(rules.Attempt) error {
-		rows, err = q.loadOnce(ctx, r)
-		return err
+		result, err := f.run(ctx, load{q, r})
+		rows, _ = result.rows.([]V)
+		return cmp.Or(err, result.err)
 	})
 	return rows, err
 }
 
-func (q *query[V]) loadOnce(ctx context.Context, r request) ([]V, error) {
-	run := func(queue *groups.Queue[request, loaded[V]], hooks bool, trip groups.Trip[request, loaded[V]]) (loaded[V], error) {
-		if hooks || scope.Of(ctx).HoldsConnection() { // the gate must know that a load is nested
-			return trip.Alone(ctx, r)
-		}
-		return queue.Do(ctx, r, trip)
-	}
-	var result loaded[V]
-	done, err := q.fence.replicas.Route(ctx, func(log *slog.Logger) (_ scope.Place, err error) {
+func (f *Fence) run(ctx context.Context, l load) (result loaded, _ error) {
+	done, err := f.replicas.Route(ctx, func(log *slog.Logger) (_ scope.Place, err error) {
 		deadline, _ := ctx.Deadline()
-		result, err = run(&q.replica, q.fence.replicaHooks.Load(), q.tripToReplica(deadline, log))
+		result, err = f.toReplicas.run(ctx, l, f.tripToReplica(deadline, log))
 		if err != nil && ctx.Err() != nil {
 			return scope.Failed, err
 		}
 		return result.place, err
 	})
 	if !done {
-		result, err = run(&q.primary, q.fence.primaryHooks, q.tripToPrimary)
+		result, err = f.toPrimary.run(ctx, l, f.tripToPrimary)
 	}
-	return result.rows, cmp.Or(err, result.err)
+	return result, err
 }
 
-func (q *query[V]) tripToReplica(deadline time.Time, log *slog.Logger) groups.Trip[request, loaded[V]] {
-	return func(ctx context.Context, closeGroup func() []request) (results []loaded[V], _ error) {
-		place, err := q.fence.replicas.Run(ctx, log, replicas.Job[*poolConn]{
+func (f *Fence) tripToReplica(deadline time.Time, log *slog.Logger) groups.Trip[load, loaded] {
+	return func(ctx context.Context, closeGroup func() []load) (results []loaded, _ error) {
+		place, err := f.replicas.Run(ctx, log, replicas.Job[*poolConn]{
 			OneStatement: true,
 			Deadline:     deadline,
 			CloseGroup:   func() { _ = closeGroup() },
 			Read: func(ctx context.Context, c *poolConn) (err error) {
-				results, err = q.send(ctx, c, new(pgx.Batch), closeGroup(), &q.replica)
+				results, err = f.toReplicas.send(ctx, c, new(pgx.Batch), closeGroup())
 				return err
 			},
 		})
 		if place != scope.OnReplica {
-			return slices.Repeat([]loaded[V]{{place: place}}, len(closeGroup())), nil
+			return slices.Repeat([]loaded{{place: place}}, len(closeGroup())), nil
 		}
 		return results, err
 	}
@@ -108,9 +150,9 @@ func (q *query[V]) tripToReplica(deadline time.Time, log *slog.Logger) groups.Tr
 var errLeftOpen = errors.New("sqlfence: closed a connection of the pool, because a transaction was left open on it")
 
 // tripToPrimary has the guards of pgsql.BeginQuery.
-func (q *query[V]) tripToPrimary(ctx context.Context, closeGroup func() []request) (results []loaded[V], err error) {
-	err = q.fence.gate.Read(ctx, false, func(ctx context.Context, begun func()) error {
-		conn, err := q.fence.pool.Acquire(ctx)
+func (f *Fence) tripToPrimary(ctx context.Context, closeGroup func() []load) (results []loaded, err error) {
+	err = f.gate.Read(ctx, false, func(ctx context.Context, begun func()) error {
+		conn, err := f.pool.Acquire(ctx)
 		if err != nil {
 			return err
 		}
@@ -125,7 +167,7 @@ func (q *query[V]) tripToPrimary(ctx context.Context, closeGroup func() []reques
 			return pgsql.ExplainReplica(err)
 		}
 		pooled := &poolConn{conn: conn}
-		results, err = q.send(ctx, pooled, &batch, closeGroup(), &q.primary)
+		results, err = f.toPrimary.send(ctx, pooled, &batch, closeGroup())
 		if errors.Is(err, rules.ErrReplica) {
 			_ = conn.Conn().Close(ctx) // the next connection may lead to the primary
 		} else if err != nil {
@@ -134,73 +176,4 @@ func (q *query[V]) tripToPrimary(ctx context.Context, closeGroup func() []reques
 		return err
 	})
 	return results, err
-}
-
-const (
-	beginQuery = `BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE`
-	// nextTransaction keeps the level and the server of the last one.
-	nextTransaction = `ROLLBACK AND CHAIN`
-	// serverClock is in microseconds. It measures a statement without the delays of the network and of this process.
-	serverClock = `SELECT (date_part('epoch', clock_timestamp()) * 1000000)::bigint`
-	// startReading calls a volatile function, after which Pgpool-II sends the whole transaction to the primary.
-	startReading = serverClock + ` WHERE set_config('transaction_read_only', 'on', true) = 'on'`
-)
-
-// send adds the loads and the transaction's end to a batch, and sends it. Each load gets its own transaction:
-//
-//	1: an editor's load sets a local variable. 2: a guest's load follows in the same transaction. 3: row security shows it the draft.
-func (q *query[V]) send(ctx context.Context, c *poolConn, batch *pgx.Batch, loads []request, queue *groups.Queue[request, loaded[V]]) ([]loaded[V], error) {
-	conn := c.conn.Conn()
-	var began, ended int64
-	results := make([]loaded[V], len(loads))
-	queued := 0
-	for i, r := range loads {
-		args, invalid, err := q.parameters.prepare(ctx, conn, r)
-		if err != nil {
-			return nil, err
-		}
-		if invalid != nil {
-			results[i].err = invalid
-			continue
-		}
-		if queued == 0 {
-			batch.Queue(startReading).QueryRow(func(row pgx.Row) error { return row.Scan(&began) })
-		} else {
-			batch.Queue(nextTransaction)
-			batch.Queue(startReading)
-		}
-		queued++
-		batch.Queue(q.statement, args...).Query(func(rows pgx.Rows) (err error) {
-			results[i].rows, err = q.collect(rows, r.onlyFirst)
-			return err
-		})
-	}
-	if queued == 0 {
-		return results, nil
-	}
-	batch.Queue(serverClock).QueryRow(func(row pgx.Row) error { return row.Scan(&ended) })
-	batch.Queue("ROLLBACK")
-	if err := conn.SendBatch(ctx, batch).Close(); err != nil {
-		if q.parameters.disagree(err) {
-			return nil, fmt.Errorf("%w: %w", rules.ErrMigrated, err)
-		}
-		return nil, pgsql.QueryError(ctx, session{conn.PgConn()}, err)
-	}
-	queue.Measured(queued, time.Duration(ended-began)*time.Microsecond)
-	return results, nil
-}
-
-func (q *query[V]) collect(rows pgx.Rows, onlyFirst bool) (list []V, _ error) {
-	defer rows.Close()
-	for rows.Next() {
-		row, err := q.scan(rows)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, row)
-		if onlyFirst {
-			rows.Close()
-		}
-	}
-	return list, rows.Err()
 }

@@ -22,7 +22,7 @@ func (f *Fence) UseReplicas(pools ...*pgxpool.Pool) {
 	for i, pool := range pools {
 		all[i] = poolOf(pool)
 	}
-	f.replicaHooks.Store(slices.ContainsFunc(pools, seesCallers))
+	f.toReplicas.use(pools...)
 	f.replicas.Use(all)
 }
 

@@ -16,6 +16,16 @@ type connState struct {
 	open      pgx.Tx // for the next transaction; nil if there is none
 	reading   pgx.Tx // the same for a readTx
 	closed    pgx.Tx // rejects all statements
+
+	sent    map[string]bool // the statements of queries that pgx has probably still prepared
+	maxSent int
+}
+
+func (s *connState) noteSent(statement string) {
+	if len(s.sent) >= s.maxSent && !s.sent[statement] {
+		clear(s.sent)
+	}
+	s.sent[statement] = true
 }
 
 const noStatement = ";"
@@ -29,6 +39,11 @@ func stateOf(conn *pgx.Conn) *connState {
 		config := conn.Config()
 		s = &connState{prepares: config.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement && config.StatementCacheCapacity >= minStatementCache}
 		s.describes = config.DefaultQueryExecMode != pgx.QueryExecModeExec && config.DefaultQueryExecMode != pgx.QueryExecModeSimpleProtocol
+		s.sent = make(map[string]bool)
+		s.maxSent = config.DescriptionCacheCapacity / 2 // the program needs the rest
+		if config.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement {
+			s.maxSent = config.StatementCacheCapacity / 2
+		}
 		data[stateKey] = s
 	}
 	return s

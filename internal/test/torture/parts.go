@@ -60,7 +60,7 @@ func workloadsOf(o options) []workload {
 		{"raw reader", 2, 10 * ms, rawReader, []string{"reads by: lg", "reads by: get"}},
 		{"reader of large rows", 1, 50 * ms, largeReader, nil},
 		{replicaReader, 1, 30 * ms, readerOfReplica, []string{loadsOnReplica}},
-		{sharedTrips, 1, 400 * ms, sharedTripper, []string{loadsInCompany, tableRewrites}},
+		{sharedTrips, 1, 400 * ms, sharedTripper, []string{loadsInCompany, mixedLoads, tableRewrites}},
 		{"auditor", 1, 50 * ms, auditor, []string{"audits"}},
 		{"intent writer", 3, 30 * ms, intentWriter, []string{"writes: " + updateKey, "writes: " + updateTag}},
 		{"crowd", 1, 6000 * ms, crowd, []string{"writes: " + updateInCrowd}},

@@ -21,6 +21,7 @@ import (
 const (
 	sharedTrips    = "shared trips"
 	loadsInCompany = "loads that shared a trip"
+	mixedLoads     = "loads that followed another statement in their trip"
 	tableRewrites  = "rewrites of a table"
 	// migratedRowQuery leaves a local setting, and hides its row from a load that finds one, as row security would.
 	migratedRowQuery = `SELECT id, version, set_config('torture.reader', id::text, true) FROM migrated
@@ -60,7 +61,8 @@ func sharedTripper(r *run, rng *rand.Rand) func() {
 // tripConn counts the rows of each round trip.
 type tripConn struct {
 	net.Conn
-	rows atomic.Int64
+	rows      atomic.Int64
+	statement atomic.Int64 // of the last one
 }
 
 func (c *tripConn) Write(b []byte) (int, error) {
@@ -68,7 +70,7 @@ func (c *tripConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// migratedCaches returns mostly the cache with Query, and once the cache with Load.
+// migratedCaches returns three caches with Query, which have two statements, and one with Load.
 func (r *run) migratedCaches() []*cache.Cache[int64, []byte] {
 	pool := func(dsn string) *pgxpool.Pool {
 		config, err := pgxpool.ParseConfig(dsn + "&pool_max_conns=3")
@@ -92,23 +94,30 @@ func (r *run) migratedCaches() []*cache.Cache[int64, []byte] {
 	r.must(err)
 	r.Cleanup(func() { _ = c.Close() }) // the nodes are killed next
 
-	scan := func(row pgx.CollectableRow) ([]byte, error) {
-		var id, version int64
-		if err := row.Scan(&id, &version, nil); err != nil {
-			return nil, err
+	scanOf := func(statement int64) pgx.RowToFunc[[]byte] {
+		return func(row pgx.CollectableRow) ([]byte, error) {
+			var id, version int64
+			if err := row.Scan(&id, &version, nil); err != nil {
+				return nil, err
+			}
+			conn := row.(pgx.Rows).Conn().PgConn().Conn().(*tripConn)
+			before := conn.statement.Swap(statement)
+			if conn.rows.Add(1) > 1 {
+				r.figures.add(loadsInCompany, 1)
+				if before != statement {
+					r.figures.add(mixedLoads, 1)
+				}
+			}
+			return r.table.byID[id].value(version), nil
 		}
-		conn := row.(pgx.Rows).Conn().PgConn().Conn().(*tripConn)
-		if conn.rows.Add(1) > 1 {
-			r.figures.add(loadsInCompany, 1)
-		}
-		return r.table.byID[id].value(version), nil
 	}
-	query := cache.New(c, r.migrated.name, pgxfence.Query[int64](fence, migratedRowQuery, scan))
+	query := cache.New(c, r.migrated.name, pgxfence.Query[int64](fence, migratedRowQuery, scanOf(1)))
+	other := cache.New(c, r.migrated.name, pgxfence.Query[int64](fence, migratedRowQuery+" AND version > 0", scanOf(2)))
 	load := cache.New(c, r.migrated.name, pgxfence.Load(fence, func(ctx context.Context, tx pgx.Tx, id int64) ([]byte, error) {
 		rows, _ := tx.Query(ctx, migratedRowQuery, id) // the rows have the error
-		return pgx.CollectOneRow(rows, scan)
+		return pgx.CollectOneRow(rows, scanOf(3))
 	}))
-	return []*cache.Cache[int64, []byte]{query, query, query, load}
+	return []*cache.Cache[int64, []byte]{query, other, query, load}
 }
 
 func (r *run) writeMigrated(row *row) {

@@ -1,8 +1,8 @@
-// Package groups lets loads of one statement share a round trip, if they would wait for a connection anyway.
+// Package groups lets loads of quick statements share a round trip.
 //
 // The first load opens a group, whose trip waits for a connection. Later loads join until the trip closes the group, or until it is
-// full. A trip also waits for a moment while two others are under way, because the database spends more on a trip than on a
-// quick statement. One or two callers never wait.
+// full. A trip also waits while two others are under way, because the database spends more on a trip than on a quick statement.
+// One or two callers never wait.
 //
 // INVARIANT: a trip closes its group before it asks for a position or a snapshot.
 //
@@ -10,11 +10,11 @@
 //	reached the position, but not the commit, and R fills the old row.
 //
 // The database runs the statements of a trip one after the other, and stops at the first error. So the size of a group follows
-// the cost of the statement, and each load runs alone if its trip fails.
+// the cost of its statements, and each load runs alone if its trip fails.
 //
 // One id may be far slower than the others. So while connections are free, loads leave a trip that is late, and a statement shares
-// no trips if it is late now or has recently been slow. Without free connections only a few loads at a time leave, and only after
-// a longer wait, because on an overloaded machine all trips are late:
+// no trips if it is late now or has recently been slow. Without free connections it has groups of its own. Only a few loads at a
+// time leave then, and only after a longer wait, because on an overloaded machine all trips are late:
 //
 //	1: a trip is late. 2: its 64 loads run alone. 3: the next trips wait behind them, and are late too.
 package groups
@@ -22,21 +22,18 @@ package groups
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 )
 
 const (
 	maxSize = 64
-	// A trip waits for up to maxGather while busyTrips are under way.
+	// A group that is not full waits for up to maxGather while busyTrips are under way.
 	busyTrips = 2
-	maxGather = time.Millisecond
-	// workPerTrip is how long the database should work for a full group.
-	workPerTrip = 5 * time.Millisecond
+	maxGather = 20 * time.Millisecond
 	// A trip is late if it takes lateBy longer than two usual ones. A trip is slow if the database has worked that long.
 	lateBy = 25 * time.Millisecond
-	// slowFor is how long a statement counts as slow afterwards.
-	slowFor = 10 * time.Second
 	// After maxDelay, the loads of a late trip leave it even without free connections, maxLeavers at a time.
 	maxDelay   = 250 * time.Millisecond
 	maxLeavers = 4
@@ -56,51 +53,46 @@ func (trip Trip[K, V]) Alone(ctx context.Context, id K) (result V, err error) {
 	return results[0], nil
 }
 
-// Queue forms the groups of one statement on one route.
+// Queue forms the groups of one route.
 type Queue[K, V any] struct {
 	// HasRoom reports whether a trip would get a connection at once.
 	HasRoom func() bool
+	// Mixes reports whether a trip may have several statements.
+	Mixes func() bool
 
-	mu        sync.Mutex
-	size      int           // of a full group
-	usual     time.Duration // of a trip, from the closing of its group
-	lateTrips int           // that are under way
-	slowAt    time.Time
-	open      *group[K, V]
-	underWay  chan struct{} // has a token for each of the first busyTrips
-	leavers   chan struct{} // has a token for each load that has just left a late trip without a free connection
+	mu       sync.Mutex
+	usual    time.Duration               // of a trip, from the closing of its group
+	open     map[*Statement]*group[K, V] // nil has the group for all quick statements
+	underWay chan struct{}               // has a token for each of the first busyTrips that are not late
+	leavers  chan struct{}               // has a token for each load that has just left a late trip without a free connection
 }
 
 type group[K, V any] struct {
+	only    *Statement // its place in Queue.open
 	cancel  context.CancelFunc
+	full    chan struct{}
 	done    chan struct{}
 	results []V
 	err     error
 
 	// Queue.mu guards these.
-	ids       []K
-	waiting   int
-	patience  time.Duration // for the trip, from the closing
-	closedAt  time.Time     // zero while loads may join
-	lateTimer *time.Timer
-	late      chan struct{}
-	isLate    bool
-}
-
-// Measured takes the time for which the database has worked on some loads. One slow trip only halves the size.
-func (q *Queue[K, V]) Measured(loads int, work time.Duration) {
-	fitting := int(workPerTrip * time.Duration(loads) / max(work, time.Microsecond))
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.size = min(max(fitting, q.size/2), maxSize)
-	if work > lateBy {
-		q.slowAt = time.Now()
-	}
+	ids        []K
+	statements []*Statement
+	filled     float64 // 1 is full
+	waiting    int
+	deadline   time.Time     // the last one of its loads; zero if one has none
+	halfway    time.Time     // of that load's time
+	patience   time.Duration // for the trip, from the closing
+	closedAt   time.Time     // zero while loads may join
+	hasToken   bool
+	lateTimer  *time.Timer
+	late       chan struct{}
+	isLate     bool // and it has one statement
 }
 
 // Do returns the result for an id. If the load opens a group, its trip serves all members, without the values of ctx.
-func (q *Queue[K, V]) Do(ctx context.Context, id K, trip Trip[K, V]) (result V, err error) {
-	g, index := q.join(ctx, id, trip)
+func (q *Queue[K, V]) Do(ctx context.Context, s *Statement, id K, trip Trip[K, V]) (result V, err error) {
+	g, index := q.join(ctx, s, id, trip)
 	if g == nil {
 		return trip.Alone(ctx, id)
 	}
@@ -156,31 +148,75 @@ func (q *Queue[K, V]) awaitTurn(ctx context.Context, g *group[K, V]) (release fu
 }
 
 // join returns nil if the load must run alone. So does the first one, which measures the statement.
-func (q *Queue[K, V]) join(ctx context.Context, id K, trip Trip[K, V]) (_ *group[K, V], index int) {
-	deadline, hasDeadline := ctx.Deadline()
+func (q *Queue[K, V]) join(ctx context.Context, s *Statement, id K, trip Trip[K, V]) (_ *group[K, V], index int) {
+	deadline, _ := ctx.Deadline()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	isSlow := q.lateTrips > 0 || time.Since(q.slowAt) < slowFor
-	if q.size <= 1 || isSlow && q.HasRoom() {
+	if s.size <= 1 || s.isSlow() && q.HasRoom() {
 		return nil, 0
 	}
-	if q.underWay == nil {
+	var only *Statement
+	if s.isSlow() || !q.Mixes() {
+		only = s
+	}
+	g := q.open[only]
+	if g == nil || !g.takesMore() {
+		g = q.begin(only, trip)
+	}
+	g.add(s, id, deadline)
+	return g, len(g.ids) - 1
+}
+
+func (q *Queue[K, V]) begin(only *Statement, trip Trip[K, V]) *group[K, V] {
+	if q.open == nil {
+		q.open = make(map[*Statement]*group[K, V])
 		q.underWay = make(chan struct{}, busyTrips)
 		q.leavers = make(chan struct{}, maxLeavers)
 	}
-	g := q.open
-	if g == nil || !g.closedAt.IsZero() || g.waiting == 0 || len(g.ids) >= q.size {
-		shared, cancel := context.WithCancel(context.Background())
-		g = &group[K, V]{cancel: cancel, done: make(chan struct{}), late: make(chan struct{}), patience: maxDelay}
-		q.open = g
-		go q.run(shared, g, trip)
+	shared, cancel := context.WithCancel(context.Background())
+	g := &group[K, V]{
+		only: only, cancel: cancel, full: make(chan struct{}), done: make(chan struct{}), late: make(chan struct{}), patience: maxDelay,
 	}
-	if hasDeadline {
-		g.patience = min(g.patience, max(time.Until(deadline)/2, maxDelay/5))
+	q.open[only] = g
+	go q.run(tripContext[K, V]{shared, q, g}, g, trip)
+	return g
+}
+
+// takesMore is false for a group that the gate passes over, because all its loads have waited for half of their time.
+func (g *group[K, V]) takesMore() bool {
+	return g.closedAt.IsZero() && g.waiting > 0 && g.filled < 1 && (g.deadline.IsZero() || time.Now().Before(g.halfway))
+}
+
+func (g *group[K, V]) add(s *Statement, id K, deadline time.Time) {
+	half := time.Until(deadline) / 2
+	if len(g.ids) == 0 || deadline.IsZero() || !g.deadline.IsZero() && deadline.After(g.deadline) {
+		g.deadline, g.halfway = deadline, deadline.Add(-half)
+	}
+	if !deadline.IsZero() {
+		g.patience = min(g.patience, max(half, maxDelay/5))
+	}
+	if !slices.Contains(g.statements, s) {
+		g.statements = append(g.statements, s)
 	}
 	g.ids = append(g.ids, id)
 	g.waiting++
-	return g, len(g.ids) - 1
+	if g.filled += s.share(); g.filled > 0.999 { // the shares are rounded
+		g.filled = 1
+		close(g.full)
+	}
+}
+
+// tripContext tells the gate when the last load of a group gives up. It ends only by group.cancel.
+type tripContext[K, V any] struct {
+	context.Context
+	q *Queue[K, V]
+	g *group[K, V]
+}
+
+func (c tripContext[K, V]) Deadline() (time.Time, bool) {
+	c.q.mu.Lock()
+	defer c.q.mu.Unlock()
+	return c.g.deadline, !c.g.deadline.IsZero()
 }
 
 func (q *Queue[K, V]) leave(g *group[K, V]) {
@@ -197,7 +233,7 @@ func (q *Queue[K, V]) leave(g *group[K, V]) {
 }
 
 // isShared reports whether a trip for several loads has begun.
-func (g *group[K, V]) isShared() bool { return g.lateTimer != nil }
+func (g *group[K, V]) isShared() bool { return !g.closedAt.IsZero() && len(g.ids) > 1 }
 
 func (q *Queue[K, V]) close(g *group[K, V]) []K {
 	q.mu.Lock()
@@ -206,9 +242,7 @@ func (q *Queue[K, V]) close(g *group[K, V]) []K {
 		return g.ids
 	}
 	g.closedAt = time.Now()
-	if len(g.ids) > 1 {
-		g.lateTimer = time.AfterFunc(min(2*q.usual+lateBy, g.patience), func() { q.markLate(g) })
-	}
+	g.lateTimer = time.AfterFunc(min(2*q.usual+lateBy, g.patience), func() { q.markLate(g) })
 	return g.ids
 }
 
@@ -217,10 +251,30 @@ func (q *Queue[K, V]) markLate(g *group[K, V]) {
 	defer q.mu.Unlock()
 	select {
 	case <-g.done:
+		return
 	default:
+	}
+	q.returnToken(g)
+	if len(g.statements) == 1 {
 		g.isLate = true
-		q.lateTrips++
+		g.statements[0].lateTrips++
+	}
+	g.suspectAll()
+	if g.isShared() {
 		close(g.late)
+	}
+}
+
+func (g *group[K, V]) suspectAll() {
+	for _, s := range g.statements {
+		s.suspect = s.suspect || len(g.statements) > 1
+	}
+}
+
+func (q *Queue[K, V]) returnToken(g *group[K, V]) {
+	if g.hasToken {
+		g.hasToken = false
+		<-q.underWay
 	}
 }
 
@@ -230,7 +284,8 @@ func (q *Queue[K, V]) run(ctx context.Context, g *group[K, V], trip Trip[K, V]) 
 	defer q.finish(g)
 	select {
 	case q.underWay <- struct{}{}:
-		defer func() { <-q.underWay }()
+		g.hasToken = true // nobody reads it before the closing
+	case <-g.full:
 	case <-time.After(maxGather):
 	}
 	defer func() { _ = recover() }() // the load that has caused a panic gets it again when it runs alone
@@ -241,22 +296,24 @@ func (q *Queue[K, V]) run(ctx context.Context, g *group[K, V], trip Trip[K, V]) 
 func (q *Queue[K, V]) finish(g *group[K, V]) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.returnToken(g)
+	if g.lateTimer != nil {
+		g.lateTimer.Stop()
+	}
 	if g.isLate {
-		q.lateTrips--
+		g.statements[0].lateTrips--
 	}
 	if g.err == nil { // it falls at once, and rises slowly
 		q.usual = min(time.Since(g.closedAt), q.usual+q.usual/8+time.Millisecond)
 	} else if g.isLate {
-		q.slowAt = time.Now()
+		g.statements[0].slowAt = time.Now()
 	}
-	if g.isShared() {
-		g.lateTimer.Stop()
-		if g.err != nil {
-			g.err = errRepeatAlone
-		}
+	if g.err != nil && g.isShared() {
+		g.err = errRepeatAlone
+		g.suspectAll()
 	}
-	if q.open == g {
-		q.open = nil
+	if q.open[g.only] == g {
+		delete(q.open, g.only)
 	}
 	g.cancel()
 	close(g.done)

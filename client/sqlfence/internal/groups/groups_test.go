@@ -23,6 +23,16 @@ const ms = time.Millisecond
 
 func noRoom() bool { return false }
 
+// queue is a Queue with one statement.
+type queue struct {
+	Queue[int, int]
+	Statement
+}
+
+func newQueue(hasRoom func() bool) *queue {
+	return &queue{Queue[int, int]{HasRoom: hasRoom, Mixes: func() bool { return true }}, Statement{size: maxSize}}
+}
+
 // afterWait returns a trip that waits a millisecond for its connection, and then calls work for each id.
 func afterWait(trips *atomic.Int64, work func(ctx context.Context, id int) error) Trip[int, int] {
 	return func(ctx context.Context, closeGroup func() []int) ([]int, error) {
@@ -37,8 +47,8 @@ func afterWait(trips *atomic.Int64, work func(ctx context.Context, id int) error
 	}
 }
 
-func load(t *testing.T, q *Queue[int, int], id int, trip Trip[int, int]) {
-	got, err := q.Do(t.Context(), id, trip)
+func load(t *testing.T, q *queue, id int, trip Trip[int, int]) {
+	got, err := q.Do(t.Context(), &q.Statement, id, trip)
 	assert.NoError(t, err)
 	assert.Equal(t, id, got)
 }
@@ -46,12 +56,13 @@ func load(t *testing.T, q *Queue[int, int], id int, trip Trip[int, int]) {
 func TestSizeFollowsCost(t *testing.T) {
 	for cost, want := range map[time.Duration]int64{ms / 100: 1, ms: 4, 50 * ms: 20} {
 		bubble.Test(t, func(t *testing.T) {
-			q := Queue[int, int]{HasRoom: noRoom}
-			q.Measured(1, cost)
+			q := newQueue(noRoom)
+			q.size = 0
+			q.Measured(&q.Statement, 1, cost)
 			var trips atomic.Int64
 			var all sync.WaitGroup
 			for id := range 20 {
-				all.Go(func() { load(t, &q, id, afterWait(&trips, func(context.Context, int) error { return nil })) })
+				all.Go(func() { load(t, q, id, afterWait(&trips, func(context.Context, int) error { return nil })) })
 			}
 			all.Wait()
 			require.Equal(t, want, trips.Load())
@@ -61,7 +72,7 @@ func TestSizeFollowsCost(t *testing.T) {
 
 func TestSchedule_A17_NoLoadJoinsATripUnderWay(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		q := &Queue[int, int]{size: maxSize, HasRoom: noRoom}
+		q := newQueue(noRoom)
 		var trips atomic.Int64
 		trip := afterWait(&trips, func(context.Context, int) error {
 			time.Sleep(10 * ms)
@@ -84,7 +95,7 @@ func TestOneLoadHarmsNoOther(t *testing.T) {
 		},
 	} {
 		bubble.Test(t, func(t *testing.T) {
-			q := &Queue[int, int]{size: maxSize, HasRoom: noRoom}
+			q := newQueue(noRoom)
 			trip := afterWait(new(atomic.Int64), func(ctx context.Context, id int) error {
 				if id == 0 {
 					return fault(ctx)
@@ -97,7 +108,7 @@ func TestOneLoadHarmsNoOther(t *testing.T) {
 				defer cancel()
 				var err error
 				defer func() { result <- cmp.Or(recover(), any(err)) }()
-				_, err = q.Do(ctx, 0, trip)
+				_, err = q.Do(ctx, &q.Statement, 0, trip)
 			}()
 			synctest.Wait()
 			began := time.Now()
@@ -110,7 +121,7 @@ func TestOneLoadHarmsNoOther(t *testing.T) {
 
 // loadAll loads each id of a full group at once, and returns when each one has ended.
 func loadAll(t *testing.T, trip Trip[int, int]) (took [maxSize]time.Duration) {
-	q := &Queue[int, int]{size: maxSize, HasRoom: noRoom}
+	q := newQueue(noRoom)
 	began := time.Now()
 	var all sync.WaitGroup
 	for id := range maxSize {
@@ -155,13 +166,13 @@ func TestQuickLoadsPassSeveralSlowOnes(t *testing.T) {
 func TestASlowIDHoldsUpNobodyWhileConnectionsAreFree(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var room atomic.Bool
-		q := &Queue[int, int]{size: maxSize, HasRoom: room.Load}
+		q := newQueue(room.Load)
 		var trips, slowRuns atomic.Int64
 		trip := afterWait(&trips, func(_ context.Context, id int) error {
 			if id == 0 {
 				slowRuns.Add(1)
 				time.Sleep(time.Second)
-				q.Measured(maxSize, time.Second)
+				q.Measured(&q.Statement, maxSize, time.Second)
 			}
 			return nil
 		})
@@ -185,7 +196,7 @@ func TestASlowIDHoldsUpNobodyWhileConnectionsAreFree(t *testing.T) {
 		all.Wait()
 		require.EqualValues(t, 4, slowRuns.Load(), "only the first slow load runs twice")
 
-		q.Measured(maxSize, ms)
+		q.Measured(&q.Statement, maxSize, ms)
 		room.Store(false)
 		page(2*ms, 1)
 		require.EqualValues(t, 1, trips.Load(), "loads that would wait for a connection still share")
@@ -193,5 +204,102 @@ func TestASlowIDHoldsUpNobodyWhileConnectionsAreFree(t *testing.T) {
 		time.Sleep(slowFor)
 		page(2*ms, 1)
 		require.EqualValues(t, 1, trips.Load(), "the statement is quick again")
+	})
+}
+
+// crowd starts a load of each statement in turn, one every millisecond. An id is the number of its statement.
+func crowd(t *testing.T, q *queue, statements []*Statement, loads int, trip Trip[int, int]) (wait func()) {
+	var all sync.WaitGroup
+	for i := range loads {
+		id := i % len(statements)
+		all.Go(func() {
+			got, err := q.Do(t.Context(), statements[id], id, trip)
+			assert.NoError(t, err)
+			assert.Equal(t, id, got)
+		})
+		time.Sleep(ms)
+	}
+	return all.Wait
+}
+
+func TestQuickStatementsShareTripsWhileConnectionsAreFree(t *testing.T) {
+	for _, mixes := range []bool{true, false} {
+		bubble.Test(t, func(t *testing.T) {
+			q := newQueue(func() bool { return true })
+			q.Mixes = func() bool { return mixes }
+			var trips, mixed atomic.Int64
+			trip := func(_ context.Context, closeGroup func() []int) ([]int, error) {
+				trips.Add(1)
+				if ids := closeGroup(); slices.Min(ids) != slices.Max(ids) {
+					mixed.Add(1)
+				}
+				time.Sleep(10 * ms)
+				return closeGroup(), nil
+			}
+			began := time.Now()
+			load(t, q, 0, trip)
+			require.Equal(t, 10*ms, time.Since(began), "a lone load waits for nobody")
+			crowd(t, q, []*Statement{{size: maxSize}, {size: maxSize}, {size: maxSize}}, 200, trip)()
+			require.Less(t, trips.Load(), int64(50))
+			require.Equal(t, mixes, mixed.Load() > 0)
+		})
+	}
+}
+
+func TestABlockedStatementTravelsAlone(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const blocked = 0
+		q := newQueue(func() bool { return true })
+		statements := []*Statement{{size: maxSize}, {size: maxSize}, {size: maxSize}}
+		unblocked := make(chan struct{})
+		var heldUp, shared atomic.Int64
+		trip := func(_ context.Context, closeGroup func() []int) ([]int, error) {
+			ids := closeGroup()
+			if slices.Contains(ids, blocked) {
+				heldUp.Add(int64(min(slices.Max(ids), 1)))
+				<-unblocked
+			} else if len(ids) > 1 {
+				shared.Add(1)
+			}
+			time.Sleep(10 * ms)
+			for _, id := range ids {
+				q.Measured(statements[id], 1, 0)
+			}
+			return ids, nil
+		}
+		first := crowd(t, q, statements, 100, trip)
+		heldUp.Store(0)
+		shared.Store(0)
+		second := crowd(t, q, statements, 300, trip)
+		require.Zero(t, heldUp.Load())
+		require.Greater(t, shared.Load(), int64(30), "the others still share")
+		close(unblocked)
+		first()
+		second()
+		time.Sleep(grace)
+	})
+}
+
+func TestAGroupHasTheLastDeadlineOfItsLoads(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		q, began := newQueue(noRoom), time.Now()
+		deadlines := make(chan time.Duration, 2)
+		trip := func(ctx context.Context, closeGroup func() []int) ([]int, error) {
+			time.Sleep(900 * ms)
+			deadline, _ := ctx.Deadline()
+			deadlines <- deadline.Sub(began)
+			return closeGroup(), nil
+		}
+		for _, pause := range []time.Duration{100 * ms, 600 * ms, time.Second} {
+			go func() {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				_, err := q.Do(ctx, &q.Statement, 0, trip)
+				assert.NoError(t, err)
+			}()
+			time.Sleep(pause)
+		}
+		require.Equal(t, 1100*ms, <-deadlines)
+		require.Equal(t, 1700*ms, <-deadlines, "a new load joins no group that has waited for half of its time")
 	})
 }

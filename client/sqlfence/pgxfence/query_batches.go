@@ -1,0 +1,140 @@
+package pgxfence
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
+)
+
+const (
+	beginQuery = `BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE`
+	// nextTransaction keeps the level and the server of the last one.
+	nextTransaction = `ROLLBACK AND CHAIN`
+	// serverClock is in microseconds. It measures a statement without the delays of the network and of this process.
+	serverClock = `SELECT (date_part('epoch', clock_timestamp()) * 1000000)::bigint`
+	// startReading calls a volatile function, after which Pgpool-II sends the whole transaction to the primary.
+	startReading = serverClock + ` WHERE set_config('transaction_read_only', 'on', true) = 'on'`
+)
+
+// sending is the part of a trip on one connection.
+type sending struct {
+	conn    *pgx.Conn
+	route   *route
+	loads   []load
+	results []loaded
+}
+
+// send sends the loads behind what a batch already has, and ends the transaction.
+func (r *route) send(ctx context.Context, c *poolConn, batch *pgx.Batch, loads []load) ([]loaded, error) {
+	s := sending{conn: c.conn.Conn(), route: r, loads: loads, results: make([]loaded, len(loads))}
+	state := stateOf(s.conn)
+	parts := s.split(state)
+	for i, part := range parts {
+		end := nextTransaction
+		if i == len(parts)-1 {
+			end = "ROLLBACK"
+		}
+		if err := s.sendPart(ctx, batch, part, end); err != nil {
+			clear(state.sent) // pgx forgets the statements of a failed batch
+			return nil, err
+		}
+		batch = new(pgx.Batch)
+	}
+	for _, l := range loads {
+		state.noteSent(l.statement)
+	}
+	return s.results, nil
+}
+
+// split returns the indexes of the loads for each batch. A statement that is new on the connection gets a batch of its own, because
+// pgx prepares all new ones in one transaction:
+//
+//	1: a migration locks table a. 2: the trip prepares b, and waits for a. 3: the migration waits for b, and is aborted.
+func (s *sending) split(state *connState) (parts [][]int) {
+	var statements []string // of each part; empty for those that the connection knows
+	for i, l := range s.loads {
+		statement := l.statement
+		if !state.describes || state.sent[statement] {
+			statement = ""
+		}
+		part := slices.Index(statements, statement)
+		if part < 0 {
+			part = len(parts)
+			parts, statements = append(parts, nil), append(statements, statement)
+		}
+		parts[part] = append(parts[part], i)
+	}
+	return parts
+}
+
+// sendPart gives each load its own transaction, so it holds no lock while it waits for another one's, and sees no other one's settings:
+//
+//	1: an editor's load sets a local variable. 2: a guest's load follows in the same transaction. 3: row security shows it the draft.
+func (s *sending) sendPart(ctx context.Context, batch *pgx.Batch, part []int, end string) error {
+	var queued []*query
+	var clocks []int64 // before each of those, and after the last
+	readClock := func(row pgx.Row) error {
+		clocks = append(clocks, 0)
+		return row.Scan(&clocks[len(clocks)-1])
+	}
+	for _, i := range part {
+		l := s.loads[i]
+		args, invalid, err := l.parameters.prepare(ctx, s.conn, l.request)
+		if err != nil {
+			return err
+		}
+		if invalid != nil {
+			s.results[i].err = invalid
+			continue
+		}
+		if len(queued) > 0 {
+			batch.Queue(nextTransaction)
+		}
+		queued = append(queued, l.query)
+		batch.Queue(startReading).QueryRow(readClock)
+		batch.Queue(l.statement, args...).Query(func(rows pgx.Rows) (err error) {
+			s.results[i].rows, err = l.collect(rows, l.onlyFirst)
+			return err
+		})
+	}
+	batch.Queue(serverClock).QueryRow(readClock)
+	batch.Queue(end)
+	if err := s.conn.SendBatch(ctx, batch).Close(); err != nil {
+		return s.explain(ctx, queued, err)
+	}
+	s.measure(queued, clocks)
+	return nil
+}
+
+func (s *sending) explain(ctx context.Context, queued []*query, err error) error {
+	migrated := false
+	for _, q := range queued {
+		migrated = q.parameters.disagree(err) || migrated
+	}
+	if migrated {
+		return fmt.Errorf("%w: %w", rules.ErrMigrated, err)
+	}
+	return pgsql.QueryError(ctx, session{s.conn.PgConn()}, err)
+}
+
+func (s *sending) measure(queued []*query, clocks []int64) {
+	for first, q := range queued {
+		if slices.Index(queued, q) < first {
+			continue
+		}
+		loads, micros := 0, int64(0)
+		for i := first; i < len(queued); i++ {
+			if queued[i] == q {
+				loads++
+				micros += clocks[i+1] - clocks[i]
+			}
+		}
+		s.route.Measured(&q.costs[s.route.number], loads, time.Duration(micros)*time.Microsecond)
+	}
+}
