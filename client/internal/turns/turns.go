@@ -29,6 +29,7 @@
 package turns
 
 import (
+	"container/list"
 	"context"
 	"hash/maphash"
 	"slices"
@@ -42,6 +43,7 @@ type Queues struct {
 
 	mu       sync.Mutex
 	byKey    map[string]*queue
+	convoys  map[uint64]*convoy
 	arrivals uint64
 }
 
@@ -62,6 +64,8 @@ type Turn struct {
 	arrival    uint64
 	waitsIn    *queue
 	index      int // in waitsIn
+	convoy     *convoy
+	follows    *list.Element // in convoy; nil for its leader
 	passedUp   []*queue
 	places     []*queue
 	began      time.Time
@@ -96,12 +100,12 @@ func (q *Queues) arrive(t *Turn) (admitted bool) {
 	q.arrivals++
 	t.arrival = q.arrivals
 	full := q.obstacle(t)
-	if full != nil {
+	if full == nil {
+		q.admit(t)
+	} else if !q.follow(t) {
 		q.enqueue(t, full)
-		return false
 	}
-	q.admit(t)
-	return true
+	return full == nil
 }
 
 // obstacle returns a queue without room for a turn, or nil. It prefers the one whose holders differ least, which is a row
@@ -157,6 +161,9 @@ func (q *Queues) dispatch(line *queue) {
 			return
 		}
 		line.remove(t)
+		if full == nil || t.convoy != nil && !slices.Contains(t.convoy.keys, full.key) {
+			q.leaveConvoy(t, line)
+		}
 		if full == nil {
 			q.admit(t)
 			continue
@@ -196,6 +203,7 @@ func (q *Queues) checkStall(line *queue) {
 		line.probes++
 		probe.isProbe = true
 		line.remove(probe)
+		q.leaveConvoy(probe, line)
 		q.admit(probe)
 	}
 }
@@ -237,6 +245,7 @@ func (t *Turn) release() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	line := t.waitsIn
+	q.leaveConvoy(t, line)
 	if line != nil {
 		line.remove(t)
 		q.dispatch(line)

@@ -2,6 +2,7 @@ package turns
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -101,5 +102,42 @@ func TestAWaitCountsOnlyWithoutProgress(t *testing.T) {
 		third := <-turns
 		require.Equal(t, time.Now(), third.Since)
 		third.End()
+	})
+}
+
+// 1 k gets room, and j has none. 2 All waiters of k move to j. 3 j gets room, and k has none. 4 All move back.
+func TestACrowdOnTwoBusyKeysTakesOnePlaceInTheirQueues(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		q := &Queues{Places: 1}
+		holder := await(t, q, "k", "j")
+		var served, wanted []int
+		var leave []context.CancelFunc
+		var all sync.WaitGroup
+		for i := range 100 {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if i%10 == 0 {
+				leave = append(leave, cancel)
+			} else {
+				wanted = append(wanted, i)
+			}
+			all.Go(func() {
+				if turn, err := q.Await(ctx, []string{"k", "j", fmt.Sprint("cart", i)}, time.Hour); err == nil {
+					served = append(served, i)
+					turn.End()
+				}
+			})
+			synctest.Wait()
+		}
+		for _, cancel := range leave {
+			cancel()
+		}
+		synctest.Wait()
+		require.Equal(t, 1, q.byKey["k"].waiting.Len()+q.byKey["j"].waiting.Len())
+		holder.End()
+		all.Wait()
+		require.Equal(t, wanted, served)
+		require.Empty(t, q.byKey)
+		require.Empty(t, q.convoys)
 	})
 }
