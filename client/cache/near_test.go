@@ -217,14 +217,17 @@ func TestWriteOverASlowNetworkTakesOneMoreRoundTrip(t *testing.T) {
 	inNearShop(t, func(t *testing.T, s *nearShop) {
 		const trip = 12 * time.Millisecond
 		s.node.SetFaults(clienttest.Faults{Delay: trip})
+		var slow int
 		for i := range 20 {
 			require.True(t, getsCopy(s, s.products, 1))
+			time.Sleep(time.Duration(i) * time.Millisecond) // the writes meet each phase of a renewal
 			began := time.Now()
 			require.NoError(t, s.products.Invalidate(t.Context(), 1))
-			if i > 0 {
-				require.LessOrEqual(t, time.Since(began), 3*trip, "a renewal may be under way")
+			if time.Since(began) > 3*trip { // a renewal may be under way
+				slow++
 			}
 		}
+		require.Equal(t, 1, slow, "the client learns from the first write that waits for the whole lease")
 	})
 }
 

@@ -29,7 +29,7 @@ func (*replacesBoth) FenceMany(context.Context, string, map[uint32]uint64) ([]ui
 }
 
 func TestNoSweepPassesAReplacedFence(t *testing.T) {
-	for _, f := range []Fencer{new(sweeping), replacesNothing{}, new(replacesBoth), struct{ *replacesBoth }{}} {
+	for _, f := range []Fencer{new(sweeping), replacesNothing{}, &replacesBoth{new(sweeping)}, struct{ *replacesBoth }{}} {
 		require.NotNil(t, sweeperOf(f), "%T", f)
 	}
 	for _, f := range []Fencer{nil, fencerFunc(nil), replacesOne{}, new(replacesOne), struct{ replacesOne }{}} {
