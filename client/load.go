@@ -48,8 +48,8 @@ func (c *Client) loadAndFill(ctx context.Context, loads []*sharedLoad, outs []ou
 	}
 }
 
-// loadOnce calls the loader for some of all loads. Their leases end, by a fill or a release, even if the loader panics. If the loader has read a replica, the result
-// has the keys whose leases were lost meanwhile.
+// loadOnce calls the loader for some of all loads. Their leases end, by a fill or a release, even if the loader panics. If the
+// loader has read a replica, the result has the keys whose leases were lost meanwhile.
 func (c *Client) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs []outcome, load base.Loader) (lost []string) {
 	scope.Of(ctx).AwaitCleanup()
 	var own *scope.Scope

@@ -51,7 +51,7 @@ type Request struct {
 	HasRefresh   bool
 	Peek         bool   // p of lg
 	CanFence     bool   // D of lg: this reader can fence the source
-	Near         bool   // N of lg: ask for a timed copy; of lu and ln, for a lease
+	Near         bool   // N of ln: ask for a lease. A node declines it for lg and lu
 	Unusable     uint64 // U of lg: first drop the value if it has this checksum.Of; 0 is none
 
 	Followed  bool     // P of ls: store only if a rule of a follower covers the key
