@@ -62,7 +62,7 @@ active [READS] proctype Reader() {
 	byte t, loaded; bit inDoubt, fenced;
 	atomic { open && !BARRED && !HIT -> next(t); lease = t; inDoubt = IN_DOUBT; leasedInDoubt = inDoubt }  /* Table.grant; an older lease has expired */
 	if
-	:: inDoubt -> raiseFence(t); fenced = 1                          /* Client.fenceForRead */
+	:: inDoubt -> raiseFence(t); fenced = 1                          /* Fences.RaiseForRead */
 	:: true                                                          /* a client without a fence */
 	fi;
 	loaded = db;                                                     /* the loader */
