@@ -106,7 +106,9 @@ func New(o Options) (*Client, error) {
 		Router: c.router, Addrs: o.Addrs, Namespace: o.Namespace, RequestTimeout: o.RequestTimeout,
 		Warnings: warnings, LateLease: c.lateLease, EndDoubt: c.fences.EndDoubt,
 	})
-	c.memory = local.New(local.Config{Checker: c.checker, Bytes: o.NearBytes, RequestTimeout: o.RequestTimeout, Admit: c.fences.AdmitCopy})
+	c.memory = local.New(local.Config{
+		Checker: c.checker, Bytes: o.NearBytes, RequestTimeout: o.RequestTimeout, Admit: c.fences.AdmitCopy,
+	})
 	c.stats.payback.Changed = c.reportPaybackSoon
 	c.policy.SeldomHits = func(kind, reason string) {
 		_ = warnings.Warn(warning.SeldomHits, kind, errors.New(reason)) // the program is correct, so even a strict client goes on

@@ -24,8 +24,8 @@ func replicaStats(n *scope.Places) ReplicaStats {
 	}
 }
 
-// allowsReplica is true if no key can have an open intent, or if the cache is down, so that nobody knows. A replica can be ahead of what
-// the primary shows:
+// allowsReplica is true if no key can have an open intent, or if the cache is down, so that nobody knows. A replica can be ahead
+// of what the primary shows:
 //
 //	1: it replays a commit, for which the primary still awaits its synchronous standby. 2: R1 reads v2 there. 3: R2 reads v1 on the primary.
 func (c *Client) allowsReplica(loads []*sharedLoad) bool {
@@ -38,8 +38,8 @@ func (c *Client) allowsReplica(loads []*sharedLoad) bool {
 	return !slices.ContainsFunc(loads, needsPrimary)
 }
 
-// repeatOnPrimary loads the keys again whose leases have not outlasted their load on a replica. The intent in the schedule of allowsReplica may have
-// begun after the lease.
+// repeatOnPrimary loads the keys again whose leases have not outlasted their load on a replica. The intent in the schedule of
+// allowsReplica may have begun after the lease.
 func (c *Client) repeatOnPrimary(ctx context.Context, loads []*sharedLoad, outs []outcome, lost []string, load base.Loader) {
 	var again []*sharedLoad
 	var places []int

@@ -158,7 +158,9 @@ func (s *Shard) DeletePrefix(prefix string) {
 
 // Walk visits the values with a prefix from one place up to, but without, the next. It returns an earlier next place if it has
 // looked at the most values of a declared prefix. It also returns how many it has looked at in all.
-func (s *Shard) Walk(prefix []byte, from, next Place, most int, now int64, visit func(Place, []byte, lease.Item)) (_ Place, seen int) {
+func (s *Shard) Walk(prefix []byte, from, next Place, most int, now int64,
+	visit func(Place, []byte, lease.Item),
+) (_ Place, seen int) {
 	for i, declared := range s.declared.Prefixes {
 		if shorter := min(len(prefix), len(declared)); string(prefix[:shorter]) != declared[:shorter] {
 			continue

@@ -6,7 +6,8 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// followFloor frees the values of an open shard if it was flushed since the last call, and recalls its copies if needed. The bucket is locked.
+// followFloor frees the values of an open shard if it was flushed since the last call, and recalls its copies if needed. The
+// bucket is locked.
 func (w *Owner) followFloor(s *localShard) {
 	w.updateVouching(s)
 	if floor := s.table.Floor(); floor != s.knownFloor {

@@ -11,7 +11,8 @@ func (o *Overview) ShareAfterLoss(id string) (share float64, lost string) {
 	serving := slices.DeleteFunc(slices.Clone(o.Nodes), func(n NodeStatus) bool {
 		return n.Session == 0 || n.Draining || n.Removed || n.Stops
 	})
-	slices.SortStableFunc(serving, func(a, b NodeStatus) int { return cmp.Compare(b.Weight, a.Weight) }) // a tie names the larger one
+	// A tie names the larger node.
+	slices.SortStableFunc(serving, func(a, b NodeStatus) int { return cmp.Compare(b.Weight, a.Weight) })
 	for i, n := range serving {
 		survivors := slices.Concat(serving[:i], serving[i+1:])
 		if after := shareAmong(survivors, id); n.ID != id && after > share {

@@ -30,8 +30,8 @@ type Result struct {
 // Loader returns a result for each key. If it returns none, its error counts for all keys.
 type Loader func(ctx context.Context, keys []string) ([]Result, error)
 
-// BadIDs is the error of a batch loader that has failed only for some ids. The typed cache then asks it for the others. It does not
-// take their rows from the failed call, because a function around the loader may have left these unfinished.
+// BadIDs is the error of a batch loader that has failed only for some ids. The typed cache then asks it for the others. It does
+// not take their rows from the failed call, because a function around the loader may have left these unfinished.
 type BadIDs struct {
 	Errs  map[any]error
 	first error

@@ -39,7 +39,9 @@ func (f *Fences) AdmitRead(ctx context.Context, on *conn.Conn, r *protocol.Reque
 	return nil
 }
 
-var errFenceSlow error = routing.BatchError{Err: fmt.Errorf("%w: the database has not confirmed the fence yet", routing.ErrUnavailable)}
+var errFenceSlow error = routing.BatchError{
+	Err: fmt.Errorf("%w: the database has not confirmed the fence yet", routing.ErrUnavailable),
+}
 
 // AdmitCopy is AdmitRead for a hit that sends no request. In any doubt it returns false, and leaves the decision to AdmitRead.
 func (f *Fences) AdmitCopy(ctx context.Context, now time.Time) bool {
@@ -89,7 +91,8 @@ func (f *Fences) CheckNow(ctx context.Context, cluster conn.Cluster) error {
 // CountUnfenced counts a read that fills nothing because of the fence. confirmFence has logged the reason.
 func (f *Fences) CountUnfenced(kind string) error {
 	if a := f.installed.last.Load(); a != nil && a.err != nil {
-		return f.config.Warnings.Count(warning.NoFence, kind, errors.New(a.err.Error())) // a driver's error must not pass for the loader's
+		cause := errors.New(a.err.Error()) // a driver's error must not pass for the loader's
+		return f.config.Warnings.Count(warning.NoFence, kind, cause)
 	}
 	return nil
 }

@@ -18,8 +18,9 @@ const (
 	longestWriter = time.Minute
 )
 
-// RaiseAll ends all doubts of the cluster, those of tags among them, for a writer of a tag. The work outlives its caller, and after an
-// error the next call does only the rest. If an earlier call has begun it, resumed is true: its shards may have new doubts.
+// RaiseAll ends all doubts of the cluster, those of tags among them, for a writer of a tag. The work outlives its caller, and
+// after an error the next call does only the rest. If an earlier call has begun it, resumed is true: its shards may have new
+// doubts.
 func (f *Fences) RaiseAll(ctx context.Context, tag string) (resumed bool, _ error) {
 	cluster, err := f.config.Router.Cluster(ctx)
 	if err != nil {
@@ -50,7 +51,8 @@ func (f *Fences) fenceAll(ctx context.Context, j *job) {
 	keys := f.unfenced
 	f.mu.Unlock()
 	if len(keys) == 0 {
-		keys = KeyOfEachShard(f.config.Namespace, tag+":fence:", cluster.Shards) // a user that is limited to a prefix has it in its tags too
+		// A user that is limited to a prefix has it in its tags too.
+		keys = KeyOfEachShard(f.config.Namespace, tag+":fence:", cluster.Shards)
 	}
 	for j.err = nil; len(keys) > 0 && j.err == nil; {
 		round := min(len(keys), shardsPerRound)

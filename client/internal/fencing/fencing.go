@@ -1,6 +1,6 @@
-// Package fencing has all that a client does with its Fencer. It checks that the fence is installed (installed.go) and belongs to the
-// cluster's database (identity.go). It raises fences for leases in doubt (lease.go) and for writers by tag (all_shards.go), in one
-// queue, and reports them to the nodes.
+// Package fencing has all that a client does with its Fencer. It checks that the fence is installed (installed.go) and belongs to
+// the cluster's database (identity.go). It raises fences for leases in doubt (lease.go) and for writers by tag (all_shards.go),
+// in one queue, and reports them to the nodes.
 //
 // A fence outlives the caller that needs it, and is reported at once. Otherwise fences feed themselves:
 //
@@ -8,7 +8,8 @@
 //	reports a fence. 4: the next miss fences the same shard again.
 //
 // If the database can, one sweep raises all fences that callers wait for, and those of their owner's other shards in doubt.
-// Only one client at a time does the latter. A sweep skips a shard with a writer. Such a shard gets a single fence, which waits for that writer.
+// Only one client at a time looks at those other shards. A sweep skips a shard with a writer. Such a shard gets a single fence,
+// which waits for that writer.
 package fencing
 
 import (
@@ -23,7 +24,8 @@ import (
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
-// Fencer is client.Fencer. It may have the methods of checker, successorFinder, databaseIdentifier, instanceIdentifier and sweeper.
+// Fencer is client.Fencer. It may have the methods of checker, successorFinder, databaseIdentifier, instanceIdentifier and
+// sweeper.
 type Fencer interface {
 	Fence(ctx context.Context, cluster string, shard uint32, token uint64) error
 }

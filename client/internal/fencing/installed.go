@@ -187,6 +187,7 @@ func IsUnanswered(err error) bool {
 
 // confirmFence takes the error of Installed. It returns the error for the answer that follows before, and logs what has changed.
 func (f *Fences) confirmFence(ctx context.Context, cluster conn.Cluster, before *answer, err error) error {
+	log := f.config.Warnings.Logger()
 	var was error
 	if before != nil && before.of == cluster {
 		was = before.err
@@ -194,12 +195,12 @@ func (f *Fences) confirmFence(ctx context.Context, cluster conn.Cluster, before 
 	switch {
 	case err == nil:
 		if f.installed.confirmed = cluster.ID; was != nil {
-			f.config.Warnings.Logger().Info("leasecache: the fence is installed; the cache is used again", "cluster", cluster.ID)
+			log.Info("leasecache: the fence is installed; the cache is used again", "cluster", cluster.ID)
 		}
 		return nil
 	case errors.Is(err, ErrMustNotFill):
 		if was == nil || was.Error() != err.Error() {
-			f.config.Warnings.Logger().Warn("leasecache: the fence is installed, but nothing is cached", "error", err)
+			log.Warn("leasecache: the fence is installed, but nothing is cached", "error", err)
 		}
 		return err
 	case before.installed(cluster):
@@ -214,18 +215,20 @@ func (f *Fences) confirmFence(ctx context.Context, cluster conn.Cluster, before 
 	case IsUnanswered(err):
 		err = fmt.Errorf("%w %s: %w", ErrNoFence, cluster.ID, err)
 	case old != "":
-		err = fmt.Errorf("%w %s: run `leasectl fence install --retire %s`, with --postgres, --mysql or --sqlite: %w", ErrNoFence, cluster.ID, old, err)
+		err = fmt.Errorf("%w %s: run `leasectl fence install --retire %s`, with --postgres, --mysql or --sqlite: %w",
+			ErrNoFence, cluster.ID, old, err)
 	default:
-		err = fmt.Errorf("%w %s: run `leasectl fence install` with --postgres, --mysql or --sqlite (after a lost data directory: `leasectl fence install --retire OLD-CLUSTER-ID`): %w",
+		err = fmt.Errorf("%w %s: run `leasectl fence install` with --postgres, --mysql or --sqlite "+
+			"(after a lost data directory: `leasectl fence install --retire OLD-CLUSTER-ID`): %w",
 			ErrNoFence, cluster.ID, err)
 	}
 	isNew := was == nil || IsUnanswered(was) && !IsUnanswered(err)
 	switch {
 	case !isNew || f.config.Router.Context().Err() != nil:
 	case IsUnanswered(err):
-		f.config.Warnings.Logger().Warn("leasecache: nothing is cached and no update is possible until the database answers", "error", err)
+		log.Warn("leasecache: nothing is cached and no update is possible until the database answers", "error", err)
 	default:
-		f.config.Warnings.Logger().Warn("leasecache: nothing is cached and no update is possible until the fence is installed", "error", err)
+		log.Warn("leasecache: nothing is cached and no update is possible until the fence is installed", "error", err)
 	}
 	return err
 }
@@ -246,7 +249,9 @@ func (f *Fences) warnOfLaterClusters(cluster string, later []string) {
 		return
 	}
 	if f.installed.later = later; len(later) > 0 {
-		f.config.Warnings.Logger().Warn("leasecache: another cluster was installed in this database after this one; writes through it leave old values here",
-			"cluster", cluster, "cure", "if that cluster is not in use, run `leasectl fence install --retire "+strings.Join(later, ",")+"`")
+		cure := "if that cluster is not in use, run `leasectl fence install --retire " + strings.Join(later, ",") + "`"
+		f.config.Warnings.Logger().Warn(
+			"leasecache: another cluster was installed in this database after this one; writes through it leave old values here",
+			"cluster", cluster, "cure", cure)
 	}
 }

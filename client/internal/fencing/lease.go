@@ -29,8 +29,8 @@ func (f *Fences) Raise(ctx context.Context, lease Lease) error {
 	return err
 }
 
-// RaiseForRead reports whether it has raised the fence. It leaves half of the reader's time for a load without a fill. Inside a write
-// function it does not try, because the fence may wait for that write's own transaction.
+// RaiseForRead reports whether it has raised the fence. It leaves half of the reader's time for a load without a fill. Inside a
+// write function it does not try, because the fence may wait for that write's own transaction.
 func (f *Fences) RaiseForRead(ctx context.Context, lease Lease) bool {
 	limit := time.Until(lease.Deadline)
 	if end, ok := ctx.Deadline(); ok {
@@ -55,7 +55,8 @@ func (f *Fences) raiseWithin(ctx context.Context, lease Lease, limit, maxQueued 
 	return err
 }
 
-// EndDoubt raises the fence of a key's shard, if this client can. A follower cannot, so it could never fill its announcement there.
+// EndDoubt raises the fence of a key's shard, if this client can. A follower cannot, so it could never fill its announcement
+// there.
 func (f *Fences) EndDoubt(ctx context.Context, key string) bool {
 	if f.config.Fencer == nil {
 		return false

@@ -32,7 +32,8 @@ type target struct {
 
 const sweeps, allShards = math.MaxUint32, math.MaxUint32 - 1
 
-// job is one sweep or single fence, or the work of RaiseAll. The jobs of a target run in turn, so no shard is fenced twice at a time.
+// job is one sweep or single fence, or the work of RaiseAll. The jobs of a target run in turn, so no shard is fenced twice at a
+// time.
 //
 // INVARIANT: a need joins only a job that has not begun, so the fence is at least as high as its token.
 type job struct {
@@ -52,8 +53,8 @@ type job struct {
 
 var errNotYet = errors.New("the fence is not raised yet")
 
-// raise returns the job that has committed the fence. It waits for at most limit, and for at most maxQueued behind the single fences of
-// other shards.
+// raise returns the job that has committed the fence. It waits for at most limit, and for at most maxQueued behind the single
+// fences of other shards.
 func (f *Fences) raise(ctx context.Context, wanted need, limit, maxQueued time.Duration) (*job, error) {
 	wait, cancel := context.WithTimeoutCause(ctx, limit, errNotYet)
 	defer cancel()

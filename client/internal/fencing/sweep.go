@@ -114,8 +114,8 @@ func (f *Fences) lookAround(wanted need) (found []neighbour) {
 // sweepTurn is how long the clients leave the neighbours to one of them.
 const sweepTurn = time.Second
 
-// anotherSweeps reports whether another client has the turn for the shards of a node. The turn is a lease on a key that nobody fills.
-// It says nothing about any fence, so each reader still raises its own.
+// anotherSweeps reports whether another client has the turn for the shards of a node. The turn is a lease on a key that nobody
+// fills. It says nothing about any fence, so each reader still raises its own.
 func (f *Fences) anotherSweeps(ctx context.Context, on *conn.Conn) bool {
 	key := reserved.SweepPrefix + on.Addr
 	rep, lease, err := f.read(ctx, key, 2*sweepTurn)

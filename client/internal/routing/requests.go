@@ -2,8 +2,8 @@ package routing
 
 import "github.com/leasecache/leasecache/protocol"
 
-// LeaseRelease asks for an early reply, because a node takes a void lease for an intent, and would hold the reads behind the request. A release
-// has written nothing, so nobody waits for the copies.
+// LeaseRelease asks for an early reply, because a node takes a void lease for an intent, and would hold the reads behind the
+// request. A release has written nothing, so nobody waits for the copies.
 func LeaseRelease(key string, token uint64) *protocol.Request {
 	return &protocol.Request{Verb: protocol.VerbLA, Key: []byte(key), Token: token, HasToken: true, Echo: protocol.Echo{Early: true}}
 }

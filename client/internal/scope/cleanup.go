@@ -5,8 +5,8 @@ import "sync/atomic"
 // cleanup is closed at the end of the step that is under way.
 type cleanup = atomic.Pointer[chan struct{}]
 
-// CleanUp lets a loader's transaction end beside the fill of its value. It runs one step at a time in the background, and any other
-// one at once. The read still returns after both.
+// CleanUp lets a loader's transaction end beside the fill of its value. It runs one step at a time in the background, and any
+// other one at once. The read still returns after both.
 func (s *Scope) CleanUp(step func()) {
 	done := make(chan struct{})
 	if s == nil || s.cleanup == nil || !s.cleanup.CompareAndSwap(nil, &done) {

@@ -6,8 +6,8 @@
 //   - The keys that they load and the connections that they hold, so it does not wait for a reader that waits for it.
 //   - Their readers. If its result depends on its caller, so do theirs, and Unshare reaches them all.
 //
-// It has its own route to a replica, its own mark from Uncache, and its own cleanup. The client passes that mark on when the nested read
-// returns. Any other scope, such as that of a transaction, uses these three of the loader around it.
+// It has its own route to a replica, its own mark from Uncache, and its own cleanup. The client passes that mark on when the
+// nested read returns. Any other scope, such as that of a transaction, uses these three of the loader around it.
 package scope
 
 import (
@@ -18,8 +18,8 @@ import (
 	"sync/atomic"
 )
 
-// Scope is one call of a loader, of a write function, or of a function in a transaction. Its methods accept nil, which is outside of
-// all those.
+// Scope is one call of a loader, of a write function, or of a function in a transaction. Its methods accept nil, which is outside
+// of all those.
 type Scope struct {
 	Outer *Scope
 	// Holds is set by a fence while the function has a connection of a limited pool.
@@ -93,7 +93,8 @@ func (s *Scope) Loads(client any, key string) bool {
 	return false
 }
 
-// Unshare says that the result of a loader may depend on its caller. Nobody else gets it then, nor the results of the loaders around it.
+// Unshare says that the result of a loader may depend on its caller. Nobody else gets it then, nor the results of the loaders
+// around it.
 func (s *Scope) Unshare() {
 	for l := range s.loaders {
 		l.Unshare()

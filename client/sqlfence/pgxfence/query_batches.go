@@ -52,8 +52,8 @@ func (r *route) send(ctx context.Context, c *poolConn, batch *pgx.Batch, loads [
 	return s.results, nil
 }
 
-// split returns the indexes of the loads for each batch. A statement that is new on the connection gets a batch of its own, because
-// pgx prepares all new ones in one transaction:
+// split returns the indexes of the loads for each batch. A statement that is new on the connection gets a batch of its own,
+// because pgx prepares all new ones in one transaction:
 //
 //	1: a migration locks table a. 2: the trip prepares b, and waits for a. 3: the migration waits for b, and is aborted.
 func (s *sending) split(state *connState) (parts [][]int) {
@@ -73,9 +73,11 @@ func (s *sending) split(state *connState) (parts [][]int) {
 	return parts
 }
 
-// sendPart gives each load its own transaction, so it holds no lock while it waits for another one's, and sees no other one's settings:
+// sendPart gives each load its own transaction, so it holds no lock while it waits for another one's, and sees no other one's
+// settings:
 //
-//	1: an editor's load sets a local variable. 2: a guest's load follows in the same transaction. 3: row security shows it the draft.
+//	1: an editor's load sets a local variable. 2: a guest's load follows in the same transaction.
+//	3: row security shows it the draft.
 func (s *sending) sendPart(ctx context.Context, batch *pgx.Batch, part []int, end string) error {
 	var queued []*query
 	var clocks []int64 // before each of those, and after the last

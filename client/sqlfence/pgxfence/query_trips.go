@@ -66,8 +66,8 @@ type loaded struct {
 	place scope.Place // of a trip to a replica; it has rows only with scope.OnReplica
 }
 
-// route is the way to the primary, or to the replicas. Each has its own groups, because a key that is being written must not be read
-// on a replica.
+// route is the way to the primary, or to the replicas. Each has its own groups, because a key that is being written must not be
+// read on a replica.
 type route struct {
 	groups.Queue[load, loaded]
 	number                int

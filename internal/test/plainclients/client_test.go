@@ -127,8 +127,8 @@ func (e *exchange) appendRequest(b []byte) []byte {
 	return fmt.Appendf(b, "%s %s %s 0 %d\r\n%s\r\n", e.verb, e.key.name, flags, len(value), value)
 }
 
-// largeValue repeats a number, in one of several sizes, and has flags that belong to it. A touch sends only the flags to a backup,
-// and changing sizes make the nodes compact their values.
+// largeValue repeats a number, in one of several sizes, and has flags that belong to it. A touch sends only the flags to a
+// backup, and changing sizes make the nodes compact their values.
 func largeValue(number uint64) (value, flags string) {
 	serial := number / valueStep
 	return strings.Repeat(fmt.Sprint(number, " "), int(200+serial%8*200)), fmt.Sprint(serial)

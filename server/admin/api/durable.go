@@ -29,8 +29,8 @@ type DurableNode struct {
 	WithoutBackup int64           `json:"without_backup"` // of those
 	Backups       int64           `json:"backups"`        // of other nodes' shards
 
-	// ShareAfterLoss is the share of the cluster's values of which the node has a copy after it loses WorstLoss. That is the other
-	// node for which this share is the largest. Releases before 0.11.0 leave both out.
+	// ShareAfterLoss is the share of the cluster's values of which the node has a copy after it loses WorstLoss. That is the
+	// other node for which this share is the largest. Releases before 0.11.0 leave both out.
 	ShareAfterLoss float64 `json:"share_after_loss,omitempty"`
 	WorstLoss      string  `json:"worst_loss,omitempty"`
 

@@ -175,7 +175,8 @@ func (q *Queue[K, V]) begin(only *Statement, trip Trip[K, V]) *group[K, V] {
 	}
 	shared, cancel := context.WithCancel(context.Background())
 	g := &group[K, V]{
-		only: only, cancel: cancel, full: make(chan struct{}), done: make(chan struct{}), late: make(chan struct{}), patience: maxDelay,
+		only: only, cancel: cancel, patience: maxDelay,
+		full: make(chan struct{}), done: make(chan struct{}), late: make(chan struct{}),
 	}
 	q.open[only] = g
 	go q.run(tripContext[K, V]{shared, q, g}, g, trip)
