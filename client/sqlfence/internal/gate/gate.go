@@ -15,12 +15,6 @@
 // for that level. If one of their nested transactions has to wait, it fails, and its root rolls back and begins again under the new
 // plan. A root that must not run twice waits instead. The gate forgets a level ten seconds after its last use.
 //
-// # Overload
-//
-// A root load that has waited for half of its time lets all others pass. Otherwise a cold cache stays cold:
-//
-//	1: the database cannot keep up. 2: each load is admitted just before its deadline. 3: it is cancelled, and fills nothing.
-//
 // # Lending
 //
 // A program that nests nothing should have its whole pool. So if a root has waited for a second and nothing is nested, the spare
@@ -64,8 +58,9 @@ type Gate struct {
 
 	mu       sync.Mutex
 	used     int
-	levels   []*level      // by depth
-	late     list.List     // of *place: the roots that let others pass, the oldest first
+	levels   []*level  // by depth
+	late     list.List // of *place: the roots that let others pass, the oldest first
+	overload overload
 	progress time.Time     // when a transaction ended last
 	lent     time.Time     // see shortStall
 	fences   chan struct{} // has a token for each running fence
@@ -84,7 +79,9 @@ type place struct {
 	root       *place // the outermost of these, or itself
 	repeatable bool
 	needs      time.Duration // of a root load with a deadline: it is late with less time than this
+	isOwn      bool          // it is that of one loader, and no shared trip
 
+	came     time.Time
 	decided  chan struct{} // closed when it is admitted or must begin again
 	queued   *list.Element
 	isLate   bool // queued is in Gate.late
@@ -106,6 +103,7 @@ func (g *Gate) Read(ctx context.Context, repeatable bool, tx func(ctx context.Co
 	p := g.newPlace(ctx, repeatable)
 	if end, ok := ctx.Deadline(); ok && p.depth == 0 {
 		p.needs = time.Until(end) / 2
+		p.isOwn = scope.Of(ctx).Loader() != nil
 	}
 	bounded := func(ctx context.Context) error { // the program may use the pool without the fence, too
 		ctx, cancel := context.WithCancel(ctx)
@@ -127,7 +125,12 @@ func (g *Gate) Read(ctx context.Context, repeatable bool, tx func(ctx context.Co
 		if err := g.enter(ctx, p, p.patience(ctx)); err != nil {
 			return err
 		}
-		if again, err := g.hold(ctx, p, bounded); !again || ctx.Err() != nil {
+		waited := time.Since(p.came)
+		again, err := g.hold(ctx, p, bounded)
+		if err != nil && ctx.Err() != nil {
+			g.noteCancelled(p, waited)
+		}
+		if !again || ctx.Err() != nil {
 			return err
 		}
 	}
@@ -228,6 +231,7 @@ func (g *Gate) enter(ctx context.Context, p *place, patience time.Duration) erro
 		g.levels = append(g.levels, &level{roots: make(map[*place]bool)})
 	}
 	g.levels[p.depth].seen = came
+	p.came = came
 	if !p.root.left {
 		g.levels[p.depth].roots[p.root] = true
 	}
@@ -238,6 +242,7 @@ func (g *Gate) enter(ctx context.Context, p *place, patience time.Duration) erro
 		if time.Since(came) >= shortStall && g.used < size && g.deepest(size) == 0 {
 			g.lent = time.Now()
 		} else if stall >= patience || ctx.Err() != nil {
+			g.overload.prolong()
 			g.dequeue(p)
 		} else {
 			size = g.await(ctx, p, min(shortStall, patience-stall))
@@ -264,27 +269,10 @@ func (g *Gate) await(ctx context.Context, p *place, limit time.Duration) (size i
 	}
 	size, isLate := g.size(), p.untilLate(ctx) <= 0
 	g.mu.Lock()
-	if p.queued != nil && isLate != wasLate {
-		g.queueOf(p).Remove(p.queued)
-		p.isLate = isLate
-		p.queued = g.queueOf(p).PushBack(p)
+	if p.queued != nil {
+		g.requeue(p, isLate || g.overload.passesOver(p))
 	}
 	return size
-}
-
-// untilLate reads the deadline each time, because that of a shared load moves as readers join.
-func (p *place) untilLate(ctx context.Context) time.Duration {
-	if end, ok := ctx.Deadline(); ok && p.needs > 0 {
-		return time.Until(end) - p.needs
-	}
-	return math.MaxInt64
-}
-
-func (g *Gate) queueOf(p *place) *list.List {
-	if p.isLate {
-		return &g.late
-	}
-	return &g.levels[p.depth].waiting
 }
 
 // deepest returns the deepest level in use. Those that are merely remembered get at most half of the pool.
@@ -320,7 +308,11 @@ func (g *Gate) dispatch(size int) {
 	plan := g.plan(size)
 	for depth, l := range slices.Backward(g.levels) {
 		for l.waiting.Len() > 0 && g.used < size-max(plan-depth, 0) {
-			g.admit(l.waiting.Front().Value.(*place), plan)
+			if p := l.waiting.Front().Value.(*place); g.overload.passesOver(p) {
+				g.requeue(p, true)
+			} else {
+				g.admit(p, plan)
+			}
 		}
 		for e := l.waiting.Front(); e != nil && depth > 0; {
 			p := e.Value.(*place)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
@@ -114,30 +115,44 @@ func TestNewLevelsInABusyPool(t *testing.T) {
 
 // 1 The database cannot keep up. 2 Each load is admitted just before its deadline. 3 It is cancelled, and fills nothing.
 func TestAnOverloadedPoolStillFinishesItsLoads(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		g := ofSize(3)
-		var begun, finished atomic.Int64
-		var all sync.WaitGroup
-		for range 1000 {
-			all.Go(func() {
-				ctx, cancel := context.WithTimeout(t.Context(), 800*time.Millisecond)
-				defer cancel()
-				_ = g.Read(ctx, true, func(ctx context.Context, connected func()) error { // most of them time out
-					connected()
-					begun.Add(1)
-					if nap.Sleep(ctx, 100*time.Millisecond) == nil {
-						finished.Add(1)
-					}
-					return nil
+	const ms, arrivals, connections = time.Millisecond, 10 * time.Second, 2
+	for name, c := range map[string]struct {
+		statement, deadline, leavesAfter time.Duration
+		wasted                           int
+	}{
+		"usual":           {100 * ms, 800 * ms, time.Hour, 3},
+		"slow statements": {450 * ms, 800 * ms, time.Hour, 5},
+		"callers leave":   {100 * ms, time.Minute, 800 * ms, 6},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			g := ofSize(connections + 1)
+			var begun, finished atomic.Int64
+			var all sync.WaitGroup
+			for range arrivals / (10 * ms) {
+				all.Go(func() {
+					ctx, cancel := context.WithTimeout(scope.EnterLoader(t.Context(), new(scope.Loader)), c.deadline)
+					defer cancel()
+					defer time.AfterFunc(c.leavesAfter, cancel).Stop()
+					_ = g.Read(ctx, true, func(ctx context.Context, connected func()) error { // most of them time out
+						connected()
+						if ctx.Err() == nil {
+							begun.Add(1)
+						}
+						err := nap.Sleep(ctx, c.statement)
+						if err == nil {
+							finished.Add(1)
+						}
+						return err
+					})
 				})
-			})
-			time.Sleep(10 * time.Millisecond)
-		}
-		all.Wait()
-		require.Greater(t, finished.Load(), int64(190))
-		require.InDelta(t, begun.Load(), finished.Load(), 3)
-		require.Zero(t, g.used+g.late.Len())
-	})
+				time.Sleep(10 * ms)
+			}
+			all.Wait()
+			require.Greater(t, float64(finished.Load()), 0.95*float64(connections*arrivals/c.statement), name)
+			require.InDelta(t, begun.Load(), finished.Load(), float64(c.wasted), name)
+			require.Zero(t, g.used+g.late.Len())
+		})
+	}
 }
 
 func TestOnlyALateLoadLosesItsTurn(t *testing.T) {

@@ -1,0 +1,76 @@
+package gate
+
+import (
+	"container/list"
+	"context"
+	"math"
+	"time"
+)
+
+// A root load with a deadline is late once it has waited for half of its time, and then lets all others pass. Otherwise a cold cache
+// stays cold:
+//
+//	1: the database cannot keep up. 2: each load is admitted just before its deadline. 3: it is cancelled, and fills nothing.
+
+// overload makes loads late sooner if half of their time has proved too little. Their statements are slow then, or their callers leave
+// long before their deadlines.
+type overload struct {
+	maxWait time.Duration
+	until   time.Time
+}
+
+const (
+	// minHarmfulWait keeps the order of loads whose callers would have left without any wait, too.
+	minHarmfulWait = 50 * time.Millisecond
+	// overloadLasts is counted from the last load that has given up.
+	overloadLasts = 2 * time.Second
+)
+
+// noteCancelled takes a load whose context has ended during its transaction, which costs a connection.
+func (g *Gate) noteCancelled(p *place, waited time.Duration) {
+	if !p.isOwn || waited < minHarmfulWait {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	o, now := &g.overload, time.Now()
+	if now.After(o.until) || waited/2 < o.maxWait {
+		o.maxWait = waited / 2
+	}
+	o.until = now.Add(overloadLasts)
+}
+
+// prolong follows a waiter that has given up.
+func (o *overload) prolong() {
+	if now := time.Now(); now.Before(o.until) {
+		o.until = now.Add(overloadLasts)
+	}
+}
+
+// passesOver spares shared trips, because new loads keep joining them.
+func (o *overload) passesOver(p *place) bool {
+	return p.isOwn && time.Now().Before(o.until) && time.Since(p.came) > o.maxWait
+}
+
+// untilLate reads the deadline each time, because that of a shared load moves as readers join.
+func (p *place) untilLate(ctx context.Context) time.Duration {
+	if end, ok := ctx.Deadline(); ok && p.needs > 0 {
+		return time.Until(end) - p.needs
+	}
+	return math.MaxInt64
+}
+
+func (g *Gate) requeue(p *place, isLate bool) {
+	if isLate != p.isLate {
+		g.queueOf(p).Remove(p.queued)
+		p.isLate = isLate
+		p.queued = g.queueOf(p).PushBack(p)
+	}
+}
+
+func (g *Gate) queueOf(p *place) *list.List {
+	if p.isLate {
+		return &g.late
+	}
+	return &g.levels[p.depth].waiting
+}
