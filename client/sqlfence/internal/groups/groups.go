@@ -78,6 +78,7 @@ type group[K, V any] struct {
 
 	// Queue.mu guards these.
 	ids        []K
+	gone       []int // the indexes of the loads that have left before the closing, which removes their ids
 	statements []*Statement
 	filled     float64 // 1 is full
 	waiting    int
@@ -103,17 +104,17 @@ func (q *Queue[K, V]) Do(ctx context.Context, s *Statement, id K, trip Trip[K, V
 	case <-g.late:
 		if release, ok := q.awaitTurn(ctx, g); ok {
 			defer release()
-			q.leave(g)
+			q.leave(g, index)
 			return trip.Alone(ctx, id)
 		}
 	}
 	if ctx.Err() != nil {
-		q.leave(g)
+		q.leave(g, index)
 		return result, ctx.Err()
 	}
 	switch g.err {
 	case nil:
-		return g.results[index], nil
+		return g.results[g.placeOf(index)], nil
 	case errRepeatAlone:
 		return trip.Alone(ctx, id)
 	}
@@ -221,10 +222,13 @@ func (c tripContext[K, V]) Deadline() (time.Time, bool) {
 	return c.g.deadline, !c.g.deadline.IsZero()
 }
 
-func (q *Queue[K, V]) leave(g *group[K, V]) {
+func (q *Queue[K, V]) leave(g *group[K, V], index int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	g.waiting--
+	if g.closedAt.IsZero() && g.waiting > 0 { // a trip needs one id
+		g.gone = append(g.gone, index)
+	}
 	switch {
 	case g.waiting > 0:
 	case g.isShared():
@@ -232,6 +236,12 @@ func (q *Queue[K, V]) leave(g *group[K, V]) {
 	default:
 		g.cancel()
 	}
+}
+
+// placeOf returns the place of a load's result.
+func (g *group[K, V]) placeOf(index int) int {
+	goneBefore, _ := slices.BinarySearch(g.gone, index)
+	return index - goneBefore
 }
 
 // isShared reports whether a trip for several loads has begun.
@@ -244,6 +254,10 @@ func (q *Queue[K, V]) close(g *group[K, V]) []K {
 		return g.ids
 	}
 	g.closedAt = time.Now()
+	slices.Sort(g.gone)
+	for _, index := range slices.Backward(g.gone) {
+		g.ids = slices.Delete(g.ids, index, index+1)
+	}
 	g.lateTimer = time.AfterFunc(min(2*q.usual+lateBy, g.patience), func() { q.markLate(g) })
 	return g.ids
 }

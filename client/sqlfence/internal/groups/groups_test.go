@@ -303,3 +303,30 @@ func TestAGroupHasTheLastDeadlineOfItsLoads(t *testing.T) {
 		require.Equal(t, 1700*ms, <-deadlines, "a new load joins no group that has waited for half of its time")
 	})
 }
+
+func TestATripSkipsTheLoadsThatHaveLeft(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		q := newQueue(noRoom)
+		var ran []int
+		trip := afterWait(new(atomic.Int64), func(_ context.Context, id int) error {
+			ran = append(ran, id)
+			return nil
+		})
+		var all sync.WaitGroup
+		for id := range 6 {
+			all.Go(func() {
+				if id%2 == 1 {
+					load(t, q, id, trip)
+					return
+				}
+				ctx, cancel := context.WithCancel(t.Context())
+				time.AfterFunc(ms/time.Duration(2+id), cancel)
+				_, err := q.Do(ctx, &q.Statement, id, trip)
+				assert.ErrorIs(t, err, context.Canceled)
+			})
+			synctest.Wait()
+		}
+		all.Wait()
+		require.ElementsMatch(t, []int{1, 3, 5}, ran)
+	})
+}
