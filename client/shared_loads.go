@@ -41,6 +41,7 @@ const (
 type missedKey struct {
 	readers map[*reader]struct{} // those without a result
 	loads   []*sharedLoad        // those whose loader has not returned
+	asks    int                  // how many requests for the key were parked
 	asking  bool                 // whether a request for the key is parked
 	lease   *Lease               // for the next load, or nil
 }
@@ -68,6 +69,7 @@ type reader struct {
 	wake       chan struct{} // has room for one signal; the readers of one GetMulti share it
 
 	// Guarded by sharedReads.mu.
+	asks   int         // those of its key when it entered
 	alone  bool        // begins a load at once, and shares it with nobody
 	wait   bool        // whether another reader holds the lease, and may fill the key
 	load   *sharedLoad // what it waits for, or nil
@@ -138,6 +140,7 @@ func (s *sharedReads) enter(r *reader, lease *Lease) {
 		s.keys[r.key] = k
 	}
 	k.readers[r] = struct{}{}
+	r.asks = k.asks
 	k.grant(lease)
 }
 
@@ -380,6 +383,7 @@ func (s *sharedReads) ask(k *missedKey, r *reader) {
 		return
 	}
 	k.asking = true
+	k.asks++
 	o := LeaseOptions{Length: r.lease, Wait: time.Until(r.until), CanFence: s.c.o.Fencer != nil}
 	ctx, key, budget := s.c.router.Context(), r.key, r.budget
 	s.asks.Go(func() {
@@ -418,10 +422,11 @@ func (s *sharedReads) asked(key string, sent time.Time, res *LeaseResult, err er
 	}
 	served := 0
 	for r := range k.readers {
+		cameBefore := r.came.Before(sent) || r.asks < k.asks // a simulated clock does not advance between the two
 		switch {
 		case r.load != nil, r.alone:
 			continue
-		case failed != nil, err == nil && res.Status == Hit && r.came.Before(sent):
+		case failed != nil, err == nil && res.Status == Hit && cameBefore:
 			k.give(r, out)
 			served++
 		case err != nil, res.Status == UseSource:

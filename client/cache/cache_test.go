@@ -5,13 +5,18 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/clienttest"
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
@@ -249,4 +254,29 @@ func TestWrongArguments(t *testing.T) {
 			require.Empty(t, wrong.Key("a"))
 		})
 	}
+}
+
+func TestACrowdOfTwoClientsEndsInSimulatedTime(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		server := clienttest.Start(t)
+		loading, release := make(chan struct{}), make(chan struct{})
+		load := func(context.Context, int) (int, error) {
+			close(loading) // a second load would panic
+			<-release
+			return 7, nil
+		}
+		var all sync.WaitGroup
+		for range 2 {
+			rows := cache.New(server.Client(client.Options{}), "row", load)
+			all.Go(func() {
+				got, err := rows.Get(t.Context(), 1)
+				assert.NoError(t, err)
+				assert.Equal(t, 7, got)
+			})
+			<-loading
+		}
+		synctest.Wait()
+		close(release)
+		all.Wait()
+	})
 }
