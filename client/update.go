@@ -272,6 +272,7 @@ func (c *Client) write(ctx context.Context, in Intents, write WriteFunc, o *upda
 	}
 	wctx, cancel := context.WithDeadlineCause(ctx, in.Deadline().Add(-margin(o.length)), ErrIntentEnding)
 	defer cancel()
+	scope.Of(wctx).UncachePage()
 	wctx = context.WithValue(scope.Enter(wctx), announcementKey{}, in.announced)
 
 	returned := false

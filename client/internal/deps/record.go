@@ -150,6 +150,13 @@ func (r *Recorder) fail(cause error) {
 	}
 }
 
+// Broken reports whether the result cannot be cached, with the cause if the program must change.
+func (r *Recorder) Broken() (_ bool, cause error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.broken, r.cause
+}
+
 // Digest stands for all parts so far. It is empty if the result cannot be cached.
 func (r *Recorder) Digest() string {
 	r.mu.Lock()

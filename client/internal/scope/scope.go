@@ -27,6 +27,7 @@ type Scope struct {
 
 	loader  *Loader // the innermost one
 	cleanup *cleanup
+	isPage  bool
 }
 
 // Loader describes one call of a loader.
@@ -115,6 +116,20 @@ func (s *Scope) HoldsConnection() bool {
 func (s *Scope) Uncache() {
 	if l := s.Loader(); l != nil {
 		l.uncached.Store(true)
+	}
+}
+
+// BecomePage says that the loader of this scope is the handler of a page. Unlike other loaders, it has its queries through the
+// connector as parts. It must come before the scope is used.
+func (s *Scope) BecomePage() { s.isPage = true }
+
+// IsPage reports whether the handler of a page has called directly.
+func (s *Scope) IsPage() bool { return s != nil && s.isPage }
+
+// UncachePage comes before a write, or a read that is no part. It has no effect on other loaders, whose writers name their keys.
+func (s *Scope) UncachePage() {
+	if s.IsPage() {
+		s.Uncache()
 	}
 }
 

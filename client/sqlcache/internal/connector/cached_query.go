@@ -36,6 +36,9 @@ type cachedQuery struct {
 func (q *query) get(ctx context.Context) (driver.Rows, error) {
 	k := q.conn.connector
 	kind := q.statement.kind
+	if q.inPage { // a copy would not become its part
+		return q.getFromNodes(ctx)
+	}
 	hit := k.hooks.Memory().Find(ctx, &kind.Source, copyName(q.key), q.admitted)
 	if hit == nil || hit.Key != q.key {
 		return q.getFromNodes(ctx)

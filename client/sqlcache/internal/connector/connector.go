@@ -72,6 +72,7 @@ func New(c *client.Client, inner driver.Connector, o Options) driver.Connector {
 		SharedPool: k.servers.pooled,
 		WriteWait:  o.WriteWait,
 	})
+	hook.LagsOf(k.hooks).Add(ctx, func(ctx context.Context) bool { return k.barriers.IsBehind() || isFresh(ctx) })
 	return k
 }
 

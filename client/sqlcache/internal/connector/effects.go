@@ -5,6 +5,7 @@ import (
 	"database/sql/driver"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/barrier"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
 	"github.com/leasecache/leasecache/internal/sqldeps"
@@ -47,6 +48,7 @@ func (c *conn) mayAsk() bool { return c.state == sqldeps.Idle && !c.unwrapped }
 
 // beforeUse comes before a statement or a transaction of the program. Package sql never resets a connection that the program holds.
 func (c *conn) beforeUse(ctx context.Context) {
+	scope.Of(ctx).UncachePage() // no marker covers what the page now learns
 	c.use()
 	if c.mayAsk() && c.server.doubts != c.connector.barriers.Misdirected() {
 		_ = c.identify(ctx) // the connection is lost, so the program's statement fails too

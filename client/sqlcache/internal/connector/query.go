@@ -16,6 +16,8 @@ type freshKey struct{}
 // Fresh is sqlcache.Fresh.
 func Fresh(ctx context.Context) context.Context { return context.WithValue(ctx, freshKey{}, true) }
 
+func isFresh(ctx context.Context) bool { return ctx.Value(freshKey{}) != nil }
+
 // maxResult is the size in bytes beyond which a result is streamed, and not cached.
 const maxResult = 512 << 10
 
@@ -27,6 +29,7 @@ type query struct {
 	args      []driver.NamedValue
 	prepared  *prepared // or nil
 
+	inPage   bool   // the handler of a cached page has called
 	key      string // empty unless it can be cached
 	plan     admission.Plan
 	admitted time.Time // after the look at the barriers, because a copy must have all that they have confirmed
@@ -36,8 +39,10 @@ func (q *query) run(ctx context.Context) (driver.Rows, error) {
 	if q.statement.IsQuery {
 		q.conn.resolveState(ctx)
 	}
-	// A loader of a typed cache, or a write function, must see the present rows.
-	if q.statement.kind == nil || scope.Of(ctx) != nil || ctx.Err() != nil {
+	around := scope.Of(ctx)
+	q.inPage = around.IsPage()
+	needsPresentRows := around != nil && !q.inPage // as a loader of a typed cache does, or a write function
+	if q.statement.kind == nil || needsPresentRows || ctx.Err() != nil {
 		return q.pass(ctx)
 	}
 	if spent := q.conn.connector.barriers.TakeDatabaseTime(); spent != 0 {
@@ -81,6 +86,9 @@ func (q *query) admit(ctx context.Context) client.MissCause {
 	q.key = key
 	q.admitted = time.Now()
 	q.plan = s.kind.payoff.Plan(q.admitted, key)
+	if q.inPage && !admission.MeterOf(ctx).Direct {
+		q.plan = admission.Fill // the page takes the hits for which this query would be worth caching
+	}
 	switch {
 	case q.plan == admission.Bypass:
 		return client.MissBypassed
@@ -102,7 +110,7 @@ func (q *query) examine(ctx context.Context) (session string, _ client.MissCause
 	switch {
 	case q.conn.state != sqldeps.Idle:
 		return "", client.MissTransaction
-	case ctx.Value(freshKey{}) != nil, q.conn.unwrapped:
+	case isFresh(ctx), q.conn.unwrapped:
 		return "", client.MissBypassed
 	case q.conn.opaque:
 		s.kind.payoff.Advise(adviceWrapper)
