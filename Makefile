@@ -248,7 +248,7 @@ newest: export LEASECACHE_TEST_PROGRAMS = $(abspath $(BIN))/for-newest
 newest: newest-build ## test the client with newer Go, drivers, Prometheus and OpenTelemetry, on the PostgreSQL in NEWEST_PG_BIN; LATEST=1 takes today's modules and the installed Go
 	@test -x "$(NEWEST_PG_BIN)/initdb" || { echo "set NEWEST_PG_BIN to the directory of the programs of PostgreSQL 17 or newer"; exit 1; }
 	$(MAKE) build BIN='$(LEASECACHE_TEST_PROGRAMS)'
-	$(NEWEST_TEST) -short ./client ./client/cache/... ./client/internal/... ./client/store ./client/clienttest ./client/clienttls
+	$(NEWEST_TEST) -short ./client ./client/cache/... ./client/internal/... ./client/store ./client/pagecache ./client/clienttest ./client/clienttls
 	LEASECACHE_PG_BIN=$(NEWEST_PG_BIN) LEASECACHE_NO_POSTGRES= LEASECACHE_MYSQL_BIN= \
 	  $(NEWEST_TEST) -skip 'MariaDB|MySQL|SQLite|.*/(mariadb|sqlite|^18$$)' $(TESTFLAGS) $(ADAPTERS)
 

@@ -1,0 +1,121 @@
+package pagecache
+
+import (
+	"fmt"
+	"iter"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+const (
+	acceptEncoding = "Accept-Encoding"
+	cacheControl   = "Cache-Control"
+	cacheStatus    = "Cache-Status" // RFC 9211
+	cacheName      = "Leasecache"
+)
+
+// markUncached prepares the header of a response that is only for one request.
+func markUncached(header http.Header, forward string, why *reason) {
+	header.Add(cacheStatus, cacheName+"; "+forward+"; detail="+why.detail)
+	markPrivate(header)
+}
+
+// markPrivate keeps a response out of shared caches, unless the program has said otherwise. Without it, Varnish keeps a response for
+// minutes. Fastly ignores "no-cache" alone.
+func markPrivate(header http.Header) {
+	if header[cacheControl] == nil {
+		header.Set(cacheControl, "private, no-cache")
+	}
+}
+
+// markShared lets proxies keep a page. Varnish would serve it for a grace period beyond that, despite "must-revalidate".
+func markShared(header http.Header, seconds int) {
+	if header[cacheControl] != nil {
+		return
+	}
+	header.Set(cacheControl, fmt.Sprintf("max-age=0, s-maxage=%d, stale-while-revalidate=0", seconds))
+	addVary(header, "Cookie", "Authorization") // so the guests' page does not replace a visitor's own
+	if header["Content-Encoding"] != nil {
+		addVary(header, acceptEncoding)
+	}
+}
+
+// addVary leaves one line, because older releases of nginx obey only the last one.
+func addVary(header http.Header, names ...string) {
+	if len(names) == 0 && len(header["Vary"]) < 2 {
+		return
+	}
+	var all []string
+	for _, name := range slices.Concat(slices.Collect(words(header, "Vary")), names) {
+		if !slices.Contains(all, name) {
+			all = append(all, name)
+		}
+	}
+	header.Set("Vary", strings.Join(all, ", "))
+}
+
+// addHeader copies a handler's header. It keeps the lists that layers further out have begun.
+func addHeader(to, from http.Header) {
+	for name, values := range from {
+		switch name {
+		case "Vary", "Set-Cookie", "Link", "Content-Security-Policy", "Server-Timing":
+			to[name] = slices.Concat(to[name], values)
+		default:
+			to[name] = slices.Clone(values)
+		}
+	}
+	addVary(to)
+}
+
+// canonical returns a copy of a header. A handler can write "set-cookie" into the map, and net/http would send it.
+func canonical(header http.Header) http.Header {
+	clean := make(http.Header, len(header))
+	for name, values := range header {
+		name = http.CanonicalHeaderKey(name)
+		clean[name] = append(clean[name], values...)
+	}
+	return clean
+}
+
+// words returns the members of a header that is a list.
+func words(header http.Header, name string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, line := range header[name] {
+			for word := range strings.SplitSeq(line, ",") {
+				if word = strings.TrimSpace(word); word != "" && !yield(word) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// forbidsSharing reports whether a handler has marked its response as one for a single visitor.
+func forbidsSharing(header http.Header) bool {
+	for _, name := range []string{cacheControl, "Cdn-Cache-Control", "Surrogate-Control", "Vary"} {
+		for word := range words(header, name) {
+			directive, _, _ := strings.Cut(strings.ToLower(word), "=")
+			if directive == "private" || directive == "no-store" || directive == "*" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func hasNonce(header http.Header) bool {
+	has := func(policy string) bool { return strings.Contains(strings.ToLower(policy), "'nonce-") }
+	return slices.ContainsFunc(header["Content-Security-Policy"], has) ||
+		slices.ContainsFunc(header["Content-Security-Policy-Report-Only"], has)
+}
+
+// matches reports whether a request already has the page with an ETag. A proxy may have added or removed "W/".
+func matches(request http.Header, etag string) bool {
+	for tag := range words(request, "If-None-Match") {
+		if tag == "*" || strings.TrimPrefix(tag, "W/") == etag {
+			return true
+		}
+	}
+	return false
+}

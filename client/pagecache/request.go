@@ -1,0 +1,102 @@
+package pagecache
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/base64"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// inputs is all that the handler learns of a request.
+//
+// INVARIANT: both the key and the handler's request are made from the inputs alone.
+//
+//	1: Ann sends a header that is not in the key. 2: the handler writes it into the page. 3: Bob gets that page.
+type inputs struct {
+	host, target, pattern string
+	url                   url.URL // a layer further out may have changed it
+	secure, gzip          bool
+	wildcards             []string   // names and values
+	headers               [][]string // for each of Options.Vary
+}
+
+func (h *handler) inputsOf(r *http.Request) inputs {
+	in := inputs{host: r.Host, target: r.RequestURI, pattern: r.Pattern, secure: r.TLS != nil}
+	in.url = url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Path: r.URL.Path, RawPath: r.URL.RawPath, RawQuery: r.URL.RawQuery}
+	for coding := range words(r.Header, acceptEncoding) {
+		in.gzip = in.gzip || coding == "gzip"
+	}
+	for _, rest := range strings.Split(r.Pattern, "{")[1:] {
+		name, _, _ := strings.Cut(rest, "}")
+		name, _, _ = strings.Cut(strings.TrimSuffix(name, "..."), ":") // chi has an expression after the colon
+		in.wildcards = append(in.wildcards, name, r.PathValue(name))
+	}
+	if strings.HasSuffix(r.Pattern, "*") { // chi's name for the rest of the path
+		in.wildcards = append(in.wildcards, "*", r.PathValue("*"))
+	}
+	for _, name := range h.Vary {
+		in.headers = append(in.headers, slices.Clone(r.Header[name]))
+	}
+	return in
+}
+
+// keyOf returns a key with a digest, so no URL or header shows in a log, and none needs escaping.
+func (h *handler) keyOf(in *inputs) string {
+	b := make([]byte, 0, 512)
+	b = appendTexts(b, h.Version, in.host, in.target, in.pattern, strconv.FormatBool(in.secure), strconv.FormatBool(in.gzip))
+	b = appendTexts(b, in.url.Scheme, in.url.Host, in.url.Path, in.url.RawPath, in.url.RawQuery)
+	b = appendTexts(b, in.wildcards...)
+	for i, values := range in.headers {
+		b = appendTexts(b, h.Vary[i])
+		b = appendTexts(b, values...)
+	}
+	sum := sha256.Sum256(b)
+	key, _ := h.keys.Key(base64.RawURLEncoding.EncodeToString(sum[:])) // every such text is a valid id
+	return key
+}
+
+// requestOf returns a GET also for a HEAD, whose empty body must not become the page.
+func (h *handler) requestOf(ctx context.Context, in *inputs) *http.Request {
+	r := &http.Request{
+		Method: http.MethodGet, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Body: http.NoBody,
+		Host: in.host, RequestURI: in.target, Pattern: in.pattern, URL: new(in.url),
+	}
+	if in.secure {
+		r.TLS = &tls.ConnectionState{HandshakeComplete: true}
+	}
+	if in.gzip {
+		r.Header.Set(acceptEncoding, "gzip")
+	}
+	for pair := range slices.Chunk(in.wildcards, 2) {
+		r.SetPathValue(pair[0], pair[1])
+	}
+	for i, values := range in.headers {
+		if len(values) > 0 {
+			r.Header[h.Vary[i]] = values
+		}
+	}
+	return r.WithContext(ctx)
+}
+
+func hasCredentials(r *http.Request) bool {
+	hasCertificate := r.TLS != nil && len(r.TLS.PeerCertificates) > 0
+	return r.Header["Cookie"] != nil || r.Header["Authorization"] != nil || hasCertificate
+}
+
+// isSpecial reports whether a request asks for something other than a whole page.
+func isSpecial(r *http.Request) bool {
+	has := func(name string) bool { return r.Header[name] != nil }
+	wantsEvents := r.Header.Get("Accept") == "text/event-stream"
+	return r.ContentLength != 0 || wantsEvents || has("Upgrade") || has("Range") || has("If-Match") || has("If-Unmodified-Since")
+}
+
+const maxURL = 8 << 10
+
+func isLong(r *http.Request) bool {
+	return max(len(r.RequestURI), len(r.URL.Path)+len(r.URL.RawQuery)) > maxURL
+}

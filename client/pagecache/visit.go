@@ -1,0 +1,163 @@
+package pagecache
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/leasecache/leasecache/client/internal/admission"
+	"github.com/leasecache/leasecache/client/internal/base"
+	"github.com/leasecache/leasecache/client/internal/hook"
+)
+
+// visit is one request that may get the common page, and its hook.Caller.
+type visit struct {
+	h     *handler
+	w     http.ResponseWriter
+	r     *http.Request
+	began time.Time
+	in    inputs
+	key   string
+
+	visitor *watched
+	isFirst bool      // for its key
+	own     *response // nil unless the handler has run for this request
+	refusal *reason   // of own
+	page    *page
+}
+
+// maxWait limits the wait for the rendering by another request.
+const maxWait = 2 * time.Second
+
+var seed = maphash.MakeSeed()
+
+func (v *visit) serve() {
+	h, ctx := v.h, v.r.Context()
+	v.in = h.inputsOf(v.r)
+	v.key = h.keyOf(&v.in)
+	name := maphash.String(seed, v.key)
+	if hit := h.hooks.Memory().Find(ctx, h.source, name, v.began); hit != nil && hit.Key == v.key {
+		h.countCopy(ctx, hit)
+		v.send(hit.Value.(*page), "hit")
+		return
+	}
+	paused, isKnown := h.known.Get(v.key)
+	if v.began.Before(paused.until) {
+		h.pass(v.w, v.r, paused.why)
+		return
+	}
+	v.isFirst = !isKnown
+	stored := v.read(name)
+	switch {
+	case v.page != nil:
+		v.send(v.page, v.statusOf(stored))
+	case v.own == nil:
+		h.pass(v.w, v.r, unavailable)
+	case v.own.streams == nil:
+		v.own.sendUncached(v.refusal)
+	}
+}
+
+// read asks the nodes, and renders the page after a miss. name is that of its copy.
+func (v *visit) read(name uint64) base.Value {
+	h, memory := v.h, v.h.hooks.Memory()
+	read := &hook.Read{
+		Source: h.source, Payoff: h.payoff, Caller: v, Keys: []string{v.key}, Results: make([]base.Result, 1),
+		Plan: admission.Fill, Refresh: (h.TTL / 10).Truncate(time.Second), MaxWait: maxWait, WantsCopies: memory.Wants(name),
+		InCaller: true, // so the handler never outlives its request, and its panic reaches the server
+	}
+	if v.isFirst { // a URL that comes once must not evict rows and sessions
+		h.known.Put(v.key, pause{})
+		read.Plan = admission.Peek
+	}
+	v.visitor = &watched{Context: v.r.Context(), harmless: h.Harmless}
+	h.hooks.Read(v.visitor, read)
+	if granted := read.Copies[v.key]; granted != nil {
+		memory.Keep(name, granted, v.page)
+	}
+	return read.Results[0].Value
+}
+
+// statusOf returns the parameters of the header Cache-Status.
+func (v *visit) statusOf(stored base.Value) string {
+	switch {
+	case v.own == nil && stored.IsHit():
+		return "hit"
+	case v.own == nil:
+		return "fwd=miss; collapsed"
+	case stored.Cached:
+		return "fwd=miss; stored"
+	case v.isFirst:
+		return "fwd=miss; detail=" + firstRequest.detail
+	}
+	return "fwd=miss; detail=" + unavailable.detail
+}
+
+// Loader has nothing for CheckFreshness, which would run the handler after its request.
+func (v *visit) Loader(later bool) base.Loader {
+	if later {
+		return nil
+	}
+	return func(ctx context.Context, _ []string) ([]base.Result, error) {
+		return []base.Result{{Value: v.render(ctx)}}, nil
+	}
+}
+
+// Decode leaves page nil for a response that is only for this request.
+func (v *visit) Decode(_ context.Context, _ string, value base.Value) (err error) {
+	if value.Unshared == nil {
+		v.page, err = decode(value)
+	}
+	return err
+}
+
+func (v *visit) send(p *page, status string) {
+	if name := v.missingHeader(p); name != "" {
+		v.h.warn(unnamedHeader, errors.New(name))
+		v.h.pass(v.w, v.r, unnamedHeader)
+		return
+	}
+	header := v.w.Header()
+	addHeader(header, p.header)
+	header.Add(cacheStatus, cacheName+"; "+status)
+	if seconds := v.sharedSeconds(); seconds > 0 {
+		markShared(header, seconds)
+	}
+	markPrivate(header)
+	if p.status == http.StatusOK {
+		header.Set("Etag", "W/"+p.etag) // weak, because a layer further out may compress the body
+		if matches(v.r.Header, p.etag) {
+			header.Del("Content-Encoding")
+			v.w.WriteHeader(http.StatusNotModified)
+			return
+		}
+	}
+	v.w.WriteHeader(p.status)
+	_, _ = v.w.Write(p.body) // the visitor has left
+}
+
+// missingHeader returns a header of the request by which a page varies, and which its handler was not given.
+func (v *visit) missingHeader(p *page) string {
+	for name := range words(p.header, "Vary") {
+		switch name = http.CanonicalHeaderKey(name); name {
+		case acceptEncoding, "Cookie", "Authorization": // the key has the first, and Options.Personal has judged the others
+		default:
+			if v.r.Header[name] != nil && !slices.Contains(v.h.Vary, name) {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+// sharedSeconds returns how long a proxy may keep the page. It would give a page that has needed a login to anybody. It counts from
+// the arrival of the response, so the time of the rendering is taken off.
+func (v *visit) sharedSeconds() int {
+	if v.h.Shared == 0 || hasCredentials(v.r) || v.w.Header()["Set-Cookie"] != nil {
+		return 0
+	}
+	return int(v.h.Shared/time.Second) - int(time.Since(v.began)/time.Second)
+}
