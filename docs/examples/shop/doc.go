@@ -18,6 +18,7 @@
 //   - shop.go: the three caches, and the store of the carts,
 //   - account.go: balances and deposits, the simplest read and write,
 //   - catalogue.go: a product, and a list of products that is derived from many rows,
+//   - page.go: the product's web page, which is cached until the product changes,
 //   - cart.go: a value that is no copy of a row,
 //   - order.go: a purchase: three keys, one transaction, and a customer who retries.
 //

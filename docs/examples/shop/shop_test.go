@@ -3,6 +3,8 @@ package shop_test
 import (
 	"context"
 	"database/sql"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"testing"
 	"time"
@@ -210,4 +212,26 @@ func TestASecondTryWaitsForTheFirst(t *testing.T) {
 	require.NoError(t, got.err)
 	require.EqualValues(t, 200, got.Cents)
 	shows(t, s, 0, 50)
+}
+
+func TestTheProductPageFollowsAPurchase(t *testing.T) {
+	s, _ := open(t)
+	if s == nil {
+		return
+	}
+	pages := s.Pages()
+	visit := func(path string) *httptest.ResponseRecorder {
+		w := httptest.NewRecorder()
+		pages.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+		return w
+	}
+	for range 2 {
+		require.Contains(t, visit("/product/1").Body.String(), "3 in stock")
+	}
+	require.Equal(t, "Leasecache; hit", visit("/product/1").Header().Get("Cache-Status"))
+	_, err := s.Buy(t.Context(), shop.Order{Customer: 7, ID: "a", Product: 1, Pieces: 2})
+	require.NoError(t, err)
+	require.Contains(t, visit("/product/1").Body.String(), "1 in stock")
+	require.Equal(t, http.StatusNotFound, visit("/product/2").Code)
+	require.Equal(t, http.StatusNotFound, visit("/product/x").Code)
 }
