@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"net/http"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
@@ -21,6 +22,7 @@ type app struct {
 	caches map[*family]*cache.Cache[int64, []byte]
 	// The values of these are made from other cached values, and no writer names them.
 	pages, books *cache.Cache[int64, []byte]
+	web          http.Handler
 }
 
 func clientOptions(addrs []string, fence client.Fencer) client.Options {
@@ -81,6 +83,7 @@ func (r *run) newApp(c *client.Client, options ...cache.Option) *app {
 		return a.caches[r.table.byID[id].family].Get(ctx, id)
 	}, options...)
 	a.books = cache.NewBatch(c, "book", a.pages.GetMany)
+	a.web = a.site("web", func(ctx context.Context, row *row) ([]byte, error) { return a.caches[row.family].Get(ctx, row.id) })
 	return a
 }
 

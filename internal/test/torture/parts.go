@@ -57,6 +57,7 @@ func workloadsOf(o options) []workload {
 	list := []workload{
 		{"typed reader", 4, 10 * ms, typedReader, []string{"reads by: the typed client", sweptShards}},
 		{"page reader", 2, 10 * ms, pageReader, []string{"reads by: " + valueWithParts}},
+		{"visitor", 1, 10 * ms, visitor, []string{pageHits, pagesConfirmed}},
 		{"raw reader", 2, 10 * ms, rawReader, []string{"reads by: lg", "reads by: get"}},
 		{"reader of large rows", 1, 50 * ms, largeReader, nil},
 		{replicaReader, 1, 30 * ms, readerOfReplica, []string{loadsOnReplica}},
@@ -71,7 +72,10 @@ func workloadsOf(o options) []workload {
 		{"pipelined deleter", 1, 300 * ms, pipelinedDeleter, []string{pipelinedDeletes}},
 		{"plain storer", 2, 20 * ms, plainStorer, []string{storesInDoubt}},
 		{followedWriter, 2, 40 * ms, sqlWriter, []string{"writes: " + followedWriter, followedFills}},
-		{cachedQueries, 1, 100 * ms, queryWriter, []string{"reads by: " + cachedQueries, queryHits, queryWaits, queryMigrations, connectorHits, connectorConfirmed, spinningMemoryHits}},
+		{cachedQueries, 1, 100 * ms, queryWriter, []string{
+			"reads by: " + cachedQueries, queryHits, queryWaits, queryMigrations,
+			connectorHits, connectorsPages, connectorConfirmed, spinningMemoryHits,
+		}},
 		{"prefix flusher", 1, 500 * ms, prefixFlusher, []string{"writes: " + flushOfPrefix}},
 		{"flusher of many prefixes", 1, 2000 * ms, manyPrefixFlusher, []string{"writes: " + flushOfManyPrefixes}},
 		{"tag storm", 1, 10 * ms, tagStorm, []string{tagBumps}},

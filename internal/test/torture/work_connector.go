@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"math/rand/v2"
+	"net/http"
 	"sync"
 	"time"
 
@@ -25,10 +26,16 @@ func connectorWriter(r *run, rng *rand.Rand) func() {
 	config, err := pgx.ParseConfig(r.postgres.DSN("postgres"))
 	r.must(err)
 	dbs := make(map[*app]*sql.DB)
+	sites := make(map[*app]http.Handler)
+	query := func(ctx context.Context, db *sql.DB, row *row) ([]byte, error) {
+		found, err := scanVersions(db.QueryContext(ctx, queriesOfARow[row.id%int64(len(queriesOfARow))], row.id))
+		return row.value(found[row.id]), err
+	}
 	for _, a := range r.apps {
 		db := sql.OpenDB(sqlcache.Connector(a.client, stdlib.GetConnector(*config), sqlcache.Options{}))
 		context.AfterFunc(r.ctx, func() { _ = db.Close() })
 		dbs[a] = db
+		sites[a] = a.site("queries", func(ctx context.Context, row *row) ([]byte, error) { return query(ctx, db, row) })
 	}
 	hits := func(a *app) (n uint64) {
 		for _, kind := range a.client.Stats().Kinds {
@@ -43,11 +50,14 @@ func connectorWriter(r *run, rng *rand.Rand) func() {
 		if own > rd.floor.version {
 			rd.floor = bound{own, "its own write", time.Now()}
 		}
-		if found, err := scanVersions(dbs[a].QueryContext(r.ctx, queriesOfARow[row.id%int64(len(queriesOfARow))], row.id)); err == nil {
-			r.check(rd, row.value(found[row.id]), "the connector")
+		if value, err := query(r.ctx, dbs[a], row); err == nil {
+			r.check(rd, value, "the connector")
 		}
 		if hits(a) > before {
 			r.figures.add(connectorHits, 1)
+		}
+		if make(browser).visit(r, sites[a], rd) {
+			r.figures.add(connectorsPages, 1)
 		}
 	}
 	writeBeside := func(a *app, row *row, eventual bool) { // so that barriers overlap and overtake
