@@ -14,6 +14,8 @@ import (
 
 	"github.com/leasecache/leasecache/client/pagecache"
 	"github.com/leasecache/leasecache/client/sqlcache"
+	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // authorPage shows the author of the first book, and lets more add to it.
@@ -64,6 +66,15 @@ func TestSchedule_W10_QueriesAreThePartsOfAPage(t *testing.T) {
 	for name, uncached := range map[string]func(ctx context.Context) error{
 		"clock": func(ctx context.Context) error {
 			return reader.QueryRowContext(ctx, "SELECT clock_timestamp() FROM author LIMIT 1").Scan(new(any))
+		},
+		"fence": func(ctx context.Context) error {
+			_, err := sqlfence.Query[int](sqlfence.Postgres(w.Admin, sqlfence.Options{}), "SELECT $1::int", sqlfence.RowTo[int])(ctx, 1)
+			return err
+		},
+		"no connection": func(ctx context.Context) error {
+			down := newInstance(t, w, innerOf(t, "pgx", "postgres://nobody@"+process.ReserveAddr(t)), time.Minute)
+			assert.Error(t, down.QueryRowContext(ctx, authorOfBook, 1).Err())
+			return nil
 		},
 		"transaction": func(ctx context.Context) error {
 			tx, err := reader.BeginTx(ctx, nil)

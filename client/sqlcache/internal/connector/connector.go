@@ -15,6 +15,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/payback"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/barrier"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
@@ -82,6 +83,7 @@ func (k *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	k.functions.current() // it reads them meanwhile
 	inner, err := k.inner.Connect(ctx)
 	if err != nil {
+		scope.Of(ctx).UncachePage() // its handler may show something else in place of the rows
 		return nil, err
 	}
 	modern, ok := inner.(driverConn)
