@@ -2,7 +2,9 @@ package pagecache
 
 import (
 	"context"
+	"fmt"
 	"reflect"
+	"slices"
 	"sync/atomic"
 )
 
@@ -13,19 +15,67 @@ import (
 // Hiding the values would be no safer, because a handler without its tenant may read another tenant's rows.
 type watched struct {
 	context.Context
-	harmless func(any) bool               // or nil
-	found    atomic.Pointer[reflect.Type] // of the first value that may belong to the visitor
+	lookups *lookups
+	found   atomic.Pointer[error] // describes the first value that may belong to the visitor
 }
 
 func (c *watched) Value(key any) any {
 	value := c.Context.Value(key)
-	if value != nil && !isPlumbing(key, value) && (c.harmless == nil || !c.harmless(value)) {
-		c.found.CompareAndSwap(nil, new(reflect.TypeOf(value)))
+	if value == nil {
+		c.lookups.noteVain(key)
+	} else if err := c.lookups.judge(key, value); err != nil {
+		c.found.CompareAndSwap(nil, &err)
 	}
 	return value
 }
 
-// isPlumbing reports whether libraries look a value up for each call, and never show it.
+// lookups has the context keys for which a handler has found no value. A request that has one must not get the common page:
+//
+//	1: a guest's rendering finds no user, and is stored. 2: Ann's context has one. 3: she gets the guests' page.
+type lookups struct {
+	harmless func(any) bool // or nil
+	vain     atomic.Pointer[[]any]
+}
+
+// maxVainKeys limits the work for a hit, if a program makes its keys for each request.
+const maxVainKeys = 64
+
+func (l *lookups) keys() []any {
+	if keys := l.vain.Load(); keys != nil {
+		return *keys
+	}
+	return nil
+}
+
+// noteVain may lose a key to a concurrent call. The next rendering notes that key again.
+func (l *lookups) noteVain(key any) {
+	keys := l.keys()
+	if len(keys) < maxVainKeys && reflect.ValueOf(key).Comparable() && !slices.Contains(keys, key) {
+		l.vain.Store(new(append(slices.Clip(keys), key)))
+	}
+}
+
+// wouldFind describes a value that the handler would find in a context, or returns nil.
+func (l *lookups) wouldFind(ctx context.Context) error {
+	for _, key := range l.keys() {
+		if value := ctx.Value(key); value != nil {
+			if err := l.judge(key, value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// judge describes a value that may belong to the visitor, and returns nil for any other.
+func (l *lookups) judge(key, value any) error {
+	if isPlumbing(key, value) || l.harmless != nil && l.harmless(value) {
+		return nil
+	}
+	return fmt.Errorf("it has the type %T, and its key the type %T", value, key)
+}
+
+// isPlumbing reports whether libraries look a value up for each call.
 func isPlumbing(key, value any) bool {
 	if _, ok := key.(*int); ok {
 		return packageOf(value) == "context" // that package looks for the parent that cancels

@@ -48,20 +48,20 @@ func addVary(header http.Header, names ...string) {
 	}
 	var all []string
 	for _, name := range slices.Concat(slices.Collect(words(header, "Vary")), names) {
-		if !slices.Contains(all, name) {
+		if !slices.ContainsFunc(all, func(known string) bool { return strings.EqualFold(known, name) }) {
 			all = append(all, name)
 		}
 	}
 	header.Set("Vary", strings.Join(all, ", "))
 }
 
-// addHeader copies a handler's header. It keeps the lists that layers further out have begun.
+// addHeader copies a handler's header. It keeps the lists that layers further out have begun, and their "private".
 func addHeader(to, from http.Header) {
+	lists := []string{"Vary", "Set-Cookie", "Link", "Content-Security-Policy", "Server-Timing", "X-Robots-Tag"}
 	for name, values := range from {
-		switch name {
-		case "Vary", "Set-Cookie", "Link", "Content-Security-Policy", "Server-Timing":
+		if slices.Contains(lists, name) || name == cacheControl && forbidsSharing(to) {
 			to[name] = slices.Concat(to[name], values)
-		default:
+		} else {
 			to[name] = slices.Clone(values)
 		}
 	}

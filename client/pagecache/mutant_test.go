@@ -9,7 +9,7 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(ctx context.Context, v *visit, r *response, recorder *deps.Recorder, found *int, w http.ResponseWriter, isBroken bool) {
+func _(ctx context.Context, v *visit, r *response, recorder *deps.Recorder, found *error, w http.ResponseWriter, isBroken bool) {
 	mutant.New("W2: a page without parts is stored").In((*visit).judge).Always(recorder.Count() > 0)
 	mutant.New("W6: a context value reaches another visitor").In((*visit).judge).Never(found != nil)
 	mutant.New("W7: a cookie is stored").In((*response).refusal).Never(r.header["Set-Cookie"] != nil)

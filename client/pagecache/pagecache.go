@@ -9,6 +9,9 @@
 // The handler gets a request that has only what is in the page's key: the host, the URL with its path values, whether it came by TLS
 // and accepts gzip, and the headers of Options.Vary. So the handler cannot put anything about one visitor into another's page.
 //
+// The page gets an ETag in place of the handler's ETag and Last-Modified. A header of the handler replaces that of a layer further
+// out, unless it is a list such as Vary. Inside another page, the options of the outer one decide.
+//
 // Only the statuses 200 and 404 are cached, for GET and HEAD. A page is served uncached if its URL has more than 8 KiB, its body more
 // than 512 KiB, or if it has more than 1,024 parts. The response's header Cache-Status says what has happened.
 package pagecache
@@ -38,7 +41,8 @@ type Options struct {
 	// Vary names the request headers that the handler reads. Each combination of their values has its own page.
 	Vary []string
 	// Harmless reports whether a context value changes no page, as a logger does not. A page is not cached if its handler has found
-	// any other value in the request's context, except a span of OpenTelemetry or the labels of pprof [none].
+	// any other value in the request's context, except a span of OpenTelemetry or the labels of pprof. Never allow a session, nor
+	// a type such as string that other values have too [none].
 	Harmless func(value any) bool
 	// Shared lets a CDN or a proxy serve a page to anybody for this time, in whole seconds. Nothing purges it, so it can be that
 	// much older than its parts. It cannot be combined with Vary, which some CDNs ignore [0: only browsers keep pages].
@@ -59,6 +63,7 @@ type handler struct {
 	payoff    *admission.Kind
 	countCopy hook.CopyCounter
 	lags      *hook.Lags
+	lookups   lookups
 	known     *recent.Map[pause] // by the keys that were requested lately
 }
 
@@ -97,6 +102,7 @@ func Handler(c *client.Client, name string, next http.Handler, o Options) http.H
 	h.source = &deps.Source{Kind: kind}
 	h.payoff = payoff
 	h.countCopy = h.hooks.CopyCounter(kind, payoff)
+	h.lookups.harmless = o.Harmless
 	h.lags = hook.LagsOf(h.hooks)
 	h.known = recent.New(knownBytes, func(pause) int { return 0 })
 	return h
@@ -151,6 +157,10 @@ func (h *handler) excludes(w http.ResponseWriter, r *http.Request) *reason {
 		return nonce
 	case h.lags.Any(r.Context()):
 		return unconfirmed
+	}
+	if found := h.lookups.wouldFind(r.Context()); found != nil {
+		h.warn(contextValue, found)
+		return contextValue
 	}
 	return nil
 }

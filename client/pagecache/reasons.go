@@ -45,8 +45,8 @@ var (
 		"read a list as one value, and use one client for the page and its parts")
 	noParts = mistake("no-parts", "because its handler has read no typed cache and no cached query",
 		"pass the request's context to the handler's reads")
-	contextValue = mistake("context-value", "because its handler has read a value from the request's context",
-		"if that value changes no page, allow it in pagecache.Options.Harmless; otherwise let Personal report such requests")
+	contextValue = mistake("context-value", "because its handler, or a loader, reads a value from the request's context",
+		"let pagecache.Options.Personal report such requests; only if no value of that type can change a page, allow it in Harmless")
 	cookie = mistake("cookie", "because its handler has set a cookie",
 		"set cookies in a layer around pagecache.Handler")
 	nonce = mistake("nonce", "because its Content-Security-Policy has a nonce",

@@ -3,7 +3,6 @@ package pagecache
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"time"
@@ -34,6 +33,9 @@ func (v *visit) render(ctx context.Context) base.Value {
 	}
 	own := scope.Of(ctx)
 	own.BecomePage()
+	if v.r.Method == http.MethodHead { // see mayStore
+		own.Unshare()
+	}
 	v.own = &response{w: v.w, live: http.Header{}, beforeStream: func(why *reason) {
 		v.refuse(why, nil)
 		own.Unshare()
@@ -58,14 +60,16 @@ func (v *visit) judge(ctx context.Context) (_ *reason, detail error) {
 	switch refusal, found := v.own.refusal(), v.visitor.found.Load(); {
 	case ctx.Err() != nil: // the handler may have stopped halfway
 		return incomplete, nil
-	case refusal != nil:
+	case refusal != nil && refusal != otherStatus:
 		return refusal, nil
 	case found != nil:
-		return contextValue, fmt.Errorf("its type is %v", *found)
+		return contextValue, *found
 	case cause != nil:
 		return badParts, cause
 	case isBroken, scope.Of(ctx).Loader().Uncached():
 		return uncachedPart, nil
+	case refusal != nil: // the handler has had no effects, so it may run again
+		return refusal, nil
 	case recorder.Count() > 0:
 		return nil, nil
 	case v.own.status == http.StatusOK: // nothing would ever invalidate it
@@ -83,7 +87,7 @@ func (v *visit) refuse(why *reason, detail error) {
 	switch {
 	case v.r.Context().Err() != nil:
 		return
-	case why == uncachedPart && v.isFirst: // its queries were not even asked to be parts
+	case why == uncachedPart && !v.mayStore(): // its queries were not even asked to be parts
 		return
 	case why == uncachedPart, why == otherStatus, why == incomplete:
 		length = shortPause

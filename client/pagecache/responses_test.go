@@ -32,12 +32,14 @@ func TestOnlyWholePagesAreStored(t *testing.T) {
 		w.WriteHeader(status)
 		fmt.Fprint(w, r.Method)
 	})
-	for range 2 {
-		serve(h, httptest.NewRequest(http.MethodHead, "/", nil))
-	}
+	head := func() reply { return serve(h, httptest.NewRequest(http.MethodHead, "/", nil)) }
+	etag := head().header.Get("Etag")
+	require.Equal(t, "fwd=miss; detail=special-request", head().status)
 	got := get(h, "/")
-	require.Equal(t, "hit", got.status)
+	require.Equal(t, "fwd=miss; stored", got.status)
 	require.Equal(t, "GET[0]", got.body)
+	require.Equal(t, etag, got.header.Get("Etag"))
+	require.Equal(t, "hit", head().status)
 
 	require.Equal(t, "fwd=method", serve(h, httptest.NewRequest(http.MethodPost, "/", nil)).status)
 	for _, name := range []string{"Range", "Upgrade", "If-Match", "If-Unmodified-Since", "Accept"} {

@@ -54,6 +54,8 @@ func (v *visit) serve() {
 	switch {
 	case v.page != nil:
 		v.send(v.page, v.statusOf(stored))
+	case v.refusal == otherStatus && v.lacksHeader(v.own.header): // as for a redirect by language
+		h.pass(v.w, v.r, unnamedHeader)
 	case v.own == nil:
 		h.pass(v.w, v.r, unavailable)
 	case v.own.streams == nil:
@@ -69,17 +71,23 @@ func (v *visit) read(name uint64) base.Value {
 		Plan: admission.Fill, Refresh: (h.TTL / 10).Truncate(time.Second), MaxWait: maxWait, WantsCopies: memory.Wants(name),
 		InCaller: true, // so the handler never outlives its request, and its panic reaches the server
 	}
-	if v.isFirst { // a URL that comes once must not evict rows and sessions
+	if v.isFirst {
 		h.known.Put(v.key, pause{})
+	}
+	if !v.mayStore() {
 		read.Plan = admission.Peek
 	}
-	v.visitor = &watched{Context: v.r.Context(), harmless: h.Harmless}
+	v.visitor = &watched{Context: v.r.Context(), lookups: &h.lookups}
 	h.hooks.Read(v.visitor, read)
 	if granted := read.Copies[v.key]; granted != nil {
 		memory.Keep(name, granted, v.page)
 	}
 	return read.Results[0].Value
 }
+
+// mayStore is false for a URL that has come once, which must not evict rows and sessions. It is also false for a HEAD, because a
+// router may tell the handler that method through the context.
+func (v *visit) mayStore() bool { return !v.isFirst && v.r.Method == http.MethodGet }
 
 // statusOf returns the parameters of the header Cache-Status.
 func (v *visit) statusOf(stored base.Value) string {
@@ -92,6 +100,8 @@ func (v *visit) statusOf(stored base.Value) string {
 		return "fwd=miss; stored"
 	case v.isFirst:
 		return "fwd=miss; detail=" + firstRequest.detail
+	case !v.mayStore():
+		return "fwd=miss; detail=" + special.detail
 	}
 	return "fwd=miss; detail=" + unavailable.detail
 }
@@ -115,8 +125,7 @@ func (v *visit) Decode(_ context.Context, _ string, value base.Value) (err error
 }
 
 func (v *visit) send(p *page, status string) {
-	if name := v.missingHeader(p); name != "" {
-		v.h.warn(unnamedHeader, errors.New(name))
+	if v.lacksHeader(p.header) {
 		v.h.pass(v.w, v.r, unnamedHeader)
 		return
 	}
@@ -139,18 +148,19 @@ func (v *visit) send(p *page, status string) {
 	_, _ = v.w.Write(p.body) // the visitor has left
 }
 
-// missingHeader returns a header of the request by which a page varies, and which its handler was not given.
-func (v *visit) missingHeader(p *page) string {
-	for name := range words(p.header, "Vary") {
+// lacksHeader reports whether a response varies by a header of the request that its handler was not given, and warns of that.
+func (v *visit) lacksHeader(response http.Header) bool {
+	for name := range words(response, "Vary") {
 		switch name = http.CanonicalHeaderKey(name); name {
 		case acceptEncoding, "Cookie", "Authorization": // the key has the first, and Options.Personal has judged the others
 		default:
 			if v.r.Header[name] != nil && !slices.Contains(v.h.Vary, name) {
-				return name
+				v.h.warn(unnamedHeader, errors.New(name))
+				return true
 			}
 		}
 	}
-	return ""
+	return false
 }
 
 // sharedSeconds returns how long a proxy may keep the page. It would give a page that has needed a login to anybody. It counts from

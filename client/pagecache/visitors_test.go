@@ -268,3 +268,33 @@ func TestTheHeadersOfASharedPage(t *testing.T) {
 		require.Equal(t, privateControl, get(h, "/?pause=3s").control)
 	})
 }
+
+func TestAContextValueThatTheRenderingLackedMakesARequestPersonal(t *testing.T) {
+	s := newShop(t)
+	h := s.page(Options{}, greet)
+	require.Equal(t, "hit", warm(h, "/").status)
+	got := serve(h, asUser("ann"))
+	require.Equal(t, "ann[0]", got.body)
+	require.Equal(t, "fwd=bypass; detail=context-value", got.status)
+	require.Equal(t, "hit", get(h, "/").status)
+	s.warnsOnce("pagecache.userKey")
+}
+
+func TestAnOuterLayersPrivateStays(t *testing.T) {
+	h := newShop(t).page(Options{}, func(w http.ResponseWriter, _ *http.Request) { w.Header().Add(cacheControl, "max-age=60") })
+	got := warm(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(cacheControl, "private")
+		h.ServeHTTP(w, r)
+	}), "/")
+	require.Equal(t, []string{"private", "max-age=60"}, got.header[cacheControl])
+}
+
+func TestARedirectThatVariesByAnUnnamedHeader(t *testing.T) {
+	s := newShop(t)
+	h := s.page(Options{}, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Vary", "Accept-Language")
+		http.Redirect(w, r, "/"+r.Header.Get("Accept-Language"), http.StatusFound)
+	})
+	require.Equal(t, "/de", get(h, "/", "Accept-Language", "de").header.Get("Location"))
+	s.warnsOnce("Accept-Language")
+}
