@@ -3,8 +3,8 @@
 //	clientotel.Observe(c, clientotel.Options{})
 //
 // Requests follow the semantic conventions for database clients. Besides a span for each request, there are "leasecache get" for a
-// read that the cache could not answer, "leasecache load" around a loader, and "leasecache update" around an update. The page
-// docs/client/monitoring.md has a table of the metrics.
+// read that the cache could not answer, "leasecache load" around a loader, and "leasecache update" around an update.
+// The metrics are those of package clientprom, with names that begin with "leasecache.client.".
 package clientotel
 
 import (

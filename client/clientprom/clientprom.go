@@ -7,7 +7,7 @@
 //	orders := prometheus.WrapRegistererWith(prometheus.Labels{"cache": "orders"}, prometheus.DefaultRegisterer)
 //	orders.MustRegister(clientprom.New(c))
 //
-// The page docs/client/monitoring.md has a table of the metrics. These are their labels:
+// The names of the metrics begin with leasecache_client_, and each has a help text. These are their labels:
 //
 //   - kind is the name of the typed cache, or the name given to client.WithKind. After 500 different names, further ones are "other".
 //   - command is a command of the protocol, or one of the two other names that [client.RequestEvent] describes.

@@ -27,7 +27,7 @@ func (c *Cause) cure(detail error) string {
 	return c.Cure
 }
 
-// The causes. docs/client/monitoring.md lists their names.
+// The causes. Package pagecache has its own.
 var (
 	LostData = &Cause{"lost data", "a value would change in the cache, so it is not cached",
 		"give the field a type and a tag that the codec keeps, or name it in cache.AllowLoss"}

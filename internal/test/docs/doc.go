@@ -1,3 +1,2 @@
-// Package docs compares pages with the code: it runs the programs in docs/guide.md and docs/client/writes.md, and checks
-// that the tests in internal/test/schedules.md exist.
+// Package docs runs the programs and commands of the manual, and checks its links.
 package docs

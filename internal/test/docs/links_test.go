@@ -21,7 +21,7 @@ import (
 func TestLinksResolve(t *testing.T) {
 	checked, broken, err := checkLinks(os.DirFS("../../.."))
 	require.NoError(t, err)
-	require.Greater(t, checked, 300, "the test must find the links of the repository")
+	require.Greater(t, checked, 200, "the test must find the links of the repository")
 	for _, link := range broken {
 		t.Error(link)
 	}

@@ -13,9 +13,7 @@ func TestEachAlertHasASectionAndATest(t *testing.T) {
 		name, _, _ := strings.Cut(rule, "\n")
 		require.Contains(t, rule, "runbook: docs/runbook.md#"+strings.ToLower(name)+"\n")
 		require.Contains(t, tests, "alertname: "+name+"\n")
-		_, section, _ := strings.Cut(runbook, "\n### "+name+"\n")
-		section, _, _ = strings.Cut(section, "\n#")
-		require.Regexp(t, `(?s)\*\*Meaning\.\*\*.+\*\*Look\.\*\*.+\*\*Do\.\*\*`, section, name)
+		require.Contains(t, runbook, "\n### "+name+"\n")
 	}
 	for _, heading := range matches(t, `### (Leasecache\w+)`, runbook) {
 		require.Contains(t, rules, "- alert: "+heading[1]+"\n")

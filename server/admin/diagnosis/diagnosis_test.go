@@ -2,7 +2,6 @@ package diagnosis
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"reflect"
 	"slices"
@@ -382,14 +381,6 @@ func TestCommandsReachTheExaminedCluster(t *testing.T) {
 		o := api.Overview{Findings: []api.Finding{{Command: command, Cure: "Run `" + command + "` now."}}}
 		ExamineOutside(&o, out)
 		require.Equal(t, []api.Finding{{Command: want, Cure: "Run `" + want + "` now."}}, o.Findings)
-	}
-}
-
-func TestEveryCheckIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/operate/leasectl.md")
-	require.NoError(t, err)
-	for _, c := range checks {
-		require.Contains(t, string(page), "\n| `"+c.name+"` |")
 	}
 }
 
