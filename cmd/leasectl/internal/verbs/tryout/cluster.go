@@ -84,6 +84,7 @@ func watchCluster(ctx context.Context, nodes *trial.Cluster, out io.Writer) erro
 		fmt.Fprintf(out, "logs: %s and so on; ctrl-C stops all\n", first.Log)
 	})
 	var shown, last string
+	served := make(map[int]bool)
 	for {
 		for _, n := range nodes.Nodes {
 			if ended, err := n.Exited(); ended && !reported[n.ID] {
@@ -97,7 +98,7 @@ func watchCluster(ctx context.Context, nodes *trial.Cluster, out io.Writer) erro
 			return errors.New("all nodes have exited")
 		}
 		m, ok := nodes.Map(ctx)
-		text, err := ownersTable(nodes, &m, ok)
+		text, err := ownersTable(nodes, &m, ok, served)
 		if err != nil {
 			return err
 		}
@@ -132,8 +133,8 @@ func restartEnded(nodes *trial.Cluster) error {
 	return errors.Join(errs...)
 }
 
-// ownersTable has a row for each node, even if the map does not contain it yet.
-func ownersTable(nodes *trial.Cluster, m *shard.Map, ok bool) (string, error) {
+// ownersTable has a row for each node, even if the map does not contain it yet. served has the processes that have had a session.
+func ownersTable(nodes *trial.Cluster, m *shard.Map, ok bool, served map[int]bool) (string, error) {
 	owned := make(map[string]int)
 	state := make(map[string]shard.NodeState)
 	for _, n := range m.Nodes {
@@ -152,8 +153,10 @@ func ownersTable(nodes *trial.Cluster, m *shard.Map, ok bool) (string, error) {
 		s := string(state[n.ID])
 		if gone, _ := n.Exited(); gone {
 			s = "process ended"
-		} else if s == "" {
+		} else if s == "" || state[n.ID] == shard.Down && !served[n.PID()] {
 			s = "joining"
+		} else {
+			served[n.PID()] = true
 		}
 		t.Add(n.ID, n.Client, n.Admin, n.PID(), s, owned[n.ID])
 	}
