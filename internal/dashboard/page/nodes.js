@@ -57,7 +57,10 @@ export function showNodes({ nodes, findings, recent }) {
   const rows = nodes.map((n) => ({ ...n, copyHitsPerRead, finding: findings.find((f) => f.nodes?.includes(n.id)) }));
   const shown = nodes.some((n) => n.report?.status.followed) ? columns.toSpliced(-2, 0, ...followerColumns) : columns;
   const all = nodes.some((n) => n.report?.status.durable) ? shown.toSpliced(-2, 0, ...durableColumns) : shown;
-  show(byId("nodes"), table(all, rows, (n) => ({ class: toneOf(n), "data-node": n.id })));
+  const place = byId("nodes");
+  show(place, table(all, rows, (n) => ({ class: toneOf(n), "data-node": n.id })));
+  place.classList.remove("blocks");
+  place.classList.toggle("blocks", place.scrollWidth > place.clientWidth);
 }
 
 export function showShards({ nodes, shards, unowned }) {
