@@ -82,7 +82,9 @@ func (s Sender) Do(ctx context.Context, r *protocol.Request) (conn.Reply, error)
 		if !again {
 			s.counts.add(r.Verb, rep.Code, err)
 			s.reportSoon()
-			s.warnIfNotDurable(r.Key)
+			if err == nil {
+				s.warnIfNotDurable(ctx, r.Key)
+			}
 			return rep, err
 		}
 	}

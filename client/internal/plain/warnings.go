@@ -22,12 +22,17 @@ func (s Sender) WarnOfFallingTokens(ctx context.Context) {
 }
 
 // warnIfNotDurable follows a request. Some programs can bear the loss, so even a strict client goes on.
-func (s Sender) warnIfNotDurable(key []byte) {
+func (s Sender) warnIfNotDurable(ctx context.Context, key []byte) {
 	if s.counts.warnedOfLoss.Load() {
 		return
 	}
 	m := s.Router.LastMap()
 	if m == nil || strings.HasPrefix(m.Cluster, reserved.TestCluster) || s.Router.IsDurable(key) || s.counts.warnedOfLoss.Swap(true) {
+		return
+	}
+	s.Router.RereadMap(ctx) // the name may have just been declared
+	if s.Router.IsDurable(key) {
+		s.counts.warnedOfLoss.Store(false)
 		return
 	}
 	prefix := string(s.Namespace) + string(key[:bytes.IndexAny(key, ":@")+1])

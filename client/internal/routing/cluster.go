@@ -177,6 +177,13 @@ func (rt *Router) MaxItem(ctx context.Context, on *conn.Conn) (int, error) {
 	return rt.wire.MaxItem(ctx, on)
 }
 
+// RereadMap reads the map now. After an error, the last one stays.
+func (rt *Router) RereadMap(ctx context.Context) {
+	if on, err := rt.connect(ctx, ReadLane, nil, new(route)); err == nil {
+		rt.MapAt(ctx, on)
+	}
+}
+
 // MapAt returns the map of the server at the other end of a connection, or nil.
 func (rt *Router) MapAt(ctx context.Context, on *conn.Conn) *shard.Map {
 	info, m, err := rt.askMap(ctx, on)

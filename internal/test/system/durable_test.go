@@ -170,6 +170,8 @@ func TestTheClientNamesWhatIsDeclaredWrongly(t *testing.T) {
 	ctx, carts := t.Context(), store.New[int, int](c, "cart", 0)
 	require.NoError(t, c.Ready(ctx))
 	require.NoError(t, carts.Set(ctx, 1, 1))
+	leasectl(t, p, "durable", "add", "shop:session:") // which the client's map still lacks
+	require.NoError(t, store.New[int, int](c, "session", 0).Set(ctx, 1, 1))
 	require.Empty(t, c.Stats().Warnings)
 	require.NoError(t, errors.Join(carts.Tenant("a").Set(ctx, 1, 1), carts.Tenant("b").Set(ctx, 1, 1)))
 	_, err = cache.New(c, "price", func(context.Context, int) (int, error) { return 1, nil }).Get(ctx, 1)
