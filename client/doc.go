@@ -5,7 +5,10 @@
 // [github.com/leasecache/leasecache/client/cache], which reads under a lease:
 //
 //	c, err := client.New(client.Options{Addr: "127.0.0.1:11211"})
-//	prices := cache.New(c, "price", sqlfence.Query[int64](fence, "SELECT cents FROM product WHERE id = $1", sqlfence.RowTo[int64]))
+//	prices := cache.New(c, "price", func(ctx context.Context, id int64) (cents int64, err error) {
+//		err = db.QueryRowContext(ctx, "SELECT cents FROM product WHERE id = $1", id).Scan(&cents)
+//		return cents, err
+//	})
 //	cents, err := prices.Get(ctx, 7)
 //	err = prices.Invalidate(ctx, 7) // after a commit
 //

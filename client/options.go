@@ -101,7 +101,8 @@ type Options struct {
 	// Logger gets messages for the operator [warnings and errors go to slog.Default].
 	Logger *slog.Logger
 
-	// Strict makes a call fail with ErrStrict where it would only warn: see Stats.Warnings. Set it in tests.
+	// Strict makes a call fail with ErrStrict where it would only warn: see Stats.Warnings. Set it in tests. The
+	// warnings that a correct program can cause, as during a deploy or behind a slow follower, stay warnings.
 	Strict bool
 }
 

@@ -14,8 +14,9 @@ import (
 // Normalize gives one key to ids that the database takes for the same row: pass strings.ToLower for a UUID in a string, or
 // time.Time.UTC for an instant. Loaders and the function of Tagged get the normalized id [each spelling has its own key].
 //
-// All writers must name the normalized ids before the first reader has this option. A follower names ids as the database
-// stores them, so those must be normalized.
+// A running service needs two deploys for it. In the first, let all writers also name the normalized ids, with Also and in
+// Invalidate, and not by Key. In the second, add the option. Then call Flush. A follower names ids as the database stores them,
+// so those must be normalized.
 func Normalize[K comparable](normal func(id K) K) Option {
 	return func(s *settings) { s.format().Normalizer = normal }
 }

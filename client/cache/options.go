@@ -50,11 +50,15 @@ func MissingTTL(d time.Duration) Option { return func(s *settings) { s.missing =
 func StaleFor(d time.Duration) Option { return func(s *settings) { s.stale = d } }
 
 // Version sets the version of the values' format [0]. Raise it when values change their meaning but not their
-// type, such as from cents to euros, and when the functions of Tagged or Codec change.
+// type, such as from cents to euros, and when the functions of Tagged or Codec change. One change of type in 2,047 keeps its
+// fingerprint by chance; raise the version if you cannot accept that.
 func Version(n uint16) Option { return func(s *settings) { s.version = n } }
 
 // AllowLoss says that the struct fields with these names need not come back from the cache as the loader returned them.
 // Without names it allows any loss [a value that would lose data is not cached].
+//
+// An entity of ent with its edges needs "loadedTypes". The check ignores the zone of a time, and the difference between nil and an
+// empty slice or map. A type that decodes itself is compared by its method Equal or Value, so a loss inside it can go unnoticed.
 func AllowLoss(fields ...string) Option {
 	return func(s *settings) {
 		f := s.format()
