@@ -33,6 +33,9 @@ type Options struct {
 //
 // The connector opens up to two connections of its own, which end with the sql.DB. In sql.Conn.Raw, Unwrap returns the driver's connection. With
 // invalid arguments, each use of the sql.DB fails with client.ErrInvalid.
+//
+// The role must be allowed to call set_config, current_setting, pg_postmaster_start_time, pg_control_system, pg_is_in_recovery,
+// pg_get_keywords and pg_logical_emit_message, as it is by default. A missing one costs hits, and the log names it.
 func Connector(c *client.Client, inner driver.Connector, o Options) driver.Connector {
 	return connector.New(c, inner, o.withDefaults())
 }
