@@ -21,7 +21,8 @@ const (
 )
 
 // shareAuthFile keeps the users of --auth-file in the cluster's log, so that a node without the flag does not open the
-// cluster to everybody. After a start without the flag it removes them.
+// cluster to everybody. After a start without the flag it removes them. Until it has shared them, such a node is open if it has
+// --insecure, so all nodes that form a cluster need the file.
 func (m *member) shareAuthFile(ctx context.Context) {
 	var retry <-chan time.Time
 	for logged := ""; ; {
