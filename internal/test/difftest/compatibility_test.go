@@ -12,37 +12,18 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-var update = flag.Bool("update", false, "write the lists of differences into their page")
+var update = flag.Bool("update", false, "write testdata/differences.txt")
 
-// TestCompatibilityPage keeps the lists of differences in the manual equal to the tables of this package.
-func TestCompatibilityPage(t *testing.T) {
-	const file = "../../../docs/reference/compatibility.md"
-	for _, list := range []struct{ mark, text string }{
-		{"deliberate", markdownTable(Deliberate, "memcached 1.6.45", "leasecached")},
-		{"versions", markdownTable(Versions, "memcached 1.6.18", "memcached 1.6.45")},
-	} {
-		t.Run(list.mark, func(t *testing.T) {
-			was, err := os.ReadFile(file)
-			require.NoError(t, err)
-			page := between(t, string(was), list.mark, list.text)
-			if *update {
-				require.NoError(t, os.WriteFile(file, []byte(page), 0o644))
-				return
-			}
-			require.Equal(t, page, string(was), "run: go test ./internal/test/difftest -run TestCompatibilityPage -update")
-		})
+// TestListOfDifferences keeps the list that the manual links to equal to the tables of this package.
+func TestListOfDifferences(t *testing.T) {
+	const file = "testdata/differences.txt"
+	want := listOf(Deliberate, "memcached 1.6.45", "leasecached") + listOf(Versions, "memcached 1.6.18", "memcached 1.6.45")
+	if *update {
+		require.NoError(t, os.WriteFile(file, []byte(want), 0o644))
 	}
-}
-
-// between replaces the text between the marks of a name.
-func between(t *testing.T, page, name, text string) string {
-	t.Helper()
-	begin, end := "<!-- "+name+": written by internal/test/difftest -->\n", "<!-- /"+name+" -->"
-	before, rest, ok := strings.Cut(page, begin)
-	require.True(t, ok, begin)
-	_, after, ok := strings.Cut(rest, end)
-	require.True(t, ok, end)
-	return before + begin + "\n" + text + "\n" + end + after
+	got, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.Equal(t, want, string(got), "run: go test ./internal/test/difftest -run TestListOfDifferences -update")
 }
 
 // TestExamples keeps the table Deliberate true: leasecached replies to every example as its row says.

@@ -1,6 +1,7 @@
 package difftest
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -107,18 +108,9 @@ func expect(expected []Difference, f *Finding) *Difference {
 	return &expected[i]
 }
 
-// markdownTable gives each difference a row, with its explanation and its example.
-func markdownTable(differences []Difference, ref, ours string) string {
-	rows := []string{fmt.Sprintf("| subject | difference | requests | %s | %s |\n|---|---|---|---|---|\n", ref, ours)}
-	replied := func(text string) string {
-		switch text {
-		case "":
-			return "nothing"
-		case "closes":
-			return "closes the connection"
-		}
-		return strings.ReplaceAll(code(text), "``", "(an empty line)")
-	}
+// listOf gives each difference a paragraph, with its explanation and its example.
+func listOf(differences []Difference, ref, ours string) string {
+	text := fmt.Sprintf("%s against %s. Each example has some requests, and the replies to the last one.\n\n", ours, ref)
 	for _, d := range differences {
 		sent := ""
 		for _, s := range d.Example {
@@ -127,19 +119,20 @@ func markdownTable(differences []Difference, ref, ours string) string {
 			}
 			sent += s.text()
 		}
-		requests := code(strings.TrimSuffix(strings.ReplaceAll(sent, "\r\n", "\n"), "\n"))
-		rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s | %s |\n", d.Name, d.Why, requests, replied(d.Ref), replied(d.Ours)))
+		sent = strings.TrimSuffix(strings.ReplaceAll(sent, "\r\n", "\n"), "\n")
+		text += fmt.Sprintf("%s: %s\n", d.Name, d.Why)
+		text += fmt.Sprintf("  requests: %s\n  %s: %s\n  %s: %s\n\n", oneLine(sent), ref, oneLine(d.Ref), ours, oneLine(d.Ours))
 	}
-	return strings.Join(rows, "")
+	return text
 }
 
 var (
 	repetition = regexp.MustCompile(`\$\{(.)\*(\d+)\}`)
 	readable   = strings.NewReplacer("${k0}", "k", "${b0}", "aw==", "${c0}", "‹c›", "${now-100000}", "‹now-100000›",
-		"|", `\|`, "\t", `\t`, "\r", `\r`, "\x00", `\0`, "\n", "`<br>`")
+		"\t", `\t`, "\r", `\r`, "\x00", `\0`, "\n", " ⏎ ")
 )
 
-// code formats lines as code, with escapes, and with words for what varies.
-func code(text string) string {
-	return "`" + readable.Replace(repetition.ReplaceAllString(text, "$1$1…$1 ($2 bytes)")) + "`"
+// oneLine formats lines with escapes, and with words for what varies.
+func oneLine(text string) string {
+	return cmp.Or(readable.Replace(repetition.ReplaceAllString(text, "$1$1…$1 ($2 bytes)")), "nothing")
 }
