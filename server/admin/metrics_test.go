@@ -34,8 +34,7 @@ const metricsPageHead = `# Metrics
 <!-- Generated: go test ./server/admin -run TestMetricsPage -write-metrics -->
 
 'GET /metrics' on the admin port and on the health port serves these Prometheus metrics, and those of Go ('go_') and of the
-process ('process_'). The [runbook](../runbook.md) has the alerts, and the [design notes](../../server/admin/DESIGN.md#latencies) say how
-latencies and hot keys are measured.
+process ('process_'). The [runbook](../runbook.md) has the alerts. Latencies are sampled inside the node, so a paused node looks fast by them.
 
 - Released names, labels and units do not change. Counters start at zero when the process starts; 'stats reset' does not affect them.
 - No label contains a key or a client. 'peer' has a value for each other member, and all other labels have a fixed set of values.
