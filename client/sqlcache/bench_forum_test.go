@@ -72,7 +72,8 @@ func page(writeEvery int) forumRequest {
 }
 
 // BenchmarkForum runs the bare driver and the connector in turns; each iteration is a round of both. `make netbench` runs it, and
-// docs/reference/benchmarks.md has the method.
+// docs/reference/benchmarks.md describes the traffic. Each side has its own PostgreSQL, which commits to a disk. Processor times
+// include idle work and the other writer, which is a large part at these few hundred requests a second.
 func BenchmarkForum(b *testing.B) {
 	sites := []*site{newSite(b), newSite(b).withCache()}
 	usual := traffic{callers: 8, pause: 20 * time.Millisecond}

@@ -88,7 +88,12 @@ func millis(micros float64) string { return number(micros/1e3, 1) + " ms" }
 func duration(micros float64) string { return scaled(micros, 1000, " µs", " ms", " s") }
 
 // factor writes a ratio with two significant digits.
-func factor(v float64) string { return trim(round(v, 2)) }
+func factor(v float64) string {
+	if math.IsNaN(v) {
+		return "–"
+	}
+	return trim(round(v, 2))
+}
 
 // thousands writes a large count: 1500 is 1.5k.
 func thousands(v float64) string { return scaled(v, 1000, "", "k", "M", "G") }

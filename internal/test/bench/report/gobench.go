@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"regexp"
 	"strings"
@@ -13,6 +14,14 @@ import (
 type goBenchmark struct {
 	cases   []string              // in their order
 	figures map[[2]string]float64 // by case and unit
+}
+
+// figure returns NaN for what was not measured.
+func (b goBenchmark) figure(name, unit string) float64 {
+	if value, ok := b.figures[[2]string{name, unit}]; ok {
+		return value
+	}
+	return math.NaN()
 }
 
 var goResult = regexp.MustCompile(`(?m)^Benchmark\w+/(\S+?)(?:-\d+)?\s+\d+\s+(.*)$`)

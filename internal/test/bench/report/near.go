@@ -9,8 +9,7 @@ const nearFile = "near.txt"
 
 const nearMethod = "## Copies in the client\n\n" +
 	"One client reads a small struct through [`cache.Near`](../client/README.md#copies-in-your-process), or through `DoCache` of rueidis with\n" +
-	"Valkey and JSON. Another client writes it 200 times, and the first one reads after each acknowledgement. The struct with references has a\n" +
-	"pointer and a slice. Each has one server, a round trip takes 0.3 ms, and all processes share two cores.\n"
+	"Valkey and JSON. Another client writes it 200 times, and the first one reads after each acknowledgement.\n"
 
 var nearRows = []struct{ title, benchmark, unit, format string }{
 	{"old values among the reads after a write", "after a write/%s", "%old", "%.0f %%"},
@@ -18,11 +17,7 @@ var nearRows = []struct{ title, benchmark, unit, format string }{
 	{"a write, if 200 clients hold copies", "200 clients/%s", "ms/write", "%.1f ms"},
 	{"the server's share of a core, while 200 clients read every 20 ms", "200 clients/%s", "%core", "%.1f %%"},
 	{"a hit", "hit/%s/1", "ns/op", "%.0f ns"},
-	{"a hit, with 8 goroutines", "hit/%s/8", "ns/op", "%.0f ns"},
-	{"a hit of the struct with references", "hit/%s with references/1", "ns/op", "%.0f ns"},
 	{"a hit that returns bytes, without decoding", "hit/%s without decoding/1", "ns/op", "%.0f ns"},
-	{"allocations for a hit", "hit/%s/1", "allocs/op", "%.0f"},
-	{"allocations for a hit with references", "hit/%s with references/1", "allocs/op", "%.0f"},
 }
 
 func nearSection(b goBenchmark) string {
@@ -44,6 +39,6 @@ func nearSection(b goBenchmark) string {
 	var w writer
 	w.WriteString(nearMethod)
 	w.table([]string{"", "Leasecache", "rueidis"}, rows)
-	w.WriteString("A client renews its lease at each node whose copies it reads, so further nodes do not divide that share.\n\n")
+	w.WriteString("Our writes are slower because they wait until every copy is gone, and our server works more because each client renews a lease.\n\n")
 	return w.String()
 }

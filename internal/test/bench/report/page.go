@@ -1,7 +1,6 @@
 package report
 
 import (
-	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -37,7 +36,8 @@ func Order() []string {
 
 const heading = `# Benchmarks
 
-This page measures programs, and ends with a summary of [the servers](#the-servers). The [commands](#how-to-run-it) are at the end.
+The machine has two cores, which all processes share, and its speed varies. So compare figures only within a row, and take differences
+below a fifth for noise. A round trip takes 0.3 ms, except in the last table.
 
 `
 
@@ -53,37 +53,24 @@ Each experiment has a name, such as ` + "`headline`" + `, with which you can [re
 const footer = `## How to run it
 
 ` + "```" + `
-make market              # the marketplace, in about 20 minutes; needs root and Valkey
-make netbench            # the connector, round trips and copies, in about eight minutes; needs root and Valkey
-make bench               # the servers, in about 45 minutes
-make bench BENCH=quick   # a few minutes; writes to bin/bench
-MEMCACHED=path REDIS=path/to/valkey-server go run ./internal/test/bench -run headline,tls
-go run ./internal/test/bench -render   # the pages, from the stored results
+make market     # the marketplace, in about 35 minutes; ONLY=burst runs one situation of a small one
+make netbench   # the connector and copies, in about eight minutes
+make bench      # the servers, in about 45 minutes; BENCH=quick takes a few
+go run ./internal/test/bench -run headline,tls   # single experiments; -help has the options
 ` + "```" + `
 
-` + "`-base path`" + ` adds another build of leasecached. The benchmarks need Linux, two cores and 6 GiB in ` + "`TMPDIR`" + `, where PostgreSQL also
-commits. They find PostgreSQL in ` + "`PATH`" + ` or ` + "`LEASECACHE_PG_BIN`" + `, and skip servers that are not installed. ` + "`make microbench`" + ` runs the
-microbenchmarks.
-
-The [stored results](benchmarks) have each run's date, machine and rounds, and further measures.
-The [experiments](../../internal/test/bench/experiment) document the details of their methods.
+They need Linux, PostgreSQL, Valkey and 6 GiB in ` + "`TMPDIR`" + `; the first two also need root. The [stored results](benchmarks) have all
+rounds, further stacks and measures, and [single parts](benchmarks/parts.md) such as durable keys and the follower.
 `
-
-// parts has the sections whose figures are entered by hand.
-//
-//go:embed parts.txt
-var parts string
 
 // results are all that is stored beside the page.
 type results struct {
-	runs                                       []*Run
-	market, copies, nearForum, farForum, trips goBenchmark
+	runs                  []*Run
+	market, forum, copies goBenchmark
 }
 
 func readResults(out string) (r results, err error) {
-	files := map[string]*goBenchmark{
-		marketFile: &r.market, nearFile: &r.copies, nearForumFile: &r.nearForum, farForumFile: &r.farForum, tripsFile: &r.trips,
-	}
+	files := map[string]*goBenchmark{marketFile: &r.market, forumFile: &r.forum, nearFile: &r.copies}
 	for file, into := range files {
 		if *into, err = readGoBenchmark(filepath.Join(out, Dir, file)); err != nil {
 			return r, err
@@ -95,10 +82,7 @@ func readResults(out string) (r results, err error) {
 
 // files returns the two pages and the chart by their paths.
 func (r results) files() map[string]string {
-	programs := marketSection(r.market) + forumSection(r.nearForum, r.farForum) + tripsSection(r.trips) + nearSection(r.copies)
-	if programs != "" { // not in a quick run
-		programs += parts + "\n"
-	}
+	programs := marketSection(r.market) + forumSection(r.forum) + nearSection(r.copies)
 	return map[string]string{
 		Name:                          heading + programs + serversInShort(r.runs) + footer,
 		ServersPage:                   render(r.runs),
@@ -122,9 +106,8 @@ func Render(out string) error {
 // serversInShort repeats the main times of one experiment.
 func serversInShort(runs []*Run) string {
 	var w writer
-	w.printf("## The servers\n\nThis is a server's processor time for a value of 100 bytes, over loopback. ")
-	w.printf("[The servers' own page](%s) has the method, and\n", ServersPage)
-	w.printf("large values, latency, TLS, memory, the disk tier, restarts, takeovers and the cost of an update.\n\n")
+	w.printf("## The servers\n\nThe table has a server's processor time for a value of 100 bytes, over loopback. With three nodes, a plain client sends\n")
+	w.printf("all requests to one node, which forwards two thirds of them. The Go client avoids that cost, because it knows the owners.\n")
 	if r := runOf(runs, Headline); r != nil {
 		labels := []string{Get50, Pipelined, Set50, SetPiped}
 		w.byServer(withClusters(r), "µs per key", labels, func(row int, s Server) string {
@@ -134,6 +117,8 @@ func serversInShort(runs []*Run) string {
 			return "–"
 		})
 	}
+	w.printf("The rivals are also faster at storing values of 10 kB and more into a full cache, and `Update` halves the rate of small writes.\n")
+	w.printf("[The servers' results](%s) have these figures, the method, and latency, memory, TLS and takeovers.\n\n", ServersPage)
 	return w.String()
 }
 

@@ -59,7 +59,7 @@ func deaths(w *writer, r *Run) {
 		rows = append(rows, []string{fmt.Sprintf("%g s", x), seconds(1e3 * p.Median(Cached)), millis(1e3 * p.Median(Fencing))})
 	}
 	w.table([]string{"intent", "from its start until cached again", "of that, the fence"}, rows)
-	w.WriteString(`Without a ` + "`Fencer`" + `, the key stays uncached until another client or [` + "`leasectl fence`" + `](../../client/writes.md#fencing-without-a-client) fences.
+	w.WriteString(`Without a ` + "`Fencer`" + `, the key stays uncached until another client or [` + "`leasectl fence`" + `](../../client/writes.md#shards-in-doubt) fences.
 If the writer's machine disappears, the fence waits until the database [closes its connections](../../client/writes.md#configure-the-database).
 `)
 }
