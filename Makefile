@@ -15,7 +15,7 @@ export CGO_ENABLED ?= $(if $(findstring -race,$(TESTFLAGS)),1,0)
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test test-cached test-uncached test-all mutants models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff short-fuzz demos newest newest-build long-forms package manifests cleanroot installs
+.PHONY: help build run demo cluster test test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff short-fuzz demos newest newest-build long-forms package manifests cleanroot installs
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -68,6 +68,10 @@ mutants: ## plant known bugs one at a time, and see that a test catches each
 	$(GO) -C internal/test/mutants/planter test -vet=off .
 	$(GO) -C internal/test/mutants/planter build -o $(abspath $(BIN))/ .
 	$(IN_MEMORY) $(BIN)/planter $(ARGS)
+
+schedules: ## list the tests of all known races, each with its comment
+	@git grep -n -E -B3 '^func (Test)?([Hh]ole|[Ss]chedule)_' | grep -E '[0-9]-//|[0-9]:func '
+	@git ls-files 'lease/testdata/Hole_*' 'lease/testdata/Schedule_*'
 
 models: ## check the protocols with Spin; SHORT=1 leaves out the longest searches. internal/test/models/README.md
 	$(GO) run ./internal/test/models $(if $(SHORT),-short) $(ARGS)
@@ -127,7 +131,7 @@ netbench: ## as root: measure the connector, round trips and copies with delayed
 
 MARKET    := $(GO) -C internal/test/bench/market
 VALKEY    ?= valkey-server
-market: ## as root: run a marketplace on Leasecache and on rueidis with Valkey, in about 20 minutes, into docs/reference/benchmarks.md; ONLY=burst prints one situation of a small one
+market: ## as root: run a marketplace on Leasecache and on rueidis with Valkey, in about 35 minutes, into docs/reference/benchmarks.md; ONLY=burst prints one situation of a small one
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./internal/test/distant
 	$(MARKET) build -o $(abspath $(BIN))/ .
 	$(IN_MEMORY) $(BIN)/distant 0.3ms $(BIN)/market -leasecached $(BIN)/leasecached -valkey $(VALKEY) \

@@ -16,7 +16,7 @@ import (
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
-// Rows of internal/test/schedules.md that depend on the loader or the writer, with a real server and a
+// Schedules that depend on the loader or the writer, with a real server and a
 // real database. Where the application has to obey a rule, the test also shows what goes wrong
 // without it.
 

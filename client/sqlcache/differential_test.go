@@ -210,6 +210,8 @@ func TestSchedule_Q6_Differential(t *testing.T) {
 	}
 }
 
+// Q2: A statement reads a relation whose changes the follower does not see. The derivation takes the list of relations from
+// PostgreSQL's locks. The result is cached only if each relation is a view, or a published table without row security.
 func TestSchedule_Q2_Refusals(t *testing.T) {
 	t.Parallel()
 	for name, kind := range versions {

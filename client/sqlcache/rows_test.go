@@ -319,6 +319,8 @@ const (
 	onNewerServer = "&search_path=public,pg_catalog"
 )
 
+// Q14: A new version of PostgreSQL prints its plans differently. On versions that have not passed the differential test, which
+// compares the cache with the database, results depend on whole tables.
 func TestSchedule_Q14_NewerServer(t *testing.T) {
 	w := smallWorld(t)
 	w.Exec(newerServer)

@@ -47,6 +47,9 @@ func TestSchedule_Q1_MarkersComeFirst(t *testing.T) {
 	}
 }
 
+// Q3: A function, an operator, a cast or the literal 'now' reads something that has no marker, such as the clock. The client
+// does not cache such a statement. It looks for calls in the text of the statement and of its views, rather than in the plan,
+// and also checks the arguments.
 func TestSchedule_Q3_LoadersThatAreNotCached(t *testing.T) {
 	w := smallWorld(t).Start()
 	p := newProgram(t, w, w.Admin, client.Options{})

@@ -10,6 +10,9 @@ import (
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 )
 
+// R28: A restarted node ends its former session, whose process still serves from another copy of the directory, or whose clients
+// still have copies. It must hold the lock of the same file, on a local file system and in the same boot. It then waits for the
+// copies.
 func TestSchedule_R28_OtherFileSystemsHaveNoIdentity(t *testing.T) {
 	file, err := os.Open("/proc/version")
 	require.NoError(t, err)

@@ -17,6 +17,7 @@ import (
 
 var none shard.Receiver
 
+// D1: A shard goes to a node without its values, or with old ones. It goes to its backup, and values have an id.
 func TestSchedule_D1_ATakeoverKeepsOnlyTheNamedValues(t *testing.T) {
 	withNodes(t, func(t *testing.T, a, b, _ *node) {
 		require.Equal(t, "left", a.set("cart:1", "x")())
@@ -112,6 +113,7 @@ func TestChangesDoNotStarveAFill(t *testing.T) {
 	})
 }
 
+// D4: A late batch brings a deleted value back. It names session, replica, epoch and declaration.
 func TestSchedule_D4_LateBatchesAreRefused(t *testing.T) {
 	for name, then := range map[string]func(b *node){
 		"it was the owner meanwhile": func(b *node) {
@@ -179,6 +181,7 @@ func TestSchedule_D6_OnlyANewValueHasANewTime(t *testing.T) {
 	})
 }
 
+// D5: A lock has expired on its owner, and lives on in the backup. An expiry is sent as a delete.
 func TestSchedule_D5_OnlyTheOwnerExpiresAValue(t *testing.T) {
 	withNodes(t, func(t *testing.T, a, b, _ *node) {
 		const delay = 100 * time.Millisecond

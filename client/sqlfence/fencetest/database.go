@@ -2,7 +2,7 @@
 // the adapter that keeps the fence in it must follow together. The adapters of package sqlfence run
 // it against real databases. Run it also for your own adapter, or with another driver.
 //
-// The tests are named after the failure schedules in internal/test/schedules.md.
+// The tests are named after the failure schedules; `make schedules` lists them.
 package fencetest
 
 import (

@@ -16,7 +16,7 @@ import (
 )
 
 // TestMemoryUnderLargeRequests: the store is full, and many connections have large requests and replies
-// in flight. The process stays within the limit of server/DESIGN.md, and releases the memory when
+// in flight. The process stays within --memory plus the budget for connections, and releases the memory when
 // the connections close.
 func TestMemoryUnderLargeRequests(t *testing.T) {
 	process.NeedsQuiet(t)
