@@ -91,7 +91,7 @@ func TestLeaseLimitsAreBounded(t *testing.T) {
 	}
 	l, err := leaseLimits(1<<30, 1024)
 	require.NoError(t, err)
-	require.Equal(t, []int{64, 32, 32, 1_143_901}, []int{l.Leases, l.Intents, l.Doubts, l.Tags}, "as server/DESIGN.md says")
+	require.Equal(t, []int{64, 32, 32, 1_143_901}, []int{l.Leases, l.Intents, l.Doubts, l.Tags})
 
 	_, err = leaseLimits(64<<20, 65536)
 	require.EqualError(t, err, "too little memory for 65536 shards: their leases alone may take 200 MiB, so give the node 800 MiB, or create a new cluster with fewer shards")
