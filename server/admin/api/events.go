@@ -20,7 +20,7 @@ type Events struct {
 	Missing   []NodeError `json:"missing,omitempty"`
 }
 
-// Event is something that happened to a key, to a tag, or to all keys. server/admin/DESIGN.md lists the kinds.
+// Event is something that happened to a key, to a tag, or to all keys. Its kinds are those of lease.Event.
 type Event struct {
 	Time time.Time `json:"time"` // by the clock of Node
 	Node string    `json:"node"`
