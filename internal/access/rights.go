@@ -11,7 +11,7 @@ import (
 // Rights is a set of rights.
 type Rights uint8
 
-// The rights. DESIGN.md lists the commands of each.
+// The rights. server/internal/command/auth_rights.go says which of them each command needs.
 const (
 	Read Rights = 1 << iota
 	Write
