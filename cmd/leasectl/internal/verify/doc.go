@@ -15,4 +15,6 @@
 //
 // "Something else" must be certain too. A loader converts columns to the types of its program, so one value has many spellings. A cell
 // holds a column independently of the driver, and the files equal*.go compare it with the cached JSON by value; see verdict.
+//
+// The package refuses a standby, but cannot recognize a replica that accepts writes, as with logical replication.
 package verify
