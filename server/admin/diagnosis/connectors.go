@@ -54,19 +54,20 @@ func verdictOn(sum *api.Kind) string {
 	p := sum.Payback
 	if p == nil {
 		return fmt.Sprintf("answered %d of %d queries from the cache in the last minute. "+
-			"To learn whether the program has become faster, upgrade its client and the nodes.", sum.Hits, sum.Reads)
+			"There are no timings yet that tell whether the program has become faster. They need a client and nodes of 0.8.0 or later.",
+			sum.Hits, sum.Reads)
 	}
 	verdict := fmt.Sprintf("pays: the program is faster, and its callers waited %s less", micros(p.NetUS()))
 	if p.NetUS() <= 0 {
-		verdict = "does not pay"
+		verdict = "does not pay: the program is slower, and its callers"
 		if sum.Reads < seldomReads {
-			verdict += " yet, after only a few reads"
+			verdict = "has had too few reads to tell whether it pays. Its callers"
 		}
-		verdict += fmt.Sprintf(": the program is slower, and its callers waited %s longer", micros(-p.NetUS()))
+		verdict += fmt.Sprintf(" waited %s longer", micros(-p.NetUS()))
 	}
 	verdict += fmt.Sprintf(" in the last minute. Hits took %s instead of %s, misses and new connections added %s, and writes waited %s.",
 		micros(p.HitUS), micros(p.AvoidedUS), micros(p.MissUS), micros(p.WaitUS))
-	verdict += fmt.Sprintf(" The database was spared %d statements, and got %d others.", p.Spared, p.Added)
+	verdict += fmt.Sprintf(" Of the database's statements, the cache saved %d and added %d.", p.Spared, p.Added)
 	if waitsDecide(p) {
 		verdict += slowestWrites(p) + " " + cureWaits
 	}

@@ -16,7 +16,7 @@ func TestVerdictCountsTheWaitsOfWrites(t *testing.T) {
 		require.Len(t, all, 1)
 		return all[0].Verdict
 	}
-	require.Regexp(t, "pays: the program is faster.* spared 800 statements, and got 0 others.$", verdict(2e6))
+	require.Regexp(t, "pays: the program is faster.* saved 800 and added 0.$", verdict(2e6))
 	require.Regexp(t, "does not pay: the program is slower.*`update a`.*Eventual.*old rows", verdict(35e5))
 	require.NotContains(t, sumConnectors([]api.Kind{hits})[0].Verdict, "pays", "an older client reports no waits")
 }

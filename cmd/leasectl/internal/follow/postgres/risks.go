@@ -42,9 +42,8 @@ func (r *risks) note(p *plan, version int, publication string) {
 			p.Note("%s: %s", names, text)
 		}
 	}
-	warn(r.keyed, "all is well now, but a followed table would reject UPDATE and DELETE without its primary key or the index of its replica identity: "+
-		"a migration that replaces it must fill the new columns before it drops the old key, or else set REPLICA IDENTITY FULL before that and restore the former identity "+
-		"after the new key, all in one transaction")
+	warn(r.keyed, "there is nothing to do now. But PostgreSQL would reject UPDATE and DELETE on a followed table that has lost its "+
+		"primary key or the index of its replica identity. Before a migration replaces that key, read docs/operate/follow.md#migrations")
 	if version >= 18 {
 		warn(r.full, "with REPLICA IDENTITY FULL, a virtual generated column makes the table reject UPDATE and DELETE: declare new generated columns STORED, and let its other publications send them")
 	} else {
