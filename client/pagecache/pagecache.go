@@ -116,7 +116,7 @@ func (h *handler) claim(name string) (err error) {
 	case h.TTL < 0 || h.Shared < 0:
 		return errors.New("a time is negative")
 	case h.Shared > 0 && len(h.Vary) > 0:
-		return errors.New("Shared cannot be combined with Vary")
+		return errors.New("the option Shared cannot be combined with Vary")
 	}
 	if h.keys, err = typed.NewKeys[string](name); err != nil {
 		return err
