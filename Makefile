@@ -15,7 +15,7 @@ export CGO_ENABLED ?= $(if $(findstring -race,$(TESTFLAGS)),1,0)
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff short-fuzz demos newest newest-build long-forms package manifests cleanroot installs
+.PHONY: help build run demo cluster test test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff released-tests short-fuzz demos newest newest-build long-forms package manifests cleanroot installs
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -181,6 +181,10 @@ RELEASES = $(shell sed -n 's/^| [0-9.]* | `\([0-9a-f]*\)` |.*/\1/p' docs/install
 
 apidiff: ## compare the exported API of client/..., server and shard/single with that of the releases; SHORT=1 takes the last, which was compared with the others
 	.ci/apidiff $(if $(SHORT),$(firstword $(RELEASES)),$(RELEASES))
+
+released-tests: ## run the last release's tests of client/... against this code, with the databases that are installed
+	$(GO) build ./cmd/... # as in the target test
+	$(IN_MEMORY) .ci/released-tests $(firstword $(RELEASES)) -p $(PACKAGES) -timeout 30m $(TESTFLAGS)
 
 cluster: build ## run three nodes on this machine and show who owns what, until ctrl-C; ARGS="--port 21211" takes other ports than 11211 to 11233
 	$(BIN)/leasectl cluster --dir leasecached.cluster $(ARGS)
