@@ -59,11 +59,11 @@ func verdictOn(sum *api.Kind) string {
 	}
 	verdict := fmt.Sprintf("pays: the program is faster, and its callers waited %s less", micros(p.NetUS()))
 	if p.NetUS() <= 0 {
-		verdict = "does not pay: the program is slower, and its callers"
+		verdict = "does not pay:"
 		if sum.Reads < seldomReads {
-			verdict = "has had too few reads to tell whether it pays. Its callers"
+			verdict = "has had too few reads to tell whether it pays. So far,"
 		}
-		verdict += fmt.Sprintf(" waited %s longer", micros(-p.NetUS()))
+		verdict += fmt.Sprintf(" the program is slower, and its callers waited %s longer", micros(-p.NetUS()))
 	}
 	verdict += fmt.Sprintf(" in the last minute. Hits took %s instead of %s, misses and new connections added %s, and writes waited %s.",
 		micros(p.HitUS), micros(p.AvoidedUS), micros(p.MissUS), micros(p.WaitUS))
