@@ -17,7 +17,7 @@ func TestBinaryAndSystemd(t *testing.T) {
 	require.Contains(t, m.run(page("Install")), "leasecached v"+version(t)+" ")
 	m.run(page("Try it"))
 	checkManuals(t, m)
-	m.run("cd /usr/local/share/doc/leasecache; grep -F '](operate/tls.md)' SECURITY.md; grep -rF '](../SECURITY.md)' operate")
+	m.run("cd /usr/local/share/doc/leasecache; grep -F '](operate/tls.md)' SECURITY.md; grep -F '](SECURITY.md)' guarantees.md")
 	checkUnit(t, m, page)
 	m.run(page("Remove"))
 	require.Empty(t, m.run("find /usr/local -name '*leasec*'"))
