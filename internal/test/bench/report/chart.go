@@ -31,6 +31,7 @@ var panels = []struct {
 }{
 	{"capacity", "Full load", []measure{oldReads, timely}},
 	{"a burst", "A burst", []measure{oldReads, timely}},
+	{"a flush", "After a flush", []measure{oldReads, timely}},
 	{"a crash", "A server crashes", []measure{lostCarts, failed}},
 }
 
