@@ -12,9 +12,9 @@ import (
 
 // Only the client knows whether it could use a value, and how long a load without a lease took. So it reports that to a node, for the dashboard.
 //
-// A report is an ls with the flag K. Its key is the prefix of a kind, and its token is 0. Its data has the counts since the last report,
-// encoded like the query of a URL; usageBetween and payback.Ledger.Report have the fields. Any node takes it, and ignores it without the
-// right to write that prefix.
+// A report is an ls with the flag K. Its key is the prefix of a kind, and its token is 0. Its data has the counts since the
+// last report, encoded like the query of a URL; usageBetween and payback.Ledger.Report have the fields. Any node takes it,
+// and ignores it without the right to write that prefix.
 
 const (
 	// A kind is reported after reportDelay, and reportSpacing for each kind. So a client sends at most 20 reports a second.

@@ -91,8 +91,8 @@ func ByID[K comparable, V any](rows []V, id func(row V) K) map[K]V {
 // option Tag invalidate all values with a tag, whatever their kind. A value with more than eight tags is not cached. A
 // missing row has none. All instances of a program must use the same function.
 //
-// A running service needs two deploys for it. In the first, the readers get the tags, and the writers still name every id. Write by
-// tag only in the second, because a write by tag misses the values that an older instance has stored.
+// A running service needs two deploys for it. In the first, the readers get the tags, and the writers still name every id.
+// Write by tag only in the second, because a write by tag misses the values that an older instance has stored.
 func (c *Cache[K, V]) Tagged(tags func(id K, value V) []string) *Cache[K, V] {
 	tagged := *c
 	tagged.tags = tags

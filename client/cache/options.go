@@ -57,8 +57,9 @@ func Version(n uint16) Option { return func(s *settings) { s.version = n } }
 // AllowLoss says that the struct fields with these names need not come back from the cache as the loader returned them.
 // Without names it allows any loss [a value that would lose data is not cached].
 //
-// An entity of ent with its edges needs "loadedTypes". The check ignores the zone of a time, and the difference between nil and an
-// empty slice or map. A type that decodes itself is compared by its method Equal or Value, so a loss inside it can go unnoticed.
+// An entity of ent with its edges needs "loadedTypes". The check ignores the zone of a time, and the difference between nil
+// and an empty slice or map. A type that decodes itself is compared by its method Equal or Value, so a loss inside it can go
+// unnoticed.
 func AllowLoss(fields ...string) Option {
 	return func(s *settings) {
 		f := s.format()

@@ -96,7 +96,9 @@ func TestTableThatRejectsWrites(t *testing.T) {
 		cause, cure, result string
 	}{
 		"dropped primary key": {
-			before: "ALTER TABLE product DROP CONSTRAINT product_pkey, ALTER category SET NOT NULL, ADD CONSTRAINT product_pkey PRIMARY KEY (id, category)", warning: "follow.md#migrations",
+			before: "ALTER TABLE product DROP CONSTRAINT product_pkey, ALTER category SET NOT NULL, " +
+				"ADD CONSTRAINT product_pkey PRIMARY KEY (id, category)",
+			warning:   "follow.md#migrations",
 			migration: "ALTER TABLE product DROP CONSTRAINT product_pkey", cause: "no primary key", cure: "IDENTITY FULL", result: "1{product}",
 		},
 		"identity nothing": {

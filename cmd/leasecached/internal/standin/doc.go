@@ -7,6 +7,6 @@
 // messages and exit codes are memcached's wherever it has the same error, because scripts and
 // test suites check them.
 //
-// Of memcached's own tests (1.6.45), 36 files pass against this mode. The others need its slab classes, its exact order of evictions,
-// UDP, the binary protocol, -M, -e or a debug build.
+// Of memcached's own tests (1.6.45), 36 files pass against this mode. The others need its slab classes, its exact order of
+// evictions, UDP, the binary protocol, -M, -e or a debug build.
 package standin

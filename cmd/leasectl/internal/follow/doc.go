@@ -4,9 +4,9 @@
 // A follower keeps no position. So it cannot fill the database's disk after its death, and a failover needs no preparation. In return each
 // session begins with a flush. The tests of the schedules L show what each rule prevents.
 //
-// A row with NULL in a key column has no key, unless the id is a struct, where NULL stands for a nil field. PostgreSQL 15 before 15.6,
-// and 16 before 16.2, lose the old value of a column that was added with a default. A change of such a row flushes the rules that need
-// the column.
+// A row with NULL in a key column has no key, unless the id is a struct, where NULL stands for a nil field. PostgreSQL 15
+// before 15.6, and 16 before 16.2, lose the old value of a column that was added with a default. A change of such a row
+// flushes the rules that need the column.
 //
 //	database.go      what it needs of a database
 //	mapping.go       what is followed; plan.go is an installation of that

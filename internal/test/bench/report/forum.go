@@ -5,9 +5,10 @@ const forumFile = "forum-0.3ms.txt"
 
 const forumMethod = `## The connector
 
-A small forum runs with the bare pgx driver, and with the [connector](../client/connector.md), three nodes and a follower. A *page* checks a
-session, and shows a board or a topic. Eight callers pause 20 ms between requests; in a *rush*, 16 callers never pause. Another program
-changes ten posts a second. Ratios are cached divided by bare, so **the connector loses where a ratio is above 1**.
+A small forum runs with the bare pgx driver, and with the [connector](../client/connector.md), three nodes and a follower. A
+*page* checks a session, and shows a board or a topic. Eight callers pause 20 ms between requests; in a *rush*, 16 callers
+never pause. Another program changes ten posts a second. Ratios are cached divided by bare, so **the connector loses where a
+ratio is above 1**.
 `
 
 func forumSection(forum goBenchmark) string {

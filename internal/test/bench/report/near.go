@@ -39,6 +39,7 @@ func nearSection(b goBenchmark) string {
 	var w writer
 	w.WriteString(nearMethod)
 	w.table([]string{"", "Leasecache", "rueidis"}, rows)
-	w.WriteString("Our writes are slower because they wait until every copy is gone, and our server works more because each client renews a lease.\n\n")
+	w.WriteString("Our writes are slower because they wait until every copy is gone,\n")
+	w.WriteString("and our server works more because each client renews a lease.\n\n")
 	return w.String()
 }

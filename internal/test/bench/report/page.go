@@ -36,8 +36,8 @@ func Order() []string {
 
 const heading = `# Benchmarks
 
-The machine has two cores, which all processes share, and its speed varies. So compare figures only within a row, and take differences
-below a fifth for noise. A round trip takes 0.3 ms, except in the last table.
+The machine has two cores, which all processes share, and its speed varies. So compare figures only within a row, and take
+differences below a fifth for noise. A round trip takes 0.3 ms, except in the last table.
 
 `
 
@@ -59,8 +59,9 @@ make bench      # the servers, in about 45 minutes; BENCH=quick takes a few
 go run ./internal/test/bench -run headline,tls   # single experiments; -help has the options
 ` + "```" + `
 
-They need Linux, PostgreSQL, Valkey and 6 GiB in ` + "`TMPDIR`" + `; the first two also need root. The [stored results](benchmarks) have all
-rounds, further stacks and measures, and [single parts](benchmarks/parts.md) such as durable keys and the follower.
+They need Linux, PostgreSQL, Valkey and 6 GiB in ` + "`TMPDIR`" + `; the first two also need root.
+The [stored results](benchmarks) have all rounds, further stacks and measures, and [single parts](benchmarks/parts.md) such as
+durable keys and the follower.
 `
 
 // results are all that is stored beside the page.
@@ -106,8 +107,9 @@ func Render(out string) error {
 // serversInShort repeats the main times of one experiment.
 func serversInShort(runs []*Run) string {
 	var w writer
-	w.printf("## The servers\n\nThe table has a server's processor time for a value of 100 bytes, over loopback. With three nodes, a plain client sends\n")
-	w.printf("all requests to one node, which forwards two thirds of them. The Go client avoids that cost, because it knows the owners.\n")
+	w.printf("## The servers\n\nThe table has a server's processor time for a value of 100 bytes, over loopback.\n")
+	w.printf("With three nodes, a plain client sends all requests to one node, which forwards two thirds of them.\n")
+	w.printf("The Go client avoids that cost, because it knows the owners.\n")
 	if r := runOf(runs, Headline); r != nil {
 		labels := []string{Get50, Pipelined, Set50, SetPiped}
 		w.byServer(withClusters(r), "µs per key", labels, func(row int, s Server) string {
@@ -117,8 +119,9 @@ func serversInShort(runs []*Run) string {
 			return "–"
 		})
 	}
-	w.printf("The rivals are also faster at storing values of 10 kB and more into a full cache, and `Update` halves the rate of small writes.\n")
-	w.printf("[The servers' results](%s) have these figures, the method, and latency, memory, TLS and takeovers.\n\n", ServersPage)
+	w.printf("The rivals are also faster at storing values of 10 kB and more into a full cache, and `Update` halves the\n")
+	w.printf("rate of small writes. [The servers' results](%s) have these figures, the method, and latency,\n", ServersPage)
+	w.printf("memory, TLS and takeovers.\n\n")
 	return w.String()
 }
 
