@@ -2,6 +2,12 @@
 // application uses cache.New, sqlfence.Query and Fence.Write, so that no page is ever older
 // than what the database has committed.
 //
+// To see it in a browser, run this in a clone. It adds the schema example_shop and the fence to the database:
+//
+//	make shop DATABASE_URL=postgres://postgres@127.0.0.1:5432/postgres
+//
+// A program sets it up like this, as webshop/main.go shows in full:
+//
 //	db, err := sql.Open("pgx", dsn) // the primary; other drivers work too
 //	fence := sqlfence.Postgres(db, sqlfence.Options{})
 //	fence.UseReplicas(replica) // optional: another *sql.DB, for the loaders
@@ -18,7 +24,7 @@
 //   - shop.go: the three caches, and the store of the carts,
 //   - account.go: balances and deposits, the simplest read and write,
 //   - catalogue.go: a product, and a list of products that is derived from many rows,
-//   - page.go: the product's web page, which is cached until the product changes,
+//   - page.go: the web pages, of which a product's is cached until the product changes,
 //   - cart.go: a value that is no copy of a row,
 //   - order.go: a purchase: three keys, one transaction, and a customer who retries.
 //

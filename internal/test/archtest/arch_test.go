@@ -91,8 +91,12 @@ var rules = []rule{
 		why: "the user chooses the library for metrics and traces",
 	},
 	{
-		from: module + "/docs/examples/...", never: append([]string{module + "/server", module + "/lease", module + "/cmd", module + "/shard/single"}, sqlDrivers...),
-		why: "users copy the examples into their own modules, which need only the client and choose their own driver",
+		from: module + "/docs/examples/...", never: []string{module + "/server", module + "/lease", module + "/cmd", module + "/shard/single"},
+		why: "users copy the examples into their own modules, which need only the client",
+	},
+	{
+		from: module + "/docs/examples/...", except: []string{module + "/docs/examples/shop/webshop"}, never: sqlDrivers,
+		why: "only a main package chooses the driver",
 	},
 	{
 		// Directly only: the client imports small internal packages.
