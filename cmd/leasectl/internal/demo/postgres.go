@@ -68,6 +68,9 @@ func openPostgres(ctx context.Context, o Options, made *removals) (*productDB, e
 		return nil, err
 	}
 	db := made.pool(sql.OpenDB(stdlib.GetConnector(*cfg)), min(o.Readers, 16)+o.Writers)
+	if err := refuseOtherFence(ctx, db); err != nil {
+		return nil, err
+	}
 	return &productDB{
 		name:       "PostgreSQL " + version + " in schema " + cfg.RuntimeParams["search_path"],
 		read:       db,
@@ -75,4 +78,19 @@ func openPostgres(ctx context.Context, o Options, made *removals) (*productDB, e
 		fence:      sqlfence.Postgres(db, sqlfence.Options{}),
 		fenceCosts: 2, // the advisory locks, SELECT … FOR SHARE
 	}, nil
+}
+
+// refuseOtherFence keeps the demo out of a database that has a fence. Programs that use that fence would fail beside a second one.
+func refuseOtherFence(ctx context.Context, db *sql.DB) error {
+	var schema string
+	err := db.QueryRowContext(ctx, `SELECT relnamespace::regnamespace::text FROM pg_catalog.pg_class
+		WHERE relname = 'leasecache_fence' AND relkind IN ('r', 'p') AND relpersistence <> 't'`).Scan(&schema)
+	if errors.Is(err, sql.ErrNoRows) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("look for a fence: %w", err)
+	}
+	return fmt.Errorf("the demo needs a database without a fence, and this one has %s.leasecache_fence: "+
+		"run CREATE DATABASE demo, and name that new database in --postgres", schema)
 }

@@ -54,3 +54,19 @@ func TestInterruptedLoginLeavesNoSchema(t *testing.T) {
 	requireNothingLeft(t, o)
 	require.ErrorIs(t, err, context.Canceled)
 }
+
+func TestDatabaseWithAFenceIsRefused(t *testing.T) {
+	t.Parallel()
+	o, ok := shortRun(t), false
+	if o.Postgres, ok = testdb.Postgres.DSN(t); !ok {
+		return
+	}
+	conn, err := pgx.Connect(t.Context(), o.Postgres)
+	require.NoError(t, err)
+	defer conn.Close(t.Context())
+	_, err = conn.Exec(t.Context(), "CREATE TABLE leasecache_fence ()")
+	require.NoError(t, err)
+	_, err = Run(t.Context(), o)
+	require.ErrorContains(t, err, "has public.leasecache_fence: run CREATE DATABASE demo")
+	requireNothingLeft(t, o)
+}

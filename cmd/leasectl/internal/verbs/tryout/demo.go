@@ -61,7 +61,7 @@ connection and the server restarts. A page that is older than the database, or a
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&d.Postgres, "postgres", "", "DSN of a PostgreSQL to use instead of SQLite; the demo creates a schema in it and drops it")
+	f.StringVar(&d.Postgres, "postgres", "", "DSN of a PostgreSQL database without a fence, to use instead of SQLite; the demo creates a schema in it and drops it")
 	f.DurationVar(&d.Duration, "duration", 5*time.Second, "duration of each of the three modes, and of the shop")
 	f.IntVar(&d.Products, "products", 2000, "number of rows in the table")
 	f.IntVar(&d.Readers, "readers", 32, "number of concurrent readers")
