@@ -42,9 +42,8 @@ func (r *risks) note(p *plan, version int, publication string) {
 			p.Note("%s: %s", names, text)
 		}
 	}
-	warn(r.keyed, "there is nothing to do now. But PostgreSQL would reject UPDATE and DELETE on a followed table "+
-		"that has lost its primary key or the index of its replica identity. "+
-		"Before a migration replaces that key, read docs/operate/follow.md#migrations")
+	warn(r.keyed, "before a later migration replaces the primary key or the index of the replica identity, "+
+		"read docs/operate/follow.md#migrations: without that key, a followed table rejects UPDATE and DELETE")
 	if version >= 18 {
 		warn(r.full, "with REPLICA IDENTITY FULL, a virtual generated column makes the table reject UPDATE and DELETE: declare new generated columns STORED, and let its other publications send them")
 	} else {

@@ -170,7 +170,8 @@ func showPlan(c *cobra.Command, o *cli.Options, plan *follow.Plan, result string
 	}
 	lines := slices.Clone(plan.Statements)
 	switch {
-	case result != "":
+	case result != "": // a DO block only checks the other statements, and has passed
+		lines = slices.DeleteFunc(lines, func(statement string) bool { return strings.HasPrefix(statement, "DO ") })
 	case len(lines) == 0:
 		result = "-- the database needs no change"
 	case !plan.Transaction:
