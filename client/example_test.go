@@ -89,7 +89,8 @@ func Example() {
 	// leasecache: not found
 }
 
-func ExampleClient_GetWithLease() {
+// A slow reader cannot store a value that a writer has invalidated meanwhile.
+func ExampleClient_SetIfLeaseValid() {
 	_, done := exampleShop()
 	defer done()
 	ctx := context.Background()
@@ -99,21 +100,30 @@ func ExampleClient_GetWithLease() {
 	}
 	defer c.Close()
 
-	res, err := c.GetWithLease(ctx, "greeting", client.LeaseOptions{})
-	fmt.Println(res.Status, err)
-	// We hold the lease: read the database now, then fill.
-	err = c.SetIfLeaseValid(ctx, "greeting", []byte("hello"), res.Lease, client.FillOptions{TTL: time.Minute})
-	fmt.Println(err)
-	// The same lease does not fill twice.
-	err = c.SetIfLeaseValid(ctx, "greeting", []byte("hello again"), res.Lease, client.FillOptions{})
-	fmt.Println(errors.Is(err, client.ErrRefused))
-	res, err = c.GetWithLease(ctx, "greeting", client.LeaseOptions{})
-	fmt.Println(res.Status, string(res.Value), err)
+	// A reader misses, gets the lease, and reads the price 120 from the database.
+	slow, err := c.GetWithLease(ctx, "price:1", client.LeaseOptions{})
+	fmt.Println(slow.Status, err)
+
+	// A writer commits the price 150. Its invalidation voids the lease.
+	fmt.Println(c.Invalidate(ctx, "price:1"))
+
+	// So the cache rejects the old price.
+	err = c.SetIfLeaseValid(ctx, "price:1", []byte("120"), slow.Lease, client.FillOptions{TTL: time.Hour})
+	fmt.Println("rejected:", errors.Is(err, client.ErrRefused))
+
+	// The next reader gets a new lease, and stores the new price.
+	next, err := c.GetWithLease(ctx, "price:1", client.LeaseOptions{})
+	fmt.Println(next.Status, err)
+	fmt.Println(c.SetIfLeaseValid(ctx, "price:1", []byte("150"), next.Lease, client.FillOptions{TTL: time.Hour}))
+	last, err := c.GetWithLease(ctx, "price:1", client.LeaseOptions{})
+	fmt.Println(last.Status, string(last.Value), err)
 	// Output:
 	// leased <nil>
 	// <nil>
-	// true
-	// hit hello <nil>
+	// rejected: true
+	// leased <nil>
+	// <nil>
+	// hit 150 <nil>
 }
 
 func ExampleClient_Invalidate() {

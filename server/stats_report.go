@@ -35,7 +35,7 @@ func (h commandHost) AppendStats(dst []byte, name string, at clock.Reading) (_ [
 }
 
 // general composes stats without an argument: memcached's names in its order, if they have
-// the same meaning here, then this server's own. docs/reference/compatibility.md describes them.
+// the same meaning here, then this server's own.
 func (r *report) general() {
 	srv, g := r.srv, r.srv.readStats()
 	r.stat("pid", int64(os.Getpid()))
