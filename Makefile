@@ -15,21 +15,40 @@ export CGO_ENABLED ?= $(if $(findstring -race,$(TESTFLAGS)),1,0)
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster test test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff released-tests short-fuzz demos newest newest-build long-forms package manifests cleanroot installs
+.PHONY: help build run demo cluster shop portable cross restricted test test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff released-tests short-fuzz demos newest newest-build long-forms package manifests cleanroot installs
 
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+FIRST := run test demo cluster shop
+DESCRIBE = awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / && $(1) { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+help:
+	@echo "To begin:"
+	@$(foreach target,$(FIRST),$(call DESCRIBE,$$1 == "$(target)");)
+	@printf '\nFor contributors:\n'
+	@$(call DESCRIBE,!index(" $(FIRST) ", " " $$1 " "))
+
+COMPILING_SERVER := echo "Compiling leasecached, with Pebble and Raft. The first time, that takes a minute or two."
+COMPILING_TOOL   := echo "Compiling leasectl, with SQLite and the drivers of PostgreSQL and MySQL. The first time, that takes a few minutes."
 
 build: ## build leasecached and leasectl into bin/
+	@echo "Compiling leasecached and leasectl. The first time, that takes a few minutes."
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./cmd/leasectl
 
 run: ## build and run a one-node server on loopback, ports 11211 to 11213, or with ARGS="--listen 127.0.0.1:21211 --admin 127.0.0.1:21212 --cluster 127.0.0.1:21213"; ctrl-C stops it
+	@$(COMPILING_SERVER)
 	$(GO) build -o $(BIN)/ ./cmd/leasecached
 	$(BIN)/leasecached $(ARGS)
 
 demo: ## count stale reads in front of SQLite: with a plain cache, with leases, and with Update
+	@$(COMPILING_TOOL)
 	$(GO) build -o $(BIN)/ ./cmd/leasectl
 	$(BIN)/leasectl demo
+
+# If a server has the port already, the second one exits, and the shop uses the first. Ctrl-C reaches both programs.
+shop: ## run the example shop for a browser, on the PostgreSQL in DATABASE_URL; it starts a server unless one is running
+	@test -n "$$DATABASE_URL" || { echo "name a PostgreSQL: make shop DATABASE_URL=postgres://USER@HOST/DATABASE"; exit 1; }
+	@$(COMPILING_SERVER)
+	$(GO) build -o $(BIN)/ ./cmd/leasecached ./docs/examples/shop/webshop
+	@$(BIN)/leasecached 2>$(BIN)/leasecached.log & $(BIN)/webshop $(ARGS) || { kill $$! 2>/dev/null; exit 1; }
 
 # Without PostgreSQL, `make test-all` skips its tests and says so. CI requires it.
 export LEASECACHE_NO_POSTGRES ?= $(if $(LEASECACHE_PG_BIN)$(shell command -v initdb)$(wildcard /usr/lib/postgresql/*/bin/initdb /usr/pgsql-*/bin/initdb /opt/homebrew/opt/postgresql@*/bin/initdb),,1)
@@ -49,8 +68,13 @@ UNCACHED  := ./internal/test/system ./cmd/leasectl ./internal/test/archtest ./in
 # The quick tier has all other packages, except the machinery of the tests.
 CACHED     = $(filter-out ./internal/test/% ./internal/packaging $(UNCACHED),$(ALL))
 
+# The programs are compiled first, or each package that starts them would compile them too.
 test: ## run the quick tests, which need nothing installed
-	$(GO) build ./cmd/... # once, or each package that starts the programs would compile them too
+	@$(COMPILING_SERVER)
+	@$(GO) build ./cmd/leasecached/...
+	@$(COMPILING_TOOL)
+	@$(GO) build ./cmd/...
+	@echo "Compiling and running the tests of about a hundred packages. The longest come first, so the first result can take two minutes."
 	@$(MAKE) --no-print-directory --keep-going --jobs=2 test-uncached test-cached
 
 test-uncached:
@@ -169,6 +193,18 @@ lint: ## check format, vet and staticcheck
 	$(STATIC) ./...
 	cd internal/test/mutants/planter && $(STATIC) .
 	$(GO) mod tidy -diff
+
+portable: cross restricted ## as root: check that the code compiles for other systems, and that the quick tests pass in a restricted container
+
+cross:
+	GOOS=darwin GOARCH=arm64 $(GO) build ./...
+	GOOS=darwin GOARCH=arm64 $(GO) vet ./...
+	GOOS=linux GOARCH=arm64 $(GO) build ./...
+	GOOS=linux GOARCH=arm64 $(GO) vet ./...
+	GOOS=windows $(GO) build ./client/...
+
+restricted:
+	.ci/restricted make test TESTFLAGS=-count=1
 
 lint-workflows: ## check the workflow of the hosted CI with actionlint
 	actionlint .github/workflows/*.yml

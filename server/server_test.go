@@ -34,17 +34,20 @@ func TestMain(m *testing.M) {
 
 // The transport under test. The tests hold for all of them.
 var (
-	loops = flag.Int("server.loops", 2, "event loops for connections; 0 is a goroutine for each")
+	loops = flag.Int("server.loops", process.EventLoops(), "event loops for connections; 0 is a goroutine for each")
 	ring  = flag.Bool("server.ring", true, "event loops use io_uring where they may")
 )
 
 // eachTransport runs a test with event loops and with a goroutine for each connection.
 func eachTransport(t *testing.T, eventLoops int, test func(t *testing.T, loops int)) {
-	if *loops == 0 {
+	if *loops == 0 && process.EventLoops() > 0 {
 		t.Skip("a run without -server.loops has this test on both transports")
 	}
 	for _, loops := range []int{0, eventLoops} {
 		t.Run(fmt.Sprintf("loops=%d", loops), func(t *testing.T) {
+			if loops > 0 {
+				process.NeedsLinux(t, "event loops")
+			}
 			t.Parallel()
 			test(t, loops)
 		})

@@ -129,6 +129,7 @@ func TestDoDoesNotAllocate(t *testing.T) {
 }
 
 func TestRingTooLarge(t *testing.T) {
+	newRing(t, 1) // skips the test without io_uring
 	_, err := New(1 << 30)
 	require.ErrorIs(t, err, unix.EINVAL)
 }

@@ -8,13 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"runtime"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/transport"
 	"github.com/leasecache/leasecache/shard/single"
@@ -25,7 +25,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // The flags of package server. They apply to the connections that the server itself serves in a
 // test.
 var (
-	loops = flag.Int("server.loops", 2, "event loops for connections; 0 is a goroutine for each")
+	loops = flag.Int("server.loops", process.EventLoops(), "event loops for connections; 0 is a goroutine for each")
 	ring  = flag.Bool("server.ring", true, "event loops use io_uring where they may")
 )
 
@@ -37,8 +37,8 @@ func startServer(t testing.TB, turn int, stall time.Duration, memory int64) (*tr
 }
 
 func startAdmitting(t testing.TB, a transport.Admission, loops int, login bool) (*transport.Transport, net.Addr) {
-	if loops > 0 && runtime.GOOS != "linux" {
-		t.Skip("event loops need Linux")
+	if loops > 0 {
+		process.NeedsLinux(t, "event loops")
 	}
 	c := server.Config{Memory: 256 << 20, Admission: a, Loops: loops}
 	if login {

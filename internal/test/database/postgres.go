@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// NoPostgres names the variable that is 1 on machines without PostgreSQL. On all others, a missing PostgreSQL
-	// is an error.
+	// NoPostgres names the variable that leaves out the tests with PostgreSQL if it is 1.
 	NoPostgres = "LEASECACHE_NO_POSTGRES"
+	// RequirePostgres names the variable that makes a missing PostgreSQL an error if it is 1.
+	RequirePostgres = "LEASECACHE_REQUIRE_POSTGRES"
 	// PostgresBin names the variable for the directory of PostgreSQL's programs.
 	PostgresBin = "LEASECACHE_PG_BIN"
 	// Postgres18Bin names the variable for the directory of PostgreSQL 18 or newer.
@@ -81,8 +82,12 @@ func newPostgres() *Kind {
 		kill:    "QUIT", // after KILL, its shared memory would remain
 		find:    findPostgres,
 		optional: func() string {
-			if os.Getenv(NoPostgres) == "1" {
+			if os.Getenv(NoPostgres) == "1" && os.Getenv(RequirePostgres) != "1" {
 				return NoPostgres + " is set"
+			}
+			required := os.Getenv(RequirePostgres) == "1" || os.Getenv(PostgresBin) != ""
+			if _, err := findPostgres(); err != nil && !required {
+				return fmt.Sprintf("%v (%s=1 makes that an error)", err, RequirePostgres)
 			}
 			return ""
 		},
@@ -118,8 +123,7 @@ func findPostgres() (string, error) {
 			return filepath.Dir(slices.MaxFunc(found, func(a, b string) int { return version(a) - version(b) })), nil
 		}
 	}
-	return "", fmt.Errorf("PostgreSQL %w: no initdb in the path. %s names the directory of its programs; a machine without it sets %s=1",
-		ErrNotInstalled, PostgresBin, NoPostgres)
+	return "", fmt.Errorf("PostgreSQL %w: no initdb in the path. %s names the directory of its programs", ErrNotInstalled, PostgresBin)
 }
 
 // version is the first number in a path.

@@ -1,8 +1,10 @@
 package process
 
 import (
+	"net"
 	"os"
 	"os/exec"
+	"runtime"
 	"testing"
 	"time"
 )
@@ -46,6 +48,36 @@ func NeedsCluster(t testing.TB) {
 func NeedsQuiet(t testing.TB) {
 	t.Helper()
 	skipIfQuick(t, "it checks times")
+}
+
+// NeedsLinux skips a test, or its rest, on other systems, which lack the feature.
+func NeedsLinux(t testing.TB, feature string) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skipf("only Linux has %s", feature)
+	}
+}
+
+// NeedsAddress skips a test if the machine lacks an IP address. Of 127.0.0.0/8, macOS has only 127.0.0.1.
+func NeedsAddress(t testing.TB, ip string) {
+	t.Helper()
+	ln, err := net.Listen("tcp", net.JoinHostPort(ip, "0"))
+	switch {
+	case err == nil:
+		_ = ln.Close()
+	case os.Getenv("LEASECACHE_REQUIRE_LOOPBACK") == "1":
+		t.Fatal(err)
+	default:
+		t.Skipf("this machine lacks the address %s: %v", ip, err)
+	}
+}
+
+// EventLoops is the number of event loops for the server of a test. Only Linux has any.
+func EventLoops() int {
+	if runtime.GOOS != "linux" {
+		return 0
+	}
+	return 2
 }
 
 func skipIfQuick(t testing.TB, because string) {

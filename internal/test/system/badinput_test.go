@@ -243,6 +243,7 @@ func raceFactor() int64 {
 // system maps and drops at any time.
 func resident(t *testing.T, p *process.Process) int64 {
 	t.Helper()
+	process.NeedsLinux(t, "/proc")
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
 	require.NoError(t, err)
 	_, after, found := strings.Cut(string(status), "RssAnon:")

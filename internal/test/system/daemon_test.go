@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,6 +18,9 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
+// noticeOfFallback is what a node logs where io_uring is forbidden.
+var noticeOfFallback = regexp.MustCompile(`(?m)^.*INFO.*io_uring.*\n`)
+
 // requireStartError starts a leasecached that must fail with exit code 1 or 2 and log one sentence that names
 // the cause.
 func requireStartError(t *testing.T, o process.Options, names ...string) {
@@ -26,7 +30,7 @@ func requireStartError(t *testing.T, o process.Options, names ...string) {
 	code, err := p.Wait(patience)
 	require.NoError(t, err)
 	require.Contains(t, []int{1, 2}, code, p.Log())
-	log := strings.TrimSpace(p.Log())
+	log := strings.TrimSpace(noticeOfFallback.ReplaceAllString(p.Log(), ""))
 	require.NotEmpty(t, log)
 	require.NotContains(t, log, "\n", "one sentence")
 	require.NotContains(t, log, "panic")

@@ -22,6 +22,7 @@ import (
 // It runs alone: its clients compute so much that goroutines of other tests would wait for a second.
 func TestNoMixedReplies(t *testing.T) {
 	process.NeedsTime(t)
+	process.NeedsLinux(t, "event loops")
 	seed, length := randomRun(t, 1500*time.Millisecond, 3*time.Second)
 	for _, transport := range []string{"uring", "epoll", "goroutines"} {
 		t.Run(transport, func(t *testing.T) {

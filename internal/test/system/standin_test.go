@@ -182,6 +182,7 @@ func TestMemcachedUser(t *testing.T) {
 		require.NoError(t, err)
 		want, err = strconv.Atoi(nobody.Uid)
 		require.NoError(t, err)
+		process.NeedsLinux(t, "/proc")
 		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
 		require.NoError(t, err)
 		require.Regexp(t, fmt.Sprintf(`(?m)^Uid:\t%d\t%d\t%d\t%d$`, want, want, want, want), string(status))

@@ -7,10 +7,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // Not even root can write there.
 func TestDataDirThatCannotBeWritten(t *testing.T) {
+	process.NeedsLinux(t, "/sys")
 	for _, dir := range []string{"/sys/leasecached", "/sys/leasecached/data"} {
 		err := newHarness().execute(t.Context(), []string{"--data-dir", dir, "--cluster", "127.0.0.1:0", "--listen", "127.0.0.1:0"})
 		require.ErrorContains(t, err, "/sys/leasecached: ")

@@ -75,6 +75,7 @@ func talk(t *testing.T, addr, send, until string) {
 }
 
 func TestLogsAddresses(t *testing.T) {
+	process.NeedsAddress(t, "127.0.0.2")
 	c, end := start(t, "-v", "-p", "-1", "-l", "127.0.0.1,127.0.0.2")
 	require.Regexp(t, "listen="+regexp.QuoteMeta(c.Addr())+`,127\.0\.0\.2:[1-9]\d* `, end())
 }

@@ -2,7 +2,6 @@ package netlab
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -19,14 +18,14 @@ type Disk struct {
 func NewDisk(t testing.TB, bytes int64) *Disk {
 	t.Helper()
 	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d,mode=0700", bytes)); err != nil {
+	if err := mount(dir, bytes); err != nil {
 		if os.Getenv(Required) == "1" {
 			t.Fatalf("cannot mount a file system: %v", err)
 		}
 		t.Skipf("cannot mount a file system: %v", err)
 	}
 	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
+		if err := unmount(dir); err != nil {
 			t.Errorf("cannot unmount %s: %v", dir, err)
 		}
 	})
