@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/server/reply"
 )
 
@@ -109,6 +110,7 @@ func TestCopiesOfOneFillAreBounded(t *testing.T) {
 // The server stops reading from a slow client. It does not close the connection while the
 // budget has room for the unread replies.
 func TestSlowClientsAreNotClosed(t *testing.T) {
+	process.NeedsLinux(t, "the count of a socket's unread bytes")
 	s := start(t, func(c *Config) { c.connMemory, c.StallTimeout = 8<<20, 20*time.Second })
 	p := dial(t, s)
 	value := strings.Repeat("v", 512<<10)
@@ -132,6 +134,7 @@ func TestSlowClientsAreNotClosed(t *testing.T) {
 
 // The clients read one after the other, so those that have not begun must leave memory for the one that reads.
 func TestLateReadersAreServedWithinTheBudget(t *testing.T) {
+	process.NeedsLinux(t, "the count of a socket's unread bytes")
 	s := start(t, func(c *Config) { c.connMemory, c.StallTimeout = 8<<20, time.Minute })
 	p := dial(t, s)
 	value := strings.Repeat("v", 512<<10)

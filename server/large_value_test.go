@@ -27,7 +27,7 @@ func withLargeValues(c *Config) { c.Memory, c.MaxItem = 512<<20, 8<<20 }
 // Values of any size are stored as they were sent, by every command with a value, over both transports.
 func TestLargeValues(t *testing.T) {
 	process.NeedsTime(t)
-	for _, loops := range []int{0, process.EventLoops()} {
+	for _, loops := range []int{0, 2} {
 		p := dial(t, start(t, func(c *Config) { withLargeValues(c); c.Loops = loops }))
 		get := func(key string, want []byte) {
 			p.send("get " + key + "\n")

@@ -82,6 +82,9 @@ func startStoppable(t testing.TB, change func(*Config)) (s *Server, stop func(pa
 	if change != nil {
 		change(&cfg)
 	}
+	if process.EventLoops() == 0 { // whatever the test prefers
+		cfg.Loops = 0
+	}
 	s, err = New(cfg)
 	require.NoError(t, err)
 	served := make(chan error, 1)

@@ -14,10 +14,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 // With few open files, clients get fewer connections and the admin port still replies.
 func TestFewOpenFiles(t *testing.T) {
+	process.NeedsLinux(t, "event loops, whose files this test counts")
 	for name, args := range map[string][]string{
 		"leasecached": {"--data-dir", t.TempDir(), "--threads", "2", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--cluster", "127.0.0.1:0"},
 		"memcached":   {"memcached", "-u", "root", "-v", "-t", "2", "-l", "127.0.0.1", "-p", "-1"},

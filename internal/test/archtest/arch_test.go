@@ -200,9 +200,9 @@ var rules = []rule{
 		why: "only clients read the database, never the server",
 	},
 	{
-		from: module + "/...", except: []string{module + "/cmd/leasectl/...", module + "/internal/test/database/...", module + "/client/sqlfence/pgxfence", module + "/client/sqlcache/pgxcache", module + "/internal/test/bench/experiment", module + "/internal/test/torture"},
+		from: module + "/...", except: []string{module + "/cmd/leasectl/...", module + "/internal/test/database/...", module + "/client/sqlfence/pgxfence", module + "/client/sqlcache/pgxcache", module + "/internal/test/bench/experiment", module + "/internal/test/torture", module + "/docs/examples/shop/webshop"},
 		never: sqlDrivers, direct: true,
-		why: "only leasectl, pgxfence, pgxcache, the benchmarks, the torture and the test databases contain a database driver. All other packages get a connection from their caller",
+		why: "only leasectl, pgxfence, pgxcache, the benchmarks, the torture, the shop's program and the test databases contain a database driver. All other packages get a connection from their caller",
 	},
 	{
 		from: module + "/server/...", never: append([]string{module + "/client", module + "/cmd"}, sqlDrivers...),

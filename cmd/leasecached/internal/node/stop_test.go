@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/cmd/leasecached/internal/config"
+	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/shard/single"
 )
 
@@ -37,6 +38,9 @@ func startPorts(t *testing.T, cfg config.Config, log io.Writer) (p ports, served
 func TestStopCutsClientsThatDoNotRead(t *testing.T) {
 	for _, transport := range []string{"epoll", "goroutines"} {
 		t.Run(transport, func(t *testing.T) {
+			if transport == "epoll" {
+				process.NeedsLinux(t, "epoll")
+			}
 			t.Parallel()
 			var log lockedBuffer
 			p, served := startPorts(t, config.Config{IO: transport, MaxItemSize: 32 << 20, Memory: 1 << 30, DrainTimeout: time.Hour}, &log)
