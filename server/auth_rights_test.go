@@ -107,6 +107,12 @@ func TestEachRequestNeedsItsRights(t *testing.T) {
 	require.False(t, denied("lg K v", reserved.InstanceKey))
 	require.True(t, denied("ls K 1 L1\nx", reserved.InstanceKey, "administer"))
 	require.False(t, denied("ls K 1 L1\nx", reserved.InstanceKey, "fence"))
+	for _, key := range []string{reserved.SweepPrefix + "n1", "shop:" + reserved.SweepPrefix + "n1"} {
+		for request, isOfASweep := range map[string]bool{"lg K v": true, "la K L1": true, "ls K 1 L1\nx": false, "lw K F": false, "get K": false} {
+			require.Equal(t, !isOfASweep, denied(request, key, "fence"), request)
+			require.True(t, denied(request, key, "administer"), request)
+		}
+	}
 }
 
 // Some requests that fail have an effect: they remove the old value, or release a lease.

@@ -91,6 +91,9 @@ func (f *Fences) lookAround(wanted need) (found []neighbour) {
 	// A user that may read the lease's key may also read longer ones.
 	const maxPrefix = 100
 	prefix := wanted.key[:min(len(wanted.key), maxPrefix)] + ":fence:"
+	if reserved.NamesDatabase(wanted.key) { // only this very key is open to all users
+		prefix = reserved.SweepPrefix
+	}
 	var asked []neighbour
 	var peeks []routing.Item
 	for id, key := range KeyOfEachShard(f.config.Namespace, prefix, m.Shards) {

@@ -93,6 +93,11 @@ func (a *authState) missingRights(req *protocol.Request) (access.Rights, []byte)
 	if req.Verb == protocol.VerbLN {
 		return needed &^ a.rightsOnAnyKey(), nil
 	}
+	// Nobody fills the keys of a sweep, and they are outside of the prefixes of a program's kinds.
+	onlyLeases := req.Verb == protocol.VerbLG && needed == access.Read || req.Verb == protocol.VerbLA && !req.OnTag
+	if onlyLeases && reserved.IsSweep(req.Key) && a.rightsOn(nil)&access.Fence != 0 {
+		return 0, nil
+	}
 	for _, keys := range [...][][]byte{{req.Key}, req.Keys, req.Tags} {
 		for _, key := range keys {
 			if missing := needed &^ a.rightsOn(key); missing != 0 {
