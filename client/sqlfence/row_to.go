@@ -4,105 +4,38 @@ import (
 	"bytes"
 	"database/sql"
 	"reflect"
-	"slices"
-	"strings"
-	"time"
 
-	"github.com/leasecache/leasecache/client/internal/typeinfo"
+	"github.com/leasecache/leasecache/client/internal/typed"
+	"github.com/leasecache/leasecache/client/sqlfence/internal/columns"
 )
 
-// RowTo converts the current row, for [Query]. A field of a struct whose tag names a column, as in `db:"cents"`, gets that column.
-// The other columns go to the other exported fields in their order, including the fields of embedded structs, and except those
-// with the tag `db:"-"`. Any other type takes the only column, as do a time.Time and a sql.Scanner.
+// RowTo converts the current row, for [Query]. The columns go to the exported fields of a struct, including those of embedded
+// structs, and except those with the tag `db:"-"`. Any other type takes the only column, as do a time.Time and a sql.Scanner.
+//
+// The fields get the columns in their order, unless a tag such as `db:"cents"` names a column in another place. Then the names decide,
+// and each column should have the tag or the name of a field. If some do not, they go to the remaining fields in their order, and RowTo
+// warns once with slog's default logger. An AS for each column ends that ambiguity.
+//
+// The panic of a Scanner becomes an error that wraps cache.ErrPanic.
 func RowTo[V any](row *sql.Rows) (V, error) {
 	var value V
-	fields := fieldsOf(reflect.ValueOf(&value).Elem(), "", nil)
-	if slices.ContainsFunc(fields, func(f rowField) bool { return f.column != "" }) {
-		columns, err := row.Columns()
-		if err != nil {
-			return value, err
-		}
-		fields = inOrderOf(columns, fields)
+	layout := columns.LayoutOf(reflect.TypeFor[V]())
+	fields, err := layout.Fields(row)
+	if err != nil {
+		return value, err
 	}
+	whole := reflect.ValueOf(&value).Elem()
+	layout.Allocate(whole)
 	targets := make([]any, len(fields))
 	for i, f := range fields {
-		targets[i] = f.target
+		targets[i] = targetOf(f.In(whole), f.HasScanner)
 	}
-	err := row.Scan(targets...)
+	err = row.Scan(targets...)
 	return value, err
 }
 
-// rowField is what takes one column.
-type rowField struct {
-	column string // from its tag; may be empty
-	target any    // for Scan
-}
-
-// fieldsOf takes the structs around value, so that one which embeds a pointer to its own type comes to an end.
-func fieldsOf(value reflect.Value, column string, outer []reflect.Type) (fields []rowField) {
-	t := typeinfo.Pointee(value.Type())
-	if !hasColumns(t) || slices.Contains(outer, t) {
-		return []rowField{{column, targetOf(value)}}
-	}
-	if value.Kind() == reflect.Pointer {
-		value.Set(reflect.New(t))
-		value = value.Elem()
-	}
-	for field, content := range value.Fields() {
-		column, _, _ := strings.Cut(field.Tag.Get("db"), ",")
-		switch {
-		case field.Tag.Get("db") == "-":
-		case field.Anonymous && (field.IsExported() || hasColumns(field.Type)):
-			fields = append(fields, fieldsOf(content, column, append(outer, t))...)
-		case field.IsExported():
-			fields = append(fields, rowField{column, targetOf(content)})
-		}
-	}
-	return fields
-}
-
-// hasColumns reports whether a type is a struct whose fields take the columns.
-func hasColumns(t reflect.Type) bool {
-	isScanner := reflect.PointerTo(t).Implements(reflect.TypeFor[sql.Scanner]())
-	return t.Kind() == reflect.Struct && t != reflect.TypeFor[time.Time]() && !isScanner
-}
-
-// inOrderOf returns the field for each column. It leaves different counts to the error of Scan.
-func inOrderOf(columns []string, fields []rowField) []rowField {
-	if len(columns) != len(fields) || isInOrder(columns, fields) {
-		return fields
-	}
-	ordered := make([]rowField, len(columns))
-	placed := make([]bool, len(fields))
-	equal := func(tag, column string) bool { return tag == column }
-	anyColumn := func(string, string) bool { return true }
-	for _, fits := range []func(tag, column string) bool{equal, strings.EqualFold, anyColumn} {
-		for f, field := range fields {
-			for c := 0; c < len(columns) && !placed[f]; c++ {
-				if ordered[c].target == nil && fits(field.column, columns[c]) {
-					ordered[c] = field
-					placed[f] = true
-				}
-			}
-		}
-	}
-	return ordered
-}
-
-// isInOrder reports whether each tag that names a column names the one at its own place. A join may have several of one name.
-func isInOrder(columns []string, fields []rowField) bool {
-	for i, f := range fields {
-		isNamed := func(column string) bool { return strings.EqualFold(column, f.column) }
-		fits := f.column == columns[i] || isNamed(columns[i]) && !slices.Contains(columns, f.column)
-		if !fits && slices.ContainsFunc(columns, isNamed) {
-			return false
-		}
-	}
-	return true
-}
-
 // targetOf lets Scan copy the bytes for a sql.RawBytes, because the next row overwrites them.
-func targetOf(value reflect.Value) any {
+func targetOf(value reflect.Value, hasScanner bool) any {
 	switch target := value.Addr().Interface().(type) {
 	case *sql.RawBytes:
 		return (*[]byte)(target)
@@ -115,8 +48,34 @@ func targetOf(value reflect.Value) any {
 	case *sql.Null[sql.RawBytes]:
 		return rawBytes(func(b sql.Null[sql.RawBytes]) { *target = b })
 	default:
+		if hasScanner {
+			return recovering{target}
+		}
 		return target
 	}
+}
+
+// recovering turns the panic of a Scanner into an error. In Go 1.26, a panic leaves sql.Rows locked, and so loses its connection.
+type recovering struct {
+	target any // a sql.Scanner, or pointers that lead to one
+}
+
+func (r recovering) Scan(source any) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = typed.Panicked(p)
+		}
+	}()
+	if scanner, ok := r.target.(sql.Scanner); ok {
+		return scanner.Scan(source)
+	}
+	if source == nil {
+		return nil // the field stays nil
+	}
+	field := reflect.ValueOf(r.target).Elem()
+	next := reflect.New(field.Type().Elem())
+	field.Set(next)
+	return recovering{next.Interface()}.Scan(source)
 }
 
 // rawBytes is a sql.Scanner that passes on a copy of the bytes.
