@@ -191,6 +191,14 @@ func compareAll(t *testing.T, w way) {
 	for column, ids := range map[string][]string{"code": codeTexts, "mail": mails, "padded": padded, "odd": odd} {
 		compare[string, strictRow[string]](t, w, "SELECT "+column+", note FROM entry WHERE "+column+" @"+newest, ids)
 	}
+	compareFurtherRows(t, w, "id", []int64{4, 6, 99})
+	compareFurtherRows(t, w, "code", []code{codeOf(4), codeOf(6), codeOf(99)})
+	compareFurtherRows(t, w, "code", []string{codeOf(4).String(), codeOf(6).String(), codeOf(99).String()})
+	compareFurtherRows(t, w, "mail", []string{"Ann4", "Ann6"})
+	compareWrongColumns(t, w)
+	if w.db != nil {
+		compareRowTo(t, w)
+	}
 }
 
 // way has either db and fence, or pool and native.

@@ -89,7 +89,6 @@ const (
 	myLocked        = 3572 // MySQL: NOWAIT; MariaDB returns myLockTimeout
 	myRolledBack    = 3101 // group replication, in COMMIT
 
-	myNoRightToExplain    = 1345 // a view
 	myReadOnlyTransaction = 1792
 )
 

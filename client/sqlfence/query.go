@@ -3,8 +3,8 @@ package sqlfence
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 
 	"github.com/leasecache/leasecache/client"
@@ -20,15 +20,15 @@ import (
 // The id is the statement's parameter. A struct with only exported fields gives a parameter for each, so struct{} gives none.
 // scan converts the current row. The loader returns the first row, or sql.ErrNoRows.
 //
-// A statement that writes is refused, because a loader's transaction is always rolled back. On MySQL and MariaDB, each load of a CALL
-// therefore runs twice.
+// A statement that writes is refused, because a loader's transaction is always rolled back. On MySQL and MariaDB, only the text is
+// checked, so the writes of a stored routine are rolled back without an error. A function that may write causes a warning.
 //
 // It has the guarantees of [Load], with one exception on PostgreSQL: a table that only a STABLE or IMMUTABLE function reads, also in a
 // policy, can look empty while a migration rewrites it. Use Load for such a statement.
 func Query[K, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error)) func(context.Context, K) (V, error) {
 	q := newQuery(f, statement, scan)
 	return func(ctx context.Context, id K) (first V, err error) {
-		rows, err := q.run(ctx, statement, rules.Arguments(id, q.takesSeveral), true)
+		rows, err := q.run(ctx, statement, rules.Arguments(id, q.takesSeveral), func(V) bool { return true })
 		if err != nil {
 			return first, err
 		}
@@ -43,7 +43,7 @@ func Query[K, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error)
 func QueryList[K, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error)) func(context.Context, K) ([]V, error) {
 	q := newQuery(f, statement, scan)
 	return func(ctx context.Context, id K) ([]V, error) {
-		return q.run(ctx, statement, rules.Arguments(id, q.takesSeveral), false)
+		return q.run(ctx, statement, rules.Arguments(id, q.takesSeveral), nil)
 	}
 }
 
@@ -53,12 +53,14 @@ type query[V any] struct {
 	statement    *sqltext.Statement
 	scan         func(*sql.Rows) (V, error)
 	takesSeveral bool
-	onlyReads    atomic.Bool
+	writes       bool // by its text; PostgreSQL has read-only transactions for that
+	isExplained  atomic.Bool
 }
 
 func newQuery[V any](f *Fence, text string, scan func(*sql.Rows) (V, error)) *query[V] {
 	statement := sqltext.Parse(text, f.dialect())
-	return &query[V]{fence: f, statement: statement, scan: scan, takesSeveral: statement.TakesSeveral()}
+	writes := f.dialect() != sqltext.Postgres && statement.Writes()
+	return &query[V]{fence: f, statement: statement, scan: scan, takesSeveral: statement.TakesSeveral(), writes: writes}
 }
 
 func (f *Fence) dialect() sqltext.Dialect {
@@ -71,11 +73,12 @@ func (f *Fence) dialect() sqltext.Dialect {
 	return sqltext.Postgres
 }
 
-// run takes the text of the statement, which for a batch has a list of parameters.
-func (q *query[V]) run(ctx context.Context, text string, args []any, onlyFirst bool) (list []V, err error) {
-	if err := q.refuseWrite(ctx, text, args); err != nil {
-		return nil, err
+// run takes the text of the statement, which for a batch has a list of parameters. Without isLast, it converts all rows.
+func (q *query[V]) run(ctx context.Context, text string, args []any, isLast func(V) bool) (list []V, err error) {
+	if q.writes {
+		return nil, errWrites
 	}
+	q.warnOfFunctions(ctx, text, args)
 	err = q.fence.load(ctx, true, func(ctx context.Context, tx Conn) error {
 		list = nil
 		rows, err := tx.QueryContext(ctx, text, args...)
@@ -89,7 +92,7 @@ func (q *query[V]) run(ctx context.Context, text string, args []any, onlyFirst b
 				return err
 			}
 			list = append(list, row)
-			if onlyFirst {
+			if isLast != nil && isLast(row) {
 				return rows.Close()
 			}
 		}
@@ -104,37 +107,21 @@ func (q *query[V]) run(ctx context.Context, text string, args []any, onlyFirst b
 var errWrites = fmt.Errorf("%w: the statement of a loader must only read, because its transaction is rolled back; "+
 	"write with Update, and fill temporary tables with Load", client.ErrInvalid)
 
-// refuseWrite leaves PostgreSQL to its read-only transactions. In SQLite, the text shows each write. MySQL also has
-// functions and procedures, so it tries the statement in a read-only transaction. Even EXPLAIN then fails for a function that
-// might write, but a procedure fails only if it does.
-func (q *query[V]) refuseWrite(ctx context.Context, text string, args []any) error {
-	if q.onlyReads.Load() {
-		return nil
+// warnOfFunctions lets MySQL explain the statement once. In a read-only transaction, that fails for a function that may write.
+func (q *query[V]) warnOfFunctions(ctx context.Context, text string, args []any) {
+	m, isMySQL := q.fence.d.(*mysql)
+	if !isMySQL || !q.statement.IsSelect() || q.isExplained.Swap(true) {
+		return
 	}
-	if q.fence.dialect() != sqltext.Postgres && q.statement.Writes() {
-		return errWrites
+	explain := "EXPLAIN " + sqltext.Parse(text, sqltext.MySQL).WithoutLocks() // a read-only transaction would refuse these too
+	err := q.fence.gate.Read(ctx, true, func(ctx context.Context, begun func()) error {
+		return m.tryReadOnly(ctx, begun, explain, args)
+	})
+	switch {
+	case myNumber(err) == myReadOnlyTransaction:
+		slog.Warn("leasecache: the statement of a loader calls a function that may write, and its writes are rolled back",
+			"statement", fmt.Sprintf("%.200s", text), "cure", "none is needed if the function only reads; write with Update")
+	case err != nil && myNumber(err) == 0: // the server has not answered
+		q.isExplained.Store(false)
 	}
-	if m, isMySQL := q.fence.d.(*mysql); isMySQL {
-		try := func(text string) error {
-			return q.fence.gate.Read(ctx, true, func(ctx context.Context, begun func()) error {
-				return m.tryReadOnly(ctx, begun, text, args)
-			})
-		}
-		text = sqltext.Parse(text, sqltext.MySQL).WithoutLocks() // a read-only transaction would refuse these too
-		err := errors.ErrUnsupported
-		if q.statement.IsSelect() {
-			err = try("EXPLAIN " + text)
-		}
-		if err == errors.ErrUnsupported || myNumber(err) == myNoRightToExplain {
-			err = try(text)
-		}
-		if myNumber(err) == myReadOnlyTransaction {
-			return fmt.Errorf("%w: %w", errWrites, err)
-		}
-		if err != nil || q.statement.CallsProcedure() {
-			return nil // the load itself reports any other error
-		}
-	}
-	q.onlyReads.Store(true)
-	return nil
 }

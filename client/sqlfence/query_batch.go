@@ -25,8 +25,11 @@ import (
 // Each row must belong to one id, and must not depend on the other ids. If the statement shows otherwise, as by an OFFSET,
 // it runs for each id alone.
 //
-// Each id gets its first row. One statement reads up to 1,024 ids. Further statements ask for the ids that may have a row
-// in another spelling, and find an id or a row that causes an error. That id fails alone, but a timeout fails all ids.
+// Each id gets the first row that has this id. An integer or a UUID gets no other row, so a statement that redirects ids needs Query.
+// Any other id may have a spelling that only the database knows, so it otherwise gets the first row that is found for it alone.
+//
+// One statement reads up to 1,024 ids. Further statements ask for the ids that may have a row in another spelling, and find an id or
+// a row that causes an error. That id fails alone, but a timeout or a wrong number of columns fails all ids.
 func QueryBatch[K comparable, V any](
 	f *Fence, statement string, scan func(*sql.Rows) (V, error), id func(row V) K,
 ) func(context.Context, []K) (map[K]V, error) {
@@ -44,18 +47,17 @@ func QueryBatch[K comparable, V any](
 	if form.Form != sqltext.List {
 		list = form.AsList()
 	}
-	source.Read = func(ctx context.Context, ids []K) ([]V, error) {
-		onlyFirst := len(ids) == 1
+	source.Read = func(ctx context.Context, ids []K, isLast func(V) bool) ([]V, error) {
 		if form.Form == sqltext.Array {
 			if array, ok := arrayOf(ids); ok {
-				return q.run(ctx, statement, []any{array}, onlyFirst)
+				return q.run(ctx, statement, []any{array}, isLast)
 			}
 		}
 		if list == nil || !hasOneField {
-			return q.run(ctx, statement, []any{ids}, onlyFirst) // the driver may know the slice
+			return q.run(ctx, statement, []any{ids}, isLast) // the driver may know the slice
 		}
 		text, args := list.Expand(listOf(ids))
-		return q.run(ctx, text, args, onlyFirst)
+		return q.run(ctx, text, args, isLast)
 	}
 	if form.Form != sqltext.Unknown {
 		return source.Load

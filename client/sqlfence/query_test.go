@@ -1,18 +1,22 @@
 package sqlfence_test
 
 import (
+	"crypto/rand"
 	"database/sql"
 	"fmt"
+	"io"
+	"log"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
 	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 func TestQueryForms(t *testing.T) {
@@ -65,29 +69,38 @@ func TestQueryRefusesWrites(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "red", name)
 	})
+}
+
+func TestRoutinesRunOnceAndAreRolledBack(t *testing.T) {
 	onMySQL(t, func(t *testing.T, s *source) {
+		s.db.SetMaxOpenConns(1)
 		run(t, s.db,
 			`CREATE FUNCTION created(wanted text) RETURNS int DETERMINISTIC BEGIN
 				IF wanted <> 'a' THEN INSERT INTO things VALUES (wanted, 0); END IF; RETURN 0; END`,
-			`CREATE PROCEDURE creates(wanted text) BEGIN
+			`CREATE PROCEDURE creates(wanted text) BEGIN SET @calls = coalesce(@calls, 0) + 1;
 				IF wanted <> 'a' THEN INSERT INTO things VALUES (wanted, 0); END IF; SELECT 0; END`)
-		for statement, reads := range map[string]bool{
-			"SELECT created(?)":                           false,
-			"SELECT created(?) FROM things WHERE n = 0":   false,
-			"SELECT created(?) FROM things FOR UPDATE":    false,
-			"CALL creates(?)":                             true,
-			"SELECT n FROM things WHERE k = ? FOR UPDATE": true,
+		for statement, warnings := range map[string]int{
+			"SELECT created(?)": 1,
+			"CALL creates(?)":   0,
+			"SELECT n FROM things WHERE k <= ? FOR UPDATE": 0,
 		} {
-			load := sqlfence.Query[string](&s.Fence, statement, sqlfence.RowTo[int])
-			_, err := load(ctx(t), "a")
-			require.Equal(t, reads, err == nil, "%s: %v", statement, err)
-			if strings.Contains(statement, "create") {
-				_, err = load(ctx(t), "new")
-				require.ErrorIs(t, err, client.ErrInvalid, statement)
+			mark := rand.Text()
+			load := sqlfence.Query[string](&s.Fence, statement+" -- "+mark, sqlfence.RowTo[int])
+			for _, id := range []string{"a", "new"} {
+				_, err := load(ctx(t), id)
+				require.NoError(t, err, statement)
 			}
+			require.Equal(t, warnings, strings.Count(defaultLog.String(), mark), statement)
 		}
+		require.EqualValues(t, 2, number(t, s.db, "SELECT @calls"))
+		require.Zero(t, number(t, s.db, "SELECT count(*) FROM things WHERE k = 'new'"))
 	})
 }
+
+// defaultLog has what slog's default logger has written.
+var defaultLog process.Output
+
+func init() { log.SetOutput(io.MultiWriter(os.Stderr, &defaultLog)) }
 
 func TestAnIDThatEmbedsItsValue(t *testing.T) {
 	type id struct {

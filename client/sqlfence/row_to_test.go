@@ -1,12 +1,15 @@
 package sqlfence_test
 
 import (
+	"crypto/rand"
 	"database/sql"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/sqlfence"
 )
 
@@ -59,4 +62,49 @@ func TestRowToCopiesRawBytes(t *testing.T) {
 			require.Equal(t, want, fmt.Sprintf("%s %s %s", rows[i].Plain, *rows[i].Pointer, rows[i].Null.V))
 		}
 	})
+}
+
+func TestRowToWarnsOnceIfNamesDoNotDecide(t *testing.T) {
+	s := newSQLite(t)
+	type book struct {
+		ID         int `db:"book_id"`
+		Name       string
+		AuthorName string
+	}
+	warnings := func() int { return strings.Count(defaultLog.String(), "type=sqlfence_test.book ") }
+	want, before := book{1, "Gardens", "Ann"}, warnings()
+	require.Equal(t, want, rowOf[book](t, s, "'Ann' AS author_name, 'Gardens' AS name, 1 AS book_id"))
+	require.Equal(t, want, rowOf[book](t, s, "1 AS book_id, 'Gardens' AS author_name, 'Ann' AS name"), "no tag is out of place")
+	require.Equal(t, before, warnings())
+
+	title := "title" + rand.Text()
+	for range 2 {
+		require.Equal(t, want, rowOf[book](t, s, "'Gardens' AS "+title+", 'Ann' AS name, 1 AS book_id"))
+	}
+	require.Equal(t, before+1, warnings())
+	require.Contains(t, defaultLog.String(), title+") to Name, column 2 (name) to AuthorName, column 3 (book_id) to ID")
+}
+
+// touchy panics at a NULL and at a text.
+type touchy struct{ N int64 }
+
+func (v *touchy) Scan(source any) error {
+	v.N = source.(int64)
+	return nil
+}
+
+func TestAScannerThatPanicsCostsNoConnection(t *testing.T) {
+	s := newSQLite(t)
+	s.db.SetMaxOpenConns(1)
+	type row struct {
+		Plain   touchy
+		Pointer *touchy
+		Null    sql.Null[touchy]
+	}
+	for _, columns := range []string{"NULL, 1, 1", "1, 'a', 1", "1, 1, 'a'"} {
+		_, err := sqlfence.Query[struct{}](&s.Fence, "SELECT "+columns, sqlfence.RowTo[row])(ctx(t), struct{}{})
+		require.ErrorIs(t, err, cache.ErrPanic, columns)
+	}
+	require.Equal(t, row{Plain: touchy{1}}, rowOf[row](t, s, "1, NULL, NULL"))
+	require.Equal(t, &touchy{2}, rowOf[row](t, s, "1, 2, 3").Pointer)
 }

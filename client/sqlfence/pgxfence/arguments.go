@@ -16,14 +16,14 @@ import (
 
 // request is one load.
 type request struct {
-	args      []any
-	onlyFirst bool // no other row is converted
+	args    []any
+	collect collector
 	// elements has the ids of a batch as Query would send them. It is nil for other loads, and for ids with several fields.
 	elements []any
 }
 
-func requestOfMany[K any](ids []K) request {
-	r := request{args: []any{append([]K{}, ids...)}, onlyFirst: len(ids) == 1, elements: make([]any, len(ids))}
+func requestOfMany[K any](ids []K, collect collector) request {
+	r := request{args: []any{append([]K{}, ids...)}, collect: collect, elements: make([]any, len(ids))}
 	for i, id := range ids {
 		args := rules.Arguments(id, false)
 		if len(args) != 1 {

@@ -25,9 +25,10 @@ import (
 // It has the guarantees of [Load], with one exception: a table that only a STABLE or IMMUTABLE function reads, also in a policy, can
 // look empty while a migration rewrites it. Use Load for such a statement.
 func Query[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(context.Context, K) (V, error) {
-	q := newQuery(statement, scan)
+	q := newQuery(statement)
+	firstRow := collectorOf(scan, func(V) bool { return true })
 	return func(ctx context.Context, id K) (first V, err error) {
-		rows, err := rowsOf[V](ctx, f, q, request{args: rules.Arguments(id, q.takesSeveral), onlyFirst: true})
+		rows, err := rowsOf[V](ctx, f, q, request{args: rules.Arguments(id, q.takesSeveral), collect: firstRow})
 		if err != nil {
 			return first, err
 		}
@@ -40,9 +41,10 @@ func Query[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(con
 
 // QueryList is [Query] for all rows of the statement. Without rows, the list is nil.
 func QueryList[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(context.Context, K) ([]V, error) {
-	q := newQuery(statement, scan)
+	q := newQuery(statement)
+	allRows := collectorOf(scan, nil)
 	return func(ctx context.Context, id K) ([]V, error) {
-		return rowsOf[V](ctx, f, q, request{args: rules.Arguments(id, q.takesSeveral)})
+		return rowsOf[V](ctx, f, q, request{args: rules.Arguments(id, q.takesSeveral), collect: allRows})
 	}
 }
 
@@ -59,9 +61,12 @@ func QueryBatch[K comparable, V any](f *Fence, statement string, scan pgx.RowToF
 	if err != nil {
 		return func(context.Context, []K) (map[K]V, error) { return nil, err }
 	}
-	q := newQuery(statement, batch.Recovering(scan))
+	q := newQuery(statement)
+	scan = batch.Recovering(scan)
 	source := batch.Source[K, V]{ID: id, Text: form, IsBusy: pgsql.Busy}
-	source.Read = func(ctx context.Context, ids []K) ([]V, error) { return rowsOf[V](ctx, f, q, requestOfMany(ids)) }
+	source.Read = func(ctx context.Context, ids []K, isLast func(V) bool) ([]V, error) {
+		return rowsOf[V](ctx, f, q, requestOfMany(ids, collectorOf(scan, isLast)))
+	}
 	if form.Form == sqltext.Array {
 		return source.Load
 	}

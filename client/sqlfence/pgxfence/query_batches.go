@@ -101,7 +101,7 @@ func (s *sending) sendPart(ctx context.Context, batch *pgx.Batch, part []int, en
 		queued = append(queued, l.query)
 		batch.Queue(startReading).QueryRow(readClock)
 		batch.Queue(l.statement, args...).Query(func(rows pgx.Rows) (err error) {
-			s.results[i].rows, err = l.collect(rows, l.onlyFirst)
+			s.results[i].rows, err = l.collect(rows)
 			return err
 		})
 	}

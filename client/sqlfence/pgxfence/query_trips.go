@@ -25,32 +25,37 @@ type query struct {
 	statement    string
 	takesSeveral bool
 	parameters   parameters
-	collect      func(rows pgx.Rows, onlyFirst bool) (any, error) // returns a slice
-	costs        [2]groups.Statement                              // by route.number
+	costs        [2]groups.Statement // by route.number
 }
 
-func newQuery[V any](statement string, scan pgx.RowToFunc[V]) *query {
+func newQuery(statement string) *query {
 	text := sqltext.Parse(statement, sqltext.Postgres)
 	q := &query{statement: statement, takesSeveral: text.TakesSeveral()}
 	q.parameters.statement = statement
 	q.parameters.isName = text.IsName()
-	q.collect = func(rows pgx.Rows, onlyFirst bool) (any, error) { return collect(rows, scan, onlyFirst) }
 	return q
 }
 
-func collect[V any](rows pgx.Rows, scan pgx.RowToFunc[V], onlyFirst bool) (list []V, _ error) {
-	defer rows.Close()
-	for rows.Next() {
-		row, err := scan(rows)
-		if err != nil {
-			return nil, err
+// collector converts rows to a slice.
+type collector func(pgx.Rows) (any, error)
+
+// collectorOf converts all rows if isLast is nil.
+func collectorOf[V any](scan pgx.RowToFunc[V], isLast func(V) bool) collector {
+	return func(rows pgx.Rows) (any, error) {
+		defer rows.Close()
+		var list []V
+		for rows.Next() {
+			row, err := scan(rows)
+			if err != nil {
+				return nil, err
+			}
+			list = append(list, row)
+			if isLast != nil && isLast(row) {
+				rows.Close()
+			}
 		}
-		list = append(list, row)
-		if onlyFirst {
-			rows.Close()
-		}
+		return list, rows.Err()
 	}
-	return list, rows.Err()
 }
 
 // load is one run of a query.
@@ -104,7 +109,7 @@ func seesCallers(pool *pgxpool.Pool) bool {
 	return config.BeforeAcquire != nil || config.PrepareConn != nil || config.ConnConfig.Tracer != nil
 }
 
-// rowsOf runs a query that was made with a scan for V.
+// rowsOf runs a request whose collector was made for V.
 func rowsOf[V any](ctx context.Context, f *Fence, q *query, r request) (rows []V, err error) {
 	err = rules.RepeatMigrated(ctx, func(rules.Attempt) error {
 		result, err := f.run(ctx, load{q, r})

@@ -1,24 +1,20 @@
-// Package batch gives each id of QueryBatch the row that Query would give it, with few statements.
+// Package batch gives each id of QueryBatch its row, with few statements.
 package batch
 
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"log/slog"
 	"math/bits"
-	"reflect"
+	"regexp"
 	"slices"
-	"strings"
 	"sync"
-	"time"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/typed"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
-	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/sqltext"
 )
 
@@ -27,8 +23,8 @@ const maxIDs = 1024
 
 // Source is the statement of one loader.
 type Source[K comparable, V any] struct {
-	// Read runs the statement, also for no ids. For a single id it converts only the first row.
-	Read func(ctx context.Context, ids []K) ([]V, error)
+	// Read runs the statement, also for no ids. It converts no row after one for which isLast is true; isLast may be nil.
+	Read func(ctx context.Context, ids []K, isLast func(V) bool) ([]V, error)
 	// ID returns the id of a row.
 	ID func(V) K
 	// Text is what the statement's text shows.
@@ -53,7 +49,7 @@ func (s *Source[K, V]) Load(ctx context.Context, ids []K) (map[K]V, error) {
 	for len(l.parts) > 0 {
 		part := l.parts[0]
 		l.parts = l.parts[1:]
-		rows, err := s.Read(ctx, part)
+		rows, err := s.Read(ctx, part, s.untilOwnRow(part))
 		switch {
 		case err == nil:
 			l.assign(part, rows)
@@ -70,6 +66,15 @@ func (s *Source[K, V]) Load(ctx context.Context, ids []K) (map[K]V, error) {
 		return l.found, l.bad
 	}
 	return l.found, nil
+}
+
+// untilOwnRow ends the rows of a lone id with its own, so that a later bad row does not fail it.
+func (s *Source[K, V]) untilOwnRow(part []K) func(V) bool {
+	if len(part) != 1 {
+		return nil
+	}
+	own := fold(part[0])
+	return func(row V) bool { return fold(s.ID(row)) == own }
 }
 
 // load is one call of Load.
@@ -105,60 +110,10 @@ func partition[K comparable](ids []K, size int) (parts [][]K) {
 	return parts
 }
 
-// driverValue returns the id itself if only its driver can convert it.
-func driverValue(id any) any {
-	args := rules.Arguments(id, false)
-	if len(args) != 1 {
-		return id
-	}
-	value, err := driver.DefaultParameterConverter.ConvertValue(args[0])
-	if err != nil {
-		return id
-	}
-	return value
-}
-
-// fold returns the same for the common spellings of an id: in another case, padded, a UUID without hyphens, an instant in another zone.
-func fold(id any) any {
-	switch value := driverValue(id).(type) {
-	case string:
-		const uuidLength = 36
-		text := strings.ToLower(strings.TrimRight(value, " "))
-		if len(text) == uuidLength {
-			return strings.ReplaceAll(text, "-", "")
-		}
-		return text
-	case []byte:
-		return string(value)
-	case time.Time:
-		return value.UTC()
-	case int64, float64, bool, nil:
-		return value
-	}
-	return id
-}
-
-// readings returns the folded ids of the rows that an id may find. A column may take an instant, its clock time, or only its date:
-//
-//	1: the ids are 10:00 and 11:00 in zone +01:00. 2: the column has no zone. 3: the row of 10:00 has the instant of the second id.
-func readings(id any) []any {
-	folded := fold(id)
-	if _, isTime := folded.(time.Time); !isTime {
-		return []any{folded}
-	}
-	_, offset := driverValue(id).(time.Time).Zone()
-	clockTime := folded.(time.Time).Add(time.Duration(offset) * time.Second)
-	return slices.Compact([]any{folded, clockTime, clockTime.Truncate(24 * time.Hour)})
-}
-
 // assign gives the rows of a statement to its ids. An id without a row is asked for again, until it is alone or no row comes.
 // Otherwise a row in a spelling that only the database knows, or one beyond a LIMIT, would be cached as missing.
 func (l *load[K, V]) assign(part []K, rows []V) {
 	if len(rows) == 0 {
-		return
-	}
-	if len(part) == 1 {
-		l.found[part[0]] = rows[0]
 		return
 	}
 	claims := make(map[any]int, len(part))
@@ -178,15 +133,18 @@ func (l *load[K, V]) assign(part []K, rows []V) {
 			_, hasRow := first[reading]
 			return hasRow && claims[reading] == 1
 		})
-		if i >= 0 {
+		switch isAlone := len(part) == 1; {
+		case i >= 0:
 			l.found[id] = first[own[i]]
-		} else {
+		case hasOneSpelling(id) && (isAlone || l.Text.Plain): // it has no row
+		case isAlone:
+			l.found[id] = rows[0]
+		default:
 			missing = append(missing, id)
 		}
 	}
-	allAssigned := len(first) == len(part)-len(missing)
 	switch {
-	case len(missing) == 0, allAssigned && l.Text.Plain && hasOneSpelling(reflect.TypeFor[K]()):
+	case len(missing) == 0:
 	case len(missing) < len(part):
 		l.parts = append(l.parts, missing)
 	default:
@@ -194,28 +152,26 @@ func (l *load[K, V]) assign(part []K, rows []V) {
 	}
 }
 
-// hasOneSpelling is true for integers and UUIDs.
-func hasOneSpelling(t reflect.Type) bool {
-	isInteger := t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64
-	return isInteger || t.Kind() == reflect.Array && t.Elem().Kind() == reflect.Uint8
-}
-
 // split makes quarters. Even if each id needs its own statement in the end, the others then add only a third.
 func (l *load[K, V]) split(ids []K) {
 	l.parts = slices.AppendSeq(l.parts, slices.Chunk(ids, (len(ids)+3)/4))
 }
 
+// wrongColumns matches the errors of database/sql and pgx for columns that fit no row. These errors have no types.
+var wrongColumns = regexp.MustCompile(`sql: expected \d+ destination arguments|must equal number of destinations|` +
+	`dst struct has only \d+ fields|struct doesn't have corresponding row field|cannot find field \S+ in returned row`)
+
 // isOfSomeID reports whether an id or a row has caused an error. Then the statement works without ids, which it tries
 // after 1, 2, 4, … failures.
 func (l *load[K, V]) isOfSomeID(ctx context.Context, err error) bool {
-	if ctx.Err() != nil || errors.Is(err, gate.ErrExhausted) || l.IsBusy(err) {
+	if ctx.Err() != nil || errors.Is(err, gate.ErrExhausted) || l.IsBusy(err) || wrongColumns.MatchString(err.Error()) {
 		return false
 	}
 	l.failures++
 	if bits.OnesCount(l.failures) > 1 {
 		return true
 	}
-	_, err = l.Read(ctx, nil)
+	_, err = l.Read(ctx, nil, nil)
 	return err == nil
 }
 

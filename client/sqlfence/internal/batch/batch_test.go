@@ -19,7 +19,7 @@ var errBusy = errors.New("timeout")
 // count loads ids from a plain statement, and returns how often that has run.
 func count[K comparable](t *testing.T, ids []K, read func([]K) ([]K, error)) (found map[K]K, statements int, err error) {
 	source := Source[K, K]{
-		Read: func(_ context.Context, ids []K) ([]K, error) {
+		Read: func(_ context.Context, ids []K, _ func(K) bool) ([]K, error) {
 			statements++
 			return read(slices.Clone(ids))
 		},
@@ -51,6 +51,15 @@ func TestStatementsOfABatch(t *testing.T) {
 	require.Equal(t, map[any]error{7: failure}, err.(*base.BadIDs).Errs)
 	require.Len(t, found, maxIDs-1)
 	require.Less(t, statements, 25)
+
+	found, _, err = count(t, ids, func(ids []int) ([]int, error) {
+		if slices.ContainsFunc(ids, func(id int) bool { return id != 900 }) {
+			return nil, failure
+		}
+		return ids, nil
+	})
+	require.Len(t, err.(*base.BadIDs).Errs, maxIDs-1)
+	require.Equal(t, map[int]int{900: 900}, found, "any number of bad rows fail only themselves")
 
 	for failure, want := range map[error]int{failure: 2, errBusy: 1} {
 		_, statements, err = count(t, ids, func([]int) ([]int, error) { return nil, failure })

@@ -21,9 +21,6 @@ func (s *Statement) Writes() bool {
 // IsSelect reports whether the statement begins as a query.
 func (s *Statement) IsSelect() bool { return s.is(0, "SELECT", "WITH", "(") }
 
-// CallsProcedure reports whether the statement is a CALL.
-func (s *Statement) CallsProcedure() bool { return s.is(0, "CALL") }
-
 // WithoutLocks returns the text without FOR UPDATE and its options.
 func (s *Statement) WithoutLocks() string {
 	var text strings.Builder
