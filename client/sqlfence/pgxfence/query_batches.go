@@ -18,8 +18,8 @@ const (
 	nextTransaction = `ROLLBACK AND CHAIN`
 	// serverClock is in microseconds. It measures a statement without the delays of the network and of this process.
 	serverClock = `SELECT (date_part('epoch', clock_timestamp()) * 1000000)::bigint`
-	// startReading calls a volatile function, after which Pgpool-II sends the whole transaction to the primary.
-	startReading = serverClock + ` WHERE set_config('transaction_read_only', 'on', true) = 'on'`
+	// startReading makes the transaction read-only.
+	startReading = serverClock + ` WHERE set_config('transaction_read_only', 'on', true) = 'on'` + pgsql.OnPrimary
 )
 
 // sending is the part of a trip on one connection.

@@ -52,7 +52,7 @@ ignore_startup_parameters = extra_float_digits
 
 // Pgpool starts a Pgpool-II that sends all reads to the replica, if a transaction does not need the primary. It keeps
 // the replica after a connection error. It returns nil if the program is not installed.
-func Pgpool(t CleanupTB, primary, replica string) *Middle {
+func Pgpool(t CleanupTB, primary, replica string, settings ...string) *Middle {
 	t.Helper()
 	_, port0, _ := net.SplitHostPort(primary)
 	_, port1, _ := net.SplitHostPort(replica)
@@ -80,7 +80,7 @@ sr_check_user = 'postgres'
 sr_check_database = 'postgres'
 num_init_children = 4
 log_per_node_statement = on
-`, listen, m.dir, port0, port1)
+`, listen, m.dir, port0, port1) + strings.Join(settings, "\n") + "\n"
 	})
 }
 
@@ -103,6 +103,9 @@ func startMiddle(t CleanupTB, name, kill string, configure func(m *Middle, liste
 		program, err = exec.LookPath("/usr/sbin/" + name) // not in everybody's path
 	}
 	if err != nil {
+		if os.Getenv(RequirePostgres) == "1" {
+			t.Fatalf("%v", err)
+		}
 		t.Logf("skipping the test with %s: it is not installed", name)
 		return nil
 	}

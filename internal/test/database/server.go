@@ -170,6 +170,12 @@ func (s *Server) start() error {
 	return nil
 }
 
+// Log returns what the server has logged.
+func (s *Server) Log() (string, error) {
+	text, err := os.ReadFile(s.log())
+	return string(text), err
+}
+
 func (s *Server) log() string { return filepath.Join(s.dir, "log") }
 
 // await waits for a reply from this server. Another one may have the port.

@@ -69,9 +69,13 @@ const BeginQuery = `SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ WRITE;
 // to the primary. The user's default may be another one, because readers also raise the fence.
 const readWrite = `SET TRANSACTION READ WRITE`
 
+// OnPrimary ends a SELECT without tables, and so locks nothing. Pgpool-II sends that statement and the rest of its transaction to the
+// primary. A volatile function would do that only if Pgpool-II has no list of functions.
+const OnPrimary = ` FOR SHARE`
+
 // KeepReadOnly follows readWrite in the transaction of a writer. Operators stop all writes with default_transaction_read_only, for
 // example before a move to another server. The check of the fence then fails, as any other write does.
-const KeepReadOnly = `SELECT set_config('transaction_read_only', 'on', true) WHERE current_setting('default_transaction_read_only') = 'on'`
+const KeepReadOnly = `SELECT set_config('transaction_read_only', 'on', true) WHERE current_setting('default_transaction_read_only') = 'on'` + OnPrimary
 
 // Install creates the table if it is missing, and the missing rows of the cluster. Installations wait for each
 // other, because two CREATE TABLE IF NOT EXISTS can collide in the catalogue.
@@ -190,12 +194,12 @@ func (s Schema) checkAfter(ctx context.Context, run Session, in client.Intents, 
 func (s Schema) CheckNow(ctx context.Context, run Session, in client.Intents) error {
 	guards := in.Guards()
 	if len(guards) <= maxLocks {
-		busy, err := run.Query(ctx, fmt.Sprintf(`SELECT count(*) FROM unnest('{%s}'::integer[]) AS s WHERE NOT pg_try_advisory_xact_lock_shared(%s)`,
+		busy, err := run.Query(ctx, fmt.Sprintf(`SELECT s FROM unnest('{%s}'::integer[]) AS s WHERE NOT pg_try_advisory_xact_lock_shared(%s)`+OnPrimary,
 			rules.Shards(guards), lockKey(in.Cluster())))
 		if err != nil {
 			return fmt.Errorf("sqlfence: check: %w", explain(err))
 		}
-		if busy[0][0] != "0" {
+		if len(busy) > 0 {
 			return rules.Busy(errors.New("a recoverer is waiting for the row"))
 		}
 	}

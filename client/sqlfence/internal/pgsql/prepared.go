@@ -21,7 +21,7 @@ type Prepared struct {
 func (s Schema) Prepared() Prepared {
 	lock := `SELECT pg_advisory_xact_lock_shared(` + lockKeyOf("$1::text", "$2::integer") + `)`
 	good := `SELECT FROM ` + s.Table() + ` WHERE cluster = $1 AND shard = $2 AND token <= $3 AND (` + lock + `) IS NOT NULL FOR SHARE`
-	return Prepared{Lock: lock, Good: good, Must: `SELECT 1 / (EXISTS (` + good + `))::integer AS zero_if_fenced`}
+	return Prepared{Lock: lock + OnPrimary, Good: good, Must: `SELECT 1 / (EXISTS (` + good + `))::integer AS zero_if_fenced`}
 }
 
 // Checked returns the result of a check whose statements have locked good rows, or have failed with err.
