@@ -21,7 +21,8 @@ import (
 // scan converts the current row. The loader returns the first row, or sql.ErrNoRows.
 //
 // A statement that writes is refused, because a loader's transaction is always rolled back. On MySQL and MariaDB, only the text is
-// checked, so the writes of a stored routine are rolled back without an error. A function that may write causes a warning.
+// checked, so the writes of a stored routine are rolled back without an error, unless it commits or its table has no
+// transactions. A function that may write causes a warning.
 //
 // It has the guarantees of [Load], with one exception on PostgreSQL: a table that only a STABLE or IMMUTABLE function reads, also in a
 // policy, can look empty while a migration rewrites it. Use Load for such a statement.

@@ -48,7 +48,7 @@ func (l *Layout) warn(columns []string, fields []Field) {
 	}
 	slog.Warn("leasecache: RowTo may give a column to the wrong field, because a db tag is out of place, and not all columns name a field",
 		"type", l.of.String(), "assignment", strings.Join(pairs, ", "),
-		"cure", "give each column an AS with the tag or the name of its field, and flush the cache if the assignment was wrong")
+		"cure", "give each column an AS with its field's tag, or else that field's name, and flush the cache if the assignment was wrong")
 }
 
 // assign has the rules that the comment of sqlfence.RowTo states.
@@ -59,7 +59,7 @@ func assign(columns []string, fields []Field) (ordered []Field, isAmbiguous bool
 	byTag := func(f Field, c int) bool { return f.tag == columns[c] }
 	byTagInAnyCase := func(f Field, c int) bool { return strings.EqualFold(f.tag, columns[c]) }
 	byName := func(f Field, c int) bool {
-		return slices.IndexFunc(columns, f.hasName) == c && !slices.ContainsFunc(columns[c+1:], f.hasName)
+		return f.tag == "" && slices.IndexFunc(columns, f.hasName) == c && !slices.ContainsFunc(columns[c+1:], f.hasName)
 	}
 	if named, isComplete := match(fields, byTag, byTagInAnyCase, byName); isComplete {
 		return named, false
