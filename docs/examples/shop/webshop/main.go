@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -68,11 +69,20 @@ func open(dsn, server string) (*shop.Shop, error) {
 	if err := c.Ready(ctx); err != nil {
 		return nil, err
 	}
-	_, err = s.Product(ctx, 1)
-	if errors.Is(err, cache.ErrNotFound) {
-		err = s.Offer(ctx, shop.Product{ID: 1, Category: "office", Name: "Pencil", Cents: 120, Stock: 50})
+	return s, addPencil(ctx, s)
+}
+
+func addPencil(ctx context.Context, s *shop.Shop) error {
+	for {
+		_, err := s.Product(ctx, 1)
+		if errors.Is(err, cache.ErrNotFound) {
+			err = s.Offer(ctx, shop.Product{ID: 1, Category: "office", Name: "Pencil", Cents: 120, Stock: 50})
+		}
+		if !errors.Is(err, client.ErrIntentUnavailable) || ctx.Err() != nil {
+			return err
+		}
+		time.Sleep(100 * time.Millisecond) // a new server replies a moment before it serves
 	}
-	return s, err
 }
 
 // prepareDatabase returns a pool that creates its tables in the shop's schema. All programs of a database share one fence,
@@ -100,7 +110,7 @@ func prepareDatabase(ctx context.Context, dsn, server string) (*sql.DB, error) {
 
 // installFence does the work of `leasectl fence install`.
 func installFence(ctx context.Context, db *sql.DB, server string) error {
-	c, err := client.New(client.Options{Addr: server})
+	c, err := client.New(client.Options{Addr: server, Logger: slog.New(slog.DiscardHandler)}) // the server may be starting
 	if err != nil {
 		return err
 	}
@@ -112,7 +122,13 @@ func installFence(ctx context.Context, db *sql.DB, server string) error {
 	if err != nil {
 		return err
 	}
-	return sqlfence.Postgres(db, sqlfence.Options{}).Install(ctx, cluster.ID, cluster.Shards)
+	fence := sqlfence.Postgres(db, sqlfence.Options{})
+	identity, _ := fence.Identity(ctx) // empty without a fence
+	if identity != "" && fence.Installed(ctx, cluster.ID, cluster.Shards) != nil {
+		return errors.New("this database has the fence of another leasecached: start that server first, in its directory, or name a new " +
+			"database. If no program uses that server any more, DROP TABLE leasecache_fence works too")
+	}
+	return fence.Install(ctx, cluster.ID, cluster.Shards)
 }
 
 // showingStatus repeats the header Cache-Status in Server-Timing, which the script of a page may read.
