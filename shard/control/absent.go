@@ -59,21 +59,33 @@ func (g *Grantor) isMissing(now Mono, st *State, id shard.Session) bool {
 // resumeWithin is the number of renewals within which a new process claims its former session, if it has saved values.
 const resumeWithin = 5
 
-// mayReturn reports whether it is still worth waiting for a session. The start or the removal of its node ends that.
-func (g *Grantor) mayReturn(now Mono, st *State, id shard.Session) bool {
+// mayReturn reports whether a session can still be renewed or claimed. The start or the removal of its node ends that.
+func (g *Grantor) mayReturn(st *State, id shard.Session) bool {
 	m, isMember := st.Members[st.Sessions[id].Node]
 	unclaimed := m.Session != id && st.Sessions[m.Session].Seq > resumeWithin
-	return isMember && !m.Removed && !unclaimed && (g.absent.has(now, st, id) || g.silence(now, id) < SilentWait)
+	return isMember && !m.Removed && !unclaimed
 }
 
 // awaits reports whether a session must not expire yet.
 func (g *Grantor) awaits(now Mono, st *State, id shard.Session) bool {
-	if !st.HasDurable() || !g.mayReturn(now, st, id) {
+	if !st.HasDurable() || !g.mayReturn(st, id) {
 		return false
 	}
+	withinWait := g.absent.has(now, st, id) || g.silence(now, id) < SilentWait
 	return slices.ContainsFunc(st.Partners(id), func(partner shard.Session) bool {
-		return partner == 0 || g.isMissing(now, st, partner)
+		if partner == 0 || g.isMissing(now, st, partner) {
+			return withinWait
+		}
+		return st.stopTogether(id, partner)
 	})
+}
+
+// stopTogether reports whether the nodes of both sessions are in a clean stop. The first to end is awaited for as long as the other
+// one needs, because that one takes no shards any more:
+//
+//	1 A, B and C stop, and save their values. 2 A ends first, and B and C end its session, which voids its file. 3 C does not return.
+func (st *State) stopTogether(a, b shard.Session) bool {
+	return st.Sessions[a].Draining && st.Sessions[b].Draining
 }
 
 // Partners returns the sessions that have the other copy of some durable values of a session. It has 0 if a shard has no backup.

@@ -57,6 +57,27 @@ func TestSchedule_D8_TheLastCopiesAreAwaited(t *testing.T) {
 	require.Equal(t, []shard.Session{s.a}, expired(2*SilentWait+21*time.Second), "the operator has given it up")
 }
 
+// 1 A and B stop, and save their values. 2 A ends first, and its session expires while B still renews. 3 B does not return.
+func TestSchedule_D8_TheQuickestOfAStopIsAwaited(t *testing.T) {
+	for name, c := range map[string]struct{ aStops, bStops bool }{"both": {true, true}, "A": {true, false}, "B": {false, true}} {
+		s := newLeading(t)
+		step := FillShard{Epoch: s.st.Shards[0].Epoch, To: s.b}
+		s.must(Fill{s.a, []FillShard{step}})
+		step.Next = s.st.Index
+		s.must(Filled{s.a, []FillShard{step}})
+		for id, stops := range map[shard.Session]bool{s.a: c.aStops, s.b: c.bStops} {
+			if stops {
+				s.must(DrainSession{Session: id})
+			}
+		}
+		for _, at := range []time.Duration{10 * time.Second, 3 * SilentWait} {
+			expired := s.g.expired(s.renew(at, s.b, s.l), s.st)
+			require.Equal(t, c.aStops && c.bStops, len(expired) == 0, "%s, after %v", name, at)
+		}
+		require.Len(t, s.g.expired(s.renew(4*SilentWait, s.l), s.st), 2, "%s: the wait has an end", name)
+	}
+}
+
 // 1 A firewall closes the leader's cluster port. 2 Raft goes on. 3 The leader ends the sessions of all healthy nodes.
 func TestSchedule_D9_ALeaderNoticesThatItIsUnheard(t *testing.T) {
 	s := newLeading(t)

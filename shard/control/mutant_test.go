@@ -161,7 +161,7 @@ func _(st *State, h *Holder, g *Grantor, s *Shard, session *Session, settings *S
 		Before(s.DoubtBelow, func() { s.Session = 0 })
 }
 
-func _(st *State, s *Shard, backup, r Replica, f FillShard, moved Moved, resume Resume, ended shard.Session,
+func _(st *State, s *Shard, backup, r Replica, f FillShard, moved Moved, resume Resume, partner, ended shard.Session,
 	g *Grantor, now Mono, heard int, voters []string,
 ) {
 	mutant.New("D1: a takeover ignores the backup").In((*State).inherit).Always(backup.ID == 0)
@@ -176,7 +176,8 @@ func _(st *State, s *Shard, backup, r Replica, f FillShard, moved Moved, resume 
 	mutant.New("D8: nothing is awaited").In((*Grantor).awaits).Always(!st.HasDurable())
 	mutant.New("D8: a silent partner counts").In((*Grantor).isMissing).Never(g.silence(now, ended) > st.Sessions[ended].TTL/2)
 	mutant.New("D8: a backup is not awaited").In((*State).Partners).Never(s.Backup.On == ended)
-	mutant.New("D8: the wait has no end").In((*Grantor).mayReturn).Always(g.silence(now, ended) < SilentWait)
+	mutant.New("D8: the wait has no end").In((*Grantor).awaits).Always(g.silence(now, ended) < SilentWait)
+	mutant.New("D8: a stopping partner counts").In((*State).stopTogether).Never(st.Sessions[ended].Draining && st.Sessions[partner].Draining)
 	mutant.New("D9: a leader is always heard").In((*Grantor).Unheard).Always(heard > len(voters)/2)
 	mutant.New("D1: the first declaration gives no ids").In((*State).applyDeclare).Skip(st.dropValues)
 }

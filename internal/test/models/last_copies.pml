@@ -3,7 +3,8 @@
  * ends the session of that node's partner.
  *
  * It shows that no command sees an older value, and that the value is lost only after its owner and its backup, if it has one, have both
- * crashed, failed to save it, or been silent for the whole wait.
+ * crashed, failed to save it, or been silent for the whole wait. Within the wait, a saved copy is given up only for a partner that
+ * serves and stays.
  *
  * bounds: CHANGES=2 FAULTS=5
  */
@@ -11,6 +12,7 @@ mtype = { Nothing,
 	AwaitAlone,   /* a silent owner without a backup does not expire before the wait is over */
 	AwaitOwner,   /* nor does one whose backup is silent too */
 	AwaitBackup,  /* nor does that backup */
+	AwaitQuickest, /* nor does a node that has saved its copy, while its partner is still stopping */
 	SaveLast,     /* a node that stops saves its copy and keeps its session, unless its partner serves and stays */
 	KeepFile,     /* a start leaves the file, so that it survives a kill */
 	LiveMark      /* a file counts only while the session that it names is live */
@@ -31,8 +33,9 @@ bit excused;
 
 #define HAS_ROLE (owner == n || backup == n)
 #define PARTNER_MISSING (phase[1 - n] != UP)
+#define PARTNER_COUNTS (phase[1 - n] == UP || phase[1 - n] == STOPPING && (marked[n] != session[n] || without(AwaitQuickest)))
 #define AWAITED (owner == n && backup == NONE && rule(AwaitAlone) || \
-	owner == n && backup != NONE && PARTNER_MISSING && rule(AwaitOwner) || backup == n && PARTNER_MISSING && rule(AwaitBackup))
+	owner == n && backup != NONE && !PARTNER_COUNTS && rule(AwaitOwner) || backup == n && !PARTNER_COUNTS && rule(AwaitBackup))
 #define MAY_FAIL (owner != NONE && faults < FAULTS)
 
 inline giveUp() {
@@ -60,7 +63,9 @@ proctype Node(byte n) {
 	:: d_step { MAY_FAIL && phase[n] <= STOPPING -> faults++; phase[n] = DOWN; value[n] = 0; giveUp() }
 	:: d_step { MAY_FAIL && phase[n] == STARTING -> faults++; phase[n] = DOWN; value[n] = 0; loadedMark[n] = 0 }
 	:: d_step { owner != NONE && phase[n] != UP && phase[n] != STOPPING && !overdue[n] -> overdue[n] = 1; giveUp() }
-	:: d_step { HAS_ROLE && phase[n] != UP && phase[n] != STOPPING && (overdue[n] || !AWAITED) -> endSession() }  /* Grantor.awaits */
+	:: d_step { HAS_ROLE && phase[n] != UP && phase[n] != STOPPING && (overdue[n] || !AWAITED) ->  /* Grantor.awaits */
+		assert(marked[n] != session[n] || overdue[n] || phase[1 - n] == UP); endSession()
+	   }
 	:: d_step { MAY_FAIL && phase[n] == UP -> faults++; phase[n] = STOPPING }
 	:: atomic { owner != NONE && phase[n] == STOPPING ->  /* agent.hasLastCopies, member.saveDurable */
 		if
