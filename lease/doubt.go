@@ -1,7 +1,6 @@
 package lease
 
 import (
-	"cmp"
 	"slices"
 )
 
@@ -59,7 +58,7 @@ func (t *Table) addDoubt(now int64, e *entry, in intent) {
 	}
 	if !t.hasRoom(t.doubts, t.limits.Doubts) {
 		if !t.inDoubt(nil) {
-			t.foldedDoubt = t.DoubtSince(now, now)
+			t.foldedDoubt, _ = t.DoubtSince(now, now)
 		}
 		t.fold(now, e)
 		t.doubtBelow = max(t.doubtBelow, in.token+1)
@@ -67,6 +66,7 @@ func (t *Table) addDoubt(now int64, e *entry, in intent) {
 	}
 	if len(e.doubts) == 0 {
 		t.doubted = append(t.doubted, e)
+		e.costsUntil = 0
 	}
 	e.doubts = append(e.doubts, in)
 	t.countDoubts(1)
@@ -114,20 +114,4 @@ func (t *Table) removeDoubted(i int) {
 	t.doubted[i] = t.doubted[last]
 	t.doubted[last] = nil
 	t.doubted = t.doubted[:last]
-}
-
-// DoubtSince returns when the oldest doubt of a key, a tag or the shard began; now if there is none. opened is when the
-// shard was opened.
-func (t *Table) DoubtSince(now, opened int64) int64 {
-	since := now
-	if t.doubtBelow != 0 {
-		since = min(since, cmp.Or(t.foldedDoubt, opened))
-	}
-	for _, e := range t.doubted {
-		since = min(since, e.doubts[0].deadline)
-	}
-	for i := range t.tagIntents {
-		since = min(since, t.tagIntents[i].deadline)
-	}
-	return since
 }

@@ -15,14 +15,15 @@ type entry struct {
 	hash uint64
 	key  []byte
 
-	lease     heldLease
-	stub      stub  // a lease that meta readers see as an empty value
-	void      Token // newest event that voided a lease, while that is remembered
-	voidUntil int64
-	intents   []intent // open ones, in the order they began
-	hidden    Token    // version of the value that the only intent hides, for Restore; 0: none
-	doubts    []intent // expired fenced ones, in the order they expired
-	waiters   *waiters // nil before the first one
+	lease      heldLease
+	stub       stub  // a lease that meta readers see as an empty value
+	void       Token // newest event that voided a lease, while that is remembered
+	voidUntil  int64
+	intents    []intent // open ones, in the order they began
+	hidden     Token    // version of the value that the only intent hides, for Restore; 0: none
+	doubts     []intent // expired fenced ones, in the order they expired
+	costsUntil int64    // until when the doubts count as costly, because a reader has met them
+	waiters    *waiters // nil before the first one
 
 	due    int64 // when something here expires next; 0 is never
 	heapAt int   // place in Table.due; -1 is none

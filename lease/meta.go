@@ -57,6 +57,7 @@ func (t *Table) readMeta(now int64, hash uint64, key []byte, q *Meta, v MetaView
 	t.tick(now)
 	e := t.settled(now, key)
 	if _, hidden := t.sealed(e, key, now, q.Original); hidden {
+		e.noteReader(now)
 		return false
 	}
 	view := &t.view

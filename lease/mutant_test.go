@@ -102,7 +102,7 @@ func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *
 	mutant.New("a key stays in the intent on a tag after its end").In((*Table).EndTag).Skip(t.leaveTag)
 	mutant.New("keys that joined an intent on a tag take all the room").In((*Table).joinTag).Always(t.intents < t.limits.Intents/2)
 	mutant.New("keys that joined an intent on a tag put the shard in doubt").In((*Table).addDoubt).Never(in.ofTag)
-	mutant.New("the memory for intents on tags has no limit").In((*Table).BeginTag).Never(len(t.tagIntents) >= min(maxTagIntents, t.limits.Intents))
+	mutant.New("the memory for intents on tags has no limit").In((*Table).BeginTag).Never(len(t.tagIntents) >= t.roomForTags())
 
 	// Stale copies.
 	mutant.New("a stale copy is kept of a value that doubt hides").In((*Table).dropValue).Never(t.inDoubt(e))

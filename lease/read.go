@@ -68,7 +68,9 @@ type Read struct {
 // an intent or a doubt.
 func (t *Table) Get(now int64, hash uint64, key []byte) (Item, bool) {
 	t.tick(now)
-	if t.hidden(t.settled(now, key), key, now) {
+	e := t.settled(now, key)
+	if t.hidden(e, key, now) {
+		e.noteReader(now)
 		return Item{}, false
 	}
 	it, ok := t.lookup(now, hash, key, true)
@@ -158,6 +160,7 @@ func (t *Table) decide(now int64, e *entry, hash uint64, key []byte, q *Read, a 
 	}
 	live := t.leaseLive(e, now)
 	if t.inDoubt(e) {
+		e.noteReader(now)
 		switch {
 		case q.Peek:
 			*a = Answer{Kind: UseSource, InDoubt: true}

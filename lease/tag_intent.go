@@ -25,6 +25,8 @@ type tagIntent struct {
 // compared with all of them. The limit is lower if the shard has room for fewer intents on keys.
 const maxTagIntents = 16
 
+func (t *Table) roomForTags() int { return min(maxTagIntents, t.limits.Intents) }
+
 // ErrTagsFull: the shard has no room for another intent on a tag. Clients recognize it by its text.
 var ErrTagsFull = errors.New("too many write intents on tags are open, or in doubt until the database is fenced")
 
@@ -60,7 +62,7 @@ func (t *Table) BeginTag(now int64, tag, nonce string, length int64) (Token, int
 			return in.token, in.deadline - now, nil
 		}
 	}
-	if len(t.tagIntents) >= min(maxTagIntents, t.limits.Intents) && !t.mergeTagDoubts(now) {
+	if len(t.tagIntents) >= t.roomForTags() && !t.mergeTagDoubts(now) {
 		return 0, 0, t.tagsFull(now)
 	}
 	in := tagIntent{intent{token: t.tokens.Next(), length: length, deadline: now + length, nonce: nonce}, tag}
@@ -158,6 +160,7 @@ func (t *Table) joinTag(now int64, e *entry, tags []byte) {
 				continue
 			}
 			t.addDoubt(now, e, in)
+			e.noteReader(now)
 		case t.intents < t.limits.Intents/2: // the other half is for intents on keys
 			e.intents = append(e.intents, in)
 			t.countIntent(in.kind, 1)

@@ -191,7 +191,16 @@ func OriginOfHolder(v holders.View) Origin { return Origin(forward.DecodeOrigin(
 func (s *Server) Context() context.Context { return s.ctx }
 
 // OldestDoubt returns the age of the oldest doubt on this node; 0 if there is none.
-func (s *Server) OldestDoubt() time.Duration { return s.owner.OldestDoubt(s.clock.Now()) }
+func (s *Server) OldestDoubt() time.Duration {
+	oldest, _ := s.owner.OldestDoubt(s.clock.Now())
+	return oldest
+}
+
+// OldestCostlyDoubt is OldestDoubt for the doubts of shards, and those that requests have lately met.
+func (s *Server) OldestCostlyDoubt() time.Duration {
+	_, costly := s.owner.OldestDoubt(s.clock.Now())
+	return costly
+}
 
 // SampleValues is owner.Owner.Sample.
 func (s *Server) SampleValues(f func(key []byte, bytes float64)) { s.owner.Sample(f) }

@@ -184,7 +184,8 @@ groups:
           runbook: docs/runbook.md#leasecacheevictions
 
       - alert: LeasecacheOldDoubts
-        expr: leasecache_oldest_doubt_age_seconds > 60
+        # Nodes before 0.12.0 have only the second metric.
+        expr: (leasecache_oldest_costly_doubt_age_seconds or leasecache_oldest_doubt_age_seconds) > 60
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has doubts older than a minute"

@@ -321,6 +321,21 @@ tests:
               summary: "a has doubts older than a minute"
               runbook: docs/runbook.md#leasecacheolddoubts
 
+  - name: an old doubt, which readers meet only later
+    interval: 1m
+    input_series:
+      - {series: 'leasecache_oldest_doubt_age_seconds{job="leasecache", instance="a"}', values: 0+60x20}
+      - {series: 'leasecache_oldest_costly_doubt_age_seconds{job="leasecache", instance="a"}', values: 0x10 660+60x9}
+    alert_rule_test:
+      - {alertname: LeasecacheOldDoubts, eval_time: 10m, exp_alerts: []}
+      - alertname: LeasecacheOldDoubts
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: leasecache, instance: a}
+            exp_annotations:
+              summary: "a has doubts older than a minute"
+              runbook: docs/runbook.md#leasecacheolddoubts
+
   - name: it takes a large share and a high rate
     interval: 1m
     input_series:

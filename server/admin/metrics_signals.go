@@ -31,6 +31,7 @@ var (
 	evictedUnread  = desc("evictions_unread_total", "Items evicted to make room that no client had read.")
 	accessRefusals = desc("access_refusals_total", "Refused logins and requests, on any port. The audit log has the details.")
 	flushCount     = desc("flushes_total", "Flushes of this node's values.")
+	costlyDoubtAge = desc("oldest_costly_doubt_age_seconds", "Age of the oldest doubt that covers a shard, that a reader has met in the last five minutes, or that leaves no room for updates by tag; 0 without one.")
 	oldestDoubtAge = desc("oldest_doubt_age_seconds", "Age of the oldest doubt of a key, a tag or a shard; 0 without one. The age of a shard's doubt restarts when the shard gets a new owner.")
 	hotKeyRate     = desc("hot_key_requests_per_second", "Requests for this node's hottest keys in the last 10 to 20 seconds, by rank from 1 to 5. leasectl hotkeys names them.", "rank")
 	hotKeyShare    = desc("hot_key_share_ratio", "Fraction of this node's requests that go to its hottest keys, by rank from 1 to 5.", "rank")
@@ -80,6 +81,7 @@ func (c signalCollector) Collect(to chan<- prometheus.Metric) {
 	out.counter(evictedUnread, n.EvictedUnread)
 	out.counter(flushCount, n.Flushes)
 	out.gauge(oldestDoubtAge, float64(n.OldestDoubtMS)/1000)
+	out.gauge(costlyDoubtAge, float64(n.CostlyDoubtMS)/1000)
 	out.gauge(processLimit, float64(n.MemoryLimitBytes))
 	var hot [hotRanks]api.HotKey
 	copy(hot[:], c.s.localHotKeys(hotRanks).Keys)

@@ -31,8 +31,9 @@ func (s *Server) signalsOf(n *server.Snapshot) api.Signals {
 		MemoryLimitBytes: n.MemoryLimit, Connections: int64(n.Conns),
 		Leases: int64(l.Leases), Parked: int64(l.Parked), Intents: int64(l.Intents), Doubts: int64(l.Doubts),
 		Shards: shardCounts(s.srv.Shards()), OldestDoubtMS: millis(int64(s.srv.OldestDoubt())),
-		Refusals:  int64(s.srv.Users().Audit.Refusals()),
-		Latencies: s.srv.Latencies(),
+		CostlyDoubtMS: millis(int64(s.srv.OldestCostlyDoubt())),
+		Refusals:      int64(s.srv.Users().Audit.Refusals()),
+		Latencies:     s.srv.Latencies(),
 	}
 	out.Node, out.Cluster, out.Version = s.srv.Node()
 	for _, c := range n.Commands {

@@ -41,6 +41,12 @@ func TestSignalsAndTheirMetrics(t *testing.T) {
 	intent := token(t, n.do("lw k F e60000\n"))
 	n.srv.AdvanceClock(10 * time.Minute)
 	require.InDelta(t, 9*60_000, get[api.Signals](n, api.PathSignals).OldestDoubtMS, 30_000)
+	for _, read := range []string{"lg k v\n", "get k\n", "mg k v\n"} {
+		require.Zero(t, get[api.Signals](n, api.PathSignals).CostlyDoubtMS, "before %s", read)
+		n.do(read)
+		require.Greater(t, get[api.Signals](n, api.PathSignals).CostlyDoubtMS, int64(8*60_000), read)
+		n.srv.AdvanceClock(6 * time.Minute)
+	}
 	n.do(fmt.Sprintf("lc k L%d\n", intent))
 	require.Zero(t, get[api.Signals](n, api.PathSignals).OldestDoubtMS)
 }

@@ -32,18 +32,19 @@ func (w *Owner) Shards(now int64) []ShardView {
 	return views
 }
 
-// OldestDoubt returns the age of the oldest doubt in the open shards; 0 if there is none.
-func (w *Owner) OldestDoubt(now int64) time.Duration {
-	since := now
+// OldestDoubt returns the age of the oldest doubt in the open shards, and of the oldest costly one; 0 if there is none.
+func (w *Owner) OldestDoubt(now int64) (oldest, costly time.Duration) {
 	for i := range w.shards {
 		s := &w.shards[i]
 		s.bucket.mu.Lock()
 		if s.open {
-			since = min(since, s.table.DoubtSince(now, s.opened))
+			since, costlySince := s.table.DoubtSince(now, s.opened)
+			oldest = max(oldest, time.Duration(now-since))
+			costly = max(costly, time.Duration(now-costlySince))
 		}
 		s.bucket.mu.Unlock()
 	}
-	return time.Duration(now - since)
+	return oldest, costly
 }
 
 // Serving returns the number of open shards.

@@ -10,12 +10,16 @@ type Report struct {
 	MemoryBytes  int64         `json:"memory_bytes"` // --memory, or the value of cache_memlimit
 	Certificates []Certificate `json:"certificates,omitempty"`
 
-	Recent  Activity   `json:"recent"` // of the last step, as are the next two
-	Links   []Link     `json:"links,omitempty"`
-	StallUS int64      `json:"stall_us"` // how late its timers ran on average: the wait for a processor
-	Blocked []Blocked  `json:"blocked,omitempty"`
-	Crowded *Blocked   `json:"crowded,omitempty"` // the load with the most waiting readers in the last minute
-	DoubtMS int64      `json:"doubt_ms"`          // age of the oldest doubt of a key, tag or shard
+	Recent  Activity  `json:"recent"` // of the last step, as are the next two
+	Links   []Link    `json:"links,omitempty"`
+	StallUS int64     `json:"stall_us"` // how late its timers ran on average: the wait for a processor
+	Blocked []Blocked `json:"blocked,omitempty"`
+	Crowded *Blocked  `json:"crowded,omitempty"` // the load with the most waiting readers in the last minute
+	DoubtMS int64     `json:"doubt_ms"`          // age of the oldest doubt of a key, tag or shard
+
+	// CostlyDoubtMS leaves out the doubts that no request has lately met. Releases before 0.12.0 do not send it.
+	CostlyDoubtMS *int64 `json:"costly_doubt_ms,omitempty"`
+
 	History []Activity `json:"history,omitempty"` // whole steps, the newest first
 
 	BusiestHost ClientHost   `json:"busiest_host,omitzero"` // with the most connections

@@ -36,6 +36,7 @@ type Signals struct {
 	Doubts           int64       `json:"doubts"` // of single keys
 	Shards           ShardCounts `json:"shards"`
 	OldestDoubtMS    int64       `json:"oldest_doubt_ms"` // of a key, a tag or a shard; 0: none
+	CostlyDoubtMS    int64       `json:"costly_doubt_ms"` // without those that no request has lately met
 
 	Latencies
 }

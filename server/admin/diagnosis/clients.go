@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -36,9 +37,9 @@ const (
 	fenceAll    = "leasectl fence run --all " + anyDatabase
 )
 
-func oldestDoubtMS(o *api.Overview) (oldest int64) {
+func costlyDoubtMS(o *api.Overview) (oldest int64) {
 	for _, m := range reporting(o) {
-		oldest = max(oldest, m.Report.DoubtMS)
+		oldest = max(oldest, *cmp.Or(m.Report.CostlyDoubtMS, &m.Report.DoubtMS))
 	}
 	return oldest
 }
@@ -52,7 +53,7 @@ func inDoubt(o *api.Overview) string {
 }
 
 func doubts(o *api.Overview) findings {
-	oldest := oldestDoubtMS(o)
+	oldest := costlyDoubtMS(o)
 	var plain int64
 	for _, m := range reporting(o) {
 		plain += m.Report.Status.Doubts.PlainShards
@@ -78,6 +79,15 @@ func doubts(o *api.Overview) findings {
 	return findings{f}
 }
 
+// harmlessDoubts returns a note if old doubts exist that are no finding.
+func harmlessDoubts(o *api.Overview) []string {
+	isOld := func(m *api.Member) bool { return m.Report.DoubtMS >= oldDoubtMS }
+	if found(o, "fence") || !slices.ContainsFunc(reporting(o), isOld) {
+		return nil
+	}
+	return []string{"A lost writer has left keys or tags in doubt. Nobody reads them now, so they do no harm. `" + fenceAll + "` ends the doubts."}
+}
+
 func intents(o *api.Overview) findings {
 	f := api.Finding{Cure: "Look for writers that hang or crash, and for long transactions in the database.", Command: listIntents}
 	if i := slices.IndexFunc(o.Blocked, func(k api.Blocked) bool { return k.By == api.ByIntent && k.ForMS >= stuckIntentMS }); i >= 0 {
@@ -97,7 +107,7 @@ func intents(o *api.Overview) findings {
 		f.Detail += fmt.Sprintf(" The one on %s came from %s.", last.Name, last.By)
 		f.Command = onKey("trace", last.Name) // an expired intent is in no list of intents
 	}
-	if o.Pending.DoubtedKeys > 0 && oldestDoubtMS(o) < oldDoubtMS { // later the check of the fence says so
+	if o.Pending.DoubtedKeys > 0 && costlyDoubtMS(o) < oldDoubtMS { // later the check of the fence says so
 		f.Problem += ", and leave keys in doubt"
 		f.Detail += " " + inDoubt(o)
 		f.Cure += " Unless the clients have a Fencer, fence the database."

@@ -183,6 +183,10 @@ var faults = []struct {
 	{"data-directory", "n2 has vanished", func(c *cluster) { c.of(n2).Status.DataDirVanished = true }},
 	{"crashes", "n2 keeps crashing: 3 times", func(c *cluster) { c.of(n2).Status.Crashes = 3 }},
 	{"data-disk", "n2 is slow", func(c *cluster) { c.of(n2).Status.SlowWriteMS = 600 }},
+	{"data-disk", "for 60MiB of durable values", func(c *cluster) {
+		c.of(n2).Host.DataFreeBytes = new(int64(35 << 20))
+		c.of(n2).Status.Durable = &api.DurableNode{UsedBytes: 60 << 20, RoomBytes: 1 << 30}
+	}},
 	{"data-disk", "n2 has only 0MiB free", func(c *cluster) { c.of(n2).Host.DataFreeBytes = new(int64) }},
 	{"disk-tier", "n2:11212 disk resize 1024MiB", func(c *cluster) { c.of(n2).Status.Disk = &api.Disk{Fault: "full", LimitBytes: 1 << 30} }},
 	{"certificate", "of n2 expires in 3 days", func(c *cluster) { c.of(n2).Certificates[0].NotAfter = noon.Add(3 * day) }},
@@ -355,6 +359,17 @@ func TestDoubtsOfTagsAreNamed(t *testing.T) {
 		}
 		Examine(&c.Overview)
 		require.Contains(t, c.Findings[0].Detail, want)
+	}
+}
+
+func TestADoubtThatNobodyMeetsIsOnlyANote(t *testing.T) {
+	for costlyMS, findings := range map[int64]int{0: 0, 45_000: 1} {
+		c := healthy()
+		c.of(n2).DoubtMS = 45_000
+		c.of(n2).CostlyDoubtMS = &costlyMS
+		Examine(&c.Overview)
+		require.Len(t, c.Findings, findings)
+		require.Equal(t, 1-findings, strings.Count(strings.Join(Notes(&c.Overview), " "), fenceAll))
 	}
 }
 

@@ -100,7 +100,18 @@ func slowDisk(m *api.Member) findings {
 // lowSpace warns before writes fail: the log has space in reserve, so a node runs on for a while on a full disk.
 func lowSpace(m *api.Member) findings {
 	free := m.Report.Host.DataFreeBytes
-	if free == nil || *free >= minFreeBytes {
+	if free == nil {
+		return nil
+	}
+	if d := m.Report.Status.Durable; d != nil && d.UsedBytes > 0 && *free < minFreeBytes+d.UsedBytes {
+		return findings{{
+			Problem: fmt.Sprintf("The data disk of %s has only %s free, for %s of durable values", m.ID, mebibytes(*free), mebibytes(d.UsedBytes)),
+			Detail:  "A stop saves them there unless another node takes them over. Those that do not fit are lost.",
+			Cure:    "Free or enlarge that disk before you stop the only node or the whole cluster. Remove nothing from the data directory.",
+			Command: "df -h DATA-DIR",
+		}}
+	}
+	if *free >= minFreeBytes {
 		return nil
 	}
 	return findings{{
