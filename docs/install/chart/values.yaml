@@ -23,8 +23,10 @@ maxConnections: 10000
 # The CPU request. There is no limit, because a throttled node delays all its clients.
 cpu: 1
 
-# --drain-timeout. Kubernetes waits ten seconds longer.
+# --drain-timeout.
 drainSeconds: 30
+# Kubernetes waits so much longer before it kills a node. Only the save of durable values uses this time.
+saveSeconds: 270
 
 # For the data directory. A stopping node saves up to memoryMiB of values here if no other node takes them over.
 storage:

@@ -3,6 +3,7 @@ package install
 import (
 	"encoding/json"
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -217,3 +218,12 @@ type (
 		HTTPGet struct{ Scheme, Port, Path string }
 	}
 )
+
+func TestChartWarnsOfASmallVolume(t *testing.T) {
+	helm := tool(t, "helm")
+	for setting, warns := range map[string]bool{"memoryMiB=1024": false, "storage.size=1.5Gi": false, "memoryMiB=8192": true, "storage.size=500M": true} {
+		out, err := exec.Command(helm, "install", "cache", repository+"docs/install/chart", "--dry-run=client", "--set", setting).CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		require.Equal(t, warns, strings.Contains(string(out), "is too small for memoryMiB"), setting)
+	}
+}
