@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/shard/consensus/internal/raftio"
 	"github.com/leasecache/leasecache/shard/control"
 )
 
@@ -46,6 +47,12 @@ func (n *Node) Mark(quiet []shard.ID) (m Mark, ok bool) {
 // IsResuming reports whether this process has loaded durable values, and their session may still be live.
 func (n *Node) IsResuming() bool { return n.unclaimed.Load() && n.loadedDurable > 0 }
 
+// HasDurable reports whether this node knows of durable prefixes.
+func (n *Node) HasDurable() (has bool) {
+	n.fsm.view(func(st *control.State) { has = st.HasDurable() })
+	return has
+}
+
 // HasLastCopies reports, after the drain of a stop, whether some durable values would be lost unless they are saved.
 func (n *Node) HasLastCopies() bool { return n.lastCopies.Load() }
 
@@ -54,11 +61,36 @@ func (n *Node) KeepSession(m Mark) { n.keptSession.Store(uint64(m.Session)) }
 
 var errForeignMark = errors.New("they belong to another data directory")
 
+// CheckMark returns the error that Resume would return.
+func (n *Node) CheckMark(m Mark) error {
+	if m.Cluster != n.id.Cluster || m.Birth != n.id.Birth {
+		return errForeignMark
+	}
+	return nil
+}
+
+// WasAlone reports whether the log on the disk names no other node. Call it after Enter and before Run.
+func (n *Node) WasAlone() (bool, error) {
+	if n.id.Phase != member {
+		return n.id.Phase == forming, nil
+	}
+	d, err := raftio.OpenDisk(n.cfg.Dir, n.cfg.Logger)
+	if err != nil {
+		return false, err
+	}
+	defer d.Close()
+	stored, err := replay(d)
+	if err != nil {
+		return false, err
+	}
+	return len(stored.voters.Servers) <= 1, nil
+}
+
 // Resume makes Run claim the shards of a former process. Call it after Enter and before Run. After an error the values of that
 // process must not be loaded.
 func (n *Node) Resume(m Mark) error {
-	if m.Cluster != n.id.Cluster || m.Birth != n.id.Birth {
-		return errForeignMark
+	if err := n.CheckMark(m); err != nil {
+		return err
 	}
 	n.resumed = m
 	n.unclaimed.Store(true)

@@ -66,6 +66,9 @@ func (n *Node) Drain(ctx context.Context) {
 	if !runs {
 		return
 	}
+	if n.HasDurable() { // only the agent can tell whether these are the last copies. It is late only in a starved process
+		ctx = context.WithoutCancel(ctx)
+	}
 	select {
 	case <-n.drained:
 	case <-n.ended:

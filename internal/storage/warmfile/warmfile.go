@@ -1,11 +1,12 @@
 // Package warmfile writes and reads the files in which a clean stop saves values for the next start. A copy of such a file is
-// rejected, because its values may have been invalidated since.
+// recognized, because its values may have been invalidated since.
 //
 // A file is a list of frames: length (u32), CRC-32C (u32), bytes. The first frame contains the version of the format and the
 // identity of the file.
 package warmfile
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/leasecache/leasecache/internal/atomicfile"
@@ -41,7 +43,8 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 	errDamaged = errors.New("the file is damaged")
-	errForeign = errors.New("the file is a copy, or was written in another format")
+	// ErrFormat is the error for an intact file that this release cannot read.
+	ErrFormat = errors.New("the file was written in another format")
 )
 
 // Write creates a file in dir from the frames that fill writes. After an error it leaves no new file.
@@ -51,6 +54,16 @@ func Write(dir, name string, fill func(write func(frame []byte) error) error) er
 		return err
 	}
 	return atomicfile.SyncDir(dir)
+}
+
+// WriteInPlace is Write for a file whose first frames are worth keeping after an error or a kill.
+func WriteInPlace(dir, name string, fill func(write func(frame []byte) error) error) error {
+	f, err := os.OpenFile(filepath.Join(dir, name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	err = writeFrames(f, fill)
+	return errors.Join(err, f.Sync(), f.Close(), atomicfile.SyncDir(dir))
 }
 
 // writeFrames writes the frame with the identity of f, and then the frames of fill.
@@ -74,12 +87,15 @@ func writeFrames(f *os.File, fill func(write func(frame []byte) error) error) er
 
 // Reader reads the frames of a file.
 type Reader struct {
+	// IsCopy means that this is not the file that was written.
+	IsCopy bool
+
 	f     *os.File
 	left  int64
 	frame []byte
 }
 
-// Open opens a file in dir, and deletes one that it rejects. The error wraps fs.ErrNotExist if there is none.
+// Open opens a file in dir. The error wraps fs.ErrNotExist if there is none.
 func Open(dir, name string) (*Reader, error) {
 	_ = os.Remove(filepath.Join(dir, name+tempSuffix)) // left by a process that was killed while saving
 	f, err := os.Open(filepath.Join(dir, name))
@@ -91,12 +107,15 @@ func Open(dir, name string) (*Reader, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	r := &Reader{f: f, left: info.Size()}
-	switch first, err := r.Read(); {
-	case err != nil:
-		return nil, errors.Join(errDamaged, r.Remove(), f.Close())
-	case string(first) != format+identity(f):
-		return nil, errors.Join(errForeign, r.Remove(), f.Close())
+	first, err := r.Read()
+	if err != nil || len(first) == 0 { // zeros read as empty frames
+		return nil, errors.Join(fmt.Errorf("cannot read its first frame: %w", cmp.Or(err, errDamaged)), f.Close())
 	}
+	written, isKnown := strings.CutPrefix(string(first), format)
+	if !isKnown {
+		return nil, errors.Join(ErrFormat, f.Close())
+	}
+	r.IsCopy = written != identity(f)
 	return r, nil
 }
 

@@ -57,11 +57,15 @@ func TestSchedule_H15a_FileIsReadOnce(t *testing.T) {
 }
 
 // A backup of the data directory has the log of its time, which cannot show a later start.
-func TestSchedule_H15b_CopyIsNotRead(t *testing.T) {
-	backup := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(backup, Name), write(t, t.TempDir()), 0o600))
-	_, err := take(backup)
-	require.ErrorIs(t, err, errForeign)
+func TestSchedule_H15b_CopyIsRecognized(t *testing.T) {
+	original, backup := t.TempDir(), t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(backup, Name), write(t, original), 0o600))
+	for dir, isCopy := range map[string]bool{original: false, backup: true} {
+		r, err := Open(dir, Name)
+		require.NoError(t, err)
+		require.Equal(t, isCopy, r.IsCopy)
+		require.NoError(t, r.Close())
+	}
 }
 
 func TestDamageEndsTheFrames(t *testing.T) {

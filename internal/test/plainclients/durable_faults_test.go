@@ -4,10 +4,13 @@ package plainclients
 
 import (
 	"errors"
+	"os"
 	"strings"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 const takeover = 2 * durableSession
@@ -22,6 +25,7 @@ func (c *cluster) durableFaults() []func() {
 		c.blockLeader,
 		c.restartTwo,
 		c.restartAll,
+		c.moveDirectories,
 		func() {
 			c.logf("all shards are flushed, and come into doubt")
 			c.leasectl("flush")
@@ -79,6 +83,19 @@ func (c *cluster) restartAll() {
 			return nil
 		})
 		require.NoError(c.t, c.Nodes[node].Kill())
+	}
+	c.start(allNodes...)
+}
+
+// moveDirectories follows the manual's steps on all nodes at once.
+func (c *cluster) moveDirectories() {
+	c.logf("all nodes stop at once, and start on copies of their directories")
+	c.stop(allNodes...)
+	for node := range nodes {
+		moved := process.DataDir(c.t)
+		require.NoError(c.t, os.CopyFS(moved, os.DirFS(c.DataDir(node))))
+		c.Options(node).DataDir = moved
+		c.Options(node).Env = []string{"LEASECACHED_COPIED_DURABLE_VALUES=load"}
 	}
 	c.start(allNodes...)
 }

@@ -175,7 +175,7 @@ var groups = []group{
 			"how long a stopping node keeps serving after /readyz begins to fail, so that load balancers can stop sending clients; skipped if /readyz got no request in the last minute",
 			duration(func(c *Config) *time.Duration { return &c.StopDelay }, 0, time.Hour)},
 		{"drain-timeout", "DURATION", "10s", quoted,
-			"time limit for a clean stop; in this time the node moves its shards, fails unfinished requests, and waits until clients have read their replies",
+			"time limit for a clean stop; in this time the node moves its shards, fails unfinished requests, and waits until clients have read their replies; only the save of durable values that no other node has may take longer",
 			duration(func(c *Config) *time.Duration { return &c.DrainTimeout }, 0, time.Hour)},
 	}},
 	{"TLS (docs/operate/tls.md)", []setting{
@@ -231,6 +231,9 @@ var groups = []group{
 		{"warm-restart", "DURATION", "15m", quoted,
 			"how long saved values stay usable for the next start; a clean stop saves values in --data-dir if no other node takes them over; 0 disables saving and loading; also how long a node that cannot renew its session keeps its values",
 			orZero(duration(func(c *Config) *time.Duration { return &c.WarmRestart }, time.Second, 1000*time.Hour))},
+		{"copied-durable-values", "ACTION", "auto", quoted,
+			"what a start does if the saved durable values are a copy: load them, after a move of --data-dir, or drop them; with auto, a single node refuses to start, and a member of a cluster drops them",
+			oneOf(func(c *Config) *string { return &c.CopiedDurable }, "auto", "load", "drop")},
 		{"move-rate", "SIZE", "256MiB", quoted,
 			"maximum bytes per second at which this node sends the values of moving shards, at least 1MiB; with 0, shards move without their values",
 			bytesOrZero(func(c *Config) *int64 { return &c.MoveRate }, 1<<20, maxMemory)},

@@ -33,7 +33,7 @@ func TestDefaults(t *testing.T) {
 		UnixMode: 0o700, RequestsPerEvent: 1000, StopDelay: 2 * time.Second,
 		StallTimeout: 30 * time.Second, DrainTimeout: 10 * time.Second,
 		Memory: 1 << 30, MaxItemSize: 1 << 20, LogFormat: "text", IO: "auto",
-		WarmRestart: 15 * time.Minute, MoveRate: 256 << 20,
+		CopiedDurable: "auto", WarmRestart: 15 * time.Minute, MoveRate: 256 << 20,
 		TLSMode: "require", TLSClientCerts: "optional", OverloadDelay: 100 * time.Millisecond,
 	}, c)
 }
@@ -73,7 +73,8 @@ func TestSources(t *testing.T) {
 		"cluster": "[::1]:7", "join": "[::1]:8", "advertise": "h",
 		"unix-socket": "/s", "unix-mode": "0777", "auth-file": "/a", "idle-timeout": "7s", "requests-per-event": "7",
 		"drain-timeout": "7s", "stop-delay": "7s", "bootstrap-expect": "7", "memory": "7MiB", "max-item-size": "7KiB", "lease-only": "p:",
-		"disk": "/t", "disk-size": "7GiB", "disk-memory": "7MiB", "warm-restart": "7s", "move-rate": "7MiB",
+		"copied-durable-values": "load",
+		"disk":                  "/t", "disk-size": "7GiB", "disk-memory": "7MiB", "warm-restart": "7s", "move-rate": "7MiB",
 		"max-connections-per-address": "7", "handshake-timeout": "7s", "overload-delay": "7s",
 		"tls-dir": "/d", "tls-cert": "/c", "tls-key": "/k", "tls-ca": "/a", "tls-mode": "accept", "tls-client-certs": "require",
 		"join-token": "lcjoin1.0.e30." + strings.Repeat("A", 43),

@@ -39,6 +39,8 @@ type member struct {
 	unsaved          error     // set by saveValues; it makes the stop fail
 	resumed          bool      // the session of the saved values has ended
 	durableRemoved   sync.Once
+
+	drained, savedDurable chan struct{} // closed after these steps of a stop
 }
 
 // joinPatience is how long a joining node waits for other nodes before it tells systemd that it has started.
@@ -49,6 +51,8 @@ const joinPatience = 2 * time.Second
 func (c *Command) openMember(ctx context.Context) (*member, error) {
 	cfg := &c.Config
 	m := &member{dir: cfg.DataDir, warmFor: cfg.WarmRestart, advertise: cfg.Advertise, log: c.log, hasAuthFile: cfg.AuthFile != "", fileChanged: make(chan struct{}, 1)}
+	m.drained = make(chan struct{})
+	m.savedDurable = make(chan struct{})
 	var warned sync.Once
 	var err error
 	m.Node, err = consensus.Open(consensus.Config{

@@ -42,6 +42,9 @@ func listen(c *Command) (service, error) {
 	users := access.Options{Required: len(cfg.ExposedPorts()) > 0, Audit: c.audit}
 	if m != nil {
 		users.Member = m.ID()
+		if err := m.checkDurableFile(cfg.CopiedDurable); err != nil {
+			return nil, err
+		}
 	}
 	tier, unlockDisk, err := openDisk(cfg, c.diskFiles, log)
 	if err != nil {

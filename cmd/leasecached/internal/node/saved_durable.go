@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/storage/warmfile"
 	"github.com/leasecache/leasecache/server/durable"
-	"github.com/leasecache/leasecache/shard"
 )
 
 // Durable values have a file of their own. A stop writes it before that of the cached values, and a start leaves it, so that
@@ -48,57 +47,60 @@ func (m *member) saveDurable(ctx context.Context, store *durable.Store, head war
 
 // writeDurable keeps a file that has only the first shards.
 func (m *member) writeDurable(ctx context.Context, store *durable.Store, head warmHead) error {
+	if m.HasLastCopies() {
+		ctx = context.WithoutCancel(ctx)
+	}
+	var written atomic.Int64
+	stopLogging := m.logProgress(&written, store.Usage().Used)
+	defer stopLogging()
 	head.Durable = true
-	complete := false
-	err := m.writeFile(warmfile.DurableName, head, func(write func([]byte) error) (err error) {
-		complete, err = store.Save(ctx, write)
+	return warmfile.WriteInPlace(m.dir, warmfile.DurableName, func(write func([]byte) error) error {
+		if err := head.writeTo(write); err != nil {
+			return err
+		}
+		m.KeepSession(head.Mark)
+		complete, err := store.Save(ctx, func(frame []byte) error {
+			defer written.Add(int64(len(frame)))
+			return write(frame)
+		})
+		if err == nil && !complete {
+			return errors.New("the time was over before the last shard; increase --drain-timeout")
+		}
 		return err
 	})
-	if err != nil {
-		return err
-	}
-	m.KeepSession(head.Mark)
-	if !complete {
-		return errors.New("the time was over before the last shard; increase --drain-timeout")
-	}
-	return nil
 }
 
-// loadDurableFile takes the session that the file of the cached values names, or 0. It must not join the two files of
-// different stops, or this could happen:
-//
-//  1. A stop fails to replace the durable file of an earlier stop.
-//  2. The file of its cached values names the newer session.
-//  3. That session revives the old durable values.
-func (m *member) loadDurableFile(marked shard.Session) {
-	file, err := m.openFile(warmfile.DurableName)
-	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) {
-			m.log.Error("cannot use the saved durable values; those without a backup are lost", "error", err)
+const progressEvery = 2 * time.Second
+
+// logProgress has its own goroutine, so that it also reports a disk that hangs.
+func (m *member) logProgress(written *atomic.Int64, memory int64) (stop func()) {
+	done := make(chan struct{})
+	go func() {
+		for {
+			select {
+			case <-done:
+				return
+			case <-time.After(progressEvery):
+				m.log.Info("still saving the durable values; a kill or a second signal loses the rest",
+					"written_bytes", written.Load(), "memory_bytes", memory)
+			}
 		}
-		return
-	}
-	defer file.Close()
-	if marked == 0 || marked == file.head.Mark.Session {
-		_ = m.loadDurable(file) // it has logged the error, and no cached values follow
-	}
+	}()
+	return func() { close(done) }
 }
 
-// loadDurable ignores --warm-restart, because these values can miss no invalidation.
-func (m *member) loadDurable(file *savedFile) error {
-	if err := m.Resume(file.head.Mark); err != nil {
-		m.log.Error("cannot use the saved durable values; those without a backup are lost", "error", err)
-		return err
+// awaitLastCopies runs beside a stop. It reports whether the node has had the last copies of durable values, and then returns only
+// after their save.
+func (m *member) awaitLastCopies() bool {
+	if !m.HasDurable() {
+		return false
 	}
-	shards, err := m.srv.Host().Backups().Load(file.Read, max(0, time.Since(file.head.At)))
-	m.LoadedDurable(shards)
-	if err != nil {
-		m.log.Error("only some shards have their saved durable values; the others are lost unless they have a backup",
-			"shards", shards, "error", err)
-		return err
+	<-m.drained
+	if !m.HasLastCopies() {
+		return false
 	}
-	m.log.Info("loaded the durable values", "shards", shards)
-	return nil
+	<-m.savedDurable
+	return true
 }
 
 // removeDurableFile is for a file whose session has ended. It only frees the disk, so it ignores an error.

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/storage/warmfile"
@@ -43,12 +45,16 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 	}
 	head := warmHead{Mark: mark, ServedUntil: m.servedUntil}
 	m.unsaved = m.saveDurable(ctx, values.Durable(), head, ok)
+	close(m.savedDurable)
 	if !ok || m.warmFor == 0 || !values.HasValues() {
 		return
 	}
 	began := time.Now()
 	var saved owner.Saved
-	err := m.writeFile(warmfile.Name, head, func(write func([]byte) error) (err error) {
+	err := warmfile.Write(m.dir, warmfile.Name, func(write func([]byte) error) (err error) {
+		if err := head.writeTo(write); err != nil {
+			return err
+		}
 		saved, err = values.Save(ctx, write)
 		return err
 	})
@@ -63,19 +69,14 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 	}
 }
 
-// writeFile writes the head, and then the frames of save.
-func (m *member) writeFile(name string, head warmHead, save func(write func([]byte) error) error) error {
-	return warmfile.Write(m.dir, name, func(write func([]byte) error) error {
-		head.At = time.Now()
-		frame, err := json.Marshal(head)
-		if err != nil {
-			return err
-		}
-		if err := write(frame); err != nil {
-			return err
-		}
-		return save(write)
-	})
+// writeTo begins a save.
+func (h warmHead) writeTo(write func([]byte) error) error {
+	h.At = time.Now()
+	frame, err := json.Marshal(h)
+	if err != nil {
+		return err
+	}
+	return write(frame)
 }
 
 // savedFile is an open file whose head has been read.
@@ -95,7 +96,22 @@ func (m *member) openFile(name string) (*savedFile, error) {
 		err = json.Unmarshal(frame, &file.head)
 	}
 	if err != nil {
-		return nil, errors.Join(err, r.Remove(), r.Close())
+		return nil, errors.Join(err, r.Close())
+	}
+	return file, nil
+}
+
+var errCopy = errors.New("the file is a copy")
+
+// openCached deletes a file that it cannot use. At a later start, its session would hide the durable values of a newer stop.
+func (m *member) openCached() (*savedFile, error) {
+	file, err := m.openFile(warmfile.Name)
+	if err == nil && file.IsCopy {
+		err = errors.Join(errCopy, file.Close())
+	}
+	if err != nil {
+		_ = os.Remove(filepath.Join(m.dir, warmfile.Name)) // it must not prevent the start
+		return nil, err
 	}
 	return file, nil
 }
@@ -147,7 +163,7 @@ func (m *member) takeValues() (file *savedFile, age time.Duration, err error) {
 	if m == nil {
 		return nil, 0, fs.ErrNotExist
 	}
-	file, err = m.openFile(warmfile.Name)
+	file, err = m.openCached()
 	if err != nil {
 		m.loadDurableFile(0)
 		return nil, 0, err
