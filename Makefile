@@ -15,7 +15,7 @@ export CGO_ENABLED ?= $(if $(findstring -race,$(TESTFLAGS)),1,0)
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster shop portable cross restricted test test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff released-tests short-fuzz demos newest newest-build long-forms package manifests cleanroot installs
+.PHONY: help build run demo cluster shop portable cross restricted test test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff released-tests upgrades short-fuzz demos newest newest-build long-forms package manifests cleanroot installs
 
 FIRST := run test demo cluster shop
 DESCRIBE = awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / && $(1) { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -44,11 +44,14 @@ demo: ## count stale reads in front of SQLite: with a plain cache, with leases, 
 	$(BIN)/leasectl demo
 
 # If a server has the port already, the second one exits, and the shop uses the first. Ctrl-C reaches both programs.
+# One cluster serves one database, so each database has its own data directory.
 shop: ## run the example shop for a browser, on the PostgreSQL in DATABASE_URL; it starts a server unless one is running
 	@test -n "$$DATABASE_URL" || { echo "name a PostgreSQL: make shop DATABASE_URL=postgres://USER@HOST/DATABASE"; exit 1; }
 	@$(COMPILING_SERVER)
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./docs/examples/shop/webshop
-	@$(BIN)/leasecached 2>$(BIN)/leasecached.log & $(BIN)/webshop $(ARGS) || { kill $$! 2>/dev/null; exit 1; }
+	@data=$(BIN)/shop-$$(echo "$$DATABASE_URL" | cksum | cut -d ' ' -f 1); \
+	  $(BIN)/leasecached --data-dir "$$data" --warm-restart 0 2>"$$data.log" & \
+	  $(BIN)/webshop $(ARGS) || { kill $$! 2>/dev/null; exit 1; }
 
 # Without PostgreSQL, `make test-all` skips its tests and says so. CI requires it.
 export LEASECACHE_NO_POSTGRES ?= $(if $(LEASECACHE_PG_BIN)$(shell command -v initdb)$(wildcard /usr/lib/postgresql/*/bin/initdb /usr/pgsql-*/bin/initdb /opt/homebrew/opt/postgresql@*/bin/initdb),,1)
@@ -221,6 +224,11 @@ apidiff: ## compare the exported API of client/..., server and shard/single with
 released-tests: ## run the last release's tests of client/... against this code, with the databases that are installed
 	$(GO) build ./cmd/... # as in the target test
 	$(IN_MEMORY) .ci/released-tests $(firstword $(RELEASES)) -p $(PACKAGES) -timeout 30m $(TESTFLAGS)
+
+upgrades: ## upgrade a single node and a cluster from the last release's programs, with durable values
+	old=$$(mktemp -d) && trap 'rm -rf "$$old"' EXIT && git archive $(firstword $(RELEASES)) | tar -x -C "$$old" && \
+	  $(GO) -C "$$old" build -o $(abspath $(BIN))/released/ ./cmd/leasecached ./cmd/leasectl
+	LEASECACHE_RELEASED_BIN=$(abspath $(BIN))/released $(TESTS) -count=1 -run '^TestUpgrade' ./internal/test/system
 
 cluster: build ## run three nodes on this machine and show who owns what, until ctrl-C; ARGS="--port 21211" takes other ports than 11211 to 11233
 	$(BIN)/leasectl cluster --dir leasecached.cluster $(ARGS)
