@@ -19,7 +19,7 @@ type StoreStats struct {
 
 // storeStats returns a nil map if there is no store.
 func (c *Client) storeStats() map[string]StoreStats {
-	if !c.hasStores.Load() {
+	if !c.plain.InUse.Load() {
 		return nil
 	}
 	all := make(map[string]StoreStats)

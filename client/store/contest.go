@@ -5,10 +5,10 @@ import (
 	"context"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/turns"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -29,7 +29,6 @@ type contest struct {
 }
 
 const (
-	streakGap   = 50 * time.Millisecond  // a longer gap gives the losers their chance
 	lookEvery   = 250 * time.Millisecond // also the longest wait for a mark
 	markSeconds = 2
 )
@@ -42,12 +41,12 @@ func (c *contest) markKey() string {
 
 // enter precedes the first attempt.
 func (c *contest) enter(ctx context.Context) {
-	c.looked = c.streaks.take(c.key)
+	c.looked = c.streaks.Take(c.key)
 	if time.Since(c.looked) >= lookEvery {
 		c.yield(ctx)
 		c.looked = time.Now()
 	}
-	c.nextMark = time.Now().Add(streakGap)
+	c.nextMark = time.Now().Add(turns.StreakGap)
 }
 
 // yield leaves its caller half of its time.
@@ -60,7 +59,7 @@ func (c *contest) yield(ctx context.Context) {
 	defer cancel()
 	read := request(protocol.VerbMG, c.markKey(), flagsRead)
 	mark := c.plain.Offer(ctx, read).Version
-	for mark != 0 && routing.Sleep(ctx, streakGap/10) {
+	for mark != 0 && routing.Sleep(ctx, turns.StreakGap/10) {
 		if c.plain.Offer(ctx, read).Version != mark {
 			return
 		}
@@ -71,7 +70,7 @@ func (c *contest) yield(ctx context.Context) {
 func (c *contest) waitAfterLoss(ctx context.Context) bool {
 	c.looked = time.Now()
 	end, hasDeadline := ctx.Deadline()
-	leavesSoon := hasDeadline && time.Until(end) < streakGap // it could not remove its mark
+	leavesSoon := hasDeadline && time.Until(end) < turns.StreakGap // it could not remove its mark
 	if c.looked.After(c.nextMark) && !leavesSoon {
 		c.nextMark = c.looked.Add(lookEvery)
 		add := c.storeRequest(c.markKey(), item{}, modeAdd)
@@ -89,41 +88,4 @@ func (c *contest) leave() {
 }
 
 // noteWin is called when other callers can win again.
-func (c *contest) noteWin() { c.streaks.put(c.key, c.looked) }
-
-// streaks has contest.looked for the keys that a client has just won. It forgets them after one or two streakGap.
-type streaks struct {
-	mu           sync.Mutex
-	newer, older map[string]time.Time
-	rotated      time.Time
-}
-
-// take returns the present time if the key has no streak.
-func (s *streaks) take(key string) time.Time {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.rotate()
-	looked := cmp.Or(s.newer[key], s.older[key], time.Now())
-	delete(s.newer, key)
-	delete(s.older, key)
-	return looked
-}
-
-func (s *streaks) put(key string, looked time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.rotate()
-	s.newer[key] = looked
-}
-
-func (s *streaks) rotate() {
-	age := time.Since(s.rotated)
-	if age < streakGap {
-		return
-	}
-	s.older, s.newer = s.newer, make(map[string]time.Time)
-	s.rotated = time.Now()
-	if age >= 2*streakGap {
-		s.older = nil
-	}
-}
+func (c *contest) noteWin() { c.streaks.Put(c.key, c.looked) }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
@@ -50,6 +51,7 @@ type Config struct {
 type Transport struct {
 	Config
 	Locks  Locks
+	InUse  atomic.Bool // the client has a store
 	clear  clearShards
 	stores storeTable
 }
@@ -63,6 +65,7 @@ type Sender struct {
 
 // Sender returns the sender for a store with this name.
 func (t *Transport) Sender(name string) Sender {
+	t.InUse.Store(true)
 	return Sender{Transport: t, counts: t.stores.of(name)}
 }
 

@@ -11,7 +11,7 @@ import (
 // IsBehind reports whether the cache may lack something that the program must read.
 // It looks at the open rows first, because their debt may just be turning into a lasting one.
 func (q *Queue) IsBehind() bool {
-	return q.unconfirmed.openRows.Load() > 0 || q.owes() || q.unconfirmed.since(q.follower.LongestLag())
+	return q.unconfirmed.OpenRows.Load() > 0 || q.owes() || q.unconfirmed.Since(q.follower.LongestLag())
 }
 
 func (q *Queue) owes() bool { return q.owed.Load() > q.passed.Load() }
@@ -30,7 +30,7 @@ func (q *Queue) owe(b *Barrier) {
 	}
 	q.owed.Store(max(q.owed.Load(), b.number))
 	if !q.isForeign() {
-		q.shared.fallBehind()
+		q.shared.FallBehind()
 	}
 }
 
@@ -53,7 +53,7 @@ func (q *Queue) OweForNow(b *Barrier) (lift func()) {
 
 func (q *Queue) addOpenRows(b *Barrier, n int) {
 	b.openRows += n
-	q.unconfirmed.openRows.Add(int64(n))
+	q.unconfirmed.OpenRows.Add(int64(n))
 }
 
 // settleOpenRows takes a barrier that has ended, under the lock.

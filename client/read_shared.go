@@ -22,7 +22,7 @@ import (
 // INVARIANT: a reader never waits while it holds a load that it has not begun. Two calls of
 // GetMulti could otherwise wait for each other.
 type sharedReads struct {
-	c *Client
+	path *readPath
 
 	mu     sync.Mutex // guards everything below, and the fields of reader and sharedLoad that say so
 	keys   map[string]*missedKey
@@ -325,7 +325,7 @@ func (s *sharedReads) finish(l *sharedLoad, out *outcome) {
 		default:
 			k.give(r, out)
 			if served++; r != l.owner {
-				s.c.stats.shared.Add(1)
+				s.path.stats.shared.Add(1)
 			}
 		}
 		r.signal()
@@ -366,7 +366,7 @@ func (s *sharedReads) tidy(key string, k *missedKey) {
 		return
 	}
 	if k.lease != nil {
-		s.c.postRelease(k.lease)
+		s.path.postRelease(k.lease)
 	}
 	k.lease = nil
 	if len(k.loads) == 0 && !k.asking {
@@ -384,8 +384,8 @@ func (s *sharedReads) ask(k *missedKey, r *reader) {
 	}
 	k.asking = true
 	k.asks++
-	o := LeaseOptions{Length: r.lease, Wait: time.Until(r.until), CanFence: s.c.o.Fencer != nil}
-	ctx, key, budget := s.c.router.Context(), r.key, r.budget
+	o := LeaseOptions{Length: r.lease, Wait: time.Until(r.until), CanFence: s.path.o.Fencer != nil}
+	ctx, key, budget := s.path.router.Context(), r.key, r.budget
 	s.asks.Go(func() {
 		if budget > 0 { // the wait goes on in steps, as long as the node ends each one in time
 			o.Wait = min(o.Wait, budget)
@@ -395,7 +395,7 @@ func (s *sharedReads) ask(k *missedKey, r *reader) {
 			ctx = step
 		}
 		sent := time.Now()
-		res, err := s.c.waitRead(ctx, key, o, flagsValue, s.c.o.RequestTimeout)
+		res, err := s.path.waitRead(ctx, key, o, flagsValue, s.path.o.RequestTimeout)
 		s.asked(key, sent, &res, err)
 	})
 }
@@ -404,10 +404,10 @@ func (s *sharedReads) ask(k *missedKey, r *reader) {
 // ones ask again: the value may have been replaced while the reply was on its way.
 func (s *sharedReads) asked(key string, sent time.Time, res *LeaseResult, err error) {
 	var failed error
-	if s.c.router.Context().Err() != nil {
+	if s.path.router.Context().Err() != nil {
 		failed = ErrClosed
 	} else if err != nil && !cutShort(err) {
-		failed = s.c.bypassAllowed(context.Background(), err)
+		failed = s.path.bypassAllowed(context.Background(), err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -444,4 +444,27 @@ func (s *sharedReads) close() {
 	s.closed = true
 	s.mu.Unlock()
 	s.asks.Wait()
+}
+
+// heldLease names a lease of Get or GetMulti.
+type heldLease struct {
+	key   string
+	token uint64
+}
+
+// leases returns the leases of the loads under way, and those that wait for a load.
+func (s *sharedReads) leases() (list []heldLease) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, k := range s.keys {
+		if k.lease != nil {
+			list = append(list, heldLease{key, k.lease.Token})
+		}
+		for _, l := range k.loads {
+			if l.token != 0 {
+				list = append(list, heldLease{key, l.token})
+			}
+		}
+	}
+	return list
 }

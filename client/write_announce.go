@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/fencing"
-	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -34,7 +33,7 @@ func Announce(ctx context.Context, keys ...string) error {
 	if a == nil {
 		return errors.New("leasecache: keys were announced outside of an update")
 	}
-	if resolver, ok := a.c.resolver.Load().(hook.KeyResolver); ok {
+	if resolver := a.path.caches.KeyResolver(nil); resolver != nil {
 		var err error
 		if keys, err = resolver.Announce(ctx, keys); err != nil {
 			return err
@@ -55,7 +54,7 @@ func OnlyAnnounced() UpdateOption { return func(o *updateOptions) { o.onlyAnnoun
 
 // announcement has the keys that the write function announces in one attempt of an update.
 type announcement struct {
-	c      *Client
+	path   *writePath
 	length time.Duration // of the intents
 	marks  *marks        // of the attempt
 
@@ -96,7 +95,7 @@ func (in Intents) OpenAnnounced(ctx context.Context) (Intents, error) {
 	a.accepts = false
 	if rest := a.unopened(in); len(rest) > 0 {
 		// One attempt: the next one of Update waits for the cache without holding locks.
-		list, _, err := a.c.beginAll(ctx, rest, IntentOptions{Length: a.length}, &updateOptions{})
+		list, _, err := a.path.beginAll(ctx, rest, IntentOptions{Length: a.length}, &updateOptions{})
 		if err != nil && (isRejected(err) || errors.Is(err, fencing.ErrNoFence) || ctx.Err() != nil) {
 			return Intents{}, RolledBack(err)
 		}
@@ -175,7 +174,7 @@ func (in Intents) dropAnnounced(o writeOutcome) (reqs []*protocol.Request) {
 
 // doubtAnnounced opens the missing intents on announced keys after a write of unknown outcome, and leaves them open. The
 // fence did not get that far: a part of the transaction was committed before its end, for example by DDL in MySQL.
-func (c *Client) doubtAnnounced(ctx context.Context, in Intents) {
+func (w *writePath) doubtAnnounced(ctx context.Context, in Intents) {
 	a := in.announced
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -183,11 +182,11 @@ func (c *Client) doubtAnnounced(ctx context.Context, in Intents) {
 	if len(rest) == 0 {
 		return
 	}
-	ctx, cancel := c.settleContext(ctx)
+	ctx, cancel := w.settleContext(ctx)
 	defer cancel()
-	if _, _, err := c.beginAll(ctx, rest, IntentOptions{Length: a.length}, &updateOptions{}); err != nil {
+	if _, _, err := w.beginAll(ctx, rest, IntentOptions{Length: a.length}, &updateOptions{}); err != nil {
 		for _, key := range rest {
-			c.invalidateLater(key, pendingKey{nonce: newNonce(), doubt: a.length})
+			w.invalidateLater(key, pendingKey{nonce: newNonce(), doubt: a.length})
 		}
 	}
 }

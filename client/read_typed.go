@@ -17,23 +17,23 @@ import (
 
 // The reads of typed caches and of the connector. They take the way of Get and GetMulti, with the further steps in this file.
 
-// Read implements hook.Client.
-func (h hooks) Read(ctx context.Context, read *hook.Read) {
-	c, plan, came := h.c, read.Plan, time.Now()
+// Read implements hook.Reads.
+func (p *readPath) Read(ctx context.Context, read *hook.Read) {
+	plan, came := read.Plan, time.Now()
 	if read.Alone {
 		plan = admission.Bypass
 	} else if plan == admission.Undecided {
 		plan = planOf(ctx, read, came)
 	}
-	o := c.getOptions(nil)
+	o := p.getOptions(nil)
 	o.typed, o.kind, o.refresh, o.stale = read, read.Source.Name, read.Refresh, read.Stale
 	o.direct, o.source = plan != admission.Fill, plan == admission.Bypass
 	o.maxWait = min(o.maxWait, cmp.Or(read.MaxWait, maxLength), cmp.Or(read.Timeout, maxLength))
 	if read.Budget > 0 {
 		ctx = routing.WithBudget(ctx, read.Budget)
 	}
-	if len(read.Keys) > 0 && c.router.IsDurable([]byte(read.Keys[0])) {
-		if err := c.warnings.Warn(warning.Durable, o.kind, errors.New(c.o.Namespace+warning.WithoutID(read.Keys[0]))); err != nil {
+	if len(read.Keys) > 0 && p.router.IsDurable([]byte(read.Keys[0])) {
+		if err := p.warnings.Warn(warning.Durable, o.kind, errors.New(p.o.Namespace+warning.WithoutID(read.Keys[0]))); err != nil {
 			for i := range read.Keys {
 				read.Results[i] = base.Result{Err: err}
 			}
@@ -41,10 +41,10 @@ func (h hooks) Read(ctx context.Context, read *hook.Read) {
 		}
 	}
 	if len(read.Keys) == 1 {
-		read.Results[0] = c.getTyped(ctx, read.Keys[0], &o, came)
+		read.Results[0] = p.getTyped(ctx, read.Keys[0], &o, came)
 		return
 	}
-	results, _ := c.getMulti(ctx, read.Keys, nil, &o)
+	results, _ := p.getMulti(ctx, read.Keys, nil, &o)
 	for i, key := range read.Keys {
 		read.Results[i] = base.Result{Value: base.Value(results[key].Value), Err: results[key].Err}
 	}
@@ -58,12 +58,12 @@ func planOf(ctx context.Context, read *hook.Read, now time.Time) admission.Plan 
 	return plan
 }
 
-func (c *Client) getTyped(ctx context.Context, key string, o *getOptions, came time.Time) base.Result {
-	k := c.newSingle(ctx, key, nil, o, came)
+func (p *readPath) getTyped(ctx context.Context, key string, o *getOptions, came time.Time) base.Result {
+	k := p.newSingle(ctx, key, nil, o, came)
 	defer k.release()
 	r := &k.reader
 	if o.typed.Query != nil && !o.direct {
-		c.router.AwaitFills(ctx, key)
+		p.router.AwaitFills(ctx, key)
 		k.check.Query = o.typed.Query
 		r.fillsAhead = true
 	}
@@ -71,11 +71,11 @@ func (c *Client) getTyped(ctx context.Context, key string, o *getOptions, came t
 		k.check.Guess(key)
 	}
 	if o.direct || k.check.WantsCopies || k.check.HasGuess() {
-		k.ask([]*reader{r}, max(c.o.RequestTimeout-time.Since(came), c.o.RequestTimeout/2))
+		k.ask([]*reader{r}, max(p.o.RequestTimeout-time.Since(came), p.o.RequestTimeout/2))
 	} else {
 		var first firstRead
-		first.do(ctx, c, key, o)
-		r.reply, r.err = first.result(ctx, c, key, o, k.came)
+		first.do(ctx, p, key, o)
+		r.reply, r.err = first.result(ctx, p, key, o, k.came)
 	}
 	k.complete()
 	return base.Result{Value: base.Value(r.value), Err: r.err}
@@ -103,7 +103,7 @@ func (k *call) judge(readers []*reader) {
 		case h.Cause == "" && r.hasValue():
 			k.decodeHit(r)
 		case h.Part != "" && k.o.stale:
-			_ = k.c.warnings.Warn(warning.StaleParts, r.kind, errors.New(h.Part+" has changed")) // the result is right, so even a strict client goes on
+			_ = k.path.warnings.Warn(warning.StaleParts, r.kind, errors.New(h.Part+" has changed")) // the result is right, so even a strict client goes on
 		}
 	}
 }
@@ -176,7 +176,7 @@ func (k *call) record(r *reader) {
 	}
 	k.offerCopy(r)
 	outer.Add(source, r.key, v)
-	uncacheable := !v.Cached && k.c.uncacheable.has(r.key)
+	uncacheable := !v.Cached && k.path.uncacheable.has(r.key)
 	if uncacheable {
 		outer.Uncache()
 	}

@@ -27,11 +27,11 @@ const (
 func isNested(ctx context.Context) bool { return scope.Of(ctx) != nil }
 
 // awaitTurn returns nil for a nested update, and when the caller's time for retries has begun.
-func (c *Client) awaitTurn(ctx context.Context, keys []string, o *updateOptions) (_ *turns.Turn, since time.Time, _ error) {
+func (w *writePath) awaitTurn(ctx context.Context, keys []string, o *updateOptions) (_ *turns.Turn, since time.Time, _ error) {
 	if isNested(ctx) {
 		return nil, time.Now(), nil
 	}
-	turn, err := c.writers.Await(ctx, keys, o.length)
+	turn, err := w.writers.Await(ctx, keys, o.length)
 	if err != nil {
 		return nil, since, fmt.Errorf("%w: the update was still waiting for other updates of its keys: %w", ErrIntentUnavailable, err)
 	}
@@ -45,14 +45,14 @@ func isFull(err error) bool {
 }
 
 // whileFull repeats begin while a shard has no room, until a time. It calls begin at least once.
-func (c *Client) whileFull(ctx context.Context, until time.Time, begin func() error) error {
+func (w *writePath) whileFull(ctx context.Context, until time.Time, begin func() error) error {
 	for pauses := (routing.Backoff{}); ; {
 		err := begin()
 		left := time.Until(until)
 		if !isFull(err) || left <= 0 || isNested(ctx) {
 			return err
 		}
-		if !pauses.Wait(ctx, c.router, min(2*left, maxRoomPause)) {
+		if !pauses.Wait(ctx, w.router, min(2*left, maxRoomPause)) {
 			return fmt.Errorf("%w; then: %w", err, ctx.Err())
 		}
 	}

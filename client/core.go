@@ -2,10 +2,36 @@ package client
 
 import (
 	"context"
+	"sync/atomic"
+	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/fencing"
+	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/loglimit"
 	"github.com/leasecache/leasecache/shard"
 )
+
+// core has what every request needs.
+type core struct {
+	o         Options // with their defaults; never changed after New
+	router    *routing.Router
+	fences    *fencing.Fences
+	closing   atomic.Bool // Close was called, so no read may take a lease
+	stats     counters
+	observers atomic.Pointer[observers] // nil if there are none
+	warnings  *warning.Log
+	denied    loglimit.Limiter // see logDenied
+}
+
+// limit returns how long one request with this context may take.
+func (c *core) limit(ctx context.Context) time.Duration {
+	if _, ok := ctx.Deadline(); ok {
+		return routing.Unlimited
+	}
+	return c.o.RequestTimeout
+}
 
 // ClusterInfo identifies a cluster. A fence is installed for one.
 type ClusterInfo struct {
@@ -18,7 +44,7 @@ type ClusterInfo struct {
 func (i ClusterInfo) Shard(key string) uint32 { return uint32(shard.Of([]byte(key), i.Shards)) }
 
 // shard returns the shard of a key of this client.
-func (c *Client) shard(info *ClusterInfo, key string) uint32 {
+func (c *core) shard(info *ClusterInfo, key string) uint32 {
 	return conn.Namespace(c.o.Namespace).Shard([]byte(key), info.Shards)
 }
 
@@ -29,14 +55,14 @@ func (c *Client) Cluster(ctx context.Context) (ClusterInfo, error) {
 }
 
 // clusterOf returns the cluster of the server process at the other end of a connection.
-func (c *Client) clusterOf(ctx context.Context, on *conn.Conn) (*ClusterInfo, error) {
+func (c *core) clusterOf(ctx context.Context, on *conn.Conn) (*ClusterInfo, error) {
 	info, err := c.router.ClusterOf(ctx, on)
 	return (*ClusterInfo)(info), err
 }
 
 // likelyCluster returns the cluster of a write whose intents are partly missing: the one
 // of the intents that it has, or else the last one that a server named. It may be nil.
-func (c *Client) likelyCluster(got []Intent) *ClusterInfo {
+func (c *core) likelyCluster(got []Intent) *ClusterInfo {
 	info := (*ClusterInfo)(c.router.LastCluster())
 	if info == nil || len(got) > 0 && got[0].Cluster != info.ID {
 		return nil

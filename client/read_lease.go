@@ -28,6 +28,12 @@ type Lease struct {
 	length time.Duration // as granted
 }
 
+// Return flags of the requests.
+var (
+	flagsValue = []byte("vfO")
+	flagsAll   = []byte("vfctO")
+)
+
 // Status is the result of a read.
 type Status uint8
 
@@ -99,9 +105,9 @@ type LeaseOptions struct {
 // Errors: ErrInvalid, ErrClosed, the error of ctx, *RequestError, ErrUnavailable.
 func (c *Client) GetWithLease(ctx context.Context, key string, o LeaseOptions) (LeaseResult, error) {
 	if o.Wait > 0 {
-		return c.waitRead(ctx, key, o, flagsAll, c.limit(ctx))
+		return c.reads.waitRead(ctx, key, o, flagsAll, c.limit(ctx))
 	}
-	return c.leaseRead(ctx, key, o, flagsAll, c.limit(ctx))
+	return c.reads.leaseRead(ctx, key, o, flagsAll, c.limit(ctx))
 }
 
 // Peek reads a key without getting a lease and without waiting. The status is Hit,
@@ -109,27 +115,31 @@ func (c *Client) GetWithLease(ctx context.Context, key string, o LeaseOptions) (
 //
 // It is for tools and tests that inspect the cache.
 func (c *Client) Peek(ctx context.Context, key string) (LeaseResult, error) {
+	return c.reads.peek(ctx, key)
+}
+
+func (p *readPath) peek(ctx context.Context, key string) (LeaseResult, error) {
 	r := protocol.Request{Verb: protocol.VerbLG, Key: []byte(key), Peek: true}
 	r.Echo.Flags = flagsAll
-	rep, on, err := c.router.Do(ctx, routing.ReadLane, &r, c.limit(ctx), nil)
+	rep, on, err := p.router.Do(ctx, routing.ReadLane, &r, p.limit(ctx), nil)
 	if err != nil {
 		return LeaseResult{}, err
 	}
 	return leaseResult(on, key, &rep, time.Now())
 }
 
-func (c *Client) readRequest(key string, o *LeaseOptions, flags []byte) *protocol.Request {
+func (p *readPath) readRequest(key string, o *LeaseOptions, flags []byte) *protocol.Request {
 	r := &protocol.Request{Key: []byte(key)}
 	r.Echo.Flags = flags
-	c.setRead(r, o)
+	p.setRead(r, o)
 	return r
 }
 
 // setRead makes an lg of a request that has only its key and its return flags.
-func (c *Client) setRead(r *protocol.Request, o *LeaseOptions) {
+func (p *readPath) setRead(r *protocol.Request, o *LeaseOptions) {
 	r.Verb, r.LeaseFor, r.StaleOK, r.CanFence = protocol.VerbLG, o.Length, o.Stale, o.CanFence
 	if r.LeaseFor <= 0 {
-		r.LeaseFor = c.o.Lease
+		r.LeaseFor = p.o.Lease
 	}
 	if o.Refresh > 0 {
 		r.HasRefresh, r.RefreshBelow = true, uint32(min(seconds(o.Refresh), maxRefresh))
@@ -139,9 +149,9 @@ func (c *Client) setRead(r *protocol.Request, o *LeaseOptions) {
 const maxRefresh = 1<<32 - 1
 
 // leaseRead reads a key, and does not wait for other readers.
-func (c *Client) leaseRead(ctx context.Context, key string, o LeaseOptions, flags []byte, limit time.Duration) (LeaseResult, error) {
+func (p *readPath) leaseRead(ctx context.Context, key string, o LeaseOptions, flags []byte, limit time.Duration) (LeaseResult, error) {
 	sent := time.Now()
-	rep, on, err := c.router.Do(ctx, routing.ReadLane, c.readRequest(key, &o, flags), limit, c.lateLease)
+	rep, on, err := p.router.Do(ctx, routing.ReadLane, p.readRequest(key, &o, flags), limit, p.lateLease)
 	if err != nil {
 		return LeaseResult{}, err
 	}
@@ -150,10 +160,10 @@ func (c *Client) leaseRead(ctx context.Context, key string, o LeaseOptions, flag
 
 // releaseLateLease releases a lease whose reader has left. Otherwise no reader could load
 // the key until the lease expires.
-func (c *Client) releaseLateLease(key []byte, rep conn.Reply) {
+func (p *readPath) releaseLateLease(key []byte, rep conn.Reply) {
 	if rep.Code == protocol.CodeLE || rep.Won {
-		c.stats.givenBack.Add(1)
-		c.router.Post(routing.LeaseRelease(string(key), rep.Token))
+		p.stats.givenBack.Add(1)
+		p.router.Post(routing.LeaseRelease(string(key), rep.Token))
 	}
 }
 
@@ -218,28 +228,28 @@ func (c *Client) SetIfLeaseValid(ctx context.Context, key string, value []byte, 
 	if lease.Key != "" && lease.Key != key {
 		return fmt.Errorf("%w: the lease is for key %q, so it cannot fill key %q", ErrInvalid, lease.Key, key)
 	}
-	r := c.fillRequest(key, value, &lease, &o)
+	r := c.reads.fillRequest(key, value, &lease, &o)
 	rep, on, err := c.router.Do(ctx, routing.ReadLane, r, c.limit(ctx), nil)
 	if err != nil {
 		return err
 	}
-	return c.fillError(on, r, &rep)
+	return c.reads.fillError(on, r, &rep)
 }
 
-func (c *Client) fillRequest(key string, value []byte, lease *Lease, o *FillOptions) *protocol.Request {
+func (p *readPath) fillRequest(key string, value []byte, lease *Lease, o *FillOptions) *protocol.Request {
 	r := &protocol.Request{
 		Verb: protocol.VerbLS, Key: []byte(key), Body: value, Token: lease.Token, HasToken: true,
 		ClientFlags: o.Flags, FenceDone: o.Fenced,
 	}
 	if end := strings.IndexAny(key, reserved.KindSeparators); end > 0 {
-		_, r.Followed = c.followed.Load(key[:end])
+		_, r.Followed = p.followed.Load(key[:end])
 	}
 	ttl := o.TTL
 	if ttl == 0 {
-		ttl = c.o.TTL
+		ttl = p.o.TTL
 	}
 	switch {
-	case ttl > 0 && ttl < time.Second && !c.wholeSeconds.Load():
+	case ttl > 0 && ttl < time.Second && !p.wholeSeconds.Load():
 		r.LeaseFor = ttl
 	case ttl != 0:
 		r.HasTTL, r.TTL = true, seconds(min(ttl, maxTTL))
@@ -252,9 +262,9 @@ func (c *Client) fillRequest(key string, value []byte, lease *Lease, o *FillOpti
 
 // fillError returns the error of the reply to a fill. After a server has rejected a time to live below a second, as those of
 // earlier releases do, the client sends whole seconds.
-func (c *Client) fillError(on *conn.Conn, r *protocol.Request, rep *conn.Reply) error {
+func (p *readPath) fillError(on *conn.Conn, r *protocol.Request, rep *conn.Reply) error {
 	if r.LeaseFor > 0 && rep.Code == protocol.CodeClientError {
-		c.wholeSeconds.Store(true)
+		p.wholeSeconds.Store(true)
 	}
 	switch rep.Code {
 	case protocol.CodeHD:

@@ -52,26 +52,26 @@ func (s *sharedReads) waiting(l *sharedLoad) (list []context.Context) {
 }
 
 // loaderOf describes a call of the loader for some of the loads that it has begun with. Their leases are final.
-func (c *Client) loaderOf(loads, all []*sharedLoad) *scope.Loader {
+func (p *readPath) loaderOf(loads, all []*sharedLoad) *scope.Loader {
 	keys := make(map[string]bool, len(all))
 	for _, l := range all {
 		keys[l.owner.key] = true
 	}
 	return &scope.Loader{
-		Client: c, Keys: keys, Unshare: func() { c.reads.unshare(all) },
-		AllowsReplica: c.allowsReplica(loads), Logger: c.o.Logger, Counts: &c.stats.places,
+		Client: p, Keys: keys, Unshare: func() { p.shared.unshare(all) },
+		AllowsReplica: p.allowsReplica(loads), Logger: p.o.Logger, Counts: &p.stats.places,
 	}
 }
 
 // isWriting reports whether a write function of this client has called, directly or not.
-func isWriting(ctx context.Context, c *Client) bool {
+func isWriting(ctx context.Context, c *core) bool {
 	a, ok := ctx.Value(announcementKey{}).(*announcement)
-	return ok && a.c == c
+	return ok && a.path.core == c
 }
 
 // mustNotWait reports whether a read must load by itself, because other readers of its key may be waiting for its caller: for the
 // caller's load, connection or locks. Inside a write function it may also load uncommitted rows, which no other reader may share.
-func mustNotWait(ctx context.Context, c *Client, key string) bool {
+func mustNotWait(ctx context.Context, p *readPath, key string) bool {
 	around := scope.Of(ctx)
-	return isWriting(ctx, c) || around.HoldsConnection() || around.Loads(c, key)
+	return isWriting(ctx, p.core) || around.HoldsConnection() || around.Loads(p, key)
 }

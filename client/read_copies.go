@@ -27,23 +27,22 @@ func (k *call) offerCopy(r *reader) {
 	read.Copies[r.key] = granted
 }
 
-// CopyCounter implements hook.Client.
-func (h hooks) CopyCounter(kind *deps.Kind, payoff *admission.Kind) hook.CopyCounter {
-	c := h.c
-	c.wantsCopies.Store(true)
-	counts := c.stats.kinds.of(kind.Name)
+// CopyCounter implements hook.Reads.
+func (p *readPath) CopyCounter(kind *deps.Kind, payoff *admission.Kind) hook.CopyCounter {
+	p.wantsCopies.Store(true)
+	counts := p.stats.kinds.of(kind.Name)
 	return func(ctx context.Context, hit *local.Copy) func(*hook.Read) {
 		counts.copyHits.add()
-		c.reportSoon(counts)
+		p.reportSoon(counts)
 		if kind.HasQueries() {
 			payoff.NoteHit(hit.Key)
 		}
-		list := c.observers.Load()
+		list := p.observers.Load()
 		if list == nil {
 			return nil
 		}
 		list.read(ctx, ReadEvent{Result: ReadCopy, Kind: kind.Name, Keys: 1})
-		f := c.sampler(ctx, hit.Key)
+		f := p.sampler(ctx, hit.Key)
 		if f == nil {
 			return nil
 		}
@@ -53,8 +52,10 @@ func (h hooks) CopyCounter(kind *deps.Kind, payoff *admission.Kind) hook.CopyCou
 	}
 }
 
-func (h hooks) AwaitCopies(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, h.c.o.RequestTimeout)
+func (p *readPath) AwaitCopies(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, p.o.RequestTimeout)
 	defer cancel()
-	h.c.router.AwaitSeats(ctx)
+	p.router.AwaitSeats(ctx)
 }
+
+func (p *readPath) keepsCopies() bool { return p.wantsCopies.Load() && p.o.NearBytes > 0 }

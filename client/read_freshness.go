@@ -44,7 +44,7 @@ func (c *Client) CheckFreshness(o FreshnessOptions) {
 	o.Share = cmp.Or(o.Share, 0.01)
 	setDefault(&o.Pause, time.Second)
 	setDefault(&o.Grace, time.Second)
-	f := &freshness{c: c, o: o, hits: make(chan sampledHit), old: make(map[string]oldValue)}
+	f := &freshness{path: &c.reads, o: o, hits: make(chan sampledHit), old: make(map[string]oldValue)}
 	if c.router.Go(f.run) {
 		c.Observe(Observer{sampler: f})
 	}
@@ -66,7 +66,7 @@ func (c *Client) CheckFreshness(o FreshnessOptions) {
 // A writer without an intent invalidates the key after its commit, and until then the cache may return version 7. So 3
 // comes later than 2 by Options.Grace.
 type freshness struct {
-	c    *Client
+	path *readPath
 	o    FreshnessOptions
 	hits chan sampledHit // without room, so that a hit is compared at once or not at all
 
@@ -97,8 +97,8 @@ const (
 
 // sampler returns the check that wants to compare a hit, or nil. Inside a write function, or another loader, the loader may use a transaction that
 // ends with it. The identity of the database is no value of the program.
-func (c *Client) sampler(ctx context.Context, key string) *freshness {
-	if list := c.observers.Load(); list != nil {
+func (p *readPath) sampler(ctx context.Context, key string) *freshness {
+	if list := p.observers.Load(); list != nil {
 		for i := range *list {
 			if f := (*list)[i].sampler; f != nil && rand.Float64() < f.o.Share && scope.Of(ctx) == nil && !reserved.NamesDatabase(key) {
 				return f
@@ -137,7 +137,7 @@ func (f *freshness) offer(h sampledHit) {
 // run makes one comparison after the other. At the end of the client it does not wait for a loader, as Close
 // does not.
 func (f *freshness) run() {
-	closed := f.c.router.Context()
+	closed := f.path.router.Context()
 	for routing.Sleep(closed, f.o.Pause) {
 		select {
 		case h := <-f.hits:
@@ -157,7 +157,7 @@ func (f *freshness) run() {
 
 // compare makes the three steps. It reports nothing if the value has changed meanwhile, or if a step fails.
 func (f *freshness) compare(h sampledHit) {
-	c := f.c
+	p := f.path
 	first, err := f.read(h)
 	if err != nil || first.Status != Hit {
 		return
@@ -173,13 +173,13 @@ func (f *freshness) compare(h sampledHit) {
 	known := f.old[h.key]
 	delete(f.old, h.key)
 	if equal {
-		c.observers.Load().freshness(h.ctx, h.key, 0)
+		p.observers.Load().freshness(h.ctx, h.key, 0)
 		return
 	}
 	if known.version != first.Version {
 		known = oldValue{version: first.Version, since: time.Now()}
 	}
-	if !routing.Sleep(c.router.Context(), time.Until(known.since.Add(f.o.Grace))) {
+	if !routing.Sleep(p.router.Context(), time.Until(known.since.Add(f.o.Grace))) {
 		return
 	}
 	again, err := f.read(h)
@@ -191,23 +191,23 @@ func (f *freshness) compare(h sampledHit) {
 	}
 	f.old[h.key] = known
 	staleFor := max(time.Since(known.since), 1)
-	c.observers.Load().freshness(h.ctx, h.key, staleFor)
+	p.observers.Load().freshness(h.ctx, h.key, staleFor)
 	if omitted, ok := f.logged.Allow(time.Now()); ok {
-		c.o.Logger.Warn("leasecache: the cache has an older value than the database; a write may have bypassed the client",
+		p.o.Logger.Warn("leasecache: the cache has an older value than the database; a write may have bypassed the client",
 			"key", warning.WithoutID(h.key), "stale_for", staleFor, omitted)
 	}
 }
 
 // read returns what a reader would get from the place of the hit. A copy has no parts.
 func (f *freshness) read(h sampledHit) (LeaseResult, error) {
-	c, ctx := f.c, f.c.router.Context()
+	p, ctx := f.path, f.path.router.Context()
 	if h.copy == nil {
-		return c.Peek(ctx, h.key)
+		return p.peek(ctx, h.key)
 	}
 	if h.source.HasQueries() {
-		c.checker.ReadMarkers(ctx) // it renews the copy of the announcement
+		p.checker.ReadMarkers(ctx) // it renews the copy of the announcement
 	}
-	if !c.memory.Confirms(ctx, h.source, h.copy, time.Now()) {
+	if !p.memory.Confirms(ctx, h.source, h.copy, time.Now()) {
 		return LeaseResult{Status: Empty}, nil
 	}
 	flags, data := h.copy.Value.Stored()
@@ -221,8 +221,8 @@ func (f *freshness) load(h sampledHit) (v Value, err error) {
 	defer func() { _ = recover() }() // loadInBackground has logged it
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), comparisonTime)
 	defer cancel()
-	defer context.AfterFunc(f.c.router.Context(), cancel)()
-	k := &call{c: f.c, ctx: ctx, came: time.Now(), loader: h.load}
+	defer context.AfterFunc(f.path.router.Context(), cancel)()
+	k := &call{path: f.path, ctx: ctx, came: time.Now(), loader: h.load}
 	r := k.begin(&reader{alone: true}, h.key)
 	k.load(r, MissBypassed, nil)
 	k.await(r)

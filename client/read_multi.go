@@ -51,8 +51,8 @@ type Result struct {
 // The recommended way to read many values is GetMany of a cache from cache.New or
 // cache.NewBatch.
 func (c *Client) GetMulti(ctx context.Context, keys []string, load MultiLoader, opts ...GetOption) (map[string]Result, error) {
-	o := c.getOptions(opts)
-	return c.getMulti(ctx, keys, load.inOrder, &o)
+	o := c.reads.getOptions(opts)
+	return c.reads.getMulti(ctx, keys, load.inOrder, &o)
 }
 
 // inOrder is the loader as a base.Loader.
@@ -73,10 +73,10 @@ func (load MultiLoader) inOrder(ctx context.Context, keys []string) ([]base.Resu
 	return results, err
 }
 
-func (c *Client) getMulti(ctx context.Context, keys []string, loader base.Loader, o *getOptions) (map[string]Result, error) {
+func (p *readPath) getMulti(ctx context.Context, keys []string, loader base.Loader, o *getOptions) (map[string]Result, error) {
 	keys = distinct(keys)
 	m := multi{keys: len(keys)}
-	m.init(ctx, c, loader, o, time.Now())
+	m.init(ctx, p, loader, o, time.Now())
 	defer m.leave() // if the loader panics
 	defer m.count()
 	m.readAll(keys)
@@ -168,20 +168,20 @@ func (m *multi) addEvent(e *ReadEvent) {
 
 func (m *multi) count() {
 	if m.plainHits > 0 {
-		m.c.stats.hits.Add(uint64(m.plainHits))
+		m.path.stats.hits.Add(uint64(m.plainHits))
 		m.addEvent(&ReadEvent{Result: ReadHit, Kind: m.o.kind, Keys: m.plainHits})
 	}
 	for i := range m.events {
-		m.c.countRead(m.ctx, &m.events[i], m.came)
+		m.path.countRead(m.ctx, &m.events[i], m.came)
 	}
 }
 
 // readAll reads keys from their owners all at once.
 func (m *multi) readAll(keys []string) {
-	c, limit := m.c, m.c.o.RequestTimeout
-	read := m.o.read(c.o.Fencer != nil)
-	if !m.o.source && !m.o.direct && !m.check.WantsCopies && c.mayList(&read, len(keys)) {
-		keys, limit = c.router.ReadLists(m.ctx, c.readRequest("", &read, flagsValue), keys, c.lateLease, m.listed)
+	p, limit := m.path, m.path.o.RequestTimeout
+	read := m.o.read(p.o.Fencer != nil)
+	if !m.o.source && !m.o.direct && !m.check.WantsCopies && p.mayList(&read, len(keys)) {
+		keys, limit = p.router.ReadLists(m.ctx, p.readRequest("", &read, flagsValue), keys, p.lateLease, m.listed)
 	}
 	listed := len(m.replied)
 	for _, key := range sorted(keys) {
@@ -209,7 +209,7 @@ func (m *multi) decideAll() {
 
 // next takes the outcomes that have arrived, and returns the loads that this call must run.
 func (m *multi) next(mayAsk bool) []*sharedLoad {
-	arrived, waiting, loads := m.c.reads.nextOf(m.readers, mayAsk)
+	arrived, waiting, loads := m.path.shared.nextOf(m.readers, mayAsk)
 	m.readers = waiting
 	for _, r := range arrived {
 		m.take(r)
@@ -241,7 +241,7 @@ func (m *multi) wait(ctx context.Context) bool {
 
 func (m *multi) leave() {
 	for _, r := range m.readers {
-		m.c.reads.leave(r)
+		m.path.shared.leave(r)
 	}
 }
 
@@ -285,6 +285,6 @@ const minList = 4
 // mayList reports whether lists can replace lg. A client that never reads the shard map does not know
 // whether its node owns the keys. If the node cannot reach an owner, the leases that others have granted for
 // the same lease-get are lost.
-func (c *Client) mayList(o *LeaseOptions, keys int) bool {
-	return keys >= minList && o.Length == 0 && o.Refresh == 0 && !o.Stale && c.o.MapEvery > 0
+func (p *readPath) mayList(o *LeaseOptions, keys int) bool {
+	return keys >= minList && o.Length == 0 && o.Refresh == 0 && !o.Stale && p.o.MapEvery > 0
 }

@@ -19,7 +19,7 @@ import (
 
 // call is one call of Get or GetMulti. Each of its keys that is more than a plain hit has a reader.
 type call struct {
-	c    *Client
+	path *readPath
 	ctx  context.Context
 	o    getOptions
 	came time.Time     // before its first request
@@ -31,11 +31,11 @@ type call struct {
 }
 
 // init prepares an empty call.
-func (k *call) init(ctx context.Context, c *Client, loader base.Loader, o *getOptions, came time.Time) {
-	k.c, k.ctx, k.loader, k.o, k.came = c, ctx, loader, *o, came
+func (k *call) init(ctx context.Context, p *readPath, loader base.Loader, o *getOptions, came time.Time) {
+	k.path, k.ctx, k.loader, k.o, k.came = p, ctx, loader, *o, came
 	if o.typed != nil {
 		k.check.Source = o.typed.Source
-		k.check.WantsCopies = o.typed.WantsCopies && c.o.NearBytes > 0
+		k.check.WantsCopies = o.typed.WantsCopies && p.o.NearBytes > 0
 	}
 }
 
@@ -70,41 +70,41 @@ func (k *call) decide(readers ...*reader) {
 				again = append(again, r)
 			}
 		}
-		k.ask(again, k.c.o.RequestTimeout)
+		k.ask(again, k.path.o.RequestTimeout)
 		readers = again
 	}
 }
 
 // decideOne has the rules of a read. It returns false if the reader must ask the cache again.
 func (k *call) decideOne(r *reader) bool {
-	c, res := k.c, &r.reply
+	p, res := k.path, &r.reply
 	switch hit := res.Status == Hit; {
 	case r.unusable != 0 && !r.older && isRejected(r.err):
 		r.older = true
 		return false
 	case r.err != nil, res.Status == Empty && !r.direct: // for the second, see fencing.Fences.AdmitRead
 		r.event.Cause, r.event.Part = MissUnavailable, ""
-		if err := c.readWithoutCache(r); err != nil {
+		if err := p.readWithoutCache(r); err != nil {
 			r.end(ReadFailed, Value{}, err)
 		} else {
 			k.load(r, MissUnavailable, nil)
 		}
 	case hit && r.verdict.Cause != "":
 		return k.reject(r)
-	case hit && (!res.Won || c.keeps(&k.o, res)):
+	case hit && (!res.Won || p.keeps(&k.o, res)):
 		k.serve(r, res)
 	case hit:
-		c.stats.refreshes.Add(1)
+		p.stats.refreshes.Add(1)
 		r.hit = new(*res)
 		k.load(r, MissRefresh, new(res.Lease))
 	case res.Status == Leased:
-		c.stats.misses.Add(1)
+		p.stats.misses.Add(1)
 		k.load(r, MissAbsent, new(res.Lease))
 	case k.o.source, r.direct:
 		k.load(r, MissBypassed, nil)
 	case res.Status == Wait:
-		if !r.waited && !r.impatient && !c.uncacheable.has(r.key) {
-			c.stats.waits.Add(1)
+		if !r.waited && !r.impatient && !p.uncacheable.has(r.key) {
+			p.stats.waits.Add(1)
 			r.wait = k.o.maxWait > 0
 		}
 		k.load(r, MissAbsent, nil)
@@ -125,7 +125,7 @@ func (k *call) reject(r *reader) (decided bool) {
 		return k.decideOne(r)
 	}
 	if res.Won {
-		k.c.postRelease(&res.Lease)
+		k.path.postRelease(&res.Lease)
 	}
 	switch {
 	case k.ctx.Err() != nil:
@@ -142,10 +142,10 @@ func (k *call) reject(r *reader) (decided bool) {
 
 // ask gets each reader a reply, in one round trip.
 func (k *call) ask(readers []*reader, limit time.Duration) {
-	c := k.c
+	p := k.path
 	if k.o.source || len(readers) == 0 {
 		for _, r := range readers {
-			r.reply, r.err = c.sourceResult(k.ctx)
+			r.reply, r.err = p.sourceResult(k.ctx)
 		}
 		return
 	}
@@ -153,7 +153,7 @@ func (k *call) ask(readers []*reader, limit time.Duration) {
 	if k.check.HasGuess() {
 		k.check.SendWithGuess(k.ctx, items, limit)
 	} else {
-		c.router.DoAll(k.ctx, routing.ReadLane, items, limit, nil)
+		p.router.DoAll(k.ctx, routing.ReadLane, items, limit, nil)
 	}
 	for i, r := range readers {
 		r.reply, r.err = LeaseResult{}, items[i].Err
@@ -165,8 +165,8 @@ func (k *call) ask(readers []*reader, limit time.Duration) {
 }
 
 func (k *call) requests(readers []*reader) []routing.Item {
-	options := k.o.read(k.c.o.Fencer != nil)
-	usual := k.c.readRequest("", &options, flagsValue)
+	options := k.o.read(k.path.o.Fencer != nil)
+	usual := k.path.readRequest("", &options, flagsValue)
 	if k.check.WantsCopies {
 		usual.Echo.Flags = flagsAll // for the version
 	}
@@ -180,7 +180,7 @@ func (k *call) requests(readers []*reader) []routing.Item {
 		if r.older {
 			req.Unusable, req.HasRefresh, req.RefreshBelow = 0, true, maxRefresh
 		}
-		items[i] = routing.Item{Request: req, Key: []byte(r.key), Late: k.c.lateLease, WantsCopy: k.check.WantsCopies}
+		items[i] = routing.Item{Request: req, Key: []byte(r.key), Late: k.path.lateLease, WantsCopy: k.check.WantsCopies}
 	}
 	return items
 }
@@ -202,8 +202,8 @@ func (k *call) load(r *reader, cause MissCause, lease *Lease) {
 		r.hurried, r.budget = read.Timeout > 0, read.Budget
 		r.alone = r.alone || read.Alone
 	}
-	r.alone = r.alone || mustNotWait(k.ctx, k.c, r.key)
-	k.c.reads.enter(r, lease)
+	r.alone = r.alone || mustNotWait(k.ctx, k.path, r.key)
+	k.path.shared.enter(r, lease)
 }
 
 // take gives a reader its outcome from sharedReads. A value that has come through the cache is only another reply, which decide must look at:
@@ -236,7 +236,7 @@ func (k *call) take(r *reader) {
 	case isFailure(out.err):
 		r.end(ReadFailed, v, out.err)
 	default:
-		if out.by == r && r.event.Cause == MissAbsent && !v.Cached && k.c.uncacheable.has(r.key) {
+		if out.by == r && r.event.Cause == MissAbsent && !v.Cached && k.path.uncacheable.has(r.key) {
 			r.event.Cause = MissRefused
 		}
 		r.end(r.resultOfLoad(), v, out.err)
@@ -256,7 +256,7 @@ func (r *reader) resultOfLoad() ReadResult {
 
 // serve ends a read with a value from the cache.
 func (k *call) serve(r *reader, res *LeaseResult) {
-	n, result := &k.c.stats, ReadShared
+	n, result := &k.path.stats, ReadShared
 	n.hits.Add(1)
 	if !r.waited {
 		result, r.event.Cause, r.event.Part = ReadHit, "", ""
@@ -278,12 +278,34 @@ func (r *reader) end(result ReadResult, v Value, err error) {
 }
 
 // readWithoutCache returns nil if a reader may go on after its request has failed, or has got no lease because of the fence.
-func (c *Client) readWithoutCache(r *reader) error {
+func (p *readPath) readWithoutCache(r *reader) error {
 	switch {
 	case r.err == nil:
-		return c.fences.CountUnfenced(r.kind)
+		return p.fences.CountUnfenced(r.kind)
 	case errors.Is(r.err, ErrRetired):
-		return cmp.Or(c.bypassAllowed(r.ctx, r.err), c.fences.CountUnfenced(r.kind))
+		return cmp.Or(p.bypassAllowed(r.ctx, r.err), p.fences.CountUnfenced(r.kind))
 	}
-	return c.bypassAllowed(r.ctx, r.err)
+	return p.bypassAllowed(r.ctx, r.err)
+}
+
+// keeps reports whether a value that the reader could refresh stays in the cache. It then releases the lease.
+//
+// Only the reader may have this value. A loader could return it too, but other readers share the result of a loader:
+//
+//	1: R1 gets v0 and the lease to refresh it. 2: W commits v1, and is acknowledged. 3: R2 calls Get, and joins R1's load.
+func (p *readPath) keeps(o *getOptions, res *LeaseResult) bool {
+	if o.renew == nil || (*o.renew)(Value{Data: res.Value, Flags: res.Flags, Cached: true, Stale: res.Stale}) {
+		return false
+	}
+	p.postRelease(&res.Lease)
+	return true
+}
+
+// sourceResult is the result of a read that sends no request, because of FromSource.
+func (p *readPath) sourceResult(ctx context.Context) (LeaseResult, error) {
+	err := ctx.Err()
+	if err == nil && p.router.Context().Err() != nil {
+		err = ErrClosed
+	}
+	return LeaseResult{Status: UseSource}, err
 }

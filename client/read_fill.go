@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
@@ -13,7 +14,7 @@ import (
 
 // endings are the fills and releases of one batch of leases, which are sent together.
 type endings struct {
-	c    *Client
+	path *readPath
 	kind string
 	list []ending
 	lost []string // the keys whose leases may not have lasted until their fill or release
@@ -33,13 +34,13 @@ func (e *endings) release(lease *Lease) {
 		e.lost = append(e.lost, lease.Key)
 		return
 	}
-	e.c.stats.givenBack.Add(1)
+	e.path.stats.givenBack.Add(1)
 	e.list = append(e.list, ending{req: routing.LeaseRelease(lease.Key, lease.Token), lease: lease})
 }
 
 func (e *endings) fill(lease *Lease, data []byte, o FillOptions, out *outcome) {
 	o.Fenced = lease.Doubt
-	e.list = append(e.list, ending{req: e.c.fillRequest(lease.Key, data, lease, &o), lease: lease, out: out})
+	e.list = append(e.list, ending{req: e.path.fillRequest(lease.Key, data, lease, &o), lease: lease, out: out})
 }
 
 // send sends everything at once. While the caller's context lasts, it waits for the replies.
@@ -52,7 +53,7 @@ func (e *endings) send(ctx context.Context) {
 	defer spent()
 	if ctx.Err() != nil {
 		for _, end := range e.list {
-			e.c.router.Post(end.req)
+			e.path.router.Post(end.req)
 			e.lost = append(e.lost, end.lease.Key)
 		}
 		return
@@ -61,7 +62,7 @@ func (e *endings) send(ctx context.Context) {
 	for i := range e.list {
 		items[i].Request = e.list[i].req
 	}
-	e.c.router.DoAll(ctx, routing.ReadLane, items, e.c.o.RequestTimeout, nil)
+	e.path.router.DoAll(ctx, routing.ReadLane, items, e.path.o.RequestTimeout, nil)
 	e.takeReplies(ctx, items)
 }
 
@@ -70,7 +71,7 @@ func (e *endings) likelyFill(ctx context.Context) bool {
 	if len(e.list) != 1 || e.list[0].out == nil || ctx.Err() != nil {
 		return false
 	}
-	return e.c.checker.FillsWork() && !e.c.uncacheable.has(e.list[0].lease.Key)
+	return e.path.checker.FillsWork() && !e.path.uncacheable.has(e.list[0].lease.Key)
 }
 
 // sendAhead lets its readers take that fill for accepted.
@@ -80,7 +81,7 @@ func (e *endings) sendAhead(ctx context.Context) {
 	fill.out.v.Cached = true
 	fill.out = new(outcome)
 	items := []routing.Item{{Request: fill.req}}
-	e.c.router.FillAhead(ctx, items, func() { later.takeReplies(context.WithoutCancel(ctx), items) })
+	e.path.router.FillAhead(ctx, items, func() { later.takeReplies(context.WithoutCancel(ctx), items) })
 }
 
 func (e *endings) takeReplies(ctx context.Context, items []routing.Item) {
@@ -90,16 +91,16 @@ func (e *endings) takeReplies(ctx context.Context, items []routing.Item) {
 			e.lost = append(e.lost, end.lease.Key)
 		}
 		if ctx.Err() != nil && unsent(err) {
-			e.c.router.Post(end.req)
+			e.path.router.Post(end.req)
 			continue
 		}
 		if err == nil {
-			err = end.outcome(e.c, items[i].On, &items[i].Reply)
+			err = end.outcome(e.path, items[i].On, &items[i].Reply)
 		}
 		if end.out != nil {
 			e.report(ctx, &end, err)
 		} else if err != nil {
-			e.c.stats.errors.Add(1)
+			e.path.stats.errors.Add(1)
 		}
 	}
 }
@@ -107,18 +108,18 @@ func (e *endings) takeReplies(ctx context.Context, items []routing.Item) {
 // report gives the result of a fill to its readers.
 func (e *endings) report(ctx context.Context, end *ending, err error) {
 	end.out.v.Cached = err == nil
-	failure := e.c.filled(end.req, e.kind, err)
+	failure := e.path.filled(end.req, e.kind, err)
 	if failure != nil {
 		*end.out = outcome{err: failure, took: end.out.took}
 	}
 	if errors.Is(failure, ErrInvalid) { // nothing was sent
-		e.c.releaseLease(ctx, *end.lease)
+		e.path.releaseLease(ctx, *end.lease)
 	}
 }
 
-func (e *ending) outcome(c *Client, on *conn.Conn, rep *conn.Reply) error {
+func (e *ending) outcome(p *readPath, on *conn.Conn, rep *conn.Reply) error {
 	if e.out != nil {
-		return c.fillError(on, e.req, rep)
+		return p.fillError(on, e.req, rep)
 	}
 	return endError(on, rep)
 }
@@ -131,32 +132,32 @@ func unsent(err error) bool {
 
 // filled handles the outcome of a fill, and returns an error if the read must fail: the protocol cannot carry the value, or
 // the client is strict.
-func (c *Client) filled(r *protocol.Request, kind string, err error) error {
+func (p *readPath) filled(r *protocol.Request, kind string, err error) error {
 	var rejected *RefusedError
 	switch {
 	case err == nil:
-		c.stats.fills.Add(1)
-		c.uncacheable.remove(r.Key)
+		p.stats.fills.Add(1)
+		p.uncacheable.remove(r.Key)
 	case isTooLarge(err):
-		c.uncacheable.add(string(r.Key))
-		return c.warnings.Warn(warning.TooLarge, kind, fmt.Errorf("%s has %d bytes", warning.WithoutID(string(r.Key)), len(r.Body)))
+		p.uncacheable.add(string(r.Key))
+		return p.warnings.Warn(warning.TooLarge, kind, fmt.Errorf("%s has %d bytes", warning.WithoutID(string(r.Key)), len(r.Body)))
 	case errors.As(err, &rejected):
-		c.stats.refused[rejected.Reason].Add(1)
+		p.stats.refused[rejected.Reason].Add(1)
 		if rejected.Reason == ReasonNoRule {
-			c.uncacheable.add(string(r.Key))
-			return c.warnings.Warn(warning.NoRule, kind, errors.New(c.o.Namespace+warning.WithoutID(string(r.Key))))
+			p.uncacheable.add(string(r.Key))
+			return p.warnings.Warn(warning.NoRule, kind, errors.New(p.o.Namespace+warning.WithoutID(string(r.Key))))
 		}
 	case r.Followed && errors.As(err, new(*RequestError)) && !errors.Is(err, ErrDenied):
-		c.uncacheable.add(string(r.Key))
-		c.router.Post(routing.LeaseRelease(string(r.Key), r.Token))
-		return c.warnings.Warn(warning.NoRule, kind, fmt.Errorf("upgrade the nodes, because this one cannot tell: %w", err))
+		p.uncacheable.add(string(r.Key))
+		p.router.Post(routing.LeaseRelease(string(r.Key), r.Token))
+		return p.warnings.Warn(warning.NoRule, kind, fmt.Errorf("upgrade the nodes, because this one cannot tell: %w", err))
 	case errors.Is(err, ErrDenied): // the lease is still open, and other readers wait for it
-		c.stats.errors.Add(1)
-		c.logDenied(err)
-		c.uncacheable.add(string(r.Key))
-		c.router.Post(routing.LeaseRelease(string(r.Key), r.Token))
+		p.stats.errors.Add(1)
+		p.logDenied(err)
+		p.uncacheable.add(string(r.Key))
+		p.router.Post(routing.LeaseRelease(string(r.Key), r.Token))
 	default:
-		c.stats.errors.Add(1)
+		p.stats.errors.Add(1)
 	}
 	if errors.Is(err, ErrInvalid) {
 		return err
@@ -166,16 +167,45 @@ func (c *Client) filled(r *protocol.Request, kind string, err error) error {
 
 // releaseLease releases a lease for a reader. While the reader's context lasts, it waits for
 // the reply, so that the reader's next read finds the key free.
-func (c *Client) releaseLease(ctx context.Context, lease Lease) {
-	ends := endings{c: c}
+func (p *readPath) releaseLease(ctx context.Context, lease Lease) {
+	ends := endings{path: p}
 	ends.release(&lease)
 	ends.send(ctx)
 }
 
 // postRelease releases a lease, and does not wait for the reply.
-func (c *Client) postRelease(lease *Lease) {
+func (p *readPath) postRelease(lease *Lease) {
 	if !lease.expired() {
-		c.stats.givenBack.Add(1)
-		c.router.Post(routing.LeaseRelease(lease.Key, lease.Token))
+		p.stats.givenBack.Add(1)
+		p.router.Post(routing.LeaseRelease(lease.Key, lease.Token))
+	}
+}
+
+const (
+	closeTimeout = 500 * time.Millisecond
+	closePause   = 2 * time.Millisecond // for a reader to register the lease that it has just received
+)
+
+// giveLeasesBack also waits for the requests under way: a read may bring another lease, and the release of a cancelled load
+// may still be in a queue.
+func (p *readPath) giveLeasesBack() {
+	ctx, cancel := context.WithTimeout(p.router.Context(), closeTimeout)
+	defer cancel()
+	released := make(map[heldLease]bool)
+	for {
+		var releases []routing.Item
+		for _, l := range p.shared.leases() {
+			if !released[l] {
+				released[l] = true
+				releases = append(releases, routing.Item{Request: routing.LeaseRelease(l.key, l.token)})
+			}
+		}
+		if len(releases) == 0 && !p.router.Busy() {
+			return
+		}
+		p.router.DoAll(ctx, routing.ReadLane, releases, closeTimeout, nil) // after an error the leases expire
+		if !routing.Sleep(ctx, closePause) {
+			return
+		}
 	}
 }

@@ -51,8 +51,8 @@ func (d pendingKey) request(key string) *protocol.Request {
 
 // invalidateLater adds a key. A write of unknown outcome may still be committed, so its request is not replaced. Nor does an
 // invalidation replace the end of an intent, which invalidates too.
-func (c *Client) invalidateLater(key string, d pendingKey) {
-	o := &c.pending
+func (w *writePath) invalidateLater(key string, d pendingKey) {
+	o := &w.pending
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	old, known := o.keys[key]
@@ -68,7 +68,7 @@ func (c *Client) invalidateLater(key string, d pendingKey) {
 	}
 	o.keys[key] = d
 	if !o.busy {
-		o.busy = c.router.Go(c.sendPending)
+		o.busy = w.router.Go(w.sendPending)
 	}
 }
 
@@ -95,10 +95,10 @@ func (o *pendingInvalidations) remove(key string, d pendingKey) {
 }
 
 // sendPending repeats the requests until each has a reply.
-func (c *Client) sendPending() {
-	ctx := c.router.Context()
-	for pauses := (routing.Backoff{}); pauses.Wait(ctx, c.router, routing.Unlimited); {
-		keys, entries := c.pending.some()
+func (w *writePath) sendPending() {
+	ctx := w.router.Context()
+	for pauses := (routing.Backoff{}); pauses.Wait(ctx, w.router, routing.Unlimited); {
+		keys, entries := w.pending.some()
 		if len(keys) == 0 {
 			return
 		}
@@ -107,7 +107,7 @@ func (c *Client) sendPending() {
 			reqs[i], open[i] = entries[i].request(key), i
 		}
 		errs := make([]error, len(keys))
-		c.round(ctx, reqs, open, errs, func(on *conn.Conn, i int, rep *conn.Reply) error {
+		w.round(ctx, reqs, open, errs, func(on *conn.Conn, i int, rep *conn.Reply) error {
 			if reqs[i].Verb == protocol.VerbLA {
 				return endError(on, rep)
 			}
@@ -117,16 +117,16 @@ func (c *Client) sendPending() {
 			if errs[i] != nil && !isRejected(errs[i]) {
 				continue
 			}
-			c.pending.remove(key, entries[i])
+			w.pending.remove(key, entries[i])
 			pauses = routing.Backoff{}
 			if errs[i] == nil {
-				c.stats.invalidations.Add(1)
+				w.stats.invalidations.Add(1)
 			} else {
-				c.o.Logger.Warn("leasecache: cannot invalidate a key that was written without the cache", "key", warning.WithoutID(key), "error", errs[i])
+				w.o.Logger.Warn("leasecache: cannot invalidate a key that was written without the cache", "key", warning.WithoutID(key), "error", errs[i])
 			}
 		}
 	}
-	if keys, _ := c.pending.some(); len(keys) > 0 {
-		c.o.Logger.Warn("leasecache: the client was closed before it could reach the cache; keys that were written without it may be stale", "key", warning.WithoutID(keys[0]))
+	if keys, _ := w.pending.some(); len(keys) > 0 {
+		w.o.Logger.Warn("leasecache: the client was closed before it could reach the cache; keys that were written without it may be stale", "key", warning.WithoutID(keys[0]))
 	}
 }

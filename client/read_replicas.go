@@ -28,19 +28,19 @@ func replicaStats(n *scope.Places) ReplicaStats {
 // of what the primary shows:
 //
 //	1: it replays a commit, for which the primary still awaits its synchronous standby. 2: R1 reads v2 there. 3: R2 reads v1 on the primary.
-func (c *Client) allowsReplica(loads []*sharedLoad) bool {
+func (p *readPath) allowsReplica(loads []*sharedLoad) bool {
 	needsPrimary := func(l *sharedLoad) bool {
 		if l.lease == nil {
 			return !l.withoutCache
 		}
-		return c.uncacheable.has(l.owner.key) // the rejection of its fill would not say whether the lease has lasted
+		return p.uncacheable.has(l.owner.key) // the rejection of its fill would not say whether the lease has lasted
 	}
 	return !slices.ContainsFunc(loads, needsPrimary)
 }
 
 // repeatOnPrimary loads the keys again whose leases have not outlasted their load on a replica. The intent in the schedule of
 // allowsReplica may have begun after the lease.
-func (c *Client) repeatOnPrimary(ctx context.Context, loads []*sharedLoad, outs []outcome, lost []string, load base.Loader) {
+func (p *readPath) repeatOnPrimary(ctx context.Context, loads []*sharedLoad, outs []outcome, lost []string, load base.Loader) {
 	var again []*sharedLoad
 	var places []int
 	for i, l := range loads {
@@ -59,5 +59,5 @@ func (c *Client) repeatOnPrimary(ctx context.Context, loads []*sharedLoad, outs 
 			outs[place] = repeated[i]
 		}
 	}()
-	c.loadOnce(ctx, again, loads, repeated, load)
+	p.loadOnce(ctx, again, loads, repeated, load)
 }

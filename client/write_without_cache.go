@@ -117,17 +117,17 @@ const noToken = 1<<63 - 2
 
 // beginOrSkip opens the intents, or reports that the cache cannot be reached for the missing
 // ones. ctx ends with the time for opening intents, caller with the caller's own context.
-func (c *Client) beginOrSkip(ctx, caller context.Context, all []pendingIntent, p patience) (unreachable bool, err error) {
+func (w *writePath) beginOrSkip(ctx, caller context.Context, all []pendingIntent, p patience) (unreachable bool, err error) {
 	for {
-		if err = c.beginRounds(ctx, all, p); err == nil {
+		if err = w.beginRounds(ctx, all, p); err == nil {
 			return false, nil
 		}
-		unreachable = c.unreachable(caller, all, p.round)
+		unreachable = w.unreachable(caller, all, p.round)
 		switch {
-		case unreachable && (c.left(p) <= 0 || ctx.Err() != nil && !p.fixed):
+		case unreachable && (w.left(p) <= 0 || ctx.Err() != nil && !p.fixed):
 			err = sameCluster(all)
 			return err == nil, err
-		case !unreachable && !c.mayBegin(err), !routing.Sleep(ctx, conn.Jitter(conn.MinBackoff)):
+		case !unreachable && !w.mayBegin(err), !routing.Sleep(ctx, conn.Jitter(conn.MinBackoff)):
 			return false, err
 		}
 	}
@@ -140,7 +140,7 @@ func (c *Client) beginOrSkip(ctx, caller context.Context, all []pendingIntent, p
 //	v1. 3: if every write were allowed now, all readers would get old values.
 //
 // So it also reads the keys, and not behind the intents, which may be waiting for near copies.
-func (c *Client) unreachable(ctx context.Context, all []pendingIntent, limit time.Duration) bool {
+func (w *writePath) unreachable(ctx context.Context, all []pendingIntent, limit time.Duration) bool {
 	var items []routing.Item
 	for i := range all {
 		b := &all[i]
@@ -152,7 +152,7 @@ func (c *Client) unreachable(ctx context.Context, all []pendingIntent, limit tim
 		}
 		items = append(items, routing.Item{Request: &protocol.Request{Verb: protocol.VerbLG, Key: b.req.Key, Peek: true}})
 	}
-	c.router.DoAll(ctx, routing.ReadLane, items, limit, nil)
+	w.router.DoAll(ctx, routing.ReadLane, items, limit, nil)
 	for i := range items {
 		err := items[i].Err
 		if err == nil {
@@ -187,18 +187,18 @@ func wrongServer(err error) bool {
 // opened one before, but its doubt could end by a fence from before the write.
 //
 // If the cluster was replaced meanwhile, R raises other rows and does not wait.
-func (c *Client) reopen(ctx context.Context, m *unprotected) {
+func (w *writePath) reopen(ctx context.Context, m *unprotected) {
 	if m == nil {
 		return
 	}
-	ctx, cancel := c.settleContext(ctx)
+	ctx, cancel := w.settleContext(ctx)
 	defer cancel()
 	for i := range m.all {
 		m.all[i].nonce = newNonce()
 		m.all[i].req.Nonce = []byte(m.all[i].nonce)
 	}
 	// The error does not matter: the keys without an intent are reported below.
-	_ = c.beginRounds(ctx, m.all, patience{begun: time.Now(), limit: c.o.SettleTimeout, round: c.o.RequestTimeout})
+	_ = w.beginRounds(ctx, m.all, patience{begun: time.Now(), limit: w.o.SettleTimeout, round: w.o.RequestTimeout})
 	var stale []string
 	for i, key := range m.keys() {
 		b := &m.all[i]
@@ -206,16 +206,16 @@ func (c *Client) reopen(ctx context.Context, m *unprotected) {
 			stale = append(stale, key)
 		}
 		if b.got == nil {
-			c.invalidateLater(key, pendingKey{nonce: b.nonce, doubt: b.req.LeaseFor})
+			w.invalidateLater(key, pendingKey{nonce: b.nonce, doubt: b.req.LeaseFor})
 		}
 	}
-	c.reportWithout(m, stale)
+	w.reportWithout(m, stale)
 }
 
 // reportWithout reports the keys that were written without an intent.
-func (c *Client) reportWithout(m *unprotected, stale []string) {
+func (w *writePath) reportWithout(m *unprotected, stale []string) {
 	m.report.Stale = stale
-	c.stats.leftStale.Add(uint64(len(stale)))
-	c.o.Logger.Warn("leasecache: the cache is unreachable; the update wrote to the database without it",
+	w.stats.leftStale.Add(uint64(len(stale)))
+	w.o.Logger.Warn("leasecache: the cache is unreachable; the update wrote to the database without it",
 		"keys", len(m.all), "key", warning.WithoutID(string(m.all[0].req.Key)), "left_stale", len(stale))
 }

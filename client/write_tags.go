@@ -62,17 +62,17 @@ type tagIntent struct {
 
 // underTags returns a write function that opens the intents on the tags, calls write, and ends them according to its
 // outcome.
-func (c *Client) underTags(tags []string, length time.Duration, room *tagRoom, write WriteFunc) WriteFunc {
+func (w *writePath) underTags(tags []string, length time.Duration, room *tagRoom, write WriteFunc) WriteFunc {
 	if len(tags) == 0 {
 		return write
 	}
 	return func(ctx context.Context, in Intents) error {
-		open, err := c.awaitTags(ctx, tags, length, room)
+		open, err := w.awaitTags(ctx, tags, length, room)
 		if err == nil {
 			in, err = in.withTags(open)
 		}
 		if err != nil {
-			c.endTags(ctx, protocol.VerbLA, open)
+			w.endTags(ctx, protocol.VerbLA, open)
 			in.marks.notCalled.Store(true)
 			return RolledBack(fmt.Errorf("%w: %w", ErrIntentUnavailable, err))
 		}
@@ -80,12 +80,12 @@ func (c *Client) underTags(tags []string, length time.Duration, room *tagRoom, w
 		switch {
 		case in.OutcomeUnknown():
 		case err == nil:
-			c.endTags(ctx, protocol.VerbLC, open)
+			w.endTags(ctx, protocol.VerbLC, open)
 		case isFenced(err):
-			c.endTags(ctx, protocol.VerbLA, open)
-			c.raiseShardAbove(ctx, err)
+			w.endTags(ctx, protocol.VerbLA, open)
+			w.raiseShardAbove(ctx, err)
 		case IsRolledBack(err):
-			c.endTags(ctx, protocol.VerbLA, open)
+			w.endTags(ctx, protocol.VerbLA, open)
 		}
 		return err
 	}
@@ -93,7 +93,7 @@ func (c *Client) underTags(tags []string, length time.Duration, room *tagRoom, w
 
 // beginTags opens an intent on each tag. After an error, the intents in the list may be open. full is not nil if a shard had
 // no room.
-func (c *Client) beginTags(ctx context.Context, tags []string, length time.Duration) (list []tagIntent, full *fullShard, err error) {
+func (w *writePath) beginTags(ctx context.Context, tags []string, length time.Duration) (list []tagIntent, full *fullShard, err error) {
 	list, reqs := make([]tagIntent, len(tags)), make([]*protocol.Request, len(tags))
 	began := time.Now()
 	for i, tag := range tags {
@@ -102,8 +102,8 @@ func (c *Client) beginTags(ctx context.Context, tags []string, length time.Durat
 			Verb: protocol.VerbLW, Key: []byte(tag), OnTag: true, FencedWriter: true, LeaseFor: length, Nonce: []byte(list[i].nonce),
 		}
 	}
-	more := func() bool { return full == nil && c.router.Status().LostFor < c.o.RetryFor }
-	errs := c.retryWhile(ctx, more, reqs, func(on *conn.Conn, i int, rep *conn.Reply) error {
+	more := func() bool { return full == nil && w.router.Status().LostFor < w.o.RetryFor }
+	errs := w.retryWhile(ctx, more, reqs, func(on *conn.Conn, i int, rep *conn.Reply) error {
 		if full = cmp.Or(full, fullShardOf(replyError(rep))); rep.Code != protocol.CodeVA {
 			return unexpected(on, rep)
 		}
@@ -113,7 +113,7 @@ func (c *Client) beginTags(ctx context.Context, tags []string, length time.Durat
 		if err != nil {
 			return &TransportError{Addr: on.Addr, Sent: true, Err: fmt.Errorf("%w: %w", conn.ErrGarbage, err)}
 		}
-		info, err := c.clusterOf(ctx, on)
+		info, err := w.clusterOf(ctx, on)
 		if err != nil {
 			return err
 		}
@@ -154,31 +154,31 @@ func (in Intents) withTags(list []tagIntent) (Intents, error) {
 }
 
 // endTags ends the intents, as settle does.
-func (c *Client) endTags(ctx context.Context, verb protocol.Verb, list []tagIntent) {
-	ctx, cancel := c.settleContext(ctx)
+func (w *writePath) endTags(ctx context.Context, verb protocol.Verb, list []tagIntent) {
+	ctx, cancel := w.settleContext(ctx)
 	defer cancel()
 	reqs := make([]*protocol.Request, len(list))
 	for i, in := range list {
 		reqs[i] = &protocol.Request{Verb: verb, Key: []byte(in.tag), OnTag: true, Nonce: []byte(in.nonce)}
 	}
-	for i, err := range c.retryWhile(ctx, func() bool { return c.router.Status().LostFor < c.o.RetryFor }, reqs, ackError) {
+	for i, err := range w.retryWhile(ctx, func() bool { return w.router.Status().LostFor < w.o.RetryFor }, reqs, ackError) {
 		if err != nil && !isRejected(err) { // a server that rejects the request has no such intent
-			c.stats.unsettled.Add(1)
-			c.o.Logger.Warn("leasecache: cannot end an intent on a tag; its values are read from the database until the fence is raised",
+			w.stats.unsettled.Add(1)
+			w.o.Logger.Warn("leasecache: cannot end an intent on a tag; its values are read from the database until the fence is raised",
 				"tag", warning.WithoutID(list[i].tag), "committed", verb == protocol.VerbLC, "error", err)
 		}
 	}
 }
 
 // raiseShardAbove is raiseAbove for a shard in which the update may have no key.
-func (c *Client) raiseShardAbove(ctx context.Context, err error) {
+func (w *writePath) raiseShardAbove(ctx context.Context, err error) {
 	var fe *FencedError
-	info := c.likelyCluster(nil)
+	info := w.likelyCluster(nil)
 	if !errors.As(err, &fe) || info == nil || fe.Shard >= info.Shards {
 		return
 	}
-	key := fencing.KeyOfEachShard(conn.Namespace(c.o.Namespace), "", info.Shards)[fe.Shard]
-	_ = c.raiseAbove(ctx, Intents{list: []Intent{{Key: key, Shard: fe.Shard}}}, err) // it logs the error
+	key := fencing.KeyOfEachShard(conn.Namespace(w.o.Namespace), "", info.Shards)[fe.Shard]
+	_ = w.raiseAbove(ctx, Intents{list: []Intent{{Key: key, Shard: fe.Shard}}}, err) // it logs the error
 }
 
 // tagRoom is what one call of Update knows about the room for its intents on tags. The room does not come back by itself:
@@ -226,33 +226,33 @@ func (f fullShard) needsFence(list []tagIntent, patient bool) bool {
 
 // awaitTags is beginTags that waits for room. It leaves half of the intents' time for the write. It holds no intents while
 // it waits, because two writers could each hold what the other one needs.
-func (c *Client) awaitTags(ctx context.Context, tags []string, length time.Duration, room *tagRoom) ([]tagIntent, error) {
+func (w *writePath) awaitTags(ctx context.Context, tags []string, length time.Duration, room *tagRoom) ([]tagIntent, error) {
 	ctx, cancel := context.WithTimeout(ctx, length/2)
 	defer cancel()
 	end, _ := ctx.Deadline()
 	patientUntil := end.Add(-time.Until(end) / 2)
 	var noRoom error
 	for pauses := (routing.Backoff{}); ; {
-		list, full, err := c.beginTags(ctx, tags, length)
+		list, full, err := w.beginTags(ctx, tags, length)
 		room.unavailable = err != nil && full == nil && noRoom == nil && ctx.Err() != nil
 		if full == nil {
 			return list, keepCause(err, noRoom)
 		}
-		noRoom = fmt.Errorf("%w; %s", err, c.tagsFullRemedy(len(tags)))
-		c.endTags(ctx, protocol.VerbLA, list)
+		noRoom = fmt.Errorf("%w; %s", err, w.tagsFullRemedy(len(tags)))
+		w.endTags(ctx, protocol.VerbLA, list)
 		room.needsFences = room.mayFence && full.needsFence(list, time.Now().Before(patientUntil))
-		if room.needsFences || len(tags) > protocol.MaxTagIntents || !pauses.Wait(ctx, c.router, max(conn.MinBackoff, time.Until(end)/2)) {
+		if room.needsFences || len(tags) > protocol.MaxTagIntents || !pauses.Wait(ctx, w.router, max(conn.MinBackoff, time.Until(end)/2)) {
 			return nil, noRoom
 		}
 	}
 }
 
 // tagsFullRemedy is the end of the error of an update with so many tags that found no room.
-func (c *Client) tagsFullRemedy(tags int) string {
+func (w *writePath) tagsFullRemedy(tags int) string {
 	switch {
 	case tags > protocol.MaxTagIntents:
 		return fmt.Sprintf("an update can have at most %d tags", protocol.MaxTagIntents)
-	case c.o.Fencer == nil:
+	case w.o.Fencer == nil:
 		return "if writers by tag have died, run `leasectl fence run --all`, or set Options.Fencer so that the client raises the fences itself"
 	}
 	return "retry when other writes by tag have ended"

@@ -54,13 +54,13 @@ const (
 
 // waitRead reads a key, and waits while another reader loads it, at most for o.Wait. If no connection
 // is idle, or the server has no room to park the request, it polls.
-func (c *Client) waitRead(ctx context.Context, key string, o LeaseOptions, flags []byte, limit time.Duration) (LeaseResult, error) {
+func (p *readPath) waitRead(ctx context.Context, key string, o LeaseOptions, flags []byte, limit time.Duration) (LeaseResult, error) {
 	end := time.Now().Add(o.Wait)
 	for pause := minPause; ; pause = min(pause+pause/4, maxPause) {
 		asked := time.Now()
-		res, err := c.parkedRead(ctx, key, o, flags, limit)
+		res, err := p.parkedRead(ctx, key, o, flags, limit)
 		if errors.Is(err, errNoIdleConn) {
-			res, err = c.leaseRead(ctx, key, o, flags, limit)
+			res, err = p.leaseRead(ctx, key, o, flags, limit)
 		}
 		if err != nil || res.Status != Wait {
 			return res, err
@@ -74,18 +74,18 @@ func (c *Client) waitRead(ctx context.Context, key string, o LeaseOptions, flags
 	}
 }
 
-func (c *Client) parkedRead(ctx context.Context, key string, o LeaseOptions, flags []byte, limit time.Duration) (LeaseResult, error) {
+func (p *readPath) parkedRead(ctx context.Context, key string, o LeaseOptions, flags []byte, limit time.Duration) (LeaseResult, error) {
 	var taken []*conn.Conn
-	defer func() { c.parked.release(taken) }()
-	r := c.readRequest(key, &o, flags)
+	defer func() { p.parked.release(taken) }()
+	r := p.readRequest(key, &o, flags)
 	r.Wait = o.Wait
-	items := []routing.Item{{Request: r, Late: c.lateLease}}
+	items := []routing.Item{{Request: r, Late: p.lateLease}}
 	sent := time.Now()
-	c.router.DoAll(ctx, routing.ParkedLane, items, limit+o.Wait, func(on *conn.Conn) error {
+	p.router.DoAll(ctx, routing.ParkedLane, items, limit+o.Wait, func(on *conn.Conn) error {
 		if slices.Contains(taken, on) { // a node has rejected the request, which is sent again
 			return nil
 		}
-		if !c.parked.take(on) {
+		if !p.parked.take(on) {
 			return errNoIdleConn
 		}
 		taken = append(taken, on)

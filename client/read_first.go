@@ -21,9 +21,9 @@ type firstRead struct {
 }
 
 // do sends the request, and waits for the reply.
-func (f *firstRead) do(ctx context.Context, c *Client, key string, o *getOptions) {
-	f.prepare(ctx, c, key, o)
-	rep := f.Send(ctx, key, c.lateLease)
+func (f *firstRead) do(ctx context.Context, p *readPath, key string, o *getOptions) {
+	f.prepare(ctx, p, key, o)
+	rep := f.Send(ctx, key, p.lateLease)
 	f.hit = rep != nil && plainHit(rep) && !rep.Won
 	if f.hit {
 		f.data, f.flags = rep.Value, rep.Flags
@@ -31,26 +31,26 @@ func (f *firstRead) do(ctx context.Context, c *Client, key string, o *getOptions
 	}
 }
 
-func (f *firstRead) prepare(ctx context.Context, c *Client, key string, o *getOptions) {
+func (f *firstRead) prepare(ctx context.Context, p *readPath, key string, o *getOptions) {
 	own := conn.NewScratch()
 	defer own.Release()
-	r, read := &own.Request, o.read(c.o.Fencer != nil)
+	r, read := &own.Request, o.read(p.o.Fencer != nil)
 	*r = protocol.Request{}
 	r.Key, r.Echo.Flags = append(own.Room[:0], key...), flagsValue
-	c.setRead(r, &read)
-	f.Prepare(ctx, c.router, r)
+	p.setRead(r, &read)
+	f.Prepare(ctx, p.router, r)
 	f.peek = r.Peek
 }
 
 // result returns what leaseRead would.
-func (f *firstRead) result(ctx context.Context, c *Client, key string, o *getOptions, sent time.Time) (LeaseResult, error) {
+func (f *firstRead) result(ctx context.Context, p *readPath, key string, o *getOptions, sent time.Time) (LeaseResult, error) {
 	if f.hit {
 		return LeaseResult{Status: Hit, Value: f.data, Flags: f.flags}, nil
 	}
-	read := o.read(c.o.Fencer != nil)
-	r := c.readRequest(key, &read, flagsValue)
+	read := o.read(p.o.Fencer != nil)
+	r := p.readRequest(key, &read, flagsValue)
 	r.Peek = f.peek
-	rep, on, err := f.Resume(ctx, r, c.lateLease)
+	rep, on, err := f.Resume(ctx, r, p.lateLease)
 	if err != nil {
 		return LeaseResult{}, err
 	}

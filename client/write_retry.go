@@ -21,26 +21,26 @@ type acceptFunc func(on *conn.Conn, i int, rep *conn.Reply) error
 // retry sends requests that are safe to repeat, all at once, until accept takes the
 // reply to each of them, or an error is final. It returns the last error of each
 // request. ctx must have a deadline.
-func (c *Client) retry(ctx context.Context, reqs []*protocol.Request, accept acceptFunc) []error {
-	return c.retryWhile(ctx, always, reqs, accept)
+func (w *writePath) retry(ctx context.Context, reqs []*protocol.Request, accept acceptFunc) []error {
+	return w.retryWhile(ctx, always, reqs, accept)
 }
 
 func always() bool { return true }
 
 // retryWhile is retry that also ends if more returns false after a round.
-func (c *Client) retryWhile(ctx context.Context, more func() bool, reqs []*protocol.Request, accept acceptFunc) []error {
-	return c.retryEach(ctx, func(*protocol.Request) bool { return more() }, reqs, accept)
+func (w *writePath) retryWhile(ctx context.Context, more func() bool, reqs []*protocol.Request, accept acceptFunc) []error {
+	return w.retryEach(ctx, func(*protocol.Request) bool { return more() }, reqs, accept)
 }
 
 // retryEach is retry that also ends if more returns false for all requests that have failed in a round.
-func (c *Client) retryEach(ctx context.Context, more func(*protocol.Request) bool, reqs []*protocol.Request, accept acceptFunc) []error {
+func (w *writePath) retryEach(ctx context.Context, more func(*protocol.Request) bool, reqs []*protocol.Request, accept acceptFunc) []error {
 	errs := make([]error, len(reqs))
 	open := make([]int, len(reqs))
 	for i := range open {
 		open[i] = i
 	}
 	for pauses := (routing.Backoff{}); ; {
-		c.round(ctx, reqs, open, errs, accept)
+		w.round(ctx, reqs, open, errs, accept)
 		failed := open[:0]
 		for _, i := range open {
 			if errs[i] != nil && retryable(errs[i]) {
@@ -49,19 +49,19 @@ func (c *Client) retryEach(ctx context.Context, more func(*protocol.Request) boo
 		}
 		open = failed
 		again := slices.ContainsFunc(open, func(i int) bool { return more(reqs[i]) })
-		if !again || !pauses.Wait(ctx, c.router, routing.Unlimited) {
+		if !again || !pauses.Wait(ctx, w.router, routing.Unlimited) {
 			return errs
 		}
 	}
 }
 
 // round sends the open requests once, all at once.
-func (c *Client) round(ctx context.Context, reqs []*protocol.Request, open []int, errs []error, accept acceptFunc) {
+func (w *writePath) round(ctx context.Context, reqs []*protocol.Request, open []int, errs []error, accept acceptFunc) {
 	items := make([]routing.Item, len(open))
 	for n, i := range open {
 		items[n].Request = reqs[i]
 	}
-	c.router.DoWrites(ctx, items, c.o.RequestTimeout, nil)
+	w.router.DoWrites(ctx, items, w.o.RequestTimeout, nil)
 	for n, i := range open {
 		it := &items[n]
 		err := it.Err
@@ -97,22 +97,22 @@ func retryable(err error) bool {
 }
 
 // retryContext limits the retries of a caller without a deadline to Options.RetryFor.
-func (c *Client) retryContext(ctx context.Context) (context.Context, context.CancelFunc) {
+func (w *writePath) retryContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, c.o.RetryFor)
+	return context.WithTimeout(ctx, w.o.RetryFor)
 }
 
 // awaitsTakeover reports whether an update that began at some time should go on waiting, because other nodes may still take over.
-func (c *Client) awaitsTakeover(began time.Time, o *updateOptions) bool {
+func (w *writePath) awaitsTakeover(began time.Time, o *updateOptions) bool {
 	if o.retryFor >= 0 {
 		return time.Since(began) < o.retryFor
 	}
 	// Intents on tags have no owner that could count as lost. So while updates keep giving up, the next one does not wait either.
-	if last := c.gaveUp.Load(); time.Since(began) >= c.o.RetryFor || last != nil && time.Since(*last) < c.o.RetryFor {
-		c.gaveUp.Store(new(time.Now()))
+	if last := w.gaveUp.Load(); time.Since(began) >= w.o.RetryFor || last != nil && time.Since(*last) < w.o.RetryFor {
+		w.gaveUp.Store(new(time.Now()))
 		return false
 	}
-	return c.router.Status().Routed && c.router.Status().LostFor < c.o.RetryFor && c.router.Status().AwayFor < c.o.SettleTimeout
+	return w.router.Status().Routed && w.router.Status().LostFor < w.o.RetryFor && w.router.Status().AwayFor < w.o.SettleTimeout
 }

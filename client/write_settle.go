@@ -40,30 +40,30 @@ func (o writeOutcome) ends(list []Intent) []*protocol.Request {
 // settle ends the intents, and invalidates the keys that had none if they may have been written.
 // It is not cancelled with the caller's context, because an open intent slows all readers down.
 // It takes at most Options.SettleTimeout.
-func (c *Client) settle(ctx context.Context, o writeOutcome, in Intents) {
-	ctx, cancel := c.settleContext(ctx)
+func (w *writePath) settle(ctx context.Context, o writeOutcome, in Intents) {
+	ctx, cancel := w.settleContext(ctx)
 	defer cancel()
 	var stale []string
 	withoutCache := in.missed.ends(o)
 	reqs := slices.Concat(o.ends(in.list), withoutCache, in.dropAnnounced(o))
-	for i, err := range c.settleAll(ctx, reqs) {
+	for i, err := range w.settleAll(ctx, reqs) {
 		switch key := string(reqs[i].Key); {
 		case err == nil:
 		case i < len(in.list):
-			c.stats.unsettled.Add(1)
-			c.o.Logger.Warn("leasecache: cannot end an intent; its key is read from the database until the fence is raised",
+			w.stats.unsettled.Add(1)
+			w.o.Logger.Warn("leasecache: cannot end an intent; its key is read from the database until the fence is raised",
 				"key", warning.WithoutID(key), "committed", o == committed, "error", err)
 		case o.mayHaveWritten():
 			if i < len(in.list)+len(withoutCache) {
 				stale = append(stale, key)
 			}
-			c.invalidateLater(key, pendingKey{nonce: string(reqs[i].Nonce)})
+			w.invalidateLater(key, pendingKey{nonce: string(reqs[i].Nonce)})
 		}
 	}
 	switch {
 	case in.missed == nil:
 	case o == committed:
-		c.reportWithout(in.missed, stale)
+		w.reportWithout(in.missed, stale)
 	case o == rolledBack: // the invalidation is only a precaution, so this must not raise an alert
 		in.missed.report.Stale = stale
 	case o == notCalled:

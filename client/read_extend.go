@@ -15,7 +15,7 @@ import (
 // go on waiting for it. When half of the time is left, it asks for the granted length again. The
 // server limits the whole. If this process dies, the leases expire.
 type extension struct {
-	c      *Client
+	path   *readPath
 	ctx    context.Context // of the loader
 	leases []*Lease        // stop sets their deadlines
 
@@ -32,8 +32,8 @@ type extendedLease struct {
 }
 
 // extend begins to extend leases. The caller must call stop when the loader has returned.
-func (c *Client) extend(ctx context.Context, leases ...*Lease) *extension {
-	e := &extension{c: c, ctx: ctx, leases: leases, live: make([]extendedLease, len(leases))}
+func (p *readPath) extend(ctx context.Context, leases ...*Lease) *extension {
+	e := &extension{path: p, ctx: ctx, leases: leases, live: make([]extendedLease, len(leases))}
 	for i, l := range leases {
 		e.live[i].deadline = l.Deadline
 	}
@@ -99,10 +99,10 @@ func (e *extension) send() {
 	}
 	e.mu.Unlock()
 
-	c := e.c
+	p := e.path
 	sent := time.Now()
-	c.router.DoAll(ctx, routing.ReadLane, items, c.o.RequestTimeout, func(on *conn.Conn) error {
-		if _, older := c.noExtension.Load(on); older {
+	p.router.DoAll(ctx, routing.ReadLane, items, p.o.RequestTimeout, func(on *conn.Conn) error {
+		if _, older := p.noExtension.Load(on); older {
 			return errNoExtension
 		}
 		return nil
@@ -125,7 +125,7 @@ func (e *extension) send() {
 			l.deadline, l.final = sent, true
 		case it.Reply.Code == protocol.CodeError:
 			l.final = true
-			c.withoutExtension(it.On)
+			p.withoutExtension(it.On)
 		}
 	}
 	e.schedule()
@@ -136,11 +136,11 @@ func extendRequest(l *Lease) *protocol.Request {
 }
 
 // withoutExtension records that the server at the other end is an older version.
-func (c *Client) withoutExtension(on *conn.Conn) {
-	c.noExtension.Store(on, nil)
-	c.noExtension.Range(func(k, _ any) bool {
+func (p *readPath) withoutExtension(on *conn.Conn) {
+	p.noExtension.Store(on, nil)
+	p.noExtension.Range(func(k, _ any) bool {
 		if !k.(*conn.Conn).Alive() {
-			c.noExtension.Delete(k)
+			p.noExtension.Delete(k)
 		}
 		return true
 	})

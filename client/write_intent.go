@@ -50,8 +50,8 @@ type IntentOptions struct {
 // opened is aborted.
 func (c *Client) BeginIntent(ctx context.Context, key string, o IntentOptions) (Intent, error) {
 	var list []Intent
-	err := c.whileFull(ctx, time.Now().Add(c.o.RetryFor), func() (err error) {
-		list, _, err = c.beginAll(ctx, []string{key}, o, nil)
+	err := c.writes.whileFull(ctx, time.Now().Add(c.o.RetryFor), func() (err error) {
+		list, _, err = c.writes.beginAll(ctx, []string{key}, o, nil)
 		return err
 	})
 	if err != nil {
@@ -65,22 +65,22 @@ func (c *Client) BeginIntent(ctx context.Context, key string, o IntentOptions) (
 // which is no error. After an error the update is still committed: the key is read from the
 // database until the intent has expired and the database was fenced.
 func (c *Client) CommitIntent(ctx context.Context, in Intent) error {
-	return c.endIntent(ctx, protocol.VerbLC, in)
+	return c.writes.endIntent(ctx, protocol.VerbLC, in)
 }
 
 // AbortIntent ends an intent whose transaction did not commit and never will: COMMIT was
 // not sent, or the database replied that it rolled back. The cached value is dropped. Retries
 // and errors are those of CommitIntent.
 func (c *Client) AbortIntent(ctx context.Context, in Intent) error {
-	return c.endIntent(ctx, protocol.VerbLA, in)
+	return c.writes.endIntent(ctx, protocol.VerbLA, in)
 }
 
-func (c *Client) endIntent(ctx context.Context, verb protocol.Verb, in Intent) error {
-	ctx, cancel := c.retryContext(ctx)
+func (w *writePath) endIntent(ctx context.Context, verb protocol.Verb, in Intent) error {
+	ctx, cancel := w.retryContext(ctx)
 	defer cancel()
-	err := c.endAll(ctx, always, ends(verb, []Intent{in}))[0]
+	err := w.endAll(ctx, always, ends(verb, []Intent{in}))[0]
 	if err != nil {
-		c.stats.unsettled.Add(1)
+		w.stats.unsettled.Add(1)
 	}
 	return err
 }
@@ -94,19 +94,19 @@ func ends(verb protocol.Verb, list []Intent) []*protocol.Request {
 }
 
 // settleAll is endAll for the end of an update. Its time counts from the beginning of an outage, so that only the first updates wait.
-func (c *Client) settleAll(ctx context.Context, reqs []*protocol.Request) []error {
+func (w *writePath) settleAll(ctx context.Context, reqs []*protocol.Request) []error {
 	needsLostOwner := func(r *protocol.Request) bool {
-		return r.OnTag || c.router.Owner(r.Key).Lost
+		return r.OnTag || w.router.Owner(r.Key).Lost
 	}
-	return c.endAll(ctx, func() bool {
-		return c.router.Status().AwayFor < c.o.SettleTimeout && (c.router.Status().LostFor < c.o.SettleTimeout || !slices.ContainsFunc(reqs, needsLostOwner))
+	return w.endAll(ctx, func() bool {
+		return w.router.Status().AwayFor < w.o.SettleTimeout && (w.router.Status().LostFor < w.o.SettleTimeout || !slices.ContainsFunc(reqs, needsLostOwner))
 	}, reqs)
 }
 
 // endAll ends intents, and retries what fails while more returns true. ctx must have a deadline.
-func (c *Client) endAll(ctx context.Context, more func() bool, reqs []*protocol.Request) []error {
+func (w *writePath) endAll(ctx context.Context, more func() bool, reqs []*protocol.Request) []error {
 	accept := func(on *conn.Conn, _ int, rep *conn.Reply) error { return endError(on, rep) }
-	errs := c.retryWhile(ctx, more, reqs, accept)
+	errs := w.retryWhile(ctx, more, reqs, accept)
 	var withoutRestore []*protocol.Request // a server of the first release rejects the flag R
 	var at []int
 	for i, err := range errs {
@@ -116,7 +116,7 @@ func (c *Client) endAll(ctx context.Context, more func() bool, reqs []*protocol.
 		}
 	}
 	if len(withoutRestore) > 0 {
-		for n, err := range c.retryWhile(ctx, more, withoutRestore, accept) {
+		for n, err := range w.retryWhile(ctx, more, withoutRestore, accept) {
 			errs[at[n]] = err
 		}
 	}
@@ -140,10 +140,10 @@ type pendingIntent struct {
 // the abort by nonce may have reached the server too early to find it. It does nothing
 // before that: the late reply to a first request names the same intent as the reply to its
 // retry, which the write uses.
-func (c *Client) orphanedIntent(failed *atomic.Bool) routing.LateReply {
+func (w *writePath) orphanedIntent(failed *atomic.Bool) routing.LateReply {
 	return func(key []byte, rep conn.Reply) {
 		if failed.Load() && rep.Code == protocol.CodeHD {
-			c.router.Post(&protocol.Request{Verb: protocol.VerbLA, Key: key, Token: rep.Token, HasToken: true})
+			w.router.Post(&protocol.Request{Verb: protocol.VerbLA, Key: key, Token: rep.Token, HasToken: true})
 		}
 	}
 }
@@ -152,15 +152,15 @@ func (c *Client) orphanedIntent(failed *atomic.Bool) routing.LateReply {
 // were or may have been opened, which is safe because no write has begun. With AllowWithoutCache, it
 // may also return a part of them, if the cache cannot be reached for the other keys. u is nil if
 // there is no update.
-func (c *Client) beginAll(ctx context.Context, keys []string, o IntentOptions, u *updateOptions) ([]Intent, *unprotected, error) {
+func (w *writePath) beginAll(ctx context.Context, keys []string, o IntentOptions, u *updateOptions) ([]Intent, *unprotected, error) {
 	if o.Length <= 0 {
-		o.Length = c.o.Intent
+		o.Length = w.o.Intent
 	}
 	if o.Length > maxLength {
 		return nil, nil, fmt.Errorf("%w: %w", ErrIntentUnavailable, tooLong(o.Length))
 	}
 	parent := ctx
-	p := c.patience(o.Length, u)
+	p := w.patience(o.Length, u)
 	ctx, cancel := context.WithTimeout(ctx, p.total)
 	defer cancel()
 	all := make([]pendingIntent, len(keys))
@@ -170,7 +170,7 @@ func (c *Client) beginAll(ctx context.Context, keys []string, o IntentOptions, u
 		if u != nil {
 			nonce = string(shard.QueuedNonce) + nonce[1:]
 		}
-		all[i].nonce, all[i].late = nonce, c.orphanedIntent(failed)
+		all[i].nonce, all[i].late = nonce, w.orphanedIntent(failed)
 		all[i].req = &protocol.Request{
 			Verb: protocol.VerbLW, Key: []byte(key), LeaseFor: o.Length,
 			FencedWriter: !o.Bounded, Bounded: o.Bounded, Nonce: []byte(nonce),
@@ -178,13 +178,13 @@ func (c *Client) beginAll(ctx context.Context, keys []string, o IntentOptions, u
 	}
 	var err error
 	if u == nil || u.without == nil {
-		err = c.beginRounds(ctx, all, p)
+		err = w.beginRounds(ctx, all, p)
 	} else {
 		var away bool
-		if away, err = c.beginOrSkip(ctx, parent, all, p); away {
+		if away, err = w.beginOrSkip(ctx, parent, all, p); away {
 			got, rest := split(all)
 			return got, &unprotected{
-				all: rest, info: c.likelyCluster(got), namespace: conn.Namespace(c.o.Namespace),
+				all: rest, info: w.likelyCluster(got), namespace: conn.Namespace(w.o.Namespace),
 				report: u.without, failed: func() { failed.Store(true) },
 			}, nil
 		}
@@ -194,8 +194,8 @@ func (c *Client) beginAll(ctx context.Context, keys []string, o IntentOptions, u
 		return got, nil, nil
 	}
 	failed.Store(true)
-	c.stats.errors.Add(1)
-	c.abortPending(parent, all)
+	w.stats.errors.Add(1)
+	w.abortPending(parent, all)
 	return nil, nil, fmt.Errorf("%w: %w", ErrIntentUnavailable, err)
 }
 
@@ -228,43 +228,43 @@ type patience struct {
 // patience returns how long to try to open intents of this length. Only the first updates of an outage wait
 // for its end, because the time counts from its beginning, unless the caller has chosen another. BeginIntent,
 // for which u is nil, always waits.
-func (c *Client) patience(length time.Duration, u *updateOptions) patience {
-	total := min(c.o.RetryFor, length)
-	p := patience{begun: time.Now(), limit: total, round: c.o.RequestTimeout, total: total, takeover: c.o.RetryFor, fixed: u == nil}
+func (w *writePath) patience(length time.Duration, u *updateOptions) patience {
+	total := min(w.o.RetryFor, length)
+	p := patience{begun: time.Now(), limit: total, round: w.o.RequestTimeout, total: total, takeover: w.o.RetryFor, fixed: u == nil}
 	if u != nil && u.without != nil {
 		p.round = min(p.round, length/4)
 		p.limit, p.takeover = p.round, p.round
 	}
 	if u != nil && u.retryFor >= 0 {
 		p.limit, p.fixed = u.retryFor, true
-		p.total = min(max(p.limit, c.o.RequestTimeout), length)
+		p.total = min(max(p.limit, w.o.RequestTimeout), length)
 	}
 	return p
 }
 
 // left returns how much of the time is left.
-func (c *Client) left(p patience) time.Duration {
+func (w *writePath) left(p patience) time.Duration {
 	waited := time.Since(p.begun)
 	if p.fixed {
 		return p.limit - waited
 	}
-	return min(p.limit-max(waited, c.router.Status().AwayFor), p.takeover-c.router.Status().LostFor)
+	return min(p.limit-max(waited, w.router.Status().AwayFor), p.takeover-w.router.Status().LostFor)
 }
 
 // beginRounds sends requests until all intents are open, a request is rejected permanently, or
 // the time is over.
-func (c *Client) beginRounds(ctx context.Context, all []pendingIntent, p patience) error {
+func (w *writePath) beginRounds(ctx context.Context, all []pendingIntent, p patience) error {
 	for pauses := (routing.Backoff{}); ; {
 		began := time.Now()
-		c.beginRound(ctx, all, p.round)
-		c.router.AwaySince(began)
+		w.beginRound(ctx, all, p.round)
+		w.router.AwaySince(began)
 		var lastErr error
 		for i := range all {
 			err := all[i].err
 			if all[i].got != nil || err == nil {
 				continue
 			}
-			if !c.mayBegin(err) {
+			if !w.mayBegin(err) {
 				return err // rejected, or the caller's context ended
 			}
 			lastErr = err
@@ -272,8 +272,8 @@ func (c *Client) beginRounds(ctx context.Context, all []pendingIntent, p patienc
 		if lastErr == nil {
 			return sameCluster(all)
 		}
-		left := c.left(p)
-		if left <= 0 || !pauses.Wait(ctx, c.router, 2*left) {
+		left := w.left(p)
+		if left <= 0 || !pauses.Wait(ctx, w.router, 2*left) {
 			return lastErr
 		}
 	}
@@ -281,16 +281,16 @@ func (c *Client) beginRounds(ctx context.Context, all []pendingIntent, p patienc
 
 // mayBegin reports whether a retry may open the intent. In a cluster, a shard without an
 // owner gets a new one soon.
-func (c *Client) mayBegin(err error) bool {
+func (w *writePath) mayBegin(err error) bool {
 	var te *TransportError
 	if !errors.As(err, &te) {
-		return c.router.Status().Routed && errors.Is(err, ErrUnavailable) && !isFull(err)
+		return w.router.Status().Routed && errors.Is(err, ErrUnavailable) && !isFull(err)
 	}
 	return retryable(err) && !errors.Is(err, conn.ErrGarbage)
 }
 
 // beginRound sends the requests for the intents that are not open yet.
-func (c *Client) beginRound(ctx context.Context, all []pendingIntent, limit time.Duration) {
+func (w *writePath) beginRound(ctx context.Context, all []pendingIntent, limit time.Duration) {
 	var items []routing.Item
 	var at []int
 	for i := range all {
@@ -300,10 +300,10 @@ func (c *Client) beginRound(ctx context.Context, all []pendingIntent, limit time
 		}
 	}
 	// Ask for the cluster first, where it is not known yet: an intent without it is useless.
-	c.router.DoWrites(ctx, items, limit, func(on *conn.Conn) error {
-		info, err := c.clusterOf(ctx, on)
+	w.router.DoWrites(ctx, items, limit, func(on *conn.Conn) error {
+		info, err := w.clusterOf(ctx, on)
 		if err == nil && all[0].req.FencedWriter {
-			err = c.fences.AdmitWrite(ctx, conn.Cluster(*info))
+			err = w.fences.AdmitWrite(ctx, conn.Cluster(*info))
 		}
 		return err
 	})
@@ -312,7 +312,7 @@ func (c *Client) beginRound(ctx context.Context, all []pendingIntent, limit time
 		b.sent = it.Sent
 		err := it.Err
 		if err == nil {
-			b.got, err = c.openedIntent(it.On, (*ClusterInfo)(it.On.Cluster.Load()), b, &it.Reply)
+			b.got, err = w.openedIntent(it.On, (*ClusterInfo)(it.On.Cluster.Load()), b, &it.Reply)
 		}
 		if err != nil {
 			err = keepCause(err, b.err)
@@ -321,7 +321,7 @@ func (c *Client) beginRound(ctx context.Context, all []pendingIntent, limit time
 	}
 }
 
-func (c *Client) openedIntent(on *conn.Conn, info *ClusterInfo, b *pendingIntent, rep *conn.Reply) (*Intent, error) {
+func (w *writePath) openedIntent(on *conn.Conn, info *ClusterInfo, b *pendingIntent, rep *conn.Reply) (*Intent, error) {
 	if rep.Code != protocol.CodeHD {
 		return nil, unexpected(on, rep)
 	}
@@ -330,7 +330,7 @@ func (c *Client) openedIntent(on *conn.Conn, info *ClusterInfo, b *pendingIntent
 	}
 	return &Intent{
 		Key: string(b.req.Key), Token: rep.Token, Cluster: info.ID,
-		Shard: c.shard(info, string(b.req.Key)), Deadline: b.sent.Add(rep.Length),
+		Shard: w.shard(info, string(b.req.Key)), Deadline: b.sent.Add(rep.Length),
 	}, nil
 }
 
@@ -358,7 +358,7 @@ func split(all []pendingIntent) (got []Intent, rest []pendingIntent) {
 
 // abortPending aborts the intents that beginAll opened or may have opened. The nonce names
 // those whose token is unknown.
-func (c *Client) abortPending(ctx context.Context, all []pendingIntent) {
+func (w *writePath) abortPending(ctx context.Context, all []pendingIntent) {
 	var reqs []*protocol.Request
 	for i := range all {
 		b := &all[i]
@@ -378,15 +378,15 @@ func (c *Client) abortPending(ctx context.Context, all []pendingIntent) {
 	}
 	if ctx.Err() != nil { // the caller has left: do not wait
 		for _, r := range reqs {
-			c.router.Post(r)
+			w.router.Post(r)
 		}
 		return
 	}
-	ctx, cancel := c.settleContext(ctx)
+	ctx, cancel := w.settleContext(ctx)
 	defer cancel()
-	for _, err := range c.settleAll(ctx, reqs) {
+	for _, err := range w.settleAll(ctx, reqs) {
 		if err != nil {
-			c.stats.unsettled.Add(1)
+			w.stats.unsettled.Add(1)
 		}
 	}
 }
@@ -399,6 +399,19 @@ func isRejected(err error) bool {
 
 // settleContext returns a context for ending intents. It does not end with the caller's,
 // which may be the reason why the write ended.
-func (c *Client) settleContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.WithoutCancel(ctx), c.o.SettleTimeout)
+func (w *writePath) settleContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), w.o.SettleTimeout)
+}
+
+// newestTokens gets tokens from intents that it aborts at once, because every writer has the right to those.
+func (w *writePath) newestTokens(ctx context.Context, keys []string) (tokens []uint64, cluster string, _ error) {
+	list, _, err := w.beginAll(ctx, keys, IntentOptions{}, nil)
+	if err != nil {
+		return nil, "", err
+	}
+	w.settle(ctx, notCalled, Intents{list: list})
+	for _, in := range list {
+		tokens = append(tokens, in.Token)
+	}
+	return tokens, list[0].Cluster, nil
 }

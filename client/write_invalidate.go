@@ -23,7 +23,7 @@ import (
 // A cache from cache.New has a method Invalidate that takes ids. If your program makes the
 // write, prefer Update, which has no such interval.
 func (c *Client) Invalidate(ctx context.Context, keys ...string) error {
-	return c.invalidate(ctx, 0, keys)
+	return c.writes.invalidate(ctx, 0, keys)
 }
 
 // InvalidateStale is Invalidate, but keeps a copy of each value for keepStale (rounded up
@@ -35,25 +35,25 @@ func (c *Client) InvalidateStale(ctx context.Context, keepStale time.Duration, k
 	if keepStale <= 0 {
 		return fmt.Errorf("%w: keepStale is %v", ErrInvalid, keepStale)
 	}
-	return c.invalidate(ctx, uint32(min(seconds(keepStale), maxRefresh)), keys)
+	return c.writes.invalidate(ctx, uint32(min(seconds(keepStale), maxRefresh)), keys)
 }
 
-func (c *Client) invalidate(ctx context.Context, staleFor uint32, keys []string) error {
+func (w *writePath) invalidate(ctx context.Context, staleFor uint32, keys []string) error {
 	if len(keys) == 0 {
 		return nil
 	}
 	_, patient := ctx.Deadline()
-	ctx, cancel := c.retryContext(ctx)
+	ctx, cancel := w.retryContext(ctx)
 	defer cancel()
 	reqs := make([]*protocol.Request, len(keys))
 	for i, key := range keys {
 		reqs[i] = &protocol.Request{Verb: protocol.VerbLD, Key: []byte(key), StaleFor: staleFor}
 	}
 	var failed map[string]error
-	mayReturn := func(r *protocol.Request) bool { return patient || c.router.LostFor(r.Key) < c.o.RetryFor }
-	for i, err := range c.retryEach(ctx, mayReturn, reqs, ackError) {
+	mayReturn := func(r *protocol.Request) bool { return patient || w.router.LostFor(r.Key) < w.o.RetryFor }
+	for i, err := range w.retryEach(ctx, mayReturn, reqs, ackError) {
 		if err == nil {
-			c.stats.invalidations.Add(1)
+			w.stats.invalidations.Add(1)
 			continue
 		}
 		if failed == nil {
@@ -61,13 +61,13 @@ func (c *Client) invalidate(ctx context.Context, staleFor uint32, keys []string)
 		}
 		failed[keys[i]] = err
 		if !isRejected(err) {
-			c.invalidateLater(keys[i], pendingKey{})
+			w.invalidateLater(keys[i], pendingKey{})
 		}
 	}
 	if failed == nil {
 		return nil
 	}
-	c.stats.errors.Add(uint64(len(failed)))
+	w.stats.errors.Add(uint64(len(failed)))
 	return &InvalidateError{Failed: failed}
 }
 
@@ -77,7 +77,7 @@ func (c *Client) invalidate(ctx context.Context, staleFor uint32, keys []string)
 //
 // It takes the tag as it is spelled in the cache. With cache.New, use Cache.InvalidateTag.
 func (c *Client) InvalidateTag(ctx context.Context, tag string) error {
-	return c.invalidateInAllShards(ctx, protocol.VerbLT, tag)
+	return c.writes.invalidateInAllShards(ctx, protocol.VerbLT, tag)
 }
 
 // FlushPrefix is InvalidateTag for all keys that begin with a prefix, which must not be empty. Its time does not depend on their
@@ -87,25 +87,25 @@ func (c *Client) InvalidateTag(ctx context.Context, tag string) error {
 //
 // With cache.New, use Cache.Flush.
 func (c *Client) FlushPrefix(ctx context.Context, prefix string) error {
-	return c.invalidateInAllShards(ctx, protocol.VerbLP, prefix)
+	return c.writes.invalidateInAllShards(ctx, protocol.VerbLP, prefix)
 }
 
 // invalidateInAllShards sends lt or lp. Nodes of older releases do not know lp.
-func (c *Client) invalidateInAllShards(ctx context.Context, verb protocol.Verb, name string) error {
-	ctx, cancel := c.retryContext(ctx)
+func (w *writePath) invalidateInAllShards(ctx context.Context, verb protocol.Verb, name string) error {
+	ctx, cancel := w.retryContext(ctx)
 	defer cancel()
 	req := &protocol.Request{Verb: verb, Key: []byte(name)}
-	err := c.retry(ctx, []*protocol.Request{req}, func(on *conn.Conn, _ int, rep *conn.Reply) error {
+	err := w.retry(ctx, []*protocol.Request{req}, func(on *conn.Conn, _ int, rep *conn.Reply) error {
 		if verb == protocol.VerbLP && rep.Code == protocol.CodeError {
-			return c.router.DoOnNewerNode(ctx, on, req, func(on *conn.Conn, rep *conn.Reply) error { return ackError(on, 0, rep) })
+			return w.router.DoOnNewerNode(ctx, on, req, func(on *conn.Conn, rep *conn.Reply) error { return ackError(on, 0, rep) })
 		}
 		return ackError(on, 0, rep)
 	})[0]
 	if err != nil {
-		c.stats.errors.Add(1)
+		w.stats.errors.Add(1)
 		return err
 	}
-	c.stats.invalidations.Add(1)
+	w.stats.invalidations.Add(1)
 	return nil
 }
 
@@ -115,9 +115,13 @@ func (c *Client) invalidateInAllShards(ctx context.Context, verb protocol.Verb, 
 //
 // It is for tools that raise fences themselves, as leasectl does. Applications only set Options.Fencer.
 func (c *Client) ReportFence(ctx context.Context, key string, token uint64) error {
-	ctx, cancel := c.retryContext(ctx)
+	return c.writes.reportFence(ctx, key, token)
+}
+
+func (w *writePath) reportFence(ctx context.Context, key string, token uint64) error {
+	ctx, cancel := w.retryContext(ctx)
 	defer cancel()
-	return c.retry(ctx, []*protocol.Request{routing.FenceReport(key, token)}, ackError)[0]
+	return w.retry(ctx, []*protocol.Request{routing.FenceReport(key, token)}, ackError)[0]
 }
 
 // ackError returns nil for the reply HD.
