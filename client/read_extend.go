@@ -15,27 +15,29 @@ import (
 // go on waiting for it. When half of the time is left, it asks for the granted length again. The
 // server limits the whole. If this process dies, the leases expire.
 type extension struct {
-	path   *readPath
-	ctx    context.Context // of the loader
-	leases []*Lease        // stop sets their deadlines
+	path *readPath
+	ctx  context.Context // of the loader
 
 	mu      sync.Mutex
 	timer   *time.Timer
 	cancel  context.CancelFunc // ends the requests under way; nil if there were none
-	live    []extendedLease    // like leases
+	leases  []extendedLease
 	stopped bool
 }
 
 type extendedLease struct {
+	*Lease   // stop sets its Deadline
 	deadline time.Time
 	final    bool // it cannot be extended any more
 }
 
 // extend begins to extend leases. The caller must call stop when the loader has returned.
-func (p *readPath) extend(ctx context.Context, leases ...*Lease) *extension {
-	e := &extension{path: p, ctx: ctx, leases: leases, live: make([]extendedLease, len(leases))}
-	for i, l := range leases {
-		e.live[i].deadline = l.Deadline
+func (p *readPath) extend(ctx context.Context, loads []*sharedLoad) *extension {
+	e := &extension{path: p, ctx: ctx}
+	for _, l := range loads {
+		if l.lease != nil {
+			e.leases = append(e.leases, extendedLease{Lease: l.lease, deadline: l.lease.Deadline})
+		}
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -48,9 +50,6 @@ func (p *readPath) extend(ctx context.Context, leases ...*Lease) *extension {
 func (e *extension) stop() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.stopped {
-		return
-	}
 	e.stopped = true
 	if e.timer != nil {
 		e.timer.Stop()
@@ -58,15 +57,15 @@ func (e *extension) stop() {
 	if e.cancel != nil {
 		e.cancel()
 	}
-	for i, l := range e.leases {
-		l.Deadline = e.live[i].deadline
+	for _, l := range e.leases {
+		l.Deadline = l.deadline
 	}
 }
 
 // schedule sets the timer for the next requests.
 func (e *extension) schedule() {
 	var first time.Time
-	for _, l := range e.live {
+	for _, l := range e.leases {
 		if !l.final && (first.IsZero() || l.deadline.Before(first)) {
 			first = l.deadline
 		}
@@ -91,9 +90,10 @@ func (e *extension) send() {
 	e.cancel = cancel
 	var items []routing.Item
 	var of []int // the lease of each item
-	for i, l := range e.live {
+	for i, l := range e.leases {
 		if !l.final {
-			items = append(items, routing.Item{Request: extendRequest(e.leases[i])})
+			request := &protocol.Request{Verb: protocol.VerbLE, Key: []byte(l.Key), Token: l.Token, HasToken: true, LeaseFor: l.length}
+			items = append(items, routing.Item{Request: request})
 			of = append(of, i)
 		}
 	}
@@ -114,7 +114,7 @@ func (e *extension) send() {
 		return
 	}
 	for n, it := range items {
-		l := &e.live[of[n]]
+		l := &e.leases[of[n]]
 		switch {
 		case errors.Is(it.Err, errNoExtension):
 			l.final = true
@@ -129,10 +129,6 @@ func (e *extension) send() {
 		}
 	}
 	e.schedule()
-}
-
-func extendRequest(l *Lease) *protocol.Request {
-	return &protocol.Request{Verb: protocol.VerbLE, Key: []byte(l.Key), Token: l.Token, HasToken: true, LeaseFor: l.length}
 }
 
 // withoutExtension records that the server at the other end is an older version.

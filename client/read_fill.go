@@ -113,7 +113,9 @@ func (e *endings) report(ctx context.Context, end *ending, err error) {
 		*end.out = outcome{err: failure, took: end.out.took}
 	}
 	if errors.Is(failure, ErrInvalid) { // nothing was sent
-		e.path.releaseLease(ctx, *end.lease)
+		instead := endings{path: e.path}
+		instead.release(end.lease)
+		instead.send(ctx)
 	}
 }
 
@@ -133,15 +135,14 @@ func unsent(err error) bool {
 // filled handles the outcome of a fill, and returns an error if the read must fail: the protocol cannot carry the value, or
 // the client is strict.
 func (p *readPath) filled(r *protocol.Request, kind string, err error) error {
-	var rejected *RefusedError
-	switch {
+	switch rejected, isRejected := errors.AsType[*RefusedError](err); {
 	case err == nil:
 		p.stats.fills.Add(1)
 		p.uncacheable.remove(r.Key)
 	case isTooLarge(err):
 		p.uncacheable.add(string(r.Key))
 		return p.warnings.Warn(warning.TooLarge, kind, fmt.Errorf("%s has %d bytes", warning.WithoutID(string(r.Key)), len(r.Body)))
-	case errors.As(err, &rejected):
+	case isRejected:
 		p.stats.refused[rejected.Reason].Add(1)
 		if rejected.Reason == ReasonNoRule {
 			p.uncacheable.add(string(r.Key))
@@ -165,17 +166,9 @@ func (p *readPath) filled(r *protocol.Request, kind string, err error) error {
 	return nil
 }
 
-// releaseLease releases a lease for a reader. While the reader's context lasts, it waits for
-// the reply, so that the reader's next read finds the key free.
-func (p *readPath) releaseLease(ctx context.Context, lease Lease) {
-	ends := endings{path: p}
-	ends.release(&lease)
-	ends.send(ctx)
-}
-
 // postRelease releases a lease, and does not wait for the reply.
 func (p *readPath) postRelease(lease *Lease) {
-	if !lease.expired() {
+	if lease != nil && !lease.expired() {
 		p.stats.givenBack.Add(1)
 		p.router.Post(routing.LeaseRelease(lease.Key, lease.Token))
 	}

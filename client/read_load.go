@@ -4,25 +4,32 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/scope"
+	"github.com/leasecache/leasecache/client/internal/typed"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
-// loadInBackground runs the load of a Get, which may outlive that call. If the loader panics, or calls runtime.Goexit, so does the goroutine of
-// its owner.
+// loadInBackground runs the load of a Get, which may outlive that call. If a low-level loader panics, or calls runtime.Goexit, so does the
+// goroutine of its owner.
 func (p *readPath) loadInBackground(ctx context.Context, l *sharedLoad, load base.Loader) {
+	base.GrowStack()
 	outs := make([]outcome, 1)
 	defer func() {
 		if cause := recover(); cause != nil {
 			outs[0] = outcome{own: true, exited: true, panicked: cause}
 			p.o.Logger.Error("leasecache: a loader panicked", "key", warning.WithoutID(l.owner.key), "panic", cause, "stack", string(debug.Stack()))
+		} else if outs[0].exited && l.abandonable {
+			outs[0] = outcome{err: typed.ErrGoexit}
 		}
 		l.cancel()
-		p.shared.finish(l, &outs[0])
+		if !l.abandoned {
+			p.shared.finish(l, &outs[0])
+		}
 	}()
 	p.loadAndFill(ctx, []*sharedLoad{l}, outs, load)
 }
@@ -97,6 +104,7 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 			ends.release(l.lease)
 		} else {
 			p.store(l, Value(results[i].Value), results[i].Err, out, &ends)
+			out.decoded = results[i].Decoded
 		}
 		out.took, out.own = took, isFailure(out.err) && l.owner.ctx.Err() != nil
 		out.uncached = uncached
@@ -104,12 +112,17 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 	return nil
 }
 
+func (l *sharedLoad) isInDoubt() bool { return l.lease != nil && l.lease.Doubt }
+
 // fenceLeases raises the fences for the leases in doubt, and gives back each lease for which that fails. It fails only if ctx has ended meanwhile.
 func (p *readPath) fenceLeases(ctx context.Context, loads []*sharedLoad, ends *endings) (err error) {
+	if !slices.ContainsFunc(loads, (*sharedLoad).isInDoubt) {
+		return nil
+	}
 	failed := make([]bool, len(loads))
 	var fences sync.WaitGroup
 	for i, l := range loads {
-		if l.lease != nil && l.lease.Doubt {
+		if l.isInDoubt() {
 			fences.Go(func() { failed[i] = !p.fences.RaiseForRead(ctx, l.lease.inDoubt()) })
 		}
 	}
@@ -127,30 +140,43 @@ func (p *readPath) fenceLeases(ctx context.Context, loads []*sharedLoad, ends *e
 // maxMigratedLoads is how often a loader runs whose own Fence.Read keeps meeting migrations.
 const maxMigratedLoads = 10
 
-// callLoader counts and observes a load, and extends its leases meanwhile.
+// callLoader counts and observes a load, and extends its leases meanwhile. If ctx ends during a load that may be abandoned, another
+// goroutine ends that load. So a loader that hangs keeps neither its caller nor the lease.
 func (p *readPath) callLoader(ctx context.Context, loads []*sharedLoad, load base.Loader) (results []base.Result, err error) {
-	keys, leases := make([]string, len(loads)), make([]*Lease, 0, len(loads))
-	for i, l := range loads {
-		keys[i] = l.owner.key
-		if l.lease != nil {
-			leases = append(leases, l.lease)
-		}
-	}
+	keys, first := loadedKeys(loads), loads[0]
+	extension := p.extend(ctx, loads)
 	p.stats.loads.Add(1)
-	p.stats.bypasses.Add(uint64(len(loads) - len(leases)))
-	defer p.extend(ctx, leases...).stop()
-	if list := p.observers.Load(); list != nil {
-		inner, end := list.begin(ctx, ofLoad, keys)
-		ctx, err = inner, errNotReturned
-		defer func() { end(orNotFound(err)) }()
+	p.stats.bypasses.Add(uint64(len(loads) - len(extension.leases)))
+	inner, observe := p.observers.Load().begin(ctx, ofLoad, keys)
+	end := func(err error) {
+		extension.stop()
+		if isFailure(err) {
+			p.stats.loadErrors.Add(1)
+		}
+		observe(orNotFound(err))
 	}
 	p.shared.begun(loads...)
-	results, err = load(ctx, keys)
-	for runs := 1; errors.Is(err, scope.ErrMigrated) && runs < maxMigratedLoads; runs++ {
-		results, err = load(ctx, keys)
+	keep := func() bool { return true }
+	if first.abandonable {
+		lease := first.lease
+		keep = context.AfterFunc(inner, func() {
+			end(inner.Err())
+			p.postRelease(lease)
+			p.shared.finish(first, &outcome{err: inner.Err(), took: time.Since(first.began), own: first.owner.ctx.Err() != nil})
+		})
 	}
-	if isFailure(err) {
-		p.stats.loadErrors.Add(1)
+	defer func() {
+		first.abandoned = !keep()
+		if first.abandoned {
+			first.lease = nil
+		} else {
+			end(err)
+		}
+	}()
+	err = errNotReturned
+	results, err = load(inner, keys)
+	for runs := 1; errors.Is(err, scope.ErrMigrated) && runs < maxMigratedLoads; runs++ {
+		results, err = load(inner, keys)
 	}
 	return results, err
 }
@@ -179,4 +205,42 @@ func (p *readPath) store(l *sharedLoad, v Value, err error, out *outcome, ends *
 		p.uncacheable.add(l.owner.key)
 		ends.release(l.lease)
 	}
+}
+
+// allowsReplica is true if no key can have an open intent, or if the cache is down, so that nobody knows. A replica can be ahead
+// of what the primary shows:
+//
+//	1: it replays a commit, for which the primary still awaits its synchronous standby. 2: R1 reads v2 there. 3: R2 reads v1 on the primary.
+func (p *readPath) allowsReplica(loads []*sharedLoad) bool {
+	needsPrimary := func(l *sharedLoad) bool {
+		if l.lease == nil {
+			return !l.withoutCache
+		}
+		return p.uncacheable.has(l.owner.key) // the rejection of its fill would not say whether the lease has lasted
+	}
+	return !slices.ContainsFunc(loads, needsPrimary)
+}
+
+// repeatOnPrimary loads the keys again whose leases have not outlasted their load on a replica. The intent in the schedule of
+// allowsReplica may have begun after the lease.
+func (p *readPath) repeatOnPrimary(ctx context.Context, loads []*sharedLoad, outs []outcome, lost []string, load base.Loader) {
+	var again []*sharedLoad
+	var places []int
+	for i, l := range loads {
+		if !isFailure(outs[i].err) && slices.Contains(lost, l.owner.key) {
+			l.lease, l.withoutCache = nil, false
+			again = append(again, l)
+			places = append(places, i)
+		}
+	}
+	if len(again) == 0 {
+		return
+	}
+	repeated := make([]outcome, len(again))
+	defer func() { // also after a panic
+		for i, place := range places {
+			outs[place] = repeated[i]
+		}
+	}()
+	p.loadOnce(ctx, again, loads, repeated, load)
 }

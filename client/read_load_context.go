@@ -24,7 +24,7 @@ func (s *sharedReads) newContext(l *sharedLoad) context.Context {
 // Deadline returns the last deadline of the readers, or none if one of them has none. It is for
 // loaders that pass it on; the context itself ends with the last reader.
 func (x loadContext) Deadline() (last time.Time, ok bool) {
-	for _, ctx := range x.s.waiting(x.l) {
+	for _, ctx := range x.s.appendWaiting(make([]context.Context, 0, 4), x.l) {
 		d, has := ctx.Deadline()
 		if !has {
 			return time.Time{}, false
@@ -36,9 +36,9 @@ func (x loadContext) Deadline() (last time.Time, ok bool) {
 	return last, !last.IsZero()
 }
 
-// waiting returns the contexts of the readers that wait for a load. They may be those of other loads, so
+// appendWaiting appends the contexts of the readers that wait for a load. They may be those of other loads, so
 // their methods must not be called under the lock.
-func (s *sharedReads) waiting(l *sharedLoad) (list []context.Context) {
+func (s *sharedReads) appendWaiting(list []context.Context, l *sharedLoad) []context.Context {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if k := s.keys[l.owner.key]; k != nil {
@@ -53,14 +53,19 @@ func (s *sharedReads) waiting(l *sharedLoad) (list []context.Context) {
 
 // loaderOf describes a call of the loader for some of the loads that it has begun with. Their leases are final.
 func (p *readPath) loaderOf(loads, all []*sharedLoad) *scope.Loader {
-	keys := make(map[string]bool, len(all))
-	for _, l := range all {
-		keys[l.owner.key] = true
-	}
 	return &scope.Loader{
-		Client: p, Keys: keys, Unshare: func() { p.shared.unshare(all) },
+		Client: p, Keys: loadedKeys(all), Unshare: func() { p.shared.unshare(all) },
 		AllowsReplica: p.allowsReplica(loads), Logger: p.o.Logger, Counts: &p.stats.places,
 	}
+}
+
+// loadedKeys returns the keys in the order of the loads, which is ascending.
+func loadedKeys(loads []*sharedLoad) []string {
+	keys := make([]string, len(loads))
+	for i, l := range loads {
+		keys[i] = l.owner.key
+	}
+	return keys
 }
 
 // isWriting reports whether a write function of this client has called, directly or not.

@@ -86,6 +86,8 @@ type sharedLoad struct {
 
 	withoutCache bool // the owner could not ask the cache; used by the owner only
 
+	abandonable, abandoned bool // see callLoader; used by the owner only
+
 	// Guarded by sharedReads.mu.
 	readers int       // how many wait for it
 	began   time.Time // shortly before the loader was called; zero until then
@@ -102,6 +104,7 @@ func (l *sharedLoad) accepts(r *reader) bool {
 type outcome struct {
 	v       Value
 	err     error
+	decoded any           // see base.Result
 	took    time.Duration // the time in the loader
 	filled  bool          // v is from the cache, where another client has stored it
 	skipped bool          // the reader could have refreshed its hit, but enough loads are running
@@ -340,8 +343,7 @@ func (k *missedKey) give(r *reader, out *outcome) {
 }
 
 // leave is called when the context of a reader has ended. It returns false if the reader must go on
-// waiting: it has a result, or nobody else wants its own load. The loader then ends soon, and has
-// returned when Get returns.
+// waiting: it has a result, or nobody else wants its own load. That load then ends soon.
 func (s *sharedReads) leave(r *reader) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -365,9 +367,7 @@ func (s *sharedReads) tidy(key string, k *missedKey) {
 	if len(k.readers) > 0 {
 		return
 	}
-	if k.lease != nil {
-		s.path.postRelease(k.lease)
-	}
+	s.path.postRelease(k.lease)
 	k.lease = nil
 	if len(k.loads) == 0 && !k.asking {
 		delete(s.keys, key)

@@ -79,6 +79,7 @@ func (k *call) await(r *reader) {
 			k.loadInCaller(own)
 			continue
 		case own != nil:
+			own.abandonable = k.o.typed != nil
 			go p.loadInBackground(p.shared.newContext(own), own, k.loaderFor(own))
 		case late == nil:
 			late = time.After(time.Until(r.until))

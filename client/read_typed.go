@@ -11,6 +11,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
@@ -128,7 +129,11 @@ func (k *call) decodeLoaded(r *reader) {
 	if k.o.typed == nil || r.err != nil {
 		return
 	}
-	switch err := k.o.typed.Caller.Decode(k.ctx, r.key, base.Value(r.value)); {
+	v := base.Value(r.value)
+	if out := r.result; out.by == r && !out.copied && out.decoded != nil { // it may share memory with the bytes
+		v.Unshared = out.decoded
+	}
+	switch err := k.o.typed.Caller.Decode(k.ctx, r.key, v); {
 	case err == nil:
 	case r.event.Result == ReadShared && k.ctx.Err() == nil:
 		r.done, r.reply, r.alone = false, LeaseResult{Status: UseSource}, true
@@ -148,12 +153,8 @@ func (k *call) loaderFor(loads ...*sharedLoad) base.Loader {
 	if !direct && len(loads) == 1 && read.Source.HasQueries() && deps.RecorderOf(k.ctx) == nil {
 		direct = read.Payoff.WantsDirectLoad(loads[0].owner.key)
 	}
-	return read.Source.Recording(metered(read.Caller.Loader(false), read.Payoff, direct), k.check.Found())
-}
-
-// metered returns a loader that calls load, and reports the time of its queries.
-func metered(load base.Loader, payoff *admission.Kind, direct bool) base.Loader {
-	return func(ctx context.Context, keys []string) ([]base.Result, error) {
+	load, payoff := read.Caller.Loader(false), read.Payoff // the loader may outlive the read
+	metered := func(ctx context.Context, keys []string) ([]base.Result, error) {
 		ctx, meter := payoff.StartLoad(ctx, direct)
 		results, err := load(ctx, keys)
 		if err == nil {
@@ -161,6 +162,7 @@ func metered(load base.Loader, payoff *admission.Kind, direct bool) base.Loader 
 		}
 		return results, err
 	}
+	return read.Source.Recording(metered, k.check.Found())
 }
 
 // record takes a reader that is done. Inside a loader, its value becomes a part.
@@ -189,4 +191,20 @@ func (k *call) record(r *reader) {
 	case r.event.Result == ReadLoaded:
 		k.o.typed.Payoff.NoteLoad(r.key, v.Cached, uncacheable)
 	}
+}
+
+// offerCopy takes a reader that is done, and passes the right to keep its hit to the caller.
+func (k *call) offerCopy(r *reader) {
+	if r.event.Result != ReadHit {
+		return
+	}
+	granted := local.NewCopy(&r.verdict, r.claim, r.reply.Version)
+	if granted == nil {
+		return
+	}
+	read := k.o.typed
+	if read.Copies == nil {
+		read.Copies = make(map[string]*local.Copy)
+	}
+	read.Copies[r.key] = granted
 }

@@ -130,3 +130,41 @@ func (c *Client) Stats() Stats {
 	}
 	return s
 }
+
+// StoreStats has the requests of one store, counter or lock of package store. A call may send several.
+type StoreStats struct {
+	Hits      uint64 // reads with a value
+	Misses    uint64 // reads without one
+	Writes    uint64 // changes that were acknowledged
+	Conflicts uint64 // changes that were not made, because the key had another value than expected
+	Errors    uint64 // requests that failed
+	Unknown   uint64 // changes with an unknown outcome
+}
+
+// storeStats returns a nil map if there is no store.
+func (c *Client) storeStats() map[string]StoreStats {
+	if !c.plain.InUse.Load() {
+		return nil
+	}
+	all := make(map[string]StoreStats)
+	for name, counts := range c.plain.Counts() {
+		all[name] = StoreStats(counts)
+	}
+	return all
+}
+
+// ReplicaStats says where the loads of a fence with replicas have run. All but the first kind ran on the primary.
+type ReplicaStats struct {
+	OnReplica uint64
+	NoLease   uint64 // the load had no lease, or had lost it, as happens while its key is written
+	Lagging   uint64 // the replica did not reach the primary's position in time
+	Failed    uint64 // the replica was unreachable, hung, or failed a statement
+	Unproven  uint64 // the server could not prove that it follows the primary; the log says why
+}
+
+func replicaStats(n *scope.Places) ReplicaStats {
+	return ReplicaStats{
+		OnReplica: n[scope.OnReplica].Load(), NoLease: n[scope.NoLease].Load(), Lagging: n[scope.Lagging].Load(),
+		Failed: n[scope.Failed].Load(), Unproven: n[scope.Unproven].Load(),
+	}
+}

@@ -35,7 +35,7 @@ type writePath struct {
 func (w *writePath) resolveKeys(ctx context.Context, keys []string, o *updateOptions) (context.Context, []string, error) {
 	var names []hook.Name
 	resolver := w.caches.KeyResolver(nil)
-	if typed := hook.NamesOf(o.hookUpdateOptions); typed != nil {
+	if typed := o.Names; typed != nil {
 		names, resolver = typed.All, w.caches.KeyResolver(typed.Create)
 	}
 	if resolver == nil {

@@ -27,7 +27,7 @@ func (c *Cache[K, V]) Get(ctx context.Context, id K) (V, error) {
 }
 
 func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, wantsCopy bool) (none V, err error) {
-	growStack()
+	base.GrowStack()
 	key, err := c.key(id)
 	if err != nil {
 		return none, err
@@ -169,6 +169,9 @@ func (r *reading[K, V]) Loader(later bool) base.Loader {
 	c, byKey := r.c, make(map[string]K, len(r.Keys))
 	for i, key := range r.Keys {
 		byKey[key] = r.ids[i]
+	}
+	if !later && !r.InCaller { // the client gives it a goroutine, which it can abandon
+		return func(ctx context.Context, keys []string) ([]base.Result, error) { return c.load(ctx, keys, byKey) }
 	}
 	return func(ctx context.Context, keys []string) ([]base.Result, error) {
 		return interruptible(ctx, func() ([]base.Result, error) { return c.load(ctx, keys, byKey) })

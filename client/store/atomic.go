@@ -64,7 +64,7 @@ func (s *Store[K, V]) atomically(ctx context.Context, id K, write conditionalWri
 	if err != nil {
 		return none, err
 	}
-	turn, err := s.space.callers.Await(ctx, []string{key}, maxTurn)
+	turn, err := s.space.hooks.Changers.Await(ctx, []string{key}, maxTurn)
 	if err != nil {
 		return none, err
 	}

@@ -41,7 +41,7 @@ func (c *contest) markKey() string {
 
 // enter precedes the first attempt.
 func (c *contest) enter(ctx context.Context) {
-	c.looked = c.streaks.Take(c.key)
+	c.looked = c.hooks.Streaks.Take(c.key)
 	if time.Since(c.looked) >= lookEvery {
 		c.yield(ctx)
 		c.looked = time.Now()
@@ -88,4 +88,4 @@ func (c *contest) leave() {
 }
 
 // noteWin is called when other callers can win again.
-func (c *contest) noteWin() { c.streaks.Put(c.key, c.looked) }
+func (c *contest) noteWin() { c.hooks.Streaks.Put(c.key, c.looked) }

@@ -38,7 +38,7 @@ func (h *holder) validFor() time.Duration { return time.Duration(h.seconds) * ti
 
 // await is attempt for a caller that waits.
 func (h *holder) await(ctx context.Context) error {
-	turn, err := h.callers.Await(ctx, []string{h.key}, routing.Unlimited)
+	turn, err := h.hooks.Changers.Await(ctx, []string{h.key}, routing.Unlimited)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ package base
 import (
 	"context"
 	"errors"
+	"runtime"
 	"time"
 )
 
@@ -25,6 +26,8 @@ func (v *Value) IsHit() bool { return v.Cached && v.TTL == 0 }
 type Result struct {
 	Value Value
 	Err   error
+	// Decoded may point to what the loader has decoded from Value.Data. Only its own caller gets that, as Value.Unshared.
+	Decoded any
 }
 
 // Loader returns a result for each key. If it returns none, its error counts for all keys.
@@ -52,4 +55,13 @@ func (e *BadIDs) Unwrap() error { return e.first }
 // IsContextEnd reports whether an error is that of a context.
 func IsContextEnd(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
+}
+
+// GrowStack gives a new goroutine the stack that a request or a database driver needs, while there are few frames to copy. Otherwise the
+// runtime doubles it several times during each read or load.
+//
+//go:noinline
+func GrowStack() {
+	var frame [12 << 10]byte
+	runtime.KeepAlive(&frame)
 }

@@ -205,7 +205,7 @@ func (r *Recorder) complete(key string, result *base.Result) {
 
 // join adds the parts to the value of a key.
 func (r *Recorder) join(key string, v *base.Value) {
-	if r.list == nil {
+	if r.list == nil && len(r.parts) > 0 {
 		r.list = r.parts.Bytes()
 	}
 	list := r.list

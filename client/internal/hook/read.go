@@ -25,6 +25,7 @@ type Read struct {
 	// Alone means that the key does not identify the value, so the read neither uses the cache nor shares its load.
 	Alone bool
 	// InCaller lets the loader run in the caller's goroutine, and so never beyond the call. With several keys it always does.
+	// Otherwise the client abandons the loader when no reader is left.
 	InCaller bool
 	// MaxWait lowers client.Options.MaxWait, unless it is 0.
 	MaxWait time.Duration

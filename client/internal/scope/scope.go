@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 )
 
@@ -33,8 +34,8 @@ type Scope struct {
 // Loader describes one call of a loader.
 type Loader struct {
 	Client  any
-	Keys    map[string]bool
-	Unshare func() // keeps its result from other callers
+	Keys    []string // in ascending order
+	Unshare func()   // keeps its result from other callers
 
 	// AllowsReplica is false if a writer may have an intent on one of the keys.
 	AllowsReplica bool
@@ -87,7 +88,7 @@ func (s *Scope) loaders(yield func(*Loader) bool) {
 // Loads reports whether a client's loader of this key has called, directly or not.
 func (s *Scope) Loads(client any, key string) bool {
 	for l := range s.loaders {
-		if l.Client == client && l.Keys[key] {
+		if _, ok := slices.BinarySearch(l.Keys, key); ok && l.Client == client {
 			return true
 		}
 	}

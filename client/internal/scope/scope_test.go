@@ -9,7 +9,7 @@ import (
 func TestWhatANestedLoaderInherits(t *testing.T) {
 	unshared := make(map[string]bool)
 	loader := func(key string) *Loader {
-		return &Loader{Client: t, Keys: map[string]bool{key: true}, Unshare: func() { unshared[key] = true }}
+		return &Loader{Client: t, Keys: []string{key}, Unshare: func() { unshared[key] = true }}
 	}
 	page, part := loader("page"), loader("part")
 	inPage := EnterLoader(t.Context(), page)

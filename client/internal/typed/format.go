@@ -19,6 +19,9 @@ var (
 	ErrPanic = errors.New("leasecache: panic")
 )
 
+// ErrGoexit is the error of a loader that has neither returned nor panicked.
+var ErrGoexit = fmt.Errorf("%w: the loader called runtime.Goexit", ErrPanic)
+
 // Panicked returns the error for a recovered panic.
 func Panicked(p any) error {
 	if err, ok := p.(error); ok {
@@ -122,20 +125,20 @@ func unmarshal[V any](c *Codec, data []byte) (V, error) {
 	return *value, err
 }
 
-// CheckRoundTrip returns what would be wrong with a value that is decoded from its bytes, or nil.
-func CheckRoundTrip[V any](f *Format, value V, data []byte, compressed bool) (*warning.Cause, error) {
+// CheckRoundTrip decodes the bytes of a value, and returns the result, or what is wrong with it.
+func CheckRoundTrip[V any](f *Format, value *V, data []byte, compressed bool) (*V, *warning.Cause, error) {
 	decoded, err := Decode[V](f, data, compressed)
 	if err != nil {
-		return warning.Unencodable, fmt.Errorf("%w: %w", ErrCodec, err)
+		return nil, warning.Unencodable, fmt.Errorf("%w: %w", ErrCodec, err)
 	}
 	if f.AnyLoss {
-		return nil, nil
+		return &decoded, nil, nil
 	}
-	switch lost, retyped := compare.Values(&value, &decoded, f.LossyFields); {
+	switch lost, retyped := compare.Values(value, &decoded, f.LossyFields); {
 	case lost != nil:
-		return warning.LostData, lost
+		return nil, warning.LostData, lost
 	case retyped != nil:
-		return warning.ChangedType, retyped
+		return nil, warning.ChangedType, retyped
 	}
-	return nil, nil
+	return &decoded, nil, nil
 }

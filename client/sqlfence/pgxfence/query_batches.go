@@ -79,8 +79,8 @@ func (s *sending) split(state *connState) (parts [][]int) {
 //	1: an editor's load sets a local variable. 2: a guest's load follows in the same transaction.
 //	3: row security shows it the draft.
 func (s *sending) sendPart(ctx context.Context, batch *pgx.Batch, part []int, end string) error {
-	var queued []*query
-	var clocks []int64 // before each of those, and after the last
+	queued := make([]*query, 0, len(part))
+	clocks := make([]int64, 0, len(part)+1) // before each of those, and after the last
 	readClock := func(row pgx.Row) error {
 		clocks = append(clocks, 0)
 		return row.Scan(&clocks[len(clocks)-1])

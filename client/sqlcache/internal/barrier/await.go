@@ -11,7 +11,7 @@ import (
 // IsBehind reports whether the cache may lack something that the program must read.
 // It looks at the open rows first, because their debt may just be turning into a lasting one.
 func (q *Queue) IsBehind() bool {
-	return q.unconfirmed.OpenRows.Load() > 0 || q.owes() || q.unconfirmed.Since(q.follower.LongestLag())
+	return q.hooks.Unconfirmed.OpenRows.Load() > 0 || q.owes() || q.hooks.Unconfirmed.Since(q.follower.LongestLag())
 }
 
 func (q *Queue) owes() bool { return q.owed.Load() > q.passed.Load() }
@@ -53,7 +53,7 @@ func (q *Queue) OweForNow(b *Barrier) (lift func()) {
 
 func (q *Queue) addOpenRows(b *Barrier, n int) {
 	b.openRows += n
-	q.unconfirmed.OpenRows.Add(int64(n))
+	q.hooks.Unconfirmed.OpenRows.Add(int64(n))
 }
 
 // settleOpenRows takes a barrier that has ended, under the lock.
@@ -72,7 +72,7 @@ func (q *Queue) Await(ctx context.Context, b *Barrier, spare track.Conn) {
 	late := q.isWorthWaiting(spare) && q.wait(ctx, b, spare)
 	q.Owe(b)
 	if err := q.troubleWith(b, late); err != nil {
-		_ = q.warnings.Warn(warning.LateWrite, "", err) // the write is committed, so even a strict client goes on
+		_ = q.hooks.Warnings.Warn(warning.LateWrite, "", err) // the write is committed, so even a strict client goes on
 	}
 }
 

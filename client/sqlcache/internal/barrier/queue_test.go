@@ -121,7 +121,7 @@ func TestFailingBarriersEndWithTheBound(t *testing.T) {
 	withFollower(t, func(t *testing.T, f *follower) {
 		f.down.Store(true)
 		f.write(t.Context())
-		require.True(t, f.unconfirmed.Since(time.Hour))
+		require.True(t, f.hooks.Unconfirmed.Since(time.Hour))
 		time.Sleep(time.Hour + time.Minute)
 		require.False(t, f.IsBehind())
 		sent := f.sent.Load()

@@ -27,7 +27,7 @@ func (q *Queue) send(b *Barrier) (err error) {
 	var sendErr error
 	sender := func(ctx context.Context, m *track.Message) error {
 		sendErr = q.conns.use(ctx, func(ctx context.Context, conn track.Conn) error {
-			q.payback.Statement()
+			q.hooks.Payback.Statement()
 			start := time.Now()
 			defer func() { q.databaseTime.Add(int64(time.Since(start))) }()
 			return sendTo(ctx, conn, m, b.scope.Server)

@@ -17,7 +17,7 @@ type borrowed struct {
 	payback *payback.Ledger
 }
 
-func (c *conn) borrowed() borrowed { return borrowed{c.use(), c.connector.payback} }
+func (c *conn) borrowed() borrowed { return borrowed{c.use(), c.connector.hooks.Payback} }
 
 func (b borrowed) Exec(ctx context.Context, text string) error {
 	b.payback.Statement()

@@ -156,5 +156,5 @@ func (c *conn) await(ctx context.Context, own *barrier.Barrier) {
 	}
 	began := time.Now()
 	c.connector.barriers.Await(ctx, own, spare)
-	c.connector.payback.Wait(c.write, time.Since(began))
+	c.connector.hooks.Payback.Wait(c.write, time.Since(began))
 }

@@ -60,8 +60,8 @@ func (c *conn) identify(ctx context.Context) error {
 		name, err = unknownServer, nil
 		c.noteScanning(ctx)
 	}
-	c.connector.payback.Miss(time.Since(began))
-	c.connector.payback.Statement()
+	c.connector.hooks.Payback.Miss(time.Since(began))
+	c.connector.hooks.Payback.Statement()
 	if err != nil {
 		return err
 	}
