@@ -60,6 +60,7 @@ type Gate struct {
 	used     int
 	levels   []*level  // by depth
 	late     list.List // of *place: the roots that let others pass, the oldest first
+	owesTurn bool      // to a late root
 	overload overload
 	progress time.Time     // when a transaction ended last
 	lent     time.Time     // see shortStall
@@ -309,9 +310,12 @@ func (g *Gate) dispatch(size int) {
 	plan := g.plan(size)
 	for depth, l := range slices.Backward(g.levels) {
 		for l.waiting.Len() > 0 && g.used < size-max(plan-depth, 0) {
-			if p := l.waiting.Front().Value.(*place); g.overload.passesOver(p) {
+			switch p := l.waiting.Front().Value.(*place); {
+			case g.overload.passesOver(p):
 				g.requeue(p, true)
-			} else {
+			case depth == 0:
+				g.admit(g.nextRoot(p), plan)
+			default:
 				g.admit(p, plan)
 			}
 		}

@@ -183,6 +183,58 @@ func TestOnlyALateLoadLosesItsTurn(t *testing.T) {
 		start("write", time.Second, g.Write)
 		start("patient", time.Minute, read)
 		all.Wait()
-		require.Equal(t, []string{"first", "write", "patient", "late"}, order)
+		require.Equal(t, []string{"first", "write", "late", "patient"}, order)
 	})
+}
+
+// 1 A job keeps the pool busy. 2 A visitor's load becomes late. 3 The queue is never empty, so that load times out.
+func TestAJobStarvesNoVisitor(t *testing.T) {
+	const statement = 25 * time.Millisecond
+	work := func(ctx context.Context) error { return nap.Sleep(ctx, statement) }
+	load := func(ctx context.Context, g *Gate, work func(context.Context) error) error {
+		return g.Read(scope.EnterLoader(ctx, new(scope.Loader)), true, func(ctx context.Context, begun func()) error {
+			begun()
+			return work(ctx)
+		})
+	}
+	loadWithin := func(limit time.Duration, g *Gate) error {
+		ctx, cancel := context.WithTimeout(context.Background(), limit)
+		defer cancel()
+		return load(ctx, g, work)
+	}
+	for name, job := range map[string]func(*Gate) error{
+		"writes":                     func(g *Gate) error { return g.Write(context.Background(), work) },
+		"loads without a deadline":   func(g *Gate) error { return load(context.Background(), g, work) },
+		"loads with a long deadline": func(g *Gate) error { return loadWithin(time.Hour, g) },
+	} {
+		for _, oneLeaves := range []bool{false, true} {
+			bubble.Test(t, func(t *testing.T) {
+				g := ofSize(5)
+				var over atomic.Bool
+				var workers, visitors sync.WaitGroup
+				for range 128 { // so a turn comes after 0.8 s
+					workers.Go(func() {
+						for !over.Load() {
+							assert.NoError(t, job(g))
+						}
+					})
+				}
+				time.Sleep(time.Second)
+				if oneLeaves {
+					ctx, leave := context.WithTimeout(t.Context(), time.Minute)
+					assert.Error(t, load(ctx, g, func(ctx context.Context) error {
+						leave()
+						return ctx.Err()
+					}))
+				}
+				for range 60 {
+					visitors.Go(func() { assert.NoError(t, loadWithin(1200*time.Millisecond, g), "%s, one leaves: %t", name, oneLeaves) })
+					time.Sleep(100 * time.Millisecond)
+				}
+				visitors.Wait()
+				over.Store(true)
+				workers.Wait()
+			})
+		}
+	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A root load with a deadline is late once it has waited for half of its time, and then lets all others pass. Otherwise a cold cache
+// A root load with a deadline is late once it has waited for half of its time, and then lets other loads pass. Otherwise a cold cache
 // stays cold:
 //
 //	1: the database cannot keep up. 2: each load is admitted just before its deadline. 3: it is cancelled, and fills nothing.
@@ -50,6 +50,24 @@ func (o *overload) prolong() {
 // passesOver spares shared trips, because new loads keep joining them.
 func (o *overload) passesOver(p *place) bool {
 	return p.isOwn && time.Now().Before(o.until) && time.Since(p.came) > o.maxWait
+}
+
+// nextRoot returns the first root that is not late, or the late one with the most time left. The late one gets the turn after each
+// root that would not have been late in its place, such as a writer or the load of a job:
+//
+//	1: a job keeps the pool busy. 2: a visitor's load becomes late. 3: the queue is never empty, so that load times out.
+func (g *Gate) nextRoot(first *place) *place {
+	owed := g.owesTurn
+	g.owesTurn = false
+	if g.late.Len() == 0 {
+		return first
+	}
+	late := g.late.Back().Value.(*place)
+	if owed {
+		return late
+	}
+	g.owesTurn = !first.isOwn || time.Since(first.came) > late.needs
+	return first
 }
 
 // untilLate reads the deadline each time, because that of a shared load moves as readers join.
