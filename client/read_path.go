@@ -13,13 +13,14 @@ import (
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/throttle"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // readPath takes leases, runs loaders and fills keys. A read has these steps:
 //
-//  1. It asks the key's owner (firstRead). That is all that a plain hit needs.
+//  1. It passes the throttle if it is typed, and asks the key's owner (firstRead). That is all that a plain hit needs.
 //  2. call.decideOne applies the rules to the reply, after call.judge has checked the parts of a hit.
 //  3. After a miss, sharedReads lets it begin a load, join one that began after its call, or wait for another client's fill.
 //  4. loadAndFill raises the fence for a lease in doubt, and calls the loader.
@@ -30,6 +31,7 @@ import (
 type readPath struct {
 	*core
 	lateLease   routing.LateReply // releaseLateLease, so that no request allocates the method value
+	throttle    *throttle.Throttle
 	uncacheable uncacheableKeys
 	shared      sharedReads // the loads of readers that have missed
 	parked      parkedConns // the connections on which they wait for other clients
@@ -48,6 +50,7 @@ func (p *readPath) init(base *core) {
 	o := &base.o
 	p.core = base
 	p.shared.path = p
+	p.throttle = throttle.New(p.noteThrottled)
 	p.lateLease = p.releaseLateLease
 	p.checker = deps.NewChecker(deps.Config{
 		Router: p.router, Addrs: o.Addrs, Namespace: o.Namespace, RequestTimeout: o.RequestTimeout,

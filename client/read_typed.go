@@ -13,6 +13,8 @@ import (
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/local"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/scope"
+	"github.com/leasecache/leasecache/client/internal/throttle"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
@@ -20,7 +22,21 @@ import (
 
 // Read implements hook.Reads.
 func (p *readPath) Read(ctx context.Context, read *hook.Read) {
-	plan, came := read.Plan, time.Now()
+	came := time.Now()
+	// Others may wait for what a loader or a write function holds. A read whose context has ended begins nothing.
+	if read.Class != throttle.Exempt && scope.Of(ctx) == nil && ctx.Err() == nil {
+		ticket, err := p.throttle.Enter(ctx, read.Class)
+		if err != nil {
+			failAll(read, err)
+			p.countRead(ctx, &ReadEvent{Result: ReadFailed, Kind: read.Source.Name, Keys: len(read.Keys)}, came)
+			return
+		}
+		defer p.throttle.Leave(ctx, ticket)
+		if ticket != 0 { // the timeouts of its requests begin after the wait
+			came = time.Now()
+		}
+	}
+	plan := read.Plan
 	if read.Alone {
 		plan = admission.Bypass
 	} else if plan == admission.Undecided {
@@ -35,9 +51,7 @@ func (p *readPath) Read(ctx context.Context, read *hook.Read) {
 	}
 	if len(read.Keys) > 0 && p.router.IsDurable([]byte(read.Keys[0])) {
 		if err := p.warnings.Warn(warning.Durable, o.kind, errors.New(p.o.Namespace+warning.WithoutID(read.Keys[0]))); err != nil {
-			for i := range read.Keys {
-				read.Results[i] = base.Result{Err: err}
-			}
+			failAll(read, err)
 			return
 		}
 	}
@@ -48,6 +62,20 @@ func (p *readPath) Read(ctx context.Context, read *hook.Read) {
 	results, _ := p.getMulti(ctx, read.Keys, nil, &o)
 	for i, key := range read.Keys {
 		read.Results[i] = base.Result{Value: base.Value(results[key].Value), Err: results[key].Err}
+	}
+}
+
+func failAll(read *hook.Read, err error) {
+	for i := range read.Keys {
+		read.Results[i] = base.Result{Err: err}
+	}
+}
+
+// noteThrottled warns only once, because the counter shows each later overload.
+func (p *readPath) noteThrottled() {
+	if p.stats.throttled.Add(1) == 1 {
+		p.o.Logger.Warn("leasecache: callers have given up many reads, so reads wait for their turn while this program lacks processor time",
+			"cure", "if its processors are busy, add processors or instances; otherwise look for a slow database")
 	}
 }
 

@@ -18,6 +18,7 @@ type Stats struct {
 	Misses        uint64            // reads that got a lease and no value
 	Refreshes     uint64            // hits that won the lease to refresh
 	Waits         uint64            // reads that waited for another reader's load
+	Throttled     uint64            // calls of Get and GetMany of a typed cache that waited for their turn, because the program was overloaded
 	Bypasses      uint64            // reads from the database without a fill
 	Shared        uint64            // reads that got the result of another call's load
 	Loads         uint64            // calls of loaders
@@ -71,7 +72,7 @@ type counters struct {
 	loads, loadErrors, fills, givenBack                               atomic.Uint64
 	invalidations, updates, committed, aborted, fencedOff, unknown    atomic.Uint64
 	unsettled, errors                                                 atomic.Uint64
-	withoutCache, leftStale, shared                                   atomic.Uint64
+	withoutCache, leftStale, shared, throttled                        atomic.Uint64
 
 	refused [256]atomic.Uint64 // by Reason
 	kinds   kindTable
@@ -112,8 +113,8 @@ func (c *Client) Stats() Stats {
 		Connector: ConnectorStats(n.payback.Totals()),
 		Hits:      n.hits.Load() + copyHits, CopyHits: copyHits, NegativeHits: n.negativeHits.Load(), StaleHits: n.staleHits.Load(),
 		Misses: n.misses.Load(), Refreshes: n.refreshes.Load(), Waits: n.waits.Load(), Bypasses: n.bypasses.Load(),
-		Shared: n.shared.Load(),
-		Loads:  n.loads.Load(), LoadErrors: n.loadErrors.Load(), Fills: n.fills.Load(), GivenBack: n.givenBack.Load(),
+		Shared: n.shared.Load(), Throttled: n.throttled.Load(),
+		Loads: n.loads.Load(), LoadErrors: n.loadErrors.Load(), Fills: n.fills.Load(), GivenBack: n.givenBack.Load(),
 		Fences: c.fences.Raised.Load(), FenceErrors: c.fences.Failed.Load(), Invalidations: n.invalidations.Load(),
 		Updates: n.updates.Load(), Committed: n.committed.Load(), Aborted: n.aborted.Load(), FencedOff: n.fencedOff.Load(),
 		Unknown: n.unknown.Load(), Unsettled: n.unsettled.Load(), Errors: n.errors.Load(),

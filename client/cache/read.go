@@ -10,6 +10,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/throttle"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
@@ -43,6 +44,10 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, wantsCopy bool) (no
 	}
 	r.Refresh = c.refresh()
 	r.WantsCopies = wantsCopy
+	r.Class = throttle.Usual
+	if c.copies != nil && !wantsCopy {
+		r.Class = throttle.Rare
+	}
 	hook.Of(c.client).Read(ctx, &r.Read)
 	if err := r.result[0].Err; err != nil {
 		return none, err
@@ -106,6 +111,8 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm *warming[K]) 
 	r.WantsCopies = near && len(unwanted) < len(keys)
 	if warm != nil {
 		r.Plan = admission.Fill
+	} else {
+		r.Class = throttle.Usual
 	}
 	hook.Of(c.client).Read(ctx, &r.Read)
 	for _, key := range unwanted {

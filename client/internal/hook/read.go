@@ -9,6 +9,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/local"
+	"github.com/leasecache/leasecache/client/internal/throttle"
 )
 
 // Read is one read of a typed cache or of the connector. The client checks the parts of hits, and records the parts of loads.
@@ -22,6 +23,7 @@ type Read struct {
 	Plan    admission.Plan // if the caller has decided
 	Refresh time.Duration  // see client.WithRefresh
 	Stale   bool           // see client.WithStale
+	Class   throttle.Class // for an overloaded program
 	// Alone means that the key does not identify the value, so the read neither uses the cache nor shares its load.
 	Alone bool
 	// InCaller lets the loader run in the caller's goroutine, and so never beyond the call. With several keys it always does.

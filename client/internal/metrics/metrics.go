@@ -74,6 +74,8 @@ var Counters = []Counter{
 				"replica": n.OnReplica, "no_lease": n.NoLease, "lagging": n.Lagging, "failed": n.Failed, "unproven": n.Unproven,
 			}
 		}},
+	{Name: "throttled_reads", Help: "Reads that waited for their turn, because the program was overloaded.",
+		Values: one(func(s *client.Stats) uint64 { return s.Throttled })},
 	{Name: "invalidations", Help: "Keys and tags whose invalidation was acknowledged.",
 		Values: one(func(s *client.Stats) uint64 { return s.Invalidations })},
 	{Name: "fences", Help: "Fences raised in the database, to end a doubt.", Label: "result",
