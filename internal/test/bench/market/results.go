@@ -73,6 +73,8 @@ func (r *result) figures() []figure {
 		{"on-replica", each(float64(t.onReplica))},
 		{"trips", each(float64(t.Trips))},
 		{"recovery-s", r.median(func(t *turn) float64 { return t.recovery.Seconds() })},
+		{"failing-s", r.median(func(t *turn) float64 { return t.failingFor.Seconds() })},
+		{"cold-s", r.median(func(t *turn) float64 { return t.coldFor.Seconds() })},
 		{"peak-cores", r.median(func(t *turn) float64 { return t.databasePeak.Seconds() })},
 		{"old", float64(t.Old)},
 		{"failed", float64(t.Failed)},

@@ -22,7 +22,7 @@ type shop interface {
 	addToCart(ctx context.Context, user, product int) (int, error)
 	// fill puts rows into the servers of the cache.
 	fill(ctx context.Context, t table, ids []int) error
-	// counts returns how many reads have needed the database, and how many were hits on copies, if the stack tells.
+	// counts returns how many reads have got their row from the database, and how many were hits on copies, if the stack tells.
 	counts() (loads, copies uint64)
 	close()
 }

@@ -74,7 +74,7 @@ func (s *leaseShop) fill(ctx context.Context, t table, ids []int) error {
 
 func (s *leaseShop) counts() (loads, copies uint64) {
 	stats := s.client.Stats()
-	return stats.Loads, stats.CopyHits
+	return stats.Loads - stats.LoadErrors, stats.CopyHits
 }
 
 func (s *leaseShop) close() { _ = s.client.Close() } // the process ends next

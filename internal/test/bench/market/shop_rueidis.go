@@ -58,8 +58,11 @@ func (s *asideShop) read(ctx context.Context, t table, id int) (r row, _ error) 
 }
 
 func (s *asideShop) load(ctx context.Context, t table, id int) (row, error) {
-	s.loads.Add(1)
-	return t.load(ctx, s.source, id)
+	r, err := t.load(ctx, s.source, id)
+	if err == nil {
+		s.loads.Add(1)
+	}
+	return r, err
 }
 
 func (s *asideShop) write(ctx context.Context, t table, id int, version int32) error {
