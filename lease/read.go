@@ -59,6 +59,7 @@ type Read struct {
 	Unusable     uint64 // the checksum.Of of a value that is dropped first; 0 is none
 	StaleOK      bool
 	Peek         bool       // no lease, no waiting
+	Inspects     bool       // an operator only looks, so no reader meets a doubt
 	CanFence     bool       // this reader can fence the source
 	By           string     // the reader, for the Observer
 	Near         NearCopies // nil: the reader wants no copy. A parked one never gets one
@@ -160,7 +161,9 @@ func (t *Table) decide(now int64, e *entry, hash uint64, key []byte, q *Read, a 
 	}
 	live := t.leaseLive(e, now)
 	if t.inDoubt(e) {
-		e.noteReader(now)
+		if !q.Inspects {
+			e.noteReader(now)
+		}
 		switch {
 		case q.Peek:
 			*a = Answer{Kind: UseSource, InDoubt: true}

@@ -42,6 +42,7 @@ func TestSignalsAndTheirMetrics(t *testing.T) {
 	n.srv.AdvanceClock(10 * time.Minute)
 	require.InDelta(t, 9*60_000, get[api.Signals](n, api.PathSignals).OldestDoubtMS, 30_000)
 	for _, read := range []string{"lg k v\n", "get k\n", "mg k v\n"} {
+		require.Equal(t, 200, n.call("GET", api.PathKey+"?key=k", "", &text), "an operator is no reader")
 		require.Zero(t, get[api.Signals](n, api.PathSignals).CostlyDoubtMS, "before %s", read)
 		n.do(read)
 		require.Greater(t, get[api.Signals](n, api.PathSignals).CostlyDoubtMS, int64(8*60_000), read)

@@ -116,7 +116,7 @@ func (w *Owner) Inspect(now int64, hash uint64, key []byte) (KeyView, error) {
 	}
 	s.store.looking = true
 	defer func() { s.store.looking = false }()
-	s.table.Lease(now, hash, key, lease.Read{Peek: true, StaleOK: true}, peek)
+	s.table.Lease(now, hash, key, lease.Read{Peek: true, StaleOK: true, Inspects: true}, peek)
 	if s.table.PlainInDoubt() {
 		if it, ok := s.table.Get(now, hash, key); ok {
 			v.found(&it)
