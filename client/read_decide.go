@@ -12,6 +12,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/claims"
 	"github.com/leasecache/leasecache/client/internal/deps"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/internal/checksum"
@@ -193,6 +194,10 @@ func (k *call) begin(r *reader, key string) *reader {
 
 // load lets a reader run its loader, or wait for another's. lease may be nil. The first cause of a read counts.
 func (k *call) load(r *reader, cause MissCause, lease *Lease) {
+	if k.o.typed != nil && k.o.typed.OnlyHit {
+		r.end(ReadFailed, Value{}, hook.ErrMiss)
+		return
+	}
 	if k.wake == nil {
 		k.wake = make(chan struct{}, 1)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/base"
+	"github.com/leasecache/leasecache/client/internal/hook"
 )
 
 // ofMany is the loader as a base.Loader.
@@ -56,6 +57,9 @@ func (k *single) complete() {
 		if !r.done {
 			k.await(r)
 		}
+	}
+	if r.err == hook.ErrMiss {
+		return
 	}
 	k.record(r)
 	if f := k.path.sampler(k.ctx, r.key); f != nil && r.event.Result == ReadHit {

@@ -3,6 +3,7 @@ package pagecache
 import (
 	"fmt"
 	"iter"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 const (
 	acceptEncoding = "Accept-Encoding"
+	forwardedProto = "X-Forwarded-Proto"
 	cacheControl   = "Cache-Control"
 	cacheStatus    = "Cache-Status" // RFC 9211
 	cacheName      = "Leasecache"
@@ -26,6 +28,21 @@ func markUncached(header http.Header, forward string, why *reason) {
 func markPrivate(header http.Header) {
 	if header[cacheControl] == nil {
 		header.Set(cacheControl, "private, no-cache")
+	}
+}
+
+// forcePrivate removes all that would let a proxy keep a response, so that markPrivate decides:
+//
+//	1: the handler says "public", and prints a header. 2: Ann's first request has that header. 3: a CDN gives her page to Bob.
+func forcePrivate(header http.Header) {
+	others := []string{"Surrogate-Control", "Edge-Control", "X-Accel-Expires", "Expires"}
+	noStore := slices.ContainsFunc(header[cacheControl], func(line string) bool { return strings.Contains(strings.ToLower(line), "no-store") })
+	maps.DeleteFunc(header, func(name string, _ []string) bool {
+		name = http.CanonicalHeaderKey(name)
+		return strings.HasSuffix(name, cacheControl) || slices.Contains(others, name)
+	})
+	if noStore { // from a layer further out
+		header.Set(cacheControl, "private, no-store")
 	}
 }
 

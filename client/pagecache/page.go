@@ -35,7 +35,7 @@ func (p *page) Stored() (uint32, string) { return 0, "" }
 func encode(status int, header http.Header, body []byte) []byte {
 	rest := appendTexts(nil, strconv.Itoa(status))
 	for _, name := range slices.Sorted(maps.Keys(header)) {
-		if name != "Date" && name != "Etag" && name != "Last-Modified" {
+		if name != "Date" && name != "Last-Modified" {
 			rest = appendTexts(rest, append([]string{name}, header[name]...)...)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 )
 
 // pause sends the requests for a page that could not be cached straight to the handler, so that they do not wait for each other.
+// The next request after it counts as a first one. The zero value is for a page that can be cached.
 type pause struct {
 	until time.Time
 	why   *reason
@@ -40,8 +41,7 @@ func (v *visit) render(ctx context.Context) base.Value {
 		v.refuse(why, nil)
 		own.Unshare()
 	}}
-	v.h.next.ServeHTTP(v.own, v.h.requestOf(ctx, &v.in))
-	v.own.finish()
+	v.own.run(v.h.next, v.h.requestOf(ctx, &v.in))
 	if v.own.streams != nil {
 		return unshared
 	}
@@ -57,25 +57,44 @@ func (v *visit) render(ctx context.Context) base.Value {
 func (v *visit) judge(ctx context.Context) (_ *reason, detail error) {
 	recorder := deps.RecorderOf(ctx)
 	isBroken, cause := recorder.Broken()
-	switch refusal, found := v.own.refusal(), v.visitor.found.Load(); {
-	case ctx.Err() != nil: // the handler may have stopped halfway
-		return incomplete, nil
-	case refusal != nil && refusal != otherStatus:
-		return refusal, nil
-	case found != nil:
-		return contextValue, *found
+	v.hadEffects = isBroken || scope.Of(ctx).Loader().Uncached()
+	switch why, detail := v.judgeResponse(ctx); {
+	case why != nil:
+		return why, detail
+	case v.visitor.routes() != v.in.routes: // the key was made before the router was known
+		return firstRequest, nil
 	case cause != nil:
 		return badParts, cause
-	case isBroken, scope.Of(ctx).Loader().Uncached():
+	case v.hadEffects:
 		return uncachedPart, nil
-	case refusal != nil: // the handler has had no effects, so it may run again
-		return refusal, nil
 	case recorder.Count() > 0:
 		return nil, nil
-	case v.own.status == http.StatusOK: // nothing would ever invalidate it
-		return noParts, nil
 	}
-	return otherStatus, nil // as for an id that is no number
+	return v.withoutParts(), nil
+}
+
+// judgeResponse is the part of judge that does not depend on the parts.
+func (v *visit) judgeResponse(ctx context.Context) (_ *reason, detail error) {
+	if ctx.Err() != nil { // the handler may have stopped halfway
+		return incomplete, nil
+	}
+	if why := v.own.refusal(); why != nil {
+		return why, nil
+	}
+	return v.visitor.refusal()
+}
+
+func (v *visit) withoutParts() *reason {
+	if v.own.status == http.StatusOK { // nothing would ever invalidate it
+		return noParts
+	}
+	return otherStatus // as for an id that is no number
+}
+
+// mayRepeat reports whether a response may be due to the missing headers, and whether the handler can run again.
+func (v *visit) mayRepeat() bool {
+	isRedirectOrRefusal := v.own.status >= http.StatusMultipleChoices && v.own.status < http.StatusInternalServerError
+	return isRedirectOrRefusal && !v.hadEffects && v.r.Context().Err() == nil && v.visitor.unkeyedRoutes() == nil
 }
 
 func (v *visit) refuse(why *reason, detail error) {
@@ -85,12 +104,26 @@ func (v *visit) refuse(why *reason, detail error) {
 	}
 	length := longPause
 	switch {
-	case v.r.Context().Err() != nil:
+	case why == firstRequest:
 		return
+	case v.r.Context().Err() != nil && !v.isFirst:
+		return
+	case v.r.Context().Err() != nil: // the next request is a first one again
+		length = 0
 	case why == uncachedPart && !v.mayStore(): // its queries were not even asked to be parts
 		return
-	case why == uncachedPart, why == otherStatus, why == incomplete:
+	case why == uncachedPart, why == otherStatus, why == incomplete, why == streamed:
 		length = shortPause
 	}
-	v.h.known.Put(v.key, pause{until: time.Now().Add(length), why: why})
+	v.remember(pause{until: time.Now().Add(length), why: why})
+}
+
+// remember uses the key that the next such request will have, because the handler may just have shown its router.
+func (v *visit) remember(p pause) {
+	next, key := v.in, v.key
+	next.routes = v.visitor.routes()
+	if next.routes != v.in.routes {
+		key = v.h.keyOf(&next)
+	}
+	v.h.known.Put(key, p)
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/base64"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -12,7 +13,7 @@ import (
 	"strings"
 )
 
-// inputs is all that the handler learns of a request.
+// inputs is all that the handler learns of a request whose response may become the page.
 //
 // INVARIANT: both the key and the handler's request are made from the inputs alone.
 //
@@ -21,13 +22,16 @@ type inputs struct {
 	host, target, pattern string
 	url                   url.URL // a layer further out may have changed it
 	secure, gzip          bool
-	wildcards             []string   // names and values
-	headers               [][]string // for each of Options.Vary
+	proto                 []string        // X-Forwarded-Proto
+	routes                [routers]string // the handler finds these in the context
+	wildcards             []string        // names and values
+	headers               [][]string      // for each of Options.Vary
 }
 
 func (h *handler) inputsOf(r *http.Request) inputs {
 	in := inputs{host: r.Host, target: r.RequestURI, pattern: r.Pattern, secure: r.TLS != nil}
 	in.url = url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Path: r.URL.Path, RawPath: r.URL.RawPath, RawQuery: r.URL.RawQuery}
+	in.proto = schemesOf(r)
 	for coding := range words(r.Header, acceptEncoding) {
 		in.gzip = in.gzip || coding == "gzip"
 	}
@@ -45,11 +49,23 @@ func (h *handler) inputsOf(r *http.Request) inputs {
 	return in
 }
 
+// schemesOf returns the header X-Forwarded-Proto, unless it has other text than schemes, which a proxy could give to other visitors.
+func schemesOf(r *http.Request) []string {
+	for scheme := range words(r.Header, forwardedProto) {
+		if !strings.EqualFold(scheme, "http") && !strings.EqualFold(scheme, "https") {
+			return nil
+		}
+	}
+	return slices.Clone(r.Header[forwardedProto])
+}
+
 // keyOf returns a key with a digest, so no URL or header shows in a log, and none needs escaping.
 func (h *handler) keyOf(in *inputs) string {
 	b := make([]byte, 0, 512)
 	b = appendTexts(b, h.Version, in.host, in.target, in.pattern, strconv.FormatBool(in.secure), strconv.FormatBool(in.gzip))
 	b = appendTexts(b, in.url.Scheme, in.url.Host, in.url.Path, in.url.RawPath, in.url.RawQuery)
+	b = appendTexts(b, in.proto...)
+	b = appendTexts(b, in.routes[:]...)
 	b = appendTexts(b, in.wildcards...)
 	for i, values := range in.headers {
 		b = appendTexts(b, h.Vary[i])
@@ -69,6 +85,9 @@ func (h *handler) requestOf(ctx context.Context, in *inputs) *http.Request {
 	if in.secure {
 		r.TLS = &tls.ConnectionState{HandshakeComplete: true}
 	}
+	if in.proto != nil {
+		r.Header[forwardedProto] = in.proto
+	}
 	if in.gzip {
 		r.Header.Set(acceptEncoding, "gzip")
 	}
@@ -82,6 +101,24 @@ func (h *handler) requestOf(ctx context.Context, in *inputs) *http.Request {
 	}
 	return r.WithContext(ctx)
 }
+
+// lacksHeader reports whether a response varies by a header of the request that its handler was not given, and warns of that.
+func (h *handler) lacksHeader(r *http.Request, response http.Header) bool {
+	for name := range words(response, "Vary") {
+		switch name = http.CanonicalHeaderKey(name); name {
+		case acceptEncoding, forwardedProto, "Cookie", "Authorization": // the key has the first two, and Options.Personal has judged the others
+		default:
+			if r.Header[name] != nil && !slices.Contains(h.Vary, name) {
+				h.warn(unnamedHeader, errors.New(name))
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// fragments names the headers by which scripts ask for a part of a page. Few handlers say that they vary by them.
+var fragments = http.Header{"Vary": {"Hx-Request", "Turbo-Frame", "X-Inertia"}}
 
 func hasCredentials(r *http.Request) bool {
 	hasCertificate := r.TLS != nil && len(r.TLS.PeerCertificates) > 0

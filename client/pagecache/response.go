@@ -4,11 +4,15 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
 // maxBody leaves room for the headers and the parts in a value of 1 MiB.
 const maxBody = 512 << 10
+
+// flushDelay lets a handler end before its response becomes a stream. templ flushes after each rendering.
+const flushDelay = 50 * time.Millisecond
 
 // response is the handler's http.ResponseWriter. It collects the page, until a Flush or its size turns it into a stream. It has no
 // method Unwrap, through which the handler would see the headers of one visitor.
@@ -17,16 +21,38 @@ type response struct {
 	live         http.Header // what the handler sees
 	beforeStream func(*reason)
 
-	status  int
-	header  http.Header // as it was at WriteHeader
-	body    []byte
-	streams *reason // nil while it collects
+	mu       sync.Mutex  // guards w and the fields below against the timer, until run returns
+	flush    *time.Timer // nil unless a Flush has been delayed
+	panicked any         // in that Flush
+	failed   bool        // the handler has reported an error after its status
+	status   int
+	header   http.Header // as it was at WriteHeader
+	body     []byte
+	streams  *reason // nil while it collects
 }
 
 func (r *response) Header() http.Header { return r.live }
 
-// WriteHeader drops early hints.
+// run calls the handler.
+func (r *response) run(h http.Handler, request *http.Request) {
+	defer r.cancelFlush() // also after a panic
+	h.ServeHTTP(r, request)
+	r.cancelFlush()
+	if r.panicked != nil {
+		panic(r.panicked)
+	}
+	r.finish()
+}
+
 func (r *response) WriteHeader(status int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.setStatus(status)
+	r.failed = r.failed || status != r.status && status >= http.StatusBadRequest
+}
+
+// setStatus drops early hints.
+func (r *response) setStatus(status int) {
 	if r.status == 0 && status >= http.StatusOK {
 		r.status = status
 		r.header = canonical(r.live)
@@ -34,7 +60,9 @@ func (r *response) WriteHeader(status int) {
 }
 
 func (r *response) Write(b []byte) (int, error) {
-	r.WriteHeader(http.StatusOK)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.setStatus(http.StatusOK)
 	if len(r.body)+len(b) > maxBody {
 		r.stream(largeBody)
 	}
@@ -50,9 +78,39 @@ func (r *response) Write(b []byte) (int, error) {
 func (r *response) Flush() { _ = r.FlushError() } // the next Write fails too
 
 func (r *response) FlushError() error {
-	r.WriteHeader(http.StatusOK)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.setStatus(http.StatusOK)
+	if r.streams != nil || strings.HasPrefix(r.header.Get("Content-Type"), "text/event-stream") {
+		return r.flushNow()
+	}
+	if r.flush == nil {
+		r.flush = time.AfterFunc(flushDelay, r.flushLate)
+	}
+	return nil
+}
+
+func (r *response) flushNow() error {
 	r.stream(streamed)
 	return http.NewResponseController(r.w).Flush()
+}
+
+func (r *response) flushLate() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.flush != nil {
+		defer func() { r.panicked = recover() }() // in this goroutine, the panic of a layer further out would end the program
+		_ = r.flushNow()                          // the next Write fails too
+	}
+}
+
+func (r *response) cancelFlush() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.flush != nil {
+		r.flush.Stop()
+		r.flush = nil
+	}
 }
 
 func (r *response) SetWriteDeadline(deadline time.Time) error {
@@ -100,7 +158,7 @@ func (r *response) refusal() *reason {
 	switch length := r.header.Get("Content-Length"); {
 	case r.streams != nil:
 		return r.streams
-	case forbidsSharing(r.header):
+	case forbidsSharing(r.header), forbidsSharing(r.live):
 		return private
 	case r.status == http.StatusUnauthorized:
 		return needsLogin
@@ -110,8 +168,16 @@ func (r *response) refusal() *reason {
 		return cookie
 	case hasNonce(r.header):
 		return nonce
-	case length != "" && length != strconv.Itoa(len(r.body)):
+	case r.failed, r.hasLateError(), length != "" && length != strconv.Itoa(len(r.body)):
 		return incomplete
 	}
 	return nil
+}
+
+// hasLateError recognizes http.Error by its headers, because the writers of gin, echo and chi do not pass a second status on.
+func (r *response) hasLateError() bool {
+	isOfError := func(h http.Header) bool {
+		return h.Get("Content-Type") == "text/plain; charset=utf-8" && h.Get("X-Content-Type-Options") == "nosniff"
+	}
+	return r.status == http.StatusOK && isOfError(r.live) && !isOfError(r.header)
 }

@@ -147,7 +147,7 @@ func TestPastALimitAPageIsServedUncached(t *testing.T) {
 	} {
 		first := get(h, target)
 		got := warm(h, target)
-		if want != "hit" && first.status != want {
+		if strings.HasSuffix(want, "large-body") {
 			require.Equal(t, strings.Replace(want, "bypass", "miss", 1), first.status)
 		}
 		require.Contains(t, got.status, strings.TrimPrefix(want, "fwd=bypass"))
@@ -192,4 +192,64 @@ func TestDecodeUndoesEncodeAndSurvivesDamage(t *testing.T) {
 			require.True(t, isCachedStatus(p.status))
 		}
 	}
+}
+
+// firstStatus passes on no second status, as the writers of frameworks do.
+type firstStatus struct{ http.ResponseWriter }
+
+func (firstStatus) WriteHeader(int) {}
+
+func TestHalfAPageBeforeAnErrorIsNotStored(t *testing.T) {
+	for name, fail := range map[string]func(http.ResponseWriter){
+		"a status":    func(w http.ResponseWriter) { w.WriteHeader(http.StatusBadGateway) },
+		"http.Error":  func(w http.ResponseWriter) { http.Error(w, "failed", http.StatusBadRequest) },
+		"a framework": func(w http.ResponseWriter) { http.Error(firstStatus{w}, "failed", http.StatusInternalServerError) },
+		"no-store":    func(w http.ResponseWriter) { w.Header().Set(cacheControl, "no-store") },
+	} {
+		s := newShop(t)
+		h := s.page(Options{}, func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, "half")
+			if s.runs.Load() == 2 {
+				fail(w)
+			} else {
+				fmt.Fprint(w, " and the rest")
+			}
+		})
+		require.Equal(t, "half and the rest[0]", warm(h, "/").body, name)
+	}
+}
+
+func TestAHandlersOwnETagStaysAndConfirmsNothing(t *testing.T) {
+	h := newShop(t).page(Options{}, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("ETag", `"v7"`) })
+	for _, want := range []string{"fwd=miss; detail=first-request", "fwd=miss; stored", "hit"} {
+		got := get(h, "/", "If-None-Match", `"v7"`)
+		require.Equal(t, reply{http.StatusOK, got.header, "[0]", want, privateControl}, got)
+		require.Equal(t, []string{`"v7"`}, got.header["Etag"])
+	}
+}
+
+// timedFlush notes when it was flushed.
+type timedFlush struct {
+	http.ResponseWriter
+	at time.Time
+}
+
+func (w *timedFlush) Flush() { w.at = time.Now() }
+
+func TestAFlushWaitsForTheEndOfItsHandler(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		h := newShop(t).page(Options{}, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "text"+r.URL.Path)
+			w.(http.Flusher).Flush()
+			pause, _ := time.ParseDuration(r.URL.RawQuery)
+			time.Sleep(pause)
+		})
+		require.Equal(t, "hit", warm(h, "/html?49ms").status)
+		for target, delay := range map[string]time.Duration{"/html?1s": flushDelay, "/event-stream?1ms": 0} {
+			w, began := &timedFlush{ResponseWriter: httptest.NewRecorder()}, time.Now()
+			h.ServeHTTP(w, request(target))
+			require.Equal(t, delay, w.at.Sub(began), target)
+			require.Contains(t, w.Header().Get(cacheStatus), "detail=stream")
+		}
+	})
 }

@@ -64,6 +64,8 @@ func TestEachInputHasItsOwnPage(t *testing.T) {
 		func(r *http.Request) { r.Pattern = "/{id:[0-9]{2}}/*"; r.SetPathValue("*", "7") },
 		func(r *http.Request) { r.TLS = new(tls.ConnectionState) },
 		func(r *http.Request) { r.Header.Set("Accept-Encoding", "br, gzip") },
+		func(r *http.Request) { r.Header.Set(forwardedProto, "http") },
+		func(r *http.Request) { r.Header.Set(forwardedProto, "https, http") },
 		func(r *http.Request) { r.Header["X-A"] = []string{""} },
 		func(r *http.Request) { r.Header["X-A"] = []string{"1", "2"} },
 		func(r *http.Request) { r.Header["X-A"] = []string{"12"} },
@@ -264,6 +266,9 @@ func TestTheHeadersOfASharedPage(t *testing.T) {
 		require.Equal(t, "max-age=0, s-maxage=3, stale-while-revalidate=0", got.control)
 		require.Equal(t, []string{"X-A, X-B, Cookie, Authorization, Accept-Encoding"}, got.header["Vary"])
 		require.True(t, strings.HasPrefix(got.header.Get("Etag"), `W/"`))
+		require.Contains(t, warm(h, "/", forwardedProto, "https").header.Get("Vary"), forwardedProto)
+		get(h, "/?pause=1500ms")
+		get(h, "/?pause=3s")
 		require.Contains(t, get(h, "/?pause=1500ms").control, "s-maxage=2,")
 		require.Equal(t, privateControl, get(h, "/?pause=3s").control)
 	})
@@ -296,5 +301,25 @@ func TestARedirectThatVariesByAnUnnamedHeader(t *testing.T) {
 		http.Redirect(w, r, "/"+r.Header.Get("Accept-Language"), http.StatusFound)
 	})
 	require.Equal(t, "/de", get(h, "/", "Accept-Language", "de").header.Get("Location"))
-	s.warnsOnce("Accept-Language")
+}
+
+func TestARequestForAFragmentNeedsVary(t *testing.T) {
+	for _, name := range []string{"HX-Request", "Turbo-Frame", "X-Inertia"} {
+		show := func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get(name)) }
+		for want, o := range map[string]Options{"fwd=bypass; detail=vary": {}, "hit": {Vary: []string{name}}} {
+			s := newShop(t)
+			h := s.page(o, show)
+			require.Equal(t, "hit", warm(h, "/").status)
+			got := warm(h, "/", name, "true")
+			require.Equal(t, []string{"true[0]", want}, []string{got.body, got.status})
+			require.Equal(t, o.Vary == nil, strings.Contains(s.log.String(), http.CanonicalHeaderKey(name)))
+		}
+	}
+}
+
+// The tests with the real routers are in docs/examples/frameworks/sites.
+func TestARouteWithAnotherFieldIsUnknown(t *testing.T) {
+	require.Equal(t, `"/a"`, describeRoute(&struct{ RoutePath string }{"/a"}, false))
+	require.Equal(t, unknownRoute, describeRoute(&struct{ RoutePath, user string }{"/a", "ann"}, false))
+	require.Equal(t, unknownRoute, describeRoute([]string{"ann"}, false))
 }

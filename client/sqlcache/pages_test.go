@@ -86,7 +86,11 @@ func TestSchedule_W10_QueriesAreThePartsOfAPage(t *testing.T) {
 	} {
 		h := authorPage(reader, name, uncached)
 		for range 4 {
-			require.Contains(t, statusOfPage(t.Context(), t, h, "Eve"), "detail=uncached-part", name)
+			status := statusOfPage(t.Context(), t, h, "Eve")
+			if strings.HasSuffix(status, "detail=first-request") { // also after each pause
+				status = statusOfPage(t.Context(), t, h, "Eve")
+			}
+			require.Contains(t, status, "detail=uncached-part", name)
 		}
 	}
 }

@@ -26,6 +26,8 @@ type Read struct {
 	Class   throttle.Class // for an overloaded program
 	// Alone means that the key does not identify the value, so the read neither uses the cache nor shares its load.
 	Alone bool
+	// OnlyHit ends a miss with ErrMiss, and leaves it to the caller to count that. It needs one key, and the plan admission.Peek.
+	OnlyHit bool
 	// InCaller lets the loader run in the caller's goroutine, and so never beyond the call. With several keys it always does.
 	// Otherwise the client abandons the loader when no reader is left.
 	InCaller bool
@@ -55,3 +57,6 @@ type Caller interface {
 
 // ErrRival is an error of Decode. Another release keeps storing such values, so a load that is under way is not worth waiting for.
 var ErrRival = errors.New("the cached value was stored by a cache of another type")
+
+// ErrMiss is the result of a miss with Read.OnlyHit.
+var ErrMiss = errors.New("the cache has no usable value")

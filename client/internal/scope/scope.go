@@ -53,6 +53,9 @@ func Of(ctx context.Context) *Scope {
 	return s
 }
 
+// IsKey lets a context notice a call of Of, which each read of a typed cache or of the connector makes.
+func IsKey(k any) bool { return k == key{} }
+
 // Enter returns the context for a function that is no loader.
 func Enter(ctx context.Context) context.Context { return enter(ctx, nil, nil) }
 

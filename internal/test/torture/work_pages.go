@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/leasecache/leasecache/client/pagecache"
 )
@@ -33,9 +34,15 @@ func (a *app) site(name string, read func(context.Context, *row) ([]byte, error)
 // browser keeps the last page of each row, and shows it again after a 304.
 type browser map[*row]*httptest.ResponseRecorder
 
+var visits atomic.Int64
+
 // visit reports whether the page was a hit.
 func (b browser) visit(r *run, site http.Handler, rd read) bool {
-	request := httptest.NewRequestWithContext(r.ctx, http.MethodGet, "/?"+strconv.FormatInt(rd.row.id, 10), nil)
+	path := "/"
+	if n := visits.Add(1); n%8 == 0 { // the first request of a URL takes another way
+		path += strconv.FormatInt(n, 10)
+	}
+	request := httptest.NewRequestWithContext(r.ctx, http.MethodGet, path+"?"+strconv.FormatInt(rd.row.id, 10), nil)
 	if kept := b[rd.row]; kept != nil {
 		request.Header["If-None-Match"] = kept.Header()["Etag"]
 	}
