@@ -22,7 +22,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlcache"
+	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/internal/test/database"
 	"github.com/leasecache/leasecache/internal/test/followed"
 )
@@ -322,4 +324,26 @@ func TestConnectorScansAsTheDriverDoes(t *testing.T) {
 		require.Equal(t, want, scans(p.DB, read))
 		require.Less(t, time.Since(began), time.Minute)
 	}
+}
+
+func TestAnUpdateThroughTheConnectorPreparesItsCheck(t *testing.T) {
+	w := smallWorld(t).Start()
+	p := newInstance(t, w, innerOf(t, "pgx", w.Server.DSN("postgres")), time.Minute)
+	fence := sqlfence.Postgres(p.DB, sqlfence.Options{})
+	cluster, err := p.c.Cluster(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, fence.Install(t.Context(), cluster.ID, cluster.Shards))
+	rename := func(name string) error {
+		return p.c.Update(t.Context(), []string{"author"}, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
+			_, err := tx.ExecContext(ctx, "UPDATE author SET name = $1 WHERE id = 1", name)
+			return err
+		}), client.WithAttempts(1))
+	}
+	for _, name := range []string{"Bob", "Eve", "Ada"} {
+		require.NoError(t, rename(name))
+		p.awaitHit(name, authorOfBook, 1)
+	}
+	p.isHit(t.Context(), "3", "SELECT generic_plans + custom_plans FROM pg_prepared_statements WHERE statement LIKE '%FOR SHARE'")
+	require.NoError(t, fence.Retire(t.Context(), cluster.ID))
+	require.ErrorIs(t, rename("Ann"), client.ErrFenced)
 }

@@ -4,11 +4,9 @@ import (
 	"context"
 	"crypto/rand"
 	"database/sql"
-	"errors"
 	"strings"
 	"time"
 
-	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/replicas"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
@@ -18,17 +16,19 @@ import (
 // driver whose errors have a method SQLState.
 func Postgres(db *sql.DB, o Options) *Fence {
 	o = o.Filled()
-	p := &postgres{db: db, o: o, schema: pgsql.Schema(o.Schema)}
-	return &Fence{d: p, o: &o, gate: gateOf(db), replicas: replicas.New(replicas.Postgres{Schema: p.schema}, poolOf(db))}
+	schema := pgsql.Schema(o.Schema)
+	p := &postgres{db: db, o: o, schema: schema, prepared: newPreparedCheck(db, schema)}
+	return &Fence{d: p, o: &o, gate: gateOf(db), replicas: replicas.New(replicas.Postgres{Schema: schema}, poolOf(db))}
 }
 
 // postgres is the fence in PostgreSQL. Package pgsql has the statements, and explains the locks.
 type postgres struct {
 	transactional
-	db      *sql.DB
-	o       Options
-	schema  pgsql.Schema
-	catalog pgsql.Catalog
+	db       *sql.DB
+	o        Options
+	schema   pgsql.Schema
+	catalog  pgsql.Catalog
+	prepared *preparedCheck
 }
 
 // pgSession sends the fence's statements through database/sql.
@@ -92,59 +92,6 @@ func (p *postgres) identity(ctx context.Context) (id string, err error) {
 	})
 	return id, err
 }
-
-func (p *postgres) inTx(ctx context.Context, in client.Intents, fn func(Conn) error) error {
-	return pgsql.WriteError(p.write(ctx, in, fn))
-}
-
-func (p *postgres) write(ctx context.Context, in client.Intents, fn func(Conn) error) error {
-	begin := func(ctx context.Context) (*sql.Tx, error) {
-		return p.db.BeginTx(ctx, &sql.TxOptions{Isolation: p.o.Isolation})
-	}
-	return runTx(ctx, p.o, begin, p.rolledBack, func(tx *sql.Tx) error {
-		if err := p.schema.Check(ctx, pgSession{tx}, in); err != nil {
-			return client.RolledBack(err)
-		}
-		err := fn(tx)
-		if err == nil {
-			err = rules.Announced(ctx, in, func(in client.Intents) error { return p.checkNow(ctx, tx, in) })
-		}
-		if err == nil {
-			err = ctx.Err()
-		}
-		if err == nil {
-			return nil
-		}
-		if ended := p.openAfterError(ctx, tx); errors.Is(ended, errEndedByWrite) || errors.Is(ended, sql.ErrTxDone) {
-			return errors.Join(errEndedByWrite, err) // a mark on err must not count
-		}
-		return client.RolledBack(err)
-	})
-}
-
-func (p *postgres) checkFirst(ctx context.Context, tx ExecQuerier, in client.Intents) error {
-	return p.schema.CheckFirst(ctx, pgSession{tx}, in)
-}
-
-func (p *postgres) checkNow(ctx context.Context, tx ExecQuerier, in client.Intents) error {
-	return p.schema.CheckNow(ctx, pgSession{tx}, in)
-}
-
-// stillOpen: after an error, PostgreSQL rejects all statements until the end of the transaction.
-func (p *postgres) stillOpen(context.Context, ExecQuerier) error { return nil }
-
-// openAfterError costs a round trip, so a write that succeeds is not asked.
-func (p *postgres) openAfterError(ctx context.Context, tx ExecQuerier) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-	defer cancel()
-	_, err := tx.ExecContext(ctx, "SAVEPOINT leasecache_open")
-	if pgsql.State(err) == "25P01" { // there is no transaction
-		return errEndedByWrite
-	}
-	return err
-}
-
-func (p *postgres) mark(err error) error { return pgsql.WriteError(client.RolledBack(err)) }
 
 func (p *postgres) fence(ctx context.Context, cluster string, shard uint32, token int64, wait time.Duration) error {
 	return p.change(ctx, func(s pgSession) error { return p.schema.Raise(ctx, s, cluster, shard, token, wait) })

@@ -17,7 +17,7 @@ func runTx[T Transaction](ctx context.Context, o Options, begin func(context.Con
 	defer cancel()
 	tx, err := beginWithin(ctx, tctx, cancel, begin)
 	if err != nil {
-		return client.RolledBack(fmt.Errorf("sqlfence: begin: %w", pgsql.ExplainReplica(err)))
+		return beginError(err)
 	}
 	done := false
 	defer func() {
@@ -35,6 +35,10 @@ func runTx[T Transaction](ctx context.Context, o Options, begin func(context.Con
 		err = pgsql.GivenUp(err, context.DeadlineExceeded)
 	}
 	return rules.Commit(err, rolledBack)
+}
+
+func beginError(err error) error {
+	return client.RolledBack(fmt.Errorf("sqlfence: begin: %w", pgsql.ExplainReplica(err)))
 }
 
 // beginWithin begins a transaction that ends with tctx, but waits for a connection no longer than ctx.

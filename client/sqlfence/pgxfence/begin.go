@@ -11,9 +11,6 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 )
 
-// maxPrepared is the number of shards up to which a check has prepared statements for each.
-const maxPrepared = 8
-
 // begin begins a writer's transaction, and checks the fence in it. After an error, no transaction is open.
 func (f *Fence) begin(ctx context.Context, conn *pgx.Conn, in client.Intents) (pgx.Tx, error) {
 	if f.prepares(conn, in) {
@@ -33,7 +30,7 @@ func (f *Fence) begin(ctx context.Context, conn *pgx.Conn, in client.Intents) (p
 // prepares reports whether the check can use prepared statements.
 func (f *Fence) prepares(conn *pgx.Conn, in client.Intents) bool {
 	n := len(in.Guards())
-	return n > 0 && n <= maxPrepared && !f.unprepared.Load() && stateOf(conn).prepares
+	return n > 0 && n <= pgsql.MaxPrepared && !f.unprepared.Load() && stateOf(conn).prepares
 }
 
 // beginPrepared sends BEGIN and the check together, so that the fence adds no round trip.

@@ -15,7 +15,7 @@ import (
 var messages = []struct{ name, text string }{
 	{"lw", "lw "},
 	{"BEGIN", "begin"},
-	{"the lock and the check of the fence", "pg_advisory_xact_lock_shared"},
+	{"the lock and the check of the fence", "\x00stmtcache_"}, // the Bind of the only statement that pgx prepares
 	{"UPDATE", "UPDATE product"},
 	{"COMMIT", "commit\x00"},
 	{"lc", "lc "},

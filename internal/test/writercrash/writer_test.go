@@ -57,7 +57,6 @@ func write() error {
 	if err != nil {
 		return err
 	}
-	source.DefaultQueryExecMode = pgx.QueryExecModeExec // statements are sent as text each time
 	source.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return w.watch(d.DialContext(ctx, network, addr))
 	}
@@ -87,7 +86,8 @@ func update(c *client.Client, fence *sqlfence.Fence, id int) error {
 		}
 		var version int64
 		err := fence.InTx(ctx, in, func(tx sqlfence.Tx) error {
-			return tx.QueryRowContext(ctx, "UPDATE product SET version = version + 1 WHERE id = $1 RETURNING version", id).Scan(&version)
+			const asText = pgx.QueryExecModeExec // by which watched recognises the statement
+			return tx.QueryRowContext(ctx, "UPDATE product SET version = version + 1 WHERE id = $1 RETURNING version", asText, id).Scan(&version)
 		})
 		if err == nil {
 			fmt.Println("committed", version)

@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/drivers"
 	"github.com/leasecache/leasecache/client/internal/payback"
-	"github.com/leasecache/leasecache/client/sqlcache/internal/drivers"
 )
 
 // borrowed is a connection of the program as a track.Conn, for the statements that only the cache needs.

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/sqlcache/internal/drivers"
+	"github.com/leasecache/leasecache/client/internal/drivers"
 )
 
 // Driver makes connectors from the DSNs of a registered driver.

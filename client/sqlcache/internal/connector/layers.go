@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"regexp"
 
-	"github.com/leasecache/leasecache/client/sqlcache/internal/drivers"
+	"github.com/leasecache/leasecache/client/internal/drivers"
 )
 
 // A hit never reaches the layers below the connector. So they must not decide what a statement returns:

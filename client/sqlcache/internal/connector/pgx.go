@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"weak"
 
-	"github.com/leasecache/leasecache/client/sqlcache/internal/drivers"
+	"github.com/leasecache/leasecache/client/internal/drivers"
 )
 
 // pgx offers no way to ask for these things, and this package must not import it. If its private fields change, each answer errs on the safe side.

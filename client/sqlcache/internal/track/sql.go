@@ -6,7 +6,7 @@ import (
 	"database/sql/driver"
 	"errors"
 
-	"github.com/leasecache/leasecache/client/sqlcache/internal/drivers"
+	"github.com/leasecache/leasecache/client/internal/drivers"
 	"github.com/leasecache/leasecache/internal/sqldeps"
 )
 

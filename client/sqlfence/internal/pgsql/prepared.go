@@ -2,9 +2,14 @@ package pgsql
 
 import (
 	"context"
+	"fmt"
+	"strings"
 
 	"github.com/leasecache/leasecache/client"
 )
+
+// MaxPrepared is the number of guards up to which a check uses prepared statements.
+const MaxPrepared = 8
 
 // Prepared has the statements of Check for a driver that prepares them. Most of the server's work for Check is
 // parsing and planning. The lock order is the same: Lock for all guards, then Good for all guards.
@@ -22,6 +27,36 @@ func (s Schema) Prepared() Prepared {
 	lock := `SELECT pg_advisory_xact_lock_shared(` + lockKeyOf("$1::text", "$2::integer") + `)`
 	good := `SELECT FROM ` + s.Table() + ` WHERE cluster = $1 AND shard = $2 AND token <= $3 AND (` + lock + `) IS NOT NULL FOR SHARE`
 	return Prepared{Lock: lock + OnPrimary, Good: good, Must: `SELECT 1 / (EXISTS (` + good + `))::integer AS zero_if_fenced`}
+}
+
+// The parts of GoodOf that keep a recoverer out.
+const (
+	afterLocks = ` AND (SELECT count(pg_advisory_xact_lock_shared(%s)) FROM unnest(ARRAY[%s]) AS s) > 0`
+	lockRows   = ` ORDER BY shard FOR SHARE`
+)
+
+// GoodOf is Prepared.Lock and Prepared.Good for n guards in one statement, for a driver that sends no batches. Its parameters
+// are those of Arguments. The subquery takes all advisory locks before the first row has met its conditions.
+func (s Schema) GoodOf(n int) string {
+	var shards, tokens []string
+	for i := range n {
+		shard, token := 2+2*i, 3+2*i
+		shards = append(shards, fmt.Sprintf("$%d::integer", shard))
+		tokens = append(tokens, fmt.Sprintf("WHEN $%d THEN $%d::bigint", shard, token))
+	}
+	list := strings.Join(shards, ", ")
+	good := fmt.Sprintf(`SELECT FROM %s WHERE cluster = $1 AND shard IN (%s) AND token <= CASE shard %s END`, s.Table(), list, strings.Join(tokens, " "))
+	good += fmt.Sprintf(afterLocks, lockKeyOf("$1::text", "s"), list)
+	return good + lockRows
+}
+
+// Arguments returns the cluster, and then the shard and the token of each guard.
+func Arguments(in client.Intents) []any {
+	args := []any{in.Cluster()}
+	for _, g := range in.Guards() {
+		args = append(args, int64(g.Shard), int64(g.Token))
+	}
+	return args
 }
 
 // Checked returns the result of a check whose statements have locked good rows, or have failed with err.

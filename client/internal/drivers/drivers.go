@@ -41,19 +41,31 @@ func walk(v reflect.Value, depth int, visit func(reflect.Value) (descend bool)) 
 }
 
 // SendsAtOnce is track.Conn.SendsAtOnce for a driver's connection. That holds for pgx, except in its mode describe_exec.
-func SendsAtOnce(conn any) (atOnce bool) {
+func SendsAtOnce(conn any) bool {
+	switch pgxMode(conn) {
+	case "cache statement", "cache describe", "exec", "simple protocol":
+		return true
+	}
+	return false
+}
+
+// CachesStatements reports whether a driver's connection prepares a statement only at its first use. That is pgx's default.
+func CachesStatements(conn any) bool { return pgxMode(conn) == "cache statement" }
+
+// pgxMode returns the name of a connection's default mode, or "" for another driver or a mode that cannot work.
+func pgxMode(conn any) (name string) {
 	defer func() { _ = recover() }() // of reflection, if pgx has other fields
 	Walk(conn, func(layer reflect.Value) bool {
 		if !IsPgx(layer.Type().PkgPath()) || layer.Type().Name() != "Conn" {
 			return true
 		}
-		private := layer.FieldByName("connConfig").FieldByName("DefaultQueryExecMode")
-		mode := reflect.ValueOf(private.Int()).Convert(private.Type())
-		switch fmt.Sprint(mode.Interface()) {
-		case "cache statement", "cache describe", "exec", "simple protocol":
-			atOnce = true
+		config := layer.FieldByName("conn").Elem().FieldByName("config").Elem() // which also a connection from a pgxpool has
+		private := config.FieldByName("DefaultQueryExecMode")
+		mode := fmt.Sprint(reflect.ValueOf(private.Int()).Convert(private.Type()).Interface())
+		if mode != "cache statement" || config.FieldByName("StatementCacheCapacity").Int() > 0 {
+			name = mode
 		}
 		return false
 	})
-	return atOnce
+	return name
 }
