@@ -66,6 +66,7 @@ var suites = []suite{
 	{dir: "client/internal/claims", tests: "^TestSchedule_", simulated: true},
 	{dir: "client/internal/routing", by: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/cache", tests: "^TestSchedule_"},
+	{dir: "client/pagecache", tests: "^TestSchedule_"},
 	{dir: "client/store", tests: "^TestSchedule_S5", simulated: true},
 	{dir: "client/sqlfence/internal/replicas", tests: "^TestSchedule_A(4_ALagging|18|20)", postgres: true},
 	{dir: "client/sqlfence/internal/pgsql", by: "client/sqlfence", tests: "^TestSchedule_(U18|A21|H10)", postgres: true},
