@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -39,6 +40,7 @@ func (c *Client) InvalidateStale(ctx context.Context, keepStale time.Duration, k
 }
 
 func (w *writePath) invalidate(ctx context.Context, staleFor uint32, keys []string) error {
+	scope.Of(ctx).NoteInvalidation()
 	if len(keys) == 0 {
 		return nil
 	}
@@ -92,6 +94,7 @@ func (c *Client) FlushPrefix(ctx context.Context, prefix string) error {
 
 // invalidateInAllShards sends lt or lp. Nodes of older releases do not know lp.
 func (w *writePath) invalidateInAllShards(ctx context.Context, verb protocol.Verb, name string) error {
+	scope.Of(ctx).NoteInvalidation()
 	ctx, cancel := w.retryContext(ctx)
 	defer cancel()
 	req := &protocol.Request{Verb: verb, Key: []byte(name)}

@@ -1,8 +1,6 @@
 package pagecache
 
 import (
-	"context"
-	"maps"
 	"net/http"
 	"time"
 
@@ -23,7 +21,9 @@ func (v *visit) serveFirst(name uint64) {
 	began := time.Now()
 	v.visitor.reachedClient.Store(false)
 	v.own = &response{w: v.w, live: http.Header{}, beforeStream: func(why *reason) { v.refuse(why, nil) }}
-	v.own.run(v.h.next, unconditionalGet(v.visitor, v.r))
+	r := unconditional(v.visitor, v.r)
+	r.Method = http.MethodGet
+	v.own.run(v.h.next, r)
 	v.h.hooks.CountDirect(v.r.Context(), v.h.source.Name, string(firstRequest.cause), began, nil)
 	if v.own.streams != nil {
 		return
@@ -50,14 +50,4 @@ func (v *visit) judgeFirst() (_ *reason, detail error) {
 		return v.withoutParts(), nil
 	}
 	return nil, nil
-}
-
-// unconditionalGet removes the headers by which the handler would confirm a page whose parts have changed.
-func unconditionalGet(ctx context.Context, visitors *http.Request) *http.Request {
-	r := visitors.WithContext(ctx)
-	r.Method = http.MethodGet
-	r.Header = maps.Clone(r.Header)
-	r.Header.Del("If-None-Match")
-	r.Header.Del("If-Modified-Since")
-	return r
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
-// W10: 1 The handler says "public", and prints a header. 2 Ann's first request has that header. 3 A CDN gives her page to Bob.
-func TestSchedule_W10_AFirstResponseStaysWithItsVisitor(t *testing.T) {
+// W14: 1 The handler says "public", and prints a header. 2 Ann's first request has that header. 3 A CDN gives her page to Bob.
+func TestSchedule_W14_AFirstResponseStaysWithItsVisitor(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		h := newShop(t).page(Options{Shared: time.Minute}, slowly(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set(cacheControl, "public, max-age=60")
@@ -70,8 +70,8 @@ func TestARouteThatIsNeverCachedKeepsItsHeaders(t *testing.T) {
 	})
 }
 
-// W11: 1 The handler counts an attempt, and refuses a request without its header. 2 It runs again with that header. 3 It counts twice.
-func TestSchedule_W11_AHandlerWithEffectsIsNotRepeated(t *testing.T) {
+// W15: 1 The handler counts an attempt, and refuses a request without its header. 2 It runs again with that header. 3 It counts twice.
+func TestSchedule_W15_AHandlerWithEffectsIsNotRepeated(t *testing.T) {
 	s := newShop(t)
 	attempts := store.NewCounter[string](s.client, "attempts", time.Hour)
 	h := s.page(Options{}, func(w http.ResponseWriter, r *http.Request) {
@@ -101,5 +101,58 @@ func TestTheFirstRequestHasTheCopiesOfItsParts(t *testing.T) {
 		s.raisePrice()
 		require.Equal(t, "[1]", get(h, "/?click=19").body)
 		require.Equal(t, "[1]", get(h, "/?click=20").body)
+	})
+}
+
+func TestAHandlerThatInvalidatesIsNotRepeated(t *testing.T) {
+	s := newShop(t)
+	h := s.page(Options{}, func(w http.ResponseWriter, r *http.Request) {
+		assert.NoError(t, s.client.Invalidate(r.Context(), "likes"))
+		if s.runs.Load() == 2 {
+			w.WriteHeader(http.StatusFound)
+		}
+	})
+	get(h, "/")
+	get(h, "/")
+	require.EqualValues(t, 2, s.runs.Load())
+	warm(h, "/other")
+	require.Equal(t, "hit", get(h, "/other").status)
+}
+
+func TestACrowdSharesARenderingAfterAFailure(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := newShop(t)
+		h := s.page(Options{}, slowly(func(w http.ResponseWriter, _ *http.Request) {
+			if s.runs.Load() == 1 {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		}))
+		get(h, "/")
+		time.Sleep(shortPause)
+		together(20, func(i int) reply {
+			time.Sleep(time.Duration(i) * time.Microsecond)
+			return get(h, "/")
+		})
+		require.EqualValues(t, 3, s.runs.Load(), "the failure, a first request, and the page")
+	})
+}
+
+func TestNobodyConfirmsAPageByItsOwnETag(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := newShop(t)
+		h := s.page(Options{Shared: time.Minute}, func(w http.ResponseWriter, r *http.Request) {
+			assert.Empty(t, r.Header.Get("If-None-Match"))
+			w.Header().Set("Etag", `"own"`)
+			if s.runs.Load() == 1 {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		})
+		warm(h, "/", "If-None-Match", `"own"`) // during the pause
+		time.Sleep(shortPause)
+		warm(h, "/", "If-None-Match", `"own"`)
+		got := get(h, "/", "If-None-Match", `"own"`)
+		require.Equal(t, "hit", got.status)
+		require.Equal(t, "[0]", got.body)
+		require.Equal(t, privateControl, got.control)
 	})
 }

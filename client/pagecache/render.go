@@ -15,8 +15,9 @@ import (
 // pause sends the requests for a page that could not be cached straight to the handler, so that they do not wait for each other.
 // The next request after it counts as a first one. The zero value is for a page that can be cached.
 type pause struct {
-	until time.Time
-	why   *reason
+	until     time.Time
+	why       *reason
+	isFailure bool // which says nothing against the page
 }
 
 // The lengths of a pause after a reason that passes, and after one that lasts.
@@ -57,7 +58,8 @@ func (v *visit) render(ctx context.Context) base.Value {
 func (v *visit) judge(ctx context.Context) (_ *reason, detail error) {
 	recorder := deps.RecorderOf(ctx)
 	isBroken, cause := recorder.Broken()
-	v.hadEffects = isBroken || scope.Of(ctx).Loader().Uncached()
+	hasUncached := isBroken || scope.Of(ctx).Loader().Uncached()
+	v.hadEffects = hasUncached || scope.Of(ctx).HasInvalidated()
 	switch why, detail := v.judgeResponse(ctx); {
 	case why != nil:
 		return why, detail
@@ -65,7 +67,7 @@ func (v *visit) judge(ctx context.Context) (_ *reason, detail error) {
 		return firstRequest, nil
 	case cause != nil:
 		return badParts, cause
-	case v.hadEffects:
+	case hasUncached:
 		return uncachedPart, nil
 	case recorder.Count() > 0:
 		return nil, nil
@@ -115,7 +117,8 @@ func (v *visit) refuse(why *reason, detail error) {
 	case why == uncachedPart, why == otherStatus, why == incomplete, why == streamed:
 		length = shortPause
 	}
-	v.remember(pause{until: time.Now().Add(length), why: why})
+	isFailure := why == incomplete || v.own.status >= http.StatusInternalServerError
+	v.remember(pause{until: time.Now().Add(length), why: why, isFailure: isFailure})
 }
 
 // remember uses the key that the next such request will have, because the handler may just have shown its router.

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -136,4 +137,13 @@ const maxURL = 8 << 10
 
 func isLong(r *http.Request) bool {
 	return max(len(r.RequestURI), len(r.URL.Path)+len(r.URL.RawQuery)) > maxURL
+}
+
+// unconditional removes the headers by which the handler would confirm a page whose parts have changed.
+func unconditional(ctx context.Context, visitors *http.Request) *http.Request {
+	r := visitors.WithContext(ctx)
+	r.Header = maps.Clone(r.Header)
+	r.Header.Del("If-None-Match")
+	r.Header.Del("If-Modified-Since")
+	return r
 }

@@ -35,7 +35,7 @@ const unknownRoute = "?"
 func describeRoute(value any, isHead bool) string {
 	switch vars := value.(type) {
 	case nil:
-		return ""
+		return "none" // which differs from a router that is not yet known
 	case map[string]string:
 		return fmt.Sprintf("%q", vars)
 	}

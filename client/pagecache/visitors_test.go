@@ -312,6 +312,7 @@ func TestARequestForAFragmentNeedsVary(t *testing.T) {
 			require.Equal(t, "hit", warm(h, "/").status)
 			got := warm(h, "/", name, "true")
 			require.Equal(t, []string{"true[0]", want}, []string{got.body, got.status})
+			require.Contains(t, got.header.Get("Vary"), http.CanonicalHeaderKey(name))
 			require.Equal(t, o.Vary == nil, strings.Contains(s.log.String(), http.CanonicalHeaderKey(name)))
 		}
 	}

@@ -26,9 +26,10 @@ type Scope struct {
 	// Holds is set by a fence while the function has a connection of a limited pool.
 	Holds atomic.Pointer[any]
 
-	loader  *Loader // the innermost one
-	cleanup *cleanup
-	isPage  bool
+	loader      *Loader // the innermost one
+	cleanup     *cleanup
+	isPage      bool
+	invalidated atomic.Bool // by the handler of a page
 }
 
 // Loader describes one call of a loader.
@@ -129,6 +130,16 @@ func (s *Scope) BecomePage() { s.isPage = true }
 
 // IsPage reports whether the handler of a page has called directly.
 func (s *Scope) IsPage() bool { return s != nil && s.isPage }
+
+// NoteInvalidation tells a page that its handler has probably written, and must not run twice.
+func (s *Scope) NoteInvalidation() {
+	if s.IsPage() {
+		s.invalidated.Store(true)
+	}
+}
+
+// HasInvalidated reports whether NoteInvalidation was called for this page.
+func (s *Scope) HasInvalidated() bool { return s.invalidated.Load() }
 
 // UncachePage comes before a write, or a read that is no part. It has no effect on other loaders, whose writers name their keys.
 func (s *Scope) UncachePage() {

@@ -178,3 +178,25 @@ func TestSchedule_W13_RoutingInsideTheHandler(t *testing.T) {
 		require.Equal(t, isAllowed, w.client.Stats().Warnings["page"] == 0)
 	}
 }
+
+func TestANewProcessGivesNobodyThePageOfGuests(t *testing.T) {
+	s := newWorld(t).wrapped
+	process := func() visitor {
+		page := s.Cached("me", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			s.show(r.Context(), w, "of "+mux.Vars(r)["user"], "")
+		}), pagecache.Options{})
+		return serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if user := r.Header.Get("X-User"); user != "" {
+				r = mux.SetURLVars(r, map[string]string{"user": user})
+			}
+			page.ServeHTTP(w, r)
+		}))
+	}
+	guest := process()
+	for i := range 3 {
+		_, isHit := guest("GET", "/", nil)
+		require.Equal(t, i == 2, isHit)
+	}
+	got, _ := process()("GET", "/", http.Header{"X-User": {"Ann"}})
+	require.Contains(t, got, "of Ann")
+}
