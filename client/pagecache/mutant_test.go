@@ -15,7 +15,7 @@ func _(ctx context.Context, v *visit, r *response, recorder *deps.Recorder, foun
 	mutant.New("W7: a cookie is stored").In((*response).refusal).Never(r.header["Set-Cookie"] != nil)
 	mutant.New("W7: a nonce is stored").In((*response).refusal).Never(hasNonce(r.header))
 	mutant.New("W7: a private response is stored").In((*response).refusal).Never(forbidsSharing(r.header)).Never(forbidsSharing(r.live))
-	mutant.New("W7: a count is shared").In((*visit).judge).Replace(recorder.Broken, func() (bool, error) { return false, nil })
+	mutant.New("W7: a count is shared").In((*visit).judge).Replace(recorder.Broken, new(deps.Recorder).Broken)
 	mutant.New("W7: a page lacks the nonce of its policy").In((*handler).excludes).Never(hasNonce(w.Header()))
 	mutant.New("W8: a proxy keeps a page that needed a login").In((*visit).sharedSeconds).Never(hasCredentials(v.r))
 	mutant.New("W9: half a page is stored").In((*visit).judgeResponse).Never(ctx.Err() != nil)

@@ -209,7 +209,7 @@ func (f *file) planted() ([]byte, error) {
 		parsed, err := parser.ParseFile(token.NewFileSet(), "", "package p; func _() { "+code+" }", parser.SkipObjectResolution)
 		if err != nil {
 			failed = fmt.Errorf("%s: %w", code, err)
-			return &ast.EmptyStmt{}
+			return &ast.ExprStmt{X: &ast.BadExpr{}}
 		}
 		isOrig := func(n ast.Node) bool {
 			id, ok := n.(*ast.Ident)
