@@ -106,6 +106,14 @@ func TestSchedule_W2_APageWithoutParts(t *testing.T) {
 	s.raisePrice()
 	require.Equal(t, "[1]", get(h, "/").body)
 	s.warnsOnce("pass the request's context")
+
+	// The first request of this handler has a part, and the rendering has none.
+	h = Handler(s.client, "later", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("X-Name") != "" {
+			bare.ServeHTTP(w, r)
+		}
+	}), Options{})
+	require.Equal(t, "fwd=bypass; detail=no-parts", warm(h, "/", "X-Name", "Ann").status)
 }
 
 func TestWhatIsReadPastTheCachesIsAsOldAsTheTTL(t *testing.T) {

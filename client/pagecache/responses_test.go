@@ -199,7 +199,8 @@ type firstStatus struct{ http.ResponseWriter }
 
 func (firstStatus) WriteHeader(int) {}
 
-func TestHalfAPageBeforeAnErrorIsNotStored(t *testing.T) {
+// W9: 1 A template writes half a page, and fails. 2 The handler reports that, but the status is already 200. 3 Bob gets that half.
+func TestSchedule_W9_HalfAPageBeforeAnError(t *testing.T) {
 	for name, fail := range map[string]func(http.ResponseWriter){
 		"a status":    func(w http.ResponseWriter) { w.WriteHeader(http.StatusBadGateway) },
 		"http.Error":  func(w http.ResponseWriter) { http.Error(w, "failed", http.StatusBadRequest) },

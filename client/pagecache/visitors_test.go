@@ -213,7 +213,8 @@ func TestAHandlerWithAStoreRunsOnceForEachRequest(t *testing.T) {
 	})
 }
 
-func TestTheHeadersOfAnOuterLayerStayWithTheirVisitor(t *testing.T) {
+// W7: 1 A page is stored. 2 A layer further out gives Ann a cookie, or a policy with a nonce. 3 Her response must fit that header.
+func TestSchedule_W7_TheHeadersOfAnOuterLayerStayWithTheirVisitor(t *testing.T) {
 	s := newShop(t)
 	h := s.page(Options{Shared: time.Minute}, nil)
 	setting := func(name, value string) http.Handler {
