@@ -294,7 +294,9 @@ func TestPrintedSQLHasTheGuardOfInstall(t *testing.T) {
 
 	w.exec("ALTER TABLE product ADD PRIMARY KEY (id)")
 	statements := strings.Split(strings.TrimSpace(sql.String()), "\n")
-	require.Contains(t, w.follow(0, "install"), strings.Join(statements[1:len(statements)-1], "\n"))
+	changes := slices.DeleteFunc(statements[1:len(statements)-1], func(s string) bool { return strings.HasPrefix(s, "DO /* only checks") })
+	require.NotEmpty(t, changes)
+	require.Contains(t, w.follow(0, "install"), strings.Join(changes, "\n"), "it shows no guard that has passed")
 }
 
 func TestInstallWaitsOnlyBrieflyForLocks(t *testing.T) {
