@@ -79,17 +79,25 @@ func flushText(market goBenchmark) string {
 	if !slices.Contains(market.cases, "a flush/Leasecache") {
 		return ""
 	}
-	recovery := func(stack string) string {
-		took := market.figure("a flush/"+stack, "recovery-s")
-		if took >= longest {
-			return "more than two minutes"
+	until := func(seconds float64) string {
+		if seconds >= longest {
+			return "over two minutes"
 		}
-		return number(took, 0) + " s"
+		return number(seconds, 0) + " s"
 	}
-	peak := func(stack string) string { return number(market.figure("a flush/"+stack, "peak-cores"), 2) }
+	var rows [][]string
+	for _, pair := range marketPairs {
+		if !slices.Contains(market.cases, "a flush/"+pair.own) {
+			continue
+		}
+		cell := func(unit string, format func(float64) string) string {
+			rival, own := market.figure("a flush/"+pair.rival, unit), market.figure("a flush/"+pair.own, unit)
+			return format(rival) + " → " + format(own)
+		}
+		cores := func(v float64) string { return number(v, 2) }
+		rows = append(rows, []string{pair.title + "a flush", cell("failing-s", until), cell("cold-s", until), cell("recovery-s", until), cell("peak-cores", cores)})
+	}
 	var w writer
-	w.printf("After a flush, Valkey needs %s until 99 %% of the replies are timely again, and its databases peak at %s cores.\n",
-		recovery("Valkey"), peak("Valkey"))
-	w.printf("Leasecache needs %s, and its databases peak at %s cores.\n\n", recovery("Leasecache"), peak("Leasecache"))
+	w.table([]string{"", "until failures end", "until 80 % hit", "until 99 % are timely", "databases' peak, cores"}, rows)
 	return w.String()
 }

@@ -32,7 +32,7 @@ Rows without [`+"`pgxfence`"+`](../../client/writes.md#the-fast-path-with-pgx), 
 lease level send BEGIN, UPDATE and COMMIT one by one, except beside autocommit.
 
 The lease level adds one request to the cache, and no work for the database. The intent level adds two requests, and the check of the
-fence, in at most one round trip. The check sets the transaction's access mode, takes a shared advisory lock, and locks the shard's
+fence, in at most one round trip. The check is a prepared statement that takes a shared advisory lock, and locks the shard's
 fence row `+"`FOR SHARE`"+`. That adds %s bytes of WAL, depending on how many writers share the lock.
 
 A slower database disk narrows the differences. Two occasional costs are left out: a shard's first intent after a start waits for the
