@@ -75,6 +75,7 @@ func connectorWriter(r *run, rng *rand.Rand) func() {
 	return func() {
 		writer, changed := pick(rng, r.apps...), pick(rng, r.queried.rows...)
 		r.readUntil(connectorHits, func() { read(writer, changed, 0) })
+		r.readUntil(connectorsPages, func() { read(writer, changed, 0) })
 		var written versions
 		var others sync.WaitGroup
 		defer others.Wait()
