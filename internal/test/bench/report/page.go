@@ -119,7 +119,7 @@ func serversInShort(runs []*Run) string {
 			return "–"
 		})
 	}
-	w.printf("The rivals are also faster at storing values of 10 kB and more into a full cache, and `Update` halves the\n")
+	w.printf("The rivals are also faster at storing values of 10 kB and more into a full cache, and `Update` lowers the\n")
 	w.printf("rate of small writes. [The servers' results](%s) have these figures, the method, and latency,\n", ServersPage)
 	w.printf("memory, TLS and takeovers.\n\n")
 	return w.String()
