@@ -183,7 +183,13 @@ class Values(Check):
 
     def test_many_keys_take_one_round_trip(self) -> None:
         values = {f"many:{n}": n for n in range(100)}
-        with mock.patch.object(Connection, "exchange", autospec=True, side_effect=Connection.exchange) as sent:
+        # The backend also asks for the shard map every few seconds. While the clock stands still, only the first request can do so.
+        with (
+            mock.patch("time.monotonic", return_value=time.monotonic()),
+            mock.patch.object(Connection, "exchange", autospec=True, side_effect=Connection.exchange) as sent,
+        ):
+            cache.get("first")
+            sent.reset_mock()
             self.assertEqual(cache.set_many({**values, "large": "x" * (2 << 20)}), ["large"])
             self.assertEqual(cache.get_many([*values, "large"]), values)
             self.assertEqual(asyncio.run(cache.aget_many(values)), values)
