@@ -7,9 +7,9 @@ import (
 	"github.com/leasecache/leasecache/client/internal/base"
 )
 
-// serveFirst serves a URL that has not come lately, or that could not be cached. Unless another process has stored the page, the handler
-// gets the visitor's own request, and nobody else gets the response. So a route that is never cached keeps its headers, and a URL that
-// comes once evicts nothing, and has the copies of its parts.
+// serveFirst serves a URL that has not come lately, or that could not be cached. Unless another process has stored
+// the page, the handler gets the visitor's own request, and nobody else gets the response. So a route that is never
+// cached keeps its headers, and a URL that comes once evicts nothing, and has the copies of its parts.
 func (v *visit) serveFirst(name uint64) {
 	v.isFirst = true
 	v.read(name)

@@ -36,7 +36,9 @@ func markPrivate(header http.Header) {
 //	1: the handler says "public", and prints a header. 2: Ann's first request has that header. 3: a CDN gives her page to Bob.
 func forcePrivate(header http.Header) {
 	others := []string{"Surrogate-Control", "Edge-Control", "X-Accel-Expires", "Expires"}
-	noStore := slices.ContainsFunc(header[cacheControl], func(line string) bool { return strings.Contains(strings.ToLower(line), "no-store") })
+	noStore := slices.ContainsFunc(header[cacheControl], func(line string) bool {
+		return strings.Contains(strings.ToLower(line), "no-store")
+	})
 	maps.DeleteFunc(header, func(name string, _ []string) bool {
 		name = http.CanonicalHeaderKey(name)
 		return strings.HasSuffix(name, cacheControl) || slices.Contains(others, name)

@@ -46,8 +46,10 @@ var (
 	noParts = mistake("no-parts", "because its handler has read no typed cache and no cached query",
 		"pass the request's context to the handler's reads")
 	contextValue = mistake("context-value", "because its handler, or a loader, reads a value from the request's context",
-		"let pagecache.Options.Personal report such requests; docs/client/pages.md has recipes for loggers, request ids, sessions and gin")
-	innerRouting = mistake("context-value", "because routing continues inside of pagecache.Handler, or the router's version is unknown",
+		"let pagecache.Options.Personal report such requests; "+
+			"docs/client/pages.md has recipes for loggers, request ids, sessions and gin")
+	innerRouting = mistake("context-value",
+		"because routing continues inside of pagecache.Handler, or the router's version is unknown",
 		"wrap the handler of each route, and no subrouter")
 	cookie = mistake("cookie", "because its handler has set a cookie",
 		"set cookies in a layer around pagecache.Handler")

@@ -50,7 +50,8 @@ func (h *handler) inputsOf(r *http.Request) inputs {
 	return in
 }
 
-// schemesOf returns the header X-Forwarded-Proto, unless it has other text than schemes, which a proxy could give to other visitors.
+// schemesOf returns the header X-Forwarded-Proto, unless it has other text than schemes, which a proxy could give
+// to other visitors.
 func schemesOf(r *http.Request) []string {
 	for scheme := range words(r.Header, forwardedProto) {
 		if !strings.EqualFold(scheme, "http") && !strings.EqualFold(scheme, "https") {
@@ -107,7 +108,8 @@ func (h *handler) requestOf(ctx context.Context, in *inputs) *http.Request {
 func (h *handler) lacksHeader(r *http.Request, response http.Header) bool {
 	for name := range words(response, "Vary") {
 		switch name = http.CanonicalHeaderKey(name); name {
-		case acceptEncoding, forwardedProto, "Cookie", "Authorization": // the key has the first two, and Options.Personal has judged the others
+		case acceptEncoding, forwardedProto, "Cookie", "Authorization":
+			// The key has the first two, and Options.Personal has judged the others.
 		default:
 			if r.Header[name] != nil && !slices.Contains(h.Vary, name) {
 				h.warn(unnamedHeader, errors.New(name))
