@@ -95,7 +95,13 @@ func flushText(market goBenchmark) string {
 			return format(rival) + " → " + format(own)
 		}
 		cores := func(v float64) string { return number(v, 2) }
-		rows = append(rows, []string{pair.title + "a flush", cell("failing-s", until), cell("cold-s", until), cell("recovery-s", until), cell("peak-cores", cores)})
+		rows = append(rows, []string{
+			pair.title + "a flush",
+			cell("failing-s", until),
+			cell("cold-s", until),
+			cell("recovery-s", until),
+			cell("peak-cores", cores),
+		})
 	}
 	var w writer
 	w.table([]string{"", "until failures end", "until 80 % hit", "until 99 % are timely", "databases' peak, cores"}, rows)
