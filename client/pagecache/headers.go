@@ -50,9 +50,6 @@ func forcePrivate(header http.Header) {
 
 // markShared lets proxies keep a page. Varnish would serve it for a grace period beyond that, despite "must-revalidate".
 func markShared(header http.Header, seconds int) {
-	if header[cacheControl] != nil {
-		return
-	}
 	header.Set(cacheControl, fmt.Sprintf("max-age=0, s-maxage=%d, stale-while-revalidate=0", seconds))
 	addVary(header, "Cookie", "Authorization") // so the guests' page does not replace a visitor's own
 	if header["Content-Encoding"] != nil {
