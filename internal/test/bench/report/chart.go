@@ -1,99 +1,81 @@
 package report
 
 import (
-	"fmt"
 	"html"
 	"math"
-	"slices"
 	"strings"
 )
 
 // chartFile is the README's chart, beside the results.
 const chartFile = "headline.svg"
 
-// chartStacks are two pairs of a rival and Leasecache.
-var chartStacks = []string{"Valkey", "Leasecache", "Valkey with a replica", "Leasecache, durable"}
+// contestants are the stacks in the chart.
+var contestants = []struct{ stack, colour string }{{"Valkey", "#a8b0b8"}, {"Leasecache", "#0969da"}}
 
-// measure is a figure of the marketplace. All its bars have one scale.
-type measure struct{ unit, title string }
-
-var (
-	oldReads  = measure{"old", "old reads"}
-	timely    = measure{"timely/s", "replies a second within 100 ms"}
-	lostCarts = measure{"lost-carts", "lost carts"}
-	failed    = measure{"failed", "failed requests"}
-)
-
-// panels are the rows of the chart. The figures of a row come from the same turns.
-var panels = []struct {
-	situation, title string
-	measures         []measure
-}{
-	{"capacity", "Full load", []measure{oldReads, timely}},
-	{"a burst", "A burst", []measure{oldReads, timely}},
-	{"a flush", "After a flush", []measure{oldReads, timely}},
-	{"a crash", "A server crashes", []measure{lostCarts, failed}},
+// panel shows one measure of the marketplace. In all panels less is better, so a long bar is always bad.
+type panel struct {
+	title, situation string
+	units            []string // their figures are added
+	format           func(float64) string
 }
 
-func (m measure) of(market goBenchmark, situation, stack string) float64 {
-	return market.figures[[2]string{situation + "/" + stack, m.unit}]
+const direction = "shorter is better"
+
+var panels = []panel{
+	{"Old values served in a burst", "a burst", []string{"old"}, thousands},
+	{"CPU per request at full load", "capacity", processorUnits, duration},
+	{"Failed requests after a flush", "a flush", []string{"failed"}, thousands},
+	{"Latency during a deploy (p99)", "a deploy", []string{"p99-µs"}, duration},
 }
 
-func (m measure) largest(market goBenchmark) float64 {
-	largest := 1.0
-	for _, p := range panels {
-		for _, stack := range chartStacks {
-			if slices.Contains(p.measures, m) {
-				largest = max(largest, m.of(market, p.situation, stack))
-			}
-		}
-	}
-	return largest
+func (p panel) of(market goBenchmark, stack string) float64 {
+	return market.sum(p.situation+"/"+stack, p.units...)
 }
+
+const panelWidth, panelHeight, panelsPerRow = 370, 130, 2
 
 func chart(market goBenchmark) string {
-	const width, panelHeight, labels, column, longest = 740, 116, 175, 275, 210
-	const grey, blue = "#a8b0b8", "#0969da"
+	width, height := panelWidth*panelsPerRow, panelHeight*len(panels)/panelsPerRow
 	var w writer
-	text := func(x, y int, weight, s string) {
-		w.printf(`<text x="%d" y="%d" font-weight="%s">%s</text>`+"\n", x, y, weight, html.EscapeString(s))
-	}
-	w.printf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d"`, width, panelHeight*len(panels))
-	w.WriteString(` font-family="sans-serif" font-size="13" fill="#1f2328">` + "\n")
+	w.printf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d"`, width, height)
+	w.WriteString(` font-family="sans-serif" font-size="14" fill="#1f2328">` + "\n")
 	w.WriteString(`<rect width="100%" height="100%" rx="6" fill="#fff"/>` + "\n")
-	for row, p := range panels {
-		top := 22 + row*panelHeight
-		text(12, top, "bold", p.title)
-		for i, m := range p.measures {
-			text(labels+i*column, top, "bold", m.title)
-		}
-		for n, stack := range chartStacks {
-			y, colour := top+21+17*n+7*(n/2), []string{grey, blue}[n%2]
-			text(12, y, "normal", stack)
-			for i, m := range p.measures {
-				x, value := labels+i*column, m.of(market, p.situation, stack)
-				length := int(math.Ceil(longest * value / m.largest(market)))
-				w.printf(`<rect x="%d" y="%d" width="%d" height="13" fill="%s"/>`, x, y-11, length, colour)
-				text(x+length+5, y, "normal", thousands(value))
-			}
-		}
+	for i, p := range panels {
+		column, row := i%panelsPerRow, i/panelsPerRow
+		w.printf(`<g transform="translate(%d %d)">`+"\n", 18+column*panelWidth, row*panelHeight)
+		p.draw(&w, market)
+		w.WriteString("</g>\n")
 	}
 	return w.String() + "</svg>\n"
 }
 
+func (p panel) draw(w *writer, market goBenchmark) {
+	const barsBegin, longestBar = 92, 175
+	w.printf(`<text y="30" font-size="16" font-weight="bold">%s</text>`+"\n", html.EscapeString(p.title))
+	w.printf(`<text y="48" font-size="13" fill="#59636e">%s</text>`+"\n", direction)
+	largest := 1.0
+	for _, c := range contestants {
+		largest = max(largest, p.of(market, c.stack))
+	}
+	for i, c := range contestants {
+		value := p.of(market, c.stack)
+		length := int(math.Ceil(longestBar * value / largest))
+		baseline := 76 + 28*i
+		w.printf(`<text y="%d">%s</text>`, baseline, c.stack)
+		w.printf(`<rect x="%d" y="%d" width="%d" height="22" fill="%s"/>`, barsBegin, baseline-16, length, c.colour)
+		w.printf(`<text x="%d" y="%d" font-weight="bold">%s</text>`+"\n", barsBegin+length+6, baseline, p.format(value))
+	}
+}
+
 // chartText has the figures of the chart for readers who cannot see it.
 func chartText(market goBenchmark) string {
-	text := strings.Join(chartStacks, "/") + "."
+	var lines []string
 	for _, p := range panels {
-		var parts []string
-		for _, m := range p.measures {
-			var values []string
-			for _, stack := range chartStacks {
-				values = append(values, thousands(m.of(market, p.situation, stack)))
-			}
-			parts = append(parts, strings.Join(values, "/")+" "+m.title)
+		var values []string
+		for _, c := range contestants {
+			values = append(values, c.stack+" "+p.format(p.of(market, c.stack)))
 		}
-		text += fmt.Sprintf("\n%s: %s.", p.title, strings.Join(parts, ", "))
+		lines = append(lines, p.title+": "+strings.Join(values, ", ")+".")
 	}
-	return text
+	return strings.Join(lines, "\n")
 }

@@ -24,6 +24,14 @@ func (b goBenchmark) figure(name, unit string) float64 {
 	return math.NaN()
 }
 
+// sum takes 0 for what was not measured.
+func (b goBenchmark) sum(name string, units ...string) (total float64) {
+	for _, unit := range units {
+		total += b.figures[[2]string{name, unit}]
+	}
+	return total
+}
+
 var goResult = regexp.MustCompile(`(?m)^Benchmark\w+/(\S+?)(?:-\d+)?\s+\d+\s+(.*)$`)
 
 // readGoBenchmark returns no cases if the file does not exist.

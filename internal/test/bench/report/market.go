@@ -16,14 +16,11 @@ var marketText string
 
 const marketTables = "<!-- tables -->\n"
 
-// marketPairs are the stacks that the page compares. The first pair is shown in all situations.
-var marketPairs = []struct {
-	rival, own, title string
-	situations        []string
-}{
-	{"Valkey", "Leasecache", "", nil},
-	{"Valkey with a replica", "Leasecache, durable", "durable: ", []string{"capacity", "a deploy", "a flush", "a crash", "a lost node"}},
-	{"Valkey", "Leasecache, one node", "one node: ", []string{"capacity", "a flush", "a crash", "a lost node"}},
+// marketPairs are the stacks that the page compares.
+var marketPairs = []struct{ rival, own, title string }{
+	{"Valkey", "Leasecache", ""},
+	{"Valkey with a replica", "Leasecache, durable", "durable: "},
+	{"Valkey", "Leasecache, one node", "one node: "},
 }
 
 var marketColumns = []struct {
@@ -51,14 +48,14 @@ func marketSection(market goBenchmark) string {
 	var w writer
 	w.WriteString(method)
 	w.table(header, marketRows(market))
-	return w.String() + flushText(market) + meaning + "\n"
+	return w.String() + flushText(market) + meaning + coresText(market)
 }
 
 func marketRows(market goBenchmark) (rows [][]string) {
 	for _, pair := range marketPairs {
 		for _, name := range market.cases {
 			situation, stack, _ := strings.Cut(name, "/")
-			if stack != pair.own || pair.situations != nil && !slices.Contains(pair.situations, situation) {
+			if stack != pair.own {
 				continue
 			}
 			row := []string{pair.title + situation}
@@ -106,4 +103,30 @@ func flushText(market goBenchmark) string {
 	var w writer
 	w.table([]string{"", "until failures end", "until 80 % hit", "until 99 % are timely", "databases' peak, cores"}, rows)
 	return w.String()
+}
+
+// processorUnits add up to the processor time of a request.
+var processorUnits = []string{"instances-µs", "cache-µs", "database-µs"}
+
+// coresText calculates the cores for 100,000 requests a second.
+func coresText(market goBenchmark) string {
+	const coresPerMicrosecond = 100_000 / 1e6
+	var rows [][]string
+	for _, situation := range []string{"capacity", "steady"} {
+		for _, pair := range marketPairs {
+			cell := func(units ...string) string {
+				rival := coresPerMicrosecond * market.sum(situation+"/"+pair.rival, units...)
+				own := coresPerMicrosecond * market.sum(situation+"/"+pair.own, units...)
+				return number(rival, 1) + " → " + number(own, 1)
+			}
+			row := []string{pair.title + situation}
+			for _, unit := range processorUnits {
+				row = append(row, cell(unit))
+			}
+			rows = append(rows, append(row, cell(processorUnits...)))
+		}
+	}
+	var w writer
+	w.table([]string{"cores, calculated from", "shop", "cache servers", "databases", "in all"}, rows)
+	return "\n" + w.String()
 }

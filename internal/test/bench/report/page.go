@@ -37,7 +37,7 @@ func Order() []string {
 const heading = `# Benchmarks
 
 The machine has two cores, which all processes share, and its speed varies. So compare figures only within a row, and take
-differences below a fifth for noise. A round trip takes 0.3 ms, except in the last table.
+differences below a fifth for noise. A round trip takes 0.3 ms.
 
 `
 
@@ -50,7 +50,14 @@ for each round. Parentheses show the smallest and the largest round. Compare abs
 Each experiment has a name, such as ` + "`headline`" + `, with which you can [repeat it](../benchmarks.md#how-to-run-it).
 `
 
-const footer = `## How to run it
+const footer = `## The servers
+
+[The servers' page](benchmarks/README.md) compares leasecached with memcached and Valkey: processor time, latency, memory, TLS and takeovers.
+One node needs less processor time for small values. **The rivals are faster** at storing values of 10 kB and more into a full cache, and
+mostly faster than three nodes that forward a plain client's requests. The Go client needs no forwarding, because it knows the owners.
+That page also shows how much ` + "`Update`" + ` lowers the rate of small writes.
+
+## How to run it
 
 ` + "```" + `
 make market     # the marketplace, in about 35 minutes; ONLY=burst runs one situation of a small one
@@ -85,7 +92,7 @@ func readResults(out string) (r results, err error) {
 func (r results) files() map[string]string {
 	programs := marketSection(r.market) + forumSection(r.forum) + nearSection(r.copies)
 	return map[string]string{
-		Name:                          heading + programs + serversInShort(r.runs) + footer,
+		Name:                          heading + programs + footer,
 		ServersPage:                   render(r.runs),
 		filepath.Join(Dir, chartFile): chart(r.market),
 	}
@@ -102,27 +109,6 @@ func Render(out string) error {
 		err = errors.Join(err, os.WriteFile(filepath.Join(out, name), []byte(text), 0o644))
 	}
 	return err
-}
-
-// serversInShort repeats the main times of one experiment.
-func serversInShort(runs []*Run) string {
-	var w writer
-	w.printf("## The servers\n\nThe table has a server's processor time for a value of 100 bytes, over loopback.\n")
-	w.printf("With three nodes, a plain client sends all requests to one node, which forwards two thirds of them.\n")
-	w.printf("The Go client avoids that cost, because it knows the owners.\n")
-	if r := runOf(runs, Headline); r != nil {
-		labels := []string{Get50, Pipelined, Set50, SetPiped}
-		w.byServer(withClusters(r), "µs per key", labels, func(row int, s Server) string {
-			if p := r.find(labels[row], 0, s.Name); p != nil {
-				return number(p.mean(CPU), 2)
-			}
-			return "–"
-		})
-	}
-	w.printf("The rivals are also faster at storing values of 10 kB and more into a full cache, and `Update` lowers the\n")
-	w.printf("rate of small writes. [The servers' results](%s) have these figures, the method, and latency,\n", ServersPage)
-	w.printf("memory, TLS and takeovers.\n\n")
-	return w.String()
 }
 
 // render returns the servers' page.

@@ -135,16 +135,26 @@ func TestFiguresOnThePage(t *testing.T) {
 }
 
 func TestReadmeChangesOnlyBetweenItsComments(t *testing.T) {
-	market := goBenchmark{figures: map[[2]string]float64{{"a burst/Valkey", "old"}: 45, {"a burst/Leasecache", "timely/s"}: 33200}}
+	market := goBenchmark{figures: map[[2]string]float64{{"a burst/Valkey", "old"}: 45, {"a flush/Leasecache", "failed"}: 33200}}
 	text, err := readme("before\n"+readmeBegin+"outdated\n"+readmeEnd+"after\n", results{market: market})
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)^before\n.*\nafter\n$`, text)
 	require.NotContains(t, text, "outdated")
-	require.Contains(t, text, "A burst: 45/0/0/0 old reads, 0/33.2k/0/0 replies")
+	require.Contains(t, text, "in a burst: Valkey 45, Leasecache 0.")
+	require.Contains(t, text, "after a flush: Valkey 0, Leasecache 33.2k.")
 	for _, broken := range []string{"", readmeBegin, readmeEnd, readmeEnd + readmeBegin} {
 		_, err := readme(broken, results{})
 		require.Error(t, err)
 	}
+}
+
+func TestCoresAreCalculatedFromProcessorTimes(t *testing.T) {
+	market := goBenchmark{figures: map[[2]string]float64{
+		{"capacity/Valkey", "instances-µs"}:    50,
+		{"capacity/Valkey", "cache-µs"}:        7,
+		{"capacity/Leasecache", "database-µs"}: 6,
+	}}
+	require.Contains(t, coresText(market), "| capacity | 5.0 → 0.0 | 0.7 → 0.0 | 0.0 → 0.6 | 5.7 → 0.6 |")
 }
 
 // A machine without rivals, and a run of one experiment, make a page, too.
@@ -164,8 +174,10 @@ func TestCommittedPageIsThatOfItsResults(t *testing.T) {
 	all, err := readResults(docs)
 	require.NoError(t, err)
 	for _, p := range panels {
-		for _, stack := range chartStacks {
-			require.Contains(t, all.market.cases, p.situation+"/"+stack, "the chart lacks a result")
+		for _, c := range contestants {
+			for _, unit := range p.units {
+				require.Contains(t, all.market.figures, [2]string{p.situation + "/" + c.stack, unit}, "the chart lacks a result")
+			}
 		}
 	}
 	for name, want := range all.files() {
