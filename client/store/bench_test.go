@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
@@ -30,16 +31,22 @@ func BenchmarkBesideGomemcache(b *testing.B) {
 	defer c.Close()
 	ctx, cart := b.Context(), Cart{[]int{1, 2, 3}}
 	carts := store.New[int, Cart](c, "cart", time.Hour)
+	declare := exec.Command(process.Binary(b, "leasectl"), "--server", nodes.Admin(0), "durable", "add", "durable:")
+	output, err := declare.CombinedOutput()
+	require.NoError(b, err, "%s", output)
+	durable := store.New[int, Cart](c, "durable", time.Hour)
 	plain := memcache.New(nodes.Listen(0), nodes.Listen(1), nodes.Listen(2))
 	plain.MaxIdleConns, plain.Timeout = callers, time.Minute
 	for id := range keys {
 		require.NoError(b, carts.Set(ctx, id, cart))
+		require.NoError(b, durable.Set(ctx, id, cart))
 	}
 	for _, call := range []struct {
 		name string
 		do   func(id int) error
 	}{
 		{"Get/store", func(id int) error { _, err := carts.Get(ctx, id); return err }},
+		{"Get/durable", func(id int) error { _, err := durable.Get(ctx, id); return err }},
 		{"Get/gomemcache", func(id int) error {
 			it, err := plain.Get("cart:" + strconv.Itoa(id))
 			if err != nil {
@@ -48,6 +55,7 @@ func BenchmarkBesideGomemcache(b *testing.B) {
 			return json.Unmarshal(it.Value, new(Cart))
 		}},
 		{"Set/store", func(id int) error { return carts.Set(ctx, id, cart) }},
+		{"Set/durable", func(id int) error { return durable.Set(ctx, id, cart) }},
 		{"Set/gomemcache", func(id int) error {
 			data, _ := json.Marshal(cart)
 			return plain.Set(&memcache.Item{Key: "cart:" + strconv.Itoa(id), Value: data, Expiration: 3600})
