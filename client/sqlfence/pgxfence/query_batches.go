@@ -20,6 +20,8 @@ const (
 	serverClock = `SELECT (date_part('epoch', clock_timestamp()) * 1000000)::bigint`
 	// startReading makes the transaction read-only.
 	startReading = serverClock + ` WHERE set_config('transaction_read_only', 'on', true) = 'on'` + pgsql.OnPrimary
+	// endClock follows the last load. Pgpool-II can hang if a statement that it has prepared on a standby follows one that fails.
+	endClock = serverClock + pgsql.OnPrimary
 )
 
 // sending is the part of a trip on one connection.
@@ -105,7 +107,7 @@ func (s *sending) sendPart(ctx context.Context, batch *pgx.Batch, part []int, en
 			return err
 		})
 	}
-	batch.Queue(serverClock).QueryRow(readClock)
+	batch.Queue(endClock).QueryRow(readClock)
 	batch.Queue(end)
 	if err := s.conn.SendBatch(ctx, batch).Close(); err != nil {
 		return s.explain(ctx, queued, err)

@@ -162,10 +162,12 @@ func (p *pair) exercise(t *testing.T, program splitProgram) {
 // With a list of functions, Pgpool-II no longer takes a volatile function for a write.
 func TestPgpoolSendsNothingToTheStandby(t *testing.T) {
 	executed := regexp.MustCompile(`(?m)^proxied LOG: +(?:statement|execute \S+): (.*)`)
+	parsed := regexp.MustCompile(`(?m)^proxied LOG: .* parse \S+: (SELECT .*)`) // see pgxfence's endClock
 	harmless := regexp.MustCompile(`(?i)^(BEGIN[ A-Z,]*|COMMIT|ROLLBACK( AND CHAIN)?|ABORT|DISCARD ALL|-- ping|;|)$`)
 	for _, setting := range []string{"", "write_function_list = 'nextval,setval'", "read_only_function_list = '.*'"} {
 		t.Run(cmp.Or(setting, "default"), func(t *testing.T) {
 			p := startPair(t)
+			run(t, p.replica, "ALTER SYSTEM SET log_min_duration_statement = 0")
 			run(t, p.replica, "ALTER SYSTEM SET log_statement = 'all'", "ALTER SYSTEM SET log_line_prefix = '%u '", "SELECT pg_reload_conf()")
 			run(t, p.db, "CREATE USER proxied SUPERUSER")
 			until(t, "the standby has the user, and logs", func() bool {
@@ -182,6 +184,11 @@ func TestPgpoolSendsNothingToTheStandby(t *testing.T) {
 				require.NoError(t, err)
 				for _, line := range executed.FindAllStringSubmatch(log[seen:], -1) {
 					if !harmless.MatchString(strings.TrimSpace(line[1])) {
+						statements = append(statements, line[1])
+					}
+				}
+				for _, line := range parsed.FindAllStringSubmatch(log[seen:], -1) {
+					if line[1] != selectVersion && line[1] != selectIDs { // the program's own
 						statements = append(statements, line[1])
 					}
 				}
