@@ -31,21 +31,24 @@ func markPrivate(header http.Header) {
 	}
 }
 
-// forcePrivate removes all that would let a proxy keep a response, so that markPrivate decides:
+// forcePrivate removes all that would let a proxy keep a response, and leaves the restrictions:
 //
 //	1: the handler says "public", and prints a header. 2: Ann's first request has that header. 3: a CDN gives her page to Bob.
 func forcePrivate(header http.Header) {
 	others := []string{"Surrogate-Control", "Edge-Control", "X-Accel-Expires", "Expires"}
-	noStore := slices.ContainsFunc(header[cacheControl], func(line string) bool {
-		return strings.Contains(strings.ToLower(line), "no-store")
-	})
+	before := strings.ToLower(strings.Join(header[cacheControl], ","))
+	control := "private, no-cache"
+	if strings.Contains(before, "no-store") { // from a layer further out
+		control = "private, no-store"
+	}
+	if strings.Contains(before, "no-transform") {
+		control += ", no-transform"
+	}
 	maps.DeleteFunc(header, func(name string, _ []string) bool {
 		name = http.CanonicalHeaderKey(name)
 		return strings.HasSuffix(name, cacheControl) || slices.Contains(others, name)
 	})
-	if noStore { // from a layer further out
-		header.Set(cacheControl, "private, no-store")
-	}
+	header.Set(cacheControl, control)
 }
 
 // markShared lets proxies keep a page. Varnish would serve it for a grace period beyond that, despite "must-revalidate".
