@@ -8,7 +8,8 @@
 //  1. No read waits, except for a minute after a second in which callers have given up as many begun reads as there are places.
 //     A read that gives up while it waits does not count, or the throttle would keep itself on.
 //  2. The newest waiter goes first, because it can still be in time. But one that has waited for five seconds precedes it.
-//  3. All places become free when the process is idle, because their reads then wait for a database or a node.
+//  3. All places become free when few goroutines wait for a processor, because their reads then wait for a database or a node.
+//     That also holds beside a job that fills all cores.
 //  4. They also become free after half a second. Otherwise: 1 Loaders hold all places. 2 Each reads with a fresh context.
 //     3 They wait for each other.
 package throttle
@@ -17,6 +18,7 @@ import (
 	"container/list"
 	"context"
 	"runtime"
+	"runtime/metrics"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,9 +29,10 @@ const (
 	activeFor          = time.Minute
 	maxWait            = 5 * time.Second
 	maxPeriod          = 500 * time.Millisecond
-	// The process is idle if idleProbes timers in a row were less than a probeEvery late.
-	idleProbes = 4
-	probeEvery = time.Millisecond
+	// Rule 3 applies if no probe within calmFor has found more than maxRunnable waiting goroutines for each processor.
+	calmFor     = 4 * time.Millisecond
+	maxRunnable = 4
+	probeEvery  = time.Millisecond
 )
 
 // Class says whether a read may have to wait.
@@ -92,7 +95,7 @@ func (t *Throttle) Enter(ctx context.Context, class Class) (Ticket, error) {
 	w := &waiter{came: time.Now(), turn: make(chan Ticket, 1)}
 	queued := queue.PushBack(w)
 	if !t.probing {
-		t.probeLater(0)
+		t.probeLater(w.came)
 	}
 	t.mu.Unlock()
 
@@ -193,25 +196,31 @@ func longestWait(queue *list.List) time.Duration {
 	return time.Since(queue.Front().Value.(*waiter).came)
 }
 
-// probeLater applies rules 3 and 4 while reads wait. punctual counts the last probes that were on time. It uses a timer, because a
-// sleeping goroutine would fail a test in synctest that ends meanwhile.
-func (t *Throttle) probeLater(punctual int) {
+// probeLater applies rules 3 and 4 while reads wait. calmSince is when the run queue was last long. It uses a timer,
+// because a sleeping goroutine would fail a test in synctest that ends meanwhile.
+func (t *Throttle) probeLater(calmSince time.Time) {
 	t.probing = true
-	due := time.Now().Add(probeEvery)
 	time.AfterFunc(probeEvery, func() {
-		runtime.Gosched() // behind all goroutines that can run
-		punctual++
-		if time.Since(due) > probeEvery {
-			punctual = 0
+		runtime.Gosched() // behind the goroutines that woke with it
+		now := time.Now()
+		if !isRunQueueShort() {
+			calmSince = now
 		}
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if punctual >= idleProbes || time.Since(t.periodBegan) >= maxPeriod {
+		if now.Sub(calmSince) >= calmFor || now.Sub(t.periodBegan) >= maxPeriod {
 			t.freeAll()
 		}
 		t.probing = false
 		if t.hasWaiters() {
-			t.probeLater(punctual)
+			t.probeLater(calmSince)
 		}
 	})
+}
+
+func isRunQueueShort() bool {
+	samples := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}, {Name: "/sched/gomaxprocs:threads"}}
+	metrics.Read(samples)
+	runnable, processors := samples[0].Value.Uint64(), samples[1].Value.Uint64()
+	return runnable <= maxRunnable*processors
 }

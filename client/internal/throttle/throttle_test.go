@@ -2,6 +2,7 @@ package throttle
 
 import (
 	"context"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -14,7 +15,7 @@ import (
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
-// busy returns an active throttle with one place, in a process that is never idle.
+// busy returns an active throttle with one place, which never probes the run queue.
 func busy(t *testing.T) *Throttle {
 	th := &Throttle{places: 1, onWait: func() {}, probing: true}
 	ended, cancel := context.WithCancel(t.Context())
@@ -84,4 +85,43 @@ func TestAWaiterThatGivesUpPassesItsPlaceOn(t *testing.T) {
 			require.Zero(t, th.taken)
 		}
 	})
+}
+
+// compute keeps so many goroutines for each processor busy with step, until the test ends.
+func compute(t *testing.T, perProcessor int, step func()) {
+	var all sync.WaitGroup
+	t.Cleanup(all.Wait)
+	ctx := t.Context()
+	for range perProcessor * runtime.GOMAXPROCS(0) {
+		all.Go(func() {
+			for ctx.Err() == nil {
+				step()
+			}
+		})
+	}
+}
+
+// waitBehindASlowRead returns how long it takes until a read follows one that does not end.
+func waitBehindASlowRead(t *testing.T) time.Duration {
+	th := busy(t)
+	th.probing = false
+	began := time.Now()
+	for range 2 {
+		_, err := th.Enter(t.Context(), Usual)
+		require.NoError(t, err)
+	}
+	return time.Since(began)
+}
+
+func TestASlowReadLosesItsPlaceBesideAJobOnAllCores(t *testing.T) {
+	compute(t, 2, func() {})
+	began := time.Now()
+	for waitBehindASlowRead(t) >= maxPeriod { // a busy machine may need several tries
+		require.Less(t, time.Since(began), time.Minute)
+	}
+}
+
+func TestAReadKeepsItsPlaceWhileManyWaitForAProcessor(t *testing.T) {
+	compute(t, placesPerProcessor, runtime.Gosched)
+	require.GreaterOrEqual(t, waitBehindASlowRead(t), maxPeriod)
 }
