@@ -38,7 +38,7 @@ func (v *visit) serveFirst(name uint64) {
 	addHeader(v.w.Header(), p.header)
 	forcePrivate(v.w.Header())
 	markUncached(v.w.Header(), "fwd=miss", firstRequest)
-	v.write(p, p.hasOwnETag())
+	v.write(p)
 }
 
 // judgeFirst returns why a response could be no page, as far as that shows without a record of its parts.

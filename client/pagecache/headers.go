@@ -53,6 +53,9 @@ func forcePrivate(header http.Header) {
 
 // markShared lets proxies keep a page. Varnish would serve it for a grace period beyond that, despite "must-revalidate".
 func markShared(header http.Header, seconds int) {
+	if header[cacheControl] != nil {
+		return
+	}
 	header.Set(cacheControl, fmt.Sprintf("max-age=0, s-maxage=%d, stale-while-revalidate=0", seconds))
 	addVary(header, "Cookie", "Authorization") // so the guests' page does not replace a visitor's own
 	if header["Content-Encoding"] != nil {
@@ -121,6 +124,16 @@ func forbidsSharing(header http.Header) bool {
 		}
 	}
 	return false
+}
+
+// proxiesMayServe reports whether Cache-Control lets a proxy repeat a response without asking.
+func proxiesMayServe(header http.Header) bool {
+	for word := range words(header, cacheControl) {
+		if strings.EqualFold(word, "no-cache") {
+			return false
+		}
+	}
+	return !forbidsSharing(header)
 }
 
 func hasNonce(header http.Header) bool {

@@ -28,8 +28,6 @@ func (p *page) Size() int { return p.size }
 // Stored is for CheckFreshness, which compares no pages.
 func (p *page) Stored() (uint32, string) { return 0, "" }
 
-func (p *page) hasOwnETag() bool { return p.header["Etag"] != nil }
-
 // encode returns lists of texts: the ETag; the status; each header with its values; an empty list. The body follows.
 //
 // The ETag is a digest of the rest, so all instances and releases that render the same bytes confirm each other's pages.
