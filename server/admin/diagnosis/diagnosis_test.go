@@ -369,7 +369,9 @@ func TestADoubtThatNobodyMeetsIsOnlyANote(t *testing.T) {
 		c.of(n2).CostlyDoubtMS = &costlyMS
 		Examine(&c.Overview)
 		require.Len(t, c.Findings, findings)
-		require.Equal(t, 1-findings, strings.Count(strings.Join(Notes(&c.Overview), " "), fenceAll))
+		out := &Outside{Server: Flag("server", "n1:1")}
+		notes := strings.Join(out.Notes(&c.Overview), " ")
+		require.Equal(t, 1-findings, strings.Count(notes, "`leasectl --server n1:1 fence run --all "+anyDatabase+"`"))
 	}
 }
 

@@ -62,12 +62,26 @@ func ExamineOutside(o *api.Overview, out *Outside) {
 	add(o, "fence", sharing(out))
 	for i := range o.Findings {
 		f := &o.Findings[i]
-		parts := strings.Split(f.Cure, "`")
-		for j := 1; j < len(parts); j += 2 {
-			parts[j] = out.complete(parts[j])
-		}
-		f.Cure, f.Command = strings.Join(parts, "`"), out.complete(f.Command)
+		f.Cure, f.Command = out.completeQuoted(f.Cure), out.complete(f.Command)
 	}
+}
+
+// Notes is the function [Notes], with commands that reach the examined cluster.
+func (out *Outside) Notes(o *api.Overview) []string {
+	notes := Notes(o)
+	for i, note := range notes {
+		notes[i] = out.completeQuoted(note)
+	}
+	return notes
+}
+
+// completeQuoted completes the commands that a text has in backquotes.
+func (out *Outside) completeQuoted(text string) string {
+	parts := strings.Split(text, "`")
+	for i := 1; i < len(parts); i += 2 {
+		parts[i] = out.complete(parts[i])
+	}
+	return strings.Join(parts, "`")
 }
 
 // Flag returns a flag and its value for a shell, after a space.

@@ -106,7 +106,7 @@ func examine(ctx context.Context, o *cli.Options, fence *database.Source, outsid
 	}
 	diagnosis.ExamineOutside(v, &outside)
 	e := &examination{Cluster: v.Cluster, Nodes: len(v.Nodes), Database: outside.Database, Findings: v.Findings, Followed: diagnosis.OldestProofs(v), unfenced: outside.Unfenced}
-	e.Connectors, e.Notes = v.Connectors, diagnosis.Notes(v)
+	e.Connectors, e.Notes = v.Connectors, outside.Notes(v)
 	for _, m := range v.Nodes {
 		if m.Report != nil {
 			e.Examined++
