@@ -30,8 +30,9 @@ const (
 	maxWait            = 5 * time.Second
 	maxPeriod          = 500 * time.Millisecond
 	// Rule 3 applies if no probe within calmFor has found more than maxRunnable waiting goroutines for each processor.
-	calmFor     = 4 * time.Millisecond
-	maxRunnable = 4
+	// On a full machine, the run queue is often short for some milliseconds, while the nodes and the database have the cores.
+	calmFor     = 40 * time.Millisecond
+	maxRunnable = placesPerProcessor / 2
 	probeEvery  = time.Millisecond
 )
 
@@ -59,6 +60,7 @@ type Throttle struct {
 	taken        int
 	usual, rare  list.List // of *waiter; the oldest is in front
 	probing      bool
+	calmSince    time.Time // when a probe last found the run queue long
 }
 
 // Ticket is the period in which a read has taken its place. It is 0 for a read that has needed none.
@@ -95,7 +97,7 @@ func (t *Throttle) Enter(ctx context.Context, class Class) (Ticket, error) {
 	w := &waiter{came: time.Now(), turn: make(chan Ticket, 1)}
 	queued := queue.PushBack(w)
 	if !t.probing {
-		t.probeLater(w.came)
+		t.probeLater()
 	}
 	t.mu.Unlock()
 
@@ -196,24 +198,25 @@ func longestWait(queue *list.List) time.Duration {
 	return time.Since(queue.Front().Value.(*waiter).came)
 }
 
-// probeLater applies rules 3 and 4 while reads wait. calmSince is when the run queue was last long. It uses a timer,
-// because a sleeping goroutine would fail a test in synctest that ends meanwhile.
-func (t *Throttle) probeLater(calmSince time.Time) {
+// probeLater applies rules 3 and 4 while reads wait. It uses a timer, because a sleeping goroutine would fail a test in
+// synctest that ends meanwhile.
+func (t *Throttle) probeLater() {
 	t.probing = true
 	time.AfterFunc(probeEvery, func() {
 		runtime.Gosched() // behind the goroutines that woke with it
-		now := time.Now()
-		if !isRunQueueShort() {
-			calmSince = now
-		}
+		isShort := isRunQueueShort()
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if now.Sub(calmSince) >= calmFor || now.Sub(t.periodBegan) >= maxPeriod {
+		now := time.Now()
+		if !isShort {
+			t.calmSince = now
+		}
+		if now.Sub(t.calmSince) >= calmFor || now.Sub(t.periodBegan) >= maxPeriod {
 			t.freeAll()
 		}
 		t.probing = false
 		if t.hasWaiters() {
-			t.probeLater(calmSince)
+			t.probeLater()
 		}
 	})
 }

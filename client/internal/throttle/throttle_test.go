@@ -102,9 +102,10 @@ func compute(t *testing.T, perProcessor int, step func()) {
 }
 
 // waitBehindASlowRead returns how long it takes until a read follows one that does not end.
-func waitBehindASlowRead(t *testing.T) time.Duration {
-	th := busy(t)
+func waitBehindASlowRead(t *testing.T, th *Throttle) time.Duration {
+	th.mu.Lock()
 	th.probing = false
+	th.mu.Unlock()
 	began := time.Now()
 	for range 2 {
 		_, err := th.Enter(t.Context(), Usual)
@@ -116,12 +117,21 @@ func waitBehindASlowRead(t *testing.T) time.Duration {
 func TestASlowReadLosesItsPlaceBesideAJobOnAllCores(t *testing.T) {
 	compute(t, 2, func() {})
 	began := time.Now()
-	for waitBehindASlowRead(t) >= maxPeriod { // a busy machine may need several tries
+	for waitBehindASlowRead(t, busy(t)) >= maxPeriod { // a busy machine may need several tries
 		require.Less(t, time.Since(began), time.Minute)
 	}
 }
 
 func TestAReadKeepsItsPlaceWhileManyWaitForAProcessor(t *testing.T) {
 	compute(t, placesPerProcessor, runtime.Gosched)
-	require.GreaterOrEqual(t, waitBehindASlowRead(t), maxPeriod)
+	require.GreaterOrEqual(t, waitBehindASlowRead(t, busy(t)), maxPeriod)
+}
+
+func TestAShortLullFreesNoPlaces(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		th := busy(t)
+		th.calmSince = time.Now()
+		require.Equal(t, 40*time.Millisecond, waitBehindASlowRead(t, th))
+		require.Less(t, waitBehindASlowRead(t, th), 5*time.Millisecond, "the process has been calm for long enough")
+	})
 }
