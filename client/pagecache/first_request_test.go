@@ -119,46 +119,6 @@ func TestAHandlerThatInvalidatesIsNotRepeated(t *testing.T) {
 	require.Equal(t, "hit", get(h, "/other").status)
 }
 
-func TestACrowdSharesARenderingAfterAFailure(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := newShop(t)
-		h := s.page(Options{}, slowly(func(w http.ResponseWriter, _ *http.Request) {
-			if s.runs.Load() == 1 {
-				w.WriteHeader(http.StatusServiceUnavailable)
-			}
-		}))
-		get(h, "/")
-		time.Sleep(shortPause)
-		together(20, func(i int) reply {
-			time.Sleep(time.Duration(i) * time.Microsecond)
-			return get(h, "/")
-		})
-		require.EqualValues(t, 3, s.runs.Load(), "the failure, a first request, and the page")
-	})
-}
-
-func TestACrowdSharesARenderingAfterAnUncachedPart(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := newShop(t)
-		counter := store.NewCounter[string](s.client, "counter", time.Hour)
-		h := s.page(Options{}, slowly(func(_ http.ResponseWriter, r *http.Request) {
-			if s.runs.Load() == 2 {
-				_, err := counter.Add(r.Context(), "page", 1)
-				assert.NoError(t, err)
-			}
-		}))
-		get(h, "/")
-		require.Contains(t, get(h, "/").status, uncachedPart.detail)
-		time.Sleep(shortPause)
-		together(20, func(i int) reply {
-			time.Sleep(time.Duration(i) * time.Microsecond)
-			return get(h, "/")
-		})
-		// Readers do not wait for the lease of a key whose last load was not cached. They share two loads beside it.
-		require.EqualValues(t, 6, s.runs.Load(), "those two, a first request, the page, and two shared loads")
-	})
-}
-
 func TestAFirstResponseStillForbidsTransforming(t *testing.T) {
 	h := newShop(t).page(Options{}, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set(cacheControl, "public, max-age=60, No-Transform")

@@ -17,7 +17,8 @@ import (
 type pause struct {
 	until     time.Time
 	why       *reason
-	isFailure bool // which says nothing against the page
+	isFailure bool            // which says nothing against the page
+	verdict   <-chan struct{} // of a retry that is under way, or nil
 }
 
 // The lengths of a pause after a reason that passes, and after one that lasts.
@@ -129,4 +130,7 @@ func (v *visit) remember(p pause) {
 		key = v.h.keyOf(&next)
 	}
 	v.h.known.Put(key, p)
+	if v.decided != nil {
+		v.decided()
+	}
 }
