@@ -25,6 +25,9 @@ type preparedCheck struct {
 // errNeedsText asks for a new transaction that checks by text. No caller of the package sees it.
 var errNeedsText = errors.New("the prepared check cannot run here")
 
+// internalError is the state with which Pgpool-II reports a statement that it has lost.
+const internalError = "XX000"
+
 func newPreparedCheck(db *sql.DB, schema pgsql.Schema) *preparedCheck {
 	c := &preparedCheck{db: db, schema: schema, statements: make(map[int]string)}
 	for n := 1; n <= pgsql.MaxPrepared; n++ {
@@ -67,7 +70,7 @@ func (c *preparedCheck) check(ctx context.Context, tx *sql.Tx, in client.Intents
 	switch {
 	case err == nil:
 		good, err = result.RowsAffected()
-	case pgsql.OtherSession(err):
+	case pgsql.OtherSession(err), pgsql.State(err) == internalError:
 		c.unprepared.Store(true)
 		return errNeedsText
 	case pgsql.ReadOnly(err): // only the text tells a standby from default_transaction_read_only

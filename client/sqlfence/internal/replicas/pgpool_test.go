@@ -215,3 +215,32 @@ func TestPgpoolSendsNothingToTheStandby(t *testing.T) {
 		})
 	}
 }
+
+// Pgpool-II ends the session of a client that uses a statement which it has forgotten.
+func TestPgpoolThatLosesTheCheckFailsNoWrite(t *testing.T) {
+	p := startPair(t)
+	proxy := database.Pgpool(t, p.primary.Addr(), p.standby.Addr(), "")
+	if proxy == nil {
+		t.SkipNow()
+	}
+	for _, reset := range []string{"DISCARD ALL", "DEALLOCATE ALL"} {
+		t.Run(reset, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), hang)
+			defer cancel()
+			db := open(t, "pgx", "postgres://postgres@"+proxy.Addr+"/postgres?sslmode=disable")
+			db.SetMaxOpenConns(1)
+			f := sqlfence.Postgres(db, sqlfence.Options{})
+			c := newShop(t, p.db).node.Client(client.Options{Fencer: f})
+			write := f.Write(func(ctx context.Context, tx sqlfence.Conn) error {
+				_, err := tx.ExecContext(ctx, raiseVersion)
+				return err
+			})
+			before := number(t, p.db, "SELECT version FROM stock")
+			for range 4 {
+				require.NoError(t, c.Update(ctx, []string{"stock"}, write))
+				run(t, db, reset)
+			}
+			require.Equal(t, before+4, number(t, p.db, "SELECT version FROM stock"))
+		})
+	}
+}
