@@ -229,7 +229,7 @@ var groups = []group{
 			"part of --memory for the disk tier, at least 4MiB; the tier needs 25 to 35 bytes for each value on disk; 0 means a quarter of --memory",
 			bytesOrZero(func(c *Config) *int64 { return &c.DiskMemory }, minDiskMemory, maxMemory)},
 		{"warm-restart", "DURATION", "15m", quoted,
-			"how long saved values stay usable for the next start; a clean stop saves values in --data-dir if no other node takes them over; 0 disables saving and loading; also how long a node that cannot renew its session keeps its values",
+			"how long saved values stay usable for the next start; a clean stop saves values in --data-dir if no other node takes them over; 0 disables saving and loading, except of durable values; also how long a node that cannot renew its session keeps its values",
 			orZero(duration(func(c *Config) *time.Duration { return &c.WarmRestart }, time.Second, 1000*time.Hour))},
 		{"copied-durable-values", "ACTION", "auto", quoted,
 			"what a start does if the saved durable values are a copy: load them, after a move of --data-dir, or drop them; with auto, a single node refuses to start, and a member of a cluster drops them",
