@@ -14,7 +14,14 @@ func (v *visit) retry(name uint64, why *reason) {
 	defer decided()
 	v.decided = decided
 	v.h.known.Put(v.key, pause{until: time.Now().Add(longPause), why: why, verdict: undecided.Done()})
+	hasReturned := false
+	defer func() {
+		if !hasReturned { // the handler has panicked
+			v.remember(pause{why: incomplete, isFailure: true})
+		}
+	}()
 	v.serveFirst(name)
+	hasReturned = true
 }
 
 // recall returns what is known of the URL, after the verdict of a retry that is under way.
@@ -27,5 +34,6 @@ func (v *visit) recall() (_ pause, isKnown bool) {
 	case <-paused.verdict:
 	case <-v.r.Context().Done():
 	}
+	v.began = time.Now()
 	return v.h.known.Get(v.key)
 }

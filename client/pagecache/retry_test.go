@@ -1,6 +1,7 @@
 package pagecache
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"testing"
@@ -79,6 +80,56 @@ func TestACrowdSharesARenderingAfterARefusal(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestACrowdSharesARenderingIfTheRetryEndsEarly(t *testing.T) {
+	endings := map[string]func(leave func()){
+		"its visitor leaves": func(leave func()) { leave() },
+		"its handler panics": func(func()) { panic(http.ErrAbortHandler) },
+	}
+	for name, end := range endings {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := newShop(t)
+				ctx, leave := context.WithCancel(t.Context())
+				defer leave()
+				h := s.page(Options{}, slowly(func(w http.ResponseWriter, _ *http.Request) {
+					switch s.runs.Load() {
+					case 1:
+						w.WriteHeader(http.StatusFound)
+					case 2:
+						end(leave)
+					}
+				}))
+				get(h, "/")
+				time.Sleep(longPause)
+				go func() {
+					defer func() { _ = recover() }()
+					serve(h, request("/").WithContext(ctx))
+				}()
+				time.Sleep(time.Microsecond)
+				crowd(h, 200)
+				// The waiters wake together, so several may count as first requests.
+				require.Less(t, s.runs.Load(), int64(100))
+				require.Equal(t, "hit", get(h, "/").status)
+			})
+		})
+	}
+}
+
+func TestAStreamWaitsForNoRetry(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		h := newShop(t).page(Options{}, func(w http.ResponseWriter, _ *http.Request) {
+			time.Sleep(time.Second)
+			w.(http.Flusher).Flush()
+			time.Sleep(time.Second)
+		})
+		get(h, "/")
+		time.Sleep(longPause)
+		began := time.Now()
+		crowd(h, 20)
+		require.Less(t, time.Since(began), 2*time.Second+time.Millisecond)
+	})
 }
 
 func TestACrowdKeepsItsHeadersWhileARouteStaysUncached(t *testing.T) {
