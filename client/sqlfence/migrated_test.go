@@ -129,23 +129,31 @@ func TestSchedule_A21_ALoadWaitsForAMigration(t *testing.T) {
 		db := open(t, "pgx", dsn)
 		run(t, db, setup)
 		require.Equal(t, catalogue == "large", number(t, db, "SELECT pg_relation_size('pg_attribute')") > 2<<20)
-		for name, m := range pgMigrations {
-			t.Run(catalogue+" catalogue, "+name, func(t *testing.T) {
-				run(t, db, "DROP SCHEMA IF EXISTS public, former CASCADE; CREATE SCHEMA public", m.setup)
-				loaders := pgLoaders(t, dsn, countItems)
-				for range 4 { // until the sessions need no catalogue
-					expectTen(t, loaders)()
-				}
-				migration, err := db.BeginTx(ctx(t), nil)
-				require.NoError(t, err)
-				_, err = migration.Exec(m.change)
-				require.NoError(t, err)
-				defer expectTen(t, loaders)()
-				awaitNumber(t, db, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'relation' AND datname = current_database()", len(loaders))
-				require.NoError(t, migration.Commit())
-			})
+		for _, plan := range []string{"custom", "generic"} {
+			for name, m := range pgMigrations {
+				t.Run(catalogue+" catalogue, "+plan+" plan, "+name, func(t *testing.T) {
+					run(t, db, "DROP SCHEMA IF EXISTS public, former CASCADE; CREATE SCHEMA public", m.setup)
+					loaders := pgLoaders(t, dsn+"&plan_cache_mode=force_"+plan+"_plan", countItems)
+					loadDuring(t, db, m.change, loaders)
+				})
+			}
 		}
 	}
+}
+
+// loadDuring commits a migration when all loaders wait for it.
+func loadDuring(t *testing.T, db *sql.DB, change string, loaders map[string]loader) {
+	for range 4 { // until the sessions need no catalogue
+		expectTen(t, loaders)()
+	}
+	migration, err := db.BeginTx(ctx(t), nil)
+	require.NoError(t, err)
+	_, err = migration.Exec(change)
+	require.NoError(t, err)
+	defer expectTen(t, loaders)()
+	const waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'relation' AND datname = current_database()"
+	awaitNumber(t, db, waiting, len(loaders))
+	require.NoError(t, migration.Commit())
 }
 
 func TestAWidenedColumnFailsNoLoad(t *testing.T) {

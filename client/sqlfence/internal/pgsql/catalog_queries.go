@@ -55,7 +55,8 @@ const (
 		OFFSET 0) AS changed WHERE ` + anyEnded
 
 	// changedAmongLocked also counts a relation that the snapshot lacks. Its subqueries are scalar, so that they always
-	// use the indexes.
+	// use the indexes. It looks at former children too, because the server releases the locks of an outdated generic plan.
+	// NO INHERIT changes only the columns of such a child.
 	changedAmongLocked = `SELECT relation
 		FROM (SELECT relation FROM pg_locks WHERE pid = pg_backend_pid() AND relation >= 16384 OFFSET 0) AS l
 		WHERE ` + anyEnded + ` AND (
@@ -65,7 +66,8 @@ const (
 			OR c.relkind = 'v' AND (SELECT ` + viewChanged + `
 				FROM pg_rewrite r WHERE r.ev_class = relation AND r.rulename = '_RETURN')
 			OR c.relhassubclass AND (SELECT count(*) > 0 FROM pg_inherits i WHERE i.inhparent = relation AND i.xmax <> '0'
-				AND (SELECT ` + relationChanged + ` FROM pg_class c WHERE c.oid = i.inhrelid))
+				AND ((SELECT ` + relationChanged + ` FROM pg_class c WHERE c.oid = i.inhrelid)
+					OR (SELECT count(*) > 0 FROM pg_attribute a WHERE a.attrelid = i.inhrelid AND ` + columnChanged + `)))
 		FROM pg_class c WHERE c.oid = relation) IS NOT FALSE`
 )
 
