@@ -55,7 +55,8 @@ const footer = `## The servers
 [The servers' page](benchmarks/README.md) compares leasecached with memcached and Valkey: processor time, latency, memory, TLS and takeovers.
 One node needs less processor time for small values. **The rivals are faster** at reading values of 100 kB and more, and
 at storing those of 10 kB and more into a full cache. They are mostly faster than three nodes that forward a plain client's
-requests, which the Go client avoids because it knows the owners. memcached also has the lower p99.9 while clients reconnect often.
+requests, which the Go client avoids because it knows the owners.
+memcached also has the lower p99.9 while clients reconnect often.
 That page also shows how much ` + "`Update`" + ` lowers the rate of small writes.
 
 ## How to run it
