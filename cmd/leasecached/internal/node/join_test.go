@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -28,4 +29,21 @@ func TestJoinToTheWrongPort(t *testing.T) {
 	}
 	stop()
 	require.NoError(t, <-ended)
+}
+
+func TestANameOnLoopbackGetsAWarning(t *testing.T) {
+	for _, c := range []struct {
+		name, listening string
+		warns           bool
+	}{
+		{"cache1", "127.0.1.1:11213", true},
+		{"cache1", "[::1]:11213", true},
+		{"cache1", "10.0.0.1:11213", false},
+		{"localhost", "127.0.0.1:11213", false},
+		{"", "127.0.1.1:11213", false},
+	} {
+		var log strings.Builder
+		warnLoopbackName(slog.New(slog.NewTextHandler(&log, nil)), c.name, c.listening)
+		require.Equal(t, c.warns, strings.Contains(log.String(), "/etc/hosts"), c)
+	}
 }

@@ -99,6 +99,7 @@ func (c *Command) openMember(ctx context.Context) (*member, error) {
 		return nil, suggestFlag(err, "cluster")
 	}
 	if len(cfg.Join) > 0 {
+		warnLoopbackName(c.log, m.HostName(), m.Addr().String())
 		defer admin.ServeWaiting(adminOptions(cfg, c.certs), m.Waiting, c.log)()
 		// A script may start the other nodes only after `systemctl start` has returned for this one.
 		defer time.AfterFunc(joinPatience, func() { c.notifySystemd("READY=1\nSTATUS=waiting for other nodes") }).Stop()

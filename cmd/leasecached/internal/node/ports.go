@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"runtime"
+	"strings"
 	"syscall"
 
 	"github.com/leasecache/leasecache/cmd/leasecached/internal/config"
@@ -114,6 +116,17 @@ func suggestFlag(err error, flag string) error {
 		return fmt.Errorf("%w: this machine does not have the address of --%s; if the address is assigned later during boot, start the node when the network is up", err, flag)
 	}
 	return err
+}
+
+// warnLoopbackName warns if the name in --cluster has put that port on loopback, as a machine's own name does on Debian.
+func warnLoopbackName(log *slog.Logger, name, listening string) {
+	isMeant := name == "" || strings.EqualFold(name, "localhost")
+	if isMeant || !config.IsLoopback(listening) {
+		return
+	}
+	log.Warn("the name in --cluster resolves to a loopback address, so nodes on other machines cannot connect; "+
+		"give that name this machine's address in /etc/hosts, or listen on 0.0.0.0 and put the name into --advertise",
+		"name", name, "address", listening)
 }
 
 // loops is the number of event loops; 0 means a goroutine for each connection.
