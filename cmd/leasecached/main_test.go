@@ -88,26 +88,45 @@ func TestSignal(t *testing.T) {
 	}
 }
 
-func TestSecondSignal(t *testing.T) {
+func TestOnlyALateInterruptEndsAStop(t *testing.T) {
 	cmd := nodeIn(t, t.TempDir(), "--stop-delay", "1h", "--drain-timeout", "1h")
 	_, admin, log := startProgram(t, cmd)
-	reply, err := http.Get("http://" + admin + "/readyz") // from now on, a stop waits for --stop-delay
-	require.NoError(t, err)
-	require.NoError(t, reply.Body.Close())
-	require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
-	// The first signal may not have arrived yet, so one more may not be enough.
-	go func() {
-		for cmd.Process.Signal(syscall.SIGTERM) == nil {
-			time.Sleep(20 * time.Millisecond)
-		}
-	}()
+	delayStop(t, admin)
+	began := time.Now()
+	go repeatSignal(cmd, os.Interrupt)
 	text := log()
 	var exit *exec.ExitError
 	require.ErrorAs(t, cmd.Wait(), &exit)
+	require.GreaterOrEqual(t, time.Since(began), time.Second)
 	status, ok := exit.Sys().(syscall.WaitStatus)
 	require.True(t, ok)
-	require.Equal(t, syscall.SIGTERM, status.Signal())
+	require.Equal(t, syscall.SIGINT, status.Signal())
 	require.NotContains(t, text, "msg=stopped")
+}
+
+func TestARepeatedSIGTERMNeverEndsAStop(t *testing.T) {
+	cmd := nodeIn(t, t.TempDir(), "--stop-delay", "1500ms", "--drain-timeout", "1m")
+	_, admin, log := startProgram(t, cmd)
+	delayStop(t, admin)
+	go repeatSignal(cmd, syscall.SIGTERM)
+	text := log()
+	require.NoError(t, cmd.Wait(), text)
+	require.Contains(t, text, "msg=stopped")
+	require.Equal(t, 1, strings.Count(text, "ignoring repeated signals"), text)
+}
+
+// delayStop acts as a load balancer, so that a stop waits for --stop-delay.
+func delayStop(t *testing.T, admin string) {
+	reply, err := http.Get("http://" + admin + "/readyz")
+	require.NoError(t, err)
+	require.NoError(t, reply.Body.Close())
+}
+
+// repeatSignal sends a signal until the process has ended.
+func repeatSignal(cmd *exec.Cmd, signal os.Signal) {
+	for cmd.Process.Signal(signal) == nil {
+		time.Sleep(5 * time.Millisecond)
+	}
 }
 
 func TestExitCodes(t *testing.T) {

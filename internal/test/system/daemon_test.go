@@ -23,11 +23,11 @@ var noticeOfFallback = regexp.MustCompile(`(?m)^.*INFO.*io_uring.*\n`)
 
 // requireStartError starts a leasecached that must fail with exit code 1 or 2 and log one sentence that names
 // the cause.
-func requireStartError(t *testing.T, o process.Options, names ...string) {
+func requireStartError(t *testing.T, o process.Options, names ...string) (code int) {
 	t.Helper()
 	p, err := process.Spawn(t, o)
 	require.NoError(t, err)
-	code, err := p.Wait(patience)
+	code, err = p.Wait(patience)
 	require.NoError(t, err)
 	require.Contains(t, []int{1, 2}, code, p.Log())
 	log := strings.TrimSpace(noticeOfFallback.ReplaceAllString(p.Log(), ""))
@@ -38,6 +38,7 @@ func requireStartError(t *testing.T, o process.Options, names ...string) {
 	for _, name := range names {
 		require.Contains(t, log, name)
 	}
+	return code
 }
 
 func TestPortInUse(t *testing.T) {

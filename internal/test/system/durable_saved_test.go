@@ -164,8 +164,10 @@ func TestASlowSave(t *testing.T) {
 	c.Options(0).Under = []string{"strace", "-D", "-f", "--seccomp-bpf", "-qq", "-o", os.DevNull,
 		"-e", "trace=write", "-e", "inject=write:delay_exit=400000", "-P", path}
 	c.Start(0)
-	require.NoError(t, c.Nodes[0].Stop())
-	require.Contains(t, c.Nodes[0].Log(), "still saving the durable values")
+	require.NoError(t, c.Nodes[0].Signal(syscall.SIGTERM))
+	isSaving := func() bool { return strings.Contains(c.Nodes[0].Log(), "still saving the durable values") }
+	require.Eventually(t, isSaving, patience, 10*time.Millisecond)
+	require.NoError(t, c.Nodes[0].Stop(), "a second SIGTERM does not end the save")
 	c.Start(0)
 	require.Equal(t, 100, hitsOf(t, c.Nodes[0], carts))
 
@@ -179,7 +181,8 @@ func TestASlowSave(t *testing.T) {
 	require.Eventually(t, func() bool { return size() == 0 }, patience, 10*time.Millisecond)
 	require.NoError(t, c.Nodes[0].Signal(syscall.SIGTERM))
 	require.Eventually(t, func() bool { return size() > 20*valueBytes }, patience, 10*time.Millisecond)
-	require.Error(t, c.Nodes[0].Stop(), "the second signal ends the process")
+	require.NoError(t, c.Nodes[0].Signal(syscall.SIGKILL))
+	require.Error(t, c.Nodes[0].Stop())
 	c.Start(0)
 	hits := hitsOf(t, c.Nodes[0], carts)
 	require.True(t, hits > 0 && hits < 100, "the first shards have %d carts", hits)
@@ -199,7 +202,8 @@ func TestASingleNodeAsksAboutACopy(t *testing.T) {
 			rows := storeValues(t, c.Nodes[0], numbered("row:", 100))
 			require.NoError(t, c.Nodes[0].Stop())
 			moveDirectory(t, c, 0)
-			requireStartError(t, *c.Options(0), "is a copy", "--copied-durable-values="+setting)
+			code := requireStartError(t, *c.Options(0), "is a copy", "--copied-durable-values="+setting)
+			require.Equal(t, 2, code, "systemd must not start it again")
 			c.Options(0).Env = []string{"LEASECACHED_COPIED_DURABLE_VALUES=" + setting}
 			c.Start(0)
 			require.Equal(t, want, hitsOf(t, c.Nodes[0], carts))

@@ -37,8 +37,9 @@ type Command struct {
 	listen      func(*Command) (service, error)
 	available   func() (bytes int64, source string, err error) // see resident.Available
 
-	reload chan os.Signal // SIGHUP: reload the certificates and the authentication file
-	ready  chan struct{}
+	reload         chan os.Signal  // SIGHUP: reload the certificates and the authentication file
+	signalRepeated context.Context // ends at the second signal to stop
+	ready          chan struct{}
 
 	// Set by Run.
 	audit     *slog.Logger // nil without --audit-log
@@ -58,8 +59,9 @@ func NewCommand(environ []string, stdout, stderr io.Writer) *Command {
 		environ: environ, stdout: stdout, stderr: &logWriter{to: stderr},
 		log:    slog.New(slog.DiscardHandler),
 		listen: listen, available: resident.Available,
-		reload: make(chan os.Signal, 1),
-		ready:  make(chan struct{}),
+		reload:         make(chan os.Signal, 1),
+		signalRepeated: context.Background(),
+		ready:          make(chan struct{}),
 	}
 }
 
@@ -76,6 +78,7 @@ func (c *Command) serve(ctx context.Context) error {
 	if err := c.Validate(); err != nil {
 		return err
 	}
+	context.AfterFunc(c.signalRepeated, c.logRepeatedSignal) // only now is the log set up
 	if c.Config.Threads == 0 {
 		c.Config.Threads = runtime.GOMAXPROCS(0)
 	}

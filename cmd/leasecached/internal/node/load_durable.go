@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/leasecache/leasecache/cmd/leasecached/internal/config"
 	"github.com/leasecache/leasecache/internal/storage/warmfile"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -46,7 +47,8 @@ func (m *member) decideOnCopy(file *savedFile, setting string) error {
 	switch setting {
 	case "load":
 		if err := m.CheckMark(file.head.Mark); err != nil {
-			return fmt.Errorf("cannot load its values, because %w: move the whole directory, or set --copied-durable-values=drop", err)
+			err = fmt.Errorf("cannot load its values, because %w: move the whole directory, or set --copied-durable-values=drop", err)
+			return config.UsageError{Err: err}
 		}
 		m.log.Warn("loading a copy of the durable values; remove --copied-durable-values once this node is ready", "saved_at", file.head.At)
 		return nil
@@ -59,9 +61,10 @@ func (m *member) decideOnCopy(file *savedFile, setting string) error {
 		return err
 	}
 	if alone {
-		return fmt.Errorf("it was saved at %s. If the directory has only moved, and no node has run on it since then, start once with "+
+		err := fmt.Errorf("it was saved at %s. If the directory has only moved, and no node has run on it since then, start once with "+
 			"--copied-durable-values=load. If it is a backup, which would revive ended sessions, start once with --copied-durable-values=drop",
 			file.head.At.Format(time.RFC3339))
+		return config.UsageError{Err: err}
 	}
 	m.log.Error("cannot use the saved durable values; those without a backup are lost", "error", errCopy)
 	return file.Remove()

@@ -1,12 +1,9 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 
 	"github.com/leasecache/leasecache/cmd/leasecached/internal/config"
 )
@@ -23,21 +20,6 @@ func (c *Command) Main(args []string) int {
 // The given signals stop the node, too.
 func (c *Command) ServeUntilSignal(more ...os.Signal) error {
 	return c.serve(c.handleSignals(more...))
-}
-
-// handleSignals returns a context that ends at SIGTERM, SIGINT or one of the given signals.
-func (c *Command) handleSignals(more ...os.Signal) context.Context {
-	// Without this, Go ends the process when it writes a log line after the reader of
-	// stderr has exited. Any client could cause such a line.
-	signal.Ignore(syscall.SIGPIPE)
-	// The first signal restores the default action, so that a second one ends a slow
-	// stop at once.
-	ctx, restore := signal.NotifyContext(context.Background(), append(more, syscall.SIGTERM, os.Interrupt)...)
-	context.AfterFunc(ctx, restore)
-
-	// As in memcached, a closed terminal does not stop the server.
-	signal.Notify(c.reload, syscall.SIGHUP)
-	return ctx
 }
 
 // printError writes why the program ends, as a log line if the log is in JSON.

@@ -81,7 +81,7 @@ func (m *member) logProgress(written *atomic.Int64, memory int64) (stop func()) 
 			case <-done:
 				return
 			case <-time.After(progressEvery):
-				m.log.Info("still saving the durable values; a kill or a second signal loses the rest",
+				m.log.Info("still saving the durable values; SIGKILL or ctrl-C loses the rest",
 					"written_bytes", written.Load(), "memory_bytes", memory)
 			}
 		}
