@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/internal/tcpdial"
 )
 
 // Options configure a Client. The zero value connects to the server on this machine.
@@ -44,7 +45,8 @@ type Options struct {
 	// loading. For more keys, the client polls.
 	WaitConns int
 
-	// DialTimeout limits the time to open a connection [1 s].
+	// DialTimeout limits the time to open a connection [1 s]. If the lookup of a name takes more than half of it, the default Dial
+	// and those of package clienttls use the name's last known addresses.
 	DialTimeout time.Duration
 	// Dial opens the connections [TCP]. Package clienttls has functions for TLS.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
@@ -168,10 +170,7 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	o.MaxValue = max(o.MaxValue, 1<<20)
 	if o.Dial == nil {
-		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			var d net.Dialer
-			return d.DialContext(ctx, "tcp", addr)
-		}
+		o.Dial = tcpdial.Dial
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(defaultHandler{})

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/internal/certs"
+	"github.com/leasecache/leasecache/internal/tcpdial"
 )
 
 // Dial is the type of [client.Options.Dial].
@@ -53,11 +54,20 @@ func FromConfig(config *tls.Config) Dial {
 }
 
 func dial(ctx context.Context, addr string, config *tls.Config) (net.Conn, error) {
-	nc, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", addr)
+	plain, err := tcpdial.Dial(ctx, addr)
 	if err != nil {
+		return nil, err
+	}
+	if config.ServerName == "" {
+		config = config.Clone()
+		config.ServerName, _, _ = net.SplitHostPort(addr) // Dial has accepted the address
+	}
+	nc := tls.Client(plain, config)
+	if err := nc.HandshakeContext(ctx); err != nil {
+		_ = plain.Close() // err is the cause to report
 		return nil, explain(err)
 	}
-	return conn{certs.Conn{Conn: nc.(*tls.Conn)}}, nil
+	return conn{certs.Conn{Conn: nc}}, nil
 }
 
 type conn struct{ net.Conn }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/internal/certs"
+	"github.com/leasecache/leasecache/internal/tcpdial"
 )
 
 // Config is common to a node's Listener, Pool, Exchange and DialRaft.
@@ -117,8 +118,7 @@ func (cfg *Config) dialPlain(ctx context.Context, addr string) (net.Conn, error)
 	if cfg.Dial != nil {
 		return cfg.Dial(ctx, addr)
 	}
-	var d net.Dialer
-	return d.DialContext(ctx, "tcp", addr)
+	return tcpdial.Dial(ctx, addr)
 }
 
 // connect dials and does the handshake.

@@ -145,7 +145,7 @@ func (c Config) withDefaults() Config {
 		c.stableFor = stableFor
 	}
 	if c.lookup == nil {
-		c.lookup = net.DefaultResolver.LookupHost
+		c.lookup = lookUpHost
 		if c.dial != nil { // it has names of its own
 			c.lookup = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
 		}

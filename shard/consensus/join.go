@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/neterror"
@@ -132,25 +133,41 @@ func (n *Node) joinRound(ctx context.Context) (bool, error) {
 // resolve returns the addresses of --join. A name can have several, such as that of a headless
 // service. Those that could be resolved are returned beside the error.
 func (n *Node) resolve(ctx context.Context) ([]string, error) {
-	var all []string
-	var failed error
-	for _, addr := range n.cfg.Join {
-		host, port, err := net.SplitHostPort(addr)
-		if err != nil || net.ParseIP(host) != nil {
-			all = append(all, addr)
-			continue
-		}
-		ctx, cancel := context.WithTimeout(ctx, joinLimit)
-		ips, err := n.cfg.lookup(ctx, host)
-		cancel()
-		if err != nil {
-			failed = fmt.Errorf("--join %s: %w", addr, err)
-		}
-		for _, ip := range ips {
-			all = append(all, net.JoinHostPort(ip, port))
-		}
+	addrs := make([][]string, len(n.cfg.Join))
+	errs := make([]error, len(n.cfg.Join))
+	var lookups sync.WaitGroup
+	for i, addr := range n.cfg.Join {
+		lookups.Go(func() { addrs[i], errs[i] = n.resolveOne(ctx, addr) })
 	}
-	return all, failed
+	lookups.Wait()
+	return slices.Concat(addrs...), cmp.Or(errs...)
+}
+
+// resolveOne returns the addresses for one HOST:PORT. It sets no deadline, so that the resolver gets past a silent name server.
+func (n *Node) resolveOne(ctx context.Context, addr string) ([]string, error) {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil || net.ParseIP(host) != nil {
+		return []string{addr}, nil
+	}
+	ips, err := n.cfg.lookup(ctx, host)
+	if err != nil {
+		return nil, fmt.Errorf("--join %s: %w", addr, err)
+	}
+	var addrs []string
+	for _, ip := range ips {
+		addrs = append(addrs, net.JoinHostPort(ip, port))
+	}
+	return addrs, nil
+}
+
+// lookUpHost returns the IP addresses of a host. Unlike LookupHost of net.Resolver, it returns as soon as ctx is cancelled.
+func lookUpHost(ctx context.Context, host string) ([]string, error) {
+	ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	var texts []string
+	for _, ip := range ips {
+		texts = append(texts, ip.String())
+	}
+	return texts, err
 }
 
 // joinResult is what one address replied.

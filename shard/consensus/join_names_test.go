@@ -76,3 +76,22 @@ func TestWaitingForAServiceWithoutAllNodes(t *testing.T) {
 		})
 	}
 }
+
+func TestJoiningPastASilentNameServer(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		o := newObserver(t)
+		for _, host := range []string{"a", "b", "c"} {
+			c := o.config("n"+host, "a:1", "b:1", "c:1").at(host)
+			c.lookup = func(ctx context.Context, host string) ([]string, error) {
+				select {
+				case <-time.After(5100 * time.Millisecond):
+					return []string{host}, nil
+				case <-ctx.Done():
+					return nil, ctx.Err()
+				}
+			}
+			o.start(c)
+		}
+		o.allServed(40 * time.Second)
+	})
+}

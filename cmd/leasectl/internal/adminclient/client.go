@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/internal/certs"
+	"github.com/leasecache/leasecache/internal/tcpdial"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -139,7 +140,7 @@ func (c *Client) send(req *http.Request, replyTimeout time.Duration) (*http.Resp
 	}
 	// Ignore proxies set in the environment: they are meant for the Internet, not for an admin port.
 	t := &http.Transport{
-		DialContext: (&net.Dialer{Timeout: c.Timeout}).DialContext, ResponseHeaderTimeout: replyTimeout, DisableKeepAlives: true,
+		DialContext: c.dial, ResponseHeaderTimeout: replyTimeout, DisableKeepAlives: true,
 		TLSClientConfig: config, TLSHandshakeTimeout: c.Timeout,
 	}
 	res, err := t.RoundTrip(req) // follows no redirect, which could take the token elsewhere
@@ -151,6 +152,16 @@ func (c *Client) send(req *http.Request, replyTimeout time.Duration) (*http.Resp
 		return nil, &StatusError{res.StatusCode, c.Server + " requires TLS: add --tls-dir DIR with an administrator's certificate, or --tls-ca FILE and a token"}
 	}
 	return res, nil
+}
+
+// dial connects within --timeout.
+func (c *Client) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	if c.Timeout == 0 {
+		return tcpdial.Dial(ctx, addr)
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	return tcpdial.Dial(ctx, addr)
 }
 
 // connectionError explains in one sentence why there was no reply, and what to do about it.
@@ -172,6 +183,8 @@ func (c *Client) connectionError(err error, replyTimeout time.Duration) error {
 		return fmt.Errorf("cannot trust %s (%w): check the clocks, or renew the certificate of %.64q (`leasectl ca renew DIR`) and copy it to the node", c.Server, invalid, invalid.Cert.Subject.CommonName)
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return fmt.Errorf("cannot trust %s (%w): use the cluster's ca.crt, and give --server a host that the node's certificate lists", c.Server, err)
+	case errors.As(err, &dns) && dns.IsTimeout:
+		return fmt.Errorf("cannot resolve the host of %s (%s): check the name servers, or wait longer with --timeout", c.Server, dns.Err)
 	case errors.As(err, &dns):
 		return fmt.Errorf("cannot resolve the host of %s (%s): check --server", c.Server, dns.Err)
 	case errors.As(err, &op) && op.Op == "dial":

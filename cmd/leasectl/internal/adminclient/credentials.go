@@ -18,6 +18,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/clienttls"
 	"github.com/leasecache/leasecache/internal/certs"
+	"github.com/leasecache/leasecache/internal/tcpdial"
 	"github.com/leasecache/leasecache/internal/textfile"
 )
 
@@ -113,7 +114,7 @@ func (c *Client) ClientOptions(addr string) (client.Options, error) {
 			if _, err := c.tokenFor(addr); err != nil { // the client also logs in at the other nodes of the map
 				return nil, err
 			}
-			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+			return tcpdial.Dial(ctx, addr)
 		}
 	}
 	return opts, errors.Join(errTLS, errToken)
