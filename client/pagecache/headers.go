@@ -90,6 +90,19 @@ func addHeader(to, from http.Header) {
 	addVary(to)
 }
 
+// sniffBytes is how much of a body http.DetectContentType reads.
+const sniffBytes = 512
+
+// addType guesses a missing Content-Type by the rules of net/http, which does not do so itself if a layer further out compresses.
+// from is the handler's header.
+func addType(to, from http.Header, body []byte) {
+	_, hasType := to["Content-Type"] // nil asks for no type
+	isEncoded := from.Get("Content-Encoding") != "" || from.Get("Transfer-Encoding") != ""
+	if !hasType && !isEncoded && len(body) > 0 {
+		to.Set("Content-Type", http.DetectContentType(body))
+	}
+}
+
 // canonical returns a copy of a header. A handler can write "set-cookie" into the map, and net/http would send it.
 func canonical(header http.Header) http.Header {
 	clean := make(http.Header, len(header))

@@ -63,14 +63,18 @@ func (r *response) Write(b []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.setStatus(http.StatusOK)
-	if len(r.body)+len(b) > maxBody {
-		r.stream(largeBody)
-	}
 	if r.streams != nil {
 		return r.w.Write(b)
 	}
-	r.body = append(r.body, b...)
-	return len(b), nil
+	if len(r.body)+len(b) <= maxBody {
+		r.body = append(r.body, b...)
+		return len(b), nil
+	}
+	head := min(len(b), sniffBytes) // the stream begins with enough to guess its type
+	r.body = append(r.body, b[:head]...)
+	r.stream(largeBody)
+	n, err := r.w.Write(b[head:])
+	return head + n, err
 }
 
 // These are for http.Flusher and http.ResponseController.
@@ -129,6 +133,7 @@ func (r *response) stream(why *reason) {
 func (r *response) sendUncached(why *reason) {
 	addHeader(r.w.Header(), r.header)
 	markUncached(r.w.Header(), "fwd=miss", why)
+	addType(r.w.Header(), r.header, r.body)
 	r.w.WriteHeader(r.status)
 	if len(r.body) > 0 {
 		_, _ = r.w.Write(r.body) // the visitor has left
