@@ -39,6 +39,8 @@ var (
 var (
 	badSetup = mistake("setup", "because the arguments of pagecache.Handler are invalid",
 		"correct them, and call pagecache.Handler once for each name")
+	unknownGo = mistake("setup", "because this release of Go keeps a request's path values in an unknown place",
+		"upgrade the client, or build the program with an earlier Go")
 	largeBody = mistake("large-body", "because its body has more than 512 KiB",
 		"compress the body inside of pagecache.Handler, or split the page")
 	badParts = mistake("bad-parts", "because it has too many parts, or some of another namespace or cluster",

@@ -25,7 +25,7 @@ type inputs struct {
 	secure, gzip          bool
 	proto                 []string        // X-Forwarded-Proto
 	routes                [routers]string // the handler finds these in the context
-	wildcards             []string        // names and values
+	pathValues            []string        // names and values
 	headers               [][]string      // for each of Options.Vary
 }
 
@@ -36,13 +36,8 @@ func (h *handler) inputsOf(r *http.Request) inputs {
 	for coding := range words(r.Header, acceptEncoding) {
 		in.gzip = in.gzip || coding == "gzip"
 	}
-	for _, rest := range strings.Split(r.Pattern, "{")[1:] {
-		name, _, _ := strings.Cut(rest, "}")
-		name, _, _ = strings.Cut(strings.TrimSuffix(name, "..."), ":") // chi has an expression after the colon
-		in.wildcards = append(in.wildcards, name, r.PathValue(name))
-	}
-	if strings.HasSuffix(r.Pattern, "*") { // chi's name for the rest of the path
-		in.wildcards = append(in.wildcards, "*", r.PathValue("*"))
+	for _, name := range h.pathFields.names(r) {
+		in.pathValues = append(in.pathValues, name, r.PathValue(name))
 	}
 	for _, name := range h.Vary {
 		in.headers = append(in.headers, slices.Clone(r.Header[name]))
@@ -68,7 +63,7 @@ func (h *handler) keyOf(in *inputs) string {
 	b = appendTexts(b, in.url.Scheme, in.url.Host, in.url.Path, in.url.RawPath, in.url.RawQuery)
 	b = appendTexts(b, in.proto...)
 	b = appendTexts(b, in.routes[:]...)
-	b = appendTexts(b, in.wildcards...)
+	b = appendTexts(b, in.pathValues...)
 	for i, values := range in.headers {
 		b = appendTexts(b, h.Vary[i])
 		b = appendTexts(b, values...)
@@ -93,7 +88,7 @@ func (h *handler) requestOf(ctx context.Context, in *inputs) *http.Request {
 	if in.gzip {
 		r.Header.Set(acceptEncoding, "gzip")
 	}
-	for pair := range slices.Chunk(in.wildcards, 2) {
+	for pair := range slices.Chunk(in.pathValues, 2) {
 		r.SetPathValue(pair[0], pair[1])
 	}
 	for i, values := range in.headers {

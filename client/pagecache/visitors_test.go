@@ -23,7 +23,7 @@ import (
 func nobody(*http.Request) bool { return false }
 
 func showRequest(w http.ResponseWriter, r *http.Request) {
-	fmt.Fprint(w, r.Header, r.RemoteAddr, r.URL, r.PathValue("user"), r.Form, r.TLS, r.Trailer, w.Header())
+	fmt.Fprint(w, r.Header, r.RemoteAddr, r.URL, r.Form, r.TLS, r.Trailer, w.Header())
 }
 
 // W4: 1 Ann sends something that is not in the key. 2 The handler writes it into the page. 3 Bob hits.
@@ -35,7 +35,6 @@ func TestSchedule_W4_TheHandlerSeesOnlyTheKey(t *testing.T) {
 		r.URL.Fragment = name
 		r.Form = map[string][]string{"user": {name}}
 		r.TLS = &tls.ConnectionState{ServerName: name}
-		r.SetPathValue("user", name)
 		w.Header().Set("X-User", name)
 		h.ServeHTTP(w, r)
 	})

@@ -14,6 +14,7 @@ require (
 	github.com/jackc/pgx/v5 v5.14.1
 	github.com/jmoiron/sqlx v1.4.0
 	github.com/labstack/echo/v4 v4.16.6
+	github.com/labstack/echo/v5 v5.3.1
 	github.com/leasecache/leasecache v0.0.0-00010101000000-000000000000
 	github.com/stretchr/testify v1.12.1
 	github.com/uptrace/bun v1.3.0

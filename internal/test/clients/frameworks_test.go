@@ -2,6 +2,8 @@ package clients
 
 import (
 	"bytes"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -25,4 +27,16 @@ func TestFrameworks(t *testing.T) {
 	}
 	said, err := command(t, 10*time.Minute, "go", "-C", dir, "test", "-vet=off", "-count=1", "./...").CombinedOutput()
 	require.NoError(t, err, "%s", said)
+
+	// The first of these sets no Request.Pattern, and the second only that of the innermost route.
+	for _, version := range []string{"v5.2.2", "v5.2.5"} {
+		copied := t.TempDir()
+		require.NoError(t, os.CopyFS(copied, os.DirFS(dir)))
+		modfile := "-modfile=" + filepath.Join(copied, "go.mod")
+		const chi = "github.com/go-chi/chi/v5"
+		said, err = command(t, time.Minute, "go", "-C", dir, "mod", "edit", modfile, "-replace", chi+"="+chi+"@"+version).CombinedOutput()
+		require.NoError(t, err, "%s", said)
+		said, err = command(t, 10*time.Minute, "go", "-C", dir, "test", modfile, "-mod=mod", "-vet=off", "-count=1", "./pathvalues").CombinedOutput()
+		require.NoError(t, err, "chi %s: %s", version, said)
+	}
 }
