@@ -1,16 +1,13 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
-	"github.com/leasecache/leasecache/internal/tcpdial"
 )
 
 // Options configure a Client. The zero value connects to the server on this machine.
@@ -169,31 +166,10 @@ func (o Options) withDefaults() (Options, error) {
 		}
 	}
 	o.MaxValue = max(o.MaxValue, 1<<20)
-	if o.Dial == nil {
-		o.Dial = tcpdial.Dial
-	}
 	if o.Logger == nil {
 		o.Logger = slog.New(defaultHandler{})
 	}
 	return o, nil
-}
-
-// fillAddrs puts all addresses into Addrs, without repetitions.
-func (o *Options) fillAddrs() error {
-	list := o.Addrs
-	if o.Addr != "" || len(list) == 0 {
-		list = append([]string{cmp.Or(o.Addr, "127.0.0.1:11211")}, list...)
-	}
-	o.Addrs = nil
-	for _, addr := range list {
-		if _, _, err := net.SplitHostPort(addr); err != nil {
-			return fmt.Errorf("%w: address %q is not HOST:PORT: %w", ErrInvalid, addr, err)
-		}
-		if !slices.Contains(o.Addrs, addr) {
-			o.Addrs = append(o.Addrs, addr)
-		}
-	}
-	return nil
 }
 
 func setDefault[T int | time.Duration](v *T, def T) {

@@ -398,6 +398,8 @@ def cluster_for(location: str | Iterable[str], params: Mapping[str, Any]) -> Clu
     addresses = [text.strip() for text in (re.split("[;,]", location) if isinstance(location, str) else location) if text.strip()]
     if not addresses:
         raise ImproperlyConfigured("the cache needs a LOCATION, such as 127.0.0.1:11211")
+    if any(re.search("@|password=", text, re.IGNORECASE) for text in addresses if not text.startswith(("unix:", "/"))):
+        raise ImproperlyConfigured("the LOCATION of the cache must be HOST:PORT or unix:PATH: put the username and password into OPTIONS")
     key = tuple(addresses), options
     return clusters.get(key) or clusters.setdefault(key, Cluster(addresses, options))
 

@@ -17,10 +17,17 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/redact"
 )
 
 // Dial connects to HOST:PORT, and returns a *net.TCPConn. If ctx has no deadline, Dial always waits for its lookup.
-func Dial(ctx context.Context, addr string) (net.Conn, error) { return system.dial(ctx, addr) }
+func Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if err := redact.CheckAddress(addr); err != nil { // or the password would go to a name server, and into the error
+		return nil, dialError(err)
+	}
+	return system.dial(ctx, addr)
+}
 
 var system = dialer{resolve: resolve, connect: new(net.Dialer).DialContext}
 
@@ -139,5 +146,5 @@ func unanswered(host string, cause error) error {
 	return dialError(&net.DNSError{Err: "no name server has answered yet", Name: host, UnwrapErr: cause, IsTimeout: isTimeout})
 }
 
-// dialError wraps the error of a lookup, as net.Dialer does.
+// dialError wraps an error, as net.Dialer does.
 func dialError(err error) error { return &net.OpError{Op: "dial", Net: "tcp", Err: err} }

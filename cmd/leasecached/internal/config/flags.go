@@ -3,6 +3,8 @@ package config
 import (
 	"errors"
 	"strings"
+
+	"github.com/leasecache/leasecache/internal/redact"
 )
 
 // ErrHelp is the error of Read for --help.
@@ -28,7 +30,7 @@ func readFlags(args []string, hint string) (values, error) {
 		s := settingByName(name)
 		switch {
 		case name == flag:
-			wrong.add("unexpected argument %.80q: every setting is a flag (%s)", arg, lists)
+			wrong.add("unexpected argument %.80q: every setting is a flag (%s)", redact.Address(arg), lists)
 			continue
 		case s == nil || flag != "--"+name:
 			wrong.add("unknown flag: %.80s%s (%s)", flag, didYouMean(name, (*setting).flag), lists)

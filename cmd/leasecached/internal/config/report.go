@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/leasecache/leasecache/internal/redact"
 )
 
 // InForce lists all settings as a configuration file, with their sources as comments.
@@ -36,6 +39,12 @@ const hiddenValue = `"(hidden)"`
 
 // toml formats the texts of a setting as the value of its key.
 func (s *setting) toml(texts []string) string {
+	if s.takesAddresses() {
+		texts = slices.Clone(texts)
+		for i, text := range texts {
+			texts[i] = redact.Address(text)
+		}
+	}
 	switch s.kind {
 	case secret:
 		if texts[0] != "" {
@@ -53,6 +62,10 @@ func (s *setting) toml(texts []string) string {
 		return "[" + strings.Join(quoted, ", ") + "]"
 	}
 	return strconv.Quote(texts[0])
+}
+
+func (s *setting) takesAddresses() bool {
+	return strings.HasPrefix(s.arg, "ADDRESS") || s.arg == "HOST"
 }
 
 // LogOverridden logs the settings that have different values in several sources, because the one that

@@ -53,3 +53,19 @@ func TestInForceIsAFile(t *testing.T) {
 	want.sources, got.sources, want.File, got.File = nil, nil, "", ""
 	require.Equal(t, want, got)
 }
+
+func TestNoErrorRepeatsThePasswordInAnAddress(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "leasecached.toml")
+	for _, name := range []string{"listen", "admin", "health", "cluster", "advertise", "join"} {
+		for _, addr := range []string{"tcp://ann:secret@host:1", "ann:secret,secret@host", "secret@host:1"} {
+			for _, line := range []string{name + " = " + addr, name + ` = "` + addr + `"`} {
+				require.NoError(t, os.WriteFile(file, []byte(line), 0o600))
+				for _, args := range [][]string{{"--" + name, addr}, {addr}, {"--config", file}} {
+					_, _, err := Read(args, nil, "")
+					require.ErrorContains(t, err, "xxxxx@host")
+					require.NotContains(t, err.Error(), "secret")
+				}
+			}
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/bytesize"
 	"github.com/leasecache/leasecache/internal/certs"
+	"github.com/leasecache/leasecache/internal/redact"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -63,6 +64,9 @@ func inQuotes(s string) bool {
 // reachable parses the host, with or without a port, at which others reach this node.
 func reachable(field func(*Config) *string) setter {
 	return func(c *Config, s string) error {
+		if err := redact.CheckAddress(s); err != nil {
+			return err
+		}
 		host, port, err := net.SplitHostPort(s)
 		if err != nil {
 			host, port = s, "1"
@@ -104,6 +108,9 @@ func name(field func(*Config) *string) setter {
 // addresses parses a comma-separated list of addresses. A trailing comma is allowed.
 func addresses(field func(*Config) *[]string) setter {
 	return func(c *Config, s string) error {
+		if err := redact.CheckAddress(s); err != nil {
+			return err
+		}
 		for one := range strings.SplitSeq(strings.TrimSuffix(s, ","), ",") {
 			var a string
 			if err := address(func(*Config) *string { return &a })(c, strings.TrimSpace(one)); err != nil {
@@ -240,6 +247,9 @@ func bytes[N int | int64](field func(*Config) *N, least, most N) setter {
 
 func address(field func(*Config) *string) setter {
 	return func(c *Config, s string) error {
+		if err := redact.CheckAddress(s); err != nil {
+			return err
+		}
 		host, port, err := net.SplitHostPort(s)
 		if err == nil {
 			_, err = strconv.ParseUint(port, 10, 16)

@@ -4,6 +4,8 @@ import (
 	"net"
 	"strconv"
 	"strings"
+
+	"github.com/leasecache/leasecache/internal/redact"
 )
 
 // addresses parses -l and -p to a list of host:port. The default is every address of the
@@ -14,6 +16,9 @@ func (s *flags) addresses() ([]string, error) {
 	}
 	if s.listen == "" {
 		return []string{hostPort("", s.port)}, nil
+	}
+	if err := redact.CheckAddress(s.listen); err != nil {
+		return nil, refuse(exitOS, "-l: %v", err)
 	}
 	var all []string
 	for _, text := range strings.FieldsFunc(s.listen, func(r rune) bool { return r == ',' || r == ';' }) {

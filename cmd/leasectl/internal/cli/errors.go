@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/internal/redact"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -49,7 +50,7 @@ func Report(stderr io.Writer, err error) int {
 		return int(code)
 	}
 	if !errors.Is(err, ErrSilent) {
-		fmt.Fprintf(stderr, "leasectl: %s\n", render.OneLine(err))
+		fmt.Fprintf(stderr, "leasectl: %s\n", redact.Text(render.OneLine(err)))
 	}
 	if failed := (*failure)(nil); errors.As(err, &failed) {
 		return 1

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/adminclient"
+	"github.com/leasecache/leasecache/internal/redact"
 )
 
 // Options are the global flags.
@@ -34,18 +35,32 @@ func (o *Options) Validate() error {
 	if o.output != "text" && o.output != "json" {
 		return fmt.Errorf("-o %s: use text or json", o.output)
 	}
+	name := "--server"
+	if o.Server == os.Getenv(serverVariable) {
+		name = serverVariable
+	}
+	if err := redact.CheckAddress(o.Server); err != nil {
+		return fmt.Errorf("%s %w; log in with --token-file", name, err)
+	}
 	o.Servers = strings.Split(strings.ReplaceAll(o.Server, ", ", ","), ",")
 	if slices.ContainsFunc(o.Servers, lacksPort) {
-		name := "--server"
-		if o.Server == os.Getenv(serverVariable) {
-			name = serverVariable
-		}
 		return fmt.Errorf("%s %s: use HOST:ADMINPORT, such as 127.0.0.1:11212", name, o.Server)
 	}
 	if o.Timeout <= 0 {
 		return fmt.Errorf("--timeout %v: use a duration such as 5s", o.Timeout)
 	}
 	o.Server = o.Servers[0]
+	return nil
+}
+
+// checkAddresses refuses a login in the addresses that only some commands take.
+func checkAddresses(c *cobra.Command) error {
+	for _, name := range []string{"addr", "health"} {
+		address, _ := c.Flags().GetString(name) // it is empty if the command lacks the flag
+		if err := redact.CheckAddress(address); err != nil {
+			return fmt.Errorf("--%s %w", name, err)
+		}
+	}
 	return nil
 }
 
@@ -70,13 +85,14 @@ func (o *Options) chooseServer(ctx context.Context) {
 // Register adds the global flags to the root command.
 func (o *Options) Register(root *cobra.Command) {
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
-		err := o.Validate()
+		err := cmp.Or(o.Validate(), checkAddresses(c))
 		if err == nil && len(o.Servers) > 1 {
 			o.chooseServer(c.Context())
 		}
 		return err
 	}
 	root.PersistentFlags().StringVar(&o.Server, "server", cmp.Or(os.Getenv(serverVariable), "127.0.0.1:11212"), "admin address of a leasecached, HOST:ADMINPORT, or several with commas; or set "+serverVariable)
+	root.PersistentFlags().Lookup("server").DefValue = redact.Address(o.Server) // the help shows it
 	root.PersistentFlags().DurationVar(&o.Timeout, "timeout", 5*time.Second, "how long to wait for a node that does not reply; some commands then wait for the rest of the cluster")
 	root.PersistentFlags().StringVarP(&o.output, "output", "o", "text", "output format: text, or json for the server's unchanged reply")
 	o.AddFlags(root.PersistentFlags())

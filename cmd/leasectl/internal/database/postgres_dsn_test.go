@@ -29,6 +29,11 @@ func TestErrorsWithoutPassword(t *testing.T) {
 		"postgres://u@host/shop?password=secret&sslmode=wrong",
 		"postgres://u:secret@host:port/shop",
 		"host=host password=secret sslmode=wrong",
+		"host=host password = 'my secret' sslmode=wrong",
+		"postgres://u:a@secret@host/shop",
+		"postgres://u:secret/ secret@host/shop",
+		"postgres://u:a@secret@host:port/shop",
+		"u:secret@tcp(host)/shop",
 	} {
 		_, err := ParsePostgres(dsn)
 		require.Error(t, err, dsn)

@@ -150,6 +150,8 @@ class Settings(Check):
             self.assertRaises(ImproperlyConfigured, backend, OPTIONS=options)
         for location in "", "memcached://host:1", "host:99999":
             self.assertRaises(ImproperlyConfigured, backend, location)
+        for location in ("memcached://ann:secret@host:1", "ann:secret,secret@host", "secret@host:1"):
+            self.assertRaisesRegex(ImproperlyConfigured, "^(?!.*secret).*OPTIONS", backend, location)
         backend(TIMEOUT=None, VERSION=3).set("forever", 1)
         self.assertEqual(raw("mg shop:3:forever t"), "HD t-1")
 

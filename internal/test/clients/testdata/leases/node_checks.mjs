@@ -103,6 +103,9 @@ test('tags', async (t) => {
 })
 
 test('bad options', async (t) => {
+  for (const address of ['memcached://ann:secret@host:1', 'secret@host:1']) {
+    assert.throws(() => new Leasecache({ addresses: [address] }), /^(?!.*secret).*username/)
+  }
   for (const bad of [{ addresses: [] }, { addresses: ['memcached://host:1'] }, { namespace: 'a b' }, { username: 'x' }, { timeout: 0 }]) {
     assert.throws(() => new Leasecache({ addresses, ...bad }), TypeError)
   }

@@ -1,0 +1,38 @@
+package client
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/tcpdial"
+)
+
+func TestNoErrorRepeatsThePasswordInAnAddress(t *testing.T) {
+	for _, addr := range []string{"memcached://ann:secret@localhost:1", "ann:secret@localhost", "localhost:1?password=secret"} {
+		_, err := New(Options{Addrs: []string{addr}})
+		require.ErrorIs(t, err, ErrInvalid)
+		require.ErrorContains(t, err, "Options.Password")
+		require.NotContains(t, err.Error(), "secret")
+	}
+}
+
+func TestOnlyTheUsersDialSeesALogin(t *testing.T) {
+	const given = "ann:secret@localhost"
+	dial := func(ctx context.Context, addr string) (net.Conn, error) {
+		assert.Equal(t, given, addr)
+		return tcpdial.Dial(ctx, addr) // as package clienttls does
+	}
+	var log strings.Builder
+	c, err := New(Options{Addr: given, Dial: dial, RequireCache: true, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	require.NoError(t, err)
+	_, err = c.Get(t.Context(), "key", func(context.Context) (Value, error) { return Value{}, nil })
+	require.NoError(t, c.Close())
+	require.ErrorContains(t, err, "cannot contain a user or a password")
+	require.NotContains(t, err.Error()+log.String(), "secret")
+}

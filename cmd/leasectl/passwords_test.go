@@ -1,0 +1,22 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestNoErrorRepeatsThePasswordInAnAddress(t *testing.T) {
+	for _, line := range []string{
+		"status --server http://ann:secret@localhost:1",
+		"status --server secret,secret@localhost:1",
+		"bench --addr ann:secret@localhost",
+		"fence install postgres://ann:secret@localhost:1/shop",
+	} {
+		var said strings.Builder
+		require.Equal(t, 2, run(t.Context(), strings.Fields(line), &said, &said), line)
+		require.Contains(t, said.String(), "xxxxx@localhost")
+		require.NotContains(t, said.String(), "secret")
+	}
+}

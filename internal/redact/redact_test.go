@@ -1,0 +1,32 @@
+package redact
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAddress(t *testing.T) {
+	for addr, want := range map[string]string{
+		"memcached://ann:secret@cache:11211": "memcached://xxxxx@cache:11211",
+		"ann:s/e,c@r e\nt://@cache":          "xxxxx@cache",
+		"secret@cache:11211":                 "xxxxx@cache:11211",
+		"cache:11211,Password=se@cr et":      "cache:11211,Password=xxxxx",
+		"[fe80::1%eth0]:11211":               "[fe80::1%eth0]:11211",
+		"http://password.example.com:1":      "http://password.example.com:1",
+	} {
+		require.Equal(t, want, Address(addr))
+		require.Equal(t, want == addr, CheckAddress(addr) == nil)
+	}
+}
+
+func TestText(t *testing.T) {
+	for text, want := range map[string]string{
+		`unknown command "postgres://u:se@c/ret@db/shop" for x`: `unknown command "postgres://u:xxxxx@db/shop" for x`,
+		`host=db password = 'se\'c ret' port=1`:                 `host=db password = xxxxx port=1`,
+		`postgres://u@db?password=secret&sslmode=x`:             `postgres://u@db?password=xxxxx&sslmode=x`,
+		`no key user:ann@example.com`:                           `no key user:ann@example.com`,
+	} {
+		require.Equal(t, want, Text(text))
+	}
+}
