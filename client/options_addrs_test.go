@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -29,9 +30,9 @@ func TestOnlyTheUsersDialSeesALogin(t *testing.T) {
 		return tcpdial.Dial(ctx, addr) // as package clienttls does
 	}
 	var log strings.Builder
-	c, err := New(Options{Addr: given, Dial: dial, RequireCache: true, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	c, err := New(Options{Addr: given, Dial: dial, RequestTimeout: time.Minute, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	require.NoError(t, err)
-	_, err = c.Get(t.Context(), "key", func(context.Context) (Value, error) { return Value{}, nil })
+	_, err = c.Peek(t.Context(), "key")
 	require.NoError(t, c.Close())
 	require.ErrorContains(t, err, "cannot contain a user or a password")
 	require.NotContains(t, err.Error()+log.String(), "secret")
