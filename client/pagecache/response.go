@@ -133,7 +133,9 @@ func (r *response) stream(why *reason) {
 func (r *response) sendUncached(why *reason) {
 	addHeader(r.w.Header(), r.header)
 	markUncached(r.w.Header(), "fwd=miss", why)
-	addType(r.w.Header(), r.header, r.body)
+	if r.status != http.StatusNoContent {
+		addType(r.w.Header(), r.header, r.body)
+	}
 	r.w.WriteHeader(r.status)
 	if len(r.body) > 0 {
 		_, _ = r.w.Write(r.body) // the visitor has left
