@@ -21,9 +21,7 @@ import (
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// The first signal ends the command cleanly, and a ctrl-C then kills the process, in case that hangs. SIGTERM stays caught,
-	// because an init system and a start script may both send it.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM)
+	// The first signal ends the command cleanly; a second one kills the process, in case that hangs.
 	context.AfterFunc(ctx, stop)
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }

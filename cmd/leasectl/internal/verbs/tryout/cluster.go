@@ -44,6 +44,7 @@ This command does not support TLS; for that, see docs/install/production.md.`,
 			if !signal.Ignored(syscall.SIGHUP) { // ignored under nohup
 				ends = append(ends, syscall.SIGHUP) // without this, the nodes would outlive a closed terminal and keep their ports
 			}
+			signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM) // it stays caught, because a start script may repeat it
 			ctx, restore := signal.NotifyContext(c.Context(), ends...)
 			defer restore()
 			nodes, err := trial.Start(o)
