@@ -11,6 +11,7 @@ func TestNoErrorRepeatsThePasswordInAnAddress(t *testing.T) {
 	for _, line := range []string{
 		"status --server http://ann:secret@localhost:1",
 		"status --server secret,secret@localhost:1",
+		"status ann:secret@localhost:1",
 		"bench --addr ann:secret@localhost",
 		"fence install postgres://ann:secret@localhost:1/shop",
 	} {

@@ -11,7 +11,7 @@ var (
 	loginOfAddress     = regexp.MustCompile(`(?s)^([\w+.-]+://)?.+@`)
 	parameterOfAddress = regexp.MustCompile(`(?is)((?:password|passwd|pwd)\s*=).+`)
 
-	loginInText     = regexp.MustCompile(`(://[^\s/:]*:)\S+@`)
+	loginInText     = regexp.MustCompile(`(://[^\s/:@]*:)\S+@`)
 	parameterInText = regexp.MustCompile(`(?i)(password\s*=\s*)(?:'(?:\\.|[^'])*'?|[^&\s]*)`)
 )
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -50,12 +51,21 @@ func Report(stderr io.Writer, err error) int {
 		return int(code)
 	}
 	if !errors.Is(err, ErrSilent) {
-		fmt.Fprintf(stderr, "leasectl: %s\n", redact.Text(render.OneLine(err)))
+		fmt.Fprintf(stderr, "leasectl: %s\n", withoutPasswords(render.OneLine(err)))
 	}
 	if failed := (*failure)(nil); errors.As(err, &failed) {
 		return 1
 	}
 	return 2
+}
+
+// withoutPasswords hides the passwords in an error, also that of an address which cobra has taken for a command.
+func withoutPasswords(text string) string {
+	const unknown = `unknown command "`
+	if rest, ok := strings.CutPrefix(text, unknown); ok {
+		return unknown + redact.Address(rest)
+	}
+	return redact.Text(text)
 }
 
 // MissingError names the nodes that are missing from a reply. It returns nil if there are none.

@@ -17,8 +17,9 @@ func ParsePostgres(dsn string) (*pgx.ConnConfig, error) {
 	if err != nil {
 		return nil, parseError(dsn)
 	}
+	// The part of a password after an "@" or a "/" lands in the host or the database, which later errors would show.
 	isSocket := strings.HasPrefix(cfg.Host, "/")
-	if !isSocket && redact.CheckAddress(cfg.Host) != nil { // the host has the part of a password after its "@"
+	if !isSocket && redact.CheckAddress(cfg.Host) != nil || restOfURL.MatchString(cfg.Database) {
 		return nil, parseError(dsn)
 	}
 	if cfg.ChannelBinding == "require" && cfg.TLSConfig == nil { // pgx would fail only at the login
@@ -29,13 +30,17 @@ func ParsePostgres(dsn string) (*pgx.ConnConfig, error) {
 
 // parseError returns the error of a DSN whose password is hidden, because pgx may quote a part of a malformed one.
 func parseError(dsn string) error {
-	hidden := redact.Text(dsn)
-	if hasLogin.MatchString(hidden) {
-		hidden = redact.Address(hidden)
+	address := query.Split(dsn, 2)[0]
+	rest := dsn[len(address):]
+	if hasLogin.MatchString(address) {
+		address = redact.Address(address)
 	}
-	_, err := pgx.ParseConfig(hidden)
+	_, err := pgx.ParseConfig(redact.Text(address) + redact.Text(rest))
 	return cmp.Or(err, errors.New("cannot parse the DSN: quote its password, or percent-encode the special characters in a URL"))
 }
 
-// hasLogin matches a URL with a login, and the DSN of another driver.
-var hasLogin = regexp.MustCompile(`^[^\s=]*:.*@`)
+var (
+	query     = regexp.MustCompile(`\?\w+=`)
+	hasLogin  = regexp.MustCompile(`^[^\s=]*:.*@`) // a URL with a login, or the DSN of another driver
+	restOfURL = regexp.MustCompile(`@.*/`)
+)

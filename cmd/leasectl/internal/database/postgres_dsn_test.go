@@ -33,10 +33,22 @@ func TestErrorsWithoutPassword(t *testing.T) {
 		"postgres://u:a@secret@host/shop",
 		"postgres://u:secret/ secret@host/shop",
 		"postgres://u:a@secret@host:port/shop",
+		"postgres://u:12/secret@host/shop",
 		"u:secret@tcp(host)/shop",
 	} {
 		_, err := ParsePostgres(dsn)
 		require.Error(t, err, dsn)
 		require.NotContains(t, err.Error(), "secret")
+	}
+}
+
+func TestAHiddenPasswordLeavesTheRealMistake(t *testing.T) {
+	for _, dsn := range []string{
+		"postgres://u@host:1/shop?password=x&sslmode=wrong",
+		"postgres://u:x@host:1/shop?application_name=a@b&sslmode=wrong",
+		"host=host user=u@server password=x sslmode=wrong",
+	} {
+		_, err := ParsePostgres(dsn)
+		require.ErrorContains(t, err, "sslmode is invalid")
 	}
 }

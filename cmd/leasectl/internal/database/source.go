@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
@@ -127,6 +128,9 @@ func Open(o Options) (*Source, error) {
 // ParseMySQL returns the configuration of a DSN. If that has no password, it takes the one in MYSQL_PWD, as MySQL's own programs do.
 func ParseMySQL(dsn string) (*mysql.Config, error) {
 	cfg, err := mysql.ParseDSN(dsn)
+	if err != nil && strings.Contains(err.Error(), "for network '") { // the driver quotes what may be the login
+		err = errors.New("tcp(host:port) or the database is missing")
+	}
 	if err != nil {
 		return nil, fmt.Errorf("use user:password@tcp(host:port)/database: %w", err)
 	}
