@@ -125,7 +125,7 @@ func warnLoopbackName(log *slog.Logger, name, listening string) {
 		return
 	}
 	log.Warn("the name in --cluster resolves to a loopback address, so nodes on other machines cannot connect; "+
-		"give that name this machine's address in /etc/hosts, or listen on 0.0.0.0 and put the name into --advertise",
+		"give that name this machine's address in /etc/hosts, or use 0.0.0.0 in --cluster, --listen and --admin, and put the name into --advertise",
 		"name", name, "address", listening)
 }
 
