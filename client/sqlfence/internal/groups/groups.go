@@ -2,7 +2,7 @@
 //
 // The first load opens a group, whose trip waits for a connection. Later loads join until the trip closes the group, or until it is
 // full. A trip also waits while two others are under way, because the database spends more on a trip than on a quick statement.
-// On a busy machine, a crowd first gathers for some milliseconds. A lone caller never waits.
+// A lone caller never waits.
 //
 // INVARIANT: a trip closes its group before it asks for a position or a snapshot.
 //
@@ -61,7 +61,6 @@ type Queue[K, V any] struct {
 	Mixes func() bool
 
 	mu       sync.Mutex
-	pace     pace
 	usual    time.Duration               // of a trip, from the closing of its group
 	open     map[*Statement]*group[K, V] // nil has the group for all quick statements
 	underWay chan struct{}               // has a token for each of the first busyTrips that are not late
@@ -298,7 +297,6 @@ var errRepeatAlone = errors.New("each load of the group must run alone")
 
 func (q *Queue[K, V]) run(ctx context.Context, g *group[K, V], trip Trip[K, V]) {
 	defer q.finish(g)
-	q.gather(g)
 	select {
 	case q.underWay <- struct{}{}:
 		g.hasToken = true // nobody reads it before the closing
@@ -322,7 +320,6 @@ func (q *Queue[K, V]) finish(g *group[K, V]) {
 	}
 	if took := time.Since(g.closedAt); g.err == nil {
 		q.usual = min(took, q.usual+q.usual/8+time.Millisecond) // it falls at once, and rises slowly
-		q.pace.noteTrip(took, g.isShared())
 	} else if g.isLate {
 		g.statements[0].slowAt = time.Now()
 	}
