@@ -204,6 +204,7 @@ func (k *call) load(r *reader, cause MissCause, lease *Lease) {
 	r.event.Cause = cmp.Or(r.event.Cause, cause)
 	r.wake, r.lease, r.until = k.wake, k.o.lease, k.came.Add(cmp.Or(max(k.o.maxWait, 0), defaultMaxWait))
 	if read := k.o.typed; read != nil {
+		read.Permit.Leave()
 		r.hurried, r.budget = read.Timeout > 0, read.Budget
 		r.alone = r.alone || read.Alone
 	}

@@ -25,14 +25,16 @@ func (p *readPath) Read(ctx context.Context, read *hook.Read) {
 	came := time.Now()
 	// Others may wait for what a loader or a write function holds. A read whose context has ended begins nothing.
 	if read.Class != throttle.Exempt && scope.Of(ctx) == nil && ctx.Err() == nil {
-		ticket, err := p.throttle.Enter(ctx, read.Class)
+		permit, err := p.throttle.Enter(ctx, read.Class)
 		if err != nil {
 			failAll(read, err)
 			p.countRead(ctx, &ReadEvent{Result: ReadFailed, Kind: read.Source.Name, Keys: len(read.Keys)}, came)
 			return
 		}
-		defer p.throttle.Leave(ctx, ticket)
-		if ticket != 0 { // the timeouts of its requests begin after the wait
+		read.Permit = permit
+		defer p.throttle.NoteEnd(ctx)
+		defer read.Permit.Leave() // a miss leaves earlier, in call.load
+		if permit.HasPlace() {    // the timeouts of its requests begin after the wait
 			came = time.Now()
 		}
 	}
@@ -71,10 +73,10 @@ func failAll(read *hook.Read, err error) {
 	}
 }
 
-// noteThrottled warns only once, because the counter shows each later overload.
+// noteThrottled counts a read that has to wait. It warns only once, because the counter shows each later overload.
 func (p *readPath) noteThrottled() {
 	if p.stats.throttled.Add(1) == 1 {
-		p.o.Logger.Warn("leasecache: callers have given up many reads, so reads wait for their turn while this program lacks processor time",
+		p.o.Logger.Warn("leasecache: many reads have passed their deadlines, so reads wait for their turn while this program lacks processor time",
 			"cure", "if its processors are busy, add processors or instances; otherwise look for a slow database")
 	}
 }

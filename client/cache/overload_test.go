@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
@@ -28,9 +29,17 @@ type overloadable struct {
 	log    process.Output
 }
 
+// replyTime is how long a read of an overloadable holds its place.
+const replyTime = time.Millisecond
+
 func newOverloadable(t *testing.T) *overloadable {
 	p := new(overloadable)
 	p.client = clienttest.Start(t).Client(client.Options{Logger: slog.New(slog.NewTextHandler(&p.log, nil))})
+	p.client.Observe(client.Observer{Request: func(_ context.Context, e client.RequestEvent) {
+		if e.Command == "lg" {
+			time.Sleep(replyTime)
+		}
+	}})
 	p.Cache = cache.New(p.client, "remote", func(ctx context.Context, id int) (int, error) { return id, nap.Sleep(ctx, time.Second) })
 	return p
 }
@@ -60,15 +69,18 @@ func TestNoReadWaitsInAHealthyProgram(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p := newOverloadable(t)
 		require.NotZero(t, p.impatientCrowd(t, 0), "these reads have never begun")
+		leaving, leave := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second/2, leave)
+		require.NotZero(t, p.crowd(leaving), "these reads have passed no deadline")
 		began := time.Now()
 		require.Zero(t, p.crowd(t.Context()))
 		require.Zero(t, p.impatientCrowd(t, time.Minute))
-		require.Equal(t, 2*time.Second, time.Since(began))
+		require.Equal(t, 2*(time.Second+replyTime), time.Since(began))
 		require.Zero(t, p.client.Stats().Throttled)
 	})
 }
 
-func TestAnIdleProgramHardlyWaitsAfterItsCallersHaveGivenUp(t *testing.T) {
+func TestAnIdleProgramHardlyWaitsAfterTimeouts(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p := newOverloadable(t)
 		require.NotZero(t, p.impatientCrowd(t, time.Second/2))
@@ -98,5 +110,28 @@ func TestATestInSynctestMayEndRightAfterAWait(t *testing.T) {
 		failed := p.impatientCrowd(t, time.Second/2)
 		require.Equal(t, failed, p.impatientCrowd(t, time.Millisecond/2))
 		require.NotZero(t, p.client.Stats().Throttled)
+	})
+}
+
+func TestALoaderHoldsNoPlace(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newOverloadable(t)
+		require.NotZero(t, p.impatientCrowd(t, time.Second/2))
+		var all sync.WaitGroup
+		for range 100 {
+			for range runtime.GOMAXPROCS(0) {
+				all.Go(func() {
+					_, err := p.Get(t.Context(), int(p.ids.Add(1)))
+					assert.NoError(t, err)
+				})
+				all.Go(func() {
+					_, err := p.GetMany(t.Context(), []int{int(p.ids.Add(1)), int(p.ids.Add(1))})
+					assert.NoError(t, err)
+				})
+			}
+			time.Sleep(2 * replyTime)
+		}
+		all.Wait()
+		require.Zero(t, p.client.Stats().Throttled)
 	})
 }

@@ -20,10 +20,11 @@ type Read struct {
 	Keys    []string
 	Results []base.Result // receives a result for each key
 
-	Plan    admission.Plan // if the caller has decided
-	Refresh time.Duration  // see client.WithRefresh
-	Stale   bool           // see client.WithStale
-	Class   throttle.Class // for an overloaded program
+	Plan    admission.Plan  // if the caller has decided
+	Refresh time.Duration   // see client.WithRefresh
+	Stale   bool            // see client.WithStale
+	Class   throttle.Class  // for an overloaded program
+	Permit  throttle.Permit // set by the client
 	// Alone means that the key does not identify the value, so the read neither uses the cache nor shares its load.
 	Alone bool
 	// OnlyHit ends a miss with ErrMiss, and leaves it to the caller to count that. It needs one key, and the plan admission.Peek.

@@ -3,22 +3,22 @@
 //	1: the cache is flushed. 2: thousands of reads take a lease. 3: each step of each read queues behind all the others.
 //	4: the reads time out before their fills, so the cache stays cold.
 //
-// A read waits here before its first request, so it holds nothing, and wastes nothing if its caller gives up. These are the rules:
+// A read waits here for a place before its first request, so it holds nothing, and wastes nothing if its caller gives up. There are at
+// least 32 places for each processor. A wave is that many begun reads that pass their deadlines within a second. These are the rules:
 //
-//  1. No read waits, except for a minute after a second in which callers have given up as many begun reads as there are places.
-//     A read that gives up while it waits does not count, or the throttle would keep itself on.
-//  2. The newest waiter goes first, because it can still be in time. But one that has waited for five seconds precedes it.
-//  3. All places become free when few goroutines wait for a processor, because their reads then wait for a database or a node.
-//     That also holds beside a job that fills all cores.
-//  4. They also become free after half a second. Otherwise: 1 Loaders hold all places. 2 Each reads with a fresh context.
-//     3 They wait for each other.
+//  1. The throttle is off, except for a minute after a wave. Each wave resets the places to their minimum. A cancelled read does not
+//     count, because it says nothing about the processors. Nor does a waiter, or the throttle would keep itself on.
+//  2. A read leaves its place when it has hit or missed. Otherwise slow loaders would hold all places, and hits would fail.
+//  3. The newest waiter goes first, because it can still be in time. But one that has waited for five seconds precedes it.
+//  4. The places double after 100 ms without a wave in which fewer reads have left than there are places. Other work then has the
+//     processors, and holding reads back would not help. If at least so many reads have left, the places halve.
+//  5. Places are added while the run queue has been short for 40 ms, because the reads then wait for a distant node.
 package throttle
 
 import (
 	"container/list"
 	"context"
 	"runtime"
-	"runtime/metrics"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,12 +28,6 @@ const (
 	placesPerProcessor = 32
 	activeFor          = time.Minute
 	maxWait            = 5 * time.Second
-	maxPeriod          = 500 * time.Millisecond
-	// Rule 3 applies if no probe within calmFor has found more than maxRunnable waiting goroutines for each processor.
-	// On a full machine, the run queue is often short for some milliseconds, while the nodes and the database have the cores.
-	calmFor     = 40 * time.Millisecond
-	maxRunnable = placesPerProcessor / 2
-	probeEvery  = time.Millisecond
 )
 
 // Class says whether a read may have to wait.
@@ -46,102 +40,116 @@ const (
 	Rare // its key was not read lately, so it lets the usual reads pass
 )
 
-// Throttle is safe for concurrent use.
+// Throttle limits the reads of one client. It is safe for concurrent use.
 type Throttle struct {
-	places      int
+	minPlaces   int
 	onWait      func()
+	isCalm      func() bool               // whether the run queue is short
 	activeUntil atomic.Pointer[time.Time] // nil while no read has to wait
 
-	mu           sync.Mutex
+	mu          sync.Mutex
+	places      int
+	taken       int
+	usual, rare list.List // of *waiter; the oldest is in front
+
 	countedSince time.Time
-	givenUp      int    // since then
-	period       Ticket // places are taken for one period
-	periodBegan  time.Time
-	taken        int
-	usual, rare  list.List // of *waiter; the oldest is in front
-	probing      bool
-	calmSince    time.Time // when a probe last found the run queue long
+	expired      int // the reads that have passed their deadlines since then
+
+	period    *period // nil unless its timer is set
+	probing   bool
+	calmSince time.Time // when a probe last found the run queue long
 }
 
-// Ticket is the period in which a read has taken its place. It is 0 for a read that has needed none.
-type Ticket uint64
-
 type waiter struct {
-	came time.Time
-	turn chan Ticket
+	came     time.Time
+	admitted chan struct{}
 }
 
 // New returns a throttle that calls onWait for each read that has to wait.
 func New(onWait func()) *Throttle {
-	return &Throttle{places: placesPerProcessor * runtime.GOMAXPROCS(0), onWait: onWait}
+	return &Throttle{minPlaces: placesPerProcessor * runtime.GOMAXPROCS(0), onWait: onWait, isCalm: isRunQueueShort}
 }
 
-// Enter fails only if ctx ends during the wait. Otherwise Leave must follow.
-func (t *Throttle) Enter(ctx context.Context, class Class) (Ticket, error) {
+// Permit is the right of one read to begin. It holds a place if the throttle was on.
+type Permit struct{ throttle *Throttle }
+
+// HasPlace reports whether the permit still holds a place.
+func (p *Permit) HasPlace() bool { return p.throttle != nil }
+
+// Leave gives the place back. It does nothing without one.
+func (p *Permit) Leave() {
+	t := p.throttle
+	if t == nil {
+		return
+	}
+	p.throttle = nil
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.period != nil {
+		t.period.left++
+	}
+	t.free()
+}
+
+// Enter waits until a read may begin, or until ctx ends. After a success, the read must call Permit.Leave and NoteEnd.
+func (t *Throttle) Enter(ctx context.Context, class Class) (Permit, error) {
 	if !t.isActive() {
-		return 0, nil
+		return Permit{}, nil
 	}
 	t.mu.Lock()
-	if time.Since(t.periodBegan) >= maxPeriod {
-		t.freeAll()
-	}
 	if t.taken < t.places {
 		defer t.mu.Unlock()
 		t.taken++
-		return t.period, nil
+		return Permit{t}, nil
 	}
 	queue := &t.usual
 	if class == Rare {
 		queue = &t.rare
 	}
-	w := &waiter{came: time.Now(), turn: make(chan Ticket, 1)}
+	w := &waiter{came: time.Now(), admitted: make(chan struct{})}
 	queued := queue.PushBack(w)
-	if !t.probing {
-		t.probeLater()
-	}
+	t.setTimers()
 	t.mu.Unlock()
 
 	t.onWait()
-	var ticket Ticket
 	select {
-	case ticket = <-w.turn:
+	case <-w.admitted:
 		if ctx.Err() == nil {
-			return ticket, nil
+			return Permit{t}, nil
 		}
 	case <-ctx.Done():
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	queue.Remove(queued)
-	if len(w.turn) > 0 {
-		ticket = <-w.turn
+	select {
+	case <-w.admitted:
+		t.free()
+	default:
+		queue.Remove(queued)
 	}
-	t.free(ticket)
-	return 0, ctx.Err()
+	return Permit{}, ctx.Err()
 }
 
-// Leave ends a read. If ctx has ended, the read counts as given up.
-func (t *Throttle) Leave(ctx context.Context, ticket Ticket) {
-	isGivenUp := ctx.Err() != nil
-	if ticket == 0 && !isGivenUp {
+// NoteEnd counts a finished read towards a wave, if it has passed its deadline.
+func (t *Throttle) NoteEnd(ctx context.Context) {
+	if ctx.Err() != context.DeadlineExceeded {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.free(ticket)
-	if isGivenUp {
-		t.countGivenUp(time.Now())
-	}
-}
-
-func (t *Throttle) countGivenUp(now time.Time) {
+	now := time.Now()
 	if now.Sub(t.countedSince) > time.Second {
 		t.countedSince = now
-		t.givenUp = 0
+		t.expired = 0
 	}
-	t.givenUp++
-	if t.givenUp == t.places {
-		t.activeUntil.Store(new(now.Add(activeFor)))
+	t.expired++
+	if t.expired%t.minPlaces != 0 {
+		return
+	}
+	t.places = t.minPlaces
+	t.activeUntil.Store(new(now.Add(activeFor)))
+	if t.period != nil {
+		t.period.hadWave = true
 	}
 }
 
@@ -154,24 +162,15 @@ func (t *Throttle) isActive() bool {
 	return until != nil
 }
 
-func (t *Throttle) free(ticket Ticket) {
-	if ticket != 0 && ticket == t.period {
-		t.taken--
-		t.admit()
-	}
-}
-
-func (t *Throttle) freeAll() {
-	t.period++
-	t.periodBegan = time.Now()
-	t.taken = 0
+func (t *Throttle) free() {
+	t.taken--
 	t.admit()
 }
 
 func (t *Throttle) admit() {
 	for ; t.taken < t.places && t.hasWaiters(); t.taken++ {
 		queue, next := t.next()
-		queue.Remove(next).(*waiter).turn <- t.period
+		close(queue.Remove(next).(*waiter).admitted)
 	}
 }
 
@@ -196,34 +195,4 @@ func longestWait(queue *list.List) time.Duration {
 		return 0
 	}
 	return time.Since(queue.Front().Value.(*waiter).came)
-}
-
-// probeLater applies rules 3 and 4 while reads wait. It uses a timer, because a sleeping goroutine would fail a test in
-// synctest that ends meanwhile.
-func (t *Throttle) probeLater() {
-	t.probing = true
-	time.AfterFunc(probeEvery, func() {
-		runtime.Gosched() // behind the goroutines that woke with it
-		isShort := isRunQueueShort()
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		now := time.Now()
-		if !isShort {
-			t.calmSince = now
-		}
-		if now.Sub(t.calmSince) >= calmFor || now.Sub(t.periodBegan) >= maxPeriod {
-			t.freeAll()
-		}
-		t.probing = false
-		if t.hasWaiters() {
-			t.probeLater()
-		}
-	})
-}
-
-func isRunQueueShort() bool {
-	samples := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}, {Name: "/sched/gomaxprocs:threads"}}
-	metrics.Read(samples)
-	runnable, processors := samples[0].Value.Uint64(), samples[1].Value.Uint64()
-	return runnable <= maxRunnable*processors
 }

@@ -15,34 +15,98 @@ import (
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
-// busy returns an active throttle with one place, which never probes the run queue.
-func busy(t *testing.T) *Throttle {
-	th := &Throttle{places: 1, onWait: func() {}, probing: true}
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	th.Leave(ended, 0)
+// withPlaces returns a throttle that is off, in a program whose run queue is long.
+func withPlaces(n int) *Throttle {
+	return &Throttle{minPlaces: n, onWait: func() {}, isCalm: func() bool { return false }}
+}
+
+// expire ends one read after its deadline.
+func (t *Throttle) expire() {
+	ended, cancel := context.WithTimeout(context.Background(), 0)
+	defer cancel()
+	t.NoteEnd(ended)
+}
+
+// busy returns an active throttle with one place.
+func busy() *Throttle {
+	th := withPlaces(1)
+	th.expire()
 	return th
+}
+
+// enter takes places one after the other, and returns how long that took.
+func enter(t *testing.T, th *Throttle, n int) (permits []Permit, took time.Duration) {
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	for range n {
+		permit, err := th.Enter(ctx, Usual)
+		require.NoError(t, err)
+		permits = append(permits, permit)
+	}
+	return permits, time.Since(began)
+}
+
+func (t *Throttle) size() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.places
+}
+
+func TestOnlyAWaveOfDeadlinesTurnsItOn(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		th := withPlaces(2)
+		cancelled, cancel := context.WithTimeout(t.Context(), time.Hour)
+		cancel()
+		for range 10 {
+			time.Sleep(time.Second + time.Millisecond)
+			th.expire()
+			th.NoteEnd(cancelled)
+			th.NoteEnd(t.Context())
+			require.False(t, th.isActive())
+		}
+		th.expire()
+		time.Sleep(time.Minute - time.Millisecond)
+		require.True(t, th.isActive())
+		time.Sleep(time.Millisecond)
+		require.False(t, th.isActive())
+	})
+}
+
+func TestWaitersDoNotKeepItOn(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		th := busy()
+		enter(t, th, 1)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		defer cancel()
+		_, err := th.Enter(ctx, Usual)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		time.Sleep(time.Minute - 10*time.Millisecond)
+		require.False(t, th.isActive())
+		require.Equal(t, 1, th.size(), "the places grow only for waiters")
+	})
 }
 
 func TestOrderOfWaiters(t *testing.T) {
 	for wait, want := range map[time.Duration]string{0: "d b c a", maxWait: "a b c d"} {
 		bubble.Test(t, func(t *testing.T) {
-			th := busy(t)
-			first, err := th.Enter(t.Context(), Usual)
-			require.NoError(t, err)
+			th := busy()
+			th.period = new(period) // it never ends, so the places do not double
+			first, _ := enter(t, th, 1)
 			var order []string
 			var all sync.WaitGroup
 			for i, class := range []Class{Rare, Usual, Rare, Usual} {
 				all.Go(func() {
-					ticket, err := th.Enter(t.Context(), class)
+					permit, err := th.Enter(t.Context(), class)
 					assert.NoError(t, err)
 					order = append(order, "abcd"[i:i+1])
-					th.Leave(t.Context(), ticket)
+					permit.Leave()
+					permit.Leave()
 				})
 				time.Sleep(time.Millisecond)
 			}
 			time.Sleep(wait)
-			th.Leave(t.Context(), first)
+			first[0].Leave()
 			all.Wait()
 			require.Equal(t, want, strings.Join(order, " "))
 			require.Zero(t, th.taken)
@@ -50,29 +114,11 @@ func TestOrderOfWaiters(t *testing.T) {
 	}
 }
 
-func TestPlacesExpireAndWaitersDoNotKeepItActive(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		th := busy(t)
-		began, entered := time.Now(), 0
-		for th.isActive() && time.Since(began) < 2*activeFor {
-			ctx, cancel := context.WithTimeout(t.Context(), maxPeriod/5)
-			if _, err := th.Enter(ctx, Usual); err == nil { // and it never leaves
-				entered++
-			}
-			cancel()
-		}
-		require.Equal(t, activeFor, time.Since(began))
-		require.EqualValues(t, activeFor/maxPeriod, entered)
-		require.False(t, th.hasWaiters())
-	})
-}
-
 func TestAWaiterThatGivesUpPassesItsPlaceOn(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		th := busy(t)
+		th := busy()
 		for range 100 {
-			ticket, err := th.Enter(t.Context(), Usual)
-			require.NoError(t, err)
+			first, _ := enter(t, th, 1)
 			ctx, cancel := context.WithCancel(t.Context())
 			go func() {
 				_, err := th.Enter(ctx, Usual)
@@ -80,10 +126,56 @@ func TestAWaiterThatGivesUpPassesItsPlaceOn(t *testing.T) {
 			}()
 			synctest.Wait()
 			cancel()
-			th.Leave(t.Context(), ticket)
+			first[0].Leave()
 			synctest.Wait()
 			require.Zero(t, th.taken)
 		}
+	})
+}
+
+func TestPlacesDoubleWhileFewReadsLeave(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		th := busy()
+		_, took := enter(t, th, 16)
+		require.Equal(t, 400*time.Millisecond, took)
+		th.expire()
+		require.Equal(t, 1, th.size(), "a wave resets them")
+	})
+}
+
+func TestPlacesDoNotDoubleAfterAWave(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		th := busy()
+		time.AfterFunc(50*time.Millisecond, th.expire)
+		_, took := enter(t, th, 2)
+		require.Equal(t, 200*time.Millisecond, took)
+	})
+}
+
+func TestPlacesHalveWhenAllHaveComeBack(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		th := busy()
+		permits, _ := enter(t, th, 8)
+		time.AfterFunc(50*time.Millisecond, func() {
+			for _, permit := range permits {
+				permit.Leave()
+			}
+		})
+		enter(t, th, 1)
+		time.Sleep(time.Second)
+		require.Equal(t, 4, th.size())
+	})
+}
+
+func TestACalmProgramGainsPlaces(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		th := busy()
+		busyUntil := time.Now().Add(10 * time.Millisecond)
+		th.isCalm = func() bool { return time.Now().After(busyUntil) }
+		_, took := enter(t, th, 2)
+		require.Equal(t, 50*time.Millisecond, took, "a short lull adds none")
+		_, took = enter(t, th, 10)
+		require.Equal(t, 10*time.Millisecond, took)
 	})
 }
 
@@ -101,37 +193,9 @@ func compute(t *testing.T, perProcessor int, step func()) {
 	}
 }
 
-// waitBehindASlowRead returns how long it takes until a read follows one that does not end.
-func waitBehindASlowRead(t *testing.T, th *Throttle) time.Duration {
-	th.mu.Lock()
-	th.probing = false
-	th.mu.Unlock()
-	began := time.Now()
-	for range 2 {
-		_, err := th.Enter(t.Context(), Usual)
-		require.NoError(t, err)
-	}
-	return time.Since(began)
-}
-
-func TestASlowReadLosesItsPlaceBesideAJobOnAllCores(t *testing.T) {
-	compute(t, 2, func() {})
-	began := time.Now()
-	for waitBehindASlowRead(t, busy(t)) >= maxPeriod { // a busy machine may need several tries
-		require.Less(t, time.Since(began), time.Minute)
-	}
-}
-
-func TestAReadKeepsItsPlaceWhileManyWaitForAProcessor(t *testing.T) {
+func TestTheRunQueueIsShortBesideAJobOnAllCores(t *testing.T) {
+	compute(t, 2, runtime.Gosched)
+	require.Eventually(t, isRunQueueShort, time.Minute, time.Millisecond)
 	compute(t, placesPerProcessor, runtime.Gosched)
-	require.GreaterOrEqual(t, waitBehindASlowRead(t, busy(t)), maxPeriod)
-}
-
-func TestAShortLullFreesNoPlaces(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		th := busy(t)
-		th.calmSince = time.Now()
-		require.Equal(t, 40*time.Millisecond, waitBehindASlowRead(t, th))
-		require.Less(t, waitBehindASlowRead(t, th), 5*time.Millisecond, "the process has been calm for long enough")
-	})
+	require.Eventually(t, func() bool { return !isRunQueueShort() }, time.Minute, time.Millisecond)
 }
