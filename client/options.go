@@ -39,7 +39,7 @@ type Options struct {
 	PoolSize int
 	// WaitConns is the maximum number of connections to each node for requests that the
 	// server parks [16]. They are opened when needed, one for each key that another client is
-	// loading. For more keys, the client polls.
+	// loading, and closed after an idle minute. For more keys, the client polls.
 	WaitConns int
 
 	// DialTimeout limits the time to open a connection [1 s]. If the lookup of a name takes more than half of it, the default Dial

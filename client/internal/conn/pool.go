@@ -35,7 +35,7 @@ type Pool struct {
 //
 //	Case empty → dialling → live:  conn is set.
 //	Case dialling → backing off:   err is the reason, until the time of the next attempt.
-//	Case live → empty:             the connection ended.
+//	Case live → empty:             the connection ended, or was retired.
 type place struct {
 	conn atomic.Pointer[Conn] // written under mu
 	mu   struct {
@@ -54,7 +54,8 @@ const (
 	maxBackoff = 2 * time.Second
 )
 
-// NewPool returns a pool for the address of out. With spread it prefers a connection for each request. verify may be nil.
+// NewPool returns a pool for the address of out. With spread it prefers a connection for each request, and closes one that
+// has been idle for a minute. verify may be nil.
 func (f *Factory) NewPool(parent context.Context, out *Outage, size int, spread bool, verify func(context.Context, *Conn) error) *Pool {
 	ctx, stop := context.WithCancelCause(parent)
 	return &Pool{factory: f, verify: verify, Outage: out, Addr: out.Addr, places: make([]place, size), spread: spread, ctx: ctx, stop: stop}
@@ -266,6 +267,9 @@ func (pl *place) dial(p *Pool) {
 	}
 	pl.mu.until = time.Time{}
 	pl.conn.Store(made)
+	if p.spread {
+		p.wg.Go(func() { pl.retireWhenUnused(p, made) })
+	}
 	p.Outage.ended()
 }
 

@@ -35,15 +35,18 @@ func (p *Pool) Replace() {
 		pl.mu.Lock()
 		if c := pl.live(); c != nil && p.start() {
 			pl.conn.Store(nil)
-			go p.closeWhenIdle(c)
+			go func() {
+				defer p.wg.Done()
+				p.closeWhenIdle(c, errReplaced)
+			}()
 		}
 		pl.mu.Unlock()
 	}
 }
 
-// closeWhenIdle begins with a pause, in which a request that has just got the connection can use it.
-func (p *Pool) closeWhenIdle(c *Conn) {
-	defer p.wg.Done()
+// closeWhenIdle closes a connection that has left its place, once it has no request. It begins with a pause, in which a request that
+// has just got the connection can use it.
+func (p *Pool) closeWhenIdle(c *Conn, why error) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for c.Alive() {
@@ -52,7 +55,7 @@ func (p *Pool) closeWhenIdle(c *Conn) {
 			c.fail(context.Cause(p.ctx))
 		case <-tick.C:
 			if c.Load() == 0 {
-				c.fail(errReplaced)
+				c.fail(why)
 			}
 		}
 	}
