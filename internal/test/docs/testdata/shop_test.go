@@ -10,6 +10,7 @@ import (
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 	_ "modernc.org/sqlite"
 
 	"github.com/leasecache/leasecache/client"
@@ -111,6 +112,27 @@ func TestRowMovesToAnotherList(t *testing.T) {
 		f.requireList("office")
 		f.requireList("art", 1)
 		require.ErrorIs(f, f.changeProduct(ctx, 9, 130, "art"), cache.ErrNotFound)
+	})
+}
+
+func TestBulkJob(t *testing.T) {
+	onEachDatabase(t, func(ctx context.Context, f *fixture) {
+		f.db.SetMaxOpenConns(8)
+		for range 7 {
+			f.exec("INSERT INTO product (name, category, cents) SELECT name, category, cents FROM product")
+		}
+		prices := make(map[int64]int64)
+		for id := int64(1); id <= 128; id++ {
+			f.requirePrice(id, 120)
+			prices[id] = 1000 + id
+		}
+		var job errgroup.Group
+		job.Go(func() error { return f.setPrices(ctx, prices) })
+		f.requireExists(129, false) // a miss beside the job
+		require.NoError(f, job.Wait())
+		for id, cents := range prices {
+			f.requirePrice(id, cents)
+		}
 	})
 }
 
