@@ -55,7 +55,7 @@ func (s *sharedReads) appendWaiting(list []context.Context, l *sharedLoad) []con
 func (p *readPath) loaderOf(loads, all []*sharedLoad) *scope.Loader {
 	return &scope.Loader{
 		Client: p, Keys: loadedKeys(all), Unshare: func() { p.shared.unshare(all) },
-		AllowsReplica: p.allowsReplica(loads), Logger: p.o.Logger, Counts: &p.stats.places,
+		AllowsReplica: p.allowsReplica(loads), Logger: p.o.Logger, Counts: &p.stats.places, FenceWait: &p.stats.fenceWait,
 	}
 }
 

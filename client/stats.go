@@ -43,6 +43,9 @@ type Stats struct {
 	Moved         uint64            // requests that a node directed to another node
 	Maps          uint64            // shard maps received
 
+	// FenceWait is the total time that loaders and write functions have waited in a fence, for a connection of its pool or for a
+	// shared round trip. The pool's own statistics do not show the fence's queue. A wait counts when it has ended.
+	FenceWait time.Duration
 	// Warnings counts by cause how often a value was changed or not cached, such as "too large" or "no fence". The log has
 	// the cure.
 	Warnings map[string]uint64
@@ -74,10 +77,11 @@ type counters struct {
 	unsettled, errors                                                 atomic.Uint64
 	withoutCache, leftStale, shared, throttled                        atomic.Uint64
 
-	refused [256]atomic.Uint64 // by Reason
-	kinds   kindTable
-	places  scope.Places
-	payback payback.Ledger
+	refused   [256]atomic.Uint64 // by Reason
+	kinds     kindTable
+	places    scope.Places
+	fenceWait scope.WaitTime
+	payback   payback.Ledger
 }
 
 // stripedCounter is for an event that costs less than a counter which all processors share.
@@ -113,7 +117,7 @@ func (c *Client) Stats() Stats {
 		Connector: ConnectorStats(n.payback.Totals()),
 		Hits:      n.hits.Load() + copyHits, CopyHits: copyHits, NegativeHits: n.negativeHits.Load(), StaleHits: n.staleHits.Load(),
 		Misses: n.misses.Load(), Refreshes: n.refreshes.Load(), Waits: n.waits.Load(), Bypasses: n.bypasses.Load(),
-		Shared: n.shared.Load(), Throttled: n.throttled.Load(),
+		Shared: n.shared.Load(), Throttled: n.throttled.Load(), FenceWait: n.fenceWait.Total(),
 		Loads: n.loads.Load(), LoadErrors: n.loadErrors.Load(), Fills: n.fills.Load(), GivenBack: n.givenBack.Load(),
 		Fences: c.fences.Raised.Load(), FenceErrors: c.fences.Failed.Load(), Invalidations: n.invalidations.Load(),
 		Updates: n.updates.Load(), Committed: n.committed.Load(), Aborted: n.aborted.Load(), FencedOff: n.fencedOff.Load(),

@@ -183,7 +183,8 @@ func (w *writePath) write(ctx context.Context, in Intents, write WriteFunc, o *u
 	wctx, cancel := context.WithDeadlineCause(ctx, in.Deadline().Add(-margin(o.length)), ErrIntentEnding)
 	defer cancel()
 	scope.Of(wctx).UncachePage()
-	wctx = context.WithValue(scope.Enter(wctx), announcementKey{}, in.announced)
+	var fenceWait scope.WaitTime
+	wctx = context.WithValue(scope.EnterWrite(wctx, &fenceWait), announcementKey{}, in.announced)
 
 	returned := false
 	defer func() {
@@ -197,11 +198,14 @@ func (w *writePath) write(ctx context.Context, in Intents, write WriteFunc, o *u
 			outer.marks.committed.Store(true)
 		}
 	}()
+	began := time.Now()
 	err := write(wctx, in)
 	returned = true
+	w.stats.fenceWait.Add(fenceWait.Total())
 	in = in.withAnnounced()
 	if err != nil && outlived(ctx, wctx) {
-		err = &tooSlowError{err}
+		end, _ := wctx.Deadline()
+		err = &tooSlowError{err: err, mostlyWaited: fenceWait.Total() > end.Sub(began)/2}
 	}
 	nothingPending := isFenced(err) || IsRolledBack(err)
 	if err != nil && in.marks.committed.Load() {
@@ -257,10 +261,18 @@ func outlived(ctx, wctx context.Context) bool {
 
 // tooSlowError is the error of a write that took longer than its intents. It wraps one error, so that
 // marks such as RolledBack stay valid.
-type tooSlowError struct{ err error }
+type tooSlowError struct {
+	err          error
+	mostlyWaited bool // for the pool; it may still have got a connection at the last moment
+}
 
 func (e *tooSlowError) Error() string {
-	return "the write, including its waits for database locks, took longer than its intents last (see Options.Intent and WithIntent): " + e.err.Error()
+	if e.mostlyWaited {
+		return "the update waited too long for a connection of the pool, and its intents ran out " +
+			"(begin fewer updates at once, or give them more time with WithIntent): " + e.err.Error()
+	}
+	return "the write, including its waits for the pool and for database locks, took longer than its intents last " +
+		"(see Options.Intent and WithIntent): " + e.err.Error()
 }
 func (e *tooSlowError) Unwrap() error        { return e.err }
 func (e *tooSlowError) Is(target error) bool { return target == ErrIntentEnding }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/clientprom"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
 
@@ -58,7 +59,10 @@ func TestMetrics(t *testing.T) {
 	}
 	_, err := c.Get(ctx, "gone", func(context.Context, string) (client.Value, error) { return client.Value{}, errors.New("down") })
 	require.Error(t, err)
-	require.NoError(t, c.Update(ctx, []string{"k"}, func(context.Context, client.Intents) error { return nil }))
+	require.NoError(t, c.Update(ctx, []string{"k"}, func(ctx context.Context, _ client.Intents) error {
+		scope.Of(ctx).NoteFenceWait(2 * time.Second)
+		return nil
+	}))
 	require.NoError(t, c.Invalidate(ctx, "k"))
 	cluster, err := c.Cluster(ctx)
 	require.NoError(t, err)
@@ -80,6 +84,7 @@ func TestMetrics(t *testing.T) {
 		"freshness_checks_total{result=stale,}":       0,
 		"invalidations_total{}":                       1,
 		"left_stale_keys_total{}":                     0,
+		"fence_wait_seconds_total{}":                  2,
 		"dial_errors_total{}":                         0,
 	} {
 		got, there := all["leasecache_client_"+name]

@@ -2,8 +2,10 @@ package sqlfence
 
 import (
 	"context"
+	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/scope"
 )
 
 // Write returns a write function for Update, of a cache or of the client, that
@@ -24,11 +26,13 @@ func (f *Fence) Write(fn func(ctx context.Context, tx Conn) error) client.WriteF
 		return write
 	}
 	return func(ctx context.Context, in client.Intents) error {
+		came := time.Now()
 		select {
 		case f.writer <- struct{}{}:
 			defer func() { <-f.writer }()
 		case <-ctx.Done(): // write reports that
 		}
+		scope.Of(ctx).NoteFenceWait(time.Since(came))
 		return write(ctx, in)
 	}
 }

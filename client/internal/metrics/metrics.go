@@ -98,15 +98,16 @@ func one(of func(*client.Stats) uint64) func(*client.Stats) map[string]uint64 {
 	return func(s *client.Stats) map[string]uint64 { return map[string]uint64{"": of(s)} }
 }
 
-// CostCounter is a counter with one or two labels.
+// CostCounter is a counter with up to two labels.
 type CostCounter struct {
 	Name, Help string
 	Labels     []string
 	Values     func(*client.Stats) map[[2]string]float64 // by labels
 }
 
-// CostCounters say what the connector and each kind cost, and why.
+// CostCounters say what the fence, the connector and each kind cost, and why.
 var CostCounters = []CostCounter{
+	{"fence_wait_seconds", "The time that loads and writes have waited in a fence for a connection of its pool.", nil, fenceWait},
 	{"connector_seconds", "The callers' time that hits have avoided, and the time of hits, misses and writes' waits to subtract from it.", []string{"part"}, connectorTimes},
 	{"misses", "Reads that were no hit, by their cause.", []string{"kind", "cause"}, eachKind(func(k *client.KindStats, report func(float64, string)) {
 		for cause, n := range k.Misses {
@@ -147,6 +148,10 @@ func eachKind(of func(k *client.KindStats, report func(value float64, label stri
 		}
 		return values
 	}
+}
+
+func fenceWait(s *client.Stats) map[[2]string]float64 {
+	return map[[2]string]float64{{}: s.FenceWait.Seconds()}
 }
 
 func connectorTimes(s *client.Stats) map[[2]string]float64 {

@@ -28,6 +28,7 @@ type Scope struct {
 
 	loader      *Loader // the innermost one
 	cleanup     *cleanup
+	fenceWait   *WaitTime // of the innermost loader or write function
 	isPage      bool
 	invalidated atomic.Bool // by the handler of a page
 }
@@ -42,6 +43,7 @@ type Loader struct {
 	AllowsReplica bool
 	Logger        *slog.Logger
 	Counts        *Places
+	FenceWait     *WaitTime
 
 	usedReplica, uncached atomic.Bool
 }
@@ -57,20 +59,31 @@ func Of(ctx context.Context) *Scope {
 // IsKey lets a context notice a call of Of, which each read of a typed cache or of the connector makes.
 func IsKey(k any) bool { return k == key{} }
 
-// Enter returns the context for a function that is no loader.
-func Enter(ctx context.Context) context.Context { return enter(ctx, nil, nil) }
+// Enter returns the context for a function in a transaction.
+func Enter(ctx context.Context) context.Context { return enter(ctx, new(Scope)) }
 
 // EnterLoader returns the context for a loader.
-func EnterLoader(ctx context.Context, l *Loader) context.Context { return enter(ctx, l, new(cleanup)) }
+func EnterLoader(ctx context.Context, l *Loader) context.Context {
+	return enter(ctx, &Scope{loader: l, cleanup: new(cleanup), fenceWait: l.FenceWait})
+}
+
+// EnterWrite returns the context for a write function, whose waits at a fence are added to fenceWait.
+func EnterWrite(ctx context.Context, fenceWait *WaitTime) context.Context {
+	return enter(ctx, &Scope{fenceWait: fenceWait})
+}
 
 // WithoutWaiting returns the context for a question to a fence whose caller does not wait for the end of its transaction.
-func WithoutWaiting(ctx context.Context) context.Context { return enter(ctx, nil, new(cleanup)) }
+func WithoutWaiting(ctx context.Context) context.Context {
+	return enter(ctx, &Scope{cleanup: new(cleanup)})
+}
 
-// enter inherits what is nil.
-func enter(ctx context.Context, l *Loader, c *cleanup) context.Context {
-	s := &Scope{Outer: Of(ctx), loader: l, cleanup: c}
+// enter returns a context with a new scope, which inherits what it has left nil.
+func enter(ctx context.Context, s *Scope) context.Context {
+	s.Outer = Of(ctx)
 	if s.Outer != nil {
-		s.loader, s.cleanup = cmp.Or(l, s.Outer.loader), cmp.Or(c, s.Outer.cleanup)
+		s.loader = cmp.Or(s.loader, s.Outer.loader)
+		s.cleanup = cmp.Or(s.cleanup, s.Outer.cleanup)
+		s.fenceWait = cmp.Or(s.fenceWait, s.Outer.fenceWait)
 	}
 	return context.WithValue(ctx, key{}, s)
 }

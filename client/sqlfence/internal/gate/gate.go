@@ -79,6 +79,7 @@ type place struct {
 	depth      int    // how many transactions of its callers are open
 	root       *place // the outermost of these, or itself
 	repeatable bool
+	isWrite    bool
 	needs      time.Duration // of a root load with a deadline: it is late with less time than this
 	isOwn      bool          // it is that of one loader, and no shared trip
 
@@ -144,6 +145,7 @@ func (g *Gate) Write(ctx context.Context, tx func(context.Context) error) error 
 		return tx(ctx)
 	}
 	p := g.newPlace(ctx, true)
+	p.isWrite = true
 	patience := p.patience(ctx)
 	if _, ok := ctx.Deadline(); ok && p.depth == 0 { // that of its intents
 		patience = math.MaxInt64
@@ -218,6 +220,9 @@ func (p *place) patience(ctx context.Context) time.Duration {
 }
 
 func (p *place) cure() string {
+	if p.depth == 0 && p.isWrite { // the client adds the remedies
+		return fmt.Sprintf("its limit is %d", p.gate.size())
+	}
 	if p.depth == 0 {
 		return fmt.Sprintf("its limit is %d; a Get inside a transaction needs another connection, and the context of that loader or write function", p.gate.size())
 	}
@@ -239,7 +244,11 @@ func (g *Gate) enter(ctx context.Context, p *place, patience time.Duration) erro
 	}
 	p.decided, p.admitted, p.again, p.planned = make(chan struct{}), false, false, math.MaxInt
 	p.queued = g.levels[p.depth].waiting.PushBack(p)
-	for g.dispatch(size); p.queued != nil; g.dispatch(size) {
+	g.dispatch(size)
+	if p.queued != nil {
+		defer func() { scope.Of(ctx).NoteFenceWait(time.Since(came)) }()
+	}
+	for ; p.queued != nil; g.dispatch(size) {
 		stall := min(time.Since(came), time.Since(g.progress))
 		if time.Since(came) >= shortStall && g.used < size && g.deepest(size) == 0 {
 			g.lent = time.Now()

@@ -25,13 +25,15 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/leasecache/leasecache/client/internal/scope"
 )
 
 const (
 	maxSize = 64
-	// A group that is not full waits for up to maxGather while busyTrips are under way.
+	// A group that is not full waits for up to maxQueued while busyTrips are under way.
 	busyTrips = 2
-	maxGather = 20 * time.Millisecond
+	maxQueued = 20 * time.Millisecond
 	// A trip is late if it takes lateBy longer than two usual ones. A trip is slow if the database has worked that long.
 	lateBy = 25 * time.Millisecond
 	// After maxDelay, the loads of a late trip leave it even without free connections, maxLeavers at a time.
@@ -93,10 +95,12 @@ type group[K, V any] struct {
 
 // Do returns the result for an id. If the load opens a group, its trip serves all members, without the values of ctx.
 func (q *Queue[K, V]) Do(ctx context.Context, s *Statement, id K, trip Trip[K, V]) (result V, err error) {
+	came := time.Now()
 	g, index := q.join(ctx, s, id, trip)
 	if g == nil {
 		return trip.Alone(ctx, id)
 	}
+	defer func() { scope.Of(ctx).NoteFenceWait(q.waitSince(came, g)) }()
 	select {
 	case <-ctx.Done():
 	case <-g.done:
@@ -118,6 +122,17 @@ func (q *Queue[K, V]) Do(ctx context.Context, s *Statement, id K, trip Trip[K, V
 		return trip.Alone(ctx, id)
 	}
 	return result, g.err
+}
+
+// waitSince returns how long a load has waited for the trip of its group to begin. The gate cannot count that, because a
+// trip has no caller's context.
+func (q *Queue[K, V]) waitSince(came time.Time, g *group[K, V]) time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if g.closedAt.IsZero() {
+		return time.Since(came)
+	}
+	return g.closedAt.Sub(came)
 }
 
 // awaitTurn lets a load leave a late trip, unless that or ctx ends first. A load that is slow by itself passes its turn on.
@@ -301,7 +316,7 @@ func (q *Queue[K, V]) run(ctx context.Context, g *group[K, V], trip Trip[K, V]) 
 	case q.underWay <- struct{}{}:
 		g.hasToken = true // nobody reads it before the closing
 	case <-g.full:
-	case <-time.After(maxGather):
+	case <-time.After(maxQueued):
 	}
 	defer func() { _ = recover() }() // the load that has caused a panic gets it again when it runs alone
 	g.err = errRepeatAlone

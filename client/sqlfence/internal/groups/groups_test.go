@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
@@ -328,5 +329,32 @@ func TestATripSkipsTheLoadsThatHaveLeft(t *testing.T) {
 		}
 		all.Wait()
 		require.ElementsMatch(t, []int{1, 3, 5}, ran)
+	})
+}
+
+func TestEachLoadOfAGroupCountsItsWait(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		q := &Queue[int, int]{HasRoom: noRoom, Mixes: func() bool { return true }}
+		s := &Statement{size: maxSize}
+		trip := func(_ context.Context, closeGroup func() []int) ([]int, error) {
+			time.Sleep(100 * ms) // for a connection
+			ids := closeGroup()
+			time.Sleep(ms)
+			return ids, nil
+		}
+		var waited scope.WaitTime
+		loader := scope.EnterLoader(t.Context(), &scope.Loader{FenceWait: &waited})
+		var all sync.WaitGroup
+		for _, patience := range []time.Duration{time.Minute, time.Minute, 5 * ms} {
+			all.Go(func() {
+				ctx, cancel := context.WithTimeout(loader, patience)
+				defer cancel()
+				_, err := q.Do(ctx, s, 1, trip)
+				assert.Equal(t, ctx.Err(), err)
+			})
+			time.Sleep(10 * ms)
+		}
+		all.Wait()
+		require.Equal(t, (100+90+5)*ms, waited.Total())
 	})
 }

@@ -1,0 +1,22 @@
+package scope
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// WaitTime is a sum of waits. It is safe for concurrent use.
+type WaitTime struct{ sum atomic.Int64 }
+
+// Add counts one wait.
+func (w *WaitTime) Add(d time.Duration) { w.sum.Add(int64(d)) }
+
+// Total returns the sum.
+func (w *WaitTime) Total() time.Duration { return time.Duration(w.sum.Load()) }
+
+// NoteFenceWait tells the client that a fence has kept its loader or write function waiting for a connection.
+func (s *Scope) NoteFenceWait(d time.Duration) {
+	if s != nil && s.fenceWait != nil {
+		s.fenceWait.Add(d)
+	}
+}
