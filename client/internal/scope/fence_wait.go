@@ -8,8 +8,12 @@ import (
 // WaitTime is a sum of waits. It is safe for concurrent use.
 type WaitTime struct{ sum atomic.Int64 }
 
-// Add counts one wait.
-func (w *WaitTime) Add(d time.Duration) { w.sum.Add(int64(d)) }
+// Add counts one wait. A thousand constant waiters overflow the sum within months, and it then begins again, as a counter does.
+func (w *WaitTime) Add(d time.Duration) {
+	if w.sum.Add(int64(d)) < 0 {
+		w.sum.Store(0)
+	}
+}
 
 // Total returns the sum.
 func (w *WaitTime) Total() time.Duration { return time.Duration(w.sum.Load()) }
