@@ -86,7 +86,7 @@ func BenchmarkInvalidate(b *testing.B) {
 func BenchmarkBeginAndEnd(b *testing.B) {
 	t, k := benchTable(b, 100), key(1)
 	for b.Loop() {
-		token, _, err := t.Begin(second, 0, k, Fenced, 0, nil)
+		token, _, err := t.Begin(second, 0, k, Fenced, 0, nil, "")
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -97,7 +97,7 @@ func BenchmarkBeginAndEnd(b *testing.B) {
 func BenchmarkBeginAndEndWithNonce(b *testing.B) {
 	t, k, nonce := benchTable(b, 100), key(1), []byte("0123456789abcdef")
 	for b.Loop() {
-		token, _, err := t.Begin(second, 0, k, Fenced, 0, nonce)
+		token, _, err := t.Begin(second, 0, k, Fenced, 0, nonce, "")
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -118,7 +118,7 @@ func TestNoAllocations(t *testing.T) {
 		table.Lease(now, 0, k, Read{RefreshBelow: 2 * second}, r)
 		table.GiveBack(now, 0, k, r.last.Token)
 		table.Get(now, 0, k)
-		token, _, _ := table.Begin(now, 0, other, Fenced, 0, nil)
+		token, _, _ := table.Begin(now, 0, other, Fenced, 0, nil, "")
 		table.End(now, 0, other, Ends{Token: token})
 		table.Invalidate(now, 0, other, 0)
 		table.Advance(now)

@@ -81,7 +81,7 @@ func TestEditOfABarredKey(t *testing.T) {
 	table, store := newEdited()
 	_, err := table.Put(second, 0, []byte("k"), Set, Item{Value: []byte("1")})
 	require.NoError(t, err)
-	_, _, err = table.Begin(second, 0, []byte("k"), Fenced, second, nil)
+	_, _, err = table.Begin(second, 0, []byte("k"), Fenced, second, nil, "")
 	require.NoError(t, err)
 	for _, now := range []int64{second, 3 * second} { // open, then expired
 		shown, err := table.Edit(now, 0, []byte("k"), editor(func(cur *Current) Edit {
@@ -108,7 +108,7 @@ func TestStubIsALease(t *testing.T) {
 	}
 	for name, between := range map[string]func(*Table){
 		"invalidated": func(t *Table) { t.Invalidate(2*second, 0, []byte("k"), 0) },
-		"written":     func(t *Table) { _, _, _ = t.Begin(2*second, 0, []byte("k"), Bounded, second, nil) },
+		"written":     func(t *Table) { _, _, _ = t.Begin(2*second, 0, []byte("k"), Bounded, second, nil, "") },
 		"flushed":     func(t *Table) { t.Flush(2*second, 2*second) },
 		"superseded":  func(t *Table) { t.Lease(20*second, 0, []byte("k"), Read{}, &lastAnswer{}) },
 		"raised":      func(t *Table) { t.Raise(2*second, 9) },

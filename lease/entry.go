@@ -3,6 +3,7 @@ package lease
 // heldLease is the lease of a key. A zero token means that there is none.
 type heldLease struct {
 	token    Token
+	by       string // the holder, as in Read.By
 	lastBump uint64 // the newest tag bump at the grant
 	granted  int64
 	deadline int64

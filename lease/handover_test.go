@@ -38,14 +38,14 @@ func TestHandoverKeepsWriters(t *testing.T) {
 	const there = 900 * second
 	l := New(NewSequence(3), newMapStore(), NewTagTable(10, tagSecret), someLimits(10), Start{})
 	now := 10 * second
-	dead, _, err := l.Begin(now, 7, []byte("dead"), Fenced, second, []byte("n0"))
+	dead, _, err := l.Begin(now, 7, []byte("dead"), Fenced, second, []byte("n0"), "")
 	require.NoError(t, err)
-	gone, _, err := l.Begin(now, 8, []byte("gone"), Bounded, second, nil)
+	gone, _, err := l.Begin(now, 8, []byte("gone"), Bounded, second, nil, "")
 	require.NoError(t, err)
 	now += 2 * second
-	open, _, err := l.Begin(now, 9, []byte("open"), Fenced, 4*second, []byte("n1"))
+	open, _, err := l.Begin(now, 9, []byte("open"), Fenced, 4*second, []byte("n1"), "")
 	require.NoError(t, err)
-	bounded, _, err := l.Begin(now, 10, []byte("bounded"), Bounded, 3*second, nil)
+	bounded, _, err := l.Begin(now, 10, []byte("bounded"), Bounded, 3*second, nil, "")
 	require.NoError(t, err)
 	now += second
 
@@ -54,7 +54,7 @@ func TestHandoverKeepsWriters(t *testing.T) {
 	require.Equal(t, 2, to.Stats().Intents)
 	require.Equal(t, 1, to.Stats().Doubts)
 
-	again, left, err := to.Begin(there, 9, []byte("open"), Fenced, 4*second, []byte("n1"))
+	again, left, err := to.Begin(there, 9, []byte("open"), Fenced, 4*second, []byte("n1"), "")
 	require.NoError(t, err)
 	require.Equal(t, open, again, "the nonce still identifies the intent")
 	require.Equal(t, 3*second, left)
@@ -103,7 +103,7 @@ func TestRandomHandovers(t *testing.T) {
 			key := fmt.Appendf(nil, "k%d", r.IntN(12))
 			switch r.IntN(6) {
 			case 0, 1:
-				_, _, _ = l.Begin(now, 1, key, IntentKind(r.IntN(2)), 1+r.Int64N(4*second), nil)
+				_, _, _ = l.Begin(now, 1, key, IntentKind(r.IntN(2)), 1+r.Int64N(4*second), nil, "")
 			case 2:
 				_, _ = l.Put(now, 1, key, Set, Item{})
 			case 3:

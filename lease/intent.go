@@ -23,10 +23,11 @@ func (k IntentKind) String() string {
 
 type intent struct {
 	token    Token
-	kind     IntentKind
 	length   int64
 	deadline int64
 	nonce    string
+	by       string // the writer, for people; a handover leaves it out
+	kind     IntentKind
 	ofTag    bool // it is on a tag, and the key has joined it; see joinTag
 }
 
@@ -39,14 +40,14 @@ var (
 
 // Begin opens a write intent for length nanoseconds (0 is the default) and
 // returns its token and the time left. With the nonce of an open intent of the key
-// it returns that intent. A key may have several open intents.
+// it returns that intent. A key may have several open intents. by names the writer, and may be empty.
 //
 // The intent is added before the lease is voided. In the other order:
 //
 //	1 R1 waits for k. 2 W begins: the void grants R1 lease T8; the intent T9 is added.
 //	3 R1 reads the old row. 4 W commits and ends the intent: k opens.
 //	5 R1 fills with T8, the live lease: the old value stays for ever.
-func (t *Table) Begin(now int64, hash uint64, key []byte, kind IntentKind, length int64, nonce []byte) (Token, int64, error) {
+func (t *Table) Begin(now int64, hash uint64, key []byte, kind IntentKind, length int64, nonce []byte, by string) (Token, int64, error) {
 	t.tick(now)
 	if length <= 0 {
 		length = t.limits.IntentFor
@@ -69,7 +70,7 @@ func (t *Table) Begin(now int64, hash uint64, key []byte, kind IntentKind, lengt
 		e = t.addEntry(hash, key)
 	}
 	token := t.tokens.Next()
-	e.intents = append(e.intents, intent{token: token, kind: kind, length: length, deadline: now + length, nonce: string(nonce)})
+	e.intents = append(e.intents, intent{token: token, kind: kind, length: length, deadline: now + length, nonce: string(nonce), by: by})
 	t.countIntent(kind, 1)
 	t.stats.IntentsBegun++
 	t.observer.Happened(now, key, EventIntent, token)

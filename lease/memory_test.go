@@ -63,7 +63,7 @@ func TestZeroLimits(t *testing.T) {
 		table.Lease(second, 0, key(i), Read{}, new(idleReader))
 		require.Equal(t, 1, table.Stats().Leases)
 	}
-	_, _, err := table.Begin(second, 0, key(1), Fenced, 0, nil)
+	_, _, err := table.Begin(second, 0, key(1), Fenced, 0, nil, "")
 	require.ErrorIs(t, err, ErrFull)
 	for i := range 3 {
 		v, err := table.Put(second, 0, key(i), Set, Item{Value: key(i), Tags: AppendTag(nil, key(i))})
@@ -88,7 +88,7 @@ func TestExpiredStateIsFreed(t *testing.T) {
 		table.Lease(now, 0, key(i), Read{}, new(idleReader))
 		table.Lease(now, 0, key(i), Read{Wait: second}, new(idleReader))
 		if i%3 == 0 {
-			_, _, err := table.Begin(now, 0, key(i), Bounded, 0, nil)
+			_, _, err := table.Begin(now, 0, key(i), Bounded, 0, nil, "")
 			require.NoError(t, err)
 		}
 		if i%3 == 1 {

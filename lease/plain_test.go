@@ -10,8 +10,8 @@ import (
 func TestNoKeyIsPlainWhileARuleHidesItsValue(t *testing.T) {
 	k := []byte("k")
 	for name, hide := range map[string]func(*Table){
-		"intent":            func(t *Table) { _, _, _ = t.Begin(second, 0, k, Fenced, 100*second, nil) },
-		"expired intent":    func(t *Table) { _, _, _ = t.Begin(second, 0, k, Fenced, 1, nil) },
+		"intent":            func(t *Table) { _, _, _ = t.Begin(second, 0, k, Fenced, 100*second, nil, "") },
+		"expired intent":    func(t *Table) { _, _, _ = t.Begin(second, 0, k, Fenced, 1, nil, "") },
 		"shard in doubt":    func(t *Table) { t.doubtBelow = t.Last() },
 		"closed shard":      func(t *Table) { t.closedUntil = 100 * second },
 		"flush":             func(t *Table) { t.Flush(second, second) },

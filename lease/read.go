@@ -228,7 +228,7 @@ func (t *Table) grant(now int64, e *entry, hash uint64, key []byte, q *Read, dou
 		panic("lease: a doubt lease must be above every doubt of its key")
 	}
 	t.dropLease(e)
-	e.lease = heldLease{token: token, lastBump: t.tags.Last(), granted: now, deadline: now + length, doubt: doubt}
+	e.lease = heldLease{token: token, by: q.By, lastBump: t.tags.Last(), granted: now, deadline: now + length, doubt: doubt}
 	t.stats.Leases++
 	t.leased.pushBack(e)
 	t.stats.Granted++

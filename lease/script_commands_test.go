@@ -288,7 +288,7 @@ func (w *world) lw(key []byte, a *args) (string, error) {
 	case !a.flag("F"):
 		return "", errors.New("lw needs F or B")
 	}
-	token, left, err := w.table.Begin(w.now, 0, key, kind, a.length("e"), []byte(a.value("nonce")))
+	token, left, err := w.table.Begin(w.now, 0, key, kind, a.length("e"), []byte(a.value("nonce")), "")
 	if err != nil {
 		return "rejected: " + err.Error(), nil
 	}
@@ -372,7 +372,7 @@ func (w *world) state(key []byte) string {
 		parts = append(parts, fmt.Sprintf("%s intent %s left=%s", in.Kind, show(in.Token), dur(in.Left)))
 	}
 	for _, d := range s.Doubts {
-		parts = append(parts, "doubt "+show(d))
+		parts = append(parts, "doubt "+show(d.Token))
 	}
 	if it, ok := w.store.Peek(0, key, w.now); ok {
 		parts = append(parts, "stored "+string(it.Value)+" "+show(it.Version))

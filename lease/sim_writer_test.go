@@ -71,7 +71,7 @@ func (w *simWriter) announce(i int) {
 		} else {
 			s.keeper.noted = true
 		}
-		t, left, err := s.table.Begin(s.clock(), 0, []byte(k.name), kind, w.length, []byte(w.nonces[i]))
+		t, left, err := s.table.Begin(s.clock(), 0, []byte(k.name), kind, w.length, []byte(w.nonces[i]), "")
 		if err != nil {
 			s.saw("intent rejected")
 			return

@@ -19,7 +19,7 @@ func borrowingTables(spare *Spare, n int) (tables []*Table) {
 // beginAll opens intents on one key until the table is full.
 func beginAll(t *Table, now int64) (tokens []Token) {
 	for {
-		token, _, err := t.Begin(now, 0, []byte("hot"), Fenced, 0, fmt.Append(nil, "n", len(tokens)))
+		token, _, err := t.Begin(now, 0, []byte("hot"), Fenced, 0, fmt.Append(nil, "n", len(tokens)), "")
 		if err != nil {
 			return tokens
 		}
@@ -64,7 +64,7 @@ func TestRule_OnlySomeWritersCrowdAKey(t *testing.T) {
 	}
 	for _, nonce := range []string{"q1", "q2", "q3", "a", ""} {
 		require.False(t, crowded(second, "hot", "b"))
-		_, _, err := table.Begin(second, 0, []byte("hot"), Fenced, 0, []byte(nonce))
+		_, _, err := table.Begin(second, 0, []byte("hot"), Fenced, 0, []byte(nonce), "")
 		require.NoError(t, err)
 	}
 	require.True(t, crowded(second, "hot", "b"))

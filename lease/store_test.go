@@ -81,7 +81,7 @@ func bumpTag(t *Table, s *mapStore, tag []byte) Token {
 // beginTag opens an intent on a tag as an owner does. The tag is bumped even if the intent is rejected, as other shards
 // may have room for it.
 func beginTag(t *Table, s *mapStore, now int64, tag, nonce string, length int64) (Token, int64, error) {
-	token, left, err := t.BeginTag(now, tag, nonce, length)
+	token, left, err := t.BeginTag(now, tag, nonce, length, "")
 	bumpTag(t, s, []byte(tag))
 	return token, left, err
 }

@@ -52,7 +52,7 @@ func (t *Table) tagsFull(now int64) (e TagsFullError) {
 
 // BeginTag opens a fenced intent on a tag for length nanoseconds, and returns its token and the time left. With tag and
 // nonce of an open intent it returns that one. Afterwards the caller must bump the tag, before the writer gets a reply.
-func (t *Table) BeginTag(now int64, tag, nonce string, length int64) (Token, int64, error) {
+func (t *Table) BeginTag(now int64, tag, nonce string, length int64, by string) (Token, int64, error) {
 	t.tick(now)
 	for i := range t.tagIntents {
 		if in := &t.tagIntents[i]; in.tag == tag && in.nonce == nonce && now < in.deadline {
@@ -65,7 +65,7 @@ func (t *Table) BeginTag(now int64, tag, nonce string, length int64) (Token, int
 	if len(t.tagIntents) >= t.roomForTags() && !t.mergeTagDoubts(now) {
 		return 0, 0, t.tagsFull(now)
 	}
-	in := tagIntent{intent{token: t.tokens.Next(), length: length, deadline: now + length, nonce: nonce}, tag}
+	in := tagIntent{intent{token: t.tokens.Next(), length: length, deadline: now + length, nonce: nonce, by: by}, tag}
 	t.tagIntents = append(t.tagIntents, in)
 	return in.token, length, nil
 }
@@ -92,6 +92,9 @@ func (t *Table) mergeTagDoubts(now int64) bool {
 		merged.token = max(merged.token, in.token)
 		merged.deadline = min(merged.deadline, in.deadline)
 		merged.nonce = ""
+		if merged.token == in.token {
+			merged.by = in.by
+		}
 	}
 	clear(all[len(t.tagIntents):])
 	return len(t.tagIntents) < len(all)

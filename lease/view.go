@@ -1,5 +1,10 @@
 package lease
 
+import (
+	"cmp"
+	"slices"
+)
+
 // Stats are the counters of a table: uint64 fields count events since the table was
 // made, int fields say what there is now.
 type Stats struct {
@@ -86,10 +91,11 @@ type KeyState struct {
 	Lease      Token // 0: none
 	LeaseLeft  int64 // below 0: it has expired, and no other was granted
 	LeaseDoubt bool
+	LeaseBy    string
 	Waiting    int
 	Void       Token // newest void that is remembered
 	Intents    []IntentState
-	Doubts     []Token
+	Doubts     []DoubtState // by ascending token
 }
 
 // IntentState is one open intent.
@@ -97,6 +103,13 @@ type IntentState struct {
 	Token Token
 	Kind  IntentKind
 	Left  int64
+	By    string
+}
+
+// DoubtState is one expired intent whose writer may still commit.
+type DoubtState struct {
+	Token Token
+	By    string
 }
 
 // Inspect returns the lease state of a key; all zero but Key if there is none.
@@ -124,17 +137,19 @@ func (e *entry) state(now int64) KeyState {
 		Key:        append([]byte(nil), e.key...),
 		Lease:      e.lease.token,
 		LeaseDoubt: e.lease.doubt,
+		LeaseBy:    e.lease.by,
 		Waiting:    e.waiters.len(),
 		Void:       e.void,
 	}
 	if e.lease.token != 0 {
 		s.LeaseLeft = e.lease.deadline - now
 	}
-	for i := range e.doubts {
-		s.Doubts = append(s.Doubts, e.doubts[i].token)
+	for _, d := range e.doubts {
+		s.Doubts = append(s.Doubts, DoubtState{Token: d.token, By: d.by})
 	}
+	slices.SortFunc(s.Doubts, func(a, b DoubtState) int { return cmp.Compare(a.Token, b.Token) })
 	for _, in := range e.intents {
-		s.Intents = append(s.Intents, IntentState{Token: in.token, Kind: in.kind, Left: in.deadline - now})
+		s.Intents = append(s.Intents, IntentState{Token: in.token, Kind: in.kind, Left: in.deadline - now, By: in.by})
 	}
 	return s
 }

@@ -92,7 +92,7 @@ func TestStaleCopyReappearsForWaitingReaders(t *testing.T) {
 	_, err := table.Put(second, 0, k, Set, Item{Value: []byte("old")})
 	require.NoError(t, err)
 	table.Invalidate(second, 0, k, 100*second)
-	_, _, err = table.Begin(second, 0, key(2), Fenced, second, nil)
+	_, _, err = table.Begin(second, 0, key(2), Fenced, second, nil, "")
 	require.NoError(t, err)
 	table.Advance(3 * second)
 	require.True(t, table.Stats().ShardInDoubt)

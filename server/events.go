@@ -42,7 +42,7 @@ func (s *Server) Events(cursor uint64, of owner.EventFilter, limit int) (events 
 	keepNewest()
 	epoch := s.clock.SinceEpoch()
 	for _, e := range found {
-		events = append(events, Event{e, Origin(forward.DecodeOrigin(e.By)), time.Unix(0, epoch+e.At)})
+		events = append(events, Event{e, OriginOf(e.By), time.Unix(0, epoch+e.At)})
 	}
 	return events, next, lost || floor != 0
 }
@@ -64,7 +64,10 @@ func (s *Server) RecentEvents(within time.Duration, f func(RecentEvent)) {
 	now := s.clock.Now()
 	s.owner.Events(0, owner.EventFilter{}, func(e journal.Event) {
 		if age := time.Duration(now - e.At); age <= within {
-			f(RecentEvent{Kind: e.Kind, Reason: e.Reason, Key: e.Key, Token: e.Token, Tagged: len(e.Tags) > 0, Age: age, Origin: Origin(forward.DecodeOrigin(e.By))})
+			f(RecentEvent{Kind: e.Kind, Reason: e.Reason, Key: e.Key, Token: e.Token, Tagged: len(e.Tags) > 0, Age: age, Origin: OriginOf(e.By)})
 		}
 	})
 }
+
+// OriginOf decodes the client of an event, a lease or an intent.
+func OriginOf(by string) Origin { return Origin(forward.DecodeOrigin(by)) }

@@ -51,11 +51,11 @@ func TestLeaseStateKeepsItsMemory(t *testing.T) {
 		"leases": {limits.Leases, budget(3, 8), func(l *lease.Table, i int) { l.Lease(1, 0, key(i), lease.Read{}, ignoringReader{}) }},
 		"tags":   {limits.Tags, shards * budget(3, 8), func(_ *lease.Table, i int) { tags.Bump(key(i)) }},
 		"intents": {limits.Intents, budget(1, 8), func(l *lease.Table, i int) {
-			_, _, err := l.Begin(1, 0, key(i), lease.Fenced, 0, []byte("0123456789abcdef0123456789abcdef"))
+			_, _, err := l.Begin(1, 0, key(i), lease.Fenced, 0, []byte("0123456789abcdef0123456789abcdef"), "")
 			require.NoError(t, err)
 		}},
 		"doubts": {limits.Doubts, budget(1, 8), func(l *lease.Table, i int) {
-			_, _, err := l.Begin(int64(i)*10, 0, key(i), lease.Fenced, 1, []byte("0123456789abcdef0123456789abcdef"))
+			_, _, err := l.Begin(int64(i)*10, 0, key(i), lease.Fenced, 1, []byte("0123456789abcdef0123456789abcdef"), "")
 			require.NoError(t, err)
 		}},
 	} {

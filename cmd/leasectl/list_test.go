@@ -48,10 +48,10 @@ func TestListsOfAllNodes(t *testing.T) {
 
 	code, out, errs := leasectl(t, "intents", "--server", addr)
 	require.Zero(t, code, errs)
-	require.Equal(t, "TOKEN  SHARD  KIND    LEFT  KEY\n    5      1  fenced  1.0s  a\n    6      1  fenced  1.0s  b\n", out)
+	require.Equal(t, "TOKEN  SHARD  KIND    LEFT  WRITER  KEY\n    5      1  fenced  1.0s  -       a\n    6      1  fenced  1.0s  -       b\n", out)
 	code, out, errs = leasectl(t, "doubts", "--server", addr)
 	require.Zero(t, code, errs)
-	require.Regexp(t, `(?s)    1 +1 +9\n +3 +1 +9\n.*7 +a\n.*7 +b\n`, out)
+	require.Regexp(t, `(?s)    1 +1 +9\n +3 +1 +9\n.*7 +- +a\n.*7 +- +b\n`, out)
 	code, out, errs = leasectl(t, "doubts", "--server", addr, "-o", "json")
 	require.Zero(t, code, errs)
 	var all api.Doubts

@@ -57,7 +57,7 @@ func (s *Server) inspect(r *http.Request) (any, error) {
 	out := api.Inspect{
 		Name: api.NameOf(key), Shard: uint32(v.Shard.ID), Epoch: uint64(v.Shard.State.Epoch),
 		Answer: answerOf(&v), Value: hideTags(r, valueJSON(&v, now)), Lease: leaseJSON(v.Shard.ID, &v.Lease, v.Found),
-		Parked: int64(v.Lease.Waiting), Intents: intentsJSON(v.Shard.ID, &v.Lease), Doubts: tokensJSON(v.Lease.Doubts),
+		Parked: int64(v.Lease.Waiting), Intents: intentsJSON(v.Shard.ID, &v.Lease),
 		LastVoid: api.Token(v.Lease.Void), ShardState: stateOf(&v.Shard.State),
 		DoubtBelow: api.Token(v.Shard.State.DoubtBelow), ClosedForMS: millis(v.Shard.State.ClosedFor),
 		Copies: holdersJSON(v.Holders),
@@ -65,9 +65,7 @@ func (s *Server) inspect(r *http.Request) (any, error) {
 	if out.Durable = s.srv.Durable().Cover(key); out.Durable {
 		out.Backup = s.cluster.Overview().Shards[v.Shard.ID].Backup
 	}
-	if out.Lease != nil {
-		s.nameHolders(out.Lease)
-	}
+	out.Doubts, out.DoubtWriters = doubtsJSON(&v.Lease)
 	if !fromNode(r.Context()) { // that node does it, with the rights of its user
 		s.addParts(r, key, &out)
 	}

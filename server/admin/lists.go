@@ -2,9 +2,7 @@ package admin
 
 import (
 	"bytes"
-	"math"
 	"net/http"
-	"slices"
 	"sort"
 
 	"github.com/leasecache/leasecache/lease"
@@ -45,7 +43,7 @@ func leaseJSON(id shard.ID, k *lease.KeyState, refresh bool) *api.Lease {
 	}
 	return &api.Lease{
 		Name: api.NameOf(k.Key), Shard: uint32(id), Token: api.Token(k.Lease), LeftMS: millis(k.LeaseLeft),
-		Doubt: k.LeaseDoubt, Refresh: refresh, Parked: int64(k.Waiting),
+		Doubt: k.LeaseDoubt, Refresh: refresh, Parked: int64(k.Waiting), Holder: clientOf(server.OriginOf(k.LeaseBy)),
 	}
 }
 
@@ -56,18 +54,22 @@ func intentsJSON(id shard.ID, k *lease.KeyState) []api.Intent {
 		if in.Kind == lease.Bounded {
 			kind = api.KindBounded
 		}
-		out = append(out, api.Intent{Name: api.NameOf(k.Key), Shard: uint32(id), Token: api.Token(in.Token), Kind: kind, LeftMS: millis(in.Left)})
+		out = append(out, api.Intent{
+			Name: api.NameOf(k.Key), Shard: uint32(id), Token: api.Token(in.Token), Kind: kind, LeftMS: millis(in.Left),
+			Writer: clientOf(server.OriginOf(in.By)),
+		})
 	}
 	return out
 }
 
-func tokensJSON(tokens []lease.Token) []api.Token {
-	out := []api.Token{}
-	for _, t := range tokens {
-		out = append(out, api.Token(t))
+// doubtsJSON returns the tokens of a key's doubts, and the writer of each.
+func doubtsJSON(k *lease.KeyState) (tokens []api.Token, writers []string) {
+	tokens = []api.Token{}
+	for _, d := range k.Doubts {
+		tokens = append(tokens, api.Token(d.Token))
+		writers = append(writers, clientOf(server.OriginOf(d.By)))
 	}
-	slices.Sort(out)
-	return out
+	return tokens, writers
 }
 
 func (s *Server) leases(r *http.Request) (any, error) {
@@ -78,33 +80,13 @@ func (s *Server) leases(r *http.Request) (any, error) {
 		}
 		return []api.Lease{*l}
 	})
-	all := make([]*api.Lease, len(kept))
 	for i := range kept {
-		all[i] = &kept[i]
 		key, _ := kept[i].Name.Bytes() // NameOf made it from a key
 		if v, _, err := s.srv.Inspect(key); err == nil {
 			kept[i].Refresh = v.Found
 		}
 	}
-	s.nameHolders(all...)
 	return api.Leases{Leases: kept, Total: total, Truncated: cut, Filter: filterOf(r)}, err
-}
-
-// nameHolders finds the grants among the events, so a lease needs no memory for its holder.
-func (s *Server) nameHolders(leases ...*api.Lease) {
-	if len(leases) == 0 {
-		return
-	}
-	byKey := make(map[string]*api.Lease, len(leases))
-	for _, l := range leases {
-		key, _ := l.Name.Bytes() // NameOf made it from a key
-		byKey[string(key)] = l
-	}
-	s.srv.RecentEvents(math.MaxInt64, func(e server.RecentEvent) {
-		if l := byKey[string(e.Key)]; l != nil && e.Kind == lease.EventGranted && api.Token(e.Token) == l.Token {
-			l.Holder = clientOf(e.Origin)
-		}
-	})
 }
 
 func (s *Server) intents(r *http.Request) (any, error) {
@@ -117,7 +99,8 @@ func (s *Server) doubts(r *http.Request) (any, error) {
 		if len(k.Doubts) == 0 {
 			return nil
 		}
-		return []api.Doubt{{Name: api.NameOf(k.Key), Shard: uint32(id), Tokens: tokensJSON(k.Doubts)}}
+		tokens, writers := doubtsJSON(k)
+		return []api.Doubt{{Name: api.NameOf(k.Key), Shard: uint32(id), Tokens: tokens, Writers: writers}}
 	})
 	_, cluster, _ := s.srv.Node()
 	out := api.Doubts{

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"slices"
 	"time"
 
 	"github.com/leasecache/leasecache/lease"
@@ -71,7 +70,7 @@ func (b *blockedKeys) walk(now time.Duration, keys keyWalk) {
 			note(api.ByIntent, intent.Token, 0)
 		}
 		if len(k.Doubts) > 0 {
-			note(api.ByDoubt, slices.Min(k.Doubts), 0)
+			note(api.ByDoubt, k.Doubts[0].Token, 0)
 		}
 	}
 	b.walked, b.seen, b.worst = now, seen, diagnosis.WorstBlocked(found)

@@ -69,7 +69,7 @@ func (w *Caller) Begin(now int64, hash uint64, key []byte, in Intent) (lease.Tok
 	if in.crowds(s.table, now, key) {
 		return 0, 0, unavailable("%w", lease.ErrFull)
 	}
-	token, length, err := s.table.Begin(now, hash, key, in.Kind, int64(in.Length), in.Nonce)
+	token, length, err := s.table.Begin(now, hash, key, in.Kind, int64(in.Length), in.Nonce, w.By)
 	if errors.Is(err, lease.ErrFull) {
 		err = unavailable("%w", err)
 	}

@@ -15,6 +15,7 @@ import (
 type TagIntent struct {
 	Tag, Nonce string
 	Length     time.Duration
+	By         string // as in Caller
 }
 
 // BeginTag opens an intent on a tag in every shard that this node serves, and calls opened with the token of each. It first
@@ -40,7 +41,7 @@ func (w *Owner) BeginTag(ctx context.Context, in TagIntent, opened func(shard.ID
 		if err := w.checkTokens(s); err != nil {
 			return err
 		}
-		token, length, err := s.table.BeginTag(now, in.Tag, in.Nonce, int64(in.Length))
+		token, length, err := s.table.BeginTag(now, in.Tag, in.Nonce, int64(in.Length), in.By)
 		if err != nil {
 			// Of the full shards, the client must learn of the one with the most doubts.
 			if full, ok := errors.AsType[lease.TagsFullError](err); !ok || full.InDoubt >= mostDoubts {

@@ -29,7 +29,7 @@ function describe(k) {
     ["Parts", k.parts?.map((part) => html("div", {}, `${part.state}: `, keyButton(part))) ?? "none"],
     ["Shard", `${k.shard} on ${k.node}, ${k.shard_state}`],
     ["Lease", k.lease ? `${duration(k.lease.left_ms)} left, ${plural(k.parked, "waiting reader")}, held by ${k.lease.holder ?? "an unknown client"}` : "none"],
-    ["Intents", k.intents.map((intent) => `${intent.kind}, ${duration(intent.left_ms)} left`).join("; ") || "none"],
+    ["Intents", k.intents.map((intent) => `${intent.kind}, ${duration(intent.left_ms)} left, by ${intent.writer ?? "an unknown client"}`).join("; ") || "none"],
     ["Doubts", k.doubts.join(", ") || "none"],
     ["As of", clock(Date.now())],
   ].map(term));

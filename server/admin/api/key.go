@@ -29,6 +29,8 @@ type Inspect struct {
 	Doubts   []Token  `json:"doubts"`
 	LastVoid Token    `json:"last_void"` // newest invalidation, store or intent that is remembered; 0 = none
 
+	DoubtWriters []string `json:"doubt_writers,omitempty"` // for each of Doubts, as in an [Intent]
+
 	ShardState  string `json:"shard_state"` // ShardOpen, ShardDoubt, ShardClosed
 	DoubtBelow  Token  `json:"doubt_below"`
 	ClosedForMS int64  `json:"closed_for_ms"`

@@ -47,7 +47,7 @@ type Lease struct {
 	Doubt   bool   `json:"doubt"`            // its holder must fence the database first
 	Refresh bool   `json:"refresh"`          // the key still has a value
 	Parked  int64  `json:"parked"`           // readers that wait for the fill
-	Holder  string `json:"holder,omitempty"` // its user and address, while the node remembers the grant
+	Holder  string `json:"holder,omitempty"` // its user and address
 }
 
 // Intents is the reply to [PathIntents]: open intents. A key with several writers has several.
@@ -71,6 +71,7 @@ type Intent struct {
 	Token  Token  `json:"token"`
 	Kind   string `json:"kind"` // KindFenced, KindBounded
 	LeftMS int64  `json:"left_ms"`
+	Writer string `json:"writer,omitempty"` // its user and address; empty after a move of the shard
 }
 
 // Doubts is the reply to [PathDoubts]: keys with an expired intent whose writer may still commit, and shards that may have such
@@ -96,8 +97,9 @@ type ShardInDoubt struct {
 // Doubt is one key in doubt, with the tokens of the expired intents, ascending.
 type Doubt struct {
 	Name
-	Shard  uint32  `json:"shard"`
-	Tokens []Token `json:"tokens"`
+	Shard   uint32   `json:"shard"`
+	Tokens  []Token  `json:"tokens"`
+	Writers []string `json:"writers,omitempty"` // for each token, as in an [Intent]
 }
 
 // Filter says whether a list has only the keys with the request's parameter prefix. Nodes of 0.7.0 and before ignore it.

@@ -32,7 +32,7 @@ type tagIntent struct {
 func (e *executor) tagIntentBegin(req *protocol.Request) {
 	in := &tagIntent{
 		node: e.node, tokens: make([]uint64, e.node.Forwarder.Shards), left: req.LeaseFor,
-		TagIntent: owner.TagIntent{Tag: string(req.Key), Nonce: string(req.Nonce), Length: req.LeaseFor},
+		TagIntent: owner.TagIntent{Tag: string(req.Key), Nonce: string(req.Nonce), Length: req.LeaseFor, By: e.owner.By},
 	}
 	if in.Length == 0 {
 		in.Length, in.left = defaultIntent, defaultIntent

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -47,4 +48,13 @@ func Token(t api.Token) string {
 		return "-"
 	}
 	return fmt.Sprint(uint64(t))
+}
+
+// Clients lists holders or writers, with a dash for each that is not known.
+func Clients(names ...string) string {
+	words := make([]string, len(names))
+	for i, name := range names {
+		words[i] = cmp.Or(Quote(name), "-")
+	}
+	return cmp.Or(strings.Join(words, ", "), "-")
 }

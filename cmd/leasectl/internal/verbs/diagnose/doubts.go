@@ -27,7 +27,8 @@ EPOCH                  the shard's epoch; it grows with every start of the serve
 CLEARED BY A FENCE AT  the shard is cached again after a fence at this token or above
 
 KEY IN DOUBT           only this key is in doubt
-EXPIRED INTENTS        the tokens of the writers; a fence above the largest token clears all of them`,
+EXPIRED INTENTS        the tokens of the writers; a fence above the largest token clears all of them
+WRITERS                the user and the address of each; unknown after a move of the shard`,
 	}, api.PathDoubts, addDoubts, doubtsText)
 }
 
@@ -53,9 +54,9 @@ func doubtsText(w io.Writer, d *api.Doubts) error {
 			return err
 		}
 	}
-	t := render.NewTable("SHARD#", "EXPIRED INTENTS", "KEY IN DOUBT")
+	t := render.NewTable("SHARD#", "EXPIRED INTENTS", "WRITERS", "KEY IN DOUBT")
 	for _, k := range d.Keys {
-		t.Add(k.Shard, render.Tokens(k.Tokens), k.Name)
+		t.Add(k.Shard, render.Tokens(k.Tokens), render.Clients(k.Writers...), k.Name)
 	}
 	if err := t.Write(w, ""); err != nil {
 		return err

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -15,14 +14,19 @@ import (
 func Leases(o *cli.Options) *cobra.Command {
 	return newList(o, &cobra.Command{
 		Use:   "leases",
-		Short: "List the live leases: readers that are loading a value now, and how many others wait for it",
+		Short: "List the live leases: who is loading each value now, and how many readers wait for it",
+		Long: `List the live leases of the whole cluster: who is loading each value now, and how many readers wait for it.
+
+LEFT    the time until another reader may load; the Go client extends it while its loader runs
+PARKED  the readers that wait for the value
+HOLDER  the user and the address of the client's connection, and the node that has forwarded its request`,
 	}, api.PathLeases, addLeases, leasesText)
 }
 
 func leasesText(w io.Writer, l *api.Leases) error {
 	t := render.NewTable("TOKEN#", "SHARD#", "LEFT#", "PARKED#", "FOR", "HOLDER", "KEY")
 	for _, x := range l.Leases {
-		t.Add(uint64(x.Token), x.Shard, render.Millis(x.LeftMS), x.Parked, render.Purpose(x), cmp.Or(x.Holder, "-"), x.Name)
+		t.Add(uint64(x.Token), x.Shard, render.Millis(x.LeftMS), x.Parked, render.Purpose(x), render.Clients(x.Holder), x.Name)
 	}
 	if err := t.Write(w, "no lease is live"); err != nil {
 		return err

@@ -101,7 +101,7 @@ func inspectText(w io.Writer, i *api.Inspect) error {
 	if l := i.Lease; l != nil {
 		text := fmt.Sprintf("%d to %s, %s left, %d parked", l.Token, render.Purpose(*l), render.Millis(l.LeftMS), l.Parked)
 		if l.Holder != "" {
-			text += ", held by " + l.Holder
+			text += ", held by " + render.Clients(l.Holder)
 		}
 		pairs = append(pairs, "lease", text)
 	} else {
@@ -109,14 +109,22 @@ func inspectText(w io.Writer, i *api.Inspect) error {
 	}
 	name := "intents"
 	for _, in := range i.Intents {
-		pairs = append(pairs, name, fmt.Sprintf("%d %s, %s left", in.Token, in.Kind, render.Millis(in.LeftMS)))
+		pairs = append(pairs, name, fmt.Sprintf("%d %s, %s left", in.Token, in.Kind, render.Millis(in.LeftMS))+byWriters(in.Writer))
 		name = ""
 	}
 	if len(i.Intents) == 0 {
 		pairs = append(pairs, "intents", "none")
 	}
-	pairs = append(pairs, "doubts", cmp.Or(render.Tokens(i.Doubts), "none"), "last void", render.Token(i.LastVoid))
+	pairs = append(pairs, "doubts", cmp.Or(render.Tokens(i.Doubts), "none")+byWriters(i.DoubtWriters...), "last void", render.Token(i.LastVoid))
 	return render.Facts(w, pairs...)
+}
+
+// byWriters returns the end of a line that names writers, or nothing if none is known.
+func byWriters(writers ...string) string {
+	if cmp.Or(writers...) == "" {
+		return ""
+	}
+	return ", by " + render.Clients(writers...)
 }
 
 func holderText(h api.Holder) string {
