@@ -70,7 +70,14 @@ func TestListsOfAllNodes(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Contains(t, out, "  a\n")
 	require.NotContains(t, out, "  b\n")
+	require.Equal(t, 1, strings.Count(out, "  a\n"), "n1 ignores the parameter node")
+	require.Contains(t, errs, "older release, which cannot relay")
 	require.Contains(t, errs, "n2 has no admin port that can be reached from here: also run this command on its machine")
+
+	nodes.Nodes[1] = api.Node{ID: "n2", Admin: unused, Peers: "127.0.0.1:1"}
+	_, _, errs = leasectl(t, "intents", "--server", addr)
+	require.Contains(t, errs, "the admin port of n2, "+unused+", cannot be reached from here")
+	require.NotContains(t, errs, "start leasecached")
 }
 
 func TestListsByPrefixAndKeysFromWindows(t *testing.T) {

@@ -86,12 +86,16 @@ func (s *Server) leases(r *http.Request) (any, error) {
 			kept[i].Refresh = v.Found
 		}
 	}
-	return api.Leases{Leases: kept, Total: total, Truncated: cut, Filter: filterOf(r)}, err
+	reply := newListReply(r)
+	kept = fit(reply, kept)
+	return api.Leases{Leases: kept, Total: total, Truncated: cut || reply.Cut, Filter: filterOf(r), Relay: reply.Relay}, err
 }
 
 func (s *Server) intents(r *http.Request) (any, error) {
 	kept, total, cut, err := list(s, r, intentsJSON)
-	return api.Intents{Intents: kept, Total: total, Truncated: cut, Filter: filterOf(r)}, err
+	reply := newListReply(r)
+	kept = fit(reply, kept)
+	return api.Intents{Intents: kept, Total: total, Truncated: cut || reply.Cut, Filter: filterOf(r), Relay: reply.Relay}, err
 }
 
 func (s *Server) doubts(r *http.Request) (any, error) {
@@ -105,7 +109,7 @@ func (s *Server) doubts(r *http.Request) (any, error) {
 	_, cluster, _ := s.srv.Node()
 	out := api.Doubts{
 		Cluster: cluster, ShardCount: s.srv.ShardCount(), Shards: []api.ShardInDoubt{},
-		Keys: kept, Total: total, Truncated: cut, Filter: filterOf(r),
+		Total: total, Filter: filterOf(r),
 	}
 	for _, v := range s.srv.Shards() {
 		if below := max(v.State.DoubtBelow, v.State.TagDoubtBelow); below != 0 {
@@ -113,5 +117,10 @@ func (s *Server) doubts(r *http.Request) (any, error) {
 		}
 	}
 	sort.Slice(out.Shards, func(i, j int) bool { return out.Shards[i].Shard < out.Shards[j].Shard })
+	reply := newListReply(r)
+	out.Shards = fit(reply, out.Shards)
+	out.Keys = fit(reply, kept)
+	out.Truncated = cut || reply.Cut
+	out.Relay = reply.Relay
 	return out, err
 }

@@ -18,7 +18,7 @@ package api
 // [PathFence], which are POST with a request of that name. [PathDisk] is both.
 // [PathNodes] takes ?moves=1 for [Node.Moves]. [PathMove] replies 503 if the shard still moves after 10 s; with ?wait=1 it waits on.
 // Lists take ?limit=N (default [DefaultLimit], at most [MaxLimit]); inspect and get take ?key=TEXT or ?key64=BASE64
-// (standard alphabet, padded).
+// (standard alphabet, padded). [PathLeases], [PathIntents] and [PathDoubts] list one node, and take ?node=ID for another; see [Relay].
 const (
 	PathStatus     = "/api/v1/status"
 	PathShards     = "/api/v1/shards"

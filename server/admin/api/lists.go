@@ -36,6 +36,7 @@ type Leases struct {
 	Total     int64   `json:"total"`
 	Truncated bool    `json:"truncated"`
 	Filter
+	Relay
 }
 
 // Lease is a reader's right to fill one key.
@@ -56,6 +57,7 @@ type Intents struct {
 	Total     int64    `json:"total"`
 	Truncated bool     `json:"truncated"`
 	Filter
+	Relay
 }
 
 // Kinds of an intent.
@@ -85,6 +87,7 @@ type Doubts struct {
 	Total     int64          `json:"total"` // number of keys in doubt
 	Truncated bool           `json:"truncated"`
 	Filter
+	Relay
 }
 
 // ShardInDoubt is a shard in doubt, or with tags in doubt. It is cleared by one fence of the shard's row at Below or above.
@@ -105,4 +108,11 @@ type Doubt struct {
 // Filter says whether a list has only the keys with the request's parameter prefix. Nodes of 0.7.0 and before ignore it.
 type Filter struct {
 	ByPrefix bool `json:"by_prefix,omitempty"`
+}
+
+// Relay is set in the reply to a request with the parameter node, for which any member returns the list of the named one.
+// Nodes of 0.12.0 and before ignore that parameter, and return their own list.
+type Relay struct {
+	Node string `json:"node,omitempty"`
+	Cut  bool   `json:"cut,omitempty"` // the list is truncated to fit into a reply between nodes, so a higher limit does not help
 }

@@ -34,6 +34,7 @@ const (
 // Client sends requests to one node. It keeps no connection, so a copy with another Server is a client of that node.
 type Client struct {
 	Server  string        // the admin address, HOST:PORT
+	Member  string        // the id of that node, if the cluster has named Server and the user has not
 	Timeout time.Duration // for connecting, and for the start of the reply to a GET
 	credentials
 }
@@ -173,6 +174,8 @@ func (c *Client) connectionError(err error, replyTimeout time.Duration) error {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return errors.New("interrupted")
+	case c.Member != "" && errors.As(err, &op) && op.Op == "dial":
+		return fmt.Errorf("the admin port of %s, %s, cannot be reached from here (%v): also run this command where it can", c.Member, c.Server, op.Err)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("nothing listens on %s: start leasecached, or give the admin address of a running one with --server HOST:ADMINPORT; `leasecached memcached` and `--admin none` have no admin port", c.Server)
 	case certs.IsPlaintext(err):

@@ -75,11 +75,3 @@ func MissingError(missing []api.NodeError) (err error) {
 	}
 	return err
 }
-
-// UnreachableError names the nodes whose admin ports cannot be reached from here; nil if there are none.
-func UnreachableError(unreachable []string) (err error) {
-	for _, id := range unreachable {
-		err = errors.Join(err, fmt.Errorf("%s has no admin port that can be reached from here: also run this command on its machine, or start the node with another --admin", id))
-	}
-	return err
-}

@@ -32,30 +32,54 @@ func (o *Options) ClientOptionsAt(addr, listen string) (client.Options, error) {
 	return o.ClientOptions(net.JoinHostPort(host, port))
 }
 
-// AdminPorts lists the admin ports of all nodes with a session; the others own nothing. unreachable has the ids of nodes whose port
-// cannot be reached from here: by default it is on loopback, which works only for the node that was asked, or if all nodes run on
-// this machine.
-func (o *Options) AdminPorts(ctx context.Context) (servers, unreachable []string, err error) {
+// AdminPort says how to reach one node.
+type AdminPort struct {
+	Node string // its id; empty without a cluster
+	// Server is empty if the port is private. By default it is on loopback, which works only for the node that was asked, or if all
+	// nodes run on this machine.
+	Server string
+}
+
+// AdminPorts lists the admin ports of all nodes with a session; the others own nothing.
+func (o *Options) AdminPorts(ctx context.Context) ([]AdminPort, error) {
 	var n api.Nodes
 	if _, err := o.Request(ctx, http.MethodGet, api.PathNodes, nil, nil, &n); err != nil {
 		var d api.Doubts
 		if _, other := o.Request(ctx, http.MethodGet, api.PathDoubts, url.Values{"limit": {"1"}}, nil, &d); other == nil {
-			return []string{o.Server}, nil, nil // a node without a cluster
+			return []AdminPort{{Server: o.Server}}, nil // a node without a cluster
 		}
-		return nil, nil, err
+		return nil, err
 	}
+	var ports []AdminPort
 	for _, m := range n.Nodes {
 		switch {
 		case m.Alive != nil && !*m.Alive: // nil: unknown without a leader
 		case m.ID == n.Node:
-			servers = append(servers, o.Server)
-		case m.Admin == "", Loopback(m.Admin) && !Loopback(m.Peers):
-			unreachable = append(unreachable, m.ID)
+			ports = append(ports, AdminPort{m.ID, o.Server})
+		case m.Admin == noPort, Loopback(m.Admin) && !Loopback(m.Peers):
+			ports = append(ports, AdminPort{Node: m.ID})
 		default:
-			servers = append(servers, m.Admin)
+			ports = append(ports, AdminPort{m.ID, m.Admin})
 		}
 	}
-	return servers, unreachable, nil
+	return ports, nil
+}
+
+// noPort is the address of a node with --admin none.
+const noPort = "none"
+
+// At returns the options for requests to a port, or an error if that is private.
+func (o *Options) At(port AdminPort) (*Options, error) {
+	if port.Server == "" {
+		return nil, fmt.Errorf("%s has no admin port that can be reached from here: "+
+			"also run this command on its machine, or start the node with another --admin", port.Node)
+	}
+	node := *o
+	if port.Server != o.Server {
+		node.Server = port.Server
+		node.Member = port.Node
+	}
+	return &node, nil
 }
 
 // Loopback reports whether only its own machine reaches an address.

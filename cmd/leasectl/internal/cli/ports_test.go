@@ -26,8 +26,15 @@ func TestAdminPorts(t *testing.T) {
 		defer s.Close()
 		first = s.Listener.Addr().String()
 		o := Options{Client: adminclient.Client{Server: first}}
-		servers, unreachable, err := o.AdminPorts(t.Context())
+		ports, err := o.AdminPorts(t.Context())
 		require.NoError(t, err)
+		for _, port := range ports {
+			if at, err := o.At(port); err == nil {
+				servers = append(servers, at.Server)
+			} else {
+				unreachable = append(unreachable, port.Node)
+			}
+		}
 		return first, servers, unreachable
 	}
 	first, servers, unreachable := adminPorts(node("n1", "10.0.0.1", "127.0.0.1"), node("n2", "10.0.0.2", "127.0.0.1"), node("n3", "10.0.0.3", "10.0.0.3"))

@@ -28,15 +28,18 @@ type fenced struct {
 // fenceRound fences everything that is in doubt, or only the shards of some keys. A failure leaves its shard in doubt and does not
 // stop the others. unreachable names the nodes without a reachable admin port; err joins all other failures.
 func fenceRound(ctx context.Context, o *cli.Options, src *database.Source, keys [][]byte) (done []fenced, unreachable, err error) {
-	servers, ids, err := o.AdminPorts(ctx)
+	ports, err := o.AdminPorts(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	var failed []error
-	for _, server := range servers {
-		node := *o
-		node.Server = server
-		some, err := fenceNode(ctx, &node, src, keys)
+	for _, port := range ports {
+		node, err := o.At(port)
+		if err != nil {
+			unreachable = errors.Join(unreachable, err)
+			continue
+		}
+		some, err := fenceNode(ctx, node, src, keys)
 		done = append(done, some...)
 		if err != nil {
 			failed = append(failed, err)
@@ -45,7 +48,7 @@ func fenceRound(ctx context.Context, o *cli.Options, src *database.Source, keys 
 			break
 		}
 	}
-	return done, cli.UnreachableError(ids), errors.Join(failed...)
+	return done, unreachable, errors.Join(failed...)
 }
 
 // fenceNode fences what one node has in doubt.

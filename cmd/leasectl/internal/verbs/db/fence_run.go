@@ -120,15 +120,15 @@ many. A failure that repeats is logged once, and so is the recovery.` + fenceExp
 
 // liveNode returns the options for --server or, while that is down, for another member that it has named. Its crash is just
 // what puts shards in doubt.
-func liveNode(ctx context.Context, o *cli.Options, known *[]string) *cli.Options {
-	if servers, _, err := o.AdminPorts(ctx); err == nil {
-		*known = servers
+func liveNode(ctx context.Context, o *cli.Options, known *[]cli.AdminPort) *cli.Options {
+	if ports, err := o.AdminPorts(ctx); err == nil {
+		*known = ports
 		return o
 	}
-	for _, server := range *known {
-		other := *o
-		if other.Server = server; server != o.Server && other.CheckAlive(ctx) == nil {
-			return &other
+	for _, port := range *known {
+		other, err := o.At(port)
+		if err == nil && other.Server != o.Server && other.CheckAlive(ctx) == nil {
+			return other
 		}
 	}
 	return o
@@ -139,7 +139,7 @@ func watchFence(ctx context.Context, o *cli.Options, src *database.Source, every
 	log.Info("watching for doubt", "server", o.Server, "every", every)
 	logged := ""
 	failed := 0
-	var known []string
+	var known []cli.AdminPort
 	for {
 		done, unreachable, err := fenceRound(ctx, liveNode(ctx, o, &known), src, nil)
 		reportFenced(done, func(d fenced) {

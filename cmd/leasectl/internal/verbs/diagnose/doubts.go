@@ -61,5 +61,5 @@ func doubtsText(w io.Writer, d *api.Doubts) error {
 	if err := t.Write(w, ""); err != nil {
 		return err
 	}
-	return noteTruncated(w, d.Truncated, len(d.Keys), d.Total)
+	return noteTruncated(w, d.Truncated, d.Cut, len(d.Keys), d.Total)
 }

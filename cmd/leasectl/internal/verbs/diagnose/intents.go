@@ -32,5 +32,5 @@ func intentsText(w io.Writer, i *api.Intents) error {
 	if err := t.Write(w, "no intent is open"); err != nil {
 		return err
 	}
-	return noteTruncated(w, i.Truncated, len(i.Intents), i.Total)
+	return noteTruncated(w, i.Truncated, i.Cut, len(i.Intents), i.Total)
 }

@@ -31,5 +31,5 @@ func leasesText(w io.Writer, l *api.Leases) error {
 	if err := t.Write(w, "no lease is live"); err != nil {
 		return err
 	}
-	return noteTruncated(w, l.Truncated, len(l.Leases), l.Total)
+	return noteTruncated(w, l.Truncated, l.Cut, len(l.Leases), l.Total)
 }

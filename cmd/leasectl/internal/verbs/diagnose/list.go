@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -45,30 +44,32 @@ func list[T any](c *cobra.Command, o *cli.Options, path string, q url.Values, ad
 	if err := o.CheckAlive(c.Context()); err != nil { // one timeout, not one for each request that follows
 		return err
 	}
-	servers, unreachable, err := o.AdminPorts(c.Context())
+	ports, err := o.AdminPorts(c.Context())
 	if err != nil {
-		servers = []string{o.Server} // the request for the list will fail with the reason
+		ports = []cli.AdminPort{{Server: o.Server}} // the request for the list will fail with the reason
 	}
-	failed := cli.UnreachableError(unreachable)
 	var all T
 	var reply []byte // of the only node, or the JSON of all parts
-	for _, server := range servers {
-		node, part := *o, *new(T)
-		node.Server = server
-		one, err := node.Request(c.Context(), http.MethodGet, path, q, nil, &part)
-		if err == nil && q.Has("prefix") && !isFiltered(one) {
-			c.PrintErrf("%s runs an older release, which lists all its keys, whatever the prefix\n", server)
-		}
-		switch {
-		case err != nil:
+	var failed error
+	for _, part := range fetchParts(c.Context(), o, ports, path, q) {
+		var decoded T
+		if err := cmp.Or(part.err, json.Unmarshal(part.body, &decoded)); err != nil {
 			failed = errors.Join(failed, err)
-		case reply == nil:
-			all, reply = part, one
-		default:
-			add(&all, &part)
-			if reply, err = json.Marshal(all); err != nil {
-				return err
-			}
+			continue
+		}
+		if q.Has("prefix") && !part.ByPrefix {
+			c.PrintErrf("%s runs an older release, which lists all its keys, whatever the prefix\n", part.from)
+		}
+		if part.Cut {
+			c.PrintErrf("the list of %s is cut at 1 MiB, because another node has relayed it: give a PREFIX, or use its own admin port\n", part.from)
+		}
+		if reply == nil {
+			all, reply = decoded, part.body
+			continue
+		}
+		add(&all, &decoded)
+		if reply, err = json.Marshal(all); err != nil {
+			return err
 		}
 	}
 	if reply == nil {
@@ -77,19 +78,16 @@ func list[T any](c *cobra.Command, o *cli.Options, path string, q url.Values, ad
 	return cmp.Or(o.Show(c.OutOrStdout(), reply, func(w io.Writer) error { return text(w, &all) }), failed)
 }
 
-func isFiltered(reply []byte) bool {
-	var list api.Filter
-	return json.Unmarshal(reply, &list) == nil && list.ByPrefix
-}
-
 func addIntents(all, part *api.Intents) {
 	all.Intents = append(all.Intents, part.Intents...)
 	all.Total, all.Truncated = all.Total+part.Total, all.Truncated || part.Truncated
+	all.Relay = api.Relay{Cut: all.Cut || part.Cut}
 }
 
 func addLeases(all, part *api.Leases) {
 	all.Leases = append(all.Leases, part.Leases...)
 	all.Total, all.Truncated = all.Total+part.Total, all.Truncated || part.Truncated
+	all.Relay = api.Relay{Cut: all.Cut || part.Cut}
 }
 
 func addDoubts(all, part *api.Doubts) {
@@ -97,13 +95,18 @@ func addDoubts(all, part *api.Doubts) {
 	slices.SortFunc(all.Shards, func(a, b api.ShardInDoubt) int { return cmp.Compare(a.Shard, b.Shard) })
 	all.Keys = append(all.Keys, part.Keys...)
 	all.Total, all.Truncated = all.Total+part.Total, all.Truncated || part.Truncated
+	all.Relay = api.Relay{Cut: all.Cut || part.Cut}
 }
 
 // noteTruncated says how many entries are missing from a list.
-func noteTruncated(w io.Writer, truncated bool, shown int, total int64) error {
+func noteTruncated(w io.Writer, truncated, cut bool, shown int, total int64) error {
 	if !truncated {
 		return nil
 	}
-	_, err := fmt.Fprintf(w, "showing %d of %d; use --limit to see more\n", shown, total)
+	cure := "use --limit to see more"
+	if cut {
+		cure = "give a PREFIX to see others"
+	}
+	_, err := fmt.Fprintf(w, "showing %d of %d; %s\n", shown, total, cure)
 	return err
 }
