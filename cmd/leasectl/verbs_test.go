@@ -109,8 +109,8 @@ open and idle: 1 more; --all lists them
 		}},
 		text: `cluster  6f1c
 leader   n1, term 7
-NODE  STATE                      VOTES  SHARDS   MEMORY     HEARD  CLIENTS         ADMIN           PEERS           VERSION
-n1    alive                      yes       512  1.0 GiB  0.1s ago  10.0.0.1:11211  10.0.0.1:11212  10.0.0.1:11213  -
+NODE  STATE                      VOTES  SHARDS   MEMORY     HEARD  CLIENTS         ADMIN           PEERS           VERSION  NOTE
+n1    alive                      yes       512  1.0 GiB  0.1s ago  10.0.0.1:11211  10.0.0.1:11212  10.0.0.1:11213  -        the majority needs its vote
 n2    down, draining, forgotten  no          0      0 B         -  -               -               10.0.0.2:11213  -
 `,
 	},
@@ -165,9 +165,6 @@ no nodes are known yet
 		name: "move", args: []string{"move", "7", "n2"}, path: api.PathMove, query: "wait=1", reply: api.Done{OK: true}, text: "shard 7 is on n2; the cluster may move it again to balance the nodes\n",
 	},
 	{
-		name: "drain", args: []string{"drain", "n2"}, path: api.PathDrain, reply: api.Done{OK: true}, text: "n2 is being drained; `leasectl moves --wait` shows the progress\n",
-	},
-	{
 		name: "set", args: []string{"set", "session-ttl", "5s"}, path: api.PathSet, reply: api.Done{OK: true}, text: "sessions last 5s; each node applies this at its next start\n",
 	},
 	{
@@ -193,9 +190,9 @@ showing 2 of 3; use --limit to see more
 	{name: "no leases", args: []string{"leases"}, path: api.PathLeases, query: "limit=1000", reply: api.Leases{}, text: "no lease is live\n"},
 	{
 		name: "intents", args: []string{"intents"}, path: api.PathIntents, query: "limit=1000",
-		reply: api.Intents{Total: 1, Intents: []api.Intent{{Name: api.NameOf([]byte("a")), Shard: 3, Token: 8, Kind: api.KindFenced, LeftMS: 500}}},
-		text: `TOKEN  SHARD  KIND    LEFT  KEY
-    8      3  fenced  0.5s  a
+		reply: api.Intents{Total: 1, Intents: []api.Intent{{Name: api.NameOf([]byte("a")), Shard: 3, Token: 8, Kind: api.KindFenced, LeftMS: 500, Writer: "u@h:1"}}},
+		text: `TOKEN  SHARD  KIND    LEFT  WRITER  KEY
+    8      3  fenced  0.5s  u@h:1   a
 `,
 	},
 	{
@@ -207,8 +204,8 @@ showing 2 of 3; use --limit to see more
 		text: `SHARD IN DOUBT  EPOCH  CLEARED BY A FENCE AT
              2      6                     77
 
-SHARD  EXPIRED INTENTS  KEY IN DOUBT
-    3  8 9              a
+SHARD  EXPIRED INTENTS  WRITERS  KEY IN DOUBT
+    3  8 9              -        a
 `,
 	},
 	{name: "no doubts", args: []string{"doubts"}, path: api.PathDoubts, query: "limit=1000", reply: api.Doubts{}, text: "nothing is in doubt\n"},
@@ -281,6 +278,13 @@ func TestVerbs(t *testing.T) {
 			require.Equal(t, string(want)+"\n", out, "-o json prints the server's reply")
 		})
 	}
+}
+
+func TestDrainSaysIfItCannotSeeTheVotes(t *testing.T) {
+	addr, _, _ := admin(t, api.PathDrain, http.StatusOK, api.Done{OK: true})
+	code, out, errs := leasectl(t, "drain", "n2", "--server", addr)
+	require.Zero(t, code, errs)
+	require.Regexp(t, "^n2 is being drained; `leasectl moves --wait` shows the progress\nwarning: cannot tell whether", out)
 }
 
 func TestLeaderInStatus(t *testing.T) {

@@ -83,6 +83,7 @@ func (s *Server) nodes(r *http.Request) (any, error) {
 		}
 		out.Nodes = append(out.Nodes, n)
 	}
+	out.MarkNeededVotes()
 	if r.URL.Query().Get("moves") == "1" {
 		s.addMoves(r.Context(), &v, out.Nodes)
 	}

@@ -101,7 +101,7 @@ func TestOperatorCommands(t *testing.T) {
 	require.Contains(t, e.Error, "start it with --data-dir")
 	n.admin.cluster = f
 	require.Equal(t, api.Nodes{Node: "n1", Cluster: "c1", Leader: "n1", Term: 7, DiskError: "it is full", Nodes: []api.Node{
-		{ID: "n1", Clients: "h:1", Admin: "h:2", Peers: "h:3", Alive: new(true), Leads: true, Votes: true, Shards: 1, MemoryBytes: 9 << 20, HeardMS: 400},
+		{ID: "n1", Clients: "h:1", Admin: "h:2", Peers: "h:3", Alive: new(true), Leads: true, Votes: true, Shards: 1, MemoryBytes: 9 << 20, HeardMS: 400, VoteNeeded: true},
 		{ID: "n2", Alive: new(false), Draining: true, Forgotten: true, HeardMS: -1},
 	}}, get[api.Nodes](n, api.PathNodes))
 	require.Equal(t, []api.Owner{{Node: "n1", Epoch: 5, MovesTo: "n2"}}, get[api.Owners](n, api.PathOwners).Shards)

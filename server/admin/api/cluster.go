@@ -31,7 +31,27 @@ type Node struct {
 	MemoryBytes int64  `json:"memory_bytes"` // its --memory
 	HeardMS     int64  `json:"heard_ms"`     // since its last renewal; -1: the requested node has seen none
 
+	VoteNeeded bool `json:"vote_needed,omitempty"` // the other live voters are no majority, so its stop would stop the cluster
+
 	Moves *Moves `json:"moves,omitempty"` // only with ?moves=1
+}
+
+// MarkNeededVotes sets VoteNeeded of each node. Nodes of 0.12.0 and before do not send that field.
+func (all *Nodes) MarkNeededVotes() {
+	isLiveVoter := func(n Node) bool { return n.Votes && n.Alive != nil && *n.Alive }
+	voters, live := 0, 0
+	for _, n := range all.Nodes {
+		if n.Votes {
+			voters++
+		}
+		if isLiveVoter(n) {
+			live++
+		}
+	}
+	majority := voters/2 + 1
+	for i, n := range all.Nodes {
+		all.Nodes[i].VoteNeeded = isLiveVoter(n) && live <= majority
+	}
 }
 
 // Moves describes the planned moves of a node.

@@ -68,6 +68,7 @@ var checks = []struct {
 	{"protocol", binaryClients},
 	{"unavailable", unavailable},
 	{"zones", zones},
+	{"drained-voter", eachMember(drainedVoter)},
 	{"drained", eachMember(drained)},
 	{"versions", versions},
 }

@@ -193,6 +193,7 @@ var faults = []struct {
 	{"certificate", "authority expired 24 hours ago", func(c *cluster) { c.all(func(r *api.Report) { r.Certificates[1].NotAfter = noon.Add(-day) }) }},
 	{"versions", "different versions", func(c *cluster) { c.Nodes[n2].Version = "3" }},
 	{"versions", "older release runs on n2", func(c *cluster) { c.Nodes[n2].Report, c.Nodes[n2].Older = nil, true }},
+	{"drained-voter", "needs its vote", func(c *cluster) { c.Nodes[n2].Draining, c.Nodes[n2].VoteNeeded = true, true }},
 	{"drained", "drain --undo n2", func(c *cluster) { c.Nodes[n2].Draining, c.Nodes[n2].Shards = true, 0 }},
 	{"follower", "follow run", func(c *cluster) {
 		c.of(n1).Status.Followed = []api.Followed{{Proven: true, ProofAgeMS: 300, BoundMS: 10_000}}

@@ -8,7 +8,6 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"sync"
 
@@ -62,69 +61,6 @@ func move(c *cobra.Command, o *cli.Options, req api.MoveRequest) error {
 		return err
 	}
 	return o.ShowDone(c, reply, d, fmt.Sprintf("shard %d is on %s; the cluster may move it again to balance the nodes", req.Shard, req.Node))
-}
-
-// Drain returns the command drain.
-func Drain(o *cli.Options) *cobra.Command {
-	var undo, wait bool
-	c := &cobra.Command{
-		Use:   "drain NODE",
-		Short: "Move all shards of a node to the other nodes",
-		Long: `Move all shards of a node to the other nodes, with their values. The node gets no shards until --undo.
-
-On a terminal, or with --wait, the command shows the progress and returns when the node owns no shard, and other nodes have
-its backups. Ctrl-C does not cancel the drain.
-
-A clean stop drains the node automatically and sends as many values as time allows. The node then gets shards again after its next start.`,
-		Args:              cli.Exactly(1),
-		ValidArgsFunction: completeNode(o, 0),
-		RunE: func(c *cobra.Command, args []string) error {
-			req := api.DrainRequest{Node: args[0], Undo: undo}
-			if !c.Flags().Changed("wait") {
-				wait = !undo && !o.JSON() && render.IsTerminal(c.OutOrStdout())
-			}
-			switch {
-			case undo && wait:
-				return fmt.Errorf("%w: --wait cannot be combined with --undo; `leasectl moves --wait` follows the shards that return", cli.ErrUsage)
-			case undo:
-				return order(c, o, api.PathDrain, req, req.Node+" gets shards again")
-			case !wait:
-				return order(c, o, api.PathDrain, req, req.Node+" is being drained; `leasectl moves --wait` shows the progress")
-			}
-			p := newProgress(c, o, req.Node)
-			var d api.Done
-			reply, err := o.Command(c.Context(), api.PathDrain, req, &d)
-			if err == nil && d.OK {
-				err = p.follow(c.Context(), leftToDrain(req.Node))
-			}
-			if err != nil {
-				return err
-			}
-			return o.ShowDone(c, reply, d, req.Node+" is drained: "+p.total())
-		},
-	}
-	c.Flags().BoolVar(&undo, "undo", false, "let the node own shards again")
-	c.Flags().BoolVar(&wait, "wait", false, "show the progress until the node owns no shard; the default on a terminal")
-	return c
-}
-
-func leftToDrain(node string) func(*api.Nodes) (int64, error) {
-	begun := false // the node that replies may not have applied the command yet
-	return func(all *api.Nodes) (int64, error) {
-		i := slices.IndexFunc(all.Nodes, func(n api.Node) bool { return n.ID == node })
-		if i < 0 {
-			return 0, fmt.Errorf("%s was removed from the cluster", node)
-		}
-		n := &all.Nodes[i]
-		if begun && !n.Draining {
-			return 0, fmt.Errorf("the drain of %s was undone", node)
-		}
-		begun = n.Draining
-		if n.Moves == nil {
-			return n.Shards, nil
-		}
-		return max(n.Shards+n.Moves.Arriving, all.BackupsDue), nil
-	}
 }
 
 // Moves returns the command moves.

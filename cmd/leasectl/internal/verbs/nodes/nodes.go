@@ -19,8 +19,12 @@ import (
 func Nodes(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "nodes",
-		Short: "List the nodes of the cluster: leader, voters, number of shards",
-		Args:  cobra.NoArgs,
+		Short: "List the nodes of the cluster: leader, voters, number of shards, and which are not safe to stop",
+		Long: `List the nodes of the cluster: leader, voters, number of shards, and which are not safe to stop.
+
+A node has a NOTE if the majority needs its vote, so that stopping it would stop the whole cluster. While there is a leader, you can stop
+any one of the others. A node that has crashed counts as alive until its session has ended, which takes some seconds.`,
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return cli.Get(c, o, api.PathNodes, nil, nodesText)
 		},
@@ -37,8 +41,13 @@ func nodesText(w io.Writer, n *api.Nodes) error {
 		return err
 	}
 	columns := []string{"NODE", "STATE", "VOTES", "SHARDS#", "MEMORY#", "HEARD#", "CLIENTS", "ADMIN", "PEERS", "VERSION"}
-	if slices.ContainsFunc(n.Nodes, func(m api.Node) bool { return m.Zone != "" }) {
+	hasZones := slices.ContainsFunc(n.Nodes, func(m api.Node) bool { return m.Zone != "" })
+	if hasZones {
 		columns = append(columns, "ZONE")
+	}
+	n.MarkNeededVotes()
+	if slices.ContainsFunc(n.Nodes, func(m api.Node) bool { return m.VoteNeeded }) {
+		columns = append(columns, "NOTE")
 	}
 	t := render.NewTable(columns...)
 	for _, m := range n.Nodes {
@@ -63,8 +72,14 @@ func nodesText(w io.Writer, n *api.Nodes) error {
 		if m.HeardMS >= 0 {
 			heard = render.Millis(m.HeardMS) + " ago"
 		}
-		row := []any{m.ID, strings.Join(state, ", "), votes, m.Shards, render.Size(m.MemoryBytes), heard, cmp.Or(m.Clients, "-"), cmp.Or(m.Admin, "-"), cmp.Or(m.Peers, "-"), cmp.Or(m.Version, "-"), cmp.Or(m.Zone, "-")}
-		t.Add(row[:len(columns)]...)
+		row := []any{m.ID, strings.Join(state, ", "), votes, m.Shards, render.Size(m.MemoryBytes), heard, cmp.Or(m.Clients, "-"), cmp.Or(m.Admin, "-"), cmp.Or(m.Peers, "-"), cmp.Or(m.Version, "-")}
+		if hasZones {
+			row = append(row, cmp.Or(m.Zone, "-"))
+		}
+		if m.VoteNeeded {
+			row = append(row, "the majority needs its vote")
+		}
+		t.Add(row...)
 	}
 	return t.Write(w, "no nodes are known yet")
 }
