@@ -21,15 +21,12 @@ const (
 	Remove          // remove the value
 )
 
-// event returns what an action that voids the lease does to the key.
-func (a Action) event(barred bool) EventKind {
-	switch {
-	case a == Remove:
+// removal returns the event of an action that leaves the key without a value.
+func (a Action) removal() EventKind {
+	if a == Remove {
 		return EventDeleted
-	case a == SetHead, barred:
-		return EventInvalidated
 	}
-	return EventStored
+	return EventInvalidated
 }
 
 // Edit is an Editor's decision with its item. Edit sets Item.Version and the times; the
@@ -87,7 +84,7 @@ func (t *Table) edit(now int64, hash uint64, key []byte, by Editor, original boo
 		return 0, nil
 	case cur.Barred || edit.Action == Remove:
 		t.store.Delete(hash, key)
-		t.observer.Happened(now, key, edit.Action.event(cur.Barred), 0)
+		t.observer.Happened(now, key, edit.Action.removal(), 0)
 		t.void(now, e)
 		return 0, nil
 	case edit.Action == FillStub:
@@ -96,7 +93,7 @@ func (t *Table) edit(now int64, hash uint64, key []byte, by Editor, original boo
 		it.Filled = true
 		err = t.store.Put(hash, key, *it)
 		t.stats.Filled++
-		t.observer.Filled(now, key, token, nil, 0, now-e.lease.granted)
+		t.observer.Filled(now, key, token, PutResult{Expires: it.Expires, Err: err}, now-e.lease.granted)
 		t.endLease(now, e, token)
 		return it.Shown(), err
 	case edit.Action == PutStale:
@@ -104,8 +101,9 @@ func (t *Table) edit(now int64, hash uint64, key []byte, by Editor, original boo
 		// still fill it. (memcached changes it here, which leaves a value that is always
 		// stale: its issue 1067.)
 		it.Version, it.CAS, it.LastBump, it.Stored = cur.Item.Version, cur.Item.CAS, cur.Item.LastBump, now
-		t.observer.Happened(now, key, EventStored, 0)
-		return it.Shown(), t.store.Put(hash, key, *it)
+		err = t.store.Put(hash, key, *it)
+		t.observer.Stored(now, key, PutResult{Expires: it.Expires, Err: err})
+		return it.Shown(), err
 	}
 	if !original {
 		e = t.admitPlain(now, e, key)
@@ -115,11 +113,12 @@ func (t *Table) edit(now int64, hash uint64, key []byte, by Editor, original boo
 	it.Version, it.LastBump = token, cur.Item.LastBump
 	if edit.Action == SetHead {
 		t.store.Update(hash, key, *it)
+		t.observer.Happened(now, key, EventInvalidated, 0)
 	} else {
 		it.Stored = now
 		err = t.store.Put(hash, key, *it)
+		t.observer.Stored(now, key, PutResult{Expires: it.Expires, Err: err})
 	}
-	t.observer.Happened(now, key, edit.Action.event(false), 0)
 	if e != nil {
 		t.voidLease(now, e, token)
 		t.reconsider(now, e)

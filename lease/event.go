@@ -19,6 +19,8 @@ const (
 	EventDoubt                        // a fenced intent has expired
 	EventFenced                       // the key's last doubt has ended by a fence
 	EventDropped                      // by a reader that cannot use the value
+	EventTooLarge                     // a value was not stored for its size
+	EventNoRoom                       // a value was not stored for lack of memory
 
 	// These concern all shards, so no Table reports them.
 	EventTagInvalidated
@@ -29,7 +31,7 @@ const (
 
 var eventNames = [...]string{
 	"granted", "filled", "rejected", "released", "voided", "invalidated", "stored", "deleted",
-	"intent", "committed", "aborted", "intent_expired", "doubt", "fenced", "dropped",
+	"intent", "committed", "aborted", "intent_expired", "doubt", "fenced", "dropped", "too_large", "no_room",
 	"tag_invalidated", "tag_intent", "tag_intent_ended", "flushed",
 }
 
@@ -40,12 +42,22 @@ func (k EventKind) String() string { return eventNames[k] }
 type Observer interface {
 	// Granted reports EventGranted. by is that of the read, which may have waited.
 	Granted(now int64, key []byte, lease Token, by string)
-	// Filled reports EventFilled, took nanoseconds after the grant.
-	Filled(now int64, key []byte, lease Token, tags []byte, flags uint32, took int64)
+	// Filled reports EventFilled, took nanoseconds after the grant, unless the Store has failed.
+	Filled(now int64, key []byte, lease Token, put PutResult, took int64)
+	// Stored reports EventStored, unless the Store has failed.
+	Stored(now int64, key []byte, put PutResult)
 	// Rejected reports EventRejected.
 	Rejected(now int64, key []byte, lease Token, tags []byte, why Reason)
 	// Happened reports the other kinds. token is that of the lease or intent concerned, or 0.
 	Happened(now int64, key []byte, kind EventKind, token Token)
+}
+
+// PutResult describes a value that was given to the Store.
+type PutResult struct {
+	Tags    []byte
+	Flags   uint32
+	Expires int64
+	Err     error // of the Store
 }
 
 // Observe sets the table's Observer.
@@ -53,7 +65,8 @@ func (t *Table) Observe(o Observer) { t.observer = o }
 
 type noObserver struct{}
 
-func (noObserver) Granted(int64, []byte, Token, string)               {}
-func (noObserver) Filled(int64, []byte, Token, []byte, uint32, int64) {}
-func (noObserver) Rejected(int64, []byte, Token, []byte, Reason)      {}
-func (noObserver) Happened(int64, []byte, EventKind, Token)           {}
+func (noObserver) Granted(int64, []byte, Token, string)          {}
+func (noObserver) Filled(int64, []byte, Token, PutResult, int64) {}
+func (noObserver) Stored(int64, []byte, PutResult)               {}
+func (noObserver) Rejected(int64, []byte, Token, []byte, Reason) {}
+func (noObserver) Happened(int64, []byte, EventKind, Token)      {}

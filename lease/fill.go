@@ -38,7 +38,7 @@ func (t *Table) Fill(now int64, hash uint64, key []byte, token Token, item Item,
 		item.Filled = true
 		err = t.store.Put(hash, key, item)
 		t.stats.Filled++
-		t.observer.Filled(now, key, token, item.Tags, item.Flags, now-e.lease.granted)
+		t.observer.Filled(now, key, token, PutResult{Tags: item.Tags, Flags: item.Flags, Expires: item.Expires, Err: err}, now-e.lease.granted)
 	} else {
 		t.stats.count(reason)
 		t.observer.Rejected(now, key, token, item.Tags, reason)

@@ -93,7 +93,7 @@ func (t *Table) Put(now int64, hash uint64, key []byte, mode Mode, item Item) (T
 	item.Version, item.LastBump, item.Stored = t.tokens.Next(), t.tags.Last(), now
 	item.Continues = mode == Replace
 	err := t.store.Put(hash, key, item)
-	t.observer.Happened(now, key, EventStored, 0)
+	t.observer.Stored(now, key, PutResult{Expires: item.Expires, Err: err})
 	if e != nil {
 		t.voidLease(now, e, item.Version)
 		t.reconsider(now, e)

@@ -155,6 +155,11 @@ func eventJSON(node string, e *server.Event) api.Event {
 		Client: e.Client, User: e.User, Via: e.Via,
 	}
 	switch e.Kind {
+	case lease.EventFilled, lease.EventStored:
+		out.TTLMS = new(int64(-1))
+		if e.TTL >= 0 {
+			*out.TTLMS = millis(e.TTL)
+		}
 	case lease.EventTagInvalidated, lease.EventTagIntent, lease.EventTagIntentEnded:
 		out.Name, out.Tags = api.Name{}, []api.Name{out.Name}
 	}

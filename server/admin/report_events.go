@@ -123,6 +123,8 @@ func (t *eventTally) add(e server.RecentEvent) {
 		}
 	case lease.EventStored:
 		delete(t.keys, string(e.Key))
+	case lease.EventTooLarge:
+		t.loadsOf(e.Key).TooLarge++
 	case lease.EventVoided:
 		if k != nil {
 			k.voidedBy = e.Origin

@@ -31,6 +31,7 @@ type Event struct {
 	Token  Token  `json:"token,omitempty"`   // of the lease or the intent
 	Reason string `json:"reason,omitempty"`  // why a fill was rejected
 	LoadMS int64  `json:"load_ms,omitempty"` // of a fill: since the grant
+	TTLMS  *int64 `json:"ttl_ms,omitempty"`  // of a fill or a store: 0 if it has expired at once, and -1 without a limit
 
 	Client string `json:"client,omitempty"` // its address; empty if no client caused the event, or if it is not known
 	User   string `json:"user,omitempty"`

@@ -9,6 +9,7 @@ type Loads struct {
 	Ended   int64 `json:"ended"`   // by a fill, whether it was stored or rejected
 	TookUS  int64 `json:"took_us"` // by those that have ended, together
 
+	TooLarge int64    `json:"too_large,omitempty"` // fills and stores that were refused for their size
 	Uncached Uncached `json:"uncached,omitzero"`
 }
 

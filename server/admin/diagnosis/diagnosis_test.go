@@ -103,6 +103,14 @@ func (c *cluster) uncache(loads int64, rejected map[string]int64, voidedBy strin
 	})
 }
 
+// missSearches adds a kind that never hits, with the nodes' view of its loads.
+func (c *cluster) missSearches(loads api.Loads) {
+	c.always(api.Activity{Hits: 10, Misses: 90, Stores: 90})
+	c.of(n2).Kinds = []api.Kind{{Prefix: "search:", ForMS: 50_000, Reads: 15_000, Misses: map[string]int64{"absent": 15_000}}}
+	loads.Prefix.Key = "search:"
+	c.of(n2).Loads = []api.Loads{loads}
+}
+
 func TestHealthyClustersHaveNoFindings(t *testing.T) {
 	for name, change := range map[string]func(*cluster){
 		"busy": func(*cluster) {},
@@ -230,10 +238,10 @@ var faults = []struct {
 			{Prefix: "blog/sql:1-a:", Statement: "a", ForMS: 50_000, Reads: 500, Hits: 500, Savings: api.Savings{AvoidedUS: 5000}},
 		}
 	}},
-	{"seldom-hits", "not read again", func(c *cluster) {
-		c.always(api.Activity{Hits: 10, Misses: 90, Stores: 90})
-		c.of(n2).Kinds = []api.Kind{{Prefix: "search:", ForMS: 50_000, Reads: 15_000, Misses: map[string]int64{"absent": 15_000}}}
-	}},
+	{"seldom-hits", "not read again", func(c *cluster) { c.missSearches(api.Loads{Granted: 90, Ended: 90, Filled: 90}) }},
+	{"seldom-hits", "send no value", func(c *cluster) { c.missSearches(api.Loads{Granted: 90}) }},
+	{"seldom-hits", "are too large", func(c *cluster) { c.missSearches(api.Loads{Granted: 90, TooLarge: 90}) }},
+	{"seldom-hits", "have no value when they are read", func(c *cluster) { c.missSearches(api.Loads{}) }},
 	{"flushed-rule", "page: are flushed often, because of TRUNCATE", func(c *cluster) {
 		c.all(func(r *api.Report) {
 			r.Status.Followed = []api.Followed{{Proven: true, Flushes: []api.RuleFlush{{Prefixes: []string{"page:"}, Cause: "TRUNCATE", Cure: "Delete.", Count: 50}}}}
@@ -281,7 +289,12 @@ var faults = []struct {
 	{"uncached", "not fenced", func(c *cluster) { c.uncache(9, map[string]int64{"doubt": 8}, "") }},
 	{"uncached", "change their owner", func(c *cluster) { c.uncache(9, map[string]int64{"owner": 8}, "") }},
 	{"uncached", "readers send no value", func(c *cluster) { c.uncache(90, nil, "") }},
-	{"uncached too-large", "may be too large", func(c *cluster) { c.uncache(9, nil, ""); c.of(n2).Recent.TooLarge = 1 }},
+	{"uncached too-large", "readers send no value", func(c *cluster) { c.uncache(90, nil, ""); c.of(n2).Recent.TooLarge = 1 }},
+	{"uncached too-large", "not cached: the values are too large", func(c *cluster) {
+		c.uncache(9, nil, "")
+		c.of(n2).Recent.TooLarge = 1
+		c.of(n2).Loads[1].TooLarge = 27
+	}},
 
 	{"hit-rate", "flushed", func(c *cluster) {
 		c.misses(api.Activity{Stores: 1000, Evictions: 900})

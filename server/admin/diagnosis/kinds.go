@@ -130,10 +130,34 @@ func whySeldom(o *api.Overview, k *api.Kind) api.Finding {
 	case cause == "refused":
 		return api.Finding{Problem: "its values cannot be cached", Cure: "Read the program's log, which has a warning with the reason."}
 	case cause == "bypassed", cause == "absent" && k.ForMS >= warmUpMS:
+		return whyAbsent(o, k)
+	}
+	return api.Finding{}
+}
+
+// whyAbsent explains the misses of a kind by what has become of its leases, as far as the nodes report that.
+func whyAbsent(o *api.Overview, k *api.Kind) api.Finding {
+	var sum api.Loads
+	for _, m := range reporting(o) {
+		for _, l := range m.Report.Loads {
+			if strings.HasPrefix(l.Prefix.Key, k.Prefix) {
+				addLoads(&sum, &l)
+			}
+		}
+	}
+	switch half := sum.Granted / 2; {
+	case sum.Filled > half:
 		return api.Finding{
 			Problem: "its keys are not read again before they change or expire",
 			Cure:    "Check that its ids repeat, and that its time to live is long enough. Otherwise do not cache it.",
 		}
+	case sum.TooLarge > half:
+		return api.Finding{Problem: "its values are too large", Cure: smallerValues}
+	case sum.Ended < half:
+		return api.Finding{Problem: "its readers send no value", Cure: askTheProgram}
 	}
-	return api.Finding{}
+	return api.Finding{
+		Problem: "its keys have no value when they are read",
+		Cure:    "Watch whether its ids repeat, whether its loads fill, and with which time to live.",
+	}
 }

@@ -16,7 +16,8 @@ const (
 	maxLoads         = 5   // prefixes in an overview
 )
 
-// WorstLoads adds up the entries of each prefix, and returns the first few: those with uncached keys, then those with the most loads.
+// WorstLoads adds up the entries of each prefix, and returns the first few: those with uncached keys or too large
+// values, then those with the most loads.
 func WorstLoads(loads []api.Loads, limit int) []api.Loads {
 	sums := []api.Loads{}
 	for _, l := range loads {
@@ -27,13 +28,15 @@ func WorstLoads(loads []api.Loads, limit int) []api.Loads {
 		addLoads(&sums[i], &l)
 	}
 	slices.SortFunc(sums, func(a, b api.Loads) int {
-		return cmp.Or(cmp.Compare(b.Uncached.Loads, a.Uncached.Loads), cmp.Compare(b.Granted, a.Granted), cmp.Compare(a.Prefix.Key, b.Prefix.Key))
+		return cmp.Or(cmp.Compare(b.Uncached.Loads, a.Uncached.Loads), cmp.Compare(b.TooLarge, a.TooLarge),
+			cmp.Compare(b.Granted, a.Granted), cmp.Compare(a.Prefix.Key, b.Prefix.Key))
 	})
 	return sums[:min(len(sums), limit)]
 }
 
 func addLoads(to, l *api.Loads) {
 	to.Granted, to.Filled, to.Ended, to.TookUS = to.Granted+l.Granted, to.Filled+l.Filled, to.Ended+l.Ended, to.TookUS+l.TookUS
+	to.TooLarge += l.TooLarge
 	sum, u := &to.Uncached, &l.Uncached
 	if sum.Keys == 0 && u.Keys > 0 {
 		sum.Example, sum.VoidedBy, sum.Rejected = u.Example, u.VoidedBy, make(map[string]int64)
@@ -47,14 +50,14 @@ func addLoads(to, l *api.Loads) {
 func uncached(o *api.Overview) (all findings) {
 	for _, l := range o.Loads {
 		u := &l.Uncached
-		if u.Loads < minUncachedLoads || len(u.Rejected) == 0 && u.Loads < minEmptyLoads && o.Recent.TooLarge == 0 {
+		if u.Loads < minUncachedLoads || len(u.Rejected) == 0 && u.Loads < minEmptyLoads && !isMostlyTooLarge(&l) {
 			continue
 		}
 		keys := fmt.Sprintf("%d keys such as %s are", u.Keys, u.Example)
 		if u.Keys == 1 {
 			keys = u.Example.String() + " is"
 		}
-		because, cure := whyUncached(o, u)
+		because, cure := whyUncached(&l)
 		f := api.Finding{
 			Problem: keys + " loaded repeatedly, but not cached: " + because,
 			Detail:  fmt.Sprintf("At least %d loads of the last minute stored nothing.", u.Loads),
@@ -72,8 +75,15 @@ func uncached(o *api.Overview) (all findings) {
 	return all
 }
 
+// isMostlyTooLarge reports whether the size of the values explains at least half of the uncached loads of a prefix.
+func isMostlyTooLarge(l *api.Loads) bool { return 2*l.TooLarge >= l.Uncached.Loads }
+
 // whyUncached explains the most frequent end of the loads.
-func whyUncached(o *api.Overview, u *api.Uncached) (because, cure string) {
+func whyUncached(l *api.Loads) (because, cure string) {
+	if isMostlyTooLarge(l) {
+		return "the values are too large", "Store smaller values, or restart the nodes with a higher --max-item-size."
+	}
+	u := &l.Uncached
 	reason, most := "", u.Loads
 	for _, n := range u.Rejected {
 		most -= n // these sent no fill
@@ -98,20 +108,30 @@ func whyUncached(o *api.Overview, u *api.Uncached) (because, cure string) {
 	case "owner":
 		return "shards change their owner during the loads", "Look for a node that restarts or loses its session."
 	}
-	if o.Recent.TooLarge > 0 {
-		return "the values may be too large", "Store smaller values, or restart the nodes with a higher --max-item-size."
-	}
-	return "readers send no value", "Check the application for loads that fail or hang. If the rows do not exist, let the client cache that, with NegativeTTL."
+	return "readers send no value", askTheProgram
 }
+
+const askTheProgram = "The nodes cannot see why. Read the program's log for values that cannot be cached, and its errors for loads that fail or hang. " +
+	"If the rows do not exist, let the client cache that, with NegativeTTL."
 
 func tooLarge(o *api.Overview) findings {
 	_, n := repeatedOn(o, func(a api.Activity) float64 { return a.TooLarge })
 	if n == 0 || advised(o, largerItems) {
 		return nil
 	}
+	detail := fmt.Sprintf("At least %.0f stores were rejected in the last minute. Each read of these keys goes to the database.", n)
+	var prefixes []string
+	for _, l := range o.Loads {
+		if l.TooLarge > 0 && l.Prefix != (api.Name{}) {
+			prefixes = append(prefixes, l.Prefix.String())
+		}
+	}
+	if len(prefixes) > 0 {
+		detail += " Such keys begin with " + list(prefixes) + "."
+	}
 	return findings{{
 		Problem: "Clients store values that are too large",
-		Detail:  fmt.Sprintf("At least %.0f stores were rejected in the last minute. Each read of these keys goes to the database.", n),
+		Detail:  detail,
 		Cure:    smallerValues,
 		Command: largerItems,
 	}}

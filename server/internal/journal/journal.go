@@ -18,6 +18,7 @@ type Event struct {
 	Reason lease.Reason
 	At     int64
 	Took   int64
+	TTL    int64 // of a fill or a store: 0 if it has expired at once, and -1 without a limit
 	Token  lease.Token
 	Key    []byte // or the tag
 	Tags   []byte // as in a lease.Item
@@ -29,7 +30,8 @@ const (
 	offKind, offReason, offKeyLen, offByLen = 0, 1, 2, 3
 	offTagsLen                              = 4
 	offRound, offAt, offTook, offToken      = 6, 14, 22, 30
-	headBytes                               = 38
+	offTTL                                  = 38
+	headBytes                               = 46
 
 	maxBy = 255
 
@@ -86,6 +88,7 @@ func (r *Ring) Add(e *Event) {
 	order.PutUint64(h[offAt:], uint64(r.last))
 	order.PutUint64(h[offTook:], uint64(e.Took))
 	order.PutUint64(h[offToken:], uint64(e.Token))
+	order.PutUint64(h[offTTL:], uint64(e.TTL))
 	n := copy(b, e.Key)
 	if len(e.Tags) > 0 {
 		n += copy(b[n:], e.Tags)
@@ -145,7 +148,7 @@ func (q Query) scan(b []byte, f func(Event)) {
 			f(Event{
 				Kind: lease.EventKind(b[offKind]), Reason: lease.Reason(b[offReason]),
 				At: int64(order.Uint64(b[offAt:])), Took: int64(order.Uint64(b[offTook:])), Token: lease.Token(order.Uint64(b[offToken:])),
-				Key: b[headBytes:tags], Tags: b[tags:by], By: string(b[by:end]),
+				Key: b[headBytes:tags], Tags: b[tags:by], By: string(b[by:end]), TTL: int64(order.Uint64(b[offTTL:])),
 			})
 		}
 		b = b[end:]

@@ -18,7 +18,7 @@ func TestRingKeepsTheNewestWithinItsMemory(t *testing.T) {
 	const bytes, events = 32 << 10, 1000
 	r := NewRing(bytes, new(atomic.Uint64))
 	longest := Event{
-		Kind: lease.EventRejected, Reason: lease.TagBumped, At: 5, Took: 6, By: strings.Repeat("b", maxBy),
+		Kind: lease.EventRejected, Reason: lease.TagBumped, At: 5, Took: 6, TTL: -1, By: strings.Repeat("b", maxBy),
 		Key: []byte(strings.Repeat("k", protocol.MaxKey)), Tags: make([]byte, protocol.MaxTags*(1+protocol.MaxTag)),
 	}
 	for longest.Token = range events {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -50,8 +51,17 @@ PREFIX selects keys and tags. Hits are not events; "leasectl hotkeys" shows the 
 func Trace(o *cli.Options) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "trace KEY",
-		Short: "Show the recent history of a key: when it was leased, filled and invalidated, and by which client",
+		Short: "Show why a key misses: who has leased, filled and invalidated it, and with which time to live",
 		Long: `Show the recent history of a key: when it was leased, filled and invalidated, and by which client.
+
+If a key is always a miss, look at what follows each "granted":
+
+filled, stored  the value was cached; its TTL may be short, or a writer may invalidate it soon
+rejected        the fill was refused, for the reason shown; "voided" names the writer
+too_large       the value is above --max-item-size, or above 1 MiB for a durable key
+no_room         the node had no memory for the value
+released        the reader sent no value: its load failed, found no row, or cannot be cached; see that program's errors and log
+nothing         the load still runs, or its reader has died; see "leasectl leases"
 
 It includes flushes, and the tags of the key's fills. Nodes remember a bounded number of events, until they stop.
 With -o json, each event is one line.`,
@@ -185,8 +195,24 @@ func eventDetails(e *api.Event) string {
 	if e.LoadMS > 0 {
 		parts = append(parts, fmt.Sprint("loaded in ", time.Duration(e.LoadMS)*time.Millisecond))
 	}
+	if e.TTLMS != nil {
+		parts = append(parts, ttlText(*e.TTLMS))
+	}
+	if e.Kind == lease.EventTooLarge.String() {
+		parts = append(parts, "not stored: the value is too large")
+	}
 	for _, tag := range e.Tags {
 		parts = append(parts, "tag "+tag.String())
 	}
 	return strings.Join(parts, ", ")
+}
+
+func ttlText(ms int64) string {
+	switch {
+	case ms < 0:
+		return "no TTL"
+	case ms == 0:
+		return "expired at once: its TTL is negative, or a date in the past (above 30 days, it is a Unix time)"
+	}
+	return fmt.Sprint("TTL ", time.Duration(ms)*time.Millisecond)
 }
