@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -102,6 +103,36 @@ func TestListsByPrefixAndKeysFromWindows(t *testing.T) {
 		for name, warns := range map[string]bool{"none:*": true, "none:": false} {
 			_, _, errs := leasectl(t, append(strings.Fields(verb), name, "--server", node.Admin)...)
 			require.Equal(t, warns, strings.Contains(errs, "is not a pattern"), "%s %s: %s", verb, name, errs)
+		}
+	}
+}
+
+func TestEachListedKeyCanBeGivenAsTheHelpSays(t *testing.T) {
+	node := process.Start(t, process.Options{})
+	conn := wire.Pipeline{Addr: node.Listen, Timeout: time.Minute}
+	defer conn.Close()
+	run := func(args ...string) (int, string, string) {
+		return leasectl(t, append([]string{"--server", node.Admin}, args...)...)
+	}
+	for key, needsBase64 := range map[string]bool{
+		"a b": true, "a\x00": true, "\xff": true, "a\u00a0": true, "a\u200b": true,
+		"-a": false, `"a"`: false, `a\n`: false, "größe": false, "a%20b&c+d": false,
+	} {
+		key64 := base64.StdEncoding.EncodeToString([]byte(key))
+		require.NoError(t, conn.Send([]byte("ms "+key64+" 1 b\r\nv\r\n")))
+		_, err := conn.Receive()
+		require.NoError(t, err)
+		_, out, _ := run("keys")
+		spelling := []string{"--", strings.TrimSpace(out[strings.LastIndex(out, "  "):])}
+		if needsBase64 {
+			_, _, errs := run("invalidate", spelling[1])
+			require.Contains(t, errs, "use --base64 "+key64)
+			spelling = []string{"--base64", key64}
+		}
+		for _, step := range [][2]string{{"get", "v"}, {"inspect", "1 bytes"}, {"invalidate", "dropped"}} {
+			_, out, errs := run(step[0], spelling[0], spelling[1])
+			require.Contains(t, out, step[1], key)
+			require.Empty(t, errs)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -36,7 +37,7 @@ type KeyFlags struct{ base64 bool }
 
 // Register adds the flag to a command.
 func (k *KeyFlags) Register(c *cobra.Command) {
-	c.Flags().BoolVar(&k.base64, "base64", false, "the keys are in base64, for keys with unprintable bytes")
+	c.Flags().BoolVar(&k.base64, "base64", false, "the keys are in base64, for keys with white space or unprintable bytes")
 }
 
 // Name converts an argument to a key.
@@ -73,10 +74,18 @@ func (k *KeyFlags) PrefixQuery(c *cobra.Command, args []string) (url.Values, err
 	return url.Values{"prefix": {string(prefix)}}, err
 }
 
-// Warn is WarnOfNames, unless the keys are in base64.
+// Warn warns of keys that are probably misspelled: as WarnOfNames does, and of each that still has the quotes of a list.
 func (k *KeyFlags) Warn(c *cobra.Command, keys ...string) {
-	if !k.base64 {
-		WarnOfNames(c, keys...)
+	if k.base64 {
+		return
+	}
+	WarnOfNames(c, keys...)
+	for _, given := range keys {
+		key, err := strconv.Unquote(given)
+		listed := api.NameOf([]byte(key))
+		if err == nil && listed.Key64 != "" && listed.String() == given {
+			c.PrintErrf("warning: the quotes of %s count as part of the key; for the key that is listed so, use --base64 %s\n", given, listed.Key64)
+		}
 	}
 }
 

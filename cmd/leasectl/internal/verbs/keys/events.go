@@ -64,7 +64,7 @@ released        the reader sent no value: its load failed, found no row, or cann
 nothing         the load still runs, or its reader has died; see "leasectl leases"
 
 It includes flushes, and the tags of the key's fills. Nodes remember a bounded number of events, until they stop.
-With -o json, each event is one line.`,
+With -o json, each event is one line.` + spellingHelp,
 		Args: oneKey,
 	}
 	var format cli.KeyFlags

@@ -32,7 +32,7 @@ func Get(o *cli.Options) *cobra.Command {
 		Long: `Print a cached value, byte for byte; exit code 1 if there is none.
 
 On a terminal, a value with control characters is shown in quotes, with escapes. A file or a pipe always gets the exact bytes.
-The list of a value's parts is left out, except with -o json. inspect shows it, and whether a reader could still use the value.`,
+The list of a value's parts is left out, except with -o json. inspect shows it, and whether a reader could still use the value.` + spellingHelp,
 		Args: oneKey,
 		RunE: func(c *cobra.Command, args []string) error {
 			keys.Warn(c, args[0])

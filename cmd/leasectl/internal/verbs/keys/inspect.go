@@ -32,7 +32,7 @@ tier       where the value was found: memory or disk
 lease      the right to fill the key: its token, its remaining time, the number of readers that wait for the value (parked), and its holder
 intents    writers that have announced a change and have not finished; no reader can fill the key meanwhile
 doubts     expired intents whose writers may still commit; a fence in the database clears them
-last void  the token of the newest invalidation, store or intent that the node remembers; fills with smaller lease tokens are rejected`,
+last void  the token of the newest invalidation, store or intent that the node remembers; fills with smaller lease tokens are rejected` + spellingHelp,
 		Args: oneKey,
 		RunE: func(c *cobra.Command, args []string) error {
 			keys.Warn(c, args[0])

@@ -25,8 +25,8 @@ func Invalidate(o *cli.Options) *cobra.Command {
 
 After it succeeds, no reader gets an older value from the cache. It is always safe to repeat it.
 
-The output says whether each key had a value. Spell keys as "leasectl keys" lists them: the typed caches of the Go client
-write a space as %20 and % as %25, and put the client's namespace first.`,
+The output says whether each key had a value. The typed caches of the Go client write a space as %20 and % as %25, and
+put the client's namespace first.` + spellingHelp,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			req, err := invalidateRequest(keys, args, tag, c.Flags().Changed("tag"))

@@ -24,7 +24,7 @@ func Keys(o *cli.Options) *cobra.Command {
 
 The keys are not sorted, and listing them does not count as a read. A list that ends early prints a --cursor, with which
 you can continue it on any node.
-With -o json, each page is one line.`,
+With -o json, each page is one line.` + spellingHelp,
 	}
 	var format cli.KeyFlags
 	format.Register(c)
@@ -92,3 +92,11 @@ func showKeys(w io.Writer, o *cli.Options, t *render.StreamTable, page *api.Keys
 	}
 	return t.Flush(w)
 }
+
+// spellingHelp ends the help of the commands that print or take keys.
+const spellingHelp = `
+
+Give a key as "leasectl keys" lists it, in single quotes for your shell. There are two exceptions:
+  - A key with white space, an unprintable character or invalid UTF-8 is listed in double quotes, with escapes. Give it with
+    --base64, as the field key64 of "leasectl keys -o json" has it.
+  - A key that begins with "-" must come after all flags and "--".`
