@@ -64,6 +64,7 @@ var suites = []suite{
 	{dir: "client/internal/deps", by: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/internal/local", by: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/internal/claims", tests: "^TestSchedule_", simulated: true},
+	{dir: "client/internal/throttle", tests: "^Test", simulated: true},
 	{dir: "client/internal/routing", by: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/cache", tests: "^TestSchedule_"},
 	{dir: "client/pagecache", tests: "^TestSchedule_"},
