@@ -5,7 +5,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -57,4 +59,31 @@ func TestUpgradeKeepsDurableValues(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestUpgradeKeepsTheReleasedLeasectl runs the last release's lists and fence against today's nodes, one of which is still old.
+func TestUpgradeKeepsTheReleasedLeasectl(t *testing.T) {
+	released := os.Getenv("LEASECACHE_RELEASED_BIN")
+	if released == "" {
+		t.Skip("`make upgrades` runs this test, with the programs of the last release")
+	}
+	old := durableNode()
+	old.Program = filepath.Join(released, "leasecached")
+	c := durableCluster(t, durableNode(), durableNode(), old)
+	run := func(args ...string) string {
+		said, err := exec.Command(filepath.Join(released, "leasectl"), append(args, "--server", c.Admin(0))...).CombinedOutput()
+		require.NoError(t, err, "%s", said)
+		return string(said)
+	}
+	sendEach(t, c.Nodes[0], "lg %s e60000", numbered("read:", 30)...)
+	require.Equal(t, 30, strings.Count(run("leases"), "read:"))
+	require.Equal(t, 30, strings.Count(leasectl(t, forwardedPort(t, c.Nodes[0]), "leases"), "read:"))
+
+	database := filepath.Join(t.TempDir(), "shop.db")
+	require.NoError(t, os.WriteFile(database, nil, 0o600))
+	run("fence", "install", "--sqlite", database)
+	sendEach(t, c.Nodes[0], "lw %s F e100", numbered("written:", 30)...)
+	require.Eventually(t, func() bool { return strings.Count(run("doubts"), "written:") == 30 }, patience, 50*time.Millisecond)
+	run("fence", "run", "--all", "--sqlite", database)
+	require.Contains(t, run("doubts"), "nothing is in doubt")
 }
