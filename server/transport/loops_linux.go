@@ -35,6 +35,7 @@ func startLoops(t *Transport, n int) (*loops, error) {
 	for _, a := range ls.acceptors {
 		a.loops = ls.all
 	}
+	growDescriptorTable(ls.all[0].epoll, t.MaxConns)
 	return ls, nil
 }
 
