@@ -1,7 +1,6 @@
 package local
 
 import (
-	"container/list"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -13,20 +12,21 @@ import (
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
-// Copy is a cached value in this process. Its fields do not change after Memory.Keep.
+// Copy is a cached value in this process. Its exported fields do not change after Memory.Keep.
 type Copy struct {
 	Key     string
 	Version uint64 // see client.LeaseResult
 	Value   Value
 
-	claims       []claims.Claim // on its key and its parts
+	claims       []claims.Claim  // on its key and its parts
+	ownClaim     [1]claims.Claim // the memory of claims, if it has no parts
+	announcement parts.Digest    // under which its queries ran
 	hasQueries   bool
-	announcement parts.Digest // under which those ran
 
-	name  uint64
-	size  int
-	used  atomic.Bool
-	place *list.Element
+	used       atomic.Bool
+	name       uint64
+	size       int
+	prev, next *Copy // in Memory.order
 }
 
 // Value is a decoded value that nobody changes.
@@ -44,7 +44,8 @@ func NewCopy(h *deps.Hit, own claims.Claim, version uint64) *Copy {
 	if own.IsZero() || slices.ContainsFunc(h.Claims, func(c claims.Claim) bool { return c.IsZero() }) {
 		return nil
 	}
-	c := &Copy{Key: h.Key, Version: version, claims: slices.Concat([]claims.Claim{own}, h.Claims)}
+	c := &Copy{Key: h.Key, Version: version, ownClaim: [1]claims.Claim{own}}
+	c.claims = append(c.ownClaim[:], h.Claims...)
 	list, _, _ := reserved.SplitParts(h.Flags, h.Data)
 	c.announcement, c.hasQueries = parts.Find(list, reserved.AnnouncementKey)
 	return c

@@ -3,7 +3,6 @@
 package local
 
 import (
-	"container/list"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -15,11 +14,11 @@ import (
 // Memory is safe for concurrent use.
 type Memory struct {
 	config Config
-	byName sync.Map                    // of *Copy
+	byName index
 	missed atomic.Pointer[recentNames] // nil while there is plenty of room
 
 	mu    sync.Mutex // for changes of byName
-	order list.List  // of *Copy; the front is evicted first
+	order order
 	bytes int
 }
 
@@ -38,11 +37,10 @@ func New(config Config) *Memory { return &Memory{config: config} }
 // Find returns the copy for a call that began at some time, or nil. A name is a hash of the caller's choice, so the caller
 // must check that the copy is its own.
 func (m *Memory) Find(ctx context.Context, s *deps.Source, name uint64, began time.Time) *Copy {
-	found, ok := m.byName.Load(name)
-	if !ok {
+	c := m.byName.get(name)
+	if c == nil {
 		return nil
 	}
-	c := found.(*Copy)
 	if !m.Confirms(ctx, s, c, began) {
 		m.Wants(name) // it has had its first read
 		return nil
@@ -53,8 +51,8 @@ func (m *Memory) Find(ctx context.Context, s *deps.Source, name uint64, began ti
 	return c
 }
 
-// The memory of a copy with its places in the map and in the order, and of each claim.
-const copyBytes, claimBytes = 320, 40
+// The memory of a copy with its slots in the index and the rounding of its allocations, and of each claim.
+const copyBytes, claimBytes = 240, 40
 
 // Keep adds a new copy, unless it would take more than a third of the memory.
 func (m *Memory) Keep(name uint64, c *Copy, v Value) {
@@ -66,13 +64,13 @@ func (m *Memory) Keep(name uint64, c *Copy, v Value) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if old, ok := m.byName.Load(name); ok {
-		m.remove(old.(*Copy))
+	if old := m.byName.get(name); old != nil {
+		m.remove(old)
 	}
 	m.makeRoom(c.size)
 	m.bytes += c.size
-	c.place = m.order.PushBack(c)
-	m.byName.Store(name, c)
+	m.order.pushBack(c)
+	m.byName.add(c)
 	if m.bytes > m.config.Bytes/freeShare && m.missed.Load() == nil {
 		m.missed.Store(newRecentNames(m.config.Bytes))
 	}
@@ -82,9 +80,10 @@ func (m *Memory) Keep(name uint64, c *Copy, v Value) {
 func (m *Memory) makeRoom(size int) {
 	limit := m.config.Bytes - m.config.Bytes/16 // the rest is for the buffers of the connections that bring copies
 	for spared := 0; m.bytes+size > limit; {
-		oldest := m.order.Front().Value.(*Copy)
-		if oldest.used.Swap(false) && spared < m.order.Len() {
-			m.order.MoveToBack(oldest.place)
+		oldest := m.order.front
+		if oldest.used.Swap(false) && spared < m.order.len {
+			m.order.remove(oldest)
+			m.order.pushBack(oldest)
 			spared++
 		} else {
 			m.remove(oldest)
@@ -99,8 +98,8 @@ func (m *Memory) drop(c *Copy) {
 }
 
 func (m *Memory) remove(c *Copy) {
-	if m.byName.CompareAndDelete(c.name, c) {
-		m.order.Remove(c.place)
+	if m.byName.remove(c) {
+		m.order.remove(c)
 		m.bytes -= c.size
 	}
 }
