@@ -60,6 +60,31 @@ func TestDeadItemsGoBeforeLiveOnes(t *testing.T) {
 	}
 }
 
+// A reaper that samples less among large values makes their sets cheaper, and fails this test.
+func TestExpiredLargeValuesGoBeforeLiveOnes(t *testing.T) {
+	const turns, perTurn = 6, 120 // twice the memory in all
+	p := newCache(t, Options{Bytes: 32 * mib, MaxItem: mib, MaxPartitions: 1}).Partition(0)
+	var lasting []string
+	var now int64
+	for i := range turns * perTurn {
+		now = int64(i/perTurn) * int64(2*time.Second)
+		key := fmt.Sprint("v", i)
+		it := Item{Stored: now, Accessed: now, Expires: now + int64(time.Second), Value: value(100_000, 'v')}
+		if i%5 == 0 {
+			it.Expires = 0
+			lasting = append(lasting, key)
+		}
+		put(t, p, key, it)
+	}
+	kept := 0
+	for _, key := range lasting {
+		if _, ok := peek(p, key, now); ok {
+			kept++
+		}
+	}
+	require.Greater(t, kept, len(lasting)*9/10)
+}
+
 func TestIdleItemsAgeOut(t *testing.T) {
 	p, n := fullOfRead(t, 2000, func(int, *Item) {})
 	put(t, p, "busy", Item{})

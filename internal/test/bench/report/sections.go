@@ -16,7 +16,9 @@ unless the row says otherwise. With *three nodes*, all requests go to one node o
 The three share the server core, and their times are added. Here and in the next table, a time is the mean of many short rounds, and
 a ratio is that time divided by the time of leasecached alone.`, headline},
 	{Large, "Large values, and a full cache", `16 connections use servers with a limit of 256 MiB. The gets are for values that fill a quarter of that. Each set has a new key, and
-evicts.`, large},
+evicts. Large values cost Leasecache more, because it copies each one between the connection's buffer and the store, and looks for
+expired values before it evicts. Without the copy, a lock would be held during a system call, and a malformed set would remove the old value.
+With less of that search, live values were evicted while expired ones stayed.`, large},
 	{Latency, underLoad, `50 connections send gets at random times. Latency counts from when a request was due, so a stall counts against every
 request that it delayed. The load is a share of the slowest server's peak, or of each server's own. Cells show p50/p99/p99.9 in µs.
 † means that the generator itself was late by over a quarter of the p99.`, latency},
