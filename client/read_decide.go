@@ -150,7 +150,9 @@ func (k *call) ask(readers []*reader, limit time.Duration) {
 		}
 		return
 	}
-	items, sent := k.requests(readers), time.Now()
+	batch := k.requests(readers)
+	defer batch.Release()
+	items, sent := batch.Items, time.Now()
 	if k.check.HasGuess() {
 		k.check.SendWithGuess(k.ctx, items, limit)
 	} else {
@@ -165,13 +167,14 @@ func (k *call) ask(readers []*reader, limit time.Duration) {
 	}
 }
 
-func (k *call) requests(readers []*reader) []routing.Item {
+func (k *call) requests(readers []*reader) *routing.Batch {
+	batch := routing.NewBatch(len(readers), 1)
+	usual := &batch.Requests[0]
 	options := k.o.read(k.path.o.Fencer != nil)
-	usual := k.path.readRequest("", &options, flagsValue)
+	k.path.setRead(usual, &options, flagsValue)
 	if k.check.WantsCopies {
 		usual.Echo.Flags = flagsAll // for the version
 	}
-	items := make([]routing.Item, len(readers))
 	for i, r := range readers {
 		req := usual
 		if r.direct || r.unusable != 0 || r.older {
@@ -181,9 +184,9 @@ func (k *call) requests(readers []*reader) []routing.Item {
 		if r.older {
 			req.Unusable, req.HasRefresh, req.RefreshBelow = 0, true, maxRefresh
 		}
-		items[i] = routing.Item{Request: req, Key: []byte(r.key), Late: k.path.lateLease, WantsCopy: k.check.WantsCopies}
+		batch.Items[i] = routing.Item{Request: req, Key: []byte(r.key), Late: k.path.lateLease, WantsCopy: k.check.WantsCopies}
 	}
-	return items
+	return batch
 }
 
 // begin prepares an empty reader.

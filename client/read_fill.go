@@ -20,10 +20,12 @@ type endings struct {
 	lost []string // the keys whose leases may not have lasted until their fill or release
 }
 
+// ending is the fill or the release of one lease.
 type ending struct {
-	req   *protocol.Request
-	lease *Lease
-	out   *outcome // receives the result of a fill; nil for a release
+	lease   *Lease
+	out     *outcome // has the value of a fill, and receives its result; nil for a release
+	options FillOptions
+	req     *protocol.Request // while it is being sent
 }
 
 func (e *endings) release(lease *Lease) {
@@ -35,12 +37,28 @@ func (e *endings) release(lease *Lease) {
 		return
 	}
 	e.path.stats.givenBack.Add(1)
-	e.list = append(e.list, ending{req: routing.LeaseRelease(lease.Key, lease.Token), lease: lease})
+	e.list = append(e.list, ending{lease: lease})
 }
 
-func (e *endings) fill(lease *Lease, data []byte, o FillOptions, out *outcome) {
+func (e *endings) fill(lease *Lease, o FillOptions, out *outcome) {
 	o.Fenced = lease.Doubt
-	e.list = append(e.list, ending{req: e.path.fillRequest(lease.Key, data, lease, &o), lease: lease, out: out})
+	e.list = append(e.list, ending{lease: lease, out: out, options: o})
+}
+
+// requests makes the request of each ending.
+func (e *endings) requests() *routing.Batch {
+	batch := routing.NewBatch(len(e.list), len(e.list))
+	for i := range e.list {
+		end := &e.list[i]
+		if end.out == nil {
+			end.req = routing.LeaseRelease(end.lease.Key, end.lease.Token)
+		} else {
+			end.req = &batch.Requests[i]
+			e.path.setFill(end.req, end.lease.Key, end.out.v.Data, end.lease, &end.options)
+		}
+		batch.Items[i].Request = end.req
+	}
+	return batch
 }
 
 // send sends everything at once. While the caller's context lasts, it waits for the replies.
@@ -51,6 +69,8 @@ func (e *endings) send(ctx context.Context) {
 	defer func() { e.list = nil }()
 	ctx, spent := routing.Spend(ctx)
 	defer spent()
+	batch := e.requests()
+	defer batch.Release()
 	if ctx.Err() != nil {
 		for _, end := range e.list {
 			e.path.router.Post(end.req)
@@ -58,12 +78,8 @@ func (e *endings) send(ctx context.Context) {
 		}
 		return
 	}
-	items := make([]routing.Item, len(e.list))
-	for i := range e.list {
-		items[i].Request = e.list[i].req
-	}
-	e.path.router.DoAll(ctx, routing.ReadLane, items, e.path.o.RequestTimeout, nil)
-	e.takeReplies(ctx, items)
+	e.path.router.DoAll(ctx, routing.ReadLane, batch.Items, e.path.o.RequestTimeout, nil)
+	e.takeReplies(ctx, batch.Items)
 }
 
 // likelyFill reports whether there is only one fill, which will probably succeed.
@@ -76,11 +92,11 @@ func (e *endings) likelyFill(ctx context.Context) bool {
 
 // sendAhead lets its readers take that fill for accepted.
 func (e *endings) sendAhead(ctx context.Context) {
+	items := e.requests().Items // not released, because they outlive this call
 	later := *e
 	fill := &later.list[0]
 	fill.out.v.Cached = true
 	fill.out = new(outcome)
-	items := []routing.Item{{Request: fill.req}}
 	e.path.router.FillAhead(ctx, items, func() { later.takeReplies(context.WithoutCancel(ctx), items) })
 }
 

@@ -32,14 +32,20 @@ func (f *firstRead) do(ctx context.Context, p *readPath, key string, o *getOptio
 }
 
 func (f *firstRead) prepare(ctx context.Context, p *readPath, key string, o *getOptions) {
-	own := conn.NewScratch()
-	defer own.Release()
-	r, read := &own.Request, o.read(p.o.Fencer != nil)
-	*r = protocol.Request{}
-	r.Key, r.Echo.Flags = append(own.Room[:0], key...), flagsValue
-	p.setRead(r, &read)
-	f.Prepare(ctx, p.router, r)
+	r := p.firstRequest(key, o)
+	defer r.Release()
+	f.Prepare(ctx, p.router, &r.Request)
 	f.peek = r.Peek
+}
+
+// firstRequest returns the lg for a key, which the caller must release.
+func (p *readPath) firstRequest(key string, o *getOptions) *conn.Scratch {
+	r := conn.NewScratch()
+	r.Request = protocol.Request{}
+	r.Key = append(r.Room[:0], key...)
+	read := o.read(p.o.Fencer != nil)
+	p.setRead(&r.Request, &read, flagsValue)
+	return r
 }
 
 // result returns what leaseRead would.
@@ -47,10 +53,10 @@ func (f *firstRead) result(ctx context.Context, p *readPath, key string, o *getO
 	if f.hit {
 		return LeaseResult{Status: Hit, Value: f.data, Flags: f.flags}, nil
 	}
-	read := o.read(p.o.Fencer != nil)
-	r := p.readRequest(key, &read, flagsValue)
+	r := p.firstRequest(key, o)
+	defer r.Release()
 	r.Peek = f.peek
-	rep, on, err := f.Resume(ctx, r, p.lateLease)
+	rep, on, err := f.Resume(ctx, &r.Request, p.lateLease)
 	if err != nil {
 		return LeaseResult{}, err
 	}

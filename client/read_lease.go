@@ -130,13 +130,13 @@ func (p *readPath) peek(ctx context.Context, key string) (LeaseResult, error) {
 
 func (p *readPath) readRequest(key string, o *LeaseOptions, flags []byte) *protocol.Request {
 	r := &protocol.Request{Key: []byte(key)}
-	r.Echo.Flags = flags
-	p.setRead(r, o)
+	p.setRead(r, o, flags)
 	return r
 }
 
-// setRead makes an lg of a request that has only its key and its return flags.
-func (p *readPath) setRead(r *protocol.Request, o *LeaseOptions) {
+// setRead makes an lg of a request that has only its key.
+func (p *readPath) setRead(r *protocol.Request, o *LeaseOptions, flags []byte) {
+	r.Echo.Flags = flags
 	r.Verb, r.LeaseFor, r.StaleOK, r.CanFence = protocol.VerbLG, o.Length, o.Stale, o.CanFence
 	if r.LeaseFor <= 0 {
 		r.LeaseFor = p.o.Lease
@@ -228,7 +228,8 @@ func (c *Client) SetIfLeaseValid(ctx context.Context, key string, value []byte, 
 	if lease.Key != "" && lease.Key != key {
 		return fmt.Errorf("%w: the lease is for key %q, so it cannot fill key %q", ErrInvalid, lease.Key, key)
 	}
-	r := c.reads.fillRequest(key, value, &lease, &o)
+	r := new(protocol.Request)
+	c.reads.setFill(r, key, value, &lease, &o)
 	rep, on, err := c.router.Do(ctx, routing.ReadLane, r, c.limit(ctx), nil)
 	if err != nil {
 		return err
@@ -236,8 +237,9 @@ func (c *Client) SetIfLeaseValid(ctx context.Context, key string, value []byte, 
 	return c.reads.fillError(on, r, &rep)
 }
 
-func (p *readPath) fillRequest(key string, value []byte, lease *Lease, o *FillOptions) *protocol.Request {
-	r := &protocol.Request{
+// setFill makes an ls of a request.
+func (p *readPath) setFill(r *protocol.Request, key string, value []byte, lease *Lease, o *FillOptions) {
+	*r = protocol.Request{
 		Verb: protocol.VerbLS, Key: []byte(key), Body: value, Token: lease.Token, HasToken: true,
 		ClientFlags: o.Flags, FenceDone: o.Fenced,
 	}
@@ -257,7 +259,6 @@ func (p *readPath) fillRequest(key string, value []byte, lease *Lease, o *FillOp
 	for _, tag := range o.Tags {
 		r.Tags = append(r.Tags, []byte(tag))
 	}
-	return r
 }
 
 // fillError returns the error of the reply to a fill. After a server has rejected a time to live below a second, as those of

@@ -200,7 +200,7 @@ func (p *readPath) store(l *sharedLoad, v Value, err error, out *outcome, ends *
 	switch {
 	case l.lease == nil:
 	case out.v.cacheable() && !p.shared.isPrivate(l):
-		ends.fill(l.lease, out.v.Data, fill, out)
+		ends.fill(l.lease, fill, out)
 	default:
 		p.uncacheable.add(l.owner.key)
 		ends.release(l.lease)

@@ -1,0 +1,38 @@
+package routing
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/leasecache/leasecache/protocol"
+)
+
+// maxPooledItems keeps the memory of large batches out of the pools.
+const maxPooledItems = 64
+
+// Batch is reusable memory for the items of one DoAll, and for their requests. The router keeps no pointer to either: it encodes a
+// request before it queues it, and copies what a late reply needs.
+type Batch struct {
+	Items    []Item
+	Requests []protocol.Request
+}
+
+var batches = sync.Pool{New: func() any { return new(Batch) }}
+
+// NewBatch returns so many empty items and requests.
+func NewBatch(items, requests int) *Batch {
+	b := batches.Get().(*Batch)
+	b.Items = slices.Grow(b.Items[:0], items)[:items]
+	b.Requests = slices.Grow(b.Requests[:0], requests)[:requests]
+	return b
+}
+
+// Release gives the memory back. Keys and values stay valid, because they are no part of it.
+func (b *Batch) Release() {
+	if len(b.Items) > maxPooledItems {
+		return
+	}
+	clear(b.Items)
+	clear(b.Requests)
+	batches.Put(b)
+}
