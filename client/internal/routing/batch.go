@@ -112,7 +112,8 @@ func (rt *Router) DoWrites(ctx context.Context, items []Item, limit time.Duratio
 // sendAll sends the open requests and waits for the replies. An item without a connection has an error,
 // and is not retried.
 func (rt *Router) sendAll(ctx context.Context, via Lane, items []Item, limit time.Duration, ready func(*conn.Conn) error) {
-	round := round{rt: rt, ctx: ctx, limit: limit, to: make([]destination, 0, min(len(items), 8))} // one for each node
+	round := rt.newRound(ctx, limit)
+	defer round.release()
 	t := rt.table.Load()
 	due := time.Now().Add(limit)
 	var refused error

@@ -1,8 +1,10 @@
 package routing
 
 import (
+	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -35,4 +37,22 @@ func (b *Batch) Release() {
 	clear(b.Items)
 	clear(b.Requests)
 	batches.Put(b)
+}
+
+var rounds = sync.Pool{New: func() any { return new(round) }}
+
+// newRound returns a round without requests. Only the calling goroutine ever sees it.
+func (rt *Router) newRound(ctx context.Context, limit time.Duration) *round {
+	r := rounds.Get().(*round)
+	r.rt = rt
+	r.ctx = ctx
+	r.limit = limit
+	return r
+}
+
+func (r *round) release() {
+	clear(r.to)
+	clear(r.sent)
+	*r = round{to: r.to[:0], sent: r.sent[:0]}
+	rounds.Put(r)
 }
