@@ -16,31 +16,35 @@ func (load Loader) ofMany(ctx context.Context, keys []string) ([]base.Result, er
 	return []base.Result{{Value: base.Value(v), Err: err}}, err
 }
 
-// single is a call for one key. After a hit, its memory is used again.
+// single is a call for one key. Its memory is used again, and so is that of its reader after a hit.
 type single struct {
 	call
-	reader reader
+	reader *reader
 }
 
-var singles = sync.Pool{New: func() any { return new(single) }}
+var singles = sync.Pool{New: func() any { return &single{reader: new(reader)} }}
 
 func (p *readPath) newSingle(ctx context.Context, key string, loader base.Loader, o *getOptions, came time.Time) *single {
 	k := singles.Get().(*single)
 	k.init(ctx, p, loader, o, came)
-	k.begin(&k.reader, key)
+	k.begin(k.reader, key)
 	return k
 }
 
 func (k *single) release() {
-	if k.wake == nil { // no other goroutine knows the reader
-		*k = single{call: call{hits: k.hits}}
-		singles.Put(k)
+	if k.wake == nil {
+		*k.reader = reader{}
+	} else { // a load may still know the reader
+		k.reader = new(reader)
 	}
+	clear(k.hits[:cap(k.hits)])
+	k.call = call{hits: k.hits}
+	singles.Put(k)
 }
 
 // resume goes on with a Get that is more than a plain hit.
 func (k *single) resume(first *firstRead) {
-	r := &k.reader
+	r := k.reader
 	if k.o.source {
 		r.reply, r.err = k.path.sourceResult(k.ctx)
 	} else {
@@ -51,7 +55,7 @@ func (k *single) resume(first *firstRead) {
 
 // complete leads the reader from its first reply to its result.
 func (k *single) complete() {
-	r := &k.reader
+	r := k.reader
 	for !r.done {
 		k.decide(r)
 		if !r.done {

@@ -92,7 +92,7 @@ func planOf(ctx context.Context, read *hook.Read, now time.Time) admission.Plan 
 func (p *readPath) getTyped(ctx context.Context, key string, o *getOptions, came time.Time) base.Result {
 	k := p.newSingle(ctx, key, nil, o, came)
 	defer k.release()
-	r := &k.reader
+	r := k.reader
 	if o.typed.Query != nil && !o.direct {
 		p.router.AwaitFills(ctx, key)
 		k.check.Query = o.typed.Query
