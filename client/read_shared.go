@@ -26,6 +26,7 @@ type sharedReads struct {
 
 	mu     sync.Mutex // guards everything below, and the fields of reader and sharedLoad that say so
 	keys   map[string]*missedKey
+	spare  sync.Pool // of *missedKey; nobody keeps one beyond its hold of mu
 	closed bool
 
 	asks sync.WaitGroup // goroutines that wait for a parked request; Go is called under mu, and not after closed is set
@@ -39,11 +40,12 @@ const (
 
 // missedKey is a key that readers of this client wait for.
 type missedKey struct {
-	readers map[*reader]struct{} // those without a result
-	loads   []*sharedLoad        // those whose loader has not returned
-	asks    int                  // how many requests for the key were parked
-	asking  bool                 // whether a request for the key is parked
-	lease   *Lease               // for the next load, or nil
+	readers  map[*reader]struct{} // those without a result
+	loads    []*sharedLoad        // those whose loader has not returned
+	asks     int                  // how many requests for the key were parked
+	asking   bool                 // whether a request for the key is parked
+	lease    *Lease               // for the next load, or nil
+	hadCrowd bool                 // its map may have grown, so it is not used again
 }
 
 // reader is one key that a call of Get or GetMulti wants, with its states in sharedReads:
@@ -136,15 +138,25 @@ func (s *sharedReads) enter(r *reader, lease *Lease) {
 	defer s.mu.Unlock()
 	k := s.keys[r.key]
 	if k == nil {
-		k = &missedKey{readers: make(map[*reader]struct{})}
+		k = s.newKey()
 		if s.keys == nil {
 			s.keys = make(map[string]*missedKey)
 		}
 		s.keys[r.key] = k
 	}
 	k.readers[r] = struct{}{}
+	k.hadCrowd = k.hadCrowd || len(k.readers) > 1
 	r.asks = k.asks
 	k.grant(lease)
+}
+
+// newKey returns the state of a key without readers and loads.
+func (s *sharedReads) newKey() *missedKey {
+	if k, ok := s.spare.Get().(*missedKey); ok {
+		*k = missedKey{readers: k.readers, loads: k.loads}
+		return k
+	}
+	return &missedKey{readers: make(map[*reader]struct{})}
 }
 
 // grant keeps a lease for the next load. Only the one with the highest token can be valid.
@@ -369,8 +381,12 @@ func (s *sharedReads) tidy(key string, k *missedKey) {
 	}
 	s.path.postRelease(k.lease)
 	k.lease = nil
-	if len(k.loads) == 0 && !k.asking {
-		delete(s.keys, key)
+	if len(k.loads) > 0 || k.asking {
+		return
+	}
+	delete(s.keys, key)
+	if !k.hadCrowd {
+		s.spare.Put(k)
 	}
 }
 
