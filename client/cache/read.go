@@ -173,16 +173,26 @@ func (r *reading[K, V]) Loader(later bool) base.Loader {
 	if later && r.InCaller {
 		return nil
 	}
-	c, byKey := r.c, make(map[string]K, len(r.Keys))
-	for i, key := range r.Keys {
-		byKey[key] = r.ids[i]
-	}
+	c, idOf := r.c, idsByKey(r.Keys, r.ids)
 	if !later && !r.InCaller { // the client gives it a goroutine, which it can abandon
-		return func(ctx context.Context, keys []string) ([]base.Result, error) { return c.load(ctx, keys, byKey) }
+		return func(ctx context.Context, keys []string) ([]base.Result, error) { return c.load(ctx, keys, idOf) }
 	}
 	return func(ctx context.Context, keys []string) ([]base.Result, error) {
-		return interruptible(ctx, func() ([]base.Result, error) { return c.load(ctx, keys, byKey) })
+		return interruptible(ctx, func() ([]base.Result, error) { return c.load(ctx, keys, idOf) })
 	}
+}
+
+// idsByKey returns a function that finds the id of each of the keys. It keeps neither slice.
+func idsByKey[K comparable](keys []string, ids []K) func(key string) K {
+	if len(keys) == 1 {
+		id := ids[0]
+		return func(string) K { return id }
+	}
+	byKey := make(map[string]K, len(keys))
+	for i, key := range keys {
+		byKey[key] = ids[i]
+	}
+	return func(key string) K { return byKey[key] }
 }
 
 func (r *reading[K, V]) Decode(ctx context.Context, key string, v base.Value) error {

@@ -63,7 +63,7 @@ func (f *Fences) checkDatabase(ctx context.Context, cluster conn.Cluster) error 
 	s.err, s.at = err, time.Now()
 	switch {
 	case s.err == nil:
-		s.confirmed.Store(&cluster)
+		s.confirmed.Store(new(cluster))
 	case before == nil:
 		f.config.Warnings.Logger().Error("leasecache: this client reads from the database and bypasses the cache", "error", s.err)
 	}

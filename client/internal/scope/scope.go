@@ -46,6 +46,7 @@ type Loader struct {
 	FenceWait     *WaitTime
 
 	usedReplica, uncached atomic.Bool
+	cleanup               cleanup
 }
 
 type key struct{}
@@ -64,7 +65,7 @@ func Enter(ctx context.Context) context.Context { return enter(ctx, new(Scope)) 
 
 // EnterLoader returns the context for a loader.
 func EnterLoader(ctx context.Context, l *Loader) context.Context {
-	return enter(ctx, &Scope{loader: l, cleanup: new(cleanup), fenceWait: l.FenceWait})
+	return enter(ctx, &Scope{loader: l, cleanup: &l.cleanup, fenceWait: l.FenceWait})
 }
 
 // EnterWrite returns the context for a write function, whose waits at a fence are added to fenceWait.

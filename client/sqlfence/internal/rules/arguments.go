@@ -20,7 +20,8 @@ func Arguments(id any, several bool) []any {
 		return []any{id}
 	}
 	var fields []any
-	for _, field := range value.Fields() {
+	for i := range value.NumField() {
+		field := value.Field(i)
 		if !field.CanInterface() {
 			return []any{id} // the driver knows the type, or names it in its error
 		}
