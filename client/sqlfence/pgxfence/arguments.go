@@ -55,7 +55,7 @@ func (p *parameters) prepare(ctx context.Context, conn *pgx.Conn, r request) (ar
 		return r.args, nil, nil
 	}
 	if types := p.types.Load(); types != nil {
-		if args, invalid = r.encodable(conn.TypeMap(), types); invalid == nil {
+		if args, invalid = r.encodable(conn, types); invalid == nil {
 			return args, nil, nil
 		}
 	}
@@ -65,7 +65,7 @@ func (p *parameters) prepare(ctx context.Context, conn *pgx.Conn, r request) (ar
 	}
 	types.Fields = nil
 	p.types.Store(types)
-	args, invalid = r.encodable(conn.TypeMap(), types)
+	args, invalid = r.encodable(conn, types)
 	return args, invalid, nil
 }
 
@@ -84,8 +84,9 @@ func (r request) isRewritten() bool {
 	return ok
 }
 
-func (r request) encodable(m *pgtype.Map, types *pgconn.StatementDescription) ([]any, error) {
-	err := new(pgx.ExtendedQueryBuilder).Build(m, types, r.args)
+func (r request) encodable(conn *pgx.Conn, types *pgconn.StatementDescription) ([]any, error) {
+	m := conn.TypeMap()
+	err := stateOf(conn).encoder.Build(m, types, r.args)
 	if err == nil {
 		return r.args, nil
 	}

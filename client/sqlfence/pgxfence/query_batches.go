@@ -22,6 +22,8 @@ const (
 	startReading = serverClock + ` WHERE set_config('transaction_read_only', 'on', true) = 'on'` + pgsql.OnPrimary
 	// endClock follows the last load. Pgpool-II can hang if a statement that it has prepared on a standby follows one that fails.
 	endClock = serverClock + pgsql.OnPrimary
+	// statementsPerLoad counts startReading, the query, and the end of its transaction.
+	statementsPerLoad = 3
 )
 
 // sending is the part of a trip on one connection.
@@ -83,12 +85,16 @@ func (s *sending) split(state *connState) (parts [][]int) {
 func (s *sending) sendPart(ctx context.Context, batch *pgx.Batch, part []int, end string) error {
 	queued := make([]*query, 0, len(part))
 	clocks := make([]int64, 0, len(part)+1) // before each of those, and after the last
-	readClock := func(row pgx.Row) error {
-		clocks = append(clocks, 0)
-		return row.Scan(&clocks[len(clocks)-1])
+	var clock int64
+	into := []any{&clock}
+	readClock := func(reply pgx.BatchResults) error {
+		err := reply.QueryRow().Scan(into...)
+		clocks = append(clocks, clock)
+		return err
 	}
+	batch.QueuedQueries = slices.Grow(batch.QueuedQueries, statementsPerLoad*len(part)+1)
 	for _, i := range part {
-		l := s.loads[i]
+		l := &s.loads[i]
 		args, invalid, err := l.parameters.prepare(ctx, s.conn, l.request)
 		if err != nil {
 			return err
@@ -101,13 +107,13 @@ func (s *sending) sendPart(ctx context.Context, batch *pgx.Batch, part []int, en
 			batch.Queue(nextTransaction)
 		}
 		queued = append(queued, l.query)
-		batch.Queue(startReading).QueryRow(readClock)
+		batch.Queue(startReading).Fn = readClock
 		batch.Queue(l.statement, args...).Query(func(rows pgx.Rows) (err error) {
 			s.results[i].rows, err = l.collect(rows)
 			return err
 		})
 	}
-	batch.Queue(endClock).QueryRow(readClock)
+	batch.Queue(endClock).Fn = readClock
 	batch.Queue(end)
 	if err := s.conn.SendBatch(ctx, batch).Close(); err != nil {
 		return s.explain(ctx, queued, err)

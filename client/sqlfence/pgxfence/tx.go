@@ -19,6 +19,7 @@ type connState struct {
 
 	sent    map[string]bool // the statements of queries that pgx has probably still prepared
 	maxSent int
+	encoder pgx.ExtendedQueryBuilder // tries the arguments of each load
 }
 
 func (s *connState) noteSent(statement string) {
