@@ -26,7 +26,7 @@ type sharedReads struct {
 
 	mu     sync.Mutex // guards everything below, and the fields of reader and sharedLoad that say so
 	keys   map[string]*missedKey
-	spare  sync.Pool // of *missedKey; nobody keeps one beyond its hold of mu
+	spare  *sync.Pool // of *missedKey; nobody keeps one beyond its hold of mu
 	closed bool
 
 	asks sync.WaitGroup // goroutines that wait for a parked request; Go is called under mu, and not after closed is set
@@ -138,10 +138,11 @@ func (s *sharedReads) enter(r *reader, lease *Lease) {
 	defer s.mu.Unlock()
 	k := s.keys[r.key]
 	if k == nil {
-		k = s.newKey()
 		if s.keys == nil {
 			s.keys = make(map[string]*missedKey)
+			s.spare = new(sync.Pool) // apart from the client, which the runtime's list of pools would keep alive
 		}
+		k = s.newKey()
 		s.keys[r.key] = k
 	}
 	k.readers[r] = struct{}{}
