@@ -59,9 +59,15 @@ func IsContextEnd(err error) bool {
 
 // GrowStack gives a new goroutine the stack that a request or a database driver needs, while there are few frames to copy. Otherwise the
 // runtime doubles it several times during each read or load.
+func GrowStack() { enterLargeFrame(false) }
+
+// enterLargeFrame needs a large frame, but writes it only with use. Clearing it would evict 12 KiB from the processor's cache.
 //
 //go:noinline
-func GrowStack() {
+func enterLargeFrame(use bool) {
+	if !use {
+		return
+	}
 	var frame [12 << 10]byte
 	runtime.KeepAlive(&frame)
 }

@@ -26,6 +26,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/scope"
 )
 
@@ -311,6 +312,7 @@ func (q *Queue[K, V]) returnToken(g *group[K, V]) {
 var errRepeatAlone = errors.New("each load of the group must run alone")
 
 func (q *Queue[K, V]) run(ctx context.Context, g *group[K, V], trip Trip[K, V]) {
+	base.GrowStack()
 	defer q.finish(g)
 	select {
 	case q.underWay <- struct{}{}:
