@@ -69,6 +69,12 @@ func TestTenantSeesOnlyItsOwnTagsOfAValue(t *testing.T) {
 			require.Equal(t, user == "root", strings.Contains(w.Body.String(), "b:theirs"), "%s for %s", path, user)
 		}
 	}
+	for _, path := range []string{api.PathLeases, api.PathIntents, api.PathDoubts} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path+"?prefix=a:&node=n2", nil)
+		r.SetBasicAuth("tenant", secret)
+		n.admin.admin.http.Handler.ServeHTTP(w, r)
+		require.Equal(t, 403, w.Code, "a relayed list needs the right to all keys, as any other")
+	}
 }
 
 func TestPagesOfOtherSitesCannotReadTheLoopbackPort(t *testing.T) {

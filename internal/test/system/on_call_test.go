@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -167,14 +168,30 @@ func TestDrainWarnsIfTheMajorityNeedsTheVote(t *testing.T) {
 	})
 	t.Run("one of three is down", func(t *testing.T) {
 		c := durableCluster(t, durableNode(), durableNode(), durableNode())
-		require.NotContains(t, leasectl(t, c.Nodes[0], "drain", "--wait", "n3"), "vote")
-		require.NoError(t, c.Nodes[2].Stop())
+		c.Await("n3 may be stopped", func() error { return drainsQuietly(t, c.Nodes[0], "n3") })
+		c.Await("a drained node counts as a live voter", func() error { return drainsQuietly(t, c.Nodes[0], "n2") })
+		follower := 2
+		if c.Leader() == follower { // its death would first cause an election
+			follower = 1
+		}
+		require.NoError(t, c.Nodes[follower].Signal(syscall.SIGKILL))
+		_, err := c.Nodes[follower].Wait(patience)
+		require.NoError(t, err)
+		dead, other := fmt.Sprint("n", follower+1), fmt.Sprint("n", 4-follower)
+		require.Regexp(t, `(?s)"ok": true.*"vote_needed": true.*bring back or replace .*`+dead, leasectl(t, c.Nodes[0], "drain", other, "-o", "json"))
 		c.Await("both votes are needed", func() error {
 			if out := leasectl(t, c.Nodes[0], "nodes"); strings.Count(out, needed) != 2 {
 				return errors.New(out)
 			}
 			return nil
 		})
-		require.Regexp(t, `(?s)"ok": true.*"vote_needed": true.*bring back or replace n3`, leasectl(t, c.Nodes[0], "drain", "n2", "-o", "json"))
 	})
+}
+
+// drainsQuietly fails if a drain gives a warning, as it also does while a busy machine keeps a voter from replying.
+func drainsQuietly(t *testing.T, p *process.Process, node string) error {
+	if out := leasectl(t, p, "drain", "--wait", node); strings.Contains(out, "warning") {
+		return errors.New(out)
+	}
+	return nil
 }

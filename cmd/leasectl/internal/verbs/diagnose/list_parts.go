@@ -65,7 +65,7 @@ func (r *partRequest) fetch(ctx context.Context) listPart {
 	}
 	other := second(ctx)
 	if other.err != nil {
-		other.err = fmt.Errorf("%s is not included: %w; %w", r.port.Node, part.err, other.err)
+		other.err = fmt.Errorf("%s is not included (`leasectl doctor` shows whether it runs): %w; %w", r.port.Node, part.err, other.err)
 	}
 	return other
 }

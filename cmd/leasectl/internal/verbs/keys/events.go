@@ -58,12 +58,13 @@ If a key is always a miss, look at what follows each "granted":
 
 filled, stored  the value was cached; its TTL may be short, or a writer may invalidate it soon
 rejected        the fill was refused, for the reason shown; "voided" names the writer
-too_large       the value is above --max-item-size, or above 1 MiB for a durable key
+too_large       the value is above --max-item-size, or above 1 MiB for a durable key; a set then also removes a cached value
 no_room         the node had no memory for the value
 released        the reader sent no value: its load failed, found no row, or cannot be cached; see that program's errors and log
 nothing         the load still runs, or its reader has died; see "leasectl leases"
 
 It includes flushes, and the tags of the key's fills. Nodes remember a bounded number of events, until they stop.
+A touch and an eviction are no events; "leasectl inspect" shows the present time to live.
 With -o json, each event is one line.` + spellingHelp,
 		Args: oneKey,
 	}

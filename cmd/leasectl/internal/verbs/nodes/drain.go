@@ -91,9 +91,15 @@ func drain(c *cobra.Command, o *cli.Options, node string, wait bool) error {
 // checkVote reports whether the majority needs a node's vote. The warning is empty if the node may be stopped.
 func checkVote(ctx context.Context, o *cli.Options, node string) (isNeeded bool, warning string) {
 	var all api.Nodes
-	_, err := o.Request(ctx, http.MethodGet, api.PathNodes, nil, nil, &all)
+	_, err := o.Request(ctx, http.MethodGet, api.PathNodes, withMoves, nil, &all) // for which the node asks all others
 	if err != nil || all.Leader == "" {
 		return false, fmt.Sprintf("cannot tell whether the majority needs the vote of %s: see `leasectl nodes` before you stop it", node)
+	}
+	for i, n := range all.Nodes {
+		isSilent := n.Moves != nil && n.Moves.Sent == nil
+		if isSilent && n.ID != node { // it may have crashed, and still have its session
+			all.Nodes[i].Alive = new(false)
+		}
 	}
 	all.MarkNeededVotes()
 	if !slices.ContainsFunc(all.Nodes, func(n api.Node) bool { return n.ID == node && n.VoteNeeded }) {
