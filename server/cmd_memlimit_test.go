@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -72,7 +73,7 @@ func TestMemLimitDoesNotStopReaders(t *testing.T) {
 	p.expect("OK")
 	for i := range 40_000 {
 		key := fmt.Append(nil, "k", i)
-		_, err := s.owner.Put(s.clock.Now(), shard.Hash(key), key, lease.Set, lease.Item{Value: []byte(body)})
+		_, err := (&owner.Caller{Owner: s.owner}).Put(s.clock.Now(), shard.Hash(key), key, lease.Set, lease.Item{Value: []byte(body)})
 		require.NoError(t, err)
 	}
 

@@ -16,6 +16,7 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/disk"
 	"github.com/leasecache/leasecache/internal/test/memdisk"
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -35,7 +36,7 @@ func evictAll(s *Server) {
 	value := make([]byte, 16<<10)
 	for i := 0; s.cfg.Disk.Stats().WrittenBytes < 2<<20; i++ {
 		key := fmt.Append(nil, "filler", i)
-		_, _ = s.owner.Put(s.clock.Now(), shard.Hash(key), key, lease.Set, lease.Item{Value: value})
+		_, _ = (&owner.Caller{Owner: s.owner}).Put(s.clock.Now(), shard.Hash(key), key, lease.Set, lease.Item{Value: value})
 		for s.cfg.Disk.Busy() {
 			time.Sleep(time.Millisecond)
 		}

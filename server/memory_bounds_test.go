@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/owner"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -120,7 +121,7 @@ func TestFewShardsUseAllMemory(t *testing.T) {
 	const items = 200 << 20 / (32 << 10)
 	for i := range items {
 		key := fmt.Append(nil, "k", i)
-		_, err := s.owner.Put(s.clock.Now(), shard.Hash(key), key, lease.Set, lease.Item{Value: value})
+		_, err := (&owner.Caller{Owner: s.owner}).Put(s.clock.Now(), shard.Hash(key), key, lease.Set, lease.Item{Value: value})
 		require.NoError(t, err)
 	}
 	require.Less(t, s.cache.Stats().Evictions, uint64(items/10))

@@ -16,7 +16,7 @@ import (
 
 func putSize(t testing.TB, w *Owner, key string, size int) {
 	hash, k := hashOf(key)
-	_, err := w.Put(realTime(), hash, k, lease.Set, lease.Item{Value: bytes.Repeat([]byte{'x'}, size)})
+	_, err := w.caller().Put(realTime(), hash, k, lease.Set, lease.Item{Value: bytes.Repeat([]byte{'x'}, size)})
 	require.NoError(t, err)
 }
 
@@ -27,7 +27,7 @@ func TestIdleIsTheLongest(t *testing.T) {
 	require.Zero(t, idle)
 	hash, key := hashOf("old")
 	now := realTime()
-	_, err = w.Put(now-int64(20*time.Second), hash, key, lease.Set, lease.Item{})
+	_, err = w.caller().Put(now-int64(20*time.Second), hash, key, lease.Set, lease.Item{})
 	require.NoError(t, err)
 	for i := range 100 {
 		putSize(t, w, fmt.Sprint("k", i), 10)
@@ -55,7 +55,7 @@ func TestResizeDuringCommands(t *testing.T) {
 				}
 				putSize(t, w, fmt.Sprint("k", i%40_000), 500+i%1000)
 				hash, key := hashOf(fmt.Sprint("k", i*13%40_000))
-				_, err := w.Get(realTime(), hash, key, new(discard))
+				_, err := w.caller().Get(realTime(), hash, key, new(discard))
 				require.NoError(t, err)
 			}
 		})
@@ -99,7 +99,7 @@ func TestMemoryFollowsTheShards(t *testing.T) {
 			putSize(t, w, key, 1000)
 		}
 		if i%10 == 0 {
-			require.NoError(t, w.FlushPrefix(realTime(), "unrelated:", 0, nil))
+			require.NoError(t, w.caller().FlushPrefix(realTime(), "unrelated:", 0, nil))
 		}
 	}
 }

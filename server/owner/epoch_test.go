@@ -33,7 +33,7 @@ func TestRaiseSucceedsAfterATimeout(t *testing.T) {
 		_, err := k.Raise(context.Background(), 0, 5, 10)
 		require.NoError(t, err)
 		require.NoError(t, w.Note(context.Background(), hash, fencedIntent))
-		token, _, err := w.Begin(realTime(), hash, key, fencedIntent)
+		token, _, err := w.caller().Begin(realTime(), hash, key, fencedIntent)
 		require.NoError(t, err)
 		require.EqualValues(t, 10, token.Epoch())
 	})

@@ -153,16 +153,16 @@ func (o *observer) use(t *testing.T, w *Owner, r *rand.Rand, now int64, name str
 	}
 	switch r.IntN(4) {
 	case 0:
-		_, err := w.Get(now, hash, key, viewing(func(it *lease.Item) { seen(it.Value) }))
+		_, err := w.caller().Get(now, hash, key, viewing(func(it *lease.Item) { seen(it.Value) }))
 		return err
 	case 1:
-		_, err := w.Invalidate(now, hash, key, 0)
+		_, err := w.caller().Invalidate(now, hash, key, 0)
 		return err
 	case 2:
 		return w.Lease(now, hash, key, lease.Read{StaleOK: true, Wait: int64(time.Hour)}, &checkingReader{seen: seen, parked: parked})
 	}
 	value := make([]byte, 4)
-	_, err := w.Edit(now, hash, key, during{it: lease.Item{Value: value}, do: func(cur *lease.Current) {
+	_, err := w.caller().Edit(now, hash, key, during{it: lease.Item{Value: value}, do: func(cur *lease.Current) {
 		if cur.Found {
 			seen(cur.Item.Value)
 		}

@@ -30,7 +30,7 @@ func (d during) Edit(cur *lease.Current) lease.Edit {
 func put(t testing.TB, w *Owner, now int64, key string) {
 	t.Helper()
 	hash, k := hashOf(key)
-	version, err := w.Put(now, hash, k, lease.Set, lease.Item{Value: []byte(key)})
+	version, err := w.caller().Put(now, hash, k, lease.Set, lease.Item{Value: []byte(key)})
 	require.NoError(t, err)
 	require.NotZero(t, version)
 }
@@ -38,7 +38,7 @@ func put(t testing.TB, w *Owner, now int64, key string) {
 func present(t testing.TB, w *Owner, now int64, key string) bool {
 	t.Helper()
 	hash, k := hashOf(key)
-	ok, err := w.Get(now, hash, k, &discard{})
+	ok, err := w.caller().Get(now, hash, k, &discard{})
 	require.NoError(t, err)
 	return ok
 }
@@ -59,7 +59,7 @@ func TestSchedule_H6_CheckAndEffectAreOneStep(t *testing.T) {
 			checked, proceed := make(chan struct{}), make(chan struct{})
 			done := make(chan error)
 			go func() {
-				_, err := w.Edit(realTime(), hash, key, during{
+				_, err := w.caller().Edit(realTime(), hash, key, during{
 					do: func(*lease.Current) { close(checked); <-proceed },
 					it: lease.Item{Value: []byte("v")},
 				})
@@ -77,7 +77,7 @@ func TestSchedule_H6_CheckAndEffectAreOneStep(t *testing.T) {
 			require.NoError(t, <-done)
 			<-closed
 			last := w.shards[0].table.Last()
-			_, err := w.Invalidate(realTime(), hash, key, 0)
+			_, err := w.caller().Invalidate(realTime(), hash, key, 0)
 			require.ErrorIs(t, err, ErrUnavailable)
 			if name != "stop" {
 				require.ErrorIs(t, err, ErrNotOwner)
@@ -97,18 +97,18 @@ func TestSchedule_H6_ReadingFromBeforeTheEnd(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	hash, key := hashOf("k")
-	_, err := w.Invalidate(realTime(), hash, key, 0)
+	_, err := w.caller().Invalidate(realTime(), hash, key, 0)
 	require.ErrorIs(t, err, ErrNotOwner)
 	require.ErrorContains(t, err, "no session")
-	_, err = w.Invalidate(reading+1, hash, key, 0)
+	_, err = w.caller().Invalidate(reading+1, hash, key, 0)
 	require.ErrorIs(t, err, ErrNotOwner, "the session has ended at its end")
 	put(t, w, reading, "k")
 	require.True(t, present(t, w, reading, "k"))
 	w.Lapse(1)
-	_, err = w.Get(reading, hash, key, &discard{})
+	_, err = w.caller().Get(reading, hash, key, &discard{})
 	require.ErrorIs(t, err, ErrNotOwner)
 	require.True(t, w.Extend(2, math.MaxInt64))
-	_, err = w.Get(reading, hash, key, &discard{})
+	_, err = w.caller().Get(reading, hash, key, &discard{})
 	require.ErrorIs(t, err, ErrNotOwner, "a new session opens nothing by itself")
 	require.NoError(t, w.Open(0, Start{Epoch: 7}))
 	require.False(t, present(t, w, realTime(), "k"))
@@ -152,7 +152,7 @@ func TestCloseAffectsOneShard(t *testing.T) {
 			put(t, w, now, key)
 			continue
 		}
-		_, err := w.Put(now, hash, k, lease.Set, lease.Item{Value: k})
+		_, err := w.caller().Put(now, hash, k, lease.Set, lease.Item{Value: k})
 		require.ErrorIs(t, err, ErrNotOwner)
 	}
 	require.Len(t, listed(t, w, now), 3)
@@ -182,22 +182,22 @@ func TestReopenedShardIsEmpty(t *testing.T) {
 			w.Raise(0, 7)
 			require.True(t, present(t, w, now, "early"), "an item from before a raise")
 			put(t, w, now, "plain")
-			require.NoError(t, w.Flush(now, now+int64(time.Hour), nil))
+			require.NoError(t, w.caller().Flush(now, now+int64(time.Hour), nil))
 
 			hash, key := hashOf("filled")
 			a := read(t, w, "filled", lease.Read{}).now(t)
-			_, err := w.Fill(now, hash, key, a.Token, lease.Item{Value: key, Tags: lease.AppendTag(nil, []byte("x"))}, false)
+			_, err := w.caller().Fill(now, hash, key, a.Token, lease.Item{Value: key, Tags: lease.AppendTag(nil, []byte("x"))}, false)
 			require.NoError(t, err)
 
 			put(t, w, now, "stale")
 			hash, key = hashOf("stale")
-			_, err = w.Invalidate(now, hash, key, int64(time.Hour))
+			_, err = w.caller().Invalidate(now, hash, key, int64(time.Hour))
 			require.NoError(t, err)
 			require.True(t, read(t, w, "stale", lease.Read{Peek: true, StaleOK: true}).now(t).Stale)
 
 			require.NoError(t, w.Note(t.Context(), 0, fencedIntent))
 			hash, key = hashOf("written")
-			token, _, err := w.Begin(now, hash, key, fencedIntent)
+			token, _, err := w.caller().Begin(now, hash, key, fencedIntent)
 			require.NoError(t, err)
 			late := read(t, w, "leased", lease.Read{}).now(t)
 			waits := read(t, w, "leased", lease.Read{Wait: int64(time.Minute)})
@@ -210,7 +210,7 @@ func TestReopenedShardIsEmpty(t *testing.T) {
 				hash, key := hashOf(k)
 				require.False(t, present(t, w, now, k), k)
 				require.Equal(t, lease.Empty, read(t, w, k, lease.Read{Peek: true, StaleOK: true}).now(t).Kind, k)
-				found, err := w.Meta(now, hash, key, lease.Meta{}, &discard{})
+				found, err := w.caller().Meta(now, hash, key, lease.Meta{}, &discard{})
 				require.NoError(t, err)
 				require.False(t, found, k)
 				shown, _, err := w.Look(now, hash, key)
@@ -220,15 +220,15 @@ func TestReopenedShardIsEmpty(t *testing.T) {
 				require.NoError(t, err)
 				require.False(t, v.Found)
 				require.Empty(t, v.Lease.Intents)
-				_, err = w.Edit(now, hash, key, during{do: func(cur *lease.Current) { require.False(t, cur.Found, k) }})
+				_, err = w.caller().Edit(now, hash, key, during{do: func(cur *lease.Current) { require.False(t, cur.Found, k) }})
 				require.NoError(t, err)
 			}
 			hash, key = hashOf("leased")
-			reason, err := w.Fill(now, hash, key, late.Token, lease.Item{Value: key}, false)
+			reason, err := w.caller().Fill(now, hash, key, late.Token, lease.Item{Value: key}, false)
 			require.NoError(t, err)
 			require.Equal(t, lease.OtherEpoch, reason)
 			hash, key = hashOf("written")
-			out, err := w.End(now, hash, key, token)
+			out, err := w.caller().End(now, hash, key, token)
 			require.NoError(t, err)
 			require.NotEqual(t, lease.Ended, out)
 			after := w.Stats()
@@ -237,7 +237,7 @@ func TestReopenedShardIsEmpty(t *testing.T) {
 			require.Zero(t, after.Flushed, "nothing was flushed")
 			put(t, w, now, "new")
 			require.True(t, present(t, w, now, "new"))
-			_, _, err = w.Begin(now, hash, key, fencedIntent)
+			_, _, err = w.caller().Begin(now, hash, key, fencedIntent)
 			require.ErrorIs(t, err, ErrNotNoted, "the note is of another epoch (H4)")
 		})
 	}
@@ -273,7 +273,7 @@ func TestSchedule_R17_NoteOfAFormerTenure(t *testing.T) {
 		return nil
 	}
 	require.NoError(t, w.Note(t.Context(), hash, fencedIntent))
-	_, _, err := w.Begin(realTime(), hash, key, fencedIntent)
+	_, _, err := w.caller().Begin(realTime(), hash, key, fencedIntent)
 	require.ErrorIs(t, err, ErrNotNoted)
 }
 
@@ -317,7 +317,7 @@ func BenchmarkDrop(b *testing.B) {
 		value := make([]byte, 100)
 		for i := range 1_000_000 {
 			hash, key := hashOf(fmt.Sprintf("key-%d", i))
-			_, err := w.Put(realTime(), hash, key, lease.Set, lease.Item{Value: value})
+			_, err := w.caller().Put(realTime(), hash, key, lease.Set, lease.Item{Value: value})
 			require.NoError(b, err)
 		}
 		b.ReportMetric(float64(len(w.buckets)), "partitions")

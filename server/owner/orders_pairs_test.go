@@ -54,7 +54,7 @@ var orderedCommands = []orderedCommand{
 				epoch := w.assign(id, w.log[id].owner, true)
 				w.pause()
 				w.follow(on, id)
-				if token, err := w.nodes[on].Invalidate(modelTime, uint64(id), []byte("probe"), 0); err == nil && shard.Epoch(token.Epoch()) >= epoch {
+				if token, err := w.nodes[on].caller().Invalidate(modelTime, uint64(id), []byte("probe"), 0); err == nil && shard.Epoch(token.Epoch()) >= epoch {
 					w.oldest[id] = w.database
 				}
 				if id < modelShards-1 {

@@ -111,7 +111,7 @@ func newWorld(t *testing.T, onDisk bool) *world {
 	for id := range shard.ID(modelShards) {
 		n := w.nodes[w.log[id].owner]
 		for tag, key := range map[string][]byte{changedTag: changedKey(id, 0), otherTag: otherKey(id)} {
-			_, err := n.Put(modelTime, shard.Hash(key), key, lease.Set, versioned(0, tag))
+			_, err := n.caller().Put(modelTime, shard.Hash(key), key, lease.Set, versioned(0, tag))
 			w.must(err)
 			if onDisk {
 				n.evict(key)
@@ -386,7 +386,7 @@ func (w *world) lease(key []byte) (loaded, bool) {
 
 func (w *world) fill(l loaded) (stored bool) {
 	return slices.ContainsFunc(w.nodes[:], func(n *modelNode) bool {
-		reason, err := n.Fill(modelTime, shard.Hash(l.key), l.key, l.token, versioned(l.version, changedTag), false)
+		reason, err := n.caller().Fill(modelTime, shard.Hash(l.key), l.key, l.token, versioned(l.version, changedTag), false)
 		return err == nil && reason == lease.Stored
 	})
 }
@@ -406,7 +406,7 @@ func (f viewFunc) View(it *lease.Item) { f(it) }
 // get reads a key as a client does, also from disk.
 func (w *world) get(n *modelNode, key []byte) (found bool) {
 	for {
-		found, err := n.Get(modelTime, shard.Hash(key), key, viewFunc(func(it *lease.Item) { w.check(key, it, n.name) }))
+		found, err := n.caller().Get(modelTime, shard.Hash(key), key, viewFunc(func(it *lease.Item) { w.check(key, it, n.name) }))
 		if err != ErrOnDisk {
 			return found
 		}

@@ -162,12 +162,12 @@ func TestSchedule_R17_FailedNoteChangesNothing(t *testing.T) {
 	k.noteFn = func(shard.ID, shard.Epoch) error { return errors.New("disk full") }
 	w := newOwner(t, k)
 	hash, key := hashOf("k")
-	_, _, err := w.Begin(realTime(), hash, key, fencedIntent)
+	_, _, err := w.caller().Begin(realTime(), hash, key, fencedIntent)
 	require.ErrorIs(t, err, ErrNotNoted)
 	err = w.Note(context.Background(), hash, fencedIntent)
 	require.ErrorIs(t, err, ErrUnavailable)
 	require.ErrorContains(t, err, "disk full")
-	_, _, err = w.Begin(realTime(), hash, key, fencedIntent)
+	_, _, err = w.caller().Begin(realTime(), hash, key, fencedIntent)
 	require.ErrorIs(t, err, ErrNotNoted)
 	require.Equal(t, lease.Granted, read(t, w, "k", lease.Read{}).now(t).Kind)
 	require.Zero(t, w.Stats().Intents)
@@ -184,13 +184,13 @@ func TestSchedule_H6_EveryIntentWaitsForTheNote(t *testing.T) {
 	go func() { first <- w.Note(context.Background(), hash, fencedIntent) }()
 	for range 20 {
 		other, key := hashOf("other")
-		_, _, err := w.Begin(realTime(), other, key, fencedIntent)
+		_, _, err := w.caller().Begin(realTime(), other, key, fencedIntent)
 		require.ErrorIs(t, err, ErrNotNoted)
 		time.Sleep(time.Millisecond)
 	}
 	close(written)
 	require.NoError(t, <-first)
-	_, _, err := w.Begin(realTime(), hash, key, fencedIntent)
+	_, _, err := w.caller().Begin(realTime(), hash, key, fencedIntent)
 	require.NoError(t, err)
 }
 
@@ -203,11 +203,11 @@ func TestLongerBoundedIntentNeedsANote(t *testing.T) {
 	short := Intent{Kind: lease.Bounded, Length: time.Second}
 	long := Intent{Kind: lease.Bounded, Length: 2 * time.Second}
 	require.NoError(t, w.Note(context.Background(), hash, short))
-	_, _, err := w.Begin(realTime(), hash, key, short)
+	_, _, err := w.caller().Begin(realTime(), hash, key, short)
 	require.NoError(t, err)
-	_, _, err = w.Begin(realTime(), hash, key, long)
+	_, _, err = w.caller().Begin(realTime(), hash, key, long)
 	require.ErrorIs(t, err, ErrNotNoted)
-	_, _, err = w.Begin(realTime(), hash, key, fencedIntent)
+	_, _, err = w.caller().Begin(realTime(), hash, key, fencedIntent)
 	require.ErrorIs(t, err, ErrNotNoted)
 	require.NoError(t, w.Note(context.Background(), hash, long))
 	require.Equal(t, 2*time.Second, k.State(0).Noted.Bounded)
@@ -231,8 +231,8 @@ func TestSchedule_H6_NothingIsAcknowledgedAfterAStop(t *testing.T) {
 				for i := 0; !stopped.Load() || i < 10; i++ {
 					hash, key := hashOf(fmt.Sprintf("k%d.%d", g, i))
 					late := stopped.Load()
-					_, _, err := w.Begin(realTime(), hash, key, fencedIntent)
-					_, errInvalidate := w.Invalidate(realTime(), hash, key, 0)
+					_, _, err := w.caller().Begin(realTime(), hash, key, fencedIntent)
+					_, errInvalidate := w.caller().Invalidate(realTime(), hash, key, 0)
 					if late {
 						require.ErrorIs(t, err, ErrUnavailable)
 						require.ErrorIs(t, errInvalidate, ErrUnavailable)
@@ -300,7 +300,7 @@ func TestSchedule_R12_FenceOfAFormerClusterRaisesTheEpoch(t *testing.T) {
 	w := newOwner(t, k)
 	hash, key := hashOf("k")
 	require.NoError(t, w.Note(context.Background(), hash, fencedIntent))
-	intent, _, err := w.Begin(realTime(), hash, key, fencedIntent)
+	intent, _, err := w.caller().Begin(realTime(), hash, key, fencedIntent)
 	require.NoError(t, err)
 	other, otherKey := hashOf("other")
 	a := read(t, w, "other", lease.Read{}).now(t)
@@ -312,13 +312,13 @@ func TestSchedule_R12_FenceOfAFormerClusterRaisesTheEpoch(t *testing.T) {
 	require.False(t, w.NeedsRaise(hash, old))
 	require.Equal(t, shard.Epoch(10), k.State(0).Epoch)
 
-	reason, err := w.Fill(realTime(), other, otherKey, a.Token, lease.Item{Value: []byte("v")}, false)
+	reason, err := w.caller().Fill(realTime(), other, otherKey, a.Token, lease.Item{Value: []byte("v")}, false)
 	require.NoError(t, err)
 	require.Equal(t, lease.OtherEpoch, reason)
 	b := read(t, w, "other", lease.Read{}).now(t)
 	require.Greater(t, b.Token, old)
 	require.Equal(t, lease.UseSource, read(t, w, "k", lease.Read{}).now(t).Kind)
-	out, err := w.End(realTime(), hash, key, intent)
+	out, err := w.caller().End(realTime(), hash, key, intent)
 	require.NoError(t, err)
 	require.Equal(t, lease.Ended, out)
 }
@@ -340,18 +340,18 @@ func TestSchedule_U12_SequenceMovesToTheNextEpoch(t *testing.T) {
 	w := newOwner(t, k)
 	hash, key := hashOf("k")
 	require.NoError(t, w.Note(context.Background(), hash, fencedIntent))
-	intent, _, err := w.Begin(realTime(), hash, key, fencedIntent)
+	intent, _, err := w.caller().Begin(realTime(), hash, key, fencedIntent)
 	require.NoError(t, err)
 	w.refillAt = 1<<40 - 5
 	var last lease.Token
 	require.Eventually(t, func() bool {
-		token, err := w.Invalidate(realTime(), hash, key, 0)
+		token, err := w.caller().Invalidate(realTime(), hash, key, 0)
 		require.NoError(t, err)
 		require.Greater(t, token, last)
 		last = token
 		return token.Epoch() > 5
 	}, time.Minute, time.Millisecond)
-	out, err := w.End(realTime(), hash, key, intent)
+	out, err := w.caller().End(realTime(), hash, key, intent)
 	require.NoError(t, err)
 	require.Equal(t, lease.Ended, out)
 }
@@ -365,7 +365,7 @@ func TestOneFenceEndsTheShardsDoubt(t *testing.T) {
 	a := read(t, w, "a", lease.Read{CanFence: true}).now(t)
 	require.True(t, a.Doubt)
 	hash, key := hashOf("a")
-	reason, err := w.Fill(realTime(), hash, key, a.Token, lease.Item{Value: []byte("v")}, true)
+	reason, err := w.caller().Fill(realTime(), hash, key, a.Token, lease.Item{Value: []byte("v")}, true)
 	require.NoError(t, err)
 	require.Equal(t, lease.Stored, reason)
 	require.Equal(t, []uint64{uint64(a.Token)}, k.fenced)
@@ -394,7 +394,7 @@ func TestTagsReachEveryShard(t *testing.T) {
 	for i := range 100 {
 		hash, key := hashOf(fmt.Sprintf("k%d", i))
 		a := read(t, w, string(key), lease.Read{}).now(t)
-		_, err := w.Fill(now, hash, key, a.Token, lease.Item{Value: key, Tags: lease.AppendTag(nil, []byte("x"))}, false)
+		_, err := w.caller().Fill(now, hash, key, a.Token, lease.Item{Value: key, Tags: lease.AppendTag(nil, []byte("x"))}, false)
 		require.NoError(t, err)
 		require.Equal(t, lease.Hit, read(t, w, string(key), lease.Read{Peek: true}).now(t).Kind)
 	}
@@ -412,14 +412,14 @@ func TestPartialBump(t *testing.T) {
 	_, err := w.BumpTag(realTime(), []byte("tag"), nil)
 	require.ErrorIs(t, err, ErrPartial)
 	require.ErrorIs(t, err, ErrUnavailable)
-	require.ErrorIs(t, w.Flush(realTime(), realTime(), nil), ErrPartial)
+	require.ErrorIs(t, w.caller().Flush(realTime(), realTime(), nil), ErrPartial)
 }
 
 // Inspecting a key does not mark it as used.
 func TestInspectIsNoRead(t *testing.T) {
 	w := newOwner(t, newKeeper(1))
 	hash, key := hashOf("k")
-	_, err := w.Put(realTime(), hash, key, lease.Set, lease.Item{Value: []byte("v")})
+	_, err := w.caller().Put(realTime(), hash, key, lease.Set, lease.Item{Value: []byte("v")})
 	require.NoError(t, err)
 	for range 2 {
 		v, err := w.Inspect(realTime(), hash, key)
@@ -428,3 +428,6 @@ func TestInspectIsNoRead(t *testing.T) {
 		require.False(t, v.Item.Fetched)
 	}
 }
+
+// caller returns a client without a name.
+func (w *Owner) caller() *Caller { return &Caller{Owner: w} }

@@ -66,7 +66,7 @@ func TestPlainHitsEndWithoutRoom(t *testing.T) {
 	w := New(Options{Keeper: k, Cache: cache, Limits: lease.DefaultLimits(), Clock: func() int64 { return 1 }})
 	openAll(t, w, k)
 	key := []byte("k")
-	_, err = w.Put(1, shard.Hash(key), key, lease.Set, lease.Item{Value: key})
+	_, err = w.caller().Put(1, shard.Hash(key), key, lease.Set, lease.Item{Value: key})
 	require.NoError(t, err)
 	for left, hits := range map[room]int{1: 1, 2: 2, 9: 3} {
 		require.Equal(t, hits, w.PlainHits(1, [][]byte{key, key, key, []byte("missing"), key}, &left))

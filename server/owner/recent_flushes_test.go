@@ -41,7 +41,7 @@ func TestSchedule_R25_ARepeatedFlushConcernsOnlyItsShard(t *testing.T) {
 	const shards, flushed = 2, shard.ID(0)
 	w := newOwner(t, newKeeper(shards))
 	waiting := Caller{Owner: w, Sender: Sender{Conn: 7, Waited: true, Since: realTime() - 1}}
-	require.NoError(t, w.RepeatFlush(realTime(), flushed, "", 0))
+	require.NoError(t, w.caller().RepeatFlush(realTime(), flushed, "", 0))
 	for i := range 100 {
 		key := fmt.Append(nil, "session", i)
 		_, err := waiting.Put(realTime(), shard.Hash(key), key, lease.Set, lease.Item{Value: []byte("v1")})

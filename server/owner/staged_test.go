@@ -47,17 +47,17 @@ func TestHalfACopyIsNotUsed(t *testing.T) {
 			w.Raise(0, 6)
 		}
 		before := cache.Stats().Bytes
-		_, err = w.Put(realTime(), hash, key, lease.Set, lease.Item{Value: value})
+		_, err = w.caller().Put(realTime(), hash, key, lease.Set, lease.Item{Value: value})
 		require.NoError(t, err)
 		if !interrupted {
 			require.LessOrEqual(t, cache.Stats().Bytes, before, "the copy was used")
 		}
 		got := &equalView{want: value}
-		hit, err := w.Get(realTime(), hash, key, got)
+		hit, err := w.caller().Get(realTime(), hash, key, got)
 		require.NoError(t, err)
 		require.True(t, hit && got.same)
 		w.Unstage(hash, v)
-		_, err = w.Delete(realTime(), hash, key)
+		_, err = w.caller().Delete(realTime(), hash, key)
 		require.NoError(t, err)
 		require.Zero(t, cache.Stats().Items)
 	}

@@ -20,21 +20,23 @@ func TestSchedule_R19_RejectedChanges(t *testing.T) {
 		do   func() error
 		left []bool // of the key, and of another
 	}{
-		"delete":    {func() error { return errorOf(w.Delete(now, hash, key)) }, []bool{false, true}},
-		"ld":        {func() error { return errorOf(w.Invalidate(now, hash, key, 0)) }, []bool{false, true}},
-		"set":       {func() error { return errorOf(w.Put(now, hash, key, lease.Set, lease.Item{})) }, []bool{false, true}},
-		"incr":      {func() error { return errorOf(w.Edit(now, hash, key, during{})) }, []bool{false, true}},
-		"touch -1":  {func() error { return errorOf(w.Touch(now, hash, key, -1)) }, []bool{false, true}},
-		"mg T-1":    {func() error { return errorOf(w.Meta(now, hash, key, lease.Meta{Touch: true, Expires: -1}, nil)) }, []bool{false, true}},
-		"lw":        {func() error { _, _, err := w.Begin(now, hash, key, Intent{Kind: lease.Fenced}); return err }, []bool{false, true}},
-		"lc":        {func() error { return errorOf(w.End(now, hash, key, 1)) }, []bool{false, true}},
-		"la":        {func() error { _, _, err := w.Abort(now, hash, key, lease.Ends{Token: 1}); return err }, []bool{false, true}},
-		"lp":        {func() error { return w.FlushPrefix(now, "k", 0, nil) }, []bool{false, true}},
-		"flush_all": {func() error { return w.Flush(now, now, nil) }, []bool{false, false}},
-		"get":       {func() error { return errorOf(w.Get(now, hash, key, nil)) }, []bool{true, true}},
-		"gat":       {func() error { return errorOf(w.GetAndTouch(now, hash, key, math.MaxInt64, nil)) }, []bool{true, true}},
-		"ms ME":     {func() error { return errorOf(w.EditToStore(now, hash, key, lease.Add, nil)) }, []bool{true, true}},
-		"add":       {func() error { return errorOf(w.Put(now, hash, key, lease.Add, lease.Item{})) }, []bool{true, true}},
+		"delete":   {func() error { return errorOf(w.caller().Delete(now, hash, key)) }, []bool{false, true}},
+		"ld":       {func() error { return errorOf(w.caller().Invalidate(now, hash, key, 0)) }, []bool{false, true}},
+		"set":      {func() error { return errorOf(w.caller().Put(now, hash, key, lease.Set, lease.Item{})) }, []bool{false, true}},
+		"incr":     {func() error { return errorOf(w.caller().Edit(now, hash, key, during{})) }, []bool{false, true}},
+		"touch -1": {func() error { return errorOf(w.caller().Touch(now, hash, key, -1)) }, []bool{false, true}},
+		"mg T-1": {func() error {
+			return errorOf(w.caller().Meta(now, hash, key, lease.Meta{Touch: true, Expires: -1}, nil))
+		}, []bool{false, true}},
+		"lw":        {func() error { _, _, err := w.caller().Begin(now, hash, key, Intent{Kind: lease.Fenced}); return err }, []bool{false, true}},
+		"lc":        {func() error { return errorOf(w.caller().End(now, hash, key, 1)) }, []bool{false, true}},
+		"la":        {func() error { _, _, err := w.caller().Abort(now, hash, key, lease.Ends{Token: 1}); return err }, []bool{false, true}},
+		"lp":        {func() error { return w.caller().FlushPrefix(now, "k", 0, nil) }, []bool{false, true}},
+		"flush_all": {func() error { return w.caller().Flush(now, now, nil) }, []bool{false, false}},
+		"get":       {func() error { return errorOf(w.caller().Get(now, hash, key, nil)) }, []bool{true, true}},
+		"gat":       {func() error { return errorOf(w.caller().GetAndTouch(now, hash, key, math.MaxInt64, nil)) }, []bool{true, true}},
+		"ms ME":     {func() error { return errorOf(w.caller().EditToStore(now, hash, key, lease.Add, nil)) }, []bool{true, true}},
+		"add":       {func() error { return errorOf(w.caller().Put(now, hash, key, lease.Add, lease.Item{})) }, []bool{true, true}},
 	} {
 		w, now = newOwner(t, newKeeper(1)), realTime()
 		put(t, w, now, "k")

@@ -42,7 +42,7 @@ func fillUnder(t testing.TB, w *Owner, token lease.Token, key, value string, tag
 		it.Tags = lease.AppendTag(it.Tags, []byte(tag))
 	}
 	hash, k := hashOf(key)
-	reason, err := w.Fill(realTime(), hash, k, token, it, false)
+	reason, err := w.caller().Fill(realTime(), hash, k, token, it, false)
 	require.NoError(t, err)
 	return reason
 }
@@ -116,7 +116,7 @@ func TestSchedule_H14_BumpsAreForgottenUnderLoad(t *testing.T) {
 				hash, key := hashOf(fmt.Sprint("k", k))
 				least := acknowledged[k].Load()
 				var found versionView
-				hit, err := w.Get(realTime(), hash, key, &found)
+				hit, err := w.caller().Get(realTime(), hash, key, &found)
 				require.NoError(t, err)
 				if hit {
 					require.GreaterOrEqual(t, int64(found), least)
@@ -155,7 +155,7 @@ func BenchmarkBumpTag(b *testing.B) {
 			w := newTaggingOwner(b, shards, 100_000)
 			for i := range 150_000 {
 				hash, key := hashOf(fmt.Sprint("k", i))
-				_, err := w.Put(realTime(), hash, key, lease.Set, lease.Item{Value: []byte("v")})
+				_, err := w.caller().Put(realTime(), hash, key, lease.Set, lease.Item{Value: []byte("v")})
 				require.NoError(b, err)
 			}
 			tag := []byte("tag 0000000")

@@ -69,7 +69,7 @@ func TestWalkShowsTheKeysOfPlainReads(t *testing.T) {
 				found, size, err := w.Look(now, hash, key)
 				require.NoError(t, err)
 				var v discard
-				there, err := w.Get(now, hash, key, &v)
+				there, err := w.caller().Get(now, hash, key, &v)
 				require.NoError(t, err)
 				require.Equal(t, there, found == Present, "seed %d: %s", seed, key)
 				require.Equal(t, v.size, size)
@@ -92,34 +92,34 @@ func change(t *testing.T, w *Owner, r *rand.Rand, now int64, hash uint64, key []
 	var err error
 	switch r.IntN(24) {
 	case 0:
-		_, err = w.Invalidate(now, hash, key, 0)
+		_, err = w.caller().Invalidate(now, hash, key, 0)
 	case 1, 2:
-		_, err = w.Invalidate(now, hash, key, int64(10*time.Second))
+		_, err = w.caller().Invalidate(now, hash, key, int64(10*time.Second))
 	case 3:
 		if r.IntN(3) == 0 {
-			_, _, err = w.Begin(now, hash, key, Intent{Kind: lease.Fenced, Length: 5 * time.Second})
+			_, _, err = w.caller().Begin(now, hash, key, Intent{Kind: lease.Fenced, Length: 5 * time.Second})
 		}
 	case 4:
-		_, _, err = w.Begin(now, hash, key, Intent{Kind: lease.Bounded, Length: 5 * time.Second})
+		_, _, err = w.caller().Begin(now, hash, key, Intent{Kind: lease.Bounded, Length: 5 * time.Second})
 	case 5:
-		_, err = w.Delete(now, hash, key)
+		_, err = w.caller().Delete(now, hash, key)
 	case 6:
 		if r.IntN(40) == 0 {
-			err = w.Flush(now, now+r.Int64N(int64(20*time.Second)), nil)
+			err = w.caller().Flush(now, now+r.Int64N(int64(20*time.Second)), nil)
 		}
 	case 7:
 		if r.IntN(10) == 0 {
 			_, err = w.BumpTag(now, []byte("x"), nil)
 		}
 	case 8: // a stub
-		_, err = w.Meta(now, hash, key, lease.Meta{Vivify: true}, &discard{})
+		_, err = w.caller().Meta(now, hash, key, lease.Meta{Vivify: true}, &discard{})
 	case 9:
-		_, err = w.Touch(now, hash, key, now+int64(5*time.Second))
+		_, err = w.caller().Touch(now, hash, key, now+int64(5*time.Second))
 	case 10:
 		reader := newReader()
 		err = w.Lease(now, hash, key, lease.Read{}, reader)
 		if a := reader.now(t); a.Kind == lease.Granted {
-			_, err = w.Fill(now, hash, key, a.Token, lease.Item{Value: []byte("filled"), Tags: lease.AppendTag(nil, []byte("x"))}, false)
+			_, err = w.caller().Fill(now, hash, key, a.Token, lease.Item{Value: []byte("filled"), Tags: lease.AppendTag(nil, []byte("x"))}, false)
 		}
 	case 11:
 		if last := w.shardOf(hash).table.Last(); r.IntN(20) == 0 {
@@ -130,7 +130,7 @@ func change(t *testing.T, w *Owner, r *rand.Rand, now int64, hash uint64, key []
 		if r.IntN(3) == 0 {
 			it.Expires = now + r.Int64N(int64(10*time.Second))
 		}
-		_, err = w.Put(now, hash, key, lease.Set, it)
+		_, err = w.caller().Put(now, hash, key, lease.Set, it)
 	}
 	require.NoError(t, err)
 }
@@ -142,7 +142,7 @@ func TestWalkDuringWrites(t *testing.T) {
 	const stay = 2000
 	put := func(key string, n int) {
 		hash, k := hashOf(key)
-		_, err := w.Put(realTime(), hash, k, lease.Set, lease.Item{Value: make([]byte, n)})
+		_, err := w.caller().Put(realTime(), hash, k, lease.Set, lease.Item{Value: make([]byte, n)})
 		require.NoError(t, err)
 	}
 	for i := range stay {
@@ -160,7 +160,7 @@ func TestWalkDuringWrites(t *testing.T) {
 				hash, key := hashOf(fmt.Sprintf("other%d.%d", g, r.IntN(8_000)))
 				switch r.IntN(4) {
 				case 0:
-					_, err := w.Delete(realTime(), hash, key)
+					_, err := w.caller().Delete(realTime(), hash, key)
 					require.NoError(t, err)
 				case 1:
 					put(fmt.Sprintf("stays%d", r.IntN(stay)), r.IntN(100))
@@ -187,7 +187,7 @@ func TestWalkDuringWrites(t *testing.T) {
 
 func TestWalkEndsWhenTheOwnerStops(t *testing.T) {
 	w := newOwner(t, newKeeper(16))
-	_, err := w.Put(realTime(), shard.Hash([]byte("k")), []byte("k"), lease.Set, lease.Item{})
+	_, err := w.caller().Put(realTime(), shard.Hash([]byte("k")), []byte("k"), lease.Set, lease.Item{})
 	require.NoError(t, err)
 	at, more, err := w.Walk(Place{}, realTime(), func([]byte, *lease.Item) {})
 	require.NoError(t, err)

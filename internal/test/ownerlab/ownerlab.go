@@ -70,7 +70,7 @@ type Options struct {
 
 // Node is one process. Its methods fail the test at an error.
 type Node struct {
-	*owner.Owner
+	owner.Caller
 	Cache *memory.Cache
 	Tier  *disk.Tier
 	Epoch shard.Epoch // of the last Serve
