@@ -10,8 +10,8 @@ import (
 )
 
 func ExampleClient_Observe() {
-	_, done := exampleShop()
-	defer done()
+	stop := exampleServer()
+	defer stop()
 	ctx := context.Background()
 	c, err := client.New(client.Options{Addr: exampleAddr, TTL: time.Hour}) // for writes that bypass the client
 	if err != nil {

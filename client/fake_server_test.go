@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -16,20 +17,13 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/leasecache/leasecache/client/internal/routing"
-	"github.com/leasecache/leasecache/internal/test/database"
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
 func TestMain(m *testing.M) {
-	database.SideBySide(8)
-	database.StartEarly(database.Postgres, database.MariaDB)
-	goleak.VerifyTestMain(exiting{m})
+	_ = flag.Set("test.parallel", "8") // the tests mostly wait; the command line can still change this
+	goleak.VerifyTestMain(m)
 }
-
-// exiting stops the database servers of the tests before goleak looks for leaks.
-type exiting struct{ m *testing.M }
-
-func (e exiting) Run() int { return database.Run(e.m) }
 
 // fake is a server with scripted replies. It shares no code with the client: it parses the
 // protocol itself.

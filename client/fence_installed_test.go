@@ -133,7 +133,7 @@ func TestHitsWaitForTheFirstAnswer(t *testing.T) {
 
 	fence.answers <- nil
 	require.Equal(t, "cached", get(t, c, "k"))
-	AgeFenceAnswer(c, time.Minute)
+	c.fences.AgeAnswer(time.Minute)
 	fence.answers <- context.DeadlineExceeded
 	require.Equal(t, "cached", get(t, c, "k"))
 	require.Empty(t, fence.answers)

@@ -1,4 +1,4 @@
-package client_test
+package integration
 
 import (
 	"bytes"
@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/internal/test/testnode"
 )
@@ -123,9 +124,9 @@ func TestHole_C15_ClusterReturns(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, s.fence.Retire(testCtx(t), info.ID))
 	require.Equal(t, "2", version(n.Client(t, fenced)))
-	client.AgeFenceAnswer(idle, time.Minute)
+	hook.Of(idle).Fences.AgeAnswer(time.Minute)
 	require.Equal(t, "2", version(idle))
-	client.AgeFenceAnswer(busy, 20*time.Second)
+	hook.Of(busy).Fences.AgeAnswer(20 * time.Second)
 	require.Eventually(t, func() bool { return version(busy) == "2" }, 25*time.Second, time.Millisecond)
 	_, err = busy.Peek(testCtx(t), product(0))
 	require.ErrorIs(t, err, client.ErrRetired)
