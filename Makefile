@@ -15,7 +15,7 @@ export CGO_ENABLED ?= $(if $(findstring -race,$(TESTFLAGS)),1,0)
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster shop portable cross restricted test test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff released-tests upgrades short-fuzz demos newest newest-build long-forms package manifests cleanroot installs
+.PHONY: help build run demo cluster shop portable cross restricted test test-short test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff released-tests upgrades short-fuzz demos newest newest-build long-forms package manifests cleanroot installs
 
 FIRST := run test demo cluster shop
 DESCRIBE = awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / && $(1) { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -71,8 +71,17 @@ UNCACHED  := ./internal/test/system ./cmd/leasectl ./internal/test/archtest ./in
 # The quick tier has all other packages, except the machinery of the tests.
 CACHED     = $(filter-out ./internal/test/% ./internal/packaging $(UNCACHED),$(ALL))
 
+# Leases, the protocol, the store, the server, Raft, the client, and a real daemon. Their tests must not import SQLite, a database
+# driver or leasectl, which take long to compile. The tag nosqlite leaves out one example.
+CORE      := ./client ./server ./shard/consensus ./server/transport ./server/owner ./client/cache ./cmd/leasecached ./server/durable \
+  ./server/internal/command ./internal/storage/memory ./lease ./protocol ./shard ./shard/control ./shard/single
+
+test: ## run the quick tests of leases, server, cluster and client, which need nothing installed
+	@echo "Compiling and running the tests of $(words $(CORE)) packages. The longest come first, so the first result can take a minute or two."
+	@$(TESTS) -short -tags nosqlite $(CORE)
+
 # The programs are compiled first, or each package that starts them would compile them too.
-test: ## run the quick tests, which need nothing installed
+test-short: ## run the quick tests of all packages, which need nothing installed either
 	@$(COMPILING_SERVER)
 	@$(GO) build ./cmd/leasecached/...
 	@$(COMPILING_TOOL)
@@ -91,7 +100,7 @@ test-all: ## run all tests, with the databases and clients that are installed
 	$(TESTS) -count=1 $(filter-out $(EXCEPT),$(ALL))
 
 mutants: ## plant known bugs one at a time, and see that a test catches each
-	$(GO) build ./cmd/... # as in the target test
+	$(GO) build ./cmd/... # as in the target test-short
 	$(GO) -C internal/test/mutants/planter test -vet=off .
 	$(GO) -C internal/test/mutants/planter build -o $(abspath $(BIN))/ .
 	$(IN_MEMORY) $(BIN)/planter $(ARGS)
@@ -112,7 +121,7 @@ race race-build goroutines: export CGO_ENABLED = 1
 race: race-build ## run all tests under the race detector; SHORT=1 leaves out those of `make sequential`
 	@$(MAKE) test-all TESTFLAGS='-race $(TESTFLAGS)' $(if $(SHORT),EXCEPT='$(SEQUENTIAL)')
 
-race-build: # as in the target test
+race-build: # as in the target test-short
 	$(GO) build -race ./cmd/...
 
 sequential: ## run the tests in which the race detector has nothing to find, without it
@@ -207,7 +216,7 @@ cross:
 	GOOS=windows $(GO) build ./client/...
 
 restricted:
-	.ci/restricted make test TESTFLAGS=-count=1
+	.ci/restricted make test test-short TESTFLAGS=-count=1
 
 lint-workflows: ## check the workflow of the hosted CI with actionlint
 	actionlint .github/workflows/*.yml
@@ -222,7 +231,7 @@ apidiff: ## compare the exported API of client/..., server and shard/single with
 	.ci/apidiff $(if $(SHORT),$(firstword $(RELEASES)),$(RELEASES))
 
 released-tests: ## run the last release's tests of client/... against this code, with the databases that are installed
-	$(GO) build ./cmd/... # as in the target test
+	$(GO) build ./cmd/... # as in the target test-short
 	$(IN_MEMORY) .ci/released-tests $(firstword $(RELEASES)) -p $(PACKAGES) -timeout 30m $(TESTFLAGS)
 
 upgrades: ## upgrade a single node and a cluster from the last release's programs, with durable values
@@ -300,7 +309,7 @@ newest: export LEASECACHE_TEST_PROGRAMS = $(abspath $(BIN))/for-newest
 newest: newest-build ## test the client with newer Go, drivers, Prometheus and OpenTelemetry, on the PostgreSQL in NEWEST_PG_BIN; LATEST=1 takes today's modules and the installed Go
 	@test -x "$(NEWEST_PG_BIN)/initdb" || { echo "set NEWEST_PG_BIN to the directory of the programs of PostgreSQL 17 or newer"; exit 1; }
 	$(MAKE) build BIN='$(LEASECACHE_TEST_PROGRAMS)'
-	$(NEWEST_TEST) -short ./client ./client/cache/... ./client/internal/... ./client/store ./client/pagecache ./client/clienttest ./client/clienttls
+	$(NEWEST_TEST) -short ./client ./client/integration ./client/cache/... ./client/internal/... ./client/store ./client/pagecache ./client/clienttest ./client/clienttls
 	LEASECACHE_PG_BIN=$(NEWEST_PG_BIN) LEASECACHE_NO_POSTGRES= LEASECACHE_MYSQL_BIN= \
 	  $(NEWEST_TEST) -skip 'MariaDB|MySQL|SQLite|.*/(mariadb|sqlite|^18$$)' $(TESTFLAGS) $(ADAPTERS)
 

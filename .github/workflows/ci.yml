@@ -46,7 +46,7 @@ jobs:
           go-version: "1.26"
           check-latest: true
       - run: go build ./... && go vet ./...
-      - run: make test
+      - run: make test test-short
 
   vulncheck:
     runs-on: ubuntu-24.04
@@ -69,7 +69,7 @@ jobs:
           go-version: stable
           check-latest: true
       - run: sudo /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y && sudo apt-get install -y pgbouncer postgresql-19
-      - run: make --keep-going test newest LATEST=${{ github.event_name == 'schedule' && '1' || '' }} NEWEST_PG_BIN=/usr/lib/postgresql/19/bin
+      - run: make --keep-going test-short newest LATEST=${{ github.event_name == 'schedule' && '1' || '' }} NEWEST_PG_BIN=/usr/lib/postgresql/19/bin
 
   release:
     if: github.ref_type == 'tag'

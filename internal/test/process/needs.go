@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The tests have two tiers. The quick one (`make test`, which passes -short) starts no database server, needs nothing
+// The tests have two tiers. The quick one (`make test-short`; `make test` has its core) starts no database server, needs nothing
 // installed, and leaves out the slow tests. `make test-all` runs everything. A test that does not belong to the quick tier
 // begins with one of the calls in this file. Package database leaves out its servers by itself.
 
