@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -197,3 +198,5 @@ func TestTagsOfNegativeEntry(t *testing.T) {
 	require.ErrorIs(t, err, client.ErrNotFound)
 	require.Equal(t, 2, loads)
 }
+
+func product(id int) string { return fmt.Sprintf("product:%d", id) }
