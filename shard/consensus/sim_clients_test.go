@@ -234,7 +234,7 @@ func (c *client) get(id shard.ID, key string) {
 	var a readAnswer
 	err := c.ask(id, func(w *plane, g *clockReading) (lease.Token, error) {
 		at = w
-		err := ownerlab.Fetching(w.owner, g.now, k, func() error {
+		err := ownerlab.Fetching(w.owner.Owner, g.now, k, func() error {
 			return w.owner.Lease(g.now, hash, k, lease.Read{Wait: int64(c.r.IntN(2)) * int64(time.Second), CanFence: true}, rd)
 		})
 		if err == nil && !rd.parked {

@@ -21,7 +21,7 @@ import (
 // clock.Session.Read and Host of package server.
 type plane struct {
 	p     *simProc
-	owner *owner.Owner
+	owner owner.Caller
 	cache *memory.Cache
 	tier  *disk.Tier // may be nil
 
@@ -43,7 +43,7 @@ func newPlane(p *simProc, k *consensus.Keeper) *plane {
 	cache, err := memory.New(memory.Options{Bytes: 1 << 20, MaxItem: len(filler), MaxPartitions: 2})
 	require.NoError(p.machine.s.t, err)
 	w := &plane{p: p, cache: cache, tier: p.machine.newTier()}
-	w.owner = owner.New(owner.Options{
+	w.owner.Owner = owner.New(owner.Options{
 		Keeper: p.machine.s.keeper(k), Cache: cache, Tier: w.tier, Limits: lease.DefaultLimits(), Clock: w.mono, Reading: w.read,
 	})
 	w.load()
