@@ -74,7 +74,8 @@ func race(t *testing.T, write func(*client.Client, *source) error, enough func(r
 	defer writer.Close()
 	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer stop()
-	require.NoError(t, writer.Ready(ctx))
+	// A new node answers before it owns its shards, and refuses writes until then.
+	require.Eventually(t, func() bool { return write(writer, db) == nil }, time.Minute, 10*time.Millisecond)
 
 	var oldReads atomic.Uint64
 	var readers sync.WaitGroup
