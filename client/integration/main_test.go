@@ -31,10 +31,6 @@ func testCtx(t testing.TB) context.Context {
 	return ctx
 }
 
-func constant(v string) client.Loader {
-	return func(context.Context, string) (client.Value, error) { return client.Value{Data: []byte(v)}, nil }
-}
-
 func fail(context.Context, string) (client.Value, error) {
 	return client.Value{}, errors.New("must not be loaded")
 }
