@@ -41,7 +41,7 @@ func TestNodesPublishTheirNamesAndZones(t *testing.T) {
 	name := strings.Replace(process.ReserveAddr(t), "127.0.0.1", "localhost", 1)
 	c := process.StartCluster(t, warmNode("--cluster", name, "--zone", "east"), warmNode())
 	c.AwaitEven()
-	want := regexp.MustCompile(`\nn1 .* localhost:\d+ .* east\nn2 .* -\n`)
+	want := regexp.MustCompile(`\nn1 .* localhost:\d+ .* east +the majority needs its vote\nn2 .* -\n`)
 	c.Await("the nodes are listed", func() error {
 		if nodes := leasectl(t, c.Nodes[1], "nodes"); !want.MatchString(nodes) {
 			return errors.New(nodes)
