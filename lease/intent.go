@@ -202,6 +202,9 @@ func (t *Table) expireIntents(now int64, e *entry) {
 	}
 	clear(e.intents[len(open):])
 	e.intents = open
+	if len(open) == 0 && len(e.doubts) > 0 {
+		e.intents = nil // a doubt may last long, and its budget has no room for the empty array
+	}
 }
 
 // quarantinedUntil returns when the last open intent expires or the shard's closure
