@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
@@ -217,8 +218,10 @@ func TestSchedule_H2_WithoutCache_OldFenceEndsNoDoubt(t *testing.T) {
 	var fenced client.Lease
 	err = writer.Update(testCtx(t), []string{product(0)}, func(_ context.Context, in client.Intents) error {
 		require.Equal(t, []string{product(0)}, in.Without())
-		_, err := reader.BeginIntent(testCtx(t), other, client.IntentOptions{Length: 500 * time.Millisecond})
-		require.NoError(t, err)
+		require.EventuallyWithT(t, func(c *assert.CollectT) { // the short length also limits the time to open the intent
+			_, err := reader.BeginIntent(testCtx(t), other, client.IntentOptions{Length: 500 * time.Millisecond})
+			assert.NoError(c, err)
+		}, time.Minute, 10*time.Millisecond)
 		require.Eventually(t, func() bool {
 			res, err := reader.GetWithLease(testCtx(t), other, client.LeaseOptions{CanFence: true})
 			fenced = res.Lease
