@@ -18,7 +18,10 @@ func (o *Options) fillAddrs() error {
 		list = append([]string{cmp.Or(o.Addr, "127.0.0.1:11211")}, list...)
 	}
 	o.Addrs = nil
-	for _, addr := range list {
+	for i, addr := range list {
+		if slices.Contains(list[:i], addr) {
+			continue
+		}
 		_, _, malformed := net.SplitHostPort(addr)
 		login := redact.CheckAddress(addr)
 		switch {
@@ -29,9 +32,7 @@ func (o *Options) fillAddrs() error {
 		case login != nil:
 			addr = o.hideLogin(addr)
 		}
-		if !slices.Contains(o.Addrs, addr) {
-			o.Addrs = append(o.Addrs, addr)
-		}
+		o.Addrs = append(o.Addrs, addr)
 	}
 	if o.Dial == nil {
 		o.Dial = tcpdial.Dial
@@ -43,6 +44,9 @@ func (o *Options) fillAddrs() error {
 // need for a tunnel.
 func (o *Options) hideLogin(original string) string {
 	shown := redact.Address(original)
+	if slices.Contains(o.Addrs, shown) { // they differ only in their logins
+		shown = fmt.Sprint(len(o.Addrs)+1, "-", shown)
+	}
 	dial := o.Dial
 	o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 		if addr == shown {

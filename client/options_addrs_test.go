@@ -37,3 +37,20 @@ func TestOnlyTheUsersDialSeesALogin(t *testing.T) {
 	require.ErrorContains(t, err, "cannot contain a user or a password")
 	require.NotContains(t, err.Error()+log.String(), "secret")
 }
+
+func TestAddressesThatDifferOnlyInTheirLoginsAreAllDialled(t *testing.T) {
+	given := []string{"n1@bastion:22", "n2@bastion:22", "n3@bastion:22"}
+	var dialled []string
+	dial := func(_ context.Context, addr string) (net.Conn, error) {
+		dialled = append(dialled, addr)
+		return nil, net.ErrClosed
+	}
+	o, err := Options{Addr: given[0], Addrs: given, Dial: dial}.withDefaults()
+	require.NoError(t, err)
+	for _, shown := range o.Addrs {
+		require.NotContains(t, given, shown)
+		_, err := o.Dial(t.Context(), shown)
+		require.ErrorIs(t, err, net.ErrClosed)
+	}
+	require.Equal(t, given, dialled)
+}
