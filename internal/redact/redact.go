@@ -11,7 +11,10 @@ var (
 	loginOfAddress     = regexp.MustCompile(`(?s)^([\w+.-]+://)?.+@`)
 	parameterOfAddress = regexp.MustCompile(`(?is)((?:password|passwd|pwd)\s*=).+`)
 
-	loginInText     = regexp.MustCompile(`(://[^\s/:@]*:)\S+@`)
+	passwordOfArgument = regexp.MustCompile(`(?s):.*@`)
+
+	// Digits and a slash after the colon are a port and a path, as in the key "https://example.com:8080/@ann".
+	loginInText     = regexp.MustCompile(`(://[^\s/:@]*:)(?:[^\d\s]\S*|\d+[^\d\s/]\S*|\d+)@`)
 	parameterInText = regexp.MustCompile(`(?i)(password\s*=\s*)(?:'(?:\\.|[^'])*'?|[^&\s]*)`)
 )
 
@@ -19,6 +22,14 @@ var (
 func Address(addr string) string {
 	addr = parameterOfAddress.ReplaceAllString(addr, "${1}xxxxx")
 	return loginOfAddress.ReplaceAllString(addr, "${1}xxxxx@")
+}
+
+// Argument hides the login in a misplaced argument, if that could be an address with a password. It leaves "product@acme:7".
+func Argument(arg string) string {
+	if passwordOfArgument.MatchString(arg) {
+		return Address(arg)
+	}
+	return Text(arg)
 }
 
 // CheckAddress returns an error if an address has a login. Call it before any step that splits or quotes the address.

@@ -20,11 +20,24 @@ func TestAddress(t *testing.T) {
 	}
 }
 
+func TestArgument(t *testing.T) {
+	for arg, want := range map[string]string{
+		"ann:secret@cache:11211":      "xxxxx@cache:11211",
+		"cache:11211?password=secret": "cache:11211?password=xxxxx",
+		"product@acme:7":              "product@acme:7",
+		"/etc/leasecached@1.toml":     "/etc/leasecached@1.toml",
+	} {
+		require.Equal(t, want, Argument(arg))
+	}
+}
+
 func TestText(t *testing.T) {
 	for text, want := range map[string]string{
 		`unknown command "postgres://u:se@c/ret@db/shop" for x`: `unknown command "postgres://u:xxxxx@db/shop" for x`,
 		`host=db password = 'se\'c ret' port=1`:                 `host=db password = xxxxx port=1`,
 		`postgres://u@db?password=secret&sslmode=x`:             `postgres://u@db?password=xxxxx&sslmode=x`,
+		`redis://:123@db redis://u:1a/b@db`:                     `redis://:xxxxx@db redis://u:xxxxx@db`,
+		`no key https://example.com:8080/@ann`:                  `no key https://example.com:8080/@ann`,
 		`no key user:ann@example.com`:                           `no key user:ann@example.com`,
 	} {
 		require.Equal(t, want, Text(text))

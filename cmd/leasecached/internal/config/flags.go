@@ -30,7 +30,7 @@ func readFlags(args []string, hint string) (values, error) {
 		s := settingByName(name)
 		switch {
 		case name == flag:
-			wrong.add("unexpected argument %.80q: every setting is a flag (%s)", redact.Address(arg), lists)
+			wrong.add("unexpected argument %.80q: every setting is a flag (%s)", redact.Argument(arg), lists)
 			continue
 		case s == nil || flag != "--"+name:
 			wrong.add("unknown flag: %.80s%s (%s)", flag, didYouMean(name, (*setting).flag), lists)

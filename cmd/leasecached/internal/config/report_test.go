@@ -57,7 +57,7 @@ func TestInForceIsAFile(t *testing.T) {
 func TestNoErrorRepeatsThePasswordInAnAddress(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "leasecached.toml")
 	for _, name := range []string{"listen", "admin", "health", "cluster", "advertise", "join"} {
-		for _, addr := range []string{"tcp://ann:secret@host:1", "ann:secret,secret@host", "secret@host:1"} {
+		for _, addr := range []string{"tcp://ann:secret@host:1", "ann:secret,secret@host", ":secret@host:1"} {
 			for _, line := range []string{name + " = " + addr, name + ` = "` + addr + `"`} {
 				require.NoError(t, os.WriteFile(file, []byte(line), 0o600))
 				for _, args := range [][]string{{"--" + name, addr}, {addr}, {"--config", file}} {

@@ -63,7 +63,7 @@ func Report(stderr io.Writer, err error) int {
 func withoutPasswords(text string) string {
 	const unknown = `unknown command "`
 	if rest, ok := strings.CutPrefix(text, unknown); ok {
-		return unknown + redact.Address(rest)
+		return unknown + redact.Argument(rest)
 	}
 	return redact.Text(text)
 }
