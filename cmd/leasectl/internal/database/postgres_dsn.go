@@ -19,7 +19,9 @@ func ParsePostgres(dsn string) (*pgx.ConnConfig, error) {
 	}
 	// The part of a password after an "@" or a "/" lands in the host or the database, which later errors would show.
 	isSocket := strings.HasPrefix(cfg.Host, "/")
-	if !isSocket && redact.CheckAddress(cfg.Host) != nil || restOfURL.MatchString(cfg.Database) {
+	isInHost := !isSocket && redact.CheckAddress(cfg.Host) != nil
+	isInDatabase := hasLogin.MatchString(dsn) && restOfURL.MatchString(cfg.Database)
+	if isInHost || isInDatabase {
 		return nil, parseError(dsn)
 	}
 	if cfg.ChannelBinding == "require" && cfg.TLSConfig == nil { // pgx would fail only at the login

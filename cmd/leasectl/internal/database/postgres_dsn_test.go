@@ -52,3 +52,9 @@ func TestAHiddenPasswordLeavesTheRealMistake(t *testing.T) {
 		require.ErrorContains(t, err, "sslmode is invalid")
 	}
 }
+
+func TestTheNameOfADatabaseMayLookLikeTheRestOfAURL(t *testing.T) {
+	cfg, err := ParsePostgres("host=host dbname=a@b/c")
+	require.NoError(t, err)
+	require.Equal(t, "a@b/c", cfg.Database)
+}
