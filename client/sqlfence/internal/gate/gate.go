@@ -79,7 +79,6 @@ type place struct {
 	depth      int    // how many transactions of its callers are open
 	root       *place // the outermost of these, or itself
 	repeatable bool
-	isWrite    bool
 	needs      time.Duration // of a root load with a deadline: it is late with less time than this
 	isOwn      bool          // it is that of one loader, and no shared trip
 
@@ -145,7 +144,6 @@ func (g *Gate) Write(ctx context.Context, tx func(context.Context) error) error 
 		return tx(ctx)
 	}
 	p := g.newPlace(ctx, true)
-	p.isWrite = true
 	patience := p.patience(ctx)
 	if _, ok := ctx.Deadline(); ok && p.depth == 0 { // that of its intents
 		patience = math.MaxInt64
@@ -220,9 +218,6 @@ func (p *place) patience(ctx context.Context) time.Duration {
 }
 
 func (p *place) cure() string {
-	if p.depth == 0 && p.isWrite { // the client adds the remedies
-		return fmt.Sprintf("its limit is %d", p.gate.size())
-	}
 	if p.depth == 0 {
 		return fmt.Sprintf("its limit is %d; a Get inside a transaction needs another connection, and the context of that loader or write function", p.gate.size())
 	}
