@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -43,6 +44,8 @@ func TestLeasectlCluster(t *testing.T) {
 		even := regexp.MustCompile(`(?s)n1 .* alive +34[12]\nn2 .* alive +34[12]\nn3 .* alive +34[12]\n`)
 		require.Eventually(t, func() bool { return even.MatchString(log.String()) }, patience, 50*time.Millisecond, "%s", &log)
 		require.NoError(t, cmd.Process.Signal(end))
+		require.Eventually(t, func() bool { return strings.Contains(log.String(), "stopping") }, patience, time.Millisecond, "%s", &log)
+		_ = cmd.Process.Signal(syscall.SIGTERM) // as a start script would; the stop may have ended
 		select {
 		case err := <-ended:
 			require.NoError(t, err, "%s", &log)

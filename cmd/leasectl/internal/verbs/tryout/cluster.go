@@ -51,7 +51,7 @@ This command does not support TLS; for that, see docs/install/production.md.`,
 			if err == nil {
 				err = watchCluster(ctx, nodes, c.OutOrStdout())
 			}
-			restore() // a second ctrl-C ends the program at once
+			time.AfterFunc(time.Second, restore) // as in leasecached, only a later ctrl-C ends the program at once
 			if len(nodes.Nodes) > 0 {
 				fmt.Fprintln(c.ErrOrStderr(), "stopping")
 			}
