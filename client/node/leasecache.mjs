@@ -459,6 +459,9 @@ export class Leasecache {
     const namespace = options.namespace ?? ''
     warnOfUnknown(options, ['addresses', 'namespace', 'username', 'password', 'tls', 'timeout', 'poolSize'])
     if (!Array.isArray(addresses) || addresses.length === 0) throw new TypeError("addresses must be a list, such as ['127.0.0.1:11211']")
+    if (addresses.some((address) => /^(?!unix:).*(@|password=)/is.test(address))) {
+      throw new TypeError('an address must be HOST:PORT or unix:PATH: use the options username and password')
+    }
     if (/[^!-~\x80-\uffff]/.test(namespace) || Buffer.byteLength(namespace) > 100) throw new TypeError('the namespace has a space, or is too long')
     if (!username !== !password) throw new TypeError('give both a username and a password, or neither')
     if (!((timeout ?? 1) > 0 && (poolSize ?? 1) >= 1)) throw new TypeError('timeout and poolSize must be numbers above 0')
