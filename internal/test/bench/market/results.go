@@ -78,6 +78,7 @@ func (r *result) figures() []figure {
 		{"peak-cores", r.median(func(t *turn) float64 { return t.databasePeak.Seconds() })},
 		{"old", float64(t.Old)},
 		{"failed", float64(t.Failed)},
+		{"shed", float64(t.Shed)},
 		{"failed-pages", float64(t.FailedPages)},
 		{"lost-carts", float64(t.LostCarts)},
 		{"oversold", float64(t.oversold)},

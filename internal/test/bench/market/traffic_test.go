@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -43,4 +44,28 @@ func TestAFailedRequestIsASlowOne(t *testing.T) {
 	require.InEpsilon(t, time.Millisecond, sum.p99(), 0.03)
 	sum.note(0, errShed)
 	require.Equal(t, requestTimeout, sum.p99())
+}
+
+// 5,000 requests are under way at a time, and each ends before its deadline.
+func TestOnlyAShiftThatShedsFailsARequestBeforeItsDeadline(t *testing.T) {
+	slowShift := func(sheds bool) (result tally) {
+		synctest.Test(t, func(*testing.T) {
+			var in traffic
+			s := shift{From: time.Now(), To: time.Now().Add(time.Second), Sheds: sheds}
+			in.arrive(s, 5000, func(ctx context.Context) error {
+				time.Sleep(requestTimeout / 2)
+				return ctx.Err()
+			})
+			in.requests.Wait()
+			result = in.tally
+		})
+		return result
+	}
+	patient := slowShift(false)
+	require.Greater(t, patient.Requests, int64(2*maxUnderWay))
+	require.Zero(t, patient.Failed)
+
+	shedding := slowShift(true)
+	require.Equal(t, shedding.Requests-maxUnderWay, shedding.Shed)
+	require.Equal(t, shedding.Shed, shedding.Failed)
 }
