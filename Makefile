@@ -167,7 +167,7 @@ netbench: ## as root: measure the connector, round trips and copies with delayed
 
 MARKET    := $(GO) -C internal/test/bench/market
 VALKEY    ?= valkey-server
-market: ## as root: run a marketplace on Leasecache and on rueidis with Valkey, in about 35 minutes, into docs/reference/benchmarks.md; ONLY=burst prints one situation of a small one
+market: ## as root: run a marketplace on Leasecache and on rueidis with Valkey, in under 45 minutes, into docs/reference/benchmarks.md; ONLY=burst prints one situation of a small one
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./internal/test/distant
 	$(MARKET) build -o $(abspath $(BIN))/ .
 	$(IN_MEMORY) $(BIN)/distant 0.3ms $(BIN)/market -leasecached $(BIN)/leasecached -valkey $(VALKEY) \

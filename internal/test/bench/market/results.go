@@ -53,17 +53,19 @@ type figure struct {
 	value float64
 }
 
+// comparison has the median, the least and the most of the ratios.
+func (r *result) comparison() []figure {
+	ratios := r.ratios()
+	return []figure{{"ratio", median(ratios)}, {"least", slices.Min(ratios)}, {"most", slices.Max(ratios)}}
+}
+
 // figures has times and statements for each request.
 func (r *result) figures() []figure {
 	t := r.sum()
-	ratios := r.ratios()
 	each := func(total float64) float64 { return total / float64(t.Requests) }
 	micros := func(total time.Duration) float64 { return each(float64(total.Microseconds())) }
 	return []figure{
 		{"timely/s", r.median((*turn).rate)},
-		{"ratio", median(ratios)},
-		{"least", slices.Min(ratios)},
-		{"most", slices.Max(ratios)},
 		{"p99-µs", r.median(func(t *turn) float64 { return float64(t.p99().Microseconds()) })},
 		{"after-µs", r.median(func(t *turn) float64 { return float64(t.after.p99().Microseconds()) })},
 		{"instances-µs", micros(t.Processor)},
@@ -76,6 +78,7 @@ func (r *result) figures() []figure {
 		{"failing-s", r.median(func(t *turn) float64 { return t.failingFor.Seconds() })},
 		{"cold-s", r.median(func(t *turn) float64 { return t.coldFor.Seconds() })},
 		{"peak-cores", r.median(func(t *turn) float64 { return t.databasePeak.Seconds() })},
+		{"requests", float64(t.Requests)},
 		{"old", float64(t.Old)},
 		{"failed", float64(t.Failed)},
 		{"shed", float64(t.Shed)},
@@ -91,12 +94,12 @@ func (r *result) figures() []figure {
 func (all results) printTable(to io.Writer) {
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	defer w.Flush()
-	for _, f := range all[0].figures() {
+	for _, f := range slices.Concat(all[0].comparison(), all[0].figures()) {
 		fmt.Fprintf(w, "\t%s", f.unit)
 	}
 	for _, r := range all {
 		fmt.Fprintf(w, "\n%s: %s", r.situation, r.stack)
-		for _, f := range r.figures() {
+		for _, f := range slices.Concat(r.comparison(), r.figures()) {
 			fmt.Fprintf(w, "\t%s", rounded(f.value))
 		}
 	}
@@ -110,18 +113,21 @@ func rounded(value float64) string {
 	return fmt.Sprintf("%.3g", value)
 }
 
-// save does nothing without a path.
+// save writes a line for each round. It does nothing without a path.
 func (all results) save(path string) error {
 	if path == "" {
 		return nil
 	}
 	var text strings.Builder
 	for _, r := range all {
-		fmt.Fprintf(&text, "BenchmarkMarket/%s\t1", strings.ReplaceAll(r.situation+"/"+r.stack, " ", "_"))
-		for _, f := range r.figures() {
-			fmt.Fprintf(&text, "\t%s %s", rounded(f.value), f.unit)
+		for _, t := range r.turns {
+			round := result{turns: []*turn{t}}
+			fmt.Fprintf(&text, "BenchmarkMarket/%s\t1", strings.ReplaceAll(r.situation+"/"+r.stack, " ", "_"))
+			for _, f := range round.figures() {
+				fmt.Fprintf(&text, "\t%s %s", rounded(f.value), f.unit)
+			}
+			text.WriteString("\n")
 		}
-		text.WriteString("\n")
 	}
 	return os.WriteFile(path, []byte(text.String()), 0o644)
 }
