@@ -226,7 +226,7 @@ type crowd struct {
 
 func (c crowd) String() string { return fmt.Sprintf("%d × %s", c.size, c.habit) }
 
-// rounds measures the entries in turn, A B C A B C …, for the time d each, and adds a point for each.
+// rounds measures the entries in turn, A B C A B C …, for the time d each. It adds a point for each, and returns those.
 func (b *Bench) rounds(ctx context.Context, name string, x float64, rounds int, d time.Duration, entries []entry) []report.Point {
 	points := make([]report.Point, len(entries))
 	for round := range rounds {
@@ -238,7 +238,7 @@ func (b *Bench) rounds(ctx context.Context, name string, x float64, rounds int, 
 		}
 	}
 	b.add(points...)
-	return points
+	return b.points[len(b.points)-len(points):]
 }
 
 // shortRounds spreads the usual time over more rounds, so that a disturbance of the machine meets all entries alike.

@@ -32,7 +32,7 @@ func tiny() Scale {
 		Loads: []float64{0.5}, Own: []float64{0.5}, Open: 20 * time.Millisecond,
 		CrowdPart: 100, MemoryItems: 2000, MemoryBytes: mib, MemorySizes: []uint32{100},
 		FullItems: []uint32{10_000}, ShareSizes: []uint32{10_000}, ShiftLimit: 16 * mib, ShiftSizes: []uint32{10_000, 30_000}, Held: []int64{mib},
-		RSSKeys: 10_000, RSSLength: 10_000, Demands: []demand{large},
+		PauseRounds: 1, RSSKeys: 10_000, RSSLength: 10_000, Demands: []demand{large},
 		LargeSizes: []uint32{5000}, Rows: 500, Writers: []int{2},
 		Intents: []time.Duration{200 * time.Millisecond}, Deaths: 2, Unfenced: 10 * time.Millisecond,
 	}

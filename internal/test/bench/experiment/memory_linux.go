@@ -3,9 +3,7 @@ package experiment
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
-	"time"
 
 	"github.com/leasecache/leasecache/internal/test/bench/load"
 	"github.com/leasecache/leasecache/internal/test/bench/report"
@@ -98,54 +96,6 @@ func shift(ctx context.Context, b *Bench) {
 		}
 		ok(b.end())
 	}
-}
-
-// pauses measures latency and the garbage collector's pauses while the cache holds little and much.
-// Reads and writes make no garbage, so connections that come and go make it. One rival shows the effect
-// of the machine on the tail.
-func pauses(ctx context.Context, b *Bench) {
-	const size = 1000
-	for _, bytes := range b.Scale.Held {
-		for _, k := range b.Kinds[:min(2, len(b.Kinds))] {
-			if spare := must(target.Available()); spare < bytes*5/4 {
-				b.Log("  left out, %d MiB held: the machine has %d MiB available", bytes/mib, spare/mib)
-				continue
-			}
-			s := b.start(ctx, k, target.Options{Memory: max(bytes*3/2, 128*mib), Env: []string{"GODEBUG=gctrace=1"}})
-			w := load.Workload{Keys: uint32(bytes / size), Size: size}
-			fill(s, w)
-			w.Conns, w.Dialect = 50, s.Dialect()
-			e := entry{label: s.Name, s: s, w: w}
-			p := report.Point{Case: report.Pauses, X: float64(bytes / mib), Server: s.Name}
-			peak := b.rounds(ctx, report.Peak, p.X, b.Scale.Rounds, b.Scale.Measure, []entry{e})
-			before := len(pausesIn(s.Log()))
-			e.rate, e.crowd = 0.3*peak[0].Median(report.KeysPerSecond), crowd{load.ComeAndGo, 1}
-			b.sample(&p, e, 3*b.Scale.Open)
-			if all := slices.Sorted(slices.Values(pausesIn(s.Log())[before:])); k.Family == target.Leasecached {
-				p.Add(report.Collections, float64(len(all)))
-				if len(all) > 0 {
-					p.Add(report.PauseP50, micros(all[len(all)/2]))
-					p.Add(report.PauseMax, micros(all[len(all)-1]))
-				}
-			}
-			b.add(p)
-			ok(b.end())
-		}
-	}
-}
-
-// gcLine is a line of GODEBUG=gctrace=1. In "0.018+1.2+0.003 ms clock" the program stands still in the
-// first and in the third part.
-var gcLine = regexp.MustCompile(`(?m)^gc \d+ @[\d.]+s \d+%: ([\d.]+)\+[\d.]+\+([\d.]+) ms clock`)
-
-// pausesIn returns how long each collection in a log stopped the program.
-func pausesIn(log string) (out []time.Duration) {
-	for _, m := range gcLine.FindAllStringSubmatch(log, -1) {
-		first, _ := time.ParseDuration(m[1] + "ms") // the expression matches digits only
-		third, _ := time.ParseDuration(m[2] + "ms")
-		out = append(out, first+third)
-	}
-	return out
 }
 
 // equalRSS sends the same requests to every server, as a cache-aside client does. leasecached gets a

@@ -30,7 +30,8 @@ type Scale struct {
 	ShiftLimit  int64 // also for ShareSizes and LargeSizes
 	ShiftSizes  []uint32
 
-	Held []int64 // bytes of values while pauses are measured
+	Held        []int64 // bytes of values while pauses are measured
+	PauseRounds int     // of Open each; many, as one stall of the machine decides a round
 
 	RSSKeys   uint32 // popular keys, where hit ratios are measured
 	RSSLength int    // requests for them
@@ -62,7 +63,7 @@ func Quick() Scale {
 		ShareSizes: []uint32{1000},
 		LargeSizes: []uint32{100_000},
 		ShiftLimit: 64 * mib, ShiftSizes: []uint32{100, 1000, 300},
-		Held:       []int64{256 * mib},
+		Held: []int64{256 * mib}, PauseRounds: 3,
 		TierRounds: 5, TierMemory: 32 * mib, RestartBytes: 512 * mib, NodeBytes: 64 * mib,
 		RSSKeys: 400_000, RSSLength: 500_000, Demands: []demand{zipf09, oneHitWonders, sizesShift},
 		Rows: 10_000, Writers: []int{1, 8, 32},
@@ -82,7 +83,7 @@ func Full() Scale {
 		ShareSizes: []uint32{100, 1000, 10_000, 100_000},
 		LargeSizes: []uint32{100, 10_000, 100_000, 1_000_000},
 		ShiftLimit: 256 * mib, ShiftSizes: []uint32{100, 1000, 300, 4000, 100},
-		Held:       []int64{64 * mib, 10 * 1024 * mib},
+		Held: []int64{64 * mib, 8 * 1024 * mib}, PauseRounds: 9,
 		TierRounds: 11, TierMemory: 128 * mib, RestartBytes: 5 * 1024 * mib, NodeBytes: 256 * mib,
 		RSSKeys: 2_000_000, RSSLength: 3_000_000, Demands: demands,
 		Rows: 20_000, Writers: []int{1, 8, 32},
