@@ -9,30 +9,49 @@ import (
 // chartFile is the README's chart, beside the results.
 const chartFile = "headline.svg"
 
-// contestants are the stacks in the chart.
-var contestants = []struct{ stack, colour string }{{"Valkey", "#a8b0b8"}, {"Leasecache", "#0969da"}}
-
-// panel shows one measure of the marketplace. In all panels less is better, so a long bar is always bad.
+// panel shows one measure of the first pair of stacks.
 type panel struct {
-	title, situation string
-	units            []string // their figures are added
-	format           func(float64) string
+	title     string
+	situation string // empty for the total of all situations
+	measure   measure
 }
-
-const direction = "shorter is better"
 
 var panels = []panel{
-	{"Old values served in a burst", "a burst", []string{"old"}, thousands},
-	{"CPU per request at full load", "capacity", processorUnits, duration},
-	{"Failed requests after a flush", "a flush", []string{"failed"}, thousands},
-	{"Latency during a deploy (p99)", "a deploy", []string{"p99-µs"}, duration},
+	{"Old values served, in all situations", "", oldReads},
+	{"Timely replies a second, at capacity", "capacity", timelyRate},
+	{"Cache servers' CPU per request, at capacity", "capacity", cacheTime},
+	{"Failed requests after a flush", "a flush", failures},
 }
 
-func (p panel) of(market goBenchmark, stack string) float64 {
-	return market.sum(p.situation+"/"+stack, p.units...)
+// bar is the figure of one stack.
+type bar struct {
+	stack, colour string
+	value         float64
 }
 
-const panelWidth, panelHeight, panelsPerRow = 370, 130, 2
+func (p panel) bars(market goBenchmark) []bar {
+	pair := marketPairs[0]
+	bars := []bar{{stack: pair.rival, colour: "#a8b0b8"}, {stack: pair.own, colour: "#0969da"}}
+	for _, x := range matches(market) {
+		if x.marketPair == pair && (p.situation == "" || p.situation == x.situation) {
+			rival, own := x.figures(p.measure)
+			bars[0].value += rival
+			bars[1].value += own
+		}
+	}
+	return bars
+}
+
+// remark returns the words that limit what the panel shows, if there are any.
+func (p panel) remark(market goBenchmark) string {
+	v := match{marketPairs[0], market, p.situation}.judge(p.measure)
+	if p.measure.pooling == totalOfRounds && v != oneRound {
+		return ""
+	}
+	return v.remark()
+}
+
+const panelWidth, panelHeight, panelsPerRow = 400, 130, 2
 
 func chart(market goBenchmark) string {
 	width, height := panelWidth*panelsPerRow, panelHeight*len(panels)/panelsPerRow
@@ -50,20 +69,21 @@ func chart(market goBenchmark) string {
 }
 
 func (p panel) draw(w *writer, market goBenchmark) {
-	const barsBegin, longestBar = 92, 175
-	w.printf(`<text y="30" font-size="16" font-weight="bold">%s</text>`+"\n", html.EscapeString(p.title))
-	w.printf(`<text y="48" font-size="13" fill="#59636e">%s</text>`+"\n", direction)
-	largest := 1.0
-	for _, c := range contestants {
-		largest = max(largest, p.of(market, c.stack))
+	const barsBegin, longestBar = 92, 200
+	hint := "shorter is better"
+	if p.measure.better == moreIsBetter {
+		hint = "longer is better"
 	}
-	for i, c := range contestants {
-		value := p.of(market, c.stack)
-		length := int(math.Ceil(longestBar * value / largest))
+	w.printf(`<text y="30" font-size="15" font-weight="bold">%s</text>`+"\n", html.EscapeString(p.title))
+	w.printf(`<text y="48" font-size="13" fill="#59636e">%s</text>`+"\n", hint+p.remark(market))
+	bars := p.bars(market)
+	largest := max(1, bars[0].value, bars[1].value)
+	for i, b := range bars {
+		length := int(math.Ceil(longestBar * b.value / largest))
 		baseline := 76 + 28*i
-		w.printf(`<text y="%d">%s</text>`, baseline, c.stack)
-		w.printf(`<rect x="%d" y="%d" width="%d" height="22" fill="%s"/>`, barsBegin, baseline-16, length, c.colour)
-		w.printf(`<text x="%d" y="%d" font-weight="bold">%s</text>`+"\n", barsBegin+length+6, baseline, p.format(value))
+		w.printf(`<text y="%d">%s</text>`, baseline, b.stack)
+		w.printf(`<rect x="%d" y="%d" width="%d" height="22" fill="%s"/>`, barsBegin, baseline-16, length, b.colour)
+		w.printf(`<text x="%d" y="%d" font-weight="bold">%s</text>`+"\n", barsBegin+length+6, baseline, p.measure.format(b.value))
 	}
 }
 
@@ -72,10 +92,10 @@ func chartText(market goBenchmark) string {
 	var lines []string
 	for _, p := range panels {
 		var values []string
-		for _, c := range contestants {
-			values = append(values, c.stack+" "+p.format(p.of(market, c.stack)))
+		for _, b := range p.bars(market) {
+			values = append(values, b.stack+" "+p.measure.format(b.value))
 		}
-		lines = append(lines, p.title+": "+strings.Join(values, ", ")+".")
+		lines = append(lines, p.title+p.remark(market)+": "+strings.Join(values, ", ")+".")
 	}
 	return strings.Join(lines, "\n")
 }

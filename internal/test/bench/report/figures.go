@@ -49,6 +49,13 @@ func timeRatio(a, b *Point) spread {
 	return s
 }
 
+func total(values []float64) (sum float64) {
+	for _, v := range values {
+		sum += v
+	}
+	return sum
+}
+
 // round keeps so many significant digits, and rounds halves up, unlike strconv.
 func round(v float64, digits int) float64 {
 	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v*(1+1e-12), 'g', digits, 64), 64) // it reads what it wrote

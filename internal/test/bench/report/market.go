@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// marketFile has the results of `make market`.
+// marketFile has the results of `make market`, with a line for each round.
 const marketFile = "market.txt"
 
 // marketText has the method, and after marketTables what the results mean. That part is written by hand.
@@ -16,117 +16,68 @@ var marketText string
 
 const marketTables = "<!-- tables -->\n"
 
-// marketPairs are the stacks that the page compares.
-var marketPairs = []struct{ rival, own, title string }{
-	{"Valkey", "Leasecache", ""},
-	{"Valkey with a replica", "Leasecache, durable", "durable: "},
-	{"Valkey", "Leasecache, one node", "one node: "},
-}
-
-var marketColumns = []struct {
-	title, unit string
-	format      func(float64) string
-}{
-	{"timely replies a second", "timely/s", thousands},
-	{"p99", "p99-µs", duration},
-	{"databases' time, µs", "database-µs", func(v float64) string { return number(v, 0) }},
-	{"round trips to them", "trips", factor},
-	{"old reads", "old", thousands},
-	{"failed", "failed", thousands},
-	{"lost carts", "lost-carts", thousands},
-}
+var marketColumns = []measure{timelyRate, slowestTime, databaseTime, trips, oldReads, failures, lostCarts}
 
 func marketSection(market goBenchmark) string {
 	if len(market.cases) == 0 {
 		return ""
 	}
-	header := []string{""}
-	for _, column := range marketColumns {
-		header = append(header, column.title)
-	}
 	method, meaning, _ := strings.Cut(marketText, marketTables)
 	var w writer
 	w.WriteString(method)
-	w.table(header, marketRows(market))
-	return w.String() + flushText(market) + meaning + coresText(market)
-}
-
-func marketRows(market goBenchmark) (rows [][]string) {
-	for _, pair := range marketPairs {
-		for _, name := range market.cases {
-			situation, stack, _ := strings.Cut(name, "/")
-			if stack != pair.own {
-				continue
-			}
-			row := []string{pair.title + situation}
-			for _, column := range marketColumns {
-				rival := market.figure(situation+"/"+pair.rival, column.unit)
-				own := market.figure(name, column.unit)
-				row = append(row, column.format(rival)+" → "+column.format(own))
-			}
-			rows = append(rows, row)
-		}
-	}
-	return rows
-}
-
-// flushText has the figures that only a flush has.
-func flushText(market goBenchmark) string {
-	const longest = 120 // seconds of a turn
-	if !slices.Contains(market.cases, "a flush/Leasecache") {
-		return ""
-	}
-	until := func(seconds float64) string {
-		if seconds >= longest {
-			return "over two minutes"
-		}
-		return number(seconds, 0) + " s"
-	}
-	var rows [][]string
-	for _, pair := range marketPairs {
-		if !slices.Contains(market.cases, "a flush/"+pair.own) {
-			continue
-		}
-		cell := func(unit string, format func(float64) string) string {
-			rival, own := market.figure("a flush/"+pair.rival, unit), market.figure("a flush/"+pair.own, unit)
-			return format(rival) + " → " + format(own)
-		}
-		cores := func(v float64) string { return number(v, 2) }
-		rows = append(rows, []string{
-			pair.title + "a flush",
-			cell("failing-s", until),
-			cell("cold-s", until),
-			cell("recovery-s", until),
-			cell("peak-cores", cores),
-		})
-	}
-	var w writer
-	w.table([]string{"", "until failures end", "until 80 % hit", "until 99 % are timely", "databases' peak, cores"}, rows)
+	w.byMatch("", matches(market), marketColumns)
+	w.byMatch("", matchesIn(market, "a flush"), flushColumns)
+	w.WriteString(meaning)
+	w.byMatch("cores, calculated from", matchesIn(market, "capacity", "steady"), coreColumns)
 	return w.String()
 }
 
-// processorUnits add up to the processor time of a request.
-var processorUnits = []string{"instances-µs", "cache-µs", "database-µs"}
-
-// coresText calculates the cores for 100,000 requests a second.
-func coresText(market goBenchmark) string {
-	const coresPerMicrosecond = 100_000 / 1e6
-	var rows [][]string
-	for _, situation := range []string{"capacity", "steady"} {
-		for _, pair := range marketPairs {
-			cell := func(units ...string) string {
-				rival := coresPerMicrosecond * market.sum(situation+"/"+pair.rival, units...)
-				own := coresPerMicrosecond * market.sum(situation+"/"+pair.own, units...)
-				return number(rival, 1) + " → " + number(own, 1)
-			}
-			row := []string{pair.title + situation}
-			for _, unit := range processorUnits {
-				row = append(row, cell(unit))
-			}
-			rows = append(rows, append(row, cell(processorUnits...)))
-		}
+// byMatch writes a table with a row for each match, and a column for each measure.
+func (w *writer) byMatch(corner string, all []match, columns []measure) {
+	header := []string{corner}
+	for _, m := range columns {
+		header = append(header, m.title)
 	}
-	var w writer
-	w.table([]string{"cores, calculated from", "shop", "cache servers", "databases", "in all"}, rows)
-	return "\n" + w.String()
+	var rows [][]string
+	for _, x := range all {
+		row := []string{x.label()}
+		for _, m := range columns {
+			row = append(row, x.cell(m))
+		}
+		rows = append(rows, row)
+	}
+	w.table(header, rows)
+}
+
+func matchesIn(market goBenchmark, situations ...string) []match {
+	return slices.DeleteFunc(matches(market), func(x match) bool { return !slices.Contains(situations, x.situation) })
+}
+
+// flushColumns are the measures that only a flush has.
+var flushColumns = []measure{
+	shedRequests,
+	{title: "until failures end", units: []string{"failing-s"}, format: sinceFlush},
+	{title: "until 80 % hit", units: []string{"cold-s"}, format: sinceFlush},
+	{title: "until 99 % are timely", units: []string{"recovery-s"}, format: sinceFlush},
+	{title: "databases' peak, cores", units: []string{"peak-cores"}, format: func(v float64) string { return number(v, 2) }},
+}
+
+func sinceFlush(seconds float64) string {
+	const longest = 120 // seconds of a turn
+	if seconds >= longest {
+		return "over two minutes"
+	}
+	return number(seconds, 0) + " s"
+}
+
+var coreColumns = []measure{
+	inCores("shop", shopTime), inCores("cache servers", cacheTime), inCores("databases", databaseTime), inCores("in all", wholeTime),
+}
+
+// inCores shows the processor time of a request as the cores for 100,000 requests a second.
+func inCores(title string, m measure) measure {
+	const coresPerMicrosecond = 100_000 / 1e6
+	m.title = title
+	m.format = func(micros float64) string { return number(coresPerMicrosecond*micros, 1) }
+	return m
 }

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"math"
 )
 
 // nearFile has the output of BenchmarkNear, which needs a module of its own for the other client.
@@ -10,6 +11,11 @@ const nearFile = "near.txt"
 const nearMethod = "## Copies in the client\n\n" +
 	"One client reads a small struct through [`cache.Near`](../client/README.md#copies-in-your-process), or through `DoCache` of rueidis with\n" +
 	"Valkey and JSON. Another client writes it 200 times, and the first one reads after each acknowledgement.\n"
+
+const nearCosts = `Our writes wait until every copy is gone, and our server renews a lease for each client. That lease cannot be much cheaper:
+a dead client may delay a writer by only 70 ms, so a client that reads must renew at least 20 times a second, at each node.
+
+`
 
 var nearRows = []struct{ title, benchmark, unit, format string }{
 	{"old values among the reads after a write", "after a write/%s", "%old", "%.0f %%"},
@@ -29,7 +35,8 @@ func nearSection(b goBenchmark) string {
 		row := []string{r.title}
 		for _, library := range []string{"leasecache", "rueidis"} {
 			cell := "–"
-			if value, ok := b.figures[[2]string{fmt.Sprintf(r.benchmark, library), r.unit}]; ok {
+			value := b.figure(fmt.Sprintf(r.benchmark, library), r.unit)
+			if !math.IsNaN(value) {
 				cell = fmt.Sprintf(r.format, value)
 			}
 			row = append(row, cell)
@@ -38,8 +45,7 @@ func nearSection(b goBenchmark) string {
 	}
 	var w writer
 	w.WriteString(nearMethod)
-	w.table([]string{"", "Leasecache", "rueidis"}, rows)
-	w.WriteString("Our writes are slower because they wait until every copy is gone,\n")
-	w.WriteString("and our server works more because each client renews a lease.\n\n")
+	w.table([]string{"one round", "Leasecache", "rueidis"}, rows)
+	w.WriteString(nearCosts)
 	return w.String()
 }

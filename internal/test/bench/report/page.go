@@ -36,8 +36,11 @@ func Order() []string {
 
 const heading = `# Benchmarks
 
-The machine has two cores, which all processes share, and its speed varies. So compare figures only within a row, and take
-differences below a fifth for noise. A round trip takes 0.3 ms.
+The machine has two cores, which all processes share, and its speed varies. So the contestants take turns in short *rounds*, and you
+can compare figures only within a row. A round trip takes 0.3 ms.
+
+**` + rule + `**
+Otherwise it is marked "no clear difference" or "one round", and another run may reverse it.
 
 `
 
@@ -47,29 +50,32 @@ One load generator measures the servers in alternating rounds (A B C A B C …).
 Every byte of every reply is checked. Unless a section says otherwise, figures are medians over the rounds, and **bold** ratios are computed
 for each round. Parentheses show the smallest and the largest round. Compare absolute times only within one experiment.
 
+` + rule + `
+In the tables of processor time and of pauses, any other comparison is marked "no clear difference". The latencies, the crowds and TLS
+have as few as three rounds, and so name no winner.
+
 Each experiment has a name, such as ` + "`headline`" + `, with which you can [repeat it](../benchmarks.md#how-to-run-it).
 `
 
 const footer = `## The servers
 
 [The servers' page](benchmarks/README.md) compares leasecached with memcached and Valkey: processor time, latency, memory, TLS and takeovers.
-One node needs less processor time for small values. **The rivals are faster** at reading values of 100 kB and more, and
-at storing those of 10 kB and more into a full cache. They are mostly faster than three nodes that forward a plain client's
+One node mostly needs less processor time for values of up to 10 kB. **The rivals win** with values of 100 kB and more, except
+for memcached's gets of 100 kB. They also mostly need less than three nodes that forward a plain client's
 requests, which the Go client avoids because it knows the owners.
-memcached also has the lower p99.9 while clients reconnect often.
 That page also shows how much ` + "`Update`" + ` lowers the rate of small writes.
 
 ## How to run it
 
 ` + "```" + `
-make market     # the marketplace, in about 35 minutes; ONLY=burst runs one situation of a small one
+make market     # the marketplace, in under 45 minutes; ONLY=burst runs one situation of a small one
 make netbench   # the connector and copies, in about eight minutes
 make bench      # the servers, in about 45 minutes; BENCH=quick takes a few
 go run ./internal/test/bench -run headline,tls   # single experiments; -help has the options
 ` + "```" + `
 
 They need Linux, PostgreSQL, Valkey and 6 GiB in ` + "`TMPDIR`" + `; the first two also need root.
-The [stored results](benchmarks) have all rounds, further stacks and measures, and [single parts](benchmarks/parts.md) such as
+The [stored results](benchmarks) have all rounds, further measures, and [single parts](benchmarks/parts.md) such as
 durable keys and the follower.
 `
 

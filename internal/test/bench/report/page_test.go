@@ -20,8 +20,7 @@ var tested = []Server{
 
 var compared = []string{Get50, Get1000, Pipelined, Multiget, MetaPiped, Set50, SetPiped}
 
-// made returns a run in which every measure of our server is 1 in its first round
-// and 3 in its second, and those of rivals are twice and six times that.
+// made returns a run in which every measure of our server is 1 and 3 in turn, for six rounds. Those of rivals are multiples of that.
 func made(experiment string, cases []string, xs []float64) *Run {
 	r := &Run{
 		Experiment: experiment, Mode: "quick", Command: "bench " + experiment, Machine: "two cores",
@@ -48,8 +47,10 @@ func point(c string, x float64, server string, times float64) Point {
 		OnDisk, FromDevice, Stopping, Took, HitsBefore, HitsWorst, Failed, Moved, P99Before,
 		Capacity, Goodput, GoodputWithout, InTime, Affected,
 	} {
-		p.Add(m, times)
-		p.Add(m, 3*times)
+		for range 3 {
+			p.Add(m, times)
+			p.Add(m, 3*times)
+		}
 	}
 	return p
 }
@@ -63,7 +64,7 @@ func everything() []*Run {
 		hot.Points = append(hot.Points, point(HotKey, 0, s.Name+", "+OneKey, 1), point(HotKey, 0, s.Name+", "+ManyKeys, 2))
 		crowd.Points = append(crowd.Points, point("10 × idle", 0, s.Name+", "+NoCrowd, 1))
 	}
-	for name, times := range map[string]float64{ThreeNodes: 2.5, NoRing: 1.5, WithLease: 1.1} {
+	for name, times := range map[string]float64{ThreeNodes: 2.5, NoRing: 1.5, WithLease: 1.05} {
 		head.Points = append(head.Points, point(Get50, 0, "leasecached, "+name, times))
 	}
 	written, stormy, dead := made(Updates, nil, nil), made(Storm, nil, nil), made(Deaths, nil, nil)
@@ -120,7 +121,7 @@ func TestFiguresOnThePage(t *testing.T) {
 	for _, want := range []string{
 		"| leasecached | memcached 1.6.18 | memcached 1.6.45 | redis 7.0.15 | leasecached, three nodes |",
 		"| get, 50 connections | 2.00 | 4.00, **2.00** (2.00–2.00) | 6.00, **3.00** (3.00–3.00) | 8.00, **4.00** (4.00–4.00) | 5.00, **2.50** (2.50–2.50) |",
-		"| get, 50 connections | **1.50** (1.50–1.50) | **1.10** (1.10–1.10) |",
+		"| get, 50 connections | **1.50** (1.50–1.50) | **1.05** (1.05–1.05), no clear difference |",
 		"| load | leasecached | memcached 1.6.45 | redis 7.0.15 |",
 		"**0.50** (0.50–0.50) times the throughput",
 		"**1.03** (1.03–1.03) times the processor time",
@@ -134,27 +135,18 @@ func TestFiguresOnThePage(t *testing.T) {
 	}
 }
 
-func TestReadmeChangesOnlyBetweenItsComments(t *testing.T) {
-	market := goBenchmark{figures: map[[2]string]float64{{"a burst/Valkey", "old"}: 45, {"a flush/Leasecache", "failed"}: 33200}}
-	text, err := readme("before\n"+readmeBegin+"outdated\n"+readmeEnd+"after\n", results{market: market})
-	require.NoError(t, err)
-	require.Regexp(t, `(?s)^before\n.*\nafter\n$`, text)
-	require.NotContains(t, text, "outdated")
-	require.Contains(t, text, "in a burst: Valkey 45, Leasecache 0.")
-	require.Contains(t, text, "after a flush: Valkey 0, Leasecache 33.2k.")
-	for _, broken := range []string{"", readmeBegin, readmeEnd, readmeEnd + readmeBegin} {
-		_, err := readme(broken, results{})
-		require.Error(t, err)
+func TestOneStallDoesNotDecideThePauses(t *testing.T) {
+	of := func(server string, late float64, tails ...float64) Point {
+		values := map[string][]float64{P999: tails, P99: {400}, Late: {late}, PauseMax: {860}}
+		return Point{Case: Pauses, X: 64, Server: server, Values: values}
 	}
-}
-
-func TestCoresAreCalculatedFromProcessorTimes(t *testing.T) {
-	market := goBenchmark{figures: map[[2]string]float64{
-		{"capacity/Valkey", "instances-µs"}:    50,
-		{"capacity/Valkey", "cache-µs"}:        7,
-		{"capacity/Leasecache", "database-µs"}: 6,
-	}}
-	require.Contains(t, coresText(market), "| capacity | 5.0 → 0.0 | 0.7 → 0.0 | 0.0 → 0.6 | 5.7 → 0.6 |")
+	var w writer
+	pauses(&w, &Run{Servers: tested, Points: []Point{
+		of(tested[0].Name, 0, 2200, 28000, 2400, 2300, 2500),
+		of(tested[1].Name, 200, 2600, 2000, 1800, 34000, 2100),
+	}})
+	require.Contains(t, w.String(), "| 64 MiB held | 2.4 (2.2–28.0) | 2.1 (1.8–34.0) †, no clear difference |\n")
+	require.Contains(t, w.String(), "longest pause is 860 µs with 64 MiB held.")
 }
 
 // A machine without rivals, and a run of one experiment, make a page, too.
@@ -174,11 +166,7 @@ func TestCommittedPageIsThatOfItsResults(t *testing.T) {
 	all, err := readResults(docs)
 	require.NoError(t, err)
 	for _, p := range panels {
-		for _, c := range contestants {
-			for _, unit := range p.units {
-				require.Contains(t, all.market.figures, [2]string{p.situation + "/" + c.stack, unit}, "the chart lacks a result")
-			}
-		}
+		require.Positive(t, p.bars(all.market)[0].value, "the chart lacks a result: %s", p.title)
 	}
 	for name, want := range all.files() {
 		got, err := os.ReadFile(filepath.Join(docs, name))

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -52,24 +51,20 @@ func (p *Point) Add(measure string, v float64) {
 }
 
 // Median of a measure; NaN if it was not taken.
-func (p *Point) Median(measure string) float64 { return p.spread(measure).middle }
+func (p *Point) Median(measure string) float64 { return spreadOf(p.rounds(measure)).middle }
 
 // mean is NaN without rounds.
-func (p *Point) mean(measure string) (sum float64) {
-	if p == nil {
-		return math.NaN()
-	}
-	for _, v := range p.Values[measure] {
-		sum += v
-	}
-	return sum / float64(len(p.Values[measure]))
+func (p *Point) mean(measure string) float64 {
+	rounds := p.rounds(measure)
+	return total(rounds) / float64(len(rounds))
 }
 
-func (p *Point) spread(measure string) spread {
+// rounds returns the values of a measure. A nil point has none.
+func (p *Point) rounds(measure string) []float64 {
 	if p == nil {
-		return spreadOf(nil)
+		return nil
 	}
-	return spreadOf(p.Values[measure])
+	return p.Values[measure]
 }
 
 // find returns the point of a case, x and server, or nil.

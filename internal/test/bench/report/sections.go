@@ -35,7 +35,7 @@ holds values, without their keys.`, share},
 	{Shift, inMemory, `Each phase stores 1.5 times the limit of 256 MiB under new keys. Cells show the resident memory, and then the keys and
 values held from that phase, in percent of the limit.`, shift},
 	{Pauses, inMemory, `Reads and writes create no garbage, so a client forces collections by reconnecting a thousand times a second. Values have
-1000 bytes, and gets run at 30 % of the peak.`, pauses},
+1000 bytes, and gets run at 30 % of each server's peak. One stall of the machine decides a round, so there are nine.`, pauses},
 	{EqualRSS, inMemory, `A client sends a get, and a set after each miss. leasecached gets no more resident memory than memcached used. The workloads
 follow Zipf's law, some with scans, keys read only once, or changing popularity and sizes. In one, new values are stored and read later.`, equalRSS},
 	{TierOn, onDisk, `Two servers have full stores of the same size, and one also has values on disk.`, tierOn},

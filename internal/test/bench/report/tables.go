@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // cases are the names of a run's cases, in their order.
@@ -38,8 +39,17 @@ func withClusters(r *Run) *Run {
 }
 
 // cost is the processor time of a server in a case, divided by that of this tree's leasecached.
-func cost(r *Run, c, server string) spread {
-	return timeRatio(r.find(c, 0, server), r.find(c, 0, r.Servers[0].Name))
+func cost(r *Run, c, server string) string {
+	return judgedRatio(r.find(c, 0, server), r.find(c, 0, r.Servers[0].Name))
+}
+
+// judgedRatio returns the ratio of two processor times, with a remark unless one of them wins.
+func judgedRatio(other, own *Point) string {
+	s := timeRatio(other, own)
+	if !s.there() {
+		return s.String()
+	}
+	return s.String() + judgeTimes(CPU, own, other).remark()
 }
 
 func headline(w *writer, r *Run) {
@@ -54,13 +64,13 @@ func headline(w *writer, r *Run) {
 		if s.Name == own {
 			return number(p.mean(CPU), 2)
 		}
-		return number(p.mean(CPU), 2) + ", " + cost(r, p.Case, s.Name).String()
+		return number(p.mean(CPU), 2) + ", " + cost(r, p.Case, s.Name)
 	})
 	w.printf("The servers used %s of their core (%s).\nThe same rounds measure two variants of leasecached alone:\n",
 		between(busy, wholePercent), r.Machine)
 	var rows [][]string
 	for _, c := range []string{Get50, Pipelined} {
-		rows = append(rows, []string{c, cost(r, c, own+", "+NoRing).String(), cost(r, c, own+", "+WithLease).String()})
+		rows = append(rows, []string{c, cost(r, c, own+", "+NoRing), cost(r, c, own+", "+WithLease)})
 	}
 	w.table([]string{"ratio", NoRing + " (`--io epoll`)", "reads with leases (`lg`)"}, rows)
 }
@@ -83,14 +93,20 @@ func latency(w *writer, r *Run) {
 		if ours.Case == OwnLoad {
 			cell = thousands(p.Median(Rate)) + "/s: " + cell
 		}
-		if p.Median(Late) > p.Median(P99)/4 {
-			cell += " †"
-		}
+		cell += lateMark(p)
 		if p.Median(Kept) < 1 {
 			cell += " (did not keep up)"
 		}
 		return cell
 	})
+}
+
+// lateMark returns a dagger if the generator's own delay is a large part of a point's latency.
+func lateMark(p *Point) string {
+	if p.Median(Late) > p.Median(P99)/4 {
+		return " †"
+	}
+	return ""
 }
 
 func hotKey(w *writer, r *Run) {
@@ -167,16 +183,23 @@ func shift(w *writer, r *Run) {
 }
 
 func pauses(w *writer, r *Run) {
-	for _, x := range axis(r, Pauses) {
-		own := r.find(Pauses, x, r.Servers[0].Name)
-		w.printf("With %s held, the longest pause is %s µs, and the p99.9 of a get %s", size(x*(1<<20)), number(own.Median(PauseMax), 0), millis(own.Median(P999)))
-		for _, s := range r.Servers[1:] {
-			if p := r.find(Pauses, x, s.Name); p != nil {
-				w.printf(" (%s: %s)", s.Name, millis(p.Median(P999)))
-			}
-		}
-		w.WriteString(".\n")
+	held, measured := axis(r, Pauses), *r
+	measured.Servers = r.Servers[:min(2, len(r.Servers))]
+	var labels, longest []string
+	for _, x := range held {
+		labels = append(labels, size(x*(1<<20))+" held")
+		longest = append(longest, number(r.find(Pauses, x, r.Servers[0].Name).Median(PauseMax), 0)+" µs with "+labels[len(labels)-1])
 	}
+	w.byServer(&measured, "p99.9 of a get, ms", labels, func(row int, s Server) string {
+		own, p := r.find(Pauses, held[row], r.Servers[0].Name), r.find(Pauses, held[row], s.Name)
+		tail := spreadOf(p.rounds(P999))
+		cell := fmt.Sprintf("%.1f (%.1f–%.1f)", tail.middle/1e3, tail.low/1e3, tail.high/1e3) + lateMark(p)
+		if p == own {
+			return cell
+		}
+		return cell + judgeTimes(P999, own, p).remark()
+	})
+	w.printf("The collector's longest pause is %s.\n", strings.Join(longest, ", and "))
 }
 
 func equalRSS(w *writer, r *Run) {
@@ -205,6 +228,6 @@ func large(w *writer, r *Run) {
 		if s.Name == own[row].Server {
 			return number(p.mean(CPU), 1)
 		}
-		return number(p.mean(CPU), 1) + ", " + timeRatio(p, &own[row]).String()
+		return number(p.mean(CPU), 1) + ", " + judgedRatio(p, &own[row])
 	})
 }
