@@ -12,8 +12,9 @@ const nearMethod = "## Copies in the client\n\n" +
 	"One client reads a small struct through [`cache.Near`](../client/README.md#copies-in-your-process), or through `DoCache` of rueidis with\n" +
 	"Valkey and JSON. Another client writes it 200 times, and the first one reads after each acknowledgement.\n"
 
-const nearCosts = `Our writes wait until every copy is gone, and our server renews a lease for each client. That lease cannot be much cheaper:
-a dead client may delay a writer by only 70 ms, so a client that reads must renew at least 20 times a second, at each node.
+const nearCosts = `Our writes wait until every copy is gone, and our server renews a lease for each client.
+That lease cannot be much cheaper: a dead client may delay a writer by only 70 ms, so a client that reads must renew
+at least 20 times a second, at each node.
 
 `
 

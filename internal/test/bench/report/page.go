@@ -36,8 +36,8 @@ func Order() []string {
 
 const heading = `# Benchmarks
 
-The machine has two cores, which all processes share, and its speed varies. So the contestants take turns in short *rounds*, and you
-can compare figures only within a row. A round trip takes 0.3 ms.
+The machine has two cores, which all processes share, and its speed varies. So the contestants take turns in short *rounds*,
+and you can compare figures only within a row. A round trip takes 0.3 ms.
 
 **` + rule + `**
 Otherwise it is marked "no clear difference" or "one round", and another run may reverse it.
@@ -51,8 +51,8 @@ Every byte of every reply is checked. Unless a section says otherwise, figures a
 for each round. Parentheses show the smallest and the largest round. Compare absolute times only within one experiment.
 
 ` + rule + `
-In the tables of processor time and of pauses, any other comparison is marked "no clear difference". The latencies, the crowds and TLS
-have as few as three rounds, and so name no winner.
+In the tables of processor time and of pauses, any other comparison is marked "no clear difference".
+The latencies, the crowds and TLS have as few as three rounds, and so name no winner.
 
 Each experiment has a name, such as ` + "`headline`" + `, with which you can [repeat it](../benchmarks.md#how-to-run-it).
 `

@@ -21,7 +21,8 @@ const (
 const minRounds = 5
 
 // rule is what judge does, for the pages.
-const rule = `A time or a rate has a winner only if it has at least five rounds, four fifths of them agree, and the medians differ by a tenth.`
+const rule = "A time or a rate has a winner only if it has at least five rounds, four fifths of them agree, " +
+	"and the medians differ by a tenth."
 
 // judge compares our rounds with the rival's rounds of the same numbers.
 func judge(better direction, own, rival []float64) verdict {
