@@ -76,3 +76,19 @@ func TestACompressedPageHasTheTypeOfTheBareHandler(t *testing.T) {
 		})
 	}
 }
+
+func TestAStatusWithoutABodyGetsNoType(t *testing.T) {
+	for status, want := range map[int]string{
+		http.StatusNoContent:   "",
+		http.StatusNotModified: "",
+		http.StatusGone:        "text/html; charset=utf-8",
+	} {
+		page := newShop(t).page(Options{}, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, "<html>")
+		})
+		got := get(page, "/")
+		require.Equal(t, status, got.code)
+		require.Equal(t, want, got.header.Get("Content-Type"), status)
+	}
+}

@@ -133,7 +133,7 @@ func (r *response) stream(why *reason) {
 func (r *response) sendUncached(why *reason) {
 	addHeader(r.w.Header(), r.header)
 	markUncached(r.w.Header(), "fwd=miss", why)
-	if r.status != http.StatusNoContent {
+	if r.status != http.StatusNoContent && r.status != http.StatusNotModified {
 		addType(r.w.Header(), r.header, r.body)
 	}
 	r.w.WriteHeader(r.status)
