@@ -20,8 +20,7 @@ func ParsePostgres(dsn string) (*pgx.ConnConfig, error) {
 	// The part of a password after an "@" or a "/" lands in the host or the database, which later errors would show.
 	isSocket := strings.HasPrefix(cfg.Host, "/")
 	isInHost := !isSocket && redact.CheckAddress(cfg.Host) != nil
-	isInDatabase := hasLogin.MatchString(dsn) && restOfURL.MatchString(cfg.Database)
-	if isInHost || isInDatabase {
+	if isInHost || loginInPath.MatchString(dsn) {
 		return nil, parseError(dsn)
 	}
 	if cfg.ChannelBinding == "require" && cfg.TLSConfig == nil { // pgx would fail only at the login
@@ -42,7 +41,9 @@ func parseError(dsn string) error {
 }
 
 var (
-	query     = regexp.MustCompile(`\?\w+=`)
-	hasLogin  = regexp.MustCompile(`^[^\s=]*:.*@`) // a URL with a login, or the DSN of another driver
-	restOfURL = regexp.MustCompile(`@.*/`)
+	query    = regexp.MustCompile(`\?\w+=`)
+	hasLogin = regexp.MustCompile(`^[^\s=]*:.*@`) // a URL with a login, or the DSN of another driver
+
+	// As in postgres://user:pass/word@host/name. It matches the text as written, so a percent-encoded name may be anything.
+	loginInPath = regexp.MustCompile(`^\w+://[^/?]*:[^/?]*/[^?]*@[^?]*/`)
 )

@@ -34,6 +34,9 @@ func TestErrorsWithoutPassword(t *testing.T) {
 		"postgres://u:secret/ secret@host/shop",
 		"postgres://u:a@secret@host:port/shop",
 		"postgres://u:12/secret@host/shop",
+		"postgresql://u:/secret@host/shop",
+		"postgres://u:a@b/secret@host/shop",
+		"postgres://u@server:12/secret@host/shop",
 		"u:secret@tcp(host)/shop",
 	} {
 		_, err := ParsePostgres(dsn)
@@ -54,7 +57,17 @@ func TestAHiddenPasswordLeavesTheRealMistake(t *testing.T) {
 }
 
 func TestTheNameOfADatabaseMayLookLikeTheRestOfAURL(t *testing.T) {
-	cfg, err := ParsePostgres("host=host dbname=a@b/c")
-	require.NoError(t, err)
-	require.Equal(t, "a@b/c", cfg.Database)
+	for _, dsn := range []string{
+		"host=host dbname=a@b/c",
+		"postgres://u@host:1/a%40b%2Fc",
+		"postgres://u:x@host:1/a%40b%2Fc",
+		"postgres://u:x@host:1/a@b%2Fc?application_name=a/b",
+		"postgres://u:x@host:1/?dbname=a@b/c",
+		"postgres://u:x@host:1?application_name=a/b&dbname=a@b/c",
+		"postgres://u@host/a@b/c",
+	} {
+		cfg, err := ParsePostgres(dsn)
+		require.NoError(t, err, dsn)
+		require.Equal(t, "a@b/c", cfg.Database, dsn)
+	}
 }
