@@ -146,6 +146,14 @@ func TestTraceSaysWhyAValueIsGone(t *testing.T) {
 	}
 }
 
+func TestTraceSaysThatAValueFoundNoRoom(t *testing.T) {
+	p := durableCluster(t, durableNode("--memory", "64MiB")).Nodes[0]
+	leasectl(t, p, "durable", "add", "cart:")
+	sendEach(t, p, "set %s 0 0 500000\r\n"+strings.Repeat("v", 500_000), numbered("cart:", 60)...)
+	require.Contains(t, leasectl(t, p, "trace", "cart:0"), "no TTL")
+	require.Regexp(t, `no_room .* no memory`, leasectl(t, p, "trace", "cart:59"))
+}
+
 func TestDrainWarnsIfTheMajorityNeedsTheVote(t *testing.T) {
 	const needed = "the majority needs its vote"
 	t.Run("the voter of two", func(t *testing.T) {

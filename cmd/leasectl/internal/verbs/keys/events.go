@@ -199,8 +199,11 @@ func eventDetails(e *api.Event) string {
 	if e.TTLMS != nil {
 		parts = append(parts, ttlText(*e.TTLMS))
 	}
-	if e.Kind == lease.EventTooLarge.String() {
+	switch e.Kind {
+	case lease.EventTooLarge.String():
 		parts = append(parts, "not stored: the value is too large")
+	case lease.EventNoRoom.String():
+		parts = append(parts, "not stored: the node had no memory for the value")
 	}
 	for _, tag := range e.Tags {
 		parts = append(parts, "tag "+tag.String())
