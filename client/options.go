@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/retain"
 )
 
 // Options configure a Client. The zero value connects to the server on this machine.
@@ -122,9 +124,14 @@ const (
 	maxTTL    = 30 * 24 * time.Hour // the protocol reads larger numbers as a date
 )
 
-// withDefaults returns the options with their defaults, or an error that names the
+// withDefaults returns the options with their defaults and their own strings, or an error that names the
 // invalid option.
 func (o Options) withDefaults() (Options, error) {
+	o.Addr = strings.Clone(o.Addr)
+	o.Addrs = retain.Strings(o.Addrs)
+	o.Namespace = strings.Clone(o.Namespace)
+	o.Username = strings.Clone(o.Username)
+	o.Password = strings.Clone(o.Password)
 	if err := o.fillAddrs(); err != nil {
 		return o, err
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/base"
@@ -79,7 +80,12 @@ func (k *call) decide(readers ...*reader) {
 // decideOne has the rules of a read. It returns false if the reader must ask the cache again.
 func (k *call) decideOne(r *reader) bool {
 	p, res := k.path, &r.reply
-	switch hit := res.Status == Hit; {
+	hit := res.Status == Hit
+	if k.o.typed == nil && (!hit || res.Won) { // the key is the caller's string, and a load or a parked request may outlive the call
+		r.key = strings.Clone(r.key)
+		res.Lease.Key = r.key
+	}
+	switch {
 	case r.unusable != 0 && !r.older && isRejected(r.err):
 		r.older = true
 		return false

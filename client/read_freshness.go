@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/base"
@@ -128,6 +129,7 @@ func (f *freshness) offer(h sampledHit) {
 	if h.load == nil {
 		return
 	}
+	h.key = strings.Clone(h.key)
 	select {
 	case f.hits <- h:
 	default:

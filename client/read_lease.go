@@ -104,10 +104,13 @@ type LeaseOptions struct {
 //
 // Errors: ErrInvalid, ErrClosed, the error of ctx, *RequestError, ErrUnavailable.
 func (c *Client) GetWithLease(ctx context.Context, key string, o LeaseOptions) (LeaseResult, error) {
+	read := c.reads.leaseRead
 	if o.Wait > 0 {
-		return c.reads.waitRead(ctx, key, o, flagsAll, c.limit(ctx))
+		read = c.reads.waitRead
 	}
-	return c.reads.leaseRead(ctx, key, o, flagsAll, c.limit(ctx))
+	res, err := read(ctx, key, o, flagsAll, c.limit(ctx))
+	res.Lease.Key = strings.Clone(res.Lease.Key)
+	return res, err
 }
 
 // Peek reads a key without getting a lease and without waiting. The status is Hit,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/retain"
 )
 
 // MultiLoader reads many keys from the database at once, in one snapshot. The rules of
@@ -65,6 +66,7 @@ func (load MultiLoader) inOrder(ctx context.Context, keys []string) ([]base.Resu
 	results := make([]base.Result, len(keys))
 	for i, key := range keys {
 		v, found := values[key]
+		v.Tags = retain.Strings(v.Tags) // other readers may get them after this call has returned
 		results[i] = base.Result{Value: base.Value(v), Err: failed[key]}
 		if !found {
 			results[i].Err = cmp.Or(failed[key], ErrNotFound)

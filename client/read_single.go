@@ -8,11 +8,13 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/retain"
 )
 
 // ofMany is the loader as a base.Loader.
 func (load Loader) ofMany(ctx context.Context, keys []string) ([]base.Result, error) {
 	v, err := load(ctx, keys[0])
+	v.Tags = retain.Strings(v.Tags) // other readers may get them after this call has returned
 	return []base.Result{{Value: base.Value(v), Err: err}}, err
 }
 

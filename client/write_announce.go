@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/fencing"
+	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -44,7 +45,7 @@ func Announce(ctx context.Context, keys ...string) error {
 	if !a.accepts {
 		return errors.New("leasecache: keys were announced after the write, or to a fence that does not accept them")
 	}
-	a.keys = append(a.keys, keys...)
+	a.keys = append(a.keys, retain.Strings(keys)...)
 	return nil
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasecache/leasecache/client/internal/retain"
 )
 
 // Guard is one fence row that a writer must check: it may write only if the token in the
@@ -40,7 +42,7 @@ func NewIntents(list ...Intent) (Intents, error) {
 	if len(list) == 0 {
 		return Intents{}, fmt.Errorf("%w: no intents", ErrInvalid)
 	}
-	return newIntents(slices.Clone(list), nil)
+	return newIntents(retain.Value(list), nil)
 }
 
 // newIntents takes ownership of the list, which may be empty if m is not nil.

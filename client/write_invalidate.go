@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
@@ -61,9 +62,10 @@ func (w *writePath) invalidate(ctx context.Context, staleFor uint32, keys []stri
 		if failed == nil {
 			failed = make(map[string]error)
 		}
-		failed[keys[i]] = err
+		key := strings.Clone(keys[i])
+		failed[key] = err
 		if !isRejected(err) {
-			w.invalidateLater(keys[i], pendingKey{})
+			w.invalidateLater(key, pendingKey{})
 		}
 	}
 	if failed == nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/fencing"
+	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
@@ -19,6 +20,7 @@ import (
 
 // WithTags adds tags to an update; see UpdateTags. With cache.New, use Cache.Tag.
 func WithTags(tags ...string) UpdateOption {
+	tags = retain.Strings(tags)
 	return func(o *updateOptions) {
 		all := slices.Clone(tags)
 		if o.tags != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/client/internal/typed"
 )
 
@@ -61,6 +62,7 @@ func Version(n uint16) Option { return func(s *settings) { s.version = n } }
 // and an empty slice or map. A type that decodes itself is compared by its method Equal or Value, so a loss inside it can go
 // unnoticed.
 func AllowLoss(fields ...string) Option {
+	fields = retain.Strings(fields)
 	return func(s *settings) {
 		f := s.format()
 		f.AnyLoss = f.AnyLoss || len(fields) == 0

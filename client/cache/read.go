@@ -10,6 +10,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/client/internal/throttle"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
@@ -182,15 +183,15 @@ func (r *reading[K, V]) Loader(later bool) base.Loader {
 	}
 }
 
-// idsByKey returns a function that finds the id of each of the keys. It keeps neither slice.
+// idsByKey returns a function that finds the id of each of the keys. It keeps neither slice, and copies the ids.
 func idsByKey[K comparable](keys []string, ids []K) func(key string) K {
 	if len(keys) == 1 {
-		id := ids[0]
+		id := retain.Value(ids[0])
 		return func(string) K { return id }
 	}
 	byKey := make(map[string]K, len(keys))
 	for i, key := range keys {
-		byKey[key] = ids[i]
+		byKey[key] = retain.Value(ids[i])
 	}
 	return func(key string) K { return byKey[key] }
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/retain"
 )
 
 // Update changes a row in the database, so that no reader ever gets a value older than the committed one. Make write
@@ -43,7 +44,7 @@ func (c *Cache[K, V]) Also(ids ...K) client.UpdateOption { return c.name(ids, ni
 // Tag is Also for all values with a tag, whatever their kind. If a product moves to another category, name the tags of both. Tags
 // lock a row of the fence for each shard, so they are for rare writes.
 func (c *Cache[K, V]) Tag(tags ...string) client.UpdateOption {
-	return c.name(nil, slices.Clone(tags)).option()
+	return c.name(nil, tags).option()
 }
 
 // Announce is Also for ids that are known only inside the transaction, such as that of a new row. ctx is that of the write
@@ -84,7 +85,7 @@ func (c *Cache[K, V]) InvalidateTag(ctx context.Context, tag string) error {
 
 // name leaves out the ids that are invalid. Beside a normalized id it has the given one, for readers without Normalize.
 func (c *Cache[K, V]) name(ids []K, tags []string) *name {
-	n := &name{client: c.client, use: c.use, tenant: c.keys.Tenant, tags: tags, err: c.err}
+	n := &name{client: c.client, use: c.use, tenant: c.keys.Tenant, tags: retain.Strings(tags), err: c.err}
 	if c.err != nil {
 		return n
 	}

@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/retain"
 )
 
 // Options are the options of Observe. The default of each option is in brackets.
@@ -38,6 +39,7 @@ func Observe(c *client.Client, o Options) {
 	if o.MeterProvider == nil {
 		o.MeterProvider = otel.GetMeterProvider()
 	}
+	o.Attributes = retain.Value(o.Attributes)
 	t := &tracer{Tracer: o.TracerProvider.Tracer(scope), common: o.Attributes, keys: o.Keys}
 	c.Observe(t.observer())
 	from := o.MeterProvider.Meter(scope)

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"strings"
 
 	"github.com/leasecache/leasecache/client/internal/relay"
 	"github.com/leasecache/leasecache/client/sqlcache/internal/track"
@@ -31,7 +32,9 @@ func (c loaderConn) Begin() (driver.Tx, error) {
 	return nil, errors.New("leasecache: a loader of sqlcache cannot begin a transaction")
 }
 
-func (c loaderConn) Prepare(text string) (driver.Stmt, error) { return statement{c, text}, nil }
+func (c loaderConn) Prepare(text string) (driver.Stmt, error) {
+	return statement{c, strings.Clone(text)}, nil
+}
 
 func (c loaderConn) QueryContext(ctx context.Context, text string, named []driver.NamedValue) (_ driver.Rows, err error) {
 	r, args := new(rows), relay.Arguments(named)

@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/leasecache/leasecache/client"
@@ -46,6 +47,6 @@ func Register(name string, c *client.Client, driverName string, o Options) error
 	if slices.Contains(sql.Drivers(), name) {
 		return fmt.Errorf("%w: a driver with the name %q is already registered", client.ErrInvalid, name)
 	}
-	sql.Register(name, d)
+	sql.Register(strings.Clone(name), d)
 	return nil
 }

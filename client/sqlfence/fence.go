@@ -128,6 +128,7 @@ type dialect interface {
 
 // Filled returns the options with their defaults.
 func (o Options) Filled() Options {
+	o.Schema = strings.Clone(o.Schema)
 	if o.LockTimeout <= 0 {
 		o.LockTimeout = 4 * time.Second
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"strings"
 	"sync"
 
 	"github.com/leasecache/leasecache/client/internal/relay"
@@ -25,7 +26,7 @@ func (p *preparedStmts) prepare(ctx context.Context, q *connQueries, query strin
 	}
 	db := p.db
 	p.mu.Unlock()
-	return db.PrepareContext(ctx, query)
+	return db.PrepareContext(ctx, strings.Clone(query))
 }
 
 func (p *preparedStmts) add(real *sql.Stmt) {

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 
 	"github.com/leasecache/leasecache/client"
@@ -27,6 +28,7 @@ import (
 // It has the guarantees of [Load], with one exception on PostgreSQL: a table that only a STABLE or IMMUTABLE function reads, also in a
 // policy, can look empty while a migration rewrites it. Use Load for such a statement.
 func Query[K, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error)) func(context.Context, K) (V, error) {
+	statement = strings.Clone(statement)
 	q := newQuery(f, statement, scan)
 	return func(ctx context.Context, id K) (first V, err error) {
 		rows, err := q.run(ctx, statement, rules.Arguments(id, q.takesSeveral), func(V) bool { return true })
@@ -42,6 +44,7 @@ func Query[K, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error)
 
 // QueryList is [Query] for all rows of the statement. Without rows, the list is nil.
 func QueryList[K, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error)) func(context.Context, K) ([]V, error) {
+	statement = strings.Clone(statement)
 	q := newQuery(f, statement, scan)
 	return func(ctx context.Context, id K) ([]V, error) {
 		return q.run(ctx, statement, rules.Arguments(id, q.takesSeveral), nil)

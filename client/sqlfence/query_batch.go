@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
+	"strings"
 
 	"github.com/leasecache/leasecache/client/sqlfence/internal/batch"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
@@ -33,6 +34,7 @@ import (
 func QueryBatch[K comparable, V any](
 	f *Fence, statement string, scan func(*sql.Rows) (V, error), id func(row V) K,
 ) func(context.Context, []K) (map[K]V, error) {
+	statement = strings.Clone(statement)
 	q := newQuery(f, statement, batch.Recovering(scan))
 	form, err := q.statement.Batch()
 	hasOneField := len(rules.Arguments(*new(K), false)) == 1

@@ -49,10 +49,17 @@ func Kind(name string) string { return string(Escape(nil, name, KindSeparators))
 
 // Prefix returns the part of a key before the id. kind is a result of Kind. tenant is the plain name, or empty if there is no tenant.
 func Prefix(kind, tenant string) string {
-	if tenant == "" {
-		return kind + ":"
+	var room [64]byte
+	return string(AppendPrefix(room[:0], kind, tenant))
+}
+
+// AppendPrefix appends the result of Prefix to dst.
+func AppendPrefix(dst []byte, kind, tenant string) []byte {
+	dst = append(dst, kind...)
+	if tenant != "" {
+		dst = Escape(append(dst, '@'), tenant, KindSeparators)
 	}
-	return string(append(Escape([]byte(kind+"@"), tenant, KindSeparators), ':'))
+	return append(dst, ':')
 }
 
 // Key returns the key for a prefix followed by an escaped id: those bytes, or their hash if they are too long. kind is a result of Kind.

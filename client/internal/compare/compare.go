@@ -143,7 +143,8 @@ func entry(m, key reflect.Value) reflect.Value {
 
 func (r *roundTrip) sameFields(was, is reflect.Value) bool {
 	for i := range was.NumField() {
-		f, a, b := was.Type().Field(i), exposed(was.Field(i)), exposed(is.Field(i))
+		f := was.Type().Field(i)
+		a, b := typeinfo.Exposed(was.Field(i)), typeinfo.Exposed(is.Field(i))
 		r.path = append(r.path, f.Name)
 		switch {
 		case slices.Contains(r.allowed, f.Name), holdsNoData(was.Type(), f):
@@ -282,12 +283,4 @@ func addressable(v reflect.Value) reflect.Value {
 	own := reflect.New(v.Type()).Elem()
 	own.Set(v)
 	return own
-}
-
-// exposed allows to call the methods of an unexported field.
-func exposed(field reflect.Value) reflect.Value {
-	if field.CanInterface() {
-		return field
-	}
-	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem()
 }

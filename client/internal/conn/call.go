@@ -54,7 +54,7 @@ type Call struct {
 	values  []byte // memory for the values of several replies
 
 	// Of the lease-get at the end of the call, see list.
-	Names  []string // the keys of all requests of the call
+	Names  []string // the keys of all requests of the call. They are the caller's strings, so the connection reads only their lengths
 	prefix int      // the length of the namespace, which names do not have
 	list   int      // where it begins in req
 	keys   []byte   // its keys without a reply, as in req; nil if there is no lease-get

@@ -2,6 +2,7 @@
 package recent
 
 import (
+	"strings"
 	"sync"
 	"unsafe"
 )
@@ -24,7 +25,7 @@ func New[V any](bytes int, size func(V) int) *Map[V] {
 	return &Map[V]{limit: bytes / 2, size: size, newer: make(map[string]V)}
 }
 
-// Get returns the value of a key, and counts as a use.
+// Get returns the value of a key, and counts as a use. Unlike Put, it does not keep the string of the key.
 func (m *Map[V]) Get(key string) (v V, ok bool) {
 	m.mu.RLock()
 	v, ok = m.newer[key]
@@ -38,7 +39,7 @@ func (m *Map[V]) Get(key string) (v V, ok bool) {
 		return v, true
 	}
 	if v, ok = m.older[key]; ok {
-		m.put(key, v)
+		m.put(strings.Clone(key), v)
 	}
 	return v, ok
 }

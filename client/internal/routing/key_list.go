@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -145,13 +146,8 @@ func (s *lists) send(l *list, alone bool) {
 // receive waits for the replies to a list.
 func (s *lists) receive(l *list, each Listed) {
 	rt, k := s.router, l.call
-	began, orphaned := k.Began, s.late
-	late := func(i int, rep conn.Reply) {
-		if i < len(k.Names) {
-			orphaned([]byte(k.Names[i]), rep)
-		}
-	}
-	arrived, err := l.on.Await(s.ctx, k, func() conn.Orphan { return late })
+	began := k.Began
+	arrived, err := l.on.Await(s.ctx, k, func() conn.Orphan { return orphanOfList(k.Names, s.late) })
 	rt.listed(s.ctx, l, began, err)
 	again := false
 	if err == nil {
@@ -174,5 +170,15 @@ func (s *lists) receive(l *list, each Listed) {
 	}
 	if err == nil {
 		k.Release()
+	}
+}
+
+// orphanOfList makes late the receiver of the replies to a list whose caller has left.
+func orphanOfList(keys []string, late LateReply) conn.Orphan {
+	keys = retain.Strings(keys)
+	return func(i int, rep conn.Reply) {
+		if i < len(keys) {
+			late([]byte(keys[i]), rep)
+		}
 	}
 }

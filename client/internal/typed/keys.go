@@ -52,8 +52,11 @@ func (k Keys[K]) Of(tenant string) (Keys[K], error) {
 	if tenant == "" {
 		return k, fmt.Errorf("%w: the tenant name for kind %s is empty", conn.ErrInvalid, k.Kind)
 	}
-	k.Tenant = tenant
-	k.prefix = keyformat.Prefix(k.Kind, tenant)
+	var room [2 * protocol.MaxKey]byte
+	prefix := keyformat.AppendPrefix(room[:0], k.Kind, tenant)
+	both := string(append(prefix, tenant...)) // so the copy of the name needs no allocation of its own
+	k.prefix = both[:len(prefix)]
+	k.Tenant = both[len(prefix):]
 	return k, nil
 }
 

@@ -24,3 +24,11 @@ func Pointee(t reflect.Type) reflect.Type {
 	}
 	return t
 }
+
+// Exposed returns a field of an addressable struct as if it were exported, so that it can be set, and its methods called.
+func Exposed(field reflect.Value) reflect.Value {
+	if field.CanInterface() {
+		return field
+	}
+	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem()
+}

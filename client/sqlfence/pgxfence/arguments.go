@@ -10,11 +10,12 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 )
 
-// request is one load.
+// request is one load. It has copies of its ids, because a shared trip may outlive its caller.
 type request struct {
 	args    []any
 	collect collector
@@ -22,8 +23,16 @@ type request struct {
 	elements []any
 }
 
-func requestOfMany[K any](ids []K, collect collector) request {
-	r := request{args: []any{append([]K{}, ids...)}, collect: collect, elements: make([]any, len(ids))}
+func requestOfOne[K any](id K, takesSeveral bool, collect collector) request {
+	return request{args: rules.Arguments(retain.Value(id), takesSeveral), collect: collect}
+}
+
+func requestOfMany[K any](given []K, collect collector) request {
+	ids := make([]K, len(given)) // nil would be NULL
+	for i, id := range given {
+		ids[i] = retain.Value(id)
+	}
+	r := request{args: []any{ids}, collect: collect, elements: make([]any, len(ids))}
 	for i, id := range ids {
 		args := rules.Arguments(id, false)
 		if len(args) != 1 {

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 )
@@ -23,7 +24,11 @@ import (
 // the connection is lost while the statement runs, the outcome is unknown, and the keys are not cached until their intents have
 // expired and are fenced. For a statement that may wait long for a lock, use Batch, or set PostgreSQL's lock_timeout. An argument
 // that pgx cannot encode is a rollback, because the statement is not sent.
+//
+// Exec copies the statement and its arguments, so later changes to them have no effect.
 func (f *Fence) Exec(sql string, args ...any) client.WriteFunc {
+	sql = strings.Clone(sql)
+	args = retain.Value(args)
 	return func(ctx context.Context, in client.Intents) error {
 		if err := rules.Writer(ctx, in); err != nil {
 			return err

@@ -59,10 +59,11 @@ var _ client.Fencer = (*Fence)(nil)
 
 // New returns the fence of a PostgreSQL database. pool must connect to the primary.
 func New(pool *pgxpool.Pool, o sqlfence.Options) *Fence {
+	o = o.Filled()
 	schema := pgsql.Schema(o.Schema)
 	primary := poolOf(pool)
 	f := &Fence{
-		pool: pool, gate: gate.New(primary.Limit), o: o.Filled(), schema: schema, check: schema.Prepared(),
+		pool: pool, gate: gate.New(primary.Limit), o: o, schema: schema, check: schema.Prepared(),
 		replicas: replicas.New(replicas.Postgres{Schema: schema}, primary), unprepared: new(atomic.Bool),
 		catalog: new(pgsql.Catalog),
 	}

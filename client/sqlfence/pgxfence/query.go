@@ -2,12 +2,12 @@ package pgxfence
 
 import (
 	"context"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasecache/leasecache/client/sqlfence/internal/batch"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
-	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/sqltext"
 )
 
@@ -25,10 +25,10 @@ import (
 // It has the guarantees of [Load], with one exception: a table that only a STABLE or IMMUTABLE function reads, also in a policy, can
 // look empty while a migration rewrites it. Use Load for such a statement.
 func Query[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(context.Context, K) (V, error) {
-	q := newQuery(statement)
+	q := newQuery(strings.Clone(statement))
 	firstRow := collectorOf(scan, func(V) bool { return true })
 	return func(ctx context.Context, id K) (first V, err error) {
-		rows, err := rowsOf[V](ctx, f, q, request{args: rules.Arguments(id, q.takesSeveral), collect: firstRow})
+		rows, err := rowsOf[V](ctx, f, q, requestOfOne(id, q.takesSeveral, firstRow))
 		if err != nil {
 			return first, err
 		}
@@ -41,10 +41,10 @@ func Query[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(con
 
 // QueryList is [Query] for all rows of the statement. Without rows, the list is nil.
 func QueryList[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(context.Context, K) ([]V, error) {
-	q := newQuery(statement)
+	q := newQuery(strings.Clone(statement))
 	allRows := collectorOf(scan, nil)
 	return func(ctx context.Context, id K) ([]V, error) {
-		return rowsOf[V](ctx, f, q, request{args: rules.Arguments(id, q.takesSeveral), collect: allRows})
+		return rowsOf[V](ctx, f, q, requestOfOne(id, q.takesSeveral, allRows))
 	}
 }
 
@@ -54,6 +54,7 @@ func QueryList[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func
 //	products := cache.NewBatch(c, "product", pgxfence.QueryBatch(fence,
 //		"SELECT id, name FROM product WHERE id = ANY($1)", pgx.RowToStructByPos[Product], func(p Product) int64 { return p.ID }))
 func QueryBatch[K comparable, V any](f *Fence, statement string, scan pgx.RowToFunc[V], id func(row V) K) func(context.Context, []K) (map[K]V, error) {
+	statement = strings.Clone(statement)
 	form, err := sqltext.Parse(statement, sqltext.Postgres).Batch()
 	if err == nil && form.Form == sqltext.List {
 		err = sqltext.Refusal("IN takes $1 for one value, and gets the array of all ids", sqltext.ArrayCure)

@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"fmt"
 	"reflect"
+	"strings"
 	"sync"
 
 	"github.com/leasecache/leasecache/client"
@@ -57,6 +58,7 @@ func (d *Driver) OpenConnector(dsn string) (driver.Connector, error) {
 
 // Connector returns one that shows the inner driver, by whose type some frameworks choose their dialect.
 func (d *Driver) Connector(dsn string) (_ driver.Connector, err error) {
+	dsn = strings.Clone(dsn)
 	var inner driver.Connector = dsnConnector{d.inner, dsn}
 	if modern, ok := d.inner.(driver.DriverContext); ok {
 		if inner, err = modern.OpenConnector(dsn); err != nil {
@@ -70,7 +72,7 @@ func (d *Driver) Connector(dsn string) (_ driver.Connector, err error) {
 func (d *Driver) Open(dsn string) (_ driver.Conn, err error) {
 	d.mu.Lock()
 	if d.byDSN[dsn] == nil {
-		d.byDSN[dsn], err = d.OpenConnector(dsn)
+		d.byDSN[strings.Clone(dsn)], err = d.OpenConnector(dsn)
 	}
 	shared := d.byDSN[dsn]
 	d.mu.Unlock()

@@ -3,6 +3,7 @@ package connector
 import (
 	"context"
 	"database/sql/driver"
+	"strings"
 )
 
 func (c *conn) Prepare(text string) (driver.Stmt, error) {
@@ -11,6 +12,7 @@ func (c *conn) Prepare(text string) (driver.Stmt, error) {
 
 // PrepareContext asks the server at once, because programs expect its errors here.
 func (c *conn) PrepareContext(ctx context.Context, text string) (driver.Stmt, error) {
+	text = strings.Clone(text)
 	inner, err := c.use().PrepareContext(ctx, text)
 	if err != nil {
 		return nil, err

@@ -51,6 +51,8 @@ func (q *query) repetition() base.Loader {
 func detach(v reflect.Value) bool {
 	switch kind := v.Kind(); {
 	case v.IsZero(), v.Type() == reflect.TypeFor[time.Time]():
+	case kind == reflect.String:
+		v.SetString(strings.Clone(v.String()))
 	case kind == reflect.Interface, kind == reflect.Pointer:
 		target := reflect.New(v.Elem().Type())
 		target.Elem().Set(v.Elem())

@@ -1,0 +1,106 @@
+// Package retain copies the strings that the client keeps after the call that has passed them. Some frameworks and query builders
+// make a string of a buffer, and overwrite that buffer later:
+//
+//	1: a handler passes a path parameter to Get. 2: it times out, and its shared load goes on. 3: the next request overwrites
+//	the parameter. 4: the loader reads another row, and fills the first key with it.
+package retain
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/leasecache/leasecache/client/internal/typeinfo"
+)
+
+// Strings returns a new slice with a copy of each string.
+func Strings(list []string) []string {
+	copies := slices.Clone(list)
+	for i, s := range list {
+		copies[i] = strings.Clone(s)
+	}
+	return copies
+}
+
+// Value returns a copy of an id or an argument, with its own strings, slices and maps. The only pointers that it follows are
+// those to a string. Any other target may have an identity, as the location of a time does, or may not be safe to read.
+func Value[T any](value T) T {
+	if isScalar(reflect.TypeFor[T]()) {
+		return value
+	}
+	if s, ok := any(&value).(*string); ok {
+		*s = strings.Clone(*s)
+		return value
+	}
+	copied := value // only this variable moves to the heap
+	detach(reflect.ValueOf(&copied).Elem())
+	return copied
+}
+
+// isScalar reports whether a type is a boolean, a number, or an array of these.
+func isScalar(t reflect.Type) bool {
+	if t.Kind() == reflect.Array {
+		return isScalar(t.Elem())
+	}
+	return t.Kind() <= reflect.Complex128
+}
+
+// detach replaces what an addressable value refers to by copies.
+func detach(v reflect.Value) {
+	if isScalar(v.Type()) || v.IsZero() {
+		return
+	}
+	switch v.Kind() {
+	case reflect.String:
+		v.SetString(strings.Clone(v.String()))
+	case reflect.Pointer:
+		if v.Elem().Kind() == reflect.String {
+			v.Set(copyOf(v.Elem()).Addr())
+		}
+	case reflect.Interface:
+		if !isScalar(v.Elem().Type()) {
+			v.Set(copyOf(v.Elem()))
+		}
+	case reflect.Struct:
+		detachFields(v)
+	case reflect.Array:
+		detachElements(v)
+	case reflect.Slice:
+		elements := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
+		reflect.Copy(elements, v)
+		detachElements(elements)
+		v.Set(elements)
+	case reflect.Map:
+		entries := reflect.MakeMapWithSize(v.Type(), v.Len())
+		for key, value := range v.Seq2() {
+			entries.SetMapIndex(copyOf(key), copyOf(value))
+		}
+		v.Set(entries)
+	}
+}
+
+func detachFields(v reflect.Value) {
+	if v.Type().PkgPath() == "unique" { // a handle has its own string, and is compared by that string's address
+		return
+	}
+	for i := range v.NumField() {
+		detach(typeinfo.Exposed(v.Field(i)))
+	}
+}
+
+func detachElements(v reflect.Value) {
+	if isScalar(v.Type().Elem()) {
+		return
+	}
+	for i := range v.Len() {
+		detach(v.Index(i))
+	}
+}
+
+// copyOf returns a detached and addressable copy.
+func copyOf(v reflect.Value) reflect.Value {
+	copied := reflect.New(v.Type()).Elem()
+	copied.Set(v)
+	detach(copied)
+	return copied
+}
