@@ -216,6 +216,7 @@ func (k *call) load(r *reader, cause MissCause, lease *Lease) {
 		read.Permit.Leave()
 		r.hurried, r.budget = read.Timeout > 0, read.Budget
 		r.alone = r.alone || read.Alone
+		r.endsLoad = read.EndsLoad
 	}
 	r.alone = r.alone || mustNotWait(k.ctx, k.path, r.key)
 	k.path.shared.enter(r, lease)

@@ -45,7 +45,13 @@ func (k *call) loadInCaller(loads ...*sharedLoad) {
 			k.path.shared.finish(l, &outs[i])
 		}
 	}()
-	k.path.loadAndFill(k.ctx, loads, outs, k.loaderFor(loads...))
+	ctx := k.ctx
+	if loads[0].owner.endsLoad { // a context that serves the next request is no longer done, and an abandoned loader may still read with it
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel()
+	}
+	k.path.loadAndFill(ctx, loads, outs, k.loaderFor(loads...))
 }
 
 // loadAndFill sets the outcome of each load.
@@ -92,6 +98,9 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 		usedReplica = own.Loader().UsedReplica()
 		uncached = own.Loader().Uncached()
 		took = time.Since(loads[0].began) / time.Duration(len(loads))
+	}
+	if loads[0].owner.endsLoad && ctx.Err() != nil { // the owner may be an abandoned loader, whose request has already returned
+		results, err = nil, ctx.Err()
 	}
 	for i, l := range loads {
 		out := &outs[i]

@@ -8,7 +8,7 @@ import (
 )
 
 // loadContext is the context of a shared load. It has the values of the owner's context, and ends
-// when all readers have left.
+// when all readers have left, or with the owner's context if the owner has reader.endsLoad.
 type loadContext struct {
 	context.Context
 	s *sharedReads
@@ -16,13 +16,17 @@ type loadContext struct {
 }
 
 func (s *sharedReads) newContext(l *sharedLoad) context.Context {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(l.owner.ctx))
+	parent := l.owner.ctx
+	if !l.owner.endsLoad {
+		parent = context.WithoutCancel(parent)
+	}
+	ctx, cancel := context.WithCancel(parent)
 	l.cancel = cancel
 	return loadContext{Context: ctx, s: s, l: l}
 }
 
 // Deadline returns the last deadline of the readers, or none if one of them has none. It is for
-// loaders that pass it on; the context itself ends with the last reader.
+// loaders that pass it on, and has no timer.
 func (x loadContext) Deadline() (last time.Time, ok bool) {
 	for _, ctx := range x.s.appendWaiting(make([]context.Context, 0, 4), x.l) {
 		d, has := ctx.Deadline()

@@ -21,6 +21,14 @@ import (
 //
 // INVARIANT: a reader never waits while it holds a load that it has not begun. Two calls of
 // GetMulti could otherwise wait for each other.
+//
+// INVARIANT: a load for a tenant ends before the call that has begun it returns, and its other readers then load again.
+// The loader has the values of that call's context, which a framework may give to the next request:
+//
+//	1: Ann's Get begins a load, and Bob's joins it. 2: Ann times out, and her handler returns. 3: a request of another tenant
+//	gets her context. 4: a hook of the pool finds that tenant there, and the load fills Ann's key with its row.
+//
+// Other loads go on for their remaining readers, because a crowd of impatient callers would otherwise keep restarting a slow one.
 type sharedReads struct {
 	path *readPath
 
@@ -66,6 +74,7 @@ type reader struct {
 	kind       string        // see WithKind
 	direct     bool          // its request takes no lease; see admission.Meter.Direct
 	hurried    bool          // at until, it also leaves the load of another reader
+	endsLoad   bool          // a load that it has begun ends with its context
 	fillsAhead bool          // it need not wait for the reply to its fill
 	hit        *LeaseResult  // the result if it cannot load, or nil
 	wake       chan struct{} // has room for one signal; the readers of one GetMulti share it
@@ -356,7 +365,7 @@ func (k *missedKey) give(r *reader, out *outcome) {
 }
 
 // leave is called when the context of a reader has ended. It returns false if the reader must go on
-// waiting: it has a result, or nobody else wants its own load. That load then ends soon.
+// waiting: it has a result, or its own load is cancelled. That load then ends soon.
 func (s *sharedReads) leave(r *reader) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -365,7 +374,7 @@ func (s *sharedReads) leave(r *reader) bool {
 	}
 	if l := r.load; l != nil {
 		l.leave()
-		if l.over && r == l.owner {
+		if r == l.owner && (l.over || r.endsLoad) {
 			return false
 		}
 	}

@@ -152,6 +152,7 @@ func (c *Cache[K, V]) beginReading() *reading[K, V] {
 	}
 	r.c, r.Source, r.Caller, r.Stale = c, c.source, r, c.stale > 0
 	r.Payoff = c.use.payoff
+	r.EndsLoad = c.keys.Tenant != ""
 	return r
 }
 

@@ -32,6 +32,8 @@ type Read struct {
 	// InCaller lets the loader run in the caller's goroutine, and so never beyond the call. With several keys it always does.
 	// Otherwise the client abandons the loader when no reader is left.
 	InCaller bool
+	// EndsLoad ends a load when the read that has begun it ends, even if other readers wait for it.
+	EndsLoad bool
 	// MaxWait lowers client.Options.MaxWait, unless it is 0.
 	MaxWait time.Duration
 	// Budget limits all other waits of a Query for nodes together, and how late a node may be during that wait. 0 is no limit.
