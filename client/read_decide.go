@@ -134,9 +134,9 @@ func (k *call) reject(r *reader) (decided bool) {
 	if res.Won {
 		k.path.postRelease(&res.Lease)
 	}
-	switch {
-	case k.ctx.Err() != nil:
-		r.end(ReadFailed, Value{}, k.ctx.Err())
+	switch ended := base.ContextErr(k.ctx); {
+	case ended != nil:
+		r.end(ReadFailed, Value{}, ended)
 	case r.verdict.Keep, r.direct, r.older, r.rejections == maxRejections:
 		k.load(r, cause, nil)
 	default:
@@ -226,7 +226,7 @@ func (k *call) load(r *reader, cause MissCause, lease *Lease) {
 //
 //	1: R1 loads a page. 2: W changes its part, and is acknowledged. 3: R2 calls Get, and waits. 4: R1's fill is accepted.
 func (k *call) take(r *reader) {
-	out, ended := r.result, r.ctx.Err()
+	out, ended := r.result, base.ContextErr(r.ctx)
 	v := out.v
 	if out.copied {
 		v.Data, v.Tags = bytes.Clone(v.Data), slices.Clone(v.Tags)
@@ -245,7 +245,7 @@ func (k *call) take(r *reader) {
 	case out.filled:
 		r.reply, r.err, r.waited = LeaseResult{Status: Hit, Value: v.Data, Flags: v.Flags}, nil, true
 		r.result, r.hit, r.wait = nil, nil, false
-	case ended != nil && base.IsContextEnd(out.err):
+	case ended != nil && out.err != nil && (out.by == nil || base.IsContextEnd(out.err)): // an error of the cache, or of a context
 		r.end(ReadFailed, Value{}, ended)
 	case out.skipped, isFailure(out.err) && ended == nil && r.hit != nil:
 		k.serve(r, r.hit)
@@ -319,7 +319,7 @@ func (p *readPath) keeps(o *getOptions, res *LeaseResult) bool {
 
 // sourceResult is the result of a read that sends no request, because of FromSource.
 func (p *readPath) sourceResult(ctx context.Context) (LeaseResult, error) {
-	err := ctx.Err()
+	err := base.ContextErr(ctx)
 	if err == nil && p.router.Context().Err() != nil {
 		err = ErrClosed
 	}

@@ -115,11 +115,14 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 			p.store(l, Value(results[i].Value), results[i].Err, out, &ends)
 			out.decoded = results[i].Decoded
 		}
-		out.took, out.own = took, isFailure(out.err) && l.owner.ctx.Err() != nil
+		out.took = took
+		out.own = isFailure(out.err) && (ctx.Err() != nil || l.owner.hasEnded())
 		out.uncached = uncached
 	}
 	return nil
 }
+
+func (r *reader) hasEnded() bool { return base.ContextErr(r.ctx) != nil }
 
 func (l *sharedLoad) isInDoubt() bool { return l.lease != nil && l.lease.Doubt }
 
@@ -171,7 +174,7 @@ func (p *readPath) callLoader(ctx context.Context, loads []*sharedLoad, load bas
 		keep = context.AfterFunc(inner, func() {
 			end(inner.Err())
 			p.postRelease(lease)
-			p.shared.finish(first, &outcome{err: inner.Err(), took: time.Since(first.began), own: first.owner.ctx.Err() != nil})
+			p.shared.finish(first, &outcome{err: inner.Err(), took: time.Since(first.began), own: first.owner.hasEnded()})
 		})
 	}
 	defer func() {

@@ -107,10 +107,13 @@ func (k *call) await(r *reader) {
 	}
 }
 
-// bypassAllowed returns nil if a read may go on without the cache after err.
+// bypassAllowed returns nil if a read may go on without the cache after err, and otherwise the error of the read.
 func (p *readPath) bypassAllowed(ctx context.Context, err error) error {
-	if ctx.Err() != nil || errors.Is(err, ErrClosed) || errors.Is(err, ErrInvalid) {
+	switch ended := base.ContextErr(ctx); {
+	case errors.Is(err, ErrClosed), errors.Is(err, ErrInvalid), ended != nil && errors.Is(err, ended):
 		return err
+	case ended != nil: // on a busy machine, the request's own timeout may have come just before
+		return ended
 	}
 	p.stats.errors.Add(1)
 	if p.o.RequireCache {

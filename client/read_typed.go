@@ -24,7 +24,7 @@ import (
 func (p *readPath) Read(ctx context.Context, read *hook.Read) {
 	came := time.Now()
 	// Others may wait for what a loader or a write function holds. A read whose context has ended begins nothing.
-	if read.Class != throttle.Exempt && scope.Of(ctx) == nil && ctx.Err() == nil {
+	if read.Class != throttle.Exempt && scope.Of(ctx) == nil && base.ContextErr(ctx) == nil {
 		permit, err := p.throttle.Enter(ctx, read.Class)
 		if err != nil {
 			failAll(read, err)
@@ -146,7 +146,7 @@ func (r *reader) hasValue() bool {
 func (k *call) decodeHit(r *reader) {
 	switch err := k.o.typed.Caller.Decode(k.ctx, r.key, base.Value{Flags: r.reply.Flags, Data: r.reply.Value, Cached: true}); {
 	case err == nil:
-	case k.ctx.Err() != nil:
+	case r.hasEnded():
 		r.verdict.Skip(deps.Format)
 	default:
 		r.verdict.Reject(deps.Format)
@@ -165,7 +165,7 @@ func (k *call) decodeLoaded(r *reader) {
 	}
 	switch err := k.o.typed.Caller.Decode(k.ctx, r.key, v); {
 	case err == nil:
-	case r.event.Result == ReadShared && k.ctx.Err() == nil:
+	case r.event.Result == ReadShared && !r.hasEnded():
 		r.done, r.reply, r.alone = false, LeaseResult{Status: UseSource}, true
 		r.result, r.load, r.hit = nil, nil, nil
 	default:

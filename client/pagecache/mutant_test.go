@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 )
@@ -18,7 +19,7 @@ func _(ctx context.Context, v *visit, r *response, recorder *deps.Recorder, foun
 	mutant.New("W7: a count is shared").In((*visit).judge).Replace(recorder.Broken, new(deps.Recorder).Broken)
 	mutant.New("W7: a page lacks the nonce of its policy").In((*handler).excludes).Never(hasNonce(w.Header()))
 	mutant.New("W8: a proxy keeps a page that needed a login").In((*visit).sharedSeconds).Never(hasCredentials(v.r))
-	mutant.New("W9: half a page is stored").In((*visit).judgeResponse).Never(ctx.Err() != nil)
+	mutant.New("W9: half a page is stored").In((*visit).judgeResponse).Never(base.ContextErr(ctx) != nil)
 	mutant.New("W9: half a page before an error is stored").In((*response).refusal).Never(r.failed)
 	mutant.New("W14: a proxy keeps a first response").In((*visit).serveFirst).Skip(func() { forcePrivate(v.w.Header()) })
 	mutant.New("W15: a handler with effects runs twice").In((*visit).mayRepeat).Always(!v.hadEffects)

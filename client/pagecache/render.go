@@ -78,7 +78,7 @@ func (v *visit) judge(ctx context.Context) (_ *reason, detail error) {
 
 // judgeResponse is the part of judge that does not depend on the parts.
 func (v *visit) judgeResponse(ctx context.Context) (_ *reason, detail error) {
-	if ctx.Err() != nil { // the handler may have stopped halfway
+	if base.ContextErr(ctx) != nil { // the handler may have stopped halfway
 		return incomplete, nil
 	}
 	if why := v.own.refusal(); why != nil {
@@ -97,8 +97,10 @@ func (v *visit) withoutParts() *reason {
 // mayRepeat reports whether a response may be due to the missing headers, and whether the handler can run again.
 func (v *visit) mayRepeat() bool {
 	isRedirectOrRefusal := v.own.status >= http.StatusMultipleChoices && v.own.status < http.StatusInternalServerError
-	return isRedirectOrRefusal && !v.hadEffects && v.r.Context().Err() == nil && v.visitor.unkeyedRoutes() == nil
+	return isRedirectOrRefusal && !v.hadEffects && !v.hasLeft() && v.visitor.unkeyedRoutes() == nil
 }
+
+func (v *visit) hasLeft() bool { return base.ContextErr(v.r.Context()) != nil }
 
 func (v *visit) refuse(why *reason, detail error) {
 	v.refusal = why
@@ -109,9 +111,9 @@ func (v *visit) refuse(why *reason, detail error) {
 	switch {
 	case why == firstRequest:
 		return
-	case v.r.Context().Err() != nil && !v.isFirst:
+	case v.hasLeft() && !v.isFirst:
 		return
-	case v.r.Context().Err() != nil: // the next request is a first one again
+	case v.hasLeft(): // the next request is a first one again
 		length = 0
 	case why == uncachedPart && !v.mayStore(): // its queries were not even asked to be parts
 		return

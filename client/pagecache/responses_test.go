@@ -80,6 +80,30 @@ func TestSchedule_W9_AVisitorLeaves(t *testing.T) {
 	})
 }
 
+// lateTimer is a context whose timer has not fired yet.
+type lateTimer struct {
+	context.Context
+	deadline time.Time
+}
+
+func (c lateTimer) Deadline() (time.Time, bool) { return c.deadline, true }
+
+func TestSchedule_W9_AServiceNoticesTheDeadlineFirst(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		h := newShop(t).page(Options{}, func(w http.ResponseWriter, r *http.Request) {
+			if end, ok := r.Context().Deadline(); ok {
+				time.Sleep(time.Until(end))
+			} else {
+				fmt.Fprint(w, "whole")
+			}
+		})
+		get(h, "/")
+		ctx := lateTimer{t.Context(), time.Now().Add(time.Second)}
+		require.Equal(t, "fwd=miss; detail=incomplete", serve(h, request("/").WithContext(ctx)).status)
+		require.Equal(t, "whole[0]", get(h, "/").body)
+	})
+}
+
 func TestAPanicReachesItsOwnRequest(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		h := newShop(t).page(Options{}, slowly(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))

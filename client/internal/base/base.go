@@ -57,6 +57,20 @@ func IsContextEnd(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
+// ContextErr is ctx.Err, but does not wait for the timer of a deadline. Whatever was given that deadline may fail before the timer fires:
+//
+//	1: a loader passes its deadline to a remote service. 2: the service reports it. 3: ctx.Err is still nil, so the failure
+//	counts as the service's, and callers with later deadlines get it too.
+func ContextErr(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if end, ok := ctx.Deadline(); ok && time.Until(end) <= 0 {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
 // GrowStack gives a new goroutine the stack that a request or a database driver needs, while there are few frames to copy. Otherwise the
 // runtime doubles it several times during each read or load.
 func GrowStack() { enterLargeFrame(false) }

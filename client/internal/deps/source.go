@@ -77,8 +77,9 @@ func (l recording) run(ctx context.Context, keys []string) ([]base.Result, error
 func (l recording) runInChunks(ctx context.Context, keys []string, size int) (all []base.Result, firstErr error) {
 	for chunk := range slices.Chunk(keys, size) {
 		results, err := l.run(ctx, chunk)
-		if results == nil || ctx.Err() != nil {
-			return nil, cmp.Or(err, ctx.Err())
+		ended := base.ContextErr(ctx)
+		if results == nil || ended != nil {
+			return nil, cmp.Or(err, ended)
 		}
 		all = append(all, results...)
 		firstErr = cmp.Or(firstErr, err)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -105,7 +106,7 @@ func (rt *Router) connect(ctx context.Context, via Lane, key []byte, w *route) (
 		}
 		rt.unconnected(ctx, w.node, began, err)
 		if !rt.shouldRetry(ctx, w, true, nil, err) {
-			if w.refusals > 0 && ctx.Err() == nil {
+			if w.refusals > 0 && base.ContextErr(ctx) == nil {
 				rt.noteLoss(w)
 			}
 			return nil, err
@@ -330,7 +331,7 @@ func (rt *Router) shouldResend(ctx context.Context, w *route, r *protocol.Reques
 	switch {
 	case err != nil:
 		again := rt.shouldRetry(ctx, w, idempotent(r), on, err)
-		if !again && ctx.Err() == nil && errors.Is(err, os.ErrDeadlineExceeded) {
+		if !again && base.ContextErr(ctx) == nil && errors.Is(err, os.ErrDeadlineExceeded) {
 			rt.noteLoss(w)
 		}
 		return again

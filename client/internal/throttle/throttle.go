@@ -22,6 +22,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasecache/leasecache/client/internal/base"
 )
 
 const (
@@ -132,7 +134,7 @@ func (t *Throttle) Enter(ctx context.Context, class Class) (Permit, error) {
 
 // NoteEnd counts a finished read towards a wave, if it has passed its deadline.
 func (t *Throttle) NoteEnd(ctx context.Context) {
-	if ctx.Err() != context.DeadlineExceeded {
+	if base.ContextErr(ctx) != context.DeadlineExceeded {
 		return
 	}
 	t.mu.Lock()
