@@ -88,6 +88,14 @@
 // rounded up to whole seconds, or to milliseconds if it is below a second. All deadlines count from a time before the
 // request was sent.
 //
+// # What a call keeps
+//
+// The client and the packages below it copy each string that they keep beyond a call, so a caller may overwrite the
+// string's memory afterwards, as Fiber does. In an id or an argument, they follow a pointer only to a string.
+//
+// A context cannot be copied, and the client may read its values after the call has returned. So pass
+// c.Request.Context() with gin, and c.UserContext() with Fiber.
+//
 // # Goroutines
 //
 // The package starts goroutines for its connections, for requests that wait for another reader's value, and, with the

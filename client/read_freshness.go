@@ -39,8 +39,9 @@ type FreshnessOptions struct {
 // log has the keys of old values, at most one a minute.
 //
 // A comparison runs in the background, one at a time, and delays no caller. It calls the loader that was given to Get,
-// perhaps after Get has returned. Loaders must allow that anyway, because calls share their results. Hits of GetMulti,
-// and of a Get inside a loader or a write function, are not compared. The connector repeats the query on a connection of its own.
+// with the values of its context, and perhaps after Get has returned, also for a tenant. So that context must not be one that a
+// framework reuses. Hits of GetMulti, and of a Get inside a loader or a write function, are not compared. The connector repeats the
+// query on a connection of its own.
 func (c *Client) CheckFreshness(o FreshnessOptions) {
 	o.Share = cmp.Or(o.Share, 0.01)
 	setDefault(&o.Pause, time.Second)

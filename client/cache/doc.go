@@ -21,10 +21,12 @@
 // A loader may read other caches with its context. Its value is then loaded again when one of those values changes; see
 // [IgnoreParts].
 //
-// A Get whose context ends returns at once. Its loader may continue for a moment, so it must not use anything that the
-// caller closes after Get. A panic of a loader becomes an error that wraps [ErrPanic] and includes the stack. Custom
-// codecs (see [Codec]) run in a goroutine, so that Get can be cancelled; that costs one goroutine for each hit. JSON
-// and gob decode in the caller's goroutine, and call the methods of the value's type there.
+// A Get whose context ends returns at once. Its loader may continue, so it must not use anything that the caller closes
+// after Get, and must choose its row only by the id and [TenantOf].
+//
+// A panic of a loader becomes an error that wraps [ErrPanic] and includes the stack. Custom codecs (see [Codec]) run in
+// a goroutine, so that Get can be cancelled; that costs one goroutine for each hit. JSON and gob decode in the caller's
+// goroutine, and call the methods of the value's type there.
 //
 // # Values
 //

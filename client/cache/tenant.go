@@ -15,6 +15,9 @@ import (
 
 // Tenant returns the cache of one tenant, which has its own keys and tags. Loaders and write functions get the tenant's
 // name from TenantOf.
+//
+// A load for a tenant ends with the call that has begun it, because a framework may give that call's context to another tenant's
+// request. The calls that have shared the load then begin another one, so callers that keep giving up can delay a patient one.
 func (c *Cache[K, V]) Tenant(name string) *Cache[K, V] {
 	own := *c
 	if own.err == nil {
