@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/internal/base"
+	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/client/internal/typed"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/sqltext"
@@ -73,7 +74,7 @@ func (s *Source[K, V]) untilOwnRow(part []K) func(V) bool {
 	if len(part) != 1 {
 		return nil
 	}
-	own := fold(part[0])
+	own := fold(retain.Value(part[0])) // a shared trip may call the result after the load has returned
 	return func(row V) bool { return fold(s.ID(row)) == own }
 }
 
