@@ -3,6 +3,7 @@ package recent
 import (
 	"strconv"
 	"testing"
+	"unsafe"
 
 	"github.com/stretchr/testify/require"
 )
@@ -24,4 +25,14 @@ func TestKeepsWhatIsUsedWithinItsMemory(t *testing.T) {
 		_, ok = m.Get(key)
 		require.False(t, ok)
 	}
+}
+
+func TestGetDoesNotKeepItsKey(t *testing.T) {
+	m := New(3000, func(int) int { return 1000 })
+	m.Put("old", 1)
+	m.Put("new", 2)
+	buffer := []byte("old")
+	m.Get(unsafe.String(&buffer[0], len(buffer)))
+	copy(buffer, "###")
+	require.Equal(t, map[string]int{"old": 1}, m.newer)
 }

@@ -1,0 +1,53 @@
+package retain_test
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+	"unique"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/client/internal/retain"
+)
+
+func TestValueCopiesEachString(t *testing.T) {
+	type name string
+	type all struct {
+		Exported string
+		named    name
+		optional *string
+		array    [1]struct{ text string }
+		list     []string
+		boxed    any
+		entries  map[string]any
+	}
+	build := func(text func(string) string) all {
+		return all{
+			text("a"), name(text("b")), new(text("c")), [1]struct{ text string }{{text("d")}}, []string{text("e")},
+			text("f"), map[string]any{text("g"): []string{text("h")}},
+		}
+	}
+	b := &buffers{t: t, pause: func() {}}
+	copied := retain.Value(build(b.lend))
+	b.reuse()
+	require.Equal(t, build(kept), copied)
+}
+
+func TestValueStaysEqual(t *testing.T) {
+	type shop struct{ name string }
+	type id struct {
+		at     time.Time
+		from   netip.Addr
+		handle unique.Handle[string]
+		shop   *shop
+		none   *string
+		boxed  any
+		uuid   [16]byte
+	}
+	given := id{time.Now(), netip.MustParseAddr("fe80::1%eth0"), unique.Make("a"), &shop{"b"}, nil, shop{"c"}, [16]byte{1}}
+	require.True(t, given == retain.Value(given))
+	arguments := []any{nil, []byte(nil), []byte{}, map[string]int(nil), (*string)(nil), 1.5, ""}
+	require.Equal(t, arguments, retain.Value(arguments))
+	require.Nil(t, retain.Strings(nil))
+}
