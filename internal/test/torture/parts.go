@@ -58,6 +58,7 @@ func workloadsOf(o options) []workload {
 		{"typed reader", 4, 10 * ms, typedReader, []string{"reads by: the typed client", sweptShards}},
 		{"page reader", 2, 10 * ms, pageReader, []string{"reads by: " + valueWithParts}},
 		{"visitor", 1, 10 * ms, visitor, []string{pageHits, pagesConfirmed}},
+		{reusedRequests, 1, 100 * ms, requestReuser, []string{"reads by: " + reusedRequests, leftRequests}},
 		{"raw reader", 2, 10 * ms, rawReader, []string{"reads by: lg", "reads by: get"}},
 		{"reader of large rows", 1, 50 * ms, largeReader, nil},
 		{replicaReader, 1, 30 * ms, readerOfReplica, []string{loadsOnReplica}},
