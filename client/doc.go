@@ -91,7 +91,8 @@
 // # What a call keeps
 //
 // The client and the packages below it copy each string that they keep beyond a call, so a caller may overwrite the
-// string's memory afterwards, as Fiber does. In an id or an argument, they follow a pointer only to a string.
+// string's memory afterwards, as Fiber does. In an id or an argument, they do not copy the slices and maps of a
+// struct, and follow a pointer only to a string.
 //
 // A context cannot be copied, and the client may read its values after the call has returned. So pass
 // c.Request.Context() with gin, and c.UserContext() with Fiber.

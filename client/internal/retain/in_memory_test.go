@@ -239,7 +239,7 @@ func statistics(m *memory) {
 }
 
 func freshness(m *memory) {
-	reports := make(chan string, 1)
+	reports := make(chan string, 2)
 	m.c.Observe(client.Observer{Freshness: func(_ context.Context, key string, staleFor time.Duration) {
 		reports <- fmt.Sprint(key, " ", staleFor)
 	}})
@@ -259,13 +259,14 @@ func freshness(m *memory) {
 	})
 	require.NoError(m.t, err)
 	m.reuse()
-	require.Equal(m.t, "key 0s", <-reports)
 
-	slowly()
+	time.Sleep(2 * time.Second)
 	_, err = rows.Get(m.ctx, m.lend("id"))
 	require.NoError(m.t, err)
 	m.reuse()
-	require.Equal(m.t, "row:id 0s", <-reports)
+	time.Sleep(2 * time.Second)
+	require.Len(m.t, reports, 2)
+	require.Equal(m.t, []string{"key 0s", "row:id 0s"}, []string{<-reports, <-reports})
 }
 
 func outage(m *memory) {

@@ -201,7 +201,22 @@ func derivation(p *postgres) {
 
 	db := p.Open("postgres", p.dsn())
 	db.SetMaxOpenConns(1)
-	viaSQL := sqlcache.Load(sqlcache.Postgres(c, db, sqlcache.Options{}), func(ctx context.Context, q sqlcache.Conn, id string) (string, error) {
+	followedDB := sqlcache.Postgres(c, db, sqlcache.Options{})
+	prepared := sqlcache.Load(followedDB, func(ctx context.Context, q sqlcache.Conn, id string) (meaning string, err error) {
+		statement, err := q.PrepareContext(ctx, p.lend(meaningOf))
+		if err != nil {
+			return "", err
+		}
+		defer statement.Close()
+		p.overwrite() // package sql keeps the text too, but needs it only for another connection
+		err = statement.QueryRowContext(ctx, id).Scan(&meaning)
+		return meaning, err
+	})
+	meaning, err := cache.New(c, "prepared", prepared).Get(ctx, "owl")
+	require.NoError(p.t, err)
+	require.Equal(p.t, "bird", meaning)
+
+	viaSQL := sqlcache.Load(followedDB, func(ctx context.Context, q sqlcache.Conn, id string) (string, error) {
 		return load(ctx, id, func(ctx context.Context, text, id string) (meaning string, err error) {
 			err = q.QueryRowContext(ctx, text, id).Scan(&meaning)
 			return meaning, err
@@ -246,7 +261,11 @@ func (p *postgres) awaitHits(c *client.Client, read func()) {
 
 func connector(p *postgres) {
 	c, ctx := p.followedClient(), p.t.Context()
-	require.NoError(p.t, sqlcache.Register(p.lend("cached-"+rand.Text()), c, p.lend("postgres"), sqlcache.Options{}))
+	name := "cached-" + rand.Text()
+	require.NoError(p.t, sqlcache.Register(p.lend(name), c, p.lend("postgres"), sqlcache.Options{}))
+	direct, err := p.Open(name, p.dsn()).Driver().Open(p.lend(p.dsn()))
+	require.NoError(p.t, err)
+	defer direct.Close()
 	db, err := sqlcache.Open(c, p.lend("postgres"), p.lend(p.dsn()), sqlcache.Options{})
 	require.NoError(p.t, err)
 	defer db.Close()

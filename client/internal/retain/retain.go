@@ -22,8 +22,13 @@ func Strings(list []string) []string {
 	return copies
 }
 
-// Value returns a copy of an id or an argument, with its own strings, slices and maps. The only pointers that it follows are
-// those to a string. Any other target may have an identity, as the location of a time does, or may not be safe to read.
+// maxLevels is how many slices and maps inside each other are copied. One of them may contain itself.
+const maxLevels = 8
+
+// Value returns a copy of an id or an argument with its own strings. It shares two things with the original:
+//
+//   - The target of a pointer, unless that is a string. It may have an identity, as the location of a time does.
+//   - The slices and maps in a struct. A lock of that struct may guard them, and its methods may never read them.
 func Value[T any](value T) T {
 	if isScalar(reflect.TypeFor[T]()) {
 		return value
@@ -33,7 +38,7 @@ func Value[T any](value T) T {
 		return value
 	}
 	copied := value // only this variable moves to the heap
-	detach(reflect.ValueOf(&copied).Elem())
+	detach(reflect.ValueOf(&copied).Elem(), maxLevels)
 	return copied
 }
 
@@ -45,35 +50,31 @@ func isScalar(t reflect.Type) bool {
 	return t.Kind() <= reflect.Complex128
 }
 
-// detach replaces what an addressable value refers to by copies.
-func detach(v reflect.Value) {
+// detach replaces what an addressable value refers to by copies, down to so many levels of slices and maps.
+func detach(v reflect.Value, levels int) {
 	if isScalar(v.Type()) || v.IsZero() {
 		return
 	}
-	switch v.Kind() {
-	case reflect.String:
+	switch kind := v.Kind(); {
+	case kind == reflect.String:
 		v.SetString(strings.Clone(v.String()))
-	case reflect.Pointer:
-		if v.Elem().Kind() == reflect.String {
-			v.Set(copyOf(v.Elem()).Addr())
-		}
-	case reflect.Interface:
-		if !isScalar(v.Elem().Type()) {
-			v.Set(copyOf(v.Elem()))
-		}
-	case reflect.Struct:
+	case kind == reflect.Pointer && v.Elem().Kind() == reflect.String:
+		v.Set(copyOf(v.Elem(), levels).Addr())
+	case kind == reflect.Interface && !isScalar(v.Elem().Type()):
+		v.Set(copyOf(v.Elem(), levels))
+	case kind == reflect.Struct:
 		detachFields(v)
-	case reflect.Array:
-		detachElements(v)
-	case reflect.Slice:
+	case kind == reflect.Array:
+		detachElements(v, levels)
+	case kind == reflect.Slice && levels > 0:
 		elements := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 		reflect.Copy(elements, v)
-		detachElements(elements)
+		detachElements(elements, levels-1)
 		v.Set(elements)
-	case reflect.Map:
+	case kind == reflect.Map && levels > 0:
 		entries := reflect.MakeMapWithSize(v.Type(), v.Len())
 		for key, value := range v.Seq2() {
-			entries.SetMapIndex(copyOf(key), copyOf(value))
+			entries.SetMapIndex(copyOf(key, 0), copyOf(value, levels-1))
 		}
 		v.Set(entries)
 	}
@@ -84,23 +85,23 @@ func detachFields(v reflect.Value) {
 		return
 	}
 	for i := range v.NumField() {
-		detach(typeinfo.Exposed(v.Field(i)))
+		detach(typeinfo.Exposed(v.Field(i)), 0)
 	}
 }
 
-func detachElements(v reflect.Value) {
+func detachElements(v reflect.Value, levels int) {
 	if isScalar(v.Type().Elem()) {
 		return
 	}
 	for i := range v.Len() {
-		detach(v.Index(i))
+		detach(v.Index(i), levels)
 	}
 }
 
 // copyOf returns a detached and addressable copy.
-func copyOf(v reflect.Value) reflect.Value {
+func copyOf(v reflect.Value, levels int) reflect.Value {
 	copied := reflect.New(v.Type()).Elem()
 	copied.Set(v)
-	detach(copied)
+	detach(copied, levels)
 	return copied
 }

@@ -13,19 +13,18 @@ import (
 
 func TestValueCopiesEachString(t *testing.T) {
 	type name string
-	type all struct {
+	type id struct {
 		Exported string
 		named    name
 		optional *string
 		array    [1]struct{ text string }
-		list     []string
 		boxed    any
-		entries  map[string]any
 	}
-	build := func(text func(string) string) all {
-		return all{
-			text("a"), name(text("b")), new(text("c")), [1]struct{ text string }{{text("d")}}, []string{text("e")},
-			text("f"), map[string]any{text("g"): []string{text("h")}},
+	build := func(text func(string) string) []any {
+		return []any{
+			id{text("a"), name(text("b")), new(text("c")), [1]struct{ text string }{{text("d")}}, text("e")},
+			[]string{text("f")},
+			map[string]any{text("g"): []string{text("h")}},
 		}
 	}
 	b := &buffers{t: t, pause: func() {}}
@@ -50,4 +49,18 @@ func TestValueStaysEqual(t *testing.T) {
 	arguments := []any{nil, []byte(nil), []byte{}, map[string]int(nil), (*string)(nil), 1.5, ""}
 	require.Equal(t, arguments, retain.Value(arguments))
 	require.Nil(t, retain.Strings(nil))
+}
+
+func TestValueLeavesTheMapOfAStructAlone(t *testing.T) {
+	type guarded struct{ counts map[string]int }
+	given := guarded{map[string]int{}}
+	copied := retain.Value(given)
+	given.counts["a"]++
+	require.Equal(t, given, copied)
+}
+
+func TestValueEndsInACycle(t *testing.T) {
+	document := map[string]any{"name": "a"}
+	document["self"] = document
+	require.Equal(t, "a", retain.Value(document)["name"])
 }

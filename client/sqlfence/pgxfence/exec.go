@@ -25,7 +25,8 @@ import (
 // expired and are fenced. For a statement that may wait long for a lock, use Batch, or set PostgreSQL's lock_timeout. An argument
 // that pgx cannot encode is a rollback, because the statement is not sent.
 //
-// Exec copies the statement and its arguments, so later changes to them have no effect.
+// Exec copies the statement and its arguments at once, except the slices and maps of a struct, and the target of a pointer that is no
+// string. Do not change an argument until Update has returned.
 func (f *Fence) Exec(sql string, args ...any) client.WriteFunc {
 	sql = strings.Clone(sql)
 	args = retain.Value(args)
