@@ -6,6 +6,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/base"
@@ -71,6 +72,7 @@ type freshness struct {
 	path *readPath
 	o    FreshnessOptions
 	hits chan sampledHit // without room, so that a hit is compared at once or not at all
+	idle atomic.Bool     // run waits for a hit. At other times, no hit pays for the copies of its key and id
 
 	// Used by one comparison after the other.
 	old    map[string]oldValue // by key
@@ -102,7 +104,7 @@ const (
 func (p *readPath) sampler(ctx context.Context, key string) *freshness {
 	if list := p.observers.Load(); list != nil {
 		for i := range *list {
-			if f := (*list)[i].sampler; f != nil && rand.Float64() < f.o.Share && scope.Of(ctx) == nil && !reserved.NamesDatabase(key) {
+			if f := (*list)[i].sampler; f != nil && f.idle.Load() && rand.Float64() < f.o.Share && scope.Of(ctx) == nil && !reserved.NamesDatabase(key) {
 				return f
 			}
 		}
@@ -142,8 +144,10 @@ func (f *freshness) offer(h sampledHit) {
 func (f *freshness) run() {
 	closed := f.path.router.Context()
 	for routing.Sleep(closed, f.o.Pause) {
+		f.idle.Store(true)
 		select {
 		case h := <-f.hits:
+			f.idle.Store(false)
 			done := make(chan struct{})
 			go func() {
 				defer close(done)

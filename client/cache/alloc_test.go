@@ -25,6 +25,29 @@ func TestHitCostsOnlyTheCodec(t *testing.T) {
 	require.LessOrEqual(t, typed, raw)
 }
 
+func TestAHitCopiesNoString(t *testing.T) {
+	c := separateNode(t, 0)
+	allocations := func(read func() error) float64 {
+		return testing.AllocsPerRun(1000, func() {
+			if err := read(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	byNumber := cache.New(c, "number", constant(1))
+	byText := cache.New(c, "text", func(context.Context, string) (int, error) { return 1, nil })
+	withoutStrings := allocations(func() error {
+		_, err := byNumber.Get(t.Context(), 1)
+		return err
+	})
+	withStrings := allocations(func() error {
+		_, err := byText.Tenant("ann@example.com").Get(t.Context(), "id")
+		return err
+	})
+	const view = 2 // the cache and its prefix
+	require.LessOrEqual(t, withStrings, withoutStrings+view)
+}
+
 // separateNode returns a client whose node allocates in another process.
 func separateNode(t *testing.T, nearBytes int) *client.Client {
 	process.NeedsTime(t)
