@@ -90,6 +90,9 @@ func (p *readPath) getMulti(ctx context.Context, keys []string, loader base.Load
 			m.loadInCaller(loads...)
 		case len(m.replied) > 0:
 		case len(m.readers) == 0:
+			if m.err != nil {
+				base.AwaitTimer(ctx)
+			}
 			return m.all(), m.err
 		case mayAsk && !m.wait(ctx):
 			for _, r := range m.readers {

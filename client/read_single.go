@@ -67,6 +67,9 @@ func (k *single) complete() {
 	if r.err == hook.ErrMiss {
 		return
 	}
+	if isFailure(r.err) {
+		base.AwaitTimer(k.ctx)
+	}
 	k.record(r)
 	if f := k.path.sampler(k.ctx, r.key); f != nil && r.event.Result == ReadHit {
 		f.offer(sampledHit{ctx: k.ctx, key: r.key, load: laterLoader(k.loader, k.o.typed)})

@@ -87,6 +87,7 @@ func TestAFailureBeforeTheDeadlineIsShared(t *testing.T) {
 
 // On a busy machine, a read notices the timeout of its request only after its context has ended.
 func TestAReadAfterItsDeadlineHasTheErrorOfItsContext(t *testing.T) {
+	const busyFor = time.Second
 	load := func(context.Context, int) (string, error) { return "", errRemote }
 	reads := map[string]func(context.Context, *client.Client) error{
 		"low-level Get": func(ctx context.Context, c *client.Client) error {
@@ -107,7 +108,7 @@ func TestAReadAfterItsDeadlineHasTheErrorOfItsContext(t *testing.T) {
 		}
 	}
 	for name, read := range reads {
-		for timer, delay := range map[string]time.Duration{"fired": 0, "late": time.Minute} {
+		for timer, delay := range map[string]time.Duration{"fired": 0, "late": busyFor, "missing": time.Hour} {
 			t.Run(name+"/"+timer, func(t *testing.T) {
 				bubble.Test(t, func(t *testing.T) {
 					server := clienttest.Start(t)
@@ -115,7 +116,7 @@ func TestAReadAfterItsDeadlineHasTheErrorOfItsContext(t *testing.T) {
 					require.NoError(t, c.Ready(t.Context()))
 					c.Observe(client.Observer{Request: func(_ context.Context, e client.RequestEvent) {
 						if e.Err != nil {
-							time.Sleep(time.Second)
+							time.Sleep(busyFor)
 						}
 					}})
 					server.SetFaults(clienttest.Faults{Delay: 3 * time.Second})
@@ -126,6 +127,7 @@ func TestAReadAfterItsDeadlineHasTheErrorOfItsContext(t *testing.T) {
 					require.ErrorIs(t, err, context.DeadlineExceeded)
 					require.NotErrorIs(t, err, client.ErrUnavailable)
 					require.Zero(t, c.Stats().Loads)
+					require.Equal(t, timer != "missing", ctx.Err() != nil, "the caller can tell that the timeout is its own")
 				})
 			})
 		}

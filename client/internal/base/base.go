@@ -3,7 +3,6 @@ package base
 
 import (
 	"context"
-	"errors"
 	"runtime"
 	"time"
 )
@@ -51,25 +50,6 @@ func (e *BadIDs) With(id any, err error) *BadIDs {
 
 func (e *BadIDs) Error() string { return e.first.Error() }
 func (e *BadIDs) Unwrap() error { return e.first }
-
-// IsContextEnd reports whether an error is that of a context.
-func IsContextEnd(err error) bool {
-	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
-}
-
-// ContextErr is ctx.Err, but does not wait for the timer of a deadline. Whatever was given that deadline may fail before the timer fires:
-//
-//	1: a loader passes its deadline to a remote service. 2: the service reports it. 3: ctx.Err is still nil, so the failure
-//	counts as the service's, and callers with later deadlines get it too.
-func ContextErr(ctx context.Context) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	if end, ok := ctx.Deadline(); ok && time.Until(end) <= 0 {
-		return context.DeadlineExceeded
-	}
-	return nil
-}
 
 // GrowStack gives a new goroutine the stack that a request or a database driver needs, while there are few frames to copy. Otherwise the
 // runtime doubles it several times during each read or load.

@@ -3,14 +3,12 @@ package rules
 import (
 	"context"
 	"errors"
-
-	"github.com/leasecache/leasecache/client/internal/base"
 )
 
 // Ended returns the error of a transaction whose context may have ended. If it has, the error matches ctx.Err(),
 // because each driver has its own errors for that, and they depend on the moment.
 func Ended(ctx context.Context, err error) error {
-	ended := base.ContextErr(ctx)
+	ended := ctx.Err()
 	if err == nil || ended == nil || errors.Is(err, ended) {
 		return err
 	}
