@@ -150,6 +150,52 @@ func TestMethodsDoNotHideALoss(t *testing.T) {
 	hit(t, reply{Message: Message{size: 1}})
 }
 
+// opaque has the fields that protoc-gen-go gives a message of edition 2024.
+type opaque struct {
+	xxx_hidden_Cents      int64
+	xxx_hidden_Items      *[]*opaque
+	xxx_hidden_Gift       *opaque // lazy
+	XXX_lazyUnmarshalInfo *int64  // the cents of a gift that is not decoded yet
+}
+
+func (*opaque) ProtoMessage() {}
+
+func (m *opaque) String() string {
+	if m.XXX_lazyUnmarshalInfo != nil {
+		m.xxx_hidden_Gift = &opaque{xxx_hidden_Cents: *m.XXX_lazyUnmarshalInfo}
+	}
+	return "opaque"
+}
+
+// opaqueCodec stands for protobuf's. It keeps the cents and a gift.
+var opaqueCodec = cache.Codec(func(value any) ([]byte, error) {
+	m := value.(*opaque)
+	fields := [2]*int64{&m.xxx_hidden_Cents, m.XXX_lazyUnmarshalInfo}
+	if m.xxx_hidden_Gift != nil {
+		fields[1] = &m.xxx_hidden_Gift.xxx_hidden_Cents
+	}
+	return json.Marshal(fields)
+}, func(data []byte, into any) error {
+	m := into.(*opaque)
+	return json.Unmarshal(data, &[2]any{&m.xxx_hidden_Cents, &m.XXX_lazyUnmarshalInfo})
+})
+
+func TestOpaqueMessages(t *testing.T) {
+	type reply struct{ Item *opaque }
+	item := &opaque{xxx_hidden_Cents: 5}
+	bypasses(t, item, "lost data", "value.xxx_hidden_Cents differs after decoding, because an opaque protobuf message needs")
+	bypasses(t, reply{item}, "lost data", "value.Item.xxx_hidden_Cents")
+	bypasses(t, &opaque{xxx_hidden_Gift: item}, "lost data", "value.xxx_hidden_Gift")
+	withLazyField := &opaque{xxx_hidden_Items: &[]*opaque{item}, XXX_lazyUnmarshalInfo: new(int64(5))}
+	bypasses(t, withLazyField, "lost data", "value.xxx_hidden_Items")
+
+	hit(t, new(opaque))
+	hit(t, item, opaqueCodec)
+	hit(t, &opaque{xxx_hidden_Items: new([]*opaque)}, opaqueCodec)
+	hit(t, &opaque{xxx_hidden_Gift: item}, opaqueCodec)
+	hit(t, &opaque{XXX_lazyUnmarshalInfo: new(int64(5))}, opaqueCodec)
+}
+
 // optional has a method Equal that panics for the zero value.
 type optional struct{ n *int }
 

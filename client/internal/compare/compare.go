@@ -28,6 +28,9 @@ func Values(was, is any, allowed []string) (lost, retyped error) {
 	r := roundTrip{allowed: allowed}
 	if !r.same(reflect.ValueOf(was).Elem(), reflect.ValueOf(is).Elem()) {
 		lost = fmt.Errorf("%s differs after decoding", r.place())
+		if slices.ContainsFunc(r.path, isHidden) {
+			lost = fmt.Errorf("%w, because an opaque protobuf message needs the codec that cache.Codec shows", lost)
+		}
 	}
 	return lost, r.retyped
 }
@@ -147,7 +150,12 @@ func (r *roundTrip) sameFields(was, is reflect.Value) bool {
 		a, b := typeinfo.Exposed(was.Field(i)), typeinfo.Exposed(is.Field(i))
 		r.path = append(r.path, f.Name)
 		switch {
-		case slices.Contains(r.allowed, f.Name), holdsNoData(was.Type(), f):
+		case slices.Contains(r.allowed, f.Name):
+		case isHidden(f.Name):
+			if hasVanished(a, b, is) {
+				return false
+			}
+		case holdsNoData(was.Type(), f):
 		case !f.IsExported() && !f.Anonymous && typeinfo.DecodesItself(was.Type()):
 			// The type may keep a value in several forms, so only what has vanished counts: in an opaque type, only a number or a text.
 			counts := a.Kind() <= reflect.Float64 || a.Kind() == reflect.String || hasField(was.Type(), reflect.StructField.IsExported)
@@ -172,12 +180,6 @@ func holdsNoData(in reflect.Type, f reflect.StructField) bool {
 		return f.Name == "config" || f.Type.Kind() == reflect.Pointer
 	}
 	return isMessage(in) && !hasField(in, func(f reflect.StructField) bool { return f.Anonymous })
-}
-
-// isMessage reports whether a struct is a protobuf message, or embeds one.
-func isMessage(t reflect.Type) bool {
-	_, ok := reflect.Zero(reflect.PointerTo(t)).Interface().(interface{ ProtoMessage() })
-	return ok
 }
 
 // isEntity reports whether ent has generated a struct.
