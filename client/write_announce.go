@@ -91,6 +91,7 @@ func (in Intents) OpenAnnounced(ctx context.Context) (Intents, error) {
 	if a == nil {
 		return Intents{}, nil
 	}
+	in.markTokensRead()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.accepts = false

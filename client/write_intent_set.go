@@ -33,8 +33,8 @@ type Intents struct {
 	announced *announcement // nil if the intents do not belong to an Update
 }
 
-// marks are what the transactions under some intents have reported.
-type marks struct{ unknown, committed, notCalled atomic.Bool }
+// marks are what the transactions under some intents have reported, and whether they have asked for the tokens.
+type marks struct{ unknown, committed, notCalled, tokensRead atomic.Bool }
 
 // NewIntents combines intents that were opened by separate calls of BeginIntent. They must
 // belong to one cluster and be on different keys; otherwise the error is ErrInvalid.
@@ -92,10 +92,22 @@ func (in Intents) Cluster() string { return in.cluster }
 // With AllowWithoutCache, a shard may have no token. Its guard then has a token that no
 // fence exceeds, so that the transaction still locks the row. There are no guards at all if
 // no key has an intent and the client never learned which cluster it uses.
-func (in Intents) Guards() []Guard { return slices.Clone(in.guards) }
+func (in Intents) Guards() []Guard {
+	in.markTokensRead()
+	return slices.Clone(in.guards)
+}
 
 // All returns the intents, sorted by key.
-func (in Intents) All() []Intent { return slices.Clone(in.list) }
+func (in Intents) All() []Intent {
+	in.markTokensRead()
+	return slices.Clone(in.list)
+}
+
+func (in Intents) markTokensRead() {
+	if in.marks != nil {
+		in.marks.tokensRead.Store(true)
+	}
+}
 
 // Without returns the keys that have no intent, because of AllowWithoutCache. A write
 // function that must not write them returns an error marked by RolledBack.
@@ -123,8 +135,8 @@ func (in Intents) Looked(shard uint32, row uint64) {
 	}
 }
 
-// Deadline returns when the first intent expires. Without any intent it is the time at
-// which one would.
+// Deadline returns when the first intent expires. An update with AllowWithoutCache or OnlyAnnounced may have
+// no intent yet. Its deadline is then the beginning of the attempt plus the requested length of an intent.
 func (in Intents) Deadline() time.Time {
 	first := in.until
 	for _, i := range in.list {

@@ -29,6 +29,8 @@ type writePath struct {
 	writers turns.Queues              // the updates of each key
 	gaveUp  atomic.Pointer[time.Time] // when an update last stopped waiting for a takeover
 	caches  *hook.Caches
+
+	loggedUnfenced atomic.Bool
 }
 
 // resolveKeys returns the context and all keys of an update, and adds the tags of typed caches to o.
@@ -223,6 +225,7 @@ func (w *writePath) write(ctx context.Context, in Intents, write WriteFunc, o *u
 		in.MarkCommitted()
 		w.stats.committed.Add(1)
 		w.settle(ctx, committed, in)
+		w.logIfUnfenced(in)
 		return nil
 	case !nothingPending:
 		return w.outcomeUnknown(ctx, in, err)
@@ -246,6 +249,24 @@ func (w *writePath) write(ctx context.Context, in Intents, write WriteFunc, o *u
 		w.settle(ctx, rolledBack, in)
 	}
 	return err
+}
+
+// logIfUnfenced logs the first write function that has succeeded without the tokens that a check of the fence needs. That is no
+// warning of Stats, because the function may rightly have written nothing.
+func (w *writePath) logIfUnfenced(in Intents) {
+	if w.o.Fencer == nil || in.marks.tokensRead.Load() || w.loggedUnfenced.Swap(true) {
+		return
+	}
+	w.o.Logger.Warn("leasecache: a write function has not checked the fence; if it has written, a stall of such a write can leave an old value in the cache",
+		"key", warning.WithoutID(firstOf(in.keys())), "cure", "make the function with Fence.Write of package sqlfence, and write through its tx")
+}
+
+// firstOf returns the empty string for an update that has only tags.
+func firstOf(keys []string) string {
+	if len(keys) == 0 {
+		return ""
+	}
+	return keys[0]
 }
 
 // outlived reports whether the write function has used up the time of its intents. Its error does not
@@ -283,12 +304,8 @@ func (w *writePath) outcomeUnknown(ctx context.Context, in Intents, err error) e
 	keys := in.allKeys(in.keys())
 	w.reopen(ctx, in.missed)
 	w.doubtAnnounced(ctx, in)
-	first := "" // UpdateTags may have no keys
-	if len(keys) > 0 {
-		first = keys[0]
-	}
 	w.o.Logger.Warn("leasecache: the outcome of an update is unknown; its keys are read from the database until the fence is raised",
-		"keys", len(keys), "key", warning.WithoutID(first), "error", err)
+		"keys", len(keys), "key", warning.WithoutID(firstOf(keys)), "error", err)
 	return &OutcomeUnknownError{Keys: keys, Err: err}
 }
 
