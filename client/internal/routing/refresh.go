@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/internal/loglimit"
 )
 
 // refresher is the state of refreshLoop, the only goroutine that reads the shard map
@@ -24,6 +25,8 @@ type refresher struct {
 	turn   int           // which node to ask first; only the goroutine uses it
 	wanted atomic.Uint64 // the highest map version that a node has named
 	soon   atomic.Bool   // a request failed, and the map may be outdated
+
+	failures loglimit.Limiter // of the log
 }
 
 const (
@@ -139,7 +142,9 @@ func (rt *Router) refreshMap(ctx context.Context) {
 			return
 		}
 	}
-	rt.config.Logger.Warn("leasecache: no node returned the shard map; keeping the current one", "error", err)
+	if omitted, ok := rt.refresher.failures.Allow(time.Now()); ok {
+		rt.config.Logger.Warn("leasecache: no node returned the shard map; the client keeps asking", "error", err, omitted)
+	}
 }
 
 func (rt *Router) refreshMapFrom(ctx context.Context, n *node) error {
