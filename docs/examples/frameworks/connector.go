@@ -2,8 +2,6 @@ package frameworks
 
 import (
 	"github.com/jmoiron/sqlx"
-	"gorm.io/driver/postgres"
-	"gorm.io/gorm"
 	"xorm.io/xorm"
 	"xorm.io/xorm/dialects"
 
@@ -11,14 +9,9 @@ import (
 	"github.com/leasecache/leasecache/client/sqlcache"
 )
 
-// RegisterCached comes once, before any of the following functions. Those open a database by the name of its driver.
+// RegisterCached comes once, before CachedSQLX or CachedXORM. Those open a database by the name of its driver.
 func RegisterCached(c *client.Client) error {
 	return sqlcache.Register("cached", c, "pgx", sqlcache.Options{})
-}
-
-// CachedGORM takes its dialect from package postgres.
-func CachedGORM(dsn string) (*gorm.DB, error) {
-	return gorm.Open(postgres.New(postgres.Config{DriverName: "cached", DSN: dsn}))
 }
 
 // CachedSQLX tells sqlx how the driver spells parameters.

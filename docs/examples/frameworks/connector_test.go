@@ -28,7 +28,7 @@ func TestConnector(t *testing.T) {
 	defer db.Close()
 	b, e := bun.NewDB(db, pgdialect.New()), entsql.OpenDB(dialect.Postgres, db)
 	require.NoError(t, RegisterCached(c))
-	g, err := CachedGORM(dsn)
+	g, err := CachedGORM(c, dsn)
 	require.NoError(t, err)
 	x, err := CachedSQLX(dsn)
 	require.NoError(t, err)
