@@ -4,7 +4,7 @@ export class Leasecache {
     constructor(options: Options);
     /**
      * Returns a value from the cache, or else from load, also if the cache is unreachable. It passes through JSON either way.
-     * Inside the load of another get, it always loads.
+     * Inside the load of another get, it loads, unless a callback or a shared batch has lost the async context of that load.
      * @template T
      * @param {string} key
      * @param {() => T | Promise<T>} load queries the primary, outside of any transaction

@@ -70,6 +70,16 @@ function warnOfUnknown(given, known) {
   for (const name in given) if (!known.includes(name)) warn(`the option ${name} has no effect`, `the options are ${known.join(', ')}`)
 }
 
+let warnedOfNoObject = false
+
+/** Returns the options of get, or none if they are no object. @template {object} T @param {T} given @returns {Partial<T>} */
+function asOptions(given) {
+  if (typeof given === 'object' && given !== null) return given
+  if (!warnedOfNoObject) warn('the options of get have no effect, because they are no object', 'pass one such as { ttl: 60 }')
+  warnedOfNoObject = true
+  return {}
+}
+
 // Connections
 
 class Reply {
@@ -471,7 +481,7 @@ export class Leasecache {
 
   /**
    * Returns a value from the cache, or else from load, also if the cache is unreachable. It passes through JSON either way.
-   * Inside the load of another get, it always loads.
+   * Inside the load of another get, it loads, unless a callback or a shared batch has lost the async context of that load.
    * @template T
    * @param {string} key
    * @param {() => T | Promise<T>} load queries the primary, outside of any transaction
@@ -480,8 +490,9 @@ export class Leasecache {
    */
   async get(key, load, options = {}) {
     const name = spellKey(this.#namespace, key)
-    const { ttl = 600, tags = [] } = options
-    warnOfUnknown(options, ['ttl', 'tags'])
+    const given = asOptions(options)
+    const { ttl = 600, tags = [] } = given
+    warnOfUnknown(given, ['ttl', 'tags'])
     // A cached value may be about to be invalidated, after the one that is being made from it.
     if (loading.getStore()?.running) return JSON.parse(await loadJSON(load))
     const [value, reply] = await this.#read(name)

@@ -115,6 +115,19 @@ test('bad options', async (t) => {
   assert.match(warn.mock.calls[0].arguments[0], /the option tag has no effect/)
 })
 
+test('options that are no object', async (t) => {
+  const warn = t.mock.method(console, 'warn', () => {})
+  const now = performance.now()
+  let minutes = 0
+  t.mock.method(performance, 'now', () => now + minutes * 60_000)
+  for (const options of [60, '60', null, true]) {
+    assert.equal(await cache.get('no-object', () => minutes, /** @type {any} */ (options)), 0)
+    minutes += 2
+  }
+  assert.equal(warn.mock.callCount(), 1)
+  assert.match(warn.mock.calls[0].arguments[0], /no object.*ttl: 60/)
+})
+
 test('a full node is passed over', async () => {
   const cluster = new Leasecache({ addresses: [...list('FULL'), ...addresses], timeout: 60_000 })
   for (let n = 0; n < 6; n++) assert.equal(await cluster.get('full', () => n), 0)
