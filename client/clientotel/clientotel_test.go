@@ -146,6 +146,11 @@ func TestNoSpansWithoutATrace(t *testing.T) {
 func TestABatchIsOneSpan(t *testing.T) {
 	s := newSetup(t, clientotel.Options{})
 	all := s.spans(func(ctx context.Context) { require.NoError(t, s.c.Invalidate(ctx, "a", "b", "c")) })
+	var names []string
+	for _, span := range s.ended.Ended() {
+		names = append(names, span.Name())
+	}
+	require.Equal(t, []string{"BATCH ld " + s.addr, "program"}, names)
 	require.Equal(t, int64(3), attributes(all["BATCH ld "+s.addr].Attributes())["db.operation.batch.size"])
 }
 

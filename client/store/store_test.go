@@ -346,3 +346,21 @@ func TestSchedule_S4_AValueSurvivesTheFence(t *testing.T) {
 	require.NoError(t, err)
 	requireItems(t, carts, 2, 2)
 }
+
+func TestEachTenantHasItsOwnCounters(t *testing.T) {
+	ctx := t.Context()
+	logins := store.NewCounter[string](clienttest.New(t), "login", time.Minute)
+	views := []*store.Counter[string]{logins, logins.Tenant("acme"), logins.Tenant("globex")}
+	for i, view := range views {
+		_, err := view.Add(ctx, "ann", uint64(i+1))
+		require.NoError(t, err)
+	}
+	require.NoError(t, logins.Tenant("globex").Delete(ctx, "ann"))
+	for i, want := range []uint64{1, 2, 0} {
+		sum, _, err := views[i].Get(ctx, "ann")
+		require.NoError(t, err)
+		require.Equal(t, want, sum)
+	}
+	_, err := logins.Tenant("").Add(ctx, "ann", 1)
+	require.ErrorIs(t, err, client.ErrInvalid)
+}
