@@ -101,7 +101,7 @@
 //
 // The package starts goroutines for its connections, for requests that wait for another reader's value, and, with the
 // first connection, one that refreshes the shard map. [Client.Close] waits for all of them. It does not wait for the
-// goroutines in which loaders run.
+// goroutines in which loaders run, nor for a name lookup.
 //
 // To read the source, begin with the overview in client.go, then read get.go and update.go.
 //

@@ -60,6 +60,8 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, wantsCopy bool) (no
 // GetMany returns the rows of many ids, and omits those that do not exist. With NewBatch, one call of the loader reads
 // all rows that are not cached. After an error, the map still has the rows that could be read: a row that cannot be
 // loaded does not affect the others.
+//
+// The rows are not from one snapshot, so one may show a commit that another still lacks.
 func (c *Cache[K, V]) GetMany(ctx context.Context, ids []K) (map[K]V, error) {
 	return c.getMany(ctx, ids, nil)
 }

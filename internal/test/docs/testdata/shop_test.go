@@ -166,3 +166,27 @@ func TestShownStockIsYoung(t *testing.T) {
 	}
 	require.Greater(t, reads, len(firstSeen))
 }
+
+// failures counts the failed checks of a test that is meant to fail.
+type failures int
+
+func (n *failures) Errorf(string, ...any) { *n++ }
+func (n *failures) FailNow()              {}
+
+func TestAForgottenKeyIsFound(t *testing.T) {
+	onEachDatabase(t, func(ctx context.Context, f *fixture) {
+		load := sqlfence.QueryList[string](f.fence, "SELECT id FROM product WHERE category = $1 ORDER BY id", sqlfence.RowTo[int64])
+		right := func() { require.NoError(f, f.changeProduct(ctx, 1, 120, "art")) }
+		requireFreshAfter(f, right, f.lists, load, "office")
+
+		forgetsTheLists := func() {
+			require.NoError(f, f.products.Update(ctx, 1, f.fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
+				_, err := tx.ExecContext(ctx, "UPDATE product SET category = 'office'")
+				return err
+			})))
+		}
+		var failed failures
+		requireFreshAfter(&failed, forgetsTheLists, f.lists, load, "art")
+		require.NotZero(f, failed)
+	})
+}
