@@ -158,7 +158,8 @@ func (c *Client) storeStats() map[string]StoreStats {
 	return all
 }
 
-// ReplicaStats says where the loads of a fence with replicas have run. All but the first kind ran on the primary.
+// ReplicaStats counts where the loads of a fence with replicas have run. Each field after OnReplica is one reason for which a load
+// ran on the primary.
 type ReplicaStats struct {
 	OnReplica uint64
 	NoLease   uint64 // the load had no lease, or had lost it, as happens while its key is written

@@ -74,8 +74,8 @@ func AllowLoss(fields ...string) Option {
 // the flags. Then you must raise Version whenever the type changes.
 func NoFingerprint() Option { return func(s *settings) { s.plainFlags = true } }
 
-// IgnoreParts keeps a value when the cached values change that its loader has read, so their writers must name it too. That saves
-// each hit their check [the value is loaded again].
+// IgnoreParts stops the cache from recording which other cached values a loader reads. Hits then need not check those parts, but the
+// value stays when a part changes, so the writers of each part must name this value too [a change of a part reloads the value].
 func IgnoreParts() Option { return func(s *settings) { s.ignoreParts = true } }
 
 // Followed says that a follower of the database invalidates these values. They are then stored only under keys that an installed

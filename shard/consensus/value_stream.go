@@ -106,7 +106,7 @@ func (s *valueStream) next(ctx context.Context) (batch []byte, more bool) {
 	return batch, more
 }
 
-var errBatchLate = errors.New("the receiver did not take them in time")
+var errBatchLate = errors.New("the receiving node was too slow to accept a batch of values")
 
 // send sends a batch until the receiver has it. The payload is the head of a part, the batch's number (u64), and the batch.
 func (s *valueStream) send(ctx context.Context, batch []byte, deadline time.Time) error {

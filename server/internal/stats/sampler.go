@@ -22,7 +22,7 @@ const (
 	samplesAPeriod = 64 // the aim, unless the weight is at its limit
 )
 
-// Sampler adapts the sample to the load, and has the hot keys.
+// Sampler counts some of the requests to find the hot keys. Under more load, it counts a smaller share of them.
 type Sampler struct {
 	weight atomic.Int32 // how many requests one sample stands for; 0 is 1
 

@@ -26,7 +26,8 @@ func (s *Statement) isSlow() bool {
 // share is the part of a full group that one load takes.
 func (s *Statement) share() float64 { return 1 / float64(s.size) }
 
-// Measured takes the time for which the database has worked on some loads of a statement. One slow trip only halves the size.
+// Measured sets how many loads of a statement fit into a group, from the time that the database has spent on some of them. The number
+// falls by at most a half for each call, so that one slow trip does not end the sharing.
 func (q *Queue[K, V]) Measured(s *Statement, loads int, work time.Duration) {
 	fitting := int(workPerTrip * time.Duration(loads) / max(work, time.Microsecond))
 	q.mu.Lock()
