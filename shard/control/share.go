@@ -15,15 +15,16 @@ func (o *Overview) ShareAfterLoss(id string) (share float64, lost string) {
 	slices.SortStableFunc(serving, func(a, b NodeStatus) int { return cmp.Compare(b.Weight, a.Weight) })
 	for i, n := range serving {
 		survivors := slices.Concat(serving[:i], serving[i+1:])
-		if after := shareAmong(survivors, id); n.ID != id && after > share {
+		if after := DurableShare(survivors, id); n.ID != id && after > share {
 			share, lost = after, n.ID
 		}
 	}
-	return max(share, shareAmong(serving, id)), lost
+	return max(share, DurableShare(serving, id)), lost
 }
 
-// shareAmong follows the placement of shards by weight, and wantedBackup.
-func shareAmong(nodes []NodeStatus, id string) (share float64) {
+// DurableShare returns the share of the cluster's durable values of which a node has a copy if just these nodes serve.
+// It follows the placement of shards by weight, and wantedBackup.
+func DurableShare(nodes []NodeStatus, id string) (share float64) {
 	var total float64
 	for _, owner := range nodes {
 		weight := float64(max(owner.Weight, 1))

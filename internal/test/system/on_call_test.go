@@ -177,7 +177,13 @@ func TestDrainWarnsIfTheMajorityNeedsTheVote(t *testing.T) {
 	t.Run("one of three is down", func(t *testing.T) {
 		c := durableCluster(t, durableNode(), durableNode(), durableNode())
 		c.Await("n3 may be stopped", func() error { return drainsQuietly(t, c.Nodes[0], "n3") })
-		c.Await("a drained node counts as a live voter", func() error { return drainsQuietly(t, c.Nodes[0], "n2") })
+		c.Await("either drained node may be stopped, but not both", func() error {
+			out := leasectl(t, c.Nodes[0], "drain", "--wait", "n2", "-o", "json")
+			if strings.Contains(out, "vote_needed") || !strings.Contains(out, "do not stop all drained nodes (n3, n2) together") {
+				return errors.New(out)
+			}
+			return nil
+		})
 		follower := 2
 		if c.Leader() == follower { // its death would first cause an election
 			follower = 1
@@ -194,6 +200,22 @@ func TestDrainWarnsIfTheMajorityNeedsTheVote(t *testing.T) {
 			return nil
 		})
 	})
+}
+
+func TestDrainWarnsIfTheOthersLackRoom(t *testing.T) {
+	small := []string{"--memory", "64MiB"}
+	c := durableCluster(t, durableNode(small...), durableNode(small...), durableNode(small...))
+	p := c.Nodes[0]
+	leasectl(t, p, "durable", "add", "cart:")
+	set := "set %s 0 0 1000\r\n" + strings.Repeat("v", 1000)
+	sendEach(t, p, set, numbered("cart:few:", 5000)...)
+	c.Await("n3 may be stopped", func() error { return drainsQuietly(t, p, "n3") })
+	leasectl(t, p, "drain", "--undo", "n3")
+	leasectl(t, p, "moves", "--wait")
+
+	sendEach(t, p, set, numbered("cart:many:", 12_000)...)
+	require.Regexp(t, "\nwarning: without n2, n. needs .* of its room .*drain --undo n2", leasectl(t, p, "drain", "--wait=false", "n2"))
+	require.Contains(t, leasectl(t, p, "drain", "--wait", "n2", "-o", "json"), `"room_needed": true`)
 }
 
 // drainsQuietly fails if a drain gives a warning, as it also does while a busy machine keeps a voter from replying.

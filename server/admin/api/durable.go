@@ -50,7 +50,12 @@ func (n *DurableNode) OwnedBytes() (bytes int64) {
 
 // FullAfterLoss returns the share of its room that the node needs after WorstLoss. all is the sum of OwnedBytes in the cluster.
 func (n *DurableNode) FullAfterLoss(all int64) float64 {
-	return max(float64(n.UsedBytes), n.ShareAfterLoss*float64(all)) / float64(max(n.RoomBytes, 1))
+	return n.FullWith(n.ShareAfterLoss, all)
+}
+
+// FullWith returns the share of its room that the node needs once it has a copy of that share of all bytes.
+func (n *DurableNode) FullWith(share float64, all int64) float64 {
+	return max(float64(n.UsedBytes), share*float64(all)) / float64(max(n.RoomBytes, 1))
 }
 
 // DurableLoss says that shards have lost their durable values.

@@ -1,17 +1,15 @@
 package nodes
 
 import (
-	"context"
 	"fmt"
-	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
-	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
 
 // Drain returns the command drain.
@@ -25,8 +23,11 @@ func Drain(o *cli.Options) *cobra.Command {
 On a terminal, or with --wait, the command shows the progress and returns when the node owns no shard, and other nodes have
 its backups. Ctrl-C does not cancel the drain.
 
-A drain does not move the node's vote. If the majority needs that vote, stopping the node stops the whole cluster. The command
-then says so, in its JSON by "vote_needed", and still exits with 0. "leasectl nodes" shows the same without a drain.
+The command warns if a stop is not safe, and still exits with 0:
+  - A drain does not move the node's vote. If the majority needs that vote, stopping the node stops the whole cluster. The JSON
+    then has "vote_needed". "leasectl nodes" shows the same without a drain.
+  - The majority may need one of several drained nodes, so that they must not be stopped together.
+  - The nodes that stay may lack room for the durable values.
 
 A clean stop drains the node automatically and sends as many values as time allows. The node then gets shards again after its next start.`,
 		Args:              cli.Exactly(1),
@@ -54,7 +55,8 @@ A clean stop drains the node automatically and sends as many values as time allo
 type drainResult struct {
 	api.Done
 	VoteNeeded bool   `json:"vote_needed,omitempty"`
-	Warning    string `json:"warning,omitempty"`
+	RoomNeeded bool   `json:"room_needed,omitempty"`
+	Warning    string `json:"warning,omitempty"` // all warnings, each on a line
 }
 
 // drain begins a drain, and maybe waits for its end. It looks at the votes last, because a voter may fail meanwhile.
@@ -70,42 +72,29 @@ func drain(c *cobra.Command, o *cli.Options, node string, wait bool) error {
 	if !result.OK {
 		return o.Unconfirmed("command")
 	}
+	var roomWarning, voteWarning string
+	result.RoomNeeded, roomWarning = checkRoom(c.Context(), o, node)
 	text := node + " is being drained; `leasectl moves --wait` shows the progress"
 	if wait {
-		if err := p.follow(c.Context(), leftToDrain(node)); err != nil {
+		err := p.follow(c.Context(), leftToDrain(node))
+		if err != nil && result.RoomNeeded {
+			return fmt.Errorf("%w; %s", err, roomWarning)
+		}
+		if err != nil {
 			return err
 		}
 		text = node + " is drained: " + p.total()
 	}
-	result.VoteNeeded, result.Warning = checkVote(c.Context(), o, node)
+	result.VoteNeeded, voteWarning = checkVote(c.Context(), o, node)
+	result.Warning = strings.TrimSpace(voteWarning + "\n" + roomWarning)
 	if o.JSON() {
 		return render.JSON(c.OutOrStdout(), result)
 	}
 	if result.Warning != "" {
-		text += "\nwarning: " + result.Warning
+		text += strings.ReplaceAll("\n"+result.Warning, "\n", "\nwarning: ")
 	}
 	_, err := fmt.Fprintln(c.OutOrStdout(), text)
 	return err
-}
-
-// checkVote reports whether the majority needs a node's vote. The warning is empty if the node may be stopped.
-func checkVote(ctx context.Context, o *cli.Options, node string) (isNeeded bool, warning string) {
-	var all api.Nodes
-	_, err := o.Request(ctx, http.MethodGet, api.PathNodes, withMoves, nil, &all) // for which the node asks all others
-	if err != nil || all.Leader == "" {
-		return false, fmt.Sprintf("cannot tell whether the majority needs the vote of %s: see `leasectl nodes` before you stop it", node)
-	}
-	for i, n := range all.Nodes {
-		isSilent := n.Moves != nil && n.Moves.Sent == nil
-		if isSilent && n.ID != node { // it may have crashed, and still have its session
-			all.Nodes[i].Alive = new(false)
-		}
-	}
-	all.MarkNeededVotes()
-	if !slices.ContainsFunc(all.Nodes, func(n api.Node) bool { return n.ID == node && n.VoteNeeded }) {
-		return false, ""
-	}
-	return true, fmt.Sprintf("do not stop %s: the majority needs its vote, so no node would serve. %s", node, diagnosis.BeforeStop(all.Nodes, node))
 }
 
 func leftToDrain(node string) func(*api.Nodes) (int64, error) {
