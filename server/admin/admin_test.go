@@ -15,6 +15,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/lease"
@@ -220,6 +221,27 @@ func TestListsAndInspect(t *testing.T) {
 	require.Len(t, l.Leases, 5)
 	require.Equal(t, int64(21), l.Total)
 	require.True(t, l.Truncated)
+}
+
+func TestACutListKeepsTheAwaitedLeases(t *testing.T) {
+	n := start(t)
+	for i := range 300 {
+		n.do(fmt.Sprintf("lg batch:%d e60000\n", i))
+	}
+	hot := []string{"batch:7", "batch:150", "batch:299"}
+	for _, key := range hot {
+		reader, err := net.Dial("tcp", n.client.RemoteAddr().String())
+		require.NoError(t, err)
+		defer reader.Close()
+		_, err = fmt.Fprintf(reader, "lg %s v w50000\r\n", key)
+		require.NoError(t, err)
+	}
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		l := get[api.Leases](n, api.PathLeases+"?limit=5")
+		require.Len(c, l.Leases, 5)
+		require.ElementsMatch(c, hot, []string{l.Leases[0].Key, l.Leases[1].Key, l.Leases[2].Key})
+		require.Equal(c, int64(300), l.Total)
+	}, 30*time.Second, 5*time.Millisecond)
 }
 
 // `leasectl fence` finds tags in doubt in the list of shards: a fence of each shard at Below ends them.

@@ -12,7 +12,7 @@ import (
 )
 
 // list calls pick for each key with lease state and the request's prefix. It returns the results up to the
-// request's limit, their total number, and whether some were cut.
+// request's limit, their total number, and whether some were cut. The keys for which readers wait come first.
 func list[T any](s *Server, r *http.Request, pick func(shard.ID, *lease.KeyState) []T) (kept []T, total int64, cut bool, err error) {
 	limit, err := limitOf(r, api.DefaultLimit, api.MaxLimit)
 	if err != nil {
@@ -22,17 +22,26 @@ func list[T any](s *Server, r *http.Request, pick func(shard.ID, *lease.KeyState
 	if err != nil {
 		return nil, 0, false, err
 	}
-	kept = []T{}
+	awaited, others := []T{}, []T{}
 	s.srv.Keys(func(id shard.ID, k lease.KeyState) bool {
 		if !bytes.HasPrefix(k.Key, prefix) {
 			return true
 		}
 		found := pick(id, &k)
 		total += int64(len(found))
-		kept = append(kept, found[:min(len(found), limit-len(kept))]...)
+		if k.Waiting > 0 {
+			awaited = appendUpTo(limit, awaited, found)
+		} else {
+			others = appendUpTo(limit, others, found)
+		}
 		return true
 	})
+	kept = appendUpTo(limit, awaited, others)
 	return kept, total, total > int64(len(kept)), nil
+}
+
+func appendUpTo[T any](limit int, to, more []T) []T {
+	return append(to, more[:min(len(more), limit-len(to))]...)
 }
 
 func filterOf(r *http.Request) api.Filter { return api.Filter{ByPrefix: r.URL.Query().Has("prefix")} }

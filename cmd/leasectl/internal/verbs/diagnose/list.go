@@ -20,7 +20,7 @@ import (
 // add appends one node's part to the list.
 func newList[T any](o *cli.Options, c *cobra.Command, path string, add func(all, part *T), text func(io.Writer, *T) error) *cobra.Command {
 	var limit int
-	c.Flags().IntVar(&limit, "limit", api.DefaultLimit, fmt.Sprintf("maximum number of entries to show, up to %d", api.MaxLimit))
+	c.Flags().IntVar(&limit, "limit", api.DefaultLimit, fmt.Sprintf("maximum number of entries for each node, up to %d", api.MaxLimit))
 	var format cli.KeyFlags
 	format.Register(c)
 	c.Use += " [PREFIX]"
@@ -86,6 +86,7 @@ func addIntents(all, part *api.Intents) {
 
 func addLeases(all, part *api.Leases) {
 	all.Leases = append(all.Leases, part.Leases...)
+	slices.SortStableFunc(all.Leases, func(a, b api.Lease) int { return cmp.Compare(b.Parked, a.Parked) })
 	all.Total, all.Truncated = all.Total+part.Total, all.Truncated || part.Truncated
 	all.Relay = api.Relay{Cut: all.Cut || part.Cut}
 }
