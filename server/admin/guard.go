@@ -172,9 +172,14 @@ func authorize(user *access.Identity, names []api.Name) *httpError {
 		if err != nil {
 			key = nil // stands for all keys
 		}
-		if user.Grants.On(key)&access.Administer == 0 {
-			return &httpError{http.StatusForbidden, "access denied: user " + user.Name + " lacks the right administer for this request"}
+		if user.Grants.On(key)&access.Administer != 0 {
+			continue
 		}
+		refusal := "access denied: user " + user.Name + " lacks the right administer for this request"
+		if len(key) == 0 {
+			refusal += ", which needs it for all keys"
+		}
+		return &httpError{http.StatusForbidden, refusal}
 	}
 	return nil
 }

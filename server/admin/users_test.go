@@ -74,6 +74,7 @@ func TestTenantSeesOnlyItsOwnTagsOfAValue(t *testing.T) {
 		r.SetBasicAuth("tenant", secret)
 		n.admin.admin.http.Handler.ServeHTTP(w, r)
 		require.Equal(t, 403, w.Code, "a relayed list needs the right to all keys, as any other")
+		require.Contains(t, w.Body.String(), "needs it for all keys")
 	}
 }
 

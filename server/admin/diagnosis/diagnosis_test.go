@@ -187,7 +187,7 @@ var faults = []struct {
 	{"memory", "--memory 768MiB", func(c *cluster) { c.of(n2).Host.MemoryBytes = 1 << 30 }},
 	{"memory", "no memory left", func(c *cluster) { c.of(n2).Recent.OutOfMemory = 30 }},
 	{"evictions", "n1, n2 and n3", func(c *cluster) { c.all(func(r *api.Report) { r.Recent.Evictions = 9000 }) }},
-	{"data-disk", "n2 cannot write", func(c *cluster) { c.of(n2).Status.DiskError, c.Nodes[n2].Alive = "full", new(false) }},
+	{"data-disk quorum", "n2 cannot write", func(c *cluster) { c.of(n2).Status.DiskError, c.Nodes[n2].Alive = "full", new(false) }},
 	{"data-directory", "n2 has vanished", func(c *cluster) { c.of(n2).Status.DataDirVanished = true }},
 	{"crashes", "n2 keeps crashing: 3 times", func(c *cluster) { c.of(n2).Status.Crashes = 3 }},
 	{"data-disk", "n2 is slow", func(c *cluster) { c.of(n2).Status.SlowWriteMS = 600 }},
@@ -398,6 +398,38 @@ func TestLostQuorumTellsHungFromEnded(t *testing.T) {
 	require.Contains(t, c.Findings[0].Detail, "n2 may still be running")
 	require.NotContains(t, c.Findings[0].Detail, "n3")
 	require.Equal(t, []string{api.StateUnreachable, api.StateDown}, []string{c.Nodes[n2].State, c.Nodes[n3].State})
+}
+
+func TestAVoterWithAFailedDiskDoesNotCount(t *testing.T) {
+	const lost, tight = "lost its quorum: 1 of 3 voters can vote", "one more voter"
+	for name, c := range map[string]struct {
+		cause func(*cluster)
+		want  string
+	}{
+		"another voter is down": {func(c *cluster) {
+			c.lose(refused, n3)
+			c.NoLeader, c.of(n2).Status.DiskError, c.of(n2).Status.Leader = "why", "EIO", "n3"
+		}, lost},
+		"the asked node remembers a leader": {func(c *cluster) {
+			c.lose(refused, n3)
+			c.of(n1).Status.DiskError, c.of(n1).Status.Leader = "EIO", "n3"
+		}, lost},
+		"two disks": {func(c *cluster) {
+			c.NoLeader, c.of(n2).Status.DiskError, c.of(n3).Status.DiskError = "why", "EIO", "EIO"
+		}, lost},
+		"the others have a leader": {func(c *cluster) {
+			c.NoLeader, c.of(n1).Status.DiskError, c.of(n2).Status.Leader = "why", "EIO", "n2"
+		}, tight},
+		"the others elect one": {func(c *cluster) { c.NoLeader, c.of(n2).Status.DiskError = "why", "EIO" }, "knows no leader"},
+	} {
+		cluster := healthy()
+		c.cause(cluster)
+		Examine(&cluster.Overview)
+		found := quorum(&cluster.Overview)
+		require.Len(t, found, 1, name)
+		require.Contains(t, found[0].Problem, c.want, name)
+		require.NotContains(t, fmt.Sprint(cluster.Findings), "firewall", name)
+	}
 }
 
 func TestCommandsReachTheExaminedCluster(t *testing.T) {
