@@ -57,7 +57,7 @@ func TestIntermediate(t *testing.T) {
 	n := node(t, &Authority{middle, key, root.bundle})
 	require.ErrorContains(t, n.Store.CheckNode(), "intermediates")
 	put(t, n.Store.files.Cert, encodeCertificates(n.Store.Certificates()[0], middle))
-	n.Store.Reload()
+	require.True(t, n.Store.Reload())
 	require.NoError(t, errors.Join(connect(t, n, node(t, root))))
 	require.NoError(t, errors.Join(connect(t, node(t, root), n)))
 }

@@ -61,14 +61,17 @@ func (s *Store) Server(auth tls.ClientAuthType) *tls.Config {
 	}
 }
 
-// Reload reads the files again, and logs the result. A nil Store does nothing.
-func (s *Store) Reload() {
+// Reload reads the files again, and logs a change or a failure. It reports whether the Store now has what the files hold.
+// A nil Store does nothing.
+func (s *Store) Reload() bool {
 	if s == nil {
-		return
+		return false
 	}
-	if err := s.reload(); err != nil {
+	err := s.reload()
+	if err != nil {
 		s.logFailure(err)
 	}
+	return err == nil
 }
 
 func (s *Store) logFailure(err error) {

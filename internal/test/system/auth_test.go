@@ -37,7 +37,8 @@ func TestAuthFile(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(path, []byte("ann:new\n"), 0o600))
 	require.NoError(t, p.Signal(syscall.SIGHUP))
-	require.Eventually(t, func() bool { return strings.Contains(p.Log(), "reloaded the authentication file") }, patience, 5*time.Millisecond)
+	requireLogs(t, p, "reloaded the authentication file")
+	requireLogs(t, p, `read_again="the authentication file"`)
 	require.Equal(t, []string{"CLIENT_ERROR authentication failure", "STORED"},
 		send(t, dial(t, p.Listen), "set a 0 0 10\r\nann secret\r\nset a 0 0 7\r\nann new\r\n", 2))
 	require.Equal(t, []string{"MN"}, send(t, c, "mn\r\n", 1), "a reload keeps authenticated connections")

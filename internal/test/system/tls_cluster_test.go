@@ -159,6 +159,7 @@ func TestTLSReload(t *testing.T) {
 	require.NoError(t, os.WriteFile(certs.InDir(ca.Node).Key, []byte("-----BEGIN PRIV"), 0o600))
 	require.NoError(t, p.Signal(syscall.SIGHUP))
 	requireLogs(t, p, "keeping the previous ones")
+	requireLogs(t, p, "read_again=nothing")
 	allPortsShow("localhost")
 
 	ca.Issue(certs.RoleNode, "node", time.Hour, "renewed.test")

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -184,12 +185,24 @@ func (c *Command) Run(ctx context.Context) (err error) {
 			}
 			return err
 		case <-c.reload:
-			c.certs.Reload()
-			if err := c.service.Reload(); err != nil {
-				c.log.Error("cannot reload the authentication file; keeping the previous users", "error", err)
-			}
+			c.reloadFiles()
 		}
 	}
+}
+
+// reloadFiles says what it has done, because an operator may expect a reload to apply the configuration file.
+func (c *Command) reloadFiles() {
+	var read []string
+	if c.certs.Reload() {
+		read = append(read, "the certificates")
+	}
+	if err := c.service.Reload(); err != nil {
+		c.log.Error("cannot reload the authentication file; keeping the previous users", "error", err)
+	} else if c.Config.AuthFile != "" {
+		read = append(read, "the authentication file")
+	}
+	c.log.Info("a reload reads only the certificates and the authentication file; all other settings need a restart",
+		"read_again", cmp.Or(strings.Join(read, " and "), "nothing"))
 }
 
 // Ready returns a channel that is closed when the node serves. Addr and AdminAddr

@@ -143,6 +143,7 @@ func TestReload(t *testing.T) {
 	require.Eventually(t, func() bool { return strings.Contains(h.stderr.String(), "line 3") }, time.Minute, time.Millisecond)
 	require.NoError(t, stop())
 	require.Equal(t, []string{"reload", "stop"}, h.steps)
+	require.Contains(t, h.stderr.String(), `all other settings need a restart" read_again=nothing`)
 }
 
 func TestDataDirInUse(t *testing.T) {
