@@ -93,7 +93,7 @@ func TestDirectoryRefusals(t *testing.T) {
 
 		require.NoError(t, os.Remove(filepath.Join(n.cfg.Dir, "raft.db")))
 		require.NoError(t, os.RemoveAll(filepath.Join(n.cfg.Dir, "snapshots")))
-		require.ErrorContains(t, o.start(n.cfg).ends(), "has lost the log of n1")
+		refused("has lost the log of n1", func(*Config) {})
 		require.NoError(t, os.WriteFile(filepath.Join(n.cfg.Dir, "raft.db"), nil, 0o600))
 		require.NoError(t, os.Remove(filepath.Join(n.cfg.Dir, identityName)))
 		refused("restore that file", func(*Config) {})
@@ -197,7 +197,10 @@ func TestDamagedLog(t *testing.T) {
 		l.Data[len(l.Data)/2] ^= 1
 		require.NoError(t, d.StoreLog(&l))
 		require.NoError(t, d.Close())
-		require.ErrorContains(t, o.start(n.cfg).ends(), fmt.Sprintf("entry %d of the log is damaged", last-1))
+		_, err = Open(n.cfg)
+		require.ErrorContains(t, err, fmt.Sprintf("entry %d of the log is damaged", last-1))
+		_, err = Recover(n.cfg.Dir, false)
+		require.ErrorContains(t, err, "recover another node")
 	})
 }
 

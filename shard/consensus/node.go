@@ -132,6 +132,9 @@ func Open(cfg Config) (*Node, error) {
 	if err == nil && id.Phase == superseded {
 		err = errSuperseded(&id)
 	}
+	if err == nil {
+		err = checkLog(cfg.Dir, &id)
+	}
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
@@ -289,13 +292,6 @@ func (n *Node) start() error {
 	used, err := n.disk.Used()
 	if err != nil {
 		return fmt.Errorf("data directory %s: %w", n.cfg.Dir, err)
-	}
-	if !used && n.id.Phase == member {
-		return fmt.Errorf("data directory %s has lost the log of %s, with its votes: start on an empty directory under another --node-id, with --join",
-			n.cfg.Dir, n.id.Node)
-	}
-	if err := n.disk.Check(); err != nil {
-		return fmt.Errorf("data directory %s: %w: start on an empty directory under another --node-id, with --join", n.cfg.Dir, err)
 	}
 	n.pool = peer.NewPool(n.peers)
 	n.io.Connect(raftio.Network{

@@ -56,14 +56,18 @@ func Recover(dir string, sure bool) (Recovery, error) {
 	if err != nil {
 		return Recovery{}, err
 	}
+	_, err = raftio.Inspect(dir)
+	if errors.Is(err, ErrDamaged) {
+		err = fmt.Errorf("%w: recover another node", err)
+	}
+	if err != nil {
+		return Recovery{}, err
+	}
 	d, err := raftio.OpenDisk(dir, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return Recovery{}, err
 	}
 	defer d.Close()
-	if err := d.Check(); err != nil {
-		return Recovery{}, fmt.Errorf("data directory %s: %w: recover another node", dir, err)
-	}
 	was, err := replay(d)
 	if err != nil {
 		return Recovery{}, fmt.Errorf("data directory %s: %w", dir, err)

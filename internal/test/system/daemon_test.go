@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -97,6 +98,27 @@ func TestDamagedState(t *testing.T) {
 			requireStartError(t, process.Options{DataDir: dir, Flags: []string{"--shards", "4"}}, dir)
 		})
 	}
+}
+
+func TestDamagedLogKeepsTheSavedValues(t *testing.T) {
+	t.Parallel()
+	o := process.Options{DataDir: process.DataDir(t)}
+	p := process.Start(t, o)
+	require.Equal(t, []string{"STORED"}, send(t, dial(t, p.Listen), "set k 0 0 1\r\nv\r\n", 1))
+	require.NoError(t, p.Stop())
+	path := filepath.Join(o.DataDir, "raft.db")
+	good, err := os.ReadFile(path)
+	require.NoError(t, err)
+	files := filesOf(t, o.DataDir)
+	heads := 2 * os.Getpagesize()
+	for _, damaged := range [][]byte{nil, good[:heads], slices.Concat(good[:heads], make([]byte, len(good)-heads))} {
+		require.NoError(t, os.WriteFile(path, damaged, 0o600))
+		require.Equal(t, 2, requireStartError(t, o, o.DataDir, "is damaged", "runbook"))
+		require.Equal(t, files, filesOf(t, o.DataDir))
+	}
+	require.NoError(t, os.WriteFile(path, good, 0o600))
+	p = process.Start(t, o)
+	require.Equal(t, []string{"VALUE k 0 1", "v", "END"}, send(t, dial(t, p.Listen), "get k\r\n", 3))
 }
 
 func TestDataDirInUse(t *testing.T) {

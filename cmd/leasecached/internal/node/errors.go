@@ -21,7 +21,8 @@ func ExitCode(err error) int {
 	switch {
 	case err == nil, errors.Is(err, errPrinted):
 		return 0
-	case errors.As(err, &usage), errors.As(err, &mismatch), errors.Is(err, single.ErrSettings), errors.Is(err, server.ErrMemory):
+	case errors.As(err, &usage), errors.As(err, &mismatch), errors.Is(err, single.ErrSettings), errors.Is(err, server.ErrMemory),
+		errors.Is(err, consensus.ErrDamaged):
 		return 2
 	}
 	return 1

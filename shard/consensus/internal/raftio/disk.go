@@ -75,10 +75,6 @@ func (d *Disk) Close() error { return d.bolt.Close() }
 // Used reports whether raft has stored anything here.
 func (d *Disk) Used() (bool, error) { return raft.HasExistingState(d.log, d.bolt, d.snaps) }
 
-// Check reads the whole log, and returns an error if an entry is damaged. Call it before raft
-// starts, which would panic at such an entry.
-func (d *Disk) Check() error { return d.log.check() }
-
 // Log returns the log, for reading. GetLog returns an error for a damaged entry.
 func (d *Disk) Log() raft.LogStore { return d.log }
 

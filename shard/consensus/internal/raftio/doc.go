@@ -6,7 +6,7 @@
 // A node uses it in this order:
 //
 //  1. [New] makes the [Adapter].
-//  2. [OpenDisk] opens the files, and [Disk.Check] verifies the log.
+//  2. [Inspect] verifies the log, and [OpenDisk] opens the files.
 //  3. [Adapter.Connect] makes the transport. The first node of a cluster then calls [Adapter.Bootstrap].
 //  4. [Adapter.Start] starts raft, and [Adapter.Deliver] runs in a goroutine until the node ends.
 //  5. To stop, the node closes [Options.Ended], asks raft to shut down, calls [Adapter.Disconnect],
@@ -17,6 +17,7 @@
 //	adapter.go            assembles the parts and starts raft
 //	config.go             raft's timeouts, and when it makes snapshots
 //	disk.go               opens the files, and rewrites them in a recovery
+//	inspect.go            finds damage before the files are opened
 //	allocate_*.go         reserves disk space for the log
 //	checksum_log.go       detects damaged entries
 //	disk_writes.go        retries failed writes while raft waits

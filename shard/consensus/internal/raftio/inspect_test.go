@@ -1,0 +1,114 @@
+package raftio
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/bbolt"
+)
+
+const inspectedEntries = 300
+
+// writtenLog returns the pages of a file whose log needs branches.
+func writtenLog(t *testing.T) []byte {
+	dir := t.TempDir()
+	d, err := OpenDisk(dir, slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
+	var entries []*raft.Log
+	for i := range uint64(inspectedEntries) {
+		entries = append(entries, &raft.Log{Index: i + 1, Term: 1, Data: fmt.Appendf(nil, "entry %0200d", i)})
+	}
+	require.NoError(t, d.log.StoreLogs(entries))
+	require.NoError(t, d.Close())
+	data, err := os.ReadFile(filepath.Join(dir, LogName))
+	require.NoError(t, err)
+	page := os.Getpagesize()
+	return data[:(len(bytes.TrimRight(data, "\x00"))/page+1)*page]
+}
+
+func dirWithLog(t *testing.T, data []byte) string {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, LogName), data, 0o600))
+	return dir
+}
+
+func TestInspectFindsDamage(t *testing.T) {
+	good, page := writtenLog(t), os.Getpagesize()
+	damaged := map[string][]byte{
+		"zeroed heads":    slices.Concat(make([]byte, 2*page), good[2*page:]),
+		"zeroed pages":    slices.Concat(good[:2*page], make([]byte, len(good)-2*page)),
+		"one page":        good[:page],
+		"half the pages":  good[:len(good)/2],
+		"a changed entry": bytes.Replace(good, []byte("entry 0"), []byte("entry 1"), 1),
+	}
+	for name, data := range damaged {
+		dir := dirWithLog(t, data)
+		_, err := Inspect(dir)
+		require.ErrorIs(t, err, ErrDamaged, name)
+		require.ErrorContains(t, err, dir, name)
+		after, err := os.ReadFile(filepath.Join(dir, LogName))
+		require.NoError(t, err)
+		require.Equal(t, data, after, name)
+	}
+}
+
+// A change in a free page is harmless. After any other one, OpenDisk would panic unless Inspect had found it.
+func TestALogThatPassesInspectionOpens(t *testing.T) {
+	good, page := writtenLog(t), os.Getpagesize()
+	var changed [][]byte
+	for at := 2 * page; at < len(good); at += page {
+		changed = append(changed, slices.Concat(good[:at], make([]byte, page), good[at+page:]))
+	}
+	for index := uint64(2); index <= 40; index++ { // the first key of a leaf is in its branch too, which is written last
+		at := bytes.LastIndex(good, binary.BigEndian.AppendUint64(nil, index))
+		data := slices.Clone(good)
+		data[at+7]++
+		changed = append(changed, data)
+	}
+	found := 0
+	for _, data := range changed {
+		dir := dirWithLog(t, data)
+		if _, err := Inspect(dir); err != nil {
+			require.ErrorIs(t, err, ErrDamaged)
+			found++
+			continue
+		}
+		d, err := OpenDisk(dir, slog.New(slog.DiscardHandler))
+		require.NoError(t, err)
+		require.NoError(t, d.log.GetLog(inspectedEntries, new(raft.Log)))
+		require.NoError(t, d.Close())
+	}
+	require.Greater(t, found, len(changed)/2)
+}
+
+func TestInspectAcceptsHealthyAndNewLogs(t *testing.T) {
+	used, err := Inspect(dirWithLog(t, writtenLog(t)))
+	require.NoError(t, err)
+	require.True(t, used)
+
+	withoutBuckets := t.TempDir()
+	db, err := bbolt.Open(filepath.Join(withoutBuckets, LogName), 0o600, nil)
+	require.NoError(t, err)
+	require.NoError(t, db.Close())
+	for _, dir := range []string{t.TempDir(), dirWithLog(t, nil), withoutBuckets} {
+		used, err := Inspect(dir)
+		require.NoError(t, err)
+		require.False(t, used)
+	}
+}
+
+func TestAnUnreadableLogIsNotDamaged(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, LogName, "entry"), 0o700)) // each read of a directory fails
+	_, err := Inspect(dir)
+	require.ErrorContains(t, err, "cannot read")
+	require.NotErrorIs(t, err, ErrDamaged)
+}
