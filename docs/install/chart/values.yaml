@@ -55,6 +55,9 @@ follower:
   mysql: ""
   # The secret with the variables PGPASSWORD or MYSQL_PWD, and LEASECTL_TOKEN. Defaults to RELEASE-follower.
   secret: ""
+  # A secret whose ca.crt is the authority of the database's certificate. It becomes SSL_CERT_FILE, which sslmode=verify-full
+  # and MySQL's tls=true use.
+  databaseCASecret: ""
   replicas: 2
   # More flags of leasectl follow run, such as --fence or --bound=30s
   extraArgs: []

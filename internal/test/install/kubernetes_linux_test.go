@@ -67,6 +67,7 @@ func TestKubernetes(t *testing.T) {
 
 	checkFollowerPod(m)
 	checkChanges(t, m, set)
+	checkLargerVolumes(t, m, page("Enlarge the volumes"))
 
 	old := secret.Data["tls.crt"]
 	m.run(page("Renew the certificates"))
@@ -98,6 +99,7 @@ func checkChart(t *testing.T, m *machine) {
 	m.run("cat kubernetes.yaml" + validate)
 	m.run(template + `--set-json 'affinity={"podAffinity":{}}' --set 'replicas=5,cpu=500m,storage.className=fast,tlsSecret=own,nodeSelector.a=b' \
 		--set 'image.pullSecrets={registry},extraArgs={--lease-only=product:},tolerations[0].operator=Exists'` + validate)
+	m.run(template + "--set follower.mapping=tables,follower.mysql=db,follower.databaseCASecret=authority" + validate)
 	m.fails("sed s/publishNotReady/publishUnready/ kubernetes.yaml"+validate, "unknown field")
 	m.fails("sed /runAsNonRoot/d kubernetes.yaml"+validate, "would violate PodSecurity")
 	m.fails(template+"--set memory=4Gi", "not allowed")
@@ -132,6 +134,24 @@ func checkChanges(t *testing.T, m *machine, before statefulSet) {
 	set = change("updateStrategy=RollingUpdate,zones=true")
 	require.Equal(t, "RollingUpdate", set.Spec.UpdateStrategy.Type)
 	require.Contains(t, set.Spec.Template.Spec.Containers[0].Args, "--zone=$(POD_ZONE)")
+}
+
+// checkLargerVolumes plays the controllers that bind claims and that orphan pods.
+func checkLargerVolumes(t *testing.T, m *machine, steps string) {
+	m.run(`kubectl create -f - <<<'{"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "growing"},
+			"provisioner": "example.com/none", "allowVolumeExpansion": true}'
+		for claim in data-leasecache-{0,1,2}; do
+			kubectl -n cache create -f - <<<'{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "'$claim'"},
+				"spec": {"accessModes": ["ReadWriteOnce"], "storageClassName": "growing", "resources": {"requests": {"storage": "2Gi"}}}}'
+			kubectl -n cache patch pvc $claim --subresource=status -p '{"status": {"phase": "Bound", "capacity": {"storage": "2Gi"}}}'
+		done`)
+	m.fails("helm upgrade leasecache ./leasecache-*.tgz -n cache --reset-then-reuse-values --set storage.size=6Gi", "Forbidden")
+	m.run(`(kubectl -n cache wait statefulset/leasecache --for='jsonpath={.metadata.finalizers[0]}=orphan' --timeout=60s
+		kubectl -n cache patch statefulset leasecache --type=merge -p '{"metadata": {"finalizers": null}}') &
+		` + steps + "wait $!")
+	const size = ".spec.resources.requests.storage}'"
+	require.Equal(t, "6Gi 6Gi 6Gi", m.run("kubectl -n cache get pvc -o 'jsonpath={.items[*]"+size))
+	require.Equal(t, "6Gi", m.run("kubectl -n cache get statefulset/leasecache -o 'jsonpath={.spec.volumeClaimTemplates[0]"+size))
 }
 
 // runPod gives the pod the machine's network, and volumes that belong to root and to the pod's fsGroup.
@@ -226,4 +246,27 @@ func TestChartWarnsOfASmallVolume(t *testing.T) {
 		require.NoError(t, err, "%s", out)
 		require.Equal(t, warns, strings.Contains(string(out), "is too small for memoryMiB"), setting)
 	}
+}
+
+func TestChartGivesTheFollowerTheAuthorityOfItsDatabase(t *testing.T) {
+	install := func(values string) string {
+		args := []string{"install", "cache", repository + "docs/install/chart", "--dry-run=client", "--set", "follower.mapping=tables," + values}
+		out, err := exec.Command(tool(t, "helm"), args...).CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		return string(out)
+	}
+	for dsn, verifies := range map[string]bool{
+		"postgres=postgres://db/shop?sslmode=verify-full": true,
+		"mysql=follower@tcp(db)/shop?tls=true":            true,
+		"postgres=postgres://db/shop":                     false,
+		"mysql=follower@tcp(db)/shop?tls=skip-verify":     false,
+	} {
+		out := install("follower.databaseCASecret=authority,follower." + dsn)
+		require.Contains(t, out, "{name: SSL_CERT_FILE, value: /config/database-ca.crt}")
+		require.Regexp(t, `name: "authority"\s+items: \[{key: ca.crt, path: database-ca.crt}\]`, out)
+		require.Equal(t, verifies, !strings.Contains(out, "WARNING"), dsn)
+	}
+	out := install("follower.postgres=postgres://db/shop,follower.databaseCASecret=null") // as in the values of 0.13.0
+	require.NotContains(t, out, "database-ca.crt")
+	require.NotContains(t, out, "WARNING")
 }

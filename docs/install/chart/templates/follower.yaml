@@ -56,6 +56,10 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: 11215}
             periodSeconds: 2
+          {{- if .Values.follower.databaseCASecret }}
+          env:
+            - {name: SSL_CERT_FILE, value: /config/database-ca.crt}
+          {{- end }}
           envFrom:
             - secretRef: {name: {{ .Values.follower.secret | default $name | quote }}}
           # No limit, because a follower must hold the largest row of its tables.
@@ -75,6 +79,11 @@ spec:
               - secret:
                   name: {{ .Values.tlsSecret | default (printf "%s-tls" .Release.Name) | quote }}
                   items: [{key: ca.crt, path: ca.crt}]
+              {{- with .Values.follower.databaseCASecret }}
+              - secret:
+                  name: {{ quote . }}
+                  items: [{key: ca.crt, path: database-ca.crt}]
+              {{- end }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
