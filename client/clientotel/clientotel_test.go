@@ -203,6 +203,8 @@ func TestMetrics(t *testing.T) {
 		"leasecache.client.load.duration cache=orders,leasecache.result=ok":                                                                        1,
 		"leasecache.client.update.duration cache=orders,leasecache.outcome=committed":                                                              1,
 		"leasecache.client.fills cache=orders,leasecache.result=stored":                                                                            1,
+		"leasecache.client.freshness.checks cache=orders,leasecache.result=stale":                                                                  0, // an alert needs these two before their first event
+		"leasecache.client.left_stale_keys cache=orders":                                                                                           0,
 		"leasecache.client.dial_errors cache=orders":                                                                                               0,
 	} {
 		got, there := all[name]

@@ -22,6 +22,7 @@ type meter struct {
 	requests, loads, updates, oldValuesAge metric.Float64Histogram
 	reads, freshness                       metric.Int64Counter
 	ofRequests, ofReads                    attributeSets
+	firstRequest                           sync.Once
 }
 
 func newMeter(from metric.Meter, common []attribute.KeyValue) *meter {
@@ -54,6 +55,7 @@ func made[T any](instrument T, err error) T {
 func (m *meter) observer() client.Observer {
 	return client.Observer{
 		Request: func(ctx context.Context, e client.RequestEvent) {
+			m.firstRequest.Do(func() { m.beginSeries(ctx) })
 			failure := ""
 			if e.Err != nil {
 				failure = errorType(e.Err)
@@ -76,6 +78,12 @@ func (m *meter) observer() client.Observer {
 			}
 		},
 	}
+}
+
+// beginSeries lets an alert see the first old value as an increase. It waits for a request, because the meter provider would
+// keep the series of a client that was never used.
+func (m *meter) beginSeries(ctx context.Context) {
+	m.freshness.Add(ctx, 0, m.with(resultAttribute(metrics.Freshness(time.Second))))
 }
 
 func (m *meter) with(attributes ...attribute.KeyValue) metric.MeasurementOption {

@@ -54,10 +54,12 @@ groups:
           summary: "The nodes have more than one cluster id, so invalidations do not reach all values"
           runbook: docs/runbook.md#leasecacheseveralclusters
 
+      # With clientotel, the labels of a client's metrics begin with leasecache_.
       - alert: LeasecacheStaleReads
         expr: |
           sum by (job) (increase(leasecache_verify_values_total{result="different"}[1h])) > 0
           or sum by (job) (increase(leasecache_client_freshness_checks_total{result="stale"}[1h])) > 0
+          or sum by (job) (increase(leasecache_client_freshness_checks_total{leasecache_result="stale"}[1h])) > 0
           or sum by (job) (increase(leasecache_client_left_stale_keys_total[1h])) > 0
         labels: {severity: critical}
         annotations:

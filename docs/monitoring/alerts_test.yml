@@ -87,6 +87,8 @@ tests:
     interval: 1m
     input_series:
       - {series: 'leasecache_client_freshness_checks_total{job="shop", instance="a", result="stale"}', values: 0x9 1x10}
+      - {series: 'leasecache_client_freshness_checks_total{job="search", instance="a", leasecache_result="stale"}', values: 0x9 1x10}
+      - {series: 'leasecache_client_freshness_checks_total{job="blog", instance="a", leasecache_result="fresh"}', values: 0+1x19}
       - {series: 'leasecache_client_left_stale_keys_total{job="stock", instance="a"}', values: 0x9 1x10}
     alert_rule_test:
       - {alertname: LeasecacheStaleReads, eval_time: 9m, exp_alerts: []}
@@ -94,6 +96,10 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: critical, job: shop}
+            exp_annotations:
+              summary: "The cache has served values that differ from the database"
+              runbook: docs/runbook.md#leasecachestalereads
+          - exp_labels: {severity: critical, job: search}
             exp_annotations:
               summary: "The cache has served values that differ from the database"
               runbook: docs/runbook.md#leasecachestalereads
