@@ -12,7 +12,9 @@ import (
 
 	"github.com/BurntSushi/toml"
 
+	"github.com/leasecache/leasecache/internal/redact"
 	"github.com/leasecache/leasecache/internal/textfile"
+	"github.com/leasecache/leasecache/internal/tomldepth"
 )
 
 func readFile(path string) (values, error) {
@@ -22,7 +24,7 @@ func readFile(path string) (values, error) {
 		if errors.As(err, &reason) {
 			err = reason.Err
 		}
-		return nil, UsageError{fmt.Errorf("configuration file %s: %w", path, err)}
+		return nil, UsageError{fmt.Errorf("configuration file %s: %w", redact.Argument(path), err)}
 	}
 	return parseFile(path, textfile.Decode(data))
 }
@@ -46,11 +48,14 @@ func parseFile(path, text string) (values, error) {
 	f := configFile{path: path, lines: strings.Split(strings.ToValidUTF8(text, badBytes), "\n")}
 	f.removeSections()
 	found := make(values)
-	for name, value := range f.decode() {
-		at := f.lineOf(name)
+	keys := f.decode()
+	lineOf := f.linesOfKeys()
+	var unknown []string
+	for name, value := range keys {
+		at := lineOf[name]
 		s := settingByName(name)
 		if s == nil || !s.inFile() {
-			f.reject(at, "unknown key %.80q%s", name, didYouMean(name, (*setting).key))
+			unknown = append(unknown, name)
 			continue
 		}
 		texts, err := tomlTexts(s, value)
@@ -63,7 +68,19 @@ func parseFile(path, text string) (values, error) {
 		}
 		found[name] = given{texts, fmt.Sprintf("%s in %s, line %d", name, path, at+1)}
 	}
+	f.rejectUnknown(unknown, lineOf)
 	return found, f.err()
+}
+
+func (f *configFile) rejectUnknown(names []string, lineOf map[string]int) {
+	slices.SortFunc(names, func(a, b string) int { return lineOf[a] - lineOf[b] })
+	for i, name := range names {
+		if i == maxReported {
+			f.reject(lineOf[name], "%d more keys are unknown; is this a file of leasecached?", len(names)-i)
+			return
+		}
+		f.reject(lineOf[name], "unknown key %.80q%s", name, didYouMean(name, (*setting).key))
+	}
 }
 
 // badBytes replaces bytes that are not UTF-8. In a comment they do no harm.
@@ -94,14 +111,14 @@ func (f *configFile) removeSections() {
 	}
 }
 
-// maxSyntaxErrors limits the number of messages about a file that is not TOML at all.
-const maxSyntaxErrors = 20
+// maxReported limits the messages about syntax errors, and those about unknown keys, in a file that was meant for something else.
+const maxReported = 20
 
 // decode returns the keys of the file. A line that is not TOML is rejected and replaced.
 func (f *configFile) decode() map[string]any {
-	for range maxSyntaxErrors {
+	for range maxReported {
 		keys := make(map[string]any)
-		_, err := toml.Decode(strings.Join(f.lines, "\n"), &keys)
+		_, err := tomldepth.Decode(strings.Join(f.lines, "\n"), &keys)
 		if err == nil {
 			return keys
 		}
@@ -114,7 +131,8 @@ func (f *configFile) decode() map[string]any {
 		if f.lines[line] == "" && line > 0 {
 			line-- // the error is at the end of the line before
 		}
-		if meant := asTOML(f.lines[line]); meant != "" && meant != strings.TrimSpace(f.lines[line]) {
+		meant := asTOML(f.lines[line])
+		if meant != "" && meant != strings.TrimSpace(f.lines[line]) && at.Message != tomldepth.TooDeep {
 			f.reject(line, "write %s", meant)
 			f.lines[line] = strings.Replace(meant, hiddenValue, `""`, 1) // its value is checked, too, unless it is a secret
 		} else {
@@ -126,10 +144,17 @@ func (f *configFile) decode() map[string]any {
 	return nil
 }
 
-// lineOf returns the line that sets a key.
-func (f *configFile) lineOf(name string) int {
-	key := regexp.MustCompile(`^\s*["']?` + regexp.QuoteMeta(name) + `["']?\s*[=.]`)
-	return max(0, slices.IndexFunc(f.lines, key.MatchString))
+var keyOfLine = regexp.MustCompile(`^\s*(?:"([^"]*)"|'([^']*)'|([\w-]+))\s*[=.]`)
+
+// linesOfKeys returns the first line that sets each key.
+func (f *configFile) linesOfKeys() map[string]int {
+	lineOf := make(map[string]int)
+	for i, line := range slices.Backward(f.lines) {
+		if m := keyOfLine.FindStringSubmatch(line); m != nil {
+			lineOf[m[1]+m[2]+m[3]] = i
+		}
+	}
+	return lineOf
 }
 
 // almostTOML matches a key with a value that is not written as in TOML.

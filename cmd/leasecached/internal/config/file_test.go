@@ -2,6 +2,7 @@ package config
 
 import (
 	"encoding/binary"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -84,6 +85,23 @@ func TestFileThatIsNoTOML(t *testing.T) {
 		require.ErrorAs(t, err, new(UsageError), "%q", text)
 		require.Contains(t, err.Error(), ", line 1: ", "%q", text)
 		require.Less(t, strings.Count(err.Error(), "\n"), 30, "%q", text)
+	}
+}
+
+func TestHugeFilesAreRefused(t *testing.T) {
+	var unknown strings.Builder
+	for i := range 10_000 {
+		fmt.Fprintf(&unknown, "key%d = 1\n", i)
+	}
+	deep := strings.Repeat("{a=", 10_000) + "1" + strings.Repeat("}", 10_000)
+	for text, want := range map[string]string{
+		unknown.String():           "line 21: 9980 more keys are unknown",
+		"join = " + deep:           "line 1: braces, brackets and dotted keys are nested more than 32 deep",
+		"a = '''\x01\nb = " + deep: "line 2: braces", // once the first line is removed, the second is in no string
+	} {
+		_, err := parse(t, nil, "--config", writeConfig(t, text))
+		require.ErrorAs(t, err, new(UsageError))
+		require.ErrorContains(t, err, want)
 	}
 }
 

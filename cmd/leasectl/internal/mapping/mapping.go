@@ -10,9 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/BurntSushi/toml"
-
 	"github.com/leasecache/leasecache/internal/textfile"
+	"github.com/leasecache/leasecache/internal/tomldepth"
 )
 
 // Mapping is a parsed file; docs/operate/verify.md and follow.md have the fields.
@@ -53,10 +52,10 @@ const badBytes = "\uFFFD"
 func Parse(file []byte) (*Mapping, error) {
 	text, m := textfile.Decode(file), new(Mapping)
 	valid := strings.ToValidUTF8(text, badBytes)
-	meta, err := toml.Decode(valid, m)
+	meta, err := tomldepth.Decode(valid, m)
 	if err != nil { // perhaps it was copied from a web page. In a file that parses, such spaces are inside strings
 		m = new(Mapping)
-		if meta, err = toml.Decode(strings.ReplaceAll(valid, "\u00A0", " "), m); err != nil {
+		if meta, err = tomldepth.Decode(strings.ReplaceAll(valid, "\u00A0", " "), m); err != nil {
 			return nil, err
 		}
 	}

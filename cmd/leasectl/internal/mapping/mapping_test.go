@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,6 +14,7 @@ func TestWrongMappings(t *testing.T) {
 	for rule, want := range map[string]string{
 		``:                                      "give a key",
 		`kee = "a"`:                             "unknown setting rule.kee",
+		strings.Repeat("a.", 40) + "a = 1":      "nested more than 32 deep",
 		`key = "a"`:                             "the query is missing",
 		`key = "{a}{b}"`:                        "separator",
 		`key = "{a}:{a}"`:                       "twice",
