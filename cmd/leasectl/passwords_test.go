@@ -21,3 +21,15 @@ func TestNoErrorRepeatsThePasswordInAnAddress(t *testing.T) {
 		require.NotContains(t, said.String(), "secret")
 	}
 }
+
+func TestNoErrorRepeatsThePasswordInAMisplacedDSN(t *testing.T) {
+	for _, dsn := range []string{
+		"app:secret@tcp(localhost:1)/shop", "app:my secret@localhost:1/shop", "postgres://app:my secret@localhost:1/shop", "port=1 password=my secret",
+	} {
+		for _, verb := range []string{"verify", "follow install", "follow run --postgres postgres://localhost:1/shop"} {
+			var said strings.Builder
+			require.Equal(t, 2, run(t.Context(), append(strings.Fields("--server localhost:1 "+verb), dsn), &said, &said), said.String())
+			require.NotContains(t, said.String(), "secret")
+		}
+	}
+}

@@ -37,6 +37,11 @@ func TestText(t *testing.T) {
 		`host=db password = 'se\'c ret' port=1`:                 `host=db password = xxxxx port=1`,
 		`postgres://u@db?password=secret&sslmode=x`:             `postgres://u@db?password=xxxxx&sslmode=x`,
 		`redis://:123@db redis://u:1a/b@db`:                     `redis://:xxxxx@db redis://u:xxxxx@db`,
+		`port=x password=my\ se&cret user=u`:                    `port=x password=xxxxx user=u`,
+		`password="my secret" user=u`:                           `password=xxxxx user=u`,
+		`usage: "app:se@c:ret@tcp(db:3306)/shop"`:               `usage: "app:xxxxx@tcp(db:3306)/shop"`,
+		`app:s@/shop app:/s@unix(/run/db)/shop`:                 `app:xxxxx@/shop app:xxxxx@unix(/run/db)/shop`,
+		`postgres://app@/shop app@tcp(db:3306)/shop`:            `postgres://app@/shop app@tcp(db:3306)/shop`,
 		`no key https://example.com:8080/@ann`:                  `no key https://example.com:8080/@ann`,
 		`no key user:ann@example.com`:                           `no key user:ann@example.com`,
 	} {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -51,7 +52,7 @@ func Report(stderr io.Writer, err error) int {
 		return int(code)
 	}
 	if !errors.Is(err, ErrSilent) {
-		fmt.Fprintf(stderr, "leasectl: %s\n", withoutPasswords(render.OneLine(err)))
+		fmt.Fprintf(stderr, "leasectl: %s\n", withoutPasswords(err))
 	}
 	if failed := (*failure)(nil); errors.As(err, &failed) {
 		return 1
@@ -59,8 +60,13 @@ func Report(stderr io.Writer, err error) int {
 	return 2
 }
 
-// withoutPasswords hides the passwords in an error, also that of an address which cobra has taken for a command.
-func withoutPasswords(text string) string {
+// withoutPasswords hides the passwords in an error, also that of an address which cobra has taken for a command, or which stands
+// in place of a file.
+func withoutPasswords(err error) string {
+	text := render.OneLine(err)
+	if missing := (*fs.PathError)(nil); errors.As(err, &missing) && errors.Is(missing, fs.ErrNotExist) {
+		text = strings.ReplaceAll(text, missing.Path, redact.Argument(missing.Path))
+	}
 	const unknown = `unknown command "`
 	if rest, ok := strings.CutPrefix(text, unknown); ok {
 		return unknown + redact.Argument(rest)

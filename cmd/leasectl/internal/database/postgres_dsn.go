@@ -36,13 +36,17 @@ func parseError(dsn string) error {
 	if hasLogin.MatchString(address) {
 		address = redact.Address(address)
 	}
-	_, err := pgx.ParseConfig(redact.Text(address) + redact.Text(rest))
+	hidden := redact.Text(address) + redact.Text(rest)
+	_, err := pgx.ParseConfig(wordsAfterPassword.ReplaceAllString(hidden, "$1$2"))
 	return cmp.Or(err, errors.New("cannot parse the DSN: quote its password, or percent-encode the special characters in a URL"))
 }
 
 var (
 	query    = regexp.MustCompile(`\?\w+=`)
 	hasLogin = regexp.MustCompile(`^[^\s=]*:.*@`) // a URL with a login, or the DSN of another driver
+
+	// The rest of a password that has spaces and no quotes.
+	wordsAfterPassword = regexp.MustCompile(`(?is)(password\s*=\s*xxxxx)(?:\s.*?)??(\s\w+\s*=|$)`)
 
 	// As in postgres://user:pass/word@host/name. It matches the text as written, so a percent-encoded name may be anything.
 	loginInPath = regexp.MustCompile(`^\w+://[^/?]*:[^/?]*/[^?]*@[^?]*/`)
