@@ -180,6 +180,23 @@ var opaqueCodec = cache.Codec(func(value any) ([]byte, error) {
 	return json.Unmarshal(data, &[2]any{&m.xxx_hidden_Cents, &m.XXX_lazyUnmarshalInfo})
 })
 
+// opaqueWithDefault keeps the old number of a cleared field, as generated code does.
+type opaqueWithDefault struct {
+	_                struct{} // the state
+	xxx_hidden_Cents int64
+	xxx_hidden_Count int32 `protobuf:"varint,2,opt,name=count,def=7"`
+	XXX_presence     [1]uint32
+}
+
+func (*opaqueWithDefault) ProtoMessage() {}
+
+func TestAClearedFieldOfAnOpaqueMessageIsNoLoss(t *testing.T) {
+	const countIsSet = 1 << 1
+	hit(t, &opaqueWithDefault{xxx_hidden_Count: 5})
+	bypasses(t, &opaqueWithDefault{xxx_hidden_Count: 5, XXX_presence: [1]uint32{countIsSet}}, "lost data", "value.xxx_hidden_Count")
+	bypasses(t, &opaqueWithDefault{xxx_hidden_Cents: 5}, "lost data", "value.xxx_hidden_Cents")
+}
+
 func TestOpaqueMessages(t *testing.T) {
 	type reply struct{ Item *opaque }
 	item := &opaque{xxx_hidden_Cents: 5}

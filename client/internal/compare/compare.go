@@ -29,7 +29,7 @@ func Values(was, is any, allowed []string) (lost, retyped error) {
 	if !r.same(reflect.ValueOf(was).Elem(), reflect.ValueOf(is).Elem()) {
 		lost = fmt.Errorf("%s differs after decoding", r.place())
 		if slices.ContainsFunc(r.path, isHidden) {
-			lost = fmt.Errorf("%w, because an opaque protobuf message needs the codec that cache.Codec shows", lost)
+			lost = fmt.Errorf("%w, because an opaque protobuf message needs protobuf's encoding: make the whole value a message, and pass the codec that cache.Codec shows", lost)
 		}
 	}
 	return lost, r.retyped
@@ -152,7 +152,7 @@ func (r *roundTrip) sameFields(was, is reflect.Value) bool {
 		switch {
 		case slices.Contains(r.allowed, f.Name):
 		case isHidden(f.Name):
-			if hasVanished(a, b, is) {
+			if hasVanished(a, b, is) && !isCleared(was, f) {
 				return false
 			}
 		case holdsNoData(was.Type(), f):

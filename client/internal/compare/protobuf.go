@@ -25,6 +25,17 @@ func hasVanished(was, is, message reflect.Value) bool {
 	return isEmpty(is)
 }
 
+// isCleared reports whether a message lacks a field that has a default. Clearing such a field leaves its old data in place, and
+// resets only its bit in XXX_presence. The bits are in the order of the fields, which follow the message's state.
+func isCleared(message reflect.Value, f reflect.StructField) bool {
+	if !strings.Contains(f.Tag.Get("protobuf"), ",def=") {
+		return false
+	}
+	words := message.FieldByName("XXX_presence")
+	bit := f.Index[0] - 1
+	return words.Kind() == reflect.Array && bit/32 < words.Len() && words.Index(bit/32).Uint()&(1<<(bit%32)) == 0
+}
+
 // isEmpty is also true for a pointer to an empty list, which the builder of a message makes.
 func isEmpty(field reflect.Value) bool {
 	if field.Kind() == reflect.Pointer && field.Elem().Kind() == reflect.Slice {
