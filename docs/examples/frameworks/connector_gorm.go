@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"net/url"
 	"regexp"
 	"time"
 
@@ -28,7 +29,7 @@ func CachedGORM(c *client.Client, dsn string) (*gorm.DB, error) {
 	return gorm.Open(postgres.New(postgres.Config{Conn: pool}))
 }
 
-var zoneParameter = regexp.MustCompile(`[\s?&](TimeZone|timezone)=`)
+var zoneParameter = regexp.MustCompile(`[\s?&](?:TimeZone|timezone)='?([^\s&']+)`)
 
 // connectorOfGORM does what GORM does only for a pool that it opens itself: it reads columns of the type timestamp in the zone
 // of the DSN. The zone of PGTZ does not count, although pgx puts that into the same parameters.
@@ -41,7 +42,10 @@ func connectorOfGORM(dsn string) (driver.Connector, error) {
 	if parameter == nil {
 		return stdlib.GetConnector(*config), nil
 	}
-	name := config.RuntimeParams[parameter[1]]
+	name, err := url.PathUnescape(parameter[1])
+	if err != nil {
+		return nil, err
+	}
 	config.RuntimeParams["timezone"] = name // replaces that of PGTZ
 	zone, err := time.LoadLocation(name)
 	if err != nil {

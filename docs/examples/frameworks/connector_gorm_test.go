@@ -1,6 +1,7 @@
 package frameworks
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -30,19 +31,21 @@ func TestCachedGORMBehavesAsPlainGORM(t *testing.T) {
 	w := followed.New(t, database.Postgres, `CREATE TABLE tokens (id int PRIMARY KEY, expires timestamp);
 		INSERT INTO tokens SELECT generate_series(1, 9), '2030-01-01 12:00'`).Start()
 	dsn := w.Server.DSN("postgres")
+	keywords := "user=postgres sslmode=disable host=" + strings.Replace(w.Server.Addr(), ":", " port=", 1) + " "
 
-	zones := []struct{ name, parameter, pgtz, expires string }{
-		{"no zone", "", "", "2030-01-01T12:00:00Z"},
-		{"TimeZone", "&TimeZone=Asia/Tokyo", "", "2030-01-01T12:00:00+09:00"},
-		{"PGTZ", "", "Asia/Tokyo", "2030-01-01T12:00:00Z"},
-		{"TimeZone and PGTZ", "&TimeZone=Asia/Tokyo", "America/Lima", "2030-01-01T12:00:00+09:00"},
-		{"timezone and PGTZ", "&timezone=America/Lima", "Asia/Tokyo", "2030-01-01T12:00:00-05:00"},
+	zones := []struct{ name, dsn, pgtz, expires string }{
+		{"no zone", dsn, "", "2030-01-01T12:00:00Z"},
+		{"TimeZone", dsn + "&TimeZone=Asia/Tokyo", "", "2030-01-01T12:00:00+09:00"},
+		{"PGTZ", dsn, "Asia/Tokyo", "2030-01-01T12:00:00Z"},
+		{"TimeZone among the options", keywords + "options='-c TimeZone=Asia/Tokyo -c jit=off'", "", "2030-01-01T12:00:00+09:00"},
+		{"TimeZone and PGTZ", dsn + "&TimeZone=Asia/Tokyo", "America/Lima", "2030-01-01T12:00:00+09:00"},
+		{"timezone and PGTZ", dsn + "&timezone=America/Lima", "Asia/Tokyo", "2030-01-01T12:00:00-05:00"},
 	}
 	for i, zone := range zones {
 		t.Run(zone.name, func(t *testing.T) {
 			t.Setenv("PGTZ", zone.pgtz)
 			c := w.Client(client.Options{Strict: true})
-			plain, cached := openBoth(t, c, dsn+zone.parameter)
+			plain, cached := openBoth(t, c, zone.dsn)
 			read := func(db *gorm.DB) (expires, sessionZone string) {
 				var token struct{ Expires time.Time }
 				require.NoError(t, db.Table("tokens").Where("id = ?", i+1).Take(&token).Error) // programs with other zones must share no results
