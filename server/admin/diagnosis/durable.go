@@ -8,7 +8,6 @@ import (
 
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/shard"
-	"github.com/leasecache/leasecache/shard/control"
 )
 
 // tightRoom leaves a margin, because values are not spread evenly.
@@ -38,34 +37,6 @@ func durableRoom(o *api.Overview, m *api.Member) findings {
 			d.WorstLoss)
 	}
 	return findings{f}
-}
-
-// RoomAfterDrain warns if the nodes that stay after a drain lack room for the durable values. Unlike the finding of doctor,
-// it assumes no further loss. The warning is empty if the room suffices.
-func RoomAfterDrain(nodes []api.Node, durable *api.Durable, drained string) string {
-	var staying []control.NodeStatus
-	for _, n := range nodes {
-		isDown := n.Alive != nil && !*n.Alive
-		if n.ID != drained && !n.Draining && !n.Forgotten && !isDown {
-			staying = append(staying, control.NodeStatus{ID: n.ID, Zone: n.Zone, Member: control.Member{Weight: uint64(n.MemoryBytes)}})
-		}
-	}
-	var all int64
-	for _, d := range durable.Nodes {
-		all += d.OwnedBytes()
-	}
-	fullest, full := "", 0.0
-	for _, d := range durable.Nodes {
-		share := control.DurableShare(staying, d.Node)
-		if needed := d.FullWith(share, all); share > 0 && needed > full {
-			fullest, full = d.Node, needed
-		}
-	}
-	if full < tightRoom {
-		return ""
-	}
-	return fmt.Sprintf("without %s, %s needs %s of its room for durable values, so new sessions, carts and locks may be refused. "+
-		"Add a node, or run `leasectl drain --undo %s`.", drained, fullest, percent(full), quote(drained))
 }
 
 func durableBytes(o *api.Overview) (all int64) {

@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,7 +60,7 @@ type drainResult struct {
 	Warning    string `json:"warning,omitempty"` // all warnings, each on a line
 }
 
-// drain begins a drain, and maybe waits for its end. It looks at the votes last, because a voter may fail meanwhile.
+// drain begins a drain, and maybe waits for its end. It looks at the other nodes last, because one may fail meanwhile.
 func drain(c *cobra.Command, o *cli.Options, node string, wait bool) error {
 	var p *progress
 	if wait {
@@ -72,21 +73,14 @@ func drain(c *cobra.Command, o *cli.Options, node string, wait bool) error {
 	if !result.OK {
 		return o.Unconfirmed("command")
 	}
-	var roomWarning, voteWarning string
-	result.RoomNeeded, roomWarning = checkRoom(c.Context(), o, node)
 	text := node + " is being drained; `leasectl moves --wait` shows the progress"
 	if wait {
-		err := p.follow(c.Context(), leftToDrain(node))
-		if err != nil && result.RoomNeeded {
-			return fmt.Errorf("%w; %s", err, roomWarning)
-		}
-		if err != nil {
-			return err
+		if err := p.follow(c.Context(), leftToDrain(node)); err != nil {
+			return errors.Join(err, lackOfRoom(c.Context(), o, node))
 		}
 		text = node + " is drained: " + p.total()
 	}
-	result.VoteNeeded, voteWarning = checkVote(c.Context(), o, node)
-	result.Warning = strings.TrimSpace(voteWarning + "\n" + roomWarning)
+	result.check(c.Context(), o, node)
 	if o.JSON() {
 		return render.JSON(c.OutOrStdout(), result)
 	}

@@ -14,30 +14,13 @@ import (
 	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
 
-// checkRoom reports whether the durable values need a node's room. The warning is empty if the other nodes have enough.
-func checkRoom(ctx context.Context, o *cli.Options, node string) (isNeeded bool, warning string) {
-	var durable api.Durable
-	_, err := o.Request(ctx, http.MethodGet, api.PathDurable, nil, nil, &durable)
-	if errors.Is(err, adminclient.ErrTooOld) || err == nil && len(durable.Prefixes) == 0 {
-		return false, ""
-	}
-	var all api.Nodes
-	if err == nil {
-		_, err = o.Request(ctx, http.MethodGet, api.PathNodes, nil, nil, &all)
-	}
-	if err != nil {
-		return false, fmt.Sprintf("cannot tell whether the other nodes have room for durable values: see `leasectl durable` before you stop %s", node)
-	}
-	warning = diagnosis.RoomAfterDrain(all.Nodes, &durable, node)
-	return warning != "", warning
-}
-
-// checkVote reports whether the majority needs a node's vote. The warning is empty if all drained nodes may be stopped.
-func checkVote(ctx context.Context, o *cli.Options, node string) (isNeeded bool, warning string) {
+// check finds what makes it unsafe to stop a drained node.
+func (r *drainResult) check(ctx context.Context, o *cli.Options, node string) {
 	var all api.Nodes
 	_, err := o.Request(ctx, http.MethodGet, api.PathNodes, withMoves, nil, &all) // for which the node asks all others
 	if err != nil || all.Leader == "" {
-		return false, fmt.Sprintf("cannot tell whether the majority needs the vote of %s: see `leasectl nodes` before you stop it", node)
+		r.Warning = fmt.Sprintf("cannot tell whether the majority needs the vote of %s: see `leasectl nodes` before you stop it", node)
+		return
 	}
 	for i, n := range all.Nodes {
 		isSilent := n.Moves != nil && n.Moves.Sent == nil
@@ -45,7 +28,39 @@ func checkVote(ctx context.Context, o *cli.Options, node string) (isNeeded bool,
 			all.Nodes[i].Alive = new(false)
 		}
 	}
-	if needsVote(&all, node) {
+	var roomWarning, voteWarning string
+	r.RoomNeeded, roomWarning = checkRoom(ctx, o, all.Nodes, node)
+	r.VoteNeeded, voteWarning = checkVote(&all, node)
+	r.Warning = strings.TrimSpace(voteWarning + "\n" + roomWarning)
+}
+
+// lackOfRoom returns an error if that may be why a drain has not ended.
+func lackOfRoom(ctx context.Context, o *cli.Options, node string) error {
+	var r drainResult
+	if r.check(ctx, o, node); r.RoomNeeded {
+		return errors.New(r.Warning)
+	}
+	return nil
+}
+
+// checkRoom reports whether the durable values need a node's room. The warning is empty if the other nodes have enough.
+func checkRoom(ctx context.Context, o *cli.Options, nodes []api.Node, node string) (isNeeded bool, warning string) {
+	var durable api.Durable
+	_, err := o.Request(ctx, http.MethodGet, api.PathDurable, nil, nil, &durable)
+	switch {
+	case errors.Is(err, adminclient.ErrTooOld): // its release has no durable keys
+		return false, ""
+	case err != nil:
+		return false, fmt.Sprintf("cannot tell whether the other nodes have room for durable values: see `leasectl durable` before you stop %s", node)
+	}
+	warning = diagnosis.RoomAfterDrain(nodes, &durable, node)
+	return warning != "", warning
+}
+
+// checkVote reports whether the majority needs a node's vote. The warning is empty if all drained nodes may be stopped.
+// It changes the nodes.
+func checkVote(all *api.Nodes, node string) (isNeeded bool, warning string) {
+	if needsVote(all, node) {
 		return true, fmt.Sprintf("do not stop %s: the majority needs its vote, so no node would serve. %s", node, diagnosis.BeforeStop(all.Nodes, node))
 	}
 	var others []string
@@ -55,7 +70,7 @@ func checkVote(ctx context.Context, o *cli.Options, node string) (isNeeded bool,
 			all.Nodes[i].Alive = new(false)
 		}
 	}
-	if needsVote(&all, node) {
+	if needsVote(all, node) {
 		return false, fmt.Sprintf("do not stop all drained nodes (%s, %s) together: the majority needs a vote of theirs, so no node would serve. "+
 			"Stop one at a time, and start it again before the next.", strings.Join(others, ", "), node)
 	}
