@@ -413,7 +413,12 @@ func TestAVoterWithAFailedDiskDoesNotCount(t *testing.T) {
 		"the asked node remembers a leader": {func(c *cluster) {
 			c.lose(refused, n3)
 			c.of(n1).Status.DiskError, c.of(n1).Status.Leader = "EIO", "n3"
+			c.of(n2).Status.NoLeader, c.of(n2).Status.Ready, c.of(n2).Status.SessionMS = "why", false, 0
 		}, lost},
+		"the asked node sees no renewals": {func(c *cluster) {
+			c.of(n1).Status.DiskError, c.of(n2).Status.Leader = "EIO", "n2"
+			c.Nodes[n2].Alive, c.Nodes[n3].Alive = new(false), new(false)
+		}, tight},
 		"two disks": {func(c *cluster) {
 			c.NoLeader, c.of(n2).Status.DiskError, c.of(n3).Status.DiskError = "why", "EIO", "EIO"
 		}, lost},
@@ -428,8 +433,11 @@ func TestAVoterWithAFailedDiskDoesNotCount(t *testing.T) {
 		found := quorum(&cluster.Overview)
 		require.Len(t, found, 1, name)
 		require.Contains(t, found[0].Problem, c.want, name)
-		require.NotContains(t, fmt.Sprint(cluster.Findings), "firewall", name)
+		require.NotRegexp(t, "firewall|no session", fmt.Sprint(cluster.Findings), name)
 	}
+	alone := healthy()
+	alone.Nodes, alone.NoLeader, alone.of(n1).Status.DiskError = alone.Nodes[:1], "why", "EIO"
+	require.Empty(t, quorum(&alone.Overview), "the finding about its disk says all")
 }
 
 func TestCommandsReachTheExaminedCluster(t *testing.T) {

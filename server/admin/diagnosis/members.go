@@ -20,7 +20,7 @@ func stateOf(o *api.Overview, m *api.Member) string {
 		return api.StateUnreachable
 	case r == nil:
 		return api.StateUnknown
-	case expired, r.Status.SessionMS <= 0 && !r.Status.Ready:
+	case expired && (m.ID == o.Node || !isViewOutdated(o)), r.Status.SessionMS <= 0 && !r.Status.Ready:
 		return api.StateNoSession
 	case stalls(o, m), repliesLate(o, m), losesPackets(o, m):
 		return api.StateSlow
@@ -46,6 +46,8 @@ func lostNode(o *api.Overview, m *api.Member) findings {
 	f := api.Finding{Severity: api.Critical, Detail: fmt.Sprintf("%s Seen from %s: %s.", shards, o.Node, cmp.Or(strings.TrimPrefix(m.Error, m.ID+": "), "its session has ended"))}
 	switch {
 	case o.NoLeader != "" && !portClosed(m): // quorum explains it, and this node may be the lost one
+		return nil
+	case m.State == api.StateNoSession && m.Report.Status.NoLeader != "" && isViewOutdated(o): // quorum explains that too
 		return nil
 	case m.State == api.StateNoSession && m.Report.Status.DiskError == "" && m.Report.Status.SlowWriteMS == 0:
 		f.Problem = m.ID + " runs, but has no session and serves nothing"

@@ -33,7 +33,7 @@ func quorum(o *api.Overview) findings {
 	led := nodesWith(o, func(r *api.Report) bool { return !diskFailed(r) && r.Status.Leader != "" })
 	unled := nodesWith(o, func(r *api.Report) bool { return !diskFailed(r) && r.Status.Leader == "" })
 	leaderless := o.NoLeader != ""
-	if slices.Contains(nodesWith(o, diskFailed), o.Node) && len(led)+len(unled) > 0 {
+	if isViewOutdated(o) && len(led)+len(unled) > 0 {
 		leaderless = len(led) == 0
 	}
 	switch {
@@ -78,7 +78,7 @@ func quorum(o *api.Overview) findings {
 			Cure:    cure,
 			Command: "leasectl nodes",
 		}}
-	case leaderless && o.NoLeader != "":
+	case leaderless && !isViewOutdated(o):
 		return findings{{
 			Severity: api.Critical,
 			Problem:  o.Node + " knows no leader",
@@ -100,3 +100,6 @@ func quorum(o *api.Overview) findings {
 }
 
 func diskFailed(r *api.Report) bool { return r.Status.DiskError != "" }
+
+// isViewOutdated reports whether the disk of the requested node has failed, so that it learns of no renewal and no election.
+func isViewOutdated(o *api.Overview) bool { return slices.Contains(nodesWith(o, diskFailed), o.Node) }
