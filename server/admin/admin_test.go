@@ -229,7 +229,7 @@ func TestACutListKeepsTheAwaitedLeases(t *testing.T) {
 		n.do(fmt.Sprintf("lg batch:%d e60000\n", i))
 	}
 	hot := []string{"batch:7", "batch:150", "batch:299"}
-	for _, key := range hot {
+	for _, key := range append(hot, "batch:150") {
 		reader, err := net.Dial("tcp", n.client.RemoteAddr().String())
 		require.NoError(t, err)
 		defer reader.Close()
@@ -241,6 +241,7 @@ func TestACutListKeepsTheAwaitedLeases(t *testing.T) {
 		require.Len(c, l.Leases, 5)
 		require.ElementsMatch(c, hot, []string{l.Leases[0].Key, l.Leases[1].Key, l.Leases[2].Key})
 		require.Equal(c, int64(300), l.Total)
+		require.Equal(c, int64(2), get[api.Leases](n, api.PathLeases+"?limit=1").Leases[0].Parked)
 	}, 30*time.Second, 5*time.Millisecond)
 }
 

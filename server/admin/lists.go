@@ -2,7 +2,9 @@ package admin
 
 import (
 	"bytes"
+	"maps"
 	"net/http"
+	"slices"
 	"sort"
 
 	"github.com/leasecache/leasecache/lease"
@@ -12,7 +14,7 @@ import (
 )
 
 // list calls pick for each key with lease state and the request's prefix. It returns the results up to the
-// request's limit, their total number, and whether some were cut. The keys for which readers wait come first.
+// request's limit, their total number, and whether some were cut. The keys for which the most readers wait come first.
 func list[T any](s *Server, r *http.Request, pick func(shard.ID, *lease.KeyState) []T) (kept []T, total int64, cut bool, err error) {
 	limit, err := limitOf(r, api.DefaultLimit, api.MaxLimit)
 	if err != nil {
@@ -22,21 +24,20 @@ func list[T any](s *Server, r *http.Request, pick func(shard.ID, *lease.KeyState
 	if err != nil {
 		return nil, 0, false, err
 	}
-	awaited, others := []T{}, []T{}
+	awaited := make(map[int][]T) // by the number of readers
 	s.srv.Keys(func(id shard.ID, k lease.KeyState) bool {
 		if !bytes.HasPrefix(k.Key, prefix) {
 			return true
 		}
 		found := pick(id, &k)
 		total += int64(len(found))
-		if k.Waiting > 0 {
-			awaited = appendUpTo(limit, awaited, found)
-		} else {
-			others = appendUpTo(limit, others, found)
-		}
+		awaited[k.Waiting] = appendUpTo(limit, awaited[k.Waiting], found)
 		return true
 	})
-	kept = appendUpTo(limit, awaited, others)
+	kept = []T{}
+	for _, readers := range slices.Backward(slices.Sorted(maps.Keys(awaited))) {
+		kept = appendUpTo(limit, kept, awaited[readers])
+	}
 	return kept, total, total > int64(len(kept)), nil
 }
 

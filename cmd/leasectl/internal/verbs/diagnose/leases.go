@@ -16,7 +16,7 @@ func Leases(o *cli.Options) *cobra.Command {
 		Use:   "leases",
 		Short: "List the live leases: who is loading each value now, and how many readers wait for it",
 		Long: `List the live leases of the whole cluster: who is loading each value now, and how many readers wait for it.
-The keys for which readers wait come first, so --limit cuts the others.
+The keys for which the most readers wait come first, so --limit cuts the others.
 
 LEFT    the time until another reader may load; the Go client extends it while its loader runs
 PARKED  the readers that wait for the value
