@@ -3,7 +3,6 @@ package tomldepth
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/BurntSushi/toml"
@@ -13,9 +12,6 @@ const maxDepth = 32
 
 // TooDeep is the message of a refusal.
 var TooDeep = fmt.Sprintf("braces, brackets and dotted keys are nested more than %d deep", maxDepth)
-
-// token matches comments, the four kinds of strings, and the characters that change the depth. A string may lack its end.
-var token = regexp.MustCompile(`#.*|"""(?s:\\.|[^\\])*?(?:"{3,5}|\z)|'''(?s:.)*?(?:'{3,5}|\z)|"(?:\\.|[^"\\\n])*"?|'[^'\n]*'?|[][{}.,\n]`)
 
 // Decode is toml.Decode, but returns a toml.ParseError if braces, brackets and dotted keys nest more than 32 deep.
 func Decode(text string, into any) (toml.MetaData, error) {
@@ -32,8 +28,13 @@ func Decode(text string, into any) (toml.MetaData, error) {
 func tooDeepAt(text string) int {
 	depth := 0
 	inside := []int{0} // the depth in the file, and in each open brace or bracket
-	for _, found := range token.FindAllStringIndex(text, -1) {
-		switch text[found[0]] {
+	for at := 0; at < len(text); at++ {
+		switch text[at] {
+		case '#':
+			comment, _, _ := strings.Cut(text[at+1:], "\n")
+			at += len(comment)
+		case '"', '\'':
+			at += stringLength(text[at:]) - 1
 		case '.':
 			depth++
 		case '{', '[':
@@ -46,8 +47,30 @@ func tooDeepAt(text string) int {
 			depth = inside[len(inside)-1]
 		}
 		if depth > maxDepth {
-			return found[0]
+			return at
 		}
 	}
 	return -1
+}
+
+// stringLength measures the string with which a text begins. One that lacks its end reaches as far as a string of its kind can.
+func stringLength(text string) int {
+	quote := text[:1]
+	if triple := strings.Repeat(quote, 3); strings.HasPrefix(text, triple) {
+		quote = triple
+	}
+	isMultiline := len(quote) > 1
+	for at := len(quote); at < len(text); at++ {
+		switch {
+		case text[at] == '\\' && quote[0] == '"':
+			at++
+		case text[at] == '\n' && !isMultiline:
+			return at
+		case strings.HasPrefix(text[at:], quote) && isMultiline: // its last characters may be quotes
+			return len(text) - len(strings.TrimLeft(text[at:], quote))
+		case strings.HasPrefix(text[at:], quote):
+			return at + 1
+		}
+	}
+	return len(text)
 }

@@ -76,7 +76,7 @@ func (f *configFile) rejectUnknown(names []string, lineOf map[string]int) {
 	slices.SortFunc(names, func(a, b string) int { return lineOf[a] - lineOf[b] })
 	for i, name := range names {
 		if i == maxReported {
-			f.reject(lineOf[name], "%d more keys are unknown; is this a file of leasecached?", len(names)-i)
+			f.reject(lineOf[name], "%d keys are unknown in all; is this a file of leasecached?", len(names))
 			return
 		}
 		f.reject(lineOf[name], "unknown key %.80q%s", name, didYouMean(name, (*setting).key))

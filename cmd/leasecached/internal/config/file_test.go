@@ -95,7 +95,7 @@ func TestHugeFilesAreRefused(t *testing.T) {
 	}
 	deep := strings.Repeat("{a=", 10_000) + "1" + strings.Repeat("}", 10_000)
 	for text, want := range map[string]string{
-		unknown.String():           "line 21: 9980 more keys are unknown",
+		unknown.String():           "line 21: 10000 keys are unknown in all",
 		"join = " + deep:           "line 1: braces, brackets and dotted keys are nested more than 32 deep",
 		"a = '''\x01\nb = " + deep: "line 2: braces", // once the first line is removed, the second is in no string
 	} {
