@@ -31,5 +31,10 @@ func TestNoErrorRepeatsThePasswordInAMisplacedDSN(t *testing.T) {
 			require.Equal(t, 2, run(t.Context(), append(strings.Fields("--server localhost:1 "+verb), dsn), &said, &said), said.String())
 			require.NotContains(t, said.String(), "secret")
 		}
+		for _, flag := range []string{"-postgres=", "--timeout="} {
+			var said strings.Builder
+			require.Equal(t, 2, run(t.Context(), []string{"fence", "install", flag + dsn}, &said, &said), said.String())
+			require.NotContains(t, said.String(), "secret")
+		}
 	}
 }

@@ -11,14 +11,15 @@ var (
 	loginOfAddress     = regexp.MustCompile(`(?s)^([\w+.-]+://)?.+@`)
 	parameterOfAddress = regexp.MustCompile(`(?is)((?:password|passwd|pwd)\s*=).+`)
 
-	passwordOfArgument = regexp.MustCompile(`(?s):.*@`)
+	passwordOfArgument = regexp.MustCompile(`(?s)^[^/]*:.*@`) // a path has a slash before its colon
 
 	// Digits and a slash after the colon are a port and a path, as in the key "https://example.com:8080/@ann".
-	loginInText     = regexp.MustCompile(`(://[^\s/:@]*:)(?:[^\d\s]\S*|\d+[^\d\s/]\S*|\d+)@`)
-	parameterInText = regexp.MustCompile(`(?i)([?&]\w*password=)[^&\s]*|(password\s*=\s*)(?:'(?:\\.|[^'])*'?|"[^"]*"|(?:\\.|\S)*)`)
+	loginInText = regexp.MustCompile(`(://[^\s/:@]*:)(?:[^\d\s]\S*|\d+[^\d\s/]\S*|\d+)@`)
+	// A keyword of PostgreSQL stands alone, and its value ends only at a space. Any other one ends at the next parameter.
+	keywordInText   = regexp.MustCompile(`(?i)((?:^|[\s"'=\x60])\w*password\s*=\s*)(?:'(?:\\.|[^'])*'?|"[^"]*"|(?:\\.|\S)*)`)
+	parameterInText = regexp.MustCompile(`(?i)(password\s*=\s*)(?:'(?:\\.|[^'])*'?|[^&\s]*)`)
 
-	// As in user:password@tcp(host)/database and user:password@/database. The colon of a URL's scheme begins no password.
-	mysqlLoginInText = regexp.MustCompile(`([^\s:]:)(?:[^\s/]|/[^/\s])\S*(@(?:\w*\(|/))`)
+	mysqlLoginInText = regexp.MustCompile(`([^\s:]:)\S+(@(?:tcp[46]?|unix)?\()`)
 )
 
 // Address hides the login in something that was given as an address, or as a list of them.
@@ -29,10 +30,10 @@ func Address(addr string) string {
 
 // Argument hides the login in a misplaced argument, if that could be an address with a password. It leaves "product@acme:7".
 func Argument(arg string) string {
-	if passwordOfArgument.MatchString(arg) || parameterInText.MatchString(arg) {
+	if passwordOfArgument.MatchString(arg) || parameterOfAddress.MatchString(arg) {
 		return Address(arg)
 	}
-	return arg
+	return Text(arg)
 }
 
 // CheckAddress returns an error if an address has a login. Call it before any step that splits or quotes the address.
@@ -46,7 +47,8 @@ func CheckAddress(addr string) error {
 
 // Text hides the passwords of URLs, of MySQL's DSNs and of "password=" in any text. It leaves a key such as "user:ann@example.com".
 func Text(text string) string {
-	text = parameterInText.ReplaceAllString(text, "${1}${2}xxxxx")
+	text = keywordInText.ReplaceAllString(text, "${1}xxxxx")
+	text = parameterInText.ReplaceAllString(text, "${1}xxxxx")
 	text = mysqlLoginInText.ReplaceAllString(text, "${1}xxxxx${2}")
 	return loginInText.ReplaceAllString(text, "${1}xxxxx@")
 }

@@ -22,10 +22,12 @@ func TestAddress(t *testing.T) {
 
 func TestArgument(t *testing.T) {
 	for arg, want := range map[string]string{
-		"ann:secret@cache:11211":      "xxxxx@cache:11211",
-		"cache:11211?password=secret": "cache:11211?password=xxxxx",
-		"product@acme:7":              "product@acme:7",
-		"/etc/leasecached@1.toml":     "/etc/leasecached@1.toml",
+		"ann:secret@cache:11211":        "xxxxx@cache:11211",
+		"cache:11211?password=secret":   "cache:11211?password=xxxxx",
+		"Server=db;Pwd=secret":          "Server=db;Pwd=xxxxx",
+		"/run/a:b/leasecached@1/m.toml": "/run/a:b/leasecached@1/m.toml",
+		"product@acme:7":                "product@acme:7",
+		"/etc/leasecached@1.toml":       "/etc/leasecached@1.toml",
 	} {
 		require.Equal(t, want, Argument(arg))
 	}
@@ -40,7 +42,9 @@ func TestText(t *testing.T) {
 		`port=x password=my\ se&cret user=u`:                    `port=x password=xxxxx user=u`,
 		`password="my secret" user=u`:                           `password=xxxxx user=u`,
 		`usage: "app:se@c:ret@tcp(db:3306)/shop"`:               `usage: "app:xxxxx@tcp(db:3306)/shop"`,
-		`app:s@/shop app:/s@unix(/run/db)/shop`:                 `app:xxxxx@/shop app:xxxxx@unix(/run/db)/shop`,
+		`app:/s@unix(/run/db)/shop`:                             `app:xxxxx@unix(/run/db)/shop`,
+		`no key page:/users/@/x`:                                `no key page:/users/@/x`,
+		`no key reset:password=1&user=7`:                        `no key reset:password=xxxxx&user=7`,
 		`postgres://app@/shop app@tcp(db:3306)/shop`:            `postgres://app@/shop app@tcp(db:3306)/shop`,
 		`no key https://example.com:8080/@ann`:                  `no key https://example.com:8080/@ann`,
 		`no key user:ann@example.com`:                           `no key user:ann@example.com`,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -60,19 +61,19 @@ func Report(stderr io.Writer, err error) int {
 	return 2
 }
 
-// withoutPasswords hides the passwords in an error, also that of an address which cobra has taken for a command, or which stands
-// in place of a file.
+// withoutPasswords hides the passwords in an error, also that of an address which stands in place of a command, a flag or a file.
 func withoutPasswords(err error) string {
 	text := render.OneLine(err)
 	if missing := (*fs.PathError)(nil); errors.As(err, &missing) && errors.Is(missing, fs.ErrNotExist) {
 		text = strings.ReplaceAll(text, missing.Path, redact.Argument(missing.Path))
 	}
-	const unknown = `unknown command "`
-	if rest, ok := strings.CutPrefix(text, unknown); ok {
-		return unknown + redact.Argument(rest)
+	if m := misplacedArgument.FindStringSubmatch(text); m != nil {
+		return m[1] + redact.Argument(m[2])
 	}
 	return redact.Text(text)
 }
+
+var misplacedArgument = regexp.MustCompile(`^(unknown command "|invalid argument "|unknown shorthand flag: '.' in -\w*=?)(.*)`)
 
 // MissingError names the nodes that are missing from a reply. It returns nil if there are none.
 func MissingError(missing []api.NodeError) (err error) {

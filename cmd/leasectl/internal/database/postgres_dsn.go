@@ -38,7 +38,7 @@ func parseError(dsn string) error {
 	}
 	hidden := redact.Text(address) + redact.Text(rest)
 	_, err := pgx.ParseConfig(wordsAfterPassword.ReplaceAllString(hidden, "$1$2"))
-	return cmp.Or(err, errors.New("cannot parse the DSN: quote its password, or percent-encode the special characters in a URL"))
+	return cmp.Or(err, errors.New("cannot parse the DSN: write each setting as keyword=value and quote the password, or percent-encode the special characters in a URL"))
 }
 
 var (
