@@ -257,6 +257,7 @@ func TestChartGivesTheFollowerTheAuthorityOfItsDatabase(t *testing.T) {
 	}
 	for dsn, verifies := range map[string]bool{
 		"postgres=postgres://db/shop?sslmode=verify-full": true,
+		"postgres=postgres://db/shop?sslrootcert=system":  true,
 		"mysql=follower@tcp(db)/shop?tls=true":            true,
 		"postgres=postgres://db/shop":                     false,
 		"mysql=follower@tcp(db)/shop?tls=skip-verify":     false,
