@@ -39,6 +39,20 @@ func (p *Parser) leaseDone() {
 	p.req.Key = key
 }
 
+// FlagSet is a set of the flags of a lease command.
+type FlagSet uint64
+
+// FlagSetOf returns the set of these letters.
+func FlagSetOf(letters string) (set FlagSet) {
+	for _, flag := range []byte(letters) {
+		set |= 1 << (flag - 'A')
+	}
+	return set
+}
+
+// HasOnly reports whether the lease command that was parsed last has no flag outside the set.
+func (p *Parser) HasOnly(set FlagSet) bool { return FlagSet(p.seen)&^set == 0 }
+
 // nextFlag returns the next flag that only some commands have, 0 after the last one. It
 // handles the common flags itself. A repeated flag is an error, and its argument is
 // ignored.

@@ -20,7 +20,7 @@ func (v *shownValue) ViewValue(flags uint32, value []byte) {
 	*v = shownValue(fmt.Sprintf("VA %d f%d %s", len(value), flags, value))
 }
 
-// lg never takes the short way, so it shows what the rules say.
+// A peek never takes the short way, so it shows what the rules say.
 func TestPlainHitsFollowTheRules(t *testing.T) {
 	s := start(t, nil)
 	p, r, key := dial(t, s), rand.New(rand.NewPCG(1, 2)), []byte("k")

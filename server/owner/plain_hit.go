@@ -13,12 +13,27 @@ type ValueViewer interface {
 }
 
 // PlainHit is the short way for most reads. If no rule concerns the key, and its value is in memory, has no tags and is neither
-// stale nor Marked, Get and Lease would both return that value: PlainHit shows it to v, and returns true. Otherwise it has done
-// nothing, and they must decide.
+// stale nor Marked, Get would return that value: PlainHit shows it to v, and returns true. Otherwise it has done
+// nothing, and Get must decide.
 func (w *Owner) PlainHit(now int64, hash uint64, key []byte, v ValueViewer) bool {
 	s := w.shardOf(hash)
 	s.bucket.mu.Lock()
 	defer s.bucket.mu.Unlock()
+	value, flags, ok := s.plainValue(now, hash, key)
+	if ok {
+		v.ViewValue(flags, value)
+	}
+	return ok
+}
+
+// PlainLeaseHit is PlainHit in the place of Lease, which also refuses durable keys, and asks for the next epoch if tokens run out.
+func (w *Owner) PlainLeaseHit(now int64, hash uint64, key []byte, v ValueViewer) bool {
+	s := w.shardOf(hash)
+	s.bucket.mu.Lock()
+	defer s.bucket.mu.Unlock()
+	if s.isDurable(key) || s.tokens.Left() < w.refillAt {
+		return false
+	}
 	value, flags, ok := s.plainValue(now, hash, key)
 	if ok {
 		v.ViewValue(flags, value)
