@@ -375,6 +375,18 @@ func TestLimitsOfHolders(t *testing.T) {
 	})
 }
 
+func TestAFullTableCountsAKeyThatItsSweepHasTaken(t *testing.T) {
+	withCopy(t, func(t *testing.T, n *node, c *client) {
+		for i := 0; !n.full(); i++ {
+			c.keepFor(strconv.Itoa(i), time.Second)
+		}
+		time.Sleep(3 * time.Second)
+		require.True(t, c.keep("0"))
+		n.RecallAll(&n.keys)
+		require.Zero(t, n.keyBytes)
+	})
+}
+
 func TestKeysKeepToTheirMemory(t *testing.T) {
 	heap := func() int64 {
 		var stats runtime.MemStats

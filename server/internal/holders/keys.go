@@ -54,23 +54,36 @@ func (t *Table) Keep(k *Keys, id Identity, hash uint64, key []byte, life time.Du
 	if !k.lastRecall(hash).over() {
 		return false
 	}
+	// The map of a shard is rarely in the processor's cache, so it is read and written without the lock of the whole node. No writer
+	// can come between, because Recall needs the bucket's lock (K24).
+	after, ok := t.addHolder(k, k.entries.get(hash), id, hash, key, unproven)
+	if !ok {
+		return false
+	}
+	after.end = max(after.end, secondOf(t.config.Clock()+life)+1)
+	k.firstEnd = min(k.firstEnd, after.end)
+	k.entries.put(hash, after)
+	return true
+}
+
+// addHolder is the part of Keep that concerns the whole node. It returns the key's entry with the holder, for the caller to store.
+func (t *Table) addHolder(k *Keys, before entry, id Identity, hash uint64, key []byte, unproven []string) (after entry, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h := t.find(id)
 	if h == nil {
 		t.counts.Strangers++
-		return false
+		return entry{}, false
 	}
-	t.makeRoom(k, hash)
-	before := k.entries.get(hash)
-	after := t.withHolder(before, h)
-	after.end = max(after.end, secondOf(t.config.Clock()+life)+1)
-	k.firstEnd = min(k.firstEnd, after.end)
-	k.entries.put(hash, after)
+	if t.full() {
+		t.makeRoom(k, hash)
+		before = k.entries.get(hash) // the sweep may have taken it
+	}
+	after = t.withHolder(before, h)
 	t.sweepSoon()
 	t.addBytes(after.bytes() - before.bytes())
 	h.scope.add(key, unproven)
-	return true
+	return after, true
 }
 
 // Recall is called under the lock under which a key changes. A second writer gets the recall of the first one.

@@ -7,11 +7,9 @@ const recalledForRoom = 8
 
 func (t *Table) full() bool { return t.keyBytes >= t.config.Bytes/8*7 }
 
-// makeRoom sweeps a shard if the table is full. If that is not enough, it recalls random keys, except the one that needs the room.
+// makeRoom sweeps a shard of a full table. If that is not enough, it recalls random keys, except the one that needs the room.
 func (t *Table) makeRoom(k *Keys, spared uint64) {
-	if t.full() {
-		t.sweep(k)
-	}
+	t.sweep(k)
 	if !t.full() {
 		return
 	}
