@@ -282,6 +282,7 @@ func (b *Bench) sample(p *report.Point, e entry, d time.Duration) {
 	if r.Misses > 0 { // evicted for the crowd's replies: the next entry finds all keys again
 		fill(e.s, e.w)
 	}
+	ok(g.Finish())
 	ok(g.CheckWritten(e.s.Addr))
 }
 

@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/leasecache/leasecache/internal/test/bench/load"
@@ -14,6 +15,9 @@ func (b *Bench) on(servers []*target.Server, w load.Workload) []entry {
 	var out []entry
 	for _, s := range servers {
 		own := b.with(w)
+		if s.Family == target.Memcached && w.Dialect == load.Lease {
+			own.Dialect = load.Meta
+		}
 		if s.Family == target.Redis {
 			if w.Dialect != load.Classic {
 				continue
@@ -57,6 +61,9 @@ func headline(ctx context.Context, b *Bench) {
 			clusters = append(clusters, nodes)
 		}
 	}
+	leased := func(path load.Path) load.Workload {
+		return load.Workload{Conns: min(50, int(stored.Keys)/16), Depth: 16, Dialect: load.Lease, Path: path}
+	}
 	for _, c := range []struct {
 		name     string
 		w        load.Workload
@@ -67,6 +74,9 @@ func headline(ctx context.Context, b *Bench) {
 		{report.Pipelined, load.Workload{Conns: 50, Depth: 16}, true},
 		{report.Multiget, load.Workload{Conns: 50, Multi: 32}, false},
 		{report.MetaPiped, load.Workload{Conns: 50, Depth: 16, Dialect: load.Meta}, false},
+		{report.LeasedHit, leased(load.Hit), false},
+		{report.Cycle, leased(load.Cycle), false},
+		{report.IntentCycle, leased(load.CycleWithIntent), false},
 		// The sets come last, as they change the values.
 		{report.Set50, load.Workload{Conns: 50, Sets: 1}, false},
 		{report.SetPiped, load.Workload{Conns: 50, Depth: 16, Sets: 1}, false},
@@ -74,6 +84,9 @@ func headline(ctx context.Context, b *Bench) {
 		entries, w := b.on(servers, c.w), b.with(c.w)
 		for _, nodes := range clusters {
 			entries = append(entries, entry{label: nodes[0].Name + ", " + report.ThreeNodes, s: nodes[0], peers: nodes[1:], w: w})
+		}
+		if w.Path == load.CycleWithIntent {
+			b.prepareForIntents(ctx, entries, stored)
 		}
 		if c.variants {
 			leases := w
@@ -83,6 +96,27 @@ func headline(ctx context.Context, b *Bench) {
 				entry{label: own.Name + ", " + report.WithLease, s: own, w: leases})
 		}
 		b.shortRounds(ctx, c.name, 0, entries)
+	}
+}
+
+// prepareForIntents replaces each single leasecached by one with a data directory, without which it refuses intents. It also
+// opens the first intent of each shard, which waits for the disk.
+func (b *Bench) prepareForIntents(ctx context.Context, entries []entry, stored load.Workload) {
+	for i := range entries {
+		e := &entries[i]
+		if e.s.Family != target.Leasecached {
+			continue
+		}
+		if e.peers == nil {
+			flags := []string{"--shards", strconv.Itoa(b.Scale.Shards)}
+			e.s = b.start(ctx, e.s.Kind, target.Options{Memory: roomFor(stored.Keys, stored.Size), Notes: true, Core: b.Cores.Server, Flags: flags})
+			awaitReady(ctx, e.s)
+			fill(e.s, stored)
+		}
+		g := must(load.New(e.s.Addr, e.w))
+		must(g.RunKeys(100 * b.Scale.Shards))
+		ok(g.Finish())
+		g.Close()
 	}
 }
 

@@ -33,6 +33,14 @@ const (
 	respArray
 	stored
 	respOK
+
+	// The replies to the stages of a Path.
+	flaggedValue
+	acknowledged
+	intentOpened
+	leaseGranted
+	vivified
+	fillStored
 )
 
 // kinds describes the line that a step begins with, or consists of.
@@ -42,16 +50,25 @@ var kinds = [...]struct {
 	value   bool     // and then the value
 	misses  []string // lines that begin so mean that the server has no value
 	refusal string   // and so, that it has no room
-	lines   bool     // not a reply for one key
+	lines   bool     // not the last reply for one key
+	flags   bool     // any flags end the line
+	token   string   // among which this one has a token
 }{
 	classicValue: {line: "VALUE ", size: true, value: true}, // left out on a miss
 	classicEnd:   {line: "END\r\n", lines: true},
-	// All replies to lg without a value count as misses: leases are not measured.
+	// Outside a Path, all replies to lg without a value count as misses.
 	metaValue: {line: "VA ", size: true, value: true, misses: []string{"EN\r\n", "LE ", "WT ", "QU"}},
 	respValue: {line: "$", size: true, value: true, misses: []string{"$-1\r\n"}},
 	respArray: {line: "*", size: true, lines: true},
 	stored:    {line: "STORED\r\n", refusal: "SERVER_ERROR out of memory"},
 	respOK:    {line: "+OK\r\n", refusal: "-OOM"},
+
+	flaggedValue: {line: "VA ", size: true, value: true, flags: true},
+	acknowledged: {line: "HD", flags: true, lines: true},
+	intentOpened: {line: "HD", flags: true, token: " L", lines: true},
+	leaseGranted: {line: "LE", flags: true, token: " L", lines: true},
+	vivified:     {line: "VA ", size: true, value: true, flags: true, token: " c", lines: true},
+	fillStored:   {line: "HD", flags: true},
 }
 
 // appendGet appends a request for keys, and the steps of its reply.
@@ -107,6 +124,7 @@ type checker struct {
 
 	*Counts
 	missed []step
+	tokens []uint64 // of the replies that have one
 
 	scratch [maxLine]byte
 }
@@ -139,12 +157,18 @@ func (c *checker) consume(in []byte) (used int, err error) {
 func (c *checker) line(s *step, in []byte) (n int, complete bool, err error) {
 	want, k := c.expected(s), &kinds[s.kind]
 	if bytes.HasPrefix(in, want) {
+		n = len(want)
+		if k.flags {
+			if n, err = c.flags(in, k.token); n == 0 {
+				return 0, false, err
+			}
+		}
 		if k.value {
 			c.value = 0
 		} else {
 			c.next(s)
 		}
-		return len(want), true, nil
+		return n, true, nil
 	}
 	if len(in) < len(want) && bytes.HasPrefix(want, in) {
 		return 0, false, nil
@@ -173,6 +197,24 @@ func (c *checker) line(s *step, in []byte) (n int, complete bool, err error) {
 	return end, true, nil
 }
 
+// flags returns the length of a line with flags, or 0 if it is not complete. It keeps the number after the flag token, unless that is empty.
+func (c *checker) flags(in []byte, token string) (n int, err error) {
+	n = bytes.IndexByte(in, '\n') + 1
+	if n == 0 && len(in) >= maxLine {
+		return 0, fmt.Errorf("%w: %q has no end", ErrRubbish, start(in))
+	}
+	if n == 0 || token == "" {
+		return n, nil
+	}
+	_, digits, _ := bytes.Cut(in[:n], []byte(token))
+	number, err := strconv.ParseUint(string(digits[:max(0, bytes.IndexAny(digits, " \r"))]), 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("%w: %q has no token", ErrRubbish, in[:n])
+	}
+	c.tokens = append(c.tokens, number)
+	return n, nil
+}
+
 func (c *checker) expected(s *step) []byte {
 	k := &kinds[s.kind]
 	b := append(c.scratch[:0], k.line...)
@@ -180,7 +222,13 @@ func (c *checker) expected(s *step) []byte {
 		b = append(AppendKey(b, s.key), " 0 "...)
 	}
 	if k.size {
-		b = append(strconv.AppendUint(b, uint64(s.size), 10), "\r\n"...)
+		b = strconv.AppendUint(b, uint64(s.size), 10)
+	}
+	if k.flags {
+		return append(b, ' ')
+	}
+	if k.size {
+		b = append(b, "\r\n"...)
 	}
 	return b
 }

@@ -8,7 +8,7 @@
 // sends to them. A server that does the same would otherwise be faster than the generator, and wait.
 //
 // Keys and values follow from a number ([AppendKey], [Value]), so each reply is checked to the byte
-// without a copy of what was stored. A server that misses what it holds, or sends a wrong reply, ends
+// without a copy of what was stored; only the flags of a [Path] are not. A server that misses what it holds, or sends a wrong reply, ends
 // the run with an error.
 //
 // Closed loops ([Generator.Run]) keep every connection busy. Open loops ([Generator.RunOpen]) send at

@@ -31,8 +31,7 @@ const silence = time.Minute
 const (
 	maxEvents  = 1024
 	remembered = 1024     // keys of the latest sets
-	batchConns = 64       // connections that are served together
-	batchRead  = 16 << 10 // bytes that are read of each
+	batchRead  = 16 << 10 // bytes that are read of each of batchConns
 )
 
 // Generator holds the connections of one workload.
@@ -44,6 +43,7 @@ type Generator struct {
 	random *rand.Rand
 	turn   uint32
 	keys   []uint32
+	stages []stage // of the workload's Path
 
 	// What a round does on several connections together. It belongs to one run, and to its thread.
 	transfers transfers
@@ -83,6 +83,10 @@ type conn struct {
 	unsent  []byte        // what the socket has not accepted yet
 	carry   [maxLine]byte // the start of a line or value
 	carried int
+
+	// Of a Path.
+	keys  []uint32
+	stage int // the next one
 }
 
 // New connects.
@@ -96,7 +100,7 @@ func New(addr string, w Workload) (*Generator, error) {
 	}
 	g := &Generator{
 		w: w, epfd: epfd, conns: make([]conn, 0, w.Conns), random: rand.New(rand.NewPCG(w.Seed, 0)),
-		keys: make([]uint32, w.Multi), in: make([]byte, batchConns*batchRead),
+		keys: make([]uint32, w.Multi), in: make([]byte, batchConns*batchRead), stages: stagesOf[w.Dialect][w.Path],
 	}
 	g.result.Latency, g.result.Late = NewHistogram(), NewHistogram()
 	for i := range w.Conns {
@@ -157,6 +161,18 @@ func (g *Generator) compose(i int, since time.Duration) {
 	c.since = since
 	from := len(g.out)
 	g.asked += g.w.Depth * g.w.Multi
+	if g.stages != nil {
+		g.appendStage(i)
+	} else {
+		g.appendGetsAndSets(c)
+	}
+	if c.tls != nil {
+		g.out = c.tls.encrypt(g.out, from)
+	}
+	g.sent = append(g.sent, sending{i, len(g.out)})
+}
+
+func (g *Generator) appendGetsAndSets(c *conn) {
 	for range g.w.Depth {
 		if g.w.Sets > 0 && g.random.Float64() < g.w.Sets {
 			g.out, c.check.steps = appendSet(g.out, c.check.steps, g.w.Dialect, g.nextKey(), g.w.Generation, g.w.Size)
@@ -167,10 +183,6 @@ func (g *Generator) compose(i int, since time.Duration) {
 		}
 		g.out, c.check.steps = appendGet(g.out, c.check.steps, g.w.Dialect, g.keys, g.w.Generation, g.w.Size)
 	}
-	if c.tls != nil {
-		g.out = c.tls.encrypt(g.out, from)
-	}
-	g.sent = append(g.sent, sending{i, len(g.out)})
 }
 
 // send sends the prepared batches.
@@ -263,9 +275,9 @@ func (g *Generator) receive() error {
 func (g *Generator) complete(i int) {
 	g.idle = append(g.idle, i)
 	g.result.Latency.Add(clock() - g.conns[i].since)
-	if g.w.Sets > 0 {
+	if g.w.Sets > 0 || len(g.stages) > 1 {
 		for _, s := range g.conns[i].check.steps {
-			if s.kind == stored || s.kind == respOK {
+			if s.kind == stored || s.kind == respOK || s.kind == fillStored {
 				g.wrote[g.written%remembered] = s.key
 				g.written++
 			}

@@ -20,9 +20,21 @@ const (
 
 func (d Dialect) String() string { return [...]string{"get", "mg", "lg", "RESP"}[d] }
 
+// Path is the part of a leased value's life that a workload plays for each key. The Dialect Lease sends the commands of the Go
+// client, and Meta the nearest ones of memcached.
+type Path uint8
+
+const (
+	noPath          Path = iota
+	Hit                  // a read that would get a lease after a miss
+	Cycle                // an invalidation, the miss with its lease, and the fill
+	CycleWithIntent      // the writer opens and commits an intent, for which memcached has only its invalidation
+)
+
 // Workload describes the requests of a generator.
 type Workload struct {
 	Dialect Dialect
+	Path    Path    // unless it is zero, it takes the place of gets and sets
 	Conns   int     // connections, each with one batch under way
 	Depth   int     // requests sent together; 0 is 1
 	Multi   int     // keys of one get; 0 is 1
@@ -56,11 +68,16 @@ func (w *Workload) check() error {
 		return fmt.Errorf("values of %d bytes: the limit is %d", w.Size, MaxValue)
 	case one && (w.Sets > 0 || w.Multi > 1):
 		return fmt.Errorf("%v reads one key at a time and does not set", w.Dialect)
+	case w.Path != noPath && (!one || w.Conns > batchConns || int(w.Keys) < w.Conns*w.Depth):
+		return fmt.Errorf("a path needs lg or mg, at most %d connections, and a key for each request under way", batchConns)
 	case w.Sets > 0 && w.Multi > 1:
 		return errors.New("sets and gets of several keys do not mix")
 	}
 	return nil
 }
+
+// batchConns is the number of connections that a generator serves together.
+const batchConns = 64
 
 // KeyLen is the length of every key.
 const KeyLen = 16

@@ -102,6 +102,10 @@ const (
 	SetFull   = "set into a full cache"
 	MetaPiped = "mg, 16 pipelined"
 
+	LeasedHit   = "leased hit, 16 pipelined"
+	Cycle       = "cycle, 16 pipelined"
+	IntentCycle = "cycle with an intent, 16 pipelined"
+
 	ThreeNodes = "three nodes"
 	NoRing     = "without io_uring"
 	WithLease  = "lg"

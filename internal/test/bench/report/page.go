@@ -47,7 +47,7 @@ Otherwise it is marked "no clear difference" or "one round", and another run may
 const intro = `# Benchmarks of the servers
 
 One load generator measures the servers in alternating rounds (A B C A B C …). The server has one core, and the generator another.
-Every byte of every reply is checked. Unless a section says otherwise, figures are medians over the rounds, and **bold** ratios are computed
+Every byte of every reply is checked, except for the flags in the replies of leased hits and cycles. Unless a section says otherwise, figures are medians over the rounds, and **bold** ratios are computed
 for each round. Parentheses show the smallest and the largest round. Compare absolute times only within one experiment.
 
 ` + rule + `
