@@ -34,15 +34,15 @@ func (c *Clock) Advance(by time.Duration) { c.ahead.Add(int64(max(by, 0))) }
 type Reading struct {
 	Now  int64
 	Unix int64 // Unix seconds of the wall clock, only for absolute expiry times of clients
-	Wall int64 // Unix nanoseconds of the wall clock, which Advance does not move; see Session.Outlasts
 
 	Session shard.Session // live at that time; 0 for none, or if Clock.Read made the reading
 }
 
 // Read does not check the session; commands use Session.Read.
-func (c *Clock) Read() Reading {
-	t := time.Now()
-	return Reading{Now: c.Of(t), Unix: t.Add(time.Duration(c.ahead.Load())).Unix(), Wall: t.UnixNano()}
+func (c *Clock) Read() Reading { return c.reading(time.Now()) }
+
+func (c *Clock) reading(t time.Time) Reading {
+	return Reading{Now: c.Of(t), Unix: t.Add(time.Duration(c.ahead.Load())).Unix()}
 }
 
 // SinceEpoch returns the difference between Unix nanoseconds and the time of this clock. Advance moves both.

@@ -50,8 +50,9 @@ func (v *validity) expired(mono, wall int64) bool { return mono >= v.mono || wal
 //	  threads that find the same wait for that.
 //	4 The batch is rejected. Setting the wall clock back does not help.
 func (s *Session) Read() Reading {
-	at := s.clock.Read()
-	current, wall := s.validity.Load(), at.Wall
+	t := time.Now()
+	at := s.clock.reading(t)
+	current, wall := s.validity.Load(), t.UnixNano()
 	s.proofs.CheckWall(wall)
 	if current.expired(at.Now, wall) {
 		at.Session = s.suspendExpired(at.Now, wall)
@@ -101,9 +102,9 @@ func (s *Session) Live() shard.Session {
 	return current.session
 }
 
-// Outlasts reports whether the session and the proofs last beyond a time of the wall clock, in Unix nanoseconds.
-func (s *Session) Outlasts(wall int64) bool {
-	return wall <= min(s.validity.Load().wall, s.proofs.WallEnd())
+// Outlasts reports whether the session and the proofs last beyond a time by the wall clock.
+func (s *Session) Outlasts(t time.Time) bool {
+	return t.UnixNano() <= min(s.validity.Load().wall, s.proofs.WallEnd())
 }
 
 // Extend begins a session, or extends or continues it, until one of the clocks reaches its end. It returns false for a session that

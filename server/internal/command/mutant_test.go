@@ -18,7 +18,7 @@ func _(e *executor, echo *protocol.Echo, all *forward.AllShards, a *lease.Answer
 	mutant.New("K13: a prompt reply omits the rest of the lease").In((*heldReply).afterCopies).Replace(millisOf(left), uint16(0))
 	mutant.New("K13: a quiet request gets a prompt reply").In((*Node).passHoldSoon).Never(echo.Quiet)
 	mutant.New("K7: a holder's copy outlives its value").In(copyLife).Replace(left/5*4, 2*left).Args("-test.run=K7_")
-	mutant.New("K7: a holder's lease ignores the wall clock").In((*Node).vouch).Always(n.mayGrantNear(time.Now().UnixNano())).Args("-test.run=K7_")
+	mutant.New("K7: a holder's lease ignores the wall clock").In((*Node).vouch).Always(n.mayGrantNear()).Args("-test.run=K7_")
 	mutant.New("K13: lp forgets the copies of other nodes").In((*Node).appendDoneForAll).Skip(all.HoldMillis)
 	mutant.New("V1: the identity is a number that a client may choose").In(appendAnswer).Replace(uint64(a.Item.Version), a.Item.Shown())
 }
