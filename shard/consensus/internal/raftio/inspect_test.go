@@ -60,6 +60,19 @@ func TestInspectFindsDamage(t *testing.T) {
 	}
 }
 
+// branchKeys returns the offsets of the keys in the file's branch page.
+func branchKeys(t *testing.T, file []byte) (offsets []int) {
+	const flagsAt, countAt, branchFlag, headLen, elementLen, keyLen = 8, 10, 1, 16, 16, 8
+	for at := 0; at < len(file); at += os.Getpagesize() {
+		count := int(binary.NativeEndian.Uint16(file[at+countAt:]))
+		for i := 0; i < count && binary.NativeEndian.Uint16(file[at+flagsAt:]) == branchFlag; i++ {
+			offsets = append(offsets, at+headLen+count*elementLen+i*keyLen)
+		}
+	}
+	require.NotEmpty(t, offsets)
+	return offsets
+}
+
 // A change in a free page is harmless. After any other one, OpenDisk would panic unless Inspect had found it.
 func TestALogThatPassesInspectionOpens(t *testing.T) {
 	good, page := writtenLog(t), os.Getpagesize()
@@ -67,11 +80,11 @@ func TestALogThatPassesInspectionOpens(t *testing.T) {
 	for at := 2 * page; at < len(good); at += page {
 		changed = append(changed, slices.Concat(good[:at], make([]byte, page), good[at+page:]))
 	}
-	for index := uint64(2); index <= 40; index++ { // the first key of a leaf is in its branch too, which is written last
-		at := bytes.LastIndex(good, binary.BigEndian.AppendUint64(nil, index))
-		data := slices.Clone(good)
-		data[at+7]++
-		changed = append(changed, data)
+	for _, at := range branchKeys(t, good)[1:] { // see countKeys for the first one
+		higher, lower := slices.Clone(good), slices.Clone(good)
+		higher[at+7]++
+		lower[at+7]--
+		changed = append(changed, higher, lower)
 	}
 	found := 0
 	for _, data := range changed {
