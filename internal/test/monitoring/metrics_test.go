@@ -15,8 +15,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/stretchr/testify/require"
+	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/clientotel"
 	"github.com/leasecache/leasecache/client/clientprom"
 	"github.com/leasecache/leasecache/internal/test/process"
 )
@@ -35,7 +38,7 @@ func TestMetricsExist(t *testing.T) {
 	require.NoError(t, err, "%s", out)
 
 	used := read(t, "monitoring/alerts.yml") + read(t, "runbook.md") + strings.Join(grafanaQueries(t), "\n")
-	wanted, ofClient := wantedSeries(t, used), clientMetrics(t)
+	wanted, ofClient := wantedSeries(t, used), clientMetrics(t)+otelCounters(t)
 	web := &http.Client{Transport: &http.Transport{TLSClientConfig: ca.Config(ca.Admin), DisableKeepAlives: true}, Timeout: time.Minute}
 	mapping := `{"namespace": "shop/", "rules": "r", "database": "d", "prefixes": ["shop/product:"]}`
 	installed, err := web.Post("https://"+c.Nodes[0].Admin+"/api/v1/follow", "application/json", strings.NewReader(mapping))
@@ -82,4 +85,28 @@ func clientMetrics(t *testing.T) string {
 	registry.MustRegister(clientprom.New(c))
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/", nil))
 	return page.Body.String()
+}
+
+// otelCounters returns the counters of clientotel after a client's first request, as OpenTelemetry's exporter for Prometheus names them.
+func otelCounters(t *testing.T) string {
+	c, err := client.New(client.Options{Addr: process.Start(t, process.Options{}).Listen, RequestTimeout: time.Minute})
+	require.NoError(t, err)
+	defer c.Close()
+	reader := sdkmetric.NewManualReader()
+	clientotel.Observe(c, clientotel.Options{MeterProvider: sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader))})
+	require.NoError(t, c.Invalidate(t.Context(), "k"))
+	var data metricdata.ResourceMetrics
+	require.NoError(t, reader.Collect(t.Context(), &data))
+	var page strings.Builder
+	for _, m := range data.ScopeMetrics[0].Metrics {
+		counter, _ := m.Data.(metricdata.Sum[int64])
+		for _, point := range counter.DataPoints {
+			var labels []string
+			for _, a := range point.Attributes.ToSlice() {
+				labels = append(labels, fmt.Sprintf("%s=%q", a.Key, a.Value.Emit()))
+			}
+			fmt.Fprintf(&page, "%s_total{%s} %d\n", m.Name, strings.Join(labels, ","), point.Value)
+		}
+	}
+	return strings.ReplaceAll(page.String(), ".", "_")
 }
