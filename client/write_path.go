@@ -257,8 +257,10 @@ func (w *writePath) logIfUnfenced(in Intents) {
 	if w.o.Fencer == nil || in.marks.tokensRead.Load() || w.loggedUnfenced.Swap(true) {
 		return
 	}
-	w.o.Logger.Warn("leasecache: a write function has not checked the fence; if it has written, a stall of such a write can leave an old value in the cache",
-		"key", warning.WithoutID(firstOf(in.keys())), "cure", "make the function with Fence.Write of package sqlfence, and write through its tx")
+	w.o.Logger.Warn("leasecache: a write function has not checked the fence; "+
+		"if it has written, a stall of such a write can leave an old value in the cache",
+		"key", warning.WithoutID(firstOf(in.keys())),
+		"cure", "make the function with Fence.Write of package sqlfence, and write through its tx")
 }
 
 // firstOf returns the empty string for an update that has only tags.

@@ -41,17 +41,21 @@ func quorum(o *api.Overview) findings {
 		return findings{{
 			Severity: api.Critical, Nodes: []string{o.Node},
 			Problem: o.Node + " is cut off from the leader",
-			Detail:  fmt.Sprintf("There is a leader for %s, but its messages do not arrive here, so this node serves nothing.", list(led)),
-			Cure:    "Check firewall and routes to this node's cluster port, and that --advertise is the address at which others reach it.",
+			Detail: fmt.Sprintf("There is a leader for %s, but its messages do not arrive here, "+
+				"so this node serves nothing.", list(led)),
+			Cure: "Check firewall and routes to this node's cluster port, " +
+				"and that --advertise is the address at which others reach it.",
 			Command: "leasectl nodes",
 		}}
 	case leaderless && len(mayRun) >= majority:
 		return findings{{
 			Severity: api.Critical, Nodes: []string{o.Node},
 			Problem: fmt.Sprintf("%s is cut off from the majority: it reaches %d of %d voters", o.Node, reached, voters),
-			Detail: fmt.Sprintf("It has no leader and serves nothing. There is no reply from %s: the network is partitioned, or they hang or are down. %s: %s.",
+			Detail: fmt.Sprintf("It has no leader and serves nothing. There is no reply from %s: "+
+				"the network is partitioned, or they hang or are down. %s: %s.",
 				list(missing), mayRun[0].ID, mayRun[0].Error),
-			Cure:    fmt.Sprintf("Ask a node on the other side. If it has a leader, fix the network of %s; otherwise bring the voters back.", o.Node),
+			Cure: fmt.Sprintf("Ask a node on the other side. "+
+				"If it has a leader, fix the network of %s; otherwise bring the voters back.", o.Node),
 			Command: onNode(mayRun[0], "doctor"),
 		}}
 	case leaderless && reached < majority && len(missing) > 0:
@@ -63,7 +67,8 @@ func quorum(o *api.Overview) findings {
 			Severity: api.Critical, Nodes: missing,
 			Problem: fmt.Sprintf("The cluster has lost its quorum: %d of %d voters reply", reached, voters),
 			Detail:  detail,
-			Cure:    fmt.Sprintf("Start or reconnect %s. Only if their data is lost for good, see `leasectl recover --help`.", list(missing)),
+			Cure: fmt.Sprintf("Start or reconnect %s. "+
+				"Only if their data is lost for good, see `leasectl recover --help`.", list(missing)),
 			Command: "systemctl start leasecached",
 		}}
 	case leaderless && able < majority && len(broken) > 0:
@@ -74,7 +79,8 @@ func quorum(o *api.Overview) findings {
 		return findings{{
 			Severity: api.Critical, Nodes: slices.Concat(missing, broken),
 			Problem: fmt.Sprintf("The cluster has lost its quorum: %d of %d voters can vote", able, voters),
-			Detail:  fmt.Sprintf("Without a leader no node may serve. A vote must be written to the disk, which fails on %s.", list(broken)),
+			Detail: fmt.Sprintf("Without a leader no node may serve. "+
+				"A vote must be written to the disk, which fails on %s.", list(broken)),
 			Cure:    cure,
 			Command: "leasectl nodes",
 		}}

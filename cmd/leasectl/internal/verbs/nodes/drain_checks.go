@@ -19,7 +19,8 @@ func (r *drainResult) check(ctx context.Context, o *cli.Options, node string) {
 	var all api.Nodes
 	_, err := o.Request(ctx, http.MethodGet, api.PathNodes, withMoves, nil, &all) // for which the node asks all others
 	if err != nil || all.Leader == "" {
-		r.Warning = fmt.Sprintf("cannot tell whether the majority needs the vote of %s: see `leasectl nodes` before you stop it", node)
+		r.Warning = fmt.Sprintf("cannot tell whether the majority needs the vote of %s: "+
+			"see `leasectl nodes` before you stop it", node)
 		return
 	}
 	for i, n := range all.Nodes {
@@ -51,7 +52,8 @@ func checkRoom(ctx context.Context, o *cli.Options, nodes []api.Node, node strin
 	case errors.Is(err, adminclient.ErrTooOld): // its release has no durable keys
 		return false, ""
 	case err != nil:
-		return false, fmt.Sprintf("cannot tell whether the other nodes have room for durable values: see `leasectl durable` before you stop %s", node)
+		return false, fmt.Sprintf("cannot tell whether the other nodes have room for durable values: "+
+			"see `leasectl durable` before you stop %s", node)
 	}
 	warning = diagnosis.RoomAfterDrain(nodes, &durable, node)
 	return warning != "", warning
@@ -61,7 +63,8 @@ func checkRoom(ctx context.Context, o *cli.Options, nodes []api.Node, node strin
 // It changes the nodes.
 func checkVote(all *api.Nodes, node string) (isNeeded bool, warning string) {
 	if needsVote(all, node) {
-		return true, fmt.Sprintf("do not stop %s: the majority needs its vote, so no node would serve. %s", node, diagnosis.BeforeStop(all.Nodes, node))
+		cure := diagnosis.BeforeStop(all.Nodes, node)
+		return true, fmt.Sprintf("do not stop %s: the majority needs its vote, so no node would serve. %s", node, cure)
 	}
 	var others []string
 	for i, n := range all.Nodes {
@@ -71,7 +74,8 @@ func checkVote(all *api.Nodes, node string) (isNeeded bool, warning string) {
 		}
 	}
 	if needsVote(all, node) {
-		return false, fmt.Sprintf("do not stop all drained nodes (%s, %s) together: the majority needs a vote of theirs, so no node would serve. "+
+		return false, fmt.Sprintf("do not stop all drained nodes (%s, %s) together: "+
+			"the majority needs a vote of theirs, so no node would serve. "+
 			"Stop one at a time, and start it again before the next.", strings.Join(others, ", "), node)
 	}
 	return false, ""
