@@ -3,7 +3,6 @@ package server
 import (
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -77,33 +76,22 @@ func TestMemLimitDoesNotStopReaders(t *testing.T) {
 		require.NoError(t, err)
 	}
 
-	stop := make(chan struct{})
-	var reading sync.WaitGroup
+	// One goroutine sends the command and the reads, so that a read follows the command however few processors there are.
+	reader := dial(t, s)
 	longest, reads := time.Duration(0), 0
-	reading.Go(func() {
-		reader := dial(t, s)
-		for i := 0; ; i++ {
-			select {
-			case <-stop:
-				return
-			default:
-			}
-			began := time.Now()
-			reader.send(fmt.Sprintf("mg k%d\n", i*7919%40_000))
-			reader.line()
-			longest = max(longest, time.Since(began))
-			reads++
-		}
-	})
 	began := time.Now()
 	p.send("cache_memlimit 40\n")
+	for shrunk := false; !shrunk; reads++ {
+		require.Less(t, time.Since(began), time.Minute, "the limit has not changed")
+		asked := time.Now()
+		reader.send(fmt.Sprintf("mg k%d\n", reads*7919%40_000))
+		require.Contains(t, []string{"HD", "EN"}, reader.line())
+		longest = max(longest, time.Since(asked))
+		shrunk = s.memory.Load() == 40<<20
+	}
 	p.expect("OK")
-	took := time.Since(began)
-	close(stop)
-	reading.Wait()
-	t.Logf("180 MiB returned in %v; %d reads during that, the longest %v", took, reads, longest)
-	require.Positive(t, reads)
-	process.CheckTime(t, longest, 5*time.Second) // package owner tests how long the lock is held
+	t.Logf("180 MiB returned in %v; %d reads during that, the longest %v", time.Since(began), reads, longest)
+	process.CheckTime(t, longest, 5*time.Second) // package memory tests how much is evicted under one lock
 }
 
 func TestMemLimitOfAStoppedServer(t *testing.T) {
