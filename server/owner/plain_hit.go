@@ -26,7 +26,8 @@ func (w *Owner) PlainHit(now int64, hash uint64, key []byte, v ValueViewer) bool
 	return ok
 }
 
-// PlainLeaseHit is PlainHit in the place of Lease, which also refuses durable keys, and asks for the next epoch if tokens run out.
+// PlainLeaseHit is PlainHit in the place of Lease, which also refuses durable keys, and asks for the next epoch
+// if tokens run out.
 func (w *Owner) PlainLeaseHit(now int64, hash uint64, key []byte, v ValueViewer) bool {
 	s := w.shardOf(hash)
 	s.bucket.mu.Lock()

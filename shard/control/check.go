@@ -65,7 +65,8 @@ func (st *State) checkSession(id shard.Session, s Session) error {
 	case id == 0 || uint64(id) > st.Index:
 		return fmt.Errorf("no entry has that number")
 	case s.TTL <= 0 || s.Wait < s.TTL || s.Wait > 4*maxSetting:
-		return fmt.Errorf("its TTL %v must be positive, and its waiting time %v must lie between that and %v", s.TTL, s.Wait, 4*maxSetting)
+		return fmt.Errorf("its TTL %v must be positive, and its waiting time %v must lie between that and %v",
+			s.TTL, s.Wait, 4*maxSetting)
 	case s.Node != "" && (!ok || m.Session < id):
 		return fmt.Errorf("unknown to its node %q", s.Node)
 	}

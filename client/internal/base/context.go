@@ -11,10 +11,12 @@ func IsContextEnd(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// ContextErr is ctx.Err, but does not wait for the timer of a deadline. Whatever was given that deadline may fail before the timer fires:
+// ContextErr is ctx.Err, but does not wait for the timer of a deadline. Whatever was given that deadline may fail
+// before the timer fires:
 //
-//	1: a loader passes its deadline to a remote service. 2: the service reports it. 3: ctx.Err is still nil, so the failure
-//	counts as the service's, and callers with later deadlines get it too.
+//  1. A loader passes its deadline to a remote service.
+//  2. The service reports that the deadline has passed.
+//  3. ctx.Err is still nil, so the failure counts as the service's, and callers with later deadlines get it too.
 func ContextErr(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -28,8 +30,8 @@ func ContextErr(ctx context.Context) error {
 // maxTimerDelay limits AwaitTimer, because a context of the program's own may have a deadline without a timer.
 const maxTimerDelay = 250 * time.Millisecond
 
-// AwaitTimer waits until a context whose deadline has passed is done. A call does that before it fails, because its caller may ask
-// ctx.Err whether the failure is its own timeout.
+// AwaitTimer waits until a context whose deadline has passed is done. A call does that before it fails,
+// because its caller may ask ctx.Err whether the failure is its own timeout.
 func AwaitTimer(ctx context.Context) {
 	if ctx.Err() != nil || ContextErr(ctx) == nil || ctx.Done() == nil {
 		return

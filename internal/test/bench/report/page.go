@@ -47,7 +47,8 @@ Otherwise it is marked "no clear difference" or "one round", and another run may
 const intro = `# Benchmarks of the servers
 
 One load generator measures the servers in alternating rounds (A B C A B C …). The server has one core, and the generator another.
-Every byte of every reply is checked, except for the flags in the replies of leased hits and cycles. Unless a section says otherwise, figures are medians over the rounds, and **bold** ratios are computed
+Every byte of every reply is checked, except for the flags in the replies of leased hits and cycles.
+Unless a section says otherwise, figures are medians over the rounds, and **bold** ratios are computed
 for each round. Parentheses show the smallest and the largest round. Compare absolute times only within one experiment.
 
 ` + rule + `
@@ -61,7 +62,8 @@ const footer = `## The servers
 
 [The servers' page](benchmarks/README.md) compares leasecached with memcached and Valkey: processor time, latency, memory, TLS and takeovers.
 One node mostly needs less processor time for values of up to 10 kB. **The rivals win** with values of 100 kB and more, except
-for memcached's gets of 100 kB. memcached also wins the cycle of invalidating, leasing and filling a key. Both mostly need less than three nodes that forward a plain client's
+for memcached's gets of 100 kB. memcached also wins the cycle of invalidating, leasing and filling a key.
+Both mostly need less than three nodes that forward a plain client's
 requests, which the Go client avoids because it knows the owners.
 That page also shows how much ` + "`Update`" + ` lowers the rate of small writes.
 

@@ -16,10 +16,11 @@ unless the row says otherwise. With *three nodes*, all requests go to one node o
 The three share the server core, and their times are added. Here and in the next table, a time is the mean of many short rounds, and
 a ratio is that time divided by the time of leasecached alone.
 
-A *leased hit* is ` + "`lg`" + ` as the Go client sends it. A *cycle* invalidates a key, gets its lease and fills it; with an *intent*, the writer
-opens and commits one in place of the invalidation. memcached gets its nearest meta commands: ` + "`mg` with `N`, `md`, and `ms` with `C`" + `.
-They also reject a late fill. But memcached has no intent, so its two cycles are the same: it serves the old value between a commit and the
-delete, and until it expires if the writer dies there. Its readers also cannot wait for a fill.`, headline},
+A *leased hit* is ` + "`lg`" + ` as the Go client sends it. A *cycle* invalidates a key, gets its lease and fills it;
+with an *intent*, the writer opens and commits one in place of the invalidation.
+memcached gets its nearest meta commands: ` + "`mg` with `N`, `md`, and `ms` with `C`" + `. They also reject a late fill.
+But memcached has no intent, so its two cycles are the same: it serves the old value between a commit and the delete,
+and until it expires if the writer dies there. Its readers also cannot wait for a fill.`, headline},
 	{Large, "Large values, and a full cache", `16 connections use servers with a limit of 256 MiB. The gets are for values that fill a quarter of that. Each set has a new key, and
 evicts. Large values cost Leasecache more, because it copies each one between the connection's buffer and the store, and looks for
 expired values before it evicts. Without the copy, a lock would be held during a system call, and a malformed set would remove the old value.
