@@ -15,7 +15,7 @@ export CGO_ENABLED ?= $(if $(findstring -race,$(TESTFLAGS)),1,0)
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster shop portable cross restricted test test-short test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff released-tests upgrades short-fuzz demos newest newest-build long-forms package manifests cleanroot installs
+.PHONY: help build run demo cluster shop portable cross restricted test test-short test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff released-tests upgrades short-fuzz demos newest newest-build long-forms package tags manifests cleanroot installs
 
 FIRST := run test demo cluster shop
 DESCRIBE = awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / && $(1) { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -226,6 +226,9 @@ vulncheck: ## look for known vulnerabilities in the code that the programs and t
 
 # The commits in the table of versions.
 RELEASES = $(shell sed -n 's/^| [0-9.]* | `\([0-9a-f]*\)` |.*/\1/p' docs/install/upgrade.md)
+
+tags: ## tag the releases in the table of versions, as v0.13.0 and so on; it pushes nothing
+	.ci/tags
 
 apidiff: ## compare the exported API of client/..., server and shard/single with that of the releases; SHORT=1 takes the last, which was compared with the others
 	.ci/apidiff $(if $(SHORT),$(firstword $(RELEASES)),$(RELEASES))
