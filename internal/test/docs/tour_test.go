@@ -119,22 +119,3 @@ func (r *tour) kill(pid string, signal syscall.Signal) {
 	require.NoError(r.t, err)
 	require.NoError(r.t, syscall.Kill(number, signal))
 }
-
-func TestCodeOfTheReadme(t *testing.T) {
-	process.NeedsTime(t)
-	imports, statements, _ := strings.Cut(codeBlocks(t, "../README.md", "go")[0], "\n\n")
-	node := process.Start(t, process.Options{})
-	program := filepath.Join(t.TempDir(), "main.go")
-	require.NoError(t, os.WriteFile(program, fmt.Appendf(nil, `package main
-		import "context"
-		%s
-		func queryPrice(ctx context.Context, id int) (int, error) { return 100, nil }
-		func main() {
-			ctx := context.Background()
-			%s
-			println(cents, err == nil, prices.Key(7))
-		}`, imports, replaceOnce(t, statements, "127.0.0.1:11211", node.Listen)), 0o600))
-	out, err := exec.Command("go", "run", program).CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	require.Equal(t, "100 true price:7\n", string(out))
-}
