@@ -171,7 +171,7 @@ market: ## as root: run a marketplace on Leasecache and on rueidis with Valkey, 
 	$(GO) build -o $(BIN)/ ./cmd/leasecached ./internal/test/distant
 	$(MARKET) build -o $(abspath $(BIN))/ .
 	$(IN_MEMORY) $(BIN)/distant 0.3ms $(BIN)/market -leasecached $(BIN)/leasecached -valkey $(VALKEY) \
-	  $(if $(ONLY),-small -stacks '^Leasecache$$' -situations '$(ONLY)',-out $(RESULTS)/market.txt) $(ARGS)
+	  $(if $(ONLY),-small -stacks '^Leasecache($$|, loads)' -situations '$(ONLY)',-out $(RESULTS)/market.txt) $(ARGS)
 	$(if $(ONLY),,$(GO) run ./internal/test/bench -render)
 
 small-market: ## run that marketplace for some seconds, as a test

@@ -22,9 +22,11 @@ type leaseShop struct {
 	carts         *store.Store[int, []int]
 }
 
-func newLeaseShop(ctx context.Context, config *setup, primary, replica *pgxpool.Pool) (shop, error) {
+func newLeaseShop(ctx context.Context, config *setup, primary, source *pgxpool.Pool) (shop, error) {
 	fence := pgxfence.New(primary, config.Stack.fenceOptions())
-	fence.UseReplicas(replica)
+	if config.Stack.LoadsOnReplica {
+		fence.UseReplicas(source)
+	}
 	c, err := client.New(client.Options{Addrs: config.Addrs, Fencer: fence, NearBytes: config.Scale.CopyBytes, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, err

@@ -18,7 +18,8 @@ type world struct {
 	primary, replica server
 	dir              string
 	began            time.Time
-	sales            int // the products that have had their flash sale
+	sales            int     // the products that have had their flash sale
+	capacity         float64 // of the first stack, in requests a second
 }
 
 type server struct {
