@@ -27,7 +27,8 @@ const maxLevels = 8
 
 // Value returns a copy of an id or an argument with its own strings. It shares two things with the original:
 //
-//   - The target of a pointer, unless that is a string. It may have an identity, as the location of a time does.
+//   - The target of a pointer, which may have an identity, as the location of a time does. Only an optional string is copied.
+//     A pointer that has methods, or that a type with methods hides, is not one: enumerations and unique.Handle compare it.
 //   - The slices and maps in a struct. A lock of that struct may guard them, and its methods may never read them.
 func Value[T any](value T) T {
 	if isScalar(reflect.TypeFor[T]()) {
@@ -58,7 +59,7 @@ func detach(v reflect.Value, levels int) {
 	switch kind := v.Kind(); {
 	case kind == reflect.String:
 		v.SetString(strings.Clone(v.String()))
-	case kind == reflect.Pointer && v.Elem().Kind() == reflect.String:
+	case kind == reflect.Pointer && v.Elem().Kind() == reflect.String && v.NumMethod() == 0:
 		v.Set(copyOf(v.Elem(), levels).Addr())
 	case kind == reflect.Interface && !isScalar(v.Elem().Type()):
 		v.Set(copyOf(v.Elem(), levels))
@@ -81,11 +82,13 @@ func detach(v reflect.Value, levels int) {
 }
 
 func detachFields(v reflect.Value) {
-	if v.Type().PkgPath() == "unique" { // a handle has its own string, and is compared by that string's address
-		return
-	}
 	for i := range v.NumField() {
-		detach(typeinfo.Exposed(v.Field(i)), 0)
+		field := v.Field(i)
+		isHiddenPointer := field.Kind() == reflect.Pointer && !field.CanSet()
+		if isHiddenPointer && v.Addr().NumMethod() > 0 {
+			continue
+		}
+		detach(typeinfo.Exposed(field), 0)
 	}
 }
 

@@ -51,6 +51,41 @@ func TestValueStaysEqual(t *testing.T) {
 	require.Nil(t, retain.Strings(nil))
 }
 
+// colour and code are enumerations whose values are equal only to themselves.
+type (
+	colour struct{ name *string }
+	code   string
+)
+
+func (c colour) MarshalText() ([]byte, error) { return []byte(*c.name), nil }
+func (c *code) MarshalText() ([]byte, error)  { return []byte(*c), nil }
+
+func TestAnEnumerationStaysEqual(t *testing.T) {
+	type id struct {
+		colour colour
+		Code   *code
+	}
+	given := id{colour{new("red")}, new(code("a"))}
+	require.True(t, given == retain.Value(given))
+	require.True(t, given.colour == retain.Value(given.colour))
+	require.Same(t, given.Code, retain.Value(given.Code))
+}
+
+// search has a method, as what a framework parses from a query often has.
+type search struct {
+	Category *string
+	words    string
+}
+
+func (s search) String() string { return *s.Category + " " + s.words }
+
+func TestAMethodDoesNotKeepAnOptionalStringFromBeingCopied(t *testing.T) {
+	b := &buffers{t: t, pause: func() {}}
+	copied := retain.Value(search{new(b.lend("hats")), b.lend("red")})
+	b.reuse()
+	require.Equal(t, "hats red", copied.String())
+}
+
 func TestValueLeavesTheMapOfAStructAlone(t *testing.T) {
 	type guarded struct{ counts map[string]int }
 	given := guarded{map[string]int{}}
