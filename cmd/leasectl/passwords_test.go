@@ -38,3 +38,15 @@ func TestNoErrorRepeatsThePasswordInAMisplacedDSN(t *testing.T) {
 		}
 	}
 }
+
+func TestAnErrorWithoutItsPasswordStillNamesTheFlagOrCommand(t *testing.T) {
+	for want, args := range map[string][]string{
+		`unknown command "port=x password=xxxxx" for "leasectl"`: {`port=x password=se"c\ret user=u`},
+		`invalid argument "xxxxx@c" for "--limit" flag`:          {"leases", "--limit", "a:secret@c"},
+		`invalid argument "xxxxx@c" for "--timeout" flag`:        {"status", "--timeout", `1:secret" for "x@c`},
+	} {
+		var said strings.Builder
+		require.Equal(t, 2, run(t.Context(), args, &said, &said), said.String())
+		require.Equal(t, "leasectl: "+want+"\n", said.String())
+	}
+}

@@ -67,13 +67,24 @@ func withoutPasswords(err error) string {
 	if missing := (*fs.PathError)(nil); errors.As(err, &missing) && errors.Is(missing, fs.ErrNotExist) {
 		text = strings.ReplaceAll(text, missing.Path, redact.Argument(missing.Path))
 	}
-	if m := misplacedArgument.FindStringSubmatch(text); m != nil {
-		return m[1] + redact.Argument(m[2])
+	for _, form := range misplacedArguments {
+		m := form.FindStringSubmatch(text)
+		if m == nil {
+			continue
+		}
+		before, argument, after := m[1], m[2], m[3]
+		if shown := redact.Argument(argument); shown != argument {
+			return before + shown + after // without the cause, which may repeat parts of the argument
+		}
 	}
 	return redact.Text(text)
 }
 
-var misplacedArgument = regexp.MustCompile(`^(unknown command "|invalid argument "|unknown shorthand flag: '.' in -\w*=?)(.*)`)
+// misplacedArguments match cobra's errors: the words before an argument, that argument, and the command or flag that it was given to.
+var misplacedArguments = []*regexp.Regexp{
+	regexp.MustCompile(`^(unknown command "|invalid argument ")((?:\\.|[^"\\])*)(" for "[^"]*"(?: flag)?|)`),
+	regexp.MustCompile(`^(unknown shorthand flag: '.' in -\w*=?)(.*)()`),
+}
 
 // MissingError names the nodes that are missing from a reply. It returns nil if there are none.
 func MissingError(missing []api.NodeError) (err error) {
