@@ -35,14 +35,19 @@ func TestTagsFollowTheTableOfVersions(t *testing.T) {
 		out, err := exec.Command("bash", ".ci/tags").CombinedOutput()
 		return string(out), err
 	}
-	row := func(version, commit string) string { return fmt.Sprintf("| %s | `%s` | `this` and that |\n", version, commit) }
+	row := func(version, commit string) string {
+		return fmt.Sprintf("| %s | `%s` | `this` and that |\n", version, commit)
+	}
 	first, second := commit(), commit()
 
 	out, err := tag("| 0.10.0 | not yet released | more |\n", row("0.9.0", first))
 	require.NoError(t, err, out)
 	require.Equal(t, "v0.9.0 "+first+"\n", out)
 
-	for reason, wrong := range map[string]string{"v0.9.0 is at " + first: row("0.9.0", second), "lacks abcdef01": row("0.8.0", "abcdef01")} {
+	for reason, wrong := range map[string]string{
+		"v0.9.0 is at " + first: row("0.9.0", second),
+		"lacks abcdef01":        row("0.8.0", "abcdef01"),
+	} {
 		out, err = tag(row("0.10.0", second), wrong)
 		require.Error(t, err)
 		require.Contains(t, out, reason)
