@@ -6,6 +6,7 @@
 package retain
 
 import (
+	"encoding"
 	"reflect"
 	"slices"
 	"strings"
@@ -28,7 +29,8 @@ const maxLevels = 8
 // Value returns a copy of an id or an argument with its own strings. It shares two things with the original:
 //
 //   - The target of a pointer, which may have an identity, as the location of a time does. Only an optional string is copied.
-//     A pointer that has methods, or that a type with methods hides, is not one: enumerations and unique.Handle compare it.
+//     Enumerations and unique.Handle compare their pointers, so one is no optional string if it has methods, if it is in a type with
+//     MarshalText, or if a type with methods hides it.
 //   - The slices and maps in a struct. A lock of that struct may guard them, and its methods may never read them.
 func Value[T any](value T) T {
 	if isScalar(reflect.TypeFor[T]()) {
@@ -39,7 +41,7 @@ func Value[T any](value T) T {
 		return value
 	}
 	copied := value // only this variable moves to the heap
-	detach(reflect.ValueOf(&copied).Elem(), maxLevels)
+	detach(reflect.ValueOf(&copied).Elem(), reach{levels: maxLevels, optionals: true})
 	return copied
 }
 
@@ -51,60 +53,69 @@ func isScalar(t reflect.Type) bool {
 	return t.Kind() <= reflect.Complex128
 }
 
-// detach replaces what an addressable value refers to by copies, down to so many levels of slices and maps.
-func detach(v reflect.Value, levels int) {
+// reach says what is copied besides strings.
+type reach struct {
+	levels    int  // of slices and maps
+	optionals bool // the targets of pointers to strings
+}
+
+func (r reach) down() reach { return reach{r.levels - 1, r.optionals} }
+
+func (r reach) flat() reach { return reach{0, r.optionals} }
+
+// detach replaces what an addressable value refers to by copies.
+func detach(v reflect.Value, r reach) {
 	if isScalar(v.Type()) || v.IsZero() {
 		return
 	}
 	switch kind := v.Kind(); {
 	case kind == reflect.String:
 		v.SetString(strings.Clone(v.String()))
-	case kind == reflect.Pointer && v.Elem().Kind() == reflect.String && v.NumMethod() == 0:
-		v.Set(copyOf(v.Elem(), levels).Addr())
+	case kind == reflect.Pointer && r.optionals && v.Elem().Kind() == reflect.String && v.NumMethod() == 0:
+		v.Set(copyOf(v.Elem(), r).Addr())
 	case kind == reflect.Interface && !isScalar(v.Elem().Type()):
-		v.Set(copyOf(v.Elem(), levels))
+		v.Set(copyOf(v.Elem(), r))
 	case kind == reflect.Struct:
-		detachFields(v)
+		detachFields(v, r)
 	case kind == reflect.Array:
-		detachElements(v, levels)
-	case kind == reflect.Slice && levels > 0:
+		detachElements(v, r)
+	case kind == reflect.Slice && r.levels > 0:
 		elements := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 		reflect.Copy(elements, v)
-		detachElements(elements, levels-1)
+		detachElements(elements, r.down())
 		v.Set(elements)
-	case kind == reflect.Map && levels > 0:
+	case kind == reflect.Map && r.levels > 0:
 		entries := reflect.MakeMapWithSize(v.Type(), v.Len())
 		for key, value := range v.Seq2() {
-			entries.SetMapIndex(copyOf(key, 0), copyOf(value, levels-1))
+			entries.SetMapIndex(copyOf(key, r.flat()), copyOf(value, r.down()))
 		}
 		v.Set(entries)
 	}
 }
 
-func detachFields(v reflect.Value) {
+func detachFields(v reflect.Value, r reach) {
+	methods := v.Addr().Type()
+	hasText := methods.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 	for i := range v.NumField() {
 		field := v.Field(i)
-		isHiddenPointer := field.Kind() == reflect.Pointer && !field.CanSet()
-		if isHiddenPointer && v.Addr().NumMethod() > 0 {
-			continue
-		}
-		detach(typeinfo.Exposed(field), 0)
+		isHidden := methods.NumMethod() > 0 && !field.CanSet()
+		detach(typeinfo.Exposed(field), reach{optionals: r.optionals && !hasText && !isHidden})
 	}
 }
 
-func detachElements(v reflect.Value, levels int) {
+func detachElements(v reflect.Value, r reach) {
 	if isScalar(v.Type().Elem()) {
 		return
 	}
 	for i := range v.Len() {
-		detach(v.Index(i), levels)
+		detach(v.Index(i), r)
 	}
 }
 
 // copyOf returns a detached and addressable copy.
-func copyOf(v reflect.Value, levels int) reflect.Value {
+func copyOf(v reflect.Value, r reach) reflect.Value {
 	copied := reflect.New(v.Type()).Elem()
 	copied.Set(v)
-	detach(copied, levels)
+	detach(copied, r)
 	return copied
 }

@@ -51,24 +51,24 @@ func TestValueStaysEqual(t *testing.T) {
 	require.Nil(t, retain.Strings(nil))
 }
 
-// colour and code are enumerations whose values are equal only to themselves.
+// These are enumerations whose values are equal only to themselves.
 type (
-	colour struct{ name *string }
+	colour struct{ Name *string }
 	code   string
+	label  struct{ name *string }
+	size   struct{ label }
 )
 
-func (c colour) MarshalText() ([]byte, error) { return []byte(*c.name), nil }
+func (c colour) MarshalText() ([]byte, error) { return []byte(*c.Name), nil }
 func (c *code) MarshalText() ([]byte, error)  { return []byte(*c), nil }
+func (s size) String() string                 { return *s.name }
 
 func TestAnEnumerationStaysEqual(t *testing.T) {
-	type id struct {
-		colour colour
-		Code   *code
+	type id struct{ part any }
+	for _, given := range []any{colour{new("red")}, new(code("a")), size{label{new("small")}}} {
+		require.True(t, given == retain.Value(given), "%T", given)
+		require.True(t, id{given} == retain.Value(id{given}), "%T in a struct", given)
 	}
-	given := id{colour{new("red")}, new(code("a"))}
-	require.True(t, given == retain.Value(given))
-	require.True(t, given.colour == retain.Value(given.colour))
-	require.Same(t, given.Code, retain.Value(given.Code))
 }
 
 // search has a method, as what a framework parses from a query often has.
