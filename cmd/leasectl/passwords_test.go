@@ -25,13 +25,14 @@ func TestNoErrorRepeatsThePasswordInAnAddress(t *testing.T) {
 func TestNoErrorRepeatsThePasswordInAMisplacedDSN(t *testing.T) {
 	for _, dsn := range []string{
 		"app:secret@tcp(localhost:1)/shop", "app:my secret@localhost:1/shop", "postgres://app:my secret@localhost:1/shop", "port=1 password=my secret",
+		"app:secret@/shop",
 	} {
 		for _, verb := range []string{"verify", "follow install", "follow run --postgres postgres://localhost:1/shop"} {
 			var said strings.Builder
 			require.Equal(t, 2, run(t.Context(), append(strings.Fields("--server localhost:1 "+verb), dsn), &said, &said), said.String())
 			require.NotContains(t, said.String(), "secret")
 		}
-		for _, flag := range []string{"-postgres=", "--timeout="} {
+		for _, flag := range []string{"-postgres=", "--timeout=", "--postgres ", "--print=", "--output="} {
 			var said strings.Builder
 			require.Equal(t, 2, run(t.Context(), []string{"fence", "install", flag + dsn}, &said, &said), said.String())
 			require.NotContains(t, said.String(), "secret")

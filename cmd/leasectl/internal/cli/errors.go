@@ -83,7 +83,7 @@ func withoutPasswords(err error) string {
 // misplacedArguments match cobra's errors: the words before an argument, that argument, and the command or flag that it was given to.
 var misplacedArguments = []*regexp.Regexp{
 	regexp.MustCompile(`^(unknown command "|invalid argument ")((?:\\.|[^"\\])*)(" for "[^"]*"(?: flag)?|)`),
-	regexp.MustCompile(`^(unknown shorthand flag: '.' in -\w*=?)(.*)()`),
+	regexp.MustCompile(`^(unknown shorthand flag: '.' in -\w*=?|unknown flag: --[\w-]* )(.*)()`),
 }
 
 // MissingError names the nodes that are missing from a reply. It returns nil if there are none.

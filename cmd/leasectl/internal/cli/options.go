@@ -33,7 +33,7 @@ func (o *Options) JSON() bool { return o.output == "json" }
 // Validate checks the global flags.
 func (o *Options) Validate() error {
 	if o.output != "text" && o.output != "json" {
-		return fmt.Errorf("-o %s: use text or json", o.output)
+		return fmt.Errorf("-o %s: use text or json", redact.Argument(o.output))
 	}
 	name := "--server"
 	if o.Server == os.Getenv(serverVariable) {

@@ -16,6 +16,7 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence/migrations"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/internal/redact"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
@@ -97,7 +98,7 @@ func (i *installation) validate() error {
 	case (i.cluster == "") != (i.shards == 0):
 		return errors.New("give both --cluster and --shards, or none to ask --server")
 	case i.print != "" && !slices.Contains([]string{migrations.Postgres, migrations.MySQL, migrations.SQLite}, i.print):
-		return fmt.Errorf("--print %s: use postgres, mysql or sqlite", i.print)
+		return fmt.Errorf("--print %s: use postgres, mysql or sqlite", redact.Argument(i.print))
 	case i.print != "" && i.retire != "":
 		return errors.New("--retire changes the database: it cannot be combined with --print")
 	case i.print != "" && i.print != migrations.Postgres && i.db.Schema != "":
