@@ -9,49 +9,65 @@ import (
 // marketFile has the results of `make market`, with a line for each round.
 const marketFile = "market.txt"
 
-// marketText has the method, and after marketTables what the results mean. That part is written by hand.
+// marketText has the method, and what the results mean. It is written by hand, and has the name of each table in a comment.
 //
 //go:embed market.md
 var marketText string
 
-const marketTables = "<!-- tables -->\n"
+// marketTable has a row for each match, and a column for each measure.
+type marketTable struct {
+	name, corner string
+	rows         []match
+	columns      []measure
+}
 
-var marketColumns = []measure{timelyRate, slowestTime, databaseTime, trips, oldReads, failures, lostCarts}
+func marketTables(market goBenchmark) []marketTable {
+	onPrimary := matches(market, mainPair, durablePair, oneNodePair)
+	return []marketTable{
+		{"cores", "cores, calculated from", only(onPrimary, "capacity", "steady"), coreColumns},
+		{"primary", "", onPrimary, primaryColumns},
+		{"flush", "", only(onPrimary, "a flush"), flushColumns},
+		{"standby", "", matches(market, standbyPair), standbyColumns},
+	}
+}
 
 func marketSection(market goBenchmark) string {
 	if len(market.cases) == 0 {
 		return ""
 	}
-	method, meaning, _ := strings.Cut(marketText, marketTables)
-	var w writer
-	w.WriteString(method)
-	w.byMatch("", matches(market), marketColumns)
-	w.byMatch("", matchesIn(market, "a flush"), flushColumns)
-	w.WriteString(meaning)
-	w.byMatch("cores, calculated from", matchesIn(market, "capacity", "steady"), coreColumns)
-	return w.String()
+	text := marketText
+	for _, table := range marketTables(market) {
+		text = strings.Replace(text, "<!-- table "+table.name+" -->\n", table.String(), 1)
+	}
+	return text
 }
 
-// byMatch writes a table with a row for each match, and a column for each measure.
-func (w *writer) byMatch(corner string, all []match, columns []measure) {
-	header := []string{corner}
-	for _, m := range columns {
+func (t marketTable) String() string {
+	header := []string{t.corner}
+	for _, m := range t.columns {
 		header = append(header, m.title)
 	}
 	var rows [][]string
-	for _, x := range all {
+	for _, x := range t.rows {
 		row := []string{x.label()}
-		for _, m := range columns {
+		for _, m := range t.columns {
 			row = append(row, x.cell(m))
 		}
 		rows = append(rows, row)
 	}
+	var w writer
 	w.table(header, rows)
+	return w.String()
 }
 
-func matchesIn(market goBenchmark, situations ...string) []match {
-	return slices.DeleteFunc(matches(market), func(x match) bool { return !slices.Contains(situations, x.situation) })
+func only(all []match, situations ...string) []match {
+	return slices.DeleteFunc(slices.Clone(all), func(x match) bool { return !slices.Contains(situations, x.situation) })
 }
+
+var (
+	primaryColumns = []measure{timelyRate, slowestTime, databaseTime, trips, oldReads, allReads, failures, lostCarts}
+	standbyColumns = []measure{timelyRate, slowestTime, primaryTime, standbyTime, trips, oldReads, allReads, failures}
+)
 
 // flushColumns are the measures that only a flush has.
 var flushColumns = []measure{

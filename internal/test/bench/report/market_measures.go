@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// marketPair is two stacks that the page compares.
+// marketPair is two stacks that the page compares. Both load from the same database.
 type marketPair struct {
 	rival, own string
 	title      string // precedes a situation in a table
-	inProse    string // follows it in a sentence
 }
 
-var marketPairs = []marketPair{
-	{"Valkey", "Leasecache", "", ""},
-	{"Valkey with a replica", "Leasecache, durable", "durable: ", ", with durable carts"},
-	{"Valkey", "Leasecache, one node", "one node: ", ", with one node"},
-}
+var (
+	mainPair    = marketPair{"Valkey", "Leasecache", ""}
+	durablePair = marketPair{"Valkey with a replica", "Leasecache, durable", "durable: "}
+	oneNodePair = marketPair{"Valkey", "Leasecache, one node", "one node: "}
+	standbyPair = marketPair{"Valkey, loads on the standby", "Leasecache, loads on the standby", "standby: "}
+)
 
 // pooling is how the rounds of a measure become one figure.
 type pooling int
@@ -41,10 +41,13 @@ var (
 	slowestTime  = measure{"p99", []string{"p99-µs"}, medianOfRounds, lessIsBetter, duration}
 	shopTime     = workPerRequest("the shop's time", duration, "instances-µs")
 	cacheTime    = workPerRequest("the cache servers' time", duration, "cache-µs")
-	databaseTime = workPerRequest("the databases' time", duration, "database-µs")
-	wholeTime    = workPerRequest("all processor time", duration, "instances-µs", "cache-µs", "database-µs")
+	primaryTime  = workPerRequest("the primary's time", duration, "primary-µs")
+	standbyTime  = workPerRequest("the standby's time", duration, "standby-µs")
+	databaseTime = workPerRequest("the databases' time", duration, "primary-µs", "standby-µs")
+	wholeTime    = workPerRequest("all processor time", duration, "instances-µs", "cache-µs", "primary-µs", "standby-µs")
 	trips        = workPerRequest("round trips to the databases", factor, "trips")
 	oldReads     = count("old reads", "old")
+	allReads     = count("among all reads", "reads")
 	failures     = count("failed", "failed")
 	shedRequests = count("failed by shedding", "shed")
 	lostCarts    = count("lost carts", "lost-carts")
@@ -92,9 +95,9 @@ type match struct {
 	situation string
 }
 
-// matches returns the rows that have results.
-func matches(market goBenchmark) (all []match) {
-	for _, pair := range marketPairs {
+// matches returns the rows of some pairs that have results.
+func matches(market goBenchmark, pairs ...marketPair) (all []match) {
+	for _, pair := range pairs {
 		for _, name := range market.cases {
 			situation, stack, _ := strings.Cut(name, "/")
 			if stack == pair.own {

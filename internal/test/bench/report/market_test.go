@@ -17,7 +17,8 @@ func smallMarket(t *testing.T) goBenchmark {
 	line := func(name string, timely, p99, shop, cache, requests, old, failed, shed int) {
 		fmt.Fprintf(&text, "BenchmarkMarket/%s\t1\t%d timely/s\t%d p99-µs\t%d instances-µs\t%d cache-µs\t%d requests\t%d old\t%d failed\t%d shed",
 			name, timely, p99, shop, cache, requests, old, failed, shed)
-		text.WriteString("\t5 database-µs\t0.01 trips\t0 lost-carts\t30 failing-s\t16 cold-s\t120 recovery-s\t0.4 peak-cores\n")
+		fmt.Fprintf(&text, "\t%d reads\t4 primary-µs\t1 standby-µs", 3*requests)
+		text.WriteString("\t0.01 trips\t0 lost-carts\t30 failing-s\t16 cold-s\t120 recovery-s\t0.4 peak-cores\n")
 	}
 	for _, p99 := range []int{26_000, 26_000, 26_000, 136_000} {
 		line("capacity/Valkey", 10_000, p99, 70, 10, 1000, 1, 0, 0)
@@ -28,6 +29,11 @@ func smallMarket(t *testing.T) goBenchmark {
 	}
 	line("a_flush/Valkey", 4000, 2e6, 70, 10, 1000, 40, 194_000, 90_000)
 	line("a_flush/Leasecache", 2000, 2e6, 50, 20, 1000, 0, 33_200, 700)
+	for range 5 {
+		line("capacity/Leasecache,_one_node", 16_000, 107_000, 50, 10, 1000, 0, 0, 0)
+		line("a_lagging_replica/Valkey,_loads_on_the_standby", 6000, 20_000, 70, 10, 2000, 100, 0, 0)
+		line("a_lagging_replica/Leasecache,_loads_on_the_standby", 6000, 20_000, 70, 10, 2000, 0, 0, 0)
+	}
 	file := filepath.Join(t.TempDir(), marketFile)
 	require.NoError(t, os.WriteFile(file, []byte(text.String()), 0o644))
 	market, err := readGoBenchmark(file)
@@ -38,9 +44,17 @@ func smallMarket(t *testing.T) goBenchmark {
 func TestTheMarketplaceMarksOnlyWinnersThatRepeat(t *testing.T) {
 	text := marketSection(smallMarket(t))
 	require.Contains(t, text, "| capacity | 10k → **16k** | 26 ms → 107 ms, no clear difference | 5 µs → 5 µs, no clear difference |")
-	require.Contains(t, text, "| 5 → 0 | 0 → 0 | 0 → 0 |\n", "counts are totals")
-	require.Contains(t, text, "| a flush, one round | 4k → 2k | 2 s → 2 s | 5 µs → 5 µs | 0.01 → 0.01 | 40 → 0 | 194k → 33.2k | 0 → 0 |")
+	require.Contains(t, text, "| 5 → 0 | 21k → 15k | 0 → 0 | 0 → 0 |\n", "counts are totals")
+	require.Contains(t, text,
+		"| a flush, one round | 4k → 2k | 2 s → 2 s | 5 µs → 5 µs | 0.01 → 0.01 | 40 → 0 | 3k → 3k | 194k → 33.2k | 0 → 0 |")
 	require.Contains(t, text, "| a flush, one round | 90k → 700 | 30 s → 30 s | 16 s → 16 s | over two minutes → over two minutes |")
+}
+
+func TestTheStandbysPairHasATableOfItsOwn(t *testing.T) {
+	before, after, _ := strings.Cut(marketSection(smallMarket(t)), "### Loads on the standby")
+	require.NotContains(t, before, "| standby: ")
+	require.Regexp(t, `\| standby: a lagging replica \| 6k → 6k.* \| 4 µs → 4 µs.* \| 1 µs → 1 µs.* \| 500 → 0 \| 30k → 30k \|`, after)
+	require.NotContains(t, before+after, "<!-- table")
 }
 
 func TestCoresAreCalculatedFromProcessorTimes(t *testing.T) {
@@ -53,17 +67,11 @@ func TestReadmeChangesOnlyBetweenItsComments(t *testing.T) {
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)^before\n.*\nafter\n$`, text)
 	require.NotContains(t, text, "outdated")
-	require.Contains(t, text, "in all situations: Valkey 45, Leasecache 0.")
+	require.Contains(t, text, "in all situations: Valkey 45 in 24k reads, Leasecache 0 in 18k reads.", "without those on the standby")
+	require.Contains(t, text, "Valkey 10 µs on one server, Leasecache 20 µs on three nodes, Leasecache 10 µs on one node.")
 	require.Contains(t, text, "after a flush, one round: Valkey 194k, Leasecache 33.2k.")
 	for _, broken := range []string{"", readmeBegin, readmeEnd, readmeEnd + readmeBegin} {
 		_, err := readme(broken, results{})
 		require.Error(t, err)
 	}
-}
-
-// Neither the p99 nor the timely replies after the flush are confirmed losses.
-func TestReadmeNamesExactlyTheConfirmedLosses(t *testing.T) {
-	text, err := readme(readmeBegin+readmeEnd, results{market: smallMarket(t)})
-	require.NoError(t, err)
-	require.Contains(t, text, "**Valkey wins** in these measures: the cache servers' time (capacity).\n")
 }

@@ -30,13 +30,13 @@ func RenderReadme(out, path string) error {
 	return os.WriteFile(path, []byte(updated), 0o644)
 }
 
-// readme inserts the chart, with its figures as the alternative text, and the losses.
+// readme inserts the chart, with its figures as the alternative text.
 func readme(text string, all results) (string, error) {
 	before, rest, _ := strings.Cut(text, readmeBegin)
 	_, after, found := strings.Cut(rest, readmeEnd)
 	if !found {
 		return "", errors.New("the comments around the figures are missing")
 	}
-	image := fmt.Sprintf("\n![%s](docs/reference/%s/%s)\n\n", chartText(all.market), Dir, chartFile)
-	return before + readmeBegin + image + lossesText(all.market) + readmeEnd + after, nil
+	image := fmt.Sprintf("\n![%s](docs/reference/%s/%s)\n", chartText(all.market), Dir, chartFile)
+	return before + readmeBegin + image + readmeEnd + after, nil
 }

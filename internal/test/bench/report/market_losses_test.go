@@ -1,0 +1,77 @@
+package report
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const lossesIntro = "**Valkey wins too.**"
+
+// claims are the README's paragraph on Valkey's wins, clause by clause, with the cells of the tables that each clause stands for.
+// After a new run, rewrite both, and "Where Valkey wins" in market.md.
+var claims = []struct {
+	words string
+	cells []string
+}{
+	{"Its server needs less CPU than three nodes,", cells(cacheTime, "capacity", "steady", "durable: capacity", "durable: steady")},
+	{"and at a steady load less than one node.", cells(cacheTime, "one node: steady")},
+	{"Its databases work less in a burst,", cells(databaseTime, "a burst", "durable: a burst")},
+	{"a sale", cells(databaseTime, "a flash sale", "durable: a flash sale", "one node: a flash sale")},
+	{"or a deploy,", cells(databaseTime, "a deploy", "durable: a deploy", "one node: a deploy")},
+	{"and when a standby lags.", slices.Concat(
+		cells(primaryTime, "standby: a lagging replica"), cells(standbyTime, "standby: a lagging replica"))},
+	{"It queries them less often in a deploy,", cells(trips, "a deploy", "durable: a deploy", "one node: a deploy")},
+	{"or if both sides load from a standby.", cells(trips, "standby: steady", "standby: a lagging replica")},
+	{"With durable carts, it also queries less in a sale,", cells(trips, "durable: a flash sale")},
+	{"and its p99 is lower in a deploy.", cells(slowestTime, "durable: a deploy")},
+}
+
+// cells names a measure by its units, because two tables have it under different titles.
+func cells(m measure, rows ...string) (names []string) {
+	for _, row := range rows {
+		names = append(names, strings.Join(m.units, " + ")+" in "+row)
+	}
+	return names
+}
+
+// confirmedLosses returns the cells of all tables that the rival wins.
+func confirmedLosses(market goBenchmark) (lost []string) {
+	for _, table := range marketTables(market) {
+		for _, m := range table.columns {
+			for _, x := range table.rows {
+				if m.pooling != totalOfRounds && x.judge(m) == rivalWins {
+					lost = append(lost, cells(m, x.label())...)
+				}
+			}
+		}
+	}
+	slices.Sort(lost)
+	return slices.Compact(lost)
+}
+
+func TestReadmeNamesExactlyTheConfirmedLosses(t *testing.T) {
+	var words, named []string
+	for _, claim := range claims {
+		require.NotEmpty(t, claim.cells, claim.words)
+		words = append(words, claim.words)
+		named = append(named, claim.cells...)
+	}
+	text, err := os.ReadFile("../../../../README.md")
+	require.NoError(t, err)
+	_, rest, _ := strings.Cut(string(text), lossesIntro)
+	paragraph, _, _ := strings.Cut(rest, "\n\n")
+	require.Equal(t, strings.Join(words, " "), strings.Join(strings.Fields(paragraph), " "))
+
+	stored, err := readResults("../../../../docs/reference")
+	require.NoError(t, err)
+	require.ElementsMatch(t, confirmedLosses(stored.market), named, "list A has the losses, and list B what the README names")
+}
+
+// Neither the p99 of three rounds in five nor the timely replies of the one flush are confirmed losses.
+func TestOnlyALossThatRepeatsIsConfirmed(t *testing.T) {
+	require.Equal(t, cells(cacheTime, "capacity"), confirmedLosses(smallMarket(t)))
+}
