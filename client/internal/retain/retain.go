@@ -28,9 +28,9 @@ const maxLevels = 8
 
 // Value returns a copy of an id or an argument with its own strings. It shares two things with the original:
 //
-//   - The target of a pointer, which may have an identity, as the location of a time does. Only an optional string is copied.
-//     Enumerations and unique.Handle compare their pointers, so one is no optional string if it has methods, if it is in a type with
-//     MarshalText, or if a type with methods hides it.
+//   - The target of a pointer, which may have an identity, as the location of a time does. Only a plain *string is copied.
+//     Enumerations and unique.Handle compare their pointers. So a pointer to a string stays as it is if it has methods,
+//     if it is in a type with MarshalText, or if it is unexported in a type with methods.
 //   - The slices and maps in a struct. A lock of that struct may guard them, and its methods may never read them.
 func Value[T any](value T) T {
 	if isScalar(reflect.TypeFor[T]()) {

@@ -80,7 +80,8 @@ func withoutPasswords(err error) string {
 	return redact.Text(text)
 }
 
-// misplacedArguments match cobra's errors: the words before an argument, that argument, and the command or flag that it was given to.
+// misplacedArguments match cobra's errors. Their groups are the words before an argument, that argument, and the command or
+// flag that it was given to.
 var misplacedArguments = []*regexp.Regexp{
 	regexp.MustCompile(`^(unknown command "|invalid argument ")((?:\\.|[^"\\])*)(" for "[^"]*"(?: flag)?|)`),
 	regexp.MustCompile(`^(unknown shorthand flag: '.' in -\w*=?|unknown flag: --[\w-]* )(.*)()`),
