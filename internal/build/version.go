@@ -10,7 +10,7 @@ import (
 
 const (
 	// Next is the number of the coming release; docs/install/upgrade.md lists the earlier ones.
-	Next = "0.14.0"
+	Next = "0.15.0"
 	// Development is the version of a build whose commit is unknown. The manifests of the packages have it until `make package` replaces it.
 	Development = Next + "-dev"
 )
