@@ -28,6 +28,8 @@ type Durability int
 const (
 	// SyncAll syncs the file and its directory. After a power failure the file has the new content.
 	SyncAll Durability = iota
+	// SyncAllIfAllowed is SyncAll, but succeeds where a directory cannot be synced at all, as in some shared folders.
+	SyncAllIfAllowed
 	// SyncContent syncs only the file. After a power failure it has the old or the new content.
 	SyncContent
 	// SyncNothing is for a file that is meaningless after a power failure, which may leave it incomplete.
@@ -92,21 +94,14 @@ func WriteFunc(path string, o Options, fill func(*os.File) error) error {
 		_ = os.Remove(f.Name())
 		return uncertainError{err}
 	}
-	if o.Durability == SyncAll {
-		if err := o.run(StepSyncDir, func() error { return SyncDir(filepath.Dir(path)) }); err != nil {
-			return uncertainError{err}
-		}
+	if o.Durability != SyncAll && o.Durability != SyncAllIfAllowed {
+		return nil
 	}
-	return nil
-}
-
-// SyncDir makes the creation, renaming and removal of a directory's entries durable.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
+	err = o.run(StepSyncDir, func() error { return SyncDir(filepath.Dir(path)) })
+	if err == nil || o.Durability == SyncAllIfAllowed && isNotAllowed(err) {
+		return nil
 	}
-	return errors.Join(d.Sync(), d.Close())
+	return uncertainError{err}
 }
 
 func (o Options) run(step Step, do func() error) error {

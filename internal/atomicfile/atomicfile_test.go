@@ -34,9 +34,10 @@ func contents(t *testing.T, path string) map[string]string {
 
 func TestDurabilitySelectsTheSteps(t *testing.T) {
 	for durability, want := range map[Durability][]Step{
-		SyncAll:     {StepCreate, StepSync, StepRename, StepSyncDir},
-		SyncContent: {StepCreate, StepSync, StepRename},
-		SyncNothing: {StepCreate, StepRename},
+		SyncAll:          {StepCreate, StepSync, StepRename, StepSyncDir},
+		SyncAllIfAllowed: {StepCreate, StepSync, StepRename, StepSyncDir},
+		SyncContent:      {StepCreate, StepSync, StepRename},
+		SyncNothing:      {StepCreate, StepRename},
 	} {
 		path := oldFile(t)
 		var steps []Step
@@ -129,4 +130,26 @@ func TestOverlappingWritersBothSucceed(t *testing.T) {
 		return err
 	}))
 	require.Equal(t, map[string]string{"file": "outer"}, contents(t, path))
+}
+
+func TestADirectoryThatCannotBeSynced(t *testing.T) {
+	for cause, isFailure := range map[error]bool{syscall.EINVAL: false, syscall.ENOTSUP: false, syscall.EACCES: false, syscall.EIO: true} {
+		refuse := func(s Step) error {
+			if s == StepSyncDir {
+				return cause
+			}
+			return nil
+		}
+		err := Write(oldFile(t), []byte("new"), Options{Durability: SyncAllIfAllowed, Before: refuse})
+		require.Equal(t, isFailure, err != nil, "%v", cause)
+		require.ErrorIs(t, Write(oldFile(t), []byte("new"), Options{Before: refuse}), cause)
+	}
+}
+
+func TestMakeDir(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "a", "b")
+	require.NoError(t, MakeDir(dir, 0o700))
+	require.DirExists(t, dir)
+	require.NoError(t, MakeDir(dir, 0o700))
+	require.ErrorIs(t, MakeDir(filepath.Join(oldFile(t), "a"), 0o700), syscall.ENOTDIR)
 }

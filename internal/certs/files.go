@@ -114,10 +114,10 @@ func (f Files) write(c contents) error {
 
 // writeFile replaces a file in one step, because a node may read it at any time.
 func writeFile(path string, data []byte, mode fs.FileMode) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+	if err := atomicfile.MakeDir(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	return atomicfile.WriteFunc(path, atomicfile.Options{Durability: atomicfile.SyncContent}, func(f *os.File) error {
+	return atomicfile.WriteFunc(path, atomicfile.Options{Durability: atomicfile.SyncAllIfAllowed}, func(f *os.File) error {
 		_, err := f.Write(data)
 		return errors.Join(err, f.Chmod(mode)) // unlike Options.Mode, Chmod ignores the umask
 	})

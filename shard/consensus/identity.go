@@ -87,7 +87,7 @@ func newID() string { return strings.ToLower(rand.Text()[:16]) }
 // lockDir creates the directory if it is missing, and locks it for this process until the file
 // is closed. The operating system releases the lock when the process ends.
 func lockDir(dir string) (*filelock.File, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := atomicfile.MakeDir(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
 	f, err := filelock.Lock(filepath.Join(dir, "LOCK"))

@@ -44,24 +44,10 @@ func (d disk) write(dir string, data []byte) error {
 	return nil
 }
 
-// makeDir creates the directory and its parents with mode 0700. It syncs each parent that
-// got a new entry: otherwise a power failure could remove the directory with the state file.
+// makeDir creates the directory and its parents with mode 0700.
 func makeDir(dir string) error {
-	info, err := os.Stat(dir)
-	switch {
-	case err == nil && info.IsDir():
-		return nil
-	case err == nil:
+	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return fmt.Errorf("data directory %s is a file", dir)
-	case !errors.Is(err, os.ErrNotExist):
-		return err
 	}
-	parent := filepath.Dir(dir)
-	if err := makeDir(parent); err != nil {
-		return err
-	}
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
-		return err
-	}
-	return atomicfile.SyncDir(parent)
+	return atomicfile.MakeDir(dir, 0o700)
 }

@@ -42,7 +42,7 @@ func (f *stateFile) save() error {
 	if f.path == "" {
 		return nil
 	}
-	err := atomicfile.WriteFunc(f.path, atomicfile.Options{Durability: atomicfile.SyncContent}, func(next *os.File) error {
+	err := atomicfile.WriteFunc(f.path, atomicfile.Options{Durability: atomicfile.SyncAllIfAllowed}, func(next *os.File) error {
 		return json.NewEncoder(next).Encode(f)
 	})
 	if err != nil {
