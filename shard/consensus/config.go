@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
 
 	"github.com/leasecache/leasecache/internal/certs"
 	"github.com/leasecache/leasecache/internal/peer"
@@ -70,6 +71,7 @@ type Config struct {
 	dial      func(ctx context.Context, addr string) (net.Conn, error) // nil is TCP
 	logStore  func(raft.LogStore) raft.LogStore                        // wraps the disk's; may be nil
 	voteStore func(raft.StableStore) raft.StableStore                  // wraps the disk's; may be nil
+	tuneLog   func(*bbolt.Options)                                     // changes how raft.db is opened; may be nil
 }
 
 // Host is the data plane of a node: it serves the shards that it is given. One goroutine calls

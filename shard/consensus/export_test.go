@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
 
 	"github.com/leasecache/leasecache/shard/control"
 )
@@ -23,7 +24,14 @@ type World struct {
 // In returns the Config of a node in a world.
 func (c Config) In(w World) Config {
 	c.stableFor, c.listen, c.dial, c.logStore, c.voteStore = w.Stable, w.Listen, w.Dial, w.Store, w.Votes
+	c.tuneLog = skipSyncs
 	return c
+}
+
+// skipSyncs is for tests that cut no power. They write tens of thousands of entries, and on macOS each sync flushes the drive.
+func skipSyncs(o *bbolt.Options) {
+	o.NoSync = true
+	o.NoGrowSync = true
 }
 
 var errKilledInSim = errors.New("the simulation killed it")

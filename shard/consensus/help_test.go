@@ -28,6 +28,7 @@ type observer struct {
 	t     testing.TB
 	clock func() control.Reading
 	net   *SimNet // nil: nodes speak TCP
+	syncs bool    // nodes sync their logs, as real ones do
 
 	mu          sync.Mutex
 	hosts       []*fakeHost
@@ -42,6 +43,13 @@ func newObserver(t testing.TB) *observer {
 	lag := func(d time.Duration) time.Duration { return d / 10 }
 	o := &observer{t: t, clock: processClock(), net: NewSimNet(lag), begun: make(map[control.ShardEpoch]string), gateClosed: make(map[shard.ID]control.Mono)}
 	t.Cleanup(func() { require.Empty(t, o.broken) })
+	return o
+}
+
+// newCrashObserver is for the tests of what a crash leaves on the disk. Their nodes keep their syncs.
+func newCrashObserver(t testing.TB) *observer {
+	o := newObserver(t)
+	o.syncs = true
 	return o
 }
 
@@ -277,6 +285,9 @@ func (o *observer) config(node string, join ...string) Config {
 	c := Config{
 		Dir: o.t.TempDir(), NodeID: node, Cluster: "127.0.0.1:0", Join: join, Shards: 32, Memory: 1 << 30,
 		Clock: o.clock, MoveRate: 1 << 20, stableFor: 300 * time.Millisecond,
+	}
+	if !o.syncs {
+		c.tuneLog = skipSyncs
 	}
 	if o.net != nil {
 		c.listen, c.dial = o.net.Listen, o.net.Dial(node, nil)

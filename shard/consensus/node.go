@@ -286,18 +286,14 @@ func (n *Node) start() error {
 	if err = n.SaveIdentity(); err != nil {
 		return err
 	}
-	if n.disk, err = raftio.OpenDisk(n.cfg.Dir, n.cfg.Logger); err != nil {
+	if n.disk, err = raftio.OpenTunedDisk(n.cfg.Dir, n.cfg.Logger, n.cfg.tuneLog); err != nil {
 		return err
-	}
-	used, err := n.disk.Used()
-	if err != nil {
-		return fmt.Errorf("data directory %s: %w", n.cfg.Dir, err)
 	}
 	n.pool = peer.NewPool(n.peers)
 	n.io.Connect(raftio.Network{
 		Listener: n.port.Raft(), Addr: n.advertisedAddr(), Peers: n.peers, Timeout: requestLimit, Found: n.addressForRaft,
 	})
-	if !used && n.id.Phase == forming {
+	if n.id.Phase == forming {
 		if err := n.io.Bootstrap(n.disk); err != nil {
 			return fmt.Errorf("data directory %s: %w", n.cfg.Dir, err)
 		}

@@ -157,7 +157,7 @@ func TestRecoverFromALostMajority(t *testing.T) {
 // mark.
 func TestRecoveryAfterACrash(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		o := newObserver(t)
+		o := newCrashObserver(t)
 		nodes := o.three()
 		for _, n := range nodes {
 			n.kill()

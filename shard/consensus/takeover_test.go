@@ -74,7 +74,7 @@ func TestTakeover(t *testing.T) {
 func TestTakeoverAfterACrash(t *testing.T) {
 	t.Run("before the directory has an identity", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
-			o := newObserver(t)
+			o := newCrashObserver(t)
 			c, file := o.legacyDir()
 			wrong := c
 			wrong.Join = []string{"127.0.0.1:1"}
@@ -85,7 +85,7 @@ func TestTakeoverAfterACrash(t *testing.T) {
 	})
 	t.Run("before it knows its cluster", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
-			o := newObserver(t)
+			o := newCrashObserver(t)
 			c, file := o.legacyDir()
 			n, err := Open(c)
 			require.NoError(t, err)
@@ -96,7 +96,7 @@ func TestTakeoverAfterACrash(t *testing.T) {
 	})
 	t.Run("before the first entry", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
-			o := newObserver(t)
+			o := newCrashObserver(t)
 			c, file := o.legacyDir()
 			n, err := Open(c)
 			require.NoError(t, err)
@@ -109,7 +109,7 @@ func TestTakeoverAfterACrash(t *testing.T) {
 	})
 	t.Run("before the directory knows of the first entry", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
-			o := newObserver(t)
+			o := newCrashObserver(t)
 			c, file := o.legacyDir()
 			n := o.start(c)
 			o.checkTakeover(n, file)
@@ -128,7 +128,7 @@ func TestTakeoverAfterACrash(t *testing.T) {
 	})
 	t.Run("before Finish", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
-			o := newObserver(t)
+			o := newCrashObserver(t)
 			c, file := o.legacyDir()
 			n := o.start(c)
 			o.checkTakeover(n, file)

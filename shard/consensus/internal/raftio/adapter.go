@@ -95,11 +95,6 @@ func (a *Adapter) Disconnect() {
 	a.trans.CloseStreams() // Close does not close the streams that this node dialled
 }
 
-// Bootstrap makes this node the only voter of a new cluster. The disk must be unused.
-func (a *Adapter) Bootstrap(d *Disk) error {
-	return raft.BootstrapCluster(a.config(), d.log, d.bolt, d.snaps, a.trans, onlyVoter(a.opts.Node, a.trans.LocalAddr()))
-}
-
 // StoredServers returns the servers of the newest configuration on the disk, without starting
 // raft. It restores the newest snapshot into scratch, which the caller then discards.
 func (a *Adapter) StoredServers(d *Disk, scratch raft.FSM) ([]raft.Server, error) {

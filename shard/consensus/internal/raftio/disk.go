@@ -30,14 +30,18 @@ type Disk struct {
 
 // OpenDisk opens the files, and creates those that are missing. The caller holds the lock of the
 // directory, and must call Close.
-func OpenDisk(dir string, logger *slog.Logger) (*Disk, error) {
+func OpenDisk(dir string, logger *slog.Logger) (*Disk, error) { return OpenTunedDisk(dir, logger, nil) }
+
+// OpenTunedDisk is OpenDisk for a caller that may change the options of bbolt, as tests do. tune may be nil.
+func OpenTunedDisk(dir string, logger *slog.Logger, tune func(*bbolt.Options)) (*Disk, error) {
 	log := raftLog(logger)
-	bolt, err := raftboltdb.New(raftboltdb.Options{
-		Path: filepath.Join(dir, LogName),
-		// Without the first two options, a file that grew and shrank again writes all of its
-		// free pages with every entry. NoSync stays false, because votes are in here.
-		BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: time.Second},
-	})
+	// Without the first two options, a file that grew and shrank again writes all of its
+	// free pages with every entry. NoSync stays false, because votes are in here.
+	options := &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: time.Second}
+	if tune != nil {
+		tune(options)
+	}
+	bolt, err := raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, LogName), BoltOptions: options, NoSync: options.NoSync})
 	if err != nil {
 		return nil, fmt.Errorf("cannot open %s: %w", filepath.Join(dir, LogName), err)
 	}
@@ -71,9 +75,6 @@ func reserveSpace(path string) error {
 
 // Close closes the files. Raft must have shut down.
 func (d *Disk) Close() error { return d.bolt.Close() }
-
-// Used reports whether raft has stored anything here.
-func (d *Disk) Used() (bool, error) { return raft.HasExistingState(d.log, d.bolt, d.snaps) }
 
 // Log returns the log, for reading. GetLog returns an error for a damaged entry.
 func (d *Disk) Log() raft.LogStore { return d.log }
