@@ -60,7 +60,7 @@ type Config struct {
 	Memory      int64 // bytes
 	MaxItemSize int   // bytes
 	LeaseOnly   []string
-	Threads     int    // 0: one for each core
+	Threads     int    // 0: one for each core, as far as Memory allows
 	IO          string // auto, uring, epoll or goroutines
 
 	Disk          string // directory, or empty

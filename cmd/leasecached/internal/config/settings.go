@@ -212,7 +212,7 @@ var groups = []group{
 			"allow only lease holders to fill keys with this prefix; plain stores (set, add, cas, ...) get NOT_STORED",
 			prefixes(func(c *Config) *[]string { return &c.LeaseOnly })},
 		{"threads", "N", "0", bare,
-			"number of cores to use, which is also the number of event loops; 0 means all cores",
+			"number of cores to use, which is also the number of event loops; 0 means all cores, but beyond 8 only one for each 8 MiB of --memory",
 			number(func(c *Config) *int { return &c.Threads }, 0, math.MaxInt16)},
 		{"io", "KIND", "auto", quoted,
 			"how connections are served: epoll (event loops), uring (event loops that read and write many connections with one system call, or epoll where the kernel does not allow that), goroutines (one for each connection), or auto: uring on Linux, goroutines elsewhere",

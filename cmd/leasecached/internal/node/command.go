@@ -81,7 +81,7 @@ func (c *Command) serve(ctx context.Context) error {
 	}
 	context.AfterFunc(c.signalRepeated, c.logRepeatedSignal) // only now is the log set up
 	if c.Config.Threads == 0 {
-		c.Config.Threads = runtime.GOMAXPROCS(0)
+		c.Config.Threads = defaultThreads(runtime.GOMAXPROCS(0), c.Config.Memory)
 	}
 	runtime.GOMAXPROCS(processors(&c.Config)) // this affects the whole process, so Run must not set it
 	err := c.Run(ctx)

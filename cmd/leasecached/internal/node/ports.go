@@ -129,6 +129,13 @@ func warnLoopbackName(log *slog.Logger, name, listening string) {
 		"name", name, "address", listening)
 }
 
+// defaultThreads is one for each core, unless the node is too small for so many. Each thread has buffers in the heap, whose limit
+// follows from the memory alone. With too many threads, the node would exceed its memory and collect garbage all the time.
+func defaultThreads(cores int, memory int64) int {
+	const alwaysAllowed, memoryPerThread = 8, 8 << 20
+	return min(cores, max(alwaysAllowed, int(memory/memoryPerThread)))
+}
+
 // loops is the number of event loops; 0 means a goroutine for each connection.
 func loops(c *config.Config) int {
 	if c.IO == "goroutines" || c.IO == "auto" && runtime.GOOS != "linux" {

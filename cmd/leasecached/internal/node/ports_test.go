@@ -95,3 +95,13 @@ func TestReachableAddr(t *testing.T) {
 		require.Equal(t, c.want, reachableAddr(c.addr, c.peers, c.advertise), "%+v", c)
 	}
 }
+
+func TestDefaultThreads(t *testing.T) {
+	for _, c := range []struct {
+		cores   int
+		mib     int64
+		threads int
+	}{{2, 64, 2}, {8, 8, 8}, {192, 8, 8}, {192, 64, 8}, {192, 512, 64}, {192, 2048, 192}} {
+		require.Equal(t, c.threads, defaultThreads(c.cores, c.mib<<20), "%d cores and %d MiB", c.cores, c.mib)
+	}
+}

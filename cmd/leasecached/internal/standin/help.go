@@ -25,7 +25,7 @@ memory only, there is no admin port, and without -l it accepts clients from ever
 -m, --memory-limit=<num>  memory in MiB (default: 64)
 -I, --max-item-size=<num> maximum size of a value, with k or m (default: 1m, from 1k to 1024m)
 -c, --conn-limit=<num>    maximum number of connections (default: 1024)
--t, --threads=<num>       threads to use (default: one for each core)
+-t, --threads=<num>       threads to use (default: one for each core, as -m allows)
 -R, --max-reqs-per-event  consecutive requests for one connection (default: 20)
 -F, --disable-flush-all   refuse flush_all
 -X, --disable-dumping     refuse stats cachedump, stats detail and lru_crawler metadump
