@@ -9,7 +9,7 @@ func (l *loop) useRing() {
 	if err != nil {
 		// This is usual in containers, and logged once.
 		l.t.noRing.Do(func() {
-			l.t.Logger.Info("io_uring is not available; each read and write is a system call", "error", err)
+			l.t.Logger.Info("io_uring is not available: it needs Linux 6.0, and many containers forbid it; each read and write is a system call", "error", err)
 		})
 		return
 	}
