@@ -97,7 +97,7 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 		results, err = p.callLoader(inner, loads, load)
 		usedReplica = own.Loader().UsedReplica()
 		uncached = own.Loader().Uncached()
-		took = time.Since(loads[0].began) / time.Duration(len(loads))
+		took = loadTime(loads[0].began, len(loads))
 	}
 	if loads[0].owner.endsLoad && ctx.Err() != nil { // the owner may be an abandoned loader, whose request has already returned
 		results, err = nil, ctx.Err()
@@ -120,6 +120,12 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 		out.uncached = uncached
 	}
 	return nil
+}
+
+// loadTime returns one key's share of a load that ends now. It is never 0, which means that no loader has run: a load may be
+// shorter than a tick of the clock, as on Windows and in simulated time.
+func loadTime(began time.Time, keys int) time.Duration {
+	return max(time.Since(began)/time.Duration(keys), 1)
 }
 
 func (r *reader) hasEnded() bool { return base.ContextErr(r.ctx) != nil }
@@ -174,7 +180,7 @@ func (p *readPath) callLoader(ctx context.Context, loads []*sharedLoad, load bas
 		keep = context.AfterFunc(inner, func() {
 			end(inner.Err())
 			p.postRelease(lease)
-			p.shared.finish(first, &outcome{err: inner.Err(), took: time.Since(first.began), own: first.owner.hasEnded()})
+			p.shared.finish(first, &outcome{err: inner.Err(), took: loadTime(first.began, 1), own: first.owner.hasEnded()})
 		})
 	}
 	defer func() {

@@ -83,7 +83,7 @@ func (p *readPath) NewKind(name, statement string, coldLoads int64) (*deps.Kind,
 }
 
 func (p *readPath) CountDirect(ctx context.Context, kind, cause string, began time.Time, err error) {
-	e := ReadEvent{Result: ReadLoaded, Kind: kind, Keys: 1, Cause: MissCause(cause), Load: time.Since(began)}
+	e := ReadEvent{Result: ReadLoaded, Kind: kind, Keys: 1, Cause: MissCause(cause), Load: loadTime(began, 1)}
 	if err != nil {
 		e.Result = ReadFailed
 	} else if e.Cause == MissUnavailable {

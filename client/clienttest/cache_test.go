@@ -247,3 +247,19 @@ func TestBatchesOfEachSizeAreCached(t *testing.T) {
 		require.Less(t, time.Since(began), time.Second)
 	})
 }
+
+// Simulated time stands still during a load, as the clock of Windows does for up to 15 ms.
+func TestLoadsWithinATickAreCounted(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := clienttest.Start(t).Client(client.Options{})
+		load := func(_ context.Context, ids []int) (map[int]int, error) {
+			return cache.ByID(ids, func(id int) int { return id }), nil
+		}
+		rows := cache.NewBatch(c, "row", load)
+		_, err := rows.Get(t.Context(), 1)
+		require.NoError(t, err)
+		_, err = rows.GetMany(t.Context(), []int{1, 2, 3})
+		require.NoError(t, err)
+		require.EqualValues(t, 3, c.Stats().Kinds["row"].Loads)
+	})
+}
