@@ -18,14 +18,18 @@ func benchKey(buf *[benchKeyLen]byte, i uint64) uint64 {
 	return shard.Hash(buf[:])
 }
 
-func benchCache(b *testing.B, budget int64, items, size int) *Cache {
-	c := newCache(b, Options{Bytes: budget})
+func putBenchItems(c *Cache, items, size int) {
 	var key [benchKeyLen]byte
 	it := Item{Value: value(size, 'v')}
 	for i := range uint64(items) {
 		h := benchKey(&key, i)
 		_ = c.Partition(int(h)&(c.Partitions()-1)).Put(h, key[:], it)
 	}
+}
+
+func benchCache(b *testing.B, budget int64, items, size int) *Cache {
+	c := newCache(b, Options{Bytes: budget})
+	putBenchItems(c, items, size)
 	b.ReportAllocs()
 	b.ResetTimer()
 	return c

@@ -29,6 +29,8 @@ type Options struct {
 	// Reserve is how much address space to reserve, so that Resize can raise the budget;
 	// 0 = Bytes. If the system refuses that much, New reserves less.
 	Reserve int64
+
+	pager *pager // nil is the system's
 }
 
 // Cache is a set of partitions under one budget.
@@ -36,6 +38,7 @@ type Cache struct {
 	limit      atomic.Int64 // the budget that is kept: a smaller one counts once Resize has reached it
 	largest    int64        // the largest possible budget
 	pool       pool
+	pager      *pager
 	mem        []byte
 	layout     layout
 	reserved   int // segments of each partition that have address space
@@ -54,6 +57,9 @@ func New(o Options) (*Cache, error) {
 	if o.MaxItem == 0 {
 		o.MaxItem = DefaultMaxItem
 	}
+	if o.pager == nil {
+		o.pager = systemPager()
+	}
 	most := maxPartitions
 	for o.MaxPartitions > 0 && most > o.MaxPartitions {
 		most /= 2
@@ -63,6 +69,7 @@ func New(o Options) (*Cache, error) {
 		return nil, err
 	}
 	c := &Cache{
+		pager:      o.pager,
 		layout:     l,
 		partitions: make([]Partition, l.partitions),
 		published:  make([]published, l.partitions),
@@ -95,7 +102,7 @@ func (c *Cache) reserve(budget, largest int64) (err error) {
 	}
 	for {
 		_, _, each := c.strides()
-		if c.mem, err = mapMemory(l.partitions * each); err == nil {
+		if c.mem, err = c.pager.reserve(l.partitions * each); err == nil {
 			c.largest = max(budget, min(largest, int64(l.partitions)*int64(c.reserved+1)*int64(l.segment)-1))
 			return nil
 		}
@@ -117,8 +124,8 @@ func (c *Cache) space(i int) (records, index, ghosts []byte) {
 // and all of it, which includes the traces.
 func (c *Cache) strides() (records, index, all int) {
 	records = c.reserved * c.layout.segment
-	index = records / indexShare / pageSize * pageSize
-	return records, index, records + index + records/ghostShare/pageSize*pageSize
+	index = records / indexShare / blockSize * blockSize
+	return records, index, records + index + records/ghostShare/blockSize*blockSize
 }
 
 // Partitions is the number of partitions, a power of two from 1 to 64.
@@ -142,7 +149,7 @@ func (c *Cache) Close() error {
 		p := &c.partitions[i]
 		p.mem, p.index = nil, index{} // a late use panics instead of touching unmapped memory
 	}
-	if err := unmapMemory(mem); err != nil {
+	if err := c.pager.release(mem); err != nil {
 		return fmt.Errorf("unmap the store: %w", err)
 	}
 	return nil
@@ -152,7 +159,7 @@ func (c *Cache) Close() error {
 type layout struct {
 	partitions int
 	segments   int // per partition, if all have the same share
-	segment    int // bytes, a multiple of pageSize
+	segment    int // bytes, a multiple of blockSize
 }
 
 const (
@@ -168,7 +175,7 @@ const (
 	// The index and the traces may take one byte in indexShare.
 	indexShare = 2
 
-	pageSize     = 4096     // the unit in which the system provides memory
+	blockSize    = 4096     // the unit of the layout on every system; pages may be larger
 	smallSegment = 64 << 10 // a smaller one holds too few records to choose from
 	largeSegment = 1 << 20  // bytes of values; a larger one takes too long to clean
 	// A budget is divided into at least fewSegments, unless its items are too large for that. More and smaller
@@ -190,8 +197,8 @@ func layoutFor(budget int64, maxItem, most int) (layout, error) {
 	if budget > maxBudget {
 		return layout{}, errors.New("the memory budget is too large: the limit is 1 TiB")
 	}
-	least := max(roundUp(stagedHead+maxItem, pageSize), smallSegment)
-	good := min(budget/fewSegments/pageSize*pageSize, int64(roundUp(stagedHead+largeSegment, pageSize)))
+	least := max(roundUp(stagedHead+maxItem, blockSize), smallSegment)
+	good := min(budget/fewSegments/blockSize*blockSize, int64(roundUp(stagedHead+largeSegment, blockSize)))
 	l := layout{segment: max(least, int(good))}
 	for l.partitions = most; l.partitions >= 1; l.partitions /= 2 {
 		l.segments = int(budget / int64(l.partitions) / int64(l.segment+perSegmentBytes))

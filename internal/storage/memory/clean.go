@@ -131,7 +131,7 @@ func (p *Partition) victim(e *effort, u use) (v int, keepAll bool) {
 	live, room := int(p.seg.all[emptiest].live), p.seg.thriftyRoom(emptiest)
 	thrifty := e.thrifty && (room >= e.need || room > 0 && u == returned)
 	if e.copies > 0 && (thrifty || live <= p.seg.size/2 || p.relaxed(e)) {
-		e.copies -= live + pageSize
+		e.copies -= live + blockSize
 		return emptiest, true
 	}
 	if u == probation && e.sweeping < 0 && oldest[1] >= 0 && p.seg.all[oldest[1]].seq <= p.split.idle {

@@ -57,7 +57,21 @@ func (p *Partition) keepToShare() error {
 	}
 	// The segment is still free, because one lock covers all of this.
 	i, _ := s.open(returned)
-	return returnMemory(p.mem[i*s.size : (i+1)*s.size])
+	return p.returnSegment(i)
+}
+
+// returnSegment gives back the memory of a segment. A page that it shares with a neighbour goes when both are returned.
+func (p *Partition) returnSegment(i int) error {
+	s := &p.seg
+	from, to := i*s.size, (i+1)*s.size
+	reach := min(s.size, p.pager.pageSize-1)
+	if i > 0 && s.all[i-1].use == returned {
+		from -= reach
+	}
+	if i+1 < len(s.all) && s.all[i+1].use == returned {
+		to += reach
+	}
+	return p.pager.giveBack(p.mem[from:to])
 }
 
 // emptyPiece empties a piece of the chosen segment, or of a new one.

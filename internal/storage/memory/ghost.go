@@ -28,14 +28,14 @@ const (
 // wanted returns how many bytes of traces suit a number of items. A change of size loses
 // the traces, so it returns the current size unless that is far off.
 func (g *ghosts) wanted(items int) int {
-	n := min(items*9/5, len(g.space)) / pageSize * pageSize
+	n := min(items*9/5, len(g.space)) / blockSize * blockSize
 	if n > g.bytes/3 && n < g.bytes*2 {
 		return g.bytes
 	}
 	return n
 }
 
-// table returns the traces. Less than a page of them are kept in few.
+// table returns the traces. Less than a block of them are kept in few.
 func (g *ghosts) table() []byte {
 	if g.bytes > 0 {
 		return g.space[:g.bytes]
@@ -45,8 +45,8 @@ func (g *ghosts) table() []byte {
 
 // fitFew is wanted for the traces in few.
 func (g *ghosts) fitFew(items int) {
-	if n := min(roundUp(2*items+1, bucketBytes), pageSize); n <= len(g.few)/3 || n >= len(g.few)*3/2 {
-		g.few = slices.Grow(g.few[:0], pageSize)[:n]
+	if n := min(roundUp(2*items+1, bucketBytes), blockSize); n <= len(g.few)/3 || n >= len(g.few)*3/2 {
+		g.few = slices.Grow(g.few[:0], blockSize)[:n]
 	}
 }
 

@@ -89,7 +89,7 @@ func (x *index) init(mem, slots []byte, budget int) {
 // bytesFor returns the size of a table. Entries lie behind their home, so there are some
 // more slots than homes, and reading the last one takes 8 bytes.
 func (x *index) bytesFor(slots int) int {
-	return roundUp((slots+maxShift+2)*int(x.width)+8, pageSize)
+	return roundUp((slots+maxShift+2)*int(x.width)+8, blockSize)
 }
 
 func (x *index) bytes() int { return x.bytesFor(x.high) }

@@ -27,7 +27,7 @@ func newBare(t *testing.T, memory, budget int) *bare {
 	mem, err := mapMemory(memory + slots)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, unmapMemory(mem)) })
-	require.NoError(t, commitMemory(mem[memory:]))
+	require.NoError(t, systemPager().commit(mem[memory:]))
 	b := &bare{parts: map[int]uint64{}}
 	b.init(mem[:memory], mem[memory:], budget)
 	require.Equal(t, 8*uint(b.width), uint(b.atBits+b.tagBits))

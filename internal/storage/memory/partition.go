@@ -42,6 +42,7 @@ type Partition struct {
 	hashOf func(key []byte) uint64 // Options.Hash; tests replace it to make collisions
 	out    *published
 
+	pager    *pager
 	pool     *pool
 	ofTables int // bytes of the share that are for the index and the traces
 	weight   int
@@ -55,6 +56,7 @@ func (p *Partition) init(mem, slots, ghosts []byte, l layout, o Options, pool *p
 	p.maxItem = o.MaxItem
 	p.hashOf = o.Hash
 	p.out = out
+	p.pager = o.pager
 	p.pool = pool
 	p.seg.init(l.segment)
 	p.index.init(mem, slots, l.segments*l.segment)
@@ -63,7 +65,7 @@ func (p *Partition) init(mem, slots, ghosts []byte, l layout, o Options, pool *p
 	p.ofTables = p.tableBytes()
 	p.SetWeight(1)
 	pool.free.Add(-int64(p.share()))
-	if err := errors.Join(p.extend(l.segments), commitMemory(slots[:p.index.bytes()])); err != nil {
+	if err := errors.Join(p.extend(l.segments), p.pager.commit(slots[:p.index.bytes()])); err != nil {
 		return err
 	}
 	p.publish()

@@ -6,6 +6,7 @@ package memory
 
 import (
 	"fmt"
+	"os"
 	"testing"
 	"unsafe"
 
@@ -17,14 +18,25 @@ import (
 
 // resident returns how many bytes of the store's pages are in memory.
 func resident(t testing.TB, c *Cache) int64 {
-	state := make([]byte, len(c.mem)/pageSize)
+	pageSize := os.Getpagesize()
+	state := make([]byte, len(c.mem)/pageSize+1)
 	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&c.mem[0])), uintptr(len(c.mem)), uintptr(unsafe.Pointer(&state[0])))
 	require.Zero(t, errno)
 	n := int64(0)
 	for _, s := range state {
 		n += int64(s & 1)
 	}
-	return n * pageSize
+	return n * int64(pageSize)
+}
+
+// sharedPages is the most that the edges of segments and tables add, where pages are larger than blocks.
+func sharedPages(c *Cache) int64 {
+	const tables = 2
+	edges := 0
+	for i := range c.partitions {
+		edges += 2 * (tables + 1 + len(c.partitions[i].seg.returned))
+	}
+	return int64(edges * (os.Getpagesize() - blockSize))
 }
 
 // Stats.Used covers all resident pages, however full the cache is.
@@ -37,7 +49,7 @@ func TestResidentPagesAreWithinUsed(t *testing.T) {
 		put(t, p, fmt.Sprint("k", n), Item{Value: value(n%500, 'x')})
 		if n%40_000 == 0 {
 			s := c.Stats()
-			require.LessOrEqual(t, resident(t, c), s.Used)
+			require.LessOrEqual(t, resident(t, c), s.Used+sharedPages(c))
 			require.LessOrEqual(t, s.Used, s.Limit)
 		}
 	}
@@ -56,7 +68,7 @@ func TestResidentPagesAfterAResize(t *testing.T) {
 		require.NoError(t, err)
 		putMany(t, c, "b", 200_000, 300)
 		s := c.Stats()
-		require.LessOrEqual(t, resident(t, c), s.Used)
+		require.LessOrEqual(t, resident(t, c), s.Used+sharedPages(c))
 		require.LessOrEqual(t, s.Used, budget)
 		require.Greater(t, resident(t, c), budget/10*7)
 	}

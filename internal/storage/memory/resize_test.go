@@ -98,7 +98,7 @@ func TestBudgetTooSmall(t *testing.T) {
 	require.ErrorAs(t, err, &refused)
 	require.Greater(t, refused.Least, int64(mib))
 	require.Equal(t, before, c.Stats())
-	_, err = resize(c, refused.Least-pageSize)
+	_, err = resize(c, refused.Least-blockSize)
 	require.ErrorAs(t, err, &refused)
 	_, err = resize(c, refused.Least)
 	require.NoError(t, err)

@@ -22,7 +22,7 @@ func (p *Partition) resizeIndex() {
 	}
 	if x.high < before {
 		// It has no entries any more. A failure only costs memory.
-		_ = returnMemory(x.slots[x.bytes():x.bytesFor(before)])
+		_ = p.pager.shrink(x.slots, x.bytesFor(before), x.bytes())
 	}
 	if p.evictions > 0 {
 		p.resizeGhosts()
@@ -54,7 +54,7 @@ func (p *Partition) resizeGhosts() {
 		g.bytes = n
 	case n < before:
 		g.bytes = n
-		_ = returnMemory(g.space[n:before]) // a failure only costs memory
+		_ = p.pager.shrink(g.space, before, n) // a failure only costs memory
 	}
 }
 
@@ -74,7 +74,7 @@ func (p *Partition) provide(more []byte) bool {
 		s.limit -= segments
 		p.ofTables += segments * s.cost()
 	}
-	return s.opened() <= s.limit && commitMemory(more) == nil
+	return s.opened() <= s.limit && p.pager.commit(more) == nil
 }
 
 // addEntry adds a record to the index. It evicts another one only if keys were made to

@@ -100,7 +100,7 @@ func (p *Partition) extend(n int) error {
 	if n <= len(s.all) {
 		return nil
 	}
-	if err := commitMemory(p.mem[len(s.all)*s.size : n*s.size]); err != nil {
+	if err := p.pager.commit(p.mem[len(s.all)*s.size : n*s.size]); err != nil {
 		return err
 	}
 	s.all = append(make([]segment, 0, n), s.all...)[:n]
