@@ -15,7 +15,7 @@ export CGO_ENABLED ?= $(if $(findstring -race,$(TESTFLAGS)),1,0)
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster shop portable cross restricted test test-short test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff released-tests upgrades short-fuzz demos newest newest-build long-forms package tags manifests cleanroot installs
+.PHONY: help build run demo cluster shop portable cross as-mac restricted test test-short test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff released-tests upgrades short-fuzz demos newest newest-build long-forms package tags manifests cleanroot installs
 
 FIRST := run test demo cluster shop
 DESCRIBE = awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / && $(1) { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -178,7 +178,7 @@ small-market: ## run that marketplace for some seconds, as a test
 	$(IN_MEMORY) $(MARKET) test -count=1 .
 
 # As many runs of each as benchstat wants, and short ones.
-MICRO     := $(GOTEST) -run '^$$' -bench . -benchmem -count 6 -benchtime 200ms ./protocol ./lease ./internal/storage/memory ./server ./server/internal/command
+MICRO     := $(GOTEST) -short -run '^$$' -bench . -benchmem -count 6 -benchtime 200ms ./protocol ./lease ./internal/storage/memory ./server ./server/internal/command
 BASELINE  := $(BIN)/micro-baseline.txt
 
 microbench: ## run the microbenchmarks of parser, rules, store and server, into bin/micro.txt
@@ -206,7 +206,7 @@ lint: ## check format, vet and staticcheck
 	cd internal/test/mutants/planter && $(STATIC) .
 	$(GO) mod tidy -diff
 
-portable: cross restricted ## as root: check that the code compiles for other systems, and that the quick tests pass in a restricted container
+portable: cross as-mac restricted ## as root: check that the code compiles for other systems, and that the quick tests pass with the files of macOS and in a restricted container
 
 cross:
 	GOOS=darwin GOARCH=arm64 $(GO) build ./...
@@ -214,6 +214,10 @@ cross:
 	GOOS=linux GOARCH=arm64 $(GO) build ./...
 	GOOS=linux GOARCH=arm64 $(GO) vet ./...
 	GOOS=windows $(GO) build ./client/...
+
+as-mac:
+	$(GO) run ./internal/test/asmac $(abspath $(BIN))/as-mac
+	GOFLAGS=-overlay=$(abspath $(BIN))/as-mac/overlay.json $(MAKE) test TESTFLAGS=-count=1
 
 restricted:
 	.ci/restricted make test test-short TESTFLAGS=-count=1
