@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/desktop"
 )
 
 // TestGarbage: a malformed reply must cause an error before the context ends, and never a value.
@@ -164,6 +166,7 @@ func FuzzReplies(f *testing.F) {
 	f.Add([]byte("LE L5 e100 O1\r\n"))
 	f.Add([]byte("WT e100 O1\r\nQU X O2\r\n"))
 	f.Add([]byte("SERVER_ERROR unavailable: x\r\n"))
+	desktop.HideFromCorpus(f)
 	f.Fuzz(func(t *testing.T, reply []byte) {
 		client, server := net.Pipe()
 		defer server.Close()

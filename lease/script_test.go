@@ -10,6 +10,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/desktop"
 )
 
 // script runs the file in testdata/ that has the name of the test, without Test.
@@ -38,7 +40,7 @@ func script(t *testing.T) {
 // Every file in testdata/ has its test.
 func TestEveryScriptIsRun(t *testing.T) {
 	source := ""
-	tests, err := filepath.Glob("*_test.go")
+	tests, err := desktop.Glob("*_test.go")
 	require.NoError(t, err)
 	for _, f := range tests {
 		b, err := os.ReadFile(f)
@@ -48,7 +50,7 @@ func TestEveryScriptIsRun(t *testing.T) {
 	files, err := os.ReadDir("testdata")
 	require.NoError(t, err)
 	for _, f := range files {
-		if f.Name() == "README.md" {
+		if f.Name() == "README.md" || desktop.IsLitter(f.Name()) {
 			continue
 		}
 		require.True(t, strings.Contains(source, "func Test"+f.Name()+"(t *testing.T)"), "no test runs testdata/%s", f.Name())

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/desktop"
 )
 
 // Small limits, so that short inputs reach them.
@@ -46,6 +48,7 @@ func FuzzParser(f *testing.F) {
 	for i, s := range requestSeeds {
 		f.Add([]byte(s), uint8(i))
 	}
+	desktop.HideFromCorpus(f)
 	f.Fuzz(func(t *testing.T, data []byte, step uint8) {
 		if len(data) > 4096 {
 			return
@@ -158,6 +161,7 @@ func FuzzCompose(f *testing.F) {
 	f.Add(uint8(VerbMS), []byte("a"), []byte("w"), []byte("body"), "FTCIEcskOMNq", []byte("o"), uint64(7), int64(-1), uint16(0))
 	f.Add(uint8(VerbMA), []byte("a b"), []byte("w"), []byte("body"), "NJDTMCEtcvkOq", []byte("o"), uint64(7), int64(60), uint16(13))
 	f.Add(uint8(VerbLG), []byte("a b\n"), []byte("t\r\n"), []byte("\r\n"), "vfstckO", []byte(" "), uint64(1<<63), int64(1)<<62, uint16(1))
+	desktop.HideFromCorpus(f)
 	f.Fuzz(func(t *testing.T, verb uint8, key, word, body []byte, flags string, opaque []byte, num uint64, signed int64, bits uint16) {
 		bit := func(i int) bool { return bits>>i&1 == 1 }
 		r := Request{Verb: Verb(verb), Key: key, Body: body, Token: num, HasToken: bit(0), NoReply: bit(1),
@@ -247,6 +251,7 @@ func FuzzReplyParser(f *testing.F) {
 	} {
 		f.Add([]byte(s), uint8(i))
 	}
+	desktop.HideFromCorpus(f)
 	f.Fuzz(func(t *testing.T, data []byte, step uint8) {
 		if len(data) > 4096 {
 			return
@@ -268,6 +273,7 @@ func FuzzReplyParser(f *testing.F) {
 func FuzzMetaReply(f *testing.F) {
 	f.Add("vsfthlckO", []byte("key"), []byte("value"), uint64(1)<<40, int64(-1), uint8(0xff))
 	f.Add("kObC", []byte("\r\nkey"), []byte("\r\n"), uint64(7), int64(60), uint8(0))
+	desktop.HideFromCorpus(f)
 	f.Fuzz(func(t *testing.T, flags string, key, value []byte, num uint64, ttl int64, bits uint8) {
 		in := Request{Verb: VerbMG, Key: key, Echo: Echo{Flags: []byte(flags), Opaque: []byte("op"), Base64: bits&32 != 0}}
 		wire, err := AppendRequest(nil, &in)
@@ -311,6 +317,7 @@ func FuzzLeaseReply(f *testing.F) {
 	for kind := range uint8(5) {
 		f.Add(kind, "vfstckO", []byte("key"), []byte("value"), uint64(1)<<40, int64(-1), int64(time.Second), uint8(0xff))
 	}
+	desktop.HideFromCorpus(f)
 	f.Fuzz(func(t *testing.T, kind uint8, flags string, key, value []byte, num uint64, ttl, dur int64, bits uint8) {
 		in := Request{Verb: VerbLG, Key: key, Echo: Echo{Flags: []byte(flags), Opaque: []byte("op"), Quiet: bits&64 != 0}}
 		wire, err := AppendRequest(nil, &in)

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/peer"
 	"github.com/leasecache/leasecache/internal/storage/disk"
+	"github.com/leasecache/leasecache/internal/test/desktop"
 	"github.com/leasecache/leasecache/internal/test/memdisk"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/shard"
@@ -133,7 +133,7 @@ func TestMetricsPage(t *testing.T) {
 		require.Equal(t, page, read(path), "go test ./server/admin -run TestMetricsPage -write-metrics")
 	})
 	t.Run("has every metric", func(t *testing.T) {
-		files, _ := filepath.Glob("*.go")
+		files, _ := desktop.Glob("*.go")
 		for _, file := range files {
 			for _, m := range regexp.MustCompile(`\bdesc\("(\w+)"`).FindAllStringSubmatch(read(file), -1) {
 				require.Contains(t, names, "leasecache_"+m[1])

@@ -20,6 +20,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/database"
+	"github.com/leasecache/leasecache/internal/test/desktop"
 	"github.com/leasecache/leasecache/internal/test/followed"
 	"github.com/leasecache/leasecache/internal/test/process"
 )
@@ -216,7 +217,7 @@ func publicFiles(t *testing.T) (files []*ast.File) {
 			return err
 		case slices.Contains([]string{"internal", "testdata", "fencetest"}, entry.Name()):
 			return fs.SkipDir
-		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
+		case desktop.IsLitter(path), !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
 			return nil
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/leasecache/leasecache/internal/test/desktop"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -18,6 +19,7 @@ func FuzzOps(f *testing.F) {
 		churn = append(churn, 0, byte(i*7), byte(i), byte(i*31), byte(i))
 	}
 	f.Add(churn)
+	desktop.HideFromCorpus(f)
 	f.Fuzz(func(t *testing.T, script []byte) {
 		const largest = 60_000
 		m := newModel(t, Options{Bytes: 600 * kib, MaxItem: largest})

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/desktop"
 )
 
 // A quick test that uses a program only where it is installed passes in CI, which runs the quick tier before it installs
@@ -19,7 +21,7 @@ func TestQuickTierLooksForNoProgram(t *testing.T) {
 		if !under(module, path) {
 			continue
 		}
-		files, err := filepath.Glob(filepath.Join(n.dir, "*_test.go"))
+		files, err := desktop.Glob(filepath.Join(n.dir, "*_test.go"))
 		require.NoError(t, err)
 		for _, file := range files {
 			text, err := os.ReadFile(file)

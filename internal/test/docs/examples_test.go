@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/desktop"
 )
 
 var (
@@ -38,6 +40,8 @@ func TestUpdateInPsql_ExamplesSetATimeToLiveAndSayWhy(t *testing.T) {
 			return err
 		case entry.IsDir() && path != root && strings.HasPrefix(entry.Name(), "."):
 			return fs.SkipDir
+		case desktop.IsLitter(path):
+			return nil
 		case strings.HasSuffix(path, ".md"):
 			form = goBlock
 		case strings.HasSuffix(path, "_test.go"):

@@ -14,6 +14,8 @@ import (
 	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/desktop"
 )
 
 // TestLinksResolve checks every relative link and anchor in the Markdown files, and every path of a page in docs that any
@@ -99,7 +101,7 @@ func checkLinks(repo fs.FS) (checked int, broken []string, err error) {
 			return err
 		case entry.IsDir() && isGenerated(name):
 			return fs.SkipDir
-		case !entry.Type().IsRegular():
+		case !entry.Type().IsRegular(), desktop.IsLitter(name):
 			return nil
 		}
 		text, err := fs.ReadFile(repo, name)

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/test/desktop"
 )
 
 const directory = "internal/test/models"
@@ -22,7 +24,7 @@ var short = flag.Bool("short", false, "use the long bounds only to find the coun
 func main() {
 	only := flag.String("run", "", "only the models whose names contain this")
 	flag.Parse()
-	files, _ := filepath.Glob(filepath.Join(directory, "*"+*only+"*.pml")) // the pattern is valid
+	files, _ := desktop.Glob(filepath.Join(directory, "*"+*only+"*.pml")) // the pattern is valid
 	if len(files) == 0 {
 		fmt.Fprintln(os.Stderr, "models: there is no such model in", directory)
 		os.Exit(2)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasecache/leasecache/internal/test/desktop"
 )
 
 // TestModelsNameWhatExists needs no Spin. It finds a step whose Go function was renamed.
@@ -17,7 +19,7 @@ func TestModelsNameWhatExists(t *testing.T) {
 	var code strings.Builder
 	for _, top := range []string{"client", "cmd", "internal/copywait", "internal/sqldeps", "lease", "server", "shard"} {
 		require.NoError(t, filepath.WalkDir(filepath.Join("../../..", top), func(path string, _ fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			if err != nil || desktop.IsLitter(path) || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}
 			text, err := os.ReadFile(path)
@@ -29,7 +31,7 @@ func TestModelsNameWhatExists(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^(?:func \(\w+ \*?(\w+)(?:\[.*?\])?\) |func |type |\t)(\w+)\b`).FindAllStringSubmatch(code.String(), -1) {
 		declared[m[1]+"."+m[2]] = true
 	}
-	files, err := filepath.Glob("*.pml")
+	files, err := desktop.Glob("*.pml")
 	require.NoError(t, err)
 	readme, err := os.ReadFile("README.md")
 	require.NoError(t, err)

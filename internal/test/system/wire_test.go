@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/desktop"
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/internal/test/wire"
 )
@@ -106,7 +107,7 @@ func TestMemcachedHoles(t *testing.T) {
 
 func scripts(t *testing.T, pattern string) map[string]*wire.Script {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join("testdata", "wire", pattern))
+	files, err := desktop.Glob(filepath.Join("testdata", "wire", pattern))
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	out := map[string]*wire.Script{}

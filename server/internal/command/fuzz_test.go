@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/internal/test/desktop"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/server/reply"
@@ -70,7 +70,7 @@ func withTokens(data []byte, epoch uint64) []byte {
 
 // scripts returns seeds from the wire scripts of internal/test/system.
 func scripts(t testing.TB) []string {
-	files, err := filepath.Glob("../../../internal/test/system/testdata/wire/*.txt")
+	files, err := desktop.Glob("../../../internal/test/system/testdata/wire/*.txt")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	sent := regexp.MustCompile(`(?m)^[A-Z]\w*> ?(.*)$`)
