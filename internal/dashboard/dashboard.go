@@ -8,7 +8,9 @@ import (
 	"path"
 )
 
-//go:embed page
+// The patterns leave out what a desktop adds to the folder, because Go cannot embed a name such as "api.js:Zone.Identifier".
+//
+//go:embed page/*.html page/*.css page/*.js page/*.svg
 var files embed.FS
 
 // policy allows the page's own files and requests, and nothing else. With trusted types the
