@@ -14,6 +14,7 @@ func _(c *Catalog, around *scope.Scope, in client.Intents, g client.Guard, good 
 	mutant.New("H10: the prepared check locks no rows").In(Schema.GoodOf).Replace(lockRows, "")
 	mutant.New("H10: the prepared check takes no advisory locks").In(Schema.GoodOf).Replace(afterLocks, " /* %s %s */")
 	mutant.New("H10: the prepared check compares the first token with each row").In(Arguments).Replace(g.Token, in.Guards()[0].Token)
+	mutant.New("H18c: the check of announced keys takes no advisory locks").In(Schema.CheckNow).Replace(ifLocked, " /* %s */")
 	mutant.New("H10: one good row passes a check").In(Schema.Checked).Replace(good == int64(len(in.Guards())), good > 0)
 	mutant.New("A21: loads stop looking for migrations").In((*Catalog).Check).Before(c.hasMigrated, func() { c.forbidden.Store(true) })
 	mutant.New("A21: a load counts only the searches in pg_class").In((*Catalog).hasMigrated).

@@ -159,7 +159,7 @@ const maxLocks = 1000
 // Check locks the rows of a writer's shards, and compares them with its intents.
 func (s Schema) Check(ctx context.Context, run Session, in client.Intents) error {
 	if len(in.Guards()) == 0 {
-		return nil // with client.OnlyAnnounced; with client.AllowWithoutCache, if the client does not know its cluster
+		return nil // with client.OnlyAnnounced and MayAnnounce; with client.AllowWithoutCache, if the client does not know its cluster
 	}
 	return s.checkAfter(ctx, run, in, readWrite)
 }
@@ -187,27 +187,42 @@ func (s Schema) checkAfter(ctx context.Context, run Session, in client.Intents, 
 	return s.Checked(ctx, run, in, good, err)
 }
 
-// CheckNow is Check for intents that were opened inside the transaction. It does not wait for locks:
+// CheckNow is Check for intents that were opened inside the transaction. If it succeeds, it takes one round trip. It does not wait for locks:
 //
 //	1: W1 has changed a row, and W2, which has locked the fence row of shard 3, waits for it. 2: a recoverer waits for
 //	that fence row. 3: W1 announces a key of shard 3, and would wait behind the recoverer: a deadlock.
 func (s Schema) CheckNow(ctx context.Context, run Session, in client.Intents) error {
 	guards := in.Guards()
-	if len(guards) <= maxLocks {
-		busy, err := run.Query(ctx, fmt.Sprintf(`SELECT s FROM unnest('{%s}'::integer[]) AS s WHERE NOT pg_try_advisory_xact_lock_shared(%s)`+OnPrimary,
-			rules.Shards(guards), lockKey(in.Cluster())))
-		if err != nil {
-			return fmt.Errorf("sqlfence: check: %w", explain(err))
-		}
-		if len(busy) > 0 {
-			return rules.Busy(errors.New("a recoverer is waiting for the row"))
-		}
+	takesLocks := len(guards) <= maxLocks
+	condition := ""
+	if takesLocks {
+		condition = fmt.Sprintf(ifLocked, busyShards(in))
 	}
-	good, err := run.Exec(ctx, KeepReadOnly, s.Good(in.Cluster(), guards)+now) // this may be the first check, and lib/pq begins READ WRITE
+	// This may be the first check, and lib/pq begins READ WRITE.
+	good, err := run.Exec(ctx, KeepReadOnly, s.goodIf(in.Cluster(), guards, condition)+now)
 	if err == nil && good == int64(len(guards)) {
 		return nil
 	}
+	if err == nil && takesLocks { // compare would lock the rows without their advisory locks
+		busy, err := run.Exec(ctx, busyShards(in)+OnPrimary)
+		if err != nil {
+			return fmt.Errorf("sqlfence: check: %w", explain(err))
+		}
+		if busy > 0 {
+			return rules.Busy(errors.New("a recoverer is waiting for the row"))
+		}
+	}
 	return s.compare(ctx, run, in, err, now)
+}
+
+// ifLocked is the condition that busyShards has taken all locks. A row is only locked after it has met all conditions.
+const ifLocked = ` AND (SELECT count(*) FROM (%s) AS busy) = 0`
+
+// busyShards is the statement that takes the shared advisory locks of a writer's shards without waiting, and returns the shards
+// for which that fails.
+func busyShards(in client.Intents) string {
+	return fmt.Sprintf(`SELECT s FROM unnest('{%s}'::integer[]) AS s WHERE NOT pg_try_advisory_xact_lock_shared(%s)`,
+		rules.Shards(in.Guards()), lockKey(in.Cluster()))
 }
 
 // now makes a locking read fail at once if it would have to wait.
@@ -249,15 +264,21 @@ func (s Schema) compare(ctx context.Context, run Session, in client.Intents, err
 // Good is the statement that locks the rows which are not above their guards. The guards are constants,
 // which the server parses once; it would parse a parameter again for each row of the table.
 func (s Schema) Good(cluster string, guards []client.Guard) string {
+	return s.goodIf(cluster, guards, "")
+}
+
+// goodIf is Good with a further condition, which begins with AND.
+func (s Schema) goodIf(cluster string, guards []client.Guard, condition string) string {
 	if len(guards) == 1 { // most updates; without a join, the server plans it in half the time
-		return fmt.Sprintf(`SELECT FROM %s WHERE cluster = %s AND shard = %d AND token <= %d FOR SHARE`, s.Table(), text(cluster), guards[0].Shard, guards[0].Token)
+		return fmt.Sprintf(`SELECT FROM %s WHERE cluster = %s AND shard = %d AND token <= %d%s FOR SHARE`,
+			s.Table(), text(cluster), guards[0].Shard, guards[0].Token, condition)
 	}
 	tokens := make([]string, len(guards))
 	for i, g := range guards {
 		tokens[i] = strconv.FormatUint(g.Token, 10)
 	}
 	return fmt.Sprintf(`SELECT FROM %s AS f JOIN unnest('{%s}'::integer[], '{%s}'::bigint[]) AS g (shard, token) ON f.shard = g.shard AND f.token <= g.token
-		WHERE f.cluster = %s ORDER BY f.shard FOR SHARE OF f`, s.Table(), rules.Shards(guards), strings.Join(tokens, ","), text(cluster))
+		WHERE f.cluster = %s%s ORDER BY f.shard FOR SHARE OF f`, s.Table(), rules.Shards(guards), strings.Join(tokens, ","), text(cluster), condition)
 }
 
 // lock is the statement that takes the advisory locks of some shards, which unnest keeps in ascending

@@ -70,7 +70,7 @@ var suites = []suite{
 	{dir: "client/pagecache", tests: "^TestSchedule_"},
 	{dir: "client/store", tests: "^TestSchedule_S5", simulated: true},
 	{dir: "client/sqlfence/internal/replicas", tests: "^TestSchedule_A(4_ALagging|18|20)", postgres: true},
-	{dir: "client/sqlfence/internal/pgsql", by: "client/sqlfence", tests: "^TestSchedule_(U18|A21|H10)", postgres: true},
+	{dir: "client/sqlfence/internal/pgsql", by: "client/sqlfence", tests: "^TestSchedule_(U18|A21|H10|H18c)", postgres: true},
 	{dir: "client/internal/fencing", tests: "^TestSchedule_"},
 	{dir: "internal/filelock", tests: "^TestSchedule_", simulated: true},
 	{dir: "client/sqlfence/pgxfence", by: "internal/test/torture", tests: "^TestShortRun$", postgres: true},
