@@ -104,6 +104,23 @@ func TestOnlyAnnounced(t *testing.T) {
 	require.True(t, IsRolledBack(err))
 }
 
+func TestMayAnnounce(t *testing.T) {
+	f := newFake(t)
+	tokens(f, "5000")
+	c := f.client()
+	commits := 0
+	commit := func(Intents) error { commits++; return nil }
+	require.NoError(t, c.Update(testCtx(t), nil, announcing(nil, commit), MayAnnounce()))
+	require.Equal(t, 1, commits)
+	require.Empty(t, f.seen("lw"))
+	require.Empty(t, endsSeen(f))
+
+	require.NoError(t, c.Update(testCtx(t), nil, announcing([]string{"a"}, commit), MayAnnounce()))
+	require.Equal(t, []string{"lc"}, endsSeen(f))
+	require.ErrorIs(t, c.Update(testCtx(t), nil, announcing(nil, commit), MayAnnounce(), OnlyAnnounced()), ErrInvalid)
+	require.Equal(t, 2, commits)
+}
+
 func TestAnnounceAtTheWrongTime(t *testing.T) {
 	f := newFake(t)
 	tokens(f, "5000")

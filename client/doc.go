@@ -95,7 +95,7 @@
 // struct, and follow a pointer only to a string.
 //
 // A context cannot be copied, and the client may read its values after the call has returned. So pass
-// c.Request.Context() with gin, and c.UserContext() with Fiber.
+// c.Request.Context() with gin, c.UserContext() with Fiber 2, and c.Context() with Fiber 3.
 //
 // # Goroutines
 //

@@ -90,10 +90,14 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 	var results []base.Result
 	var took time.Duration
 	uncached := false
+	writer := announcementOf(ctx)
 	err := p.fenceLeases(ctx, loads, &ends)
 	if err == nil {
 		inner := scope.EnterLoader(ctx, p.loaderOf(loads, all))
 		own = scope.Of(inner)
+		if writer != nil && slices.ContainsFunc(loads, (*sharedLoad).hasLease) {
+			p.writes.voidAfterFailure(ctx, own.Loader())
+		}
 		results, err = p.callLoader(inner, loads, load)
 		usedReplica = own.Loader().UsedReplica()
 		uncached = own.Loader().Uncached()
@@ -104,7 +108,8 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 	}
 	for i, l := range loads {
 		out := &outs[i]
-		if uncached {
+		unfillable := uncached || writer.isAnnounced(p.writes, l.owner.key)
+		if unfillable {
 			ends.release(l.lease)
 			l.lease = nil
 		}
@@ -117,7 +122,7 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 		}
 		out.took = took
 		out.own = isFailure(out.err) && (ctx.Err() != nil || l.owner.hasEnded())
-		out.uncached = uncached
+		out.uncached = unfillable
 	}
 	return nil
 }
@@ -129,6 +134,8 @@ func loadTime(began time.Time, keys int) time.Duration {
 }
 
 func (r *reader) hasEnded() bool { return base.ContextErr(r.ctx) != nil }
+
+func (l *sharedLoad) hasLease() bool { return l.lease != nil }
 
 func (l *sharedLoad) isInDoubt() bool { return l.lease != nil && l.lease.Doubt }
 

@@ -74,8 +74,8 @@ func loadedKeys(loads []*sharedLoad) []string {
 
 // isWriting reports whether a write function of this client has called, directly or not.
 func isWriting(ctx context.Context, c *core) bool {
-	a, ok := ctx.Value(announcementKey{}).(*announcement)
-	return ok && a.path.core == c
+	a := announcementOf(ctx)
+	return a != nil && a.path.core == c
 }
 
 // mustNotWait reports whether a read must load by itself, because other readers of its key may be waiting for its caller: for the

@@ -30,6 +30,7 @@ import (
 // it fills nothing unless the fence is installed and the cluster caches this client's database (package fencing).
 type readPath struct {
 	*core
+	writes      *writePath        // for loads inside a write function
 	lateLease   routing.LateReply // releaseLateLease, so that no request allocates the method value
 	throttle    *throttle.Throttle
 	uncacheable uncacheableKeys
@@ -46,9 +47,10 @@ type readPath struct {
 	noExtension  sync.Map    // the connections to servers that cannot extend a lease, as *conn
 }
 
-func (p *readPath) init(base *core) {
+func (p *readPath) init(base *core, writes *writePath) {
 	o := &base.o
 	p.core = base
+	p.writes = writes
 	p.shared.path = p
 	p.throttle = throttle.New(p.noteThrottled)
 	p.lateLease = p.releaseLateLease

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/protocol"
@@ -30,7 +31,7 @@ import (
 //
 // It returns an error if ctx belongs to no update, or if the write has ended. With cache.New, use Cache.Announce.
 func Announce(ctx context.Context, keys ...string) error {
-	a, _ := ctx.Value(announcementKey{}).(*announcement)
+	a := announcementOf(ctx)
 	if a == nil {
 		return errors.New("leasecache: keys were announced outside of an update")
 	}
@@ -45,19 +46,42 @@ func Announce(ctx context.Context, keys ...string) error {
 	if !a.accepts {
 		return errors.New("leasecache: keys were announced after the write, or to a fence that does not accept them")
 	}
-	a.keys = append(a.keys, retain.Strings(keys)...)
+	for _, key := range retain.Strings(keys) {
+		a.keys = append(a.keys, key)
+		a.unfillable.Store(key, true)
+	}
 	return nil
 }
 
 // OnlyAnnounced allows an update without keys. Its write function must announce at least one; otherwise it is rolled back
 // with ErrInvalid.
-func OnlyAnnounced() UpdateOption { return func(o *updateOptions) { o.onlyAnnounced = true } }
+func OnlyAnnounced() UpdateOption { return func(o *updateOptions) { o.keysDue = beforeCommit } }
+
+// MayAnnounce is OnlyAnnounced for a transaction manager, which makes each writing transaction an update. A function that announces
+// no key is committed too. It sends nothing to the cache, and so works in an outage. Of the two options, the last one counts.
+//
+// The function is a write function all the same: it may run again, its time is limited, and its misses share no loads.
+func MayAnnounce() UpdateOption { return func(o *updateOptions) { o.keysDue = notAtAll } }
+
+// keysDue says when an update must have a key or a tag.
+type keysDue int
+
+const (
+	atTheCall keysDue = iota
+	beforeCommit
+	notAtAll
+)
 
 // announcement has the keys that the write function announces in one attempt of an update.
 type announcement struct {
-	path   *writePath
-	length time.Duration // of the intents
-	marks  *marks        // of the attempt
+	path      *writePath
+	length    time.Duration // of the intents
+	keysDue   keysDue
+	marks     *marks        // of the attempt
+	outer     *announcement // of the write function that has called Update, or nil
+	aftermath aftermath
+	// unfillable has the announced keys until the attempt has ended. Loads must not wait for mu, which is held while intents are opened.
+	unfillable sync.Map
 
 	mu      sync.Mutex
 	accepts bool     // the fence will open the intents of further keys
@@ -66,6 +90,30 @@ type announcement struct {
 }
 
 type announcementKey struct{}
+
+// announcementOf returns that of the innermost write function, or nil.
+func announcementOf(ctx context.Context) *announcement {
+	a, _ := ctx.Value(announcementKey{}).(*announcement)
+	return a
+}
+
+// isAnnounced reports whether this write function, or one around it, still runs and has announced a client's key. Such a key has
+// no intent yet, so its own loader must not fill it:
+//
+//	U21. 1: W writes v1, and announces it. 2: its loader finds the transaction in its context, and fills v1. 3: W crashes.
+func (a *announcement) isAnnounced(by *writePath, key string) bool {
+	if a == nil {
+		return false
+	}
+	_, found := a.unfillable.Load(key)
+	return found && a.path == by || a.outer.isAnnounced(by, key)
+}
+
+// end follows the write function, and the end of its intents.
+func (a *announcement) end(ctx context.Context, mayHaveCommitted, mayHaveFailed bool) {
+	a.unfillable.Clear()
+	a.aftermath.end(mayHaveCommitted, mayHaveFailed).send(ctx)
+}
 
 // AcceptAnnounced allows Announce to add keys. A fence calls it when it begins a transaction, and must call OpenAnnounced
 // before COMMIT. It returns false if the intents do not belong to an Update.
@@ -98,7 +146,9 @@ func (in Intents) OpenAnnounced(ctx context.Context) (Intents, error) {
 	if rest := a.unopened(in); len(rest) > 0 {
 		// One attempt: the next one of Update waits for the cache without holding locks.
 		list, _, err := a.path.beginAll(ctx, rest, IntentOptions{Length: a.length}, &updateOptions{})
-		if err != nil && (isRejected(err) || errors.Is(err, fencing.ErrNoFence) || ctx.Err() != nil) {
+		// A new client's question about the fence may have waited for this transaction's connection.
+		hasNoFence := errors.Is(err, fencing.ErrNoFence) && !base.IsContextEnd(err)
+		if err != nil && (isRejected(err) || hasNoFence || ctx.Err() != nil) {
 			return Intents{}, RolledBack(err)
 		}
 		if err != nil {
@@ -112,7 +162,7 @@ func (in Intents) OpenAnnounced(ctx context.Context) (Intents, error) {
 	if len(a.list) > 0 {
 		return newIntents(slices.Clone(a.list), nil)
 	}
-	if len(in.guards) == 0 && in.missed == nil {
+	if len(in.guards) == 0 && in.missed == nil && a.keysDue != notAtAll {
 		return Intents{}, RolledBack(fmt.Errorf("%w: the update has no keys, and its write function announced none", ErrInvalid))
 	}
 	return Intents{}, nil

@@ -135,7 +135,7 @@ func (in Intents) Looked(shard uint32, row uint64) {
 	}
 }
 
-// Deadline returns when the first intent expires. An update with AllowWithoutCache or OnlyAnnounced may have
+// Deadline returns when the first intent expires. An update with AllowWithoutCache, OnlyAnnounced or MayAnnounce may have
 // no intent yet. Its deadline is then the beginning of the attempt plus the requested length of an intent.
 func (in Intents) Deadline() time.Time {
 	first := in.until

@@ -20,7 +20,7 @@ import (
 // acknowledged. The client remembers up to 1,048,576 such keys until Close, and invalidates them when their owner is back.
 //
 // A writer without an intent calls it after the database has acknowledged the commit. In
-// between, readers may still get the old value.
+// between, readers may still get the old value. Inside a write function it comes too early, and is not repeated: use Announce.
 //
 // A cache from cache.New has a method Invalidate that takes ids. If your program makes the
 // write, prefer Update, which has no such interval.
@@ -37,8 +37,10 @@ func (c *Client) InvalidateStale(ctx context.Context, keepStale time.Duration, k
 	if keepStale <= 0 {
 		return fmt.Errorf("%w: keepStale is %v", ErrInvalid, keepStale)
 	}
-	return c.writes.invalidate(ctx, uint32(min(seconds(keepStale), maxRefresh)), keys)
+	return c.writes.invalidate(ctx, staleSeconds(keepStale), keys)
 }
+
+func staleSeconds(keepStale time.Duration) uint32 { return uint32(min(seconds(keepStale), maxRefresh)) }
 
 func (w *writePath) invalidate(ctx context.Context, staleFor uint32, keys []string) error {
 	scope.Of(ctx).NoteInvalidation()
@@ -94,24 +96,26 @@ func (c *Client) FlushPrefix(ctx context.Context, prefix string) error {
 	return c.writes.invalidateInAllShards(ctx, protocol.VerbLP, prefix)
 }
 
-// invalidateInAllShards sends lt or lp. Nodes of older releases do not know lp.
 func (w *writePath) invalidateInAllShards(ctx context.Context, verb protocol.Verb, name string) error {
 	scope.Of(ctx).NoteInvalidation()
 	ctx, cancel := w.retryContext(ctx)
 	defer cancel()
-	req := &protocol.Request{Verb: verb, Key: []byte(name)}
-	err := w.retry(ctx, []*protocol.Request{req}, func(on *conn.Conn, _ int, rep *conn.Reply) error {
-		if verb == protocol.VerbLP && rep.Code == protocol.CodeError {
-			return w.router.DoOnNewerNode(ctx, on, req, func(on *conn.Conn, rep *conn.Reply) error { return ackError(on, 0, rep) })
-		}
-		return ackError(on, 0, rep)
-	})[0]
-	if err != nil {
+	if err := w.sendToAllShards(ctx, always, &protocol.Request{Verb: verb, Key: []byte(name)}); err != nil {
 		w.stats.errors.Add(1)
 		return err
 	}
 	w.stats.invalidations.Add(1)
 	return nil
+}
+
+// sendToAllShards sends lt or lp, and retries it while more returns true. Nodes of older releases do not know lp.
+func (w *writePath) sendToAllShards(ctx context.Context, more func() bool, req *protocol.Request) error {
+	return w.retryWhile(ctx, more, []*protocol.Request{req}, func(on *conn.Conn, _ int, rep *conn.Reply) error {
+		if req.Verb == protocol.VerbLP && rep.Code == protocol.CodeError {
+			return w.router.DoOnNewerNode(ctx, on, req, func(on *conn.Conn, rep *conn.Reply) error { return ackError(on, 0, rep) })
+		}
+		return ackError(on, 0, rep)
+	})[0]
 }
 
 // ReportFence reports that the fence of the key's shard was committed at token. The server

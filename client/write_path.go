@@ -23,6 +23,7 @@ import (
 //  2. begin opens an intent on each key, and underTags on each tag.
 //  3. write calls the write function, whose transaction checks the fence.
 //  4. settle ends the intents, but only if the outcome is known. Otherwise they expire, and readers must raise the fence.
+//  5. The aftermath invalidates what the function has invalidated too early, or may have filled with uncommitted rows.
 type writePath struct {
 	*core
 	pending pendingInvalidations      // keys that were written without the cache, or not invalidated
@@ -166,7 +167,7 @@ func (w *writePath) beginOnce(ctx context.Context, keys []string, o *updateOptio
 		w.settle(ctx, notCalled, Intents{list: list, missed: missed})
 		return Intents{}, fmt.Errorf("%w: %w", ErrIntentUnavailable, err)
 	}
-	in.announced = &announcement{path: w, length: o.length, marks: in.marks}
+	in.announced = &announcement{path: w, length: o.length, keysDue: o.keysDue, marks: in.marks, outer: announcementOf(ctx)}
 	return in, nil
 }
 
@@ -189,16 +190,18 @@ func (w *writePath) write(ctx context.Context, in Intents, write WriteFunc, o *u
 	wctx = context.WithValue(scope.EnterWrite(wctx, &fenceWait), announcementKey{}, in.announced)
 
 	returned := false
+	succeeded := false
 	defer func() {
 		// A panic, or runtime.Goexit: the state of the transaction is unknown, so the
 		// intents stay open.
 		if !returned {
 			w.outcomeUnknown(ctx, in.withAnnounced(), errors.New("the write function did not return"))
 		}
-		// If this update is a part of another one's write function, that function is not rolled back either.
-		if outer, ok := ctx.Value(announcementKey{}).(*announcement); ok && (in.marks.committed.Load() || in.OutcomeUnknown()) {
-			outer.marks.committed.Store(true)
+		mayHaveCommitted := in.marks.committed.Load() || in.OutcomeUnknown()
+		if in.announced.outer != nil {
+			w.tellOuterUpdate(ctx, in, o, mayHaveCommitted)
 		}
+		in.announced.end(ctx, mayHaveCommitted, !succeeded)
 	}()
 	began := time.Now()
 	err := write(wctx, in)
@@ -222,6 +225,7 @@ func (w *writePath) write(ctx context.Context, in Intents, write WriteFunc, o *u
 		}
 		return w.outcomeUnknown(ctx, in, err)
 	case err == nil:
+		succeeded = true
 		in.MarkCommitted()
 		w.stats.committed.Add(1)
 		w.settle(ctx, committed, in)

@@ -3,17 +3,24 @@ package cache
 import (
 	"context"
 
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/internal/keyformat"
+	"github.com/leasecache/leasecache/protocol"
 )
 
 // Flush drops all values of this kind, of all tenants, also if it is called on the cache of one tenant. See
-// [client.Client.FlushPrefix] for its cost.
+// [client.Client.FlushPrefix] for its cost. Inside a write function, it is repeated as Invalidate is.
 func (c *Cache[K, V]) Flush(ctx context.Context) error {
 	if c.err != nil {
 		return c.err
 	}
+	var prefixes []string
 	for _, separator := range keyformat.KindSeparators {
-		if err := c.client.FlushPrefix(ctx, c.keys.Kind+string(separator)); err != nil {
+		prefixes = append(prefixes, c.keys.Kind+string(separator))
+	}
+	hook.Of(c.client).RepeatAfterCommit(ctx, hook.Invalidation{Verb: protocol.VerbLP}, prefixes...)
+	for _, prefix := range prefixes {
+		if err := c.client.FlushPrefix(ctx, prefix); err != nil {
 			return err
 		}
 	}

@@ -7,7 +7,9 @@ import (
 	"slices"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/retain"
+	"github.com/leasecache/leasecache/protocol"
 )
 
 // Update changes a row in the database, so that no reader ever gets a value older than the committed one. Make write
@@ -63,23 +65,28 @@ func (c *Cache[K, V]) Announce(ctx context.Context, ids ...K) error {
 
 // Invalidate drops values. A writer that does not use Update calls it after its commit. See [client.Client.Invalidate]
 // for retries and errors.
+//
+// Inside a write function it comes too early, so Update repeats it after the commit. Prefer Announce there, which leaves no old
+// value between the commit and that repetition, or after a crash.
 func (c *Cache[K, V]) Invalidate(ctx context.Context, ids ...K) error {
 	if c.err != nil {
 		return c.err
 	}
 	keys, _, wrong := (&update{s: resolverOf(c.client)}).spell(c.name(ids, nil))
+	hook.Of(c.client).RepeatAfterCommit(ctx, hook.Invalidation{Verb: protocol.VerbLD, StaleFor: max(c.stale, 0)}, keys...)
 	if c.stale > 0 && len(keys) > 0 {
 		return errors.Join(wrong, c.client.InvalidateStale(ctx, c.stale, keys...))
 	}
 	return errors.Join(wrong, c.client.Invalidate(ctx, keys...))
 }
 
-// InvalidateTag drops all values with a tag, whatever their kind.
+// InvalidateTag drops all values with a tag, whatever their kind. Inside a write function, it is repeated as Invalidate is.
 func (c *Cache[K, V]) InvalidateTag(ctx context.Context, tag string) error {
 	if c.err != nil {
 		return c.err
 	}
 	_, tags, wrong := (&update{s: resolverOf(c.client)}).spell(c.name(nil, []string{tag}))
+	hook.Of(c.client).RepeatAfterCommit(ctx, hook.Invalidation{Verb: protocol.VerbLT}, tags[0])
 	return cmp.Or(c.client.InvalidateTag(ctx, tags[0]), wrong)
 }
 

@@ -1,9 +1,12 @@
 package sqlfence_test
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"testing"
 	"time"
@@ -11,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
+	typed "github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/sqlfence"
 )
 
@@ -140,6 +144,32 @@ func TestSchedule_H18b_FenceOfAnnouncedKeyIsLocked(t *testing.T) {
 	})
 }
 
+// TestSchedule_H18c_ARecovererHasTheAdvisoryLock:
+//
+//	1: a recoverer has the advisory lock of a shard, and not yet its row. 2: W announces a key of that shard. It must not
+//	lock the row, or a stream of such writers could keep the recoverer waiting.
+func TestSchedule_H18c_ARecovererHasTheAdvisoryLock(t *testing.T) {
+	onPostgres(t, func(t *testing.T, s *source) {
+		w := newCache(t).client(t, s)
+		info, err := w.Cluster(ctx(t))
+		require.NoError(t, err)
+		recoverer, err := s.db.Begin()
+		require.NoError(t, err)
+		defer func() { _ = recoverer.Rollback() }()
+		_, err = recoverer.Exec("SELECT pg_advisory_xact_lock(hashtextextended($1, 0))", "leasecache_fence "+info.ID+" 3")
+		require.NoError(t, err)
+		announce := func(keys ...string) error {
+			write := s.Write(func(ctx context.Context, _ sqlfence.Conn) error { return client.Announce(ctx, keys...) })
+			return w.Update(t.Context(), nil, write, client.MayAnnounce(), client.WithAttempts(1))
+		}
+		require.NoError(t, announce(inShard(2), inShard(5)))
+		for _, err := range []error{announce(inShard(3)), announce(inShard(2), inShard(3), inShard(5))} {
+			require.True(t, client.IsConflict(err), "%v", err)
+			require.ErrorContains(t, err, "a recoverer is waiting")
+		}
+	})
+}
+
 // TestAnnouncedKey: a reader gets the new value after an update that knew its key only inside the transaction.
 func TestAnnouncedKey(t *testing.T) {
 	onAll(t, func(t *testing.T, s *source, _ func(string) string) {
@@ -162,4 +192,67 @@ func TestAnnouncedKey(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, fmt.Sprint(n), string(v.Data))
 	})
+}
+
+// A transaction manager commits a function without keys, also in an outage, and one with keys as usual.
+func TestMayAnnounceWithEachFence(t *testing.T) {
+	onAll(t, func(t *testing.T, s *source, _ func(string) string) {
+		unreachable := func(context.Context, string) (net.Conn, error) { return nil, errors.New("the cache is away") }
+		w, err := client.New(client.Options{Addr: "127.0.0.1:1", Dial: unreachable, Fencer: &s.Fence, Logger: slog.New(slog.DiscardHandler)})
+		require.NoError(t, err)
+		defer w.Close()
+		for name, write := range writers(s) {
+			before := number(t, s.db, "SELECT n FROM things WHERE k = 'a'")
+			require.NoError(t, w.Update(t.Context(), nil, write(func(ctx context.Context, tx sqlfence.ExecQuerier) error {
+				_, err := tx.ExecContext(ctx, "UPDATE things SET n = n + 1 WHERE k = 'a'")
+				return err
+			}), client.MayAnnounce()), name)
+			require.Equal(t, before+1, number(t, s.db, "SELECT n FROM things WHERE k = 'a'"), name)
+		}
+	})
+}
+
+// Each loader of a fence has its own snapshot, so a write that fails leaves its values in the cache.
+func TestSchedule_U20_LoadersOfAFenceKeepTheirHits(t *testing.T) {
+	onAll(t, func(t *testing.T, s *source, _ func(string) string) {
+		const statement = "SELECT n FROM things WHERE k = 'a'"
+		read := func(ctx context.Context, tx sqlfence.Tx) (n int, err error) {
+			err = tx.QueryRowContext(ctx, statement).Scan(&n)
+			return n, err
+		}
+		loaders := map[string]func(context.Context, struct{}) (int, error){
+			"Query": sqlfence.Query[struct{}](&s.Fence, statement, sqlfence.RowTo[int]),
+			"Load":  sqlfence.Load(&s.Fence, func(ctx context.Context, tx sqlfence.Conn, _ struct{}) (int, error) { return read(ctx, tx) }),
+			"Read": func(ctx context.Context, _ struct{}) (n int, _ error) {
+				err := s.Read(ctx, func(tx sqlfence.Tx) (err error) {
+					n, err = read(ctx, tx)
+					return err
+				})
+				return n, err
+			},
+		}
+		c, refused := newCache(t).client(t, s), errors.New("refused")
+		for name, load := range loaders {
+			values := typed.New(c, name, load)
+			require.ErrorIs(t, c.Update(t.Context(), nil, s.Write(func(ctx context.Context, _ sqlfence.Conn) error {
+				_, err := values.Get(ctx, struct{}{})
+				return cmp.Or(err, refused)
+			}), client.MayAnnounce()), refused, name)
+			left, err := c.Peek(t.Context(), values.Key(struct{}{}))
+			require.NoError(t, err)
+			require.Equal(t, client.Hit, left.Status, name)
+		}
+	})
+}
+
+// The first write of a new client announces its key while it holds the only connection, which the check of the fence needs.
+func TestAFirstAnnouncementWithAFullPool(t *testing.T) {
+	s := newSQLite(t).withThings(t)
+	cache := newCache(t)
+	cache.client(t, s) // installs the fence
+	s.db.SetMaxOpenConns(1)
+	w := cache.Client(t, func(o *client.Options) { o.Fencer, o.Intent, o.RequestTimeout = &s.Fence, time.Minute, 2*time.Second })
+	require.NoError(t, w.Update(t.Context(), nil, s.Write(func(ctx context.Context, _ sqlfence.Conn) error {
+		return client.Announce(ctx, "k")
+	}), client.MayAnnounce()))
 }

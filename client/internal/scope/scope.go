@@ -45,8 +45,8 @@ type Loader struct {
 	Counts        *Places
 	FenceWait     *WaitTime
 
-	usedReplica, uncached atomic.Bool
-	cleanup               cleanup
+	usedReplica, uncached, ownSnapshot atomic.Bool
+	cleanup                            cleanup
 }
 
 type key struct{}
@@ -161,6 +161,16 @@ func (s *Scope) UncachePage() {
 		s.Uncache()
 	}
 }
+
+// NoteOwnSnapshot says that the innermost loader reads through a fence or a follower, and so not in its caller's transaction.
+func (s *Scope) NoteOwnSnapshot() {
+	if l := s.Loader(); l != nil {
+		l.ownSnapshot.Store(true)
+	}
+}
+
+// HasOwnSnapshot reports whether NoteOwnSnapshot was called.
+func (l *Loader) HasOwnSnapshot() bool { return l.ownSnapshot.Load() }
 
 // Uncached reports whether Uncache was called.
 func (l *Loader) Uncached() bool { return l.uncached.Load() }

@@ -98,6 +98,7 @@ func New(size func() int) *Gate { return &Gate{size: size, extraFence: make(chan
 // Read runs a loader's transaction, which calls begun when it has its connection. If it is repeatable, it may run more than once.
 func (g *Gate) Read(ctx context.Context, repeatable bool, tx func(ctx context.Context, begun func()) error) error {
 	scope.Of(ctx).UncachePage()
+	scope.Of(ctx).NoteOwnSnapshot()
 	scope.Of(ctx).AwaitCleanup()
 	if g.size() == 0 {
 		return tx(ctx, func() {})

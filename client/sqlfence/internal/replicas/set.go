@@ -132,6 +132,7 @@ func (s *Set[C]) Load(ctx context.Context, job Job[C]) (done bool, err error) {
 // Route is Load for a caller that gets its result from Run in some way of its own. It calls run only if the load may use a replica.
 func (s *Set[C]) Route(ctx context.Context, run func(*slog.Logger) (scope.Place, error)) (done bool, err error) {
 	scope.Of(ctx).UncachePage() // a handler that calls a loader itself records no part
+	scope.Of(ctx).NoteOwnSnapshot()
 	list, loader := s.replicas.Load(), scope.Of(ctx).Loader()
 	if list == nil || len(*list) == 0 || loader == nil {
 		return false, nil
