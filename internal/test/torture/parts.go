@@ -20,6 +20,7 @@ type families struct {
 	replicated              *family // see readerOfReplica
 	migrated                *family // see sharedTripper
 	rejected                *family // see stallDisks
+	managed                 *family // see managerWriter
 }
 
 func addFamilies(t *table) families {
@@ -37,6 +38,7 @@ func addFamilies(t *table) families {
 		hot:           t.add(family{name: "hot", level: intentLevel, count: 2, size: 32}),
 		replicated:    t.add(family{name: "replicated", level: intentLevel, count: 16, size: 32}),
 		migrated:      t.add(family{name: "migrated", level: leaseLevel, count: 24, size: 32}),
+		managed:       t.add(family{name: "managed", level: leaseLevel, count: 16, size: 32}),
 		storm:         t.add(family{name: "storm", level: leaseLevel, count: stormRows, size: 16, tagged: stormRows, perTag: 1, shards: stormShards}),
 	}
 }
@@ -65,6 +67,7 @@ func workloadsOf(o options) []workload {
 		{sharedTrips, 1, 400 * ms, sharedTripper, []string{loadsInCompany, mixedLoads, tableRewrites}},
 		{"auditor", 1, 50 * ms, auditor, []string{"audits"}},
 		{"intent writer", 3, 30 * ms, intentWriter, []string{"writes: " + updateKey, "writes: " + updateTag}},
+		{managedWriter, 1, 50 * ms, managerWriter, []string{"writes: " + managedAnnounce, "writes: " + earlyInvalidation, "failed writes: " + uncommittedRead}},
 		{"crowd", 1, 6000 * ms, crowd, []string{"writes: " + updateInCrowd}},
 		{"lease writer", 2, 30 * ms, leaseWriter, leaseWrites()},
 		{"writer of copies", 2, 20 * ms, copyWriter, []string{holderRuns, holderPaused, holderCutOff, holderKilled, holderStarved, earlyReply}},
