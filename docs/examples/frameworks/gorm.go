@@ -26,10 +26,23 @@ type Product struct {
 
 func (Product) TableName() string { return "product" }
 
-// AfterSave names the key of each product that is written. So no write can forget it, and one outside of an update fails.
+// AfterSave names the key of a product that is written as a struct with its id: by Create, Save, or Updates on such a model.
+// It fails outside of an update. The hooks cannot name the keys of these calls, so the update around them must:
+//
+//   - a write by a condition, such as Model(&Product{}).Where(…).Update(…), and Delete(&Product{}, id),
+//   - UpdateColumn, UpdateColumns, Table, Exec, Create from a map, and a session with SkipHooks,
+//   - the removal of an association, and whatever a cascade or a trigger changes.
+//
+// With client.OnlyAnnounced, such a write is refused if its transaction announces nothing else.
 func (p *Product) AfterSave(tx *gorm.DB) error {
+	if p.ID == 0 { // the model stands for any rows
+		return client.Announce(tx.Statement.Context)
+	}
 	return client.Announce(tx.Statement.Context, key(p.ID))
 }
+
+// AfterDelete does the same for Delete.
+func (p *Product) AfterDelete(tx *gorm.DB) error { return p.AfterSave(tx) }
 
 // key is what Key of the cache "product" returns. A hook has no access to the cache.
 func key(id int64) string { return fmt.Sprint("product:", id) }

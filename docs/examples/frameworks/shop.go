@@ -1,9 +1,9 @@
 // Package frameworks shows how programs with sqlc, GORM, sqlx, bun and ent use Leasecache. It has a module of its own, so
 // that Leasecache does not depend on these frameworks.
 //
-// cached_queries.go has loaders for sqlcache, which need only a follower.
+// cached_queries.go has loaders for sqlcache, and the files connector*.go open a cached database. Both need only a follower.
 //
-// Each other file has a loader and two writes. All of them read with cache.New and sqlfence.Load. They write with:
+// The file of each framework has a loader and two writes. All of them read with cache.New and sqlfence.Load. They write with:
 //
 //	fence.Write       sqlc.go, gorm.go         the recommended form: the fence begins and commits, so it knows the outcome best
 //	sqlfence.WriteTx  sqlx.go, ent.go, bun.go  for packages that need a transaction of their own type

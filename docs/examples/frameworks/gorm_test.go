@@ -1,0 +1,60 @@
+package frameworks
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"gorm.io/gorm"
+
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/sqlfence"
+)
+
+// TestHooksOfGORM holds the comment of AfterSave: which writes announce their keys, and that the others are refused unless they name them.
+func TestHooksOfGORM(t *testing.T) {
+	c, fence, db := open(t)
+	g := NewGORM(c, fence, openGORM(t, db, false))
+	for name, call := range map[string]struct {
+		announces bool
+		write     func(tx *gorm.DB, id int64) *gorm.DB
+	}{
+		"Save": {true, func(tx *gorm.DB, id int64) *gorm.DB { return tx.Save(&Product{id, 20}) }},
+		"Updates": {true, func(tx *gorm.DB, id int64) *gorm.DB {
+			return tx.Model(&Product{ID: id}).Updates(map[string]any{"price": 20})
+		}},
+		"Delete": {true, func(tx *gorm.DB, id int64) *gorm.DB { return tx.Delete(&Product{ID: id}) }},
+
+		"a condition": {false, func(tx *gorm.DB, id int64) *gorm.DB {
+			return tx.Model(&Product{}).Where("id = ?", id).Update("price", 20)
+		}},
+		"Delete by id": {false, func(tx *gorm.DB, id int64) *gorm.DB { return tx.Delete(&Product{}, id) }},
+		"UpdateColumn": {false, func(tx *gorm.DB, id int64) *gorm.DB { return tx.Model(&Product{ID: id}).UpdateColumn("price", 20) }},
+		"Table": {false, func(tx *gorm.DB, id int64) *gorm.DB {
+			return tx.Table("product").Where("id = ?", id).Update("price", 20)
+		}},
+		"Exec": {false, func(tx *gorm.DB, id int64) *gorm.DB { return tx.Exec("UPDATE product SET price = 20 WHERE id = ?", id) }},
+		"SkipHooks": {false, func(tx *gorm.DB, id int64) *gorm.DB {
+			return tx.Session(&gorm.Session{SkipHooks: true}).Save(&Product{id, 20})
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			id, err := g.Add(t.Context(), 10)
+			require.NoError(t, err)
+			isOld := func() bool {
+				price, _ := g.Price(t.Context(), id) // 0 if it is deleted
+				return price == 10
+			}
+			require.True(t, isOld())
+			write := fence.Write(func(ctx context.Context, conn sqlfence.Conn) error { return call.write(on(ctx, g.db, conn), id).Error })
+			err = c.Update(t.Context(), nil, write, client.OnlyAnnounced())
+			if !call.announces {
+				require.ErrorIs(t, err, client.ErrInvalid)
+				require.True(t, isOld())
+				err = g.prices.Update(t.Context(), id, write)
+			}
+			require.NoError(t, err)
+			require.False(t, isOld())
+		})
+	}
+}
