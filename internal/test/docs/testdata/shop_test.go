@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -188,5 +189,33 @@ func TestAForgottenKeyIsFound(t *testing.T) {
 		var failed failures
 		requireFreshAfter(&failed, forgetsTheLists, f.lists, load, "art")
 		require.NotZero(f, failed)
+	})
+}
+
+func TestTheManager(t *testing.T) {
+	onEachDatabase(t, func(ctx context.Context, f *fixture) {
+		c := f.server.Client(client.Options{Fencer: f.fence, RequestTimeout: time.Minute, Intent: time.Minute})
+		s := newShop(c, f.fence)
+		setPrice := func(cents int64, result error) error {
+			return inTx(ctx, c, f.fence, func(ctx context.Context) error {
+				err := inTx(ctx, c, f.fence, func(ctx context.Context) error { return s.setPrice(ctx, 1, cents) })
+				f.requirePrice(1, 120) // a reader before the commit
+				return errors.Join(err, result)
+			})
+		}
+		refused := errors.New("refused")
+		require.ErrorIs(f, setPrice(125, refused), refused)
+		f.requirePrice(1, 120)
+		require.NoError(f, setPrice(130, nil))
+		f.requirePrice(1, 130)
+		_, err := s.products.Get(ctx, 9)
+		require.NotErrorIs(f, err, sql.ErrNoRows)
+
+		f.server.SetFaults(clienttest.Faults{Away: true})
+		require.NoError(f, inTx(ctx, c, f.fence, func(ctx context.Context) error {
+			_, err := ctx.Value(txKey{}).(sqlfence.Conn).ExecContext(ctx, "UPDATE product SET category = 'art'")
+			return err
+		}))
+		f.requireList("art", 1)
 	})
 }
