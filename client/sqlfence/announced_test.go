@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/leasecache/leasecache/client"
 	typed "github.com/leasecache/leasecache/client/cache"
@@ -245,14 +247,30 @@ func TestSchedule_U20_LoadersOfAFenceKeepTheirHits(t *testing.T) {
 	})
 }
 
-// The first write of a new client announces its key while it holds the only connection, which the check of the fence needs.
-func TestAFirstAnnouncementWithAFullPool(t *testing.T) {
-	s := newSQLite(t).withThings(t)
-	cache := newCache(t)
-	cache.client(t, s) // installs the fence
-	s.db.SetMaxOpenConns(1)
-	w := cache.Client(t, func(o *client.Options) { o.Fencer, o.Intent, o.RequestTimeout = &s.Fence, time.Minute, 2*time.Second })
-	require.NoError(t, w.Update(t.Context(), nil, s.Write(func(ctx context.Context, _ sqlfence.Conn) error {
-		return client.Announce(ctx, "k")
-	}), client.MayAnnounce()))
+// The first writes of a new client announce their keys while they hold all connections, and the check of the fence needs one.
+func TestFirstAnnouncementsWithAFullPool(t *testing.T) {
+	onPostgres(t, func(t *testing.T, s *source) {
+		const timeout, connections = 2 * time.Second, 2
+		cache := newCache(t)
+		cache.client(t, s) // installs the fence
+		s.db.SetMaxOpenConns(connections)
+		w := cache.Client(t, func(o *client.Options) { o.Fencer, o.Intent, o.RequestTimeout = &s.Fence, time.Minute, timeout })
+		var begun sync.WaitGroup
+		begun.Add(connections)
+		var writes errgroup.Group
+		for i := range connections {
+			awaitOthers := sync.OnceFunc(func() {
+				begun.Done()
+				begun.Wait()
+				time.Sleep(time.Duration(i) * timeout / 2) // so the check fails before the second write's own time is over
+			})
+			writes.Go(func() error {
+				return w.Update(t.Context(), nil, s.Write(func(ctx context.Context, _ sqlfence.Conn) error {
+					awaitOthers()
+					return client.Announce(ctx, fmt.Sprint("k", i))
+				}), client.MayAnnounce())
+			})
+		}
+		require.NoError(t, writes.Wait())
+	})
 }
