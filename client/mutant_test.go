@@ -6,12 +6,15 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them with the tests of package cache.
-func _(p *readPath, out *outcome, r *reader, l *sharedLoad, loads []*sharedLoad, mayHaveCommitted, mayHaveFailed bool, in Intents, w leasedLoad, writer *announcement) {
+func _(p *readPath, out *outcome, r *reader, l *sharedLoad, loads []*sharedLoad, m *aftermath, due removals, mayHaveFailed, aHasOutwaited, bHasOutwaited bool,
+	k *missedKey, in Intents, w leasedLoad, writer *announcement) {
 	mutant.New("A24: a load for a tenant outlives its caller").In((*sharedReads).newContext).Always(!l.owner.endsLoad).
 		In((*sharedReads).leave).Never(r.endsLoad)
 	mutant.New("A24: an abandoned loader reads with a context that serves another request").In((*call).loadInCaller).Never(loads[0].owner.endsLoad)
+	mutant.New("A26: the first reader to wake gets a tenant's lease").In((*sharedReads).advance).Never(k.leftToHeir(r))
+	mutant.New("A26: only deadlines choose the heir").In((*succession).outlasts).Never(aHasOutwaited != bHasOutwaited)
 	mutant.New("A25: a deadline counts only when its timer has fired").In((*reader).hasEnded).Replace(base.ContextErr(r.ctx), r.ctx.Err())
-	mutant.New("U19: an early invalidation is not repeated").In((*aftermath).end).Never(mayHaveCommitted)
+	mutant.New("U19: an early invalidation is not repeated").In((*aftermath).end).Skip(func() { due = m.tooEarly })
 	mutant.New("U19: the keys of an inner update are not repeated").In((*writePath).write).Never(in.announced.outer != nil)
 	mutant.New("U20: a row of a failed transaction stays").In((*aftermath).end).Always(!mayHaveFailed)
 	mutant.New("U20: a failed write drops the values of a fence's loaders").In((*aftermath).end).Never(w.loader.HasOwnSnapshot())

@@ -217,6 +217,9 @@ func (k *call) load(r *reader, cause MissCause, lease *Lease) {
 		r.hurried, r.budget = read.Timeout > 0, read.Budget
 		r.alone = r.alone || read.Alone
 		r.endsLoad = read.EndsLoad
+		if read.EndsLoad && !read.InCaller { // a GetMany may be busy with the load of another key
+			r.staysUntil = staysUntil(k.ctx, k.came)
+		}
 	}
 	r.alone = r.alone || mustNotWait(k.ctx, k.path, r.key)
 	k.path.shared.enter(r, lease)

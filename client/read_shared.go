@@ -54,6 +54,8 @@ type missedKey struct {
 	asking   bool                 // whether a request for the key is parked
 	lease    *Lease               // for the next load, or nil
 	hadCrowd bool                 // its map may have grown, so it is not used again
+
+	succession succession
 }
 
 // reader is one key that a call of Get or GetMulti wants, with its states in sharedReads:
@@ -75,6 +77,7 @@ type reader struct {
 	direct     bool          // its request takes no lease; see admission.Meter.Direct
 	hurried    bool          // at until, it also leaves the load of another reader
 	endsLoad   bool          // a load that it has begun ends with its context
+	staysUntil time.Time     // its likely departure, if it may be the heir of a lease; otherwise zero
 	fillsAhead bool          // it need not wait for the reply to its fill
 	hit        *LeaseResult  // the result if it cannot load, or nil
 	wake       chan struct{} // has room for one signal; the readers of one GetMulti share it
@@ -222,6 +225,8 @@ func (s *sharedReads) advance(r *reader, now time.Time, mayAsk bool) *sharedLoad
 	r.alone = r.alone || k.isolates(r)
 	mayLoad := r.alone || late || len(k.loads) < maxLoads || r.direct && len(k.loads) < maxDirectLoads
 	switch {
+	case k.lease != nil && mayLoad && !late && k.leftToHeir(r):
+		return nil
 	case k.lease != nil && mayLoad:
 		return k.begin(r)
 	case r.hit != nil && !mayLoad:
@@ -336,6 +341,7 @@ func (s *sharedReads) finish(l *sharedLoad, out *outcome) {
 	defer s.mu.Unlock()
 	k := s.keys[l.owner.key]
 	k.loads = slices.DeleteFunc(k.loads, func(o *sharedLoad) bool { return o == l })
+	k.succession.noteEnd(l, out)
 	out.by = l.owner
 	served := 0
 	for r := range k.readers {
@@ -380,6 +386,7 @@ func (s *sharedReads) leave(r *reader) bool {
 	}
 	k := s.keys[r.key]
 	delete(k.readers, r)
+	k.replaceHeir(r)
 	s.tidy(r.key, k)
 	return true
 }

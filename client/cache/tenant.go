@@ -17,7 +17,7 @@ import (
 // name from TenantOf.
 //
 // A load for a tenant ends with the call that has begun it, because a framework may give that call's context to another tenant's
-// request. The calls that have shared the load then begin another one, so callers that keep giving up can delay a patient one.
+// request. The calls that have shared the load then begin another one. The key's lease goes to the Get that is likely to wait longest.
 func (c *Cache[K, V]) Tenant(name string) *Cache[K, V] {
 	own := *c
 	if own.err == nil {
