@@ -95,8 +95,8 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 	if err == nil {
 		inner := scope.EnterLoader(ctx, p.loaderOf(loads, all))
 		own = scope.Of(inner)
-		if writer != nil && slices.ContainsFunc(loads, (*sharedLoad).hasLease) {
-			p.writes.voidAfterFailure(ctx, own.Loader())
+		if writer != nil {
+			p.writes.voidAfterFailure(ctx, own.Loader(), loads)
 		}
 		results, err = p.callLoader(inner, loads, load)
 		usedReplica = own.Loader().UsedReplica()
@@ -134,8 +134,6 @@ func loadTime(began time.Time, keys int) time.Duration {
 }
 
 func (r *reader) hasEnded() bool { return base.ContextErr(r.ctx) != nil }
-
-func (l *sharedLoad) hasLease() bool { return l.lease != nil }
 
 func (l *sharedLoad) isInDoubt() bool { return l.lease != nil && l.lease.Doubt }
 

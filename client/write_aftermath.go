@@ -41,6 +41,7 @@ type removal struct {
 type leasedLoad struct {
 	path   *writePath
 	loader *scope.Loader
+	keys   []string // of its leases
 }
 
 func (r removals) add(w *writePath, how hook.Invalidation, names []string) {
@@ -75,8 +76,18 @@ func (w *writePath) RepeatAfterCommit(ctx context.Context, how hook.Invalidation
 }
 
 // voidAfterFailure comes before the loader is called, so the invalidation also voids the lease of a load that outlives the write function.
-func (w *writePath) voidAfterFailure(ctx context.Context, loader *scope.Loader) {
-	addToAftermaths(ctx, func(m *aftermath) { m.loads = append(m.loads, leasedLoad{w, loader}) })
+func (w *writePath) voidAfterFailure(ctx context.Context, loader *scope.Loader, loads []*sharedLoad) {
+	addToAftermaths(ctx, func(m *aftermath) {
+		var keys []string
+		for _, l := range loads {
+			if l.lease != nil {
+				keys = append(keys, l.owner.key)
+			}
+		}
+		if len(keys) > 0 {
+			m.loads = append(m.loads, leasedLoad{w, loader, keys})
+		}
+	})
 }
 
 // end returns what is due. After an unknown outcome, the function may have both committed and failed.
@@ -94,7 +105,7 @@ func (m *aftermath) end(mayHaveCommitted, mayHaveFailed bool) removals {
 		if due == nil {
 			due = make(removals)
 		}
-		due.add(l.path, hook.Invalidation{Verb: protocol.VerbLD}, l.loader.Keys)
+		due.add(l.path, hook.Invalidation{Verb: protocol.VerbLD}, l.keys)
 	}
 	m.ended = true
 	m.tooEarly = nil
@@ -126,7 +137,10 @@ func (w *writePath) remove(ctx context.Context, all []removal) {
 			w.invalidateLater(string(ofKeys[i].Key), pendingKey{})
 		}
 	}
-	mayReturn := func() bool { return w.router.Status().LostFor < w.o.SettleTimeout }
+	mayReturn := func() bool { // so only the first writes of an outage wait
+		status := w.router.Status()
+		return max(status.AwayFor, status.LostFor) < w.o.SettleTimeout
+	}
 	for _, req := range ofAllShards {
 		if err := w.sendToAllShards(ctx, mayReturn, req); err != nil && !isRejected(err) {
 			w.o.Logger.Warn("leasecache: cannot invalidate a tag or a kind again after the write function that has named it; its values may be old",

@@ -133,6 +133,42 @@ func TestSchedule_U19_AnOutageDelaysTheRepetitionAndFailsNoWrite(t *testing.T) {
 	})
 }
 
+func TestOnlyTheFirstWritesOfAnOutageWaitForTheRepetition(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := newService(t)
+		get(t, s.ours, 1)
+		s.server.SetFaults(clienttest.Faults{Away: true})
+		write := func() time.Duration {
+			began := time.Now()
+			require.NoError(t, s.increment(t.Context(), func(ctx context.Context) error {
+				ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+				defer cancel()
+				assert.Error(t, errors.Join(s.ours.Invalidate(ctx, 1), s.ours.InvalidateTag(ctx, "all"), s.ours.Flush(ctx)))
+				return nil
+			}))
+			return time.Since(began)
+		}
+		write()
+		write()
+		require.Less(t, write(), 200*time.Millisecond)
+	})
+}
+
+func TestAFailedWriteRestoresAValueThatItsLoaderHasNotFilled(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := clienttest.New(t)
+		rows := cache.NewBatch(c, "row", newTable(nil, product{ID: 1}, product{ID: 2}).many)
+		get(t, rows, 1)
+		require.ErrorIs(t, rows.Update(t.Context(), 1, func(ctx context.Context, _ client.Intents) error {
+			_, err := rows.GetMany(ctx, []int64{1, 2})
+			assert.NoError(t, err)
+			return client.RolledBack(errRefused)
+		}, client.RestoreAssumingAtomicWrite()), errRefused)
+		require.Equal(t, client.Hit, peek(t, c, rows.Key(1)).Status)
+		require.Equal(t, client.Empty, peek(t, c, rows.Key(2)).Status)
+	})
+}
+
 func TestWhatIsNotRepeatedAfterAWriteFunction(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newService(t)
