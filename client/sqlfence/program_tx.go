@@ -75,6 +75,8 @@ type Check func(tx ExecQuerier, write func() error) error
 //		})
 //	}))
 //
+// fn may run again, so it must not serve an HTTP request, whose body can be read only once.
+//
 // fn returns when the transaction has ended. An error before COMMIT means a rollback, and an error of COMMIT an unknown
 // outcome, even if the database says that it has rolled back: the error may come from elsewhere.
 //

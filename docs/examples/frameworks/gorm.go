@@ -33,8 +33,9 @@ func (Product) TableName() string { return "product" }
 //   - UpdateColumn, UpdateColumns, Table, Exec, Create from a map, and a session with SkipHooks,
 //   - the removal of an association, and whatever a cascade or a trigger changes.
 //
-// With client.OnlyAnnounced, such a write is refused if its transaction announces nothing else.
-func (p *Product) AfterSave(tx *gorm.DB) error {
+// With client.OnlyAnnounced, such a write is refused if its transaction announces nothing else. But with clause.Returning, a write
+// by a condition announces one of its rows, and so commits.
+func (p Product) AfterSave(tx *gorm.DB) error {
 	if p.ID == 0 { // the model stands for any rows
 		return client.Announce(tx.Statement.Context)
 	}
@@ -42,7 +43,7 @@ func (p *Product) AfterSave(tx *gorm.DB) error {
 }
 
 // AfterDelete does the same for Delete.
-func (p *Product) AfterDelete(tx *gorm.DB) error { return p.AfterSave(tx) }
+func (p Product) AfterDelete(tx *gorm.DB) error { return p.AfterSave(tx) }
 
 // key is what Key of the cache "product" returns. A hook has no access to the cache.
 func key(id int64) string { return fmt.Sprint("product:", id) }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"gorm.io/gorm"
+	"gorm.io/gorm/clause"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
@@ -23,7 +24,9 @@ func TestHooksOfGORM(t *testing.T) {
 		"Updates": {true, func(tx *gorm.DB, id int64) *gorm.DB {
 			return tx.Model(&Product{ID: id}).Updates(map[string]any{"price": 20})
 		}},
-		"Delete": {true, func(tx *gorm.DB, id int64) *gorm.DB { return tx.Delete(&Product{ID: id}) }},
+		"Delete":            {true, func(tx *gorm.DB, id int64) *gorm.DB { return tx.Delete(&Product{ID: id}) }},
+		"Delete of a value": {true, func(tx *gorm.DB, id int64) *gorm.DB { return tx.Delete(Product{ID: id}) }},
+		"Delete of a list":  {true, func(tx *gorm.DB, id int64) *gorm.DB { return tx.Delete([]Product{{ID: id - 1}, {ID: id}}) }},
 
 		"a condition": {false, func(tx *gorm.DB, id int64) *gorm.DB {
 			return tx.Model(&Product{}).Where("id = ?", id).Update("price", 20)
@@ -39,6 +42,8 @@ func TestHooksOfGORM(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			_, err := g.Add(t.Context(), 10) // a neighbour
+			require.NoError(t, err)
 			id, err := g.Add(t.Context(), 10)
 			require.NoError(t, err)
 			isOld := func() bool {
@@ -57,4 +62,21 @@ func TestHooksOfGORM(t *testing.T) {
 			require.False(t, isOld())
 		})
 	}
+}
+
+func TestReturningAnnouncesOnlyOneRow(t *testing.T) {
+	c, fence, db := open(t)
+	g := NewGORM(c, fence, openGORM(t, db, false))
+	for range 2 {
+		id, err := g.Add(t.Context(), 10)
+		require.NoError(t, err)
+		_, err = g.Price(t.Context(), id)
+		require.NoError(t, err)
+	}
+	require.NoError(t, c.Update(t.Context(), nil, fence.Write(func(ctx context.Context, conn sqlfence.Conn) error {
+		return on(ctx, g.db, conn).Model(&Product{}).Clauses(clause.Returning{}).Where("price = 10").Update("price", 20).Error
+	}), client.OnlyAnnounced()))
+	prices, err := g.prices.GetMany(t.Context(), []int64{1, 2})
+	require.NoError(t, err)
+	require.ElementsMatch(t, []int64{10, 20}, []int64{prices[1], prices[2]})
 }

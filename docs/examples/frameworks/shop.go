@@ -7,7 +7,7 @@
 //
 //	fence.Write       sqlc.go, gorm.go         the recommended form: the fence begins and commits, so it knows the outcome best
 //	sqlfence.WriteTx  sqlx.go, ent.go, bun.go  for packages that need a transaction of their own type
-//	fence.WriteVia    gorm.go, bun.go          for a transaction that begins and ends elsewhere, such as in a middleware
+//	fence.WriteVia    gorm.go, bun.go          for a transaction that begins and ends elsewhere; its function may run again
 package frameworks
 
 import (

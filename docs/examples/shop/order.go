@@ -24,7 +24,8 @@ var (
 )
 
 // Buy places an order: it takes the pieces from the stock and their price from the
-// customer's account, or changes nothing. It returns the order as placed.
+// customer's account, or changes nothing. It returns the order as placed. The caller
+// must check that the order has at least one piece.
 //
 // After ErrSoldOut, ErrNoMoney and cache.ErrNotFound the order was not placed. After any
 // other error the outcome is unknown, for example because the reply to COMMIT was lost.
