@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/replicas"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
@@ -67,6 +68,8 @@ var ErrPoolExhausted = gate.ErrExhausted
 // Fence is the fence of one or more clusters in one database. It implements client.Fencer, and is
 // safe for concurrent use.
 type Fence struct {
+	fencingHandle
+
 	d    dialect
 	o    *Options // a pointer, so that a Fence stays comparable
 	gate *gate.Gate
@@ -74,6 +77,8 @@ type Fence struct {
 	writer   chan struct{}
 	replicas *replicas.Set[*poolConn] // nil for SQLite
 }
+
+type fencingHandle = fencing.Handle
 
 func gateOf(db *sql.DB) *gate.Gate {
 	return gate.New(func() int { return db.Stats().MaxOpenConnections })

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/replicas"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
@@ -18,7 +19,10 @@ func Postgres(db *sql.DB, o Options) *Fence {
 	o = o.Filled()
 	schema := pgsql.Schema(o.Schema)
 	p := &postgres{db: db, o: o, schema: schema, prepared: newPreparedCheck(db, schema)}
-	return &Fence{d: p, o: &o, gate: gateOf(db), replicas: replicas.New(replicas.Postgres{Schema: schema}, poolOf(db))}
+	return &Fence{
+		fencingHandle: fencing.NewHandle(&pgsql.History{Read: p.readSession}),
+		d:             p, o: &o, gate: gateOf(db), replicas: replicas.New(replicas.Postgres{Schema: schema}, poolOf(db)),
+	}
 }
 
 // postgres is the fence in PostgreSQL. Package pgsql has the statements, and explains the locks.
@@ -102,10 +106,13 @@ func (p *postgres) sweep() pgsql.Sweep {
 		Schema:      p.schema,
 		LockTimeout: p.o.LockTimeout,
 		Commit:      pgSession{p.db}.Exec,
-		Read: func(ctx context.Context, fn func(pgsql.Session) error) error {
-			return p.read(ctx, func(tx Conn) error { return fn(pgSession{tx}) })
-		},
+		Read:        p.readSession,
 	}
+}
+
+// readSession is a pgsql.ReadFunc.
+func (p *postgres) readSession(ctx context.Context, fn func(pgsql.Session) error) error {
+	return p.read(ctx, func(tx Conn) error { return fn(pgSession{tx}) })
 }
 
 func (p *postgres) retire(ctx context.Context, cluster string) error {

@@ -1,6 +1,6 @@
 // Package fencing has all that a client does with its Fencer. It checks that the fence is installed (installed.go) and belongs to
-// the cluster's database (identity.go). It raises fences for leases in doubt (lease.go) and for writers by tag (all_shards.go),
-// in one queue, and reports them to the nodes.
+// the cluster's database (identity.go), and warns if that has failed over (failover.go). It raises fences for leases in doubt
+// (lease.go) and for writers by tag (all_shards.go), in one queue, and reports them to the nodes.
 //
 // A fence outlives the caller that needs it, and is reported at once. Otherwise fences feed themselves:
 //
@@ -25,7 +25,7 @@ import (
 )
 
 // Fencer is client.Fencer. It may have the methods of checker, successorFinder, databaseIdentifier, instanceIdentifier and
-// sweeper.
+// sweeper, and a Handle.
 type Fencer interface {
 	Fence(ctx context.Context, cluster string, shard uint32, token uint64) error
 }
@@ -59,6 +59,7 @@ type Fences struct {
 	checker   checker // nil unless the Fencer is one
 	installed installation
 	ownership ownership
+	failovers failoverWatch
 
 	sweeper    sweeper // likewise
 	onlySingly atomic.Bool
@@ -77,6 +78,7 @@ func New(config Config) *Fences {
 		places: make(chan struct{}, singlesAtOnce), last: make(map[target]*job),
 	}
 	f.checker, _ = config.Fencer.(checker)
+	f.failovers.historian = historianOf(config.Fencer)
 	f.onlySingly.Store(f.sweeper == nil)
 	return f
 }

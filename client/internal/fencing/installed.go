@@ -172,6 +172,9 @@ func (f *Fences) surveyDatabase(ctx context.Context, cluster conn.Cluster, befor
 	if before == nil && IsUnanswered(err) && ctx.Err() == nil { // the other questions may have taken the role's last connections
 		err = f.checker.Installed(scope.WithoutWaiting(ctx), cluster.ID, cluster.Shards)
 	}
+	if err == nil {
+		f.watchForFailover(ctx)
+	}
 	next.err = f.confirmFence(ctx, cluster, before, err)
 	if next.err == nil {
 		f.warnOfLaterClusters(cluster.ID, findLater())

@@ -2,10 +2,12 @@
 package metrics
 
 import (
+	"maps"
 	"strings"
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
 // The limits of the buckets of histograms, in seconds.
@@ -55,8 +57,12 @@ var Counters = []Counter{
 			}
 			return values
 		}},
-	{Name: "warnings", Help: "Values that were changed or not cached. The log has the cure.", Label: "cause",
-		Values: func(s *client.Stats) map[string]uint64 { return s.Warnings }},
+	{Name: "warnings", Help: "Values that were changed or not cached, and failovers of the database. The log has the cure.", Label: "cause",
+		Values: func(s *client.Stats) map[string]uint64 {
+			values := map[string]uint64{warning.Failover.Name: 0} // an alert sees only the rise of a series that exists
+			maps.Copy(values, s.Warnings)
+			return values
+		}},
 	{Name: "connector_statements", Help: "Statements that the connector has spared the database, or added.", Label: "effect",
 		Values: func(s *client.Stats) map[string]uint64 {
 			if s.Connector == (client.ConnectorStats{}) {

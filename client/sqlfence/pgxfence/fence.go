@@ -32,6 +32,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
@@ -42,6 +43,8 @@ import (
 // Fence is the fence of one or more clusters in one database. It implements client.Fencer, and is
 // safe for concurrent use.
 type Fence struct {
+	fencingHandle
+
 	pool   *pgxpool.Pool
 	gate   *gate.Gate
 	o      sqlfence.Options
@@ -54,6 +57,8 @@ type Fence struct {
 
 	toPrimary, toReplicas *route
 }
+
+type fencingHandle = fencing.Handle
 
 var _ client.Fencer = (*Fence)(nil)
 
@@ -69,6 +74,7 @@ func New(pool *pgxpool.Pool, o sqlfence.Options) *Fence {
 	}
 	f.toPrimary, f.toReplicas = newRoute(0, f.gate.HasRoom), newRoute(1, f.replicas.HasRoom)
 	f.toPrimary.use(pool)
+	f.fencingHandle = fencing.NewHandle(&pgsql.History{Read: f.ownSession})
 	return f
 }
 
@@ -285,11 +291,14 @@ func (f *Fence) FenceMany(ctx context.Context, cluster string, tokens map[uint32
 			tag, err := f.pool.Exec(ctx, strings.Join(statements, "; ")) // without arguments, pgx prepares nothing
 			return tag.RowsAffected(), err
 		},
-		Read: func(ctx context.Context, fn func(pgsql.Session) error) error {
-			return f.snapshot(ctx, func(tx *readTx) error { return fn(through(tx)) })
-		},
+		Read: f.ownSession,
 	}
 	return sweep.Raise(ctx, cluster, tokens)
+}
+
+// ownSession is a pgsql.ReadFunc for the fence's own queries, which do not pass the gate.
+func (f *Fence) ownSession(ctx context.Context, fn func(pgsql.Session) error) error {
+	return f.snapshot(ctx, func(tx *readTx) error { return fn(through(tx)) })
 }
 
 // Retire permanently rejects all writers of a cluster, as sqlfence.Fence.Retire does.

@@ -31,6 +31,7 @@ type World struct {
 	Admin  *sql.DB // of the superuser
 	Node   *process.Process
 
+	DSN          string // of the follower, if it is not that of Server
 	User, Secret string // of the follower, once the cluster has users
 
 	t        testing.TB
@@ -108,7 +109,7 @@ func (w *World) Follow(verb string, more ...string) (string, error) {
 }
 
 func (w *World) follow(verb string, more ...string) *exec.Cmd {
-	return w.Ctl(append([]string{"follow", verb, w.mapping, "--postgres", w.Server.DSN("postgres")}, more...)...)
+	return w.Ctl(append([]string{"follow", verb, w.mapping, "--postgres", cmp.Or(w.DSN, w.Server.DSN("postgres"))}, more...)...)
 }
 
 // Start installs the mapping, and returns when a follower has announced its tables.
