@@ -66,6 +66,15 @@ groups:
           summary: "The cache has served values that differ from the database"
           runbook: docs/runbook.md#leasecachestalereads
 
+      - alert: LeasecacheDatabaseFailedOver
+        expr: |
+          sum by (job) (increase(leasecache_client_warnings_total{cause="failover"}[1h])) > 0
+          or sum by (job) (increase(leasecache_client_warnings_total{leasecache_cause="failover"}[1h])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The database has failed over or crashed, so the cache may serve commits that it has lost"
+          runbook: docs/runbook.md#leasecachedatabasefailedover
+
       - alert: LeasecacheNoProof
         expr: |
           count by (job, mapping) (

@@ -108,6 +108,26 @@ tests:
               summary: "The cache has served values that differ from the database"
               runbook: docs/runbook.md#leasecachestalereads
 
+  - name: clients notice a failover of their database
+    interval: 1m
+    input_series:
+      - {series: 'leasecache_client_warnings_total{job="shop", instance="a", cause="failover"}', values: 0x9 1x10}
+      - {series: 'leasecache_client_warnings_total{job="search", instance="a", leasecache_cause="failover"}', values: 0x9 1x10}
+      - {series: 'leasecache_client_warnings_total{job="stock", instance="a", cause="too large"}', values: 0+1x20}
+    alert_rule_test:
+      - {alertname: LeasecacheDatabaseFailedOver, eval_time: 9m, exp_alerts: []}
+      - alertname: LeasecacheDatabaseFailedOver
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop}
+            exp_annotations:
+              summary: "The database has failed over or crashed, so the cache may serve commits that it has lost"
+              runbook: docs/runbook.md#leasecachedatabasefailedover
+          - exp_labels: {severity: critical, job: search}
+            exp_annotations:
+              summary: "The database has failed over or crashed, so the cache may serve commits that it has lost"
+              runbook: docs/runbook.md#leasecachedatabasefailedover
+
   - name: one of two followers dies
     interval: 1m
     input_series:
