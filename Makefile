@@ -15,7 +15,7 @@ export CGO_ENABLED ?= $(if $(findstring -race,$(TESTFLAGS)),1,0)
 GOTEST    := $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run demo cluster shop portable cross as-mac restricted test test-short test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff released-tests upgrades short-fuzz demos newest newest-build long-forms package tags manifests cleanroot installs
+.PHONY: help build run demo cluster shop portable cross as-mac restricted test test-short test-cached test-uncached test-all mutants schedules models race race-build sequential transports one-loop goroutines goroutines-in-processes simulations unraced timed torture fuzz bench netbench market small-market microbench microdiff microbase lint lint-workflows vulncheck apidiff released-tests upgrades short-fuzz demos newest newest-build newest-packages long-forms package tags manifests cleanroot installs
 
 FIRST := run test demo cluster shop
 DESCRIBE = awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / && $(1) { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -312,8 +312,17 @@ newest-build:
 	$(NEWEST) get -modfile=$(BIN)/newest.mod $(if $(LATEST),$(foreach m,$(ADAPTED),$(firstword $(subst @, ,$(m)))@latest),$(ADAPTED))
 	$(NEWEST) list -modfile=$(BIN)/newest.mod -mod=mod -test -export ./client/... >/dev/null # compiles them
 
+newest-packages:
+ifdef NEWEST_CLIENTS_BIN
+	$(NEWEST_CLIENTS_BIN)/python -m django --version && $(NEWEST_CLIENTS_BIN)/node --version
+	env PATH="$(NEWEST_CLIENTS_BIN):$$PATH" LEASECACHE_PYTHON_BIN=$(NEWEST_CLIENTS_BIN) LEASECACHE_TEST_PROGRAMS= \
+	  $(TESTS) -count=1 -run '^Test(Leases|Packages|Django)' ./internal/test/clients
+else
+	@echo "NEWEST_CLIENTS_BIN is not set: skipping the packages for Django and Node"
+endif
+
 newest: export LEASECACHE_TEST_PROGRAMS = $(abspath $(BIN))/for-newest
-newest: newest-build ## test the client with newer Go, drivers, Prometheus and OpenTelemetry, on the PostgreSQL in NEWEST_PG_BIN; LATEST=1 takes today's modules and the installed Go
+newest: newest-build newest-packages ## test the client with newer Go, drivers, Prometheus and OpenTelemetry, on the PostgreSQL in NEWEST_PG_BIN, and the packages with the Django and Node in NEWEST_CLIENTS_BIN; LATEST=1 takes today's modules and the installed Go
 	@test -x "$(NEWEST_PG_BIN)/initdb" || { echo "set NEWEST_PG_BIN to the directory of the programs of PostgreSQL 17 or newer"; exit 1; }
 	$(MAKE) build BIN='$(LEASECACHE_TEST_PROGRAMS)'
 	$(NEWEST_TEST) -short ./client ./client/integration ./client/cache/... ./client/internal/... ./client/store ./client/pagecache ./client/clienttest ./client/clienttls
