@@ -31,7 +31,7 @@ func TestTagsFollowTheTableOfVersions(t *testing.T) {
 		return strings.TrimSpace(run(t, "git", "rev-parse", "--short", "HEAD"))
 	}
 	tag := func(rows ...string) (string, error) {
-		write("docs/install/upgrade.md", "| version | commit | what it added |\n|---|---|---|\n"+strings.Join(rows, ""))
+		write("docs/install/upgrade.md", "| version | commit |\n|---|---|\n"+strings.Join(rows, ""))
 		out, err := exec.Command("bash", ".ci/tags").CombinedOutput()
 		return string(out), err
 	}
