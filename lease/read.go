@@ -93,7 +93,7 @@ func (t *Table) Lease(now int64, hash uint64, key []byte, q Read, r Reader) {
 		t.dropUnusable(now, hash, key, q.Unusable)
 	}
 	park := t.decide(now, e, hash, key, &q, &t.decided)
-	// A fill answers all waiters of its key under the lock.
+	// The number of a key's waiters is limited, because a fill answers them all while it holds the lock.
 	if park && t.limits.Waiters > 0 && e.waiters.len() >= t.limits.Waiters {
 		park = false
 	}

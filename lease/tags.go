@@ -53,8 +53,8 @@ type bumpSet struct {
 // both.
 type bump struct{ tag, number atomic.Uint64 }
 
-// NewTagTable returns a table for limit bumps. It takes their memory when tags are bumped. secret is a
-// random number that clients cannot learn: see tagKey.
+// NewTagTable returns a table that remembers the last invalidation of up to limit tags. It allocates memory only as tags are
+// invalidated. secret keys the hash of the tags, so it must be a random number that clients cannot learn; see tagKey.
 func NewTagTable(limit int, secret uint64) *TagTable {
 	g := &TagTable{limit: max(limit/2, 1)}
 	g.sets.Store(&bumpSets{newer: new(bumpSet), older: new(bumpSet), key: newTagKey(secret)})

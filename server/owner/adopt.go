@@ -53,7 +53,8 @@ func (s *localShard) isCopy(hash uint64, it *lease.Item) bool {
 	return !it.Plain() || it.Marked || unmarked && it.Flags&reserved.CacheFlags != 0
 }
 
-// AdoptValues begins a walk if one is needed and none runs.
+// AdoptValues starts a background walk that makes the cached values under newly durable prefixes durable. It does nothing if all
+// served shards have adopted their values, or if a walk is running.
 func (w *Owner) AdoptValues() {
 	if w.Durable() == nil || len(w.Adopted()) == w.Serving() || w.durable.adopting.Swap(true) {
 		return

@@ -60,7 +60,8 @@ func (w *Owner) eachShard(f func(*localShard)) {
 
 func (s *localShard) isDurable(key []byte) bool { return s.durable != nil && s.durable.Covers(key) }
 
-// lockKey is lock for a command on a key. A durable one also needs the role of its owner, or its changes would reach no backup.
+// lockKey locks the shard of a key for a command. For a durable key, it returns errMoving until this node owns the shard's durable
+// values too, because a change would reach no backup before that.
 func (w *Owner) lockKey(now int64, hash uint64, key []byte) (*localShard, error) {
 	s, err := w.lock(now, hash)
 	if err == nil && s.isDurable(key) && !s.durable.Owned() {

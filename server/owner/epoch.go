@@ -113,9 +113,8 @@ func (w *Owner) adopt(s *localShard, from shard.Epoch) bool {
 	return w.raiseTo(s, from, w.keeper.Raised(s.id, from))
 }
 
-// raiseTo raises the table to a later epoch of the tenure that had the epoch from, and
-// reports whether it was behind. It checks the tenure under the lock, because the epoch to
-// must not reach a shard that was closed and opened again in between.
+// raiseTo raises a shard's tokens to the epoch to, and reports whether they were below it. It does nothing if the shard was closed
+// and opened again since the epoch from, because the new epoch belongs to the former tenure.
 func (w *Owner) raiseTo(s *localShard, from, to shard.Epoch) bool {
 	now := w.clock()
 	s.bucket.mu.Lock()

@@ -19,7 +19,7 @@ import (
 // ErrOnDisk means that nothing was done, because the value is on disk. Fetch the key, and repeat the command.
 var ErrOnDisk = errors.New("the value is on disk")
 
-// lockValue is lock for a command that needs the key's value.
+// lockValue locks the shard of a key whose value a command needs. It returns ErrOnDisk, without the lock, if only the disk tier has it.
 func (w *Owner) lockValue(now int64, hash uint64, key []byte) (*localShard, error) {
 	s, err := w.lockKey(now, hash, key)
 	// A hit in memory does not look at the shard's rows, not even at their number, which is rarely in the processor's cache.

@@ -16,7 +16,8 @@ type losses struct {
 // oneIncident is the time within which losses count as one.
 const oneIncident = 2 * control.SilentWait
 
-// noteLoss takes the time of the entry. One that a start applies again is not logged or counted twice, but stays the last loss.
+// noteLoss records that some shards have lost their durable values. at is the time of the log entry that says so. If a start applies
+// an old entry again, its loss is shown as the last one, but is not logged or counted again.
 func (n *Node) noteLoss(shards int, at time.Time) {
 	l := &n.losses
 	l.mu.Lock()

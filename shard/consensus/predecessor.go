@@ -23,8 +23,9 @@ import (
 // rememberedLives is for processes that crash before they have ended the former session.
 const rememberedLives = 8
 
-// signLock records a life before it registers, and returns the lives that have certainly ended. It ignores errors, because
-// a lost line costs only the usual wait.
+// signLock writes the life of this process, which is its id, into the lock file before the process registers a session. It returns
+// the lives of the earlier processes that held this lock, and so have ended. It ignores errors, because without a line the next
+// process only waits for the former session to expire.
 func signLock(lock *filelock.File, life uint64) (ended []uint64) {
 	const format = "%d %s .\n" // the full stop shows that the line is whole
 	here := lock.Identity()

@@ -176,7 +176,8 @@ func (s Typed) appendFrom(names []string, row [][]byte, from int) []string {
 	return s.AppendNames(names, row)
 }
 
-// KeyPattern returns a regular expression for the keys that the source can invalidate, with the namespace.
+// KeyPattern returns a regular expression that matches each key that a change of this source's table can invalidate. The keys
+// begin with the mapping's namespace.
 func (s Typed) KeyPattern() string {
 	literals := placeholder.Split(s.Rule.Key, -1)
 	expr := regexp.QuoteMeta(s.namespace + literals[0])

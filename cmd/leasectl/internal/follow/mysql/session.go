@@ -239,7 +239,8 @@ func (s *session) checkSameLog(ctx context.Context, c *conn) error {
 	return err
 }
 
-// AwaitOlder relies on MariaDB making commits visible in the order of its log. MySQL's stream has begun exactly behind what was visible.
+// AwaitOlder returns when all commits that precede the stream are visible to readers. On MariaDB it commits a write of its own, because
+// commits become visible in the order of the log. MySQL needs no wait, because its stream begins exactly behind the visible commits.
 func (s *session) AwaitOlder(ctx context.Context) error {
 	if !s.heart.mariaDB {
 		return nil
