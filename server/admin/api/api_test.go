@@ -74,7 +74,14 @@ func TestReleasedAPI(t *testing.T) {
 			}
 		}
 	}
-	want, err := os.ReadFile("testdata/fields.txt")
+	released, err := os.ReadFile("testdata/fields.txt")
 	require.NoError(t, err)
-	require.Equal(t, string(want), got)
+	want := strings.Split(string(released), "\n")
+	for i, line := range strings.Split(got, "\n") {
+		if i >= len(want) || line != want[i] {
+			t.Fatalf("server/admin/api/testdata/fields.txt:%d: the API has %q here; add a new path or field to that file, "+
+				"but restore a released one in the code", i+1, line)
+		}
+	}
+	require.Len(t, released, len(got), "server/admin/api/testdata/fields.txt ends with fields that the API has lost: restore them in the code")
 }
