@@ -130,7 +130,7 @@ var groups = []group{
 			"cluster addresses of nodes to join; used when the data directory is created; it can stay set for later starts",
 			addresses(func(c *Config) *[]string { return &c.Join })},
 		{"bootstrap-expect", "N", "0", bare,
-			"form a new cluster once N nodes with empty data directories reach each other through --join; use it when all nodes have the same command line; with 0, the node without --join forms the cluster",
+			"form a new cluster once N nodes with empty data directories reach each other through --join; needed only if --join does not list them all, as with one name for all nodes; with 0, the nodes in --join form the cluster if this node is among them, and a node without --join forms its own",
 			number(func(c *Config) *int { return &c.BootstrapExpect }, 0, 99)},
 		{"advertise", "HOST", "", quoted,
 			"host name or address that other nodes and clients use to reach this node; defaults to the host of --cluster",

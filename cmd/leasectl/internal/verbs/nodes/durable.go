@@ -25,7 +25,8 @@ func Durable(o *cli.Options) *cobra.Command {
 		Short: "Show or declare the keys that survive the loss of a node: sessions, carts and locks",
 		Long: `Show the durable prefixes, the room that their values use, and the shards without a backup.
 
-A durable value is in the memory of two nodes, and on no disk. Eviction, fences and wider flushes spare it.`,
+A durable value is in the memory of two nodes, and on disk only after a clean stop.
+Eviction, fences and wider flushes spare it.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return cli.Get(c, o, api.PathDurable, nil, durableText) },
 	}
