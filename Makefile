@@ -155,14 +155,16 @@ bench: ## measure beside memcached and Valkey or Redis, into docs/reference/benc
 	$(DISTANT) $(GO) run ./internal/test/bench -mode $(if $(RTT),quick,$(BENCH))
 
 RESULTS   := docs/reference/benchmarks
-netbench: ## as root: measure the connector, round trips and copies with delayed packets, into docs/reference/benchmarks.md
+RELEASE_LINE = sed -n 's/^\tNext = "\(.*\)"/release: \1/p' internal/build/version.go
+netbench: ## as root: measure round trips, the connector and copies with delayed packets, into docs/reference/benchmarks.md
 	$(GO) build -o $(BIN)/ ./internal/test/distant
 	$(GO) -C internal/test/bench/clients mod download # the benchmarks cannot reach the network
 	$(GO) mod download
-	$(BIN)/distant 0.3ms $(GOTEST) ./client/sqlcache -run - -bench Forum -benchtime 4x > $(RESULTS)/forum-0.3ms.txt
-	$(BIN)/distant 1ms $(GOTEST) ./client/sqlcache -run - -bench Forum -benchtime 4x > $(RESULTS)/forum-1ms.txt
-	$(BIN)/distant 10ms $(GOTEST) ./client/sqlcache -run - -bench Trips -benchtime 9x > $(RESULTS)/trips.txt
-	$(BIN)/distant 0.3ms $(GO) -C internal/test/bench/clients test -run - -bench Near > $(RESULTS)/near.txt
+	{ $(RELEASE_LINE); $(BIN)/distant 0.3ms $(GOTEST) ./client/sqlcache -run - -bench Forum -benchtime 4x; } > $(RESULTS)/forum-0.3ms.txt
+	{ $(RELEASE_LINE); $(BIN)/distant 1ms $(GOTEST) ./client/sqlcache -run - -bench Forum -benchtime 4x; } > $(RESULTS)/forum-1ms.txt
+	{ $(RELEASE_LINE); $(BIN)/distant 10ms $(GOTEST) ./client/integration -run - -bench Drivers -benchtime 9x; } > $(RESULTS)/drivers.txt
+	{ $(RELEASE_LINE); $(BIN)/distant 10ms $(GOTEST) ./client/sqlcache -run - -bench Trips -benchtime 9x; } > $(RESULTS)/trips.txt
+	{ $(RELEASE_LINE); $(BIN)/distant 0.3ms $(GO) -C internal/test/bench/clients test -run - -bench Near; } > $(RESULTS)/near.txt
 	$(GO) run ./internal/test/bench -render
 
 MARKET    := $(GO) -C internal/test/bench/market

@@ -4,10 +4,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/build"
 )
 
 // result is one stack in one situation.
@@ -121,6 +125,7 @@ func (all results) save(path string) error {
 		return nil
 	}
 	var text strings.Builder
+	fmt.Fprintf(&text, "release: %s\ncpu: %s\n", build.Next, processor())
 	for _, r := range all {
 		for _, t := range r.turns {
 			round := result{turns: []*turn{t}}
@@ -132,4 +137,13 @@ func (all results) save(path string) error {
 		}
 	}
 	return os.WriteFile(path, []byte(text.String()), 0o644)
+}
+
+// processor returns the name of its model, or else of its architecture.
+func processor() string {
+	info, _ := os.ReadFile("/proc/cpuinfo") // without it, there is no match
+	if model := regexp.MustCompile(`(?m)^model name\s*: (.+)$`).FindSubmatch(info); model != nil {
+		return string(model[1])
+	}
+	return runtime.GOARCH
 }

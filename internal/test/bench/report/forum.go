@@ -26,5 +26,6 @@ func forumSection(forum goBenchmark) string {
 	var w writer
 	w.WriteString(forumMethod)
 	w.table([]string{"one round", "bare mean", "ratio of the mean", "of the p99", "of all processor time", "of the database's"}, rows)
+	w.WriteString(forum.origin.caption())
 	return w.String()
 }

@@ -12,6 +12,7 @@ import (
 
 // goBenchmark is the output of a benchmark of `go test`. Each further line of a case is another round.
 type goBenchmark struct {
+	origin origin                  // from the lines "release:" and "cpu:"
 	cases  []string                // in their order
 	values map[[2]string][]float64 // by case and unit
 }
@@ -23,6 +24,13 @@ func (b goBenchmark) figure(name, unit string) float64 { return spreadOf(b.round
 
 var goResult = regexp.MustCompile(`(?m)^Benchmark\w+/(\S+?)(?:-\d+)?\s+\d+\s+(.*)$`)
 
+// setting returns the value of a line such as "cpu: AMD EPYC".
+func setting(output []byte, key string) string {
+	_, rest, _ := strings.Cut("\n"+string(output), "\n"+key+": ")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(value)
+}
+
 // readGoBenchmark returns no cases if the file does not exist.
 func readGoBenchmark(file string) (goBenchmark, error) {
 	b := goBenchmark{values: make(map[[2]string][]float64)}
@@ -30,6 +38,7 @@ func readGoBenchmark(file string) (goBenchmark, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return b, nil
 	}
+	b.origin = origin{setting(output, "release"), setting(output, "cpu")}
 	for _, m := range goResult.FindAllStringSubmatch(string(output), -1) {
 		name := strings.ReplaceAll(m[1], "_", " ")
 		if !slices.Contains(b.cases, name) {

@@ -37,7 +37,7 @@ func marketSection(market goBenchmark) string {
 	}
 	text := marketText
 	for _, table := range marketTables(market) {
-		text = strings.Replace(text, "<!-- table "+table.name+" -->\n", table.String(), 1)
+		text = strings.Replace(text, "<!-- table "+table.name+" -->\n", table.String()+market.origin.caption(), 1)
 	}
 	return text
 }

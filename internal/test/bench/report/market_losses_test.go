@@ -1,7 +1,6 @@
 package report
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -9,25 +8,26 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const lossesIntro = "**Valkey wins too.**"
+const lossesIntro = "**Where Valkey wins:**"
 
-// claims are the README's paragraph on Valkey's wins, clause by clause, with the cells of the tables that each clause stands for.
-// After a new run, rewrite both, and "Where Valkey wins" in market.md.
+// claims are the page's paragraph on Valkey's wins, clause by clause, with the cells of the tables that each clause stands for.
+// After a new run, rewrite both.
 var claims = []struct {
 	words string
 	cells []string
 }{
-	{"Its server needs less CPU than three nodes,", cells(cacheTime, "capacity", "steady", "durable: capacity", "durable: steady")},
-	{"and at a steady load less than one node.", cells(cacheTime, "one node: steady")},
-	{"Its databases work less in a burst,", cells(databaseTime, "a burst", "durable: a burst")},
-	{"a sale", cells(databaseTime, "a flash sale", "durable: a flash sale", "one node: a flash sale")},
+	{"Its server needs half to two thirds of the processor time of three nodes, and a little less with durable carts.",
+		cells(cacheTime, "capacity", "steady", "durable: capacity", "durable: steady")},
+	{"At a steady load, it also needs less than one node.", cells(cacheTime, "one node: steady")},
+	{"Its databases, which check no fence, work less in a burst,", cells(databaseTime, "a burst", "durable: a burst")},
+	{"a flash sale", cells(databaseTime, "a flash sale", "durable: a flash sale", "one node: a flash sale")},
 	{"or a deploy,", cells(databaseTime, "a deploy", "durable: a deploy", "one node: a deploy")},
 	{"and when a standby lags.", slices.Concat(
 		cells(primaryTime, "standby: a lagging replica"), cells(standbyTime, "standby: a lagging replica"))},
 	{"It queries them less often in a deploy,", cells(trips, "a deploy", "durable: a deploy", "one node: a deploy")},
 	{"or if both sides load from a standby.", cells(trips, "standby: steady", "standby: a lagging replica")},
-	{"With durable carts, it also queries less in a sale,", cells(trips, "durable: a flash sale")},
-	{"and its p99 is lower in a deploy.", cells(slowestTime, "durable: a deploy")},
+	{"With durable carts, it also queries less in a flash sale,", cells(trips, "durable: a flash sale")},
+	{"and its p99 is lower in a deploy, when copies are cold and requests wait for a core.", cells(slowestTime, "durable: a deploy")},
 }
 
 // cells names a measure by its units, because two tables have it under different titles.
@@ -53,22 +53,20 @@ func confirmedLosses(market goBenchmark) (lost []string) {
 	return slices.Compact(lost)
 }
 
-func TestReadmeNamesExactlyTheConfirmedLosses(t *testing.T) {
+func TestThePageNamesExactlyTheConfirmedLosses(t *testing.T) {
 	var words, named []string
 	for _, claim := range claims {
 		require.NotEmpty(t, claim.cells, claim.words)
 		words = append(words, claim.words)
 		named = append(named, claim.cells...)
 	}
-	text, err := os.ReadFile("../../../../README.md")
-	require.NoError(t, err)
-	_, rest, _ := strings.Cut(string(text), lossesIntro)
+	_, rest, _ := strings.Cut(marketText, lossesIntro)
 	paragraph, _, _ := strings.Cut(rest, "\n\n")
 	require.Equal(t, strings.Join(words, " "), strings.Join(strings.Fields(paragraph), " "))
 
 	stored, err := readResults("../../../../docs/reference")
 	require.NoError(t, err)
-	require.ElementsMatch(t, confirmedLosses(stored.market), named, "list A has the losses, and list B what the README names")
+	require.ElementsMatch(t, confirmedLosses(stored.market), named, "list A has the losses, and list B what the page names")
 }
 
 // Neither the p99 of three rounds in five nor the timely replies of the one flush are confirmed losses.

@@ -12,11 +12,7 @@ const nearMethod = "## Copies in the client\n\n" +
 	"One client reads a small struct through [`cache.Near`](../client/README.md#copies-in-your-process), or through `DoCache` of rueidis with\n" +
 	"Valkey and JSON. Another client writes it 200 times, and the first one reads after each acknowledgement.\n"
 
-const nearCosts = `Our writes wait until every copy is gone, and our server renews a lease for each client.
-That lease cannot be much cheaper: a dead client may delay a writer by only 70 ms, so a client that reads must renew
-at least 20 times a second, at each node.
-
-`
+const nearCosts = "Our writes wait until every copy is gone, and our server renews a lease for each client.\n\n"
 
 var nearRows = []struct{ title, benchmark, unit, format string }{
 	{"old values among the reads after a write", "after a write/%s", "%old", "%.0f %%"},
@@ -47,6 +43,7 @@ func nearSection(b goBenchmark) string {
 	var w writer
 	w.WriteString(nearMethod)
 	w.table([]string{"one round", "Leasecache", "rueidis"}, rows)
+	w.WriteString(b.origin.caption())
 	w.WriteString(nearCosts)
 	return w.String()
 }

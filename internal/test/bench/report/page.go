@@ -51,11 +51,10 @@ Every byte of every reply is checked, except for the flags in the replies of lea
 Unless a section says otherwise, figures are medians over the rounds, and **bold** ratios are computed
 for each round. Parentheses show the smallest and the largest round. Compare absolute times only within one experiment.
 
-` + rule + `
-In the tables of processor time and of pauses, any other comparison is marked "no clear difference".
+In the tables of processor time and of pauses, a comparison without a [winner](../benchmarks.md) is marked "no clear difference".
 The latencies, the crowds and TLS have as few as three rounds, and so name no winner.
 
-Each experiment has a name, such as ` + "`headline`" + `, with which you can [repeat it](../benchmarks.md#how-to-run-it).
+Each experiment has a name, such as ` + "`headline`" + `, with which you can [repeat it](../benchmarks.md#how-to-run-it). Its release and processor follow the name.
 `
 
 const footer = `## The servers
@@ -71,7 +70,7 @@ That page also shows how much ` + "`Update`" + ` lowers the rate of small writes
 
 ` + "```" + `
 make market     # the marketplace, in under 45 minutes; ONLY=burst runs one situation of a small one
-make netbench   # the connector and copies, in about eight minutes
+make netbench   # round trips, the connector and copies, in about eight minutes
 make bench      # the servers, in about 45 minutes; BENCH=quick takes a few
 go run ./internal/test/bench -run headline,tls   # single experiments; -help has the options
 ` + "```" + `
@@ -83,12 +82,12 @@ durable keys and the follower.
 
 // results are all that is stored beside the page.
 type results struct {
-	runs                  []*Run
-	market, forum, copies goBenchmark
+	runs                           []*Run
+	market, forum, copies, drivers goBenchmark
 }
 
 func readResults(out string) (r results, err error) {
-	files := map[string]*goBenchmark{marketFile: &r.market, forumFile: &r.forum, nearFile: &r.copies}
+	files := map[string]*goBenchmark{marketFile: &r.market, forumFile: &r.forum, nearFile: &r.copies, driversFile: &r.drivers}
 	for file, into := range files {
 		if *into, err = readGoBenchmark(filepath.Join(out, Dir, file)); err != nil {
 			return r, err
@@ -100,7 +99,7 @@ func readResults(out string) (r results, err error) {
 
 // files returns the two pages and the chart by their paths.
 func (r results) files() map[string]string {
-	programs := marketSection(r.market) + forumSection(r.forum) + nearSection(r.copies)
+	programs := marketSection(r.market) + driversSection(r.drivers) + forumSection(r.forum) + nearSection(r.copies)
 	return map[string]string{
 		Name:                          heading + programs + footer,
 		ServersPage:                   render(r.runs),
@@ -133,7 +132,7 @@ func render(runs []*Run) string {
 			title = s.title
 			w.printf("## %s\n\n", title)
 		}
-		w.printf("`%s`: %s\n", s.experiment, s.method)
+		w.printf("`%s` (%s): %s\n", s.experiment, r.origin(), s.method)
 		s.write(w, r)
 		w.endParagraph()
 	}
@@ -193,11 +192,7 @@ func (w *writer) byServer(r *Run, corner string, labels []string, cell func(row 
 // summary names the machines, and what makes figures less reliable.
 func summary(runs []*Run) string {
 	var machines, disturbed, warnings []string
-	add := func(to *[]string, text string) {
-		if !slices.Contains(*to, text) {
-			*to = append(*to, text)
-		}
-	}
+	add := func(to *[]string, text string) { *to = appendNew(*to, text) }
 	for _, r := range runs {
 		add(&machines, r.Machine)
 		for _, name := range r.Missing {

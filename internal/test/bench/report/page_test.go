@@ -12,7 +12,7 @@ import (
 )
 
 var tested = []Server{
-	{Name: "leasecached", Family: "leasecached", Version: "dev"},
+	{Name: "leasecached", Family: "leasecached", Version: "0.9.0-dev"},
 	{Name: "memcached 1.6.18", Family: "memcached", Version: "1.6.18"},
 	{Name: "memcached 1.6.45", Family: "memcached", Version: "1.6.45"},
 	{Name: "redis 7.0.15", Family: "redis", Version: "7.0.15"},
@@ -104,7 +104,7 @@ func TestPageShowsEveryExperiment(t *testing.T) {
 	text := render(runs)
 	for _, s := range sections {
 		require.Equal(t, 1, strings.Count(text, "\n## "+s.title+"\n"))
-		require.Contains(t, text, "\n\n`"+s.experiment+"`: ", "each has its name for -run")
+		require.Contains(t, text, "\n\n`"+s.experiment+"` (0.9.0 on two cores): ", "each has its name for -run, its release and its processor")
 	}
 	require.NotContains(t, text, "NaN")
 	require.NotContains(t, text, "Inf")
@@ -172,6 +172,7 @@ func TestCommittedPageIsThatOfItsResults(t *testing.T) {
 		got, err := os.ReadFile(filepath.Join(docs, name))
 		require.NoError(t, err)
 		require.Equal(t, want, string(got), remedy)
+		require.NotContains(t, want, "an unknown ", "%s: a stored result lacks its release or its processor", name)
 	}
 	got, err := os.ReadFile(filepath.Join(docs, "../../README.md"))
 	require.NoError(t, err)

@@ -66,8 +66,8 @@ func headline(w *writer, r *Run) {
 		}
 		return number(p.mean(CPU), 2) + ", " + cost(r, p.Case, s.Name)
 	})
-	w.printf("The servers used %s of their core (%s).\nThe same rounds measure two variants of leasecached alone:\n",
-		between(busy, wholePercent), r.Machine)
+	w.printf("The servers used %s of their core.\nThe same rounds measure two variants of leasecached alone:\n",
+		between(busy, wholePercent))
 	var rows [][]string
 	for _, c := range []string{Get50, Pipelined} {
 		rows = append(rows, []string{c, cost(r, c, own+", "+NoRing), cost(r, c, own+", "+WithLease)})
