@@ -3,7 +3,9 @@ package fencing
 import (
 	"context"
 	"sync"
+	"time"
 
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/warning"
 )
@@ -43,19 +45,33 @@ type failoverWatch struct {
 	pause, skipped int // in checks of the fence
 }
 
-// longestPause is about an hour of checks.
-const longestPause = 180
+const (
+	// longestPause is about an hour of checks.
+	longestPause = 180
+	// questionDelay lets the read that has caused a check have a small pool first. A short command ends before its first question.
+	questionDelay = 200 * time.Millisecond
+	// questionGrace is how long Close waits for a question. A cancelled one leaves errors in the logs of servers and poolers.
+	questionGrace = 500 * time.Millisecond
+)
 
 // watchForFailover follows a check that has found the fence, and so the primary. It asks in the background.
 func (f *Fences) watchForFailover(ctx context.Context) {
 	if f.failovers.historian == nil {
 		return
 	}
+	open := f.config.Router.Context()
 	f.config.Router.Go(func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), slowestLogin)
+		if !routing.Sleep(open, questionDelay) {
+			return
+		}
+		ctx, cancel := context.WithTimeout(scope.WithoutWaiting(context.WithoutCancel(ctx)), slowestLogin)
 		defer cancel()
-		defer context.AfterFunc(f.config.Router.Context(), cancel)()
-		if f.failovers.hasNewHistory(scope.WithoutWaiting(ctx)) {
+		defer context.AfterFunc(open, func() {
+			routing.Sleep(ctx, questionGrace)
+			cancel()
+		})()
+		defer scope.Of(ctx).AwaitCleanup()
+		if f.failovers.hasNewHistory(ctx) {
 			cause := warning.Failover
 			f.config.Warnings.Logger().Warn("leasecache: "+cause.Message, "cause", cause.Name, "cure", cause.Cure)
 			_ = f.config.Warnings.Count(cause, "", nil) // the program is right, so even a strict client goes on

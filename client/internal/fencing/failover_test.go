@@ -18,10 +18,13 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/clienttest"
+	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/hook"
+	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
 	"github.com/leasecache/leasecache/client/store"
+	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/database"
 	"github.com/leasecache/leasecache/internal/test/followed"
 	"github.com/leasecache/leasecache/internal/test/process"
@@ -213,6 +216,51 @@ func TestAnotherServerOfMySQLWarns(t *testing.T) {
 			p.requireWarnings(0)
 			exec(t, admin, "SET GLOBAL server_id = 77")
 			p.requireWarnings(1)
+		})
+	}
+}
+
+// slowHistory is a Fencer whose question takes some time.
+type slowHistory struct {
+	fencing.Handle
+	takes   time.Duration
+	results chan error
+}
+
+func (*slowHistory) Fence(context.Context, string, uint32, uint64) error { return nil }
+func (*slowHistory) Installed(context.Context, string, uint32) error     { return nil }
+
+func (h *slowHistory) History(ctx context.Context) (string, error) {
+	routing.Sleep(ctx, h.takes)
+	h.results <- ctx.Err()
+	return "a", ctx.Err()
+}
+
+func TestCloseLetsAQuickQuestionEnd(t *testing.T) {
+	for name, c := range map[string]struct {
+		runsFor, takes time.Duration
+		results        []error
+	}{
+		"a short command":    {100 * time.Millisecond, time.Second, nil},
+		"a quick question":   {250 * time.Millisecond, 100 * time.Millisecond, []error{nil}},
+		"a hanging question": {250 * time.Millisecond, time.Hour, []error{context.Canceled}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				fence := &slowHistory{takes: c.takes, results: make(chan error, 1)}
+				fence.Handle = fencing.NewHandle(fence)
+				began := time.Now()
+				p := newProgram(t, clienttest.Start(t).Client, fence)
+				time.Sleep(c.runsFor)
+				require.NoError(t, p.Close())
+				require.Less(t, time.Since(began), time.Second)
+				close(fence.results)
+				var results []error
+				for err := range fence.results {
+					results = append(results, err)
+				}
+				require.Equal(t, c.results, results)
+			})
 		})
 	}
 }
