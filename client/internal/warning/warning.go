@@ -1,4 +1,5 @@
-// Package warning reports what keeps a program's values out of the cache, or changes them, or may leave them wrong, although its calls succeed.
+// Package warning reports what keeps a program's values out of the cache, or changes them, or may leave them wrong, although its
+// calls succeed.
 package warning
 
 import (

@@ -187,7 +187,8 @@ func (s Schema) checkAfter(ctx context.Context, run Session, in client.Intents, 
 	return s.Checked(ctx, run, in, good, err)
 }
 
-// CheckNow is Check for intents that were opened inside the transaction. If it succeeds, it takes one round trip. It does not wait for locks:
+// CheckNow is Check for intents that were opened inside the transaction. If it succeeds, it takes one round trip. It does not
+// wait for locks:
 //
 //	1: W1 has changed a row, and W2, which has locked the fence row of shard 3, waits for it. 2: a recoverer waits for
 //	that fence row. 3: W1 announces a key of shard 3, and would wait behind the recoverer: a deadlock.

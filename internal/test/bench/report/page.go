@@ -54,7 +54,7 @@ for each round. Parentheses show the smallest and the largest round. Compare abs
 In the tables of processor time and of pauses, a comparison without a [winner](../benchmarks.md) is marked "no clear difference".
 The latencies, the crowds and TLS have as few as three rounds, and so name no winner.
 
-Each experiment has a name, such as ` + "`headline`" + `, with which you can [repeat it](../benchmarks.md#how-to-run-it). Its release and processor follow the name.
+Each experiment has a name, such as ` + "`headline`" + `, with which you can [repeat it](../benchmarks.md#how-to-run-it).
 `
 
 const footer = `## The servers
@@ -132,7 +132,7 @@ func render(runs []*Run) string {
 			title = s.title
 			w.printf("## %s\n\n", title)
 		}
-		w.printf("`%s` (%s): %s\n", s.experiment, r.origin(), s.method)
+		w.printf("`%s` (%s):\n%s\n", s.experiment, r.origin(), s.method)
 		s.write(w, r)
 		w.endParagraph()
 	}

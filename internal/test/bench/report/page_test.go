@@ -104,7 +104,7 @@ func TestPageShowsEveryExperiment(t *testing.T) {
 	text := render(runs)
 	for _, s := range sections {
 		require.Equal(t, 1, strings.Count(text, "\n## "+s.title+"\n"))
-		require.Contains(t, text, "\n\n`"+s.experiment+"` (0.9.0 on two cores): ", "each has its name for -run, its release and its processor")
+		require.Contains(t, text, "\n\n`"+s.experiment+"` (0.9.0 on two cores):\n", "each has its name for -run, its release and its processor")
 	}
 	require.NotContains(t, text, "NaN")
 	require.NotContains(t, text, "Inf")

@@ -31,14 +31,12 @@ func updates(w *writer, r *Run) {
 Rows without [`+"`pgxfence`"+`](../../client/writes.md#the-fast-path-with-pgx), which saves round trips and planning, use `+"`database/sql`"+`. The UPDATE alone and the
 lease level send BEGIN, UPDATE and COMMIT one by one, except beside autocommit.
 
-The lease level adds one request to the cache, and no work for the database. The intent level adds two requests, and the check of the
-fence, in at most one round trip. The check is a prepared statement that takes a shared advisory lock, and locks the shard's
+The lease level adds no work for the database. The intent level adds [round trips](../benchmarks.md#round-trips), and the check of the
+fence. That is a prepared statement that takes a shared advisory lock, and locks the shard's
 fence row `+"`FOR SHARE`"+`. That adds %s bytes of WAL, depending on how many writers share the lock.
 
 A slower database disk narrows the differences. Two occasional costs are left out: a shard's first intent after a start waits for the
 server's disk, and a page's first change after a checkpoint adds up to 8 KiB of WAL.
-
-The intent level is worth its cost for data that must never be stale, such as balances, stock and permissions.
 `, took(AnyRow, Bare), took(AnyRow, AtLease), took(AnyRow, AtIntent), between(wal, func(v float64) string { return number(v, 0) }))
 }
 
