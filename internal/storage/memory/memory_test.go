@@ -28,6 +28,12 @@ func onePartition(t testing.TB) (*Cache, *Partition) {
 	return c, c.Partition(0)
 }
 
+// resize is Resize without locks; it counts the calls of within.
+func resize(c *Cache, bytes int64) (calls int, err error) {
+	err = c.Resize(bytes, func(i int, f func(*Partition)) error { calls++; f(c.Partition(i)); return nil })
+	return calls, err
+}
+
 func put(t testing.TB, p *Partition, key string, it Item) {
 	if err := p.Put(p.hashOf([]byte(key)), []byte(key), it); err != nil { // require.NoError costs more than a put
 		t.Fatal(err)

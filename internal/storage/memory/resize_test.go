@@ -15,12 +15,6 @@ import (
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
-// resize is Resize without locks; it counts the calls of within.
-func resize(c *Cache, bytes int64) (calls int, err error) {
-	err = c.Resize(bytes, func(i int, f func(*Partition)) error { calls++; f(c.Partition(i)); return nil })
-	return calls, err
-}
-
 func putMany(t testing.TB, c *Cache, name string, n, size int) {
 	for i := range n {
 		put(t, c.Partition(i%c.Partitions()), fmt.Sprint(name, i), Item{Value: value(size, 'x')})
