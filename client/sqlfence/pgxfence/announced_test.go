@@ -13,12 +13,11 @@ import (
 	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
 )
 
-// newCache replaces the writer's cluster by a real one, whose client has checked the fence.
+// newCache replaces the writer's cluster by a real one. The client's Fencer has no optional methods, so no check in the
+// background uses the connection whose writes are counted.
 func (w *writer) newCache(t *testing.T) *client.Client {
 	require.NoError(t, w.f.Retire(t.Context(), "c"))
-	c := newCache(t, w.f)
-	require.NoError(t, c.Ready(t.Context()))
-	return c
+	return newCacheWithFencer(t, w.f, struct{ client.Fencer }{w.f})
 }
 
 func announce(keys ...string) func(context.Context, pgx.Tx) error {

@@ -269,7 +269,11 @@ func TestSchedule_H18b_FenceOfAnnouncedKeyIsLocked(t *testing.T) {
 
 // newCache returns a client of a new server, and installs the fence.
 func newCache(t *testing.T, f *pgxfence.Fence) *client.Client {
-	c := testnode.Start(t).Client(t, func(o *client.Options) { o.Fencer, o.Intent = f, time.Minute })
+	return newCacheWithFencer(t, f, f)
+}
+
+func newCacheWithFencer(t *testing.T, f *pgxfence.Fence, fencer client.Fencer) *client.Client {
+	c := testnode.Start(t).Client(t, func(o *client.Options) { o.Fencer, o.Intent = fencer, time.Minute })
 	cluster, err := c.Cluster(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, f.Install(t.Context(), cluster.ID, cluster.Shards))
