@@ -62,7 +62,8 @@ const footer = `## The servers
 [The servers' page](benchmarks/README.md) compares leasecached with memcached and Valkey: processor time, latency, memory, TLS and takeovers.
 One node needs less processor time to get and set small values. **The rivals win** the sets of 1 MB. memcached also wins
 those of 100 kB, and its cycle of invalidating and filling a key costs less than ours with an intent.
-Both mostly need less than three nodes that forward a plain client's requests, which the Go client avoids because it knows the owners.
+Both mostly need less than three nodes that forward a plain client's requests,
+which the Go client avoids because it knows the owners.
 That page also shows how much ` + "`Update`" + ` lowers the rate of small writes.
 
 ## How to run it
