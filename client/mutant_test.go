@@ -13,6 +13,7 @@ func _(p *readPath, out *outcome, r *reader, l *sharedLoad, loads []*sharedLoad,
 	mutant.New("A24: an abandoned loader reads with a context that serves another request").In((*call).loadInCaller).Never(loads[0].owner.endsLoad)
 	mutant.New("A26: the first reader to wake gets a tenant's lease").In((*sharedReads).advance).Never(k.leftToHeir(r))
 	mutant.New("A26: only deadlines choose the heir").In((*succession).outlasts).Never(aHasOutwaited != bHasOutwaited)
+	mutant.New("A26: an heir is chosen before the last load is finished").In((*sharedLoad).isEnding).Replace(l.ending, false)
 	mutant.New("A25: a deadline counts only when its timer has fired").In((*reader).hasEnded).Replace(base.ContextErr(r.ctx), r.ctx.Err())
 	mutant.New("U19: an early invalidation is not repeated").In((*aftermath).end).Skip(func() { due = m.tooEarly })
 	mutant.New("U19: the keys of an inner update are not repeated").In((*writePath).write).Never(in.announced.outer != nil)

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -36,6 +37,9 @@ func (k *missedKey) leftToHeir(r *reader) bool {
 	if !k.mayInherit(r) {
 		return false
 	}
+	if slices.ContainsFunc(k.loads, (*sharedLoad).isEnding) { // its end wakes r
+		return true
+	}
 	s := &k.succession
 	if s.token != k.lease.Token || !k.mayInherit(s.heir) {
 		s.token = k.lease.Token
@@ -68,6 +72,18 @@ func (s *succession) outlasts(a, b *reader) bool {
 	}
 	return a.staysUntil.After(b.staysUntil)
 }
+
+// expectEnd precedes the release of a lease whose load has ended with its owner. No heir is chosen until that load is finished:
+//
+//	1: the job shares a load whose owner quits. 2: the lease is released, and the next one comes at once. 3: the job still waits for
+//	the old load, so one of the crowd gets the lease.
+func (s *sharedReads) expectEnd(l *sharedLoad) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l.ending = true
+}
+
+func (l *sharedLoad) isEnding() bool { return l.ending }
 
 // noteEnd follows each load.
 func (s *succession) noteEnd(l *sharedLoad, out *outcome) {

@@ -77,6 +77,9 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 			if outs[i].exited {
 				ends.release(l.lease)
 			}
+			if outs[i].own {
+				p.shared.expectEnd(l)
+			}
 		}
 		if loads[0].owner.fillsAhead && ends.likelyFill(ctx) {
 			ends.sendAhead(ctx)
@@ -184,6 +187,7 @@ func (p *readPath) callLoader(ctx context.Context, loads []*sharedLoad, load bas
 		lease := first.lease
 		keep = context.AfterFunc(inner, func() {
 			end(inner.Err())
+			p.shared.expectEnd(first)
 			p.postRelease(lease)
 			p.shared.finish(first, &outcome{err: inner.Err(), took: loadTime(first.began, 1), own: first.owner.hasEnded()})
 		})

@@ -107,6 +107,7 @@ type sharedLoad struct {
 	began   time.Time // shortly before the loader was called; zero until then
 	over    bool      // all readers have left, so the context has ended
 	private bool      // its result is only for its owner
+	ending  bool      // it has no result for its other readers, who are about to learn that; see sharedReads.expectEnd
 }
 
 // accepts reports whether the reader may have the result.

@@ -15,6 +15,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/clienttest"
+	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 )
 
@@ -107,6 +108,81 @@ func TestSchedule_A26_AnHeirThatLeavesDelaysNobody(t *testing.T) {
 			leave()
 			readers.Wait()
 			require.Less(t, time.Since(began), 2*time.Second)
+		})
+	}
+}
+
+// sluggish is a context on a busy machine: it is slow to tell why it has ended, and its deadline passes long before its timer fires.
+type sluggish struct {
+	context.Context
+	cancel  context.CancelFunc
+	expired atomic.Bool
+}
+
+func (c *sluggish) Err() error {
+	err := c.Context.Err()
+	if err != nil {
+		time.Sleep(100 * time.Millisecond)
+	}
+	return err
+}
+
+func (c *sluggish) Deadline() (time.Time, bool) { return time.Now(), c.expired.Load() }
+
+// 1: a job shares the load of R1, and R2 comes later. 2: R1 quits, and its lease is released. 3: the next lease comes before the job
+// has learnt of that. 4: the job must get it, and not R2.
+func TestSchedule_A26_ALeaseThatOvertakesTheEndOfALoadGoesToTheHeir(t *testing.T) {
+	for name, quit := range map[string]func(load context.Context, caller *sluggish) error{
+		"the client abandons the loader": func(load context.Context, caller *sluggish) error {
+			caller.cancel()
+			time.Sleep(time.Second)
+			return load.Err()
+		},
+		"the loader returns": func(load context.Context, caller *sluggish) error {
+			caller.expired.Store(true)
+			scope.Of(load).CleanUp(func() { time.Sleep(100 * time.Millisecond) })
+			return context.DeadlineExceeded
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				type caller struct{}
+				first := new(sluggish)
+				first.Context, first.cancel = context.WithCancel(context.WithValue(t.Context(), caller{}, "R1"))
+				server := clienttest.Start(t)
+				c, holder := server.Client(client.Options{}), server.Client(client.Options{})
+				loaders := cache.New(c, "loader", func(ctx context.Context, _ int64) (string, error) {
+					time.Sleep(time.Second)
+					if ctx.Value(caller{}) == "R1" {
+						return "", quit(ctx, first)
+					}
+					return ctx.Value(caller{}).(string), nil
+				}).Tenant("acme")
+				held, err := holder.GetWithLease(t.Context(), loaders.Key(1), client.LeaseOptions{})
+				require.NoError(t, err)
+
+				var readers sync.WaitGroup
+				readers.Go(func() {
+					ctx, cancel := context.WithTimeout(context.WithValue(t.Context(), caller{}, "job"), time.Minute)
+					defer cancel()
+					_, err := loaders.Get(ctx, 1)
+					assert.NoError(t, err)
+				})
+				time.Sleep(100 * time.Millisecond)
+				readers.Go(func() {
+					_, err := loaders.Get(first, 1)
+					assert.Error(t, err)
+				})
+				time.Sleep(100 * time.Millisecond)
+				require.NoError(t, holder.GiveBack(t.Context(), held.Lease))
+				time.Sleep(100 * time.Millisecond)
+				loader, err := loaders.Get(context.WithValue(t.Context(), caller{}, "R2"), 1)
+				readers.Wait()
+				require.NoError(t, err)
+				require.Equal(t, "job", loader)
+				require.EqualValues(t, 2, c.Stats().Loads)
+				require.EqualValues(t, 1, c.Stats().Fills)
+			})
 		})
 	}
 }
