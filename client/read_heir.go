@@ -75,8 +75,8 @@ func (s *succession) outlasts(a, b *reader) bool {
 
 // expectEnd precedes the release of a lease whose load has ended with its owner. No heir is chosen until that load is finished:
 //
-//	1: the job shares a load whose owner quits. 2: the lease is released, and the next one comes at once. 3: the job still waits for
-//	the old load, so one of the crowd gets the lease.
+//	A26. 1: the job shares a load whose owner quits. 2: the lease is released, and the next one comes at once. 3: the job
+//	still waits for the old load, so one of the crowd gets the lease.
 func (s *sharedReads) expectEnd(l *sharedLoad) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -112,7 +112,8 @@ func TestSchedule_A26_AnHeirThatLeavesDelaysNobody(t *testing.T) {
 	}
 }
 
-// sluggish is a context on a busy machine: it is slow to tell why it has ended, and its deadline passes long before its timer fires.
+// sluggish is a context on a busy machine: it is slow to tell why it has ended, and its deadline passes long before its
+// timer fires.
 type sluggish struct {
 	context.Context
 	cancel  context.CancelFunc
@@ -129,8 +130,8 @@ func (c *sluggish) Err() error {
 
 func (c *sluggish) Deadline() (time.Time, bool) { return time.Now(), c.expired.Load() }
 
-// 1: a job shares the load of R1, and R2 comes later. 2: R1 quits, and its lease is released. 3: the next lease comes before the job
-// has learnt of that. 4: the job must get it, and not R2.
+// 1: a job shares the load of R1, and R2 comes later. 2: R1 quits, and its lease is released. 3: the next lease comes before
+// the job has learnt of that. 4: the job must get it, and not R2.
 func TestSchedule_A26_ALeaseThatOvertakesTheEndOfALoadGoesToTheHeir(t *testing.T) {
 	for name, quit := range map[string]func(load context.Context, caller *sluggish) error{
 		"the client abandons the loader": func(load context.Context, caller *sluggish) error {
