@@ -1,3 +1,2 @@
-// Package resident limits the resident memory of a process. DropProgram has an effect only on
-// Linux.
+// Package resident limits the resident memory of a process.
 package resident

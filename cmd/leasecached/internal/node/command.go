@@ -167,9 +167,6 @@ func (c *Command) Run(ctx context.Context) (err error) {
 		"node", c.keeper.Node(), "cluster", c.keeper.Cluster(), "shards", c.keeper.Shards(), "version", build.Version())
 	close(c.ready)
 	c.notifySystemd("READY=1\nSTATUS=serving")
-	if _, err := resident.DropProgram(); err != nil {
-		c.log.Debug("cannot release the memory of the program's start-up code", "error", err)
-	}
 
 	for {
 		select {
