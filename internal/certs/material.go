@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/leasecache/leasecache/internal/textfile"
 )
 
 // material is what Files had at one time. It never changes.
@@ -52,7 +54,7 @@ func (f Files) parse(c contents) (m *material, err error) {
 // keyError explains why a key and a chain are no pair.
 func (f Files) keyError(key []byte, chain []*x509.Certificate, cause error) error {
 	if !hasKey(key) {
-		return fmt.Errorf("%s has no private key in PEM form", f.Key)
+		return fmt.Errorf("%s has no private key in PEM form; %s", f.Key, textfile.Hint)
 	}
 	for _, c := range chain[1:] {
 		if _, err := tls.X509KeyPair(encodeCertificates(c), key); err == nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/leasecache/leasecache/internal/textfile"
 )
 
-// tidy undoes what editors and cat do to PEM files, and package pem rejects: other encodings,
+// tidy undoes what editors and cat do to PEM files, and package pem rejects: UTF-16,
 // byte-order marks (also between two files), indentation, and a missing line end between two files.
 func tidy(data []byte) []byte {
 	var text []byte
@@ -46,7 +46,7 @@ func parseCertificates(source string, text []byte) (all []*x509.Certificate, err
 	case len(all) == 0 && hasKey(text):
 		return nil, fmt.Errorf("%s contains a key, but no certificate", source)
 	case len(all) == 0:
-		return nil, fmt.Errorf("%s has no certificate in PEM form: openssl converts DER and PKCS#12", source)
+		return nil, fmt.Errorf("%s has no certificate in PEM form: openssl converts DER and PKCS#12; %s", source, textfile.Hint)
 	}
 	return all, nil
 }

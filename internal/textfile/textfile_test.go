@@ -21,17 +21,16 @@ func TestDecode(t *testing.T) {
 		"UTF-8":                       []byte(text),
 		"UTF-8 with a mark":           []byte(mark + text),
 		"UTF-16 with a mark":          encode(binary.LittleEndian, mark+text),
-		"UTF-16 without a mark":       encode(binary.LittleEndian, text),
 		"the other order with a mark": encode(binary.BigEndian, mark+text),
-		"the other order without one": encode(binary.BigEndian, text),
 		"line ends of Windows":        []byte("# für 𝄞\r\nkey = 1\r\n"),
 		"old line ends of the Mac":    []byte("# für 𝄞\rkey = 1\r"),
 	} {
 		require.Equal(t, text, Decode(data), name)
 	}
-	for _, same := range []string{"", "a", "ab", "a\x00b:c", "\x00\x00\x00\x00", "f\xfcr", "a\uFEFFb"} {
+	for _, same := range []string{"", "a", "ab", "a\x00b\x00", "a\x00b:c", "\x00\x00\x00\x00", "f\xfcr", "a\uFEFFb"} {
 		require.Equal(t, same, Decode([]byte(same)), "%q", same)
 	}
 	require.Empty(t, Decode([]byte{0xFF, 0xFE}))
-	require.Equal(t, "a", Decode([]byte{0xFF, 0xFE, 'a', 0, 'b'}), "the last character is incomplete")
+	require.Equal(t, "f\xfcr", Decode([]byte(mark+"f\xfcr")))
+	require.Equal(t, "a\uFFFD", Decode([]byte{0xFF, 0xFE, 'a', 0, 'b'}), "the last character is incomplete")
 }

@@ -88,6 +88,12 @@ func TestFileThatIsNoTOML(t *testing.T) {
 	}
 }
 
+func TestErrorForUTF16WithoutAMarkNamesTheEncoding(t *testing.T) {
+	wide := strings.Join(strings.Split("memory = \"512MiB\"\n", ""), "\x00") + "\x00"
+	_, err := parse(t, nil, "--config", writeConfig(t, wide))
+	require.ErrorContains(t, err, "encoding may be the cause")
+}
+
 func TestHugeFilesAreRefused(t *testing.T) {
 	var unknown strings.Builder
 	for i := range 10_000 {

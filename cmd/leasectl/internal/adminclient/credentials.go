@@ -77,6 +77,9 @@ func (c *credentials) tokenFor(addr string) (string, error) {
 	}
 	token = strings.TrimSpace(token)
 	if strings.Index(token, ":") < 1 || strings.ContainsFunc(token, unicode.IsControl) {
+		if c.tokenFile != "" {
+			return "", fmt.Errorf("%s must have one line USER:SECRET; %s", source, textfile.Hint)
+		}
 		return "", fmt.Errorf("%s must have one line USER:SECRET", source)
 	}
 	host, _, _ := net.SplitHostPort(addr)

@@ -48,7 +48,7 @@ const (
 // badBytes replaces bytes that are not UTF-8. In a comment they do no harm.
 const badBytes = "\uFFFD"
 
-// Parse reads a mapping in TOML, as any editor may have saved it.
+// Parse reads a mapping in TOML.
 func Parse(file []byte) (*Mapping, error) {
 	text, m := textfile.Decode(file), new(Mapping)
 	valid := strings.ToValidUTF8(text, badBytes)
@@ -56,7 +56,7 @@ func Parse(file []byte) (*Mapping, error) {
 	if err != nil { // perhaps it was copied from a web page. In a file that parses, such spaces are inside strings
 		m = new(Mapping)
 		if meta, err = tomldepth.Decode(strings.ReplaceAll(valid, "\u00A0", " "), m); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w; %s", err, textfile.Hint)
 		}
 	}
 	for _, key := range meta.Undecoded() {

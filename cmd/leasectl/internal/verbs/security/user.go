@@ -78,6 +78,9 @@ func readSecret(c *cobra.Command, path string) (secret string, err error) {
 	if secret = strings.TrimSpace(textfile.Decode(text)); secret == "" {
 		return "", fmt.Errorf("--secret-file %s is empty", path)
 	}
+	if strings.ContainsRune(secret, 0) {
+		return "", fmt.Errorf("--secret-file %s has a zero byte; %s", path, textfile.Hint)
+	}
 	return secret, nil
 }
 
