@@ -7,7 +7,7 @@ import (
 
 // The mutants of this package; `make mutants` runs them with the tests of package cache.
 func _(p *readPath, out *outcome, r *reader, l *sharedLoad, loads []*sharedLoad, m *aftermath, due removals, mayHaveFailed, aHasOutwaited, bHasOutwaited bool,
-	k *missedKey, in Intents, w leasedLoad, writer *announcement) {
+	k *missedKey, in Intents, w leasedLoad, writer *attempt) {
 	mutant.New("A24: a load for a tenant outlives its caller").In((*sharedReads).newContext).Always(!l.owner.endsLoad).
 		In((*sharedReads).leave).Never(r.endsLoad)
 	mutant.New("A24: an abandoned loader reads with a context that serves another request").In((*call).loadInCaller).Never(loads[0].owner.endsLoad)
@@ -16,7 +16,7 @@ func _(p *readPath, out *outcome, r *reader, l *sharedLoad, loads []*sharedLoad,
 	mutant.New("A26: an heir is chosen before the last load is finished").In((*sharedLoad).isEnding).Replace(l.ending, false)
 	mutant.New("A25: a deadline counts only when its timer has fired").In((*reader).hasEnded).Replace(base.ContextErr(r.ctx), r.ctx.Err())
 	mutant.New("U19: an early invalidation is not repeated").In((*aftermath).end).Skip(func() { due = m.tooEarly })
-	mutant.New("U19: the keys of an inner update are not repeated").In((*writePath).write).Never(in.announced.outer != nil)
+	mutant.New("U19: the keys of an inner update are not repeated").In((*writePath).write).Never(in.attempt.outer != nil)
 	mutant.New("U20: a row of a failed transaction stays").In((*aftermath).end).Always(!mayHaveFailed)
 	mutant.New("U20: a failed write drops the values of a fence's loaders").In((*aftermath).end).Never(w.loader.HasOwnSnapshot())
 	mutant.New("U21: a function fills the key that it has announced").In((*readPath).loadOnce).Replace(writer.isAnnounced(p.writes, l.owner.key), false)

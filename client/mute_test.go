@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
@@ -55,6 +55,6 @@ func TestReadsSkipANodeThatHangs(t *testing.T) {
 func TestReadsDoNotSkipABusyNode(t *testing.T) {
 	process.NeedsTime(t)
 	t.Parallel()
-	slow := func() { routing.Sleep(t.Context(), 600*time.Millisecond) } // so the queue grows far beyond the limit
+	slow := func() { _ = nap.Sleep(t.Context(), 600*time.Millisecond) } // so the queue grows far beyond the limit
 	require.Zero(t, readsOfOneNode(t, slow, func(reads, _ int64) bool { return reads == 400 }))
 }

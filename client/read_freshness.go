@@ -13,10 +13,10 @@ import (
 	"github.com/leasecache/leasecache/client/internal/deps"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/local"
-	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/loglimit"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
@@ -143,7 +143,7 @@ func (f *freshness) offer(h sampledHit) {
 // does not.
 func (f *freshness) run() {
 	closed := f.path.router.Context()
-	for routing.Sleep(closed, f.o.Pause) {
+	for nap.Sleep(closed, f.o.Pause) == nil {
 		f.idle.Store(true)
 		select {
 		case h := <-f.hits:
@@ -186,7 +186,7 @@ func (f *freshness) compare(h sampledHit) {
 	if known.version != first.Version {
 		known = oldValue{version: first.Version, since: time.Now()}
 	}
-	if !routing.Sleep(p.router.Context(), time.Until(known.since.Add(f.o.Grace))) {
+	if nap.Sleep(p.router.Context(), time.Until(known.since.Add(f.o.Grace))) != nil {
 		return
 	}
 	again, err := f.read(h)

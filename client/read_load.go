@@ -93,7 +93,7 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 	var results []base.Result
 	var took time.Duration
 	uncached := false
-	writer := announcementOf(ctx)
+	writer := attemptOf(ctx)
 	err := p.fenceLeases(ctx, loads, &ends)
 	if err == nil {
 		inner := scope.EnterLoader(ctx, p.loaderOf(loads, all))

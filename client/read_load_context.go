@@ -74,7 +74,7 @@ func loadedKeys(loads []*sharedLoad) []string {
 
 // isWriting reports whether a write function of this client has called, directly or not.
 func isWriting(ctx context.Context, c *core) bool {
-	a := announcementOf(ctx)
+	a := attemptOf(ctx)
 	return a != nil && a.path.core == c
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/internal/nap"
 )
 
 // parkedConns are the connections on which a request is parked. No other request is sent there,
@@ -65,7 +66,7 @@ func (p *readPath) waitRead(ctx context.Context, key string, o LeaseOptions, fla
 		if err != nil || res.Status != Wait {
 			return res, err
 		}
-		if rest := min(conn.Jitter(pause), time.Until(end)) - time.Since(asked); rest > 0 && !routing.Sleep(ctx, rest) {
+		if rest := min(conn.Jitter(pause), time.Until(end)) - time.Since(asked); rest > 0 && nap.Sleep(ctx, rest) != nil {
 			return LeaseResult{}, ctx.Err()
 		}
 		if o.Wait = time.Until(end); o.Wait <= 0 {

@@ -55,7 +55,7 @@ func (r removals) add(w *writePath, how hook.Invalidation, names []string) {
 
 // addToAftermaths calls add for each write function around ctx that still runs. Any of them may own the transaction.
 func addToAftermaths(ctx context.Context, add func(*aftermath)) {
-	for a := announcementOf(ctx); a != nil; a = a.outer {
+	for a := attemptOf(ctx); a != nil; a = a.outer {
 		m := &a.aftermath
 		m.mu.Lock()
 		if !m.ended {
@@ -152,7 +152,7 @@ func (w *writePath) remove(ctx context.Context, all []removal) {
 // tellOuterUpdate follows an update inside another one's write function. Its statements may have gone to the outer transaction.
 func (w *writePath) tellOuterUpdate(ctx context.Context, in Intents, o *updateOptions, mayHaveCommitted bool) {
 	if mayHaveCommitted {
-		in.announced.outer.marks.committed.Store(true) // so the outer function does not count as rolled back either
+		in.attempt.outer.marks.committed.Store(true) // so the outer function does not count as rolled back either
 	} else if o.restore || in.marks.notCalled.Load() {
 		return
 	}

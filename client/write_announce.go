@@ -31,7 +31,7 @@ import (
 //
 // It returns an error if ctx belongs to no update, or if the write has ended. With cache.New, use Cache.Announce.
 func Announce(ctx context.Context, keys ...string) error {
-	a := announcementOf(ctx)
+	a := attemptOf(ctx)
 	if a == nil {
 		return errors.New("leasecache: keys were announced outside of an update")
 	}
@@ -72,13 +72,13 @@ const (
 	notAtAll
 )
 
-// announcement has the keys that the write function announces in one attempt of an update.
-type announcement struct {
+// attempt is one run of the write function of an update, with the keys that the function announces.
+type attempt struct {
 	path      *writePath
 	length    time.Duration // of the intents
 	keysDue   keysDue
-	marks     *marks        // of the attempt
-	outer     *announcement // of the write function that has called Update, or nil
+	marks     *marks
+	outer     *attempt // of the write function that has called Update, or nil
 	aftermath aftermath
 	// unfillable has the announced keys until the attempt has ended. Loads must not wait for mu, which is held while intents are opened.
 	unfillable sync.Map
@@ -89,11 +89,11 @@ type announcement struct {
 	list    []Intent // the intents that were opened on them
 }
 
-type announcementKey struct{}
+type attemptKey struct{}
 
-// announcementOf returns that of the innermost write function, or nil.
-func announcementOf(ctx context.Context) *announcement {
-	a, _ := ctx.Value(announcementKey{}).(*announcement)
+// attemptOf returns the attempt of the innermost write function, or nil.
+func attemptOf(ctx context.Context) *attempt {
+	a, _ := ctx.Value(attemptKey{}).(*attempt)
 	return a
 }
 
@@ -101,7 +101,7 @@ func announcementOf(ctx context.Context) *announcement {
 // no intent yet, so its own loader must not fill it:
 //
 //	U21. 1: W writes v1, and announces it. 2: its loader finds the transaction in its context, and fills v1. 3: W crashes.
-func (a *announcement) isAnnounced(by *writePath, key string) bool {
+func (a *attempt) isAnnounced(by *writePath, key string) bool {
 	if a == nil {
 		return false
 	}
@@ -110,7 +110,7 @@ func (a *announcement) isAnnounced(by *writePath, key string) bool {
 }
 
 // end follows the write function, and the end of its intents.
-func (a *announcement) end(ctx context.Context, mayHaveCommitted, mayHaveFailed bool) {
+func (a *attempt) end(ctx context.Context, mayHaveCommitted, mayHaveFailed bool) {
 	a.unfillable.Clear()
 	a.aftermath.end(mayHaveCommitted, mayHaveFailed).send(ctx)
 }
@@ -118,7 +118,7 @@ func (a *announcement) end(ctx context.Context, mayHaveCommitted, mayHaveFailed 
 // AcceptAnnounced allows Announce to add keys. A fence calls it when it begins a transaction, and must call OpenAnnounced
 // before COMMIT. It returns false if the intents do not belong to an Update.
 func (in Intents) AcceptAnnounced() bool {
-	a := in.announced
+	a := in.attempt
 	if a == nil {
 		return false
 	}
@@ -135,7 +135,7 @@ func (in Intents) AcceptAnnounced() bool {
 // for it. If a row is locked, it rolls back and returns a Conflict. After an error of OpenAnnounced, it rolls back and
 // returns that error.
 func (in Intents) OpenAnnounced(ctx context.Context) (Intents, error) {
-	a := in.announced
+	a := in.attempt
 	if a == nil {
 		return Intents{}, nil
 	}
@@ -169,7 +169,7 @@ func (in Intents) OpenAnnounced(ctx context.Context) (Intents, error) {
 }
 
 // unopened returns the announced keys that have no intent. Keys that the caller writes without the cache need none.
-func (a *announcement) unopened(in Intents) (rest []string) {
+func (a *attempt) unopened(in Intents) (rest []string) {
 	if len(a.keys) == 0 {
 		return nil
 	}
@@ -190,7 +190,7 @@ func (a *announcement) unopened(in Intents) (rest []string) {
 
 // withAnnounced returns all intents of an attempt of Update.
 func (in Intents) withAnnounced() Intents {
-	a := in.announced
+	a := in.attempt
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.list) > 0 {
@@ -201,7 +201,7 @@ func (in Intents) withAnnounced() Intents {
 
 // allKeys adds the announced keys to those of the next attempt.
 func (in Intents) allKeys(keys []string) []string {
-	a := in.announced
+	a := in.attempt
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	keys = slices.Concat(keys, a.keys)
@@ -215,7 +215,7 @@ func (in Intents) dropAnnounced(o writeOutcome) (reqs []*protocol.Request) {
 	if !o.mayHaveWritten() {
 		return nil
 	}
-	a := in.announced
+	a := in.attempt
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, key := range a.unopened(in) {
@@ -227,7 +227,7 @@ func (in Intents) dropAnnounced(o writeOutcome) (reqs []*protocol.Request) {
 // doubtAnnounced opens the missing intents on announced keys after a write of unknown outcome, and leaves them open. The
 // fence did not get that far: a part of the transaction was committed before its end, for example by DDL in MySQL.
 func (w *writePath) doubtAnnounced(ctx context.Context, in Intents) {
-	a := in.announced
+	a := in.attempt
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	rest := a.unopened(in)

@@ -30,7 +30,7 @@ type Intents struct {
 	until   time.Time
 	marks   *marks // nil in the zero value
 
-	announced *announcement // nil if the intents do not belong to an Update
+	attempt *attempt // nil if the intents do not belong to an Update
 }
 
 // marks are what the transactions under some intents have reported, and whether they have asked for the tokens.

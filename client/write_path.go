@@ -10,10 +10,10 @@ import (
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/hook"
-	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/turns"
 	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -97,7 +97,7 @@ func (w *writePath) attemptUpdate(ctx context.Context, keys, tags []string, writ
 			return err
 		}
 		// Two transactions that stopped each other must not start again at the same time.
-		if conflict && !routing.Sleep(ctx, conn.Jitter(time.Duration(attempt)*conn.MinBackoff)) {
+		if conflict && nap.Sleep(ctx, conn.Jitter(time.Duration(attempt)*conn.MinBackoff)) != nil {
 			return err
 		}
 		if raiseErr := w.raiseAbove(ctx, in.withAnnounced(), err); isRejected(raiseErr) {
@@ -167,7 +167,7 @@ func (w *writePath) beginOnce(ctx context.Context, keys []string, o *updateOptio
 		w.settle(ctx, notCalled, Intents{list: list, missed: missed})
 		return Intents{}, fmt.Errorf("%w: %w", ErrIntentUnavailable, err)
 	}
-	in.announced = &announcement{path: w, length: o.length, keysDue: o.keysDue, marks: in.marks, outer: announcementOf(ctx)}
+	in.attempt = &attempt{path: w, length: o.length, keysDue: o.keysDue, marks: in.marks, outer: attemptOf(ctx)}
 	return in, nil
 }
 
@@ -187,7 +187,7 @@ func (w *writePath) write(ctx context.Context, in Intents, write WriteFunc, o *u
 	defer cancel()
 	scope.Of(wctx).UncachePage()
 	var fenceWait scope.WaitTime
-	wctx = context.WithValue(scope.EnterWrite(wctx, &fenceWait), announcementKey{}, in.announced)
+	wctx = context.WithValue(scope.EnterWrite(wctx, &fenceWait), attemptKey{}, in.attempt)
 
 	returned := false
 	succeeded := false
@@ -198,10 +198,10 @@ func (w *writePath) write(ctx context.Context, in Intents, write WriteFunc, o *u
 			w.outcomeUnknown(ctx, in.withAnnounced(), errors.New("the write function did not return"))
 		}
 		mayHaveCommitted := in.marks.committed.Load() || in.OutcomeUnknown()
-		if in.announced.outer != nil {
+		if in.attempt.outer != nil {
 			w.tellOuterUpdate(ctx, in, o, mayHaveCommitted)
 		}
-		in.announced.end(ctx, mayHaveCommitted, !succeeded)
+		in.attempt.end(ctx, mayHaveCommitted, !succeeded)
 	}()
 	began := time.Now()
 	err := write(wctx, in)

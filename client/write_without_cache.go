@@ -10,6 +10,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -127,7 +128,7 @@ func (w *writePath) beginOrSkip(ctx, caller context.Context, all []pendingIntent
 		case unreachable && (w.left(p) <= 0 || ctx.Err() != nil && !p.fixed):
 			err = sameCluster(all)
 			return err == nil, err
-		case !unreachable && !w.mayBegin(err), !routing.Sleep(ctx, conn.Jitter(conn.MinBackoff)):
+		case !unreachable && !w.mayBegin(err), nap.Sleep(ctx, conn.Jitter(conn.MinBackoff)) != nil:
 			return false, err
 		}
 	}

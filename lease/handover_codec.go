@@ -10,12 +10,8 @@ import (
 // shortest varint, texts with their length. During an upgrade, the nodes of a cluster may
 // have two releases: an unknown form is rejected, and the next owner opens the shard in doubt.
 //
-// A list of tag bumps ends the form. It is empty, because the floor covers all of them; the
-// first release fills it, with a floor below them.
-//
-// Only a handover with intents on tags has the second form, in which they follow, without hashes. Older releases do not
-// know it. The third form is the second, then the number of batches and the changed keys. Only a node that
-// has accepted values gets it.
+// The first form ends with a zero. In the second form the intents on tags follow, without hashes. The third form is the
+// second, then the number of batches and the changed keys. The lowest form that fits is written, because 0.15.0 rejects any other.
 const (
 	handoverForm       = 1
 	handoverFormTags   = 2
@@ -98,15 +94,7 @@ func DecodeHandover(data []byte) (*Handover, error) {
 		}
 		h.Writers = append(h.Writers, w)
 	}
-	for range d.count(2) {
-		if tag := d.text(); len(tag) < 1 || len(tag) > 255 {
-			d.fail("a tag of %d bytes", len(tag))
-		}
-		h.TagFloor = max(h.TagFloor, d.token())
-		if d.err != nil {
-			return nil, d.err
-		}
-	}
+	d.number(0)
 	if data[0] >= handoverFormTags {
 		for range d.count(6) {
 			w := d.writer()
@@ -115,16 +103,14 @@ func DecodeHandover(data []byte) (*Handover, error) {
 			}
 			h.TagWriters = append(h.TagWriters, w)
 		}
-		if len(h.TagWriters) == 0 && data[0] == handoverFormTags {
-			d.fail("its format requires intents on tags, but it has none")
-		}
 	}
 	if data[0] == handoverFormValues {
-		if h.Batches = d.number(1 << 62); h.Batches == 0 {
-			d.fail("its format requires batches of values, but it has none")
-		}
+		h.Batches = d.number(1 << 62)
 		for range d.count(2) {
 			h.Changed = append(h.Changed, d.text())
+		}
+		if h.Batches == 0 && len(h.Changed) > 0 {
+			d.fail("it has changed keys, but no batches of values")
 		}
 	}
 	if d.err == nil && len(d.b) > 0 {

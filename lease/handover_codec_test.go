@@ -2,7 +2,6 @@ package lease
 
 import (
 	"encoding/hex"
-	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -52,7 +51,6 @@ func TestHandoverCodec(t *testing.T) {
 	require.Equal(t, &empty, back)
 }
 
-// Only intents on tags need the form that older releases reject.
 func TestHandoverCodecOfTagIntents(t *testing.T) {
 	h := fullHandover()
 	require.EqualValues(t, handoverForm, h.Append(nil)[0])
@@ -73,19 +71,22 @@ func TestHandoverCodecOfTagIntents(t *testing.T) {
 	require.ErrorIs(t, err, ErrHandover)
 }
 
-// The first release lists the tags. All of them are from before the move, as everything that they
-// could void, so the newest one raises the floor. That release reads our handover: an empty list.
-func TestHandoverOfTheFirstRelease(t *testing.T) {
-	const form = "01808080808060%s8094ebdc0301038000000000000000046f70656effffffffffffffff7f026e300080e497d01280a8d6b907" +
-		"000000000000000201620900018094ebdc0301000000000000000305646f7562740800008094ebdc0300%s"
-	theirs, err := hex.DecodeString(fmt.Sprintf(form, "07", "020178ac020179ad02")) // x at 300, y at 301
+// TestHandoverOfTheLastRelease pins the bytes that both releases exchange in a rolling upgrade.
+func TestHandoverOfTheLastRelease(t *testing.T) {
+	const form = "01808080808060078094ebdc0301038000000000000000046f70656effffffffffffffff7f026e300080e497d01280a8d6b907" +
+		"000000000000000201620900018094ebdc0301000000000000000305646f7562740800008094ebdc030000"
+	theirs, err := hex.DecodeString(form)
 	require.NoError(t, err)
 	back, err := DecodeHandover(theirs)
 	require.NoError(t, err)
 	h := fullHandover()
-	h.TagFloor = 301
 	require.Equal(t, &h, back)
-	require.Equal(t, fmt.Sprintf(form, "ad02", "00"), hex.EncodeToString(h.Append(nil)))
+	require.Equal(t, theirs, h.Append(nil))
+
+	theirs[0] = handoverFormValues
+	back, err = DecodeHandover(append(theirs, 0, 0, 0))
+	require.NoError(t, err, "a later form may have empty lists")
+	require.Equal(t, &h, back)
 }
 
 // FuzzDecodeHandover decodes random bytes. They are rejected, or encode to bytes that mean the same,

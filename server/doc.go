@@ -9,5 +9,7 @@
 // key, and internal/forward sends it to another node. DESIGN.md has the mechanisms, and
 // docs/design/architecture.md the whole picture.
 //
-// [New] with a keeper from single.Open stays compatible. The Go API of the packages below this one may change in any release.
+// A program that embeds a server can rely on [New], [NoPort], [Server.Serve], [Server.Addr] and [Server.Stop], and on these fields of
+// [Config]: Listen, Listener, Memory, MaxItem, Keeper, NoSuccessor and Logger. All other names are for leasecached. They may change in
+// any release, as may the packages below this one.
 package server

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/server/route"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -81,7 +81,7 @@ func (s *Server) awaitEpoch(ctx context.Context, key []byte, e shard.Epoch) erro
 		}
 		last = err
 		pause, _ := retries.Next(math.MaxInt64, false) // only the context ends the attempts
-		clock.Sleep(ctx, pause)
+		_ = nap.Sleep(ctx, pause)
 	}
 	if last == nil {
 		last = ctx.Err()

@@ -11,7 +11,8 @@ import (
 )
 
 func (s *Server) proveFor(t testing.TB, bound time.Duration) {
-	_, err := s.proofs.Prove(&api.ProofRequest{Proof: api.Proof{Stamps: []api.Stamp{s.proofs.State().Now}, BoundMS: bound.Milliseconds()}})
+	proof := api.Proof{Stamps: []api.Stamp{s.proofs.State().Now}, Heartbeat: "NAME.NONCE", BoundMS: bound.Milliseconds()}
+	_, err := s.proofs.Prove(&api.ProofRequest{Proof: proof})
 	require.NoError(t, err)
 }
 

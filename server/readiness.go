@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasecache/leasecache/server/internal/clock"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/server/internal/forward"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -40,7 +40,7 @@ func (s *Server) AwaitNewMaps(ctx context.Context) {
 	defer cancel()
 	for {
 		before := s.commands.Misdirected()
-		if !clock.Sleep(ctx, quiet) || s.commands.Misdirected() == before {
+		if nap.Sleep(ctx, quiet) != nil || s.commands.Misdirected() == before {
 			return
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/turns"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -59,7 +59,7 @@ func (c *contest) yield(ctx context.Context) {
 	defer cancel()
 	read := request(protocol.VerbMG, c.markKey(), flagsRead)
 	mark := c.plain.Offer(ctx, read).Version
-	for mark != 0 && routing.Sleep(ctx, turns.StreakGap/10) {
+	for mark != 0 && nap.Sleep(ctx, turns.StreakGap/10) == nil {
 		if c.plain.Offer(ctx, read).Version != mark {
 			return
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/plain"
 	"github.com/leasecache/leasecache/client/internal/routing"
+	"github.com/leasecache/leasecache/internal/nap"
 )
 
 // holder is one call of Lock.Do.
@@ -231,7 +232,7 @@ func (h *holder) keep(ctx context.Context, lose context.CancelCauseFunc) error {
 	expiry := time.AfterFunc(time.Until(h.until), func() { lose(errNotRenewed) })
 	defer expiry.Stop()
 	pause := time.Until(h.until.Add(h.renewalPause() - h.validFor()))
-	for routing.Sleep(ctx, pause) && time.Now().Before(h.until) {
+	for nap.Sleep(ctx, pause) == nil && time.Now().Before(h.until) {
 		// An attempt on a dead connection must leave time for another.
 		attempt, cancel := context.WithTimeout(ctx, min(h.renewEvery(), time.Until(h.until)))
 		err := h.renew(attempt)

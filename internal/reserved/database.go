@@ -6,7 +6,7 @@ package reserved
 const (
 	// DatabaseKey has the identity that is stored in the fence's table, and that copies of the database share.
 	DatabaseKey = "leasecache:database"
-	// InstanceKey has what tells a PostgreSQL database from one that was restored from its dump. Older clients ignore it.
+	// InstanceKey has what tells a PostgreSQL database from one that was restored from its dump.
 	InstanceKey = "leasecache:instance"
 )
 

@@ -49,7 +49,7 @@ func (p *part) appendSection(b []byte, now int64) []byte {
 //
 //	1 A touch waits for its batch. 2 A set follows. 3 The batch has the touch, and the head of the set. 4 The owner dies.
 //
-// After a refusal it gets whole records, because it may run 0.10.0. Small ones are not worth that second batch.
+// After a refusal it gets whole records, because its copy may have expired. Small ones are not worth that second batch.
 func (p *part) needsOnlyHead(r record) bool {
 	const small = 1 << 10
 	return p.awaited && p.refusals == 0 && len(r) > small && r.written() <= p.confirmed

@@ -60,9 +60,9 @@ func TestSchedule_D2_AHeadGoesWithItsBytes(t *testing.T) {
 	})
 }
 
-func TestAnOlderBackupGetsWholeRecordsAtOnce(t *testing.T) {
+func TestABackupThatRefusesAHeadGetsTheWholeRecordAtOnce(t *testing.T) {
 	withNodes(t, func(t *testing.T, a, b, _ *node) {
-		b.older.Store(true)
+		b.lacksBytes.Store(true)
 		a.set("cart:1", strings.Repeat("x", 2000))
 		require.Equal(t, "left", a.touch("cart:1", time.Hour)())
 		require.EqualValues(t, time.Hour, b.item("cart:1").Expires-b.Clock())

@@ -36,7 +36,7 @@ type node struct {
 	delay       atomic.Int64 // of the batches that it gets
 	lastBatch   atomic.Pointer[[]byte]
 	received    atomic.Int64 // bytes
-	older       atomic.Bool  // it refuses records without their bytes, as 0.10.0 does
+	lacksBytes  atomic.Bool  // it refuses records without their bytes, as after they have expired here
 }
 
 // withNodes runs a test in which a owns the shard, and b is its backup.
@@ -80,7 +80,7 @@ func newNode(t *testing.T, number shard.Session, call func(peer.Call) error) *no
 
 func (n *node) receive(batch []byte) []byte {
 	const firstKeyLen = batchHead + 4 + sectionHead + 4 + atKeyLen - atVersion
-	if n.older.Load() && len(batch) > firstKeyLen && batch[firstKeyLen] == 0 {
+	if n.lacksBytes.Load() && len(batch) > firstKeyLen && batch[firstKeyLen] == 0 {
 		return []byte{0, 0}
 	}
 	return n.Receive(batch)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -131,8 +132,8 @@ func (w *Owner) raiseTo(s *localShard, from, to shard.Epoch) bool {
 }
 
 func waitForRaise(ctx context.Context) error {
-	if err := sleep(ctx, 5*time.Millisecond); err != nil {
-		return unavailable("the shard's epoch could not be raised: %w", err)
+	if nap.Sleep(ctx, 5*time.Millisecond) != nil {
+		return unavailable("the shard's epoch could not be raised: %w", context.Cause(ctx))
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/shard"
 )
@@ -103,8 +104,8 @@ func (w *Owner) Note(ctx context.Context, hash uint64, in Intent) error {
 			// The epoch was raised. The new one is durable, and adopt puts it into the table.
 			// Or the shard has another owner, and a call to Close will follow.
 			if !w.adopt(s, epoch) {
-				if err := sleep(ctx, 5*time.Millisecond); err != nil {
-					return unavailable("the intent could not be noted: %w", err)
+				if nap.Sleep(ctx, 5*time.Millisecond) != nil {
+					return unavailable("the intent could not be noted: %w", context.Cause(ctx))
 				}
 			}
 			continue
@@ -122,13 +123,4 @@ func (w *Owner) Note(ctx context.Context, hash uint64, in Intent) error {
 		return nil
 	}
 	return unavailable("the intent could not be noted: the shard's epoch does not settle")
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
 }

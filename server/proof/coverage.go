@@ -39,7 +39,7 @@ func hasPrefix(key []byte, prefixes []string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return bytes.HasPrefix(key, []byte(p)) })
 }
 
-// Covers reports whether a rule names a key. For a mapping of an older release it knows only the prefixes.
+// Covers reports whether a rule names a key. For a stored mapping without key patterns it knows only the prefixes.
 func (c Coverage) Covers(key []byte) bool {
 	return slices.ContainsFunc(c, func(m coveredKeys) bool { return hasPrefix(key, m.Prefixes) && (m.keys == nil || m.keys.Match(key)) })
 }

@@ -128,6 +128,8 @@ func (t *Table) Prove(r *api.ProofRequest) (api.NodeProof, error) {
 	defer t.mu.Unlock()
 	m, now := t.find(r.Namespace), t.stamp()
 	switch {
+	case len(r.Stamps) > 0 && r.Sender() == "": // a follower without a name may not know all markers
+		return api.NodeProof{}, errors.New("this follower is too old for the cluster: upgrade leasectl")
 	case m == nil:
 		if t.forgetUnmapped(now); len(r.Namespace) <= protocol.MaxKey && (len(t.unmapped) < maxUnmapped || t.unmapped[r.Namespace] != 0) {
 			t.unmapped[r.Namespace] = now.Mono

@@ -31,7 +31,8 @@ func newNode(t *testing.T) *node {
 }
 
 func (n *node) prove(stamps ...api.Stamp) api.Stamp {
-	reply, err := n.Prove(&api.ProofRequest{Namespace: "a/", Rules: "r", Database: "d", Proof: api.Proof{Stamps: stamps, BoundMS: 11_000, SpentMS: 1000}})
+	proof := api.Proof{Stamps: stamps, Heartbeat: "NAME.NONCE", BoundMS: 11_000, SpentMS: 1000}
+	reply, err := n.Prove(&api.ProofRequest{Namespace: "a/", Rules: "r", Database: "d", Proof: proof})
 	require.NoError(n.t, err)
 	return reply.Now
 }
@@ -59,6 +60,15 @@ func TestSchedule_L2_BoundCountsFromTheStamp(t *testing.T) {
 	restarted := newNode(t)
 	restarted.prove(stamp)
 	require.False(t, restarted.serves("a/k:1"))
+}
+
+// Q19: 1 A value depends on a marker that an old follower does not know. 2 The newer one dies. 3 The old one goes on giving proofs.
+func TestSchedule_Q19_AFollowerWithoutANameProvesNothing(t *testing.T) {
+	n := newNode(t)
+	proof := api.Proof{Stamps: []api.Stamp{n.prove()}, Heartbeat: "NONCE", BoundMS: 11_000}
+	_, err := n.Prove(&api.ProofRequest{Namespace: "a/", Rules: "r", Database: "d", Proof: proof})
+	require.ErrorContains(t, err, "this follower is too old")
+	require.False(t, n.serves("a/k:1"))
 }
 
 func TestProofEndsWhileTheMachineSleeps(t *testing.T) {

@@ -102,7 +102,9 @@ func (t *portConversation) receive(payload []byte) {
 	case control.Init, control.Term, control.PutMember:
 		return // these are not sent this way
 	}
-	t.n.leader.collect(e)
+	if !t.n.isFromOldRelease(t.from.Node, e) {
+		t.n.leader.collect(e)
+	}
 }
 
 // send sends an entry to the leader, if one is known and reachable. There is no reply: the

@@ -150,7 +150,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// FuzzRestore: every input is rejected, or is a valid state that encodes to the same bytes.
+// FuzzRestore: every input is rejected, or is a valid state that survives its encoding.
 func FuzzRestore(f *testing.F) {
 	head := len(snapshotMagic) + 8
 	f.Add(new(State).Snapshot()[head:])
@@ -160,7 +160,9 @@ func FuzzRestore(f *testing.F) {
 			return
 		}
 		require.NoError(t, st.Check())
-		require.Equal(t, body, st.Snapshot()[head:])
+		again, err := Restore(st.Snapshot())
+		require.NoError(t, err)
+		require.Equal(t, st.Snapshot(), again.Snapshot())
 		for _, e := range oneOfEach() {
 			st.Apply(st.Index+1, e)
 			require.NoError(t, st.Check(), "after %T%+v", e, e)

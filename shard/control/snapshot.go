@@ -14,7 +14,7 @@ import (
 // A snapshot is its magic, the xxhash64 of the rest, the format version, and the state with its
 // maps in ascending order. Version 2 ends with the removed nodes, version 3 with those and the
 // users, version 4 also with the followed keys, and version 5 also with the durable keys and the backups.
-// The lowest version that holds the state is written.
+// The lowest version that holds the state is written, because 0.15.0 rejects any other.
 const (
 	snapshotMagic      = "leasecache-ctl\n"
 	maxSnapshotVersion = 5
@@ -160,9 +160,6 @@ func restore(body []byte) (*State, error) {
 	}
 	if version > 4 {
 		d.durable(st)
-	}
-	if version != st.snapshotVersion() {
-		d.fail("format %d with %d removed nodes", version, len(st.Removed))
 	}
 	if err := d.finish(); err != nil {
 		return nil, err

@@ -1,5 +1,6 @@
-// Package single is the keeper of a node without a cluster: it stores the node's epochs and
-// notes in a data directory.
+// Package single is the keeper of a server that is no member of a cluster: an ephemeral node, or one that a program embeds.
+//
+// Such a program can rely on [Open], [Ephemeral], [Options] and [Keeper.Close]. All other names may change in any release.
 //
 // The nodes of a cluster agree through a log. A single node holds an exclusive lock
 // on its directory instead: it is then the only process of the cluster, and every

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/nap"
 )
 
 // Historian tells the histories of one database apart.
@@ -61,13 +61,13 @@ func (f *Fences) watchForFailover(ctx context.Context) {
 	}
 	open := f.config.Router.Context()
 	f.config.Router.Go(func() {
-		if !routing.Sleep(open, questionDelay) {
+		if nap.Sleep(open, questionDelay) != nil {
 			return
 		}
 		ctx, cancel := context.WithTimeout(scope.WithoutWaiting(context.WithoutCancel(ctx)), slowestLogin)
 		defer cancel()
 		defer context.AfterFunc(open, func() {
-			routing.Sleep(ctx, questionGrace)
+			_ = nap.Sleep(ctx, questionGrace)
 			cancel()
 		})()
 		defer scope.Of(ctx).AwaitCleanup()

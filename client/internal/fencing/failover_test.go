@@ -20,10 +20,10 @@ import (
 	"github.com/leasecache/leasecache/client/clienttest"
 	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/hook"
-	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
 	"github.com/leasecache/leasecache/client/store"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/database"
 	"github.com/leasecache/leasecache/internal/test/followed"
@@ -231,7 +231,7 @@ func (*slowHistory) Fence(context.Context, string, uint32, uint64) error { retur
 func (*slowHistory) Installed(context.Context, string, uint32) error     { return nil }
 
 func (h *slowHistory) History(ctx context.Context) (string, error) {
-	routing.Sleep(ctx, h.takes)
+	_ = nap.Sleep(ctx, h.takes)
 	h.results <- ctx.Err()
 	return "a", ctx.Err()
 }

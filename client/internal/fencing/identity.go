@@ -12,6 +12,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/scope"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
 )
@@ -149,7 +150,7 @@ func (id identity) differs(stored string) error {
 func (f *Fences) storedIdentity(ctx context.Context, id identity) string {
 	const pause = 5 * time.Millisecond
 	rep, lease, err := f.read(ctx, id.key, f.config.Lease)
-	for err == nil && rep.Code == protocol.CodeWT && routing.Sleep(ctx, pause) { // another client is storing one
+	for err == nil && rep.Code == protocol.CodeWT && nap.Sleep(ctx, pause) == nil { // another client is storing one
 		rep, lease, err = f.read(ctx, id.key, f.config.Lease)
 	}
 	switch {

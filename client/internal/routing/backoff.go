@@ -30,15 +30,3 @@ func (b *Backoff) Wait(ctx context.Context, rt *Router, most time.Duration) bool
 	b.table = rt.table.Load()
 	return true
 }
-
-// Sleep waits for d. It returns false if ctx ended first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -88,7 +89,7 @@ func (rt *Router) endWaits(before, now *table) {
 		}
 	}
 	now.closeDetours(func(owner *node, _ *conn.Pool) bool { return owner.health.hangs() })
-	if Sleep(rt.nodes.ctx, rt.config.RequestTimeout) { // until then, a request that was routed by the old map may take an idle connection
+	if nap.Sleep(rt.nodes.ctx, rt.config.RequestTimeout) == nil { // until then, a request that was routed by the old map may take an idle connection
 		rt.table.Load().closeDetours(func(owner *node, p *conn.Pool) bool { return !slices.Contains(now.serving, owner) && p.Load() == 0 })
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/conn"
+	"github.com/leasecache/leasecache/internal/nap"
 )
 
 // health records whether a node replies, so that requests do not wait one after the other for a node that
@@ -113,7 +114,7 @@ func (rt *Router) probe(n *node) {
 	if rt.hasSilentConn(n) {
 		pause = time.Millisecond // before the request that has timed out is repeated
 	}
-	for ; Sleep(ctx, conn.Jitter(pause)); pause = max(2*pause, conn.MinBackoff) {
+	for ; nap.Sleep(ctx, conn.Jitter(pause)) == nil; pause = max(2*pause, conn.MinBackoff) {
 		stillDue := n.silentFor() > time.Since(began) // the reply to a caller with a short deadline
 		if !n.health.inTrouble() && !stillDue {
 			n.health.probed.Store(false)

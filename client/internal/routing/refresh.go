@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/internal/loglimit"
+	"github.com/leasecache/leasecache/internal/nap"
 )
 
 // refresher is the state of refreshLoop, the only goroutine that reads the shard map
@@ -110,7 +111,7 @@ func (rt *Router) refreshLoop() {
 		if rt.refresher.wanted.Load() > now.version {
 			rt.refresher.signal() // the node that replied has an older map
 		}
-		if !Sleep(ctx, pause) {
+		if nap.Sleep(ctx, pause) != nil {
 			return
 		}
 	}

@@ -267,7 +267,7 @@ func TestChartGivesTheFollowerTheAuthorityOfItsDatabase(t *testing.T) {
 		require.Regexp(t, `name: "authority"\s+items: \[{key: ca.crt, path: database-ca.crt}\]`, out)
 		require.Equal(t, verifies, !strings.Contains(out, "WARNING"), dsn)
 	}
-	out := install("follower.postgres=postgres://db/shop,follower.databaseCASecret=null") // as in the values of 0.13.0
+	out := install("follower.postgres=postgres://db/shop,follower.databaseCASecret=null")
 	require.NotContains(t, out, "database-ca.crt")
 	require.NotContains(t, out, "WARNING")
 }

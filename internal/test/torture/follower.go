@@ -63,7 +63,7 @@ func (r *run) installFollower() {
 	r.follower.mapping = filepath.Join(process.DataDir(r), "mapping.toml")
 	r.must(os.WriteFile(r.follower.mapping, []byte(mapping), 0o600))
 	if out, err := r.followCommand("install").CombinedOutput(); err != nil {
-		r.Fatalf("%v: %s(for nodes of an older release, leave out %q and %q with ONLY)", err, out, followedWriter, cachedQueries)
+		r.Fatalf("%v: %s", err, out)
 	}
 	r.startFollower()
 }

@@ -18,5 +18,5 @@ func TestVerdictCountsTheWaitsOfWrites(t *testing.T) {
 	}
 	require.Regexp(t, "pays: the program is faster.* saved 800 and added 0.$", verdict(2e6))
 	require.Regexp(t, "does not pay: the program is slower.*`update a`.*Eventual.*old rows", verdict(35e5))
-	require.NotContains(t, sumConnectors([]api.Kind{hits})[0].Verdict, "pays", "an older client reports no waits")
+	require.NotContains(t, sumConnectors([]api.Kind{hits})[0].Verdict, "pays", "the report of the waits has not arrived")
 }

@@ -41,7 +41,7 @@ func TestTheRoomMustSufficeWithoutAnotherNode(t *testing.T) {
 	small.ShareAfterLoss = 1
 	require.Equal(t, "without large, small would need 320 % of its room for durable values", durableRoom(o, &o.Nodes[1])[0].Problem)
 	for used, severity := range map[int64]string{91: "", 100: api.Critical} {
-		small.UsedBytes, small.ShareAfterLoss = used, 0 // an older release
+		small.UsedBytes, small.ShareAfterLoss = used, 0
 		require.Equal(t, severity, durableRoom(o, &o.Nodes[1])[0].Severity)
 	}
 }

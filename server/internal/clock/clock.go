@@ -1,7 +1,6 @@
 package clock
 
 import (
-	"context"
 	"sync/atomic"
 	"time"
 
@@ -108,14 +107,4 @@ func (r Reading) ExpiresAt(req *protocol.Request, flags []byte, was int64, creat
 		}
 	}
 	return was
-}
-
-// Sleep waits in real time. It returns false if the context ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -51,7 +51,7 @@ func (e *executor) intentBegin(req *protocol.Request) {
 	if in.Length == 0 {
 		in.Length = defaultIntent
 	}
-	in.Retries = e.node.hasOtherNodes() // clients of 0.8.0 give up at once on a single node
+	in.Retries = e.node.hasOtherNodes() // moves make the writers of a cluster expect refusals
 	hash := shard.Hash(req.Key)
 	token, left, err := e.owner.Begin(e.at.Now, hash, req.Key, in)
 	if !errors.Is(err, owner.ErrNotNoted) {

@@ -56,7 +56,7 @@ func (n *Node) NamesDurable(req *protocol.Request) bool {
 	return n.IsDurable(req.Key) || slices.ContainsFunc(req.Keys, n.IsDurable)
 }
 
-// waitsItself reports whether a request is from package store, also of 0.9.0. That repeats it until the takeover, and other
+// waitsItself reports whether a request is from the Go client. That repeats it until the takeover, and other
 // requests share its connection. If it gave up on a change that waits here, the outcome would be unknown.
 func (c *Conn) waitsItself(req *protocol.Request) bool {
 	return req.Original || c.HasMap && len(req.Echo.Opaque) > 0

@@ -118,7 +118,7 @@ func (t *transaction[C]) catchUp(ctx context.Context, set *Set[C], wanted positi
 				flushed = true
 				set.flushes.next() // the replica's position shows the result
 			}
-			if err := nap.Sleep(ctx, max(waited/2, patience/40)); err != nil {
+			if err := nap.Exactly(ctx, max(waited/2, patience/40)); err != nil {
 				return err
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -72,7 +73,7 @@ func (t *flushTally) tick() (often []api.RuleFlush) {
 }
 
 func (s *session) reportFlushes(ctx context.Context) {
-	for s.Report != nil && Sleep(ctx, time.Second) == nil {
+	for s.Report != nil && nap.Sleep(ctx, time.Second) == nil {
 		if often := s.flushes.tick(); len(often) > 0 {
 			s.Report(ctx, api.HarmReport{Namespace: s.Namespace, Flushes: often})
 		}

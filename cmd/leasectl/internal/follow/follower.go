@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/internal/copywait"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/neterror"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
@@ -88,7 +89,7 @@ func (f *Follower) Run(ctx context.Context) error {
 			f.Log.Warn("cannot follow; retrying", "error", text)
 			logged = text
 		}
-		if Sleep(ctx, pause) != nil {
+		if nap.Sleep(ctx, pause) != nil {
 			return nil
 		}
 	}
@@ -132,14 +133,4 @@ func (s *session) run(ctx context.Context, end context.CancelCauseFunc) (err err
 	parts.Go(func() { s.reportFlushes(ctx) })
 	parts.Wait()
 	return context.Cause(ctx)
-}
-
-// Sleep returns the error of ctx if that ends first.
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

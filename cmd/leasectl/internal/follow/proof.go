@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -98,7 +99,7 @@ func (h *heart) planFirstFlush(ctx context.Context) error {
 		case waited > cacheTimeout:
 			return fmt.Errorf("not all nodes confirm the mapping: %s %s", nodes.Missing[0].Node, nodes.Missing[0].Error)
 		}
-		if err := Sleep(ctx, beatEvery/2); err != nil {
+		if err := nap.Sleep(ctx, beatEvery/2); err != nil {
 			return err
 		}
 	}

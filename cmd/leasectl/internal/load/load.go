@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"github.com/leasecache/leasecache/internal/nap"
 )
 
 // Plan says when requests are due.
@@ -50,11 +52,13 @@ func (p Plan) Run(ctx context.Context, request func() error) *Result {
 	start := time.Now()
 	for range p.Workers {
 		workers.Go(func() {
-			timer := time.NewTimer(0)
 			for {
 				due := time.Duration(float64(taken.Add(1)-1) * float64(time.Second) / float64(p.Rate))
 				late := time.Since(start) - due
-				if due >= p.Duration || !sleep(ctx, timer, -late) {
+				if due >= p.Duration || ctx.Err() != nil {
+					return
+				}
+				if late < 0 && nap.Sleep(ctx, -late) != nil {
 					return
 				}
 				err := errBehind
@@ -82,16 +86,4 @@ func (r *Result) add(latency time.Duration, err error) {
 		r.Failed++
 		r.FirstError = cmp.Or(r.FirstError, err)
 	}
-}
-
-// sleep returns false if ctx has ended.
-func sleep(ctx context.Context, timer *time.Timer, d time.Duration) bool {
-	if d > 0 {
-		timer.Reset(d)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-		}
-	}
-	return ctx.Err() == nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/test/bench/report"
 )
 
@@ -42,7 +43,7 @@ func deaths(ctx context.Context, b *Bench) {
 					p.Add(report.Fencing, millis(fence.took))
 					p.Add(report.Filling, millis(took-awaited-fence.took))
 				})
-				pause(ctx, 100*time.Millisecond) // fences at the same time would wait for each other
+				_ = nap.Sleep(ctx, 100*time.Millisecond) // fences at the same time would wait for each other
 			}
 			wg.Wait()
 			ok(errors.Join(errs...))
@@ -94,7 +95,7 @@ func (s *source) death(ctx context.Context, row uint32, length, most time.Durati
 		if took = time.Since(began); err != nil || v.Cached {
 			return began, took, err
 		}
-		pause(ctx, 2*time.Millisecond)
+		_ = nap.Sleep(ctx, 2*time.Millisecond)
 	}
 	return began, took, errUncached
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/test/bench/load"
 	"github.com/leasecache/leasecache/internal/test/bench/report"
 	"github.com/leasecache/leasecache/internal/test/bench/target"
@@ -259,7 +260,7 @@ func whenAvailable(ctx context.Context, do func() error) error {
 	for end := time.Now().Add(30 * time.Second); ; {
 		err := do()
 		unavailable := errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrIntentUnavailable)
-		if !unavailable || time.Now().After(end) || !pause(ctx, 10*time.Millisecond) {
+		if !unavailable || time.Now().After(end) || nap.Sleep(ctx, 10*time.Millisecond) != nil {
 			return err
 		}
 	}

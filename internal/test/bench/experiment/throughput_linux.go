@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/test/bench/load"
 	"github.com/leasecache/leasecache/internal/test/bench/report"
 	"github.com/leasecache/leasecache/internal/test/bench/target"
@@ -173,19 +174,9 @@ func crowds(ctx context.Context, b *Bench) {
 	}
 	for _, s := range servers {
 		before, began := must(s.CPU()), time.Now()
-		pause(ctx, 2*b.Scale.Measure)
+		_ = nap.Sleep(ctx, 2*b.Scale.Measure)
 		p := report.Point{Case: report.Idling, Server: s.Name}
 		p.Add(report.Busy, share(must(s.CPU())-before, time.Since(began)))
 		b.add(p)
-	}
-}
-
-// pause returns false if ctx ended it.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/test/bench/load"
 	"github.com/leasecache/leasecache/internal/test/bench/report"
 )
@@ -114,7 +115,7 @@ func (s *source) readAndWrite(ctx context.Context, l level, rate float64, d time
 			done, writeErr = crew(ctx, stormWriters, d, func(ctx context.Context, r *rand.Rand) error {
 				if rate > 0 {
 					at := began.Add(time.Duration(float64(due.Add(1)) / rate * float64(time.Second)))
-					if !pause(ctx, time.Until(at)) {
+					if nap.Sleep(ctx, time.Until(at)) != nil {
 						return ctx.Err()
 					}
 				}

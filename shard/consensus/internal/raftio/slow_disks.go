@@ -10,7 +10,7 @@ import (
 )
 
 // A leader knows the speed of its own disk from its writes, and that of the others from the time that they take to acknowledge entries. So it
-// needs no messages for that, and knows it of older releases too.
+// needs no messages for that.
 
 // peerDisks has what this node has seen of the others while it led.
 type peerDisks struct {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/mapping"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -138,12 +139,12 @@ func (r replayed) Open(context.Context, *follow.Follower, context.CancelCauseFun
 func (replayed) Watch(context.Context, *follow.Follower)             {}
 func (replayed) Start(context.Context) error                         { return nil }
 func (replayed) AwaitVisible(context.Context, []follow.Commit) error { return nil }
-func (replayed) Reconnect(ctx context.Context) error                 { return follow.Sleep(ctx, time.Hour) }
+func (replayed) Reconnect(ctx context.Context) error                 { return nap.Sleep(ctx, time.Hour) }
 func (replayed) Close()                                              {}
 
 func (r replayed) Receive(ctx context.Context, changes *follow.Changes) error {
 	r.receive(changes)
-	return follow.Sleep(ctx, time.Hour)
+	return nap.Sleep(ctx, time.Hour)
 }
 
 type notingCache struct {

@@ -17,6 +17,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -189,7 +190,7 @@ func (s *session) AwaitVisible(ctx context.Context, commits []follow.Commit) err
 		if visible || err != nil {
 			return err
 		}
-		if err := follow.Sleep(ctx, min(time.Since(began)/4, 100*time.Millisecond)); err != nil {
+		if err := nap.Sleep(ctx, min(time.Since(began)/4, 100*time.Millisecond)); err != nil {
 			return err
 		}
 	}

@@ -50,7 +50,7 @@ func awaitSnapshot(ctx context.Context, conn *pgx.Conn, good func(*snapshot) boo
 		if err != nil || good(&s) {
 			return &s, err
 		}
-		if err := nap.Sleep(ctx, min(time.Since(began)/4, 100*time.Millisecond)); err != nil {
+		if err := nap.Exactly(ctx, min(time.Since(began)/4, 100*time.Millisecond)); err != nil {
 			return nil, err
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
+	"github.com/leasecache/leasecache/internal/nap"
 )
 
 // stream is a replication connection. One goroutine receives, another confirms, and the heart calls pass.
@@ -155,7 +155,7 @@ func (s *stream) pass(m mark, xmin int64) {
 // So the follower confirms only positions that no commit waits for. It then reports that it has flushed nothing, because the
 // server counts no such standby, and would otherwise let the follower take the place of a real one.
 func (s *stream) confirm(ctx context.Context) error {
-	for confirmed := uint64(0); follow.Sleep(ctx, confirmEvery) == nil; {
+	for confirmed := uint64(0); nap.Sleep(ctx, confirmEvery) == nil; {
 		var messages []byte
 		if settled := s.settled.Load(); settled > confirmed {
 			messages, confirmed = appendStatus(nil, settled, settled), settled

@@ -11,6 +11,7 @@ import (
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/follow"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/internal/loglimit"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
@@ -37,7 +38,7 @@ const watchEvery = time.Second
 func (d *Database) Watch(ctx context.Context, f *follow.Follower) {
 	w := &watchdog{Database: d, follower: f}
 	defer w.disconnect()
-	for follow.Sleep(ctx, watchEvery) == nil {
+	for nap.Sleep(ctx, watchEvery) == nil {
 		s := w.current.Load()
 		if s == nil {
 			continue
