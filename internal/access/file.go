@@ -51,10 +51,10 @@ func parseUsers(text string, log *slog.Logger) (list []fileLine, err error) {
 		}
 		user, password, ok := strings.Cut(line, ":")
 		switch {
+		case !ok || textfile.IsGarbled(line):
+			return nil, fmt.Errorf("line %d is not user:password; %s", i+1, textfile.Hint)
 		case len(line) > maxUserLine:
 			return nil, fmt.Errorf("line %d is longer than %d bytes", i+1, maxUserLine)
-		case !ok || strings.IndexByte(line, 0) >= 0:
-			return nil, fmt.Errorf("line %d is not user:password; %s", i+1, textfile.Hint)
 		case strings.TrimSpace(user) != user || strings.TrimSpace(password) != password:
 			log.Warn("a user name or password in the authentication file begins or ends with a space; clients must send that space too", "line", i+1)
 		case !utf8.ValidString(line):

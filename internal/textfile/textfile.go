@@ -18,3 +18,8 @@ func Decode(data []byte) string {
 }
 
 var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+
+// IsGarbled reports whether a text has a zero byte or a replacement character. A secret has no syntax that would show a wrong encoding.
+func IsGarbled(text string) bool {
+	return strings.Contains(text, "\x00") || strings.Contains(text, "\uFFFD")
+}

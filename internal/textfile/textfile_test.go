@@ -30,6 +30,8 @@ func TestDecode(t *testing.T) {
 	for _, same := range []string{"", "a", "ab", "a\x00b\x00", "a\x00b:c", "\x00\x00\x00\x00", "f\xfcr", "a\uFEFFb"} {
 		require.Equal(t, same, Decode([]byte(same)), "%q", same)
 	}
+	require.True(t, IsGarbled(Decode([]byte{0xFF, 0xFE, 'a', 0, '\n'})), "a line end in UTF-8 was appended")
+	require.False(t, IsGarbled(Decode([]byte("f\xfcr"))), "clients may send these bytes")
 	require.Empty(t, Decode([]byte{0xFF, 0xFE}))
 	require.Equal(t, "f\xfcr", Decode([]byte(mark+"f\xfcr")))
 	require.Equal(t, "a\uFFFD", Decode([]byte{0xFF, 0xFE, 'a', 0, 'b'}), "the last character is incomplete")

@@ -98,11 +98,11 @@ func (t *portConversation) receive(payload []byte) {
 		return
 	}
 	t.n.health.heard(t.from.Node, binary.BigEndian.Uint64(payload), t.n.raft.CommitIndex())
-	switch e.(type) {
-	case control.Init, control.Term, control.PutMember:
-		return // these are not sent this way
-	}
-	if !t.n.isFromOldRelease(t.from.Node, e) {
+	switch e := e.(type) {
+	case control.Init, control.Term, control.PutMember: // these are not sent this way
+	case control.Register:
+		t.n.register(e)
+	default:
 		t.n.leader.collect(e)
 	}
 }

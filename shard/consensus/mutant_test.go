@@ -40,3 +40,7 @@ func _(a *agent, s control.Session, here, there string) {
 	mutant.New("R28: a process does not wait for the copies of its predecessor").Args("-test.run=^TestSchedule_R28").
 		In((*agent).endPredecessors).Never(time.Since(a.n.locked) < shard.NearWait)
 }
+
+func _(v string) {
+	mutant.New("L11: an old release gets a session").Args("-test.run=^TestSchedule_L11").In((*Node).register).Always(v == "")
+}

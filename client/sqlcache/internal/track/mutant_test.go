@@ -9,7 +9,7 @@ import (
 )
 
 // The mutants of this package; `make mutants` runs them.
-func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, database, catalog, announced, further, lineage, text string, result int64, d *derivation, replies []deps.Part, w *wait, p probed) {
+func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, database, catalog, further, lineage, text string, result int64, d *derivation, replies []deps.Part, w *wait, p probed) {
 	mutant.New("Q1: a value lacks its markers").In((*Load).add).Skip(func() { l.recorder.AddMarker(&markers[i]) }).
 		Args("-test.run=Q1_")
 	mutant.New("Q11: a value lacks the markers that a probe has found").In((*Load).probe).Replace(l.add(markers), l.add(markers[:0])).
@@ -23,7 +23,7 @@ func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, d
 		Args("-test.run=Q5_")
 	mutant.New("Q6: a derivation outlives its catalog").In(derivationKey).Replace(lineage+textDigest(text), textDigest(text)).
 		Args("-test.run=Q6_Differential/installed")
-	mutant.New("Q6: a statement is derived from a catalog that the follower has not seen").In((*DB).ask).Never(catalog != announced).
+	mutant.New("Q6: a statement is derived from a catalog that the follower has not seen").In((*DB).ask).Never(catalog != a.Schema).
 		Args("-test.run=Q5_")
 	mutant.New("Q9: any connection may run a derived statement").In((*Load).beginChecked).Never(result != sameTables).
 		Args("-test.run=Q9_")
@@ -35,7 +35,7 @@ func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, d
 		Args("-test.run=Q15_")
 	mutant.New("Q16: a pool takes hits before its database is known").In((*DB).Owns).Always(db.identity.Load() != nil).
 		Args("-test.run=Q16_")
-	mutant.New("Q7: Wait does not wait for the reply").In((*wait).look).Replace(slices.IndexFunc(replies, w.isReply), len(replies)-1).
+	mutant.New("Q7: Wait does not wait for the reply").In((*wait).look).Always(slices.ContainsFunc(replies, w.isReply)).
 		Args("-test.run=Q7_|Q9_Names")
 }
 

@@ -136,7 +136,7 @@ func (f *configFile) decode() map[string]any {
 			f.reject(line, "write %s", meant)
 			f.lines[line] = strings.Replace(meant, hiddenValue, `""`, 1) // its value is checked, too, unless it is a secret
 		} else {
-			if line == 0 { // a file in another encoding fails there
+			if line == 0 || textfile.IsGarbled(f.lines[line]) { // a file in another encoding fails in its first line
 				at.Message += "; " + textfile.Hint
 			}
 			f.reject(line, "%s", at.Message)

@@ -76,7 +76,7 @@ func (c *credentials) tokenFor(addr string) (string, error) {
 		return "", nil
 	}
 	token = strings.TrimSpace(token)
-	if strings.Index(token, ":") < 1 || strings.ContainsFunc(token, unicode.IsControl) {
+	if strings.Index(token, ":") < 1 || strings.ContainsFunc(token, unicode.IsControl) || textfile.IsGarbled(token) {
 		if c.tokenFile != "" {
 			return "", fmt.Errorf("%s must have one line USER:SECRET; %s", source, textfile.Hint)
 		}

@@ -78,8 +78,8 @@ func readSecret(c *cobra.Command, path string) (secret string, err error) {
 	if secret = strings.TrimSpace(textfile.Decode(text)); secret == "" {
 		return "", fmt.Errorf("--secret-file %s is empty", path)
 	}
-	if strings.ContainsRune(secret, 0) {
-		return "", fmt.Errorf("--secret-file %s has a zero byte; %s", path, textfile.Hint)
+	if textfile.IsGarbled(secret) {
+		return "", fmt.Errorf("--secret-file %s has invalid characters; %s", path, textfile.Hint)
 	}
 	return secret, nil
 }
