@@ -28,6 +28,9 @@ func (t *Table) DoubtSince(now, opened int64) (oldest, costly int64) {
 	if t.doubtBelow != 0 {
 		note(cmp.Or(t.foldedDoubt, opened), true)
 	}
+	if t.history.Unfenced {
+		note(t.times.changed, true)
+	}
 	for _, e := range t.doubted {
 		note(e.doubts[0].deadline, now < e.costsUntil)
 	}

@@ -11,7 +11,7 @@ const (
 	Superseded  Reason = 's' // a newer lease was granted
 	Quarantine  Reason = 'q' // a writer's intent is open, or the key lacks a proof
 	OtherEpoch  Reason = 'o' // the shard changed owner, or its owner restarted
-	TagBumped   Reason = 't' // one of its tags was bumped since, it was flushed, or it lacks a tag
+	TagBumped   Reason = 't' // one of its tags was bumped since, it was flushed, the history has changed, or it lacks a tag
 	Unknown     Reason = 'u' // no such lease, or it was used already
 	NotFenced   Reason = 'd' // in doubt, and the source was not fenced
 )
@@ -58,6 +58,8 @@ func (t *Table) judge(now int64, e *entry, key []byte, token Token, tags []byte,
 		return OtherEpoch
 	case t.quarantinedUntil(e, now) > now, t.tagWritten(now, tags), t.followed.Unproven(now, key):
 		return Quarantine
+	case token < t.history.Floor:
+		return TagBumped
 	case t.belowFloor(key, token), t.bumpedSince(e, token, tags), t.readBeforeFence(token, tags, fenced), t.followed.lacksTag(key, tags):
 		return TagBumped
 	case t.inDoubt(e), t.tagInDoubt(now, tags):
@@ -120,7 +122,7 @@ func (t *Table) GiveBack(now int64, hash uint64, key []byte, token Token) bool {
 func (t *Table) Extend(now int64, key []byte, token Token, length int64) (left int64, ok bool) {
 	t.tick(now)
 	e := t.settled(now, key)
-	if e == nil || token == 0 || e.lease.token != token || t.belowFloor(key, token) {
+	if e == nil || token == 0 || e.lease.token != token || t.belowFloor(key, token) || token < t.history.Floor {
 		return 0, false
 	}
 	if length <= 0 {

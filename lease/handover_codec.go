@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 )
 
 // An encoded handover has the version of its form, and then the fields: numbers as the
@@ -11,11 +12,13 @@ import (
 // have two releases: an unknown form is rejected, and the next owner opens the shard in doubt.
 //
 // The first form ends with a zero. In the second form the intents on tags follow, without hashes. The third form is the
-// second, then the number of batches and the changed keys. The lowest form that fits is written, because 0.15.0 rejects any other.
+// second, then the number of batches and the changed keys. The fourth is the third, and then the history. The lowest form
+// that fits is written, because 0.15.0 rejects any other. So a handover has no history until a reader has named one.
 const (
-	handoverForm       = 1
-	handoverFormTags   = 2
-	handoverFormValues = 3
+	handoverForm        = 1
+	handoverFormTags    = 2
+	handoverFormValues  = 3
+	handoverFormHistory = 4
 )
 
 // ErrHandover is wrapped by the errors of DecodeHandover.
@@ -34,6 +37,9 @@ func (h *Handover) Append(b []byte) []byte {
 	if h.Batches > 0 {
 		form = handoverFormValues
 	}
+	if h.History.Sign != 0 {
+		form = handoverFormHistory
+	}
 	b = append(b, form)
 	b = binary.AppendUvarint(b, uint64(h.DoubtBelow))
 	b = binary.AppendUvarint(b, uint64(h.TagFloor))
@@ -51,13 +57,30 @@ func (h *Handover) Append(b []byte) []byte {
 			b = h.TagWriters[i].append(b)
 		}
 	}
-	if form == handoverFormValues {
+	if form >= handoverFormValues {
 		b = binary.AppendUvarint(binary.AppendUvarint(b, h.Batches), uint64(len(h.Changed)))
 		for _, key := range h.Changed {
 			b = appendText(b, key)
 		}
 	}
+	if form >= handoverFormHistory {
+		b = h.History.append(b)
+	}
 	return b
+}
+
+func (h *History) append(b []byte) []byte {
+	b = binary.AppendUvarint(b, h.Sign)
+	b = binary.AppendUvarint(b, h.Former)
+	b = binary.AppendUvarint(b, uint64(h.Floor))
+	return appendBool(appendBool(b, h.Fenced), h.Unfenced)
+}
+
+func appendBool(b []byte, set bool) []byte {
+	if set {
+		return append(b, 1)
+	}
+	return append(b, 0)
 }
 
 // append adds all of a writer but the hash.
@@ -80,8 +103,8 @@ func appendText(b, text []byte) []byte {
 // DecodeHandover decodes the result of Append. It allocates no more than data has bytes for,
 // and the handover does not alias data. The error wraps ErrHandover.
 func DecodeHandover(data []byte) (*Handover, error) {
-	if len(data) == 0 || data[0] < handoverForm || data[0] > handoverFormValues {
-		return nil, fmt.Errorf("%w: its format is not one of %d to %d", ErrHandover, handoverForm, handoverFormValues)
+	if len(data) == 0 || data[0] < handoverForm || data[0] > handoverFormHistory {
+		return nil, fmt.Errorf("%w: its format is not one of %d to %d", ErrHandover, handoverForm, handoverFormHistory)
 	}
 	d := handoverReader{b: data[1:]}
 	h := &Handover{DoubtBelow: d.token(), TagFloor: d.token(), Closed: d.time(), FlushIn: d.time()}
@@ -104,7 +127,7 @@ func DecodeHandover(data []byte) (*Handover, error) {
 			h.TagWriters = append(h.TagWriters, w)
 		}
 	}
-	if data[0] == handoverFormValues {
+	if data[0] >= handoverFormValues {
 		h.Batches = d.number(1 << 62)
 		for range d.count(2) {
 			h.Changed = append(h.Changed, d.text())
@@ -112,6 +135,9 @@ func DecodeHandover(data []byte) (*Handover, error) {
 		if h.Batches == 0 && len(h.Changed) > 0 {
 			d.fail("it has changed keys, but no batches of values")
 		}
+	}
+	if data[0] >= handoverFormHistory {
+		h.History = d.history()
 	}
 	if d.err == nil && len(d.b) > 0 {
 		d.fail("%d extra bytes", len(d.b))
@@ -166,6 +192,16 @@ func (d *handoverReader) writer() Writer {
 		d.fail("an intent without a key or a token")
 	}
 	return w
+}
+
+func (d *handoverReader) history() History {
+	h := History{Sign: d.number(math.MaxUint64), Former: d.number(math.MaxUint64), Floor: d.token()}
+	h.Fenced = d.number(1) == 1
+	h.Unfenced = d.number(1) == 1
+	if h.Sign == 0 && h != (History{}) {
+		d.fail("a history without a sign")
+	}
+	return h
 }
 
 func (d *handoverReader) hash() uint64 {

@@ -31,7 +31,7 @@ func TestHandoverCodec(t *testing.T) {
 	}
 	_, err = DecodeHandover(append(data, 0))
 	require.ErrorIs(t, err, ErrHandover)
-	for form := range byte(4) {
+	for form := range byte(handoverFormHistory + 2) {
 		if form != handoverForm {
 			_, err = DecodeHandover(append([]byte{form}, data[1:]...))
 			require.ErrorIs(t, err, ErrHandover, "form %d", form)
@@ -71,6 +71,28 @@ func TestHandoverCodecOfTagIntents(t *testing.T) {
 	require.ErrorIs(t, err, ErrHandover)
 }
 
+func TestHandoverCodecOfAHistory(t *testing.T) {
+	h := fullHandover()
+	h.History = History{Sign: 1<<64 - 1, Former: 3, Floor: 6, Fenced: true, Unfenced: true}
+	data := h.Append(nil)
+	require.EqualValues(t, handoverFormHistory, data[0])
+	back, err := DecodeHandover(data)
+	require.NoError(t, err)
+	require.Equal(t, &h, back)
+	for n := range data {
+		_, err := DecodeHandover(data[:n])
+		require.ErrorIs(t, err, ErrHandover, "cut to %d bytes", n)
+	}
+}
+
+// Until a program names a sign, the last release must be able to take a shard over.
+func TestAFenceAloneNeedsNoNewerForm(t *testing.T) {
+	table, _ := newEdited()
+	table.Fence(second, table.Last())
+	h := table.HandOver(second)
+	require.EqualValues(t, handoverForm, h.Append(nil)[0])
+}
+
 // TestHandoverOfTheLastRelease pins the bytes that both releases exchange in a rolling upgrade.
 func TestHandoverOfTheLastRelease(t *testing.T) {
 	const form = "01808080808060078094ebdc0301038000000000000000046f70656effffffffffffffff7f026e300080e497d01280a8d6b907" +
@@ -93,6 +115,8 @@ func TestHandoverOfTheLastRelease(t *testing.T) {
 // and do not break a table.
 func FuzzDecodeHandover(f *testing.F) {
 	h := fullHandover()
+	f.Add(h.Append(nil))
+	h = Handover{History: History{Sign: 2, Former: 1, Floor: 5, Unfenced: true}}
 	f.Add(h.Append(nil))
 	h = Handover{}
 	f.Add(h.Append(nil))

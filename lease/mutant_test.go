@@ -5,7 +5,7 @@ import "github.com/leasecache/leasecache/internal/test/mutants/mutant"
 // The mutants of this package; `make mutants` runs them.
 func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *bumpSets, lastBump uint64, now, keepStale int64, i int,
 	token Token, reason Reason, kind IntentKind, length int64, hash uint64, key, nonce, tags []byte, fenced bool, start Start, by Ends, h Handover,
-	merged, one, other *tagIntent, previous, p, floor *PrefixFloor,
+	merged, one, other *tagIntent, previous, p, floor *PrefixFloor, history *History, version Token, mayChange bool,
 ) {
 	// Intents.
 	mutant.New("H1: an intent hands the lease on, then it is added").
@@ -103,6 +103,21 @@ func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *
 	mutant.New("keys that joined an intent on a tag take all the room").In((*Table).joinTag).Always(t.intents < t.limits.Intents/2)
 	mutant.New("keys that joined an intent on a tag put the shard in doubt").In((*Table).addDoubt).Never(in.ofTag)
 	mutant.New("the memory for intents on tags has no limit").In((*Table).BeginTag).Never(len(t.tagIntents) >= t.roomForTags())
+
+	// Histories.
+	mutant.New("H19: a hit ignores the history").In((*Table).OfFormerHistory).Never(version < t.history.Floor)
+	mutant.New("H19: a fill ignores the history").In((*Table).judge).Never(token < t.history.Floor)
+	mutant.New("H19: a lease of a former history is extended").In((*Table).Extend).Never(token < t.history.Floor)
+	mutant.New("readers wait for a lease of a former history").In((*Table).decide).Always(e.lease.token > t.history.Floor)
+	mutant.New("waiting readers do not learn of a new history").In((*Table).Name).Skip(t.reconsiderAll)
+	mutant.New("H20: a new history trusts the fences of the former").In((*Table).decide).Never(t.showsUnfenced(q))
+	mutant.New("H20: a shard does not remember a fence for its next history").In((*History).noteFence).Skip(history.Fenced)
+	mutant.New("H20: the report of a lost fence opens the new history").In((*History).noteFence).Always(token >= history.Floor)
+	mutant.New("H20: a new history ignores a fence that is not reported yet").In((*Table).Name).Always(t.Quiet(now))
+	mutant.New("a former history returns at once").In((*Table).Name).Never(now < t.times.named+formerAfter)
+	mutant.New("any reader changes the history").In((*Table).Name).Never(!mayChange)
+	mutant.New("the history changes without a limit").In((*Table).Name).Never(t.times.paid > now+(freeChanges-1)*changeEvery)
+	mutant.New("H20: a planned move forgets the history").In((*Table).TakeOver).Skip(t.KeepHistory)
 
 	// Stale copies.
 	mutant.New("a stale copy is kept of a value that doubt hides").In((*Table).dropValue).Never(t.inDoubt(e))

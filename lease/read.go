@@ -12,7 +12,7 @@ const (
 	Granted
 	// Busy says that another reader holds the lease, for at most For.
 	Busy
-	// UseSource says to read the source and not to fill: Unproven, or else Quarantined, InDoubt or both.
+	// UseSource says to read the source and not to fill: Refused, Unproven, or else Quarantined, InDoubt or both.
 	UseSource
 	// Empty answers a peek that found nothing.
 	Empty
@@ -30,15 +30,16 @@ type Answer struct {
 	Item        Item
 	Token       Token
 	For         int64
-	Won         bool // with Hit: Token is a lease to refresh the value
-	Taken       bool // with Hit: another reader holds that lease
-	Stale       bool // with Hit: the value was invalidated
-	Near        bool // with Hit: the reader may keep a copy
-	Doubt       bool // the lease was granted in doubt: fence the source at Token first
-	Quarantined bool // with UseSource: a writer's intent is open, or the whole shard is quarantined
-	InDoubt     bool // with UseSource: a former writer may still commit
-	Unproven    bool // with UseSource: see Followed; For is only a hint
-	Durable     bool // with UseSource: the key takes no fills. Only the caller of a Table knows that
+	Won         bool    // with Hit: Token is a lease to refresh the value
+	Taken       bool    // with Hit: another reader holds that lease
+	Stale       bool    // with Hit: the value was invalidated
+	Near        bool    // with Hit: the reader may keep a copy
+	Doubt       bool    // the lease was granted in doubt: fence the source at Token first
+	Quarantined bool    // with UseSource: a writer's intent is open, or the whole shard is quarantined
+	InDoubt     bool    // with UseSource: a former writer may still commit
+	Unproven    bool    // with UseSource: see Followed; For is only a hint
+	Refused     Refusal // with UseSource: the shard serves another history; For is only a hint
+	Durable     bool    // with UseSource: the key takes no fills. Only the caller of a Table knows that
 }
 
 // Reader gets exactly one Answer, under the key's lock. Its methods must neither block
@@ -57,6 +58,10 @@ type Read struct {
 	Wait         int64  // how long to wait for another reader's fill; 0 is not at all
 	RefreshBelow int64  // refresh early when less time to live is left; 0 is never
 	Unusable     uint64 // the checksum.Of of a value that is dropped first; 0 is none
+	Sign         uint64 // of the history of the reader's database; 0 is none
+	MayChange    bool   // the reader may change the history of the shard
+	AnyHistory   bool   // the key's value is no copy of a row, and outlives a change of history
+	OnlyState    bool   // a peek that only asks whether a fence would remove plain values
 	StaleOK      bool
 	Peek         bool       // no lease, no waiting
 	Inspects     bool       // an operator only looks, so no reader meets a doubt
@@ -85,9 +90,15 @@ func (t *Table) Plain(now int64, key []byte) (since Token, ok bool) {
 }
 
 // Lease replies to a read: at once, or later if another reader holds the lease and q
-// allows to wait.
-func (t *Table) Lease(now int64, hash uint64, key []byte, q Read, r Reader) {
+// allows to wait. It reports whether the read has changed the history of the shard.
+func (t *Table) Lease(now int64, hash uint64, key []byte, q Read, r Reader) (newHistory bool) {
 	t.tick(now)
+	newHistory, refusal := t.Name(now, q.Sign, q.MayChange)
+	if refusal != 0 {
+		t.decided = Answer{Kind: UseSource, Refused: refusal, For: second}
+		r.Answer(&t.decided)
+		return false
+	}
 	e := t.settled(now, key)
 	if q.Unusable != 0 {
 		t.dropUnusable(now, hash, key, q.Unusable)
@@ -100,7 +111,7 @@ func (t *Table) Lease(now int64, hash uint64, key []byte, q Read, r Reader) {
 	if !park {
 		t.decided.Near = q.Near != nil && t.grantNear(now, hash, key, &q, &t.decided)
 		r.Answer(&t.decided)
-		return
+		return newHistory
 	}
 	// A reader waits only for a live lease, so there is an entry.
 	if e.waiters == nil {
@@ -109,6 +120,7 @@ func (t *Table) Lease(now int64, hash uint64, key []byte, q Read, r Reader) {
 	e.waiters.add(r.Park(), q, now+q.Wait)
 	t.stats.Parked++
 	t.tidy(now, e)
+	return newHistory
 }
 
 // dropUnusable removes a value as an eviction would. Unlike an invalidation it keeps the lease, so all readers that have rejected the value
@@ -151,6 +163,10 @@ func (t *Table) dismiss(e *entry, w *waiter) {
 // to a, because most reads are hits, and copying the item would cost them more than
 // the rules.
 func (t *Table) decide(now int64, e *entry, hash uint64, key []byte, q *Read, a *Answer) (park bool) {
+	if !t.serves(now, q.Sign) { // the history has changed while the reader waited
+		*a = Answer{Kind: UseSource, Refused: RefusedFormer, For: second}
+		return false
+	}
 	if until := t.quarantinedUntil(e, now); until > now {
 		*a = Answer{Kind: UseSource, Quarantined: true, For: until - now, InDoubt: t.inDoubt(e)}
 		return false
@@ -159,8 +175,8 @@ func (t *Table) decide(now int64, e *entry, hash uint64, key []byte, q *Read, a 
 		*a = Answer{Kind: UseSource, Unproven: true, For: second}
 		return false
 	}
-	live := t.leaseLive(e, now)
-	if t.inDoubt(e) {
+	live := t.leaseLive(e, now) && e.lease.token > t.history.Floor
+	if t.inDoubt(e) || t.showsUnfenced(q) {
 		if !q.Inspects {
 			e.noteReader(now)
 		}
@@ -177,6 +193,7 @@ func (t *Table) decide(now int64, e *entry, hash uint64, key []byte, q *Read, a 
 		return false
 	}
 	it, ok := t.lookup(now, hash, key, true)
+	ok = ok && (q.AnyHistory || !t.OfFormerHistory(&it))
 	switch {
 	case ok && (!it.stale() || q.StaleOK):
 		t.hit(now, e, hash, key, q, &it, live, a)
@@ -203,6 +220,7 @@ func (t *Table) hit(now int64, e *entry, hash uint64, key []byte, q *Read, it *I
 	a.Won, a.Token, a.For = won, lease.Token, lease.For
 	a.Taken = live && (q.StaleOK || q.RefreshBelow > 0)
 	a.Near, a.Doubt, a.Quarantined, a.InDoubt, a.Unproven = false, false, false, false, false
+	a.Refused = 0
 }
 
 func (t *Table) busy(e *entry, now int64, q *Read, a *Answer) (park bool) {

@@ -58,3 +58,7 @@ func TestRule_TagsForgotten(t *testing.T)                    { script(t) }
 
 func TestRule_RestoreAfterARollback(t *testing.T) { script(t) }
 func TestRule_LeaseExtended(t *testing.T)         { script(t) }
+
+func TestRule_FirstSign(t *testing.T)             { script(t) }
+func TestRule_LeaseOfAFormerHistory(t *testing.T) { script(t) }
+func TestRule_SignRefused(t *testing.T)           { script(t) }

@@ -15,6 +15,9 @@ func TestSchedule_H17_FillUnderATagIntent(t *testing.T)             { script(t) 
 func TestSchedule_H17_ReadBeforeTheFence(t *testing.T)              { script(t) }
 func TestSchedule_H17_ShardMovesUnderATagIntent(t *testing.T)       { script(t) }
 func TestSchedule_H17_WriterDiesUnderATagIntent(t *testing.T)       { script(t) }
+func TestSchedule_H19_FailoverLosesCommits(t *testing.T)            { script(t) }
+func TestSchedule_H20_FailoverLosesAFence(t *testing.T)             { script(t) }
+func TestSchedule_H20_LostFenceIsReportedLate(t *testing.T)         { script(t) }
 func TestSchedule_H1_ParkedReaderAndIntent(t *testing.T)            { script(t) }
 func TestSchedule_H2_FenceOfAnEarlierEpoch(t *testing.T)            { script(t) }
 func TestSchedule_H2_OldFenceAndNewDoubt(t *testing.T)              { script(t) }

@@ -220,6 +220,8 @@ func (w *world) lg(key []byte, a *args) (string, error) {
 		StaleOK:      a.flag("S"),
 		Peek:         a.flag("p"),
 		CanFence:     a.flag("D"),
+		Sign:         uint64(a.number("Y", a.number("y", 0))),
+		MayChange:    a.value("Y") != "",
 	}
 	if a.word(1) == "" {
 		return "", errors.New("lg needs the name of a reader")
@@ -388,6 +390,8 @@ func (w *world) shard() string {
 	return fmt.Sprintf("epoch %d", s.Epoch) +
 		either(s.DoubtBelow != 0, ", in doubt below "+show(s.DoubtBelow), "") +
 		either(s.TagDoubtBelow != 0, ", tags in doubt below "+show(s.TagDoubtBelow), "") +
+		either(s.History.Sign != 0, fmt.Sprint(", history ", s.History.Sign), "") +
+		either(s.History.Unfenced, ", needs a fence at "+show(s.FenceBelow()), "") +
 		either(s.ClosedFor > 0, ", closed for "+dur(s.ClosedFor), "") +
 		either(w.table.Quiet(w.now), ", quiet", "")
 }
@@ -417,6 +421,10 @@ func (w *world) db(a *args) (string, error) {
 	case "fence":
 		w.fence = max(w.fence, token(key))
 		return "the fence is at " + show(w.fence), nil
+	case "lose":
+		clear(w.rows)
+		w.fence = 0
+		return "all commits are lost", nil
 	}
-	return "", errors.New("db needs read KEY READER, write KEY VALUE [as=TOKEN] or fence TOKEN")
+	return "", errors.New("db needs read KEY READER, write KEY VALUE [as=TOKEN], fence TOKEN or lose")
 }

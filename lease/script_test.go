@@ -151,6 +151,9 @@ func (w *world) showAnswer(key string, a *Answer) string {
 		if a.InDoubt {
 			s += " X"
 		}
+		if a.Refused != 0 {
+			s += " r=" + string(a.Refused)
+		}
 	case Empty:
 		s = "EN"
 	case Unavailable:

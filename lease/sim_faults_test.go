@@ -4,7 +4,9 @@ package lease
 func (s *sim) restart() {
 	s.saw("restart")
 	epoch := s.table.Epoch() + 1 + uint32(s.rng.IntN(2))
+	var history History
 	if s.one(2) {
+		history = s.table.History()
 		s.table.Advance(s.now)
 		if s.table.Quiet(s.now) {
 			s.keeper = simKeeper{}
@@ -34,6 +36,12 @@ func (s *sim) restart() {
 		k.staleUntil = 0
 	}
 	s.open(epoch, start)
+	if history.Sign == 0 {
+		s.keepFences()
+		return
+	}
+	s.saw("history kept")
+	s.table.KeepHistory(s.now, history)
 }
 
 // cleared reports to the keeper, now or later, that a fence ended the shard's doubt.
@@ -56,7 +64,8 @@ func (s *sim) raise(epoch uint32) {
 // Writers fail until a client reports it.
 func (s *sim) foreignFence() {
 	t := FirstToken(s.table.Epoch()+1) + 5
-	s.fence = max(s.fence, t)
+	s.raiseFence(t)
+	s.keepFences()
 	s.say("the fence row is at %s", show(s.fence))
 	s.send("lf "+show(s.fence), s.report(s.fence))
 }

@@ -42,7 +42,7 @@ func (s *sim) disconnect(r *simReader) {
 
 // read starts a read with random flags.
 func (s *sim) read(k *simKey) {
-	q := Read{StaleOK: s.one(4), Peek: s.one(15), CanFence: !s.one(3)}
+	q := Read{StaleOK: s.one(4), Peek: s.one(15), CanFence: !s.one(3), Sign: s.signOfReader(), MayChange: !s.one(5)}
 	if s.one(2) {
 		q.LeaseFor = s.length(8)
 	}
@@ -52,9 +52,7 @@ func (s *sim) read(k *simKey) {
 	if s.one(3) {
 		q.RefreshBelow = s.length(8)
 	}
-	s.send("lg "+k.name, func() {
-		s.table.Lease(s.clock(), 0, []byte(k.name), q, &simReader{s: s, k: k, q: q, life: s.life})
-	})
+	s.send("lg "+k.name+" Y"+strconv.FormatUint(q.Sign, 10), func() { s.lease(&simReader{s: s, k: k, q: q, life: s.life}) })
 }
 
 func (r *simReader) Answer(a *Answer) {
@@ -81,6 +79,9 @@ func (r *simReader) Answer(a *Answer) {
 		if a.Kind == Busy && a.For <= 0 {
 			s.fail("wait for %d", a.For)
 		}
+		if a.Refused != 0 {
+			s.saw("sign refused " + string(a.Refused))
+		}
 		if a.Quarantined && a.For <= 0 {
 			s.fail("quarantined for %d", a.For)
 		}
@@ -100,6 +101,7 @@ func (r *simReader) Answer(a *Answer) {
 
 func (r *simReader) hit(a *Answer) {
 	s, k := r.s, r.k
+	r.checkHistory(&a.Item)
 	if a.Stale != (a.Item.StaleUntil != 0) {
 		s.fail("a stale hit of %s is not marked, or a fresh one is", k.name)
 	}
@@ -163,11 +165,11 @@ func (s *sim) load(k *simKey, t Token, doubt, canFence bool) {
 		if s.one(10) {
 			s.say("the outcome of the fence at %s is unknown", show(t))
 			if s.one(2) {
-				s.fence = max(s.fence, t)
+				s.raiseFence(t)
 			}
 			return
 		}
-		s.fence = max(s.fence, t)
+		s.raiseFence(t)
 		if s.one(3) {
 			s.send("lf "+show(t), s.report(t))
 		}

@@ -68,6 +68,8 @@ var simMustSee = []string{
 	"fold", "lease dropped", "value lost", "tag bump forgotten",
 	"tag intent rejected", "tag in doubt ended late", "key joined a tag intent", "doubt of a tag fenced",
 	"restart", "restart in doubt", "restart closed", "raise", "shard doubt ended", "delayed flush",
+	"failover", "fence lost", "commit through a lost fence", "new history", "new history needs a fence", "hit after a failover",
+	"history kept", "sign refused f", "sign refused n", "sign refused u",
 }
 
 // simKey is a key and its row.
@@ -79,6 +81,8 @@ type simKey struct {
 	version    int   // of the row in the database
 	floor      int   // no hit may be older
 	staleUntil int64 // until then readers that accept it may get a stale copy
+
+	since map[uint64]int // for each sign: no hit of a reader with it may be older
 }
 
 // simLevel is the level of the writers of a key.
@@ -101,14 +105,16 @@ type sim struct {
 	pool  []simEvent
 	steps int
 	fence Token // the database's fence row
+	db    simDatabase
 
-	limits Limits
-	calm   bool // only faults of clients and of the network
-	bounds int  // how many of four writers are bounded
-	byTag  bool // all keys have one tag, and most writers use it
-	keeper simKeeper
-	newest Token // largest token so far
-	life   int   // the number of restarts
+	limits    Limits
+	calm      bool // only faults of clients and of the network
+	bounds    int  // how many of four writers are bounded
+	byTag     bool // all keys have one tag, and most writers use it
+	failsOver bool // the database loses commits, and readers name its history
+	keeper    simKeeper
+	newest    Token // largest token so far
+	life      int   // the number of restarts
 
 	readers []*simReader // the parked ones
 	crowd   int          // the most that were parked at a time
@@ -144,8 +150,10 @@ func newSim(seed uint64) *sim {
 		Tags:      1 + s.rng.IntN(2),
 	}
 	s.byTag = s.one(6)
+	s.failsOver = s.one(4)
+	s.db.sign = 1
 	for i := range 1 + s.rng.IntN(3) {
-		k := &simKey{name: "k" + strconv.Itoa(i)}
+		k := &simKey{name: "k" + strconv.Itoa(i), since: make(map[uint64]int)}
 		if s.one(3) {
 			k.level = simLevel(s.rng.IntN(3))
 		}
@@ -229,6 +237,9 @@ func (s *sim) ready() (int, bool) {
 // run runs the simulation to its end.
 func (s *sim) run() error {
 	steps := 20 + s.rng.IntN(100)
+	if s.failsOver {
+		steps *= 3
+	}
 	for s.steps < steps {
 		s.steps++
 		s.step()
@@ -275,6 +286,8 @@ func (s *sim) begin() {
 		n -= 50
 	}
 	switch {
+	case n < 10 && s.failsOver:
+		s.failOver()
 	case n < 50:
 		s.read(k)
 	case n < 75:

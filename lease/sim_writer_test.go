@@ -1,6 +1,9 @@
 package lease
 
-import "strconv"
+import (
+	"slices"
+	"strconv"
+)
 
 // write starts a write at the level of the key.
 func (s *sim) write(k *simKey) {
@@ -121,11 +124,7 @@ func (w *simWriter) admitted() bool {
 	if w.bounded {
 		return w.s.now < w.bound
 	}
-	least := w.tokens[0]
-	for _, t := range w.tokens {
-		least = min(least, t)
-	}
-	return w.s.fence <= least
+	return w.s.fence <= slices.Min(w.tokens)
 }
 
 func (w *simWriter) commit() {
@@ -172,7 +171,12 @@ func (w *simWriter) apply() {
 	}
 	for _, k := range w.keys {
 		k.version++
-		k.floor = k.version // no later hit may be older
+		if !w.bounded && w.s.db.raised > slices.Min(w.tokens) { // only the readers of the new history are safe from it
+			w.s.saw("commit through a lost fence")
+			k.since[w.s.db.sign] = k.version
+		} else {
+			k.floor = k.version // no later hit may be older
+		}
 		w.s.say("  %s is version %d", k.name, k.version)
 	}
 }

@@ -57,6 +57,11 @@ func (c *composer) classic(b []byte) []byte {
 	switch c.Verb {
 	case VerbGet, VerbGets, VerbLeaseGet:
 		return c.keys(b)
+	case VerbLL:
+		if c.Sign == 0 {
+			c.fail("ll needs a sign")
+		}
+		return c.keys(appendUint(b, c.Sign))
 	case VerbGat, VerbGats:
 		return c.keys(c.exptime(b))
 	case VerbSet, VerbAdd, VerbReplace, VerbAppend, VerbPrepend, VerbCAS, VerbLeaseSet:

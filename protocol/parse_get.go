@@ -44,3 +44,13 @@ func (p *Parser) parseGat() {
 		p.parseGet()
 	}
 }
+
+// parseLL parses ll: <sign> <key>+.
+func (p *Parser) parseLL() {
+	word, _ := p.words.next()
+	if p.req.Sign, _ = parseUint(word); p.req.Sign == 0 {
+		p.fail("bad sign", 0)
+		return
+	}
+	p.parseGet()
+}

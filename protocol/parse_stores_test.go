@@ -39,6 +39,7 @@ func TestMoreClassicRequests(t *testing.T) {
 		"gat 10 a b\r\n":                    {Verb: VerbGat, Exptime: 10, Key: key, Keys: list("a", "b")},
 		"gats -1 a noreply\r\n":             {Verb: VerbGats, Exptime: -1, Key: key, Keys: list("a", "noreply")},
 		"lease-get a b\r\n":                 {Verb: VerbLeaseGet, Key: key, Keys: list("a", "b")},
+		"ll 7 a b\r\n":                      {Verb: VerbLL, Sign: 7, Key: key, Keys: list("a", "b")},
 		"lease-set a 7 1 -1 1\r\nx\r\n":     {Verb: VerbLeaseSet, Key: key, Token: 7, HasToken: true, ClientFlags: 1, Exptime: -1, Body: x},
 		"lease-set a 18446744073709551615 0 0 0 noreply\n\r\n": {Verb: VerbLeaseSet, Key: key, Token: 1<<64 - 1, HasToken: true,
 			Body: []byte{}, NoReply: true},
@@ -81,6 +82,7 @@ func TestMoreClassicErrors(t *testing.T) {
 		"gat\r\n": format, "gat 1\r\n": format, "gat x\r\n": format, "gat x a\r\n": expiry, "gat x noreply\r\n": expiry, "gats 9223372036854775808 a\r\n": expiry,
 		"gat 1 " + longKey + "k\r\n": format, "gat 1 a b\x01\r\n": format,
 		"lease-get\r\n": format, "lease-get " + longKey + "k\r\n": format, "lease-set a 1 0 0\r\n": format, "lease-set a 1 0 0 x\r\n": format,
+		"ll 7\r\n": format, "ll 0 a\r\n": "CLIENT_ERROR bad sign\r\n", "ll a b\r\n": "CLIENT_ERROR bad sign\r\n",
 		"lease-set a x 0 0 1\r\nx\r\n": "CLIENT_ERROR bad lease_id\r\n", "lease-set a -1 0 0 1\r\nx\r\n": "CLIENT_ERROR bad lease_id\r\n",
 		"lease-set a 1 x 0 1\r\nx\r\n": format, "lease-set a 1 0 x 1\r\nx\r\n": format, "lease-set a 1 x 0 1 noreply\r\nx\r\n": "",
 		"lease-set " + longKey + "k 1 0 0 1\r\nx\r\n": format, "lease-set a 1 0 0 1\r\nxyz": "CLIENT_ERROR bad data chunk\r\n",
@@ -112,7 +114,7 @@ func TestBlocksOfBadStoresAreSkipped(t *testing.T) {
 }
 
 func TestLongKeyListsOfAllGets(t *testing.T) {
-	for _, verb := range []string{"get", "gets", "gat 5", "gats 5", "lease-get"} {
+	for _, verb := range []string{"get", "gets", "gat 5", "gats 5", "lease-get", "ll 7"} {
 		out, _ := stream(t, Limits{}, []byte(verb+strings.Repeat(" key", 2000)+"\r\n"))
 		require.Len(t, out, 1, verb)
 		require.Equal(t, Ready, out[0].st, verb)

@@ -127,7 +127,7 @@ func TestVerbs(t *testing.T) {
 		require.NotEmpty(t, v.String())
 		require.False(t, seen[v.String()])
 		seen[v.String()] = true
-		require.Equal(t, len(v.String()) == 2 && v.String()[0] == 'l', v.Lease())
+		require.Equal(t, len(v.String()) == 2 && v.String()[0] == 'l' && v != VerbLL, v.Lease())
 	}
 	require.Equal(t, "unknown", Verb(200).String())
 	require.False(t, Verb(200).Lease())

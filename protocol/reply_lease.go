@@ -42,7 +42,18 @@ type LeaseReply struct {
 
 	// LeaseSource.
 	InDoubt bool // X
+	Refusal byte // r: why the shard does not take the reader's sign, or 0
 }
+
+// The reasons for which a sign is refused.
+const (
+	RefusedFormer   = 'f' // it is the shard's former sign, and the present one is in use
+	RefusedRight    = 'n' // the reader may not change the history
+	RefusedUnsteady = 'u' // the shard's history has changed too often
+)
+
+// TextNoSigns is the CLIENT_ERROR for an lg with a sign, from a node that knows none.
+const TextNoSigns = "invalid flag Y"
 
 // AppendLeaseGet appends the reply to lg. EN is nominal.
 func AppendLeaseGet(dst []byte, e *Echo, r *LeaseReply) []byte {
@@ -59,6 +70,9 @@ func AppendLeaseGet(dst []byte, e *Echo, r *LeaseReply) []byte {
 			dst = appendMillis(dst, 'e', r.For)
 		}
 		dst = appendIf(dst, r.InDoubt, 'X')
+		if r.Refusal != 0 {
+			dst = append(dst, ' ', 'r', r.Refusal)
+		}
 	default:
 		return appendNominal(dst, e, "EN")
 	}

@@ -144,7 +144,7 @@ type Reply struct {
 	Hold      time.Duration // H
 	Doubt     bool          // D: fence at DoubtAt first
 	DoubtAt   uint64
-	Reason    byte   // r of NS
+	Reason    byte   // r of NS and QU
 	MapVer    uint64 // m
 	HasMapVer bool
 

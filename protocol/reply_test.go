@@ -54,6 +54,7 @@ func TestLeaseGetReplies(t *testing.T) {
 		{e, &LeaseReply{Kind: LeaseSource}, "QU kkey O7\r\n"},
 		{plain, &LeaseReply{Kind: LeaseSource, For: 1500 * time.Microsecond}, "QU e2\r\n"},
 		{plain, &LeaseReply{Kind: LeaseSource, InDoubt: true}, "QU X\r\n"},
+		{plain, &LeaseReply{Kind: LeaseSource, For: time.Second, Refusal: RefusedFormer}, "QU e1000 rf\r\n"},
 		{plain, &LeaseReply{Kind: LeaseSource, InDoubt: true, For: time.Second}, "QU e1000 X\r\n"},
 		{e, &LeaseReply{}, "EN kkey O7\r\n"},
 	} {

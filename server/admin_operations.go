@@ -47,6 +47,11 @@ func (s *Server) Fence(ctx context.Context, id shard.ID, token lease.Token) erro
 	return s.owner.Fence(ctx, uint64(id), token) // a hash below the number of shards is its own shard
 }
 
+// NameHistory is owner.Owner.NameHistory.
+func (s *Server) NameHistory(sign uint64) (changed, refused int) {
+	return s.owner.NameHistory(s.session.Read().Now, sign)
+}
+
 // Proofs returns the followed keys of this node.
 func (s *Server) Proofs() *proof.Table { return s.proofs }
 

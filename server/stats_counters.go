@@ -250,7 +250,7 @@ func (s *Server) statCounts(mem *memory.Stats, l *lease.Stats) (t statCounts) {
 // addLeaseCounts adds the counters of leases and intents.
 func (t *statCounts) addLeaseCounts(c *stats.Counters, l *lease.Stats) {
 	t[getFlushed] = l.Flushed
-	t[leaseHits] = c.Of(protocol.VerbLG, stats.Hit) + c.Of(protocol.VerbLeaseGet, stats.Hit)
+	t[leaseHits] = c.Of(protocol.VerbLG, stats.Hit) + c.Of(protocol.VerbLeaseGet, stats.Hit) + c.Of(protocol.VerbLL, stats.Hit)
 	t[leaseGranted] = l.Granted
 	t[leaseFilled] = l.Filled
 	t[leaseRefusedInvalidated] = l.RefusedInvalidated

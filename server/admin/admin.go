@@ -133,6 +133,8 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("POST "+api.PathForget, s.json(operatorCommand(s, agreementTimeout, forget)))
 	mux.HandleFunc("POST "+api.PathFlush, s.json(s.flush))
 	mux.HandleFunc("POST "+api.PathFence, s.json(s.fence))
+	mux.HandleFunc("GET "+api.PathSigns, s.json(s.signs))
+	mux.HandleFunc("POST "+api.PathSigns, s.json(s.nameSign))
 	mux.HandleFunc("GET "+api.PathDisk, s.json(s.disk))
 	mux.HandleFunc("POST "+api.PathDisk, s.json(s.resizeDisk))
 	mux.HandleFunc("GET "+api.PathUsers, s.json(s.users))

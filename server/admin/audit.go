@@ -21,7 +21,7 @@ func audited(r *http.Request) bool {
 	if cursor := r.URL.Query().Get("cursor"); r.URL.Path == api.PathEvents {
 		return cursor == "" || cursor == api.CursorNow
 	}
-	if r.URL.Path == api.PathProofs || r.URL.Path == api.PathHarms { // a follower sends these all the time
+	if slices.Contains([]string{api.PathProofs, api.PathHarms, api.PathSigns}, r.URL.Path) { // followers and watchers send these all the time
 		return false
 	}
 	return keyRoutes[r.URL.Path] != nil || r.Method != http.MethodGet || strings.HasPrefix(r.URL.Path, pathProfiles)

@@ -21,7 +21,7 @@ type sample struct {
 func (s *Server) sample() sample {
 	n, times := s.srv.Snapshot(), s.srv.Latencies()
 	reads := allReads(&n)
-	bypasses := reads.Quarantined + reads.InDoubt + reads.Unproven
+	bypasses := reads.Quarantined + reads.InDoubt + reads.Unproven + reads.RefusedSign
 	out := sample{
 		at: n.Uptime, loads: times.Load, stalls: times.Stalls, peers: times.Peers,
 		parked: int64(n.Leases.Parked), intents: int64(n.Leases.Intents), doubts: int64(n.Leases.Doubts), memory: n.MemoryLimit,

@@ -59,7 +59,7 @@ func (s *Server) inspect(r *http.Request) (any, error) {
 		Answer: answerOf(&v), Value: hideTags(r, valueJSON(&v, now)), Lease: leaseJSON(v.Shard.ID, &v.Lease, v.Found),
 		Parked: int64(v.Lease.Waiting), Intents: intentsJSON(v.Shard.ID, &v.Lease),
 		LastVoid: api.Token(v.Lease.Void), ShardState: stateOf(&v.Shard.State),
-		DoubtBelow: api.Token(v.Shard.State.DoubtBelow), ClosedForMS: millis(v.Shard.State.ClosedFor),
+		DoubtBelow: api.Token(v.Shard.State.FenceBelow()), ClosedForMS: millis(v.Shard.State.ClosedFor),
 		Copies: holdersJSON(v.Holders),
 	}
 	if out.Durable = s.srv.Durable().Cover(key); out.Durable {
@@ -113,7 +113,7 @@ func valueJSON(v *owner.KeyView, now int64) *api.Value {
 	out := &api.Value{
 		Size: len(it.Value), Flags: it.Flags, Version: api.Token(it.Version), CAS: it.Shown(), Stale: v.Answer.Stale,
 		TTLMS: -1, AgeMS: millis(max(0, now-it.Stored)), IdleMS: millis(max(0, now-it.Accessed)), Fetched: it.Fetched, Tags: []string{},
-		Tier: api.TierMemory,
+		Tier: api.TierMemory, OfFormerHistory: v.OfFormerHistory,
 	}
 	if v.OnDisk {
 		out.Tier = api.TierDisk

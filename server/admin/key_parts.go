@@ -86,6 +86,8 @@ func (s *Server) stateOfPart(r *http.Request, key string, recorded parts.Digest)
 		return api.PartUnknown
 	case !slices.Contains([]string{api.AnswerHit, api.AnswerLease, api.AnswerWait}, now.Answer):
 		return api.PartUnconfirmed
+	case now.Found && now.Meta.OfFormerHistory:
+		return api.PartChanged
 	case now.Found && parts.DigestOf(now.Meta.Flags, now.Data) == recorded,
 		reserved.IsAnnouncement([]byte(key)) && json.Unmarshal(now.Data, &announced) == nil && announced.Continues(recorded):
 		return api.PartSame

@@ -122,7 +122,7 @@ func (s *Server) doubts(r *http.Request) (any, error) {
 		Total: total, Filter: filterOf(r),
 	}
 	for _, v := range s.srv.Shards() {
-		if below := max(v.State.DoubtBelow, v.State.TagDoubtBelow); below != 0 {
+		if below := max(v.State.FenceBelow(), v.State.TagDoubtBelow); below != 0 {
 			out.Shards = append(out.Shards, api.ShardInDoubt{Shard: uint32(v.ID), Epoch: uint64(v.State.Epoch), Below: api.Token(below)})
 		}
 	}

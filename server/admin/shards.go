@@ -12,7 +12,7 @@ func stateOf(s *lease.ShardState) string {
 	switch {
 	case s.ClosedFor > 0:
 		return api.ShardClosed
-	case s.DoubtBelow != 0:
+	case s.FenceBelow() != 0:
 		return api.ShardDoubt
 	}
 	return api.ShardOpen
@@ -39,9 +39,10 @@ func (s *Server) shards(*http.Request) (any, error) {
 	for _, v := range s.srv.Shards() {
 		out.Shards = append(out.Shards, api.Shard{
 			Shard: uint32(v.ID), Owner: node, Epoch: uint64(v.State.Epoch), State: stateOf(&v.State),
-			DoubtBelow: api.Token(v.State.DoubtBelow), ClosedForMS: millis(v.State.ClosedFor),
+			DoubtBelow: api.Token(v.State.FenceBelow()), ClosedForMS: millis(v.State.ClosedFor),
 			NotedFenced: v.Noted.Fenced, NotedBoundedMS: v.Noted.Bounded.Milliseconds(),
 			LastToken: api.Token(v.State.Last), TagFloor: api.Token(v.State.TagFloor),
+			Sign:   v.State.History.Sign,
 			Leases: int64(v.Stats.Leases), Intents: int64(v.Stats.Intents), Doubts: int64(v.Stats.DoubtedKeys),
 		})
 	}

@@ -54,7 +54,7 @@ func allReads(n *server.Snapshot) api.Reads {
 	r.CopyHits = int64(n.CopyHits)
 	byOutcome := map[string]*int64{
 		"hit": &r.Hits, "stale": &r.Stale, "quarantined": &r.Quarantined, "doubt": &r.InDoubt, "unproven": &r.Unproven,
-		"miss": &r.Misses, "granted": &r.Misses, "busy": &r.Misses,
+		"refused_sign": &r.RefusedSign, "miss": &r.Misses, "granted": &r.Misses, "busy": &r.Misses,
 	}
 	for _, c := range n.Commands {
 		switch c.Verb {
@@ -62,7 +62,7 @@ func allReads(n *server.Snapshot) api.Reads {
 			if c.Outcome == "miss" {
 				r.Misses += int64(c.N)
 			}
-		case "get", "gets", "gat", "gats", "lg", "lease-get":
+		case "get", "gets", "gat", "gats", "lg", "lease-get", "ll":
 			if sum := byOutcome[c.Outcome]; sum != nil {
 				*sum += int64(c.N)
 			}

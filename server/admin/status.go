@@ -73,7 +73,7 @@ func (s *Server) status(*http.Request) (any, error) {
 		out.Leases.Refused[string(rune(reason))] = int64(count)
 	}
 	for i := range views {
-		if views[i].State.DoubtBelow != 0 {
+		if views[i].State.FenceBelow() != 0 {
 			out.Doubts.Shards++
 		}
 		if views[i].State.PlainInDoubt {

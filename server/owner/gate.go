@@ -205,6 +205,8 @@ func (w *Owner) Open(id shard.ID, st Start) error {
 	if st.Moved != nil {
 		s.table.TakeOver(now, st.Moved)
 		w.wake(b, s.table.NextDue())
+	} else if !s.openedEmpty {
+		s.table.KeepHistory(now, had.history)
 	}
 	s.tenure, s.noted, s.open, s.opened = st.Epoch, st.Noted, true, now
 	s.opening = w.openings.Add(1)

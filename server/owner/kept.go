@@ -14,6 +14,7 @@ type kept struct {
 	epoch        shard.Epoch        // in which they were last served; 0: there are none
 	floor        lease.Token        // older versions are void
 	prefixFloors lease.PrefixFloors // for the rows, which are saved unread
+	history      lease.History      // from before a restart; a move has it in its handover
 	moved        bool
 	batches      uint64 // of the move
 	asked        int64  // the sender makes the next batch after this time

@@ -32,9 +32,9 @@ func TestPlainLeaseHitLeavesOtherStatesOfAShardToLease(t *testing.T) {
 		},
 	} {
 		withHolder(t, func(t *testing.T, h *testHolder) {
-			require.True(t, h.PlainLeaseHit(h.clock(), hash, key, ignoredValue{}), name)
+			require.True(t, h.PlainLeaseHit(h.clock(), hash, key, 0, ignoredValue{}), name)
 			change(h)
-			require.False(t, h.PlainLeaseHit(h.clock(), hash, key, ignoredValue{}), name)
+			require.False(t, h.PlainLeaseHit(h.clock(), hash, key, 0, ignoredValue{}), name)
 		})
 	}
 }

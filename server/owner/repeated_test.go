@@ -26,7 +26,7 @@ func (r *tokenReader) Answer(a *lease.Answer) { r.token = a.Token }
 func grant(n *ownerlab.Node, key string) lease.Token {
 	var r tokenReader
 	n.Do(key, func(now int64, hash uint64, key []byte) error {
-		return n.Lease(now, hash, key, lease.Read{RefreshBelow: int64(time.Hour)}, &r)
+		return n.Lease(now, hash, key, lease.Read{RefreshBelow: int64(time.Hour), CanFence: true}, &r)
 	})
 	return r.token
 }

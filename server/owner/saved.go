@@ -31,10 +31,12 @@ type savedState struct {
 type savedShard struct {
 	ID    shard.ID
 	Epoch shard.Epoch
-	Floor lease.Token // the highest of all, for releases that ignore the fields below
+	Floor lease.Token // the highest of all; it is the floor of all keys unless there are Prefixes
 
 	Prefixes lease.PrefixFloors
 	Others   lease.Token // with Prefixes: the floor of all keys
+
+	History lease.History
 }
 
 // Saved is the result of Save.
@@ -129,7 +131,10 @@ func (s *localShard) addTo(state *savedState, now int64) {
 	if s.store.rows.Len() > 0 { // of the values in memory, the void ones are not saved
 		prefixes = s.table.PrefixFloors()
 	}
-	state.Shards = append(state.Shards, savedShard{s.id, shard.Epoch(s.tokens.Epoch()), max(s.floor(), prefixes.Highest()), prefixes, s.floor()})
+	state.Shards = append(state.Shards, savedShard{
+		ID: s.id, Epoch: shard.Epoch(s.tokens.Epoch()), Floor: max(s.floor(), prefixes.Highest()),
+		Prefixes: prefixes, Others: s.floor(), History: s.table.History(),
+	})
 }
 
 // Load starts the tier, and loads what a former process of this node, in this cluster, began to save age ago. read returns its
@@ -215,7 +220,7 @@ func (w *Owner) loadState(frame []byte, savedAt int64) (state savedState, err er
 		}
 		s := &w.shards[saved.ID]
 		s.bucket.mu.Lock()
-		s.kept = kept{epoch: saved.Epoch, floor: saved.Floor, prefixFloors: saved.Prefixes}
+		s.kept = kept{epoch: saved.Epoch, floor: saved.Floor, prefixFloors: saved.Prefixes, history: saved.History}
 		w.weigh(s)
 		s.bucket.mu.Unlock()
 	}

@@ -19,14 +19,14 @@ import (
 )
 
 // TestValuesSimulation mixes commands with evictions, late reads, moves, restarts and their failures. A read returns the
-// key's last value, or none; and after a miss there is none.
+// key's last value, or none; and after a miss there is none. A reader with leases gets the same, unless it is from before a failover.
 func TestValuesSimulation(t *testing.T) {
 	process.NeedsTime(t)
 	seen := make(map[string]int)
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				s := valuesSim{t: t, r: rand.New(rand.NewPCG(seed, 1)), seen: seen, want: make(map[string]string)}
+				s := valuesSim{t: t, r: rand.New(rand.NewPCG(seed, 1)), seen: seen, want: make(map[string]string), sign: 1, signs: make(map[string]uint64)}
 				for i := range s.nodes {
 					s.dirs[i] = new(memdisk.Dir)
 					s.start(i, nil)
@@ -40,7 +40,7 @@ func TestValuesSimulation(t *testing.T) {
 			})
 		})
 	}
-	for _, what := range []string{"hit in memory", "hit on disk", "moved", "restarted", "crashed", "cancelled"} {
+	for _, what := range []string{"hit in memory", "hit on disk", "moved", "restarted", "crashed", "cancelled", "former history"} {
 		require.Positive(t, seen[what], what)
 	}
 }
@@ -55,6 +55,8 @@ type valuesSim struct {
 	late  func() // the end of a read from disk
 	want  map[string]string
 	step  int
+	sign  uint64
+	signs map[string]uint64 // under which each value was stored
 }
 
 func (s *valuesSim) start(i int, saved ownerlab.Frames) *ownerlab.Node {
@@ -68,6 +70,7 @@ func (s *valuesSim) command() {
 	switch c := s.r.IntN(100); {
 	case c < 35:
 		s.want[key] = fmt.Sprint(s.step, " ") + strings.Repeat("v", s.r.IntN(16<<10))
+		s.signs[key] = s.sign
 		n.Set(key, s.want[key], []string{tag}[:key[0]-'0']...)
 	case c < 40:
 		n.Do(key, func(now int64, hash uint64, key []byte) error {
@@ -95,6 +98,11 @@ func (s *valuesSim) command() {
 		}
 		require.True(s.t, got == s.want[key], "step %d: %s of %s: %.8q, want %.8q", s.step, where, key, got, s.want[key])
 		s.seen[where]++
+		if s.signs[key] != s.sign {
+			s.seen["former history"]++
+			got = ""
+		}
+		require.True(s.t, leasedValue(n, key, s.sign) == got, "step %d: %s with a lease", s.step, key)
 	}
 }
 
@@ -104,6 +112,11 @@ func (s *valuesSim) event() {
 	case e < 1:
 		require.NoError(s.t, n.Flush(n.Now(), 0, nil))
 		clear(s.want)
+	case e == 1989:
+		n.NameHistory(n.Now(), s.sign) // after a crash the shard has none
+		if changed, _ := n.NameHistory(n.Now(), s.sign+1); changed > 0 {
+			s.sign++
+		}
 	case e >= 1990:
 		prefix := fmt.Sprintf("%02d", s.r.IntN(20))
 		require.NoError(s.t, n.FlushPrefix(n.Now(), prefix, 0, nil))

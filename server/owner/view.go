@@ -91,6 +91,8 @@ type KeyView struct {
 	Item    lease.Item
 	Holders []holders.View
 	OnDisk  bool // the value had to be fetched; the caller of Inspect sets it
+
+	OfFormerHistory bool // only plain commands see Item
 }
 
 // Inspect describes a key. It changes nothing, but expires what is due. The error may be ErrOnDisk.
@@ -116,10 +118,12 @@ func (w *Owner) Inspect(now int64, hash uint64, key []byte) (KeyView, error) {
 	}
 	s.store.looking = true
 	defer func() { s.store.looking = false }()
-	s.table.Lease(now, hash, key, lease.Read{Peek: true, StaleOK: true, Inspects: true}, peek)
-	if s.table.PlainInDoubt() {
+	w.lease(s, now, hash, key, lease.Read{Peek: true, StaleOK: true, Inspects: true}, peek)
+	mayBePlain := s.table.PlainInDoubt() || s.table.History().Floor != 0 && len(v.Lease.Doubts) == 0
+	if !v.Found && mayBePlain {
 		if it, ok := s.table.Get(now, hash, key); ok {
 			v.found(&it)
+			v.OfFormerHistory = s.table.OfFormerHistory(&it)
 		}
 	}
 	return v, nil

@@ -67,7 +67,7 @@ func AppendLoud(dst, request []byte) []byte {
 // ignore the errors of other commands, and a read that sets a time to live may be meant to end a value.
 func MereRead(req *protocol.Request) bool {
 	switch req.Verb {
-	case protocol.VerbGet, protocol.VerbGets, protocol.VerbLeaseGet, protocol.VerbLG:
+	case protocol.VerbGet, protocol.VerbGets, protocol.VerbLeaseGet, protocol.VerbLL, protocol.VerbLG:
 		return true
 	case protocol.VerbMG:
 		return !req.HasTTL && !req.HasVivify && !req.HasRecache && !req.HasNewCAS
@@ -77,7 +77,7 @@ func MereRead(req *protocol.Request) bool {
 
 // PlainRead reports whether a request neither changes anything nor asks for a lease.
 func PlainRead(req *protocol.Request) bool {
-	return MereRead(req) && req.Verb != protocol.VerbLG && req.Verb != protocol.VerbLeaseGet
+	return MereRead(req) && req.Verb != protocol.VerbLG && !req.Verb.ListsLeases()
 }
 
 // AppendMiss appends the reply to a plain read without a value.

@@ -52,7 +52,7 @@ func TestVerbs(t *testing.T) {
 	again := map[protocol.Verb]bool{
 		protocol.VerbGet: true, protocol.VerbGets: true, protocol.VerbMG: true, protocol.VerbME: true, protocol.VerbLG: true,
 		protocol.VerbLeaseGet: true, protocol.VerbLD: true, protocol.VerbLC: true, protocol.VerbLA: true, protocol.VerbLF: true,
-		protocol.VerbLT: true, protocol.VerbLP: true, protocol.VerbLE: true, protocol.VerbFlushAll: true,
+		protocol.VerbLT: true, protocol.VerbLP: true, protocol.VerbLE: true, protocol.VerbFlushAll: true, protocol.VerbLL: true,
 	}
 	for v := range protocol.Verb(protocol.VerbCount) {
 		require.NotEqual(t, undecided, To(v), v)

@@ -58,14 +58,14 @@ func TestInvalidateRequestNames(t *testing.T) {
 func TestReleasedAPI(t *testing.T) {
 	got := strings.Join([]string{
 		PathStatus, PathShards, PathLeases, PathIntents, PathDoubts, PathInspect, PathGet, PathInvalidate,
-		PathNodes, PathOwners, PathMove, PathDrain, PathSet, PathForget, PathFlush, PathFence, PathDisk,
+		PathNodes, PathOwners, PathMove, PathDrain, PathSet, PathForget, PathFlush, PathFence, PathDisk, PathSigns,
 	}, "\n") + "\n"
 	for _, v := range []any{
 		Status{}, Memory{}, Connections{}, Reads{}, LeaseStats{}, IntentStats{}, DoubtStats{}, ShardCounts{},
 		Shards{}, Shard{}, Leases{}, Lease{}, Intents{}, Intent{}, Doubts{}, ShardInDoubt{}, Doubt{},
 		Name{}, Inspect{}, Value{}, Get{}, InvalidateRequest{}, Invalidated{}, InvalidatedKey{},
 		Nodes{}, Node{}, Owners{}, Owner{}, MoveRequest{}, DrainRequest{}, SetRequest{}, ForgetRequest{}, Done{},
-		FlushRequest{}, Flushed{}, FenceRequest{}, Error{}, Disk{}, DiskRequest{}, Moves{}, Sent{},
+		FlushRequest{}, Flushed{}, FenceRequest{}, Error{}, Disk{}, DiskRequest{}, Moves{}, Sent{}, Signs{}, SignRequest{}, SignNamed{},
 	} {
 		got += fmt.Sprintf("\n%T\n", v)
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(v)) {

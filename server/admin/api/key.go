@@ -81,6 +81,9 @@ type Value struct {
 	Fetched bool     `json:"fetched"` // read since it was stored
 	Tags    []string `json:"tags"`
 	Tier    string   `json:"tier,omitempty"` // TierMemory or TierDisk
+
+	// OfFormerHistory means that the value is from before a failover of the database, so only plain commands see it.
+	OfFormerHistory bool `json:"of_former_history,omitempty"`
 }
 
 // Get is the reply to [PathGet]: a fresh value with its bytes. A stale value or a quarantined key counts as not found, as for a

@@ -10,17 +10,17 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// mcrouter's lease-get and lease-set, with this server's leases.
+// mcrouter's lease-get and lease-set, with this server's leases. ll is lease-get with a sign, which changes no history.
 
-func (e *executor) leaseGetMcrouter(key []byte) (hit bool, err error) {
+func (e *executor) leaseGetMcrouter(key []byte, sign uint64) (hit bool, err error) {
 	e.viewer.key, e.viewer.cas = key, false
 	hash := shard.Hash(key)
-	if e.owner.PlainHit(e.at.Now, hash, key, &e.viewer) {
+	if e.owner.PlainLeaseHit(e.at.Now, hash, key, sign, &e.viewer) {
 		return true, nil
 	}
 	r := &e.mcrouter
 	*r = mcrouterReader{executor: e, key: key}
-	err = e.owner.Lease(e.at.Now, hash, key, lease.Read{By: e.owner.By}, r)
+	err = e.owner.Lease(e.at.Now, hash, key, lease.Read{Sign: sign, By: e.owner.By}, r)
 	return r.hit, err
 }
 

@@ -38,6 +38,9 @@ func (e *executor) forwardToOwner(req *protocol.Request, err error) bool {
 		e.node.misdirected.Add(1)
 		return true
 	}
+	if req.Verb == protocol.VerbLG && req.Sign != 0 {
+		req.KeepsHistory = !e.mayChangeHistory(req) // the owner trusts other nodes
+	}
 	e.forward(req, place, e.rawRequest(), nil)
 	return true
 }

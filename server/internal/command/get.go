@@ -71,7 +71,7 @@ func (e *executor) getFailed(req *protocol.Request, err error) (goOn bool) {
 	return false
 }
 
-// getFromOwners answers the last keys of a gat, gats or lease-get, of which another node owns the first, and
+// getFromOwners answers the last keys of a gat, gats, lease-get or ll, of which another node owns the first, and
 // lists with durable keys.
 func (e *executor) getFromOwners(req *protocol.Request, keys [][]byte) {
 	if e.node.Budget.Spent() {
@@ -94,12 +94,17 @@ func (e *executor) prepareKeys(req *protocol.Request, keys [][]byte, spread bool
 	switch {
 	case spread:
 		e.prefetchOwn(keys)
-	case req.Verb != protocol.VerbGet && req.Verb != protocol.VerbLeaseGet || e.watched.kinds != 0 || e.node.Stats.Prefixes.On():
+	case e.watched.kinds != 0 || e.node.Stats.Prefixes.On():
 		e.owner.Prefetch(keys)
+	case req.Verb == protocol.VerbGet:
+		hits = e.owner.PlainHits(e.at.Now, keys, &e.viewer)
+	case req.Verb.ListsLeases():
+		hits = e.owner.PlainLeaseHits(e.at.Now, keys, req.Sign, &e.viewer)
 	default:
-		if hits = e.owner.PlainHits(e.at.Now, keys, &e.viewer); hits > 0 {
-			e.tally.Add(req.Verb, stats.Hit, hits)
-		}
+		e.owner.Prefetch(keys)
+	}
+	if hits > 0 {
+		e.tally.Add(req.Verb, stats.Hit, hits)
 	}
 	return hits
 }
@@ -122,8 +127,8 @@ func (e *executor) getKey(req *protocol.Request, key []byte) error {
 	var found bool
 	var err error
 	switch req.Verb {
-	case protocol.VerbLeaseGet:
-		found, err = e.leaseGetMcrouter(key)
+	case protocol.VerbLeaseGet, protocol.VerbLL:
+		found, err = e.leaseGetMcrouter(key, req.Sign)
 	case protocol.VerbGat, protocol.VerbGats:
 		found, err = e.getAndTouch(req, key)
 	default:
@@ -132,7 +137,7 @@ func (e *executor) getKey(req *protocol.Request, key []byte) error {
 	if err != nil {
 		return err
 	}
-	if req.Verb != protocol.VerbLeaseGet {
+	if !req.Verb.ListsLeases() {
 		e.node.Stats.Prefixes.Get(key, found)
 	}
 	if found {

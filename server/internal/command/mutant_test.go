@@ -3,6 +3,7 @@ package command
 import (
 	"time"
 
+	"github.com/leasecache/leasecache/internal/access"
 	"github.com/leasecache/leasecache/internal/test/mutants/mutant"
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/protocol"
@@ -30,4 +31,10 @@ func _(c *clientConn, w *waits, r forward.Removal, deadline time.Time, now, call
 	mutant.New("R21: a shard is flushed after its crash").In((*Node).repeatInShards).Replace(r.Age, int64(0)).Args("-test.run=R21")
 	mutant.New("R21: a call that seems early spares a new shard").In((*Node).repeatDelete).Replace(sent+(now-called), sent).Args("-test.run=R21")
 	mutant.New("R22: an age counts from the arrival of its call").In((*Node).callTime).Always(deadline.IsZero()).Args("-test.run=R22")
+}
+
+func _(e *executor, req *protocol.Request) {
+	mutant.New("H19: any user changes the history").In((*executor).mayChangeHistory).Always(e.auth.rightsOn(req.Key)&access.Fence != 0).Args("-test.run=H19")
+	mutant.New("H19: a forwarded read changes the history for any user").In((*executor).forwardToOwner).Skip(req.KeepsHistory).Args("-test.run=H19")
+	mutant.New("H19: the keys of a list have no sign").In((*executor).getKey).Replace(req.Sign, uint64(0)).Args("-test.run=H19")
 }

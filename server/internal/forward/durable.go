@@ -50,7 +50,7 @@ func (n *Node) NamesDurable(req *protocol.Request) bool {
 	}
 	switch req.Verb {
 	case protocol.VerbLG, protocol.VerbLS, protocol.VerbLE, protocol.VerbLW, protocol.VerbLA, protocol.VerbLF,
-		protocol.VerbLeaseGet, protocol.VerbLeaseSet:
+		protocol.VerbLeaseGet, protocol.VerbLeaseSet, protocol.VerbLL:
 		return false
 	}
 	return n.IsDurable(req.Key) || slices.ContainsFunc(req.Keys, n.IsDurable)

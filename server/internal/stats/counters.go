@@ -22,6 +22,7 @@ const (
 	Quarantined // read the source: a writer's intent is open
 	Doubt       // read the source: the key is in doubt
 	Unproven    // read the source: the key is followed, and has no proof
+	RefusedSign // read the source: the shard serves another history
 	Touched     // mg found a value and changed its expiry
 	Stored
 	NotStored
@@ -37,7 +38,7 @@ const (
 )
 
 var outcomeNames = [Outcomes]string{
-	"ok", "hit", "stale", "miss", "granted", "busy", "quarantined", "doubt", "unproven",
+	"ok", "hit", "stale", "miss", "granted", "busy", "quarantined", "doubt", "unproven", "refused_sign",
 	"touched", "stored", "not_stored", "broken", "too_large", "gave_back", "late", "error", "unavailable", "check", "absent",
 }
 

@@ -1,0 +1,33 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+func (s *Server) signs(*http.Request) (any, error) {
+	_, cluster, _ := s.srv.Node()
+	out := api.Signs{Cluster: cluster, ShardCount: s.srv.ShardCount(), Shards: make(map[uint64]int)}
+	for _, v := range s.srv.Shards() {
+		out.Shards[v.State.History.Sign]++
+	}
+	return out, nil
+}
+
+// nameSign needs the cluster in the request for the reason that fence gives.
+func (s *Server) nameSign(r *http.Request) (any, error) {
+	var req api.SignRequest
+	if err := decodeBody(r, &req); err != nil {
+		return nil, err
+	}
+	switch _, cluster, _ := s.srv.Node(); {
+	case req.Cluster != cluster:
+		return nil, httpError{http.StatusConflict, fmt.Sprintf("this node is in cluster %s, not in %.64q", cluster, req.Cluster)}
+	case req.Sign == 0:
+		return nil, badRequest("the sign is missing")
+	}
+	changed, refused := s.srv.NameHistory(req.Sign)
+	return api.SignNamed{Changed: changed, Refused: refused}, nil
+}
