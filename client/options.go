@@ -98,6 +98,9 @@ type Options struct {
 	// Fencer raises the fence in the database, so that keys in doubt can be cached again
 	// [none: such keys are read from the database until another client has fenced it].
 	Fencer Fencer
+	// IgnoreFailovers keeps the cached values when the database fails over or crashes. Set it in all programs of a cluster, and
+	// only if the database cannot lose a commit, as with synchronous replication. Otherwise lost rows are served until they expire.
+	IgnoreFailovers bool
 
 	// Logger gets messages for the operator [warnings and errors go to slog.Default].
 	Logger *slog.Logger
@@ -109,6 +112,9 @@ type Options struct {
 
 // A Fencer keeps writers with old tokens out of the database. If it also has the method FenceMany of
 // sqlfence.Fence, the client prefers that, unless the type embeds such a fence and replaces only Fence.
+//
+// A Fencer may also have the method History of sqlfence.Fence, by which the cache heals after a failover of the database. A
+// wrapper should forward it, like those of FenceChecker and DatabaseIdentifier.
 type Fencer interface {
 	// Fence raises the fence of a shard of a cluster to at least token. It returns nil
 	// only after the database has acknowledged the commit; an unknown outcome is an

@@ -48,7 +48,8 @@ type Stats struct {
 	FenceWait time.Duration
 	// Warnings counts by cause how often a value was changed or not cached, such as "too large" or "no fence". The log has
 	// the cure.
-	// The cause "failover" counts how often the database of the Fencer has failed over, or on PostgreSQL has crashed.
+	// The cause "failover" counts how often the database of the Fencer may have lost commits, and "refused sign" the reads that
+	// have bypassed a shard because it serves another history of that database.
 	Warnings map[string]uint64
 	// Kinds has the reads of each typed cache, and of each name given to WithKind. After 500 names, further ones count as "other".
 	Kinds map[string]KindStats

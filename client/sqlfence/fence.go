@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/replicas"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
@@ -68,8 +67,6 @@ var ErrPoolExhausted = gate.ErrExhausted
 // Fence is the fence of one or more clusters in one database. It implements client.Fencer, and is
 // safe for concurrent use.
 type Fence struct {
-	fencingHandle
-
 	d    dialect
 	o    *Options // a pointer, so that a Fence stays comparable
 	gate *gate.Gate
@@ -77,8 +74,6 @@ type Fence struct {
 	writer   chan struct{}
 	replicas *replicas.Set[*poolConn] // nil for SQLite
 }
-
-type fencingHandle = fencing.Handle
 
 func gateOf(db *sql.DB) *gate.Gate {
 	return gate.New(func() int { return db.Stats().MaxOpenConnections })
@@ -97,6 +92,7 @@ type dialect interface {
 	order(ctx context.Context, tx Tx) ([][]string, error)
 	// identity returns the number in the row rules.Database, or an empty string.
 	identity(ctx context.Context) (string, error)
+	sign(ctx context.Context) (uint64, error)
 	// inTx runs fn in a transaction after it has checked the fence rows. Its error is marked by
 	// client.RolledBack if the rollback is certain.
 	inTx(ctx context.Context, in client.Intents, fn func(Conn) error) error

@@ -53,11 +53,3 @@ func identityIn(ctx context.Context, read func(context.Context, func(Conn) error
 	})
 	return id, err
 }
-
-// History implements fencing.Historian by the name of the server, so it does not show a crash. MariaDB has no UUID, and skips that comment.
-func (m *mysql) History(ctx context.Context) (server string, _ error) {
-	err := m.read(ctx, func(tx Conn) error {
-		return tx.QueryRowContext(ctx, `SELECT concat_ws('/', @@global.server_id /*!50700 , @@server_uuid */)`).Scan(&server)
-	})
-	return server, err
-}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/replicas"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
@@ -29,10 +28,7 @@ func MySQL(db *sql.DB, o Options) *Fence {
 	o = o.Filled()
 	m := &mysql{db: db, o: o}
 	m.engines.read = m.read
-	return &Fence{
-		fencingHandle: fencing.NewHandle(m),
-		d:             m, o: &o, gate: gateOf(db), replicas: replicas.New(replicas.MySQL{StateOf: myState}, poolOf(db)),
-	}
+	return &Fence{d: m, o: &o, gate: gateOf(db), replicas: replicas.New(replicas.MySQL{StateOf: myState}, poolOf(db))}
 }
 
 // mysql is the fence in MySQL and MariaDB.
@@ -52,7 +48,8 @@ type mysql struct {
 	db *sql.DB
 	o  Options
 
-	engines engines
+	engines   engines
+	histories myHistories
 }
 
 const (

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/replicas"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
@@ -19,10 +18,8 @@ func Postgres(db *sql.DB, o Options) *Fence {
 	o = o.Filled()
 	schema := pgsql.Schema(o.Schema)
 	p := &postgres{db: db, o: o, schema: schema, prepared: newPreparedCheck(db, schema)}
-	return &Fence{
-		fencingHandle: fencing.NewHandle(&pgsql.History{Read: p.readSession}),
-		d:             p, o: &o, gate: gateOf(db), replicas: replicas.New(replicas.Postgres{Schema: schema}, poolOf(db)),
-	}
+	p.history = &pgsql.History{Schema: schema, Read: p.readSession, Exec: pgSession{db}.Exec}
+	return &Fence{d: p, o: &o, gate: gateOf(db), replicas: replicas.New(replicas.Postgres{Schema: schema}, poolOf(db))}
 }
 
 // postgres is the fence in PostgreSQL. Package pgsql has the statements, and explains the locks.
@@ -33,6 +30,7 @@ type postgres struct {
 	schema   pgsql.Schema
 	catalog  pgsql.Catalog
 	prepared *preparedCheck
+	history  *pgsql.History
 }
 
 // pgSession sends the fence's statements through database/sql.

@@ -56,7 +56,8 @@ type Call struct {
 	// Of the lease-get at the end of the call, see list.
 	Names  []string // the keys of all requests of the call. They are the caller's strings, so the connection reads only their lengths
 	prefix int      // the length of the namespace, which names do not have
-	list   int      // where it begins in req
+	list   int      // where the keys of the lease-get begin in req
+	sign   uint64   // of the list
 	keys   []byte   // its keys without a reply, as in req; nil if there is no lease-get
 }
 

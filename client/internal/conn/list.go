@@ -3,24 +3,26 @@ package conn
 import (
 	"bytes"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// A list is a call that reads its first key with an lg, and the others with one lease-get.
+// A list is a call that reads its first key with an lg, and the others with one lease-get. If the lg has a sign, that is an ll.
 
 // BeginList adds the lg of a list, as Add does.
 func (k *Call) BeginList(lg *protocol.Request, key string) error {
 	k.Names, k.prefix = append(k.Names, key), len(k.factory.Namespace)
+	k.sign = lg.Sign
 	return k.Add(lg, []byte(key))
 }
 
 // AddKey adds a plain key to the lease-get of a list.
 func (k *Call) AddKey(key string) {
 	if k.want == 1 {
+		k.req = k.appendListCommand(k.req)
 		k.list = len(k.req)
-		k.req = append(k.req, protocol.VerbLeaseGet.String()...)
 	}
 	req := append(k.req, ' ')
 	if k.prefix > 0 {
@@ -30,11 +32,19 @@ func (k *Call) AddKey(key string) {
 	k.want++
 }
 
+func (k *Call) appendListCommand(req []byte) []byte {
+	if k.sign == 0 {
+		return append(req, protocol.VerbLeaseGet.String()...)
+	}
+	req = append(req, protocol.VerbLL.String()...)
+	return strconv.AppendUint(append(req, ' '), k.sign, 10)
+}
+
 // EndList completes the lease-get, if there is one. Its last reply is END.
 func (k *Call) EndList() {
 	if k.want > 1 {
 		k.req = append(k.req, '\r', '\n')
-		k.keys = k.req[k.list+len(protocol.VerbLeaseGet.String()):]
+		k.keys = k.req[k.list:]
 		k.want++
 		k.Replies = slices.Grow(k.Replies, k.want-1)[:k.want] // Release has cleared them
 	}

@@ -32,7 +32,12 @@ type Reply struct {
 	X          bool          // X
 	Leased     bool          // Z
 	Doubt      bool          // D
-	Reason     byte          // NS
+	Reason     byte          // NS, and QU for a refused sign
+}
+
+// RefusesSign reports whether a node has not taken the sign of a read. Reason then says why, or is 0 if the node knows no signs.
+func (r *Reply) RefusesSign() bool {
+	return r.Code == protocol.CodeQU && r.Reason != 0 || r.Code == protocol.CodeClientError && r.Text == protocol.TextNoSigns
 }
 
 // set takes what the client needs of a reply, but does not copy the bytes of its value. The replies to lease-get

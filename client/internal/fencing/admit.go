@@ -19,17 +19,25 @@ import (
 // AdmitRead returns an error if a read must not use the cache: the cluster is retired or the database is still to say so, or the
 // cluster caches another database. If the fence is merely missing, or the database is down, it turns the read into one that gets
 // no lease, and so fills nothing.
+//
+// Otherwise it gives the read the sign of the database's history. Only the cluster's own database may name one, or a staging copy
+// would take the shards.
 func (f *Fences) AdmitRead(ctx context.Context, on *conn.Conn, r *protocol.Request, due time.Time) error {
-	if f.checker == nil || bytes.HasPrefix(r.Key, []byte(reserved.SweepPrefix)) { // checkDatabase may be waiting for that sweep
+	if !f.asks() || bytes.HasPrefix(r.Key, []byte(reserved.SweepPrefix)) { // checkDatabase may be waiting for that sweep
 		return nil
 	}
 	cluster, err := f.config.Router.ClusterBy(ctx, on, due)
 	if err != nil || reserved.NamesDatabase(string(r.Key)) {
 		return err
 	}
+	look := f.noteRead(ctx, time.Now())
 	switch err := f.checkFence(ctx, *cluster, true); {
 	case err == nil:
-		return f.checkDatabase(ctx, *cluster)
+		if err := look.await(ctx, due); err != nil {
+			return err
+		}
+		r.Sign, err = f.checkDatabase(ctx, *cluster)
+		return err
 	case errors.Is(err, ErrRetired):
 		return err
 	case base.IsContextEnd(err):
@@ -45,15 +53,14 @@ var errFenceSlow error = routing.BatchError{
 
 // AdmitCopy is AdmitRead for a hit that sends no request. In any doubt it returns false, and leaves the decision to AdmitRead.
 func (f *Fences) AdmitCopy(ctx context.Context, now time.Time) bool {
-	a := f.installed.last.Load()
-	if a == nil { // the client has no checker
+	if !f.asks() {
 		return true
 	}
-	age := now.Sub(a.at)
-	if age >= confirmEvery {
-		f.ask(ctx, a.of, a, f.config.RequestTimeout)
+	if f.noteRead(ctx, now) != nil || f.confirmation() == nil {
+		return false
 	}
-	return a.err == nil && age < confirmedFor && f.ownership.confirmed.Load() != nil
+	a := f.installed.last.Load() // nil if the client has no checker
+	return a == nil || a.err == nil && now.Sub(a.at) < confirmedFor
 }
 
 // AdmitWrite returns an error unless the fence of a cluster is installed.
@@ -69,6 +76,7 @@ func (f *Fences) CheckNow(ctx context.Context, cluster conn.Cluster) error {
 	if f.checker == nil {
 		return nil
 	}
+	look := f.noteRead(ctx, time.Now())
 	limit := f.config.RequestTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = max(limit, min(time.Until(deadline), slowestLogin))
@@ -85,7 +93,11 @@ func (f *Fences) CheckNow(ctx context.Context, cluster conn.Cluster) error {
 	if err := f.checkFence(ctx, cluster, true); err != nil {
 		return err
 	}
-	return f.checkDatabase(ctx, cluster)
+	if look != nil {
+		look.endsWithin(ctx, time.Until(look.began.Add(lookPatience)))
+	}
+	_, err := f.checkDatabase(ctx, cluster)
+	return err
 }
 
 // CountUnfenced counts a read that fills nothing because of the fence. confirmFence has logged the reason.
@@ -102,4 +114,9 @@ func (f *Fences) AgeAnswer(by time.Duration) {
 	a := *f.installed.last.Load()
 	a.at = a.at.Add(-by)
 	f.installed.last.Store(&a)
+	if known := f.ownership.confirmed.Load(); known != nil {
+		aged := *known
+		aged.at = aged.at.Add(-by)
+		f.ownership.confirmed.Store(&aged)
+	}
 }

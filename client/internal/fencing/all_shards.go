@@ -27,7 +27,7 @@ func (f *Fences) RaiseAll(ctx context.Context, tag string) (resumed bool, _ erro
 		return false, err
 	}
 	// A fence in another database would end doubts whose writers can still commit.
-	if err := f.checkDatabase(ctx, cluster); err != nil {
+	if _, err := f.checkDatabase(ctx, cluster); err != nil {
 		return false, err
 	}
 	all := target{cluster, allShards}

@@ -1,18 +1,8 @@
 package fencing
 
-// History returns the history that the database has told last. It waits for a question that is under way.
-func (f *Fences) History() string {
-	f.failovers.mu.Lock()
-	defer f.failovers.mu.Unlock()
-	return f.failovers.history
+// Sign returns the sign that the database has told last. It waits for a look that is taking its answer.
+func (f *Fences) Sign() uint64 {
+	f.history.mu.Lock()
+	defer f.history.mu.Unlock()
+	return f.history.sign.Load()
 }
-
-// HasBeenRefused reports whether the database has not told its history when it was asked.
-func (f *Fences) HasBeenRefused() bool {
-	f.failovers.mu.Lock()
-	defer f.failovers.mu.Unlock()
-	return f.failovers.failures > 0
-}
-
-// Historian returns that of the Fencer.
-func (f *Fences) Historian() Historian { return f.failovers.historian }

@@ -6,64 +6,60 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	_ "github.com/go-sql-driver/mysql"
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
-	_ "github.com/jackc/pgx/v5/stdlib"
+	"github.com/jackc/pgx/v5/stdlib"
 	_ "github.com/lib/pq"
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/clienttest"
-	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
 	"github.com/leasecache/leasecache/client/store"
-	"github.com/leasecache/leasecache/internal/nap"
-	"github.com/leasecache/leasecache/internal/test/bubble"
 	"github.com/leasecache/leasecache/internal/test/database"
 	"github.com/leasecache/leasecache/internal/test/followed"
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
+// historian is a fence of package sqlfence or pgxfence.
+type historian interface {
+	client.Fencer
+	History(context.Context) (uint64, error)
+}
+
 // program is a strict client with its log.
 type program struct {
 	*client.Client
-	t   *testing.T
-	log process.Output
+	t     *testing.T
+	fence historian
+	log   process.Output
 }
 
-func newProgram(t *testing.T, connect func(client.Options) *client.Client, fence client.Fencer) *program {
-	p := &program{t: t}
+func newProgram(t *testing.T, connect func(client.Options) *client.Client, fence historian) *program {
+	p := &program{t: t, fence: fence}
 	p.Client = connect(client.Options{Fencer: fence, Strict: true, RequestTimeout: time.Minute, Logger: slog.New(slog.NewTextHandler(&p.log, nil))})
 	require.NoError(t, p.Ready(t.Context()))
 	return p
 }
 
-// checkUntil lets the client check its fence again and again, as it does every 20 s.
-func (p *program) checkUntil(done func() bool) {
+// requireFailovers waits until the client knows the present sign of its database, and has counted and logged so many failovers.
+func (p *program) requireFailovers(want int) {
 	p.t.Helper()
 	require.Eventually(p.t, func() bool {
-		hook.Of(p.Client).Fences.AgeAnswer(20 * time.Second)
-		_, _ = p.GetWithLease(p.t.Context(), "probe", client.LeaseOptions{})
-		return done()
+		_, _ = p.Peek(p.t.Context(), "probe")
+		present, _ := p.fence.History(p.t.Context()) // the pool may still have dead connections
+		return present != 0 && present == hook.Of(p.Client).Fences.Sign()
 	}, time.Minute, 10*time.Millisecond, "%s", &p.log)
-}
-
-// requireWarnings waits until the client knows the present history of its database, and has warned so often.
-func (p *program) requireWarnings(want int) {
-	p.t.Helper()
-	fences := hook.Of(p.Client).Fences
-	p.checkUntil(func() bool {
-		present, _ := fences.Historian().History(p.t.Context()) // the pool may still have dead connections
-		return present != "" && present == fences.History() && p.Stats().Warnings["failover"] >= uint64(want)
-	})
 	require.EqualValues(p.t, want, p.Stats().Warnings["failover"])
-	require.Equal(p.t, want, strings.Count(p.log.String(), "leasectl flush --doubt"))
+	require.Equal(p.t, want, strings.Count(p.log.String(), "cause=failover"))
 }
 
 func startServer(t *testing.T, kind *database.Kind) *database.Server {
@@ -99,7 +95,7 @@ func pgxFence(t *testing.T, dsn string) *pgxfence.Fence {
 	return pgxfence.New(pool, sqlfence.Options{})
 }
 
-// A standby that lacks the last commit is promoted. The client warns, and a follower's rule heals its cache.
+// A standby that lacks the last commit is promoted. The caches heal, with a follower's rule and without one.
 func TestALaggingStandbyIsPromoted(t *testing.T) {
 	t.Parallel()
 	w := followed.New(t, database.Postgres, `CREATE TABLE ruled (id int PRIMARY KEY, cents int); INSERT INTO ruled VALUES (1, 100);
@@ -116,7 +112,7 @@ func TestALaggingStandbyIsPromoted(t *testing.T) {
 	fence := sqlfence.Postgres(w.Open("pgx", w.DSN), sqlfence.Options{})
 	programs := []*program{newProgram(t, w.Client, fence), newProgram(t, w.Client, pgxFence(t, w.DSN))}
 	for _, p := range programs {
-		p.requireWarnings(0)
+		p.requireFailovers(0)
 	}
 	sessions := store.New[string, string](w.Client(client.Options{Logger: slog.New(slog.DiscardHandler)}), "session", time.Hour)
 	require.NoError(t, sessions.Set(t.Context(), "ann", "logged in"))
@@ -149,20 +145,19 @@ func TestALaggingStandbyIsPromoted(t *testing.T) {
 	require.NoError(t, w.Server.Stop())
 	exec(t, second, "SELECT pg_promote()")
 	for _, p := range programs {
-		p.requireWarnings(1)
+		p.requireFailovers(1)
 	}
 	require.Eventually(t, func() bool { return isCachedAs("ruled", 100) }, time.Minute, 5*time.Millisecond, "the rule heals")
-	require.True(t, isCachedAs("plain", 200), "without a rule, only the warning helps")
+	cents, err := prices["plain"].Get(t.Context(), 1)
+	require.NoError(t, err)
+	require.Equal(t, 100, cents)
+	require.Eventually(t, func() bool { return isCachedAs("plain", 100) }, time.Minute, 5*time.Millisecond, "it is cached again")
 	session, err := sessions.Get(t.Context(), "ann")
 	require.NoError(t, err)
 	require.Equal(t, "logged in", session)
-
-	out, err = w.Ctl("flush", "--doubt").CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	require.Eventually(t, func() bool { return isCachedAs("plain", 100) }, time.Minute, 5*time.Millisecond, "its cure heals")
 }
 
-func TestACrashOfPostgresWarnsAndACleanRestartDoesNot(t *testing.T) {
+func TestACrashOfPostgresChangesTheSignAndACleanRestartDoesNot(t *testing.T) {
 	for name, kind := range map[string]*database.Kind{"installed": database.Postgres, "18": database.Postgres18} {
 		t.Run(name, func(t *testing.T) {
 			server := startServer(t, kind)
@@ -171,17 +166,17 @@ func TestACrashOfPostgresWarnsAndACleanRestartDoesNot(t *testing.T) {
 			for _, driver := range []string{"pgx", "postgres"} {
 				programs = append(programs, newProgram(t, connect, sqlfence.Postgres(open(t, driver, dsn), sqlfence.Options{})))
 			}
-			requireWarnings := func(want int) {
+			requireFailovers := func(want int) {
 				for _, p := range programs {
-					p.requireWarnings(want)
+					p.requireFailovers(want)
 				}
 			}
-			requireWarnings(0)
+			requireFailovers(0)
 			require.NoError(t, server.ShutDown(time.Minute))
 			require.NoError(t, server.Crash()) // only starts it
-			requireWarnings(0)
+			requireFailovers(0)
 			require.NoError(t, server.Crash())
-			requireWarnings(1)
+			requireFailovers(1)
 		})
 	}
 }
@@ -195,72 +190,74 @@ func TestARoleThatMayNotAskLeavesNoError(t *testing.T) {
 	require.NoError(t, err)
 	fence := sqlfence.Postgres(open(t, "pgx", strings.Replace(server.DSN("postgres"), "postgres@", "shop@", 1)), sqlfence.Options{})
 	p := newProgram(t, connect, fence)
-	p.checkUntil(hook.Of(p.Client).Fences.HasBeenRefused)
+	sign, err := fence.History(t.Context())
+	require.NoError(t, err)
+	require.Zero(t, sign)
 	require.Empty(t, p.log.String())
 	after, err := server.Log()
 	require.NoError(t, err)
 	require.NotContains(t, strings.TrimPrefix(after, before), "pg_current_wal_lsn")
 
 	exec(t, admin, "GRANT EXECUTE ON FUNCTION pg_current_wal_lsn TO shop")
-	p.requireWarnings(0)
+	p.requireFailovers(0)
 }
 
 // A promoted replica has another server id. The test gives the primary one.
-func TestAnotherServerOfMySQLWarns(t *testing.T) {
+func TestAnotherServerOfMySQLChangesTheSign(t *testing.T) {
 	for name, kind := range map[string]*database.Kind{"mariadb": database.MariaDB, "mysql": database.MySQL} {
 		t.Run(name, func(t *testing.T) {
 			server := startServer(t, kind)
 			admin := open(t, "mysql", server.DSN(""))
 			exec(t, admin, "CREATE DATABASE shop")
 			p := newProgram(t, clienttest.Start(t).Client, sqlfence.MySQL(open(t, "mysql", server.DSN("shop")), sqlfence.Options{}))
-			p.requireWarnings(0)
+			p.requireFailovers(0)
 			exec(t, admin, "SET GLOBAL server_id = 77")
-			p.requireWarnings(1)
+			p.requireFailovers(1)
 		})
 	}
 }
 
-// slowHistory is a Fencer whose question takes some time.
-type slowHistory struct {
-	fencing.Handle
-	takes   time.Duration
-	results chan error
+func TestARestoredDumpChangesTheSign(t *testing.T) {
+	server := startServer(t, database.Postgres)
+	db := open(t, "pgx", server.DSN("postgres"))
+	p := newProgram(t, clienttest.Start(t).Client, sqlfence.Postgres(db, sqlfence.Options{}))
+	exec(t, db, "VACUUM FULL", "REINDEX TABLE leasecache_fence", "CHECKPOINT", "SELECT pg_switch_wal()", "SELECT pg_stat_reset()")
+	p.requireFailovers(0)
+	exec(t, db, `CREATE TABLE restored (LIKE leasecache_fence INCLUDING ALL); INSERT INTO restored SELECT * FROM leasecache_fence;
+		DROP TABLE leasecache_fence CASCADE; ALTER TABLE restored RENAME TO leasecache_fence`)
+	p.requireFailovers(1)
 }
 
-func (*slowHistory) Fence(context.Context, string, uint32, uint64) error { return nil }
-func (*slowHistory) Installed(context.Context, string, uint32) error     { return nil }
+// statements counts what a pool sends.
+type statements struct{ atomic.Int32 }
 
-func (h *slowHistory) History(ctx context.Context) (string, error) {
-	_ = nap.Sleep(ctx, h.takes)
-	h.results <- ctx.Err()
-	return "a", ctx.Err()
+func (s *statements) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
+	s.Add(1)
+	return ctx
 }
 
-func TestCloseLetsAQuickQuestionEnd(t *testing.T) {
-	for name, c := range map[string]struct {
-		runsFor, takes time.Duration
-		results        []error
-	}{
-		"a short command":    {100 * time.Millisecond, time.Second, nil},
-		"a quick question":   {250 * time.Millisecond, 100 * time.Millisecond, []error{nil}},
-		"a hanging question": {250 * time.Millisecond, time.Hour, []error{context.Canceled}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
-				fence := &slowHistory{takes: c.takes, results: make(chan error, 1)}
-				fence.Handle = fencing.NewHandle(fence)
-				began := time.Now()
-				p := newProgram(t, clienttest.Start(t).Client, fence)
-				time.Sleep(c.runsFor)
-				require.NoError(t, p.Close())
-				require.Less(t, time.Since(began), time.Second)
-				close(fence.results)
-				var results []error
-				for err := range fence.results {
-					results = append(results, err)
-				}
-				require.Equal(t, c.results, results)
-			})
-		})
+func (*statements) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+
+func TestALookIsOneStatement(t *testing.T) {
+	config, err := pgxpool.ParseConfig(startServer(t, database.Postgres).DSN("postgres"))
+	require.NoError(t, err)
+	sent := new(statements)
+	config.ConnConfig.Tracer = sent
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	require.NoError(t, err)
+	defer pool.Close()
+	db := stdlib.OpenDB(*config.ConnConfig)
+	defer func() { require.NoError(t, db.Close()) }()
+
+	own := pgxfence.New(pool, sqlfence.Options{})
+	require.NoError(t, own.Install(t.Context(), "c1", 4))
+	for _, fence := range []historian{own, sqlfence.Postgres(db, sqlfence.Options{})} {
+		first, err := fence.History(t.Context())
+		require.NoError(t, err)
+		sent.Store(0)
+		sign, err := fence.History(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, first, sign)
+		require.EqualValues(t, 1, sent.Load())
 	}
 }

@@ -1,6 +1,7 @@
 // Package fencing has all that a client does with its Fencer. It checks that the fence is installed (installed.go) and belongs to
-// the cluster's database (identity.go), and warns if that has failed over (failover.go). It raises fences for leases in doubt
-// (lease.go) and for writers by tag (all_shards.go), in one queue, and reports them to the nodes.
+// the cluster's database (identity.go), and finds the sign of that database's history (history.go). One timer repeats all three
+// (timer.go). It raises fences for leases in doubt (lease.go) and for writers by tag (all_shards.go), in one queue, and reports them
+// to the nodes.
 //
 // A fence outlives the caller that needs it, and is reported at once. Otherwise fences feed themselves:
 //
@@ -22,10 +23,11 @@ import (
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
+	"github.com/leasecache/leasecache/internal/loglimit"
 )
 
-// Fencer is client.Fencer. It may have the methods of checker, successorFinder, databaseIdentifier, instanceIdentifier and
-// sweeper, and a Handle.
+// Fencer is client.Fencer. It may have the methods of checker, successorFinder, databaseIdentifier, instanceIdentifier,
+// historian and sweeper.
 type Fencer interface {
 	Fence(ctx context.Context, cluster string, shard uint32, token uint64) error
 }
@@ -40,6 +42,7 @@ type Config struct {
 	Namespace conn.Namespace
 
 	RequestTimeout, Lease time.Duration
+	IgnoreFailovers       bool
 
 	// KeepsCopies reports whether the client will need the connections for copies.
 	KeepsCopies func() bool
@@ -59,7 +62,9 @@ type Fences struct {
 	checker   checker // nil unless the Fencer is one
 	installed installation
 	ownership ownership
-	failovers failoverWatch
+	history   history
+	refusals  refusals
+	timer     timer
 
 	sweeper    sweeper // likewise
 	onlySingly atomic.Bool
@@ -78,7 +83,10 @@ func New(config Config) *Fences {
 		places: make(chan struct{}, singlesAtOnce), last: make(map[target]*job),
 	}
 	f.checker, _ = config.Fencer.(checker)
-	f.failovers.historian = historianOf(config.Fencer)
+	if !config.IgnoreFailovers {
+		f.history.historian, _ = config.Fencer.(historian)
+	}
+	f.history.log = loglimit.NewKeyed(failoversInLog, failoversInLog)
 	f.onlySingly.Store(f.sweeper == nil)
 	return f
 }

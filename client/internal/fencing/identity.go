@@ -12,6 +12,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/scope"
+	"github.com/leasecache/leasecache/internal/checksum"
 	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/protocol"
@@ -32,43 +33,91 @@ type instanceIdentifier interface {
 
 // ownership remembers whose values the cluster has.
 type ownership struct {
-	confirmed atomic.Pointer[conn.Cluster] // the last cluster that caches this client's database
-	turn      chan struct{}                // holds a token while a request asks, and guards the rest
+	confirmed atomic.Pointer[confirmation] // nil unless the cluster caches this client's database
+	turn      chan struct{}                // holds a token while a goroutine asks, and guards the rest
 	err       error                        // what it found
 	at        time.Time                    // when
+	owned     confirmation                 // the last one with identities
 }
 
-// checkDatabase returns ErrOtherDatabase if the cluster caches another database. The first client stores its identity.
-// If the cache loses that, or the answer is unknown, the client goes on.
-func (f *Fences) checkDatabase(ctx context.Context, cluster conn.Cluster) error {
-	s := &f.ownership
-	if known := s.confirmed.Load(); known != nil && *known == cluster {
-		return nil
+// confirmation says that a cluster caches the client's database. It holds for one sign, because a new sign may be that of another database.
+type confirmation struct {
+	cluster    conn.Cluster
+	sign       uint64
+	identities []identity
+	at         time.Time
+}
+
+// confirmation returns nil unless there is one for the present sign.
+func (f *Fences) confirmation() *confirmation {
+	if known := f.ownership.confirmed.Load(); known != nil && known.sign == f.history.sign.Load() {
+		return known
 	}
+	return nil
+}
+
+// checkDatabase returns the sign that a read may name, or ErrOtherDatabase if the cluster caches another database. The first client
+// stores its identity. If the cache loses that, or the answer is unknown, the client goes on.
+func (f *Fences) checkDatabase(ctx context.Context, cluster conn.Cluster) (sign uint64, _ error) {
+	if known := f.confirmation(); known != nil && known.cluster == cluster {
+		return known.sign, nil
+	}
+	s := &f.ownership
 	select {
 	case s.turn <- struct{}{}:
 	case <-ctx.Done():
-		return ctx.Err()
+		return 0, ctx.Err()
 	}
 	defer func() { <-s.turn }()
-	if known := s.confirmed.Load(); known != nil && *known == cluster {
-		return nil
+	if known := f.confirmation(); known != nil && known.cluster == cluster {
+		return known.sign, nil
 	}
 	if s.err != nil && time.Since(s.at) < checkEvery {
-		return s.err
+		return 0, s.err
 	}
-	before, err := s.err, f.compareDatabase(ctx)
+	return f.confirmDatabase(ctx, cluster)
+}
+
+// checkDatabaseAgain replaces a confirmation, unless another goroutine does. The cache may have evicted the identity, and taken another.
+func (f *Fences) checkDatabaseAgain(reader context.Context, known *confirmation) {
+	s := &f.ownership
+	select {
+	case s.turn <- struct{}{}:
+	default:
+		return
+	}
+	defer func() { <-s.turn }()
+	ctx, cancel := context.WithCancel(context.WithoutCancel(reader))
+	defer cancel()
+	defer context.AfterFunc(f.config.Router.Context(), cancel)()
+	if s.confirmed.Load() == known {
+		_, _ = f.confirmDatabase(ctx, known.cluster) // the next read gets the error
+	}
+}
+
+// confirmDatabase compares the identities, and keeps the result. Its caller has the turn.
+func (f *Fences) confirmDatabase(ctx context.Context, cluster conn.Cluster) (sign uint64, _ error) {
+	s := &f.ownership
+	next := &confirmation{cluster: cluster, sign: f.history.sign.Load()}
+	err := f.compareDatabase(ctx, next)
 	if ctx.Err() != nil {
-		return ctx.Err() // the caller has left, which says nothing about the database
+		return 0, ctx.Err() // the caller has left, which says nothing about the database
 	}
+	before := s.err
 	s.err, s.at = err, time.Now()
-	switch {
-	case s.err == nil:
-		s.confirmed.Store(new(cluster))
-	case before == nil:
-		f.config.Warnings.Logger().Error("leasecache: this client reads from the database and bypasses the cache", "error", s.err)
+	if err != nil {
+		s.confirmed.Store(nil)
+		if before == nil {
+			f.config.Warnings.Logger().Error("leasecache: this client reads from the database and bypasses the cache", "error", err)
+		}
+		return 0, err
 	}
-	return s.err
+	next.at = s.at
+	if len(next.identities) >= len(s.owned.identities) {
+		s.owned = *next
+	}
+	s.confirmed.Store(next)
+	return next.sign, nil
 }
 
 // identity is a name of the client's database, with the key under which the cluster has it.
@@ -110,32 +159,46 @@ func (f *Fences) recentIdentities(ctx context.Context) []identity {
 }
 
 // compareDatabase compares the identities of the client's database with those that the cluster has. It stores a missing one
-// only if no other differs: two databases that had one key each would both bypass the cache.
-func (f *Fences) compareDatabase(ctx context.Context) error {
+// only if no other differs: two databases that had one key each would both bypass the cache. It sets the identities of next.
+func (f *Fences) compareDatabase(ctx context.Context, next *confirmation) error {
 	ctx, cancel := context.WithTimeout(ctx, f.config.RequestTimeout)
 	defer cancel()
 	own := f.recentIdentities(ctx)
+	next.identities = own
 	peeks := make([]routing.Item, len(own))
 	for i, id := range own {
 		peeks[i].Request = &protocol.Request{Verb: protocol.VerbLG, Key: []byte(id.key), Peek: true, Echo: wantsValue}
 	}
 	f.config.Router.DoAll(ctx, routing.ReadLane, peeks, f.config.RequestTimeout, nil)
 	var missing []identity
+	var replaced uint64 // the checksum of the instance that the database had before
 	for i, id := range own {
 		switch rep := &peeks[i].Reply; {
 		case peeks[i].Err != nil, rep.Code.Failed():
 		case rep.Code != protocol.CodeVA:
 			missing = append(missing, id)
-		case string(rep.Value) != id.own:
+		case string(rep.Value) == id.own:
+		case next.restores(&f.ownership.owned, identity{id.key, string(rep.Value)}):
+			missing = append(missing, id)
+			replaced = checksum.Of(0, rep.Value)
+		default:
 			return id.differs(string(rep.Value))
 		}
 	}
 	for _, id := range missing {
-		if stored := f.storedIdentity(ctx, id); stored != "" && stored != id.own {
+		if stored := f.storedIdentity(ctx, id, replaced); stored != "" && stored != id.own {
 			return id.differs(stored)
 		}
 	}
 	return nil
+}
+
+// restores reports whether a dump of the client's database has replaced it while the client ran, and the cluster still has the
+// former instance. The new sign voids the values from before, so the cluster may go on with the new instance.
+func (c *confirmation) restores(before *confirmation, stored identity) bool {
+	hasNewSign := before.sign != 0 && c.sign != before.sign
+	isCopy := c.identities[0].key == reserved.DatabaseKey && slices.Contains(before.identities, c.identities[0])
+	return hasNewSign && isCopy && stored.key == reserved.InstanceKey && slices.Contains(before.identities, stored)
 }
 
 func (id identity) differs(stored string) error {
@@ -145,11 +208,11 @@ func (id identity) differs(stored string) error {
 		ErrOtherDatabase, stored, id.own)
 }
 
-// storedIdentity returns the identity that the cluster has, and stores the own one if there is none. It is empty if the answer is
-// unknown.
-func (f *Fences) storedIdentity(ctx context.Context, id identity) string {
+// storedIdentity returns the identity that the cluster has, and stores the own one if there is none. It first drops a value
+// with the checksum replaced, unless that is 0. The result is empty if the answer is unknown.
+func (f *Fences) storedIdentity(ctx context.Context, id identity, replaced uint64) string {
 	const pause = 5 * time.Millisecond
-	rep, lease, err := f.read(ctx, id.key, f.config.Lease)
+	rep, lease, err := f.readInstead(ctx, id.key, f.config.Lease, replaced)
 	for err == nil && rep.Code == protocol.CodeWT && nap.Sleep(ctx, pause) == nil { // another client is storing one
 		rep, lease, err = f.read(ctx, id.key, f.config.Lease)
 	}
@@ -164,12 +227,4 @@ func (f *Fences) storedIdentity(ctx context.Context, id identity) string {
 	}
 	_ = f.config.Fill(ctx, lease, id.own, rep.Doubt) // if it is rejected, the next comparison finds what the cluster has
 	return id.own
-}
-
-// CheckDatabaseAgain makes the next read ask again, if the cluster has another identity than before. The first one may
-// have been evicted.
-func (f *Fences) CheckDatabaseAgain(ctx context.Context) {
-	if f.ownership.confirmed.Load() != nil && f.compareDatabase(ctx) != nil {
-		f.ownership.confirmed.Store(nil)
-	}
 }

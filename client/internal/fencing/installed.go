@@ -43,7 +43,8 @@ type successorFinder interface {
 // installation has what the checker said. One goroutine at a time asks it, and callers wait for that only if they need
 // its answer.
 type installation struct {
-	last atomic.Pointer[answer]
+	last  atomic.Pointer[answer]
+	found atomic.Pointer[time.Time] // when the database has last said that the fence is there
 
 	mu     sync.Mutex
 	asking chan struct{} // closed when the answer is in last; nil if no goroutine asks
@@ -95,7 +96,7 @@ func (f *Fences) checkFence(ctx context.Context, cluster conn.Cluster, read bool
 	a := f.installed.last.Load()
 	switch {
 	case a.installed(cluster) && (!read || a.err == nil && time.Since(a.at) < confirmedFor):
-		if time.Since(a.at) >= confirmEvery {
+		if !read && time.Since(a.at) >= confirmEvery { // for reads, the timer asks
 			f.ask(ctx, cluster, a, f.config.RequestTimeout)
 		}
 		return nil
@@ -173,7 +174,8 @@ func (f *Fences) surveyDatabase(ctx context.Context, cluster conn.Cluster, befor
 		err = f.checker.Installed(scope.WithoutWaiting(ctx), cluster.ID, cluster.Shards)
 	}
 	if err == nil {
-		f.watchForFailover(ctx)
+		f.installed.found.Store(new(time.Now()))
+		f.history.awaitAnswer(ctx)
 	}
 	next.err = f.confirmFence(ctx, cluster, before, err)
 	if next.err == nil {

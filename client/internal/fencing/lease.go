@@ -71,7 +71,12 @@ func (f *Fences) EndDoubt(ctx context.Context, key string) bool {
 
 // read returns a value, or a lease if the reply is LE.
 func (f *Fences) read(ctx context.Context, key string, length time.Duration) (conn.Reply, Lease, error) {
-	r := &protocol.Request{Verb: protocol.VerbLG, Key: []byte(key), LeaseFor: length, CanFence: true, Echo: wantsValue}
+	return f.readInstead(ctx, key, length, 0)
+}
+
+// readInstead is read, but first drops the value if it has the checksum unusable.
+func (f *Fences) readInstead(ctx context.Context, key string, length time.Duration, unusable uint64) (conn.Reply, Lease, error) {
+	r := &protocol.Request{Verb: protocol.VerbLG, Key: []byte(key), LeaseFor: length, CanFence: true, Unusable: unusable, Echo: wantsValue}
 	sent := time.Now()
 	rep, on, err := f.config.Router.Do(ctx, routing.ReadLane, r, f.config.RequestTimeout, f.config.LateLease)
 	return rep, Lease{On: on, Key: key, Token: rep.Token, Deadline: sent.Add(rep.Length)}, err

@@ -17,3 +17,12 @@ func _(j, sweep *job, n neighbour, id uint32) {
 	mutant.New("U18: a failed fence is reported").In((*Fences).fenceSingly).Always(j.err == nil)
 	mutant.New("U18: a sweep rejects the writers of the new owner").In((*Fences).sweep).Replace(n.epoch.Base(), n.epoch.Base()+1)
 }
+
+// The mutants of the sign.
+func _(f *Fences, h *history, l *look, known *confirmation) {
+	mutant.New("H19: the timer does not look").In((*Fences).runTimer).Skip(f.lookIfDue).Args("-test.run=LooksFollow")
+	mutant.New("H19: a read after a pause does not wait for its look").In((*Fences).beginLook).Skip(l.awaited)
+	mutant.New("H19: a late answer replaces a newer one").In((*Fences).runLook).Never(l.began.Before(h.answered))
+	mutant.New("H19: copies outlive their sign").In((*Fences).takeSign).Skip(f.config.Router.VoidCopies)
+	mutant.New("H19: a confirmation holds for any sign").In((*Fences).confirmation).Always(known.sign == f.history.sign.Load())
+}

@@ -59,7 +59,7 @@ var Counters = []Counter{
 		}},
 	{Name: "warnings", Help: "Values that were changed or not cached, and failovers of the database. The log has the cure.", Label: "cause",
 		Values: func(s *client.Stats) map[string]uint64 {
-			values := map[string]uint64{warning.Failover.Name: 0} // an alert sees only the rise of a series that exists
+			values := map[string]uint64{warning.Failover.Name: 0, warning.RefusedSign.Name: 0} // an alert sees only the rise of a series that exists
 			maps.Copy(values, s.Warnings)
 			return values
 		}},

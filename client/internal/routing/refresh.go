@@ -76,12 +76,10 @@ func (rt *Router) refreshLoop() {
 	var troubled time.Time // since when an owner has been in trouble; zero if none is
 	pause := refreshInterval
 	for {
-		again := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-regular.C:
-			again = true
 			regular.Reset(conn.Jitter(every))
 			if rt.wire.Requests.Load() == used {
 				continue
@@ -94,9 +92,6 @@ func (rt *Router) refreshLoop() {
 		}
 		before := rt.table.Load()
 		rt.refreshMap(ctx)
-		if again {
-			rt.config.Regularly(ctx)
-		}
 		used = rt.wire.Requests.Load()
 		now := rt.table.Load()
 		if pause = min(2*pause, maxRefreshInterval); now != before {

@@ -46,8 +46,8 @@ type Config struct {
 	ReplyError func(*conn.Reply) error
 	// Admit may reject or change a request just before it is sent. Its reply is due at the given time.
 	Admit func(context.Context, *conn.Conn, *protocol.Request, time.Time) error
-	// Regularly is called about every MapEvery while there are requests.
-	Regularly func(context.Context)
+	// SignRefused is called for each reply that refuses the sign of a read, with its reason.
+	SignRefused func(reason byte)
 	// OwnersChanged is called when a node has got its first shard, or lost its last one.
 	OwnersChanged func()
 }

@@ -32,7 +32,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasecache/leasecache/client"
-	"github.com/leasecache/leasecache/client/internal/fencing"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/gate"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
@@ -43,8 +42,6 @@ import (
 // Fence is the fence of one or more clusters in one database. It implements client.Fencer, and is
 // safe for concurrent use.
 type Fence struct {
-	fencingHandle
-
 	pool   *pgxpool.Pool
 	gate   *gate.Gate
 	o      sqlfence.Options
@@ -54,11 +51,10 @@ type Fence struct {
 	replicas   *replicas.Set[*poolConn]
 	unprepared *atomic.Bool // a pool such as PgBouncer has lost a prepared statement
 	catalog    *pgsql.Catalog
+	history    *pgsql.History
 
 	toPrimary, toReplicas *route
 }
-
-type fencingHandle = fencing.Handle
 
 var _ client.Fencer = (*Fence)(nil)
 
@@ -74,7 +70,7 @@ func New(pool *pgxpool.Pool, o sqlfence.Options) *Fence {
 	}
 	f.toPrimary, f.toReplicas = newRoute(0, f.gate.HasRoom), newRoute(1, f.replicas.HasRoom)
 	f.toPrimary.use(pool)
-	f.fencingHandle = fencing.NewHandle(&pgsql.History{Read: f.ownSession})
+	f.history = &pgsql.History{Schema: schema, Read: f.ownSession, Exec: f.execAlone}
 	return f
 }
 
@@ -147,6 +143,15 @@ func (f *Fence) Identity(ctx context.Context) (id string, err error) {
 		return "", fmt.Errorf("sqlfence: identity: %w", err)
 	}
 	return id, nil
+}
+
+// History returns the sign of the database's history, as sqlfence.Fence.History does.
+func (f *Fence) History(ctx context.Context) (sign uint64, _ error) {
+	sign, err := f.history.Sign(ctx)
+	if err != nil {
+		return 0, fmt.Errorf("sqlfence: history: %w", err)
+	}
+	return sign, nil
 }
 
 // Instance tells the database from a restored dump of it, as sqlfence.Fence.Instance does.
@@ -284,16 +289,14 @@ func (f *Fence) Fence(ctx context.Context, cluster string, shard uint32, token u
 
 // FenceMany raises the rows of many shards in one transaction, as sqlfence.Fence.FenceMany does.
 func (f *Fence) FenceMany(ctx context.Context, cluster string, tokens map[uint32]uint64) ([]uint32, error) {
-	sweep := pgsql.Sweep{
-		Schema:      f.schema,
-		LockTimeout: f.o.LockTimeout,
-		Commit: func(ctx context.Context, statements ...string) (int64, error) {
-			tag, err := f.pool.Exec(ctx, strings.Join(statements, "; ")) // without arguments, pgx prepares nothing
-			return tag.RowsAffected(), err
-		},
-		Read: f.ownSession,
-	}
+	sweep := pgsql.Sweep{Schema: f.schema, LockTimeout: f.o.LockTimeout, Commit: f.execAlone, Read: f.ownSession}
 	return sweep.Raise(ctx, cluster, tokens)
+}
+
+// execAlone sends statements in one message, outside of a transaction. It returns the number of rows of the last one.
+func (f *Fence) execAlone(ctx context.Context, statements ...string) (int64, error) {
+	tag, err := f.pool.Exec(ctx, strings.Join(statements, "; ")) // without arguments, pgx prepares nothing
+	return tag.RowsAffected(), err
 }
 
 // ownSession is a pgsql.ReadFunc for the fence's own queries, which do not pass the gate.

@@ -29,7 +29,7 @@ func flushDoubt(r *run, rng *rand.Rand) bool {
 	return in.acknowledgedUnless(err, "flush --doubt")
 }
 
-// restartDatabase kills PostgreSQL, which keeps its commits and loses its open transactions and locks.
+// restartDatabase kills PostgreSQL, which keeps its logged commits and loses its open transactions and locks.
 func restartDatabase(r *run, _ *rand.Rand) bool {
 	r.timeline.fault("the database is killed")
 	if r.must(r.postgres.Crash()); r.mariaDB != nil {

@@ -21,6 +21,7 @@ type families struct {
 	migrated                *family // see sharedTripper
 	rejected                *family // see stallDisks
 	managed                 *family // see managerWriter
+	lost                    *family // see readerOfLostRows
 }
 
 func addFamilies(t *table) families {
@@ -39,6 +40,7 @@ func addFamilies(t *table) families {
 		replicated:    t.add(family{name: "replicated", level: intentLevel, count: 16, size: 32}),
 		migrated:      t.add(family{name: "migrated", level: leaseLevel, count: 24, size: 32}),
 		managed:       t.add(family{name: "managed", level: leaseLevel, count: 16, size: 32}),
+		lost:          t.add(family{name: "lost", level: leaseLevel, count: 48, size: 32}),
 		storm:         t.add(family{name: "storm", level: leaseLevel, count: stormRows, size: 16, tagged: stormRows, perTag: 1, shards: stormShards}),
 	}
 }
@@ -65,6 +67,7 @@ func workloadsOf(o options) []workload {
 		{"reader of large rows", 1, 50 * ms, largeReader, nil},
 		{replicaReader, 1, 30 * ms, readerOfReplica, []string{loadsOnReplica}},
 		{sharedTrips, 1, 400 * ms, sharedTripper, []string{loadsInCompany, mixedLoads, tableRewrites}},
+		{lostReader, 1, 200 * ms, readerOfLostRows, []string{lostCommits, hitsInNewOne}},
 		{"auditor", 1, 50 * ms, auditor, []string{"audits"}},
 		{"intent writer", 3, 30 * ms, intentWriter, []string{"writes: " + updateKey, "writes: " + updateTag}},
 		{managedWriter, 1, 50 * ms, managerWriter, []string{"writes: " + managedAnnounce, "writes: " + earlyInvalidation, "failed writes: " + uncommittedRead}},
@@ -143,6 +146,7 @@ func lanesOf(r *run) []lane {
 			{"flush_all", flushAll},
 			{"flush --doubt", flushDoubt},
 			{"restart of the database", restartDatabase},
+			{"failover", failOver},
 		}},
 		{name: "replica", calm: 10 * time.Second, progress: []string{loadsOnReplica}, faults: []fault{
 			{"lagging replica", pauseReplay},

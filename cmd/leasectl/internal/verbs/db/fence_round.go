@@ -69,6 +69,9 @@ const fencesAtOnce = 16
 
 // fenceShards fences the shards of a node.
 func fenceShards(ctx context.Context, o *cli.Options, src *database.Source, cluster string, tokens map[shard.ID]api.Token) (done []fenced, err error) {
+	if len(tokens) == 0 {
+		return nil, nil
+	}
 	workers := min(fencesAtOnce, len(tokens))
 	defer src.KeepConnections(2 * workers)() // fences use half of a pool
 	var rows map[shard.ID]uint64

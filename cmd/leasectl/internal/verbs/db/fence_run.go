@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/database"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
+	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/internal/neterror"
 )
 
@@ -93,12 +95,15 @@ const maxBackoff = 30 * time.Second
 func newFenceWatch(o *cli.Options) *cobra.Command {
 	var db cli.DatabaseFlags
 	var every time.Duration
+	var ignoreFailovers bool
 	c := &cobra.Command{
 		Use:   "watch",
 		Short: "Keep running, and fence whatever comes into doubt",
 		Long: `Keep running until SIGTERM or ctrl-C, and fence whatever comes into doubt. The database, the nodes and this program may restart at
 any time. After a failure the command retries, with pauses of up to 30 s. It logs each fenced shard, or only their number if there are
-many. A failure that repeats is logged once, and so is the recovery.` + fenceExplanation,
+many. A failure that repeats is logged once, and so is the recovery.
+
+It also tells the nodes when the database has failed over, so that programs without a fence do not read rows that were lost.` + fenceExplanation,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if every < 10*time.Millisecond || every > time.Hour {
@@ -109,12 +114,19 @@ many. A failure that repeats is logged once, and so is the recovery.` + fenceExp
 				return err
 			}
 			defer src.Close()
-			watchFence(c.Context(), o, src, every, slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil)))
+			log := slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))
+			var signs sync.WaitGroup
+			if !ignoreFailovers {
+				signs.Go(func() { watchSign(c.Context(), o, src, every, log) })
+			}
+			watchFence(c.Context(), o, src, every, log)
+			signs.Wait()
 			return nil
 		},
 	}
 	db.Register(c)
 	c.Flags().DurationVar(&every, "every", time.Second, "interval between two checks")
+	c.Flags().BoolVar(&ignoreFailovers, "ignore-failovers", false, "keep the cached values after a failover; only for a database that cannot lose commits")
 	return c
 }
 
@@ -167,9 +179,6 @@ func watchFence(ctx context.Context, o *cli.Options, src *database.Source, every
 			log.Info("fencing works again", "after", failed)
 			logged, failed = "", 0
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		_ = nap.Sleep(ctx, pause) // the next round notices the end
 	}
 }

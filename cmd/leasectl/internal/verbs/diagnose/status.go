@@ -97,7 +97,7 @@ func leaderText(s *api.Status) string {
 }
 
 func hitRate(r api.Reads) string {
-	all := r.Hits + r.Misses + r.Stale + r.Quarantined + r.InDoubt + r.Unproven
+	all := r.Hits + r.Misses + r.Stale + r.Quarantined + r.InDoubt + r.Unproven + r.RefusedSign
 	if all == 0 {
 		return ""
 	}

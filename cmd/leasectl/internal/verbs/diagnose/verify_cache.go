@@ -74,7 +74,7 @@ func (c *verifiedCache) Peek(ctx context.Context, keys [][]byte) (values []*veri
 }
 
 func peekedValue(v api.Get) *verify.Value {
-	if !v.Found || v.Meta == nil {
+	if !v.Found || v.Meta == nil || v.Meta.OfFormerHistory {
 		return nil
 	}
 	value := &verify.Value{Data: v.Data, Flags: v.Meta.Flags, Version: uint64(v.Meta.Version), Age: time.Duration(v.Meta.AgeMS) * time.Millisecond}

@@ -82,6 +82,9 @@ func inspectText(w io.Writer, i *api.Inspect) error {
 		"reader", reader,
 		"value", valueText(i.Value),
 	}
+	if i.Value != nil && i.Value.OfFormerHistory {
+		pairs = append(pairs, "history", "the value is from before a failover of the database, so only plain commands see it")
+	}
 	if i.Durable {
 		pairs = append(pairs, "durable", "yes; backup: "+cmp.Or(i.Backup, "none"))
 	}

@@ -33,7 +33,7 @@ func Shards(o *cli.Options) *cobra.Command {
 }
 
 func shardsText(w io.Writer, s *api.Shards, all bool) error {
-	t := render.NewTable("SHARD#", "OWNER", "EPOCH#", "STATE", "LEASES#", "INTENTS#", "DOUBTS#", "NOTED", "DOUBT BELOW#", "TAG FLOOR#")
+	t := render.NewTable("SHARD#", "OWNER", "EPOCH#", "STATE", "LEASES#", "INTENTS#", "DOUBTS#", "NOTED", "DOUBT BELOW#", "TAG FLOOR#", "SIGN#")
 	for _, sh := range s.Shards {
 		busy := sh.State != api.ShardOpen || sh.Leases > 0 || sh.Intents > 0 || sh.Doubts > 0
 		if !all && !busy {
@@ -43,7 +43,8 @@ func shardsText(w io.Writer, s *api.Shards, all bool) error {
 		if sh.ClosedForMS > 0 {
 			state += " " + render.Millis(sh.ClosedForMS)
 		}
-		t.Add(sh.Shard, sh.Owner, sh.Epoch, state, sh.Leases, sh.Intents, sh.Doubts, noted(sh), render.Token(sh.DoubtBelow), render.Token(sh.TagFloor))
+		t.Add(sh.Shard, sh.Owner, sh.Epoch, state, sh.Leases, sh.Intents, sh.Doubts, noted(sh),
+			render.Token(sh.DoubtBelow), render.Token(sh.TagFloor), render.Token(api.Token(sh.Sign)))
 	}
 	if err := t.Write(w, fmt.Sprintf("all %d shards are open and idle; --all lists them", len(s.Shards))); err != nil {
 		return err
