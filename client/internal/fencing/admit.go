@@ -20,8 +20,8 @@ import (
 // cluster caches another database. If the fence is merely missing, or the database is down, it turns the read into one that gets
 // no lease, and so fills nothing.
 //
-// Otherwise it gives the read the sign of the database's history. Only the cluster's own database may name one, or a staging copy
-// would take the shards.
+// The read gets the sign of the database's history. That may replace the sign of a shard only if the database is known to be the
+// cluster's own, or a staging copy would take the shards.
 func (f *Fences) AdmitRead(ctx context.Context, on *conn.Conn, r *protocol.Request, due time.Time) error {
 	if !f.asks() || bytes.HasPrefix(r.Key, []byte(reserved.SweepPrefix)) { // checkDatabase may be waiting for that sweep
 		return nil
@@ -31,20 +31,23 @@ func (f *Fences) AdmitRead(ctx context.Context, on *conn.Conn, r *protocol.Reque
 		return err
 	}
 	look := f.noteRead(ctx, time.Now())
-	switch err := f.checkFence(ctx, *cluster, true); {
-	case err == nil:
-		if err := look.await(ctx, due); err != nil {
-			return err
-		}
-		r.Sign, err = f.checkDatabase(ctx, *cluster)
-		return err
-	case errors.Is(err, ErrRetired):
-		return err
-	case base.IsContextEnd(err):
+	noFence := f.checkFence(ctx, *cluster, true)
+	switch {
+	case errors.Is(noFence, ErrRetired):
+		return noFence
+	case base.IsContextEnd(noFence):
 		return cmp.Or(ctx.Err(), errFenceSlow)
 	}
-	r.Peek, r.Wait = true, 0
-	return nil
+	if err := look.await(ctx, due); err != nil {
+		return err
+	}
+	if r.KeepsHistory = noFence != nil; r.KeepsHistory {
+		r.Peek, r.Wait = true, 0
+		r.Sign = f.history.sign.Load()
+		return nil
+	}
+	r.Sign, err = f.checkDatabase(ctx, *cluster)
+	return err
 }
 
 var errFenceSlow error = routing.BatchError{

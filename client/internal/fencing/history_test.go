@@ -39,6 +39,7 @@ type state struct {
 	instance  string
 	lookTakes time.Duration
 	lookErr   error
+	fenceErr  error
 }
 
 func newPrimary() *primary {
@@ -63,9 +64,9 @@ func (p *primary) count(counter *int) (n int) {
 func (*primary) Fence(context.Context, string, uint32, uint64) error { return nil }
 func (*primary) Identity(context.Context) (string, error)            { return "shop", nil }
 
-func (p *primary) Installed(context.Context, string, uint32) error {
-	p.with(func() { p.checks++ })
-	return nil
+func (p *primary) Installed(context.Context, string, uint32) (err error) {
+	p.with(func() { err, p.checks = p.fenceErr, p.checks+1 })
+	return err
 }
 
 func (p *primary) Instance(context.Context) (id string, _ error) {
@@ -211,6 +212,27 @@ func TestSchedule_H19_AProgramStartsWithoutASign(t *testing.T) {
 		db.with(func() { db.lookErr = nil })
 		s.readFor(promised - time.Second/10)
 		s.requireCached(db, 100)
+	})
+}
+
+// 1 Rows are cached. 2 A backup from before the fence's installation is restored. 3 A new program reads, and may not fill.
+func TestSchedule_H19_AProgramWithoutAFenceGetsNoLostRow(t *testing.T) {
+	withShop(t, func(t *testing.T, old *shop, db *primary, server *clienttest.Cache) {
+		require.NoError(t, old.Close())
+		db.with(func() { db.fenceErr = errors.New("no rows") })
+		prices := func() map[int]int {
+			c := server.Client(client.Options{Fencer: db, Logger: slog.New(slog.DiscardHandler)})
+			found, err := cache.New(c, "price", db.load).GetMany(t.Context(), ids)
+			require.NoError(t, err)
+			require.NotContains(t, c.Stats().Warnings, "refused sign")
+			return found
+		}
+		require.Equal(t, 200, prices()[1])
+		require.Zero(t, db.count(&db.loads), "the hits of the same history go on")
+		db.failOver()
+		for _, price := range prices() {
+			require.Equal(t, 100, price)
+		}
 	})
 }
 
