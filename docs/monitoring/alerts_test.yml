@@ -108,25 +108,26 @@ tests:
               summary: "The cache has served values that differ from the database"
               runbook: docs/runbook.md#leasecachestalereads
 
-  - name: clients notice a failover of their database
+  - name: signs are refused for longer than in a failover
     interval: 1m
     input_series:
-      - {series: 'leasecache_client_warnings_total{job="shop", instance="a", cause="failover"}', values: 0x9 1x10}
-      - {series: 'leasecache_client_warnings_total{job="search", instance="a", leasecache_cause="failover"}', values: 0x9 1x10}
+      - {series: 'leasecache_client_warnings_total{job="shop", instance="a", cause="refused sign"}', values: 0+9x20}
+      - {series: 'leasecache_client_warnings_total{job="search", instance="a", leasecache_cause="refused sign"}', values: 0+9x20}
+      - {series: 'leasecache_client_warnings_total{job="stock", instance="a", cause="refused sign"}', values: 0x8 500x11}
       - {series: 'leasecache_client_warnings_total{job="stock", instance="a", cause="too large"}', values: 0+1x20}
     alert_rule_test:
-      - {alertname: LeasecacheDatabaseFailedOver, eval_time: 9m, exp_alerts: []}
-      - alertname: LeasecacheDatabaseFailedOver
+      - {alertname: LeasecacheSignRefused, eval_time: 4m, exp_alerts: []}
+      - alertname: LeasecacheSignRefused
         eval_time: 10m
         exp_alerts:
-          - exp_labels: {severity: critical, job: shop}
+          - exp_labels: {severity: warning, job: shop}
             exp_annotations:
-              summary: "The database has failed over or crashed, so the cache may serve commits that it has lost"
-              runbook: docs/runbook.md#leasecachedatabasefailedover
-          - exp_labels: {severity: critical, job: search}
+              summary: "Clients bypass the cache, which serves another history of their database"
+              runbook: docs/runbook.md#leasecachesignrefused
+          - exp_labels: {severity: warning, job: search}
             exp_annotations:
-              summary: "The database has failed over or crashed, so the cache may serve commits that it has lost"
-              runbook: docs/runbook.md#leasecachedatabasefailedover
+              summary: "Clients bypass the cache, which serves another history of their database"
+              runbook: docs/runbook.md#leasecachesignrefused
 
   - name: one of two followers dies
     interval: 1m
