@@ -300,3 +300,39 @@ func TestFenceWatch(t *testing.T) {
 		}
 	})
 }
+
+// The shards serve another history than the watcher's database has. It changes that only once it has found the fence there.
+func TestFenceWatchNamesTheSign(t *testing.T) {
+	onDatabases(t, func(t *testing.T, w *fencedWorld) {
+		require.NoError(t, w.fence.Install(t.Context(), "another", 4))
+		sign, err := w.fence.History(t.Context())
+		require.NoError(t, err)
+		if w.flags[0] == "--sqlite" {
+			require.Zero(t, sign)
+			return
+		}
+		require.Equal(t, "STORED", w.send("set k 0 0 4\r\nlost"))
+		require.Equal(t, "HD", w.send("lg k Y1"))
+
+		ctx, cancel := context.WithCancel(t.Context())
+		var watcher sync.WaitGroup
+		defer watcher.Wait()
+		defer cancel()
+		var log journal
+		watcher.Go(func() {
+			run(ctx, append([]string{"--server", w.Admin, "fence", "watch", "--every", "20ms"}, w.flags...), io.Discard, &log)
+		})
+		await := func(text string) {
+			require.Eventually(t, func() bool { return strings.Contains(log.String(), text) }, time.Minute, 10*time.Millisecond, "%s", &log)
+		}
+		await("does not confirm the fence")
+		require.Equal(t, "HD", w.send("lg k"))
+
+		require.NoError(t, w.fence.Install(t.Context(), testCluster, 4))
+		require.NoError(t, w.fence.Retire(t.Context(), "another"))
+		await("has failed over")
+		require.Equal(t, "EN", w.send("lg k p"))
+		require.Equal(t, "EN", w.send(fmt.Sprint("lg k p y", sign)))
+		require.Equal(t, "VALUE k 0 4", w.send("get k"))
+	})
+}

@@ -243,6 +243,27 @@ func TestWrongFence(t *testing.T) {
 	require.Equal(t, http.StatusOK, call(cluster, 0, "1"))
 }
 
+func TestSigns(t *testing.T) {
+	n := start(t)
+	signs := get[api.Signs](n, api.PathSigns)
+	all := int(signs.ShardCount)
+	require.Equal(t, map[uint64]int{0: all}, signs.Shards)
+	name := func(cluster string, sign uint64, reply any) int {
+		return n.call("POST", api.PathSigns, fmt.Sprintf(`{"cluster":%q,"sign":"%d"}`, cluster, sign), reply)
+	}
+	require.Equal(t, http.StatusConflict, name("another", 1, new(api.Error)))
+	require.Equal(t, http.StatusBadRequest, name(signs.Cluster, 0, new(api.Error)))
+	for _, step := range []struct {
+		sign uint64
+		want api.SignNamed
+	}{{1, api.SignNamed{}}, {1<<64 - 1, api.SignNamed{Changed: all}}, {1, api.SignNamed{Refused: all}}} {
+		var named api.SignNamed
+		require.Equal(t, http.StatusOK, name(signs.Cluster, step.sign, &named))
+		require.Equal(t, step.want, named)
+	}
+	require.Equal(t, map[uint64]int{1<<64 - 1: all}, get[api.Signs](n, api.PathSigns).Shards)
+}
+
 func TestLongMoves(t *testing.T) {
 	n, f := start(t), &fakeCluster{}
 	n.admin.cluster = f

@@ -29,5 +29,8 @@ func (s *Server) nameSign(r *http.Request) (any, error) {
 		return nil, badRequest("the sign is missing")
 	}
 	changed, refused := s.srv.NameHistory(req.Sign)
+	if changed > 0 { // the audit log leaves these requests out
+		s.log.Warn("a watcher has named a new history of the database", "sign", req.Sign, "shards", changed, "from", r.RemoteAddr)
+	}
 	return api.SignNamed{Changed: changed, Refused: refused}, nil
 }
