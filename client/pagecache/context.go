@@ -103,28 +103,8 @@ func (l *lookups) wouldFind(ctx context.Context) error {
 
 // judge describes a value that may belong to the visitor, and returns nil for any other.
 func (l *lookups) judge(key, value any) error {
-	if isPlumbing(key, value) || l.isHarmless(value) {
+	if scope.IsPlumbing(key, value) || l.isHarmless(value) {
 		return nil
 	}
 	return fmt.Errorf("it has the type %T, and its key the type %T", value, key)
-}
-
-// isPlumbing reports whether libraries look a value up for each call.
-func isPlumbing(key, value any) bool {
-	if _, ok := key.(*int); ok {
-		return packageOf(value) == "context" // that package looks for the parent that cancels
-	}
-	from := packageOf(key)
-	return from == "go.opentelemetry.io/otel/trace" || from == "runtime/pprof"
-}
-
-func packageOf(value any) string {
-	t := reflect.TypeOf(value)
-	if t == nil {
-		return ""
-	}
-	if t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
-	return t.PkgPath()
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
+
+	"github.com/leasecache/leasecache/client/internal/typeinfo"
 )
 
 // The routers whose path values in the context go into a page's key. Merely allowing those values would not be enough:
@@ -19,7 +21,7 @@ const (
 
 // routerOf recognizes the context key of a router's path values.
 func routerOf(key any) (router int, ok bool) {
-	switch packageOf(key) {
+	switch typeinfo.PackageOf(key) {
 	case "github.com/go-chi/chi/v5", "github.com/go-chi/chi":
 		return chi, fmt.Sprint(key) == "chi context value RouteContext"
 	case "github.com/gorilla/mux":

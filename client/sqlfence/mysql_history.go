@@ -35,7 +35,7 @@ type myServer struct {
 
 // ask reads the start time only if withStart is set, because the server gathers all its status for it.
 func (s *myServer) ask(ctx context.Context, on rowQuerier, withStart bool) error {
-	started := "''"
+	started := "0"
 	if withStart {
 		started = myStartTime
 	}

@@ -170,22 +170,31 @@ func (f *Fences) beginLook(ctx context.Context, before *look) *look {
 	return l
 }
 
-// runLook asks until limited ends. Its first attempt has none of the values of the reader's context, so that a tracer does not add
-// a span to a request each second. A second attempt has them for the hooks of a pool, and also gets past a dead connection.
+// lookContext has the program's values of a reader's context, which a hook of the pool may need. It lacks the reader's span, or a
+// tracer would add to that request each second.
+type lookContext struct {
+	context.Context
+	reader context.Context
+}
+
+func (c lookContext) Value(key any) any {
+	if value := c.reader.Value(key); scope.IsOfProgram(key, value) {
+		return value
+	}
+	return c.Context.Value(key)
+}
+
+// runLook asks until limited ends. Its second attempt gets past a dead connection.
 func (f *Fences) runLook(limited, reader context.Context, l *look) {
 	defer l.cancel()
 	defer context.AfterFunc(f.config.Router.Context(), func() {
 		_ = nap.Sleep(limited, lookGrace)
 		l.cancel()
 	})()
-	ctx := scope.WithoutWaiting(limited)
+	ctx := scope.WithoutWaiting(lookContext{limited, reader})
 	sign, err := f.history.historian.History(ctx)
 	if err != nil && limited.Err() == nil {
 		scope.Of(ctx).AwaitCleanup()
-		withValues, cancel := context.WithCancel(context.WithoutCancel(reader))
-		defer cancel()
-		defer context.AfterFunc(limited, cancel)()
-		ctx = scope.WithoutWaiting(withValues)
 		sign, err = f.history.historian.History(ctx)
 	}
 	defer scope.Of(ctx).AwaitCleanup()

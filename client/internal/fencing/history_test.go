@@ -5,8 +5,10 @@ import (
 	"errors"
 	"log/slog"
 	"math"
+	"runtime/pprof"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -260,6 +262,38 @@ func TestANewSignRepeatsTheCheckOfTheFence(t *testing.T) {
 		db.failOver()
 		s.readFor(promised)
 		require.Equal(t, 1, db.count(&db.checks))
+	})
+}
+
+type tenantKey struct{}
+
+// hooked is a primary whose pool wants a tenant. It counts the looks that have none, or that have a label of the request.
+type hooked struct {
+	*primary
+	wrong *atomic.Int32
+}
+
+func (h hooked) History(ctx context.Context) (uint64, error) {
+	if _, isLabelled := pprof.Label(ctx, "request"); isLabelled || ctx.Value(tenantKey{}) == nil {
+		h.wrong.Add(1)
+	}
+	return h.primary.History(ctx)
+}
+
+func TestEachLookHasTheValuesOfAReader(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		db := hooked{newPrimary(), new(atomic.Int32)}
+		prices := cache.New(clienttest.New(t, db), "price", db.load)
+		for range 3 {
+			ctx, cancel := context.WithCancel(pprof.WithLabels(context.WithValue(t.Context(), tenantKey{}, "acme"), pprof.Labels("request", "7")))
+			_, err := prices.Get(ctx, 1)
+			cancel()
+			require.NoError(t, err)
+			time.Sleep(12 * time.Second)
+		}
+		require.Greater(t, db.count(&db.looks), 30)
+		require.Zero(t, db.wrong.Load())
+		db.with(func() { require.NotContains(t, db.lookEnds, context.Canceled) })
 	})
 }
 

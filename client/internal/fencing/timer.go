@@ -36,11 +36,11 @@ func (f *Fences) noteRead(ctx context.Context, now time.Time) *look {
 	return f.awaitedLook(ctx, now)
 }
 
-// runTimer passes the values of a reader's context on, because a hook of the pool may need them.
+// runTimer passes the values of the last reader's context on, because a hook of the pool may need them.
 func (f *Fences) runTimer() {
 	open, t := f.config.Router.Context(), &f.timer
+	ctx := open
 	for lastRead := time.Now(); nap.Sleep(open, tickEvery) == nil; {
-		ctx := open
 		if reader := t.reader.Swap(nil); reader != nil {
 			ctx = *reader
 			lastRead = time.Now()

@@ -25,6 +25,14 @@ func Pointee(t reflect.Type) reflect.Type {
 	return t
 }
 
+// PackageOf returns the import path of a value's type, also behind a pointer. It is empty for nil.
+func PackageOf(value any) string {
+	if value == nil {
+		return ""
+	}
+	return Pointee(reflect.TypeOf(value)).PkgPath()
+}
+
 // Exposed returns a field of an addressable struct as if it were exported, so that it can be set, and its methods called.
 func Exposed(field reflect.Value) reflect.Value {
 	if field.CanInterface() {
