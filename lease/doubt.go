@@ -24,7 +24,7 @@ func (t *Table) inDoubt(e *entry) bool {
 // no call has touched its key since, and this fence may end that doubt.
 func (t *Table) Fence(now int64, token Token) (shardCleared bool) {
 	t.Advance(now)
-	t.history.noteFence(token)
+	t.noteFence(now, token)
 	for i := len(t.doubted) - 1; i >= 0; i-- {
 		e := t.doubted[i]
 		left := e.doubts[:0]

@@ -73,7 +73,9 @@ func (h *History) append(b []byte) []byte {
 	b = binary.AppendUvarint(b, h.Sign)
 	b = binary.AppendUvarint(b, h.Former)
 	b = binary.AppendUvarint(b, uint64(h.Floor))
-	return appendBool(appendBool(b, h.Fenced), h.Unfenced)
+	b = appendBool(b, h.Fenced)
+	b = appendBool(b, h.Unfenced)
+	return appendBool(b, h.HasPlain)
 }
 
 func appendBool(b []byte, set bool) []byte {
@@ -198,6 +200,7 @@ func (d *handoverReader) history() History {
 	h := History{Sign: d.number(math.MaxUint64), Former: d.number(math.MaxUint64), Floor: d.token()}
 	h.Fenced = d.number(1) == 1
 	h.Unfenced = d.number(1) == 1
+	h.HasPlain = d.number(1) == 1
 	if h.Sign == 0 && h != (History{}) {
 		d.fail("a history without a sign")
 	}

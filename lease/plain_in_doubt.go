@@ -23,6 +23,9 @@ func (t *Table) doubtHides() bool { return t.doubtBelow != 0 && !t.plainInDoubt 
 
 // admitPlain comes before a plain store of a key, and returns the key's entry e, which a flush may have removed.
 func (t *Table) admitPlain(now int64, e *entry, key []byte) *entry {
+	if t.history.Unfenced {
+		t.history.HasPlain = true
+	}
 	if !t.doubtHides() {
 		return e
 	}
