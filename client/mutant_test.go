@@ -7,7 +7,7 @@ import (
 
 // The mutants of this package; `make mutants` runs them with the tests of package cache.
 func _(p *readPath, out *outcome, r *reader, l *sharedLoad, loads []*sharedLoad, m *aftermath, due removals, mayHaveFailed, aHasOutwaited, bHasOutwaited bool,
-	k *missedKey, in Intents, w leasedLoad, writer *attempt) {
+	k *missedKey, in Intents, w leasedLoad, writer *attempt, lending *lendingContext, key, value any) {
 	mutant.New("A24: a load for a tenant outlives its caller").In((*sharedReads).newContext).Always(!l.owner.endsLoad).
 		In((*sharedReads).leave).Never(r.endsLoad)
 	mutant.New("A24: an abandoned loader reads with a context that serves another request").In((*call).loadInCaller).Never(loads[0].owner.endsLoad)
@@ -20,5 +20,7 @@ func _(p *readPath, out *outcome, r *reader, l *sharedLoad, loads []*sharedLoad,
 	mutant.New("U20: a row of a failed transaction stays").In((*aftermath).end).Always(!mayHaveFailed)
 	mutant.New("U20: a failed write drops the values of a fence's loaders").In((*aftermath).end).Never(w.loader.HasOwnSnapshot())
 	mutant.New("U21: a function fills the key that it has announced").In((*readPath).loadOnce).Replace(writer.isAnnounced(p.writes, l.owner.key), false)
+	mutant.New("U22: a loader fills what it has read in the transaction").In((*readPath).loadOnce).Never(lending.hasLent.Load())
+	mutant.New("U22: any value of the context costs the fill").In((*lendingContext).Value).Always(!isSame(value, lending.given.Value(key)))
 	mutant.New("V6: a value that was waited for is not checked").In((*call).take).Never(out.filled)
 }

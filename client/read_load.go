@@ -96,12 +96,20 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 	writer := attemptOf(ctx)
 	err := p.fenceLeases(ctx, loads, &ends)
 	if err == nil {
-		inner := scope.EnterLoader(ctx, p.loaderOf(loads, all))
+		inner, lending := ctx, lend(ctx, writer)
+		if lending != nil {
+			inner = lending
+		}
+		inner = scope.EnterLoader(inner, p.loaderOf(loads, all))
 		own = scope.Of(inner)
 		if writer != nil {
 			p.writes.voidAfterFailure(ctx, own.Loader(), loads)
 		}
 		results, err = p.callLoader(inner, loads, load)
+		if lending != nil && lending.hasLent.Load() {
+			own.Unshare()
+			own.Uncache()
+		}
 		usedReplica = own.Loader().UsedReplica()
 		uncached = own.Loader().Uncached()
 		took = loadTime(loads[0].began, len(loads))

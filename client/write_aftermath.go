@@ -17,7 +17,8 @@ import (
 // likely in a program that keeps its transaction in the context:
 //
 //	U19. 1: W writes v1, and invalidates. 2: R fills v0. 3: W commits.
-//	U20. 1: W writes v1. 2: its loader finds the transaction in its context, and fills v1. 3: W rolls back.
+//	U20. 1: W writes v1. 2: its loader finds the transaction in an object of the request, where no lendingContext sees it, and
+//	fills v1. 3: W rolls back.
 //
 // It takes no intent, so it never fails or repeats the write, and promises only what Invalidate does. It has only the names of
 // typed caches, inner updates and loads. A name of the low-level Invalidate or FlushPrefix may be that of a session, which the

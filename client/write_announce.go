@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/base"
@@ -80,6 +81,7 @@ type attempt struct {
 	marks     *marks
 	outer     *attempt // of the write function that has called Update, or nil
 	aftermath aftermath
+	given     atomic.Pointer[context.Context] // to the write function, while that runs
 	// unfillable has the announced keys until the attempt has ended. Loads must not wait for mu, which is held while intents are opened.
 	unfillable sync.Map
 
@@ -112,6 +114,7 @@ func (a *attempt) isAnnounced(by *writePath, key string) bool {
 // end follows the write function, and the end of its intents.
 func (a *attempt) end(ctx context.Context, mayHaveCommitted, mayHaveFailed bool) {
 	a.unfillable.Clear()
+	a.given.Store(nil)
 	a.aftermath.end(mayHaveCommitted, mayHaveFailed).send(ctx)
 }
 

@@ -188,6 +188,7 @@ func (w *writePath) write(ctx context.Context, in Intents, write WriteFunc, o *u
 	scope.Of(wctx).UncachePage()
 	var fenceWait scope.WaitTime
 	wctx = context.WithValue(scope.EnterWrite(wctx, &fenceWait), attemptKey{}, in.attempt)
+	in.attempt.given.Store(new(wctx))
 
 	returned := false
 	succeeded := false

@@ -3,6 +3,7 @@ package cache_test
 import (
 	"context"
 	"errors"
+	"runtime/pprof"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -29,6 +30,13 @@ type service struct {
 
 type transactionKey struct{}
 
+// holderKey is for a manager that puts its transaction into an object of the request. The client cannot see a loader take that.
+type holderKey struct{}
+
+func withHolder(ctx context.Context) context.Context {
+	return context.WithValue(ctx, holderKey{}, new(atomic.Int64))
+}
+
 var errRefused = errors.New("the order is refused")
 
 func newService(t *testing.T, options ...cache.Option) *service {
@@ -44,6 +52,9 @@ func (s *service) find(ctx context.Context, _ int) (int64, error) {
 	if written, ok := ctx.Value(transactionKey{}).(int64); ok {
 		return written, nil
 	}
+	if holder, ok := ctx.Value(holderKey{}).(*atomic.Int64); ok && holder.Load() != 0 {
+		return holder.Load(), nil
+	}
 	return s.committed.Load(), nil
 }
 
@@ -51,7 +62,13 @@ func (s *service) find(ctx context.Context, _ int) (int64, error) {
 func (s *service) increment(ctx context.Context, fn func(context.Context) error, options ...client.UpdateOption) error {
 	return s.client.Update(ctx, nil, func(ctx context.Context, in client.Intents) error {
 		in.AcceptAnnounced()
-		if err := fn(context.WithValue(ctx, transactionKey{}, s.committed.Load()+1)); err != nil {
+		inner := context.WithValue(ctx, transactionKey{}, s.committed.Load()+1)
+		if holder, ok := ctx.Value(holderKey{}).(*atomic.Int64); ok {
+			holder.Store(s.committed.Load() + 1)
+			defer holder.Store(0)
+			inner = ctx
+		}
+		if err := fn(inner); err != nil {
 			return client.RolledBack(err)
 		}
 		if _, err := in.OpenAnnounced(ctx); err != nil {
@@ -202,7 +219,7 @@ func TestSchedule_U20_ARowOfAFailedTransactionDoesNotStay(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				s := newService(t)
-				require.ErrorIs(t, s.increment(t.Context(), func(ctx context.Context) error {
+				require.ErrorIs(t, s.increment(withHolder(t.Context()), func(ctx context.Context) error {
 					assert.NoError(t, read(ctx, s))
 					return errRefused
 				}), errRefused)
@@ -217,7 +234,7 @@ func TestSchedule_U20_ALoadOutlivesTheFailedFunction(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newService(t)
 		slow := cache.New(s.client, "slow", afterSecond(s.find))
-		require.ErrorIs(t, s.increment(t.Context(), func(ctx context.Context) error {
+		require.ErrorIs(t, s.increment(withHolder(t.Context()), func(ctx context.Context) error {
 			go func() { _, _ = slow.Get(context.WithoutCancel(ctx), 1) }()
 			time.Sleep(time.Second / 2)
 			return errRefused
@@ -251,7 +268,7 @@ func TestSchedule_U21_AnAnnouncedKeyIsNotFilled(t *testing.T) {
 		s := newService(t)
 		whole := cache.New(s.client, "whole", s.ours.Get, cache.IgnoreParts())
 		var kept context.Context
-		require.NoError(t, s.increment(t.Context(), func(ctx context.Context) error {
+		require.NoError(t, s.increment(withHolder(t.Context()), func(ctx context.Context) error {
 			kept = context.WithoutCancel(ctx)
 			assert.NoError(t, s.ours.Announce(ctx, 1))
 			own, err := whole.Get(ctx, 1)
@@ -263,5 +280,59 @@ func TestSchedule_U21_AnAnnouncedKeyIsNotFilled(t *testing.T) {
 		_, err := s.ours.Get(kept, 1)
 		require.NoError(t, err)
 		require.Equal(t, client.Hit, peek(t, s.client, s.ours.Key(1)).Status, "a worker fills it after the commit")
+	})
+}
+
+// 1: W writes v1. 2: its loader takes the transaction from its context. 3: R must get v0, before W has ended.
+func TestSchedule_U22_ALoaderThatTakesTheTransactionFillsNothing(t *testing.T) {
+	for name, read := range map[string]func(context.Context, *service) error{
+		"Get":            func(ctx context.Context, s *service) error { _, err := s.ours.Get(ctx, 1); return err },
+		"GetMany":        func(ctx context.Context, s *service) error { _, err := s.ours.GetMany(ctx, []int{1, 2}); return err },
+		"another client": func(ctx context.Context, s *service) error { _, err := s.theirs.Get(ctx, 1); return err },
+		"a whole": func(ctx context.Context, s *service) error {
+			_, err := cache.New(s.client, "whole", s.ours.Get, cache.IgnoreParts()).Get(ctx, 1)
+			return err
+		},
+		"an inner update": func(ctx context.Context, s *service) error {
+			return s.ours.Update(ctx, 2, func(ctx context.Context, _ client.Intents) error { _, err := s.ours.Get(ctx, 1); return err })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := newService(t)
+				pool := context.WithValue(t.Context(), transactionKey{}, "the pool, which the transaction replaces")
+				require.NoError(t, s.increment(pool, func(ctx context.Context) error {
+					assert.NoError(t, read(ctx, s))
+					assert.Zero(t, s.client.Stats().Fills)
+					assert.Zero(t, get(t, s.theirs, 1))
+					return nil
+				}))
+			})
+		})
+	}
+}
+
+func TestSchedule_U22_OtherValuesOfTheContextCostNoHits(t *testing.T) {
+	type loggerKey struct{}
+	bubble.Test(t, func(t *testing.T) {
+		s := newService(t)
+		rates := cache.New(s.client, "rate", func(ctx context.Context, _ int) (int, error) {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			_, isLabelled := pprof.Label(ctx, "step")
+			assert.True(t, isLabelled)
+			return len(ctx.Value(loggerKey{}).(map[string]int)), nil
+		})
+		var kept context.Context
+		require.NoError(t, s.increment(context.WithValue(t.Context(), loggerKey{}, map[string]int{}), func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(pprof.WithLabels(ctx, pprof.Labels("step", "tax")), time.Second)
+			defer cancel()
+			kept = context.WithoutCancel(ctx)
+			_, err := rates.Tenant("acme").GetMany(ctx, []int{1})
+			return err
+		}))
+		_, err := s.ours.Get(kept, 1)
+		require.NoError(t, err)
+		require.EqualValues(t, 2, s.client.Stats().Fills, "nor does a worker lose them that has outlived the function")
 	})
 }
