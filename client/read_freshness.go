@@ -30,8 +30,8 @@ type FreshnessOptions struct {
 	// invalidates only after its commit. If all writers use Update, no grace period is needed [negative: none].
 	Grace time.Duration
 	// Equal reports whether a cached value and a loaded one are the same, for loaders that may return different bytes
-	// for the same rows [the same bytes; values with different Flags are not compared, as another release of the
-	// program may have encoded one of them].
+	// for the same rows [a typed cache compares the decoded values. Others compare the bytes, but not if the Flags differ, as
+	// another release of the program may have encoded one of them].
 	Equal func(cached, loaded Value) bool
 }
 
@@ -41,8 +41,8 @@ type FreshnessOptions struct {
 //
 // A comparison runs in the background, one at a time, and delays no caller. It calls the loader that was given to Get,
 // with the values of its context, and perhaps after Get has returned, also for a tenant. So that context must not be one that a
-// framework reuses. Hits of GetMulti, and of a Get inside a loader or a write function, are not compared. The connector repeats the
-// query on a connection of its own.
+// framework reuses. Hits of GetMulti, of a Get inside a loader or a write function, and of a typed cache under gin's own context, are
+// not compared. The connector repeats the query on a connection of its own.
 func (c *Client) CheckFreshness(o FreshnessOptions) {
 	o.Share = cmp.Or(o.Share, 0.01)
 	setDefault(&o.Pause, time.Second)
@@ -83,9 +83,10 @@ type freshness struct {
 type sampledHit struct {
 	ctx    context.Context
 	key    string
-	load   base.Loader  // nil if the hit cannot be compared
-	copy   *local.Copy  // nil unless it came from the client's memory
-	source *deps.Source // of the copy
+	load   base.Loader     // nil if the hit cannot be compared
+	same   hook.Comparison // nil if its bytes count
+	copy   *local.Copy     // nil unless it came from the client's memory
+	source *deps.Source    // of the copy
 }
 
 // oldValue is a value that differed from the database.
@@ -126,6 +127,16 @@ func laterLoader(lowLevel base.Loader, typed *hook.Read) base.Loader {
 		ctx, _ = payoff.StartLoad(ctx, false) // the costs of a comparison do not count
 		return load(ctx, keys)
 	}, nil)
+}
+
+// comparisonOf takes a read that may be nil.
+func comparisonOf(typed *hook.Read) hook.Comparison {
+	if typed != nil {
+		if caller, ok := typed.Caller.(hook.Comparer); ok {
+			return caller.Comparer()
+		}
+	}
+	return nil
 }
 
 func (f *freshness) offer(h sampledHit) {
@@ -173,7 +184,7 @@ func (f *freshness) compare(h sampledHit) {
 	if isFailure(err) {
 		return
 	}
-	equal, certain := f.equal(first, loaded, err == nil)
+	equal, certain := f.equal(first, loaded, err == nil, h.same)
 	if !certain {
 		return
 	}
@@ -237,7 +248,7 @@ func (f *freshness) load(h sampledHit) (v Value, err error) {
 }
 
 // equal compares what the cache and the database have. Without found, the database has no value.
-func (f *freshness) equal(hit LeaseResult, loaded Value, found bool) (equal, certain bool) {
+func (f *freshness) equal(hit LeaseResult, loaded Value, found bool, same hook.Comparison) (equal, certain bool) {
 	var partsThen, partsNow []byte
 	partsThen, hit.Flags, hit.Value = reserved.SplitParts(hit.Flags, hit.Value)
 	partsNow, loaded.Flags, loaded.Data = reserved.SplitParts(loaded.Flags, loaded.Data)
@@ -249,9 +260,8 @@ func (f *freshness) equal(hit LeaseResult, loaded Value, found bool) (equal, cer
 		return negative && !found, true
 	case f.o.Equal != nil:
 		return f.o.Equal(Value{Data: hit.Value, Flags: hit.Flags, Cached: true}, loaded), true
-	case hit.Flags != loaded.Flags && (hit.Flags^loaded.Flags)&^reserved.MaskFingerprint == 0:
-		// A value without a fingerprint is served as one of this type. One with another fingerprint is not served.
-		return bytes.Equal(hit.Value, loaded.Data), hit.Flags&reserved.MaskFingerprint == 0
+	case same != nil:
+		return same(base.Value{Data: hit.Value, Flags: hit.Flags}, base.Value(loaded))
 	case hit.Flags != loaded.Flags:
 		// An empty value may stand for a missing row, as in package cache, whatever its flags are.
 		return false, len(hit.Value) == 0 || len(loaded.Data) == 0

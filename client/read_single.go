@@ -72,7 +72,7 @@ func (k *single) complete() {
 	}
 	k.record(r)
 	if f := k.path.sampler(k.ctx, r.key); f != nil && r.event.Result == ReadHit {
-		f.offer(sampledHit{ctx: k.ctx, key: r.key, load: laterLoader(k.loader, k.o.typed)})
+		f.offer(sampledHit{ctx: k.ctx, key: r.key, load: laterLoader(k.loader, k.o.typed), same: comparisonOf(k.o.typed)})
 	}
 	k.path.countRead(k.ctx, &r.event, k.came)
 }

@@ -8,13 +8,15 @@ import (
 	"reflect"
 
 	"github.com/leasecache/leasecache/client/internal/base"
+	"github.com/leasecache/leasecache/client/internal/compare"
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/typed"
 	"github.com/leasecache/leasecache/internal/parts"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
-// Gob stores values by encoding/gob instead of JSON. Only Go programs can read them.
+// Gob stores values by encoding/gob instead of JSON. Only Go programs can read them. A time loses the name of its zone, and an
+// empty slice returns as nil.
 func Gob() Option {
 	return func(s *settings) {
 		s.format().Codec = typed.Codec{
@@ -39,18 +41,13 @@ func Gob() Option {
 //		func(m any) ([]byte, error) { return proto.Marshal(m.(proto.Message)) },
 //		func(data []byte, m any) error { return proto.Unmarshal(data, m.(proto.Message)) },
 //	)
+//
+// The codec also gets values of type []byte, so it can encrypt them. That needs a fingerprint: with NoFingerprint they are not cached,
+// and a store refuses to write them. A named type such as `type Secret []byte` always works.
 func Codec(marshal func(value any) ([]byte, error), unmarshal func(data []byte, into any) error) Option {
 	return func(s *settings) {
 		s.format().Codec = typed.Codec{Marshal: marshal, Unmarshal: unmarshal, Foreign: true}
 	}
-}
-
-// flags returns the client flags of an uncompressed value.
-func (s *settings) flags() uint32 {
-	if s.version == 0 {
-		return s.fingerprint
-	}
-	return s.fingerprint | reserved.FlagVersion | uint32(s.version)
 }
 
 // lacksMarkers reports whether a hit in a cache of sqlcache was stored by another loader, so that nothing invalidates it.
@@ -97,16 +94,38 @@ func decode[V any](s *settings, v base.Value) (value V, missing bool, err error)
 	}
 	_, v.Flags, v.Data = reserved.SplitParts(v.Flags, v.Data)
 	switch flags := v.Flags &^ reserved.FlagCompressed; {
-	case flags&reserved.FlagMissing != 0:
+	case s.acceptsMissing(flags):
 		return value, true, nil
 	case v.Unshared != nil:
 		return *v.Unshared.(*V), false, nil
-	case flags == s.flags(), flags == s.flags()&^reserved.MaskFingerprint:
-	case (flags^s.flags())&^reserved.MaskFingerprint == 0:
+	case s.acceptsValue(flags):
+	case flags&^reserved.MaskFingerprint == s.flags(0):
 		return value, false, hook.ErrRival
 	default:
 		return value, false, errors.New("the cached value was stored by another release or another program")
 	}
-	value, err = typed.Decode[V](s.format(), v.Data, v.Flags&reserved.FlagCompressed != 0)
+	value, err = typed.Decode[V](s.format(), v.Data, v.Flags)
 	return value, false, err
+}
+
+// Comparer implements hook.Comparer. One value may have many encodings, as under a codec that encrypts.
+func (r *reading[K, V]) Comparer() hook.Comparison {
+	s := &r.c.settings
+	return func(cached, loaded base.Value) (equal, certain bool) {
+		then, wasMissing, err1 := decode[V](s, cached)
+		now, isMissing, err2 := decode[V](s, loaded)
+		switch {
+		case err1 != nil || err2 != nil:
+			return false, false
+		case wasMissing || isMissing:
+			return wasMissing == isMissing, true
+		case bytes.Equal(cached.Data, loaded.Data), reflect.DeepEqual(then, now):
+			return true, true
+		case s.format().IsJSON() && cached.Flags == loaded.Flags:
+			return false, true
+		}
+		lost, _ := compare.Values(&then, &now, nil)
+		gained, _ := compare.Values(&now, &then, nil)
+		return lost == nil && gained == nil, true
+	}
 }

@@ -32,11 +32,12 @@
 //
 // Values are stored as JSON, and those of type []byte as they are; [Codec] and [Gob] change that. Each caller gets its
 // own copy. A value that would not come back as the loader returned it is not cached: the caller gets the loader's
-// value, and the log a warning that names the field. See [AllowLoss] and client.Options.Strict.
+// value, and the log a warning that names the field. See [AllowLoss] and client.Options.Strict. By default, a hit also
+// keeps the zone of a time, nil apart from empty, and the type in an interface.
 //
-// A stored value has a fingerprint of its type, so a release of your program that changes the type loads the value
-// again. Raise the [Version] only if values change their meaning. All releases use the same keys, so an invalidation
-// by one reaches all.
+// A stored value has a fingerprint of its type, and of the statement of a loader such as sqlfence.Query. So a release of
+// your program that changes either loads the value again. Raise the [Version] only if values change their meaning in
+// another way. All releases use the same keys, so an invalidation by one reaches all.
 //
 // # Times
 //

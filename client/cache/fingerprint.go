@@ -1,92 +1,78 @@
 package cache
 
 import (
-	"fmt"
 	"reflect"
-	"slices"
-	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/leasecache/leasecache/client/internal/typed"
 	"github.com/leasecache/leasecache/client/internal/typeinfo"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
-// setFingerprint makes the fingerprint from the codec, the shape of the values' type, and whether they have tags or markers.
+// fingerprints are in their bits of the flags. Both are 0 with NoFingerprint.
+type fingerprints struct {
+	own uint32
+	// ofType lacks the statement. 0.15.0 stores it, and so does a loader that is not a fence's own function. Such values count as well,
+	// or two programs would replace each other's for ever.
+	ofType uint32
+}
+
+// setFingerprints makes them from the codec, the shape of the values' type, the statement, and whether the values have tags or markers.
 //
 // This is a stored format: after a change, all programs would load each of their values again.
-func (s *settings) setFingerprint(t reflect.Type, tagged bool) {
-	if s.plainFlags {
+func (s *settings) setFingerprints(t reflect.Type, tagged bool) {
+	f := s.format()
+	if f.HasFingerprint = !s.plainFlags; s.plainFlags {
 		return
 	}
-	const lowest = reserved.MaskVersion + 1
-	codec := &s.format().Codec
-	sum := uint64(uint32(xxhash.Sum64String(codec.Name + " " + shape(codec, t))))
+	var steps uint64 // are added to the hash, so that these changes are never missed
 	if tagged {
-		sum++ // so that this change is never missed
+		steps++
 	}
 	if s.marked { // an earlier loader's value may have markers too, but only those of its parts
-		sum += 2
+		steps += 2
 	}
-	s.fingerprint = (1 + uint32(sum%uint64(reserved.MaskFingerprint/lowest))) * lowest
+	if s.encodesBytes = f.Codec.Foreign && t == reflect.TypeFor[[]byte](); s.encodesBytes { // 0.15.0 stores them without the codec
+		steps += 4
+	}
+	text := f.Codec.Name + " " + typeinfo.Shape(t, f.Codec.Name)
+	if s.isTwin {
+		text += typeinfo.Name(t)
+	}
+	sum := func(text string) uint32 { return fingerprintOf(uint64(uint32(xxhash.Sum64String(text))) + steps) }
+	s.fingerprints = fingerprints{own: sum(text + s.statement), ofType: sum(text)}
 }
 
-// shape describes what a codec sees of a type: a line for each struct in it. The names of types do not count, unless they
-// decode themselves.
-func shape(c *typed.Codec, t reflect.Type) string {
-	var structs []reflect.Type
-	var open []reflect.Type
-	var name func(t reflect.Type) string
-	name = func(t reflect.Type) (text string) {
-		if slices.Contains(open, t) { // such as type tree map[string]tree
-			return "..."
-		}
-		open = append(open, t)
-		defer func() { open = open[:len(open)-1] }()
-		if typeinfo.DecodesItself(t) {
-			text = t.Name() + "="
-		}
-		switch t.Kind() {
-		case reflect.Pointer:
-			return text + "*" + name(t.Elem())
-		case reflect.Slice:
-			return text + "[]" + name(t.Elem())
-		case reflect.Array:
-			return fmt.Sprintf("%s[%d]%s", text, t.Len(), name(t.Elem()))
-		case reflect.Map:
-			return text + "map[" + name(t.Key()) + "]" + name(t.Elem())
-		case reflect.Struct:
-			if !slices.Contains(structs, t) {
-				structs = append(structs, t)
-			}
-			return fmt.Sprint(text, "struct", slices.Index(structs, t))
-		}
-		return text + t.Kind().String()
-	}
-	var text strings.Builder
-	text.WriteString(name(typeinfo.Pointee(t)))
-	for i := 0; i < len(structs); i++ { // name adds to them
-		text.WriteString("\n")
-		for _, f := range fieldsOf(c, structs[i]) {
-			if f.IsExported() || f.Anonymous {
-				fmt.Fprintf(&text, "%s %t %s %q;", f.Name, f.Anonymous, name(f.Type), f.Tag)
-			} else if !typeinfo.DecodesItself(structs[i]) { // the inside of time.Time may change with Go
-				text.WriteString(f.Name + ";")
-			}
-		}
-	}
-	return text.String()
+const lowestFingerprint = reserved.MaskVersion + 1
+
+// fingerprintOf never returns 0.
+func fingerprintOf(n uint64) uint32 {
+	return (1 + uint32(n%uint64(reserved.MaskFingerprint/lowestFingerprint))) * lowestFingerprint
 }
 
-// fieldsOf returns the fields of a struct. Only the program's own codec may depend on their order, and on any tag.
-func fieldsOf(c *typed.Codec, t reflect.Type) []reflect.StructField {
-	fields := slices.Collect(t.Fields())
-	if !c.Foreign {
-		slices.SortStableFunc(fields, func(a, b reflect.StructField) int { return strings.Compare(a.Name, b.Name) })
-		for i, f := range fields {
-			fields[i].Tag = reflect.StructTag(f.Tag.Get(c.Name))
-		}
+// flags returns the client flags of an uncompressed value with a fingerprint.
+func (s *settings) flags(fingerprint uint32) uint32 {
+	if s.version == 0 {
+		return fingerprint
 	}
-	return fields
+	return fingerprint | reserved.FlagVersion | uint32(s.version)
+}
+
+// missingFlags is flags for a missing row. Its version moves the fingerprint, because CheckFreshness of 0.15.0 would take an entry
+// with any other bits for an old one.
+func (s *settings) missingFlags(fingerprint uint32) uint32 {
+	if s.version != 0 {
+		fingerprint = fingerprintOf(uint64(fingerprint/lowestFingerprint) + uint64(s.version))
+	}
+	return reserved.FlagMissing | fingerprint
+}
+
+// acceptsValue reports whether this cache may decode a value with these flags. Other languages store none with a fingerprint.
+func (s *settings) acceptsValue(flags uint32) bool {
+	return flags == s.flags(s.fingerprints.own) || flags == s.flags(s.fingerprints.ofType) || flags == s.flags(0) && !s.encodesBytes
+}
+
+// acceptsMissing is acceptsValue for a missing row. That of 0.15.0 has no version.
+func (s *settings) acceptsMissing(flags uint32) bool {
+	return flags == s.missingFlags(s.fingerprints.own) || flags == s.missingFlags(s.fingerprints.ofType) || flags == reserved.FlagMissing && s.version == 0
 }

@@ -12,7 +12,8 @@ import (
 )
 
 // Normalize gives one key to ids that the database takes for the same row: pass strings.ToLower for a UUID in a string, or
-// time.Time.UTC for an instant. Loaders and the function of Tagged get the normalized id [each spelling has its own key].
+// time.Time.UTC for an instant. Loaders and the function of Tagged get the normalized id [each spelling has its own key, and an id with
+// a UUID in capitals or a time outside of UTC is not cached].
 //
 // A running service needs two deploys for it. In the first, let all writers also name the normalized ids, with Also and in
 // Invalidate, and not by Key. In the second, add the option. Then call Flush. A follower names ids as the database stores them,
@@ -61,12 +62,13 @@ func (c *Cache[K, V]) text(id K) string {
 	return string(text)
 }
 
-// checkSpelling warns of a value that would be stored where its writers are unlikely to look.
-func (c *Cache[K, V]) checkSpelling(id K) error {
-	if text := c.text(id); c.normalize == nil && usual(text) != text {
-		return c.warn(warning.IDSpelling, errUnusual)
+// isUnusual reports whether a value would be stored where its writers are unlikely to look.
+func (c *Cache[K, V]) isUnusual(id K) bool {
+	if c.normalize != nil {
+		return false
 	}
-	return nil
+	text := c.text(id)
+	return usual(text) != text
 }
 
 // spellingsOf returns the ids of a name, and their usual spellings.

@@ -47,6 +47,12 @@ func testSpellings[K comparable](t *testing.T, usual, other K, normal func(K) K)
 		require.Equal(t, row, get(t, plain, other))
 	}
 
+	whole := cache.New(c, "whole", func(ctx context.Context, _ int) (int, error) { return plain.Get(ctx, other) })
+	require.Equal(t, row, get(t, whole, 1))
+	require.NoError(t, plain.Update(ctx, usual, write))
+	require.Equal(t, row, get(t, whole, 1))
+	require.Equal(t, row, get(t, plain, other), "no write under the usual spelling reaches this one, so it is not cached")
+
 	require.Equal(t, plain.Key(usual), normalized.Key(other))
 	require.NoError(t, normalized.Update(ctx, usual, write))
 	found, err := normalized.GetMany(ctx, []K{usual, other})

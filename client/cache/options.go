@@ -20,11 +20,15 @@ type settings struct {
 	formatOptions
 
 	plainFlags  bool
-	fingerprint uint32 // in its bits of the flags
 	near        bool
 	followed    bool
 	ignoreParts bool
-	marked      bool // the loader is from sqlcache.Load
+
+	marked       bool   // the loader is from sqlcache.Load
+	statement    string // of a fence's loader; see typed.WithStatement
+	isTwin       bool   // the client has an earlier cache of this kind, whose other type has the same shape
+	encodesBytes bool   // the values are []byte, and the program has its own codec
+	fingerprints fingerprints
 }
 
 // formatOptions are those that package store takes too.
@@ -51,16 +55,15 @@ func MissingTTL(d time.Duration) Option { return func(s *settings) { s.missing =
 func StaleFor(d time.Duration) Option { return func(s *settings) { s.stale = d } }
 
 // Version sets the version of the values' format [0]. Raise it when values change their meaning but not their
-// type, such as from cents to euros, and when the functions of Tagged or Codec change. One change of type in 2,047 keeps its
-// fingerprint by chance; raise the version if you cannot accept that.
+// type, such as from cents to euros, and when the functions of Tagged or Codec change. Raise it also for the values that are made
+// from them. One change of type or statement in 2,047 keeps its fingerprint by chance; raise the version if you cannot accept that.
 func Version(n uint16) Option { return func(s *settings) { s.version = n } }
 
 // AllowLoss says that the struct fields with these names need not come back from the cache as the loader returned them.
 // Without names it allows any loss [a value that would lose data is not cached].
 //
-// An entity of ent with its edges needs "loadedTypes". The check ignores the zone of a time, and the difference between nil
-// and an empty slice or map. A type that decodes itself is compared by its method Equal or Value, so a loss inside it can go
-// unnoticed.
+// An entity of ent with its edges needs "loadedTypes". A type that decodes itself is compared by its method Equal or Value, so a
+// loss inside it can go unnoticed.
 func AllowLoss(fields ...string) Option {
 	fields = retain.Strings(fields)
 	return func(s *settings) {
@@ -71,7 +74,8 @@ func AllowLoss(fields ...string) Option {
 }
 
 // NoFingerprint keeps the fingerprint of the type out of the client flags, for readers in other languages that interpret
-// the flags. Then you must raise Version whenever the type changes.
+// the flags. Then you must raise Version whenever the type or the statement changes. Values are always plain JSON, so a time
+// loses the name of its zone, nil and empty may change places, and a number in an interface returns as a float64.
 func NoFingerprint() Option { return func(s *settings) { s.plainFlags = true } }
 
 // IgnoreParts stops the cache from recording which other cached values a loader reads. Hits then need not check those parts, but the

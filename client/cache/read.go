@@ -34,7 +34,7 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, wantsCopy bool) (no
 	if err != nil {
 		return none, err
 	}
-	r := c.beginReadingOne(key, id)
+	r := c.beginReadingOne(ctx, key, id)
 	defer r.release()
 	if c.keys.Loss != nil {
 		r.Alone = true
@@ -107,7 +107,7 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm *warming[K]) 
 	if len(keys) == 0 {
 		return found, failure
 	}
-	r := c.beginReading()
+	r := c.beginReading(ctx)
 	defer r.release()
 	r.Keys, r.ids, r.Results = keys, ids, make([]base.Result, len(keys))
 	r.InCaller, r.decoded = true, make(map[string]decoded[V], len(keys))
@@ -134,8 +134,9 @@ func (c *Cache[K, V]) getMany(ctx context.Context, given []K, warm *warming[K]) 
 // reading is one call of Get or GetMany, and its hook.Caller.
 type reading[K comparable, V any] struct {
 	hook.Read
-	c   *Cache[K, V]
-	ids []K // for each key
+	c        *Cache[K, V]
+	ids      []K  // for each key
+	isReused bool // its context will serve another request
 
 	decoded map[string]decoded[V] // the values of GetMany
 
@@ -146,7 +147,7 @@ type reading[K comparable, V any] struct {
 	last   decoded[V]
 }
 
-func (c *Cache[K, V]) beginReading() *reading[K, V] {
+func (c *Cache[K, V]) beginReading(ctx context.Context) *reading[K, V] {
 	c.use.noteRead(c.keys.Tenant)
 	r, _ := c.readings.Get().(*reading[K, V])
 	if r == nil {
@@ -154,12 +155,17 @@ func (c *Cache[K, V]) beginReading() *reading[K, V] {
 	}
 	r.c, r.Source, r.Caller, r.Stale = c, c.source, r, c.stale > 0
 	r.Payoff = c.use.payoff
-	r.EndsLoad = c.keys.Tenant != ""
+	r.isReused = ctx.Value(ginKey) != nil
+	r.EndsLoad = c.keys.Tenant != "" || r.isReused
 	return r
 }
 
-func (c *Cache[K, V]) beginReadingOne(key string, id K) *reading[K, V] {
-	r := c.beginReading()
+// ginKey is gin.ContextKey. Only a context that is made from gin's own has a value for it, and gin gives that to the next request.
+// The contexts of Fiber have no such key.
+const ginKey = "_gin-gonic/gin/contextkey"
+
+func (c *Cache[K, V]) beginReadingOne(ctx context.Context, key string, id K) *reading[K, V] {
+	r := c.beginReading(ctx)
 	r.Keys = append(r.key[:0], key)
 	r.ids = append(r.id[:0], id)
 	r.Results = r.result[:]
@@ -174,7 +180,7 @@ func (r *reading[K, V]) release() {
 
 // Loader returns a function that does not use the reading, because it may outlive it.
 func (r *reading[K, V]) Loader(later bool) base.Loader {
-	if later && r.InCaller {
+	if later && (r.InCaller || r.isReused) {
 		return nil
 	}
 	c, idOf := r.c, idsByKey(r.Keys, r.ids)

@@ -106,7 +106,7 @@ func TestOtherFormsOfAValueAreNoLoss(t *testing.T) {
 	}
 	now := time.Now().In(time.FixedZone("here", 5400))
 	hit(t, row{
-		mu: new(sync.Mutex), At: time.Now(), Deleted: sql.NullTime{Time: now, Valid: true}, ByDay: map[time.Time]int{now: 1},
+		mu: new(sync.Mutex), At: time.Now(), Deleted: sql.NullTime{Time: now, Valid: true}, ByDay: map[time.Time]int{now.UTC(): 1},
 		Doc: json.RawMessage(`{"a": "<b>"}`), Price: pgtype.Numeric{Int: big.NewInt(100), Valid: true},
 		Stamp: pgtype.Timestamptz{Time: now, Valid: true}, Big: big.NewInt(-5), IP: net.IP{10, 0, 0, 1}, Addr: netip.IPv6Loopback(),
 		Empty: []int{}, Any: map[string]any{"a": []any{1.5, nil}}, Tree: tree{"a": nil}, Next: new(row),
@@ -267,16 +267,6 @@ func TestAllowLoss(t *testing.T) {
 	for _, option := range []cache.Option{cache.AllowLoss(), cache.AllowLoss("Blocked", "limit")} {
 		require.Equal(t, account{Name: "a"}, hit(t, account{"a", true, 7}, option))
 	}
-}
-
-// A program may rely on the float64.
-func TestNumberInAnInterfaceStaysCached(t *testing.T) {
-	c := connect(t, testnode.Start(t))
-	values := cache.New(c, "value", constant(map[string]any{"n": 5}))
-	for range 2 {
-		require.Equal(t, map[string]any{"n": 5.0}, get(t, values, 1))
-	}
-	require.Equal(t, map[string]uint64{"changed type": 1}, c.Stats().Warnings)
 }
 
 func TestReadersDoNotShareAnUnencodableValue(t *testing.T) {

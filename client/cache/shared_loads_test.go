@@ -107,6 +107,31 @@ func TestSchedule_A24_ALoadForATenantEndsWithItsCaller(t *testing.T) {
 	}
 }
 
+// The same without a tenant of the cache, for a context that is made from gin's.
+func TestSchedule_A24_ALoadUnderGinsContextEndsWithItsCaller(t *testing.T) {
+	fromGin := func(c *pooledContext) context.Context {
+		//lint:ignore SA1029 gin's key is such a string
+		return context.WithValue(c, "_gin-gonic/gin/contextkey", c)
+	}
+	bubble.Test(t, func(t *testing.T) {
+		server := clienttest.Start(t)
+		owners := cache.New(server.Client(client.Options{MaxWait: shortWait}), "owner", afterSecond(tenantOfRequest))
+		ann := func() {
+			ctx := new(pooledContext).serve(t, "acme", 100*time.Millisecond)
+			_, err := owners.Get(fromGin(ctx), 1)
+			ctx.serve(t, "globex", time.Hour)
+			assert.ErrorIs(t, err, context.DeadlineExceeded)
+		}
+		bob := func() {
+			owner, err := owners.Get(fromGin(new(pooledContext).serve(t, "acme", time.Hour)), 1)
+			assert.NoError(t, err)
+			assert.Equal(t, "acme", owner)
+		}
+		shareLoad(t, server, owners.Key(1), ann, bob)
+		bob()
+	})
+}
+
 // The same, but the load has the lease, so its row would stay in the cache.
 func TestSchedule_A24_AnotherTenantsRowIsNotFilled(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

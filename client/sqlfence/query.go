@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/typed"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/sqltext"
 )
@@ -30,7 +31,7 @@ import (
 func Query[K, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error)) func(context.Context, K) (V, error) {
 	statement = strings.Clone(statement)
 	q := newQuery(f, statement, scan)
-	return func(ctx context.Context, id K) (first V, err error) {
+	return typed.WithStatement(q.statement.Essence(), func(ctx context.Context, id K) (first V, err error) {
 		rows, err := q.run(ctx, statement, rules.Arguments(id, q.takesSeveral), func(V) bool { return true })
 		if err != nil {
 			return first, err
@@ -39,16 +40,16 @@ func Query[K, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error)
 			return first, sql.ErrNoRows
 		}
 		return rows[0], nil
-	}
+	})
 }
 
 // QueryList is [Query] for all rows of the statement. Without rows, the list is nil.
 func QueryList[K, V any](f *Fence, statement string, scan func(*sql.Rows) (V, error)) func(context.Context, K) ([]V, error) {
 	statement = strings.Clone(statement)
 	q := newQuery(f, statement, scan)
-	return func(ctx context.Context, id K) ([]V, error) {
+	return typed.WithStatement(q.statement.Essence(), func(ctx context.Context, id K) ([]V, error) {
 		return q.run(ctx, statement, rules.Arguments(id, q.takesSeveral), nil)
-	}
+	})
 }
 
 // query is the statement of one loader.

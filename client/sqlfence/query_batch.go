@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasecache/leasecache/client/internal/typed"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/batch"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/rules"
@@ -26,8 +27,9 @@ import (
 // Each row must belong to one id, and must not depend on the other ids. If the statement shows otherwise, as by an OFFSET,
 // it runs for each id alone.
 //
-// Each id gets the first row that has this id. An integer or a UUID gets no other row, so a statement that redirects ids needs Query.
-// Any other id may have a spelling that only the database knows, so it otherwise gets the first row that is found for it alone.
+// Each id gets the first row that has this id. An integer or a UUID fails if it finds only other rows, so a statement that
+// redirects ids needs Query. Any other id may have a spelling that only the database knows, so it otherwise gets the first row that
+// is found for it alone.
 //
 // One statement reads up to 1,024 ids. Further statements ask for the ids that may have a row in another spelling, and find an id or
 // a row that causes an error. That id fails alone, but a timeout or a wrong number of columns fails all ids.
@@ -62,15 +64,15 @@ func QueryBatch[K comparable, V any](
 		return q.run(ctx, text, args, isLast)
 	}
 	if form.Form != sqltext.Unknown {
-		return source.Load
+		return typed.WithStatement(q.statement.Essence(), source.Load)
 	}
 	var parameter pgsql.ArrayCheck
-	return func(ctx context.Context, ids []K) (map[K]V, error) {
+	return typed.WithStatement(q.statement.Essence(), func(ctx context.Context, ids []K) (map[K]V, error) {
 		if err := parameter.Check(ctx, statement, f.readSession); err != nil {
 			return nil, err
 		}
 		return source.Load(ctx, ids)
-	}
+	})
 }
 
 // readSession is a pgsql.ReadFunc.

@@ -1,5 +1,5 @@
 // Package compare compares a loaded value with the one that a hit would return. It is more tolerant than reflect.DeepEqual, because
-// a value that differs is not cached. These are no differences:
+// a value that differs is not cached. These are no differences, although package exact repairs some:
 //
 //   - nil instead of an empty slice or map
 //   - another form of the same value, in a type that decodes itself: a time's zone, a decimal's exponent, spaces in raw JSON
@@ -111,7 +111,7 @@ func (r *roundTrip) sameEntries(was, is reflect.Value) bool {
 			name = key.String()
 		}
 		r.path = append(r.path, name)
-		if other := entry(is, key); !other.IsValid() || !r.same(addressable(value), addressable(other)) {
+		if other := entry(is, key); !other.IsValid() || !r.same(typeinfo.Addressable(value), typeinfo.Addressable(other)) {
 			return false
 		}
 		r.path = r.path[:len(r.path)-1]
@@ -137,7 +137,7 @@ func entry(m, key reflect.Value) reflect.Value {
 		return value
 	}
 	for other, value := range m.Seq2() {
-		if new(roundTrip).same(addressable(key), addressable(other)) {
+		if new(roundTrip).same(typeinfo.Addressable(key), typeinfo.Addressable(other)) {
 			return value
 		}
 	}
@@ -175,11 +175,11 @@ func holdsNoData(in reflect.Type, f reflect.StructField) bool {
 	case typeinfo.Pointee(f.Type).PkgPath() == "sync":
 		return true
 	case f.IsExported():
-		return strings.HasPrefix(f.Name, "XXX_") && isMessage(in)
+		return strings.HasPrefix(f.Name, "XXX_") && IsMessage(in)
 	case isEntity(in): // its connection, and foreign keys that no method returns
 		return f.Name == "config" || f.Type.Kind() == reflect.Pointer
 	}
-	return isMessage(in) && !hasField(in, func(f reflect.StructField) bool { return f.Anonymous })
+	return IsMessage(in) && !hasField(in, func(f reflect.StructField) bool { return f.Anonymous })
 }
 
 // isEntity reports whether ent has generated a struct.
@@ -205,13 +205,13 @@ func (r *roundTrip) sameDynamic(was, is reflect.Value) bool {
 	case was.IsNil():
 		return is.IsNil()
 	case b.IsValid() && a.Type() == b.Type():
-		return r.same(addressable(a), addressable(b))
+		return r.same(typeinfo.Addressable(a), typeinfo.Addressable(b))
 	case a.CanInt() && b.CanFloat() && a.Int() != int64(b.Float()), a.CanUint() && b.CanFloat() && a.Uint() != uint64(b.Float()):
 		return false
 	case r.retyped == nil:
 		r.retyped = fmt.Errorf("%s was %T and is %T", r.place(), was.Interface(), is.Interface())
 	}
-	return sameJSON(was.Interface(), is.Interface())
+	return SameJSON(was.Interface(), is.Interface())
 }
 
 // sameByMethod compares two values of a type that decodes itself, if the type offers a way.
@@ -221,7 +221,7 @@ func sameByMethod(was, is reflect.Value) (same, known bool) {
 		return t.Equal(*b.(*time.Time)), true
 	}
 	if was.Kind() == reflect.Slice && was.Type().Elem().Kind() == reflect.Uint8 {
-		return bytes.Equal(was.Bytes(), is.Bytes()) || sameJSON(a, b), true
+		return bytes.Equal(was.Bytes(), is.Bytes()) || SameJSON(a, b), true
 	}
 	if t := was.Type(); t.Kind() == reflect.Struct {
 		if t.ConvertibleTo(timeType) {
@@ -249,8 +249,8 @@ func sameByMethod(was, is reflect.Value) (same, known bool) {
 	return same, same
 }
 
-// sameJSON reports whether two values have the same JSON, in any order of the fields and any spelling of the numbers.
-func sameJSON(a, b any) bool {
+// SameJSON reports whether two values have the same JSON, in any order of the fields and any spelling of the numbers.
+func SameJSON(a, b any) bool {
 	var parsed [2]any
 	for i, value := range []any{a, b} {
 		text, err := json.Marshal(value)
@@ -279,10 +279,4 @@ func withFractions(parsed any) any {
 		}
 	}
 	return parsed
-}
-
-func addressable(v reflect.Value) reflect.Value {
-	own := reflect.New(v.Type()).Elem()
-	own.Set(v)
-	return own
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// isMessage reports whether a struct is a protobuf message, or embeds one.
-func isMessage(t reflect.Type) bool {
+// IsMessage reports whether a struct is a protobuf message, or embeds one.
+func IsMessage(t reflect.Type) bool {
 	_, ok := reflect.Zero(reflect.PointerTo(t)).Interface().(interface{ ProtoMessage() })
 	return ok
 }

@@ -58,6 +58,12 @@ type Caller interface {
 	Decode(ctx context.Context, key string, v base.Value) error
 }
 
+// Comparer is a Caller that compares values for CheckFreshness. Its result may outlive the read.
+type Comparer interface{ Comparer() Comparison }
+
+// Comparison takes two values without their parts. It is not certain if the caller would not use the cached one.
+type Comparison func(cached, loaded base.Value) (equal, certain bool)
+
 // ErrRival is an error of Decode. Another release keeps storing such values, so a load that is under way is not worth waiting for.
 var ErrRival = errors.New("the cached value was stored by a cache of another type")
 

@@ -1,16 +1,12 @@
 package typed
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"reflect"
 	"runtime/debug"
 
-	"github.com/leasecache/leasecache/client/internal/compare"
 	"github.com/leasecache/leasecache/client/internal/conn"
-	"github.com/leasecache/leasecache/client/internal/warning"
 )
 
 // Package cache exports these errors, and describes them.
@@ -48,7 +44,13 @@ type Format struct {
 	AnyLoss       bool
 	LossyFields   []string
 	Normalizer    any // see cache.Normalize
+
+	// HasFingerprint is false for a store, and for NoFingerprint. Their values keep the form in which 0.15.0 and other languages read them.
+	HasFingerprint bool
 }
+
+// IsJSON reports whether the program has chosen no codec.
+func (f *Format) IsJSON() bool { return f.Codec.Name == "json" }
 
 // DefaultFormat is plain JSON.
 func DefaultFormat() Format {
@@ -70,75 +72,4 @@ func Normalizer[K comparable](f *Format) (func(K) K, error) {
 		return nil, fmt.Errorf("%w: Normalize needs a %T that is not nil, and has a %T", conn.ErrInvalid, normalize, f.Normalizer)
 	}
 	return normalize, nil
-}
-
-// Encode returns the bytes of a value. Its error wraps ErrCodec.
-func Encode[V any](f *Format, value V) (data []byte, compressed bool, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: %w", ErrCodec, Panicked(p))
-		}
-	}()
-	if raw, ok := any(&value).(*[]byte); ok {
-		data = bytes.Clone(*raw) // a loader may return the same bytes again, and the caller may change its own
-	} else if data, err = f.Codec.Marshal(value); err != nil {
-		return nil, false, fmt.Errorf("%w: %w", ErrCodec, err)
-	}
-	if f.CompressAbove > 0 && len(data) > f.CompressAbove {
-		if small := deflate(data); len(small) < len(data) {
-			return small, true, nil
-		}
-	}
-	return data, false, nil
-}
-
-// Decode reverses Encode.
-func Decode[V any](f *Format, data []byte, compressed bool) (value V, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = Panicked(p)
-		}
-	}()
-	if compressed {
-		if data, err = inflate(data); err != nil {
-			return value, err
-		}
-	}
-	return unmarshal[V](&f.Codec, data)
-}
-
-func unmarshal[V any](c *Codec, data []byte) (V, error) {
-	var plain V // not the one below, which is always moved to the heap
-	if raw, ok := any(&plain).(*[]byte); ok {
-		*raw = data
-		return plain, nil
-	}
-	if c.Foreign {
-		data = bytes.Clone(data)
-	}
-	value := new(V)
-	if t := reflect.TypeFor[V](); c.Foreign && t.Kind() == reflect.Pointer {
-		*value = reflect.New(t.Elem()).Interface().(V)
-		return *value, c.Unmarshal(data, *value)
-	}
-	err := c.Unmarshal(data, value)
-	return *value, err
-}
-
-// CheckRoundTrip decodes the bytes of a value, and returns the result, or what is wrong with it.
-func CheckRoundTrip[V any](f *Format, value *V, data []byte, compressed bool) (*V, *warning.Cause, error) {
-	decoded, err := Decode[V](f, data, compressed)
-	if err != nil {
-		return nil, warning.Unencodable, fmt.Errorf("%w: %w", ErrCodec, err)
-	}
-	if f.AnyLoss {
-		return &decoded, nil, nil
-	}
-	switch lost, retyped := compare.Values(value, &decoded, f.LossyFields); {
-	case lost != nil:
-		return nil, warning.LostData, lost
-	case retyped != nil:
-		return nil, warning.ChangedType, retyped
-	}
-	return &decoded, nil, nil
 }

@@ -40,3 +40,13 @@ func Exposed(field reflect.Value) reflect.Value {
 	}
 	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem()
 }
+
+// Name returns the name of a type, with the import path of a named one.
+func Name(t reflect.Type) string { return Pointee(t).PkgPath() + " " + t.String() }
+
+// Addressable returns a copy of a value.
+func Addressable(v reflect.Value) reflect.Value {
+	own := reflect.New(v.Type()).Elem()
+	own.Set(v)
+	return own
+}

@@ -34,6 +34,8 @@ var (
 		"give the field a type and a tag that the codec keeps, or name it in cache.AllowLoss"}
 	ChangedType = &Cause{"changed type", "a value in an interface comes back from the cache with another type",
 		"give the field a concrete type, or name it in cache.AllowLoss"}
+	ChangedForm = &Cause{"changed form", "a value would come back from the cache in another form, so it is not cached",
+		"change the field in the loader, or name it in cache.AllowLoss"}
 	Unencodable = &Cause{"unencodable", "the codec cannot store a value, so it is not cached",
 		"change the value in the loader, or use another codec such as cache.Gob"}
 	BadTags = &Cause{"bad tags", "a value has more than eight tags or an empty one, so it is not cached",
@@ -46,13 +48,13 @@ var (
 		"return only the rows that were asked for; if the database spells their ids differently, pass cache.Normalize"}
 	SharedKind = &Cause{"shared kind", "two caches of different types have the same name",
 		"give each kind of value its own name"}
-	OtherType = &Cause{"other type", "a cached value has another type or tagging, so it is loaded again",
-		"none after a deploy that changes the type; otherwise give each kind of value its own name"}
+	OtherType = &Cause{"other type", "a cached value has another type, statement or tagging, so it is loaded again",
+		"none after a deploy that changes these; otherwise give each kind of value its own name"}
 	BadParts = &Cause{"bad parts", "a value is made from too many cached values, or from those of another namespace or cluster, so it is not cached",
 		"query those rows in the loader, or pass cache.IgnoreParts; then their writers must name this value too"}
 	NoTenant = &Cause{"no tenant", "a write lacks the tenant of its values",
 		"write through Cache.Tenant, and name further values with Cache.Also"}
-	IDSpelling = &Cause{"id spelling", "an id has other spellings, and a write under one of them does not reach its value",
+	IDSpelling = &Cause{"id spelling", "an id has other spellings, whose writes would not reach its value, so that is not cached",
 		"pass cache.Normalize to cache.New"}
 	LostField = &Cause{"lost field", "the key of an id lacks one of its fields, so a cache caches nothing, and a store mixes up such ids",
 		"give the id's type its own MarshalText, which can keep today's keys, or name the embedded field, which gives new keys"}
@@ -100,12 +102,17 @@ type Log struct {
 	mu     sync.Mutex
 	counts map[string]uint64
 	logged map[loggedCause]bool
-	types  map[kindVersion]reflect.Type
+	types  map[kindVersion]declared
 }
 
 type loggedCause struct {
 	cause *Cause
 	kind  string
+}
+
+type declared struct {
+	t           reflect.Type
+	fingerprint uint32
 }
 
 type kindVersion struct {
@@ -149,18 +156,19 @@ func (l *Log) Counts() map[string]uint64 {
 	return maps.Clone(l.counts)
 }
 
-// Declare notes the type of a kind's values, and warns if the client has a cache of that kind with another.
-func (l *Log) Declare(kind string, version uint16, t reflect.Type) error {
+// Declare notes the type of a kind's values, and warns if the client has a cache of that kind with another. It reports whether
+// that one has the same fingerprint.
+func (l *Log) Declare(kind string, version uint16, t reflect.Type, fingerprint uint32) (isTwin bool, _ error) {
 	l.mu.Lock()
-	known := l.types[kindVersion{kind, version}]
-	if known == nil && len(l.types) < maxKinds {
-		set(&l.types, kindVersion{kind, version}, t)
+	first, isKnown := l.types[kindVersion{kind, version}]
+	if !isKnown && len(l.types) < maxKinds {
+		set(&l.types, kindVersion{kind, version}, declared{t, fingerprint})
 	}
 	l.mu.Unlock()
-	if known == nil || known == t {
-		return nil
+	if !isKnown || first.t == t {
+		return false, nil
 	}
-	return l.Warn(SharedKind, kind, fmt.Errorf("%v and %v", known, t))
+	return first.fingerprint == fingerprint, l.Warn(SharedKind, kind, fmt.Errorf("%v and %v", first.t, t))
 }
 
 func set[K comparable, V any](m *map[K]V, key K, value V) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasecache/leasecache/client/internal/typed"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/batch"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/pgsql"
 	"github.com/leasecache/leasecache/client/sqlfence/internal/sqltext"
@@ -27,7 +28,7 @@ import (
 func Query[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(context.Context, K) (V, error) {
 	q := newQuery(strings.Clone(statement))
 	firstRow := collectorOf(scan, func(V) bool { return true })
-	return func(ctx context.Context, id K) (first V, err error) {
+	return typed.WithStatement(essenceOf(statement), func(ctx context.Context, id K) (first V, err error) {
 		rows, err := rowsOf[V](ctx, f, q, requestOfOne(id, q.takesSeveral, firstRow))
 		if err != nil {
 			return first, err
@@ -36,17 +37,19 @@ func Query[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(con
 			return first, pgx.ErrNoRows
 		}
 		return rows[0], nil
-	}
+	})
 }
 
 // QueryList is [Query] for all rows of the statement. Without rows, the list is nil.
 func QueryList[K, V any](f *Fence, statement string, scan pgx.RowToFunc[V]) func(context.Context, K) ([]V, error) {
 	q := newQuery(strings.Clone(statement))
 	allRows := collectorOf(scan, nil)
-	return func(ctx context.Context, id K) ([]V, error) {
+	return typed.WithStatement(essenceOf(statement), func(ctx context.Context, id K) ([]V, error) {
 		return rowsOf[V](ctx, f, q, requestOfOne(id, q.takesSeveral, allRows))
-	}
+	})
 }
+
+func essenceOf(statement string) string { return sqltext.Parse(statement, sqltext.Postgres).Essence() }
 
 // QueryBatch is [Query] for cache.NewBatch, with the rules of sqlfence.QueryBatch. The parameter is the array of ids, and the
 // function id returns the id of a row:
@@ -69,15 +72,15 @@ func QueryBatch[K comparable, V any](f *Fence, statement string, scan pgx.RowToF
 		return rowsOf[V](ctx, f, q, requestOfMany(ids, collectorOf(scan, isLast)))
 	}
 	if form.Form == sqltext.Array {
-		return source.Load
+		return typed.WithStatement(essenceOf(statement), source.Load)
 	}
 	var parameter pgsql.ArrayCheck
-	return func(ctx context.Context, ids []K) (map[K]V, error) {
+	return typed.WithStatement(essenceOf(statement), func(ctx context.Context, ids []K) (map[K]V, error) {
 		if err := parameter.Check(ctx, statement, f.readSession); err != nil {
 			return nil, err
 		}
 		return source.Load(ctx, ids)
-	}
+	})
 }
 
 // readSession is a pgsql.ReadFunc.

@@ -112,3 +112,23 @@ func TestAnyTextIsAnalysed(t *testing.T) {
 		}
 	}
 }
+
+func TestEssence(t *testing.T) {
+	essence := func(text string) string { return Parse(text, Postgres).Essence() }
+	const statement = "SELECT a, 'x  y' FROM t WHERE id = $1::uuid"
+	require.Equal(t, " SELECT A , 'x  y' FROM T WHERE ID = $1 : : UUID", essence(statement), "stored values have a hash of it")
+	for _, same := range []string{
+		"-- name: Get\nselect a,'x  y'\n\tfrom t /* pod=a */ where id=$1::uuid;",
+		"SELECT a, 'x  y' FROM t WHERE id IN ($1::uuid)",
+		"SELECT a, 'x  y' FROM t WHERE id = ANY($1::uuid[])",
+	} {
+		require.Equal(t, essence(statement), essence(same), same)
+	}
+	seen := map[string]bool{essence(statement): true}
+	for _, text := range []string{"'x y'", "'X  y'", "'x  y -- a'", "'x  y -- b'", `"x  y"`, `"X  y"`, "$$x  y$$", "$$X  y$$"} {
+		other := essence(strings.Replace(statement, "'x  y'", text, 1))
+		require.False(t, seen[other], text)
+		seen[other] = true
+	}
+	require.NotEqual(t, Parse("SELECT 1 /*!50700 + 1 */", MySQL).Essence(), Parse("SELECT 1", MySQL).Essence())
+}

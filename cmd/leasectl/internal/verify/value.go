@@ -2,12 +2,10 @@ package verify
 
 import (
 	"bytes"
-	"compress/flate"
 	"encoding/json"
-	"fmt"
-	"io"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/packed"
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
@@ -23,9 +21,6 @@ type Value struct {
 // flagsNotFound are those of packages client and client/cache for a missing row.
 const flagsNotFound = 1<<31 | reserved.FlagMissing
 
-// maxInflated is the limit of client/cache.
-const maxInflated = 64 << 20
-
 func (v *Value) notFound() bool { return v.Flags&flagsNotFound != 0 && len(v.Data) == 0 }
 
 // layout returns the cache.Version with which the value was stored.
@@ -36,15 +31,12 @@ func (v *Value) layout() uint16 {
 	return uint16(v.Flags & reserved.MaskVersion)
 }
 
-// plain returns the data without compression.
+// plain returns what the value's codec has made.
 func (v *Value) plain() ([]byte, error) {
 	if v.Flags&reserved.FlagCompressed == 0 {
 		return v.Data, nil
 	}
-	data, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(v.Data)), maxInflated+1))
-	if err == nil && len(data) > maxInflated {
-		err = fmt.Errorf("more than %d bytes after decompression", maxInflated)
-	}
+	data, _, err := packed.Unpack(v.Data)
 	return data, err
 }
 
