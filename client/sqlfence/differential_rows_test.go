@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/sqlfence"
 	"github.com/leasecache/leasecache/client/sqlfence/pgxfence"
 )
@@ -31,7 +32,8 @@ func counting[R, V any](scan func(R) (V, error), scans *int) func(R) (V, error) 
 	}
 }
 
-// compareFurtherRows has statements that also return the rows of other ids. Only the first two ids exist.
+// compareFurtherRows has statements that also return the rows of other ids. Only the first two ids exist. For a missing
+// one, such rows could also be its own under a wrong id.
 func compareFurtherRows[K comparable](t *testing.T, w way, column string, ids []K) {
 	exact := "SELECT " + column + ", note FROM entry WHERE " + column + " @ AND version = 1"
 	want, err := batchOf[K](w, exact, new(int))(ctx(t), ids)
@@ -42,7 +44,12 @@ func compareFurtherRows[K comparable](t *testing.T, w way, column string, ids []
 		"WITH RECURSIVE up AS (SELECT * FROM entry WHERE " + column + " @ UNION SELECT e.* FROM entry e JOIN up ON e.id = up.id - 3) " +
 			"SELECT " + column + ", note FROM up WHERE version = 1 ORDER BY id",
 	} {
-		load := batchOf[K](w, statement, new(int))
+		load, ids := batchOf[K](w, statement, new(int)), ids
+		if strings.Contains(statement, "OR id = 1") && len(ids) > 2 {
+			_, err := load(ctx(t), ids)
+			require.ErrorContains(t, err, "only rows of other ids")
+			ids = ids[:2]
+		}
 		together, err := load(ctx(t), ids)
 		require.NoError(t, err, statement)
 		require.Equal(t, want, together, statement)
@@ -98,4 +105,19 @@ func compareRowTo(t *testing.T, w way) {
 		agree(t, w, "CALL report()", func(v *int) []any { return []any{v} })
 		agree(t, w, "SELECT careful()", func(v *int) []any { return []any{v} })
 	}
+}
+
+func TestABatchWithoutItsIDFails(t *testing.T) {
+	type row struct {
+		ID    int `db:"-"`
+		Price int
+	}
+	load := sqlfence.QueryBatch(&newSQLite(t).Fence, "SELECT 100 FROM (SELECT 1 AS id UNION SELECT 2) WHERE id IN ($1)", sqlfence.RowTo[row],
+		func(r row) int { return r.ID })
+	_, err := load(ctx(t), []int{1, 2})
+	require.ErrorIs(t, err, client.ErrInvalid)
+	require.ErrorContains(t, err, "select the id")
+	found, err := load(ctx(t), []int{3, 4})
+	require.NoError(t, err)
+	require.Empty(t, found)
 }

@@ -13,8 +13,8 @@ import (
 // structs, and except those with the tag `db:"-"`. Any other type takes the only column, as do a time.Time and a sql.Scanner.
 //
 // The fields get the columns in their order, unless a tag such as `db:"cents"` names a column in another place. Then the names decide,
-// and each column should have a field's tag, or the name of a field without one. If some do not, they go to the remaining fields
-// in their order, and RowTo warns once with slog's default logger. An AS for each column ends that ambiguity.
+// and all columns but one must have a field's tag, or the name of a field without one. RowTo fails with client.ErrInvalid if they do
+// not, and also if fields without tags would get each other's columns, as FirstName and LastName for "SELECT last_name, first_name".
 //
 // The panic of a Scanner becomes an error that wraps cache.ErrPanic.
 func RowTo[V any](row *sql.Rows) (V, error) {

@@ -1,15 +1,15 @@
 package sqlfence_test
 
 import (
-	"crypto/rand"
 	"database/sql"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
+	"github.com/leasecache/leasecache/client/clienttest"
 	"github.com/leasecache/leasecache/client/sqlfence"
 )
 
@@ -31,8 +31,8 @@ func TestRowToObeysTags(t *testing.T) {
 		"1 AS id, 2 AS cents, 3 AS stock",
 		"3 AS stock, 1 AS id, 2 AS cents",
 		"3 AS STOCK, 2 AS Cents, 1",
-		"1, 2, 3",                   // no tag names a column
-		"3 AS stock, 1, 2",          // one does
+		"1, 2, 3", // no tag names a column
+		"3 AS stock, 1 AS id, 2",
 		"1 AS cents, 2 AS cents, 3", // as in a join
 	} {
 		require.Equal(t, want, rowOf[Product](t, s, columns), columns)
@@ -64,25 +64,29 @@ func TestRowToCopiesRawBytes(t *testing.T) {
 	})
 }
 
-func TestRowToWarnsOnceIfNamesDoNotDecide(t *testing.T) {
+func TestRowToDoesNotGuess(t *testing.T) {
 	s := newSQLite(t)
 	type book struct {
 		ID         int `db:"book_id"`
 		Name       string
 		AuthorName string
 	}
-	warnings := func() int { return strings.Count(defaultLog.String(), "type=sqlfence_test.book ") }
-	want, before := book{1, "Gardens", "Ann"}, warnings()
-	require.Equal(t, want, rowOf[book](t, s, "'Ann' AS author_name, 'Gardens' AS name, 1 AS book_id"))
-	require.Equal(t, want, rowOf[book](t, s, "1 AS book_id, 'Gardens' AS author_name, 'Ann' AS name"), "no tag is out of place")
-	require.Equal(t, before, warnings())
-
-	title := "title" + rand.Text()
-	for range 2 {
-		require.Equal(t, want, rowOf[book](t, s, "'Gardens' AS "+title+", 'Ann' AS name, 1 AS book_id"))
+	for _, columns := range []string{
+		"'Ann' AS author_name, 'Gardens' AS name, 1 AS book_id",
+		"'Ann' AS author_name, upper('g') || 'ardens', 1 AS book_id",
+		"1 AS id, 'Gardens' AS title, 'Ann' AS name", // as in a join
+	} {
+		require.Equal(t, book{1, "Gardens", "Ann"}, rowOf[book](t, s, columns), columns)
 	}
-	require.Equal(t, before+1, warnings())
-	require.Contains(t, defaultLog.String(), title+") to Name, column 2 (name) to AuthorName, column 3 (book_id) to ID")
+	for columns, cure := range map[string]string{
+		"1 AS book_id, 'Ann' AS author_name, 'Gardens' AS name": "select them in the order of the fields",
+		"1, 'Ann' AS AuthorName, 'Gardens' AS name":             "select them in the order of the fields",
+		"'Gardens' AS title, 'Ann' AS writer, 1 AS book_id":     "give each an AS",
+	} {
+		_, err := sqlfence.Query[struct{}](&s.Fence, "SELECT "+columns, sqlfence.RowTo[book])(ctx(t), struct{}{})
+		require.ErrorIs(t, err, client.ErrInvalid, columns)
+		require.ErrorContains(t, err, cure, columns)
+	}
 }
 
 // touchy panics at a NULL and at a text.
@@ -107,4 +111,22 @@ func TestAScannerThatPanicsCostsNoConnection(t *testing.T) {
 	}
 	require.Equal(t, row{Plain: touchy{1}}, rowOf[row](t, s, "1, NULL, NULL"))
 	require.Equal(t, &touchy{2}, rowOf[row](t, s, "1, 2, 3").Pointer)
+}
+
+func TestAReleaseChangesItsStatement(t *testing.T) {
+	s, server := newSQLite(t), clienttest.Start(t)
+	query := func(statement string) *cache.Cache[int, int] {
+		return cache.New(server.Client(client.Options{}), "number", sqlfence.Query[int](&s.Fence, statement, sqlfence.RowTo[int]))
+	}
+	const statement = "SELECT id FROM (SELECT 7 AS id) WHERE id "
+	_, err := query(statement+"= $1").Get(ctx(t), 7)
+	require.NoError(t, err)
+
+	c := server.Client(client.Options{})
+	_, err = cache.NewBatch(c, "number", sqlfence.QueryBatch(&s.Fence, statement+"IN ($1) -- many", sqlfence.RowTo[int], func(id int) int { return id })).Get(ctx(t), 7)
+	require.NoError(t, err)
+	require.Zero(t, c.Stats().Loads, "that is the same statement")
+
+	_, err = query(statement+"= $1 AND id < 5").Get(ctx(t), 7)
+	require.ErrorIs(t, err, cache.ErrNotFound)
 }

@@ -124,8 +124,11 @@ func (l *load[K, V]) assign(part []K, rows []V) {
 		}
 	}
 	first := make(map[any]V, len(part))
+	hasStrays := false // rows of no id that was asked for
 	for _, row := range slices.Backward(rows) {
-		first[fold(l.ID(row))] = row
+		id := fold(l.ID(row))
+		first[id] = row
+		hasStrays = hasStrays || claims[id] == 0
 	}
 	var missing []K
 	for _, id := range part {
@@ -137,7 +140,9 @@ func (l *load[K, V]) assign(part []K, rows []V) {
 		switch isAlone := len(part) == 1; {
 		case i >= 0:
 			l.found[id] = first[own[i]]
-		case hasOneSpelling(id) && (isAlone || l.Text.Plain): // it has no row
+		case hasOneSpelling(id) && isAlone:
+			l.bad = l.bad.With(id, errOtherIDs)
+		case hasOneSpelling(id) && l.Text.Plain && !hasStrays: // it has no row
 		case isAlone:
 			l.found[id] = rows[0]
 		default:
@@ -152,6 +157,8 @@ func (l *load[K, V]) assign(part []K, rows []V) {
 		l.split(missing)
 	}
 }
+
+var errOtherIDs = sqltext.Refusal("it has returned only rows of other ids", "select the id and return it from the last argument, or use Query")
 
 // split makes quarters. Even if each id needs its own statement in the end, the others then add only a third.
 func (l *load[K, V]) split(ids []K) {

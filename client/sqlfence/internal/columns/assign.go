@@ -2,18 +2,20 @@ package columns
 
 import (
 	"database/sql"
+	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
+
+	"github.com/leasecache/leasecache/client"
 )
 
-// maxLists limits the memory and the warnings for one type. MySQL names a column after its expression, which may contain the id.
+// maxLists limits the memory for one type. MySQL names a column after its expression, which may contain the id.
 const maxLists = 1000
 
 // Fields returns the field for each column. It leaves different counts to the error of Scan.
 func (l *Layout) Fields(row *sql.Rows) ([]Field, error) {
-	if !l.hasTags {
+	if len(l.fields) < 2 {
 		return l.fields, nil
 	}
 	columns, err := row.Columns()
@@ -31,41 +33,67 @@ func (l *Layout) Fields(row *sql.Rows) ([]Field, error) {
 	if fields, ok := l.assigned[string(key)]; ok {
 		return fields, nil
 	}
-	fields, isAmbiguous := assign(columns, l.fields)
+	fields, err := assign(columns, l.fields)
+	if err != nil {
+		return nil, fmt.Errorf("%w: RowTo cannot tell which field of %v takes which of the columns %s: %w",
+			client.ErrInvalid, l.of, strings.Join(columns, ", "), err)
+	}
 	if len(l.assigned) < maxLists {
 		l.assigned[string(key)] = fields
-		if isAmbiguous {
-			l.warn(columns, fields)
-		}
 	}
 	return fields, nil
 }
 
-func (l *Layout) warn(columns []string, fields []Field) {
-	pairs := make([]string, len(columns))
-	for i, column := range columns {
-		pairs[i] = fmt.Sprintf("column %d (%s) to %s", i+1, column, fields[i].name)
-	}
-	slog.Warn("leasecache: RowTo may give a column to the wrong field, because a db tag is out of place, and not all columns name a field",
-		"type", l.of.String(), "assignment", strings.Join(pairs, ", "),
-		"cure", "give each column an AS with its field's tag, or else that field's name, and flush the cache if the assignment was wrong")
-}
+var (
+	errSwapped = errors.New("they have the names of fields in another order; select them in the order of the fields, or give each field a db tag")
+	errUnnamed = errors.New("a db tag is out of place, and several columns name no field; give each an AS with its field's tag or name")
+)
 
 // assign has the rules that the comment of sqlfence.RowTo states.
-func assign(columns []string, fields []Field) (ordered []Field, isAmbiguous bool) {
-	if isInOrder(columns, fields) {
-		return fields, false
-	}
+func assign(columns []string, fields []Field) ([]Field, error) {
 	byTag := func(f Field, c int) bool { return f.tag == columns[c] }
 	byTagInAnyCase := func(f Field, c int) bool { return strings.EqualFold(f.tag, columns[c]) }
 	byName := func(f Field, c int) bool {
 		return f.tag == "" && slices.IndexFunc(columns, f.hasName) == c && !slices.ContainsFunc(columns[c+1:], f.hasName)
 	}
-	if named, isComplete := match(fields, byTag, byTagInAnyCase, byName); isComplete {
-		return named, false
+	if isInOrder(columns, fields) {
+		if swaps(match(fields, byName)) {
+			return nil, errSwapped
+		}
+		return fields, nil
 	}
-	ordered, _ = match(fields, byTag, byTagInAnyCase, func(Field, int) bool { return true })
-	return ordered, true
+	named := match(fields, byTag, byTagInAnyCase, byName)
+	ordered := make([]Field, len(fields))
+	unnamed := 0
+	for f, c := range named {
+		if c < 0 {
+			unnamed++
+			for c = 0; slices.Contains(named, c); c++ { // the column that is left
+			}
+		}
+		ordered[c] = fields[f]
+	}
+	if unnamed > 1 {
+		return nil, errUnnamed
+	}
+	return ordered, nil
+}
+
+// swaps reports whether some fields name each other's columns. One name in another place says nothing: in a join, the column name
+// may be meant for the field AuthorName.
+func swaps(columnOf []int) bool {
+	for first, c := range columnOf {
+		if c == first {
+			continue
+		}
+		for c >= 0 && c != first {
+			c = columnOf[c]
+		}
+		if c == first {
+			return true
+		}
+	}
+	return false
 }
 
 // hasName ignores case and underscores, so that AuthorID has the name author_id.
@@ -73,21 +101,19 @@ func (f Field) hasName(column string) bool {
 	return strings.EqualFold(strings.ReplaceAll(f.name, "_", ""), strings.ReplaceAll(column, "_", ""))
 }
 
-// match applies one rule after the other, and gives each field the first free column that fits.
-func match(fields []Field, rules ...func(f Field, column int) bool) (ordered []Field, isComplete bool) {
-	ordered = make([]Field, len(fields))
-	placed := make([]bool, len(fields))
+// match applies one rule after the other, and gives each field the first free column that fits, or else -1.
+func match(fields []Field, rules ...func(f Field, column int) bool) (columnOf []int) {
+	columnOf = slices.Repeat([]int{-1}, len(fields))
 	for _, fits := range rules {
 		for f, field := range fields {
-			for c := 0; c < len(ordered) && !placed[f]; c++ {
-				if ordered[c].name == "" && fits(field, c) {
-					ordered[c] = field
-					placed[f] = true
+			for c := 0; c < len(fields) && columnOf[f] < 0; c++ {
+				if fits(field, c) && !slices.Contains(columnOf, c) {
+					columnOf[f] = c
 				}
 			}
 		}
 	}
-	return ordered, !slices.Contains(placed, false)
+	return columnOf
 }
 
 // isInOrder reports whether each tag that names a column names the one at its own place. A join may have several of one name.

@@ -17,7 +17,6 @@ type Layout struct {
 	of       reflect.Type
 	fields   []Field
 	pointers []path // to structs with fields, the outermost first
-	hasTags  bool
 
 	mu       sync.Mutex
 	assigned map[string][]Field // by the names of the columns
@@ -86,7 +85,6 @@ func (l *Layout) addColumn(f Field, t reflect.Type) {
 	}
 	f.HasScanner = isScanner(t)
 	l.fields = append(l.fields, f)
-	l.hasTags = l.hasTags || f.tag != ""
 }
 
 // hasColumns reports whether a type is a struct whose fields take the columns.
