@@ -36,10 +36,8 @@ func (c *lendingContext) Value(key any) any {
 	return value
 }
 
-// isSame is == for values that may be maps, slices or functions, or have some.
+// isSame is == that cannot panic. A value with a map, a slice or a function is the same only if both lookups have found one copy of it.
 func isSame(a, b any) bool {
-	if v := reflect.ValueOf(a); !v.Comparable() {
-		return reflect.TypeOf(b) == v.Type() && (v.Kind() == reflect.Func || reflect.DeepEqual(a, b))
-	}
-	return a == b
+	v := reflect.ValueOf(a)
+	return v == reflect.ValueOf(b) || v.Comparable() && a == b
 }

@@ -314,6 +314,10 @@ func TestSchedule_U22_ALoaderThatTakesTheTransactionFillsNothing(t *testing.T) {
 
 func TestSchedule_U22_OtherValuesOfTheContextCostNoHits(t *testing.T) {
 	type loggerKey struct{}
+	type logger struct {
+		fields []string
+		now    func() time.Time
+	}
 	bubble.Test(t, func(t *testing.T) {
 		s := newService(t)
 		rates := cache.New(s.client, "rate", func(ctx context.Context, _ int) (int, error) {
@@ -321,10 +325,10 @@ func TestSchedule_U22_OtherValuesOfTheContextCostNoHits(t *testing.T) {
 			defer cancel()
 			_, isLabelled := pprof.Label(ctx, "step")
 			assert.True(t, isLabelled)
-			return len(ctx.Value(loggerKey{}).(map[string]int)), nil
+			return len(ctx.Value(loggerKey{}).(logger).fields), nil
 		})
 		var kept context.Context
-		require.NoError(t, s.increment(context.WithValue(t.Context(), loggerKey{}, map[string]int{}), func(ctx context.Context) error {
+		require.NoError(t, s.increment(context.WithValue(t.Context(), loggerKey{}, logger{now: time.Now}), func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(pprof.WithLabels(ctx, pprof.Labels("step", "tax")), time.Second)
 			defer cancel()
 			kept = context.WithoutCancel(ctx)

@@ -251,6 +251,9 @@ func sameByMethod(was, is reflect.Value) (same, known bool) {
 
 // SameJSON reports whether two values have the same JSON, in any order of the fields and any spelling of the numbers.
 func SameJSON(a, b any) bool {
+	if n, f := reflect.ValueOf(a), reflect.ValueOf(b); n.CanInt() && n.Type().PkgPath() == "" && f.CanFloat() { // the commonest in a row
+		return float64(n.Int()) == f.Float() && n.Int() == int64(f.Float())
+	}
 	var parsed [2]any
 	for i, value := range []any{a, b} {
 		text, err := json.Marshal(value)

@@ -19,6 +19,7 @@ import (
 	"encoding/json"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -108,5 +109,10 @@ func parseKey(text []byte, t reflect.Type) (reflect.Value, error) {
 // parse returns an addressable value.
 func parse(text []byte, t reflect.Type) (reflect.Value, error) {
 	v := reflect.New(t)
+	if v.Elem().CanInt() && t.PkgPath() == "" { // the commonest in a row
+		n, err := strconv.ParseInt(string(text), 10, t.Bits())
+		v.Elem().SetInt(n)
+		return v.Elem(), err
+	}
 	return v.Elem(), json.Unmarshal(text, v.Interface())
 }
