@@ -250,6 +250,7 @@ tests:
     input_series:
       - {series: 'leasecache_reads_total{job="leasecache", instance="a", result="hit"}', values: 0x9 0+9900x29 297000+8500x20}
       - {series: 'leasecache_reads_total{job="leasecache", instance="a", result="miss"}', values: 0x9 0+100x29 3000+1500x20}
+      - {series: 'leasecache_copy_hits_total{job="leasecache", instance="a"}', values: 0x90}
     alert_rule_test:
       - {alertname: LeasecacheHitRateFalls, eval_time: 40m, exp_alerts: []}
       - alertname: LeasecacheHitRateFalls
@@ -265,6 +266,7 @@ tests:
     input_series:
       - {series: 'leasecache_reads_total{job="leasecache", instance="a", result="hit"}', values: 0+10x9 100+6000x10}
       - {series: 'leasecache_reads_total{job="leasecache", instance="a", result="doubt"}', values: 0+10x9 100+6000x10}
+      - {series: 'leasecache_copy_hits_total{job="leasecache", instance="a"}', values: 0x90}
     alert_rule_test:
       - {alertname: LeasecacheHitRateFalls, eval_time: 9m, exp_alerts: []}
       - alertname: LeasecacheHitRateFalls
@@ -337,7 +339,7 @@ tests:
   - name: young doubts all the time, then one that stays
     interval: 1m
     input_series:
-      - {series: 'leasecache_oldest_doubt_age_seconds{job="leasecache", instance="a"}', values: 30x9 30+60x10}
+      - {series: 'leasecache_oldest_costly_doubt_age_seconds{job="leasecache", instance="a"}', values: 30x9 30+60x10}
     alert_rule_test:
       - {alertname: LeasecacheOldDoubts, eval_time: 10m, exp_alerts: []}
       - alertname: LeasecacheOldDoubts
