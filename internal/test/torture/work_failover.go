@@ -2,12 +2,11 @@ package main
 
 import (
 	"context"
-	"database/sql"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"sync"
-	"time"
 
 	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
@@ -129,16 +128,21 @@ func (l *lostRows) write(row *row) {
 	}
 }
 
-// failOver kills PostgreSQL, starts it as a standby, and promotes it. That begins a new timeline at the same address.
+// recovery lets PostgreSQL replay its log and promote itself, without a time in which it answers as a standby. It removes itself, so that
+// no replica inherits it.
+const recovery = `hot_standby = off
+restore_command = 'false'
+recovery_end_command = ': > postgresql.auto.conf'
+`
+
+// failOver kills PostgreSQL, and promotes a server on its files. That begins a new timeline at the same address.
 func failOver(r *run, _ *rand.Rand) bool {
 	r.timeline.fault("the primary is killed")
-	r.must(r.postgres.PowerCut(func(data string) error { return os.WriteFile(filepath.Join(data, "standby.signal"), nil, 0o644) }))
-	standby, err := sql.Open("pgx", r.postgres.DSN("postgres"))
-	r.must(err)
-	defer func() { _ = standby.Close() }() // it has only read
-	for isPromoted := false; !isPromoted && r.sleep(50*time.Millisecond); {
-		_ = standby.QueryRowContext(r.ctx, "SELECT CASE WHEN pg_is_in_recovery() THEN pg_promote() ELSE true END").Scan(&isPromoted) // it is repeated
-	}
-	r.timeline.fault("a standby is promoted")
+	r.must(r.postgres.PowerCut(func(data string) error {
+		return errors.Join(
+			os.WriteFile(filepath.Join(data, "postgresql.auto.conf"), []byte(recovery), 0o600),
+			os.WriteFile(filepath.Join(data, "recovery.signal"), nil, 0o644))
+	}))
+	r.timeline.fault("a new primary is up")
 	return true
 }
