@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/internal/certs"
 	"github.com/leasecache/leasecache/internal/test/database"
 )
@@ -295,7 +296,8 @@ func TestSchedule_L20_SpellingsOfKeys(t *testing.T) {
 			assert.False(t, w.has(fmt.Sprintf("t%d:%s", i, c.key)), c.typ)
 			assert.Equal(t, i < exact, w.has(fmt.Sprintf("t%d:1234", i)), c.typ)
 		}
-		ids := cacheOf[string](w, "t19", "SELECT count(*) FROM t19 WHERE k = $1")
+		asGiven := cache.Normalize(func(id string) string { return id }) // so that the node decides which spellings are cached
+		ids := cacheOf[string](w, "t19", "SELECT count(*) FROM t19 WHERE k = $1", asGiven)
 		awaitHit(w, ids, strings.ToUpper(id), 1)
 		for _, unusual := range []string{"7D" + id[2:], id + " "} {
 			_, err := ids.Get(t.Context(), unusual)

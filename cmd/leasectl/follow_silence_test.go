@@ -229,7 +229,7 @@ func TestEverydayKeyColumns(t *testing.T) {
 	require.Contains(t, out, "cache.Normalize(time.Time.UTC)")
 	w.spawn().says(1, "msg=following")
 	day := time.Date(2024, 2, 29, 0, 0, 0, 0, time.UTC)
-	followsColumn(w, "uuids", strings.ToUpper(id))
+	followsColumn(w, "uuids", strings.ToUpper(id), cache.Normalize(strings.ToUpper))
 	followsColumn(w, "uuid_texts", id)
 	followsColumn(w, "flags", true)
 	followsColumn(w, "days", "2024-02-29")

@@ -117,14 +117,14 @@ func (w *followedWorld) use(node *process.Process) {
 	w.lists = cacheOf[string](w, "list", "SELECT coalesce(sum(cents), 0) FROM product WHERE category = $1")
 }
 
-func cacheOf[K comparable](w *followedWorld, kind, query string) *cache.Cache[K, int] {
+func cacheOf[K comparable](w *followedWorld, kind, query string, options ...cache.Option) *cache.Cache[K, int] {
 	if w.flag == "--mysql" {
 		query = strings.ReplaceAll(query, "$1", "?")
 	}
 	return cache.New(w.client, kind, func(ctx context.Context, id K) (n int, err error) {
 		err = w.db.QueryRowContext(ctx, query, id).Scan(&n)
 		return n, err
-	}, cache.MissingTTL(time.Hour))
+	}, append(options, cache.MissingTTL(time.Hour))...)
 }
 
 func (w *followedWorld) exec(statement string, args ...any) {
