@@ -102,7 +102,9 @@ func TestJSONStaysWhereItKeepsTheMeaning(t *testing.T) {
 	now := time.Now()
 	value := row{[]time.Time{now, now.UTC(), now.In(time.FixedZone("UTC", 0))}, json.RawMessage(`{"a": 1}`), []int{}, []any{1.5, "a"}, map[string]int{}}
 	stored := keepsMeaning(t, value, func(r row) any { return len(r.Times) })
-	require.Equal(t, time.Local != time.UTC && now.Format("Z07") == "Z" && now.Format("MST") != "UTC", !json.Valid(stored.Value), "as in London in winter")
+	zone, offset := now.Zone()
+	looksLikeUTC := offset == 0 && zone != "UTC" // as London does in winter; JSON then loses that the time is local
+	require.Equal(t, !looksLikeUTC, json.Valid(stored.Value))
 }
 
 func TestAChosenFormatStaysAsItIs(t *testing.T) {

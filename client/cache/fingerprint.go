@@ -32,7 +32,8 @@ func (s *settings) setFingerprints(t reflect.Type, tagged bool) {
 	if s.marked { // an earlier loader's value may have markers too, but only those of its parts
 		steps += 2
 	}
-	if s.encodesBytes = f.Codec.Foreign && t == reflect.TypeFor[[]byte](); s.encodesBytes { // 0.15.0 stores them without the codec
+	s.encodesBytes = f.Codec.Foreign && t == reflect.TypeFor[[]byte]()
+	if s.encodesBytes { // 0.15.0 stores them without the codec
 		steps += 4
 	}
 	text := f.Codec.Name + " " + typeinfo.Shape(t, f.Codec.Name)
@@ -69,10 +70,16 @@ func (s *settings) missingFlags(fingerprint uint32) uint32 {
 
 // acceptsValue reports whether this cache may decode a value with these flags. Other languages store none with a fingerprint.
 func (s *settings) acceptsValue(flags uint32) bool {
-	return flags == s.flags(s.fingerprints.own) || flags == s.flags(s.fingerprints.ofType) || flags == s.flags(0) && !s.encodesBytes
+	if flags == s.flags(0) {
+		return !s.encodesBytes
+	}
+	return flags == s.flags(s.fingerprints.own) || flags == s.flags(s.fingerprints.ofType)
 }
 
 // acceptsMissing is acceptsValue for a missing row. That of 0.15.0 has no version.
 func (s *settings) acceptsMissing(flags uint32) bool {
-	return flags == s.missingFlags(s.fingerprints.own) || flags == s.missingFlags(s.fingerprints.ofType) || flags == reserved.FlagMissing && s.version == 0
+	if flags == reserved.FlagMissing && s.version == 0 {
+		return true
+	}
+	return flags == s.missingFlags(s.fingerprints.own) || flags == s.missingFlags(s.fingerprints.ofType)
 }

@@ -273,10 +273,13 @@ func (f *Fences) noteFailedLook(l *look, err error) {
 		h.failingSince = l.began
 	}
 	found := f.installed.found.Load()
-	if found == nil || found.Sub(h.failingSince) < confirmEvery/2 || l.began.Before(*found) || f.config.Router.Context().Err() != nil {
+	answersOthers := found != nil && found.Sub(h.failingSince) >= confirmEvery/2 && !l.began.Before(*found)
+	isClosed := f.config.Router.Context().Err() != nil
+	if !answersOthers || isClosed {
 		return
 	}
 	if omitted, ok := h.failures.Allow(time.Now()); ok {
-		f.config.Warnings.Logger().Warn("leasecache: the database does not tell its history, so a failover would go unnoticed", "error", err, omitted)
+		f.config.Warnings.Logger().Warn("leasecache: the database does not tell its history, so a failover would go unnoticed",
+			"error", err, omitted)
 	}
 }

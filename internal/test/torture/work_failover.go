@@ -23,6 +23,10 @@ const (
 
 	// firstVersion is that of a row without commits. It grows with each start of the server, so a lost row has a lower one.
 	firstVersion = "(extract(epoch FROM pg_postmaster_start_time()) * 1000)::bigint * 1000000"
+
+	selectLost    = "SELECT " + firstVersion + " + coalesce(max(commits), 0) FROM lost WHERE id = $1"
+	incrementLost = "INSERT INTO lost VALUES ($1, 1) ON CONFLICT (id) DO UPDATE SET commits = lost.commits + 1 " +
+		"RETURNING " + firstVersion + " + commits"
 )
 
 // lookedAt is a fence that remembers the signs which it has told its client.
@@ -69,7 +73,7 @@ func readerOfLostRows(r *run, rng *rand.Rand) func() {
 	l.app = app{run: r, client: c}
 	load := sqlfence.Load(r.fence, func(ctx context.Context, tx sqlfence.Conn, id int64) ([]byte, error) {
 		var version int64
-		err := tx.QueryRowContext(ctx, "SELECT "+firstVersion+" + coalesce(max(commits), 0) FROM lost WHERE id = $1", id).Scan(&version)
+		err := tx.QueryRowContext(ctx, selectLost, id).Scan(&version)
 		return r.table.byID[id].value(version), err
 	})
 	l.caches = [...]*cache.Cache[int64, []byte]{cache.New(c, r.lost.name, load), cache.New(c, r.lost.name, load, cache.Near())}
@@ -119,8 +123,7 @@ func (l *lostRows) noteHistory() bool {
 func (l *lostRows) write(row *row) {
 	var version int64
 	err := l.caches[0].Update(l.run.ctx, row.id, l.fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
-		return tx.QueryRowContext(ctx, "INSERT INTO lost VALUES ($1, 1) ON CONFLICT (id) DO UPDATE SET commits = lost.commits + 1 RETURNING "+
-			firstVersion+" + commits", row.id).Scan(&version)
+		return tx.QueryRowContext(ctx, incrementLost, row.id).Scan(&version)
 	}))
 	if err == nil {
 		l.writes++
