@@ -8,8 +8,8 @@ import (
 	"github.com/leasecache/leasecache/client/internal/scope"
 )
 
-// lendingContext is the context of a loader inside a write function. It notes whether the loader takes a value that the function has
-// put there. That may be its transaction, so the result is neither stored nor shared:
+// lendingContext is the context of a loader inside a write function. It notes whether the loader takes a value that the
+// function has put there. That may be its transaction, so the result is neither stored nor shared:
 //
 //	U22. 1: W writes v1. 2: its loader finds the transaction in its context, and fills v1. 3: R reads v1. 4: W rolls back.
 type lendingContext struct {
@@ -18,7 +18,8 @@ type lendingContext struct {
 	hasLent atomic.Bool
 }
 
-// lend returns nil unless a write function around ctx still runs. Any of them may own the transaction, so the outermost one counts.
+// lend returns nil unless a write function around ctx still runs. Any of them may own the transaction, so the outermost
+// one counts.
 func lend(ctx context.Context, writer *attempt) (lending *lendingContext) {
 	for a := writer; a != nil; a = a.outer {
 		if given := a.given.Load(); given != nil {
@@ -36,7 +37,8 @@ func (c *lendingContext) Value(key any) any {
 	return value
 }
 
-// isSame is == that cannot panic. A value with a map, a slice or a function is the same only if both lookups have found one copy of it.
+// isSame is == that cannot panic. A value with a map, a slice or a function is the same only if both lookups have found
+// one copy of it.
 func isSame(a, b any) bool {
 	v := reflect.ValueOf(a)
 	return v == reflect.ValueOf(b) || v.Comparable() && a == b

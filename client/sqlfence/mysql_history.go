@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// myHistory has the columns of myServer. MariaDB has no UUID, and skips that comment. FOR UPDATE locks nothing; see startOnPrimary.
+	// myHistory has the columns of myServer. MariaDB has no UUID, and skips that comment. FOR UPDATE locks nothing; see
+	// startOnPrimary.
 	myHistory = `SELECT concat_ws('/', @@global.server_id /*!50700 , @@server_uuid */),
 		coalesce((SELECT floor(unix_timestamp(create_time)) FROM information_schema.tables
 			WHERE table_schema = database() AND table_name = 'leasecache_fence'), -1),
@@ -54,8 +55,9 @@ type myHistories struct {
 	created map[string]int64
 }
 
-// sign needs one statement while the server tells the same as before. Otherwise a transaction follows, which makes sure that it is the
-// primary. A session that does not commit by itself always gets one, because the statement would leave one open.
+// sign needs one statement while the server tells the same as before. Otherwise a transaction follows, which makes sure
+// that it is the primary. A session that does not commit by itself always gets one, because the statement would leave
+// one open.
 func (m *mysql) sign(ctx context.Context) (uint64, error) {
 	var found myServer
 	last := m.histories.lastServer()
@@ -83,8 +85,8 @@ func (h *myHistories) lastServer() myServer {
 	return h.last
 }
 
-// signOf takes the newest time of creation that the server has told. After a chown, each of MariaDB's open handles of the table may
-// have another one.
+// signOf takes the newest time of creation that the server has told. After a chown, each of MariaDB's open handles of
+// the table may have another one.
 func (h *myHistories) signOf(s myServer) uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()

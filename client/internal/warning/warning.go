@@ -80,11 +80,14 @@ var (
 		Message: "the values of a store are not durable, so a crash, a flush or a full node loses them"}
 	Durable = &Cause{"durable", "the keys of a cache are durable, so it caches nothing",
 		"give the cache a name outside of the prefixes that `leasectl durable` lists"}
-	Failover    = &Cause{Name: "failover", Message: "the database has failed over or crashed; it may have lost commits, so cached rows are loaded again"}
-	RefusedSign = &Cause{Name: "refused sign", Message: "a node refuses the sign of this database's history, so reads bypass the cache"}
-	Statement   = &Cause{Name: "statement", Message: "a query does something whose changes cannot be followed, so its result is not cached"}
-	NoFollower  = &Cause{Name: "no follower", Message: "no follower covers the queries of sqlcache, so they are not cached"}
-	NoFence     = &Cause{"no fence", "nothing is cached, because the database does not confirm the fence",
+	Failover = &Cause{Name: "failover",
+		Message: "the database has failed over or crashed; it may have lost commits, so cached rows are loaded again"}
+	RefusedSign = &Cause{Name: "refused sign",
+		Message: "a node refuses the sign of this database's history, so reads bypass the cache"}
+	Statement = &Cause{Name: "statement",
+		Message: "a query does something whose changes cannot be followed, so its result is not cached"}
+	NoFollower = &Cause{Name: "no follower", Message: "no follower covers the queries of sqlcache, so they are not cached"}
+	NoFence    = &Cause{"no fence", "nothing is cached, because the database does not confirm the fence",
 		"check the database, and run `leasectl fence install`"}
 )
 

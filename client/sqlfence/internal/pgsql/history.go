@@ -11,25 +11,31 @@ import (
 
 // Each of these is a query with at most one row, and one text in it.
 const (
-	// serverHistory has the timeline, which a promotion changes, and the beginning of the archiver's statistics. A clean restart keeps
-	// those, and each recovery resets them, whether from a crash or from a base backup.
+	// serverHistory has the timeline, which a promotion changes, and the beginning of the archiver's statistics. A
+	// clean restart keeps those, and each recovery resets them, whether from a crash or from a base backup.
 	//
-	// Neon has neither: its timeline is always 1, and a sleep may lose the statistics or a restore bring them back. But each restore makes
-	// a new branch. If PostgreSQL 14 cannot read its statistics, it says that they begin now, which is no answer.
-	serverHistory = `SELECT coalesce(neon, concat(left(pg_walfile_name(pg_current_wal_lsn()), 8), '/', extract(epoch FROM stats_reset)))
+	// Neon has neither: its timeline is always 1, and a sleep may lose the statistics or a restore bring them back. But
+	// each restore makes a new branch. If PostgreSQL 14 cannot read its statistics, it says that they begin now, which
+	// is no answer.
+	serverHistory = `SELECT coalesce(neon,
+			concat(left(pg_walfile_name(pg_current_wal_lsn()), 8), '/', extract(epoch FROM stats_reset)))
 		FROM pg_stat_get_archiver(), nullif(current_setting('neon.timeline_id', true), '') AS neon
 		WHERE stats_reset IS NULL OR stats_reset < now()`
 
 	// auroraHistory changes at each start, because Aurora rejects the functions of the WAL.
 	auroraHistory = `SELECT extract(epoch FROM pg_postmaster_start_time())::text`
 
-	// tableHistory has the oids of the database and of the primary key of the fence's table, which a restored dump changes. A restore adds
-	// that key after all rows, so the last change of the sign also voids what was read meanwhile. It has no row without the table.
+	// tableHistory has the oids of the database and of the primary key of the fence's table, which a restored dump
+	// changes. A restore adds that key after all rows, so the last change of the sign also voids what was read
+	// meanwhile. It has no row without the table.
 	tableHistory = `SELECT concat(oid, '/', (SELECT oid FROM pg_catalog.pg_constraint WHERE conrelid = fence AND contype = 'p'))
 		FROM pg_catalog.pg_database, to_regclass(%s) AS fence WHERE datname = current_database() AND fence IS NOT NULL`
 
 	// kindOfServer says which of the first two the role may run. Asking first leaves no error in the server's log.
-	kindOfServer = `SELECT CASE WHEN to_regproc('aurora_version') IS NOT NULL THEN 'aurora' WHEN count(*) = 3 THEN 'usual' ELSE '' END FROM pg_proc
+	kindOfServer = `SELECT CASE WHEN to_regproc('aurora_version') IS NOT NULL THEN 'aurora'
+			WHEN count(*) = 3 THEN 'usual'
+			ELSE '' END
+		FROM pg_proc
 		WHERE proname IN ('pg_walfile_name', 'pg_current_wal_lsn', 'pg_stat_get_archiver')
 		AND pronamespace = 'pg_catalog'::regnamespace AND has_function_privilege(oid, 'EXECUTE')`
 )
