@@ -21,8 +21,12 @@ func (p *Parser) parseLT() {
 
 func (p *Parser) parseLP() {
 	p.leaseKey()
-	for flag, _ := p.nextFlag(); flag != 0; flag, _ = p.nextFlag() {
-		p.badFlag(flag)
+	for flag, arg := p.nextFlag(); flag != 0; flag, arg = p.nextFlag() {
+		if flag == 'p' {
+			p.req.Peek = p.bare(flag, arg)
+		} else {
+			p.badFlag(flag)
+		}
 	}
 	p.leaseDone()
 }

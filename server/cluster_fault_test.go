@@ -172,6 +172,32 @@ func TestShardWithoutOwner(t *testing.T) {
 	require.Contains(t, p.exchange("gat 0 "+key+" other\n"), "SERVER_ERROR unavailable: ")
 }
 
+func TestAProbeOfAllShardsChangesNothing(t *testing.T) {
+	t.Parallel()
+	nodes := startNodes(t, 2, 2, nil)
+	p := dial(t, nodes[0].Server)
+	keys := []string{keysOf("k", 0, 2, 1)[0], keysOf("k", 1, 2, 1)[0]}
+	for _, key := range keys {
+		require.Equal(t, "HD\n", p.exchange(fmt.Sprintf("ls %s 1 L%v Gx\nv\n", key, p.lease(key))))
+	}
+	require.Contains(t, p.exchange("lt x p\n"), "HD")
+	require.Contains(t, p.exchange("lp k p\n"), "HD")
+	for _, key := range keys {
+		require.Contains(t, p.exchange("get "+key+"\n"), "VALUE")
+	}
+
+	id := shard.Of([]byte(keys[1]), 16)
+	require.NoError(t, nodes[0].Host().Route(mapOf(2, nodes, func(s shard.ID) int {
+		if s == id {
+			return -1
+		}
+		return int(s) % 2
+	})))
+	nodes[1].Host().Close(id)
+	require.Contains(t, p.exchange("lp k p\n"), "SERVER_ERROR unavailable")
+	require.Contains(t, p.exchange("get "+keys[0]+"\n"), "VALUE")
+}
+
 // More requests than may be outstanding, behind a parked read whose fill is one of them.
 func TestDeepPipelines(t *testing.T) {
 	process.NeedsTime(t)

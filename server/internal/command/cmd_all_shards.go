@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"time"
@@ -30,7 +31,9 @@ func (e *executor) onAllShards(req *protocol.Request, local forward.Operation) {
 		e.count(req.Verb, stats.OK)
 		return
 	}
-	recordForAll(&e.owner, e.at.Now, req)
+	if !req.Peek {
+		recordForAll(&e.owner, e.at.Now, req)
+	}
 	all, err := e.node.Forwarder.BeginOnAllShards(&e.owner, req.Verb, e.at.Now, local)
 	switch {
 	case err == nil:
@@ -86,6 +89,22 @@ func recordForAll(by *owner.Caller, now int64, req *protocol.Request) {
 	default:
 		by.RecordForAll(now, lease.EventTagIntentEnded, req.Key)
 	}
+}
+
+// invalidateGroup executes lt or lp.
+func (e *executor) invalidateGroup(req *protocol.Request) {
+	switch {
+	case req.Peek:
+		e.onAllShards(req, probing)
+	case req.Verb == protocol.VerbLT:
+		e.onAllShards(req, invalidatingTag(bytes.Clone(req.Key)))
+	default:
+		e.onAllShards(req, e.node.flushingPrefix(string(req.Key)))
+	}
+}
+
+func probing(by *owner.Caller, now int64, done func(shard.ID)) (lease.Token, error) {
+	return 0, by.Probe(now, done)
 }
 
 func (e *executor) flushAll(req *protocol.Request) {
