@@ -33,8 +33,8 @@ func (Product) TableName() string { return "product" }
 //   - UpdateColumn, UpdateColumns, Table, Exec, Create from a map, and a session with SkipHooks,
 //   - the removal of an association, and whatever a cascade or a trigger changes.
 //
-// With client.OnlyAnnounced, such a write is refused if its transaction announces nothing else. But with clause.Returning, a write
-// by a condition announces one of its rows, and so commits.
+// With client.OnlyAnnounced, such a write is refused if its transaction announces nothing else. With clause.Returning,
+// use a slice as the model, and return the ids: the hooks then name all rows, also those of a write by a condition.
 func (p Product) AfterSave(tx *gorm.DB) error {
 	if p.ID == 0 { // the model stands for any rows
 		return client.Announce(tx.Statement.Context)
@@ -43,7 +43,25 @@ func (p Product) AfterSave(tx *gorm.DB) error {
 }
 
 // AfterDelete does the same for Delete.
-func (p Product) AfterDelete(tx *gorm.DB) error { return p.AfterSave(tx) }
+func (p Product) AfterDelete(tx *gorm.DB) error {
+	return errors.Join(p.checkReturning(tx), p.AfterSave(tx))
+}
+
+// These hooks fail an update or a delete with RETURNING whose rows AfterSave would not all see.
+func (p Product) BeforeUpdate(tx *gorm.DB) error { return p.checkReturning(tx) }
+func (p Product) BeforeDelete(tx *gorm.DB) error { return p.checkReturning(tx) }
+func (p Product) AfterUpdate(tx *gorm.DB) error  { return p.checkReturning(tx) }
+
+// checkReturning finds a model without an id. Before the write, that is a struct, which gets only the first of the rows. After
+// it, the statement has not returned the id.
+func (p Product) checkReturning(tx *gorm.DB) error {
+	if _, isReturning := tx.Statement.Clauses["RETURNING"]; isReturning && p.ID == 0 {
+		return errReturning
+	}
+	return nil
+}
+
+var errReturning = errors.New("cannot announce all rows of this RETURNING: return their ids into an empty slice of products")
 
 // key is what Key of the cache "product" returns. A hook has no access to the cache.
 func key(id int64) string { return fmt.Sprint("product:", id) }

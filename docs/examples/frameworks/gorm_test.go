@@ -64,19 +64,50 @@ func TestHooksOfGORM(t *testing.T) {
 	}
 }
 
-func TestReturningAnnouncesOnlyOneRow(t *testing.T) {
-	c, fence, db := open(t)
-	g := NewGORM(c, fence, openGORM(t, db, false))
-	for range 2 {
-		id, err := g.Add(t.Context(), 10)
-		require.NoError(t, err)
-		_, err = g.Price(t.Context(), id)
-		require.NoError(t, err)
+func TestReturningAnnouncesAllRowsOrFails(t *testing.T) {
+	all, prices := clause.Returning{}, clause.Returning{Columns: []clause.Column{{Name: "price"}}}
+	for name, call := range map[string]struct {
+		changes int // of two rows; 0 if it fails
+		write   func(tx *gorm.DB) *gorm.DB
+	}{
+		"an update into a struct": {0, func(tx *gorm.DB) *gorm.DB { return tx.Model(&Product{}).Clauses(all).Update("price", 20) }},
+		"an update without ids":   {0, func(tx *gorm.DB) *gorm.DB { return tx.Model(&[]Product{}).Clauses(prices).Update("price", 20) }},
+		"an update into a slice":  {2, func(tx *gorm.DB) *gorm.DB { return tx.Model(&[]Product{}).Clauses(all).Update("price", 20) }},
+		"an update of one id":     {1, func(tx *gorm.DB) *gorm.DB { return tx.Model(&Product{ID: 1}).Clauses(prices).Update("price", 20) }},
+		"a delete into a struct":  {0, func(tx *gorm.DB) *gorm.DB { return tx.Clauses(all).Delete(&Product{}) }},
+		"a delete without ids":    {0, func(tx *gorm.DB) *gorm.DB { return tx.Clauses(prices).Delete(&[]Product{}) }},
+		"a delete into a slice":   {2, func(tx *gorm.DB) *gorm.DB { return tx.Clauses(all).Delete(&[]Product{}) }},
+		"a delete of one id":      {1, func(tx *gorm.DB) *gorm.DB { return tx.Clauses(all).Delete(&Product{ID: 1}) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, fence, db := open(t)
+			g := NewGORM(c, fence, openGORM(t, db, false))
+			for range 2 {
+				id, err := g.Add(t.Context(), 10)
+				require.NoError(t, err)
+				_, err = g.Price(t.Context(), id)
+				require.NoError(t, err)
+			}
+			err := c.Update(t.Context(), nil, fence.Write(func(ctx context.Context, conn sqlfence.Conn) error {
+				return call.write(on(ctx, g.db, conn).Where("price = 10")).Error
+			}), client.OnlyAnnounced())
+			if call.changes == 0 {
+				require.ErrorIs(t, err, errReturning)
+			} else {
+				require.NoError(t, err)
+			}
+			var stored []Product
+			require.NoError(t, g.db.Find(&stored).Error)
+			want, changes := make(map[int64]int64), 2
+			for _, p := range stored {
+				if want[p.ID] = p.Price; p.Price == 10 {
+					changes--
+				}
+			}
+			require.Equal(t, call.changes, changes)
+			cached, err := g.prices.GetMany(t.Context(), []int64{1, 2})
+			require.NoError(t, err)
+			require.Equal(t, want, cached)
+		})
 	}
-	require.NoError(t, c.Update(t.Context(), nil, fence.Write(func(ctx context.Context, conn sqlfence.Conn) error {
-		return on(ctx, g.db, conn).Model(&Product{}).Clauses(clause.Returning{}).Where("price = 10").Update("price", 20).Error
-	}), client.OnlyAnnounced()))
-	prices, err := g.prices.GetMany(t.Context(), []int64{1, 2})
-	require.NoError(t, err)
-	require.ElementsMatch(t, []int64{10, 20}, []int64{prices[1], prices[2]})
 }
