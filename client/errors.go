@@ -187,16 +187,24 @@ func (e *RefusedError) Is(target error) bool { return target == ErrRefused }
 
 // InvalidateError has the keys whose invalidation was not acknowledged, with the last
 // error of each. They may or may not have been invalidated; all other keys were. The client goes on
-// trying in the background, unless a key was rejected. It is always safe to call Invalidate again with the failed keys.
+// trying in the background, unless a key was rejected or its error says otherwise. It is always safe to call Invalidate
+// again with the failed keys.
 type InvalidateError struct {
 	Failed map[string]error
 }
 
 func (e *InvalidateError) Error() string {
+	var example string
+	var cause error
 	for key, err := range e.Failed {
-		return fmt.Sprintf("leasecache: %d keys were not invalidated, among them %q: %v", len(e.Failed), key, err)
+		if example, cause = key, err; errors.Is(err, errNotRemembered) {
+			break
+		}
 	}
-	return "leasecache: not invalidated"
+	if cause == nil {
+		return "leasecache: not invalidated"
+	}
+	return fmt.Sprintf("leasecache: %d keys were not invalidated, among them %q: %v", len(e.Failed), example, cause)
 }
 
 // Unwrap returns the errors of all failed keys.

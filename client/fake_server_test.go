@@ -241,7 +241,11 @@ func (f *fake) client(change ...func(*Options)) *Client {
 	}
 	c, err := New(o)
 	require.NoError(f.t, err)
-	f.t.Cleanup(func() { require.NoError(f.t, c.Close()) })
+	f.t.Cleanup(func() {
+		if err := c.Close(); err != nil {
+			require.ErrorIs(f.t, err, ErrUnavailable, "a test may leave invalidations")
+		}
+	})
 	return c
 }
 

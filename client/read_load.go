@@ -94,7 +94,10 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 	var took time.Duration
 	uncached := false
 	writer := attemptOf(ctx)
-	err := p.fenceLeases(ctx, loads, &ends)
+	err := p.refuseCycle(ctx, loads)
+	if err == nil {
+		err = p.fenceLeases(ctx, loads, &ends)
+	}
 	if err == nil {
 		inner, lending := ctx, lend(ctx, writer)
 		if lending != nil {
@@ -106,6 +109,7 @@ func (p *readPath) loadOnce(ctx context.Context, loads, all []*sharedLoad, outs 
 			p.writes.voidAfterFailure(ctx, own.Loader(), loads)
 		}
 		results, err = p.callLoader(inner, loads, load)
+		own.Loader().NoteReturn()
 		if lending != nil && lending.hasLent.Load() {
 			own.Unshare()
 			own.Uncache()

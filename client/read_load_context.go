@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/leasecache/leasecache/client/internal/scope"
@@ -70,6 +71,21 @@ func loadedKeys(loads []*sharedLoad) []string {
 		keys[i] = l.owner.key
 	}
 	return keys
+}
+
+// maxRepeats is how often nested loaders may load the same keys if each call brings its own loader, which may end the cycle.
+const maxRepeats = 4
+
+// refuseCycle returns an error if a loader has asked for its own keys, directly or through other loaders.
+func (p *readPath) refuseCycle(ctx context.Context, loads []*sharedLoad) error {
+	around := scope.Of(ctx)
+	if around == nil {
+		return nil
+	}
+	if n := around.Repeats(p, loadedKeys(loads)); n == 0 || n <= maxRepeats && !loads[0].owner.hasFixedLoader {
+		return nil
+	}
+	return fmt.Errorf("%w: a cycle of loaders: %s is needed for its own load", ErrInvalid, loads[0].owner.key)
 }
 
 // isWriting reports whether a write function of this client has called, directly or not.

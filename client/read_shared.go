@@ -67,20 +67,21 @@ type missedKey struct {
 type reader struct {
 	decision
 
-	ctx        context.Context
-	key        string
-	came       time.Time     // before its first request
-	until      time.Time     // how long it waits for others; see maxLoads
-	lease      time.Duration // the requested length of a lease
-	budget     time.Duration // see hook.Read
-	kind       string        // see WithKind
-	direct     bool          // its request takes no lease; see admission.Meter.Direct
-	hurried    bool          // at until, it also leaves the load of another reader
-	endsLoad   bool          // a load that it has begun ends with its context
-	staysUntil time.Time     // its likely departure, if it may be the heir of a lease; otherwise zero
-	fillsAhead bool          // it need not wait for the reply to its fill
-	hit        *LeaseResult  // the result if it cannot load, or nil
-	wake       chan struct{} // has room for one signal; the readers of one GetMulti share it
+	ctx            context.Context
+	key            string
+	came           time.Time     // before its first request
+	until          time.Time     // how long it waits for others; see maxLoads
+	lease          time.Duration // the requested length of a lease
+	budget         time.Duration // see hook.Read
+	kind           string        // see WithKind
+	direct         bool          // its request takes no lease; see admission.Meter.Direct
+	hurried        bool          // at until, it also leaves the load of another reader
+	hasFixedLoader bool          // see hook.Read
+	endsLoad       bool          // a load that it has begun ends with its context
+	staysUntil     time.Time     // its likely departure, if it may be the heir of a lease; otherwise zero
+	fillsAhead     bool          // it need not wait for the reply to its fill
+	hit            *LeaseResult  // the result if it cannot load, or nil
+	wake           chan struct{} // has room for one signal; the readers of one GetMulti share it
 
 	// Guarded by sharedReads.mu.
 	asks   int         // those of its key when it entered

@@ -209,7 +209,7 @@ func (k *call) record(r *reader) {
 	k.offerCopy(r)
 	outer.Add(source, r.key, v)
 	uncacheable := !v.Cached && k.path.uncacheable.has(r.key)
-	if uncacheable {
+	if uncacheable || outer != nil && attemptOf(k.ctx).isAnnounced(k.path.writes, r.key) {
 		outer.Uncache()
 	}
 	if !source.HasQueries() {

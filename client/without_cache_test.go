@@ -67,7 +67,7 @@ func TestWithoutCacheByDialError(t *testing.T) {
 				RequestTimeout: 20 * time.Millisecond, SettleTimeout: 50 * time.Millisecond, RetryFor: 200 * time.Millisecond,
 			})
 			require.NoError(t, err)
-			defer func() { require.NoError(t, c.Close()) }()
+			defer func() { require.Equal(t, tc.goesOn, errors.Is(c.Close(), ErrUnavailable), "the keys are left") }()
 			report := WithoutCache{Stale: []string{"from an earlier call"}}
 			err = c.Update(testCtx(t), []string{"b", "a"}, func(ctx context.Context, in Intents) error {
 				require.Equal(t, []string{"a", "b"}, in.Without())

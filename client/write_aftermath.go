@@ -2,14 +2,11 @@ package client
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"sync"
 
 	"github.com/leasecache/leasecache/client/internal/hook"
 	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/client/internal/scope"
-	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/protocol"
 )
 
@@ -66,11 +63,17 @@ func addToAftermaths(ctx context.Context, add func(*aftermath)) {
 	}
 }
 
-// RepeatAfterCommit implements hook.Writes.
-func (w *writePath) RepeatAfterCommit(ctx context.Context, how hook.Invalidation, names ...string) {
+// repeatAfterCommit does nothing outside of a write function.
+func (w *writePath) repeatAfterCommit(ctx context.Context, how hook.Invalidation, names []string) {
+	if len(names) == 0 {
+		return
+	}
 	addToAftermaths(ctx, func(m *aftermath) {
 		if m.tooEarly == nil {
 			m.tooEarly = make(removals)
+		}
+		if m.tooEarly[w] == nil {
+			w.pending.writers.Add(1)
 		}
 		m.tooEarly.add(w, how, retain.Strings(names))
 	})
@@ -91,11 +94,24 @@ func (w *writePath) voidAfterFailure(ctx context.Context, loader *scope.Loader, 
 	})
 }
 
-// end returns what is due. After an unknown outcome, the function may have both committed and failed.
-func (m *aftermath) end(mayHaveCommitted, mayHaveFailed bool) removals {
+// end sends what is due. After an unknown outcome, the function may have both committed and failed.
+func (m *aftermath) end(ctx context.Context, mayHaveCommitted, mayHaveFailed bool) {
+	due, waiting := m.take(mayHaveCommitted, mayHaveFailed)
+	for w, all := range due {
+		w.remove(ctx, all)
+	}
+	for _, w := range waiting {
+		w.pending.writers.Add(-1)
+	}
+}
+
+// take returns what is due, and the clients that count the function among their pending writers.
+func (m *aftermath) take(mayHaveCommitted, mayHaveFailed bool) (due removals, waiting []*writePath) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var due removals
+	for w := range m.tooEarly {
+		waiting = append(waiting, w)
+	}
 	if mayHaveCommitted {
 		due = m.tooEarly
 	}
@@ -111,43 +127,57 @@ func (m *aftermath) end(mayHaveCommitted, mayHaveFailed bool) removals {
 	m.ended = true
 	m.tooEarly = nil
 	m.loads = nil
-	return due
+	return due, waiting
 }
 
-// send takes each client at most its Options.SettleTimeout. Keys that are left then wait for the cache in the background.
-func (r removals) send(ctx context.Context) {
-	for w, all := range r {
-		w.remove(ctx, slices.Collect(maps.Keys(all)))
+// remove takes Options.SettleTimeout at most for the keys, and as long for each batch of the others. Once that has failed, the
+// rest waits for the cache in the background.
+func (w *writePath) remove(ctx context.Context, all map[removal]struct{}) {
+	var ofKeys []*protocol.Request
+	var sweeps []sweep
+	for r := range all {
+		if r.Verb == protocol.VerbLD {
+			ofKeys = append(ofKeys, &protocol.Request{Verb: r.Verb, Key: []byte(r.name), StaleFor: staleSeconds(r.StaleFor)})
+		} else {
+			sweeps = append(sweeps, sweep{target: target{r.Verb, r.name}})
+		}
+	}
+	w.removeKeys(ctx, ofKeys)
+	for answered := true; answered && len(sweeps) > 0; {
+		batch := sweeps[:min(len(sweeps), sweepBatch)]
+		answered, sweeps = w.removeGroups(ctx, batch), sweeps[len(batch):]
+	}
+	for _, s := range sweeps {
+		w.invalidateLater(s.target, pendingEntry{})
 	}
 }
 
-func (w *writePath) remove(ctx context.Context, all []removal) {
+func (w *writePath) removeKeys(ctx context.Context, reqs []*protocol.Request) {
 	ctx, cancel := w.settleContext(ctx)
 	defer cancel()
-	var ofKeys, ofAllShards []*protocol.Request
-	for _, r := range all {
-		req := &protocol.Request{Verb: r.Verb, Key: []byte(r.name), StaleFor: staleSeconds(r.StaleFor)}
-		if r.Verb == protocol.VerbLD {
-			ofKeys = append(ofKeys, req)
-		} else {
-			ofAllShards = append(ofAllShards, req)
-		}
-	}
-	for i, err := range w.settleAll(ctx, ofKeys) {
+	for i, err := range w.settleAll(ctx, reqs) {
 		if err != nil && !isRejected(err) {
-			w.invalidateLater(string(ofKeys[i].Key), pendingKey{})
+			w.invalidateLater(target{protocol.VerbLD, string(reqs[i].Key)}, pendingEntry{})
 		}
 	}
+}
+
+// removeGroups reports whether the cache has answered all sweeps.
+func (w *writePath) removeGroups(ctx context.Context, sweeps []sweep) (answered bool) {
+	ctx, cancel := w.settleContext(ctx)
+	defer cancel()
 	mayReturn := func() bool { // so only the first writes of an outage wait
 		status := w.router.Status()
 		return max(status.AwayFor, status.LostFor) < w.o.SettleTimeout
 	}
-	for _, req := range ofAllShards {
-		if err := w.sendToAllShards(ctx, mayReturn, req); err != nil && !isRejected(err) {
-			w.o.Logger.Warn("leasecache: cannot invalidate a tag or a kind again after the write function that has named it; its values may be old",
-				"name", warning.WithoutID(string(req.Key)), "error", err)
+	answered = true
+	for i, err := range w.retrySweeps(ctx, mayReturn, sweeps) {
+		if err != nil && !isRejected(err) {
+			answered = false
+			w.invalidateLater(sweeps[i].target, pendingEntry{arrivals: sweeps[i].arrivals})
 		}
 	}
+	return answered
 }
 
 // tellOuterUpdate follows an update inside another one's write function. Its statements may have gone to the outer transaction.
@@ -157,8 +187,8 @@ func (w *writePath) tellOuterUpdate(ctx context.Context, in Intents, o *updateOp
 	} else if o.restore || in.marks.notCalled.Load() {
 		return
 	}
-	w.RepeatAfterCommit(ctx, hook.Invalidation{Verb: protocol.VerbLD}, in.allKeys(in.keys())...)
+	w.repeatAfterCommit(ctx, hook.Invalidation{Verb: protocol.VerbLD}, in.allKeys(in.keys()))
 	if o.tags != nil {
-		w.RepeatAfterCommit(ctx, hook.Invalidation{Verb: protocol.VerbLT}, *o.tags...)
+		w.repeatAfterCommit(ctx, hook.Invalidation{Verb: protocol.VerbLT}, *o.tags)
 	}
 }

@@ -115,7 +115,7 @@ func (a *attempt) isAnnounced(by *writePath, key string) bool {
 func (a *attempt) end(ctx context.Context, mayHaveCommitted, mayHaveFailed bool) {
 	a.unfillable.Clear()
 	a.given.Store(nil)
-	a.aftermath.end(mayHaveCommitted, mayHaveFailed).send(ctx)
+	a.aftermath.end(ctx, mayHaveCommitted, mayHaveFailed)
 }
 
 // AcceptAnnounced allows Announce to add keys. A fence calls it when it begins a transaction, and must call OpenAnnounced
@@ -222,7 +222,7 @@ func (in Intents) dropAnnounced(o writeOutcome) (reqs []*protocol.Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, key := range a.unopened(in) {
-		reqs = append(reqs, pendingKey{nonce: newNonce()}.request(key))
+		reqs = append(reqs, pendingEntry{nonce: newNonce()}.request(key))
 	}
 	return reqs
 }
@@ -241,7 +241,7 @@ func (w *writePath) doubtAnnounced(ctx context.Context, in Intents) {
 	defer cancel()
 	if _, _, err := w.beginAll(ctx, rest, IntentOptions{Length: a.length}, &updateOptions{}); err != nil {
 		for _, key := range rest {
-			w.invalidateLater(key, pendingKey{nonce: newNonce(), doubt: a.length})
+			w.invalidateLater(target{protocol.VerbLD, key}, pendingEntry{nonce: newNonce(), doubt: a.length})
 		}
 	}
 }

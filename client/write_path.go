@@ -26,7 +26,7 @@ import (
 //  5. The aftermath invalidates what the function has invalidated too early, or may have filled with uncommitted rows.
 type writePath struct {
 	*core
-	pending pendingInvalidations      // keys that were written without the cache, or not invalidated
+	pending pendingInvalidations      // what the cache has not acknowledged yet
 	writers turns.Queues              // the updates of each key
 	gaveUp  atomic.Pointer[time.Time] // when an update last stopped waiting for a takeover
 	caches  *hook.Caches

@@ -34,13 +34,15 @@ func (w *writePath) retryWhile(ctx context.Context, more func() bool, reqs []*pr
 
 // retryEach is retry that also ends if more returns false for all requests that have failed in a round.
 func (w *writePath) retryEach(ctx context.Context, more func(*protocol.Request) bool, reqs []*protocol.Request, accept acceptFunc) []error {
-	errs := make([]error, len(reqs))
-	open := make([]int, len(reqs))
-	for i := range open {
-		open[i] = i
-	}
+	round := func(open []int, errs []error) { w.round(ctx, reqs, open, errs, accept) }
+	return w.retryRounds(ctx, len(reqs), func(i int) bool { return more(reqs[i]) }, round)
+}
+
+// retryRounds is retryEach for n requests that round sends.
+func (w *writePath) retryRounds(ctx context.Context, n int, more func(i int) bool, round func(open []int, errs []error)) []error {
+	errs, open := make([]error, n), indexes(n)
 	for pauses := (routing.Backoff{}); ; {
-		w.round(ctx, reqs, open, errs, accept)
+		round(open, errs)
 		failed := open[:0]
 		for _, i := range open {
 			if errs[i] != nil && retryable(errs[i]) {
@@ -48,11 +50,19 @@ func (w *writePath) retryEach(ctx context.Context, more func(*protocol.Request) 
 			}
 		}
 		open = failed
-		again := slices.ContainsFunc(open, func(i int) bool { return more(reqs[i]) })
-		if !again || !pauses.Wait(ctx, w.router, routing.Unlimited) {
+		if !slices.ContainsFunc(open, more) || !pauses.Wait(ctx, w.router, routing.Unlimited) {
 			return errs
 		}
 	}
+}
+
+// indexes returns the numbers below n.
+func indexes(n int) []int {
+	all := make([]int, n)
+	for i := range all {
+		all[i] = i
+	}
+	return all
 }
 
 // round sends the open requests once, all at once.

@@ -44,21 +44,25 @@ func (w *writePath) settle(ctx context.Context, o writeOutcome, in Intents) {
 	ctx, cancel := w.settleContext(ctx)
 	defer cancel()
 	var stale []string
+	var open openIntents
 	withoutCache := in.missed.ends(o)
 	reqs := slices.Concat(o.ends(in.list), withoutCache, in.dropAnnounced(o))
 	for i, err := range w.settleAll(ctx, reqs) {
 		switch key := string(reqs[i].Key); {
 		case err == nil:
 		case i < len(in.list):
-			w.stats.unsettled.Add(1)
-			w.o.Logger.Warn("leasecache: cannot end an intent; its key is read from the database until the fence is raised",
-				"key", warning.WithoutID(key), "committed", o == committed, "error", err)
+			open.add(key, err)
 		case o.mayHaveWritten():
 			if i < len(in.list)+len(withoutCache) {
 				stale = append(stale, key)
 			}
-			w.invalidateLater(key, pendingKey{nonce: string(reqs[i].Nonce)})
+			w.invalidateLater(target{protocol.VerbLD, key}, pendingEntry{nonce: string(reqs[i].Nonce)})
 		}
+	}
+	if open.count > 0 {
+		w.stats.unsettled.Add(open.count)
+		w.o.Logger.Warn("leasecache: cannot end an intent; its key is read from the database until the fence is raised",
+			"keys", open.count, "key", open.example, "committed", o == committed, "error", open.err)
 	}
 	switch {
 	case in.missed == nil:
@@ -68,5 +72,18 @@ func (w *writePath) settle(ctx context.Context, o writeOutcome, in Intents) {
 		in.missed.report.Stale = stale
 	case o == notCalled:
 		*in.missed.report = WithoutCache{}
+	}
+}
+
+// openIntents counts the intents that an update could not end, so that it logs one line.
+type openIntents struct {
+	count   uint64
+	example string
+	err     error
+}
+
+func (o *openIntents) add(name string, err error) {
+	if o.count++; o.count == 1 {
+		o.example, o.err = warning.WithoutID(name), err
 	}
 }

@@ -18,8 +18,9 @@
 // row. The cache remembers that too, so an INSERT also needs an Update. Any other error is returned, and nothing is
 // cached.
 //
-// A loader may read other caches with its context. Its value is then loaded again when one of those values changes; see
-// [IgnoreParts].
+// A loader may read other caches with its context. Its value is then loaded again when the bytes of one of those parts change,
+// or when the cache lacks one; see [IgnoreParts]. To outdate values without a change of bytes, use [Generations]. A loader that asks
+// for its own value, also through other loaders, gets client.ErrInvalid.
 //
 // A Get whose context ends returns at once. Its loader may continue, so it must not use anything that the caller closes
 // after Get, and must choose its row only by the id and [TenantOf].

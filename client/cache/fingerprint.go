@@ -68,6 +68,20 @@ func (s *settings) missingFlags(fingerprint uint32) uint32 {
 	return reserved.FlagMissing | fingerprint
 }
 
+// declareFormats lets the values that are made from this cache's be checked by the same rules as those.
+func (c *Cache[K, V]) declareFormats() {
+	if c.source == nil {
+		return
+	}
+	for _, fingerprint := range []uint32{0, c.fingerprints.own, c.fingerprints.ofType} {
+		for _, flags := range []uint32{c.flags(fingerprint), c.missingFlags(fingerprint)} {
+			if c.acceptsValue(flags) || c.acceptsMissing(flags) {
+				c.source.Accept(flags)
+			}
+		}
+	}
+}
+
 // acceptsValue reports whether this cache may decode a value with these flags. Other languages store none with a fingerprint.
 func (s *settings) acceptsValue(flags uint32) bool {
 	if flags == s.flags(0) {

@@ -9,7 +9,7 @@ import (
 )
 
 // Flush drops all values of this kind, of all tenants, also if it is called on the cache of one tenant. See
-// [client.Client.FlushPrefix] for its cost. Inside a write function, it is repeated as Invalidate is.
+// [client.Client.FlushPrefix] for its cost. It is remembered and repeated as InvalidateTag is.
 func (c *Cache[K, V]) Flush(ctx context.Context) error {
 	if c.err != nil {
 		return c.err
@@ -18,11 +18,5 @@ func (c *Cache[K, V]) Flush(ctx context.Context) error {
 	for _, separator := range keyformat.KindSeparators {
 		prefixes = append(prefixes, c.keys.Kind+string(separator))
 	}
-	hook.Of(c.client).RepeatAfterCommit(ctx, hook.Invalidation{Verb: protocol.VerbLP}, prefixes...)
-	for _, prefix := range prefixes {
-		if err := c.client.FlushPrefix(ctx, prefix); err != nil {
-			return err
-		}
-	}
-	return nil
+	return hook.Of(c.client).Invalidate(ctx, hook.Invalidation{Verb: protocol.VerbLP}, prefixes...)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/internal/base"
 	"github.com/leasecache/leasecache/client/internal/retain"
 	"github.com/leasecache/leasecache/client/internal/typed"
 )
@@ -55,8 +56,8 @@ func MissingTTL(d time.Duration) Option { return func(s *settings) { s.missing =
 func StaleFor(d time.Duration) Option { return func(s *settings) { s.stale = d } }
 
 // Version sets the version of the values' format [0]. Raise it when values change their meaning but not their
-// type, such as from cents to euros, and when the functions of Tagged or Codec change. Raise it also for the values that are made
-// from them. One change of type or statement in 2,047 keeps its fingerprint by chance; raise the version if you cannot accept that.
+// type, such as from cents to euros, and when the functions of Tagged or Codec change. The values that are made from them are
+// loaded again too. One change of type or statement in 2,047 keeps its fingerprint by chance; raise the version if you cannot accept that.
 func Version(n uint16) Option { return func(s *settings) { s.version = n } }
 
 // AllowLoss says that the struct fields with these names need not come back from the cache as the loader returned them.
@@ -79,7 +80,8 @@ func AllowLoss(fields ...string) Option {
 func NoFingerprint() Option { return func(s *settings) { s.plainFlags = true } }
 
 // IgnoreParts stops the cache from recording which other cached values a loader reads. Hits then need not check those parts, but the
-// value stays when a part changes, so the writers of each part must name this value too [a change of a part reloads the value].
+// value stays when a part changes, so the writers of each part must name this value too. The generations of DependsOn still
+// count [a change of a part reloads the value].
 func IgnoreParts() Option { return func(s *settings) { s.ignoreParts = true } }
 
 // Followed says that a follower of the database invalidates these values. They are then stored only under keys that an installed
@@ -124,6 +126,8 @@ func lifetime(d time.Duration) time.Duration {
 	switch {
 	case d == 0:
 		return notCached
+	case d == base.Forever:
+		return d
 	case d < time.Second:
 		return d - rand.N(d/10+1)
 	}

@@ -139,6 +139,7 @@ type reading[K comparable, V any] struct {
 	isReused bool // its context will serve another request
 
 	decoded map[string]decoded[V] // the values of GetMany
+	idOf    func(key string) K    // made for the first hit that has generations
 
 	// The memory of Get.
 	key    [1]string
@@ -154,7 +155,7 @@ func (c *Cache[K, V]) beginReading(ctx context.Context) *reading[K, V] {
 		r = new(reading[K, V])
 	}
 	r.c, r.Source, r.Caller, r.Stale = c, c.source, r, c.stale > 0
-	r.Payoff = c.use.payoff
+	r.Payoff, r.HasFixedLoader = c.use.payoff, true
 	r.isReused = ctx.Value(ginKey) != nil
 	r.EndsLoad = c.keys.Tenant != "" || r.isReused
 	return r
@@ -206,6 +207,14 @@ func idsByKey[K comparable](keys []string, ids []K) func(key string) K {
 }
 
 func (r *reading[K, V]) Decode(ctx context.Context, key string, v base.Value) error {
+	if r.c.dependencies != nil && v.IsHit() {
+		if r.idOf == nil {
+			r.idOf = idsByKey(r.Keys, r.ids)
+		}
+		if err := r.c.checkGenerations(r.idOf(key), &v); err != nil {
+			return err
+		}
+	}
 	switch d := decodeWithin[V](ctx, &r.c.settings, v); {
 	case d.err == hook.ErrRival && v.IsHit():
 		_ = r.c.warn(warning.OtherType, errors.New(warning.WithoutID(key))) // even a strict client must get through a deploy

@@ -63,8 +63,8 @@ func (c *Cache[K, V]) Announce(ctx context.Context, ids ...K) error {
 	return client.Announce(context.WithValue(ctx, updateKey{}, nil), keys...) // they are spelled already
 }
 
-// Invalidate drops values. A writer that does not use Update calls it after its commit. See [client.Client.Invalidate]
-// for retries and errors.
+// Invalidate drops values. A writer that does not use Update calls it after its commit. If it fails, or ctx has ended, the
+// client repeats it in the background; see [client.Client.Invalidate].
 //
 // Inside a write function it comes too early, so Update repeats it after the commit. Prefer Announce there, which leaves no old
 // value between the commit and that repetition, or after a crash.
@@ -73,21 +73,18 @@ func (c *Cache[K, V]) Invalidate(ctx context.Context, ids ...K) error {
 		return c.err
 	}
 	keys, _, wrong := (&update{s: resolverOf(c.client)}).spell(c.name(ids, nil))
-	hook.Of(c.client).RepeatAfterCommit(ctx, hook.Invalidation{Verb: protocol.VerbLD, StaleFor: max(c.stale, 0)}, keys...)
-	if c.stale > 0 && len(keys) > 0 {
-		return errors.Join(wrong, c.client.InvalidateStale(ctx, c.stale, keys...))
-	}
-	return errors.Join(wrong, c.client.Invalidate(ctx, keys...))
+	how := hook.Invalidation{Verb: protocol.VerbLD, StaleFor: c.stale}
+	return errors.Join(wrong, hook.Of(c.client).Invalidate(ctx, how, keys...))
 }
 
-// InvalidateTag drops all values with a tag, whatever their kind. Inside a write function, it is repeated as Invalidate is.
+// InvalidateTag drops all values with a tag, whatever their kind. See [client.Client.InvalidateTag] for retries. After an error, the
+// client remembers up to 65,536 tags and flushes, as it does keys. Inside a write function, it is repeated as Invalidate is.
 func (c *Cache[K, V]) InvalidateTag(ctx context.Context, tag string) error {
 	if c.err != nil {
 		return c.err
 	}
 	_, tags, wrong := (&update{s: resolverOf(c.client)}).spell(c.name(nil, []string{tag}))
-	hook.Of(c.client).RepeatAfterCommit(ctx, hook.Invalidation{Verb: protocol.VerbLT}, tags[0])
-	return cmp.Or(c.client.InvalidateTag(ctx, tags[0]), wrong)
+	return cmp.Or(hook.Of(c.client).Invalidate(ctx, hook.Invalidation{Verb: protocol.VerbLT}, tags[0]), wrong)
 }
 
 // name leaves out the ids that are invalid. Beside a normalized id it has the given one, for readers without Normalize.

@@ -82,9 +82,43 @@ func TestProgramsOfTheDocumentation(t *testing.T) {
 	require.NoError(t, err)
 	requirePrice(140)
 
+	type Page struct {
+		Category string
+		Number   int
+	}
+	groups := cache.NewGenerations(c, "group")
+	pages := cache.New(c, "page", sqlfence.QueryList[Page](fence,
+		"SELECT id, cents FROM product WHERE category = $1 ORDER BY cents LIMIT 20 OFFSET 20 * $2", sqlfence.RowTo[Product]),
+	).DependsOn(groups, func(p Page) []string { return []string{"category:" + p.Category} })
+	requireFirstPage := func(cents int64) {
+		t.Helper()
+		page, err := pages.Get(ctx, Page{"office", 0})
+		require.NoError(t, err)
+		require.Equal(t, []Product{{8, 90}, {7, cents}}, page)
+	}
+	require.NoError(t, products.Update(ctx, 7, fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
+		return setPrice(ctx, tx, 7, 135)
+	})))
+	requireFirstPage(135)
+	err = products.Update(ctx, 7, write, groups.Also("category:office")) // all pages of that category are loaded again
+	require.NoError(t, err)
+	requireFirstPage(140)
+
 	products = cache.NewBatch(c, "product", sqlfence.QueryBatch(fence,
 		"SELECT id, cents FROM product WHERE id IN ($1)", sqlfence.RowTo[Product], func(p Product) int64 { return p.ID }))
 	found, err := products.GetMany(ctx, []int64{7, 8, 9, 10})
 	require.NoError(t, err)
 	require.Equal(t, map[int64]Product{7: {7, 140}, 8: {8, 90}, 9: {9, 800}}, found)
+
+	deleteTenant := fence.Write(func(ctx context.Context, tx sqlfence.Conn) error {
+		_, err := products.Tenant("acme").Get(t.Context(), 7)
+		require.NoError(t, err)
+		_, err = tx.ExecContext(ctx, "DELETE FROM product")
+		return err
+	})
+	products = products.DependsOn(groups, func(int64) []string { return []string{"all"} })
+	err = groups.Tenant("acme").Update(ctx, "all", deleteTenant)
+	require.NoError(t, err)
+	_, err = products.Tenant("acme").Get(ctx, 7)
+	require.ErrorIs(t, err, cache.ErrNotFound)
 }

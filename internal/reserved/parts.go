@@ -32,3 +32,6 @@ func SplitParts(flags uint32, data []byte) (list []byte, ownFlags uint32, ownDat
 	}
 	return rest[:size], binary.BigEndian.Uint32(data[1:]), rest[size:]
 }
+
+// GenerationPrefix begins the text of a generation, which is stored as JSON. It is a part that stands for no row.
+const GenerationPrefix = "leasecache generation "

@@ -3,6 +3,7 @@ package base
 
 import (
 	"context"
+	"math"
 	"runtime"
 	"time"
 )
@@ -17,6 +18,9 @@ type Value struct {
 	Cached   bool
 	Stale    bool
 }
+
+// Forever is the TTL of a value that does not expire. Any other long one counts as 30 days, also the longest.
+const Forever time.Duration = math.MaxInt64 - 1
 
 // IsHit tells a value from the cache from a value that was loaded after its reader had called.
 func (v *Value) IsHit() bool { return v.Cached && v.TTL == 0 }

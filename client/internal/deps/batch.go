@@ -93,7 +93,8 @@ func (b *batch) complete(ctx context.Context) {
 		case now.Want == WantAnnouncement:
 			b.announced = b.checker.keepCopy(now)
 		case now.Want == WantValue, now.Want == WantMarker && !b.seen[i].is(now.Identity):
-			b.seen[i] = seenPart{now.Identity, parts.DigestOf(now.Flags, now.Data)}
+			_, flags, _ := reserved.SplitParts(now.Flags, now.Data)
+			b.seen[i] = seenPart{now.Identity, parts.DigestOf(now.Flags, now.Data), flags}
 			b.checker.seen.Put(now.Key, b.seen[i])
 		}
 	}
@@ -113,6 +114,7 @@ func (b *batch) judge(h *Hit, list *placedList) {
 		switch {
 		case now.Want == WantAnnouncement && b.announced.covers(list.digests[n]):
 		case now.Want != WantAnnouncement && now.Err == nil && b.seen[i].digest == list.digests[n]:
+			b.checker.judgeFormat(h, now.Key, b.seen[i].flags)
 			if b.wantsCopies {
 				h.Claims = append(h.Claims, now.claim)
 			}

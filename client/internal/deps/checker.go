@@ -13,6 +13,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,6 +32,7 @@ type Checker struct {
 	lists        *recent.Map[partList] // the last list of a value, by its key
 	announcement atomic.Pointer[announcementCopy]
 	databases    databases
+	kinds        sync.Map // the *Kind of each typed cache, by the prefix of its keys
 	fillsWork    atomic.Bool
 }
 
@@ -52,6 +54,7 @@ type Config struct {
 type seenPart struct {
 	identity Identity
 	digest   parts.Digest
+	flags    uint32 // without those of its own parts
 }
 
 func (s seenPart) is(id Identity) bool { return id.Token != 0 && id == s.identity }

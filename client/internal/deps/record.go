@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/leasecache/leasecache/client/internal/base"
@@ -29,7 +30,8 @@ type Recorder struct {
 	cause  error // why, if the program must change
 	// nested has the keys of a batch, with the values that Gets inside its loader have loaded for them; see complete.
 	nested map[string]*base.Value
-	list   []byte // the parts as they are stored, once the loader has returned
+	first  map[string]parts.List // the further parts of each key; see ReadFirst
+	list   []byte                // the parts as they are stored, once the loader has returned
 }
 
 type recorderKey struct{}
@@ -38,6 +40,11 @@ type recorderKey struct{}
 func RecorderOf(ctx context.Context) *Recorder {
 	r, _ := ctx.Value(recorderKey{}).(*Recorder)
 	return r
+}
+
+// WithoutRecorder returns the context for a loader whose reads are no parts.
+func WithoutRecorder(ctx context.Context) context.Context {
+	return context.WithValue(ctx, recorderKey{}, nil)
 }
 
 func newRecorder(l recording, outer *Recorder, keys []string) *Recorder {
@@ -67,7 +74,7 @@ func (r *Recorder) Uncache() { r.fail(nil) }
 // AddMarker takes a marker that was just read.
 func (r *Recorder) AddMarker(m *Part) {
 	digest := parts.DigestOf(m.Flags, m.Data)
-	r.source.checker.seen.Put(m.Key, seenPart{m.Identity, digest})
+	r.source.checker.seen.Put(m.Key, seenPart{identity: m.Identity, digest: digest})
 	r.addAll(parts.List{m.Key: digest})
 }
 
@@ -83,6 +90,41 @@ func (r *Recorder) AddChecked(keys []string) (others []string) {
 	}
 	r.addAll(found)
 	return others
+}
+
+// ReadFirst comes before the loader's queries, and records parts that count only for the keys that name them in partsOf. It calls
+// read for those that the reader has not just found.
+func (r *Recorder) ReadFirst(ctx context.Context, partsOf map[string][]string, read func(context.Context, []string) error) error {
+	all := slices.Concat(slices.Collect(maps.Values(partsOf))...)
+	slices.Sort(all)
+	found := make(parts.List)
+	for some := range slices.Chunk(slices.Compact(all), maxParts) {
+		aside := &Recorder{recording: r.recording}
+		if err := read(context.WithValue(ctx, recorderKey{}, aside), aside.AddChecked(some)); err != nil {
+			return err
+		}
+		if broken, cause := aside.Broken(); broken {
+			r.fail(cause)
+		}
+		maps.Copy(found, aside.parts)
+	}
+	if r.first == nil {
+		r.first = make(map[string]parts.List, len(partsOf))
+	}
+	for key, own := range partsOf {
+		if r.first[key] == nil {
+			r.first[key] = make(parts.List, len(own))
+		}
+		for _, part := range own {
+			if _, known := r.first[key][part]; !known {
+				r.first[key][part] = found[part]
+			}
+		}
+		if len(r.first[key]) > maxParts {
+			r.fail(fmt.Errorf("it has more than %d generations", maxParts))
+		}
+	}
+	return nil
 }
 
 // Add notes a value that the loader has got. The loader also takes over that value's database, unless
@@ -209,10 +251,12 @@ func (r *Recorder) join(key string, v *base.Value) {
 		r.list = r.parts.Bytes()
 	}
 	list := r.list
-	if _, own := r.parts[key]; own { // a write of that key drops the value anyway
-		others := maps.Clone(r.parts)
-		delete(others, key)
-		list = others.Bytes()
+	if _, isOwnPart := r.parts[key]; isOwnPart || r.first[key] != nil {
+		all := make(parts.List)
+		maps.Copy(all, r.parts)
+		maps.Copy(all, r.first[key]) // the earliest digest counts
+		delete(all, key)             // a write of that key drops the value anyway
+		list = all.Bytes()
 	}
 	if len(list) == 0 {
 		return

@@ -17,6 +17,7 @@ type Kind struct {
 	checker    *Checker
 	hasParts   atomic.Bool
 	hasQueries atomic.Bool
+	formats    formats
 }
 
 // NewKind returns a kind of which nothing is known yet.
@@ -28,9 +29,8 @@ func (k *Kind) HasQueries() bool { return k.hasQueries.Load() }
 // Source is one loader of a Kind.
 type Source struct {
 	*Kind
-	Version     uint16 // of its values. A value with a higher version stays for the release that has stored it
-	Batches     bool   // the loader takes many keys at once
-	IgnoreParts bool
+	Version uint16 // of its values. A value with a higher version stays for the release that has stored it
+	Batches bool   // the loader takes many keys at once
 
 	database atomic.Value // the Database of its last load with cached queries
 }
@@ -54,9 +54,6 @@ const smallBatch = 64
 func (l recording) run(ctx context.Context, keys []string) ([]base.Result, error) {
 	if len(keys) > 1 && !l.source.Batches {
 		return l.runInChunks(ctx, keys, 1)
-	}
-	if l.source.IgnoreParts {
-		return l.load(context.WithValue(ctx, recorderKey{}, nil), keys)
 	}
 	r := newRecorder(l, RecorderOf(ctx), keys)
 	results, err := l.load(context.WithValue(ctx, recorderKey{}, r), keys)

@@ -34,6 +34,8 @@ type Read struct {
 	InCaller bool
 	// EndsLoad ends a load when the read that has begun it ends, even if other readers wait for it.
 	EndsLoad bool
+	// HasFixedLoader means that only the key chooses the loader, so a loader that asks for its own key would never end.
+	HasFixedLoader bool
 	// MaxWait lowers client.Options.MaxWait, unless it is 0.
 	MaxWait time.Duration
 	// Budget limits all other waits of a Query for nodes together, and how late a node may be during that wait. 0 is no limit.

@@ -56,6 +56,9 @@ var uses = []struct {
 	{name: "copies", inMemory: copies, functions: "cache.New cache.AllowLoss cache.Cache.Tenant cache.Cache.Key cache.ByID"},
 	{name: "typed update", inMemory: typedUpdate,
 		functions: "cache.Cache.Update cache.Cache.UpdateTag cache.Cache.Also cache.Cache.Tag cache.Cache.Announce"},
+	{name: "generations", inMemory: generations,
+		functions: "cache.NewGenerations cache.Cache.DependsOn cache.Generations.Tenant cache.Generations.Update cache.Generations.Also " +
+			"cache.Generations.Announce cache.Generations.Invalidate"},
 	{name: "store", inMemory: stores,
 		functions: "store.New store.Store.Tenant store.Store.Get store.Store.Set store.Store.Add store.Store.Change store.Store.Take store.Store.Delete"},
 	{name: "counter", inMemory: counters,

@@ -436,6 +436,32 @@ func typedUpdate(m *memory) {
 	}
 }
 
+func generations(m *memory) {
+	groups := cache.NewGenerations(m.c, m.lend("group")).Tenant(m.lend("acme"))
+	m.reuse()
+	rows := cache.New(m.c, "row", echoID).DependsOn(groups, func(id string) []string { return []string{id} })
+	names := []string{"given", "also", "announced", "invalidated"}
+	for _, name := range names {
+		_, err := rows.Get(m.ctx, m.lend(name))
+		require.NoError(m.t, err)
+		m.reuse()
+		found, err := m.c.Peek(m.ctx, "group@acme:"+name)
+		require.NoError(m.t, err)
+		require.Equal(m.t, client.Hit, found.Status)
+	}
+	also := groups.Also(m.lend("also"))
+	m.reuse()
+	require.NoError(m.t, groups.Update(m.ctx, m.lend("given"), announcing(func(ctx context.Context) error {
+		defer m.reuse()
+		return groups.Announce(ctx, m.lend("announced"))
+	}), also))
+	require.NoError(m.t, groups.Invalidate(m.ctx, m.lend("invalidated")))
+	m.reuse()
+	for _, name := range names {
+		m.requireCached("group@acme:"+name, "")
+	}
+}
+
 func stores(m *memory) {
 	carts := store.New[string, string](m.c, m.lend("cart"), time.Hour).Tenant(m.lend("acme"))
 	m.reuse()

@@ -45,8 +45,8 @@ type Loader struct {
 	Counts        *Places
 	FenceWait     *WaitTime
 
-	usedReplica, uncached, ownSnapshot atomic.Bool
-	cleanup                            cleanup
+	usedReplica, uncached, ownSnapshot, returned atomic.Bool
+	cleanup                                      cleanup
 }
 
 type key struct{}
@@ -112,6 +112,26 @@ func (s *Scope) Loads(client any, key string) bool {
 	}
 	return false
 }
+
+// Repeats counts the running loads around s that a load of these keys, in ascending order, would repeat. It is not enough that
+// they share a key, because a row of a batch may be a part of another row.
+func (s *Scope) Repeats(client any, keys []string) (count int) {
+	isOther := func(key string) bool {
+		_, found := slices.BinarySearch(keys, key)
+		return !found
+	}
+	var last *Loader
+	for l := range s.loaders {
+		if l != last && l.Client == client && !l.returned.Load() && !slices.ContainsFunc(l.Keys, isOther) {
+			count++
+		}
+		last = l
+	}
+	return count
+}
+
+// NoteReturn says that the loader has ended. A goroutine may still have its context.
+func (l *Loader) NoteReturn() { l.returned.Store(true) }
 
 // Unshare says that the result of a loader may depend on its caller. Nobody else gets it then, nor the results of the loaders
 // around it.

@@ -23,6 +23,8 @@ type app struct {
 	// The values of these are made from other cached values, and no writer names them.
 	pages, books *cache.Cache[int64, []byte]
 	web          http.Handler
+	groups       *cache.Generations
+	lists        *cache.Cache[int64, []byte] // see addLists
 }
 
 func clientOptions(addrs []string, fence client.Fencer) client.Options {
@@ -82,6 +84,7 @@ func (r *run) newApp(c *client.Client, options ...cache.Option) *app {
 	a.pages = cache.New(c, "page", func(ctx context.Context, id int64) ([]byte, error) {
 		return a.caches[r.table.byID[id].family].Get(ctx, id)
 	}, options...)
+	a.addLists(load, options...)
 	a.books = cache.NewBatch(c, "book", a.pages.GetMany)
 	a.web = a.site("web", func(ctx context.Context, row *row) ([]byte, error) { return a.caches[row.family].Get(ctx, row.id) })
 	return a

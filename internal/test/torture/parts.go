@@ -10,18 +10,19 @@ import (
 type families struct {
 	intent, lease *family // few and small, so that readers and writers meet
 	// The large rows need more memory than the nodes have.
-	largeIntent, largeLease *family
-	unfenced                *family // see writeOutsideTx
-	storm                   *family // see tagStorm
-	pipelined               *family // see pipelinedDeleter
-	followed, followedByTag *family // see sqlWriter
-	queried                 *family // see queryWriter
-	hot                     *family // see crowd
-	replicated              *family // see readerOfReplica
-	migrated                *family // see sharedTripper
-	rejected                *family // see stallDisks
-	managed                 *family // see managerWriter
-	lost                    *family // see readerOfLostRows
+	largeIntent, largeLease   *family
+	unfenced                  *family // see writeOutsideTx
+	storm                     *family // see tagStorm
+	pipelined                 *family // see pipelinedDeleter
+	followed, followedByTag   *family // see sqlWriter
+	queried                   *family // see queryWriter
+	hot                       *family // see crowd
+	replicated                *family // see readerOfReplica
+	migrated                  *family // see sharedTripper
+	rejected                  *family // see stallDisks
+	managed                   *family // see managerWriter
+	lost                      *family // see readerOfLostRows
+	listedIntent, listedLease *family // see addLists
 }
 
 func addFamilies(t *table) families {
@@ -41,6 +42,8 @@ func addFamilies(t *table) families {
 		migrated:      t.add(family{name: "migrated", level: leaseLevel, count: 24, size: 32}),
 		managed:       t.add(family{name: "managed", level: leaseLevel, count: 16, size: 32}),
 		lost:          t.add(family{name: "lost", level: leaseLevel, count: 48, size: 32}),
+		listedIntent:  t.add(family{name: "listedintent", level: intentLevel, count: 16, size: 32, tagged: 16, perTag: 4}),
+		listedLease:   t.add(family{name: "listedlease", level: leaseLevel, count: 16, size: 32, tagged: 16, perTag: 4}),
 		storm:         t.add(family{name: "storm", level: leaseLevel, count: stormRows, size: 16, tagged: stormRows, perTag: 1, shards: stormShards}),
 	}
 }
@@ -61,6 +64,9 @@ func workloadsOf(o options) []workload {
 	list := []workload{
 		{"typed reader", 4, 10 * ms, typedReader, []string{"reads by: the typed client", sweptShards}},
 		{"page reader", 2, 10 * ms, pageReader, []string{"reads by: " + valueWithParts}},
+		{"reader of lists", 1, 10 * ms, readerOfLists, []string{listHits}},
+		{"writer of generations", 1, 100 * ms, generationWriter, []string{"writes: " + updateGeneration, "writes: " + invalidateGeneration}},
+		{"leaving writer", 1, 500 * ms, leavingWriter, []string{"writes: " + invalidateAfterLeave}},
 		{"visitor", 1, 10 * ms, visitor, []string{pageHits, pagesConfirmed}},
 		{reusedRequests, 1, 100 * ms, requestReuser, []string{"reads by: " + reusedRequests, leftRequests}},
 		{"raw reader", 2, 10 * ms, rawReader, []string{"reads by: lg", "reads by: get"}},

@@ -102,6 +102,8 @@ func (c *check) run(ctx context.Context, db *snapshot) (*Mismatch, error) {
 		return nil, fmt.Errorf("the saved progress has the key %q, which has no query", c.key)
 	case c.value == nil:
 		return nil, &skip{reason: changed}
+	case c.value.isGeneration():
+		return nil, &skip{reason: generation}
 	}
 	parts, err := c.rule.Parts(c.key)
 	if err != nil {

@@ -42,6 +42,7 @@ const (
 	changed      = "changed meanwhile"
 	onDisk       = "on disk"
 	otherVersion = "other version"
+	generation   = "generation"
 
 	// These leave a gap in what the mapping was meant to check.
 	unusableKey = "unusable key"

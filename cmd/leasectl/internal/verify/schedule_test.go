@@ -260,3 +260,12 @@ func TestValueWithParts(t *testing.T) {
 		w.requireChanged()
 	})
 }
+
+func TestAGenerationIsSkipped(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.values["price:0"].Data = []byte(`"` + reserved.GenerationPrefix + `ABC"`)
+		report := w.run()
+		require.Equal(t, []int64{1, 0, 1}, []int64{report.Same, report.Different, report.Skipped})
+		require.False(t, report.HasGaps())
+	})
+}

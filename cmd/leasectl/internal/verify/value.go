@@ -23,6 +23,10 @@ const flagsNotFound = 1<<31 | reserved.FlagMissing
 
 func (v *Value) notFound() bool { return v.Flags&flagsNotFound != 0 && len(v.Data) == 0 }
 
+func (v *Value) isGeneration() bool {
+	return bytes.HasPrefix(v.Data, []byte(`"`+reserved.GenerationPrefix))
+}
+
 // layout returns the cache.Version with which the value was stored.
 func (v *Value) layout() uint16 {
 	if v.Flags&reserved.FlagVersion == 0 {
