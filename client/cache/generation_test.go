@@ -169,6 +169,19 @@ func TestSchedule_U21_AnAnnouncedGenerationPreventsTheFill(t *testing.T) {
 	})
 }
 
+func TestTheCaseOfANameDoesNotMatter(t *testing.T) {
+	inCatalog(t, func(t *testing.T, s *catalog) {
+		const uuid = "6BA7B810-9DAD-11D1-80B4-00C04FD430C8"
+		names := []string{"Ann", "ann", uuid}
+		lists := s.lists.DependsOn(s.groups, func(id int) []string { return names[id : id+1] })
+		require.Equal(t, 3, s.loadsOf(t, lists, 0, 1, 2))
+		require.NoError(t, s.groups.Update(t.Context(), "ANN", s.commit))
+		require.Equal(t, 2, s.loadsOf(t, lists, 0, 1, 2))
+		require.NoError(t, s.c.Invalidate(t.Context(), "group:"+uuid)) // as a follower does
+		require.Equal(t, 1, s.loadsOf(t, lists, 0, 1, 2))
+	})
+}
+
 func TestGenerationsOfTenants(t *testing.T) {
 	inCatalog(t, func(t *testing.T, s *catalog) {
 		shared := cache.NewGenerations(s.c, "catalog").Tenant("shared")
