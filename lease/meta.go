@@ -23,6 +23,7 @@ type Meta struct {
 	RefreshBelow int64  // R: refresh if less time to live is left; 0 is never
 	TouchFirst   bool   // T comes before R
 	Touch        bool   // T: a new time to live
+	Slides       bool   // T comes with v
 	Expires      int64
 	Unmarked     bool   // u: the read leaves no trace
 	Original     bool   // see Table.sealed

@@ -81,6 +81,12 @@ const TextTooLarge = "object too large for cache"
 // TextDurableFull follows SERVER_ERROR if a durable value has no room.
 const TextDurableFull = "out of memory storing object: the room for durable keys is full; the old value stays"
 
+// TextDurableDisk follows SERVER_ERROR if a command on a durable key would need a disk that is full, fails or hangs.
+const TextDurableDisk = "cannot write durable values to the disk; nothing was changed"
+
+// TextDurableAway follows SERVER_ERROR if the value of a durable key is only on nodes that are down.
+const TextDurableAway = "the durable values of this shard wait for a node that is down; nothing was changed"
+
 // TextOvertaken is the SERVER_ERROR for a store that has waited in a node while its key may have changed.
 const TextOvertaken = "not stored: the key may have changed while the request waited"
 

@@ -9,7 +9,7 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// Backups is the part of a Host for durable keys. Its methods are those of durable.Store, which Declare or Load creates.
+// Backups is the part of a Host for durable keys. Its methods are those of durable.Store, which Declare or Store creates.
 type Backups struct{ srv *Server }
 
 // Backups returns that part.
@@ -46,18 +46,25 @@ func (b Backups) Health(s shard.Session) shard.Health { return b.srv.owner.Durab
 // News is signalled when the result of Filled or Health may have changed.
 func (b Backups) News() <-chan struct{} { return b.srv.backupNews }
 
-// Receive takes a batch from an owner, and returns the reply. Any goroutine may call it.
-func (b Backups) Receive(batch []byte) []byte {
+// Receive takes a batch from an owner, and passes the result to reply. Any goroutine may call it.
+func (b Backups) Receive(batch []byte, reply func([]byte)) {
 	if store := b.srv.owner.Durable(); store != nil {
-		return store.Receive(batch)
+		store.Receive(batch, reply)
+	} else {
+		reply(nil)
+	}
+}
+
+// DiskError returns why the journal takes no changes at present, or nil. Any goroutine may call it.
+func (b Backups) DiskError() error {
+	if store := b.srv.owner.Durable(); store != nil {
+		return store.DiskError()
 	}
 	return nil
 }
 
-// Load reads the saved durable values, before Serve.
-func (b Backups) Load(read func() ([]byte, error), age time.Duration) (shards int, err error) {
-	return b.srv.owner.UseDurable().Load(read, age)
-}
+// Store returns the durable values, for their journal.
+func (b Backups) Store() *durable.Store { return b.srv.owner.UseDurable() }
 
 // DropCopies removes all values that are not durable, while the session is suspended.
 func (b Backups) DropCopies() {

@@ -26,6 +26,10 @@ var (
 	// ErrFull means that a node has no room for more durable values. The stored value stays, and Delete still works.
 	ErrFull = plain.ErrFull
 
+	// ErrDisk means that a node cannot write durable values to its disk at present, so nothing was changed. Reads still work, except
+	// for a value whose last change has failed with ErrOutcomeUnknown.
+	ErrDisk = plain.ErrDisk
+
 	// ErrCodec means that a value cannot be encoded without a loss, or that the stored one cannot be decoded. The stored value
 	// stays. It is cache.ErrCodec.
 	ErrCodec = typed.ErrCodec

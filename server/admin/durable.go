@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/leasecache/leasecache/server/admin/api"
@@ -35,6 +36,9 @@ func (s *Server) durablePart(v *control.Overview) durablePart {
 	usage := s.srv.DurableUsage()
 	node := api.DurableNode{Node: v.Node, Prefixes: []api.DurablePrefix{}, UsedBytes: usage.Used, RoomBytes: usage.Room}
 	node.CachesWithin = s.srv.RefusedLeases()
+	if err := s.srv.Host().Backups().DiskError(); err != nil {
+		node.DiskError = err.Error()
+	}
 	if len(v.Durable.Prefixes) > 0 {
 		node.ShareAfterLoss, node.WorstLoss = v.ShareAfterLoss(v.Node)
 	}
@@ -49,13 +53,19 @@ func (s *Server) durablePart(v *control.Overview) durablePart {
 		if sh.Backup == v.Node {
 			node.Backups++
 		}
-		if sh.Owner == v.Node {
-			node.Shards++
+		if sh.Owner != v.Node {
+			continue
 		}
-		if sh.Owner == v.Node && sh.Backup == "" && len(v.Durable.Prefixes) > 0 {
+		switch node.Shards++; {
+		case len(sh.WaitsFor) > 0:
+			node.WaitingShards++
+			node.WaitsFor = append(node.WaitsFor, sh.WaitsFor...)
+		case sh.Backup == "" && len(v.Durable.Prefixes) > 0:
 			node.WithoutBackup++
 		}
 	}
+	slices.Sort(node.WaitsFor)
+	node.WaitsFor = slices.Compact(node.WaitsFor)
 	return durablePart{DurableNode: node, Changes: usage.Declared.Changes}
 }
 
@@ -80,7 +90,7 @@ func (s *Server) durable(r *http.Request) (any, error) {
 		out.Prefixes = append(out.Prefixes, sumPrefix(parts, prefix))
 	}
 	for _, sh := range v.Shards {
-		if len(out.Prefixes) > 0 && !(replied[sh.Owner] && replied[sh.Backup]) {
+		if len(out.Prefixes) > 0 && len(sh.WaitsFor) == 0 && !(replied[sh.Owner] && replied[sh.Backup]) {
 			out.WithoutBackup++
 		}
 	}

@@ -8,11 +8,17 @@ import (
 //
 //	shard (u32) · the owner's epoch (u32) · the replica's id (u64) · Declaration.Changes (u64) · records
 //
-// The reply has a byte that is 1 if the receiver is crowded, and for each section a byte that is 1 if it was taken.
+// The reply has a byte with the receiver's state, and for each section a byte that is 1 if it was taken and is on the disk.
 const (
 	batchHead   = 8
 	sectionHead = 24
 	batchBytes  = 60 << 10 // one more record of any size still fits into a call
+)
+
+// The bits of a receiver's state.
+const (
+	isCrowded = 1 << iota
+	isStuck   // its disk
 )
 
 // appendSection appends as many records as fit, and sets p.keys. The shard is locked.
@@ -26,7 +32,7 @@ func (p *part) appendSection(b []byte, now int64) []byte {
 	keys := p.pending()
 	for p.keys, p.heads = 0, false; p.keys < len(keys) && len(b) < batchBytes; p.keys++ {
 		key := keys[p.keys]
-		if !s.Covers(key) { // its prefix was removed
+		if !s.Covers(key) { // its prefix was removed, or a tenure has begun
 			continue
 		}
 		switch r := s.record(key); {
@@ -55,28 +61,48 @@ func (p *part) needsOnlyHead(r record) bool {
 	return p.awaited && p.refusals == 0 && len(r) > small && r.written() <= p.confirmed
 }
 
-// Receive takes a batch from an owner, and returns the reply. That is empty if the batch is malformed, or for another session.
-func (d *Store) Receive(batch []byte) []byte {
-	if len(batch) < batchHead || little.Uint64(batch) != d.session.Load() {
-		return nil
+// Receive takes a batch from an owner, and passes the result to reply, which must not block. The result is empty if the batch
+// is malformed, or for another session.
+func (d *Store) Receive(batch []byte, reply func(result []byte)) {
+	result, wait := d.receive(batch)
+	if len(wait) == 0 {
+		reply(result)
+		return
 	}
-	now, reply := d.Clock(), make([]byte, 1, 64)
+	wait.Then(func(synced bool) {
+		if !synced {
+			clear(result)
+			result[0] = d.state()
+		}
+		reply(result)
+	})
+}
+
+func (d *Store) receive(batch []byte) (result []byte, wait Wait) {
+	if len(batch) < batchHead || little.Uint64(batch) != d.session.Load() {
+		return nil, nil
+	}
+	now, result := d.Clock(), make([]byte, 1, 64)
 	for batch = batch[batchHead:]; len(batch) > 0; {
 		section, rest, ok := cutBlock(batch)
 		if !ok || len(section) < sectionHead || uint64(little.Uint32(section)) >= uint64(len(d.shards)) {
-			return nil
+			return nil, nil
 		}
-		taken := d.shards[little.Uint32(section)].receive(section, now)
-		reply, batch = append(reply, bit(1, taken)), rest
+		taken := d.shards[little.Uint32(section)].receive(section, now, &wait)
+		result, batch = append(result, bit(1, taken)), rest
 	}
-	reply[0] = bit(1, d.room.crowded())
-	return reply
+	result[0] = d.state()
+	return result, wait
+}
+
+func (d *Store) state() byte {
+	return bit(isCrowded, d.room.crowded()) | bit(isStuck, d.journal.isStuck())
 }
 
 // receive does not need a role, because the owner's state may be ahead. It refuses a former owner:
 //
 //	1 A's batch with k is delayed. 2 B takes over, deletes k, and hands the shard to C. 3 The batch arrives. 4 C dies.
-func (s *Shard) receive(section []byte, now int64) bool {
+func (s *Shard) receive(section []byte, now int64, wait *Wait) bool {
 	epoch := shard.Epoch(little.Uint32(section[4:]))
 	id := little.Uint64(section[8:])
 	declared := little.Uint64(section[16:])
@@ -85,6 +111,16 @@ func (s *Shard) receive(section []byte, now int64) bool {
 	if s.owns || epoch <= s.epoch || id < s.id || declared != s.declared.Changes || s.store.isStopped() {
 		return false
 	}
+	records := section[sectionHead:]
+	if s.store.journal.isStuck() && (len(records) > 0 || id != s.id || s.firstUnsynced() != 0) {
+		return false
+	}
 	s.relabel(id)
-	return s.apply(section[sectionHead:], now)
+	isWhole := s.apply(records, now)
+	if len(records) > 0 {
+		s.changes++
+		s.awaitSync(s.changes)
+	}
+	wait.AddShard(s)
+	return isWhole
 }

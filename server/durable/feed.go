@@ -7,14 +7,16 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// sending is the state of a Shard that only an owner uses. Changes have consecutive numbers, over all tenures.
+// sending is the state of a Shard for its changes. They have consecutive numbers, over all tenures. A receiver counts each batch as one.
 type sending struct {
 	changes      uint64
-	composed     uint64 // no batch has had a later change yet
+	composed     uint64 // neither a batch nor the journal has had a later change yet
+	inherited    uint64 // stands for all that happened before the tenure
 	lastDeletion uint64
 	lostUpTo     uint64 // a tenure has ended before the backup had this change
 	feeds        []*feed
 	waiters      []waiter
+	stuckFor     int // the sweeps for which the only receiver has had a stuck disk
 }
 
 // feed has the keys whose state a receiver may lack. A batch has their present records, or their absence, so repeating it needs
@@ -62,14 +64,37 @@ func (s *Shard) setFeeds(backup, next shard.Receiver) {
 	s.release()
 }
 
+// beginTenure makes a change without a key, for which all replies wait. So they show nothing that a disk lacks:
+//
+//	1 B receives k. 2 It takes over, and shows k. 3 It crashes before its sync. 4 Its next process shows the value from before.
+//
+// After a move, that disk may also be the former owner's.
+func (s *Shard) beginTenure() {
+	s.changes++
+	s.inherited, s.composed = s.changes, s.changes
+	s.send(nil)
+}
+
 // resign ends a tenure.
 func (s *Shard) resign() {
-	if s.safe() < s.changes {
+	if s.owns && s.safe() < s.changes {
 		s.lostUpTo = s.changes
 	}
-	s.owns = false
+	s.owns, s.stuckFor = false, 0
 	s.setFeeds(shard.Receiver{}, shard.Receiver{})
+	s.passSlidesOn()
 }
+
+func (s *Shard) countStuckBackup() {
+	if len(s.feeds) == 1 && s.feeds[0].awaited && s.feeds[0].link.stuck.Load() {
+		s.stuckFor++
+	} else {
+		s.stuckFor = 0
+	}
+}
+
+// lacksBackup reports whether the disk of the backup is stuck, and no other node has been found to replace it.
+func (s *Shard) lacksBackup() bool { return s.stuckFor > 1 }
 
 func (f *feed) attach(l *link) {
 	f.link = l
@@ -98,12 +123,22 @@ func (s *Shard) noteChange(r record) {
 	if r.change() > s.composed {
 		return
 	}
-	s.changes++
+	s.addChange(r.key())
 	little.PutUint64(r[atChange:], s.changes)
+}
+
+func (s *Shard) addChange(key []byte) {
+	s.changes++
+	s.log(key)
+	s.send(key)
+}
+
+// send gives the key of the last change to the feeds.
+func (s *Shard) send(key []byte) {
 	if len(s.feeds) == 0 {
 		return
 	}
-	key := bytes.Clone(r.key()) // a queue must not keep pages in memory
+	key = bytes.Clone(key) // a queue must not keep pages in memory
 	for _, f := range s.feeds {
 		f.changed = append(f.changed, key)
 		f.schedule()
@@ -113,8 +148,16 @@ func (s *Shard) noteChange(r record) {
 // maxBacklog is how many changes a new receiver may lack before writers wait for it, which bounds its queue.
 const maxBacklog = 1024
 
-// safe returns the last change that survives this node.
+// safe returns the last change that a reply may show.
 func (s *Shard) safe() uint64 {
+	if first := s.firstUnsynced(); first != 0 {
+		return min(s.backedUp(), first-1)
+	}
+	return s.backedUp()
+}
+
+// backedUp returns the last change that survives this node.
+func (s *Shard) backedUp() uint64 {
 	last := s.changes
 	for _, f := range s.feeds {
 		if f.awaited || len(f.changed) > maxBacklog {
@@ -134,12 +177,14 @@ func (d *Store) Filled(id shard.ID, replica uint64) bool {
 	return slices.ContainsFunc(s.feeds, func(f *feed) bool { return f.id == replica && f.filled() })
 }
 
-// Settled reports whether the backup of an own shard has all changes.
+// Settled reports whether the backup of an own shard has all changes. So must the disk of this node, unless it is stuck,
+// which may be the reason for the move.
 func (d *Store) Settled(id shard.ID) bool {
 	s := &d.shards[id]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.owns && s.safe() == s.changes
+	s.passSlidesOn()
+	return s.owns && s.backedUp() == s.changes && (s.safe() == s.changes || s.store.journal.isStuck())
 }
 
 // part is the work of a feed in one batch: its first changes, or the first keys of its list.

@@ -2,7 +2,10 @@ package durable
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -31,12 +34,14 @@ type node struct {
 	number shard.Session
 	lock   sync.Mutex
 	memory atomic.Int64
+	disk   *memoryDisk
 
 	cut, closed atomic.Bool  // it gets no batches; its gate is closed
 	delay       atomic.Int64 // of the batches that it gets
 	lastBatch   atomic.Pointer[[]byte]
-	received    atomic.Int64 // bytes
-	lacksBytes  atomic.Bool  // it refuses records without their bytes, as after they have expired here
+	lane        atomic.Pointer[chan struct{}] // closed when that has arrived, because a lane keeps the order
+	received    atomic.Int64                  // bytes
+	lacksBytes  atomic.Bool                   // it refuses records without their bytes, as after they have expired here
 }
 
 // withNodes runs a test in which a owns the shard, and b is its backup.
@@ -50,23 +55,33 @@ func withNodes(t *testing.T, test func(t *testing.T, a, b, c *node)) {
 			}
 			to.lastBatch.Store(&batch)
 			to.received.Add(int64(len(batch)))
-			time.AfterFunc(time.Duration(to.delay.Load()), func() { c.Done(to.receive(batch), true, nil) })
+			delivered := make(chan struct{})
+			previous := to.lane.Swap(&delivered)
+			time.AfterFunc(time.Duration(to.delay.Load()), func() {
+				defer close(delivered)
+				if previous != nil {
+					<-*previous
+				}
+				to.receive(batch, func(r []byte) { c.Done(r, true, nil) })
+			})
 			return nil
 		}
 		for i := range nodes {
 			nodes[i] = newNode(t, shard.Session(i+1), call)
+			nodes[i].begin()
 		}
 		nodes[0].own(1, 10, nodes[1].as(11), shard.Receiver{})
 		defer time.Sleep(time.Minute) // for the batches under way
 		for _, n := range nodes {
 			defer n.Stop()
+			defer n.disk.hangs.Store(false)
 		}
 		test(t, nodes[0], nodes[1], nodes[2])
 	})
 }
 
 func newNode(t *testing.T, number shard.Session, call func(peer.Call) error) *node {
-	n := &node{t: t, number: number}
+	n := &node{t: t, number: number, disk: &memoryDisk{rows: make(map[string][]byte)}}
 	n.memory.Store(testMemory)
 	origin := time.Now().Add(-time.Duration(number) * time.Hour)
 	n.Store = New(Config{
@@ -74,16 +89,87 @@ func newNode(t *testing.T, number shard.Session, call func(peer.Call) error) *no
 		Serves: func(shard.ID, int64) bool { return !n.closed.Load() }, Clock: func() int64 { return int64(time.Since(origin)) },
 		Node: Node{Call: call, Memory: n.memory.Load, Reserve: func(int64) {}},
 	})
-	n.Declare(number, testTTL, carts)
 	return n
 }
 
-func (n *node) receive(batch []byte) []byte {
+func (n *node) begin() {
+	n.UseJournal(0, func() (Disk, error) { return n.disk, nil })
+	n.Declare(n.number, testTTL, carts)
+}
+
+// afterCrash returns a node without a session that has read what the disk has now.
+func (n *node) afterCrash() *node {
+	synctest.Wait()
+	next := newNode(n.t, n.number+3, n.Call)
+	n.t.Cleanup(next.Stop)
+	n.disk.mu.Lock()
+	defer n.disk.mu.Unlock()
+	next.disk.rows = maps.Clone(n.disk.rows)
+	require.NoError(n.t, next.ReadJournal(func(visit func(key, value []byte) error) (err error) {
+		for _, key := range slices.Sorted(maps.Keys(n.disk.rows)) {
+			err = errors.Join(err, visit([]byte(key), n.disk.rows[key]))
+		}
+		return err
+	}))
+	return next
+}
+
+// memoryDisk has the rows that are synced.
+type memoryDisk struct {
+	hangs   atomic.Bool
+	commits atomic.Int64
+	pending []func()
+
+	mu   sync.Mutex
+	rows map[string][]byte
+}
+
+func (d *memoryDisk) Set(key, value []byte) {
+	k, v := string(key), bytes.Clone(value)
+	d.pending = append(d.pending, func() { d.rows[k] = v })
+}
+
+func (d *memoryDisk) Delete(key []byte) { d.DeleteRange(key, append(bytes.Clone(key), 0)) }
+
+func (d *memoryDisk) DeleteRange(from, next []byte) {
+	first, end := string(from), string(next)
+	d.pending = append(d.pending, func() { maps.DeleteFunc(d.rows, func(k string, _ []byte) bool { return first <= k && k < end }) })
+}
+
+func (d *memoryDisk) Commit() error {
+	for d.hangs.Load() {
+		time.Sleep(time.Millisecond)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, apply := range d.pending {
+		apply()
+	}
+	d.pending = nil
+	d.commits.Add(1)
+	return nil
+}
+
+func (d *memoryDisk) Close() error { return nil }
+
+// take returns the result of a batch, or nil if that waits.
+func (n *node) take(batch []byte) []byte {
+	results := make(chan []byte, 1)
+	n.Receive(batch, func(r []byte) { results <- r })
+	synctest.Wait()
+	if len(results) == 0 {
+		return nil
+	}
+	return <-results
+}
+
+func (n *node) receive(batch []byte, reply func([]byte)) {
 	const firstKeyLen = batchHead + 4 + sectionHead + 4 + atKeyLen - atVersion
 	if n.lacksBytes.Load() && len(batch) > firstKeyLen && batch[firstKeyLen] == 0 {
-		return []byte{0, 0}
+		reply([]byte{0, 0})
+		return
 	}
-	return n.Receive(batch)
+	n.Receive(batch, reply)
 }
 
 func (n *node) as(id uint64) shard.Receiver {
@@ -136,6 +222,17 @@ func (n *node) touch(key string, ttl time.Duration) reply {
 	return n.command(key, func(s *Shard, key []byte) {
 		it, _ := s.Peek(0, key, n.Clock())
 		it.Expires = n.Clock() + int64(ttl)
+		s.Update(0, key, it)
+	})
+}
+
+// slide is a read that gives the value a new life.
+func (n *node) slide(key string, ttl time.Duration) reply {
+	return n.command(key, func(s *Shard, key []byte) {
+		it, _ := s.Peek(0, key, n.Clock())
+		it.Expires = n.Clock() + int64(ttl)
+		require.NoError(n.t, s.AdmitSlide(key, n.Clock(), it.Expires))
+		defer s.EndCommand()
 		s.Update(0, key, it)
 	})
 }

@@ -17,14 +17,21 @@ const (
 	lookEvery, silentLooks     = 50 * time.Millisecond, 6
 	retryAfter, silentRefusals = 5 * time.Millisecond, 100
 
+	probeLooks = 2 // then an empty batch asks whether the receiver only waits for its disk
+
+	// While a batch is under way, the next one leaves when it is full, or after batchEvery. So a quick receiver gets few batches, and
+	// a slow disk or network adds its delay only once.
+	batchEvery              = time.Millisecond
+	maxUnderWay, maxFilling = 32, 16 // batches
+
 	shakyFor    = 5 * time.Second
-	callTimeout = 2 * time.Second
-	probeEvery  = 250 * time.Millisecond // for a receiver that is silent or crowded
+	callTimeout = 5 * time.Second        // two syncs that do not quite count as stuck
+	probeEvery  = 250 * time.Millisecond // for a receiver that is silent, crowded or stuck
 	unusedFor   = 10 * time.Second       // then a link without feeds ends, unless Health is asked for it
 )
 
-// link sends the feeds for one session from its own goroutine, one batch at a time. Its lane keeps their order, also after a
-// failure. The keys for new backups go one shard after the other, and in at least every second batch.
+// link sends the feeds for one session from its own goroutine. Its lane keeps the order of the batches, also after a failure, and
+// each part is in one batch at a time. The keys for new backups go in at least every second batch, and few shards at once.
 type link struct {
 	store   *Store
 	session shard.Session
@@ -33,19 +40,30 @@ type link struct {
 	asked   time.Time    // the last use by Store; its lock guards this
 	wake    chan struct{}
 
-	silent, crowded atomic.Bool
-	lastSilent      atomic.Pointer[time.Time]
+	silent, crowded, stuck atomic.Bool
+	lastSilent             atomic.Pointer[time.Time]
 
 	mu             sync.Mutex // the innermost lock
 	changes, fills []part
 
 	// These belong to the goroutine.
-	batch   []byte
-	parts   []part
+	bytes   []byte
 	calls   peer.Batch
 	looks   int
-	ticker  *time.Ticker
-	replies chan []byte
+	replies chan *batch
+
+	underWay, filling int // batches
+	probing           bool
+	paused            bool      // after a failure, until the next look
+	hadFills          bool      // the last batch
+	nextAt            time.Time // see batchEvery
+}
+
+// batch is one call.
+type batch struct {
+	parts []part
+	fills bool
+	reply []byte // nil after an error
 }
 
 // useLink returns the link for a new feed.
@@ -54,7 +72,7 @@ func (d *Store) useLink(to shard.Receiver) *link {
 	defer d.mu.Unlock()
 	l := d.links[to.Session]
 	if l == nil {
-		l = &link{store: d, session: to.Session, node: to.Node, wake: make(chan struct{}, 1), replies: make(chan []byte, 1)}
+		l = &link{store: d, session: to.Session, node: to.Node, wake: make(chan struct{}, 1), replies: make(chan *batch, maxUnderWay+1)}
 		d.links[to.Session] = l
 		go l.run()
 	}
@@ -73,7 +91,9 @@ func (d *Store) Health(of shard.Session) shard.Health {
 	}
 	l.asked = time.Now()
 	last := l.lastSilent.Load()
-	return shard.Health{Silent: l.silent.Load(), Shaky: last != nil && time.Since(*last) < shakyFor, Crowded: l.crowded.Load()}
+	return shard.Health{
+		Silent: l.silent.Load() || l.stuck.Load(), Shaky: last != nil && time.Since(*last) < shakyFor, Crowded: l.crowded.Load(),
+	}
 }
 
 func (l *link) endIfUnused() bool {
@@ -109,7 +129,7 @@ func (l *link) next(fillsFirst bool) (p part, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	queue := &l.changes
-	if (len(l.changes) == 0 || fillsFirst && len(l.fills) > 0) && !l.crowded.Load() {
+	if (len(l.changes) == 0 || fillsFirst && len(l.fills) > 0) && !l.crowded.Load() && l.filling < maxFilling {
 		queue = &l.fills
 	}
 	if len(*queue) == 0 {
@@ -121,87 +141,136 @@ func (l *link) next(fillsFirst bool) (p part, ok bool) {
 }
 
 func (l *link) run() {
-	l.ticker = time.NewTicker(lookEvery)
-	defer l.ticker.Stop()
-	probes := time.NewTicker(probeEvery)
+	looks, probes, pace := time.NewTicker(lookEvery), time.NewTicker(probeEvery), time.NewTimer(0)
+	defer looks.Stop()
 	defer probes.Stop()
 	for !l.store.isStopped() {
-		if l.compose(); len(l.parts) > 0 {
-			l.send()
-			continue
+		var lookDue, paceDue <-chan time.Time
+		if wait := l.sendDue(); wait > 0 {
+			pace.Reset(wait)
+			paceDue = pace.C
+		}
+		if l.underWay > 0 || l.paused {
+			lookDue = looks.C
 		}
 		select {
 		case <-l.wake:
+		case <-paceDue:
 		case <-l.store.stopped:
+		case b := <-l.replies:
+			l.finish(b)
+		case <-lookDue:
+			l.look()
 		case <-probes.C:
 			if l.endIfUnused() {
 				return
 			}
-			if l.silent.Load() || l.crowded.Load() {
-				l.send()
+			if l.silent.Load() || l.crowded.Load() || l.stuck.Load() {
+				l.probe()
 			}
 		}
 	}
 }
 
-func (l *link) compose() {
-	fillsFirst := !slices.ContainsFunc(l.parts, func(p part) bool { return p.fills }) // so a flood of changes cannot starve them
-	clear(l.parts)
-	l.batch, l.parts = little.AppendUint64(l.batch[:0], uint64(l.session)), l.parts[:0]
-	for now := l.store.Clock(); len(l.batch) < batchBytes; {
-		p, ok := l.next(fillsFirst)
+// sendDue sends batches. It returns how long a further one must wait for batchEvery, or 0.
+func (l *link) sendDue() time.Duration {
+	for !l.paused && l.underWay < maxUnderWay && l.hasParts() {
+		if wait := time.Until(l.nextAt); l.underWay > 0 && wait > 0 {
+			return wait
+		}
+		b := l.compose()
+		if len(b.parts) == 0 {
+			break
+		}
+		if l.nextAt = time.Now(); len(l.bytes) < batchBytes && !b.fills {
+			l.nextAt = l.nextAt.Add(batchEvery)
+		}
+		l.hadFills = b.fills
+		l.send(b)
+	}
+	return 0
+}
+
+func (l *link) hasParts() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.changes)+len(l.fills) > 0
+}
+
+func (l *link) beginBatch() { l.bytes = little.AppendUint64(l.bytes[:0], uint64(l.session)) }
+
+func (l *link) compose() *batch {
+	b := new(batch)
+	l.beginBatch()
+	for now := l.store.Clock(); len(l.bytes) < batchBytes; {
+		p, ok := l.next(!l.hadFills) // so a flood of changes cannot starve the fills
 		if !ok {
-			return
+			break
 		}
 		p.shard.mu.Lock()
 		if p.link == l {
-			l.batch = p.appendSection(l.batch, now)
-			l.parts = append(l.parts, p)
+			l.bytes = p.appendSection(l.bytes, now)
+			b.parts, b.fills = append(b.parts, p), b.fills || p.fills
 		}
 		p.shard.mu.Unlock()
 	}
+	return b
 }
 
-func (l *link) send() {
-	reply := l.call()
-	if len(reply) != 1+len(l.parts) {
-		<-l.ticker.C
-		l.look()
-		for _, p := range l.parts {
+// probe sends an empty batch, whose reply waits for no disk.
+func (l *link) probe() {
+	if !l.probing {
+		l.probing = true
+		l.beginBatch()
+		l.send(new(batch))
+	}
+}
+
+func (l *link) send(b *batch) {
+	l.underWay++
+	if b.fills {
+		l.filling++
+	}
+	err := l.store.Call(peer.Call{
+		Node: l.node, Lane: peer.LaneBackups, Kind: peer.KindChanges, Payload: [][]byte{l.bytes}, Deadline: time.Now().Add(callTimeout),
+		Batch: &l.calls,
+		Done: func(reply []byte, _ bool, err error) {
+			if err == nil {
+				b.reply = bytes.Clone(reply)
+			}
+			l.replies <- b
+		},
+	})
+	l.calls.Flush()
+	if err != nil {
+		l.finish(b)
+	}
+}
+
+// finish takes the result of a batch.
+func (l *link) finish(b *batch) {
+	l.underWay--
+	if b.fills {
+		l.filling--
+	}
+	l.probing = l.probing && len(b.parts) > 0
+	if len(b.reply) != 1+len(b.parts) {
+		l.paused = true
+		for _, p := range b.parts {
 			l.add(p)
 		}
 		return
 	}
 	l.looks = 0
+	if b.reply[0]&isStuck != 0 {
+		l.lastSilent.Store(new(time.Now()))
+	}
 	l.report(&l.silent, false)
-	l.report(&l.crowded, reply[0] == 1)
-	for i, p := range l.parts {
-		l.settle(p, reply[1+i] == 1)
+	l.report(&l.crowded, b.reply[0]&isCrowded != 0)
+	l.report(&l.stuck, b.reply[0]&isStuck != 0)
+	for i, p := range b.parts {
+		l.settle(p, b.reply[1+i] == 1)
 	}
-}
-
-// call returns nil after an error.
-func (l *link) call() []byte {
-	err := l.store.Call(peer.Call{
-		Node: l.node, Lane: peer.LaneBackups, Kind: peer.KindChanges, Payload: [][]byte{l.batch}, Deadline: time.Now().Add(callTimeout),
-		Batch: &l.calls,
-		Done: func(reply []byte, _ bool, err error) {
-			if err != nil {
-				reply = nil
-			}
-			l.replies <- bytes.Clone(reply)
-		},
-	})
-	l.calls.Flush()
-	for err == nil {
-		select {
-		case reply := <-l.replies:
-			return reply
-		case <-l.ticker.C:
-			l.look()
-		}
-	}
-	return nil
 }
 
 // settle repeats a refused part with whole records, and then after pauses. Usually the receiver has not applied a move yet.
@@ -223,11 +292,20 @@ func (l *link) settle(p part, taken bool) {
 	}
 }
 
-func (l *link) addLater(p part) { time.AfterFunc(retryAfter, func() { l.add(p) }) }
+func (l *link) addLater(p part) {
+	pause := retryAfter
+	if l.stuck.Load() {
+		pause = probeEvery
+	}
+	time.AfterFunc(pause, func() { l.add(p) })
+}
 
 func (l *link) look() {
+	l.paused = false
 	if l.looks++; l.looks >= silentLooks {
 		l.noteSilence()
+	} else if l.looks >= probeLooks && l.underWay > 0 {
+		l.probe()
 	}
 }
 

@@ -21,13 +21,15 @@ func Room(memory int64) int64 { return memory / 100 * fullPercent }
 // room counts the memory of all durable values on a node, backups included.
 type room struct {
 	used, reserved atomic.Int64
+	forDisk        atomic.Int64 // the memory of the journal
 	memory         func() int64
 	grown          chan struct{}
 	pages          pages
 }
 
-// taken is the memory that the cached rows must leave. The gaps in the pages count here, but take no room from the values.
-func (r *room) taken() int64 { return r.used.Load() + r.pages.gaps.Load()*5/4 }
+// taken is the memory that the cached rows must leave. The journal and the gaps in the pages count here, but take no room from the
+// values.
+func (r *room) taken() int64 { return r.used.Load() + r.pages.gaps.Load()*5/4 + r.forDisk.Load() }
 
 func (r *room) percent(n int64) int64 { return r.memory() / 100 * n }
 

@@ -72,6 +72,33 @@ func TestSchedule_D2_AConfirmationCoversNoLaterChange(t *testing.T) {
 	})
 }
 
+func TestSchedule_D2_AChangeJoinsNoneThatIsUnderWay(t *testing.T) {
+	withNodes(t, func(t *testing.T, a, b, _ *node) {
+		a.disk.hangs.Store(true)
+		a.set("job:1", "x")
+		b.delay.Store(int64(time.Millisecond))
+		a.set("cart:1", "1")
+		second := a.set("cart:1", "2")
+		a.disk.hangs.Store(false)
+		time.Sleep(time.Second)
+		require.Equal(t, []string{"left", "2"}, []string{second(), b.value("cart:1")})
+	})
+}
+
+func TestSchedule_D3_AFillEndsWithTheChangesBesideIt(t *testing.T) {
+	withNodes(t, func(t *testing.T, a, _, c *node) {
+		c.delay.Store(int64(time.Millisecond))
+		a.own(1, 10, none, c.as(12))
+		for i := range 4 {
+			require.Equal(t, "left", a.set(fmt.Sprint("cart:", i), strings.Repeat("x", batchBytes))())
+		}
+		for ; !a.Filled(0, 12); synctest.Wait() {
+			time.Sleep(time.Millisecond)
+		}
+		require.Len(t, c.value("cart:3"), batchBytes)
+	})
+}
+
 func TestSchedule_D3_TheNextBackupLacksNothing(t *testing.T) {
 	withNodes(t, func(t *testing.T, a, b, c *node) {
 		for i := range 200 {
@@ -131,7 +158,7 @@ func TestSchedule_D4_LateBatchesAreRefused(t *testing.T) {
 			late := *b.lastBatch.Load()
 			a.delete("cart:1")
 			then(b)
-			b.Receive(late)
+			b.take(late)
 			require.Empty(t, b.value("cart:1"), name)
 		})
 	}
@@ -226,23 +253,25 @@ func TestAFullNodeKeepsItsValues(t *testing.T) {
 }
 
 func TestSavedValuesAge(t *testing.T) {
-	withNodes(t, func(t *testing.T, a, _, c *node) {
+	withNodes(t, func(t *testing.T, a, _, _ *node) {
 		_, err := a.put("cart:1", lease.Item{Value: []byte("x"), Expires: a.Clock() + int64(time.Hour)})
 		require.NoError(t, err)
-		a.Stop()
 		frames := make(chan []byte, 2)
-		complete, err := a.Save(t.Context(), func(frame []byte) error {
-			frames <- bytes.Clone(frame)
-			return nil
+		frames <- []byte(`{"Changes":1,"Prefixes":["cart:","job:"],"Since":[1,1]}`)
+		a.each(func(s *Shard) {
+			frames <- s.record([]byte("cart:1")).appendTo(append(little.AppendUint64(nil, 10), 1), a.Clock())
 		})
-		require.NoError(t, err)
-		require.True(t, complete)
-		shards, err := c.Load(func() ([]byte, error) { return <-frames, nil }, time.Minute)
+		next := newNode(t, 4, nil)
+		defer next.Stop()
+		shards, err := next.Load(func() ([]byte, error) { return <-frames, nil }, time.Minute)
 		require.NoError(t, err)
 		require.Equal(t, 1, shards)
-		require.EqualValues(t, 59*time.Minute, c.item("cart:1").Expires-c.Clock())
-		c.Assume(shard.Role{Index: 5}) // a recovery may have lowered the index
-		require.Empty(t, c.value("cart:1"))
+		next.begin()
+		for _, n := range []*node{next.afterCrash(), next} {
+			require.EqualValues(t, 59*time.Minute, n.item("cart:1").Expires-n.Clock())
+			n.Assume(shard.Role{Index: 5}) // a recovery may have lowered the index
+			require.Empty(t, n.value("cart:1"))
+		}
 	})
 }
 
@@ -253,8 +282,8 @@ func TestDamagedBatchesKeepTheAccounts(t *testing.T) {
 		for range 20_000 {
 			batch := bytes.Clone(whole)
 			batch[len(batch)-1-rng.IntN(len(batch)-batchHead-4-sectionHead)] = byte(rng.Uint32())
-			b.Receive(batch)
-			require.LessOrEqual(t, len(b.Receive(batch[:rng.IntN(len(batch))])), 1, "no section is taken from a cut batch")
+			b.take(batch)
+			require.LessOrEqual(t, len(b.take(batch[:rng.IntN(len(batch))])), 1, "no section is taken from a cut batch")
 		}
 		b.Assume(shard.Role{Index: 100})
 		require.Zero(t, b.Usage().Used)

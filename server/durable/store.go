@@ -1,5 +1,5 @@
-// Package durable keeps the values of durable keys, and sends their changes to the backups of their shards. It decides nothing:
-// the agreed state gives it a role for each shard. DESIGN.md has the rules.
+// Package durable keeps the values of durable keys, and passes their changes to a journal and to the backups of their shards. It
+// decides nothing: the agreed state gives it a role for each shard. DESIGN.md has the rules.
 package durable
 
 import (
@@ -36,11 +36,11 @@ type Store struct {
 	Config
 	shards   []Shard
 	room     room
+	journal  journal
 	declared atomic.Pointer[shard.Declaration]
 	session  atomic.Uint64 // for which batches are accepted; 0 is none
 	patience atomic.Int64  // how long a reply may wait
 	stopped  chan struct{}
-	stop     func()
 
 	declaring sync.Mutex // taken before a shard's lock, so that Stop waits for Declare
 
@@ -54,7 +54,7 @@ func New(c Config) *Store {
 		Config: c, shards: make([]Shard, c.Shards), stopped: make(chan struct{}), links: make(map[shard.Session]*link),
 		room: room{memory: c.Memory, grown: make(chan struct{}, 1), pages: newPages()},
 	}
-	d.stop = sync.OnceFunc(func() { close(d.stopped) })
+	d.journal.init()
 	d.declared.Store(new(shard.Declaration))
 	for id := range shard.ID(c.Shards) {
 		d.shards[id] = Shard{store: d, number: id, mu: c.Lock(id), declared: d.declared.Load()}
@@ -98,7 +98,7 @@ func (d *Store) Assume(r shard.Role) {
 	s := &d.shards[r.Shard]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if d.isStopped() { // the values are being saved
+	if d.isStopped() {
 		return
 	}
 	if !r.Owns || r.Values != s.id {
@@ -108,10 +108,14 @@ func (d *Store) Assume(r shard.Role) {
 	if r.Owns || !batchesAreAhead {
 		s.relabel(cmp.Or(r.Values, r.Index)) // without a role, the index keeps late batches out
 	}
-	if r.Owns {
-		s.owns, s.epoch = true, r.Epoch
-		s.setFeeds(r.Backup, r.Next)
+	if s.parked = r.Parked; !r.Owns {
+		return
 	}
+	s.setFeeds(r.Backup, r.Next)
+	if !s.owns {
+		s.beginTenure()
+	}
+	s.owns, s.epoch = true, r.Epoch
 }
 
 // EndSession ends all roles. The replies that wait for a backup fail.
@@ -120,12 +124,15 @@ func (d *Store) EndSession() {
 	d.each((*Shard).resign)
 }
 
-// Stop is EndSession for good. The values stay as they are, for Save.
+// Stop is EndSession for good. It closes the journal in the background; see AwaitJournal.
 func (d *Store) Stop() {
 	d.declaring.Lock()
-	d.stop()
-	d.declaring.Unlock()
-	d.EndSession()
+	defer d.declaring.Unlock()
+	if !d.isStopped() {
+		close(d.stopped)
+		d.EndSession()
+		close(d.journal.closing)
+	}
 }
 
 func (d *Store) isStopped() bool {

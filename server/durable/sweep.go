@@ -3,6 +3,7 @@ package durable
 import (
 	"math"
 	"runtime"
+	"slices"
 	"time"
 )
 
@@ -23,7 +24,8 @@ func (d *Store) sweep() {
 		case <-d.stopped:
 			return
 		}
-		d.each((*Shard).failOldWaits)
+		d.journal.noteSweep()
+		d.each((*Shard).tend)
 		left := sweptRecords
 		if d.room.full() {
 			left *= 10
@@ -32,6 +34,16 @@ func (d *Store) sweep() {
 			left -= d.shards[next].sweep(d.Clock())
 			next = (next + 1) % len(d.shards)
 		}
+	}
+}
+
+// tend is the part of a sweep that each shard gets.
+func (s *Shard) tend() {
+	s.countStuckBackup()
+	s.failOldWaits()
+	hasBacklog := slices.ContainsFunc(s.feeds, func(f *feed) bool { return len(f.changed) > maxBacklog })
+	if !hasBacklog && !s.store.journal.isStuck() { // no reader waits, so the queues would grow without end
+		s.passSlidesOn()
 	}
 }
 
@@ -56,7 +68,7 @@ func (s *Shard) sweep(now int64) (seen int) {
 				}
 			})
 			for _, r := range expired {
-				s.Delete(0, r.key())
+				s.expire(r.key())
 			}
 			if at == EndPlace {
 				break

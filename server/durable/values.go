@@ -19,7 +19,11 @@ const MaxValue = 1 << 20
 var (
 	ErrFull     = errors.New(protocol.TextDurableFull)
 	ErrTooLarge = errors.New("object too large for cache: a durable value has at most 1 MiB; the old value stays")
+	ErrDisk     = errors.New(protocol.TextDurableDisk)
 )
+
+// ErrAway is the error for the keys of a shard that is Parked.
+var ErrAway = errors.New(protocol.TextDurableAway)
 
 // Shard has the durable values of one shard, as its owner or as a receiver. The caller of its exported methods holds its lock, and
 // passes only keys that it Covers.
@@ -37,9 +41,14 @@ type Shard struct {
 	id       uint64  // of the values; taking another id drops them
 	loaded   bool    // id is from a file, and no role has confirmed it yet
 
-	owns  bool
-	epoch shard.Epoch // the last one in which this node was the owner
+	owns   bool
+	epoch  shard.Epoch // the last one in which this node was the owner
+	parked bool
 	sending
+	logging
+
+	slides bool                // the running command is a sliding read
+	slid   map[string]struct{} // the keys whose new ends are not passed on yet
 }
 
 var _ lease.Store = (*Shard)(nil)
@@ -49,6 +58,28 @@ func (s *Shard) Covers(key []byte) bool { return s.declared.Prefixes.Cover(key) 
 
 // Owned reports whether commands may use the values.
 func (s *Shard) Owned() bool { return s.owns }
+
+// Parked reports whether the values are only on nodes that are down.
+func (s *Shard) Parked() bool { return s.parked }
+
+// AdmitRead precedes each command on a key. It returns ErrDisk if the reply would wait in vain for an earlier change.
+func (s *Shard) AdmitRead(key []byte) error {
+	if s.safe() == s.changes {
+		return nil
+	}
+	if last := s.lastChange(key); s.lacksDisk(last) || s.lacksBackup() && last > s.safe() {
+		return ErrDisk
+	}
+	return nil
+}
+
+// AdmitChange also precedes a command that may change a value. It returns ErrDisk if the change could not be confirmed.
+func (s *Shard) AdmitChange() error {
+	if s.store.journal.isStuck() || s.lacksBackup() {
+		return ErrDisk
+	}
+	return nil
+}
 
 func (s *Shard) spaceOf(key []byte) *space { return &s.spaces[s.declared.Prefixes.Of(key)] }
 
@@ -68,14 +99,25 @@ func (s *Shard) Look(key []byte, now int64) (lease.Item, bool) {
 	return lease.Item{}, false
 }
 
-// find deletes an expired value, which is a change like any other. Otherwise the backup, whose value ends later, could show it again.
+// find deletes an expired value.
 func (s *Shard) find(key []byte, now int64) record {
 	r := s.record(key)
 	if r != nil && now >= r.end() {
-		s.Delete(0, key)
+		s.expire(key)
 		return nil
 	}
 	return r
+}
+
+// expire is a change that waits for the backup, whose value ends later and could be shown again. That on the disk has ended too.
+func (s *Shard) expire(key []byte) (change uint64) {
+	r := s.erase(key)
+	if r == nil {
+		return 0
+	}
+	s.noteChange(r)
+	s.lastDeletion = max(s.lastDeletion, r.change())
+	return r.change()
 }
 
 // Get is part of lease.Store.
@@ -105,6 +147,8 @@ func (s *Shard) Put(_ uint64, key []byte, it lease.Item) error {
 		s.Delete(0, key)
 	case len(it.Value) > MaxValue:
 		return ErrTooLarge
+	case s.store.journal.isStuck(): // an adoption has no AdmitChange
+		return ErrDisk
 	case atKey+len(key)+len(it.Value) > cap(old) && s.lacksRoom():
 		return ErrFull
 	default:
@@ -112,6 +156,7 @@ func (s *Shard) Put(_ uint64, key []byte, it lease.Item) error {
 		sameBytes := old != nil && bytes.Equal(old.value(), it.Value)
 		r := s.write(old, key, &it)
 		s.noteChange(r)
+		s.awaitSync(r.change())
 		if !sameBytes {
 			little.PutUint64(r[atWritten:], r.change())
 		}
@@ -131,22 +176,27 @@ func keepCreation(old record, it *lease.Item) {
 // Update is part of lease.Store.
 func (s *Shard) Update(_ uint64, key []byte, it lease.Item) bool {
 	r := s.record(key)
-	if r != nil {
-		it.Stored = r.time(atStored)
-		s.writeHead(r, &it)
-		s.noteChange(r)
+	if r == nil {
+		return false
 	}
-	return r != nil
+	it.Stored = r.time(atStored)
+	s.writeHead(r, &it)
+	if s.slides {
+		s.noteSlide(key)
+	} else {
+		s.noteChange(r)
+		s.awaitSync(r.change())
+	}
+	return true
 }
 
 // Delete is part of lease.Store.
 func (s *Shard) Delete(_ uint64, key []byte) bool {
-	r := s.erase(key)
-	if r != nil {
-		s.noteChange(r)
-		s.lastDeletion = max(s.lastDeletion, r.change())
+	change := s.expire(key)
+	if change != 0 {
+		s.awaitSync(change)
 	}
-	return r != nil
+	return change != 0
 }
 
 // DeletePrefix deletes the keys that begin with a prefix, which the shard Covers.
@@ -243,6 +293,7 @@ func (s *Shard) apply(records []byte, now int64) bool {
 		if !ok || !s.Covers(w.key) {
 			return false
 		}
+		s.log(w.key)
 		switch old := s.record(w.key); {
 		case w.deleted:
 			s.erase(w.key)
@@ -264,7 +315,8 @@ func (s *Shard) relabel(id uint64) {
 	if s.id == id {
 		return
 	}
-	s.id = id
+	s.id, s.rewrites, s.slid = id, true, nil
+	s.logLabel()
 	for i := range s.spaces {
 		s.drop(&s.spaces[i])
 	}
@@ -288,7 +340,11 @@ func (s *Shard) declare(next *shard.Declaration) {
 		for _, i := range heirs {
 			s.transfer(next.Prefixes[i], from, &spaces[i])
 		}
+		s.rewrites = s.rewrites || from.len() > 0
 		s.drop(from)
+	}
+	if next.Changes != s.declared.Changes {
+		s.logLabel()
 	}
 	s.declared, s.spaces = next, spaces
 }

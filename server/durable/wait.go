@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Wait has the changes that must reach their backups before a reply may leave. The zero Wait has none.
+// Wait has the changes that must reach the disks of their owners and backups before a reply may leave. The zero Wait has none.
 //
 // Reads wait too, and so do misses and failed comparisons:
 //
@@ -24,16 +24,19 @@ type waiter struct {
 	then   func(ok bool)
 }
 
-// AddKey adds the last change of a key. For a key without a value, that may be any deletion. The shard is locked.
+// AddKey adds the last change of a key. The shard is locked.
 func (w *Wait) AddKey(s *Shard, key []byte) {
-	if s.safe() == s.changes {
-		return
+	if s.safe() < s.changes {
+		w.add(s, s.lastChange(key))
 	}
-	last := s.lastDeletion
+}
+
+// lastChange may be any deletion for a key without a value.
+func (s *Shard) lastChange(key []byte) uint64 {
 	if r := s.record(key); r != nil {
-		last = r.change()
+		return max(r.change(), s.inherited)
 	}
-	w.add(s, last)
+	return max(s.lastDeletion, s.inherited)
 }
 
 // AddShard adds all changes of a shard, which is locked.
@@ -54,9 +57,12 @@ func (w Wait) Then(f func(ok bool)) {
 	for _, c := range w {
 		s := c.shard
 		s.mu.Lock()
-		if c.number <= s.safe() {
+		switch {
+		case c.number <= s.safe():
 			f(c.number > s.lostUpTo)
-		} else {
+		case s.lacksDisk(c.number): // the replies about cached rows must not queue behind this one
+			f(false)
+		default:
 			s.waiters = append(s.waiters, waiter{change: c.number, then: f})
 		}
 		s.mu.Unlock()
@@ -79,6 +85,9 @@ func afterAll(n int, f func(ok bool)) func(ok bool) {
 
 // release ends the waits that are over.
 func (s *Shard) release() {
+	if len(s.waiters) == 0 {
+		return
+	}
 	safe := s.safe()
 	s.waiters = slices.DeleteFunc(s.waiters, func(w waiter) bool {
 		if w.change <= safe {
@@ -88,12 +97,12 @@ func (s *Shard) release() {
 	})
 }
 
-// failOldWaits is for an owner that can neither reach its backup nor replace it.
+// failOldWaits is for a stuck disk, and for an owner that can neither reach its backup nor replace it.
 func (s *Shard) failOldWaits() {
 	patience := time.Duration(s.store.patience.Load())
 	var younger []waiter
 	for _, w := range s.waiters {
-		if time.Duration(w.sweeps)*sweepEvery >= patience {
+		if time.Duration(w.sweeps)*sweepEvery >= patience || s.lacksDisk(w.change) || s.lacksBackup() {
 			w.then(false)
 			continue
 		}

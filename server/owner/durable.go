@@ -64,11 +64,46 @@ func (s *localShard) isDurable(key []byte) bool { return s.durable != nil && s.d
 // values too, because a change would reach no backup before that.
 func (w *Owner) lockKey(now int64, hash uint64, key []byte) (*localShard, error) {
 	s, err := w.lock(now, hash)
-	if err == nil && s.isDurable(key) && !s.durable.Owned() {
-		s.bucket.mu.Unlock()
-		return nil, errMoving
+	switch {
+	case err != nil || !s.isDurable(key):
+		return s, err
+	case s.durable.Owned():
+		err = s.durable.AdmitRead(key)
+	case s.durable.Parked():
+		err = durable.ErrAway
+	default:
+		err = errMoving
 	}
-	return s, err
+	return s.unlockAfter(err)
+}
+
+// unlockAfter returns the locked shard, or else unlocks it and returns err.
+func (s *localShard) unlockAfter(err error) (*localShard, error) {
+	if err != nil {
+		s.bucket.mu.Unlock()
+		return nil, err
+	}
+	return s, nil
+}
+
+// lockToWrite is lockForEvents for a command that may change a durable value.
+func (w *Caller) lockToWrite(needsValue bool, now int64, hash uint64, key []byte) (*localShard, error) {
+	s, err := w.lockForEvents(needsValue, now, hash, key)
+	if err != nil || !s.isDurable(key) {
+		return s, err
+	}
+	return s.unlockAfter(s.durable.AdmitChange())
+}
+
+// admitTouch precedes a command that gives a key a new end. It slides if that is a read.
+func (s *localShard) admitTouch(now int64, key []byte, expires int64, slides bool) error {
+	switch {
+	case !s.isDurable(key):
+		return nil
+	case slides:
+		return s.durable.AdmitSlide(key, now, expires)
+	}
+	return s.durable.AdmitChange()
 }
 
 // tableOf returns the table for a plain command. A value that cannot be adopted stays an ordinary one.
@@ -82,6 +117,7 @@ func (s *localShard) tableOf(now int64, hash uint64, key []byte) *lease.Table {
 // finish is unlock for a command whose reply shows the state of a key.
 func (w *Caller) finish(s *localShard, key []byte) {
 	if s.isDurable(key) {
+		s.durable.EndCommand()
 		w.backups.AddKey(s.durable.Shard, key)
 		s.item = lease.Item{} // it would keep the value's whole page in memory
 		s.durable.table.ReleaseValue()
@@ -89,7 +125,7 @@ func (w *Caller) finish(s *localShard, key []byte) {
 	w.unlock(s)
 }
 
-// AwaitsBackups reports whether a command since the last TakeBackups has met a change that its backup lacks.
+// AwaitsBackups reports whether a command since the last TakeBackups has met a change that a disk or a backup lacks.
 func (w *Caller) AwaitsBackups() bool { return len(w.backups) > 0 }
 
 // TakeBackups returns the wait of the commands since its last call.
@@ -118,6 +154,8 @@ func (w *Caller) flushDurable(s *localShard, prefix string) error {
 	case !s.isDurable([]byte(prefix)), w.Flushed != nil && w.Flushed(s.id):
 	case !s.durable.Owned():
 		return errMoving
+	case s.durable.AdmitChange() != nil:
+		return unavailable("%w", durable.ErrDisk)
 	default:
 		s.durable.DeletePrefix(prefix)
 		w.backups.AddShard(s.durable.Shard)

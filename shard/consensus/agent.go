@@ -3,7 +3,6 @@ package consensus
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -38,9 +37,9 @@ type agent struct {
 	n      *Node
 	host   Host
 	holder *control.Holder
-	life   uint64
 
-	endedLives []uint64 // see signLock
+	endedLives []uint64  // see signLock
+	registered time.Time // when the session was first seen
 
 	session    shard.Session // of the Host; 0: it serves nothing
 	suspended  bool          // the Host rejects all requests until the session is confirmed
@@ -77,13 +76,15 @@ type agent struct {
 }
 
 func newAgent(n *Node, h Host) *agent {
-	life := rand.Uint64()
-	holder := control.NewHolder(n.id.Node, n.id.Birth, life)
-	holder.Patience = n.cfg.KeepValues
+	holder := control.NewHolder(n.id.Node, n.id.Birth, n.life)
+	holder.NameJournal(n.journal.ID)
+	if holder.Patience = n.cfg.KeepValues; n.hasLoaded {
+		holder.Patience = forever
+	}
 	return &agent{
-		n: n, host: h, life: life, holder: holder, endedLives: signLock(n.lock, life),
+		n: n, host: h, holder: holder, endedLives: signLock(n.lock, n.life),
 		usedEpochs: make(map[shard.ID]shard.Epoch), moves: make(map[shard.ID]*move),
-		serving: servingNodes{served: make(map[string]time.Time)},
+		serving: servingNodes{served: make(map[string]servingNode)},
 		sent:    longAgo, requested: longAgo, failed: longAgo,
 	}
 }
@@ -178,8 +179,8 @@ func (a *agent) wake() time.Duration {
 	} else {
 		every = min(every, idleEvery)
 	}
-	if a.draining && a.backups.active() {
-		a.askOthers() // for the end of the drain
+	if a.draining && a.backups.active() || a.n.journal.Unclean && a.n.IsResuming() {
+		a.askOthers() // for the end of the drain, and for resumeDurable
 	}
 	if a.draining && a.isDrained() {
 		a.finishDrain()
@@ -194,6 +195,7 @@ func (a *agent) wake() time.Duration {
 		switch {
 		case alone && a.needsNoRenewal(now.Mono):
 		case !alone && unpublished && a.session == 0: // a session would get shards by the former weight
+		case a.trouble.isSilent:
 		default:
 			a.renewed = now.Mono
 			for _, e := range a.holder.Send(now) {
@@ -259,7 +261,7 @@ func (a *agent) endSession() {
 	if unconfirmed && !a.stop && !a.stopping {
 		a.n.cfg.Logger.Warn("other nodes may have served the shards of this node since its session expired: its values were dropped")
 	}
-	a.suspended = false
+	a.suspended, a.trouble = false, trouble{}
 	switch {
 	case a.session != 0 && (a.stopsClean || a.yields):
 		a.quiet = a.quietEntry(a.session, a.host.Rest(a.session))
@@ -307,6 +309,9 @@ func (a *agent) extend(now control.Reading) {
 		a.n.fsm.view(func(st *control.State) { a.n.noteAbsent(now.Mono, st) })
 	}
 	fresh := session != a.session
+	if fresh {
+		a.registered = time.Now()
+	}
 	if fresh && (a.n.resumed.Session != 0 || len(a.endedLives) > 0) {
 		a.requested = longAgo
 	}
@@ -468,7 +473,7 @@ func (a *agent) sendRequests() {
 			out = append(out, control.DrainSession{Session: a.session})
 		}
 		next := a.resume(st)
-		if a.resuming = next != nil; a.resuming {
+		if a.resuming = next != nil || a.n.IsResuming(); next != nil {
 			out = append(out, next)
 		}
 		out = append(out, a.endPredecessors(st)...)

@@ -9,7 +9,7 @@ import (
 )
 
 // Backups is the part of a Host that has the durable values. It is called only from the cluster's first declaration on. Any
-// goroutine may call Receive.
+// goroutine may call Receive and DiskError, at any time.
 type Backups interface {
 	// Declare precedes the roles of a session, and those that follow a new declaration.
 	Declare(s shard.Session, ttl time.Duration, d shard.Declaration)
@@ -23,8 +23,10 @@ type Backups interface {
 	Health(shard.Session) shard.Health
 	// News is signalled when the result of Filled or Health may have changed.
 	News() <-chan struct{}
-	// Receive takes a call of peer.KindChanges, and returns its reply.
-	Receive(batch []byte) []byte
+	// Receive takes a call of peer.KindChanges, and passes its result to reply, perhaps later.
+	Receive(batch []byte, reply func([]byte))
+	// DiskError returns why the journal takes no changes at present, or nil.
+	DiskError() error
 	// DropCopies removes all values that are not durable, while the session is suspended.
 	DropCopies()
 }
@@ -56,16 +58,18 @@ type roles struct {
 	isNew    bool // then list needs all shards
 	ttl      time.Duration
 	list     []shard.Role
+	former   []shard.Session // see claimable
 }
 
 func (a *agent) newRoles(st *control.State) roles {
 	known := a.backups.session == a.session && a.backups.declared.Changes == st.Durable.Changes
-	return roles{declared: st.Durable, isNew: st.Durable.Changes > 0 && !known, ttl: st.Settings.TTL}
+	return roles{declared: st.Durable, isNew: st.Durable.Changes > 0 && !known, ttl: st.Settings.TTL, former: a.n.claimable(st)}
 }
 
-// addRole leaves the saved values of a shard alone until Resume is decided.
+// addRole leaves the loaded values of a shard alone until Resume is decided.
 func (a *agent) addRole(to *roles, st *control.State, id shard.ID) {
-	if (to.isNew || st.HasDurable()) && st.Role(id, a.n.resumed.Session).Values == 0 {
+	hasRole := func(former shard.Session) bool { return st.Role(id, former).Values != 0 }
+	if (to.isNew || st.HasDurable()) && !slices.ContainsFunc(to.former, hasRole) {
 		to.list = append(to.list, st.Role(id, a.session))
 	}
 }
@@ -75,10 +79,6 @@ const forever = 10 * 365 * 24 * time.Hour
 
 func (a *agent) assume(r *roles) {
 	if r.isNew {
-		if a.backups.session == 0 && a.n.loadedDurable > 0 && !a.n.unclaimed.Load() {
-			a.n.cfg.Logger.Warn("the saved durable values are dropped, because their shards have been served since the stop; " +
-				"those without a backup are lost")
-		}
 		a.backups = backupState{session: a.session, declared: r.declared}
 		a.n.backups.Declare(a.session, r.ttl, r.declared)
 		if a.holder.Patience = a.n.cfg.KeepValues; a.backups.active() {
@@ -152,8 +152,14 @@ func (a *agent) awaitsBackup(m *move, now control.Mono) bool {
 		return false
 	}
 	var backup, next shard.Session
-	a.n.fsm.view(func(st *control.State) { backup, next = st.Shards[m.of.shard].Backup.On, st.Shards[m.of.shard].Next.On })
+	isParked := false
+	a.n.fsm.view(func(st *control.State) {
+		s := &st.Shards[m.of.shard]
+		backup, next, isParked = s.Backup.On, s.Next.On, st.IsParked(m.of.shard)
+	})
 	switch {
+	case isParked: // this node has none of its values
+		return false
 	case m.stage == checking && next == m.to:
 		m.since = now // a fill takes as long as it needs, and ends if its receiver is silent
 		return true

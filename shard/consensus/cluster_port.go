@@ -53,7 +53,7 @@ func (t *portConversation) Serve(q peer.Request, r peer.Reply) {
 		said, why := t.n.receiveValues(q.Payload)
 		r.Send([]byte{byte(said)}, []byte(why))
 	case peer.KindChanges:
-		r.Send(t.n.backups.Receive(q.Payload))
+		t.n.backups.Receive(q.Payload, func(result []byte) { r.Send(result) })
 	case peer.KindJoin:
 		data := slices.Clone(q.Payload)
 		t.n.spawn(func() { reply(r, t.n.admit(t.from, data)) })

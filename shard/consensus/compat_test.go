@@ -27,7 +27,7 @@ func TestMessagesKeepTheirJSON(t *testing.T) {
 		{&proposalReply{5, result, "n1", true, true, "w"},
 			`{"Index":5,"Result":{"Code":1,"Items":"AAI=","Epoch":7,"Changed":null},"Leader":"n1","Unknown":true,"Refused":true,"Why":"w"}`},
 		{&proposalReply{}, `{"Index":0,"Result":{"Code":0,"Items":null,"Epoch":0,"Changed":null}}`},
-		{&locations{"h:1", map[string]string{"n2": "h:2"}, true, nil, "", 0, "", false}, `{"At":"h:1","Found":{"n2":"h:2"},"Forgotten":true}`},
+		{&locations{"h:1", map[string]string{"n2": "h:2"}, true, nil, "", 0, "", false, false}, `{"At":"h:1","Found":{"n2":"h:2"},"Forgotten":true}`},
 		{&locations{}, `{"At":""}`},
 		{&identity{1, "n1", "b", "c", 2, 8, member, nil, 3}, `{"format":1,"node":"n1","birth":"b","cluster":"c","incarnation":2,"shards":8,"phase":"member","sum":3}`},
 		{&identity{1, "n1", "b", "", 0, 0, "", nil, 3}, `{"format":1,"node":"n1","birth":"b","sum":3}`},

@@ -93,7 +93,7 @@ func (n *Node) runsFor(d time.Duration) bool {
 
 func (n *Node) weight() uint64 {
 	memory := uint64(max(n.cfg.Memory, 0))
-	if n.crashes.resting.Load() {
+	if n.crashes.resting.Load() || n.restsForJournal() {
 		return control.RestingWeight(memory)
 	}
 	return memory

@@ -14,7 +14,7 @@ func (a *agent) finishDrain() {
 	a.drained.Do(func() {
 		lastCopies := a.hasLastCopies()
 		a.n.lastCopies.Store(lastCopies)
-		if a.suspended || !a.othersTakeShards() || lastCopies || a.endsMajorityWithBackups() {
+		if a.suspended || !a.othersTakeShards() || lastCopies || a.n.IsResuming() || a.endsMajorityWithBackups() {
 			a.n.stranded.Store(uint64(a.session))
 		}
 		close(a.n.drained)
@@ -24,9 +24,9 @@ func (a *agent) finishDrain() {
 	}
 }
 
-// endsMajorityWithBackups reports whether the session has backups while its stop ends the majority. If it did not save them:
+// endsMajorityWithBackups reports whether the session has backups while its stop ends the majority. If it gave them up:
 //
-//	1 A and B stop, so C has all shards, and saves them at its stop. 2 A and B start without values, and must wait for C.
+//	1 A and B stop, so C has all shards. 2 A and B start without values, and must wait for C.
 func (a *agent) endsMajorityWithBackups() (ends bool) {
 	if !a.backups.active() || a.session == 0 {
 		return false

@@ -43,6 +43,9 @@ func (e *clusterEvents) look(st *control.State, duties []control.Entry) {
 			e.add(slog.LevelWarn, "a node is lost: its session has expired", "node", st.Sessions[x.Session].Node,
 				"shards", len(x.Owners), "now_at", receivers(st, x.Owners))
 		}
+		if park, ok := d.(control.Park); ok {
+			e.noteParking(st, park)
+		}
 	}
 	before := e.nodes
 	e.nodes = make(map[string]nodeSeen, len(st.Members))
@@ -72,6 +75,16 @@ func (e *clusterEvents) look(st *control.State, duties []control.Entry) {
 		}
 		if now.drained && !was.drained {
 			e.add(slog.LevelInfo, "a node is drained: it owns no shard", "node", id)
+		}
+	}
+}
+
+func (e *clusterEvents) noteParking(st *control.State, park control.Park) {
+	for _, x := range park.Sessions {
+		if !e.lost[x.Session] {
+			e.lost[x.Session] = true
+			e.add(slog.LevelWarn, "a node is lost: other nodes get its shards, but the durable keys that they lack wait for it",
+				"node", st.Sessions[x.Session].Node, "cure", "start it, or give those values up with `leasectl forget`")
 		}
 	}
 }

@@ -28,6 +28,7 @@ const (
 // decisions at any time, so every entry says what it was decided on.
 type leader struct {
 	n            *Node
+	mu           sync.Mutex // guards the changes of grantor against keeps; it is taken after the lock of the State
 	grantor      control.Grantor
 	awaited      []string  // as last logged
 	handedOver   time.Time // see handsOver
@@ -157,6 +158,8 @@ func (l *leader) logLeadership() {
 //	  counts all sessions from what it knows. 3 One of those entries registers C, which serves
 //	  already. 4 B assigns C's shards to others, as if they had no owner.
 func (l *leader) duties(st *control.State, voters []string) []control.Entry {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	now := l.n.cfg.Clock().Mono
 	gap := time.Since(l.looked) // it only makes waits longer, so it needs no checked clock
 	if gap > 2*dutiesEvery {
@@ -192,6 +195,18 @@ func (l *leader) duties(st *control.State, voters []string) []control.Entry {
 	return duties
 }
 
+// keeps reports whether an entry would release the last copies of durable values. Any goroutine may call it.
+func (l *leader) keeps(e control.Entry) (keeps bool) {
+	if release, ok := e.(control.Release); ok {
+		l.n.fsm.view(func(st *control.State) {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			keeps = l.grantor.Keeps(l.n.cfg.Clock().Mono, st, release)
+		})
+	}
+	return keeps
+}
+
 // handsOver reports whether the other nodes cannot reach this leader, so that it must end no session. It transfers the leadership
 // at most once a minute, and gives up after a minute, because each election lets all sessions count anew:
 //
@@ -213,7 +228,7 @@ func (l *leader) handsOver(unheard time.Duration) bool {
 
 func (l *leader) logAwaited(nodes []string) {
 	if len(nodes) > 0 && !slices.Equal(nodes, l.awaited) {
-		l.n.cfg.Logger.Warn("waiting for nodes that may have the only copies of durable values; their shards are not served",
+		l.n.cfg.Logger.Warn("waiting for nodes that may have the only copies of durable values; their shards are not served meanwhile",
 			"node", strings.Join(nodes, ","), "cure", "start them, or give them up with `leasectl forget`")
 	}
 	l.awaited = nodes
@@ -221,7 +236,9 @@ func (l *leader) logAwaited(nodes []string) {
 
 func (l *leader) depose(term uint64) {
 	l.term, l.leads, l.proposedTerm = term, false, time.Time{}
+	l.mu.Lock()
 	l.grantor.Deposed()
+	l.mu.Unlock()
 	if term == 0 {
 		l.queue.clear() // the senders repeat them at the next leader
 	}

@@ -77,7 +77,7 @@ func clearLeft(dir string) error {
 	if err != nil || json.Unmarshal(data, &id) != nil || id.Phase != leftCluster {
 		return nil // readIdentity returns the error of a damaged file
 	}
-	for _, name := range []string{raftio.LogName, "snapshots", identityName} {
+	for _, name := range []string{raftio.LogName, "snapshots", JournalDir, identityName} {
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
 			return fmt.Errorf("data directory: %w", err)
 		}

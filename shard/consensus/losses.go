@@ -29,7 +29,7 @@ func (n *Node) noteLoss(shards int, at time.Time) {
 	l.LastShards = min(l.LastShards+shards, int(n.id.Shards))
 	if at.After(n.locked) {
 		l.Shards += shards
-		n.cfg.Logger.Error("durable values are lost: their owner has failed, and their shards had no backup", "shards", shards)
+		n.cfg.Logger.Error("durable values are lost: no node that had them is left with its disk", "shards", shards)
 	}
 }
 

@@ -18,7 +18,22 @@ type servingNodes struct {
 	asked time.Time
 
 	mu     sync.Mutex
-	served map[string]time.Time // when a node last replied that it gets its renewals
+	served map[string]servingNode
+}
+
+// servingNode is the last reply by which a node gets its renewals.
+type servingNode struct {
+	at      time.Time
+	unclean bool // see Journal
+}
+
+func (n servingNode) isRecent() bool { return time.Since(n.at) < 2*askOthersEvery }
+
+// isClean reports whether a node has just replied that it serves, and that its journal has ended cleanly.
+func (s *servingNodes) isClean(node string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.served[node].isRecent() && !s.served[node].unclean
 }
 
 const askOthersEvery = 200 * time.Millisecond
@@ -38,7 +53,7 @@ func (a *agent) askOthers() {
 				if err == nil && json.Unmarshal(reply, &w) == nil && !w.Unrenewed {
 					s.mu.Lock()
 					defer s.mu.Unlock()
-					s.served[id] = time.Now()
+					s.served[id] = servingNode{time.Now(), w.Unclean}
 				}
 			},
 		})
@@ -51,8 +66,8 @@ func (a *agent) servingNow() (nodes []string) {
 	s := &a.serving
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id, at := range s.served {
-		if time.Since(at) < 2*askOthersEvery {
+	for id, node := range s.served {
+		if node.isRecent() {
 			nodes = append(nodes, id)
 		}
 	}
@@ -64,7 +79,7 @@ func (a *agent) othersServe() bool { return len(a.servingNow()) > 0 }
 // hasLastCopies reports whether some durable values of the session are on no other node that serves and stays. Releasing the
 // session would lose them, where the leader would have waited:
 //
-//	1 An owner and its backup stop at once, and run out of time. 2 Each relies on the other, and saves nothing.
+//	1 An owner and its backup stop at once, and run out of time. 2 Each relies on the other, and releases its session.
 func (a *agent) hasLastCopies() (has bool) {
 	if !a.backups.active() || a.session == 0 {
 		return false

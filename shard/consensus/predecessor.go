@@ -56,10 +56,15 @@ func signLock(lock *filelock.File, life uint64) (ended []uint64) {
 func (a *agent) endPredecessors(st *control.State) (entries []control.Entry) {
 	alone := len(st.Members) == 1 // no other node could take a copy of the directory for this one
 	for id, s := range st.Sessions {
-		if s.Node != a.n.id.Node || s.Life == a.life || id == a.n.resumed.Session {
+		if s.Node != a.n.id.Node || s.Life == a.n.life || id == a.n.resumed.Session {
 			continue
 		}
-		if !alone && !slices.Contains(a.endedLives, s.Life) { // it may run on a copy
+		hasEnded := alone || slices.Contains(a.endedLives, s.Life) || id == a.n.journal.Saved // otherwise it may run on a copy
+		if a.n.loadedShards(st, id) > 0 && (a.session == 0 || st.HasDurable()) {              // without a session, st may be old
+			entries = append(entries, a.claim(st, id, hasEnded)...)
+			continue
+		}
+		if !hasEnded {
 			continue
 		}
 		a.resuming = true
@@ -72,4 +77,17 @@ func (a *agent) endPredecessors(st *control.State) (entries []control.Entry) {
 		}
 	}
 	return entries
+}
+
+// claim returns the entry that takes over a session with its journal, once that session is over. After a boot the lock proves
+// nothing. But no renewal of a former session counts since this process has registered, so it can wait as a leader does.
+func (a *agent) claim(st *control.State, id shard.Session, hasEnded bool) []control.Entry {
+	isOver := hasEnded && time.Since(a.n.locked) >= shard.NearWait || time.Since(a.registered) > st.Sessions[id].Wait
+	if a.session == 0 || !isOver {
+		return nil
+	}
+	if resume := a.resumeDurable(st, id); resume != nil {
+		return []control.Entry{resume}
+	}
+	return nil
 }

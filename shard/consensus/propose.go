@@ -205,7 +205,7 @@ func (n *Node) propose(data []byte) proposalReply {
 	if err != nil { // maybe of another release: a leader must not propose what it cannot read
 		return proposalReply{Refused: true, Why: err.Error()}
 	}
-	if n.addsMember(e) {
+	if n.addsMember(e) || n.leader.keeps(e) {
 		return proposalReply{Refused: true}
 	}
 	return n.agree(data)

@@ -30,8 +30,9 @@ func (n *Node) self() control.PutMember {
 func (n *Node) publish() {
 	ctx, cancel := n.untilEnded()
 	defer cancel()
-	compared := false
+	compared, journalFails := false, false
 	for {
+		journalFails = n.watchJournal(journalFails)
 		compared = compared || n.compareTTL()
 		if n.id.Phase == forming {
 			_, _ = n.Propose(ctx, n.firstEntry()) // it has no effect on an existing cluster

@@ -208,6 +208,9 @@ func (k *replayed) writeRecovery(d *raftio.Disk, dir string, id identity) error 
 	if err != nil {
 		return fmt.Errorf("data directory %s: %w", dir, err)
 	}
+	if err := os.RemoveAll(filepath.Join(dir, JournalDir)); err != nil { // its ids may be ahead of the log, and come again
+		return err
+	}
 	id.Incarnation, id.Phase = next, member
 	return id.save(dir)
 }

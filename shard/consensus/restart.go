@@ -29,9 +29,6 @@ type Mark struct {
 // Mark returns the mark of a node whose Host has stopped serving for good, with the shards that had no outstanding
 // writer. ok is false if the shards should go to other nodes.
 func (n *Node) Mark(quiet []shard.ID) (m Mark, ok bool) {
-	if n.IsResuming() { // the next process can take over in place of this one
-		return n.resumed, true
-	}
 	m = Mark{Cluster: n.id.Cluster, Birth: n.id.Birth, Session: shard.Session(n.stranded.Load())}
 	m.Quiet.Session = m.Session
 	n.fsm.view(func(st *control.State) {
@@ -45,7 +42,7 @@ func (n *Node) Mark(quiet []shard.ID) (m Mark, ok bool) {
 }
 
 // IsResuming reports whether this process has loaded durable values, and their session may still be live.
-func (n *Node) IsResuming() bool { return n.unclaimed.Load() && n.loadedDurable > 0 }
+func (n *Node) IsResuming() bool { return n.unclaimed.Load() && n.hasLoaded }
 
 // HasDurable reports whether this node knows of durable prefixes.
 func (n *Node) HasDurable() (has bool) {
@@ -53,7 +50,7 @@ func (n *Node) HasDurable() (has bool) {
 	return has
 }
 
-// HasLastCopies reports, after the drain of a stop, whether some durable values would be lost unless they are saved.
+// HasLastCopies reports, after the drain of a stop, whether some durable values are on no other node that stays.
 func (n *Node) HasLastCopies() bool { return n.lastCopies.Load() }
 
 // KeepSession makes Stop leave the session of a Mark for the next process.
@@ -97,9 +94,6 @@ func (n *Node) Resume(m Mark) error {
 	return nil
 }
 
-// LoadedDurable follows Resume: the Host has the durable values of so many shards, counted from the first.
-func (n *Node) LoadedDurable(shards int) { n.loadedDurable = shards }
-
 // noteAbsent returns what this node has found at its first session or election.
 func (n *Node) noteAbsent(now control.Mono, st *control.State) control.Absent {
 	n.absentOnce.Do(func() {
@@ -123,10 +117,7 @@ func (n *Node) awaitResume(ctx context.Context) {
 // checkResumed ends awaitResume. The agent has a session, so its state is newer than the mark, and opens its shards next.
 func (a *agent) checkResumed() {
 	if a.n.unclaimed.Load() {
-		a.n.fsm.view(func(st *control.State) {
-			_, live := st.Sessions[a.n.resumed.Session]
-			a.n.unclaimed.Store(live)
-		})
+		a.n.fsm.view(func(st *control.State) { a.n.unclaimed.Store(len(a.n.claimable(st)) > 0) })
 	}
 }
 
@@ -134,7 +125,7 @@ func (a *agent) checkResumed() {
 func (a *agent) resume(st *control.State) control.Entry {
 	m := &a.n.resumed
 	former := st.Sessions[m.Session]
-	if a.session == 0 || former.Node != a.n.id.Node || former.Life == a.life {
+	if a.session == 0 || former.Node != a.n.id.Node || former.Life == a.n.life {
 		return nil
 	}
 	if slices.ContainsFunc(m.Quiet.Items, func(q control.QuietShard) bool {
@@ -143,11 +134,8 @@ func (a *agent) resume(st *control.State) control.Entry {
 	}) {
 		return m.Quiet
 	}
-	if st.HasDurable() && a.draining { // Mark leaves the former session to the next process
-		return nil
-	}
 	if st.HasDurable() {
-		return control.Resume{From: m.Session, To: a.session, Loaded: uint64(a.n.loadedDurable)}
+		return a.resumeDurable(st, m.Session)
 	}
 	end := control.Expire{Session: m.Session, Seq: former.Seq}
 	for i := range st.Shards {

@@ -11,8 +11,9 @@ import (
 
 // trouble is a period in which the session is suspended, all the time or again and again.
 type trouble struct {
-	last   control.Mono  // the last look at a suspended session
-	behind time.Duration // for how long it was suspended while another node served
+	last     control.Mono  // the last look at a suspended session
+	behind   time.Duration // for how long it was suspended while another node served
+	isSilent bool          // the node sends no renewals; see giveUpIfBehind
 }
 
 // unrenewed reports whether this node has less than half of a session left.
@@ -27,9 +28,12 @@ func (n *Node) unrenewed() bool {
 //
 //	1 A's disk is slow, so A applies each of its renewals too late. 2 The leader sees them in time. 3 Nobody ever serves A's shards.
 //
-// With the last copies of durable values, it waits as long as the leader would.
+// With durable values it only stops renewing, and leaves the end to the leader, which can tell whether they are the last copies.
 func (a *agent) giveUpIfBehind(now control.Mono, ttl time.Duration) {
 	t := &a.trouble
+	if t.isSilent && !a.othersServe() { // no leader ends the session then
+		t.isSilent, t.behind = false, 0
+	}
 	if !a.holder.Suspended() {
 		return
 	}
@@ -41,11 +45,17 @@ func (a *agent) giveUpIfBehind(now control.Mono, ttl time.Duration) {
 	if a.n.leaderID() != "" && a.othersServe() {
 		t.behind += min(passed, idleEvery)
 	}
-	if t.behind >= control.SilentWait || t.behind >= ttl && !a.hasLastCopies() {
+	switch {
+	case t.behind < ttl:
+	case !a.mayHaveDurable():
 		t.behind = 0
 		a.holder.Stop()
+	case t.behind >= control.SilentWait-control.ParkWait || !a.hasLastCopies():
+		t.isSilent = true
 	}
 }
+
+func (a *agent) mayHaveDurable() bool { return a.backups.active() || a.n.IsResuming() }
 
 // suspend closes all gates. The session has expired by this node's clocks; its State will show
 // whether it exists.
@@ -70,7 +80,9 @@ func (a *agent) logResumption(now control.Reading) {
 
 // waitForDisk replaces all that needs the log while this node cannot write. It does not learn then
 // whether its session is renewed, so if other nodes serve, it releases that before the end, for a leader that need not wait.
-// The only member of a cluster serves on: see control.Holder.Prolong.
+// The only member of a cluster serves on: see control.Holder.Prolong. With durable values it releases nothing:
+//
+//	1 The disks of an owner and its backup fill up. 2 Each relies on the other, and releases its session.
 func (a *agent) waitForDisk(now control.Reading, renewEvery time.Duration) time.Duration {
 	if a.draining {
 		a.finishDrain()
@@ -79,7 +91,7 @@ func (a *agent) waitForDisk(now control.Reading, renewEvery time.Duration) time.
 		return idleEvery
 	}
 	left := time.Duration(a.until.Mono - now.Mono)
-	if a.othersServe() && left <= renewEvery && !a.hasLastCopies() {
+	if a.othersServe() && left <= renewEvery && !a.mayHaveDurable() {
 		a.n.cfg.Logger.Warn("this node cannot write to its data directory, so its session ends, and its values are dropped; other nodes take over its shards")
 		a.yields = true
 		a.holder.Stop()

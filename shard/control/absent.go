@@ -7,19 +7,21 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// A silent session expires only after a longer wait if it may have the last copies of durable values. Its node may be cut off, or
-// have saved them:
+// A silent session does not expire if it may have the last copies of durable values. Its node may be cut off, or down:
 //
 //	1 An owner and its backup are cut off. 2 Their sessions expire, and the shard begins empty. 3 Both return with all values.
 //
-// The whole session waits, because its node may renew it at any time. After a stop of the whole cluster, the wait is longer still:
-//
-//	1 Five nodes stop in turn, so the last two get all shards, and save them. 2 The first three start, and end those sessions.
+// The whole session waits at first, because its node may renew it at any time. Then it is parked.
 
 const (
-	// SilentWait is how long a running cluster waits for such a session.
+	// ParkWait is how long a cluster waits for such a session.
+	ParkWait = 45 * time.Second
+
+	// While a member runs 0.15.0, nothing is parked, and the session expires after SilentWait. After a stop of the whole cluster
+	// it expires after AbsentWait:
+	//
+	//	1 Five nodes stop in turn, so the last two get all shards, and save them. 2 The first three start, and end those sessions.
 	SilentWait = time.Minute
-	// AbsentWait is how long a cluster waits after its start.
 	AbsentWait = 5 * time.Minute
 )
 
@@ -53,16 +55,19 @@ func (g *Grantor) silence(now Mono, id shard.Session) time.Duration {
 
 // isMissing reports whether a session may be about to end, so that its copies do not count.
 func (g *Grantor) isMissing(now Mono, st *State, id shard.Session) bool {
-	return g.absent.has(now, st, id) || g.silence(now, id) > st.Sessions[id].TTL/2
+	s := st.Sessions[id]
+	return g.absent.has(now, st, id) || g.silence(now, id) > s.TTL/2 || st.Members[s.Node].Removed
 }
 
-// resumeWithin is the number of renewals within which a new process claims its former session, if it has saved values.
+// resumeWithin is the number of renewals within which a new process claims a former session that has not written its journal.
 const resumeWithin = 5
 
-// mayReturn reports whether a session can still be renewed or claimed. The start or the removal of its node ends that.
+// mayReturn reports whether a session can still be renewed or claimed. The removal of its node ends that, and so does
+// a start without its values.
 func (g *Grantor) mayReturn(st *State, id shard.Session) bool {
 	m, isMember := st.Members[st.Sessions[id].Node]
-	unclaimed := m.Session != id && st.Sessions[m.Session].Seq > resumeWithin
+	hasJournal := m.Journal() != 0 && m.Journal() == st.Sessions[id].Journal()
+	unclaimed := m.Session != id && !hasJournal && st.Sessions[m.Session].Seq > resumeWithin
 	return isMember && !m.Removed && !unclaimed
 }
 
@@ -71,7 +76,10 @@ func (g *Grantor) awaits(now Mono, st *State, id shard.Session) bool {
 	if !st.HasDurable() || !g.mayReturn(st, id) {
 		return false
 	}
-	withinWait := g.absent.has(now, st, id) || g.silence(now, id) < SilentWait
+	if st.mayInherit(id) {
+		return true
+	}
+	withinWait := st.canPark() || g.absent.has(now, st, id) || g.silence(now, id) < SilentWait
 	return slices.ContainsFunc(st.Partners(id), func(partner shard.Session) bool {
 		if partner == 0 || g.isMissing(now, st, partner) {
 			return withinWait
@@ -80,10 +88,49 @@ func (g *Grantor) awaits(now Mono, st *State, id shard.Session) bool {
 	})
 }
 
+// mayInherit reports whether a Resume for a session may be under way, which would bring it values.
+func (st *State) mayInherit(id shard.Session) bool {
+	heir := st.Sessions[id]
+	for other, s := range st.Sessions {
+		if other < id && s.Node == heir.Node && s.Journal() == heir.Journal() && st.canPark() {
+			return true
+		}
+	}
+	return false
+}
+
+// Keeps reports whether the leader must refuse the Release of a node that stops. That has checked its partners, but may be late:
+//
+//	1 B finds that A has all its values. 2 A crashes, and B inherits its shards. 3 The Release of B arrives.
+func (g *Grantor) Keeps(now Mono, st *State, r Release) bool {
+	return !r.ByLock && st.HasDurable() && st.canPark() && (!g.leads || g.awaits(now, st, r.Session))
+}
+
+// toPark returns the sessions for a Park, if one is due. Those are all that have expired, once no other one is about to.
+func (g *Grantor) toPark(now Mono, st *State) (sessions []shard.Session) {
+	isDue := false
+	for id, seen := range g.renewals {
+		switch {
+		case g.wasJustProposed(now, id):
+			return nil
+		case SurelyExpired(seen.at, st.Sessions[id].Wait, now):
+			sessions = append(sessions, id)
+			isDue = isDue || g.silence(now, id) >= ParkWait && g.awaits(now, st, id)
+		case g.isMissing(now, st, id):
+			return nil
+		}
+	}
+	if !isDue || !st.canPark() {
+		return nil
+	}
+	slices.Sort(sessions)
+	return sessions
+}
+
 // stopTogether reports whether the nodes of both sessions are in a clean stop. The first to end is awaited for as long as the other
 // one needs, because that one takes no shards any more:
 //
-//	1 A, B and C stop, and save their values. 2 A ends first, and B and C end its session, which voids its file. 3 C does not return.
+//	1 A, B and C stop. 2 A ends first, and B and C end its session, which voids its journal. 3 C does not return.
 func (st *State) stopTogether(a, b shard.Session) bool {
 	return st.Sessions[a].Draining && st.Sessions[b].Draining
 }
@@ -98,7 +145,7 @@ func (st *State) Partners(of shard.Session) (partners []shard.Session) {
 		} else if s.Session != of {
 			continue
 		}
-		if !slices.Contains(partners, partner) {
+		if !slices.Contains(partners, partner) && !st.IsParked(shard.ID(i)) {
 			partners = append(partners, partner)
 		}
 	}

@@ -57,7 +57,7 @@ func TestSchedule_D8_TheLastCopiesAreAwaited(t *testing.T) {
 	require.Equal(t, []shard.Session{s.a}, expired(2*SilentWait+21*time.Second), "the operator has given it up")
 }
 
-// 1 A and B stop, and save their values. 2 A ends first, and its session expires while B still renews. 3 B does not return.
+// 1 A and B stop. 2 A ends first, and its session expires while B still renews. 3 B does not return.
 func TestSchedule_D8_TheQuickestOfAStopIsAwaited(t *testing.T) {
 	for name, c := range map[string]struct{ aStops, bStops bool }{"both": {true, true}, "A": {true, false}, "B": {false, true}} {
 		s := newLeading(t)

@@ -62,6 +62,8 @@ func (st *State) Apply(index uint64, e Entry) Result {
 		r = st.applyRenew(e)
 	case Expire:
 		r = st.applyExpire(e)
+	case Park:
+		r = st.applyPark(e)
 	case Release:
 		r = st.applyRelease(e)
 	case DrainSession:
@@ -87,6 +89,7 @@ func (st *State) Apply(index uint64, e Entry) Result {
 	default:
 		panic(fmt.Sprintf("control: no rule for %T", e)) // Decode knows a kind that Apply does not
 	}
+	r.Changed = append(r.Changed, st.settleParked()...)
 	if len(r.Changed) > 0 {
 		st.Version++
 	}

@@ -11,7 +11,7 @@ import (
 //	1 A can send, but not receive. 2 It drops its healthy backup. 3 Its session ends, and one fault has lost all values.
 
 // Replica is a copy of a shard's durable values. ID is the index of the entry that began it. It names a session, and no node,
-// because a process that follows a crash has nothing. The zero Replica is none.
+// because the next process may lack its journal. The zero Replica is none.
 type Replica struct {
 	ID uint64
 	On shard.Session
@@ -34,7 +34,7 @@ type FillShard struct {
 	To           shard.Session
 }
 
-// Resume ends a session that has stopped cleanly, and gives its roles to the next process of its node. That has loaded the
+// Resume ends a session whose process has ended, and gives its roles to the next process of its node. That has loaded the
 // durable values of the shards below Loaded.
 type Resume struct {
 	From, To shard.Session
@@ -49,7 +49,7 @@ func (st *State) applyFills(e Fill, change func(s *Shard, to shard.Session) Code
 			continue
 		}
 		s := &st.Shards[f.Shard]
-		if s.Backup.ID != f.Backup || s.Next.ID != f.Next || !st.HasDurable() {
+		if s.Backup.ID != f.Backup || s.Next.ID != f.Next || !st.HasDurable() || st.IsParked(f.Shard) {
 			r.Items[i] = Stale
 			continue
 		}
@@ -101,7 +101,7 @@ func (st *State) Emptied(r Result) int {
 	}
 	emptied := make(map[shard.ID]bool)
 	for _, id := range r.Changed {
-		if st.Shards[id].Values == st.Index {
+		if st.Shards[id].Values == st.Index && !st.IsParked(id) {
 			emptied[id] = true
 		}
 	}
@@ -169,6 +169,8 @@ func (st *State) Role(id shard.ID, of shard.Session) shard.Role {
 	s, role := &st.Shards[id], shard.Role{Shard: id, Index: st.Index}
 	switch {
 	case of == 0, !st.HasDurable():
+	case st.IsParked(id):
+		role.Values, role.Parked = st.parkedRole(id, of), true
 	case of == s.Session:
 		role.Values = s.Values
 		role.Owns, role.Epoch = true, s.Epoch

@@ -80,6 +80,9 @@ func wantedBackup(id shard.ID, s *Shard, candidates []Candidate) (best shard.Ses
 // Filled, which the owner may propose as soon as Next is complete.
 func (st *State) BackupSteps(owner shard.Session, candidates []Candidate) (begin, finish []FillShard) {
 	for _, id := range st.shardsOf(owner) {
+		if st.IsParked(id) {
+			continue
+		}
 		s := &st.Shards[id]
 		step := FillShard{Shard: id, Epoch: s.Epoch, Backup: s.Backup.ID, Next: s.Next.ID}
 		if wanted := wantedBackup(id, s, candidates); wanted != s.Backup.On {
@@ -109,7 +112,7 @@ func (st *State) BackupsDue() (due int) {
 	for i := range st.Shards {
 		s := &st.Shards[i]
 		possible := len(staying) > 1 || len(staying) == 1 && !staying[s.Session]
-		if possible && !staying[s.Backup.On] {
+		if possible && !staying[s.Backup.On] && !st.IsParked(shard.ID(i)) {
 			due++
 		}
 	}

@@ -55,7 +55,7 @@ type RemoveMember struct{ Node string }
 type Register struct {
 	Node, Birth string
 	Life        uint64 // random number of the process
-	Count       uint64 // of the process's registrations, from 1
+	Count       uint64 // of the process's registrations, from 1; see JournalID
 }
 
 // Renew extends the sessions whose renewals the leader has collected.

@@ -35,6 +35,7 @@ const (
 	kindFilled
 	kindResume
 	kindNarrow
+	kindPark
 	kindEnd
 )
 
@@ -79,7 +80,9 @@ func (d *decoder) entry(kind uint64) Entry {
 	case kindRenew:
 		return Renew{readList(d, 2, func() Renewal { return Renewal{d.session(), d.number()} })}
 	case kindExpire:
-		return Expire{d.session(), d.number(), d.owners()}
+		return d.expire()
+	case kindPark:
+		return Park{readList(d, 3, d.expire)}
 	case kindAssign:
 		return Assign{d.owners()}
 	case kindRelease:
@@ -207,10 +210,16 @@ func (m Renew) encode(e *encoder) {
 
 func (m Expire) encode(e *encoder) {
 	e.number(kindExpire)
+	e.expire(m)
+}
+
+func (e *encoder) expire(m Expire) {
 	e.session(m.Session)
 	e.number(m.Seq)
 	e.owners(m.Owners)
 }
+
+func (d *decoder) expire() Expire { return Expire{d.session(), d.number(), d.owners()} }
 
 func (m Assign) encode(e *encoder) {
 	e.number(kindAssign)

@@ -119,7 +119,11 @@ func (g *Grantor) Duties(now Mono, st *State) []Entry {
 	if !g.leads {
 		return nil
 	}
-	due := g.expired(now, st)
+	due := g.toPark(now, st)
+	parks := len(due) > 0
+	if !parks {
+		due = g.expired(now, st)
+	}
 	nodes := g.receivers(now, st, due)
 	missing := len(nodes) < len(st.Sessions)
 	nodes = g.withoutSlow(nodes, st)
@@ -137,6 +141,7 @@ func (g *Grantor) Duties(now Mono, st *State) []Entry {
 	first, then := placeShards(st, nodes, due)
 
 	var out []Entry
+	var park Park
 	for _, id := range due {
 		g.proposed[id] = now
 		over := Expire{Session: id, Seq: g.renewals[id].seq}
@@ -145,7 +150,14 @@ func (g *Grantor) Duties(now Mono, st *State) []Entry {
 				over.Owners = append(over.Owners, o)
 			}
 		}
-		out = append(out, over)
+		if parks {
+			park.Sessions = append(park.Sessions, over)
+		} else {
+			out = append(out, over)
+		}
+	}
+	if parks {
+		out = append(out, park)
 	}
 	var assign Assign
 	for _, o := range first {
@@ -161,6 +173,9 @@ func (g *Grantor) Duties(now Mono, st *State) []Entry {
 	}
 	if !slices.ContainsFunc(nodes, func(r receiver) bool { return !r.draining }) {
 		return nil // there is no receiver
+	}
+	if returns := st.returns(); len(returns) > 0 {
+		then = returns
 	}
 	g.moves = planMoves(st, nodes, then)
 	return g.moves.next(st)
@@ -182,13 +197,17 @@ func (g *Grantor) NextExpiry(now Mono, st *State) time.Duration {
 func (g *Grantor) expired(now Mono, st *State) []shard.Session {
 	var due []shard.Session
 	for id, h := range g.renewals {
-		at, asked := g.proposed[id]
-		if SurelyExpired(h.at, st.Sessions[id].Wait, now) && !(asked && now < at+proposeAgain) && !g.awaits(now, st, id) {
+		if SurelyExpired(h.at, st.Sessions[id].Wait, now) && !g.wasJustProposed(now, id) && !g.awaits(now, st, id) {
 			due = append(due, id)
 		}
 	}
 	slices.Sort(due)
 	return due
+}
+
+func (g *Grantor) wasJustProposed(now Mono, id shard.Session) bool {
+	at, asked := g.proposed[id]
+	return asked && now < at+proposeAgain
 }
 
 // receiver is a node that can get shards.
@@ -199,7 +218,7 @@ type receiver struct {
 }
 
 // receivers returns the nodes with a renewal within their TTL, by id. Draining nodes have no
-// weight, unless all are draining.
+// weight, unless all are draining. Nor have resting ones, because the least weight may keep a shard.
 func (g *Grantor) receivers(now Mono, st *State, due []shard.Session) []receiver {
 	var nodes []receiver
 	sum := uint64(0)
@@ -216,9 +235,13 @@ func (g *Grantor) receivers(now Mono, st *State, due []shard.Session) []receiver
 		sum += r.weight
 		nodes = append(nodes, r)
 	}
+	anyAwake := slices.ContainsFunc(nodes, func(r receiver) bool { return r.weight >= mebibyte })
 	for i := range nodes {
-		if sum == 0 {
+		switch {
+		case sum == 0:
 			nodes[i].weight = 1
+		case anyAwake && nodes[i].weight < mebibyte:
+			nodes[i].weight = 0
 		}
 	}
 	return nodes

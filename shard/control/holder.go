@@ -70,6 +70,9 @@ func NewHolder(node, birth string, life uint64) *Holder {
 	return &Holder{node: node, birth: birth, life: life}
 }
 
+// NameJournal precedes the first Send.
+func (h *Holder) NameJournal(id JournalID) { h.count = uint64(id) << journalShift }
+
 // Send returns what to send to the leader now; the clocks are read just before. That is a
 // renewal or, without a session, a registration, with another release while the last session
 // still exists. It is nothing until the last session was dropped. Lost or repeated messages do

@@ -162,7 +162,7 @@ func _(st *State, h *Holder, g *Grantor, s *Shard, session *Session, settings *S
 }
 
 func _(st *State, s *Shard, backup, r Replica, f FillShard, moved Moved, resume Resume, partner, ended shard.Session,
-	g *Grantor, now Mono, heard int, voters []string,
+	g *Grantor, now Mono, heard int, voters []string, session Session, member Member, copied Copy,
 ) {
 	mutant.New("D1: a takeover ignores the backup").In((*State).inherit).Always(backup.ID == 0)
 	mutant.New("D1: an ended session stays a backup").In((*State).dropReplicas).Never(r.On == ended)
@@ -174,10 +174,17 @@ func _(st *State, s *Shard, backup, r Replica, f FillShard, moved Moved, resume 
 	mutant.New("D7: Resume claims values that were not loaded").In((*State).applyResume).Replace(resume.Loaded, uint64(shard.MaxCount))
 	mutant.New("D1: a recovery keeps the replicas").In((*State).Recover).Skip(st.dropValues)
 	mutant.New("D8: nothing is awaited").In((*Grantor).awaits).Always(!st.HasDurable())
-	mutant.New("D8: a silent partner counts").In((*Grantor).isMissing).Never(g.silence(now, ended) > st.Sessions[ended].TTL/2)
+	mutant.New("D8: a silent partner counts").In((*Grantor).isMissing).Never(g.silence(now, ended) > session.TTL/2)
 	mutant.New("D8: a backup is not awaited").In((*State).Partners).Never(s.Backup.On == ended)
 	mutant.New("D8: the wait has no end").In((*Grantor).awaits).Always(g.silence(now, ended) < SilentWait)
 	mutant.New("D8: a stopping partner counts").In((*State).stopTogether).Never(st.Sessions[ended].Draining && st.Sessions[partner].Draining)
+	mutant.New("D13: a timer ends the last copies").In((*Grantor).awaits).Never(st.canPark())
+	mutant.New("D13: nothing is parked").In((*State).park).Always(session.Journal() == 0)
+	mutant.New("D13: another journal counts").In((*State).isGone).Never(member.Journal() != copied.Journal)
+	mutant.New("D13: the owner in between becomes the backup").In((*State).settle).Skip(s.dropBackups)
+	mutant.New("D13: the last copies are released").In((*Grantor).Keeps).Never(st.canPark())
+	mutant.New("D13: an heir expires").In((*Grantor).awaits).Never(st.mayInherit(ended))
+	mutant.New("D13: the last release gets a Park").In((*Grantor).toPark).Never(!st.canPark())
 	mutant.New("D9: a leader is always heard").In((*Grantor).Unheard).Always(heard > len(voters)/2)
 	mutant.New("D1: the first declaration gives no ids").In((*State).applyDeclare).Skip(st.dropValues)
 }

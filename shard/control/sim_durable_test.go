@@ -2,16 +2,20 @@ package control
 
 import (
 	"cmp"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/leasecache/leasecache/shard"
 )
 
 // A third of the runs declare durable keys. Each shard then has one value, a number that only grows; 0 is a lost value.
+// In half of those runs the processes have journals, and in the others they are of 0.15.0.
 
 // simValues stands for the durable store of a process, in one shard.
 type simValues struct {
 	id, value uint64
+	synced    uint64 // a crash leaves this value or a later one
 	role      shard.Role
 	served    shard.Epoch
 	loaded    bool
@@ -25,11 +29,15 @@ type simShown struct {
 	epoch, lostAt      shard.Epoch // lostAt: the last epoch that began after an owner without a backup
 }
 
+func (v simShown) mayBeLost(st *State) bool {
+	return v.lostAt > v.epoch || v.incarnation != st.Incarnation
+}
+
 const maxSimShards = 6
 
 func (v *simValues) relabel(id uint64) {
 	if v.loaded = false; v.id != id {
-		v.id, v.value = id, 0
+		v.id, v.value, v.synced = id, 0, 0
 	}
 }
 
@@ -48,7 +56,7 @@ func (v *simValues) settled() bool {
 
 func (p *simProc) assume(id shard.ID, mine shard.Session) {
 	v, role := &p.values[id], p.st.Role(id, mine)
-	if mine == 0 || p.st.Role(id, p.resumes.From).Values != 0 {
+	if mine == 0 || slices.ContainsFunc(p.claims(), func(r Resume) bool { return p.st.Role(id, r.From).Values != 0 }) {
 		v.role = shard.Role{}
 		return
 	}
@@ -73,8 +81,9 @@ func (p *simProc) tendBackups() {
 		}
 		return
 	}
-	if p.resumes.To = mine; p.st.live(p.resumes.From) {
-		p.send(p.resumes)
+	for _, resume := range p.claims() {
+		resume.To = mine
+		p.send(resume)
 	}
 	for id := range shard.ID(len(p.st.Shards)) {
 		if v := &p.values[id]; v.role.Owns {
@@ -100,12 +109,12 @@ func (p *simProc) useValue(id shard.ID, v *simValues) {
 	if p.serves(id) == nil {
 		return
 	}
-	mayBeLost := shown.lostAt > shown.epoch || shown.incarnation != p.st.Incarnation
-	if v.value < shown.value && !(v.value == 0 && mayBeLost) {
+	if v.value < shown.value && !(v.value == 0 && shown.mayBeLost(p.st)) {
 		s.failf("P12: %s has the value %d in shard %d, after %+v was shown", p, v.value, id, *shown)
 	}
 	if v.value != 0 && v.settled() {
 		shown.value, shown.epoch, shown.incarnation = v.value, v.role.Epoch, p.st.Incarnation
+		v.synced = v.value
 	}
 	if s.oneIn(10) {
 		p.changeValue(v)
@@ -133,7 +142,7 @@ func (p *simProc) sendValue(id shard.ID, v *simValues) {
 				return
 			}
 			w.relabel(r.ID)
-			w.value, w.lastBatch = value, batch
+			w.value, w.synced, w.lastBatch = value, value, batch
 			s.mail(to, p, func() { confirmed[r.ID] = max(confirmed[r.ID], value) })
 		})
 	}
@@ -142,7 +151,8 @@ func (p *simProc) sendValue(id shard.ID, v *simValues) {
 // proposeMove waits until the receiver is the backup, and has the last change.
 func (p *simProc) proposeMove(m Moved) {
 	switch v := &p.values[m.Shard]; {
-	case !p.st.HasDurable(), v.role.Backup.Session == m.To && v.settled():
+	case !p.st.HasDurable(), p.st.IsParked(m.Shard), v.role.Backup.Session == m.To && v.settled():
+		v.synced = v.value
 		p.send(m)
 	case p.st.Shards[m.Shard].Epoch == m.Epoch:
 		p.s.after(p, simSecond/20, func() { p.proposeMove(m) })
@@ -159,17 +169,93 @@ func (s *sim) restartWarm(p *simProc) {
 	}
 	s.kill(p)
 	next := s.start(p.node)
+	if s.journals {
+		return
+	}
 	next.resumes = resume
 	for id, v := range p.values[:min(resume.Loaded, maxSimShards)] {
 		next.values[id] = simValues{id: v.id, value: v.value, loaded: true}
 	}
 }
 
+// claims returns the entries by which a process takes over former sessions.
+func (p *simProc) claims() (claims []Resume) {
+	for _, id := range slices.Sorted(maps.Keys(p.st.Sessions)) {
+		switch s := p.st.Sessions[id]; {
+		case id == p.resumes.From:
+			claims = append(claims, p.resumes)
+		case p.journal != 0 && s.Journal() == p.journal && s.Life != p.life:
+			claims = append(claims, Resume{From: id, Loaded: maxSimShards})
+		}
+	}
+	return claims
+}
+
+// loadJournal gives a process the journal of the last one of its node, unless that still runs or the disk is lost.
+func (s *sim) loadJournal(p *simProc) {
+	last := s.writesJournal[name(p.node)]
+	s.writesJournal[name(p.node)] = p
+	p.journal, p.holder.Patience = JournalID(p.life), time.Hour
+	if last != nil && last.dead && !last.orphan && last.birth == p.birth && !s.oneIn(10) {
+		p.journal = last.journal
+		for id, v := range last.values {
+			value := []uint64{v.value, v.synced}[s.rng.IntN(2)]
+			p.values[id] = simValues{id: v.id, value: value, synced: value, loaded: true}
+		}
+	}
+	p.holder.NameJournal(p.journal)
+}
+
+// failPower kills some or all processes at once, for up to three times the time after which their shards are parked.
+func (s *sim) failPower() {
+	all := s.oneIn(3)
+	s.log.calm = true
+	for node := range s.nodes {
+		if p := s.proc(node); p != nil && (all || s.oneIn(2)) {
+			s.kill(p)
+			s.after(nil, s.upTo(3*int64(ParkWait)), func() { s.restart(node) })
+		}
+	}
+}
+
+// checkJournals follows an entry that has emptied a shard. No journal that may return has had its values, unless an
+// operator has given them up.
+func (s *sim) checkJournals(e Entry, id shard.ID, before *State) {
+	if s.shown[id].mayBeLost(s.log.state) {
+		return
+	}
+	was := before.Shards[id]
+	copies := before.Parked[id]
+	for _, r := range []Replica{{was.Values, was.Session}, was.Backup} {
+		if on := before.Sessions[r.On]; r.On != 0 && !before.IsParked(id) {
+			copies = append(copies, Copy{r.ID, on.Node, on.Journal()})
+		}
+	}
+	for _, c := range copies {
+		if !s.log.state.isGone(c) && s.writesJournal[c.Node].journal == c.Journal {
+			s.failf("P12: %T has emptied shard %d, whose values are in %+v", e, id, c)
+		}
+	}
+}
+
 // noteLosses follows an entry, and finds the shards for which P12 allows a loss.
-func (s *sim) noteLosses(e Entry, before []Shard) {
+func (s *sim) noteLosses(e Entry, before *State) {
 	resume, _ := e.(Resume)
-	for id, was := range before {
-		switch now := &s.log.state.Shards[id]; {
+	st := s.log.state
+	for id := range shard.ID(len(before.Shards)) {
+		was, now := before.Shards[id], &st.Shards[id]
+		isEmptied := was.Values != 0 && now.Values == st.Index && !st.IsParked(id)
+		if s.journals && isEmptied {
+			s.checkJournals(e, id, before)
+			s.shown[id].lostAt = now.Epoch
+		}
+		switch {
+		case st.IsParked(id):
+			s.count("parked")
+		case before.IsParked(id) && isEmptied:
+			s.count("parked values given up")
+		case before.IsParked(id):
+			s.count("parked values returned")
 		case was.Values == 0, was.Session == now.Session:
 		case s.log.state.live(was.Session):
 			s.count("moved to the backup")
@@ -177,7 +263,7 @@ func (s *sim) noteLosses(e Entry, before []Shard) {
 			s.count("values resumed")
 		case was.Backup.ID != 0:
 			s.count("backup took over")
-		default:
+		case !s.journals:
 			s.shown[id].lostAt = now.Epoch
 		}
 	}

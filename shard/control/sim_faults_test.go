@@ -66,7 +66,7 @@ func (s *sim) injectFault() {
 		return
 	}
 	n := s.rng.IntN(100)
-	if s.noFaults {
+	if s.noFaults || s.log.calm && !s.oneIn(10) {
 		n = 60 + n*4/10
 	}
 	switch {

@@ -1,7 +1,10 @@
 package control
 
 import (
+	"maps"
 	"slices"
+
+	"github.com/leasecache/leasecache/shard"
 )
 
 // simLog replaces Raft, with everything that Raft allows and nothing that it excludes.
@@ -15,6 +18,7 @@ type simLog struct {
 	terms   []*simTerm
 	term    uint64 // the newest with an agreed entry
 	settled bool   // no more elections
+	calm    bool   // nor while other faults go on, because each leader begins its waits anew
 }
 
 // simTerm has a leader's proposals that were not agreed on yet.
@@ -41,7 +45,7 @@ func (s *sim) elect() {
 		gap = 3 * simSecond
 	}
 	s.after(nil, s.upTo(gap), s.elect)
-	if last := s.log.newest(); s.log.settled && last != nil && last.leader.term == last {
+	if last := s.log.newest(); (s.log.settled || s.log.calm) && last != nil && last.leader.term == last {
 		return
 	}
 	var able []*simProc
@@ -130,7 +134,10 @@ func (s *sim) commit(data []byte, term uint64) {
 		s.failf("entry %d: %w", l.state.Index+1, err)
 		return
 	}
-	before := slices.Clone(l.state.Shards)
+	before := &State{Shards: slices.Clone(l.state.Shards), Sessions: maps.Clone(l.state.Sessions), Parked: make(map[shard.ID][]Copy)}
+	for id, copies := range l.state.Parked {
+		before.Parked[id] = slices.Clone(copies)
+	}
 	r := l.state.Apply(l.state.Index+1, e)
 	s.noteLosses(e, before)
 	s.logf("agreed: %d of term %d: %T%+v: %v %v", l.state.Index, term, e, e, r.Code, r.Items)

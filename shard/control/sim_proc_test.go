@@ -2,6 +2,7 @@ package control
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/leasecache/leasecache/shard"
@@ -41,6 +42,7 @@ type simProc struct {
 	resets  map[shard.ID]bool
 	values  [maxSimShards]simValues
 	resumes Resume
+	journal JournalID
 }
 
 func (p *simProc) String() string { return fmt.Sprintf("n%d/%d", p.node, p.life) }
@@ -74,6 +76,9 @@ func (s *sim) start(node int) *simProc {
 	}
 	p.holder = NewHolder(name(node), p.birthID(), p.life)
 	p.holder.Patience = time.Duration(p.life%2) * time.Hour
+	if s.journals {
+		s.loadJournal(p)
+	}
 	s.procs = append(s.procs, p)
 	s.logf("%s starts", p)
 	s.after(p, s.upTo(simSecond/10), p.tick)
@@ -190,6 +195,8 @@ func (p *simProc) send(e Entry) {
 	s.mail(p, to, func() {
 		if r, ok := e.(Renew); ok {
 			to.batch = append(to.batch, r.Renewals...)
+		} else if r, ok := e.(Release); ok && !p.old && to.grantor.Keeps(to.read().Mono, to.st, r) {
+			s.count("release refused")
 		} else {
 			s.propose(to.term, e)
 		}
@@ -302,7 +309,7 @@ func (p *simProc) prolong() {
 // processes have ended.
 func (p *simProc) releasePredecessor() {
 	for id, session := range p.st.Sessions {
-		if session.Node == name(p.node) && id != p.holder.session && id != p.resumes.From {
+		if session.Node == name(p.node) && id != p.holder.session && !slices.ContainsFunc(p.claims(), func(r Resume) bool { return r.From == id }) {
 			p.send(Release{Node: name(p.node), Session: id, ByLock: true})
 		}
 	}

@@ -82,7 +82,8 @@ var simMustSee = []string{
 	"registered again", "session resumed", "two processes of a node", "intent", "intent of an owner that is gone", "note refused",
 	"doubt fenced", "moved with an intent", "opened closed", "quiet", "quiet refused", "cancelled", "snapshot taken over",
 	"recovered", "TTL changed", "drained", "session drained", "removed", "late renewal granted nothing", "shards even at the end",
-	"moved to the backup", "values resumed", "backup took over",
+	"moved to the backup", "values resumed", "backup took over", "release refused",
+	"parked", "parked values returned", "parked values given up",
 }
 
 const simSecond = int64(time.Second)
@@ -101,6 +102,7 @@ type sim struct {
 	fewIntents bool // intents are rare
 	noFaults   bool // except drifting clocks and a slow network
 	declares   bool // durable keys
+	journals   bool
 	shown      [maxSimShards]simShown
 	log        simLog
 	writers    []*simIntent // those that may still commit
@@ -109,9 +111,12 @@ type sim struct {
 	newest map[shard.ID]uint64     // token of a shard
 	lives  uint64
 	births map[int]int // by node: how many of its data directories were removed
-	err    error
-	seen   map[string]int
-	trace  func(string)
+
+	writesJournal map[string]*simProc // by node
+
+	err   error
+	seen  map[string]int
+	trace func(string)
 }
 
 type simOwner struct {
@@ -149,7 +154,7 @@ func newSim(seed uint64) *sim {
 	}
 	s.nodes = []int{1, 2, 3, 3, 3, 5}[s.rng.IntN(6)]
 	s.noFaults, s.fences, s.fewIntents = s.oneIn(6), !s.oneIn(3), s.oneIn(3)
-	s.declares = seed%3 == 0
+	s.declares, s.journals, s.writesJournal = seed%3 == 0, seed%6 == 0, make(map[string]*simProc)
 	settings := DefaultSettings()
 	settings.TTL = time.Duration(1+s.rng.Int64N(4)) * time.Second
 	settings.Intent = 5 * time.Second
@@ -218,6 +223,10 @@ func (s *sim) failf(format string, a ...any) {
 
 func (s *sim) run() error {
 	s.play((15 + s.rng.Int64N(40)) * simSecond)
+	if s.journals {
+		s.failPower()
+		s.play(s.now + s.upTo(3*int64(ParkWait)))
+	}
 	if s.err == nil {
 		s.settle()
 	}
@@ -273,6 +282,9 @@ func (s *sim) settle() {
 		if s.served(shard.ID(id)) == nil {
 			s.failf("no node serves shard %d although everything was healed: %+v", id, s.log.state.Shards[id])
 		}
+	}
+	if len(s.log.state.Parked) > 0 {
+		s.failf("shards are parked at the end: %+v", s.log.state.Parked)
 	}
 	if due := s.log.state.BackupsDue(); due > 0 {
 		s.failf("%d shards have no backup at the end", due)

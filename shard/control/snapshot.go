@@ -13,15 +13,17 @@ import (
 
 // A snapshot is its magic, the xxhash64 of the rest, the format version, and the state with its
 // maps in ascending order. Version 2 ends with the removed nodes, version 3 with those and the
-// users, version 4 also with the followed keys, and version 5 also with the durable keys and the backups.
-// The lowest version that holds the state is written, because 0.15.0 rejects any other.
+// users, version 4 also with the followed keys, version 5 also with the durable keys and the backups, and version 6 also
+// with the parked shards. The lowest version that holds the state is written, because 0.15.0 rejects any other.
 const (
 	snapshotMagic      = "leasecache-ctl\n"
-	maxSnapshotVersion = 5
+	maxSnapshotVersion = 6
 )
 
 func (st *State) snapshotVersion() uint64 {
 	switch {
+	case len(st.Parked) > 0:
+		return 6
 	case st.Durable.Changes > 0:
 		return 5
 	case st.Followed.Changes > 0:
@@ -93,6 +95,9 @@ func (st *State) Snapshot() []byte {
 	if st.snapshotVersion() > 4 {
 		e.durable(st)
 	}
+	if st.snapshotVersion() > 5 {
+		e.parked(st)
+	}
 	binary.BigEndian.PutUint64(e.b[len(snapshotMagic):], xxhash.Sum64(e.b[len(snapshotMagic)+8:]))
 	return e.b
 }
@@ -160,6 +165,9 @@ func restore(body []byte) (*State, error) {
 	}
 	if version > 4 {
 		d.durable(st)
+	}
+	if version > 5 {
+		st.Parked = d.parked()
 	}
 	if err := d.finish(); err != nil {
 		return nil, err

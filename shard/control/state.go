@@ -33,6 +33,7 @@ type State struct {
 	Users    Users
 	Followed Followed
 	Durable  shard.Declaration
+	Parked   map[shard.ID][]Copy
 }
 
 // Member is a node. Birth is the random id of its data directory: another directory under the
@@ -47,7 +48,7 @@ type Member struct {
 	Removed  bool   // gets no more renewals, and is deleted with its last session
 	Session  shard.Session
 	// Of the newest registration, even if its session has ended: a random number of the
-	// process, and the count of its registrations.
+	// process, and the count of its registrations; see JournalID.
 	Life, Count uint64
 }
 

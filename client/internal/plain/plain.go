@@ -19,11 +19,12 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// The errors of Sender.Do, beside the router's. Package store exports the first three, and describes them.
+// The errors of Sender.Do, beside the router's. Package store exports the first four, and describes them.
 var (
 	ErrOutcomeUnknown = errors.New("leasecache: it is unknown whether the change was made")
 	ErrTooLarge       = errors.New("leasecache: the value is too large")
 	ErrFull           = errors.New("leasecache: the room for durable values is full")
+	ErrDisk           = errors.New("leasecache: a disk for durable values is full or fails")
 	// ErrRemoved follows a request that depends on the stored value, and that was not executed.
 	ErrRemoved = errors.New("the node may have removed the value")
 )
@@ -138,6 +139,10 @@ func (t *Transport) send(ctx context.Context, r *protocol.Request) (conn.Reply, 
 		err = t.ReplyError(&rep)
 	}
 	switch {
+	case rep.Text == protocol.TextDurableDisk:
+		err = ErrDisk
+	case rep.Text == protocol.TextDurableAway:
+		err = fmt.Errorf("%w: %w", routing.ErrUnavailable, err)
 	case err == nil, reads:
 	case rep.Text == protocol.TextDurableFull:
 		err = ErrFull
@@ -153,7 +158,7 @@ func (t *Transport) send(ctx context.Context, r *protocol.Request) (conn.Reply, 
 
 // mayRepeat reports whether a request has had no effect, and may succeed soon.
 func (t *Transport) mayRepeat(rep *conn.Reply, err error) bool {
-	if errors.Is(err, ErrOutcomeUnknown) || errors.Is(err, ErrRemoved) {
+	if errors.Is(err, ErrOutcomeUnknown) || errors.Is(err, ErrRemoved) || rep.Text == protocol.TextDurableAway {
 		return false
 	}
 	return rep.Text == protocol.TextOvertaken || t.Transient(err)

@@ -26,7 +26,7 @@ import (
 const (
 	// Name has the cached values. It is read only once.
 	Name = "values"
-	// DurableName has the durable values.
+	// DurableName has the durable values that 0.15.0 has saved.
 	DurableName = "durable-values"
 )
 
@@ -54,16 +54,6 @@ func Write(dir, name string, fill func(write func(frame []byte) error) error) er
 		return err
 	}
 	return atomicfile.SyncDir(dir)
-}
-
-// WriteInPlace is Write for a file whose first frames are worth keeping after an error or a kill.
-func WriteInPlace(dir, name string, fill func(write func(frame []byte) error) error) error {
-	f, err := os.OpenFile(filepath.Join(dir, name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	err = writeFrames(f, fill)
-	return errors.Join(err, f.Sync(), f.Close(), atomicfile.SyncDir(dir))
 }
 
 // writeFrames writes the frame with the identity of f, and then the frames of fill.

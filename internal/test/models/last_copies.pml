@@ -1,21 +1,25 @@
-/* The last copies of a durable value: an owner and its backup are cut off, crash, stop and start, while the other nodes keep a leader.
- * Assumed: the model backups, so a change reaches both copies in one step; and that the leader has noticed a node's silence before it
+/* The last copies of a durable value: an owner and its backup are cut off, crash, stop and start, alone or together, and may lose
+ * their disks. A change makes the next version; 0 is a lost value. The other nodes keep a leader, which may park at any time.
+ * Assumed: the model backups, for fills, moves and late batches; and that the leader has noticed a node's silence before it
  * ends the session of that node's partner.
  *
- * It shows that no command sees an older value, and that the value is lost only after its owner and its backup, if it has one, have both
- * crashed, failed to save it, or been silent for the whole wait. Within the wait, a saved copy is given up only for a partner that
- * serves and stays.
+ * It shows that no command sees less than a reply has shown, and that the value is lost only with the disks of its owner and of its
+ * backup, if it has one. A copy on an intact disk is given up only for a partner that serves and stays.
  *
  * bounds: CHANGES=2 FAULTS=5
  */
 mtype = { Nothing,
-	AwaitAlone,   /* a silent owner without a backup does not expire before the wait is over */
-	AwaitOwner,   /* nor does one whose backup is silent too */
-	AwaitBackup,  /* nor does that backup */
-	AwaitQuickest, /* nor does a node that has saved its copy, while its partner is still stopping */
-	SaveLast,     /* a node that stops saves its copy and keeps its session, unless its partner serves and stays */
-	KeepFile,     /* a start leaves the file, so that it survives a kill */
-	LiveMark      /* a file counts only while the session that it names is live */
+	SyncOwner,     /* a reply waits for the owner's disk */
+	SyncBackup,    /* and for the backup's */
+	SyncInherited, /* also for what a new owner has received as the backup */
+	AwaitAlone,    /* a silent owner without a backup does not expire */
+	AwaitOwner,    /* nor does one whose backup is silent too */
+	AwaitBackup,   /* nor does that backup */
+	AwaitQuickest, /* nor does a node that has stopped, while its partner is still stopping */
+	KeepLast,      /* the leader refuses the Release of such a session */
+	ParkBoth,      /* Park names the copy of the backup too */
+	NamedCopy,     /* a journal counts only if the State names it */
+	DropBackup     /* an owner that resumes has no backup */
 };
 #include "rules.h"
 #define NONE 2
@@ -25,69 +29,77 @@ mtype = { Nothing,
 #define DOWN 3
 #define STARTING 4
 
-byte owner, backup = 1, session[2] = 1;  /* the State */
-byte phase[2], value[2] = 1, file[2], marked[2], loadedMark[2];
-bit overdue[2], gone[2];  /* gone: it has done what excuses a loss */
-byte newest = 1, faults;
-bit excused;
+byte owner, backup = 1;  /* the State */
+bit parked[2], draining[2];
+bit releasing[2];  /* a proposal under way */
+byte phase[2], value[2] = 1, disk[2] = 1;
+bit broken[2];  /* the journal of its session is lost */
+bit unsynced[2], unsent;
+byte newest = 1, shown = 1, faults;
 
 #define HAS_ROLE (owner == n || backup == n)
-#define PARTNER_MISSING (phase[1 - n] != UP)
-#define PARTNER_COUNTS (phase[1 - n] == UP || phase[1 - n] == STOPPING && (marked[n] != session[n] || without(AwaitQuickest)))
-#define AWAITED (owner == n && backup == NONE && rule(AwaitAlone) || \
-	owner == n && backup != NONE && !PARTNER_COUNTS && rule(AwaitOwner) || backup == n && !PARTNER_COUNTS && rule(AwaitBackup))
-#define MAY_FAIL (owner != NONE && faults < FAULTS)
-
-inline giveUp() {
-	gone[n] = 1;
-	when(gone[owner] && (backup == NONE || gone[backup]), excused = 1)
-}
+#define SERVES (owner == n && phase[n] == UP)
+#define PARTNER_COUNTS (phase[1 - n] == UP || phase[1 - n] == STOPPING && (!draining[n] || without(AwaitQuickest)))
+#define AWAITED (!broken[n] && (owner == n && backup == NONE && rule(AwaitAlone) || \
+	owner == n && backup != NONE && !PARTNER_COUNTS && rule(AwaitOwner) || backup == n && !PARTNER_COUNTS && rule(AwaitBackup)))
+#define SILENT(n) (phase[n] != UP && phase[n] != STOPPING)
+#define MAY_FAIL (faults < FAULTS)
 
 inline endSession() {  /* State.endSession */
-	session[n]++;
-	when(owner == n, assert(backup != NONE || excused); owner = backup);
-	backup = NONE
+	assert(broken[n] || backup != NONE && (phase[1 - n] == UP || phase[1 - n] == STOPPING && !draining[n]));
+	when(owner == n, owner = backup; when(owner != NONE && rule(SyncInherited), unsynced[owner] = 1));
+	backup = NONE; unsent = 0; releasing[n] = 0
 }
+
+inline crash(n) { phase[n] = DOWN; value[n] = 0; unsynced[n] = 0; when(owner == n, unsent = 0) }
 
 proctype Node(byte n) {
 	do
-	:: d_step { owner == n && phase[n] == UP -> assert(value[n] == newest) }
-	:: d_step { owner == n && phase[n] == UP && newest <= CHANGES && (backup == NONE || !PARTNER_MISSING) ->
-		newest++; value[n] = newest; when(backup != NONE, value[backup] = newest)
+	:: d_step { SERVES && !unsent && !unsynced[n] -> assert(value[n] >= shown); shown = value[n] }  /* Shard.safe */
+	:: d_step { SERVES && newest <= CHANGES ->
+		newest++; value[n] = newest; unsent = (backup != NONE); unsynced[n] = rule(SyncOwner)
 	   }
-	:: d_step { owner == n && phase[n] == UP && backup == NONE && !PARTNER_MISSING ->  /* control.promoteNext */
-		backup = 1 - n; value[backup] = value[n]; gone[backup] = 0; excused = 0
+	:: d_step { phase[n] <= STOPPING -> disk[n] = value[n]; unsynced[n] = 0 }  /* journalWriter.round */
+	:: d_step { SERVES && unsent && phase[backup] == UP -> value[backup] = value[n] }  /* Shard.receive */
+	:: d_step { SERVES && unsent && phase[backup] == UP && value[backup] == value[n] &&  /* part.confirm */
+	            (disk[backup] == value[n] || without(SyncBackup)) -> unsent = 0
 	   }
+	:: d_step { SERVES && backup == NONE && phase[1 - n] == UP ->  /* control.promoteNext */
+		backup = 1 - n; value[backup] = value[n]; disk[backup] = value[n]
+	   }
+
 	:: d_step { MAY_FAIL && phase[n] == UP -> faults++; phase[n] = CUT }
-	:: d_step { phase[n] == CUT -> phase[n] = UP; overdue[n] = 0; gone[n] = 0 }
-	:: d_step { MAY_FAIL && phase[n] <= STOPPING -> faults++; phase[n] = DOWN; value[n] = 0; giveUp() }
-	:: d_step { MAY_FAIL && phase[n] == STARTING -> faults++; phase[n] = DOWN; value[n] = 0; loadedMark[n] = 0 }
-	:: d_step { owner != NONE && phase[n] != UP && phase[n] != STOPPING && !overdue[n] -> overdue[n] = 1; giveUp() }
-	:: d_step { HAS_ROLE && phase[n] != UP && phase[n] != STOPPING && (overdue[n] || !AWAITED) ->  /* Grantor.awaits */
-		assert(marked[n] != session[n] || overdue[n] || phase[1 - n] == UP); endSession()
+	:: d_step { phase[n] == CUT -> phase[n] = UP }
+	:: d_step { MAY_FAIL && phase[n] != DOWN -> faults++; crash(n) }
+	:: d_step { MAY_FAIL && phase[n] == DOWN && !broken[n] -> faults++; broken[n] = 1; disk[n] = 0 }
+	:: d_step { MAY_FAIL && phase[n] == UP -> faults++; phase[n] = STOPPING; draining[n] = 1 }
+	:: d_step { phase[n] == STOPPING -> disk[n] = value[n]; crash(n); releasing[n] = HAS_ROLE }
+
+	:: d_step { HAS_ROLE && SILENT(n) && !AWAITED -> endSession() }  /* Grantor.awaits */
+	:: d_step { HAS_ROLE && releasing[n] && (!AWAITED || without(KeepLast)) -> endSession() }  /* Grantor.Keeps */
+	:: d_step { owner == n && SILENT(n) && (backup == NONE || SILENT(1 - n)) ->  /* State.applyPark */
+		parked[n] = 1; parked[1 - n] = (backup != NONE && rule(ParkBoth));
+		assert(backup == NONE || parked[1 - n] || broken[1 - n]);
+		owner = NONE; backup = NONE; unsent = 0; releasing[0] = 0; releasing[1] = 0
 	   }
-	:: d_step { MAY_FAIL && phase[n] == UP -> faults++; phase[n] = STOPPING }
-	:: atomic { owner != NONE && phase[n] == STOPPING ->  /* agent.hasLastCopies, member.saveDurable */
-		if
-		:: HAS_ROLE && (backup == NONE || PARTNER_MISSING) && rule(SaveLast) ->
-			if :: file[n] = value[n]; marked[n] = session[n] :: giveUp(); endSession() fi
-		:: else -> when(HAS_ROLE, endSession())
-		fi;
-		phase[n] = DOWN; value[n] = 0
-	   }
-	:: d_step { phase[n] == DOWN ->  /* member.loadDurable */
-		phase[n] = STARTING; value[n] = file[n]; loadedMark[n] = marked[n];
-		when(without(KeepFile), file[n] = 0; marked[n] = 0)
-	   }
+
+	:: d_step { phase[n] == DOWN -> phase[n] = STARTING; value[n] = disk[n] }  /* member.loadJournal */
 	:: d_step { phase[n] == STARTING ->
 		if
-		:: loadedMark[n] == session[n] || loadedMark[n] && without(LiveMark) ->  /* State.applyResume */
-			session[n]++; when(owner == n, backup = NONE)
-		:: else -> when(HAS_ROLE, endSession())  /* agent.endPredecessors */
+		:: broken[n] -> when(HAS_ROLE, endSession()); parked[n] = 0  /* agent.endPredecessors, State.isGone */
+		:: else -> when(owner == n && rule(DropBackup), backup = NONE)  /* State.applyResume */
 		fi;
-		phase[n] = UP; overdue[n] = 0; gone[n] = 0; loadedMark[n] = 0
+		phase[n] = UP; broken[n] = 0; draining[n] = 0; releasing[n] = 0
+	   }
+	:: d_step { phase[n] == UP && (parked[n] || parked[1 - n] && without(NamedCopy)) ->  /* State.settle */
+		owner = n; unsynced[n] = 1; parked[0] = 0; parked[1] = 0
 	   }
 	od
 }
 
-init { atomic { run Node(0); run Node(1) } }
+init {
+	atomic { run Node(0); run Node(1) }
+	do
+	:: d_step { MAY_FAIL -> faults++; crash(0); crash(1) }  /* the power fails */
+	od
+}

@@ -6,8 +6,8 @@
 // Each key has one client, which knows the states that the key can have, and judges each reply by them.
 // Beside them, two Go clients share the carts, counters, one-time tickets and locks of package store. Some callers give up.
 //
-// A second run declares all keys durable, and checks P12. It adds crashes, a hang, a node that is cut off, a leader whose cluster
-// port drops packets, a stop of two nodes and of all, kills of starting nodes, and flushes. They come one at a time, so P12 excuses no loss.
+// A second run declares all keys durable, and checks P12. It adds crashes of one node and of all, a hang, a node that is cut off,
+// a leader whose cluster port drops packets, a stop of two nodes and of all, kills of starting nodes, and flushes.
 //
 // It needs Linux, the command ip and root, and takes three minutes. `make unraced` runs it, and so does this:
 //

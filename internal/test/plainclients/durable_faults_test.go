@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -21,6 +22,7 @@ func (c *cluster) durableFaults() []func() {
 		func() { c.crash(c.rng.IntN(nodes), 0) },
 		func() { c.crash(c.Leader(), takeover) },
 		func() { c.stall(takeover) },
+		c.crashAll,
 		c.isolate,
 		c.blockLeader,
 		c.restartTwo,
@@ -39,6 +41,18 @@ func (c *cluster) crash(node int, away time.Duration) {
 	require.NoError(c.t, c.Nodes[node].Kill())
 	time.Sleep(away)
 	c.Start(node)
+}
+
+func (c *cluster) crashAll() {
+	c.logf("all nodes are killed at once")
+	for _, p := range c.Nodes {
+		require.NoError(c.t, p.Signal(syscall.SIGKILL))
+	}
+	for _, p := range c.Nodes {
+		_, err := p.Wait(process.StopTimeout)
+		require.NoError(c.t, err)
+	}
+	c.start(allNodes...)
 }
 
 // isolate leaves the node its clients.
@@ -76,7 +90,7 @@ func (c *cluster) restartAll() {
 	c.stop(allNodes...)
 	for node := range nodes {
 		c.Spawn(node)
-		c.Await("the saved values", func() error {
+		c.Await("the journal", func() error {
 			if !strings.Contains(c.Nodes[node].Log(), "loaded the durable values") {
 				return errors.New("not loaded")
 			}

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +23,8 @@ import (
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/client/store"
 	"github.com/leasecache/leasecache/internal/test/process"
+	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/shard/consensus"
 )
 
 func durableNode(flags ...string) process.Options {
@@ -157,6 +161,63 @@ func TestForgetEndsTheWaitForTheOnlyCopies(t *testing.T) {
 	leasectl(t, p, "forget", fmt.Sprint("n", other+1))
 	require.Contains(t, leasectl(t, p, "durable"), "all 64 shards have a backup")
 	require.Positive(t, metric(t, p, "leasecache_durable_lost_shards_total"))
+}
+
+// 1 An owner and its backup crash. 2 The cluster gives up waiting, and their shards begin empty. 3 Both return with all values.
+func TestSchedule_D13_OnlyDurableKeysWaitForTheirDisks(t *testing.T) {
+	c := durableCluster(t, slices.Repeat([]process.Options{durableNode("--shards", "64")}, 5)...)
+	leader := c.Leader()
+	p, one, other := c.Nodes[leader], (leader+1)%5, (leader+2)%5
+	leasectl(t, p, "durable", "add", "cart:")
+	carts := storeValues(t, p, numbered("cart:", 300))
+	killAtOnce(t, []*process.Process{c.Nodes[one], c.Nodes[other]})
+	require.Eventually(t, func() bool { return strings.Contains(p.Log(), "wait for it") }, time.Minute+patience, 100*time.Millisecond)
+	c.Await("the shards have owners", func() error { return lacks(replies(t, p.Listen, "lt any\r\n"), "HD") })
+	require.Equal(t, 300, hitsOf(t, p, storeValues(t, p, numbered("row:", 300))))
+	requireRefusal(t, p, "shards wait for", "doctor")
+	got := replies(t, p.Listen, "get "+strings.Join(carts, "\r\nget ")+"\r\n")
+	waiting := strings.Count(got, protocol.TextDurableAway)
+	require.Positive(t, waiting)
+	require.Equal(t, len(carts), waiting+strings.Count(got, "VALUE "), "none is a miss")
+
+	leasectl(t, p, "forget", fmt.Sprint("n", one+1))
+	c.Start(other)
+	c.Await("the values return", func() error {
+		said, _ := exec.Command(process.Binary(t, "leasectl"), "durable", "--server", p.Admin).CombinedOutput()
+		return lacks(string(said), "all 64 shards have a backup")
+	})
+	require.Equal(t, len(carts), hitsOf(t, p, carts))
+	require.Zero(t, metric(t, p, "leasecache_durable_lost_shards_total"))
+}
+
+func TestAFailedSyncCostsOnlyDurableChanges(t *testing.T) {
+	if _, err := process.LookPath(t, "strace"); err != nil && os.Getenv("LEASECACHE_REQUIRE_TOOLS") != "1" {
+		t.Skip(err)
+	}
+	c, carts := nodeWithCarts(t)
+	p := c.Nodes[0]
+	logs, err := filepath.Glob(filepath.Join(c.DataDir(0), consensus.JournalDir, "*.log"))
+	require.NoError(t, err)
+	tracer := exec.CommandContext(t.Context(), "strace", "-f", "-qq", "-o", os.DevNull, "-p", fmt.Sprint(p.PID()),
+		"-P", slices.Max(logs), "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO")
+	require.NoError(t, tracer.Start())
+	app, err := client.New(client.Options{Addr: p.Listen, RequestTimeout: patience})
+	require.NoError(t, err)
+	defer app.Close()
+	numbers := store.New[string, int](app, "cart", 0)
+	require.Eventually(t, func() bool { return errors.Is(numbers.Set(t.Context(), "a", 1), store.ErrDisk) }, patience, 10*time.Millisecond)
+	require.ErrorIs(t, numbers.Set(t.Context(), "b", 1), store.ErrDisk)
+	require.Equal(t, 200, hitsOf(t, p, append(storeValues(t, p, numbered("row:", 100)), carts...)))
+	requireRefusal(t, p, "input/output error", "doctor")
+	awaitMetric(t, p, "durable_disk_failing", 1)
+
+	require.NoError(t, tracer.Process.Signal(syscall.SIGTERM))
+	_ = tracer.Wait() // it ends by the signal
+	require.Eventually(t, func() bool { return numbers.Set(t.Context(), "a", 2) == nil }, patience, 10*time.Millisecond)
+	require.NoError(t, p.Kill())
+	c.Start(0)
+	require.Equal(t, "VALUE cart:a", replies(t, c.Listen(0), "get cart:b cart:a\r\n")[:12])
+	require.Equal(t, 100, hitsOf(t, c.Nodes[0], carts))
 }
 
 func TestTheClientNamesWhatIsDeclaredWrongly(t *testing.T) {

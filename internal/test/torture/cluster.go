@@ -20,6 +20,7 @@ import (
 	"github.com/leasecache/leasecache/internal/test/netlab"
 	"github.com/leasecache/leasecache/internal/test/process"
 	"github.com/leasecache/leasecache/internal/test/wire"
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 const (
@@ -44,7 +45,7 @@ func nodeName(i int) string { return fmt.Sprint("n", i+1) }
 func (r *run) nodeOptions(i int) process.Options {
 	o := process.Options{Program: r.server, Attributes: process.Detached(), Flags: []string{
 		"--shards", fmt.Sprint(shards), "--session-ttl", sessionTTL.String(),
-		"--memory", "16MiB", "--max-item-size", "32KiB", "--disk", process.DataDir(r), "--disk-size", "64MiB",
+		"--memory", r.memory(), "--max-item-size", "32KiB", "--disk", process.DataDir(r), "--disk-size", "64MiB",
 		"--disk-memory", "9700KiB", // it leaves a little over 2 MiB for values, so that the large rows overflow to disk
 		"--io", transports[i],
 		// With more threads than cores, the kernel interrupts a node at any place while its other threads go on.
@@ -75,6 +76,9 @@ func (r *run) startCluster() {
 		r.watchNode(i)
 	}
 	r.await(r.nodes.AwaitVoters)
+	if r.selects(durableKeeper) {
+		r.declare(api.DurableRequest{Prefixes: durablePrefixes})
+	}
 }
 
 var panicked = regexp.MustCompile(`(?m)^.*(\bpanic\b|fatal error:|WARNING: DATA RACE)`)

@@ -19,6 +19,7 @@ func killAndRestart(r *run, rng *rand.Rand) bool {
 }
 
 func killAll(r *run, rng *rand.Rand) bool {
+	defer r.durable.killsOfAll.Add(1)
 	return r.restart(syscall.SIGKILL, 0, rng.Perm(nodeCount)...)
 }
 
@@ -33,6 +34,7 @@ func restartAll(r *run, rng *rand.Rand) bool {
 }
 
 func (r *run) restart(signal syscall.Signal, down time.Duration, nodes ...int) bool {
+	r.endDurable()
 	for _, i := range nodes {
 		r.timeline.fault("%s gets %s", nodeName(i), map[syscall.Signal]string{syscall.SIGKILL: "SIGKILL", syscall.SIGTERM: "SIGTERM"}[signal])
 	}

@@ -89,6 +89,7 @@ func workloadsOf(o options) []workload {
 			"reads by: " + cachedQueries, queryHits, queryWaits, queryMigrations,
 			connectorHits, connectorsPages, connectorConfirmed, spinningMemoryHits,
 		}},
+		{durableKeeper, keepers, 20 * ms, keeper, []string{durableSteps, survivedKillAll}},
 		{"prefix flusher", 1, 500 * ms, prefixFlusher, []string{"writes: " + flushOfPrefix}},
 		{"flusher of many prefixes", 1, 2000 * ms, manyPrefixFlusher, []string{"writes: " + flushOfManyPrefixes}},
 		{"tag storm", 1, 10 * ms, tagStorm, []string{tagBumps}},

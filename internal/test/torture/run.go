@@ -34,6 +34,7 @@ type run struct {
 	clusterID string
 	apps      []*app
 	follower  follower
+	durable   durableKeys
 	truce     sync.RWMutex // a truce locks it, and the faults that it excludes share it
 
 	figures    figures

@@ -27,6 +27,8 @@ var checks = []struct {
 	{"certificate", certificates},
 	{"partition", partitions},
 	{"node", eachMember(lostNode)},
+	{"durable-disk", eachReport(durableDisk)},
+	{"durable-wait", durableWait},
 	{"durable-loss", durableLoss},
 	{"durable-room", eachReport(durableRoom)},
 	{"backups", missingBackups},

@@ -53,6 +53,45 @@ func lacksDurableRoom(m *api.Member) bool {
 	return d != nil && d.UsedBytes >= d.RoomBytes
 }
 
+func durableDisk(o *api.Overview, m *api.Member) findings {
+	d := m.Report.Status.Durable
+	if d == nil || d.DiskError == "" {
+		return nil
+	}
+	effect := "It refuses changes of durable keys, and serves all else."
+	if len(o.Nodes) > 1 {
+		effect = "Other nodes take its shards, if they can. Until then, changes of their durable keys are refused."
+	}
+	return findings{{
+		Severity: api.Critical,
+		Problem:  m.ID + " cannot write durable values to its disk",
+		Detail:   fmt.Sprintf("%s The cause: %s.", effect, d.DiskError),
+		Cure:     "Free, enlarge or repair the disk of its --data-dir; the node then goes on by itself. Remove nothing from the data directory.",
+		Command:  "df -h DATA-DIR",
+	}}
+}
+
+func durableWait(o *api.Overview) findings {
+	var shards int64
+	var nodes []string
+	for _, m := range reporting(o) {
+		if d := m.Report.Status.Durable; d != nil {
+			shards, nodes = shards+d.WaitingShards, append(nodes, d.WaitsFor...)
+		}
+	}
+	if shards == 0 {
+		return nil
+	}
+	slices.Sort(nodes)
+	return findings{{
+		Severity: api.Critical,
+		Problem:  fmt.Sprintf("the durable keys of %d shards wait for %s", shards, strings.Join(slices.Compact(nodes), ", ")),
+		Detail:   "Their values are only on the disks of these nodes, so their requests fail. The other keys of these shards are served.",
+		Cure:     "Start these nodes on their data directories. If those are lost, forget each node, which gives the values up.",
+		Command:  "leasectl durable",
+	}}
+}
+
 // missingBackups is silent for a single node, which can have none.
 func missingBackups(o *api.Overview) findings {
 	var shards int64
@@ -66,7 +105,7 @@ func missingBackups(o *api.Overview) findings {
 	}
 	return findings{{
 		Problem: fmt.Sprintf("%d shards have no backup", shards),
-		Detail:  "A crash of their owner loses their durable values. After a takeover, that lasts only until the backups are rebuilt.",
+		Detail:  "Their durable values are only on the disk of their owner. After a takeover, that lasts only until the backups are rebuilt.",
 		Cure:    "Stop no node now. If it lasts, start the nodes that are down, and see that the others reach each other and have room.",
 		Command: "leasectl durable",
 	}}
@@ -134,7 +173,7 @@ func cachesWithinDurable(o *api.Overview) findings {
 func durableNotes(o *api.Overview) []string {
 	if all := reporting(o); len(o.Nodes) == 1 && len(all) == 1 && all[0].Report.Status.Durable != nil {
 		return []string{
-			"Durable values do not survive a crash of this node, because a single node has no backup. Run three nodes for that.",
+			"Durable values are only on the disk of this node, because a single node has no backup. Three nodes survive the loss of a disk.",
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@ func TestALossIsAFindingForAnHour(t *testing.T) {
 	loss.AgoMS = lossShownFor.Milliseconds()
 	require.Empty(t, durableLoss(single))
 
-	require.Contains(t, Notes(single)[0], "do not survive a crash of this node")
+	require.Contains(t, Notes(single)[0], "only on the disk of this node")
 	require.Empty(t, Notes(&api.Overview{Nodes: []api.Member{node, node}}))
 }
 
@@ -44,4 +44,17 @@ func TestTheRoomMustSufficeWithoutAnotherNode(t *testing.T) {
 		small.UsedBytes, small.ShareAfterLoss = used, 0
 		require.Equal(t, severity, durableRoom(o, &o.Nodes[1])[0].Severity)
 	}
+}
+
+func TestADiskAndAWaitAreCritical(t *testing.T) {
+	state := &api.DurableNode{}
+	node := api.Member{Node: api.Node{ID: "n1"}, Report: &api.Report{Status: api.Status{Durable: state}}}
+	o := &api.Overview{Nodes: []api.Member{node, node}}
+	require.Empty(t, append(durableDisk(o, &node), durableWait(o)...))
+
+	state.DiskError, state.WaitingShards, state.WaitsFor = "no space left on device", 3, []string{"n3", "n2"}
+	disk, wait := durableDisk(o, &node)[0], durableWait(o)[0]
+	require.Equal(t, []string{api.Critical, api.Critical}, []string{disk.Severity, wait.Severity})
+	require.Contains(t, disk.Detail, "The cause: no space left on device.")
+	require.Equal(t, "the durable keys of 6 shards wait for n2, n3", wait.Problem)
 }

@@ -106,8 +106,8 @@ func lowSpace(m *api.Member) findings {
 	if d := m.Report.Status.Durable; d != nil && d.UsedBytes > 0 && *free < minFreeBytes+d.UsedBytes {
 		return findings{{
 			Problem: fmt.Sprintf("The data disk of %s has only %s free, for %s of durable values", m.ID, mebibytes(*free), mebibytes(d.UsedBytes)),
-			Detail:  "A stop saves them there unless another node takes them over. Those that do not fit are lost.",
-			Cure:    "Free or enlarge that disk before you stop the only node or the whole cluster. Remove nothing from the data directory.",
+			Detail:  "Their journal needs free space to replace its files. When the disk is full, changes of durable keys are refused.",
+			Cure:    "Free or enlarge that disk. Remove nothing from the data directory.",
 			Command: "df -h DATA-DIR",
 		}}
 	}

@@ -23,6 +23,7 @@ func (e *executor) metaGet(req *protocol.Request) {
 		Original:   req.Original,
 		Unmarked:   req.NoBump,
 		Touch:      req.HasTTL,
+		Slides:     req.HasTTL && req.Echo.Wants('v'),
 		TouchFirst: req.Echo.Before('T', 'R'),
 		By:         e.owner.By,
 	}

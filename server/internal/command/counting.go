@@ -86,13 +86,13 @@ func (n *Node) countLocalRejection(err error) {
 	switch {
 	case errors.Is(err, owner.ErrNoSession):
 		why = stats.NoSession
-	case errors.Is(err, owner.ErrNotOwner):
+	case errors.Is(err, owner.ErrNotOwner), errors.Is(err, durable.ErrAway):
 		why = stats.Moving
 	case errors.Is(err, owner.ErrStopping), errors.Is(err, forward.ErrStopping):
 		why = stats.Stopping
 	case errors.Is(err, owner.ErrOvertaken):
 		why = stats.Overtaken
-	case errors.Is(err, durable.ErrFull), errors.Is(err, durable.ErrTooLarge):
+	case errors.Is(err, durable.ErrFull), errors.Is(err, durable.ErrDisk), errors.Is(err, durable.ErrTooLarge):
 		why = stats.OverCapacity
 	case errors.Is(err, lease.ErrFull):
 		why = stats.IntentsFull

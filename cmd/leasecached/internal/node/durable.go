@@ -20,15 +20,16 @@ const durableName = "durable"
 // backupHost adapts a server to consensus.Backups.
 type backupHost struct {
 	server.Backups
-	path string
-	log  *slog.Logger
+	useJournal func(isNew bool)
+	path       string
+	log        *slog.Logger
 
 	newest  atomic.Pointer[shard.Prefixes]
 	writing sync.Mutex
 }
 
 func (m *member) newBackupHost() *backupHost {
-	h := &backupHost{Backups: m.srv.Host().Backups(), path: filepath.Join(m.dir, durableName), log: m.log}
+	h := &backupHost{Backups: m.srv.Host().Backups(), useJournal: m.useJournal, path: filepath.Join(m.dir, durableName), log: m.log}
 	if text, err := os.ReadFile(h.path); err == nil {
 		h.Expect(strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' }))
 	}
@@ -36,6 +37,9 @@ func (m *member) newBackupHost() *backupHost {
 }
 
 func (h *backupHost) Declare(s shard.Session, ttl time.Duration, d shard.Declaration) {
+	if len(d.Prefixes) > 0 {
+		h.useJournal(true)
+	}
 	h.Backups.Declare(s, ttl, d)
 	h.newest.Store(&d.Prefixes)
 	go h.writePrefixes() // the caller renews the session, so it must not wait for a disk

@@ -4,19 +4,28 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/leasecache/leasecache/cmd/leasecached/internal/config"
+	"github.com/leasecache/leasecache/internal/atomicfile"
 	"github.com/leasecache/leasecache/internal/storage/warmfile"
-	"github.com/leasecache/leasecache/shard"
+	"github.com/leasecache/leasecache/shard/consensus"
 )
 
-// checkDurableFile fails a start that would throw intact durable values away. It comes before anything is loaded or deleted.
+// checkDurableFiles fails a start that would throw intact durable values away. It comes before anything is loaded or deleted.
 // ifCopied is the setting --copied-durable-values.
-func (m *member) checkDurableFile(ifCopied string) error {
-	path := filepath.Join(m.dir, warmfile.DurableName)
-	file, err := m.openFile(warmfile.DurableName)
+func (m *member) checkDurableFiles(ifCopied string) error {
+	if err := m.checkDurableFile(warmfile.DurableName, ifCopied); err != nil {
+		return err
+	}
+	return m.checkDurableFile(headName, ifCopied)
+}
+
+func (m *member) checkDurableFile(name, ifCopied string) error {
+	path := filepath.Join(m.dir, name)
+	file, err := m.openFile(name)
 	denied, isOfSystem := errors.AsType[*fs.PathError](err)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -27,7 +36,7 @@ func (m *member) checkDurableFile(ifCopied string) error {
 	case errors.Is(err, warmfile.ErrFormat):
 		return fmt.Errorf("%s: %w: start the release that wrote it, or delete it to start without its values", path, err)
 	case err != nil:
-		return nil // it is damaged, which loadDurableFile logs
+		return nil // it is damaged, which loadDurableValues reports
 	}
 	defer file.Close()
 	if !file.IsCopy {
@@ -61,47 +70,50 @@ func (m *member) decideOnCopy(file *savedFile, setting string) error {
 		return err
 	}
 	if alone {
-		err := fmt.Errorf("it was saved at %s. If the directory has only moved, and no node has run on it since then, start once with "+
+		err := fmt.Errorf("its node last started or saved it at %s. If the directory has only moved, and no node has run on it since then, start once with "+
 			"--copied-durable-values=load. If it is a backup, which would revive ended sessions, start once with --copied-durable-values=drop",
 			file.head.At.Format(time.RFC3339))
 		return config.UsageError{Err: err}
 	}
-	m.log.Error("cannot use the saved durable values; those without a backup are lost", "error", errCopy)
+	m.log.Error("cannot use the durable values on the disk; those without a backup are lost", "error", errCopy)
 	return file.Remove()
 }
 
-// loadDurableFile takes the session that the file of the cached values names, or 0. It must not join the two files of
-// different stops, or this could happen:
-//
-//  1. A stop fails to replace the durable file of an earlier stop.
-//  2. The file of its cached values names the newer session.
-//  3. That session revives the old durable values.
-func (m *member) loadDurableFile(marked shard.Session) {
+// loadDurableValues reads the journal, or makes one from the file of 0.15.0. That file is the newer of the two, because this release
+// removes it before it serves.
+func (m *member) loadDurableValues() error {
 	file, err := m.openFile(warmfile.DurableName)
-	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) {
-			m.log.Error("cannot use the saved durable values; those without a backup are lost", "error", err)
-		}
-		return
+	if err == nil {
+		defer file.Close()
+		err = m.CheckMark(file.head.Mark)
 	}
-	defer file.Close()
-	if marked == 0 || marked == file.head.Mark.Session {
-		_ = m.loadDurable(file) // it has logged the error, and no cached values follow
+	switch {
+	case err == nil:
+		return m.convert(file)
+	case !errors.Is(err, fs.ErrNotExist):
+		m.log.Error("cannot use the saved durable values; those without a backup are lost", "error", err)
+		_ = os.Remove(filepath.Join(m.dir, warmfile.DurableName)) // the next start would only log it again
 	}
+	return m.loadJournal()
 }
 
-// loadDurable ignores --warm-restart, because these values can miss no invalidation.
-func (m *member) loadDurable(file *savedFile) error {
-	if err := m.Resume(file.head.Mark); err != nil {
-		m.log.Error("cannot use the saved durable values; those without a backup are lost", "error", err)
-		return err
-	}
-	shards, err := m.srv.Host().Backups().Load(file.Read, max(0, time.Since(file.head.At)))
-	m.LoadedDurable(shards)
+// convert moves the saved durable values into a new journal. It ignores --warm-restart, because they can miss no invalidation.
+func (m *member) convert(file *savedFile) error {
+	store := m.durableStore()
+	shards, err := store.Load(file.Read, max(0, time.Since(file.head.At)))
 	if err != nil {
 		m.log.Error("only some shards have their saved durable values; the others are lost unless they have a backup",
 			"shards", shards, "error", err)
-		return err
+	}
+	own, _ := m.Journal()
+	own.Saved, own.SavedShards = file.head.Mark.Session, shards
+	m.Claim(own)
+	m.useJournal(true)
+	if err = errors.Join(m.Resume(file.head.Mark), store.Sync()); err == nil {
+		err = errors.Join(os.Remove(filepath.Join(m.dir, warmfile.DurableName)), atomicfile.SyncDir(m.dir))
+	}
+	if err != nil {
+		return fmt.Errorf("cannot move the saved durable values into %s: %w", filepath.Join(m.dir, consensus.JournalDir), err)
 	}
 	m.log.Info("loaded the durable values", "shards", shards)
 	return nil

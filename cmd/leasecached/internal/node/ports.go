@@ -44,7 +44,7 @@ func listen(c *Command) (service, error) {
 	users := access.Options{Required: len(cfg.ExposedPorts()) > 0, Audit: c.audit}
 	if m != nil {
 		users.Member = m.ID()
-		if err := m.checkDurableFile(cfg.CopiedDurable); err != nil {
+		if err := m.checkDurableFiles(cfg.CopiedDurable); err != nil {
 			return nil, err
 		}
 	}
@@ -101,7 +101,9 @@ func listen(c *Command) (service, error) {
 	if m != nil {
 		m.setServer(clients, p.AdminAddr())
 	}
-	m.loadValues(clients.Host()) // last, because the saved rows can be read only once
+	if err := m.loadValues(clients.Host()); err != nil { // last, because the saved rows can be read only once
+		return nil, errors.Join(err, clients.Stop(context.Background()), unlockDisk())
+	}
 	return p, nil
 }
 

@@ -13,7 +13,7 @@ const interruptDelay = time.Second
 
 // handleSignals returns a context that ends at SIGTERM, SIGINT or one of the given signals.
 //
-// Only a later SIGINT ends the stop, which may be saving durable values. One request to stop often arrives twice, because an
+// Only a later SIGINT ends the stop, which may be saving values. One request to stop often arrives twice, because an
 // init system or a terminal signals the whole process group, and a start script passes its own signal on.
 func (c *Command) handleSignals(more ...os.Signal) context.Context {
 	// Without this, Go ends the process when it writes a log line after the reader of

@@ -16,8 +16,7 @@ import (
 //	until 8 s  clients read their last replies, and the values of shards that stay are saved
 //	until 9 s  the session is released, and the directory is closed
 //
-// Usually each part ends much earlier. Only the save of durable values that no other node has may take longer: it gets its turn
-// however late that is, and has no deadline.
+// Usually each part ends much earlier.
 
 const (
 	// hangLimit is how long a step may run after its context has ended. Only a disk that hangs takes longer.
@@ -60,16 +59,9 @@ func (c *Command) Close() error {
 	defer c.stderr.flush(lastLinesLimit)
 	ctx, cancel := context.WithTimeoutCause(context.Background(), times.limit-times.reserve, times.exceeded())
 	defer cancel()
-	stopsMember := c.member != nil && c.service != nil && !c.closed
 	result := make(chan error, 1)
 	go func() { result <- c.stop(ctx) }()
-	hadLastCopies := stopsMember && c.member.awaitLastCopies()
-	err := awaitStop(ctx, result)
-	if hadLastCopies && (errors.Is(err, errStopTooSlow) || errors.Is(err, context.DeadlineExceeded)) {
-		c.log.Warn("the stop has taken longer than --drain-timeout; only the durable values were given more time")
-		return c.member.unsaved
-	}
-	return err
+	return awaitStop(ctx, result)
 }
 
 // awaitStop gives up on a step that hangs.
@@ -148,7 +140,6 @@ func (p ports) retire(ctx context.Context, end time.Time) {
 	noticed := time.After(delay)
 	if p.member != nil {
 		p.member.Drain(ctx)
-		close(p.member.drained)
 		serving, cancel := context.WithDeadline(ctx, end)
 		defer cancel()
 		p.clients.AwaitNewMaps(serving)

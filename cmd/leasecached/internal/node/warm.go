@@ -28,6 +28,8 @@ type warmHead struct {
 
 	// Durable means that the frames of the durable values follow. Release 0.10.0 has put them before the cached values, into one file.
 	Durable bool `json:",omitempty"`
+
+	Journal consensus.Journal `json:",omitzero"` // only in the head of the journal
 }
 
 // warnLargeItems warns if values may be too large to leave memory.
@@ -44,15 +46,25 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 		m.log.Warn("values were lost: shards did not move before the stop", "shards", values.Serving(), "cure", "run `leasectl drain --wait` before a stop, or raise --drain-timeout")
 	}
 	head := warmHead{Mark: mark, ServedUntil: m.servedUntil}
-	m.unsaved = m.saveDurable(ctx, values.Durable(), head, ok)
-	close(m.savedDurable)
-	if !ok || m.warmFor == 0 || !values.HasValues() {
+	hasDurable := false
+	if store := values.Durable(); store != nil {
+		defer m.closeJournal(ctx, store)
+		hasDurable = len(store.Declared().Prefixes) > 0
+		if !ok && m.HasLastCopies() && store.Usage().Used > 0 {
+			m.unsaved = errLeaves
+		}
+	}
+	if ok && hasDurable {
+		m.KeepSession(mark)
+	}
+	hasValues := m.warmFor > 0 && values.HasValues()
+	if !ok || !hasValues && !hasDurable { // the mark alone spares the next process a wait and doubts
 		return
 	}
 	began := time.Now()
 	var saved owner.Saved
 	err := warmfile.Write(m.dir, warmfile.Name, func(write func([]byte) error) (err error) {
-		if err := head.writeTo(write); err != nil {
+		if err := head.writeTo(write); err != nil || m.warmFor == 0 {
 			return err
 		}
 		saved, err = values.Save(ctx, write)
@@ -62,7 +74,9 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 		m.log.Warn("cannot save the values; the next start is cold", "error", err)
 		return
 	}
-	m.KeepSession(mark)
+	if m.KeepSession(mark); !hasValues {
+		return
+	}
 	m.log.Info("saved the values for the next start", "in_memory", saved.Values, "on_disk", saved.Rows, "took", time.Since(began).Round(time.Millisecond))
 	if saved.Cut {
 		m.log.Warn("not all values were saved in time; the rest will be misses after the next start; increase --drain-timeout to save more")
@@ -103,7 +117,7 @@ func (m *member) openFile(name string) (*savedFile, error) {
 
 var errCopy = errors.New("the file is a copy")
 
-// openCached deletes a file that it cannot use. At a later start, its session would hide the durable values of a newer stop.
+// openCached deletes a file that it cannot use.
 func (m *member) openCached() (*savedFile, error) {
 	file, err := m.openFile(warmfile.Name)
 	if err == nil && file.IsCopy {
@@ -116,18 +130,31 @@ func (m *member) openCached() (*savedFile, error) {
 	return file, nil
 }
 
-// loadValues starts the disk tier, and loads what the last stop has saved. m may be nil.
-func (m *member) loadValues(host server.Host) {
+// loadValues starts the disk tier, and loads the durable values, and what the last stop has saved. m may be nil.
+func (m *member) loadValues(host server.Host) error {
+	if m == nil {
+		_, _ = host.Load(nil, 0) // without saved values Load cannot fail
+		return nil
+	}
 	began := time.Now()
-	file, age, err := m.takeValues()
+	file, err := m.openCached()
+	if err == nil {
+		defer file.Close()
+	}
+	if failure := m.loadDurableBefore(file); failure != nil {
+		return failure
+	}
+	var age time.Duration
+	if err == nil {
+		age, err = m.takeValues(file)
+	}
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			m.log.Warn("cannot use the saved values; starting cold", "error", err)
 		}
-		_, _ = host.Load(nil, 0) // without saved values Load cannot fail
-		return
+		_, _ = host.Load(nil, 0)
+		return nil
 	}
-	defer file.Close()
 	values, err := host.Load(file.Read, age)
 	if err != nil {
 		m.log.Warn("cannot load all saved values; the rest are misses", "error", err)
@@ -135,6 +162,18 @@ func (m *member) loadValues(host server.Host) {
 	m.log.Info("loaded the saved values; the node uses them only for shards that no other node has owned since the stop",
 		"in_memory", values, "age", age.Round(time.Millisecond), "took", time.Since(began).Round(time.Millisecond))
 	m.unreachableSince = cmp.Or(file.head.ServedUntil, file.head.At)
+	return nil
+}
+
+// loadDurableBefore takes the file of the cached values, which may be nil.
+func (m *member) loadDurableBefore(cached *savedFile) error {
+	if cached == nil || !cached.head.Durable || m.CheckMark(cached.head.Mark) != nil {
+		return m.loadDurableValues()
+	}
+	if err := cached.Rename(warmfile.DurableName); err != nil { // the next start reads only its durable values
+		return err
+	}
+	return m.convert(cached)
 }
 
 // logOutage tells the operator, once after a warm start, for how long invalidations could not
@@ -158,21 +197,10 @@ func (m *member) logOutage() {
 		"unreachable_for", time.Since(since).Round(time.Millisecond), "since", since)
 }
 
-// takeValues loads the durable values. It returns the file of the cached ones, which it has deleted, and their age.
-func (m *member) takeValues() (file *savedFile, age time.Duration, err error) {
-	if m == nil {
-		return nil, 0, fs.ErrNotExist
-	}
-	file, err = m.openCached()
-	if err != nil {
-		m.loadDurableFile(0)
-		return nil, 0, err
-	}
-	if file.head.Durable { // the next start reads only the durable values of this file
-		err = errors.Join(file.Rename(warmfile.DurableName), m.loadDurable(file))
-	} else {
-		err = errors.Join(file.Remove(), m.Resume(file.head.Mark))
-		m.loadDurableFile(file.head.Mark.Session)
+// takeValues deletes the file of the cached values, and returns their age if they are to be loaded.
+func (m *member) takeValues(file *savedFile) (age time.Duration, err error) {
+	if err = m.Resume(file.head.Mark); !file.head.Durable {
+		err = errors.Join(file.Remove(), err)
 	}
 	switch age = time.Since(file.head.At); {
 	case err != nil:
@@ -182,8 +210,6 @@ func (m *member) takeValues() (file *savedFile, age time.Duration, err error) {
 		err = fmt.Errorf("their remaining times to live are unknown, because the clock is %v earlier than at the stop", -age.Round(time.Millisecond))
 	case age > m.warmFor:
 		err = fmt.Errorf("they are %v old, and --warm-restart allows %v", age.Round(time.Millisecond), m.warmFor)
-	default:
-		return file, age, nil
 	}
-	return nil, 0, errors.Join(err, file.Close())
+	return age, err
 }

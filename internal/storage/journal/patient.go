@@ -1,0 +1,150 @@
+package journal
+
+import (
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+const retryEvery = 200 * time.Millisecond
+
+// errClosing ends the writing of a table, for which a close would wait. Pebble survives that failure, and the logs have its rows.
+var errClosing = errors.New("the journal is being closed")
+
+// patientFS repeats each write that fails.
+type patientFS struct {
+	vfs.FS
+	trouble func(error)
+	closing atomic.Bool
+
+	mu      sync.Mutex
+	failing int // operations
+}
+
+func (p *patientFS) repeat(try func() error) {
+	err := try()
+	if err == nil {
+		return
+	}
+	p.report(1, err)
+	for err != nil {
+		time.Sleep(retryEvery)
+		err = try()
+	}
+	p.report(-1, nil)
+}
+
+func (p *patientFS) report(change int, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.failing += change; err != nil || p.failing == 0 {
+		p.trouble(err)
+	}
+}
+
+func (p *patientFS) open(name string, try func() (vfs.File, error)) (vfs.File, error) {
+	f := &patientFile{fs: p, isTable: strings.HasSuffix(name, ".sst")}
+	p.repeat(func() (err error) {
+		f.File, err = try()
+		return err
+	})
+	return f, nil
+}
+
+func (p *patientFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	return p.open(name, func() (vfs.File, error) { return p.FS.Create(name, c) })
+}
+
+func (p *patientFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	_ = p.Rename(from, to) // it does not fail
+	return p.open(to, func() (vfs.File, error) { return p.FS.OpenReadWrite(to, c) })
+}
+
+func (p *patientFS) OpenDir(name string) (vfs.File, error) {
+	return p.open(name, func() (vfs.File, error) { return p.FS.OpenDir(name) })
+}
+
+func (p *patientFS) Rename(from, to string) error {
+	p.repeat(func() error { return p.FS.Rename(from, to) })
+	return nil
+}
+
+// patientFile is written from its beginning to its end, or is a directory.
+type patientFile struct {
+	vfs.File
+	fs *patientFS
+
+	synced   int64  // bytes
+	unsynced []byte // those that follow
+	size     int64  // of a log, which has zeros or an earlier log after them
+
+	isLog, isTable bool
+}
+
+func (f *patientFile) isAbandoned() bool { return f.isTable && f.fs.closing.Load() }
+
+// maxUnsynced bounds the memory of a file that Pebble syncs only at its end.
+const maxUnsynced = mebibyte
+
+// zeros go ahead of a log. Most of its syncs then overwrite blocks, and need no commit of the file system's own journal.
+var zeros [256 << 10]byte
+
+func (f *patientFile) Write(b []byte) (int, error) {
+	if f.isAbandoned() {
+		return 0, errClosing
+	}
+	at := f.synced + int64(len(f.unsynced))
+	f.unsynced = append(f.unsynced, b...)
+	if end := at + int64(len(b)); f.isLog && end+int64(len(zeros)/4) > f.size {
+		f.size = max(f.size, end)
+		n, _ := f.File.WriteAt(zeros[:], f.size) // it only saves time
+		f.size += int64(n)
+	}
+	f.fs.repeat(func() error {
+		_, err := f.File.WriteAt(b, at)
+		return err
+	})
+	if len(f.unsynced) >= maxUnsynced {
+		return len(b), f.SyncData()
+	}
+	return len(b), nil
+}
+
+// sync writes the bytes again after a failure. The system may have dropped them, and a second sync would succeed without them.
+func (f *patientFile) sync(sync func() error) error {
+	if f.isAbandoned() {
+		return errClosing
+	}
+	hasFailed := false
+	f.fs.repeat(func() error {
+		if hasFailed && len(f.unsynced) > 0 {
+			if _, err := f.File.WriteAt(f.unsynced, f.synced); err != nil {
+				return err
+			}
+		}
+		hasFailed = true
+		return sync()
+	})
+	if len(f.unsynced) > 0 { // several goroutines may sync a directory
+		f.synced, f.unsynced = f.synced+int64(len(f.unsynced)), f.unsynced[:0]
+	}
+	return nil
+}
+
+func (f *patientFile) Sync() error     { return f.sync(f.File.Sync) }
+func (f *patientFile) SyncData() error { return f.sync(f.File.SyncData) }
+
+// SyncTo does nothing, because it could take the report of a failure from the next sync.
+func (f *patientFile) SyncTo(int64) (fullSync bool, _ error) { return false, nil }
+
+// Preallocate is called only for a log, and leaves that work to Write.
+func (f *patientFile) Preallocate(int64, int64) error {
+	if info, err := f.Stat(); err == nil {
+		f.size, f.isLog = info.Size(), true
+	}
+	return nil
+}

@@ -1,0 +1,155 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// The journal has each shard as it was in memory at some moment, whatever this node's role for it. Nothing is confirmed, to a
+// client or to an owner, before the journal has it. One goroutine writes it in rounds, so all changes that arrive during one sync
+// share the next.
+
+// Disk keeps the journal. One goroutine uses it.
+type Disk interface {
+	Set(key, value []byte)
+	Delete(key []byte)
+	DeleteRange(from, next []byte)
+	// Commit returns when the changes since the last one are synced. After a crash, the disk has all of them or none. It repeats a
+	// write that fails, and tells Store.NoteDisk. An error is final.
+	Commit() error
+	Close() error
+}
+
+const (
+	// hangingSweeps is how many sweeps a commit may outlast. Counting them keeps a pause of the process from looking like a hang.
+	hangingSweeps = 4
+	reopenEvery   = time.Second
+)
+
+var errHangs = errors.New("a sync has not returned for two seconds")
+
+// journal is the part of a Store that writes.
+type journal struct {
+	used    atomic.Bool
+	wake    chan struct{}
+	closing chan struct{} // asks for the last round
+	closed  chan struct{}
+
+	failure atomic.Pointer[error]
+	busy    atomic.Int32 // 0 between commits; otherwise 1 and the sweeps that the running one has outlasted
+
+	mu    sync.Mutex // the innermost lock
+	dirty []*Shard
+	next  chan struct{} // closed after the next round
+}
+
+func (j *journal) init() {
+	j.wake, j.closing, j.closed, j.next = make(chan struct{}, 1), make(chan struct{}), make(chan struct{}), make(chan struct{})
+}
+
+// isStuck reports whether the disk takes no changes at present.
+func (j *journal) isStuck() bool { return j.failure.Load() != nil || j.busy.Load() > 1+hangingSweeps }
+
+// UseJournal precedes the first declaration of a prefix, and has no effect later. The disk takes so much memory. open is called
+// from another goroutine, until it succeeds.
+func (d *Store) UseJournal(memory int64, open func() (Disk, error)) {
+	if d.isStopped() || d.journal.used.Swap(true) {
+		return
+	}
+	d.room.forDisk.Store(memory)
+	signal(d.room.grown)
+	d.each((*Shard).logLabel)
+	d.journal.busy.Store(1)
+	go d.writeJournal(open)
+}
+
+// NoteDisk takes the error of a write that the Disk will repeat, and nil when all such writes have succeeded.
+func (d *Store) NoteDisk(err error) {
+	if err == nil {
+		d.journal.failure.Store(nil)
+	} else {
+		d.journal.failure.Store(&err)
+	}
+}
+
+// DiskError returns why the journal takes no changes at present, or nil.
+func (d *Store) DiskError() error {
+	if err := d.journal.failure.Load(); err != nil {
+		return *err
+	}
+	if d.journal.isStuck() {
+		return errHangs
+	}
+	return nil
+}
+
+// Sync returns when the disk has all changes so far, or when it has failed. It needs UseJournal.
+func (d *Store) Sync() error {
+	j := &d.journal
+	j.mu.Lock()
+	done := j.next
+	j.mu.Unlock()
+	signal(j.wake)
+	for j.failure.Load() == nil {
+		select {
+		case <-done:
+			return nil
+		case <-time.After(sweepEvery):
+		}
+	}
+	return d.DiskError()
+}
+
+// AwaitJournal follows Stop, and reports whether the journal has been closed with all changes. It does not wait for a disk that
+// is stuck.
+func (d *Store) AwaitJournal(ctx context.Context) bool {
+	for j := &d.journal; j.used.Load() && !j.isStuck() && ctx.Err() == nil; {
+		select {
+		case <-j.closed:
+			return j.failure.Load() == nil
+		case <-ctx.Done():
+		case <-time.After(sweepEvery):
+		}
+	}
+	return false
+}
+
+// noteSweep counts a sweep for the running commit.
+func (j *journal) noteSweep() {
+	if sweeps := j.busy.Load(); sweeps > 0 {
+		j.busy.CompareAndSwap(sweeps, sweeps+1)
+	}
+}
+
+// writeJournal ends with the first round that follows Stop, or with a final error. No later commit may leave out a failed one.
+func (d *Store) writeJournal(open func() (Disk, error)) {
+	j := &d.journal
+	defer close(j.closed)
+	disk, err := open()
+	for ; err != nil; disk, err = open() {
+		d.NoteDisk(err)
+		select {
+		case <-time.After(reopenEvery):
+		case <-j.closing:
+			return
+		}
+	}
+	d.NoteDisk(nil)
+	w := journalWriter{disk: disk, journal: j}
+	for isLast := false; !isLast && err == nil; {
+		j.busy.Store(0)
+		select {
+		case <-j.wake:
+		case <-j.closing:
+			isLast = true
+		}
+		err = w.round()
+	}
+	if err == nil {
+		err = disk.Close()
+	}
+	d.NoteDisk(err)
+}

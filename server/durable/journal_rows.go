@@ -1,0 +1,198 @@
+package durable
+
+import (
+	"cmp"
+	"encoding/binary"
+	"encoding/json"
+	"time"
+
+	"github.com/leasecache/leasecache/shard"
+)
+
+// The rows of the journal:
+//
+//	shard (u32, big-endian)        the id of the values (u64) · the declaration as JSON
+//	shard (u32, big-endian) · key  the record, with its times by the wall clock
+const rowHead = 4
+
+// logging is the part of a Shard that the journal lacks.
+type logging struct {
+	unlogged []byte // keys, each after its length
+	label    bool   // the id or the declaration
+	rewrites bool   // all rows are to be replaced
+	hasRows  bool   // the disk may have records
+	queued   bool   // in journal.dirty
+
+	// The first change that replies wait for, in unlogged and in the running commit; 0 if there is none.
+	waiting, syncing uint64
+}
+
+// firstUnsynced returns the first change that replies wait for, or 0.
+func (s *Shard) firstUnsynced() uint64 { return cmp.Or(s.syncing, s.waiting) }
+
+// lacksDisk reports whether a reply that shows a change would wait for a disk that is stuck.
+func (s *Shard) lacksDisk(change uint64) bool {
+	return s.firstUnsynced() != 0 && change >= s.firstUnsynced() && s.store.journal.isStuck()
+}
+
+// log passes the present state of a key to the journal.
+func (s *Shard) log(key []byte) {
+	if s.store.journal.used.Load() {
+		s.unlogged = append(append(s.unlogged, byte(len(key))), key...)
+		s.enqueue()
+	}
+}
+
+// awaitSync lets the replies that show a change, or a later one, wait for what was logged so far.
+func (s *Shard) awaitSync(change uint64) {
+	if s.queued && (s.waiting == 0 || change < s.waiting) {
+		s.waiting = change
+	}
+}
+
+// logLabel needs no wait, because a label that the disk lacks has no values there.
+func (s *Shard) logLabel() {
+	if s.store.journal.used.Load() {
+		s.label = true
+		s.enqueue()
+	}
+}
+
+func (s *Shard) enqueue() {
+	if s.queued {
+		return
+	}
+	j := &s.store.journal
+	s.queued = true
+	j.mu.Lock()
+	j.dirty = append(j.dirty, s)
+	j.mu.Unlock()
+	signal(j.wake)
+}
+
+// commitBytes ends a commit after the shard that has reached it.
+const commitBytes = 1 << 20
+
+// journalWriter belongs to the goroutine of the journal.
+type journalWriter struct {
+	disk    Disk
+	journal *journal
+
+	dirty      []*Shard
+	bytes      int // of the next commit
+	key, value []byte
+}
+
+// round commits the shards that have changed.
+func (w *journalWriter) round() error {
+	j := w.journal
+	j.mu.Lock()
+	done := j.next
+	w.dirty, j.dirty, j.next = j.dirty, w.dirty[:0], make(chan struct{})
+	j.mu.Unlock()
+	for rest := w.dirty; len(rest) > 0; {
+		j.busy.Store(1)
+		n := 0
+		for w.bytes = 0; n < len(rest) && w.bytes < commitBytes; n++ {
+			w.add(rest[n])
+		}
+		if err := w.disk.Commit(); err != nil {
+			return err
+		}
+		for _, s := range rest[:n] {
+			s.mu.Lock()
+			s.syncing = 0
+			s.release()
+			s.mu.Unlock()
+		}
+		rest = rest[n:]
+	}
+	close(done)
+	return nil
+}
+
+func (w *journalWriter) add(s *Shard) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	w.key = binary.BigEndian.AppendUint32(w.key[:0], uint32(s.number))
+	if s.rewrites && s.hasRows {
+		w.disk.DeleteRange(w.key, binary.BigEndian.AppendUint32(nil, uint32(s.number)+1))
+		s.hasRows, s.label = false, true
+	}
+	if s.label {
+		declared, _ := json.Marshal(s.declared) // it has only numbers and strings
+		w.set(append(little.AppendUint64(w.value[:0], s.id), declared...))
+	}
+	if epoch := s.store.wallEpoch(); s.rewrites {
+		for i := range s.spaces {
+			for r := range s.spaces[i].all() {
+				w.addKey(s, r.key(), epoch)
+			}
+		}
+	} else {
+		for keys := s.unlogged; len(keys) > 0; keys = keys[1+int(keys[0]):] {
+			w.addKey(s, keys[1:][:keys[0]], epoch)
+		}
+	}
+	const keptBytes = 256 // of each shard's list
+	if s.unlogged = s.unlogged[:0]; cap(s.unlogged) > keptBytes {
+		s.unlogged = nil
+	}
+	s.label, s.rewrites, s.queued = false, false, false
+	s.syncing, s.waiting, s.composed = s.waiting, 0, s.changes
+}
+
+func (w *journalWriter) addKey(s *Shard, key []byte, epoch int64) {
+	w.key = append(w.key[:rowHead], key...)
+	if !s.Covers(key) || s.record(key) == nil {
+		w.disk.Delete(w.key)
+		w.bytes += len(w.key)
+		return
+	}
+	s.hasRows = true
+	w.set(s.record(key).appendTo(w.value[:0], epoch))
+}
+
+func (w *journalWriter) set(value []byte) {
+	w.disk.Set(w.key, value)
+	w.bytes += len(w.key) + len(value)
+	w.value = value
+}
+
+// wallEpoch returns what Clock would have shown at the wall clock's zero.
+func (d *Store) wallEpoch() int64 { return d.Clock() - time.Now().UnixNano() }
+
+// ReadJournal precedes UseJournal. read must visit the rows in their order. The values are used only if a role names their id.
+func (d *Store) ReadJournal(read func(visit func(key, value []byte) error) error) error {
+	epoch := d.wallEpoch()
+	return read(func(key, value []byte) error {
+		if len(key) < rowHead || uint64(binary.BigEndian.Uint32(key)) >= uint64(len(d.shards)) {
+			return errMalformed
+		}
+		s := &d.shards[binary.BigEndian.Uint32(key)]
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if len(key) == rowHead {
+			return s.readLabel(value)
+		}
+		if s.hasRows = true; !s.apply(value, epoch) {
+			return errMalformed
+		}
+		return nil
+	})
+}
+
+// readLabel leaves each shard with its own declaration, until the first Declare.
+func (s *Shard) readLabel(row []byte) error {
+	const idSize = 8
+	declared := new(shard.Declaration)
+	if len(row) < idSize || json.Unmarshal(row[idSize:], declared) != nil || len(declared.Since) != len(declared.Prefixes) {
+		return errMalformed
+	}
+	s.declare(declared)
+	s.id, s.loaded = little.Uint64(row), true
+	if declared.Changes > s.store.Declared().Changes {
+		s.store.declared.Store(declared)
+	}
+	return nil
+}

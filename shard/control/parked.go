@@ -1,0 +1,205 @@
+package control
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/leasecache/leasecache/shard"
+)
+
+// A shard is parked while its durable values are only on the disks of nodes without a session. It has an owner, which serves
+// its other keys. A node that returns with such a copy becomes the shard's backup, and a planned move then makes it the owner.
+
+// JournalID names the journal of a node, which has all that the sessions with this id have confirmed. A process puts it above
+// the count of its registrations, where 0.15.0 keeps it too. So 0 is a process of that release.
+type JournalID uint32
+
+const journalShift = 32
+
+// Journal returns the id with which the session was registered.
+func (s Session) Journal() JournalID { return JournalID(s.Count >> journalShift) }
+
+// Journal returns the id of the member's newest registration.
+func (m Member) Journal() JournalID { return JournalID(m.Count >> journalShift) }
+
+// Copy is a set of durable values in the journal of a node.
+type Copy struct {
+	Values  uint64 // their id
+	Node    string
+	Journal JournalID
+}
+
+func (c Copy) belongsTo(s Session) bool { return s.Node == c.Node && s.Journal() == c.Journal }
+
+// Park ends sessions as Expire does, but parks the shards whose values no other session has. It ends them in one step:
+//
+//	1 The owner's session ends, so its silent backup has the only copy. 2 That session is parked. 3 Only the owner returns.
+type Park struct{ Sessions []Expire }
+
+// IsParked reports whether the durable keys of a shard wait for a node.
+func (st *State) IsParked(id shard.ID) bool { return len(st.Parked[id]) > 0 }
+
+// canPark is false while a node of 0.15.0 may return, which could not apply the entry.
+func (st *State) canPark() bool {
+	for _, m := range st.Members {
+		if m.Count != 0 && m.Journal() == 0 {
+			return false
+		}
+	}
+	for _, s := range st.Sessions {
+		if s.Node != "" && s.Journal() == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+func (st *State) applyPark(e Park) (r Result) {
+	ends := make(map[shard.Session]bool)
+	for _, x := range e.Sessions {
+		if s, ok := st.Sessions[x.Session]; !ok || s.Seq != x.Seq || ends[x.Session] {
+			return Result{Code: Stale}
+		}
+		ends[x.Session] = true
+	}
+	for id := range shard.ID(len(st.Shards)) {
+		s := &st.Shards[id]
+		if st.HasDurable() && !st.IsParked(id) && ends[s.Session] && (s.Backup.ID == 0 || ends[s.Backup.On]) {
+			st.park(id, Replica{s.Values, s.Session})
+			st.park(id, s.Backup)
+		}
+	}
+	for _, x := range e.Sessions {
+		r.Changed = append(r.Changed, st.dropReplicas(x.Session)...)
+	}
+	for _, x := range e.Sessions {
+		r.Changed = append(r.Changed, st.endSession(x.Session, x.Owners)...)
+	}
+	return r
+}
+
+func (st *State) park(id shard.ID, r Replica) {
+	on := st.Sessions[r.On]
+	if on.Journal() == 0 {
+		return
+	}
+	if st.Parked == nil {
+		st.Parked = make(map[shard.ID][]Copy)
+	}
+	st.Parked[id] = append(st.Parked[id], Copy{r.ID, on.Node, on.Journal()})
+}
+
+// settleParked follows each entry, and returns the shards that it has changed.
+func (st *State) settleParked() (changed []shard.ID) {
+	for id := range st.Parked {
+		if st.settle(id) {
+			changed = append(changed, id)
+		}
+	}
+	if len(st.Parked) == 0 {
+		st.Parked = nil
+	}
+	slices.Sort(changed)
+	return changed
+}
+
+func (st *State) settle(id shard.ID) (changed bool) {
+	s, before := &st.Shards[id], len(st.Parked[id])
+	copies := slices.DeleteFunc(st.Parked[id], st.isGone)
+	st.Parked[id] = copies
+	own := slices.IndexFunc(copies, func(c Copy) bool { return c.belongsTo(st.Sessions[s.Session]) })
+	switch {
+	case own >= 0:
+		s.Values = copies[own].Values
+		s.dropBackups() // as in Resume; after a move, the former owner has nothing
+	case len(copies) == 0 || !st.HasDurable():
+		st.dropValues(s)
+	default:
+		return st.bindCopy(s, copies) || len(copies) < before
+	}
+	delete(st.Parked, id)
+	if s.Transfer.ID != 0 { // its owner has not waited for a backup
+		st.raiseEpoch(id, 0)
+	}
+	return true
+}
+
+// isGone reports whether the node of a copy was forgotten, or has returned without its journal.
+func (st *State) isGone(c Copy) bool {
+	m, isMember := st.Members[c.Node]
+	return !isMember || m.Removed || m.Journal() != 0 && m.Journal() != c.Journal
+}
+
+// bindCopy lets the first copy whose node has a session be the backup, and reports whether that is a change.
+func (st *State) bindCopy(s *Shard, copies []Copy) bool {
+	before := s.Backup
+	if slices.ContainsFunc(copies, func(c Copy) bool { return c.Values == before.ID }) {
+		return false
+	}
+	s.Backup = Replica{}
+	for _, c := range copies {
+		on := st.Members[c.Node].Session
+		if c.belongsTo(st.Sessions[on]) && c.Node != st.Sessions[s.Session].Node {
+			s.Backup = Replica{c.Values, on}
+			break
+		}
+	}
+	return s.Backup != before
+}
+
+// parkedRole lets each node keep its copy until one is used.
+func (st *State) parkedRole(id shard.ID, of shard.Session) (values uint64) {
+	for _, c := range st.Parked[id] {
+		if c.belongsTo(st.Sessions[of]) {
+			return c.Values
+		}
+	}
+	return 0
+}
+
+// returns has the moves of the parked shards to the nodes that are back.
+func (st *State) returns() (moves []Assignment) {
+	for _, id := range slices.Sorted(maps.Keys(st.Parked)) {
+		if s := &st.Shards[id]; s.Backup.On != 0 && !st.Sessions[s.Backup.On].Draining {
+			moves = append(moves, Assignment{id, s.Epoch, s.Backup.On})
+		}
+	}
+	return moves
+}
+
+func (st *State) checkParked() error {
+	for id, copies := range st.Parked {
+		if int(id) >= len(st.Shards) || !st.HasDurable() || len(copies) == 0 || slices.ContainsFunc(copies, st.isGone) {
+			return fmt.Errorf("shard %d is parked with the copies %v", id, copies)
+		}
+	}
+	return nil
+}
+
+func (m Park) encode(e *encoder) {
+	e.number(kindPark)
+	writeList(e, m.Sessions, e.expire)
+}
+
+// parked writes the part of a snapshot that exists only while shards are parked.
+func (e *encoder) parked(st *State) {
+	writeList(e, slices.Sorted(maps.Keys(st.Parked)), func(id shard.ID) {
+		e.number(uint64(id))
+		writeList(e, st.Parked[id], func(c Copy) {
+			e.number(c.Values)
+			e.text(c.Node)
+			e.number(uint64(c.Journal))
+		})
+	})
+}
+
+func (d *decoder) parked() map[shard.ID][]Copy {
+	parked := make(map[shard.ID][]Copy)
+	readCopy := func() Copy { return Copy{d.number(), d.text(), JournalID(d.atMost(1<<journalShift - 1))} }
+	for range d.count(5) {
+		id := d.id()
+		parked[id] = readList(d, 3, readCopy)
+	}
+	return parked
+}
