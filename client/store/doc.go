@@ -14,8 +14,8 @@
 // lost one, for at most client.Options.RetryFor, and then fails with client.ErrUnavailable. It never reports an outage
 // as ErrNotFound, and never applies a change twice. If the reply to a change is lost, the error is ErrOutcomeUnknown.
 //
-// Declare each name durable, as in `leasectl durable add shop:cart:`. Its values are then in the memory of two nodes, and
-// on disk only after a clean stop. Otherwise a node that crashes loses them, and a full one evicts them.
+// Declare each name durable, as in `leasectl durable add shop:cart:`. Its values are then on the disks of two nodes, and
+// survive a power failure. Otherwise a node that crashes loses them, and a full one evicts them.
 // docs/client/store.md has the details.
 //
 // A loader of package cache that uses this package returns a value that is not cached.

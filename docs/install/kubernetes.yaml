@@ -98,7 +98,7 @@ spec:
       # A service named leasecached would add variables such as LEASECACHED_PORT, which look like settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 300
+      terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

@@ -540,6 +540,30 @@ tests:
               summary: "The node certificate of a expires within two days, or has expired"
               runbook: docs/runbook.md#leasecachecertificateexpires
 
+  - name: a journal fails, and two nodes stay down
+    interval: 1m
+    input_series:
+      - {series: 'leasecache_disk_failing{job="leasecache", instance="a"}', values: 0x10}
+      - {series: 'leasecache_durable_disk_failing{job="leasecache", instance="a"}', values: 0x2 1x8}
+      - {series: 'leasecache_durable_waiting_shards{job="leasecache", instance="a"}', values: 0x2 7x8}
+    alert_rule_test:
+      - {alertname: LeasecacheDiskFailing, eval_time: 2m, exp_alerts: []}
+      - {alertname: LeasecacheDurableKeysWait, eval_time: 2m, exp_alerts: []}
+      - alertname: LeasecacheDiskFailing
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: leasecache, instance: a}
+            exp_annotations:
+              summary: "a cannot use its data directory or its disk tier"
+              runbook: docs/runbook.md#leasecachediskfailing
+      - alertname: LeasecacheDurableKeysWait
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: leasecache}
+            exp_annotations:
+              summary: "Sessions, carts and locks of leasecache wait for nodes that are down"
+              runbook: docs/runbook.md#leasecachedurablekeyswait
+
   - name: one of two nodes is lost, beside a single node
     interval: 1m
     input_series:

@@ -215,7 +215,7 @@ func (s *Server) declared(ctx context.Context, query url.Values) (api.Declared, 
 		unadopted := len(v.Shards) - len(slices.Collect(adopted.All()))
 		out.Left = max(out.Left, int64(unadopted), int64(v.BackupsDue))
 		if len(parts) == 1 {
-			out.Says = "a single node has no backup, so its crash still loses these values"
+			out.Says = "a single node has no backup, so these values are on its disk only"
 		}
 	}
 	return out, nil

@@ -23,10 +23,8 @@ maxConnections: 10000
 # The CPU request. There is no limit, because a throttled node delays all its clients.
 cpu: 1
 
-# --drain-timeout.
+# --drain-timeout. Kubernetes waits ten seconds longer before it kills a node.
 drainSeconds: 30
-# Kubernetes waits so much longer before it kills a node. Only the save of durable values uses this time.
-saveSeconds: 270
 
 # For the data directory. A stopping node saves up to memoryMiB of values here if no other node takes them over.
 storage:

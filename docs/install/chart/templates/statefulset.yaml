@@ -28,7 +28,7 @@ spec:
       # A service named leasecached would add variables such as LEASECACHED_PORT, which look like settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: {{ add .Values.drainSeconds (.Values.saveSeconds | default 10) }}
+      terminationGracePeriodSeconds: {{ add .Values.drainSeconds 10 }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
