@@ -93,7 +93,7 @@ func newNode(t *testing.T, number shard.Session, call func(peer.Call) error) *no
 }
 
 func (n *node) begin() {
-	n.UseJournal(0, func() (Disk, error) { return n.disk, nil })
+	n.UseJournal(Files{Open: func() (Disk, error) { return n.disk, nil }, Remove: func() { clear(n.disk.rows) }})
 	n.Declare(n.number, testTTL, carts)
 }
 

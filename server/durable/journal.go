@@ -34,6 +34,7 @@ var errHangs = errors.New("a sync has not returned for two seconds")
 // journal is the part of a Store that writes.
 type journal struct {
 	used    atomic.Bool
+	idle    atomic.Bool // only while no shard has a prefix
 	wake    chan struct{}
 	closing chan struct{} // asks for the last round
 	closed  chan struct{}
@@ -53,17 +54,20 @@ func (j *journal) init() {
 // isStuck reports whether the disk takes no changes at present.
 func (j *journal) isStuck() bool { return j.failure.Load() != nil || j.busy.Load() > 1+hangingSweeps }
 
-// UseJournal precedes the first declaration of a prefix, and has no effect later. The disk takes so much memory. open is called
-// from another goroutine, until it succeeds.
-func (d *Store) UseJournal(memory int64, open func() (Disk, error)) {
+// Files are those of a journal. Its goroutine calls the functions.
+type Files struct {
+	Memory int64                // of an open Disk
+	Open   func() (Disk, error) // is repeated until it succeeds
+	Remove func()               // follows Close when the last prefix is removed; the next Open must begin empty
+}
+
+// UseJournal precedes the first declaration of a prefix, and has no effect later.
+func (d *Store) UseJournal(files Files) {
 	if d.isStopped() || d.journal.used.Swap(true) {
 		return
 	}
-	d.room.forDisk.Store(memory)
-	signal(d.room.grown)
 	d.each((*Shard).logLabel)
-	d.journal.busy.Store(1)
-	go d.writeJournal(open)
+	go d.keepJournal(files)
 }
 
 // NoteDisk takes the error of a write that the Disk will repeat, and nil when all such writes have succeeded.
@@ -124,32 +128,56 @@ func (j *journal) noteSweep() {
 	}
 }
 
-// writeJournal ends with the first round that follows Stop, or with a final error. No later commit may leave out a failed one.
-func (d *Store) writeJournal(open func() (Disk, error)) {
+// keepJournal has a journal whenever a prefix is declared. The next declaration logs the label of each shard again.
+func (d *Store) keepJournal(files Files) {
 	j := &d.journal
 	defer close(j.closed)
-	disk, err := open()
-	for ; err != nil; disk, err = open() {
+	for d.writeJournal(files) {
+		files.Remove()
+		d.room.forDisk.Store(0)
+		for j.idle.Load() {
+			select {
+			case <-j.wake:
+			case <-j.closing:
+				return
+			}
+		}
+		signal(j.wake)
+	}
+}
+
+// writeJournal ends when it is idle, with the first round that follows Stop, or with a final error. No later commit may leave out
+// a failed one.
+func (d *Store) writeJournal(files Files) (isIdle bool) {
+	j := &d.journal
+	d.room.forDisk.Store(files.Memory)
+	signal(d.room.grown)
+	j.busy.Store(1)
+	disk, err := files.Open()
+	for ; err != nil; disk, err = files.Open() {
 		d.NoteDisk(err)
 		select {
 		case <-time.After(reopenEvery):
 		case <-j.closing:
-			return
+			return false
 		}
 	}
 	d.NoteDisk(nil)
 	w := journalWriter{disk: disk, journal: j}
-	for isLast := false; !isLast && err == nil; {
+	for isLast := false; !isLast && !isIdle && err == nil; {
 		j.busy.Store(0)
 		select {
 		case <-j.wake:
 		case <-j.closing:
 			isLast = true
 		}
-		err = w.round()
+		if isIdle = j.idle.Load(); !isIdle {
+			err = w.round()
+		}
 	}
 	if err == nil {
 		err = disk.Close()
 	}
 	d.NoteDisk(err)
+	return isIdle && err == nil
 }

@@ -121,6 +121,26 @@ func TestSchedule_D12_TheJournalForgetsWhatMemoryDrops(t *testing.T) {
 	}
 }
 
+func TestSchedule_D12_TheJournalEndsWithTheLastPrefix(t *testing.T) {
+	for _, isSlow := range []bool{false, true} {
+		withNodes(t, func(t *testing.T, a, _, _ *node) {
+			a.own(1, 10, none, none)
+			a.disk.hangs.Store(isSlow)
+			a.set("cart:1", "x")
+			a.Declare(a.number, testTTL, shard.Declaration{Changes: 2})
+			time.Sleep(moment)
+			require.Equal(t, isSlow, len(a.disk.rows) > 0)
+			a.Declare(a.number, testTTL, shard.Declaration{Changes: 3, Prefixes: carts.Prefixes, Since: []uint64{3, 3}})
+			stored := a.set("cart:2", "y")
+			a.disk.hangs.Store(false)
+			time.Sleep(moment)
+			require.Equal(t, "left", stored())
+			next := a.afterCrash()
+			require.Equal(t, "y", next.value("cart:1")+next.value("cart:2"))
+		})
+	}
+}
+
 func TestSchedule_D12_ARestartKeepsOnlyTheNamedValues(t *testing.T) {
 	withNodes(t, func(t *testing.T, a, _, _ *node) {
 		it := lease.Item{Version: 7, CAS: 8, Flags: 9, Value: []byte("x"), Expires: a.Clock() + int64(time.Hour)}

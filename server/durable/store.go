@@ -88,7 +88,12 @@ func (d *Store) Declare(session shard.Session, ttl time.Duration, next shard.Dec
 		return
 	}
 	d.patience.Store(int64(shard.TakeoverWait(ttl)))
+	if len(next.Prefixes) > 0 {
+		d.journal.idle.Store(false)
+	}
 	d.each(func(s *Shard) { s.declare(&next) })
+	d.journal.idle.Store(len(next.Prefixes) == 0)
+	signal(d.journal.wake)
 	d.declared.Store(&next)
 	d.session.Store(uint64(session))
 }

@@ -1,4 +1,4 @@
-// Package journal keeps keys and values in a Pebble database that never sees a failed write.
+// Package journal keeps keys and values in a Pebble database that survives failed writes.
 //
 // Pebble ends the process after such a failure, but a node must go on serving its cached rows. So a write that fails is repeated
 // until it succeeds, and to Pebble a full disk looks like a slow one.

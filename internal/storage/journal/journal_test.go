@@ -22,14 +22,16 @@ import (
 // faultyDisk loses what is not synced in a power failure. As Linux does, it drops the bytes of a sync that fails.
 type faultyDisk struct {
 	*vfs.MemFS
-	full, syncsFail atomic.Bool
-	trouble         atomic.Pointer[error]
+	full, syncsFail  atomic.Bool
+	tableSyncsToFail atomic.Int32
+	trouble          atomic.Pointer[error]
 }
 
 type faultyFile struct {
 	vfs.File
-	disk  *faultyDisk
-	dirty [][2]int64 // offset and length
+	disk    *faultyDisk
+	isTable bool
+	dirty   [][2]int64 // offset and length
 }
 
 func (d *faultyDisk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
@@ -37,7 +39,7 @@ func (d *faultyDisk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, err
 		return nil, syscall.ENOSPC
 	}
 	f, err := d.MemFS.Create(name, c)
-	return &faultyFile{File: f, disk: d}, err
+	return &faultyFile{File: f, disk: d, isTable: strings.HasSuffix(name, ".sst")}, err
 }
 
 func (d *faultyDisk) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
@@ -55,7 +57,8 @@ func (f *faultyFile) WriteAt(b []byte, at int64) (int, error) {
 
 func (f *faultyFile) SyncData() error {
 	dirty := f.dirty
-	if f.dirty = nil; !f.disk.syncsFail.Load() {
+	f.dirty = nil
+	if fails := f.disk.syncsFail.Load() || f.isTable && f.disk.tableSyncsToFail.Add(-1) >= 0; !fails {
 		return f.File.Sync()
 	}
 	for _, d := range dirty {
@@ -156,6 +159,16 @@ func TestAFailedWriteIsRepeatedUntilItSucceeds(t *testing.T) {
 		commit(t, db, "c", "3")
 		require.Equal(t, map[string]string{"a": "1", "b": "2", "c": "3"}, d.afterPowerFailure().rows(t), want)
 	}
+}
+
+func TestATableWhoseSyncFailsIsWrittenAgain(t *testing.T) {
+	d, db := create(t)
+	d.tableSyncsToFail.Store(1)
+	for i := range 20 {
+		commit(t, db, fmt.Sprint(i), strings.Repeat("x", 300_000))
+	}
+	require.Negative(t, d.tableSyncsToFail.Load())
+	require.Len(t, d.afterPowerFailure().rows(t), 20)
 }
 
 func TestDamageIsNeverTakenForACleanEnd(t *testing.T) {

@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"errors"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -11,9 +10,6 @@ import (
 )
 
 const retryEvery = 200 * time.Millisecond
-
-// errClosing ends the writing of a table, for which a close would wait. Pebble survives that failure, and the logs have its rows.
-var errClosing = errors.New("the journal is being closed")
 
 // patientFS repeats each write that fails.
 type patientFS struct {
@@ -47,12 +43,15 @@ func (p *patientFS) report(change int, err error) {
 }
 
 func (p *patientFS) open(name string, try func() (vfs.File, error)) (vfs.File, error) {
-	f := &patientFile{fs: p, isTable: strings.HasSuffix(name, ".sst")}
+	var f vfs.File
 	p.repeat(func() (err error) {
-		f.File, err = try()
+		f, err = try()
 		return err
 	})
-	return f, nil
+	if strings.HasSuffix(name, ".sst") {
+		return &tableFile{File: f, fs: p}, nil
+	}
+	return &patientFile{File: f, fs: p}, nil
 }
 
 func (p *patientFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
@@ -81,22 +80,13 @@ type patientFile struct {
 	synced   int64  // bytes
 	unsynced []byte // those that follow
 	size     int64  // of a log, which has zeros or an earlier log after them
-
-	isLog, isTable bool
+	isLog    bool
 }
-
-func (f *patientFile) isAbandoned() bool { return f.isTable && f.fs.closing.Load() }
-
-// maxUnsynced bounds the memory of a file that Pebble syncs only at its end.
-const maxUnsynced = mebibyte
 
 // zeros go ahead of a log. Most of its syncs then overwrite blocks, and need no commit of the file system's own journal.
 var zeros [256 << 10]byte
 
 func (f *patientFile) Write(b []byte) (int, error) {
-	if f.isAbandoned() {
-		return 0, errClosing
-	}
 	at := f.synced + int64(len(f.unsynced))
 	f.unsynced = append(f.unsynced, b...)
 	if end := at + int64(len(b)); f.isLog && end+int64(len(zeros)/4) > f.size {
@@ -108,17 +98,11 @@ func (f *patientFile) Write(b []byte) (int, error) {
 		_, err := f.File.WriteAt(b, at)
 		return err
 	})
-	if len(f.unsynced) >= maxUnsynced {
-		return len(b), f.SyncData()
-	}
 	return len(b), nil
 }
 
 // sync writes the bytes again after a failure. The system may have dropped them, and a second sync would succeed without them.
 func (f *patientFile) sync(sync func() error) error {
-	if f.isAbandoned() {
-		return errClosing
-	}
 	hasFailed := false
 	f.fs.repeat(func() error {
 		if hasFailed && len(f.unsynced) > 0 {

@@ -250,3 +250,17 @@ func TestARecoveryUsesNoJournal(t *testing.T) {
 	require.NoError(t, err, "%s", said)
 	require.NoDirExists(t, journal)
 }
+
+func TestTheJournalEndsWithTheLastPrefix(t *testing.T) {
+	c, carts := nodeWithCarts(t)
+	leasectl(t, c.Nodes[0], "durable", "remove", "cart:", "--force")
+	require.Eventually(t, func() bool {
+		_, err := os.Stat(filepath.Join(c.DataDir(0), consensus.JournalDir))
+		return os.IsNotExist(err)
+	}, patience, 10*time.Millisecond)
+	leasectl(t, c.Nodes[0], "durable", "add", "cart:")
+	storeValues(t, c.Nodes[0], carts[:10])
+	require.NoError(t, c.Nodes[0].Kill())
+	c.Start(0)
+	require.Equal(t, 10, hitsOf(t, c.Nodes[0], carts))
+}

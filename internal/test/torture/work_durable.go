@@ -48,7 +48,7 @@ func (r *run) declare(req api.DurableRequest) {
 	})
 }
 
-// endDurable is for the lane of the nodes. Each node drops its journal at its next start.
+// endDurable is for the lane of the nodes. Each node gets less memory at its next start.
 func (r *run) endDurable() {
 	if r.only != "" || r.durable.removed || r.durable.checked.Load() < keepers {
 		return

@@ -71,21 +71,25 @@ func durableDisk(o *api.Overview, m *api.Member) findings {
 	}}
 }
 
-func durableWait(o *api.Overview) findings {
-	var shards int64
-	var nodes []string
+// waitingShards returns how many shards wait for which nodes.
+func waitingShards(o *api.Overview) (shards int64, nodes []string) {
 	for _, m := range reporting(o) {
 		if d := m.Report.Status.Durable; d != nil {
 			shards, nodes = shards+d.WaitingShards, append(nodes, d.WaitsFor...)
 		}
 	}
+	slices.Sort(nodes)
+	return shards, slices.Compact(nodes)
+}
+
+func durableWait(o *api.Overview) findings {
+	shards, nodes := waitingShards(o)
 	if shards == 0 {
 		return nil
 	}
-	slices.Sort(nodes)
 	return findings{{
 		Severity: api.Critical,
-		Problem:  fmt.Sprintf("the durable keys of %d shards wait for %s", shards, strings.Join(slices.Compact(nodes), ", ")),
+		Problem:  fmt.Sprintf("the durable keys of %d shards wait for %s", shards, strings.Join(nodes, ", ")),
 		Detail:   "Their values are only on the disks of these nodes, so their requests fail. The other keys of these shards are served.",
 		Cure:     "Start these nodes on their data directories. If those are lost, forget each node, which gives the values up.",
 		Command:  "leasectl durable",

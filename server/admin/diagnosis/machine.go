@@ -78,7 +78,7 @@ func crashLoop(_ *api.Overview, m *api.Member) findings {
 	}
 	return findings{{
 		Problem: fmt.Sprintf("%s keeps crashing: %d times in a row", m.ID, m.Report.Status.Crashes),
-		Detail:  "A crash empties the node's cache. So after each one it leaves its shards to healthy nodes for up to 16 minutes.",
+		Detail:  "A crash drops the node's values, except the durable ones. So after each one it leaves its shards to healthy nodes for up to 16 minutes.",
 		Cure:    "Read its log, and compare its memory limit with --memory. After the fix, a clean restart gives it shards at once.",
 		Command: "journalctl -u leasecached",
 	}}

@@ -78,7 +78,7 @@ var groups = []group{
 			"name of this node; the data directory keeps the name from its first start; a node that joins without a name generates one",
 			name(func(c *Config) *string { return &c.NodeID })},
 		{"data-dir", "DIR", "./leasecached.data", quoted,
-			"directory for the cluster's state and for the values that a clean stop saves; created if missing; only one process can use it at a time",
+			"directory for the cluster's state, the durable values, and the values that a clean stop saves; created if missing; only one process can use it at a time",
 			path(func(c *Config) *string { return &c.DataDir })},
 		{"ephemeral", "", "false", bare,
 			"store nothing on disk: tokens do not survive a restart, and write intents are rejected",

@@ -72,15 +72,24 @@ func (m *member) readJournal(head warmHead) error {
 // useJournal opens or creates the journal in the background, unless it is in use.
 func (m *member) useJournal(isNew bool) {
 	config := m.journalConfig()
-	m.durableStore().UseJournal(config.Memory(), func() (durable.Disk, error) {
-		if isNew {
-			return m.createJournal(config)
-		}
-		own, _ := m.Journal()
-		if err := m.writeHead(own); err != nil { // first, because opening hides an unclean end
-			return nil, err
-		}
-		return config.Open(false)
+	m.durableStore().UseJournal(durable.Files{
+		Memory: config.Memory(),
+		Open: func() (durable.Disk, error) {
+			if isNew {
+				return m.createJournal(config)
+			}
+			own, _ := m.Journal()
+			if err := m.writeHead(own); err != nil { // first, because opening hides an unclean end
+				return nil, err
+			}
+			return config.Open(false)
+		},
+		Remove: func() {
+			isNew = true
+			if err := m.removeJournal(); err != nil {
+				m.log.Warn("cannot delete the journal of the durable values, which is no longer needed", "error", err)
+			}
+		},
 	})
 }
 
@@ -125,7 +134,7 @@ var errLeaves = errors.New("this node leaves the cluster, so the durable values 
 // closeJournal follows the stop of the server. If it fails, the next start is like one after a crash.
 func (m *member) closeJournal(ctx context.Context, store *durable.Store) {
 	own, _ := m.Journal()
-	if store.AwaitJournal(ctx) && own.Unclean && !m.IsResuming() {
+	if store.AwaitJournal(ctx) && own.Unclean && !m.IsResuming() && len(store.Declared().Prefixes) > 0 {
 		own.Unclean = false
 		_ = m.writeHead(own) // otherwise the next process prefers other nodes too
 	}
