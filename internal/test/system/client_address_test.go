@@ -46,6 +46,9 @@ func testBadAddresses(t *testing.T, c *process.Cluster, db *source) {
 			require.ErrorContains(t, a.Invalidate(t.Context(), "f0"), bad.message)
 			_, err = a.Cluster(t.Context())
 			require.ErrorContains(t, err, bad.message)
+			if name != "memcached" { // which has refused the invalidation for good
+				a.closeError = client.ErrUnavailable
+			}
 		})
 	}
 
@@ -60,6 +63,7 @@ func testBadAddresses(t *testing.T, c *process.Cluster, db *source) {
 			require.ErrorContains(t, err, other.Listen)
 			require.ErrorIs(t, a.update(t.Context(), "f0"), client.ErrOtherCluster)
 			require.ErrorIs(t, a.Invalidate(t.Context(), "f0"), client.ErrOtherCluster)
+			a.closeError = client.ErrUnavailable
 		}
 		require.Zero(t, metric(t, other, leasesGranted))
 		require.Equal(t, before, grantedLeases(t, c), "this cluster got no request either")

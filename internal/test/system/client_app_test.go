@@ -26,6 +26,8 @@ type app struct {
 	source *source
 	loads  atomic.Int64
 	writes atomic.Int64
+
+	closeError error // what Close must return at the end of the test
 }
 
 // newApp makes an application whose reads fail when the cache is unavailable. It does not reach its timeouts on a
@@ -40,8 +42,9 @@ func newApp(t testing.TB, db *source, change func(*client.Options), addrs ...str
 	}
 	c, err := client.New(o)
 	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, c.Close()) })
-	return &app{Client: c, source: db}
+	a := &app{Client: c, source: db}
+	t.Cleanup(func() { require.ErrorIs(t, c.Close(), a.closeError) })
+	return a
 }
 
 // defaultTimeouts is for clients that must get past nodes that do not reply.
