@@ -93,7 +93,7 @@ func newNode(t *testing.T, number shard.Session, call func(peer.Call) error) *no
 }
 
 func (n *node) begin() {
-	n.UseJournal(Files{Open: func() (Disk, error) { return n.disk, nil }, Remove: func() { clear(n.disk.rows) }})
+	n.UseJournal(Files{Open: func() (Disk, error) { return n.disk, nil }, Remove: n.disk.remove})
 	n.Declare(n.number, testTTL, carts)
 }
 
@@ -151,6 +151,19 @@ func (d *memoryDisk) Commit() error {
 }
 
 func (d *memoryDisk) Close() error { return nil }
+
+func (d *memoryDisk) remove() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	clear(d.rows)
+}
+
+func (d *memoryDisk) len() int {
+	synctest.Wait()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.rows)
+}
 
 // take returns the result of a batch, or nil if that waits.
 func (n *node) take(batch []byte) []byte {

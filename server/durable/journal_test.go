@@ -113,10 +113,10 @@ func TestSchedule_D12_TheJournalForgetsWhatMemoryDrops(t *testing.T) {
 		withNodes(t, func(t *testing.T, a, _, _ *node) {
 			a.set("cart:1", "x")
 			a.touch("cart:1", time.Minute)
-			require.Len(t, a.disk.rows, 2)
+			require.Equal(t, 2, a.disk.len())
 			drop(a)
 			require.Empty(t, a.afterCrash().value("cart:1"), name)
-			require.Len(t, a.disk.rows, 1, name)
+			require.Equal(t, 1, a.disk.len(), name)
 		})
 	}
 }
@@ -129,7 +129,7 @@ func TestSchedule_D12_TheJournalEndsWithTheLastPrefix(t *testing.T) {
 			a.set("cart:1", "x")
 			a.Declare(a.number, testTTL, shard.Declaration{Changes: 2})
 			time.Sleep(moment)
-			require.Equal(t, isSlow, len(a.disk.rows) > 0)
+			require.Equal(t, isSlow, a.disk.len() > 0)
 			a.Declare(a.number, testTTL, shard.Declaration{Changes: 3, Prefixes: carts.Prefixes, Since: []uint64{3, 3}})
 			stored := a.set("cart:2", "y")
 			a.disk.hangs.Store(false)
