@@ -121,3 +121,8 @@ func TestSchedule_D13_AnHeirDoesNotExpire(t *testing.T) {
 	require.NotContains(t, s.st.Sessions, heir)
 	require.True(t, s.st.IsParked(0))
 }
+
+func TestSchedule_D1_OnlyAParkedShardMovesWithoutItsValues(t *testing.T) {
+	s := newJournaling(t)
+	s.refused(Stale, s.planMove(0, s.l))
+}

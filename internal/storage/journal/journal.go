@@ -47,12 +47,10 @@ func (c *Config) options() *pebble.Options {
 		MemTableSize:       uint64(c.tableSize()), CacheSize: mebibyte, MaxOpenFiles: 100,
 		L0CompactionThreshold: 8, L0StopWritesThreshold: 64, DisableTableStats: true,
 		EventListener: &pebble.EventListener{
-			DataCorruption: func(d pebble.DataCorruptionInfo) { // the default ends the process
-				c.Log.Error("a file of the journal is damaged", "file", d.Path, "error", d.Details)
-			},
+			DataCorruption: func(pebble.DataCorruptionInfo) {}, // the default ends the process; the read or compaction fails anyway
 			BackgroundError: func(err error) {
 				if !errors.Is(err, errClosing) {
-					c.Log.Error("cannot compact the journal", "error", err)
+					c.Log.Error("cannot compact the journal", "error", err.Error()) // without its stack
 				}
 			},
 		},
