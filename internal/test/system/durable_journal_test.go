@@ -200,6 +200,7 @@ func TestOnlyTheJournalPreventsAStart(t *testing.T) {
 	c.Start(0)
 	require.Equal(t, 100, hitsOf(t, c.Nodes[0], carts))
 
+	storeValues(t, c.Nodes[0], carts[:1]) // so the journal is open, which has moved its log into a table
 	require.NoError(t, c.Nodes[0].Kill())
 	require.True(t, damage(t, dir, "*.sst", valueOf(carts[50])))
 	requireStartError(t, *c.Options(0), dir, "delete this directory to start without them")
