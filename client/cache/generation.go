@@ -20,8 +20,9 @@ import (
 // and a generation, which is a part of the group's values; see [Cache.DependsOn]. A write names the generation like any key, and
 // all its values are then loaded again.
 //
-// A generation is a random value that does not expire. If the cache loses one, its values are loaded again too. Making one counts as
-// a miss and a load in client.Stats. Names that differ only in case outdate each other; a name with capitals takes two keys for that.
+// A generation is a random value that does not expire. If the cache loses one, its values are loaded again too. Making one
+// counts as a miss and a load in client.Stats. Names that differ only in case outdate each other; a name with capitals
+// takes two keys for that.
 type Generations struct {
 	values *Cache[string, generation]
 }
@@ -88,8 +89,8 @@ type dependency[K comparable] struct {
 // read before the loader runs. A tenant's values depend on that tenant's generations, unless g has a tenant of its own.
 // Generations count among the 1,024 parts of a value that is made from this one.
 //
-// A running service needs two deploys for it. In the first, the readers get the generations, and a higher Version for the sake of the
-// values that are made from theirs. The writers still name every id. Write by generation only in the second.
+// A running service needs two deploys for it. In the first, the readers get the generations, and a higher Version for the
+// sake of the values that are made from theirs. The writers still name every id. Write by generation only in the second.
 func (c *Cache[K, V]) DependsOn(g *Generations, names func(id K) []string) *Cache[K, V] {
 	dependent := *c
 	dependent.dependencies = append(slices.Clip(c.dependencies), dependency[K]{g, names})

@@ -66,8 +66,9 @@ func durableDisk(o *api.Overview, m *api.Member) findings {
 		Severity: api.Critical,
 		Problem:  m.ID + " cannot write durable values to its disk",
 		Detail:   fmt.Sprintf("%s The cause: %s.", effect, d.DiskError),
-		Cure:     "Free, enlarge or repair the disk of its --data-dir; the node then goes on by itself. Remove nothing from the data directory.",
-		Command:  "df -h DATA-DIR",
+		Cure: "Free, enlarge or repair the disk of its --data-dir; the node then goes on by itself. " +
+			"Remove nothing from the data directory.",
+		Command: "df -h DATA-DIR",
 	}}
 }
 
@@ -90,9 +91,10 @@ func durableWait(o *api.Overview) findings {
 	return findings{{
 		Severity: api.Critical,
 		Problem:  fmt.Sprintf("the durable keys of %d shards wait for %s", shards, strings.Join(nodes, ", ")),
-		Detail:   "Their values are only on the disks of these nodes, so their requests fail. The other keys of these shards are served.",
-		Cure:     "Start these nodes on their data directories. If those are lost, forget each node, which gives the values up.",
-		Command:  "leasectl durable",
+		Detail: "Their values are only on the disks of these nodes, so their requests fail. " +
+			"The other keys of these shards are served.",
+		Cure:    "Start these nodes on their data directories. If those are lost, forget each node, which gives the values up.",
+		Command: "leasectl durable",
 	}}
 }
 
@@ -109,7 +111,8 @@ func missingBackups(o *api.Overview) findings {
 	}
 	return findings{{
 		Problem: fmt.Sprintf("%d shards have no backup", shards),
-		Detail:  "Their durable values are only on the disk of their owner. After a takeover, that lasts only until the backups are rebuilt.",
+		Detail: "Their durable values are only on the disk of their owner. " +
+			"After a takeover, that lasts only until the backups are rebuilt.",
 		Cure:    "Stop no node now. If it lasts, start the nodes that are down, and see that the others reach each other and have room.",
 		Command: "leasectl durable",
 	}}
@@ -177,7 +180,8 @@ func cachesWithinDurable(o *api.Overview) findings {
 func durableNotes(o *api.Overview) []string {
 	if all := reporting(o); len(o.Nodes) == 1 && len(all) == 1 && all[0].Report.Status.Durable != nil {
 		return []string{
-			"Durable values are only on the disk of this node, because a single node has no backup. Three nodes survive the loss of a disk.",
+			"Durable values are only on the disk of this node, because a single node has no backup. " +
+				"Three nodes survive the loss of a disk.",
 		}
 	}
 	return nil
