@@ -17,16 +17,18 @@ import (
 // reply.
 func TestClockIsReadAfterWaitingForTheClient(t *testing.T) {
 	t.Parallel()
-	s := start(t, func(c *Config) { c.StallTimeout = 10 * time.Second })
+	s := start(t, func(c *Config) { c.StallTimeout = 24 * time.Hour })
 	p := dial(t, s)
 	value := strings.Repeat("v", 1<<20)
 	p.send(fmt.Sprintf("set big 0 0 %d\n%s\nlw k F\n", len(value), value))
 	p.expect("STORED")
 	p.send("lc k L" + tokenOf(t, p.line()) + "\n") // from now on the keeper has a note of such intents
 	p.expect("HD")
-	const gets = 40
-	p.send(strings.Repeat("get big\n", gets) + "lw k F e1000\n")
-	time.Sleep(1500 * time.Millisecond)
+	const gets = 40 // far more than the sockets hold, so the intent waits for the client
+	p.send(strings.Repeat("get big\n", gets) + "lw k F e60000\n")
+	_, err := p.r.Peek(1) // the first requests have their time
+	require.NoError(t, err)
+	s.AdvanceClock(time.Hour)
 	for range gets {
 		p.expect(fmt.Sprintf("VALUE big 0 %d", len(value)))
 		_, err := io.CopyN(io.Discard, p.r, int64(len(value)+2))
