@@ -44,7 +44,8 @@ func (c *Config) EndsCleanly() (bool, error) {
 	}
 	for at := 0; at+chunkHead <= n; at++ {
 		head := rest[at:]
-		isOfLog := head[atKind] >= firstKind && head[atKind] <= lastKind && binary.LittleEndian.Uint32(head[atNumber:]) == uint32(newest.Num)
+		isChunk := head[atKind] >= firstKind && head[atKind] <= lastKind
+		isOfLog := isChunk && binary.LittleEndian.Uint32(head[atNumber:]) == uint32(newest.Num)
 		if isOfLog && binary.LittleEndian.Uint64(head[atSynced:]) <= uint64(end)+uint64(at) {
 			return false, nil
 		}

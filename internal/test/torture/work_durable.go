@@ -13,7 +13,8 @@ import (
 	"github.com/leasecache/leasecache/server/admin/api"
 )
 
-// A run begins with durable keys, and removes them after the first kill of all nodes, because shards move differently without them.
+// A run begins with durable keys, and removes them after the first kill of all nodes, because shards move differently
+// without them.
 
 const (
 	durableKeeper = "keeper of durable values"
@@ -97,7 +98,9 @@ func keeper(r *run, rng *rand.Rand) func() {
 		sawCart := cart.step(r, "cart", id, func() (uint64, error) {
 			return store.New[int32, uint64](c, "cart", 0).Change(r.ctx, id, func(n *uint64) error { *n++; return nil })
 		})
-		sawVisits := visits.step(r, "counter", id, func() (uint64, error) { return store.NewCounter[int32](c, "visit", 0).Add(r.ctx, id, 1) })
+		sawVisits := visits.step(r, "counter", id, func() (uint64, error) {
+			return store.NewCounter[int32](c, "visit", 0).Add(r.ctx, id, 1)
+		})
 		err := store.NewLock[int32](c, "job", 2*time.Second).TryDo(r.ctx, id, func(_ context.Context, token uint64) error {
 			if token <= lastToken {
 				r.failf("P12: the lock %d has the token %d, after %d", id, token, lastToken)

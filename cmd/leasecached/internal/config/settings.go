@@ -78,7 +78,8 @@ var groups = []group{
 			"name of this node; the data directory keeps the name from its first start; a node that joins without a name generates one",
 			name(func(c *Config) *string { return &c.NodeID })},
 		{"data-dir", "DIR", "./leasecached.data", quoted,
-			"directory for the cluster's state, the durable values, and the values that a clean stop saves; created if missing; only one process can use it at a time",
+			"directory for the cluster's state, the durable values, and the values that a clean stop saves; " +
+				"created if missing; only one process can use it at a time",
 			path(func(c *Config) *string { return &c.DataDir })},
 		{"ephemeral", "", "false", bare,
 			"store nothing on disk: tokens do not survive a restart, and write intents are rejected",
@@ -175,7 +176,8 @@ var groups = []group{
 			"how long a stopping node keeps serving after /readyz begins to fail, so that load balancers can stop sending clients; skipped if /readyz got no request in the last minute",
 			duration(func(c *Config) *time.Duration { return &c.StopDelay }, 0, time.Hour)},
 		{"drain-timeout", "DURATION", "10s", quoted,
-			"time limit for a clean stop; in this time the node moves its shards, fails unfinished requests, and waits until clients have read their replies",
+			"time limit for a clean stop; in this time the node moves its shards, fails unfinished requests, " +
+				"and waits until clients have read their replies",
 			duration(func(c *Config) *time.Duration { return &c.DrainTimeout }, 0, time.Hour)},
 	}},
 	{"TLS (docs/operate/tls.md)", []setting{
@@ -229,10 +231,14 @@ var groups = []group{
 			"part of --memory for the disk tier, at least 4MiB; the tier needs 25 to 35 bytes for each value on disk; 0 means a quarter of --memory",
 			bytesOrZero(func(c *Config) *int64 { return &c.DiskMemory }, minDiskMemory, maxMemory)},
 		{"warm-restart", "DURATION", "15m", quoted,
-			"how long saved values stay usable for the next start; a clean stop saves values in --data-dir if no other node takes them over; 0 disables saving and loading, which does not concern durable values; also how long a node that cannot renew its session keeps its values",
+			"how long saved values stay usable for the next start; " +
+				"a clean stop saves values in --data-dir if no other node takes them over; " +
+				"0 disables saving and loading, which does not concern durable values; " +
+				"also how long a node that cannot renew its session keeps its values",
 			orZero(duration(func(c *Config) *time.Duration { return &c.WarmRestart }, time.Second, 1000*time.Hour))},
 		{"copied-durable-values", "ACTION", "auto", quoted,
-			"what a start does if the durable values on the disk are a copy: load them, after a move of --data-dir, or drop them; with auto, a single node refuses to start, and a member of a cluster drops them",
+			"what a start does if the durable values on the disk are a copy: load them, after a move of --data-dir, or drop them; " +
+				"with auto, a single node refuses to start, and a member of a cluster drops them",
 			oneOf(func(c *Config) *string { return &c.CopiedDurable }, "auto", "load", "drop")},
 		{"move-rate", "SIZE", "256MiB", quoted,
 			"maximum bytes per second at which this node sends the values of moving shards, at least 1MiB; with 0, shards move without their values",

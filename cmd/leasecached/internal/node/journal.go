@@ -16,8 +16,8 @@ import (
 	"github.com/leasecache/leasecache/shard/consensus"
 )
 
-// headName is a file without which the journal does not count. It has the journal's id, and shows whether the directory is a copy.
-// Each process writes it anew, so that a restore has to replace it.
+// headName is a file without which the journal does not count. It has the journal's id, and shows whether the directory is a
+// copy. Each process writes it anew, so that a restore has to replace it.
 var headName = filepath.Join(consensus.JournalDir, "HEAD")
 
 func (m *member) durableStore() *durable.Store { return m.srv.Host().Backups().Store() }
@@ -113,7 +113,8 @@ func (m *member) createJournal(config *journal.Config) (durable.Disk, error) {
 
 func (m *member) writeHead(j consensus.Journal) error {
 	_, mark := m.Journal()
-	return warmfile.Write(filepath.Join(m.dir, consensus.JournalDir), filepath.Base(headName), warmHead{Mark: mark, Journal: j}.writeTo)
+	head := warmHead{Mark: mark, Journal: j}
+	return warmfile.Write(filepath.Join(m.dir, consensus.JournalDir), filepath.Base(headName), head.writeTo)
 }
 
 // removeJournal begins with the head, so that a crash leaves no part of a journal that counts.

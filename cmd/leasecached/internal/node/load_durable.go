@@ -70,8 +70,9 @@ func (m *member) decideOnCopy(file *savedFile, setting string) error {
 		return err
 	}
 	if alone {
-		err := fmt.Errorf("its node last started or saved it at %s. If the directory has only moved, and no node has run on it since then, start once with "+
-			"--copied-durable-values=load. If it is a backup, which would revive ended sessions, start once with --copied-durable-values=drop",
+		err := fmt.Errorf("its node last started or saved it at %s. "+
+			"If the directory has only moved, and no node has run on it since then, start once with --copied-durable-values=load. "+
+			"If it is a backup, which would revive ended sessions, start once with --copied-durable-values=drop",
 			file.head.At.Format(time.RFC3339))
 		return config.UsageError{Err: err}
 	}
@@ -79,8 +80,8 @@ func (m *member) decideOnCopy(file *savedFile, setting string) error {
 	return file.Remove()
 }
 
-// loadDurableValues reads the journal, or makes one from the file of 0.15.0. That file is the newer of the two, because this release
-// removes it before it serves.
+// loadDurableValues reads the journal, or makes one from the file of 0.15.0. That file is the newer of the two, because this
+// release removes it before it serves.
 func (m *member) loadDurableValues() error {
 	file, err := m.openFile(warmfile.DurableName)
 	if err == nil {
