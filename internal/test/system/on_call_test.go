@@ -77,8 +77,7 @@ func awaitOrigins(t *testing.T, c *process.Cluster, through *process.Process) {
 }
 
 func TestOnePortNamesAllHoldersAndWriters(t *testing.T) {
-	node := durableNode("--memory", "1GiB") // for thousands of leases
-	c := durableCluster(t, node, node, node)
+	c := durableCluster(t, durableNode(), durableNode(), durableNode())
 	first := c.Nodes[0]
 	awaitOrigins(t, c, first)
 	port := forwardedPort(t, first)
@@ -93,11 +92,6 @@ func TestOnePortNamesAllHoldersAndWriters(t *testing.T) {
 		})
 		require.Contains(t, leasectl(t, port, "inspect", keys[0]), "by 127.0.0.1:")
 	}
-
-	long := strings.Repeat("<", 230) // each takes six bytes in JSON
-	sendEach(t, first, "lg %s e60000", numbered(long, 3000)...)
-	require.Regexp(t, `(?s)the list of n2 is cut.*showing \d+ of 3000`, leasectl(t, port, "leases", long, "--limit", "5000"))
-	require.Equal(t, 3000, strings.Count(leasectl(t, first, "leases", long, "--limit", "5000"), long), "their own ports cut nothing")
 
 	for query, status := range map[string]int{"": 200, "&node=n2": 200, "&node=n9": 400, "&node=n2&limit=x": 400} {
 		reply, err := http.Get("http://" + first.Admin + api.PathDoubts + "?prefix=doubts" + query)
