@@ -4,8 +4,11 @@ import (
 	"slices"
 )
 
-// inDoubt reports whether a writer of the key may still commit outside its
-// intent.
+// inDoubt reports whether a writer of the key may still commit outside its intent.
+//
+// The doubt of a whole shard stops only leases and fills. It lasts until somebody fences the source, which plain clients cannot do,
+// and most of their keys, such as sessions, have no writer with intents at all. So plain commands go on, and the fence keeps their
+// values. They see no old fill either, because a key has lost its value before its writer's doubt becomes that of the shard.
 func (t *Table) inDoubt(e *entry) bool {
 	return t.doubtBelow != 0 || (e != nil && len(e.doubts) > 0)
 }
@@ -24,7 +27,7 @@ func (t *Table) inDoubt(e *entry) bool {
 // no call has touched its key since, and this fence may end that doubt.
 func (t *Table) Fence(now int64, token Token) (shardCleared bool) {
 	t.Advance(now)
-	t.noteFence(now, token)
+	t.noteFence(token)
 	for i := len(t.doubted) - 1; i >= 0; i-- {
 		e := t.doubted[i]
 		left := e.doubts[:0]
@@ -45,7 +48,7 @@ func (t *Table) Fence(now int64, token Token) (shardCleared bool) {
 	}
 	t.fenceTags(now, token)
 	if t.doubtBelow != 0 && token >= t.doubtBelow {
-		t.endShardDoubt(now)
+		t.doubtBelow = 0
 		return true
 	}
 	return false

@@ -64,9 +64,8 @@ func (t *Table) edit(now int64, hash uint64, key []byte, by Editor, original boo
 	t.tick(now)
 	e := t.settled(now, key)
 	cur := &t.current
-	barred, hidden := t.sealed(e, key, now, original)
-	*cur = Current{Barred: barred}
-	if !hidden {
+	*cur = Current{Barred: t.sealed(e, key, now, original)}
+	if !cur.Barred {
 		it, ok := t.lookup(now, hash, key, false)
 		if ok && it.StaleUntil == 0 {
 			cur.Item, cur.Found = it, true
@@ -78,7 +77,7 @@ func (t *Table) edit(now int64, hash uint64, key []byte, by Editor, original boo
 	it := &edit.Item
 	switch {
 	case edit.Action == Nothing:
-		if hidden { // the client was told that there is no value, so a hidden one must not return
+		if cur.Barred { // the client was told that there is no value, so a hidden one must not return
 			t.store.Delete(hash, key)
 		}
 		return 0, nil
@@ -104,9 +103,6 @@ func (t *Table) edit(now int64, hash uint64, key []byte, by Editor, original boo
 		err = t.store.Put(hash, key, *it)
 		t.observer.Stored(now, key, PutResult{Expires: it.Expires, Err: err})
 		return it.Shown(), err
-	}
-	if !original {
-		e = t.admitPlain(now, e, key)
 	}
 	token := t.tokens.Next()
 	// Tags belong to the lease under which they were read, also after a change.

@@ -153,19 +153,18 @@ func TestStubOfADeadWinner(t *testing.T) {
 func TestSchedule_H16_MetaCommandsUnderShardDoubt(t *testing.T) {
 	table, store := newEdited()
 	key, v := []byte("k"), &views{}
-	_, err := table.Put(second, 0, key, Set, Item{Value: []byte("hidden")})
+	_, err := table.Put(second, 0, key, Set, Item{Value: []byte("older ")})
 	require.NoError(t, err)
 	table.doubtBelow = table.Last()
 
 	_, err = table.Edit(second, 0, []byte("other"), editor(func(*Current) Edit { return Edit{Action: Remove} }))
 	require.NoError(t, err)
-	require.False(t, table.PlainInDoubt(), "a delete flushes nothing")
 	for _, text := range []string{"a", "b"} {
 		_, err = table.Edit(second, 0, key, appended(text))
 		require.NoError(t, err)
 	}
 	require.True(t, table.Meta(second, 0, key, Meta{Touch: true, TouchFirst: true, Expires: 2 * second, RefreshBelow: 9 * second}, v))
-	require.Equal(t, "ab", string(v.last.Item.Value))
+	require.Equal(t, "older ab", string(v.last.Item.Value))
 	require.False(t, table.Meta(second, 0, []byte("absent"), Meta{Vivify: true}, v))
 
 	table.Invalidate(second, 0, key, 9*second)

@@ -74,8 +74,7 @@ func (h *History) append(b []byte) []byte {
 	b = binary.AppendUvarint(b, h.Former)
 	b = binary.AppendUvarint(b, uint64(h.Floor))
 	b = appendBool(b, h.Fenced)
-	b = appendBool(b, h.Unfenced)
-	return appendBool(b, h.HasPlain)
+	return appendBool(b, h.Unfenced)
 }
 
 func appendBool(b []byte, set bool) []byte {
@@ -200,7 +199,6 @@ func (d *handoverReader) history() History {
 	h := History{Sign: d.number(math.MaxUint64), Former: d.number(math.MaxUint64), Floor: d.token()}
 	h.Fenced = d.number(1) == 1
 	h.Unfenced = d.number(1) == 1
-	h.HasPlain = d.number(1) == 1
 	if h.Sign == 0 && h != (History{}) {
 		d.fail("a history without a sign")
 	}

@@ -73,7 +73,7 @@ func TestHandoverCodecOfTagIntents(t *testing.T) {
 
 func TestHandoverCodecOfAHistory(t *testing.T) {
 	h := fullHandover()
-	h.History = History{Sign: 1<<64 - 1, Former: 3, Floor: 6, Fenced: true, Unfenced: true, HasPlain: true}
+	h.History = History{Sign: 1<<64 - 1, Former: 3, Floor: 6, Fenced: true, Unfenced: true}
 	data := h.Append(nil)
 	require.EqualValues(t, handoverFormHistory, data[0])
 	back, err := DecodeHandover(data)

@@ -22,7 +22,7 @@ const (
 type History struct {
 	Sign   uint64 // 0 until a reader has named one
 	Former uint64 // the sign before it, or 0
-	Floor  Token  // taken at the last change, or at the fence that followed it
+	Floor  Token  // taken at the last change
 
 	// Fenced means that the shard has relied on a fence. The database may have lost that too:
 	//
@@ -30,8 +30,6 @@ type History struct {
 	//
 	// So after a change such a shard is Unfenced: it grants only doubt leases, until it is fenced at the floor or above.
 	Fenced, Unfenced bool
-	// HasPlain means that a plain value was stored while the shard was Unfenced. Readers with leases must not get it after the fence.
-	HasPlain bool
 }
 
 // Refusal says why a shard does not take a sign. The letters are those of the protocol.
@@ -99,23 +97,15 @@ func (t *Table) serves(now int64, sign uint64) bool {
 }
 
 // noteFence takes the report of a fence.
-func (t *Table) noteFence(now int64, token Token) {
+func (t *Table) noteFence(token Token) {
 	h := &t.history
 	h.Fenced = true
-	if !h.Unfenced || token < h.Floor {
-		return
-	}
-	h.Unfenced = false
-	if h.HasPlain {
-		h.HasPlain = false
-		h.Floor = t.tokens.Next()
-		t.reconsiderAll(now)
-	}
+	h.Unfenced = h.Unfenced && token < h.Floor
 }
 
 // showsUnfenced reports whether a reader must treat the shard as in doubt, because the database may have lost its fence.
 func (t *Table) showsUnfenced(q *Read) bool {
-	return t.history.Unfenced && !q.AnyHistory && !q.OnlyState
+	return t.history.Unfenced && !q.AnyHistory
 }
 
 // OfFormerHistory reports whether readers with leases must not see an item. A move gives all items one new version, but keeps

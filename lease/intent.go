@@ -225,17 +225,11 @@ func (t *Table) barred(e *entry, key []byte, now int64) bool {
 	return e != nil && len(e.doubts) > 0 || t.quarantinedUntil(e, now) > now || t.followed.Unproven(now, key)
 }
 
-// hidden reports whether plain commands must not see a value that the Store has of the key.
-func (t *Table) hidden(e *entry, key []byte, now int64) bool {
-	return t.doubtHides() || t.barred(e, key, now)
-}
-
-// sealed is barred and hidden for a meta command. The doubt and the quarantine of a whole shard stand for unknown writers of
-// rows, so they do not concern an original, which is a value that its client declares to be no copy of a row.
-func (t *Table) sealed(e *entry, key []byte, now int64, original bool) (barred, hidden bool) {
+// sealed is barred for a meta command. The quarantine of a whole shard stands for unknown writers of rows, so it does not concern
+// an original, which is a value that its client declares to be no copy of a row.
+func (t *Table) sealed(e *entry, key []byte, now int64, original bool) bool {
 	if !original {
-		return t.barred(e, key, now), t.hidden(e, key, now)
+		return t.barred(e, key, now)
 	}
-	barred = e != nil && len(e.doubts)+len(e.intents) > 0 || t.followed.Unproven(now, key)
-	return barred, barred
+	return e != nil && len(e.doubts)+len(e.intents) > 0 || t.followed.Unproven(now, key)
 }

@@ -57,7 +57,7 @@ func (t *Table) Meta(now int64, hash uint64, key []byte, q Meta, v MetaViewer) b
 func (t *Table) readMeta(now int64, hash uint64, key []byte, q *Meta, v MetaViewer) bool {
 	t.tick(now)
 	e := t.settled(now, key)
-	if _, hidden := t.sealed(e, key, now, q.Original); hidden {
+	if t.sealed(e, key, now, q.Original) {
 		e.noteReader(now)
 		return false
 	}

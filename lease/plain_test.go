@@ -12,7 +12,6 @@ func TestNoKeyIsPlainWhileARuleHidesItsValue(t *testing.T) {
 	for name, hide := range map[string]func(*Table){
 		"intent":            func(t *Table) { _, _, _ = t.Begin(second, 0, k, Fenced, 100*second, nil, "") },
 		"expired intent":    func(t *Table) { _, _, _ = t.Begin(second, 0, k, Fenced, 1, nil, "") },
-		"shard in doubt":    func(t *Table) { t.doubtBelow = t.Last() },
 		"closed shard":      func(t *Table) { t.closedUntil = 100 * second },
 		"flush":             func(t *Table) { t.Flush(second, second) },
 		"flush that is due": func(t *Table) { t.Flush(second, 2*second) },
@@ -31,4 +30,11 @@ func TestNoKeyIsPlainWhileARuleHidesItsValue(t *testing.T) {
 		_, found := table.Get(3*second, 0, k)
 		require.False(t, found, name)
 	}
+}
+
+func TestNoKeyIsPlainInAShardInDoubt(t *testing.T) {
+	table, _ := newEdited()
+	table.doubtBelow = FirstToken(5)
+	_, ok := table.Plain(second, []byte("k"))
+	require.False(t, ok, "a reader with leases must not hit")
 }

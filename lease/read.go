@@ -61,7 +61,6 @@ type Read struct {
 	Sign         uint64 // of the history of the reader's database; 0 is none
 	MayChange    bool   // the reader may change the history of the shard
 	AnyHistory   bool   // the key's value is no copy of a row, and outlives a change of history
-	OnlyState    bool   // a peek that only asks whether a fence would remove plain values
 	StaleOK      bool
 	Peek         bool       // no lease, no waiting
 	Inspects     bool       // an operator only looks, so no reader meets a doubt
@@ -71,11 +70,11 @@ type Read struct {
 }
 
 // Get returns the value that plain commands see: present, fresh, and not hidden by
-// an intent or a doubt.
+// an intent or a doubt of its key.
 func (t *Table) Get(now int64, hash uint64, key []byte) (Item, bool) {
 	t.tick(now)
 	e := t.settled(now, key)
-	if t.hidden(e, key, now) {
+	if t.barred(e, key, now) {
 		e.noteReader(now)
 		return Item{}, false
 	}

@@ -8,7 +8,7 @@ func TestSchedule_H12_BoundedIntentsCloseTheNextEpoch(t *testing.T) { script(t) 
 func TestSchedule_H13_TokensAfterARestart(t *testing.T)             { script(t) }
 func TestSchedule_H14_TagBumpedDuringTheLoad(t *testing.T)          { script(t) }
 func TestSchedule_H14_TagForgottenDuringTheLoad(t *testing.T)       { script(t) }
-func TestSchedule_H16_PlainStoreUntilTheFence(t *testing.T)         { script(t) }
+func TestSchedule_H16_PlainStoreOutlivesTheFence(t *testing.T)      { script(t) }
 func TestSchedule_H16_PlainStoreUnderAnIntent(t *testing.T)         { script(t) }
 func TestSchedule_H17_DoubtsOfATagMerge(t *testing.T)               { script(t) }
 func TestSchedule_H17_FillUnderATagIntent(t *testing.T)             { script(t) }

@@ -15,7 +15,7 @@ const (
 func (t *Table) Sight(now int64, key []byte, it *Item) Sight {
 	t.tick(now)
 	switch {
-	case t.hidden(t.settled(now, key), key, now):
+	case t.barred(t.settled(now, key), key, now):
 		return Hidden
 	case it.Version < t.since:
 		return Hidden

@@ -87,9 +87,6 @@ func (r *simReader) checkHistory(it *Item) {
 	if r.q.Sign > 1 {
 		r.s.saw("hit after a failover")
 	}
-	if it.Version == r.k.unfenced {
-		r.s.fail("lg %s returns a value that was stored before the fence of its history", r.k.name)
-	}
 	if v, least := versionOf(it), r.k.since[r.q.Sign]; v < least {
 		r.s.fail("lg %s in the history %d returns version %d, not at least %d", r.k.name, r.q.Sign, v, least)
 	}

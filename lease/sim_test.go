@@ -82,8 +82,7 @@ type simKey struct {
 	floor      int   // no hit may be older
 	staleUntil int64 // until then readers that accept it may get a stale copy
 
-	unfenced Token          // the version of a plain value that was stored before the fence of a new history
-	since    map[uint64]int // for each sign: no hit of a reader with it may be older
+	since map[uint64]int // for each sign: no hit of a reader with it may be older
 }
 
 // simLevel is the level of the writers of a key.

@@ -309,9 +309,6 @@ func (s *sim) plain(k *simKey) {
 	if version != 0 {
 		s.above(before, version)
 	}
-	if version != 0 && s.table.History().Unfenced {
-		k.unfenced = version
-	}
 	// A store that was rejected in doubt has still changed the row.
 	if barred || version != 0 || err != nil || mode == Set {
 		k.voided()

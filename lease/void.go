@@ -72,18 +72,13 @@ const (
 func (t *Table) Put(now int64, hash uint64, key []byte, mode Mode, item Item) (Token, error) {
 	t.tick(now)
 	e := t.settled(now, key)
-	if t.barred(e, key, now) || mode == Replace && t.doubtHides() {
-		// The client has probably changed the source. Schedule, without this case:
-		//
-		//	1 k holds v0. 2 Another key's doubt folds into the shard's, which hides v0.
-		//	3 A plain writer writes v1 and replaces k: not stored.
-		//	4 The shard is fenced: v0 is visible again.
+	if t.barred(e, key, now) {
+		// The client has probably changed the source, so the value that an intent hides must not be restored.
 		t.store.Delete(hash, key)
 		t.observer.Happened(now, key, EventInvalidated, 0)
 		t.void(now, e)
 		return 0, nil
 	}
-	e = t.admitPlain(now, e, key)
 	if mode != Set {
 		it, ok := t.lookup(now, hash, key, false)
 		if present := ok && it.StaleUntil == 0; present != (mode == Replace) {
@@ -108,7 +103,7 @@ func (t *Table) Delete(now int64, hash uint64, key []byte) bool {
 	t.tick(now)
 	e := t.settled(now, key)
 	it, ok := t.lookup(now, hash, key, false)
-	found := ok && it.StaleUntil == 0 && !t.hidden(e, key, now)
+	found := ok && it.StaleUntil == 0 && !t.barred(e, key, now)
 	t.store.Delete(hash, key)
 	t.observer.Happened(now, key, EventDeleted, 0)
 	t.void(now, e)
@@ -140,7 +135,7 @@ func (t *Table) Touch(now int64, hash uint64, key []byte, expires int64) bool {
 //	1 W1's intent hides v0. 2 W2 commits v1 and sends `touch k -1`: not found. 3 W1 rolls back and restores v0.
 func (t *Table) afterTouch(now int64, hash uint64, key []byte, expires int64, found bool) {
 	e, deletes := t.find(key), expires != 0 && expires <= now
-	if !found && (deletes || t.hidden(e, key, now)) {
+	if !found && (deletes || t.barred(e, key, now)) {
 		t.store.Delete(hash, key)
 	}
 	if deletes && e != nil {

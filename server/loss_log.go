@@ -32,8 +32,8 @@ var lossLines = [owner.Losses]struct{ message, unit, cure string }{
 		"run `leasectl drain --wait` before a stop, or raise --drain-timeout or --move-rate"},
 	owner.Late: {"values were lost: they changed during a move, and did not reach the next owner in time", "values",
 		"check the network and the load of that node, or move shards while clients store less"},
-	owner.FlushOrDoubt: {"values were lost: shards have moved during a flush, before a delayed one, or in doubt", "shards",
-		"wait for a delayed flush_all before a move, and end doubts early with `leasectl fence`"},
+	owner.ByFlush: {"values were lost: shards have moved during a flush, or before a delayed one", "shards",
+		"wait for a delayed flush_all before a move"},
 }
 
 func (l *lossLog) add(how owner.Loss, n int) {

@@ -311,40 +311,30 @@ type fencerFunc func() error
 
 func (f fencerFunc) Fence(context.Context, string, uint32, uint64) error { return f() }
 
-// S4: 1 A restart leaves a doubt. 2 Carts are stored. 3 A miss raises the fence, which flushes the shard.
-func TestSchedule_S4_AValueSurvivesTheFence(t *testing.T) {
+// 1 A restart leaves a doubt. 2 Carts are stored, and so is a session of a memcached client. 3 A miss raises the fence.
+func TestAValueSurvivesTheFence(t *testing.T) {
 	ctx, n := t.Context(), testnode.Start(t, func(o *testnode.Options) { o.Cluster.Shards = 1 })
-	var broken atomic.Bool
+	var fences atomic.Int32
 	c := newTampering(t, n, func(o *client.Options) {
 		o.RetryFor, o.Logger = 3*time.Second, slog.New(slog.DiscardHandler)
 		o.Fencer = fencerFunc(func() error {
-			if broken.Load() {
-				return io.EOF
-			}
+			fences.Add(1)
 			return nil
 		})
 	})
 	carts := store.New[int, Cart](c.Client, "cart", 0)
-	for range 2 {
-		require.NoError(t, carts.Set(ctx, 1, Cart{[]int{1}}))
-	}
-	c.takeSent()
-	require.NoError(t, carts.Set(ctx, 1, Cart{[]int{1}}))
-	require.Equal(t, "ms", c.takeSent(), "it knows that the shard is not in doubt")
-
 	ask(t, n.Addr, "lw price:1 F e60000")
 	n.Restart(t)
 	require.Eventually(t, func() bool { _, err := c.Peek(ctx, "k"); return err == nil }, time.Minute, time.Millisecond)
-	broken.Store(true)
-	short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
-	defer cancel()
-	require.Error(t, carts.Set(short, 2, Cart{[]int{2}}))
 
-	broken.Store(false)
 	require.NoError(t, carts.Set(ctx, 2, Cart{[]int{2}}))
+	require.Contains(t, ask(t, n.Addr, "set session:ann 0 0 1\r\nx"), "STORED")
+	require.Zero(t, fences.Load(), "a store needs no database")
 	_, err := c.Get(ctx, "price:1", func(context.Context, string) (client.Value, error) { return client.Value{}, nil })
 	require.NoError(t, err)
+	require.Positive(t, fences.Load())
 	requireItems(t, carts, 2, 2)
+	require.Contains(t, ask(t, n.Addr, "mg session:ann"), "HD")
 }
 
 func TestEachTenantHasItsOwnCounters(t *testing.T) {

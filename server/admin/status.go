@@ -76,9 +76,6 @@ func (s *Server) status(*http.Request) (any, error) {
 		if views[i].State.FenceBelow() != 0 {
 			out.Doubts.Shards++
 		}
-		if views[i].State.PlainInDoubt {
-			out.Doubts.PlainShards++
-		}
 		out.Doubts.Keys += int64(views[i].Stats.DoubtedKeys)
 		out.Leases.Live += int64(views[i].Stats.Leases)
 	}

@@ -62,15 +62,14 @@ type taggedKey struct {
 	lastBump  uint64
 }
 
-// Copy begins to copy a shard, once its receiver is ready. It returns nil unless the shard is open at that epoch, is not
-// being copied, and has values that may leave the node. If they come to be stored under a doubt later, the flush before
-// that ends the copy.
+// Copy begins to copy a shard, once its receiver is ready. It returns nil unless the shard is open at that epoch, and is not
+// being copied.
 func (w *Owner) Copy(id shard.ID, at shard.Epoch) *Copy {
 	now := w.clock()
 	s := &w.shards[id]
 	s.bucket.mu.Lock()
 	defer s.bucket.mu.Unlock()
-	if !s.open || uint32(at) != s.tokens.Epoch() || s.store.copy != nil || s.table.PlainInDoubt() {
+	if !s.open || uint32(at) != s.tokens.Epoch() || s.store.copy != nil {
 		return nil
 	}
 	s.store.copy = &Copy{

@@ -134,8 +134,8 @@ func (w *Owner) reportLeftBehind(s *localShard) {
 	c := s.store.copy
 	switch {
 	case !s.store.used:
-	case s.table.PlainInDoubt(), c != nil && c.flushed():
-		w.lose(FlushOrDoubt, 1)
+	case c != nil && c.flushed():
+		w.lose(ByFlush, 1)
 	case c == nil: // one of the nodes moves no values
 	case c.broken || c.undelivered || !c.complete || c.lostRows():
 		w.lose(CutShort, 1)

@@ -96,7 +96,7 @@ func TestOnlyACompletedMoveCountsItsLoss(t *testing.T) {
 			m.from.Set("k", "v1")
 			if !cancelled {
 				m.finish()
-				require.Equal(t, losses{owner.FlushOrDoubt: 1}, lost)
+				require.Equal(t, losses{owner.ByFlush: 1}, lost)
 				return
 			}
 			m.from.Leave(0, m.from.Epoch)

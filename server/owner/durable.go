@@ -10,7 +10,7 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
-// The commands on durable keys use a second table of their shard, with the same tokens. Doubts, fences, tags, flushes, eviction
+// The commands on durable keys use a second table of their shard, with the same tokens. Doubts, tags, flushes, eviction
 // and the precautions of suspended.go all concern the first one, so they spare these keys without a rule.
 
 // durableShard exists from the cluster's first declaration on.

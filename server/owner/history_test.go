@@ -78,8 +78,8 @@ func TestSchedule_H19_LostRowStaysVoid(t *testing.T) {
 	}
 }
 
-// 1 The shard relies on a fence. 2 A failover loses that. 3 A reader names the new sign. 4 A plain store. 5 Another reader gets it,
-// before or after the next fence, although the writer from before may have committed.
+// 1 The shard relies on a fence. 2 A failover loses that. 3 A reader names the new sign. 4 A plain store. 5 Another reader gets it
+// before the next fence, although the writer from before may still commit.
 func TestSchedule_H20_NoHitBeforeTheNewFence(t *testing.T) {
 	withTier(t, func(t *testing.T, n *ownerlab.Node, dir *memdisk.Dir) {
 		fence := func() {
@@ -95,9 +95,6 @@ func TestSchedule_H20_NoHitBeforeTheNewFence(t *testing.T) {
 		require.Empty(t, leasedValue(n, "k", 2))
 		require.Equal(t, "v0", n.Value("k"))
 		fence()
-		require.Empty(t, leasedValue(n, "k", 2))
-		require.Equal(t, "v0", n.Value("k"))
-		n.Set("k", "v1")
-		require.Equal(t, "v1", leasedValue(n, "k", 2))
+		require.Equal(t, "v0", leasedValue(n, "k", 2), "a reader's fill would replace a session")
 	})
 }

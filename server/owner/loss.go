@@ -4,11 +4,11 @@ package owner
 type Loss int
 
 const (
-	NoRoom       Loss = iota // values that were evicted for those of an arriving shard, or did not fit
-	TooLarge                 // values above MaxRecordValue that were to leave memory
-	CutShort                 // shards that have left before all their values were sent
-	Late                     // plain values whose last change did not reach the next owner in time
-	FlushOrDoubt             // shards that have left without values because of a flush or a doubt
+	NoRoom   Loss = iota // values that were evicted for those of an arriving shard, or did not fit
+	TooLarge             // values above MaxRecordValue that were to leave memory
+	CutShort             // shards that have left before all their values were sent
+	Late                 // plain values whose last change did not reach the next owner in time
+	ByFlush              // shards that have left without values because of a flush
 
 	Losses // their number
 )

@@ -10,37 +10,31 @@ import (
 	"github.com/leasecache/leasecache/lease"
 )
 
-// 1 A plain client stores v0 under the shard's doubt. 2 The shard moves, or the node restarts. 3 The next tenure would not
-// flush at its fence, and so must not have v0.
-func TestSchedule_H16_ValuesStoredInDoubtDoNotLeave(t *testing.T) {
-	inDoubt := func(t *testing.T) *ownerlab.Node {
-		return ownerlab.Start(t, ownerlab.Options{}).Serve(5, &lease.Handover{DoubtBelow: lease.FirstToken(5)})
+// 1 A plain client stores a session under the shard's doubt. 2 The shard moves, or the node restarts. 3 Another session is stored.
+// 4 The fence. Both sessions must be there.
+func TestSchedule_H16_ValuesStoredInDoubtStay(t *testing.T) {
+	doubt := lease.Handover{DoubtBelow: lease.FirstToken(5)}
+	changes := map[string]func(*testing.T, *ownerlab.Node) *ownerlab.Node{
+		"none": func(_ *testing.T, n *ownerlab.Node) *ownerlab.Node { return n },
+		"move": func(t *testing.T, n *ownerlab.Node) *ownerlab.Node {
+			m := beginMove(t, n, ownerlab.Start(t, ownerlab.Options{}))
+			m.copyAll().finish()
+			return m.to
+		},
+		"restart": func(t *testing.T, n *ownerlab.Node) *ownerlab.Node {
+			return ownerlab.Start(t, ownerlab.Options{Saved: n.StopCleanly()}).Serve(6, &doubt)
+		},
 	}
-	fenced := func(t *testing.T, n *ownerlab.Node) *ownerlab.Node {
-		require.NoError(t, n.Fence(t.Context(), 0, lease.FirstToken(5)))
-		return n
+	for name, change := range changes {
+		bubble.Test(t, func(t *testing.T) {
+			n := ownerlab.Start(t, ownerlab.Options{}).Serve(5, &doubt)
+			n.Set("ann", "v0")
+			n = change(t, n)
+			require.Equal(t, "v0", n.Value("ann"), name)
+			n.Set("bob", "v1")
+			require.NoError(t, n.Fence(t.Context(), 0, lease.FirstToken(5)))
+			require.Equal(t, "v0", n.Value("ann"), name)
+			require.Equal(t, "v1", n.Value("bob"), name)
+		})
 	}
-	bubble.Test(t, func(t *testing.T) {
-		n := inDoubt(t)
-		n.Set("k", "v0")
-		require.Equal(t, "v0", n.Value("k"))
-		require.Nil(t, n.Copy(0, 5))
-		n = ownerlab.Start(t, ownerlab.Options{Saved: n.StopCleanly()}).Serve(6, nil)
-		require.Empty(t, n.Value("k"))
-	})
-	bubble.Test(t, func(t *testing.T) {
-		m := beginMove(t, inDoubt(t), ownerlab.Start(t, ownerlab.Options{}))
-		m.from.Set("k", "v0")
-		m.copyAll().finish()
-		require.Empty(t, fenced(t, m.to).Value("k"), "the move began before the store")
-	})
-	bubble.Test(t, func(t *testing.T) {
-		n := inDoubt(t)
-		n.Set("k", "v0")
-		fenced(t, n).Set("later", "v1")
-		m := beginMove(t, n, ownerlab.Start(t, ownerlab.Options{}))
-		m.copyAll().finish()
-		require.Empty(t, m.to.Value("k"))
-		require.Equal(t, "v1", m.to.Value("later"))
-	})
 }

@@ -110,7 +110,7 @@ func (w *Owner) Save(ctx context.Context, write func(frame []byte) error) (done 
 }
 
 // addTo adds an open shard to the state, and removes the values that its intents hide. The notes in the log stand for the intents
-// themselves. A shard that waits for a delayed flush, or for the flush at its fence, is left out.
+// themselves. A shard that waits for a delayed flush is left out.
 func (s *localShard) addTo(state *savedState, now int64) {
 	s.bucket.mu.Lock()
 	defer s.bucket.mu.Unlock()
@@ -118,7 +118,7 @@ func (s *localShard) addTo(state *savedState, now int64) {
 		return
 	}
 	h := s.table.HandOver(now)
-	if h.FlushIn != 0 || s.table.PlainInDoubt() {
+	if h.FlushIn != 0 {
 		return
 	}
 	for _, writer := range h.Writers {

@@ -119,8 +119,8 @@ func (w *Owner) Inspect(now int64, hash uint64, key []byte) (KeyView, error) {
 	s.store.looking = true
 	defer func() { s.store.looking = false }()
 	w.lease(s, now, hash, key, lease.Read{Peek: true, StaleOK: true, Inspects: true}, peek)
-	mayBePlain := s.table.PlainInDoubt() || s.table.History().Floor != 0 && len(v.Lease.Doubts) == 0
-	if !v.Found && mayBePlain {
+	isOnlyForPlain := v.Shard.State.DoubtBelow != 0 || s.table.History().Floor != 0
+	if !v.Found && isOnlyForPlain && len(v.Lease.Doubts) == 0 {
 		if it, ok := s.table.Get(now, hash, key); ok {
 			v.found(&it)
 			v.OfFormerHistory = s.table.OfFormerHistory(&it)

@@ -42,7 +42,6 @@ type Factory struct {
 	Config
 	Requests          atomic.Uint64 // numbers them
 	Dials, DialErrors atomic.Uint64
-	Redials           atomic.Uint64 // the dials that have not merely let a pool grow
 
 	calls sync.Pool
 }

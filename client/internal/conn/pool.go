@@ -245,9 +245,6 @@ func (pl *place) dial(p *Pool) {
 
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
-	if err != nil || pl.mu.used {
-		p.factory.Redials.Add(1)
-	}
 	pl.mu.used = true
 	defer func() { close(pl.mu.dial); pl.mu.dial = nil }()
 	if err == nil && p.ctx.Err() != nil { // closed while dialling

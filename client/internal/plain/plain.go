@@ -42,8 +42,6 @@ type Config struct {
 	ReplyError func(*conn.Reply) error
 	// Transient reports whether a request that has failed may succeed soon.
 	Transient func(error) bool
-	// EndDoubt raises the fence of a key's shard, and reports success. It is nil if the client has no Fencer.
-	EndDoubt func(ctx context.Context, key string) bool
 	// Report sends counts for the dashboard. It may be nil.
 	Report func(prefix string, report []byte)
 }
@@ -53,7 +51,6 @@ type Transport struct {
 	Config
 	Locks  Locks
 	InUse  atomic.Bool // the client has a store
-	clear  clearShards
 	stores storeTable
 }
 
@@ -112,12 +109,9 @@ func (t *Transport) try(ctx context.Context, r *protocol.Request) (conn.Reply, e
 	durable := t.Router.IsDurable(r.Key)
 	careful := routing.DependsOnValue(r) || durable && r.Verb != protocol.VerbMG
 	if careful && t.Router.Owner(r.Key).InTrouble { // a failure would be final, so a read finds out first
-		if _, err := t.peek(ctx, r.Key); err != nil {
+		if _, err := t.send(ctx, &protocol.Request{Verb: protocol.VerbLG, Key: r.Key, Peek: true}); err != nil {
 			return conn.Reply{}, err
 		}
-	}
-	if t.EndDoubt != nil && !durable && (r.Verb == protocol.VerbMS || r.Verb == protocol.VerbMA) {
-		return t.storeOutsideDoubt(ctx, r)
 	}
 	return t.send(ctx, r)
 }

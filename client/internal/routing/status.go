@@ -25,17 +25,6 @@ func (rt *Router) Status() Status {
 	}
 }
 
-// Changes grows before a client reaches a restarted node, or a new owner. In a cluster each new connection brings the map, so
-// the growth of a pool need not count.
-func (rt *Router) Changes() uint64 {
-	t := rt.table.Load()
-	if t.owners == nil {
-		return t.version + rt.wire.Dials.Load()
-	}
-	const inCluster = 1 << 62
-	return inCluster + t.version + rt.wire.Redials.Load()
-}
-
 // Busy reports whether a request that is not parked waits for its reply.
 func (rt *Router) Busy() bool { return rt.nodes.busy() }
 

@@ -2,10 +2,10 @@
  * Each atomic step is one call under the shard's lock, one entry of Raft's log, or one statement. Any process may pause for ever
  * between two steps. That stands for a stall, a death, and a lost request or reply.
  *
- * bounds: WRITERS=1 READS=1 CRASHES=2 MOVES=1 PLAIN=1 FENCER=0
- * bounds: WRITERS=2 READS=2 CRASHES=0 MOVES=0 PLAIN=0 FENCER=1
- * bounds: WRITERS=1 READS=2 CRASHES=1 MOVES=1 PLAIN=1 FENCER=1
- * long bounds: WRITERS=2 READS=2 CRASHES=1 MOVES=1 PLAIN=0 FENCER=0
+ * bounds: WRITERS=1 READS=1 CRASHES=2 MOVES=1 FOLDS=1 FENCER=0
+ * bounds: WRITERS=2 READS=2 CRASHES=0 MOVES=0 FOLDS=0 FENCER=1
+ * bounds: WRITERS=1 READS=2 CRASHES=1 MOVES=1 FOLDS=1 FENCER=1
+ * long bounds: WRITERS=2 READS=2 CRASHES=1 MOVES=1 FOLDS=0 FENCER=0
  */
 mtype = { Nothing,
 	VoidLease,     /* an invalidation or an intent ends the lease */
@@ -16,26 +16,23 @@ mtype = { Nothing,
 	FenceWaits,    /* raising the fence waits for the writers that have checked it */
 	CompareFence,  /* a fence ends only the doubts below its token */
 	OwnFence,      /* a lease that was granted in doubt fills only after its own fence */
-	FlushPlain,    /* the fence flushes what was stored under the shard's doubt */
 	Note,          /* an intent needs a note in Raft's log, which puts a later owner in doubt */
 	InheritDoubt,  /* a doubt survives a second crash */
 	NewEpoch,      /* a new owner has a higher epoch, so tokens only increase */
 	AwaitSession,  /* a new owner starts only when the old one's session is over */
 	HandOver,      /* a move carries intents and doubts */
 	SendChanged,   /* a move voids the copy of a value that has changed, or has a writer */
-	KeepPlain,     /* values that were stored under a doubt do not move */
 	CancelRaises   /* a cancelled move raises the epoch, so that it cannot succeed later */
 };
 #include "rules.h"
 #define NONE 255                /* no value */
-#define STORED_IN_DOUBT 254     /* the value of a plain store */
 #define FIRST(epoch) (32 * (epoch))
 
 byte db, fence, sharers;        /* the row's version; the fence, and how many transactions have checked it */
 byte floor;                     /* no hit may be older: the last commit under an intent (P3, P4), or before an acknowledged ld (P1, P2) */
 byte epoch = 1, doubtBelow; bit noted;  /* control.State; the rest is the owner's lease.Table */
 byte token = FIRST(1), value = NONE, lease, intent[WRITERS], doubt[WRITERS], shardDoubt;
-bit open = 1, leasedInDoubt, plainInDoubt, changed;
+bit open = 1, leasedInDoubt, changed;
 
 #define ANY(a) (a[0] || a[WRITERS - 1])
 #define BARRED (rule(BarUnderIntent) && ANY(intent))
@@ -50,9 +47,8 @@ inline reportFence(t) {         /* Owner.Fence and Table.Fence; a token of an ea
 	when(doubt[0] < t || without(CompareFence), doubt[0] = 0);
 	when(doubt[WRITERS - 1] < t || without(CompareFence), doubt[WRITERS - 1] = 0);
 	if
-	:: shardDoubt && (t >= shardDoubt || without(CompareFence)) ->  /* Table.endShardDoubt, State.applyFenced */
-		when(plainInDoubt && rule(FlushPlain), drop(); dropLease());
-		shardDoubt = 0; plainInDoubt = 0; doubtBelow = 0
+	:: shardDoubt && (t >= shardDoubt || without(CompareFence)) ->  /* State.applyFenced */
+		shardDoubt = 0; doubtBelow = 0
 	:: else
 	fi
 }
@@ -114,12 +110,16 @@ active [WRITERS] proctype Expiry() {  /* Table.expireIntents */
 	atomic { open && intent[w] -> when(rule(Doubt), doubt[w] = intent[w]); intent[w] = 0; drop() }
 }
 
-active [PLAIN] proctype PlainClient() {  /* Table.Put with Table.admitPlain. Outside of a doubt, a plain store voids the promises */
-	atomic { open && shardDoubt && !ANY(intent) && !ANY(doubt) -> plainInDoubt = 1; value = STORED_IN_DOUBT; changed = 1; dropLease() }
+active [FOLDS] proctype Fold() {  /* Table.fold: the doubts of keys become one of the shard */
+	atomic { open && ANY(doubt) ->
+		when(doubt[0] >= shardDoubt, shardDoubt = doubt[0] + 1);
+		when(doubt[WRITERS - 1] >= shardDoubt, shardDoubt = doubt[WRITERS - 1] + 1);
+		doubt[0] = 0; doubt[WRITERS - 1] = 0
+	}
 }
 
 inline nextEpoch() { epoch++; token = FIRST(epoch); dropLease() }  /* Table.Raise. Table.judge rejects the fills of other epochs */
-#define forgetWriters() intent[0] = 0; intent[WRITERS - 1] = 0; doubt[0] = 0; doubt[WRITERS - 1] = 0; plainInDoubt = 0
+#define forgetWriters() intent[0] = 0; intent[WRITERS - 1] = 0; doubt[0] = 0; doubt[WRITERS - 1] = 0
 
 active [CRASHES] proctype Crash() {
 	if
@@ -137,7 +137,7 @@ active [CRASHES] proctype Crash() {
 
 active [MOVES] proctype Move() {
 	byte copy, at;
-	atomic { open -> copy = (plainInDoubt && rule(KeepPlain) -> NONE : value); changed = 0; at = epoch }  /* Owner.Copy */
+	atomic { open -> copy = value; changed = 0; at = epoch }  /* Owner.Copy */
 	atomic { open && at == epoch -> open = 0;                        /* Owner.Leave, Copy.finish */
 		when((changed || ANY(intent) || ANY(doubt)) && rule(SendChanged), copy = NONE)
 	}
@@ -147,11 +147,11 @@ active [MOVES] proctype Move() {
 	fi;
 	atomic { at == epoch ->                                          /* State.applyMoved, which may arrive late; Table.TakeOver */
 		assert(!open);                                               /* P6 */
-		nextEpoch(); value = copy; plainInDoubt = 0; open = 1; copy = 0;
+		nextEpoch(); value = copy; open = 1; copy = 0;
 		when(without(HandOver), forgetWriters(); shardDoubt = 0)
 	}
 }
 
-active proctype Check() {       /* any lg, at any moment */
-	atomic { HIT -> assert(value >= floor && value != STORED_IN_DOUBT) }
+active proctype Check() {       /* any lg or get, at any moment. A get also hits under the doubt of the shard */
+	atomic { open && !BARRED && !ANY(doubt) && value != NONE -> assert(value >= floor) }
 }

@@ -83,7 +83,7 @@ func workloadsOf(o options) []workload {
 		{"failing writer", 2, 50 * ms, failingWriter, []string{"failed writes: " + rollback, "failed writes: " + secondTx, "failed writes: " + outsideTx}},
 		{"writer with a cut connection", 2, 100 * ms, cutWriter, []string{"failed writes: " + cutAtCommit}},
 		{"pipelined deleter", 1, 300 * ms, pipelinedDeleter, []string{pipelinedDeletes}},
-		{"plain storer", 2, 20 * ms, plainStorer, []string{storesInDoubt}},
+		{"plain storer", 2, 20 * ms, plainStorer, []string{storesInDoubt, survivedFence}},
 		{followedWriter, 2, 40 * ms, sqlWriter, []string{"writes: " + followedWriter, followedFills}},
 		{cachedQueries, 1, 100 * ms, queryWriter, []string{
 			"reads by: " + cachedQueries, queryHits, queryWaits, queryMigrations,
