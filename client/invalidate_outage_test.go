@@ -46,7 +46,7 @@ func TestSchedule_U16_ASecondCallIsNotLostInTheFirst(t *testing.T) {
 	})
 	require.Error(t, c.Invalidate(ended, "k"))
 	f.eventually("ld", 1)
-	c.writes.invalidateLater(target{protocol.VerbLD, "k"}, pendingEntry{})
+	c.writes.invalidateLater(rowKey("k"), pendingEntry{})
 	close(reply)
 	require.Eventually(t, func() bool { return c.Stats().Invalidations == 2 }, time.Minute, time.Millisecond)
 }

@@ -137,9 +137,11 @@ func (w *writePath) remove(ctx context.Context, all map[removal]struct{}) {
 	var sweeps []sweep
 	for r := range all {
 		if r.Verb == protocol.VerbLD {
-			ofKeys = append(ofKeys, &protocol.Request{Verb: r.Verb, Key: []byte(r.name), StaleFor: staleSeconds(r.StaleFor)})
+			req := rowKey(r.name).request()
+			req.StaleFor = staleSeconds(r.StaleFor)
+			ofKeys = append(ofKeys, req)
 		} else {
-			sweeps = append(sweeps, sweep{target: target{r.Verb, r.name}})
+			sweeps = append(sweeps, sweep{target: target{verb: r.Verb, name: r.name}})
 		}
 	}
 	w.removeKeys(ctx, ofKeys)
@@ -157,7 +159,7 @@ func (w *writePath) removeKeys(ctx context.Context, reqs []*protocol.Request) {
 	defer cancel()
 	for i, err := range w.settleAll(ctx, reqs) {
 		if err != nil && !isRejected(err) {
-			w.invalidateLater(target{protocol.VerbLD, string(reqs[i].Key)}, pendingEntry{})
+			w.invalidateLater(rowKey(string(reqs[i].Key)), pendingEntry{})
 		}
 	}
 }

@@ -34,24 +34,54 @@ import (
 func Announce(ctx context.Context, keys ...string) error {
 	a := attemptOf(ctx)
 	if a == nil {
-		return errors.New("leasecache: keys were announced outside of an update")
+		return errNoUpdate
 	}
+	given := retain.Strings(keys)
+	all := given
 	if resolver := a.path.caches.KeyResolver(nil); resolver != nil {
 		var err error
-		if keys, err = resolver.Announce(ctx, keys); err != nil {
+		if all, err = resolver.Announce(ctx, given); err != nil {
 			return err
 		}
 	}
+	return a.announce(all, given)
+}
+
+// Announce implements hook.Writes.
+func (w *writePath) Announce(ctx context.Context, keys []string) error {
+	a := attemptOf(ctx)
+	if a == nil {
+		return errNoUpdate
+	}
+	return a.announce(keys, nil)
+}
+
+var errNoUpdate = errors.New("leasecache: keys were announced outside of an update")
+
+// announce keeps the keys. lowLevel are those of them that the program has spelled itself.
+func (a *attempt) announce(keys, lowLevel []string) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.accepts {
 		return errors.New("leasecache: keys were announced after the write, or to a fence that does not accept them")
 	}
-	for _, key := range retain.Strings(keys) {
+	for _, key := range keys {
 		a.keys = append(a.keys, key)
 		a.unfillable.Store(key, true)
 	}
+	a.lowLevel = append(a.lowLevel, lowLevel...)
 	return nil
+}
+
+// spareDurable changes the commits of the keys that only typed caches have named, so that they leave durable values.
+func (a *attempt) spareDurable(commits []*protocol.Request) {
+	a.mu.Lock()
+	lowLevel := slices.Sorted(slices.Values(a.lowLevel))
+	a.mu.Unlock()
+	for _, r := range commits {
+		_, isLowLevel := slices.BinarySearch(lowLevel, string(r.Key))
+		r.OnlyRows = !isLowLevel
+	}
 }
 
 // OnlyAnnounced allows an update without keys. Its write function must announce at least one; otherwise it is rolled back
@@ -85,10 +115,11 @@ type attempt struct {
 	// unfillable has the announced keys until the attempt has ended. Loads must not wait for mu, which is held while intents are opened.
 	unfillable sync.Map
 
-	mu      sync.Mutex
-	accepts bool     // the fence will open the intents of further keys
-	keys    []string // all announced keys
-	list    []Intent // the intents that were opened on them
+	mu       sync.Mutex
+	accepts  bool     // the fence will open the intents of further keys
+	keys     []string // all announced keys
+	list     []Intent // the intents that were opened on them
+	lowLevel []string // the keys of the update that the program has spelled itself, announced or not
 }
 
 type attemptKey struct{}
@@ -222,7 +253,7 @@ func (in Intents) dropAnnounced(o writeOutcome) (reqs []*protocol.Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, key := range a.unopened(in) {
-		reqs = append(reqs, pendingEntry{nonce: newNonce()}.request(key))
+		reqs = append(reqs, pendingEntry{nonce: newNonce()}.request(rowKey(key)))
 	}
 	return reqs
 }
@@ -241,7 +272,7 @@ func (w *writePath) doubtAnnounced(ctx context.Context, in Intents) {
 	defer cancel()
 	if _, _, err := w.beginAll(ctx, rest, IntentOptions{Length: a.length}, &updateOptions{}); err != nil {
 		for _, key := range rest {
-			w.invalidateLater(target{protocol.VerbLD, key}, pendingEntry{nonce: newNonce(), doubt: a.length})
+			w.invalidateLater(rowKey(key), pendingEntry{nonce: newNonce(), doubt: a.length})
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -168,6 +169,9 @@ func (w *writePath) beginOnce(ctx context.Context, keys []string, o *updateOptio
 		return Intents{}, fmt.Errorf("%w: %w", ErrIntentUnavailable, err)
 	}
 	in.attempt = &attempt{path: w, length: o.length, keysDue: o.keysDue, marks: in.marks, outer: attemptOf(ctx)}
+	if o.lowLevel != nil {
+		in.attempt.lowLevel = slices.Clip(*o.lowLevel)
+	}
 	return in, nil
 }
 

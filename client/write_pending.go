@@ -42,6 +42,16 @@ type pendingSet struct {
 type target struct {
 	verb protocol.Verb
 	name string
+	// isLowLevel means that the program has spelled the name itself. Only then may it remove durable values: a typed cache
+	// can have the name of another program's store.
+	isLowLevel bool
+}
+
+// rowKey returns the target for a key whose value is a copy of a row.
+func rowKey(key string) target { return target{verb: protocol.VerbLD, name: key} }
+
+func (t target) request() *protocol.Request {
+	return &protocol.Request{Verb: t.verb, Key: []byte(t.name), OnlyRows: !t.isLowLevel}
 }
 
 // pendingEntry describes the request that the cache must still get for a target.
@@ -68,11 +78,11 @@ func (w *writePath) initPending() {
 	w.pending.groups = pendingSet{limit: 1 << 16, batch: sweepBatch, send: w.sendGroups}
 }
 
-func (e pendingEntry) request(key string) *protocol.Request {
+func (e pendingEntry) request(key target) *protocol.Request {
 	if e.nonce == "" {
-		return &protocol.Request{Verb: protocol.VerbLD, Key: []byte(key)}
+		return key.request()
 	}
-	r := &protocol.Request{Verb: protocol.VerbLA, Key: []byte(key), Nonce: []byte(e.nonce)}
+	r := &protocol.Request{Verb: protocol.VerbLA, Key: []byte(key.name), Nonce: []byte(e.nonce)}
 	if e.doubt > 0 {
 		r.Verb, r.FencedWriter, r.LeaseFor = protocol.VerbLW, true, e.doubt
 	}
@@ -217,7 +227,7 @@ func (s *pendingSet) count() int {
 func (w *writePath) sendKeys(ctx context.Context, keys []target, entries []pendingEntry) []error {
 	reqs, errs := make([]*protocol.Request, len(keys)), make([]error, len(keys))
 	for i, key := range keys {
-		reqs[i] = entries[i].request(key.name)
+		reqs[i] = entries[i].request(key)
 	}
 	w.round(ctx, reqs, indexes(len(keys)), errs, func(on *conn.Conn, i int, rep *conn.Reply) error {
 		if reqs[i].Verb == protocol.VerbLA {

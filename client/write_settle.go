@@ -47,6 +47,9 @@ func (w *writePath) settle(ctx context.Context, o writeOutcome, in Intents) {
 	var open openIntents
 	withoutCache := in.missed.ends(o)
 	reqs := slices.Concat(o.ends(in.list), withoutCache, in.dropAnnounced(o))
+	if o == committed {
+		in.attempt.spareDurable(reqs[:len(in.list)])
+	}
 	for i, err := range w.settleAll(ctx, reqs) {
 		switch key := string(reqs[i].Key); {
 		case err == nil:
@@ -56,7 +59,7 @@ func (w *writePath) settle(ctx context.Context, o writeOutcome, in Intents) {
 			if i < len(in.list)+len(withoutCache) {
 				stale = append(stale, key)
 			}
-			w.invalidateLater(target{protocol.VerbLD, key}, pendingEntry{nonce: string(reqs[i].Nonce)})
+			w.invalidateLater(rowKey(key), pendingEntry{nonce: string(reqs[i].Nonce)})
 		}
 	}
 	if open.count > 0 {

@@ -31,7 +31,8 @@ func (w *writePath) sweepOnce(ctx context.Context, sweeps []sweep, open []int, e
 	reqs := make([]*protocol.Request, len(sweeps))
 	for _, i := range open {
 		s := &sweeps[i]
-		reqs[i] = &protocol.Request{Verb: s.verb, Key: []byte(s.name), Peek: s.arrivals >= blindSweeps}
+		reqs[i] = s.request()
+		reqs[i].Peek = s.arrivals >= blindSweeps
 	}
 	w.round(ctx, reqs, open, errs, ackError)
 	var probed []int

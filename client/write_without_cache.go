@@ -207,7 +207,7 @@ func (w *writePath) reopen(ctx context.Context, m *unprotected) {
 			stale = append(stale, key)
 		}
 		if b.got == nil {
-			w.invalidateLater(target{protocol.VerbLD, key}, pendingEntry{nonce: b.nonce, doubt: b.req.LeaseFor})
+			w.invalidateLater(rowKey(key), pendingEntry{nonce: b.nonce, doubt: b.req.LeaseFor})
 		}
 	}
 	w.reportWithout(m, stale)

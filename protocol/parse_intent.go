@@ -45,7 +45,7 @@ func (p *Parser) checkTag() {
 	}
 }
 
-// parseLC parses lc: <key> L<token>, or <tag> G U<nonce>.
+// parseLC parses lc: <key> L<token> and maybe C, or <tag> G U<nonce>.
 func (p *Parser) parseLC() {
 	p.leaseKey()
 	for flag, arg := p.nextFlag(); flag != 0; flag, arg = p.nextFlag() {
@@ -56,13 +56,15 @@ func (p *Parser) parseLC() {
 			p.nonce(arg)
 		case 'G':
 			p.req.OnTag = p.bare(flag, arg)
+		case 'C':
+			p.req.OnlyRows = p.bare(flag, arg)
 		default:
 			p.badFlag(flag)
 		}
 	}
 	if p.req.OnTag {
 		p.leaseDone()
-		p.checkTagIntent(!p.req.HasToken)
+		p.checkTagIntent(!p.req.HasToken && !p.req.OnlyRows)
 		return
 	}
 	if p.req.Nonce != nil {

@@ -4,9 +4,12 @@ package protocol
 func (p *Parser) parseLD() {
 	p.leaseKey()
 	for flag, arg := p.nextFlag(); flag != 0; flag, arg = p.nextFlag() {
-		if flag == 'S' {
+		switch flag {
+		case 'S':
 			p.req.StaleFor, _ = p.u32(flag, arg)
-		} else {
+		case 'C':
+			p.req.OnlyRows = p.bare(flag, arg)
+		default:
 			p.badFlag(flag)
 		}
 	}
@@ -22,9 +25,12 @@ func (p *Parser) parseLT() {
 func (p *Parser) parseLP() {
 	p.leaseKey()
 	for flag, arg := p.nextFlag(); flag != 0; flag, arg = p.nextFlag() {
-		if flag == 'p' {
+		switch {
+		case flag == 'p':
 			p.req.Peek = p.bare(flag, arg)
-		} else {
+		case flag == 'C' && p.req.Verb == VerbLP:
+			p.req.OnlyRows = p.bare(flag, arg)
+		default:
 			p.badFlag(flag)
 		}
 	}

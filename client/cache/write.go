@@ -60,7 +60,7 @@ func (c *Cache[K, V]) Announce(ctx context.Context, ids ...K) error {
 	if err != nil {
 		return err
 	}
-	return client.Announce(context.WithValue(ctx, updateKey{}, nil), keys...) // they are spelled already
+	return hook.Of(c.client).Announce(ctx, keys)
 }
 
 // Invalidate drops values. A writer that does not use Update calls it after its commit. If it fails, or ctx has ended, the

@@ -16,8 +16,12 @@ import (
 //
 // If another caller changes the value meanwhile, change runs again with the new one. So it must have no other effects.
 // The calls of one client for one id take turns.
-func (s *Store[K, V]) Change(ctx context.Context, id K, change func(value *V) error) (V, error) {
-	return s.atomically(ctx, id, func(key string, old *item, value *V) (bool, error) {
+func (s *Store[K, V]) Change(ctx context.Context, id K, change func(value *V) error) (none V, _ error) {
+	key, err := s.space.keyToWrite(ctx, id)
+	if err != nil {
+		return none, err
+	}
+	return s.atomically(ctx, key, func(old *item, value *V) (bool, error) {
 		if err := change(value); err != nil {
 			return false, ownError{err}
 		}
@@ -41,8 +45,12 @@ type ownError struct{ error }
 
 // Take removes a value and returns it, or returns ErrNotFound. At most one caller gets it. After ErrOutcomeUnknown, the value may
 // be gone although nobody has got it.
-func (s *Store[K, V]) Take(ctx context.Context, id K) (V, error) {
-	return s.atomically(ctx, id, func(key string, old *item, _ *V) (bool, error) {
+func (s *Store[K, V]) Take(ctx context.Context, id K) (none V, _ error) {
+	key, err := s.space.key(id)
+	if err != nil {
+		return none, err
+	}
+	return s.atomically(ctx, key, func(old *item, _ *V) (bool, error) {
 		if old == nil {
 			return false, ErrNotFound
 		}
@@ -51,7 +59,7 @@ func (s *Store[K, V]) Take(ctx context.Context, id K) (V, error) {
 }
 
 // conditionalWrite changes a key if that still has the item old, which is nil for none. value is the decoded item.
-type conditionalWrite[V any] func(key string, old *item, value *V) (done bool, _ error)
+type conditionalWrite[V any] func(old *item, value *V) (done bool, _ error)
 
 // maxTurn lets the next caller begin beside one that is slow, or that waits for it.
 const maxTurn = time.Second
@@ -59,11 +67,7 @@ const maxTurn = time.Second
 var errConflicts = errors.New("leasecache: other callers keep changing the value; nothing was stored")
 
 // atomically reads a value and calls write, until no other caller comes between the two.
-func (s *Store[K, V]) atomically(ctx context.Context, id K, write conditionalWrite[V]) (none V, _ error) {
-	key, err := s.space.key(id)
-	if err != nil {
-		return none, err
-	}
+func (s *Store[K, V]) atomically(ctx context.Context, key string, write conditionalWrite[V]) (none V, _ error) {
 	turn, err := s.space.hooks.Changers.Await(ctx, []string{key}, maxTurn)
 	if err != nil {
 		return none, err
@@ -114,7 +118,7 @@ func (a *attempts[K, V]) next(ctx context.Context) (value V, done bool, _ error)
 	if err != nil {
 		return value, false, err
 	}
-	done, err = a.write(a.key, old, &value)
+	done, err = a.write(old, &value)
 	switch own, isOwn := err.(ownError); {
 	case isOwn:
 		return value, false, own.error

@@ -30,7 +30,7 @@ func BenchmarkBesideGomemcache(b *testing.B) {
 	require.NoError(b, err)
 	defer c.Close()
 	ctx, cart := b.Context(), Cart{[]int{1, 2, 3}}
-	carts := store.New[int, Cart](c, "cart", time.Hour)
+	carts := store.New[int, Cart](c, "cart", time.Hour).MayLose()
 	declare := exec.Command(process.Binary(b, "leasectl"), "--server", nodes.Admin(0), "durable", "add", "durable:")
 	output, err := declare.CombinedOutput()
 	require.NoError(b, err, "%s", output)

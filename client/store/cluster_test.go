@@ -53,8 +53,8 @@ func newShop(t *testing.T, addr string) *shop {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	return &shop{
-		Client: c, t: t, carts: store.New[int, Cart](c, "cart", time.Hour),
-		visits: store.NewCounter[int](c, "visit", time.Hour), jobs: store.NewLock[int](c, "job", time.Minute),
+		Client: c, t: t, carts: store.New[int, Cart](c, "cart", time.Hour).MayLose(),
+		visits: store.NewCounter[int](c, "visit", time.Hour), jobs: store.NewLock[int](c, "job", time.Minute).MayLose(),
 	}
 }
 
@@ -103,7 +103,7 @@ func (s *shop) requireRound(round int) {
 	})
 }
 
-func TestSchedule_S4_AKilledNode(t *testing.T) {
+func TestValuesSurviveTheFencesAfterAKilledNode(t *testing.T) {
 	nodes := startCluster(t)
 	s := newShop(t, nodes.Listen(0))
 	s.forAll(s.updatePrice)
@@ -119,29 +119,10 @@ func TestSchedule_S4_AKilledNode(t *testing.T) {
 	require.Positive(t, s.Stats().Fences)
 }
 
-// No map and no connection shows this doubt.
-func TestSchedule_S4_ADoubtWithoutASign(t *testing.T) {
-	process.NeedsTime(t)
-	node := process.Start(t, process.Options{Flags: []string{"--shards", "1"}})
-	s := newShop(t, node.Listen)
-	for id := range 3 {
-		_, err := s.visits.Add(t.Context(), id, 1)
-		require.NoError(t, err)
-	}
-	leasectl(t, node.Admin, "flush", "--doubt")
-
-	for want := range uint64(2) {
-		sum, err := s.visits.Add(t.Context(), 7, 1)
-		require.NoError(t, err)
-		require.Equal(t, want+1, sum)
-		require.NoError(t, s.readPrice(t.Context(), 7))
-	}
-}
-
 func TestACleanRestartWithOpenUpdatesHidesOnlyRows(t *testing.T) {
 	process.NeedsCluster(t)
 	for _, kind := range []string{"F", "B"} {
-		nodes := process.StartCluster(t, process.Options{Flags: []string{"--shards", "1"}})
+		nodes := process.StartCluster(t, process.Options{Flags: []string{"--shards", "1", "--warm-restart", "15m"}})
 		addr := nodes.Listen(0)
 		require.NoError(t, newShop(t, addr).carts.Set(t.Context(), 1, Cart{[]int{1}}))
 		ask(t, addr, "set price:2 0 0 1\r\n5")
@@ -152,10 +133,10 @@ func TestACleanRestartWithOpenUpdatesHidesOnlyRows(t *testing.T) {
 
 		c, err := client.New(client.Options{Addr: addr, RequestTimeout: time.Minute}) // it has no Fencer
 		require.NoError(t, err)
-		carts := store.New[int, Cart](c, "cart", time.Hour)
+		carts := store.New[int, Cart](c, "cart", time.Hour).MayLose()
 		requireItems(t, carts.Sliding(), 1, 1)
 		require.NoError(t, carts.Set(t.Context(), 2, Cart{[]int{2}}))
-		require.Equal(t, "EN", ask(t, addr, "mg price:2 v"))
+		require.Regexp(t, "^QU ", ask(t, addr, "lg price:2 v"))
 		require.NoError(t, newShop(t, addr).readPrice(t.Context(), 1))
 		requireItems(t, carts, 1, 1)
 		requireItems(t, carts, 2, 2)

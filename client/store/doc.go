@@ -8,15 +8,16 @@
 //
 // [Store] has values of any type, [Counter] has numbers, and [Lock] lets one caller at a time do something. They use
 // the connections, namespace and login of their client, and the ids, tenants and codecs of package cache. Each needs a
-// name that no cache has, and that no rule of a follower covers.
+// name that no cache has.
 //
 // Nobody can load these values again, so nothing fails in silence. A call goes on while other nodes take over from a
 // lost one, for at most client.Options.RetryFor, and then fails with client.ErrUnavailable. It never reports an outage
 // as ErrNotFound, and never applies a change twice. If the reply to a change is lost, the error is ErrOutcomeUnknown.
 //
-// Declare each name durable, as in `leasectl durable add shop:cart:`. Its values are then on the disks of two nodes, and
-// survive a power failure. Otherwise a node that crashes loses them, and a full one evicts them.
-// docs/client/store.md has the details.
+// Declare the name of each store and lock durable, as in `leasectl durable add shop:cart:`. Its values are then on the disks of
+// two nodes, and survive a power failure. Otherwise it refuses to write, unless the program calls MayLose. Counters need no
+// declaration, and neither does a cache of package clienttest or a node with --ephemeral. docs/client/store.md
+// has the details.
 //
 // A loader of package cache that uses this package returns a value that is not cached.
 package store

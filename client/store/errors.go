@@ -30,6 +30,10 @@ var (
 	// for a value whose last change has failed with ErrOutcomeUnknown.
 	ErrDisk = plain.ErrDisk
 
+	// ErrNotDurable means that a Store or a Lock has refused to write, because its name is not declared durable. The error has the
+	// command that declares it.
+	ErrNotDurable = plain.ErrNotDurable
+
 	// ErrCodec means that a value cannot be encoded without a loss, or that the stored one cannot be decoded. The stored value
 	// stays. It is cache.ErrCodec.
 	ErrCodec = typed.ErrCodec

@@ -11,15 +11,14 @@ import (
 
 // Lock has locks of one kind, such as one for each job. It is safe for concurrent use.
 //
-// A holder that pauses for too long can admit a second one. So can a crash of the lock's node, unless the lock is durable and has
-// a backup. Where that would do harm, let the database reject the older token.
+// A holder that pauses for too long can admit a second one. Where that would do harm, let the database reject the older token.
 type Lock[K comparable] struct{ space space[K] }
 
 // longestLock keeps the times of a holder from overflowing.
 const longestLock = 100 * 365 * 24 * time.Hour
 
 // NewLock returns locks whose keys are as in [New]. ttl is how long the lock of a holder that has died stays taken. It is rounded
-// up to seconds, and must be positive.
+// up to seconds, and must be positive. Do and TryDo return ErrNotDurable unless the name is declared durable.
 func NewLock[K comparable](c *client.Client, name string, ttl time.Duration) *Lock[K] {
 	l := &Lock[K]{newSpace[K](c, "lock", name, min(ttl, longestLock))}
 	if ttl == 0 {
@@ -30,6 +29,14 @@ func NewLock[K comparable](c *client.Client, name string, ttl time.Duration) *Lo
 
 // Tenant returns the locks of one tenant.
 func (l *Lock[K]) Tenant(name string) *Lock[K] { return &Lock[K]{l.space.ofTenant(name)} }
+
+// MayLose returns locks that also work under a name that is not durable. A crash, a restart, a flush or a full node can then
+// admit a second holder.
+func (l *Lock[K]) MayLose() *Lock[K] {
+	own := *l
+	own.space.plain.MayLose = true
+	return &own
+}
 
 // Do waits for a lock until ctx ends, calls fn, and releases the lock. It renews the lock while fn runs. If it cannot, the
 // context of fn ends before the lock can expire, and Do returns an error that matches ErrLockLost, and also the error of fn.
@@ -52,7 +59,7 @@ func (l *Lock[K]) TryDo(ctx context.Context, id K, fn func(ctx context.Context, 
 func (l *Lock[K]) do(
 	ctx context.Context, id K, take func(*holder, context.Context) error, fn func(context.Context, uint64) error,
 ) error {
-	key, err := l.space.key(id)
+	key, err := l.space.keyToWrite(ctx, id)
 	if err != nil {
 		return err
 	}

@@ -147,7 +147,7 @@ func TestSchedule_S5_TheNextHoldersLockStays(t *testing.T) {
 
 func TestSchedule_S3_ARefusedRenewalLosesTheLock(t *testing.T) {
 	c := newTampering(t, testnode.Start(t))
-	err := store.NewLock[int](c.Client, "job", 5*time.Second).Do(t.Context(), 1, func(ctx context.Context, _ uint64) error {
+	err := store.NewLock[int](c.Client, "job", 5*time.Second).MayLose().Do(t.Context(), 1, func(ctx context.Context, _ uint64) error {
 		c.next.Store(&fault{"ms", "mn", refusal})
 		<-ctx.Done()
 		return ctx.Err()
@@ -205,7 +205,7 @@ func TestCloseWaitsBrieflyForReleases(t *testing.T) {
 			server := clienttest.Start(t)
 			c := server.Client(client.Options{})
 			var closing sync.WaitGroup
-			_ = store.NewLock[string](c, "job", math.MaxInt64).Do(t.Context(), "report", func(context.Context, uint64) error {
+			_ = store.NewLock[string](c, "job", math.MaxInt64).MayLose().Do(t.Context(), "report", func(context.Context, uint64) error {
 				closing.Go(func() { _ = c.Close() })
 				time.Sleep(work)
 				return nil

@@ -34,8 +34,8 @@ func TestAValueWithItsOwnEnd(t *testing.T) {
 func TestOneCallerTakesAValue(t *testing.T) {
 	ctx, n := t.Context(), testnode.Start(t)
 	c := newTampering(t, n)
-	resets := store.New[int, int](c.Client, "reset", 0)
-	others := store.New[int, int](n.Client(t), "reset", 0)
+	resets := store.New[int, int](c.Client, "reset", 0).MayLose()
+	others := store.New[int, int](n.Client(t), "reset", 0).MayLose()
 	for id := range 100 {
 		require.NoError(t, resets.Set(ctx, id, 1))
 		other := make(chan int)
@@ -79,7 +79,7 @@ func TestACounterTellsItsWindow(t *testing.T) {
 func TestChangeKeepsAnotherClientsFlags(t *testing.T) {
 	n := testnode.Start(t)
 	ask(t, n.Addr, "set cart:7 2 0 2\r\n{}")
-	_, err := store.New[int, Cart](n.Client(t), "cart", 0).Change(t.Context(), 7, addItem(1))
+	_, err := store.New[int, Cart](n.Client(t), "cart", 0).MayLose().Change(t.Context(), 7, addItem(1))
 	require.NoError(t, err)
 	require.Equal(t, "HD f2", ask(t, n.Addr, "mg cart:7 f"))
 }

@@ -33,23 +33,26 @@ func requireItems(t *testing.T, carts *store.Store[int, Cart], id int, items ...
 	require.Equal(t, items, cart.Items)
 }
 
-func TestAnIDThatLosesAFieldKeepsItsKey(t *testing.T) {
+func TestAnIDThatLosesAFieldIsRefused(t *testing.T) {
 	type day struct {
 		Shop int
 		time.Time
 	}
-	c := testnode.Start(t).Client(t)
+	ctx, c := t.Context(), clienttest.New(t)
+	require.NoError(t, store.New[time.Time, int](c, "total", time.Hour).Set(ctx, time.Time{}, 5))
 	totals := store.New[day, int](c, "total", time.Hour)
-	require.EqualValues(t, 1, c.Stats().Warnings["lost field"])
-	require.NoError(t, totals.Set(t.Context(), day{Shop: 1}, 5))
-	stored, err := store.New[time.Time, int](c, "total", time.Hour).Get(t.Context(), time.Time{})
-	require.NoError(t, err)
-	require.Equal(t, 5, stored)
+	_, readErr := totals.Get(ctx, day{Shop: 2})
+	_, countErr := store.NewCounter[day](c, "visit", 0).Add(ctx, day{}, 1)
+	lockErr := store.NewLock[day](c, "job", time.Second).TryDo(ctx, day{}, nil)
+	for _, err := range []error{readErr, totals.Set(ctx, day{Shop: 1}, 6), totals.Delete(ctx, day{}), countErr, lockErr} {
+		require.ErrorIs(t, err, client.ErrInvalid)
+		require.ErrorContains(t, err, "loses its field Shop")
+	}
 }
 
 func TestCallsAndTheirRequests(t *testing.T) {
 	ctx, c := t.Context(), newTampering(t, testnode.Start(t))
-	carts := store.New[int, Cart](c.Client, "cart", time.Hour)
+	carts := store.New[int, Cart](c.Client, "cart", time.Hour).MayLose()
 	requireItems(t, carts, 7)
 	require.NoError(t, carts.Add(ctx, 7, Cart{[]int{1}}))
 	require.NoError(t, carts.Set(ctx, 7, Cart{[]int{2}}))
@@ -75,7 +78,7 @@ func TestCallsAndTheirRequests(t *testing.T) {
 func TestOtherClientsShareKeysAndValues(t *testing.T) {
 	ctx, n := t.Context(), testnode.Start(t)
 	c := n.Client(t, func(o *client.Options) { o.Namespace = "shop/" })
-	carts := store.New[int, Cart](c, "cart", 0)
+	carts := store.New[int, Cart](c, "cart", 0).MayLose()
 	require.NoError(t, carts.Tenant("acme").Set(ctx, 7, Cart{[]int{1}}))
 	require.Equal(t, `VA 13 f0 t-1 {"Items":[1]}`, ask(t, n.Addr, "mg shop/cart@acme:7 v f t"))
 	requireItems(t, carts, 7)
@@ -94,8 +97,8 @@ func TestOtherClientsShareKeysAndValues(t *testing.T) {
 func TestTimesToLive(t *testing.T) {
 	ctx, server := t.Context(), clienttest.Start(t)
 	c := server.Client(client.Options{})
-	carts := store.New[int, Cart](c, "cart", time.Minute)
-	lasting := store.New[int, Cart](c, "lasting", 90*24*time.Hour)
+	carts := store.New[int, Cart](c, "cart", time.Minute).MayLose()
+	lasting := store.New[int, Cart](c, "lasting", 90*24*time.Hour).MayLose()
 	logins := store.NewCounter[int](c, "login", time.Minute)
 	count := func() uint64 {
 		sum, err := logins.Add(ctx, 1, 1)
@@ -127,7 +130,7 @@ func TestABadValueLeavesTheStoredOne(t *testing.T) {
 	}
 	ctx, n := t.Context(), testnode.Start(t, func(o *testnode.Options) { o.Server.MaxItem = 4000 })
 	c := n.Client(t)
-	accounts := store.New[int, account](c, "account", time.Hour)
+	accounts := store.New[int, account](c, "account", time.Hour).MayLose()
 	largest := account{Note: strings.Repeat("x", 4000-len(`{"Note":""}`))}
 	require.NoError(t, accounts.Set(ctx, 1, largest))
 
@@ -139,7 +142,7 @@ func TestABadValueLeavesTheStoredOne(t *testing.T) {
 	_, err = accounts.Change(ctx, 1, func(a *account) error { a.blocked = true; return nil })
 	require.ErrorIs(t, err, store.ErrCodec)
 	require.ErrorContains(t, err, "value.blocked")
-	_, err = store.New[int, Cart](c, "account", time.Hour, cache.Gob()).Change(ctx, 1, addItem(1))
+	_, err = store.New[int, Cart](c, "account", time.Hour, cache.Gob()).MayLose().Change(ctx, 1, addItem(1))
 	require.ErrorIs(t, err, store.ErrCodec)
 	require.NotErrorIs(t, err, store.ErrNotFound)
 	_, err = store.NewCounter[int](n.Client(t), "account", time.Hour).Add(ctx, 1, 1)
@@ -148,7 +151,7 @@ func TestABadValueLeavesTheStoredOne(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, largest, got)
 
-	lossy := store.New[int, account](c, "account", time.Hour, cache.AllowLoss("blocked"), cache.Compress(100))
+	lossy := store.New[int, account](c, "account", time.Hour, cache.AllowLoss("blocked"), cache.Compress(100)).MayLose()
 	require.NoError(t, lossy.Set(ctx, 1, account{largest.Note + largest.Note, true}))
 	got, err = accounts.Get(ctx, 1)
 	require.NoError(t, err)
@@ -189,7 +192,7 @@ func TestTheValueOfAnotherProgramsCache(t *testing.T) {
 
 func TestALoaderThatReadsAStoreIsNotCached(t *testing.T) {
 	ctx, c := t.Context(), clienttest.New(t)
-	carts := store.New[int, Cart](c, "cart", time.Hour)
+	carts := store.New[int, Cart](c, "cart", time.Hour).MayLose()
 	sizes := cache.New(c, "size", func(ctx context.Context, id int) (int, error) {
 		cart, err := carts.Get(ctx, id)
 		return len(cart.Items), err
@@ -216,7 +219,7 @@ func TestACrowdChangesOneValue(t *testing.T) {
 		instances = append(instances, c)
 		for range callers {
 			all.Go(func() {
-				_, err := store.New[int, int](c, "sum", time.Hour).Change(t.Context(), 1, func(sum *int) error { *sum++; return nil })
+				_, err := store.New[int, int](c, "sum", time.Hour).MayLose().Change(t.Context(), 1, func(sum *int) error { *sum++; return nil })
 				assert.NoError(t, err)
 			})
 		}
@@ -254,7 +257,7 @@ func TestSchedule_S1_AnOutageIsNoMiss(t *testing.T) {
 // S2: 1 A change is made, and its reply is lost. 2 It is sent again.
 func TestSchedule_S2_ALostReplyIsNotRepeated(t *testing.T) {
 	ctx, c := t.Context(), newTampering(t, testnode.Start(t))
-	carts, logins := store.New[int, Cart](c.Client, "cart", 0), store.NewCounter[int](c.Client, "login", 0)
+	carts, logins := store.New[int, Cart](c.Client, "cart", 0).MayLose(), store.NewCounter[int](c.Client, "login", 0)
 	for i, reply := range []string{"", "SERVER_ERROR unavailable: n2: no reply; it is unknown whether it was done"} {
 		c.next.Store(&fault{verb: "ma", reply: reply})
 		_, err := logins.Add(ctx, i, 1)
@@ -274,7 +277,7 @@ func TestSchedule_S2_ALostReplyIsNotRepeated(t *testing.T) {
 // S3: 1 A node without a session refuses a change, and removes the value. 2 The change is repeated, and starts from zero.
 func TestSchedule_S3_ARefusalMayHaveRemovedTheValue(t *testing.T) {
 	ctx, c := t.Context(), newTampering(t, testnode.Start(t))
-	carts, logins := store.New[int, Cart](c.Client, "cart", 0), store.NewCounter[int](c.Client, "login", 0)
+	carts, logins := store.New[int, Cart](c.Client, "cart", 0).MayLose(), store.NewCounter[int](c.Client, "login", 0)
 	c.next.Store(&fault{"ms", "mn", refusal})
 	require.NoError(t, carts.Set(ctx, 7, Cart{[]int{1}}))
 	c.next.Store(&fault{"ms", "mn", refusal})
@@ -298,7 +301,7 @@ func TestAKeyThatAcceptsNoStores(t *testing.T) {
 	c := n.Client(t, func(o *client.Options) { o.RetryFor = 50 * time.Millisecond })
 	ask(t, n.Addr, "lw cart:7 F e60000")
 	ask(t, n.Addr, "lw login:7 F e60000")
-	carts := store.New[int, Cart](c, "cart", 0)
+	carts := store.New[int, Cart](c, "cart", 0).MayLose()
 	_, changeErr := carts.Change(ctx, 7, addItem(1))
 	_, countErr := store.NewCounter[int](c, "login", 0).Add(ctx, 7, 1)
 	for _, err := range []error{carts.Set(ctx, 7, Cart{}), carts.Add(ctx, 7, Cart{}), changeErr, countErr} {
@@ -322,7 +325,7 @@ func TestAValueSurvivesTheFence(t *testing.T) {
 			return nil
 		})
 	})
-	carts := store.New[int, Cart](c.Client, "cart", 0)
+	carts := store.New[int, Cart](c.Client, "cart", 0).MayLose()
 	ask(t, n.Addr, "lw price:1 F e60000")
 	n.Restart(t)
 	require.Eventually(t, func() bool { _, err := c.Peek(ctx, "k"); return err == nil }, time.Minute, time.Millisecond)

@@ -135,8 +135,8 @@ func (w *Caller) TakeBackups() (wait durable.Wait) {
 }
 
 // invalidateDurable is the part of ld and lc for a durable key.
-func (s *localShard) invalidateDurable(hash uint64, key []byte) {
-	if s.isDurable(key) {
+func (w *Caller) invalidateDurable(s *localShard, hash uint64, key []byte) {
+	if s.isDurable(key) && !w.OnlyRows {
 		s.durable.Delete(hash, key)
 	}
 }
@@ -151,7 +151,7 @@ func (s *localShard) deleteUnlessNewer(now, sent int64, hash uint64, key []byte)
 // flushDurable deletes the keys with a prefix that lies within a declaration. The shard is served.
 func (w *Caller) flushDurable(s *localShard, prefix string) error {
 	switch {
-	case !s.isDurable([]byte(prefix)), w.Flushed != nil && w.Flushed(s.id):
+	case w.OnlyRows, !s.isDurable([]byte(prefix)), w.Flushed != nil && w.Flushed(s.id):
 	case !s.durable.Owned():
 		return errMoving
 	case s.durable.AdmitChange() != nil:

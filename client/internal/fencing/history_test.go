@@ -170,7 +170,7 @@ func TestSchedule_H19_NoLostRowAfterTwoSeconds(t *testing.T) {
 		} {
 			t.Run(name+"/"+use, func(t *testing.T) {
 				withShop(t, func(t *testing.T, s *shop, db *primary, _ *clienttest.Cache) {
-					sessions := store.New[string, string](s.Client, "session", time.Hour)
+					sessions := store.New[string, string](s.Client, "session", time.Hour).MayLose()
 					require.NoError(t, sessions.Set(t.Context(), "ann", "logged in"))
 					pass(s, db)
 					s.requireCached(db, 100)

@@ -23,7 +23,7 @@ type counters struct {
 	reportDue atomic.Bool // whoever sets it may use reported
 	reported  Counts
 
-	warnedOfTokens, warnedOfLoss atomic.Bool
+	warnedOfTokens atomic.Bool
 }
 
 func (s *counters) add(verb protocol.Verb, code protocol.Code, err error) {

@@ -19,12 +19,13 @@ import (
 	"github.com/leasecache/leasecache/protocol"
 )
 
-// The errors of Sender.Do, beside the router's. Package store exports the first four, and describes them.
+// The errors of Sender.Do, beside the router's. Package store exports the first five, and describes them.
 var (
 	ErrOutcomeUnknown = errors.New("leasecache: it is unknown whether the change was made")
 	ErrTooLarge       = errors.New("leasecache: the value is too large")
 	ErrFull           = errors.New("leasecache: the room for durable values is full")
 	ErrDisk           = errors.New("leasecache: a disk for durable values is full or fails")
+	ErrNotDurable     = errors.New("leasecache: the name is not durable")
 	// ErrRemoved follows a request that depends on the stored value, and that was not executed.
 	ErrRemoved = errors.New("the node may have removed the value")
 )
@@ -52,13 +53,15 @@ type Transport struct {
 	Locks  Locks
 	InUse  atomic.Bool // the client has a store
 	stores storeTable
+	reread sharedReread
 }
 
 // Sender sends the requests of one store.
 type Sender struct {
 	*Transport
-	End    time.Time // unless it is zero, it replaces the time to live of each attempt
-	counts *counters
+	End     time.Time // unless it is zero, it replaces the time to live of each attempt
+	MayLose bool      // writes need no durable name
+	counts  *counters
 }
 
 // Sender returns the sender for a store with this name.
@@ -83,9 +86,6 @@ func (s Sender) Do(ctx context.Context, r *protocol.Request) (conn.Reply, error)
 		if !again {
 			s.counts.add(r.Verb, rep.Code, err)
 			s.reportSoon()
-			if err == nil {
-				s.warnIfNotDurable(ctx, r.Key)
-			}
 			return rep, err
 		}
 	}

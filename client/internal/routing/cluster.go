@@ -177,10 +177,21 @@ func (rt *Router) MaxItem(ctx context.Context, on *conn.Conn) (int, error) {
 	return rt.wire.MaxItem(ctx, on)
 }
 
-// RereadMap reads the map now. After an error, the last one stays.
-func (rt *Router) RereadMap(ctx context.Context) {
-	if on, err := rt.connect(ctx, ReadLane, nil, new(route)); err == nil {
-		rt.MapAt(ctx, on)
+// RereadMap reads the map now, from any node. After an error, the last one stays.
+func (rt *Router) RereadMap(ctx context.Context) error {
+	var w route
+	for {
+		on, err := rt.connect(ctx, ReadLane, nil, &w)
+		if err != nil {
+			return err
+		}
+		info, m, err := rt.askMap(ctx, on)
+		if err == nil {
+			return rt.adopt(info, m)
+		}
+		if !rt.shouldRetry(ctx, &w, true, on, err) {
+			return err
+		}
 	}
 }
 

@@ -56,7 +56,7 @@ var (
 		"write through Cache.Tenant, and name further values with Cache.Also"}
 	IDSpelling = &Cause{"id spelling", "an id has other spellings, whose writes would not reach its value, so that is not cached",
 		"pass cache.Normalize to cache.New"}
-	LostField = &Cause{"lost field", "the key of an id lacks one of its fields, so a cache caches nothing, and a store mixes up such ids",
+	LostField = &Cause{"lost field", "the key of an id lacks one of its fields, so its value is not cached",
 		"give the id's type its own MarshalText, which can keep today's keys, or name the embedded field, which gives new keys"}
 	NoRule = &Cause{"no rule", "no rule of a follower covers a key, so it is not cached",
 		"compare the key with the mapping, and run `leasectl follow install`"}
@@ -76,8 +76,6 @@ var (
 		"grant the role the function or catalog that the error names"}
 	FallingTokens = &Cause{"falling tokens", "the tokens of a lock can fall when the node restarts",
 		"if the database compares these tokens, give the node a --data-dir"}
-	NotDurable = &Cause{Name: "not durable",
-		Message: "the values of a store are not durable, so a crash, a flush or a full node loses them"}
 	Durable = &Cause{"durable", "the keys of a cache are durable, so it caches nothing",
 		"give the cache a name outside of the prefixes that `leasectl durable` lists"}
 	Failover = &Cause{Name: "failover",

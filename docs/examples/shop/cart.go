@@ -9,11 +9,14 @@ import (
 )
 
 // Cart has the pieces of each product that a customer has chosen. It exists only in the cache,
-// so declare it with `leasectl durable add cart:`, or a crash of a node may empty it.
+// so AddToCart fails until you have run `leasectl durable add cart:`.
 type Cart map[int64]int64
 
 // cartLife counts from the last use of a cart.
 const cartLife = 24 * time.Hour
+
+// MayLoseCarts is for a trial, whose cache has no durable keys. Call it before the first request.
+func (s *Shop) MayLoseCarts() { s.carts = s.carts.MayLose() }
 
 // Cart returns an empty cart if the customer has none. While the cache is unreachable it
 // returns an error, so that the page does not show a full cart as empty.

@@ -60,11 +60,11 @@ func startStores(ctx context.Context, c *cluster, running *sync.WaitGroup) *stor
 		instance, err := goclient.New(goclient.Options{Addr: c.Listen(node), Logger: slog.New(slog.DiscardHandler)})
 		require.NoError(c.t, err)
 		c.t.Cleanup(func() { _ = instance.Close() })
-		carts := store.New[int, uint64](instance, "cart", 0)
+		carts := store.New[int, uint64](instance, "cart", 0).MayLose()
 		visits := store.NewCounter[int](instance, "visit", 0)
-		jobs := store.NewLock[int](instance, "job", 5*time.Second)
-		tickets := store.New[int, uint64](instance, "ticket", 0)
-		accounts := store.NewLock[int](instance, "account", time.Hour)
+		jobs := store.NewLock[int](instance, "job", 5*time.Second).MayLose()
+		tickets := store.New[int, uint64](instance, "ticket", 0).MayLose()
+		accounts := store.NewLock[int](instance, "account", time.Hour).MayLose()
 		for id := range ids {
 			running.Go(func() {
 				for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {

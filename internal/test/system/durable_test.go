@@ -234,10 +234,9 @@ func TestTheClientNamesWhatIsDeclaredWrongly(t *testing.T) {
 	leasectl(t, p, "durable", "add", "shop:session:") // which the client's map still lacks
 	require.NoError(t, store.New[int, int](c, "session", 0).Set(ctx, 1, 1))
 	require.Empty(t, c.Stats().Warnings)
-	require.NoError(t, errors.Join(carts.Tenant("a").Set(ctx, 1, 1), carts.Tenant("b").Set(ctx, 1, 1)))
+	require.ErrorContains(t, carts.Tenant("a").Set(ctx, 1, 1), "`leasectl durable add shop:cart@`")
 	_, err = cache.New(c, "price", func(context.Context, int) (int, error) { return 1, nil }).Get(ctx, 1)
 	require.NoError(t, errors.Join(err, c.Close()))
-	require.Equal(t, 1, strings.Count(log.String(), "`leasectl durable add shop:cart@`"))
 	require.Contains(t, log.String(), "so it caches nothing")
 }
 

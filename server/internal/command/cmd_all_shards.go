@@ -99,7 +99,7 @@ func (e *executor) invalidateGroup(req *protocol.Request) {
 	case req.Verb == protocol.VerbLT:
 		e.onAllShards(req, invalidatingTag(bytes.Clone(req.Key)))
 	default:
-		e.onAllShards(req, e.node.flushingPrefix(string(req.Key)))
+		e.onAllShards(req, e.node.flushingPrefix(string(req.Key), req.OnlyRows))
 	}
 }
 
@@ -140,9 +140,10 @@ func (n *Node) logFlush(now, at int64) {
 }
 
 // flushingPrefix takes the root of the flush from the grants of all users, so an owner need not know who has sent it.
-func (n *Node) flushingPrefix(prefix string) forward.Operation {
+func (n *Node) flushingPrefix(prefix string, onlyRows bool) forward.Operation {
 	root := n.Users.Table().NarrowestGrant(prefix)
 	return func(by *owner.Caller, now int64, done func(shard.ID)) (lease.Token, error) {
+		by.OnlyRows = onlyRows
 		return 0, by.FlushPrefix(now, prefix, len(root), done)
 	}
 }

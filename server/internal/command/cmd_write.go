@@ -27,6 +27,7 @@ func appendFailure(dst []byte, err error) []byte {
 }
 
 func (e *executor) invalidate(req *protocol.Request) {
+	e.owner.OnlyRows = req.OnlyRows
 	token, err := e.owner.Invalidate(e.at.Now, shard.Hash(req.Key), req.Key, int64(req.StaleFor)*clock.Second)
 	if err != nil {
 		e.fail(req, err)
@@ -144,6 +145,7 @@ func (e *executor) intentCommit(req *protocol.Request) {
 		e.tagIntentEnd(req)
 		return
 	}
+	e.owner.OnlyRows = req.OnlyRows
 	out, err := e.owner.End(e.at.Now, shard.Hash(req.Key), req.Key, lease.Token(req.Token))
 	e.replyIntentEnd(req, out, err)
 }

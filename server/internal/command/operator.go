@@ -30,7 +30,8 @@ func (n *Node) Flush(ctx context.Context, from forward.Origin) error {
 
 // FlushPrefix is the command lp.
 func (n *Node) FlushPrefix(ctx context.Context, from forward.Origin, prefix string) error {
-	_, err := n.runOnAllShards(ctx, from, &protocol.Request{Verb: protocol.VerbLP, Key: []byte(prefix)}, n.flushingPrefix(prefix))
+	req := &protocol.Request{Verb: protocol.VerbLP, Key: []byte(prefix)}
+	_, err := n.runOnAllShards(ctx, from, req, n.flushingPrefix(prefix, false))
 	return err
 }
 

@@ -45,7 +45,7 @@ func (n *Node) MayNameDurable(req *protocol.Request) bool {
 
 // NamesDurable reports whether a request reads or changes the value of a durable key.
 func (n *Node) NamesDurable(req *protocol.Request) bool {
-	if len(n.Durable()) == 0 || req.OnTag {
+	if len(n.Durable()) == 0 || req.OnTag || req.OnlyRows {
 		return false
 	}
 	switch req.Verb {

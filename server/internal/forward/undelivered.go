@@ -59,7 +59,7 @@ func (c *Conn) attemptOf(req *protocol.Request) attempt {
 	}
 	// The old value of a durable key is no old copy of a row.
 	spared := a.kind == stats.FailedStore || !req.OnTag && (req.Verb == protocol.VerbLW || req.Verb == protocol.VerbLA)
-	if !removes || req.Peek || spared && c.node.IsDurable(req.Key) {
+	if !removes || req.Peek || spared && c.node.IsDurable(req.Key) || req.OnlyRows && c.node.MayBeDurable(req.Key) {
 		return attempt{}
 	}
 	if req.OnTag || req.Verb == protocol.VerbLT {

@@ -63,6 +63,7 @@ func open(dsn, server string) (*shop.Shop, error) {
 		return nil, err
 	}
 	s := shop.New(fence, c)
+	s.MayLoseCarts() // a real shop runs `leasectl durable add example_shop:cart:` instead
 	if err := s.Install(ctx, db); err != nil {
 		return nil, err
 	}

@@ -34,8 +34,8 @@ func newLeaseShop(ctx context.Context, config *setup, primary, source *pgxpool.P
 	s := &leaseShop{
 		client:   c,
 		fence:    fence,
-		sessions: store.New[int, session](c, "session", ttl).Sliding(),
-		carts:    store.New[int, []int](c, "cart", ttl),
+		sessions: store.New[int, session](c, "session", ttl).MayLose().Sliding(), // some stacks declare nothing
+		carts:    store.New[int, []int](c, "cart", ttl).MayLose(),
 	}
 	for t := range tables {
 		one := pgxfence.Query[int](fence, selects[t]+byID, scanRow)
