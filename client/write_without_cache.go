@@ -22,8 +22,8 @@ import (
 // COMMIT until the cache has acknowledged the key's invalidation, which the client repeats
 // until then. If the process ends first, they may get the old value until its time to live
 // ends. This happens if only this client was cut off from the cache, and also if the cache itself
-// was down: after a clean stop it loads its saved values, and serves the old value until the
-// invalidation reaches it. Only a crash, or --warm-restart 0, makes it start empty.
+// was down: after a clean stop it loads the values of typed caches, and serves the old one until the
+// invalidation reaches it.
 //
 // What still holds: other keys and other writers are as safe as ever, and so are the keys
 // of this update that have an intent. No value that was read before the acknowledged

@@ -27,7 +27,7 @@ func withDisk(c *Config, dir *memdisk.Dir) {
 }
 
 func startTier(t *testing.T, s *Server) {
-	_, err := s.Host().Load(nil, 0)
+	_, err := s.Host().Load(nil, 0, false)
 	require.NoError(t, err)
 }
 

@@ -30,8 +30,8 @@ func (s *Server) diskStats() *disk.Stats {
 }
 
 // Load starts the disk tier and loads saved values, before Serve; see owner.Owner.Load.
-func (h Host) Load(read func() ([]byte, error), age time.Duration) (values int, err error) {
-	return h.srv.owner.Load(read, age)
+func (h Host) Load(read func() ([]byte, error), age time.Duration, onlyGuarded bool) (values int, err error) {
+	return h.srv.owner.Load(read, age, onlyGuarded)
 }
 
 // OnStop sets a function that Stop calls when the gates are closed for good, and before it frees the memory. Call it before

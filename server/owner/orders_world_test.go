@@ -16,6 +16,7 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/internal/test/memdisk"
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/proof"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -149,7 +150,7 @@ func (w *world) load(name nodeName, frames [][]byte) {
 		}
 		frame, frames = frames[0], frames[1:]
 		return frame, nil
-	}, 0)
+	}, 0, false)
 	w.must(err)
 }
 
@@ -301,7 +302,7 @@ func (w *world) restart(name nodeName, whileDown func()) {
 	w.must(old.Stop(context.Background()))
 	w.pause()
 	var frames [][]byte
-	_, err := old.Save(context.Background(), func(frame []byte) error {
+	_, err := old.Save(context.Background(), proof.Coverage{}, func(frame []byte) error {
 		if frames = append(frames, bytes.Clone(frame)); len(frames) == 1 {
 			w.pause() // between the state of the shards and their values
 		}

@@ -10,6 +10,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/leasecache/leasecache/internal/reserved"
 	"github.com/leasecache/leasecache/internal/storage/disk"
 	"github.com/leasecache/leasecache/internal/storage/memory"
 	"github.com/leasecache/leasecache/lease"
@@ -19,6 +20,11 @@ import (
 // What a clean stop saves for the next start is a list of frames: savedState, the index of each of its shards if the tier has
 // rows, and records. Any beginning of the list is valid by itself. The indexes are saved, and not rebuilt from the rows, which
 // include void ones.
+//
+// The records of guarded values come first, and an empty frame ends them. A value is guarded if an invalidation that fails during the
+// stop is repeated. Most writers ignore such a failure, because memcached comes back empty:
+//
+//	1 The node stops and saves the value of k. 2 A writer changes the row, and its delete fails. 3 The node serves the old value.
 
 type savedState struct {
 	Now     int64 // from the origin of the records
@@ -52,9 +58,9 @@ func (w *Owner) HasValues() bool {
 	return w.Serving() > 0 && (w.cache.Stats().Items > 0 || w.tier != nil && w.tier.Stats().Rows > 0)
 }
 
-// Save follows Stop. It closes the tier, and then writes the frames for Load, until the context ends: first the values that were
-// read. write must not keep a frame. The error is its.
-func (w *Owner) Save(ctx context.Context, write func(frame []byte) error) (done Saved, err error) {
+// Save follows Stop. It closes the tier, and then writes the frames for Load, until the context ends. Of the guarded values
+// and of the others, those that were read come first. write must not keep a frame. The error is its.
+func (w *Owner) Save(ctx context.Context, rules Rules, write func(frame []byte) error) (done Saved, err error) {
 	now := w.clock()
 	state := savedState{Now: now - w.origin, Bumps: w.tags.Bumps()}
 	if w.tier != nil {
@@ -81,7 +87,7 @@ func (w *Owner) Save(ctx context.Context, write func(frame []byte) error) (done 
 		s.bucket.mu.Unlock()
 		more = flush()
 	}
-	for _, fetched := range []bool{true, false} {
+	addValues := func(guarded, fetched bool) {
 		for i := 0; more && i < len(w.buckets); i++ {
 			b := &w.buckets[i]
 			b.mu.Lock()
@@ -89,7 +95,11 @@ func (w *Owner) Save(ctx context.Context, write func(frame []byte) error) (done 
 				if it.Fetched != fetched {
 					return true
 				}
-				if r, ok := w.export(w.shardOf(shard.Hash(key)), key, &it); ok {
+				s := w.shardOf(shard.Hash(key))
+				if s.isGuarded(key, &it, rules) != guarded {
+					return true
+				}
+				if r, ok := w.export(s, key, &it); ok {
 					frame = r.append(frame, w.origin)
 					done.Values++
 				}
@@ -103,10 +113,35 @@ func (w *Owner) Save(ctx context.Context, write func(frame []byte) error) (done 
 			b.mu.Unlock()
 		}
 	}
+	addValues(true, true)
+	addValues(true, false)
+	if more && len(frame) > 0 {
+		more = flush()
+	}
+	more = more && flush() // the empty frame
+	addValues(false, true)
+	addValues(false, false)
 	if more {
 		err = write(frame)
 	}
 	return done, err
+}
+
+// Rules says which keys a follower invalidates.
+type Rules interface {
+	Covers(key []byte) bool  // a rule names the key
+	Follows(key []byte) bool // the key has a followed prefix
+}
+
+// isGuarded reports whether a follower or a Go client invalidates a value after a stop, or whether such values depend on it.
+func (s *localShard) isGuarded(key []byte, stored *memory.Item, rules Rules) bool {
+	if stored.Flags&reserved.CacheFlags != 0 {
+		it := fromMemory(stored)
+		if s.isCopy(shard.Hash(key), &it) {
+			return true
+		}
+	}
+	return reserved.NamesDatabase(string(key)) || rules.Follows(key) && (reserved.IsInternal(key) || rules.Covers(key))
 }
 
 // addTo adds an open shard to the state, and removes the values that its intents hide. The notes in the log stand for the intents
@@ -140,8 +175,8 @@ func (s *localShard) addTo(state *savedState, now int64) {
 // Load starts the tier, and loads what a former process of this node, in this cluster, began to save age ago. read returns its
 // frames, and then io.EOF; nil has none. Call Load once, before the first session. After an error the values so far stay.
 //
-// Whether the values of a shard are used is decided when it opens: see adoptKept.
-func (w *Owner) Load(read func() ([]byte, error), age time.Duration) (values int, err error) {
+// With onlyGuarded, it drops the other values, and all rows of the tier. Whether the values of a shard are used is decided when it opens: see adoptKept.
+func (w *Owner) Load(read func() ([]byte, error), age time.Duration, onlyGuarded bool) (values int, err error) {
 	savedAt := w.clock() - int64(age) // first: the time that reading takes must not be added to the values' lives
 	next := func() (frame []byte) {
 		if err == nil {
@@ -160,6 +195,12 @@ func (w *Owner) Load(read func() ([]byte, error), age time.Duration) (values int
 	if len(state.Disk.Files) == 0 {
 		indexes = nil
 	}
+	if onlyGuarded {
+		for range indexes {
+			next()
+		}
+		indexes, state.Disk = nil, disk.Contents{}
+	}
 	if w.tier != nil {
 		w.tier.Start(tierUser{w}, state.Disk, func() {
 			for ; len(indexes) > 0; indexes = indexes[1:] {
@@ -173,7 +214,7 @@ func (w *Owner) Load(read func() ([]byte, error), age time.Duration) (values int
 	for range indexes { // the rows are gone
 		next()
 	}
-	for frame := next(); err == nil; frame = next() {
+	for frame := next(); err == nil && !(onlyGuarded && len(frame) == 0); frame = next() {
 		values += w.loadValues(frame, savedAt)
 	}
 	if errors.Is(err, io.EOF) {

@@ -22,6 +22,7 @@ import (
 	"github.com/leasecache/leasecache/lease"
 	"github.com/leasecache/leasecache/server/durable"
 	"github.com/leasecache/leasecache/server/owner"
+	"github.com/leasecache/leasecache/server/proof"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -60,6 +61,8 @@ func Fetching(w *owner.Owner, now int64, key []byte, command func() error) error
 
 // Options of a Node.
 type Options struct {
+	OnlyGuarded bool // for Owner.Load
+
 	Dir   disk.Dir // nil: no tier
 	Size  int64    // of the tier; 0 is 4 MiB
 	Tags  int      // bumps that are remembered; 0 is 64
@@ -74,6 +77,7 @@ type Node struct {
 	Cache *memory.Cache
 	Tier  *disk.Tier
 	Epoch shard.Epoch // of the last Serve
+	Rules owner.Rules // for StopCleanly
 
 	t       testing.TB
 	began   time.Time
@@ -91,7 +95,7 @@ func (keeper) Quiet(context.Context, []shard.ID) error { return nil }
 func Start(t testing.TB, o Options) *Node {
 	cache, err := memory.New(memory.Options{Bytes: 600 << 10, MaxItem: 32 << 10, MaxPartitions: 1})
 	require.NoError(t, err)
-	n := &Node{Cache: cache, t: t, began: time.Now().Add(-time.Second)}
+	n := &Node{Cache: cache, Rules: proof.Coverage{}, t: t, began: time.Now().Add(-time.Second)}
 	if o.Dir != nil {
 		n.Tier = disk.New(disk.Options{Dir: o.Dir, Size: cmp.Or(o.Size, 4<<20), Memory: 1 << 20, Logger: slog.New(slog.DiscardHandler)})
 	}
@@ -101,7 +105,7 @@ func Start(t testing.TB, o Options) *Node {
 		Keeper: keeper{}, Cache: cache, Tier: n.Tier, Limits: limits, Clock: n.Now, Lost: o.Lost,
 		Durable: durable.Node{Memory: func() int64 { return 64 << 20 }, Reserve: func(int64) {}},
 	})
-	_, err = n.Load(o.Saved.Reader(), o.Age)
+	_, err = n.Load(o.Saved.Reader(), o.Age, o.OnlyGuarded)
 	require.NoError(t, err)
 	n.Extend(1, math.MaxInt64)
 	t.Cleanup(func() {
@@ -132,7 +136,7 @@ func (n *Node) Kill() {
 // StopCleanly ends the node, and returns what it has saved.
 func (n *Node) StopCleanly() (saved Frames) {
 	require.NoError(n.t, n.Stop(context.Background()))
-	_, err := n.Save(context.Background(), saved.Write)
+	_, err := n.Save(context.Background(), n.Rules, saved.Write)
 	require.NoError(n.t, err)
 	return saved
 }

@@ -28,7 +28,10 @@ const (
 
 // warmNode has no time limit that a busy machine reaches. The flags override that.
 func warmNode(flags ...string) process.Options {
-	for name, value := range map[string]any{"--shards": valueShards, "--session-ttl": longSession, "--stop-delay": "0s", "--drain-timeout": "50s"} {
+	defaults := map[string]any{
+		"--shards": valueShards, "--session-ttl": longSession, "--stop-delay": "0s", "--drain-timeout": "50s", "--warm-restart": "15m",
+	}
+	for name, value := range defaults {
 		if !slices.Contains(flags, name) {
 			flags = append(flags, name, fmt.Sprint(value))
 		}

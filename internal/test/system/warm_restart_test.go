@@ -1,6 +1,7 @@
 package system
 
 import (
+	"context"
 	"os"
 	"strings"
 	"testing"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/client"
+	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/internal/test/process"
 )
 
@@ -115,4 +118,37 @@ func TestStopDuringAWarmStart(t *testing.T) {
 	require.Eventually(t, func() bool { return strings.Contains(p.Log(), "loaded the saved values") }, process.StartTimeout, time.Millisecond)
 	require.NoError(t, p.Stop())
 	require.Equal(t, len(keys), hitsOf(t, process.Start(t, o), keys))
+}
+
+func TestADefaultRestartKeepsOnlyGuardedValues(t *testing.T) {
+	t.Parallel()
+	o := warmNode("--warm-restart", "auto")
+	o.DataDir = process.DataDir(t)
+	p := process.Start(t, o)
+	leasectl(t, p, "durable", "add", "cart:")
+	plain, carts := storeValues(t, p, numbered("k", 100)), storeValues(t, p, numbered("cart:", 100))
+	loads := 0
+	readRows := func() {
+		c, err := client.New(client.Options{Addr: p.Listen, RequestTimeout: patience})
+		require.NoError(t, err)
+		lists := cache.NewGenerations(c, "lists")
+		rows := cache.New(c, "row", func(_ context.Context, id int) (int, error) {
+			loads++
+			return id, nil
+		}).DependsOn(lists, func(int) []string { return []string{"all"} })
+		for id := range 100 {
+			_, err := rows.Get(t.Context(), id)
+			require.NoError(t, err)
+		}
+		require.NoError(t, c.Close())
+	}
+	readRows()
+	for range 2 {
+		require.NoError(t, p.Stop())
+		p = process.Start(t, o)
+		readRows()
+		require.Equal(t, 100, loads)
+		require.Equal(t, 100, hitsOf(t, p, carts))
+		require.Zero(t, hitsOf(t, p, plain))
+	}
 }

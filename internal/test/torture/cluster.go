@@ -48,6 +48,7 @@ func (r *run) nodeOptions(i int) process.Options {
 		"--memory", r.memory(), "--max-item-size", "32KiB", "--disk", process.DataDir(r), "--disk-size", "64MiB",
 		"--disk-memory", "9700KiB", // it leaves a little over 2 MiB for values, so that the large rows overflow to disk
 		"--io", transports[i],
+		"--warm-restart", []string{"15m", "auto"}[i%2],
 		// With more threads than cores, the kernel interrupts a node at any place while its other threads go on.
 		"--threads", "8",
 	}}

@@ -67,7 +67,7 @@ type Config struct {
 	DiskSize      int64  // bytes
 	DiskMemory    int64  // bytes; 0: see TierMemory
 	CopiedDurable string
-	WarmRestart   time.Duration // 0: never
+	WarmRestart   time.Duration // 0: never; see also IsAuto
 	MoveRate      int64         // bytes a second; 0: moves carry no values
 
 	// Set only by `leasecached memcached`; see package standin.

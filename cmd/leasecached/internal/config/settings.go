@@ -230,12 +230,12 @@ var groups = []group{
 		{"disk-memory", "SIZE", "0", quoted,
 			"part of --memory for the disk tier, at least 4MiB; the tier needs 25 to 35 bytes for each value on disk; 0 means a quarter of --memory",
 			bytesOrZero(func(c *Config) *int64 { return &c.DiskMemory }, minDiskMemory, maxMemory)},
-		{"warm-restart", "DURATION", "15m", quoted,
-			"how long saved values stay usable for the next start; " +
-				"a clean stop saves values in --data-dir if no other node takes them over; " +
+		{"warm-restart", "DURATION", "auto", quoted,
+			"how long all values that a clean stop has saved stay usable for the next start, also those whose delete has failed meanwhile; " +
+				"auto means 15m, and only followed keys and the values of typed caches, from memory; " +
 				"0 disables saving and loading, which does not concern durable values; " +
 				"also how long a node that cannot renew its session keeps its values",
-			orZero(duration(func(c *Config) *time.Duration { return &c.WarmRestart }, time.Second, 1000*time.Hour))},
+			setWarmRestart},
 		{"copied-durable-values", "ACTION", "auto", quoted,
 			"what a start does if the durable values on the disk are a copy: load them, after a move of --data-dir, or drop them; " +
 				"with auto, a single node refuses to start, and a member of a cluster drops them",

@@ -312,6 +312,13 @@ func orAuto(set setter) setter {
 	}
 }
 
+func setWarmRestart(c *Config, text string) error {
+	if strings.EqualFold(text, "auto") {
+		text = "15m"
+	}
+	return orZero(duration(func(c *Config) *time.Duration { return &c.WarmRestart }, time.Second, 1000*time.Hour))(c, text)
+}
+
 func setJoinToken(c *Config, text string) (err error) {
 	if text != "" {
 		c.JoinToken, err = certs.ParseToken(text)

@@ -29,6 +29,9 @@ type warmHead struct {
 	// Durable means that the frames of the durable values follow. Release 0.10.0 has put them before the cached values, into one file.
 	Durable bool `json:",omitempty"`
 
+	// GuardedFirst means that the guarded values are apart from the others; see owner.Owner.Save. The values of 0.15.0 load whole.
+	GuardedFirst bool `json:",omitempty"`
+
 	Journal consensus.Journal `json:",omitzero"` // only in the head of the journal
 }
 
@@ -45,7 +48,7 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 	if !ok && values.HasValues() {
 		m.log.Warn("values were lost: shards did not move before the stop", "shards", values.Serving(), "cure", "run `leasectl drain --wait` before a stop, or raise --drain-timeout")
 	}
-	head := warmHead{Mark: mark, ServedUntil: m.servedUntil}
+	head := warmHead{Mark: mark, ServedUntil: m.servedUntil, GuardedFirst: true}
 	hasDurable := false
 	if store := values.Durable(); store != nil {
 		defer m.closeJournal(ctx, store)
@@ -67,7 +70,7 @@ func (m *member) saveValues(ctx context.Context, values *owner.Owner) {
 		if err := head.writeTo(write); err != nil || m.warmFor == 0 {
 			return err
 		}
-		saved, err = values.Save(ctx, write)
+		saved, err = values.Save(ctx, m.srv.Proofs().Coverage(), write)
 		return err
 	})
 	if err != nil {
@@ -133,7 +136,7 @@ func (m *member) openCached() (*savedFile, error) {
 // loadValues starts the disk tier, and loads the durable values, and what the last stop has saved. m may be nil.
 func (m *member) loadValues(host server.Host) error {
 	if m == nil {
-		_, _ = host.Load(nil, 0) // without saved values Load cannot fail
+		_, _ = host.Load(nil, 0, false) // without saved values Load cannot fail
 		return nil
 	}
 	began := time.Now()
@@ -152,16 +155,21 @@ func (m *member) loadValues(host server.Host) error {
 		if !errors.Is(err, fs.ErrNotExist) {
 			m.log.Warn("cannot use the saved values; starting cold", "error", err)
 		}
-		_, _ = host.Load(nil, 0)
+		_, _ = host.Load(nil, 0, false)
 		return nil
 	}
-	values, err := host.Load(file.Read, age)
+	onlyGuarded := file.head.GuardedFirst && !m.keepsAll
+	values, err := host.Load(file.Read, age, onlyGuarded)
 	if err != nil {
 		m.log.Warn("cannot load all saved values; the rest are misses", "error", err)
 	}
 	m.log.Info("loaded the saved values; the node uses them only for shards that no other node has owned since the stop",
 		"in_memory", values, "age", age.Round(time.Millisecond), "took", time.Since(began).Round(time.Millisecond))
-	m.unreachableSince = cmp.Or(file.head.ServedUntil, file.head.At)
+	if onlyGuarded {
+		m.log.Info("plain values and the disk tier begin empty; declare sessions durable, or set --warm-restart to keep all values")
+	} else {
+		m.unreachableSince = cmp.Or(file.head.ServedUntil, file.head.At)
+	}
 	return nil
 }
 
@@ -176,7 +184,7 @@ func (m *member) loadDurableBefore(cached *savedFile) error {
 	return m.convert(cached)
 }
 
-// logOutage tells the operator, once after a warm start, for how long invalidations could not
+// logOutage tells the operator, once after a start with all values, for how long invalidations could not
 // reach the node. The node cannot know whether a writer ignored an invalidation that failed:
 //
 //  1. The node stops and saves the value of k.

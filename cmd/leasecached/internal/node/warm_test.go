@@ -41,7 +41,7 @@ func TestWarmStartLogsTheOutage(t *testing.T) {
 	}
 	// outage makes a warm start and returns what it logs.
 	outage := func() (length time.Duration, since time.Time) {
-		h, stop, reply := start("get k\r\n")
+		h, stop, reply := start("get k\r\n", "--warm-restart", "15m")
 		require.Equal(t, "VALUE k 0 1\r\n", reply)
 		require.NoError(t, stop())
 		lines := outageLine.FindAllStringSubmatch(h.stderr.String(), -1)
@@ -84,10 +84,18 @@ func TestWarmStartLogsTheOutage(t *testing.T) {
 	require.WithinDuration(t, earlier, since, 0)
 	require.GreaterOrEqual(t, length, 2*time.Minute)
 
-	h, stop, reply = start("get k\r\n", "--warm-restart", "0")
-	require.Equal(t, "END\r\n", reply)
+	// The values of 0.15.0 load whole, but only once.
+	editHead(t, dir, func(head map[string]any) { delete(head, "GuardedFirst") })
+	h, stop, reply = start("get k\r\n")
+	require.Equal(t, "VALUE k 0 1\r\n", reply)
 	require.NoError(t, stop())
-	require.NotRegexp(t, outageLine, h.stderr.String(), "a cold start has no values that could be stale")
+	require.Regexp(t, outageLine, h.stderr.String())
+	for _, setting := range []string{"auto", "0"} {
+		h, stop, reply = start("add k 0 0 1\r\nv\r\n", "--warm-restart", setting)
+		require.Equal(t, "STORED\r\n", reply)
+		require.NoError(t, stop())
+		require.NotRegexp(t, outageLine, h.stderr.String(), "this start has no values that could be stale")
+	}
 }
 
 // editHead changes the first frame of the saved values in dir.

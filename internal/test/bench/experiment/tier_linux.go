@@ -158,7 +158,9 @@ func tenfold(ctx context.Context, b *Bench) {
 // samples of 5000 keys.
 func restart(ctx context.Context, b *Bench) {
 	bytes := b.Scale.RestartBytes
-	s := b.start(ctx, b.Kinds[0], target.Options{Memory: bytes / 10, Disk: bytes / 5 * 6, Notes: true, Core: b.Cores.Server})
+	s := b.start(ctx, b.Kinds[0], target.Options{
+		Memory: bytes / 10, Disk: bytes / 5 * 6, Notes: true, Core: b.Cores.Server, Flags: []string{"--warm-restart", "15m"},
+	})
 	awaitReady(ctx, s)
 	keys, step := uint32(0), uint32(bytes/rowSize/200)
 	await(ctx, "the disk to fill", func() bool {
