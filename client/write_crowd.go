@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/leasecache/leasecache/client/internal/conn"
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/scope"
 	"github.com/leasecache/leasecache/client/internal/turns"
 	"github.com/leasecache/leasecache/protocol"
+	"github.com/leasecache/leasecache/shard"
 )
 
 // An update waits for its turn on a crowded key, and for room in a full shard. It holds no intent during either wait.
@@ -42,6 +45,35 @@ func (w *writePath) awaitTurn(ctx context.Context, keys []string, o *updateOptio
 func isFull(err error) bool {
 	se, ok := errors.AsType[*ServerError](err)
 	return ok && strings.Contains(se.Message, protocol.TextIntentsFull)
+}
+
+// excessKeys returns how many of the intents could never be open together, because they alone fill their nodes.
+func (w *writePath) excessKeys(all []pendingIntent) (excess int) {
+	m := w.router.LastMap()
+	if m == nil || len(m.Owners) != int(m.Shards) || !slices.ContainsFunc(all, func(b pendingIntent) bool { return isFull(b.err) }) {
+		return 0
+	}
+	counts := make([]int, m.Shards)
+	rooms := make(map[shard.Owner]protocol.IntentRoom) // of the nodes that have refused one
+	for i := range all {
+		id := conn.Namespace(w.o.Namespace).Shard(all[i].req.Key, m.Shards)
+		counts[id]++
+		if _, known := rooms[m.Owners[id]]; !known && isFull(all[i].err) {
+			if room, ok := protocol.ParseIntentRoom(all[i].err.Error()); ok {
+				rooms[m.Owners[id]] = room
+			}
+		}
+	}
+	for node, room := range rooms {
+		var owned []int
+		for id, count := range counts {
+			if m.Owners[id] == node {
+				owned = append(owned, count)
+			}
+		}
+		excess += room.Excess(owned)
+	}
+	return excess
 }
 
 // whileFull repeats begin while a shard has no room, until a time. It calls begin at least once.

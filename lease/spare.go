@@ -18,6 +18,14 @@ func (t *Table) hasRoom(count, limit int) bool {
 	return count < limit || spare != nil && count < MaxBorrowed && spare.used.Load() < int64(spare.Size)
 }
 
+// IntentRoom returns for how many intents the shard has room of its own, and how many more it shares with the others.
+func (t *Table) IntentRoom() (own, shared int) {
+	if spare := t.limits.Spare; spare != nil {
+		shared = spare.Size
+	}
+	return t.limits.Intents, shared
+}
+
 // countBorrowed follows each change of the numbers of intents and doubts.
 func (t *Table) countBorrowed() {
 	borrowed := max(0, t.intents-t.limits.Intents) + max(0, t.doubts-t.limits.Doubts)

@@ -124,8 +124,8 @@ func (c *composer) store(b []byte) []byte {
 func (c *composer) exptime(b []byte) []byte { return strconv.AppendInt(append(b, ' '), c.Exptime, 10) }
 
 func (c *composer) plainKey(b, key []byte) []byte {
-	if !PlainKey(key) {
-		c.fail("a key has 1 to %d bytes, without spaces or control bytes", MaxKey)
+	if !WordKey(key) {
+		c.fail("a key has 1 to %d bytes, without spaces or line feeds", MaxKey)
 	}
 	return append(append(b, ' '), key...)
 }

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/binary"
 )
@@ -12,10 +13,15 @@ var keyEncoding = base64.StdEncoding.Strict()
 // maxDecoded is how many bytes a decoder may need for a key.
 const maxDecoded = MaxKey/4*3 + 3
 
-// PlainKey reports whether the key can be written as it is: 1 to 250 bytes, no blank, no
-// control byte, no 0x7F. Lease and meta commands accept other keys as base64.
+// PlainKey reports whether the key can be shown as it is: 1 to 250 bytes, no blank, no
+// control byte, no 0x7F. Lease and meta commands write other keys as base64.
 func PlainKey(key []byte) bool {
 	return len(key) > 0 && len(key) <= MaxKey && printable(key)
+}
+
+// WordKey reports whether the key is one word of a line, which is all that memcached demands. Such a key may have control bytes.
+func WordKey(key []byte) bool {
+	return PlainKey(key) || len(key) > 0 && len(key) <= MaxKey && !bytes.ContainsAny(key, " \n")
 }
 
 // printable reports whether b has no blanks or control bytes.

@@ -17,7 +17,7 @@ func (p *Parser) parseGet() {
 		if !ok {
 			break
 		}
-		if !PlainKey(key) {
+		if !WordKey(key) {
 			p.badFormat()
 			p.req.Keys = keys[:0]
 			return

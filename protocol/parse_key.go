@@ -51,7 +51,7 @@ func (p *Parser) simpleKey(words int) bool {
 	}
 	p.req.NoReply = p.endsInNoReply()
 	key, _ := p.words.next()
-	if !PlainKey(key) {
+	if !WordKey(key) {
 		p.badFormat()
 		return false
 	}

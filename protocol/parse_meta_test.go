@@ -77,7 +77,7 @@ func TestMetaErrors(t *testing.T) {
 	many := " v s f t h l c k u q P L T1 N1 R1 C1 E1 I x"
 	for in, want := range map[string]string{
 		"mg\r\n": format, "mg \r\n": format, "md\r\n": format, "ma\r\n": format, "me\r\n": format, "me  \r\n": format,
-		"mg " + longKey + "k v v\r\n": format, "mg " + longKey + "k q\r\n": format, "mg a\x01\r\n": format, "mg \x7f b\r\n": decoding,
+		"mg " + longKey + "k v v\r\n": format, "mg " + longKey + "k q\r\n": format, "mg \x7f b\r\n": decoding,
 		"me " + longKey + "k\r\n": format, "me ZZZ b\r\n": format, "me a !\r\n": format,
 		// Bytes with which no flag begins are checked first.
 		"mg a !\r\n": format, "mg a {\r\n": format, "mg a \xc3\r\n": format, "mg a v v @\r\n": format, "ma a !\r\n": format,
@@ -102,7 +102,7 @@ func TestMetaErrors(t *testing.T) {
 		// byte that no flag has.
 		"ms\r\n": format, "ms a\r\n": format, "ms a S2\r\n": format, "ms a x\r\n": format, "ms a -1\r\n": format, "ms a 2147483646\r\n": format,
 		"ms a 000000000002\r\n": format, "ms a b 2\r\n": format, "ms a 2 !\r\n": format,
-		"ms a 2 v v\r\nhi\r\n": duplicate, "ms a 2 S100\r\nhi\r\n": invalid, "ms " + longKey + "k 2\r\nhi\r\n": format, "ms a\x01 2\r\nhi\r\n": format,
+		"ms a 2 v v\r\nhi\r\n": duplicate, "ms a 2 S100\r\nhi\r\n": invalid, "ms " + longKey + "k 2\r\nhi\r\n": format,
 		"ms a 2" + many + "\r\nhi\r\n": tooMany, "ms a 2 q Tx\r\nhi\r\n": token, "ms a 2 b\r\nhi\r\n": decoding,
 		"ms a 2 M\r\nhi\r\n": "CLIENT_ERROR invalid mode for ms M token\r\n", "ms a 2 Me\r\nhi\r\n": "CLIENT_ERROR invalid mode for ms M token\r\n",
 		"ms a 2 O" + longKey[:32] + "\r\nhi\r\n": opaque, "ms a 2 Mz O" + longKey[:32] + "\r\nhi\r\n": "CLIENT_ERROR invalid mode for ms M token\r\n",

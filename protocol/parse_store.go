@@ -48,7 +48,7 @@ func (p *Parser) endsInNoReply() bool { return string(p.words.last(maxWords-1)) 
 
 // plainKey takes the next word as the key if it is valid.
 func (p *Parser) plainKey() {
-	if key, _ := p.words.next(); PlainKey(key) {
+	if key, _ := p.words.next(); WordKey(key) {
 		p.req.Key = key
 	}
 }

@@ -89,6 +89,3 @@ const TextDurableAway = "the durable values of this shard wait for a node that i
 
 // TextOvertaken is the SERVER_ERROR for a store that has waited in a node while its key may have changed.
 const TextOvertaken = "not stored: the key may have changed while the request waited"
-
-// TextIntentsFull is a part of the SERVER_ERROR for an lw whose shard has no room.
-const TextIntentsFull = "too many write intents are open in this shard"

@@ -28,7 +28,7 @@ func appendKey(dst, key []byte) []byte {
 	return append(keyEncoding.AppendEncode(append(dst, ' '), key), " b"...)
 }
 
-// AppendCachedump appends the line of one item whose key is plain; expires is a
+// AppendCachedump appends the line of one item whose key is one word; expires is a
 // Unix time, 0 for never.
 func AppendCachedump(dst, key []byte, size int, expires int64) []byte {
 	dst = append(append(dst, "ITEM "...), key...)

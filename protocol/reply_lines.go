@@ -45,7 +45,7 @@ func (p *ReplyParser) sized() error {
 // key parses the next word as a key.
 func (p *ReplyParser) key() bool {
 	p.reply.Key, _ = p.words.next()
-	return PlainKey(p.reply.Key)
+	return WordKey(p.reply.Key)
 }
 
 // uint parses the next word as a number.
@@ -167,7 +167,7 @@ func (p *ReplyParser) flags() error {
 		flag, arg := word[0], word[1:]
 		switch flag {
 		case 'k':
-			r.Key, ok = arg, PlainKey(arg) && !decoded
+			r.Key, ok = arg, WordKey(arg) && !decoded
 		case 'b':
 			if len(r.Key) > 0 && !decoded {
 				r.Key, ok = decodeKey(&p.keyBuf, r.Key)

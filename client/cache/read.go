@@ -62,6 +62,9 @@ func (c *Cache[K, V]) getFromNode(ctx context.Context, id K, wantsCopy bool) (no
 // loaded does not affect the others.
 //
 // The rows are not from one snapshot, so one may show a commit that another still lacks.
+//
+// One call caches only as many missing rows as the nodes have room for leases: 64 in each shard at 1 GiB of --memory, and 20 at
+// 128 MiB. So with 1,024 shards, about 50,000 or 15,000 rows fit. It returns the others too, and the next call loads them again.
 func (c *Cache[K, V]) GetMany(ctx context.Context, ids []K) (map[K]V, error) {
 	return c.getMany(ctx, ids, nil)
 }

@@ -229,8 +229,11 @@ class DurableKeys:
         self.takeover = 0.0  # seconds
         self.asked = self.gave_up = -math.inf
 
+    def is_recent(self) -> bool:
+        return time.monotonic() < self.asked + MAP_EVERY
+
     def refresh(self, connection: Connection) -> None:
-        if time.monotonic() < self.asked + MAP_EVERY:
+        if self.is_recent():
             return
         [reply] = connection.exchange([request(f"lm m{self.version}" if self.version else "lm")])
         if reply.code == "VA":
@@ -341,6 +344,11 @@ class Cluster:
                     raise CacheError(reply.error())
                 warn(f"the cache has rejected a request with {reply.code}", reply.error())
         return replies
+
+    def is_durable(self, name: str) -> bool:
+        if not self.durable.is_recent():
+            self.attempt(request("mn"))  # any request refreshes the map
+        return name.encode().startswith(self.durable.prefixes)
 
     def change(self, line: str, data: bytes | None = None) -> Reply:
         """Send a request once. If it may have arrived, it is not repeated."""
@@ -585,14 +593,16 @@ class Load:
     def __init__(self) -> None:
         self.replica: str | None = None
         self.asked: set[str] = set()
+        self.has_queried = False
 
-    def __enter__(self) -> None:
+    def __enter__(self) -> "Load":
         if router.routers and not isinstance(router.routers[0], PrimaryRouter):
             router.routers = [PrimaryRouter(), *router.routers]
         self.databases = connections.all()
         for db in self.databases:
             db.execute_wrappers.insert(0, self.note_query)
         self.running, self.token = True, loading.set(self)
+        return self
 
     def __exit__(self, *_: object) -> None:
         self.running = False
@@ -602,6 +612,7 @@ class Load:
 
     def note_query(self, execute: Callable[..., Any], sql: str, params: Any, many: bool, context: dict[str, Any]) -> Any:
         db = context["connection"]
+        self.has_queried = True
         if db.vendor == "postgresql" and db.connection.info.parameter_status("in_hot_standby") == "on":
             self.replica = db.alias
         if db.vendor == "mysql" and db.alias not in self.asked:  # the server does not say so by itself
@@ -678,14 +689,16 @@ class Leasecache(BaseCache):
         """Return the cached value, or else the result of default(), which is cached unless the key is invalidated meanwhile."""
         name = self.make_and_validate_key(key, version)
         if not callable(default):  # it was computed before any lease, so this is a plain store
-            value = MISSING if self._bypasses(key) else self._read_or_drop(name, f"mg {name} v f")[0]
+            value = MISSING if self._bypasses(key, name) else self._read_or_drop(name, f"mg {name} v f")[0]
             with suppress(CacheError):
                 if value is MISSING and not self.add(key, default, timeout, version):
                     return self.get(key, default, version)
             return default if value is MISSING else value
         if current_load():  # a cached value may be about to be invalidated, after the one that is being made from it
-            return default()
+            return self._get_or_set_durable(key, default, timeout, version) if self._cluster.is_durable(name) else default()
         value, reply = self._read_or_drop(name, f"lg {name} v f")
+        if reply.code not in ("VA", "LE", "WT") and name.encode().startswith(self._cluster.durable.prefixes):
+            return self._get_or_set_durable(key, default, timeout, version)
         if reply.code == "WT" and name not in not_worth_waiting:
             value, reply = self._read_or_drop(name, f"lg {name} v f w{WAIT * 1000}", WAIT)
             if reply.code == "WT":
@@ -718,14 +731,25 @@ class Leasecache(BaseCache):
             not_worth_waiting.discard(name)
         return value
 
+    def _get_or_set_durable(self, key: Any, make: Callable[[], Any], timeout: Any, version: int | None) -> Any:
+        """A durable key has no lease, so a copy of a row could stay old there. Any other value is stored, as Django expects."""
+        if (value := self.get(key, MISSING, version)) is not MISSING:
+            return value
+        with Load() as load:
+            encode(value := make())  # which runs the query of a QuerySet
+        if load.has_queried or self.add(key, value, timeout, version):
+            return value
+        return self.get(key, value, version)
+
     def get(self, key: Any, default: Any = None, version: int | None = None) -> Any:
         name = self.make_and_validate_key(key, version)
-        value = MISSING if self._bypasses(key) else decode(name, self._cluster.attempt(request(f"mg {name} v f"))[0])
+        value = MISSING if self._bypasses(key, name) else decode(name, self._cluster.attempt(request(f"mg {name} v f"))[0])
         return default if value is MISSING else value
 
     def get_many(self, keys: Iterable[Any], version: int | None = None) -> dict[Any, Any]:
         found = {}
-        for batch in self._batches((key for key in keys if not self._bypasses(key)), version):
+        wanted = (key for key in keys if not current_load() or not self._bypasses(key, self.make_key(key, version)))
+        for batch in self._batches(wanted, version):
             replies = self._cluster.attempt(*(request(f"mg {name} v f") for _, name in batch))
             for (key, name), reply in zip(batch, replies, strict=True):
                 if (value := decode(name, reply)) is not MISSING:
@@ -821,9 +845,9 @@ class Leasecache(BaseCache):
         namespace = self._namespace(version) if distinct else ""
         return "".join(f" G{spell_tag(namespace, tag)}" for tag in distinct)
 
-    def _bypasses(self, key: Any) -> bool:
-        """Tell whether a plain read must miss. A session is no copy of a row: a miss would end it."""
-        return current_load() is not None and not str(key).startswith(SESSIONS)
+    def _bypasses(self, key: Any, name: str) -> bool:
+        """Tell whether a plain read must miss. A session or a durable value is no copy of a row: a miss would end it."""
+        return current_load() is not None and not str(key).startswith(SESSIONS) and not self._cluster.is_durable(name)
 
     def _read_or_drop(self, name: str, line: str, wait: float = 0) -> tuple[Any, Reply]:
         """Read a key. A value that cannot be decoded is made to expire, which needs no right to invalidate."""

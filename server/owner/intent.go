@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasecache/leasecache/internal/nap"
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/protocol"
 	"github.com/leasecache/leasecache/shard"
 )
 
@@ -72,7 +73,8 @@ func (w *Caller) Begin(now int64, hash uint64, key []byte, in Intent) (lease.Tok
 	}
 	token, length, err := s.table.Begin(now, hash, key, in.Kind, int64(in.Length), in.Nonce, w.By)
 	if errors.Is(err, lease.ErrFull) {
-		err = unavailable("%w", err)
+		own, shared := s.table.IntentRoom()
+		err = unavailable("%w %v", err, protocol.IntentRoom{Own: own, Shared: shared, Most: lease.MaxBorrowed})
 	}
 	return token, time.Duration(length), err
 }

@@ -18,6 +18,7 @@ const leastSwept = 16 << 10
 
 // sweepSoon asks for a walk over a bucket, which is locked.
 func (w *Owner) sweepSoon(b *bucket) {
+	b.mu.voidings++
 	if b.mu.sweepDue || b.mu.part.Live() < leastSwept {
 		return
 	}

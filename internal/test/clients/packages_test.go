@@ -30,7 +30,11 @@ func TestPackages(t *testing.T) {
 		t.Run(program[1], func(t *testing.T) {
 			t.Parallel()
 			s := newShop(t)
-			s.env = append(s.env, "ADDRESS="+process.Start(t, process.Options{}).Listen)
+			node := process.Start(t, process.Options{})
+			said, err := command(t, time.Minute, process.Binary(t, "leasectl"), "--server", node.Admin, "durable", "add", "shop:1:quota:").
+				CombinedOutput()
+			require.NoError(t, err, "%s", said)
+			s.env = append(s.env, "ADDRESS="+node.Listen)
 			s.env = append(s.env, "FULL="+startFullNode(t))
 			for variable, kind := range map[string]*database.Kind{"MARIADB_PORT": database.MariaDB, "MYSQL_PORT": database.MySQL} {
 				if program[0] == "node" || !kind.Wanted(t) {

@@ -69,10 +69,11 @@ var Deliberate = []Difference{
 		Match: func(f *Finding) bool { return f.after("ma", "T") || f.after("ma", "E") },
 	},
 	{
-		Name: "Control bytes", Example: []Step{lines("get a\tb")}, Ref: "END", Ours: "CLIENT_ERROR bad command line format",
-		Why: "leasecached rejects control bytes in keys, opaques and all other words. A key that an application takes from its input therefore cannot end a line or a word.",
+		Name: "Control bytes in an opaque", Example: []Step{lines("mg ${k0} Oa\tb")},
+		Ref: "EN Oa\tb", Ours: "CLIENT_ERROR bad command line format",
+		Why: "leasecached accepts control bytes only in keys.",
 		Match: func(f *Finding) bool {
-			return strings.HasPrefix(f.ours(), "CLIENT_ERROR ") && hasControl(f.Step)
+			return strings.HasPrefix(f.ours(), "CLIENT_ERROR ") && hasControl(f.Step) && strings.Contains(f.ref(), " O")
 		},
 		Shows: hasControl,
 	},

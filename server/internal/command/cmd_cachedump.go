@@ -6,8 +6,8 @@ import (
 	"github.com/leasecache/leasecache/server/owner"
 )
 
-// maxCachedump is memcached's limit for the reply.
-const maxCachedump = 2 << 20
+// maxCachedump limits the reply. memcached shows 2 MiB for each of its classes, and here all items are in one.
+const maxCachedump = slabClassCount * (2 << 20)
 
 // cachedump is a stats cachedump under way.
 type cachedump struct {
@@ -45,7 +45,7 @@ func (e *executor) statsCachedump(req *protocol.Request) bool {
 
 func (d *cachedump) proceed(e *executor, req *protocol.Request) bool {
 	done, err := d.walk(e, func(k owner.PageKey) bool {
-		if !protocol.PlainKey(k.Key) {
+		if !protocol.WordKey(k.Key) {
 			return true
 		}
 		expires := int64(0)

@@ -34,8 +34,10 @@ func (e *executor) stats(req *protocol.Request) bool {
 		e.statsEnd(req)
 	case string(what) == "cluster":
 		e.statsCluster(req)
-	case string(what) == "items", string(what) == "slabs":
-		e.statsReport(req, string(what))
+	case string(what) == "items":
+		return e.runLong(new(items), req)
+	case string(what) == "slabs":
+		e.statsReport(req, "slabs")
 	case string(what) == "sizes":
 		return e.statsSizes(req)
 	default:
@@ -43,6 +45,21 @@ func (e *executor) stats(req *protocol.Request) bool {
 	}
 	return true
 }
+
+// items is a stats items under way. It first removes the flushed values, because clients expect stats cachedump to list what it counts.
+type items struct{ sweep owner.Sweep }
+
+func (i *items) proceed(e *executor, req *protocol.Request) bool {
+	for range walkTurn {
+		if !e.owner.SweepFlushed(&i.sweep, e.at.Now) {
+			e.statsReport(req, "items")
+			return true
+		}
+	}
+	return false
+}
+
+func (*items) close(*executor) {}
 
 func (e *executor) statsReport(req *protocol.Request, name string) {
 	out, err := e.node.Server.AppendStats(e.out, name, e.at)

@@ -60,7 +60,7 @@ func TestStatsSizesTakesTurns(t *testing.T) {
 	}
 }
 
-func TestCachedumpIsBounded(t *testing.T) {
+func TestCachedumpListsMoreThanOneClassOfMemcached(t *testing.T) {
 	f := newTestExecutor(t)
 	for i := range 12_000 {
 		f.do(fmt.Appendf(nil, "set %0200d 0 0 1\r\nx\r\n", i))
@@ -68,12 +68,11 @@ func TestCachedumpIsBounded(t *testing.T) {
 	dump := func(limit int) []string {
 		reply := string(f.doAll(fmt.Appendf(nil, "stats cachedump 1 %d\r\n", limit)))
 		require.True(t, strings.HasSuffix(reply, "END\r\n"))
-		require.LessOrEqual(t, len(reply), maxCachedump)
 		return strings.Split(strings.TrimSuffix(reply, "\r\nEND\r\n"), "\r\n")
 	}
 	require.Len(t, dump(7), 7)
 	all := dump(0)
-	require.Greater(t, len(all), 9000)
+	require.Len(t, all, 12_000)
 	require.Regexp(t, `^ITEM [0-9]{200} \[1 b; 0 s\]$`, all[0])
 }
 

@@ -191,7 +191,7 @@ func (s *Source) appendKey(keys []string, row [][]byte, separators string) []str
 	if bare := key[len(s.namespace):]; len(bare) > keyformat.MaxKey && s.kind != "" {
 		keys = append(keys, s.namespace+keyformat.Key(s.kind, bare))
 	}
-	if len(key) > protocol.MaxKey/4*3 && !protocol.PlainKey(key) { // no request can name it, even in base64
+	if len(key) > protocol.MaxKey/4*3 && !protocol.WordKey(key) { // no request can name it, even in base64
 		return keys
 	}
 	return append(keys, string(key))

@@ -49,7 +49,7 @@ follow Zipf's law, some with scans, keys read only once, or changing popularity 
 800 µs to each latency. The host of the virtual machine may cache the files.`, diskHits},
 	{Tenfold, onDisk, `Values of 2000 bytes add up to ten times the memory. Gets follow Zipf's law with exponent 0.9, at most 50,000 a second with a
 disk. memcached uses extstore's defaults. Resident memory excludes the page cache.`, tenfold},
-	{Restart, restarts, `A single node has ten times its memory on disk, stored as fast as it accepted the values.`, restart},
+	{Restart, restarts, `A single node has ten times its memory on disk, stored as fast as it accepted the values. It runs with --warm-restart 15m.`, restart},
 	{Rolling, restarts, `Three nodes, a third full and on one core, restart in turn. A client reads 10,000 keys a second, stores 1000 new ones, and
 does not refill misses.`, rolling},
 	{Move, restarts, `A shard moves under the default limit of 256 MiB/s, while one node serves 10,000 gets a second for another shard.`, move},

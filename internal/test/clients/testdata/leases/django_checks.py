@@ -178,6 +178,30 @@ class Values(Check):
                 self.assertEqual((cache.get("bad"), cache.get_many(["bad"])), (None, {}))
                 self.assertEqual((cache.get_or_set("bad", default), cache.get("bad")), ("new", "new"))
 
+    def test_durable_key_is_read_wherever_it_is_asked_for(self) -> None:
+        def count() -> tuple[Any, ...]:
+            cache.set("quota:calls", cache.get("quota:calls", 0) + 1)
+            return (
+                cache.get_many(["quota:calls", "plain"]),
+                cache.has_key("quota:calls"),
+                cache.get_or_set("quota:calls", 0),
+                cache.get_or_set("quota:calls", lambda: 0),
+            )
+
+        cache.set_many({"quota:calls": 41, "plain": 1})
+        self.assertEqual(cache.get_or_set("rates", count), ({"quota:calls": 42}, True, 42, 42))
+        self.assertEqual(cache.get_or_set("quota:calls", lambda: 0), 42)
+        self.assertEqual(cache.get_or_set("quota:new", lambda: 7), 7)
+        self.assertEqual(cache.incr("quota:new"), 8)
+
+    def test_row_does_not_become_durable(self) -> None:
+        def query() -> Any:
+            with connections["default"].cursor() as cursor:
+                return cursor.execute("SELECT 5").fetchone()[0]
+
+        self.assertEqual(cache.get_or_set("quota:row", query), 5)
+        self.assertIsNone(cache.get("quota:row"))
+
     def test_sessions_of_an_earlier_file_are_kept(self) -> None:
         data = pickle.dumps({"user": 7})
         raw(f"ms shop:1:django.contrib.sessions.cacheabcdefgh {len(data)}", data)
