@@ -12,7 +12,7 @@ type Item struct {
 	Flags      uint32 // the client's own flags
 	Fetched    bool   // read since it was stored
 	Marked     bool   // memcached's stale mark (md I): the value is shown, and one client refreshes it
-	Filled     bool   // stored under a lease. The mark is lost when the item leaves the Store
+	Filled     bool   // stored under a lease
 	Continues  bool   // for Store.Put: its command needed the former value, as replace does, and so has created none
 	LastBump   uint64 // the newest tag bump when that lease was granted
 	Tags       []byte // as AppendTag wrote them

@@ -594,6 +594,7 @@ class Load:
         self.replica: str | None = None
         self.asked: set[str] = set()
         self.has_queried = False
+        self.has_bypassed = False
 
     def __enter__(self) -> "Load":
         if router.routers and not isinstance(router.routers[0], PrimaryRouter):
@@ -737,9 +738,10 @@ class Leasecache(BaseCache):
             return value
         with Load() as load:
             encode(value := make())  # which runs the query of a QuerySet
-        if load.has_queried or self.add(key, value, timeout, version):
-            return value
-        return self.get(key, value, version)
+        with suppress(CacheError):
+            if not (load.has_queried or load.has_bypassed or self.add(key, value, timeout, version)):
+                return self.get(key, value, version)
+        return value
 
     def get(self, key: Any, default: Any = None, version: int | None = None) -> Any:
         name = self.make_and_validate_key(key, version)
@@ -847,7 +849,10 @@ class Leasecache(BaseCache):
 
     def _bypasses(self, key: Any, name: str) -> bool:
         """Tell whether a plain read must miss. A session or a durable value is no copy of a row: a miss would end it."""
-        return current_load() is not None and not str(key).startswith(SESSIONS) and not self._cluster.is_durable(name)
+        if not (load := current_load()) or str(key).startswith(SESSIONS) or self._cluster.is_durable(name):
+            return False
+        load.has_bypassed = True
+        return True
 
     def _read_or_drop(self, name: str, line: str, wait: float = 0) -> tuple[Any, Reply]:
         """Read a key. A value that cannot be decoded is made to expire, which needs no right to invalidate."""

@@ -54,6 +54,21 @@ func TestAnOutageIsNoRefusal(t *testing.T) {
 	require.ErrorIs(t, store.New[int, Cart](c, "cart", 0).Set(t.Context(), 1, Cart{}), client.ErrUnavailable)
 }
 
+func TestWritesFailAtOnceInALongOutage(t *testing.T) {
+	process.NeedsTime(t)
+	const retryFor = 2 * time.Second
+	n := testnode.Start(t)
+	require.NoError(t, n.Stop())
+	c := n.Client(t, func(o *client.Options) { o.RetryFor, o.Logger = retryFor, slog.New(slog.DiscardHandler) })
+	carts := store.New[int, Cart](c, "cart", 0)
+	require.ErrorIs(t, carts.Set(t.Context(), 1, Cart{}), client.ErrUnavailable)
+
+	ctx, cancel := context.WithTimeout(t.Context(), retryFor)
+	defer cancel()
+	require.ErrorIs(t, carts.Set(ctx, 1, Cart{}), client.ErrUnavailable)
+	require.NoError(t, ctx.Err())
+}
+
 func TestANodeWithoutADirectoryNeedsNoDeclaration(t *testing.T) {
 	process.NeedsTime(t)
 	s := newShop(t, process.Start(t, process.Options{Flags: []string{"--ephemeral"}}).Listen)

@@ -45,8 +45,8 @@ func (s *localShard) adoptValue(now int64, hash uint64, key []byte) error {
 	return nil
 }
 
-// isCopy reports whether an item is a copy of a row. One that has moved, or was on a disk, has lost the mark of a fill. Only
-// the flags of a typed cache show it then.
+// isCopy reports whether an item is a copy of a row. One that 0.15.0 has moved or written to a disk lacks the mark of a fill.
+// Only the flags of a typed cache show it then.
 func (s *localShard) isCopy(hash uint64, it *lease.Item) bool {
 	_, wasOnDisk := s.store.rows.Find(hash)
 	unmarked := wasOnDisk || shard.Epoch(it.Version.Epoch()) < s.tenure

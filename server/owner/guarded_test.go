@@ -39,15 +39,20 @@ func TestSchedule_R40_ARestartKeepsOnlyGuardedValues(t *testing.T) {
 		for _, key := range guarded[1:] {
 			fill(key, 0)
 		}
-		others := []string{"on-disk:1", "filled:1", "session:ann", "product:1:views", "flagged:1"}
+		others := []string{"on-disk:1", "filled:1", "session:ann", "product:1:views", "flagged:1", "flagged:earlier"}
 		fill("filled:1", 0)
 		n.Set("session:ann", "v")
 		n.Set("product:1:views", "v")
-		key := []byte("flagged:1")
-		_, err := n.Put(n.Now(), shard.Hash(key), key, lease.Set, lease.Item{Value: []byte("v"), Flags: typed})
-		require.NoError(t, err)
+		setFlagged := func(key []byte) {
+			_, err := n.Put(n.Now(), shard.Hash(key), key, lease.Set, lease.Item{Value: []byte("v"), Flags: typed})
+			require.NoError(t, err)
+		}
+		setFlagged([]byte("flagged:earlier"))
+		n = ownerlab.Start(t, ownerlab.Options{Dir: dir, Saved: n.StopCleanly()}).Serve(n.Epoch+1, nil) // as a move, this keeps all
+		require.Equal(t, "v", n.Value("flagged:earlier"))
+		setFlagged([]byte("flagged:1"))
 
-		for restart := range 2 { // a saved value has lost the mark of its fill
+		for restart := range 2 {
 			n.Rules = productRules{}
 			n = ownerlab.Start(t, ownerlab.Options{Dir: dir, Saved: n.StopCleanly(), OnlyGuarded: true}).Serve(n.Epoch+1, nil)
 			for _, key := range guarded {

@@ -14,6 +14,8 @@ import (
 //	bits (one byte) · version, CAS, flags, last bump, expires, stale until, stored, accessed,
 //	lengths of key, tags and value (varints) · key · tags · value
 //
+// The mark of a fill stands above the client's flags, where 0.15.0 ignores it.
+//
 // Clocks of processes have no common origin, so times count from one that writer and reader agree on.
 type record struct {
 	key []byte
@@ -29,6 +31,8 @@ const (
 	recordDeleted
 	recordBits
 )
+
+const flagFilled = 1 << 32
 
 // MaxRecordValue limits the values that leave memory, as they are copied under a bucket's lock.
 const MaxRecordValue = memory.LargeValue
@@ -48,10 +52,14 @@ func (r *record) appendHead(b []byte, origin int64) []byte {
 		}
 		return t - origin
 	}
+	flags := int64(r.Flags)
+	if r.Filled {
+		flags |= flagFilled
+	}
 	b = append(b, bit(recordFetched, r.Fetched)|bit(recordMarked, r.Marked)|bit(recordExpires, r.Expires != 0)|
 		bit(recordStale, r.StaleUntil != 0)|bit(recordDeleted, r.deleted))
 	for _, n := range [...]int64{
-		int64(r.Version), int64(r.CAS), int64(r.Flags), int64(r.LastBump),
+		int64(r.Version), int64(r.CAS), flags, int64(r.LastBump),
 		deadline(r.Expires), deadline(r.StaleUntil), r.Stored - origin, r.Accessed - origin,
 		int64(len(r.key)), int64(len(r.Tags)), int64(len(r.Value)),
 	} {
@@ -94,7 +102,7 @@ func (r *record) read(b []byte, origin int64) (rest []byte, ok bool) {
 	*r = record{key: texts[0], deleted: bits&recordDeleted != 0, Item: lease.Item{
 		Version: lease.Token(n[0]), CAS: uint64(n[1]), Flags: uint32(n[2]), LastBump: uint64(n[3]),
 		Expires: deadline(recordExpires, n[4]), StaleUntil: deadline(recordStale, n[5]), Stored: origin + n[6], Accessed: origin + n[7],
-		Fetched: bits&recordFetched != 0, Marked: bits&recordMarked != 0, Tags: texts[1], Value: texts[2],
+		Fetched: bits&recordFetched != 0, Marked: bits&recordMarked != 0, Filled: n[2]&flagFilled != 0, Tags: texts[1], Value: texts[2],
 	}}
 	end := 0
 	for end < len(r.Tags) {

@@ -96,7 +96,7 @@ func (w *Owner) Save(ctx context.Context, rules Rules, write func(frame []byte) 
 					return true
 				}
 				s := w.shardOf(shard.Hash(key))
-				if s.isGuarded(key, &it, rules) != guarded {
+				if isGuarded(key, &it, rules) != guarded {
 					return true
 				}
 				if r, ok := w.export(s, key, &it); ok {
@@ -134,12 +134,9 @@ type Rules interface {
 }
 
 // isGuarded reports whether a follower or a Go client invalidates a value after a stop, or whether such values depend on it.
-func (s *localShard) isGuarded(key []byte, stored *memory.Item, rules Rules) bool {
-	if stored.Flags&reserved.CacheFlags != 0 {
-		it := fromMemory(stored)
-		if s.isCopy(shard.Hash(key), &it) {
-			return true
-		}
+func isGuarded(key []byte, stored *memory.Item, rules Rules) bool {
+	if it := fromMemory(stored); it.Flags&reserved.CacheFlags != 0 && !it.Plain() {
+		return true
 	}
 	return reserved.NamesDatabase(string(key)) || rules.Follows(key) && (reserved.IsInternal(key) || rules.Covers(key))
 }

@@ -16,7 +16,7 @@ func (s Sender) AdmitWrite(ctx context.Context, key string) error {
 	if s.MayLose || s.accepts(key) {
 		return nil
 	}
-	err := s.awaitMap(ctx) // the name may have just been declared
+	err := s.awaitMap(ctx, key) // the name may have just been declared
 	if s.accepts(key) {
 		return nil
 	}
@@ -37,14 +37,14 @@ func (t *Transport) accepts(key string) bool {
 }
 
 // awaitMap returns nil once the client has a recent map with all durable prefixes. It goes on through a takeover.
-func (t *Transport) awaitMap(ctx context.Context) error {
+func (t *Transport) awaitMap(ctx context.Context, key string) error {
 	began := time.Now()
 	for pauses := (routing.Backoff{}); ; {
 		err := t.reread.do(ctx, t.Router)
 		if err == nil && t.Router.LastMap().DurableUnknown {
 			err = fmt.Errorf("%w: the node is starting, and does not know the durable prefixes yet", routing.ErrUnavailable)
 		}
-		if err == nil || !t.Transient(err) || time.Since(began) >= t.RetryFor {
+		if err == nil || !t.Transient(err) || max(time.Since(began), t.Router.LostFor([]byte(key))) >= t.RetryFor {
 			return err
 		}
 		if !pauses.Wait(ctx, t.Router, routing.Unlimited) {

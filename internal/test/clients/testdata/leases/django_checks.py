@@ -202,6 +202,15 @@ class Values(Check):
         self.assertEqual(cache.get_or_set("quota:row", query), 5)
         self.assertIsNone(cache.get("quota:row"))
 
+    def test_bypassed_read_does_not_become_durable(self) -> None:
+        cache.set("source", 7)
+        cache.get_or_set("quota:derived", lambda: cache.get("source", 0))
+        self.assertIsNone(cache.get("quota:derived"))
+
+    def test_durable_value_that_is_too_large_is_returned(self) -> None:
+        value = os.urandom(2 << 20)
+        self.assertEqual(cache.get_or_set("quota:large", lambda: value), value)
+
     def test_sessions_of_an_earlier_file_are_kept(self) -> None:
         data = pickle.dumps({"user": 7})
         raw(f"ms shop:1:django.contrib.sessions.cacheabcdefgh {len(data)}", data)
