@@ -139,8 +139,7 @@ func (s *Server) setMemory(bytes int64) error {
 	defer s.resizing.Unlock()
 	other := s.otherMemory()
 	err := s.owner.Resize(bytes - other)
-	var refused *memory.BudgetError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*memory.BudgetError](err); ok {
 		s.log.Debug("cannot change the memory limit", "bytes", bytes, "error", err)
 		if refused.Least > 0 {
 			refused.Least += other

@@ -17,10 +17,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container: # .ci/run needs root on Debian, network namespaces and io_uring
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
-    env:
-      GOTOOLCHAIN: auto # `make newest` downloads a newer Go
     strategy:
       fail-fast: false
       matrix:
@@ -31,7 +29,7 @@ jobs:
           fetch-depth: 0 # apidiff needs the released commits
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: ${{ matrix.command }}
@@ -43,7 +41,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: go build ./... && go vet ./...
       - run: make test test-short
@@ -55,7 +53,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: make vulncheck
 
@@ -80,7 +78,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: make package VERSION="$GITHUB_REF_NAME"
         env:

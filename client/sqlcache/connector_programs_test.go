@@ -274,7 +274,7 @@ func TestACancellationDoesNotFailACommittedWrite(t *testing.T) {
 	require.False(t, p.isHit(t.Context(), "Amy", authorOfBook, 1))
 }
 
-// With Go 1.27 and a new pgx, many of these destinations are scanned by the driver.
+// With pgx, many of these destinations are scanned by the driver.
 func TestConnectorScansAsTheDriverDoes(t *testing.T) {
 	t.Parallel()
 	w := followed.New(t, database.Postgres, typedSchema).Start()

@@ -55,7 +55,7 @@ func targetOf(value reflect.Value, hasScanner bool) any {
 	}
 }
 
-// recovering turns the panic of a Scanner into an error. In Go 1.26, a panic leaves sql.Rows locked, and so loses its connection.
+// recovering turns the panic of a Scanner into an error. A panic leaves sql.Rows locked, and so loses its connection.
 type recovering struct {
 	target any // a sql.Scanner, or pointers that lead to one
 }

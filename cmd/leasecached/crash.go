@@ -16,8 +16,7 @@ import (
 //  3. systemd takes the crash for a wrong setting, and does not restart the node.
 //
 // The kernel does not let the first process of a container kill itself with a signal. That process
-// exits with code 134, or with code 2 if Go 1.26 has built it. The restart policies of Docker and
-// Kubernetes treat all failures alike.
+// exits with code 134. The restart policies of Docker and Kubernetes treat all failures alike.
 func abortOnCrash() {
 	if os.Getenv("GOTRACEBACK") != "crash" { // Go's way to ask for a core dump
 		preventCoreDumps()

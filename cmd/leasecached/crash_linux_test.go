@@ -52,5 +52,5 @@ func TestCrashAsFirstProcess(t *testing.T) {
 	require.NoError(t, cmd.Process.Signal(syscall.SIGQUIT))
 	require.Contains(t, log(), "SIGQUIT: quit")
 	require.Error(t, cmd.Wait())
-	require.Contains(t, []int{2, 128 + int(syscall.SIGABRT)}, cmd.ProcessState.ExitCode(), "the codes of Go 1.26 and of Go 1.27")
+	require.Equal(t, 128+int(syscall.SIGABRT), cmd.ProcessState.ExitCode())
 }

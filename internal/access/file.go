@@ -25,8 +25,7 @@ const (
 func readFile(path string, log *slog.Logger) ([]fileLine, error) {
 	text, err := readLimited(path)
 	if err != nil {
-		var of *fs.PathError
-		if errors.As(err, &of) {
+		if of, ok := errors.AsType[*fs.PathError](err); ok {
 			err = of.Err // the message below already has the path
 		}
 		return nil, fmt.Errorf("cannot read the authentication file %s: %w", path, err)

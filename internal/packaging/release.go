@@ -18,7 +18,7 @@ type release struct {
 	version string    // semantic, without the v
 	time    time.Time // time of the commit, used as the modification time of all files
 
-	toolchain string // the Go that compiles the programs, such as go1.26.8; empty for the installed one
+	toolchain string // the Go that compiles the programs, such as go1.27.5; empty for the installed one
 }
 
 // versionSyntax is what Helm, Debian and the tags of images all accept.

@@ -33,8 +33,7 @@ func noHello(cfg *Config, addr string, joining bool, err error) error {
 	if errors.Is(err, errForeign) {
 		return fmt.Errorf("%s is %s: give the address of its --cluster", addr, is)
 	}
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		err = op.Err // without the local port, which would make each error look new
 	}
 	return fmt.Errorf("no hello from %s: %w", addr, err)

@@ -76,7 +76,7 @@ func (n *node) do(text string) string {
 // token returns the L token of a reply.
 func token(t testing.TB, reply string) (n api.Token) {
 	t.Helper()
-	for _, f := range strings.Fields(reply) {
+	for f := range strings.FieldsSeq(reply) {
 		if f[0] == 'L' && f != "LE" {
 			_, err := fmt.Sscan(f[1:], &n)
 			require.NoError(t, err)

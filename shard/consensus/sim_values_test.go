@@ -11,6 +11,7 @@ import (
 	"github.com/leasecache/leasecache/internal/storage/disk"
 	"github.com/leasecache/leasecache/internal/test/ownerlab"
 	"github.com/leasecache/leasecache/lease"
+	"github.com/leasecache/leasecache/server/proof"
 	"github.com/leasecache/leasecache/shard"
 	"github.com/leasecache/leasecache/shard/consensus"
 )
@@ -38,7 +39,7 @@ func (w *plane) load() {
 	if n.saved.frames != nil {
 		require.NoError(n.s.t, w.p.node.Resume(n.saved.mark))
 	}
-	_, err := w.owner.Load(n.saved.frames.Reader(), 0)
+	_, err := w.owner.Load(n.saved.frames.Reader(), 0, false)
 	require.NoError(n.s.t, err)
 }
 
@@ -49,7 +50,7 @@ func (w *plane) save() {
 	}
 	n := w.p.machine
 	n.saved = savedValues{mark: mark}
-	_, err := w.owner.Save(context.Background(), n.saved.frames.Write)
+	_, err := w.owner.Save(context.Background(), proof.Coverage{}, n.saved.frames.Write)
 	require.NoError(n.s.t, err)
 	w.p.node.KeepSession(mark)
 }

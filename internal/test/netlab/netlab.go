@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -86,8 +87,8 @@ func Try(t TB, nodes int) (*Lab, error) {
 
 // close removes what was made.
 func (l *Lab) close() {
-	for i := len(l.remove) - 1; i >= 0; i-- {
-		l.remove[i]()
+	for _, v := range slices.Backward(l.remove) {
+		v()
 	}
 	l.remove = nil
 }

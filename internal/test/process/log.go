@@ -53,7 +53,7 @@ func serving(log string) (at ports, ok bool) {
 			return ports{l[1], a[1], p[1]}, true
 		}
 	}
-	for _, line := range strings.Split(log, "\n") {
+	for line := range strings.SplitSeq(log, "\n") {
 		var entry struct {
 			Msg string
 			ports

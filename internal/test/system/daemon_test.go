@@ -102,7 +102,7 @@ func TestDamagedState(t *testing.T) {
 
 func TestDamagedLogKeepsTheSavedValues(t *testing.T) {
 	t.Parallel()
-	o := process.Options{DataDir: process.DataDir(t)}
+	o := process.Options{DataDir: process.DataDir(t), Flags: []string{"--warm-restart", "15m"}}
 	p := process.Start(t, o)
 	require.Equal(t, []string{"STORED"}, send(t, dial(t, p.Listen), "set k 0 0 1\r\nv\r\n", 1))
 	require.NoError(t, p.Stop())

@@ -15,7 +15,9 @@ func TestKeysWithControlBytes(t *testing.T) {
 	long := strings.Repeat("\x10", 250) // base64 has no room for it
 	keys := []string{"a\tb", "a\rb", "a\r", "\x00\x1b[2J\x7f", "cart:\t", long}
 	for node := range c.Nodes {
-		ask := func(format string, args ...any) string { return replies(t, c.Listen(node), fmt.Sprintf(format, args...)) }
+		ask := func(format string, args ...any) string {
+			return replies(t, c.Listen(node), fmt.Sprintf(format, args...))
+		}
 		var values string
 		for _, key := range keys {
 			require.Equal(t, "STORED\r\n8\r\nTOUCHED\r\n", ask("set %s 0 0 1\r\n7\r\nincr %[1]s 1\r\ntouch %[1]s 0\r\n", key), "%q", key)

@@ -1,5 +1,3 @@
-//go:build go1.27
-
 package connector
 
 import (
@@ -11,7 +9,7 @@ import (
 	"time"
 )
 
-// From Go 1.27 on, a driver may scan a column into the program's variable itself, and pgx does so for slices, maps and structs. The connector has
+// A driver may scan a column into the program's variable itself, and pgx does so for slices, maps and structs. The connector has
 // only copies of the values, so it turns them back into what the server has sent, and gives that to the type map of the connection.
 
 func scansColumns(r driver.Rows) bool {

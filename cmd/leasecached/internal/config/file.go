@@ -20,8 +20,7 @@ import (
 func readFile(path string) (values, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
-		var reason *fs.PathError
-		if errors.As(err, &reason) {
+		if reason, ok := errors.AsType[*fs.PathError](err); ok {
 			err = reason.Err
 		}
 		return nil, UsageError{fmt.Errorf("configuration file %s: %w", redact.Argument(path), err)}

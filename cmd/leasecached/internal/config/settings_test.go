@@ -286,7 +286,7 @@ func TestUnixSocketOnly(t *testing.T) {
 
 func TestHelpText(t *testing.T) {
 	golden(t, "testdata/help.txt", Help())
-	for _, line := range strings.Split(Help(), "\n") {
+	for line := range strings.SplitSeq(Help(), "\n") {
 		require.LessOrEqual(t, len(line), helpWidth)
 	}
 }
@@ -329,7 +329,7 @@ func TestSampleFile(t *testing.T) {
 
 	// The keys, without their comment signs, have the defaults.
 	var live strings.Builder
-	for _, line := range strings.Split(sample(), "\n") {
+	for line := range strings.SplitSeq(sample(), "\n") {
 		if strings.HasPrefix(line, "#") && !strings.HasPrefix(line, "# ") {
 			line = line[1:]
 		}

@@ -1,15 +1,11 @@
 // This command has its own module, because the requirements of the main one also bind programs that use the client.
 module github.com/leasecache/leasecache/internal/test/mutants/planter
 
-go 1.26.0
+go 1.27.0
 
 require (
-	github.com/stretchr/testify v1.11.1
-	golang.org/x/tools v0.52.0
+	github.com/stretchr/testify v1.12.1
+	golang.org/x/tools v0.54.0
 )
 
-require (
-	github.com/davecgh/go-spew v1.1.1 // indirect
-	github.com/pmezard/go-difflib v1.0.0 // indirect
-	gopkg.in/yaml.v3 v3.0.1 // indirect
-)
+require go.yaml.in/yaml/v3 v3.0.5 // indirect

@@ -1,6 +1,6 @@
 module exporter
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/prometheus/memcached_exporter/cmd/memcached_exporter
 
