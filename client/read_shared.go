@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/leasecache/leasecache/client/internal/deps"
 )
 
 // sharedReads lets the calls of Get and GetMulti that miss the same key share what they wait for:
@@ -74,6 +76,7 @@ type reader struct {
 	lease          time.Duration // the requested length of a lease
 	budget         time.Duration // see hook.Read
 	kind           string        // see WithKind
+	source         *deps.Source  // of a typed read, or nil
 	direct         bool          // its request takes no lease; see admission.Meter.Direct
 	hurried        bool          // at until, it also leaves the load of another reader
 	hasFixedLoader bool          // see hook.Read
@@ -113,7 +116,8 @@ type sharedLoad struct {
 
 // accepts reports whether the reader may have the result.
 func (l *sharedLoad) accepts(r *reader) bool {
-	return !l.over && !l.private && !r.alone && !l.owner.alone && (l.began.IsZero() || r.came.Before(l.began))
+	isOpen := !l.over && !l.private && !l.owner.alone && (l.began.IsZero() || r.came.Before(l.began))
+	return isOpen && !r.alone && r.source.SharesLoads(l.owner.source)
 }
 
 // outcome is the result of a load or of a parked request.

@@ -47,8 +47,8 @@ type Editor interface {
 // conditional commands do. It returns the version that clients see of the stored item,
 // 0 if nothing was stored.
 //
-// A store voids the key's lease. While the key is barred, a store only
-// invalidates, as with Put.
+// A store voids the key's lease. While the key is barred, or if it needs a lease, a store only
+// invalidates, as with Put. The Editor may be called twice.
 //
 // err is the Store's; the key has no value then.
 func (t *Table) Edit(now int64, hash uint64, key []byte, by Editor) (shown uint64, err error) {
@@ -74,6 +74,10 @@ func (t *Table) edit(now int64, hash uint64, key []byte, by Editor, original boo
 		}
 	}
 	edit := by.Edit(cur)
+	if (edit.Action == PutItem || edit.Action == PutStale) && !original && t.followed.needsLease(key) {
+		*cur = Current{Barred: true}
+		edit = by.Edit(cur) // for its reply
+	}
 	it := &edit.Item
 	switch {
 	case edit.Action == Nothing:

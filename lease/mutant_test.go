@@ -7,6 +7,10 @@ func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *
 	token Token, reason Reason, kind IntentKind, length int64, hash uint64, key, nonce, tags []byte, fenced bool, start Start, by Ends, h Handover,
 	merged, one, other *tagIntent, previous, p, floor *PrefixFloor, history *History, version Token, mayChange bool,
 ) {
+	// Followed keys.
+	mutant.New("L23: a plain store fills a followed key").In((*Table).Put).Never(t.followed.needsLease(key))
+	mutant.New("L23: an edit fills a followed key").In((*Table).edit).Never(t.followed.needsLease(key))
+
 	// Intents.
 	mutant.New("H1: an intent hands the lease on, then it is added").
 		In((*Table).Begin).

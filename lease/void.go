@@ -64,7 +64,7 @@ const (
 )
 
 // Put is a plain store: it acts as memcached does and voids the key's lease.
-// While the key is quarantined or has a doubt of its own, it stores nothing and only
+// While the key is quarantined or has a doubt of its own, or if a follower's rule names it, it stores nothing and only
 // invalidates. item.Version is ignored: it becomes the token returned, 0 if
 // nothing was stored.
 //
@@ -72,7 +72,7 @@ const (
 func (t *Table) Put(now int64, hash uint64, key []byte, mode Mode, item Item) (Token, error) {
 	t.tick(now)
 	e := t.settled(now, key)
-	if t.barred(e, key, now) {
+	if t.barred(e, key, now) || t.followed.needsLease(key) {
 		// The client has probably changed the source, so the value that an intent hides must not be restored.
 		t.store.Delete(hash, key)
 		t.observer.Happened(now, key, EventInvalidated, 0)

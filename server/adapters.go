@@ -36,11 +36,14 @@ var _ command.Server = commandHost{}
 func (h commandHost) ResetStats()                 { h.srv.resetStats() }
 func (h commandHost) SetMemory(bytes int64) error { return h.srv.setMemory(bytes) }
 
-func (h commandHost) ShardMap() shard.Map {
-	if m := h.srv.routes.Map(); m != nil {
-		return *m
+func (h commandHost) ShardMap() (m shard.Map) {
+	if routed := h.srv.routes.Map(); routed != nil {
+		m = *routed
+	} else {
+		m = h.srv.cfg.Keeper.Map(h.srv.Addr().String())
 	}
-	return h.srv.cfg.Keeper.Map(h.srv.Addr().String())
+	m.Followed = h.srv.proofs.Coverage().Prefixes() // a node gets them before the map with their version
+	return m
 }
 
 func (h commandHost) Page(from owner.Position, limit int) ([]owner.PageKey, owner.Position, error) {

@@ -33,6 +33,8 @@ type Map struct {
 	Durable Prefixes `json:"durable,omitempty"`
 	// DurableUnknown says that the node is starting, and that further prefixes may be durable.
 	DurableUnknown bool `json:"durable_unknown,omitempty"`
+	// Followed has the prefixes of the keys that followers invalidate. Only the reply to lm has them.
+	Followed []string `json:"followed,omitempty"`
 	// Ephemeral says that the node has no data directory, so its epochs may fall at a restart.
 	Ephemeral bool `json:"ephemeral,omitempty"`
 }

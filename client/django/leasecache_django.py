@@ -224,6 +224,7 @@ class DurableKeys:
 
     def __init__(self) -> None:
         self.prefixes: tuple[bytes, ...] = ()
+        self.followed: tuple[str, ...] = ()  # prefixes too
         self.known = False
         self.version = 0
         self.takeover = 0.0  # seconds
@@ -244,6 +245,7 @@ class DurableKeys:
                 self.prefixes = self.prefixes or prefixes
                 return
             self.prefixes, self.version = prefixes, shards["version"]
+            self.followed = tuple(shards.get("followed", ()))
         self.known = True
         self.asked = time.monotonic()
 
@@ -713,6 +715,7 @@ class Leasecache(BaseCache):
             return value
         lease, load = Lease(self._cluster, name, reply), Load()
         try:
+            self._require_followed_version(key, version)
             with load:  # after the lease, never before it
                 value = default()
                 data, flags = encode(value)  # which runs the query of a QuerySet
@@ -731,6 +734,19 @@ class Leasecache(BaseCache):
         else:
             not_worth_waiting.discard(name)
         return value
+
+    def _require_followed_version(self, key: Any, version: int | None) -> None:
+        """Raise an error if a rule follows the key only under another version, because its value would stay old."""
+        followed = self._cluster.durable.followed
+        if self.make_key(key, version).startswith(followed) or any(p.startswith(self.make_key("", version)) for p in followed):
+            return
+        for prefix in followed:
+            for other in map(int, re.findall(r"-?\d+", prefix)):
+                if self.make_key(key, other).startswith(prefix):
+                    raise ImproperlyConfigured(
+                        f"a follower invalidates the keys {prefix!r} only for VERSION {other}: return to that VERSION, or install "
+                        f"and run a mapping with the namespace {self.make_key('', version)!r}"
+                    )
 
     def _get_or_set_durable(self, key: Any, make: Callable[[], Any], timeout: Any, version: int | None) -> Any:
         """A durable key has no lease, so a copy of a row could stay old there. Any other value is stored, as Django expects."""

@@ -3,7 +3,6 @@ package pagecache
 import (
 	"cmp"
 	"context"
-	"math/rand/v2"
 	"net/http"
 	"time"
 
@@ -51,8 +50,7 @@ func (v *visit) render(ctx context.Context) base.Value {
 		v.refuse(why, detail)
 		return unshared
 	}
-	ttl := v.h.TTL - rand.N(v.h.TTL/10+1)
-	return base.Value{Data: encode(v.own.status, v.own.header, v.own.body), TTL: ttl}
+	return base.Value{Data: encode(v.own.status, v.own.header, v.own.body), TTL: v.h.lifeOf(v.own.header)}
 }
 
 // judge follows the handler, and returns why its response must not become the page, or nil.

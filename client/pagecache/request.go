@@ -24,6 +24,7 @@ type inputs struct {
 	url                   url.URL // a layer further out may have changed it
 	secure, gzip          bool
 	proto                 []string        // X-Forwarded-Proto
+	relayed               []string        // which of relayHeaders it has
 	routes                [routers]string // the handler finds these in the context
 	pathValues            []string        // names and values
 	headers               [][]string      // for each of Options.Vary
@@ -33,6 +34,11 @@ func (h *handler) inputsOf(r *http.Request) inputs {
 	in := inputs{host: r.Host, target: r.RequestURI, pattern: r.Pattern, secure: r.TLS != nil}
 	in.url = url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Path: r.URL.Path, RawPath: r.URL.RawPath, RawQuery: r.URL.RawQuery}
 	in.proto = schemesOf(r)
+	for _, name := range relayHeaders {
+		if r.Header[name] != nil {
+			in.relayed = append(in.relayed, name)
+		}
+	}
 	for coding := range words(r.Header, acceptEncoding) {
 		in.gzip = in.gzip || coding == "gzip"
 	}
@@ -43,6 +49,14 @@ func (h *handler) inputsOf(r *http.Request) inputs {
 		in.headers = append(in.headers, slices.Clone(r.Header[name]))
 	}
 	return in
+}
+
+// relayHeaders are those by which proxies name a visitor. The handler learns that one is there, but not its value:
+//
+//	1: a handler shows more to requests that have come through no proxy. 2: it renders the page without the header. 3: outsiders hit.
+var relayHeaders = []string{
+	"X-Forwarded-For", "X-Real-Ip", "Forwarded", "Via", "X-Client-Ip", "True-Client-Ip", "Cf-Connecting-Ip", "Fastly-Client-Ip",
+	"Fly-Client-Ip", "X-Envoy-External-Address",
 }
 
 // schemesOf returns the header X-Forwarded-Proto, unless it has other text than schemes, which a proxy could give
@@ -62,6 +76,7 @@ func (h *handler) keyOf(in *inputs) string {
 	b = appendTexts(b, h.Version, in.host, in.target, in.pattern, strconv.FormatBool(in.secure), strconv.FormatBool(in.gzip))
 	b = appendTexts(b, in.url.Scheme, in.url.Host, in.url.Path, in.url.RawPath, in.url.RawQuery)
 	b = appendTexts(b, in.proto...)
+	b = appendTexts(b, in.relayed...)
 	b = appendTexts(b, in.routes[:]...)
 	b = appendTexts(b, in.pathValues...)
 	for i, values := range in.headers {
@@ -84,6 +99,13 @@ func (h *handler) requestOf(ctx context.Context, in *inputs) *http.Request {
 	}
 	if in.proto != nil {
 		r.Header[forwardedProto] = in.proto
+	}
+	for _, name := range in.relayed {
+		value := "unknown"
+		if name == "Forwarded" {
+			value = "for=unknown" // RFC 7239
+		}
+		r.Header.Set(name, value)
 	}
 	if in.gzip {
 		r.Header.Set(acceptEncoding, "gzip")

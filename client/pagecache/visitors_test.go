@@ -79,7 +79,7 @@ func TestEachInputHasItsOwnPage(t *testing.T) {
 			got = serve(h, r)
 		}
 		require.Equal(t, "hit", got.status, i)
-		require.Equal(t, "X-A, X-B", got.header.Get("Vary"))
+		require.Equal(t, "X-A, X-B, Accept", got.header.Get("Vary"))
 		require.False(t, seen[got.body], "change %d has got another page: %s", i, got.body)
 		seen[got.body] = true
 	}

@@ -57,8 +57,8 @@ func Fresh(ctx context.Context) context.Context { return connector.Fresh(ctx) }
 // transaction keep their barriers.
 func Eventual(ctx context.Context) context.Context { return connector.Eventual(ctx) }
 
-// Unwrap takes the connection that sql.Conn.Raw passes, and returns the driver's connection, such as a *stdlib.Conn. The connector does not see
-// what is written there, so cached queries show it only within the follower's bound.
+// Unwrap takes the connection that sql.Conn.Raw passes, and returns the driver's connection, such as a *stdlib.Conn. The connector takes its use
+// for a write, so sql.Conn.Close waits until cached queries show that.
 func Unwrap(conn any) any {
 	if wrapper, ok := conn.(interface{ Unwrap() driver.Conn }); ok {
 		return wrapper.Unwrap()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/lib/pq"
 	"github.com/stretchr/testify/require"
@@ -200,6 +201,39 @@ func TestConnectorSendsLittle(t *testing.T) {
 	typed := newProgram(t, w, p.DB, client.Options{})
 	typed.awaitCached(typed.cacheOf(authorOfBook), 1, "Ann")
 	require.ErrorIs(t, sql.OpenDB(sqlcache.Connector(nil, nil, sqlcache.Options{})).Ping(), client.ErrInvalid)
+}
+
+func TestAProgramReadsWhatItHasWrittenThroughUnwrap(t *testing.T) {
+	w := smallWorld(t).Start()
+	p := newInstance(t, w, innerOf(t, "pgx", w.Server.DSN("postgres")), time.Minute)
+	const name = "SELECT name FROM author WHERE id = $1"
+	for id := 100; id < 120; id++ {
+		p.awaitHit("", name, id)
+		conn, err := p.Conn(t.Context())
+		require.NoError(t, err)
+		require.NoError(t, conn.Raw(func(raw any) error {
+			rows := pgx.CopyFromRows([][]any{{id, "Cy"}})
+			_, err := sqlcache.Unwrap(raw).(*stdlib.Conn).Conn().CopyFrom(t.Context(), pgx.Identifier{"author"}, []string{"id", "name"}, rows)
+			return err
+		}))
+		require.NoError(t, conn.Close())
+		p.isHit(t.Context(), "Cy", name, id)
+	}
+}
+
+func TestPoolsThatDecodeTimesDifferentlyShareNothing(t *testing.T) {
+	w := smallWorld(t).Start()
+	const noon = "SELECT '2030-01-01 12:00'::timestamp FROM author WHERE id = $1"
+	for offset, want := range map[int]string{0: "2030-01-01T12:00:00Z", 9: "2030-01-01T12:00:00+09:00", -5: "2030-01-01T12:00:00-05:00"} {
+		inZone := stdlib.OptionAfterConnect(func(_ context.Context, conn *pgx.Conn) error {
+			if offset != 0 {
+				codec := &pgtype.TimestampCodec{ScanLocation: time.FixedZone("", offset*60*60)}
+				conn.TypeMap().RegisterType(&pgtype.Type{Name: "timestamp", OID: pgtype.TimestampOID, Codec: codec})
+			}
+			return nil
+		})
+		newInstance(t, w, innerOf(t, "pgx", w.Server.DSN("postgres"), inZone), time.Minute).awaitHit(want, noon, 1)
+	}
 }
 
 func TestConnectorBehindPgBouncer(t *testing.T) {

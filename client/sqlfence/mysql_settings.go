@@ -15,7 +15,8 @@ import (
 type mySettings map[string]string
 
 const mySettingsQuery = `SHOW GLOBAL VARIABLES WHERE variable_name IN ('innodb_flush_log_at_trx_commit', 'log_bin', 'sync_binlog',
-	'wsrep_on', 'wsrep_provider', 'group_replication_group_name', 'group_replication_single_primary_mode')`
+	'wsrep_on', 'wsrep_provider', 'group_replication_group_name', 'group_replication_single_primary_mode',
+	'tidb_enable_noop_functions', 'tidb_enable_shared_lock_promotion')`
 
 func settings(ctx context.Context, conn *sql.Conn) (mySettings, error) {
 	return pairs(conn.QueryContext(ctx, mySettingsQuery))
@@ -40,13 +41,16 @@ func pairs(rows *sql.Rows, err error) (map[string]string, error) {
 	return list, rows.Err()
 }
 
-// refusal returns an error if writers at other servers ignore this server's row locks.
+// refusal returns an error if a writer's row lock would not hold back a fence.
 func (s mySettings) refusal() error {
 	switch {
 	case s["wsrep_on"] == "ON" && s["wsrep_provider"] != "" && s["wsrep_provider"] != "none":
 		return errors.New("the server is a node of a Galera cluster, where a writer at another node ignores its locks and is not fenced. Use bounded intents, or one primary with replicas")
 	case s["group_replication_group_name"] != "" && s["group_replication_single_primary_mode"] == "OFF":
 		return errors.New("the server is one of several primaries of a replication group, where a writer at another primary ignores its locks and is not fenced. Run SELECT group_replication_switch_to_single_primary_mode()")
+	case s["tidb_enable_noop_functions"] != "" && isOff(s["tidb_enable_shared_lock_promotion"]):
+		return errors.New("the server is TiDB, where a writer's shared lock does nothing, so it could commit after its fence. " +
+			"Run SET GLOBAL tidb_enable_shared_lock_promotion = ON, or use bounded intents")
 	}
 	return nil
 }

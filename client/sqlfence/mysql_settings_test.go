@@ -14,10 +14,13 @@ func TestSchedule_H10k_ServersWithSeveralPrimaries(t *testing.T) {
 		{"wsrep_on": "ON", "wsrep_provider": "none"},
 		{"group_replication_group_name": "", "group_replication_single_primary_mode": "OFF"},
 		{"group_replication_group_name": "g", "group_replication_single_primary_mode": "ON"},
+		{"tidb_enable_noop_functions": "OFF", "tidb_enable_shared_lock_promotion": "ON"},
 	} {
 		require.NoError(t, set.refusal(), set)
 	}
 	for _, set := range []mySettings{
+		{"tidb_enable_noop_functions": "ON"},
+		{"tidb_enable_noop_functions": "OFF", "tidb_enable_shared_lock_promotion": "OFF"},
 		{"wsrep_on": "ON", "wsrep_provider": "/usr/lib/galera/libgalera_smm.so"},
 		{"group_replication_group_name": "g", "group_replication_single_primary_mode": "OFF"},
 	} {

@@ -23,6 +23,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// The first signal ends the command cleanly; a second one kills the process, in case that hangs.
 	context.AfterFunc(ctx, stop)
+	hideDSNs()
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 

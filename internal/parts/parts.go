@@ -55,6 +55,13 @@ func Parse(b []byte) (List, bool) {
 	return l, true
 }
 
+// ParseKeys is Parse without the parts that are no keys of the cache.
+func ParseKeys(b []byte) (List, bool) {
+	l, ok := Parse(b)
+	maps.DeleteFunc(l, func(key string, _ Digest) bool { return strings.HasPrefix(key, reserved.SessionPrefix) })
+	return l, ok
+}
+
 // All returns the keys and digests of a stored list, up to any damage.
 func All(list []byte) iter.Seq2[[]byte, Digest] {
 	return func(yield func([]byte, Digest) bool) {

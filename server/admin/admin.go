@@ -28,11 +28,13 @@ import (
 type Options struct {
 	Admin    Port // has all routes
 	Health   Port // has only health and metrics
-	Login    bool // the API needs an administrator's certificate or token
-	Insecure bool // without Login: browsers may call the admin port by any name
+	Login    bool // the API needs an administrator's certificate or token, even while clients need not log in
+	Insecure bool // without Login: the API never needs one, and browsers may call the admin port by any name
+	// MayHaveUsers says that clients may have to log in, for the time until the node knows its cluster's users.
+	MayHaveUsers bool
 
 	Certificates func() []*x509.Certificate // of this node, then of its authorities; nil without TLS
-	DataDir      string                     // its free space is reported; empty without one
+	DataDir      string                     // has the token of this node, and its free space is reported; empty without one
 	Profiles     http.Handler               // serves /debug/pprof/ to administrators; nil turns it off
 }
 
@@ -49,6 +51,8 @@ type Server struct {
 	log             *slog.Logger
 	admin, health   *openPort
 	login, insecure bool
+	mayHaveUsers    bool
+	token           *ownToken // nil if the port never needs a login
 	metrics         *prometheus.Registry
 	certificates    func() []*x509.Certificate
 	dataDir         string
@@ -63,6 +67,10 @@ func New(o Options, srv *server.Server, cluster Cluster, log *slog.Logger) (_ *S
 	s := &Server{srv: srv, cluster: cluster, log: log, login: o.Login, insecure: o.Insecure, certificates: o.Certificates, dataDir: o.DataDir, metrics: prometheus.NewRegistry()}
 	if s.certificates == nil {
 		s.certificates = func() []*x509.Certificate { return nil }
+	}
+	s.mayHaveUsers = o.MayHaveUsers
+	if o.Admin.Addr != "" && (o.Login || !o.Insecure) {
+		s.token = openOwnToken(o.DataDir)
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	all := s.healthRoutes()
@@ -109,6 +117,7 @@ const stopTimeout = time.Second
 // checks keep such connections open.
 func (s *Server) Stop(ctx context.Context) error {
 	s.cancel()
+	defer s.token.close()
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	return errors.Join(s.admin.stop(ctx), s.health.stop(ctx))

@@ -32,6 +32,9 @@ func (s *Server) guard(routes http.Handler) http.Handler {
 		names := namesOf(r, body)
 		if refusal == nil {
 			refusal = authorize(user, names)
+			if refusal != nil && !administers(user) {
+				refusal.text += s.token.advice(r)
+			}
 		}
 		request := shortened(r.Method+" "+r.URL.RequestURI(), maxAuditedText)
 		if refusal != nil {
@@ -81,21 +84,35 @@ func (s *Server) identify(r *http.Request) (*access.Identity, *httpError) {
 	switch users := s.srv.Users(); {
 	case !s.login && !s.insecure && rebound(r):
 		return refuse(http.StatusForbidden, "a browser must call this port by its address or as localhost; for other names start the node with --admin-login")
-	case !s.login, role == certs.RoleAdmin && !hasToken:
+	case !s.needsLogin(), role == certs.RoleAdmin && !hasToken:
 		return access.Administrator(certified), nil
+	case s.token.accepts(r, name, secret):
+		return access.Administrator(name), nil
 	case users.Table().Lags():
-		return refuse(http.StatusServiceUnavailable, "this node has had no session yet, so it does not know the users: ask another node, or use an administrator's certificate")
+		return refuse(http.StatusServiceUnavailable, "this node has had no session yet, so it does not know the users: "+
+			"ask another node, or use an administrator's certificate"+s.token.advice(r))
 	case hasToken:
 		if user := users.LogIn(r.Context(), access.Attempt{From: r.RemoteAddr, Name: name, Secret: secret}); user != nil {
 			return user, nil
 		}
-		return refuse(http.StatusUnauthorized, "wrong user or secret: a token is USER:SECRET")
+		if name == ownTokenName {
+			return refuse(http.StatusUnauthorized, "a node's own token counts only for that node, on its machine: "+
+				"for several nodes, add a user with --allow administer"+s.token.advice(r))
+		}
+		return refuse(http.StatusUnauthorized, "wrong user or secret: a token is USER:SECRET"+s.token.advice(r))
 	case role == certs.RoleClient:
 		if user := users.Table().Named(certified); user != nil {
 			return user, nil
 		}
 	}
-	return refuse(http.StatusUnauthorized, "this port needs an administrator's certificate (leasectl --tls-dir CA-DIR/admin) or token (--token-file, LEASECTL_TOKEN)")
+	return refuse(http.StatusUnauthorized, "this port needs an administrator's certificate (leasectl --tls-dir CA-DIR/admin) "+
+		"or token (--token-file, LEASECTL_TOKEN)"+s.token.advice(r))
+}
+
+// needsLogin is true whenever clients may have to log in, because the API shows their values, and can add an administrator.
+func (s *Server) needsLogin() bool {
+	users := s.srv.Users().Table()
+	return s.login || !s.insecure && (users.Required() || users.Lags() && s.mayHaveUsers)
 }
 
 // rebound reports whether a browser sends the request for a page of another site. Its owner can point the site's name at

@@ -30,7 +30,7 @@ func (s *Server) addParts(r *http.Request, key []byte, to *api.Inspect) {
 	value := s.peekFor(r, string(key))
 	if value != nil && value.Found {
 		stored, _, _ := reserved.SplitParts(value.Meta.Flags, value.Data)
-		list, _ := parts.Parse(stored)
+		list, _ := parts.ParseKeys(stored)
 		to.Parts = s.checkParts(r, key, list)
 	}
 	switch {

@@ -58,6 +58,9 @@ func (s *Server) changeUser(r *http.Request) (any, error) {
 	done := api.UserDone{Done: api.Done{OK: true}, Secret: c.generated}
 	if wasOpen {
 		done.Says = "from now on all clients must log in"
+		if s.needsLogin() && !s.login {
+			done.Says += ", and so must leasectl" + s.token.advice(r)
+		}
 	}
 	return done, nil
 }

@@ -16,13 +16,15 @@ type Coverage []coveredKeys
 type coveredKeys struct {
 	api.Mapping
 	keys, ignored *regexp.Regexp // nil without patterns
+	fixed         *regexp.Regexp // those of keys that have a fixed end; likewise
 }
 
 func newCoverage(list []api.Mapping) (c Coverage) {
 	for _, m := range list {
 		keys, _ := Compile(m.Keys) // they were checked when they were installed
 		ignored, _ := Compile(m.Ignored)
-		c = append(c, coveredKeys{m, keys, ignored})
+		fixed, _ := Compile(slices.DeleteFunc(slices.Clone(m.Keys), func(pattern string) bool { return !hasFixedEnd(pattern) }))
+		c = append(c, coveredKeys{m, keys, ignored, fixed})
 	}
 	return c
 }
@@ -42,6 +44,19 @@ func hasPrefix(key []byte, prefixes []string) bool {
 // Covers reports whether a rule names a key. For a stored mapping without key patterns it knows only the prefixes.
 func (c Coverage) Covers(key []byte) bool {
 	return slices.ContainsFunc(c, func(m coveredKeys) bool { return hasPrefix(key, m.Prefixes) && (m.keys == nil || m.keys.Match(key)) })
+}
+
+// OnlyRow reports whether a key can only be that of a rule, and so has a copy of a row.
+func (c Coverage) OnlyRow(key []byte) bool {
+	return slices.ContainsFunc(c, func(m coveredKeys) bool { return m.fixed != nil && hasPrefix(key, m.Prefixes) && m.fixed.Match(key) })
+}
+
+// Prefixes returns those of all followed keys.
+func (c Coverage) Prefixes() (all []string) {
+	for _, m := range c {
+		all = append(all, m.Prefixes...)
+	}
+	return all
 }
 
 // Follows reports whether a key has a followed prefix.

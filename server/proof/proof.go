@@ -228,13 +228,13 @@ func (t *Table) expire(now api.Stamp) {
 // publish lowers wallEnd first and raises it last, so that a batch which passes CheckWall finds the keys barred.
 func (t *Table) publish() {
 	var prefixes []lease.FollowedPrefix
-	end := int64(math.MaxInt64)
+	end, onlyRow := int64(math.MaxInt64), t.Coverage().OnlyRow
 	for _, m := range t.mappings {
 		if m.Proven {
 			end = min(end, m.wall)
 		}
 		for _, p := range m.Prefixes {
-			prefixes = append(prefixes, lease.FollowedPrefix{Prefix: p, Until: m.mono, Tagged: slices.Contains(m.Tagged, p)})
+			prefixes = append(prefixes, lease.FollowedPrefix{Prefix: p, Until: m.mono, Tagged: slices.Contains(m.Tagged, p), OnlyRow: onlyRow})
 		}
 	}
 	t.wallEnd.Store(min(end, t.wallEnd.Load()))

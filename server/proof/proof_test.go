@@ -104,3 +104,23 @@ func TestHarmsLastOnlyWhileTheyAreReported(t *testing.T) {
 	n.mono += int64(api.HarmLife) + 1
 	require.Empty(t, n.State().Followed[0].Harms)
 }
+
+func TestOnlyRulesWithAFixedEndClaimTheirKeys(t *testing.T) {
+	const integer, text = `(?:0|-?[1-9][0-9]*)`, `(?:(?:%[0-9A-F]{2}|[^%])*)`
+	for pattern, want := range map[string]bool{
+		`product:` + integer + `|product#[0-9a-f]{64}`: true,
+		`list:` + text + `:` + integer:                 true,
+		`list:` + text + `:page`:                       true,
+		`file:(?:(?:[0-9a-f]{2})*)`:                    true,
+		`day:\d{4}-\d\d-\d\d(?:T00)?`:                  true,
+		`flag:(?:true|false)`:                          true,
+		`settings`:                                     true,
+		`list:` + text + `|list#[0-9a-f]{64}`:          false,
+		`list:` + integer + `:(?:.*?)`:                 false,
+		`list:(?:` + integer + `|[a-z]{2,})`:           false,
+		`list:.*(?:x)?[0-9]*`:                          false,
+		`sql:.*`:                                       false,
+	} {
+		require.Equal(t, want, hasFixedEnd(pattern), pattern)
+	}
+}

@@ -71,16 +71,30 @@ func (n *Node) WasAlone() (bool, error) {
 	if n.id.Phase != member {
 		return n.id.Phase == forming, nil
 	}
+	stored, err := n.replayDisk()
+	return err == nil && len(stored.voters.Servers) <= 1, err
+}
+
+// StoredUsers returns the document of users in the log on the disk. It is not known for a node that has just joined, or whose log
+// cannot be read. Call it after Enter and before Run.
+func (n *Node) StoredUsers() (document string, known bool) {
+	if n.id.Phase != member {
+		return "", n.id.Phase == forming
+	}
+	stored, err := n.replayDisk()
+	if err != nil { // Run reports it
+		return "", false
+	}
+	return stored.st.Users.Document, stored.last > 0
+}
+
+func (n *Node) replayDisk() (*replayed, error) {
 	d, err := raftio.OpenDisk(n.cfg.Dir, n.cfg.Logger)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	defer d.Close()
-	stored, err := replay(d)
-	if err != nil {
-		return false, err
-	}
-	return len(stored.voters.Servers) <= 1, nil
+	return replay(d)
 }
 
 // Resume makes Run claim the shards of a former process. Call it after Enter and before Run. After an error the values of that

@@ -124,6 +124,9 @@ func (c *Check) judge(ctx context.Context, h *Hit, list *placedList) {
 	if h.Cause == "" && !c.Source.owns(ctx, h.list()) {
 		h.Skip(Format)
 	}
+	if h.Cause == "" && slices.ContainsFunc(list.sessions, c.Source.lacksSession) {
+		h.Reject(Format)
+	}
 }
 
 // Found returns the parts that the last check has found in the cache, so that a load need not read them again.

@@ -13,6 +13,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/leasecache/leasecache/client/internal/routing"
 	"github.com/leasecache/leasecache/client/internal/warning"
 	"github.com/leasecache/leasecache/internal/parts"
+	"github.com/leasecache/leasecache/internal/reserved"
 )
 
 // Checker reads the parts of one client's values. A hit should neither fetch its parts nor wait for a second round trip,
@@ -61,9 +63,10 @@ func (s seenPart) is(id Identity) bool { return id.Token != 0 && id == s.identit
 
 // partList is a stored list, and what it says. A damaged list says nothing.
 type partList struct {
-	stored  string
-	keys    []string
-	digests []parts.Digest
+	stored   string
+	keys     []string
+	digests  []parts.Digest
+	sessions []string // see AddSession
 }
 
 // The memory of a Checker, in bytes.
@@ -96,9 +99,14 @@ func (c *Checker) SharesKeys(other *Checker) bool {
 
 func parseList(stored []byte) partList {
 	all, _ := parts.Parse(stored)
-	l := partList{stored: string(stored), keys: slices.Sorted(maps.Keys(all)), digests: make([]parts.Digest, len(all))}
-	for i, key := range l.keys {
-		l.digests[i] = all[key]
+	l := partList{stored: string(stored), keys: make([]string, 0, len(all)), digests: make([]parts.Digest, 0, len(all))}
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		if session, isSession := strings.CutPrefix(key, reserved.SessionPrefix); isSession {
+			l.sessions = append(l.sessions, session)
+			continue
+		}
+		l.keys = append(l.keys, key)
+		l.digests = append(l.digests, all[key])
 	}
 	return l
 }

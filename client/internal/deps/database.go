@@ -15,6 +15,8 @@ import (
 type Database interface {
 	// Owns reports whether the values that were loaded under an announcement are what this database's pool would read.
 	Owns(ctx context.Context, announcement parts.Digest) bool
+	// Session stands for the role and settings of the pool's connections. It is empty until the pool has been asked.
+	Session() string
 }
 
 // databases are the newest databases of a client. A cache knows which of them it reads only after its first load.
@@ -29,17 +31,20 @@ func (c *Checker) AddDatabase(db Database) {
 	d := &c.databases
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	all := []Database{db}
-	if old := d.all.Load(); old != nil {
-		all = append(all, (*old)[:min(len(*old), kept-1)]...)
+	old := d.list()
+	d.all.Store(new(append([]Database{db}, old[:min(len(old), kept-1)]...)))
+}
+
+func (d *databases) list() []Database {
+	if all := d.all.Load(); all != nil {
+		return *all
 	}
-	d.all.Store(&all)
+	return nil
 }
 
 // Owns reports whether all databases own the values.
 func (d *databases) Owns(ctx context.Context, announcement parts.Digest) bool {
-	all := d.all.Load()
-	return all == nil || !slices.ContainsFunc(*all, func(db Database) bool { return !db.Owns(ctx, announcement) })
+	return !slices.ContainsFunc(d.list(), func(db Database) bool { return !db.Owns(ctx, announcement) })
 }
 
 // SetDatabase names the database that the loader reads.
@@ -56,11 +61,10 @@ func (s *Source) owns(ctx context.Context, list []byte) bool {
 
 // OwnsUnder reports whether the values that were loaded under an announcement are what the loader would read.
 func (s *Source) OwnsUnder(ctx context.Context, announcement parts.Digest) bool {
-	db, known := s.database.Load().(Database)
-	if !known {
-		db = &s.checker.databases
+	if db, known := s.database.Load().(Database); known {
+		return db.Owns(ctx, announcement)
 	}
-	return db.Owns(ctx, announcement)
+	return s.checker.databases.Owns(ctx, announcement)
 }
 
 // markedLoaders has the addresses of their code, which all closures of one function literal share. So it stays small.

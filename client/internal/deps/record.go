@@ -249,6 +249,7 @@ func (r *Recorder) complete(key string, result *base.Result) {
 func (r *Recorder) join(key string, v *base.Value) {
 	if r.list == nil && len(r.parts) > 0 {
 		r.list = r.parts.Bytes()
+		r.source.learnSessions(r.parts)
 	}
 	list := r.list
 	if _, isOwnPart := r.parts[key]; isOwnPart || r.first[key] != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/leasecache/leasecache/client/internal/base"
@@ -33,6 +34,7 @@ type Source struct {
 	Batches bool   // the loader takes many keys at once
 
 	database atomic.Value // the Database of its last load with cached queries
+	sessions sync.Map     // those that its values have had; see AddSession
 }
 
 // Recording returns a loader that calls load, and adds to each value the parts that load has read. checked has the

@@ -41,7 +41,8 @@ func TestRecipeForProduction(t *testing.T) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "-ec", `trap 'tail *.log; kill -9 $(jobs -p) || true' EXIT; psql "$DATABASE_URL" -c "$SCHEMA"; `+elsewhere.Replace(script))
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "PATH="+path, "DATABASE_URL="+dsn, "SCHEMA="+codeBlocks(t, "guide.md", "sql")[0])
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "PATH="+path, "DATABASE_URL="+dsn, "LEASECTL_POSTGRES="+dsn,
+		"SCHEMA="+codeBlocks(t, "guide.md", "sql")[0])
 	out, err = cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "Annie, cached: true")

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -100,6 +101,17 @@ func sqlWriter(r *run, rng *rand.Rand) func() {
 			r.figures.add(followedFills, 1)
 		}
 		r.readSome(rng, f.rows)
+		for id, version := range written { // as a reader without a lease, who has read the row before the change
+			c.setLate(r.table.byID[id], version-1)
+		}
+	}
+}
+
+// setLate stores a version of a followed row with a plain command, which must only invalidate it.
+func (c *rawConn) setLate(row *row, version int64) {
+	value := row.value(version)
+	if c.send(fmt.Appendf(nil, "ms %s %d\r\n%s\r\n", row.key, len(value), value)) {
+		c.receive("NS")
 	}
 }
 

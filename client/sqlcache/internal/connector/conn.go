@@ -37,9 +37,15 @@ type conn struct {
 	cached cachedQuery // the memory of the current one
 }
 
-type validatedConn struct {
-	*conn
-	driver.Validator
+// IsValid is called when the program returns the connection to the pool. So sql.Conn.Close waits for what was written after Unwrap.
+func (c *conn) IsValid() bool {
+	if c.unwrapped && c.state == sqldeps.Idle {
+		c.pending |= sqldeps.WritesRows | sqldeps.ChangesCatalog
+		c.write = "Unwrap"
+		c.await(context.Background(), c.settle(nil))
+	}
+	validator, ok := c.inner.(driver.Validator)
+	return !ok || validator.IsValid()
 }
 
 // Unwrap is for sqlcache.Unwrap.

@@ -47,6 +47,7 @@ func layersOf(conn driver.Conn) (l layers) {
 	case drivers.IsPgx(l.driver.Type().PkgPath()):
 		l.hooked, l.types = hasResetHook(l.driver), typeMapOf(l.driver)
 		l.ownPings = hasPingHook(l.driver)
+		l.name += l.types.zones()
 	case l.name != "*pq.conn": // the same tracer may wrap both drivers, whose values differ
 		l.name += " pq"
 	}

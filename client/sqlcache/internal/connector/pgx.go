@@ -6,6 +6,7 @@ import (
 	"path"
 	"reflect"
 	"runtime"
+	"time"
 	"weak"
 
 	"github.com/leasecache/leasecache/client/internal/drivers"
@@ -98,6 +99,27 @@ type typeMap struct {
 type codec interface {
 	Scan(oid uint32, format int16, from []byte, into any) error
 	Encode(oid uint32, format int16, value any, to []byte) ([]byte, error)
+}
+
+// zones describes how the connection decodes times, which ScanLocation changes. It is empty for pgx's defaults, and without a map.
+func (m *typeMap) zones() (text string) {
+	if m == nil {
+		return ""
+	}
+	const binary, timestamp, timestamptz = 1, 1114, 1184
+	for _, oid := range []uint32{timestamp, timestamptz} {
+		usual := map[uint32]*time.Location{timestamp: time.UTC, timestamptz: time.Local}[oid]
+		for _, month := range []time.Month{time.January, time.July} { // zones may differ only in summer
+			sample := time.Date(2026, month, 1, 0, 0, 0, 0, time.UTC)
+			sent, errEncode := m.Codec.Encode(oid, binary, sample, []byte{})
+			var got time.Time
+			errScan := m.Codec.Scan(oid, binary, sent, &got)
+			if errEncode != nil || errScan != nil || !got.Equal(sample) || got.Location() != usual {
+				text += fmt.Sprintf(" %d %s %s", oid, got.Location(), got.Format(time.RFC3339))
+			}
+		}
+	}
+	return text
 }
 
 // typeMapOf takes a stdlib.Conn, and returns nil if it has no such map.

@@ -32,7 +32,7 @@ func TestEveryInterfaceOfDriversIsPassedOn(t *testing.T) {
 	scanner := &conn{connector: new(connector), layers: layers{types: new(typeMap)}}
 	scanner.connector.scansColumns.Store(true)
 	copied, _ := scanner.scanning(new(rows))
-	ours := []any{new(connector), validatedConn{}, new(prepared), new(tx), copied}
+	ours := []any{new(connector), new(conn), new(prepared), new(tx), copied}
 	// The connector returns the driver's own drivers and results, values are the program's, and the others are deprecated.
 	exempt := strings.Fields("Driver DriverContext Result Valuer ValueConverter Execer Queryer ColumnConverter")
 	all, err := importer.Default().Import("database/sql/driver")

@@ -35,6 +35,8 @@ func _(db *DB, l *Load, a *announcement, markers []deps.Part, i int, ran bool, d
 		Args("-test.run=Q15_")
 	mutant.New("Q16: a pool takes hits before its database is known").In((*DB).Owns).Always(db.identity.Load() != nil).
 		Args("-test.run=Q16_")
+	mutant.New("Q39: a value does not name its session").In((*Load).depend).Skip(func() { l.recorder.AddSession(d.loader) }).
+		Args("-test.run=Q39_")
 	mutant.New("Q7: Wait does not wait for the reply").In((*wait).look).Always(slices.ContainsFunc(replies, w.isReply)).
 		Args("-test.run=Q7_|Q9_Names")
 }

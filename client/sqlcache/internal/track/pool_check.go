@@ -42,6 +42,14 @@ func (db *DB) Owns(ctx context.Context, announcement parts.Digest) bool {
 	return db.identity.Load() != nil && !db.disowns(a) || db.checkPool(ctx, a, db.patience(ctx)) == nil
 }
 
+// Session implements deps.Database.
+func (db *DB) Session() string {
+	if session := db.session.Load(); session != nil {
+		return *session
+	}
+	return ""
+}
+
 // disowns reports whether the pool is known to read other rows than the values under an announcement have.
 func (db *DB) disowns(a *announcement) bool {
 	identity := db.identity.Load()
@@ -54,12 +62,12 @@ func (db *DB) checkPool(ctx context.Context, a *announcement, patience time.Dura
 		return errOtherPath
 	}
 	_, err := db.identities.get(ctx, a.Nonce, patience, func(ctx context.Context) (none struct{}, _ error) {
-		var database string
-		if err := db.pool.queryRow(ctx, "SELECT "+sqldeps.Identity, nil, &database); err != nil {
+		var database, session string
+		if err := db.pool.queryRow(ctx, "SELECT "+sqldeps.Identity+", "+sqldeps.LoaderSession, nil, &database, &session); err != nil {
 			db.WarnOfRejection("database", err)
 			return none, err
 		}
-		return none, db.identify(a, database)
+		return none, db.identify(a, database, session)
 	})
 	if err == nil && db.disowns(a) { // a derivation has found another database since
 		db.identities.forget(a.Nonce)
@@ -68,8 +76,9 @@ func (db *DB) checkPool(ctx context.Context, a *announcement, patience time.Dura
 	return err
 }
 
-// identify notes the identity that a connection has reported, and compares it with the announced identity.
-func (db *DB) identify(a *announcement, database string) error {
+// identify notes what a connection has reported, and compares its database with the announced one.
+func (db *DB) identify(a *announcement, database, session string) error {
+	db.session.Store(&session)
 	db.identity.Store(&database)
 	if database != a.Database {
 		return errOtherDatabase

@@ -113,7 +113,7 @@ var groups = []group{
 			"address of the admin HTTP server, which serves health checks, metrics, the dashboard and the API for leasectl; none disables the port",
 			orNone(address, func(c *Config) *string { return &c.Admin })},
 		{"admin-login", "", "false", bare,
-			"require a token or certificate for the admin API even on loopback or with --insecure",
+			"require a token or certificate for the admin API even while clients need no login, or with --insecure",
 			boolean(func(c *Config) *bool { return &c.AdminLogin })},
 		{"admin-profiles", "", "false", bare,
 			"serve Go's profiles to administrators, at /debug/pprof/ on the admin port",

@@ -84,7 +84,9 @@ func listen(c *Command) (service, error) {
 	resident.LimitHeap(clients.HeapLimit())
 	p := ports{clients: clients, member: m, stop: newStopTimes(cfg), unlockDisk: unlockDisk}
 	if cfg.Admin != server.NoPort || cfg.Health != server.NoPort || m != nil { // a member always needs it: the dashboards of other nodes query it
-		if p.admin, err = admin.New(adminOptions(cfg, c.certs), clients, m.admin(), log); err != nil {
+		options := adminOptions(cfg, c.certs)
+		options.MayHaveUsers = m.mayHaveUsers()
+		if p.admin, err = admin.New(options, clients, m.admin(), log); err != nil {
 			flag := "admin"
 			if errors.Is(err, admin.ErrHealthPort) {
 				flag = "health"

@@ -15,6 +15,16 @@ func (m *member) followUsers(current bool) {
 	m.srv.Users().Follow(users.Changes, users.Document, current)
 }
 
+// mayHaveUsers goes by the log on the disk, which the node applies only once it has a majority. m may be nil.
+func (m *member) mayHaveUsers() bool {
+	if m == nil {
+		return false
+	}
+	text, known := m.StoredUsers()
+	document, err := access.ParseDocument(text)
+	return !known || err != nil || len(document.Users) > 0 || len(document.Files) > 0
+}
+
 const (
 	shareRetry = time.Second
 	shareLimit = 20 * time.Second

@@ -74,7 +74,7 @@ func Open(o Options) (*Source, error) {
 	var s *Source
 	switch {
 	case o.Given() != 1:
-		return nil, errors.New("name the database: --postgres DSN, --mysql DSN or --sqlite FILE")
+		return nil, errors.New("name the database: --postgres DSN, --mysql DSN or --sqlite FILE, or set LEASECTL_POSTGRES or LEASECTL_MYSQL")
 	case o.Schema != "" && o.Postgres == "":
 		return nil, errors.New("--schema needs --postgres")
 	case o.SQLite != "":

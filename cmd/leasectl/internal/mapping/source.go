@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/leasecache/leasecache/internal/keyformat"
 	"github.com/leasecache/leasecache/internal/sqldeps"
@@ -69,8 +70,8 @@ var ErrNoFrom = errors.New("no rule says where its values come from: add from = 
 
 // Sources returns the entries of all rules. Their mistakes do not concern verify.
 func (m *Mapping) Sources() (all []*Source, err error) {
-	if len(m.Namespace) > protocol.MaxKey-keyformat.MaxKey || !protocol.PlainKey([]byte(m.Namespace+"k")) {
-		return nil, errors.New("the namespace must have at most 32 bytes, and no spaces")
+	if len(m.Namespace) > protocol.MaxKey-keyformat.MaxKey || !isSpelledPlainly(m.Namespace+"k") {
+		return nil, errors.New("the namespace must have at most 32 bytes, and no spaces or invisible characters")
 	}
 	for i, r := range m.Rules {
 		var entries []map[string]any
@@ -100,6 +101,12 @@ func (m *Mapping) touchesMarkers(prefix string) bool {
 	})
 }
 
+// isSpelledPlainly is false for a key that no program has, such as one that was pasted with an invisible space.
+func isSpelledPlainly(key string) bool {
+	isInvisible := func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
+	return protocol.PlainKey([]byte(key)) && !strings.ContainsFunc(key, isInvisible)
+}
+
 // typedKey finds the kind and the tenant in the pattern of a typed cache's key.
 var typedKey = regexp.MustCompile(`^([^:@{]+)(?:@((?:\{[^}]*\}|[^:{])*))?:`)
 
@@ -120,8 +127,8 @@ func (r *Rule) newSource(namespace string, fields map[string]any) (*Source, erro
 		return nil, errors.New("each entry of from needs a table")
 	case s.literals[0] == "":
 		return nil, errors.New(`a followed key needs a prefix before its first placeholder, as in "product:{id}"`)
-	case !protocol.PlainKey([]byte(namespace + strings.Join(s.literals, ""))), strings.ContainsAny(strings.Join(s.literals, ""), "{}"):
-		return nil, errors.New("the key is too long, or has a space or a malformed placeholder: `leasectl keys` shows how keys are spelled")
+	case !isSpelledPlainly(namespace + strings.Join(s.literals, "")), strings.ContainsAny(strings.Join(s.literals, ""), "{}"):
+		return nil, errors.New("the key is too long, or has a space, an invisible character or a malformed placeholder: `leasectl keys` shows how keys are spelled")
 	}
 	delete(entry, "table")
 	delete(entry, "tag")

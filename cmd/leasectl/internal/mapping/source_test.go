@@ -2,6 +2,7 @@ package mapping
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -104,5 +105,16 @@ func TestKeyPatternKnowsTheColumns(t *testing.T) {
 		expr := `(?s)^(?:` + Typed{sourceOf(t, c.pattern), []string{c.column}}.KeyPattern() + `)$`
 		require.Regexp(t, expr, "n/"+c.covered)
 		require.NotRegexp(t, expr, "n/"+c.missed)
+	}
+}
+
+func TestInvisibleSpacesAreRefused(t *testing.T) {
+	for _, space := range []string{" ", "\u00a0", "\u200b", "\u2009", "\u3000", "\u2060", "\ufeff"} {
+		for _, parts := range [][2]string{{"shop:" + space, "größe:{id}"}, {"shop:", "größe:" + space + "{id}"}, {"shop:", "größe:{id}" + space}} {
+			m, err := Parse(fmt.Appendf(nil, "namespace = '%s'\nrule = [{ key = '%s', from = [{ table = 't' }] }]", parts[0], parts[1]))
+			require.NoError(t, err)
+			_, err = m.Sources()
+			require.ErrorContains(t, err, "invisible character", "%q", parts)
+		}
 	}
 }

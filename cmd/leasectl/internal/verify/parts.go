@@ -19,7 +19,7 @@ func (c *check) splitParts() (list []byte) {
 
 // checkParts returns a *skip if a part has changed. The value may then differ from the database, because no reader gets it.
 func (j *Job) checkParts(ctx context.Context, list []byte) error {
-	digests, ok := parts.Parse(list)
+	digests, ok := parts.ParseKeys(list)
 	if !ok {
 		return &skip{unreadable, "the list of its parts is damaged"}
 	}

@@ -26,8 +26,9 @@ type resolvedName struct {
 type commentEntry struct {
 	formerIdentity
 	resolvedName
-	Markers bool   `json:"markers,omitempty"` // the mapping has tables
-	Flush   string `json:"flush,omitempty"`   // the String of an entry that is not exact; see checkRules
+	Markers bool     `json:"markers,omitempty"` // the mapping has tables
+	Flush   string   `json:"flush,omitempty"`   // the String of an entry that is not exact; see checkRules
+	Path    []string `json:"path,omitempty"`    // the schemas in which the installing role finds the names in the queries of rules
 }
 
 func (p *publication) hasMarkers() bool {
@@ -46,6 +47,13 @@ func (p *publication) flushing() (list []string) {
 		}
 	}
 	return list
+}
+
+func (p *publication) searchPath() (schemas []string) {
+	for _, e := range p.entries() {
+		schemas = append(schemas, e.Path...)
+	}
+	return schemas
 }
 
 func (p *publication) formerIdentities() (list formerIdentities) {
@@ -68,10 +76,13 @@ func (p *publication) resolvedNames() map[string][2]string {
 }
 
 // commentOf returns the same text for the same entries in any order. It has no dollar sign.
-func commentOf(former formerIdentities, names []resolvedName, markers bool, flushing []string) string {
+func commentOf(former formerIdentities, names []resolvedName, markers bool, flushing, path []string) string {
 	list := []commentEntry{}
 	if markers {
 		list = append(list, commentEntry{Markers: true})
+	}
+	if len(path) > 0 {
+		list = append(list, commentEntry{Path: path})
 	}
 	for _, entry := range flushing {
 		list = append(list, commentEntry{Flush: entry})
@@ -82,7 +93,7 @@ func commentOf(former formerIdentities, names []resolvedName, markers bool, flus
 	for _, n := range names {
 		list = append(list, commentEntry{resolvedName: n})
 	}
-	slices.SortFunc(list, func(a, b commentEntry) int {
+	slices.SortStableFunc(list, func(a, b commentEntry) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Schema, b.Schema), cmp.Compare(a.Table, b.Table), cmp.Compare(a.Flush, b.Flush))
 	})
 	text, _ := json.Marshal(list) // only strings

@@ -24,6 +24,7 @@ type installation struct {
 	changes []identityChange
 	former  formerIdentities // for the new comment
 	names   []resolvedName   // likewise
+	path    []string         // likewise
 	sources []mapping.Typed
 	risks   risks
 }
@@ -116,6 +117,11 @@ func (d *Database) install(ctx context.Context, p *plan) error {
 	}
 	for _, t := range listed {
 		if err := in.publish(&t.table, c); err != nil {
+			return err
+		}
+	}
+	if len(d.rulesWithQueries()) > 0 {
+		if err := p.conn.QueryRow(ctx, "SELECT current_schemas(false)").Scan(&in.path); err != nil {
 			return err
 		}
 	}
@@ -277,7 +283,7 @@ func (in *installation) alterPublication(markers bool, flushing []string) {
 	if len(add) > 0 {
 		in.add("ALTER PUBLICATION %s ADD TABLE %s", in.name, strings.Join(add, ", "))
 	}
-	if text := commentOf(in.former, in.names, markers, flushing); text != in.was.comment {
+	if text := commentOf(in.former, in.names, markers, flushing, in.path); text != in.was.comment {
 		in.add("COMMENT ON PUBLICATION %s IS $$%s$$", in.name, text)
 	}
 }

@@ -49,12 +49,17 @@ Until an earlier cluster is retired, updates work, but clients cache nothing.
 --print postgres, mysql or sqlite does not connect to a database. It prints the SQL, which you can add to your own migrations.
 The database user needs the right to create a table. Programs that read and write need SELECT and UPDATE on the table.`,
 		Example: `  leasectl fence install --postgres postgres://admin@db/shop
-  leasectl fence install --mysql 'admin:secret@tcp(db:3306)/shop'
+  leasectl fence install --mysql 'admin@tcp(db:3306)/shop'
   leasectl fence install --sqlite shop.db
   leasectl fence install --retire 6f1c00aa --postgres postgres://admin@db/shop
   leasectl fence install --print postgres > migrations/0042_leasecache_fence.sql`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if i.print == "" {
+				if err := i.db.UseEnvironment(); err != nil {
+					return err
+				}
+			}
 			if err := i.validate(); err != nil {
 				return fmt.Errorf("%w: %w", cli.ErrUsage, err)
 			}

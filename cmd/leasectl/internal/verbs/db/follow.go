@@ -45,7 +45,7 @@ For keys of your own, it has a rule for each kind of key. "from" lists the table
 // followed has the arguments that the commands of follow share.
 type followed struct {
 	follow.Mapping
-	flags database.Options
+	flags cli.DatabaseFlags
 	db    follow.Database
 	rules []*mapping.Rule
 }
@@ -53,8 +53,7 @@ type followed struct {
 // command completes a command that takes a mapping and a database.
 func (f *followed) command(c *cobra.Command, run func(*cobra.Command) error) *cobra.Command {
 	c.Use, c.Args = c.Use+" MAPPING (--postgres DSN | --mysql DSN)", cli.Exactly(1)
-	c.Flags().StringVar(&f.flags.Postgres, "postgres", "", "DSN of the primary PostgreSQL server, without a pooler, such as postgres://user@host/database")
-	c.Flags().StringVar(&f.flags.MySQL, "mysql", "", "DSN of the primary MySQL or MariaDB server, such as user@tcp(host:3306)/database; the password may be in MYSQL_PWD")
+	f.flags.RegisterServers(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := f.prepare(args[0]); err != nil {
 			return err
@@ -66,9 +65,11 @@ func (f *followed) command(c *cobra.Command, run func(*cobra.Command) error) *co
 
 // prepare checks the DSN, and reads the mapping if there is one.
 func (f *followed) prepare(file ...string) error {
-	switch {
+	switch err := f.flags.UseEnvironment(); {
+	case err != nil:
+		return err
 	case f.flags.Given() != 1:
-		return fmt.Errorf("%w: name the database with either --postgres DSN or --mysql DSN", cli.ErrUsage)
+		return fmt.Errorf("%w: name the database with either --postgres DSN or --mysql DSN, or set LEASECTL_POSTGRES or LEASECTL_MYSQL", cli.ErrUsage)
 	case f.flags.MySQL != "":
 		config, err := database.ParseMySQL(f.flags.MySQL)
 		if err != nil {

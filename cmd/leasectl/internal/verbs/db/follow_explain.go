@@ -28,10 +28,13 @@ only if several namespaces follow this database. You can also give a statement o
 Given only a mapping, or a statement with placeholders such as {id}, print the "from" setting that each rule needs.
 
 Statements are planned, but never run. Connect as the program does, because its role and search_path decide what the names mean.`,
-		Example: `  leasectl follow explain 'SELECT * FROM orders WHERE id = $1' --postgres "$DATABASE_URL"
-  leasectl follow explain shop.toml --postgres "$DATABASE_URL"`,
+		Example: `  leasectl follow explain 'SELECT * FROM orders WHERE id = $1' --postgres postgres://app@db/shop
+  LEASECTL_POSTGRES="$DATABASE_URL" leasectl follow explain shop.toml`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {
+			if err := f.flags.UseEnvironment(); err != nil {
+				return err
+			}
 			if f.flags.Postgres == "" {
 				return fmt.Errorf("%w: name the database with --postgres DSN: only PostgreSQL can say what a statement reads", cli.ErrUsage)
 			}
@@ -54,9 +57,10 @@ Statements are planned, but never run. Connect as the program does, because its 
 			return explainStatement(c, o, &f, text)
 		},
 	}
-	c.Flags().StringVar(&f.flags.Postgres, "postgres", "", "DSN of the primary PostgreSQL server, such as postgres://user@host/database")
-	c.Flags().StringVar(&f.flags.MySQL, "mysql", "", "")
-	_ = c.Flags().MarkHidden("mysql") // it exists for a clear refusal
+	f.flags.RegisterServers(c)
+	for _, name := range []string{"mysql", "mysql-file"} {
+		_ = c.Flags().MarkHidden(name) // it exists for a clear refusal
+	}
 	return c
 }
 

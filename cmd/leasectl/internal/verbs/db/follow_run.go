@@ -78,7 +78,7 @@ keys when it starts, unless another follower is up to date. TRUNCATE and ALTER T
 		defer fencing.Wait()
 		defer stop()
 		if fence {
-			src, err := database.Open(f.flags)
+			src, err := database.Open(f.flags.Options)
 			if err != nil {
 				return err
 			}

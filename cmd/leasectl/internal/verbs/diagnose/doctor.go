@@ -49,6 +49,9 @@ The exit code is 0 if there are no findings, 1 if there are findings or the node
 			if failOn != api.Warning && failOn != api.Critical {
 				return fmt.Errorf("%w: --fail-on %s: use warning or critical", cli.ErrUsage, failOn)
 			}
+			if err := db.UseEnvironment(); err != nil {
+				return err
+			}
 			var fence *database.Source
 			if db != (cli.DatabaseFlags{}) {
 				if fence, err = db.Open(); err != nil {

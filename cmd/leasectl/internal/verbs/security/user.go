@@ -57,7 +57,7 @@ func User(o *cli.Options) *cobra.Command {
 	user := &cobra.Command{
 		Use:   "user",
 		Short: "Manage the users of the cluster, and their rights",
-		Long:  "Manage the users of the cluster, and their rights. Once there is a user, all clients must log in. See docs/operate/tls.md.",
+		Long:  "Manage the users of the cluster, and their rights. Once there is a user, all clients and leasectl must log in. See docs/operate/tls.md.",
 		Args:  cobra.NoArgs,
 		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
 	}

@@ -7,6 +7,7 @@ import ssl
 import sys
 import threading
 import time
+import unittest
 from contextlib import suppress
 from typing import Any
 from unittest import mock
@@ -14,6 +15,7 @@ from unittest import mock
 import django
 from django.conf import settings
 from django.core.cache import cache
+from django.core.exceptions import ImproperlyConfigured
 from django.db import connection, models, transaction
 
 CACHES = {"default": {
@@ -54,6 +56,10 @@ def check_backend() -> None:
     assert asyncio.run(cache.aget_or_set("failed", lambda: None)) is None and cache.has_key("failed")
     assert cache.get_or_set("raced", lambda: cache.delete("raced")) is False and not cache.has_key("raced")
     assert len(cache.get_or_set("large", lambda: "x" * (2 << 20))) == 2 << 20
+
+    with unittest.TestCase().assertRaisesRegex(ImproperlyConfigured, "only for VERSION 1.*'shop:2:'"):
+        cache.get_or_set("product:1", lambda: 1, version=2)
+    assert cache.get_or_set("without a rule", lambda: 1, version=2) == cache.get("without a rule", version=2) == 1
 
     with transaction.atomic():
         product(1)

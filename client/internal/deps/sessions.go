@@ -1,0 +1,59 @@
+package deps
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/leasecache/leasecache/internal/parts"
+	"github.com/leasecache/leasecache/internal/reserved"
+)
+
+// The key of a typed cache lacks the role, search path and time zone of its loader's queries. So the value names that session as a
+// part, and counts only for a loader that has it too:
+//
+//	1: a program fills a key. 2: another one has the same kind, and a role that may not read the table. 3: it gets a hit.
+
+// AddSession takes the Database.Session with which a statement runs.
+func (r *Recorder) AddSession(session string) {
+	r.addAll(parts.List{reserved.SessionPrefix + session: {}})
+}
+
+// learnSessions takes the parts of a load.
+func (s *Source) learnSessions(all parts.List) {
+	for key := range all {
+		if session, isSession := strings.CutPrefix(key, reserved.SessionPrefix); isSession {
+			s.sessions.LoadOrStore(session, nil)
+		}
+	}
+}
+
+// lacksSession reports whether a loader may have another session. One that has not run yet has that of the client's databases,
+// but these are complete only after the first load of its kind, which may open one.
+func (s *Source) lacksSession(session string) bool {
+	if _, has := s.sessions.Load(session); has {
+		return false
+	}
+	return !s.HasQueries() || s.checker.databases.commonSession() != session
+}
+
+// SharesLoads reports whether the readers of two loaders may get each other's results. A nil Source has no cached queries.
+func (s *Source) SharesLoads(other *Source) bool {
+	if s == other || s == nil || other == nil {
+		return true
+	}
+	all := &s.checker.databases
+	return len(all.list()) < 2 || all.commonSession() != ""
+}
+
+// commonSession is empty unless all databases are known to have the same.
+func (d *databases) commonSession() string {
+	all := d.list()
+	if len(all) == 0 {
+		return ""
+	}
+	first := all[0].Session()
+	if slices.ContainsFunc(all[1:], func(db Database) bool { return db.Session() != first }) {
+		return ""
+	}
+	return first
+}
