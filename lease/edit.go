@@ -74,7 +74,7 @@ func (t *Table) edit(now int64, hash uint64, key []byte, by Editor, original boo
 		}
 	}
 	edit := by.Edit(cur)
-	if (edit.Action == PutItem || edit.Action == PutStale) && !original && t.followed.needsLease(key) {
+	if (edit.Action == PutItem || edit.Action == PutStale) && !original && t.undoesStore(now, key) {
 		*cur = Current{Barred: true}
 		edit = by.Edit(cur) // for its reply
 	}

@@ -8,8 +8,8 @@ func _(t *Table, g *TagTable, e *entry, d, in *intent, it *Item, q *Read, sets *
 	merged, one, other *tagIntent, previous, p, floor *PrefixFloor, history *History, version Token, mayChange bool,
 ) {
 	// Followed keys.
-	mutant.New("L23: a plain store fills a followed key").In((*Table).Put).Never(t.followed.needsLease(key))
-	mutant.New("L23: an edit fills a followed key").In((*Table).edit).Never(t.followed.needsLease(key))
+	mutant.New("L23: a plain store fills a followed key").In((*Table).Put).Never(t.undoesStore(now, key))
+	mutant.New("L23: an edit fills a followed key").In((*Table).edit).Never(t.undoesStore(now, key))
 
 	// Intents.
 	mutant.New("H1: an intent hands the lease on, then it is added").

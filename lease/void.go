@@ -72,7 +72,7 @@ const (
 func (t *Table) Put(now int64, hash uint64, key []byte, mode Mode, item Item) (Token, error) {
 	t.tick(now)
 	e := t.settled(now, key)
-	if t.barred(e, key, now) || t.followed.needsLease(key) {
+	if t.barred(e, key, now) || t.undoesStore(now, key) {
 		// The client has probably changed the source, so the value that an intent hides must not be restored.
 		t.store.Delete(hash, key)
 		t.observer.Happened(now, key, EventInvalidated, 0)

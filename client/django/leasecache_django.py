@@ -715,7 +715,7 @@ class Leasecache(BaseCache):
             return value
         lease, load = Lease(self._cluster, name, reply), Load()
         try:
-            self._require_followed_version(key, version)
+            self._require_followed_version(key, name, self.version if version is None else version)
             with load:  # after the lease, never before it
                 value = default()
                 data, flags = encode(value)  # which runs the query of a QuerySet
@@ -735,18 +735,18 @@ class Leasecache(BaseCache):
             not_worth_waiting.discard(name)
         return value
 
-    def _require_followed_version(self, key: Any, version: int | None) -> None:
-        """Raise an error if a rule follows the key only under another version, because its value would stay old."""
-        followed = self._cluster.durable.followed
-        if self.make_key(key, version).startswith(followed) or any(p.startswith(self.make_key("", version)) for p in followed):
+    def _require_followed_version(self, key: Any, name: str, version: Any) -> None:
+        """Raise an error if only another version is followed, and has a rule for the key, because its value would stay old."""
+        followed, own = self._cluster.durable.followed, f"{self.key_prefix}:{version}:"
+        if name != f"{own}{key}" or name.startswith(followed) or any(prefix.startswith(own) for prefix in followed):
             return
+        any_version = r"-?\d+" if isinstance(version, int) else "[^:]+"
         for prefix in followed:
-            for other in map(int, re.findall(r"-?\d+", prefix)):
-                if self.make_key(key, other).startswith(prefix):
-                    raise ImproperlyConfigured(
-                        f"a follower invalidates the keys {prefix!r} only for VERSION {other}: return to that VERSION, or install "
-                        f"and run a mapping with the namespace {self.make_key('', version)!r}"
-                    )
+            if (rule := re.fullmatch(f"{re.escape(self.key_prefix)}:({any_version}):(.+)", prefix)) and str(key).startswith(rule[2]):
+                raise ImproperlyConfigured(
+                    f"a follower invalidates the keys {prefix!r} only for VERSION {rule[1]}: return to that VERSION, "
+                    f"or install and run a mapping with the namespace {own!r}"
+                )
 
     def _get_or_set_durable(self, key: Any, make: Callable[[], Any], timeout: Any, version: int | None) -> Any:
         """A durable key has no lease, so a copy of a row could stay old there. Any other value is stored, as Django expects."""

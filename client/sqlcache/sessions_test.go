@@ -71,7 +71,14 @@ func TestANewInstanceLoadsOneValueOfAKind(t *testing.T) {
 		first.awaitCached(days, id, "2030-01-01")
 	}
 	second := newProgram(t, w, poolWith(w, inUTC+"&application_name=second"), client.Options{})
-	second.awaitCached(second.cacheOf(dayOfSale), 1, "2030-01-01")
+	all, err := second.cacheOf(dayOfSale).GetMany(t.Context(), []int{1, 2, 3, 4, 5})
+	require.NoError(t, err)
+	require.Len(t, all, 5)
+	require.EqualValues(t, 1, second.loads.Load())
+	for id := range all { // the one load may have been too early to be cached
+		second.kinds = 0
+		second.awaitCached(second.cacheOf(dayOfSale), id, "2030-01-01")
+	}
 	loads := second.loads.Load()
 	for id := 2; id <= 20; id++ {
 		second.kinds = 0 // as a program that makes its cache for each request

@@ -92,6 +92,7 @@ func (n *node) call(method, path, body string, into any) int {
 	req, err := http.NewRequest(method, "http://"+n.admin.Addr().String()+path, strings.NewReader(body))
 	require.NoError(n.t, err)
 	req.Header.Set("Content-Type", "application/json; charset=utf-8")
+	req.SetBasicAuth(ownTokenName, n.admin.token.secret)
 	resp, err := http.DefaultClient.Do(req)
 	require.NoError(n.t, err)
 	defer resp.Body.Close()

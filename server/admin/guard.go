@@ -97,7 +97,7 @@ func (s *Server) identify(r *http.Request) (*access.Identity, *httpError) {
 		}
 		if name == ownTokenName {
 			return refuse(http.StatusUnauthorized, "a node's own token counts only for that node, on its machine: "+
-				"for several nodes, add a user with --allow administer"+s.token.advice(r))
+				"use an administrator's token"+s.token.advice(r))
 		}
 		return refuse(http.StatusUnauthorized, "wrong user or secret: a token is USER:SECRET"+s.token.advice(r))
 	case role == certs.RoleClient:

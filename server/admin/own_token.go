@@ -82,7 +82,7 @@ func (t *ownToken) advice(r *http.Request) string {
 	if err != nil {
 		return fmt.Sprintf("; this node cannot write its own token: %v", err)
 	}
-	return "; on this machine, pass --token-file " + path
+	return "; `leasectl user add` adds a user, as a follower needs one; on this machine, pass --token-file " + path
 }
 
 func (t *ownToken) accepts(r *http.Request, name, secret string) bool {

@@ -16,14 +16,14 @@ type Coverage []coveredKeys
 type coveredKeys struct {
 	api.Mapping
 	keys, ignored *regexp.Regexp // nil without patterns
-	fixed         *regexp.Regexp // those of keys that have a fixed end; likewise
+	fixed         *regexp.Regexp // likewise; see rowPatterns
 }
 
 func newCoverage(list []api.Mapping) (c Coverage) {
 	for _, m := range list {
 		keys, _ := Compile(m.Keys) // they were checked when they were installed
 		ignored, _ := Compile(m.Ignored)
-		fixed, _ := Compile(slices.DeleteFunc(slices.Clone(m.Keys), func(pattern string) bool { return !hasFixedEnd(pattern) }))
+		fixed, _ := Compile(rowPatterns(m.Keys))
 		c = append(c, coveredKeys{m, keys, ignored, fixed})
 	}
 	return c

@@ -121,6 +121,12 @@ func TestOnlyRulesWithAFixedEndClaimTheirKeys(t *testing.T) {
 		`list:.*(?:x)?[0-9]*`:                          false,
 		`sql:.*`:                                       false,
 	} {
-		require.Equal(t, want, hasFixedEnd(pattern), pattern)
+		require.Equal(t, want, rowPatterns([]string{pattern}) != nil, pattern)
+	}
+	c := newCoverage([]api.Mapping{{Prefixes: []string{"list:"}, Keys: []string{`list:` + text + `:` + integer, `list:(?:.*?):count`}}})
+	for key, want := range map[string]bool{
+		"list:books:1": true, "list:bücher:count": true, "list:books:1:lock:7": false, "list:books:views:count": false,
+	} {
+		require.Equal(t, want, c.OnlyRow([]byte(key)), key)
 	}
 }

@@ -27,13 +27,14 @@ func (s *Source) learnSessions(all parts.List) {
 	}
 }
 
-// lacksSession reports whether a loader may have another session. One that has not run yet has that of the client's databases,
-// but these are complete only after the first load of its kind, which may open one.
+// lacksSession reports whether a loader may have another session. One that has not run yet has that of the client's databases. Still,
+// a client loads one value of each kind, which shows a database that the loader opens only then.
 func (s *Source) lacksSession(session string) bool {
 	if _, has := s.sessions.Load(session); has {
 		return false
 	}
-	return !s.HasQueries() || s.checker.databases.commonSession() != session
+	isFirst := !s.HasQueries() && !s.hasRefusedOne.Swap(true)
+	return isFirst || s.checker.databases.commonSession() != session
 }
 
 // SharesLoads reports whether the readers of two loaders may get each other's results. A nil Source has no cached queries.

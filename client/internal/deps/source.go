@@ -19,6 +19,8 @@ type Kind struct {
 	hasParts   atomic.Bool
 	hasQueries atomic.Bool
 	formats    formats
+
+	hasRefusedOne atomic.Bool // see lacksSession
 }
 
 // NewKind returns a kind of which nothing is known yet.

@@ -103,7 +103,7 @@ func otelCounters(t *testing.T) string {
 		for _, point := range counter.DataPoints {
 			var labels []string
 			for _, a := range point.Attributes.ToSlice() {
-				labels = append(labels, fmt.Sprintf("%s=%q", a.Key, a.Value.Emit()))
+				labels = append(labels, fmt.Sprintf("%s=%q", a.Key, a.Value.String()))
 			}
 			fmt.Fprintf(&page, "%s_total{%s} %d\n", m.Name, strings.Join(labels, ","), point.Value)
 		}

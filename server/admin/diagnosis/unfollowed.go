@@ -61,7 +61,8 @@ func unfollowed(o *api.Overview) (all findings) {
 				"`. If your writers invalidate these keys themselves, add a rule with ignore = true."
 		case u.Cause == api.PlainStore:
 			f.Problem = fmt.Sprintf("Followed keys such as %s are stored without a lease, so their values can stay old", u.Example)
-			f.Detail = fmt.Sprintf("There were %d plain stores in the last minute. One that comes after the follower's invalidation stays until it expires.", u.Stores)
+			f.Detail = fmt.Sprintf("There were %d plain stores in the last minute. "+
+				"Where a rule can only mean that key, they just invalidate it. Elsewhere a late one stays until it expires.", u.Stores)
 			f.Cure = "Read these keys with leases, or give the other values another prefix. The flag --lease-only of the nodes rejects such stores."
 		case u.Cause == api.NoTag && u.Stores >= minUncachedLoads:
 			f.Problem = fmt.Sprintf("Keys such as %s are not cached, because their fills lack the tag of their rule", u.Example)

@@ -103,7 +103,9 @@ func (m *Mapping) touchesMarkers(prefix string) bool {
 
 // isSpelledPlainly is false for a key that no program has, such as one that was pasted with an invisible space.
 func isSpelledPlainly(key string) bool {
-	isInvisible := func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
+	isInvisible := func(r rune) bool { // joiners belong to words, as in Persian
+		return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) && !unicode.Is(unicode.Join_Control, r)
+	}
 	return protocol.PlainKey([]byte(key)) && !strings.ContainsFunc(key, isInvisible)
 }
 

@@ -4,13 +4,42 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
+	"unicode"
 )
 
-// hasFixedEnd reports whether a pattern leaves no room for other text at the end of its keys. That of list:{category} does: it
-// also matches list:books:lock, which no row makes.
-func hasFixedEnd(pattern string) bool {
-	re, err := syntax.Parse(pattern, syntax.Perl)
-	return err == nil && !endsInText(re)
+// rowPatterns returns patterns for the keys that only a rule can mean. list:{category} has none, because it also matches
+// list:books.lock. Of list:{category}:{page:int}, they leave out keys with further fields, such as list:books:views:7.
+func rowPatterns(patterns []string) (fixed []string) {
+	for _, pattern := range patterns {
+		if re, err := syntax.Parse(pattern, syntax.Perl); err == nil && !endsInText(re) {
+			removeColons(re)
+			fixed = append(fixed, re.String())
+		}
+	}
+	return fixed
+}
+
+// removeColons leaves only the colons that an expression spells out.
+func removeColons(re *syntax.Regexp) {
+	if re.Op == syntax.OpAnyChar || re.Op == syntax.OpAnyCharNotNL {
+		re.Op = syntax.OpCharClass
+		re.Rune = []rune{0, unicode.MaxRune}
+	}
+	if re.Op == syntax.OpCharClass {
+		var others []rune
+		for bounds := range slices.Chunk(re.Rune, 2) {
+			if bounds[0] < ':' {
+				others = append(others, bounds[0], min(bounds[1], ':'-1))
+			}
+			if bounds[1] > ':' {
+				others = append(others, max(bounds[0], ':'+1), bounds[1])
+			}
+		}
+		re.Rune = others
+	}
+	for _, sub := range re.Sub {
+		removeColons(sub)
+	}
 }
 
 func endsInText(re *syntax.Regexp) bool {
