@@ -98,13 +98,17 @@ func TestSchedule_Q16_NoHitsFromAnotherDatabase(t *testing.T) {
 		require.Equal(t, want, all[1])
 		return p.loads.Load(), p
 	}
-	read(w.Admin, "Ann")
+	_, production := read(w.Admin, "Ann")
 	loads, staging := read(copied, "Eve")
 	require.EqualValues(t, 3, loads)
 	staging.requireWarning(1, "another database")
 	require.Zero(t, prepared.Load())
+	production.kinds = 0
+	loads = production.loads.Load()
+	production.isCached(production.cacheOf(authorOfBook), 1, "Ann")
+	require.Equal(t, loads, production.loads.Load(), "the values of production stay")
 	loads, live := read(w.Admin, "Ann")
-	require.Zero(t, loads, "the values of production stay, and a new program gets them")
+	require.EqualValues(t, 1, loads, "a new program loads one value of a kind")
 
 	sqlcache.Postgres(live.c, copied, sqlcache.Options{})
 	require.True(t, live.isCached(live.cacheOf(authorOfBook), 1, "Ann"), "beside another database of the same client")

@@ -99,7 +99,13 @@ func (w *World) Client(o client.Options) *client.Client {
 
 // Ctl returns a command of leasectl for the node.
 func (w *World) Ctl(args ...string) *exec.Cmd {
-	return exec.Command(process.Binary(w.t, "leasectl"), append([]string{"--server", w.Node.Admin}, args...)...)
+	cmd := exec.Command(process.Binary(w.t, "leasectl"), append([]string{"--server", w.Node.Admin}, args...)...)
+	if w.User != "" {
+		token, err := os.ReadFile(w.Node.TokenFile())
+		require.NoError(w.t, err)
+		cmd.Env = append(os.Environ(), "LEASECTL_TOKEN="+string(token))
+	}
+	return cmd
 }
 
 // Follow runs a verb of `leasectl follow` with the mapping and the database, and returns its output.

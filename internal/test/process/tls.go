@@ -4,7 +4,10 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,10 +79,29 @@ func (p *Process) URL(path string) string {
 	return "https://" + p.Admin + path
 }
 
-// HTTP returns a new client of the admin port, which with TLS is the administrator.
+// TokenFile returns the path of the node's own token, or "" without a data directory.
+func (p *Process) TokenFile() string {
+	if i := slices.Index(p.cmd.Args, "--data-dir"); i >= 0 {
+		return filepath.Join(p.cmd.Args[i+1], "admin-token")
+	}
+	return ""
+}
+
+// withToken logs in with the token in a file, if that exists.
+type withToken string
+
+func (path withToken) RoundTrip(r *http.Request) (*http.Response, error) {
+	if token, err := os.ReadFile(string(path)); err == nil && r.Header["Authorization"] == nil {
+		r = r.Clone(r.Context())
+		r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	}
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+// HTTP returns a new client of the admin port, which is an administrator.
 func (p *Process) HTTP() *http.Client {
 	if p.ca == nil {
-		return &http.Client{}
+		return &http.Client{Transport: withToken(p.TokenFile())}
 	}
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: p.ca.admin, DisableKeepAlives: true}}
 }

@@ -159,13 +159,13 @@ func TestBadInput_KeyInjection(t *testing.T) {
 	p := process.Start(t, process.Options{})
 	for _, line := range []string{"get %s", "gets a %s", "gat 1 %s", "set %s 0 0 1", "cas %s 0 0 1 1", "delete %s", "touch %s 1", "incr %s 1",
 		"mg %s", "ms %s 1", "md %s", "ma %s", "me %s", "lg %s", "ls %s 1 L1099511627777", "ld %s", "lw %s F", "lc %s L1099511627777", "la %s L1099511627777", "lt %s", "lf %s L1099511627777", "lease-get %s"} {
-		for _, key := range []string{"a\x00b", "a\rb", "a\tb", "a\x1bb", "a\x7fb", strings.Repeat("k", 251)} {
+		got := firstLine(t, p.Listen, fmt.Sprintf(line, strings.Repeat("k", 251))+"\r\nx\r\n")
+		require.Regexp(t, "^(CLIENT_ERROR|ERROR)", got, "%q", line)
+		// Control bytes and UTF-8 are legal, as in memcached.
+		for _, key := range []string{"a\x00b", "a\rb", "a\tb", "a\x1bb", "a\x7fb", "schlüssel·鍵"} {
 			got := firstLine(t, p.Listen, fmt.Sprintf(line, key)+"\r\nx\r\n")
-			require.Regexp(t, "^(CLIENT_ERROR|ERROR)", got, "%q %q", line, key)
+			require.NotContains(t, got, "bad command line format", "%q %q", line, key)
 		}
-		// UTF-8 is legal.
-		got := firstLine(t, p.Listen, fmt.Sprintf(line, "schlüssel·鍵")+"\r\nx\r\n")
-		require.NotContains(t, got, "bad command line format", "%q", line)
 	}
 	// base64 of "a\r\nEN\r\n": the reply must have it in base64, too.
 	const sly = "YQ0KRU4NCg=="

@@ -107,7 +107,7 @@ func TestTraceFollowsAKeyAndNamesUsers(t *testing.T) {
 		awaitMetric(t, p, fmt.Sprintf(`peer_probe_duration_seconds_count{peer="n%d"}`, 2-i), 2) // origins are forwarded only after a probe
 	}
 	awaitReplies(t, c.Nodes[0], login+"set k 0 0 1\r\nx\r\ndelete k\r\n", "STORED\r\nSTORED\r\nDELETED\r\n")
-	trace := followEvents(t, c.Nodes[1], "trace", "k", "--follow")
+	trace := followEvents(t, c.Nodes[1], "trace", "k", "--follow", "--token-file", c.Nodes[1].TokenFile())
 	for _, p := range c.Nodes { // one of them forwards
 		replies(t, p.Listen, login+"ld k2\r\nld k\r\n")
 	}

@@ -64,7 +64,7 @@ func TestOutagesOfTheGoClient(t *testing.T) {
 	brief, err := client.New(client.Options{Addr: nodes.Listen(survivor), Logger: o.Logger, RetryFor: 2 * time.Second})
 	require.NoError(t, err)
 	require.Error(t, brief.Invalidate(t.Context(), kept[0]))
-	require.NoError(t, brief.Close())
+	require.ErrorIs(t, brief.Close(), client.ErrUnavailable, "it could not repeat the invalidation")
 
 	require.NoError(t, nodes.Nodes[second].Signal(syscall.SIGCONT))
 	for i, key := range kept {

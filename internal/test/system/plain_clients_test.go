@@ -51,11 +51,10 @@ func TestPlainStoresAfterACrash(t *testing.T) {
 	require.Equal(t, "ME", ask("me session").Code())
 	require.Equal(t, "QU X", ask("lg session v").String())
 	require.Equal(t, "NOT_STORED", ask("set price:1 0 0 1\r\n1").Code())
-	requireFinding(t, p, "loses its values at each move")
 
 	token, _ := ask("lg price:1 D").Flag("L")
 	require.Equal(t, "HD", ask("lf price:1 L%s", token).Code())
-	require.Equal(t, "LE", ask("lg session v").Code())
+	require.Equal(t, "2", string(ask("lg session v").Data), "a fence removes no plain value")
 }
 
 func TestNodesWithDifferentItemSizes(t *testing.T) {

@@ -125,6 +125,9 @@ func tableFiles(dir string) []string {
 // leasectl runs a command that must succeed, and returns all its output.
 func leasectl(t *testing.T, p *process.Process, args ...string) string {
 	t.Helper()
+	if args[0] == "user" && p.TokenFile() != "" {
+		args = append(args, "--token-file", p.TokenFile())
+	}
 	cmd := exec.CommandContext(t.Context(), process.Binary(t, "leasectl"), append(args, "--server", p.Admin, "--timeout", patience.String())...)
 	cmd.Env = append(cmd.Environ(), "GORACE=atexit_sleep_ms=0")
 	out, err := cmd.CombinedOutput()
