@@ -1,4 +1,38 @@
-export class Leasecache {
+export type Options = {
+    /**
+     * HOST:PORT of any nodes
+     */
+    addresses: string[];
+    /**
+     * precedes each key and tag
+     */
+    namespace?: string;
+    username?: string;
+    password?: string;
+    /**
+     * options of tls.connect, such as { ca }
+     */
+    tls?: object;
+    /**
+     * of a request, in ms [1000]
+     */
+    timeout?: number;
+    /**
+     * connections to each node [2]
+     */
+    poolSize?: number;
+};
+export type Cached<T> = unknown extends T ? T : T extends {
+    toJSON(): infer Result;
+} ? Cached<Result> : T extends string | number | boolean | null ? T : T extends Omitted ? null : T extends bigint ? never : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | RegExp | Promise<unknown> ? {} : T extends ArrayBufferView ? Record<number, number> : T extends readonly (infer Item)[] ? (Item[] extends T ? Cached<Item>[] : {
+    -readonly [I in keyof T]: Cached<T[I]>;
+}) : {
+    [K in keyof T as unknown extends T[K] ? K : T[K] extends Omitted ? never : Exclude<K, symbol>]: CachedField<T[K]>;
+};
+export type CachedField<T> = T extends Omitted ? undefined : Cached<T>;
+export type Omitted = undefined | void | symbol | Function;
+export declare class Leasecache {
+    #private;
     /** @param {Options} options */
     constructor(options: Options);
     /**
@@ -21,38 +55,4 @@ export class Leasecache {
     invalidate(key: string): Promise<void>;
     /** Closes the connections. Idle ones do not keep the program alive. */
     close(): void;
-    #private;
 }
-export type Options = {
-    /**
-     * HOST:PORT of any nodes
-     */
-    addresses: string[];
-    /**
-     * precedes each key and tag
-     */
-    namespace?: string | undefined;
-    username?: string | undefined;
-    password?: string | undefined;
-    /**
-     * options of tls.connect, such as { ca }
-     */
-    tls?: object | undefined;
-    /**
-     * of a request, in ms [1000]
-     */
-    timeout?: number | undefined;
-    /**
-     * connections to each node [2]
-     */
-    poolSize?: number | undefined;
-};
-/**
- * What a value is after it has passed through JSON: undefined becomes null, a Date becomes a string, and methods are lost.
- * NaN and the infinities also become null, which their type cannot show.
- */
-export type Cached<T> = unknown extends T ? T : T extends {
-    toJSON(): infer Result;
-} ? Cached<Result> : T extends string | number | boolean | null ? T : T extends Omitted ? null : T extends bigint ? never : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | RegExp | Promise<unknown> ? {} : T extends ArrayBufferView ? Record<number, number> : T extends readonly (infer Item)[] ? (Item[] extends T ? Cached<Item>[] : { -readonly [I in keyof T]: Cached<T[I]>; }) : { [K in keyof T as unknown extends T[K] ? K : T[K] extends Omitted ? never : Exclude<K, symbol>]: CachedField<T[K]>; };
-export type CachedField<T> = T extends Omitted ? undefined : Cached<T>;
-export type Omitted = undefined | void | symbol | Function;

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasecache/leasecache/client"
 	"github.com/leasecache/leasecache/client/cache"
 	"github.com/leasecache/leasecache/internal/certs"
 	"github.com/leasecache/leasecache/internal/test/database"
@@ -287,7 +289,12 @@ func TestSchedule_L20_SpellingsOfKeys(t *testing.T) {
 		w.start()
 		for i, c := range columns {
 			for _, key := range []string{c.key, "1234"} {
-				require.Equal(t, "HD", ask(t, w.node, fmt.Sprintf("ms shop/t%d:%s 1\r\nx", i, key)))
+				name := fmt.Sprintf("t%d:%s", i, key)
+				load := func(context.Context, string) (client.Value, error) { return client.Value{Data: []byte("x")}, nil }
+				w.await(name, func() bool {
+					_, err := w.client.Get(t.Context(), name, load)
+					return err == nil && w.has(name)
+				})
 			}
 			w.session(fmt.Sprintf(`SET time_zone = '+00:00', sql_mode = ''; INSERT INTO t%d VALUES ('{"a": 1}', 1.5, %s)`, i, c.value))
 		}
