@@ -85,6 +85,7 @@ func TestStepsOfTheGuide(t *testing.T) {
 	require.NoError(t, err)
 	node, leasectl, steps := process.Start(t, process.Options{}), process.Binary(t, "leasectl"), programOfTheGuide(t)
 	t.Setenv("DATABASE_URL", dsn)
+	t.Setenv("LEASECTL_POSTGRES", dsn)
 	t.Setenv("LEASECTL_SERVER", node.Admin)
 
 	for step, cents := range []int{120, 130} {
