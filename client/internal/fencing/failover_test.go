@@ -114,7 +114,7 @@ func TestALaggingStandbyIsPromoted(t *testing.T) {
 	for _, p := range programs {
 		p.requireFailovers(0)
 	}
-	sessions := store.New[string, string](w.Client(client.Options{Logger: slog.New(slog.DiscardHandler)}), "session", time.Hour)
+	sessions := store.New[string, string](w.Client(client.Options{Logger: slog.New(slog.DiscardHandler)}), "session", time.Hour).MayLose()
 	require.NoError(t, sessions.Set(t.Context(), "ann", "logged in"))
 
 	second := w.Open("pgx", standby.DSN("postgres"))

@@ -81,6 +81,9 @@ func (p *Process) URL(path string) string {
 
 // TokenFile returns the path of the node's own token, or "" without a data directory.
 func (p *Process) TokenFile() string {
+	if p.cmd == nil {
+		return ""
+	}
 	if i := slices.Index(p.cmd.Args, "--data-dir"); i >= 0 {
 		return filepath.Join(p.cmd.Args[i+1], "admin-token")
 	}
