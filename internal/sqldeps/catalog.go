@@ -27,7 +27,8 @@ const (
 			ARRAY(SELECT coalesce(nullif(current_setting('pg_trgm.' || kind || 'similarity_threshold', true), ''), usual)
 				FROM (VALUES ('', '0.3'), ('word_', '0.6'), ('strict_word_', '0.5')) thresholds(kind, usual)))::text END`
 
-	// LoaderSession is a digest of what decides the rows that a statement returns. Unlike SessionState, it is the same for all drivers.
+	// LoaderSession is a digest of what decides the rows that a statement returns. Unlike SessionState, it is the same
+	// for all drivers.
 	LoaderSession = `left(encode(sha256(convert_to(ROW(current_user, ` + SearchPath + `, ARRAY(SELECT current_setting(name)
 		FROM unnest('{TimeZone, IntervalStyle, lc_monetary, lc_numeric, lc_time, default_text_search_config}'::text[]) name))::text,
 		'UTF8')), 'hex'), 20)`

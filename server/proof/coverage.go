@@ -48,7 +48,9 @@ func (c Coverage) Covers(key []byte) bool {
 
 // OnlyRow reports whether a key can only be that of a rule, and so has a copy of a row.
 func (c Coverage) OnlyRow(key []byte) bool {
-	return slices.ContainsFunc(c, func(m coveredKeys) bool { return m.fixed != nil && hasPrefix(key, m.Prefixes) && m.fixed.Match(key) })
+	return slices.ContainsFunc(c, func(m coveredKeys) bool {
+		return m.fixed != nil && hasPrefix(key, m.Prefixes) && m.fixed.Match(key)
+	})
 }
 
 // Prefixes returns those of all followed keys.

@@ -234,7 +234,8 @@ func (t *Table) publish() {
 			end = min(end, m.wall)
 		}
 		for _, p := range m.Prefixes {
-			prefixes = append(prefixes, lease.FollowedPrefix{Prefix: p, Until: m.mono, Tagged: slices.Contains(m.Tagged, p), OnlyRow: onlyRow})
+			tagged := slices.Contains(m.Tagged, p)
+			prefixes = append(prefixes, lease.FollowedPrefix{Prefix: p, Until: m.mono, Tagged: tagged, OnlyRow: onlyRow})
 		}
 	}
 	t.wallEnd.Store(min(end, t.wallEnd.Load()))

@@ -8,10 +8,10 @@ import (
 	"github.com/leasecache/leasecache/internal/reserved"
 )
 
-// The key of a typed cache lacks the role, search path and time zone of its loader's queries. So the value names that session as a
-// part, and counts only for a loader that has it too:
+// The key of a typed cache lacks the role, search path and time zone of its loader's queries. So the value names that session
+// as a part, and counts only for a loader that has it too:
 //
-//	1: a program fills a key. 2: another one has the same kind, and a role that may not read the table. 3: it gets a hit.
+//	1: a program fills a key. 2: another has that kind, and a role that may not read the table. 3: it gets a hit.
 
 // AddSession takes the Database.Session with which a statement runs.
 func (r *Recorder) AddSession(session string) {
@@ -27,8 +27,8 @@ func (s *Source) learnSessions(all parts.List) {
 	}
 }
 
-// lacksSession reports whether a loader may have another session. One that has not run yet has that of the client's databases. Still,
-// a client loads one value of each kind, which shows a database that the loader opens only then.
+// lacksSession reports whether a loader may have another session. One that has not run yet has that of the client's databases.
+// Still, a client loads one value of each kind, which shows a database that the loader opens only then.
 func (s *Source) lacksSession(session string) bool {
 	if _, has := s.sessions.Load(session); has {
 		return false
