@@ -122,10 +122,11 @@ func tableFiles(dir string) []string {
 	return files
 }
 
-// leasectl runs a command that must succeed, and returns all its output.
+// leasectl runs a command that must succeed, and returns all its output. The command user logs in with the node's own token,
+// unless args have a certificate, which the token would override.
 func leasectl(t *testing.T, p *process.Process, args ...string) string {
 	t.Helper()
-	if args[0] == "user" && p.TokenFile() != "" {
+	if args[0] == "user" && p.TokenFile() != "" && !slices.Contains(args, "--tls-dir") {
 		args = append(args, "--token-file", p.TokenFile())
 	}
 	cmd := exec.CommandContext(t.Context(), process.Binary(t, "leasectl"), append(args, "--server", p.Admin, "--timeout", patience.String())...)
