@@ -11,12 +11,12 @@ const tls = require('node:tls')
 /**
  * @typedef {object} Options
  * @property {string[]} addresses HOST:PORT of any nodes
- * @property {string} [namespace] precedes each key and tag
- * @property {string} [username]
- * @property {string} [password]
- * @property {object} [tls] options of tls.connect, such as { ca }
- * @property {number} [timeout] of a request, in ms [1000]
- * @property {number} [poolSize] connections to each node [2]
+ * @property {string | undefined} [namespace] precedes each key and tag
+ * @property {string | undefined} [username]
+ * @property {string | undefined} [password]
+ * @property {object | undefined} [tls] options of tls.connect, such as { ca }
+ * @property {number | undefined} [timeout] of a request, in ms [1000]
+ * @property {number | undefined} [poolSize] connections to each node [2]
  */
 
 /**

@@ -6,21 +6,21 @@ export type Options = {
     /**
      * precedes each key and tag
      */
-    namespace?: string;
-    username?: string;
-    password?: string;
+    namespace?: string | undefined;
+    username?: string | undefined;
+    password?: string | undefined;
     /**
      * options of tls.connect, such as { ca }
      */
-    tls?: object;
+    tls?: object | undefined;
     /**
      * of a request, in ms [1000]
      */
-    timeout?: number;
+    timeout?: number | undefined;
     /**
      * connections to each node [2]
      */
-    poolSize?: number;
+    poolSize?: number | undefined;
 };
 export type Cached<T> = unknown extends T ? T : T extends {
     toJSON(): infer Result;
