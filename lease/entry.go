@@ -31,6 +31,7 @@ type entry struct {
 
 	prev, next *entry // in Table.leased
 	listed     bool
+	counted    bool // in Stats.Leases
 }
 
 // leasedBy reports whether the token is that of the key's lease. e may be nil.
@@ -53,7 +54,7 @@ func (e *entry) nextDue(linger int64) int64 {
 		}
 	}
 	if e.lease.token != 0 {
-		if e.waiters.len() > 0 {
+		if e.counted || e.waiters.len() > 0 {
 			at(e.lease.deadline)
 		} else {
 			at(e.lease.deadline + linger)

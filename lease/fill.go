@@ -147,8 +147,17 @@ func (t *Table) endLease(now int64, e *entry, token Token) bool {
 
 // dropLease removes the lease of a key, without reconsidering its waiting readers.
 func (t *Table) dropLease(e *entry) {
-	if e.lease.token != 0 {
+	e.lease = heldLease{}
+	t.countLease(e, false)
+}
+
+// countLease keeps the number of live leases. One that has expired or was flushed stays in its entry, but does not count.
+func (t *Table) countLease(e *entry, isLive bool) {
+	switch {
+	case isLive && !e.counted:
+		t.stats.Leases++
+	case !isLive && e.counted:
 		t.stats.Leases--
 	}
-	e.lease = heldLease{}
+	e.counted = isLive
 }

@@ -244,9 +244,7 @@ func (t *Table) grant(now int64, e *entry, hash uint64, key []byte, q *Read, dou
 	if doubt && (token < t.doubtBelow || e.newestDoubt() >= token) {
 		panic("lease: a doubt lease must be above every doubt of its key")
 	}
-	t.dropLease(e)
 	e.lease = heldLease{token: token, by: q.By, lastBump: t.tags.Last(), granted: now, deadline: now + length, doubt: doubt}
-	t.stats.Leases++
 	t.leased.pushBack(e)
 	t.stats.Granted++
 	t.observer.Granted(now, key, token, q.By)
