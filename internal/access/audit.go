@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"sync"
@@ -16,8 +17,9 @@ type Audit struct {
 	refused  atomic.Uint64
 	anyLevel atomic.Bool // the log's level hides no record: the node is exposed, or the cluster has had users
 
-	mu     sync.Mutex
-	quotas map[auditSource]auditQuota
+	mu       sync.Mutex
+	quotas   map[auditSource]auditQuota
+	recorded map[auditSource]time.Time
 }
 
 // Lines that any client can cause are limited, for each source by itself, so that a flood neither fills the disk nor hides
@@ -53,6 +55,20 @@ func (a *Audit) Act(event, user, from string, args ...any) {
 		return
 	}
 	a.Change(event, user, from, args...)
+}
+
+// OnceAMinute is Act for a read that a program repeats. It leaves out a record that equals one of the last minute.
+func (a *Audit) OnceAMinute(event, user, from string, args ...any) {
+	record := auditSource{fmt.Sprint(event, args), user, Source(from)}
+	a.mu.Lock()
+	isNew := time.Since(a.recorded[record]) >= auditWindow
+	if isNew {
+		putBounded(&a.recorded, record, time.Now())
+	}
+	a.mu.Unlock()
+	if isNew {
+		a.Act(event, user, from, args...)
+	}
 }
 
 // Change records an act that is never left out, so that a client without a login cannot hide it behind others.

@@ -1,5 +1,5 @@
 // Package dashboard serves the page at / of the admin port. The files in page/ are its source and
-// are served as they are. The page only displays api.Overview; package diagnosis derives the findings.
+// are served as they are, without a login. The page only displays the API's replies; package diagnosis derives the findings.
 package dashboard
 
 import (

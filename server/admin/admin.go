@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/leasecache/leasecache/internal/dashboard"
 	"github.com/leasecache/leasecache/server"
 	"github.com/leasecache/leasecache/server/admin/api"
 	"github.com/leasecache/leasecache/server/owner"
@@ -74,6 +75,7 @@ func New(o Options, srv *server.Server, cluster Cluster, log *slog.Logger) (_ *S
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	all := s.healthRoutes()
+	dashboard.Register(all) // its files have no data, and it needs them to ask for a login
 	all.Handle("/", s.guard(s.routes()))
 	if o.Profiles == nil {
 		o.Profiles = s.json(func(*http.Request) (any, error) {
@@ -162,7 +164,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET "+api.PathDurable, s.json(s.durable))
 	mux.HandleFunc("POST "+api.PathDurable, s.json(s.changeDurable))
 	s.countVerified(mux)
-	s.serveDashboard(mux)
+	s.serveOverview(mux)
 	mux.HandleFunc("/", s.json(func(r *http.Request) (any, error) {
 		return nil, httpError{http.StatusNotFound, "not found: " + r.URL.Path}
 	}))
@@ -178,10 +180,10 @@ type httpError struct {
 
 func (p httpError) Error() string { return p.text }
 
-func writeError(w http.ResponseWriter, e httpError) {
+func writeError(w http.ResponseWriter, status int, e api.Error) {
 	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(e.status)
-	_ = json.NewEncoder(w).Encode(api.Error{Error: e.text}) // the client may be gone
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(e) // the client may be gone
 }
 
 func badRequest(format string, args ...any) error {

@@ -84,10 +84,8 @@ func eventFilter(q url.Values) (f owner.EventFilter, err error) {
 		f.Prefix, err = prefixOf(q)
 		return f, err
 	}
-	if f.Key, err = (api.Name{Key: q.Get("key"), Key64: q.Get("key64")}).Bytes(); err != nil {
-		return f, badRequest("%v", err)
-	}
-	return f, checkKey(f.Key)
+	f.Key, err = keyOf(q)
+	return f, err
 }
 
 // cursorAfterAll returns the cursor with which the events of each member begin after its next reply.

@@ -32,31 +32,44 @@ func (s *Server) guard(routes http.Handler) http.Handler {
 		names := namesOf(r, body)
 		if refusal == nil {
 			refusal = authorize(user, names)
-			if refusal != nil && !administers(user) {
-				refusal.text += s.token.advice(r)
-			}
 		}
 		request := shortened(r.Method+" "+r.URL.RequestURI(), maxAuditedText)
 		if refusal != nil {
 			audit.Refusal("access denied", user.Name, r.RemoteAddr, "request", request, "status", refusal.status)
-			if refusal.status == http.StatusUnauthorized {
-				w.Header().Set("WWW-Authenticate", `Basic realm="Leasecache", charset="UTF-8"`)
-			}
-			writeError(w, *refusal)
+			s.refuse(w, r, user, refusal)
 			return
 		}
 		ctx := server.WithOrigin(r.Context(), server.Origin{Client: r.RemoteAddr, Via: "admin", User: user.Name})
 		if audited(r) {
 			w = &statusWriter{ResponseWriter: w, record: func(status int) {
 				record := audit.Act
-				if status == http.StatusOK && changesCluster(r) {
+				switch {
+				case status == http.StatusOK && changesCluster(r):
 					record = audit.Change
+				case r.URL.Path == api.PathKey: // the dashboard repeats it while it shows the key
+					record = audit.OnceAMinute
 				}
 				record("administrative request", user.Name, r.RemoteAddr, "request", request, "body", auditedBody(body), "keys", auditedNames(names), "status", status)
 			}}
 		}
 		routes.ServeHTTP(w, r.WithContext(context.WithValue(ctx, userKey{}, user)))
 	})
+}
+
+// refuse says why a request is denied, and how to log in if that would help.
+func (s *Server) refuse(w http.ResponseWriter, r *http.Request, user *access.Identity, refusal *httpError) {
+	reply, challenge := api.Error{Error: refusal.text}, `Basic realm="Leasecache", charset="UTF-8"`
+	switch {
+	case s.isRebound(r):
+	case r.Header.Get("X-Requested-With") == "dashboard": // it has its own form, and Basic would open the browser's
+		reply.Login, challenge = &api.LoginHelp{TokenFile: s.token.fileFor(r)}, `Bearer realm="Leasecache"`
+	case !administers(user):
+		reply.Error += s.token.advice(r)
+	}
+	if refusal.status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", challenge)
+	}
+	writeError(w, refusal.status, reply)
 }
 
 type userKey struct{}
@@ -82,7 +95,7 @@ func (s *Server) identify(r *http.Request) (*access.Identity, *httpError) {
 		hasToken = true
 	}
 	switch users := s.srv.Users(); {
-	case !s.login && !s.insecure && rebound(r):
+	case s.isRebound(r):
 		return refuse(http.StatusForbidden, "a browser must call this port by its address or as localhost; for other names start the node with --admin-login")
 	case !s.needsLogin(), role == certs.RoleAdmin && !hasToken:
 		return access.Administrator(certified), nil
@@ -90,23 +103,23 @@ func (s *Server) identify(r *http.Request) (*access.Identity, *httpError) {
 		return access.Administrator(name), nil
 	case users.Table().Lags():
 		return refuse(http.StatusServiceUnavailable, "this node has had no session yet, so it does not know the users: "+
-			"ask another node, or use an administrator's certificate"+s.token.advice(r))
+			"ask another node, or use an administrator's certificate")
 	case hasToken:
 		if user := users.LogIn(r.Context(), access.Attempt{From: r.RemoteAddr, Name: name, Secret: secret}); user != nil {
 			return user, nil
 		}
 		if name == ownTokenName {
 			return refuse(http.StatusUnauthorized, "a node's own token counts only for that node, on its machine: "+
-				"use an administrator's token"+s.token.advice(r))
+				"use an administrator's token")
 		}
-		return refuse(http.StatusUnauthorized, "wrong user or secret: a token is USER:SECRET"+s.token.advice(r))
+		return refuse(http.StatusUnauthorized, "wrong user or secret: a token is USER:SECRET")
 	case role == certs.RoleClient:
 		if user := users.Table().Named(certified); user != nil {
 			return user, nil
 		}
 	}
 	return refuse(http.StatusUnauthorized, "this port needs an administrator's certificate (leasectl --tls-dir CA-DIR/admin) "+
-		"or token (--token-file, LEASECTL_TOKEN)"+s.token.advice(r))
+		"or token (--token-file, LEASECTL_TOKEN)")
 }
 
 // needsLogin is true whenever clients may have to log in, because the API shows their values, and can add an administrator.
@@ -115,11 +128,11 @@ func (s *Server) needsLogin() bool {
 	return s.login || !s.insecure && (users.Required() || users.Lags() && s.mayHaveUsers)
 }
 
-// rebound reports whether a browser sends the request for a page of another site. Its owner can point the site's name at
+// isRebound reports whether a browser sends the request for a page of another site. Its owner can point the site's name at
 // 127.0.0.1, and the browser then lets the page read this port.
-func rebound(r *http.Request) bool {
+func (s *Server) isRebound(r *http.Request) bool {
 	host := (&url.URL{Host: r.Host}).Hostname()
-	return r.TLS == nil && fromBrowser(r) && host != "localhost" && net.ParseIP(host) == nil
+	return !s.login && !s.insecure && r.TLS == nil && fromBrowser(r) && host != "localhost" && net.ParseIP(host) == nil
 }
 
 // fromBrowser tells browsers from programs, which may call the port by any name. A page may replace User-Agent. But it cannot

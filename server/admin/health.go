@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 // healthRoutes need no login, and show no keys. The health port has only these.
@@ -70,7 +72,7 @@ func waitingRoutes(why func() string) http.Handler {
 			_, _ = fmt.Fprint(w, "# HELP leasecache_ready Whether this node is ready to serve requests.\n# TYPE leasecache_ready gauge\nleasecache_ready 0\n")
 		}))
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		writeError(w, httpError{http.StatusServiceUnavailable, "the node is not in a cluster yet: " + why()})
+		writeError(w, http.StatusServiceUnavailable, api.Error{Error: "the node is not in a cluster yet: " + why()})
 	})
 	return mux
 }

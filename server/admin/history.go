@@ -11,9 +11,10 @@ import (
 )
 
 const (
-	historySteps = int(time.Hour / diagnosis.Step)
-	brokenAfter  = 3 * time.Second // without a reply to any probe
-	minProbes    = 10              // the mean of fewer is mostly the time to connect
+	historyLength = time.Hour
+	historySteps  = int(historyLength / diagnosis.Step)
+	brokenAfter   = 3 * time.Second // without a reply to any probe
+	minProbes     = 10              // the mean of fewer is mostly the time to connect
 )
 
 // history is the last hour of a node, in about 100 kB.

@@ -15,11 +15,7 @@ import (
 
 // keyState returns the state of the key in a request, and the time to which it applies.
 func (s *Server) keyState(r *http.Request) (key []byte, v owner.KeyView, now int64, err error) {
-	q := r.URL.Query()
-	if key, err = (api.Name{Key: q.Get("key"), Key64: q.Get("key64")}).Bytes(); err != nil {
-		return nil, v, 0, badRequest("%v", err)
-	}
-	if err = checkKey(key); err != nil {
+	if key, err = keyOf(r.URL.Query()); err != nil {
 		return nil, v, 0, err
 	}
 	if v, now, err = s.srv.Inspect(key); err != nil {
@@ -28,18 +24,30 @@ func (s *Server) keyState(r *http.Request) (key []byte, v owner.KeyView, now int
 	return key, v, now, err
 }
 
-// ownerError replaces the error of a node that does not own the key. The new error names the owner.
+// keyIsInShard begins each error about the owner of a key.
+const keyIsInShard = "the key is in shard"
+
+// ownerError replaces the error of a node that does not serve the key. The new error names the owner.
 func (s *Server) ownerError(key []byte, err error) error {
 	if !errors.Is(err, owner.ErrNotOwner) || s.cluster == nil {
 		return err
 	}
 	id, node := s.srv.OwnerOf(key)
-	for _, n := range s.cluster.Overview().Nodes {
+	v := s.cluster.Overview()
+	if node == v.Node {
+		why := "is moving or opening it: try again"
+		if errors.Is(err, owner.ErrNoSession) {
+			why = "has no session, so it serves nothing: leasectl doctor says why"
+		}
+		return httpError{http.StatusServiceUnavailable, fmt.Sprintf("%s %d, and its owner %s %s", keyIsInShard, id, node, why)}
+	}
+	for _, n := range v.Nodes {
 		if n.ID == node && n.Admin != "" {
-			return httpError{http.StatusConflict, fmt.Sprintf("the key is in shard %d, which %s owns: ask that node, --server %s", id, node, n.Admin)}
+			text := fmt.Sprintf("%s %d, which %s owns: ask that node, --server %s", keyIsInShard, id, node, n.Admin)
+			return httpError{http.StatusConflict, text}
 		}
 	}
-	return httpError{http.StatusConflict, fmt.Sprintf("the key is in shard %d, which has no owner at present", id)}
+	return httpError{http.StatusConflict, fmt.Sprintf("%s %d, which has no owner at present", keyIsInShard, id)}
 }
 
 func checkKey(key []byte) error {

@@ -85,6 +85,15 @@ func (t *ownToken) advice(r *http.Request) string {
 	return "; `leasectl user add` adds a user, as a follower needs one; on this machine, pass --token-file " + path
 }
 
+// fileFor returns the path of the token if the sender of a request could use it.
+func (t *ownToken) fileFor(r *http.Request) string {
+	if t == nil || !isLocal(r) {
+		return ""
+	}
+	path, _ := t.file() // advice reports the error
+	return path
+}
+
 func (t *ownToken) accepts(r *http.Request, name, secret string) bool {
 	return t != nil && name == ownTokenName && subtle.ConstantTimeCompare([]byte(secret), []byte(t.secret)) == 1 && isLocal(r)
 }

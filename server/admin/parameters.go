@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+
+	"github.com/leasecache/leasecache/server/admin/api"
 )
 
 var errCursor = badRequest("this cluster did not return that cursor: start again without it")
@@ -19,6 +21,15 @@ func limitOf(r *http.Request, usual, most int) (int, error) {
 		return 0, badRequest("limit must be a number from 1 to %d", most)
 	}
 	return limit, nil
+}
+
+// keyOf returns the parameter key or key64.
+func keyOf(q url.Values) ([]byte, error) {
+	key, err := api.Name{Key: q.Get("key"), Key64: q.Get("key64")}.Bytes()
+	if err != nil {
+		return nil, badRequest("%v", err)
+	}
+	return key, checkKey(key)
 }
 
 // prefixOf returns the parameter prefix. It rejects a key beside it, so that the rights for one cannot open the other.

@@ -17,7 +17,8 @@ export class Chart {
     figure.addEventListener("keydown", (event) => this.#press(event));
   }
 
-  // data is {recent, points, steps, timeOf(step)}: points has the newest first, and the axis is steps wide.
+  // data is {recent, points, steps, timeOf(step), whole}: points has the newest first, and the axis is steps wide. The points
+  // that are at least whole steps old lack a node.
   update(data) {
     this.#data = data;
     this.#move(this.#cursor);
@@ -45,9 +46,10 @@ export class Chart {
   #caption() {
     const { title, format, lines: [first, ...others] } = this.#spec;
     const chosen = this.#data.points[this.#cursor];
+    const isPartial = (this.#cursor ?? 0) >= this.#data.whole;
     const value = (line) => format(line.value(chosen ?? this.#data.recent));
     return html("figcaption", { "aria-live": chosen ? "polite" : "off" },
-      muted(chosen ? `${title} at ${clock(this.#data.timeOf(this.#cursor))}` : title),
+      muted((chosen ? `${title} at ${clock(this.#data.timeOf(this.#cursor))}` : title) + (isPartial ? " (incomplete)" : "")),
       html("strong", {}, value(first)),
       first.name && state(first.tone, first.name),
       others.filter((line) => this.#data.points.some(line.value)).map((line) => state(line.tone, `${line.name} ${value(line)}`)));
@@ -55,13 +57,14 @@ export class Chart {
 
   #plot() {
     const { title, format, lines } = this.#spec;
-    const { points, steps, timeOf } = this.#data;
+    const { points, steps, timeOf, whole } = this.#data;
     const series = lines.map((line) => points.map(line.value));
     const highest = Math.max(0, ...series.flat().filter(Number.isFinite));
     const top = this.#spec.top ?? roundUp(highest);
     return [
       html("div", { class: "axis" }, format(top)),
       svg("svg", { viewBox: `${-steps} -100 ${steps} 100`, preserveAspectRatio: "none", role: "img", "aria-label": `${title}, at most ${format(highest)}` },
+        svg("rect", { class: "gap", x: -steps, y: -100, width: Math.max(0, steps - whole), height: 100 }),
         svg("path", { class: "grid", d: [0, -50, -100].map((y) => `M0 ${y}H${-steps}`).join("") }),
         lines.map((line, i) => svg("path", { class: line.tone, d: path(series[i], top) })),
         this.#cursor !== undefined && svg("path", { class: "cursor", d: `M${-this.#cursor} 0V-100` })),

@@ -1,6 +1,10 @@
 // Builds and updates elements. Strings always become text nodes, never markup.
 
+/** @type {(id: string) => HTMLElement} */
 export const byId = (id) => document.getElementById(id);
+
+/** @type {(id: string) => HTMLInputElement} */
+export const input = byId;
 
 export const html = (tag, attributes, ...children) => fill(document.createElement(tag), attributes, children);
 
@@ -16,7 +20,13 @@ function fill(element, attributes, children) {
 
 // show replaces the content of an element. It changes only what differs, so focus and selection outlive a refresh.
 export function show(element, ...children) {
+  const focused = document.activeElement;
+  const key = focused?.matches("button.key") && focused.value;
   patchChildren(element, html("div", {}, children));
+  if (key && focused.value !== key) { // the keys have changed their order
+    focused.blur();
+    [...element.querySelectorAll("button.key")].find((button) => button.value === key)?.focus({ preventScroll: true });
+  }
 }
 
 function patchChildren(shown, wanted) {
@@ -33,7 +43,13 @@ function patch(shown, wanted) {
   patchChildren(shown, wanted);
 }
 
-// table has a row for each item. A column is {label, cell(item), number, hint}.
+/**
+ * table has a row for each item.
+ * @template Item
+ * @param {{label: string, cell: (item: Item) => unknown, number?: boolean, hint?: string}[]} columns
+ * @param {Item[]} items
+ * @param {(item: Item) => object} rowAttributes
+ */
 export function table(columns, items, rowAttributes = () => ({})) {
   const align = (column) => (column.number ? "number" : "");
   const head = (column) => html("th", { scope: "col", class: align(column), title: column.hint ?? "" }, column.label);
@@ -43,8 +59,15 @@ export function table(columns, items, rowAttributes = () => ({})) {
     html("tbody", {}, items.map((item) => html("tr", rowAttributes(item), cells(item)))));
 }
 
+/** @type {(pair: unknown[]) => Element[]} */
 export const term = ([name, value]) => [html("dt", {}, name), html("dd", {}, value)];
 
 export const state = (tone, text) => html("span", { class: `state ${tone}` }, text);
 
 export const muted = (text) => html("p", { class: "muted" }, text);
+
+/** @type {(text: string) => Element} */
+export const command = (text) => html("code", { class: "command", tabindex: 0 }, text);
+
+// The focus selects a command, as a click does, so that the keyboard can copy it.
+document.addEventListener("focusin", ({ target }) => target.matches(".command") && getSelection().selectAllChildren(target));

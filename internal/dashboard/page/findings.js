@@ -1,29 +1,41 @@
-import { byId, html, muted, show, state } from "./dom.js";
+// @ts-check
+// What leasectl doctor would say, and the first step for a cluster that has had no client.
+
+import { byId, command, html, muted, show } from "./dom.js";
 import { plural } from "./format.js";
 
-export const verdict = ({ findings }) => (findings.length > 0 ? plural(findings.length, "problem") : "No problems found");
+/** @import {Overview} from "./types.js" */
 
-// The server sorts the findings, the worst first.
+/**
+ * The server sorts the findings, the worst first.
+ * @type {(overview: Overview) => [tone: string, headline: string]}
+ */
+export const verdict = ({ findings }) =>
+  findings.length > 0 ? [findings[0].severity, plural(findings.length, "problem")] : ["ok", "No problems found"];
+
+/** @type {(overview: Overview) => void} */
 export function showFindings(overview) {
-  show(byId("verdict"), state(overview.findings[0]?.severity ?? "ok", verdict(overview)));
-  show(byId("findings"), overview.findings.map((finding) =>
+  const findings = overview.findings.map((finding) =>
     html("li", { class: finding.severity },
       html("div", {}, html("h3", {}, html("span", {}, `${finding.severity}: `), finding.problem), muted(finding.detail)),
-      html("div", {}, html("p", {}, withCode(finding.cure, overview)),
-        html("code", { class: "command", tabindex: 0 }, withServer(finding.command, overview))))));
+      html("div", {}, html("p", {}, withCode(finding.cure)), command(finding.command))));
+  const notes = overview.viewer?.notes?.map((note) => html("li", { class: "neutral note" }, html("p", {}, withCode(note))));
+  show(byId("findings"), findings, notes, firstStep(overview));
 }
 
-// The focus selects a command, as a click does, so that the keyboard can copy it.
-byId("findings").addEventListener("focusin", ({ target }) => getSelection().selectAllChildren(target));
+/** @type {(text: string) => unknown[]} */
+const withCode = (text) => text.split("`").map((part, i) => (i % 2 ? html("code", {}, part) : part));
 
-const withCode = (text, overview) => text.split("`").map((part, i) => (i % 2 ? html("code", {}, withServer(part, overview)) : part));
-
-// withServer makes a command reach this cluster: at leasectl's default address, another may have a node of the same name.
-// Behind a proxy, leasectl cannot use the page's address.
-function withServer(command, { node, nodes }) {
-  const direct = location.pathname === "/" && location.port;
-  const server = direct ? location.host : nodes.find((n) => n.id === node)?.admin || "HOST:ADMINPORT";
-  if (server === "127.0.0.1:11212") return command;
-  const word = /^[\w.:-]+$/.test(server) ? server : `'${server.replaceAll("'", "")}'`;
-  return command.replace(/^leasectl (?!--server |ca |recover )/, () => `leasectl --server ${word} `);
+/** @type {(overview: Overview) => unknown} */
+function firstStep({ nodes, node, viewer }) {
+  const isUnused = nodes.every(({ report }) => report?.status.memory.items === 0 && !Object.values(report.status.commands).some(Boolean));
+  const own = nodes.find((n) => n.id === node);
+  if (!isUnused || !viewer || !own) return false;
+  return html("li", { class: "accent", id: "first-step" },
+    html("div", {},
+      html("h3", {}, "The cache is empty, and has counted no request"),
+      html("p", {}, "The Go client and memcached clients connect to ", html("code", {}, own.clients), ".")),
+    html("div", {},
+      html("p", {}, "To see this page at work, send requests for ten seconds. The command removes its keys afterwards."),
+      command(`${viewer.leasectl} bench`)));
 }

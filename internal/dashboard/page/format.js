@@ -16,6 +16,13 @@ export const duration = (ms) => scale(ms / 1000, [["s", 60], ["min", 60], ["h", 
 
 export const clock = (time) => new Date(time).toLocaleTimeString("en-GB");
 
+/** @type {(time: string) => string} */
+export const moment = (time) =>
+  new Date(time).toLocaleTimeString("en-GB", { hour: "2-digit", minute: "2-digit", second: "2-digit", fractionalSecondDigits: 3 });
+
+/** @type {(text: string) => string} */
+export const base64 = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""));
+
 export const hitRate = ({ hits = 0, copy_hits = 0, misses = 0 }) => (hits + copy_hits) / (hits + copy_hits + misses);
 
 // Each unit comes with the factor to the next one.

@@ -1,9 +1,27 @@
-// The form that shows the state of one key. It never requests the value itself.
+// @ts-check
+// The form that shows the state of one key, and its story. It never requests the value itself.
 
-import { get } from "./api.js";
-import { byId, html, muted, show, term } from "./dom.js";
-import { bytes, clock, duration, plural } from "./format.js";
+import { Failure, get } from "./api.js";
+import { byId, html, input, muted, show, term } from "./dom.js";
+import { base64, bytes, clock, duration, plural } from "./format.js";
+import { keyButton, nameOf } from "./names.js";
+import { story } from "./story.js";
 
+/** @import {KeyEvents, Name} from "./types.js" */
+
+/**
+ * @typedef {{size: number, tier?: string, age_ms: number, ttl_ms: number, stale: boolean, tags: string[]}} Value
+ * @typedef {{left_ms: number, holder?: string}} Lease
+ * @typedef {{kind: string, left_ms: number, writer?: string}} Intent
+ * @typedef {{answer: string, value: Value | null, parts?: (Name & {state: string})[], durable?: boolean, backup?: string}} Content
+ * @typedef {{lease: Lease | null, parked: number, intents: Intent[], doubts: string[]}} Pending
+ * @typedef {{shard: number, shard_state: string, node: string, events: KeyEvents, trace: string}} Place
+ * @typedef {Name & Content & Pending & Place} Key
+ */
+
+const shownEvents = "12";
+
+/** @type {Record<string, string>} */
 const answers = {
   hit: "a hit",
   changed: "a miss: a part has changed",
@@ -11,30 +29,30 @@ const answers = {
   lease: "a miss, and the lease to fill the key",
   wait: "a miss; it waits for another reader's fill",
   quarantined: "no value and no lease: a writer's intent is open",
+  unproven: "no value and no lease: the key is followed, and its follower has sent no recent proof",
   doubt: "no value until the database is fenced: the key is in doubt",
   closed: "no value until the intents of the shard's former owner have expired",
 };
 
-const nameOf = ({ key, key64 }) => key ?? `${key64} (base64)`;
-
-// keyButton shows a key, and inspects it when pressed.
-export const keyButton = (name) =>
-  html("button", { class: "key", name: name.key64 ? "key64" : "key", value: name.key64 ?? name.key }, nameOf(name));
-
+/** @type {(k: Key) => Element} */
 function describe(k) {
+  const unknown = "an unknown client";
+  const lease = k.lease && `${duration(k.lease.left_ms)} left, ${plural(k.parked, "waiting reader")}, held by ${k.lease.holder ?? unknown}`;
   return html("dl", { class: "pairs" }, [
     ["Key", html("code", {}, nameOf(k))],
     ["A reader gets", answers[k.answer] ?? k.answer],
     ["Value", k.value ? describeValue(k.value) : "none"],
     ["Parts", k.parts?.map((part) => html("div", {}, `${part.state}: `, keyButton(part))) ?? "none"],
     ["Shard", `${k.shard} on ${k.node}, ${k.shard_state}`],
-    ["Lease", k.lease ? `${duration(k.lease.left_ms)} left, ${plural(k.parked, "waiting reader")}, held by ${k.lease.holder ?? "an unknown client"}` : "none"],
-    ["Intents", k.intents.map((intent) => `${intent.kind}, ${duration(intent.left_ms)} left, by ${intent.writer ?? "an unknown client"}`).join("; ") || "none"],
+    ["Durable", k.durable ? `yes, ${k.backup ? `with a backup on ${k.backup}` : "without a backup"}` : "no"],
+    ["Lease", lease ?? "none"],
+    ["Intents", k.intents.map((i) => `${i.kind}, ${duration(i.left_ms)} left, by ${i.writer ?? unknown}`).join("; ") || "none"],
     ["Doubts", k.doubts.join(", ") || "none"],
     ["As of", clock(Date.now())],
   ].map(term));
 }
 
+/** @type {(v: Value) => string} */
 function describeValue(v) {
   return [
     `${bytes(v.size)} ${v.tier === "disk" ? "on disk" : "in memory"}`,
@@ -45,28 +63,49 @@ function describeValue(v) {
   ].filter(Boolean).join(", ");
 }
 
-let newest; // a slow reply must not replace that of a later request
+/** @type {Record<string, string> | undefined} */
+let inspected;
+
+/** @type {Promise<Key | Failure> | undefined} */
+let pending; // a slow reply must not replace that of a later request
+
+/** @type {(name: Record<string, string>, announce: string) => Promise<void>} */
+async function inspect(name, announce) {
+  const request = (pending = get("key", { ...name, limit: shownEvents }));
+  const reply = await request;
+  if (request !== pending) return;
+  pending = undefined;
+  byId("inspected").ariaLive = announce;
+  if (reply instanceof Failure) show(byId("inspected"), muted(`Cannot inspect the key: ${reply.message}.`));
+  else show(byId("inspected"), describe(reply), story(reply.events, reply.trace));
+}
+
+export function refreshInspected() {
+  if (inspected && !pending) inspect(inspected, "off");
+}
 
 byId("inspect").addEventListener("submit", async (event) => {
   event.preventDefault();
-  const request = get("key", { [byId("base64").checked ? "key64" : "key"]: byId("key").value });
-  newest = request;
-  const content = await request.then(describe, (error) => muted(`Cannot inspect the key: ${error.message}.`));
-  if (request !== newest) return;
-  show(byId("inspected"), content);
+  const typed = input("key").value;
+  const key = typed.replace(/^[\s\p{Cf}]+|[\s\p{Cf}]+$/gu, "") || typed;
+  const isBase64 = input("base64").checked;
+  const asTyped = keyButton({ key64: base64(typed) });
+  show(byId("spaces"), key !== typed && !isBase64 && ["The spaces around the key were left out. If they belong to it, inspect ", asTyped]);
+  inspected = { [isBase64 ? "key64" : "key"]: key };
+  await inspect(inspected, "polite");
   byId("inspected").scrollIntoView({ block: "nearest" });
 });
 
 document.addEventListener("click", ({ target }) => {
-  if (!target.matches("button.key")) return;
-  byId("key").value = target.value;
-  byId("base64").checked = target.name === "key64";
-  byId("inspect").requestSubmit();
+  if (!(target instanceof HTMLButtonElement && target.matches(".key"))) return;
+  input("key").value = target.value;
+  input("base64").checked = target.name === "key64";
+  input("key").form?.requestSubmit();
 });
 
 document.addEventListener("keydown", (event) => {
-  if (event.key !== "/" || event.target === byId("key")) return;
+  if (event.key !== "/" || (event.target instanceof HTMLInputElement && event.target.type !== "checkbox")) return;
   event.preventDefault();
-  byId("key").focus();
-  byId("key").select();
+  input("key").focus();
+  input("key").select();
 });

@@ -1,6 +1,6 @@
 import { byId, html, muted, show, table, term } from "./dom.js";
 import { bytes, count, duration, micros, percent, plural } from "./format.js";
-import { keyButton } from "./inspect.js";
+import { keyButton, nameOf } from "./names.js";
 
 const keyColumns = [{ label: "Key", cell: keyButton }, { label: "Owner", cell: (k) => k.node }];
 
@@ -16,7 +16,7 @@ const blockedColumns = [
   { label: "For", number: true, cell: (k) => duration(k.for_ms) },
 ];
 
-const prefixColumn = { label: "Prefix", cell: ({ prefix }) => (prefix.key || prefix.key64 ? html("code", {}, prefix.key ?? `${prefix.key64} (base64)`) : "other keys") };
+const prefixColumn = { label: "Prefix", cell: ({ prefix }) => (prefix.key || prefix.key64 ? html("code", {}, nameOf(prefix)) : "other keys") };
 
 const memoryColumns = [
   prefixColumn,

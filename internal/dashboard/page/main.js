@@ -1,53 +1,60 @@
+// @ts-check
 // Requests the overview again and again, and passes it to the parts of the page.
 
-import { get } from "./api.js";
-import { byId, show } from "./dom.js";
-import { showFindings, verdict } from "./findings.js";
+import { Failure, get } from "./api.js";
+import { showBanner } from "./banner.js";
+import { byId, input, show } from "./dom.js";
+import { showFindings } from "./findings.js";
 import { clock } from "./format.js";
+import { refreshInspected } from "./inspect.js";
 import { showHotKeys, showLoads, showMemory, showPending, showValues } from "./keys.js";
 import { showKinds } from "./kinds.js";
+import { askForLogin, showUser } from "./login.js";
 import { showNodes, showShards } from "./nodes.js";
 import { showTraffic } from "./traffic.js";
 
+/** @import {Overview, PageState} from "./types.js" */
+
 const interval = 2000;
-const maxAge = 6000;
 
-let overview; // the one on the page
-let received; // when, by the browser's clock
-let failure; // why the last request failed
+/** @type {((overview: any) => void)[]} */
+const parts = [
+  showFindings, showTraffic, showNodes, showShards, showPending, showKinds, showHotKeys, showLoads, showMemory, showValues,
+];
 
+/** @type {PageState} */
+const page = { received: 0 };
+
+// A browser may bring the tick back with the page, and then there is nothing to hold yet.
+const isPaused = () => input("pause").checked && page.overview !== undefined && Boolean(byId("login").hidden);
+
+/** @returns {Promise<boolean>} whether the page must wait for a login */
 async function refresh() {
-  try {
-    const reply = await get("overview", { history: 1 });
-    if (byId("pause").checked) return;
-    [overview, received, failure] = [reply, Date.now(), undefined];
-    show(byId("source"), `Cluster ${overview.cluster}, seen from ${overview.node} at ${clock(received)}`);
-    for (const part of [showFindings, showTraffic, showNodes, showShards, showPending, showKinds, showHotKeys, showLoads, showMemory, showValues]) part(overview);
-  } catch (error) {
-    failure = error.message;
+  /** @type {Overview | Failure} */
+  const reply = await get("overview", { history: "1" });
+  if (reply instanceof Failure) {
+    page.failure = reply.message;
+    return askForLogin(reply);
   }
+  if (isPaused()) return false;
+  Object.assign(page, { overview: reply, received: Date.now(), failure: undefined });
+  showUser(reply.viewer?.user);
+  show(byId("source"), `Cluster ${reply.cluster}, seen from ${reply.node} at ${clock(page.received)}`);
+  for (const part of parts) part(reply);
+  return false;
 }
 
-// outdated returns why the page does not show the present, or "".
-function outdated() {
-  if (!overview) return failure ? `No data: ${failure}.` : "";
-  const old = `This data is old, from ${clock(received)}`;
-  if (byId("pause").checked) return `${old}: the page is paused.`;
-  if (!failure) return Date.now() - received > maxAge ? `${old}: waiting for ${overview.node}.` : "";
-  const others = overview.nodes.filter((n) => n.id !== overview.node && n.admin).map((n) => `${n.id} at ${n.admin}`);
-  return `${old}: ${failure}.` + (others.length > 0 ? ` Try ${others.slice(0, 3).join(" or ")}.` : "");
-}
+/** @type {(waitsForLogin: boolean) => Promise<void>} */
+const nextTurn = (waitsForLogin) =>
+  new Promise((resolve) => {
+    byId("login").onsubmit = () => resolve();
+    if (!waitsForLogin) setTimeout(resolve, interval);
+  });
 
-function showAge() {
-  const reason = outdated();
-  show(byId("outdated"), reason);
-  byId("outdated").hidden = !reason;
-  if (overview) document.title = `${reason ? "Old data" : verdict(overview)} · Leasecache`;
-}
-
-setInterval(showAge, 500);
+setInterval(() => showBanner(page, isPaused()), 500);
 for (;;) {
-  if (!byId("pause").checked) await refresh();
-  showAge();
-  await new Promise((resolve) => setTimeout(resolve, interval));
+  const waitsForLogin = !isPaused() && (await refresh());
+  if (!isPaused() && byId("login").hidden) refreshInspected();
+  showBanner(page, isPaused());
+  await nextTurn(waitsForLogin);
 }

@@ -11,7 +11,7 @@ const readsOf = ({ hits = 0, misses = 0 } = {}) => hits + misses;
 const reported = (label, cell, hint) => ({ label, hint, number: true, cell: (node) => node.report && cell(node.report, node) });
 
 const columns = [
-  { label: "Node", cell: (n) => [html("strong", {}, n.id), html("small", { class: "muted" }, n.clients)] },
+  { label: "Node", cell: (n) => [html("strong", {}, n.id), html("small", { class: "muted" }, n.clients && `clients: ${n.clients}`)] },
   { label: "State", cell: (n) => (n.state === "ok" && n.finding ? state(n.finding.severity, "has a problem") : state(toneOf(n), n.state)) },
   { label: "Role", cell: (n) => (n.leads ? "leader" : n.votes ? "voter" : "–") + (n.zone ? ` (${n.zone})` : "") },
   { label: "Shards", number: true, cell: (n) => count(n.shards) },

@@ -1,6 +1,6 @@
 import { Chart } from "./chart.js";
 import { byId, show } from "./dom.js";
-import { count, hitRate, micros, percent } from "./format.js";
+import { clock, count, hitRate, micros, percent } from "./format.js";
 
 const minSteps = 6;
 
@@ -25,12 +25,19 @@ const charts = [
 ];
 
 export function showTraffic(overview) {
-  const { recent, history = [], step_ms: stepMS } = overview;
+  const { recent, history = [], gaps = [], step_ms: stepMS } = overview;
   const points = history.slice(0, byId("range").value / stepMS + 1);
   const timeOf = (step) => Date.parse(overview.time) - step * stepMS;
-  for (const chart of charts) chart.update({ recent, points, steps: Math.max(points.length - 1, minSteps), timeOf });
+  const shown = gaps.filter((gap) => gap.age_ms / stepMS < points.length - 1 || gap.cause === "silent");
+  const whole = Math.min(...shown.map((gap) => gap.age_ms / stepMS));
+  for (const chart of charts) chart.update({ recent, points, steps: Math.max(points.length - 1, minSteps), timeOf, whole });
   byId("range").onchange = () => showTraffic(overview);
+  const lacking = shown.map((gap) => explain(gap, clock(timeOf(gap.age_ms / stepMS))));
+  show(byId("left-out"), lacking.length > 0 && `In the shaded time, the figures lack ${lacking.join("; ")}.`);
+}
 
-  const missing = overview.nodes.filter((n) => !n.report).map((n) => n.id);
-  show(byId("left-out"), missing.length > 0 && `The charts and totals do not include ${missing.join(", ")}.`);
+/** @type {(gap: {node: string, cause: string}, time: string) => string} */
+function explain({ node, cause }, time) {
+  if (cause === "silent") return `${node}, which does not reply`;
+  return cause === "removed" ? `${node}, which was a member until about ${time}` : `${node}, which started at ${time}`;
 }

@@ -4,6 +4,7 @@ package browser
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"net"
 	"net/http"
 	"os"
@@ -63,7 +64,11 @@ func Start(t testing.TB) *Browser {
 	}
 	b := &Browser{t, "http://" + addr + "/session"}
 	var session struct{ SessionID string }
-	b.post("", object{"capabilities": object{"alwaysMatch": object{"goog:chromeOptions": object{"binary": chromium, "args": args}}}}, &session)
+	wanted := object{
+		"goog:chromeOptions":  object{"binary": chromium, "args": args},
+		"acceptInsecureCerts": true, // each test has its own authority
+	}
+	b.post("", object{"capabilities": object{"alwaysMatch": wanted}}, &session)
 	b.url += "/" + session.SessionID
 	return b
 }
@@ -109,6 +114,20 @@ func (b *Browser) Await(expression string) {
 			b.t.Fatalf("not within %v: %s\nerrors: %v\n%s", patience, expression, b.Errors(), b.Eval("document.body.innerText"))
 		}
 	}
+}
+
+// Shows waits until an element is visible, and has a text.
+func (b *Browser) Shows(selector, text string) {
+	b.t.Helper()
+	b.Await(fmt.Sprintf("$(%q)?.checkVisibility() && $(%[1]q).textContent.includes(%q)", selector, text))
+}
+
+// Type replaces the text of a field, and leaves the focus there.
+func (b *Browser) Type(selector, keys string) {
+	b.t.Helper()
+	b.Await(fmt.Sprintf("$(%q).checkVisibility()", selector))
+	b.Eval(fmt.Sprintf("$(%q).value = '', $(%[1]q).focus()", selector))
+	b.Press(keys)
 }
 
 // Press types on the keyboard.

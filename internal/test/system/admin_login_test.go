@@ -67,7 +67,7 @@ func TestTheAdminPortNeedsALoginOnceClientsDo(t *testing.T) {
 	p := process.Start(t, o)
 	file := requireOwnToken(t, p.Admin)
 	require.Equal(t, filepath.Join(o.DataDir, "admin-token"), file)
-	for path, want := range map[string]int{"/healthz": 200, "/readyz": 200, "/metrics": 200, "/": 401, api.PathNodes: 401, api.PathFollow: 401} {
+	for path, want := range map[string]int{"/healthz": 200, "/readyz": 200, "/metrics": 200, "/": 200, api.PathNodes: 401, api.PathFollow: 401} {
 		status, _ := askAdmin(t, p.Admin, path, "", "")
 		require.Equal(t, want, status, path)
 	}

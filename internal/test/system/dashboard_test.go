@@ -26,54 +26,59 @@ import (
 	"github.com/leasecache/leasecache/shard"
 )
 
+// startBrowser returns nil if the test has already run in a network of its own. It needs that, because Chromium aborts requests
+// when another test adds or removes a network interface.
+func startBrowser(t *testing.T) *browser.Browser {
+	t.Parallel()
+	if netlab.RanIsolated(t) {
+		return nil
+	}
+	return browser.Start(t)
+}
+
 func TestDashboard(t *testing.T) {
 	process.NeedsCluster(t)
-	t.Parallel()
-	if netlab.RanIsolated(t) { // Chromium aborts requests when another test adds or removes a network interface
+	b := startBrowser(t)
+	if b == nil {
 		return
 	}
-	b := browser.Start(t)
 	few := process.Options{Flags: []string{"--shards", "12"}}
 	c := process.StartCluster(t, few, few)
 	c.AwaitEven()
 	const hostile = `<script>window.hacked=1</script><img/src=x>`
-	keepReading(t, c.Listen(0), hostile)
+	keepReading(t, c.Listen(0), hostile, 30)
 
 	// Behind a proxy's prefix only relative addresses work.
 	proxy := httptest.NewServer(http.StripPrefix("/cache", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.Nodes[0].Admin})))
 	defer proxy.Close()
 	b.Prefer("light")
 	b.Open(proxy.URL + "/cache/")
-	shows := func(selector, text string) {
-		t.Helper()
-		b.Await(fmt.Sprintf("$(%q)?.checkVisibility() && $(%[1]q).textContent.includes(%q)", selector, text))
-	}
 
 	t.Log("charts show data")
 	for _, chart := range []string{"#requests", "#hit-rate", "#latency"} {
 		b.Await(fmt.Sprintf("$('%s path.accent')?.getBBox().y < 0 && parseFloat($('%[1]s strong').textContent) > 0", chart))
 	}
-	shows("#shards", "6 open")
+	b.Shows("#shards", "6 open")
 
 	t.Log("a key stays text")
-	shows("#hot-keys", hostile)
-	shows("#findings", hostile)
-	shows("#memory", "100 %")
-	shows("#findings", "leasectl --server "+c.Nodes[0].Admin+" hotkeys")
+	b.Shows("#hot-keys", hostile)
+	b.Shows("#findings", hostile)
+	b.Shows("#memory", "100 %")
+	b.Shows("#findings", "leasectl --server "+c.Nodes[0].Admin+" hotkeys")
 	tokenOf(t, sendTo(t, c.Nodes[0], "lg <img/src=x>:1"))
-	shows("#loads", "<img/src=x>:")
+	b.Shows("#loads", "<img/src=x>:")
 
 	t.Log("the keyboard reaches commands, charts, hot keys and the form")
 	b.Press(strings.Repeat(browser.Tab, 2))
 	b.Await("document.activeElement.matches('.command') && getSelection().containsNode(document.activeElement.firstChild)")
 	b.Eval("$('#range').focus()") // a busy machine adds findings, and so commands
 	b.Press(browser.Tab + browser.Left)
-	shows("#requests", "Requests a second at ")
+	b.Shows("#requests", "Requests a second at ")
 	b.Press(strings.Repeat(browser.Tab, 3))
 	b.Await(fmt.Sprintf("$('#source').textContent != %q", b.Eval("$('#source').textContent"))) // a refresh keeps the focus
 	b.Press(browser.Enter)
-	shows("#inspected", hostile)
-	shows("#inspected", "5 B in memory")
+	b.Shows("#inspected", hostile)
+	b.Shows("#inspected", "5 B in memory")
 	require.Equal(t, false, b.Eval("'hacked' in window || $('main script, main img') != null"))
 
 	t.Log("a key of another node can be inspected")
@@ -84,15 +89,22 @@ func TestDashboard(t *testing.T) {
 		key = fmt.Sprint("a&b+", i)
 	}
 	b.Press("/" + key + browser.Enter)
-	shows("#inspected", key+"A reader getsa miss")
-	shows("#inspected", "on n2, open")
+	b.Shows("#inspected", key+"A reader getsa miss")
+	b.Shows("#inspected", "on n2, open")
+	require.Empty(t, b.Errors())
+
+	t.Log("the focus stays with a hot key that changes its place")
+	b.Eval("$('#hot-keys button').focus()")
+	keepReading(t, c.Listen(0), "hotter", 100)
+	b.Shows("#hot-keys button", "hotter")
+	require.Equal(t, hostile, b.Eval("document.activeElement.value"))
 
 	t.Log("a killed node turns red")
 	const isRed = `(([r, g, b]) => r > 2*g && r > 2*b)(getComputedStyle($('[data-node=n2] .state')).color.match(/\d+/g))`
 	b.Await("!" + isRed)
 	require.NoError(t, c.Nodes[1].Kill())
 	b.Await(isRed)
-	shows("#findings .critical", "n2 is down")
+	b.Shows("#findings .critical", "n2 is down")
 
 	t.Log("dark, and on a phone")
 	const brightness = `Number(getComputedStyle(document.body).backgroundColor.match(/\d+/))`
@@ -101,22 +113,23 @@ func TestDashboard(t *testing.T) {
 	b.Await(brightness + " < 50")
 	b.Phone(320)
 	b.Await("innerWidth == 320 && document.documentElement.scrollWidth == 320")
-	require.Empty(t, b.Errors())
 
 	t.Log("old data is marked")
 	proxy.Close()
-	shows("#outdated", "does not reply")
-	shows("#outdated", "This data is old")
+	b.Shows("#outdated", "does not reply")
+	b.Shows("#outdated", "This data is old")
+	b.Shows("#verdict", "No news since")
+	require.Equal(t, "http://"+c.Nodes[1].Admin+"/", b.Eval("$('#outdated a').href"))
 }
 
-// keepReading stores a key and reads it some thousand times a second, until the test ends.
-func keepReading(t *testing.T, addr, key string) {
+// keepReading stores a key and reads it some times in each 20 ms, until the test ends.
+func keepReading(t *testing.T, addr, key string, times int) {
 	conn := dial(t, addr)
 	require.Equal(t, []string{"STORED"}, send(t, conn, "set "+key+" 0 0 5\r\nhello\r\n", 1))
 	go func() { _, _ = io.Copy(io.Discard, conn) }()
 	go func() {
 		for range time.Tick(20 * time.Millisecond) {
-			if _, err := io.WriteString(conn, strings.Repeat("get "+key+"\r\n", 100)); err != nil {
+			if _, err := io.WriteString(conn, strings.Repeat("get "+key+"\r\n", times)); err != nil {
 				return
 			}
 		}

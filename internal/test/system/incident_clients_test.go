@@ -40,7 +40,7 @@ func TestIncidentFaultyClients(t *testing.T) {
 	require.Equal(t, []string{"OK", "OK", "OK"}, send(t, script, strings.Repeat("flush_all\r\n", 3), 3))
 	finds("flush", "repeatedly: 3 times.* n2 got its last flush from "+script.LocalAddr().String())
 
-	keepReading(t, in.Listen(0), "banner")
+	keepReading(t, in.Listen(0), "banner", 100)
 
 	t.Log("a job invalidates each report while it is loaded")
 	reader, job := dial(t, in.Listen(0)), dial(t, in.Listen(1))

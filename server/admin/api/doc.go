@@ -50,4 +50,11 @@ const (
 // command that is impossible in the present state, 503 if the node cannot do it now, 500 for the rest.
 type Error struct {
 	Error string `json:"error"` // one sentence for a person
+
+	Login *LoginHelp `json:"login,omitempty"` // only for the dashboard, if a login or another one would help
+}
+
+// LoginHelp is what the dashboard's form needs.
+type LoginHelp struct {
+	TokenFile string `json:"token_file,omitempty"` // has the node's own token; empty for other machines
 }

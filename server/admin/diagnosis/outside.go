@@ -60,6 +60,11 @@ func ExamineOutside(o *api.Overview, out *Outside) {
 		add(o, "fence", fenceTable(out))
 	}
 	add(o, "fence", sharing(out))
+	out.CompleteFindings(o)
+}
+
+// CompleteFindings makes their commands reach the examined cluster.
+func (out *Outside) CompleteFindings(o *api.Overview) {
 	for i := range o.Findings {
 		f := &o.Findings[i]
 		f.Cure, f.Command = out.completeQuoted(f.Cure), out.complete(f.Command)
@@ -74,6 +79,12 @@ func (out *Outside) Notes(o *api.Overview) []string {
 	}
 	return notes
 }
+
+// Leasectl returns the beginning of a command for the examined cluster.
+func (out *Outside) Leasectl() string { return "leasectl" + out.Server + out.Login }
+
+// Trace returns the command that shows the events of a key.
+func (out *Outside) Trace(key api.Name) string { return out.complete(onKey("trace", key)) }
 
 // completeQuoted completes the commands that a text has in backquotes.
 func (out *Outside) completeQuoted(text string) string {
@@ -99,7 +110,7 @@ func (out *Outside) complete(command string) string {
 	case command == fenceAll:
 		rest = strings.TrimSuffix(rest, anyDatabase) + cmp.Or(out.DatabaseFlag, anyDatabase)
 	}
-	return "leasectl" + out.Server + out.Login + " " + rest
+	return out.Leasectl() + " " + rest
 }
 
 func fenceTable(out *Outside) findings {

@@ -1,0 +1,43 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+)
+
+// inspectOnOwner returns the state of a key and its events. It asks the key's owner, whose admin port a browser may not reach.
+func (s *Server) inspectOnOwner(r *http.Request) (any, error) {
+	key, err := keyOf(r.URL.Query())
+	if err != nil {
+		return nil, err
+	}
+	id, node := s.srv.OwnerOf(key)
+	if node == "" {
+		return nil, httpError{http.StatusServiceUnavailable, fmt.Sprintf("%s %d, which has no owner at present", keyIsInShard, id)}
+	}
+	found, missing := decodeReplies[api.Inspect](s.ask(r.Context(), []string{node}, api.PathInspect, r.URL.Query()))
+	if len(missing) > 0 {
+		return nil, httpError{http.StatusServiceUnavailable, ownerFailure(missing[0])}
+	}
+	found[0].Value = hideTags(r, found[0].Value)
+	s.addParts(r, key, &found[0])
+	events, err := s.events(r)
+	if err != nil {
+		return nil, err
+	}
+	return api.OwnedKey{Inspect: found[0], Node: node, Events: events.(api.Events), Trace: s.flagsFor(r).Trace(found[0].Name)}, nil
+}
+
+// ownerFailure says why the owner of a key has not described it.
+func ownerFailure(e api.NodeError) string {
+	switch {
+	case strings.HasPrefix(e.Error, keyIsInShard):
+		return e.Error
+	case strings.Contains(e.Error, "connection refused"):
+		return fmt.Sprintf("its owner %s is down; if a majority of the voters runs, another node takes the key within seconds", e.Node)
+	}
+	return fmt.Sprintf("no reply from its owner %s: %s", e.Node, strings.TrimPrefix(e.Error, e.Node+": "))
+}

@@ -1,0 +1,68 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/admin/diagnosis"
+)
+
+// seenMembers remembers the members of the last hour, because a node that is removed takes its history with it.
+type seenMembers struct {
+	mu   sync.Mutex
+	last map[string]time.Time
+}
+
+func (m *seenMembers) watch(ctx context.Context, ids func() []string) {
+	for tick := time.Tick(diagnosis.Step); ; {
+		select {
+		case now := <-tick:
+			m.note(now, ids())
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (m *seenMembers) note(now time.Time, ids []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.last == nil {
+		m.last = make(map[string]time.Time)
+	}
+	for _, id := range ids {
+		m.last[id] = now
+	}
+	maps.DeleteFunc(m.last, func(_ string, seen time.Time) bool { return now.Sub(seen) > historyLength })
+}
+
+// gaps returns what the history of an overview lacks.
+func (m *seenMembers) gaps(o *api.Overview) (all []api.Gap) {
+	var longestMS int64
+	for _, n := range o.Nodes {
+		if n.Report != nil {
+			longestMS = max(longestMS, min(n.Report.Status.UptimeMS, historyLength.Milliseconds()))
+		}
+	}
+	for _, n := range o.Nodes {
+		switch {
+		case n.Report == nil:
+			all = append(all, api.Gap{Node: n.ID, Cause: api.GapSilent})
+		case n.Report.Status.UptimeMS < longestMS-o.StepMS: // the nodes of a cluster never start at quite the same time
+			all = append(all, api.Gap{Node: n.ID, AgeMS: n.Report.Status.UptimeMS, Cause: api.GapStarted})
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(m.last)) {
+		if !slices.ContainsFunc(o.Nodes, func(n api.Member) bool { return n.ID == id }) {
+			ageMS := o.Time.Sub(m.last[id]).Milliseconds() - o.StepMS // it has left before the next look
+			all = append(all, api.Gap{Node: id, AgeMS: max(0, ageMS), Cause: api.GapRemoved})
+		}
+	}
+	return all
+}
