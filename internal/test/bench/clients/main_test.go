@@ -2,28 +2,35 @@ package main
 
 import (
 	"os/exec"
+	"strings"
 	"testing"
 	"time"
 )
 
-// TestRun reads with every client for a moment. That fails if a value is missing.
+// TestRun runs each row for a moment. That fails if its calls are not the hits, fills or invalidations that it names.
 func TestRun(t *testing.T) {
 	if testing.Short() {
-		t.Skip("the quick tier leaves this test out, because it needs memcached and Redis")
+		t.Skip("the quick tier leaves this test out, because it needs memcached and Valkey")
 	}
-	for _, program := range []string{"memcached", "redis-server"} {
+	for _, program := range []string{"memcached", "valkey-server", "taskset"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip(err)
 		}
 	}
-	if err := run(t.Context(), "", "", 1, 10*time.Millisecond); err != nil {
+	if _, _, err := twoCores(); err != nil {
+		t.Skip(err)
+	}
+	var table strings.Builder
+	if err := run(t.Context(), &table, options{turns: 1, round: time.Millisecond}); err != nil {
 		t.Fatal(err)
+	}
+	if lines := strings.Count(table.String(), "\n"); lines != 2+len(rows) {
+		t.Errorf("the table has %d lines:\n%s", lines, &table)
 	}
 }
 
 func TestMedian(t *testing.T) {
-	costs := []cost{{wall: 9}, {wall: 1}, {wall: 5}}
-	if m := median(costs, func(_ int, c cost) float64 { return c.wall }); m != 5 {
-		t.Errorf("the median of 9, 1 and 5 is not %v", m)
+	if m := median([]cost{{9, 2}, {1, 4}, {5, 8}}); m != (cost{5, 4}) {
+		t.Errorf("the medians are not %v", m)
 	}
 }
