@@ -9,7 +9,6 @@ package compare
 import (
 	"bytes"
 	"cmp"
-	"database/sql/driver"
 	"encoding/json"
 	"fmt"
 	"math/big"
@@ -26,7 +25,7 @@ import (
 // whose data differs. retyped names the first value in an interface that has kept its data, but not its type.
 func Values(was, is any, allowed []string) (lost, retyped error) {
 	r := roundTrip{allowed: allowed}
-	if !r.same(reflect.ValueOf(was).Elem(), reflect.ValueOf(is).Elem()) {
+	if !r.sameOfAnyType(reflect.ValueOf(was).Elem(), reflect.ValueOf(is).Elem()) {
 		lost = fmt.Errorf("%s differs after decoding", r.place())
 		if slices.ContainsFunc(r.path, isHidden) {
 			lost = fmt.Errorf("%w, because an opaque protobuf message needs protobuf's encoding: make the whole value a message, and pass the codec that cache.Codec shows", lost)
@@ -52,10 +51,14 @@ type visit struct {
 
 func (r *roundTrip) place() string { return strings.Join(append([]string{"value"}, r.path...), ".") }
 
-// same compares two addressable values of one type.
-func (r *roundTrip) same(was, is reflect.Value) bool {
-	if was.Type().PkgPath() != "" && typeinfo.DecodesItself(was.Type()) {
-		if same, known := sameByMethod(was, is); known {
+func (r *roundTrip) sameOfAnyType(was, is reflect.Value) bool {
+	return r.same(planOf(was.Type()), was, is)
+}
+
+// same compares two addressable values of the plan's type.
+func (r *roundTrip) same(p *plan, was, is reflect.Value) bool {
+	if p.byMethod != nil {
+		if same, known := p.byMethod(was, is); known {
 			return same
 		}
 	}
@@ -65,15 +68,15 @@ func (r *roundTrip) same(was, is reflect.Value) bool {
 	case reflect.Float32, reflect.Float64:
 		return cmp.Compare(was.Float(), is.Float()) == 0 // also for NaN
 	case reflect.Pointer:
-		return was.IsNil() == is.IsNil() && (was.IsNil() || r.visited(was, is) || r.same(was.Elem(), is.Elem()))
+		return was.IsNil() == is.IsNil() && (was.IsNil() || p.mayCycle && r.visited(was, is) || r.same(p.elem, was.Elem(), is.Elem()))
 	case reflect.Interface:
 		return r.sameDynamic(was, is)
 	case reflect.Slice, reflect.Array:
-		return was.Len() == is.Len() && r.sameElements(was, is)
+		return was.Len() == is.Len() && r.sameElements(p, was, is)
 	case reflect.Map:
-		return was.Len() == is.Len() && (r.visited(was, is) || r.sameEntries(was, is))
+		return was.Len() == is.Len() && (p.mayCycle && r.visited(was, is) || r.sameEntries(p, was, is))
 	case reflect.Struct:
-		return r.sameFields(was, is)
+		return r.sameFields(p, was, is)
 	}
 	return was.Equal(is)
 }
@@ -89,19 +92,19 @@ func (r *roundTrip) visited(was, is reflect.Value) bool {
 	return seen
 }
 
-func (r *roundTrip) sameElements(was, is reflect.Value) bool {
+func (r *roundTrip) sameElements(p *plan, was, is reflect.Value) bool {
 	if was.Type().Elem().Kind() == reflect.Uint8 {
 		return bytes.Equal(was.Bytes(), is.Bytes())
 	}
 	for i := range was.Len() {
-		if !r.same(was.Index(i), is.Index(i)) {
+		if !r.same(p.elem, was.Index(i), is.Index(i)) {
 			return false
 		}
 	}
 	return true
 }
 
-func (r *roundTrip) sameEntries(was, is reflect.Value) bool {
+func (r *roundTrip) sameEntries(p *plan, was, is reflect.Value) bool {
 	if was.Type().Key() == timeType { // or entry would search the whole map for each key
 		was, is = inUTC(was), inUTC(is)
 	}
@@ -111,7 +114,7 @@ func (r *roundTrip) sameEntries(was, is reflect.Value) bool {
 			name = key.String()
 		}
 		r.path = append(r.path, name)
-		if other := entry(is, key); !other.IsValid() || !r.same(typeinfo.Addressable(value), typeinfo.Addressable(other)) {
+		if other := entry(is, key); !other.IsValid() || !r.same(p.elem, typeinfo.Addressable(value), typeinfo.Addressable(other)) {
 			return false
 		}
 		r.path = r.path[:len(r.path)-1]
@@ -137,65 +140,31 @@ func entry(m, key reflect.Value) reflect.Value {
 		return value
 	}
 	for other, value := range m.Seq2() {
-		if new(roundTrip).same(typeinfo.Addressable(key), typeinfo.Addressable(other)) {
+		if new(roundTrip).sameOfAnyType(typeinfo.Addressable(key), typeinfo.Addressable(other)) {
 			return value
 		}
 	}
 	return reflect.Value{}
 }
 
-func (r *roundTrip) sameFields(was, is reflect.Value) bool {
-	for i := range was.NumField() {
-		f := was.Type().Field(i)
-		a, b := typeinfo.Exposed(was.Field(i)), typeinfo.Exposed(is.Field(i))
+func (r *roundTrip) sameFields(p *plan, was, is reflect.Value) bool {
+	for i := range p.fields {
+		f := &p.fields[i]
+		a, b := typeinfo.Exposed(was.Field(f.Index[0])), typeinfo.Exposed(is.Field(f.Index[0]))
 		r.path = append(r.path, f.Name)
 		switch {
 		case slices.Contains(r.allowed, f.Name):
-		case isHidden(f.Name):
-			if hasVanished(a, b, is) && !isCleared(was, f) {
+		case f.isHidden:
+			if hasVanished(a, b, is) && !isCleared(was, f.StructField) {
 				return false
 			}
-		case holdsNoData(was.Type(), f):
-		case !f.IsExported() && !f.Anonymous && typeinfo.DecodesItself(was.Type()):
-			// The type may keep a value in several forms, so only what has vanished counts: in an opaque type, only a number or a text.
-			counts := a.Kind() <= reflect.Float64 || a.Kind() == reflect.String || hasField(was.Type(), reflect.StructField.IsExported)
-			if counts && b.IsZero() && !r.same(a, b) {
-				return false
-			}
-		case !r.same(a, b):
+		case f.onlyIfVanished && !b.IsZero():
+		case !r.same(f.plan, a, b):
 			return false
 		}
 		r.path = r.path[:len(r.path)-1]
 	}
 	return true
-}
-
-func holdsNoData(in reflect.Type, f reflect.StructField) bool {
-	switch {
-	case typeinfo.Pointee(f.Type).PkgPath() == "sync":
-		return true
-	case f.IsExported():
-		return strings.HasPrefix(f.Name, "XXX_") && IsMessage(in)
-	case isEntity(in): // its connection, and foreign keys that no method returns
-		return f.Name == "config" || f.Type.Kind() == reflect.Pointer
-	}
-	return IsMessage(in) && !hasField(in, func(f reflect.StructField) bool { return f.Anonymous })
-}
-
-// isEntity reports whether ent has generated a struct.
-func isEntity(t reflect.Type) bool {
-	first := t.Field(0)
-	return first.Anonymous && first.Name == "config" &&
-		(first.Tag.Get("json") == "-" || hasField(t, func(f reflect.StructField) bool { return f.Name == "selectValues" }))
-}
-
-func hasField(t reflect.Type, is func(reflect.StructField) bool) bool {
-	for i := range t.NumField() {
-		if is(t.Field(i)) {
-			return true
-		}
-	}
-	return false
 }
 
 // sameDynamic compares two interfaces. A codec cannot know the type in one: JSON returns an int as a float64, and a struct as a map.
@@ -205,48 +174,13 @@ func (r *roundTrip) sameDynamic(was, is reflect.Value) bool {
 	case was.IsNil():
 		return is.IsNil()
 	case b.IsValid() && a.Type() == b.Type():
-		return r.same(typeinfo.Addressable(a), typeinfo.Addressable(b))
+		return r.sameOfAnyType(typeinfo.Addressable(a), typeinfo.Addressable(b))
 	case a.CanInt() && b.CanFloat() && a.Int() != int64(b.Float()), a.CanUint() && b.CanFloat() && a.Uint() != uint64(b.Float()):
 		return false
 	case r.retyped == nil:
 		r.retyped = fmt.Errorf("%s was %T and is %T", r.place(), was.Interface(), is.Interface())
 	}
 	return SameJSON(was.Interface(), is.Interface())
-}
-
-// sameByMethod compares two values of a type that decodes itself, if the type offers a way.
-func sameByMethod(was, is reflect.Value) (same, known bool) {
-	a, b := was.Addr().Interface(), is.Addr().Interface()
-	if t, ok := a.(*time.Time); ok { // the commonest, without the cost of reflection
-		return t.Equal(*b.(*time.Time)), true
-	}
-	if was.Kind() == reflect.Slice && was.Type().Elem().Kind() == reflect.Uint8 {
-		return bytes.Equal(was.Bytes(), is.Bytes()) || SameJSON(a, b), true
-	}
-	if t := was.Type(); t.Kind() == reflect.Struct {
-		if t.ConvertibleTo(timeType) {
-			return was.Convert(timeType).Interface().(time.Time).Equal(is.Convert(timeType).Interface().(time.Time)), true
-		}
-		// The methods of an embedded field know nothing of the others, and those of a row may ignore what JSON omits.
-		if hasField(t, func(f reflect.StructField) bool { return f.Anonymous && t.NumField() > 1 || f.Tag.Get("json") == "-" }) {
-			return false, false
-		}
-	}
-	defer func() { _ = recover() }() // the program may never call these methods on such a value; its fields decide then
-	if equal := was.Addr().MethodByName("Equal"); equal.IsValid() {
-		t := equal.Type()
-		for _, other := range []reflect.Value{is, is.Addr()} {
-			if t.NumIn() == 1 && t.In(0) == other.Type() && t.NumOut() == 1 && t.Out(0).Kind() == reflect.Bool {
-				return equal.Call([]reflect.Value{other})[0].Bool(), true
-			}
-		}
-	}
-	if column, ok := a.(driver.Valuer); ok {
-		x, err1 := column.Value()
-		y, err2 := b.(driver.Valuer).Value()
-		same = err1 == nil && err2 == nil && reflect.DeepEqual(x, y)
-	}
-	return same, same
 }
 
 // SameJSON reports whether two values have the same JSON, in any order of the fields and any spelling of the numbers.

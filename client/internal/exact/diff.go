@@ -41,7 +41,7 @@ type visit struct {
 func (d *differ) value(was, is reflect.Value) error {
 	switch was.Kind() {
 	case reflect.Pointer:
-		if was.IsNil() || is.IsNil() || d.hasSeen(is) {
+		if was.IsNil() || is.IsNil() || typeinfo.MayCycle(is.Type()) && d.hasSeen(is) {
 			return nil
 		}
 		return d.value(was.Elem(), is.Elem())

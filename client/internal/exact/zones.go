@@ -29,19 +29,21 @@ func zoneOf(t time.Time) (z zone) {
 	return z
 }
 
+// HasSameZone reports whether a decoded time needs no repair.
+func HasSameZone(was, is time.Time) bool {
+	return was.Location() == is.Location() || zoneOf(was) == zoneOf(is)
+}
+
 // appendZone appends the repair of a time, if it needs one.
 func appendZone(b []byte, was, is time.Time) []byte {
-	if was.Location() == is.Location() || !was.Equal(is) {
+	if !was.Equal(is) || HasSameZone(was, is) {
 		return b
 	}
-	switch z := zoneOf(was); {
-	case z == zoneOf(is):
-		return b
-	case z.name != "":
+	z := zoneOf(was)
+	if z.name != "" {
 		return appendText(append(b, setZone), z.name)
-	default:
-		return binary.AppendUvarint(appendText(append(b, setOffset), z.abbreviation), uint64(uint32(z.offset)))
 	}
+	return binary.AppendUvarint(appendText(append(b, setOffset), z.abbreviation), uint64(uint32(z.offset)))
 }
 
 func (r *reader) moveToZone(t *time.Time, op byte) {

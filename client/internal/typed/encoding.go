@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/leasecache/leasecache/client/internal/clone"
 	"github.com/leasecache/leasecache/client/internal/compare"
 	"github.com/leasecache/leasecache/client/internal/exact"
 	"github.com/leasecache/leasecache/client/internal/warning"
@@ -25,6 +26,11 @@ type Encoded[V any] struct {
 // The error for Unencodable wraps ErrCodec.
 func Encode[V any](f *Format, value *V) (e Encoded[V], _ *warning.Cause, err error) {
 	body, err := marshal(f, *value)
+	if _, isBytes := any(value).(*[]byte); err == nil && f.IsJSON() && !isBytes {
+		if same := clone.ThroughJSON(value); same != nil {
+			return pack(f, body, nil, same), nil, nil
+		}
+	}
 	decoded := new(V)
 	if err == nil {
 		*decoded, err = Decode[V](f, body, 0)

@@ -6,6 +6,8 @@ import (
 	"encoding/gob"
 	"encoding/json"
 	"reflect"
+	"slices"
+	"sync"
 )
 
 // DecodesItself reports whether a codec leaves the decoding of a type to its methods.
@@ -49,4 +51,31 @@ func Addressable(v reflect.Value) reflect.Value {
 	own := reflect.New(v.Type()).Elem()
 	own.Set(v)
 	return own
+}
+
+var cycles sync.Map // by reflect.Type
+
+// MayCycle reports whether a value of a type could lead to itself, or to another value that does.
+func MayCycle(t reflect.Type) bool {
+	known, ok := cycles.Load(t)
+	if !ok {
+		known, _ = cycles.LoadOrStore(t, mayCycle(t, make(map[reflect.Type]bool)))
+	}
+	return known.(bool)
+}
+
+// isOpen is true for the types on the way to t, and false for those that are done.
+func mayCycle(t reflect.Type, isOpen map[reflect.Type]bool) bool {
+	if open, known := isOpen[t]; known {
+		return open
+	}
+	isOpen[t] = true
+	defer func() { isOpen[t] = false }()
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return mayCycle(t.Elem(), isOpen)
+	case reflect.Struct:
+		return slices.ContainsFunc(slices.Collect(t.Fields()), func(f reflect.StructField) bool { return mayCycle(f.Type, isOpen) })
+	}
+	return t.Kind() == reflect.Interface
 }

@@ -1,4 +1,4 @@
-// Package clone copies decoded values, which is several times faster than decoding them again.
+// Package clone copies values, which is several times faster than decoding them.
 package clone
 
 import (
@@ -41,10 +41,17 @@ func For[T any]() func(T) T {
 	}
 }
 
-// plan says where a type has references. That of a flat type is nil.
+// plan says which places of a type need more than an assignment. That of a type without any is nil.
 type plan struct {
-	elem   *plan   // of a pointer, slice, array or map
-	fields []*plan // of a struct
+	look      func(reflect.Value) bool // may change the copy, or give it up; nil is none
+	key, elem *plan                    // of a map, and of a pointer, slice, array or map
+	fields    []field                  // of a struct
+}
+
+type field struct {
+	index      int
+	plan       *plan
+	omitsEmpty bool // an empty slice or map would return as nil
 }
 
 // plans has the types that were met, because a type may contain itself.
@@ -65,52 +72,75 @@ func (all plans) of(t reflect.Type) (p *plan, ok bool) {
 		return p, ok && (t.Kind() != reflect.Map || IsFlat(t.Key()))
 	case reflect.Struct:
 		for f := range t.Fields() {
-			field, ok := all.of(f.Type)
-			if !ok || field != nil && !f.IsExported() {
+			inner, ok := all.of(f.Type)
+			if !ok || inner != nil && !f.IsExported() {
 				return nil, false
 			}
-			p.fields = append(p.fields, field)
+			if inner != nil {
+				p.fields = append(p.fields, field{index: f.Index[0], plan: inner})
+			}
 		}
 		return p, true
 	}
 	return nil, false
 }
 
-// detach gives a value its own memory for all that it refers to.
-func (p *plan) detach(v reflect.Value) {
-	if p == nil || v.Kind() != reflect.Struct && v.Kind() != reflect.Array && v.IsNil() {
-		return
+// detach gives a value its own memory for all that it refers to. It returns false if a look gives up.
+func (p *plan) detach(v reflect.Value) bool {
+	if p == nil {
+		return true
 	}
-	switch v.Kind() {
-	case reflect.Pointer:
+	if p.look != nil && !p.look(v) {
+		return false
+	}
+	switch kind := v.Kind(); {
+	case kind == reflect.Struct:
+		for _, f := range p.fields {
+			place := v.Field(f.index)
+			if f.omitsEmpty && place.Len() == 0 && !place.IsNil() || !f.plan.detach(place) {
+				return false
+			}
+		}
+	case kind == reflect.Array:
+		return p.detachElements(v)
+	case kind == reflect.Pointer && !v.IsNil():
 		own := reflect.New(v.Type().Elem())
 		own.Elem().Set(v.Elem())
-		p.elem.detach(own.Elem())
 		v.Set(own)
-	case reflect.Slice:
+		return p.elem.detach(own.Elem())
+	case kind == reflect.Slice && !v.IsNil():
 		own := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 		reflect.Copy(own, v)
 		v.Set(own)
-		fallthrough
-	case reflect.Array:
-		for i := 0; p.elem != nil && i < v.Len(); i++ {
-			p.elem.detach(v.Index(i))
-		}
-	case reflect.Map:
-		own := reflect.MakeMapWithSize(v.Type(), v.Len())
-		key, elem := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
-		for entry := v.MapRange(); entry.Next(); {
-			key.SetIterKey(entry)
-			elem.SetIterValue(entry)
-			p.elem.detach(elem)
-			own.SetMapIndex(key, elem)
-		}
-		v.Set(own)
-	case reflect.Struct:
-		for i, field := range p.fields {
-			field.detach(v.Field(i))
+		return p.detachElements(v)
+	case kind == reflect.Map && !v.IsNil():
+		return p.detachEntries(v)
+	}
+	return true
+}
+
+func (p *plan) detachElements(v reflect.Value) bool {
+	for i := 0; p.elem != nil && i < v.Len(); i++ {
+		if !p.elem.detach(v.Index(i)) {
+			return false
 		}
 	}
+	return true
+}
+
+func (p *plan) detachEntries(v reflect.Value) bool {
+	own := reflect.MakeMapWithSize(v.Type(), v.Len())
+	key, elem := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+	for entry := v.MapRange(); entry.Next(); {
+		key.SetIterKey(entry)
+		elem.SetIterValue(entry)
+		if !p.key.detach(key) || !p.elem.detach(elem) {
+			return false
+		}
+		own.SetMapIndex(key, elem)
+	}
+	v.Set(own)
+	return true
 }
 
 // Size returns about the bytes of a value that can be copied, with all that it refers to.
