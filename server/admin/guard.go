@@ -35,7 +35,11 @@ func (s *Server) guard(routes http.Handler) http.Handler {
 		}
 		request := shortened(r.Method+" "+r.URL.RequestURI(), maxAuditedText)
 		if refusal != nil {
-			audit.Refusal("access denied", user.Name, r.RemoteAddr, "request", request, "status", refusal.status)
+			record := audit.Refusal
+			if fromDashboard(r) && refusal.status == http.StatusUnauthorized && r.Header.Get("Authorization") == "" {
+				record = audit.Act // that is how the page learns to show its form, and no sign of a problem
+			}
+			record("access denied", user.Name, r.RemoteAddr, "request", request, "status", refusal.status)
 			s.refuse(w, r, user, refusal)
 			return
 		}
@@ -61,7 +65,7 @@ func (s *Server) refuse(w http.ResponseWriter, r *http.Request, user *access.Ide
 	reply, challenge := api.Error{Error: refusal.text}, `Basic realm="Leasecache", charset="UTF-8"`
 	switch {
 	case s.isRebound(r):
-	case r.Header.Get("X-Requested-With") == "dashboard": // it has its own form, and Basic would open the browser's
+	case fromDashboard(r): // it has its own form, and Basic would open the browser's
 		reply.Login, challenge = &api.LoginHelp{TokenFile: s.token.fileFor(r)}, `Bearer realm="Leasecache"`
 	case !administers(user):
 		reply.Error += s.token.advice(r)
@@ -71,6 +75,8 @@ func (s *Server) refuse(w http.ResponseWriter, r *http.Request, user *access.Ide
 	}
 	writeError(w, refusal.status, reply)
 }
+
+func fromDashboard(r *http.Request) bool { return r.Header.Get("X-Requested-With") == "dashboard" }
 
 type userKey struct{}
 

@@ -6,9 +6,11 @@ import (
 	"strings"
 
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/shard"
 )
 
-// inspectOnOwner returns the state of a key and its events. It asks the key's owner, whose admin port a browser may not reach.
+// inspectOnOwner returns the state of a key, and for the dashboard its events. It asks the key's owner, whose admin port a
+// browser may not reach.
 func (s *Server) inspectOnOwner(r *http.Request) (any, error) {
 	key, err := keyOf(r.URL.Query())
 	if err != nil {
@@ -20,10 +22,13 @@ func (s *Server) inspectOnOwner(r *http.Request) (any, error) {
 	}
 	found, missing := decodeReplies[api.Inspect](s.ask(r.Context(), []string{node}, api.PathInspect, r.URL.Query()))
 	if len(missing) > 0 {
-		return nil, httpError{http.StatusServiceUnavailable, ownerFailure(missing[0])}
+		return nil, httpError{http.StatusServiceUnavailable, ownerFailure(id, missing[0])}
 	}
 	found[0].Value = hideTags(r, found[0].Value)
 	s.addParts(r, key, &found[0])
+	if !r.URL.Query().Has("server") {
+		return api.OwnedKey{Inspect: found[0], Node: node}, nil
+	}
 	events, err := s.events(r)
 	if err != nil {
 		return nil, err
@@ -32,12 +37,13 @@ func (s *Server) inspectOnOwner(r *http.Request) (any, error) {
 }
 
 // ownerFailure says why the owner of a key has not described it.
-func ownerFailure(e api.NodeError) string {
+func ownerFailure(id shard.ID, e api.NodeError) string {
 	switch {
 	case strings.HasPrefix(e.Error, keyIsInShard):
 		return e.Error
 	case strings.Contains(e.Error, "connection refused"):
-		return fmt.Sprintf("its owner %s is down; if a majority of the voters runs, another node takes the key within seconds", e.Node)
+		return fmt.Sprintf("%s %d, and its owner %s is down; if a majority of the voters runs, another node soon takes the shard",
+			keyIsInShard, id, e.Node)
 	}
-	return fmt.Sprintf("no reply from its owner %s: %s", e.Node, strings.TrimPrefix(e.Error, e.Node+": "))
+	return fmt.Sprintf("no reply from the key's owner %s: %s", e.Node, strings.TrimPrefix(e.Error, e.Node+": "))
 }

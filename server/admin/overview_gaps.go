@@ -13,8 +13,9 @@ import (
 
 // seenMembers remembers the members of the last hour, because a node that is removed takes its history with it.
 type seenMembers struct {
-	mu   sync.Mutex
-	last map[string]time.Time
+	mu     sync.Mutex
+	last   map[string]time.Time
+	joined map[string]time.Time // when those were first seen that the first look has not found
 }
 
 func (m *seenMembers) watch(ctx context.Context, ids func() []string) {
@@ -31,17 +32,24 @@ func (m *seenMembers) watch(ctx context.Context, ids func() []string) {
 func (m *seenMembers) note(now time.Time, ids []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.last == nil {
-		m.last = make(map[string]time.Time)
+	isFirstLook := m.last == nil
+	if isFirstLook {
+		m.last, m.joined = make(map[string]time.Time), make(map[string]time.Time)
 	}
 	for _, id := range ids {
+		if _, known := m.last[id]; !known && !isFirstLook {
+			m.joined[id] = now
+		}
 		m.last[id] = now
 	}
+	maps.DeleteFunc(m.joined, func(_ string, seen time.Time) bool { return now.Sub(seen) > historyLength })
 	maps.DeleteFunc(m.last, func(_ string, seen time.Time) bool { return now.Sub(seen) > historyLength })
 }
 
 // gaps returns what the history of an overview lacks.
 func (m *seenMembers) gaps(o *api.Overview) (all []api.Gap) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	var longestMS int64
 	for _, n := range o.Nodes {
 		if n.Report != nil {
@@ -52,12 +60,11 @@ func (m *seenMembers) gaps(o *api.Overview) (all []api.Gap) {
 		switch {
 		case n.Report == nil:
 			all = append(all, api.Gap{Node: n.ID, Cause: api.GapSilent})
+		case m.isNew(n.ID, o.Time.Add(-time.Duration(n.Report.Status.UptimeMS)*time.Millisecond)):
 		case n.Report.Status.UptimeMS < longestMS-o.StepMS: // the nodes of a cluster never start at quite the same time
 			all = append(all, api.Gap{Node: n.ID, AgeMS: n.Report.Status.UptimeMS, Cause: api.GapStarted})
 		}
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(m.last)) {
 		if !slices.ContainsFunc(o.Nodes, func(n api.Member) bool { return n.ID == id }) {
 			ageMS := o.Time.Sub(m.last[id]).Milliseconds() - o.StepMS // it has left before the next look
@@ -65,4 +72,10 @@ func (m *seenMembers) gaps(o *api.Overview) (all []api.Gap) {
 		}
 	}
 	return all
+}
+
+// isNew reports whether a node has run since it joined, so that it had no earlier traffic.
+func (m *seenMembers) isNew(id string, started time.Time) bool {
+	_, known := m.last[id]
+	return m.last != nil && !known || started.Before(m.joined[id])
 }

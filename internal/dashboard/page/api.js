@@ -29,7 +29,7 @@ export class Failure extends Error {
 }
 
 // The commands on the page get this address. Behind a proxy, leasectl cannot use the page's, so the node names its own.
-const server = location.pathname === "/" && location.port ? location.host : "";
+let server = location.pathname === "/" && location.port ? location.host : "";
 
 /**
  * get returns the reply of an admin route, or a Failure. The address is relative, so the page works under a proxy's prefix.
@@ -44,7 +44,11 @@ export async function get(route, query) {
   if (hasLogin()) headers.set("Authorization", `Basic ${sessionStorage.getItem(loginKey)}`);
   try {
     const response = await fetch(url, { headers, cache: "no-store", signal: AbortSignal.timeout(timeout) });
-    if (response.ok) return await response.json();
+    if (response.ok) {
+      const reply = await response.json();
+      if (reply.viewer && reply.viewer.tls !== (location.protocol === "https:")) server = ""; // a proxy adds or removes TLS
+      return reply;
+    }
     const { error, login } = await response.json().catch(() => ({}));
     return new Failure(error ?? `${location.host} replied with status ${response.status}`, response.status, login);
   } catch {

@@ -67,7 +67,8 @@ export const state = (tone, text) => html("span", { class: `state ${tone}` }, te
 export const muted = (text) => html("p", { class: "muted" }, text);
 
 /** @type {(text: string) => Element} */
-export const command = (text) => html("code", { class: "command", tabindex: 0 }, text);
+export const command = (text) =>
+  html("code", { class: "command", tabindex: 0 }, text.split(" ").map((word, i) => [i > 0 && " ", html("span", {}, word)]));
 
 // The focus selects a command, as a click does, so that the keyboard can copy it.
 document.addEventListener("focusin", ({ target }) => target.matches(".command") && getSelection().selectAllChildren(target));

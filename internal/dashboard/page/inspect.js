@@ -7,7 +7,7 @@ import { base64, bytes, clock, duration, plural } from "./format.js";
 import { keyButton, nameOf } from "./names.js";
 import { story } from "./story.js";
 
-/** @import {KeyEvents, Name} from "./types.js" */
+/** @import {KeyEvent, KeyEvents, Name} from "./types.js" */
 
 /**
  * @typedef {{size: number, tier?: string, age_ms: number, ttl_ms: number, stale: boolean, tags: string[]}} Value
@@ -19,7 +19,7 @@ import { story } from "./story.js";
  * @typedef {Name & Content & Pending & Place} Key
  */
 
-const shownEvents = "12";
+const shownEvents = 12;
 
 /** @type {Record<string, string>} */
 const answers = {
@@ -71,13 +71,30 @@ let pending; // a slow reply must not replace that of a later request
 
 /** @type {(name: Record<string, string>, announce: string) => Promise<void>} */
 async function inspect(name, announce) {
-  const request = (pending = get("key", { ...name, limit: shownEvents }));
+  const request = (pending = get("key", { ...name, limit: `${shownEvents}` }));
   const reply = await request;
   if (request !== pending) return;
   pending = undefined;
   byId("inspected").ariaLive = announce;
   if (reply instanceof Failure) show(byId("inspected"), muted(`Cannot inspect the key: ${reply.message}.`));
-  else show(byId("inspected"), describe(reply), story(reply.events, reply.trace));
+  else show(byId("inspected"), describe(reply), story(withSeen(reply.events), reply.trace));
+}
+
+/** @type {KeyEvent[]} */
+let seen = []; // of the inspected key. A busy node forgets them while a person reads
+
+/**
+ * A node derives the time of an event from its age, so that varies a little.
+ * @type {(a: KeyEvent, b: KeyEvent) => boolean}
+ */
+const isSame = (a, b) =>
+  a.kind === b.kind && a.token === b.token && a.client === b.client && Math.abs(Date.parse(a.time) - Date.parse(b.time)) < 1000;
+
+/** @type {(reply: KeyEvents) => KeyEvents} */
+function withSeen(reply) {
+  const all = [...seen.filter((old) => !reply.events.some((event) => isSame(old, event))), ...reply.events];
+  seen = all.sort((a, b) => Date.parse(a.time) - Date.parse(b.time)).slice(-shownEvents);
+  return { ...reply, events: seen, truncated: reply.truncated || all.length > seen.length };
 }
 
 export function refreshInspected() {
@@ -92,6 +109,7 @@ byId("inspect").addEventListener("submit", async (event) => {
   const asTyped = keyButton({ key64: base64(typed) });
   show(byId("spaces"), key !== typed && !isBase64 && ["The spaces around the key were left out. If they belong to it, inspect ", asTyped]);
   inspected = { [isBase64 ? "key64" : "key"]: key };
+  seen = [];
   await inspect(inspected, "polite");
   byId("inspected").scrollIntoView({ block: "nearest" });
 });
@@ -101,7 +119,10 @@ document.addEventListener("click", ({ target }) => {
   input("key").value = target.value;
   input("base64").checked = target.name === "key64";
   input("key").form?.requestSubmit();
+  input("key").oninput = () => (input("base64").checked = false); // that tick was only for this key
 });
+
+input("base64").addEventListener("change", () => (input("key").oninput = null));
 
 document.addEventListener("keydown", (event) => {
   if (event.key !== "/" || (event.target instanceof HTMLInputElement && event.target.type !== "checkbox")) return;

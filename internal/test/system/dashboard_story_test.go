@@ -2,6 +2,7 @@ package system
 
 import (
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -46,6 +47,16 @@ func TestDashboardTellsAStory(t *testing.T) {
 	require.Regexp(t, `^\d\d:\d\d:\d\d\.\d{3}rejected127\.0\.0\.1:\d+`, b.Eval("$('#story .warning').textContent"))
 	b.Shows("#story .command", "leasectl --server "+p.Admin+" trace price:7")
 
+	t.Log("the story stays when the node forgets it")
+	var flood strings.Builder
+	for i := range 50_000 {
+		fmt.Fprintf(&flood, "ld other:%d q\r\n", i)
+	}
+	require.Equal(t, []string{"MN"}, send(t, dial(t, p.Listen), flood.String()+"mn\r\n", 1))
+	require.NotContains(t, leasectl(t, p, "trace", "price:7"), "rejected")
+	b.Shows("#story", "Earlier events may be missing")
+	b.Shows("#story .warning", "The fill was not stored")
+
 	t.Log("a pasted space is left out, unless it belongs to the key")
 	b.Type("#key", "\u200bprice:7 "+browser.Enter)
 	b.Shows("#spaces", "left out")
@@ -60,7 +71,6 @@ func TestDashboardTellsAStory(t *testing.T) {
 	tokenOf(t, sendTo(t, p, "lg flushed:1 v e60000"))
 	tokenOf(t, sendTo(t, p, "lg long v e60000"))
 	b.Await(counter("Leases") + " == 2")
-	b.Type("#key", browser.Tab+" ") // unticks base64
 	b.Type("#key", "flushed:1"+browser.Enter)
 	b.Shows("#inspected", "held by")
 	leasectl(t, p, "flush", "--prefix", "flushed:")
@@ -72,6 +82,7 @@ func TestDashboardTellsAStory(t *testing.T) {
 	tokenOf(t, sendTo(t, p, "lw "+long+" F e100"))
 	b.Await(counter("Keys in doubt") + " == 1")
 	b.Shows("#findings", "leasectl --server "+p.Admin+" fence run --all")
+	require.Contains(t, strings.Join(strings.Fields(leasectl(t, p, "top")), " "), "leasectl --server "+p.Admin+" fence run")
 	b.Type("#key", long+browser.Enter)
 	b.Shows("#story", "the key waits for a fence")
 
@@ -126,6 +137,9 @@ func TestDashboardAfterLosses(t *testing.T) {
 	require.NoError(t, c.Nodes[2].Kill())
 	b.Type("#key", lost+browser.Enter)
 	b.Shows("#inspected", "its owner n2 is down")
+	out, _ := exec.Command(process.Binary(t, "leasectl"), "--server", c.Admin(0), "inspect", lost).CombinedOutput()
+	require.Contains(t, string(out), "its owner n2 is down")
+	require.NotContains(t, string(out), "ask that node")
 	b.Type("#key", own+browser.Enter)
 	b.Shows("#inspected", "its owner n1 has no session")
 

@@ -70,7 +70,7 @@ func TestDashboard(t *testing.T) {
 
 	t.Log("the keyboard reaches commands, charts, hot keys and the form")
 	b.Press(strings.Repeat(browser.Tab, 2))
-	b.Await("document.activeElement.matches('.command') && getSelection().containsNode(document.activeElement.firstChild)")
+	b.Await("document.activeElement.matches('.command') && String(getSelection()) == document.activeElement.textContent")
 	b.Eval("$('#range').focus()") // a busy machine adds findings, and so commands
 	b.Press(browser.Tab + browser.Left)
 	b.Shows("#requests", "Requests a second at ")

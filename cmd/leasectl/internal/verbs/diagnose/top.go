@@ -12,6 +12,7 @@ import (
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/cli"
 	"github.com/leasecache/leasecache/cmd/leasectl/internal/render"
 	"github.com/leasecache/leasecache/server/admin/api"
+	"github.com/leasecache/leasecache/server/admin/diagnosis"
 )
 
 // Top returns the command top.
@@ -37,6 +38,7 @@ LOADS  leases for keys with the prefix in the last minute, the share that was st
 				return fmt.Errorf("%w: --every must be at least 100ms", cli.ErrUsage)
 			}
 			t := topView{o: o, out: c.OutOrStdout(), errs: c.ErrOrStderr()}
+			t.flags = cli.GivenFlags(c, new(cli.DatabaseFlags))
 			t.live = render.NewScreen(t.out).IsTerminal() && !o.JSON() && count != 1
 			if !t.live && !c.Flags().Changed("count") {
 				count = 1
@@ -52,6 +54,7 @@ LOADS  leases for keys with the prefix in the last minute, the share that was st
 // topView shows one overview after the other.
 type topView struct {
 	o         *cli.Options
+	flags     diagnosis.Outside // for the commands in notes
 	out, errs io.Writer
 	live      bool          // each view replaces the one before
 	last      *api.Overview // the newest one that was received
@@ -89,7 +92,7 @@ func (t *topView) show(failed error, first bool) error {
 		if failed != nil {
 			s.Paragraph(render.Red, "OLD DATA  ", failed.Error())
 		}
-		addOverview(s, t.last)
+		addOverview(s, t.last, &t.flags)
 		return s.Redraw()
 	case failed != nil:
 		_, err := fmt.Fprintf(t.errs, "leasectl: %s; retrying\n", render.OneLine(failed))
@@ -99,6 +102,6 @@ func (t *topView) show(failed error, first bool) error {
 	case !first:
 		s.Line(render.Plain, "")
 	}
-	addOverview(s, t.last)
+	addOverview(s, t.last, &t.flags)
 	return s.Print()
 }

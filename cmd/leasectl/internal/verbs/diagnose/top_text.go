@@ -16,7 +16,7 @@ import (
 const topFindings, topKinds = 4, 10
 
 // addOverview adds one view of top. It fits 80 columns, if names are short.
-func addOverview(s *render.Screen, v *api.Overview) {
+func addOverview(s *render.Screen, v *api.Overview, flags *diagnosis.Outside) {
 	a, p := &v.Recent, v.Pending
 	s.Line(render.Bold, fmt.Sprintf("%s  cluster %s from %s, leader %s", v.Time.Local().Format(time.TimeOnly), v.Cluster, v.Node, cmp.Or(v.Leader, "none")))
 	if slices.ContainsFunc(v.Nodes, func(m api.Member) bool { return m.Report != nil }) {
@@ -51,7 +51,7 @@ func addOverview(s *render.Screen, v *api.Overview) {
 	for _, c := range v.Connectors {
 		s.Line(render.Plain, c.Verdict)
 	}
-	for _, note := range diagnosis.Notes(v) {
+	for _, note := range flags.Notes(v) {
 		s.Paragraph(render.Plain, "", note)
 	}
 	changes := render.NewTable("MISSES#", "CAUSED BY CHANGES OF")
